@@ -2,7 +2,6 @@ package history
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ostor/gateway/traffic"
+	"ostor/gateway/turn"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
@@ -51,11 +51,7 @@ type Recorder struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	stopped chan struct{}
-
-	// These belong to the goroutine.
-	epoch   cluster.Epoch // of the state when it was read last
-	since   time.Time     // since when the record has it
-	changed time.Time     // when this gateway changed it
+	turn    *turn.Turn[state] // of the goroutine
 
 	mu  sync.Mutex
 	sum *sums // of the running pass
@@ -69,7 +65,8 @@ func New(o Options) *Recorder {
 	if o.Small == 0 {
 		o.Small = cluster.MaxUsageBuckets
 	}
-	r := &Recorder{o: o, read: Reader{o.Topology}, stopped: make(chan struct{})}
+	r := &Recorder{o: o, read: Reader{o.Topology}, stopped: make(chan struct{}),
+		turn: &turn.Turn[state]{Topology: o.Topology, Record: stateName, Clock: o.Clock}}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
@@ -132,33 +129,22 @@ func (t hourly) addAll(o hourly) {
 
 // Record records the last hour that has ended, unless that was done, or another gateway does it.
 func (r *Recorder) Record(ctx context.Context) error {
-	now := r.o.Clock()
-	s, epoch, err := r.read.state(ctx)
+	s, unchanged, found, err := r.turn.Read(ctx)
 	if err != nil {
 		return err
 	}
-	if epoch != r.epoch {
-		r.epoch, r.since = epoch, now
-	}
-	hour := now.Add(-settled).Unix()/3600 - 1
-	if s.Done && s.Hour >= hour || !s.Done && epoch != 0 && now.Sub(r.since) < 2*interval {
+	hour := r.o.Clock().Add(-settled).Unix()/3600 - 1
+	if s.Done && s.Hour >= hour || !s.Done && found && unchanged < 2*interval {
 		return nil
 	}
 	// A pass that did not end may have changed buckets, but not yet the sums of their owners.
 	full := !s.Done || s.Buckets <= r.o.Small || s.Day != hour/24
 	s.Hour, s.Done, s.Gateway = hour, false, r.o.Name
-	if err := r.write(ctx, &s); err != nil {
-		return taken(err)
+	err = r.turn.Write(ctx, &s)
+	if err == nil {
+		err = r.pass(ctx, &s, full)
 	}
-	return taken(r.pass(ctx, &s, full))
-}
-
-// taken hides the error of a record that another gateway has changed. That one works now.
-func taken(err error) error {
-	if errors.Is(err, fault.Precondition) {
-		return nil
-	}
-	return err
+	return turn.Taken(err)
 }
 
 func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
@@ -190,7 +176,7 @@ func (r *Recorder) pass(ctx context.Context, s *state, full bool) error {
 		return err
 	}
 	s.Done, s.Counted = true, s.Hour
-	return r.write(ctx, s)
+	return r.turn.Write(ctx, s)
 }
 
 // readTraffic returns the traffic of each bucket in some hours. It adds the traffic without a
@@ -439,38 +425,4 @@ func (r *Recorder) each(ctx context.Context, dir string, f func(name string, s *
 }
 
 // alive changes the state from time to time, so that no other gateway begins to work.
-func (r *Recorder) alive(ctx context.Context, s *state) error {
-	if r.o.Clock().Sub(r.changed) < interval/2 {
-		return nil
-	}
-	return r.write(ctx, s)
-}
-
-// state returns the record of the last pass and its epoch. Without a record, both are zero.
-func (r Reader) state(ctx context.Context) (s state, epoch cluster.Epoch, err error) {
-	record, err := r.get(ctx, stateName)
-	if err == nil && record.Epoch != 0 {
-		err = json.Unmarshal(record.Value, &s)
-	}
-	return s, record.Epoch, err
-}
-
-// write changes the state. It returns fault.Precondition when another gateway has changed it.
-func (r *Recorder) write(ctx context.Context, s *state) error {
-	ns, err := r.o.Topology.NameServerOfRecord(stateName)
-	if err != nil {
-		return err
-	}
-	value, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
-	change := cluster.RecordChange{Name: stateName, Value: value, Expect: r.epoch}
-	if err := ns.ApplyRecords(ctx, []cluster.RecordChange{change}); err != nil {
-		return err
-	}
-	r.epoch++
-	r.changed = r.o.Clock()
-	r.since = r.changed
-	return nil
-}
+func (r *Recorder) alive(ctx context.Context, s *state) error { return r.turn.Keep(ctx, s, interval/2) }

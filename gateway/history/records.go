@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"ostor/gateway/turn"
 	"ostor/internal/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -76,7 +77,7 @@ func (r Reader) Storage(ctx context.Context) (Series, error) {
 
 // LastHour returns the last hour that was recorded, counted from 1970 UTC.
 func (r Reader) LastHour(ctx context.Context) (int64, error) {
-	s, _, err := r.state(ctx)
+	s, _, err := turn.Read[state](ctx, r.Topology, stateName)
 	return s.Counted, err
 }
 

@@ -11,38 +11,19 @@ import (
 	"time"
 
 	"ostor/internal/cluster"
-	"ostor/internal/fault"
+	"ostor/internal/cluster/clustertest"
 )
 
 // world has one record, some buckets with an inventory each, and what was written.
 type world struct {
-	cluster.Topology
-	cluster.NameServer
+	clustertest.OneRecord
 
 	now     time.Time
-	record  cluster.Record
 	written []string
 	onPut   func() error // may be nil
 }
 
 const hour = time.Hour
-
-func (w *world) NameServerOfRecord(string) (cluster.NameServer, error) { return w, nil }
-
-func (w *world) GetRecord(context.Context, string) (cluster.Record, error) {
-	if w.record.Epoch == 0 {
-		return cluster.Record{}, fault.NotFound
-	}
-	return w.record, nil
-}
-
-func (w *world) ApplyRecords(_ context.Context, changes []cluster.RecordChange) error {
-	if changes[0].Expect != w.record.Epoch {
-		return fault.Precondition
-	}
-	w.record = cluster.Record{Value: changes[0].Value, Epoch: w.record.Epoch + 1}
-	return nil
-}
 
 func (w *world) Objects(_ context.Context, _ cluster.BucketID, _ string, after *cluster.Entry, _ bool) (
 	[]*cluster.Entry, error) {
@@ -143,7 +124,7 @@ func TestSlowGateway(t *testing.T) {
 	t.Parallel()
 	w := &world{now: time.Date(2026, 12, 21, 0, 1, 0, 0, time.UTC)}
 	w.onPut = func() error {
-		w.record.Epoch++ // as another gateway does
+		w.Record.Epoch++ // as another gateway does
 		w.onPut = nil
 		return nil
 	}

@@ -2,14 +2,13 @@ package inventory
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"time"
 
+	"ostor/gateway/turn"
 	"ostor/internal/cluster"
-	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
 )
@@ -49,15 +48,13 @@ type Runner struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	stopped chan struct{}
-
-	epoch   cluster.Epoch // of the record when it was read last
-	since   time.Time     // since when the record has it
-	changed time.Time     // when this gateway changed the record
+	turn    *turn.Turn[state]
 }
 
 // New returns a Runner.
 func New(o Options) *Runner {
-	r := &Runner{o: o, stopped: make(chan struct{})}
+	r := &Runner{o: o, stopped: make(chan struct{}),
+		turn: &turn.Turn[state]{Topology: o.Topology, Record: recordName, Clock: o.Clock}}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
@@ -85,26 +82,23 @@ func (r *Runner) run() {
 
 // pass makes all inventories that are due, unless another gateway does.
 func (r *Runner) pass(ctx context.Context) error {
-	now, length := r.o.Clock(), r.o.Day()
-	s, epoch, err := r.read(ctx)
+	length := r.o.Day()
+	s, unchanged, _, err := r.turn.Read(ctx)
 	if err != nil {
 		return err
 	}
-	today := now.UnixNano() / int64(length)
-	if epoch != r.epoch {
-		r.epoch, r.since = epoch, now
-	}
+	today := r.o.Clock().UnixNano() / int64(length)
 	switch {
 	case s.Day > today || s.Day == today && s.Done:
 		return nil
-	case s.Day == today && now.Sub(r.since) < 2*r.interval():
+	case s.Day == today && unchanged < 2*r.interval():
 		return nil // another gateway works, or has just died
 	case s.Day < today:
 		s = state{Day: today}
 	}
 	s.Runner = r.o.Name
-	if err := r.write(ctx, &s); err != nil {
-		return taken(err)
+	if err := r.turn.Write(ctx, &s); err != nil {
+		return turn.Taken(err)
 	}
 	next, err := r.o.Buckets(s.After)
 	if err != nil {
@@ -117,25 +111,16 @@ func (r *Runner) pass(ctx context.Context) error {
 		}
 		if b == nil {
 			s.Done = true
-			return taken(r.write(ctx, &s))
+			return turn.Taken(r.turn.Write(ctx, &s))
 		}
 		if err := r.bucket(ctx, b, &s, startOf(today, length)); err != nil {
-			return taken(err)
+			return turn.Taken(err)
 		}
 	}
 }
 
 // startOf returns when a day begins.
 func startOf(day int64, length time.Duration) time.Time { return time.Unix(0, day*int64(length)).UTC() }
-
-// taken hides the error of a record that another gateway has changed. That one makes the
-// inventories now.
-func taken(err error) error {
-	if errors.Is(err, fault.Precondition) {
-		return nil
-	}
-	return err
-}
 
 // errPass is the error of a pass that must end. Another pass continues with the same bucket.
 var errPass = errors.New("inventory: a pass ended early")
@@ -161,7 +146,7 @@ func (r *Runner) bucket(ctx context.Context, b *cluster.Bucket, s *state, day ti
 		}
 	}
 	s.After = b.Name
-	return r.write(ctx, s)
+	return r.turn.Write(ctx, s)
 }
 
 // inventory writes one inventory. It works half of the time, so that clients hardly notice.
@@ -185,49 +170,11 @@ func (r *Runner) inventory(ctx context.Context, b *cluster.Bucket, c *Configurat
 			return err
 		}
 		last = page[len(page)-1]
-		if r.o.Clock().Sub(r.changed) > r.interval()/2 { // others must see that this gateway is alive
-			if err := r.write(ctx, s); err != nil {
-				return fmt.Errorf("%w: %w", errPass, err)
-			}
+		if err := r.turn.Keep(ctx, s, r.interval()/2); err != nil {
+			return fmt.Errorf("%w: %w", errPass, err)
 		}
 		if err := pause.For(ctx, time.Since(begin)); err != nil {
 			return err
 		}
 	}
-}
-
-// read returns the record and its epoch. Without a record, both are zero.
-func (r *Runner) read(ctx context.Context) (s state, epoch cluster.Epoch, err error) {
-	ns, err := r.o.Topology.NameServerOfRecord(directory)
-	if err != nil {
-		return s, 0, err
-	}
-	record, err := ns.GetRecord(ctx, recordName)
-	if fault.KindOf(err) == fault.NotFound {
-		return s, 0, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(record.Value, &s)
-	}
-	return s, record.Epoch, err
-}
-
-// write changes the record. It returns fault.Precondition when another gateway has changed it.
-func (r *Runner) write(ctx context.Context, s *state) error {
-	ns, err := r.o.Topology.NameServerOfRecord(directory)
-	if err != nil {
-		return err
-	}
-	value, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
-	change := cluster.RecordChange{Name: recordName, Value: value, Expect: r.epoch}
-	if err := ns.ApplyRecords(ctx, []cluster.RecordChange{change}); err != nil {
-		return err
-	}
-	r.epoch++
-	r.changed = r.o.Clock()
-	r.since = r.changed
-	return nil
 }
