@@ -4,6 +4,8 @@ import (
 	"context"
 	"strings"
 
+	"golang.org/x/sync/errgroup"
+
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -25,7 +27,6 @@ type listed struct {
 	prefixes []string
 	more     bool
 	last     string // the last returned entry or prefix
-	bytes    int    // memory that the entries and prefixes take
 
 	lastVersion cluster.VersionID // of the last entry in a listing of versions, zero after a prefix
 }
@@ -36,7 +37,6 @@ type stream struct {
 	page    cluster.ListPage
 	e, p    int // index of the next of page.Entries and page.Prefixes
 	started bool
-	err     error
 }
 
 func (s *stream) empty() bool { return s.e == len(s.page.Entries) && s.p == len(s.page.Prefixes) }
@@ -48,8 +48,35 @@ func (s *stream) stopped() bool {
 		(p == 0 || s.page.Prefixes[p-1] < s.page.Next)
 }
 
-// full reports whether a page of n items may not have more.
-func (l *listed) full(n, limit int) bool { return n == limit || l.bytes > cluster.MaxListedBytes }
+// pageSize says how much is on a page.
+type pageSize struct {
+	limit        int // of items
+	items, bytes int
+}
+
+func (p *pageSize) add(bytes int) {
+	p.items++
+	p.bytes += bytes
+}
+
+// full reports whether the page may not have more items.
+func (p *pageSize) full() bool { return p.items >= p.limit || p.bytes > cluster.MaxListedBytes }
+
+// wanted returns how many items to ask a name server for. One server has all names of a directory.
+// So the names of a bucket with many directories are spread over all servers, and those of a bucket
+// without directories are on one. Each is asked for one of so many equal shares of what probably
+// fits, and for a few more items. When that was not enough, shares is 2. After a full page, one
+// item shows that there is more.
+func (p *pageSize) wanted(shares int) int {
+	if p.full() {
+		return 1
+	}
+	left := p.limit - p.items
+	if p.bytes > 0 {
+		left = min(left, (cluster.MaxListedBytes-p.bytes)*p.items/p.bytes+1)
+	}
+	return min(left/shares+16, left+1, maxListKeys)
+}
 
 // markerAt returns the marker for a page that ends where a name server stopped. A common prefix
 // that is on the page is not open any more.
@@ -74,17 +101,17 @@ func (s *stream) head() (name string, prefix bool) {
 
 // fill reads the next page: at most limit items after r.After and after all that were already
 // returned.
-func (s *stream) fill(ctx context.Context, r cluster.ListRequest, last string, limit int) {
+func (s *stream) fill(ctx context.Context, r cluster.ListRequest, last string, limit int) (err error) {
 	if s.started {
 		r.After = max(s.page.Next, last)
 	}
 	r.Limit, r.Slots = limit, s.share.Slots
 	s.started, s.e, s.p = true, 0, 0
-	s.page, s.err = s.share.List(ctx, r)
-	if s.err == nil && s.empty() && s.page.More && r.KeyOf(s.page.Next) <= r.KeyOf(r.After) {
-		s.err = fault.New(
-			fault.Internal, "a name server lists nothing after %q and reports that there is more", r.After)
+	s.page, err = s.share.List(ctx, r)
+	if err == nil && s.empty() && s.page.More && r.KeyOf(s.page.Next) <= r.KeyOf(r.After) {
+		err = errNoProgress(r.After)
 	}
+	return err
 }
 
 // ready drops items that were already returned, and fills the buffer unless the stream is at its
@@ -105,8 +132,8 @@ func (s *stream) ready(ctx context.Context, r cluster.ListRequest, last string, 
 		if !s.empty() || s.stopped() || !s.page.More {
 			return nil
 		}
-		if s.fill(ctx, r, last, limit); s.err != nil {
-			return s.err
+		if err := s.fill(ctx, r, last, limit); err != nil {
+			return err
 		}
 	}
 }
@@ -152,19 +179,21 @@ func listFrom(ctx context.Context, shares []cluster.Share, r cluster.ListRequest
 	for i := range streams {
 		streams[i].share = shares[i]
 	}
-	// One server has all names of a directory. So the names of a bucket with many directories are
-	// spread over all servers, and those of a bucket without directories are on one. Ask each
-	// server for an equal share and a few more, and ask again when that was not enough.
-	if err := fillAll(ctx, streams, r, r.Limit/len(streams)+16); err != nil {
+	size := pageSize{limit: r.Limit}
+	first := size.wanted(len(streams))
+	err := inParallel(ctx, len(streams), func(ctx context.Context, i int) error {
+		return streams[i].fill(ctx, r, "", first)
+	})
+	if err != nil {
 		return listed{}, err
 	}
-	for n := 0; ; n++ {
+	for {
 		least := -1
 		var name, end string // end: the first marker at which a name server stopped
 		var prefix bool
 		for i := range streams {
 			s := &streams[i]
-			if err := s.ready(ctx, r, out.last, (r.Limit-n)/2+16); err != nil {
+			if err := s.ready(ctx, r, out.last, size.wanted(2)); err != nil {
 				return listed{}, err
 			}
 			if s.empty() {
@@ -178,7 +207,7 @@ func listFrom(ctx context.Context, shares []cluster.Share, r cluster.ListRequest
 			}
 		}
 		if end != "" && (least < 0 || r.KeyOf(end) < name) {
-			if out.more = true; !out.full(n, r.Limit) {
+			if out.more = true; !size.full() {
 				out.last = out.markerAt(&r, end)
 			}
 			return out, nil
@@ -186,42 +215,36 @@ func listFrom(ctx context.Context, shares []cluster.Share, r cluster.ListRequest
 		if least < 0 {
 			return out, nil
 		}
-		if out.full(n, r.Limit) {
+		if size.full() {
 			out.more = true
 			return out, nil
 		}
 		s := &streams[least]
 		if prefix {
 			out.prefixes = append(out.prefixes, name)
-			out.bytes += len(name)
+			size.add(len(name))
 			s.p++
 		} else {
 			e := &s.page.Entries[s.e]
 			out.entries = append(out.entries, e)
-			out.bytes += e.ListedBytes()
+			size.add(e.ListedBytes())
 			s.e++
 		}
 		out.last = name
 	}
 }
 
-// fillAll fills all streams in parallel.
-func fillAll(ctx context.Context, streams []stream, r cluster.ListRequest, limit int) error {
-	done := make(chan struct{}, len(streams))
-	for i := range streams[1:] {
-		go func() {
-			streams[i+1].fill(ctx, r, "", limit)
-			done <- struct{}{}
-		}()
+// inParallel calls fn for each of n name servers at the same time.
+func inParallel(ctx context.Context, n int, fn func(ctx context.Context, i int) error) error {
+	work, ctx := errgroup.WithContext(ctx)
+	for i := range n {
+		work.Go(func() error { return fn(ctx, i) })
 	}
-	streams[0].fill(ctx, r, "", limit)
-	for range streams[1:] {
-		<-done
-	}
-	for i := range streams {
-		if streams[i].err != nil {
-			return streams[i].err
-		}
-	}
-	return nil
+	return work.Wait()
+}
+
+// errNoProgress is the error of a name server that returns an empty page, and a marker that is not
+// after the last one.
+func errNoProgress(after string) error {
+	return fault.New(fault.Internal, "a name server lists nothing after %q and reports that there is more", after)
 }

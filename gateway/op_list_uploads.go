@@ -2,21 +2,12 @@ package gateway
 
 import (
 	"context"
-	"slices"
-	"strings"
 
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
 
-// uploadItem is an upload or a common prefix in a merged listing.
-type uploadItem struct {
-	name   string // key, or common prefix when upload is nil
-	upload *cluster.Upload
-}
-
-// listMultipartUploads answers ListMultipartUploads. It merges one page of each name server by key.
-// All uploads of a key come from one server, in its order.
+// listMultipartUploads answers ListMultipartUploads.
 func (g *Gateway) listMultipartUploads(c *call) error {
 	q := c.query
 	result := s3.ListUploadsResult{
@@ -42,39 +33,12 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 	if result.MaxUploads == 0 {
 		return c.replyXML(result.Write)
 	}
-	// One page of each server is enough: a server with more uploads has already returned
-	// MaxUploads.
-	ctx := c.r.Context()
-	pages, err := eachShares(ctx, g.topology, r.Bucket, func(all []cluster.Share) ([]cluster.UploadPage, error) {
-		return uploadPages(ctx, all, r)
-	})
+	page, err := g.listUploads(c.r.Context(), r)
 	if err != nil {
 		return err
 	}
-	var items []uploadItem
-	more := false
-	for _, page := range pages {
-		more = more || page.More
-		for i := range page.Uploads {
-			items = append(items, uploadItem{page.Uploads[i].Key, &page.Uploads[i]})
-		}
-		for _, p := range page.Prefixes {
-			items = append(items, uploadItem{p, nil})
-		}
-	}
-	slices.SortStableFunc(items, func(a, b uploadItem) int { return strings.Compare(a.name, b.name) })
-	items = slices.CompactFunc(items, func(a, b uploadItem) bool {
-		return a.name == b.name && a.upload == nil && b.upload == nil
-	})
-	if len(items) > result.MaxUploads {
-		items, more = items[:result.MaxUploads], true
-	}
-	for _, it := range items {
-		if it.upload == nil {
-			result.Prefixes = append(result.Prefixes, it.name)
-			continue
-		}
-		u := it.upload
+	result.Prefixes = page.prefixes
+	for _, u := range page.rows {
 		result.Uploads = append(result.Uploads, s3.ListedUpload{
 			Key: u.Key, UploadID: u.ID.String(), Initiated: u.Initiated,
 			Initiator: shownUser(u.Owner), Owner: shownUser(c.settings.ObjectOwner(u.Template.Owner, u.Initiated)),
@@ -83,25 +47,45 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 			ChecksumType: checksumType(u.Template.Checksum),
 		})
 	}
-	if more && len(items) > 0 {
-		last := items[len(items)-1]
-		result.Truncated, result.NextKeyMarker = true, last.name
-		if last.upload != nil {
-			result.NextUploadID = last.upload.ID.String()
+	if page.more {
+		result.Truncated, result.NextKeyMarker = true, page.last
+		if n := len(page.rows); n > 0 && page.last != page.passed {
+			result.NextUploadID = page.rows[n-1].ID.String()
 		}
 	}
 	return c.replyXML(result.Write)
 }
 
-// uploadPages returns one page of each name server.
-func uploadPages(ctx context.Context, shares []cluster.Share, r cluster.ListUploadsRequest) (
-	pages []cluster.UploadPage, err error) {
-	pages = make([]cluster.UploadPage, len(shares))
-	for i, share := range shares {
-		r.Slots = share.Slots
-		if pages[i], err = share.ListUploads(ctx, r); err != nil {
-			return nil, err
+// listUploads returns the first r.Limit uploads and prefixes of a bucket. r.Limit must be at least
+// 1.
+func (g *Gateway) listUploads(ctx context.Context, r cluster.ListUploadsRequest) (mergedRows[cluster.Upload], error) {
+	type merged = mergedRows[cluster.Upload]
+	return eachShares(ctx, g.topology, r.Bucket, func(shares []cluster.Share) (merged, error) {
+		streams := make([]rowStream[cluster.Upload], len(shares))
+		for i, share := range shares {
+			streams[i] = rowStream[cluster.Upload]{
+				read: uploadPages(share, r),
+				key:  func(u *cluster.Upload) string { return u.Key },
+				size: func(u *cluster.Upload) int { return len(u.Key) + u.Template.ListedBytes() },
+			}
 		}
+		return mergeRows(ctx, streams, r.Limit)
+	})
+}
+
+// uploadPages reads the uploads of a name server page by page.
+func uploadPages(share cluster.Share, r cluster.ListUploadsRequest) func(context.Context, string, int) (
+	rowPage[cluster.Upload], error) {
+	return func(ctx context.Context, passed string, limit int) (rowPage[cluster.Upload], error) {
+		if passed > r.KeyMarker {
+			r.KeyMarker, r.UploadMarker = passed, cluster.UploadID{}
+		}
+		r.Limit, r.Slots = limit, share.Slots
+		page, err := share.ListUploads(ctx, r)
+		if err == nil && page.More && len(page.Uploads)+len(page.Prefixes) == 0 {
+			err = errNoProgress(r.KeyMarker)
+		}
+		r.KeyMarker, r.UploadMarker = page.NextKey, page.NextUpload
+		return rowPage[cluster.Upload]{page.Uploads, page.Prefixes, page.More}, err
 	}
-	return pages, nil
 }

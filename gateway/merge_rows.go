@@ -1,0 +1,124 @@
+package gateway
+
+import (
+	"context"
+
+	"ostor/internal/cluster"
+)
+
+// Listings of versions and of uploads are merged like those of objects (merge.go), with one
+// difference. A key can have several rows, which all come from one server. So a row with the same
+// key as the last one must not be dropped. Only common prefixes come from several servers.
+
+// row is a version or an upload.
+type row interface{ cluster.Entry | cluster.Upload }
+
+// rowPage is a page of a name server.
+type rowPage[T row] struct {
+	rows     []T
+	prefixes []string
+	more     bool
+}
+
+// rowStream is the part of a listing that one name server has.
+type rowStream[T row] struct {
+	// read returns the next page, with at most limit items. passed is the last common prefix that
+	// was returned: everything below it is done.
+	read func(ctx context.Context, passed string, limit int) (rowPage[T], error)
+	key  func(*T) string
+	size func(*T) int // memory that a row takes
+
+	page    rowPage[T]
+	r, p    int // index of the next of page.rows and page.prefixes
+	started bool
+}
+
+func (s *rowStream[T]) empty() bool { return s.r == len(s.page.rows) && s.p == len(s.page.prefixes) }
+
+// head returns the next name of the stream, which must not be empty, and whether it is a prefix.
+func (s *rowStream[T]) head() (name string, prefix bool) {
+	if s.p < len(s.page.prefixes) {
+		if s.r == len(s.page.rows) || s.page.prefixes[s.p] < s.key(&s.page.rows[s.r]) {
+			return s.page.prefixes[s.p], true
+		}
+	}
+	return s.key(&s.page.rows[s.r]), false
+}
+
+// ready drops the last returned common prefix, and reads pages until there is an item, or none is
+// left.
+func (s *rowStream[T]) ready(ctx context.Context, passed string, limit int) (err error) {
+	for {
+		for passed != "" && s.p < len(s.page.prefixes) && s.page.prefixes[s.p] <= passed {
+			s.p++
+		}
+		if !s.empty() || s.started && !s.page.more {
+			return nil
+		}
+		if s.page, err = s.read(ctx, passed, limit); err != nil {
+			return err
+		}
+		s.started, s.r, s.p = true, 0, 0
+	}
+}
+
+// mergedRows is a page of merged results, in order. The rows point into the pages of the name
+// servers.
+type mergedRows[T row] struct {
+	rows     []*T
+	prefixes []string
+	more     bool
+	last     string // the last returned key or prefix
+	passed   string // the last returned prefix
+	size     pageSize
+}
+
+// mergeRows returns the first limit items of all streams.
+func mergeRows[T row](ctx context.Context, streams []rowStream[T], limit int) (out mergedRows[T], err error) {
+	out.rows, out.size.limit = make([]*T, 0, min(limit, maxListKeys)), limit
+	first := out.size.wanted(len(streams))
+	if len(streams) > 1 {
+		err := inParallel(ctx, len(streams), func(ctx context.Context, i int) error {
+			return streams[i].ready(ctx, "", first)
+		})
+		if err != nil {
+			return out, err
+		}
+	}
+	for {
+		if s := &streams[0]; len(streams) == 1 && out.size.full() && s.empty() {
+			out.more = s.page.more
+			return out, nil
+		}
+		next := out.size.wanted(min(len(streams), 2))
+		var least *rowStream[T]
+		var name string
+		var prefix bool
+		for i := range streams {
+			s := &streams[i]
+			if err := s.ready(ctx, out.passed, next); err != nil {
+				return out, err
+			}
+			if s.empty() {
+				continue
+			}
+			if head, isPrefix := s.head(); least == nil || head < name {
+				least, name, prefix = s, head, isPrefix
+			}
+		}
+		if out.more = least != nil && out.size.full(); least == nil || out.more {
+			return out, nil
+		}
+		out.last = name
+		if prefix {
+			out.prefixes, out.passed = append(out.prefixes, name), name
+			out.size.add(len(name))
+			least.p++
+			continue
+		}
+		r := &least.page.rows[least.r]
+		out.rows = append(out.rows, r)
+		out.size.add(least.size(r))
+		least.r++
+	}
+}

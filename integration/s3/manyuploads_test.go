@@ -1,0 +1,71 @@
+package s3
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/internal/cluster"
+)
+
+// bucketOn creates a bucket whose keys are on so many of two name servers. That depends on its id,
+// which the gateway chooses. So this takes the record of another bucket, and changes the id.
+func (s *site) bucketOn(servers int, name string) {
+	s.t.Helper()
+	find := func(name string) cluster.NameServer {
+		ns, err := s.topology.NameServerOfBucket(name)
+		s.must(err)
+		return ns
+	}
+	s.bucket("like-" + name)
+	b, err := find("like-"+name).GetBucket(s.t.Context(), "like-"+name)
+	s.must(err)
+	b.Name, b.Epoch = name, 0
+	for n := 0; n != servers; { // one id of 33 is on both
+		b.ID = cluster.BucketID(cluster.RandomID())
+		shares, err := s.topology.Shares(b.ID)
+		s.must(err)
+		n = len(shares)
+	}
+	_, err = find(name).CreateBucket(s.t.Context(), b)
+	s.must(err)
+}
+
+// startUpload returns a function for fill that begins an upload without parts.
+func (s *site) startUpload(keys cluster.Keys, b cluster.BucketID, key string) error {
+	return keys.CreateUpload(s.t.Context(), b, cluster.Upload{ID: cluster.UploadID(cluster.NewObjectID()), Key: key,
+		Owner: s.alice.ID, Initiated: time.Now()})
+}
+
+// TestManyLongUploads lists uploads with so long keys that the pages of name servers end early. The
+// first name server has all uploads of the first directory, and the other one can be far ahead.
+func TestManyLongUploads(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 2, 1)
+	s.bucketOn(2, "long")
+	const total = 2000
+	s.fill("long", total, func(i int) string {
+		return fmt.Sprintf("%04d/%s", i%40, strings.Repeat("x", 900)+fmt.Sprintf("%04d", i))
+	}, s.startUpload)
+	for _, limit := range []int{1000, 300} {
+		seen, pages := map[string]bool{}, 0
+		first := fmt.Sprintf("/long?uploads&max-uploads=%d", limit)
+		for target, more := first, true; more; pages++ {
+			got := s.want(200, "", ask{method: "GET", target: target})
+			for _, part := range strings.Split(got.body, "<Upload>")[1:] {
+				key, _, _ := strings.Cut(strings.SplitN(part, "<Key>", 2)[1], "</Key>")
+				if seen[key] {
+					t.Fatalf("%.20s... is listed twice", key)
+				}
+				seen[key] = true
+			}
+			more = got.between("IsTruncated") == "true"
+			target = first + "&key-marker=" + got.between("NextKeyMarker") +
+				"&upload-id-marker=" + got.between("NextUploadIdMarker")
+		}
+		if len(seen) != total || pages > total/300+3 {
+			t.Errorf("%d uploads are listed on %d pages of %d, want %d", len(seen), pages, limit, total)
+		}
+	}
+}
