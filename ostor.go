@@ -71,6 +71,7 @@ type Server struct {
 	gateway  *daemon.Gateway
 	metrics  *daemon.Metrics
 	untune   func() // ends TuneRuntime
+	untrace  func() // sends the last traces
 
 	running   context.Context // ends when Shutdown begins
 	stop      context.CancelFunc
@@ -104,7 +105,7 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if err := env.Probe(ctx); err != nil {
 		return nil, err
 	}
-	s = &Server{env: env, untune: func() {}}
+	s = &Server{env: env, untune: func() {}, untrace: func() {}}
 	s.running, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	defer func() {
 		if err != nil {
@@ -120,6 +121,7 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if err != nil {
 		return s, fault.Wrap(fault.Invalid, err, "listen for S3; choose another address with --listen")
 	}
+	s.untrace = env.Trace("ostor", l.Addr().String())
 	defer func() {
 		if err != nil {
 			_ = l.Close()
@@ -296,6 +298,7 @@ func (s *Server) Shutdown(ctx context.Context) (err error) {
 	}
 	err = errors.Join(err, daemon.StopAll(ctx, s.services), s.env.DropOwned(ctx), s.metrics.Close())
 	s.untune()
+	s.untrace()
 	if err != nil {
 		s.env.Log.Warn("stopped with errors", logkey.Error, err)
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/gateway/s3"
 )
 
 // withParams appends the parameters "name", "value" and so on to a path. Empty values are left out.
@@ -95,7 +97,7 @@ func (p *folderPage) Title() string {
 	if p.Prefix == "" {
 		return p.Bucket
 	}
-	return shown(path.Base(p.Prefix))
+	return s3.Shown(path.Base(p.Prefix))
 }
 
 // iconOf returns the icon of a row.
@@ -277,7 +279,7 @@ func (v *visit) deleteObjects() error {
 	}
 	d.Deleted += int64(len(keys))
 	if len(d.Keys) > 0 {
-		return v.show("deleting", "buckets", "Deleting", d)
+		return v.showWork("deleting", d)
 	}
 	return v.done(bucketURL(d.Bucket, "", "prefix", d.Prefix), plural(d.Deleted, "object")+" deleted.")
 }
@@ -315,7 +317,7 @@ func (v *visit) deleteObjectIDs(ids []types.ObjectIdentifier) error {
 	if n := len(out.Errors); n > 0 {
 		e := &out.Errors[0]
 		return &problem{http.StatusConflict, plural(int64(n), "object") + " could not be deleted",
-			"The first is " + shown(aws.ToString(e.Key)) + ": " + aws.ToString(e.Message)}
+			"The first is " + s3.Shown(aws.ToString(e.Key)) + ": " + aws.ToString(e.Message)}
 	}
 	return nil
 }

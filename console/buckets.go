@@ -1,30 +1,26 @@
 package console
 
 import (
+	"encoding/xml"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-
-	"ostor/gateway/admin"
 )
 
 // bucketsPage is the content of the first page.
 type bucketsPage struct {
-	Buckets []bucketRow
+	Buckets []ownBucket
 	Prefix  string
 	Next    string // URL of the next rows
-	Usage   bool   // the rows have sizes
 	Denied  bool   // the visitor may not list buckets
-}
 
-type bucketRow struct {
-	Name    string
-	Created time.Time
-	Usage   *admin.Usage // nil = not known
+	Quota, Total int64 // bytes; Quota 0 = no limit, or not known
+	Part         int64 // percent of the quota that is used
 }
 
 const bucketRows = 200
@@ -32,14 +28,7 @@ const bucketRows = 200
 func (v *visit) listBuckets() error {
 	q := v.r.URL.Query()
 	p := &bucketsPage{Prefix: q.Get("prefix")}
-	in := &awss3.ListBucketsInput{MaxBuckets: aws.Int32(bucketRows)}
-	if p.Prefix != "" {
-		in.Prefix = &p.Prefix
-	}
-	if after := q.Get("after"); after != "" {
-		in.ContinuationToken = &after
-	}
-	out, err := v.s3().ListBuckets(v.r.Context(), in)
+	own, err := v.ownBuckets(p.Prefix, q.Get("after"))
 	switch {
 	case isCode(err, "AccessDenied"):
 		p.Denied = true
@@ -47,14 +36,11 @@ func (v *visit) listBuckets() error {
 	case err != nil:
 		return err
 	}
-	usage := v.usageOfBuckets(p.Prefix, out.Buckets)
-	for i := range out.Buckets {
-		b := &out.Buckets[i]
-		p.Buckets = append(p.Buckets, bucketRow{*b.Name, aws.ToTime(b.CreationDate), usage[*b.Name]})
-		p.Usage = p.Usage || usage[*b.Name] != nil
-	}
-	if next := aws.ToString(out.ContinuationToken); next != "" {
-		p.Next = withParams("/", "prefix", p.Prefix, "after", next)
+	p.Buckets = own.Buckets
+	if own.Next != "" {
+		p.Next = withParams("/", "prefix", p.Prefix, "after", own.Next)
+	} else if p.Prefix == "" && !q.Has("after") && own.Quota > 0 { // these are all buckets
+		p.Quota, p.Total, p.Part = own.Quota, own.Total, min(100, own.Total*100/own.Quota)
 	}
 	if v.isPart() {
 		return v.fragment("buckets", "rows", p)
@@ -62,28 +48,48 @@ func (v *visit) listBuckets() error {
 	return v.show("buckets", "buckets", "Buckets", p)
 }
 
-// usageOfBuckets returns what the buckets of a page use. Only system users may ask for that.
-func (v *visit) usageOfBuckets(prefix string, page []types.Bucket) map[string]*admin.Usage {
-	all := map[string]*admin.Usage{}
-	if !v.who.System || len(page) == 0 {
-		return all
+// ownBuckets is the reply of GetUsage.
+type ownBuckets struct {
+	Quota   int64       `xml:"Summary>QuotaMaxBytes"` // 0 = no limit
+	Total   int64       `xml:"Summary>TotalBytes"`    // of the buckets below
+	Buckets []ownBucket `xml:"CapacityUsed>User>Buckets>Entry"`
+	Next    string      `xml:"ContinuationToken"` // "" = these are the last ones
+}
+
+type ownBucket struct {
+	Name           string    `xml:"Bucket"`
+	Created        time.Time `xml:"CreationDate"`
+	Bytes, Objects *int64    // nil = not known
+}
+
+// ownBuckets returns a page of the visitor's buckets. When GetUsage fails, it asks ListBuckets,
+// which needs no figures of the name servers. Then the buckets have no sizes.
+func (v *visit) ownBuckets(prefix, token string) (own ownBuckets, err error) {
+	r, err := http.NewRequestWithContext(v.r.Context(), http.MethodGet, withParams("/", "usage", "1",
+		"max-buckets", strconv.Itoa(bucketRows), "prefix", prefix, "continuation-token", token), http.NoBody)
+	if err != nil {
+		return own, err
 	}
-	last := *page[len(page)-1].Name
-	after := ""
-	for {
-		var list admin.BucketPage
-		err := v.manage("GET", withParams("/buckets", "owner", idText(v.who.UserID), "prefix", prefix,
-			"after", after, "limit", "1000"), nil, &list)
-		if err != nil {
-			return all // the page is useful without sizes
-		}
-		for _, b := range list.Buckets {
-			all[b.Name] = b.Usage
-		}
-		if after = list.Next; after == "" || after >= last {
-			return all
-		}
+	reply, err := v.send(r)
+	if err != nil {
+		return own, err
 	}
+	defer func() { _ = reply.Body.Close() }() // it is in memory
+	if reply.StatusCode == http.StatusOK {
+		return own, xml.NewDecoder(reply.Body).Decode(&own)
+	}
+	in := &awss3.ListBucketsInput{MaxBuckets: aws.Int32(bucketRows), Prefix: orNil(prefix),
+		ContinuationToken: orNil(token)}
+	out, err := v.s3().ListBuckets(v.r.Context(), in)
+	if err != nil {
+		return own, err
+	}
+	for i := range out.Buckets {
+		b := &out.Buckets[i]
+		own.Buckets = append(own.Buckets, ownBucket{Name: aws.ToString(b.Name), Created: aws.ToTime(b.CreationDate)})
+	}
+	own.Next = aws.ToString(out.ContinuationToken)
+	return own, nil
 }
 
 // isPart reports whether htmx asks for a part of a page.
@@ -100,6 +106,10 @@ func (v *visit) createBucket() error {
 	}
 	if v.r.PostFormValue("lock") != "" {
 		in.ObjectLockEnabledForBucket = aws.Bool(true)
+	}
+	// CreateBucket accepts the name of a bucket that the visitor has already, and changes nothing.
+	if _, err := v.s3().HeadBucket(v.r.Context(), &awss3.HeadBucketInput{Bucket: &name}); err == nil {
+		return &problem{http.StatusConflict, "There is already a bucket " + name, "Choose another name."}
 	}
 	if _, err := v.s3().CreateBucket(v.r.Context(), in); err != nil {
 		return err

@@ -39,14 +39,20 @@ type Console struct {
 	Options
 	mux     *http.ServeMux
 	protect *http.CrossOriginProtection
+	logins  chan struct{} // has a place for each login that is checked at the same time
 }
+
+// parallelLogins is small, because anybody can send logins. The others wait, and delay no request
+// of S3.
+const parallelLogins = 1
 
 // New returns a Console.
 func New(o Options) *Console {
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
-	c := &Console{Options: o, mux: http.NewServeMux(), protect: http.NewCrossOriginProtection()}
+	c := &Console{Options: o, mux: http.NewServeMux(), protect: http.NewCrossOriginProtection(),
+		logins: make(chan struct{}, parallelLogins)}
 	c.mux.Handle("GET /static/", staticFiles())
 	c.mux.HandleFunc("GET /login", c.showLogin)
 	c.mux.HandleFunc("POST /login", c.login)
@@ -59,6 +65,7 @@ func New(o Options) *Console {
 
 // routes are the pages for visitors with a session.
 var routes = map[string]func(*visit) error{
+	"GET /":                                  (*visit).noPage,
 	"GET /{$}":                               (*visit).listBuckets,
 	"POST /buckets":                          (*visit).createBucket,
 	"GET /buckets/{bucket}":                  (*visit).browse,
@@ -71,6 +78,7 @@ var routes = map[string]func(*visit) error{
 	"POST /buckets/{bucket}/upload/abort":    (*visit).abortUpload,
 	"GET /buckets/{bucket}/object":           (*visit).showObject,
 	"GET /buckets/{bucket}/download":         (*visit).download,
+	"GET /buckets/{bucket}/zip":              (*visit).downloadFolder,
 	"POST /buckets/{bucket}/share":           (*visit).share,
 	"POST /buckets/{bucket}/object":          (*visit).changeObject,
 	"GET /buckets/{bucket}/settings":         (*visit).showSettings,
@@ -83,6 +91,8 @@ var routes = map[string]func(*visit) error{
 	"GET /admin/groups":          (*visit).listGroups,
 	"GET /admin/groups/{group}":  (*visit).showGroup,
 	"POST /admin/groups/{group}": (*visit).changeGroup,
+	"GET /admin/events":          (*visit).listTargets,
+	"POST /admin/events":         (*visit).changeTargets,
 	"GET /admin":                 (*visit).showCluster,
 	"GET /admin/usage":           (*visit).showUsage,
 	"GET /admin/users.csv":       (*visit).usageOfUsers,
@@ -106,7 +116,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cache-Control", "no-store") // static files change it
 	if err := c.protect.Check(r); err != nil {
 		c.showProblem(w, r, &problem{http.StatusForbidden, "This request came from another website",
-			"Open the console in a new tab, and try again there."})
+			"Open the console in a new tab, and try again there."}, nil)
 		return
 	}
 	c.mux.ServeHTTP(w, r)
@@ -132,25 +142,45 @@ func (c *Console) serveUpload(w http.ResponseWriter, r *http.Request) {
 	c.Gateway.ServeHTTP(w, r)
 }
 
-// visit answers a request of a visitor with a session. Others get the login page.
+// visitorHeader names the user for whom a page was made. The script of the console sends it.
+const visitorHeader = "X-Visitor"
+
+// visit answers a request of a visitor with a session. Others get the login page. But a page that
+// is open stays as it is, with the text that somebody typed into its forms.
 func (c *Console) visit(w http.ResponseWriter, r *http.Request, h func(*visit) error) {
 	who, err := c.session(r)
 	if err != nil {
 		if !errors.Is(err, errNoSession) {
-			c.showProblem(w, r, problemOf(err))
+			c.showProblem(w, r, problemOf(err), nil)
+			return
+		}
+		if staysOpen(r) {
+			c.showProblem(w, r, signedOut, nil)
 			return
 		}
 		c.redirect(w, r, loginURL(r))
 		return
 	}
 	v := &visit{Console: c, w: w, r: r, who: who}
+	if page := r.Header.Get(visitorHeader); page != "" && page != v.self() && staysOpen(r) {
+		c.showProblem(w, r, &problem{http.StatusConflict, "You are now signed in as " + v.email(),
+			"This page belongs to another user. Load it again, or sign in as that user in a new tab."}, nil)
+		return
+	}
 	if err := h(v); err != nil {
 		p := problemOf(err)
 		if p.Status >= http.StatusInternalServerError {
 			c.Logger.Error("console: cannot answer a request", "path", r.URL.Path, logkey.Error, err)
 		}
-		c.showProblem(w, r, p)
+		c.showProblem(w, r, p, v)
 	}
+}
+
+var signedOut = &problem{http.StatusUnauthorized, "You are signed out",
+	"This page keeps what you typed. Sign in in a new tab, then come back and try again."}
+
+func (v *visit) noPage() error {
+	return &problem{http.StatusNotFound, "This page does not exist", "Check the address."}
 }
 
 // redirect sends the browser to another page. htmx would follow a redirect itself and replace the

@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"archive/zip"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/cookiejar"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"regexp"
@@ -120,9 +122,11 @@ func (b *browser) must(want, path string, pairs ...string) string {
 }
 
 // client returns an S3 client of the administrator.
-func client() *s3.Client {
+func client() *s3.Client { return clientOf(server.AccessKey, server.SecretKey) }
+
+func clientOf(access, secret string) *s3.Client {
 	return s3.New(s3.Options{BaseEndpoint: &server.Endpoint, UsePathStyle: true, Region: "us-east-1",
-		Credentials: credentials.NewStaticCredentialsProvider(server.AccessKey, server.SecretKey, "")})
+		Credentials: credentials.NewStaticCredentialsProvider(access, secret, "")})
 }
 
 func put(t *testing.T, bucket, key, text string) {
@@ -256,6 +260,7 @@ func TestRights(t *testing.T) {
 		t.Errorf("a customer sees\n%s", page)
 	}
 	for _, path := range []string{"/admin/users", "/admin/groups", "/admin/usage", "/admin", "/admin/audit",
+		"/admin/events",
 		"/admin/settings",
 		"/buckets/rights-private", "/buckets/rights-private/object?key=a.txt"} {
 		if status, page := customer.get(path); status != http.StatusForbidden || strings.Contains(page, "secret text") {
@@ -273,6 +278,93 @@ func TestRights(t *testing.T) {
 	}
 	if status, _ := admin.get("/buckets/rights-private/object?key=a.txt"); status != http.StatusOK {
 		t.Errorf("the object is gone: %d", status)
+	}
+}
+
+// TestOpenPage checks that a page with a form stays open when the form fails. Otherwise people lose
+// what they typed.
+func TestOpenPage(t *testing.T) {
+	t.Parallel()
+	admin := asAdmin(t)
+	admin.must("created", "/buckets", "name", "open-page")
+	_, page := admin.get("/")
+	visitor := regexp.MustCompile(`data-visitor="([^"]+)"`).FindStringSubmatch(page)
+	access, secret := newUser(t, admin, "email", "other-tab@example.com")
+	for _, test := range []struct {
+		who    *browser
+		status int
+		text   string
+	}{
+		{admin, http.StatusConflict, "There is already a bucket open-page"},
+		{newBrowser(t), http.StatusUnauthorized, "You are signed out"},
+		{signedIn(t, access, secret), http.StatusConflict, "You are now signed in as other-tab@example.com"},
+	} {
+		status, h, page := test.who.send("POST", "/buckets", "application/x-www-form-urlencoded", "name=open-page",
+			"HX-Request", "true", "HX-Boosted", "true", "X-Visitor", visitor[1])
+		if status != test.status || !strings.Contains(page, test.text) || strings.Contains(page, "<html") ||
+			h.Get("HX-Retarget") != "#alerts" || h.Get("HX-Push-Url") != "false" {
+			t.Errorf("want a message %q: got %d, %v\n%s", test.text, status, h, page)
+		}
+	}
+	status, page := admin.get("/no-such-page")
+	if status != http.StatusNotFound || !strings.Contains(page, "Sign out") {
+		t.Errorf("a page that does not exist: got %d\n%s", status, page)
+	}
+}
+
+// TestManyBuckets lists the buckets of somebody with more than one page of them, with one request
+// to the name servers for each page.
+func TestManyBuckets(t *testing.T) {
+	t.Parallel()
+	access, secret := newUser(t, asAdmin(t), "email", "many-buckets@example.com")
+	const number = 450
+	for i := range number {
+		name := fmt.Sprintf("many-buckets-%03d", i)
+		_, err := clientOf(access, secret).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &name})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	b := signedIn(t, access, secret)
+	found, next := 0, "/"
+	for pages := 1; next != ""; pages++ {
+		_, page := b.get(next)
+		found += strings.Count(page, `href="/buckets/many-buckets-`) / 2 // the bucket and its settings
+		if more := regexp.MustCompile(`hx-get="(/\?after=[^"]+)"`).FindStringSubmatch(page); more != nil {
+			next = html.UnescapeString(more[1])
+		} else if next = ""; pages != 3 {
+			t.Errorf("there are %d pages", pages)
+		}
+	}
+	if found != number {
+		t.Errorf("the pages have %d buckets", found)
+	}
+	if _, page := b.get("/?prefix=many-buckets-44"); strings.Count(page, "many-buckets-44") < 10 ||
+		strings.Contains(page, "many-buckets-43") {
+		t.Errorf("the search found\n%s", page)
+	}
+}
+
+// TestOwnSizes checks that a customer sees how much his buckets and he himself may store.
+func TestOwnSizes(t *testing.T) {
+	t.Parallel()
+	admin := asAdmin(t)
+	access, secret := newUser(t, admin, "email", "sizes@example.com")
+	_, found := admin.get("/admin/users?email=sizes@example.com")
+	admin.must(`value="0.00001"`, regexp.MustCompile(`/admin/users/[0-9a-f]{16}`).FindString(found),
+		"do", "limits", "quotaBytes", "0.00001")
+	customer, bucket := signedIn(t, access, secret), "own-sizes"
+	customer.must("created", "/buckets", "name", bucket)
+	if _, err := clientOf(access, secret).PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket,
+		Key: aws.String("a"), Body: strings.NewReader(strings.Repeat("x", 2500))}); err != nil {
+		t.Fatal(err)
+	}
+	_, page := customer.get("/")
+	for _, want := range []string{`<td class="num wide">1</td>`, `<td class="num">2.5 kB</td>`,
+		"2.5 kB of 10.0 kB used", `value="25"`} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the first page has no %s:\n%s", want, page)
+		}
 	}
 }
 
@@ -387,6 +479,45 @@ func TestUpload(t *testing.T) {
 	}
 }
 
+// TestDownloadFolder downloads a folder as a ZIP file. It has an object of several parts, and one
+// with a name that leads out of the folder.
+func TestDownloadFolder(t *testing.T) {
+	t.Parallel()
+	admin := asAdmin(t)
+	admin.must("created", "/buckets", "name", "zipped")
+	large := strings.Repeat("0123456789", 900_000)
+	want := map[string]string{"b/large": large, "b/c/é": "small", "b/_/_/passwd": "no", "b/empty/": ""}
+	for key, text := range map[string]string{"a/b/large": large, "a/b/c/é": "small", "a/b/../../passwd": "no",
+		"a/b/empty/": "", "a/other": "x"} {
+		put(t, "zipped", key, text)
+	}
+	status, header, body := admin.send("GET", "/buckets/zipped/zip?prefix=a/b/", "", "")
+	if status != http.StatusOK || header.Get("Content-Disposition") != "attachment; filename=b.zip" {
+		t.Fatalf("got %d, %v", status, header)
+	}
+	z, err := zip.NewReader(strings.NewReader(body), int64(len(body)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range z.File {
+		r, err := f.Open()
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, err := io.ReadAll(r) // with its checksum
+		if w, ok := want[f.Name]; !ok || err != nil || string(text) != w {
+			t.Errorf("%s: %d bytes, %v", f.Name, len(text), err)
+		}
+		delete(want, f.Name)
+	}
+	if len(want) > 0 {
+		t.Errorf("%d files are missing", len(want))
+	}
+	if status, _ := admin.get("/buckets/nowhere-at-all/zip?prefix=a/"); status != http.StatusNotFound {
+		t.Errorf("without a bucket: %d", status)
+	}
+}
+
 // TestDeleteFolder deletes more objects than one request can delete.
 func TestDeleteFolder(t *testing.T) {
 	t.Parallel()
@@ -495,6 +626,47 @@ func TestSettings(t *testing.T) {
 	}
 	b.must("2 versions deleted", empty, "confirm", "settings-test", "all", "1")
 	b.must("Bucket settings-test deleted", empty, "confirm", "settings-test", "all", "1")
+}
+
+// TestEvents lets a bucket tell a web server of new objects.
+func TestEvents(t *testing.T) {
+	t.Parallel()
+	heard := make(chan string, 10)
+	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		heard <- r.Header.Get("Authorization") + string(body)
+	}))
+	defer hook.Close()
+	admin := asAdmin(t)
+	_, _ = newUser(t, admin, "email", "hears@example.com")
+	status, page := admin.post("/admin/events", url.Values{"do": {"add"}, "name": {"console-hook"},
+		"url": {hook.URL}, "users": {"nobody@example.com"}})
+	if status != http.StatusBadRequest || !strings.Contains(page, "There is no user") {
+		t.Errorf("a target for nobody got %d:\n%s", status, page)
+	}
+	admin.must("hears@example.com", "/admin/events", "do", "add", "name", "console-hook", "url", hook.URL,
+		"users", "hears@example.com")
+	admin.must("everybody", "/admin/events", "do", "add", "name", "console-hook", "url", hook.URL, "secret", "token")
+	admin.must("test event", "/admin/events", "do", "test", "name", "console-hook")
+	if got := <-heard; !strings.HasPrefix(got, "Bearer token") {
+		t.Errorf("the target got %s", got)
+	}
+	admin.must("created", "/buckets", "name", "console-events")
+	settings := "/buckets/console-events/settings"
+	page = admin.must("Hears of objects that were created or replaced and begin with in/", settings,
+		"do", "add-events", "target", "console-hook", "event", "s3:ObjectCreated:*", "prefix", "in/")
+	if !strings.Contains(page, `<option value="console-hook">`) {
+		t.Errorf("the page offers no target:\n%s", page)
+	}
+	put(t, "console-events", "out/a", "a")
+	put(t, "console-events", "in/b", "b")
+	for got := ""; !strings.Contains(got, `"in%2Fb"`) && !strings.Contains(got, `"in/b"`); {
+		if got = <-heard; strings.Contains(got, "out") {
+			t.Errorf("the target got %s", got)
+		}
+	}
+	admin.must("No other program hears", settings, "do", "remove-events", "rule", "0", "title", "console-hook")
+	admin.must("No targets yet", "/admin/events", "do", "remove", "name", "console-hook")
 }
 
 // TestUsers makes users, groups and keys, and changes them.

@@ -32,7 +32,7 @@ func (v *visit) deleteBucket() error {
 			return err
 		}
 		if e.Deleted += int64(n); n > 0 {
-			return v.show("emptying", "buckets", "Deleting", e)
+			return v.showWork("emptying", e)
 		}
 		if err := v.abortUploads(); err != nil {
 			return err

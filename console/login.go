@@ -32,7 +32,7 @@ func (c *Console) showLogin(w http.ResponseWriter, r *http.Request) {
 
 func (c *Console) renderLogin(w http.ResponseWriter, r *http.Request, status int, p *loginPage) {
 	if err := c.render(w, status, "login", "bare", &frame{Title: "Sign in", Page: p}); err != nil {
-		c.showProblem(w, r, problemOf(err))
+		c.showProblem(w, r, problemOf(err), nil)
 	}
 }
 
@@ -49,6 +49,12 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		c.renderLogin(w, r, http.StatusBadRequest, p)
 		return
 	}
+	select {
+	case c.logins <- struct{}{}:
+		defer func() { <-c.logins }()
+	case <-r.Context().Done():
+		return
+	}
 	v := &visit{Console: c, w: w, r: r, who: s3.Credential{AccessKey: p.AccessKey, Secret: secret}}
 	_, err := v.s3().ListBuckets(r.Context(), &awss3.ListBucketsInput{MaxBuckets: aws.Int32(1)})
 	if isCode(err, "InvalidAccessKeyId", "SignatureDoesNotMatch") {
@@ -57,12 +63,12 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if err != nil && !isCode(err, "AccessDenied") { // some members may not list buckets
-		c.showProblem(w, r, problemOf(err))
+		c.showProblem(w, r, problemOf(err), nil)
 		return
 	}
 	s := session{AccessKey: p.AccessKey, Secret: digestOf(secret), Expires: c.Clock().Add(SessionTime)}
 	if err := c.setCookie(w, r, "session", s, SessionTime); err != nil {
-		c.showProblem(w, r, problemOf(err))
+		c.showProblem(w, r, problemOf(err), nil)
 		return
 	}
 	c.redirect(w, r, ownPath(p.Next))

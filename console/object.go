@@ -13,6 +13,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/gateway/s3"
 )
 
 // objectPage is the content of the page of an object, or of one of its versions.
@@ -386,26 +388,11 @@ func (v *visit) restoreVersion(o target) (string, error) {
 }
 
 func copySource(o target) string {
-	s := o.bucket + "/" + awsEscape(o.key)
+	s := o.bucket + "/" + s3.URLEncode(o.key)
 	if o.version != "" {
-		s += "?versionId=" + awsEscape(o.version)
+		s += "?versionId=" + s3.URLEncode(o.version)
 	}
 	return s
-}
-
-// awsEscape escapes everything but letters, digits and -_.~/
-func awsEscape(s string) string {
-	const hex = "0123456789ABCDEF"
-	var b strings.Builder
-	for i := range len(s) {
-		c := s[i]
-		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.IndexByte("-_.~/", c) >= 0 {
-			b.WriteByte(c)
-		} else {
-			b.WriteString("%" + string(hex[c>>4]) + string(hex[c&15]))
-		}
-	}
-	return b.String()
 }
 
 // fields reads rows of two inputs: "name" and "value". Rows without a name are left out.

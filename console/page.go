@@ -28,6 +28,7 @@ type frame struct {
 	Title  string
 	Nav    []navItem
 	Who    string // address of the visitor; "" before the login
+	ID     string // id of the visitor
 	Notice string // result of the last change
 	Static func(string) string
 	Page   any
@@ -52,6 +53,7 @@ func navigation(section string, system bool) []navItem {
 			navItem{Icon: "chart", Text: "Usage", URL: "/admin/usage"},
 			navItem{Icon: "users", Text: "Users", URL: "/admin/users"},
 			navItem{Icon: "group", Text: "Groups", URL: "/admin/groups"},
+			navItem{Icon: "bell", Text: "Events", URL: "/admin/events"},
 			navItem{Icon: "settings", Text: "Settings", URL: "/admin/settings"},
 			navItem{Icon: "log", Text: "Audit log", URL: "/admin/audit"})
 	}
@@ -82,7 +84,7 @@ func parseTemplates() map[string]*template.Template {
 // functions are those that templates can call.
 var functions = template.FuncMap{
 	"icon": icon, "kind": iconOf, "bucketURL": bucketURL,
-	"size": humanSize, "count": grouped, "plural": plural, "shown": shown, "lasts": lasts,
+	"size": humanSize, "count": grouped, "plural": plural, "shown": s3.Shown, "label": label, "lasts": lasts,
 	"ago":      func(t time.Time) string { return ago(t, time.Now()) },
 	"stamp":    func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 	"date":     func(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04 UTC") },
@@ -93,6 +95,7 @@ var functions = template.FuncMap{
 	"int64":    func(n int) int64 { return int64(n) },
 	"has":      func(list []string, s string) bool { return slices.Contains(list, s) },
 	"methods":  func() []string { return []string{"GET", "PUT", "POST", "DELETE", "HEAD"} },
+	"events":   func() any { return events },
 	"ranges":   func() any { return ranges },
 	"dict": func(pairs ...any) map[string]any { // several values for one template
 		m := map[string]any{}
@@ -110,8 +113,7 @@ const noticeTime = time.Minute
 
 // show sends a page.
 func (v *visit) show(page, section, title string, data any) error {
-	f := &frame{Title: title, Nav: navigation(section, v.who.System), Who: cmp.Or(v.who.MemberEmail, v.who.Email, "?"),
-		Page: data}
+	f := v.frame(section, title, data)
 	var n notice
 	if v.readCookie(v.r, "notice", &n) {
 		f.Notice = n.Text
@@ -119,6 +121,20 @@ func (v *visit) show(page, section, title string, data any) error {
 	}
 	return v.render(v.w, http.StatusOK, page, "layout", f)
 }
+
+// showWork sends a page that goes on with a deletion by itself. It keeps the address of the page
+// before it, so that the button "back" does not lead to a half of the work.
+func (v *visit) showWork(page string, data any) error {
+	v.w.Header().Set("HX-Push-Url", "false")
+	return v.show(page, "buckets", "Deleting", data)
+}
+
+func (v *visit) frame(section, title string, data any) *frame {
+	return &frame{Title: title, Nav: navigation(section, v.who.System), Who: v.email(), ID: v.self(), Page: data}
+}
+
+// email returns the address of the visitor.
+func (v *visit) email() string { return cmp.Or(v.who.MemberEmail, v.who.Email, "?") }
 
 // fragment sends a part of a page, which htmx puts into the page.
 func (v *visit) fragment(page, name string, data any) error {
@@ -204,23 +220,51 @@ func problemOf(err error) *problem {
 	if errors.As(err, &reply) {
 		status = reply.HTTPStatusCode()
 	}
-	code := api.ErrorCode()
-	return &problem{status, cmp.Or(titles[code], "The request failed"), cmp.Or(api.ErrorMessage(), code)}
+	code, detail := api.ErrorCode(), api.ErrorMessage()
+	switch code {
+	case "AccessDenied", "Forbidden":
+		code, detail = "AccessDenied", "Your key has no right for it. Ask an administrator, or the owner of the bucket."
+	case "NotFound": // a reply to HEAD has no text
+		code, detail = "NoSuchKey", "Somebody may have deleted it."
+	}
+	return &problem{status, cmp.Or(titles[code], "The request failed"), cmp.Or(detail, code)}
 }
 
-// showProblem sends an error as a page, or as text for the script of the console.
-func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem) {
+// staysOpen reports whether an error leaves the page of the browser as it is. It does so when
+// somebody sends a form, because he would lose what he typed. Forms that are sent again and again
+// by themselves ask for a page, with the header Accept.
+func staysOpen(r *http.Request) bool {
+	accept := r.Header.Get("Accept")
+	if accept == "application/json" {
+		return true // the script shows it
+	}
+	return r.Header.Get("HX-Request") != "" && accept != "text/html" &&
+		(r.Method != http.MethodGet || r.Header.Get("HX-Boosted") == "") &&
+		r.Header.Get("HX-History-Restore-Request") == ""
+}
+
+// showProblem sends an error as a page, as a message in the open page, or as text for the script of
+// the console. v is nil when nobody is signed in.
+func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem, v *visit) {
 	if r.Header.Get("Accept") == "application/json" {
 		http.Error(w, p.Title+". "+p.Detail, p.Status)
 		return
 	}
-	page, name, data := "problem", "layout", any(&frame{Title: p.Title, Page: p})
-	if r.Header.Get("HX-Request") != "" && r.Header.Get("HX-Boosted") == "" {
+	page, name, data := "problem", "bare", any(&frame{Title: p.Title, Page: p})
+	if v != nil {
+		name, data = "layout", v.frame("", p.Title, p)
+	}
+	if staysOpen(r) {
 		name, data = "alert", p
 		w.Header().Set("HX-Retarget", "#alerts")
 		w.Header().Set("HX-Reswap", "innerHTML")
+		w.Header().Set("HX-Push-Url", "false")
 	}
-	if err := c.render(w, p.Status, page, name, data); err != nil {
+	status := p.Status
+	if r.Header.Get("HX-History-Restore-Request") != "" {
+		status = http.StatusOK // when somebody goes back, htmx shows no page with another status
+	}
+	if err := c.render(w, status, page, name, data); err != nil {
 		c.Logger.Error("console: cannot show an error", logkey.Error, err)
 	}
 }

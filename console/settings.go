@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -31,6 +30,8 @@ type settingsPage struct {
 	Blocked    bool // all public access is blocked
 	Lifecycle  []rule
 	CORS       []rule
+	Events     []rule
+	Targets    []string // of events. Only administrators see them
 	Tags       []field
 
 	// Only for administrators.
@@ -57,7 +58,7 @@ func (v *visit) showSettings() error {
 	p := &settingsPage{Bucket: v.bucket()}
 	p.Crumbs = append(crumbs(p.Bucket, ""), crumb{"Settings", ""})
 	for i, read := range []func(*settingsPage) error{v.readVersioning, v.readLockDefault, v.readEncryption,
-		v.readPolicy, v.readBlock, v.readLifecycle, v.readCORS, v.readTags} {
+		v.readPolicy, v.readBlock, v.readLifecycle, v.readCORS, v.readEvents, v.readTags} {
 		err := read(p)
 		if err != nil && !isCode(err, append(absent, "AccessDenied")...) || i == 0 && isCode(err, "NoSuchBucket") {
 			return err
@@ -220,11 +221,17 @@ func (v *visit) cors() ([]types.CORSRule, error) {
 
 func (v *visit) readCORS(p *settingsPage) error {
 	rules, err := v.cors()
+	p.CORS = describeCORS(rules)
+	return err
+}
+
+// describeCORS says what the rules allow.
+func describeCORS(rules []types.CORSRule) (all []rule) {
 	for _, r := range rules {
-		p.CORS = append(p.CORS, rule{strings.Join(r.AllowedOrigins, ", "), []string{
+		all = append(all, rule{strings.Join(r.AllowedOrigins, ", "), []string{
 			"May send " + strings.Join(r.AllowedMethods, ", ") + " requests."}})
 	}
-	return err
+	return all
 }
 
 func (v *visit) readTags(p *settingsPage) error {
@@ -348,20 +355,16 @@ var settingChanges = map[string]func(v *visit, bucket string) (string, error){
 			return "", err
 		}
 		change := admin.BucketChange{Limits: quota}
-		var users admin.UserPage
-		owner := strings.TrimSpace(v.r.PostForm.Get("owner")) // "" would list all users
-		if err := v.manage("GET", withParams("/users", "email", cmp.Or(owner, "-")), nil, &users); err != nil {
+		owner, err := v.userOf(cmp.Or(strings.TrimSpace(v.r.PostForm.Get("owner")), "-")) // "" would list all users
+		if err != nil {
 			return "", err
-		}
-		if len(users.Users) == 0 {
-			return "", invalid("The owner does not exist", "There is no user "+owner+".")
 		}
 		var now admin.Bucket
 		if err := v.manage("GET", "/buckets/"+bucket, nil, &now); err != nil {
 			return "", err
 		}
-		if id := users.Users[0].ID; id != now.Owner { // a change removes the policy and the ACL
-			change.Owner = &id
+		if owner != now.Owner { // a change removes the policy and the ACL
+			change.Owner = &owner
 		}
 		return "Owner and quota saved.", v.manage("PATCH", "/buckets/"+bucket, change, nil)
 	},
@@ -369,6 +372,8 @@ var settingChanges = map[string]func(v *visit, bucket string) (string, error){
 	"remove-lifecycle": (*visit).removeLifecycle,
 	"add-cors":         (*visit).addCORS,
 	"remove-cors":      (*visit).removeCORS,
+	"add-events":       (*visit).addEvents,
+	"remove-events":    (*visit).removeEvents,
 }
 
 func (v *visit) addLifecycle(string) (string, error) {
@@ -454,17 +459,13 @@ func (v *visit) addCORS(string) (string, error) {
 }
 
 func (v *visit) removeCORS(string) (string, error) {
-	var p settingsPage
 	rules, err := v.cors()
-	if err == nil {
-		err = v.readCORS(&p)
-	}
 	if err != nil {
 		return "", err
 	}
-	i, err := v.position(p.CORS)
-	if err != nil || i >= len(rules) {
-		return "", errors.Join(err, errOutdated)
+	i, err := v.position(describeCORS(rules))
+	if err != nil {
+		return "", err
 	}
 	return "Rule removed.", v.putCORS(slices.Delete(rules, i, i+1))
 }

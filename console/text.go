@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"ostor/gateway/s3"
 )
 
 // humanSize returns a size with about three digits, such as "1.5 GB". Disks, bills and quotas count
@@ -70,18 +72,13 @@ func grouped(n int64) string {
 	return s
 }
 
-// shown returns a name as text that browsers show completely: with visible symbols for control
-// characters, and replacement characters for bytes that are not UTF-8.
-func shown(name string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r < ' ':
-			return 0x2400 + r // SYMBOL FOR ...
-		case r == 0x7f:
-			return 0x2421
-		case r >= 0x80 && r < 0xa0:
-			return 0xfffd
-		}
-		return r
-	}, strings.ToValidUTF8(name, "\ufffd"))
+// label returns a name that people can see and click, also when it has nothing but spaces.
+func label(name string) string {
+	switch {
+	case name == "":
+		return "/" // a folder without a name
+	case strings.TrimSpace(name) == "":
+		return "“" + name + "”"
+	}
+	return s3.Shown(name)
 }

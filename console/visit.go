@@ -97,16 +97,7 @@ func bucketURL(bucket, page string, params ...string) string {
 	if page != "" {
 		u += "/" + page
 	}
-	q := url.Values{}
-	for i := 0; i < len(params); i += 2 {
-		if params[i+1] != "" {
-			q.Set(params[i], params[i+1])
-		}
-	}
-	if len(q) > 0 {
-		u += "?" + q.Encode()
-	}
-	return u
+	return withParams(u, params...)
 }
 
 // maxJSON bounds the JSON that the script of the console sends.

@@ -28,5 +28,13 @@
 #metrics: 127.0.0.1:9100
 #access-log: /var/log/ostor/access.log
 
+# A collector of OpenTelemetry, such as Jaeger, that gets traces of requests.
+#traces: http://127.0.0.1:4318
+
+# Backups of names and metadata: systemctl enable --now ostor-backup.timer
+# The directory must exist and belong to the user ostor. It should be on another disk.
+#backup-dir: /backup/ostor
+#backup-keep: 30d
+
 # Proxies and load balancers that may say who their client is.
 #trusted-proxy: [10.0.0.5]

@@ -13,6 +13,7 @@ import (
 	"ostor/gateway/proxies"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/trace"
 )
 
 // Config has the settings of ostor's programs. Begin with [Defaults]. The commands fill it from
@@ -25,6 +26,8 @@ type Config struct {
 	// MetricsToken is the file with the token that requests to Metrics need, except on a unix
 	// socket. "" = none.
 	MetricsToken string `mapstructure:"metrics-token"`
+
+	Traces string `mapstructure:"traces"` // URL of the OpenTelemetry collector; "" = OTEL_EXPORTER_OTLP_ENDPOINT
 
 	Log     string `mapstructure:"log"`      // level: debug, info, warn, error
 	LogJSON bool   `mapstructure:"log-json"` // JSON instead of text
@@ -56,6 +59,10 @@ type Config struct {
 	Scrub    int64         `mapstructure:"scrub-rate"`    // MiB a second that are read to find damage; 0 = none
 	Reads    int64         `mapstructure:"scrub-reads"`   // reads a second to find damage
 	Trash    time.Duration `mapstructure:"trash-for"`     // how long orphans stay in the trash
+
+	// Backups of all name servers: package backups.
+	BackupDir  string `mapstructure:"backup-dir"`  // directory of the backups
+	BackupKeep string `mapstructure:"backup-keep"` // how old they become; "" = they stay
 
 	// S3 gateways.
 	Listen    string   `mapstructure:"listen"`        // host:port
@@ -158,6 +165,9 @@ func (c *Config) Complete(local bool) (err error) {
 	}
 	if (c.HTTPSCert == "") != (c.HTTPSKey == "") {
 		return fault.New(fault.Invalid, "HTTPS needs both --https-cert and --https-key")
+	}
+	if err := trace.CheckCollector(c.Traces); err != nil {
+		return fault.Wrap(fault.Invalid, err, "--traces")
 	}
 	if u, err := url.Parse(c.PublicURL); c.PublicURL != "" &&
 		(err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "") {

@@ -53,6 +53,9 @@ func (g *Gateway) endpointFor(c *Config) func(r *http.Request) string {
 	scheme, address, _ := strings.Cut(g.URL, "://")
 	_, port, _ := net.SplitHostPort(address) // the address of a listener has a port
 	return func(r *http.Request) string {
+		if nginx := g.front().URL; nginx != "" {
+			return nginx
+		}
 		host, _, err := net.SplitHostPort(r.Host)
 		if err != nil {
 			host = strings.Trim(r.Host, "[]")

@@ -15,8 +15,10 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/lease"
 	"ostor/internal/cluster"
+	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/trace"
 	"ostor/objserver"
 )
 
@@ -38,10 +40,15 @@ type Env struct {
 	// failed. The process should end without writing anything more.
 	OnLost func(error)
 
+	// Restores is set by the command that restores all name servers of a volume. Only it may open
+	// them before the restore is finished (discovery.CheckRestored).
+	Restores bool
+
 	// AwaitSpace lets a service that starts wait while the storage is full. Without it the start
 	// fails, as that of a tool should.
 	AwaitSpace bool
 
+	tracer  *trace.Tracer       // nil = nothing is traced: see Trace
 	metrics prometheus.Gatherer // of this process, and of others for an agent; nil before ServeMetrics
 
 	reads *objserver.ReadCache               // of all object servers of this process
@@ -63,12 +70,21 @@ func OpenEnv(c Config, path string, log *slog.Logger) (*Env, error) {
 	if err := makeDirs(counted, "control", discovery.HostsDir, hosts); err != nil {
 		return nil, err
 	}
-	boot, err := lease.RegisterBoot(counted, hosts)
+	boot, err := registerBoot(counted, hosts, c.Local, path, log)
 	if err != nil {
-		return nil, fmt.Errorf("number this boot of the host: %w", err)
+		return nil, err
 	}
 	return &Env{Config: c, Path: path, FS: counted, Mount: counters, Host: host, Boot: boot, Log: log,
 		reads: objserver.NewReadCache(c.readCacheBytes())}, nil
+}
+
+// Trace starts to send traces if the settings or the environment name a collector. program and
+// instance say there who sends them. Call it before the servers start, and stop after they have
+// stopped.
+func (e *Env) Trace(program, instance string) (stop func()) {
+	e.tracer = trace.New(trace.Options{Collector: e.Config.Traces, Service: program, Instance: instance,
+		Version: command.Version(), Logger: e.Log})
+	return e.tracer.Close
 }
 
 // makeDirs makes directories on the mount, parents first, with durable names.
@@ -95,11 +111,19 @@ func makeDirs(fs fsbackend.FS, dirs ...string) error {
 // Own acquires the lease of a service that may start (discovery.CheckService). The caller opens the
 // service, and in the end releases and closes the lease.
 func (e *Env) Own(ctx context.Context, id cluster.ServiceID) (*lease.Lease, error) {
-	past, err := discovery.CheckService(e.FS, id)
+	past, err := e.check(id)
 	if err != nil {
 		return nil, err
 	}
 	return e.own(ctx, id, past)
+}
+
+// check returns the past of a service that this process is about to own.
+func (e *Env) check(id cluster.ServiceID) (discovery.Past, error) {
+	if e.Restores {
+		return discovery.CheckFiles(e.FS, id)
+	}
+	return discovery.CheckService(e.FS, id)
 }
 
 // own is Own for a caller that has read the service's past.
@@ -119,7 +143,7 @@ func (e *Env) OwnAll(ctx context.Context, ids []cluster.ServiceID) error {
 	var all errgroup.Group
 	for i, id := range ids {
 		all.Go(func() error {
-			past, err := discovery.CheckService(e.FS, id)
+			past, err := e.check(id)
 			if errors.Is(err, fault.Precondition) {
 				return nil // Own returns this error
 			}
@@ -170,6 +194,11 @@ func (e *Env) acquire(ctx context.Context, id cluster.ServiceID, past discovery.
 		Logger: log, OnLost: func(err error) { e.lost(id, err) }})
 	if err != nil {
 		return nil, fmt.Errorf("service %s: %w", id, err)
+	}
+	if !e.Restores { // a restore can have begun while this process waited for the lease
+		if err := discovery.CheckRestored(e.FS, past.Volume); err != nil {
+			return nil, errors.Join(err, l.Release(context.WithoutCancel(ctx)), l.Close())
+		}
 	}
 	e.noteOrigin(id, origin, changed, originErr)
 	return l, nil

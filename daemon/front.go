@@ -26,6 +26,7 @@ import (
 type HostProxy struct {
 	Domain   string   `json:"domain"`
 	Websites []string `json:"websites,omitempty"`
+	URL      string   `json:"url,omitempty"` // where clients reach S3, for the links of the console
 }
 
 // hostProxyFile is the name of the file with the HostProxy in the host-local directory.
@@ -79,8 +80,12 @@ func (e *Env) front() (func() *gateway.Front, error) {
 			return nil, fault.Wrap(fault.Invalid, err, "%s; run ostor-configure-nginx again, or remove it", name)
 		}
 		trusted.Nginx = true
-		return gateway.NewFront(append([]string{p.Domain}, e.Config.Domains...),
+		f, err := gateway.NewFront(append([]string{p.Domain}, e.Config.Domains...),
 			append(p.Websites, e.Config.Websites...), trusted)
+		if err == nil {
+			f.URL = p.URL
+		}
+		return f, err
 	}
 	return r.get, r.open()
 }

@@ -32,6 +32,7 @@ type Gateway struct {
 	*gateway.Server
 	URL       string // of the listener
 	handler   http.Handler
+	front     func() *gateway.Front
 	log       *slog.Logger
 	accessLog io.Closer
 	accounts  *account.Accounts
@@ -81,7 +82,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		State: strings.ToLower(agent.StatusManual), Host: e.Host.ID.String(), Address: "tcp:" + l.Addr().String()}
 	gw, err := gateway.New(gateway.Options{
 		Topology: t, Accounts: accounts, Front: front, TLS: security, Region: e.Config.Region,
-		Logger: e.Log, AccessLog: access, Metrics: reg,
+		Logger: e.Log, AccessLog: access, Metrics: reg, Tracer: e.tracer,
 		DefaultCORS:  func() bool { return t.Settings().On(discovery.SettingDefaultCORS) },
 		SigV2:        func() bool { return t.Settings().On(discovery.SettingSigV2) },
 		BlockPublic:  func() bool { return t.Settings().On(discovery.SettingBlockPublic) },
@@ -111,7 +112,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	}
 	recorder := NewRecorder(e, t, id.String(), time.Now)
 	recorder.Start()
-	return &Gateway{Server: gateway.Serve(l, gw), URL: url, handler: gw, log: e.Log, accessLog: closer,
+	return &Gateway{Server: gateway.Serve(l, gw), URL: url, handler: gw, front: front, log: e.Log, accessLog: closer,
 		accounts: accounts, traffic: counted, history: recorder, audit: log, hook: hook}, nil
 }
 

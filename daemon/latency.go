@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ostor/internal/cluster"
+	"ostor/internal/trace"
 	"ostor/nameserver"
 	"ostor/objserver"
 )
@@ -19,122 +20,163 @@ const timedBytes = 128 << 10
 // requestBuckets are upper bounds in milliseconds.
 var requestBuckets = []float64{0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000}
 
+// timed is one kind of request of a service.
+type timed struct {
+	took prometheus.Observer
+	name string // in traces
+	s    *Service
+}
+
 // newLatencies returns a histogram of the requests of a service, and a function that returns the
-// part of one kind of request.
-func newLatencies(name, help string, s *Service) func(request string) prometheus.Observer {
+// part of one kind of request. op is its name in package wire.
+func newLatencies(name, help string, s *Service) func(request, op string) timed {
 	v := prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: requestBuckets,
 		ConstLabels: s.labels()}, []string{"request"})
 	s.latencies = v
-	return func(request string) prometheus.Observer { return v.WithLabelValues(request) }
+	return func(request, op string) timed { return timed{v.WithLabelValues(request), op, s} }
 }
 
-// timedNames measures the calls of a name server that S3 requests wait for. It does so here, and
-// not for each message, because a gateway in the same process sends none.
+// running is a request that has begun.
+type running struct {
+	kind  *timed
+	begin time.Time
+	span  *trace.Span // nil: package rpc traces it, or nobody
+}
+
+// start begins a request. The caller must call end.
+func (t *timed) start(ctx context.Context) (context.Context, running) {
+	ctx, span := trace.StartLocal(ctx, t.name)
+	if span != nil {
+		span.Text("ostor.service", t.s.ID.String())
+	}
+	return ctx, running{t, time.Now(), span}
+}
+
+// end counts the request and ends its span. size is that of an object: see timedBytes. err is the
+// result.
+func (r running) end(size int64, err *error) {
+	if size <= timedBytes {
+		r.kind.took.Observe(float64(time.Since(r.begin)) / float64(time.Millisecond))
+	}
+	r.span.End(*err)
+}
+
+// timedNames measures and traces the calls of a name server that S3 requests wait for. It does so
+// here, and not for each message, because a gateway in the same process sends none.
 type timedNames struct {
 	*nameserver.Server
-	bucket, lookup, read, list, guard, create, embed, remove, part, complete prometheus.Observer
+	bucket, lookup, read, list, guard, create, embed, remove, part, complete timed
 }
 
 func newTimedNames(srv *nameserver.Server, s *Service) *timedNames {
 	of := newLatencies("ostor_ns_req_latency_ms", "Milliseconds that a name server needed for a request.", s)
-	return &timedNames{Server: srv, bucket: of("GetBucket"), lookup: of("Lookup"), read: of("ReadEntry"),
-		list: of("List"), guard: of("Guard"), create: of("CreateEntry"), embed: of("CreateEmbedded"),
-		remove: of("DeleteEntry"), part: of("PutPart"), complete: of("CompleteUpload")}
-}
-
-// observe counts a request that began at a time.
-func observe(o prometheus.Observer, begin time.Time) {
-	o.Observe(float64(time.Since(begin)) / float64(time.Millisecond))
+	return &timedNames{Server: srv,
+		bucket: of("GetBucket", "GET_BUCKET_SINCE"), lookup: of("Lookup", "LOOKUP"),
+		read: of("ReadEntry", "READ_ENTRY"), list: of("List", "LIST"), guard: of("Guard", "GUARD"),
+		create: of("CreateEntry", "CREATE"), embed: of("CreateEmbedded", "CREATE_EMBEDDED"),
+		remove: of("DeleteEntry", "DELETE"), part: of("PutPart", "PUT_PART"),
+		complete: of("CompleteUpload", "COMPLETE_UPLOAD")}
 }
 
 func (t *timedNames) GetBucketSince(ctx context.Context, name string, id cluster.BucketID, epoch cluster.Epoch) (
-	cluster.Bucket, bool, error) {
-	defer observe(t.bucket, time.Now())
+	_ cluster.Bucket, _ bool, err error) {
+	ctx, run := t.bucket.start(ctx)
+	defer run.end(0, &err)
 	return t.Server.GetBucketSince(ctx, name, id, epoch)
 }
 
-func (t *timedNames) Lookup(ctx context.Context, r cluster.LookupRequest) (cluster.Entry, error) {
-	defer observe(t.lookup, time.Now())
+func (t *timedNames) Lookup(ctx context.Context, r cluster.LookupRequest) (_ cluster.Entry, err error) {
+	ctx, run := t.lookup.start(ctx)
+	defer run.end(0, &err)
 	return t.Server.Lookup(ctx, r)
 }
 
-func (t *timedNames) ReadEntry(ctx context.Context, r cluster.LookupRequest) (cluster.Entry, []byte, error) {
-	defer observe(t.read, time.Now())
+func (t *timedNames) ReadEntry(ctx context.Context, r cluster.LookupRequest) (_ cluster.Entry, _ []byte, err error) {
+	ctx, run := t.read.start(ctx)
+	defer run.end(0, &err)
 	return t.Server.ReadEntry(ctx, r)
 }
 
-func (t *timedNames) List(ctx context.Context, r cluster.ListRequest) (cluster.ListPage, error) {
-	defer observe(t.list, time.Now())
+func (t *timedNames) List(ctx context.Context, r cluster.ListRequest) (_ cluster.ListPage, err error) {
+	ctx, run := t.list.start(ctx)
+	defer run.end(0, &err)
 	return t.Server.List(ctx, r)
 }
 
-func (t *timedNames) Guard(ctx context.Context, g cluster.Guard) error {
-	defer observe(t.guard, time.Now())
+func (t *timedNames) Guard(ctx context.Context, g cluster.Guard) (err error) {
+	ctx, run := t.guard.start(ctx)
+	defer run.end(0, &err)
 	return t.Server.Guard(ctx, g)
 }
 
-func (t *timedNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
-	defer observe(t.create, time.Now())
+func (t *timedNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (_ cluster.Entry, err error) {
+	ctx, run := t.create.start(ctx)
+	defer run.end(0, &err)
 	return t.Server.CreateEntry(ctx, r)
 }
 
 func (t *timedNames) CreateEmbedded(ctx context.Context, r cluster.CreateEntryRequest, data []byte) (
-	cluster.Entry, error) {
-	defer observe(t.embed, time.Now())
+	_ cluster.Entry, err error) {
+	ctx, run := t.embed.start(ctx)
+	defer run.end(0, &err)
 	return t.Server.CreateEmbedded(ctx, r, data)
 }
 
-func (t *timedNames) DeleteEntry(ctx context.Context, r cluster.DeleteEntryRequest) (cluster.Deleted, error) {
-	defer observe(t.remove, time.Now())
+func (t *timedNames) DeleteEntry(ctx context.Context, r cluster.DeleteEntryRequest) (_ cluster.Deleted, err error) {
+	ctx, run := t.remove.start(ctx)
+	defer run.end(0, &err)
 	return t.Server.DeleteEntry(ctx, r)
 }
 
 func (t *timedNames) PutPart(ctx context.Context, bucket cluster.BucketID, key string, id cluster.UploadID,
-	p cluster.Part) error {
-	defer observe(t.part, time.Now())
+	p cluster.Part) (err error) {
+	ctx, run := t.part.start(ctx)
+	defer run.end(0, &err)
 	return t.Server.PutPart(ctx, bucket, key, id, p)
 }
 
-func (t *timedNames) CompleteUpload(ctx context.Context, r cluster.CompleteUploadRequest) (cluster.Entry, error) {
-	defer observe(t.complete, time.Now())
+func (t *timedNames) CompleteUpload(ctx context.Context, r cluster.CompleteUploadRequest) (_ cluster.Entry, err error) {
+	ctx, run := t.complete.start(ctx)
+	defer run.end(0, &err)
 	return t.Server.CompleteUpload(ctx, r)
 }
 
-// timedObjects measures the calls of an object server that S3 requests wait for.
+// timedObjects measures and traces the calls of an object server that S3 requests wait for.
 type timedObjects struct {
 	*objserver.Server
-	create, clone, read, locate prometheus.Observer
+	create, clone, read, locate timed
 }
 
 func newTimedObjects(srv *objserver.Server, s *Service) *timedObjects {
 	of := newLatencies("ostor_os_req_latency_ms",
 		"Milliseconds that an object server needed for a request; only of objects and ranges up to 128 KiB.", s)
-	return &timedObjects{Server: srv, create: of("CreateObject"), clone: of("CloneObject"), read: of("ReadObject"),
-		locate: of("Locate")}
+	return &timedObjects{Server: srv, create: of("CreateObject", "CREATE_OBJECT"),
+		clone: of("CloneObject", "CLONE_OBJECT"), read: of("ReadObject", "READ"), locate: of("Locate", "LOCATE")}
 }
 
 func (t *timedObjects) CreateObject(ctx context.Context, id cluster.ObjectID, size int64, body io.Reader) (
-	cluster.ObjectInfo, error) {
-	if size <= timedBytes {
-		defer observe(t.create, time.Now())
-	}
+	_ cluster.ObjectInfo, err error) {
+	ctx, run := t.create.start(ctx)
+	defer run.end(size, &err)
 	return t.Server.CreateObject(ctx, id, size, body)
 }
 
 func (t *timedObjects) CloneObject(ctx context.Context, id, from cluster.ObjectID, offset, length int64) (
-	cluster.ObjectInfo, error) {
-	defer observe(t.clone, time.Now())
+	_ cluster.ObjectInfo, err error) {
+	ctx, run := t.clone.start(ctx)
+	defer run.end(0, &err)
 	return t.Server.CloneObject(ctx, id, from, offset, length)
 }
 
-func (t *timedObjects) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
-	if length <= timedBytes {
-		defer observe(t.read, time.Now())
-	}
+func (t *timedObjects) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) (
+	err error) {
+	ctx, run := t.read.start(ctx)
+	defer run.end(length, &err)
 	return t.Server.ReadObject(ctx, id, offset, length, w)
 }
 
-func (t *timedObjects) Locate(ctx context.Context, id cluster.ObjectID, offset, length int64) ([]byte, error) {
-	defer observe(t.locate, time.Now())
+func (t *timedObjects) Locate(ctx context.Context, id cluster.ObjectID, offset, length int64) (_ []byte, err error) {
+	ctx, run := t.locate.start(ctx)
+	defer run.end(0, &err)
 	return t.Server.Locate(ctx, id, offset, length)
 }

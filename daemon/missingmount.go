@@ -49,11 +49,7 @@ func checkMount(c Config, dir string, t mountTables) error {
 	if noStore != nil && fault.KindOf(noStore) != fault.NotFound {
 		return fmt.Errorf("look for a store in %s: %w", dir, noStore)
 	}
-	dir, err := resolve(dir)
-	if err != nil {
-		return err
-	}
-	mounted, err := t.mountPoints()
+	dir, mounted, err := t.locate(dir)
 	if err != nil {
 		return err
 	}
@@ -97,6 +93,15 @@ func resolve(path string) (string, error) {
 	}
 	parent, err := resolve(filepath.Dir(path))
 	return filepath.Join(parent, filepath.Base(path)), err
+}
+
+// locate returns the result of resolve for a directory, and that of mountPoints.
+func (t mountTables) locate(dir string) (real string, mounted []string, err error) {
+	if real, err = resolve(dir); err != nil {
+		return "", nil, err
+	}
+	mounted, err = t.mountPoints()
+	return real, mounted, err
 }
 
 // mountPoints returns the mount points of all mounted file systems.
@@ -151,9 +156,12 @@ func unescape(s string) string {
 
 // servedFile returns the host-local file which notes that this host has served the store in a
 // resolved path. It has one line, the mount point of the store's file system.
-func servedFile(local, path string) string {
+func servedFile(local, path string) string { return noteFile(local, "served", path) }
+
+// noteFile returns the host-local file for a note about the store in a resolved path.
+func noteFile(local, what, path string) string {
 	sum := sha256.Sum256([]byte(path))
-	return filepath.Join(local, "served", hex.EncodeToString(sum[:8]))
+	return filepath.Join(local, what, hex.EncodeToString(sum[:8]))
 }
 
 // servedMount returns the mount point of the store that this host has served in path, "" when it
@@ -178,11 +186,7 @@ func (e *Env) rememberStore() {
 }
 
 func rememberStore(local, dir string, t mountTables) error {
-	dir, err := resolve(dir)
-	if err != nil {
-		return err
-	}
-	mounted, err := t.mountPoints()
+	dir, mounted, err := t.locate(dir)
 	if err != nil {
 		return err
 	}

@@ -113,3 +113,39 @@ func TestServedInChroot(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestCheckBackupDir looks at an empty directory for backups in several situations.
+func TestCheckBackupDir(t *testing.T) {
+	t.Parallel()
+	const root, disk = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n", "23 22 0:5 / /backup rw - ext4 /dev/b rw\n"
+	for _, tc := range []struct {
+		name, before, now, fstab string // before: the mounts at the last backup; "" = there was none
+		missing                  bool
+	}{
+		{name: "nothing known", now: root},
+		{name: "the first backup", now: root + disk, fstab: "/dev/b /backup ext4"},
+		{name: "before the first mount", now: root, fstab: "/dev/b /backup ext4", missing: true},
+		{name: "mounted by hand", before: root + disk, now: root, missing: true},
+		{name: "all backups were deleted", before: root + disk, now: root + disk},
+	} {
+		dir := t.TempDir()
+		tables := mountTables{filepath.Join(dir, "mountinfo"), filepath.Join(dir, "fstab"), dir}
+		write := func(name, text string) {
+			t.Helper()
+			if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		write(tables.fstab, tc.fstab)
+		if tc.before != "" {
+			write(tables.mounted, tc.before)
+			if err := rememberStore(dir, "/backup/ostor", tables); err != nil {
+				t.Fatal(err)
+			}
+		}
+		write(tables.mounted, tc.now)
+		if err := checkBackupDir(dir, "/backup/ostor", tables); (err != nil) != tc.missing {
+			t.Errorf("%s: %v", tc.name, err)
+		}
+	}
+}

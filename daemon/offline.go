@@ -25,7 +25,7 @@ func (noObjects) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, error
 // withLease owns a stopped service while fn runs. When fn succeeds it releases the lease cleanly.
 // served is the newest generation that is known to have served requests.
 func (e *Env) withLease(ctx context.Context, id cluster.ServiceID, fn func(l *lease.Lease, served uint64) error) error {
-	past, err := discovery.CheckService(e.FS, id)
+	past, err := e.check(id)
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (e *Env) withLease(ctx context.Context, id cluster.ServiceID, fn func(l *le
 // files do not matter. The generation of the lease is later than after.
 func (e *Env) WithLostLease(ctx context.Context, id cluster.ServiceID, after cluster.Generation,
 	fn func(*lease.Lease) error) error {
-	past, err := discovery.CheckService(e.FS, id)
+	past, err := discovery.CheckFiles(e.FS, id)
 	if err != nil && !errors.Is(err, fault.Precondition) {
 		return err
 	}
@@ -100,7 +100,7 @@ func (e *Env) WithObject(ctx context.Context, id cluster.ServiceID, fn func(*obj
 // LeftObjects returns how many objects a stopped object server still has that was removed from its
 // volume. It counts at most limit.
 func (e *Env) LeftObjects(ctx context.Context, id cluster.ServiceID, limit int) (n int, err error) {
-	past, err := discovery.CheckService(e.FS, id)
+	past, err := discovery.CheckFiles(e.FS, id)
 	if err != nil && !errors.Is(err, fault.Precondition) {
 		return 0, err
 	}
@@ -133,6 +133,9 @@ func (e *Env) objectOptions(id cluster.ServiceID, l *lease.Lease) objserver.Opti
 // starts with the rest. It returns fault.Precondition when nothing is missing.
 func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 	dir := discovery.ServiceDir(id)
+	if err := discovery.CheckRestoredOf(e.FS, id); err != nil {
+		return err
+	}
 	err := e.withLease(ctx, id, func(l *lease.Lease, served uint64) error {
 		if kept, err := store.KeepsOld(e.FS, dir); kept || err != nil {
 			return errors.Join(err, store.AcceptLoss(e.FS, dir), e.open(ctx, id, l, served, false))

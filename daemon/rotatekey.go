@@ -84,6 +84,31 @@ func ClusterKeys(m fsbackend.FS, c Config) ([][]byte, error) {
 	return keys, nil
 }
 
+// KeyFiles returns the files of all cluster keys by their names, for backups.
+func KeyFiles(m fsbackend.FS, c Config) (map[string][]byte, error) {
+	files := make(map[string][]byte)
+	if c.Key != "" {
+		names, err := localKeyFiles(c.Key)
+		for _, name := range names {
+			b, rerr := os.ReadFile(name)
+			files[filepath.Base(name)], err = b, errors.Join(err, rerr)
+		}
+		return files, err
+	}
+	ready, _, err := clusterKeyFiles(m)
+	for _, name := range ready {
+		b, rerr := fsbackend.ReadFile(m, path.Join(path.Dir(KeyFile), name), account.KeyBytes)
+		if errors.Is(rerr, fs.ErrNotExist) { // it is lost, and an earlier backup has it
+			continue
+		}
+		files[name], err = b, errors.Join(err, rerr)
+		if name != path.Base(KeyFile) {
+			files[name+readySuffix] = nil
+		}
+	}
+	return files, err
+}
+
 // keysOnMount returns the cluster keys that are there. lost says why there is no newest one.
 func keysOnMount(m fsbackend.FS) (keys [][]byte, lost, err error) {
 	files, _, err := clusterKeyFiles(m)

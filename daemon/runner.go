@@ -66,7 +66,7 @@ func (r *runner) args(s agent.Start) ([]string, error) {
 	c := &r.env.Config
 	args := []string{r.env.Path, "--local-dir", c.Local, "--run-dir", c.Run, "--profile", c.Profile,
 		"--log", c.Log, "--log-json=" + strconv.FormatBool(c.LogJSON), "--memory", fmt.Sprint(c.Memory),
-		"--tls-cert", c.TLSCert, "--tls-key", c.TLSKey, "--tls-ca", c.TLSCA}
+		"--tls-cert", c.TLSCert, "--tls-key", c.TLSKey, "--tls-ca", c.TLSCA, "--traces", c.Traces}
 	if s.Service.Type() == cluster.TypeGateway {
 		volume := c.Volume
 		if s.Gateway.Volume != 0 {

@@ -14,7 +14,7 @@ func TestGatewayOfAgent(t *testing.T) {
 	t.Parallel()
 	id := cluster.NewServiceID(cluster.TypeGateway, 1)
 	r := &runner{
-		env: &Env{Path: "/mnt", Config: Config{Region: "eu-1", AccessLog: "/var/log/s3",
+		env: &Env{Path: "/mnt", Config: Config{Region: "eu-1", AccessLog: "/var/log/s3", Traces: "http://c:4318",
 			Websites: []string{"web.example.com"}}},
 		metrics: &childMetrics{},
 	}
@@ -23,7 +23,7 @@ func TestGatewayOfAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{"--region": "eu-1", "--access-log": "/var/log/s3",
-		"--listen": "127.0.0.1:9000", "--website-domain": "web.example.com"} {
+		"--listen": "127.0.0.1:9000", "--website-domain": "web.example.com", "--traces": "http://c:4318"} {
 		if i := slices.Index(args, name); i < 0 || args[i+1] != want {
 			t.Errorf("%q lacks %s %s", args, name, want)
 		}

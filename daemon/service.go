@@ -76,8 +76,9 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 		handler := rpc.WithCheck(namerpc.Handler(names), wire.OpCheck, func(ctx context.Context) error {
 			return cmp.Or(srv.Check(ctx), lostChanges(srv.Stats().Dropped))
 		})
-		return namerpc.WithBackup(handler, func(ctx context.Context, w io.Writer) error {
-			_, err := srv.Backup(ctx, id, w)
+		backup := srv.AnswerBackup(id)
+		return namerpc.WithBackup(handler, func(ctx context.Context, base *[16]byte, w io.Writer) error {
+			err := backup(ctx, base, w)
 			if err == nil {
 				s.backups.Add(1)
 			}
@@ -146,7 +147,7 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 	}
 	dir := discovery.ServiceDir(id)
 	s := &Service{ID: id, log: e.Log.With(logkey.Service, id.String())}
-	if s.past, err = discovery.CheckService(e.FS, id); err != nil {
+	if s.past, err = e.check(id); err != nil {
 		return nil, err
 	}
 	if s.lease, err = e.own(ctx, id, s.past); err != nil {
@@ -214,7 +215,8 @@ func (s *Service) listen(ctx context.Context, e *Env, handler rpc.Handler) error
 		return err
 	}
 	s.Addr = addr
-	s.rpc, s.served = rpc.NewServer(rpc.ServerOptions{TLS: security, Logger: s.log}), make(chan struct{})
+	s.rpc = rpc.NewServer(rpc.ServerOptions{TLS: security, Logger: s.log, Tracer: e.tracer, OpName: wire.OpName})
+	s.served = make(chan struct{})
 	service := rpc.Service{ID: uint64(s.ID), Generation: s.lease.Generation(), Handler: handler}
 	if err := s.rpc.Register(service); err != nil {
 		return errors.Join(err, l.Close())

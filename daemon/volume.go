@@ -43,15 +43,22 @@ func InitVolumeWith(fs fsbackend.FS, c Config, spec discovery.VolumeSpec) (disco
 	if err := makeDirs(fs, "control", "volumes", "services"); err != nil {
 		return discovery.Volume{}, err
 	}
-	if err := makeClusterKey(fs, c); err != nil {
+	if spec.Once {
+		// A volume that exists has had its key. If that is lost, a new one would only hide it.
+		if v, err := GatewayVolume(fs, ""); !errors.Is(err, fault.NotFound) {
+			return v, err
+		}
+	}
+	if err := makeClusterKey(fs, c, spec.Once); err != nil {
 		return discovery.Volume{}, err
 	}
 	spec.Names, spec.Objects = c.Names, c.Objects
 	return discovery.CreateVolume(fs, spec)
 }
 
-// makeClusterKey makes the cluster key when there is none.
-func makeClusterKey(fs fsbackend.FS, c Config) error {
+// makeClusterKey makes the cluster key when there is none. shared says that other hosts may do so
+// at the same time.
+func makeClusterKey(fs fsbackend.FS, c Config, shared bool) error {
 	if c.Key != "" {
 		_, err := ClusterKeys(fs, c)
 		return err
@@ -60,7 +67,24 @@ func makeClusterKey(fs fsbackend.FS, c Config) error {
 	if err != nil || len(files) > 0 && files[len(files)-1] != path.Base(KeyFile) { // it was replaced
 		return err
 	}
+	if shared {
+		return makeSharedKey(fs)
+	}
 	_, err = account.LoadOrCreateKey(fs, KeyFile)
+	return err
+}
+
+// makeSharedKey makes the first cluster key, unless another host does. Locks may not work between
+// hosts, so it never writes to a file that exists.
+func makeSharedKey(m fsbackend.FS) error {
+	err := account.CreateKey(m, KeyFile)
+	if !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if _, err = account.LoadKey(m, KeyFile); errors.Is(err, fault.Corrupt) {
+		return fault.New(fault.Unavailable, "another host is making the cluster key: try again. If no other host is "+
+			"starting, one has crashed: remove %s, which nobody has used yet", KeyFile)
+	}
 	return err
 }
 
@@ -127,7 +151,7 @@ func (e *Env) topology(v discovery.Volume, relaxed bool) (*discovery.Topology, e
 		return rpc.ClientOptions{
 			Address: o.Addresses[0], Service: uint64(id), Generation: uint64(o.Generation), TLS: security,
 			DialTimeout: dialTimeout, ReplyTimeout: serviceTimeout, IOTimeout: serviceTimeout,
-			StreamTimeout: serviceTimeout}
+			StreamTimeout: serviceTimeout, OpName: wire.OpName}
 	}
 	near := objserver.NewNeighbours(e.FS)
 	return discovery.New(discovery.Options{FS: e.FS, Volume: v.ID, Logger: e.Log, Relaxed: relaxed,

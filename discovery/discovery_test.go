@@ -104,6 +104,34 @@ func TestCreateVolumeRace(t *testing.T) {
 	wg.Wait()
 }
 
+// TestCreateVolumeOnce lets several hosts make the volume of a new cluster at the same time. They
+// must not make two.
+func TestCreateVolumeOnce(t *testing.T) {
+	t.Parallel()
+	fsys := memfs.New()
+	var hosts sync.WaitGroup
+	for range 6 {
+		hosts.Go(func() {
+			for {
+				v, err := CreateVolume(fsys, VolumeSpec{Names: 2, Objects: 2, Once: true})
+				if errors.Is(err, fault.Unavailable) { // another host has not finished it
+					continue
+				}
+				if err != nil || v.ID != 0x0100000000000001 {
+					t.Errorf("got the volume %s, %v", v.ID, err)
+				}
+				return
+			}
+		})
+	}
+	hosts.Wait()
+	volumes, err := Volumes(fsys)
+	services, serr := Services(fsys)
+	if err != nil || serr != nil || len(volumes) != 1 || len(services) != 4 {
+		t.Errorf("got the volumes %v, %v, and the services %v, %v", volumes, err, services, serr)
+	}
+}
+
 func TestNewestValidVolume(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

@@ -8,6 +8,7 @@
 //
 //	volumes/<id>/<epoch>          servers and slot table of a volume: Volume
 //	volumes/<id>/served/*         which generation of each service has served: CheckService
+//	volumes/<id>/restoring.*      a restore of all name servers is not finished: CheckRestored
 //	volumes/<id>/orphans/*        how many orphans each object server found: TallyOrphans
 //	services/<id>/volume          the volume of the service
 //	services/<id>/host            the host that runs the service, for people and tools

@@ -97,7 +97,7 @@ func (h *Heartbeat) SameAs(o *Heartbeat) bool {
 
 func heartbeatDir(h cluster.HostID) string { return HostsDir + "/" + h.String() }
 
-// Hosts returns the ids of all hosts that ever used this mount, ascending.
+// Hosts returns the ids of all hosts that use this mount, or did so a short time ago, ascending.
 func Hosts(fsys fsbackend.FS) ([]cluster.HostID, error) {
 	ids, err := listIDs(fsys, HostsDir)
 	hosts := make([]cluster.HostID, len(ids))
@@ -118,6 +118,32 @@ func LastHeartbeat(fsys fsbackend.FS, h cluster.HostID) (uint64, error) {
 	}
 	_, last := numbers(names, "")
 	return last, nil
+}
+
+// ForgetHost removes the directory of a host, and its signs of life. Other hosts then list one host
+// less. The host may still exist: when it comes back, it makes its directory again, with the same
+// number for the same boot (package lease). Until then others have to wait longer before they take
+// a service whose last owner was killed on this host.
+func ForgetHost(fsys fsbackend.FS, h cluster.HostID) error {
+	for _, dir := range []string{aliveDir, heartbeatDir(h)} {
+		names, err := fsys.List(dir)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("discovery: forget host %s: %w", h, err)
+		}
+		for _, n := range names {
+			if dir == aliveDir && !strings.HasPrefix(n, h.String()+".") {
+				continue
+			}
+			if err := removeIfExists(fsys, dir+"/"+n); err != nil {
+				return fmt.Errorf("discovery: forget host %s: %w", h, err)
+			}
+		}
+	}
+	// A host that comes back at this moment has new files here. Then this fails, and they stay.
+	if err := removeIfExists(fsys, heartbeatDir(h)); err != nil {
+		return fmt.Errorf("discovery: forget host %s: %w", h, err)
+	}
+	return nil
 }
 
 // aliveDir has an empty file for each host. Its name is that of the host's newest heartbeat and the
@@ -188,14 +214,21 @@ func publishSign(fsys fsbackend.FS, h Heartbeat) {
 }
 
 // PublishHeartbeat writes a heartbeat durably under a new name, and removes old ones. It returns
-// fault.Exists when the number is taken.
+// fault.Exists when the number is taken. It makes the directory of the host again when that was
+// removed (ForgetHost).
 func PublishHeartbeat(fsys fsbackend.FS, h Heartbeat) error {
 	if err := h.validate(); err != nil {
 		return err
 	}
 	dir := heartbeatDir(h.Host)
 	name := dir + "/" + fsbackend.GenerationName(h.Seq)
-	if err := createFile(fsys, name, h.Append(nil)); err != nil {
+	err := createFile(fsys, name, h.Append(nil))
+	if errors.Is(err, fs.ErrNotExist) {
+		if err = makeDir(fsys, dir); err == nil {
+			err = createFile(fsys, name, h.Append(nil))
+		}
+	}
+	if err != nil {
 		if !errors.Is(err, fs.ErrExist) {
 			_ = fsys.Remove(name) // on a full storage each attempt would leave an empty file
 		}

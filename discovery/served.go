@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -26,10 +27,22 @@ type Past struct {
 	Generation cluster.Generation // the last one that has served; 0 = none
 }
 
-// CheckService returns the past of a service that is about to start. It returns fault.NotFound when
-// no volume has this service. It returns the past together with fault.Precondition when the
-// service's directory cannot be the one that it served from. That error names the remedy.
+// CheckService returns the past of a service that is about to start. It returns the errors of
+// CheckFiles, and the past together with fault.Precondition when a restore of the volume is not
+// finished. Call CheckRestored again when the service has its owner: the restore could have begun
+// in between.
 func CheckService(fsys fsbackend.FS, id cluster.ServiceID) (Past, error) {
+	p, err := CheckFiles(fsys, id)
+	if p.Volume == 0 {
+		return p, err
+	}
+	return p, cmp.Or(CheckRestored(fsys, p.Volume), err)
+}
+
+// CheckFiles returns the past of a service. It returns fault.NotFound when no volume has this
+// service. It returns the past together with fault.Precondition when the service's directory cannot
+// be the one that it served from. That error names the remedy.
+func CheckFiles(fsys fsbackend.FS, id cluster.ServiceID) (Past, error) {
 	v, err := VolumeOf(fsys, id)
 	noVolumeFile := errors.Is(err, fault.NotFound)
 	if noVolumeFile {

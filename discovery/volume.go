@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -104,6 +105,9 @@ type VolumeSpec struct {
 	Names   int                 // name servers: 1 to MaxServers
 	Objects int                 // object servers of class STANDARD: 1 to MaxServers
 	Taken   []cluster.ServiceID // ids that other volumes of the cluster have, also on other storages
+	// Once returns the volume that exists, or that another host makes at the same time, instead of
+	// a second one.
+	Once bool
 	// Attributes are for the directories of all servers.
 	Attributes Attributes
 	Now        func() time.Time
@@ -129,6 +133,11 @@ func CreateVolume(fsys fsbackend.FS, spec VolumeSpec) (Volume, error) {
 		spec.Now = time.Now
 	}
 	for n := uint64(1); ; n++ {
+		if spec.Once && n > 1 {
+			if v, err := volumeMade(fsys, n-1); !errors.Is(err, fault.NotFound) {
+				return v, err
+			}
+		}
 		v := Volume{ID: cluster.NewServiceID(cluster.TypeVolume, n), Epoch: 1,
 			Created: spec.Now().UTC().Truncate(time.Millisecond)}
 		taken, err := fsys.List(VolumeDir(v.ID))
@@ -160,6 +169,21 @@ func CreateVolume(fsys fsbackend.FS, spec VolumeSpec) (Volume, error) {
 		}
 		return v, err
 	}
+}
+
+// volumeMade returns the n-th volume, which exists or which another host is making. It returns
+// fault.NotFound when that volume was removed.
+func volumeMade(fsys fsbackend.FS, n uint64) (Volume, error) {
+	id := cluster.NewServiceID(cluster.TypeVolume, n)
+	if removed, err := IsRemoved(fsys, id); err != nil || removed {
+		return Volume{}, cmp.Or(err, fault.New(fault.NotFound, "volume %s was removed", id))
+	}
+	v, err := LoadVolume(fsys, id)
+	if errors.Is(err, fault.NotFound) {
+		return v, fault.New(fault.Unavailable, "another host is making the volume %s: try again. If no other host "+
+			"is starting, one has crashed: remove the directory %s, which has no data yet", id, VolumeDir(id))
+	}
+	return v, err
 }
 
 // reserveServices makes the directories of n new services of a type and returns their ids, which

@@ -739,7 +739,7 @@ components:
         id:
           type: string
         leaving:
-          description: It is being removed. What it has moves to others.
+          description: "It is being removed: its data moves to other services."
           type: boolean
         names:
           description: "Name servers: entries in their tables, about a minute ago."

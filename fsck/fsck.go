@@ -64,6 +64,9 @@ type Options struct {
 
 	// Progress is called with each step of the check. May be nil.
 	Progress func(step string)
+	// Reading is called before the contents of objects are read, with how many bytes they have, and
+	// with 0 afterwards. May be nil.
+	Reading func(bytes int64)
 
 	Objects func() objserver.Options // base of the options of object servers, for tests; nil = defaults
 	Logger  *slog.Logger             // nil = none
@@ -89,6 +92,9 @@ type Summary struct {
 func Run(ctx context.Context, o Options, report func(Problem)) (s Summary, err error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if err := discovery.CheckRestored(o.FS, o.Volume.ID); err != nil {
+		return s, err // names of two times would look like lost and orphaned objects
 	}
 	r := &run{o: o, report: report, objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{},
 		damaged: map[cluster.ServiceID]bool{}}
@@ -124,6 +130,13 @@ func (r *run) share(budget, least int64) int64 {
 func (r *run) begin(format string, args ...any) {
 	if r.o.Progress != nil {
 		r.o.Progress(fmt.Sprintf(format, args...))
+	}
+}
+
+// reading tells the user how much will be read, or 0 when that is done.
+func (r *run) reading(bytes int64) {
+	if r.o.Reading != nil {
+		r.o.Reading(bytes)
 	}
 }
 
@@ -318,6 +331,14 @@ func (r *run) allNames() (all []cluster.NameServer, err error) {
 
 // checkServers verifies each service by itself, and repairs object servers.
 func (r *run) checkServers(ctx context.Context) error {
+	if r.o.Payloads {
+		defer r.reading(0)
+		var all int64
+		for _, s := range r.objects {
+			all += s.Stats().LiveBytes
+		}
+		r.reading(all)
+	}
 	for _, id := range r.o.Volume.Objects() {
 		s := r.objects[id]
 		if s == nil {

@@ -45,8 +45,14 @@ func (r *run) rebuild(ctx context.Context, id cluster.ServiceID) error {
 	if err != nil {
 		return err
 	}
+	var all int64
+	for _, size := range r.wanted[id] {
+		all += size
+	}
+	r.reading(all)
 	report, err := objserver.Rebuild(ctx, objserver.RebuildOptions{Options: r.objectOptions(id, past, owner),
 		Wanted: r.wanted[id], Marks: marks, SkipUnreadable: r.o.SkipUnreadable, KeepOld: r.unsure})
+	r.reading(0)
 	if err := end(ctx, id, ended{err}, owner); err != nil {
 		return fmt.Errorf("rebuild of %s: %w", id, err)
 	}

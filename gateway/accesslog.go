@@ -32,7 +32,7 @@ func (g *Gateway) logAccess(c *call, start time.Time, status int) {
 	case c.who.anonymous:
 		user = usageAnonymous
 	}
-	g.accessLog.LogAttrs(ctx, slog.LevelInfo, "request",
+	c.withTrace(g.accessLog).LogAttrs(ctx, slog.LevelInfo, "request",
 		slog.String(logkey.RequestID, c.id),
 		slog.String(logkey.Addr, c.r.RemoteAddr),
 		slog.String(logkey.User, user),

@@ -58,12 +58,14 @@ func addressOf(r *http.Request, hosted string) (address, error) {
 	return a, nil
 }
 
-// Front is what clients have in front of a gateway: host names and proxies. A value never changes.
+// Front is what clients have in front of a gateway: host names and proxies. A value never changes
+// once a gateway has it.
 type Front struct {
 	domains []domain // longest first
 	// customers says that other host names are those of websites (docs/administration.md).
 	customers bool
 	proxies   proxies.Trusted
+	URL       string // where clients reach S3 through the proxy; "" = not known
 }
 
 // domain is a host name. Buckets are virtual hosts below it.

@@ -228,6 +228,15 @@ func (c *call) seesBucket(name string) (bool, error) {
 	return false, nil
 }
 
+// listsBucket reports whether the caller's own policies let him list a whole bucket.
+func (c *call) listsBucket(name string) (bool, error) {
+	d, _, err := c.askAccount(listKeys.Name, name, map[string][]string{"s3:prefix": {""}, "s3:delimiter": nil})
+	if err == nil && c.policyWork.Load() > maxPolicyWork {
+		err = errPolicyWork
+	}
+	return d == policy.Allow, err
+}
+
 // mayUseCache reports whether the operation may start with a cached bucket record.
 func (c *call) mayUseCache() bool {
 	switch c.op.record {

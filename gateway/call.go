@@ -11,6 +11,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fair"
+	"ostor/internal/trace"
 )
 
 // call is one S3 request on its way through the gateway. [Gateway.serve] fills it step by step. It
@@ -26,6 +27,7 @@ type call struct {
 	query query
 	op    *operation // nil until findOperation found it
 
+	span        *trace.Span // nil: the request is not traced
 	who         principal
 	body        bodyReader          // the body as the client sends it
 	sig         *s3.Signature       // set by authenticate; nil for an anonymous request

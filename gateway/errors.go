@@ -235,7 +235,7 @@ func (g *Gateway) logFailure(c *call, e *s3.Error, err error) {
 	if c.r.Context().Err() != nil {
 		level = slog.LevelDebug // the client left
 	}
-	g.log.Log(context.WithoutCancel(c.r.Context()), level, "request failed",
+	c.withTrace(g.log).Log(context.WithoutCancel(c.r.Context()), level, "request failed",
 		slog.String(logkey.RequestID, c.id), slog.String(logkey.Operation, c.op.String()),
 		slog.String(logkey.Bucket, c.address.bucket), slog.String(logkey.Key, c.address.key),
 		slog.Int(logkey.Status, e.Status), slog.Any(logkey.Error, err))

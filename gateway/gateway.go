@@ -32,6 +32,7 @@ import (
 	"ostor/internal/fair"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/trace"
 )
 
 // Accounts knows the users. Package account implements it.
@@ -85,6 +86,7 @@ type Options struct {
 	Logger    *slog.Logger          // nil = none
 	AccessLog *slog.Logger          // gets one record for each request, at level Info; nil = none
 	Metrics   prometheus.Registerer // nil = not exported
+	Tracer    *trace.Tracer         // traces requests; nil = none
 	ServiceID cluster.ServiceID     // of this gateway: the first half of its request ids
 	// EmbedBytes is the size up to which name servers keep the bytes of new objects. 0 =
 	// cluster.MaxEmbeddedBytes, which is also the maximum; negative = none.
@@ -160,6 +162,7 @@ type Gateway struct {
 	log       *slog.Logger
 	accessLog *slog.Logger
 	metrics   *metrics
+	tracer    *trace.Tracer
 	router    *mux.Router
 	serviceID cluster.ServiceID
 	buckets   bucketCache
@@ -221,7 +224,7 @@ func New(o Options) (*Gateway, error) {
 	}
 	g := &Gateway{
 		topology: o.Topology, accounts: o.Accounts, lookup: o.Accounts.Lookup, region: o.Region,
-		clock: o.Clock, log: o.Logger, accessLog: o.AccessLog, serviceID: o.ServiceID,
+		clock: o.Clock, log: o.Logger, accessLog: o.AccessLog, serviceID: o.ServiceID, tracer: o.Tracer,
 		defaultCORS: o.DefaultCORS, sigV2: o.SigV2, mountLost: o.MountLost, tls: o.TLS,
 		traffic: o.Traffic, requestBase: rand.Uint64(), slots: int64(o.Limits.Requests), turns: newBucketTurns(),
 		policyLog: newPolicyLog(),
@@ -328,7 +331,8 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 	start := time.Now()
 	restoreExpectation(r.Header)
 	number, id := g.newRequestID()
-	c := &call{g: g, req: *r.WithContext(logkey.WithRequestID(r.Context(), number)), id: id, size: -1}
+	ctx, span := g.tracer.Request(logkey.WithRequestID(r.Context(), number), r.Header)
+	c := &call{g: g, req: *r.WithContext(ctx), id: id, size: -1, span: span}
 	c.r = &c.req
 	c.w = &response{ResponseWriter: w, now: time.Now, place: &c.place}
 	c.body = bodyReader{ReadCloser: r.Body, now: time.Now, place: &c.place}
@@ -508,6 +512,7 @@ func (g *Gateway) finish(c *call, start time.Time) {
 			g.accounts.Used(key)
 		}
 	}
+	c.endSpan(status)
 	g.logAccess(c, start, status)
 	g.logRequest(c, start, status, turnAround)
 }

@@ -150,17 +150,17 @@ func (c *call) pageOf(r cluster.ListRequest, page *listed) *pageData {
 		d.Up = d.Crumbs[n-2].URL
 	}
 	if rest := r.Prefix[len(dir):]; rest != "" {
-		d.Crumbs = append(d.Crumbs, pageLink{Name: shown(rest) + "…"})
+		d.Crumbs = append(d.Crumbs, pageLink{Name: s3.Shown(rest) + "…"})
 	} else {
 		d.Crumbs[len(d.Crumbs)-1].URL = ""
 	}
 	d.Title = c.bucket
 	if r.Prefix != "" {
-		d.Title += "/" + shown(r.Prefix)
+		d.Title += "/" + s3.Shown(r.Prefix)
 	}
 	d.Folders = func(yield func(pageLink) bool) {
 		for _, p := range page.prefixes {
-			if !yield(pageLink{shown(p[len(dir):]), c.listURL(p, "", r)}) {
+			if !yield(pageLink{s3.Shown(p[len(dir):]), c.listURL(p, "", r)}) {
 				return
 			}
 		}
@@ -189,7 +189,7 @@ func (c *call) pageOf(r cluster.ListRequest, page *listed) *pageData {
 func (c *call) pageFile(e *cluster.Entry, dir string) pageFile {
 	t := e.Modified.UTC()
 	return pageFile{
-		pageLink: pageLink{cmp.Or(shown(e.Key[len(dir):]), "./"), c.objectURL(e.Key)},
+		pageLink: pageLink{cmp.Or(s3.Shown(e.Key[len(dir):]), "./"), c.objectURL(e.Key)},
 		Size:     humanSize(e.Size), Bytes: e.Size,
 		Date: t.Format("2006-01-02 15:04"), Stamp: t.Format(time.RFC3339),
 	}
@@ -214,7 +214,7 @@ func (c *call) crumbsOf(dir string, r cluster.ListRequest) []pageLink {
 		start, ends = ends[left-1], ends[left:]
 	}
 	for _, end := range ends {
-		name := shown(strings.TrimSuffix(dir[start:end], r.Delimiter))
+		name := s3.Shown(strings.TrimSuffix(dir[start:end], r.Delimiter))
 		crumbs = append(crumbs, pageLink{name, c.listURL(dir[:end], "", r)})
 		start = end
 	}
@@ -274,22 +274,6 @@ func (c *call) objectURL(key string) template.URL {
 	rest := strings.TrimLeft(key, "/")
 	path := strings.TrimSuffix(c.base(), "/") + "/" + strings.Repeat("%2F", len(key)-len(rest)) + s3.URLEncode(rest)
 	return template.URL(path)
-}
-
-// shown returns a name as text that browsers show completely: with visible symbols for control
-// characters, and replacement characters for bytes that are not UTF-8.
-func shown(name string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r < ' ':
-			return 0x2400 + r // SYMBOL FOR ...
-		case r == 0x7f:
-			return 0x2421
-		case r >= 0x80 && r < 0xa0:
-			return 0xfffd
-		}
-		return r
-	}, strings.ToValidUTF8(name, "\ufffd"))
 }
 
 // humanSize returns a size with about three digits, such as "1.5 MiB".

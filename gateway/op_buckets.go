@@ -19,31 +19,48 @@ const maxListBuckets = 10000
 
 // listBuckets answers ListBuckets with the caller's buckets from all name servers, sorted by name.
 func (g *Gateway) listBuckets(c *call) error {
-	limit, err := c.query.count("max-buckets", maxListBuckets, maxListBuckets+1)
+	all, next, err := c.ownBuckets()
 	if err != nil {
 		return err
 	}
+	region := c.query.get("bucket-region")
+	result := s3.ListBucketsResult{Owner: shownUser(c.who.user), Prefix: c.query.get("prefix"), NextToken: next}
+	for i := range all {
+		if loc := g.locationOf(all[i].Location); region == "" || region == loc {
+			result.Buckets = append(result.Buckets, s3.ListedBucket{
+				Name: all[i].Name, Created: all[i].Created, Region: loc,
+			})
+		}
+	}
+	return c.replyXML(result.Write)
+}
+
+// ownBuckets returns the page of the caller's buckets that the parameters of the request select,
+// and the token of the next page.
+func (c *call) ownBuckets() (all []cluster.OwnedBucket, next string, err error) {
+	limit, err := c.query.count("max-buckets", maxListBuckets, maxListBuckets+1)
+	if err != nil {
+		return nil, "", err
+	}
 	if limit == 0 || limit > maxListBuckets {
-		return badArgument(
+		return nil, "", badArgument(
 			"max-buckets", c.query.get("max-buckets"), "Argument max-buckets must be an integer between 1 and 10000")
 	}
 	r := cluster.ListBucketsRequest{Owner: c.who.user, Prefix: c.query.get("prefix"), Limit: limit}
 	if c.query.has("continuation-token") {
 		if r.After, err = decodeToken(c.query.get("continuation-token")); err != nil {
-			return err
+			return nil, "", err
 		}
 	}
-	region := c.query.get("bucket-region")
-	servers, err := g.topology.RecordServers()
+	servers, err := c.g.topology.RecordServers()
 	if err != nil {
-		return err
+		return nil, "", err
 	}
-	var all []cluster.OwnedBucket
 	more := false
 	for _, ns := range servers {
 		page, err := listBucketsOf(c.r.Context(), ns, r)
 		if err != nil {
-			return err
+			return nil, "", err
 		}
 		all = append(all, page.Buckets...)
 		more = more || page.More
@@ -52,24 +69,60 @@ func (g *Gateway) listBuckets(c *call) error {
 	if len(all) > limit {
 		all, more = all[:limit], true
 	}
-	result := s3.ListBucketsResult{Owner: shownUser(c.who.user), Prefix: r.Prefix}
 	if more && len(all) > 0 {
-		result.NextToken = encodeToken(all[len(all)-1].Name)
+		next = encodeToken(all[len(all)-1].Name)
 	}
 	if c.fewBuckets {
 		if all, err = c.usableBuckets(all); err != nil {
-			return err
+			return nil, "", err
 		}
 		if len(all) == 0 && !more && r.After == "" {
-			return c.refuse(access.Decision{Effect: access.Denied, Rule: access.IdentityDenies})
+			return nil, "", c.refuse(access.Decision{Effect: access.Denied, Rule: access.IdentityDenies})
 		}
 	}
+	return all, next, nil
+}
+
+// getUsage answers GetUsage, an operation of Ceph, with what the caller's buckets store. Its
+// parameters are those of ListBuckets. Buckets that the caller may not list have no sizes.
+func (g *Gateway) getUsage(c *call) error {
+	all, next, err := c.ownBuckets()
+	if err != nil {
+		return err
+	}
+	result := s3.UsageResult{NextToken: next}
+	hidden := c.fewBuckets
+	var ids []cluster.BucketID // of buckets with sizes
 	for i := range all {
-		if loc := g.locationOf(all[i].Location); region == "" || region == loc {
-			result.Buckets = append(result.Buckets, s3.ListedBucket{
-				Name: all[i].Name, Created: all[i].Created, Region: loc,
-			})
+		listed := true
+		if c.who.identity != nil {
+			if listed, err = c.listsBucket(all[i].Name); err != nil {
+				return err
+			}
 		}
+		if listed {
+			ids = append(ids, all[i].ID)
+		}
+		hidden = hidden || !listed
+		result.Buckets = append(result.Buckets,
+			s3.BucketUsage{Name: all[i].Name, Created: all[i].Created, Hidden: !listed})
+	}
+	used, err := cluster.ReadUsage(c.r.Context(), g.topology, ids)
+	if err != nil {
+		return err
+	}
+	for i := range result.Buckets {
+		if b := &result.Buckets[i]; !b.Hidden {
+			u := used[0].Total()
+			b.Bytes, b.Objects, used = u.TotalBytes(), u.Objects+u.OldVersions, used[1:]
+		}
+	}
+	if !hidden { // otherwise it says more than the caller may know
+		l, err := c.limitsOf(c.who.user)
+		if err != nil {
+			return err
+		}
+		result.Quota = l.User.Quota.Bytes
 	}
 	return c.replyXML(result.Write)
 }

@@ -94,6 +94,8 @@ func only(name string) access.Action { return access.Action{Name: name} }
 var operations = []operation{
 	{name: "ListBuckets", request: "GET /", class: classList, record: noRecord,
 		needs: only(policy.ListBuckets), handle: (*Gateway).listBuckets},
+	{name: "GetUsage", request: "GET /?usage", class: classList, record: noRecord,
+		needs: only(policy.ListBuckets), handle: (*Gateway).getUsage},
 	{name: "SecurityToken", request: "POST /", record: noRecord, auth: signedSTS, handle: (*Gateway).securityToken},
 	{name: "OptionsObject", request: "OPTIONS", auth: openToAll, handle: (*Gateway).preflight},
 

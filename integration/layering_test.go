@@ -20,6 +20,9 @@ var arrows = map[string]string{
 	"internal/setsum":              "",                      // compares large sets, for checks
 	"internal/control":             "base",                  // the format of control files; knows no kind of them
 	"internal/control/controltest": "internal/control base", // control files with wrong content, for tests
+	// Spans of requests. It is the only user of OpenTelemetry.
+	"internal/trace":               "internal/fault internal/logkey",
+	"internal/trace/tracetest":     "base", // a collector for tests
 	"internal/cluster":             "base",
 	"internal/cluster/clustertest": "internal/cluster base", // conformance suites of the contracts
 	"internal/lifecycle":           "internal/cluster base", // pure functions
@@ -27,15 +30,16 @@ var arrows = map[string]string{
 	"internal/wire":                "internal/cluster base",
 	"internal/role":                "base", // what certificates are for
 	"internal/guests":              "",     // connections of strangers
-	"internal/fair":                "",     // a queue; knows no requests
+	"internal/fair":                "base", // a queue; knows no requests
 	"internal/unsent":              "",     // what the kernel keeps for slow readers
 	"internal/rpc":                 "internal/role internal/guests internal/unsent internal/fair base",
 	"internal/rpc/rpctest":         "internal/role", // certificates for tests
 	"internal/command":             "base",
-	"internal/progress":            "", // a line on a terminal
+	"internal/progress":            "base", // a line on a terminal
 	"fsck":                         "nameserver objserver discovery fsbackend fsbackend/store internal/cluster base",
 	"daemon":                       "all", // starts the servers of one process
 	"":                             "daemon discovery gateway/account internal/cluster base",
+	"backups":                      "nameserver discovery fsbackend internal/cluster base", // files of name servers
 	"fsbackend":                    "base",
 	"fsbackend/fstest/memfs":       "fsbackend base",
 	"fsbackend/fstest/faultfs":     "fsbackend base",
@@ -89,12 +93,13 @@ var arrows = map[string]string{
 	"gateway/audit":   "gateway/webhook fsbackend internal/cluster base", // the log of changes, on the mount
 	"gateway/traffic": "fsbackend internal/cluster base",                 // requests and bytes, in files on the mount
 	// Usage over time, in records of the name servers.
-	"gateway/history": "gateway/traffic internal/cluster base",
+	"gateway/turn":    "internal/cluster base",
+	"gateway/history": "gateway/traffic gateway/turn internal/cluster base",
 	"gateway/changes": "internal/cluster base", // it knows only the name servers
 	// It collects lines until the gateway stores them.
 	"gateway/bucketlog": "internal/cluster base",
 	// It writes the inventories of buckets as objects. It gets the objects from the gateway.
-	"gateway/inventory": "gateway/acl gateway/replication gateway/s3 gateway/sse internal/cluster base",
+	"gateway/inventory": "gateway/acl gateway/replication gateway/s3 gateway/sse gateway/turn internal/cluster base",
 	// It copies objects to other buckets by requests of S3.
 	"gateway/replication": "gateway/acl gateway/changes gateway/s3 gateway/sigv4 internal/cluster base",
 	// Users, buckets and limits as the management API shows them. The gateway checks who calls it.
@@ -118,7 +123,7 @@ var arrows = map[string]string{
 }
 
 const base = "internal/fault internal/invariant internal/checksum internal/logkey internal/pause " +
-	"internal/setsum"
+	"internal/setsum internal/trace"
 
 func TestArrows(t *testing.T) {
 	t.Parallel()

@@ -18,10 +18,11 @@ func TestUnits(t *testing.T) {
 		t.Skip("needs systemd-analyze: contrib/install-e2e-deps.sh installs it")
 	}
 	units, err := filepath.Glob("../contrib/*.service")
-	if err != nil || len(units) != 3 {
+	if err != nil || len(units) != 4 {
 		t.Fatalf("got %v, %v", units, err)
 	}
-	program := regexp.MustCompile(`(?m)^ExecStart=/usr/local/bin/ostor(-\w+| serve /var/lib/ostor/data)$`)
+	program := regexp.MustCompile(
+		`(?m)^ExecStart=/usr/local/bin/ostor(-\w+| serve /var/lib/ostor/data|-ctl backup --all --running)$`)
 	for _, name := range units {
 		unit, err := os.ReadFile(name)
 		if err != nil {

@@ -119,6 +119,8 @@ func (s *Store) versioningOf(ctx context.Context, bucket string) (string, error)
 
 // prepare creates a bucket at the target, with what its objects need: versioning and object lock.
 func (m *Migration) prepare(ctx context.Context, bucket string) error {
+	m.preparing.Lock()
+	defer m.preparing.Unlock()
 	lock, err := m.From.get(ctx, bucket, "object-lock")
 	if err != nil {
 		return err
@@ -135,6 +137,9 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 	if err != nil {
 		return err
 	}
+	if want != "" {
+		m.versioned.Store(bucket, true)
+	}
 	now, err := m.To.versioningOf(ctx, bucket)
 	if err == nil && want != "" && now == "" { // later, the administrator of the target decides
 		err = m.To.put(ctx, bucket, "versioning",
@@ -150,11 +155,14 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 	if err == nil && m.ACLs {
 		err = m.prepareACL(ctx, bucket)
 	}
-	if err != nil || m.checked {
-		return err
+	if err == nil && !m.checked {
+		err = m.To.checkImports(ctx, bucket)
+		m.checked = err == nil
 	}
-	m.checked = true
-	return m.To.checkImports(ctx, bucket)
+	if err == nil {
+		m.prepared.Store(bucket, true)
+	}
+	return err
 }
 
 // checkImports returns an error unless the store accepts imports: other stores ignore their

@@ -16,6 +16,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+
+	"ostor/gateway/s3"
 	"ostor/gateway/sigv4"
 	"ostor/internal/fault"
 )
@@ -189,7 +193,14 @@ func (s *Store) doOnce(ctx context.Context, q *request) (*http.Response, error) 
 	if keys.SessionToken != "" {
 		r.Header.Set("X-Amz-Security-Token", keys.SessionToken)
 	}
-	if err := sigv4.Sign(r, keys.AccessKey, keys.SecretKey, region, time.Now()); err != nil {
+	if len(q.query["events"]) > 1 { // sigv4.Sign refuses repeated parameters, as ostor does
+		r.Header.Set("X-Amz-Content-Sha256", s3.UnsignedPayload)
+		err = v4.NewSigner().SignHTTP(ctx, aws.Credentials{AccessKeyID: keys.AccessKey, SecretAccessKey: keys.SecretKey,
+			SessionToken: keys.SessionToken}, r, s3.UnsignedPayload, "s3", region, time.Now())
+	} else {
+		err = sigv4.Sign(r, keys.AccessKey, keys.SecretKey, region, time.Now())
+	}
+	if err != nil {
 		return nil, err
 	}
 	return s.client.Do(r)

@@ -6,8 +6,12 @@
 // itself says what is done. A small file says only where to continue, so that a large bucket is not
 // compared from its beginning.
 //
+// [Migration.Follow] also copies what changes later. MinIO reports its changes, and a queue with a
+// bound holds them. Reports can be lost, so Follow also compares the listings from time to time,
+// and a last time at its end. Two goroutines never copy the same key at once.
+//
 // The package knows both stores only by S3 requests. Its memory does not depend on the number of
-// objects: it holds some pages of the listings, and one queue of keys. One goroutine reads each
-// listing, and a fixed number of workers copies keys. All of them end before Run returns. The
-// versions of a key are copied by one worker, from old to new.
+// objects: it holds some pages of the listings, and queues of keys. One goroutine reads each
+// listing, one the reports, and a fixed number of workers copies keys. All of them end before Run
+// or Follow returns. The versions of a key are copied by one worker, from old to new.
 package migrate

@@ -22,9 +22,15 @@ type version struct {
 }
 
 // same reports whether two stores have the same version. The times of Amazon S3 have no fractions.
+// Those of others have, and they matter when an object was written twice in a second, with the same
+// bytes and other metadata.
 func (v *version) same(w version) bool {
+	unit := time.Millisecond
+	if v.Modified.Nanosecond() == 0 || w.Modified.Nanosecond() == 0 {
+		unit = time.Second
+	}
 	return v.ID == w.ID && v.Marker == w.Marker && v.ETag == w.ETag && v.Size == w.Size &&
-		v.Modified.Truncate(time.Second).Equal(w.Modified.Truncate(time.Second))
+		v.Modified.Truncate(unit).Equal(w.Modified.Truncate(unit))
 }
 
 // listedKey is a key with its versions, from new to old.
@@ -77,16 +83,8 @@ func (s *Store) list(ctx context.Context, bucket, after string) *listing {
 			case <-ctx.Done():
 				return
 			}
-			if p.err != nil || !doc.IsTruncated {
+			if p.err != nil || !doc.IsTruncated || !doc.next(q) {
 				return
-			}
-			next, err := url.QueryUnescape(doc.NextKeyMarker)
-			if err != nil || next == "" {
-				return
-			}
-			q.Set("key-marker", next)
-			if q.Del("version-id-marker"); doc.NextVersionIDMarker != "" {
-				q.Set("version-id-marker", doc.NextVersionIDMarker)
 			}
 		}
 	}()
@@ -129,7 +127,59 @@ func (l *listing) key() (*listedKey, error) {
 	}
 }
 
-// versionsDocument is the reply to ListObjectVersions.
+// lookup returns a key with its versions, or nil if the bucket does not have it. Without versioned,
+// the bucket has never had versions.
+func (s *Store) lookup(ctx context.Context, bucket, key string, versioned bool) (*listedKey, error) {
+	// The key itself is the first one with this prefix. For a listing of one object, MinIO reads
+	// only that object. For others it reads the names in its directory.
+	q := url.Values{"prefix": {key}, "max-keys": {"1"}, "encoding-type": {"url"}}
+	if versioned {
+		q.Set("versions", "")
+		q.Set("max-keys", "10")
+	}
+	k := &listedKey{name: key}
+	for {
+		var doc versionsDocument
+		_, _, err := s.send(ctx, request{method: http.MethodGet, bucket: bucket, query: q}, nil, &doc)
+		if err != nil {
+			return nil, err
+		}
+		all, err := doc.entries()
+		if err != nil {
+			return nil, err
+		}
+		others := false
+		for i := range all {
+			if others = all[i].key != key; others {
+				break
+			}
+			k.versions = append(k.versions, all[i].version)
+		}
+		if others || !versioned || !doc.IsTruncated || !doc.next(q) {
+			break
+		}
+		q.Set("max-keys", "1000")
+	}
+	if len(k.versions) == 0 {
+		return nil, nil
+	}
+	return k, nil
+}
+
+// next changes a query so that it requests the next page. It returns false if there is none.
+func (d *versionsDocument) next(q url.Values) bool {
+	next, err := url.QueryUnescape(d.NextKeyMarker)
+	if err != nil || next == "" {
+		return false
+	}
+	q.Set("key-marker", next)
+	if q.Del("version-id-marker"); d.NextVersionIDMarker != "" {
+		q.Set("version-id-marker", d.NextVersionIDMarker)
+	}
+	return true
+}
+
+// versionsDocument is the reply to ListObjectVersions, or to ListObjects.
 type versionsDocument struct {
 	IsTruncated         bool
 	NextKeyMarker       string
@@ -150,7 +200,7 @@ func (d *versionsDocument) entries() ([]entry, error) {
 	all := make([]entry, 0, len(d.All))
 	for i := range d.All {
 		e := &d.All[i]
-		if e.XMLName.Local != "Version" && e.XMLName.Local != "DeleteMarker" {
+		if !slices.Contains([]string{"Version", "DeleteMarker", "Contents"}, e.XMLName.Local) {
 			continue
 		}
 		key, err := url.QueryUnescape(e.Key)

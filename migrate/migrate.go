@@ -35,10 +35,16 @@ type Migration struct {
 	// Found hears of everything that the copy does not have, while Run works. Nil: nobody listens.
 	Found func(Finding)
 
-	mu       sync.Mutex // guards the calls of Found
-	checked  bool       // the target accepts imports
+	mu       sync.Mutex // guards the calls of Found, and of a Following
 	findings atomic.Int64
 	counts   counts
+	busy     keyLocks
+	failedAt func(bucket, key string) // hears of keys that are not copied; nil = nobody does
+
+	preparing sync.Mutex // held while a bucket is prepared
+	checked   bool       // the target accepts imports
+	prepared  sync.Map   // names of buckets
+	versioned sync.Map   // names of buckets at the source that have, or had, versioning
 }
 
 // Report says what a migration did, and what the comparison at its end found.
@@ -161,24 +167,9 @@ func (m *Migration) Run(ctx context.Context) (Report, error) {
 		err := m.compareAll(ctx, buckets)
 		return m.report(len(buckets)), err
 	}
-	state, err := openState(m.State, m.From.String()+" "+m.To.String())
+	state, err := m.copyFirst(ctx, buckets)
 	if err != nil {
-		return Report{}, err
-	}
-	for _, u := range state.Uploads { // of a run that was killed
-		if err := m.To.abortOwn(ctx, u); err != nil && codeOf(err) != s3.ErrNoSuchBucket.Code {
-			return Report{}, err
-		}
-	}
-	state.Uploads = nil
-	err = m.copyAll(ctx, buckets, state, false)
-	if err != nil {
-		return m.report(len(buckets)), errors.Join(err, state.save())
-	}
-	for _, b := range buckets {
-		if err := errors.Join(m.configure(ctx, b), m.examine(ctx, b, false)); err != nil {
-			return m.report(len(buckets)), err
-		}
+		return m.report(len(buckets)), err
 	}
 	m.Bar.Title("verifying")
 	if err := m.compareAll(ctx, buckets); err != nil {
@@ -187,30 +178,27 @@ func (m *Migration) Run(ctx context.Context) (Report, error) {
 	return m.report(len(buckets)), state.remove()
 }
 
-// Follow repeats to copy what has changed at the source, also what was deleted there, until ctx
-// ends. synced hears of each pass, with the time at which it began: the target has everything that
-// was written before.
-func (m *Migration) Follow(ctx context.Context, every time.Duration, synced func(since time.Time, r Report)) {
-	for {
-		began := time.Now()
-		buckets, err := m.names(ctx)
-		if err == nil {
-			m.counts = counts{}
-			err = m.copyAll(ctx, buckets, &state{}, true)
-		}
-		switch {
-		case ctx.Err() != nil:
-		case err != nil: // perhaps one of the stores is away
-			m.find(Finding{What: "not copied", Reason: err.Error()})
-		default:
-			synced(began, m.report(len(buckets)))
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(every - time.Since(began)):
+// copyFirst copies what earlier runs have not copied, and the configurations of the buckets.
+func (m *Migration) copyFirst(ctx context.Context, buckets []string) (*state, error) {
+	state, err := openState(m.State, m.From.String()+" "+m.To.String())
+	if err != nil {
+		return nil, err
+	}
+	for _, u := range state.Uploads { // of a run that was killed
+		if err := m.To.abortOwn(ctx, u); err != nil && codeOf(err) != s3.ErrNoSuchBucket.Code {
+			return nil, err
 		}
 	}
+	state.Uploads = nil
+	if err := m.copyAll(ctx, buckets, state, false); err != nil {
+		return nil, errors.Join(err, state.save())
+	}
+	for _, b := range buckets {
+		if err := errors.Join(m.configure(ctx, b), m.examine(ctx, b, false)); err != nil {
+			return nil, err
+		}
+	}
+	return state, nil
 }
 
 // copyAll copies what the target lacks. With deletions it also removes imported versions that the
@@ -223,8 +211,7 @@ func (m *Migration) copyAll(ctx context.Context, buckets []string, state *state,
 	if m.Bar.Shown() && !deletions {
 		counter.Go(func() { m.estimate(counting, buckets, state) })
 	}
-	c := &copier{from: m.From, to: m.To, parts: make(chan struct{}, m.Workers), copied: m.Bar.Add, note: m.find,
-		acls: m.ACLs, uploads: state}
+	c := m.copier(state)
 	for _, b := range buckets {
 		if state.isDone(b) {
 			continue
@@ -237,6 +224,11 @@ func (m *Migration) copyAll(ctx context.Context, buckets []string, state *state,
 		}
 	}
 	return nil
+}
+
+func (m *Migration) copier(state *state) *copier {
+	return &copier{from: m.From, to: m.To, parts: make(chan struct{}, m.Workers), copied: m.Bar.Add, note: m.find,
+		acls: m.ACLs, uploads: state}
 }
 
 // estimate counts what there is to copy, so that the bar can show when it ends.
@@ -262,6 +254,13 @@ func (m *Migration) estimate(ctx context.Context, buckets []string, state *state
 
 // pair is a key at the source and at the target. One of them may be nil.
 type pair struct{ from, to *listedKey }
+
+func (p pair) name() string {
+	if p.from != nil {
+		return p.from.name
+	}
+	return p.to.name
+}
 
 // pairs calls fn for each key that one of the stores has, in the order of the keys.
 func (m *Migration) pairs(ctx context.Context, bucket, after string, fn func(pair) error) error {
@@ -303,7 +302,12 @@ func (m *Migration) copyBucket(ctx context.Context, c *copier, bucket string, st
 	for range m.Workers {
 		workers.Go(func() error {
 			for j := range jobs {
+				unlock, err := m.busy.lock(ctx, bucket, j.name())
+				if err != nil {
+					return err
+				}
 				failed := m.copyKey(ctx, c, bucket, &j, deletions)
+				unlock()
 				if err := ctx.Err(); err != nil {
 					return err
 				}
@@ -381,6 +385,9 @@ func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *jo
 
 func (m *Migration) fail(bucket, key string, v *version, err error) {
 	m.counts.failed.Add(1)
+	if m.failedAt != nil {
+		m.failedAt(bucket, key)
+	}
 	m.find(Finding{Bucket: bucket, Key: key, Version: v.ID, What: "not copied", Reason: err.Error()})
 }
 

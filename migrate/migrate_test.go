@@ -37,6 +37,25 @@ func TestOrderOfUploads(t *testing.T) {
 	}
 }
 
+// TestSameVersion compares versions that differ only in their times.
+func TestSameVersion(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for _, tc := range []struct {
+		a, b time.Duration
+		want bool
+	}{
+		{0, 0, true}, {0, 7 * ms, true}, {7 * ms, 0, true}, {7 * ms, 7*ms + 1, true},
+		{7 * ms, 8 * ms, false}, // written twice in a second
+		{0, 1000 * ms, false},
+	} {
+		v := version{Modified: at(5).Add(tc.a)}
+		if got := v.same(version{Modified: at(5).Add(tc.b)}); got != tc.want {
+			t.Errorf("versions %s and %s after a second are the same: %t", tc.a, tc.b, got)
+		}
+	}
+}
+
 // TestListingDocuments decodes pages of stores that list delete markers between the versions, or
 // after all of them.
 func TestListingDocuments(t *testing.T) {

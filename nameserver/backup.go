@@ -57,10 +57,10 @@ func (s *Server) Backup(ctx context.Context, service cluster.ServiceID, w io.Wri
 	return r, nil
 }
 
-// isDerived reports whether a table follows from the others, or is made anew.
-func isDerived(tag byte) bool {
-	return tag == tagLink || tag == tagIndexState || tag == tagUsage || tag == tagUsageState || tag == tagLifecycle
-}
+// derivedTables follow from the others, or are made anew. They ascend.
+var derivedTables = [...]byte{tagUsageState, tagBackups, tagIndexState, tagUsage, tagLifecycle, tagLink}
+
+func isDerived(tag byte) bool { return bytes.IndexByte(derivedTables[:], tag) >= 0 }
 
 // Restore replaces all data of the name server in opts.Dir by a backup. The present content of that
 // directory does not matter. The server must not be open. open returns the bytes of the backup from

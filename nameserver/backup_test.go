@@ -248,7 +248,8 @@ func TestGoldenBackup(t *testing.T) {
 	}
 	n := 0
 	h, err := ReadBackup(bytes.NewReader(want), func(_, _ []byte) error { n++; return nil })
-	if err != nil || n != 3 || h != (BackupHeader{backupID, 7, millis(when)}) || !h.Created().Equal(when) {
+	if err != nil || n != 3 || !h.Created().Equal(when) ||
+		h != (BackupHeader{Service: backupID, Generation: 7, CreatedMs: millis(when)}) {
 		t.Errorf("%+v, %d entries, %v", h, n, err)
 	}
 }
@@ -260,12 +261,13 @@ func FuzzReadBackup(f *testing.F) {
 	f.Add(b)
 	f.Add(b[:len(b)-3])
 	f.Add(b[:backupHeaderBytes])
+	f.Add(goldenChanges(f))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var out bytes.Buffer
 		var w *backupWriter
 		h, err := ReadBackup(bytes.NewReader(b), func(k, v []byte) error {
 			if w == nil {
-				hh, err := decodeBackupHeader(b[:backupHeaderBytes])
+				hh, err := ReadBackupHeader(bytes.NewReader(b))
 				if err != nil {
 					return err
 				}
@@ -276,7 +278,7 @@ func FuzzReadBackup(f *testing.F) {
 			return w.add(k, v)
 		})
 		if err != nil {
-			if k := fault.KindOf(err); k != fault.Corrupt && k != fault.NotSupported {
+			if k := fault.KindOf(err); k != fault.Corrupt && k != fault.NotSupported && k != fault.Invalid {
 				t.Fatalf("got %v", err)
 			}
 			return

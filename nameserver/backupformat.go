@@ -13,8 +13,10 @@ import (
 
 // Sizes of a backup (FORMAT.md, "Backup").
 const (
-	backupVersion     = 1
+	backupVersion     = 1 // everything, as Server.Backup writes it
+	partVersion       = 2 // a part of a chain, as Server.BackupSince writes it
 	backupHeaderBytes = 48
+	partHeaderBytes   = 40       // of version 2, after the other header
 	backupFrameBytes  = 8        // length and checksum, before the entries of each frame
 	backupEndBytes    = 20       // payload of the last frame
 	backupFlushBytes  = 64 << 10 // a frame is written when its entries have this size
@@ -24,28 +26,78 @@ const (
 // backupLast is a bit in the length of the last frame.
 const backupLast = 1 << 31
 
+// backupEnd are the last bytes of a backup.
+const backupEnd = "end."
+
 var backupMagic = [8]byte{'o', 's', 't', 'o', 'r', 'B', 'A', 'K'}
 
 // BackupHeader says which name server a backup is from.
 type BackupHeader struct {
 	Service    cluster.ServiceID
-	Generation uint64 // of the owner that wrote it; no version in the backup has a later one
-	CreatedMs  int64  // Unix time, for people
+	Generation uint64   // of the owner that wrote it; no version in the backup has a later one
+	CreatedMs  int64    // Unix time, for people
+	ID         BackupID // zero: no backup can continue this one
+	Base       BackupID // the backup that this one continues; zero: it has everything
 }
+
+// BackupID is the random name of a backup that others can continue.
+type BackupID [16]byte
 
 // Created returns when the backup was created.
 func (h BackupHeader) Created() time.Time { return time.UnixMilli(h.CreatedMs).UTC() }
 
 func (h BackupHeader) encode() []byte {
-	b := make([]byte, backupHeaderBytes)
+	b := make([]byte, backupHeaderBytes, backupHeaderBytes+partHeaderBytes)
 	le := binary.LittleEndian
 	copy(b, backupMagic[:])
 	le.PutUint16(b[8:], backupVersion)
+	if h.ID != (BackupID{}) {
+		le.PutUint16(b[8:], partVersion)
+	}
 	le.PutUint64(b[16:], uint64(h.Service))
 	le.PutUint64(b[24:], h.Generation)
 	le.PutUint64(b[32:], uint64(h.CreatedMs))
 	le.PutUint32(b[44:], checksum.CRC32C(b[:44]))
+	if h.ID != (BackupID{}) {
+		b = append(append(b, h.ID[:]...), h.Base[:]...)
+		b = append(b, 0, 0, 0, 0)
+		b = le.AppendUint32(b, checksum.CRC32C(b))
+	}
 	return b
+}
+
+// readBackupHeader also returns the checksum from which that of the first frame continues, and the
+// length of the header.
+func readBackupHeader(r io.Reader) (h BackupHeader, sum uint32, length int64, err error) {
+	b := make([]byte, backupHeaderBytes+partHeaderBytes)
+	head, part := b[:backupHeaderBytes], b[backupHeaderBytes:]
+	if _, err := io.ReadFull(r, head); err != nil {
+		return h, 0, 0, tornBackup(0, err)
+	}
+	if h, err = decodeBackupHeader(head); err != nil {
+		return h, 0, 0, err
+	}
+	le := binary.LittleEndian
+	if le.Uint16(b[8:]) == backupVersion {
+		return h, checksum.CRC32C(head), backupHeaderBytes, nil
+	}
+	if _, err := io.ReadFull(r, part); err != nil {
+		return h, 0, 0, tornBackup(backupHeaderBytes, err)
+	}
+	if le.Uint32(part[36:]) != checksum.CRC32C(b[:len(b)-4]) {
+		return h, 0, 0, fault.New(fault.Corrupt, "the checksum of the backup's header does not match")
+	}
+	h.ID, h.Base = BackupID(part), BackupID(part[16:])
+	if h.ID == (BackupID{}) || le.Uint32(part[32:]) != 0 {
+		return h, 0, 0, fault.New(fault.NotSupported, "the header of the backup has unknown flags: use a newer ostor")
+	}
+	return h, checksum.CRC32C(b), int64(len(b)), nil
+}
+
+// ReadBackupHeader reads only the header of a backup.
+func ReadBackupHeader(r io.Reader) (BackupHeader, error) {
+	h, _, _, err := readBackupHeader(r)
+	return h, err
 }
 
 func decodeBackupHeader(b []byte) (h BackupHeader, err error) {
@@ -57,10 +109,11 @@ func decodeBackupHeader(b []byte) (h BackupHeader, err error) {
 		return h, fault.New(fault.Corrupt, "the checksum of the backup's header does not match")
 	}
 	reservedIsZero := le.Uint32(b[10:]) == 0 && le.Uint16(b[14:]) == 0 && le.Uint32(b[40:]) == 0
-	if v := le.Uint16(b[8:]); v != backupVersion || !reservedIsZero {
+	if v := le.Uint16(b[8:]); v != backupVersion && v != partVersion || !reservedIsZero {
 		return h, fault.New(fault.NotSupported, "the backup has version %d, or unknown flags: use a newer ostor", v)
 	}
-	return BackupHeader{cluster.ServiceID(le.Uint64(b[16:])), le.Uint64(b[24:]), int64(le.Uint64(b[32:]))}, nil
+	return BackupHeader{Service: cluster.ServiceID(le.Uint64(b[16:])), Generation: le.Uint64(b[24:]),
+		CreatedMs: int64(le.Uint64(b[32:]))}, nil
 }
 
 // backupWriter writes a backup. The checksum of each frame continues that of the frame before, so
@@ -71,6 +124,7 @@ type backupWriter struct {
 	sum     uint32
 	entries uint64
 	bytes   uint64 // of keys and values
+	last    []byte // the last key, for keep
 }
 
 func newBackupWriter(w io.Writer, h BackupHeader) (*backupWriter, error) {
@@ -84,8 +138,28 @@ func newBackupWriter(w io.Writer, h BackupHeader) (*backupWriter, error) {
 func (w *backupWriter) add(k, v []byte) error {
 	w.frame = append(binary.AppendUvarint(w.frame, uint64(len(k))), k...)
 	w.frame = append(binary.AppendUvarint(w.frame, uint64(len(v))), v...)
+	w.last = append(w.last[:0], k...)
+	return w.added(len(k) + len(v))
+}
+
+// keep writes that the base has the same entries from the key first to the key last.
+func (w *backupWriter) keep(first, last []byte) error {
+	w.frame = append(w.frame, 0) // no entry has an empty key
+	for _, k := range [...][]byte{first, last} {
+		shared := 0
+		for shared < min(len(k), len(w.last)) && k[shared] == w.last[shared] {
+			shared++
+		}
+		w.frame = binary.AppendUvarint(w.frame, uint64(shared))
+		w.frame = append(binary.AppendUvarint(w.frame, uint64(len(k)-shared)), k[shared:]...)
+		w.last = append(w.last[:0], k...)
+	}
+	return w.added(len(first) + len(last))
+}
+
+func (w *backupWriter) added(bytes int) error {
 	w.entries++
-	w.bytes += uint64(len(k) + len(v))
+	w.bytes += uint64(bytes)
 	if len(w.frame) >= backupFlushBytes {
 		return w.flush(0)
 	}
@@ -113,7 +187,7 @@ func (w *backupWriter) close() error {
 	}
 	w.frame = binary.LittleEndian.AppendUint64(w.frame, w.entries)
 	w.frame = binary.LittleEndian.AppendUint64(w.frame, w.bytes)
-	w.frame = append(w.frame, 'e', 'n', 'd', '.')
+	w.frame = append(w.frame, backupEnd...)
 	return w.flush(backupLast)
 }
 
@@ -122,85 +196,150 @@ func (w *backupWriter) close() error {
 //
 // It returns fault.Corrupt with the offset when the backup is damaged, torn, or has extra bytes at
 // the end. The entries before that offset were correct. But only after a nil error has fn seen all
-// entries.
+// entries. It returns fault.Invalid when the backup continues another one: see MergeBackups.
 func ReadBackup(r io.Reader, fn func(k, v []byte) error) (h BackupHeader, err error) {
-	b := make([]byte, backupHeaderBytes, maxBackupFrame)
-	if _, err := io.ReadFull(r, b); err != nil {
-		return h, tornBackup(0, err)
+	d, err := newBackupReader(r)
+	if err != nil {
+		return BackupHeader{}, err
 	}
-	if h, err = decodeBackupHeader(b); err != nil {
-		return h, err
+	if d.header.Base != (BackupID{}) {
+		return d.header, fault.New(fault.Invalid, "the backup has only the changes since an earlier one: restore it "+
+			"from its directory, with --backup-dir")
 	}
-	d := backupReader{r: r, fn: fn, sum: checksum.CRC32C(b), at: backupHeaderBytes, buf: b}
 	for {
-		last, err := d.readFrame()
-		if last || err != nil {
-			return h, err
+		more, err := d.next()
+		if err != nil || !more {
+			return d.header, err
+		}
+		if err := fn(d.key, d.value); err != nil {
+			return d.header, err
 		}
 	}
 }
 
-type backupReader struct {
-	r       io.Reader
-	fn      func(k, v []byte) error
-	sum     uint32
-	at      int64 // offset of the frame
-	buf     []byte
-	prev    []byte // last key
-	entries uint64
-	bytes   uint64
+// HasBackupEnd reports whether the last bytes of a file of some size are those of a backup. A file
+// that was cut has others.
+func HasBackupEnd(r io.ReaderAt, size int64) bool {
+	b := make([]byte, len(backupEnd))
+	_, err := r.ReadAt(b, size-int64(len(b)))
+	return err == nil && string(b) == backupEnd
 }
 
-// readFrame reads one frame, and calls fn for its entries.
-func (d *backupReader) readFrame() (last bool, err error) {
+// VerifyBackup reads a backup, also one that continues another one, and verifies it.
+func VerifyBackup(r io.Reader) (report BackupReport, err error) {
+	d, err := newBackupReader(r)
+	for more := err == nil; more; {
+		more, err = d.next()
+	}
+	if err != nil {
+		return report, err
+	}
+	return BackupReport{BackupHeader: d.header, Entries: int64(d.entries), Bytes: int64(d.bytes)}, nil
+}
+
+// backupReader reads a backup entry by entry.
+type backupReader struct {
+	r      io.Reader
+	header BackupHeader
+	sum    uint32
+	at     int64 // offset of the frame
+	buf    []byte
+	frame  []byte // entries of the frame that were not read yet
+	ended  bool
+
+	// The entry, valid until next. When kept is set, it stands for all entries of the base from key
+	// to last.
+	key, value []byte
+	kept       bool
+	last       []byte
+	entries    uint64
+	bytes      uint64
+}
+
+func newBackupReader(r io.Reader) (*backupReader, error) {
+	h, sum, length, err := readBackupHeader(r)
+	if err != nil {
+		return nil, err
+	}
+	return &backupReader{r: r, header: h, sum: sum, at: length, buf: make([]byte, maxBackupFrame)}, nil
+}
+
+// next moves to the next entry. more is false after the last one, when the whole backup is valid.
+func (d *backupReader) next() (more bool, err error) {
+	for len(d.frame) == 0 {
+		if d.ended {
+			return false, nil
+		}
+		if err := d.readFrame(); err != nil {
+			return false, err
+		}
+	}
+	k, rest, ok := cutBackupBytes(d.frame)
+	if ok && len(k) == 0 && d.header.Base != (BackupID{}) {
+		return true, d.readKept(rest)
+	}
+	v, rest, ok2 := cutBackupBytes(rest)
+	if !ok || !ok2 || len(k) == 0 || d.entries > 0 && string(k) <= string(d.last) {
+		return false, d.damaged("malformed entry")
+	}
+	d.frame, d.key, d.value, d.kept = rest, k, v, false
+	d.last = append(d.last[:0], k...)
+	d.entries++
+	d.bytes += uint64(len(k) + len(v))
+	return true, nil
+}
+
+// readKept reads a range of keys that the base has.
+func (d *backupReader) readKept(b []byte) error {
+	var keys [2][]byte
+	before := d.last
+	for i := range keys {
+		shared, w := binary.Uvarint(b)
+		if w <= 0 || shared > uint64(len(before)) {
+			return d.damaged("malformed range")
+		}
+		k, rest, ok := cutBackupBytes(b[w:])
+		if !ok {
+			return d.damaged("malformed range")
+		}
+		keys[i] = append(append(make([]byte, 0, int(shared)+len(k)), before[:shared]...), k...)
+		b, before = rest, keys[i]
+	}
+	if len(keys[0]) == 0 || d.entries > 0 && string(keys[0]) <= string(d.last) || string(keys[1]) < string(keys[0]) {
+		return d.damaged("malformed range")
+	}
+	d.frame, d.key, d.value, d.kept, d.last = b, keys[0], nil, true, keys[1]
+	d.entries++
+	d.bytes += uint64(len(keys[0]) + len(keys[1]))
+	return nil
+}
+
+// readFrame reads the next frame. The last one has no entries.
+func (d *backupReader) readFrame() error {
 	head := d.buf[:backupFrameBytes]
 	if _, err := io.ReadFull(d.r, head); err != nil {
-		return false, tornBackup(d.at, err)
+		return tornBackup(d.at, err)
 	}
 	n := binary.LittleEndian.Uint32(head)
 	want := binary.LittleEndian.Uint32(head[4:])
-	last = n&backupLast != 0
+	last := n&backupLast != 0
 	sum := checksum.Update(d.sum, head[:4])
 	if n &^= backupLast; n == 0 || n > maxBackupFrame || last && n != backupEndBytes {
-		return false, d.damaged("impossible length")
+		return d.damaged("impossible length")
 	}
 	b := d.buf[:n]
 	if _, err := io.ReadFull(d.r, b); err != nil {
-		return false, tornBackup(d.at, err)
+		return tornBackup(d.at, err)
 	}
 	if sum = checksum.Update(sum, b); sum != want {
-		return false, d.damaged("checksum does not match")
+		return d.damaged("checksum does not match")
 	}
 	if last {
-		return true, d.checkEnd(b)
+		d.ended = true
+		return d.checkEnd(b)
 	}
-	if err := d.entriesOf(b); err != nil {
-		return false, err
-	}
-	d.sum = sum
+	d.sum, d.frame = sum, b
 	d.at += backupFrameBytes + int64(n)
-	return false, nil
-}
-
-// entriesOf calls fn for the entries in a frame.
-func (d *backupReader) entriesOf(b []byte) error {
-	for len(b) > 0 {
-		k, rest, ok := cutBackupBytes(b)
-		if !ok {
-			return d.damaged("malformed entry")
-		}
-		v, rest, ok := cutBackupBytes(rest)
-		if !ok || len(k) == 0 || d.entries > 0 && string(k) <= string(d.prev) {
-			return d.damaged("malformed entry")
-		}
-		b = rest
-		d.prev = append(d.prev[:0], k...)
-		d.entries++
-		d.bytes += uint64(len(k) + len(v))
-		if err := d.fn(k, v); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 
@@ -208,7 +347,7 @@ func (d *backupReader) entriesOf(b []byte) error {
 // it.
 func (d *backupReader) checkEnd(b []byte) error {
 	entries, bytes := binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])
-	if entries != d.entries || bytes != d.bytes || string(b[16:]) != "end." {
+	if entries != d.entries || bytes != d.bytes || string(b[16:]) != backupEnd {
 		return d.damaged("the last frame does not match the entries before it")
 	}
 	if n, err := io.ReadFull(d.r, d.buf[:1]); n > 0 || !errors.Is(err, io.EOF) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
@@ -142,3 +143,47 @@ func BenchmarkEntryCodec(b *testing.B) {
 		}
 	})
 }
+
+// BenchmarkBackupSince backs up a million names: all of them, and after 10,000 new ones, which are
+// side by side or scattered. It reports bytes for each name of the server.
+func BenchmarkBackupSince(b *testing.B) {
+	const names, added = 1_000_000, 10_000
+	name := func(i int) string { return fmt.Sprintf("photos/2026/%04d/image-%08d.jpeg", i/1000, i) }
+	fs, counters := fsbackend.Count(memfs.New())
+	st := newSite(fs)
+	st.opts.GarbageDelay = time.Hour
+	st.opts.LogBytes, st.opts.SegmentBytes, st.opts.MemtableBytes = 256<<20, 16<<20, 64<<20
+	s := st.mustOpen(b, false)
+	fill(b, s, 1, names, name)
+	var last BackupReport
+	for _, c := range []struct {
+		what string
+		step int // between the places of new names; 0: there are none
+	}{{"everything", 0}, {"nothing", 0}, {"neighbours", 1}, {"scattered", names / added}} {
+		b.Run(c.what, func(b *testing.B) {
+			if c.step > 0 {
+				fill(b, s, 1, added, func(i int) string { return name(i*c.step) + c.what })
+			}
+			if err := s.Flush(ctxb); err != nil {
+				b.Fatal(err)
+			}
+			var size int64
+			read := counters.ReadBytes.Load()
+			b.ResetTimer()
+			r, err := s.BackupSince(ctxb, backupID, last.ID, writerFunc(func(p []byte) (int, error) {
+				size += int64(len(p))
+				return len(p), nil
+			}))
+			if err != nil {
+				b.Fatal(err)
+			}
+			last = r
+			b.ReportMetric(float64(size)/names, "written-B/name")
+			b.ReportMetric(float64(counters.ReadBytes.Load()-read)/names, "read-B/name")
+		})
+	}
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (w writerFunc) Write(b []byte) (int, error) { return w(b) }

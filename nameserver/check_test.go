@@ -166,6 +166,7 @@ func TestDescribe(t *testing.T) {
 		{stringKey(tagBucket, "photos"), "bucket", `bucket "photos"`},
 		{ownerKey(5, "photos"), "seal", `has bucket "photos"`},
 		{guardKey(link), "guard", "guard of object 01"},
+		{backupsKey, "backups", "can continue: 2"},
 		{linkKey(link), "link", `belongs to "a\x00b" of bucket 0000000000000003`},
 		{indexStateKey, "index-state", "link index of generation 4, continues at 6f6162"},
 		{garbageKey(0, cluster.VersionID{Generation: 1}), "garbage", "garbage: table"},

@@ -66,6 +66,9 @@ func (s *Server) collectDue(ctx context.Context, ignoreBackoff bool) (int, error
 	if s.Unconfirmed() != nil {
 		return 0, nil // a lost name may be found again, and need an object in the queue
 	}
+	if s.opts.Tool {
+		return 0, nil // it may have a shorter GarbageDelay than the services: see isDue
+	}
 	s.gc.pass <- struct{}{}
 	defer func() { <-s.gc.pass }()
 	n, err := s.expandDue(ctx)
@@ -194,10 +197,14 @@ func (s *Server) collectServer(ctx context.Context, server cluster.ServiceID) (n
 		s.gc.succeeded(server)
 		// 3. Remove the entries, and the deleted objects from the link index. An entry for an
 		// object in use goes too: the object is queued again when the last reference to it is
-		// removed.
+		// removed. Entries of slots that have closed since step 1 stay as they are (invariant 5 of
+		// slots.go).
 		err = s.store.Update(ctx, func(tx *store.Tx) error {
 			tx.Frees()
 			for i := range due {
+				if s.staysQueued(&due[i].garbage) {
+					continue
+				}
 				tx.Delete(due[i].storeKey)
 				if !due[i].inUse {
 					tx.Delete(linkKey(due[i].link(server)))

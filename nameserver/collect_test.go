@@ -52,6 +52,24 @@ func TestGarbageWaits(t *testing.T) {
 	}
 }
 
+// TestToolsLeaveGarbage opens a name server like a command, which does not know the delay that the
+// services have. It must not shorten it: an earlier point in time may need the object.
+func TestToolsLeaveGarbage(t *testing.T) {
+	t.Parallel()
+	st := newSite(memfs.New())
+	st.opts.GarbageDelay = 30 * 24 * time.Hour
+	s := st.mustOpen(t, false)
+	old := put(t, st, s, 1, "k", cluster.Unversioned)
+	put(t, st, s, 1, "k", cluster.Unversioned)
+	st.kill(s)
+	st.opts.GarbageDelay, st.opts.Tool = 0, true
+	s = st.mustOpen(t, false)
+	collectNow(t, s)
+	if !st.links.Has(old.Content) || queueLength(t, s) != 1 {
+		t.Error("a command deletes an object 30 days too early")
+	}
+}
+
 func queueLength(t *testing.T, s *Server) (n int) {
 	t.Helper()
 	err := s.view(func(snap *store.Snapshot) error {

@@ -131,6 +131,9 @@ func Describe(key, value []byte) (string, error) {
 			err = errMalformed
 		}
 		return fmt.Sprintf("guards for object server %x: order %d of epoch %d", key[1:], o.order, o.epoch), err
+	case tagBackups:
+		notes, err := decodeBackupNotes(value)
+		return fmt.Sprintf("backups that others can continue: %d", len(notes)), err
 	}
 	return describeOfKey(tag, key, value)
 }

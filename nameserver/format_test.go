@@ -97,7 +97,10 @@ func formats() map[string]struct {
 	moving.out.slots.Add(4095)
 	moving.in[1].slots.Add(7)
 	moving.update()
+	notes := []backupNote{{BackupID{1}, BackupID{}, 7}, {BackupID{2}, BackupID{1}, 1 << 40}}
 	return map[string]format{
+		"backups": {encodeBackupNotes(notes), notes,
+			func(b []byte) (any, error) { return decodeBackupNotes(b) }},
 		"slots":          {moving.encode(), &moving, func(b []byte) (any, error) { return decodeSlotState(b) }},
 		"entry-embedded": {appendEntry(nil, &small), small, entry},
 		"entry":          {appendEntry(nil, &full), full, entry},

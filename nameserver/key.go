@@ -18,6 +18,7 @@ const (
 	tagReplica      = 'C' // nothing, or home -> role for the own records, or for the copy of home; see package replica
 	tagData         = 'd' // object id -> bytes of an embedded object
 	tagGuard        = 'g' // link -> guard
+	tagBackups      = 'K' // nothing -> backups that others can continue
 	tagCompleteness = 'k' // nothing -> whether names may be missing
 	tagChange       = 'h' // bucket, key, queue, id -> change that somebody must hear of
 	tagWaiting      = 'H' // queue -> how many entries of tagChange it has

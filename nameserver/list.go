@@ -17,7 +17,7 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 	if err != nil {
 		return page, err
 	}
-	err = s.view(func(snap *store.Snapshot) error {
+	err = s.viewFor(ctx, func(snap *store.Snapshot) error {
 		here, err := s.listedKeys(snap, r.Bucket, r.Slots)
 		if err != nil {
 			return err

@@ -15,7 +15,7 @@ func (s *Server) ListVersions(ctx context.Context, r cluster.ListVersionsRequest
 	if err != nil {
 		return page, err
 	}
-	err = s.view(func(snap *store.Snapshot) error {
+	err = s.viewFor(ctx, func(snap *store.Snapshot) error {
 		here, err := s.listedKeys(snap, r.Bucket, r.Slots)
 		if err != nil {
 			return err

@@ -142,22 +142,23 @@ func checkCreate(r *cluster.CreateEntryRequest, e *cluster.Entry) error {
 }
 
 // Lookup implements [cluster.NameServer].
-func (s *Server) Lookup(_ context.Context, r cluster.LookupRequest) (cluster.Entry, error) {
-	e, _, err := s.read(&r, false)
+func (s *Server) Lookup(ctx context.Context, r cluster.LookupRequest) (cluster.Entry, error) {
+	e, _, err := s.read(ctx, &r, false)
 	return e, err
 }
 
 // ReadEntry implements [cluster.NameServer].
-func (s *Server) ReadEntry(_ context.Context, r cluster.LookupRequest) (cluster.Entry, []byte, error) {
-	return s.read(&r, true)
+func (s *Server) ReadEntry(ctx context.Context, r cluster.LookupRequest) (cluster.Entry, []byte, error) {
+	return s.read(ctx, &r, true)
 }
 
 // read returns a version of a key. With withData it also returns the bytes of an embedded object.
-func (s *Server) read(r *cluster.LookupRequest, withData bool) (e cluster.Entry, data []byte, err error) {
+func (s *Server) read(ctx context.Context, r *cluster.LookupRequest, withData bool) (
+	e cluster.Entry, data []byte, err error) {
 	if err := checkLookup(r); err != nil {
 		return e, nil, err
 	}
-	err = s.view(func(snap *store.Snapshot) error {
+	err = s.viewFor(ctx, func(snap *store.Snapshot) error {
 		if err := s.checkKey(snap, r.Bucket, r.Key); err != nil {
 			return err
 		}

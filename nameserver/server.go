@@ -76,7 +76,7 @@ type Options struct {
 	// Served is the newest generation that is known to have served from Dir: see store.Options.
 	Served uint64
 	// Tool says that a command opens the server. It does not know how the volume divides names, so
-	// it cannot count what buckets use if nobody has done so before.
+	// it cannot count what buckets use if nobody has done so before. It leaves the garbage alone.
 	Tool bool
 	// NamesLost says that names from Dir may be missing, and that an administrator gave them up.
 	// Then nothing is freed until ConfirmNames is called.
@@ -326,11 +326,16 @@ func (s *Server) Stats() Stats {
 
 // view calls fn with the newest durable state: see store.View.
 func (s *Server) view(fn func(*store.Snapshot) error) error {
+	return s.viewFor(context.Background(), fn)
+}
+
+// viewFor is view for a request: see store.ViewFor.
+func (s *Server) viewFor(ctx context.Context, fn func(*store.Snapshot) error) error {
 	if !s.readers.TryAcquire(1) { // Close has begun
 		return fault.New(fault.Unavailable, "nameserver: closed")
 	}
 	defer s.readers.Release(1)
-	return s.store.View(fn)
+	return s.store.ViewFor(ctx, fn)
 }
 
 // nextVersion returns the id for a new version. It is called in write transactions only. When a

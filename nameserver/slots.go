@@ -38,8 +38,9 @@ import (
 //  4. Before a name server takes a slot, it has the seals of all deleted buckets with keys in that
 //     slot. A deletion stores them on all name servers. One that is added later gets them from the
 //     source.
-//  5. Entries of a slot that is not open here are never used: requests are refused, listings leave
-//     them out, and the garbage collector passes over them.
+//  5. Entries of a slot that is not open here are neither used nor changed, until they are removed:
+//     requests are refused, listings leave them out, and the garbage collector passes over them.
+//     Otherwise the receiver could get only some of the last changes.
 
 // slotState is the value of tagSlots. There is none in a server whose slots never moved. A value in
 // use never changes: see changeSlots.

@@ -554,6 +554,48 @@ func TestRefusedTake(t *testing.T) {
 	}
 }
 
+// TestCollectorLeavesClosedSlots closes all slots while an object server deletes an object. The
+// collector must not change the names then, because the receiver may have got only some of them.
+func TestCollectorLeavesClosedSlots(t *testing.T) {
+	t.Parallel()
+	v := newSlotVolume(t, 64)
+	a := v.servers[0].Load()
+	const bucket, key = 7, "dir/k"
+	deleting, closed := make(chan struct{}), make(chan struct{})
+	var first, take sync.Once
+	v.sites[0].links.BeforeDelete(func() {
+		first.Do(func() { close(deleting); <-closed })
+	})
+	var open atomic.Bool
+	v.lose = func(m cluster.SlotMessage) (request, reply bool) {
+		last := m.Step == cluster.SlotsTake || m.Step == cluster.SlotsCancel
+		if last {
+			take.Do(func() { close(closed) })
+		}
+		return last && !open.Load(), false
+	}
+	link := put(t, v.sites[0], a, bucket, key, cluster.Unversioned).Content
+	remove(t, a, bucket, key)
+	<-deleting
+	if err := a.MoveSlots(ctxb, everySlot, nameB); err != nil {
+		t.Fatal(err)
+	}
+	<-closed
+	collectNow(t, a) // waits for the pass that has deleted the object
+	err := a.view(func(snap *store.Snapshot) error {
+		_, named, err := snap.Get(linkKey(link))
+		if !named {
+			t.Error("the link index has changed")
+		}
+		return err
+	})
+	if n := queueLength(t, a); err != nil || n != 1 {
+		t.Errorf("%d entries are in the garbage queue, %v; want 1", n, err)
+	}
+	open.Store(true)
+	v.move(t, 0, everySlot)
+}
+
 // TestSealsMove moves a slot of a deleted bucket to a name server that was added later. A gateway
 // that was frozen must not store anything there. A bucket that is just being deleted keeps its
 // content.

@@ -174,7 +174,7 @@ func (s *Server) CloneObject(ctx context.Context, id, from cluster.ObjectID, off
 
 	// 1. Find the bytes. Copy them if there are few.
 	var loc location
-	pin, err := s.locate(&loc, from, offset, length)
+	pin, err := s.locate(ctx, &loc, from, offset, length)
 	defer s.unpin(pin)
 	if err != nil {
 		return cluster.ObjectInfo{}, err

@@ -12,6 +12,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/pause"
+	"ostor/internal/trace"
 	"ostor/pools"
 )
 
@@ -104,19 +105,22 @@ func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int6
 	if err := s.store.Room(); err != nil {
 		return cluster.ObjectInfo{}, err
 	}
-	if err := s.checkNew(id); err != nil {
+	if err := s.checkNew(ctx, id); err != nil {
 		return cluster.ObjectInfo{}, err
 	}
 	split := pools.Split(nil, size)
 	rec := newRecordBuilder(size, false, time.Now(), len(split))
-	w := &largeWriter{s: s, rec: rec, out: s.pools.NewWriter(), id: id}
+	w := &largeWriter{s: s, rec: rec, out: s.pools.NewWriter(), id: id, io: trace.Of(ctx).IO("write pool files")}
 	err := w.write(ctx, split, size, body)
+	w.io.End()
 	if err == nil {
 		err = expectEnd(body)
 	}
+	_, sync := trace.Start(ctx, "sync pool files")
 	if e := w.finish(err == nil); err == nil {
 		err = e
 	}
+	sync.End(err)
 	if err == nil {
 		err = ctx.Err()
 	}
@@ -136,6 +140,7 @@ type largeWriter struct {
 	headers []pools.BlockHeader
 	dirty   int64           // bytes since the last flush
 	flush   <-chan struct{} // closed when the last flush has ended. nil if there was none.
+	io      *trace.IO       // writes of blocks, for the trace of the request; nil = there is none
 }
 
 func (w *largeWriter) write(ctx context.Context, split []pools.Pool, size int64, body io.Reader) error {
@@ -178,9 +183,11 @@ func (w *largeWriter) writeBlock(ctx context.Context, a pools.Addr, buf []byte, 
 			crc = pools.AppendChunkCRC(crc, sum, c)
 			w.rec.head.CRC = pools.AppendChunkCRC(w.rec.head.CRC, sum, c)
 		}
+		begin := w.io.Now()
 		if err := w.out.WriteBlock(a, off, b); err != nil {
 			return 0, err
 		}
+		w.io.Add(begin, len(b))
 		off += int64(len(b))
 		w.flushIfDue(len(b))
 	}
@@ -233,8 +240,8 @@ func (s *Server) interrupted(ctx context.Context) error {
 }
 
 // checkNew returns fault.Exists when the object exists.
-func (s *Server) checkNew(id cluster.ObjectID) error {
-	return s.store.View(func(sn *store.Snapshot) error {
+func (s *Server) checkNew(ctx context.Context, id cluster.ObjectID) error {
+	return s.store.ViewFor(ctx, func(sn *store.Snapshot) error {
 		_, _, ok, err := loadHead(sn, id)
 		if err == nil && ok {
 			err = errExists(id)

@@ -46,7 +46,7 @@ func (s *Server) Locate(ctx context.Context, id cluster.ObjectID, offset, length
 		return nil, err
 	}
 	var loc location
-	pin, err := s.locate(&loc, id, offset, length)
+	pin, err := s.locate(ctx, &loc, id, offset, length)
 	release := func() {
 		s.unpin(pin)
 		s.located.Add(-1)
@@ -131,6 +131,8 @@ func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset,
 		return err
 	case record != nil:
 		r := n.reader.rangeReader(&loc, length)
+		r.trace(ctx)
+		defer r.io.End()
 		limited, cancel := context.WithDeadlineCause(ctx, begin.Add(readWithin), errTooSlow)
 		defer cancel()
 		err := r.runAhead(limited, c) // not run, which would wait for the mount

@@ -14,6 +14,7 @@ import (
 	"ostor/internal/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/trace"
 	"ostor/pools"
 )
 
@@ -41,7 +42,7 @@ func (s *Server) ReadObject(ctx context.Context, id cluster.ObjectID, offset, le
 		return err
 	}
 	var loc location
-	pin, err := s.locate(&loc, id, offset, length)
+	pin, err := s.locate(ctx, &loc, id, offset, length)
 	defer s.unpin(pin)
 	if err != nil {
 		if fault.KindOf(err) == fault.Corrupt {
@@ -58,6 +59,8 @@ func (s *Server) ReadObject(ctx context.Context, id cluster.ObjectID, offset, le
 		return s.write(w, loc.pending[offset:offset+length])
 	}
 	r := s.rangeReader(&loc, length)
+	r.trace(ctx)
+	defer r.io.End()
 	if err = r.run(ctx, w); fault.KindOf(err) == fault.Corrupt {
 		s.n.corrupt.Add(1)
 	}
@@ -237,13 +240,14 @@ type pin struct {
 
 // locate pins an object, and finds a range of it. The caller passes the pin to unpin when it has
 // read the bytes, also after an error.
-func (s *Server) locate(loc *location, id cluster.ObjectID, offset, length int64) (p pin, err error) {
+func (s *Server) locate(ctx context.Context, loc *location, id cluster.ObjectID, offset, length int64) (
+	p pin, err error) {
 	p.id, p.readers = id, s.pins.acquire(id) // before the record is read: see pins
-	err = s.store.View(func(sn *store.Snapshot) error { return loc.find(sn, id, offset, length) })
+	err = s.store.ViewFor(ctx, func(sn *store.Snapshot) error { return loc.find(sn, id, offset, length) })
 	if err == nil && loc.head.Sharing == isClone {
 		p.origin = loc.head.Origin.Object
 		p.ofTheOrigin = s.pins.acquire(p.origin)
-		err = s.store.View(func(sn *store.Snapshot) error { return loc.findInOrigin(sn, id, offset, length) })
+		err = s.store.ViewFor(ctx, func(sn *store.Snapshot) error { return loc.findInOrigin(sn, id, offset, length) })
 	}
 	return p, err
 }
@@ -329,7 +333,19 @@ type rangeReader struct {
 	head    head
 	extents extentIterator
 	current extent
-	at, end int64 // rest of the range, in the object
+	at, end int64     // rest of the range, in the object
+	io      *trace.IO // reads of blocks, for the trace of the request; nil = there is none
+}
+
+// trace lets the trace of a request show the reads of blocks. The caller must end r.io.
+func (r *rangeReader) trace(ctx context.Context) { r.io = trace.Of(ctx).IO("read pool files") }
+
+// readPiece fills b with a piece.
+func (r *rangeReader) readPiece(p piece, b []byte) error {
+	begin := r.io.Now()
+	err := r.blocks.Read(p.addr, r.id, p.off, b, p.crcs)
+	r.io.Add(begin, len(b))
+	return err
 }
 
 func (r *reader) rangeReader(loc *location, length int64) rangeReader {
@@ -455,7 +471,7 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer) error {
 			b = (*buf)[filled:][:p.length]
 		}
 		begin := time.Now()
-		if err := r.blocks.Read(p.addr, r.id, p.off, b, p.crcs); err != nil {
+		if err := r.readPiece(p, b); err != nil {
 			return fmt.Errorf("objserver: read: %w", err)
 		}
 		if slow++; time.Since(begin) < r.slowRead {
@@ -523,7 +539,7 @@ func (r *rangeReader) runAhead(ctx context.Context, w io.Writer) error {
 			}
 			f.piece, f.buf = p, buf
 			n++
-			go func() { f.done <- r.blocks.Read(p.addr, r.id, p.off, (*buf)[:p.length], p.crcs) }()
+			go func() { f.done <- r.readPiece(p, (*buf)[:p.length]) }()
 		}
 		if n == 0 {
 			return nil

@@ -522,7 +522,7 @@ func (r *rebuild) restoreClones(ctx context.Context) error {
 // restoreClone makes one clone again.
 func (r *rebuild) restoreClone(ctx context.Context, id cluster.ObjectID, o origin) error {
 	var loc location
-	pin, err := r.s.locate(&loc, o.Object, o.Offset, o.Size)
+	pin, err := r.s.locate(ctx, &loc, o.Object, o.Offset, o.Size)
 	defer r.s.unpin(pin)
 	if err != nil {
 		return err

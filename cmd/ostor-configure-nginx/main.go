@@ -50,7 +50,7 @@ type flags struct {
 
 func addFlags(cmd *cobra.Command) *flags {
 	return &flags{
-		settings: config.Add(cmd, "local-dir", "run-dir", "gateway"),
+		settings: config.Add(cmd, "local-dir", "run-dir", "gateway", "console"),
 		file:     cmd.Flags().String("file", defaultFile, "`FILE` to write"),
 		volume: cmd.Flags().StringP("volume", "V", "",
 			"`ID` of the volume whose gateways to use, when this host has gateways of several volumes"),
@@ -61,7 +61,8 @@ func addFlags(cmd *cobra.Command) *flags {
 func createCommand() *cobra.Command {
 	s := site{}
 	cmd := &cobra.Command{
-		Use:   "create -D DOMAIN -p PORT [--website-domain DOMAIN] [--ssl --ssl-cert FILE --ssl-key FILE]",
+		Use: "create -D DOMAIN -p PORT [--website-domain DOMAIN] [--console-domain DOMAIN] " +
+			"[--ssl --ssl-cert FILE --ssl-key FILE]",
 		Short: "write a new configuration of nginx",
 		Long: `create writes /etc/nginx/conf.d/ostor-s3.conf. nginx then serves S3 on PORT, for DOMAIN and for the
 buckets at BUCKET.DOMAIN, and passes the requests to the S3 gateways of this host.
@@ -75,18 +76,23 @@ clients cannot use metadata with "_" in its name then.
 With --website-domain, the websites of buckets are at BUCKET.WEBSITE-DOMAIN. For websites at the
 domains of customers, add these to server_name.
 
-The certificate must be for DOMAIN and *.DOMAIN, and for *.WEBSITE-DOMAIN. nginx reads it again after
-systemctl reload nginx.
+With --console-domain, the web console is at that domain, on the same port. Its address on this host is
+the setting console.
+
+The certificate must be for DOMAIN and *.DOMAIN, for *.WEBSITE-DOMAIN, and for the domain of the console.
+nginx reads it again after systemctl reload nginx.
 
 ` + exitCodes,
 		Example: `  ostor-configure-nginx create -D s3.mydomain.com -p 80
-  ostor-configure-nginx create -D s3.mydomain.com -p 443 --ssl --ssl-cert file.cert --ssl-key file.key`,
+  ostor-configure-nginx create -D s3.mydomain.com -p 443 --ssl --ssl-cert file.cert --ssl-key file.key
+  ostor-configure-nginx create -D s3.mydomain.com -p 80 --console-domain console.mydomain.com`,
 		Args: cobra.NoArgs,
 	}
 	f := addFlags(cmd)
 	cmd.Flags().StringVarP(&s.Domain, "domain", "D", "", "`DOMAIN` of the S3 endpoint")
 	cmd.Flags().StringSliceVar(&s.Websites, "website-domain", nil,
 		"base `DOMAIN` for the websites of buckets; may be repeated")
+	cmd.Flags().StringVar(&s.Console, "console-domain", "", "`DOMAIN` of the web console")
 	cmd.Flags().Uint16VarP(&s.Port, "port", "p", 0, "`PORT` on which nginx listens")
 	cmd.Flags().BoolVar(&s.SSL, "ssl", false, "serve HTTPS")
 	cmd.Flags().StringVar(&s.Cert, "ssl-cert", "", "PEM `FILE` with the certificate, and those between it and its CA")
@@ -104,6 +110,9 @@ systemctl reload nginx.
 		}
 		if err := s.check(); err != nil {
 			return command.Usage(err)
+		}
+		if err := s.withConsole(c.Console); err != nil {
+			return err
 		}
 		if !strings.EqualFold(c.ProxyHeader, string(proxies.XForwardedFor)) {
 			return fault.New(fault.Invalid, "nginx will name its clients in %s, but the setting proxy-header is %s: "+
@@ -125,7 +134,8 @@ systemctl reload nginx.
 		if err != nil {
 			return err
 		}
-		if err := daemon.WriteHostProxy(c.Local, daemon.HostProxy{Domain: s.Domain, Websites: s.Websites}); err != nil {
+		if err := daemon.WriteHostProxy(c.Local, daemon.HostProxy{Domain: s.Domain, Websites: s.Websites,
+			URL: s.url()}); err != nil {
 			return errors.Join(err, restore())
 		}
 		return f.report(cmd.OutOrStdout(), true, tested, s.Gateways)

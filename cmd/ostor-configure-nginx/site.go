@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"text/template"
 
@@ -23,6 +24,38 @@ type site struct {
 	FastCGI   bool
 	IPv6      bool     // listen there too
 	Gateways  []string // host:port
+
+	Console        string // domain of the web console; "" = nginx doesn't serve it
+	ConsoleAddress string // host:port
+}
+
+// url returns where clients reach S3.
+func (s *site) url() string {
+	scheme, standard := "http://", uint16(80)
+	if s.SSL {
+		scheme, standard = "https://", 443
+	}
+	if s.Port == standard {
+		return scheme + s.Domain
+	}
+	return scheme + net.JoinHostPort(s.Domain, strconv.Itoa(int(s.Port)))
+}
+
+// withConsole sets the address of the console, as the settings of this host have it.
+func (s *site) withConsole(address string) error {
+	if s.Console == "" {
+		return nil
+	}
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || port == "0" {
+		return fault.New(fault.Invalid, "--console-domain needs the address of the console: put "+
+			"console: 127.0.0.1:9001 into /etc/ostor/ostor.yaml, and run systemctl restart ostor-agentd")
+	}
+	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	s.ConsoleAddress = net.JoinHostPort(host, port)
+	return nil
 }
 
 //go:embed ostor-s3.conf.tmpl
@@ -39,8 +72,17 @@ func (s *site) check() (err error) {
 		if !domainName.MatchString(d) {
 			return fault.New(fault.Invalid, "--website-domain %q is no domain, such as web.mydomain.com", d)
 		}
+		if strings.HasSuffix(s.Console, "."+d) {
+			return fault.New(fault.Invalid, "--console-domain %s must not be below %s, where websites are",
+				s.Console, d)
+		}
 	}
 	switch {
+	case s.Console != "" && !domainName.MatchString(s.Console):
+		return fault.New(fault.Invalid, "--console-domain %q is no domain, such as console.mydomain.com", s.Console)
+	case s.Console != "" && (s.Console == s.Domain || strings.HasSuffix(s.Console, "."+s.Domain)):
+		return fault.New(fault.Invalid, "--console-domain %s must not be below %s, where buckets are", s.Console,
+			s.Domain)
 	case !domainName.MatchString(s.Domain):
 		return fault.New(fault.Invalid, "-D %q is no domain, such as s3.mydomain.com", s.Domain)
 	case s.Port == 0:
@@ -55,6 +97,11 @@ func (s *site) check() (err error) {
 	pair, err := tls.LoadX509KeyPair(s.Cert, s.Key)
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "--ssl-cert and --ssl-key")
+	}
+	if s.Console != "" {
+		if err := pair.Leaf.VerifyHostname(s.Console); err != nil {
+			return fault.Wrap(fault.Invalid, err, "--ssl-cert must be for %s too", s.Console)
+		}
 	}
 	for _, name := range []string{s.Domain, "bucket." + s.Domain} {
 		if err := pair.Leaf.VerifyHostname(name); err != nil {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ostor/backups"
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
 	"ostor/fsbackend/lease"
@@ -32,27 +32,49 @@ var serviceFlags = []string{"local-dir", "run-dir", "profile", "takeover", "serv
 
 func backupCommand() *cobra.Command {
 	var output string
+	var all, list, running bool
 	cmd := &cobra.Command{
-		Use:   "backup [DIR] --service ID --output FILE",
-		Short: "back up the names and metadata of a name server",
-		Long: `backup writes everything that one name server of the ostor directory DIR (or OSTOR_MOUNT) stores to
-FILE: names, metadata, uploads, guards and queued garbage. The bytes of objects are not in it. The
-backup is a snapshot, with checksums. FILE appears when it is complete, verified and durable. An
-existing file is not replaced.
+		Use:   "backup [DIR] --all --backup-dir DIR",
+		Short: "back up the names and metadata of all name servers",
+		Long: `backup --all writes what the name servers of the ostor directory DIR (or OSTOR_MOUNT) store to the
+directory --backup-dir: names, metadata, buckets, users, and the bytes of objects up to 2 KiB. The
+bytes of larger objects are not in it. The keys of the cluster are copied, too.
 
-The name server may run meanwhile. Then it sends the backup, from another host too if you give
---tls-cert, --tls-key and --tls-ca. Until the end it keeps all pages of the snapshot, so its files
-grow: write to a fast disk. If the name server is stopped, backup reads its files.
+Run it on a schedule: the first backup has everything, the next ones only what has changed. About
+once a week there is one with everything again. Each backup is a point in time to which
+ostor-ctl restore --all can return. --backup-keep removes old ones. --list shows what there is.
+
+With --service and --output it writes a single file with everything that one name server stores.
+
+Name servers may run meanwhile. They are also found on other hosts, if this host was added to the
+cluster, or with --tls-cert, --tls-key and --tls-ca. If all are stopped, backup reads their files,
+and they cannot start until it has ended. A schedule should not do that: use --running.
+
+Every backup has checksums. It appears when it is complete, verified and durable. If a name server
+cannot be backed up, the others still are, and the exit code is 1.
 
 ` + exitCodes,
-		Example: `  ostor-ctl backup /mnt/cluster/ostor --service 0800000000000000 --output /backup/ns-2026-11-23.bak`,
-		Args:    cobra.MaximumNArgs(1),
+		Example: `  ostor-ctl backup /mnt/cluster/ostor --all --backup-dir /backup/ostor --backup-keep 30d
+  ostor-ctl backup --list --backup-dir /backup/ostor
+  ostor-ctl backup /mnt/cluster/ostor --service 0800000000000000 --output /backup/ns-2026-11-23.bak`,
+		Args: cobra.MaximumNArgs(1),
 	}
-	settings := config.Add(cmd, allFlags...)
+	settings := config.Add(cmd, append([]string{"backup-dir", "backup-keep"}, allFlags...)...)
 	out := addResult(cmd)
-	cmd.Flags().StringVarP(&output, "output", "o", "", "write the backup to `FILE`")
+	cmd.Flags().BoolVar(&all, "all", false, "back up all name servers to --backup-dir")
+	cmd.Flags().BoolVar(&list, "list", false, "list the backups in --backup-dir")
+	cmd.Flags().BoolVar(&running, "running", false, "with --all: only ask running name servers")
+	cmd.Flags().StringVarP(&output, "output", "o", "", "write the backup of --service to `FILE`")
+	cmd.MarkFlagsMutuallyExclusive("all", "list", "output")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		e, id, err := nameServerOf(cmd, args, settings, output, "name the file of the backup with --output")
+		switch {
+		case list:
+			return listBackups(settings, out)
+		case all:
+			return backupAll(cmd, args, settings, out, running)
+		}
+		e, id, err := nameServerOf(cmd, args, settings, output, "back up all name servers with --all, or name the "+
+			"file for one of them with --output")
 		if err != nil {
 			return err
 		}
@@ -92,7 +114,10 @@ func backup(ctx context.Context, e *daemon.Env, id cluster.ServiceID, output str
 	}
 	if running {
 		err = writeWhole(output, func(w io.Writer) (err error) {
-			r, err = copyVerified(w, id, func(w io.Writer) error { return c.Backup(ctx, w) })
+			r, err = backups.Verified(w, func(w io.Writer) error { return c.Backup(ctx, w) })
+			if err == nil && r.Service != id {
+				err = fault.New(fault.Corrupt, "the backup is of name server %s, not %s", r.Service, id)
+			}
 			return err
 		})
 		return r, "the running", errors.Join(err, c.Close())
@@ -106,77 +131,72 @@ func backup(ctx context.Context, e *daemon.Env, id cluster.ServiceID, output str
 	return r, "the stopped", err
 }
 
-// copyVerified writes a backup to w while it arrives, and verifies it at the same time, as a
-// restore does.
-func copyVerified(w io.Writer, id cluster.ServiceID, receive func(io.Writer) error) (r nameserver.BackupReport,
-	err error) {
-	pr, pw := io.Pipe()
-	done := make(chan error, 1)
-	go func() { // ends with the pipe
-		h, err := nameserver.ReadBackup(pr, func(k, v []byte) error {
-			r.Entries++
-			r.Bytes += int64(len(k) + len(v))
-			return nil
-		})
-		r.BackupHeader = h
-		if err == nil && h.Service != id {
-			err = fault.New(fault.Corrupt, "the backup is of name server %s, not %s", h.Service, id)
-		}
-		pr.CloseWithError(cmp.Or(err, io.ErrClosedPipe))
-		done <- err
-	}()
-	err = receive(io.MultiWriter(w, pw))
-	_ = pw.CloseWithError(cmp.Or(err, io.EOF))
-	if verr := <-done; err == nil {
-		err = verr
-	}
-	return r, err
-}
-
 func restoreCommand() *cobra.Command {
-	var input string
+	var input, at string
+	var all bool
 	cmd := &cobra.Command{
-		Use:   "restore [DIR] --service ID --input FILE",
-		Short: "replace the data of a stopped name server by a backup",
-		Long: `restore replaces everything that a name server stores by a backup that ostor-ctl backup made of it.
-It verifies the backup first, and the result afterwards. After an interruption the name server does
-not start until you restore it again. If its directory was lost, restore makes a new one.
+		Use:   "restore [DIR] --all --backup-dir DIR [--at TIME]",
+		Short: "return stopped name servers to an earlier point in time",
+		Long: `restore replaces everything that name servers store by a backup that ostor-ctl backup made of them.
+Stop all services first. restore verifies the backup before it changes anything, and the result
+afterwards. If it is interrupted, run it again. After an interrupted --all, no service starts before
+that. If the directory of a name server was lost, restore makes a new one.
+
+With --all it restores all name servers to the newest backup in --backup-dir, or with --at to the
+newest one up to that time. With --service it restores one name server, from --backup-dir or from the
+file --input.
 
 Names that are newer than the backup are gone. Names that were deleted after the backup return, but
-their bytes may have been freed. So run ostor-ctl fsck --rebuild before you start any service: it
-recovers the bytes whose blocks were not reused, and lists the names whose bytes are lost.
+their bytes may have been freed: that happens after --garbage-delay, a minute by default. So run
+ostor-ctl fsck --rebuild before you start any service: it recovers the bytes whose blocks were not
+reused, and lists the names whose bytes are lost.
 
 After a restore, ostor frees no bytes that a newer copy of the names might need. When there will be
 no newer copy, run ostor-ctl confirm-names. Until then the volume grows.
 
 ` + exitCodes,
-		Example: `  ostor-ctl restore /mnt/cluster/ostor --service 0800000000000000 --input /backup/ns-2026-11-23.bak`,
-		Args:    cobra.MaximumNArgs(1),
+		Example: `  ostor-ctl restore /mnt/cluster/ostor --all --backup-dir /backup/ostor --at 2026-12-22T10:00:00Z
+  ostor-ctl restore /mnt/cluster/ostor --service 0800000000000000 --backup-dir /backup/ostor
+  ostor-ctl restore /mnt/cluster/ostor --service 0800000000000000 --input /backup/ns-2026-11-23.bak`,
+		Args: cobra.MaximumNArgs(1),
 	}
-	settings, out := config.Add(cmd, serviceFlags...), addResult(cmd)
-	cmd.Flags().StringVarP(&input, "input", "i", "", "read the backup from `FILE`")
+	settings, out := config.Add(cmd, append([]string{"backup-dir"}, allFlags...)...), addResult(cmd)
+	cmd.Flags().BoolVar(&all, "all", false, "restore all name servers from --backup-dir")
+	cmd.Flags().StringVar(&at, "at", "", "return to `TIME`: 2026-12-22T10:00:00Z, 2026-12-22, or how long ago, "+
+		"such as 12h or 3d (default: the newest backup)")
+	cmd.Flags().StringVarP(&input, "input", "i", "", "read the backup of --service from `FILE`")
+	cmd.MarkFlagsMutuallyExclusive("all", "input")
+	cmd.MarkFlagsMutuallyExclusive("at", "input")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		e, id, err := nameServerOf(cmd, args, settings, input, "name the file of the backup with --input")
+		if input == "" {
+			return restoreAll(cmd, args, settings, out, all, at)
+		}
+		e, id, err := nameServerOf(cmd, args, settings, input, "")
 		if err != nil {
 			return err
 		}
-		r, err := restore(cmd.Context(), e, id, input)
+		open := func() (io.ReadCloser, error) { return os.Open(input) }
+		f, err := open()
 		if err != nil {
+			return fault.Wrap(fault.NotFound, err, "open the backup")
+		}
+		h, err := nameserver.ReadBackup(f, func(_, _ []byte) error { return cmd.Context().Err() })
+		if err = errors.Join(err, f.Close()); err != nil {
 			return err
 		}
-		check := func(s *nameserver.Server) error {
-			return errors.Join(s.BuildLinks(cmd.Context()), s.Check(cmd.Context()))
-		}
-		if err := e.WithName(cmd.Context(), id, check); err != nil {
+		r, err := restore(cmd.Context(), e, id, h, open)
+		if err != nil {
 			return err
 		}
 		return out.print(fields{"service": id, "created": r.Created(), "entries": r.Entries, "bytes": r.Bytes},
-			"name server %s is as of %s: %d entries, %d bytes\nbefore you start a service, recover the bytes of names "+
-				"that were deleted since: ostor-ctl fsck --rebuild\n%s",
-			id, r.Created().Format(time.RFC3339), r.Entries, r.Bytes, unconfirmed(e, id))
+			"name server %s is as of %s: %d entries, %d bytes\n%s\n%s", id, r.Created().Format(time.RFC3339), r.Entries,
+			r.Bytes, thenRebuild, unconfirmed(e, id))
 	}
 	return cmd
 }
+
+const thenRebuild = "before you start a service, recover the bytes of names that were deleted since: " +
+	"ostor-ctl fsck --rebuild"
 
 // nameServerOf opens the ostor directory of the arguments and reads --service. If file, the name of
 // the backup, is empty, it returns the error missing.
@@ -222,24 +242,20 @@ func openEnv(cmd *cobra.Command, args []string, settings func() (daemon.Config, 
 	return e, nil
 }
 
-// restore restores a backup into a new generation. That is higher than the backup's and than all
-// that have served.
-func restore(ctx context.Context, e *daemon.Env, id cluster.ServiceID, input string) (r nameserver.BackupReport,
-	err error) {
-	open := func() (io.ReadCloser, error) { return os.Open(input) }
-	f, err := os.Open(input)
-	if err != nil {
-		return r, fault.Wrap(fault.NotFound, err, "open the backup")
-	}
-	h, err := nameserver.ReadBackup(f, func(_, _ []byte) error { return ctx.Err() })
-	if err = errors.Join(err, f.Close()); err != nil {
-		return r, err
-	}
+// restore restores a backup with the header h into a new generation. That is higher than the
+// backup's and than all that have served. Then it verifies the name server.
+func restore(ctx context.Context, e *daemon.Env, id cluster.ServiceID, h nameserver.BackupHeader,
+	open func() (io.ReadCloser, error)) (r nameserver.BackupReport, err error) {
 	err = e.WithLostLease(ctx, id, cluster.Generation(h.Generation), func(l *lease.Lease) (err error) {
 		r, err = nameserver.Restore(ctx, e.NameOptions(id, l), id, open)
 		return err
 	})
-	return r, err
+	if err != nil {
+		return r, err
+	}
+	return r, e.WithName(ctx, id, func(s *nameserver.Server) error {
+		return errors.Join(s.BuildLinks(ctx), s.Check(ctx))
+	})
 }
 
 // writeWhole writes a file that gets its name when it is complete and durable.

@@ -17,6 +17,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/progress"
 	"ostor/internal/rpc"
 	"ostor/nameserver"
 	"ostor/objserver"
@@ -124,20 +125,27 @@ func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, asJSON bool) (er
 	}
 	var read *fsbackend.Counters
 	e.FS, read = fsbackend.Count(e.FS)
-	p := showProgress(cmd.ErrOrStderr(), read.ReadBytes.Load)
-	defer p.stop()
-	o.FS, o.Volume, o.Logger, o.Progress = e.FS, v, e.Log, p.now
+	bar := progress.Start(cmd.ErrOrStderr(), "starting", progress.Bytes)
+	defer bar.Finish()
+	bar.Follow(read.ReadBytes.Load)
+	o.FS, o.Volume, o.Logger, o.Progress = e.FS, v, e.Log, bar.Title
+	o.Reading = func(bytes int64) {
+		if bytes > 0 {
+			bytes += read.ReadBytes.Load()
+		}
+		bar.SetTotal(bytes, bytes > 0)
+	}
 	services := append(v.Objects(), v.Names...)
 	if profile, err := e.Config.LeaseProfile(); err == nil && e.Config.Takeover {
-		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "waiting up to %[2]v until the former owners of %[1]d services can no "+
-			"longer reply\n", len(services), profile.Wait().Round(time.Second))
+		_, _ = fmt.Fprintf(bar.Above(cmd.ErrOrStderr()), "waiting up to %v until the former owners of %d services can "+
+			"no longer reply\n", profile.Wait().Round(time.Second), len(services))
 	}
 	if err := e.OwnAll(cmd.Context(), services); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, e.DropOwned(cmd.Context())) }()
 	o.Own = func(ctx context.Context, id cluster.ServiceID) (fsck.Owner, error) { return e.Own(ctx, id) }
-	out := printer(cmd.OutOrStdout(), asJSON)
+	out := printer(bar.Above(cmd.OutOrStdout()), asJSON)
 	o.Rebuilt = out.rebuilt
 	s, err := fsck.Run(cmd.Context(), o, out.problem)
 	if err != nil {

@@ -2,11 +2,15 @@ package main
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"ostor/internal/fault"
+	"ostor/internal/progress"
 )
 
 const inspectCodes = `Exit codes: 0 all is well; 1 there is damage, or a file cannot be read; 2 wrong usage.`
@@ -94,15 +98,18 @@ func paths(_ *cobra.Command, args []string) error {
 
 // run runs dump and check.
 func run(cmd *cobra.Command, o options, args []string) error {
+	bar := &progress.Bar{}
 	if o.check {
 		limitMemory()
+		bar = progress.Start(cmd.ErrOrStderr(), "check", progress.Bytes)
+		defer bar.Finish()
 	}
-	r := newReport(cmd.OutOrStdout(), o)
+	r := newReport(bar.Above(cmd.OutOrStdout()), o)
 	in := &inspector{ctx: cmd.Context(), report: r, check: o.check, services: make(map[string]*service)}
-	if o.check {
-		p := showProgress(cmd.ErrOrStderr(), inspectedBytes.Load)
-		defer p.stop()
-		in.began = func(file string) { p.now("check " + file) }
+	in.began = func(file string) { bar.Title("check " + filepath.Base(file)) }
+	if bar.Shown() {
+		bar.SetTotal(inspectedBytes.Load()+allocated(args), true)
+		bar.Follow(inspectedBytes.Load)
 	}
 	for _, a := range args {
 		if err := in.path(a); err != nil {
@@ -120,6 +127,25 @@ func run(cmd *cobra.Command, o options, args []string) error {
 		return fault.New(fault.Corrupt, "%s", plural(r.damages, "damaged place"))
 	}
 	return nil
+}
+
+// allocated returns how much space files and directories take. It is an estimate: what cannot be
+// read counts as nothing.
+func allocated(paths []string) (bytes int64) {
+	for _, p := range paths {
+		_ = filepath.WalkDir(p, func(_ string, d fs.DirEntry, _ error) error {
+			if d == nil || !d.Type().IsRegular() {
+				return nil
+			}
+			if info, err := d.Info(); err == nil {
+				if st, ok := info.Sys().(*syscall.Stat_t); ok {
+					bytes += min(info.Size(), st.Blocks*512)
+				}
+			}
+			return nil
+		})
+	}
+	return bytes
 }
 
 func plural(n int, what string) string {

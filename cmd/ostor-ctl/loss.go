@@ -10,11 +10,14 @@ import (
 
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
+	"ostor/discovery"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 	"ostor/nameserver"
 )
 
 func acceptLossCommand() *cobra.Command {
+	var restore bool
 	cmd := &cobra.Command{
 		Use:   "accept-loss [DIR] --service ID",
 		Short: "start a service although data of it is lost",
@@ -34,15 +37,25 @@ service starts with the content of its directory. Names that a name server has l
 listings, and their bytes stay until you run ostor-ctl confirm-names. ostor-ctl fsck lists the names
 whose bytes an object server has lost.
 
+--unfinished-restore is for a restore --all that was interrupted and can't be finished, because its
+backups are gone. Then services start again, although some name servers have names of the earlier time
+and others have those of now. Objects that moved from one to another meanwhile can be missing.
+
 ` + exitCodes,
-		Example: `  ostor-ctl accept-loss /mnt/cluster/ostor --service 1000000000000003`,
-		Args:    cobra.MaximumNArgs(1),
+		Example: `  ostor-ctl accept-loss /mnt/cluster/ostor --service 1000000000000003
+  ostor-ctl accept-loss /mnt/cluster/ostor --unfinished-restore`,
+		Args: cobra.MaximumNArgs(1),
 	}
 	settings, out := config.Add(cmd, serviceFlags...), addResult(cmd)
+	cmd.Flags().BoolVar(&restore, "unfinished-restore", false, "give up a restore --all that was interrupted")
+	cmd.MarkFlagsMutuallyExclusive("service", "unfinished-restore")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		e, err := openEnv(cmd, args, settings)
 		if err != nil {
 			return err
+		}
+		if restore {
+			return giveUpRestore(e, out)
 		}
 		id, err := config.ParseService(e.Config.Service, cluster.TypeName)
 		if err != nil {
@@ -61,6 +74,29 @@ whose bytes an object server has lost.
 		return out.print(fields{"service": id, "names_confirmed": id.Type() != cluster.TypeName}, "%s", text)
 	}
 	return cmd
+}
+
+// giveUpRestore lets the services of a volume start although some of its name servers have names of
+// an earlier time.
+func giveUpRestore(e *daemon.Env, out result) error {
+	v, err := daemon.FindVolume(e.FS, e.Config.Volume)
+	if err != nil {
+		return err
+	}
+	err = discovery.CheckRestored(e.FS, v.ID)
+	if err == nil {
+		return fault.New(fault.Precondition, "volume %s has no unfinished restore: its services can start as they are",
+			v.ID)
+	}
+	if !errors.Is(err, fault.Precondition) {
+		return err
+	}
+	if err := discovery.EndRestore(e.FS, v.ID); err != nil {
+		return err
+	}
+	return out.print(fields{"volume": v.ID}, "the services of volume %s can start, with names of two times\n%s\n"+
+		"The space of deleted and orphaned objects is not freed until you confirm the names:\n"+
+		"  ostor-ctl confirm-names %s", v.ID, thenRebuild, e.Path)
 }
 
 // unconfirmed explains that a name server that may lack names needs a confirmation.

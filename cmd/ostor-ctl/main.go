@@ -31,7 +31,7 @@ usage. The help of some commands says more.`,
   ostor-ctl agent-status                             show which host runs which service
   ostor-ctl inspect check /mnt/cluster/ostor         verify every file, while services run or not
   ostor-ctl fsck /mnt/cluster/ostor                  verify the services of a stopped volume together
-  ostor-ctl backup /mnt/cluster/ostor --service 0800000000000000 --output /backup/ns.bak`,
+  ostor-ctl backup /mnt/cluster/ostor --all --backup-dir /backup/ostor`,
 	}
 	cmd.AddCommand(
 		statusCommand(),
@@ -55,6 +55,7 @@ usage. The help of some commands says more.`,
 		initStorageCommand(),
 		rebuildCommand(),
 		addHostCommand(),
+		makeCertificateCommand(),
 		removeHostCommand(),
 		drainCommand("drain-host", true),
 		drainCommand("undrain-host", false),
@@ -86,7 +87,7 @@ usage. The help of some commands says more.`,
 // groups are the commands in the order of --help. Others are shown at the end.
 var groups = []struct{ title, commands string }{
 	{"See what there is", "status top agent-status get-config get-settings slots inspect"},
-	{"Make a cluster", "create join init-storage add-host add-vol add-acc add-s3gw"},
+	{"Make a cluster", "create join init-storage add-host add-vol add-acc add-s3gw make-certificate"},
 	{"Change it", "put-settings bind drain-host undrain-host remove-host remove-s3gw remove-service remove-vol " +
 		"leave rebuild-config set-storage-class cfg-storage add-services balance-objects"},
 	{"Back up and repair", "backup restore confirm-names accept-loss fsck trash new-cluster-key rotate-cluster-key"},

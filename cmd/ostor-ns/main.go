@@ -53,6 +53,7 @@ func run(ctx context.Context, p *daemon.Process) (err error) {
 	if p.Config.DryRun {
 		return nil // all steps that need no ownership work
 	}
+	defer p.Trace("ostor-ns", id.String())()
 	s, err := daemon.StartName(ctx, p.Env, id, topology)
 	if err != nil {
 		return err

@@ -53,6 +53,7 @@ func run(ctx context.Context, p *daemon.Process) (err error) {
 	if p.Config.DryRun {
 		return nil // all steps that need no ownership work
 	}
+	defer p.Trace("ostor-os", id.String())()
 	p.Names = topology.NameServers
 	s, err := daemon.StartObject(ctx, p.Env, id)
 	if err != nil {

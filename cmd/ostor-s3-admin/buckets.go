@@ -142,8 +142,9 @@ func deleteBucket(open opener) *cobra.Command {
 		Use:   "delete-bucket -b BUCKET [-V ID]",
 		Short: "delete a bucket with all objects, versions and unfinished uploads",
 		Long: `delete-bucket deletes a bucket with everything in it. Clients do not see the bucket any more when the
-command ends. Its space is freed in the background. If the command is interrupted after its first
-step, a gateway finishes the deletion within a minute.`,
+command ends, at once even with many objects. Its space is freed in the background: the console shows
+how many objects are left. If the command is interrupted after its first step, a gateway finishes the
+deletion within a minute.`,
 		Example: "  ostor-s3-admin delete-bucket -b bucket1",
 	})
 	name := s.withBucket()

@@ -50,6 +50,7 @@ func run(ctx context.Context, p *daemon.Process) (err error) {
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "listen for S3; choose another address with --listen")
 	}
+	defer p.Trace("ostor-s3gw", l.Addr().String())()
 	server, err := daemon.StartGateway(p.Env, topology, accounts, l, p.Registry)
 	if err != nil {
 		return err

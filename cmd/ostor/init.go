@@ -9,6 +9,7 @@ import (
 
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
+	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
 	"ostor/internal/command"
@@ -22,7 +23,7 @@ func initCommand() *cobra.Command {
 		Long: `init makes a volume in DIR: its slot table, the directories of its name servers and object servers,
 and the cluster key when there is none. It starts nothing.
 
-It refuses when DIR has a volume, unless --add is given. It also refuses when DIR seems to be the
+It refuses when DIR has a volume, unless --add or --once is given. It also refuses when DIR seems to be the
 mount point of a file system that is not mounted, unless --new is given.
 
 ` + command.ExitCodes,
@@ -36,6 +37,9 @@ mount point of a file system that is not mounted, unless --new is given.
 	asJSON := cmd.Flags().Bool("json", false, "print the ids as one line of JSON")
 	add := cmd.Flags().Bool("add", false, "make one more volume in a directory that has one; "+
 		"gateways without --volume serve the first one")
+	once := cmd.Flags().Bool("once", false, "do nothing in a directory that has a volume; several hosts may begin "+
+		"at the same time")
+	cmd.MarkFlagsMutuallyExclusive("add", "once")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := settings()
 		if err != nil {
@@ -51,10 +55,10 @@ mount point of a file system that is not mounted, unless --new is given.
 		if err != nil {
 			return err
 		}
-		if v, err := daemon.FindVolume(fs, ""); err == nil && !*add {
+		if v, err := daemon.FindVolume(fs, ""); err == nil && !*add && !*once {
 			return fault.New(fault.Exists, "%s has a volume, %s; --add makes one more", args[0], v.ID)
 		}
-		v, err := daemon.InitVolume(fs, c)
+		v, err := daemon.InitVolumeWith(fs, c, discovery.VolumeSpec{Once: *once})
 		if err != nil {
 			return err
 		}

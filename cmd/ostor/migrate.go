@@ -7,11 +7,13 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"time"
@@ -44,13 +46,15 @@ The keys of the source come from
   --source-profile NAME    a profile of ~/.aws, or
   SOURCE_ACCESS_KEY_ID and SOURCE_SECRET_ACCESS_KEY, or a prompt
 
-Stop it at any time, and start the same command again to continue. With --follow it goes on after the
-first copy: it repeats to copy what changes at the source, and also deletes what is deleted there.
-Stop it when no application writes to the source any more, and the last line says that ostor has
-everything.
+Stop it at any time, and start the same command again to continue.
 
-Exit codes: 0 everything is copied, or --follow was stopped; 1 something is missing or different, or it
-failed; 2 wrong usage.`,
+With --follow it goes on after the first copy: it copies what changes at the source, and also deletes
+what is deleted there. MinIO reports its changes, so they arrive after seconds. Other stores are listed
+again and again. To switch, stop the applications that write to the source, and press Ctrl-C: the
+command compares all keys a last time, copies the differences, and ends. Press Ctrl-C again to end it
+at once.
+
+Exit codes: 0 everything is copied; 1 something is missing or different, or it failed; 2 wrong usage.`,
 		Example: `  ostor migrate http://minio:9000 --dry-run                      count, and list what will not fit
   ostor migrate http://minio:9000 --to http://127.0.0.1:9000     copy all buckets
   ostor migrate http://minio:9000 --to http://127.0.0.1:9000 --iam myminio-iam-info.zip   users, too
@@ -72,7 +76,8 @@ failed; 2 wrong usage.`,
 	f.BoolVar(&o.readBack, "read-back", false, "read all copies again at the end, and compare their bytes")
 	f.BoolVar(&o.acls, "acls", false, "also copy ACLs that let everybody read; for sources with ACLs, unlike MinIO")
 	f.BoolVar(&o.follow, "follow", false, "after the copy, go on to copy what changes at the source")
-	f.DurationVar(&o.every, "every", 10*time.Second, "time between the beginnings of two passes of --follow")
+	f.DurationVar(&o.every, "every", 10*time.Second, "with --follow: time between two reports, or between the "+
+		"beginnings of two listings of a source that does not report its changes")
 	f.StringVar(&o.state, "state", "", "`FILE` that says how far the copy is (default: one in ~/.local/state/ostor)")
 	f.StringVar(&o.iam, "iam", "", "first import the users, groups and policies in `FILE`, which "+
 		"\"mc admin cluster iam export\" has written")
@@ -124,6 +129,9 @@ func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *mi
 		title = "counting"
 	}
 	m.Bar = progress.Start(errOut, title, progress.Bytes)
+	if o.follow {
+		return follow(ctx, out, m, o)
+	}
 	run := m.Run
 	if o.dryRun {
 		run = m.DryRun
@@ -131,32 +139,66 @@ func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *mi
 	r, err := run(ctx)
 	m.Bar.Finish()
 	if err != nil {
-		if ctx.Err() != nil {
-			return fault.New(fault.Unavailable, "stopped: start the same command again to continue")
-		}
-		return err
+		return stopped(ctx, err)
 	}
 	printLine(out, o.json, "report", r, describeReport(&r, o.dryRun))
-	if o.follow {
-		m.Bar = nil
-		m.Follow(ctx, o.every, func(since time.Time, r migrate.Report) {
-			at := since.Format(time.RFC3339)
-			text := fmt.Sprintf("ostor has everything that was written before %s (%d versions copied, %d deleted)", at,
-				r.Copied, r.Deleted)
-			if r.Failed > 0 {
-				text = fmt.Sprintf("%s: %d keys failed, and are tried again", at, r.Failed)
-			}
-			printLine(out, o.json, "synced", struct {
-				Since time.Time `json:"since"`
-				migrate.Report
-			}{since, r}, text)
-		})
-		return nil
+	return complete(&r)
+}
+
+// stopped returns the error of a command that may have been stopped by a signal.
+func stopped(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return fault.New(fault.Unavailable, "stopped: start the same command again to continue")
 	}
+	return err
+}
+
+func complete(r *migrate.Report) error {
 	if r.Failed+r.Different > 0 {
 		return fault.New(fault.Other, "ostor does not have everything: the lines above say what is missing and why")
 	}
 	return nil
+}
+
+// follow copies until a signal comes, and then once more.
+func follow(ctx context.Context, out io.Writer, m *migrate.Migration, o *migrateOptions) error {
+	// After the first signal, another ^C ends the process at once.
+	defer context.AfterFunc(ctx, func() { signal.Reset(os.Interrupt) })()
+	var last migrate.Pass
+	err := m.Follow(ctx, migrate.Following{Every: o.every,
+		Note: func(text string) { printLine(out, o.json, "note", text, text) },
+		Behind: func(b migrate.Behind) {
+			text := fmt.Sprintf("%d objects to copy, newest change %s ago", b.Waiting,
+				time.Since(b.Newest).Round(time.Second))
+			if b.Failed > 0 {
+				text += fmt.Sprintf(" (%d failed, and are tried again)", b.Failed)
+			}
+			printLine(out, o.json, "behind", b, text)
+		},
+		Synced: func(p migrate.Pass) {
+			last = p
+			printLine(out, o.json, "synced", p, describePass(&p))
+		}})
+	m.Bar.Finish()
+	if errors.Is(err, context.Canceled) {
+		return stopped(ctx, err)
+	}
+	if err != nil {
+		return err
+	}
+	return complete(&last.Report)
+}
+
+func describePass(p *migrate.Pass) string {
+	took := p.Took.Round(time.Second)
+	if took == 0 {
+		took = p.Took.Round(time.Millisecond)
+	}
+	text := fmt.Sprintf("compared %d keys in %s: %d versions copied, %d deleted", p.Keys, took, p.Copied, p.Deleted)
+	if p.Failed > 0 {
+		return fmt.Sprintf("%s, %d keys failed", text, p.Failed)
+	}
+	return text + "\nostor has everything that was written before " + p.Since.Format(time.RFC3339)
 }
 
 // importUsers brings the users of MinIO to ostor. They become members of the system user, who owns

@@ -51,9 +51,9 @@ was acknowledged is there.
 	}
 	settings := config.Add(cmd, "listen", "domain", "website-domain", "region", "access-log", "audit-webhook",
 		"trusted-proxy", "proxy-header", "https-cert", "https-key", "kms", "kms-token", "console", "public-url", "ns",
-		"os", "volume", "metrics", "metrics-token", "log", "log-json", "local-dir", "run-dir", "profile", "new",
-		"takeover", "memory",
-		"cluster-key", "garbage-delay", "cache", "memtable", "log-size", "scrub-rate", "scrub-reads", "trash-for")
+		"os", "volume", "metrics", "metrics-token", "traces", "log", "log-json", "local-dir", "run-dir", "profile",
+		"new", "takeover", "memory", "cluster-key", "garbage-delay", "cache", "memtable", "log-size", "scrub-rate",
+		"scrub-reads", "trash-for")
 	asJSON := cmd.Flags().Bool("json", false,
 		`print {"endpoint": ..., "console": ..., "accessKey": ..., "secretKey": ...}; the secret key only if it is new`)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

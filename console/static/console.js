@@ -10,14 +10,55 @@
   document.addEventListener("click", (e) => {
     const at = (selector) => e.target.closest(selector);
     let el;
-    if ((el = at("[data-open]"))) document.getElementById(el.dataset.open).showModal();
+    if ((el = at("[data-open]"))) open(el.dataset.open);
     else if ((el = at("[data-close]"))) el.closest("dialog").close();
+    else if ((el = at("[data-dismiss]"))) el.parentElement.remove();
     else if ((el = at("[data-copy]"))) copy(el);
     else if ((el = at("[data-more]"))) addField(el);
     else if ((el = at("[data-upload]"))) $("#choose-upload").showModal();
     else if ((el = at("[data-choose]"))) chooseFiles(el.dataset.choose);
     else if ((el = at("[data-select]"))) el.select();
     else if (e.target.matches("dialog")) e.target.close(); // outside of its content
+  });
+
+  function open(id) {
+    const dialog = document.getElementById(id);
+    $("[role=alert]", dialog)?.replaceChildren(); // of the last time
+    dialog.showModal();
+  }
+
+  // The server compares it with the session, which another tab may have changed.
+  const visitor = () => ({ "X-Visitor": $("[data-visitor]")?.dataset.visitor || "" });
+  document.addEventListener("htmx:configRequest", (e) => Object.assign(e.detail.headers, visitor()));
+
+  // A message about an error would be behind an open dialog. So it goes into the dialog.
+  function alerts() {
+    const dialog = $("dialog[open]");
+    if (!dialog) return $("#alerts");
+    if (!$("[role=alert]", dialog)) dialog.prepend(Object.assign(make("div"), { role: "alert" }));
+    return $("[role=alert]", dialog);
+  }
+  document.addEventListener("htmx:beforeSwap", (e) => {
+    if (e.detail.target.id === "alerts") e.detail.target = alerts();
+  });
+
+  const unreachable = "The server cannot be reached. Try again.";
+  document.addEventListener("htmx:sendError", () => {
+    alerts().replaceChildren(Object.assign(make("p", unreachable), { className: "problem" }));
+  });
+
+  // A page that deletes many objects sends requests until all are gone. Leaving the page ends that.
+  // Otherwise the next reply would bring the page back.
+  const stop = (e) => {
+    const work = $("form[data-work]");
+    if (work && e.detail.elt !== work) htmx.trigger(work, "htmx:abort");
+  };
+  document.addEventListener("htmx:beforeRequest", stop);
+  document.addEventListener("htmx:historyCacheMiss", stop);
+
+  // After a click, a keyboard and a screen reader go on with the new page.
+  document.addEventListener("htmx:afterSettle", (e) => {
+    if (e.detail.target === document.body && document.activeElement === document.body) $("main").focus({ preventScroll: true });
   });
 
   async function copy(button) {
@@ -115,7 +156,10 @@
   // Up to `parallel` requests run at once. Each file is a list of them: one for a small file, and one
   // for each part of a large one.
 
-  const parallel = 4, tries = 5;
+  // When the server is away, each request is tried again for about two minutes. After that, the
+  // visitor can try again.
+
+  const parallel = 4, tries = 12;
   const uploads = { files: [], waiting: [], running: 0, begun: 0, sent: 0 };
 
   function uploadAll(files, to) {
@@ -200,19 +244,29 @@
     show();
   }
 
+  // wait sleeps before the next attempt. It reports false when there should be none, because the
+  // server has refused the request or has been away for too long. Status 0 is a broken connection.
+  async function wait(attempt, status) {
+    if (attempt >= tries || (status >= 400 && status < 500)) return false;
+    uploads.away = true;
+    show();
+    await new Promise((done) => setTimeout(done, Math.min(500 * 2 ** attempt, 15000)));
+    return true;
+  }
+
   // ask sends a request to the console, which answers with JSON.
   async function ask(f, what, more) {
     const body = JSON.stringify({ key: f.key, size: f.file.size, type: f.file.type, ...more });
-    const reply = await fetch(`/buckets/${encodeURIComponent(f.bucket)}/upload${what}`, {
-      method: "POST", body, headers: { "Content-Type": "application/json", Accept: "application/json" },
-    });
-    if (reply.redirected) throw new Error("You are signed out. Sign in and choose the file again.");
-    if (!reply.ok) throw new Error(await reply.text());
-    return reply.json();
+    const headers = { "Content-Type": "application/json", Accept: "application/json", ...visitor() };
+    for (let attempt = 1; ; attempt++) {
+      const reply = await fetch(`/buckets/${encodeURIComponent(f.bucket)}/upload${what}`, { method: "POST", body, headers })
+        .catch(() => null);
+      if (reply?.ok) return reply.json();
+      if (!await wait(attempt, reply?.status || 0)) throw new Error(reply ? await reply.text() : unreachable);
+    }
   }
 
-  // send sends bytes to S3, and returns their ETag. It tries again when the network or the server is
-  // busy.
+  // send sends bytes to S3, and returns their ETag.
   async function send(f, url, blob) {
     for (let attempt = 1; ; attempt++) {
       let sent = 0;
@@ -230,17 +284,16 @@
         return request.getResponseHeader("ETag");
       }
       now(0);
-      if (attempt === tries || (status >= 400 && status < 500)) {
-        const text = new DOMParser().parseFromString(request.responseText, "text/xml").querySelector("Message");
-        throw new Error(text?.textContent || "The server cannot be reached.");
-      }
-      await new Promise((done) => setTimeout(done, 500 * 2 ** attempt));
+      if (await wait(attempt, status)) continue;
+      const text = status && new DOMParser().parseFromString(request.responseText, "text/xml").querySelector("Message");
+      throw new Error(text?.textContent || unreachable);
     }
   }
 
   function progress(f, bytes, before = false) {
     f.sent += bytes;
     if (!before) uploads.sent += bytes;
+    if (bytes > 0) uploads.away = false;
     if (!uploads.drawing) uploads.drawing = setTimeout(show, 200);
   }
 
@@ -262,11 +315,21 @@
     const done = all.filter((f) => f.state === "done").length, bad = all.filter((f) => f.state === "failed");
     const rate = uploads.sent / (Date.now() - uploads.begun) * 1000;
     let text = `${done} of ${all.length} files`;
-    if (busy()) text += `, ${size(sent)} of ${size(total)}` + (rate > 0 ? `, ${duration((total - sent) / rate)} left` : "");
+    if (busy() && uploads.away) text += ", waiting for the server";
+    else if (busy()) text += `, ${size(sent)} of ${size(total)}` + (rate > 0 ? `, ${duration((total - sent) / rate)} left` : "");
     else text = bad.length ? `${done} uploaded, ${bad.length} failed` : all.length === 1 ? `${all[0].file.name} uploaded` : `${done} files uploaded`;
 
     const parts = [];
     const header = make("header", "", make("strong", text));
+    if (!busy() && bad.length) {
+      const again = make("button", "Try again");
+      again.onclick = () => {
+        uploads.files = bad.map((f) => ({ file: f.file, bucket: f.bucket, key: f.key, sent: 0, state: "waiting" }));
+        Object.assign(uploads, { begun: Date.now(), sent: 0, waiting: uploads.files.map((f) => () => begin(f)) });
+        next();
+      };
+      header.append(again);
+    }
     if (!busy()) {
       const close = make("button", "Close");
       close.onclick = () => { box.hidden = true; };
@@ -301,7 +364,7 @@
     show();
     if (uploads.files.every((f) => f.state === "done")) setTimeout(() => { if (!busy()) $("#uploads").hidden = true; }, 6000);
     const rows = $("#rows[data-url]");
-    if (rows) htmx.ajax("GET", rows.dataset.url, { target: rows, swap: "innerHTML" });
+    if (rows) htmx.ajax("GET", rows.dataset.url, { target: rows, swap: "innerHTML" }).catch(() => {}); // htmx:sendError
   }
 
   addEventListener("beforeunload", (e) => { if (busy()) e.preventDefault(); });

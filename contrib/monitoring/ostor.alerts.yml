@@ -361,8 +361,8 @@ groups:
         annotations:
           summary: 'Name server {{ $labels.service }} had no backup for two days'
           description: >-
-            Run ostor-ctl backup each day. Remove this alert if you copy the whole store in
-            another way.
+            journalctl -u ostor-backup says why. If nobody makes backups, start ostor-backup.timer.
+            Remove this alert if you copy the whole store in another way.
           runbook: docs/worst-day.md#before-it-happens-names-and-key
 
   # Space, damage, and the mount.

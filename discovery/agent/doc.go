@@ -6,8 +6,8 @@
 // N is the unit of the lease's profile. An agent publishes a heartbeat ([discovery.Heartbeat])
 // every 2N. It is a new name on the mount, and it reports which services run on the host. Every N/2
 // the agent reads the heartbeats of the other hosts, and the newest claim of every service that no
-// living host reports. This is called a look. Its cost depends on the number of hosts, not on the
-// number of services.
+// living host reports. This is called a look. Its cost depends on the number of living hosts, not
+// on the number of services. One agent removes the directories of hosts that are gone (silence.go).
 //
 // When a heartbeat is late, the agent pings the other agent, which answers with its last durable
 // heartbeat. An agent that cannot write to the mount does not answer, so it becomes suspected

@@ -103,9 +103,15 @@ func readHealth(ctx context.Context, fsys fsbackend.FS, now time.Time, wait time
 		c.volumes = append(c.volumes, v)
 	}
 	plan = planOfStorage(plan, h.Volumes)
+	living := map[string]bool{}
+	for _, host := range all {
+		living[host.Hostname] = living[host.Hostname] || !host.silent
+	}
 	hosts := slices.DeleteFunc(all, func(host *hostHealth) bool {
 		_, planned := plan.Host(host.Host)
-		return host.silent && (len(plan.Hosts) > 0 && !planned || now.Sub(host.Wall) >= goneAfter)
+		// A pod that was replaced is a new host with the same name.
+		replaced := len(plan.Hosts) == 0 && host.Hostname != "" && living[host.Hostname]
+		return host.silent && (replaced || len(plan.Hosts) > 0 && !planned || now.Sub(host.Wall) >= goneAfter)
 	})
 	if err := lookTwice(ctx, fsys, hosts, now, wait); err != nil {
 		return h, c, err
@@ -368,6 +374,9 @@ func (h *Health) checkServices(ctx context.Context, fsys fsbackend.FS, hosts []*
 	var added []cluster.ServiceID // they have never served, so they have nothing that clients could miss
 	checked, dead := 0, 0
 	for _, v := range volumes {
+		if err := discovery.CheckRestored(fsys, v.ID); errors.Is(err, fault.Precondition) {
+			h.add(true, err.Error(), "until then no service of the volume starts")
+		}
 		for _, s := range slices.Concat(v.Names, v.Objects()) {
 			count := &h.Objects
 			if s.Type() == cluster.TypeName {
@@ -377,7 +386,7 @@ func (h *Health) checkServices(ctx context.Context, fsys fsbackend.FS, hosts []*
 			active := conditions[s] == discovery.Active
 			if !active && checked < maxChecked {
 				checked++
-				if _, err := discovery.CheckService(fsys, s); errors.Is(err, fault.Precondition) {
+				if _, err := discovery.CheckFiles(fsys, s); errors.Is(err, fault.Precondition) {
 					h.add(true, fmt.Sprintf("the files of service %s are lost: %v", s, err), "see docs/repair.md")
 					continue
 				}

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -107,6 +108,32 @@ func TestHealthOfNewServers(t *testing.T) {
 	h, err := ReadHealth(t.Context(), fsys, time.Now(), time.Second)
 	if err != nil || len(h.Problems) != 1 || h.Problems[0].Down ||
 		!strings.Contains(h.Problems[0].What, "not started") {
+		t.Errorf("%+v, %v", h, err)
+	}
+}
+
+// TestHealthOfReplacedHost has a host that died, and one that came with its name. Kubernetes
+// replaces pods like this.
+func TestHealthOfReplacedHost(t *testing.T) {
+	t.Parallel()
+	fsys := memfs.New()
+	for i, b := range []discovery.Heartbeat{
+		{Hostname: "ostor-0", Wall: time.Now().Add(-time.Hour)},
+		{Hostname: "ostor-0", Wall: time.Now()},
+		{Hostname: "ostor-1", Wall: time.Now().Add(-time.Hour)},
+	} {
+		b.Host, b.Boot, b.Seq = cluster.HostID(i+1), 1, 1
+		if err := fsys.MkdirAll(discovery.HostsDir + "/" + b.Host.String()); err != nil {
+			t.Fatal(err)
+		}
+		if err := discovery.PublishHeartbeat(fsys, b); err != nil {
+			t.Fatal(err)
+		}
+	}
+	h, err := ReadHealth(t.Context(), fsys, time.Now(), time.Millisecond)
+	problems := fmt.Sprint(h.Problems)
+	if err != nil || h.Hosts != (Count{Well: 1, All: 2}) || !strings.Contains(problems, "ostor-1 sends no") ||
+		strings.Contains(problems, "ostor-0") {
 		t.Errorf("%+v, %v", h, err)
 	}
 }

@@ -50,7 +50,11 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 		if err != nil {
 			return err
 		}
-		*seq = last
+		if *seq = last; last == 0 {
+			// Perhaps the host had heartbeats, and its directory was removed. Others may still know
+			// their numbers. These were lower than the time is now.
+			*seq = uint64(max(0, time.Now().Unix()))
+		}
 	}
 	h := a.report()
 	*seq++
@@ -177,6 +181,7 @@ type looker struct {
 	ids      []cluster.ServiceID                     // of the services of all volumes, ascending
 	volumeOf map[cluster.ServiceID]cluster.ServiceID // of each service; never changes
 	known    map[cluster.ServiceID]lease.Status
+	silent   map[cluster.HostID]silence            // since when other hosts have no new heartbeat
 	reported map[cluster.ServiceID]bool            // services without a volume that were checked
 	lost     func(id cluster.ServiceID, err error) // called once for each lost directory; may be nil
 	// runs reports whether a living host runs a service, according to the heartbeats and to the
@@ -186,7 +191,8 @@ type looker struct {
 
 func newLooker(fs fsbackend.FS) looker {
 	return looker{fs: fs, changes: discovery.NewChanges(fs), volumeOf: map[cluster.ServiceID]cluster.ServiceID{},
-		known: map[cluster.ServiceID]lease.Status{}, reported: map[cluster.ServiceID]bool{}}
+		silent: map[cluster.HostID]silence{}, known: map[cluster.ServiceID]lease.Status{},
+		reported: map[cluster.ServiceID]bool{}}
 }
 
 // look reads the new heartbeats of other hosts for an agent, and returns the states of all
@@ -200,17 +206,24 @@ func (l *looker) look(a *Agent, begin time.Duration) ([]serviceState, error) {
 	if err != nil {
 		return nil, err
 	}
+	l.dropRemoved(a, begin, hosts)
 	for _, h := range hosts {
-		if h == a.opts.Host {
+		if h == a.opts.Host || l.skips(begin, a.opts.Unit, h, alive[h]) {
 			continue
 		}
-		if err := a.hear(h, alive[h]); err != nil {
+		seq, err := a.hear(h, alive[h])
+		if err != nil {
 			return nil, err
 		}
+		l.heard(begin, h, seq)
 		a.hearUnreachable(h, alive[h])
 	}
 	l.runs = func(id cluster.ServiceID, known lease.Status) bool { return a.isRunning(begin, id, known) }
-	return l.services()
+	services, err := l.services()
+	if err == nil {
+		l.forgetHosts(a, begin, services)
+	}
+	return services, err
 }
 
 // isRunning reports whether a living host runs a service whose last known state is s. looked is the
@@ -339,20 +352,20 @@ func (l *looker) reportLost(id cluster.ServiceID) {
 	if l.lost == nil || l.reported[id] {
 		return
 	}
-	if _, err := discovery.CheckService(l.fs, id); errors.Is(err, fault.Precondition) {
+	if _, err := discovery.CheckFiles(l.fs, id); errors.Is(err, fault.Precondition) {
 		l.reported[id] = true
 		l.lost(id, err)
 	}
 }
 
-// hear reads the newest heartbeat of a host when it is not known yet. An unreadable heartbeat does
-// not count as a sign of life. An error means that this host cannot read the mount. It says nothing
-// about the other host.
+// hear reads the newest heartbeat of a host when it is not known yet, and returns the number of the
+// newest one that is known then. An unreadable heartbeat does not count as a sign of life. An error
+// means that this host cannot read the mount. It says nothing about the other host.
 //
 // sign is the host's entry in the list of living hosts. When it shows that the host lives and has
 // no news, nothing is read. The host's own directory is listed when the entry is missing, or shows
 // no new heartbeat although one is due. So a missing entry can't make a living host suspected.
-func (a *Agent) hear(h cluster.HostID, sign discovery.Sign) error {
+func (a *Agent) hear(h cluster.HostID, sign discovery.Sign) (newest uint64, err error) {
 	a.mu.Lock()
 	known, late := a.placement.lastOf(a.now(), h)
 	if sign.Seq > known.Seq && sign.Since == known.Since {
@@ -363,18 +376,17 @@ func (a *Agent) hear(h cluster.HostID, sign discovery.Sign) error {
 	a.mu.Unlock()
 	seq := sign.Seq
 	if seq == 0 || seq <= known.Seq && late {
-		var err error
 		if seq, err = discovery.LastHeartbeat(a.opts.FS, h); err != nil {
-			return err
+			return known.Seq, err
 		}
 	}
 	if seq <= known.Seq {
-		return nil
+		return known.Seq, nil
 	}
 	b, err := discovery.ReadHeartbeat(a.opts.FS, h, seq)
 	if err != nil {
 		a.log.Debug("cannot read a heartbeat", logkey.Host, h.String(), logkey.Error, err)
-		return nil
+		return known.Seq, nil
 	}
 	if seq == sign.Seq {
 		b.Since = sign.Since
@@ -382,5 +394,5 @@ func (a *Agent) hear(h cluster.HostID, sign discovery.Sign) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.placement.hear(a.now(), b)
-	return nil
+	return b.Seq, nil
 }

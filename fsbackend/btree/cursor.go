@@ -140,7 +140,7 @@ func (c *Cursor) readAhead(p *page, i int) {
 	c.ahead = make([]*page, min(c.next, p.n-i))
 	parallel(len(c.ahead), func(k int) {
 		// page reads it again after an error, and reports that.
-		c.ahead[k], _ = c.s.g.get(p.child(i+k), kindLeaf, 0, true)
+		c.ahead[k], _ = c.s.page(p.child(i+k), 0, nil)
 	})
 }
 

@@ -1,6 +1,9 @@
 package btree
 
-import "ostor/internal/invariant"
+import (
+	"ostor/internal/invariant"
+	"ostor/internal/trace"
+)
 
 // Snapshot is one root of the tree. It can be read until Release. It is safe for concurrent use,
 // but its cursors are not.
@@ -9,7 +12,8 @@ type Snapshot struct {
 	g    *pager
 	root Root
 
-	missing *Missing // of InMemory; nil = reads may wait for files
+	missing *Missing  // of InMemory; nil = reads may wait for files
+	reads   *trace.IO // of Traced; nil = nobody counts the reads of files
 }
 
 // Snapshot returns the current root and pins its pages until Release.
@@ -18,6 +22,12 @@ func (t *Tree) Snapshot() *Snapshot {
 	defer t.mu.Unlock()
 	t.pins[t.root.TxID]++
 	return &Snapshot{t: t, g: t.pager, root: t.root}
+}
+
+// Traced returns a view of the snapshot that adds its reads of files to reads. It must not be
+// released, and is valid as long as the snapshot.
+func (s *Snapshot) Traced(reads *trace.IO) *Snapshot {
+	return &Snapshot{g: s.g, root: s.root, reads: reads}
 }
 
 // Release lets the pages of the snapshot be reused. The snapshot and its cursors must not be used
@@ -87,6 +97,12 @@ func (s *Snapshot) page(r ref, level int, key []byte) (*page, error) {
 	if s.missing != nil {
 		return s.missing.get(r, level, key)
 	}
+	if s.reads != nil {
+		if p := s.g.cached(r, level); p != nil {
+			return p, nil
+		}
+		defer s.reads.Add(s.reads.Now(), PageBytes)
+	}
 	return s.g.get(r, kindAt(level), uint8(level), true)
 }
 
@@ -95,5 +111,6 @@ func (s *Snapshot) overflow(o overflow) ([]byte, error) {
 	if s.missing != nil {
 		return s.missing.overflow(o)
 	}
+	defer s.reads.Add(s.reads.Now(), o.size)
 	return s.g.overflow(o)
 }

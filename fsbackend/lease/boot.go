@@ -12,27 +12,37 @@ import (
 	"ostor/internal/fault"
 )
 
-// RegisterBoot returns the number of this boot of a host. All processes of a boot get the same
-// number, and later boots get higher ones. RegisterBoot creates the file that shows the number to
-// other hosts, if it does not exist yet. hostDir is the directory of the host on the mount,
-// control/hosts/<16hex>. It must exist.
-func RegisterBoot(fsys fsbackend.FS, hostDir string) (uint64, error) {
+// Boot is a boot of a host.
+type Boot struct {
+	Number uint64 // from 1
+	ID     string // from the kernel
+}
+
+// RegisterBoot returns this boot of a host. All processes of a boot get the same number, and later
+// boots get higher ones. RegisterBoot creates the file that shows the number to other hosts, if it
+// does not exist yet. hostDir is the directory of the host on the mount, control/hosts/<16hex>. It
+// must exist.
+//
+// The directory may have been removed while the host was away. So the host remembers in its local
+// directory what RegisterBoot returned last. That is last, and the zero value if there is none.
+func RegisterBoot(fsys fsbackend.FS, hostDir string, last Boot) (Boot, error) {
 	id, err := bootID()
 	if err != nil {
-		return 0, fmt.Errorf("lease: read the kernel's boot id: %w", err)
+		return Boot{}, fmt.Errorf("lease: read the kernel's boot id: %w", err)
 	}
-	k, err := registerBoot(fsys, hostDir, strings.TrimSpace(id))
+	id = strings.TrimSpace(id)
+	k, err := registerBoot(fsys, hostDir, id, last)
 	if err != nil {
-		return 0, fmt.Errorf("lease: register boot in %s: %w", hostDir, err)
+		return Boot{}, fmt.Errorf("lease: register boot in %s: %w", hostDir, err)
 	}
-	return k, nil
+	return Boot{k, id}, nil
 }
 
 // registerBoot registers the boot with the given id. The id is part of the file's name. So
 // processes that start at the same time create the same name, and the file needs no content that
 // could be half written. Two numbers for one boot would be dangerous: the higher one would prove
 // that processes with the lower one have ended, although they run.
-func registerBoot(fsys fsbackend.FS, hostDir, id string) (uint64, error) {
+func registerBoot(fsys fsbackend.FS, hostDir, id string, last Boot) (uint64, error) {
 	if id == "" || strings.ContainsAny(id, "/.") {
 		return 0, fault.New(fault.Invalid, "the kernel returned the unusable boot id %q", id)
 	}
@@ -50,14 +60,18 @@ func registerBoot(fsys fsbackend.FS, hostDir, id string) (uint64, error) {
 			highest = max(highest, k)
 		}
 	}
-	h, err := fsys.Create(fmt.Sprintf("%s/boot-%d.%s", hostDir, highest+1, id))
+	next := max(highest, last.Number) + 1
+	if last.ID == id && last.Number > highest { // the file of this boot was removed
+		next = last.Number
+	}
+	h, err := fsys.Create(fmt.Sprintf("%s/boot-%d.%s", hostDir, next, id))
 	if err == nil {
 		err = errors.Join(h.Sync(), h.Close())
 	}
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return 0, err
 	}
-	return highest + 1, fsys.SyncDir(hostDir)
+	return next, fsys.SyncDir(hostDir)
 }
 
 func parseBoot(name string) (k uint64, id string, ok bool) {

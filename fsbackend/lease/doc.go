@@ -42,7 +42,8 @@
 //     is higher than the one in the claim.
 //
 //     Why higher: another host may see an old listing with boot 1 only, while the owner runs in
-//     boot 2. If any other number were proof, this owner would count as dead while it replies.
+//     boot 2. If any other number were proof, this owner would count as dead while it replies. For
+//     the same reason the numbers go on when the boots of a host were deleted.
 //
 //  5. An owner inherits the files of generation g-1, which means that it continues to write them,
 //     only if g-1 is the last claim before its own, g-1 itself has the newest manifest and left a

@@ -138,7 +138,7 @@ func TestRegisterBoot(t *testing.T) {
 		id   string
 		want uint64
 	}{{"a", 1}, {"a", 1}, {"b", 2}, {"c", 3}, {"b", 2}, {"c", 3}} {
-		if k, err := registerBoot(f, "h", c.id); err != nil || k != c.want {
+		if k, err := registerBoot(f, "h", c.id, Boot{}); err != nil || k != c.want {
 			t.Errorf("%d: boot %s is %d, %v; want %d", i, c.id, k, err, c.want)
 		}
 	}
@@ -153,7 +153,7 @@ func TestRegisterBoot(t *testing.T) {
 		t.Errorf("durable boots: %q", got)
 	}
 	for _, id := range []string{"", "a/b", "a.b"} {
-		if _, err := registerBoot(f, "h", id); err == nil {
+		if _, err := registerBoot(f, "h", id, Boot{}); err == nil {
 			t.Errorf("id %q: no error", id)
 		}
 	}
@@ -162,13 +162,30 @@ func TestRegisterBoot(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	k1, err1 := RegisterBoot(f, "h")
-	k2, err2 := RegisterBoot(f, "h")
-	if err1 != nil || err2 != nil || k1 != 4 || k2 != 4 {
-		t.Errorf("RegisterBoot returned %d, %v, then %d, %v; want 4 twice", k1, err1, k2, err2)
+	k1, err1 := RegisterBoot(f, "h", Boot{})
+	k2, err2 := RegisterBoot(f, "h", Boot{})
+	if err1 != nil || err2 != nil || k1.Number != 4 || k2 != k1 {
+		t.Errorf("RegisterBoot returned %v, %v, then %v, %v; want number 4 twice", k1, err1, k2, err2)
 	}
-	if _, err := RegisterBoot(f, "missing"); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := RegisterBoot(f, "missing", Boot{}); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("missing directory: %v", err)
+	}
+}
+
+// TestBootOfForgottenHost removes the directory of a host while it is away. The same boot must keep
+// its number, and the next one must get a higher one.
+func TestBootOfForgottenHost(t *testing.T) {
+	t.Parallel()
+	for id, want := range map[string]uint64{"same": 7, "next": 8} {
+		f := memfs.New()
+		if err := f.MkdirAll("h"); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // the second process finds the file of the first one
+			if k, err := registerBoot(f, "h", id, Boot{7, "same"}); err != nil || k != want {
+				t.Errorf("%s boot: got %d, %v; want %d", id, k, err, want)
+			}
+		}
 	}
 }
 
@@ -187,7 +204,7 @@ func TestRegisterBootFails(t *testing.T) {
 			}
 			return f
 		}, func(f *faultfs.FS, n int) {
-			if k, err := registerBoot(f, "h", id); (err != nil) != (f.Fired() > 0) {
+			if k, err := registerBoot(f, "h", id, Boot{}); (err != nil) != (f.Fired() > 0) {
 				t.Errorf("%s boot: operation %d: %d have failed, got %d, %v", id, n, f.Fired(), k, err)
 			}
 		})
@@ -208,11 +225,11 @@ func TestRegisterBootTogether(t *testing.T) {
 	var first uint64
 	slow := faultfs.New(f, 1, faultfs.Rule{Ops: faultfs.OpList, Delay: time.Nanosecond, Then: func() {
 		var err error
-		if first, err = registerBoot(f, "h", "a"); err != nil {
+		if first, err = registerBoot(f, "h", "a", Boot{}); err != nil {
 			t.Error(err)
 		}
 	}})
-	if second, err := registerBoot(slow, "h", "a"); err != nil || first != 1 || second != 1 {
+	if second, err := registerBoot(slow, "h", "a", Boot{}); err != nil || first != 1 || second != 1 {
 		t.Errorf("got %d and %d, %v; want 1 twice", first, second, err)
 	}
 }

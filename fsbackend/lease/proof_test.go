@@ -218,7 +218,7 @@ func TestLaterBootIsProof(t *testing.T) {
 			t.Fatal(err)
 		}
 		boot := func(id string) uint64 {
-			k, err := registerBoot(w.fs, "control/hosts/0000000000000001", id)
+			k, err := registerBoot(w.fs, "control/hosts/0000000000000001", id, Boot{})
 			if err != nil {
 				t.Fatal(err)
 			}

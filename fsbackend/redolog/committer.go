@@ -152,7 +152,8 @@ func (l *Log) commitLoop() {
 			l.fail(err)
 			return
 		}
-		l.finish(g, l.opts.now().Sub(start))
+		g.begun, g.ended = start, l.opts.now()
+		l.finish(g)
 	}
 }
 
@@ -290,7 +291,8 @@ func (l *Log) tryWrite(g *group) error {
 }
 
 // finish records that a group is durable, and wakes the callers that wait for it.
-func (l *Log) finish(g *group, took time.Duration) {
+func (l *Log) finish(g *group) {
+	took := g.ended.Sub(g.begun)
 	l.counters.countCommit(took)
 	l.counters.writtenBytes.Add(uint64(len(g.buf)))
 	l.mu.Lock()
@@ -303,7 +305,7 @@ func (l *Log) finish(g *group, took time.Duration) {
 		l.spareBuf = append(l.spareBuf, g.buf)
 		l.spareCap += cap(g.buf)
 	}
-	g.buf = nil
+	g.size, g.buf = len(g.buf), nil
 	l.gather.observe(g.waiters, l.waitersLocked(), took)
 	if l.opts.OnDurable != nil {
 		l.opts.OnDurable(g.last)

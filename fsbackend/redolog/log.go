@@ -10,6 +10,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/internal/fault"
 	"ostor/internal/invariant"
+	"ostor/internal/trace"
 )
 
 // Payload is the content of a record. PayloadBytes returns its exact length. AppendPayload appends
@@ -122,6 +123,10 @@ type group struct {
 	cut         bool // takes no more records
 	err         error
 	done        chan struct{} // closed when the group is durable or the log has failed
+
+	// These are set before done is closed, unless the log has failed.
+	begun, ended time.Time // when the group was written
+	size         int       // bytes that were written
 }
 
 // Open starts a log after the existing records. It creates a segment when no existing one can be
@@ -305,16 +310,34 @@ func (l *Log) Wait(ctx context.Context, lsn LSN) error {
 		l.hurryLocked()
 	}
 	l.mu.Unlock()
+	span := trace.Of(ctx)
+	begin := span.Now()
 	if ctx.Done() == nil {
 		<-g.done
-		return g.err
+	} else {
+		select {
+		case <-g.done:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
-	select {
-	case <-g.done:
-		return g.err
-	case <-ctx.Done():
-		return ctx.Err()
+	if span != nil {
+		g.addTo(span, begin)
 	}
+	return g.err
+}
+
+// addTo shows in a trace that a request has waited for the group since begin. So it can be seen
+// whether it waited for the disk, or for other writers and the group before.
+func (g *group) addTo(span *trace.Span, begin time.Time) {
+	commit := span.Past("group commit", begin)
+	if g.err == nil {
+		write := commit.Past("write and fdatasync", g.begun)
+		write.Number("ostor.commit.records", int64(g.last-g.first)+1)
+		write.Number("ostor.commit.bytes", int64(g.size))
+		write.Ended(g.ended)
+	}
+	commit.End(g.err)
 }
 
 // groupLocked returns the group with a record that is not durable yet, or nil.

@@ -38,7 +38,16 @@ type state struct {
 // safe for concurrent use, except for Close.
 type Snapshot struct {
 	state
+	traced *btree.Snapshot // of state.tree, for a request that is traced; nil = it is not
 	closed bool
+}
+
+// files returns the tree.
+func (sn *Snapshot) files() *btree.Snapshot {
+	if sn.traced != nil {
+		return sn.traced
+	}
+	return sn.tree.snap
 }
 
 // LSN returns the number of the newest log record that the snapshot contains.
@@ -49,7 +58,7 @@ func (sn *Snapshot) Get(key []byte) (value []byte, ok bool, err error) {
 	if sn.tree == nil {
 		return nil, false, errClosed
 	}
-	return get(key, sn.active, sn.frozen, sn.tree.snap)
+	return get(key, sn.active, sn.frozen, sn.files())
 }
 
 // Iter walks the keys in [lo, hi). A nil hi is no limit.
@@ -57,7 +66,7 @@ func (sn *Snapshot) Iter(lo, hi []byte) *Iter {
 	if sn.tree == nil {
 		return &Iter{err: errClosed, done: true, current: -1}
 	}
-	return newIter(lo, hi, nil, sn.active, sn.frozen, sn.tree.snap, sn.tree.steps)
+	return newIter(lo, hi, nil, sn.active, sn.frozen, sn.files(), sn.tree.steps)
 }
 
 // Close releases the snapshot. A second call does nothing.

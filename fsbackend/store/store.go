@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/btree"
 	"ostor/fsbackend/redolog"
 	"ostor/internal/fault"
+	"ostor/internal/trace"
 )
 
 // Limits.
@@ -216,6 +217,9 @@ func (s *Store) signalLocked() {
 	s.changed = make(chan struct{})
 }
 
+// readTree is the name of the step of a trace that waits for files of the tree.
+const readTree = "read tree pages"
+
 // Snapshot returns the newest durable state. A caller that replies from it must call the owner's
 // Check afterwards, as View does. Close the snapshot. After Close of the store, every read of a
 // snapshot returns fault.Unavailable.
@@ -232,7 +236,10 @@ func (s *Store) Snapshot() *Snapshot {
 // View calls fn with the newest durable state and returns fn's error. When ownership is lost
 // meanwhile it returns fault.Stale instead, because fn may have seen an old state. The snapshot
 // must not be used after fn returns.
-func (s *Store) View(fn func(*Snapshot) error) error {
+func (s *Store) View(fn func(*Snapshot) error) error { return s.ViewFor(context.Background(), fn) }
+
+// ViewFor is View for a request. Its trace shows how long fn waited for files of the tree.
+func (s *Store) ViewFor(ctx context.Context, fn func(*Snapshot) error) error {
 	if err := s.Err(); err != nil {
 		return err
 	}
@@ -240,6 +247,10 @@ func (s *Store) View(fn func(*Snapshot) error) error {
 	defer sn.Close()
 	if sn.tree == nil {
 		return errClosed
+	}
+	if reads := trace.Of(ctx).IO(readTree); reads != nil {
+		defer reads.End()
+		sn.traced = sn.tree.snap.Traced(reads)
 	}
 	err := fn(sn)
 	s.counters.views.Add(1)

@@ -8,6 +8,7 @@ import (
 	"ostor/fsbackend/btree"
 	"ostor/internal/fault"
 	"ostor/internal/invariant"
+	"ostor/internal/trace"
 )
 
 // A write until it is durable: steps 1 to 6 of the package comment. Invariants:
@@ -197,7 +198,10 @@ func (r *run) loadPages(ctx context.Context) error {
 	tree := r.tree
 	r.tree = nil
 	defer tree.release()
-	if err := r.missing.Load(); err != nil {
+	_, span := trace.Start(ctx, readTree)
+	err := r.missing.Load()
+	span.End(err)
+	if err != nil {
 		r.number = memoryRuns // the next run reads files itself, so that its function sees the error
 	}
 	return ctx.Err()

@@ -60,7 +60,7 @@ type Service struct {
 	Address   string `json:"address,omitempty"`
 	Uptime    int64  `json:"uptime,omitempty" doc:"Seconds since it began to serve."`
 	Restarts  uint64 `json:"restarts,omitempty" doc:"Since the agent of its host runs it."`
-	Leaving   bool   `json:"leaving,omitempty" doc:"It is being removed. What it has moves to others."`
+	Leaving   bool   `json:"leaving,omitempty" doc:"It is being removed: its data moves to other services."`
 	UsedBytes *int64 `json:"usedBytes,omitempty" doc:"Object servers: the size of all objects, about a minute ago."`
 	Names     *int64 `json:"names,omitempty" doc:"Name servers: entries in their tables, about a minute ago."`
 }

@@ -129,3 +129,19 @@ const (
 	// s3:ObjectOwnerOverrideToBucketOwner.
 	ReplicaOwnerHeader = "X-Ostor-Replica-Owner"
 )
+
+// Shown returns a name as text that browsers show completely: with visible symbols for control
+// characters, and replacement characters for bytes that are not UTF-8.
+func Shown(name string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case r < ' ':
+			return 0x2400 + r // SYMBOL FOR ...
+		case r == 0x7f:
+			return 0x2421
+		case r >= 0x80 && r < 0xa0:
+			return 0xfffd
+		}
+		return r
+	}, strings.ToValidUTF8(name, "\ufffd"))
+}

@@ -388,7 +388,7 @@ var subresources = func() map[string]bool {
 		inventory legal-hold lifecycle location logging metadataConfiguration metadataTable metrics notification
 		object-lock ownershipControls partNumber policy policyStatus publicAccessBlock renameObject replication
 		requestPayment restore retention select select-type session storageClass tagging torrent uploadId uploads
-		versionId versioning versions website response-cache-control response-content-disposition
+		usage versionId versioning versions website response-cache-control response-content-disposition
 		response-content-encoding response-content-language response-content-type response-expires ostor-accounts
 		ostor-buckets ostor-limits ostor-quotas ostor-settings ostor-usage ostor-users`) {
 		m[name] = true

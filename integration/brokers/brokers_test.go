@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -243,7 +244,13 @@ func startRedis(t *testing.T) (p *process, do func(command string, args ...any) 
 			redis.DialDatabase(2))
 		must(t, err)
 		defer func() { _ = c.Close() }()
-		return c.Do(command, args...)
+		for { // after a start, Redis reads its file first
+			reply, err := c.Do(command, args...)
+			if err == nil || !strings.HasPrefix(err.Error(), "LOADING") {
+				return reply, err
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
 	}
 }
 

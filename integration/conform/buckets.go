@@ -28,6 +28,20 @@ func serviceCases() section {
 			del("/{c}-2").by(other),
 			get("/?prefix={c}").by(other).shows("{c}-1", "{c}-3").hides("{c}-2"),
 		}},
+		{"usage", []step{
+			put("/{c}-1", "").by(other),
+			put("/{c}-2", "").by(other),
+			put("/{c}-2/key", "12345").by(other),
+			get("/?usage&prefix={c}").by(other).
+				shows("<Usage ", "<TotalBytes>5</TotalBytes><TotalBytesRounded>4096</TotalBytesRounded>"+
+					"<TotalEntries>1</TotalEntries>", "<Entry><Bucket>{c}-1</Bucket><Bytes>0</Bytes>",
+					"<Entry><Bucket>{c}-2</Bucket><Bytes>5</Bytes><Bytes_Rounded>4096</Bytes_Rounded>"+
+						"<Objects>1</Objects><CreationDate>2").
+				hides("<ContinuationToken>", "{b}"),
+			get("/?usage&prefix={c}&max-buckets=1").by(other).shows("{c}-1", "<ContinuationToken>").hides("{c}-2"),
+			get("/?usage&prefix={c}").by(alt).hides("<Bucket>"),
+			get("/?usage").by(nobody).fails(403, denied),
+		}},
 		{"bad arguments", []step{
 			get("/?max-buckets=0").fails(400, "InvalidArgument"),
 			get("/?max-buckets=10001").fails(400, "InvalidArgument"),

@@ -221,7 +221,7 @@ func syncTree(t *testing.T, s *site, tree string) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			bucket, back := "tree-"+tc.name, t.TempDir()
-			s.aws(t, "s3", "mb", "s3://"+bucket)
+			newSDK(s).makeBucket(t, bucket)
 			tc.up(t, bucket, back)
 			tc.down(t, bucket, back)
 			s.tool(t, "diff", "-r", tree, back)

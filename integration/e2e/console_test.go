@@ -23,12 +23,13 @@ import (
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 	"golang.org/x/sync/errgroup"
 
 	"ostor/gateway/sigv4"
 )
 
-// tab is a tab of Chromium with the web console.
+// tab is a tab of Chromium.
 type tab struct {
 	t   *testing.T
 	ctx context.Context
@@ -39,6 +40,15 @@ type tab struct {
 
 // openConsole opens the console of a site, and signs in.
 func openConsole(t *testing.T, s *site) *tab {
+	t.Helper()
+	c := openTab(t)
+	c.do("sign in", chromedp.Navigate(s.console), chromedp.SendKeys(css("[name=access-key]"), s.access),
+		chromedp.SendKeys(css("[name=secret-key]"), s.secret), chromedp.Click(css("button.primary")),
+		chromedp.WaitVisible(css(".who")))
+	return c
+}
+
+func openTab(t *testing.T) *tab {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("/usr/bin/chromium"),
 		chromedp.WindowSize(1280, 900), chromedp.UserDataDir(t.TempDir()))
@@ -69,9 +79,6 @@ func openConsole(t *testing.T, s *site) *tab {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	c.do("sign in", chromedp.Navigate(s.console), chromedp.SendKeys(css("[name=access-key]"), s.access),
-		chromedp.SendKeys(css("[name=secret-key]"), s.secret), chromedp.Click(css("button.primary")),
-		chromedp.WaitVisible(css(".who")))
 	return c
 }
 
@@ -152,7 +159,7 @@ func TestConsolePages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.aws(t, "s3", "mb", "s3://pages")
+	newSDK(s).makeBucket(t, "pages")
 	s.aws(t, "s3", "cp", "--recursive", "--only-show-errors", dir, "s3://pages/kinds")
 	c := openConsole(t, s)
 	const object = "/buckets/pages/object?key=kinds/"
@@ -161,7 +168,8 @@ func TestConsolePages(t *testing.T) {
 		"/buckets/pages/settings": "Lifecycle", object + "a.txt": "hello", object + "d.bin": "No preview",
 		object + "e.html": "<script>", object + "c.pdf": "Size", "/admin": "Object server", "/admin/audit": "Result",
 		"/admin/users": "admin@ostor.local", "/admin/groups": "No groups yet", "/admin/groups/readers": "Create group",
-		"/admin/usage": "Who uses most", "/admin/settings": "ostor.encryption.enabled",
+		"/admin/events": "No targets yet",
+		"/admin/usage":  "Who uses most", "/admin/settings": "ostor.encryption.enabled",
 	} {
 		if text := c.open(s.console + path); !strings.Contains(text, want) {
 			t.Errorf("%s has no %q:\n%s", path, want, text)
@@ -198,7 +206,7 @@ func TestConsoleLargeUpload(t *testing.T) {
 	if err := f.Truncate(size); err != nil {
 		t.Fatal(err)
 	}
-	s.aws(t, "s3", "mb", "s3://large")
+	newSDK(s).makeBucket(t, "large")
 	c := openConsole(t, s)
 	choose := chromedp.Steps(chromedp.Navigate(s.console+"/buckets/large"),
 		chromedp.SetUploadFiles(css("[data-files]"), []string{name}))
@@ -227,7 +235,7 @@ func TestConsoleLargeFolder(t *testing.T) {
 	t.Parallel()
 	const number = 100_000
 	s := serveSite(t)
-	s.aws(t, "s3", "mb", "s3://many")
+	newSDK(s).makeBucket(t, "many")
 	var puts errgroup.Group
 	puts.SetLimit(32)
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 32}}
@@ -265,4 +273,122 @@ func TestConsoleLargeFolder(t *testing.T) {
 	c.do("find", chromedp.SendKeys(css("[name=find]"), "19999"))
 	c.await(rows + " == 10")
 	c.check("the folder")
+
+	c.open(s.console + "/buckets/many")
+	c.await("document.addEventListener('htmx:sendAbort', () => { window.stopped = true }) || true")
+	c.do("delete it", chromedp.Click(css("#rows input")), chromedp.Click(css(".bulk button")),
+		chromedp.WaitVisible(css("[data-work]")), chromedp.Click(css(".side nav a")))
+	c.await("document.querySelector('h1').textContent == 'Buckets' && window.stopped")
+	if text := c.open(s.console + "/buckets/many"); !strings.Contains(text, "logs") {
+		t.Errorf("the deletion went on after its page was left:\n%s", text)
+	}
+}
+
+// TestConsoleBack goes back to an object that was deleted.
+func TestConsoleBack(t *testing.T) {
+	t.Parallel()
+	s := serveSite(t)
+	newSDK(s).makeBucket(t, "back")
+	name := filepath.Join(t.TempDir(), "a.txt")
+	if err := os.WriteFile(name, []byte("text"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.aws(t, "s3", "cp", "--only-show-errors", name, "s3://back")
+	c := openConsole(t, s)
+	c.open(s.console + "/buckets/back")
+	c.do("delete", chromedp.Click(css("#rows .name a")), chromedp.Click(css(".tools .danger")),
+		chromedp.WaitVisible(css(".drophint")))
+	c.await("history.back() || true")
+	c.await("document.querySelector('h1').textContent == 'This object does not exist'")
+	c.await("history.back() || true")
+	c.await("document.querySelector('.drophint')")
+	c.check("the way back")
+}
+
+// TestConsoleForms checks that a form keeps its text when the server refuses it, when the session
+// has ended, and when another user has signed in in another tab.
+func TestConsoleForms(t *testing.T) {
+	t.Parallel()
+	s := serveSite(t)
+	newSDK(s).makeBucket(t, "taken")
+	c := openConsole(t, s)
+	const name = "#new-bucket [name=name]"
+	create := func(message string) {
+		t.Helper()
+		c.do(message, chromedp.Click(css("#new-bucket button.primary")))
+		c.await(fmt.Sprintf("document.querySelector('#new-bucket [role=alert]')?.textContent.includes(%q)", message))
+		if text := c.await("document.querySelector('" + name + "').value"); text != "taken" {
+			t.Errorf("%s: the form has the name %v", message, text)
+		}
+		c.accessible(message)
+	}
+	c.do("type a name", chromedp.Click(css("[data-open=new-bucket]")), chromedp.SendKeys(css(name), "taken"))
+	create("There is already a bucket taken")
+	c.await("document.querySelector('[data-visitor]').dataset.visitor = 'another'")
+	create("You are now signed in as admin@ostor.local")
+	c.await("fetch('/logout', {method: 'POST'}).then(() => true)") // as another tab would do
+	create("You are signed out")
+
+	c.do("close with the keyboard", chromedp.KeyEvent(kb.Escape))
+	c.await("document.activeElement.dataset.open == 'new-bucket'")
+}
+
+// TestConsoleOnPhone opens pages at the width of a small phone, and checks that nothing is wider.
+func TestConsoleOnPhone(t *testing.T) {
+	t.Parallel()
+	s := serveSite(t)
+	newSDK(s).makeBucket(t, "phone")
+	c := openConsole(t, s)
+	url := s.endpoint + "/phone/" + strings.Repeat("x", 1000)
+	r, err := http.NewRequestWithContext(t.Context(), "PUT", url, strings.NewReader("text"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := sigv4.Sign(r, s.access, s.secret, "us-east-1", time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	reply, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = reply.Body.Close()
+	c.do("a small window", chromedp.EmulateViewport(360, 740))
+	for _, path := range []string{"/", "/buckets/phone", "/buckets/phone/object?key=" + strings.Repeat("x", 1000),
+		"/buckets/phone/settings", "/admin", "/admin/usage", "/admin/users", "/admin/settings", "/admin/audit",
+		"/no-such-page"} {
+		c.open(s.console + path)
+		if width := c.await("document.documentElement.scrollWidth"); width != 360.0 {
+			t.Errorf("%s has a width of %v", path, width)
+		}
+		c.accessible(path)
+	}
+	c.open(s.console + "/buckets/phone")
+	if height := c.await("document.querySelector('#rows tr').offsetHeight").(float64); height > 100 {
+		t.Errorf("the row of a long name has a height of %v", height)
+	}
+}
+
+// TestConsoleUploadOverRestart restarts the server in the middle of an upload.
+func TestConsoleUploadOverRestart(t *testing.T) {
+	t.Parallel()
+	p, dir, local := newProcs(t), t.TempDir(), t.TempDir()
+	s := serveAt(t, p, dir, local)
+	newSDK(s).makeBucket(t, "restart")
+	name := filepath.Join(t.TempDir(), "file.img")
+	if err := os.WriteFile(name, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Truncate(name, 800<<20); err != nil {
+		t.Fatal(err)
+	}
+	c := openConsole(t, s)
+	c.do("begin", chromedp.Navigate(s.console+"/buckets/restart"),
+		chromedp.SetUploadFiles(css("[data-files]"), []string{name}))
+	c.await("+(document.querySelector('#uploads progress') || {}).value > 50e6")
+	p.stop()
+	c.await("document.querySelector('#uploads').textContent.includes('waiting for the server')")
+	flags := []string{"--listen", strings.TrimPrefix(s.endpoint, "http://"), "--console",
+		strings.TrimPrefix(s.console, "http://")}
+	serveAt(t, p, dir, local, flags...)
+	c.await("[...document.querySelectorAll('#rows .name')].some((e) => e.textContent.includes('file.img'))")
 }

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -65,6 +66,33 @@ func TestMinIO(t *testing.T) {
 	again := p.run("ostor", "migrate", old.endpoint, "--to", now.endpoint)
 	if !strings.Contains(again, "copied 0 versions") {
 		t.Errorf("the second run copied something: %s", again)
+	}
+
+	// The command follows the changes. ^C makes it compare everything a last time.
+	p.start(regexp.MustCompile("ostor has everything"), "ostor", "migrate", old.endpoint, "--to", now.endpoint,
+		"--follow")
+	follower := p.all[len(p.all)-1]
+	p.all = p.all[:len(p.all)-1]
+	for _, key := range []string{"dir0/000", "new"} {
+		if _, err := from.c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: aws.String("plain"), Key: &key,
+			Body: strings.NewReader("later")}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for bucket, key := range map[string]string{"plain": "dir1/001", "box": "parts"} {
+		in := &awss3.DeleteObjectInput{Bucket: &bucket, Key: &key}
+		if _, err := from.c.DeleteObject(t.Context(), in); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(follower.Process.Signal(os.Interrupt), follower.Wait()); err != nil {
+		t.Errorf("after ^C: %v", err)
+	}
+	for _, b := range []string{"plain", "box"} {
+		if want, got := seenOf(t, from, b), seenOf(t, to, b); !slices.Equal(got, want) {
+			t.Errorf("bucket %s after the last comparison: got\n%s\nwant\n%s", b, strings.Join(got, "\n"),
+				strings.Join(want, "\n"))
+		}
 	}
 }
 

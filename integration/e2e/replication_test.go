@@ -15,7 +15,7 @@ import (
 func replication(t *testing.T, s *site) {
 	const from, near, far = "repl-from", "repl-near", "repl-far"
 	for _, b := range []string{from, near, far} {
-		s.aws(t, "s3", "mb", "s3://"+b)
+		newSDK(s).makeBucket(t, b)
 		s.aws(t, "s3api", "put-bucket-versioning", "--bucket", b, "--versioning-configuration", "Status=Enabled")
 	}
 	replicate := func(to string) {

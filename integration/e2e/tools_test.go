@@ -63,7 +63,7 @@ func boto3(t *testing.T, s *site, signature string, atLeast int) {
 func lifecycle(t *testing.T, s *site) {
 	s.procs.run("ostor-ctl", "put-settings", s.dir, "ostor.lifecycle.day_seconds=1")
 	const bucket = "lifecycle"
-	s.aws(t, "s3", "mb", "s3://"+bucket)
+	newSDK(s).makeBucket(t, bucket)
 	heard := make(chan string, 100)
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // a part of it is a wrong event

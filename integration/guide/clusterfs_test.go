@@ -27,6 +27,9 @@ func (s *site) connectStorage() {
 
 // mountCommand returns the command that mounts the file system on a host.
 func (s *site) mountCommand(host int) string {
+	if s.bare {
+		return "true"
+	}
 	if realFS() != "" {
 		return "ip route add default via 10.0.0.254 && bash " + realFS() + " mount_host /mnt/cluster"
 	}

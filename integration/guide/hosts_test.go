@@ -33,6 +33,7 @@ type site struct {
 	bridge int    // a process in the network that connects the hosts
 	hosts  []*host
 	copies bool // the file system keeps copies of files, as attributes say
+	bare   bool // nothing is mounted: the test makes its own file system
 }
 
 // host is a pair of namespaces, which a sleeping process keeps.
@@ -49,10 +50,16 @@ func newSite(t *testing.T, hostCount int) *site { return makeSite(t, hostCount, 
 
 func makeSite(t *testing.T, hostCount int, copies bool) *site {
 	t.Helper()
+	return (&site{t: t, copies: copies}).start(hostCount)
+}
+
+func (s *site) start(hostCount int) *site {
+	t := s.t
+	t.Helper()
 	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
 		t.Skip("needs FUSE and root")
 	}
-	s := &site{t: t, root: t.TempDir(), copies: copies}
+	s.root = t.TempDir()
 	s.build()
 	s.bridge = s.sleep("-n")
 	s.must(s.command(s.bridge, "ip link add br0 type bridge && ip link set br0 up"))
@@ -118,6 +125,10 @@ func (s *site) build() {
 // The programs are in /run/bin, and the units in /run/units.
 const systemctl = `#!/bin/bash
 set -e
+if [ "$2" = --now ]; then
+	case $1 in enable) set start "$3.service" ;; disable) set stop "$3.service" ;; esac
+fi
+case $2 in moosefs-*|haproxy) exec bash /run/system-units "$1" "$2" ;; esac
 if [ "$2" = nginx.service ]; then
 	[ "$1" != start ] || nginx
 	exit 0
@@ -150,6 +161,9 @@ exit 1
 // mount starts the simulated file system, unless a real one runs.
 func (s *site) mount(hostCount int) {
 	s.t.Helper()
+	if s.bare {
+		return
+	}
 	if realFS() != "" {
 		s.connectStorage()
 		return

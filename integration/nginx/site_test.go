@@ -36,7 +36,10 @@ import (
 	"ostor/integration/programs"
 )
 
-const domain = "s3.example.com"
+const (
+	domain        = "s3.example.com"
+	consoleDomain = "console.example.com"
+)
 
 // site is a store with a gateway, and nginx in front of it.
 type site struct {
@@ -64,6 +67,7 @@ func newSite(t testing.TB, secure bool, flags []string, other ...string) *site {
 	s.config.Local, s.config.Run, s.config.Profile = s.path("local"), s.path("run"), "safe"
 	s.config.AccessLog, s.config.KMS = s.path("access.log"), s.path("kms.keys")
 	s.must(os.WriteFile(s.config.KMS, []byte(conform.KMSKeys), 0o600))
+	s.config.Console = fmt.Sprintf("127.0.0.1:%d", s.freePort())
 	var err error
 	s.store, err = ostor.Start(t.Context(), ostor.Options{Dir: s.path("s3"), Config: &s.config})
 	s.must(err)
@@ -112,7 +116,8 @@ func (s *site) configure(args []string, other ...string) string {
 		s.must(os.WriteFile(s.path("bin/nginx"), []byte(script), 0o700))
 		s.must(os.WriteFile(s.path("nginx.conf"), []byte(fmt.Sprintf(nginxConf, s.dir)), 0o600))
 	}
-	args = append(args, "--file", s.path("ostor-s3.conf"), "--local-dir", s.config.Local, "--run-dir", s.config.Run)
+	args = append(args, "--file", s.path("ostor-s3.conf"), "--local-dir", s.config.Local, "--run-dir", s.config.Run,
+		"--console", s.config.Console)
 	for _, a := range append([]string{strings.TrimPrefix(s.store.Endpoint, "http://")}, other...) {
 		args = append(args, "--gateway", a)
 	}
@@ -201,7 +206,7 @@ func (s *site) certificate() {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	s.must(err)
 	c := &x509.Certificate{SerialNumber: big.NewInt(1), IsCA: true, BasicConstraintsValid: true,
-		DNSNames:  []string{domain, "*." + domain, "*." + conform.WebsiteDomain},
+		DNSNames:  []string{domain, "*." + domain, "*." + conform.WebsiteDomain, consoleDomain},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
 	der, err := x509.CreateCertificate(rand.Reader, c, c, &key.PublicKey, key)
 	s.must(err)

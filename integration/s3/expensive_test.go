@@ -11,7 +11,7 @@ import (
 
 // expensive returns the requests of TestCosts. It stores what they need.
 func (s *site) expensive() []expensive {
-	for _, name := range []string{"box", "deleted", "long", "ruled"} {
+	for _, name := range []string{"box", "deleted", "ruled"} {
 		s.bucket(name)
 	}
 	return slices.Concat(s.expensiveListings(), s.expensiveDocuments(), s.expensivePolicies(), s.expensiveHeaders())
@@ -32,13 +32,14 @@ func (s *site) expensiveListings() []expensive {
 	}
 	s.fill("deleted", 60_000, func(i int) string { return fmt.Sprintf("%05d", i) }, s.deleteKey)
 	s.fill("box", 2000, func(i int) string { return fmt.Sprintf("%04d/%s", i, strings.Repeat("a", 1000)) }, object)
+	s.bucketOn(1, "long")
+	s.bucketOn(2, "spread")
 	// Each character of these keys needs five in XML.
 	s.fill("long", 2000, func(i int) string { return fmt.Sprintf("%04d", i) + strings.Repeat("&", 1020) }, object)
-	s.fill("long", 2000, func(i int) string { return fmt.Sprintf("%04d/", i) + strings.Repeat("&", 1000) },
-		func(keys cluster.Keys, b cluster.BucketID, key string) error {
-			return keys.CreateUpload(ctx, b, cluster.Upload{ID: cluster.UploadID(cluster.NewObjectID()), Key: key,
-				Owner: s.alice.ID, Initiated: now})
-		})
+	inDirectories := func(i int) string { return fmt.Sprintf("%04d/", i) + strings.Repeat("&", 1000) }
+	s.fill("long", 2000, inDirectories, s.startUpload)
+	s.fill("spread", 2000, inDirectories, object)
+	s.fill("spread", 2000, inDirectories, s.startUpload)
 	s.want(200, "", ask{method: "PUT", target: "/long?acl", header: []string{"X-Amz-Acl: public-read"}})
 
 	upload := s.want(200, "", ask{method: "POST", target: "/box/parts?uploads"}).between("UploadId")
@@ -56,6 +57,11 @@ func (s *site) expensiveListings() []expensive {
 
 	page := expensiveGet("page for a browser: the longest keys", "/long", "Accept: text/html")
 	page.anonymous = true
+	merged := func(name, query string) expensive {
+		e := expensiveGet(name+": long keys on two name servers", "/spread"+query)
+		e.merges = true
+		return e
+	}
 	return []expensive{
 		expensiveGet("ListObjects: all keys are deleted", "/deleted"),
 		expensiveGet("ListObjectsV2: all keys are deleted, with a delimiter", "/deleted?list-type=2&delimiter=0"),
@@ -65,6 +71,9 @@ func (s *site) expensiveListings() []expensive {
 		expensiveGet("ListObjects: common prefixes of long keys", "/box?delimiter=/"),
 		expensiveGet("ListObjectVersions: the longest keys", "/long?versions"),
 		expensiveGet("ListMultipartUploads: the longest keys", "/long?uploads"),
+		merged("ListObjects", ""),
+		merged("ListObjectVersions", "?versions"),
+		merged("ListMultipartUploads", "?uploads"),
 		expensiveGet("ListParts: 1,000 of 10,000", "/box/parts?uploadId="+upload),
 		page,
 		{name: "CompleteMultipartUpload: the last of 10,000 parts is wrong", status: 400, code: "InvalidPart",

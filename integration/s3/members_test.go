@@ -143,6 +143,19 @@ func TestMembersSeeTheirBuckets(t *testing.T) {
 	if got := list("?max-buckets=3"); got != "box logs" { // secret is on this page
 		t.Errorf("he sees %s on the first page", got)
 	}
+	// He sees the names of more buckets than he may list. Their sizes are not for him.
+	for _, more := range []string{"", `,{"Effect":"Allow","Action":"s3:ListAllMyBuckets","Resource":"*"}`} {
+		policy(seen + more)
+		used := s.want(200, "", ask{method: "GET", target: "/?usage", who: m}).body
+		for name, listed := range map[string]bool{"box": true, "logs": false, "secret": false, "team": true} {
+			if strings.Contains(used, "<Bucket>"+name+"</Bucket><Bytes>") != listed {
+				t.Errorf("he may list %s: %t, but gets the usage %s", name, listed, used)
+			}
+		}
+		if !strings.Contains(used, "<Bucket>logs</Bucket><CreationDate>") {
+			t.Errorf("he sees the bucket logs, but not in the usage %s", used)
+		}
+	}
 	policy(seen + `,{"Effect":"Deny","Action":"s3:ListAllMyBuckets","Resource":"*"}`)
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/", who: m})
 	policy(`{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}`)

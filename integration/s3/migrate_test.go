@@ -96,13 +96,14 @@ func (s *site) everything(bucket string) (all []string) {
 			if bucket == "plain" && !strings.HasSuffix(m[1], "7") {
 				continue // a part of them is enough
 			}
-			h := s.want(200, "", ask{method: "GET", who: &s.root, header: []string{"X-Amz-Checksum-Mode: ENABLED"},
+			// It is 404 when somebody has just deleted the version.
+			h := s.do(ask{method: "GET", who: &s.root, header: []string{"X-Amz-Checksum-Mode: ENABLED"},
 				target: "/" + bucket + "/" + url.PathEscape(m[1]) + "?versionId=" + m[2]})
 			for _, name := range []string{"Date", "X-Amz-Request-Id", "X-Amz-Id-2", "X-Amz-Req-Time-Micros",
 				"X-Amz-Expiration"} {
 				h.header.Del(name)
 			}
-			all = append(all, fmt.Sprint(m[1], h.header, len(h.body)))
+			all = append(all, fmt.Sprint(m[1], h.status, h.header, len(h.body)))
 		}
 		if got.between("IsTruncated") != "true" {
 			return all
@@ -252,20 +253,28 @@ func TestMigrateFollows(t *testing.T) {
 	defer stop()
 	m := &migrate.Migration{From: from.store(""), To: to.store("")}
 	pass := 0
-	m.Follow(ctx, time.Millisecond, func(_ time.Time, r migrate.Report) {
-		if r.Failed > 0 {
-			t.Errorf("pass %d: %+v", pass, r)
+	var notes []string
+	following := migrate.Following{Every: time.Millisecond,
+		Behind: func(b migrate.Behind) { t.Errorf("behind: %+v", b) },
+		Note:   func(text string) { notes = append(notes, text) }}
+	following.Synced = func(p migrate.Pass) {
+		if p.Failed > 0 {
+			t.Errorf("pass %d: %+v", pass, p)
 		}
 		to.same(from, "plain", "box")
-		if pass == len(steps) {
+		if pass < len(steps) {
+			steps[pass]()
+		} else {
 			stop()
-			return
 		}
-		steps[pass]()
 		pass++
-	})
-	if pass != len(steps) {
-		t.Errorf("stopped after %d of %d steps", pass, len(steps))
+	}
+	from.must(m.Follow(ctx, following))
+	if pass < len(steps)+2 {
+		t.Errorf("stopped after %d passes", pass)
+	}
+	if len(notes) != 2 || !strings.Contains(notes[0], "each round compares all keys") {
+		t.Errorf("the notes are %q", notes)
 	}
 	if got := to.versionsOf("box", "a"); !slices.Equal(got, from.versionsOf("box", "a")) || len(got) != 2 {
 		t.Errorf("the copy has the versions %q", got)
@@ -273,6 +282,7 @@ func TestMigrateFollows(t *testing.T) {
 	put(to, 200, "PUT", "/plain/here", "x")
 	ctx, stop = context.WithCancel(t.Context())
 	defer stop()
-	m.Follow(ctx, time.Millisecond, func(time.Time, migrate.Report) { stop() })
+	following.Synced = func(migrate.Pass) { stop() }
+	from.must(m.Follow(ctx, following))
 	put(to, 200, "GET", "/plain/here", "") // only copies are deleted
 }

@@ -43,6 +43,7 @@ func (s *site) samples() []sample {
 	until := time.Now().Add(time.Hour).UTC().Format(time.RFC3339)
 	list := []sample{
 		get("ListBuckets", "/"),
+		shown("GetUsage", "/?usage", "<Bucket>box</Bucket>"),
 		put("CreateBucket", "/new", ""),
 		{op: "HeadBucket", ask: ask{method: "HEAD", target: "/box"}, status: 200},
 		get("GetBucketLocation", "/box?location"),
@@ -165,7 +166,7 @@ func (s *site) samples() []sample {
 	}
 	for i := range list {
 		switch list[i].op {
-		case "ListBuckets", "CreateBucket":
+		case "ListBuckets", "GetUsage", "CreateBucket":
 			list[i].everybody = true
 		case "NotImplemented":
 			list[i].status = 501

@@ -35,7 +35,8 @@ var ways = []way{
 // sign returns a request signed by who at a time. Presigned requests are valid for a minute.
 func (w way) sign(s *site, a ask, who *account.User, at time.Time) *http.Request {
 	s.t.Helper()
-	if bucket, rest, _ := strings.Cut(strings.TrimPrefix(a.target, "/"), "/"); w.hosted && a.target != "/" {
+	bucket, rest, _ := strings.Cut(strings.TrimPrefix(a.target, "/"), "/")
+	if w.hosted && bucket != "" && bucket[0] != '?' {
 		name, query, sub := strings.Cut(bucket, "?")
 		a.host, a.target = name+"."+domain, "/"+rest
 		if sub {

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -26,7 +27,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.up()
 		s.put("a", objects)
 		s.run(commands[0], 0)
-		backups, err := filepath.Glob(filepath.Join(s.backup, "08*.bak"))
+		backups, err := filepath.Glob(filepath.Join(s.backup, "*", "08*.all"))
 		s.no(err)
 		if len(backups) != 2 {
 			s.Errorf("backups of two name servers: %q", backups)
@@ -148,6 +149,67 @@ var accidents = map[string]func(s *store, commands []string){
 		if len(lost) > 0 || len(back) != len(deleted) || len(whole) != objects {
 			s.Errorf("%d objects are whole, %d of them were deleted after the backup, and %d are lost", len(whole),
 				len(back), len(lost))
+		}
+	},
+
+	"Objects were deleted or overwritten": func(s *store, commands []string) {
+		const keeps = serve + " --garbage-delay 336h" // the other commands of the test have 10 ms
+		up := func() {
+			s.Helper()
+			if said := s.start(keeps); said != "" {
+				s.Fatalf("the store does not start:\n%s", said)
+			}
+		}
+		backup := s.block(namesAndKey, 0)
+		up()
+		s.put("a", objects)
+		s.run(backup, 0)
+		var deleted []string
+		for i := range objects {
+			if i%2 == 0 {
+				deleted = append(deleted, key("a", i))
+				continue
+			}
+			s.overwrite(key("a", i))
+		}
+		s.remove(deleted...)
+		s.run(backup, 0)
+		s.down()
+		s.run(backup, 0) // it opens the stopped name servers
+		up()
+		s.run("ostor-ctl slots move --service 0800000000000000 --to 0800000000000001 --count 2048", 0)
+		s.put("b", objects) // these could use the blocks of the deleted ones
+		s.run(backup, 0)
+		s.down()
+		times := regexp.MustCompile(`(?m)^\S+Z`).FindAllString(s.run(commands[0], 0), -1)
+		if len(times) != 4 {
+			s.Fatalf("the list has the times %q", times)
+		}
+		s.run(strings.Replace(commands[1], "2026-12-22T10:00:00Z", times[0], 1), 0)
+		up()
+		s.all(objects)
+		s.down()
+		s.run(commands[2], 0)
+		up()
+		s.all(objects)
+	},
+
+	"A restore was interrupted": func(s *store, commands []string) {
+		s.up()
+		s.put("a", objects)
+		s.run(s.block(namesAndKey, 0), 0)
+		s.down()
+		for _, command := range commands {
+			volumes, err := filepath.Glob(filepath.Join(s.dir, "volumes", "*"))
+			s.no(err)
+			s.no(os.WriteFile(filepath.Join(volumes[0], "restoring.2026-12-22T10-00-00Z"), nil, 0o600))
+			if said := s.start(serve); !strings.Contains(said, "restore DIR --all --at 2026-12-22T10:00:00Z") {
+				s.Errorf("the start does not say what to do: %s", said)
+			}
+			s.run(command, 0)
+			s.up()
+			s.all(objects)
+			s.down()
 		}
 	},
 

@@ -203,6 +203,13 @@ func (s *store) put(prefix string, n int) {
 	}
 }
 
+func (s *store) overwrite(key string) {
+	s.Helper()
+	_, err := s.s3.PutObject(context.Background(),
+		&awss3.PutObjectInput{Bucket: aws.String(bucket), Key: &key, Body: strings.NewReader("other bytes")})
+	s.no(err)
+}
+
 func (s *store) remove(keys ...string) {
 	s.Helper()
 	for _, k := range keys {

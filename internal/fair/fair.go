@@ -27,6 +27,8 @@ import (
 	"runtime/metrics"
 	"sync"
 	"time"
+
+	"ostor/internal/trace"
 )
 
 // ErrBusy is the error for a request that has waited too long, or would have to, and for one that
@@ -168,7 +170,11 @@ func (p *Place) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	}
 	w := q.join(part, k)
 	q.mu.Unlock()
-	if await(q, w, ctx.Done()) {
+	span := trace.Of(ctx)
+	begin := span.Now()
+	itsTurn := await(q, w, ctx.Done())
+	span.Past("wait for a turn", begin).End(nil)
+	if itsTurn {
 		return nil
 	}
 	q.mu.Lock()

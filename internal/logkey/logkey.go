@@ -29,5 +29,6 @@ const (
 	Received   = "received"
 	Code       = "code"
 	Agent      = "user_agent"
+	Trace      = "trace_id"
 	Process    = "process" // who wrote the line: all processes of a host can write to one log
 )

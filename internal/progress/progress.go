@@ -7,15 +7,19 @@
 //	bar.Add(n)
 //
 // Any goroutine may call the methods of a [Bar]. The bar draws itself on a goroutine of its own,
-// five times a second, until Finish.
+// five times a second, until Finish. What the command prints meanwhile goes through [Bar.Above].
 package progress
 
 import (
 	"io"
 	"os"
+	"sync"
+	"time"
 
 	"github.com/cheggaaa/pb/v3"
 	"golang.org/x/term"
+
+	"ostor/internal/pause"
 )
 
 // Unit is what a bar counts.
@@ -28,41 +32,70 @@ const (
 )
 
 const (
-	counting = pb.ProgressBarTemplate(`{{string . "title"}}  {{counters . "%s of at least %s" "%s"}}  ` +
+	counting = pb.ProgressBarTemplate(`{{string . "title"}}  {{counters . "%s of at least %s" "%[1]s"}}  ` +
 		`{{speed . "%s/s" "-"}}`)
 	known = pb.ProgressBarTemplate(`{{string . "title"}}  {{counters . "%s of %s"}} ` +
 		`{{bar . "[" "=" ">" " " "]"}} {{percent .}}  {{speed . "%s/s" "-"}}  {{rtime . "%s left" "%s" "-"}}`)
 )
 
 // Bar is a line that shows the progress of one piece of work.
-type Bar struct{ bar *pb.ProgressBar } // nil: not on a terminal
+type Bar struct {
+	bar    *pb.ProgressBar // nil: not on a terminal
+	screen *screen
+	stop   func() // ends Follow; nil = none
+}
+
+// screen is the terminal, which the bar and the lines above it share.
+type screen struct {
+	mu       sync.Mutex
+	w        io.Writer
+	halfLine bool // the command has printed the beginning of a line, so the bar must wait
+}
+
+// Write is called by the bar.
+func (s *screen) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.halfLine {
+		return len(p), nil
+	}
+	return s.w.Write(p)
+}
 
 // Start shows a bar when w is a terminal.
 func Start(w io.Writer, title string, unit Unit) *Bar {
-	f, ok := w.(*os.File)
-	if !ok || !term.IsTerminal(int(f.Fd())) || os.Getenv("TERM") == "dumb" {
+	if !isTerminal(w) || os.Getenv("TERM") == "dumb" {
 		return &Bar{}
 	}
-	return start(f, title, unit)
+	return start(w, title, unit)
+}
+
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 func start(w io.Writer, title string, unit Unit) *Bar {
-	b := counting.New(0).SetWriter(w).Set(pb.Bytes, bool(unit)).Set(pb.CleanOnFinish, true).Set("title", title)
-	return &Bar{b.Start()}
+	s := &screen{w: w}
+	b := counting.New(0).Set(pb.Terminal, true).SetWriter(s).Set(pb.Bytes, bool(unit)).Set(pb.CleanOnFinish, true)
+	return &Bar{bar: b.Set("title", title).Start(), screen: s}
 }
 
 // Shown reports whether there is a terminal. Work that only helps to estimate the end can be left
 // out without one.
 func (b *Bar) Shown() bool { return b.bar != nil }
 
-// SetTotal sets how much there is to do. Until final is set, it is what is known so far, and the
-// bar shows no estimate.
+// SetTotal sets how much there is to do. Without final, it is only what is known so far, and the
+// bar shows no estimate. 0 is unknown.
 func (b *Bar) SetTotal(n int64, final bool) {
 	if b.bar == nil {
 		return
 	}
-	if b.bar.SetTotal(n); final {
+	b.bar.SetTotal(n)
+	if final {
 		b.bar.SetTemplate(known)
+	} else {
+		b.bar.SetTemplate(counting)
 	}
 }
 
@@ -73,6 +106,19 @@ func (b *Bar) Add(n int64) {
 	}
 }
 
+// Follow shows what done returns, until Finish. Call it once, instead of Add.
+func (b *Bar) Follow(done func() int64) {
+	if b.bar == nil {
+		return
+	}
+	b.stop = pause.Every(200*time.Millisecond, func() {
+		n := done()
+		if b.bar.SetCurrent(n); b.bar.Total() > 0 && n > b.bar.Total() {
+			b.bar.SetTotal(n) // the total was an estimate
+		}
+	})
+}
+
 // Title replaces the title.
 func (b *Bar) Title(text string) {
 	if b.bar != nil {
@@ -80,8 +126,40 @@ func (b *Bar) Title(text string) {
 	}
 }
 
+// Above returns a writer for what the command prints while the bar is there. On a terminal, these
+// lines appear above the bar.
+func (b *Bar) Above(w io.Writer) io.Writer {
+	if b.bar == nil || !isTerminal(w) {
+		return w
+	}
+	return &above{b.screen, w}
+}
+
+type above struct {
+	*screen
+	out io.Writer
+}
+
+func (a *above) Write(p []byte) (int, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(p) == 0 {
+		return 0, nil
+	}
+	if !a.halfLine {
+		if _, err := io.WriteString(a.w, "\r\x1b[K"); err != nil { // remove the bar, which draws itself again
+			return 0, err
+		}
+	}
+	a.halfLine = p[len(p)-1] != '\n'
+	return a.out.Write(p)
+}
+
 // Finish removes the bar from the terminal.
 func (b *Bar) Finish() {
+	if b.stop != nil {
+		b.stop()
+	}
 	if b.bar != nil {
 		b.bar.Finish()
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // TestQuietInAFile writes progress to a file, where it would only disturb.
@@ -27,36 +29,80 @@ func TestQuietInAFile(t *testing.T) {
 	}
 }
 
-// screen keeps what a bar writes.
-type screen struct {
+// paper keeps what is written.
+type paper struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (s *screen) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.Write(p)
+func (p *paper) Write(b []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.text.Write(b)
+}
+
+func (p *paper) String() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.text.String()
 }
 
 // TestBar looks at the line before and after the total is known.
 func TestBar(t *testing.T) {
 	t.Parallel()
-	var s screen
-	b := start(&s, "copying", Bytes)
-	b.SetTotal(8<<20, false)
+	var p paper
+	b := start(&p, "copying", Bytes)
 	b.Add(1 << 20)
+	b.bar.Write()
+	b.SetTotal(8<<20, false)
 	b.bar.Write()
 	b.SetTotal(10<<20, true)
 	b.Add(4 << 20)
 	b.bar.Write()
 	b.Finish()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, want := range []string{"copying  1.00 MiB of at least 8.00 MiB", "copying  5.00 MiB of 10.00 MiB",
-		"50.00%"} {
-		if !strings.Contains(s.text.String(), want) {
-			t.Errorf("the bar did not show %q: %q", want, s.text.String())
+	for _, want := range []string{"copying  1.00 MiB  ", "copying  1.00 MiB of at least 8.00 MiB",
+		"copying  5.00 MiB of 10.00 MiB", "50.00%"} {
+		if !strings.Contains(p.String(), want) {
+			t.Errorf("the bar did not show %q: %q", want, p.String())
 		}
+	}
+}
+
+// TestFollow shows a counter that passes its estimate.
+func TestFollow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var p paper
+		b := start(&p, "reading", Items)
+		b.SetTotal(10, true)
+		b.Follow(func() int64 { return 12 })
+		time.Sleep(time.Second)
+		b.Finish()
+		if !strings.Contains(p.String(), "12 of 12") {
+			t.Errorf("the bar: %q", p.String())
+		}
+	})
+}
+
+// TestAbove prints lines while there is a bar. Each must stay whole and on a line of its own.
+func TestAbove(t *testing.T) {
+	t.Parallel()
+	var p paper
+	b := start(&p, "copying", Items)
+	b.bar.Write()
+	out := &above{b.screen, &p}
+	for _, part := range []string{"one\n", "two ", "halves\n"} {
+		if _, err := out.Write([]byte(part)); err != nil {
+			t.Fatal(err)
+		}
+		b.bar.Write()
+	}
+	b.Finish()
+	var lines []string
+	for line := range strings.Lines(p.String()) {
+		lines = append(lines, line[strings.LastIndexAny(line, "\rK")+1:])
+	}
+	if len(lines) != 3 || lines[0] != "one\n" || lines[1] != "two halves\n" {
+		t.Errorf("the terminal shows %q", lines)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/trace"
 )
 
 // durableBytesPerSecond is the lowest speed at which we expect a server to make data durable. A
@@ -26,7 +27,9 @@ const sendAfter = time.Second
 // It returns the error of the handler with its kind, fault.Unavailable when the connection failed,
 // fault.Stale when the server has another generation, and the error of ctx when ctx has ended. See
 // also NotExecuted in the package comment.
-func (c *Client) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
+func (c *Client) Call(ctx context.Context, op uint16, request, reply []byte) (_ []byte, err error) {
+	ctx, span := c.startSpan(ctx, op)
+	defer endSpan(span, &err)
 	if c.shares(int64(len(request))) {
 		if reply, err := c.callShared(ctx, op, request, nil, nil, reply); !errors.Is(err, errUnshared) {
 			return reply, err
@@ -43,6 +46,22 @@ func (c *Client) Call(ctx context.Context, op uint16, request, reply []byte) ([]
 	}
 	return reply, x.end(err)
 }
+
+// startSpan begins the span of a call if the request in ctx is traced.
+func (c *Client) startSpan(ctx context.Context, op uint16) (context.Context, *trace.Span) {
+	if trace.Of(ctx) == nil {
+		return ctx, nil
+	}
+	ctx, span := trace.StartCall(ctx, c.opts.OpName(op))
+	span.Text(serviceAttribute, fmt.Sprintf("%016x", c.opts.Service))
+	return ctx, span
+}
+
+// serviceAttribute names the called service in spans.
+const serviceAttribute = "ostor.service"
+
+// endSpan is for defer, when the result is known.
+func endSpan(s *trace.Span, err *error) { s.End(*err) }
 
 // Ping checks that the server answers and has the right generation.
 func (c *Client) Ping(ctx context.Context) error {
@@ -70,7 +89,9 @@ func (c *Client) Ping(ctx context.Context) error {
 // When body fails, Upload returns its error, wrapped, and the handler reads fault.Truncated. When
 // the server answers before the end of body, Upload does not read the rest.
 func (c *Client) Upload(ctx context.Context, op uint16, request []byte, body io.Reader, size int64,
-	reply []byte) ([]byte, error) {
+	reply []byte) (_ []byte, err error) {
+	ctx, span := c.startSpan(ctx, op)
+	defer endSpan(span, &err)
 	if size >= 0 && c.shares(max(size, int64(len(request)))) {
 		if reply, err := c.callShared(ctx, op, request, body, nil, reply); !errors.Is(err, errUnshared) {
 			return reply, err
@@ -112,7 +133,9 @@ func (c *Client) DownloadPart(ctx context.Context, op uint16, request []byte, w 
 }
 
 func (c *Client) download(ctx context.Context, op uint16, request []byte, w io.Writer, size int64, reply []byte,
-	part bool) ([]byte, error) {
+	part bool) (_ []byte, err error) {
+	ctx, span := c.startSpan(ctx, op)
+	defer endSpan(span, &err)
 	if size >= 0 && c.shares(max(size, int64(len(request)))) {
 		if reply, err := c.callShared(ctx, op, request, nil, w, reply); !errors.Is(err, errUnshared) {
 			return reply, err
@@ -188,8 +211,8 @@ func (c *Client) begin(ctx context.Context, op uint16, flags uint8, request []by
 		request:    logkey.RequestIDOf(ctx),
 		generation: c.opts.Generation,
 	}
-	var p prefix
-	first := p.fill(&h, left, x.cc.userOf(ctx))
+	p := x.cc.prefixOf(ctx, left)
+	first := p.append(x.cc.first[:0], &h)
 	if err := x.cc.sendMessage(h, first, request); err != nil {
 		return x, x.end(x.broken(err))
 	}

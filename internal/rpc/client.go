@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"sync"
@@ -14,6 +15,7 @@ import (
 
 	"ostor/internal/fair"
 	"ostor/internal/fault"
+	"ostor/internal/trace"
 )
 
 // ClientOptions are the options of NewClient. Address, Service and Generation are required. For
@@ -31,6 +33,8 @@ type ClientOptions struct {
 	IOTimeout     time.Duration // for writing a request, and for the rest of a frame. Default 30 s
 	StreamTimeout time.Duration // between two data messages. Default 2 min
 	IdleTimeout   time.Duration // after which unused connections are closed. Default 2 min
+
+	OpName func(op uint16) string // names calls in traces. Default: their numbers
 }
 
 // Dialer connects to ClientOptions.Address.
@@ -50,7 +54,13 @@ func (o *ClientOptions) EnsureDefaults() {
 	o.IOTimeout = defaultTo(o.IOTimeout, 30*time.Second)
 	o.StreamTimeout = defaultTo(o.StreamTimeout, 2*time.Minute)
 	o.IdleTimeout = defaultTo(o.IdleTimeout, 2*time.Minute)
+	if o.OpName == nil {
+		o.OpName = numberOf
+	}
 }
+
+// numberOf names an operation by its number.
+func numberOf(op uint16) string { return fmt.Sprintf("call %d", op) }
 
 // Client calls one generation of one service. It is safe for concurrent use.
 type Client struct {
@@ -94,15 +104,17 @@ const (
 // clientConn is a connection of a client.
 type clientConn struct {
 	*conn
-	place fair.Place  // of the running call, unless it was set aside
-	users bool        // the server understands flagUser
-	used  time.Time   // when its last call ended
-	abort func()      // closes the connection; may run concurrently with a call
-	user  uint64      // for whom the call is, 0 if it is not known
-	kind  int         // of the call: downloads or uploads
-	late  *time.Timer // calls setAside when the call waits for long; nil before the first data
-	ended bool        // the call that was set aside has ended; under Client.mu
-	cut   atomic.Bool // the connection was closed because too many were set aside
+	place fair.Place        // of the running call, unless it was set aside
+	users bool              // the server understands flagUser
+	spans bool              // the server understands flagTrace, and traces its calls
+	first [prefixBytes]byte // buffer for the prefix of a call
+	used  time.Time         // when its last call ended
+	abort func()            // closes the connection; may run concurrently with a call
+	user  uint64            // for whom the call is, 0 if it is not known
+	kind  int               // of the call: downloads or uploads
+	late  *time.Timer       // calls setAside when the call waits for long; nil before the first data
+	ended bool              // the call that was set aside has ended; under Client.mu
+	cut   atomic.Bool       // the connection was closed because too many were set aside
 }
 
 // NewClient returns a client. It connects at the first call. See also Dial.
@@ -344,16 +356,21 @@ func (c *Client) hello(cc *clientConn, flags uint8) error {
 		c.noteGeneration(h.generation)
 		return staleError(c.opts.Service, c.opts.Generation, h.generation)
 	}
-	cc.users = h.request&featureUsers != 0
+	cc.users, cc.spans = h.request&featureUsers != 0, h.request&featureTraces != 0
 	return nil
 }
 
-// userOf returns the user in ctx if the server wants to know him.
-func (cc *clientConn) userOf(ctx context.Context) uint64 {
-	if !cc.users {
-		return 0
+// prefixOf returns what the server wants to know about a call. left is the time until the deadline,
+// 0 if there is none.
+func (cc *clientConn) prefixOf(ctx context.Context, left time.Duration) prefix {
+	p := prefix{limit: left}
+	if cc.users {
+		p.user = fair.UserOf(ctx)
 	}
-	return fair.UserOf(ctx)
+	if cc.spans {
+		p.span = trace.Of(ctx).Parent()
+	}
+	return p
 }
 
 // noteGeneration records the highest generation.

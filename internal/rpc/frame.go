@@ -8,6 +8,7 @@ import (
 
 	"ostor/internal/checksum"
 	"ostor/internal/fault"
+	"ostor/internal/trace"
 )
 
 // PROTOCOL.md explains these constants.
@@ -26,9 +27,11 @@ const (
 	helloBytes    = 16
 	deadlineBytes = 4
 	userBytes     = 8
-	prefixBytes   = deadlineBytes + userBytes // at most, before a request
+	prefixBytes   = deadlineBytes + userBytes + trace.ParentBytes // at most, before a request
 
-	featureUsers = 1 << 0 // in the request field of a welcome: the server understands flagUser
+	// In the request field of a welcome: flags that the server understands.
+	featureUsers  = 1 << 0 // flagUser
+	featureTraces = 1 << 1 // flagTrace
 )
 
 // frameType is the type of a frame. Only append new ones.
@@ -57,7 +60,8 @@ const (
 	flagPayloadCRC = 1 << 4 // the checksum covers the payload too
 	flagShared     = 1 << 5 // hello: the connection carries many calls at the same time
 	flagUser       = 1 << 6 // request: the number of a user follows the deadline
-	knownFlags     = flagBody | flagEnd | flagMore | flagRefused | flagPayloadCRC | flagShared | flagUser
+	flagTrace      = 1 << 7 // request: the span of the caller follows the user
+	knownFlags     = flagBody | flagEnd | flagMore | flagRefused | flagPayloadCRC | flagShared | flagUser | flagTrace
 )
 
 // header is the beginning of each frame.
@@ -71,37 +75,51 @@ type header struct {
 	generation uint64 // of the service; after the hello of a shared connection, the number of the call
 }
 
-// prefix comes before a request. It has the milliseconds until the deadline, and with flagUser the
-// user.
-type prefix [prefixBytes]byte
+// prefix comes before a request.
+type prefix struct {
+	limit time.Duration // until the deadline; 0 = there is none
+	user  uint64        // 0 = there is none, or the server doesn't know flagUser
+	span  trace.Parent  // zero = the call is not traced, or the server doesn't know flagTrace
+}
 
-// fill returns the prefix of a call, and sets the flag in h. left is the time until the deadline, 0
-// if there is none. user is 0 if there is none, or if the server doesn't know the flag.
-func (p *prefix) fill(h *header, left time.Duration, user uint64) []byte {
-	if left != 0 {
-		binary.LittleEndian.PutUint32(p[:], uint32(min(max(left.Milliseconds(), 1), math.MaxUint32)))
+// append appends the prefix to b, and sets its flags in h.
+func (p *prefix) append(b []byte, h *header) []byte {
+	ms := uint32(0)
+	if p.limit != 0 {
+		ms = uint32(min(max(p.limit.Milliseconds(), 1), math.MaxUint32))
 	}
-	if user == 0 {
-		return p[:deadlineBytes]
+	b = binary.LittleEndian.AppendUint32(b, ms)
+	if p.user != 0 {
+		h.flags |= flagUser
+		b = binary.LittleEndian.AppendUint64(b, p.user)
 	}
-	h.flags |= flagUser
-	binary.LittleEndian.PutUint64(p[deadlineBytes:], user)
-	return p[:]
+	if p.span != (trace.Parent{}) {
+		h.flags |= flagTrace
+		b = append(b, p.span[:]...)
+	}
+	return b
 }
 
 // splitPrefix separates the prefix of a request from the rest.
-func splitPrefix(h header, b []byte) (limit time.Duration, user uint64, request []byte, err error) {
+func splitPrefix(h header, b []byte) (p prefix, request []byte, err error) {
 	n := deadlineBytes
 	if h.flags&flagUser != 0 {
-		n = prefixBytes
+		n += userBytes
+	}
+	if h.flags&flagTrace != 0 {
+		n += trace.ParentBytes
 	}
 	if len(b) < n {
-		return 0, 0, nil, frameError("a request of %d bytes", len(b))
+		return p, nil, frameError("a request of %d bytes", len(b))
 	}
-	if n == prefixBytes {
-		user = binary.LittleEndian.Uint64(b[deadlineBytes:])
+	p.limit = time.Duration(binary.LittleEndian.Uint32(b)) * time.Millisecond
+	if h.flags&flagUser != 0 {
+		p.user = binary.LittleEndian.Uint64(b[deadlineBytes:])
 	}
-	return time.Duration(binary.LittleEndian.Uint32(b)) * time.Millisecond, user, b[n:], nil
+	if h.flags&flagTrace != 0 {
+		copy(p.span[:], b[n-trace.ParentBytes:])
+	}
+	return p, b[n:], nil
 }
 
 // put writes h to b. The checksum covers only the header; the caller adds the payload.

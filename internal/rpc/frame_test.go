@@ -188,7 +188,7 @@ func TestBadFrames(t *testing.T) {
 		{"4 GiB", true, make32(header{kind: typeRequest, length: 1<<32 - 1}, nil), false, fault.Invalid},
 		{"unknown type", true, make32(header{kind: lastType + 1}, nil), false, fault.Invalid},
 		{"type 0", true, make32(header{}, nil), false, fault.Invalid},
-		{"unknown flag", true, make32(header{kind: typePing, flags: 0x80}, nil), false, fault.Invalid},
+		{"unknown flag", true, make32(header{kind: typePing}, func(b []byte) { b[5] = 1 }), false, fault.Invalid},
 		{"unknown version", true, make32(header{kind: typePing}, func(b []byte) { b[2] = 2 }), false, fault.Invalid},
 		{"damaged", true, make32(header{kind: typePing}, func(b []byte) { b[20] ^= 1 }), false, fault.Invalid},
 		{

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"ostor/internal/checksum"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/trace"
 )
 
 const (
@@ -186,7 +188,11 @@ func (c *serverConn) hello() error {
 	if h.generation != r.Generation || highest > r.Generation {
 		return c.refuse(h, staleError(id, h.generation, r.Generation))
 	}
-	if err := c.send(header{kind: typeWelcome, request: featureUsers, generation: r.Generation}, nil, nil); err != nil {
+	features := uint64(featureUsers)
+	if c.s.opts.Tracer != nil {
+		features |= featureTraces
+	}
+	if err := c.send(header{kind: typeWelcome, request: features, generation: r.Generation}, nil, nil); err != nil {
 		return err
 	}
 	return c.flush()
@@ -285,15 +291,15 @@ func (c *serverConn) serveFrame(ctx context.Context, h header, sum uint32) error
 	if err != nil {
 		return err
 	}
-	limit, user, request, err := splitPrefix(h, msg)
+	p, request, err := splitPrefix(h, msg)
 	if err != nil {
 		return err
 	}
 	if h.generation != c.service.Generation { // the hello was checked, so the client mixes up its connections
 		return c.refuse(h, staleError(c.service.ID, h.generation, c.service.Generation))
 	}
-	c.call.User = user
-	err = c.handle(ctx, h, request, limit)
+	c.call.User = p.user
+	err = c.handle(ctx, h, &p, request)
 	if cap(c.call.Request) > keepBytes {
 		c.call.Request = nil
 	} else {
@@ -306,12 +312,12 @@ func (c *serverConn) serveFrame(ctx context.Context, h header, sum uint32) error
 }
 
 // handle runs the handler and sends its result.
-func (c *serverConn) handle(ctx context.Context, h header, request []byte, limit time.Duration) error {
+func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []byte) error {
 	c.s.calls.Add(1)
 	ctx = logkey.WithRequestID(ctx, h.request)
-	if limit > 0 {
+	if p.limit > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, limit)
+		ctx, cancel = context.WithTimeout(ctx, p.limit)
 		defer cancel()
 	}
 	c.call.Op, c.call.RequestID, c.call.Request = h.code, h.request, request
@@ -319,11 +325,11 @@ func (c *serverConn) handle(ctx context.Context, h header, request []byte, limit
 	c.body.begin(h.flags&flagBody != 0)
 	// Even a timer that is stopped wakes up the process once. This was a large part of the cost of
 	// an idle name server.
-	c.watch.off = limit > 0 && limit <= unwatched
+	c.watch.off = p.limit > 0 && p.limit <= unwatched
 	if c.body.err != nil {
 		c.watch.arm()
 	}
-	err := c.service.Handler(ctx, &c.call)
+	err := c.runHandler(ctx, &c.call, p.span)
 	c.watch.disarm()
 	if err == nil && len(c.call.Reply) > MaxMessageBytes {
 		err = fault.New(fault.TooLarge, "rpc: the reply has %d bytes: at most %d are allowed", len(c.call.Reply),
@@ -346,6 +352,18 @@ func (c *serverConn) handle(ctx context.Context, h header, request []byte, limit
 	case c.body.err != io.EOF: // we do not know where the next frame begins
 		err = errRefused
 	}
+	return err
+}
+
+// runHandler runs the handler of the service, below the span of the caller if the call is traced.
+func (c *serverConn) runHandler(ctx context.Context, call *Call, parent trace.Parent) error {
+	if parent == (trace.Parent{}) {
+		return c.service.Handler(ctx, call)
+	}
+	ctx, span := c.s.opts.Tracer.Serve(ctx, parent, c.s.opts.OpName(call.Op))
+	span.Text(serviceAttribute, fmt.Sprintf("%016x", c.service.ID))
+	err := c.service.Handler(ctx, call)
+	span.End(err)
 	return err
 }
 

@@ -17,6 +17,7 @@ import (
 	"ostor/internal/guests"
 	"ostor/internal/logkey"
 	"ostor/internal/role"
+	"ostor/internal/trace"
 	"ostor/internal/unsent"
 )
 
@@ -42,6 +43,9 @@ type ServerOptions struct {
 	IOTimeout     time.Duration // for writing a reply, and for the rest of a frame. Default 30 s
 	StreamTimeout time.Duration // between two data messages. Default 2 min
 	Logger        *slog.Logger  // default: none
+
+	Tracer *trace.Tracer          // continues the traces of callers. Default: none
+	OpName func(op uint16) string // names calls in traces. Default: their numbers
 }
 
 // EnsureDefaults sets the defaults of all fields that are zero.
@@ -55,6 +59,9 @@ func (o *ServerOptions) EnsureDefaults() {
 	o.StreamTimeout = defaultTo(o.StreamTimeout, 2*time.Minute)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.OpName == nil {
+		o.OpName = numberOf
 	}
 }
 

@@ -48,6 +48,7 @@ type sharedCall struct {
 	done   chan struct{} // gets a value when the answer is here
 	timer  *time.Timer
 	number uint64
+	start  [prefixBytes]byte // buffer for the prefix of the request
 	began  time.Time
 	heard  uint64 // sharedConn.heard at that time
 }
@@ -260,8 +261,8 @@ func (sc *sharedConn) send(ctx context.Context, s *sharedCall, op uint16, reques
 	if body {
 		h.flags = flagBody
 	}
-	var p prefix
-	start := p.fill(&h, left, sc.userOf(ctx))
+	p := sc.prefixOf(ctx, left)
+	start := p.append(s.start[:0], &h)
 	first := sc.out.begin()
 	sc.out.add(h, start, request)
 	if body {

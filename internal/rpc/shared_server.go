@@ -10,6 +10,7 @@ import (
 
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/trace"
 )
 
 // sharedServer serves the calls of a shared connection.
@@ -31,6 +32,7 @@ const maxIdle = 64
 type servedCall struct {
 	call   Call
 	h      header
+	span   trace.Parent
 	bytes  []byte // of the request, after the deadline; then the body
 	body   bytes.Reader
 	data   []byte // for the client
@@ -154,7 +156,7 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 			return err
 		}
 	}
-	limit, user, request, err := splitPrefix(h, call.bytes[:h.length])
+	p, request, err := splitPrefix(h, call.bytes[:h.length])
 	if err != nil {
 		return err
 	}
@@ -168,10 +170,10 @@ func (s *sharedServer) receiveCall(ctx context.Context, h header, sum uint32, cl
 		return nil
 	}
 	s.s.calls.Add(1)
-	call.h, call.call.User, call.call.Request = h, user, request
+	call.h, call.span, call.call.User, call.call.Request = h, p.span, p.user, request
 	ctx = logkey.WithRequestID(ctx, h.request)
-	if limit > 0 {
-		call.ctx, call.cancel = context.WithTimeout(ctx, limit)
+	if p.limit > 0 {
+		call.ctx, call.cancel = context.WithTimeout(ctx, p.limit)
 	} else {
 		call.ctx, call.cancel = context.WithCancel(ctx)
 	}
@@ -207,7 +209,7 @@ func (s *sharedServer) run(call *servedCall) {
 	c.Reply, c.sent, c.shared = c.Reply[:0], false, call
 	call.body.Reset(call.bytes[h.length:])
 	call.data = call.data[:0]
-	err := s.service.Handler(call.ctx, c)
+	err := s.runHandler(call.ctx, c, call.span)
 	call.cancel()
 	call.ctx = nil
 	s.mu.Lock()

@@ -64,7 +64,21 @@ func welcome(nc net.Conn) {
 func TestServerWithoutUsers(t *testing.T) {
 	t.Parallel()
 	flags := make(chan uint8, 1)
-	addr := frozen(t, func(nc net.Conn) {
+	addr := frozen(t, answerOnce(flags))
+	c := NewClient(ClientOptions{Address: addr, Service: testService, Generation: testGeneration})
+	defer c.Close()
+	if _, err := c.Call(fair.WithUser(t.Context(), 7), opEcho, nil, nil); err != nil {
+		t.Error(err)
+	}
+	if got := <-flags; got != 0 {
+		t.Errorf("the request has flags %02x", got)
+	}
+}
+
+// answerOnce answers a hello and one request as the first version did. flags gets those of the
+// request.
+func answerOnce(flags chan<- uint8) func(net.Conn) {
+	return func(nc net.Conn) {
 		welcome(nc)
 		c := newConn(nc)
 		h, sum, err := c.receive()
@@ -75,14 +89,6 @@ func TestServerWithoutUsers(t *testing.T) {
 			_ = c.flush()
 		}
 		flags <- h.flags
-	})
-	c := NewClient(ClientOptions{Address: addr, Service: testService, Generation: testGeneration})
-	defer c.Close()
-	if _, err := c.Call(fair.WithUser(t.Context(), 7), opEcho, nil, nil); err != nil {
-		t.Error(err)
-	}
-	if got := <-flags; got != 0 {
-		t.Errorf("the request has flags %02x", got)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 //
 //  1. For MinIO, a request about a bucket is about "bucket/". So bucket/* includes the bucket, and
 //     *-backup does not.
-//  2. MinIO knows no actions on versions: who may read an object may read its versions.
+//  2. MinIO knows no actions on versions: a right to read an object includes its versions.
 //  3. aws:userid is the name of a user.
 //  4. Version is always 2012-10-17: variables work without it.
 //

@@ -17,8 +17,8 @@
 //   - A user of ostor who has one of the access keys, or one of the names, is never changed. Only
 //     members of the owner who have their imported access key are.
 //   - Import is repeatable: what is there already stays as it is, unless [Options].Update is set.
-//   - Nobody gets more rights than in MinIO. What cannot be translated is left out of an Allow, and
-//     makes a Deny broader. The [Report] says so.
+//   - Nobody gets more rights than in MinIO. Some parts of policies cannot be translated. An Allow
+//     leaves them out, and a Deny becomes broader. The [Report] says so.
 //   - Errors and reports have no secret keys.
 //
 // The package has no goroutines. convert.go says how the two policy languages differ.

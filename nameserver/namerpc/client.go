@@ -48,8 +48,16 @@ func (c *Client) Call(ctx context.Context, op uint16, request, reply []byte) ([]
 // Backup writes a backup of the running server to w. The backup shows one durable state of the
 // server. It is complete only if Backup returns nil; nameserver.ReadBackup checks that too. A
 // server without backups returns fault.NotSupported.
-func (c *Client) Backup(ctx context.Context, w io.Writer) error {
-	if _, err := c.rpc.Download(ctx, wire.OpBackup, nil, w, -1, nil); err != nil {
+func (c *Client) Backup(ctx context.Context, w io.Writer) error { return c.backup(ctx, nil, w) }
+
+// BackupSince writes what has changed since the backup with the id base, as
+// nameserver.Server.BackupSince does.
+func (c *Client) BackupSince(ctx context.Context, base [backupIDBytes]byte, w io.Writer) error {
+	return c.backup(ctx, base[:], w)
+}
+
+func (c *Client) backup(ctx context.Context, base []byte, w io.Writer) error {
+	if _, err := c.rpc.Download(ctx, wire.OpBackup, base, w, -1, nil); err != nil {
 		return fmt.Errorf("%s: %w", wire.OpName(wire.OpBackup), err)
 	}
 	return nil

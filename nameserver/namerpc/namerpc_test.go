@@ -260,10 +260,7 @@ func TestLiveBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = srv.Close(context.Background()) })
-	c, rc := serveHandler(t, namerpc.WithBackup(namerpc.Handler(srv), func(ctx context.Context, w io.Writer) error {
-		_, err := srv.Backup(ctx, id, w)
-		return err
-	}))
+	c, rc := serveHandler(t, namerpc.WithBackup(namerpc.Handler(srv), srv.AnswerBackup(id)))
 	work := &counting{ns: c}
 	stop := make(chan struct{})
 	var wg sync.WaitGroup

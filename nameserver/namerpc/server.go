@@ -42,16 +42,25 @@ func handler(srv cluster.NameServer, queue *fair.Queue) rpc.Handler {
 	}
 }
 
+// backupIDBytes is the length of the id of a backup.
+const backupIDBytes = 16
+
 // WithBackup returns a handler that answers BACKUP with the bytes that backup writes, and passes
-// all other calls to h. The client takes the backup as complete only if backup returns nil.
-func WithBackup(h rpc.Handler, backup func(ctx context.Context, w io.Writer) error) rpc.Handler {
+// all other calls to h. The client takes the backup as complete only if backup returns nil. base is
+// nil, or the id of a backup that this one can continue.
+func WithBackup(h rpc.Handler, backup func(ctx context.Context, base *[backupIDBytes]byte, w io.Writer) error,
+) rpc.Handler {
 	return func(ctx context.Context, c *rpc.Call) error {
-		if c.Op != wire.OpBackup {
+		switch {
+		case c.Op != wire.OpBackup:
 			return h(ctx, c)
+		case len(c.Request) == 0:
+			return backup(ctx, nil, c)
+		case len(c.Request) != backupIDBytes:
+			return fault.New(fault.Invalid, "the request of a backup must be empty or have %d bytes, but has %d",
+				backupIDBytes, len(c.Request))
 		}
-		if len(c.Request) > 0 {
-			return fault.New(fault.Invalid, "the request of a backup must be empty, but has %d bytes", len(c.Request))
-		}
-		return backup(ctx, c)
+		base := [backupIDBytes]byte(c.Request)
+		return backup(ctx, &base, c)
 	}
 }

@@ -48,9 +48,11 @@ var help = map[string]string{
 		"audit-token of the configuration file (default nowhere)",
 	"memory":      "soft limit of the heap in `MIB`; 0 is a quarter of the memory that the process may use",
 	"cluster-key": "`FILE` with the 32-byte cluster key that seals secrets (default control/cluster.key on the mount)",
-	"listen":      "serve S3 on `ADDR`",
-	"domain":      "base `DOMAIN` for virtual-hosted buckets; may be repeated",
-	"region":      "S3 region",
+	"traces": "`URL` of an OpenTelemetry collector that gets traces of requests, such as http://127.0.0.1:4318 " +
+		"(default OTEL_EXPORTER_OTLP_ENDPOINT, or none)",
+	"listen": "serve S3 on `ADDR`",
+	"domain": "base `DOMAIN` for virtual-hosted buckets; may be repeated",
+	"region": "S3 region",
 	"website-domain": "base `DOMAIN` for the websites of buckets, which are at BUCKET.DOMAIN; may be repeated " +
 		"(default no websites)",
 	"trusted-proxy": "`ADDRESS` or network of a proxy that may say who its client is; this-host stands for all " +
@@ -80,6 +82,8 @@ var help = map[string]string{
 	"dry-run":       "end before taking the service from its owner: shows whether it could start here",
 	"gateway":       "run an S3 gateway that listens on `ADDR`; may be repeated",
 	"garbage-delay": "time between a delete and the freeing of its bytes",
+	"backup-dir":    "`DIR` with the backups of all name servers",
+	"backup-keep":   "remove backups that are older than `AGE`, for example 30d (default never)",
 	"cache":         "`MIB` of B-tree pages in memory per service",
 	"memtable":      "`MIB` of changes in memory per service before a checkpoint",
 	"log-size":      "`MIB` of redo log per service since the last checkpoint: bounds the recovery time",

@@ -16,6 +16,7 @@ type Links struct {
 	there  map[cluster.Link]bool
 	failed map[cluster.ServiceID]bool
 	calls  int
+	before func()
 }
 
 // NewLinks returns object servers without objects.
@@ -60,6 +61,13 @@ func (ls *Links) Fail(server uint64, fail bool) {
 	ls.failed[cluster.NewServiceID(cluster.TypeObject, server)] = fail
 }
 
+// BeforeDelete lets every later call that deletes objects begin with fn.
+func (ls *Links) BeforeDelete(fn func()) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	ls.before = fn
+}
+
 // ObjectServer implements [cluster.ObjectServers].
 func (ls *Links) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, error) {
 	ls.mu.Lock()
@@ -95,6 +103,11 @@ func (s linkServer) StatObject(context.Context, cluster.ObjectID) (cluster.Objec
 func (s linkServer) DeleteObjects(_ context.Context, ids []cluster.ObjectID) error {
 	s.ls.mu.Lock()
 	defer s.ls.mu.Unlock()
+	if before := s.ls.before; before != nil {
+		s.ls.mu.Unlock()
+		before()
+		s.ls.mu.Lock()
+	}
 	s.ls.calls++
 	for _, id := range ids {
 		delete(s.ls.there, cluster.Link{Server: s.id, Object: id})

@@ -1,0 +1,526 @@
+package backups
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+	"ostor/internal/cluster/clustertest"
+	"ostor/internal/fault"
+	"ostor/internal/testseed"
+	"ostor/nameserver"
+)
+
+type owner struct{}
+
+func (owner) Generation() uint64       { return 1 }
+func (owner) Inherits() (uint64, bool) { return 0, false }
+func (owner) Check() error             { return nil }
+func (owner) Fail(error)               {}
+
+const day = 24 * time.Hour
+
+// volume has name servers with random records, and a clock that the test moves.
+type volume struct {
+	*testing.T
+	rng     *rand.Rand
+	path    string // of the backups
+	desc    discovery.Volume
+	servers map[cluster.ServiceID]*nameserver.Server
+	now     time.Time
+	fail    map[cluster.ServiceID]int // how many bytes of its backup arrive before an error
+	keys    map[string][]byte
+}
+
+func newVolume(t *testing.T, names int) *volume {
+	t.Helper()
+	fsys := memfs.New()
+	desc, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: names, Objects: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := &volume{T: t, rng: testseed.Rand(t), path: t.TempDir(), desc: desc,
+		servers: map[cluster.ServiceID]*nameserver.Server{}, now: time.Date(2026, 1, 1, 2, 30, 0, 5, time.UTC),
+		fail: map[cluster.ServiceID]int{}, keys: map[string][]byte{"cluster.key": []byte("one")}}
+	for _, id := range desc.Names {
+		s, err := nameserver.Open(t.Context(), nameserver.Options{FS: fsys, Dir: discovery.ServiceDir(id),
+			Owner: owner{}, Objects: clustertest.NewLinks(), SegmentBytes: 1 << 20, LogBytes: 4 << 20})
+		if err != nil {
+			t.Fatal(err)
+		}
+		v.servers[id] = s
+		t.Cleanup(func() { _ = s.Close(context.Background()) })
+		v.change(id, 0, 1000)
+		v.change(id, 1000, 1000)
+	}
+	return v
+}
+
+// change writes and removes records.
+func (v *volume) change(id cluster.ServiceID, from, n int) {
+	v.Helper()
+	var changes []cluster.RecordChange
+	for i := range n {
+		c := cluster.RecordChange{Name: fmt.Sprintf("/r/%05d", from+i), Expect: cluster.AnyEpoch}
+		if len(changes) < n && n == 1000 || v.rng.IntN(3) > 0 {
+			c.Value = bytes.Repeat([]byte{byte(v.rng.Uint32())}, 100)
+		}
+		changes = append(changes, c)
+	}
+	if err := v.servers[id].ApplyRecords(v.Context(), changes); err != nil {
+		v.Fatal(err)
+	}
+}
+
+var errLost = errors.New("the connection was lost")
+
+// run makes a backup with a time limit for old ones.
+func (v *volume) run(ctx context.Context, keep time.Duration) (Report, error) {
+	return Run(ctx, v.path, Source{
+		Volume: func() (discovery.Volume, error) { return v.desc, nil },
+		Keys:   v.keys,
+		Now:    func() time.Time { return v.now },
+		Backup: func(ctx context.Context, id cluster.ServiceID, base nameserver.BackupID, w io.Writer) error {
+			if n, ok := v.fail[id]; ok {
+				_, _ = v.servers[id].BackupSince(ctx, id, base, writerFunc(func(b []byte) (int, error) {
+					k, _ := w.Write(b[:min(n, len(b))])
+					if n -= k; n == 0 {
+						return k, errLost
+					}
+					return k, nil
+				}))
+				return errLost
+			}
+			_, err := v.servers[id].BackupSince(ctx, id, base, w)
+			return err
+		},
+	}, v.now.Add(-keep), func(int) {})
+}
+
+func (v *volume) mustRun() Report {
+	v.Helper()
+	r, err := v.run(v.Context(), 1000*day)
+	if err != nil || len(r.Failed) > 0 {
+		v.Fatal(err, r.Failed)
+	}
+	return r
+}
+
+// state returns what a name server has now.
+func (v *volume) state(id cluster.ServiceID) string {
+	v.Helper()
+	var b bytes.Buffer
+	if _, err := v.servers[id].Backup(v.Context(), id, &b); err != nil {
+		v.Fatal(err)
+	}
+	return content(v, &b)
+}
+
+func content(t testing.TB, r io.Reader) string {
+	t.Helper()
+	var text strings.Builder
+	_, err := nameserver.ReadBackup(r, func(k, v []byte) error {
+		_, err := fmt.Fprintf(&text, "%q=%x\n", k, v)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text.String()
+}
+
+func (v *volume) open() *Dir {
+	v.Helper()
+	d, err := Open(v.path)
+	if err != nil {
+		v.Fatal(err)
+	}
+	return d
+}
+
+// restored returns the content of a state.
+func (v *volume) restored(s State) string {
+	v.Helper()
+	r, err := s.Open(func(int) {})
+	if err != nil {
+		v.Fatal(err)
+	}
+	defer r.Close()
+	return content(v, r)
+}
+
+// TestEveryDay makes a backup on each of 50 days and keeps them for 15. Some runs are interrupted,
+// and sometimes a name server fails. Then each time of the last 15 days must give the newest state
+// before it, of all name servers and of each one.
+func TestEveryDay(t *testing.T) {
+	t.Parallel()
+	const keep = 15 * day
+	v := newVolume(t, 2)
+	type moment struct {
+		time time.Time
+		all  bool
+		has  map[cluster.ServiceID]string
+	}
+	var past []moment
+	sizes := map[string]int64{}
+	for range 50 {
+		for _, id := range v.desc.Names {
+			v.change(id, 1+v.rng.IntN(1500), v.rng.IntN(100))
+		}
+		event := v.rng.IntN(8)
+		ctx, cancel := context.WithCancel(t.Context())
+		clear(v.fail)
+		failing := v.desc.Names[v.rng.IntN(2)]
+		switch event {
+		case 0:
+			v.fail[failing] = v.rng.IntN(20_000)
+		case 1:
+			cancel()
+		case 2: // kill -9 left this
+			junk := filepath.Join(v.path, unfinished)
+			err := errors.Join(os.Mkdir(junk, 0o700), os.WriteFile(junk+"/0800000000000000.all", nil, 0o600))
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		r, err := v.run(ctx, keep)
+		cancel()
+		if (event == 1) != (err != nil) || (event == 0) != (len(r.Failed) == 1) {
+			t.Fatalf("event %d: %v, %v", event, err, r.Failed)
+		}
+		if event != 1 {
+			if r.Point.Time.Before(v.now) {
+				t.Fatalf("a backup from %s is said to be from %s", v.now, r.Point.Time)
+			}
+			m := moment{r.Point.Time, event != 0, map[cluster.ServiceID]string{}}
+			for _, f := range r.Point.Files {
+				m.has[f.Service] = v.state(f.Service)
+				sizes[filepath.Ext(f.Path)] += f.Bytes
+			}
+			past = append(past, m)
+		}
+		v.now = v.now.Add(day + time.Duration(v.rng.IntN(1000))*time.Second)
+	}
+	d := v.open()
+	if n := len(d.Points()); n > 24 { // 15, the newest one before, and those from which they continue
+		t.Errorf("%d points in time are left", n)
+	}
+	for age := time.Duration(0); age < keep; age += 7 * time.Hour {
+		at := v.now.Add(-day - age)
+		want := map[cluster.ServiceID]string{}
+		var all *moment
+		for i := range past {
+			if m := &past[i]; !m.time.After(at) {
+				for id, s := range m.has {
+					want[id] = s
+				}
+				if m.all {
+					all = m
+				}
+			}
+		}
+		p, states, err := d.All(at)
+		if err != nil || !p.Time.Equal(all.time) {
+			t.Fatalf("%s: %+v, %v", at, p, err)
+		}
+		for i, s := range states {
+			if v.restored(s) != all.has[p.Files[i].Service] {
+				t.Fatalf("%s: all name servers: another state", at)
+			}
+		}
+		for id := range want {
+			if s, err := d.One(id, at); err != nil || v.restored(s) != want[id] {
+				t.Fatalf("%s: name server %s has another state, %v", at, id, err)
+			}
+		}
+	}
+	t.Logf("%d points in time, bytes by kind: %v", len(d.Points()), sizes)
+}
+
+// TestOldBackups lets each name server fail once before the limit. To go back to the limit, one
+// needs the newest backup of each of them, and the newest one of both.
+func TestOldBackups(t *testing.T) {
+	t.Parallel()
+	v := newVolume(t, 2)
+	one, other := v.desc.Names[0], v.desc.Names[1]
+	var points []Point
+	has := map[int]string{}
+	for i := range 6 {
+		clear(v.fail)
+		switch i {
+		case 2:
+			v.fail[other] = 0
+		case 3:
+			v.fail[one] = 0
+		}
+		r, err := v.run(t.Context(), 1000*day)
+		if err != nil {
+			t.Fatal(err)
+		}
+		points = append(points, r.Point)
+		has[i] = v.state(one)
+		v.change(one, 1+100*i, 50)
+		v.now = v.now.Add(8 * day) // each backup has everything
+	}
+	limit := v.now.Add(-20 * day) // the backups 4 and 5 are newer
+	clear(v.fail)
+	if _, err := v.run(t.Context(), 20*day); err != nil {
+		t.Fatal(err)
+	}
+	d := v.open()
+	if n := len(d.Points()); n != 6 || !d.Points()[0].Time.Equal(points[1].Time) {
+		t.Errorf("%d points in time are left, the first is %s", n, d.Points()[0].Time)
+	}
+	p, states, err := d.All(limit)
+	if err != nil || !p.Time.Equal(points[1].Time) || v.restored(states[0]) != has[1] {
+		t.Errorf("all name servers: %+v, %v", p, err)
+	}
+	if s, err := d.One(one, limit); err != nil || v.restored(s) != has[2] {
+		t.Errorf("one name server: %s, %v", s.Time, err)
+	}
+}
+
+// TestWrongClock makes one backup with a clock that is years ahead, and sets it back. The history
+// must stay, and each later run must say that its time is wrong.
+func TestWrongClock(t *testing.T) {
+	t.Parallel()
+	v := newVolume(t, 1)
+	const keep = 30 * day
+	run := func(wrong bool) {
+		t.Helper()
+		r, err := v.run(t.Context(), keep)
+		if err != nil || r.Removed > 0 || wrong != (r.Clock != nil) {
+			t.Errorf("%s: %d backups were removed, clock: %v, %v", v.now, r.Removed, r.Clock, err)
+		}
+		v.change(v.desc.Names[0], 5, 5)
+	}
+	for range 20 {
+		run(false)
+		v.now = v.now.Add(day)
+	}
+	right := v.now
+	v.now = v.now.Add(3000 * day)
+	run(false) // nothing shows yet that this is wrong
+	v.now = v.now.Add(day)
+	run(false)
+	v.now = right
+	run(true)
+	if n := len(v.open().Points()); n != 23 {
+		t.Errorf("%d backups are left", n)
+	}
+	// When the later clock was right, the old backups go as soon as the new ones cover the time.
+	v.now = right.Add(3000*day + keep + 2*day)
+	if r, err := v.run(t.Context(), keep); err != nil || r.Removed < 20 {
+		t.Errorf("%d backups were removed, %v", r.Removed, err)
+	}
+}
+
+// TestFullFileSystem fills the file system of the backups. A run removes the backups that are too
+// old, and tries again. When that does not help, the error says what to do, and the others stay.
+func TestFullFileSystem(t *testing.T) {
+	t.Parallel()
+	v := newVolume(t, 1)
+	for range 3 {
+		v.mustRun()
+		v.now = v.now.Add(8 * day) // each backup has everything
+	}
+	before := v.open().Points()
+	full := &fs.PathError{Op: "write", Path: "x", Err: syscall.ENOSPC}
+	run := func(keep time.Duration) (Report, error) {
+		return Run(t.Context(), v.path, Source{
+			Volume: func() (discovery.Volume, error) { return v.desc, nil },
+			Now:    func() time.Time { return v.now },
+			Backup: func(ctx context.Context, id cluster.ServiceID, base nameserver.BackupID, w io.Writer) error {
+				if len(v.open().Points()) == len(before) {
+					return full
+				}
+				_, err := v.servers[id].BackupSince(ctx, id, base, w)
+				return err
+			},
+		}, v.now.Add(-keep), func(int) {})
+	}
+	_, err := run(100 * day)
+	if !errors.Is(err, fault.NoSpace) || !strings.Contains(err.Error(), "--backup-keep") {
+		t.Errorf("a full file system: %v", err)
+	}
+	if n := len(v.open().Points()); n != len(before) {
+		t.Errorf("%d of %d backups are left", n, len(before))
+	}
+	if r, err := run(10 * day); err != nil || r.Removed != 1 || r.Point.Volume == nil {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
+
+// TestDamagedFile damages and removes files. Restores say what is still possible, and the next run
+// backs up everything.
+func TestDamagedFile(t *testing.T) {
+	t.Parallel()
+	v := newVolume(t, 1)
+	id := v.desc.Names[0]
+	var points []Point
+	for range 4 {
+		points = append(points, v.mustRun().Point)
+		v.change(id, 1+v.rng.IntN(1900), 30)
+		v.now = v.now.Add(time.Hour)
+	}
+	file := points[2].Files[0].Path
+	b, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := func(i int) string { return points[i].Time.Format(time.RFC3339) }
+	possible := func(what string, err error) {
+		t.Helper()
+		if !errors.Is(err, fault.Corrupt) ||
+			!strings.Contains(err.Error(), "possible with --at: "+text(1)+", "+text(0)) ||
+			strings.Contains(err.Error(), text(2)) || strings.Contains(err.Error(), text(3)) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	flipped := bytes.Clone(b)
+	flipped[len(b)/2] ^= 1
+	for what, bad := range map[string][]byte{"flipped": flipped, "cut": b[:len(b)-9], "empty": {}} {
+		if err := os.WriteFile(file, bad, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		d := v.open()
+		_, states, err := d.All(v.now)
+		if err == nil { // only reading the whole file shows this damage
+			_, err = d.Verify(t.Context(), &states[0], 0, func(int) {})
+		}
+		possible(what, err)
+		if _, _, err := v.open().All(points[1].Time); err != nil {
+			t.Errorf("%s: a time before the damage: %v", what, err)
+		}
+	}
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	_, err = v.open().One(id, v.now)
+	possible("removed", err)
+	if f := v.mustRun().Point.Files[0]; f.Base != (nameserver.BackupID{}) {
+		t.Error("the next run continues a backup that cannot be restored")
+	}
+}
+
+// TestRemovedFile removes the file of one of two name servers. A restore of all must not leave this
+// one as it is.
+func TestRemovedFile(t *testing.T) {
+	t.Parallel()
+	v := newVolume(t, 2)
+	first := v.mustRun().Point
+	v.now = v.now.Add(8 * day)
+	last := v.mustRun().Point
+	if err := os.Remove(last.Files[1].Path); err != nil {
+		t.Fatal(err)
+	}
+	_, _, err := v.open().All(v.now.Add(day))
+	if !errors.Is(err, fault.Corrupt) || !strings.HasSuffix(err.Error(), "--at: "+first.Time.Format(time.RFC3339)) {
+		t.Errorf("got %v", err)
+	}
+	if f := v.open().Points()[1].Files; len(f) != 2 || f[0].Err != nil || f[1].Err == nil {
+		t.Errorf("%+v", f)
+	}
+}
+
+// TestMovedNames changes the volume during a run, which begins again. Such a point in time has some
+// names twice, or not at all.
+func TestMovedNames(t *testing.T) {
+	t.Parallel()
+	v := newVolume(t, 2)
+	asked := 0
+	volume := func() (discovery.Volume, error) {
+		asked++
+		d := v.desc
+		if asked > 1 {
+			d.KeySlots = slices.Clone(d.KeySlots)
+			d.KeySlots[0] = 1
+		}
+		return d, nil
+	}
+	backup := func(ctx context.Context, id cluster.ServiceID, base nameserver.BackupID, w io.Writer) error {
+		_, err := v.servers[id].BackupSince(ctx, id, base, w)
+		return err
+	}
+	r, err := Run(t.Context(), v.path, Source{Volume: volume, Backup: backup}, time.Time{}, func(int) {})
+	if err != nil || r.Point.Volume == nil || r.Point.Volume.KeySlots[0] != 1 {
+		t.Fatalf("%+v, %v", r, err)
+	}
+	points := v.open().Points()
+	if len(points) != 2 || points[0].Volume != nil || points[1].Files[0].Base != points[0].Files[0].ID {
+		t.Errorf("%+v", points)
+	}
+	other := v.desc
+	other.ID++
+	volume = func() (discovery.Volume, error) { return other, nil }
+	_, err = Run(t.Context(), v.path, Source{Volume: volume, Backup: backup}, time.Time{}, func(int) {})
+	if !errors.Is(err, fault.Invalid) {
+		t.Errorf("backups of two volumes in one directory: %v", err)
+	}
+}
+
+// TestKeysStay replaces a key by another one with the same name.
+func TestKeysStay(t *testing.T) {
+	t.Parallel()
+	v := newVolume(t, 1)
+	v.mustRun()
+	v.keys["cluster.key"] = []byte("two")
+	v.mustRun()
+	v.mustRun()
+	old, err := filepath.Glob(filepath.Join(v.path, replacedKeys, "cluster.key.*"))
+	if err != nil || len(old) != 1 {
+		t.Fatalf("%q, %v", old, err)
+	}
+	for name, want := range map[string]string{old[0]: "one", filepath.Join(v.path, "cluster.key"): "two"} {
+		b, err := os.ReadFile(name)
+		info, serr := os.Stat(name)
+		if err != nil || serr != nil || string(b) != want || info.Mode() != 0o600 {
+			t.Errorf("%s has %q: %v, %v", name, b, err, serr)
+		}
+	}
+}
+
+// TestOneRunAtATime begins a second run, and a restore, during a run.
+func TestOneRunAtATime(t *testing.T) {
+	t.Parallel()
+	v := newVolume(t, 1)
+	_, err := Run(t.Context(), v.path, Source{
+		Volume: func() (discovery.Volume, error) { return v.desc, nil },
+		Backup: func(ctx context.Context, id cluster.ServiceID, base nameserver.BackupID, w io.Writer) error {
+			if _, err := v.run(ctx, day); !errors.Is(err, fault.Busy) {
+				t.Errorf("a second run: %v", err)
+			}
+			if _, err := Hold(v.path); !errors.Is(err, fault.Busy) {
+				t.Errorf("a restore: %v", err)
+			}
+			_, err := v.servers[id].BackupSince(ctx, id, base, w)
+			return err
+		},
+	}, time.Time{}, func(int) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	release, err := Hold(v.path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := v.run(t.Context(), day); !errors.Is(err, fault.Busy) {
+		t.Errorf("a run during a restore: %v", err)
+	}
+	release()
+	v.mustRun()
+}

@@ -1,0 +1,199 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/nameserver"
+)
+
+// State is what a name server had at a point in time.
+type State struct {
+	Time  time.Time
+	Bytes int64 // of all files that Open reads
+	// Volume is the descriptor of that time; nil when the point does not have all name servers.
+	Volume *discovery.Volume
+
+	files []*File
+}
+
+// Hold keeps runs from changing the directory until release is called.
+func Hold(path string) (release func(), err error) { return lock(path, syscall.LOCK_SH) }
+
+// All returns the newest point in time up to at that has all name servers, and their states in the
+// same order as its files. When a file is missing or damaged, the error says which other times are
+// possible.
+func (d *Dir) All(at time.Time) (*Point, []State, error) {
+	for i := len(d.points) - 1; i >= 0; i-- {
+		p := &d.points[i]
+		if p.Volume == nil || p.Time.After(at) {
+			continue
+		}
+		var states []State
+		for j := range p.Files {
+			s, err := d.state(&p.Files[j])
+			if err != nil {
+				return nil, nil, d.possible(err, 0)
+			}
+			states = append(states, s)
+		}
+		return p, states, nil
+	}
+	return nil, nil, d.possible(fault.New(fault.NotFound, "%s has no backup of all name servers up to %s", d.path,
+		at.UTC().Format(time.RFC3339)), 0)
+}
+
+// One returns the newest state of a name server up to at.
+func (d *Dir) One(id cluster.ServiceID, at time.Time) (s State, err error) {
+	f := d.newest(id, at)
+	if f == nil {
+		return s, d.possible(fault.New(fault.NotFound, "%s has no backup of name server %s up to %s", d.path, id,
+			at.UTC().Format(time.RFC3339)), id)
+	}
+	if s, err = d.state(f); err != nil {
+		return s, d.possible(err, id)
+	}
+	return s, nil
+}
+
+func (d *Dir) state(f *File) (s State, err error) {
+	s = State{Time: f.time}
+	s.files, err = d.chain(f)
+	for _, f := range s.files {
+		s.Bytes += f.Bytes
+	}
+	for i := range d.points {
+		if d.points[i].Time.Equal(f.time) {
+			s.Volume = d.points[i].Volume
+		}
+	}
+	return s, err
+}
+
+// usable returns why a point in time cannot be restored.
+func (d *Dir) usable(p *Point) error {
+	for i := range p.Files {
+		if _, err := d.chain(&p.Files[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mostTimes is how many times an error lists.
+const mostTimes = 8
+
+// possible adds to an error the times to which one can go back: with one name server, or with all
+// when id is 0.
+func (d *Dir) possible(err error, id cluster.ServiceID) error {
+	var times []string
+	for i := range d.points {
+		p := &d.points[len(d.points)-1-i]
+		if f := p.file(id); f != nil {
+			if _, err := d.chain(f); err == nil {
+				times = append(times, p.Time.Format(time.RFC3339))
+			}
+		} else if id == 0 && p.Volume != nil && d.usable(p) == nil {
+			times = append(times, p.Time.Format(time.RFC3339))
+		}
+	}
+	if len(times) == 0 {
+		return fmt.Errorf("%w; no other time is possible", err)
+	}
+	if more := len(times) - mostTimes; more > 0 {
+		times = append(times[:mostTimes], fmt.Sprintf("and %d earlier ones", more))
+	}
+	return fmt.Errorf("%w; possible with --at: %s", err, strings.Join(times, ", "))
+}
+
+// Open returns a backup with everything that the name server had. progress gets the number of bytes
+// that were read. The reader must be closed.
+func (s *State) Open(progress func(int)) (io.ReadCloser, error) {
+	var chain []io.Reader
+	var opened []*os.File
+	closeAll := func() {
+		for _, f := range opened {
+			_ = f.Close()
+		}
+	}
+	for _, part := range s.files {
+		f, err := os.Open(part.Path)
+		if err != nil {
+			closeAll()
+			return nil, err
+		}
+		opened = append(opened, f)
+		chain = append(chain, readerFunc(func(b []byte) (int, error) {
+			n, err := f.Read(b)
+			progress(n)
+			return n, err
+		}))
+	}
+	r, w := io.Pipe()
+	ended := make(chan struct{})
+	go func() { // ends with the pipe
+		defer close(ended)
+		_ = w.CloseWithError(nameserver.MergeBackups(w, chain))
+		closeAll()
+	}()
+	return &merged{r, ended}, nil
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (r readerFunc) Read(b []byte) (int, error) { return r(b) }
+
+// merged is the output of the goroutine in Open.
+type merged struct {
+	*io.PipeReader
+	ended chan struct{}
+}
+
+func (m *merged) Close() error {
+	err := m.PipeReader.Close()
+	<-m.ended
+	return err
+}
+
+// Verify reads everything that Open returns. When something is damaged, the error names the file,
+// and says which other times are possible: for this name server, or for all when id is 0.
+func (d *Dir) Verify(ctx context.Context, s *State, id cluster.ServiceID, progress func(int)) (
+	h nameserver.BackupHeader, err error) {
+	r, err := s.Open(progress)
+	if err != nil {
+		return h, err
+	}
+	defer r.Close()
+	h, err = nameserver.ReadBackup(r, func(_, _ []byte) error { return ctx.Err() })
+	if !errors.Is(err, fault.Corrupt) {
+		return h, err
+	}
+	for _, f := range s.files {
+		if f.Err = verifyFile(f.Path); f.Err != nil {
+			err = f.Err
+		}
+	}
+	d.index()
+	return h, d.possible(err, id)
+}
+
+func verifyFile(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if _, err := nameserver.VerifyBackup(f); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}

@@ -1,0 +1,38 @@
+package daemon
+
+import (
+	"slices"
+
+	"ostor/internal/fault"
+)
+
+// CheckBackupDir returns an error when dir, which has no backups, seems to be on a file system that
+// is not mounted. Otherwise new backups would fill the disk below, and the others would be hidden.
+func CheckBackupDir(c Config, dir string) error { return checkBackupDir(c.Local, dir, systemTables) }
+
+func checkBackupDir(local, dir string, t mountTables) error {
+	dir, mounted, err := t.locate(dir)
+	if err != nil {
+		return err
+	}
+	missing, err := servedMount(local, dir)
+	if err != nil {
+		return err
+	}
+	if slices.Contains(mounted, missing) {
+		return nil
+	}
+	for _, m := range t.expected() {
+		if missing == "" && within(dir, m.point) && !slices.Contains(mounted, m.point) {
+			missing = m.point
+		}
+	}
+	if missing == "" {
+		return nil
+	}
+	return fault.New(fault.Unavailable, "%s has no backups, and the file system of %s is not mounted: mount it, or "+
+		"choose another directory", dir, missing)
+}
+
+// RememberBackupDir notes on which file system the backups of this host are, for CheckBackupDir.
+func RememberBackupDir(c Config, dir string) error { return rememberStore(c.Local, dir, systemTables) }

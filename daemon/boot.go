@@ -1,0 +1,58 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/lease"
+	"ostor/internal/fault"
+	"ostor/internal/logkey"
+)
+
+// registerBoot registers this boot of the host in its directory on the mount. path is that of the
+// store. A host-local file, boots/<store>, keeps the number: other hosts remove the directory when
+// this one was away for long (discovery.ForgetHost).
+func registerBoot(fsys fsbackend.FS, hostDir, local, path string, log *slog.Logger) (uint64, error) {
+	path, err := resolve(path)
+	if err != nil {
+		return 0, err
+	}
+	name := noteFile(local, "boots", path)
+	last, err := readBoot(name)
+	if err != nil {
+		return 0, err
+	}
+	boot, err := lease.RegisterBoot(fsys, hostDir, last)
+	if err != nil {
+		return 0, fmt.Errorf("number this boot of the host: %w", err)
+	}
+	if boot == last {
+		return boot.Number, nil
+	}
+	if err = MakeDir(filepath.Dir(name)); err == nil {
+		err = replaceFile(name, fmt.Appendf(nil, "%d %s\n", boot.Number, boot.ID))
+	}
+	if err != nil { // for example because the disk is full. The next process tries again
+		log.Warn("cannot note the number of this boot of the host", logkey.Error, err)
+	}
+	return boot.Number, nil
+}
+
+func readBoot(name string) (b lease.Boot, err error) {
+	text, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return b, nil
+	}
+	if err != nil {
+		return b, fmt.Errorf("read the number of the last boot: %w", err)
+	}
+	if _, err := fmt.Sscanf(string(text), "%d %s\n", &b.Number, &b.ID); err != nil {
+		return b, fault.New(fault.Corrupt, "%s does not hold the number and the id of a boot: remove it", name)
+	}
+	return b, nil
+}

@@ -1,0 +1,108 @@
+package agent
+
+import (
+	"slices"
+	"time"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/logkey"
+)
+
+// In Kubernetes each new pod is a new host, and its directory on the mount stays when the pod is
+// deleted. So an agent looks at silent hosts only now and then. One of the agents removes the
+// directories that nobody needs any more.
+
+const (
+	// quietLooks is the number of looks in which the directory of a silent host is listed once. It
+	// is a prime number, so that the other periods of a look don't meet it.
+	quietLooks = 61
+	// forgetAfter is how long an agent must have seen no heartbeat of a host before it removes the
+	// host's directory. It does not depend on clocks.
+	forgetAfter = time.Hour
+	// forgetAtOnce is how many hosts one look forgets.
+	forgetAtOnce = 16
+)
+
+// silence is a host that has published no heartbeat since a time.
+type silence struct {
+	since time.Duration
+	seq   uint64 // of its newest heartbeat; 0 = none
+}
+
+// skips reports whether this look can leave out a host: it is silent for long, and has no new sign
+// of life. Its directory is still listed now and then, because a sign can be missing.
+func (l *looker) skips(begin, unit time.Duration, h cluster.HostID, sign discovery.Sign) bool {
+	s, known := l.silent[h]
+	return known && sign.Seq <= s.seq && begin-s.since >= 2*suspectAfter*unit &&
+		(uint64(l.looks)+uint64(h))%quietLooks != 0
+}
+
+// heard notes the newest heartbeat of a host.
+func (l *looker) heard(begin time.Duration, h cluster.HostID, seq uint64) {
+	if s, known := l.silent[h]; !known || s.seq != seq {
+		l.silent[h] = silence{begin, seq}
+	}
+}
+
+// dropRemoved forgets what this agent knows about hosts whose directories were removed. When such a
+// host comes back, the numbers of its heartbeats can be lower.
+func (l *looker) dropRemoved(a *Agent, begin time.Duration, hosts []cluster.HostID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for h, s := range l.silent {
+		if _, found := slices.BinarySearch(hosts, h); !found && begin-s.since >= 2*suspectAfter*a.opts.Unit {
+			delete(l.silent, h)
+			delete(a.placement.hosts, h)
+		}
+	}
+}
+
+// forgetHosts removes the directories of hosts that are gone. Only the living host with the lowest
+// id does that. A host is gone when it
+//
+//   - has left in order, never had an agent, or is silent for goneAfter, until which ReadHealth
+//     reports it;
+//   - is not the last owner of a service, unless it has released the service: otherwise a later
+//     boot can prove that the owner has ended;
+//   - is not in the configuration of the cluster.
+//
+// A host that was only frozen or disconnected makes its directory again.
+func (l *looker) forgetHosts(a *Agent, begin time.Duration, services []serviceState) {
+	if l.looks%quietLooks != 0 {
+		return
+	}
+	owners := map[cluster.HostID]bool{a.opts.Host: true}
+	for _, s := range services {
+		if !s.released {
+			owners[s.host] = true
+		}
+	}
+	a.mu.Lock()
+	living := a.placement.living()
+	var gone []cluster.HostID
+	for h, s := range l.silent {
+		if begin-s.since < forgetAfter || owners[h] || slices.Contains(living, h) {
+			continue
+		}
+		if l.plan != nil {
+			if _, planned := l.plan.Host(h); planned {
+				continue
+			}
+		}
+		if last := a.placement.hosts[h]; last == nil || last.beat.Leaving || time.Since(last.beat.Wall) >= goneAfter {
+			gone = append(gone, h)
+		}
+	}
+	a.mu.Unlock()
+	if len(living) == 0 || living[0] != a.opts.Host {
+		return
+	}
+	for _, h := range gone[:min(len(gone), forgetAtOnce)] {
+		if err := discovery.ForgetHost(l.fs, h); err != nil {
+			a.log.Warn("cannot remove the directory of a host that is gone", logkey.Host, h.String(), logkey.Error, err)
+			return
+		}
+		a.log.Info("host forgotten: it is gone, and its directory was removed", logkey.Host, h.String())
+	}
+}

@@ -1,0 +1,102 @@
+package agent
+
+import (
+	"reflect"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/discovery"
+	"ostor/discovery/configuration"
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+)
+
+// TestForgetHosts has hosts that are gone in several ways. The agent removes the directories that
+// nobody needs, and hears their hosts again when they come back.
+func TestForgetHosts(t *testing.T) {
+	t.Parallel()
+	const (
+		self = cluster.HostID(iota + 1)
+		left
+		noAgent
+		crashedLongAgo
+		crashed
+		owner   // of a service that nobody has taken since
+		planned // in the configuration
+		first   // of the pods that were deleted
+		pods    = 200
+	)
+	synctest.Test(t, func(t *testing.T) {
+		fsys, c := fsbackend.Count(memfs.New())
+		v, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: 1, Objects: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		hosts := map[cluster.HostID]*other{}
+		for h := self; h < first+pods; h++ {
+			if err := fsys.MkdirAll(discovery.HostsDir + "/" + h.String()); err != nil {
+				t.Fatal(err)
+			}
+			b := discovery.Heartbeat{Host: h, Boot: 1, Seq: 5000, Wall: time.Now().UTC(), Leaving: h != crashed}
+			if h == crashedLongAgo {
+				b.Leaving, b.Wall = false, b.Wall.Add(-goneAfter)
+			}
+			if hosts[h] = (&other{t, fsys, b}); h != self && h != noAgent {
+				hosts[h].publish()
+			}
+		}
+		for _, id := range append(v.Names, v.Objects()...) {
+			hosts[owner].claim(id)
+		}
+		a, err := New(Options{FS: fsys, Host: self, Boot: 1, Unit: unit, Runner: &simHost{}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := newLooker(fsys)
+		l.plan = &configuration.State{Hosts: []configuration.Host{{ID: planned}}}
+		var seq uint64
+		look := func(n int, every time.Duration) {
+			t.Helper()
+			for range n {
+				if err := a.publish(&seq, false); err != nil {
+					t.Fatal(err)
+				}
+				a.placement.updateHosts(a.now())
+				if _, err := l.look(a, a.now()); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(every)
+			}
+		}
+		look(2, 2*suspectAfter*unit)
+		before := c.Lists.Load()
+		look(quietLooks, unit/2)
+		if n := (c.Lists.Load() - before) / quietLooks; n > 20 {
+			t.Errorf("a look lists %d directories while %d hosts are gone", n, pods)
+		}
+		if all, err := discovery.Hosts(fsys); err != nil || len(all) != pods+int(first)-1 {
+			t.Errorf("%d hosts are left at once, %v", len(all), err)
+		}
+		look((pods/forgetAtOnce+3)*quietLooks, time.Minute)
+		all, err := discovery.Hosts(fsys)
+		if want := []cluster.HostID{self, crashed, owner, planned}; err != nil || !reflect.DeepEqual(all, want) {
+			t.Errorf("the hosts %v are left, %v; want %v", all, err, want)
+		}
+		if signs, err := discovery.Alive(fsys); err != nil || len(signs) != len(all) {
+			t.Errorf("%d signs of life are left, %v", len(signs), err)
+		}
+
+		// One host was only frozen. Another one is new, and its numbers begin again.
+		for h, last := range map[cluster.HostID]uint64{crashedLongAgo: 6000, left: 0} {
+			hosts[h].beat.Seq, hosts[h].beat.Leaving = last, false
+			hosts[h].publish()
+			look(1, 0)
+			a.placement.updateHosts(a.now())
+			if s := a.placement.hosts[h]; s == nil || !s.live || s.beat.Seq != last+1 {
+				t.Errorf("host %s is back, and nobody hears it: %+v", h, s)
+			}
+		}
+	})
+}

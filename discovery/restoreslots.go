@@ -1,0 +1,71 @@
+package discovery
+
+import (
+	"slices"
+
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// SameSlots reports whether two descriptors of a volume give the names to the same name servers.
+func (v *Volume) SameSlots(other *Volume) bool {
+	if v.BucketSlots != other.BucketSlots {
+		return false
+	}
+	now, then := v.keySlots(), other.keySlots()
+	for slot := range now {
+		if v.Names[now[slot]] != other.Names[then[slot]] {
+			return false
+		}
+	}
+	return true
+}
+
+// CanRestoreSlots returns fault.Precondition when a name server that had names at the time of the
+// descriptor old was removed from the volume since.
+func (v *Volume) CanRestoreSlots(old *Volume) error {
+	for _, server := range slices.Compact(slices.Sorted(slices.Values(old.keySlots()))) {
+		id := old.Names[server]
+		if _, found := slices.BinarySearch(v.Names, id); !found {
+			return fault.New(fault.Precondition, "name server %s had names then, but was removed from the volume since",
+				id)
+		}
+	}
+	return nil
+}
+
+// RestoreSlots gives one name server the slots that it had when the descriptor old was the newest
+// one. The name server must be stopped, and have its names of that time. When this was done for all
+// name servers of old, the volume has the slot table of that time.
+func RestoreSlots(fsys fsbackend.FS, old *Volume, id cluster.ServiceID) error {
+	v, err := LoadVolume(fsys, old.ID)
+	if err != nil {
+		return err
+	}
+	if _, changed := v.withSlotsOf(old, id); !changed {
+		return nil
+	}
+	_, err = ChangeVolume(fsys, old.ID, func(v *Volume) error {
+		if err := v.CanRestoreSlots(old); err != nil {
+			return err
+		}
+		v.KeySlots, _ = v.withSlotsOf(old, id)
+		v.BucketSlots = old.BucketSlots
+		return nil
+	})
+	return err
+}
+
+// withSlotsOf returns the slot table for keys in which a name server has the slots that it had in
+// old. changed reports whether the volume is different now.
+func (v *Volume) withSlotsOf(old *Volume, id cluster.ServiceID) (table []uint16, changed bool) {
+	table, changed = slices.Clone(v.keySlots()), v.BucketSlots != old.BucketSlots
+	at, _ := slices.BinarySearch(v.Names, id)
+	for slot, server := range old.keySlots() {
+		if old.Names[server] == id && table[slot] != uint16(at) {
+			table[slot], changed = uint16(at), true
+		}
+	}
+	return table, changed
+}

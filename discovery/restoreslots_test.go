@@ -1,0 +1,50 @@
+package discovery
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/fault"
+)
+
+// TestRestoreSlots returns slots to one name server after the other. It also looks whether a time
+// is possible from which a name server is missing.
+func TestRestoreSlots(t *testing.T) {
+	t.Parallel()
+	fsys := memfs.New()
+	old := mustCreate(t, fsys, 3, 1)
+	moved, err := ChangeVolume(fsys, old.ID, func(v *Volume) error {
+		v.KeySlots = slices.Repeat([]uint16{1}, Slots)
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, id := range old.Names {
+		if err := RestoreSlots(fsys, &old, id); err != nil {
+			t.Fatal(err)
+		}
+		v, err := LoadVolume(fsys, old.ID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for slot, server := range v.KeySlots {
+			want := moved.KeySlots[slot]
+			if old.KeySlots[slot] <= uint16(i) {
+				want = old.KeySlots[slot]
+			}
+			if server != want {
+				t.Fatalf("%d name servers are restored, and %d has slot %d, want %d", i+1, server, slot, want)
+			}
+		}
+	}
+	left := Volume{Names: old.Names[:2]}
+	if err := left.CanRestoreSlots(&old); !errors.Is(err, fault.Precondition) {
+		t.Errorf("a name server with names was removed: %v", err)
+	}
+	if err := left.CanRestoreSlots(&moved); err != nil {
+		t.Errorf("a name server without names was removed: %v", err)
+	}
+}

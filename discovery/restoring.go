@@ -1,0 +1,93 @@
+package discovery
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// restoringPrefix begins the name of an empty file in the directory of a volume. The file exists
+// while the name servers of the volume return to an earlier time. The rest of the name is that
+// time. No service of the volume starts meanwhile: some name servers have names of then, others of
+// now.
+const restoringPrefix = "restoring."
+
+const restoringLayout = "2006-01-02T15-04-05Z" // some file systems allow no colons
+
+// BeginRestore durably records that all name servers of a volume return to a time. Call it before
+// the first of them changes, and EndRestore when all have their names of then. It replaces the
+// records of restores that were not finished, because the new one restores everything again.
+func BeginRestore(fsys fsbackend.FS, volume cluster.ServiceID, to time.Time) error {
+	name := restoringPrefix + to.UTC().Format(restoringLayout)
+	err := createFile(fsys, VolumeDir(volume)+"/"+name, nil)
+	if errors.Is(err, fs.ErrExist) {
+		err = fsys.SyncDir(VolumeDir(volume)) // its maker may have been interrupted before
+	}
+	if err != nil {
+		return fmt.Errorf("discovery: record the restore of volume %s: %w", volume, withKind(err))
+	}
+	return removeRestoring(fsys, volume, name)
+}
+
+// EndRestore lets the services of a volume start again.
+func EndRestore(fsys fsbackend.FS, volume cluster.ServiceID) error {
+	return removeRestoring(fsys, volume, "")
+}
+
+func removeRestoring(fsys fsbackend.FS, volume cluster.ServiceID, except string) error {
+	all, err := restoring(fsys, volume)
+	for _, name := range all {
+		if err == nil && name != except {
+			err = removeIfExists(fsys, VolumeDir(volume)+"/"+name)
+		}
+	}
+	if err == nil {
+		err = fsys.SyncDir(VolumeDir(volume))
+	}
+	if err != nil {
+		return fmt.Errorf("discovery: end the restore of volume %s: %w", volume, err)
+	}
+	return nil
+}
+
+// restoring returns the names of the files that BeginRestore has made.
+func restoring(fsys fsbackend.FS, volume cluster.ServiceID) ([]string, error) {
+	names, err := fsys.List(VolumeDir(volume)) // other hosts may see a new name late in Stat
+	if err != nil {
+		return nil, fmt.Errorf("discovery: volume %s: %w", volume, withKind(err))
+	}
+	return slices.DeleteFunc(names, func(n string) bool { return !strings.HasPrefix(n, restoringPrefix) }), nil
+}
+
+// CheckRestoredOf is CheckRestored for the volume of a service, whose files may be damaged.
+func CheckRestoredOf(fsys fsbackend.FS, service cluster.ServiceID) error {
+	past, err := CheckFiles(fsys, service)
+	if past.Volume == 0 {
+		return err
+	}
+	return CheckRestored(fsys, past.Volume)
+}
+
+// CheckRestored returns fault.Precondition while a restore of all name servers of a volume is not
+// finished. The error says how to finish it.
+func CheckRestored(fsys fsbackend.FS, volume cluster.ServiceID) error {
+	names, err := restoring(fsys, volume)
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	at := ""
+	if to, err := time.Parse(restoringLayout, strings.TrimPrefix(names[0], restoringPrefix)); err == nil {
+		at = " --at " + to.Format(time.RFC3339)
+	}
+	return fault.New(fault.Precondition, "a restore of volume %s is not finished: some name servers have names of "+
+		"an earlier time, others of now. If it does not run any more, run it again, with the same --backup-dir: "+
+		"ostor-ctl restore DIR --all%s. If the backups are lost: ostor-ctl accept-loss DIR --unfinished-restore",
+		volume, at)
+}

@@ -1,0 +1,146 @@
+package btree
+
+import (
+	"bytes"
+	"context"
+)
+
+// Diff gets what Snapshot.Diff finds, in key order. Slices are valid during the call.
+type Diff struct {
+	// Put gets an entry of a page that was written since.
+	Put func(key, value []byte) error
+	// Keep gets the first and the last key of a part of the tree that has not changed since. The
+	// older tree has these two keys, and exactly the same entries between them.
+	Keep func(first, last []byte) error
+}
+
+// Diff compares the keys in [from, to) with the tree as it was after transaction since, which must
+// be an earlier state of this tree. Keys of the older tree that are in no call of Put or Keep do
+// not exist any more. With since = 0 every entry is put.
+//
+// A page says which transaction wrote it, and everything below it is at least as old. So Diff reads
+// the branches that have changed, and their children. It does not read below the others, except for
+// their first and last keys.
+func (s *Snapshot) Diff(ctx context.Context, since TxID, from, to []byte, d Diff) error {
+	if s.root.Page == 0 {
+		return nil
+	}
+	w := &differ{ctx: ctx, g: s.g, since: since, from: from, to: to, d: d}
+	p, err := w.page(s.root.page(), s.root.Height-1)
+	if err != nil {
+		return err
+	}
+	return w.walk(p, nil, nil)
+}
+
+type differ struct {
+	ctx      context.Context
+	g        *pager
+	since    TxID
+	from, to []byte
+	d        Diff
+}
+
+func (w *differ) page(r ref, level int) (*page, error) {
+	return w.g.get(r, kindAt(level), uint8(level), false)
+}
+
+// walk compares a page. Its keys are in [low, high); a nil high is no limit.
+func (w *differ) walk(p *page, low, high []byte) error {
+	if err := w.ctx.Err(); err != nil {
+		return err
+	}
+	old := p.tx() <= w.since
+	items := p.items(nil, low)
+	switch {
+	case p.level == 0:
+		return w.leaf(items, old)
+	case old && bytes.Compare(low, w.from) >= 0 && high != nil && bytes.Compare(high, w.to) <= 0:
+		return w.keepAll(p)
+	}
+	return w.children(p, items, high)
+}
+
+// leaf compares the entries of a leaf that are in [from, to).
+func (w *differ) leaf(items []item, old bool) error {
+	for len(items) > 0 && bytes.Compare(items[0].key, w.from) < 0 {
+		items = items[1:]
+	}
+	for len(items) > 0 && bytes.Compare(items[len(items)-1].key, w.to) >= 0 {
+		items = items[:len(items)-1]
+	}
+	if len(items) == 0 {
+		return nil
+	}
+	if old {
+		return w.d.Keep(items[0].key, items[len(items)-1].key)
+	}
+	for _, it := range items {
+		value := it.val
+		if it.big.size > 0 {
+			var err error
+			if value, err = w.g.overflow(it.big); err != nil {
+				return err
+			}
+		}
+		if err := w.d.Put(it.key, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepAll keeps everything below an unchanged branch.
+func (w *differ) keepAll(p *page) error {
+	first, err := w.edge(p, func(*page) int { return 0 })
+	if err != nil {
+		return err
+	}
+	last, err := w.edge(p, func(p *page) int { return p.n - 1 })
+	if err != nil {
+		return err
+	}
+	return w.d.Keep(first, last)
+}
+
+// edge returns the key that one finds below p by taking the same side of each page.
+func (w *differ) edge(p *page, side func(*page) int) (key []byte, err error) {
+	for p.level > 0 {
+		if p, err = w.page(p.child(side(p)), int(p.level)-1); err != nil {
+			return nil, err
+		}
+	}
+	return p.items(nil, nil)[side(p)].key, nil
+}
+
+// children walks the children of a branch that have keys in [from, to). It reads several at the
+// same time, because each one can be a round trip.
+func (w *differ) children(p *page, items []item, high []byte) error {
+	end := func(i int) []byte {
+		if i+1 < len(items) {
+			return items[i+1].key
+		}
+		return high
+	}
+	first, last := 0, len(items)
+	for first < last && end(first) != nil && bytes.Compare(end(first), w.from) <= 0 {
+		first++
+	}
+	for last > first && bytes.Compare(items[last-1].key, w.to) >= 0 {
+		last--
+	}
+	for ; first < last; first += readsAtOnce {
+		pages, errs := [readsAtOnce]*page{}, [readsAtOnce]error{}
+		n := min(readsAtOnce, last-first)
+		parallel(n, func(i int) { pages[i], errs[i] = w.page(items[first+i].child, int(p.level)-1) })
+		for i := range n {
+			if errs[i] != nil {
+				return errs[i]
+			}
+			if err := w.walk(pages[i], items[first+i].key, end(first+i)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,21 @@
+package store
+
+import (
+	"context"
+
+	"ostor/fsbackend/btree"
+)
+
+// Diff gets what a checkpoint has, compared with an earlier one: see btree.Diff.
+type Diff = btree.Diff
+
+// Checkpointed returns the number of the newest checkpoint that the snapshot is based on. Later
+// checkpoints have higher numbers, also those of later owners, except after Adopt.
+func (sn *Snapshot) Checkpointed() uint64 { return uint64(sn.tree.snap.Root().TxID) }
+
+// Diff compares the state of that checkpoint with the one of checkpoint since, which must be an
+// earlier state of this store. With since = 0 every entry is new. Changes that the checkpoint does
+// not have yet are left out. The cost depends on what has changed: see btree.Snapshot.Diff.
+func (sn *Snapshot) Diff(ctx context.Context, since uint64, from, to []byte, d Diff) error {
+	return sn.tree.snap.Diff(ctx, btree.TxID(since), from, to, d)
+}

@@ -1,0 +1,57 @@
+package store
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/internal/trace/tracetest"
+)
+
+// TestTracedSteps checks what the trace of a request shows of the store: the pages that it reads
+// from files, and the group commit with its write.
+func TestTracedSteps(t *testing.T) {
+	t.Parallel()
+	fsys := newFS(t)
+	mustClose(t, storeWithKeys(t, fsys, 4000))
+	s := mustOpen(t, smallOptions(fsys, &owner{generation: 2, prior: 1}))
+	defer mustClose(t, s)
+	collector := tracetest.New(t)
+	tracer := collector.Tracer("test")
+	defer tracer.Close()
+	ctx, request := tracer.Request(t.Context(), nil)
+	for range 2 { // the second time, the pages are in memory
+		if err := s.ViewFor(ctx, func(sn *Snapshot) error {
+			_, _, err := sn.Get([]byte("k0001"))
+			return err
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := s.Update(ctx, func(tx *Tx) error {
+		_, _, err := tx.Get([]byte("k3999"))
+		tx.Put([]byte("k3999"), []byte("new"))
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	request.End(nil)
+	tracer.Close()
+	names := map[string]string{} // by id
+	for _, s := range collector.Spans() {
+		names[string(s.SpanId)] = s.Name
+	}
+	var got []string
+	for _, s := range collector.Spans() {
+		got = append(got, names[string(s.ParentSpanId)]+" > "+s.Name)
+	}
+	slices.Sort(got)
+	const want = ` > request
+group commit > write and fdatasync
+request > group commit
+request > read tree pages
+request > read tree pages`
+	if strings.Join(got, "\n") != want {
+		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), want)
+	}
+}

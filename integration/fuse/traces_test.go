@@ -1,0 +1,147 @@
+//go:build linux
+
+package fuse
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go/middleware"
+
+	"ostor/internal/trace/tracetest"
+)
+
+// Steps of requests in several processes. Each line has the way from the request to a step.
+const (
+	putSteps = `
+s3gw PutObject > s3gw CREATE_OBJECT > os CREATE_OBJECT > os write pool files
+s3gw PutObject > s3gw CREATE_OBJECT > os CREATE_OBJECT > os sync pool files
+s3gw PutObject > s3gw CREATE_OBJECT > os CREATE_OBJECT > os group commit > os write and fdatasync
+s3gw PutObject > s3gw CREATE > ns CREATE > ns group commit > ns write and fdatasync`
+	getSmallSteps = `
+s3gw GetObject > s3gw READ_ENTRY > ns READ_ENTRY
+s3gw GetObject > s3gw READ > os READ > os read pool files`
+	// The gateway asks where the bytes are, and reads them itself.
+	getLargeSteps = `
+s3gw GetObject > s3gw LOCATE > os LOCATE
+s3gw GetObject > s3gw read pool files`
+)
+
+// TestTraces uploads and downloads objects through real processes, which an agent runs. The id of
+// each answer must lead to a trace with the steps from the gateway to the files. The agent hands
+// its setting on.
+func TestTraces(t *testing.T) {
+	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "50") // milliseconds
+	collector := tracetest.New(t)
+	a := &agents{site: bare(t), procs: make([]*process, 1), ids: make([]string, 1), gateways: make([]string, 1)}
+	if err := os.MkdirAll(a.on(0)[0], 0o700); err != nil {
+		t.Fatal(err)
+	}
+	var made struct{ Volume string }
+	out := a.run("ostor", append([]string{"init"}, a.on(0, "--json")...)...)
+	if err := json.Unmarshal([]byte(out), &made); err != nil {
+		t.Fatal(err)
+	}
+	accessLog := filepath.Join(a.root, "access.log")
+	start := func() {
+		a.up(0, "--traces", collector.URL, "--access-log", accessLog)
+		a.settle("begin", func(rows []statusRow) bool { return len(rows) == 3 })
+	}
+	start()
+	a.user(made.Volume, 0)
+	c := a.client(a.gateways[0])
+	if _, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}); err != nil {
+		t.Fatal(err)
+	}
+	want := map[string]string{} // steps by id of the request
+	note := func(m middleware.Metadata, steps string) {
+		id, _ := awsmiddleware.GetRequestIDMetadata(m)
+		want[id] = steps
+	}
+	small, large := "customer-4096", "customer-300000"
+	for key, steps := range map[string]string{small: "", large: putSteps} {
+		var size int
+		_, _ = fmt.Sscanf(key, "customer-%d", &size)
+		put, err := c.PutObject(t.Context(),
+			&awss3.PutObjectInput{Bucket: &bucket, Key: &key, Body: bytes.NewReader(make([]byte, size))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		note(put.ResultMetadata, steps)
+	}
+	a.stop(a.procs[0]) // the next processes have nothing in memory
+	start()
+	c = a.client(a.gateways[0])
+	for key, steps := range map[string]string{small: getSmallSteps, large: getLargeSteps} {
+		got, err := c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.Copy(io.Discard, got.Body); err != nil {
+			t.Fatal(err)
+		}
+		_ = got.Body.Close()
+		note(got.ResultMetadata, steps)
+	}
+
+	missing := ""
+	defer func() {
+		if t.Failed() {
+			t.Log("missing: " + missing)
+		}
+	}()
+	all := collector.Wait("all steps", func(all []tracetest.Span) bool {
+		missing = ""
+		for id, steps := range want {
+			have := waysTo(all, id)
+			for step := range strings.Lines(strings.TrimSpace(steps)) {
+				if step = strings.TrimSpace(step); !slices.Contains(have, step) {
+					missing += id + ": " + step + "\n"
+				}
+			}
+		}
+		return missing == ""
+	})
+	log, err := os.ReadFile(accessLog)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range all {
+		if text := s.String(); strings.Contains(text, "customer") || strings.Contains(text, a.access) {
+			t.Errorf("a span names a key: %s", text)
+		}
+		if id := s.Text("aws.request_id"); want[id] != "" && !strings.Contains(string(log), "trace_id="+s.Trace()) {
+			t.Errorf("the access log does not have the trace of request %s", id)
+		}
+	}
+}
+
+// waysTo returns the ways to all steps of a request. id is that in the answer of S3.
+func waysTo(all []tracetest.Span, id string) (ways []string) {
+	var walk func(s tracetest.Span, way string)
+	walk = func(s tracetest.Span, way string) {
+		way += strings.TrimPrefix(s.Service, "ostor-") + " " + s.Name
+		ways = append(ways, way)
+		for _, child := range all {
+			if bytes.Equal(child.ParentSpanId, s.SpanId) && bytes.Equal(child.TraceId, s.TraceId) {
+				walk(child, way+" > ")
+			}
+		}
+	}
+	for _, s := range all {
+		if s.Text("aws.request_id") == id && hex.EncodeToString(s.ParentSpanId) == "" {
+			walk(s, "")
+		}
+	}
+	return ways
+}

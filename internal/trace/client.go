@@ -1,0 +1,219 @@
+package trace
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
+	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
+
+	"ostor/internal/fault"
+	"ostor/internal/logkey"
+)
+
+// defaultCollector is where OpenTelemetry expects a collector if it is only switched on.
+const defaultCollector = "http://localhost:4318"
+
+// endpoint returns the URL to which spans are sent, "" for none.
+func endpoint(setting string, env func(string) string) string {
+	exporter := env("OTEL_TRACES_EXPORTER")
+	if strings.EqualFold(env("OTEL_SDK_DISABLED"), "true") || exporter == "none" {
+		return ""
+	}
+	base := cmp.Or(setting, env("OTEL_EXPORTER_OTLP_ENDPOINT"))
+	if full := env("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"); full != "" && setting == "" {
+		return full
+	}
+	if base == "" && exporter == "otlp" {
+		base = defaultCollector
+	}
+	if base == "" {
+		return ""
+	}
+	return strings.TrimSuffix(base, "/") + "/v1/traces"
+}
+
+// CheckCollector returns an error if text is neither empty nor the URL of a collector.
+func CheckCollector(text string) error {
+	if text == "" {
+		return nil
+	}
+	u, err := url.Parse(text)
+	switch {
+	case err == nil && u.User != nil: // the agent passes the URL to its services as an argument
+		return fault.New(fault.Invalid, "the URL of the collector must have no password, because logs and lists of "+
+			"processes show it: use OTEL_EXPORTER_OTLP_HEADERS=Authorization=Basic%%20... instead")
+	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
+		return fault.New(fault.Invalid, "the collector is %q: want a URL such as %s", text, defaultCollector)
+	}
+	return nil
+}
+
+// client sends spans with OTLP/HTTP. The client of OpenTelemetry would add 7 MB of gRPC to our
+// programs, which it never calls.
+type client struct {
+	url     string
+	header  http.Header
+	gzip    bool
+	timeout time.Duration
+	http    *http.Client
+	log     *slog.Logger
+
+	ctx    context.Context // ends when nothing may be sent any more
+	cancel context.CancelFunc
+	lost   atomic.Int64 // spans since the collector has failed; 0 = it works
+}
+
+var _ otlptrace.Client = (*client)(nil)
+
+// newClient reads the variables of OTLP.
+func newClient(to string, env func(string) string, log *slog.Logger) (*client, error) {
+	setting := func(name string) string {
+		return cmp.Or(env("OTEL_EXPORTER_OTLP_TRACES_"+name), env("OTEL_EXPORTER_OTLP_"+name))
+	}
+	if err := CheckCollector(to); err != nil {
+		return nil, err
+	}
+	if p := setting("PROTOCOL"); p != "" && p != "http/protobuf" {
+		return nil, fault.New(fault.Invalid, "OTEL_EXPORTER_OTLP_PROTOCOL is %s: ostor has only http/protobuf, which "+
+			"collectors expect at port 4318", p)
+	}
+	c := &client{url: to, header: http.Header{"Content-Type": {"application/x-protobuf"}}, timeout: 10 * time.Second,
+		gzip: setting("COMPRESSION") == "gzip", log: log}
+	for pair := range strings.SplitSeq(setting("HEADERS"), ",") {
+		name, value, _ := strings.Cut(pair, "=")
+		value, err := url.PathUnescape(strings.TrimSpace(value))
+		if err != nil {
+			return nil, fault.New(fault.Invalid, "OTEL_EXPORTER_OTLP_HEADERS: want NAME=VALUE,...")
+		}
+		if name = strings.TrimSpace(name); name != "" {
+			c.header.Set(name, value)
+		}
+	}
+	if text := setting("TIMEOUT"); text != "" {
+		ms, err := strconv.ParseUint(text, 10, 31)
+		if err != nil || ms == 0 {
+			return nil, fault.New(fault.Invalid, "OTEL_EXPORTER_OTLP_TIMEOUT is %q: want milliseconds", text)
+		}
+		c.timeout = time.Duration(ms) * time.Millisecond
+	}
+	security, err := collectorTLS(setting)
+	if err != nil {
+		return nil, err
+	}
+	c.http = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: security,
+		MaxConnsPerHost: 1, IdleConnTimeout: time.Minute}}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c, nil
+}
+
+// collectorTLS reads the certificates for an https collector.
+func collectorTLS(setting func(string) string) (*tls.Config, error) {
+	c := &tls.Config{}
+	if file := setting("CERTIFICATE"); file != "" {
+		pem, err := os.ReadFile(file)
+		if err != nil {
+			return nil, fault.Wrap(fault.Invalid, err, "OTEL_EXPORTER_OTLP_CERTIFICATE")
+		}
+		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, fault.New(fault.Invalid, "OTEL_EXPORTER_OTLP_CERTIFICATE: %s has no certificate", file)
+		}
+	}
+	if file := setting("CLIENT_CERTIFICATE"); file != "" {
+		own, err := tls.LoadX509KeyPair(file, setting("CLIENT_KEY"))
+		if err != nil {
+			return nil, fault.Wrap(fault.Invalid, err, "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and _KEY")
+		}
+		c.Certificates = []tls.Certificate{own}
+	}
+	return c, nil
+}
+
+// Start implements otlptrace.Client.
+func (c *client) Start(context.Context) error { return nil }
+
+// Stop implements otlptrace.Client.
+func (c *client) Stop(context.Context) error {
+	c.http.CloseIdleConnections()
+	return nil
+}
+
+// UploadTraces implements otlptrace.Client. It logs only the first error in a row, and returns
+// none, because the SDK would log each. What cannot be sent is lost.
+func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpans) error {
+	err := c.send(ctx, spans)
+	if err == nil {
+		if n := c.lost.Swap(0); n > 0 {
+			c.log.Info("traces are sent again", "lost_spans", n)
+		}
+		return nil
+	}
+	n := int64(0)
+	for _, r := range spans {
+		for _, s := range r.ScopeSpans {
+			n += int64(len(s.Spans))
+		}
+	}
+	if c.lost.Add(n) == n {
+		c.log.Warn("cannot send traces to the collector; they are lost until it answers", logkey.Error, err)
+	}
+	return nil
+}
+
+func (c *client) send(ctx context.Context, spans []*tracepb.ResourceSpans) error {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	// TracesData has the bytes of an ExportTraceServiceRequest, whose package imports gRPC.
+	body, err := proto.Marshal(&tracepb.TracesData{ResourceSpans: spans})
+	if err != nil {
+		return err
+	}
+	header := c.header
+	if c.gzip {
+		var b bytes.Buffer
+		z := gzip.NewWriter(&b)
+		if _, err = z.Write(body); err == nil {
+			err = z.Close()
+		}
+		if err != nil {
+			return err
+		}
+		body, header = b.Bytes(), header.Clone()
+		header.Set("Content-Encoding", "gzip")
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	r.Header = header
+	answer, err := c.http.Do(r)
+	if err != nil {
+		return err
+	}
+	_, err = io.CopyN(io.Discard, answer.Body, 64<<10) // so that the connection can be used again
+	_ = answer.Body.Close()
+	if answer.StatusCode/100 != 2 {
+		return fmt.Errorf("%s answers %s", c.url, answer.Status)
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}

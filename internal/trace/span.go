@@ -1,0 +1,258 @@
+package trace
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	otel "go.opentelemetry.io/otel/trace"
+
+	"ostor/internal/fault"
+)
+
+// Span is one step of a traced request. All its methods work on nil, which stands for a request
+// that is not traced. It is safe for concurrent use.
+type Span struct {
+	t      *Tracer
+	own    context.Context // has nothing but this span, for the SDK
+	span   otel.Span
+	left   *atomic.Int32 // how many more steps the request may have in this process
+	served bool          // it stands for a whole call at a server
+}
+
+// maxSteps is how many steps of a request each process records. A deletion of 1000 objects would
+// have thousands.
+const maxSteps = 100
+
+// running is the number of tracers in this process. While it is zero, no context has a span.
+var running atomic.Int32
+
+type spanKey struct{}
+
+// spanContext is cheaper than context.WithValue.
+type spanContext struct {
+	context.Context
+	span *Span
+}
+
+func (c spanContext) Value(key any) any {
+	if _, ok := key.(spanKey); ok {
+		return c.span
+	}
+	return c.Context.Value(key)
+}
+
+// Of returns the span in ctx, or nil.
+func Of(ctx context.Context) *Span {
+	if running.Load() == 0 {
+		return nil
+	}
+	s, _ := ctx.Value(spanKey{}).(*Span)
+	return s
+}
+
+// Start begins a step below the span in ctx. The caller must end it. Without a span in ctx, it
+// returns ctx and nil.
+func Start(ctx context.Context, name string) (context.Context, *Span) {
+	return Of(ctx).start(ctx, name, otel.SpanKindInternal)
+}
+
+// StartCall begins a call to another process.
+func StartCall(ctx context.Context, name string) (context.Context, *Span) {
+	return Of(ctx).start(ctx, name, otel.SpanKindClient)
+}
+
+// StartLocal begins a call to a server. It returns nil if Tracer.Serve has already done so, because
+// the caller is in another process.
+func StartLocal(ctx context.Context, name string) (context.Context, *Span) {
+	s := Of(ctx)
+	if s != nil && s.served {
+		return ctx, nil
+	}
+	return s.start(ctx, name, otel.SpanKindInternal)
+}
+
+func (s *Span) start(ctx context.Context, name string, kind otel.SpanKind) (context.Context, *Span) {
+	if s == nil {
+		return ctx, nil
+	}
+	child := s.child(name, otel.WithSpanKind(kind))
+	return spanContext{ctx, child}, child // without a child, nothing below it is recorded either
+}
+
+// child returns a new step, or nil if there are too many.
+func (s *Span) child(name string, o ...otel.SpanStartOption) *Span {
+	if s.left.Add(-1) < 0 {
+		return nil
+	}
+	return s.t.span(s.own, s.left, name, o...)
+}
+
+// Dropped returns how many steps of the request were not recorded here.
+func (s *Span) Dropped() int64 {
+	if s == nil {
+		return 0
+	}
+	return int64(max(0, -s.left.Load()))
+}
+
+// Now returns the time, and the zero time if s is nil. It is for Past.
+func (s *Span) Now() time.Time {
+	if s == nil {
+		return time.Time{}
+	}
+	return time.Now()
+}
+
+// Past adds a step below s that has ended already. It returns the step, so that attributes can be
+// added before Ended.
+func (s *Span) Past(name string, begin time.Time) *Span {
+	if s == nil {
+		return nil
+	}
+	return s.child(name, otel.WithTimestamp(begin))
+}
+
+// Rename changes the name.
+func (s *Span) Rename(name string) {
+	if s != nil {
+		s.span.SetName(name)
+	}
+}
+
+// Text adds an attribute.
+func (s *Span) Text(key, value string) {
+	if s != nil {
+		s.span.SetAttributes(attribute.String(key, value))
+	}
+}
+
+// Number adds an attribute.
+func (s *Span) Number(key string, value int64) {
+	if s != nil {
+		s.span.SetAttributes(attribute.Int64(key, value))
+	}
+}
+
+// Fail marks the step as failed.
+func (s *Span) Fail() {
+	if s != nil {
+		s.span.SetStatus(codes.Error, "")
+	}
+}
+
+// End ends the step. err is its result. Only the kind is recorded, because the text of an error can
+// have the names of objects. An answer such as "not found" does not mark the step as failed.
+func (s *Span) End(err error) {
+	if s == nil {
+		return
+	}
+	if err != nil {
+		kind := fault.KindOf(err)
+		s.Text("error.type", kind.Error())
+		switch kind {
+		case fault.Other, fault.Stale, fault.NoSpace, fault.Corrupt, fault.Unavailable, fault.Internal, fault.Busy:
+			s.Fail()
+		}
+	}
+	s.span.End()
+}
+
+// Ended ends a step of Past at a time.
+func (s *Span) Ended(at time.Time) {
+	if s != nil {
+		s.span.End(otel.WithTimestamp(at))
+	}
+}
+
+// ID returns the id of the trace in hexadecimal, or "".
+func (s *Span) ID() string {
+	if s == nil {
+		return ""
+	}
+	return s.span.SpanContext().TraceID().String()
+}
+
+// Parent identifies a span for another process: the id of the trace, then that of the span.
+type Parent [ParentBytes]byte
+
+// ParentBytes is the length of a Parent.
+const ParentBytes = 24
+
+// Parent returns the identity of s.
+func (s *Span) Parent() (p Parent) {
+	if s != nil {
+		c := s.span.SpanContext()
+		trace, span := c.TraceID(), c.SpanID()
+		copy(p[copy(p[:], trace[:]):], span[:])
+	}
+	return p
+}
+
+// IO sums up the reads or writes of a step, so that a request has few spans, however many blocks it
+// reads. It is safe for concurrent use. All its methods work on nil.
+type IO struct {
+	span *Span
+	name string
+
+	mu          sync.Mutex
+	first, last time.Time
+	busy        time.Duration
+	count       int64
+	bytes       int64
+}
+
+// IO begins a sum. It returns nil if s is nil.
+func (s *Span) IO(name string) *IO {
+	if s == nil {
+		return nil
+	}
+	return &IO{span: s, name: name}
+}
+
+// Now returns the time, and the zero time if io is nil.
+func (io *IO) Now() time.Time {
+	if io == nil {
+		return time.Time{}
+	}
+	return time.Now()
+}
+
+// Add counts a read or write of n bytes that began at a time and has just ended.
+func (io *IO) Add(begin time.Time, n int) {
+	if io == nil {
+		return
+	}
+	now := time.Now()
+	io.mu.Lock()
+	defer io.mu.Unlock()
+	if io.count == 0 || begin.Before(io.first) {
+		io.first = begin
+	}
+	io.last = now
+	io.busy += now.Sub(begin)
+	io.count++
+	io.bytes += int64(n)
+}
+
+// End adds a step to the span if there was any read or write. It lasts from the first to the last
+// one. Its attributes say how many there were, and how long they took together.
+func (io *IO) End() {
+	if io == nil {
+		return
+	}
+	io.mu.Lock()
+	defer io.mu.Unlock()
+	if io.count == 0 {
+		return
+	}
+	if s := io.span.Past(io.name, io.first); s != nil {
+		s.span.SetAttributes(attribute.Int64("ostor.io.count", io.count), attribute.Int64("ostor.io.bytes", io.bytes),
+			attribute.Float64("ostor.io.busy_ms", float64(io.busy)/float64(time.Millisecond)))
+		s.Ended(io.last)
+	}
+	io.count = 0
+}

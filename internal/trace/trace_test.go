@@ -1,0 +1,205 @@
+package trace_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/internal/fault"
+	"ostor/internal/trace"
+	"ostor/internal/trace/tracetest"
+)
+
+// steps does what servers do for each request.
+func steps(ctx context.Context, t *trace.Tracer, header http.Header) {
+	ctx, request := t.Request(ctx, header)
+	ctx, call := trace.StartCall(ctx, "call")
+	reads := trace.Of(ctx).IO("read")
+	reads.Add(reads.Now(), 4096)
+	reads.End()
+	_, local := trace.StartLocal(ctx, "local")
+	local.Text("key", "value")
+	local.Past("wait", local.Now()).End(nil)
+	local.End(fault.NotFound)
+	_, served := t.Serve(ctx, call.Parent(), "served")
+	served.End(nil)
+	call.End(nil)
+	request.End(nil)
+}
+
+// TestOffCostsNothing checks that requests need no memory when traces are off.
+func TestOffCostsNothing(t *testing.T) {
+	for _, name := range []string{"OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT",
+		"OTEL_TRACES_EXPORTER"} {
+		t.Setenv(name, "")
+	}
+	off := trace.New(trace.Options{Logger: slog.New(slog.DiscardHandler)})
+	if off != nil {
+		t.Fatal("there is a tracer without any setting")
+	}
+	ctx, header := t.Context(), http.Header{"Traceparent": {client(1)}}
+	if n := testing.AllocsPerRun(1000, func() { steps(ctx, off, header) }); n != 0 {
+		t.Errorf("%v allocations for each request", n)
+	}
+	off.Close()
+}
+
+// client returns the traceparent of a client that records its traces.
+func client(n int) string { return fmt.Sprintf("00-%032x-%016x-01", n, n) }
+
+// TestSampling checks which requests are traced, and which of them continue the trace of the
+// client. Strangers can send any traceparent. They must not make us trace much more.
+func TestSampling(t *testing.T) {
+	const requests = 2000
+	for _, tc := range []struct {
+		sampler, arg, parent string
+		least, most, joined  int
+	}{
+		{"", "", "", requests, requests, 0},
+		{"always_off", "", client(1), 0, 0, 0},
+		{"parentbased_always_off", "", "", 0, 0, 0},
+		{"parentbased_always_off", "", client(1), 10, 100, 100},
+		{"parentbased_always_off", "", strings.TrimSuffix(client(1), "1") + "0", 0, 0, 0},
+		{"parentbased_always_off", "", "nonsense", 0, 0, 0},
+		{"traceidratio", "0.1", client(1), requests / 20, requests / 5, 100},
+		{"parentbased_traceidratio", "0.1", client(1), requests / 20, requests / 5, 100},
+		{"always_on", "", client(1), requests, requests, 100},
+		{"unknown", "", "", requests, requests, 0},
+		{"traceidratio", "many", "", requests, requests, 0},
+	} {
+		t.Run(tc.sampler+tc.arg+tc.parent, func(t *testing.T) {
+			t.Setenv("OTEL_TRACES_SAMPLER", tc.sampler)
+			t.Setenv("OTEL_TRACES_SAMPLER_ARG", tc.arg)
+			tracer := tracetest.New(t).Tracer("test")
+			defer tracer.Close()
+			header := http.Header{}
+			if tc.parent != "" {
+				header.Set("Traceparent", tc.parent)
+			}
+			traced, joined := 0, 0
+			for range requests {
+				if _, s := tracer.Request(t.Context(), header); s != nil {
+					if traced++; s.ID() == fmt.Sprintf("%032x", 1) {
+						joined++
+					}
+					s.End(nil)
+				}
+			}
+			if traced < tc.least || traced > tc.most || joined > tc.joined || tc.joined > 0 && joined == 0 {
+				t.Errorf("%d of %d requests are traced, %d of them join the client's trace; want %d to %d, at most %d",
+					traced, requests, joined, tc.least, tc.most, tc.joined)
+			}
+		})
+	}
+}
+
+// TestManySteps checks that a request with thousands of steps has a small trace, also in the
+// processes that it calls.
+func TestManySteps(t *testing.T) {
+	collector := tracetest.New(t)
+	tracer := collector.Tracer("test")
+	ctx, request := tracer.Request(t.Context(), nil)
+	for range 1000 {
+		ctx, call := trace.StartCall(ctx, "call")
+		_, served := tracer.Serve(ctx, trace.Of(ctx).Parent(), "served")
+		served.End(nil)
+		call.Past("wait", call.Now()).End(nil)
+		call.End(nil)
+	}
+	if n := request.Dropped(); n < 900 {
+		t.Errorf("%d dropped steps", n)
+	}
+	request.End(nil)
+	tracer.Close()
+	if n := len(collector.Spans()); n < 100 || n > 201 {
+		t.Errorf("%d spans", n)
+	}
+}
+
+// TestLostCollector sends thousands of requests while the collector hangs, refuses, or is away.
+// Requests must not wait, and the log must have one line.
+func TestLostCollector(t *testing.T) {
+	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "1")
+	end := make(chan struct{})
+	hangs := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		select {
+		case <-end:
+		case <-r.Context().Done():
+		}
+	}))
+	defer hangs.Close()
+	defer close(end)
+	refuses := httptest.NewServer(http.NotFoundHandler())
+	defer refuses.Close()
+	for name, url := range map[string]string{"hangs": hangs.URL, "refuses": refuses.URL, "away": "http://127.0.0.1:1"} {
+		t.Run(name, func(t *testing.T) {
+			var log bytes.Buffer
+			tracer := trace.New(trace.Options{Collector: url, Service: "test",
+				Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			begin := time.Now()
+			for range 1000 { // 7000 spans: the queue has room for 2048
+				steps(t.Context(), tracer, nil)
+			}
+			tracer.Close()
+			if took := time.Since(begin); took > 30*time.Second {
+				t.Errorf("1000 requests took %v", took)
+			}
+			if n := strings.Count(log.String(), "\n"); n != 1 || !strings.Contains(log.String(), "cannot send traces") {
+				t.Errorf("%d lines in the log: %s", n, log.String())
+			}
+		})
+	}
+}
+
+// TestSettings checks the variables of OpenTelemetry. Wrong ones are logged.
+func TestSettings(t *testing.T) {
+	collector := tracetest.New(t)
+	for _, tc := range []struct {
+		name, setting string
+		env           []string
+		sent          bool
+		log           string
+	}{
+		{"endpoint", "", []string{"ENDPOINT", collector.URL}, true, ""},
+		{"compressed", "", []string{"ENDPOINT", collector.URL + "/", "COMPRESSION", "gzip"}, true, ""},
+		{"only traces", "", []string{"TRACES_ENDPOINT", collector.URL + "/v1/traces"}, true, ""},
+		{"our setting wins", collector.URL, []string{"ENDPOINT", "http://127.0.0.1:1"}, true, ""},
+		{"no URL", "", []string{"ENDPOINT", "localhost:4318"}, false, "want a URL"},
+		{"password", "", []string{"ENDPOINT", strings.Replace(collector.URL, "//", "//me:secret@", 1)}, false,
+			"_HEADERS"},
+		{"gRPC", "", []string{"ENDPOINT", collector.URL, "PROTOCOL", "grpc"}, false, "only http/protobuf"},
+		{"no number", "", []string{"ENDPOINT", collector.URL, "TIMEOUT", "1s"}, false, "want milliseconds"},
+		{"no file", "", []string{"ENDPOINT", collector.URL, "CERTIFICATE", "/none"}, false, "CERTIFICATE"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			for i := 0; i < len(tc.env); i += 2 {
+				t.Setenv("OTEL_EXPORTER_OTLP_"+tc.env[i], tc.env[i+1])
+			}
+			before := len(collector.Spans())
+			var log bytes.Buffer
+			tracer := trace.New(trace.Options{Collector: tc.setting, Service: "test",
+				Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			steps(t.Context(), tracer, nil)
+			tracer.Close()
+			if n := len(collector.Spans()) - before; n > 0 != tc.sent || log.Len() > 0 != (tc.log != "") ||
+				!strings.Contains(log.String(), tc.log) || strings.Contains(log.String(), "secret") {
+				t.Errorf("%d spans, log: %s", n, log.String())
+			}
+		})
+	}
+	for _, off := range []string{"OTEL_SDK_DISABLED=true", "OTEL_TRACES_EXPORTER=none"} {
+		t.Run(off, func(t *testing.T) {
+			name, value, _ := strings.Cut(off, "=")
+			t.Setenv(name, value)
+			if collector.Tracer("test") != nil {
+				t.Error("there is a tracer")
+			}
+		})
+	}
+}

@@ -1,0 +1,132 @@
+// Package tracetest has a collector of traces for tests. It reads the same requests as Jaeger and
+// the OpenTelemetry Collector.
+package tracetest
+
+import (
+	"compress/gzip"
+	"encoding/hex"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	commonpb "go.opentelemetry.io/proto/otlp/common/v1"
+	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
+
+	"ostor/internal/trace"
+)
+
+// Span is a received span.
+type Span struct {
+	*tracepb.Span
+	Service string // service.name of the process
+}
+
+// Text returns an attribute as text, "" if the span does not have it.
+func (s Span) Text(key string) string { return text(s.Attributes, key) }
+
+// Trace returns the id of the trace, in hexadecimal.
+func (s Span) Trace() string { return hex.EncodeToString(s.TraceId) }
+
+// Took returns how long the step lasted.
+func (s Span) Took() time.Duration { return time.Duration(s.EndTimeUnixNano - s.StartTimeUnixNano) }
+
+func text(all []*commonpb.KeyValue, key string) string {
+	for _, a := range all {
+		if a.Key == key {
+			return a.Value.GetStringValue()
+		}
+	}
+	return ""
+}
+
+// Collector receives spans with OTLP/HTTP. It is safe for concurrent use.
+type Collector struct {
+	URL string
+	t   testing.TB
+
+	mu    sync.Mutex
+	spans []Span
+	more  chan struct{} // closed when there are more spans
+}
+
+// New starts a collector, which stops at the end of the test.
+func New(t testing.TB) *Collector {
+	t.Helper()
+	c := &Collector{t: t, more: make(chan struct{})}
+	s := httptest.NewServer(c)
+	t.Cleanup(s.Close)
+	c.URL = s.URL
+	return c
+}
+
+// Tracer returns a tracer that sends its spans to c. All of them are there after its Close.
+func (c *Collector) Tracer(service string) *trace.Tracer {
+	return trace.New(trace.Options{Collector: c.URL, Service: service, Logger: slog.New(slog.DiscardHandler)})
+}
+
+// Spans returns the spans that were received.
+func (c *Collector) Spans() []Span {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.spans)
+}
+
+// ServeHTTP implements http.Handler.
+func (c *Collector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body := io.Reader(r.Body)
+	var err error
+	if r.Header.Get("Content-Encoding") == "gzip" {
+		if body, err = gzip.NewReader(r.Body); err != nil {
+			c.t.Error(err)
+			return
+		}
+	}
+	b, err := io.ReadAll(body)
+	var data tracepb.TracesData
+	if err == nil {
+		err = proto.Unmarshal(b, &data)
+	}
+	if err != nil || r.Method != http.MethodPost || r.URL.Path != "/v1/traces" ||
+		r.Header.Get("Content-Type") != "application/x-protobuf" {
+		c.t.Errorf("%s %s with %q: %v", r.Method, r.URL, r.Header, err)
+		w.WriteHeader(http.StatusBadRequest)
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, process := range data.ResourceSpans {
+		for _, scope := range process.ScopeSpans {
+			for _, s := range scope.Spans {
+				c.spans = append(c.spans, Span{s, text(process.Resource.Attributes, "service.name")})
+			}
+		}
+	}
+	close(c.more)
+	c.more = make(chan struct{})
+}
+
+// Wait waits until enough returns true for the received spans, and returns them.
+func (c *Collector) Wait(what string, enough func([]Span) bool) []Span {
+	c.t.Helper()
+	late := time.After(time.Minute)
+	for {
+		c.mu.Lock()
+		more := c.more
+		c.mu.Unlock()
+		spans := c.Spans()
+		if enough(spans) {
+			return spans
+		}
+		select {
+		case <-more:
+		case <-late:
+			c.t.Fatalf("%s: not among %d spans", what, len(spans))
+		}
+	}
+}

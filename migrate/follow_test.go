@@ -1,0 +1,59 @@
+package migrate
+
+import (
+	"strconv"
+	"testing"
+	"time"
+)
+
+// TestTooManyChanges reports more changes than the queue holds. The follower must say so, and list
+// all keys again.
+func TestTooManyChanges(t *testing.T) {
+	t.Parallel()
+	notes := 0
+	f := newFollower(&Migration{}, &Following{Every: time.Hour, Note: func(string) { notes++ }})
+	f.connect(true)
+	f.missed = false // as after a pass
+	report := func(key string) {
+		e := event{EventName: "s3:ObjectCreated:Put"}
+		e.S3.Bucket.Name, e.S3.Object.Key = "b", key
+		f.add(&e)
+	}
+	for range 2 { // the same key again needs no other place
+		for i := range maxWaiting {
+			report(strconv.Itoa(i))
+		}
+	}
+	if notes > 0 || f.missed || len(f.queue) != maxWaiting {
+		t.Fatalf("%d changes wait, %d notes, missed: %t", len(f.queue), notes, f.missed)
+	}
+	report("one more")
+	report("and another")
+	if notes != 1 || !f.missed || len(f.queue) != maxWaiting {
+		t.Errorf("%d changes wait, %d notes, missed: %t", len(f.queue), notes, f.missed)
+	}
+	f.wait(t.Context(), &Pass{Since: time.Now().Add(-time.Hour)}) // the next pass is due
+}
+
+// TestFailedKeys copies a key again that has failed, without another listing.
+func TestFailedKeys(t *testing.T) {
+	t.Parallel()
+	var told Behind
+	f := newFollower(&Migration{}, &Following{Every: time.Hour, Behind: func(b Behind) { told = b }})
+	f.connect(true)
+	f.missed = false
+	f.fail("b", "k", &version{ID: nullID}, errGone)
+	if f.retried = time.Now(); f.missed || len(f.queue) > 0 {
+		t.Errorf("%d changes are tried again at once, missed: %t", len(f.queue), f.missed)
+	}
+	if f.tell(); told.Failed != 1 || told.Waiting != 1 {
+		t.Errorf("before the next try: %+v", told)
+	}
+	f.retried = time.Now().Add(-tryAgain)
+	if f.tell(); told.Failed != 0 || told.Waiting != 1 {
+		t.Errorf("after a minute: %+v", told)
+	}
+	if c := <-f.queue; c != (change{bucket: "b", key: "k"}) {
+		t.Errorf("it tries %+v again", c)
+	}
+}

@@ -1,0 +1,267 @@
+package nameserver
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/testseed"
+)
+
+// backedUp is a backup, and the state that it must restore.
+type backedUp struct {
+	BackupReport
+	chain [][]byte // the backup, behind all that it continues
+	state []byte   // Backup at the same time
+}
+
+func (b *backedUp) merged(t testing.TB) []byte {
+	t.Helper()
+	readers := make([]io.Reader, 0, len(b.chain))
+	for _, part := range b.chain {
+		readers = append(readers, bytes.NewReader(part))
+	}
+	var all bytes.Buffer
+	if err := MergeBackups(&all, readers); err != nil {
+		t.Fatalf("a chain of %d backups: %v", len(readers), err)
+	}
+	return all.Bytes()
+}
+
+// entriesOf returns the keys and values of a backup, without its header.
+func entriesOf(t testing.TB, b []byte) string {
+	t.Helper()
+	var text strings.Builder
+	_, err := ReadBackup(bytes.NewReader(b), func(k, v []byte) error {
+		_, err := fmt.Fprintf(&text, "%q=%x\n", k, v)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text.String()
+}
+
+// continued backs a server up, based on an earlier backup, or on none.
+func continued(t testing.TB, s *Server, base *backedUp) *backedUp {
+	t.Helper()
+	var b bytes.Buffer
+	r, err := s.BackupSince(ctxb, backupID, base.ID, &b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := VerifyBackup(bytes.NewReader(b.Bytes()))
+	if err != nil || got != r {
+		t.Fatalf("wrote %+v, read %+v, %v", r, got, err)
+	}
+	now := &backedUp{BackupReport: r, state: backupOf(t, s)}
+	if r.Base != (BackupID{}) {
+		now.chain = append(now.chain, base.chain...)
+	}
+	now.chain = append(now.chain, b.Bytes())
+	return now
+}
+
+// changeNames makes random changes: scattered and neighbouring names and records, new and deleted.
+func changeNames(t testing.TB, st *site, s *Server, rng *rand.Rand) {
+	t.Helper()
+	for range rng.IntN(30) {
+		put(t, st, s, 1, fmt.Sprintf("dir%d/key%d", rng.IntN(9), rng.IntN(500)), cluster.Versioning(rng.IntN(3)))
+	}
+	var records []cluster.RecordChange
+	from, n, remove := rng.IntN(3000), rng.IntN(600), rng.IntN(2) == 0
+	for i := range n {
+		c := cluster.RecordChange{Name: fmt.Sprintf("/r/%05d", from+i), Expect: cluster.AnyEpoch}
+		if !remove {
+			c.Value = bytes.Repeat([]byte{byte(rng.Uint32())}, 1+rng.IntN(300))
+		}
+		records = append(records, c)
+	}
+	if err := s.ApplyRecords(ctxb, records); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestBackupChain makes random changes, restarts, crashes, restores, and returns to older copies of
+// the files. Each backup must give back the state of its moment, whatever it continues.
+func TestBackupChain(t *testing.T) {
+	t.Parallel()
+	rng := testseed.Rand(t)
+	st := newSite(memfs.New())
+	st.opts.GarbageDelay = 1 << 50
+	s := st.mustOpen(t, false)
+	all := []*backedUp{{}}
+	var copied *memfs.FS // files of an earlier time
+	parts, events := 0, map[string]int{}
+	for range 50 {
+		changeNames(t, st, s, rng)
+		base := all[len(all)-1]
+		if rng.IntN(4) == 0 {
+			base = all[rng.IntN(len(all))]
+		}
+		b := continued(t, s, base)
+		if entriesOf(t, b.merged(t)) != entriesOf(t, b.state) {
+			t.Fatalf("after %v, a chain of %d backups has another state than the server", events, len(b.chain))
+		}
+		if b.Base != (BackupID{}) {
+			parts++
+		}
+		if all = append(all, b); rng.IntN(5) == 0 {
+			changeNames(t, st, s, rng)
+		}
+		event := [...]string{"", "", "", "stop", "kill", "power cut", "copy", "old copy", "restore"}[rng.IntN(9)]
+		events[event]++
+		switch event {
+		case "":
+			continue
+		case "stop":
+			if err := s.Close(ctxb); err != nil {
+				t.Fatal(err)
+			}
+		default:
+			st.kill(s)
+		}
+		switch event {
+		case "power cut":
+			st.fs = st.fs.(*memfs.FS).CrashClone(memfs.Some(rng.Uint64()))
+		case "copy":
+			copied = st.fs.(*memfs.FS).CrashClone(memfs.Everything)
+		case "old copy":
+			if copied != nil {
+				st.fs = copied.CrashClone(memfs.Everything)
+			}
+		case "restore":
+			if _, err := st.restore(b.merged(t)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s = st.mustOpen(t, event == "stop")
+		if event == "restore" {
+			if b := continued(t, s, b); b.Base != (BackupID{}) {
+				t.Fatal("a restored server continues the backups from before")
+			}
+		}
+	}
+	t.Logf("%d of %d backups continue others; %v", parts, len(all)-1, events)
+	if parts < 10 {
+		t.Errorf("only %d backups continue others", parts)
+	}
+}
+
+// TestBackupCostsWhatChanged compares the sizes of two backups.
+func TestBackupCostsWhatChanged(t *testing.T) {
+	t.Parallel()
+	st, s := filled(t, memfs.New())
+	first := continued(t, s, &backedUp{})
+	put(t, st, s, 1, "dir3/new", cluster.VersioningEnabled)
+	second := continued(t, s, first)
+	if whole, part := len(first.chain[0]), len(second.chain[len(second.chain)-1]); part*8 > whole {
+		t.Errorf("after one new name, a backup has %d bytes; the first one has %d", part, whole)
+	}
+}
+
+// TestBackupWhileFull makes a backup while there is no room for a checkpoint.
+func TestBackupWhileFull(t *testing.T) {
+	t.Parallel()
+	fs := memfs.New()
+	_, s := filled(t, fs)
+	fs.SetRefusing(true)
+	b := continued(t, s, &backedUp{})
+	fs.SetRefusing(false)
+	if b.ID != (BackupID{}) || entriesOf(t, b.chain[0]) != entriesOf(t, b.state) {
+		t.Errorf("got %+v", b.BackupReport)
+	}
+}
+
+// TestBackupChainDamage refuses chains that lack a part, have a damaged one, or mix servers.
+func TestBackupChainDamage(t *testing.T) {
+	t.Parallel()
+	rng := testseed.Rand(t)
+	st, s := filled(t, memfs.New())
+	b := &backedUp{}
+	for range 4 {
+		b = continued(t, s, b)
+		changeNames(t, st, s, rng)
+	}
+	merge := func(chain ...[]byte) ([]byte, error) {
+		readers := make([]io.Reader, 0, len(chain))
+		for _, part := range chain {
+			readers = append(readers, bytes.NewReader(part))
+		}
+		var out bytes.Buffer
+		err := MergeBackups(&out, readers)
+		return out.Bytes(), err
+	}
+	c := b.chain
+	want, err := merge(c...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	refused := func(what string, chain ...[]byte) {
+		t.Helper()
+		got, err := merge(chain...)
+		if err == nil && bytes.Equal(got, want) {
+			return // nothing needs the damaged part, because later backups have newer entries
+		}
+		if !errors.Is(err, fault.Corrupt) && !errors.Is(err, fault.NotSupported) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	refused("without the first", c[1:]...)
+	refused("without the second", c[0], c[2], c[3])
+	refused("in another order", c[0], c[2], c[1], c[3])
+	for i := 0; i < len(c[2]); i += 1 + len(c[2])/50 {
+		flipped := bytes.Clone(c[2])
+		flipped[i] ^= 0x10
+		refused(fmt.Sprintf("flip at %d", i), c[0], c[1], flipped, c[3])
+		refused(fmt.Sprintf("cut at %d", i), c[0], c[1], c[2][:i], c[3])
+	}
+	if _, err := ReadBackup(bytes.NewReader(c[1]), nil); !errors.Is(err, fault.Invalid) {
+		t.Errorf("changes without their base: %v", err)
+	}
+}
+
+// goldenChanges returns a backup that continues another one.
+func goldenChanges(t testing.TB) []byte {
+	var b bytes.Buffer
+	w, err := newBackupWriter(&b, BackupHeader{Service: backupID, Generation: 7, CreatedMs: millis(when),
+		ID: BackupID{2}, Base: BackupID{1}})
+	if err == nil {
+		err = errors.Join(w.add([]byte("a1"), []byte("value")), w.keep([]byte("a2"), []byte("a27")), w.flush(0),
+			w.keep([]byte("b"), []byte("b")), w.add([]byte("c"), nil), w.close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func TestGoldenBackupChanges(t *testing.T) {
+	t.Parallel()
+	name := filepath.Join("testdata", "golden", "v1", "backup-changes")
+	if *rewriteFlag {
+		if err := os.WriteFile(name, goldenChanges(t), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(goldenChanges(t), want) {
+		t.Error("the encoding has changed")
+	}
+	h := BackupHeader{Service: backupID, Generation: 7, CreatedMs: millis(when), ID: BackupID{2}, Base: BackupID{1}}
+	if r, err := VerifyBackup(bytes.NewReader(want)); err != nil || r != (BackupReport{h, 4, 15}) {
+		t.Errorf("%+v, %v", r, err)
+	}
+}

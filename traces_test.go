@@ -1,0 +1,40 @@
+package ostor
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"ostor/internal/trace/tracetest"
+)
+
+// TestTraceOfFailure looks for an object that does not exist. The trace must show which step found
+// that out, also when all services are in one process.
+func TestTraceOfFailure(t *testing.T) {
+	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "50") // milliseconds
+	collector := tracetest.New(t)
+	c, dir := smallStore(t)
+	c.Traces = collector.URL
+	s := startStore(t, c, dir)
+	client, err := minio.New(strings.TrimPrefix(s.Endpoint, "http://"),
+		&minio.Options{Creds: credentials.NewStaticV4(s.AccessKey, s.SecretKey, "")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := client.MakeBucket(t.Context(), "bucket", minio.MakeBucketOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := client.StatObject(t.Context(), "bucket", "missing", minio.StatObjectOptions{}); err == nil {
+		t.Fatal("the object exists")
+	}
+	collector.Wait("the failed step", func(all []tracetest.Span) bool {
+		for _, s := range all {
+			if s.Name == "LOOKUP" && s.Text("error.type") != "" {
+				return true
+			}
+		}
+		return false
+	})
+}
