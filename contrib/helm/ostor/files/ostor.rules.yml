@@ -1,0 +1,1 @@
+../../../monitoring/ostor.rules.yml

@@ -1,0 +1,51 @@
+{{- define "ostor.name" -}}
+{{- if contains "ostor" .Release.Name }}{{ .Release.Name }}{{ else }}{{ .Release.Name }}-ostor{{ end -}}
+{{- end }}
+
+{{- define "ostor.selector" -}}
+app.kubernetes.io/name: ostor
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end }}
+
+{{- define "ostor.labels" -}}
+{{ include "ostor.selector" . }}
+app.kubernetes.io/version: {{ .Values.image.tag | default .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+{{- end }}
+
+{{- define "ostor.rootSecret" -}}
+{{ .Values.rootUser.existingSecret | default (printf "%s-root" (include "ostor.name" .)) }}
+{{- end }}
+
+{{- define "ostor.authority" -}}
+{{ .Values.cluster.existingAuthority | default (printf "%s-authority" (include "ostor.name" .)) }}
+{{- end }}
+
+{{- /* The configuration file. Settings of the user win. */ -}}
+{{- define "ostor.config" -}}
+{{- $c := dict "console" "0.0.0.0:9001" }}
+{{- if .Values.cluster.enabled }}
+{{- $_ := set $c "gateway" (list "0.0.0.0:9000") }}
+{{- $_ := set $c "tls-cert" "/host/tls/tls.crt" }}
+{{- $_ := set $c "tls-key" "/host/tls/tls.key" }}
+{{- $_ := set $c "tls-ca" "/host/tls/ca.crt" }}
+{{- else }}
+{{- $_ := set $c "root-user-file" "/secrets/root/root-user" }}
+{{- $_ := set $c "root-password-file" "/secrets/root/root-password" }}
+{{- with .Values.buckets }}{{ $_ := set $c "default-buckets" . }}{{ end }}
+{{- end }}
+{{- if .Values.httpsSecret }}
+{{- $_ := set $c "https-cert" "/secrets/https/tls.crt" }}
+{{- $_ := set $c "https-key" "/secrets/https/tls.key" }}
+{{- end }}
+{{- with .Values.ingress.s3 }}
+{{- if .host }}{{ $_ := set $c "public-url" (printf "%s://%s" (ternary "https" "http" (ne .tlsSecret "")) .host) }}{{ end }}
+{{- if .buckets }}{{ $_ := set $c "domain" (list .host) }}{{ end }}
+{{- end }}
+{{- if .Values.metrics.enabled }}
+{{- $_ := set $c "metrics" "0.0.0.0:9100" }}
+{{- if .Values.metrics.tokenSecret }}{{ $_ := set $c "metrics-token" "/secrets/metrics/token" }}{{ end }}
+{{- end }}
+{{- toYaml (merge (deepCopy .Values.settings) $c) }}
+{{- end }}

@@ -1,0 +1,82 @@
+# Settings of the chart. docs/kubernetes.md explains them, with recipes for shared volumes.
+
+image:
+  repository: ostor
+  tag: "" # default: the appVersion of the chart
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# One pod serves a volume of any kind. With cluster.enabled, several pods share a volume with the
+# access mode ReadWriteMany, and take the work of lost pods over.
+cluster:
+  enabled: false
+  hosts: 3 # pods
+  nameServers: 3 # of a new volume
+  objectServers: 6 # of a new volume
+  # The certificate authority of the calls between pods: a secret with tls.crt and tls.key.
+  # Without it, helm makes one. Argo CD and "helm template" need it.
+  existingAuthority: ""
+
+storage:
+  existingClaim: "" # a PersistentVolumeClaim; without it, the chart makes one
+  storageClass: "" # default: that of Kubernetes
+  size: 100Gi
+
+# The first user, who manages all others. In a cluster, "ostor-s3-admin create-user -S" makes him.
+rootUser:
+  name: admin # access key
+  # A secret with root-user and root-password. Without it, helm makes a random password.
+  existingSecret: ""
+buckets: [] # to make at the start, not in a cluster
+
+# Other settings of ostor, as in /etc/ostor/ostor.yaml: docs/operations.md#configuration
+settings: {}
+#  region: eu-central-1
+#  trusted-proxy: [10.244.0.0/16]
+
+# HTTPS at the pods: a secret with tls.crt and tls.key.
+httpsSecret: ""
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+ingress:
+  s3:
+    host: "" # such as s3.example.com; "" = no ingress
+    buckets: false # also BUCKET.s3.example.com
+    className: ""
+    annotations: {}
+    tlsSecret: "" # for HTTPS
+  console:
+    host: ""
+    className: ""
+    annotations: {}
+    tlsSecret: ""
+
+metrics:
+  enabled: false
+  tokenSecret: "" # a secret with the key "token", which requests for metrics then need
+  serviceMonitor: false # for the Prometheus operator
+  alerts: false # the alerts of docs/monitoring.md, for the Prometheus operator
+  labels: {} # of both, if your Prometheus selects by labels
+
+resources:
+  requests: {cpu: 250m, memory: 1Gi}
+  limits: {memory: 4Gi}
+
+# The user of the image owns the files. On OpenShift, remove the three numbers with null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 791
+  runAsGroup: 791
+  fsGroup: 791
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+affinity: {} # default: pods of a cluster prefer different nodes
+extraVolumes: [] # such as a secret with the token for Vault
+extraVolumeMounts: []

@@ -1,0 +1,8 @@
+module k8s.io/client-go
+
+go 1.27.3
+
+require (
+	k8s.io/api v0.37.2
+	k8s.io/apimachinery v0.37.2
+)
