@@ -1,0 +1,194 @@
+//go:build linux
+
+package guide
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+)
+
+// systemUnits starts and stops the daemons of Debian's packages as their units say, with the
+// changes in /etc/systemd/system. The systemctl of the tests calls it.
+const systemUnits = `set -e
+action=$1 name=${2%.service}
+if [ $name = haproxy ]; then exec haproxy -D -f /etc/haproxy/haproxy.cfg; fi
+settings() {
+	cat /lib/systemd/system/$name.service /etc/systemd/system/$name.service.d/*.conf 2>/dev/null | sed -n "s/^$1=//p"
+}
+log=/run/$name
+if [ $action = stop ]; then
+	pid=$(cat $log.pid)
+	kill $pid
+	while readlink /proc/$pid/exe >/dev/null; do sleep 0.1; done
+	exit 0
+fi
+while read -r line; do [ -z "$line" ] || $line; done <<<"$(settings ExecStartPre)"
+setsid $(settings ExecStart | tail -n 1) >$log.log 2>&1 </dev/null &
+echo $! >$log.pid
+`
+
+// ownFiles gives a host the files that belong to it and not to this machine.
+const ownFiles = `
+for d in /etc/mfs /etc/haproxy /etc/systemd/system; do mount -t tmpfs none $d; done
+mount --bind %s /srv && mkdir /srv/disk
+cp /var/lib/mfs/metadata.mfs.empty /run/
+mount -t tmpfs none /var/lib/mfs && chown mfs: /var/lib/mfs && mv /run/metadata.mfs.empty /var/lib/mfs/
+touch /run/fstab && mount --bind /run/fstab /etc/fstab
+cat >/run/system-units`
+
+var eachPrompt = regexp.MustCompile(`^(?:host(\d)|each)# `)
+
+// recipe returns the commands of a section of docs/four-servers.md. Host 0 stands for all.
+func recipe(t *testing.T, section string) (all []step) {
+	t.Helper()
+	text, err := os.ReadFile("../../docs/four-servers.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, body, _ := strings.Cut(string(text), "\n## "+section+"\n")
+	body, _, _ = strings.Cut(body, "\n## ")
+	for _, block := range blocks.FindAllString(body, -1) {
+		for line := range strings.Lines(block) {
+			m := eachPrompt.FindStringSubmatch(line)
+			switch {
+			case strings.HasPrefix(line, "```"):
+			case m == nil: // of a file that the command writes
+				all[len(all)-1].command += line
+			case m[1] == "":
+				all = append(all, step{command: line[len(m[0]):]})
+			default:
+				all = append(all, step{host: int(m[1][0] - '0'), command: line[len(m[0]):]})
+			}
+		}
+	}
+	if len(all) == 0 {
+		t.Fatalf("the recipe has no section %q with commands", section)
+	}
+	return all
+}
+
+// cook runs the commands of a section of the recipe, and returns what the last ones printed.
+func (s *site) cook(section string) (out string) {
+	s.t.Helper()
+	begin := time.Now()
+	for _, st := range recipe(s.t, section) {
+		if packages, install := strings.CutPrefix(st.command, "apt install ./ostor_*_amd64.deb "); install {
+			s.hosts[0].run("dpkg -s " + packages) // the machine has them
+			continue
+		}
+		for _, h := range s.hosts {
+			if st.host == 0 || st.host == h.number {
+				out += h.run(st.command)
+			}
+		}
+	}
+	s.t.Logf("%s: %v", section, time.Since(begin).Round(time.Second))
+	return out
+}
+
+// TestFourServers follows docs/four-servers.md with a real MooseFS on the four hosts. Then one host
+// loses its power, and after that the metadata server of MooseFS is lost with its files.
+func TestFourServers(t *testing.T) {
+	if os.Getenv("OSTOR_MOOSEFS") == "" {
+		t.Skip("needs MooseFS: run `make guide`")
+	}
+	t.Parallel()
+	s := (&site{t: t, bare: true, copies: true}).start(4)
+	for _, h := range s.hosts {
+		s.must(os.Mkdir(s.path("srv", h.number), 0o755)) //nolint:gosec // as /srv
+		h.run(fmt.Sprintf(ownFiles, s.path("srv", h.number)) + " <<'END'\n" + systemUnits + "END")
+		h.run("echo 'profile: fast' >/etc/ostor/ostor.yaml") // takeovers take 15 s instead of 35
+	}
+	for _, section := range []string{"Install", "MooseFS", "ostor"} {
+		s.cook(section)
+	}
+	s.awaitServices(s.hosts[0], 12, "OS", "NS", "S3GW")
+	user := s.cook("One address for clients")
+	c := awss3.New(s.client(user, 2).Options(), func(o *awss3.Options) { // through HAProxy on host2
+		o.BaseEndpoint = aws.String("http://10.0.0.2")
+		o.HTTPClient = &http.Client{Transport: &http.Transport{DialContext: s.hosts[1].dial}, Timeout: 10 * time.Second}
+		o.RetryMaxAttempts = 1
+	})
+	d := &diner{site: s, c: c}
+	d.use("everything works")
+
+	lost := s.hosts[3]
+	s.must(s.command(s.bridge, "ip link set h4 down"))
+	lost.run("kill -9 -1")
+	d.use("host4 is lost")
+	if out := s.cook("Pull a plug"); !strings.Contains(out, "3 of 4 work") {
+		t.Errorf("the status does not miss a host:\n%s", out)
+	}
+
+	// The disks of host1 stay, because the copies that host4 had are not made again so soon.
+	s.hosts[0].run("kill -9 $(cat /run/moosefs-master.pid); rm -r /var/lib/mfs/*; " +
+		"ip address delete 10.0.0.10/24 dev eth0")
+	s.cook("When host1 is lost")
+	d.use("host2 has the metadata server")
+}
+
+// diner stores objects and reads all that it has stored.
+type diner struct {
+	*site
+	c      *awss3.Client
+	stored int
+}
+
+// use stores some objects more, and reads all. Requests are repeated until they succeed.
+func (d *diner) use(when string) {
+	d.t.Helper()
+	begin, bucket := time.Now(), "recipe"
+	try := func(what string, f func() error) {
+		for {
+			err := f()
+			if err == nil {
+				return
+			}
+			if time.Since(begin) > 4*time.Minute {
+				d.t.Fatalf("%s: %s: %v\n%s", when, what, err, d.hosts[1].run("ostor-ctl agent-status"))
+			}
+			time.Sleep(200 * time.Millisecond)
+		}
+	}
+	if d.stored == 0 {
+		try("make the bucket", func() error {
+			_, err := d.c.CreateBucket(d.t.Context(), &awss3.CreateBucketInput{Bucket: &bucket})
+			return err
+		})
+	}
+	body := func(i int) string { return strings.Repeat(fmt.Sprint("object", i), 1+i%2*30_000) }
+	for range 20 {
+		key := fmt.Sprintf("directory%d/object%d", d.stored%5, d.stored)
+		try("store "+key, func() error {
+			_, err := d.c.PutObject(d.t.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
+				Body: strings.NewReader(body(d.stored))})
+			return err
+		})
+		d.stored++
+	}
+	for i := range d.stored {
+		key := fmt.Sprintf("directory%d/object%d", i%5, i)
+		try("read "+key, func() error {
+			got, err := d.c.GetObject(d.t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
+			if err != nil {
+				return err
+			}
+			defer got.Body.Close()
+			b, err := io.ReadAll(got.Body)
+			if err == nil && string(b) != body(i) {
+				d.t.Errorf("%s: %s has %d bytes", when, key, len(b))
+			}
+			return err
+		})
+	}
+	d.t.Logf("%s: stored 20 objects and read %d after %v", when, d.stored, time.Since(begin).Round(time.Second))
+}
