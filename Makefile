@@ -26,18 +26,22 @@ LINT    := $(BIN)/golangci-lint
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-space bench-idle bench-check bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio
+.PHONY: help run build test race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-space bench-idle bench-check bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio site clients chart static seeded
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-11s %s\n", $$1, $$2}'
 
-run: build ## serve S3 on http://127.0.0.1:9000 from ./ostor-data (DIR=...)
-	@mkdir -p $(DIR)
+BUILD = CGO_ENABLED=0 $(GO) build -trimpath -ldflags "-X ostor/internal/command.version=$(VERSION)" -o $(BIN)/
+
+# It builds one command, because somebody waits for it.
+run: ## serve S3 on http://127.0.0.1:9000 from ./ostor-data (DIR=...)
+	@mkdir -p $(BIN) $(DIR)
+	@$(BUILD) ./cmd/ostor
 	@exec $(BIN)/ostor serve $(DIR)
 
 build: ## all commands, and the simulator ostor-fuse, into ./bin
 	@mkdir -p $(BIN)
-	@CGO_ENABLED=0 $(GO) build -trimpath -ldflags "-X ostor/internal/command.version=$(VERSION)" -o $(BIN)/ $(addprefix ./cmd/,$(CMDS)) ./integration/ostor-fuse
+	@$(BUILD) $(addprefix ./cmd/,$(CMDS)) ./integration/ostor-fuse
 
 test: ## all tests, in about two minutes
 	@echo "Building and running the tests of $$($(GO) list ./... | wc -l) packages. Each prints a line when it is done."
@@ -83,7 +87,7 @@ attack: build ## what tenants notice while others attack the server, in five min
 	@$(GO) build -o $(BIN)/test-attack ./integration/attack && $(GO) test -c -o $(BIN)/test-s3 ./integration/s3
 	@$(BIN)/test-attack -bin $(or $(OLD),$(BIN)) -tests $(BIN)/test-s3 -only "$(ONLY)"
 
-e2e: build ## real S3 clients against real processes, on a FUSE mount and on ostor serve (needs contrib/install-e2e-deps.sh)
+e2e: build site ## real S3 clients against real processes, on a FUSE mount and on ostor serve (needs contrib/install-e2e-deps.sh)
 	@export OSTOR_BIN=$(CURDIR)/$(BIN); log=$$(mktemp); \
 	OSTOR_CRASH=long $(GO) test -count=1 -v -timeout 20m -run 'TestAgents|TestFrozen|TestThreeCopies' ./integration/fuse/... >$$log 2>&1 & \
 	fuse=$$!; \
@@ -104,6 +108,11 @@ minio: build ## moves the buckets of a real MinIO to ostor (the first build take
 	@cd integration/minio && $(GO) build -o ../../$(BIN)/test-minio .
 	@OSTOR_MINIO=1 OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run 'TestMinIO$$' ./integration/e2e
 
+# A module of its own, because OpenTofu has hundreds of dependencies.
+clients: build ## the pages of docs/clients for OpenTofu and JavaScript (needs npm; the first build takes many minutes)
+	@cd integration/tofu && $(GO) build -o ../../$(BIN)/tofu github.com/opentofu/opentofu/cmd/tofu
+	@OSTOR_CLIENTS=1 OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run 'TestClientPages$$' ./integration/e2e
+
 clusterfs: clusterfs-$(FS) ## two hosts on a real cluster file system, with faults: FS=ceph|gluster|moosefs, FAULTS=kill,freeze,... (needs root and contrib/install-clusterfs-deps.sh)
 
 # A run has its own processes, mounts and network, and mostly waits. So make -j can run several file systems at once.
@@ -114,10 +123,10 @@ clusterfs-%: build-clusterfs
 build-clusterfs: build
 	@$(GO) build -o $(BIN)/test-clusterfs ./integration/clusterfs
 
-guide: build-clusterfs ## the commands of docs/operations.md on three hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
+guide: build-clusterfs ## the commands of docs/operations.md and docs/four-servers.md on hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
 	@$(GO) test -c -o $(BIN)/test-guide ./integration/guide
 	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs moosefs -bin $(BIN) -command 'cd integration/guide && \
-	  OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v -test.run "TestGuide$$"'
+	  OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v -test.run "Test(Guide|FourServers)$$"'
 
 bench: build ## the table of docs/benchmarks.md: rates, CPU, fdatasyncs, preads (BENCHTIME=2s); OLD=FILE compares with an older ostor
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor $(if $(OLD),-against $(OLD) -time 200ms,-time $(BENCHTIME))
@@ -167,10 +176,15 @@ cross: ## check that everything compiles for macOS, and for Linux on ARM
 	@$(BIN)/typecheck darwin/arm64 linux/arm64 -- ./...
 
 # The linters include go vet, also for tests. So it does not run again here, and not before each test.
-check: ## what CI runs: formatting, linters, other platforms, tests with the commit's seed, and the race detector on concurrent packages
+check: static seeded ## what CI runs: both of the next two
+
+static: ## formatting, linters, other platforms, and the Helm chart
 	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:" $$files >&2; exit 1; }
 	@$(MAKE) --no-print-directory lint
 	@$(MAKE) --no-print-directory cross
+	@$(MAKE) --no-print-directory chart
+
+seeded: ## all tests with the commit's seed, and the race detector on concurrent packages
 	@seed=$${SEED:-$(COMMIT_SEED)}; export SEED=$$seed SIM_RUNS=$(SIM_RUNS); echo "random tests: SEED=$$seed SIM_RUNS=$$SIM_RUNS"; \
 	  $(GO) test -vet=off ./... && \
 	  $(GO) test -vet=off -race -short ./fsbackend/... ./pools/... ./objserver/... ./nameserver/... ./gateway/... ./internal/... ./discovery/...
@@ -178,6 +192,10 @@ check: ## what CI runs: formatting, linters, other platforms, tests with the com
 man: build ## manual pages of all commands into ./bin/man, from the texts of --help
 	@rm -rf $(BIN)/man && mkdir -p $(BIN)/man
 	@for c in $(CMDS); do $(BIN)/$$c --write-manual-pages $(BIN)/man || exit 1; done
+
+site: ## the documentation as a website into ./dist/site
+	@cd internal/tools && $(GO) test ./site && $(GO) run ./site -source ../.. -o ../../dist/site
+	@echo "The documentation is in dist/site/index.html"
 
 install: build man ## commands and manual pages into PREFIX/bin and PREFIX/share/man (/usr/local)
 	@install -d $(DESTDIR)$(PREFIX)/bin && install $(addprefix $(BIN)/,$(CMDS)) $(DESTDIR)$(PREFIX)/bin/
@@ -205,6 +223,11 @@ packages-test: $(BIN)/debian.tar ## packages in a fresh Debian and the image in 
 	@rm -f $(BIN)/test-key* && ssh-keygen -q -t ed25519 -N "" -C ostor -f $(BIN)/test-key
 	@$(MAKE) --no-print-directory release ARCHES="$$($(GO) env GOHOSTARCH)" SIGNING_KEY=$(BIN)/test-key
 	@OSTOR_PACKAGES=1 GO="$(GO)" BIN="$(BIN)" VERSION="$(VERSION)" $(GO) test -count=1 -v ./integration/packages
+	@cd integration/chart && OSTOR_PACKAGES=1 $(GO) test -vet=off -count=1 -v -run Pod .
+
+# A module of its own, because Helm has many dependencies.
+chart: ## lint and render the Helm chart in contrib/helm, and check each field of its manifests
+	@cd integration/chart && $(GO) test -vet=off -count=1 .
 
 clean: ## remove what was built
 	@rm -rf $(BIN) dist coverage.out

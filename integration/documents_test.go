@@ -104,7 +104,7 @@ func TestFolderPage(t *testing.T) {
 }
 
 // TestReadmeProgram builds the program of README.md in a module of its own, with the commands that
-// README.md gives. Modules come from the cache, where the build of this test has put them.
+// README.md gives.
 func TestReadmeProgram(t *testing.T) {
 	t.Parallel()
 	readme := readDocument(t, "README.md")
@@ -130,9 +130,62 @@ func TestReadmeProgram(t *testing.T) {
 	for _, c := range commands {
 		args := strings.Fields(strings.ReplaceAll(c[1], "../ostor", source))
 		cmd := exec.Command(args[0], args[1:]...)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOPROXY=off", "GOFLAGS=", "GOWORK=off")
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOFLAGS=", "GOWORK=off")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", c[1], err, out)
 		}
+	}
+}
+
+// TestSite makes the documentation site. That fails when a link is dead, and when a page is not in
+// the navigation. The second site has such mistakes.
+func TestSite(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("builds a program")
+	}
+	build := func(source string) (string, error) {
+		cmd := exec.Command("go", "run", "./site", "-source", source, "-o", filepath.Join(t.TempDir(), "site"))
+		cmd.Dir = "../internal/tools"
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	if out, err := build("../.."); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+
+	wrong := t.TempDir()
+	for name, text := range map[string]string{
+		"README.md":    "# Home\n\n| **Use** | |\n|---|---|\n| [a](docs/a.md) | A |\n",
+		"docs/a.md":    "# A\n\n[b](b.md), [c](new.md#c), [d](#a), ![e](e.png), ![f](https://example.com/f.png)\n",
+		"docs/new.md":  "# New\n",
+		"docs/x/1.md":  "# In a list\n",
+		"docs/x/2.txt": "",
+	} {
+		if err := os.MkdirAll(filepath.Join(wrong, filepath.Dir(name)), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(wrong, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	out, err := build(wrong)
+	if err == nil {
+		t.Error("a site with mistakes was made")
+	}
+	for _, want := range []string{
+		"docs/a.md has a link to docs/b.md, which does not exist",
+		"docs/a.md has a link to docs/new.md#c, which does not exist",
+		"docs/a.md has a link to docs/e.png, which does not exist",
+		"docs/a.md has a picture of another site: https://example.com/f.png",
+		"docs/new.md is not in the navigation: add a link to the table of documents in README.md",
+		"docs/x/1.md is not in the navigation",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no message %q in\n%s", want, out)
+		}
+	}
+	if n := strings.Count(out, "docs/"); n != 9 {
+		t.Errorf("there are other messages too:\n%s", out)
 	}
 }

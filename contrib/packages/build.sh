@@ -19,7 +19,7 @@ tag=${PACKAGE_VERSION//[+\~]/-} # the characters that images allow
 commands=$(cd cmd && ls -d ostor*)
 work=$BIN/packages
 mkdir -p dist "$work"
-find dist -type f ! -name "*$PACKAGE_VERSION*" -delete # of other versions
+find dist -maxdepth 1 -type f ! -name "*$PACKAGE_VERSION*" -delete # of other versions
 rm -rf "${work:?}"/*
 (cd internal/tools && $GO build -o "../../$BIN/" ./onebinary ./components ./image github.com/goreleaser/nfpm/v2/cmd/nfpm)
 "$BIN/onebinary" "$work/_source" # go ignores directories with such names
@@ -59,7 +59,7 @@ tree() {
   cp "$work"/texts/man/* "$to/share/man/man1/"
   cp "$work"/texts/bash/* "$to/share/bash-completion/completions/"
   cp "$work"/texts/fish/* "$to/share/fish/vendor_completions.d/"
-  for unit in contrib/*.service; do
+  for unit in contrib/*.{service,timer}; do
     sed "s|/usr/local/bin/|$2/bin/|" "$unit" >"$to/lib/systemd/system/${unit##*/}"
   done
   cp contrib/ostor.sysusers "$to/lib/sysusers.d/ostor.conf"
@@ -84,6 +84,14 @@ packages() {
   done
 }
 
+# site makes a tarball with the documentation as a website.
+site() {
+  $GO run -C internal/tools ./site -source "$PWD" -o "$PWD/$work/site"
+  find "$work/site" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
+  tar -c -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mode=u+w,go=rX site |
+    gzip -9n >"dist/ostor-$PACKAGE_VERSION-site.tar.gz"
+}
+
 host=$($GO env GOHOSTARCH)
 compile "$host"
 texts
@@ -93,3 +101,4 @@ for arch in "$@"; do
   [ "$what" = packages ] || "$BIN/image" -arch "$arch" -version "$tag" -licences "$work/$arch/copyright" \
     -o "dist/ostor-$PACKAGE_VERSION-image-$arch.tar" "$work/$arch/ostor"
 done
+[ "$what" != all ] || site

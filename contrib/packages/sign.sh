@@ -5,7 +5,7 @@
 set -euo pipefail
 cd dist
 rm -f SHA256SUMS* allowed_signers
-sha256sum -- * >SHA256SUMS
+sha256sum -- *.* >SHA256SUMS # not site, which is a directory
 key=${SIGNING_KEY:-}
 [[ -z $key || $key = /* ]] || key=../$key
 if [ -z "$key" ] && [ -n "${SIGNING_KEY_TEXT:-}" ]; then

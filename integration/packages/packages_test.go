@@ -46,13 +46,16 @@ func install(t *testing.T, file, heading string) (*root, keys) {
 	r := newRoot(t)
 	r.host("cp", file, r.dir)
 	lines := commands(t, heading)
+	begin := time.Now()
 	for _, line := range lines[:len(lines)-2] {
 		r.run(line)
 	}
-	config := "listen: " + r.listen + "\ndefault-buckets: [first]\n"
+	console := freeAddress(t)
+	config := "listen: " + r.listen + "\nconsole: " + console + "\ndefault-buckets: [first]\n"
 	r.write("etc/ostor/ostor.yaml", config, 0o644) // port 9000 may be in use here
 	r.run(lines[len(lines)-2])
 	k := parseKeys(t, r.run(lines[len(lines)-1]))
+	signIn(t, "http://"+console, k, begin)
 	if strings.Contains(r.out.String(), k.secret) {
 		t.Error("the log has the secret key")
 	}
@@ -60,14 +63,22 @@ func install(t *testing.T, file, heading string) (*root, keys) {
 	return r, k
 }
 
+// TestDeb, TestRPM, TestImage and TestClone run one after the other, because they measure times.
 func TestDeb(t *testing.T) {
-	t.Parallel()
 	r, k := install(t, built(t, "ostor_*_"+runtime.GOARCH+".deb"), "Debian and Ubuntu")
 	if log := r.read("systemctl.log"); strings.Contains(log, "start") || strings.Contains(log, "enable") {
 		t.Errorf("the installation starts services:\n%s", log)
 	}
 	if out := r.run("ostor-ctl --version; ostor-s3gw --version"); strings.Count(out, " version ") != 2 {
 		t.Errorf("versions: %s", out)
+	}
+
+	// The service that the backup's timer starts, with the settings of docs/repair.md.
+	r.run("install -d -o ostor -g ostor -m 700 /backup/ostor")
+	r.write("etc/ostor/ostor.yaml", r.read("etc/ostor/ostor.yaml")+"backup-dir: /backup/ostor\nbackup-keep: 30d\n",
+		0o644)
+	if out := r.once("ostor-backup.service"); !strings.Contains(out, "1 name server, everything") {
+		t.Errorf("the backup printed %s", out)
 	}
 
 	// An upgrade restarts the service, and keeps the settings.
@@ -114,7 +125,6 @@ func TestDeb(t *testing.T) {
 
 // TestRPM installs the rpm with Debian's rpm. Debian has no dependencies for it.
 func TestRPM(t *testing.T) {
-	t.Parallel()
 	file := built(t, "ostor-*."+map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[runtime.GOARCH]+".rpm")
 	r, _ := install(t, file, "Fedora, RHEL and SUSE")
 	r.run("rpm -e ostor")
@@ -207,7 +217,6 @@ func (e *engine) awaitHealth() {
 // TestImage runs the commands of docs/install.md with Podman instead of Docker. The container uses
 // the network of this host, and no control groups, because both may not work in a sandbox.
 func TestImage(t *testing.T) {
-	t.Parallel()
 	file := built(t, "ostor-*-image-"+runtime.GOARCH+".tar")
 	dir, err := os.MkdirTemp("/var/tmp", "ostor") // Podman needs a short path
 	if err != nil {
@@ -220,16 +229,18 @@ func TestImage(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	listen := freeAddress(t)
+	listen, console := freeAddress(t), freeAddress(t)
 	here := strings.NewReplacer("ostor-*-image-amd64.tar", file, "-p 9000:9000 -p 9001:9001",
 		"--network host --cgroups disabled --ulimit nofile=4096:4096 --ulimit nproc=4096:4096 --read-only-tmpfs=false "+
-			"--user 1234 --env OSTOR_LISTEN="+listen)
+			"--user 1234 --env OSTOR_CONSOLE="+console+" --env OSTOR_LISTEN="+listen)
 	lines := commands(t, "A container")
+	begin := time.Now()
 	for i, line := range lines {
 		out := e.run(here.Replace(line))
 		switch i {
 		case 1:
 			e.awaitHealth()
+			signIn(t, "http://"+console, keys{"admin", "choose-a-password"}, begin)
 		case len(lines) - 1:
 			if !strings.Contains(out, "app@example.com") {
 				t.Errorf("%s printed %s", line, out)

@@ -165,6 +165,23 @@ func (r *root) start(unit string) {
 	r.write("run/"+unit, "", 0o644) // for systemctl
 }
 
+// once runs the command of a service that ends by itself, and returns what it prints.
+func (r *root) once(unit string) string {
+	r.Helper()
+	text := r.read("usr/lib/systemd/system/" + unit)
+	setting := func(name string) string {
+		m := regexp.MustCompile(`(?m)^` + name + `=(.*)$`).FindStringSubmatch(text)
+		if m == nil {
+			r.Fatalf("%s has no %s", unit, name)
+		}
+		return m[1]
+	}
+	user := setting("User")
+	command := []string{"chroot", "--userspec=" + user + ":" + user, r.dir, "env", "-i", setting("Environment"),
+		"STATE_DIRECTORY=/var/lib/" + setting("StateDirectory")}
+	return r.host(append(command, strings.Fields(setting("ExecStart"))...)...)
+}
+
 // stop ends the service as systemd does. Its exit code must be 0.
 func (r *root) stop() {
 	r.Helper()

@@ -1,0 +1,121 @@
+// Command site makes the documentation site from the Markdown files of ostor:
+//
+//	site -source DIR -o DIR
+//
+// README.md becomes the start page. The links in its table of documents are the navigation, so a
+// new page belongs there. Pages that others link to come along, and so do pictures and other files.
+//
+// The site needs no server, and loads nothing from other sites. site fails when a link or an anchor
+// does not exist, or when a page of docs is not in the navigation.
+package main
+
+import (
+	"embed"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+)
+
+//go:embed static
+var static embed.FS
+
+func main() {
+	source := flag.String("source", ".", "directory of ostor's source")
+	to := flag.String("o", "", "directory for the site; its files are replaced")
+	flag.Parse()
+	if flag.NArg() != 0 || *to == "" {
+		flag.Usage()
+		os.Exit(2)
+	}
+	if err := build(*source, *to); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+// build reads all pages first, because a page shows the titles of others.
+func build(source, to string) error {
+	s := &site{dir: os.DirFS(source), pages: map[string]*page{}, files: map[string]bool{}}
+	if err := s.read(); err != nil {
+		return err
+	}
+	out := map[string][]byte{}
+	for _, p := range s.pages {
+		html, err := s.render(p)
+		if err != nil {
+			return fmt.Errorf("%s: %w", p.source, err)
+		}
+		out[p.out] = html
+	}
+	if err := errors.Join(s.problems...); err != nil {
+		return err
+	}
+	for name := range s.files {
+		b, err := os.ReadFile(filepath.Join(source, name))
+		if err != nil {
+			return err
+		}
+		out[address(name)] = b
+	}
+	if err := s.addStatic(source, out); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(to); err != nil {
+		return err
+	}
+	for name, b := range out {
+		file := filepath.Join(to, name)
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(file, b, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addStatic adds style, scripts, icon and the data of the search. The colours are those of the web
+// console.
+func (s *site) addStatic(source string, out map[string][]byte) error {
+	entries, err := static.ReadDir("static")
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if out["static/"+e.Name()], err = static.ReadFile("static/" + e.Name()); err != nil {
+			return err
+		}
+	}
+	console, err := os.ReadFile(filepath.Join(source, "console/static/console.css"))
+	if err != nil {
+		return err
+	}
+	colours, _, found := strings.Cut(string(console), "\n* {")
+	if !found {
+		return errors.New("console/static/console.css has no colours in front of \"* {\"")
+	}
+	out["static/site.css"] = append([]byte(colours+"\n"), out["static/site.css"]...)
+	if out["static/icon.svg"], err = os.ReadFile(filepath.Join(source, "console/static/icon.svg")); err != nil {
+		return err
+	}
+	out["static/search-data.js"], err = s.searchData()
+	return err
+}
+
+// address returns where a file of the source is on the site.
+func address(source string) string {
+	name := strings.TrimPrefix(source, "docs/")
+	if path.Ext(name) != ".md" {
+		return name
+	}
+	dir, file := path.Split(name)
+	if file == "README.md" {
+		return dir + "index.html"
+	}
+	return dir + strings.ToLower(strings.TrimSuffix(file, ".md")) + ".html"
+}

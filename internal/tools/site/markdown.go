@@ -1,0 +1,235 @@
+package main
+
+import (
+	"bytes"
+	_ "embed" // the layout
+	"fmt"
+	"html/template"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/alecthomas/chroma/v2"
+	"github.com/alecthomas/chroma/v2/formatters/html"
+	"github.com/alecthomas/chroma/v2/lexers"
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/parser"
+	"github.com/yuin/goldmark/renderer"
+	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/util"
+)
+
+//go:embed page.html
+var layout string
+
+var pageTemplate = template.Must(template.New("page").Parse(layout))
+
+var markdown = goldmark.New(goldmark.WithExtensions(extension.GFM),
+	goldmark.WithParserOptions(parser.WithAutoHeadingID()),
+	goldmark.WithRendererOptions(renderer.WithNodeRenderers(util.Prioritized(blocks{}, 1))))
+
+func parse(p *page) {
+	p.ids = map[string]bool{}
+	p.root = markdown.Parser().Parse(text.NewReader(p.text), parser.WithContext(parser.NewContext(
+		parser.WithIDs(anchors(p.ids)))))
+}
+
+// anchors names the headings of a page as GitHub does, so that links work on both.
+type anchors map[string]bool
+
+func (a anchors) Generate(heading []byte, _ ast.NodeKind) []byte {
+	id := strings.Map(func(r rune) rune {
+		switch {
+		case r == ' ':
+			return '-'
+		case r == '-' || r == '_' || unicode.IsLetter(r) || unicode.IsNumber(r):
+			return unicode.ToLower(r)
+		}
+		return -1
+	}, strings.TrimSpace(string(heading)))
+	unique := id
+	for i := 1; a[unique]; i++ {
+		unique = fmt.Sprintf("%s-%d", id, i)
+	}
+	a[unique] = true
+	return []byte(unique)
+}
+
+func (a anchors) Put(id []byte) { a[string(id)] = true }
+
+// heading is a line of the table of contents.
+type heading struct {
+	Level     int
+	ID, Title string
+}
+
+func idOf(h *ast.Heading) string {
+	id, _ := h.AttributeString("id")
+	b, _ := id.([]byte)
+	return string(b)
+}
+
+// render returns the HTML file of a page.
+func (s *site) render(p *page) ([]byte, error) {
+	var contents []heading
+	err := ast.Walk(p.root, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
+		if !entering {
+			return ast.WalkContinue, nil
+		}
+		if h, ok := n.(*ast.Heading); ok && (h.Level == 2 || h.Level == 3) {
+			contents = append(contents, heading{h.Level, idOf(h), plain(h, p.text)})
+		}
+		s.rewrite(p, n)
+		return ast.WalkContinue, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(contents) > 40 { // only the main ones
+		contents = slices.DeleteFunc(contents, func(h heading) bool { return h.Level > 2 })
+	}
+	var body, out bytes.Buffer
+	if err := markdown.Renderer().Render(&body, p.text, p.root); err != nil {
+		return nil, err
+	}
+	// Wide tables scroll. An empty cell heads nothing.
+	content := strings.NewReplacer("<table>", `<div class="table" tabindex="0"><table>`, "</table>", "</table></div>",
+		"<th></th>", "<td></td>").Replace(body.String())
+	content = cell.ReplaceAllStringFunc(content, func(text string) string {
+		return hump.ReplaceAllString(text, "$1<wbr>$2")
+	})
+	title, content, _ := strings.Cut(content, "</h1>\n")
+	content, rest, _ := strings.Cut(content, "<p>"+cards+"</p>")
+	err = pageTemplate.Execute(&out, map[string]any{
+		"Page": p, "Groups": s.groups, "Contents": contents, "Start": p.source == "README.md", "Root": p.link(""),
+		"Heading": template.HTML(title + "</h1>"), "Body": template.HTML(content), "Rest": template.HTML(rest),
+	})
+	return out.Bytes(), err
+}
+
+// The long names of S3 operations may be broken between their words, so that columns are not too
+// wide.
+var (
+	cell = regexp.MustCompile(`<td>[^<]*`)
+	hump = regexp.MustCompile(`([a-z])([A-Z])`)
+)
+
+// rewrite makes a link of the source a link of the site.
+func (s *site) rewrite(p *page, n ast.Node) {
+	file, anchor := p.target(n)
+	if file == "" {
+		return
+	}
+	if to := s.pages[file]; anchor != "" && (to == nil || !to.ids[anchor]) {
+		s.problems = append(s.problems,
+			fmt.Errorf("%s has a link to %s#%s, which does not exist", p.source, file, anchor))
+	}
+	to := ""
+	if file != p.source {
+		to = p.link(address(file))
+	}
+	// A link that shows the name of a file, such as docs/s3.md, shows the title of the page.
+	if l, ok := n.(*ast.Link); ok && s.pages[file] != nil {
+		name, _, _ := strings.Cut(string(l.Destination), "#")
+		if plain(l, p.text) == name {
+			l.RemoveChildren(l)
+			l.AppendChild(l, ast.NewString([]byte(s.pages[file].Label())))
+		}
+	}
+	if anchor != "" {
+		to += "#" + anchor
+	}
+	switch n := n.(type) {
+	case *ast.Link:
+		n.Destination = []byte(to)
+	case *ast.Image:
+		n.Destination = []byte(to)
+	}
+}
+
+// Out is the address of the page on the site.
+func (p *page) Out() string { return p.out }
+
+// blocks writes headings with anchors, and code with colours.
+type blocks struct{}
+
+func (blocks) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
+	r.Register(ast.KindHeading, writeHeading)
+	r.Register(ast.KindCodeBlock, writeCode)
+	r.Register(ast.KindFencedCodeBlock, writeCode)
+}
+
+func writeHeading(w util.BufWriter, _ []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
+	h := n.(*ast.Heading)
+	id := template.HTMLEscapeString(idOf(h))
+	switch {
+	case entering:
+		fmt.Fprintf(w, `<h%d id="%s">`, h.Level, id)
+	case h.Level == 1:
+		fmt.Fprintln(w, "</h1>")
+	default:
+		fmt.Fprintf(w, `<a class="anchor" href="#%s" aria-label="Link to this section">#</a></h%d>`+"\n", id, h.Level)
+	}
+	return ast.WalkContinue, nil
+}
+
+// prompt stands in front of a command. Other lines of such a block are output.
+var prompt = regexp.MustCompile(`^(?:host\d|each)?[$#] `)
+
+// hereDocument ends the first line of a command that has a file in the next lines.
+var hereDocument = regexp.MustCompile(`<<'(\w+)'\n$`)
+
+func writeCode(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
+	if !entering {
+		return ast.WalkContinue, nil
+	}
+	code := string(n.Lines().Value(source))
+	language := ""
+	if f, ok := n.(*ast.FencedCodeBlock); ok {
+		language = string(f.Language(source))
+	}
+	class := ""
+	if language == "text" {
+		class = ` class="output"`
+	}
+	fmt.Fprintf(w, `<pre tabindex="0"%s><code>`, class)
+	defer fmt.Fprintln(w, "</code></pre>")
+	if lexer := lexers.Get(language); language != "" && lexer != nil {
+		tokens, err := chroma.Coalesce(lexer).Tokenise(nil, code)
+		if err != nil {
+			return ast.WalkStop, err
+		}
+		format := html.New(html.WithClasses(true), html.PreventSurroundingPre(true))
+		return ast.WalkSkipChildren, format.Format(w, chroma.MustNewStyle("", nil), tokens)
+	}
+	if !prompt.MatchString(code) {
+		_, err := w.WriteString(template.HTMLEscapeString(code))
+		return ast.WalkSkipChildren, err
+	}
+	continued, end := false, "" // end is the last line of a file in a command
+	for line := range strings.Lines(code) {
+		sign := ""
+		if end == "" {
+			sign = prompt.FindString(line)
+		}
+		command := template.HTMLEscapeString(line[len(sign):])
+		switch {
+		case sign != "":
+			fmt.Fprintf(w, `<span class="prompt">%s</span><span class="command">%s</span>`, sign, command)
+		case continued || end != "":
+			fmt.Fprintf(w, `<span class="command">%s</span>`, command)
+		default:
+			fmt.Fprintf(w, `<span class="printed">%s</span>`, command)
+		}
+		if file := hereDocument.FindStringSubmatch(line); sign != "" && file != nil {
+			end = file[1] + "\n"
+		} else if line == end {
+			end = ""
+		}
+		continued = (sign != "" || continued) && strings.HasSuffix(line, "\\\n")
+	}
+	return ast.WalkSkipChildren, nil
+}

@@ -1,0 +1,287 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/yuin/goldmark/ast"
+	tables "github.com/yuin/goldmark/extension/ast"
+)
+
+// site has all pages. Names of files are paths below the directory of the source.
+type site struct {
+	dir      fs.FS
+	pages    map[string]*page // by source
+	files    map[string]bool  // pictures and others that pages link to
+	groups   []group          // the navigation
+	problems []error
+}
+
+// group is a part of the navigation.
+type group struct {
+	Name  string
+	Pages []*page
+}
+
+// page is a Markdown file, and becomes an HTML file.
+type page struct {
+	source, out string
+	text        []byte
+	root        ast.Node
+	ids         map[string]bool // anchors
+	Title       string
+	Group       string
+	About       string // what the table in README.md says about it
+	listed      bool   // in the navigation
+	Part        bool   // belongs to the page above it in the navigation
+	Previous    *page
+	Next        *page
+	Above       *page // the list that has it, if it is not in the navigation
+}
+
+// Label is the title, or its first part in the navigation.
+func (p *page) Label() string {
+	if !p.listed {
+		return p.Title
+	}
+	short, _, _ := strings.Cut(p.Title, ": ")
+	short, _, _ = strings.Cut(short, ", ")
+	return short
+}
+
+// read reads README.md, all files of docs, and what they link to.
+func (s *site) read() error {
+	if err := s.add("README.md"); err != nil {
+		return err
+	}
+	if err := s.readNavigation(s.pages["README.md"]); err != nil {
+		return err
+	}
+	err := fs.WalkDir(s.dir, "docs", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() && name == "docs/changelog" {
+			return cmp.Or(err, fs.SkipDir)
+		}
+		if path.Ext(name) != ".md" {
+			return nil
+		}
+		return s.add(name)
+	})
+	if err != nil {
+		return err
+	}
+	s.chain()
+	return nil
+}
+
+// add reads a page, and the files that it links to.
+func (s *site) add(source string) error {
+	if s.pages[source] != nil {
+		return nil
+	}
+	text, err := s.content(source)
+	if err != nil {
+		return err
+	}
+	p := &page{source: source, out: address(source), text: text, Title: source}
+	s.pages[source] = p
+	parse(p)
+	if h, ok := p.root.FirstChild().(*ast.Heading); ok {
+		p.Title = plain(h, text)
+	}
+	return ast.Walk(p.root, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
+		if !entering {
+			return ast.WalkContinue, nil
+		}
+		if img, ok := n.(*ast.Image); ok && strings.Contains(string(img.Destination), ":") {
+			s.problems = append(s.problems, fmt.Errorf("%s has a picture of another site: %s", source, img.Destination))
+		}
+		target, _ := p.target(n)
+		switch {
+		case target == "" || s.files[target]:
+		case path.Ext(target) == ".md":
+			if err := s.add(target); errors.Is(err, fs.ErrNotExist) {
+				s.problems = append(s.problems, fmt.Errorf("%s has a link to %s, which does not exist", source, target))
+			} else if err != nil {
+				return ast.WalkStop, err
+			}
+		default:
+			if _, err := fs.Stat(s.dir, target); err != nil {
+				s.problems = append(s.problems, fmt.Errorf("%s has a link to %s, which does not exist", source, target))
+			}
+			s.files[target] = true
+		}
+		return ast.WalkContinue, nil
+	})
+}
+
+// content returns the text of a page. A directory without README.md gets a list of its pages. The
+// changelog gets the changes since the last release.
+func (s *site) content(source string) ([]byte, error) {
+	text, err := fs.ReadFile(s.dir, source)
+	dir := path.Dir(source)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && path.Base(source) == "README.md":
+		names, _ := fs.Glob(s.dir, dir+"/*.md")
+		if len(names) == 0 {
+			return nil, err
+		}
+		title := path.Base(dir)
+		list := "# " + strings.ToUpper(title[:1]) + title[1:] + "\n\n"
+		for _, name := range names {
+			b, err := fs.ReadFile(s.dir, name)
+			if err != nil {
+				return nil, err
+			}
+			first, _, _ := strings.Cut(string(b), "\n")
+			list += fmt.Sprintf("- [%s](%s)\n", strings.TrimPrefix(first, "# "), path.Base(name))
+		}
+		return []byte(list), nil
+	case err == nil && source == "CHANGELOG.md":
+		text = bytes.ReplaceAll(text, []byte("See docs/changelog/unreleased.\n"), nil)
+		names, _ := fs.Glob(s.dir, "docs/changelog/unreleased/*.md")
+		for _, name := range slices.Backward(names) {
+			b, err := fs.ReadFile(s.dir, name)
+			if err != nil {
+				return nil, err
+			}
+			text = append(text, "\n##"+strings.ReplaceAll(string(b), "](../../", "](docs/")...)
+		}
+	}
+	return text, err
+}
+
+// cards stands where the start page has the table of documents. The site shows cards there.
+const cards = "{documents}"
+
+// readNavigation finds the table of documents in README.md. A row in bold begins a group. Links in
+// the first column are its pages, and links in the second column are parts of them.
+func (s *site) readNavigation(start *page) error {
+	for n := start.root.FirstChild(); n != nil; n = n.NextSibling() {
+		if _, ok := n.(*tables.Table); !ok {
+			continue
+		}
+		for row := n.FirstChild(); row != nil; row = row.NextSibling() {
+			name := row.FirstChild()
+			if _, bold := name.FirstChild().(*ast.Emphasis); bold {
+				s.groups = append(s.groups, group{Name: plain(name, start.text)})
+			} else if len(s.groups) > 0 {
+				s.readRow(start, row)
+			}
+		}
+		if len(s.groups) > 0 {
+			here := ast.NewParagraph()
+			here.AppendChild(here, ast.NewString([]byte(cards)))
+			start.root.ReplaceChild(start.root, n, here)
+			return nil
+		}
+	}
+	return errors.New("README.md has no table of documents with groups in bold")
+}
+
+func (s *site) readRow(start *page, row ast.Node) {
+	g := &s.groups[len(s.groups)-1]
+	_ = ast.Walk(row, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
+		target, _ := start.target(n)
+		if p := s.pages[target]; entering && p != nil && !p.listed {
+			p.Group, p.listed = g.Name, true
+			if n.Parent() == row.FirstChild() {
+				p.About = plain(row.LastChild(), start.text)
+			}
+			p.Part = p.About == ""
+			g.Pages = append(g.Pages, p)
+		}
+		return ast.WalkContinue, nil
+	})
+}
+
+// chain connects each page with the previous and the next one: in the navigation, or in the list of
+// its directory.
+func (s *site) chain() {
+	orders := map[*page][]*page{nil: {s.pages["README.md"]}} // by the list that has them; nil is the navigation
+	for _, g := range s.groups {
+		orders[nil] = append(orders[nil], g.Pages...)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.pages)) {
+		p := s.pages[name]
+		if p.listed || name == "README.md" {
+			continue
+		}
+		list := s.pages[path.Dir(name)+"/README.md"]
+		if _, err := fs.Stat(s.dir, path.Dir(name)+"/README.md"); err != nil && list != nil {
+			p.Above, p.Group = list, list.Title
+			orders[list] = append(orders[list], p)
+		} else if strings.HasPrefix(name, "docs/") {
+			s.problems = append(s.problems, fmt.Errorf(
+				"%s is not in the navigation: add a link to the table of documents in README.md", name))
+		}
+	}
+	for _, order := range orders {
+		for i := range order[1:] {
+			order[i].Next, order[i+1].Previous = order[i+1], order[i]
+		}
+	}
+}
+
+// target returns the file that a link or a picture names, and the anchor in it. It is "" for other
+// nodes, and for links to other sites.
+func (p *page) target(n ast.Node) (file, anchor string) {
+	var to string
+	switch n := n.(type) {
+	case *ast.Link:
+		to = string(n.Destination)
+	case *ast.Image:
+		to = string(n.Destination)
+	}
+	if to == "" || strings.Contains(to, ":") {
+		return "", ""
+	}
+	to, anchor, _ = strings.Cut(to, "#")
+	if to == "" {
+		return p.source, anchor
+	}
+	file = path.Join(path.Dir(p.source), to)
+	if strings.HasSuffix(to, "/") {
+		file += "/README.md"
+	}
+	return file, anchor
+}
+
+// link returns the address of another file, seen from this page.
+func (p *page) link(out string) string {
+	return strings.Repeat("../", strings.Count(p.out, "/")) + out
+}
+
+// plain returns the text of a node without markup.
+func plain(n ast.Node, source []byte) string {
+	var b bytes.Buffer
+	_ = ast.Walk(n, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
+		if !entering {
+			if n.Type() == ast.TypeBlock {
+				b.WriteByte(' ')
+			}
+			return ast.WalkContinue, nil
+		}
+		switch n := n.(type) {
+		case *ast.Text:
+			b.Write(n.Segment.Value(source))
+			if n.SoftLineBreak() || n.HardLineBreak() {
+				b.WriteByte(' ')
+			}
+		case *ast.String:
+			b.Write(n.Value)
+		case *ast.AutoLink:
+			b.Write(n.URL(source))
+		case *ast.CodeBlock, *ast.FencedCodeBlock:
+			b.Write(n.Lines().Value(source))
+		}
+		return ast.WalkContinue, nil
+	})
+	return strings.Join(strings.Fields(b.String()), " ")
+}

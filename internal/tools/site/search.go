@@ -1,0 +1,55 @@
+package main
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/yuin/goldmark/ast"
+)
+
+// section is what the search can find: a heading with the text below it.
+type section struct {
+	ID      int     `json:"id"`
+	Page    string  `json:"page"`
+	Heading string  `json:"heading"`
+	URL     string  `json:"url"`
+	Text    string  `json:"text"`
+	Code    string  `json:"code"` // counts less
+	Weight  float64 `json:"weight"`
+}
+
+// searchData returns a script with all sections. A script also loads from a local file, where a
+// page may not read JSON.
+func (s *site) searchData() ([]byte, error) {
+	var all []section
+	for _, name := range slices.Sorted(maps.Keys(s.pages)) {
+		p := s.pages[name]
+		weight := 1.0
+		switch {
+		case !p.listed || name == "CHANGELOG.md": // decisions and old changes answer few questions
+			weight = 0.3
+		case p.Group == s.groups[len(s.groups)-1].Name: // how it works, and not how to do something
+			weight = 0.6
+		}
+		for n := p.root.FirstChild(); n != nil; n = n.NextSibling() {
+			h, ok := n.(*ast.Heading)
+			if ok && h.Level <= 3 {
+				next := section{len(all), p.Label(), plain(h, p.text), p.out + "#" + idOf(h), "", "", weight}
+				if h.Level == 1 {
+					next.URL, next.Text = p.out, p.About
+				}
+				all = append(all, next)
+			} else if len(all) > 0 && plain(n, p.text) != cards {
+				to := &all[len(all)-1].Text
+				if n.Kind() == ast.KindCodeBlock || n.Kind() == ast.KindFencedCodeBlock {
+					to = &all[len(all)-1].Code
+				}
+				*to = strings.TrimSpace(*to + " " + plain(n, p.text))
+			}
+		}
+	}
+	b, err := json.Marshal(all)
+	return slices.Concat([]byte("searchData = "), b, []byte(";\n")), err
+}
