@@ -67,8 +67,12 @@ func TestActions(t *testing.T) {
 				continue // decided by the body or the upload, which these requests do not have
 			}
 			s.want(200, "", ask{method: "PUT", target: "/box/key", body: "x"})
-			doc := `{"Statement":{"Effect":"Allow","Principal":"*","` + member + `":"` + op.needs.Name +
-				`","Resource":["arn:aws:s3:::box","arn:aws:s3:::box/*"]}}`
+			actions := op.needs.Name
+			if member == "Action" && op.name == "GetObjectAttributes" { // the only one that needs two
+				actions += `","` + readObject.Name
+			}
+			doc := `{"Statement":{"Effect":"Allow","Principal":"*","` + member + `":["` + actions +
+				`"],"Resource":["arn:aws:s3:::box","arn:aws:s3:::box/*"]}}`
 			s.want(204, "", ask{method: "PUT", target: "/box?policy", body: doc})
 			got := s.do(a)
 			s.want(204, "", ask{method: "DELETE", target: "/box?policy"})

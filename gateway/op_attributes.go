@@ -12,8 +12,16 @@ import (
 )
 
 // getObjectAttributes answers GetObjectAttributes. x-amz-object-attributes selects the elements of
-// the reply.
+// the reply. Besides its own action, the caller needs the right to read the object.
 func (g *Gateway) getObjectAttributes(c *call) error {
+	t := c.target()
+	read, err := c.decide(&t, readObject)
+	if err != nil {
+		return err
+	}
+	if read.Effect == access.Denied {
+		return c.refuse(read)
+	}
 	asked := map[string]bool{}
 	for _, v := range c.r.Header["X-Amz-Object-Attributes"] {
 		for name := range strings.SplitSeq(v, ",") {
@@ -47,6 +55,9 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 	}
 	e, err := c.lookupVersion()
 	if err != nil {
+		return err
+	}
+	if err := c.checkObject(read, c.settings, readObject.ObjectACL, &e); err != nil {
 		return err
 	}
 	if _, err := c.encryptionOf(c.bkt.ID, &e, &customerKeyHeaders); err != nil {

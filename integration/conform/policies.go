@@ -403,8 +403,8 @@ func actionCases() section {
 		{"s3:PutObjectVersionTagging", []step{put("/{b}/k?tagging&versionId={v}", tagSet("a", "b"))}},
 		{"s3:DeleteObjectTagging", []step{del("/{b}/k?tagging")}},
 		{"s3:DeleteObjectVersionTagging", []step{del("/{b}/k?tagging&versionId={v}")}},
-		{"s3:GetObjectAttributes", []step{get("/{b}/k?attributes").with("x-amz-object-attributes: ETag")}},
-		{"s3:GetObjectVersionAttributes", []step{
+		{"s3:GetObjectAttributes s3:GetObject", []step{get("/{b}/k?attributes").with("x-amz-object-attributes: ETag")}},
+		{"s3:GetObjectVersionAttributes s3:GetObjectVersion", []step{
 			get("/{b}/k?attributes&versionId={v}").with("x-amz-object-attributes: ETag"),
 		}},
 		{"s3:AbortMultipartUpload", []step{del("/{b}/k?uploadId={id}")}},
@@ -425,15 +425,15 @@ func actionCases() section {
 
 // actionCase is an action and the requests that it allows.
 type actionCase struct {
-	action string
+	action string // several with spaces between them, if the requests need all
 	steps  []step
 }
 
 func (a actionCase) test() testCase {
 	resource := `"Resource":["arn:aws:s3:::{c}1","arn:aws:s3:::{c}1/*"]`
-	policy := func(key string) string {
-		return `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"{alt}"},"` + key + `":"` +
-			a.action + `",` + resource + `}]}`
+	policy := func(key string, actions ...string) string {
+		return `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"{alt}"},"` + key + `":["` +
+			strings.Join(actions, `","`) + `"],` + resource + `}]}`
 	}
 	here := func(st step) step {
 		st.target = strings.Replace(st.target, "{b}", "{c}1", 1)
@@ -446,14 +446,17 @@ func (a actionCase) test() testCase {
 		put("/{c}", "").by(alt),
 		put("/{c}/k", "source").by(alt),
 		post("/{c}1/k?uploads", "").save("id=UploadId"),
-		put("/{c}1?policy", policy("NotAction")).gives(204),
 	}
-	for _, st := range a.steps {
-		steps = append(steps, here(st).refused())
+	actions := strings.Fields(a.action)
+	for _, missing := range actions {
+		steps = append(steps, put("/{c}1?policy", policy("NotAction", missing)).gives(204))
+		for _, st := range a.steps {
+			steps = append(steps, here(st).refused())
+		}
 	}
-	steps = append(steps, put("/{c}1?policy", policy("Action")).gives(204))
+	steps = append(steps, put("/{c}1?policy", policy("Action", actions...)).gives(204))
 	for _, st := range a.steps {
 		steps = append(steps, here(st))
 	}
-	return testCase{strings.TrimPrefix(a.action, "s3:") + " " + a.steps[0].method, steps}
+	return testCase{strings.TrimPrefix(actions[0], "s3:") + " " + a.steps[0].method, steps}
 }
