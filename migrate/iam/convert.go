@@ -13,7 +13,8 @@ import (
 //
 //  1. For MinIO, a request about a bucket is about "bucket/". So bucket/* includes the bucket, and
 //     *-backup does not.
-//  2. MinIO knows no actions on versions: a right to read an object includes its versions.
+//  2. MinIO knows no actions on versions: a right to read an object includes its versions. And a
+//     statement with s3:GetObjectVersion is also about s3:GetObject, whether it allows or denies.
 //  3. aws:userid is the name of a user.
 //  4. Version is always 2012-10-17: variables work without it.
 //
@@ -254,12 +255,12 @@ func meant(s *statement) (all texts) {
 		like := func(pattern string) bool { return policy.Like(pattern, a) }
 		return len(s.NotAction) > 0 && !slices.ContainsFunc(s.NotAction, like) || slices.ContainsFunc(s.Action, like)
 	}
-	mayRead := has(readNewer) || s.Effect == allow && slices.Contains(s.Action, readOlder)
+	aboutReading := has(readNewer) || slices.Contains(s.Action, readOlder)
 	for _, a := range allActions {
 		asked, isVersion := versionActions[a]
 		switch {
 		case a == readNewer || a == readOlder && s.Effect == allow:
-			if mayRead {
+			if aboutReading {
 				all = append(all, a)
 			}
 		case isVersion && s.Effect == allow:

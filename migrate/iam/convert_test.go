@@ -69,6 +69,9 @@ func TestConvert(t *testing.T) {
 		{name: "reading versions",
 			doc:     `{"Effect":"Allow","Action":["s3:GetObjectVersion"],"Resource":["arn:aws:s3:::*"]}`,
 			allowed: "s3:GetObject b/k, s3:GetObjectVersion b/k"},
+		{name: "Deny for versions",
+			doc:     full + `,{"Effect":"Deny","Action":["s3:GetObjectVersion"],"Resource":["arn:aws:s3:::*"]}`,
+			allowed: "s3:PutObject b/k", not: "s3:GetObject b/k, s3:GetObjectVersion b/k"},
 		{name: "Deny",
 			doc: full + `,{"Effect":"Deny","Action":["s3:GetObject","s3:DeleteBucket"],` +
 				`"Resource":["arn:aws:s3:::box/*"]}`,

@@ -60,11 +60,15 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 		converted[name], notes[name] = convert(doc)
 	}
 	groups, attached := map[string][]int{}, map[string]bool{}
+	lockedOut := map[string]bool{} // newer MinIOs refuse all requests of members of a disabled group
 	for _, name := range sortedKeys(e.groups) {
 		policies := p.policies(e.groupPolicies[name], "group "+name, converted, attached)
 		switch g := e.groups[name]; {
 		case g.Status == "disabled":
-			p.note("group "+name, "it is disabled, so its users do not get its policies")
+			p.note("group "+name, "it is disabled, so it was left out, and its users are disabled here")
+			for _, member := range g.Members {
+				lockedOut[member] = true
+			}
 		case len(policies) > 0:
 			at := p.group(name, merge(policies))
 			for _, member := range g.Members {
@@ -74,8 +78,9 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 	}
 	for _, name := range sortedKeys(e.users) {
 		u := e.users[name]
-		m := wantedMember{what: "user " + name, names: []string{name}, disabled: u.Status == "disabled",
-			key: account.NewKey{AccessKey: name, Secret: u.SecretKey}, groups: groups[name]}
+		m := wantedMember{what: "user " + name, names: []string{name}, groups: groups[name],
+			key:      account.NewKey{AccessKey: name, Secret: u.SecretKey},
+			disabled: u.Status == "disabled" || lockedOut[name]}
 		for _, policy := range e.userPolicies[name].names() {
 			if s := p.policies(mapping{policy}, m.what, converted, attached); len(s) > 0 {
 				m.groups = append(m.groups, p.group(policy, s[0]))
