@@ -19,6 +19,7 @@ SIM_TIME ?= 10m
 SIM_RUNS ?= 80
 SOAK_TIME ?= 3600
 FS ?= ceph
+MINIO ?= $(BIN)/minio/bin
 # The seed of random tests: from the commit, so that one commit always gives one answer.
 COMMIT_SEED = $(shell printf %d 0x$$(git rev-parse HEAD 2>/dev/null | cut -c1-15) 2>/dev/null)
 LINT    := $(BIN)/golangci-lint
@@ -103,10 +104,14 @@ vault: build ## SSE-KMS with a real HashiCorp Vault (the first build takes minut
 	@cd integration/vault && $(GO) build -o ../../$(BIN)/test-vault .
 	@OSTOR_VAULT=1 OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run 'TestVault$$' ./integration/e2e
 
-# A module of its own, and a separate program, because MinIO is under the AGPL. ostor contains nothing of it.
-minio: build ## moves the buckets of a real MinIO to ostor (the first build takes many minutes, and 1 GB of downloads)
-	@cd integration/minio && $(GO) build -o ../../$(BIN)/test-minio .
-	@OSTOR_MINIO=1 OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run 'TestMinIO$$' ./integration/e2e
+# MinIO is under the AGPL. It only runs beside ostor in this test, and ostor contains nothing of it.
+$(BIN)/minio/bin/minio:
+	@command -v micromamba >/dev/null || { echo "install micromamba, or set MINIO to a directory with minio and mc" >&2; exit 1; }
+	@micromamba create -y -q -p $(abspath $(BIN))/minio --override-channels -c conda-forge \
+	  minio-server=2025.01.20.14.49.07 minio-client=2025.08.13.08.35.41
+
+minio: build $(MINIO)/minio ## moves the buckets and users of a real MinIO to ostor (needs micromamba, or MINIO=DIR with minio and mc)
+	@OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run '^TestMinIO' ./integration/e2e
 
 # A module of its own, because OpenTofu has hundreds of dependencies.
 clients: build ## the pages of docs/clients for OpenTofu and JavaScript (needs npm; the first build takes many minutes)

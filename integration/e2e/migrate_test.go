@@ -5,6 +5,7 @@ package e2e
 import (
 	"archive/zip"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,15 +21,7 @@ func TestMigrate(t *testing.T) {
 	old.aws(t, "s3", "mb", "s3://photos")
 	old.aws(t, "s3", "cp", "--only-show-errors", "site_test.go", "s3://photos/2025/a.go")
 
-	export := filepath.Join(t.TempDir(), "myminio-iam-info.zip")
-	f, err := os.OpenFile(export, os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
-	z := zip.NewWriter(f)
-	if err := errors.Join(z.AddFS(os.DirFS("../../migrate/iam/testdata/2025")), z.Close(), f.Close()); err != nil {
-		t.Fatal(err)
-	}
+	export := zipOf(t, os.DirFS("../../migrate/iam/testdata/2025"))
 	out := old.procs.runWith([]string{"SOURCE_ACCESS_KEY_ID=" + old.access, "SOURCE_SECRET_ACCESS_KEY=" + old.secret,
 		"AWS_ACCESS_KEY_ID=" + now.access, "AWS_SECRET_ACCESS_KEY=" + now.secret, "AWS_DEFAULT_REGION=us-east-1",
 		"HOME=" + t.TempDir()}, "ostor", "migrate", old.endpoint, "--to", now.endpoint, "--iam", export)
@@ -42,4 +35,19 @@ func TestMigrate(t *testing.T) {
 	if got := app.aws(t, "s3", "ls", "s3://photos/2025/"); !strings.Contains(got, "a.go") {
 		t.Errorf("the application sees %q", got)
 	}
+}
+
+// zipOf returns the name of a zip file with these files.
+func zipOf(t *testing.T, files fs.FS) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "myminio-iam-info.zip")
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	z := zip.NewWriter(f)
+	if err := errors.Join(z.AddFS(files), z.Close(), f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return name
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"regexp"
@@ -20,34 +21,47 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
-// TestMinIO moves the buckets of a real MinIO to ostor with the command, and compares what clients
-// see at both.
-func TestMinIO(t *testing.T) {
-	if os.Getenv("OSTOR_MINIO") == "" {
+// startMove starts a real MinIO and an ostor. It puts the keys of both into the environment, where
+// `ostor migrate` looks for them.
+func startMove(t *testing.T) (old, now *site) {
+	t.Helper()
+	bin := os.Getenv("OSTOR_MINIO")
+	if bin == "" {
 		t.Skip("needs a MinIO: run `make minio`")
 	}
-	p := newProcs(t)
-	t.Setenv("MINIO_ROOT_USER", "minio-root")
-	t.Setenv("MINIO_ROOT_PASSWORD", "minio-secret")
-	old := &site{endpoint: p.start(anyLine, "test-minio", t.TempDir())[1], access: "minio-root", secret: "minio-secret"}
-	awaitHealth(t, old.endpoint+"/minio/health/ready")
-	from := newSDK(old)
-	fillMinIO(t, from)
+	now = serveAt(t, newProcs(t), t.TempDir(), t.TempDir())
 
-	dir := t.TempDir()
-	now := serveAt(t, p, dir, t.TempDir())
-	made := p.run("ostor-s3-admin", "create-user", "-e", "migration@example.com", "-S", "--mount", dir)
-	keys := regexp.MustCompile(`AccessKeyId:(\S+)\s+\S+SecretAccessKey:(\S+)`).FindStringSubmatch(made)
-	if keys == nil {
-		t.Fatalf("create-user printed %q", made)
+	l, err := net.Listen("tcp", "127.0.0.1:0") // MinIO wants to know its port
+	if err != nil {
+		t.Fatal(err)
 	}
-	now.access, now.secret = keys[1], keys[2]
+	address := l.Addr().String()
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	old = &site{endpoint: "http://" + address, access: "minio-root", secret: "minio-secret", dir: t.TempDir(),
+		procs: &procs{t: t, bin: bin, log: t.TempDir()}}
 	for name, value := range map[string]string{
+		"MINIO_ROOT_USER": old.access, "MINIO_ROOT_PASSWORD": old.secret, "MINIO_BROWSER": "off", "MINIO_UPDATE": "off",
+		"MINIO_CI_CD": "on", "MC_HOST_old": "http://" + old.access + ":" + old.secret + "@" + address,
 		"SOURCE_ACCESS_KEY_ID": old.access, "SOURCE_SECRET_ACCESS_KEY": old.secret, "HOME": t.TempDir(),
 		"AWS_ACCESS_KEY_ID": now.access, "AWS_SECRET_ACCESS_KEY": now.secret, "AWS_DEFAULT_REGION": "us-east-1",
 	} {
 		t.Setenv(name, value)
 	}
+	t.Cleanup(old.procs.stop)
+	old.procs.start(nil, "minio", "server", "--quiet", "--address", address, old.dir)
+	awaitHealth(t, old.endpoint+"/minio/health/cluster")
+	return old, now
+}
+
+// TestMinIO moves the buckets of a real MinIO to ostor with the command, and compares what clients
+// see at both.
+func TestMinIO(t *testing.T) {
+	old, now := startMove(t)
+	p, from := now.procs, newSDK(old)
+	fillMinIO(t, from)
+
 	if plan := p.run("ostor", "migrate", old.endpoint, "--dry-run"); !strings.HasSuffix(plan,
 		"; 0 things need attention\n") {
 		t.Errorf("the dry run finds what MinIO does not have: %s", plan)

@@ -1,0 +1,316 @@
+//go:build linux
+
+package e2e
+
+import (
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+)
+
+// statement returns a statement of a policy. Spaces separate the actions and the resources.
+func statement(effect, actions, resources string, condition ...string) string {
+	list := func(prefix, words string) string {
+		return `["` + prefix + strings.Join(strings.Fields(words), `","`+prefix) + `"]`
+	}
+	s := fmt.Sprintf(`{"Effect":%q,"Action":%s,"Resource":%s`, effect, list("s3:", actions),
+		list("arn:aws:s3:::", resources))
+	for _, c := range condition {
+		s += `,"Condition":` + c
+	}
+	return s + "}"
+}
+
+func policyOf(statements ...string) json.RawMessage {
+	return []byte(`{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`)
+}
+
+var everything = statement("Allow", "*", "*")
+
+// minioPolicies has the statements of policies. Each gets a user of the same name.
+var minioPolicies = map[string][]string{
+	"in-bucket":    {statement("Allow", "*", "box/*")},
+	"only-bucket":  {statement("Allow", "*", "box")},
+	"in-folder":    {statement("Allow", "*", "box/dir/*")},
+	"name-begins":  {statement("Allow", "*", "bo*")},
+	"name-ends":    {statement("Allow", "*", "*ox")},
+	"name-between": {statement("Allow", "*", "*ox/*")},
+	"home": {statement("Allow", "*", "box/${aws:username}/*"),
+		statement("Allow", "ListBucket", "box", `{"StringLike":{"s3:prefix":["${aws:username}/*"]}}`)},
+	"usual": {statement("Allow", "ListBucket GetBucketLocation", "box"),
+		statement("Allow", "GetObject PutObject DeleteObject", "box/*")},
+	"get-all":         {statement("Allow", "Get*", "*")},
+	"put-all":         {statement("Allow", "Put*", "*")},
+	"list-all":        {statement("Allow", "List*", "*")},
+	"delete-all":      {statement("Allow", "Delete*", "*")},
+	"no-deletes":      {everything, statement("Deny", "DeleteObject", "box/*")},
+	"no-secrets":      {everything, statement("Deny", "*", "box/dir/*")},
+	"no-box":          {everything, statement("Deny", "*", "box")},
+	"from-here":       {statement("Allow", "*", "*", `{"IpAddress":{"aws:SourceIp":["127.0.0.0/8"]}}`)},
+	"from-elsewhere":  {statement("Allow", "*", "*", `{"IpAddress":{"aws:SourceIp":["10.0.0.0/8"]}}`)},
+	"only-with-https": {everything, statement("Deny", "*", "*", `{"Bool":{"aws:SecureTransport":["false"]}}`)},
+	"with-tag": {statement("Allow", "GetObject", "*",
+		`{"StringEquals":{"s3:ExistingObjectTag/a":["b"]}}`)},
+}
+
+// minioActions each get two users: one may do only this, and one may do everything else.
+var minioActions = strings.Fields(`GetObject GetObjectVersion PutObject DeleteObject DeleteObjectVersion
+	GetObjectTagging GetObjectVersionTagging PutObjectTagging PutObjectVersionTagging DeleteObjectTagging
+	DeleteObjectVersionTagging GetObjectAttributes GetObjectVersionAttributes GetObjectRetention PutObjectRetention
+	GetObjectLegalHold PutObjectLegalHold BypassGovernanceRetention ListAllMyBuckets ListBucket ListBucketVersions
+	ListBucketMultipartUploads ListMultipartUploadParts AbortMultipartUpload GetBucketLocation GetBucketPolicy
+	PutBucketPolicy DeleteBucketPolicy GetBucketVersioning PutBucketVersioning GetBucketTagging PutBucketTagging
+	GetLifecycleConfiguration PutLifecycleConfiguration GetBucketObjectLockConfiguration GetEncryptionConfiguration
+	GetBucketNotification CreateBucket DeleteBucket`)
+
+const (
+	someTags  = `<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>`
+	noVersion = "00000000-0000-4000-8000-000000000001"
+)
+
+// minioRequests have a method, a path, and maybe a header or a body. $V is the version of the
+// object. No request changes the answer to another one.
+var minioRequests = []string{
+	"GET /", "HEAD /box", "GET /box?list-type=2", "GET /box?list-type=2&prefix=home%2F", "GET /box?versions",
+	"GET /other?list-type=2", "GET /box?uploads", "GET /box?location", "GET /box?policy", "DELETE /box?policy",
+	"GET /box?versioning", "GET /box?tagging", "PUT /box?tagging " + someTags, "GET /box?lifecycle",
+	"DELETE /box?lifecycle", "GET /box?object-lock", "GET /box?encryption", "GET /box?notification", "PUT /box",
+	"PUT /box?versioning <VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
+	"DELETE /box",
+
+	"GET /box/key", "HEAD /box/key", "GET /box/key?versionId=$V", "GET /box/dir/key", "GET /box/home/key",
+	"GET /other/key", "GET /other/fox", "GET /box/missing",
+	"GET /box/key?attributes X-Amz-Object-Attributes:ETag",
+	"GET /box/key?attributes&versionId=$V X-Amz-Object-Attributes:ETag",
+	"GET /box/key?tagging", "GET /box/key?tagging&versionId=$V", "PUT /box/key?tagging " + someTags,
+	"PUT /box/key?tagging&versionId=$V " + someTags, "DELETE /box/dir/key?tagging",
+	"GET /box/key?retention", "GET /box/key?legal-hold",
+	"PUT /box/key?legal-hold <LegalHold><Status>OFF</Status></LegalHold>",
+
+	"PUT /box/new", "PUT /box/dir/new", "PUT /box/home/new", "PUT /other/new", "PUT /box/new X-Amz-Tagging:a=b",
+	"PUT /box/new X-Amz-Copy-Source:/other/key", "PUT /box/new X-Amz-Copy-Source:/box/key?versionId=$V",
+	"POST /box/new?uploads", "DELETE /box/new", "DELETE /box/dir/new", "DELETE /other/new",
+	"DELETE /box/new?versionId=" + noVersion,
+	"POST /box?delete <Delete><Object><Key>new</Key></Object></Delete>",
+	"POST /box?delete <Delete><Object><Key>new</Key><VersionId>" + noVersion + "</VersionId></Object></Delete>",
+}
+
+// stricter has the requests that only MinIO allows, and a pattern of the keys for which that is so.
+// docs/migration.md lists these differences.
+var stricter = [][2]string{
+	// A Deny counts, also where MinIO does not check its action.
+	{"GET /", "not-ListAllMyBuckets"},
+	{"GET /box?versions", "not-ListBucketVersions"},
+	{"GET /box/key?tagging&versionId=$V", "not-GetObjectVersionTagging"},
+	{"PUT /box/key?tagging&versionId=$V " + someTags, "not-PutObjectVersionTagging"},
+	{"GET /box/key?attributes&versionId=$V X-Amz-Object-Attributes:ETag", "not-GetObject"},
+	// A caller must be allowed to list a bucket to learn that an object is missing.
+	{"GET /box/missing", "get-all|no-box|not-ListBucket|only-GetObject.*|readonly.*"},
+	// Writing and copying tags needs the rights for tags.
+	{"PUT /box/new X-Amz-Tagging:a=b", "not-PutObjectTagging|only-PutObject|writeonly|.*usual"},
+	{"PUT /box/new X-Amz-Copy-Source:/box/key?versionId=$V", "not-.*Tagging|.*usual"},
+}
+
+func isStricter(request, key string) bool {
+	return slices.ContainsFunc(stricter, func(s [2]string) bool {
+		return s[0] == request && regexp.MustCompile("^("+s[1]+")$").MatchString(key)
+	})
+}
+
+// TestMinIOUsers makes users in a real MinIO, and moves them with a real export. Then each sends
+// the same requests to both stores. Nobody may gain a right, and only those in stricter may lose
+// one.
+func TestMinIOUsers(t *testing.T) {
+	old, now := startMove(t)
+	version := fillForUsers(t, newSDK(old))
+	keys := addMinIOUsers(t, old)
+	export := filepath.Join(t.TempDir(), "old-iam-info.zip")
+	old.procs.run("mc", "admin", "cluster", "iam", "export", "old", "--output", export)
+	t.Log(now.procs.run("ostor", "migrate", old.endpoint, "--to", now.endpoint, "--iam", export))
+
+	allowed := 0
+	for _, key := range keys {
+		for _, r := range minioRequests {
+			request := strings.ReplaceAll(r, "$V", version)
+			before, after := mayDo(t, old, key, request), mayDo(t, now, key, request)
+			if before != after && (after || !isStricter(r, key)) {
+				t.Errorf("%s: %.70s: allowed in MinIO: %v, in ostor: %v", key, r, before, after)
+			}
+			if before {
+				allowed++
+			}
+		}
+	}
+	all := len(keys) * len(minioRequests)
+	if t.Logf("%d keys, %d requests, %d allowed", len(keys), all, allowed); allowed < all/4 || allowed > all*3/4 {
+		t.Error("the answers of MinIO hardly depend on the policies")
+	}
+}
+
+// fillForUsers makes the objects that minioRequests name, and returns the version of box/key.
+func fillForUsers(t *testing.T, s sdk) (version string) {
+	t.Helper()
+	s.makeBucket(t, "other")
+	if _, err := s.c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: aws.String("box"),
+		ObjectLockEnabledForBucket: aws.Bool(true)}); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"other/key", "other/fox", "box/dir/key", "box/home/key", "box/key"} {
+		bucket, key, _ := strings.Cut(name, "/")
+		in := &awss3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader(name)}
+		if name == "box/key" {
+			in.Tagging = aws.String("a=b")
+		}
+		out, err := s.c.PutObject(t.Context(), in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		version = aws.ToString(out.VersionId)
+	}
+	return version
+}
+
+func secretOf(key string) string { return "secret-" + key[:min(len(key), 30)] }
+
+// addMinIOUsers makes policies, users, groups and service accounts. It returns their access keys.
+func addMinIOUsers(t *testing.T, old *site) (keys []string) {
+	t.Helper()
+	admin := func(args ...string) { t.Helper(); old.procs.run("mc", append([]string{"admin"}, args...)...) }
+	user := func(name string, policies ...string) {
+		t.Helper()
+		admin("user", "add", "old", name, secretOf(name))
+		if len(policies) > 0 {
+			admin(slices.Concat([]string{"policy", "attach", "old", "--user", name}, policies)...)
+		}
+		keys = append(keys, name)
+	}
+	account := func(parent, key string, flags ...string) {
+		t.Helper()
+		admin(append([]string{"user", "svcacct", "add", "old", parent, "--access-key", key, "--secret-key",
+			secretOf(key)}, flags...)...)
+		keys = append(keys, key)
+	}
+	policyFile := func(name string) string {
+		file := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(file, policyOf(minioPolicies[name]...), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return file
+	}
+
+	keys = addUserForEachPolicy(t, old)
+	for _, name := range []string{"readonly", "writeonly", "readwrite", "consoleAdmin", "diagnostics"} {
+		user(name, name)
+	}
+	user("no-policy")
+	user("readonly-and-more", "readonly", "in-folder")
+	user("disabled", "readwrite")
+	account("disabled", "of-disabled")
+	admin("user", "disable", "old", "disabled")
+
+	user("group-usual")
+	user("in-group-with-deny", "readwrite")
+	user("in-disabled-group", "writeonly")
+	for member, policy := range map[string]string{"group-usual": "usual", "in-group-with-deny": "no-deletes",
+		"in-disabled-group": "readwrite"} {
+		admin("group", "add", "old", "has-"+member, member)
+		admin("policy", "attach", "old", policy, "--group", "has-"+member)
+	}
+	admin("group", "disable", "old", "has-in-disabled-group")
+
+	account("usual", "of-usual")
+	account("group-usual", "of-group-usual")
+	account("home", "at-home")
+	account("readwrite", "narrowed-to-usual", "--policy", policyFile("usual"))
+	account("readonly", "readonly-asks-more", "--policy", policyFile("in-bucket"))
+	account("readwrite", "switched-off")
+	admin("user", "svcacct", "disable", "old", "switched-off")
+	account("usual", "expiring-usual", "--expiry", time.Now().AddDate(0, 1, 0).UTC().Format(time.RFC3339))
+	account(old.access, "of-root")
+	account(old.access, "root-to-usual", "--policy", policyFile("usual"))
+	return keys
+}
+
+// addUserForEachPolicy makes the users of minioPolicies and minioActions with one import, because
+// MinIO needs half a second for each command that adds a user.
+func addUserForEachPolicy(t *testing.T, old *site) (names []string) {
+	t.Helper()
+	policies, users, mappings := map[string]any{}, map[string]any{}, map[string]any{}
+	add := func(name string, statements ...string) {
+		policies[name] = policyOf(statements...)
+		users[name] = map[string]string{"secretKey": secretOf(name), "status": "enabled"}
+		mappings[name] = map[string]any{"version": 1, "policy": name}
+	}
+	for name, statements := range minioPolicies {
+		add(name, statements...)
+	}
+	for _, a := range minioActions {
+		add("only-"+a, statement("Allow", a, "*"))
+		add("not-"+a, everything, statement("Deny", a, "*"))
+	}
+	files := fstest.MapFS{}
+	for name, content := range map[string]any{"policies": policies, "users": users, "user_mappings": mappings} {
+		b, err := json.Marshal(content)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files["iam-assets/"+name+".json"] = &fstest.MapFile{Data: b}
+	}
+	old.procs.run("mc", "admin", "cluster", "iam", "import", "old", zipOf(t, files))
+	return slices.Sorted(maps.Keys(users))
+}
+
+// mayDo sends one of minioRequests, and reports whether the store accepts the key for it.
+func mayDo(t *testing.T, s *site, key, request string) bool {
+	t.Helper()
+	method, rest, _ := strings.Cut(request, " ")
+	path, body, _ := strings.Cut(rest, " ")
+	header := http.Header{}
+	if name, value, ok := strings.Cut(body, ":"); ok && strings.HasPrefix(name, "X-Amz-") {
+		header.Set(name, value)
+		body = ""
+	}
+	r, err := http.NewRequestWithContext(t.Context(), method, s.endpoint+path, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	md, sha := md5.Sum([]byte(body)), sha256.Sum256([]byte(body))
+	header.Set("Content-Md5", base64.StdEncoding.EncodeToString(md[:]))
+	header.Set("X-Amz-Content-Sha256", hex.EncodeToString(sha[:]))
+	r.Header = header
+	if err := v4.NewSigner().SignHTTP(t.Context(), aws.Credentials{AccessKeyID: key, SecretAccessKey: secretOf(key)}, r,
+		hex.EncodeToString(sha[:]), "s3", "us-east-1", time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	resp, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	reply, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode >= 500 || strings.Contains(string(reply), "SignatureDoesNotMatch") {
+		t.Fatalf("%s: %s at %s: %s %s, %v", key, request, s.endpoint, resp.Status, reply, err)
+	}
+	return resp.StatusCode != http.StatusForbidden && !refusedKey.Match(reply)
+}
+
+// refusedKey is in the reply of DeleteObjects, which has an answer for each key.
+var refusedKey = regexp.MustCompile(`<Code>(AccessDenied|InvalidAccessKeyId)<`)
