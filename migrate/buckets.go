@@ -53,12 +53,19 @@ func (s *Store) buckets(ctx context.Context) ([]string, error) {
 var configurations = []string{"tagging", "cors", "encryption", "ownershipControls", "publicAccessBlock", "policy",
 	"website", "notification", "requestPayment", "lifecycle"}
 
-// manual are configurations that name other places, so they need a decision.
+// manual are parts of configurations that need a decision. They name other places, or only MinIO
+// has them.
 var manual = []struct{ name, element, reason string }{
 	{"replication", "Rule", "its targets need keys: see ostor-s3-admin set-replication-target"},
 	{"logging", "LoggingEnabled", "set it again when the target bucket exists"},
 	{"inventory", "InventoryConfiguration", "set it again when the target bucket exists"},
+	{"lifecycle", "ExpiredObjectAllVersions", "only MinIO has ExpiredObjectAllVersions: " + expireOldVersions},
+	{"lifecycle", "DelMarkerExpiration", "only MinIO has DelMarkerExpiration: " + expireOldVersions},
+	{"versioning", "ExcludedPrefixes", "only MinIO excludes prefixes: ostor keeps versions of all objects"},
+	{"versioning", "ExcludeFolders", "only MinIO excludes folders: ostor keeps versions of all objects"},
 }
+
+const expireOldVersions = "add a rule with NoncurrentVersionExpiration, or old versions stay"
 
 // get returns a configuration of a bucket, nil if it has none.
 func (s *Store) get(ctx context.Context, bucket, name string) ([]byte, error) {
@@ -99,14 +106,18 @@ func isEmpty(name string, doc []byte) bool {
 	return len(doc) == 0 || xml.Unmarshal(doc, &root) == nil && len(root.Any) == 0
 }
 
-// hasElement reports whether the root of a document has an element. MinIO explains configurations
-// that it does not have in comments.
+// hasElement reports whether a document has an element. A search for the text would be wrong,
+// because MinIO explains configurations that it does not have in comments.
 func hasElement(doc []byte, name string) bool {
-	var root struct {
-		Any []struct{ XMLName xml.Name } `xml:",any"`
+	for d := xml.NewDecoder(bytes.NewReader(doc)); ; {
+		token, err := d.Token()
+		if err != nil {
+			return false
+		}
+		if e, ok := token.(xml.StartElement); ok && e.Name.Local == name {
+			return true
+		}
 	}
-	return xml.Unmarshal(doc, &root) == nil &&
-		slices.ContainsFunc(root.Any, func(e struct{ XMLName xml.Name }) bool { return e.XMLName.Local == name })
 }
 
 // versioningOf returns Enabled, Suspended or "".

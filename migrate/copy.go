@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -32,6 +33,8 @@ type copier struct {
 	note     func(Finding)
 	acls     bool   // copy them, too
 	uploads  *state // remembers the running uploads at the target
+
+	missingKeys sync.Map // names of keys for SSE-KMS that the target does not have
 }
 
 // object is a version that is being copied.
@@ -42,6 +45,7 @@ type object struct {
 	single   bool      // the key has no other version
 	standard bool      // the target does not have its storage class
 	noMD5    bool      // its ETag looks like an MD5, but is none
+	kmsKey   string    // the key for SSE-KMS that the last try has asked for; "" = none
 }
 
 func (o *object) String() string { return fmt.Sprintf("%s/%s version %s", o.bucket, o.key, o.ID) }
@@ -80,6 +84,7 @@ func (c *copier) copy(ctx context.Context, o *object) error {
 		return err
 	}
 	err := retry(ctx, func() error {
+		o.kmsKey = ""
 		if n := partsOf(o.ETag); n > 0 {
 			return c.copyParts(ctx, o, n)
 		}
@@ -89,6 +94,13 @@ func (c *copier) copy(ctx context.Context, o *object) error {
 		c.note(Finding{Bucket: o.bucket, Key: o.key, Version: o.ID, What: "storage class",
 			Reason: "the target does not have " + o.Class + ", so the copy is STANDARD"})
 		o.standard = true
+		return c.copy(ctx, o)
+	}
+	if code := codeOf(err); o.kmsKey != "" && (code == s3.ErrKMSNotFound.Code || code == s3.ErrNotImplemented.Code) {
+		if _, known := c.missingKeys.LoadOrStore(o.kmsKey, true); !known {
+			c.note(Finding{What: "encryption", Reason: "the target does not have the key " + o.kmsKey + " for " +
+				"SSE-KMS, so the copies get SSE-S3. Buckets that use this key refuse uploads until it is there"})
+		}
 		return c.copy(ctx, o)
 	}
 	if codeOf(err) == s3.ErrBadDigest.Code && !o.noMD5 {
@@ -210,9 +222,7 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 	if class := h.Get("X-Amz-Storage-Class"); class != "" && !o.standard {
 		out.Set("X-Amz-Storage-Class", class)
 	}
-	if h.Get("X-Amz-Server-Side-Encryption") == "AES256" {
-		out.Set("X-Amz-Server-Side-Encryption", "AES256")
-	}
+	o.kmsKey = c.encryption(out, h)
 	if c.acls {
 		name, err := aclOf(ctx, c.from, o, c.note)
 		if err != nil {
@@ -239,6 +249,25 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 	}
 	out.Set("X-Amz-Tagging", strings.Join(tags, "&"))
 	return out, nil
+}
+
+// encryption sets the headers that keep an encrypted object encrypted. It returns the name of the
+// key if it asks for SSE-KMS. When the target does not have that key, it asks for SSE-S3.
+func (c *copier) encryption(to, from http.Header) (kmsKey string) {
+	const method, keyID = "X-Amz-Server-Side-Encryption", "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"
+	if from.Get(method) == "" {
+		return ""
+	}
+	// MinIO writes arn:aws:kms:NAME, and Amazon writes arn:aws:kms:REGION:ACCOUNT:key/NAME.
+	id := from.Get(keyID)
+	name := strings.TrimPrefix(id[strings.LastIndex(id, ":")+1:], "key/")
+	if _, missing := c.missingKeys.Load(name); missing || name == "" {
+		to.Set(method, "AES256")
+		return ""
+	}
+	to.Set(method, "aws:kms")
+	to.Set(keyID, name)
+	return name
 }
 
 // copyParts copies a multipart object with the same parts, so that its ETag, its checksums and

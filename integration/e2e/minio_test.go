@@ -4,12 +4,14 @@ package e2e
 
 import (
 	"bytes"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,6 +21,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/integration/conform"
 )
 
 // startMove starts a real MinIO and an ostor. It puts the keys of both into the environment, where
@@ -43,9 +47,11 @@ func startMove(t *testing.T) (old, now *site) {
 		procs: &procs{t: t, bin: bin, log: t.TempDir()}}
 	for name, value := range map[string]string{
 		"MINIO_ROOT_USER": old.access, "MINIO_ROOT_PASSWORD": old.secret, "MINIO_BROWSER": "off", "MINIO_UPDATE": "off",
-		"MINIO_CI_CD": "on", "MC_HOST_old": "http://" + old.access + ":" + old.secret + "@" + address,
+		"MINIO_KMS_SECRET_KEY": "finance:" + base64.StdEncoding.EncodeToString(make([]byte, 32)),
+		"MINIO_CI_CD":          "on", "MC_HOST_old": "http://" + old.access + ":" + old.secret + "@" + address,
 		"SOURCE_ACCESS_KEY_ID": old.access, "SOURCE_SECRET_ACCESS_KEY": old.secret, "HOME": t.TempDir(),
 		"AWS_ACCESS_KEY_ID": now.access, "AWS_SECRET_ACCESS_KEY": now.secret, "AWS_DEFAULT_REGION": "us-east-1",
+		"AWS_EC2_METADATA_DISABLED": "true",
 	} {
 		t.Setenv(name, value)
 	}
@@ -106,6 +112,49 @@ func TestMinIO(t *testing.T) {
 		if want, got := seenOf(t, from, b), seenOf(t, to, b); !slices.Equal(got, want) {
 			t.Errorf("bucket %s after the last comparison: got\n%s\nwant\n%s", b, strings.Join(got, "\n"),
 				strings.Join(want, "\n"))
+		}
+	}
+}
+
+// TestMinIOExtras moves what ostor cannot keep as it is. The command must say so, and objects must
+// stay encrypted.
+func TestMinIOExtras(t *testing.T) {
+	old, now := startMove(t)
+	mc := func(args string) { t.Helper(); old.procs.run("mc", strings.Fields(args)...) }
+	mc("mb old/secret old/rules")
+	mc("version enable old/rules --excluded-prefixes tmp/ --exclude-folders")
+	mc("ilm rule add old/rules --expire-days 300 --expire-all-object-versions")
+	mc("encrypt set sse-kms finance old/secret")
+	sizes := map[string]int{"small": 10, "large": 15 << 20, "parts": 40 << 20}
+	for key, size := range sizes {
+		file := filepath.Join(t.TempDir(), key)
+		if err := os.WriteFile(file, make([]byte, size), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		mc("cp " + file + " old/secret")
+	}
+
+	keys := filepath.Join(t.TempDir(), "kms.keys")
+	if err := os.WriteFile(keys, []byte(conform.KMSKeys), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	withKey := serveAt(t, now.procs, t.TempDir(), t.TempDir(), "--kms", keys)
+	withKey.access, withKey.secret = old.access, old.secret // ostor reads MINIO_ROOT_USER too
+	for to, want := range map[*site]types.ServerSideEncryption{now: "AES256", withKey: "aws:kms"} {
+		out := to.procs.runWith([]string{"AWS_ACCESS_KEY_ID=" + to.access, "AWS_SECRET_ACCESS_KEY=" + to.secret},
+			"ostor", "migrate", old.endpoint, "--to", to.endpoint, "--read-back")
+		for text, isWanted := range map[string]bool{"ExpiredObjectAllVersions": true, "excludes prefixes": true,
+			"excludes folders": true, "both stores have the same": true, "does not have the key finance": to == now} {
+			if n := strings.Count(out, text); n > 1 || (n == 1) != isWanted {
+				t.Errorf("the report says %d times %q:\n%s", n, text, out)
+			}
+		}
+		for key := range sizes {
+			in := &awss3.HeadObjectInput{Bucket: aws.String("secret"), Key: &key}
+			o, err := newSDK(to).c.HeadObject(t.Context(), in)
+			if err != nil || o.ServerSideEncryption != want {
+				t.Errorf("%s is not encrypted with %s: %+v, %v", key, want, o, err)
+			}
 		}
 	}
 }
