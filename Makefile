@@ -20,6 +20,7 @@ SIM_RUNS ?= 80
 SOAK_TIME ?= 3600
 FS ?= ceph
 MINIO ?= $(BIN)/minio/bin
+TOFU ?= $(BIN)/tofu/bin
 # The seed of random tests: from the commit, so that one commit always gives one answer.
 COMMIT_SEED = $(shell printf %d 0x$$(git rev-parse HEAD 2>/dev/null | cut -c1-15) 2>/dev/null)
 LINT    := $(BIN)/golangci-lint
@@ -104,19 +105,18 @@ vault: build ## SSE-KMS with a real HashiCorp Vault (the first build takes minut
 	@cd integration/vault && $(GO) build -o ../../$(BIN)/test-vault .
 	@OSTOR_VAULT=1 OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run 'TestVault$$' ./integration/e2e
 
-# MinIO is under the AGPL. It only runs beside ostor in this test, and ostor contains nothing of it.
-$(BIN)/minio/bin/minio:
-	@command -v micromamba >/dev/null || { echo "install micromamba, or set MINIO to a directory with minio and mc" >&2; exit 1; }
-	@micromamba create -y -q -p $(abspath $(BIN))/minio --override-channels -c conda-forge \
-	  minio-server=2025.01.20.14.49.07 minio-client=2025.08.13.08.35.41
+# Programs for tests that Debian does not have. MinIO is under the AGPL: ostor contains nothing of it.
+$(BIN)/minio/bin/minio: CONDA = minio-server=2025.01.20.14.49.07 minio-client=2025.08.13.08.35.41
+$(BIN)/tofu/bin/tofu: CONDA = opentofu=1.11.5
+$(BIN)/minio/bin/minio $(BIN)/tofu/bin/tofu:
+	@command -v micromamba >/dev/null || { echo "$(@F) is missing: install micromamba, or say where it is (make help)" >&2; exit 1; }
+	@micromamba create -y -q -p $(abspath $(@D)/..) --override-channels -c conda-forge $(CONDA)
 
 minio: build $(MINIO)/minio ## moves the buckets and users of a real MinIO to ostor (needs micromamba, or MINIO=DIR with minio and mc)
 	@OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run '^TestMinIO' ./integration/e2e
 
-# A module of its own, because OpenTofu has hundreds of dependencies.
-clients: build ## the pages of docs/clients for OpenTofu and JavaScript (needs npm; the first build takes many minutes)
-	@cd integration/tofu && $(GO) build -o ../../$(BIN)/tofu github.com/opentofu/opentofu/cmd/tofu
-	@OSTOR_CLIENTS=1 OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run 'TestClientPages$$' ./integration/e2e
+clients: build $(TOFU)/tofu ## the pages of docs/clients, also for OpenTofu and JavaScript (needs npm, and micromamba or TOFU=DIR with tofu)
+	@OSTOR_CLIENTS=$(abspath $(TOFU)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run 'TestClientPages$$' ./integration/e2e
 
 clusterfs: clusterfs-$(FS) ## two hosts on a real cluster file system, with faults: FS=ceph|gluster|moosefs, FAULTS=kill,freeze,... (needs root and contrib/install-clusterfs-deps.sh)
 

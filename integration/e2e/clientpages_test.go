@@ -128,7 +128,11 @@ func clientEnvironment(t *testing.T, home string) []string {
 	env := strings.Split(string(out), "\n")
 	proxy := httptest.NewServer(modules(t, env[1]))
 	t.Cleanup(proxy.Close)
-	return []string{"PATH=/usr/bin:/bin:" + env[0] + "/bin:" + os.Getenv("OSTOR_BIN"), "LANG=C.UTF-8", "HOME=" + home,
+	path := "/usr/bin:/bin:" + env[0] + "/bin:" + os.Getenv("OSTOR_BIN")
+	if tofu := os.Getenv("OSTOR_CLIENTS"); tofu != "" { // the directory of OpenTofu
+		path += ":" + tofu
+	}
+	return []string{"PATH=" + path, "LANG=C.UTF-8", "HOME=" + home,
 		"TMPDIR=" + t.TempDir(), "AWS_EC2_METADATA_DISABLED=true", "GOMODCACHE=" + env[1], "GOCACHE=" + env[2],
 		"GOPROXY=" + proxy.URL + "," + env[3], "GOSUMDB=off", "GOTOOLCHAIN=local"}
 }
