@@ -325,13 +325,5 @@ func (d *Dir) prune(limit time.Time, period time.Duration) (removed int, err err
 	}
 	d.points = slices.DeleteFunc(d.points, func(p Point) bool { return p.Time.Before(limit) && !needed[p.dir] })
 	d.index()
-	return removed, syncDir(d.path)
-}
-
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return removed, fsbackend.SyncHostDir(d.path)
 }

@@ -165,11 +165,11 @@ func (d *Dir) publish(dir string, taken time.Time) (p Point, err error) {
 		t = d.points[n-1].Time.Add(time.Second)
 	}
 	to := filepath.Join(d.path, t.Format(timeLayout))
-	if err = syncDir(dir); err == nil {
+	if err = fsbackend.SyncHostDir(dir); err == nil {
 		err = os.Rename(dir, to)
 	}
 	if err == nil {
-		err = syncDir(d.path)
+		err = fsbackend.SyncHostDir(d.path)
 	}
 	if err != nil {
 		return p, fmt.Errorf("backups: %w", err)
@@ -279,7 +279,7 @@ func (d *Dir) saveKeys(keys map[string][]byte, now time.Time) error {
 				err = fsbackend.InheritOwner(away)
 			}
 			if err == nil {
-				err = syncDir(away)
+				err = fsbackend.SyncHostDir(away)
 			}
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -293,7 +293,7 @@ func (d *Dir) saveKeys(keys map[string][]byte, now time.Time) error {
 			return err
 		}
 	}
-	return syncDir(d.path)
+	return fsbackend.SyncHostDir(d.path)
 }
 
 // writeDurable writes a new file that only its owner can read.

@@ -93,15 +93,7 @@ func writeFile(name string, data []byte, publish func(from, to string) error) er
 	if err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(name))
-}
-
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return fsbackend.SyncHostDir(filepath.Dir(name))
 }
 
 // privateDir makes a directory that only this user can enter. It refuses one that belongs to
@@ -144,7 +136,7 @@ func MakeDir(path string) error {
 		return fault.Wrap(fault.Invalid, err, "make the directory")
 	}
 	// A directory that exists is synced too: its creator may have crashed before.
-	err = syncDir(parent)
+	err = fsbackend.SyncHostDir(parent)
 	if errors.Is(err, fs.ErrPermission) {
 		return nil // somebody else made the directory for us
 	}
