@@ -218,8 +218,19 @@ func (m *Migration) configure(ctx context.Context, bucket string) error {
 // examine reports configurations of a bucket that need a decision. With all it also reports those
 // that the target will probably refuse.
 func (m *Migration) examine(ctx context.Context, bucket string, all bool) error {
+	docs := map[string][]byte{} // several rules look at the same configuration
+	get := func(name string) ([]byte, error) {
+		if doc, ok := docs[name]; ok {
+			return doc, nil
+		}
+		doc, err := m.From.get(ctx, bucket, name)
+		if err == nil {
+			docs[name] = doc
+		}
+		return doc, err
+	}
 	for _, c := range manual {
-		doc, err := m.From.get(ctx, bucket, c.name)
+		doc, err := get(c.name)
 		if err != nil && codeOf(err) == "" {
 			return err
 		}
@@ -245,7 +256,7 @@ func (m *Migration) examine(ctx context.Context, bucket string, all bool) error 
 		"lifecycle":    {{"Transition>", "the target must have the storage classes of its transitions"}},
 		"encryption":   {{"aws:kms", "the target needs a key management service with the same key ids"}},
 	} {
-		doc, err := m.From.get(ctx, bucket, name)
+		doc, err := get(name)
 		if codeOf(err) != "" {
 			m.find(Finding{Bucket: bucket, What: name, Reason: err.Error()})
 		} else if err != nil {
