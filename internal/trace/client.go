@@ -155,7 +155,7 @@ func (c *client) Stop(context.Context) error {
 }
 
 // UploadTraces implements otlptrace.Client. It logs only the first error in a row, and returns
-// none, because the SDK would log each. What cannot be sent is lost.
+// none, because the SDK would log each. It drops the spans that it cannot send.
 func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpans) error {
 	err := c.send(ctx, spans)
 	if err == nil {
