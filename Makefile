@@ -1,10 +1,12 @@
 # make lists the targets. run and test need Go and make only.
 SHELL   := /bin/bash
 GO      ?= go
-# The Go version of go.mod, also where the environment has GOTOOLCHAIN=local. With another Go that is
-# newer, and without a network: make build GOTOOLCHAIN=local
-GOTOOLCHAIN := go$(shell sed -n 's/^go //p' go.mod)
-export GOTOOLCHAIN
+# Packages and images are built with the toolchain that go.mod names. All else takes the installed Go, unless
+# that is too old for go.mod.
+NEWEST_GO := $(shell sed -n 's/^toolchain //p' go.mod)
+ifeq ($(shell GOTOOLCHAIN=local $(GO) list -m 2>/dev/null),)
+export GOTOOLCHAIN := $(NEWEST_GO)
+endif
 BIN     := bin
 CMDS    := $(patsubst cmd/%/main.go,%,$(wildcard cmd/*/main.go))
 DIR     ?= ./ostor-data
@@ -207,7 +209,7 @@ install: build man ## commands and manual pages into PREFIX/bin and PREFIX/share
 	@install -d $(DESTDIR)$(PREFIX)/share/man/man1 && install -m 644 $(BIN)/man/* $(DESTDIR)$(PREFIX)/share/man/man1/
 
 # Builds for ARCHES. GO, BIN and VERSION are those of this file.
-PACKAGE = GO="$(GO)" BIN="$(BIN)" VERSION="$(VERSION)" contrib/packages/build.sh
+PACKAGE = GOTOOLCHAIN=$(NEWEST_GO) GO="$(GO)" BIN="$(BIN)" VERSION="$(VERSION)" contrib/packages/build.sh
 
 packages: ## a deb, an rpm and a tarball into ./dist, for this machine or for ARCHES="amd64 arm64"
 	@$(PACKAGE) packages $(or $(ARCHES),$$($(GO) env GOHOSTARCH))

@@ -1,6 +1,8 @@
 module ostor/integration/chart
 
-go 1.27.3
+go 1.26.0
+
+toolchain go1.27.3
 
 // Tests of Helm need more of client-go, so "go mod tidy" needs the flag -e.
 replace k8s.io/client-go => ./clientgo

@@ -1,6 +1,8 @@
 module ostor/integration/vault
 
-go 1.27.3
+go 1.26.0
+
+toolchain go1.27.3
 
 require (
 	github.com/hashicorp/go-hclog v1.4.0

@@ -1,6 +1,6 @@
 module k8s.io/client-go
 
-go 1.27.3
+go 1.26.0
 
 require (
 	k8s.io/api v0.37.2
