@@ -1,5 +1,6 @@
 # make lists the targets. run and test need Go and make only.
 SHELL   := /bin/bash
+.SHELLFLAGS := -o pipefail -c
 GO      ?= go
 # Packages and images are built with the toolchain that go.mod names. All else takes the installed Go, unless
 # that is too old for go.mod.
@@ -18,22 +19,25 @@ NAMES ?= 1000000
 DELAYS ?= 0s,5ms,20ms
 SERVICES ?= 2,40,400,2000
 SIM_TIME ?= 10m
-SIM_RUNS ?= 80
 SOAK_TIME ?= 3600
 FS ?= ceph
 MINIO ?= $(BIN)/minio/bin
 TOFU ?= $(BIN)/tofu/bin
 # The seed of random tests: from the commit, so that one commit always gives one answer.
-COMMIT_SEED = $(shell printf %d 0x$$(git rev-parse HEAD 2>/dev/null | cut -c1-15) 2>/dev/null)
+COMMIT_SEED = $(shell printf %d 0x$$( (git rev-parse HEAD 2>/dev/null || echo 1) | cut -c1-15))
+# Tests run as "$(TEST) ARGUMENTS $(REPORT)", which prints each package when it is done. With TEST_NOTES=DIR it
+# notes there which tests ran, for make skips. The linters include go vet.
+TEST    = SEED=$${SEED:-$(COMMIT_SEED)} $(GO) test -json -vet=off -count=1
+REPORT  = | $(GO) run ostor/integration/report -record "$(TEST_NOTES)"
 LINT    := $(BIN)/golangci-lint
 # What --version prints. Set it when there is no git checkout, as for a package.
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-space bench-idle bench-check bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio site clients chart static seeded
+.PHONY: help run build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-space bench-idle bench-check bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio site clients chart static seeded
 
 help: ## this list
-	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-11s %s\n", $$1, $$2}'
+	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-13s %s\n", $$1, $$2}'
 
 BUILD = CGO_ENABLED=0 $(GO) build -trimpath -ldflags "-X ostor/internal/command.version=$(VERSION)" -o $(BIN)/
 
@@ -47,15 +51,29 @@ build: ## all commands, and the simulator ostor-fuse, into ./bin
 	@mkdir -p $(BIN)
 	@$(BUILD) $(addprefix ./cmd/,$(CMDS)) ./integration/ostor-fuse
 
-test: ## all tests, in about two minutes
-	@echo "Building and running the tests of $$($(GO) list ./... | wc -l) packages. Each prints a line when it is done."
-	@set -o pipefail; $(GO) test ./... | grep -v 'no test files'
+# Many tests wait for timers, so more of them run at a time than there are processors.
+test: ## the quick tests of all packages, in less than three minutes; SEED=n replays
+	@echo "Building and running the tests with SEED=$${SEED:-$(COMMIT_SEED)}. Each package prints a line when it is done."
+	@$(TEST) -p 4 -parallel 8 ./... $(REPORT)
 
-race: ## all tests under the race detector
-	@$(GO) test -race -short ./...
+# Long tests are in the packages of make hosts, and in others whose tests import internal/longtest or a contract's suite.
+HOSTS = integration/fuse integration/guide
+LONG = $(filter-out $(addprefix ostor/,$(HOSTS)),$(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
+  awk '/[[ ]ostor\/internal\/(longtest|cluster\/clustertest)[] ]/ {print $$1}'))
 
-invariants: ## all tests with costly internal checks
-	@$(GO) test -tags invariants -short ./...
+test-long: ## the packages with long tests, with all their cases (some need root, FUSE and contrib/install-e2e-deps.sh)
+	@OSTOR_LONG=1 $(TEST) -p 3 -parallel 4 -timeout 30m $(LONG) $(REPORT)
+
+RACE ?= ./fsbackend/... ./pools/... ./objserver/... ./nameserver/... ./gateway/... ./internal/... ./discovery/...
+
+race: ## the quick tests of the concurrent packages under the race detector; RACE=./... for all
+	@$(TEST) -race -p 3 -parallel 4 -timeout 30m $(RACE) $(REPORT)
+
+skips: ## fail if a test was skipped in all runs with TEST_NOTES=DIR, unless .ci/skips names it
+	@$(GO) run ./integration/report -record "$(TEST_NOTES)" -allow .ci/skips
+
+invariants: ## the quick tests with costly internal checks
+	@$(TEST) -tags invariants ./... $(REPORT)
 
 fuzz: ## each fuzz target for FUZZTIME (30s)
 	@for p in $$($(GO) list ./...); do \
@@ -75,12 +93,12 @@ crash: ## power cuts at every sync point, I/O errors at every operation, kill -9
 
 sim: ## whole clusters and ownership under faults in simulated time, for SIM_TIME (10m); SEED=n replays
 	@seed=$${SEED:-$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')}; echo "make sim SEED=$$seed SIM_TIME=$(SIM_TIME)"; \
-	set -o pipefail; SEED=$$seed SIM_TIME=$(SIM_TIME) $(GO) test -count=1 -v -timeout 40m -run 'TestOwnership$$|TestCluster$$' ./integration/sim | grep -v '^=== \|^ *--- PASS'
+	SEED=$$seed SIM_TIME=$(SIM_TIME) $(GO) test -count=1 -v -timeout 40m -run 'TestOwnership$$|TestCluster$$' ./integration/sim | grep -v '^=== \|^ *--- PASS'
 
 soak: ## every random test with fresh seeds, for SOAK_TIME (3600) seconds: make what it finds a test
 	@end=$$(( $$(date +%s) + $(SOAK_TIME) )); while [ $$(date +%s) -lt $$end ]; do \
 	  seed=$$(od -An -N4 -tu4 /dev/urandom | tr -d ' '); echo "== make soak: SEED=$$seed"; \
-	  SEED=$$seed SIM_TIME=5m $(GO) test -count=1 -timeout 40m ./... || exit 1; \
+	  SEED=$$seed SIM_TIME=5m OSTOR_LONG=1 $(GO) test -count=1 -timeout 40m ./... || exit 1; \
 	  $(MAKE) --no-print-directory fuzz-short || exit 1; \
 	done
 
@@ -92,14 +110,13 @@ attack: build ## what tenants notice while others attack the server, in five min
 	@$(BIN)/test-attack -bin $(or $(OLD),$(BIN)) -tests $(BIN)/test-s3 -only "$(ONLY)"
 
 e2e: build site ## real S3 clients against real processes, on a FUSE mount and on ostor serve (needs contrib/install-e2e-deps.sh)
-	@export OSTOR_BIN=$(CURDIR)/$(BIN); log=$$(mktemp); \
-	OSTOR_CRASH=long $(GO) test -count=1 -v -timeout 20m -run 'TestAgents|TestFrozen|TestThreeCopies' ./integration/fuse/... >$$log 2>&1 & \
-	fuse=$$!; \
-	OSTOR_E2E=1 $(GO) test -count=1 -v -timeout 30m ./integration/e2e/... ./integration/guide; result=$$?; \
-	wait $$fuse || result=1; cat $$log; rm $$log; exit $$result
+	@OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 30m ./integration/e2e/... $(REPORT) -v
+
+hosts: build ## clusters of real processes that lose hosts, and the commands of docs/operations.md (needs root and contrib/install-e2e-deps.sh)
+	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 30m $(addprefix ostor/,$(HOSTS)) $(REPORT) -v
 
 brokers: ## events to real message brokers, which stop meanwhile (needs contrib/install-e2e-deps.sh)
-	@OSTOR_BROKERS=1 $(GO) test -count=1 -v ./integration/brokers
+	@OSTOR_BROKERS=1 $(TEST) ./integration/brokers $(REPORT) -v
 
 # A module of its own, because Vault has hundreds of dependencies. Version 1.14 does not build without the replace
 # directives of its go.mod, which other modules cannot use. From 1.14.9 on, Vault is not under the MPL any more.
@@ -115,7 +132,7 @@ $(BIN)/minio/bin/minio $(BIN)/tofu/bin/tofu:
 	@micromamba create -y -q -p $(abspath $(@D)/..) --override-channels -c conda-forge $(CONDA)
 
 minio: build $(MINIO)/minio ## moves the buckets and users of a real MinIO to ostor (needs micromamba, or MINIO=DIR with minio and mc)
-	@OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run '^TestMinIO' ./integration/e2e
+	@OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestMinIO' ./integration/e2e $(REPORT) -v
 
 clients: build $(TOFU)/tofu ## the pages of docs/clients, also for OpenTofu and JavaScript (needs npm, and micromamba or TOFU=DIR with tofu)
 	@OSTOR_CLIENTS=$(abspath $(TOFU)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run 'TestClientPages$$' ./integration/e2e
@@ -133,7 +150,8 @@ build-clusterfs: build
 guide: build-clusterfs ## the commands of docs/operations.md and docs/four-servers.md on hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
 	@$(GO) test -c -o $(BIN)/test-guide ./integration/guide
 	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs moosefs -bin $(BIN) -command 'cd integration/guide && \
-	  OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v -test.run "Test(Guide|FourServers)$$"'
+	  OSTOR_LONG=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "Test(Guide|FourServers)$$"' | \
+	  $(GO) tool test2json -t -p ostor/integration/guide $(REPORT) -v
 
 bench: build ## the table of docs/benchmarks.md: rates, CPU, fdatasyncs, preads (BENCHTIME=2s); OLD=FILE compares with an older ostor
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor $(if $(OLD),-against $(OLD) -time 200ms,-time $(BENCHTIME))
@@ -161,8 +179,11 @@ bench-check: build ## time, CPU and memory of fsck and inspect check with NAMES 
 bench-procs: build ## separate processes on one host beside one process: CPU and wake-ups for each request; OLD=FILE compares with an older ostor
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -processes -time 200ms $(if $(OLD),-against $(OLD))
 
+bench-bounds: ## the benchmarks that fail when a restart, or a request with a limit, takes too long
+	@$(GO) test -run '^$$' -bench '^BenchmarkBound' -benchtime 1x -p 1 ./integration/kill ./integration/s3
+
 cover: ## coverage of all packages into coverage.out
-	@$(GO) test -short -coverprofile coverage.out -coverpkg ./... ./... >/dev/null; $(GO) tool cover -func coverage.out | tail -1
+	@$(GO) test -coverprofile coverage.out -coverpkg ./... ./... >/dev/null; $(GO) tool cover -func coverage.out | tail -1
 
 mutate: ## changes of authorisation, signatures, leases and the store that no test notices; ONLY=gateway/policy, TESTS=integration/s3
 	@$(GO) build -o $(BIN)/mutate ./integration/mutate && $(BIN)/mutate -only "$(ONLY)" -tests "$(TESTS)"
@@ -182,8 +203,7 @@ cross: ## check that everything compiles for macOS, and for Linux on ARM
 	@mkdir -p $(BIN) && cd internal/tools && $(GO) build -o ../../$(BIN)/typecheck ./typecheck
 	@$(BIN)/typecheck darwin/arm64 linux/arm64 -- ./...
 
-# The linters include go vet, also for tests. So it does not run again here, and not before each test.
-check: static seeded ## what CI runs: both of the next two
+check: static seeded ## what CI runs first: both of the next two
 
 static: ## formatting, linters, other platforms, and the Helm chart
 	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:" $$files >&2; exit 1; }
@@ -191,10 +211,7 @@ static: ## formatting, linters, other platforms, and the Helm chart
 	@$(MAKE) --no-print-directory cross
 	@$(MAKE) --no-print-directory chart
 
-seeded: ## all tests with the commit's seed, and the race detector on concurrent packages
-	@seed=$${SEED:-$(COMMIT_SEED)}; export SEED=$$seed SIM_RUNS=$(SIM_RUNS); echo "random tests: SEED=$$seed SIM_RUNS=$$SIM_RUNS"; \
-	  $(GO) test -vet=off ./... && \
-	  $(GO) test -vet=off -race -short ./fsbackend/... ./pools/... ./objserver/... ./nameserver/... ./gateway/... ./internal/... ./discovery/...
+seeded: test test-long race ## the quick tests, the long ones, and the race detector
 
 man: build ## manual pages of all commands into ./bin/man, from the texts of --help
 	@rm -rf $(BIN)/man && mkdir -p $(BIN)/man

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"ostor/internal/longtest"
 )
 
 func readDocument(t *testing.T, name string) string {
@@ -107,6 +109,7 @@ func TestFolderPage(t *testing.T) {
 // README.md gives.
 func TestReadmeProgram(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "builds a program")
 	readme := readDocument(t, "README.md")
 	source, err := filepath.Abs("..")
 	if err != nil {
@@ -141,9 +144,7 @@ func TestReadmeProgram(t *testing.T) {
 // the navigation. The second site has such mistakes.
 func TestSite(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("builds a program")
-	}
+	longtest.Only(t, "builds a program")
 	build := func(source string) (string, error) {
 		cmd := exec.Command("go", "run", "./site", "-source", source, "-o", filepath.Join(t.TempDir(), "site"))
 		cmd.Dir = "../internal/tools"

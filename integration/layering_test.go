@@ -17,6 +17,7 @@ var arrows = map[string]string{
 	"internal/logkey":              "",
 	"internal/pause":               "",
 	"internal/testseed":            "",                      // seeds of random tests
+	"internal/longtest":            "",                      // which tests are long
 	"internal/setsum":              "",                      // compares large sets, for checks
 	"internal/control":             "base",                  // the format of control files; knows no kind of them
 	"internal/control/controltest": "internal/control base", // control files with wrong content, for tests
@@ -24,9 +25,9 @@ var arrows = map[string]string{
 	"internal/trace":               "internal/fault internal/logkey",
 	"internal/trace/tracetest":     "base", // a collector for tests
 	"internal/cluster":             "base",
-	"internal/cluster/clustertest": "internal/cluster base", // conformance suites of the contracts
-	"internal/lifecycle":           "internal/cluster base", // pure functions
-	"internal/relocate":            "internal/cluster base", // copies objects with the calls that gateways use
+	"internal/cluster/clustertest": "internal/cluster internal/longtest base", // suites of the contracts
+	"internal/lifecycle":           "internal/cluster base",                   // pure functions
+	"internal/relocate":            "internal/cluster base",                   // copies objects as gateways do
 	"internal/wire":                "internal/cluster base",
 	"internal/role":                "base", // what certificates are for
 	"internal/guests":              "",     // connections of strangers

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"ostor/internal/longtest"
 )
 
 // withoutJSON are commands that can't print JSON, with the reason.
@@ -19,9 +21,7 @@ var withoutJSON = map[string]string{
 // explain its exit codes. Commands that print something must also print JSON, and services log it.
 func TestManual(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("builds all programs")
-	}
+	longtest.Only(t, "builds all programs")
 	bin, pages := t.TempDir(), t.TempDir()
 	if out, err := exec.Command("go", "build", "-o", bin+"/", "ostor/cmd/...").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)

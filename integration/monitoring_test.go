@@ -1,12 +1,13 @@
 package integration
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"ostor/internal/longtest"
 )
 
 // TestAlerts runs the unit tests of the alerts in contrib/monitoring with promtool. Each alert must
@@ -39,10 +40,8 @@ func TestAlerts(t *testing.T) {
 		}
 	}
 
+	longtest.Only(t, "promtool computes days of samples")
 	if _, err := exec.LookPath("promtool"); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal(err)
-		}
 		t.Skip("needs promtool: contrib/install-e2e-deps.sh installs it")
 	}
 	out, err := exec.Command("promtool", append([]string{"test", "rules"}, tests...)...).CombinedOutput()

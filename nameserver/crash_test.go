@@ -16,6 +16,7 @@ import (
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
 	"ostor/internal/invariant"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -86,7 +87,7 @@ func TestCrashAtEverySync(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
 	steps := 40
-	if testing.Short() || invariant.Enabled {
+	if !longtest.On() || invariant.Enabled {
 		steps = 10
 	}
 	mem := memfs.New()

@@ -15,6 +15,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -48,7 +49,7 @@ func TestIndexWhileNamesMove(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
 	rounds := 60
-	if testing.Short() {
+	if !longtest.On() {
 		rounds = 16
 	}
 	for round := range rounds {

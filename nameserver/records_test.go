@@ -16,6 +16,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/nameserver/replica"
 )
 
@@ -129,7 +130,7 @@ func (v *volume) home(i int) cluster.NameServer {
 func TestConformanceReplicated(t *testing.T) {
 	t.Parallel()
 	for _, restarted := range []bool{false, true} {
-		if testing.Short() && !restarted { // the other one does all of this, and more
+		if !longtest.On() && !restarted { // the other one does all of this, and more
 			continue
 		}
 		t.Run(fmt.Sprintf("restarted %t", restarted), func(t *testing.T) {

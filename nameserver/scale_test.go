@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/invariant"
+	"ostor/internal/longtest"
 )
 
 // The tests in this file measure the cost of a request when there are very many names. They count
@@ -29,9 +30,7 @@ type largeServer struct {
 
 func newLargeServer(t *testing.T) *largeServer {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("counts what one goroutine does with many names")
-	}
+	longtest.Only(t, "counts what one goroutine does with many names")
 	c := &largeServer{t: t}
 	fs, counters := fsbackend.Count(memfs.New())
 	c.st, c.reads = newSite(fs), counters

@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 )
 
 // TestLargestUpload completes, reads and deletes an object of 10,000 parts with the longest keys,
@@ -18,7 +19,7 @@ import (
 func TestLargestUpload(t *testing.T) {
 	t.Parallel()
 	n := int32(cluster.MaxParts)
-	if testing.Short() {
+	if !longtest.On() {
 		n = 500
 	}
 	st := newSite(memfs.New())
@@ -91,9 +92,7 @@ func TestCompleteRefusesPartZero(t *testing.T) {
 // allows. Every batch must fit into the store.
 func TestLargestPieces(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("one goroutine writes the largest upload")
-	}
+	longtest.Only(t, "one goroutine writes the largest upload")
 	st := newSite(memfs.New())
 	st.opts.SegmentBytes, st.opts.LogBytes = 0, 0
 	s, err := st.open(ctxb, false) // without the checks at the end: the objects have neither guards nor usage

@@ -14,6 +14,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 )
 
 // diskServer opens a server with default options in a real directory.
@@ -133,9 +134,7 @@ func BenchmarkDelete(b *testing.B) {
 // TestMemory writes and reads 16 large objects at the same time. The memory in use must stay within
 // the budget.
 func TestMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes 320 MiB to a disk")
-	}
+	longtest.Only(t, "writes 320 MiB to a disk")
 	s := diskServer(t)
 	debug.FreeOSMemory()
 	var before runtime.MemStats

@@ -20,6 +20,7 @@ import (
 	"ostor/fsbackend/fstest/stalefs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -204,7 +205,7 @@ func TestCrashEverywhere(t *testing.T) {
 	s := open(t, crashOptions(fs, &owner{generation: 1}))
 	rng := rand.New(rand.NewPCG(seed, 1))
 	steps := 90
-	if testing.Short() {
+	if !longtest.On() {
 		steps = 30
 	}
 	for i := range steps {
@@ -265,7 +266,7 @@ func TestFailEverywhere(t *testing.T) {
 	seed := testseed.New(t)
 	for _, land := range []faultfs.Land{faultfs.None, faultfs.Torn} {
 		stride := 1 // every operation
-		if land == faultfs.Torn || testing.Short() {
+		if land == faultfs.Torn || !longtest.On() {
 			stride = 7
 		}
 		fired := 0

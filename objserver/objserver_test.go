@@ -18,6 +18,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/pools"
 )
 
@@ -367,9 +368,7 @@ func TestOldPayloads(t *testing.T) {
 // TestEvacuate checks that sparse files of an earlier generation are emptied and unlinked.
 func TestEvacuate(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("one goroutine moves 115 MiB")
-	}
+	longtest.Only(t, "one goroutine moves 115 MiB")
 	fs := newFS(t)
 	s := open(t, testOptions(fs, &owner{generation: 1}))
 	var ids []cluster.ObjectID
@@ -539,9 +538,7 @@ func TestStaleOwner(t *testing.T) {
 
 func TestManyExtents(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("stores 490 MiB in memory")
-	}
+	longtest.Only(t, "stores 490 MiB in memory")
 	fs := newFS(t)
 	opts := testOptions(fs, &owner{generation: 1})
 	opts.Geometry = nil

@@ -19,6 +19,7 @@ import (
 	"ostor/internal/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 	"ostor/pools"
 )
@@ -134,7 +135,7 @@ func TestRebuild(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
 	steps := 1000
-	if testing.Short() {
+	if !longtest.On() {
 		steps = 200
 	}
 	origin := newFS(t)
@@ -149,7 +150,7 @@ func TestRebuild(t *testing.T) {
 		{"manifest", []string{"manifest"}},
 		{"nothing", nil},
 	} {
-		if testing.Short() && tc.name != "tree, ring and manifest" {
+		if !longtest.On() && tc.name != "tree, ring and manifest" {
 			continue
 		}
 		t.Run(tc.name, func(t *testing.T) {

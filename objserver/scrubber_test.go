@@ -12,6 +12,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 	"ostor/pools"
 )
@@ -197,9 +198,7 @@ func TestScrubWhileChanging(t *testing.T) {
 // TestScrubTogether counts the reads of a scrub of small objects.
 func TestScrubTogether(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("counts what one goroutine does with many objects")
-	}
+	longtest.Only(t, "counts what one goroutine does with many objects")
 	rng := rand.New(rand.NewPCG(testseed.New(t), 1))
 	counted := &callCounter{FS: newFS(t)}
 	s := openChecked(t, spaceOptions(counted, 1))

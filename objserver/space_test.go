@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 	"ostor/pools"
 )
@@ -114,9 +115,7 @@ func keepSome(t testing.TB, s *Server, n, size int, keep func() bool) map[cluste
 // that it moves, and no call to the mount when nothing has changed since its last round.
 func TestMoveTogether(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("counts what one goroutine does with many objects")
-	}
+	longtest.Only(t, "counts what one goroutine does with many objects")
 	rng := rand.New(rand.NewPCG(testseed.New(t), 1))
 	for _, killed := range []bool{false, true} {
 		fs := newFS(t)
@@ -170,9 +169,7 @@ func TestMoveTogether(t *testing.T) {
 // space back, although it may not write to the files. It may not copy large objects for that.
 func TestSpaceAfterKill(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("one goroutine writes 100 MiB")
-	}
+	longtest.Only(t, "one goroutine writes 100 MiB")
 	for _, tc := range []struct {
 		size, n int
 		copies  bool
@@ -307,7 +304,7 @@ func TestSpaceAfterKillCrash(t *testing.T) {
 	mu.Lock()
 	defer mu.Unlock()
 	for i, c := range crashes {
-		if testing.Short() && i%4 > 0 {
+		if !longtest.On() && i%4 > 0 {
 			continue
 		}
 		s := open(t, opts(c, 3))

@@ -20,6 +20,7 @@ import (
 	"ostor/fsck"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/internal/progress"
 	"ostor/internal/testseed"
 	"ostor/nameserver"
@@ -152,6 +153,7 @@ const (
 // nothing has changed, or everything has, or no service starts before the restore is repeated.
 func TestRestoreCutOff(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "restores a volume after each of many power cuts")
 	s, fsys := newMemoryStore(t)
 	if got := s.read(s.env); got != allNow {
 		t.Fatalf("the volume has %q", got)

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"ostor/daemon"
+	"ostor/internal/longtest"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the output in docs/management.md again")
@@ -28,9 +29,7 @@ var rewrite = flag.Bool("rewrite", false, "write the output in docs/management.m
 // TestDocument runs the commands and requests in the code blocks of docs/management.md on a new
 // server, in their order. Each block has a command after "$ " or a request, and then the output.
 func TestDocument(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for the end of periods")
-	}
+	longtest.Only(t, "waits for the end of periods")
 	name, err := filepath.Abs("../../docs/management.md")
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -180,7 +181,7 @@ func TestRandomAgainstModel(t *testing.T) {
 	}
 	var snaps []held
 	steps := 150
-	if testing.Short() {
+	if !longtest.On() {
 		steps = 40
 	}
 	for step := range steps {

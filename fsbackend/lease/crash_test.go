@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -301,17 +302,18 @@ func TestKilledProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = cmd.Wait()
-	begin := time.Now()
+	var log strings.Builder
+	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	l, err := Acquire(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(begin); took > Default.Wait()/2 || l.Generation() != 2 {
-		t.Errorf("generation %d after %v, want 2 without a wait", l.Generation(), took)
-	}
 	wantInherits(t, l, 0)
 	if err := l.Close(); err != nil {
 		t.Error(err)
+	}
+	if l.Generation() != 2 || strings.Contains(log.String(), "waiting until") {
+		t.Errorf("generation %d, want 2 without a wait:\n%s", l.Generation(), &log)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -77,7 +78,7 @@ func TestNthIOFails(t *testing.T) {
 	}
 	for _, land := range []faultfs.Land{faultfs.None, faultfs.Torn, faultfs.Whole} {
 		for n := 0; ; n++ {
-			if testing.Short() && n%6 != int(land) {
+			if !longtest.On() && n%6 != int(land) {
 				continue
 			}
 			under, h := base()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -33,7 +34,7 @@ func TestPowerCut(t *testing.T) {
 			switch {
 			case long():
 				l.sample = 1
-			case testing.Short():
+			case !longtest.On():
 				l.sample *= 4
 			}
 			cutPower(t, seed+uint64(l.workers), l)
@@ -146,7 +147,7 @@ func cutPower(t *testing.T, seed uint64, l workload) {
 	t.Logf("seed %d: %d acknowledged operations, %d sync points before and after, %d crashes tried, %d second "+
 		"crashes; orphans in %d recoveries of all so far", seed, acked, s.seen, tried.Load(), again.Load(),
 		orphans.Load())
-	if !t.Failed() && (tried.Load() == 0 || again.Load() == 0 && !testing.Short()) {
+	if !t.Failed() && (tried.Load() == 0 || again.Load() == 0 && longtest.On()) {
 		t.Error("no crash was tried")
 	}
 }

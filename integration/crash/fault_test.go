@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -58,7 +59,7 @@ func failNth(t *testing.T, seed uint64, ops faultfs.Op) {
 	})
 	var tries []int
 	sample := 24
-	if testing.Short() {
+	if !longtest.On() {
 		sample = 4
 	}
 	if long() || sample >= total {

@@ -209,9 +209,6 @@ var worstMount = []string{"--stale-overwrite", "5s", "--stale-rename", "5s", "--
 // fault and a good or weak mount. OSTOR_CRASH=long tries all faults, also on hosts without the name
 // server.
 func TestAgents(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for leases")
-	}
 	long := os.Getenv("OSTOR_CRASH") == "long"
 	seed = testseed.New(t)
 	for i, f := range faults {
@@ -234,14 +231,13 @@ func TestAgents(t *testing.T) {
 					if !names {
 						victim = (victim + 1) % 3
 					}
-					a.loseHost(victim, names, f.name == "clean stop", func() { f.lose(a, victim) },
-						func() { f.heal(a, victim) })
+					a.loseHost(victim, func() { f.lose(a, victim) }, func() { f.heal(a, victim) })
 				})
 		}
 	}
 }
 
-func (a *agents) loseHost(victim int, names, clean bool, lose, heal func()) {
+func (a *agents) loseHost(victim int, lose, heal func()) {
 	t := a.t
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()
@@ -306,12 +302,8 @@ func (a *agents) loseHost(victim int, names, clean bool, lose, heal func()) {
 	t.Logf("no write for %.1fN, a read took up to %.1fN; all services elsewhere after at most %.1fN; %d acknowledged "+
 		"writes, %d after the longest gap, %d reads; %d replies 503",
 		units(outage), units(r.longest), units(taken), total(clients), acks, r.reads, busy)
-	limit := 13*leaseUnit + noise
-	if !names || clean { // writes go on: at most one timeout of 5 s
-		limit = noise
-	}
-	if outage > limit || acks == 0 || r.longest > 13*leaseUnit+noise {
-		t.Errorf("no write for %v (want at most %v), a read took %v", outage, limit, r.longest)
+	if acks == 0 { // agent.TestHostIsLost checks how long it takes, in simulated time
+		t.Errorf("no write after a gap of %v", outage)
 	}
 }
 

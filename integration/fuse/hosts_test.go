@@ -29,9 +29,6 @@ var seed uint64
 // leaseUnit is N of the profile fast, which the services use.
 const leaseUnit = time.Second
 
-// noise is the time that a busy machine may add.
-const noise = 20 * time.Second
-
 // killed is the exit code of a process after SIGKILL.
 const killed = -1
 
@@ -149,9 +146,6 @@ func (c *client) check(ctx context.Context, t *testing.T, s *site, when string) 
 // TestLossOfAHost loses the host of the name server or of the object server under load, in each
 // possible way.
 func TestLossOfAHost(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for leases")
-	}
 	seed = testseed.New(t)
 	for i, e := range endings() {
 		victims := []int{i % 2} // host 0 has the name server, host 1 the object server
@@ -215,8 +209,8 @@ func loseHost(t *testing.T, e ending, victim int) {
 	if silent > 0 {
 		t.Errorf("%d requests had no reply within 12 s: want 503 after 5 s at most", silent)
 	}
-	if outage > 13*leaseUnit+noise || acks == 0 {
-		t.Errorf("no write for %v, then %d: want writes again after about 13N", outage, acks)
+	if acks == 0 { // sim.TestTakeoverTime checks how long it takes, in simulated time
+		t.Errorf("no write after a gap of %v", outage)
 	}
 	if outage < 4*leaseUnit {
 		t.Errorf("no write for %v only: the old owner cannot have been waited for", outage)

@@ -27,6 +27,7 @@ import (
 
 	"ostor/fsbackend/fstest/fusesim"
 	"ostor/integration/programs"
+	"ostor/internal/longtest"
 )
 
 var commands = sync.OnceValues(func() (string, error) {
@@ -81,6 +82,7 @@ func shortTemp(t *testing.T) string {
 // bare returns a site without processes.
 func bare(t *testing.T) *site {
 	t.Helper()
+	longtest.Only(t, "builds the programs, and waits for leases")
 	bin, err := commands()
 	if err != nil {
 		t.Fatal(err)

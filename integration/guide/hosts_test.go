@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ostor/integration/programs"
+	"ostor/internal/longtest"
 )
 
 // site is a number of hosts. Each has its own network and its own files in /var/lib/ostor, and all
@@ -56,6 +57,7 @@ func makeSite(t *testing.T, hostCount int, copies bool) *site {
 func (s *site) start(hostCount int) *site {
 	t := s.t
 	t.Helper()
+	longtest.Only(t, "builds the programs, and starts several hosts")
 	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
 		t.Skip("needs FUSE and root")
 	}

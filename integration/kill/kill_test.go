@@ -32,9 +32,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/daemon"
-	"ostor/fsbackend/lease"
 	"ostor/fsck"
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -80,7 +80,7 @@ type server struct {
 	out io.Closer
 }
 
-func start(t *testing.T, dir string) (*server, time.Duration) {
+func start(t testing.TB, dir string) (*server, time.Duration) {
 	t.Helper()
 	begin := time.Now()
 	cmd := exec.Command(os.Args[0])
@@ -281,14 +281,30 @@ func get(ctx context.Context, c *awss3.Client, bucket *string, key string) ([]by
 var buckets = [...]string{"kill", "versions"}
 
 func TestKillUnderLoad(t *testing.T) {
-	seed := testseed.New(t)
-	rounds := 6
+	rounds := 2
 	if os.Getenv("OSTOR_CRASH") == "long" {
 		rounds = 60
+	} else if longtest.On() {
+		rounds = 6
 	}
-	if testing.Short() {
-		rounds = 2
+	killUnderLoad(t, rounds)
+}
+
+// BenchmarkBoundRestart fails if a restart after kill -9 takes more than 2 s. A wait for the lease
+// of the dead process takes much longer.
+func BenchmarkBoundRestart(b *testing.B) {
+	for b.Loop() {
+		slowest := killUnderLoad(b, 6)
+		b.ReportMetric(slowest.Seconds(), "s/restart")
+		if slowest > 2*time.Second {
+			b.Errorf("a restart took %v, want at most 2 s", slowest)
+		}
 	}
+}
+
+// killUnderLoad kills the server and checks its data in each round. It returns the longest restart.
+func killUnderLoad(t testing.TB, rounds int) (slowest time.Duration) {
+	seed := testseed.New(t)
 	dir := filepath.Join(t.TempDir(), "s3")
 	rng := rand.New(rand.NewPCG(seed, 1))
 	var workers []*worker
@@ -308,8 +324,6 @@ func TestKillUnderLoad(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var slowest time.Duration
-	quickest := time.Hour
 	for round := range rounds {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		var wg sync.WaitGroup
@@ -334,44 +348,30 @@ func TestKillUnderLoad(t *testing.T) {
 		srv.kill()
 		var took time.Duration
 		srv, took = start(t, dir)
-		slowest, quickest = max(slowest, took), min(quickest, took)
+		slowest = max(slowest, took)
 		verify(t, round, srv, workers)
 		for _, bucket := range buckets {
 			checkUsage(t, srv, dir, bucket)
 		}
 		if t.Failed() {
-			return
+			return slowest
 		}
 	}
 	acked := 0
 	for _, w := range workers {
 		acked += w.acked
 	}
-	for range 20 { // measure a busy machine again, without load from this test
-		if quickest <= 2*time.Second {
-			break
-		}
-		srv.kill()
-		var took time.Duration
-		srv, took = start(t, dir)
-		slowest, quickest = max(slowest, took), min(quickest, took)
-	}
-	t.Logf("%d kills, %d acknowledged writes, restarts took %v to %v", rounds, acked, quickest, slowest)
-	if quickest > 2*time.Second && !testing.Short() {
-		t.Errorf("the quickest restart took %v, want at most 2 s", quickest)
-	}
-	if slowest > lease.Safe.Validity() { // waiting for a lease takes longer
-		t.Errorf("a restart took %v: it waited for the lease of a process that was dead", slowest)
-	}
+	t.Logf("%d kills, %d acknowledged writes, restarts took up to %v", rounds, acked, slowest)
 	if acked == 0 {
 		t.Error("nothing was acknowledged: the test tried nothing")
 	}
 	srv.kill()
 	checkFiles(t, dir)
+	return slowest
 }
 
 // verify reads every key and lists the buckets. Both must show exactly the acknowledged state.
-func verify(t *testing.T, round int, srv *server, workers []*worker) {
+func verify(t testing.TB, round int, srv *server, workers []*worker) {
 	t.Helper()
 	want := map[string]bool{}
 	for _, w := range workers {
@@ -405,7 +405,7 @@ func verify(t *testing.T, round int, srv *server, workers []*worker) {
 }
 
 // checkFiles verifies all files of the volume with fsck, in this process.
-func checkFiles(t *testing.T, dir string) {
+func checkFiles(t testing.TB, dir string) {
 	t.Helper()
 	e, err := daemon.OpenEnv(config(dir), dir, slog.New(slog.DiscardHandler))
 	if err != nil {

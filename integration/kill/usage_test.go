@@ -12,7 +12,7 @@ import (
 )
 
 // checkUsage compares the counters of a bucket with a count of all its versions and uploads.
-func checkUsage(t *testing.T, srv *server, dir, bucket string) {
+func checkUsage(t testing.TB, srv *server, dir, bucket string) {
 	t.Helper()
 	running, err := daemon.FindRunning(config(dir), dir)
 	if err != nil {

@@ -34,6 +34,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/integration/conform"
 	"ostor/integration/programs"
+	"ostor/internal/longtest"
 )
 
 const (
@@ -57,10 +58,10 @@ type site struct {
 // addresses of gateways.
 func newSite(t testing.TB, secure bool, flags []string, other ...string) *site {
 	t.Helper()
+	if _, isTest := t.(*testing.T); isTest {
+		longtest.Only(t, "builds a program, and runs nginx")
+	}
 	if _, err := exec.LookPath("nginx"); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal("nginx is not installed: run contrib/install-e2e-deps.sh")
-		}
 		t.Skip("needs nginx: apt-get install nginx")
 	}
 	s := &site{t: t, dir: t.TempDir(), config: daemon.Defaults(), secure: secure}

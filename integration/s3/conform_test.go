@@ -12,6 +12,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/integration/conform"
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -25,6 +26,7 @@ func TestConformance(t *testing.T) {
 // moves once, at a random time.
 func TestConformanceDuringMoves(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "runs the whole table a second time")
 	s := newSite(t, 2, 3)
 	seed := testseed.New(t)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -3,6 +3,7 @@ package s3
 import (
 	"io"
 	"net/http"
+	"os"
 	"runtime"
 	"runtime/metrics"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ostor/internal/longtest"
 )
 
 // Limits of what a request may cost when it stores nothing. CPU time depends on the machine, so
@@ -46,9 +49,10 @@ type cost struct {
 }
 
 // TestCosts sends expensive requests to the gateway, in this process and without a connection, and
-// checks what they cost. With -v it prints the table of docs/security.md. It is not parallel, so
-// that no other test takes memory at the same time.
+// checks what they cost. With OSTOR_COSTS=1 and -v it prints the table of docs/security.md. It is
+// not parallel, so that no other test takes memory at the same time.
 func TestCosts(t *testing.T) {
+	longtest.Only(t, "collects garbage thousands of times")
 	s := newSite(t, 2, 1)
 	for _, e := range s.expensive() {
 		if e.policy != "" {
@@ -72,7 +76,7 @@ func (s *site) costOf(e *expensive) (c cost) {
 		s.t.Errorf("%s: got %d %.500s", e.name, got.status, got.body)
 	}
 	times := make([]time.Duration, 1)
-	if testing.Verbose() {
+	if os.Getenv("OSTOR_COSTS") != "" {
 		times = make([]time.Duration, 9)
 	}
 	for i := range times {

@@ -17,6 +17,27 @@ import (
 // the limit.
 func TestRates(t *testing.T) {
 	t.Parallel()
+	// A full budget has a second's worth at the beginning.
+	if n, took := loadAtLimit(t); float64(n) > 50*(took.Seconds()+1)*1.2 {
+		t.Errorf("%d requests in %v, the limit is 50 a second", n, took)
+	}
+}
+
+// BenchmarkBoundRates fails if clients get much less than their limit.
+func BenchmarkBoundRates(b *testing.B) {
+	for b.Loop() {
+		n, took := loadAtLimit(b)
+		rate := float64(n) / took.Seconds()
+		b.ReportMetric(rate, "requests/s")
+		if rate < 50*0.8 {
+			b.Errorf("%d requests in %v, the limit is 50 a second", n, took)
+		}
+	}
+}
+
+// loadAtLimit reads with a limit of 50 requests a second, until four budgets are used up. It
+// returns how many requests were served.
+func loadAtLimit(t testing.TB) (int64, time.Duration) {
 	s := newSite(t, 2, 1)
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box/a", body: "12345"})
@@ -28,7 +49,6 @@ func TestRates(t *testing.T) {
 	t.Cleanup(second.Close)
 	time.Sleep(5100 * time.Millisecond) // until all gateways have read the limits
 
-	const seconds = 4
 	var served, refused atomic.Int64
 	var clients sync.WaitGroup
 	begin := time.Now()
@@ -38,7 +58,7 @@ func TestRates(t *testing.T) {
 			if i%2 == 0 {
 				other.server = second
 			}
-			for time.Since(begin) < seconds*time.Second {
+			for served.Load() < 4*50 && !t.Failed() {
 				got := other.do(ask{method: "GET", target: "/box/a"})
 				switch {
 				case got.status == 200:
@@ -53,18 +73,30 @@ func TestRates(t *testing.T) {
 		})
 	}
 	clients.Wait()
-	// A full budget has a second's worth at the beginning.
-	if n := served.Load(); n < 50*seconds*8/10 || n > 50*(seconds+1)*12/10 {
-		t.Errorf("%d requests in %d s, the limit is 50 a second", n, seconds)
-	}
+	took := time.Since(begin)
 	t.Logf("%d served, %d refused", served.Load(), refused.Load())
 	s.want(200, "", ask{method: "GET", target: "/box"}) // other kinds have no limit
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/a", who: &s.bob})
+	return served.Load(), took
 }
 
 // TestBandwidth reads and writes objects of a bucket with a limit.
 func TestBandwidth(t *testing.T) {
 	t.Parallel()
+	transferAtLimit(t)
+}
+
+// BenchmarkBoundBandwidth fails if a transfer gets less than half of its limit.
+func BenchmarkBoundBandwidth(b *testing.B) {
+	for b.Loop() {
+		if took := transferAtLimit(b); took > 6*time.Second {
+			b.Errorf("600 KB at 200 KB/s took %v", took)
+		}
+	}
+}
+
+// transferAtLimit fails if a GET or a PUT is faster than its limit. It returns the longer time.
+func transferAtLimit(t testing.TB) (slowest time.Duration) {
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	data := strings.Repeat("x", 600_000)
@@ -74,11 +106,14 @@ func TestBandwidth(t *testing.T) {
 	for _, a := range []ask{{method: "GET", target: "/box/a"}, {method: "PUT", target: "/box/b", body: data}} {
 		begin := time.Now()
 		got := s.want(200, "", a)
-		if took := time.Since(begin); took < 1500*time.Millisecond || took > 6*time.Second {
+		took := time.Since(begin)
+		slowest = max(slowest, took)
+		if took < 1500*time.Millisecond {
 			t.Errorf("%s of 600 KB at 200 KB/s took %v", a.method, took)
 		}
 		if a.method == "GET" && got.body != data {
 			t.Error("the bytes differ")
 		}
 	}
+	return slowest
 }

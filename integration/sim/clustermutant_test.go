@@ -10,6 +10,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/nameserver"
 	"ostor/objserver"
 )
@@ -200,6 +201,7 @@ var clusterMutants = []struct {
 // TestClusterMutants checks that broken rules are noticed. It tries one mutant, and all of them
 // with OSTOR_CRASH=long.
 func TestClusterMutants(t *testing.T) {
+	longtest.Only(t, "simulates many clusters")
 	if *seedFlag+*clusterFlag != 0 {
 		t.Skip("replaying one seed")
 	}

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"ostor/internal/longtest"
 )
 
 var (
@@ -23,20 +25,26 @@ var (
 	unitsFlag   = flag.Int("units", 120, "length of the faulty time of a replayed run, in N")
 )
 
-// budget limits a campaign. SIM_RUNS sets the number of runs, so that the result does not depend on
-// the speed of the machine. Otherwise SIM_TIME or a default limits the time. Each of the two kinds
-// of runs gets half of it.
+// budget limits a campaign by a number of runs, so that its result does not depend on the speed of
+// the machine. SIM_RUNS sets the number, of which the campaign makes one part. SIM_TIME sets a time
+// instead, of which each of the two kinds of runs gets half.
 func (c *campaign) budget(part int) *campaign {
-	if n, err := strconv.Atoi(os.Getenv("SIM_RUNS")); err == nil && n > 0 {
-		c.most, c.limit = max(n/part, 1), time.Hour
+	runs, _ := strconv.Atoi(os.Getenv("SIM_RUNS"))
+	limit, _ := time.ParseDuration(os.Getenv("SIM_TIME"))
+	switch {
+	case runs > 0:
+	case limit > 0:
+		c.limit = limit / 2
 		return c
-	}
-	c.limit = 5 * time.Second
-	if d, err := time.ParseDuration(os.Getenv("SIM_TIME")); err == nil {
-		c.limit = d / 2
-	} else if long() {
+	case long():
 		c.limit = 5 * time.Minute
+		return c
+	case longtest.On():
+		runs = 80
+	default:
+		runs = 8
 	}
+	c.most, c.limit = max(runs/part, 1), time.Hour
 	return c
 }
 
@@ -45,10 +53,8 @@ func firstSeed() uint64 {
 	if n, err := strconv.ParseUint(os.Getenv("SEED"), 10, 64); err == nil && n != 0 {
 		return n
 	}
-	return freshSeed()
+	return 1 + rand.Uint64N(1<<40)
 }
-
-func freshSeed() uint64 { return 1 + rand.Uint64N(1<<40) }
 
 // campaign runs seed after seed on two goroutines, until the time is over or a run finds an error.
 type campaign struct {
@@ -225,6 +231,7 @@ var mutants = []struct {
 // TestMutants checks that broken rules are noticed. It tries the mutants that are noticed quickly,
 // and all of them with OSTOR_CRASH=long.
 func TestMutants(t *testing.T) {
+	longtest.Only(t, "simulates hundreds of runs")
 	if *seedFlag+*clusterFlag != 0 {
 		t.Skip("replaying one seed")
 	}

@@ -37,7 +37,7 @@ func TestTakeoverTime(t *testing.T) {
 			const runs = 4
 			took := make([]time.Duration, runs)
 			for i := range took {
-				took[i] = takeover(t, freshSeed(), tc.fault)
+				took[i] = takeover(t, firstSeed()+uint64(i), tc.fault)
 				sum += took[i]
 			}
 			slices.Sort(took)

@@ -77,10 +77,14 @@ var accidents = map[string]func(s *store, commands []string){
 			s.Fatalf("the other host does not take over:\n%s", refused)
 		}
 		const wait = 9400 * time.Millisecond // of one takeover, with the profile of this test
-		if took := time.Since(begin); took < wait || took > 3*wait {
-			s.Errorf("the takeover of five services took %v, want one wait of %v", took, wait)
+		if took := time.Since(begin); took < wait {
+			s.Errorf("the takeover took %v, want a wait of %v", took, wait)
 		}
 		s.all(objects)
+		log := s.end(syscall.SIGTERM)
+		if before, _, _ := strings.Cut(log, "ownership acquired"); strings.Count(before, "waiting until a former") < 5 {
+			s.Errorf("the five services did not wait at the same time:\n%s", log)
+		}
 	},
 
 	"Files of an object server are damaged or missing": func(s *store, commands []string) {

@@ -27,6 +27,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"ostor/integration/programs"
+	"ostor/internal/longtest"
 )
 
 // commands builds the programs of the page.
@@ -56,6 +57,7 @@ type store struct {
 
 func newStore(t *testing.T, page []section) *store {
 	t.Helper()
+	longtest.Only(t, "builds the programs, and waits for leases")
 	bin, err := commands()
 	if err != nil {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 = from the clock")
@@ -667,7 +668,7 @@ func TestHistory(t *testing.T) {
 		seed = uint64(time.Now().UnixNano())
 	}
 	runs := uint64(40)
-	if testing.Short() {
+	if !longtest.On() {
 		runs = 10
 	}
 	var total, reads atomic.Int64

@@ -14,6 +14,7 @@ import (
 	"ostor/internal/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 )
 
 // RunObjectServer tests that an implementation fulfils the contract of [cluster.ObjectServer]. open
@@ -149,7 +150,7 @@ func (s *objectSuite) sizes() {
 		1024*k + 1,
 		5 << 20,
 	}
-	if !testing.Short() {
+	if longtest.On() {
 		sizes = append(sizes, 8<<20, 8<<20+1, 21<<20+1)
 	}
 	ids := make([]cluster.ObjectID, len(sizes))
@@ -168,7 +169,7 @@ func (s *objectSuite) sizes() {
 
 func (s *objectSuite) ranges() {
 	random := 60
-	if testing.Short() {
+	if !longtest.On() {
 		random = 12
 	}
 	for i, size := range []int{5000, 200_000, 9<<20 + 12345} {
@@ -178,8 +179,8 @@ func (s *objectSuite) ranges() {
 		edges := []int{0, 1, 4095, 4096, 65535, 65536, 65537, 131072, 1 << 20, 8 << 20, 8<<20 + 1, size - 1}
 		for j, from := range edges {
 			for _, n := range []int{1, 2, 4096, 65536, 65537, 1<<20 + 1, size} {
-				if testing.Short() && n == size && j%4 != 1 {
-					continue // short tests read to the end from three edges only
+				if !longtest.On() && n == size && j%4 != 1 {
+					continue // quick tests read to the end from three edges only
 				}
 				if from < size {
 					s.wantBytes(id, int64(from), data[from:min(from+n, size)])
@@ -534,8 +535,8 @@ func (s *objectSuite) clones() {
 		parts := []part{{s.clone(from, 0, data), 0, data}}
 		for i, at := range []int{1, 4096, 65536, 65537, 131072, 1 << 20, 8 << 20, 8<<20 + 1, size - 1} {
 			for _, length := range []int{1, 65536, 100_000, size} {
-				if testing.Short() && length == size && i%4 != 1 {
-					continue // short tests clone to the end from two offsets only
+				if !longtest.On() && length == size && i%4 != 1 {
+					continue // quick tests clone to the end from two offsets only
 				}
 				if at < size {
 					d := data[at:min(at+length, size)]

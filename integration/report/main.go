@@ -1,0 +1,39 @@
+// Command report prints the progress of tests, and finds tests that never ran.
+//
+//	go test -json ./... | report [-v] [-record DIR]
+//	report -record DIR -allow FILE
+//
+// The first form prints a line for each package when it is done, and the output of failed tests.
+// With -record it notes in DIR which tests passed, and which were skipped.
+//
+// The second form reads the notes of all runs. It fails if a test was skipped and passed in no run,
+// unless FILE names the test with a reason.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+)
+
+func main() {
+	verbose := flag.Bool("v", false, "also print a line for each test when it is done")
+	dir := flag.String("record", "", "the `directory` with the notes of all runs")
+	allow := flag.String("allow", "", "check the notes against this `file` of tests that may be skipped")
+	flag.Parse()
+	var err error
+	if *allow != "" {
+		err = checkSkips(os.Stdout, *dir, *allow)
+	} else {
+		p := newProgress(os.Stdout, *verbose)
+		err = p.follow(os.Stdin)
+		if *dir != "" {
+			err = errors.Join(err, record(*dir, p.results))
+		}
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+)
+
+// event is a line of go test -json. See go doc cmd/test2json.
+type event struct {
+	Action, Package, Test, Output string
+	Elapsed                       float64 // seconds
+}
+
+// line is output of a test, or of the package if test is empty.
+type line struct{ test, text string }
+
+// progress turns events into lines for people.
+type progress struct {
+	out     io.Writer
+	verbose bool
+	output  map[string][]line // by package: what tests have printed that did not pass so far
+	failed  []string          // packages and tests
+	results []result
+}
+
+func newProgress(out io.Writer, verbose bool) *progress {
+	return &progress{out: out, verbose: verbose, output: map[string][]line{}}
+}
+
+// follow reads events to their end. It fails if a test failed, or if there was none.
+func (p *progress) follow(events io.Reader) error {
+	begin := time.Now()
+	lines := bufio.NewScanner(events)
+	lines.Buffer(nil, 1<<20)
+	for lines.Scan() {
+		var e event
+		if json.Unmarshal(lines.Bytes(), &e) != nil {
+			fmt.Fprintln(p.out, lines.Text())
+			continue
+		}
+		p.handle(e)
+	}
+	if err := lines.Err(); err != nil {
+		return fmt.Errorf("read the output of go test: %w", err)
+	}
+	for pkg := range p.output { // go test was killed
+		p.endPackage(event{Action: "fail", Package: pkg})
+	}
+	if len(p.failed) > 0 {
+		return fmt.Errorf("FAILED:\n  %s", strings.Join(p.failed, "\n  "))
+	}
+	if len(p.results) == 0 {
+		return errors.New("FAILED: there were no tests")
+	}
+	skipped := 0
+	for _, r := range p.results {
+		if r.Skipped {
+			skipped++
+		}
+	}
+	fmt.Fprintf(p.out, "%d tests passed and %d were skipped, in %v\n", len(p.results)-skipped, skipped,
+		time.Since(begin).Round(time.Second))
+	return nil
+}
+
+func (p *progress) handle(e event) {
+	switch e.Action {
+	case "build-output":
+		fmt.Fprint(p.out, e.Output)
+	case "output":
+		if !strings.HasPrefix(e.Output, "=== ") {
+			p.output[e.Package] = append(p.output[e.Package], line{e.Test, e.Output})
+		}
+	case "pass", "skip", "fail":
+		if e.Test == "" {
+			p.endPackage(e)
+		} else {
+			p.endTest(e)
+		}
+	}
+}
+
+func (p *progress) endTest(e event) {
+	name := e.Package + " " + e.Test
+	if p.verbose && !strings.Contains(e.Test, "/") {
+		fmt.Fprintf(p.out, "      %s %s %.1fs\n", e.Action, name, e.Elapsed)
+	}
+	if e.Action == "fail" {
+		p.failed = append(p.failed, name)
+		return
+	}
+	r := result{Test: name, Skipped: e.Action == "skip"}
+	p.output[e.Package] = slices.DeleteFunc(p.output[e.Package], func(l line) bool {
+		if text := strings.TrimSpace(l.text); r.Skipped && l.test == e.Test && !strings.HasPrefix(text, "--- ") {
+			r.Reason = text
+		}
+		return l.test == e.Test
+	})
+	p.results = append(p.results, r)
+}
+
+// endPackage prints the line of a package. After a failure it prints all output but that of tests
+// that passed: a panic or a timeout ends tests without an event.
+func (p *progress) endPackage(e event) {
+	defer delete(p.output, e.Package)
+	switch e.Action {
+	case "pass":
+		fmt.Fprintf(p.out, "ok    %s %.1fs\n", e.Package, e.Elapsed)
+	case "fail":
+		test := ""
+		for _, l := range p.output[e.Package] {
+			if l.test != test && l.test != "" {
+				fmt.Fprintln(p.out, "===", l.test)
+			}
+			test = l.test
+			fmt.Fprint(p.out, l.text)
+		}
+		fmt.Fprintf(p.out, "FAIL  %s %.1fs\n", e.Package, e.Elapsed)
+		p.failed = append(p.failed, e.Package)
+	}
+}

@@ -1,0 +1,103 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestProgress reads what the real go test says about a small module.
+func TestProgress(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	const head = "package p\nimport \"testing\"\n"
+	write(t, dir, "go.mod", "module m\n")
+	write(t, dir, "none/p.go", "package p\n")
+	write(t, dir, "broken/p_test.go", head+"func TestA(t *testing.T) { missing() }\n")
+	write(t, dir, "good/p_test.go", head+`func TestA(t *testing.T) { t.Log("chatter") }
+		func TestB(t *testing.T) { t.Skip("needs root") }`)
+	write(t, dir, "bad/p_test.go", head+`func TestA(t *testing.T) { t.Log("chatter") }
+		func TestB(t *testing.T) { t.Run("sub", func(t *testing.T) { t.Error("wrong sum") }) }
+		func TestC(t *testing.T) { t.Log("last words"); go panic("boom"); select {} }`)
+	cmd := exec.Command("go", "test", "-json", "-vet=off", "./...")
+	cmd.Dir = dir
+	events, _ := cmd.Output() // it fails
+
+	var out strings.Builder
+	p := newProgress(&out, false)
+	err := p.follow(bytes.NewReader(events))
+	if err == nil {
+		t.Fatalf("no failure:\n%s", &out)
+	}
+	said := out.String() + err.Error()
+	for _, want := range []string{"ok    m/good", "FAIL  m/bad", "FAIL  m/broken", "undefined: missing", "wrong sum",
+		"last words", "panic: boom", "m/bad TestB/sub"} {
+		if !strings.Contains(said, want) {
+			t.Errorf("no %q in\n%s", want, said)
+		}
+	}
+	if strings.Contains(said, "chatter") || strings.Contains(said, "m/none") {
+		t.Errorf("it prints too much:\n%s", said)
+	}
+	if err := record(dir, p.results); err != nil {
+		t.Fatal(err)
+	}
+	skipped, err := neverRun(dir)
+	if err != nil || len(skipped) != 1 || !strings.HasSuffix(skipped["m/good TestB"], "needs root") {
+		t.Errorf("skipped: %q, %v", skipped, err)
+	}
+}
+
+func TestIncompleteRunsFail(t *testing.T) {
+	t.Parallel()
+	for name, events := range map[string]string{
+		"no tests": `{"Action":"pass","Package":"m"}`,
+		"killed":   `{"Action":"pass","Package":"m","Test":"TestA"}`,
+	} {
+		if err := newProgress(&strings.Builder{}, false).follow(strings.NewReader(events)); err == nil {
+			t.Errorf("%s: no failure", name)
+		}
+	}
+}
+
+func TestSkips(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for _, run := range [][]result{
+		{{Test: "m TestLong", Skipped: true}, {Test: "m TestRoot/a", Skipped: true, Reason: "needs root"}},
+		{{Test: "m TestLong"}},
+	} {
+		if err := record(dir, run); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for list, want := range map[string]string{
+		"# a comment\n\nm TestRoot/*: no root here\n": "",
+		"":             "m TestRoot/a never ran (needs root)",
+		"m TestRoot/a": "has no reason",
+		"m TestRoot/a: no root\nm TestLong: slow": "m TestLong was not skipped",
+	} {
+		err := checkSkips(&strings.Builder{}, dir, write(t, dir, "list", list))
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("list %q: %v, want %q", list, err, want)
+		}
+	}
+	if checkSkips(&strings.Builder{}, t.TempDir(), write(t, dir, "list", "")) == nil {
+		t.Error("no failure without any notes")
+	}
+}
+
+func write(t *testing.T, dir, name, text string) string {
+	t.Helper()
+	name = filepath.Join(dir, name)
+	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}

@@ -1,0 +1,99 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// result is a test that passed or was skipped.
+type result struct {
+	Test    string // the package, a space, and the name
+	Skipped bool   `json:",omitempty"`
+	Reason  string `json:",omitempty"` // the last line that a skipped test printed
+}
+
+// record writes the results of one run to a new file in dir.
+func record(dir string, results []result) error {
+	f, err := os.CreateTemp(dir, "*.json")
+	if err != nil {
+		return err
+	}
+	return errors.Join(json.NewEncoder(f).Encode(results), f.Close())
+}
+
+// checkSkips fails for each test that never ran and is not in the list. It also fails for a line of
+// the list that excuses no test, so that the list stays short.
+func checkSkips(out io.Writer, dir, list string) error {
+	skipped, err := neverRun(dir)
+	if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(list)
+	if err != nil {
+		return err
+	}
+	var problems []error
+	for l := range strings.Lines(string(text)) {
+		if l = strings.TrimSpace(l); l == "" || l[0] == '#' {
+			continue
+		}
+		pattern, reason, ok := strings.Cut(l, ": ")
+		if !ok {
+			problems = append(problems, fmt.Errorf("%s: %q has no reason: write PACKAGE TEST: REASON", list, l))
+			continue
+		}
+		before := len(skipped)
+		maps.DeleteFunc(skipped, func(test, _ string) bool {
+			matches, _ := path.Match(pattern, test) // a bad pattern matches nothing, which is reported
+			return matches
+		})
+		if len(skipped) == before {
+			problems = append(problems, fmt.Errorf("%s: %s was not skipped: remove its line", list, pattern))
+			continue
+		}
+		fmt.Fprintf(out, "left out  %s: %s\n", pattern, reason)
+	}
+	for _, test := range slices.Sorted(maps.Keys(skipped)) {
+		problems = append(problems, fmt.Errorf("%s never ran (%s): run it, or name it in %s", test, skipped[test], list))
+	}
+	return errors.Join(problems...)
+}
+
+// neverRun returns the tests that were skipped and passed in no run, with their reasons.
+func neverRun(dir string) (map[string]string, error) {
+	files, err := filepath.Glob(filepath.Join(dir, "*.json"))
+	if err != nil {
+		return nil, err
+	}
+	if len(files) == 0 {
+		return nil, fmt.Errorf("%q has no notes of tests: run them with -record", dir)
+	}
+	skipped, passed := map[string]string{}, map[string]bool{}
+	for _, file := range files {
+		b, err := os.ReadFile(file)
+		if err != nil {
+			return nil, err
+		}
+		var results []result
+		if err := json.Unmarshal(b, &results); err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+		for _, r := range results {
+			if r.Skipped {
+				skipped[r.Test] = r.Reason
+			} else {
+				passed[r.Test] = true
+			}
+		}
+	}
+	maps.DeleteFunc(skipped, func(test, _ string) bool { return passed[test] })
+	return skipped, nil
+}
