@@ -75,12 +75,12 @@ func (p *Pools) Unlink(id FileID) error {
 	<-pl.mu
 	_ = f.close()
 	if err := p.opts.FS.Remove(f.name); errors.Is(err, fs.ErrNotExist) {
-		return nil // The file was lost before. SyncDir could fail, because its directory may be lost, too.
+		return nil // the file was lost before
 	} else if err != nil {
 		return p.writeFailed(err, "unlink "+f.name)
 	}
 	p.n.filesUnlinked.Add(1)
-	if err := p.opts.FS.SyncDir(fsbackend.GenerationDir(p.opts.Dir, id.Generation)); err != nil {
+	if err := fsbackend.SyncRemovals(p.opts.FS, fsbackend.GenerationDir(p.opts.Dir, id.Generation)); err != nil {
 		return p.writeFailed(err, "unlink "+f.name)
 	}
 	return nil

@@ -116,6 +116,9 @@ func (p *Pools) openAll(ctx context.Context, found []FileID) (map[FileID]*file, 
 		wg.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(found)) && failed.Load() == nil; i = next.Add(1) - 1 {
 				f, err := p.openFile(ctx, found[i])
+				if errors.Is(err, fs.ErrNotExist) {
+					continue // a late Unlink of a former owner
+				}
 				if err != nil {
 					failed.Store(&err)
 					return
@@ -130,7 +133,9 @@ func (p *Pools) openAll(ctx context.Context, found []FileID) (map[FileID]*file, 
 	}
 	m := make(map[FileID]*file, len(found))
 	for _, f := range files {
-		m[f.id] = f
+		if f != nil {
+			m[f.id] = f
+		}
 	}
 	return m, nil
 }

@@ -243,7 +243,7 @@ func (t *Tree) removeLeftovers() {
 		}
 		dir := fsbackend.GenerationDir(t.opts.Dir, g)
 		files, err := t.opts.FS.List(dir)
-		if err != nil {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a former owner may have removed it
 			t.log.Warn("cannot look for unused tree files", logkey.File, dir, logkey.Error, err)
 			continue
 		}

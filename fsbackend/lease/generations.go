@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"ostor/fsbackend"
 	"ostor/internal/fault"
@@ -98,6 +99,9 @@ func (o *Options) syncManifest(g uint64) (bool, error) {
 		return false, err
 	}
 	err = errors.Join(h.Sync(), h.Close(), o.FS.SyncDir(dir), o.FS.SyncDir(o.gen()))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESTALE) { // ESTALE is how NFS says it
+		return false, nil // a later owner has just removed the generation
+	}
 	return err == nil, err
 }
 

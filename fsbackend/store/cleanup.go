@@ -64,6 +64,7 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 
 // removeGeneration removes the engine's files of an old generation, and its directory when it is
 // empty then. It removes the manifest last: after a crash in between, the directory is still valid.
+// A former owner may be doing the same, so any name can disappear.
 func (s *Store) removeGeneration(g uint64) error {
 	dir := fsbackend.GenerationDir(s.opts.Dir, g)
 	names, err := s.opts.FS.List(dir)
@@ -83,7 +84,7 @@ func (s *Store) removeGeneration(g uint64) error {
 		}
 	}
 	if removed > 0 {
-		if err := s.opts.FS.SyncDir(dir); err != nil {
+		if err := fsbackend.SyncRemovals(s.opts.FS, dir); err != nil {
 			return err
 		}
 		s.log.Info("removed logs of an old generation", logkey.Generation, g, logkey.Count, removed)

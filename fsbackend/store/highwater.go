@@ -89,9 +89,11 @@ func AcceptLoss(fsys fsbackend.FS, dir string) error {
 	for _, g := range gens {
 		names, _, err := highWaterMarks(fsys, dir, g)
 		for _, name := range names {
-			err = errors.Join(err, fsys.Remove(path.Join(fsbackend.GenerationDir(dir, g), name)))
+			if e := fsys.Remove(path.Join(fsbackend.GenerationDir(dir, g), name)); !errors.Is(e, fs.ErrNotExist) {
+				err = errors.Join(err, e)
+			}
 		}
-		if err = errors.Join(err, fsys.SyncDir(fsbackend.GenerationDir(dir, g))); err != nil {
+		if err = errors.Join(err, fsbackend.SyncRemovals(fsys, fsbackend.GenerationDir(dir, g))); err != nil {
 			return err
 		}
 	}

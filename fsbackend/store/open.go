@@ -209,7 +209,7 @@ func newestManifest(fsys fsbackend.FS, dir string, below uint64) (*Manifest, err
 			return nil, err
 		}
 		names, listErr := fsys.List(fsbackend.GenerationDir(dir, g))
-		if listErr != nil {
+		if listErr != nil && !errors.Is(listErr, fs.ErrNotExist) {
 			return nil, listErr
 		}
 		if slices.ContainsFunc(names, writtenAfterManifest) {

@@ -164,7 +164,7 @@ func (s *Store) removeReserve(g uint64) error {
 		return nil
 	}
 	if err == nil {
-		err = s.opts.FS.SyncDir(dir)
+		err = fsbackend.SyncRemovals(s.opts.FS, dir)
 	}
 	return fault.Wrap(fault.Unavailable, err, "store: remove the reserve of generation %d", g)
 }

@@ -1,0 +1,34 @@
+package lease
+
+import (
+	"errors"
+	"syscall"
+	"testing"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+)
+
+// TestManifestDisappears lets a later owner remove a generation whose manifest a contender has just
+// opened.
+func TestManifestDisappears(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.writeManifest(w.acquire(w.options(1)))
+		old := fsbackend.GenerationDir(dir, 1)
+		remove := func() {
+			if err := errors.Join(w.fs.Remove(old+"/"+fsbackend.ManifestName), w.fs.Remove(old)); err != nil {
+				t.Error(err)
+			}
+		}
+		for _, rule := range []faultfs.Rule{
+			{Ops: faultfs.OpSync, Name: fsbackend.ManifestName, Err: syscall.ESTALE},
+			{Ops: faultfs.OpOpen, Name: fsbackend.ManifestName, Delay: 1, Then: remove},
+		} {
+			o := w.options(2)
+			o.FS = faultfs.New(w.fs, 1, rule)
+			if found, err := o.syncManifest(1); found || err != nil {
+				t.Errorf("%v: got %t, %v, want no manifest", rule.Ops, found, err)
+			}
+		}
+	})
+}

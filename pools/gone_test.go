@@ -1,0 +1,47 @@
+package pools
+
+import (
+	"testing"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+)
+
+// TestUnlinkBesideCleanup lets the store remove the directory of an old generation at the moment
+// when its last pool file is gone.
+func TestUnlinkBesideCleanup(t *testing.T) {
+	t.Parallel()
+	mount := newFS(t, 3, 4)
+	old := reserve(t, open(t, mount, 3), 0).FileID
+	p := open(t, faultfs.New(mount, 1, faultfs.Rule{Ops: faultfs.OpRemove, Delay: 1, Then: func() {
+		if err := mount.Remove(fsbackend.GenerationDir(testDir, 3)); err != nil {
+			t.Error(err)
+		}
+	}}), 4)
+	if ids := p.RetireEmpty(1); len(ids) != 1 || ids[0] != old {
+		t.Fatalf("retired %v, want %v", ids, old)
+	}
+	if err := p.Unlink(old); err != nil {
+		t.Error(err)
+	}
+	if err := p.Err(); err != nil {
+		t.Errorf("writes are refused: %v", err)
+	}
+}
+
+// TestOpenBesideUnlink lets a former owner unlink a file that Open has just listed.
+func TestOpenBesideUnlink(t *testing.T) {
+	t.Parallel()
+	mount := newFS(t, 3, 4)
+	old := reserve(t, open(t, mount, 3), 0).FileID
+	unlink := func() {
+		if err := mount.Remove(old.Name(testDir)); err != nil {
+			t.Error(err)
+		}
+	}
+	p := open(t, faultfs.New(mount, 1,
+		faultfs.Rule{Ops: faultfs.OpList, Name: fsbackend.GenerationName(3), Delay: 1, Then: unlink}), 4)
+	if ids := p.Files(); len(ids) > 0 {
+		t.Errorf("files are %v, want none", ids)
+	}
+}
