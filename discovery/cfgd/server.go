@@ -276,13 +276,12 @@ func (s *session) join(q *request) (*answer, error) {
 	r.members.Lock()
 	defer r.members.Unlock()
 	server := serverOf(*q.Replica, raft.Nonvoter)
-	if r.raft.State() == raft.Leader {
-		switch {
-		case server.ID == raft.ServerID(r.self.Host.String()):
-			return nil, fault.New(fault.Exists, "the replica of this host runs already")
-		case q.Replica.Address == r.self.Address:
-			return nil, fault.New(fault.Exists, "%s is the address of host %s", r.self.Address, r.self.Host)
-		}
+	// A follower refuses too: it can become the leader at any moment, and would then remove itself.
+	switch {
+	case q.Replica.Host == r.self.Host:
+		return nil, fault.New(fault.Exists, "the replica of this host runs already")
+	case q.Replica.Address == r.self.Address:
+		return nil, fault.New(fault.Exists, "%s is the address of host %s", r.self.Address, r.self.Host)
 	}
 	// A replica that has lost its disk must not keep its vote: it has forgotten what it agreed to.
 	// The host can have a new id since then.
