@@ -162,8 +162,11 @@ func (d *Describer) askNames(ctx context.Context, id cluster.ServiceID) func() {
 		return func() {}
 	}
 	does, _ := d.topology.NameWork(ctx, id) // earlier versions don't know it
+	names, unknown := d.topology.CountNames(ctx, id)
 	return func() {
-		d.sizes[id] = slots.Names
+		if unknown == nil {
+			d.sizes[id] = names
+		}
 		w := &d.work
 		if slots.Moving > 0 {
 			w.SlotMoves = append(w.SlotMoves, admin.SlotMove{From: id.String(), To: slots.To.String(),

@@ -250,6 +250,18 @@ func (t *Topology) NameWork(ctx context.Context, id cluster.ServiceID) (cluster.
 	return cluster.NameWork{}, fault.New(fault.NotSupported, "name server %s does not say what it does", id)
 }
 
+// CountNames asks a name server of the volume how many names it has.
+func (t *Topology) CountNames(ctx context.Context, id cluster.ServiceID) (int64, error) {
+	s, err := t.nameServer(id)
+	if err != nil {
+		return 0, err
+	}
+	if c, ok := s.(cluster.NameCounter); ok {
+		return c.CountNames(ctx)
+	}
+	return 0, fault.New(fault.NotSupported, "name server %s does not count its names", id)
+}
+
 // nameServer returns a name server of the volume. If the known descriptor does not have it, it may
 // be new, so nameServer reads the newest one.
 func (t *Topology) nameServer(id cluster.ServiceID) (cluster.NameServer, error) {

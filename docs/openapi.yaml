@@ -742,7 +742,7 @@ components:
           description: "It is being removed: its data moves to other services."
           type: boolean
         names:
-          description: "Name servers: entries in their tables, about a minute ago."
+          description: "Name servers: versions and delete markers, about a minute ago."
           format: int64
           type: integer
         restarts:

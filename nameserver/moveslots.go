@@ -180,12 +180,13 @@ func (s *Server) offered(m *outgoingMove, accepted, refused bool) error {
 
 // SlotStatus implements [cluster.SlotMover].
 func (s *Server) SlotStatus(ctx context.Context) (cluster.SlotStatus, error) {
+	entries := s.entries()
 	if err := s.lockSlots(ctx); err != nil {
 		return cluster.SlotStatus{}, err
 	}
 	defer s.unlockSlots()
 	m := s.slots.move
-	m.Moving, m.Names = 0, int64(s.store.Stats().Tree.Entries)
+	m.Moving, m.Names = 0, entries
 	if st := s.slots.state.Load(); st != nil && st.out.phase != noMove {
 		m.Moving, m.To = st.out.slots.Len(), st.out.to
 	}

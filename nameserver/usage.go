@@ -172,6 +172,8 @@ type usageCounter struct {
 	counting, resets atomic.Uint64
 	unknown          bool          // a tool has opened the store, and nobody has counted before
 	wake             chan struct{} // capacity 1: names must be counted
+
+	total atomic.Pointer[nameTotal] // the last result of CountNames
 }
 
 // usageEditor changes the counters of one key's slot in a transaction. Call store after the last

@@ -62,7 +62,7 @@ type Service struct {
 	Restarts  uint64 `json:"restarts,omitempty" doc:"Since the agent of its host runs it."`
 	Leaving   bool   `json:"leaving,omitempty" doc:"It is being removed: its data moves to other services."`
 	UsedBytes *int64 `json:"usedBytes,omitempty" doc:"Object servers: the size of all objects, about a minute ago."`
-	Names     *int64 `json:"names,omitempty" doc:"Name servers: entries in their tables, about a minute ago."`
+	Names     *int64 `json:"names,omitempty" doc:"Name servers: versions and delete markers, about a minute ago."`
 }
 
 // Work is what services do in the background.

@@ -18,6 +18,13 @@ type NameWorker interface {
 	NameWork(ctx context.Context) (NameWork, error)
 }
 
+// NameCounter is a name server that says how many names it has: objects, old versions and delete
+// markers. CountNames reads the counters of the buckets, and no names. It returns fault.Busy while
+// the counters are made anew.
+type NameCounter interface {
+	CountNames(ctx context.Context) (int64, error)
+}
+
 // ObjectWork is what an object server does in the background.
 type ObjectWork struct {
 	Scrubs        int64 // that have ended since the server began

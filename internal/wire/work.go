@@ -30,6 +30,20 @@ func (s NameServer) NameWork(ctx context.Context) (cluster.NameWork, error) {
 	return nameWork.send(ctx, s.To, nothing{})
 }
 
+var countNames = newCall(73, "COUNT_NAMES", idempotent, empty,
+	func(c *codec, n *int64) { u64(c, n) },
+	func(srv cluster.NameServer, ctx context.Context, _ nothing) (int64, error) {
+		if s, ok := srv.(cluster.NameCounter); ok {
+			return s.CountNames(ctx)
+		}
+		return 0, fault.New(fault.NotSupported, "this server does not count its names")
+	})
+
+// CountNames implements cluster.NameCounter.
+func (s NameServer) CountNames(ctx context.Context) (int64, error) {
+	return countNames.send(ctx, s.To, nothing{})
+}
+
 var objectWork = newCall(70, "OBJECT_WORK", idempotent, empty,
 	func(c *codec, v *cluster.ObjectWork) {
 		u64(c, &v.Scrubs)

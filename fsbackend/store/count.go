@@ -1,0 +1,50 @@
+package store
+
+// CountEntries looks up at most so many keys of each memtable. In a large tree each one may cost a
+// read, and the memtables matter little.
+const (
+	smallTreeEntries = 16 << 10
+	smallTreeSamples = 8 << 10
+	largeTreeSamples = 32
+)
+
+// CountEntries returns how many entries there are, with the changes since the last checkpoint. The
+// result is exact for a small store. Otherwise it is estimated from a sample of the changes, so the
+// cost does not grow with the store.
+func (sn *Snapshot) CountEntries() (int64, error) {
+	if sn.tree == nil {
+		return 0, errClosed
+	}
+	n, samples := int64(sn.tree.snap.Root().Entries), smallTreeSamples
+	if n > smallTreeEntries {
+		samples = largeTreeSamples
+	}
+	frozen, err := sn.addedBy(sn.frozen, nil, samples)
+	if err != nil {
+		return 0, err
+	}
+	active, err := sn.addedBy(sn.active, sn.frozen, samples)
+	return max(0, n+frozen+active), err
+}
+
+// addedBy returns how many entries a memtable adds to the memtable below it and the tree. The
+// result is negative if it deletes more. Both memtables may be nil.
+func (sn *Snapshot) addedBy(changes, below *memTree, samples int) (added int64, err error) {
+	if changes == nil || changes.Len() == 0 {
+		return 0, nil
+	}
+	samples = min(samples, changes.Len())
+	for i := range samples {
+		e, _ := changes.GetAt(i * changes.Len() / samples)
+		_, existed, err := get(e.key, nil, below, sn.files())
+		switch {
+		case err != nil:
+			return 0, err
+		case existed && e.deleted:
+			added--
+		case !existed && !e.deleted:
+			added++
+		}
+	}
+	return added * int64(changes.Len()) / int64(samples), nil
+}

@@ -1,0 +1,50 @@
+package nameserver
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// TestSizeWithoutCheckpoint checks that the numbers of names and entries follow each change at
+// once.
+func TestSizeWithoutCheckpoint(t *testing.T) {
+	t.Parallel()
+	st := newSite(memfs.New())
+	s := st.mustOpen(t, false)
+	want := func(when string, names int64) {
+		t.Helper()
+		for range 2 { // the second answer is remembered
+			if n, err := s.CountNames(ctxb); n != names || err != nil {
+				t.Errorf("%s: %d names, %v, want %d", when, n, err, names)
+			}
+		}
+		status, err := s.SlotStatus(ctxb)
+		if err := errors.Join(err, s.Flush(ctxb)); err != nil {
+			t.Fatal(err)
+		}
+		if entries := int64(s.Stats().Store.Tree.Entries); status.Names != entries {
+			t.Errorf("%s: %d entries, but the checkpoint has %d", when, status.Names, entries)
+		}
+	}
+	for i := range 20 {
+		put(t, st, s, cluster.BucketID(1+i%2), fmt.Sprint("dir", i, "/k"), cluster.Unversioned)
+	}
+	want("new keys", 20)
+	put(t, st, s, 1, "dir0/k", cluster.Unversioned)
+	remove(t, s, 1, "dir2/k")
+	want("an overwrite and a delete", 19)
+	put(t, st, s, 3, "k", cluster.VersioningEnabled)
+	put(t, st, s, 3, "k", cluster.VersioningEnabled)
+	want("two versions", 21)
+	if err := resetUsage(s); err != nil {
+		t.Fatal(err)
+	}
+	if n, err := s.CountNames(ctxb); !errors.Is(err, fault.Busy) && n != 21 {
+		t.Errorf("while the counters are made anew: %d names, %v", n, err)
+	}
+}
