@@ -111,7 +111,9 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", c.contentPolicy(r))
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("X-Frame-Options", "DENY")
-	h.Set("Referrer-Policy", "no-referrer")
+	// With no-referrer, browsers post forms with "Origin: null". Over plain HTTP they send no
+	// Sec-Fetch-Site either, so nothing would tell our forms from foreign ones.
+	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store") // static files change it
 	if err := c.protect.Check(r); err != nil {

@@ -42,6 +42,9 @@ type tab struct {
 func openConsole(t *testing.T, s *site) *tab {
 	t.Helper()
 	c := openTab(t)
+	// Browsers trust loopback addresses as they trust HTTPS. Under a name they behave as they do on
+	// another machine.
+	s.console = strings.Replace(s.console, "127.0.0.1", "nas.test", 1)
 	c.do("sign in", chromedp.Navigate(s.console), chromedp.SendKeys(css("[name=access-key]"), s.access),
 		chromedp.SendKeys(css("[name=secret-key]"), s.secret), chromedp.Click(css("button.primary")),
 		chromedp.WaitVisible(css(".who")))
@@ -51,7 +54,8 @@ func openConsole(t *testing.T, s *site) *tab {
 func openTab(t *testing.T) *tab {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("/usr/bin/chromium"),
-		chromedp.WindowSize(1280, 900), chromedp.UserDataDir(t.TempDir()))
+		chromedp.WindowSize(1280, 900), chromedp.UserDataDir(t.TempDir()),
+		chromedp.Flag("host-resolver-rules", "MAP *.test 127.0.0.1"))
 	if os.Getuid() == 0 { // Chromium has no sandbox for root, and would not start
 		options = append(options, chromedp.NoSandbox)
 	}
@@ -388,7 +392,7 @@ func TestConsoleUploadOverRestart(t *testing.T) {
 	p.stop()
 	c.await("document.querySelector('#uploads').textContent.includes('waiting for the server')")
 	flags := []string{"--listen", strings.TrimPrefix(s.endpoint, "http://"), "--console",
-		strings.TrimPrefix(s.console, "http://")}
+		strings.Replace(s.console, "http://nas.test", "127.0.0.1", 1)}
 	serveAt(t, p, dir, local, flags...)
 	c.await("[...document.querySelectorAll('#rows .name')].some((e) => e.textContent.includes('file.img'))")
 }
