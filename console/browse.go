@@ -41,6 +41,8 @@ type folderPage struct {
 	Next    string // URL of the next rows
 	Deleted bool   // shows deleted objects too
 	First   bool   // the first rows of the folder
+
+	Unfinished bool // the bucket has unfinished uploads
 }
 
 type crumb struct{ Name, URL string }
@@ -67,6 +69,9 @@ func (v *visit) browse() error {
 		list = v.listWithDeleted
 	}
 	after, err := list(p, q.Get("after"), q.Get("after-version"))
+	if isCode(err, "AccessDenied") && v.who.System && !v.isPart() {
+		return v.showClosedBucket()
+	}
 	if err != nil {
 		return err
 	}
@@ -76,7 +81,7 @@ func (v *visit) browse() error {
 	if v.isPart() {
 		return v.fragment("browse", "rows", p)
 	}
-	p.Crumbs = crumbs(p.Bucket, p.Prefix)
+	p.Crumbs, p.Unfinished = crumbs(p.Bucket, p.Prefix), v.hasUnfinished()
 	return v.show("browse", "buckets", p.Title(), p)
 }
 
@@ -235,7 +240,7 @@ func (v *visit) createFolder() error {
 	if err != nil && !isCode(err, "PreconditionFailed") { // the folder exists
 		return err
 	}
-	v.redirect(v.w, v.r, bucketURL(v.bucket(), "", "prefix", key))
+	redirect(v.w, v.r, bucketURL(v.bucket(), "", "prefix", key))
 	return nil
 }
 

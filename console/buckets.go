@@ -38,7 +38,7 @@ func (v *visit) listBuckets() error {
 	}
 	p.Buckets = own.Buckets
 	if own.Next != "" {
-		p.Next = withParams("/", "prefix", p.Prefix, "after", own.Next)
+		p.Next = withParams("./", "prefix", p.Prefix, "after", own.Next)
 	} else if p.Prefix == "" && !q.Has("after") && own.Quota > 0 { // these are all buckets
 		p.Quota, p.Total, p.Part = own.Quota, own.Total, min(100, own.Total*100/own.Quota)
 	}
@@ -57,10 +57,16 @@ type ownBuckets struct {
 }
 
 type ownBucket struct {
-	Name           string    `xml:"Bucket"`
-	Created        time.Time `xml:"CreationDate"`
-	Bytes, Objects *int64    // nil = not known
+	Name                 string    `xml:"Bucket"`
+	Created              time.Time `xml:"CreationDate"`
+	Bytes                *int64    // nil = not known, and neither are the figures below
+	Versions             int64     `xml:"Objects"` // current and old ones
+	OldVersions          int64
+	Uploads, UploadBytes int64 // unfinished
 }
+
+// Objects returns the number of current versions, as the pages of administrators count objects.
+func (b ownBucket) Objects() int64 { return b.Versions - b.OldVersions }
 
 // ownBuckets returns a page of the visitor's buckets. When GetUsage fails, it asks ListBuckets,
 // which needs no figures of the name servers. Then the buckets have no sizes.

@@ -17,7 +17,7 @@ type chart struct {
 	Names       []string
 	Top, Middle string // labels of the axis
 	Begin, End  string // times
-	Now         string // the last value
+	Now, When   string // the last value, and its time. It is not the present one
 }
 
 // curve is one value of a history.
@@ -45,6 +45,10 @@ func newChart(title string, h *admin.UsageHistory, write func(int64) string, cur
 	}
 	last := &h.Points[len(h.Points)-1]
 	c.Begin, c.End = h.Points[0].Time.UTC().Format(layout), last.Time.UTC().Format(layout)
+	c.When = "on " + c.End
+	if h.Step == "hour" {
+		c.When = "in the hour from " + c.End + " UTC"
+	}
 	c.Line = pathOfCurve(h, curves[0].value, top)
 	c.Area = c.Line + "L1000 100L0 100Z"
 	c.Now = write(curves[0].value(last))

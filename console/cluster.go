@@ -99,7 +99,7 @@ func (v *visit) listAudit() error {
 		}
 	}
 	if list.Next != "" {
-		p.Next = withParams("/admin/audit", "text", p.Text, "after", list.Next)
+		p.Next = withParams("./admin/audit", "text", p.Text, "after", list.Next)
 	}
 	if v.isPart() {
 		return v.fragment("audit", "rows", p)
@@ -141,10 +141,10 @@ func (v *visit) changeClusterSettings() error {
 		}
 	}
 	if len(changes) == 0 {
-		return v.done("/admin/settings", "Nothing has changed.")
+		return v.done("./admin/settings", "Nothing has changed.")
 	}
 	if err := v.manage("PATCH", "/settings", changes, nil); err != nil {
 		return err
 	}
-	return v.done("/admin/settings", "Settings saved. Gateways adopt them within 5 seconds.")
+	return v.done("./admin/settings", "Settings saved. Gateways adopt them within 5 seconds.")
 }

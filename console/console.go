@@ -6,7 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"strings"
+	"net/url"
 	"time"
 
 	"ostor/gateway/account"
@@ -22,16 +22,19 @@ type Accounts interface {
 	ObjectKeyOf(ctx context.Context, id account.ObjectKeyID) ([]byte, error)
 }
 
-// Options describe a [Console]. All fields are required, except for Clock.
+// Options describe a [Console]. All fields are required, except for EndpointSource and Clock.
 type Options struct {
 	Gateway  http.Handler // answers S3 requests and those of the management API
 	Accounts Accounts
 	Region   string
 	// Endpoint returns the URL under which a visitor's browser reaches S3, for example
-	// https://s3.example.com. It must have another origin than the console.
+	// https://s3.example.com. Share links lead there. It must have another origin than the console.
 	Endpoint func(r *http.Request) string
-	Logger   *slog.Logger
-	Clock    func() time.Time // nil = time.Now
+	// EndpointSource says where the result of Endpoint comes from. nil = [EndpointConfigured].
+	EndpointSource func(r *http.Request) EndpointSource
+
+	Logger *slog.Logger
+	Clock  func() time.Time // nil = time.Now
 }
 
 // Console serves the pages. It is an http.Handler, safe for concurrent use.
@@ -51,9 +54,12 @@ func New(o Options) *Console {
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
+	if o.EndpointSource == nil {
+		o.EndpointSource = func(*http.Request) EndpointSource { return EndpointConfigured }
+	}
 	c := &Console{Options: o, mux: http.NewServeMux(), protect: http.NewCrossOriginProtection(),
 		logins: make(chan struct{}, parallelLogins)}
-	c.mux.Handle("GET /static/", staticFiles())
+	c.mux.Handle("GET /static/{name}", staticFiles())
 	c.mux.HandleFunc("GET /login", c.showLogin)
 	c.mux.HandleFunc("POST /login", c.login)
 	c.mux.HandleFunc("POST /logout", c.logout)
@@ -65,7 +71,6 @@ func New(o Options) *Console {
 
 // routes are the pages for visitors with a session.
 var routes = map[string]func(*visit) error{
-	"GET /":                                  (*visit).noPage,
 	"GET /{$}":                               (*visit).listBuckets,
 	"POST /buckets":                          (*visit).createBucket,
 	"GET /buckets/{bucket}":                  (*visit).browse,
@@ -76,8 +81,11 @@ var routes = map[string]func(*visit) error{
 	"POST /buckets/{bucket}/upload/parts":    (*visit).signParts,
 	"POST /buckets/{bucket}/upload/complete": (*visit).completeUpload,
 	"POST /buckets/{bucket}/upload/abort":    (*visit).abortUpload,
+	"GET /buckets/{bucket}/uploads":          (*visit).listUnfinished,
+	"POST /buckets/{bucket}/uploads":         (*visit).abortUnfinished,
 	"GET /buckets/{bucket}/object":           (*visit).showObject,
 	"GET /buckets/{bucket}/download":         (*visit).download,
+	"GET /buckets/{bucket}/preview":          (*visit).sendPreview,
 	"GET /buckets/{bucket}/zip":              (*visit).downloadFolder,
 	"POST /buckets/{bucket}/share":           (*visit).share,
 	"POST /buckets/{bucket}/object":          (*visit).changeObject,
@@ -103,7 +111,7 @@ var routes = map[string]func(*visit) error{
 
 // ServeHTTP answers one request.
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.Method == http.MethodPut && strings.Contains(r.URL.RawQuery, "X-Amz-Signature=") {
+	if isUpload(r) {
 		c.serveUpload(w, r)
 		return
 	}
@@ -115,40 +123,35 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// Sec-Fetch-Site either, so nothing would tell our forms from foreign ones.
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store") // static files change it
-	if err := c.protect.Check(r); err != nil {
-		c.showProblem(w, r, &problem{http.StatusForbidden, "This request came from another website",
-			"Open the console in a new tab, and try again there."}, nil)
+	r, moved := c.withoutPrefix(r)
+	if moved != "" {
+		h.Set("Location", (&url.URL{Opaque: moved, RawQuery: r.URL.RawQuery}).String())
+		w.WriteHeader(http.StatusTemporaryRedirect)
 		return
 	}
-	c.mux.ServeHTTP(w, r)
+	switch {
+	case !c.isOwnRequest(r):
+		c.refuseForeign(w, r)
+	case c.isRoute(r):
+		c.mux.ServeHTTP(w, r)
+	default:
+		c.visit(w, r, (*visit).noPage)
+	}
 }
 
-// contentPolicy returns the Content-Security-Policy. Previews come from the S3 endpoint.
+// contentPolicy returns the Content-Security-Policy of pages.
 func (c *Console) contentPolicy(r *http.Request) string {
-	s3 := c.Endpoint(r)
-	return "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; form-action 'self'; " +
-		"base-uri 'none'; frame-ancestors 'none'; img-src 'self' " + s3 + "; media-src " + s3 + "; frame-src " + s3
-}
-
-// serveUpload passes a presigned PUT request to the gateway. Its signature names the internal host,
-// so that it is valid under each name and port of the console, and nowhere else.
-func (c *Console) serveUpload(w http.ResponseWriter, r *http.Request) {
-	if r.Header.Get("Sec-Fetch-Site") == "cross-site" {
-		http.Error(w, "uploads must come from the console", http.StatusForbidden)
-		return
-	}
-	r.Host = internalHost
-	w.Header().Set("Content-Security-Policy", "default-src 'none'; sandbox")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-	c.Gateway.ServeHTTP(w, r)
+	return "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; media-src 'self'; " +
+		"frame-src 'self'; form-action 'self'; base-uri 'self'; frame-ancestors 'none'; connect-src 'self'" +
+		c.probeSource(r)
 }
 
 // visitorHeader names the user for whom a page was made. The script of the console sends it.
 const visitorHeader = "X-Visitor"
 
-// visit answers a request of a visitor with a session. Others get the login page. But a page that
-// is open stays as it is, with the text that somebody typed into its forms.
+// visit answers a request of a visitor with a session. Others are asked to sign in.
 func (c *Console) visit(w http.ResponseWriter, r *http.Request, h func(*visit) error) {
 	who, err := c.session(r)
 	if err != nil {
@@ -156,11 +159,7 @@ func (c *Console) visit(w http.ResponseWriter, r *http.Request, h func(*visit) e
 			c.showProblem(w, r, problemOf(err), nil)
 			return
 		}
-		if staysOpen(r) {
-			c.showProblem(w, r, signedOut, nil)
-			return
-		}
-		c.redirect(w, r, loginURL(r))
+		c.askForLogin(w, r)
 		return
 	}
 	v := &visit{Console: c, w: w, r: r, who: who}
@@ -178,17 +177,21 @@ func (c *Console) visit(w http.ResponseWriter, r *http.Request, h func(*visit) e
 	}
 }
 
+// askForLogin leads to the login page. But a page that is open stays as it is, with the text that
+// somebody typed into its forms.
+func (c *Console) askForLogin(w http.ResponseWriter, r *http.Request) {
+	if staysOpen(r) {
+		c.showProblem(w, r, signedOut, nil)
+		return
+	}
+	redirect(w, r, loginURL(r))
+}
+
 var signedOut = &problem{http.StatusUnauthorized, "You are signed out",
 	"This page keeps what you typed. Sign in in a new tab, then come back and try again."}
 
 func (v *visit) noPage() error {
 	return &problem{http.StatusNotFound, "This page does not exist", "Check the address."}
-}
-
-// redirect sends the browser to another page. htmx would follow a redirect itself and replace the
-// page, but not the address bar.
-func (c *Console) redirect(w http.ResponseWriter, r *http.Request, url string) {
-	http.Redirect(w, r, url, http.StatusSeeOther)
 }
 
 //go:embed static pages

@@ -49,6 +49,7 @@ func run(m *testing.M) int {
 type browser struct {
 	t *testing.T
 	*http.Client
+	home string // URL of the console, without a slash at its end
 }
 
 func newBrowser(t *testing.T) *browser {
@@ -56,7 +57,7 @@ func newBrowser(t *testing.T) *browser {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &browser{t, &http.Client{Jar: jar}}
+	return &browser{t, &http.Client{Jar: jar}, server.Console}
 }
 
 // signedIn returns a browser with the session of a user.
@@ -74,7 +75,7 @@ func asAdmin(t *testing.T) *browser { return signedIn(t, server.AccessKey, serve
 
 func (b *browser) send(method, path, kind, body string, headers ...string) (int, http.Header, string) {
 	b.t.Helper()
-	r, err := http.NewRequestWithContext(b.t.Context(), method, server.Console+path, strings.NewReader(body))
+	r, err := http.NewRequestWithContext(b.t.Context(), method, b.home+path, strings.NewReader(body))
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -83,6 +84,7 @@ func (b *browser) send(method, path, kind, body string, headers ...string) (int,
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
+	r.Host = r.Header.Get("Host") // "" = that of the URL
 	reply, err := b.Do(r)
 	if err != nil {
 		b.t.Fatal(err)
@@ -190,7 +192,7 @@ func TestSession(t *testing.T) {
 			stranger := newBrowser(t)
 			stranger.CheckRedirect = b.CheckRedirect
 			status, h, _ := stranger.send("GET", "/", "", "", "Cookie", name+"="+forged)
-			if status != http.StatusSeeOther || h.Get("Location") != "/login" {
+			if status != http.StatusSeeOther || h.Get("Location") != "./login" {
 				t.Errorf("a cookie that is %s got %d, %s", what, status, h.Get("Location"))
 			}
 		}
@@ -220,12 +222,12 @@ func noticeCookie(t *testing.T, b *browser) string {
 func TestNextStaysHere(t *testing.T) {
 	t.Parallel()
 	for _, next := range []string{"https://evil.example", "//evil.example", `/\evil.example`, "javascript:alert(1)",
-		"x"} {
+		"x", "/../outside", "/%2e%2e/outside", "/.//evil.example"} {
 		b := newBrowser(t)
 		b.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 		_, h, _ := b.send("POST", "/login", "application/x-www-form-urlencoded", url.Values{"next": {next},
 			"access-key": {server.AccessKey}, "secret-key": {server.SecretKey}}.Encode())
-		if h.Get("Location") != "/" {
+		if h.Get("Location") != "./" {
 			t.Errorf("next=%s leads to %s", next, h.Get("Location"))
 		}
 	}
@@ -329,8 +331,8 @@ func TestManyBuckets(t *testing.T) {
 	found, next := 0, "/"
 	for pages := 1; next != ""; pages++ {
 		_, page := b.get(next)
-		found += strings.Count(page, `href="/buckets/many-buckets-`) / 2 // the bucket and its settings
-		if more := regexp.MustCompile(`hx-get="(/\?after=[^"]+)"`).FindStringSubmatch(page); more != nil {
+		found += strings.Count(page, `href="./buckets/many-buckets-`) / 2 // the bucket and its settings
+		if more := regexp.MustCompile(`hx-get="\.(/\?after=[^"]+)"`).FindStringSubmatch(page); more != nil {
 			next = html.UnescapeString(more[1])
 		} else if next = ""; pages != 3 {
 			t.Errorf("there are %d pages", pages)
@@ -368,8 +370,8 @@ func TestOwnSizes(t *testing.T) {
 	}
 }
 
-// TestCustomersContent checks that the origin of the console never has content of customers: it
-// would run with the rights of the visitor.
+// TestCustomersContent checks that pages have content of customers only as text: it would run with
+// the rights of the visitor.
 func TestCustomersContent(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -399,7 +401,7 @@ func TestCustomersContent(t *testing.T) {
 }
 
 // upload calls the upload requests as the script does.
-func (b *browser) upload(what string, in map[string]any) (out struct {
+func (b *browser) upload(bucket, what string, in map[string]any) (out struct {
 	URL, UploadID string
 	PartSize      int64
 	Parts         []struct{ Number int }
@@ -410,8 +412,8 @@ func (b *browser) upload(what string, in map[string]any) (out struct {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	status, _, reply := b.send("POST", "/buckets/uploads/upload"+what, "application/json", string(body), "Accept",
-		"application/json")
+	status, _, reply := b.send("POST", "/buckets/"+bucket+"/upload"+what, "application/json", string(body),
+		"Accept", "application/json")
 	if status != http.StatusOK {
 		b.t.Fatalf("%s: got %d %s", what, status, reply)
 	}
@@ -426,7 +428,7 @@ func TestUpload(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
 	b.must("created", "/buckets", "name", "uploads")
-	small := b.upload("", map[string]any{"key": "a b.txt", "size": 5, "type": "text/plain"})
+	small := b.upload("uploads", "", map[string]any{"key": "a b.txt", "size": 5, "type": "text/plain"})
 	if status, _, reply := b.send("PUT", small.URL, "text/plain", "hello"); status != http.StatusOK {
 		t.Fatalf("got %d %s", status, reply)
 	}
@@ -449,7 +451,7 @@ func TestUpload(t *testing.T) {
 
 	const size = 20 << 20
 	file := map[string]any{"key": "large", "size": size}
-	large := b.upload("", file)
+	large := b.upload("uploads", "", file)
 	file["uploadId"] = large.UploadID
 	bytesOf := func(part int64) string {
 		return strings.Repeat("x", int(min(large.PartSize, size-(part-1)*large.PartSize)))
@@ -457,7 +459,7 @@ func TestUpload(t *testing.T) {
 	tags := []map[string]any{}
 	sendPart := func(n int64) {
 		file["numbers"] = []int64{n}
-		urls := b.upload("/parts", file).URLs
+		urls := b.upload("uploads", "/parts", file).URLs
 		status, h, reply := b.send("PUT", urls[0], "", bytesOf(n))
 		if status != http.StatusOK {
 			t.Fatalf("part %d: got %d %s", n, status, reply)
@@ -465,13 +467,13 @@ func TestUpload(t *testing.T) {
 		tags = append(tags, map[string]any{"number": n, "etag": h.Get("ETag")})
 	}
 	sendPart(2)
-	again := b.upload("", file)
+	again := b.upload("uploads", "", file)
 	if again.UploadID != large.UploadID || len(again.Parts) != 1 || again.Parts[0].Number != 2 {
 		t.Fatalf("the second attempt got %+v", again)
 	}
 	sendPart(1)
 	file["parts"] = tags
-	b.upload("/complete", file)
+	b.upload("uploads", "/complete", file)
 	head, err := client().HeadObject(t.Context(),
 		&s3.HeadObjectInput{Bucket: aws.String("uploads"), Key: aws.String("large")})
 	if err != nil || *head.ContentLength != size {
@@ -479,16 +481,17 @@ func TestUpload(t *testing.T) {
 	}
 }
 
-// TestDownloadFolder downloads a folder as a ZIP file. It has an object of several parts, and one
-// with a name that leads out of the folder.
+// TestDownloadFolder downloads a folder as a ZIP file. It has an object of several parts, one with
+// a name that leads out of the folder, and one that would get the same name.
 func TestDownloadFolder(t *testing.T) {
 	t.Parallel()
 	admin := asAdmin(t)
 	admin.must("created", "/buckets", "name", "zipped")
 	large := strings.Repeat("0123456789", 900_000)
-	want := map[string]string{"b/large": large, "b/c/é": "small", "b/_/_/passwd": "no", "b/empty/": ""}
+	want := map[string]string{"b/large": large, "b/c/é": "small", "b/_/_/passwd": "no", "b/empty/": "",
+		"b/_/_/passwd (2)": "other", "b/full/_": "bytes"}
 	for key, text := range map[string]string{"a/b/large": large, "a/b/c/é": "small", "a/b/../../passwd": "no",
-		"a/b/empty/": "", "a/other": "x"} {
+		"a/b/empty/": "", "a/other": "x", "a/b/././passwd": "other", "a/b/full/": "bytes"} {
 		put(t, "zipped", key, text)
 	}
 	status, header, body := admin.send("GET", "/buckets/zipped/zip?prefix=a/b/", "", "")

@@ -45,7 +45,7 @@ func (v *visit) deleteBucket() error {
 	if err != nil {
 		return err
 	}
-	return v.done("/", "Bucket "+e.Bucket+" deleted.")
+	return v.done("./", "Bucket "+e.Bucket+" deleted.")
 }
 
 // deleteVersions deletes the first versions and delete markers of the bucket.
@@ -65,22 +65,4 @@ func (v *visit) deleteVersions() (int, error) {
 			VersionId: out.DeleteMarkers[i].VersionId})
 	}
 	return len(all), v.deleteObjectIDs(all)
-}
-
-// abortUploads ends the unfinished uploads of the bucket.
-func (v *visit) abortUploads() error {
-	for {
-		out, err := v.s3().ListMultipartUploads(v.r.Context(),
-			&awss3.ListMultipartUploadsInput{Bucket: aws.String(v.bucket())})
-		if err != nil || len(out.Uploads) == 0 {
-			return err
-		}
-		for i := range out.Uploads {
-			_, err := v.s3().AbortMultipartUpload(v.r.Context(), &awss3.AbortMultipartUploadInput{
-				Bucket: aws.String(v.bucket()), Key: out.Uploads[i].Key, UploadId: out.Uploads[i].UploadId})
-			if err != nil && !isCode(err, "NoSuchUpload") {
-				return err
-			}
-		}
-	}
 }

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"net/url"
 	"slices"
 	"strings"
 
@@ -51,7 +50,7 @@ func (v *visit) changeTargets() error {
 	}
 	form := v.r.PostForm
 	name := strings.TrimSpace(form.Get("name"))
-	path := "/targets/" + url.PathEscape(name)
+	path := "/targets/" + segment(name)
 	var text string
 	var err error
 	switch form.Get("do") {
@@ -75,7 +74,7 @@ func (v *visit) changeTargets() error {
 	if err != nil {
 		return err
 	}
-	return v.done("/admin/events", text)
+	return v.done("./admin/events", text)
 }
 
 // userOf returns the id of the user with an address.

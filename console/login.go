@@ -3,6 +3,7 @@ package console
 import (
 	"net/http"
 	"net/url"
+	"path"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -15,15 +16,16 @@ import (
 type loginPage struct {
 	AccessKey string
 	Next      string // page after the login
+	Token     string // see isOwnRequest
 	Error     string
 }
 
 // loginURL returns the login page that leads back to the page of a request.
 func loginURL(r *http.Request) string {
 	if r.Method != http.MethodGet || r.URL.Path == "/" && r.URL.RawQuery == "" {
-		return "/login"
+		return "./login"
 	}
-	return "/login?next=" + url.QueryEscape(r.URL.RequestURI())
+	return "./login?next=" + url.QueryEscape(r.URL.RequestURI())
 }
 
 func (c *Console) showLogin(w http.ResponseWriter, r *http.Request) {
@@ -31,22 +33,35 @@ func (c *Console) showLogin(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *Console) renderLogin(w http.ResponseWriter, r *http.Request, status int, p *loginPage) {
-	if err := c.render(w, status, "login", "bare", &frame{Title: "Sign in", Page: p}); err != nil {
+	var err error
+	if p.Token, err = c.loginToken(w, r); err == nil {
+		err = c.render(w, r, status, "login", "bare", &frame{Title: "Sign in", Page: p})
+	}
+	if err != nil {
 		c.showProblem(w, r, problemOf(err), nil)
 	}
 }
 
-// maxForm bounds the forms of pages.
-const maxForm = 1 << 20
+// Bounds of forms, in bytes.
+const (
+	maxForm  = 1 << 20
+	maxLogin = 64 << 10
+)
 
 // login begins a session when the gateway accepts a request that is signed with the keys.
 func (c *Console) login(w http.ResponseWriter, r *http.Request) {
-	r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
+	r.Body = http.MaxBytesReader(w, r.Body, maxLogin)
 	p := &loginPage{AccessKey: strings.TrimSpace(r.PostFormValue("access-key")), Next: r.PostFormValue("next")}
 	secret := strings.TrimSpace(r.PostFormValue("secret-key"))
 	if p.AccessKey == "" || secret == "" {
 		p.Error = "Enter both keys."
 		c.renderLogin(w, r, http.StatusBadRequest, p)
+		return
+	}
+	if c.sharesOriginWithS3(r) {
+		p.Error = "S3 is served at this address too, so pages in buckets could use your session. " +
+			"Give the console another host name or port."
+		c.renderLogin(w, r, http.StatusForbidden, p)
 		return
 	}
 	select {
@@ -66,25 +81,26 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		c.showProblem(w, r, problemOf(err), nil)
 		return
 	}
-	s := session{AccessKey: p.AccessKey, Secret: digestOf(secret), Expires: c.Clock().Add(SessionTime)}
-	if err := c.setCookie(w, r, "session", s, SessionTime); err != nil {
+	s := session{AccessKey: p.AccessKey, Secret: digestOf(secret), Expires: c.Clock().Add(SessionTime),
+		Origin: r.Header.Get("Origin")}
+	if err := c.setCookie(w, r, sessionCookie, s); err != nil {
 		c.showProblem(w, r, problemOf(err), nil)
 		return
 	}
-	c.redirect(w, r, ownPath(p.Next))
+	redirect(w, r, "."+ownPath(p.Next))
 }
 
 // ownPath returns a path of the console, or "/" when next leads elsewhere.
 func ownPath(next string) string {
 	u, err := url.Parse(next)
 	if err != nil || u.Scheme != "" || u.Host != "" || !strings.HasPrefix(next, "/") || strings.HasPrefix(next, "//") ||
-		strings.Contains(next, `\`) {
+		strings.Contains(next, `\`) || path.Clean(u.Path) != u.Path {
 		return "/"
 	}
 	return next
 }
 
 func (c *Console) logout(w http.ResponseWriter, r *http.Request) {
-	dropCookie(w, r, "session")
-	c.redirect(w, r, "/login")
+	dropCookie(w, r, sessionCookie)
+	redirect(w, r, "./login")
 }

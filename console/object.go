@@ -57,14 +57,11 @@ type version struct {
 // maxText is how much of a text the page shows.
 const maxText = 64 << 10
 
-// previewTime is how long the URLs in a page are valid.
-const previewTime = time.Hour
-
 func (v *visit) showObject() error {
 	q := v.r.URL.Query()
 	p := &objectPage{Bucket: v.bucket(), Key: q.Get("key"), Version: q.Get("version")}
 	if p.Key == "" {
-		return invalid("The link is not complete", "It names no object.")
+		return errNoKey
 	}
 	p.Name = path.Base(p.Key)
 	folder := p.Key[:strings.LastIndexByte(p.Key, '/')+1]
@@ -85,6 +82,8 @@ func (v *visit) showObject() error {
 	}
 	return v.show("object", "buckets", p.Name, p)
 }
+
+var errNoKey = invalid("The link is not complete", "It names no object.")
 
 // orNil returns nil for "", as the SDK wants it for a parameter that is not sent.
 func orNil(s string) *string {
@@ -189,14 +188,22 @@ var kinds = []struct{ begins, preview string }{
 var textNames = []string{".md", ".txt", ".log", ".csv", ".json", ".yaml", ".yml", ".toml", ".ini", ".conf", ".go",
 	".py", ".js", ".ts", ".sh", ".sql", ".tf", ".env", ".xml", ".rs", ".c", ".h", ".java", "Makefile", "Dockerfile"}
 
-func previewOf(kind, name string) string {
-	kind, _, _ = strings.Cut(strings.ToLower(kind), ";")
+// mediaTypeOf returns the type of an object without parameters: the stored one, or the one that its
+// name suggests. It returns "" if the stored one is not a single valid type.
+func mediaTypeOf(stored, name string) string {
+	kind, _, _ := strings.Cut(strings.ToLower(stored), ";")
 	if kind == "" || kind == "application/octet-stream" || kind == "binary/octet-stream" {
 		if slices.ContainsFunc(textNames, func(end string) bool { return strings.HasSuffix(name, end) }) {
-			return "text"
+			return "text/plain"
 		}
-		kind, _, _ = strings.Cut(mime.TypeByExtension(path.Ext(name)), ";")
+		kind = mime.TypeByExtension(path.Ext(name))
 	}
+	kind, _, _ = mime.ParseMediaType(kind) // "" after an error
+	return kind
+}
+
+func previewOf(stored, name string) string {
+	kind := mediaTypeOf(stored, name)
 	for _, k := range kinds {
 		if strings.HasPrefix(kind, k.begins) {
 			return k.preview
@@ -206,28 +213,16 @@ func previewOf(kind, name string) string {
 }
 
 // preview adds what the browser needs to show the content. Texts are shown by the page itself.
-// Everything else comes from the S3 endpoint, so that it does not run on the origin of the console.
+// Everything else comes from sendPreview.
 func (v *visit) preview(p *objectPage) error {
 	p.Preview = previewOf(aws.ToString(p.Head.ContentType), p.Name)
 	if p.Size == 0 || p.Head.SSECustomerAlgorithm != nil {
 		p.Preview = ""
 	}
-	switch p.Preview {
-	case "":
-		return nil
-	case "text":
+	if p.Preview == "text" {
 		return v.readText(p)
 	}
-	in := &awss3.GetObjectInput{Bucket: &p.Bucket, Key: &p.Key, VersionId: orNil(p.Version),
-		ResponseContentDisposition: aws.String("inline")}
-	if p.Preview == "pdf" {
-		in.ResponseContentType = aws.String("application/pdf")
-	}
-	r, err := v.downloads().PresignGetObject(v.r.Context(), in, awss3.WithPresignExpires(previewTime))
-	if err != nil {
-		return err
-	}
-	p.URL = r.URL
+	p.URL = bucketURL(p.Bucket, "preview", "key", p.Key, "version", p.Version)
 	return nil
 }
 
@@ -256,55 +251,6 @@ func (v *visit) readText(p *objectPage) error {
 	}
 	p.Text = strings.ToValidUTF8(string(b), "\ufffd")
 	return nil
-}
-
-// download sends the browser to the S3 endpoint.
-func (v *visit) download() error {
-	q := v.r.URL.Query()
-	u, err := v.linkTo(q.Get("key"), q.Get("version"), previewTime, true)
-	if err != nil {
-		return err
-	}
-	v.redirect(v.w, v.r, u)
-	return nil
-}
-
-func (v *visit) linkTo(key, version string, lasts time.Duration, attachment bool) (string, error) {
-	if key == "" {
-		return "", invalid("The link is not complete", "It names no object.")
-	}
-	in := &awss3.GetObjectInput{Bucket: aws.String(v.bucket()), Key: &key, VersionId: orNil(version)}
-	if attachment {
-		in.ResponseContentDisposition = aws.String(mime.FormatMediaType("attachment",
-			map[string]string{"filename": path.Base(key)}))
-	}
-	r, err := v.downloads().PresignGetObject(v.r.Context(), in, awss3.WithPresignExpires(lasts))
-	if err != nil {
-		return "", err
-	}
-	return r.URL, nil
-}
-
-// sharePart is the link in the dialog.
-type sharePart struct {
-	URL   string
-	Until time.Time
-}
-
-// maxShare is how long Amazon's signatures are valid at most.
-const maxShare = 7 * 24 * time.Hour
-
-func (v *visit) share() error {
-	hours, err := strconv.Atoi(v.r.PostFormValue("hours"))
-	lasts := time.Duration(hours) * time.Hour
-	if err != nil || lasts <= 0 || lasts > maxShare {
-		return invalid("The time is not valid", "A link can be valid for 1 hour to 7 days.")
-	}
-	u, err := v.linkTo(v.r.PostFormValue("key"), v.r.PostFormValue("version"), lasts, v.r.PostFormValue("save") != "")
-	if err != nil {
-		return err
-	}
-	return v.fragment("object", "link", &sharePart{u, v.Clock().Add(lasts)})
 }
 
 // changeObject makes one of the changes that the page of an object offers.

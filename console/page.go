@@ -30,6 +30,7 @@ type frame struct {
 	Who    string // address of the visitor; "" before the login
 	ID     string // id of the visitor
 	Notice string // result of the last change
+	Root   string // leads from the address of the page to the first page
 	Static func(string) string
 	Page   any
 }
@@ -46,16 +47,16 @@ type navItem struct {
 
 // navigation returns the links that the visitor can use.
 func navigation(section string, system bool) []navItem {
-	items := []navItem{{Icon: "bucket", Text: "Buckets", URL: "/"}}
+	items := []navItem{{Icon: "bucket", Text: "Buckets", URL: "./"}}
 	if system {
 		items = append(items, navItem{Heading: "Administration"},
-			navItem{Icon: "server", Text: "Cluster", URL: "/admin"},
-			navItem{Icon: "chart", Text: "Usage", URL: "/admin/usage"},
-			navItem{Icon: "users", Text: "Users", URL: "/admin/users"},
-			navItem{Icon: "group", Text: "Groups", URL: "/admin/groups"},
-			navItem{Icon: "bell", Text: "Events", URL: "/admin/events"},
-			navItem{Icon: "settings", Text: "Settings", URL: "/admin/settings"},
-			navItem{Icon: "log", Text: "Audit log", URL: "/admin/audit"})
+			navItem{Icon: "server", Text: "Cluster", URL: "./admin"},
+			navItem{Icon: "chart", Text: "Usage", URL: "./admin/usage"},
+			navItem{Icon: "users", Text: "Users", URL: "./admin/users"},
+			navItem{Icon: "group", Text: "Groups", URL: "./admin/groups"},
+			navItem{Icon: "bell", Text: "Events", URL: "./admin/events"},
+			navItem{Icon: "settings", Text: "Settings", URL: "./admin/settings"},
+			navItem{Icon: "log", Text: "Audit log", URL: "./admin/audit"})
 	}
 	for i := range items {
 		items[i].On = strings.EqualFold(items[i].Text, section)
@@ -83,7 +84,7 @@ func parseTemplates() map[string]*template.Template {
 
 // functions are those that templates can call.
 var functions = template.FuncMap{
-	"icon": icon, "kind": iconOf, "bucketURL": bucketURL,
+	"icon": icon, "kind": iconOf, "bucketURL": bucketURL, "groupURL": groupURL,
 	"size": humanSize, "count": grouped, "plural": plural, "shown": s3.Shown, "label": label, "lasts": lasts,
 	"ago":      func(t time.Time) string { return ago(t, time.Now()) },
 	"stamp":    func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
@@ -109,17 +110,15 @@ var functions = template.FuncMap{
 // notice is the text that the next page shows once.
 type notice struct{ Text string }
 
-const noticeTime = time.Minute
-
 // show sends a page.
 func (v *visit) show(page, section, title string, data any) error {
 	f := v.frame(section, title, data)
 	var n notice
-	if v.readCookie(v.r, "notice", &n) {
+	if v.readCookie(v.r, noticeCookie, &n) {
 		f.Notice = n.Text
-		dropCookie(v.w, v.r, "notice")
+		dropCookie(v.w, v.r, noticeCookie)
 	}
-	return v.render(v.w, http.StatusOK, page, "layout", f)
+	return v.render(v.w, v.r, http.StatusOK, page, "layout", f)
 }
 
 // showWork sends a page that goes on with a deletion by itself. It keeps the address of the page
@@ -138,21 +137,21 @@ func (v *visit) email() string { return cmp.Or(v.who.MemberEmail, v.who.Email, "
 
 // fragment sends a part of a page, which htmx puts into the page.
 func (v *visit) fragment(page, name string, data any) error {
-	return v.render(v.w, http.StatusOK, page, name, data)
+	return v.render(v.w, v.r, http.StatusOK, page, name, data)
 }
 
 // done shows a page after a change, with a text about the result.
 func (v *visit) done(url, text string) error {
-	if err := v.setCookie(v.w, v.r, "notice", notice{text}, noticeTime); err != nil {
+	if err := v.setCookie(v.w, v.r, noticeCookie, notice{text}); err != nil {
 		return err
 	}
-	v.redirect(v.w, v.r, url)
+	redirect(v.w, v.r, url)
 	return nil
 }
 
-func (c *Console) render(w http.ResponseWriter, status int, page, name string, data any) error {
+func (c *Console) render(w http.ResponseWriter, r *http.Request, status int, page, name string, data any) error {
 	if f, ok := data.(*frame); ok {
-		f.Static = staticURL
+		f.Root, f.Static = rootOf(r), staticURL
 	}
 	var b bytes.Buffer
 	if err := templates[page].ExecuteTemplate(&b, name, data); err != nil {
@@ -231,8 +230,8 @@ func problemOf(err error) *problem {
 }
 
 // staysOpen reports whether an error leaves the page of the browser as it is. It does so when
-// somebody sends a form, because he would lose what he typed. Forms that are sent again and again
-// by themselves ask for a page, with the header Accept.
+// somebody sends a form, because they would lose what they typed. Forms that are sent again and
+// again by themselves ask for a page, with the header Accept.
 func staysOpen(r *http.Request) bool {
 	accept := r.Header.Get("Accept")
 	if accept == "application/json" {
@@ -264,7 +263,7 @@ func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem
 	if r.Header.Get("HX-History-Restore-Request") != "" {
 		status = http.StatusOK // when somebody goes back, htmx shows no page with another status
 	}
-	if err := c.render(w, status, page, name, data); err != nil {
+	if err := c.render(w, r, status, page, name, data); err != nil {
 		c.Logger.Error("console: cannot show an error", logkey.Error, err)
 	}
 }
@@ -287,7 +286,7 @@ var staticNames = func() map[string]string { // by name
 	return all
 }()
 
-func staticURL(name string) string { return "/static/" + name + "?" + staticNames[name] }
+func staticURL(name string) string { return "./static/" + name + "?" + staticNames[name] }
 
 func staticFiles() http.Handler {
 	h := http.FileServerFS(files)

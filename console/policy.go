@@ -30,7 +30,7 @@ type meaning struct {
 // none.
 func (v *visit) policyPart(doc string) policyPart {
 	bucket := v.bucket()
-	p := policyPart{URL: v.r.URL.Path, Text: doc,
+	p := policyPart{URL: withParams("."+v.r.URL.EscapedPath(), "name", v.r.URL.Query().Get("name")), Text: doc,
 		Without: "Without a policy, only the owner has access, and those whom ACLs name."}
 	parse := func() error {
 		_, err := policy.Parse([]byte(doc), bucket)

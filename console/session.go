@@ -13,6 +13,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"ostor/gateway/account"
@@ -30,12 +31,28 @@ type session struct {
 	AccessKey string
 	Secret    []byte // the first half of its SHA-256. A key that gets another secret ends the session
 	Expires   time.Time
+	Origin    string // of the login form, as the browser has sent it
 }
 
-// cookieName returns the name of a cookie. Cookies ignore ports, so each port has names of its own.
-func cookieName(kind string, r *http.Request) string {
+// cookie is a kind of cookie.
+type cookie struct {
+	kind  string
+	lasts time.Duration // 0 = until the browser ends
+	// path is "" for the folder of the request, as the browser sees it. For /login and /logout that
+	// is the root of the console, whatever prefix a proxy has removed.
+	path string
+}
+
+var (
+	sessionCookie = cookie{kind: "session", lasts: SessionTime}
+	loginCookie   = cookie{kind: "login"}
+	noticeCookie  = cookie{kind: "notice", lasts: time.Minute, path: "/"} // pages of any depth set it
+)
+
+// name returns the name of the cookie. Cookies ignore ports, so each port has names of its own.
+func (k cookie) name(r *http.Request) string {
 	_, port, _ := net.SplitHostPort(r.Host)
-	return "ostor-" + kind + port
+	return "ostor-" + k.kind + port
 }
 
 func digestOf(secret string) []byte {
@@ -45,32 +62,32 @@ func digestOf(secret string) []byte {
 
 // setCookie stores a value in the browser. Nobody but the gateways of this cluster can read or
 // change it.
-func (c *Console) setCookie(w http.ResponseWriter, r *http.Request, kind string, value any, lasts time.Duration) error {
-	sealed, err := c.seal(kind, value)
+func (c *Console) setCookie(w http.ResponseWriter, r *http.Request, k cookie, value any) error {
+	sealed, err := c.seal(k.kind, value)
 	if err != nil {
 		return err
 	}
-	http.SetCookie(w, &http.Cookie{Name: cookieName(kind, r), Value: sealed, Path: "/", MaxAge: int(lasts.Seconds()),
+	http.SetCookie(w, &http.Cookie{Name: k.name(r), Value: sealed, Path: k.path, MaxAge: int(k.lasts.Seconds()),
 		HttpOnly: true, Secure: isSecure(r), SameSite: http.SameSiteStrictMode})
 	return nil
 }
 
-func dropCookie(w http.ResponseWriter, r *http.Request, kind string) {
-	http.SetCookie(w, &http.Cookie{Name: cookieName(kind, r), Path: "/", MaxAge: -1, HttpOnly: true,
+func dropCookie(w http.ResponseWriter, r *http.Request, k cookie) {
+	http.SetCookie(w, &http.Cookie{Name: k.name(r), Path: k.path, MaxAge: -1, HttpOnly: true,
 		Secure: isSecure(r), SameSite: http.SameSiteStrictMode})
 }
 
 // readCookie decodes the value of a cookie. It reports false when there is none, or not one of this
 // cluster.
-func (c *Console) readCookie(r *http.Request, kind string, value any) bool {
-	cookie, err := r.Cookie(cookieName(kind, r))
-	return err == nil && c.open(r.Context(), kind, cookie.Value, value)
+func (c *Console) readCookie(r *http.Request, k cookie, value any) bool {
+	sent, err := r.Cookie(k.name(r))
+	return err == nil && c.open(r.Context(), k.kind, sent.Value, value)
 }
 
 // session returns the credential of a visitor, or errNoSession.
 func (c *Console) session(r *http.Request) (who s3.Credential, err error) {
 	var s session
-	if !c.readCookie(r, "session", &s) || !c.Clock().Before(s.Expires) {
+	if !c.readCookie(r, sessionCookie, &s) || !c.Clock().Before(s.Expires) {
 		return who, errNoSession
 	}
 	who, err = c.Accounts.Lookup(r.Context(), s.AccessKey)
@@ -138,5 +155,5 @@ func sessionCipher(clusterKey []byte, kind string) (cipher.AEAD, error) {
 
 // isSecure reports whether the browser uses HTTPS. Behind a proxy, Origin says it.
 func isSecure(r *http.Request) bool {
-	return r.TLS != nil || r.Header.Get("Origin") == "https://"+r.Host
+	return r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://")
 }

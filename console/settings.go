@@ -57,14 +57,19 @@ func (v *visit) showSettings() error {
 	}
 	p := &settingsPage{Bucket: v.bucket()}
 	p.Crumbs = append(crumbs(p.Bucket, ""), crumb{"Settings", ""})
+	closed := true // the visitor may read no setting
 	for i, read := range []func(*settingsPage) error{v.readVersioning, v.readLockDefault, v.readEncryption,
 		v.readPolicy, v.readBlock, v.readLifecycle, v.readCORS, v.readEvents, v.readTags} {
 		err := read(p)
 		if err != nil && !isCode(err, append(absent, "AccessDenied")...) || i == 0 && isCode(err, "NoSuchBucket") {
 			return err
 		}
+		closed = closed && isCode(err, "AccessDenied")
 	}
 	if v.who.System {
+		if closed {
+			return v.showClosedBucket()
+		}
 		if err := v.readAdmin(p); err != nil {
 			return err
 		}

@@ -47,11 +47,7 @@ func (t transport) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 		ProtoMinor: 1, Header: r.Header.Clone(), Body: body, ContentLength: r.ContentLength, Host: internalHost,
 		RemoteAddr: t.visitor.RemoteAddr, TLS: t.visitor.TLS}
 	in.Header.Set("Content-Length", strconv.FormatInt(r.ContentLength, 10)) // as net/http does
-	for _, name := range forwarded {
-		if v, ok := t.visitor.Header[name]; ok {
-			in.Header[name] = v
-		}
-	}
+	copyHeaders(in.Header, t.visitor.Header, forwarded...)
 	w := &reply{header: http.Header{}}
 	defer func() {
 		if p := recover(); p != nil {
@@ -66,12 +62,18 @@ func (t transport) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 		return nil, errors.New("console: the reply of the gateway is too large")
 	}
 	w.WriteHeader(http.StatusOK) // unless there was another status
-	sent := http.Header{}
-	for name, values := range w.header { // the gateway writes some names in its own way
-		sent[http.CanonicalHeaderKey(name)] = values
-	}
 	return &http.Response{StatusCode: w.status, Status: http.StatusText(w.status), Proto: "HTTP/1.1", ProtoMajor: 1,
-		ProtoMinor: 1, Header: sent, Body: io.NopCloser(&w.body), ContentLength: int64(w.body.Len()), Request: r}, nil
+		ProtoMinor: 1, Header: w.canonicalHeader(), Body: io.NopCloser(&w.body), ContentLength: int64(w.body.Len()),
+		Request: r}, nil
+}
+
+// copyHeaders copies the headers with these canonical names.
+func copyHeaders(to, from http.Header, names ...string) {
+	for _, name := range names {
+		if v, ok := from[name]; ok {
+			to[name] = v
+		}
+	}
 }
 
 // reply keeps a reply in memory.
@@ -83,6 +85,16 @@ type reply struct {
 }
 
 func (w *reply) Header() http.Header { return w.header }
+
+// canonicalHeader returns the headers as a client reads them. The gateway writes some names in its
+// own way.
+func (w *reply) canonicalHeader() http.Header {
+	h := http.Header{}
+	for name, values := range w.header {
+		h[http.CanonicalHeaderKey(name)] = values
+	}
+	return h
+}
 
 func (w *reply) WriteHeader(status int) {
 	if w.status == 0 && status >= http.StatusOK { // 1xx come before the reply

@@ -2,7 +2,9 @@ package console
 
 import (
 	"net/http"
+	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -87,12 +89,12 @@ func (v *visit) beginUpload() error {
 		kind = nil
 	}
 	if u.Size <= singlePut {
-		r, err := v.uploads().PresignPutObject(v.r.Context(),
+		r, err := v.presigner().PresignPutObject(v.r.Context(),
 			&awss3.PutObjectInput{Bucket: &bucket, Key: &u.Key, ContentType: kind}, awss3.WithPresignExpires(urlTime))
 		if err != nil {
 			return err
 		}
-		return v.replyJSON(uploadReply{URL: pathOf(r)})
+		return v.replyJSON(uploadReply{URL: uploadURL(r)})
 	}
 	out := uploadReply{PartSize: partSize(u.Size)}
 	if u.UploadID != "" {
@@ -115,10 +117,16 @@ func (v *visit) beginUpload() error {
 }
 
 // partsOf returns the complete parts of an earlier attempt.
-func (v *visit) partsOf(u *uploadRequest) (parts []part, err error) {
+func (v *visit) partsOf(u *uploadRequest) ([]part, error) {
 	want := partSize(u.Size)
-	pages := awss3.NewListPartsPaginator(v.s3(), &awss3.ListPartsInput{Bucket: aws.String(v.bucket()), Key: &u.Key,
-		UploadId: &u.UploadID})
+	parts, err := v.listParts(u.Key, u.UploadID)
+	otherSize := func(p part) bool { return p.Size != min(want, u.Size-int64(p.Number-1)*want) }
+	return slices.DeleteFunc(parts, otherSize), err
+}
+
+func (v *visit) listParts(key, id string) (parts []part, err error) {
+	pages := awss3.NewListPartsPaginator(v.s3(), &awss3.ListPartsInput{Bucket: aws.String(v.bucket()), Key: &key,
+		UploadId: &id})
 	for pages.HasMorePages() {
 		page, err := pages.NextPage(v.r.Context())
 		if err != nil {
@@ -126,10 +134,7 @@ func (v *visit) partsOf(u *uploadRequest) (parts []part, err error) {
 		}
 		for i := range page.Parts {
 			o := &page.Parts[i]
-			p := part{aws.ToInt32(o.PartNumber), aws.ToString(o.ETag), aws.ToInt64(o.Size)}
-			if p.Size == min(want, u.Size-int64(p.Number-1)*want) {
-				parts = append(parts, p)
-			}
+			parts = append(parts, part{aws.ToInt32(o.PartNumber), aws.ToString(o.ETag), aws.ToInt64(o.Size)})
 		}
 	}
 	return parts, nil
@@ -143,7 +148,7 @@ func (v *visit) signParts() error {
 	if len(u.Numbers) > signedParts {
 		return invalid("The upload is not valid", "It asks for too many parts at once.")
 	}
-	client := v.uploads()
+	client := v.presigner()
 	out := uploadReply{URLs: []string{}}
 	for _, n := range u.Numbers {
 		r, err := client.PresignUploadPart(v.r.Context(), &awss3.UploadPartInput{Bucket: aws.String(v.bucket()),
@@ -151,7 +156,7 @@ func (v *visit) signParts() error {
 		if err != nil {
 			return err
 		}
-		out.URLs = append(out.URLs, pathOf(r))
+		out.URLs = append(out.URLs, uploadURL(r))
 	}
 	return v.replyJSON(out)
 }
@@ -180,17 +185,49 @@ func (v *visit) abortUpload() error {
 	if err != nil {
 		return err
 	}
-	_, err = v.s3().AbortMultipartUpload(v.r.Context(), &awss3.AbortMultipartUploadInput{Bucket: aws.String(v.bucket()),
-		Key: &u.Key, UploadId: &u.UploadID})
-	if err != nil && !isCode(err, "NoSuchUpload") {
+	if err := v.abort(u.Key, u.UploadID); err != nil {
 		return err
 	}
 	v.w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-// pathOf returns a presigned URL without its host, so that the browser sends the request to the
-// console.
+// pathParam begins the query of an upload, and has the path that was signed. As the path of the
+// URL, browsers and proxies would remove its segments "." and "..", and merge its slashes.
+const pathParam = "path="
+
+// uploadURL returns where the browser sends a presigned request, from the root of the console.
+func uploadURL(r *v4.PresignedHTTPRequest) string {
+	path, query, _ := strings.Cut(pathOf(r), "?")
+	return "/upload?" + pathParam + url.QueryEscape(path) + "&" + query
+}
+
+func isUpload(r *http.Request) bool {
+	return r.Method == http.MethodPut && strings.Contains(r.URL.RawQuery, "X-Amz-Signature=")
+}
+
+// serveUpload passes a presigned PUT request to the gateway.
+func (c *Console) serveUpload(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get("Sec-Fetch-Site") == "cross-site" {
+		http.Error(w, "uploads must come from the console", http.StatusForbidden)
+		return
+	}
+	if rest, ok := strings.CutPrefix(r.URL.RawQuery, pathParam); ok {
+		_, query, _ := strings.Cut(rest, "&")
+		signed, err := url.ParseRequestURI(r.URL.Query().Get("path") + "?" + query)
+		if err != nil {
+			http.Error(w, "the path of the upload is not valid", http.StatusBadRequest)
+			return
+		}
+		r.URL, r.RequestURI = signed, signed.RequestURI()
+	}
+	r.Host = internalHost
+	w.Header().Set("Content-Security-Policy", "default-src 'none'; sandbox")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	c.Gateway.ServeHTTP(w, r)
+}
+
+// pathOf returns the path and the query of a URL that is presigned for the internal host.
 func pathOf(r *v4.PresignedHTTPRequest) string {
 	return r.URL[len("http://"+internalHost):]
 }

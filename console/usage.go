@@ -21,30 +21,39 @@ type usagePage struct {
 
 // URL returns the same page with another range.
 func (p *usagePage) URL(name string) string {
-	return withParams("/admin/usage", "range", name, "user", p.User, "bucket", p.Bucket)
+	return withParams("./admin/usage", "range", name, "user", p.User, "bucket", p.Bucket)
 }
 
 // CSV returns the URL of the same figures as a file.
 func (p *usagePage) CSV() string {
-	return withParams("/admin/usage", "range", p.Range, "user", p.User, "bucket", p.Bucket, "format", "csv")
+	return withParams("./admin/usage", "range", p.Range, "user", p.User, "bucket", p.Bucket, "format", "csv")
 }
 
 // spacePart says who uses most space.
 type spacePart struct {
 	Users     []consumer
 	Buckets   []admin.Bucket
-	Total     int64             // bytes of all buckets that were counted
+	Total     admin.Usage       // of all buckets that were counted
 	Number    int64             // of buckets
 	Truncated bool              // there are more buckets
 	Emails    map[string]string // of the shown users
 }
 
-// consumer is a user with what his buckets use.
+// consumer is a user with what their buckets use.
 type consumer struct {
 	ID      string
-	Bytes   int64
-	Objects int64
+	Usage   admin.Usage
 	Buckets int64
+}
+
+// addUsage adds the figures that pages show.
+func addUsage(sum, u *admin.Usage) {
+	sum.TotalBytes += u.TotalBytes
+	sum.Objects += u.Objects
+	sum.OldVersions += u.OldVersions
+	sum.OldBytes += u.OldBytes
+	sum.Uploads += u.Uploads
+	sum.UploadBytes += u.UploadBytes
 }
 
 const (
@@ -71,8 +80,9 @@ func (v *visit) countSpace() (p *spacePart, users []consumer, err error) {
 				c = &consumer{ID: b.Owner}
 				sums[b.Owner] = c
 			}
-			c.Bytes, c.Objects, c.Buckets = c.Bytes+b.Usage.TotalBytes, c.Objects+b.Usage.Objects, c.Buckets+1
-			p.Total, p.Number = p.Total+b.Usage.TotalBytes, p.Number+1
+			addUsage(&c.Usage, b.Usage)
+			addUsage(&p.Total, b.Usage)
+			c.Buckets, p.Number = c.Buckets+1, p.Number+1
 			p.Buckets = append(p.Buckets, b)
 		}
 		largest := func(a, b admin.Bucket) int {
@@ -89,7 +99,7 @@ func (v *visit) countSpace() (p *spacePart, users []consumer, err error) {
 		users = append(users, *c)
 	}
 	slices.SortFunc(users, func(a, b consumer) int {
-		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(b.Usage.TotalBytes, a.Usage.TotalBytes), cmp.Compare(a.ID, b.ID))
 	})
 	return p, users, nil
 }
@@ -177,16 +187,16 @@ func (v *visit) usageOfUsers() error {
 	w := csv.NewWriter(v.w)
 	rows := [][]string{{"user", "bytes", "objects", "buckets"}}
 	for _, u := range users {
-		rows = append(rows, []string{u.ID, strconv.FormatInt(u.Bytes, 10), strconv.FormatInt(u.Objects, 10),
-			strconv.FormatInt(u.Buckets, 10)})
+		rows = append(rows, []string{u.ID, strconv.FormatInt(u.Usage.TotalBytes, 10),
+			strconv.FormatInt(u.Usage.Objects, 10), strconv.FormatInt(u.Buckets, 10)})
 	}
 	return w.WriteAll(rows)
 }
 
 // Share returns the part of all bytes in percent.
 func (p *spacePart) Share(bytes int64) float64 {
-	if p.Total == 0 {
+	if p.Total.TotalBytes == 0 {
 		return 0
 	}
-	return float64(bytes) / float64(p.Total) * 100
+	return float64(bytes) / float64(p.Total.TotalBytes) * 100
 }

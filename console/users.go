@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"math"
@@ -31,7 +32,7 @@ func (v *visit) listUsers() error {
 		return err
 	}
 	if p.Users = list.Users; list.Next != "" {
-		p.Next = withParams("/admin/users", "after", list.Next)
+		p.Next = withParams("./admin/users", "after", list.Next)
 	}
 	if v.isPart() {
 		return v.fragment("users", "rows", p)
@@ -43,11 +44,11 @@ func (v *visit) listUsers() error {
 type newKeyPage struct {
 	Email, User string
 	Keys        []admin.Key
-	Endpoint    string
+	Endpoint    endpoint
 }
 
 func (v *visit) showKeys(u *admin.User, keys []admin.Key) error {
-	return v.show("newkey", "users", "New access key", &newKeyPage{u.Email, u.ID, keys, v.Endpoint(v.r)})
+	return v.show("newkey", "users", "New access key", &newKeyPage{u.Email, u.ID, keys, v.endpoint()})
 }
 
 func (v *visit) createUser() error {
@@ -97,7 +98,7 @@ var rates = []rate{
 	{"bytesIn", "Uploaded bytes, each second", ""},
 }
 
-func userPath(id string) string { return "/users/" + url.PathEscape(id) }
+func userPath(id string) string { return "/users/" + segment(id) }
 
 func (v *visit) showUser() error {
 	p := &userPage{}
@@ -218,7 +219,7 @@ func (v *visit) changeUser() error {
 	if err := v.manage("GET", path, nil, &u); err != nil {
 		return err
 	}
-	back, text := "/admin/users/"+url.PathEscape(id), ""
+	back, text := "./admin/users/"+url.PathEscape(id), ""
 	var err error
 	switch form.Get("do") {
 	case "key":
@@ -235,9 +236,9 @@ func (v *visit) changeUser() error {
 		}
 		return v.showKeys(&u, a.Keys)
 	case "revoke":
-		text, err = "Key revoked.", v.manage("DELETE", path+"/keys/"+url.PathEscape(form.Get("key")), nil, nil)
+		text, err = "Key revoked.", v.manage("DELETE", path+"/keys/"+segment(form.Get("key")), nil, nil)
 	case "delete-account":
-		account := path + "/accounts/" + url.PathEscape(form.Get("account"))
+		account := path + "/accounts/" + segment(form.Get("account"))
 		text, err = "Account deleted.", v.manage("DELETE", account, nil, nil)
 	case "disable", "enable":
 		off := form.Get("do") == "disable"
@@ -263,7 +264,7 @@ func (v *visit) changeUser() error {
 		}
 		text, err = "Policy saved.", v.manage("PATCH", path, admin.UserChange{Policy: doc}, nil)
 	case "delete":
-		back, text, err = "/admin/users", u.Email+" deleted.", v.manage("DELETE", path, nil, nil)
+		back, text, err = "./admin/users", u.Email+" deleted.", v.manage("DELETE", path, nil, nil)
 	default:
 		err = errOldPage
 	}
@@ -297,7 +298,7 @@ func (v *visit) listGroups() error {
 	}
 	p := &groupsPage{Groups: list.Groups}
 	if list.Next != "" {
-		p.Next = withParams("/admin/groups", "after", list.Next)
+		p.Next = withParams("./admin/groups", "after", list.Next)
 	}
 	if v.isPart() {
 		return v.fragment("groups", "rows", p)
@@ -317,10 +318,22 @@ type groupPage struct {
 const newGroupPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",` +
 	`"Action":["s3:GetObject","s3:ListBucket","s3:ListAllMyBuckets"],"Resource":"*"}]}`
 
+// groupURL returns the page of a group. Browsers remove the segments "." and ".." from a path, so
+// these names are in the query.
+func groupURL(name string) string {
+	if isDots(name) {
+		return withParams("./admin/groups/-", "name", name)
+	}
+	return "./admin/groups/" + url.PathEscape(name)
+}
+
+// group returns the group that the request is about.
+func (v *visit) group() string { return cmp.Or(v.r.URL.Query().Get("name"), v.r.PathValue("group")) }
+
 func (v *visit) showGroup() error {
-	p := &groupPage{Name: v.r.PathValue("group"), Policy: v.policyPart(indented(newGroupPolicy))}
+	p := &groupPage{Name: v.group(), Policy: v.policyPart(indented(newGroupPolicy))}
 	var g account.Group
-	err := v.manage("GET", "/groups/"+url.PathEscape(p.Name), nil, &g)
+	err := v.manage("GET", "/groups/"+segment(p.Name), nil, &g)
 	if errors.Is(err, fault.NotFound) {
 		p.New = true
 		return v.show("group", "groups", "New group", p)
@@ -341,8 +354,8 @@ func (v *visit) changeGroup() error {
 	if err := v.readForm(); err != nil {
 		return err
 	}
-	name := v.r.PathValue("group")
-	path := "/groups/" + url.PathEscape(name)
+	name := v.group()
+	path := "/groups/" + segment(name)
 	switch v.r.PostForm.Get("do") {
 	case "check-policy":
 		return v.fragment("group", "explained", v.policyPart(v.r.PostForm.Get("policy")))
@@ -350,7 +363,7 @@ func (v *visit) changeGroup() error {
 		if err := v.manage("DELETE", path, nil, nil); err != nil {
 			return err
 		}
-		return v.done("/admin/groups", "Group "+name+" deleted.")
+		return v.done("./admin/groups", "Group "+name+" deleted.")
 	}
 	doc := json.RawMessage(v.r.PostForm.Get("policy"))
 	if !json.Valid(doc) {
@@ -359,5 +372,5 @@ func (v *visit) changeGroup() error {
 	if err := v.manage("PUT", path, map[string]any{"policy": doc}, nil); err != nil {
 		return err
 	}
-	return v.done("/admin/groups/"+url.PathEscape(name), "Group saved.")
+	return v.done(groupURL(name), "Group saved.")
 }

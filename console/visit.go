@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
@@ -52,13 +53,9 @@ func (v *visit) clientFor(endpoint string) *awss3.Client {
 	})
 }
 
-// uploads returns a client that presigns requests to the port of the console.
-func (v *visit) uploads() *awss3.PresignClient { return awss3.NewPresignClient(v.s3()) }
-
-// downloads returns a client that presigns requests to the S3 endpoint.
-func (v *visit) downloads() *awss3.PresignClient {
-	return awss3.NewPresignClient(v.clientFor(v.Endpoint(v.r)))
-}
+// presigner returns a client that presigns requests for the internal host. They are valid under
+// each name and port of the console, and nowhere else.
+func (v *visit) presigner() *awss3.PresignClient { return awss3.NewPresignClient(v.s3()) }
 
 // manage sends a request of the management API with the keys of the visitor, and decodes its reply
 // into out. in and out may be nil.
@@ -68,6 +65,15 @@ func (v *visit) manage(method, path string, in, out any) error {
 		return err
 	}
 	return json.Unmarshal(reply, out)
+}
+
+// segment escapes a name for a path of the management API, as signatures do. The router would
+// remove "." and "..".
+func segment(name string) string {
+	if isDots(name) {
+		return strings.Repeat("%2E", len(name))
+	}
+	return strings.ReplaceAll(url.QueryEscape(name), "+", "%20")
 }
 
 // send is an admin.Sender.
@@ -81,7 +87,8 @@ func (v *visit) send(r *http.Request) (*http.Response, error) {
 	sum := sha256.Sum256(body)
 	hash := hex.EncodeToString(sum[:])
 	r.Header.Set("X-Amz-Content-Sha256", hash)
-	if err := v4.NewSigner().SignHTTP(r.Context(), v.credentials(), r, hash, "s3", v.Region, v.Clock()); err != nil {
+	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }) // S3 escapes once
+	if err := signer.SignHTTP(r.Context(), v.credentials(), r, hash, "s3", v.Region, v.Clock()); err != nil {
 		return nil, err
 	}
 	return transport{v.Gateway, v.r}.RoundTrip(r)
@@ -93,7 +100,7 @@ func (v *visit) bucket() string { return v.r.PathValue("bucket") }
 // bucketURL returns the page of a bucket, with the parameters "name", "value" and so on. Empty
 // values are left out.
 func bucketURL(bucket, page string, params ...string) string {
-	u := "/buckets/" + url.PathEscape(bucket)
+	u := "./buckets/" + url.PathEscape(bucket)
 	if page != "" {
 		u += "/" + page
 	}

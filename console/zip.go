@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"net/http"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
@@ -33,12 +33,13 @@ func (v *visit) downloadFolder() error {
 		name = v.bucket()
 	}
 	v.w.Header().Set("Content-Type", "application/zip")
-	v.w.Header().Set("Content-Disposition",
-		mime.FormatMediaType("attachment", map[string]string{"filename": name + ".zip"}))
-	z := zip.NewWriter(v.w)
+	v.w.Header().Set("Content-Disposition", dispositionOf("attachment", safeName(name)+".zip"))
+	z, names := zip.NewWriter(steadyWriter{v.w}), zipNames{}
 	for {
 		for i := range page.Contents {
-			if err := v.addToZip(z, &page.Contents[i], prefix, name); err != nil {
+			o := &page.Contents[i]
+			inZip := names.add(name+"/"+strings.TrimPrefix(decoded(o.Key), prefix), aws.ToInt64(o.Size))
+			if err := v.addToZip(z, o, inZip); err != nil {
 				v.abortDownload(err)
 			}
 		}
@@ -64,10 +65,9 @@ func (v *visit) abortDownload(err error) {
 }
 
 // addToZip adds an object to the ZIP file. Every part is of the same version of it.
-func (v *visit) addToZip(z *zip.Writer, o *types.Object, prefix, folder string) error {
+func (v *visit) addToZip(z *zip.Writer, o *types.Object, name string) error {
 	key := decoded(o.Key)
-	w, err := z.CreateHeader(&zip.FileHeader{Name: nameInZip(folder + "/" + strings.TrimPrefix(key, prefix)),
-		Modified: aws.ToTime(o.LastModified), Method: zip.Store})
+	w, err := z.CreateHeader(&zip.FileHeader{Name: name, Modified: aws.ToTime(o.LastModified), Method: zip.Store})
 	if err != nil {
 		return err
 	}
@@ -88,14 +88,55 @@ func (v *visit) addToZip(z *zip.Writer, o *types.Object, prefix, folder string) 
 	return nil
 }
 
-// nameInZip returns a name that stays in the folder where somebody unpacks it. Keys may have any
-// parts, also "..".
-func nameInZip(name string) string {
-	parts := strings.Split(strings.ReplaceAll(name, `\`, "_"), "/")
-	for i, p := range parts {
-		if p == ".." || p == "." || p == "" && i < len(parts)-1 {
-			parts[i] = "_"
+// zipNames are the names in a ZIP file.
+type zipNames map[string]bool
+
+// add returns a new name that stays in the folder where somebody unpacks it. Keys may have any
+// segments, also "..", so several keys can ask for one name.
+func (taken zipNames) add(key string, size int64) string {
+	segments := strings.Split(key, "/")
+	for i, s := range segments {
+		if isFolder := s == "" && i == len(segments)-1 && size == 0; !isFolder {
+			segments[i] = safeName(s)
 		}
 	}
-	return strings.Join(parts, "/")
+	wanted := strings.Join(segments, "/")
+	stem, end := strings.TrimSuffix(wanted, path.Ext(wanted)), path.Ext(wanted)
+	if strings.HasSuffix(wanted, "/") {
+		stem, end = strings.TrimSuffix(wanted, "/"), "/"
+	}
+	name := wanted
+	for n := 2; taken[name]; n++ {
+		name = fmt.Sprintf("%s (%d)%s", stem, n, end)
+	}
+	taken[name] = true
+	return name
+}
+
+// safeName returns a segment of a key as the name of a file.
+func safeName(segment string) string {
+	if segment == "" || segment == "/" || isDots(segment) {
+		return "_"
+	}
+	return strings.ReplaceAll(segment, `\`, "_")
+}
+
+// steadyWriter gives the browser stallTime for each steadyBytes. The server's own deadline is for a
+// whole reply.
+type steadyWriter struct{ w http.ResponseWriter }
+
+const (
+	stallTime   = time.Minute
+	steadyBytes = 64 << 10
+)
+
+func (s steadyWriter) Write(p []byte) (written int, err error) {
+	for written < len(p) && err == nil {
+		// It fails only without a connection, and then there is no deadline.
+		_ = http.NewResponseController(s.w).SetWriteDeadline(time.Now().Add(stallTime))
+		var n int
+		n, err = s.w.Write(p[written:min(len(p), written+steadyBytes)])
+		written += n
+	}
+	return written, err
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ostor/console"
+	"ostor/gateway/proxies"
 	"ostor/internal/fault"
 )
 
@@ -39,7 +40,7 @@ func (g *Gateway) ServeConsole(c *Config, shared bool) (string, error) {
 			"listen for the console; choose another address with --console, or none")
 	}
 	g.Also(l, console.New(console.Options{Gateway: g.handler, Accounts: g.accounts, Region: c.Region,
-		Endpoint: g.endpointFor(c), Logger: g.log}))
+		Endpoint: g.endpointFor(c), EndpointSource: g.endpointSource(c), Logger: g.log}))
 	scheme, _, _ := strings.Cut(g.URL, "://")
 	return scheme + "://" + l.Addr().String(), nil
 }
@@ -61,5 +62,23 @@ func (g *Gateway) endpointFor(c *Config) func(r *http.Request) string {
 			host = strings.Trim(r.Host, "[]")
 		}
 		return scheme + "://" + net.JoinHostPort(host, port)
+	}
+}
+
+// endpointSource returns the function that says how far the result of endpointFor can be trusted.
+func (g *Gateway) endpointSource(c *Config) func(r *http.Request) console.EndpointSource {
+	_, address, _ := strings.Cut(g.URL, "://")
+	s3 := proxies.AddrOf(address)
+	return func(r *http.Request) console.EndpointSource {
+		front := g.front()
+		if c.PublicURL != "" || front.URL != "" {
+			return console.EndpointConfigured
+		}
+		local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+		listens := ok && (s3.IsUnspecified() || s3 == proxies.AddrOf(local.String()))
+		if !listens || !front.TakesPathStyle(r.Host) {
+			return console.EndpointWrong
+		}
+		return console.EndpointGuessed
 	}
 }

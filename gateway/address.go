@@ -96,6 +96,12 @@ func NewFront(domains, websites []string, trusted proxies.Trusted) (*Front, erro
 // Restore makes a request look as if its client had sent it directly (proxies.Trusted).
 func (f *Front) Restore(r *http.Request) { f.proxies.Restore(r) }
 
+// TakesPathStyle reports whether requests with this Host header name their bucket in the path.
+func (f *Front) TakesPathStyle(host string) bool {
+	bucket, website := f.hostedBucket(host)
+	return bucket == "" && !website
+}
+
 // hostedBucket returns the bucket that a Host header names, or "", and whether the request is for a
 // website.
 func (f *Front) hostedBucket(host string) (bucket string, website bool) {

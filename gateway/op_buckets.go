@@ -115,6 +115,7 @@ func (g *Gateway) getUsage(c *call) error {
 		if b := &result.Buckets[i]; !b.Hidden {
 			u := used[0].Total()
 			b.Bytes, b.Objects, used = u.TotalBytes(), u.Objects+u.OldVersions, used[1:]
+			b.OldVersions, b.Uploads, b.UploadBytes = u.OldVersions, u.Uploads, u.UploadBytes
 		}
 	}
 	if !hidden { // otherwise it says more than the caller may know

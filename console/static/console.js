@@ -5,6 +5,9 @@
 (() => {
   const $ = (selector, within = document) => within.querySelector(selector);
 
+  // All URLs are relative to <base>, which is relative itself. It must stay when htmx changes the address.
+  $("base").href = document.baseURI;
+
   // ---- Small things
 
   document.addEventListener("click", (e) => {
@@ -18,7 +21,30 @@
     else if ((el = at("[data-upload]"))) $("#choose-upload").showModal();
     else if ((el = at("[data-choose]"))) chooseFiles(el.dataset.choose);
     else if ((el = at("[data-select]"))) el.select();
+    else if (at("[data-skip]")) skip(e);
     else if (e.target.matches("dialog")) e.target.close(); // outside of its content
+  });
+
+  function skip(e) {
+    e.preventDefault(); // "#main" is relative to <base> too, so it would lead to the first page
+    $("main").focus();
+  }
+
+  // Only the browser can find out what is at an address.
+  htmx.onLoad((part) => {
+    const guess = part.matches("[data-probe]") ? part : $("[data-probe]", part);
+    if (guess) {
+      fetch(guess.dataset.probe, { mode: "no-cors", cache: "no-store", signal: AbortSignal.timeout(5000) })
+        .catch(() => { guess.hidden = false; }).finally(() => delete guess.dataset.probe);
+    }
+    const shared = $("[data-shared-origin]", part);
+    if (shared && new URL(document.baseURI).pathname !== "/") {
+      fetch("/", { credentials: "omit", redirect: "manual", cache: "no-store" }).then((reply) => {
+        if (!reply.headers.has("x-amz-request-id")) return;
+        shared.hidden = false;
+        $("button", shared.closest("form")).disabled = true;
+      }, () => {});
+    }
   });
 
   function open(id) {
@@ -238,6 +264,17 @@
     f.state = "done";
   }
 
+  // discard drops the parts of a failed upload.
+  async function discard(f) {
+    try {
+      await ask(f, "/abort", { uploadId: f.uploadId });
+      localStorage.removeItem(f.memory);
+      Object.assign(f, { uploadId: "", error: "Aborted. Its parts are deleted." });
+    } catch (e) {
+      f.error = e.message;
+    }
+  }
+
   function fail(f, error) {
     f.state = "failed";
     f.error = error.message;
@@ -259,12 +296,15 @@
     const body = JSON.stringify({ key: f.key, size: f.file.size, type: f.file.type, ...more });
     const headers = { "Content-Type": "application/json", Accept: "application/json", ...visitor() };
     for (let attempt = 1; ; attempt++) {
-      const reply = await fetch(`/buckets/${encodeURIComponent(f.bucket)}/upload${what}`, { method: "POST", body, headers })
+      const reply = await fetch(`./buckets/${encodeURIComponent(f.bucket)}/upload${what}`, { method: "POST", body, headers })
         .catch(() => null);
-      if (reply?.ok) return reply.json();
+      if (reply?.ok) return reply.status === 204 ? null : reply.json();
       if (!await wait(attempt, reply?.status || 0)) throw new Error(reply ? await reply.text() : unreachable);
     }
   }
+
+  // The gateway never answers 413.
+  const tooLarge = "A proxy in front of the console refuses requests of this size. In nginx, set client_max_body_size 0.";
 
   // send sends bytes to S3, and returns their ETag.
   async function send(f, url, blob) {
@@ -273,7 +313,7 @@
       const now = (n) => { progress(f, n - sent); sent = n; };
       const request = new XMLHttpRequest();
       const status = await new Promise((done) => {
-        request.open("PUT", url);
+        request.open("PUT", "." + url);
         if (f.file.type && !url.includes("partNumber=")) request.setRequestHeader("Content-Type", f.file.type);
         request.upload.onprogress = (e) => now(e.loaded);
         request.onloadend = () => done(request.status);
@@ -285,6 +325,7 @@
       }
       now(0);
       if (await wait(attempt, status)) continue;
+      if (status === 413) throw new Error(tooLarge);
       const text = status && new DOMParser().parseFromString(request.responseText, "text/xml").querySelector("Message");
       throw new Error(text?.textContent || unreachable);
     }
@@ -330,12 +371,19 @@
       };
       header.append(again);
     }
+    const kept = busy() ? [] : bad.filter((f) => f.uploadId);
+    if (kept.length) {
+      const abort = make("button", "Abort");
+      abort.onclick = () => Promise.all(kept.map(discard)).then(finish);
+      header.append(abort);
+    }
     if (!busy()) {
       const close = make("button", "Close");
       close.onclick = () => { box.hidden = true; };
       header.append(close);
     }
     parts.push(header);
+    if (kept.length) parts.push(make("small", "The uploaded parts count for the quota until you try again or abort."));
     if (busy()) {
       const bar = document.createElement("progress");
       Object.assign(bar, { max: total || 1, value: sent });

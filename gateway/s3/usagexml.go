@@ -9,6 +9,9 @@ type BucketUsage struct {
 	Objects int64 // with old versions
 	Created time.Time
 	Hidden  bool // the caller may not know Bytes and Objects
+
+	OldVersions          int64 // of Objects
+	Uploads, UploadBytes int64 // unfinished uploads, and their part of Bytes
 }
 
 // UsageResult is the reply of GetUsage, as Ceph's gateway sends it.
@@ -18,7 +21,8 @@ type UsageResult struct {
 	NextToken string        // "" = this is the last page
 }
 
-// Write writes the document. Objects, CreationDate and ContinuationToken are not in Ceph's.
+// Write writes the document. Objects, OldVersions, Uploads, UploadBytes, CreationDate and
+// ContinuationToken are not in Ceph's.
 func (r *UsageResult) Write(x *XML) {
 	x.Begin("Usage")
 	x.Empty("Entries") // requests, which ostor counts elsewhere
@@ -46,6 +50,13 @@ func (r *UsageResult) Write(x *XML) {
 			x.Int("Bytes", b.Bytes)
 			x.Int("Bytes_Rounded", blocks(b.Bytes))
 			x.Int("Objects", b.Objects)
+		}
+		if b.OldVersions > 0 {
+			x.Int("OldVersions", b.OldVersions)
+		}
+		if b.Uploads > 0 {
+			x.Int("Uploads", b.Uploads)
+			x.Int("UploadBytes", b.UploadBytes)
 		}
 		x.Time("CreationDate", b.Created)
 		x.Close("Entry")

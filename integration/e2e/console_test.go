@@ -45,17 +45,23 @@ func openConsole(t *testing.T, s *site) *tab {
 	// Browsers trust loopback addresses as they trust HTTPS. Under a name they behave as they do on
 	// another machine.
 	s.console = strings.Replace(s.console, "127.0.0.1", "nas.test", 1)
-	c.do("sign in", chromedp.Navigate(s.console), chromedp.SendKeys(css("[name=access-key]"), s.access),
+	c.signIn(s.console, s)
+	return c
+}
+
+// signIn opens a page, and signs in with the keys of a site.
+func (c *tab) signIn(url string, s *site) {
+	c.t.Helper()
+	c.do("sign in", chromedp.Navigate(url), chromedp.SendKeys(css("[name=access-key]"), s.access),
 		chromedp.SendKeys(css("[name=secret-key]"), s.secret), chromedp.Click(css("button.primary")),
 		chromedp.WaitVisible(css(".who")))
-	return c
 }
 
 func openTab(t *testing.T) *tab {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("/usr/bin/chromium"),
 		chromedp.WindowSize(1280, 900), chromedp.UserDataDir(t.TempDir()),
-		chromedp.Flag("host-resolver-rules", "MAP *.test 127.0.0.1"))
+		chromedp.Flag("host-resolver-rules", "MAP *.test 127.0.0.1"), chromedp.IgnoreCertErrors)
 	if os.Getuid() == 0 { // Chromium has no sandbox for root, and would not start
 		options = append(options, chromedp.NoSandbox)
 	}
@@ -71,7 +77,8 @@ func openTab(t *testing.T) *tab {
 		case *runtime.EventExceptionThrown:
 			c.problems = append(c.problems, fmt.Sprintf("%+v", e.ExceptionDetails))
 		case *log.EventEntryAdded:
-			if e.Entry.Level == log.EntryLevelError {
+			// Over plain HTTP, Chromium logs that it ignores this header.
+			if e.Entry.Level == log.EntryLevelError && !strings.Contains(e.Entry.Text, "Cross-Origin-Opener-Policy") {
 				c.problems = append(c.problems, fmt.Sprintf("%+v", e.Entry))
 			}
 		case *page.EventJavascriptDialogOpening: // "Leave site?" while an upload runs
@@ -172,8 +179,8 @@ func TestConsolePages(t *testing.T) {
 		"/buckets/pages/settings": "Lifecycle", object + "a.txt": "hello", object + "d.bin": "No preview",
 		object + "e.html": "<script>", object + "c.pdf": "Size", "/admin": "Object server", "/admin/audit": "Result",
 		"/admin/users": "admin@ostor.local", "/admin/groups": "No groups yet", "/admin/groups/readers": "Create group",
-		"/admin/events": "No targets yet",
-		"/admin/usage":  "Who uses most", "/admin/settings": "ostor.encryption.enabled",
+		"/admin/events": "No targets yet", "/buckets/pages/uploads": "No unfinished uploads",
+		"/admin/usage": "Who uses most", "/admin/settings": "ostor.encryption.enabled",
 	} {
 		if text := c.open(s.console + path); !strings.Contains(text, want) {
 			t.Errorf("%s has no %q:\n%s", path, want, text)

@@ -15,8 +15,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// TestConsole signs in through nginx. The session needs HTTPS, and a download leads to the domain
-// of S3.
+// TestConsole signs in through nginx. The session needs HTTPS, a download comes from the console,
+// and a share link leads to the domain of S3 without a warning.
 func TestConsole(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true, []string{"--console-domain", consoleDomain})
@@ -50,7 +50,11 @@ func TestConsole(t *testing.T) {
 		Body: strings.NewReader("content")})
 	s.must(err)
 	reply, text := ask("GET", "/buckets/downloads/download?key=a", "")
-	if want := fmt.Sprintf("%s:%d", domain, s.port); text != "content" || reply.Request.URL.Host != want {
-		t.Errorf("the download from %s got %s, want %s", reply.Request.URL, text, want)
+	if text != "content" || reply.Request.URL.Hostname() != consoleDomain {
+		t.Errorf("the download from %s got %s", reply.Request.URL, text)
+	}
+	_, text = ask("POST", "/buckets/downloads/share", "key=a&hours=1")
+	if !strings.Contains(text, `value="`+s.endpoint()+"/downloads/a?") || strings.Contains(text, "--public-url") {
+		t.Errorf("the share link is\n%s", text)
 	}
 }

@@ -1,0 +1,135 @@
+package console
+
+import (
+	"encoding/xml"
+	"mime"
+	"net/http"
+	"net/url"
+	"path"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go"
+)
+
+// Downloads and previews pass through the console, because its address is the only one that the
+// browser is known to reach. Content of customers must not run there:
+//
+//  1. The console chooses the Content-Type. It is that of an image, a video, a sound or a PDF, or
+//     application/octet-stream. With nosniff, nothing is a page, a script or a style sheet.
+//  2. Everything but a PDF is an attachment and has a sandbox. <img> and <video> ignore both, and
+//     run no scripts. So an SVG is shown in a page, and saved when somebody opens its address.
+//  3. A PDF goes to the viewer of the browser, which has an origin of its own.
+//  4. Of the stored headers, only Content-Encoding reaches the browser.
+
+// download sends an object as a file to save.
+func (v *visit) download() error { return v.sendContent(false) }
+
+// sendPreview sends an object for an element of its page.
+func (v *visit) sendPreview() error { return v.sendContent(true) }
+
+// sendContent lets the gateway answer on the connection of the visitor. So ranges, limits of
+// bandwidth and deadlines work as on the S3 endpoint.
+func (v *visit) sendContent(preview bool) error {
+	q := v.r.URL.Query()
+	key := q.Get("key")
+	if key == "" {
+		return errNoKey
+	}
+	signed, err := v.presignRead(key, q.Get("version"))
+	if err != nil {
+		return err
+	}
+	r := v.r.WithContext(v.r.Context())
+	r.Host, r.RequestURI, r.Header = internalHost, pathOf(signed), http.Header{}
+	if r.URL, err = url.ParseRequestURI(r.RequestURI); err != nil {
+		return err
+	}
+	copyHeaders(r.Header, v.r.Header, forwarded...)
+	copyHeaders(r.Header, v.r.Header, "Range", "If-Range", "If-Match", "If-Unmodified-Since", "User-Agent")
+	w := &contentWriter{browser: v.w, name: path.Base(key), preview: preview, gateway: reply{header: http.Header{}}}
+	v.Gateway.ServeHTTP(w, r)
+	return w.refusal()
+}
+
+// presignRead signs a request with the method of the visitor's request: GET or HEAD.
+func (v *visit) presignRead(key, version string) (*v4.PresignedHTTPRequest, error) {
+	bucket, lasts := aws.String(v.bucket()), awss3.WithPresignExpires(time.Minute)
+	if v.r.Method == http.MethodHead {
+		return v.presigner().PresignHeadObject(v.r.Context(),
+			&awss3.HeadObjectInput{Bucket: bucket, Key: &key, VersionId: orNil(version)}, lasts)
+	}
+	return v.presigner().PresignGetObject(v.r.Context(),
+		&awss3.GetObjectInput{Bucket: bucket, Key: &key, VersionId: orNil(version)}, lasts)
+}
+
+// contentWriter passes an object from the gateway to the browser, with headers that keep it from
+// running. It holds back any other reply.
+type contentWriter struct {
+	browser http.ResponseWriter
+	name    string
+	preview bool
+	gateway reply // the status, the headers, and the document of an error
+}
+
+func (w *contentWriter) Header() http.Header { return w.gateway.header }
+
+// Unwrap lets the gateway extend the deadlines of the connection.
+func (w *contentWriter) Unwrap() http.ResponseWriter { return w.browser }
+
+func (w *contentWriter) isObject() bool {
+	return w.gateway.status == http.StatusOK || w.gateway.status == http.StatusPartialContent
+}
+
+func (w *contentWriter) WriteHeader(status int) {
+	if w.gateway.status != 0 {
+		return
+	}
+	if w.gateway.WriteHeader(status); !w.isObject() {
+		return
+	}
+	stored, h := w.gateway.canonicalHeader(), w.browser.Header()
+	copyHeaders(h, stored, "Content-Length", "Content-Range", "Content-Encoding", "Accept-Ranges", "Etag",
+		"Last-Modified")
+	kind, disposition, policy := "application/octet-stream", "attachment", "default-src 'none'; sandbox"
+	if w.preview {
+		switch previewOf(stored.Get("Content-Type"), w.name) {
+		case "image", "video", "audio":
+			kind = mediaTypeOf(stored.Get("Content-Type"), w.name)
+		case "pdf": // browsers start no viewer in a sandbox
+			kind, disposition, policy = "application/pdf", "inline", "script-src 'none'; frame-ancestors 'self'"
+			h.Set("X-Frame-Options", "SAMEORIGIN")
+		}
+	}
+	h.Set("Content-Type", kind)
+	h.Set("Content-Disposition", dispositionOf(disposition, w.name))
+	h.Set("Content-Security-Policy", policy)
+	h.Set("X-Accel-Buffering", "no") // nginx would copy the object to its disk
+	w.browser.WriteHeader(status)
+}
+
+func (w *contentWriter) Write(p []byte) (int, error) {
+	if w.WriteHeader(http.StatusOK); w.isObject() {
+		return w.browser.Write(p)
+	}
+	return w.gateway.Write(p)
+}
+
+// refusal returns the error that the gateway has answered, or nil if it has sent the object.
+func (w *contentWriter) refusal() error {
+	if w.WriteHeader(http.StatusOK); w.isObject() {
+		return nil
+	}
+	e := &smithy.GenericAPIError{Code: http.StatusText(w.gateway.status)}
+	_ = xml.Unmarshal(w.gateway.body.Bytes(), e) // a reply to HEAD has no document
+	p := problemOf(e)
+	p.Status = w.gateway.status
+	return p
+}
+
+// dispositionOf returns a Content-Disposition with the name of a file.
+func dispositionOf(disposition, name string) string {
+	return mime.FormatMediaType(disposition, map[string]string{"filename": safeName(name)})
+}

@@ -1,0 +1,118 @@
+package console
+
+import (
+	"cmp"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"strings"
+)
+
+// EndpointSource says where the URL of the S3 endpoint comes from.
+type EndpointSource int
+
+const (
+	// EndpointConfigured is a URL that an administrator has set.
+	EndpointConfigured EndpointSource = iota
+	// EndpointGuessed is the host name in the request, with the port of S3.
+	EndpointGuessed
+	// EndpointWrong is such a guess, but the gateway does not serve S3 under that name.
+	EndpointWrong
+)
+
+// endpoint is the address of S3 as a page shows it. The console itself never needs it, but share
+// links and S3 clients do.
+type endpoint struct {
+	URL   string
+	Doubt string // why it may be wrong; "" = no reason is known
+	Probe string // of a guess without a doubt: the browser tries this URL, and warns if it fails
+}
+
+// endpoint returns where the visitor reaches S3. It is for POST requests, whose Origin tells the
+// address of the console in the browser.
+func (v *visit) endpoint() endpoint {
+	seen := browserOrigin(v.r)
+	r := v.r.WithContext(v.r.Context())
+	r.Host = seen.Host
+	e := endpoint{URL: v.Endpoint(r)}
+	switch source := v.EndpointSource(r); {
+	case source == EndpointConfigured:
+	case source == EndpointWrong:
+		e.Doubt = "S3 is not served at this address."
+	case !isDirect(v.r, seen):
+		e.Doubt = "This address is probably wrong: you reach the console through a proxy, a tunnel or a mapped " +
+			"port, so it cannot know where S3 is."
+	case isLoopback(seen.Hostname()):
+		e.Doubt = "This address works only on the computer that runs ostor."
+	default:
+		e.Probe = e.URL + "/-/healthy"
+	}
+	return e
+}
+
+// probeSource returns what connect-src needs for endpoint.Probe. A policy cannot name an IPv6
+// address, so it names only the port.
+func (c *Console) probeSource(r *http.Request) string {
+	if c.EndpointSource(r) != EndpointGuessed {
+		return ""
+	}
+	u, err := url.Parse(c.Endpoint(r))
+	if err != nil {
+		return ""
+	}
+	return " " + u.Scheme + "://*:" + portOf(u)
+}
+
+// sharesOriginWithS3 reports whether a proxy is known to serve S3 and the console on one origin.
+// Pages in buckets would run there.
+func (c *Console) sharesOriginWithS3(r *http.Request) bool {
+	s3, err := url.Parse(c.Endpoint(r))
+	return err == nil && c.EndpointSource(r) == EndpointConfigured && sameOrigin(s3, browserOrigin(r))
+}
+
+// browserOrigin returns the origin of the console in the visitor's browser.
+func browserOrigin(r *http.Request) *url.URL {
+	if u, err := url.Parse(r.Header.Get("Origin")); err == nil && u.Host != "" {
+		return u
+	}
+	return requestOrigin(r)
+}
+
+// requestOrigin returns the origin that a request has when it arrives.
+func requestOrigin(r *http.Request) *url.URL {
+	if r.TLS != nil {
+		return &url.URL{Scheme: "https", Host: r.Host}
+	}
+	return &url.URL{Scheme: "http", Host: r.Host}
+}
+
+// isDirect reports whether the browser seems to talk to the listener of the console itself.
+func isDirect(r *http.Request, seen *url.URL) bool {
+	for _, name := range forwarded {
+		if r.Header.Get(name) != "" {
+			return false
+		}
+	}
+	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	return ok && portOf(seen) == strconv.Itoa(local.Port) && sameOrigin(seen, requestOrigin(r))
+}
+
+func sameOrigin(a, b *url.URL) bool {
+	return a.Scheme == b.Scheme && strings.EqualFold(a.Hostname(), b.Hostname()) && portOf(a) == portOf(b)
+}
+
+func portOf(u *url.URL) string {
+	if u.Scheme == "https" {
+		return cmp.Or(u.Port(), "443")
+	}
+	return cmp.Or(u.Port(), "80")
+}
+
+func isLoopback(host string) bool {
+	if a, err := netip.ParseAddr(host); err == nil {
+		return a.IsLoopback() || a.IsUnspecified()
+	}
+	return host == "localhost" || strings.HasSuffix(host, ".localhost")
+}

@@ -1,0 +1,62 @@
+package console
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+)
+
+// TestEndpoint checks when a page warns of the address of S3. The console listens on port 9001.
+func TestEndpoint(t *testing.T) {
+	t.Parallel()
+	const proxy = "a proxy, a tunnel or a mapped port"
+	for _, test := range []struct {
+		name, origin, host, forwardedFor string
+		source                           EndpointSource
+		doubt                            string
+		probes                           bool
+	}{
+		{"direct", "http://nas.test:9001", "nas.test:9001", "", EndpointGuessed, "", true},
+		{"IPv6", "http://[fd00::1]:9001", "[fd00::1]:9001", "", EndpointGuessed, "", true},
+		{"mapped port", "http://nas.test:19001", "nas.test:19001", "", EndpointGuessed, proxy, false},
+		{"tunnel", "http://localhost:9001", "localhost:9001", "", EndpointGuessed, "only on the computer", false},
+		{"host replaced", "http://nas.test:9001", "127.0.0.1:9001", "", EndpointGuessed, proxy, false},
+		{"TLS ended", "https://nas.test:9001", "nas.test:9001", "", EndpointGuessed, proxy, false},
+		{"forwarded", "http://nas.test:9001", "nas.test:9001", "192.0.2.1", EndpointGuessed, proxy, false},
+		{"S3 elsewhere", "http://nas.test:9001", "nas.test:9001", "", EndpointWrong, "not served", false},
+		{"public-url", "https://nas.test", "127.0.0.1:9001", "192.0.2.1", EndpointConfigured, "", false},
+	} {
+		ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{Port: 9001})
+		r := httptest.NewRequestWithContext(ctx, http.MethodPost, "http://"+test.host+"/", http.NoBody)
+		r.Header.Set("Origin", test.origin)
+		r.Header.Set("X-Forwarded-For", test.forwardedFor)
+		v := &visit{r: r, Console: New(Options{
+			Endpoint: func(r *http.Request) string {
+				return "http://" + net.JoinHostPort((&url.URL{Host: r.Host}).Hostname(), "9000")
+			},
+			EndpointSource: func(*http.Request) EndpointSource { return test.source }})}
+		e := v.endpoint()
+		if !strings.Contains(e.Doubt, test.doubt) || (e.Doubt == "") != (test.doubt == "") ||
+			(e.Probe != "") != test.probes || strings.Contains(e.URL, "127.0.0.1") {
+			t.Errorf("%s: got %+v", test.name, e)
+		}
+	}
+}
+
+// TestSharedOrigin checks that the console knows when S3 has its origin.
+func TestSharedOrigin(t *testing.T) {
+	t.Parallel()
+	c := New(Options{Endpoint: func(*http.Request) string { return "https://NAS.test:443" }})
+	for origin, want := range map[string]bool{"https://nas.test": true, "https://nas.test:9001": false,
+		"https://console.nas.test": false} {
+		r := httptest.NewRequest(http.MethodPost, "/login", http.NoBody)
+		r.Header.Set("Origin", origin)
+		if got := c.sharesOriginWithS3(r); got != want {
+			t.Errorf("%s: got %v", origin, got)
+		}
+	}
+}

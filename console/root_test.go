@@ -1,0 +1,164 @@
+package console_test
+
+import (
+	"html"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor"
+	"ostor/daemon"
+)
+
+// TestLinks follows every link that an administrator is shown, behind proxies that serve the
+// console below a path. Each URL must stay below that path, and lead to a page.
+func TestLinks(t *testing.T) {
+	t.Parallel()
+	store := storeWithCustomer(t)
+	inner, err := url.Parse(store.Console)
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(inner) }}
+	for _, test := range []struct{ name, prefix, removed string }{
+		{"removed", "/tools/admin", "/tools/admin"},
+		{"passed on", "/tools/admin", ""},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			front := httptest.NewServer(http.StripPrefix(test.removed, proxy))
+			defer front.Close()
+			b := newBrowser(t)
+			b.home = front.URL + test.prefix
+			if _, page := b.get("/buckets/own?prefix=a/"); !strings.Contains(page, `value="/buckets/own?prefix=a/"`) {
+				t.Errorf("the login page does not know the way back:\n%s", page)
+			}
+			b.must("b.png", "/login", "access-key", store.AccessKey, "secret-key", store.SecretKey, "next",
+				"/buckets/own?prefix=a/")
+			if outside := b.Jar.Cookies(&url.URL{Scheme: "http", Host: front.Listener.Addr().String()}); outside != nil {
+				t.Errorf("other programs behind the proxy get the cookies %v", outside)
+			}
+			b.must("Tags saved", "/buckets/own/object", "key", "a/b.png", "do", "tags")
+			seen := b.crawl()
+			for _, want := range []string{"/buckets/theirs", "/buckets/own/preview?key=a%2Fb.png",
+				"/buckets/own/uploads", "/admin/groups/-?name=..", "/admin/usage?bucket=theirs"} {
+				if !seen[b.home+want] {
+					t.Errorf("no page has a link to %s", want)
+				}
+			}
+			b.must("Sign in to ostor", "/logout")
+			b.must("Sign in to ostor", "/buckets", "name", "signed-out")
+		})
+	}
+}
+
+// storeWithCustomer starts a store that no other test changes, with something for each page.
+func storeWithCustomer(t *testing.T) *ostor.Server {
+	t.Helper()
+	c, dir := daemon.Defaults(), t.TempDir()
+	c.Console, c.Local, c.Run = "127.0.0.1:0", dir+"/local", dir+"/run"
+	store, err := ostor.Start(t.Context(), ostor.Options{Dir: dir + "/store", Config: &c})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = store.Close() })
+	admin := newBrowser(t)
+	admin.home = store.Console
+	admin.must("Sign out", "/login", "access-key", store.AccessKey, "secret-key", store.SecretKey)
+	for _, group := range []string{"-?name=..", "a+b@c"} {
+		admin.must("Group saved", "/admin/groups/"+group, "policy",
+			`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}]}`)
+	}
+	access, secret := newUser(t, admin, "email", "customer@example.com")
+	for bucket, keys := range map[string][2]string{"own": {store.AccessKey, store.SecretKey},
+		"theirs": {access, secret}} {
+		client := s3.New(s3.Options{BaseEndpoint: &store.Endpoint, UsePathStyle: true, Region: "us-east-1",
+			Credentials: credentials.NewStaticCredentialsProvider(keys[0], keys[1], "")})
+		if _, err := client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: aws.String("a/b.png"),
+			Body: strings.NewReader("picture")}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return store
+}
+
+var urlAttribute = regexp.MustCompile(`(\w*) (href|src|hx-get|data-url|data-go|action|hx-post)="([^"#][^"]*)"`)
+
+// crawl opens the first page and everything that it leads to. It returns the URLs.
+func (b *browser) crawl() map[string]bool {
+	b.t.Helper()
+	seen := map[string]bool{}
+	for todo := []string{b.home + "/"}; len(todo) > 0; todo = todo[1:] {
+		base, page := b.open(todo[0])
+		for _, m := range urlAttribute.FindAllStringSubmatch(page, -1) {
+			u, err := base.Parse(html.UnescapeString(m[3]))
+			if err != nil || !strings.HasPrefix(u.String(), b.home+"/") {
+				b.t.Fatalf("%s: %s leads to %v, %v", todo[0], m[0], u, err)
+			}
+			switch {
+			case m[1] == "base":
+				base = u
+			case m[2] != "action" && m[2] != "hx-post" && !seen[u.String()]:
+				seen[u.String()], todo = true, append(todo, u.String())
+			}
+		}
+	}
+	return seen
+}
+
+// open returns the address that a URL leads to, and the page there. It returns "" for other files.
+func (b *browser) open(address string) (*url.URL, string) {
+	b.t.Helper()
+	r, err := http.NewRequestWithContext(b.t.Context(), "GET", address, http.NoBody)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	reply, err := b.Do(r)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	defer func() { _ = reply.Body.Close() }()
+	page, err := io.ReadAll(reply.Body)
+	if err != nil || reply.StatusCode != http.StatusOK {
+		b.t.Fatalf("%s: got %s, %v\n%s", address, reply.Status, err, page)
+	}
+	if !strings.HasPrefix(reply.Header.Get("Content-Type"), "text/html") {
+		page = nil
+	}
+	return reply.Request.URL, string(page)
+}
+
+// TestRedirects checks that each redirect is relative, unless a proxy names its prefix.
+func TestRedirects(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	b.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	for _, test := range []struct{ path, prefix, want string }{
+		{"/", "", "./login"},
+		{"//", "", "./login"},
+		{"/admin/users", "", "../login?next=%2Fadmin%2Fusers"},
+		{"/admin/users/?after=1", "", "../users?after=1"},
+		{"/console", "", "./console/"},
+		{"/console/admin/users", "", "../login?next=%2Fadmin%2Fusers"},
+		{"/console/no/page", "", "../login?next=%2Fno%2Fpage"},
+		{"/", "/ostor", "/ostor/login"},
+		{"/", "//other.test", "./login"},
+	} {
+		_, h, _ := b.send("GET", test.path, "", "", "X-Forwarded-Prefix", test.prefix)
+		if got := h.Get("Location"); got != test.want {
+			t.Errorf("%s with the prefix %q leads to %q, want %q", test.path, test.prefix, got, test.want)
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package console
+
+import (
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+)
+
+// sharePart is the link in the dialog.
+type sharePart struct {
+	URL      string
+	Until    time.Time
+	Endpoint endpoint
+	Climbs   bool // as a file name, the path would lead above the root. Proxies refuse that
+}
+
+// maxShare is how long Amazon's signatures are valid at most.
+const maxShare = 7 * 24 * time.Hour
+
+// share makes a presigned URL of the S3 endpoint.
+func (v *visit) share() error {
+	hours, err := strconv.Atoi(v.r.PostFormValue("hours"))
+	lasts := time.Duration(hours) * time.Hour
+	if err != nil || lasts <= 0 || lasts > maxShare {
+		return invalid("The time is not valid", "A link can be valid for 1 hour to 7 days.")
+	}
+	bucket, key := v.bucket(), v.r.PostFormValue("key")
+	if key == "" {
+		return errNoKey
+	}
+	if isDots(key) {
+		return invalid("This object cannot have a link", "Browsers remove the name “"+key+"” from every address. "+
+			"Download the object, and upload it with another name.")
+	}
+	in := &awss3.GetObjectInput{Bucket: &bucket, Key: &key, VersionId: orNil(v.r.PostFormValue("version"))}
+	if v.r.PostFormValue("save") != "" {
+		in.ResponseContentDisposition = aws.String(dispositionOf("attachment", path.Base(key)))
+	}
+	p := &sharePart{Until: v.Clock().Add(lasts), Endpoint: v.endpoint(),
+		Climbs: strings.HasPrefix(path.Clean(bucket+"/"+key)+"/", "../")}
+	signed, err := awss3.NewPresignClient(v.clientFor(p.Endpoint.URL)).PresignGetObject(v.r.Context(), in,
+		awss3.WithPresignExpires(lasts))
+	if err != nil {
+		return err
+	}
+	p.URL = signed.URL
+	if slices.ContainsFunc(strings.Split(key, "/"), isDots) {
+		p.URL = asOneSegment(signed.URL, p.Endpoint.URL+"/"+bucket+"/")
+	}
+	return v.fragment("object", "link", p)
+}
+
+// isDots reports whether browsers remove a segment from a path. They do so also when its dots are
+// escaped.
+func isDots(segment string) bool { return segment == "." || segment == ".." }
+
+// asOneSegment escapes the slashes of the key in a link, which follows the URL of its bucket. For
+// the gateway and for the signature, that is the same key.
+func asOneSegment(link, bucket string) string {
+	key, query, _ := strings.Cut(strings.TrimPrefix(link, bucket), "?")
+	return bucket + strings.ReplaceAll(key, "/", "%2F") + "?" + query
+}

@@ -1,0 +1,168 @@
+//go:build linux
+
+package e2e
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"io"
+	"net"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// proxyConf has a server for each way in which people put nginx in front of the console. Everything
+// outside of a location that leads to ostor is another program, which answers 204.
+const proxyConf = `daemon off;
+master_process off;
+pid nginx.pid;
+error_log stderr crit;
+events {}
+http {
+	access_log off;
+	client_body_temp_path temp;
+	proxy_temp_path temp;
+	fastcgi_temp_path temp;
+	uwsgi_temp_path temp;
+	scgi_temp_path temp;
+	ssl_certificate cert.pem;
+	ssl_certificate_key key.pem;
+	server {
+		listen PLAIN;
+		server_name bare.test;
+		location / { proxy_pass CONSOLE; }
+	}
+	server {
+		listen PLAIN;
+		server_name removed.test;
+		location / { return 204; }
+		location /console/ { proxy_pass CONSOLE/; }
+	}
+	server {
+		listen PLAIN;
+		server_name passed.test;
+		add_header Referrer-Policy no-referrer;
+		location / { return 204; }
+		location /console { proxy_pass CONSOLE; proxy_set_header Host $host; }
+	}
+	server {
+		listen PLAIN;
+		server_name shared.test;
+		location / { proxy_pass S3; }
+		location /console/ { proxy_pass CONSOLE/; }
+	}
+	server {
+		listen SECURE ssl;
+		server_name tls.test;
+		location / {
+			proxy_pass CONSOLE;
+			proxy_set_header Host $host;
+			proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
+			proxy_set_header X-Forwarded-Proto $scheme;
+		}
+	}
+	server {
+		listen SECURE ssl;
+		server_name tls-path.test;
+		location / { return 204; }
+		location /tools/ostor/ { proxy_pass CONSOLE/; }
+	}
+}
+`
+
+// startProxy runs nginx with proxyConf in front of these URLs. It returns its ports for HTTP and
+// HTTPS.
+func startProxy(t *testing.T, s3, console string) (plain, secure string) {
+	t.Helper()
+	dir := t.TempDir()
+	cmd := exec.Command("nginx", "-p", dir, "-c", "nginx.conf", "-e", "stderr")
+	// nginx inherits the listeners, so no other test can take their ports, and they accept
+	// connections before it has started.
+	cmd.Env = append(os.Environ(), "NGINX=3;4;")
+	var ports []string
+	for range 2 {
+		l := listenLocally(t, "127.0.0.1")
+		f, err := l.File()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = f.Close() })
+		cmd.ExtraFiles, ports = append(cmd.ExtraFiles, f), append(ports, portOf(l.Addr().String()))
+	}
+	conf := strings.NewReplacer("PLAIN", "127.0.0.1:"+ports[0], "SECURE", "127.0.0.1:"+ports[1], "CONSOLE", console,
+		"S3", s3).Replace(proxyConf)
+	cert, key := testCertificate(t)
+	for name, b := range map[string][]byte{"nginx.conf": []byte(conf), "cert.pem": cert, "key.pem": key} {
+		if err := os.WriteFile(filepath.Join(dir, name), b, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
+	return ports[0], ports[1]
+}
+
+// testCertificate returns the certificate of package httptest and its key, as PEM.
+func testCertificate(t *testing.T) (cert, key []byte) {
+	t.Helper()
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	pair := server.TLS.Certificates[0]
+	der, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
+}
+
+// forwardPort passes the connections of a new port to the server at a URL, as ssh -L and docker -p
+// do. It returns the port.
+func forwardPort(t *testing.T, host, to string) string {
+	t.Helper()
+	l := listenLocally(t, host)
+	go func() {
+		for {
+			outer, err := l.Accept()
+			if err != nil {
+				return // the test has ended
+			}
+			inner, err := net.Dial("tcp", strings.TrimPrefix(to, "http://"))
+			if err != nil {
+				_ = outer.Close()
+				continue
+			}
+			for _, pair := range [][2]net.Conn{{inner, outer}, {outer, inner}} {
+				go func() {
+					_, _ = io.Copy(pair[0], pair[1]) // the browser sees an error as the end of the connection
+					_ = pair[0].Close()
+				}()
+			}
+		}
+	}()
+	return portOf(l.Addr().String())
+}
+
+func listenLocally(t *testing.T, host string) *net.TCPListener {
+	t.Helper()
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.ParseIP(host)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	return l
+}
+
+// portOf returns the port at the end of an address or a URL.
+func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }

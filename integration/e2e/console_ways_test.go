@@ -1,0 +1,178 @@
+//go:build linux
+
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/browser"
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/chromedp"
+)
+
+// drawing is an image that leaves a mark if its script runs.
+const drawing = `<svg xmlns="http://www.w3.org/2000/svg" width="64" height="48">` +
+	`<script>localStorage.stolen = 1</script></svg>`
+
+// TestConsoleWays makes the same journey in each way in which a browser can reach the console.
+// ostor has no setting for any of them.
+func TestConsoleWays(t *testing.T) {
+	t.Parallel()
+	s := serveAt(t, newProcs(t), t.TempDir(), t.TempDir())
+	newSDK(s).makeBucket(t, "ways")
+	file := filepath.Join(t.TempDir(), "a.svg")
+	if err := os.WriteFile(file, []byte(drawing), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	plain, secure := startProxy(t, s.endpoint, s.console)
+	c := openTab(t)
+	for _, way := range []struct {
+		name, home string
+		warns      bool // that share links need --public-url
+	}{
+		{"another name", "http://nas.test:" + portOf(s.console) + "/", false},
+		{"mapped port", "http://mapped.test:" + forwardPort(t, "127.0.0.1", s.console) + "/", true},
+		{"tunnel over IPv6", "http://[::1]:" + forwardPort(t, "::1", s.console) + "/", true},
+		{"only proxy_pass", "http://bare.test:" + plain + "/", true},
+		{"path removed", "http://removed.test:" + plain + "/console/", true},
+		{"path passed on", "http://passed.test:" + plain + "/console/", true},
+		{"TLS", "https://tls.test:" + secure + "/", true},
+		{"TLS and path", "https://tls-path.test:" + secure + "/tools/ostor/", true},
+	} {
+		t.Run(way.name, func(t *testing.T) {
+			c.t = t
+			c.signIn(strings.TrimSuffix(way.home, "/"), s)
+			c.do("open the bucket", chromedp.Click(css("#rows .name a")), chromedp.Click(css("[data-open=new-folder]")),
+				chromedp.SendKeys(css("#new-folder [name=name]"), way.name+"/.."),
+				chromedp.Click(css("#new-folder .primary")))
+			c.await("document.querySelector('h1').textContent == '..'")
+			c.do("upload", chromedp.SetUploadFiles(css("[data-files]"), []string{file}),
+				chromedp.Click(css("#rows .name a")))
+			c.await("document.querySelector('.preview img')?.naturalWidth == 64")
+			c.awaitFile("document.querySelector('.tools a.primary').href", drawing)
+
+			c.do("share", chromedp.Click(css("[data-open=share]")), chromedp.Click(css("#share .primary")))
+			c.await("document.querySelector('#link input') && !document.querySelector('[data-probe]')")
+			text := c.await("document.querySelector('#link').innerText").(string)
+			if strings.Contains(text, "--public-url") != way.warns {
+				t.Errorf("the dialog says %q", text)
+			}
+			link := c.await("document.querySelector('#link input').value").(string)
+
+			c.do("go back", chromedp.Click(css("#share [data-close]")))
+			c.await("history.back() || true")
+			c.do("sign out", chromedp.WaitVisible(css("[data-drop]")), chromedp.Click(css(".who button")),
+				chromedp.WaitVisible(css(".login")))
+			if at := c.await("location.href"); at != way.home+"login" {
+				t.Errorf("the journey ends at %v", at)
+			}
+			c.check(way.name)
+			if !way.warns {
+				c.do("follow the link", chromedp.Navigate(link))
+				c.await("document.documentElement.getAttribute('width') == '64'")
+				c.problems = nil // S3 has no icon for the tab
+			}
+		})
+	}
+	c.t = t
+	c.do("S3 on the same origin", chromedp.Navigate("http://shared.test:"+plain+"/console/"),
+		chromedp.WaitVisible(css("[data-shared-origin]")), chromedp.WaitReady(css(".login button:disabled")))
+}
+
+// awaitFile downloads the URL that an expression returns, and compares it with a text.
+func (c *tab) awaitFile(url, want string) {
+	c.t.Helper()
+	got, err := chromedp.Run(c.ctx, chromedp.Evaluate[string](fmt.Sprintf("fetch(%s).then((r) => r.text())", url),
+		chromedp.EvalAwaitPromise))
+	if err != nil || got != want {
+		c.t.Errorf("the download got %q, %v", got, err)
+	}
+}
+
+// TestConsoleHostileFiles opens the addresses of the previews of a page and an image with scripts.
+// The browser must save them, and run nothing.
+func TestConsoleHostileFiles(t *testing.T) {
+	t.Parallel()
+	s := serveSite(t)
+	newSDK(s).makeBucket(t, "hostile")
+	files := map[string]string{"a.svg": drawing, "b.html": "<script>localStorage.stolen = 1</script>"}
+	saved := t.TempDir()
+	c := openConsole(t, s)
+	c.saveFilesIn(saved)
+	for name, text := range files {
+		file := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.open(s.console + "/buckets/hostile")
+		c.do("upload", chromedp.SetUploadFiles(css("[data-files]"), []string{file}),
+			chromedp.WaitVisible(css("#rows input[value='"+name+"']")))
+		c.awaitSaved(fmt.Sprintf("location.href = 'buckets/hostile/preview?key=%s'", name))
+		if got, err := os.ReadFile(filepath.Join(saved, name)); err != nil || !bytes.Equal(got, []byte(text)) {
+			t.Errorf("%s was saved as %q, %v", name, got, err)
+		}
+	}
+	if c.await("localStorage.stolen || 'no'") != "no" {
+		t.Error("a file of a customer has run on the origin of the console")
+	}
+}
+
+func (c *tab) saveFilesIn(dir string) {
+	c.t.Helper()
+	if _, err := cdp.Call(c.ctx, chromedp.FromContext(c.ctx).Target, browser.SetDownloadBehavior,
+		browser.SetDownloadBehaviorParams{Behavior: "allow", DownloadPath: dir, EventsEnabled: new(true)}); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// awaitSaved evaluates an expression, and waits until the browser has saved a file.
+func (c *tab) awaitSaved(expression string) {
+	c.t.Helper()
+	ctx, done := context.WithTimeout(c.ctx, 3*time.Minute)
+	defer done()
+	if err := chromedp.Listen(ctx, func(event any) {
+		if e, ok := event.(*browser.EventDownloadProgress); ok && e.State == "completed" {
+			done()
+		}
+	}); err != nil {
+		c.t.Fatal(err)
+	}
+	c.await(expression)
+	if <-ctx.Done(); !errors.Is(ctx.Err(), context.Canceled) {
+		c.t.Fatalf("%s: the browser has saved nothing", expression)
+	}
+}
+
+// TestConsoleFailedUpload uploads through an nginx that takes 1 MB for each request, which is its
+// default. The page must say what is wrong, and abort the upload.
+func TestConsoleFailedUpload(t *testing.T) {
+	t.Parallel()
+	s := serveSite(t)
+	newSDK(s).makeBucket(t, "failed")
+	file := filepath.Join(t.TempDir(), "large.img")
+	if err := os.WriteFile(file, make([]byte, 17<<20), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	plain, _ := startProxy(t, s.endpoint, s.console)
+	bucket := "http://removed.test:" + plain + "/console/buckets/failed"
+	c := openTab(t)
+	c.signIn(bucket, s)
+	c.do("upload", chromedp.SetUploadFiles(css("[data-files]"), []string{file}),
+		chromedp.WaitVisible(css("#uploads button")))
+	c.await("document.querySelector('#uploads').textContent.includes('client_max_body_size')")
+	c.do("list it", chromedp.Click(css(".below a[href$=uploads]")), chromedp.WaitVisible(css(".tools .danger")))
+	c.accessible("unfinished uploads")
+	c.await("[...document.querySelectorAll('#uploads button')].find((b) => b.textContent == 'Abort').click() || true")
+	c.await("document.querySelector('#uploads').textContent.includes('Aborted')")
+	if text := c.open(bucket + "/uploads"); !strings.Contains(text, "No unfinished uploads") {
+		t.Errorf("after the abort, the page says:\n%s", text)
+	}
+}
