@@ -9,12 +9,13 @@
 //     gateway, signed with the key of its visitor. So quotas, policies, logs and limits apply as
 //     for any other client, also those that look at the client's address.
 //   - Secret keys stay on the server. The cookie of a session names the access key, and is
-//     encrypted. The browser gets presigned URLs for uploads and downloads.
+//     encrypted. The browser gets presigned URLs for uploads and share links.
 //   - A session ends after [SessionTime], and when its key is revoked or its user is disabled.
-//   - Content of customers never runs on the origin of the console. Browsers load it from the S3
-//     endpoint, which has another port. The console shows it only as escaped text. Its own port
-//     accepts presigned PUT requests, whose replies have no content.
-//   - Other origins can't send requests with the visitor's cookie (http.CrossOriginProtection).
+//   - Content of customers never runs on the origin of the console. Pages show it as escaped text,
+//     and downloads and previews have headers that forbid it (content.go).
+//   - Other origins can't send requests with the visitor's cookie (origin.go).
+//   - The browser needs only the address of the console, under any name, port and path (root.go).
+//     Only share links lead to the S3 endpoint, and they say when that is in doubt (endpoint.go).
 //
 // The package has no goroutines and no locks. Sessions are not stored, so each gateway can serve
 // each of them.

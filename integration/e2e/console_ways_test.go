@@ -76,15 +76,25 @@ func TestConsoleWays(t *testing.T) {
 			}
 			c.check(way.name)
 			if !way.warns {
-				c.do("follow the link", chromedp.Navigate(link))
-				c.await("document.documentElement.getAttribute('width') == '64'")
-				c.problems = nil // S3 has no icon for the tab
+				other := c.newTab()
+				other.do("follow the link", chromedp.Navigate(link))
+				other.await("document.documentElement.getAttribute('width') == '64'")
 			}
 		})
 	}
 	c.t = t
 	c.do("S3 on the same origin", chromedp.Navigate("http://shared.test:"+plain+"/console/"),
 		chromedp.WaitVisible(css("[data-shared-origin]")), chromedp.WaitReady(css(".login button:disabled")))
+}
+
+// newTab opens another tab of the same browser. Its problems are not recorded.
+func (c *tab) newTab() *tab {
+	ctx, cancel := chromedp.NewContext(c.ctx)
+	c.t.Cleanup(cancel)
+	if err := chromedp.Do(ctx); err != nil {
+		c.t.Fatal(err)
+	}
+	return &tab{t: c.t, ctx: ctx}
 }
 
 // awaitFile downloads the URL that an expression returns, and compares it with a text.
