@@ -19,7 +19,6 @@ import (
 // proxyConf has a server for each way in which people put nginx in front of the console. Everything
 // outside of a location that leads to ostor is another program, which answers 204.
 const proxyConf = `daemon off;
-master_process off;
 pid nginx.pid;
 error_log stderr crit;
 events {}
@@ -81,6 +80,9 @@ func startProxy(t *testing.T, s3, console string) (plain, secure string) {
 	t.Helper()
 	dir := t.TempDir()
 	cmd := exec.Command("nginx", "-p", dir, "-c", "nginx.conf", "-e", "stderr")
+	if os.Getuid() == 0 { // its workers would be another user, who cannot write to dir
+		cmd.Args = append(cmd.Args, "-g", "user root;")
+	}
 	// nginx inherits the listeners, so no other test can take their ports, and they accept
 	// connections before it has started.
 	cmd.Env = append(os.Environ(), "NGINX=3;4;")
@@ -102,12 +104,12 @@ func startProxy(t *testing.T, s3, console string) (plain, secure string) {
 			t.Fatal(err)
 		}
 	}
-	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
+		_ = cmd.Process.Signal(syscall.SIGTERM)
 		_ = cmd.Wait()
 	})
 	return ports[0], ports[1]
