@@ -44,7 +44,8 @@ func TestLinks(t *testing.T) {
 			}
 			b.must("b.png", "/login", "access-key", store.AccessKey, "secret-key", store.SecretKey, "next",
 				"/buckets/own?prefix=a/")
-			if outside := b.Jar.Cookies(&url.URL{Scheme: "http", Host: front.Listener.Addr().String()}); outside != nil {
+			outside := b.Jar.Cookies(&url.URL{Scheme: "http", Host: front.Listener.Addr().String()})
+			if outside != nil {
 				t.Errorf("other programs behind the proxy get the cookies %v", outside)
 			}
 			b.must("Tags saved", "/buckets/own/object", "key", "a/b.png", "do", "tags")

@@ -32,7 +32,7 @@ func (v *visit) listUnfinished() error {
 	if err != nil {
 		return err
 	}
-	p := &unfinishedPage{Bucket: v.bucket(), Crumbs: append(crumbs(v.bucket(), ""), crumb{"Unfinished uploads", ""})}
+	p := &unfinishedPage{Bucket: v.bucket(), Crumbs: crumbs(v.bucket(), "")}
 	for i := range out.Uploads {
 		o := &out.Uploads[i]
 		u := unfinished{Key: decoded(o.Key), ID: aws.ToString(o.UploadId), Begun: aws.ToTime(o.Initiated)}

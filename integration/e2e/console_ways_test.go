@@ -50,16 +50,18 @@ func TestConsoleWays(t *testing.T) {
 		t.Run(way.name, func(t *testing.T) {
 			c.t = t
 			c.signIn(strings.TrimSuffix(way.home, "/"), s)
-			c.do("open the bucket", chromedp.Click(css("#rows .name a")), chromedp.Click(css("[data-open=new-folder]")),
-				chromedp.SendKeys(css("#new-folder [name=name]"), way.name+"/.."),
-				chromedp.Click(css("#new-folder .primary")))
+			c.click("#rows .name a")
+			c.click("[data-open=new-folder]")
+			c.do("name a folder", chromedp.SendKeys(css("#new-folder [name=name]"), way.name+"/.."))
+			c.click("#new-folder .primary")
 			c.await("document.querySelector('h1').textContent == '..'")
-			c.do("upload", chromedp.SetUploadFiles(css("[data-files]"), []string{file}),
-				chromedp.Click(css("#rows .name a")))
+			c.do("upload", chromedp.SetUploadFiles(css("[data-files]"), []string{file}))
+			c.click("#rows .name a")
 			c.await("document.querySelector('.preview img')?.naturalWidth == 64")
 			c.awaitFile("document.querySelector('.tools a.primary').href", drawing)
 
-			c.do("share", chromedp.Click(css("[data-open=share]")), chromedp.Click(css("#share .primary")))
+			c.click("[data-open=share]")
+			c.click("#share .primary")
 			c.await("document.querySelector('#link input') && !document.querySelector('[data-probe]')")
 			text := c.await("document.querySelector('#link').innerText").(string)
 			if strings.Contains(text, "--public-url") != way.warns {
@@ -67,7 +69,7 @@ func TestConsoleWays(t *testing.T) {
 			}
 			link := c.await("document.querySelector('#link input').value").(string)
 
-			c.do("go back", chromedp.Click(css("#share [data-close]")))
+			c.click("#share [data-close]")
 			c.await("history.back() || true")
 			c.do("sign out", chromedp.WaitVisible(css("[data-drop]")), chromedp.Click(css(".who button")),
 				chromedp.WaitVisible(css(".login")))
@@ -85,6 +87,14 @@ func TestConsoleWays(t *testing.T) {
 	c.t = t
 	c.do("S3 on the same origin", chromedp.Navigate("http://shared.test:"+plain+"/console/"),
 		chromedp.WaitVisible(css("[data-shared-origin]")), chromedp.WaitReady(css(".login button:disabled")))
+}
+
+// click clicks an element once htmx has taken it over. Earlier, a link would load a whole page.
+func (c *tab) click(selector string) {
+	c.t.Helper()
+	c.await(fmt.Sprintf("document.readyState == 'complete' && document.querySelector(%q) && "+
+		"!document.querySelector('.htmx-added, .htmx-settling')", selector))
+	c.do(selector, chromedp.Click(css(selector)))
 }
 
 // newTab opens another tab of the same browser. Its problems are not recorded.
@@ -178,7 +188,8 @@ func TestConsoleFailedUpload(t *testing.T) {
 	c.do("upload", chromedp.SetUploadFiles(css("[data-files]"), []string{file}),
 		chromedp.WaitVisible(css("#uploads button")))
 	c.await("document.querySelector('#uploads').textContent.includes('client_max_body_size')")
-	c.do("list it", chromedp.Click(css(".below a[href$=uploads]")), chromedp.WaitVisible(css(".tools .danger")))
+	c.click(".below a[href$=uploads]")
+	c.do("list it", chromedp.WaitVisible(css(".tools .danger")))
 	c.accessible("unfinished uploads")
 	c.await("[...document.querySelectorAll('#uploads button')].find((b) => b.textContent == 'Abort').click() || true")
 	c.await("document.querySelector('#uploads').textContent.includes('Aborted')")
