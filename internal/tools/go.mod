@@ -1,6 +1,6 @@
 module ostor/internal/tools
 
-go 1.26.0
+go 1.26.4
 
 toolchain go1.27.3
 
