@@ -5,8 +5,9 @@
 // The file is an archive that `docker load`, `podman load` and `skopeo copy oci-archive:` read. The
 // same program gives the same bytes. Times in the image are those of SOURCE_DATE_EPOCH.
 //
-// The program runs as a user without rights. It writes only to the volume /data, so the rest of the
-// container can be read-only.
+// The program runs as a user without rights. It writes only to the volume /data, and keeps its
+// sockets in /dev/shm. Unlike /run and /tmp, that directory stays writable for any user when Docker
+// or Kubernetes make the root file system read-only.
 package main
 
 import (
@@ -112,7 +113,7 @@ func (i *image) config(layer string) []byte {
 			"User": strconv.Itoa(user), "WorkingDir": "/data",
 			"Entrypoint": []string{"/usr/bin/ostor"}, "Cmd": []string{"serve"},
 			"Env": []string{"PATH=/usr/bin", "OSTOR_MOUNT=/data", "OSTOR_LOCAL_DIR=/data/local",
-				"OSTOR_RUN_DIR=/data/run", "OSTOR_LISTEN=0.0.0.0:9000"},
+				"OSTOR_RUN_DIR=/dev/shm/ostor", "OSTOR_LISTEN=0.0.0.0:9000"},
 			"ExposedPorts": object{"9000/tcp": object{}, "9001/tcp": object{}}, // S3 and the console
 			"Volumes":      object{"/data": object{}},
 			"Healthcheck": object{"Test": []string{"CMD", "/usr/bin/ostor", "health"}, "Interval": 30 * time.Second,

@@ -9,7 +9,7 @@ env:
   - name: POD_IP
     valueFrom: {fieldRef: {fieldPath: status.podIP}}
   - {name: OSTOR_LOCAL_DIR, value: /host/local}
-  - {name: OSTOR_RUN_DIR, value: /host/run}
+  - {name: OSTOR_RUN_DIR, value: /dev/shm/ostor} # in no volume, where fsGroup would open the sockets to the group
   {{- if .Values.cluster.enabled }}
   - {name: OSTOR_RPC, value: "[$(POD_IP)]:2530"}
   {{- end }}
