@@ -23,7 +23,7 @@ type node struct {
 	*testing.T
 	dir     string
 	objects []runtime.Object
-	bridge  string
+	network string // namespace with the bridge between the pods
 }
 
 // pod is a running pod.
@@ -38,6 +38,7 @@ func newNode(t *testing.T, values map[string]any) *node {
 	if os.Getenv("OSTOR_PACKAGES") == "" {
 		t.Skip("needs the image, Podman and root: run `make packages-test`")
 	}
+	t.Parallel()
 	image, err := filepath.Glob("../../dist/ostor-*-image-*.tar")
 	if err != nil || len(image) != 1 {
 		t.Fatalf("dist has the images %q, want one: %v", image, err)
@@ -46,10 +47,11 @@ func newNode(t *testing.T, values map[string]any) *node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &node{T: t, dir: dir, bridge: "br" + filepath.Base(dir)[5:13]}
+	n := &node{T: t, dir: dir, network: filepath.Base(dir)}
+	n.run("ip", "netns", "add", n.network)
 	t.Cleanup(func() {
 		n.podman("", "rm --force --time 10 --all")
-		n.run("ip", "link", "delete", n.bridge)
+		n.run("ip", "netns", "delete", n.network)
 		if err := os.RemoveAll(dir); err != nil {
 			t.Error(err)
 		}
@@ -62,9 +64,7 @@ func newNode(t *testing.T, values map[string]any) *node {
 			}
 		}
 	}
-	n.run("ip", "link", "add", n.bridge, "type", "bridge")
-	n.run("ip", "link", "set", n.bridge, "up")
-	n.run("ip", "address", "add", "10.244.7.254/24", "dev", n.bridge)
+	n.ip(n.network, "link add pods type bridge", "link set pods up", "address add 10.244.7.254/24 dev pods")
 	n.podman("", "load -i "+image[0])
 	return n
 }
@@ -76,6 +76,19 @@ func (n *node) run(command ...string) string {
 		n.Fatalf("%q: %v\n%s", command, err, out)
 	}
 	return string(out)
+}
+
+// ip runs commands of the program ip in a network namespace.
+func (n *node) ip(network string, commands ...string) {
+	n.Helper()
+	for _, command := range commands {
+		n.run(append([]string{"ip", "-n", network}, strings.Fields(command)...)...)
+	}
+}
+
+// curl returns the command that runs curl in the network of the node.
+func (n *node) curl(options ...string) []string {
+	return append([]string{"nsenter", "--net=/run/netns/" + n.network, "curl", "--noproxy", "*"}, options...)
 }
 
 // podman runs a command in the network of a pod; "" = that of this host.
@@ -150,6 +163,9 @@ func (n *node) mount(p *pod, v *corev1.Volume, group int64) string {
 	case v.EmptyDir == nil:
 		n.Fatalf("the test knows no volume like %s", v.Name)
 	}
+	if _, err := os.Stat(dir); err == nil && *n.statefulSet().Spec.Replicas > 1 {
+		return dir // other pods use it, and OnRootMismatch leaves it alone
+	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		n.Fatal(err)
 	}
@@ -159,6 +175,7 @@ func (n *node) mount(p *pod, v *corev1.Volume, group int64) string {
 		}
 	}
 	n.run("chown", "-R", fmt.Sprintf(":%d", group), dir)
+	n.run("chmod", "-R", "g+rwX", dir)
 	n.run("chmod", "2770", dir)
 	return dir
 }
@@ -168,17 +185,14 @@ func (n *node) start(number, address int) *pod {
 	n.Helper()
 	set := n.statefulSet()
 	spec := &set.Spec.Template.Spec
-	network := fmt.Sprintf("%s-%d", n.bridge, address)
+	network := fmt.Sprintf("%s-%d", n.network, address)
 	p := &pod{name: fmt.Sprintf("%s-%d", set.Name, number), address: fmt.Sprintf("10.244.7.%d", address),
 		network: network}
 	n.run("ip", "netns", "add", network)
 	n.Cleanup(func() { n.run("ip", "netns", "delete", network) })
-	link := fmt.Sprintf("%s-%d", n.bridge[2:], address)
-	n.run("ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", network)
-	n.run("ip", "link", "set", link, "master", n.bridge, "up")
-	for _, line := range []string{"address add " + p.address + "/24 dev eth0", "link set eth0 up", "link set lo up"} {
-		n.run(append([]string{"ip", "-n", network}, strings.Fields(line)...)...)
-	}
+	link := fmt.Sprintf("pod%d", address)
+	n.ip(n.network, "link add "+link+" type veth peer name eth0 netns "+network, "link set "+link+" master pods up")
+	n.ip(network, "address add "+p.address+"/24 dev eth0", "link set eth0 up", "link set lo up")
 	user := spec.SecurityContext
 	volumes := map[string]string{}
 	for i := range spec.Volumes {
@@ -230,8 +244,8 @@ func (n *node) awaitReady(p *pod) {
 	n.Helper()
 	probe := n.statefulSet().Spec.Template.Spec.Containers[0].ReadinessProbe.HTTPGet
 	n.await(p.name, "200", func() string {
-		out, _ := exec.Command("curl", "-s", "-o", "/dev/null", "-w", "%{http_code}",
-			"http://"+p.address+":9000"+probe.Path).Output()
+		ask := n.curl("-s", "-o", "/dev/null", "-w", "%{http_code}", "http://"+p.address+":9000"+probe.Path)
+		out, _ := exec.Command(ask[0], ask[1:]...).Output()
 		return string(out)
 	})
 }
@@ -239,9 +253,9 @@ func (n *node) awaitReady(p *pod) {
 // s3 sends a signed request to a pod, and returns the answer.
 func (n *node) s3(p *pod, user, path string, options ...string) string {
 	n.Helper()
-	return n.run(append([]string{"curl", "-sS", "--fail-with-body", "--retry", "60", "--retry-connrefused",
+	return n.run(append(n.curl("-sS", "--fail-with-body", "--retry", "200", "--retry-delay", "1", "--retry-connrefused",
 		"--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD",
-		"--aws-sigv4", "aws:amz:us-east-1:s3", "--user", user, "http://" + p.address + ":9000/" + path}, options...)...)
+		"--aws-sigv4", "aws:amz:us-east-1:s3", "--user", user, "http://"+p.address+":9000/"+path), options...)...)
 }
 
 var printedKeys = regexp.MustCompile(`S3AccessKeyId:(\S+)\s[^$]*S3SecretAccessKey:(\S+)`)
@@ -299,7 +313,9 @@ func TestOnePod(t *testing.T) {
 	user := string(root["root-user"]) + ":" + string(root["root-password"])
 	n.s3(p, user, "first/key", "-X", "PUT", "--data-binary", "content")
 	n.podman("", "kill ostor-0")
-	n.podman(p.network, "start ostor-0") // as after a crash
+	n.podman("", "wait ostor-0")
+	n.run("chmod", "-R", "g+rwX", filepath.Join(n.dir, "volumes")) // kubelet applies fsGroup again
+	n.podman(p.network, "start ostor-0")                           // as after a crash
 	n.awaitReady(p)
 	n.podman("", "kill ostor-0")
 	if err := os.RemoveAll(filepath.Join(n.dir, "volumes/ostor-0")); err != nil {
