@@ -238,16 +238,37 @@ release: ## packages and images for amd64 and arm64 into ./dist, with checksums,
 	@$(PACKAGE) all $(or $(ARCHES),amd64 arm64)
 	@SIGNING_KEY="$(SIGNING_KEY)" contrib/packages/sign.sh
 
-# A small Debian for packages-test. It is built once.
-$(BIN)/debian.tar:
+# A small Debian with systemd for packages-test. It is built once.
+$(BIN)/debian-systemd.tar:
 	@mkdir -p $(BIN)
-	@mmdebstrap --variant=apt --include=systemd-standalone-sysusers --dpkgopt=force-unsafe-io --quiet bookworm $@
+	@mmdebstrap --variant=apt --include=systemd,systemd-sysv,rpm --dpkgopt=force-unsafe-io --quiet \
+	  --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/doc/*' --format=tar bookworm $@.part
+	@mv $@.part $@
 
-packages-test: $(BIN)/debian.tar ## packages in a fresh Debian and the image in Podman, with the commands of docs/install.md (needs root and contrib/install-packages-deps.sh)
-	@rm -f $(BIN)/test-key* && ssh-keygen -q -t ed25519 -N "" -C ostor -f $(BIN)/test-key
+# The deb and the image from which packages-test upgrades. They are built once.
+$(BIN)/dist-%:
+	@GOTOOLCHAIN=$(NEWEST_GO) GO="$(GO)" integration/packages/build-previous.sh $* $@
+
+PREVIOUS_DIST = $(BIN)/dist-4b45b2d
+PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(BIN))/debian-systemd.tar OSTOR_PREVIOUS=$(abspath $(PREVIOUS_DIST)) \
+  GO="$(GO)" BIN="$(BIN)" VERSION="$(VERSION)" $(GO) test -vet=off -count=1 -v -parallel 16 -timeout 20m
+
+# Two jobs at a time, because each of them waits now and then.
+packages-test: ## packages under systemd and the image in Podman, with the commands of the documents (needs root and contrib/install-packages-deps.sh)
+	@$(MAKE) --no-print-directory -j2 --output-sync=target $(BIN)/debian-systemd.tar packages-test-machines packages-test-pods
+
+.PHONY: packages-test-dist packages-test-machines packages-test-pods
+packages-test-dist:
+	@mkdir -p $(BIN) && rm -f $(BIN)/test-key* && ssh-keygen -q -t ed25519 -N "" -C ostor -f $(BIN)/test-key
 	@$(MAKE) --no-print-directory release ARCHES="$$($(GO) env GOHOSTARCH)" SIGNING_KEY=$(BIN)/test-key
-	@OSTOR_PACKAGES=1 GO="$(GO)" BIN="$(BIN)" VERSION="$(VERSION)" $(GO) test -count=1 -v ./integration/packages
-	@cd integration/chart && OSTOR_PACKAGES=1 $(GO) test -vet=off -count=1 -v -run Pod .
+	@$(MAKE) --no-print-directory -s $(PREVIOUS_DIST)
+
+# With the toolchain and the flags of the packages, and the pods with those of "make chart": Go's cache has both.
+packages-test-machines: packages-test-dist $(BIN)/debian-systemd.tar
+	@GOTOOLCHAIN=$(NEWEST_GO) CGO_ENABLED=0 $(PACKAGES_TEST) -trimpath ./integration/packages
+
+packages-test-pods: packages-test-dist
+	@cd integration/chart && $(PACKAGES_TEST) -run Pod .
 
 # A module of its own, because Helm has many dependencies.
 chart: ## lint and render the Helm chart in contrib/helm, and check each field of its manifests

@@ -3,4 +3,5 @@
 set -euo pipefail
 export DEBIAN_FRONTEND=noninteractive
 apt-get update -qq
-apt-get install -y -qq --no-install-recommends mmdebstrap rpm podman crun openssh-client >/dev/null
+apt-get install -y -qq --no-install-recommends mmdebstrap systemd-container podman crun openssh-client \
+  iproute2 curl bsdutils git >/dev/null

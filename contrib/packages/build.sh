@@ -16,18 +16,21 @@ PACKAGE_VERSION=$(sed -E 's/-([0-9]+)-g/+\1.g/; s/-dirty$/+dirty/; s/-/~/g' <<<"
 export PACKAGE_VERSION MAINTAINER="${MAINTAINER:-ostor maintainers <root@localhost>}"
 tag=${PACKAGE_VERSION//[+\~]/-} # the characters that images allow
 
+# The tools are compiled like the program, so that they share its packages in Go's cache.
+export CGO_ENABLED=0
 commands=$(cd cmd && ls -d ostor*)
 work=$BIN/packages
 mkdir -p dist "$work"
 find dist -maxdepth 1 -type f ! -name "*$PACKAGE_VERSION*" -delete # of other versions
 rm -rf "${work:?}"/*
-(cd internal/tools && $GO build -o "../../$BIN/" ./onebinary ./components ./image github.com/goreleaser/nfpm/v2/cmd/nfpm)
+(cd internal/tools && $GO build -trimpath -o "../../$BIN/" ./onebinary ./components ./image \
+  github.com/goreleaser/nfpm/v2/cmd/nfpm)
 "$BIN/onebinary" "$work/_source" # go ignores directories with such names
 
 # compile ARCH makes the program, its bill of materials and the licences of its modules.
 compile() {
   mkdir -p "$work/$1"
-  GOARCH=$1 GOOS=linux CGO_ENABLED=0 $GO build -overlay "$work/_source/overlay.json" -trimpath -buildvcs=false \
+  GOARCH=$1 GOOS=linux $GO build -overlay "$work/_source/overlay.json" -trimpath -buildvcs=false \
     -ldflags "-s -w -X ostor/internal/command.version=$VERSION" -o "$work/$1/ostor" ./cmd/all
   "$BIN/components" -version "$PACKAGE_VERSION" -sbom "dist/ostor-$PACKAGE_VERSION-$1.cdx.json" \
     -licences "$work/$1/copyright" "$work/$1/ostor"
@@ -78,7 +81,7 @@ packages() {
   # Without directories, because tar would change the rights of those in /usr/local.
   (cd "$work/$1/tarball" && find . ! -type d -printf '%P\0' | LC_ALL=C sort -z |
     tar -c --null -T - --owner=0 --group=0 --numeric-owner --mode=u+w,go=rX) |
-    gzip -9n >"dist/ostor-$PACKAGE_VERSION-linux-$1.tar.gz"
+    gzip -n >"dist/ostor-$PACKAGE_VERSION-linux-$1.tar.gz"
   for format in deb rpm; do
     ARCH=$1 STAGE=$work/$1 TEXTS=$work/texts "$BIN/nfpm" package -f contrib/packages/nfpm.yaml -p $format -t dist/
   done
@@ -86,10 +89,10 @@ packages() {
 
 # site makes a tarball with the documentation as a website.
 site() {
-  $GO run -C internal/tools ./site -source "$PWD" -o "$PWD/$work/site"
+  $GO run -C internal/tools -trimpath ./site -source "$PWD" -o "$PWD/$work/site"
   find "$work/site" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
   tar -c -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mode=u+w,go=rX site |
-    gzip -9n >"dist/ostor-$PACKAGE_VERSION-site.tar.gz"
+    gzip -n >"dist/ostor-$PACKAGE_VERSION-site.tar.gz"
 }
 
 host=$($GO env GOHOSTARCH)

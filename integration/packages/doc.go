@@ -1,7 +1,7 @@
-// Package packages tests what people install: the deb, the rpm and the container image, with the
-// commands of docs/install.md. `make packages-test` runs it as root.
+// Package packages tests what people install: the deb, the rpm, the tarball and the container
+// image, with the commands of the documents. `make packages-test` runs it as root.
 //
-// The packages go into a fresh Debian in a directory, which has no systemd that runs. So the tests
-// start the command of ostor.service as systemd would, and record what the scripts of the packages
-// ask systemctl to do.
+// Each test of a package boots a fresh Debian with systemd in systemd-nspawn. The image runs in
+// Podman. Each machine and each container has a network of its own, so the tests run side by side
+// and use the ports that the documents name.
 package packages

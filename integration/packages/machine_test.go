@@ -3,237 +3,260 @@
 package packages
 
 import (
-	"bytes"
+	"context"
+	"io/fs"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"golang.org/x/sys/unix"
 )
 
-// root is a Debian in a directory.
-type root struct {
+// machine is a Debian with systemd that runs in systemd-nspawn. Its network has only loopback.
+type machine struct {
 	*testing.T
-	dir     string
-	listen  string       // address of S3
-	service *exec.Cmd    // what systemctl has started; nil = nothing
-	out     bytes.Buffer // of the service
+	dir      string   // its root directory
+	name     string   // unique on this host
+	env      []string // variables that its administrator has exported
+	pid      int      // of its systemd; 0 = it is off
+	powerOff func()
 }
 
-// systemctl replaces the program in the root. It notes its arguments, and knows which services run.
-const systemctl = `#!/bin/sh
-echo "$@" >>/systemctl.log
-for unit; do :; done
-case "$*" in *is-active*|*is-enabled*) [ -e "/run/$unit" ]; esac
-`
-
-func newRoot(t *testing.T) *root {
+// newMachine boots a fresh Debian that has the files in the working directory of its administrator.
+func newMachine(t *testing.T, files ...string) *machine {
 	t.Helper()
-	r := &root{T: t, dir: t.TempDir(), listen: freeAddress(t)}
-	r.host("tar", "-xf", "../../bin/debian.tar", "-C", r.dir)
-	proc := filepath.Join(r.dir, "proc")
-	if err := syscall.Mount("proc", proc, "proc", 0, ""); err != nil {
+	dir, err := os.MkdirTemp(t.TempDir(), "ostor-test-")
+	if err != nil {
 		t.Fatal(err)
+	}
+	m := &machine{T: t, dir: dir, name: filepath.Base(dir)}
+	onHost(t, "tar", "-xf", os.Getenv("OSTOR_DEBIAN"), "-C", dir)
+	for _, file := range files {
+		onHost(t, "cp", file, dir)
 	}
 	t.Cleanup(func() {
-		r.stop()
-		if err := syscall.Unmount(proc, 0); err != nil {
-			t.Error(err)
+		if m.pid == 0 {
+			return
 		}
+		if t.Failed() {
+			log, _ := m.try("systemctl --failed; journalctl --no-hostname --lines 100 --unit 'ostor*' | cut -c-300")
+			t.Log(log)
+		}
+		m.powerOff()
 	})
-	if err := os.MkdirAll(filepath.Join(r.dir, "run/systemd/system"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	r.write("usr/bin/systemctl", systemctl, 0o755)
-	return r
+	m.boot()
+	return m
 }
 
-// freeAddress returns an address of this host that nobody uses.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+var leader = regexp.MustCompile(`X_NSPAWN_LEADER_PID=(\d+)`)
+
+// boot returns when systemd has started all units.
+func (m *machine) boot() {
+	m.Helper()
+	notes, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: "@" + m.name, Net: "unixgram"})
 	if err != nil {
-		t.Fatal(err)
+		m.Fatal(err)
 	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
-func (r *root) write(name, text string, mode os.FileMode) {
-	r.Helper()
-	if err := os.WriteFile(filepath.Join(r.dir, name), []byte(text), mode); err != nil {
-		r.Fatal(err)
+	defer notes.Close()
+	groups := m.makeControlGroups()
+	ctx, stop := context.WithCancel(context.Background())
+	nspawn := exec.CommandContext(ctx, "sh", append([]string{"-ec", `for group; do echo $$ >$group/cgroup.procs; done
+		exec systemd-nspawn --directory "$0" --boot --register=no --keep-unit --private-network --link-journal=no \
+			--notify-ready=yes --console=read-only`, m.dir}, groups...)...)
+	var console strings.Builder
+	nspawn.Stdout, nspawn.Stderr = &console, &console
+	nspawn.Env = append(os.Environ(), "NOTIFY_SOCKET=@"+m.name)
+	nspawn.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	nspawn.Cancel = func() error { return nspawn.Process.Signal(syscall.SIGTERM) } // an orderly shutdown
+	nspawn.WaitDelay = patience
+	if err := nspawn.Start(); err != nil {
+		m.Fatal(err)
 	}
-}
-
-// read returns a file, "" when it does not exist.
-func (r *root) read(name string) string {
-	r.Helper()
-	b, err := os.ReadFile(filepath.Join(r.dir, name))
-	if err != nil && !os.IsNotExist(err) {
-		r.Fatal(err)
+	ended := make(chan struct{})
+	go func() {
+		_ = nspawn.Wait()
+		_ = notes.Close() // a boot that fails must not wait for notes
+		close(ended)
+	}()
+	m.powerOff = func() {
+		stop()
+		<-ended
+		m.pid = 0
+		m.removeControlGroups(groups)
 	}
-	return string(b)
-}
-
-// host runs a command outside of the root.
-func (r *root) host(command ...string) string {
-	r.Helper()
-	out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
-	if err != nil {
-		r.Fatalf("%q: %v\n%s", command, err, out)
-	}
-	return string(out)
-}
-
-// run runs a line of a document in the root. It starts services itself.
-func (r *root) run(line string) string {
-	r.Helper()
-	if service, ok := strings.CutPrefix(line, "systemctl enable --now "); ok {
-		r.start(service + ".service")
-		return ""
-	}
-	if arguments, ok := strings.CutPrefix(line, "rpm "); ok { // Debian's refuses to work without some flags
-		return r.host("sh", "-c", "cd "+r.dir+" && rpm --root "+r.dir+" --nodeps --force-debian "+arguments)
-	}
-	return r.host("chroot", r.dir, "env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive",
-		"sh", "-c", line)
-}
-
-// start runs a service as systemd does: as its user, with its directories, until it says that it is
-// ready.
-func (r *root) start(unit string) {
-	r.Helper()
-	settings := map[string]string{}
-	for _, m := range regexp.MustCompile(`(?m)^(\w+)=(.*)$`).FindAllStringSubmatch(
-		r.read("usr/lib/systemd/system/"+unit), -1) {
-		settings[m[1]] = m[2]
-	}
-	var uid, gid int
-	user := regexp.MustCompile(`(?m)^` + settings["User"] + `:x:(\d+):(\d+):`).FindStringSubmatch(r.read("etc/passwd"))
-	if user == nil {
-		r.Fatalf("there is no user %q", settings["User"])
-	}
-	uid, _ = strconv.Atoi(user[1])
-	gid, _ = strconv.Atoi(user[2])
-	ready, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: "@" + r.dir, Net: "unixgram"})
-	if err != nil {
-		r.Fatal(err)
-	}
-	defer ready.Close()
-	env := []string{"PATH=/usr/bin", "NOTIFY_SOCKET=@" + r.dir}
-	for kind, parent := range map[string]string{"State": "/var/lib/", "Runtime": "/run/", "Logs": "/var/log/"} {
-		dir := parent + settings[kind+"Directory"]
-		mode, err := strconv.ParseUint(settings[kind+"DirectoryMode"], 8, 32)
+	_ = notes.SetReadDeadline(time.Now().Add(patience))
+	for note := make([]byte, 4096); ; {
+		n, err := notes.Read(note)
 		if err != nil {
-			r.Fatal(err)
+			m.powerOff()
+			m.Fatalf("the machine does not boot: %v\n%s", err, &console)
 		}
-		path := filepath.Join(r.dir, dir)
-		if err := os.MkdirAll(path, 0o700); err != nil {
-			r.Fatal(err)
+		if found := leader.FindSubmatch(note[:n]); found != nil {
+			m.pid, _ = strconv.Atoi(string(found[1]))
 		}
-		if err := os.Chmod(path, os.FileMode(mode)); err != nil {
-			r.Fatal(err)
+		if strings.Contains(string(note[:n]), "READY=1") {
+			return
 		}
-		if err := os.Chown(path, uid, gid); err != nil {
-			r.Fatal(err)
-		}
-		env = append(env, strings.ToUpper(kind)+"_DIRECTORY="+dir)
-	}
-	command := strings.Fields(settings["ExecStart"])
-	r.service = &exec.Cmd{Path: command[0], Args: command, Env: env, Dir: "/", Stdout: &r.out, Stderr: &r.out,
-		SysProcAttr: &syscall.SysProcAttr{Chroot: r.dir, Pdeathsig: syscall.SIGKILL,
-			Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}}
-	if err := r.service.Start(); err != nil {
-		r.Fatal(err)
-	}
-	_ = ready.SetReadDeadline(time.Now().Add(time.Minute))
-	said := make([]byte, 100)
-	if n, err := ready.Read(said); err != nil || string(said[:n]) != "READY=1" {
-		r.stop()
-		r.Fatalf("%s is not ready: %q, %v\n%s", unit, said[:n], err, &r.out)
-	}
-	r.write("run/"+unit, "", 0o644) // for systemctl
-}
-
-// once runs the command of a service that ends by itself, and returns what it prints.
-func (r *root) once(unit string) string {
-	r.Helper()
-	text := r.read("usr/lib/systemd/system/" + unit)
-	setting := func(name string) string {
-		m := regexp.MustCompile(`(?m)^` + name + `=(.*)$`).FindStringSubmatch(text)
-		if m == nil {
-			r.Fatalf("%s has no %s", unit, name)
-		}
-		return m[1]
-	}
-	user := setting("User")
-	command := []string{"chroot", "--userspec=" + user + ":" + user, r.dir, "env", "-i", setting("Environment"),
-		"STATE_DIRECTORY=/var/lib/" + setting("StateDirectory")}
-	return r.host(append(command, strings.Fields(setting("ExecStart"))...)...)
-}
-
-// stop ends the service as systemd does. Its exit code must be 0.
-func (r *root) stop() {
-	r.Helper()
-	if r.service == nil {
-		return
-	}
-	_ = r.service.Process.Signal(syscall.SIGTERM)
-	if err := r.service.Wait(); err != nil {
-		r.Errorf("the service: %v\n%s", err, &r.out)
-	}
-	r.service = nil
-}
-
-// keys are what query-user-info prints.
-type keys struct{ access, secret string }
-
-var printedKeys = regexp.MustCompile(`access key id=(\S+),\s*secret access key=(\S+)`)
-
-func parseKeys(t *testing.T, out string) keys {
-	t.Helper()
-	m := printedKeys.FindStringSubmatch(out)
-	if m == nil {
-		t.Fatalf("there are no keys in %s", out)
-	}
-	return keys{m[1], m[2]}
-}
-
-// client returns an S3 client.
-func client(listen string, k keys) *s3.Client {
-	return s3.New(s3.Options{BaseEndpoint: aws.String("http://" + listen), Region: "us-east-1", UsePathStyle: true,
-		Credentials: credentials.NewStaticCredentialsProvider(k.access, k.secret, "")})
-}
-
-// put stores an object.
-func put(t *testing.T, c *s3.Client, bucket, key string) {
-	t.Helper()
-	if _, err := c.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key,
-		Body: strings.NewReader(key)}); err != nil {
-		t.Fatal(err)
 	}
 }
 
-// check reads what put has stored.
-func check(t *testing.T, c *s3.Client, bucket, key string) {
-	t.Helper()
-	got, err := c.GetObject(t.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})
+// makeControlGroups makes a group below that of the test in each hierarchy in which systemd tracks
+// processes. In a common group, machines would take each other's services for their own.
+func (m *machine) makeControlGroups() (groups []string) {
+	m.Helper()
+	own, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
-		t.Fatal(err)
+		m.Fatal(err)
 	}
-	defer got.Body.Close()
-	var b bytes.Buffer
-	if _, err := b.ReadFrom(got.Body); err != nil || b.String() != key {
-		t.Errorf("%s has %q, %v", key, &b, err)
+	for _, hierarchy := range []struct {
+		mount, controllers string
+		magic              int64
+	}{
+		{"/sys/fs/cgroup", "", unix.CGROUP2_SUPER_MAGIC},
+		{"/sys/fs/cgroup/unified", "", unix.CGROUP2_SUPER_MAGIC},
+		{"/sys/fs/cgroup/systemd", "name=systemd", unix.CGROUP_SUPER_MAGIC},
+	} {
+		var mounted unix.Statfs_t
+		path := regexp.MustCompile(`(?m)^\d+:` + hierarchy.controllers + `:(.*)$`).FindSubmatch(own)
+		if path == nil || unix.Statfs(hierarchy.mount, &mounted) != nil || mounted.Type != hierarchy.magic {
+			continue
+		}
+		group := filepath.Join(hierarchy.mount, string(path[1]), m.name)
+		if err := os.Mkdir(group, 0o755); err != nil {
+			m.Fatal(err)
+		}
+		groups = append(groups, group)
+	}
+	if groups == nil {
+		m.Fatal("systemd needs control groups in /sys/fs/cgroup")
+	}
+	return groups
+}
+
+func (m *machine) removeControlGroups(groups []string) {
+	var dirs []string
+	for _, group := range groups {
+		_ = filepath.WalkDir(group, func(path string, d fs.DirEntry, err error) error {
+			if err == nil && d.IsDir() {
+				dirs = append(dirs, path)
+			}
+			return err
+		})
+	}
+	for _, dir := range slices.Backward(dirs) {
+		if err := os.Remove(dir); err != nil {
+			m.Log(err) // it does no harm
+		}
 	}
 }
+
+func (m *machine) reboot() {
+	m.Helper()
+	m.powerOff()
+	m.boot()
+}
+
+// try runs a line in a shell of root.
+func (m *machine) try(line string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	shell := exec.CommandContext(ctx, "nsenter", "--target", strconv.Itoa(m.pid), "--mount", "--uts", "--ipc", "--net",
+		"--pid", "--root", "--wd", "/bin/sh", "-ec", line)
+	shell.Env = append([]string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin", "HOME=/root",
+		"DEBIAN_FRONTEND=noninteractive"}, m.env...)
+	shell.Stdin = strings.NewReader("a password\na password\n") // for commands that ask
+	shell.WaitDelay = time.Second
+	out, err := shell.CombinedOutput()
+	return string(out), err
+}
+
+// run runs lines that must succeed, and returns what the last one prints.
+func (m *machine) run(lines ...string) (out string) {
+	m.Helper()
+	for _, line := range lines {
+		var err error
+		if out, err = m.try(line); err != nil {
+			m.Fatalf("%s: %v\n%s", line, err, out)
+		}
+	}
+	return out
+}
+
+// settings is the file that the documents tell users to edit.
+const settings = "/etc/ostor/ostor.yaml"
+
+// add appends lines to a file.
+func (m *machine) add(file string, lines ...string) {
+	m.Helper()
+	m.run("mkdir -p " + filepath.Dir(file) + "; cat >>" + file + " <<'END'\n" + strings.Join(lines, "\n") + "\nEND")
+}
+
+// override gives a unit a drop-in, as `systemctl edit` does.
+func (m *machine) override(unit string, lines ...string) {
+	m.Helper()
+	m.add("/etc/systemd/system/"+unit+".d/override.conf", lines...)
+	m.run("systemctl daemon-reload")
+}
+
+// property returns what systemd knows about a unit.
+func (m *machine) property(unit, name string) string {
+	m.Helper()
+	return strings.TrimSpace(m.run("systemctl show --value --property " + name + " " + unit))
+}
+
+// expect checks properties of a unit, given as NAME=VALUE.
+func (m *machine) expect(unit string, properties ...string) {
+	m.Helper()
+	if seen, ok := m.has(unit, properties); !ok {
+		m.Fatalf("%s has\n%swant %q", unit, seen, properties)
+	}
+}
+
+// awaitUnit waits until a unit has all the properties at once.
+func (m *machine) awaitUnit(unit string, properties ...string) {
+	m.Helper()
+	await(m.T, unit+" with "+strings.Join(properties, " "), func() (string, bool) { return m.has(unit, properties) })
+}
+
+func (m *machine) has(unit string, properties []string) (seen string, ok bool) {
+	m.Helper()
+	line := "systemctl show " + unit
+	for _, p := range properties {
+		name, _, _ := strings.Cut(p, "=")
+		line += " --property " + name
+	}
+	seen = m.run(line)
+	return seen, !slices.ContainsFunc(properties, func(p string) bool { return !strings.Contains(seen, p+"\n") })
+}
+
+// awaitLog waits until the journal of a unit has a text, and returns the journal.
+func (m *machine) awaitLog(unit, text string) (log string) {
+	m.Helper()
+	await(m.T, text+" in the journal", func() (string, bool) {
+		log = m.run("journalctl -u " + unit)
+		return log, strings.Contains(log, text)
+	})
+	return log
+}
+
+// kill sends a signal to the main process of a service, and waits until systemd has replaced it.
+func (m *machine) kill(unit, signal string) {
+	m.Helper()
+	restarts, err := strconv.Atoi(m.property(unit, "NRestarts"))
+	if err != nil {
+		m.Fatal(err)
+	}
+	m.run("kill -" + signal + " " + m.property(unit, "MainPID"))
+	m.awaitUnit(unit, "SubState=running", "NRestarts="+strconv.Itoa(restarts+1))
+}
+
+// user returns a user on this machine. They stay connected to it until it is turned off.
+func (m *machine) user(address string, k keys) user { return user{m.T, networkOf(m.pid), address, k} }

@@ -1,0 +1,165 @@
+//go:build linux
+
+package packages
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// TestImage runs the commands of docs/install.md, and then starts the image on its volume after
+// what people do to volumes.
+func TestImage(t *testing.T) {
+	begin(t)
+	e := newEngine(t)
+	u := e.install(built(t, imageFile), "")
+	u.signIn(localConsole)
+	u.put("pictures", "one")
+	e.run("docker kill ostor")
+	e.run("docker wait ostor")
+	e.run("docker start ostor")
+	e.awaitHealth().check("pictures", "one")
+	if strings.Contains(e.run("docker logs ostor"), u.secret) {
+		t.Error("the log has the password")
+	}
+	volume := e.volume()
+	if sockets := onHost(t, "find", volume, "-type", "s"); sockets != "" {
+		t.Errorf("the volume has sockets:\n%s", sockets)
+	}
+	for _, c := range []struct{ name, change, options string }{
+		{"fsGroup", "chgrp -R 2000 . && chmod -R g+rwX . && find . -type d -exec chmod g+s {} +", "--group-add 2000"},
+		{"all rights", "chmod -R 777 .", ""},
+		{"a copy without modes", "cp -r --no-preserve=mode . ../copy && find . -mindepth 1 -delete && " +
+			"cp -r --no-preserve=mode ../copy/. . && chown -R 791 .", ""},
+		{"another user", "chown -R 4321:4321 .", "--user 4321:4321"},
+	} {
+		t.Log(c.name)
+		e.remove()
+		onHost(t, "sh", "-ec", "cd "+volume+" && "+c.change)
+		u = e.start(c.options)
+		u.check("pictures", "one")
+		u.put("pictures", c.name)
+		contains(t, e.run("docker exec ostor ostor-s3-admin query-users"), "app@example.com")
+	}
+}
+
+// TestImageWithAnyUser starts the image as OpenShift does: with a user that the image does not
+// know, in the group 0.
+func TestImageWithAnyUser(t *testing.T) {
+	begin(t)
+	u := newEngine(t).install(built(t, imageFile), "--user 1000650000:0")
+	u.put("pictures", "one")
+	u.check("pictures", "one")
+}
+
+// TestImageUpgrade starts the image on the volume of the previous one. That was killed, so its
+// sockets are still on the volume.
+func TestImageUpgrade(t *testing.T) {
+	begin(t)
+	e := newEngine(t)
+	e.install(previous(t, imageFile), "").put("pictures", "one")
+	e.run("docker kill ostor")
+	e.remove()
+	onHost(t, "chmod", "-R", "g+rwX", e.volume())
+	e.run("docker load -i " + built(t, imageFile))
+	e.start("").check("pictures", "one")
+	contains(t, e.run("docker exec ostor ostor-s3-admin query-users"), "app@example.com")
+}
+
+// engine is a Podman with images, volumes and containers in a directory. It runs commands for
+// Docker.
+type engine struct {
+	*testing.T
+	dir   string
+	lines []string // of docs/install.md: load, run, health, create-user
+}
+
+func newEngine(t *testing.T) *engine {
+	t.Helper()
+	dir, err := os.MkdirTemp("/var/tmp", "ostor") // Podman needs a short path
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := &engine{t, dir, commands(t, "install.md", "A container")}
+	t.Cleanup(func() {
+		if t.Failed() {
+			log, _ := e.try("docker logs ostor")
+			t.Log(log)
+		}
+		e.run("docker rm --force --time 60 --all")
+		if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	})
+	return e
+}
+
+// install runs all commands of the document for an image.
+func (e *engine) install(image, options string) user {
+	e.Helper()
+	e.run("cd " + filepath.Dir(image) + " && " + e.lines[0])
+	u := e.start(options)
+	contains(e.T, e.run(e.lines[3]), "app@example.com")
+	return u
+}
+
+// start runs a new container. It gets no published ports and no control groups, because both may
+// not work in a sandbox. As with Docker, --read-only leaves it no /run and no /tmp.
+func (e *engine) start(options string) user {
+	e.Helper()
+	const ports = "-p 9000:9000 -p 9001:9001"
+	contains(e.T, e.lines[1], ports)
+	e.run(strings.Replace(e.lines[1], ports, "--network none --cgroups disabled --ulimit nofile=4096:4096 "+
+		"--ulimit nproc=4096:4096 --read-only-tmpfs=false --cap-drop ALL "+options, 1))
+	return e.awaitHealth()
+}
+
+// awaitHealth waits until the container can serve, and returns its first user.
+func (e *engine) awaitHealth() user {
+	e.Helper()
+	var pid int
+	await(e.T, "a healthy container", func() (string, bool) {
+		out, err := e.try(e.lines[2])
+		pid, _ = strconv.Atoi(strings.TrimSpace(e.run("docker inspect --format '{{.State.Pid}}' ostor")))
+		if pid == 0 {
+			e.Fatal("the container has ended")
+		}
+		return out, err == nil
+	})
+	return user{e.T, networkOf(pid), localS3, keys{"admin", "choose-a-password"}}
+}
+
+// remove stops the container and removes it. Its volume stays.
+func (e *engine) remove() {
+	e.Helper()
+	e.run("docker rm --force --time 60 ostor")
+}
+
+// volume returns the directory of the volume on this host.
+func (e *engine) volume() string {
+	e.Helper()
+	return strings.TrimSpace(e.run("docker volume inspect --format '{{.Mountpoint}}' ostor-data"))
+}
+
+// try runs a command that may fail. Debian's crun refuses to work when both versions of control
+// groups are mounted, so it does not see the second one.
+func (e *engine) try(line string) (string, error) {
+	options := "--root " + e.dir + "/root --runroot " + e.dir + "/run --storage-driver vfs --cgroup-manager cgroupfs " +
+		"--events-backend none --log-level error "
+	out, err := exec.Command("unshare", "--mount", "sh", "-c", "umount /sys/fs/cgroup/unified 2>/dev/null; "+
+		strings.Replace(line, "docker ", "podman "+options, 1)).CombinedOutput()
+	return string(out), err
+}
+
+func (e *engine) run(line string) string {
+	e.Helper()
+	out, err := e.try(line)
+	if err != nil {
+		e.Fatalf("%s: %v\n%s", line, err, out)
+	}
+	return out
+}

@@ -1,0 +1,125 @@
+//go:build linux
+
+package packages
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+)
+
+// patience is how long a test waits for anything. All tests share a machine that may be busy.
+const patience = 5 * time.Minute
+
+// Patterns for the files of this architecture.
+var (
+	debFile     = "ostor_*_" + runtime.GOARCH + ".deb"
+	rpmFile     = "ostor-*." + rpmArch + ".rpm"
+	tarballFile = "ostor-*-linux-" + runtime.GOARCH + ".tar.gz"
+	imageFile   = "ostor-*-image-" + runtime.GOARCH + ".tar"
+
+	rpmArch = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[runtime.GOARCH]
+)
+
+// begin is the first line of each test. In `make packages-test` no test is skipped.
+func begin(t *testing.T) {
+	t.Helper()
+	if os.Getenv("OSTOR_PACKAGES") == "" {
+		t.Skip("needs packages and root: run `make packages-test`")
+	}
+	t.Parallel()
+}
+
+// built returns a file that `make release` has built.
+func built(t *testing.T, pattern string) string {
+	t.Helper()
+	return onlyFile(t, "../../dist", pattern)
+}
+
+// previous returns a file of the version from which users upgrade.
+func previous(t *testing.T, pattern string) string {
+	t.Helper()
+	return onlyFile(t, os.Getenv("OSTOR_PREVIOUS"), pattern)
+}
+
+func onlyFile(t *testing.T, dir, pattern string) string {
+	t.Helper()
+	found, err := filepath.Glob(filepath.Join(dir, pattern))
+	if err != nil || len(found) != 1 {
+		t.Fatalf("%s has %q for %s, want one: %v", dir, found, pattern, err)
+	}
+	return found[0]
+}
+
+var (
+	heading = regexp.MustCompile(`(?m)^##+ `)
+	// block matches a code block: between fences, or indented.
+	block = regexp.MustCompile("(?ms:^```\\w*\n(.*?)^```$)|(?m:((?:^    .*\n)+))")
+)
+
+// blocks returns the lines of each code block in a section of a page in docs. The documents name
+// the files for amd64, and the result those for this machine.
+func blocks(t *testing.T, page, title string) (all [][]string) {
+	t.Helper()
+	text, err := os.ReadFile("../../docs/" + page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	here := strings.NewReplacer("amd64", runtime.GOARCH, "x86_64", rpmArch, "\n    ", "\n")
+	for _, section := range heading.Split(string(text), -1) {
+		if strings.HasPrefix(section, title+"\n") {
+			for _, m := range block.FindAllStringSubmatch(section, -1) {
+				all = append(all, strings.Split(here.Replace(strings.TrimSpace(m[1]+m[2])), "\n"))
+			}
+		}
+	}
+	if all == nil {
+		t.Fatalf("docs/%s has no commands below %q", page, title)
+	}
+	return all
+}
+
+// commands returns the first code block of a section.
+func commands(t *testing.T, page, title string) []string {
+	t.Helper()
+	return blocks(t, page, title)[0]
+}
+
+// onHost runs a command on the machine of the test, and returns what it prints.
+func onHost(t *testing.T, command ...string) string {
+	t.Helper()
+	out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%q: %v\n%s", command, err, out)
+	}
+	return string(out)
+}
+
+// await looks until the condition holds. look also returns what it has seen.
+func await(t *testing.T, what string, look func() (seen string, ok bool)) {
+	t.Helper()
+	end := time.Now().Add(patience)
+	for pause := 100 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+		seen, ok := look()
+		if ok {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("gave up waiting for %s:\n%s", what, seen)
+		}
+		time.Sleep(pause)
+	}
+}
+
+// contains checks that the output of something has a text.
+func contains(t *testing.T, output, text string) {
+	t.Helper()
+	if !strings.Contains(output, text) {
+		t.Fatalf("%q is missing in:\n%s", text, output)
+	}
+}

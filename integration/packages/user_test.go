@@ -1,0 +1,146 @@
+//go:build linux
+
+package packages
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"os"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"golang.org/x/sys/unix"
+)
+
+// Where the documents say that a store on one host is.
+const (
+	localS3      = "127.0.0.1:9000"
+	localConsole = "http://127.0.0.1:9001"
+)
+
+// user uses a store with an S3 client and a browser.
+type user struct {
+	*testing.T
+	network http.RoundTripper
+	address string // of S3
+	keys
+}
+
+type keys struct{ access, secret string }
+
+// printedKeys matches the output of query-user-info and of create-user.
+var printedKeys = regexp.MustCompile(
+	`(?s)(?:access key id=|S3AccessKeyId:)(\w+).*?(?:secret access key=|S3SecretAccessKey:)(\S+)`)
+
+func parseKeys(t *testing.T, out string) keys {
+	t.Helper()
+	m := printedKeys.FindStringSubmatch(out)
+	if m == nil {
+		t.Fatalf("there are no keys in %s", out)
+	}
+	return keys{m[1], m[2]}
+}
+
+func (u user) client() *s3.Client {
+	return s3.New(s3.Options{BaseEndpoint: aws.String("http://" + u.address), Region: "us-east-1", UsePathStyle: true,
+		HTTPClient:  &http.Client{Transport: u.network, Timeout: patience},
+		Credentials: credentials.NewStaticCredentialsProvider(u.access, u.secret, "")})
+}
+
+func (u user) makeBucket(bucket string) {
+	u.Helper()
+	if _, err := u.client().CreateBucket(u.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
+		u.Fatal(err)
+	}
+}
+
+// content is too large for a name server, so an object server stores it.
+func content(key string) string { return strings.Repeat(key, 100_000) }
+
+// put stores an object.
+func (u user) put(bucket, key string) {
+	u.Helper()
+	if _, err := u.client().PutObject(u.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key,
+		Body: strings.NewReader(content(key))}); err != nil {
+		u.Fatal(err)
+	}
+}
+
+// check reads what put has stored.
+func (u user) check(bucket, key string) {
+	u.Helper()
+	got, err := u.client().GetObject(u.Context(), &s3.GetObjectInput{Bucket: &bucket, Key: &key})
+	if err != nil {
+		u.Fatal(err)
+	}
+	defer got.Body.Close()
+	if b, err := io.ReadAll(got.Body); err != nil || string(b) != content(key) {
+		u.Errorf("%s has %d other bytes: %v", key, len(b), err)
+	}
+}
+
+// signIn opens the console, and signs in.
+func (u user) signIn(console string) {
+	u.Helper()
+	jar, err := cookiejar.New(nil)
+	if err != nil {
+		u.Fatal(err)
+	}
+	browser := http.Client{Transport: u.network, Jar: jar, Timeout: patience}
+	read := func(r *http.Response, err error) string {
+		u.Helper()
+		if err != nil {
+			u.Fatal(err)
+		}
+		defer r.Body.Close()
+		b, err := io.ReadAll(r.Body)
+		if err != nil || r.StatusCode != http.StatusOK {
+			u.Fatalf("%s: %s, %v\n%s", r.Request.URL, r.Status, err, b)
+		}
+		return string(b)
+	}
+	contains(u.T, read(browser.Get(console)), `name="secret-key"`)
+	page := read(browser.PostForm(console+"/login", url.Values{"access-key": {u.access}, "secret-key": {u.secret}}))
+	if strings.Contains(page, `name="secret-key"`) {
+		u.Fatalf("the console does not accept the keys:\n%s", page)
+	}
+}
+
+// networkOf connects to IP addresses in the network namespace of a process.
+func networkOf(pid int) http.RoundTripper {
+	return &http.Transport{DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			runtime.LockOSThread()
+			home, err := os.Open("/proc/thread-self/ns/net")
+			if err != nil {
+				return nil, err
+			}
+			defer home.Close()
+			there, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
+			if err != nil {
+				return nil, err
+			}
+			defer there.Close()
+			if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
+				return nil, err
+			}
+			conn, err := new(net.Dialer).DialContext(ctx, network, address)
+			// The thread must return and live on: its end would stop the machines that it started.
+			if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
+				return nil, errors.Join(err, back)
+			}
+			runtime.UnlockOSThread()
+			return conn, err
+		}}
+}
