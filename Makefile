@@ -137,15 +137,16 @@ minio: build $(MINIO)/minio ## moves the buckets and users of a real MinIO to os
 clients: build $(TOFU)/tofu ## the pages of docs/clients, also for OpenTofu and JavaScript (needs npm, and micromamba or TOFU=DIR with tofu)
 	@OSTOR_CLIENTS=$(abspath $(TOFU)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -run 'TestClientPages$$' ./integration/e2e
 
-clusterfs: clusterfs-$(FS) ## two hosts on a real cluster file system, with faults: FS=ceph|gluster|moosefs, FAULTS=kill,freeze,... (needs root and contrib/install-clusterfs-deps.sh)
+clusterfs: clusterfs-$(FS) ## two hosts on a real cluster file system, with faults: FS=ceph|gluster|moosefs|nfs|nfs3, FAULTS=kill,freeze,... (needs root and contrib/install-clusterfs-deps.sh)
 
 # A run has its own processes, mounts and network, and mostly waits. So make -j can run several file systems at once.
 # With FS_LOGS=DIR, what ostor's programs log is in DIR/ceph and so on.
 clusterfs-%: build-clusterfs
-	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -seed "$${SEED:-0}" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
+	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -seed "$${SEED:-0}" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
 
+# Static, because it also runs in the virtual machines that mount NFS.
 build-clusterfs: build
-	@$(GO) build -o $(BIN)/test-clusterfs ./integration/clusterfs
+	@CGO_ENABLED=0 $(GO) build -trimpath -o $(BIN)/test-clusterfs ./integration/clusterfs
 
 guide: build-clusterfs ## the commands of docs/operations.md and docs/four-servers.md on hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
 	@$(GO) test -c -o $(BIN)/test-guide ./integration/guide

@@ -1,9 +1,29 @@
 #!/usr/bin/env bash
 # Installs the cluster file systems that `make clusterfs` starts, from Debian's packages. Run as root.
+# Without an argument: CephFS, GlusterFS and MooseFS. With the argument nfs: NFS, on amd64.
 set -euo pipefail
 export DEBIAN_FRONTEND=noninteractive
-apt-get update -qq
-apt-get install -y -qq --no-install-recommends attr iproute2 procps \
-  ceph-mon ceph-mgr ceph-osd ceph-mds ceph-fuse \
-  moosefs-master moosefs-metalogger moosefs-chunkserver moosefs-client haproxy iputils-arping \
-  glusterfs-server glusterfs-client >/dev/null
+
+install() { apt-get update -qq && apt-get install -y -qq --no-install-recommends iproute2 procps "$@" >/dev/null; }
+
+case ${1:-} in
+"")
+  install attr ceph-mon ceph-mgr ceph-osd ceph-mds ceph-fuse \
+    moosefs-master moosefs-metalogger moosefs-chunkserver moosefs-client haproxy iputils-arping \
+    glusterfs-server glusterfs-client
+  ;;
+nfs)
+  install nfs-ganesha nfs-ganesha-vfs rpcbind qemu-system-x86 busybox-static cpio e2fsprogs openssl
+  # The kernel of the virtual machines is only unpacked: this machine must not boot it.
+  mkdir -p /var/cache/ostor-clusterfs
+  cd /var/cache/ostor-clusterfs
+  rm -rf kernel linux-image-*.deb
+  apt-get download -qq "$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends: linux-image/ {print $2}')"
+  dpkg-deb -x linux-image-*.deb kernel
+  rm linux-image-*.deb
+  ;;
+*)
+  echo "usage: $0 [nfs]" >&2
+  exit 2
+  ;;
+esac

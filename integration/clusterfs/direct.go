@@ -5,9 +5,22 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"os"
 
 	"ostor/fsbackend"
 )
+
+// reportDirectWrites prints the result of checkDirectWrites, and returns the exit code. It runs on
+// the machine that has the mount.
+func reportDirectWrites(mount string) int {
+	hidden, err := checkDirectWrites(mount)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return exitFailed
+	}
+	fmt.Println(hidden)
+	return exitPassed
+}
 
 // checkDirectWrites overwrites a part of a file past the cache and reads it through the cache,
 // several times. On ceph-fuse such a read always returns the old bytes, unless fsbackend notices it

@@ -27,6 +27,16 @@
 // list the bucket through the gateway of each host. A read must show the last acknowledged write,
 // or a later one that had no answer.
 //
+// # NFS
+//
+// FS=nfs mounts with version 4.2, and FS=nfs3 with version 3. Both need
+// `contrib/install-clusterfs-deps.sh nfs`. The server is NFS-Ganesha. Each host is a virtual
+// machine with the NFS client of Linux, and the hosts call each other over TLS. The fault mount
+// cuts the power of a machine, storage kills the NFS server, and quota fills its disk.
+//
+// NFS_OPTIONS replaces the mount options hard,lookupcache=none,actimeo=0. The processors are
+// emulated, which is slow; NFS_ACCEL=kvm uses those of this machine.
+//
 // # The table
 //
 // The run ends with a line for each fault:
@@ -51,8 +61,8 @@
 //
 // # The scripts
 //
-// ceph.sh, gluster.sh and moosefs.sh start the file systems. They work in the directory BASE, and
-// servers listen on the address IP.
+// ceph.sh, gluster.sh, moosefs.sh and nfs.sh start the file systems. They work in the directory
+// BASE, and servers listen on the address IP. FS names the file system, and BIN has the programs.
 //
 //	up                      start all servers
 //	mount_host DIR          mount the file system

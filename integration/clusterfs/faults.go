@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"slices"
 	"syscall"
 	"time"
@@ -99,7 +97,7 @@ func freeze(c *cluster, victim, other *host) error {
 }
 
 // loseMount kills the client of a host's mount. When the other host has the servers, it mounts the
-// file system again.
+// file system again. The client of a virtual machine is the whole machine: it loses power.
 func loseMount(c *cluster, victim, _ *host) error {
 	client, err := c.fs.client(victim.number)
 	if err != nil {
@@ -117,9 +115,8 @@ func loseMount(c *cluster, victim, _ *host) error {
 
 // takeover waits until a host has no servers.
 func (c *cluster) takeover(from *host) error {
-	id := from.id()
 	return c.await(fmt.Sprintf("the loss of host %d", from.number+1), func(all []service) bool {
-		return !slices.ContainsFunc(all, func(s service) bool { return s.Host == id })
+		return !slices.ContainsFunc(all, func(s service) bool { return s.Host == from.id })
 	})
 }
 
@@ -139,7 +136,7 @@ func (c *cluster) serves(h *host) (err error) {
 // victim waits until all servers are active. It returns the host with most of them, and the other
 // one.
 func (c *cluster) victim() (victim, other *host, err error) {
-	first := c.hosts[0].id()
+	first := c.hosts[0].id
 	n, total := 0, 0
 	if err := c.await("the last fault", func(all []service) bool {
 		n, total = 0, len(all)
@@ -168,21 +165,21 @@ func (c *cluster) victim() (victim, other *host, err error) {
 func (c *cluster) startReaders() error {
 	for _, h := range c.hosts {
 		loop := "while :; do find $0/services -type f -exec timeout -s KILL 5 cat {} \\;; touch $1; sleep 1; done " +
-			">/dev/null 2>&1"
-		if err := exec.Command("bash", "-c", loop, h.dir, h.local+"/read").Start(); err != nil {
+			">/dev/null 2>&1 &"
+		if _, err := h.machine.run(hang, "sh", "-c", loop, h.dir, h.local+"/read"); err != nil {
 			return err
 		}
 	}
 	begin := time.Now()
 	for _, h := range c.hosts {
 		for {
-			if _, err := os.Stat(h.local + "/read"); err == nil {
+			if _, err := h.machine.run(hang, "test", "-e", h.local+"/read"); err == nil {
 				break
 			}
 			if time.Since(begin) > patience {
 				return fmt.Errorf("%w: host %d cannot read all files within %v", errFileSystem, h.number+1, patience)
 			}
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(time.Second)
 		}
 	}
 	say("all files were read once, in %.0f s", time.Since(begin).Seconds())

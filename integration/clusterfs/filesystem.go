@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-//go:embed ceph.sh gluster.sh moosefs.sh
+//go:embed ceph.sh gluster.sh moosefs.sh nfs.sh
 var scripts embed.FS
 
 // serverIP is an address of the loopback device, because GlusterFS refuses 127.0.0.1.
@@ -36,12 +36,12 @@ type filesystem struct {
 }
 
 func startFilesystem(name, base string) (*filesystem, error) {
-	text, err := scripts.ReadFile(name + ".sh")
-	if err != nil {
-		return nil, fmt.Errorf("there is no file system %q: want ceph, gluster or moosefs", name)
-	}
 	fs := &filesystem{name: name, base: base}
-	if err := os.WriteFile(base+"/"+name+".sh", text, 0o600); err != nil {
+	text, err := scripts.ReadFile(filepath.Base(fs.scriptFile()))
+	if err != nil {
+		return nil, fmt.Errorf("there is no file system %q: want ceph, gluster, moosefs, nfs or nfs3", name)
+	}
+	if err := os.WriteFile(fs.scriptFile(), text, 0o600); err != nil {
 		return nil, err
 	}
 	if err := fs.script(5*time.Minute, "up"); err != nil {
@@ -51,7 +51,7 @@ func startFilesystem(name, base string) (*filesystem, error) {
 		if err := os.Mkdir(fs.mount(n), 0o700); err != nil {
 			return nil, err
 		}
-		if err := fs.script(time.Minute, "mount_host", fs.mount(n)); err != nil {
+		if err := fs.script(patience, "mount_host", fs.mount(n)); err != nil {
 			return nil, err
 		}
 	}
@@ -59,20 +59,38 @@ func startFilesystem(name, base string) (*filesystem, error) {
 	return fs, fs.healthy()
 }
 
+// virtual reports whether each host is a virtual machine, because the client is a part of Linux.
+func (fs *filesystem) virtual() bool { return fs.name == "nfs" || fs.name == "nfs3" }
+
+// machine returns the machine that has the mount of a host.
+func (fs *filesystem) machine(host int) machine {
+	if fs.virtual() {
+		return virtualMachine(fmt.Sprintf("10.99.0.1%d", host+1))
+	}
+	return thisMachine{}
+}
+
+func (fs *filesystem) scriptFile() string {
+	if fs.virtual() {
+		return fs.base + "/nfs.sh"
+	}
+	return fs.base + "/" + fs.name + ".sh"
+}
+
 // mount returns the mount point of a host.
 func (fs *filesystem) mount(host int) string { return fmt.Sprintf("%s/m%d", fs.base, host+1) }
 
 // script calls a function of the file system's script.
 func (fs *filesystem) script(limit time.Duration, args ...string) error {
-	if _, err := command(limit, "bash", append([]string{fs.base + "/" + fs.name + ".sh"}, args...)...); err != nil {
-		return fmt.Errorf("%w: %s.sh %s: %w", errFileSystem, fs.name, strings.Join(args, " "), err)
+	if _, err := command(limit, "bash", append([]string{fs.scriptFile()}, args...)...); err != nil {
+		return fmt.Errorf("%w: %s %s: %w", errFileSystem, fs.name, strings.Join(args, " "), err)
 	}
 	return nil
 }
 
 // quota sets the limit of ostor's directory to its present size plus free bytes.
 func (fs *filesystem) quota(dir string, more int64) error {
-	used, err := command(time.Minute, "bash", fs.base+"/"+fs.name+".sh", "used", dir)
+	used, err := command(time.Minute, "bash", fs.scriptFile(), "used", dir)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errFileSystem, err)
 	}
@@ -94,8 +112,8 @@ func (fs *filesystem) remember() {
 	}
 }
 
-// client returns the pid of the FUSE client of a host's mount. Its title or arguments end with the
-// directory.
+// client returns the pid of the FUSE client or the virtual machine of a host's mount. Its title or
+// arguments end with the directory.
 func (fs *filesystem) client(host int) (int, error) {
 	for pid, args := range fs.daemons {
 		if strings.HasSuffix(strings.TrimRight(args, ") "), fs.mount(host)) {
@@ -108,6 +126,9 @@ func (fs *filesystem) client(host int) (int, error) {
 // release removes the mount of a host by force. Killing its client is not enough, because ceph-fuse
 // can hang in the kernel, and then all processes that wait for it hang too.
 func (fs *filesystem) release(host int) error {
+	if fs.virtual() {
+		return nil // the mount ends with the machine
+	}
 	return syscall.Unmount(fs.mount(host), syscall.MNT_FORCE|syscall.MNT_DETACH)
 }
 
@@ -126,7 +147,7 @@ func (fs *filesystem) remount(host int) error {
 			return fmt.Errorf("%w: the client of host %d cannot be killed", errFileSystem, host+1)
 		}
 	}
-	if err := fs.script(time.Minute, "mount_host", fs.mount(host)); err != nil {
+	if err := fs.script(patience, "mount_host", fs.mount(host)); err != nil {
 		return err
 	}
 	fs.remember()
@@ -135,8 +156,8 @@ func (fs *filesystem) remount(host int) error {
 
 // writable writes a small file on a host's mount, outside of ostor's directory.
 func (fs *filesystem) writable(host int, limit time.Duration) error {
-	_, err := command(limit, "dd", "if=/dev/zero", "of="+filepath.Join(fs.mount(host), fmt.Sprint("plain", host)),
-		"bs=4k", "count=1", "conv=fsync")
+	file := filepath.Join(fs.mount(host), fmt.Sprint("plain", host))
+	_, err := fs.machine(host).run(limit, "dd", "if=/dev/zero", "of="+file, "bs=4k", "count=1", "conv=fsync")
 	return err
 }
 

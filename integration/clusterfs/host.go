@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,33 +21,44 @@ const hosts = 2
 // host is a mount and the processes of ostor on it: an agent, which runs services and a gateway. If
 // the agent ends, the host starts it again after a second, as systemd does.
 type host struct {
-	number int
-	dir    string // of ostor on the mount
-	local  string // host-local directory; an argument of all its processes
-	bin    string
-	log    *os.File
-	off    chan struct{} // closed to keep the agent down
-	ended  chan struct{} // closed when the agent is down
+	number  int
+	machine machine
+	id      string   // in the table of services
+	profile string   // of leases
+	tls     []string // flags with its certificate, if the other host is another machine
+	dir     string   // of ostor on the mount
+	local   string   // host-local directory; an argument of all its processes
+	bin     string
+	log     *os.File
+	off     chan struct{} // closed to keep the agent down
+	ended   chan struct{} // closed when the agent is down
 }
 
 // on returns the arguments for a command on the host.
 func (h *host) on(args ...string) []string {
-	return append([]string{h.dir, "--local-dir", h.local, "--run-dir", h.local + "/run", "--profile", "fast"}, args...)
+	return append([]string{h.dir, "--local-dir", h.local, "--run-dir", h.local + "/run", "--profile", h.profile},
+		args...)
 }
 
-func (h *host) address() string { return fmt.Sprintf("127.0.0.1:%d", 9001+h.number) }
+// run runs a program of ostor on the host.
+func (h *host) run(limit time.Duration, name string, args ...string) (string, error) {
+	return h.machine.run(limit, filepath.Join(h.bin, name), args...)
+}
+
+func (h *host) address() string { return fmt.Sprintf("%s:%d", h.machine.ip(), 9001+h.number) }
 
 // start runs the agent until down is called.
 func (h *host) start() {
 	off, ended := make(chan struct{}), make(chan struct{})
 	h.off, h.ended = off, ended
+	args := h.on("--gateway", h.address(), "--garbage-delay", "1s", "--log", "info")
+	if h.tls != nil {
+		args = slices.Concat(args, h.tls, []string{"--rpc", h.machine.ip() + ":2530"})
+	}
 	go func() {
 		defer close(ended)
 		for {
-			cmd := exec.Command(filepath.Join(h.bin, "ostor-agentd"), h.on("--gateway", h.address(), "--garbage-delay",
-				"1s", "--log", "info")...)
-			cmd.Stdout, cmd.Stderr = h.log, h.log
-			err := cmd.Run()
+			err := h.machine.serve(h.log, filepath.Join(h.bin, "ostor-agentd"), args...)
 			fmt.Fprintf(h.log, "%s agent of host %d ended: %v\n", time.Now().Format(time.TimeOnly), h.number+1, err)
 			select {
 			case <-off:
@@ -63,7 +73,7 @@ func (h *host) start() {
 // starts nothing.
 func (h *host) signal(sig syscall.Signal) {
 	var agents, services []int
-	for pid, args := range processes() {
+	for pid, args := range h.machine.processes() {
 		if strings.Contains(args, "ostor-agentd "+h.dir+" ") {
 			agents = append(agents, pid)
 		} else if strings.Contains(args, h.local+" ") {
@@ -71,16 +81,10 @@ func (h *host) signal(sig syscall.Signal) {
 		}
 	}
 	if sig != syscall.SIGCONT {
-		send(agents, syscall.SIGSTOP)
+		h.machine.send(agents, syscall.SIGSTOP)
 	}
-	send(services, sig)
-	send(agents, sig)
-}
-
-func send(pids []int, sig syscall.Signal) {
-	for _, pid := range pids {
-		_ = syscall.Kill(pid, sig)
-	}
+	h.machine.send(services, sig)
+	h.machine.send(agents, sig)
 }
 
 // down kills all processes of the host. They stay down until start is called.
@@ -108,11 +112,20 @@ type cluster struct {
 func startCluster(fs *filesystem, bin string, log *os.File) (*cluster, error) {
 	c := &cluster{fs: fs, ledger: newLedger()}
 	for n := range c.hosts {
-		c.hosts[n] = &host{number: n, dir: fs.mount(n) + "/ostor", local: fmt.Sprintf("%s/local%d", fs.base, n+1),
-			bin: bin, log: log}
+		c.hosts[n] = &host{number: n, machine: fs.machine(n), profile: "fast", dir: fs.mount(n) + "/ostor",
+			local: fmt.Sprintf("%s/local%d", fs.base, n+1), bin: bin, log: log}
+		if fs.virtual() {
+			c.hosts[n].profile = "default" // emulated processors are too slow for short leases
+		}
+	}
+	if fs.virtual() {
+		if err := c.connect(); err != nil {
+			return nil, err
+		}
 	}
 	first := c.hosts[0]
-	if _, err := c.run("ostor", append([]string{"init"}, first.on("--ns", "2", "--os", "2")...)...); err != nil {
+	arguments := append([]string{"init"}, first.on("--ns", "2", "--os", "2")...)
+	if _, err := first.run(patience, "ostor", arguments...); err != nil {
 		return nil, err
 	}
 	for _, h := range c.hosts {
@@ -121,8 +134,8 @@ func startCluster(fs *filesystem, bin string, log *os.File) (*cluster, error) {
 	if err := c.await("the start", func([]service) bool { return true }); err != nil {
 		return nil, err
 	}
-	out, err := c.run("ostor-s3-admin", "create-user", "-e", "clusterfs@example.com", "--mount", first.dir, "--run-dir",
-		first.local+"/run", "--json")
+	out, err := first.run(patience, "ostor-s3-admin", append([]string{"create-user", "-e", "clusterfs@example.com",
+		"--mount", first.dir, "--run-dir", first.local + "/run", "--json"}, first.tls...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -133,14 +146,13 @@ func startCluster(fs *filesystem, bin string, log *os.File) (*cluster, error) {
 		return nil, fmt.Errorf("create-user printed %q: %w", out, err)
 	}
 	for _, h := range c.hosts {
+		if h.id, err = h.machine.run(time.Minute, "cat", h.local+"/host-id"); err != nil {
+			return nil, err
+		}
 		k := user.AWSAccessKeys[0]
 		c.gateways = append(c.gateways, newS3("http://"+h.address(), k.AWSAccessKeyId, k.AWSSecretAccessKey))
 	}
 	return c, nil
-}
-
-func (c *cluster) run(name string, args ...string) (string, error) {
-	return command(time.Minute, filepath.Join(c.hosts[0].bin, name), args...)
 }
 
 // service is a line of ostor-ctl agent-status --json.
@@ -152,7 +164,7 @@ type service struct {
 
 // services returns the servers of the cluster as a host sees them, without gateways.
 func (c *cluster) services(from *host) ([]service, error) {
-	out, err := command(10*time.Second, filepath.Join(from.bin, "ostor-ctl"), "agent-status", from.dir, "--json")
+	out, err := from.run(20*time.Second, "ostor-ctl", "agent-status", from.dir, "--json")
 	if err != nil {
 		return nil, err
 	}
@@ -178,10 +190,4 @@ func (c *cluster) await(what string, ok func([]service) bool) error {
 		}
 	}
 	return fmt.Errorf("%v after %s not all servers are active: %+v, %w", patience, what, all, err)
-}
-
-// id returns the name of the host in the table of services.
-func (h *host) id() string {
-	b, _ := os.ReadFile(h.local + "/host-id")
-	return strings.TrimSpace(string(b))
 }

@@ -1,0 +1,99 @@
+#!/usr/bin/env bash
+# NFS-Ganesha on an ext4 of its own. Each host is a virtual machine with the NFS client of Linux: two mounts of one
+# kernel would share their caches. FS is nfs for version 4.2, or nfs3.
+# doc.go says what each function does and where it runs.
+set -euo pipefail
+kernel=/var/cache/ostor-clusterfs/kernel # from contrib/install-clusterfs-deps.sh
+modules="virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci virtio_blk failover net_failover
+  virtio_net sunrpc grace lockd netfs fscache nfs nfs_acl nfsv3 dns_resolver nfsv4"
+export=$BASE/disk/export
+
+up() {
+  [ -d $kernel ] || { echo "$kernel is missing: run contrib/install-clusterfs-deps.sh nfs" >&2; exit 1; }
+  ip link add name hosts type bridge
+  ip addr add "$IP/24" dev hosts
+  ip link set hosts up
+  mkdir -p "$BASE"/{disk,recovery} /run/rpcbind
+  mkfs.ext4 -q -m 0 "$BASE/disk.img" 8G
+  mount -o loop "$BASE/disk.img" "$BASE/disk"
+  mkdir "$export"
+  cat >"$BASE/ganesha.conf" <<E
+NFS_CORE_PARAM { Protocols = 3, 4; MNT_Port = 20048; Enable_NLM = false; Enable_RQUOTA = false; }
+NFSv4 { Lease_Lifetime = 20; Grace_Period = 25; RecoveryRoot = $BASE/recovery; Only_Numeric_Owners = true; }
+EXPORT {
+  Export_Id = 1; Path = $export; Pseudo = $export; Protocols = 3, 4; SecType = sys;
+  Access_Type = RW; Squash = No_Root_Squash; FSAL { Name = VFS; }
+}
+E
+  rpcbind
+  return_storage
+  make_images
+}
+
+# make_images makes what all machines share: a disk with the programs, and the first file system.
+make_images() {
+  local root=$BASE/root module
+  mkdir -p "$BASE/programs" "$root"/{bin,dev,etc,modules,proc,run,sys,tmp}
+  cp "$BIN"/{ostor,ostor-{agentd,ctl,ns,os,s3gw,s3-admin},test-clusterfs} "$BASE/programs"
+  mkfs.ext4 -q -O ^has_journal -d "$BASE/programs" "$BASE/programs.img" 1G
+  rm -r "$BASE/programs"
+  cp "$(command -v busybox)" "$root/bin"
+  for module in $modules; do find $kernel -name "$module.ko*" -exec cp {} "$root/modules/$module" \; ; done
+  cat >"$root/init" <<E
+#!/bin/busybox sh
+/bin/busybox --install -s /bin
+mount -t proc proc /proc; mount -t sysfs sysfs /sys; mount -t devtmpfs dev /dev
+for module in $(echo $modules); do [ ! -e /modules/\$module ] || insmod /modules/\$module; done
+hostname host\$number
+ip link set lo up; ip link set eth0 up; ip addr add \$address/24 dev eth0
+mkdir -p "$BIN" "$BASE/local\$number" "$BASE/m\$number"
+mount -t ext4 -o ro /dev/vda "$BIN"
+mount -t ext4 /dev/vdb "$BASE/local\$number"
+until mount -t nfs -o \$options "$IP:$export" "$BASE/m\$number"; do sleep 1; done
+nc -ll -p 23 -e sh &
+while :; do wait; sleep 1; done
+E
+  chmod +x "$root/init"
+  (cd "$root" && find . | cpio -o -H newc --quiet) >"$BASE/initrd"
+}
+
+# mount_host boots a machine. Its local directory is on a disk, and survives a power cut.
+mount_host() {
+  local number=${1##*/m} address options=${NFS_OPTIONS:-hard,lookupcache=none,actimeo=0}
+  address=${IP%.*}.1$number
+  case $FS in
+  nfs) options+=,vers=4.2,addr=$IP,clientaddr=$address ;;
+  nfs3) options+=,vers=3,nolock,addr=$IP,proto=tcp,port=2049,mountproto=tcp,mountport=20048 ;;
+  esac
+  if [ ! -e "$BASE/local$number.img" ]; then
+    mkfs.ext4 -q "$BASE/local$number.img" 64M
+    ip tuntap add dev "host$number" mode tap
+    ip link set "host$number" master hosts up
+  fi
+  qemu-system-x86_64 -accel "${NFS_ACCEL:-tcg}" -cpu max -m 1536 -nodefaults -display none -daemonize \
+    -serial "file:$BASE/console$number" -kernel $kernel/boot/vmlinuz-* -initrd "$BASE/initrd" \
+    -append "console=ttyS0 quiet mitigations=off no_timer_check number=$number address=$address options=$options" \
+    -drive "file=$BASE/programs.img,format=raw,if=virtio,readonly=on" \
+    -drive "file=$BASE/local$number.img,format=raw,if=virtio" \
+    -nic "tap,ifname=host$number,script=no,downscript=no,model=virtio-net-pci,mac=52:54:00:00:00:0$number" \
+    -name "$1"
+  until timeout 2 bash -c ": </dev/tcp/$address/23" 2>/dev/null; do
+    tail -n 3 "$BASE/console$number" >&2
+    sleep 1
+  done
+}
+
+lose_storage() { kill -9 "$(cat "$BASE/ganesha.pid")"; }
+return_storage() { ganesha.nfsd -f "$BASE/ganesha.conf" -L "$BASE/ganesha.log" -p "$BASE/ganesha.pid"; }
+
+# The server has no quotas. Instead a file beside the export takes the space that the limit does not allow.
+used() { df -B1 --output=used "$export" | tail -n 1 | tr -d ' '; }
+quota() {
+  rm -f "$BASE/disk/ballast"
+  [ "$2" != 0 ] || return 0
+  local room=$(($2 - $(used)))
+  fallocate -l 8G "$BASE/disk/ballast" || true # it takes all that is free
+  ((room <= 0)) || truncate -s "-$room" "$BASE/disk/ballast"
+}
+
+"$@"
