@@ -31,7 +31,7 @@ func registerBoot(fsys fsbackend.FS, hostDir, local, path string, log *slog.Logg
 	if err != nil {
 		return 0, fmt.Errorf("number this boot of the host: %w", err)
 	}
-	if boot == last {
+	if boot == last || boot.Number == lease.UnknownBoot {
 		return boot.Number, nil
 	}
 	if err = MakeDir(filepath.Dir(name)); err == nil {

@@ -9,10 +9,11 @@ import (
 // openDirFlags open a directory only to reach the names in it.
 const openDirFlags = unix.O_RDONLY | unix.O_DIRECTORY
 
-// openBeneath opens a name below the directory root. The kernel refuses to follow a symbolic link
-// in any part of the name. Names have no ".." parts, so they cannot leave root.
-func openBeneath(root int, name string, flags int, mode uint32) (int, error) {
-	return unix.Openat(root, name, flags|unix.O_CLOEXEC|unix.O_NOFOLLOW_ANY, mode)
+// chooseOpener returns the one opener of macOS, which needs version 11.
+func chooseOpener(int) opener {
+	return func(root int, name string, flags int, mode uint32) (int, error) {
+		return unix.Openat(root, name, flags|unix.O_CLOEXEC|unix.O_NOFOLLOW_ANY, mode)
+	}
 }
 
 // checkMount refuses network file systems. Their caches cannot be bypassed on macOS, so

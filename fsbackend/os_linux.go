@@ -11,16 +11,6 @@ import (
 // openDirFlags open a directory only to reach the names in it.
 const openDirFlags = unix.O_PATH | unix.O_DIRECTORY
 
-// openBeneath opens a name below the directory root. The kernel refuses to leave root and to follow
-// a symbolic link in any part of the name.
-func openBeneath(root int, name string, flags int, mode uint32) (int, error) {
-	return unix.Openat2(root, name, &unix.OpenHow{
-		Flags:   uint64(flags | unix.O_CLOEXEC | unix.O_NOFOLLOW),
-		Mode:    uint64(mode),
-		Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_MAGICLINKS,
-	})
-}
-
 // checkMount returns the additional flags with which files of this mount must be opened for
 // writing, so that a lost write is always reported.
 //
@@ -79,10 +69,20 @@ func typeOfMount(fdinfo, mountinfo string) string {
 
 func (f *osHandle) Datasync() error { return f.call("fdatasync", unix.Fdatasync) }
 
-func allocate(fd int, off, length int64) error { return unix.Fallocate(fd, 0, off, length) }
+func allocate(fd int, off, length int64) error { return fallocate(fd, 0, off, length) }
 
 func punchHole(fd int, off, length int64) error {
-	return unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, length)
+	return fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, length)
+}
+
+// fallocate takes the EPERM of a seccomp filter for a missing feature. An immutable file gives
+// EPERM too, and refuses the writes that callers then make.
+func fallocate(fd int, mode uint32, off, length int64) error {
+	err := unix.Fallocate(fd, mode, off, length)
+	if err == unix.EPERM {
+		return unix.ENOTSUP
+	}
+	return err
 }
 
 // dropCache removes a range of the file from the kernel's page cache. Pages that are in use stay.

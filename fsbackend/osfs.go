@@ -21,18 +21,23 @@ type osFS struct {
 	root *os.File // keeps the directory, even if its path is renamed or another mount covers it
 	path string
 
-	writeFlags int // open flags for writing; see checkMount
+	openBeneath opener
+	writeFlags  int // open flags for writing; see checkMount
 
 	// staleAfterDirect is set when a buffered read did not see a direct write of this process. From
 	// then on, all writes are buffered.
 	staleAfterDirect atomic.Bool
 }
 
+// opener opens a name below the directory root. It follows no symbolic link in any part of the
+// name. The name is valid, so it has no ".." parts and cannot leave root.
+type opener func(root int, name string, flags int, mode uint32) (int, error)
+
 // NewOS returns the FS whose root is an existing directory. The path of the root may lead through
 // symbolic links. Below the root, links are never followed.
 //
 // NewOS returns fs.ErrNotExist when there is no such directory, and syscall.ENOTDIR when root is
-// something else. It needs Linux 5.6 or macOS 11, and on macOS a local disk.
+// something else. On macOS it needs version 11 and a local disk.
 //
 // The FS holds a descriptor of the root, so the file system cannot be unmounted. The descriptor is
 // closed by the garbage collector, or by Close: the FS is an io.Closer.
@@ -43,7 +48,7 @@ func NewOS(root string) (FS, error) {
 	if err != nil {
 		return nil, pathError("open", root, err)
 	}
-	o := &osFS{root: os.NewFile(uintptr(fd), root), path: root}
+	o := &osFS{root: os.NewFile(uintptr(fd), root), path: root, openBeneath: chooseOpener(fd)}
 	syncFlags, err := checkMount(fd)
 	if err != nil {
 		return nil, pathError("use", root, err)
@@ -51,8 +56,7 @@ func NewOS(root string) (FS, error) {
 	o.writeFlags = unix.O_RDWR | syncFlags
 	probe, err := o.openat("", openDirFlags, 0)
 	if err != nil {
-		return nil, fault.Wrap(fault.NotSupported, pathError("open", root, err),
-			"this system cannot open files without following symbolic links: ostor needs Linux 5.6 or macOS 11")
+		return nil, pathError("open", root, err)
 	}
 	_ = unix.Close(probe)
 	return o, nil
@@ -99,7 +103,7 @@ func pathError(op, name string, err error) error {
 	return pe
 }
 
-// openat opens name below the root by the rules of openBeneath. The caller closes the descriptor.
+// openat opens name below the root by the rules of an opener. The caller closes the descriptor.
 func (o *osFS) openat(name string, flags int, mode uint32) (int, error) {
 	if !ValidName(name) {
 		return -1, unix.EINVAL
@@ -108,7 +112,7 @@ func (o *osFS) openat(name string, flags int, mode uint32) (int, error) {
 		name = "."
 	}
 	defer runtime.KeepAlive(o)
-	return retryInterrupted(func() (int, error) { return openBeneath(int(o.root.Fd()), name, flags, mode) })
+	return retryInterrupted(func() (int, error) { return o.openBeneath(int(o.root.Fd()), name, flags, mode) })
 }
 
 // inParent calls do with a descriptor of the directory that holds name, and the last part of name.

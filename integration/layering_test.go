@@ -35,11 +35,12 @@ var arrows = map[string]string{
 	"internal/unsent":              "",     // what the kernel keeps for slow readers
 	"internal/rpc":                 "internal/role internal/guests internal/unsent internal/fair base",
 	"internal/rpc/rpctest":         "internal/role", // certificates for tests
+	"internal/seccomptest":         "",              // runs tests without newer system calls
 	"internal/command":             "base",
 	"internal/progress":            "base", // a line on a terminal
 	"fsck":                         "nameserver objserver discovery fsbackend fsbackend/store internal/cluster base",
 	"daemon":                       "all", // starts the servers of one process
-	"":                             "daemon discovery gateway/account internal/cluster base",
+	"":                             "daemon discovery fsbackend gateway/account internal/cluster base",
 	"backups":                      "nameserver discovery fsbackend internal/cluster base", // files of name servers
 	"fsbackend":                    "base",
 	"fsbackend/fstest/memfs":       "fsbackend base",

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path"
 	"strconv"
 	"strings"
@@ -18,6 +19,10 @@ type Boot struct {
 	ID     string // from the kernel
 }
 
+// UnknownBoot is the number of a boot whose kernel shows no id, as that of gVisor. No boot has a
+// higher number, so none proves the end of its processes (rule 4).
+const UnknownBoot = math.MaxUint64
+
 // RegisterBoot returns this boot of a host. All processes of a boot get the same number, and later
 // boots get higher ones. RegisterBoot creates the file that shows the number to other hosts, if it
 // does not exist yet. hostDir is the directory of the host on the mount, control/hosts/<16hex>. It
@@ -25,8 +30,12 @@ type Boot struct {
 //
 // The directory may have been removed while the host was away. So the host remembers in its local
 // directory what RegisterBoot returned last. That is last, and the zero value if there is none.
+// [UnknownBoot] gets no file, and is not to be remembered.
 func RegisterBoot(fsys fsbackend.FS, hostDir string, last Boot) (Boot, error) {
 	id, err := bootID()
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+		return Boot{Number: UnknownBoot}, nil
+	}
 	if err != nil {
 		return Boot{}, fmt.Errorf("lease: read the kernel's boot id: %w", err)
 	}

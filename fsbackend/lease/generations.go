@@ -136,6 +136,8 @@ func (o *Options) findProof(f formerOwner) (proof, error) {
 			return unproven, err
 		case held:
 			return stillRunning, nil
+		case o.Boot == UnknownBoot || f.claim.boot == UnknownBoot:
+			// A sandbox has locks of its own: the owner may run in another one.
 		case exists:
 			return exited, nil
 		case o.Boot > f.claim.boot:

@@ -1,0 +1,86 @@
+package seccomptest
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"testing"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// firstRefused is the first system call of Linux 5.1. All later ones, such as openat2, have higher
+// numbers.
+const firstRefused = unix.SYS_PIDFD_SEND_SIGNAL
+
+// alsoRefused are older system calls that some sandboxes lack.
+var alsoRefused = []uint32{unix.SYS_STATX, unix.SYS_RENAMEAT2, unix.SYS_COPY_FILE_RANGE, unix.SYS_MEMBARRIER,
+	unix.SYS_FALLOCATE, unix.SYS_PRCTL}
+
+// Run runs the named tests of this test program again, in processes with the filter: once with
+// ENOSYS as its answer, and once with EPERM. All of them must pass.
+func Run(t *testing.T, tests ...string) {
+	for _, answer := range []unix.Errno{unix.ENOSYS, unix.EPERM} {
+		t.Run(unix.ErrnoName(answer), func(t *testing.T) {
+			t.Parallel()
+			self, err := os.Executable()
+			if err != nil {
+				t.Fatal(err)
+			}
+			var out bytes.Buffer
+			cmd := exec.CommandContext(t.Context(), self, "-test.v", "-test.short",
+				"-test.run=^("+strings.Join(tests, "|")+")$")
+			cmd.Stdout, cmd.Stderr = &out, &out
+			done := make(chan error)
+			go func() {
+				runtime.LockOSThread() // never unlocked, so the thread and its filter end with the goroutine
+				if err := filterThread(answer); err != nil {
+					done <- err
+					return
+				}
+				done <- cmd.Run() // the process inherits the filter
+			}()
+			if err := <-done; err != nil {
+				t.Fatalf("%v\n%s", err, &out)
+			}
+			for _, name := range tests {
+				if !strings.Contains(out.String(), "--- PASS: "+name+" ") {
+					t.Errorf("%s has not run:\n%s", name, &out)
+				}
+			}
+		})
+	}
+}
+
+// filterThread gives the calling thread the filter, and checks that it works.
+func filterThread(answer unix.Errno) error {
+	refuse := unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(answer)}
+	program := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the number of the call
+		// With another answer than ENOSYS, glibc starts no threads. Released programs do not use it.
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_CLONE3, Jf: 1},
+		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.ENOSYS)},
+		{Code: unix.BPF_JMP | unix.BPF_JGE | unix.BPF_K, K: firstRefused, Jf: 1}, refuse,
+	}
+	for _, call := range alsoRefused {
+		program = append(program, unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: call, Jf: 1},
+			refuse)
+	}
+	program = append(program, unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW})
+	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+		return fmt.Errorf("give up new privileges: %w", err)
+	}
+	filter := &unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]}
+	if _, _, errno := unix.Syscall(unix.SYS_PRCTL, unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER,
+		uintptr(unsafe.Pointer(filter))); errno != 0 {
+		return fmt.Errorf("install the filter: %w", errno)
+	}
+	if _, _, errno := unix.Syscall(unix.SYS_OPENAT2, 0, 0, 0); errno != answer {
+		return fmt.Errorf("the filter lets openat2 pass: %w", errno)
+	}
+	return nil
+}
