@@ -17,7 +17,9 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,6 +27,7 @@ import (
 
 	"ostor/daemon"
 	"ostor/discovery"
+	"ostor/fsbackend"
 	"ostor/gateway/account"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
@@ -94,6 +97,7 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
+	defer func() { err = daemon.ExplainOwner(err, c, o.Dir) }()
 	if err := prepareDir(c, o.Dir); err != nil {
 		return nil, err
 	}
@@ -177,30 +181,40 @@ func prepareDir(c daemon.Config, dir string) error {
 	if err := daemon.MakeDir(dir); err != nil {
 		return err
 	}
-	return checkContent(dir)
+	return checkContent(dir, c.Local, c.Run)
 }
 
 // checkContent returns an error when a directory without a volume holds files of something else.
-func checkContent(dir string) error {
+// The directories of the host may lie in it.
+func checkContent(dir string, hostDirs ...string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
-	foreign := ""
-	for _, e := range entries {
-		switch e.Name() {
-		case "volumes":
-			return nil // it has a volume: other files do not matter
-		case "control", "services", "local", "run", "lost+found":
-		default:
-			foreign = e.Name()
+	own := []string{"control", "services", "local", "run"}
+	for _, path := range hostDirs {
+		if name, ok := daemon.NameBelow(dir, path); ok {
+			first, _, _ := strings.Cut(name, "/")
+			own = append(own, first)
 		}
 	}
-	if foreign != "" {
-		return fault.New(fault.Invalid, "%s holds files that are not of ostor (%q): name an empty or new directory",
-			dir, foreign)
+	foreign := ""
+	for _, e := range entries {
+		switch name := e.Name(); {
+		case name == "volumes":
+			return nil // it has a volume: other files do not matter
+		case !slices.Contains(own, name) && !fsbackend.IsClutter(name):
+			foreign = name
+		}
 	}
-	return nil
+	if foreign == "" {
+		return nil
+	}
+	if err := daemon.RefuseMinIO(filepath.Join(dir, foreign)); err != nil { // one of several drives
+		return err
+	}
+	return fault.New(fault.Invalid, "%s holds files that are not of ostor (%q): name an empty or new directory",
+		dir, foreign)
 }
 
 // startServices finds or makes the volume and starts its servers. Object servers start first,

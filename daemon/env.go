@@ -56,7 +56,11 @@ type Env struct {
 }
 
 // OpenEnv opens the ostor directory at path, which must exist.
-func OpenEnv(c Config, path string, log *slog.Logger) (*Env, error) {
+func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
+	defer func() { err = ExplainOwner(err, c, path) }()
+	if err := RefuseMinIO(path); err != nil {
+		return nil, err
+	}
 	host, err := OpenHost(c)
 	if err != nil {
 		return nil, err
@@ -74,8 +78,10 @@ func OpenEnv(c Config, path string, log *slog.Logger) (*Env, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Env{Config: c, Path: path, FS: counted, Mount: counters, Host: host, Boot: boot, Log: log,
-		reads: objserver.NewReadCache(c.readCacheBytes())}, nil
+	e := &Env{Config: c, Path: path, FS: counted, Mount: counters, Host: host, Boot: boot, Log: log,
+		reads: objserver.NewReadCache(c.readCacheBytes())}
+	e.closeSecrets()
+	return e, nil
 }
 
 // Trace starts to send traces if the settings or the environment name a collector. program and

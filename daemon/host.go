@@ -22,7 +22,8 @@ type Host struct {
 
 // OpenHost reads the host's identity from the local directory, or creates it. It makes the run
 // directory private to the user.
-func OpenHost(c Config) (*Host, error) {
+func OpenHost(c Config) (_ *Host, err error) {
+	defer func() { err = ExplainOwner(err, c, "") }()
 	if err := MakeDir(c.Local); err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "make the host-local directory; choose another with --local-dir")
 	}
@@ -96,28 +97,12 @@ func writeFile(name string, data []byte, publish func(from, to string) error) er
 	return fsbackend.SyncHostDir(filepath.Dir(name))
 }
 
-// privateDir makes a directory that only this user can enter. It refuses one that belongs to
-// another user or that others can enter, because the sockets in it would be open to them. Root may
-// also use the directory of the services.
-func privateDir(dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fault.Wrap(fault.Invalid, err, "make the directory for sockets; choose another with --run-dir")
-	}
-	st, err := os.Lstat(dir)
-	if err != nil {
+// MakeDir makes a directory (0700) and its missing parents. Their names are durable: a power cut
+// would lose everything below a name that is not. It refuses the drive of a MinIO.
+func MakeDir(path string) error {
+	if err := RefuseMinIO(path); err != nil {
 		return err
 	}
-	ours := ownedByUs(st) || os.Getuid() == 0 && ownerOf(dir) == serviceUser()
-	if !st.IsDir() || st.Mode().Perm()&0o077 != 0 || !ours {
-		return fault.New(fault.Invalid, "%s must be a directory of this user with mode 0700; "+
-			"choose another with --run-dir", dir)
-	}
-	return nil
-}
-
-// MakeDir makes a directory (0700) and its missing parents. Their names are durable: a power cut
-// would lose everything below a name that is not.
-func MakeDir(path string) error {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return err

@@ -55,6 +55,9 @@ func TestPrivateDir(t *testing.T) {
 	if err := os.Chmod(open, 0o755); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.WriteFile(filepath.Join(open, "notes.txt"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	link := filepath.Join(base, "link")
 	if err := os.Symlink(filepath.Join(base, "new"), link); err != nil {
 		t.Fatal(err)

@@ -6,24 +6,29 @@ import (
 	"os/user"
 	"strconv"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
-func ownedByUs(st fs.FileInfo) bool {
-	s, ok := st.Sys().(*syscall.Stat_t)
-	return ok && int(s.Uid) == os.Getuid()
-}
-
-// ownerOf returns the user that owns a file, -1 if that is not known.
-func ownerOf(path string) int {
-	st, err := os.Stat(path)
-	if err != nil {
-		return -1
-	}
+// userOf returns the user that owns a file, -1 if that is not known.
+func userOf(st fs.FileInfo) int {
 	if s, ok := st.Sys().(*syscall.Stat_t); ok {
 		return int(s.Uid)
 	}
 	return -1
 }
+
+// ownerOf is userOf for a path.
+func ownerOf(path string) int {
+	st, err := os.Stat(path)
+	if err != nil {
+		return -1
+	}
+	return userOf(st)
+}
+
+// mayCreateIn reports whether this user may make names in a directory.
+func mayCreateIn(dir string) bool { return unix.Access(dir, unix.W_OK|unix.X_OK) == nil }
 
 // serviceUser returns the user that the units in contrib give to the services, -1 if this host does
 // not have it.

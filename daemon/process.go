@@ -42,6 +42,7 @@ type Process struct {
 // when its context ends. The context also ends when the mount is replaced.
 func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	run func(context.Context, *Process) error) (err error) {
+	defer func() { err = ExplainOwner(err, c, dir) }()
 	profile, err := c.LeaseProfile()
 	if err != nil {
 		return err

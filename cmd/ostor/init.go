@@ -40,11 +40,12 @@ mount point of a file system that is not mounted, unless --new is given.
 	once := cmd.Flags().Bool("once", false, "do nothing in a directory that has a volume; several hosts may begin "+
 		"at the same time")
 	cmd.MarkFlagsMutuallyExclusive("add", "once")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		c, err := settings()
 		if err != nil {
 			return err
 		}
+		defer func() { err = daemon.ExplainOwner(err, c, args[0]) }()
 		if err := daemon.CheckMount(c, args[0]); err != nil {
 			return err
 		}

@@ -56,7 +56,7 @@ func ReadPage(fsys fsbackend.FS, q Query) (p Page, err error) {
 	if err != nil {
 		return p, err
 	}
-	hosts, err := fsys.List(Dir)
+	hosts, err := listHosts(fsys)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return p, err
 	}

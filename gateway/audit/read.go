@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"iter"
 	"path"
+	"slices"
 
 	"ostor/fsbackend"
 	"ostor/internal/fault"
@@ -34,7 +35,7 @@ func (c *Chain) String() string {
 // hashes. If lines do not follow the lines before them, it goes on, and returns fault.Corrupt at
 // the end.
 func Read(fsys fsbackend.FS, fn func(host string, e *Entry) error) (chains []*Chain, err error) {
-	hosts, err := fsys.List(Dir)
+	hosts, err := listHosts(fsys)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -153,4 +154,10 @@ func (c *Chain) file(fsys fsbackend.FS, name string, yield func(*Entry, error) b
 			return yield(nil, fault.New(fault.Corrupt, "%s has a line that is too long", name))
 		}
 	}
+}
+
+// listHosts returns the names of the directories of all hosts.
+func listHosts(fsys fsbackend.FS) ([]string, error) {
+	names, err := fsys.List(Dir)
+	return slices.DeleteFunc(names, fsbackend.IsClutter), err
 }

@@ -107,7 +107,7 @@ func list(fsys fsbackend.FS, dir string) ([]string, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	return names, err
+	return slices.DeleteFunc(names, fsbackend.IsClutter), err
 }
 
 // maxFile is more than maxLogBytes and one line.

@@ -1,0 +1,175 @@
+package ostor
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"ostor/daemon"
+)
+
+// oneVolume returns the settings of a container whose only volume has the store and the files of
+// the host.
+func oneVolume(t *testing.T, dir string) daemon.Config {
+	c, _ := smallStore(t)
+	c.Local, c.Run = filepath.Join(dir, "local"), filepath.Join(dir, "run")
+	return c
+}
+
+// startOnce starts a store and stops it.
+func startOnce(t *testing.T, c daemon.Config, dir string) (*Server, error) {
+	s3, err := Start(t.Context(), Options{Dir: dir, Config: &c})
+	if err != nil {
+		return nil, err
+	}
+	return s3, s3.Close()
+}
+
+// allPaths returns dir and everything below it.
+func allPaths(t *testing.T, dir string) (paths []string) {
+	t.Helper()
+	if err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		paths = append(paths, path)
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	return paths
+}
+
+// TestStartAfterModesWereLost checks that the store starts, and that sockets and secrets are
+// private again.
+func TestStartAfterModesWereLost(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := oneVolume(t, dir)
+	c.Metrics, c.MetricsToken = "127.0.0.1:0", filepath.Join(c.Local, "token")
+	if err := errors.Join(os.Mkdir(c.Local, 0o700), os.WriteFile(c.MetricsToken, []byte("t"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	first, err := startOnce(t, c, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, modes := range []string{"g+rwX", "777", "u=rwX,go=rX"} { // the last as after a copy
+		if out, err := exec.CommandContext(t.Context(), "chmod", "-R", modes, dir).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		again, err := startOnce(t, c, dir)
+		if err != nil {
+			t.Fatalf("after chmod -R %s: %v", modes, err)
+		}
+		if again.SecretKey != first.SecretKey {
+			t.Errorf("after chmod -R %s: the first user has another key", modes)
+		}
+		for path, closed := range map[string]fs.FileMode{
+			c.Run: 0o077, c.MetricsToken: 0o007, filepath.Join(dir, daemon.KeyFile): 0o007,
+		} {
+			if st, err := os.Stat(path); err != nil || st.Mode().Perm()&closed != 0 {
+				t.Errorf("after chmod -R %s: %s is open to others: %v, %v", modes, path, st, err)
+			}
+		}
+	}
+}
+
+// TestStartInClutter makes a store beside what a NAS and a desktop leave, and starts it again when
+// they have visited all its directories.
+func TestStartInClutter(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := oneVolume(t, dir)
+	c.Local = filepath.Join(dir, "state", "host")
+	if err := os.MkdirAll(c.Local, 0o700); err != nil { // as a first start that failed leaves it
+		t.Fatal(err)
+	}
+	for _, name := range []string{"#recycle", ".snapshot", ".gitkeep", "._.DS_Store", "$RECYCLE.BIN", ".Trash-1000"} {
+		if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, wantNew := range []bool{true, false} {
+		for _, path := range allPaths(t, dir) {
+			if st, err := os.Stat(path); err == nil && st.IsDir() {
+				if err := errors.Join(os.MkdirAll(filepath.Join(path, "@eaDir"), 0o700),
+					os.WriteFile(filepath.Join(path, ".DS_Store"), []byte("x"), 0o600)); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		if s3, err := startOnce(t, c, dir); err != nil || s3.NewVolume != wantNew {
+			t.Fatalf("want a new volume: %t; got %v", wantNew, err)
+		}
+	}
+}
+
+// TestMinIOStaysUntouched tries the ways in which the directory of a MinIO gets to ostor.
+func TestMinIOStaysUntouched(t *testing.T) {
+	t.Parallel()
+	top := t.TempDir()
+	drive := filepath.Join(top, "disk1")
+	for _, name := range []string{".minio.sys", "photos", "volumes"} {
+		if err := os.MkdirAll(filepath.Join(drive, name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	before := allPaths(t, top)
+	apart, elsewhere := smallStore(t)
+	serve := func(c daemon.Config, dir string) error { _, err := startOnce(t, c, dir); return err }
+	_, serviceErr := daemon.OpenEnv(apart, drive, nil)
+	for way, err := range map[string]error{
+		"the volume of the image": serve(oneVolume(t, drive), drive),
+		"the store":               serve(apart, drive),
+		"a new directory in it":   serve(apart, filepath.Join(drive, "new", "store")),
+		"the parent of drives":    serve(oneVolume(t, top), top),
+		"the host's directories":  serve(oneVolume(t, drive), elsewhere),
+		"a service":               serviceErr,
+		"a storage of a cluster":  daemon.InitStorage(drive, daemon.MountedStorage{URI: "file://one"}),
+	} {
+		if err == nil || !strings.Contains(err.Error(), "ostor migrate") {
+			t.Errorf("%s: %v", way, err)
+		}
+	}
+	if after := allPaths(t, top); !slices.Equal(before, after) {
+		t.Errorf("the directory was changed: %q", after)
+	}
+}
+
+// TestVolumeOfAnotherOwner starts a store as a user who may not write to its volume. Only root can
+// give a directory away, so others try one that is root's already.
+func TestVolumeOfAnotherOwner(t *testing.T) {
+	const nobody, variable = 65534, "OSTOR_TEST_VOLUME"
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		dir, want := os.Getenv(variable), "chown -R %d:%d "
+		if dir == "" {
+			dir, want = "/ostor-test-volume", "install -d -m 700 -o %d -g %d "
+		}
+		want = fmt.Sprintf(want, os.Geteuid(), os.Getegid()) + dir
+		c := daemon.Defaults()
+		c.Local, c.Run = filepath.Join(dir, "local"), filepath.Join(dir, "run")
+		if _, err := startOnce(t, c, dir); err == nil || !strings.HasSuffix(err.Error(), ":\n  "+want) {
+			t.Errorf("got %v, want the advice %q", err, want)
+		}
+		return
+	}
+	dir := t.TempDir()
+	for _, mode := range []fs.FileMode{0o755, 0o700} {
+		if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, mode)); err != nil {
+			t.Fatal(err)
+		}
+		// The path of the test program leads through directories that only root can enter.
+		cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^TestVolumeOfAnotherOwner$")
+		cmd.Dir, cmd.Env = "/", []string{variable + "=" + dir}
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("mode %o: %v\n%s", mode, err, out)
+		}
+	}
+}
