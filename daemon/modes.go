@@ -79,7 +79,7 @@ func closeRunDir(dir string, seen fs.FileInfo) error {
 	if st, err := root.Stat("."); err != nil || st.Mode().Perm()&0o077 != 0 {
 		return errors.New("its file system keeps no modes")
 	}
-	// Others could add names until the mode was changed. With the old mode, the next start looks too.
+	// Others could add names until now. With the old mode, the next start looks again.
 	if err := onlyOurSockets(root); err != nil {
 		return errors.Join(err, chmod(root, ".", seen.Mode()))
 	}

@@ -61,7 +61,7 @@ func filterThread(answer unix.Errno) error {
 	refuse := unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(answer)}
 	program := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the number of the call
-		// With another answer than ENOSYS, glibc starts no threads. Released programs do not use it.
+		// With another answer than ENOSYS, glibc starts no threads. Releases do not use glibc.
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_CLONE3, Jf: 1},
 		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.ENOSYS)},
 		{Code: unix.BPF_JMP | unix.BPF_JGE | unix.BPF_K, K: firstRefused, Jf: 1}, refuse,
