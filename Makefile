@@ -41,10 +41,10 @@ help: ## this list
 
 BUILD = CGO_ENABLED=0 $(GO) build -trimpath -ldflags "-X ostor/internal/command.version=$(VERSION)" -o $(BIN)/
 
-# It builds one command, because somebody waits for it.
+# It builds only the server and the command that the server names, because somebody waits for it.
 run: ## serve S3 on http://127.0.0.1:9000 from ./ostor-data (DIR=...)
 	@mkdir -p $(BIN) $(DIR)
-	@$(BUILD) ./cmd/ostor
+	@$(BUILD) ./cmd/ostor ./cmd/ostor-s3-admin
 	@exec $(BIN)/ostor serve $(DIR)
 
 build: ## all commands, and the simulator ostor-fuse, into ./bin

@@ -55,6 +55,9 @@ type Options struct {
 	// TuneRuntime adjusts the Go runtime: garbage collection and threads. Set it in a program that
 	// does nothing else than to serve S3.
 	TuneRuntime bool
+	// Announce is the last step of the start, for a program that shows the keys of a new user once.
+	// If it fails, the start fails. May be nil.
+	Announce func(*Server) error
 }
 
 // Server is a running S3 endpoint.
@@ -64,9 +67,11 @@ type Server struct {
 	// AccessKey and SecretKey belong to FirstUser. They are empty when that user is disabled,
 	// deleted or has no keys.
 	AccessKey, SecretKey string
-	NewUser              bool   // this start made the user
+	NewUser              bool   // no earlier start has succeeded since the user was made
 	Volume               string // id of the served volume
 	NewVolume            bool   // this start made the volume
+
+	unannounced discovery.UnannouncedUser
 
 	env      *daemon.Env
 	services []*daemon.Service
@@ -142,10 +147,33 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 		return s, err
 	}
 	s.metrics.Watch(s.services...)
+	if err = s.announce(o.Announce); err != nil {
+		return s, err
+	}
 	for _, service := range slices.Clone(s.services) {
 		s.followers.Go(func() { s.stopWhenRemoved(service) })
 	}
 	return s, nil
+}
+
+// announce calls tell. Only then does the first user stop being new, so that a start that fails or
+// is killed does not use up the moment at which the secret key is shown.
+func (s *Server) announce(tell func(*Server) error) (err error) {
+	if s.NewUser, err = s.unannounced.IsSet(); err != nil {
+		return err
+	}
+	if tell != nil {
+		if err := tell(s); err != nil {
+			return err
+		}
+	}
+	if !s.NewUser {
+		return nil
+	}
+	if err := s.unannounced.Clear(); err != nil {
+		s.env.Log.Warn("the next start takes the first user for new again", logkey.Error, err)
+	}
+	return nil
 }
 
 // stopWhenRemoved stops a service when the volume does not have it any more.
@@ -229,7 +257,7 @@ func (s *Server) startServices(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.Volume = v.ID.String()
+	s.Volume, s.unannounced = v.ID.String(), discovery.UnannouncedUser{FS: e.FS, Volume: v.ID}
 	if s.topology, err = e.Topology(v); err != nil {
 		return err
 	}
@@ -280,8 +308,7 @@ func (s *Server) findKeys(ctx context.Context, accounts *account.Accounts) error
 		if others, err = accounts.List(ctx); err != nil || len(others) > 0 {
 			return err // an administrator has deleted the first user
 		}
-		s.NewUser = true
-		u, err = accounts.Create(ctx, account.CreateOptions{Email: FirstUser, System: true})
+		u, err = s.makeFirstUser(ctx, accounts)
 	}
 	if err != nil {
 		return fmt.Errorf("find the first user: %w", err)
@@ -290,6 +317,13 @@ func (s *Server) findKeys(ctx context.Context, accounts *account.Accounts) error
 		s.AccessKey, s.SecretKey = u.Keys[0].AccessKey, u.Keys[0].Secret
 	}
 	return nil
+}
+
+func (s *Server) makeFirstUser(ctx context.Context, accounts *account.Accounts) (account.User, error) {
+	if err := s.unannounced.Set(); err != nil {
+		return account.User{}, err
+	}
+	return accounts.Create(ctx, account.CreateOptions{Email: FirstUser, System: true})
 }
 
 // Close stops the server cleanly: it accepts no new requests, finishes those that run, and releases

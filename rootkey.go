@@ -19,9 +19,9 @@ func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) e
 		return err
 	}
 	u, err := accounts.FindEmail(ctx, FirstUser)
-	if errors.Is(err, fault.NotFound) {
-		s.NewUser = true
-		u, err = accounts.Create(ctx, account.CreateOptions{Email: FirstUser, System: true})
+	made := errors.Is(err, fault.NotFound)
+	if made {
+		u, err = s.makeFirstUser(ctx, accounts)
 	}
 	if err != nil {
 		return fmt.Errorf("find the first user: %w", err)
@@ -30,7 +30,7 @@ func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) e
 		if err := accounts.SetChosenKey(ctx, u.ID, key); err != nil {
 			return fmt.Errorf("set the key of the first user: %w", err)
 		}
-		if s.NewUser { // nobody knows the generated one
+		if made { // nobody knows the generated one
 			if err := accounts.RevokeKey(ctx, u.ID, u.Keys[0].AccessKey); err != nil {
 				return err
 			}

@@ -26,9 +26,9 @@ func serveCommand() *cobra.Command {
 OSTOR_MOUNT, or ./ostor-data). A directory that is empty or does not exist becomes a new volume with
 one user. An existing volume keeps its users, keys and data.
 
-It prints the endpoint once it serves. On a terminal it prints the secret key of the first user when
-it makes that user. ostor-s3-admin query-user-info shows it later, and to services, whose output ends
-in a log.
+It prints the endpoint once it serves. On a terminal it prints the secret key of the first user, at the
+first start that succeeds. ostor-s3-admin query-user-info shows it later, and to services, whose output
+ends in a log.
 
 The environment can choose the first user's keys, and buckets to make:
   OSTOR_ROOT_USER, OSTOR_ROOT_PASSWORD             access key and secret key
@@ -76,16 +76,16 @@ was acknowledged is there.
 		if err != nil {
 			dir = "ostor-data"
 		}
-		s3, err := ostor.Start(cmd.Context(), ostor.Options{
-			Dir: dir, Listen: c.Listen, Log: log, OnLost: daemon.ExitOnLoss, Config: &c, TuneRuntime: true})
+		announce := func(s3 *ostor.Server) error {
+			secret := ""
+			if s3.NewUser && root.Secret == "" && (*asJSON || term.IsTerminal(int(os.Stdout.Fd()))) {
+				secret = s3.SecretKey
+			}
+			return printServer(cmd.OutOrStdout(), s3, secret, dir, findHints(&c, dir, s3.Volume), *asJSON)
+		}
+		s3, err := ostor.Start(cmd.Context(), ostor.Options{Dir: dir, Listen: c.Listen, Log: log,
+			OnLost: daemon.ExitOnLoss, Config: &c, TuneRuntime: true, Announce: announce})
 		if err != nil {
-			return err
-		}
-		secret := ""
-		if s3.NewUser && root.Secret == "" && (*asJSON || term.IsTerminal(int(os.Stdout.Fd()))) {
-			secret = s3.SecretKey
-		}
-		if err := printServer(cmd.OutOrStdout(), s3, secret, dir, c.Region, *asJSON); err != nil {
 			return err
 		}
 		command.NotifyReady()
@@ -113,7 +113,7 @@ func consoleBeside(listen string) string {
 
 // printServer prints the endpoint and the keys of the first user. Without a secret, it says how to
 // find it.
-func printServer(w io.Writer, s3 *ostor.Server, secret, dir, region string, asJSON bool) error {
+func printServer(w io.Writer, s3 *ostor.Server, secret, dir string, h hints, asJSON bool) error {
 	if asJSON {
 		return json.NewEncoder(w).Encode(struct {
 			Endpoint  string `json:"endpoint"`
@@ -133,24 +133,14 @@ func printServer(w io.Writer, s3 *ostor.Server, secret, dir, region string, asJS
 	}
 	switch {
 	case s3.AccessKey == "":
-		text += fmt.Sprintf(`
-The user %s is disabled, deleted or without keys. Your users and their keys:
-  ostor-s3-admin query-users -a --mount %s
-`, ostor.FirstUser, dir)
+		text += fmt.Sprintf("\nThe user %s is disabled, deleted or without keys.\n", ostor.FirstUser) +
+			h.adminCommand("your users and their keys", "query-users -a")
 	case secret == "":
-		text += fmt.Sprintf(`  access key  %s
-
-This shows the secret key:
-  ostor-s3-admin query-user-info -e %s --mount %s
-`, s3.AccessKey, ostor.FirstUser, dir)
+		text += fmt.Sprintf("  access key  %s\n\n", s3.AccessKey) +
+			h.adminCommand("the secret key", "query-user-info -e "+ostor.FirstUser)
 	default:
-		text += fmt.Sprintf(`  access key  %s
-  secret key  %s   (shown only now)
-
-Try it:
-  export AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s AWS_DEFAULT_REGION=%s
-  aws --endpoint-url %s s3 mb s3://hello
-`, s3.AccessKey, secret, s3.AccessKey, secret, region, s3.Endpoint)
+		text += fmt.Sprintf("  access key  %s\n  secret key  %s   (shown only now)\n\nTry it:\n", s3.AccessKey,
+			secret) + h.tryIt(s3, secret)
 	}
 	_, err := io.WriteString(w, text+"\nStop with Ctrl-C.\n")
 	return err

@@ -15,10 +15,11 @@ import (
 func TestPrintServer(t *testing.T) {
 	t.Parallel()
 	s3 := ostor.Server{Endpoint: "http://127.0.0.1:9000", AccessKey: "the-access-key"}
+	h := hints{admin: adminName, adminFlags: " --mount data", region: "us-east-1"}
 	for _, asJSON := range []bool{false, true} {
 		for _, secret := range []string{"", "the-secret-key"} {
 			var out strings.Builder
-			if err := printServer(&out, &s3, secret, "data", "us-east-1", asJSON); err != nil {
+			if err := printServer(&out, &s3, secret, "data", h, asJSON); err != nil {
 				t.Fatal(err)
 			}
 			if !strings.Contains(out.String(), s3.AccessKey) || !strings.Contains(out.String(), secret) {

@@ -1,0 +1,56 @@
+package ostor
+
+import (
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"ostor/daemon"
+)
+
+// TestFirstUserStaysNew lets first starts fail after they have made the user. The user is new for
+// the first start that succeeds, and for no later one.
+func TestFirstUserStaysNew(t *testing.T) {
+	const variable = "OSTOR_TEST_KILLED_START"
+	t.Parallel()
+	if dir := os.Getenv(variable); dir != "" {
+		c := oneVolume(t, dir)
+		_, err := Start(t.Context(), Options{Dir: dir, Config: &c,
+			Announce: func(*Server) error { return syscall.Kill(os.Getpid(), syscall.SIGKILL) }})
+		t.Fatalf("not killed: %v", err)
+	}
+	dir := t.TempDir()
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestFirstUserStaysNew$")
+	child.Env = append(os.Environ(), variable+"="+dir, "TMPDIR="+t.TempDir())
+	out, err := child.CombinedOutput()
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.Exited() {
+		t.Fatalf("want a killed start: %v\n%s", err, out)
+	}
+	for cause, spoil := range map[string]func(*Options, *daemon.Config){
+		"a bad --kms file": func(_ *Options, c *daemon.Config) { c.KMS = filepath.Join(dir, "none") },
+		"a bad --console":  func(_ *Options, c *daemon.Config) { c.Console = "127.0.0.1:70000" },
+		"a closed output": func(o *Options, _ *daemon.Config) {
+			o.Announce = func(*Server) error { return io.ErrClosedPipe }
+		},
+	} {
+		c := oneVolume(t, dir)
+		o := Options{Dir: dir, Config: &c}
+		spoil(&o, &c)
+		if s3, err := Start(t.Context(), o); err == nil {
+			t.Fatalf("it starts with %s: %v", cause, s3.Close())
+		}
+	}
+	for _, want := range []bool{true, false} {
+		s3, err := startOnce(t, oneVolume(t, dir), dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s3.NewUser != want || s3.SecretKey == "" {
+			t.Errorf("new user %t, want %t", s3.NewUser, want)
+		}
+	}
+}

@@ -1,0 +1,49 @@
+package discovery
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+)
+
+// UnannouncedUser is the record that a volume's first user is being made, and that nobody has been
+// told about it yet. It is an empty file in the directory of the volume.
+type UnannouncedUser struct {
+	FS     fsbackend.FS
+	Volume cluster.ServiceID
+}
+
+func (u UnannouncedUser) name() string { return VolumeDir(u.Volume) + "/unannounced-user" }
+
+// Set makes the record durable. Call it before the user is made.
+func (u UnannouncedUser) Set() error {
+	err := createFile(u.FS, u.name(), nil)
+	if errors.Is(err, fs.ErrExist) {
+		err = u.FS.SyncDir(VolumeDir(u.Volume)) // its maker may have been interrupted before
+	}
+	return u.wrap(err)
+}
+
+// IsSet reports whether the record exists.
+func (u UnannouncedUser) IsSet() (bool, error) {
+	_, err := u.FS.Stat(u.name())
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, u.wrap(err)
+}
+
+// Clear removes the record durably.
+func (u UnannouncedUser) Clear() error {
+	return u.wrap(errors.Join(removeIfExists(u.FS, u.name()), u.FS.SyncDir(VolumeDir(u.Volume))))
+}
+
+func (u UnannouncedUser) wrap(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("discovery: record of the first user of volume %s: %w", u.Volume, withKind(err))
+}
