@@ -6,27 +6,31 @@ import (
 	"time"
 
 	"ostor/internal/fair"
+	"ostor/internal/stall"
 )
 
-// A slow client may stall, or send a few bytes at a time, for stallTimeout. Each progressBytes
-// received or sent give it the same time again. So a client with 2 KiB a second may read an object
-// for days, and one with a byte a second is cut off after a minute. Uploads must also end within
-// guardTimeout.
+// A slow client may stall, or move a few bytes at a time, for stallTimeout. Each progressBytes give
+// it the same time again. So a client with 2 KiB a second may read an object for days, and one with
+// a byte a second is cut off. Uploads must also end within guardTimeout.
 const (
 	stallTimeout   = 60 * time.Second
 	progressBytes  = 64 << 10
 	refusalTimeout = 10 * time.Second // for the reply to a client that was cut off
 )
 
-// progress extends the deadlines of one connection while data moves. Only one goroutine at a time
-// may use it.
+// readerLimits are those of all replies. The connection keeps them, so handlers set no deadlines
+// for writing.
+var readerLimits = stall.Limits{Bytes: progressBytes, Time: stallTimeout, Most: 3 * stallTimeout}
+
+// progress extends the deadline for reading from one connection while data arrives. Only one
+// goroutine at a time may use it.
 type progress struct {
 	rc    *http.ResponseController
-	moved int64     // since the deadlines were set
-	last  time.Time // when they were set
+	moved int64     // since the deadline was set
+	last  time.Time // when it was set
 }
 
-// begin sets the first deadlines of a transfer.
+// begin sets the first deadline of a transfer.
 func (p *progress) begin(w http.ResponseWriter) {
 	p.rc = http.NewResponseController(w)
 	p.extend(time.Now())
@@ -36,7 +40,6 @@ func (p *progress) extend(now time.Time) {
 	p.moved, p.last = 0, now
 	// Writers without a connection, in tests, return an error. They need no deadline.
 	_ = p.rc.SetReadDeadline(now.Add(stallTimeout))
-	_ = p.rc.SetWriteDeadline(now.Add(stallTimeout))
 }
 
 // add counts n bytes. It sets deadlines at most once a second, because setting one takes a lock in
@@ -53,14 +56,13 @@ func (p *progress) add(n int) {
 	}
 }
 
-// received ends the deadline for reading when the body is complete. The commit and the reply get
-// their own time. net/http sets the deadline for the next request.
+// received ends the deadline for reading when the body is complete. net/http sets the deadline for
+// the next request.
 func (p *progress) received() {
 	if p.rc == nil {
 		return
 	}
 	_ = p.rc.SetReadDeadline(time.Time{})
-	_ = p.rc.SetWriteDeadline(time.Now().Add(stallTimeout + commitTimeout))
 }
 
 // failed is called when the body broke off. It keeps the deadline for reading: net/http reads up to
@@ -83,6 +85,7 @@ type bodyReader struct {
 	now      func() time.Time
 	paces    []pace // limits of bandwidth
 	place    *fair.Place
+	chunked  bool // net/http returns from a read only when the buffer is full or a chunk ends
 }
 
 func (b *bodyReader) Read(p []byte) (int, error) {
@@ -90,6 +93,9 @@ func (b *bodyReader) Read(p []byte) (int, error) {
 	defer b.place.Resume()
 	if len(b.paces) > 0 {
 		p = p[:min(len(p), pieceOf(b.paces))]
+	}
+	if b.chunked {
+		p = p[:min(len(p), progressBytes/2)]
 	}
 	n, err := b.ReadCloser.Read(p)
 	for i := range b.paces {

@@ -24,7 +24,7 @@ func TestProgressExtendsDeadlines(t *testing.T) {
 		var p progress
 		p.begin(&d)
 		start := time.Now()
-		if want := start.Add(stallTimeout); !d.read.Equal(want) || !d.write.Equal(want) {
+		if want := start.Add(stallTimeout); !d.read.Equal(want) || !d.write.IsZero() {
 			t.Fatalf("deadlines %v and %v, want %v", d.read, d.write, want)
 		}
 		// One byte per second does not extend the deadline.
@@ -53,7 +53,7 @@ func TestProgressExtendsDeadlines(t *testing.T) {
 			t.Errorf("%d deadlines set in a second", n)
 		}
 		p.received()
-		if !d.read.IsZero() || !d.write.Equal(time.Now().Add(stallTimeout+commitTimeout)) {
+		if !d.read.IsZero() || !d.write.IsZero() {
 			t.Errorf("after the body: %v and %v", d.read, d.write)
 		}
 	})

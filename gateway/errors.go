@@ -81,6 +81,12 @@ func notImplemented(what string) *s3.Error {
 func (c *call) fail(err error) {
 	e := errorFor(err)
 	c.failure = e.Code
+	switch {
+	case c.clientLeft() && (c.w.begun() || e.Status >= http.StatusInternalServerError):
+		c.failure, c.outcome = "", statusClientGone
+	case c.w.begun():
+		c.outcome = e.Status
+	}
 	c.logOurs(e, err)
 	if e.Status == http.StatusForbidden && c.op != nil && c.op.manages() {
 		c.auditRefused()
@@ -133,6 +139,9 @@ func (c *call) fail(err error) {
 	doc.Details = c.detailsOf(e, err)
 	_ = c.replyXMLStatus(e.Status, doc.Write)
 }
+
+// clientLeft reports whether the client has closed its connection, or was dropped.
+func (c *call) clientLeft() bool { return c.w.refused || c.r.Context().Err() != nil }
 
 // logOurs logs an error that the server caused.
 func (c *call) logOurs(e *s3.Error, err error) {
@@ -232,8 +241,8 @@ func (g *Gateway) logFailure(c *call, e *s3.Error, err error) {
 			level = slog.LevelDebug
 		}
 	}
-	if c.r.Context().Err() != nil {
-		level = slog.LevelDebug // the client left
+	if c.clientLeft() {
+		level = slog.LevelDebug
 	}
 	c.withTrace(g.log).Log(context.WithoutCancel(c.r.Context()), level, "request failed",
 		slog.String(logkey.RequestID, c.id), slog.String(logkey.Operation, c.op.String()),

@@ -32,6 +32,7 @@ import (
 	"ostor/internal/fair"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/stall"
 	"ostor/internal/trace"
 )
 
@@ -157,6 +158,7 @@ type Gateway struct {
 	verifier  *sigv4.Verifier
 	front     func() *Front
 	tls       *tls.Config
+	readers   stall.Limits // zero = readerLimits
 	region    string
 	clock     func() time.Time
 	log       *slog.Logger
@@ -335,7 +337,7 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 	c := &call{g: g, req: *r.WithContext(ctx), id: id, size: -1, span: span}
 	c.r = &c.req
 	c.w = &response{ResponseWriter: w, now: time.Now, place: &c.place}
-	c.body = bodyReader{ReadCloser: r.Body, now: time.Now, place: &c.place}
+	c.body = bodyReader{ReadCloser: r.Body, now: time.Now, place: &c.place, chunked: len(r.TransferEncoding) > 0}
 	c.req.Body = &c.body
 	c.hosted = hosted
 	if r.ContentLength == 0 && r.Header.Get("Expect") == "100-continue" {
@@ -487,11 +489,11 @@ func (g *Gateway) finish(c *call, start time.Time) {
 	if !c.body.end.IsZero() {
 		received = c.body.end
 	}
-	status := w.status
+	status := cmp.Or(c.outcome, w.status)
 	if status == 0 {
 		status = http.StatusInternalServerError
 	}
-	if c.r.Context().Err() != nil {
+	if c.clientLeft() {
 		g.metrics.cancelled.Inc()
 		status = min(status, statusClientGone) // not counted as an error of the server
 	}

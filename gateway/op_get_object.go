@@ -153,7 +153,7 @@ func (g *Gateway) sendBytes(
 		if err := c.reserveMemory(streamBytes); err != nil {
 			return err
 		}
-		c.w.progress.begin(c.w.ResponseWriter)
+		c.w.long = true
 		g.boundUnsent(c.r)
 	}
 	out := bodyWriter{c.w, status}

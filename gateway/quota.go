@@ -174,7 +174,7 @@ func (c *call) freeQuotas() {
 	if len(c.reserved) == 0 {
 		return
 	}
-	stored := c.failure == "" && !c.cut
+	stored := c.failure == "" && c.outcome == 0 && !c.cut
 	q := &c.g.quotas
 	q.mu.Lock()
 	defer q.mu.Unlock()

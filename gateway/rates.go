@@ -396,10 +396,8 @@ func (p *pace) moved(n int) {
 		if wait == 0 {
 			return
 		}
-		for _, progress := range [...]*progress{&p.c.w.progress, &p.c.body.progress} {
-			if progress.rc != nil {
-				progress.extend(time.Now()) // the client does not stall
-			}
+		if progress := &p.c.body.progress; progress.rc != nil && p.c.body.end.IsZero() {
+			progress.extend(time.Now()) // the client does not stall
 		}
 		if pause.For(p.c.r.Context(), min(wait, time.Second)) != nil {
 			return

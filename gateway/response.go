@@ -3,6 +3,7 @@ package gateway
 import (
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"net/http"
 	"strconv"
 	"sync"
@@ -12,17 +13,17 @@ import (
 	"ostor/internal/fair"
 )
 
-// response is the reply to a request. It records status, bytes and the time of the first byte, and
-// extends the deadline while the client reads.
+// response is the reply to a request. It records status, bytes and the time of the first byte.
 type response struct {
 	http.ResponseWriter
-	now      func() time.Time
-	progress progress
-	status   int // 0 before the reply began
-	bytes    int64
-	first    time.Time // when the reply began
-	paces    []pace    // limits of bandwidth
-	place    *fair.Place
+	now     func() time.Time
+	long    bool // writes may wait for the client
+	refused bool // the client does not take the reply
+	status  int  // 0 before the reply began
+	bytes   int64
+	first   time.Time // when the reply began
+	paces   []pace    // limits of bandwidth
+	place   *fair.Place
 }
 
 // WriteHeader begins the reply. Only the first call counts.
@@ -39,7 +40,7 @@ func (w *response) Write(p []byte) (int, error) {
 	if w.status == 0 {
 		w.WriteHeader(http.StatusOK)
 	}
-	if w.progress.rc != nil || len(w.paces) > 0 { // a short reply fits into the buffer of the connection
+	if w.long || len(w.paces) > 0 { // a short reply fits into the buffer of the connection
 		w.place.Pause()
 		defer w.place.Resume()
 	}
@@ -51,7 +52,9 @@ func (w *response) Write(p []byte) (int, error) {
 		n, err = writePaced(w.ResponseWriter, p, w.paces)
 	}
 	w.bytes += int64(n)
-	w.progress.add(n)
+	if err != nil && !errors.Is(err, http.ErrContentLength) && !errors.Is(err, http.ErrBodyNotAllowed) {
+		w.refused = true
+	}
 	return n, err
 }
 

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"ostor/gateway/fastcgi"
 	"ostor/gateway/intent"
 	"ostor/gateway/inventory"
+	"ostor/internal/stall"
 )
 
 // Server serves a gateway on a listener. It limits the number of connections, their headers, the
@@ -65,7 +67,7 @@ func Serve(l net.Listener, g *Gateway) *Server {
 // It must not be called after Shutdown.
 func (s *Server) Also(l net.Listener, h http.Handler) {
 	g := s.gateway
-	l = g.front().proxies.Listen(l)
+	l = stall.Listener{Listener: g.front().proxies.Listen(l), Limits: cmp.Or(g.readers, readerLimits)}
 	if g.tls != nil {
 		l = tls.NewListener(l, g.tls)
 	} else {
@@ -76,7 +78,6 @@ func (s *Server) Also(l net.Listener, h http.Handler) {
 		ConnState:         s.connections.noteState,
 		ConnContext:       connContext,
 		ReadHeaderTimeout: headerTimeout,
-		WriteTimeout:      stallTimeout, // from the end of the headers; handlers extend it while data moves
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(g.log.Handler(), slog.LevelDebug), // caused by clients

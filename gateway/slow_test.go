@@ -123,7 +123,7 @@ func TestSlowClients(t *testing.T) {
 		{name: "GetObject is not read", method: "GET", target: "/box/large", read: 10, limit: 2 * stall},
 		{
 			name: "GetObject is read in part", method: "GET", target: "/box/large", read: 300 << 10,
-			limit: 2 * stall,
+			limit: 4 * stall,
 		},
 		{name: "a listing is not read", method: "GET", target: "/box?list-type=2", read: 10, limit: 2 * stall},
 		{

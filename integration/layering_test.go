@@ -36,6 +36,7 @@ var arrows = map[string]string{
 	"internal/rpc":                 "internal/role internal/guests internal/unsent internal/fair base",
 	"internal/rpc/rpctest":         "internal/role", // certificates for tests
 	"internal/seccomptest":         "",              // runs tests without newer system calls
+	"internal/stall":               "",              // drops clients that do not read
 	"internal/command":             "base",
 	"internal/progress":            "base", // a line on a terminal
 	"fsck":                         "nameserver objserver discovery fsbackend fsbackend/store internal/cluster base",
@@ -75,15 +76,16 @@ var arrows = map[string]string{
 	"discovery/agent": "discovery discovery/configuration fsbackend fsbackend/lease internal/cluster base",
 	// It moves objects away from a server with the calls that gateways use.
 	"discovery/removal": "discovery fsbackend fsbackend/lease internal/relocate internal/cluster base",
-	"gateway":           "gateway/... discovery internal/lifecycle internal/fair internal/unsent internal/cluster base",
-	"gateway/s3":        "gateway/policy", // a credential has the policies of its user
-	"gateway/sigv4":     "gateway/s3",
-	"gateway/sigv2":     "gateway/s3",
-	"gateway/policy":    "",                      // pure functions
-	"gateway/acl":       "",                      // pure functions
-	"gateway/fastcgi":   "",                      // a protocol
-	"gateway/sse":       "internal/cluster base", // encryption of objects; knows no HTTP and no server
-	"gateway/proxies":   "base",                  // who sent a request that came through proxies
+	"gateway": "gateway/... discovery internal/lifecycle internal/fair internal/unsent internal/stall " +
+		"internal/cluster base",
+	"gateway/s3":      "gateway/policy", // a credential has the policies of its user
+	"gateway/sigv4":   "gateway/s3",
+	"gateway/sigv2":   "gateway/s3",
+	"gateway/policy":  "",                      // pure functions
+	"gateway/acl":     "",                      // pure functions
+	"gateway/fastcgi": "",                      // a protocol
+	"gateway/sse":     "internal/cluster base", // encryption of objects; knows no HTTP and no server
+	"gateway/proxies": "base",                  // who sent a request that came through proxies
 	// Access decisions know no HTTP and no server.
 	"gateway/access": "gateway/acl gateway/limits gateway/policy internal/cluster base",
 	// It is a client of the gateway, which it knows only as a handler.

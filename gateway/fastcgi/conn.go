@@ -261,10 +261,11 @@ func (c *Conn) control(kind byte, id uint16, content []byte) error {
 
 // send sends a small record. The caller has c.mu.
 func (c *Conn) send(kind byte, id uint16, content []byte) error {
-	if c.request == 0 { // the server sets the deadline of a request when it has the headers
+	if c.request == 0 { // during a request, the limits of the server hold
 		if err := c.SetWriteDeadline(time.Now().Add(controlTimeout)); err != nil {
 			return err
 		}
+		defer func() { _ = c.SetWriteDeadline(time.Time{}) }() // fails only on a closed connection
 	}
 	if _, err := c.Conn.Write(append(appendHeader(nil, kind, id, len(content)), content...)); err != nil {
 		return fmt.Errorf("send a FastCGI record: %v", err) //nolint:errorlint // Read would take it for its own timeout

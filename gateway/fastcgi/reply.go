@@ -47,11 +47,20 @@ func (c *Conn) Write(p []byte) (int, error) {
 		}
 		rest = rest[n:]
 	}
-	bufs := r.bufs // WriteTo moves its receiver
-	if _, err := bufs.WriteTo(c.Conn); err != nil {
+	if _, err := writeBuffers(c.Conn, r.bufs); err != nil {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+// writeBuffers writes with one system call, also to a connection that wraps a socket.
+func writeBuffers(c net.Conn, b net.Buffers) (int64, error) {
+	if w, ok := c.(interface {
+		WriteBuffers(net.Buffers) (int64, error)
+	}); ok {
+		return w.WriteBuffers(b)
+	}
+	return b.WriteTo(c)
 }
 
 // take translates the next step of a reply, and returns its length.

@@ -121,12 +121,13 @@ func (c *Client) Download(ctx context.Context, op uint16, request []byte, w io.W
 const slowAfter = 250 * time.Millisecond
 
 // ErrSlow says that the connection of a call was closed because its reader or body was slow, and
-// others were too. Its kind is fault.Busy.
+// others were too or the server did not wait. Its kind is fault.Busy.
 var ErrSlow = fault.New(fault.Busy, "rpc: too many slow transfers")
 
 // DownloadPart is Download for data of which the caller can request the rest with another call. A
 // call with a slow w does not count for ClientOptions.MaxConns. If there are too many of them, the
 // user with the most loses his last one. It ends with ErrSlow, after w has taken what it was given.
+// So does a call with a slow w whose connection breaks.
 func (c *Client) DownloadPart(ctx context.Context, op uint16, request []byte, w io.Writer, size int64, reply []byte) (
 	[]byte, error) {
 	return c.download(ctx, op, request, w, size, reply, true)
@@ -222,7 +223,7 @@ func (c *Client) begin(ctx context.Context, op uint16, flags uint8, request []by
 // broken returns the error of a call after which the connection cannot be used again.
 func (x *exchange) broken(err error) error {
 	x.spoil = true
-	if x.cc.cut.Load() {
+	if x.cc.cut.Load() || x.part && x.slow { // a server waits only for its StreamTimeout
 		return ErrSlow
 	}
 	return x.c.broken(err)

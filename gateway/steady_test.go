@@ -1,0 +1,213 @@
+package gateway
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/internal/rpc/rpctest"
+	"ostor/internal/stall"
+)
+
+// records passes on the lines of a log.
+type records chan string
+
+func (r records) Write(p []byte) (int, error) {
+	r <- string(p)
+	return len(p), nil
+}
+
+// headOfRequest returns the signed head of a request to the gateway of slowGateway.
+func headOfRequest(g *Gateway, method, path string, header http.Header) (*http.Request, []byte) {
+	req, _ := http.NewRequest(method, "http://h"+path, http.NoBody) // the URL is valid
+	cred, _ := g.lookup(context.Background(), alice)
+	sign(req, path, "", alice, cred, "")
+	head := bytes.NewBufferString(method + " " + path + " HTTP/1.1\r\nHost: h\r\nConnection: close\r\n")
+	_, _ = req.Header.Write(head), header.Write(head) // to memory
+	return req, append(head.Bytes(), "\r\n"...)
+}
+
+// asFastCGI returns the records of a request without a body. Its values are shorter than 64 KiB.
+func asFastCGI(r *http.Request) []byte {
+	values := map[string]string{"REQUEST_METHOD": r.Method, "REQUEST_URI": r.URL.Path, "HTTP_HOST": "h",
+		"CONTENT_LENGTH": "0"}
+	for name := range r.Header {
+		values["HTTP_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))] = r.Header.Get(name)
+	}
+	var p []byte
+	for name, value := range values {
+		p = append(append(p, byte(len(name)), 0x80, 0, byte(len(value)>>8), byte(len(value))), name+value...)
+	}
+	b := []byte{1, 1, 0, 1, 0, 8, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0} // the request begins
+	b = append(append(b, 1, 4, 0, 1, byte(len(p)>>8), byte(len(p)), 0, 0), p...)
+	return append(b, 1, 4, 0, 1, 0, 0, 0, 0, 1, 5, 0, 1, 0, 0, 0, 0) // the parameters and the body end
+}
+
+// readSteadily reads 1 MiB a second for some time, then the rest at once. It catches up when the
+// machine has delayed it.
+func readSteadily(r io.Reader, slowFor time.Duration) (n int64, err error) {
+	for began := time.Now(); time.Since(began) < slowFor && err == nil; time.Sleep(10 * time.Millisecond) {
+		var k int64
+		k, err = io.CopyN(io.Discard, r, int64(time.Since(began).Seconds()*(1<<20))-n)
+		n += k
+	}
+	rest, err := io.Copy(io.Discard, r)
+	return n + rest, err
+}
+
+// TestReadersOfRealSockets has clients that need longer to wake a blocked writer than any client
+// may stall. They get everything. Those that read nothing are dropped, and those that leave are no
+// errors of the server.
+func TestReadersOfRealSockets(t *testing.T) {
+	t.Parallel()
+	const large = 12 << 20 // more than the kernel takes
+	limits := stall.Limits{Bytes: 16 << 10, Time: 300 * time.Millisecond, Most: 900 * time.Millisecond}
+	check := func(way, client string) error {
+		g := slowGateway(t, large)
+		log := make(records, 1)
+		g.readers, g.accessLog = limits, slog.New(slog.NewTextHandler(log, nil))
+		if way == "TLS" {
+			g.tls = rpctest.NewAuthority(t).Config(t)
+			g.tls.ClientAuth, g.tls.VerifyConnection = tls.NoClientCert, nil
+		}
+		server := Serve(&pipes{done: make(chan struct{})}, g)
+		defer func() { _ = server.Shutdown(context.Background()) }()
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return err
+		}
+		var h http.Handler = g
+		if way == "another handler" { // as the console, which sets no deadlines
+			h = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				_, err := w.Write(make([]byte, large))
+				log <- map[bool]string{true: `status=200 code="" `, false: `status=499 code="" `}[err == nil]
+			})
+		}
+		server.Also(l, h)
+		conn, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			return err
+		}
+		defer func() { _ = conn.Close() }()
+		_ = conn.(*net.TCPConn).SetReadBuffer(128 << 10) // a larger one reports progress in larger steps
+		req, head := headOfRequest(g, http.MethodGet, "/box/large", nil)
+		switch way {
+		case "TLS":
+			conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true}) //nolint:gosec // our own server
+		case "FastCGI":
+			head = asFastCGI(req)
+		}
+		if _, err := conn.Write(head); err != nil {
+			return err
+		}
+		want := `status=499 code="" `
+		switch client {
+		case "is steady":
+			want = `status=200 code="" `
+			if n, err := readSteadily(conn, limits.Most+limits.Time); n < large || err != nil {
+				return fmt.Errorf("got %d bytes, error %v", n, err) //nolint:errorlint // it may be nil
+			}
+		case "leaves":
+			readSome(conn, 1000)
+			_ = conn.Close()
+		}
+		if line := <-log; !strings.Contains(line, want) {
+			return fmt.Errorf("the log lacks %s: %s", want, line)
+		}
+		return nil
+	}
+	results, started := make(chan error), 0
+	for _, way := range []string{"HTTP", "TLS", "FastCGI", "another handler"} {
+		for _, client := range []string{"is steady", "reads nothing", "leaves"} {
+			started++
+			go func() { // all at once, because they only wait
+				err := check(way, client)
+				if err != nil {
+					err = fmt.Errorf("%s, a client that %s: %w", way, client, err)
+				}
+				results <- err
+			}()
+		}
+	}
+	for range started {
+		if err := <-results; err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// TestSlowestClients moves objects at the lowest rate of docs/s3.md, with the real limits and the
+// clock of synctest.
+func TestSlowestClients(t *testing.T) {
+	t.Parallel()
+	const large, perSecond = 1 << 20, 2 << 10
+	t.Run("download", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			g, l, server := slowSite(t, large)
+			server.inventories.Close() // the fake cluster has no records
+			defer func() { _ = server.Shutdown(context.Background()) }()
+			conn, _ := l.dial()
+			defer func() { _ = conn.Close() }()
+			_, head := headOfRequest(g, http.MethodGet, "/box/large", nil)
+			if _, err := conn.Write(head); err != nil {
+				t.Fatal(err)
+			}
+			const step = 128 << 10 // in which a kernel reports progress
+			got := 0
+			for n := step; n == step; time.Sleep(step / perSecond * time.Second) {
+				n = len(readSome(conn, step))
+				got += n
+			}
+			if got < large {
+				t.Errorf("got %d bytes", got)
+			}
+		})
+	})
+	// As the SDKs of Amazon send it: aws-chunked within one chunk of HTTP.
+	sum := binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(make([]byte, large)))
+	before := fmt.Sprintf("%x\r\n", large)
+	after := "\r\n0\r\nx-amz-checksum-crc32:" + base64.StdEncoding.EncodeToString(sum) + "\r\n\r\n"
+	for name, frame := range map[string][2]string{
+		"upload": {fmt.Sprintf("Content-Length: %d\r\n\r\n", large), ""},
+		"upload in one chunk": {fmt.Sprintf("Transfer-Encoding: chunked\r\nContent-Encoding: aws-chunked\r\n"+
+			"X-Amz-Content-Sha256: STREAMING-UNSIGNED-PAYLOAD-TRAILER\r\nX-Amz-Trailer: x-amz-checksum-crc32\r\n"+
+			"X-Amz-Decoded-Content-Length: %d\r\n\r\n%x\r\n%s", large, len(before)+large+len(after), before),
+			after + "\r\n0\r\n\r\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				_, l, server := slowSite(t, large)
+				server.inventories.Close() // the fake cluster has no records
+				defer func() { _ = server.Shutdown(context.Background()) }()
+				conn, _ := l.dial()
+				sent := make(chan struct{})
+				go func() {
+					defer close(sent)
+					_, err := io.WriteString(conn, "PUT /box/slow HTTP/1.1\r\nHost: h\r\n"+frame[0])
+					for n := 0; n < large && err == nil; n += perSecond {
+						time.Sleep(time.Second)
+						_, err = conn.Write(make([]byte, perSecond))
+					}
+					_, _ = io.WriteString(conn, frame[1]) // the reply shows a failure
+				}()
+				defer func() { _ = conn.Close(); <-sent }()
+				if line, err := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(line, " 200 ") {
+					t.Errorf("got %q, %v", line, err)
+				}
+			})
+		})
+	}
+}
