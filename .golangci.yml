@@ -1,7 +1,8 @@
 # golangci-lint v2, built from internal/tools: `make lint`.
 version: "2"
 run:
-  timeout: 10m
+  timeout: 30m # CI runs it with the lowest priority
+  go: "1.26" # not the toolchain of go.mod, which may be newer than the Go that built the linter
 linters:
   default: none
   enable: [errcheck, govet, ineffassign, staticcheck, unused, misspell, bodyclose, errorlint, nilerr, unconvert, wastedassign]

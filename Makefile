@@ -252,10 +252,10 @@ $(BIN)/dist-%:
 
 PREVIOUS_DIST = $(BIN)/dist-4b45b2d
 PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(BIN))/debian-systemd.tar OSTOR_PREVIOUS=$(abspath $(PREVIOUS_DIST)) \
-  GO="$(GO)" BIN="$(BIN)" VERSION="$(VERSION)" $(GO) test -vet=off -count=1 -v -parallel 16 -timeout 20m
+  GO="$(GO)" BIN="$(BIN)" VERSION="$(VERSION)" $(TEST) -parallel 16 -timeout 20m $(if $(SHORT),-short)
 
 # Two jobs at a time, because each of them waits now and then.
-packages-test: ## packages under systemd and the image in Podman, with the commands of the documents (needs root and contrib/install-packages-deps.sh)
+packages-test: ## packages under systemd and the image in Podman, with the commands of the documents; SHORT=1 does not build them twice (needs root and contrib/install-packages-deps.sh)
 	@$(MAKE) --no-print-directory -j2 --output-sync=target $(BIN)/debian-systemd.tar packages-test-machines packages-test-pods
 
 .PHONY: packages-test-dist packages-test-machines packages-test-pods
@@ -266,14 +266,14 @@ packages-test-dist:
 
 # With the toolchain and the flags of the packages, and the pods with those of "make chart": Go's cache has both.
 packages-test-machines: packages-test-dist $(BIN)/debian-systemd.tar
-	@GOTOOLCHAIN=$(NEWEST_GO) CGO_ENABLED=0 $(PACKAGES_TEST) -trimpath ./integration/packages
+	@GOTOOLCHAIN=$(NEWEST_GO) CGO_ENABLED=0 $(PACKAGES_TEST) -trimpath ./integration/packages $(REPORT) -v
 
 packages-test-pods: packages-test-dist
-	@cd integration/chart && $(PACKAGES_TEST) -run Pod .
+	@(cd integration/chart && $(PACKAGES_TEST) -run Pod .) $(REPORT) -v
 
 # A module of its own, because Helm has many dependencies.
 chart: ## lint and render the Helm chart in contrib/helm, and check each field of its manifests
-	@cd integration/chart && $(GO) test -vet=off -count=1 .
+	@(cd integration/chart && $(TEST) .) $(REPORT)
 
 clean: ## remove what was built
 	@rm -rf $(BIN) dist coverage.out

@@ -88,6 +88,7 @@ func (s *site) buildOlder() {
 	s.must(os.Mkdir(s.path("older"), 0o700))
 	script := fmt.Sprintf(`set -eo pipefail
 		git -C ../.. archive %s | tar -x -C %s
+		export GOTOOLCHAIN=$(sed -n 's/^toolchain //p' ../../go.mod)
 		cd %[2]s && mkdir bin
 		CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X ostor/internal/command.version=older" -o bin/ ./cmd/...`,
 		olderCommit, s.path("older"))

@@ -62,7 +62,8 @@ func checkSkips(out io.Writer, dir, list string) error {
 		fmt.Fprintf(out, "left out  %s: %s\n", pattern, reason)
 	}
 	for _, test := range slices.Sorted(maps.Keys(skipped)) {
-		problems = append(problems, fmt.Errorf("%s never ran (%s): run it, or name it in %s", test, skipped[test], list))
+		problems = append(problems,
+			fmt.Errorf("%s never ran (%s): run it, or name it in %s", test, skipped[test], list))
 	}
 	return errors.Join(problems...)
 }

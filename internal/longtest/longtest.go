@@ -1,8 +1,8 @@
 // Package longtest divides tests into quick and long ones.
 //
 // `make test` and a plain `go test` run the quick tests, and a sample of the cases of others.
-// `make test-long` sets OSTOR_LONG=1 for the rest. OSTOR_CRASH=long, which makes the crash tests try
-// every case, includes that.
+// `make test-long` sets OSTOR_LONG=1 for the rest. OSTOR_CRASH=long, which makes the crash tests
+// try every case, includes that.
 package longtest
 
 import (
