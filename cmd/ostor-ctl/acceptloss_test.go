@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 )
 
 // TestAcceptShortLog checks that a service whose log ends before its high-water mark does not start
 // until the loss is accepted.
 func TestAcceptShortLog(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "starts a store many times")
 	dir, h := copyOfFixture(t), host(t)
 	generations, err := filepath.Glob(filepath.Join(dir, "services", nsID, "gen", "*", "roots"))
 	if err != nil || len(generations) == 0 {

@@ -16,6 +16,7 @@ import (
 	"ostor/daemon"
 	"ostor/fsbackend/btree"
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 )
 
 // fixture is an ostor directory with one name server and one object server; stopped cleanly once,
@@ -411,6 +412,7 @@ func TestFlippedPayloadIsFound(t *testing.T) {
 
 func TestTruncatedFilesAreFound(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "checks many copies of a store")
 	for _, pattern := range []string{"services/" + nsID + "/gen/*/log-*", "services/" + nsID + "/gen/*/manifest",
 		"services/" + nsID + "/gen/*/roots", "services/" + nsID + "/gen/*/tree-*",
 		"services/" + osID + "/gen/*/pool-*", "services/" + nsID + "/gen/*/owner", "services/" + nsID + "/gen/*.claim",

@@ -10,12 +10,14 @@ import (
 	"ostor/daemon"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 )
 
 // TestAcceptLoss gives up an object server and a name server whose directories are lost. The
 // orphans are then in the trash, where they can be listed, read, restored and deleted.
 func TestAcceptLoss(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "starts a store many times")
 	dir, h := copyOfFixture(t), host(t)
 	repair := []string{"fsck", dir, "--repair", "--orphan-age", "1ms"}
 	h.refused(fault.Precondition, "can start as it is", "accept-loss", dir, "--service", nsID)

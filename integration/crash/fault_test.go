@@ -36,6 +36,7 @@ var ways = []struct {
 // system, everything acknowledged must be there.
 func TestNthOperationFails(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "runs a cluster for each failing operation")
 	seed := testseed.New(t)
 	for i, way := range ways {
 		t.Run(way.name, func(t *testing.T) {
@@ -58,10 +59,7 @@ func failNth(t *testing.T, seed uint64, ops faultfs.Op) {
 		}
 	})
 	var tries []int
-	sample := 24
-	if !longtest.On() {
-		sample = 4
-	}
+	const sample = 24
 	if long() || sample >= total {
 		for n := range total {
 			tries = append(tries, n+1)

@@ -29,7 +29,7 @@ func checkUsage(t testing.TB, srv *server, dir, bucket string) {
 }
 
 // count lists all that a bucket has.
-func count(t *testing.T, c *awss3.Client, bucket *string) (n admin.ClassUsage) {
+func count(t testing.TB, c *awss3.Client, bucket *string) (n admin.ClassUsage) {
 	t.Helper()
 	versions := awss3.NewListObjectVersionsPaginator(c, &awss3.ListObjectVersionsInput{Bucket: bucket})
 	for versions.HasMorePages() {

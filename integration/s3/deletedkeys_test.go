@@ -11,12 +11,14 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 )
 
 // TestManyDeletedKeys lists a bucket in which so many deleted keys follow each other that a page
 // ends between them. Clients must find everything behind them.
 func TestManyDeletedKeys(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "writes many keys")
 	s := newSite(t, 2, 1)
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box?versioning", body: versioningXML("Enabled")})
