@@ -24,13 +24,18 @@ import (
 )
 
 const (
-	writers = 6
-	readers = 4
-	slots   = 24 // keys that a writer uses at a time
-
-	replyTimeout = 10 * time.Second // after this time a client tries the other gateway
-	patience     = 3 * time.Minute  // limit for a request after the end of the fault
+	slots    = 24              // keys that a writer uses at a time
+	patience = 3 * time.Minute // limit for a request after the end of the fault
 )
+
+// The load of a run. It is set before the first client starts.
+var (
+	writers, readers = 6, 4
+	replyTimeout     = 10 * time.Second // after this time a client tries the other gateway
+)
+
+// lightenLoad fits the load to emulated processors, which need many seconds for one large upload.
+func lightenLoad() { writers, readers, replyTimeout = 2, 1, time.Minute }
 
 var bucket = "clusterfs"
 
