@@ -66,14 +66,14 @@ test-long: ## the packages with long tests, with all their cases (some need root
 
 RACE ?= ./fsbackend/... ./pools/... ./objserver/... ./nameserver/... ./gateway/... ./internal/... ./discovery/...
 
-race: ## the quick tests of the concurrent packages under the race detector; RACE=./... for all
-	@$(TEST) -race -p 3 -parallel 4 -timeout 30m $(RACE) $(REPORT)
+race: ## the concurrent packages under the race detector; RACE=./... for all
+	@OSTOR_LONG=1 $(TEST) -race -short -p 3 -parallel 4 -timeout 30m $(RACE) $(REPORT)
 
 skips: ## fail if a test was skipped in all runs with TEST_NOTES=DIR, unless .ci/skips names it
 	@$(GO) run ./integration/report -record "$(TEST_NOTES)" -allow .ci/skips
 
-invariants: ## the quick tests with costly internal checks
-	@$(TEST) -tags invariants ./... $(REPORT)
+invariants: ## the tests with costly internal checks
+	@OSTOR_LONG=1 $(TEST) -tags invariants -short ./... $(REPORT)
 
 fuzz: ## each fuzz target for FUZZTIME (30s)
 	@for p in $$($(GO) list ./...); do \
@@ -184,10 +184,10 @@ bench-bounds: ## the benchmarks that fail when a restart, or a request with a li
 	@$(GO) test -run '^$$' -bench '^BenchmarkBound' -benchtime 1x -p 1 ./integration/kill ./integration/s3
 
 cover: ## coverage of all packages into coverage.out
-	@$(GO) test -coverprofile coverage.out -coverpkg ./... ./... >/dev/null; $(GO) tool cover -func coverage.out | tail -1
+	@OSTOR_LONG=1 $(GO) test -short -coverprofile coverage.out -coverpkg ./... ./... >/dev/null; $(GO) tool cover -func coverage.out | tail -1
 
 mutate: ## changes of authorisation, signatures, leases and the store that no test notices; ONLY=gateway/policy, TESTS=integration/s3
-	@$(GO) build -o $(BIN)/mutate ./integration/mutate && $(BIN)/mutate -only "$(ONLY)" -tests "$(TESTS)"
+	@$(GO) build -o $(BIN)/mutate ./integration/mutate && OSTOR_LONG=1 $(BIN)/mutate -only "$(ONLY)" -tests "$(TESTS)"
 
 $(LINT): internal/tools/go.mod
 	@mkdir -p $(BIN)

@@ -14,6 +14,7 @@ import (
 	"ostor/daemon"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 )
 
 // lostSite is a small store whose services lose their directories.
@@ -91,6 +92,7 @@ func (st *lostSite) read(ns cluster.NameServer, os cluster.ObjectServer) {
 // again.
 func TestStartWithLostDirectory(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "starts a store for each directory")
 	st := newLostSite(t)
 	st.with(st.fill)
 	for _, id := range []cluster.ServiceID{cluster.NewServiceID(cluster.TypeName, 0),

@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
+	"ostor/internal/longtest"
 	"ostor/internal/rpc"
 	"ostor/internal/wire"
 	"ostor/nameserver"
@@ -131,6 +132,7 @@ func TestNameServerContract(t *testing.T) {
 // TestObjectServerContract runs the contract suite of object servers through a topology.
 func TestObjectServerContract(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "runs many cases")
 	clustertest.RunObjectServer(t, func(t *testing.T) cluster.ObjectServer {
 		v := newVolume(t, 1)
 		id := v.made.Objects()[0]

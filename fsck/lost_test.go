@@ -11,6 +11,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/nameserver"
 	"ostor/objserver"
 )
@@ -48,6 +49,7 @@ func (st *site) served() {
 // repair touch an object then.
 func TestEmptyNameServer(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "checks many stores")
 	for _, tc := range []struct {
 		name   string
 		served bool // by a version that lets the volume remember it
@@ -138,6 +140,7 @@ func TestEmptyObjectServer(t *testing.T) {
 // no rebuild, because it would lose the objects without a name in the rest of the log.
 func TestRebuildOfShortLog(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "checks many stores")
 	st := newSite(t)
 	id := st.volume.Objects()
 	home := fsbackend.GenerationDir(discovery.ServiceDir(id[0]), 1)

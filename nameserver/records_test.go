@@ -129,6 +129,7 @@ func (v *volume) home(i int) cluster.NameServer {
 // records, also after the server was down for a while.
 func TestConformanceReplicated(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "runs the contract a second time")
 	for _, restarted := range []bool{false, true} {
 		if !longtest.On() && !restarted { // the other one does all of this, and more
 			continue

@@ -15,6 +15,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
+	"ostor/internal/longtest"
 )
 
 // remote is an object server as a Neighbour sees it. It counts the bytes that it sends.
@@ -41,6 +42,7 @@ func connect(t *testing.T, s *Server, fs fsbackend.FS) (*Neighbour, *remote) {
 
 func TestNeighbourConformance(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "runs the contract a second time")
 	clustertest.RunObjectServer(t, func(t *testing.T) cluster.ObjectServer {
 		fs := newFS(t)
 		opts := testOptions(fs, &owner{generation: 1})

@@ -14,6 +14,7 @@ import (
 	"ostor/discovery"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/nameserver"
 )
 
@@ -74,6 +75,7 @@ func runOn(t *testing.T, local string, args []string) (string, error) {
 // empty one: fsck finds every name with its bytes.
 func TestBackupRestore(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "starts a store many times")
 	dir := copyOfFixture(t)
 	file := filepath.Join(t.TempDir(), "ns.bak")
 	h := host(t)

@@ -15,6 +15,7 @@ import (
 	"ostor/fsbackend/lease"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 )
 
 // other is a host whose agent does not run. The test writes its claims and heartbeats.
@@ -81,6 +82,7 @@ func TestLostMountIsLogged(t *testing.T) {
 // read the state of every service before the agent takes one.
 func TestLookCost(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "simulates many hosts for a long time")
 	looks := func(hosts, services int) (cost int64) {
 		synctest.Test(t, func(t *testing.T) {
 			counted, c := fsbackend.Count(memfs.New())

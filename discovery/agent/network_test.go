@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 )
 
 // hostsUpTo returns the hosts 1 to n.
@@ -330,6 +331,7 @@ func TestWholeNetworkIsLost(t *testing.T) {
 // because of the network, and none without a network may get one while another host serves.
 func TestFaultsInARow(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "simulates many hosts for a long time")
 	off := func(ids ...cluster.HostID) func(*simulation) {
 		return func(s *simulation) {
 			var hosts []*simHost
@@ -450,6 +452,7 @@ func TestHostThatNeverAnswered(t *testing.T) {
 // TestNetworkFlaps cuts a host off for 6N and connects it for 30N, again and again. Its services
 // must not follow each change.
 func TestNetworkFlaps(t *testing.T) {
+	longtest.OrRace(t, "simulates many hosts for a long time")
 	inCluster(t, 3, 3, 3, func(s *simulation) {
 		s.await("begin", anywhere)
 		time.Sleep(10 * unit)

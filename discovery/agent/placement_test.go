@@ -10,6 +10,7 @@ import (
 	"ostor/discovery"
 	"ostor/discovery/configuration"
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -336,6 +337,7 @@ func TestBalance(t *testing.T) {
 // its type.
 func TestBalanceEnds(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "simulates many hosts for a long time")
 	random := testseed.Rand(t)
 	for range 50 {
 		hosts := map[cluster.HostID]*bench{}

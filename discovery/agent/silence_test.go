@@ -11,12 +11,14 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 )
 
 // TestForgetHosts has hosts that are gone in several ways. The agent removes the directories that
 // nobody needs, and hears their hosts again when they come back.
 func TestForgetHosts(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "simulates many hosts for a long time")
 	const (
 		self = cluster.HostID(iota + 1)
 		left

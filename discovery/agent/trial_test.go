@@ -7,6 +7,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 )
 
 // handovers returns how many services all hosts have handed over, and how many starts have failed
@@ -72,6 +73,7 @@ func TestHostBreaksLater(t *testing.T) {
 // TestHiddenFault has a host on which every service ends although trials succeed. It gets services
 // less and less often.
 func TestHiddenFault(t *testing.T) {
+	longtest.OrRace(t, "simulates many hosts for a long time")
 	inCluster(t, 3, 3, 3, func(s *simulation) {
 		h := s.hosts[2]
 		h.hidden.Store(true)

@@ -18,6 +18,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 )
 
 const password = "correct horse"
@@ -175,6 +176,7 @@ func storage(name string) configuration.Change {
 // leader.
 func TestOneReplicaDown(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "waits for elections")
 	g := newGroup(t, 3)
 	for i := range 3 {
 		g.kill(i)
@@ -223,6 +225,7 @@ func (g *group) awaitPublished(n int) *configuration.State {
 // again from what the last one knows and what is published. Then the lost replicas return.
 func TestMajorityLost(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "waits for elections")
 	g := newGroup(t, 3)
 	g.change(storage("a"))
 	g.awaitStorages(2, 1)
@@ -262,6 +265,7 @@ func TestMajorityLost(t *testing.T) {
 // TestRestore makes the service again from its published configuration, without any replica.
 func TestRestore(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "waits for elections")
 	g := newGroup(t, 1)
 	s := g.change(storage("a"))
 	published := g.awaitPublished(1)
@@ -287,6 +291,7 @@ func TestRestore(t *testing.T) {
 // TestDiskLost lets a replica join again that has lost its disk. It must lose its vote.
 func TestDiskLost(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "waits for elections")
 	g := newGroup(t, 3)
 	g.kill(2)
 	if err := os.RemoveAll(g.dirs[2]); err != nil {
@@ -315,6 +320,7 @@ func TestSameAddress(t *testing.T) {
 // TestLeave removes replicas. While one is down, a healthy one must stay.
 func TestLeave(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "waits for elections")
 	g := newGroup(t, 3)
 	g.kill(2)
 	one, three := g.replicas[0].Host, g.replicas[2].Host
@@ -406,6 +412,7 @@ func TestManInTheMiddle(t *testing.T) {
 // TestHostCertificate lets a host with a certificate change its own configuration, but add no host.
 func TestHostCertificate(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "waits for elections")
 	g := newGroup(t, 1)
 	g.change(storage("a"))
 	h := configuration.Host{ID: 7, Name: "host7", Address: "10.0.0.7:2530", Storage: "test://a/ostor",

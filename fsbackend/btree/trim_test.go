@@ -10,6 +10,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -110,6 +111,7 @@ func TestTrimAfterRestart(t *testing.T) {
 // cannot punch holes is asked only once.
 func TestTrimNothing(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "builds large trees")
 	rng := testseed.Rand(t)
 	fs := faultfs.New(newFS(t), 1)
 	tr := openTree(t, fs, func(o *Options) { o.FileBytes = 64 << 20 })
@@ -148,6 +150,7 @@ func TestTrimNothing(t *testing.T) {
 // and others are not.
 func TestCrashAfterTrim(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "builds large trees")
 	rng := testseed.Rand(t)
 	batches, after := thinOut(t, 8, 1500)
 	mem := newFS(t)

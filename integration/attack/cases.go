@@ -62,7 +62,7 @@ var (
 func runTest(s *server, program, name string) (t tally, err error) {
 	pattern := "^" + strings.Join(strings.Split(name, "/"), "$/^") + "$"
 	cmd := politely(program, "-test.v", "-test.run", pattern)
-	cmd.Env = append(os.Environ(), "OSTOR_SITE="+s.dir, "OSTOR_ENDPOINT=http://"+s.endpoint)
+	cmd.Env = append(os.Environ(), "OSTOR_LONG=1", "OSTOR_SITE="+s.dir, "OSTOR_ENDPOINT=http://"+s.endpoint)
 	out, err := cmd.CombinedOutput()
 	for line := range strings.Lines(string(out)) {
 		if m := sentRequests.FindStringSubmatch(line); m != nil {

@@ -19,6 +19,7 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 )
 
 // shutBody ends after some bytes, like a connection that is cut.
@@ -110,6 +111,7 @@ var bodySizes = []int{2048, 2049, 60 << 10, 200 << 10, hugeBytes}
 // must stay, and no byte of the new one.
 func TestBadBodies(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "runs a cluster for each kind of body")
 	y := newYard(t)
 	sha := func(b []byte) string { s := sha256.Sum256(b); return hex.EncodeToString(s[:]) }
 	bads := []struct {

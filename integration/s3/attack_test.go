@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ostor/gateway/account"
+	"ostor/internal/longtest"
 )
 
 // attack changes a valid request, either before it is signed or after.
@@ -203,9 +204,12 @@ func unsignedHeaders() []attack {
 func TestAttacks(t *testing.T) {
 	t.Parallel()
 	attacks := slices.Concat(signatureAttacks, unsignedHeaders())
-	for _, w := range ways {
+	for i, w := range ways {
 		t.Run(w.name, func(t *testing.T) {
 			t.Parallel()
+			if i > 0 {
+				longtest.Only(t, "sends thousands of requests for each kind of signature")
+			}
 			s := newSite(t, 2, 1)
 			samples := s.samples()
 			if w.version == 4 && !w.hosted && !w.presigned { // other requests to manage the cluster are never accepted

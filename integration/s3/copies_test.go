@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 )
 
 // TestCopyOutlivesItsSource copies an object, a part, and an object onto itself. Then the source is
 // deleted or overwritten, and garbage is collected. The copy must stay readable.
 func TestCopyOutlivesItsSource(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "moves large objects")
 	s := newSite(t, 2, 2)
 	s.bucket("box")
 	body := strings.Repeat("copy me ", (cluster.MinPartBytes+80)/8)

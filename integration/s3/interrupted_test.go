@@ -15,6 +15,7 @@ import (
 	"ostor/gateway"
 	"ostor/gateway/intent"
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 )
 
 // through returns the site behind another gateway, which uses the topology t.
@@ -174,6 +175,7 @@ func (s *site) prepare(in *interrupted, bucket string) (upload string) {
 // completely or not at all, the bucket must be usable, and the request can be repeated.
 func TestGatewayKilledBetweenSteps(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "starts a cluster for each step")
 	s := newSite(t, 3, 1)
 	for i := range interruptions {
 		in := &interruptions[i]
@@ -245,6 +247,7 @@ func (s *site) checkUsable(in *interrupted, bucket string) {
 // must be usable.
 func TestDeletionsInterleave(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "starts a cluster for each step")
 	for _, tc := range []struct {
 		name     string
 		finisher bool // the second is a finisher, which assumes that the first is dead

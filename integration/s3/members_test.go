@@ -8,6 +8,7 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
+	"ostor/internal/longtest"
 )
 
 // newUser makes a user with the management API. fields are further fields of the request.
@@ -165,6 +166,7 @@ func TestMembersSeeTheirBuckets(t *testing.T) {
 // TestMembersAreLimited checks what members, groups and trusts must not be.
 func TestMembersAreLimited(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "waits for the caches of gateways")
 	s := newSite(t, 1, 1)
 	m := s.newUser("member@example.com", `,"owner":"`+s.alice.ID.String()+`"`)
 	for _, body := range []string{

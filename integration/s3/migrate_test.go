@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"ostor/internal/longtest"
 	"ostor/migrate"
 )
 
@@ -129,6 +130,7 @@ func (s *site) same(from *site, buckets ...string) {
 // middle.
 func TestMigrate(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "moves large objects")
 	from, to := newSite(t, 1, 1), newSite(t, 2, 1)
 	from.likeMinIO()
 	ctx, kill := context.WithCancel(t.Context())

@@ -10,6 +10,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 )
 
 // faulty is a topology with faults in copies: of clones, and of parts that get their names.
@@ -82,6 +83,7 @@ func (k *faultyKeys) CreateFromParts(ctx context.Context, r cluster.CreateEntryR
 // objects are deleted, nothing may be left on the object servers.
 func TestCopiesOfPiecesFail(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "moves large objects")
 	lost := fault.New(fault.Unavailable, "the connection was lost")
 	second := func(err error, done bool) func(int32, func() error) error {
 		return func(n int32, clone func() error) error {

@@ -11,12 +11,14 @@ import (
 	"ostor/gateway"
 	"ostor/gateway/admin"
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 )
 
 // TestRates sends as many requests as possible through two gateways. Together they must stay within
 // the limit.
 func TestRates(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "waits for the caches of gateways")
 	// A full budget has a second's worth at the beginning.
 	if n, took := loadAtLimit(t); float64(n) > 50*(took.Seconds()+1)*1.2 {
 		t.Errorf("%d requests in %v, the limit is 50 a second", n, took)

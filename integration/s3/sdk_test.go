@@ -25,6 +25,7 @@ import (
 	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
 
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 )
 
 // sizes are near the limits of blocks and of bodies that the gateway buffers.
@@ -167,6 +168,7 @@ func (s *site) nothingLeft() {
 
 func TestAWSMultipart(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "moves large objects")
 	s := newSite(t, 2, 3)
 	ctx := t.Context()
 	client := s.aws()

@@ -18,6 +18,7 @@ import (
 
 	"ostor/gateway"
 	"ostor/gateway/account"
+	"ostor/internal/longtest"
 )
 
 // lockedBuffer can be read while the server writes its log.
@@ -36,6 +37,7 @@ func (l *lockedBuffer) Write(p []byte) (int, error) {
 // everything. Logs and metrics must contain no secrets, signatures or content.
 func TestSecretsStayInside(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "tries each operation")
 	s := newSite(t, 2, 1)
 	var logs lockedBuffer
 	all := slog.New(slog.NewJSONHandler(&logs, &slog.HandlerOptions{Level: slog.LevelDebug}))

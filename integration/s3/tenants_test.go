@@ -11,12 +11,14 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
+	"ostor/internal/longtest"
 )
 
 // TestTenants lets three customers try every administrative request against each other, signed in
 // all ways and in many spellings. They must learn nothing about the others, and change nothing.
 func TestTenants(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "tries each operation for each kind of user")
 	s := newSite(t, 1, 1)
 	tenants := map[string]*account.User{"alice": &s.alice, "bob": &s.bob, "carol": &s.carol}
 	for name, u := range tenants {

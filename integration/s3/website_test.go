@@ -8,12 +8,14 @@ import (
 	"ostor/gateway/admin"
 	"ostor/gateway/traffic"
 	"ostor/integration/conform"
+	"ostor/internal/longtest"
 )
 
 // TestWebsiteLimits: pages of a website count for the traffic of its bucket, and the limits of the
 // bucket apply to them.
 func TestWebsiteLimits(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "waits for the caches of gateways")
 	s := newSite(t, 1, 1)
 	s.bucket("box")
 	s.want(200, "", ask{method: "PUT", target: "/box?website", body: websiteXML})

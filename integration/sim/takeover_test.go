@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ostor/internal/longtest"
 )
 
 // TestTakeoverTime measures how long clients get no reply after one fault in a healthy cluster. It
@@ -13,6 +15,7 @@ import (
 // of one half.
 func TestTakeoverTime(t *testing.T) {
 	t.Parallel()
+	longtest.Only(t, "simulates 32 takeovers")
 	const long = 40 * unit
 	for _, tc := range []struct {
 		name  string

@@ -2,7 +2,8 @@
 //
 // `make test` and a plain `go test` run the quick tests, and a sample of the cases of others.
 // `make test-long` sets OSTOR_LONG=1 for the rest. OSTOR_CRASH=long, which makes the crash tests
-// try every case, includes that.
+// try every case, includes that. `make race` sets OSTOR_LONG=1 and -short, which adds only the
+// tests that call [OrRace] to the quick ones.
 package longtest
 
 import (
@@ -11,14 +12,25 @@ import (
 )
 
 // On reports whether long tests run.
-func On() bool {
-	return (os.Getenv("OSTOR_LONG") != "" || os.Getenv("OSTOR_CRASH") == "long") && !testing.Short()
-}
+func On() bool { return wanted() && !testing.Short() }
 
 // Only skips a test unless long tests run. The reason says what makes the test long.
 func Only(t testing.TB, reason string) {
 	t.Helper()
-	if !On() {
+	skipUnless(t, On(), reason)
+}
+
+// OrRace is Only for a test of concurrent code, which `make race` runs too.
+func OrRace(t testing.TB, reason string) {
+	t.Helper()
+	skipUnless(t, wanted(), reason)
+}
+
+func wanted() bool { return os.Getenv("OSTOR_LONG") != "" || os.Getenv("OSTOR_CRASH") == "long" }
+
+func skipUnless(t testing.TB, run bool, reason string) {
+	t.Helper()
+	if !run {
 		t.Skipf("%s: run `make test-long`", reason)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/internal/rpc"
 	"ostor/internal/rpc/rpctest"
 	"ostor/objserver"
@@ -103,6 +104,7 @@ func newServer(t testing.TB) *objserver.Server {
 // TestConformance runs the contract's suite through sockets.
 func TestConformance(t *testing.T) {
 	t.Parallel()
+	longtest.OrRace(t, "runs the contract on each kind of socket")
 	for _, network := range []string{"unix", "tcp"} {
 		t.Run(network, func(t *testing.T) {
 			clustertest.RunObjectServer(t,
