@@ -62,12 +62,12 @@ LONG = $(filter-out $(addprefix ostor/,$(HOSTS)),$(shell $(GO) list -f '{{.Impor
   awk '/[[ ]ostor\/internal\/(longtest|cluster\/clustertest)[] ]/ {print $$1}'))
 
 test-long: ## the packages with long tests, with all their cases (some need root, FUSE and contrib/install-e2e-deps.sh)
-	@OSTOR_LONG=1 $(TEST) -p 3 -parallel 4 -timeout 30m $(LONG) $(REPORT)
+	@OSTOR_LONG=1 $(TEST) -parallel 4 -timeout 30m $(LONG) $(REPORT)
 
 RACE ?= ./fsbackend/... ./pools/... ./objserver/... ./nameserver/... ./gateway/... ./internal/... ./discovery/...
 
 race: ## the concurrent packages under the race detector; RACE=./... for all
-	@OSTOR_LONG=1 $(TEST) -race -short -p 3 -parallel 4 -timeout 30m $(RACE) $(REPORT)
+	@OSTOR_LONG=1 $(TEST) -race -short -timeout 30m $(RACE) $(REPORT)
 
 skips: ## fail if a test was skipped in all runs with TEST_NOTES=DIR, unless .ci/skips names it
 	@$(GO) run ./integration/report -record "$(TEST_NOTES)" -allow .ci/skips

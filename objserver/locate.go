@@ -67,7 +67,7 @@ func (s *Server) Locate(ctx context.Context, id cluster.ObjectID, offset, length
 	}
 	s.n.reads.Add(1)
 	s.readBytes.Add(length)
-	time.AfterFunc(pinFor, release)
+	time.AfterFunc(pinFor+s.pinLonger, release)
 	return record, nil
 }
 
@@ -94,13 +94,14 @@ type Neighbour struct {
 	Remote
 	files  *pools.Reader
 	reader reader
-	failed atomic.Int64 // when the files could not be used, in ns since 1970
+	within time.Duration // readWithin, except in tests
+	failed atomic.Int64  // when the files could not be used, in ns since 1970
 }
 
 // Connect returns the object server to, which keeps its files in dir.
 func (n *Neighbours) Connect(to Remote, dir string, id cluster.ServiceID) *Neighbour {
 	files := pools.NewReader(n.fs, dir, id)
-	return &Neighbour{Remote: to, files: files,
+	return &Neighbour{Remote: to, files: files, within: readWithin,
 		reader: reader{blocks: files, bufs: n.bufs, cache: NewReadCache(0), interrupted: context.Cause,
 			patience: patience}}
 }
@@ -133,7 +134,7 @@ func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset,
 		r := n.reader.rangeReader(&loc, length)
 		r.trace(ctx)
 		defer r.io.End()
-		limited, cancel := context.WithDeadlineCause(ctx, begin.Add(readWithin), errTooSlow)
+		limited, cancel := context.WithDeadlineCause(ctx, begin.Add(n.within), errTooSlow)
 		defer cancel()
 		err := r.runAhead(limited, c) // not run, which would wait for the mount
 		if err == nil || c.Err != nil || ctx.Err() != nil {

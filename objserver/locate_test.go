@@ -54,6 +54,8 @@ func TestNeighbourConformance(t *testing.T) {
 			}
 		})
 		n, _ := connect(t, s, fs)
+		// The contract must hold however slow the machine is. Other tests reach these limits.
+		s.pinLonger, n.within, n.reader.patience = time.Hour, time.Hour, time.Hour
 		return n
 	})
 }

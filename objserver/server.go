@@ -129,8 +129,9 @@ type Server struct {
 	trashed        atomic.Int64  // objects in the trash. Never too small while a transaction runs.
 	trashedBytes   atomic.Int64
 
-	located            atomic.Int64 // ranges that Locate has pinned
-	objects, liveBytes atomic.Int64 // sums over the region records
+	located            atomic.Int64  // ranges that Locate has pinned
+	pinLonger          time.Duration // tests add this to pinFor
+	objects, liveBytes atomic.Int64  // sums over the region records
 	n                  counters
 }
 
