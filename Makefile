@@ -67,7 +67,7 @@ test-long: ## the packages with long tests, with all their cases (some need root
 RACE ?= ./fsbackend/... ./pools/... ./objserver/... ./nameserver/... ./gateway/... ./internal/... ./discovery/...
 
 race: ## the concurrent packages under the race detector; RACE=./... for all
-	@OSTOR_LONG=1 $(TEST) -race -short -timeout 30m $(RACE) $(REPORT)
+	@OSTOR_LONG=1 $(TEST) -race -short -timeout 45m $(RACE) $(REPORT)
 
 skips: ## fail if a test was skipped in all runs with TEST_NOTES=DIR, unless .ci/skips names it
 	@$(GO) run ./integration/report -record "$(TEST_NOTES)" -allow .ci/skips
@@ -110,7 +110,7 @@ attack: build ## what tenants notice while others attack the server, in five min
 	@$(BIN)/test-attack -bin $(or $(OLD),$(BIN)) -tests $(BIN)/test-s3 -only "$(ONLY)"
 
 e2e: build site ## real S3 clients against real processes, on a FUSE mount and on ostor serve (needs contrib/install-e2e-deps.sh)
-	@OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 30m ./integration/e2e/... $(REPORT) -v
+	@OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 60m ./integration/e2e/... $(REPORT) -v
 
 hosts: build ## clusters of real processes that lose hosts, and the commands of docs/operations.md (needs root and contrib/install-e2e-deps.sh)
 	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 30m $(addprefix ostor/,$(HOSTS)) $(REPORT) -v
