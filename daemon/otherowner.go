@@ -78,9 +78,9 @@ func otherOwner(dir string, user int) int {
 		if err != nil {
 			return fs.SkipDir
 		}
-		st, err := e.Info()
+		st, _ := e.Info()
 		switch {
-		case err != nil: // removed meanwhile
+		case st == nil: // removed meanwhile
 		case path == dir && st.Mode()&fs.ModeSticky != 0:
 			return fs.SkipAll
 		case path != dir && fsbackend.IsClutter(e.Name()):
