@@ -81,9 +81,7 @@ func intercept(host int, op faultfs.Op, name string) syscall.Errno {
 // mount returns the file systems of n hosts on a new directory, and that directory.
 func mount(t *testing.T, n int, opts ...Options) ([]fsbackend.FS, string) {
 	t.Helper()
-	if _, err := os.Stat("/dev/fuse"); err != nil {
-		t.Skipf("FUSE is not available: %v", err)
-	}
+	needFUSE(t)
 	root := t.TempDir()
 	dirs := []string{filepath.Join(root, "source")}
 	for i := range n {
@@ -398,14 +396,25 @@ func TestMountRefusesBadDirectories(t *testing.T) {
 		"point inside":   {Source: dir, Mountpoints: []string{inner}},
 		"source inside":  {Source: inner, Mountpoints: []string{dir}},
 	} {
-		if _, err := os.Stat("/dev/fuse"); err != nil {
-			t.Skipf("FUSE is not available: %v", err)
-		}
+		needFUSE(t)
 		if c, err := Mount(o); !errors.Is(err, fault.Invalid) {
 			t.Errorf("%s: %v, want fault.Invalid", name, err)
 			if err == nil {
 				_ = c.Unmount()
 			}
 		}
+	}
+}
+
+// needFUSE skips a test unless this user may mount with FUSE.
+func needFUSE(t *testing.T) {
+	t.Helper()
+	device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
+	if err != nil {
+		t.Skipf("FUSE is not available: %v", err)
+	}
+	_ = device.Close()
+	if _, err := exec.LookPath("fusermount3"); err != nil && os.Geteuid() != 0 {
+		t.Skipf("FUSE needs root or fusermount3: %v", err)
 	}
 }
