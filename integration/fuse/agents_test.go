@@ -21,6 +21,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/fsbackend/fstest/fusesim"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -209,6 +210,7 @@ var worstMount = []string{"--stale-overwrite", "5s", "--stale-rename", "5s", "--
 // fault and a good or weak mount. OSTOR_CRASH=long tries all faults, also on hosts without the name
 // server.
 func TestAgents(t *testing.T) {
+	longtest.Only(t, "waits for leases")
 	long := os.Getenv("OSTOR_CRASH") == "long"
 	seed = testseed.New(t)
 	for i, f := range faults {

@@ -31,6 +31,6 @@ func wanted() bool { return os.Getenv("OSTOR_LONG") != "" || os.Getenv("OSTOR_CR
 func skipUnless(t testing.TB, run bool, reason string) {
 	t.Helper()
 	if !run {
-		t.Skipf("%s: run `make test-long`", reason)
+		t.Skipf("%s: set OSTOR_LONG=1", reason)
 	}
 }
