@@ -180,8 +180,8 @@ bench-check: build ## time, CPU and memory of fsck and inspect check with NAMES 
 bench-procs: build ## separate processes on one host beside one process: CPU and wake-ups for each request; OLD=FILE compares with an older ostor
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -processes -time 200ms $(if $(OLD),-against $(OLD))
 
-bench-bounds: ## the benchmarks that fail when a restart, or a request with a limit, takes too long
-	@$(GO) test -run '^$$' -bench '^BenchmarkBound' -benchtime 1x -p 1 ./integration/kill ./integration/s3
+bench-bounds: ## the benchmarks that fail when a restart, a refusal, or a request with a limit takes too long
+	@OSTOR_LONG=1 $(GO) test -run '^$$' -bench '^BenchmarkBound' -benchtime 1x -p 1 ./integration/{fuse,kill,s3}
 
 cover: ## coverage of all packages into coverage.out
 	@OSTOR_LONG=1 $(GO) test -short -coverprofile coverage.out -coverpkg ./... ./... >/dev/null; $(GO) tool cover -func coverage.out | tail -1

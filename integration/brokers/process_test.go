@@ -96,7 +96,7 @@ func (p *process) file(name, format string, args ...any) string {
 	return path
 }
 
-// start starts the process and waits until it listens.
+// start starts the process and waits until it listens. RabbitMQ needs minutes on a busy machine.
 func (p *process) start() error {
 	log, err := os.OpenFile(filepath.Join(p.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -109,7 +109,7 @@ func (p *process) start() error {
 	if err := p.cmd.Start(); err != nil {
 		return err
 	}
-	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(10 * time.Minute); ; time.Sleep(20 * time.Millisecond) {
 		c, err := net.Dial("tcp", p.address())
 		if err == nil {
 			return c.Close()

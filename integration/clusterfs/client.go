@@ -32,10 +32,13 @@ const (
 var (
 	writers, readers = 6, 4
 	replyTimeout     = 10 * time.Second // after this time a client tries the other gateway
+	// rest is the longest pause of a writer after a request, which leaves CPU time to the servers.
+	// Readers and looks at the status have pauses in proportion.
+	rest = 200 * time.Millisecond
 )
 
 // lightenLoad fits the load to emulated processors, which need many seconds for one large upload.
-func lightenLoad() { writers, readers, replyTimeout = 2, 1, time.Minute }
+func lightenLoad() { writers, readers, replyTimeout, rest = 3, 1, time.Minute, 2*time.Second }
 
 var bucket = "clusterfs"
 
@@ -140,7 +143,7 @@ func (w *writer) work() {
 	w.full = map[string]bool{}
 	for !w.stopped() {
 		w.step()
-		time.Sleep(time.Duration(w.rng.IntN(200)) * time.Millisecond) // leave CPU time to the servers
+		time.Sleep(time.Duration(w.rng.Int64N(int64(rest))))
 	}
 }
 
@@ -231,7 +234,7 @@ func upload(ctx context.Context, s3 *awss3.Client, key string, parts [][]byte) e
 
 // read reads keys of all writers while they write.
 func (ld *load) read(rng *rand.Rand) {
-	for ; !ld.stopped(); time.Sleep(time.Duration(rng.IntN(100)) * time.Millisecond) {
+	for ; !ld.stopped(); time.Sleep(time.Duration(rng.Int64N(int64(rest / 2)))) {
 		before := ld.ledger.begin("")
 		if len(before) == 0 {
 			continue

@@ -179,7 +179,7 @@ func (c *cluster) services(from *host) ([]service, error) {
 func (c *cluster) await(what string, ok func([]service) bool) error {
 	var all []service
 	var err error
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
+	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(2 * rest) {
 		for _, h := range c.hosts {
 			if all, err = c.services(h); err == nil {
 				break

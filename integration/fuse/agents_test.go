@@ -177,7 +177,7 @@ func (r *reader) work(ctx context.Context, s3 *awss3.Client, keys []string, rng 
 	for ctx.Err() == nil {
 		key, begin := keys[rng.IntN(len(keys))], time.Now()
 		for ctx.Err() == nil {
-			rctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 12*time.Second)
+			rctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), hang)
 			out, err := s3.GetObject(rctx, &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
 			if err == nil {
 				_ = out.Body.Close()

@@ -31,7 +31,7 @@ func TestCtl(t *testing.T) {
 	sim := s.start("ostor-fuse", "--source", s.path("source"), "--control", s.path("control"), "--no-punch-hole",
 		s.path("host0"), s.path("host1"))
 	t.Cleanup(func() { s.stop(sim) })
-	if line := s.await(sim, 20*time.Second); line != "ready "+s.path("host0")+" "+s.path("host1") {
+	if line := s.await(sim, time.Minute); line != "ready "+s.path("host0")+" "+s.path("host1") {
 		t.Errorf("it says %q", line)
 	}
 	ctl := func(args ...string) string {

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -23,16 +24,32 @@ import (
 	"ostor/fsbackend/fstest/fusesim"
 )
 
-// patience is the longest wait for a reply about a service that has just frozen: a timeout of 5 s,
-// and the time of a busy machine. Without the timeout it was two minutes.
-const patience = 30 * time.Second
+// waits says how long clients waited for replies while a service was frozen.
+type waits struct {
+	longest time.Duration
+	later   []time.Duration // of requests for a service that the gateway knew to be frozen
+}
 
-// atOnce is below the timeout. A reply within it did not wait for the frozen service.
-const atOnce = 4 * time.Second
+// BenchmarkBoundFrozen fails if a reply takes much longer than the gateway's timeout of 5 s, or if
+// the gateway waits again and again for a service that it knows to be frozen.
+func BenchmarkBoundFrozen(b *testing.B) {
+	for name, try := range map[string]func(testing.TB) waits{"os": frozenObjectServer, "ns": frozenNameServer} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				w := try(b)
+				slices.Sort(w.later)
+				b.ReportMetric(w.longest.Seconds(), "s/longest")
+				if w.longest > 15*time.Second || w.later[len(w.later)/2] > time.Second {
+					b.Errorf("the longest wait was %v, and later requests took %v", w.longest, w.later)
+				}
+			}
+		})
+	}
+}
 
 // newProcesses starts a name server, two object servers and a gateway on a plain directory, without
 // agents.
-func newProcesses(t *testing.T) (s *site, objects []*process) {
+func newProcesses(t testing.TB) (s *site, objects []*process) {
 	t.Helper()
 	s = bare(t)
 	if err := os.Mkdir(s.path("host0"), 0o700); err != nil {
@@ -74,16 +91,16 @@ func newProcesses(t *testing.T) (s *site, objects []*process) {
 }
 
 // timed sends a request and returns the time until the reply. An error must be a 503 with
-// Retry-After, and arrive within patience.
+// Retry-After.
 func (s *site) timed(what string, request func(ctx context.Context) error) (took time.Duration, ok bool) {
-	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(s.t.Context(), hang)
 	defer cancel()
 	begin := time.Now()
 	err := request(ctx)
 	took = time.Since(begin)
-	if took > patience {
-		s.t.Errorf("%s took %v", what, took)
-	}
+	s.mu.Lock()
+	s.waits.longest = max(s.waits.longest, took)
+	s.mu.Unlock()
 	var re *smithyhttp.ResponseError
 	if err != nil && (!errors.As(err, &re) || re.HTTPStatusCode() != http.StatusServiceUnavailable ||
 		re.Response.Header.Get("Retry-After") == "") {
@@ -110,11 +127,12 @@ func (s *site) timedGet(key string) (time.Duration, bool) {
 	})
 }
 
-// TestFrozenObjectServer stops one of two object servers with SIGSTOP. The first reads from it must
-// fail after a timeout, and later ones without a wait. Writes must go on at the other object
-// server. A gateway once hung for two minutes here.
-func TestFrozenObjectServer(t *testing.T) {
-	t.Parallel()
+func TestFrozenObjectServer(t *testing.T) { t.Parallel(); frozenObjectServer(t) }
+func TestFrozenNameServer(t *testing.T)   { t.Parallel(); frozenNameServer(t) }
+
+// frozenObjectServer stops one of two object servers with SIGSTOP. Reads from it must fail, and
+// writes must go on at the other object server.
+func frozenObjectServer(t testing.TB) waits {
 	s, objects := newProcesses(t)
 	const keys = 16
 	for i := range keys {
@@ -140,34 +158,31 @@ func TestFrozenObjectServer(t *testing.T) {
 	if len(lost) == 0 || len(lost) == keys {
 		t.Fatalf("%d of %d reads failed: want those of one of two servers", len(lost), keys)
 	}
-	written, quick, slow := 0, 0, time.Duration(0)
+	written := 0
 	for i := range 40 {
 		// small bodies are written to the log, large ones to blocks
-		took, ok := s.timedPut(fmt.Sprint("during/", i), 100+i%4*100_000)
-		slow = max(slow, took)
-		if ok {
+		if _, ok := s.timedPut(fmt.Sprint("during/", i), 100+i%4*100_000); ok {
 			written++
 		}
 	}
 	for _, key := range append(lost, lost...) {
-		if took, ok := s.timedGet(key); ok {
+		took, ok := s.timedGet(key)
+		if ok {
 			t.Errorf("%s was read from a frozen server", key)
-		} else if took < atOnce {
-			quick++
 		}
+		s.waits.later = append(s.waits.later, took)
 	}
-	t.Logf("%d of %d keys on the frozen server; %d of 40 writes succeeded, the slowest in %v; %d of %d later reads "+
-		"were refused at once", len(lost), keys, written, slow, quick, 2*len(lost))
-	if written < 38 || quick < len(lost) {
-		t.Errorf("want writes to go on, and most reads to be refused at once")
+	if written < 38 {
+		t.Errorf("%d of 40 writes succeeded, want nearly all", written)
 	}
 	_ = objects[0].Process.Signal(syscall.SIGCONT)
 	s.again(lost)
+	return s.waits
 }
 
 // freeze stops a process and waits until all its threads have stopped. kill(2) does not wait for
 // running threads, and one of them could still answer a request.
-func freeze(t *testing.T, p *process) {
+func freeze(t testing.TB, p *process) {
 	t.Helper()
 	if err := p.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
@@ -211,10 +226,8 @@ func (s *site) again(keys []string) {
 	s.t.Logf("all read again after %v", time.Since(begin))
 }
 
-// TestFrozenNameServer stops the name server. All requests must fail, the first ones after a
-// timeout, and later ones without a wait.
-func TestFrozenNameServer(t *testing.T) {
-	t.Parallel()
+// frozenNameServer stops the name server. All requests must fail until it wakes up.
+func frozenNameServer(t testing.TB) waits {
 	s, _ := newProcesses(t)
 	if _, ok := s.timedPut("k", 100); !ok {
 		t.Fatal("all is well, and a write failed")
@@ -254,21 +267,16 @@ func TestFrozenNameServer(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	quick := 0
 	for range 3 {
 		for _, r := range requests {
-			if took, _ := r(); took < atOnce {
-				quick++
-			}
+			took, _ := r()
+			s.waits.later = append(s.waits.later, took)
 		}
-	}
-	if quick < len(requests)*2 {
-		t.Errorf("%d of %d later requests were refused at once", quick, 3*len(requests))
 	}
 	_ = s.services[s.name].Process.Signal(syscall.SIGCONT)
 	for begin := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		if _, ok := s.timedPut("k", 100); ok {
-			break
+			return s.waits
 		}
 		if time.Since(begin) > time.Minute {
 			t.Fatal("no write a minute after the name server woke up")

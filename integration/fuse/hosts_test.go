@@ -60,21 +60,21 @@ func endings() []ending {
 
 // client writes its own keys, and knows their values.
 type client struct {
-	id     int
-	s3     *awss3.Client
-	wait   time.Duration // for a reply
-	rng    *rand.Rand
-	next   int
-	values map[string][][]byte // possible values by key. The first is the last acknowledged one, nil for no object
-	open   map[string]bool     // keys with an unanswered request, which are not written again
-	acks   []time.Time
-	odd    []string // errors that a client must not see
-	busy   int      // replies 503
-	silent int      // no reply in time
+	id      int
+	s3      *awss3.Client
+	rng     *rand.Rand
+	next    int
+	values  map[string][][]byte // possible values by key. The first is the last acknowledged one, nil for no object
+	open    map[string]bool     // keys with an unanswered request, which are not written again
+	acks    []time.Time
+	odd     []string      // errors that a client must not see
+	busy    int           // replies 503
+	silent  int           // no reply in time
+	longest time.Duration // wait for a reply
 }
 
 func newClient(id int, s3 *awss3.Client) *client {
-	return &client{id: id, s3: s3, wait: 12 * time.Second, rng: rand.New(rand.NewPCG(seed, uint64(id))),
+	return &client{id: id, s3: s3, rng: rand.New(rand.NewPCG(seed, uint64(id))),
 		values: map[string][][]byte{}, open: map[string]bool{}}
 }
 
@@ -91,9 +91,11 @@ func (c *client) work(ctx context.Context) {
 		for i := range value {
 			value[i] = byte(c.rng.Uint32())
 		}
-		rctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.wait)
+		rctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), hang)
+		begin := time.Now()
 		_, err := c.s3.PutObject(rctx, &awss3.PutObjectInput{Bucket: &bucket, Key: &key, Body: bytes.NewReader(value)})
 		cancel()
+		c.longest = max(c.longest, time.Since(begin))
 		switch code := status(err); {
 		case err == nil:
 			c.values[key] = [][]byte{value}
@@ -118,7 +120,7 @@ func (c *client) work(ctx context.Context) {
 
 // check reads every key back. Services may still move then, for balance, so replies of 503 are
 // repeated for a while.
-func (c *client) check(ctx context.Context, t *testing.T, s *site, when string) (checked int) {
+func (c *client) check(ctx context.Context, t testing.TB, s *site, when string) (checked int) {
 	t.Helper()
 	end := time.Now().Add(30 * time.Second)
 	for key, allowed := range c.values {
@@ -162,7 +164,21 @@ func TestLossOfAHost(t *testing.T) {
 	}
 }
 
-func loseHost(t *testing.T, e ending, victim int) {
+// BenchmarkBoundLossOfAHost fails if a client waits much longer for a reply than the gateway's
+// timeout of 5 s.
+func BenchmarkBoundLossOfAHost(b *testing.B) {
+	seed = testseed.New(b)
+	for b.Loop() {
+		for i, e := range endings() {
+			if longest := loseHost(b, e, i%2); longest > 12*time.Second {
+				b.Errorf("%s: a client waited %v for a reply", e.name, longest)
+			}
+		}
+	}
+}
+
+// loseHost returns the longest time that a client waited for a reply.
+func loseHost(t testing.TB, e ending, victim int) (longest time.Duration) {
 	s := newSite(t)
 	id := []string{s.name, s.object}[victim]
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
@@ -191,6 +207,7 @@ func loseHost(t *testing.T, e ending, victim int) {
 	busy, silent, keys := 0, 0, 0
 	for _, c := range clients {
 		busy, silent, keys = busy+c.busy, silent+c.silent, keys+len(c.values)
+		longest = max(longest, c.longest)
 		for _, odd := range c.odd {
 			t.Errorf("a client saw %s", odd)
 		}
@@ -207,7 +224,7 @@ func loseHost(t *testing.T, e ending, victim int) {
 		"fault; %d replies 503, %d requests without a reply",
 		units(taken), units(outage), total(clients), keys, acks, busy, silent)
 	if silent > 0 {
-		t.Errorf("%d requests had no reply within 12 s: want 503 after 5 s at most", silent)
+		t.Errorf("%d requests had no reply: want 503", silent)
 	}
 	if acks == 0 { // sim.TestTakeoverTime checks how long it takes, in simulated time
 		t.Errorf("no write after a gap of %v", outage)
@@ -215,6 +232,7 @@ func loseHost(t *testing.T, e ending, victim int) {
 	if outage < 4*leaseUnit {
 		t.Errorf("no write for %v only: the old owner cannot have been waited for", outage)
 	}
+	return longest
 }
 
 func units(d time.Duration) float64 { return float64(d) / float64(leaseUnit) }
@@ -248,7 +266,7 @@ func longestGap(clients []*client, begin time.Time) (gap time.Duration, after in
 }
 
 // waitEnd waits for the end of the old owner and checks its exit code.
-func waitEnd(t *testing.T, e ending, old *process) {
+func waitEnd(t testing.TB, e ending, old *process) {
 	t.Helper()
 	select {
 	case <-old.ended:

@@ -37,10 +37,13 @@ var commands = sync.OnceValues(func() (string, error) {
 
 func TestMain(m *testing.M) { programs.MainParallel(m, 4) }
 
+// hang is the time after which a request counts as never answered. The benchmarks have tighter bounds.
+const hang = time.Minute
+
 // site is a simulated cluster with three hosts: a name server on host 0, an object server on host
 // 1, and a gateway on host 2.
 type site struct {
-	t        *testing.T
+	t        testing.TB
 	bin      string
 	root     string // short, because of the unix sockets in it
 	ctl      *fusesim.Client
@@ -50,6 +53,9 @@ type site struct {
 	secret   string
 	s3       *awss3.Client
 	services map[string]*process // the present or last process of each service
+
+	mu    sync.Mutex
+	waits waits // of the requests of timed
 }
 
 // process is a running command.
@@ -61,7 +67,7 @@ type process struct {
 	log   bytes.Buffer  // read it after its end
 }
 
-func newSite(t *testing.T) *site {
+func newSite(t testing.TB) *site {
 	t.Helper()
 	s := newMounts(t)
 	s.volume()
@@ -69,7 +75,7 @@ func newSite(t *testing.T) *site {
 }
 
 // shortTemp creates a directory for a test. The names of t.TempDir are too long for unix sockets.
-func shortTemp(t *testing.T) string {
+func shortTemp(t testing.TB) string {
 	t.Helper()
 	root, err := os.MkdirTemp("", "of")
 	if err != nil {
@@ -80,7 +86,7 @@ func shortTemp(t *testing.T) string {
 }
 
 // bare returns a site without processes.
-func bare(t *testing.T) *site {
+func bare(t testing.TB) *site {
 	t.Helper()
 	longtest.Only(t, "builds the programs, and waits for leases")
 	bin, err := commands()
@@ -91,7 +97,7 @@ func bare(t *testing.T) *site {
 }
 
 // newMounts starts the simulator with three hosts.
-func newMounts(t *testing.T, more ...string) *site {
+func newMounts(t testing.TB, more ...string) *site {
 	t.Helper()
 	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
 		t.Skip("needs FUSE and root")

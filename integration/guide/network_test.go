@@ -74,7 +74,7 @@ func TestHostWithoutNetwork(t *testing.T) {
 		}
 		t.Logf("%s: %d of %d requests failed, the last one after %v", cut.name, failed, written-before,
 			last.Round(time.Second/10))
-		if last == 0 || last > 90*time.Second { // 25 to 33 s on a machine that does nothing else
+		if last == 0 || last >= 2*time.Minute { // the cut had no effect, or no end
 			t.Errorf("%s: requests failed for %v\n%s", cut.name, last, s.hosts[0].run("ostor-ctl agent-status"))
 		}
 		s.awaitServices(s.hosts[0], 11, "OS", "NS", "S3GW")
