@@ -8,6 +8,9 @@ NEWEST_GO := $(shell sed -n 's/^toolchain //p' go.mod)
 ifeq ($(shell GOTOOLCHAIN=local $(GO) list -m 2>/dev/null),)
 export GOTOOLCHAIN := $(NEWEST_GO)
 endif
+# Programs and tests are compiled alike, so that they share Go's cache, also with other checkouts.
+export CGO_ENABLED := 0
+export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
 BIN     := bin
 CMDS    := $(patsubst cmd/%/main.go,%,$(wildcard cmd/*/main.go))
 DIR     ?= ./ostor-data
@@ -39,7 +42,7 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unkn
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-13s %s\n", $$1, $$2}'
 
-BUILD = CGO_ENABLED=0 $(GO) build -trimpath -ldflags "-X ostor/internal/command.version=$(VERSION)" -o $(BIN)/
+BUILD = $(GO) build -ldflags "-X ostor/internal/command.version=$(VERSION)" -o $(BIN)/
 
 # It builds only the server and the command that the server names, because somebody waits for it.
 run: ## serve S3 on http://127.0.0.1:9000 from ./ostor-data (DIR=...)
@@ -58,16 +61,20 @@ test: ## the quick tests of all packages, in less than three minutes; SEED=n rep
 
 # Long tests are in the packages of make hosts, and in others whose tests import internal/longtest or a contract's suite.
 HOSTS = integration/fuse integration/guide
-LONG = $(filter-out $(addprefix ostor/,$(HOSTS)),$(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
+LONG = $(filter-out $(addprefix ostor/,$(HOSTS) integration/report),$(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
   awk '/[[ ]ostor\/internal\/(longtest|cluster\/clustertest)[] ]/ {print $$1}'))
 
+# With TEST_NOTES it does not repeat the tests that make test has run with all their cases.
 test-long: ## the packages with long tests, with all their cases (some need root, FUSE and contrib/install-e2e-deps.sh)
-	@OSTOR_LONG=1 $(TEST) -parallel 4 -timeout 30m $(LONG) $(REPORT)
+	@OSTOR_LONG=1 $(TEST) -parallel 4 -timeout 30m \
+	  $(if $(TEST_NOTES),-skip "$$($(GO) run ./integration/report -record $(TEST_NOTES) -complete)") $(LONG) $(REPORT)
 
 RACE ?= ./fsbackend/... ./pools/... ./objserver/... ./nameserver/... ./gateway/... ./internal/... ./discovery/...
 
+# By default the detector maps new pages for each large buffer, which takes a third of the time, and sleeps at each exit.
 race: ## the concurrent packages under the race detector; RACE=./... for all
-	@OSTOR_LONG=1 $(TEST) -race -short -timeout 45m $(RACE) $(REPORT)
+	@CGO_ENABLED=1 GORACE="clear_shadow_mmap_threshold=1000000000 atexit_sleep_ms=0" OSTOR_LONG=1 \
+	  $(TEST) -race -short -timeout 45m $(RACE) $(REPORT)
 
 skips: ## fail if a test was skipped in all runs with TEST_NOTES=DIR, unless .ci/skips names it
 	@$(GO) run ./integration/report -record "$(TEST_NOTES)" -allow .ci/skips
@@ -142,16 +149,16 @@ clusterfs: clusterfs-$(FS) ## two hosts on a real cluster file system, with faul
 # A run has its own processes, mounts and network, and mostly waits. So make -j can run several file systems at once.
 # With FS_LOGS=DIR, what ostor's programs log is in DIR/ceph and so on.
 clusterfs-%: build-clusterfs
-	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -seed "$${SEED:-0}" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
+	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -seed "$${SEED:-$(COMMIT_SEED)}" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
 
 # Static, because it also runs in the virtual machines that mount NFS.
 build-clusterfs: build
-	@CGO_ENABLED=0 $(GO) build -trimpath -o $(BIN)/test-clusterfs ./integration/clusterfs
+	@$(GO) build -o $(BIN)/test-clusterfs ./integration/clusterfs
 
 guide: build-clusterfs ## the commands of docs/operations.md and docs/four-servers.md on hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
 	@$(GO) test -c -o $(BIN)/test-guide ./integration/guide
 	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs moosefs -bin $(BIN) -command 'cd integration/guide && \
-	  OSTOR_LONG=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "Test(Guide|FourServers)$$"' | \
+	  SEED='$${SEED:-$(COMMIT_SEED)}' OSTOR_LONG=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "Test(Guide|FourServers)$$"' | \
 	  $(GO) tool test2json -t -p ostor/integration/guide $(REPORT) -v
 
 bench: build ## the table of docs/benchmarks.md: rates, CPU, fdatasyncs, preads (BENCHTIME=2s); OLD=FILE compares with an older ostor
@@ -252,10 +259,10 @@ $(BIN)/dist-%:
 
 PREVIOUS_DIST = $(BIN)/dist-4b45b2d
 PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(BIN))/debian-systemd.tar OSTOR_PREVIOUS=$(abspath $(PREVIOUS_DIST)) \
-  GO="$(GO)" BIN="$(BIN)" VERSION="$(VERSION)" $(TEST) -parallel 16 -timeout 20m $(if $(SHORT),-short)
+  GO="$(GO)" BIN="$(BIN)" VERSION="$(VERSION)" $(TEST) -parallel 16 -timeout 20m
 
 # Two jobs at a time, because each of them waits now and then.
-packages-test: ## packages under systemd and the image in Podman, with the commands of the documents; SHORT=1 does not build them twice (needs root and contrib/install-packages-deps.sh)
+packages-test: ## packages under systemd and the image in Podman, with the commands of the documents (needs root and contrib/install-packages-deps.sh)
 	@$(MAKE) --no-print-directory -j2 --output-sync=target $(BIN)/debian-systemd.tar packages-test-machines packages-test-pods
 
 .PHONY: packages-test-dist packages-test-machines packages-test-pods
@@ -264,9 +271,9 @@ packages-test-dist:
 	@$(MAKE) --no-print-directory release ARCHES="$$($(GO) env GOHOSTARCH)" SIGNING_KEY=$(BIN)/test-key
 	@$(MAKE) --no-print-directory -s $(PREVIOUS_DIST)
 
-# With the toolchain and the flags of the packages, and the pods with those of "make chart": Go's cache has both.
+# With the toolchain of the packages, and the pods with that of "make chart": Go's cache has both.
 packages-test-machines: packages-test-dist $(BIN)/debian-systemd.tar
-	@GOTOOLCHAIN=$(NEWEST_GO) CGO_ENABLED=0 $(PACKAGES_TEST) -trimpath ./integration/packages $(REPORT) -v
+	@GOTOOLCHAIN=$(NEWEST_GO) $(PACKAGES_TEST) ./integration/packages $(REPORT) -v
 
 packages-test-pods: packages-test-dist
 	@(cd integration/chart && $(PACKAGES_TEST) -run Pod .) $(REPORT) -v

@@ -15,6 +15,7 @@ var arrows = map[string]string{
 	"internal/invariant":           "",
 	"internal/checksum":            "",
 	"internal/logkey":              "",
+	"internal/passwordcost":        "",
 	"internal/pause":               "",
 	"internal/testseed":            "",                      // seeds of random tests
 	"internal/longtest":            "",                      // which tests are long
@@ -67,7 +68,7 @@ var arrows = map[string]string{
 		"internal/wire base",
 	// What the administrator wants; pure functions.
 	"discovery/configuration": "internal/control internal/cluster base",
-	"discovery/authority":     "discovery/configuration internal/role base", // certificates of the cluster
+	"discovery/authority":     "discovery/configuration internal/role internal/passwordcost base", // certificates
 	// It keeps the configuration on disks of some hosts, without the mount.
 	"discovery/cfgd": "discovery/cfgd/raftlog discovery/authority discovery/configuration internal/control " +
 		"internal/role internal/guests internal/cluster base",

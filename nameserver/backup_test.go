@@ -185,7 +185,7 @@ func TestRestoreCrash(t *testing.T) {
 	defer mu.Unlock()
 	outcomes := map[string]int{}
 	for i, c := range crashes {
-		if !longtest.On() && i%5 > 0 && i < len(crashes)-1 { // these have all kinds of loss, before and after syncs
+		if !longtest.On(t) && i%5 > 0 && i < len(crashes)-1 { // these have all kinds of loss, before and after syncs
 			continue
 		}
 		after := newSite(c)

@@ -87,7 +87,7 @@ func TestCrashAtEverySync(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
 	steps := 40
-	if !longtest.On() || invariant.Enabled {
+	if !longtest.On(t) || invariant.Enabled {
 		steps = 10
 	}
 	mem := memfs.New()

@@ -49,7 +49,7 @@ func TestIndexWhileNamesMove(t *testing.T) {
 	t.Parallel()
 	r := testseed.Rand(t)
 	rounds := 60
-	if !longtest.On() {
+	if !longtest.On(t) {
 		rounds = 16
 	}
 	for round := range rounds {

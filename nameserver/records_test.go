@@ -131,7 +131,7 @@ func TestConformanceReplicated(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "runs the contract a second time")
 	for _, restarted := range []bool{false, true} {
-		if !longtest.On() && !restarted { // the other one does all of this, and more
+		if !longtest.On(t) && !restarted { // the other one does all of this, and more
 			continue
 		}
 		t.Run(fmt.Sprintf("restarted %t", restarted), func(t *testing.T) {

@@ -16,8 +16,12 @@ func TestTwoSweeps(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
 	s := v.servers[0].Load()
+	batches := 10
+	if testing.Short() { // the race detector makes a sweep long enough
+		batches = 3
+	}
 	names := func(suffix string) {
-		for i := range 10 {
+		for i := range batches {
 			fill(t, s, 7, 2000, func(n int) string { return fmt.Sprintf("d%d/%d-%d%s", n%100, i, n, suffix) })
 		}
 	}

@@ -205,7 +205,7 @@ func TestCrashEverywhere(t *testing.T) {
 	s := open(t, crashOptions(fs, &owner{generation: 1}))
 	rng := rand.New(rand.NewPCG(seed, 1))
 	steps := 90
-	if !longtest.On() {
+	if !longtest.On(t) {
 		steps = 30
 	}
 	for i := range steps {
@@ -266,7 +266,7 @@ func TestFailEverywhere(t *testing.T) {
 	seed := testseed.New(t)
 	for _, land := range []faultfs.Land{faultfs.None, faultfs.Torn} {
 		stride := 1 // every operation
-		if land == faultfs.Torn || !longtest.On() {
+		if land == faultfs.Torn || !longtest.On(t) {
 			stride = 7
 		}
 		fired := 0

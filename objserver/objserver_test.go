@@ -194,17 +194,7 @@ func TestCloseLate(t *testing.T) {
 }
 
 // content returns the payload of object n.
-func content(n, size int) []byte {
-	b := make([]byte, size)
-	x := uint64(n)*0x9e3779b97f4a7c15 + 1
-	for i := range b {
-		x ^= x << 13
-		x ^= x >> 7
-		x ^= x << 17
-		b[i] = byte(x >> 24)
-	}
-	return b
-}
+func content(n, size int) []byte { return clustertest.Content(n, size) }
 
 // clone makes a clone, whose bytes are data.
 func clone(t testing.TB, s *Server, from cluster.ObjectID, offset int, data []byte) cluster.ObjectID {

@@ -135,7 +135,7 @@ func TestRebuild(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)
 	steps := 1000
-	if !longtest.On() {
+	if !longtest.On(t) {
 		steps = 200
 	}
 	origin := newFS(t)
@@ -150,7 +150,7 @@ func TestRebuild(t *testing.T) {
 		{"manifest", []string{"manifest"}},
 		{"nothing", nil},
 	} {
-		if !longtest.On() && tc.name != "tree, ring and manifest" {
+		if !longtest.On(t) && tc.name != "tree, ring and manifest" {
 			continue
 		}
 		t.Run(tc.name, func(t *testing.T) {

@@ -304,7 +304,7 @@ func TestSpaceAfterKillCrash(t *testing.T) {
 	mu.Lock()
 	defer mu.Unlock()
 	for i, c := range crashes {
-		if !longtest.On() && i%4 > 0 {
+		if !longtest.On(t) && i%4 > 0 {
 			continue
 		}
 		s := open(t, opts(c, 3))

@@ -8,15 +8,12 @@ import (
 	"crypto/sha256"
 
 	"ostor/internal/fault"
+	"ostor/internal/passwordcost"
 )
 
 // A sealed key is a salt of 16 bytes, and AES-256-GCM with a random nonce of the private key. The
 // key for that comes from the password (PBKDF2 with SHA-256).
-const (
-	saltBytes = 16
-	// iterations makes each guess of the password cost about 0.2 s.
-	iterations = 600_000
-)
+const saltBytes = 16
 
 func seal(password, private string) ([]byte, error) {
 	salt := make([]byte, saltBytes)
@@ -29,7 +26,7 @@ func seal(password, private string) ([]byte, error) {
 }
 
 func sealer(password string, salt []byte) (cipher.AEAD, error) {
-	key, err := pbkdf2.Key(sha256.New, password, salt, iterations, 32)
+	key, err := pbkdf2.Key(sha256.New, password, salt, passwordcost.Iterations, 32)
 	if err != nil {
 		return nil, err
 	}

@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"os"
 	"testing"
+
+	"ostor/internal/passwordcost"
 )
 
 func TestMain(m *testing.M) {
+	passwordcost.Iterations = 1000
 	flag.Parse()
 	if err := flag.Set("test.parallel", "8"); err != nil { // they wait most of the time
 		fmt.Fprintln(os.Stderr, err)

@@ -181,7 +181,7 @@ func TestRandomAgainstModel(t *testing.T) {
 	}
 	var snaps []held
 	steps := 150
-	if !longtest.On() {
+	if !longtest.On(t) {
 		steps = 40
 	}
 	for step := range steps {

@@ -78,7 +78,7 @@ func TestNthIOFails(t *testing.T) {
 	}
 	for _, land := range []faultfs.Land{faultfs.None, faultfs.Torn, faultfs.Whole} {
 		for n := 0; ; n++ {
-			if !longtest.On() && n%6 != int(land) {
+			if !longtest.On(t) && n%6 != int(land) {
 				continue
 			}
 			under, h := base()

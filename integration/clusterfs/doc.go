@@ -32,7 +32,8 @@
 // FS=nfs mounts with version 4.2, and FS=nfs3 with version 3. Both need
 // `contrib/install-clusterfs-deps.sh nfs`. The server is NFS-Ganesha. Each host is a virtual
 // machine with the NFS client of Linux, and the hosts call each other over TLS. The fault mount
-// cuts the power of a machine, storage kills the NFS server, and quota fills its disk.
+// cuts the power of a machine, storage kills the NFS server, and quota fills its disk. The
+// reader reads the files only once.
 //
 // NFS_OPTIONS replaces the mount options hard,lookupcache=none,actimeo=0. The processors are
 // emulated, which is slow; NFS_ACCEL=kvm uses those of this machine.

@@ -163,9 +163,13 @@ func (c *cluster) victim() (victim, other *host, err error) {
 // time, because the client wants to drop a page that the read has locked. Kill such a reader after
 // 5 s.
 func (c *cluster) startReaders() error {
+	next := "sleep 1"
+	if c.fs.virtual() {
+		next = "break" // the reader would take most of an emulated processor
+	}
+	loop := "while :; do find $0/services -type f -exec timeout -s KILL 5 cat {} \\;; touch $1; " + next +
+		"; done >/dev/null 2>&1 &"
 	for _, h := range c.hosts {
-		loop := "while :; do find $0/services -type f -exec timeout -s KILL 5 cat {} \\;; touch $1; sleep 1; done " +
-			">/dev/null 2>&1 &"
 		if _, err := h.machine.run(hang, "sh", "-c", loop, h.dir, h.local+"/read"); err != nil {
 			return err
 		}
@@ -179,7 +183,7 @@ func (c *cluster) startReaders() error {
 			if time.Since(begin) > patience {
 				return fmt.Errorf("%w: host %d cannot read all files within %v", errFileSystem, h.number+1, patience)
 			}
-			time.Sleep(time.Second)
+			time.Sleep(rest)
 		}
 	}
 	say("all files were read once, in %.0f s", time.Since(begin).Seconds())

@@ -106,7 +106,8 @@ func (fs *filesystem) quota(dir string, more int64) error {
 func (fs *filesystem) remember() {
 	fs.daemons = map[int]string{}
 	for pid, args := range processes() {
-		if !strings.Contains(args, "ostor") && parent(pid) == os.Getpid() && !strings.HasPrefix(args, "bash") {
+		ours := strings.Contains(args, "ostor") && !strings.HasPrefix(args, "qemu") || strings.HasPrefix(args, "bash")
+		if !ours && parent(pid) == os.Getpid() {
 			fs.daemons[pid] = args
 		}
 	}

@@ -34,7 +34,7 @@ func TestPowerCut(t *testing.T) {
 			switch {
 			case long():
 				l.sample = 1
-			case !longtest.On():
+			case !longtest.On(t):
 				l.sample *= 4
 			}
 			cutPower(t, seed+uint64(l.workers), l)
@@ -147,7 +147,7 @@ func cutPower(t *testing.T, seed uint64, l workload) {
 	t.Logf("seed %d: %d acknowledged operations, %d sync points before and after, %d crashes tried, %d second "+
 		"crashes; orphans in %d recoveries of all so far", seed, acked, s.seen, tried.Load(), again.Load(),
 		orphans.Load())
-	if !t.Failed() && (tried.Load() == 0 || again.Load() == 0 && longtest.On()) {
+	if !t.Failed() && (tried.Load() == 0 || again.Load() == 0 && longtest.On(t)) {
 		t.Error("no crash was tried")
 	}
 }

@@ -34,7 +34,7 @@ const largest = 1 << 30
 
 const (
 	listed    = 10000 // keys that every client lists
-	treeFiles = 2000  // small files that are synced
+	treeFiles = 1100  // small files that are synced: more than a page of a listing
 )
 
 // client has the functions that each S3 client must do.

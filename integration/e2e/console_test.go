@@ -61,6 +61,7 @@ func openTab(t *testing.T) *tab {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("/usr/bin/chromium"),
 		chromedp.WindowSize(1280, 900), chromedp.UserDataDir(t.TempDir()),
+		chromedp.Flag("disable-gpu", true), // an emulated GPU costs much processor time
 		chromedp.Flag("host-resolver-rules", "MAP *.test 127.0.0.1"), chromedp.IgnoreCertErrors)
 	if os.Getuid() == 0 { // Chromium has no sandbox for root, and would not start
 		options = append(options, chromedp.NoSandbox)

@@ -257,7 +257,7 @@ func (r *race) list(ctx context.Context, id int, s3 *awss3.Client, key string) {
 }
 
 // settle reads every key once more, and lists all of them.
-func (r *race) settle(ctx context.Context, t *testing.T, s3 *awss3.Client) {
+func (r *race) settle(ctx context.Context, t testing.TB, s3 *awss3.Client) {
 	t.Helper()
 	for slot := range raceSlots {
 		prefix := fmt.Sprintf("race/%d/", slot)
@@ -277,7 +277,7 @@ func (r *race) settle(ctx context.Context, t *testing.T, s3 *awss3.Client) {
 }
 
 // check lets porcupine check the history of every key.
-func (r *race) check(t *testing.T) {
+func (r *race) check(t testing.TB) {
 	t.Helper()
 	for _, odd := range r.odd {
 		t.Errorf("a racing client saw %s", odd)

@@ -169,7 +169,7 @@ func (a *oneAway) destroy(id cluster.ServiceID) {
 func (a *oneAway) insist(what string, request func(ctx context.Context) error) {
 	a.t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
-		ctx, cancel := context.WithTimeout(a.t.Context(), patience)
+		ctx, cancel := context.WithTimeout(a.t.Context(), hang)
 		err := request(ctx)
 		cancel()
 		if err == nil {

@@ -284,7 +284,7 @@ func TestKillUnderLoad(t *testing.T) {
 	rounds := 2
 	if os.Getenv("OSTOR_CRASH") == "long" {
 		rounds = 60
-	} else if longtest.On() {
+	} else if longtest.On(t) {
 		rounds = 6
 	}
 	killUnderLoad(t, rounds)

@@ -13,9 +13,6 @@ import (
 
 // TestSameBytes builds everything again in another directory, and compares the files.
 func TestSameBytes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds a second release")
-	}
 	begin(t)
 	sums := built(t, "SHA256SUMS")
 	dir := t.TempDir()

@@ -2,12 +2,15 @@
 //
 //	go test -json ./... | report [-v] [-record DIR]
 //	report -record DIR -allow FILE
+//	report -record DIR -complete
 //
 // The first form prints a line for each package when it is done, and the output of failed tests.
 // With -record it notes in DIR which tests passed, and which were skipped.
 //
 // The second form reads the notes of all runs. It fails if a test was skipped and passed in no run,
 // unless FILE names the test with a reason.
+//
+// The third form prints a pattern for go test -skip with the tests that need not run again.
 package main
 
 import (
@@ -21,11 +24,17 @@ func main() {
 	verbose := flag.Bool("v", false, "also print a line for each test when it is done")
 	dir := flag.String("record", "", "the `directory` with the notes of all runs")
 	allow := flag.String("allow", "", "check the notes against this `file` of tests that may be skipped")
+	done := flag.Bool("complete", false, "print a pattern of the tests that have passed with all their cases")
 	flag.Parse()
 	var err error
-	if *allow != "" {
+	switch {
+	case *allow != "":
 		err = checkSkips(os.Stdout, *dir, *allow)
-	} else {
+	case *done:
+		var results []result
+		results, err = readNotes(*dir)
+		fmt.Println(complete(results))
+	default:
 		p := newProgress(os.Stdout, *verbose)
 		err = p.follow(os.Stdin)
 		if *dir != "" {

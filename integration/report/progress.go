@@ -9,11 +9,14 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ostor/internal/longtest"
 )
 
 // event is a line of go test -json. See go doc cmd/test2json.
 type event struct {
 	Action, Package, Test, Output string
+	Key                           string  // of an attribute
 	Elapsed                       float64 // seconds
 }
 
@@ -26,11 +29,12 @@ type progress struct {
 	verbose bool
 	output  map[string][]line // by package: what tests have printed that did not pass so far
 	failed  []string          // packages and tests
+	sampled map[string]bool   // tests that have tried only some of their cases
 	results []result
 }
 
 func newProgress(out io.Writer, verbose bool) *progress {
-	return &progress{out: out, verbose: verbose, output: map[string][]line{}}
+	return &progress{out: out, verbose: verbose, output: map[string][]line{}, sampled: map[string]bool{}}
 }
 
 // follow reads events to their end. It fails if a test failed, or if there was none.
@@ -77,6 +81,10 @@ func (p *progress) handle(e event) {
 		if !strings.HasPrefix(e.Output, "=== ") {
 			p.output[e.Package] = append(p.output[e.Package], line{e.Test, e.Output})
 		}
+	case "attr":
+		if e.Key == longtest.Sampled {
+			p.sampled[e.Package+" "+e.Test] = true
+		}
 	case "pass", "skip", "fail":
 		if e.Test == "" {
 			p.endPackage(e)
@@ -95,7 +103,7 @@ func (p *progress) endTest(e event) {
 		p.failed = append(p.failed, name)
 		return
 	}
-	r := result{Test: name, Skipped: e.Action == "skip"}
+	r := result{Test: name, Skipped: e.Action == "skip", Sampled: p.sampled[name]}
 	p.output[e.Package] = slices.DeleteFunc(p.output[e.Package], func(l line) bool {
 		if text := strings.TrimSpace(l.text); r.Skipped && l.test == e.Test && !strings.HasPrefix(text, "--- ") {
 			r.Reason = text

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"ostor/internal/longtest"
 )
 
 // TestProgress reads what the real go test says about a small module.
@@ -18,7 +20,11 @@ func TestProgress(t *testing.T) {
 	write(t, dir, "none/p.go", "package p\n")
 	write(t, dir, "broken/p_test.go", head+"func TestA(t *testing.T) { missing() }\n")
 	write(t, dir, "good/p_test.go", head+`func TestA(t *testing.T) { t.Log("chatter") }
-		func TestB(t *testing.T) { t.Skip("needs root") }`)
+		func TestB(t *testing.T) { t.Skip("needs root") }
+		func TestSome(t *testing.T) { t.Run("sub", func(t *testing.T) { t.Attr("`+longtest.Sampled+`", "true") }) }
+		func TestBoth(t *testing.T) {}
+		func TestOnly(t *testing.T) {}`)
+	write(t, dir, "other/p_test.go", head+`func TestBoth(t *testing.T) { t.Run("sub", (*testing.T).SkipNow) }`)
 	write(t, dir, "bad/p_test.go", head+`func TestA(t *testing.T) { t.Log("chatter") }
 		func TestB(t *testing.T) { t.Run("sub", func(t *testing.T) { t.Error("wrong sum") }) }
 		func TestC(t *testing.T) { t.Log("last words"); go panic("boom"); select {} }`)
@@ -46,8 +52,11 @@ func TestProgress(t *testing.T) {
 		t.Fatal(err)
 	}
 	skipped, err := neverRun(dir)
-	if err != nil || len(skipped) != 1 || !strings.HasSuffix(skipped["m/good TestB"], "needs root") {
+	if err != nil || len(skipped) != 2 || !strings.HasSuffix(skipped["m/good TestB"], "needs root") {
 		t.Errorf("skipped: %q, %v", skipped, err)
+	}
+	if got, want := complete(p.results), "^(TestA|TestOnly)$"; got != want {
+		t.Errorf("complete tests: %s, want %s", got, want)
 	}
 }
 

@@ -1,33 +1,15 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 )
-
-// result is a test that passed or was skipped.
-type result struct {
-	Test    string // the package, a space, and the name
-	Skipped bool   `json:",omitempty"`
-	Reason  string `json:",omitempty"` // the last line that a skipped test printed
-}
-
-// record writes the results of one run to a new file in dir.
-func record(dir string, results []result) error {
-	f, err := os.CreateTemp(dir, "*.json")
-	if err != nil {
-		return err
-	}
-	return errors.Join(json.NewEncoder(f).Encode(results), f.Close())
-}
 
 // checkSkips fails for each test that never ran and is not in the list. It also fails for a line of
 // the list that excuses no test, so that the list stays short.
@@ -70,29 +52,19 @@ func checkSkips(out io.Writer, dir, list string) error {
 
 // neverRun returns the tests that were skipped and passed in no run, with their reasons.
 func neverRun(dir string) (map[string]string, error) {
-	files, err := filepath.Glob(filepath.Join(dir, "*.json"))
+	results, err := readNotes(dir)
 	if err != nil {
 		return nil, err
 	}
-	if len(files) == 0 {
+	if len(results) == 0 {
 		return nil, fmt.Errorf("%q has no notes of tests: run them with -record", dir)
 	}
 	skipped, passed := map[string]string{}, map[string]bool{}
-	for _, file := range files {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			return nil, err
-		}
-		var results []result
-		if err := json.Unmarshal(b, &results); err != nil {
-			return nil, fmt.Errorf("%s: %w", file, err)
-		}
-		for _, r := range results {
-			if r.Skipped {
-				skipped[r.Test] = r.Reason
-			} else {
-				passed[r.Test] = true
-			}
+	for _, r := range results {
+		if r.Skipped {
+			skipped[r.Test] = r.Reason
+		} else {
+			passed[r.Test] = true
 		}
 	}
 	maps.DeleteFunc(skipped, func(test, _ string) bool { return passed[test] })

@@ -333,7 +333,7 @@ func TestCluster(t *testing.T) {
 		return
 	}
 	c := &campaign{simulate: simulateCluster, first: firstSeed(), units: clusterUnits, hint: hint(*hintFlag)}
-	c.budget(8).run(t) // one run takes as long as eight of TestOwnership
+	c.budget(t, 8).run(t) // one run takes as long as eight of TestOwnership
 	c.report(t, "cluster")
 }
 

@@ -28,7 +28,7 @@ var (
 // budget limits a campaign by a number of runs, so that its result does not depend on the speed of
 // the machine. SIM_RUNS sets the number, of which the campaign makes one part. SIM_TIME sets a time
 // instead, of which each of the two kinds of runs gets half.
-func (c *campaign) budget(part int) *campaign {
+func (c *campaign) budget(t *testing.T, part int) *campaign {
 	runs, _ := strconv.Atoi(os.Getenv("SIM_RUNS"))
 	limit, _ := time.ParseDuration(os.Getenv("SIM_TIME"))
 	switch {
@@ -39,7 +39,7 @@ func (c *campaign) budget(part int) *campaign {
 	case long():
 		c.limit = 5 * time.Minute
 		return c
-	case longtest.On():
+	case longtest.On(t):
 		runs = 80
 	default:
 		runs = 8
@@ -154,7 +154,7 @@ func TestOwnership(t *testing.T) {
 		t.Skip("replaying a run of another kind")
 	}
 	c := &campaign{simulate: simulate, first: firstSeed(), units: 120, hint: hint(*hintFlag)}
-	c.budget(1).run(t)
+	c.budget(t, 1).run(t)
 	c.report(t, "ownership")
 }
 

@@ -11,19 +11,38 @@ import (
 	"testing"
 )
 
-// On reports whether long tests run.
-func On() bool { return wanted() && !testing.Short() }
+// Sampled is the attribute of a test that has tried only some of its cases.
+const Sampled = "sampled"
+
+// On reports whether long tests run. If not, the test gets the attribute [Sampled].
+func On(t testing.TB) bool {
+	if on() {
+		return true
+	}
+	t.Attr(Sampled, "true")
+	return false
+}
+
+func on() bool { return wanted() && !testing.Short() }
 
 // Only skips a test unless long tests run. The reason says what makes the test long.
 func Only(t testing.TB, reason string) {
 	t.Helper()
-	skipUnless(t, On(), reason)
+	skipUnless(t, on(), reason)
 }
 
 // OrRace is Only for a test of concurrent code, which `make race` runs too.
 func OrRace(t testing.TB, reason string) {
 	t.Helper()
 	skipUnless(t, wanted(), reason)
+}
+
+// NoRace skips a quick test under `make race`, where it would be slow and could find no race.
+func NoRace(t testing.TB, reason string) {
+	t.Helper()
+	if wanted() && testing.Short() {
+		t.Skipf("%s: run it without -short", reason)
+	}
 }
 
 func wanted() bool { return os.Getenv("OSTOR_LONG") != "" || os.Getenv("OSTOR_CRASH") == "long" }

@@ -668,7 +668,7 @@ func TestHistory(t *testing.T) {
 		seed = uint64(time.Now().UnixNano())
 	}
 	runs := uint64(40)
-	if !longtest.On() {
+	if !longtest.On(t) {
 		runs = 10
 	}
 	var total, reads atomic.Int64

@@ -58,8 +58,11 @@ type objectSuite struct {
 	os cluster.ObjectServer
 }
 
-// content returns the bytes of object n. They differ between objects and between offsets.
-func content(n, size int) []byte {
+// Content returns the bytes of object n. They differ between objects and between offsets. Golden
+// files hold some of them. The race detector need not watch each byte of a new buffer.
+//
+//go:norace
+func Content(n, size int) []byte {
 	b := make([]byte, size)
 	x := uint64(n)*0x9e3779b97f4a7c15 + 1
 	for i := range b {
@@ -150,15 +153,15 @@ func (s *objectSuite) sizes() {
 		1024*k + 1,
 		5 << 20,
 	}
-	if longtest.On() {
+	if longtest.On(s) {
 		sizes = append(sizes, 8<<20, 8<<20+1, 21<<20+1)
 	}
 	ids := make([]cluster.ObjectID, len(sizes))
 	for i, size := range sizes {
-		ids[i] = s.create(content(i, size))
+		ids[i] = s.create(Content(i, size))
 	}
 	for i, size := range sizes {
-		want := content(i, size)
+		want := Content(i, size)
 		s.wantBytes(ids[i], 0, want)
 		info, err := s.os.StatObject(s.Context(), ids[i])
 		if err != nil || info.Size != int64(size) || info.CRC32C != checksum.CRC32C(want) {
@@ -169,17 +172,17 @@ func (s *objectSuite) sizes() {
 
 func (s *objectSuite) ranges() {
 	random := 60
-	if !longtest.On() {
+	if !longtest.On(s) {
 		random = 12
 	}
 	for i, size := range []int{5000, 200_000, 9<<20 + 12345} {
-		data := content(i, size)
+		data := Content(i, size)
 		id := s.create(data)
 		rng := rand.New(rand.NewPCG(1, uint64(i)))
 		edges := []int{0, 1, 4095, 4096, 65535, 65536, 65537, 131072, 1 << 20, 8 << 20, 8<<20 + 1, size - 1}
 		for j, from := range edges {
 			for _, n := range []int{1, 2, 4096, 65536, 65537, 1<<20 + 1, size} {
-				if !longtest.On() && n == size && j%4 != 1 {
+				if !longtest.On(s) && n == size && j%4 != 1 {
 					continue // quick tests read to the end from three edges only
 				}
 				if from < size {
@@ -196,7 +199,7 @@ func (s *objectSuite) ranges() {
 
 func (s *objectSuite) badRanges() {
 	for _, size := range []int64{1, 5000, 300_000} {
-		id := s.create(content(1, int(size)))
+		id := s.create(Content(1, int(size)))
 		bad := [][2]int64{
 			{-1, 1},
 			{0, 0},
@@ -235,7 +238,7 @@ var errBody = errors.New("the client went away")
 
 func (s *objectSuite) bodyErrors() {
 	for _, size := range []int{1, 4096, 70_000, 3 << 20} {
-		data := content(size, size)
+		data := Content(size, size)
 		tests := []struct {
 			name string
 			body io.Reader
@@ -266,7 +269,7 @@ func (s *objectSuite) bodyErrors() {
 
 func (s *objectSuite) slowBody() {
 	for _, size := range []int{1, 5000, 200_000} {
-		data := content(size, size)
+		data := Content(size, size)
 		for name, body := range map[string]io.Reader{
 			"one byte":   iotest.OneByteReader(bytes.NewReader(data)),
 			"half":       iotest.HalfReader(bytes.NewReader(data)),
@@ -283,11 +286,11 @@ func (s *objectSuite) slowBody() {
 
 func (s *objectSuite) exists() {
 	for _, size := range []int{100, 100_000} {
-		data := content(size, size)
+		data := Content(size, size)
 		id := s.create(data)
 		for _, again := range []int{50, 100_001} {
 			if _, err := s.os.CreateObject(s.Context(), id, int64(again),
-				bytes.NewReader(content(9, again))); !errors.Is(
+				bytes.NewReader(Content(9, again))); !errors.Is(
 				err,
 				fault.Exists,
 			) {
@@ -302,13 +305,13 @@ func (s *objectSuite) notFound() { s.wantGone(cluster.NewObjectID()) }
 
 func (s *objectSuite) deletes() {
 	for _, size := range []int{100, 300_000} {
-		a, b := s.create(content(1, size)), s.create(content(2, size))
+		a, b := s.create(Content(1, size)), s.create(Content(2, size))
 		for range 2 { // the call may be repeated
 			if err := s.os.DeleteObjects(s.Context(), []cluster.ObjectID{a, cluster.NewObjectID(), a}); err != nil {
 				s.Fatal(err)
 			}
 			s.wantGone(a)
-			s.wantBytes(b, 0, content(2, size))
+			s.wantBytes(b, 0, Content(2, size))
 		}
 	}
 	if err := s.os.DeleteObjects(s.Context(), nil); err != nil {
@@ -320,7 +323,7 @@ func (s *objectSuite) deleteMany() {
 	const n = 700
 	var ids, kept []cluster.ObjectID
 	for i := range n {
-		id := s.create(content(i, 1+i*13%6000))
+		id := s.create(Content(i, 1+i*13%6000))
 		if i%7 == 0 {
 			kept = append(kept, id)
 		} else {
@@ -334,7 +337,7 @@ func (s *objectSuite) deleteMany() {
 		s.wantGone(id)
 	}
 	for i, id := range kept {
-		s.wantBytes(id, 0, content(i*7, 1+i*7*13%6000))
+		s.wantBytes(id, 0, Content(i*7, 1+i*7*13%6000))
 	}
 }
 
@@ -355,23 +358,23 @@ func (w *failWriter) Write(b []byte) (int, error) {
 func (s *objectSuite) writerErrors() {
 	errGone := errors.New("reader is gone")
 	for _, size := range []int{1000, 3 << 20} {
-		id := s.create(content(3, size))
+		id := s.create(Content(3, size))
 		for _, after := range []int{0, size / 2} {
 			if err := s.os.ReadObject(s.Context(), id, 0, int64(size), &failWriter{after, errGone}); !errors.Is(err,
 				errGone) {
 				s.Errorf("%d bytes, fails after %d: got %v, want the writer's error", size, after, err)
 			}
 		}
-		s.wantBytes(id, 0, content(3, size))
+		s.wantBytes(id, 0, Content(3, size))
 	}
 }
 
 func (s *objectSuite) cancelled() {
-	id := s.create(content(3, 1000))
+	id := s.create(Content(3, 1000))
 	ctx, cancel := context.WithCancel(s.Context())
 	cancel()
 	other := cluster.NewObjectID()
-	_, err1 := s.os.CreateObject(ctx, other, 3<<20, bytes.NewReader(content(1, 3<<20)))
+	_, err1 := s.os.CreateObject(ctx, other, 3<<20, bytes.NewReader(Content(1, 3<<20)))
 	err2 := s.os.ReadObject(ctx, id, 0, 1000, io.Discard)
 	_, err3 := s.os.StatObject(ctx, id)
 	for i, err := range []error{err1, err2, err3} {
@@ -379,7 +382,7 @@ func (s *objectSuite) cancelled() {
 			s.Errorf("call %d with a cancelled context: got %v", i, err)
 		}
 	}
-	s.wantBytes(id, 0, content(3, 1000))
+	s.wantBytes(id, 0, Content(3, 1000))
 }
 
 // pieceWriter checks the size of each write.
@@ -398,7 +401,7 @@ func (w *pieceWriter) Write(b []byte) (int, error) {
 
 func (s *objectSuite) pieces() {
 	const size = 9<<20 + 5
-	id := s.create(content(1, size))
+	id := s.create(Content(1, size))
 	for _, r := range [][2]int64{{0, size}, {3, size - 3}, {70_000, 2<<20 + 1}} {
 		w := &pieceWriter{t: s.T}
 		if err := s.os.ReadObject(s.Context(), id, r[0], r[1], w); err != nil || w.got != r[1] {
@@ -415,7 +418,7 @@ func (s *objectSuite) sameIDAtOnce() {
 		var wg sync.WaitGroup
 		for i := range n {
 			wg.Go(func() {
-				_, errs[i] = s.os.CreateObject(s.Context(), id, int64(size), bytes.NewReader(content(i, size)))
+				_, errs[i] = s.os.CreateObject(s.Context(), id, int64(size), bytes.NewReader(Content(i, size)))
 			})
 		}
 		wg.Wait()
@@ -433,7 +436,7 @@ func (s *objectSuite) sameIDAtOnce() {
 		if winner < 0 {
 			s.Fatal("no create succeeded")
 		}
-		s.wantBytes(id, 0, content(winner, size))
+		s.wantBytes(id, 0, Content(winner, size))
 	}
 }
 
@@ -453,7 +456,7 @@ func (w *gateWriter) Write(b []byte) (int, error) {
 // use its space. The reader must still get the right bytes.
 func (s *objectSuite) deleteDuringRead() {
 	const size = 9 << 20
-	data := content(77, size)
+	data := Content(77, size)
 	id := s.create(data)
 	w := &gateWriter{entered: make(chan struct{}), leave: make(chan struct{})}
 	done := make(chan error, 1)
@@ -464,7 +467,7 @@ func (s *objectSuite) deleteDuringRead() {
 	}
 	s.wantGone(id)
 	for i := range 4 {
-		s.create(content(100+i, size))
+		s.create(Content(100+i, size))
 	}
 	close(w.leave)
 	if err := <-done; err != nil || !bytes.Equal(w.Bytes(), data) {
@@ -499,7 +502,7 @@ func (s *objectSuite) worker(w, rounds int) error {
 	for i := range rounds {
 		o := object{cluster.NewObjectID(), w*1000 + i, 1 + rng.IntN(1<<(1+rng.IntN(19)))}
 		if _, err := s.os.CreateObject(s.Context(), o.id, int64(o.size),
-			bytes.NewReader(content(o.seed, o.size))); err != nil {
+			bytes.NewReader(Content(o.seed, o.size))); err != nil {
 			return err
 		}
 		mine = append(mine, o)
@@ -508,7 +511,7 @@ func (s *objectSuite) worker(w, rounds int) error {
 		from := rng.IntN(o.size)
 		n := 1 + rng.IntN(o.size-from)
 		got, err := s.read(o.id, int64(from), int64(n))
-		if err != nil || !bytes.Equal(got, content(o.seed, o.size)[from:from+n]) {
+		if err != nil || !bytes.Equal(got, Content(o.seed, o.size)[from:from+n]) {
 			return fmt.Errorf("worker %d: read of object %d at %d: %d bytes of %d, %w", w, o.seed, from, len(got), n,
 				err)
 		}
@@ -525,7 +528,7 @@ func (s *objectSuite) worker(w, rounds int) error {
 // clones makes clones of ranges, and deletes the original. Other objects could then use its space.
 func (s *objectSuite) clones() {
 	for n, size := range []int{1, 5000, 70_000, 300_000, 9<<20 + 12345} {
-		data := content(n, size)
+		data := Content(n, size)
 		from := s.create(data)
 		type part struct {
 			id     cluster.ObjectID
@@ -535,7 +538,7 @@ func (s *objectSuite) clones() {
 		parts := []part{{s.clone(from, 0, data), 0, data}}
 		for i, at := range []int{1, 4096, 65536, 65537, 131072, 1 << 20, 8 << 20, 8<<20 + 1, size - 1} {
 			for _, length := range []int{1, 65536, 100_000, size} {
-				if !longtest.On() && length == size && i%4 != 1 {
+				if !longtest.On(s) && length == size && i%4 != 1 {
 					continue // quick tests clone to the end from two offsets only
 				}
 				if at < size {
@@ -548,7 +551,7 @@ func (s *objectSuite) clones() {
 			s.Fatal(err)
 		}
 		s.wantGone(from)
-		other := s.create(content(100+n, size))
+		other := s.create(Content(100+n, size))
 		for i, p := range parts {
 			s.wantBytes(p.id, 0, p.data)
 			if last := len(p.data) - 1; last > 0 {
@@ -566,13 +569,13 @@ func (s *objectSuite) clones() {
 			}
 			s.wantGone(p.id)
 		}
-		s.wantBytes(other, 0, content(100+n, size))
+		s.wantBytes(other, 0, Content(100+n, size))
 	}
 }
 
 func (s *objectSuite) badClones() {
 	for _, size := range []int64{100, 300_000} {
-		data := content(1, int(size))
+		data := Content(1, int(size))
 		from, other := s.create(data), s.create(data)
 		fresh := cluster.NewObjectID()
 		for _, tc := range []struct {
@@ -603,7 +606,7 @@ func (s *objectSuite) badClones() {
 
 // cloneOfClone deletes each object after it was cloned. The last clone still has its bytes.
 func (s *objectSuite) cloneOfClone() {
-	data := content(5, 9<<20+5)
+	data := Content(5, 9<<20+5)
 	id := s.create(data)
 	for offset := range 5 {
 		from := id
@@ -613,7 +616,7 @@ func (s *objectSuite) cloneOfClone() {
 			s.Fatal(err)
 		}
 		s.wantGone(from)
-		s.create(content(10+offset, 1<<20))
+		s.create(Content(10+offset, 1<<20))
 		s.wantBytes(id, 0, data)
 	}
 }
@@ -621,7 +624,7 @@ func (s *objectSuite) cloneOfClone() {
 // deleteDuringReadOfClone deletes a clone and its original while the clone is being read.
 func (s *objectSuite) deleteDuringReadOfClone() {
 	const size = 9 << 20
-	data := content(78, size)
+	data := Content(78, size)
 	from := s.create(data)
 	id := s.clone(from, 0, data)
 	w := &gateWriter{entered: make(chan struct{}), leave: make(chan struct{})}
@@ -635,7 +638,7 @@ func (s *objectSuite) deleteDuringReadOfClone() {
 		s.wantGone(id)
 	}
 	for i := range 4 {
-		s.create(content(100+i, size))
+		s.create(Content(100+i, size))
 	}
 	close(w.leave)
 	if err := <-done; err != nil || !bytes.Equal(w.Bytes(), data) {
@@ -649,7 +652,7 @@ func (s *objectSuite) cloneDuringDelete() {
 	const size = 150_000
 	made := 0
 	for n := range 10 {
-		data := content(n, size)
+		data := Content(n, size)
 		from := s.create(data)
 		deleted := make(chan error, 1)
 		go func() { deleted <- s.os.DeleteObjects(s.Context(), []cluster.ObjectID{from}) }()
@@ -669,7 +672,7 @@ func (s *objectSuite) cloneDuringDelete() {
 		if err := <-deleted; err != nil {
 			s.Fatal(err)
 		}
-		s.create(content(1000+n, size))
+		s.create(Content(1000+n, size))
 		for _, id := range clones {
 			s.wantBytes(id, 0, data)
 		}

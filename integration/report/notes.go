@@ -1,0 +1,66 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// result is a test that passed or was skipped.
+type result struct {
+	Test    string // the package, a space, and the name
+	Skipped bool   `json:",omitempty"`
+	Sampled bool   `json:",omitempty"` // it has tried only some of its cases
+	Reason  string `json:",omitempty"` // the last line that a skipped test printed
+}
+
+// record writes the results of one run to a new file in dir.
+func record(dir string, results []result) error {
+	f, err := os.CreateTemp(dir, "")
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(json.NewEncoder(f).Encode(results), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), f.Name()+".json") // other runs may read the notes meanwhile
+}
+
+// readNotes returns the results of all runs.
+func readNotes(dir string) (all []result, err error) {
+	files, err := filepath.Glob(filepath.Join(dir, "*.json"))
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range files {
+		b, err := os.ReadFile(file)
+		if err != nil {
+			return nil, err
+		}
+		var results []result
+		if err := json.Unmarshal(b, &results); err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+		all = append(all, results...)
+	}
+	return all, nil
+}
+
+// complete returns a pattern for go test -skip. It matches the names of tests that have passed with
+// all their cases, in all packages and in all runs.
+func complete(results []result) string {
+	whole := map[string]bool{}
+	for _, r := range results {
+		_, name, _ := strings.Cut(r.Test, " ")
+		name, _, _ = strings.Cut(name, "/")
+		before, seen := whole[name]
+		whole[name] = (before || !seen) && !r.Skipped && !r.Sampled
+	}
+	maps.DeleteFunc(whole, func(_ string, is bool) bool { return !is })
+	return "^(" + strings.Join(slices.Sorted(maps.Keys(whole)), "|") + ")$"
+}
