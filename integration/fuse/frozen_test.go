@@ -30,6 +30,13 @@ type waits struct {
 	later   []time.Duration // of requests for a service that the gateway knew to be frozen
 }
 
+// timedSite is a site that notes how long its requests take.
+type timedSite struct {
+	*site
+	mu    sync.Mutex
+	waits waits
+}
+
 // BenchmarkBoundFrozen fails if a reply takes much longer than the gateway's timeout of 5 s, or if
 // the gateway waits again and again for a service that it knows to be frozen.
 func BenchmarkBoundFrozen(b *testing.B) {
@@ -49,9 +56,9 @@ func BenchmarkBoundFrozen(b *testing.B) {
 
 // newProcesses starts a name server, two object servers and a gateway on a plain directory, without
 // agents.
-func newProcesses(t testing.TB) (s *site, objects []*process) {
+func newProcesses(t testing.TB) (s *timedSite, objects []*process) {
 	t.Helper()
-	s = bare(t)
+	s = &timedSite{site: bare(t)}
 	if err := os.Mkdir(s.path("host0"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +99,7 @@ func newProcesses(t testing.TB) (s *site, objects []*process) {
 
 // timed sends a request and returns the time until the reply. An error must be a 503 with
 // Retry-After.
-func (s *site) timed(what string, request func(ctx context.Context) error) (took time.Duration, ok bool) {
+func (s *timedSite) timed(what string, request func(ctx context.Context) error) (took time.Duration, ok bool) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), hang)
 	defer cancel()
 	begin := time.Now()
@@ -109,7 +116,7 @@ func (s *site) timed(what string, request func(ctx context.Context) error) (took
 	return took, err == nil
 }
 
-func (s *site) timedPut(key string, size int) (time.Duration, bool) {
+func (s *timedSite) timedPut(key string, size int) (time.Duration, bool) {
 	return s.timed("PUT "+key, func(ctx context.Context) error {
 		_, err := s.s3.PutObject(ctx, &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
 			Body: bytes.NewReader(make([]byte, size))})
@@ -117,7 +124,7 @@ func (s *site) timedPut(key string, size int) (time.Duration, bool) {
 	})
 }
 
-func (s *site) timedGet(key string) (time.Duration, bool) {
+func (s *timedSite) timedGet(key string) (time.Duration, bool) {
 	return s.timed("GET "+key, func(ctx context.Context) error {
 		out, err := s.s3.GetObject(ctx, &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
 		if err == nil {
@@ -209,7 +216,7 @@ func freeze(t testing.TB, p *process) {
 }
 
 // again waits until all keys can be read.
-func (s *site) again(keys []string) {
+func (s *timedSite) again(keys []string) {
 	s.t.Helper()
 	begin := time.Now()
 	for _, key := range keys {

@@ -53,9 +53,6 @@ type site struct {
 	secret   string
 	s3       *awss3.Client
 	services map[string]*process // the present or last process of each service
-
-	mu    sync.Mutex
-	waits waits // of the requests of timed
 }
 
 // process is a running command.
