@@ -117,7 +117,7 @@ attack: build ## what tenants notice while others attack the server, in five min
 	@$(BIN)/test-attack -bin $(or $(OLD),$(BIN)) -tests $(BIN)/test-s3 -only "$(ONLY)"
 
 e2e: build site ## real S3 clients against real processes, on a FUSE mount and on ostor serve (needs contrib/install-e2e-deps.sh)
-	@OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 60m ./integration/e2e/... $(REPORT) -v
+	@OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -parallel 3 -timeout 60m ./integration/e2e/... $(REPORT) -v
 
 hosts: build ## clusters of real processes that lose hosts, and the commands of docs/operations.md (needs root and contrib/install-e2e-deps.sh)
 	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 30m $(addprefix ostor/,$(HOSTS)) $(REPORT) -v

@@ -77,12 +77,13 @@ func TestHealth(t *testing.T) {
 	}
 	asks := &countedServers{Topology: s.cluster}
 	s.gateway.topology = asks
+	begin := time.Now()
 	for range 20 {
 		for _, a := range checks {
 			s.want(200, "", a)
 		}
 	}
-	if n := asks.names.Load(); n < 1 || n > 3 {
+	if n := asks.names.Load(); n < 1 || float64(n) > 3+time.Since(begin).Seconds() {
 		t.Errorf("60 health checks asked name servers %d times, want once a second", n)
 	}
 	s.want(200, "", ask{method: "GET", target: "/-/healthy", key: "-"})

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
 // replication replicates a bucket with the AWS CLI, first to a bucket of the same cluster. Then the
@@ -25,14 +27,17 @@ func replication(t *testing.T, s *site) {
 			`"Destination": {"Bucket": "arn:aws:s3:::` + to + `"}}]}`
 		s.aws(t, "s3api", "put-bucket-replication", "--bucket", from, "--replication-configuration", rule)
 		s.aws(t, "s3", "cp", "--only-show-errors", "tools_test.go", "s3://"+from+"/to "+to)
-		status := func(bucket string) string {
-			out, _ := s.try(t, "aws", "--endpoint-url", s.endpoint, "s3api", "head-object", "--bucket", bucket,
-				"--key", "to "+to, "--query", "ReplicationStatus", "--output", "text") // an error means: not there yet
-			return strings.TrimSpace(out)
+		key, sdk := "to "+to, newSDK(s).c // each start of the AWS CLI takes a second, so the SDK waits
+		for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
+			head, err := sdk.HeadObject(t.Context(), &awss3.HeadObjectInput{Bucket: ptr(from), Key: &key})
+			if err == nil && head.ReplicationStatus == "COMPLETED" {
+				break
+			}
 		}
-		for begun := time.Now(); status(from) != "COMPLETED" || status(to) != "REPLICA"; {
-			if time.Since(begun) > 2*time.Minute {
-				t.Fatalf("the object is %q, and its copy in %s %q", status(from), to, status(to))
+		for bucket, want := range map[string]string{from: "COMPLETED", to: "REPLICA"} {
+			if got := s.aws(t, "s3api", "head-object", "--bucket", bucket, "--key", key, "--query",
+				"ReplicationStatus", "--output", "text"); strings.TrimSpace(got) != want {
+				t.Fatalf("the object in %s is %q, want %s", bucket, got, want)
 			}
 		}
 		copied := filepath.Join(t.TempDir(), "copy")

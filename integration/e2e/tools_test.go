@@ -85,16 +85,6 @@ func lifecycle(t *testing.T, s *site) {
 		"Rules[0].Expiration.Days"); strings.TrimSpace(got) != "1" {
 		t.Errorf("the rule has %q days", got)
 	}
-	for begin := time.Now(); ; <-time.After(time.Second) {
-		keys := strings.Fields(s.aws(t, "s3api", "list-objects-v2", "--bucket", bucket, "--query", "Contents[].Key",
-			"--output", "text"))
-		if len(keys) == 1 && keys[0] == "keep" {
-			break
-		}
-		if time.Since(begin) > 2*time.Minute {
-			t.Fatalf("after %v the bucket has %q", time.Since(begin), keys)
-		}
-	}
 	select {
 	case e := <-heard:
 		if !strings.Contains(e, `"LifecycleExpiration:Delete"`) || !strings.Contains(e, `"tmp/old"`) {
@@ -102,5 +92,9 @@ func lifecycle(t *testing.T, s *site) {
 		}
 	case <-time.After(2 * time.Minute):
 		t.Error("the webhook has not heard of the deletion")
+	}
+	if keys := s.aws(t, "s3api", "list-objects-v2", "--bucket", bucket, "--query", "Contents[].Key", "--output",
+		"text"); strings.TrimSpace(keys) != "keep" {
+		t.Errorf("the bucket has %q", keys)
 	}
 }

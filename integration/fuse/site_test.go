@@ -37,7 +37,7 @@ var commands = sync.OnceValues(func() (string, error) {
 
 func TestMain(m *testing.M) { programs.MainParallel(m, 4) }
 
-// hang is the time after which a request counts as never answered. The benchmarks have tighter bounds.
+// hang is the time after which a request counts as never answered. Benchmarks have tighter bounds.
 const hang = time.Minute
 
 // site is a simulated cluster with three hosts: a name server on host 0, an object server on host

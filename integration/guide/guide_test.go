@@ -199,8 +199,8 @@ func (s *site) uploadParts(c *awss3.Client, bucket, key string) {
 func (s *site) awaitServices(h *host, n int, types ...string) {
 	s.t.Helper()
 	status := ""
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(time.Second) {
-		status = h.run("ostor-ctl agent-status /mnt/cluster/ostor")
+	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(2 * time.Second) {
+		status = h.run("ostor-ctl agent-status /mnt/cluster/ostor || true") // a busy mount may not answer
 		active := 0
 		for line := range strings.Lines(status) {
 			f := strings.Fields(line)
