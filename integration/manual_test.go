@@ -23,7 +23,8 @@ func TestManual(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds all programs")
 	bin, pages := t.TempDir(), t.TempDir()
-	if out, err := exec.Command("go", "build", "-o", bin+"/", "ostor/cmd/...").CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", bin+"/", "ostor/cmd/...")
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
 	programs, err := os.ReadDir(bin)

@@ -67,7 +67,8 @@ E
   until ceph $c mds stat | grep -q active; do sleep 0.2; done
 }
 
-mount_host() { ceph-fuse $c --id admin --pid-file="$BASE/run/$(basename "$1").pid" "$1"; }
+# Each client has a pid file of its own, because one that was killed may still hold the lock of its file.
+mount_host() { ceph-fuse $c --id admin --pid-file="$BASE/run/client$$.pid" "$1"; }
 lose_storage() { kill -9 "$(cat "$BASE/run/osd.1.pid")"; }
 return_storage() { ceph-osd $c -i 1; }
 used() { getfattr --only-values -n ceph.dir.rbytes "$1"; }

@@ -16,8 +16,8 @@ import (
 	"ostor/internal/testseed"
 )
 
-// TestConformance runs the conformance table on a cluster in this process.
-func TestConformance(t *testing.T) {
+// TestConformanceTable runs the conformance table on a cluster in this process.
+func TestConformanceTable(t *testing.T) {
 	t.Parallel()
 	newSite(t, 2, 3).conform(t)
 }
