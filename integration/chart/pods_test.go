@@ -250,12 +250,18 @@ func (n *node) awaitReady(p *pod) {
 	})
 }
 
-// s3 sends a signed request to a pod, and returns the answer.
+// s3 sends a signed request to a pod until it succeeds, and returns the last answer.
 func (n *node) s3(p *pod, user, path string, options ...string) string {
 	n.Helper()
-	return n.run(append(n.curl("-sS", "--fail-with-body", "--retry", "200", "--retry-delay", "1", "--retry-connrefused",
-		"--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD",
+	file := filepath.Join(n.TempDir(), "answer")
+	n.run(append(n.curl("-sS", "--fail", "--retry", "200", "--retry-delay", "1", "--retry-connrefused",
+		"--output", file, "--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD",
 		"--aws-sigv4", "aws:amz:us-east-1:s3", "--user", user, "http://"+p.address+":9000/"+path), options...)...)
+	answer, err := os.ReadFile(file)
+	if err != nil {
+		n.Fatal(err)
+	}
+	return string(answer)
 }
 
 var printedKeys = regexp.MustCompile(`S3AccessKeyId:(\S+)\s[^$]*S3SecretAccessKey:(\S+)`)
