@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"log/slog"
 	"os"
@@ -135,6 +136,16 @@ type liveStore struct {
 	env      *daemon.Env
 	volume   discovery.Volume
 	names    *daemon.Service
+	running  []*daemon.Service
+}
+
+// stop stops a service before the end of the test.
+func (s *liveStore) stop(t *testing.T, service *daemon.Service) {
+	t.Helper()
+	s.running = slices.DeleteFunc(s.running, func(r *daemon.Service) bool { return r == service })
+	if err := service.Stop(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func startName(t *testing.T) *liveStore { return startNames(t, 1) }
@@ -160,13 +171,17 @@ func startNames(t *testing.T, n int) *liveStore {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = top.Close() })
+	t.Cleanup(func() { // a service that ran on would write its lease while the directory is removed
+		if err := errors.Join(daemon.StopAll(context.Background(), s.running), top.Close()); err != nil {
+			t.Error(err)
+		}
+	})
 	for i := range s.volume.Names {
 		started, err := daemon.StartName(t.Context(), s.env, s.volume.Names[len(s.volume.Names)-1-i], top)
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.names = started
+		s.names, s.running = started, append(s.running, started)
 	}
 	return s
 }
@@ -205,9 +220,7 @@ func TestBackupOfRunning(t *testing.T) {
 	if !strings.Contains(out, "of the running name server") {
 		t.Errorf("said: %s", out)
 	}
-	if err := st.names.Stop(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	st.stop(t, st.names)
 	out, stopped := backup("stopped.bak")
 	if !strings.Contains(out, "of the stopped name server") {
 		t.Errorf("said: %s", out)

@@ -104,9 +104,7 @@ func TestBackupWithoutOne(t *testing.T) {
 	if err := run("", "restore", st.dir, "--all"); !strings.Contains(err.Error(), "2 name servers still run") {
 		t.Errorf("restore while they run: %v", err)
 	}
-	if err := st.names.Stop(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	st.stop(t, st.names)
 	err := run("1 name server, changes, some are missing", "backup", st.dir, "--all")
 	if err == nil || !strings.Contains(err.Error(), st.names.ID.String()+": it does not answer") {
 		t.Errorf("one of two is missing: %v", err)

@@ -67,11 +67,7 @@ func TestRunningServices(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() {
-		if err := daemon.StopAll(t.Context(), []*daemon.Service{st.names, objects}); err != nil {
-			t.Error(err)
-		}
-	}()
+	st.running = append(st.running, objects)
 	id := cluster.NewObjectID()
 	if _, err := objects.Bytes.CreateObject(t.Context(), id, 5, strings.NewReader("hello")); err != nil {
 		t.Fatal(err)
