@@ -40,7 +40,8 @@ func cleanUp(t *testing.T, fsys *memfs.FS, before func(o *Options), faults ...fa
 	if err != nil && s.Err() == nil && !errors.Is(err, fault.NoSpace) { // the cleanup may come before the update
 		t.Errorf("checkpoint: %v", err)
 	}
-	synctest.Wait() // the cleanup is the end of the checkpoint
+	time.Sleep(time.Millisecond) // a fault may delay the cleanup, which is the end of the checkpoint
+	synctest.Wait()
 	files = map[uint64][]string{}
 	for g := range uint64(10) {
 		names, err := fsys.List(fsbackend.GenerationDir(testDir, g))

@@ -144,7 +144,7 @@ func (a *oneAway) settle() {
 // name starts a name server.
 func (a *oneAway) name(id string) {
 	a.t.Helper()
-	p := a.serve(0, id, "--takeover")
+	p := a.serve(0, id, "--takeover", "--profile", "safe") // its lease must outlast a freeze
 	a.t.Cleanup(func() { _ = p.Process.Signal(syscall.SIGCONT) })
 	a.await(p, time.Minute)
 }
