@@ -13,6 +13,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	smithyhttp "github.com/aws/smithy-go/transport/http"
@@ -65,7 +66,7 @@ func navigation(section string, system bool) []navItem {
 }
 
 // templates has each page of pages/ with the layout.
-var templates = parseTemplates()
+var templates = sync.OnceValue(parseTemplates) // most commands show no page
 
 func parseTemplates() map[string]*template.Template {
 	shared := template.Must(template.New("").Funcs(functions).ParseFS(files, "pages/layout.html", "pages/parts.html"))
@@ -154,7 +155,7 @@ func (c *Console) render(w http.ResponseWriter, r *http.Request, status int, pag
 		f.Root, f.Static = rootOf(r), staticURL
 	}
 	var b bytes.Buffer
-	if err := templates[page].ExecuteTemplate(&b, name, data); err != nil {
+	if err := templates()[page].ExecuteTemplate(&b, name, data); err != nil {
 		return err
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
