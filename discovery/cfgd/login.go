@@ -8,13 +8,11 @@ import (
 
 	"ostor/discovery/configuration"
 	"ostor/internal/fault"
+	"ostor/internal/passwordcost"
 )
 
 // user is the name for all logins: a cluster has one password.
 const user = "ostor"
-
-// iterations makes each guess of the password cost about 0.2 s.
-const iterations = 600_000
 
 // minPassword is the length of the shortest password.
 const minPassword = 8
@@ -30,6 +28,7 @@ func newPassword(password string) (p configuration.Password, err error) {
 	}
 	salt := make([]byte, 16)
 	rand.Read(salt)
+	iterations := passwordcost.Iterations
 	stored, err := client.GetStoredCredentialsWithError(scram.KeyFactors{Salt: string(salt), Iters: iterations})
 	return configuration.Password{Salt: salt, Iterations: iterations, StoredKey: stored.StoredKey,
 		ServerKey: stored.ServerKey}, err
@@ -45,7 +44,7 @@ func clientLogin(password string, c tls.ConnectionState) (*scram.ClientConversat
 	if err != nil {
 		return nil, err
 	}
-	return client.WithMinIterations(configuration.MinIterations).NewConversationWithChannelBinding(binding), nil
+	return client.WithMinIterations(passwordcost.Least).NewConversationWithChannelBinding(binding), nil
 }
 
 // serverLogin returns the server's side of a login on a connection.

@@ -11,6 +11,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/passwordcost"
 )
 
 // Change is a change of the configuration. Exactly one of its pointers is set. FORMAT.md describes
@@ -332,7 +333,7 @@ func (x *Secrets) validate() error {
 		return nil
 	}
 	p := x.Password
-	if p.Iterations < MinIterations || len(p.Salt) == 0 || len(p.StoredKey) == 0 || len(p.ServerKey) == 0 ||
+	if p.Iterations < passwordcost.Least || len(p.Salt) == 0 || len(p.StoredKey) == 0 || len(p.ServerKey) == 0 ||
 		x.AuthorityKey == "" || len(x.Recent) > maxRecent {
 		return fault.New(fault.Invalid, "the secrets of the configuration are incomplete")
 	}
@@ -340,7 +341,7 @@ func (x *Secrets) validate() error {
 }
 
 // MinIterations is the lowest cost of guessing a password that clients accept.
-const MinIterations = 100_000
+const MinIterations = passwordcost.DefaultLeast
 
 func (s *State) checkReplicas() error {
 	if !ascending(s.Replicas, func(r Replica) cluster.HostID { return r.Host }) || len(s.Replicas) == 0 {

@@ -1,6 +1,14 @@
 // Package passwordcost says how much work it takes to make a key from a password.
 package passwordcost
 
-// Iterations of PBKDF2 make each guess of a password cost about 0.2 s. The number is a part of the
-// format of sealed keys. Only tests that make many clusters change it, before they begin.
-var Iterations = 600_000
+// DefaultLeast is the value of [Least] outside of tests.
+const DefaultLeast = 100_000
+
+// Only tests that make many clusters change these numbers of PBKDF2, before they begin.
+var (
+	// Iterations make each guess of a password cost about 0.2 s. The number is a part of the format
+	// of sealed keys.
+	Iterations = 600_000
+	// Least is the lowest number that a client accepts from the configuration service.
+	Least = DefaultLeast
+)
