@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
 // restic makes two backups of a tree, checks all data, restores both, forgets the first one and
@@ -86,21 +88,25 @@ func lockedRestic(t *testing.T, s *site) {
 	run("init")
 	run("backup", tree)
 	s.aws(t, "s3", "rm", "--recursive", "--only-show-errors", "s3://"+bucket)
-	listed := s.aws(t, "s3api", "list-object-versions", "--bucket", bucket, "--output", "text", "--query",
-		"Versions[].[Key,VersionId]")
-	for line := range strings.Lines(listed) {
-		key, version, _ := strings.Cut(strings.TrimSpace(line), "\t")
-		out, err := s.try(t, "aws", "--endpoint-url", s.endpoint, "s3api", "delete-object", "--bucket", bucket, "--key",
-			key, "--version-id", version, "--bypass-governance-retention")
-		if err == nil || !strings.Contains(out, "AccessDenied") {
-			t.Errorf("version %s of %s can be deleted: %s", version, key, out)
+	c := newSDK(s).c
+	listed, err := c.ListObjectVersions(t.Context(), &awss3.ListObjectVersionsInput{Bucket: ptr(bucket)})
+	if err != nil || len(listed.Versions) == 0 {
+		t.Fatalf("the versions: %+v, %v", listed, err)
+	}
+	remove := func(key, version *string) error {
+		_, err := c.DeleteObject(t.Context(), &awss3.DeleteObjectInput{Bucket: ptr(bucket), Key: key, VersionId: version,
+			BypassGovernanceRetention: ptr(true)})
+		return err
+	}
+	for _, v := range listed.Versions {
+		if err := remove(v.Key, v.VersionId); err == nil || !strings.Contains(err.Error(), "AccessDenied") {
+			t.Errorf("version %s of %s can be deleted: %v", *v.VersionId, *v.Key, err)
 		}
 	}
-	markers := s.aws(t, "s3api", "list-object-versions", "--bucket", bucket, "--output", "text", "--query",
-		"DeleteMarkers[].[Key,VersionId]")
-	for line := range strings.Lines(markers) {
-		key, version, _ := strings.Cut(strings.TrimSpace(line), "\t")
-		s.aws(t, "s3api", "delete-object", "--bucket", bucket, "--key", key, "--version-id", version)
+	for _, m := range listed.DeleteMarkers {
+		if err := remove(m.Key, m.VersionId); err != nil {
+			t.Fatal(err)
+		}
 	}
 	back := t.TempDir()
 	run("--no-lock", "restore", "latest", "--target", back)

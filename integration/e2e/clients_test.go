@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -18,11 +17,7 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
-	"github.com/aws/aws-sdk-go-v2/feature/s3/manager"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/minio/minio-go/v7"
-	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
 )
 
 // sizes are at the limits: nothing, a byte, a block, one byte more, a part in two blocks, a
@@ -36,15 +31,6 @@ const (
 	listed    = 10000 // keys that every client lists
 	treeFiles = 1100  // small files that are synced: more than a page of a listing
 )
-
-// client has the functions that each S3 client must do.
-type client interface {
-	makeBucket(t *testing.T, bucket string)
-	upload(t *testing.T, file, bucket, key string)
-	download(t *testing.T, bucket, key, file string)
-	count(t *testing.T, bucket, prefix string) int // returns the keys with a prefix
-	remove(t *testing.T, bucket, key string)
-}
 
 func TestClientsOnServe(t *testing.T) { clients(t, serveSite) }
 func TestClientsOnFUSE(t *testing.T)  { clients(t, fuseSite) }
@@ -66,9 +52,9 @@ func clients(t *testing.T, start func(*testing.T) *site) {
 	}{
 		{"awscli", awscli{s}},
 		{"s3cmd", newS3cmd(t, s)},
-		{"rclone", newRclone(t, s)},
-		{"aws-sdk-go-v2", newSDK(s)},
-		{"minio-go", newMinio(t, s)},
+		{"rclone", oneByOne{newRclone(t, s)}},
+		{"aws-sdk-go-v2", oneByOne{newSDK(s)}},
+		{"minio-go", oneByOne{newMinio(t, s)}},
 	}
 	for _, cl := range all {
 		t.Run(cl.name, func(t *testing.T) {
@@ -79,22 +65,18 @@ func clients(t *testing.T, start func(*testing.T) *site) {
 			}
 			bucket := "sizes-" + cl.name
 			cl.c.makeBucket(t, bucket)
+			cl.c.uploadAll(t, files, bucket)
+			back := t.TempDir()
+			cl.c.downloadAll(t, bucket, files, back)
 			for _, f := range files {
-				key := "dir/" + filepath.Base(f.path)
-				cl.c.upload(t, f.path, bucket, key)
-				back := filepath.Join(t.TempDir(), "back")
-				cl.c.download(t, bucket, key, back)
-				if got := digest(t, back); got != f.digest {
+				if got := digest(t, filepath.Join(back, f.name())); got != f.digest {
 					t.Errorf("%d bytes came back with digest %s, want %s", f.size, got, f.digest)
 				}
-				_ = os.Remove(back)
 			}
 			if got := cl.c.count(t, bucket, "dir/"); got != len(files) {
 				t.Errorf("listing shows %d keys, want %d", got, len(files))
 			}
-			for _, f := range files {
-				cl.c.remove(t, bucket, "dir/"+filepath.Base(f.path))
-			}
+			cl.c.removeAll(t, bucket, files)
 			if got := cl.c.count(t, bucket, ""); got != 0 {
 				t.Errorf("after removing all, the listing shows %d keys", got)
 			}
@@ -112,6 +94,9 @@ type file struct {
 	size   int64
 	digest string
 }
+
+func (f file) name() string { return filepath.Base(f.path) }
+func (f file) key() string  { return "dir/" + f.name() }
 
 // makeFiles writes one file of pseudo-random bytes for each size.
 func makeFiles(t *testing.T, sizes []int64) (files []file) {
@@ -280,210 +265,5 @@ func ranges(t *testing.T, s *site) {
 	s.aws(t, "s3api", "get-object", "--bucket", bucket, "--key", key, "--range", "bytes=100-199", back)
 	if got, err := os.ReadFile(back); err != nil || !bytes.Equal(got, body[100:200]) {
 		t.Errorf("awscli range: %d bytes, %v", len(got), err)
-	}
-}
-
-// awscli is Debian's aws.
-type awscli struct{ s *site }
-
-func (s *site) aws(t *testing.T, args ...string) string {
-	t.Helper()
-	return s.tool(t, "aws", append([]string{"--endpoint-url", s.endpoint}, args...)...)
-}
-func (c awscli) makeBucket(t *testing.T, b string) { c.s.aws(t, "s3", "mb", "s3://"+b) }
-func (c awscli) upload(t *testing.T, file, b, k string) {
-	c.s.aws(t, "s3", "cp", "--only-show-errors", file, "s3://"+b+"/"+k)
-}
-func (c awscli) download(t *testing.T, b, k, file string) {
-	c.s.aws(t, "s3", "cp", "--only-show-errors", "s3://"+b+"/"+k, file)
-}
-func (c awscli) remove(t *testing.T, b, k string) {
-	c.s.aws(t, "s3", "rm", "--only-show-errors", "s3://"+b+"/"+k)
-}
-func (c awscli) count(t *testing.T, b, prefix string) int {
-	var n int
-	out := c.s.aws(t, "s3api", "list-objects-v2", "--bucket", b, "--prefix", prefix, "--query",
-		"length(Contents || `[]`)")
-	if err := json.Unmarshal([]byte(out), &n); err != nil {
-		t.Fatalf("awscli printed %q", out)
-	}
-	return n
-}
-
-// s3cmd is Debian's s3cmd.
-type s3cmd struct {
-	s    *site
-	conf string
-}
-
-func newS3cmd(t *testing.T, s *site) s3cmd {
-	t.Helper()
-	conf := filepath.Join(t.TempDir(), "s3cfg")
-	text := fmt.Sprintf("[default]\naccess_key = %s\nsecret_key = %s\nhost_base = %s\nhost_bucket = %s\nuse_https = "+
-		"False\ncheck_ssl_certificate = False\n", s.access, s.secret, s.host(t), s.host(t))
-	if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return s3cmd{s, conf}
-}
-func (c s3cmd) run(t *testing.T, args ...string) string {
-	t.Helper()
-	return c.s.tool(t, "s3cmd", append([]string{"-c", c.conf, "--no-progress"}, args...)...)
-}
-func (c s3cmd) makeBucket(t *testing.T, b string) { c.run(t, "mb", "s3://"+b) }
-func (c s3cmd) upload(t *testing.T, file, b, k string) {
-	c.run(t, "put", "--quiet", file, "s3://"+b+"/"+k)
-}
-func (c s3cmd) download(t *testing.T, b, k, file string) {
-	c.run(t, "get", "--quiet", "s3://"+b+"/"+k, file)
-}
-func (c s3cmd) remove(t *testing.T, b, k string) { c.run(t, "rm", "--quiet", "s3://"+b+"/"+k) }
-func (c s3cmd) count(t *testing.T, b, prefix string) int {
-	return strings.Count(c.run(t, "ls", "--recursive", "s3://"+b+"/"+prefix), "s3://")
-}
-
-// rclone is Debian's rclone.
-type rclone struct {
-	s    *site
-	conf string
-}
-
-func newRclone(t *testing.T, s *site) rclone {
-	t.Helper()
-	conf := filepath.Join(t.TempDir(), "rclone.conf")
-	text := fmt.Sprintf("[o]\ntype = s3\nprovider = Other\naccess_key_id = %s\nsecret_access_key = %s\nendpoint = "+
-		"%s\nregion = us-east-1\n", s.access, s.secret, s.endpoint)
-	if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return rclone{s, conf}
-}
-func (c rclone) run(t *testing.T, args ...string) string {
-	t.Helper()
-	return c.s.tool(t, "rclone", append([]string{"--config", c.conf, "--retries", "1"}, args...)...)
-}
-func (c rclone) makeBucket(t *testing.T, b string) { c.run(t, "mkdir", "o:"+b) }
-func (c rclone) upload(t *testing.T, file, b, k string) {
-	c.run(t, "copyto", file, "o:"+b+"/"+k)
-}
-func (c rclone) download(t *testing.T, b, k, file string) {
-	c.run(t, "copyto", "o:"+b+"/"+k, file)
-}
-func (c rclone) remove(t *testing.T, b, k string) { c.run(t, "deletefile", "o:"+b+"/"+k) }
-func (c rclone) count(t *testing.T, b, prefix string) int {
-	return len(strings.Fields(c.run(t, "lsf", "-R", "--files-only", "o:"+b+"/"+prefix)))
-}
-
-// sdk is aws-sdk-go-v2 with its defaults: checksums in trailers, multipart by the manager.
-type sdk struct{ c *awss3.Client }
-
-func newSDK(s *site) sdk {
-	return sdk{awss3.New(awss3.Options{BaseEndpoint: &s.endpoint, Region: "us-east-1", UsePathStyle: true,
-		Credentials: credentials.NewStaticCredentialsProvider(s.access, s.secret, "")})}
-}
-func (c sdk) makeBucket(t *testing.T, b string) {
-	t.Helper()
-	if _, err := c.c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &b}); err != nil {
-		t.Fatal(err)
-	}
-}
-func (c sdk) upload(t *testing.T, file, b, k string) {
-	t.Helper()
-	f, err := os.Open(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if _, err := manager.NewUploader(c.c).Upload(t.Context(), &awss3.PutObjectInput{Bucket: &b, Key: &k,
-		Body: f}); err != nil {
-		t.Fatal(err)
-	}
-}
-func (c sdk) download(t *testing.T, b, k, file string) {
-	t.Helper()
-	out, err := c.c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: &b, Key: &k})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer out.Body.Close()
-	save(t, file, out.Body)
-}
-func (c sdk) remove(t *testing.T, b, k string) {
-	t.Helper()
-	if _, err := c.c.DeleteObject(t.Context(), &awss3.DeleteObjectInput{Bucket: &b, Key: &k}); err != nil {
-		t.Fatal(err)
-	}
-}
-func (c sdk) count(t *testing.T, b, prefix string) (n int) {
-	t.Helper()
-	for p := awss3.NewListObjectsV2Paginator(c.c, &awss3.ListObjectsV2Input{Bucket: &b,
-		Prefix: &prefix}); p.HasMorePages(); {
-		page, err := p.NextPage(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		n += len(page.Contents)
-	}
-	return n
-}
-
-// mc is minio-go with its defaults: streaming signatures, multipart above 16 MiB.
-type mc struct{ c *minio.Client }
-
-func newMinio(t *testing.T, s *site) mc {
-	t.Helper()
-	c, err := minio.New(s.host(t), &minio.Options{Creds: miniocreds.NewStaticV4(s.access, s.secret, ""),
-		Region: "us-east-1", BucketLookup: minio.BucketLookupPath})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return mc{c}
-}
-func (c mc) makeBucket(t *testing.T, b string) {
-	t.Helper()
-	if err := c.c.MakeBucket(t.Context(), b, minio.MakeBucketOptions{}); err != nil {
-		t.Fatal(err)
-	}
-}
-func (c mc) upload(t *testing.T, file, b, k string) {
-	t.Helper()
-	if _, err := c.c.FPutObject(t.Context(), b, k, file, minio.PutObjectOptions{}); err != nil {
-		t.Fatal(err)
-	}
-}
-func (c mc) download(t *testing.T, b, k, file string) {
-	t.Helper()
-	if err := c.c.FGetObject(t.Context(), b, k, file, minio.GetObjectOptions{}); err != nil {
-		t.Fatal(err)
-	}
-}
-func (c mc) remove(t *testing.T, b, k string) {
-	t.Helper()
-	if err := c.c.RemoveObject(t.Context(), b, k, minio.RemoveObjectOptions{}); err != nil {
-		t.Fatal(err)
-	}
-}
-func (c mc) count(t *testing.T, b, prefix string) (n int) {
-	t.Helper()
-	for o := range c.c.ListObjects(t.Context(), b, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
-		if o.Err != nil {
-			t.Fatal(o.Err)
-		}
-		n++
-	}
-	return n
-}
-
-func save(t *testing.T, name string, r io.Reader) {
-	t.Helper()
-	f, err := os.Create(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := io.Copy(f, r); err != nil {
-		t.Fatal(err)
-	}
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
 	}
 }

@@ -63,9 +63,9 @@ func TestEncryption(t *testing.T) {
 	}
 	must(cli("s3", "mb", "s3://box"))
 	const marker = "content that nobody may see in the files "
-	files := map[string]string{}
+	dir, files := t.TempDir(), map[string]string{}
 	for name, size := range map[string]int{"small": 100, "large": 20 << 20} {
-		files[name] = filepath.Join(t.TempDir(), name)
+		files[name] = filepath.Join(dir, name)
 		b := []byte(strings.Repeat(marker, size/len(marker)+1))
 		if err := os.WriteFile(files[name], b, 0o600); err != nil {
 			t.Fatal(err)
@@ -87,18 +87,18 @@ func TestEncryption(t *testing.T) {
 		for kind, options := range map[string][]string{
 			"customer": key, "managed": {"--sse", "AES256"}, "kms": {"--sse", "aws:kms", "--sse-kms-key-id", "finance"},
 		} {
-			for name, file := range files {
-				at, back := "s3://box/"+kind+"/"+name, filepath.Join(t.TempDir(), name)
-				must(cli(append([]string{"s3", "cp", "--only-show-errors", file, at}, options...)...))
-				get := []string{"s3", "cp", "--only-show-errors", at, back}
-				if kind == "customer" {
-					if out, err := cli(get...); err == nil {
-						t.Errorf("%s was read without its key: %s", at, out)
-					}
-					get = append(get, options...)
+			at, back := "s3://box/"+kind+"/", t.TempDir()
+			must(cli(append([]string{"s3", "cp", "--only-show-errors", "--recursive", dir, at}, options...)...))
+			get := []string{"s3", "cp", "--only-show-errors", "--recursive", at, back}
+			if kind == "customer" {
+				if out, _ := cli(get...); strings.Count(out, "download failed") != len(files) {
+					t.Errorf("%s was read without its key: %s", at, out)
 				}
-				must(cli(get...))
-				same(name, back)
+				get = append(get, options...)
+			}
+			must(cli(get...))
+			for name := range files {
+				same(name, filepath.Join(back, name))
 			}
 		}
 		// A copy of a large object has parts, and reads the source with its own key.
@@ -122,7 +122,7 @@ func TestEncryption(t *testing.T) {
 			return c.run(t, append([]string{"--ca-cert", cert, "--s3-sse-customer-algorithm", "AES256",
 				"--s3-sse-customer-key", customer, "--s3-upload-cutoff", "10M"}, args...)...)
 		}
-		dir, back := filepath.Dir(files["large"]), t.TempDir()
+		back := t.TempDir()
 		run("copy", dir, "o:box/rclone")
 		run("check", "--download", dir, "o:box/rclone")
 		run("copy", "o:box/rclone", back)

@@ -1,0 +1,281 @@
+//go:build linux
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/feature/s3/manager"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/minio/minio-go/v7"
+	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+// client has the functions that each S3 client must do. The files are in one directory.
+type client interface {
+	makeBucket(t *testing.T, bucket string)
+	uploadAll(t *testing.T, files []file, bucket string)
+	downloadAll(t *testing.T, bucket string, files []file, dir string)
+	count(t *testing.T, bucket, prefix string) int // returns the keys with a prefix
+	removeAll(t *testing.T, bucket string, files []file)
+}
+
+// objectClient is a client that has a call for each object.
+type objectClient interface {
+	makeBucket(t *testing.T, bucket string)
+	upload(t *testing.T, file, bucket, key string)
+	download(t *testing.T, bucket, key, file string)
+	count(t *testing.T, bucket, prefix string) int
+	remove(t *testing.T, bucket, key string)
+}
+
+// oneByOne makes a client of it. Clients in Python take all files at once, because they start slowly.
+type oneByOne struct{ objectClient }
+
+func (c oneByOne) uploadAll(t *testing.T, files []file, bucket string) {
+	for _, f := range files {
+		c.upload(t, f.path, bucket, f.key())
+	}
+}
+
+func (c oneByOne) downloadAll(t *testing.T, bucket string, files []file, dir string) {
+	for _, f := range files {
+		c.download(t, bucket, f.key(), filepath.Join(dir, f.name()))
+	}
+}
+
+func (c oneByOne) removeAll(t *testing.T, bucket string, files []file) {
+	for _, f := range files {
+		c.remove(t, bucket, f.key())
+	}
+}
+
+// awscli is Debian's aws.
+type awscli struct{ s *site }
+
+func (s *site) aws(t *testing.T, args ...string) string {
+	t.Helper()
+	return s.tool(t, "aws", append([]string{"--endpoint-url", s.endpoint}, args...)...)
+}
+func (c awscli) makeBucket(t *testing.T, b string) { c.s.aws(t, "s3", "mb", "s3://"+b) }
+func (c awscli) uploadAll(t *testing.T, files []file, b string) {
+	args := []string{"s3", "cp", "--only-show-errors", "--recursive", filepath.Dir(files[0].path), "s3://" + b + "/dir/",
+		"--exclude", "*"}
+	for _, f := range files {
+		args = append(args, "--include", f.name())
+	}
+	c.s.aws(t, args...)
+}
+func (c awscli) downloadAll(t *testing.T, b string, _ []file, dir string) {
+	c.s.aws(t, "s3", "cp", "--only-show-errors", "--recursive", "s3://"+b+"/dir/", dir)
+}
+func (c awscli) removeAll(t *testing.T, b string, _ []file) {
+	c.s.aws(t, "s3", "rm", "--only-show-errors", "--recursive", "s3://"+b+"/dir/")
+}
+func (c awscli) count(t *testing.T, b, prefix string) int {
+	var n int
+	out := c.s.aws(t, "s3api", "list-objects-v2", "--bucket", b, "--prefix", prefix, "--query",
+		"length(Contents || `[]`)")
+	if err := json.Unmarshal([]byte(out), &n); err != nil {
+		t.Fatalf("awscli printed %q", out)
+	}
+	return n
+}
+
+// s3cmd is Debian's s3cmd.
+type s3cmd struct {
+	s    *site
+	conf string
+}
+
+func newS3cmd(t *testing.T, s *site) s3cmd {
+	t.Helper()
+	conf := filepath.Join(t.TempDir(), "s3cfg")
+	text := fmt.Sprintf("[default]\naccess_key = %s\nsecret_key = %s\nhost_base = %s\nhost_bucket = %s\nuse_https = "+
+		"False\ncheck_ssl_certificate = False\n", s.access, s.secret, s.host(t), s.host(t))
+	if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return s3cmd{s, conf}
+}
+func (c s3cmd) run(t *testing.T, args ...string) string {
+	t.Helper()
+	return c.s.tool(t, "s3cmd", append([]string{"-c", c.conf, "--no-progress"}, args...)...)
+}
+func (c s3cmd) makeBucket(t *testing.T, b string) { c.run(t, "mb", "s3://"+b) }
+func (c s3cmd) uploadAll(t *testing.T, files []file, b string) {
+	args := []string{"put", "--quiet"}
+	for _, f := range files {
+		args = append(args, f.path)
+	}
+	c.run(t, append(args, "s3://"+b+"/dir/")...)
+}
+func (c s3cmd) downloadAll(t *testing.T, b string, files []file, dir string) {
+	c.run(t, slices.Concat([]string{"get", "--quiet"}, urlsOf(b, files), []string{dir + "/"})...)
+}
+func (c s3cmd) removeAll(t *testing.T, b string, files []file) {
+	c.run(t, append([]string{"rm", "--quiet"}, urlsOf(b, files)...)...)
+}
+func urlsOf(bucket string, files []file) (urls []string) {
+	for _, f := range files {
+		urls = append(urls, "s3://"+bucket+"/"+f.key())
+	}
+	return urls
+}
+func (c s3cmd) count(t *testing.T, b, prefix string) int {
+	return strings.Count(c.run(t, "ls", "--recursive", "s3://"+b+"/"+prefix), "s3://")
+}
+
+// rclone is Debian's rclone.
+type rclone struct {
+	s    *site
+	conf string
+}
+
+func newRclone(t *testing.T, s *site) rclone {
+	t.Helper()
+	conf := filepath.Join(t.TempDir(), "rclone.conf")
+	text := fmt.Sprintf("[o]\ntype = s3\nprovider = Other\naccess_key_id = %s\nsecret_access_key = %s\nendpoint = "+
+		"%s\nregion = us-east-1\n", s.access, s.secret, s.endpoint)
+	if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return rclone{s, conf}
+}
+func (c rclone) run(t *testing.T, args ...string) string {
+	t.Helper()
+	return c.s.tool(t, "rclone", append([]string{"--config", c.conf, "--retries", "1"}, args...)...)
+}
+func (c rclone) makeBucket(t *testing.T, b string) { c.run(t, "mkdir", "o:"+b) }
+func (c rclone) upload(t *testing.T, file, b, k string) {
+	c.run(t, "copyto", file, "o:"+b+"/"+k)
+}
+func (c rclone) download(t *testing.T, b, k, file string) {
+	c.run(t, "copyto", "o:"+b+"/"+k, file)
+}
+func (c rclone) remove(t *testing.T, b, k string) { c.run(t, "deletefile", "o:"+b+"/"+k) }
+func (c rclone) count(t *testing.T, b, prefix string) int {
+	return len(strings.Fields(c.run(t, "lsf", "-R", "--files-only", "o:"+b+"/"+prefix)))
+}
+
+// sdk is aws-sdk-go-v2 with its defaults: checksums in trailers, multipart by the manager.
+type sdk struct{ c *awss3.Client }
+
+func newSDK(s *site) sdk {
+	return sdk{awss3.New(awss3.Options{BaseEndpoint: &s.endpoint, Region: "us-east-1", UsePathStyle: true,
+		Credentials: credentials.NewStaticCredentialsProvider(s.access, s.secret, "")})}
+}
+func (c sdk) makeBucket(t *testing.T, b string) {
+	t.Helper()
+	if _, err := c.c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &b}); err != nil {
+		t.Fatal(err)
+	}
+}
+func (c sdk) upload(t *testing.T, file, b, k string) {
+	t.Helper()
+	f, err := os.Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if _, err := manager.NewUploader(c.c).Upload(t.Context(), &awss3.PutObjectInput{Bucket: &b, Key: &k,
+		Body: f}); err != nil {
+		t.Fatal(err)
+	}
+}
+func (c sdk) download(t *testing.T, b, k, file string) {
+	t.Helper()
+	out, err := c.c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: &b, Key: &k})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Body.Close()
+	save(t, file, out.Body)
+}
+func (c sdk) remove(t *testing.T, b, k string) {
+	t.Helper()
+	if _, err := c.c.DeleteObject(t.Context(), &awss3.DeleteObjectInput{Bucket: &b, Key: &k}); err != nil {
+		t.Fatal(err)
+	}
+}
+func (c sdk) count(t *testing.T, b, prefix string) (n int) {
+	t.Helper()
+	for p := awss3.NewListObjectsV2Paginator(c.c, &awss3.ListObjectsV2Input{Bucket: &b,
+		Prefix: &prefix}); p.HasMorePages(); {
+		page, err := p.NextPage(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		n += len(page.Contents)
+	}
+	return n
+}
+
+// mc is minio-go with its defaults: streaming signatures, multipart above 16 MiB.
+type mc struct{ c *minio.Client }
+
+func newMinio(t *testing.T, s *site) mc {
+	t.Helper()
+	c, err := minio.New(s.host(t), &minio.Options{Creds: miniocreds.NewStaticV4(s.access, s.secret, ""),
+		Region: "us-east-1", BucketLookup: minio.BucketLookupPath})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return mc{c}
+}
+func (c mc) makeBucket(t *testing.T, b string) {
+	t.Helper()
+	if err := c.c.MakeBucket(t.Context(), b, minio.MakeBucketOptions{}); err != nil {
+		t.Fatal(err)
+	}
+}
+func (c mc) upload(t *testing.T, file, b, k string) {
+	t.Helper()
+	if _, err := c.c.FPutObject(t.Context(), b, k, file, minio.PutObjectOptions{}); err != nil {
+		t.Fatal(err)
+	}
+}
+func (c mc) download(t *testing.T, b, k, file string) {
+	t.Helper()
+	if err := c.c.FGetObject(t.Context(), b, k, file, minio.GetObjectOptions{}); err != nil {
+		t.Fatal(err)
+	}
+}
+func (c mc) remove(t *testing.T, b, k string) {
+	t.Helper()
+	if err := c.c.RemoveObject(t.Context(), b, k, minio.RemoveObjectOptions{}); err != nil {
+		t.Fatal(err)
+	}
+}
+func (c mc) count(t *testing.T, b, prefix string) (n int) {
+	t.Helper()
+	for o := range c.c.ListObjects(t.Context(), b, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+		if o.Err != nil {
+			t.Fatal(o.Err)
+		}
+		n++
+	}
+	return n
+}
+
+func save(t *testing.T, name string, r io.Reader) {
+	t.Helper()
+	f, err := os.Create(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.Copy(f, r); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
