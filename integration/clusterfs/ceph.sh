@@ -29,6 +29,8 @@ mon data avail warn = 2
 mon osd full ratio = .97
 mon osd backfillfull ratio = .96
 mon osd nearfull ratio = .95
+$(printf 'debug %s = 0/0\n' ms osd bluestore bluefs rocksdb mds client objecter objectcacher optracker)
+osd enable op tracker = false
 [mon]
 mon data = $BASE/mon
 mon cluster log file = $BASE/log/cluster.log

@@ -96,7 +96,7 @@ func (a *agents) status(from int) (rows []statusRow) {
 func (a *agents) settle(when string, ok func(rows []statusRow) bool) {
 	a.t.Helper()
 	var rows []statusRow
-	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
+	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
 		rows = a.status(0)
 		if ok(rows) && !slices.ContainsFunc(rows, func(r statusRow) bool { return r.Status != "ACTIVE" }) {
 			for _, r := range rows {
@@ -195,7 +195,7 @@ func (r *reader) work(ctx context.Context, s3 *awss3.Client, keys []string, rng 
 		if ctx.Err() == nil {
 			r.longest = max(r.longest, time.Since(begin))
 		}
-		time.Sleep(20 * time.Millisecond)
+		time.Sleep(40 * time.Millisecond)
 	}
 }
 
@@ -313,7 +313,7 @@ func (a *agents) loseHost(victim int, lose, heal func()) {
 func (a *agents) settleElsewhere(victim, from int) {
 	a.t.Helper()
 	var rows []statusRow
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
+	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
 		rows = a.status(from)
 		if !slices.ContainsFunc(rows, func(r statusRow) bool {
 			return r.Type != "S3GW" &&

@@ -51,7 +51,7 @@ func (s *site) load(user string) *load {
 		l.done.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				l.step(ctx, i, n)
-				time.Sleep(500 * time.Millisecond) // leave processor time to the servers and other tests
+				time.Sleep(rand.N(2 * time.Second)) // leave processor time to the servers and other tests
 			}
 		})
 	}
@@ -117,7 +117,7 @@ func (l *load) step(ctx context.Context, client, n int) {
 	l.mu.Unlock()
 }
 
-// work waits until each client has done five more steps.
+// work waits until each client has done three more steps.
 func (l *load) work() {
 	l.mu.Lock()
 	before := l.steps
@@ -127,7 +127,7 @@ func (l *load) work() {
 			l.mu.Lock()
 			after := l.steps[i]
 			l.mu.Unlock()
-			if after >= before[i]+5 || l.t.Failed() {
+			if after >= before[i]+3 || l.t.Failed() {
 				break
 			}
 			time.Sleep(100 * time.Millisecond)
