@@ -27,12 +27,14 @@ FS ?= ceph
 MINIO ?= $(BIN)/minio/bin
 TOFU ?= $(BIN)/tofu/bin
 # The seed of random tests: from the commit, so that one commit always gives one answer.
-COMMIT_SEED = $(shell printf %d 0x$$( (git rev-parse HEAD 2>/dev/null || echo 1) | cut -c1-15))
+TEST_SEED = $(or $(SEED),$(shell printf %d 0x$$( (git rev-parse HEAD 2>/dev/null || echo 1) | cut -c1-15)))
 # Tests run as "$(TEST) ARGUMENTS $(REPORT)", which prints each package when it is done. With TEST_NOTES=DIR it
 # notes there which tests ran, for make skips. The linters include go vet.
-TEST    = SEED=$${SEED:-$(COMMIT_SEED)} $(GO) test -json -vet=off -count=1
+TEST    = SEED=$(TEST_SEED) $(GO) test -json -vet=off -count=1
 REPORT  = | $(GO) run ostor/integration/report -record "$(TEST_NOTES)"
 LINT    := $(BIN)/golangci-lint
+# What tests need and no commit changes is built once, for all checkouts.
+CACHE   ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ostor
 # What --version prints. Set it when there is no git checkout, as for a package.
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 
@@ -56,7 +58,7 @@ build: ## all commands, and the simulator ostor-fuse, into ./bin
 
 # Many tests wait for timers, so more of them run at a time than there are processors.
 test: ## the quick tests of all packages, in less than three minutes; SEED=n replays
-	@echo "Building and running the tests with SEED=$${SEED:-$(COMMIT_SEED)}. Each package prints a line when it is done."
+	@echo "Building and running the tests with SEED=$(TEST_SEED). Each package prints a line when it is done."
 	@$(TEST) -p 4 -parallel 8 ./... $(REPORT)
 
 # Long tests are in the packages of make hosts, and in others whose tests import internal/longtest or a contract's suite.
@@ -149,7 +151,7 @@ clusterfs: clusterfs-$(FS) ## two hosts on a real cluster file system, with faul
 # A run has its own processes, mounts and network, and mostly waits. So make -j can run several file systems at once.
 # With FS_LOGS=DIR, what ostor's programs log is in DIR/ceph and so on.
 clusterfs-%: build-clusterfs
-	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -seed "$${SEED:-$(COMMIT_SEED)}" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
+	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
 
 # Static, because it also runs in the virtual machines that mount NFS.
 build-clusterfs: build
@@ -158,7 +160,7 @@ build-clusterfs: build
 guide: build-clusterfs ## the commands of docs/operations.md and docs/four-servers.md on hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
 	@$(GO) test -c -o $(BIN)/test-guide ./integration/guide
 	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs moosefs -bin $(BIN) -command 'cd integration/guide && \
-	  SEED='$${SEED:-$(COMMIT_SEED)}' OSTOR_LONG=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "Test(Guide|FourServers)$$"' | \
+	  SEED=$(TEST_SEED) OSTOR_LONG=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "Test(Guide|FourServers)$$"' | \
 	  $(GO) tool test2json -t -p ostor/integration/guide $(REPORT) -v
 
 bench: build ## the table of docs/benchmarks.md: rates, CPU, fdatasyncs, preads (BENCHTIME=2s); OLD=FILE compares with an older ostor
@@ -247,23 +249,24 @@ release: ## packages and images for amd64 and arm64 into ./dist, with checksums,
 	@SIGNING_KEY="$(SIGNING_KEY)" contrib/packages/sign.sh
 
 # A small Debian with systemd for packages-test. It is built once.
-$(BIN)/debian-systemd.tar:
-	@mkdir -p $(BIN)
+DEBIAN = $(CACHE)/debian-12-systemd.tar
+$(DEBIAN):
+	@mkdir -p $(CACHE)
 	@mmdebstrap --variant=apt --include=systemd,systemd-sysv,rpm --dpkgopt=force-unsafe-io --quiet \
 	  --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/doc/*' --format=tar bookworm $@.part
 	@mv $@.part $@
 
 # The deb and the image from which packages-test upgrades. They are built once.
-$(BIN)/dist-%:
+$(CACHE)/dist-%:
 	@GOTOOLCHAIN=$(NEWEST_GO) GO="$(GO)" integration/packages/build-previous.sh $* $@
 
-PREVIOUS_DIST = $(BIN)/dist-4b45b2d
-PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(BIN))/debian-systemd.tar OSTOR_PREVIOUS=$(abspath $(PREVIOUS_DIST)) \
+PREVIOUS_DIST = $(CACHE)/dist-4b45b2d
+PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) OSTOR_PREVIOUS=$(abspath $(PREVIOUS_DIST)) \
   GO="$(GO)" BIN="$(BIN)" VERSION="$(VERSION)" $(TEST) -parallel 16 -timeout 20m
 
 # Two jobs at a time, because each of them waits now and then.
 packages-test: ## packages under systemd and the image in Podman, with the commands of the documents (needs root and contrib/install-packages-deps.sh)
-	@$(MAKE) --no-print-directory -j2 --output-sync=target $(BIN)/debian-systemd.tar packages-test-machines packages-test-pods
+	@$(MAKE) --no-print-directory -j2 --output-sync=target $(DEBIAN) packages-test-machines packages-test-pods
 
 .PHONY: packages-test-dist packages-test-machines packages-test-pods
 packages-test-dist:
@@ -272,7 +275,7 @@ packages-test-dist:
 	@$(MAKE) --no-print-directory -s $(PREVIOUS_DIST)
 
 # With the toolchain of the packages, and the pods with that of "make chart": Go's cache has both.
-packages-test-machines: packages-test-dist $(BIN)/debian-systemd.tar
+packages-test-machines: packages-test-dist $(DEBIAN)
 	@GOTOOLCHAIN=$(NEWEST_GO) $(PACKAGES_TEST) ./integration/packages $(REPORT) -v
 
 packages-test-pods: packages-test-dist
@@ -283,4 +286,4 @@ chart: ## lint and render the Helm chart in contrib/helm, and check each field o
 	@(cd integration/chart && $(TEST) .) $(REPORT)
 
 clean: ## remove what was built
-	@rm -rf $(BIN) dist coverage.out
+	@rm -rf $(BIN) dist coverage.out $(CACHE)/debian-* $(CACHE)/dist-*

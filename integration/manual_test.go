@@ -8,8 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"ostor/integration/programs"
 	"ostor/internal/longtest"
 )
+
+func TestMain(m *testing.M) { programs.Main(m) }
 
 // withoutJSON are commands that can't print JSON, with the reason.
 var withoutJSON = map[string]string{
@@ -22,22 +25,23 @@ var withoutJSON = map[string]string{
 func TestManual(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds all programs")
-	bin, pages := t.TempDir(), t.TempDir()
-	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", bin+"/", "ostor/cmd/...")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	programs, err := os.ReadDir(bin)
+	bin, err := programs.Build("ostor/cmd/...")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, p := range programs {
-		out, err := exec.Command(filepath.Join(bin, p.Name()), "--write-manual-pages", pages).CombinedOutput()
+	mains, err := filepath.Glob("../cmd/*/main.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages := t.TempDir()
+	for _, file := range mains {
+		program := filepath.Base(filepath.Dir(file))
+		out, err := exec.Command(filepath.Join(bin, program), "--write-manual-pages", pages).CombinedOutput()
 		if err != nil {
-			t.Fatalf("%s: %v\n%s", p.Name(), err, out)
+			t.Fatalf("%s: %v\n%s", program, err, out)
 		}
-		if _, err := os.Stat(filepath.Join(pages, p.Name()+".1")); err != nil {
-			t.Errorf("%s has no manual page: %v", p.Name(), err)
+		if _, err := os.Stat(filepath.Join(pages, program+".1")); err != nil {
+			t.Errorf("%s has no manual page: %v", program, err)
 		}
 	}
 	names, err := filepath.Glob(pages + "/*.1")

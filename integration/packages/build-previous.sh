@@ -19,4 +19,6 @@ git archive "$commit" | tar -x -C "$source"
   BIN=bin VERSION=$commit contrib/packages/build.sh all "$($GO env GOHOSTARCH)"
 )
 mkdir -p "$(dirname "$to")"
-mv "$source/dist" "$to"
+rm -rf "$to.part"
+mv "$source/dist" "$to.part" # to another file system, this is a copy
+mv "$to.part" "$to"
