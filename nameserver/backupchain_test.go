@@ -14,6 +14,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -95,6 +96,7 @@ func changeNames(t testing.TB, st *site, s *Server, rng *rand.Rand) {
 // the files. Each backup must give back the state of its moment, whatever it continues.
 func TestBackupChain(t *testing.T) {
 	t.Parallel()
+	longtest.NoRace(t, "TestBackup makes backups under the detector")
 	rng := testseed.Rand(t)
 	st := newSite(memfs.New())
 	st.opts.GarbageDelay = 1 << 50

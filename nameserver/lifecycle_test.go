@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/lifecycle"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -131,6 +132,7 @@ type version struct {
 // were made on random days.
 func TestLifecycleRandom(t *testing.T) {
 	t.Parallel()
+	longtest.NoRace(t, "has one caller of the server")
 	r := testseed.Rand(t)
 	for _, versioning := range []cluster.Versioning{
 		cluster.Unversioned, cluster.VersioningEnabled, cluster.VersioningSuspended,

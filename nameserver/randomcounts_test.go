@@ -8,6 +8,7 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -54,7 +55,7 @@ func TestRandomCounts(t *testing.T) {
 			}
 		}
 	})
-	for round := range 6 {
+	for round := range longtest.Rounds(6) {
 		from := round % 2
 		here := v.sites[from].opts.Moves.Assigned()
 		moving := halfOf(here, intn(2))

@@ -8,6 +8,7 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/internal/longtest"
 )
 
 // TestTwoSweeps removes moved slots with a tool, while the server that the tool has opened does the
@@ -16,10 +17,7 @@ func TestTwoSweeps(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
 	s := v.servers[0].Load()
-	batches := 10
-	if testing.Short() { // the race detector makes a sweep long enough
-		batches = 3
-	}
+	batches := max(3, longtest.Rounds(10)) // the race detector makes a sweep long enough
 	names := func(suffix string) {
 		for i := range batches {
 			fill(t, s, 7, 2000, func(n int) string { return fmt.Sprintf("d%d/%d-%d%s", n%100, i, n, suffix) })

@@ -9,12 +9,14 @@ import (
 
 	"ostor/discovery/configuration"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/internal/role"
 )
 
 // TestIssue makes a certificate with a key that was sealed.
 func TestIssue(t *testing.T) {
 	t.Parallel()
+	longtest.NoRace(t, "computes in one goroutine")
 	now := time.Now()
 	a, _, err := New("correct horse", now)
 	if err != nil {

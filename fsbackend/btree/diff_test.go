@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -61,6 +62,7 @@ func (m model) patch(t testing.TB, s *Snapshot, since TxID, rng *rand.Rand) mode
 // opened by another generation.
 func TestDiff(t *testing.T) {
 	t.Parallel()
+	longtest.NoRace(t, "has one caller of the tree")
 	rng := testseed.Rand(t)
 	fs := newFS(t)
 	home := uint64(1)
@@ -99,6 +101,7 @@ func TestDiff(t *testing.T) {
 // rest.
 func TestDiffReadsLittle(t *testing.T) {
 	t.Parallel()
+	longtest.NoRace(t, "has one caller of the tree")
 	tr := openTree(t, newFS(t), func(o *Options) { o.CacheBytes = 1 })
 	edits, value, m := map[string]*string{}, string(make([]byte, 500)), model{}
 	for i := range 40_000 {

@@ -11,6 +11,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -149,6 +150,7 @@ func TestOrphans(t *testing.T) {
 // about twice the size of the tree.
 func TestSpaceIsReused(t *testing.T) {
 	t.Parallel()
+	longtest.NoRace(t, "has one caller of the tree")
 	rng := testseed.Rand(t)
 	fsys := newFS(t)
 	tr := openTree(t, fsys, nil)

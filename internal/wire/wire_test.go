@@ -22,6 +22,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -137,6 +138,7 @@ func fill(r *rand.Rand, v reflect.Value, full, withMore bool) {
 
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
+	longtest.NoRace(t, "computes in one goroutine")
 	s := testseed.New(t)
 	for _, m := range messages() {
 		t.Run(m.name, func(t *testing.T) {
