@@ -36,7 +36,7 @@ func startServer(t *testing.T) *server {
 	t.Cleanup(func() { _ = os.RemoveAll(runDir) })
 	dir := filepath.Join(t.TempDir(), "data")
 	c := daemon.Defaults()
-	c.Local, c.Run, c.Profile, c.Names, c.Objects = t.TempDir(), runDir, "test", 2, 1
+	c.Local, c.Run, c.Profile, c.Names, c.Objects = t.TempDir(), runDir, "safe", 2, 1
 	s := &server{dir: dir, runDir: runDir, options: ostor.Options{Dir: dir, Config: &c}}
 	if s.Server, err = ostor.Start(t.Context(), s.options); err != nil {
 		t.Fatal(err)

@@ -188,7 +188,7 @@ func fuseSite(t *testing.T) *site {
 	source, mount, local := t.TempDir(), t.TempDir(), t.TempDir()
 	p.start(regexp.MustCompile(`ready`), "ostor-fuse", "--source", source, mount)
 	dir := filepath.Join(mount, "ostor")
-	common := []string{"--local-dir", local, "--run-dir", filepath.Join(local, "run"), "--profile", "fast"}
+	common := []string{"--local-dir", local, "--run-dir", filepath.Join(local, "run"), "--profile", "safe"}
 	var made struct {
 		Volume        string
 		NameServers   []string
