@@ -67,11 +67,11 @@ var arrows = map[string]string{
 	"discovery": "discovery/configuration fsbackend fsbackend/lease internal/control internal/cluster " +
 		"internal/wire base",
 	// What the administrator wants; pure functions.
-	"discovery/configuration": "internal/control internal/cluster base",
+	"discovery/configuration": "internal/control internal/cluster internal/passwordcost base",
 	"discovery/authority":     "discovery/configuration internal/role internal/passwordcost base", // certificates
 	// It keeps the configuration on disks of some hosts, without the mount.
 	"discovery/cfgd": "discovery/cfgd/raftlog discovery/authority discovery/configuration internal/control " +
-		"internal/role internal/guests internal/cluster base",
+		"internal/role internal/guests internal/cluster internal/passwordcost base",
 	"discovery/cfgd/raftlog": "base",
 	// It writes heartbeats to the mount, and probes it.
 	"discovery/agent": "discovery discovery/configuration fsbackend fsbackend/lease internal/cluster base",

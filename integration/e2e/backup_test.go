@@ -94,8 +94,8 @@ func lockedRestic(t *testing.T, s *site) {
 		t.Fatalf("the versions: %+v, %v", listed, err)
 	}
 	remove := func(key, version *string) error {
-		_, err := c.DeleteObject(t.Context(), &awss3.DeleteObjectInput{Bucket: ptr(bucket), Key: key, VersionId: version,
-			BypassGovernanceRetention: ptr(true)})
+		_, err := c.DeleteObject(t.Context(), &awss3.DeleteObjectInput{Bucket: ptr(bucket), Key: key,
+			VersionId: version, BypassGovernanceRetention: ptr(true)})
 		return err
 	}
 	for _, v := range listed.Versions {

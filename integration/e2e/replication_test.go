@@ -10,15 +10,22 @@ import (
 	"time"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
 // replication replicates a bucket with the AWS CLI, first to a bucket of the same cluster. Then the
 // administrator sets another server as the destination, which is the same one here.
 func replication(t *testing.T, s *site) {
 	const from, near, far = "repl-from", "repl-near", "repl-far"
-	for _, b := range []string{from, near, far} {
-		newSDK(s).makeBucket(t, b)
-		s.aws(t, "s3api", "put-bucket-versioning", "--bucket", b, "--versioning-configuration", "Status=Enabled")
+	c := newSDK(s) // for the other buckets and for waiting, because each start of the AWS CLI takes a second
+	c.makeBucket(t, from)
+	s.aws(t, "s3api", "put-bucket-versioning", "--bucket", from, "--versioning-configuration", "Status=Enabled")
+	for _, b := range []string{near, far} {
+		c.makeBucket(t, b)
+		if _, err := c.c.PutBucketVersioning(t.Context(), &awss3.PutBucketVersioningInput{Bucket: &b,
+			VersioningConfiguration: &types.VersioningConfiguration{Status: "Enabled"}}); err != nil {
+			t.Fatal(err)
+		}
 	}
 	replicate := func(to string) {
 		t.Helper()
@@ -27,9 +34,9 @@ func replication(t *testing.T, s *site) {
 			`"Destination": {"Bucket": "arn:aws:s3:::` + to + `"}}]}`
 		s.aws(t, "s3api", "put-bucket-replication", "--bucket", from, "--replication-configuration", rule)
 		s.aws(t, "s3", "cp", "--only-show-errors", "tools_test.go", "s3://"+from+"/to "+to)
-		key, sdk := "to "+to, newSDK(s).c // each start of the AWS CLI takes a second, so the SDK waits
+		key := "to " + to
 		for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
-			head, err := sdk.HeadObject(t.Context(), &awss3.HeadObjectInput{Bucket: ptr(from), Key: &key})
+			head, err := c.c.HeadObject(t.Context(), &awss3.HeadObjectInput{Bucket: ptr(from), Key: &key})
 			if err == nil && head.ReplicationStatus == "COMPLETED" {
 				break
 			}
@@ -41,7 +48,7 @@ func replication(t *testing.T, s *site) {
 			}
 		}
 		copied := filepath.Join(t.TempDir(), "copy")
-		s.aws(t, "s3", "cp", "--only-show-errors", "s3://"+to+"/to "+to, copied)
+		c.download(t, to, key, copied)
 		s.tool(t, "cmp", "tools_test.go", copied)
 	}
 	replicate(near)

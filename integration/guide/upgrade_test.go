@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -82,17 +83,29 @@ func (h *host) restart() {
 	}
 }
 
-// buildOlder builds the programs of the older commit in the directory of the test.
+// buildOlder copies the programs and units of the older commit to the directory of the test. They
+// are built once, in the cache of the user.
 func (s *site) buildOlder() {
 	s.t.Helper()
-	s.must(os.Mkdir(s.path("older"), 0o700))
-	script := fmt.Sprintf(`set -eo pipefail
-		git -C ../.. archive %s | tar -x -C %s
-		export GOTOOLCHAIN=$(sed -n 's/^toolchain //p' ../../go.mod)
-		cd %[2]s && mkdir bin
-		CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X ostor/internal/command.version=older" -o bin/ ./cmd/...`,
-		olderCommit, s.path("older"))
-	if out, err := exec.Command("bash", "-c", script).CombinedOutput(); err != nil {
+	cache, err := os.UserCacheDir()
+	s.must(err)
+	const script = `set -eo pipefail
+		commit=$1 kept=$2 to=$3
+		if [ ! -d "$kept" ]; then
+			export GOTOOLCHAIN=$(sed -n 's/^toolchain //p' ../../go.mod) CGO_ENABLED=0
+			mkdir -p "$(dirname "$kept")"
+			work=$(mktemp -d "$kept.XXXXXX")
+			trap 'rm -rf "$work"' EXIT
+			git -C ../.. archive "$commit" | tar -x -C "$work"
+			go -C "$work" build -trimpath \
+				-ldflags "-s -w -X ostor/internal/command.version=older" -o kept/bin/ ./cmd/...
+			mv "$work/contrib" "$work/kept"
+			mv -T "$work/kept" "$kept"
+		fi
+		cp -a "$kept" "$to"`
+	build := exec.Command("bash", "-c", script, "bash", olderCommit,
+		filepath.Join(cache, "ostor", "programs-"+olderCommit), s.path("older"))
+	if out, err := build.CombinedOutput(); err != nil {
 		s.t.Fatalf("cannot build commit %s: %v\n%s", olderCommit, err, out)
 	}
 }
