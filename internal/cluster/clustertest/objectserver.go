@@ -58,8 +58,8 @@ type objectSuite struct {
 	os cluster.ObjectServer
 }
 
-// Content returns the bytes of object n. They differ between objects and between offsets. Golden
-// files hold some of them. The race detector need not watch each byte of a new buffer.
+// Content returns the bytes of object n. They differ between objects and between offsets. The race
+// detector need not watch each byte of a new buffer.
 //
 //go:norace
 func Content(n, size int) []byte {
