@@ -81,8 +81,11 @@ ostor_s3gw_out_bytes_total{service="8000000000000200"} `
 func TestTopScreen(t *testing.T) {
 	t.Parallel()
 	looks := 0
-	look := func(context.Context) ([]daemon.HostMetrics, error) {
-		looks++
+	look := func(ctx context.Context) ([]daemon.HostMetrics, error) {
+		if looks++; looks > 2 { // another result could arrive before the key, and empty the tables
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
 		if looks == 1 {
 			return []daemon.HostMetrics{hostMetrics(t, 1, 10, topBefore)}, nil
 		}
