@@ -2,6 +2,7 @@ package cfgd
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 	"time"
 
@@ -32,6 +34,17 @@ type group struct {
 	mount    fsbackend.FS
 }
 
+// ownLoopback returns an address for one group. On a shared one, another test could get the port of
+// a replica that does not run, and would answer in its place.
+func ownLoopback() string {
+	if runtime.GOOS != "linux" { // other systems have only one
+		return "127.0.0.1"
+	}
+	b := make([]byte, 3)
+	rand.Read(b)
+	return net.IPv4(127, 128|b[0], b[1], 1+b[2]%254).String()
+}
+
 func newGroup(t *testing.T, n int) *group {
 	t.Helper()
 	mount, err := fsbackend.NewOS(t.TempDir())
@@ -40,8 +53,9 @@ func newGroup(t *testing.T, n int) *group {
 	}
 	g := &group{t: t, mount: mount}
 	var ports []net.Listener
+	host := ownLoopback()
 	for i := range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := net.Listen("tcp", host+":0")
 		if err != nil {
 			t.Fatal(err)
 		}
