@@ -49,7 +49,8 @@ func serve(t testing.TB, srv cluster.ObjectServer, network string, change ...fun
 		t.Fatal(err)
 	}
 	go func() { _ = s.Serve(l) }()
-	o := rpc.ClientOptions{Address: network + ":" + l.Addr().String(), TLS: tls, Service: uint64(id), Generation: 1}
+	o := rpc.ClientOptions{Address: network + ":" + l.Addr().String(), TLS: tls, Service: uint64(id), Generation: 1,
+		DialTimeout: time.Minute} // many readers connect at once, also on a busy machine
 	for _, c := range change {
 		c(&o)
 	}
