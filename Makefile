@@ -34,7 +34,7 @@ TEST    = SEED=$(TEST_SEED) $(GO) test -json -vet=off -count=1
 REPORT  = | $(GO) run ostor/integration/report -record "$(TEST_NOTES)"
 LINT    := $(BIN)/golangci-lint
 # What tests need and no commit changes is built once, for all checkouts.
-CACHE   ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ostor
+CACHE   := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ostor
 # What --version prints. Set it when there is no git checkout, as for a package.
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 
