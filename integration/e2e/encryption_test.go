@@ -91,7 +91,7 @@ func TestEncryption(t *testing.T) {
 			must(cli(append([]string{"s3", "cp", "--only-show-errors", "--recursive", dir, at}, options...)...))
 			get := []string{"s3", "cp", "--only-show-errors", "--recursive", at, back}
 			if kind == "customer" {
-				if out, _ := cli(get...); strings.Count(out, "download failed") != len(files) {
+				if out, err := cli(get...); err == nil || strings.Count(out, "download failed") != len(files) {
 					t.Errorf("%s was read without its key: %s", at, out)
 				}
 				get = append(get, options...)
