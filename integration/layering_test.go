@@ -20,6 +20,8 @@ var arrows = map[string]string{
 	"internal/testseed":            "",                      // seeds of random tests
 	"internal/longtest":            "",                      // which tests are long
 	"internal/setsum":              "",                      // compares large sets, for checks
+	"internal/typed":               "internal/fault",        // reads values as people type them
+	"internal/plain":               "",                      // makes other people's text safe to print
 	"internal/control":             "base",                  // the format of control files; knows no kind of them
 	"internal/control/controltest": "internal/control base", // control files with wrong content, for tests
 	// Spans of requests. It is the only user of OpenTelemetry.
@@ -128,7 +130,7 @@ var arrows = map[string]string{
 }
 
 const base = "internal/fault internal/invariant internal/checksum internal/logkey internal/pause " +
-	"internal/setsum internal/trace"
+	"internal/setsum internal/trace internal/typed internal/plain"
 
 func TestArrows(t *testing.T) {
 	t.Parallel()
