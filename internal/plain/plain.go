@@ -1,0 +1,138 @@
+// Package plain keeps text that somebody else chose from being run by the program that shows it: a
+// terminal, a shell or a spreadsheet.
+//
+// Characters that a terminal obeys, or that hide or reorder text, become escapes such as \n, \x1b
+// and \u202e. So do bytes that are not UTF-8. Ordinary text in any script stays as it is, and so
+// does the backslash: escaping twice changes nothing. The result is for people. Programs that need
+// the exact text read --json.
+package plain
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// Line returns s as a part of one line. Line breaks and tabs are escaped too, so that s cannot pose
+// as another line or another column.
+func Line(s string) string { return escape(s, "") }
+
+// Text is like Line, but keeps line feeds and tabs. It is for text with a layout of our own, whose
+// foreign parts went through Line. JSON from encoding/json keeps its meaning.
+func Text(s string) string { return escape(s, "\n\t") }
+
+// Printf is like fmt.Fprintf, but each argument goes through Line. Only format has line breaks and
+// tabs.
+func Printf(w io.Writer, format string, args ...any) { fmt.Fprint(w, Sprintf(format, args...)) }
+
+// Sprintf is like Printf, but returns the text.
+func Sprintf(format string, args ...any) string {
+	wrapped := make([]any, len(args))
+	for i, a := range args {
+		if _, width := a.(int); width { // fmt wants an int for the star in %*s
+			wrapped[i] = a
+		} else {
+			wrapped[i] = argument{a}
+		}
+	}
+	return fmt.Sprintf(format, wrapped...)
+}
+
+// argument formats its value as fmt does, and escapes the result.
+type argument struct{ value any }
+
+func (a argument) Format(f fmt.State, verb rune) {
+	fmt.Fprint(f, Line(fmt.Sprintf(fmt.FormatString(f, verb), a.value)))
+}
+
+// Writer returns a writer that passes each write through Text. A write must not end inside of a
+// character, or the character's bytes are escaped.
+func Writer(w io.Writer) io.Writer { return writer{w} }
+
+type writer struct{ to io.Writer }
+
+func (w writer) Write(p []byte) (int, error) {
+	if _, err := io.WriteString(w.to, Text(string(p))); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// Word returns s as one word of a shell command that people paste. A word that needs escapes has
+// the form $'...', which bash, zsh and the shells of POSIX.1-2024 read.
+func Word(s string) string {
+	const harmless = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_@%+:,./-"
+	if s != "" && strings.Trim(s, harmless) == "" {
+		return s
+	}
+	if Line(s) == s {
+		return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+	}
+	var b strings.Builder
+	for _, c := range []byte(s) {
+		// A shell without $'...' must still see one quoted word, so quotes are escaped by number.
+		if c < ' ' || c > '~' || c == '\'' || c == '\\' {
+			fmt.Fprintf(&b, `\%03o`, c)
+		} else {
+			b.WriteByte(c)
+		}
+	}
+	return "$'" + b.String() + "'"
+}
+
+// Cell returns s as a field of a CSV file. Text that a spreadsheet would take for a formula gets an
+// apostrophe in front. Numbers do not go through Cell.
+func Cell(s string) string {
+	s = Line(s)
+	if first, _ := utf8.DecodeRuneInString(strings.TrimSpace(s)); strings.ContainsRune("=+-@＝＋－＠", first) {
+		return "'" + s
+	}
+	return s
+}
+
+// Hidden reports whether Line escapes r.
+func Hidden(r rune) bool {
+	switch r {
+	case '\u200c', '\u200d', '\u180e': // Persian, Indic and Mongolian words and emoji need these joiners
+		return false
+	}
+	return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp) &&
+		!unicode.Is(unicode.Prepended_Concatenation_Mark, r) // visible signs of Arabic numbers
+}
+
+// escape replaces the hidden characters of s, except those in keep.
+func escape(s, keep string) string {
+	var b strings.Builder
+	copied := 0 // b has the result for s[:copied]
+	for i, size := 0, 0; i < len(s); i += size {
+		var r rune
+		r, size = utf8.DecodeRuneInString(s[i:])
+		invalid := r == utf8.RuneError && size == 1
+		if r >= ' ' && r <= '~' || !invalid && (!Hidden(r) || strings.ContainsRune(keep, r)) {
+			continue
+		}
+		b.WriteString(s[copied:i])
+		copied = i + size
+		switch {
+		case r == '\n':
+			b.WriteString(`\n`)
+		case r == '\r':
+			b.WriteString(`\r`)
+		case r == '\t':
+			b.WriteString(`\t`)
+		case invalid || r < ' ':
+			fmt.Fprintf(&b, `\x%02x`, s[i])
+		default: // as in JSON, whose strings may hold these characters
+			for _, unit := range utf16.AppendRune(nil, r) {
+				fmt.Fprintf(&b, `\u%04x`, unit)
+			}
+		}
+	}
+	if copied == 0 {
+		return s
+	}
+	return b.String() + s[copied:]
+}

@@ -1,0 +1,74 @@
+package plain
+
+import (
+	"encoding/json"
+	"errors"
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+var lines = map[string]string{
+	"":                          "",
+	`a b\c "d"`:                 `a b\c "d"`,
+	"Émile 写真 שלום \ufffd":      "Émile 写真 שלום \ufffd",
+	"می\u200cخواهم\u00a0\u0600": "می\u200cخواهم\u00a0\u0600",
+	"\x1b[31mred\nnext\r\tcol":  `\x1b[31mred\nnext\r\tcol`,
+	"\u009b2J\x7f\u0085":        `\u009b2J\u007f\u0085`,
+	"a\u202egpj\u2066\u2028":    `a\u202egpj\u2066\u2028`,
+	"\ufeffa\u200b\U000e0041":   `\ufeffa\u200b\udb40\udc41`,
+	"\x9b\xff\xc3":              `\x9b\xff\xc3`,
+	"it's $(id)\n\\n1":          `it's $(id)\n\n1`,
+}
+
+func TestLine(t *testing.T) {
+	for in, want := range lines {
+		if got := Line(in); got != want || Line(got) != got {
+			t.Errorf("Line(%q) = %q, want %q", in, got, want)
+		}
+	}
+}
+
+func TestPrintfKeepsOnlyItsOwnLayout(t *testing.T) {
+	var b strings.Builder
+	Printf(&b, "%-*s|\t%v %5.1f %q %v\n", 3, "a", errors.New("x\ny"), 1.25, "\t", []string{"\x1b"})
+	if want := "a  |\t" + `x\ny   1.2 "\t" [\x1b]` + "\n"; b.String() != want {
+		t.Errorf("got %q, want %q", b.String(), want)
+	}
+}
+
+func TestWriterKeepsTheMeaningOfJSON(t *testing.T) {
+	const text = "\x1b\n\x7f\u009b\u202e\U000e0041é"
+	var b strings.Builder
+	json.NewEncoder(Writer(&b)).Encode(text)
+	var got string
+	if err := json.Unmarshal([]byte(b.String()), &got); err != nil || got != text {
+		t.Errorf("%q reads as %q, %v", b.String(), got, err)
+	}
+	if line := strings.TrimSuffix(b.String(), "\n"); strings.ContainsFunc(line, Hidden) {
+		t.Errorf("%q has hidden characters", line)
+	}
+}
+
+func TestShellReadsWords(t *testing.T) {
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Skip("no bash")
+	}
+	script, want := "printf '%s|'", ""
+	for in := range lines {
+		script, want = script+" "+Word(in), want+in+"|"
+	}
+	got, err := exec.Command("bash", "-c", script).Output()
+	if err != nil || string(got) != want || Line(script) != script {
+		t.Errorf("%q printed %q, %v; want %q", script, got, err, want)
+	}
+}
+
+func TestCell(t *testing.T) {
+	for in, want := range map[string]string{"": "", "a=b": "a=b", "=1+1@x.com": "'=1+1@x.com", " @a": "' @a",
+		"-2": "'-2", "+a": "'+a", "\t=1": `\t=1`} {
+		if got := Cell(in); got != want {
+			t.Errorf("Cell(%q) = %q, want %q", in, got, want)
+		}
+	}
+}
