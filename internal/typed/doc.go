@@ -1,0 +1,21 @@
+// Package typed reads values as people type them: durations, sizes, numbers, booleans, times, text
+// files and secrets. Flags, variables, configuration files, the management API and the console all
+// use it, so a value has one spelling everywhere.
+//
+// It is generous with spelling and strict with meaning. A text with two likely meanings is refused.
+// Each error is a fault.Invalid that has the text, the cause and an example. The caller adds the
+// name of the value:
+//
+//	d, err := typed.Duration(text)
+//	return fault.Wrap(fault.Invalid, err, "garbage-delay")
+//	// garbage-delay: "3600" has no unit; write 3600s, 1h or 2d
+//
+// Errors about secrets never contain the secret. Nothing depends on the locale or the time zone.
+package typed
+
+import "ostor/internal/fault"
+
+// refuse returns the error about a text. The format continues a sentence whose subject is the text.
+func refuse(text, format string, args ...any) error {
+	return fault.New(fault.Invalid, "%.80q "+format, append([]any{text}, args...)...)
+}

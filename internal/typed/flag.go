@@ -1,0 +1,98 @@
+package typed
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/pflag"
+)
+
+// Flags makes the flags of a set read numbers, booleans and durations as this package does. Their
+// variables, types and defaults stay. Calling it again changes nothing. Package command calls it for
+// all flags of each program.
+func Flags(set *pflag.FlagSet) {
+	set.VisitAll(func(f *pflag.Flag) {
+		respell, known := spellings[f.Value.Type()]
+		if !known || IsFlag(f) {
+			return
+		}
+		if d, err := time.ParseDuration(f.DefValue); err == nil && f.Value.Type() == "duration" {
+			if f.DefValue = FormatDuration(d); d == 0 {
+				f.DefValue = "0" // which the help leaves out
+			}
+		}
+		f.Value = respelled{f.Value, respell}
+	})
+}
+
+// IsFlag reports whether this package reads the values of a flag.
+func IsFlag(f *pflag.Flag) bool {
+	switch f.Value.(type) {
+	case respelled, *sizeFlag:
+		return true
+	}
+	return false
+}
+
+// spellings turn a text into one that pflag reads with the same meaning, by the type of the flag.
+var spellings = map[string]func(string) (string, error){
+	"bool": via(Bool), "duration": via(Duration), "float64": via(Decimal), "float32": via(Decimal),
+	"int": via(Whole[int]), "int8": via(Whole[int8]), "int16": via(Whole[int16]), "int32": via(Whole[int32]),
+	"int64": via(Whole[int64]), "uint": via(Whole[uint]), "uint8": via(Whole[uint8]), "uint16": via(Whole[uint16]),
+	"uint32": via(Whole[uint32]), "uint64": via(Whole[uint64]),
+}
+
+func via[T any](read func(string) (T, error)) func(string) (string, error) {
+	return func(text string) (string, error) {
+		v, err := read(text)
+		return fmt.Sprint(v), err
+	}
+}
+
+// respelled is a value of pflag behind one of the spellings.
+type respelled struct {
+	pflag.Value
+	respell func(string) (string, error)
+}
+
+func (v respelled) Set(text string) error {
+	text, err := v.respell(text)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(text)
+}
+
+// SizeFlag returns the value of a flag that reads a Size into bytes.
+func SizeFlag(bytes *int64, bare Unit) pflag.Value { return &sizeFlag{bytes, bare, false} }
+
+// SizeInFlag returns the value of a flag that reads a number of units into n, as SizeIn does.
+func SizeInFlag(n *int64, unit Unit) pflag.Value { return &sizeFlag{n, unit, true} }
+
+type sizeFlag struct {
+	n       *int64
+	unit    Unit
+	inUnits bool // n counts units, not bytes
+}
+
+func (f *sizeFlag) Type() string { return "size" }
+
+func (f *sizeFlag) String() string {
+	if f.inUnits || *f.n == 0 {
+		return strconv.FormatInt(*f.n, 10)
+	}
+	return FormatSize(*f.n)
+}
+
+func (f *sizeFlag) Set(text string) error {
+	read := Size
+	if f.inUnits {
+		read = SizeIn
+	}
+	n, err := read(text, f.unit)
+	if err == nil {
+		*f.n = n
+	}
+	return err
+}

@@ -1,0 +1,103 @@
+package typed
+
+import (
+	"math"
+	"math/big"
+	"regexp"
+	"strings"
+)
+
+// Integer is a type that Whole can fill.
+type Integer interface {
+	~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64
+}
+
+// Whole reads a whole number that fits into T. Zeros in front mean nothing: 0512 is 512. It also
+// takes 1_000, 1e6, 2.0 and 0x10.
+func Whole[T Integer](text string) (T, error) {
+	n, ok := number(text)
+	switch {
+	case !ok:
+		return 0, refuse(text, "is not a whole number; write only digits, such as 1000")
+	case !n.IsInt() || thousands.MatchString(trim(text)):
+		return 0, refuse(text, "is not a whole number; write one without a point, such as 2 or 1000")
+	}
+	switch i := n.Num(); {
+	case i.Sign() < 0 && ^T(0) > 0:
+		return 0, refuse(text, "is negative; write 0 or more")
+	case i.Sign() < 0 && i.IsInt64() && int64(T(i.Int64())) == i.Int64():
+		return T(i.Int64()), nil
+	case i.IsUint64() && T(i.Uint64()) >= 0 && uint64(T(i.Uint64())) == i.Uint64():
+		return T(i.Uint64()), nil
+	}
+	return 0, refuse(text, "is out of range; write a number with fewer digits, such as 100")
+}
+
+// Between reads a whole number from low to high.
+func Between[T Integer](text string, low, high T) (T, error) {
+	n, err := Whole[T](text)
+	if _, isNumber := number(text); isNumber && (err != nil || n < low || n > high) {
+		return 0, refuse(text, "is not allowed; write a whole number from %d to %d", low, high)
+	}
+	return n, err
+}
+
+// Decimal reads a finite number that may have a fraction, such as 0.5.
+func Decimal(text string) (float64, error) {
+	n, ok := number(text)
+	if !ok {
+		return 0, refuse(text, "is not a number; write digits with at most one point, such as 1000 or 0.5")
+	}
+	f, _ := n.Float64()
+	if math.IsInf(f, 0) || f == 0 && n.Sign() != 0 {
+		return 0, refuse(text, "is out of range; write a number with fewer digits, such as 1000 or 0.5")
+	}
+	return f, nil
+}
+
+// Bool reads true or false, yes or no, on or off, 1 or 0, in capitals or not.
+func Bool(text string) (bool, error) {
+	switch strings.ToLower(trim(text)) {
+	case "true", "t", "yes", "y", "on", "1":
+		return true, nil
+	case "false", "f", "no", "n", "off", "0":
+		return false, nil
+	}
+	return false, refuse(text, "is neither true nor false; write true or false, yes or no, on or off")
+}
+
+// maxNumberBytes bounds the work of exact arithmetic, together with the three digits of an exponent.
+const maxNumberBytes = 100
+
+const (
+	digits   = `[0-9]+(?:_[0-9]+)*`
+	fraction = `(?:` + digits + `(?:\.[0-9]*)?|\.[0-9]+)`
+)
+
+var (
+	decimalNumber = regexp.MustCompile(`^[+-]?` + fraction + `(?:[eE][+-]?[0-9]{1,3})?$`)
+	otherBase     = regexp.MustCompile(`^[+-]?0[xXoObB][0-9a-fA-F_]+$`)
+	// thousands is one for some people and a thousand for others.
+	thousands = regexp.MustCompile(`^[+-]?[1-9][0-9]{0,2}\.000$`)
+)
+
+// number reads a number exactly.
+func number(text string) (*big.Rat, bool) {
+	switch text = trim(text); {
+	case len(text) > maxNumberBytes:
+	case decimalNumber.MatchString(text):
+		return new(big.Rat).SetString(strings.ReplaceAll(text, "_", ""))
+	case otherBase.MatchString(text):
+		if i, ok := new(big.Int).SetString(text, 0); ok {
+			return new(big.Rat).SetInt(i), true
+		}
+	}
+	return nil, false
+}
+
+// nearest rounds a number that is not negative. It reports whether the result fits.
+func nearest(n *big.Rat) (int64, bool) {
+	up := new(big.Rat).Add(n, big.NewRat(1, 2))
+	i := new(big.Int).Quo(up.Num(), up.Denom())
+	return i.Int64(), i.IsInt64()
+}

@@ -1,0 +1,163 @@
+package typed
+
+import (
+	"bytes"
+	"encoding/binary"
+	"io"
+	"os"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"ostor/internal/fault"
+)
+
+// byteOrderMark is invisible. Editors and shells of Windows put it at the start of a file.
+const byteOrderMark = '\ufeff'
+
+// maxSecretBytes is more than any secret needs. It ends the reading of a wrong file, or of a device.
+const maxSecretBytes = 1 << 20
+
+// Text returns the content of a text file in UTF-8, without a byte order mark. It converts UTF-16
+// and UTF-32. All other bytes stay as they are, also the ends of lines and invalid UTF-8.
+func Text(b []byte) []byte {
+	for _, width := range []int{4, 2} {
+		for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
+			if text, ok := fromWide(b, width, order); ok {
+				return bytes.TrimLeft(text, string(byteOrderMark))
+			}
+		}
+	}
+	for bytes.HasPrefix(b, []byte(string(byteOrderMark))) {
+		b = b[utf8.RuneLen(byteOrderMark):]
+	}
+	return b
+}
+
+// fromWide converts a text whose code units have this width in bytes. It reports false unless b is
+// valid, has no zero character, and either begins with a byte order mark or is all Latin-1.
+func fromWide(b []byte, width int, order binary.ByteOrder) (text []byte, ok bool) {
+	if len(b) == 0 || len(b)%width != 0 {
+		return nil, false
+	}
+	next := func() (r rune) {
+		if width == 4 {
+			r = rune(order.Uint32(b))
+		} else {
+			r = rune(order.Uint16(b))
+		}
+		b = b[width:]
+		return r
+	}
+	for marked := false; len(b) > 0; {
+		r := next()
+		marked = marked || len(text) == 0 && r == byteOrderMark
+		if width == 2 && utf16.IsSurrogate(r) && len(b) > 0 {
+			if r = utf16.DecodeRune(r, next()); r == unicode.ReplacementChar {
+				return nil, false
+			}
+		}
+		if r == 0 || !utf8.ValidRune(r) || !marked && r > unicode.MaxLatin1 {
+			return nil, false
+		}
+		text = utf8.AppendRune(text, r)
+	}
+	return text, true
+}
+
+// TextFile reads a file and returns its Text. Its errors are those of os.ReadFile.
+func TextFile(name string) ([]byte, error) {
+	b, err := os.ReadFile(name)
+	return Text(b), err
+}
+
+// Secret returns the password, key or token in the content of a file: its Text without the white
+// space around it. It is empty if the file has nothing else.
+func Secret(b []byte) string { return trim(string(Text(b))) }
+
+// SecretFile reads the Secret in a file. An empty secret is an error.
+func SecretFile(name string) (string, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return "", fault.Wrap(fault.Invalid, err, "")
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, maxSecretBytes+1))
+	secret := Secret(b)
+	switch {
+	case err != nil:
+		return "", fault.Wrap(fault.Invalid, err, "")
+	case len(b) > maxSecretBytes:
+		return "", fault.New(fault.Invalid, "%s is larger than 1 MiB; name a file that has only the secret", name)
+	case secret == "":
+		return "", fault.New(fault.Invalid, "%s is empty; write the secret into it", name)
+	}
+	return secret, nil
+}
+
+// Lines reads secrets from a pipe or a file, one in each line, in the encodings of Text. It never
+// reads beyond the end of a line, so it does not wait for a writer that keeps the pipe open.
+type Lines struct {
+	r       io.Reader
+	newline []byte // in the encoding of the input; nil until the first line shows it
+}
+
+// NewLines returns the lines of r.
+func NewLines(r io.Reader) *Lines { return &Lines{r: r} }
+
+// Next returns the next line without its end, LF or CRLF, and without a byte order mark. Other white
+// space stays. The last line needs no end. After it, Next returns io.EOF.
+func (l *Lines) Next() (string, error) {
+	var line []byte
+	for b := make([]byte, 1); !l.complete(line); line = append(line, b[0]) {
+		if len(line) > maxSecretBytes {
+			return "", fault.New(fault.Invalid, "the line is longer than 1 MiB; give only the secret")
+		}
+		if _, err := io.ReadFull(l.r, b); err == io.EOF && len(line) > 0 {
+			break
+		} else if err != nil {
+			return "", err
+		}
+	}
+	if len(l.newline) == 2 { // only the first line has the mark that Text needs for more than Latin-1
+		mark := []byte{0xfe, 0xff}
+		if l.newline[0] == '\n' {
+			mark = []byte{0xff, 0xfe}
+		}
+		line = append(mark, line...)
+	}
+	return strings.TrimRight(string(Text(line)), "\r\n"), nil
+}
+
+// complete reports whether line has its end.
+func (l *Lines) complete(line []byte) bool {
+	if l.newline == nil {
+		switch {
+		case len(line) < 2:
+			return len(line) == 1 && line[0] == '\n'
+		case line[0] == 0xff && line[1] == 0xfe, line[0] != 0 && line[1] == 0:
+			l.newline = []byte{'\n', 0}
+		case line[0] == 0xfe && line[1] == 0xff, line[0] == 0 && line[1] != 0:
+			l.newline = []byte{0, '\n'}
+		default:
+			l.newline = []byte{'\n'}
+		}
+	}
+	return len(line)%len(l.newline) == 0 && bytes.HasSuffix(line, l.newline)
+}
+
+// SecretLine reads the first of the Lines of r, without the white space around it. It is empty if r
+// has nothing.
+func SecretLine(r io.Reader) (string, error) {
+	line, err := NewLines(r).Next()
+	if err == io.EOF {
+		return "", nil
+	}
+	return trim(line), err
+}
+
+// trim removes what cannot be seen from both ends of a text.
+func trim(text string) string {
+	return strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || r == byteOrderMark })
+}

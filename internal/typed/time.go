@@ -1,0 +1,65 @@
+package typed
+
+import (
+	"regexp"
+	"strings"
+	"time"
+)
+
+const timeExamples = "a day such as 2026-12-31, or a time such as 2026-12-31T08:00:00Z"
+
+// moment is a day, then perhaps a time of day, then perhaps its zone. Letters are capitals.
+var moment = regexp.MustCompile(
+	`^(\d{4}-\d\d-\d\d)(?:[T ](\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)? ?(Z|UTC|[+-]\d\d(?::?\d\d)?)?)?$`)
+
+// Time reads a day such as 2026-12-31, which begins at midnight UTC, or a time with its zone such as
+// 2026-12-31T08:00:00Z or "2026-12-31 09:00 +01:00". The result is in UTC.
+func Time(text string) (time.Time, error) {
+	m := moment.FindStringSubmatch(strings.ToUpper(trim(text)))
+	if m == nil {
+		return time.Time{}, refuse(text, "is not a time; write "+timeExamples)
+	}
+	day, clock, seconds, zone := m[1], m[2], m[3], m[4]
+	switch {
+	case clock == "":
+		clock, zone = "00:00", "Z"
+	case zone == "":
+		return time.Time{}, refuse(text, "has no time zone; add Z for UTC or an offset, as in 2026-12-31T08:00:00+01:00")
+	case zone == "UTC":
+		zone = "Z"
+	case zone != "Z":
+		zone = (strings.ReplaceAll(zone, ":", "") + "00")[:len("+0100")]
+	}
+	if seconds == "" {
+		seconds = ":00"
+	}
+	t, err := time.Parse("2006-01-02T15:04:05Z0700", day+"T"+clock+seconds+zone)
+	if err != nil {
+		return time.Time{}, refuse(text, "is not in the calendar; write year, month and day: "+timeExamples)
+	}
+	return t.UTC(), nil
+}
+
+// Past reads what Time reads, or how long before now, such as 24h or 7d.
+func Past(text string, now time.Time) (time.Time, error) { return relative(text, now, -1) }
+
+// Future reads what Time reads, or how long after now, such as 24h or 30d.
+func Future(text string, now time.Time) (time.Time, error) { return relative(text, now, 1) }
+
+// likeDuration tells a duration, even a wrong one, from a day.
+var likeDuration = regexp.MustCompile(`^[+-]?` + fraction + `[\s\p{Zs}]*(\pL|$)`)
+
+func relative(text string, now time.Time, direction time.Duration) (time.Time, error) {
+	if moment.MatchString(strings.ToUpper(trim(text))) {
+		return Time(text)
+	}
+	n, isBare := number(text)
+	if !likeDuration.MatchString(trim(text)) || isBare && n.Sign() != 0 {
+		return time.Time{}, refuse(text, "is not a time; write a duration with its unit such as 24h or 7d, "+timeExamples)
+	}
+	d, err := Duration(text)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return now.Add(direction * d).UTC(), nil
+}
