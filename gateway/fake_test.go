@@ -180,6 +180,15 @@ func (n *fakeNames) SealBucket(_ context.Context, id cluster.BucketID, _ cluster
 	return nil
 }
 
+func (n *fakeNames) HoldBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
+	return n.SealBucket(ctx, id, epoch, false)
+}
+
+// ListVersions finds nothing. Tests of versions use real servers.
+func (n *fakeNames) ListVersions(context.Context, cluster.ListVersionsRequest) (cluster.ListPage, error) {
+	return cluster.ListPage{}, nil
+}
+
 func (n *fakeNames) UnsealBucket(_ context.Context, id cluster.BucketID, _ cluster.Epoch) error {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()

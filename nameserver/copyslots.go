@@ -65,7 +65,7 @@ func (c *slotCopier) sendSeals(ctx context.Context) error {
 				id, _, ok := splitBucketKey(it.Key())
 				if all := placement.SlotsOf(id); ok && all.Overlaps(&c.m.slots) {
 					seals = append(seals,
-						cluster.ReplicaEntry{Key: bytes.Clone(it.Key()), Value: bytes.Clone(it.Value())})
+						cluster.ReplicaEntry{Key: bytes.Clone(it.Key()), Value: sentSeal(it.Value())})
 				}
 			}
 			return it.Err()
@@ -83,6 +83,15 @@ func (c *slotCopier) sendSeals(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// sentSeal returns a value of tagSeal for the receiver. A hold becomes a seal, which all versions of
+// ostor know. The receiver takes it only if it has nothing that a seal would remove.
+func sentSeal(value []byte) []byte {
+	if v, err := decodeSeal(value); err == nil && v.state == held {
+		return seal{sealedEmpty, v.epoch}.encode()
+	}
+	return bytes.Clone(value)
 }
 
 // page sends the changed entries, and the next ones of the tables.

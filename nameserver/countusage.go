@@ -287,8 +287,8 @@ func (c *countStep) entry(k, v []byte) (skip []byte, parts int, err error) {
 	if !ok {
 		return nil, 0, nil
 	}
-	err = c.s.checkNotSealed(c.r, bucket)
-	if errors.Is(err, fault.NoBucket) {
+	end, err := c.s.sealOf(c.r, bucket)
+	if err == nil && end.sealed() {
 		return successor(k[:bucketPrefixBytes]), 0, nil
 	}
 	// The slots of a move that has not ended may stay here.

@@ -120,6 +120,9 @@ func Describe(key, value []byte) (string, error) {
 		if v.state == unsealed {
 			return fmt.Sprintf("bucket %s was unsealed, epoch %d", id, v.epoch), err
 		}
+		if v.state == held {
+			return fmt.Sprintf("bucket %s is held for its deletion, epoch %d", id, v.epoch), err
+		}
 		forced := ""
 		if v.state == sealedForced {
 			forced = ", forced"

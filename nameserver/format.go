@@ -23,6 +23,7 @@ const (
 	formatOwned        = 2 // 1 had no fields
 	formatGuard        = 1
 	formatSeal         = 2 // 1 had no epoch
+	formatHold         = 3 // a seal in state held
 	formatGarbage      = 1
 	formatRecord       = 1
 	formatCompleteness = 1

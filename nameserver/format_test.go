@@ -147,6 +147,7 @@ func formats() map[string]struct {
 			seal{state: sealedForced},
 			func(b []byte) (any, error) { return decodeSeal(b) },
 		},
+		"seal-3": {seal{held, 7}.encode(), seal{held, 7}, func(b []byte) (any, error) { return decodeSeal(b) }},
 		"seal-2": {
 			seal{unsealed, 7}.encode(),
 			seal{unsealed, 7},

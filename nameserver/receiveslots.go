@@ -260,8 +260,7 @@ func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomi
 }
 
 // takeSeal stores the seal of a bucket, unless this server has one. If the bucket has content here,
-// its deletion still runs. Then the gateway asks this server too, and learns that the bucket is not
-// empty.
+// its deletion still runs. Then the gateway asks this server too.
 func (s *Server) takeSeal(tx *store.Tx, e *cluster.ReplicaEntry) error {
 	id, rest, ok := splitBucketKey(e.Key)
 	if !ok || len(rest) != 0 {
@@ -273,7 +272,7 @@ func (s *Server) takeSeal(tx *store.Tx, e *cluster.ReplicaEntry) error {
 	if own, err := getSeal(tx, id); err != nil || own.state != neverSealed {
 		return err
 	}
-	for _, tag := range [...]byte{tagHead, tagUpload} {
+	for _, tag := range wipeOrder {
 		if empty, err := isEmpty(tx, appendBucketPrefix(nil, tag, id)); err != nil || !empty {
 			return err
 		}

@@ -9,9 +9,22 @@ import (
 	"ostor/internal/fault"
 )
 
+// HoldBucket implements [cluster.NameServer].
+func (s *Server) HoldBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
+	return s.closeBucket(ctx, id, seal{held, epoch})
+}
+
 // SealBucket implements [cluster.NameServer]. The bucket disappears for clients at once. The
 // collector removes its content in batches, and continues after a restart.
 func (s *Server) SealBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch, force bool) error {
+	if force {
+		return s.closeBucket(ctx, id, seal{sealedForced, epoch})
+	}
+	return s.closeBucket(ctx, id, seal{sealedEmpty, epoch})
+}
+
+// closeBucket stores a hold or a seal. A hold can become a seal, but a seal stays what it is.
+func (s *Server) closeBucket(ctx context.Context, id cluster.BucketID, want seal) error {
 	if err := checkBucketID(id); err != nil {
 		return err
 	}
@@ -21,26 +34,26 @@ func (s *Server) SealBucket(ctx context.Context, id cluster.BucketID, epoch clus
 		if err != nil {
 			return err
 		}
-		if old.state == unsealed && epoch <= old.epoch {
+		next := seal{want.state, max(want.epoch, old.epoch)}
+		switch {
+		case old.state == unsealed && want.epoch <= old.epoch:
 			return fault.New(fault.Stale, "bucket %s was unsealed for epoch %d, so it cannot be sealed for epoch %d",
-				id, old.epoch, epoch)
-		}
-		if old.sealed() {
-			if epoch > old.epoch {
-				tx.Frees()
-				tx.Put(sealKey(id), seal{old.state, epoch}.encode())
+				id, old.epoch, want.epoch)
+		case old.sealed():
+			next.state = old.state
+		case old.state != held:
+			if err := s.checkContent(tx, id, want.state == sealedForced); err != nil {
+				return err
 			}
+		}
+		if next == old {
 			return nil
 		}
-		if err := s.checkContent(tx, id, force); err != nil {
-			return err
-		}
-		state := sealedEmpty
-		if force {
-			state = sealedForced
-		}
 		tx.Frees()
-		tx.Put(sealKey(id), seal{state, epoch}.encode())
+		tx.Put(sealKey(id), next.encode())
+		if old.sealed() || !next.sealed() {
+			return nil
+		}
 		s.enqueue(tx, 0, garbage{kind: garbageBucket, origin: originVersion, due: s.now(), bucket: id})
 		return s.dropUsage(tx, id)
 	})
@@ -101,7 +114,7 @@ func isEmpty(r reader, prefix []byte) (bool, error) {
 	return !found, it.Err()
 }
 
-// UnsealBucket implements [cluster.NameServer]. First it removes the remaining content of the
+// UnsealBucket implements [cluster.NameServer]. First it removes the remaining content of a
 // sealed bucket, such as aborted uploads. Otherwise that would appear again. Then it stores that
 // seals for epoch and earlier ones are refused. Without that, a delayed SealBucket of a deletion
 // that has ended would close the bucket for good.
@@ -127,19 +140,21 @@ func (s *Server) UnsealBucket(ctx context.Context, id cluster.BucketID, epoch cl
 	})
 }
 
-// checkNotSealed returns fault.NoBucket when the bucket is sealed in the state that r shows.
+// checkNotSealed returns fault.NoBucket when the bucket is held or sealed in the state that r shows.
 func (s *Server) checkNotSealed(r reader, id cluster.BucketID) error {
+	v, err := s.sealOf(r, id)
+	if err == nil && (v.sealed() || v.state == held) {
+		err = fault.New(fault.NoBucket, "bucket %s is being deleted", id)
+	}
+	return err
+}
+
+// sealOf is getSeal, but reads nothing for most buckets.
+func (s *Server) sealOf(r reader, id cluster.BucketID) (seal, error) {
 	if !s.seals.mayHave(id) {
-		return nil
+		return seal{state: neverSealed}, nil
 	}
-	v, err := getSeal(r, id)
-	if err != nil {
-		return err
-	}
-	if v.sealed() {
-		return fault.New(fault.NoBucket, "bucket %s is being deleted", id)
-	}
-	return nil
+	return getSeal(r, id)
 }
 
 // sealIndex is the set of buckets that may be sealed. Because of it, most requests need not read

@@ -297,11 +297,12 @@ func (s *Server) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.U
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			err := s.checkNotSealed(snap, id)
-			if errors.Is(err, fault.NoBucket) {
-				continue
-			} else if err != nil {
+			end, err := s.sealOf(snap, id)
+			if err != nil {
 				return err
+			}
+			if end.sealed() {
+				continue
 			}
 			if st != nil && r.Slots == nil { // the caller does not know yet that slots have moved
 				if slots := st.placement.SlotsOf(id); slots.Overlaps(&st.gone) {

@@ -401,20 +401,26 @@ const (
 	sealedEmpty  sealState = 0 // the bucket was empty
 	sealedForced sealState = 1 // the content of the bucket is garbage
 	unsealed     sealState = 2 // the seal was taken back
+	held         sealState = 3 // closed until the deletion is decided; nothing is removed
 	neverSealed  sealState = 255
 )
 
+// sealed reports whether the content of the bucket is garbage.
 func (v seal) sealed() bool { return v.state <= sealedForced }
 
 func (v seal) encode() []byte {
-	return binary.LittleEndian.AppendUint64([]byte{formatSeal, byte(v.state)}, uint64(v.epoch))
+	format := byte(formatSeal)
+	if v.state == held {
+		format = formatHold
+	}
+	return binary.LittleEndian.AppendUint64([]byte{format, byte(v.state)}, uint64(v.epoch))
 }
 
 func decodeSeal(b []byte) (seal, error) {
 	switch {
 	case len(b) == 2 && b[0] == 1 && b[1] <= byte(sealedForced): // format 1 has no epoch, which counts as 0
 		return seal{state: sealState(b[1])}, nil
-	case len(b) == 10 && b[0] == formatSeal && b[1] <= byte(unsealed):
+	case len(b) == 10 && (b[0] == formatSeal && b[1] <= byte(unsealed) || b[0] == formatHold && b[1] == byte(held)):
 		return seal{sealState(b[1]), cluster.Epoch(binary.LittleEndian.Uint64(b[2:]))}, nil
 	}
 	return seal{}, fault.New(fault.Corrupt, "seal is malformed, or its format is unknown")

@@ -17,21 +17,29 @@ import (
 //
 // It returns fault.NotEmpty when the bucket has objects, and fault.NoBucket when the bucket was
 // deleted, even when another one has its name now. After any other error, the bucket is unchanged
-// or a [Finisher] restores it. A forced deletion is finished instead.
+// or a [Finisher] opens it again, with all its uploads. A forced deletion is finished instead, and
+// the error is fault.Unavailable.
 func (j *Journal) DeleteBucket(ctx context.Context, b cluster.Bucket, force bool) error {
 	ctx, cancel := context.WithTimeout(ctx, AttemptTimeout)
 	defer cancel()
+	if !force {
+		if err := j.checkEmpty(ctx, &b); err != nil {
+			return err
+		}
+	}
 	r, err := j.begin(ctx, record{Operation: deleteBucket, Forced: force, Bucket: b.ID, Name: b.Name,
 		Begun: time.Now().UTC().Truncate(time.Millisecond)})
 	if err != nil {
 		return err
 	}
 	err = j.remove(ctx, b, force)
-	if err != nil && fault.KindOf(err) != fault.NoBucket {
-		if force {
-			return err
+	deleted := err == nil || fault.KindOf(err) == fault.NoBucket
+	if !deleted {
+		if force { // not a refusal, whatever the cause is
+			return fault.Wrap(fault.Unavailable, err, "the deletion of bucket %s is not finished", b.Name)
 		}
-		deleted, uerr := j.reopen(ctx, b.Name, b.ID)
+		var uerr error
+		deleted, uerr = j.reopen(ctx, b.Name, b.ID)
 		switch {
 		case uerr != nil:
 			j.log.Warn("bucket stays closed until its interrupted deletion is undone",
@@ -43,12 +51,53 @@ func (j *Journal) DeleteBucket(ctx context.Context, b cluster.Bucket, force bool
 			err = fault.New(fault.NoBucket, "bucket %s was deleted by another request", b.Name)
 		}
 	}
+	if deleted && !force {
+		if serr := j.sealDeleted(ctx, b.ID); serr != nil { // a Finisher does it
+			j.log.Warn("cannot abort the uploads of a deleted bucket yet",
+				slog.String(logkey.Bucket, b.Name), slog.Any(logkey.Error, serr))
+			return err
+		}
+	}
 	j.end(ctx, r)
 	return err
 }
 
-// remove seals the bucket on every name server and then removes its record. It starts over when the
-// record changed meanwhile.
+// checkEmpty returns fault.NotEmpty when it finds a version in the bucket. It only reads, so the
+// usual refusal disturbs no other request. The holds decide about a bucket that looks empty.
+func (j *Journal) checkEmpty(ctx context.Context, b *cluster.Bucket) error {
+	shares, err := j.topology.Shares(b.ID)
+	if err != nil {
+		return err
+	}
+	for _, s := range shares {
+		page, err := s.ListVersions(ctx, cluster.ListVersionsRequest{Bucket: b.ID, Limit: 1, Slots: s.Slots})
+		switch kind := fault.KindOf(err); {
+		case kind == fault.NoBucket || kind == fault.Elsewhere: // another deletion runs, or slots move
+		case err != nil:
+			return err
+		case len(page.Entries) > 0:
+			return fault.New(fault.NotEmpty, "bucket %s is not empty", b.Name)
+		}
+	}
+	return nil
+}
+
+// sealDeleted turns the holds of a bucket whose record is removed into seals (invariant 4).
+func (j *Journal) sealDeleted(ctx context.Context, id cluster.BucketID) error {
+	var errs []error
+	err := j.topology.EachNameServer(func(ns cluster.NameServer) error {
+		// A hold becomes a seal with any epoch. A name server that refuses has no hold.
+		err := ns.SealBucket(ctx, id, 0, false)
+		if kind := fault.KindOf(err); kind != fault.Stale && kind != fault.NotEmpty {
+			errs = append(errs, err)
+		}
+		return nil
+	})
+	return errors.Join(append(errs, err)...)
+}
+
+// remove holds the bucket on every name server, or seals it by force, and then removes its record.
+// It starts over when the record changed meanwhile.
 func (j *Journal) remove(ctx context.Context, b cluster.Bucket, force bool) error {
 	assigned, err := j.topology.NameServerOfBucket(b.Name)
 	if err != nil {
@@ -56,7 +105,10 @@ func (j *Journal) remove(ctx context.Context, b cluster.Bucket, force bool) erro
 	}
 	for range maxTries {
 		err = j.topology.EachNameServer(func(ns cluster.NameServer) error {
-			return ns.SealBucket(ctx, b.ID, b.Epoch, force)
+			if force {
+				return ns.SealBucket(ctx, b.ID, b.Epoch, true)
+			}
+			return ns.HoldBucket(ctx, b.ID, b.Epoch)
 		})
 		if err == nil {
 			err = assigned.DeleteBucket(ctx, b.Name, b.ID, b.Epoch)
@@ -86,7 +138,7 @@ func (j *Journal) reopen(ctx context.Context, name string, id cluster.BucketID) 
 		if err != nil {
 			return false, err
 		}
-		// A new epoch comes first. After it, every removal that relied on the present seals fails
+		// A new epoch comes first. After it, every removal that relied on the present holds fails
 		// (invariant 3).
 		switch _, err := assigned.UpdateBucket(ctx, b); fault.KindOf(err) {
 		case fault.Stale, fault.NoBucket:
@@ -134,7 +186,10 @@ func (j *Journal) finish(ctx context.Context, r storedRecord) error {
 	if r.Forced {
 		err = j.removeAgain(ctx, r)
 	} else {
-		_, err = j.reopen(ctx, r.Name, r.Bucket)
+		var deleted bool
+		if deleted, err = j.reopen(ctx, r.Name, r.Bucket); deleted {
+			err = j.sealDeleted(ctx, r.Bucket)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("intent: deletion of bucket %s: %w", r.Name, err)

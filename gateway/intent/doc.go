@@ -1,9 +1,10 @@
 // Package intent finishes operations of several steps when the gateway that began them dies.
 //
 // Nearly every S3 operation is one atomic batch of one name server: it happens or it does not. Only
-// the deletion of a bucket has several steps: it seals the bucket on every name server, and then
-// removes the bucket's record. So the gateway first stores a record of its intent below /tmp/ of
-// the service bucket (FORMAT.md), and removes it after the last step.
+// the deletion of a bucket has several steps: it holds the bucket on every name server, removes the
+// bucket's record, and then turns the holds into seals. A hold refuses requests, and a seal also
+// aborts the uploads. The gateway first stores a record of its intent below /tmp/ of the service
+// bucket (FORMAT.md), and removes it after the last step.
 //
 // Every gateway runs a [Finisher], which reads these records. When a record has not changed for
 // [Patience], its gateway has died or cannot continue. The Finisher then takes the record over by a
@@ -11,16 +12,18 @@
 // that gateway dies too, another one takes over later. Each gateway measures time with its own
 // clock only.
 //
-// An unfinished deletion is undone, because no client was told that the bucket is deleted. A forced
-// deletion has already given up objects of the bucket, so it is finished.
+// While the bucket's record exists, an unfinished deletion is undone, because no client was told
+// that the bucket is deleted. A forced deletion begins with the seals and gives up objects at once,
+// so it is finished.
 //
 // # Invariants
 //
-//  1. The record of the intent is durable before the first seal. It is removed after the bucket is
-//     open or deleted on every name server.
+//  1. The record of the intent is durable before the first hold. It is removed after the bucket is
+//     open or sealed on every name server.
 //  2. The bucket's record is removed only while it has the epoch for which every name server was
-//     sealed.
-//  3. The seals of an epoch are removed only after the bucket's record had a later epoch.
+//     held or sealed.
+//  3. The holds of an epoch are removed only after the bucket's record had a later epoch.
+//  4. Without force, nothing is destroyed before the bucket's record is removed.
 //
 // By 2 and 3, a slow gateway that does not know that another one took over does no harm: its next
 // steps are refused with fault.Stale, or change nothing. Taking over only avoids double work.

@@ -144,6 +144,10 @@ func (n *stepNames) DeleteBucket(ctx context.Context, name string, id cluster.Bu
 	return stepOnly(n.s, func() error { return n.NameServer.DeleteBucket(ctx, name, id, epoch) })
 }
 
+func (n *stepNames) HoldBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
+	return stepOnly(n.s, func() error { return n.NameServer.HoldBucket(ctx, id, epoch) })
+}
+
 func (n *stepNames) SealBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch, force bool) error {
 	return stepOnly(n.s, func() error { return n.NameServer.SealBucket(ctx, id, epoch, force) })
 }

@@ -12,22 +12,26 @@ import (
 // everything about a directory of a bucket: entries, versions, uploads and parts.
 //
 // Every call about objects carries the BucketID. It returns fault.NoBucket when the bucket is
-// sealed.
+// held or sealed.
 type NameServer interface {
 	Records
 	Keys
 
-	// SealBucket ends all reads and writes in a bucket on this server, before the bucket is
-	// deleted. It returns fault.NotEmpty, and changes nothing, when the bucket has an entry, a
-	// version or a delete marker here. With force it seals the bucket anyway, and the content
-	// becomes garbage. Running uploads do not count as content; they are aborted.
+	// HoldBucket ends all reads and writes in a bucket on this server, while the caller finds out
+	// whether the bucket can be deleted. It removes nothing: after UnsealBucket, uploads and
+	// waiting changes are as before. It returns fault.NotEmpty, and changes nothing, when the
+	// bucket has an entry, a version or a delete marker here. A sealed bucket stays sealed.
 	//
-	// epoch is that of the bucket's record, as the caller has read it. SealBucket returns
+	// epoch is that of the bucket's record, as the caller has read it. HoldBucket returns
 	// fault.Stale when UnsealBucket was called for this epoch or a later one.
+	HoldBucket(ctx context.Context, id BucketID, epoch Epoch) error
+	// SealBucket is HoldBucket for a deletion that is certain: it also aborts the running uploads
+	// and drops the waiting changes. With force it seals a bucket that has entries too, and they
+	// become garbage. A bucket that is held here is sealed whatever the epoch is.
 	SealBucket(ctx context.Context, id BucketID, epoch Epoch, force bool) error
-	// UnsealBucket removes a seal for this epoch or an earlier one, and makes SealBucket refuse
-	// these epochs from now on. A seal for a later epoch stays, without an error. Aborted uploads
-	// stay aborted.
+	// UnsealBucket removes a hold or a seal for this epoch or an earlier one, and makes HoldBucket
+	// and SealBucket refuse these epochs from now on. One for a later epoch stays, without an
+	// error. Uploads that a seal has aborted stay aborted.
 	//
 	// The caller must have read a later epoch in the bucket's record. So a DeleteBucket that relied
 	// on the removed seal fails with fault.Stale.

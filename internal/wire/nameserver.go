@@ -54,6 +54,20 @@ func (s NameServer) SealBucket(ctx context.Context, id cluster.BucketID, epoch c
 	return err
 }
 
+var holdBucket = newCall(74, "HOLD_BUCKET", atMostOnce, sealFields, empty,
+	noReply(func(srv cluster.NameServer, ctx context.Context, r sealRequest) error {
+		return srv.HoldBucket(ctx, r.ID, r.Epoch)
+	}))
+
+// HoldBucket implements cluster.NameServer. A name server of an earlier version can only seal.
+func (s NameServer) HoldBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
+	err := holdBucket.do(ctx, s.To, sealRequest{ID: id, Epoch: epoch})
+	if fault.KindOf(err) == fault.NotSupported {
+		err = s.SealBucket(ctx, id, epoch, false)
+	}
+	return err
+}
+
 var unsealBucket = newCall(37, "UNSEAL_BUCKET", atMostOnce, sealFields, empty,
 	noReply(func(srv cluster.NameServer, ctx context.Context, r sealRequest) error {
 		return srv.UnsealBucket(ctx, r.ID, r.Epoch)

@@ -38,6 +38,7 @@ func NameServer(t *testing.T, open func(t *testing.T) NameServerSetup) {
 		{"Seal", testSeal},
 		{"SealForce", testSealForce},
 		{"SealEpochs", testSealEpochs},
+		{"Hold", testHold},
 		{"Guards", testGuards},
 		{"GuardExpiry", testGuardExpiry},
 		{"Entry", testEntry},
@@ -443,6 +444,31 @@ func testSealForce(s *suite) {
 	u, err := s.ns.ListUploads(s.ctx, cluster.ListUploadsRequest{Bucket: s.bucket})
 	s.no(err)
 	equal(s, u, cluster.UploadPage{})
+}
+
+// testHold closes a bucket and opens it again, which must change nothing. Only a seal aborts the
+// uploads.
+func testHold(s *suite) {
+	id, parts := s.upload("up", 2)
+	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 3))
+	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 4))
+	s.collected(nil)
+	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 3)) // the later hold stays
+	_, err := s.ns.GetUpload(s.ctx, s.bucket, "up", id)
+	s.want(err, fault.NoBucket)
+	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 4))
+	s.want(s.ns.HoldBucket(s.ctx, s.bucket, 4), fault.Stale)
+	left, _, err := s.ns.ListParts(s.ctx, s.bucket, "up", id, 0, 10)
+	s.no(err)
+	equal(s, len(left), len(parts))
+
+	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 5))
+	s.no(s.ns.SealBucket(s.ctx, s.bucket, 0, false))
+	s.no(s.ns.HoldBucket(s.ctx, s.bucket, 5)) // a late one
+	s.collected([]cluster.Link{parts[0].Content, parts[1].Content})
+	s.no(s.ns.UnsealBucket(s.ctx, s.bucket, 5))
+	s.create("a", cluster.Unversioned)
+	s.want(s.ns.HoldBucket(s.ctx, s.bucket, 6), fault.NotEmpty)
 }
 
 // testSealEpochs seals and unseals a bucket in the wrong order, as two gateways may do that know

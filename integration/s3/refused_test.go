@@ -1,0 +1,123 @@
+package s3
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/internal/cluster"
+)
+
+// TestRefusedDeleteKeepsUploads disturbs the deletion of a bucket that has uploads on several name
+// servers, at each step. A bucket that stays must have all its uploads. A deleted one must leave
+// none behind.
+func TestRefusedDeleteKeepsUploads(t *testing.T) {
+	t.Parallel()
+	s := newSpreadSite(t)
+	const most = 10 // a deletion has fewer
+	disturbances := map[string]func(bucket string, n int) *steps{
+		"killed": func(_ string, n int) *steps { return killed(s.topology, n, n%2 == 0) },
+		"written": func(bucket string, n int) *steps {
+			return &steps{Topology: s.topology, before: func(step int) error {
+				for i := 0; step == n && i < 8; i++ { // some name servers refuse it
+					s.do(ask{method: "PUT", target: fmt.Sprintf("/%s/dir%d/object", bucket, i), body: "x"})
+				}
+				return nil
+			}}
+		},
+	}
+	for name, disturb := range disturbances {
+		stayed := 0
+		for n := 1; n <= most; n++ {
+			bucket := fmt.Sprintf("%s-%d", name, n)
+			id, uploads := s.bucketWithUploads(bucket)
+			other := s.through(disturb(bucket, n))
+			a := other.do(ask{method: "DELETE", target: "/" + bucket})
+			other.server.Close()
+			s.finishInterrupted()
+			if s.do(ask{method: "GET", target: "/" + bucket + "?uploads"}).status == 404 {
+				s.checkNoUploads(id)
+				continue
+			}
+			stayed++
+			for _, u := range uploads {
+				if got := s.do(ask{method: "GET", target: u}); !strings.Contains(got.body, "<Part>") {
+					t.Errorf("%s at step %d: after status %d, %s gets %s", name, n, a.status, u, got.code())
+				}
+			}
+		}
+		if stayed < 3 || stayed == most {
+			t.Errorf("%s: %d of %d buckets have stayed", name, stayed, most)
+		}
+	}
+}
+
+// newSpreadSite returns a site whose two name servers both have keys of each bucket.
+func newSpreadSite(t *testing.T) *site {
+	s := newSite(t, 2, 1)
+	v := s.topology.Volume()
+	for from, id := range v.Names {
+		var moved cluster.SlotSet
+		here := v.KeySlotsOf(id)
+		for slot := range here.All() {
+			if slot%2 != from {
+				moved.Add(slot)
+			}
+		}
+		s.must(s.names[from].MoveSlots(t.Context(), moved, v.Names[1-from]))
+		for ; here.Overlaps(&moved); time.Sleep(time.Millisecond) {
+			now := s.topology.Volume()
+			here = now.KeySlotsOf(id)
+		}
+	}
+	return s
+}
+
+// bucketWithUploads makes a bucket without objects, and returns the addresses of its uploads.
+func (s *site) bucketWithUploads(bucket string) (id cluster.BucketID, uploads []string) {
+	s.t.Helper()
+	s.want(200, "", ask{method: "PUT", target: "/" + bucket})
+	for i := range 4 {
+		key := fmt.Sprintf("/%s/dir%d/upload", bucket, i)
+		u := key + "?uploadId=" + s.want(200, "", ask{method: "POST", target: key + "?uploads"}).between("UploadId")
+		s.want(200, "", ask{method: "PUT", target: u + "&partNumber=1", body: "part"})
+		uploads = append(uploads, u)
+	}
+	home, err := s.topology.NameServerOfBucket(bucket)
+	s.must(err)
+	b, err := home.GetBucket(s.t.Context(), bucket)
+	s.must(err)
+	return b.ID, uploads
+}
+
+// checkNoUploads opens a deleted bucket on every name server. A forgotten hold would show uploads.
+func (s *site) checkNoUploads(id cluster.BucketID) {
+	s.t.Helper()
+	shares, err := s.topology.Shares(id)
+	s.must(err)
+	for _, ns := range shares {
+		s.must(ns.UnsealBucket(s.t.Context(), id, 100))
+		page, err := ns.ListUploads(s.t.Context(), cluster.ListUploadsRequest{Bucket: id, Slots: ns.Slots})
+		s.must(err)
+		if len(page.Uploads) > 0 {
+			s.t.Errorf("deleted bucket %s has left %d uploads", id, len(page.Uploads))
+		}
+	}
+}
+
+// TestRefusedDeleteOnlyReads deletes a bucket with an object. No other request may notice that.
+func TestRefusedDeleteOnlyReads(t *testing.T) {
+	t.Parallel()
+	s := newSpreadSite(t)
+	s.bucketWithUploads("used")
+	s.want(200, "", ask{method: "PUT", target: "/used/dir1/object", body: "x"})
+	home, err := s.topology.NameServerOfBucket("used")
+	s.must(err)
+	before, err := home.GetBucket(t.Context(), "used")
+	s.must(err)
+	s.want(409, "BucketNotEmpty", ask{method: "DELETE", target: "/used"})
+	if after, err := home.GetBucket(t.Context(), "used"); err != nil || after.Epoch != before.Epoch {
+		t.Errorf("the record has epoch %d after %d, %v", after.Epoch, before.Epoch, err)
+	}
+}
