@@ -151,7 +151,7 @@ func New(opts Options) (*Topology, error) {
 		primaries: map[cluster.ServiceID]*primary{}, followed: map[cluster.ServiceID]followed{},
 	}
 	for i := range t.slots {
-		t.slots[i] = slotKeys{t, i}
+		t.slots[i] = slotKeys{t: t, slot: i}
 	}
 	t.polls.Store(1)
 	t.read.Store(t.age())
