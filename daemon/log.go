@@ -3,6 +3,8 @@ package daemon
 import (
 	"io"
 	"log/slog"
+
+	"ostor/internal/plain"
 )
 
 // Logger returns the logger that the settings ask for. It writes to w.
@@ -14,7 +16,10 @@ func (c *Config) Logger(w io.Writer) (*slog.Logger, error) {
 	return slog.New(logHandler(w, c.LogJSON, &slog.HandlerOptions{Level: level})), nil
 }
 
+// logHandler returns a handler whose lines are safe on a terminal. Package slog lets some control
+// characters pass, and clients choose keys and user agents.
 func logHandler(w io.Writer, json bool, o *slog.HandlerOptions) slog.Handler {
+	w = plain.Writer(w)
 	if json {
 		return slog.NewJSONHandler(w, o)
 	}

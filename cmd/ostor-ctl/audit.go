@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/gateway/audit"
 	"ostor/internal/command"
+	"ostor/internal/plain"
 )
 
 func auditCommand() *cobra.Command {
@@ -114,24 +114,23 @@ func printEntry(w io.Writer, e *audit.Entry) error {
 	if e.User != "" {
 		by = e.User + " " + by
 	}
-	line := fmt.Sprintf("%s  %-7s  %s %s  by %s", e.Time.Format(time.RFC3339), e.State, printable(e.Action),
-		printable(e.Subject), printable(by))
+	line := fmt.Sprintf("%s  %-7s  %s %s  by %s", e.Time.Format(time.RFC3339), e.State, e.Action, e.Subject, by)
 	var before, after map[string]json.RawMessage
 	if json.Unmarshal(e.Before, &before) == nil || json.Unmarshal(e.After, &after) == nil {
 		_ = json.Unmarshal(e.After, &after) // nil after a deletion
 		for _, name := range slices.Sorted(maps.Keys(merged(before, after))) {
 			if was, is := before[name], after[name]; !bytes.Equal(was, is) && e.State == audit.Done {
-				line += fmt.Sprintf("  %s: %s -> %s", printable(name), printable(short(was)), printable(short(is)))
+				line += fmt.Sprintf("  %s: %s -> %s", name, short(was), short(is))
 			}
 		}
 	}
 	if e.Error != "" {
-		line += "  " + printable(e.Error)
+		line += "  " + e.Error
 	}
 	if e.Skipped > 0 {
 		line += fmt.Sprintf("  (and %d more since the last line)", e.Skipped)
 	}
-	_, err := fmt.Fprintln(w, line)
+	_, err := fmt.Fprintln(w, plain.Line(line))
 	return err
 }
 
@@ -154,15 +153,4 @@ func short(v json.RawMessage) string {
 		return string(text[:most]) + "..."
 	}
 	return string(v)
-}
-
-// printable replaces characters that could change the terminal or look like another line. Customers
-// choose some of the text.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if !strconv.IsPrint(r) {
-			return '?'
-		}
-		return r
-	}, text)
 }

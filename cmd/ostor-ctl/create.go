@@ -19,6 +19,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 )
 
 const secretHelp = `The password is read from the terminal, or from the standard input if that is no terminal.
@@ -72,7 +73,7 @@ Then start the service: systemctl start ostor-cfgd.service
 // startReplica says how to start the replica in a directory.
 func startReplica(dir string) string {
 	if dir != daemon.ConfigurationDir { // the unit serves only that
-		return "start ostor-cfgd " + dir + " now"
+		return "start ostor-cfgd " + plain.Word(dir) + " now"
 	}
 	return "start ostor-cfgd.service now"
 }

@@ -17,6 +17,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 	"ostor/internal/progress"
 	"ostor/internal/rpc"
 	"ostor/nameserver"
@@ -244,7 +245,7 @@ func (p *fsckPrinter) problem(x fsck.Problem) {
 		_ = p.json.Encode(map[string]any{"kind": what, "service": x.Service.String(), "error": x.Err.Error()})
 		return
 	}
-	_, _ = fmt.Fprintf(p.w, "%s\t%s\t%v\n", what, x.Service, x.Err)
+	plain.Printf(p.w, "%s\t%s\t%v\n", what, x.Service, x.Err)
 }
 
 func (p *fsckPrinter) rebuilt(id cluster.ServiceID, r objserver.RebuildReport) {
@@ -274,7 +275,7 @@ func (p *fsckPrinter) rebuilt(id cluster.ServiceID, r objserver.RebuildReport) {
 			_ = p.json.Encode(map[string]any{"kind": "damaged", "service": id.String(), "error": err.Error()})
 			continue
 		}
-		_, _ = fmt.Fprintf(p.w, "damaged\t%s\t%v\n", id, err)
+		plain.Printf(p.w, "damaged\t%s\t%v\n", id, err)
 	}
 }
 

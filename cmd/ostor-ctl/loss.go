@@ -13,6 +13,7 @@ import (
 	"ostor/discovery"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 	"ostor/nameserver"
 )
 
@@ -96,14 +97,14 @@ func giveUpRestore(e *daemon.Env, out result) error {
 	}
 	return out.print(fields{"volume": v.ID}, "the services of volume %s can start, with names of two times\n%s\n"+
 		"The space of deleted and orphaned objects is not freed until you confirm the names:\n"+
-		"  ostor-ctl confirm-names %s", v.ID, thenRebuild, e.Path)
+		"  ostor-ctl confirm-names %s", v.ID, thenRebuild, plain.Word(e.Path))
 }
 
 // unconfirmed explains that a name server that may lack names needs a confirmation.
 func unconfirmed(e *daemon.Env, id cluster.ServiceID) string {
 	return fmt.Sprintf(
 		"The space of deleted and orphaned objects is not freed until you confirm the names of this name server:\n  "+
-			"ostor-ctl confirm-names %s --service %s", e.Path, id)
+			"ostor-ctl confirm-names %s --service %s", plain.Word(e.Path), id)
 }
 
 func confirmNamesCommand() *cobra.Command {

@@ -18,6 +18,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 )
 
 func removeServiceCommand() *cobra.Command {
@@ -216,7 +217,7 @@ func (r *remover) checkOrphans(ctx context.Context, stopping removal.Stopping) e
 }
 
 func (r *remover) say(format string, args ...any) {
-	_, _ = fmt.Fprintf(r.out.cmd.ErrOrStderr(), format+"\n", args...)
+	plain.Printf(r.out.cmd.ErrOrStderr(), format+"\n", args...)
 }
 
 // empty moves what the service has to others, and removes it from its volume.
@@ -258,7 +259,7 @@ func progressText(p removal.Progress) string {
 func printDamaged(w io.Writer, p removal.Progress) {
 	var text strings.Builder
 	for _, d := range p.Examples {
-		fmt.Fprintf(&text, "cannot read %q in bucket %s: %.200s\n", d.Key, d.Bucket, d.Error)
+		plain.Printf(&text, "cannot read %q in bucket %s: %.200s\n", d.Key, d.Bucket, d.Error)
 	}
 	if more := p.Lost - int64(len(p.Examples)); more > 0 {
 		fmt.Fprintf(&text, "and %d more\n", more)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 )
 
 // report writes lines, as text or JSON, and counts.
@@ -87,7 +88,7 @@ func (r *report) print(kind, abs string, off int64, fields []field) {
 			b = fmt.Appendf(b, " %s=%v", f.name, v)
 		}
 	}
-	_, _ = r.w.Write(append(b, '\n'))
+	_, _ = r.w.WriteString(plain.Line(string(b)) + "\n")
 }
 
 // jsonLine keeps the order of the fields.

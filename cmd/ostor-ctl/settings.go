@@ -14,6 +14,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/gateway/admin"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 )
 
 // settingsHelp lists the settings for --help.
@@ -145,7 +146,7 @@ func openCluster(args []string) (fsbackend.FS, error) {
 func printSettings(w io.Writer, s discovery.Settings) error {
 	var b strings.Builder
 	for _, kv := range s.All() {
-		fmt.Fprintf(&b, " %s=%s\n", kv.Key, kv.Value)
+		plain.Printf(&b, " %s=%s\n", kv.Key, kv.Value)
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

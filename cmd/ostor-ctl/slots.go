@@ -17,6 +17,7 @@ import (
 	"ostor/discovery"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 )
 
 func slotsCommand() *cobra.Command {
@@ -113,7 +114,7 @@ func printSlots(w io.Writer, all []slotServer, asJSON bool) error {
 		if s.Error != "" {
 			state += ": " + s.Error
 		}
-		_, _ = fmt.Fprintf(t, "%s\t%d\t%d\t%s\n", s.ID, s.Slots, s.Names, state)
+		plain.Printf(t, "%s\t%d\t%d\t%s\n", s.ID, s.Slots, s.Names, state)
 	}
 	return t.Flush()
 }

@@ -17,6 +17,7 @@ import (
 	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/pause"
+	"ostor/internal/plain"
 )
 
 // topRows is how many buckets and users top --once prints.
@@ -185,7 +186,7 @@ func topOnce(ctx context.Context, w io.Writer, look lookFunc, every time.Duratio
 	var b strings.Builder
 	fmt.Fprintln(&b, c.summary())
 	for _, s := range c.Silent {
-		fmt.Fprintln(&b, "no answer from", s)
+		plain.Printf(&b, "no answer from %s\n", s)
 	}
 	for _, t := range topTables {
 		lines := tableLines(t.title, t.rows(c), by)

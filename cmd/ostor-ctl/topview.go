@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"ostor/internal/plain"
 )
 
 // topView is the screen of top: which table it shows, and in which order.
@@ -67,10 +69,10 @@ func (v *topView) press(key byte) bool {
 
 // Escape sequences of terminals.
 const (
-	bold, reverse, plain = "\x1b[1m", "\x1b[7m", "\x1b[0m"
-	enterScreen          = "\x1b[?1049h\x1b[?25l" // another screen, without a cursor
-	leaveScreen          = "\x1b[?25h\x1b[?1049l"
-	home, endLine, rest  = "\x1b[H", "\x1b[K", "\x1b[J" // go to the start; clear the rest of the line; of the screen
+	bold, reverse, normal = "\x1b[1m", "\x1b[7m", "\x1b[0m"
+	enterScreen           = "\x1b[?1049h\x1b[?25l" // another screen, without a cursor
+	leaveScreen           = "\x1b[?25h\x1b[?1049l"
+	home, endLine, rest   = "\x1b[H", "\x1b[K", "\x1b[J" // go to the start; clear the rest of the line; of the screen
 )
 
 // draw returns the whole screen.
@@ -113,24 +115,19 @@ func (v *topView) draw(width, height int, now time.Time) string {
 		line = clip(line, width)
 		switch i {
 		case 0:
-			line = bold + line + plain
+			line = bold + line + normal
 		case head, len(lines) - 1:
-			line = reverse + line + strings.Repeat(" ", max(width-utf8.RuneCountInString(line), 0)) + plain
+			line = reverse + line + strings.Repeat(" ", max(width-utf8.RuneCountInString(line), 0)) + normal
 		}
 		b.WriteString(line + endLine)
 	}
 	return b.String() + rest
 }
 
-// clip cuts a line at the edge of the screen. Names of hosts come from files, so it also removes
+// clip cuts a line at the edge of the screen. Names of hosts come from files, so it also escapes
 // what a terminal would execute.
 func clip(line string, width int) string {
-	runes := []rune(strings.Map(func(r rune) rune {
-		if r < ' ' || r >= 0x7f && r < 0xa0 {
-			return '?'
-		}
-		return r
-	}, line))
+	runes := []rune(plain.Line(line))
 	return string(runes[:min(len(runes), max(width, 0))])
 }
 

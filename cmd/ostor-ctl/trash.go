@@ -16,6 +16,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 	"ostor/objserver"
 )
 
@@ -165,7 +166,7 @@ upload an object again whose name is lost.
 			if err != nil {
 				return err
 			}
-			return s.ReadObject(cmd.Context(), object, 0, info.Size, cmd.OutOrStdout())
+			return s.ReadObject(cmd.Context(), object, 0, info.Size, plain.Raw(cmd.OutOrStdout()))
 		})
 	}
 	return cmd

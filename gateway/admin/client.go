@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 )
 
 // Sender sends a request of the management API, whose URL has only a path and a query. It adds the
@@ -47,11 +48,16 @@ func Call[R any](ctx context.Context, send Sender, method, path, ifMatch string,
 	if got.StatusCode >= http.StatusBadRequest {
 		return reply, "", problem(got.StatusCode, text)
 	}
-	if len(text) > 0 {
-		err = json.Unmarshal(text, &reply)
+	empty := got.StatusCode == http.StatusNoContent
+	if !empty && (got.StatusCode >= http.StatusMultipleChoices || json.Unmarshal(text, &reply) != nil) {
+		return reply, "", fault.New(fault.Invalid, "%s (status %d)", noEndpoint, got.StatusCode)
 	}
-	return reply, got.Header.Get("ETag"), err
+	return reply, got.Header.Get("ETag"), nil
 }
+
+// noEndpoint explains a reply that does not come from the management API.
+const noEndpoint = "this is no S3 endpoint of ostor, because it has no management API: check the host name and " +
+	"the port, and use the address of S3, not that of the console"
 
 // problem returns the error in a reply.
 func problem(status int, text []byte) error {
@@ -60,7 +66,7 @@ func problem(status int, text []byte) error {
 		Errors []struct{ Message, Location string }
 	}
 	if json.Unmarshal(text, &p) != nil || p.Detail == "" {
-		p.Detail = "the endpoint has no management API: is it ostor, and is the name right?"
+		p.Detail = noEndpoint
 		if status >= http.StatusInternalServerError {
 			p.Detail = "no gateway answers behind the endpoint: " + http.StatusText(status)
 		}
@@ -72,7 +78,7 @@ func problem(status int, text []byte) error {
 	if !known {
 		kind = fault.Unavailable
 	}
-	return fault.New(kind, "%s (status %d)", p.Detail, status)
+	return fault.New(kind, "%s (status %d)", plain.Line(p.Detail), status)
 }
 
 // kinds are the kinds of errors by status.

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -48,17 +49,52 @@ func (a argument) Format(f fmt.State, verb rune) {
 	fmt.Fprint(f, Line(fmt.Sprintf(fmt.FormatString(f, verb), a.value)))
 }
 
-// Writer returns a writer that passes each write through Text. A write must not end inside of a
-// character, or the character's bytes are escaped.
-func Writer(w io.Writer) io.Writer { return writer{w} }
+// Writer returns a writer that passes everything through Text, in one write for each write. It
+// holds the first bytes of a character back until the rest follows. Any goroutine may use it.
+func Writer(w io.Writer) io.Writer { return &writer{to: Raw(w)} }
 
-type writer struct{ to io.Writer }
+// Raw undoes Writer, for output that is no text, or that controls the terminal on purpose. It
+// returns other writers as they are.
+func Raw(w io.Writer) io.Writer {
+	if w, ok := w.(*writer); ok {
+		return w.to
+	}
+	return w
+}
 
-func (w writer) Write(p []byte) (int, error) {
-	if _, err := io.WriteString(w.to, Text(string(p))); err != nil {
+type writer struct {
+	mu   sync.Mutex
+	to   io.Writer
+	held string // the beginning of a character
+}
+
+func (w *writer) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.held == "" && isPlainASCII(p) { // nearly all lines of an access log
+		return w.to.Write(p)
+	}
+	s := w.held + string(p)
+	end := len(s)
+	for i := max(end-utf8.UTFMax+1, 0); i < end; i++ {
+		if !utf8.FullRuneInString(s[i:]) {
+			end = i
+		}
+	}
+	w.held = s[end:]
+	if _, err := io.WriteString(w.to, Text(s[:end])); err != nil {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+func isPlainASCII(p []byte) bool {
+	for _, c := range p {
+		if (c < ' ' || c > '~') && c != '\n' {
+			return false
+		}
+	}
+	return true
 }
 
 // Word returns s as one word of a shell command that people paste. A word that needs escapes has

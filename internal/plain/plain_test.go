@@ -72,3 +72,15 @@ func TestCell(t *testing.T) {
 		}
 	}
 }
+
+func TestWriterJoinsCharacters(t *testing.T) {
+	var b strings.Builder
+	w := Writer(&b)
+	for _, c := range []byte("é写😀\u009b\xe5\n") {
+		w.Write([]byte{c})
+	}
+	Raw(w).Write([]byte("\r"))
+	if want := `é写😀\u009b\xe5` + "\n\r"; b.String() != want {
+		t.Errorf("got %q, want %q", b.String(), want)
+	}
+}

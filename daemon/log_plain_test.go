@@ -1,0 +1,21 @@
+package daemon
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"ostor/internal/plain"
+)
+
+func TestLogsArePlain(t *testing.T) {
+	t.Parallel()
+	for _, asJSON := range []bool{false, true} {
+		var b strings.Builder
+		slog.New(logHandler(&b, asJSON, nil)).Info("request", "key", "é\x1b[2J\n\u009b\u202e", "agent", "a\x7f")
+		line := strings.TrimSuffix(b.String(), "\n")
+		if strings.ContainsFunc(line, plain.Hidden) || !strings.Contains(line, "é") {
+			t.Errorf("%q", line)
+		}
+	}
+}
