@@ -58,6 +58,19 @@ func addFlags(cmd *cobra.Command) *flags {
 	}
 }
 
+// gateways returns the addresses of the gateways of this host, which are safe to write into the
+// file of nginx.
+func (f *flags) gateways(c daemon.Config) ([]string, error) {
+	if err := checkGateways(c.Gateways); err != nil {
+		return nil, command.Usage(err)
+	}
+	all, err := daemon.GatewaysOfHost(c, *f.volume)
+	if err != nil {
+		return nil, err
+	}
+	return all, fault.Wrap(fault.Invalid, checkGateways(all), "the configuration of the cluster")
+}
+
 func createCommand() *cobra.Command {
 	s := site{}
 	cmd := &cobra.Command{
@@ -122,7 +135,7 @@ nginx reads it again after systemctl reload nginx.
 			return fault.New(fault.Invalid, "the gateways serve HTTPS themselves, but nginx talks HTTP to them: "+
 				"remove https-cert and https-key from their settings, and give the files to nginx with --ssl")
 		}
-		if s.Gateways, err = daemon.GatewaysOfHost(c, *f.volume); err != nil {
+		if s.Gateways, err = f.gateways(c); err != nil {
 			return err
 		}
 		s.IPv6 = hasIPv6()
@@ -164,7 +177,7 @@ stays as it is, also what you have changed. Run it after ostor-ctl add-s3gw and 
 		if err != nil {
 			return fault.Wrap(fault.NotFound, err, "there is nothing to update; run ostor-configure-nginx create")
 		}
-		gateways, err := daemon.GatewaysOfHost(c, *f.volume)
+		gateways, err := f.gateways(c)
 		if err != nil {
 			return err
 		}

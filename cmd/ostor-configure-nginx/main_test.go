@@ -144,3 +144,36 @@ func TestHTTPSGateways(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// TestValuesStayValues: nothing that nginx would read as a directive gets into its file.
+func TestValuesStayValues(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	dir := t.TempDir()
+	conf := filepath.Join(dir, "ostor-s3.conf")
+	const former = "upstream ostor_s3 {\n    server 127.0.0.1:9;\n}\n"
+	if err := os.WriteFile(conf, []byte(former), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range [][2]string{
+		{"--gateway", "h; x:9000"}, {"--gateway", "h:9000; x"}, {"--gateway", "h:9000\t}"}, {"--gateway", "$h:9000"},
+		{"--gateway", "h:65536"}, {"--gateway", "[::1%a;b]:9"}, {"--gateway", "unix:/a;b"}, {"--gateway", "h#:9"},
+		{"--console", "h; x:9001"}, {"--console", "h:9001; x"}, {"--console", "$host:9001"},
+		{"--console-domain", "Web.S3.example.com"}, {"--website-domain", "a..b"}, {"--website-domain", "a b"},
+	} {
+		commands := [][]string{{"create", "-D", "s3.example.com", "-p", "80", "--gateway", "127.0.0.1:9",
+			"--console-domain", "web.example.com", "--console", "127.0.0.1:10"}}
+		if c[0] == "--gateway" {
+			commands = append(commands, []string{"update"})
+		}
+		for _, args := range commands {
+			err := run(t, dir, append(args, c[0], c[1])...)
+			b, _ := os.ReadFile(conf)
+			if err == nil || !strings.Contains(err.Error(), c[0][2:]) || string(b) != former {
+				t.Fatalf("%s %q: %v; the file has %q", args[0], c, err, b)
+			}
+		}
+	}
+	if err := checkGateways([]string{"10.0.0.1:9000", "[::1]:9000", "s3_gw.a:80", "gw", "unix:/run/a"}); err != nil {
+		t.Error(err)
+	}
+}

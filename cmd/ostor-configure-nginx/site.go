@@ -11,7 +11,9 @@ import (
 	"strings"
 	"text/template"
 
+	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 )
 
 // site is what a configuration of nginx depends on.
@@ -43,10 +45,10 @@ func (s *site) url() string {
 
 // withConsole sets the address of the console, as the settings of this host have it.
 func (s *site) withConsole(address string) error {
-	if s.Console == "" {
+	host, port, err := net.SplitHostPort(address)
+	if s.Console == "" && (err != nil || port == "0") {
 		return nil
 	}
-	host, port, err := net.SplitHostPort(address)
 	if err != nil || port == "0" {
 		return fault.New(fault.Invalid, "--console-domain needs the address of the console: put "+
 			"console: 127.0.0.1:9001 into /etc/ostor/ostor.yaml, and run systemctl restart ostor-agentd")
@@ -55,6 +57,9 @@ func (s *site) withConsole(address string) error {
 		host = "127.0.0.1"
 	}
 	s.ConsoleAddress = net.JoinHostPort(host, port)
+	if !isAddress(s.ConsoleAddress) {
+		return command.Usage(fault.New(fault.Invalid, "--console %q is no address, such as 127.0.0.1:9001", address))
+	}
 	return nil
 }
 
@@ -63,7 +68,45 @@ var siteText string
 
 var siteTemplate = template.Must(template.New("ostor-s3.conf").Parse(siteText))
 
-var domainName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$`)
+// label is a part of a domain between two dots.
+const label = `[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?`
+
+var (
+	domainName = regexp.MustCompile(`^` + label + `(\.` + label + `)*$`)
+	hostName   = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*\.?$`) // names of containers can have underscores
+	socketName = regexp.MustCompile(`^unix:/[\w/.@+-]+$`)
+)
+
+// isAddress reports whether nginx reads address as one host and one port.
+func isAddress(address string) bool {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return false
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
+		return false
+	}
+	if strings.HasPrefix(address, "[") {
+		return strings.Contains(host, ":") && net.ParseIP(host) != nil
+	}
+	return hostName.MatchString(host)
+}
+
+// checkGateways refuses what nginx would not read as the address of one server. nginx takes port 80
+// where there is none.
+func checkGateways(gateways []string) error {
+	for _, g := range gateways {
+		if !isAddress(g) && !isAddress(g+":80") && !socketName.MatchString(g) {
+			return fault.New(fault.Invalid, "--gateway %q is no address, such as 127.0.0.1:9000", g)
+		}
+	}
+	return nil
+}
+
+// isBelow reports whether a name is in a domain. Case does not matter.
+func isBelow(name, domain string) bool {
+	return strings.HasSuffix(strings.ToLower(name), "."+strings.ToLower(domain))
+}
 
 // check refuses values that nginx would understand in another way, and certificates that clients
 // would refuse. It makes the names of files absolute.
@@ -72,7 +115,7 @@ func (s *site) check() (err error) {
 		if !domainName.MatchString(d) {
 			return fault.New(fault.Invalid, "--website-domain %q is no domain, such as web.mydomain.com", d)
 		}
-		if strings.HasSuffix(s.Console, "."+d) {
+		if isBelow(s.Console, d) {
 			return fault.New(fault.Invalid, "--console-domain %s must not be below %s, where websites are",
 				s.Console, d)
 		}
@@ -80,7 +123,7 @@ func (s *site) check() (err error) {
 	switch {
 	case s.Console != "" && !domainName.MatchString(s.Console):
 		return fault.New(fault.Invalid, "--console-domain %q is no domain, such as console.mydomain.com", s.Console)
-	case s.Console != "" && (s.Console == s.Domain || strings.HasSuffix(s.Console, "."+s.Domain)):
+	case s.Console != "" && (strings.EqualFold(s.Console, s.Domain) || isBelow(s.Console, s.Domain)):
 		return fault.New(fault.Invalid, "--console-domain %s must not be below %s, where buckets are", s.Console,
 			s.Domain)
 	case !domainName.MatchString(s.Domain):
@@ -117,7 +160,7 @@ func (s *site) check() (err error) {
 		if *file, err = filepath.Abs(*file); err != nil {
 			return err
 		}
-		if strings.ContainsAny(*file, "\"\\$\n") {
+		if strings.ContainsAny(*file, `"\$`) || plain.Line(*file) != *file {
 			return fault.New(fault.Invalid, "nginx does not understand the name %q: choose another one", *file)
 		}
 	}
