@@ -190,36 +190,6 @@ func (a *Accounts) Email(ctx context.Context, id cluster.UserID) (string, error)
 	return u.Email, nil
 }
 
-// FindEmail returns the user with an e-mail address, or fault.NotFound. The case of ASCII letters
-// does not matter.
-func (a *Accounts) FindEmail(ctx context.Context, email string) (User, error) {
-	id, err := a.FindEmailID(ctx, email)
-	if err != nil {
-		return User{}, err
-	}
-	return a.Get(ctx, id)
-}
-
-// FindEmailID returns the id of the user that FindEmail finds.
-func (a *Accounts) FindEmailID(ctx context.Context, email string) (cluster.UserID, error) {
-	if err := checkEmail(email); err != nil {
-		return 0, err
-	}
-	name := mailName(email)
-	ns, err := a.topology.NameServerOfRecord(name)
-	if err != nil {
-		return 0, fmt.Errorf("account: find %s: %w", email, err)
-	}
-	r, err := ns.GetRecord(ctx, name)
-	if errors.Is(err, fault.NotFound) {
-		return 0, fault.New(fault.NotFound, "account: there is no user with e-mail address %s", email)
-	}
-	if err != nil {
-		return 0, fmt.Errorf("account: find %s: %w", email, err)
-	}
-	return decodeID(name, r.Value)
-}
-
 // Describe returns a user by id without secrets, or fault.NotFound. So it works also when a secret
 // is damaged.
 func (a *Accounts) Describe(ctx context.Context, id cluster.UserID) (User, error) {

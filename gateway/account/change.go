@@ -34,7 +34,8 @@ const maxTries = 20
 // invalid e-mail address or owner, fault.Exists for an address or access key that is in use, and
 // fault.NotFound for a missing group.
 func (a *Accounts) Create(ctx context.Context, o CreateOptions) (User, error) {
-	if err := checkEmail(o.Email); err != nil {
+	var err error
+	if o.Email, err = newEmail(o.Email); err != nil {
 		return User{}, err
 	}
 	if err := checkKeys(o.Keys, a.now()); err != nil {
@@ -54,8 +55,11 @@ func (a *Accounts) Create(ctx context.Context, o CreateOptions) (User, error) {
 		if err != nil {
 			return User{}, err
 		}
-		changes = append(changes, u.sealingKey.guard(),
-			cluster.RecordChange{Name: mailName(o.Email), Value: encodeID(u.ID)},
+		address, err := a.reserveEmail(ctx, o.Email, u.ID)
+		if err != nil {
+			return User{}, err
+		}
+		changes = append(append(changes, address...), u.sealingKey.guard(),
 			cluster.RecordChange{Name: userName(u.ID), Value: u.encode()})
 		for _, name := range u.indexNames() {
 			changes = append(changes, cluster.RecordChange{Name: name, Value: encodeID(u.ID)})
@@ -81,16 +85,10 @@ func (a *Accounts) Create(ctx context.Context, o CreateOptions) (User, error) {
 		if err := a.sealer.refresh(ctx); err != nil { // the cluster key may have been replaced
 			return User{}, err
 		}
-		switch _, err := a.FindEmail(ctx, o.Email); {
-		case err == nil:
-			return User{}, fault.New(fault.Exists, "account: there is a user with e-mail address %s already", o.Email)
-		case !errors.Is(err, fault.NotFound):
-			return User{}, err
-		}
 		if err := a.checkFree(ctx, u.indexNames(), nil); err != nil {
 			return User{}, err
 		}
-		// The id was taken, or the user with this address was just deleted: try again.
+		// The id or the address was taken meanwhile: try again.
 	}
 	return User{}, fault.New(fault.Unavailable,
 		"account: create user %s: gave up after %d conflicting changes: try again",
@@ -202,6 +200,7 @@ func (a *Accounts) Delete(ctx context.Context, id cluster.UserID) error {
 		}
 		changes := []cluster.RecordChange{
 			{Name: mailName(u.Email), Expect: cluster.AnyEpoch},
+			{Name: spelledName(u.Email), Expect: cluster.AnyEpoch},
 			{Name: userName(id), Expect: u.epoch},
 		}
 		for _, name := range u.indexNames() {

@@ -255,6 +255,8 @@ const (
 	usedPrefix = directory + "used-" // of all access keys: when they were last used
 	keyPrefix  = directory + "key-"  // of access keys that do not begin with the id of their user
 
+	spelledPrefix = directory + "spelled-" // of addresses that are not ASCII
+
 	groupPrefix  = directory + "group-"
 	targetPrefix = directory + "target-"  // of events
 	sessionsName = directory + "sessions" // the keys that encrypt session tokens

@@ -60,6 +60,9 @@ func (n *NewKey) Check(now time.Time) error {
 		return fault.New(fault.Invalid, "a secret key has %d to %d bytes of text without control characters",
 			minSecret, maxSecret)
 	}
+	if strings.HasPrefix(n.Secret, "\ufeff") {
+		return errMark
+	}
 	if n.Expires.UTC().Year() > 9999 {
 		return fault.New(fault.Invalid, "the year of the expiry has more than 4 digits")
 	}
@@ -68,6 +71,10 @@ func (n *NewKey) Check(now time.Time) error {
 	}
 	return nil
 }
+
+// errMark is the error about a secret that a program has taken from a file, with the mark that some
+// editors put in front. No client would send the mark.
+var errMark = fault.New(fault.Invalid, "the secret begins with a byte order mark (U+FEFF): remove it")
 
 // AddKey adds a key pair to a user and returns it, with its secret. It returns fault.TooLarge when
 // the user or the account has two, and fault.Exists when somebody has this access key.

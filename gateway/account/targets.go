@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"ostor/internal/cluster"
 	"ostor/internal/control"
@@ -101,6 +102,9 @@ func (a *Accounts) PutTarget(ctx context.Context, t Target) error {
 		return fault.New(fault.Invalid,
 			"an event target has a URL of at most %d bytes, a secret of %d bytes, and %d users", maxTargetURL,
 			maxTargetSecret, maxTargetUsers)
+	}
+	if strings.HasPrefix(t.Secret, "\ufeff") {
+		return errMark
 	}
 	return a.storeTarget(ctx, t, cluster.AnyEpoch)
 }

@@ -1,0 +1,180 @@
+package account
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/plain"
+)
+
+// An e-mail address has many spellings: in other case, in another normal form of Unicode, or with
+// invisible characters. All of them name the same user. The name of a record keeps the spelling,
+// except for the case of ASCII letters. A volume may have several users with spellings of one
+// address, and each of them is found by their own spelling.
+
+// FindEmail returns the user with an e-mail address, or fault.NotFound. Case, the normal form and
+// invisible characters do not matter. It returns fault.Invalid if several users have other
+// spellings of the address, and none has this one.
+func (a *Accounts) FindEmail(ctx context.Context, email string) (User, error) {
+	id, err := a.FindEmailID(ctx, email)
+	if err != nil {
+		return User{}, err
+	}
+	return a.Get(ctx, id)
+}
+
+// FindEmailID returns the id of the user that FindEmail finds.
+func (a *Accounts) FindEmailID(ctx context.Context, email string) (cluster.UserID, error) {
+	if err := checkEmail(email); err != nil {
+		return 0, err
+	}
+	switch ids, err := a.usersWith(ctx, email); {
+	case err != nil:
+		return 0, fmt.Errorf("account: find %s: %w", email, err)
+	case len(ids) == 0:
+		return 0, fault.New(fault.NotFound, "account: there is no user with e-mail address %s", email)
+	case len(ids) > 1:
+		return 0, fault.New(fault.Invalid, "account: the users %v have e-mail addresses like %s: name one by its id",
+			ids, email)
+	default:
+		return ids[0], nil
+	}
+}
+
+// usersWith returns the user with this spelling of an address, or else all with other spellings.
+func (a *Accounts) usersWith(ctx context.Context, email string) (ids []cluster.UserID, err error) {
+	ns, err := a.topology.NameServerOfRecord(directory)
+	if err != nil {
+		return nil, err
+	}
+	r, err := ns.GetRecord(ctx, mailName(email))
+	records := []cluster.Record{r}
+	if errors.Is(err, fault.NotFound) {
+		records, err = otherSpellings(ctx, ns, email)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range records {
+		id, err := decodeID(r.Name, r.Value)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
+}
+
+// otherSpellings returns the records of an address that has none under its own spelling.
+//
+// A spelling is either ASCII, and then its record has the name of the folded address. Or it begins
+// like the folded address, up to a byte that names have as an escape. So there is one range of
+// names for each letter, and the cost does not grow with the users whose addresses are ASCII.
+func otherSpellings(ctx context.Context, ns cluster.NameServer, email string) (found []cluster.Record, err error) {
+	const pageSize = 100
+	want := folded(email)
+	if isASCII(want) && !isASCII(email) && len(want) <= maxEmailBytes {
+		if r, err := ns.GetRecord(ctx, mailName(want)); err == nil {
+			found = append(found, r)
+		} else if !errors.Is(err, fault.NotFound) {
+			return nil, err
+		}
+	}
+	after := "" // the names up to here are done
+	for i := 0; i <= min(len(want), maxEmailBytes) && isASCII(want[:i]); i++ {
+		prefix := mailName(want[:i]) + "%"
+		for after < prefix || strings.HasPrefix(after, prefix) {
+			page, more, err := ns.ListRecords(ctx, mailPrefix, max(after, prefix), pageSize)
+			if err != nil {
+				return nil, err
+			}
+			for _, r := range page {
+				has, err := url.PathUnescape(strings.TrimPrefix(r.Name, mailPrefix))
+				if err == nil && !isASCII(has) && folded(has) == want {
+					found = append(found, r)
+				}
+				after = r.Name
+			}
+			if !more || len(page) == 0 {
+				return found, nil
+			}
+		}
+	}
+	return found, nil
+}
+
+// reserveEmail returns the changes that give an address to a new user, or fault.Exists. They fail
+// if another user gets any spelling of the address first.
+func (a *Accounts) reserveEmail(ctx context.Context, email string, id cluster.UserID) ([]cluster.RecordChange, error) {
+	ns, err := a.topology.NameServerOfRecord(directory)
+	if err != nil {
+		return nil, err
+	}
+	guard := cluster.RecordChange{Name: spelledName(email)}
+	r, err := ns.GetRecord(ctx, guard.Name) // before the search, so that it shows who comes later
+	if err != nil && !errors.Is(err, fault.NotFound) {
+		return nil, err
+	}
+	if guard.Expect = r.Epoch; r.Epoch != 0 || !isASCII(email) {
+		guard.Value = encodeID(id)
+	}
+	switch ids, err := a.usersWith(ctx, email); {
+	case err != nil:
+		return nil, err
+	case len(ids) > 0:
+		return nil, fault.New(fault.Exists, "account: there is a user with e-mail address %s already", email)
+	}
+	changes := []cluster.RecordChange{guard, {Name: mailName(email), Value: encodeID(id)}}
+	if ascii := folded(email); isASCII(ascii) && !isASCII(email) && len(ascii) <= maxEmailBytes {
+		changes = append(changes, cluster.RecordChange{Name: mailName(ascii)}) // that spelling writes no guard
+	}
+	return changes, nil
+}
+
+// spelledName returns the name of the record that all spellings of an address have in common.
+func spelledName(email string) string {
+	sum := sha256.Sum256([]byte(folded(email)))
+	return spelledPrefix + hex.EncodeToString(sum[:16])
+}
+
+// newEmail returns an address as a new user gets it: without the characters that nobody sees, such
+// as the byte order mark of the file that it comes from.
+func newEmail(email string) (string, error) {
+	if err := checkEmail(email); err != nil {
+		return "", err
+	}
+	if strings.ContainsFunc(email, unicode.IsSpace) || folded(email) == "" {
+		return "", fault.New(fault.Invalid, "e-mail address %+q has a space, or nothing that people can see", email)
+	}
+	return string(slices.DeleteFunc([]rune(email), plain.Hidden)), nil
+}
+
+// folded returns the same text for all spellings of an address.
+func folded(email string) string {
+	return norm.NFKD.String(strings.Map(func(r rune) rune {
+		if unicode.In(r, unicode.Cf, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point) {
+			return -1
+		}
+		first := r // of the letters that differ only in case, such as Σ, ς and σ
+		for other := unicode.SimpleFold(r); other != r; other = unicode.SimpleFold(other) {
+			first = min(first, other)
+		}
+		return unicode.ToLower(first)
+	}, norm.NFKD.String(email)))
+}
+
+func isASCII(s string) bool {
+	return !strings.ContainsFunc(s, func(r rune) bool { return r >= utf8.RuneSelf })
+}
