@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"math"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -13,7 +12,9 @@ import (
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
 	"ostor/gateway/limits"
+	"ostor/gateway/policy"
 	"ostor/internal/fault"
+	"ostor/internal/typed"
 )
 
 // usersPage lists users.
@@ -193,14 +194,13 @@ func (v *visit) readFields(fields []rate) (limits.Change, error) {
 			c[r.Name] = nil
 			continue
 		}
-		f, err := strconv.ParseFloat(text, 64)
-		if err != nil || f < 0 || math.IsInf(f, 0) {
-			return nil, invalid(r.Text+" must be a number", "The page has "+text+".")
+		bare := int64(1)
+		if r.Name == quota.Name {
+			bare = gigabyte
 		}
-		if r.Name == "quotaBytes" {
-			f = math.Round(f * gigabyte)
+		if err := c.SetText(r.Name, text, bare); err != nil {
+			return nil, invalid(r.Text+" must be a number", err.Error()+".")
 		}
-		c[r.Name] = &f
 	}
 	return c, nil
 }
@@ -255,12 +255,11 @@ func (v *visit) changeUser() error {
 		groups := append([]string{}, form["group"]...)
 		text, err = "Groups saved.", v.manage("PATCH", path, admin.UserChange{Groups: &groups}, nil)
 	case "policy":
-		doc := json.RawMessage(strings.TrimSpace(form.Get("policy")))
-		if len(doc) == 0 {
-			doc = json.RawMessage("null")
-		}
-		if !json.Valid(doc) {
-			return invalid("The policy is not valid", "It must be a JSON document.")
+		doc := json.RawMessage("null")
+		if strings.TrimSpace(form.Get("policy")) != "" {
+			if doc, err = v.readOwnPolicy(); err != nil {
+				return err
+			}
 		}
 		text, err = "Policy saved.", v.manage("PATCH", path, admin.UserChange{Policy: doc}, nil)
 	case "delete":
@@ -272,6 +271,20 @@ func (v *visit) changeUser() error {
 		return err
 	}
 	return v.done(back, text)
+}
+
+// readOwnPolicy returns the policy of a user or a group in the form. The API gets it in one line,
+// so only this check can say where a mistake is.
+func (v *visit) readOwnPolicy() (json.RawMessage, error) {
+	doc := typed.Text([]byte(v.r.PostForm.Get("policy")))
+	_, err := typed.ParseJSON(doc)
+	if err == nil && len(doc) <= policy.MaxBytes { // a longer one may fit without its spaces
+		_, err = policy.ParseIdentity(doc)
+	}
+	if err != nil {
+		return nil, invalid("The policy is not valid", err.Error()+".")
+	}
+	return doc, nil
 }
 
 // errOldPage is returned for a form that this version does not have.
@@ -365,9 +378,9 @@ func (v *visit) changeGroup() error {
 		}
 		return v.done("./admin/groups", "Group "+name+" deleted.")
 	}
-	doc := json.RawMessage(v.r.PostForm.Get("policy"))
-	if !json.Valid(doc) {
-		return invalid("The policy is not valid", "It must be a JSON document.")
+	doc, err := v.readOwnPolicy()
+	if err != nil {
+		return err
 	}
 	if err := v.manage("PUT", path, map[string]any{"policy": doc}, nil); err != nil {
 		return err

@@ -252,3 +252,11 @@ func (c *call) legacyResource() string {
 
 // Lookup implements admin.Query.
 func (q query) Lookup(name string) (string, bool) { return q.lookup(name) }
+
+// Names lets package admin find misspelt parameters.
+func (q query) Names() (names []string) {
+	for _, p := range q {
+		names = append(names, p.name)
+	}
+	return names
+}

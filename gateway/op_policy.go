@@ -10,6 +10,7 @@ import (
 	"ostor/gateway/policy"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
+	"ostor/internal/typed"
 )
 
 // getBucketPolicy answers GetBucketPolicy with the document as it was stored.
@@ -36,6 +37,7 @@ func (g *Gateway) putBucketPolicy(c *call) error {
 	if len(doc) == 0 {
 		return s3.ErrMissingRequestBody
 	}
+	doc = typed.Text(doc)
 	p, err := policy.Parse(doc, c.bucket)
 	if err != nil {
 		e, ok := errors.AsType[*policy.Error](err)

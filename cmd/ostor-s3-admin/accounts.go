@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"net/url"
 
 	"github.com/spf13/cobra"
@@ -107,7 +106,6 @@ func deleteAccount(open opener) *cobra.Command {
 				State  string
 			}{id, *name, "deleted"})
 		}
-		_, err = fmt.Fprintf(s.OutOrStdout(), "Deleted account: user id=%s, account name=%s\n", id, *name)
-		return err
+		return s.printf("Deleted account: user id=%s, account name=%s\n", id, *name)
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"ostor/gateway/limits"
 	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 )
 
 // eachBucket calls f for one page of buckets after the other. total asks for the number of buckets,
@@ -73,7 +74,7 @@ that of all versions of all objects, and of unfinished multipart uploads, in byt
 		default:
 			err = eachBucket(ctx, c, owner, owner == "", func(page *admin.BucketPage) error {
 				if page.Total != nil {
-					fmt.Fprintf(w, "Total %d buckets\n", *page.Total)
+					plain.Printf(w, "Total %d buckets\n", *page.Total)
 				}
 				return writeBuckets(w, page.Buckets)
 			})
@@ -132,8 +133,7 @@ to the new one too.`,
 		if *s.asJSON {
 			return writeJSON(s.OutOrStdout(), b)
 		}
-		_, err = fmt.Fprintf(s.OutOrStdout(), "Changed owner of the bucket %s. New owner %s\n", *name, id)
-		return err
+		return s.printf("Changed owner of the bucket %s. New owner %s\n", *name, id)
 	})
 }
 
@@ -161,7 +161,7 @@ deletion within a minute.`,
 				*name)
 		}
 		if !*s.asJSON && b.Usage != nil {
-			fmt.Fprintf(s.ErrOrStderr(), "Deleting bucket %s: %d objects, %d old versions, %d unfinished uploads\n",
+			plain.Printf(s.ErrOrStderr(), "Deleting bucket %s: %d objects, %d old versions, %d unfinished uploads\n",
 				*name, b.Usage.Objects, b.Usage.OldVersions, b.Usage.Uploads)
 		}
 		if _, err := call[struct{}](ctx, c, "DELETE", path+fmt.Sprintf("?locked=%t", *locked), nil); err != nil {

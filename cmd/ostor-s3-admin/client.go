@@ -14,6 +14,7 @@ import (
 	"ostor/gateway"
 	"ostor/gateway/admin"
 	"ostor/gateway/traffic"
+	"ostor/internal/plain"
 )
 
 // client sends requests of the management API: to an endpoint, or to a Manager in this process.
@@ -63,6 +64,9 @@ func inProcess(o gateway.Options, mount string, closer func() error) (*client, e
 		ctx := admin.WithCaller(admin.WithCause(r.Context(), &cause), daemon.Commander())
 		w := &recorder{header: http.Header{}, status: http.StatusOK}
 		handler.ServeHTTP(w, r.WithContext(ctx))
+		if cause != nil {
+			cause = oneLine{cause}
+		}
 		if cause != nil && mount != "" {
 			cause = daemon.ExplainUnreachable(cause, mount)
 		}
@@ -72,6 +76,12 @@ func inProcess(o gateway.Options, mount string, closer func() error) (*client, e
 		return &http.Response{StatusCode: w.status, Header: w.header, Body: io.NopCloser(&w.body)}, nil
 	}}, nil
 }
+
+// oneLine is an error that may quote another server, such as the target of events.
+type oneLine struct{ error }
+
+func (e oneLine) Error() string { return plain.Line(e.error.Error()) }
+func (e oneLine) Unwrap() error { return e.error }
 
 // recorder keeps a reply in memory.
 type recorder struct {

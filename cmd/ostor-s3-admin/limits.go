@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 
 	"ostor/gateway/limits"
 	"ostor/internal/command"
+	"ostor/internal/fault"
 )
 
 const gigabyte = 1_000_000_000
@@ -26,18 +26,22 @@ buckets that have no quota of their own. 0 is no quota, also if there is a defau
 Uploads that would exceed a quota get the error QuotaExceeded before their bytes are stored.`,
 		Example: `  ostor-s3-admin set-quotas -e user@email.com -s 1024
   ostor-s3-admin set-quotas -b bucket1 --objects 1000000
-  ostor-s3-admin set-quotas -o user -s 100`,
+  ostor-s3-admin set-quotas -o user -s 1.5TB`,
 	}).withLimited()
-	size := s.Flags().Float64P("size", "s", 0, "quota in `GB` (1,000,000,000 bytes)")
-	objects := s.Flags().Int64("objects", 0, "largest `NUMBER` of objects")
+	size := s.Flags().StringP("size", "s", "", "quota in `GB` (1,000,000,000 bytes), or with a unit: 500MB, 1.5TiB")
+	objects := s.Flags().String("objects", "", "largest `NUMBER` of objects")
 	s.MarkFlagsOneRequired("size", "objects")
 	return s.run(func(ctx context.Context, c *client) error {
 		quota := limits.Change{}
-		if s.Flags().Changed("size") {
-			quota["quotaBytes"] = new(math.Round(*size * gigabyte))
-		}
-		if s.Flags().Changed("objects") {
-			quota["quotaObjects"] = new(float64(*objects))
+		for _, f := range []struct{ flag, field, text string }{
+			{"size", "quotaBytes", *size}, {"objects", "quotaObjects", *objects},
+		} {
+			if !s.Flags().Changed(f.flag) {
+				continue
+			}
+			if err := quota.SetText(f.field, f.text, gigabyte); err != nil {
+				return command.Usage(fault.Wrap(fault.Invalid, err, "--%s", f.flag))
+			}
 		}
 		if err := s.change(ctx, c, quota); err != nil {
 			return err
@@ -67,9 +71,8 @@ func (l limited) printQuotas(ctx context.Context, c *client) error {
 	if q.Objects > 0 {
 		objects = fmt.Sprintf("objects: '%d'\n", q.Objects)
 	}
-	_, err = fmt.Fprintf(l.OutOrStdout(), "version: '1'\nsize: '%s'\n%stype: '%s'\n",
-		strconv.FormatFloat(float64(q.Bytes)/gigabyte, 'f', -1, 64), objects, l.kind())
-	return err
+	return l.printf("version: '1'\nsize: '%s'\n"+objects+"type: '%s'\n",
+		strconv.FormatFloat(float64(q.Bytes)/gigabyte, 'f', -1, 64), l.kind())
 }
 
 func removeQuotas(open opener) *cobra.Command {
@@ -99,7 +102,7 @@ gateways together. 0 is no limit, also if there is a default.
 
   -t ops        -L get=, put=, list=, delete=: operations a second
                 -L default=: the limit for kinds of operations without their own
-  -t bandwidth  -L out=, in=: kilobytes a second to and from clients
+  -t bandwidth  -L out=, in=: kilobytes a second to and from clients, or with a unit: 10MB
 
 Requests beyond a limit get the error SlowDown, which says when to try again.`,
 		Example: `  ostor-s3-admin set-limits -e user@email.com -t ops -L get=3600 -L put=100
@@ -112,7 +115,11 @@ Requests beyond a limit get the error SlowDown, which says when to try again.`,
 	return s.run(func(ctx context.Context, c *client) error {
 		change := limits.Change{}
 		for _, v := range *values {
-			name, text, _ := strings.Cut(v, "=")
+			name, text, ok := strings.Cut(v, "=")
+			if !ok {
+				return command.Usage(fault.New(fault.Invalid, "--limit %q: want NAME=VALUE. A comma separates "+
+					"limits, so write numbers as 1000 or 0.5", v))
+			}
 			if err := change.Set(*kind, name, text); err != nil {
 				return command.Usage(err)
 			}
@@ -142,14 +149,14 @@ func (l limited) printLimits(ctx context.Context, c *client) error {
 		return writeJSON(l.OutOrStdout(), limits.Limits{Requests: &q.Default, Get: &q.Get, Put: &q.Put, List: &q.List,
 			Delete: &q.Delete, BytesOut: &q.Out, BytesIn: &q.In})
 	}
-	in := ""
-	if q.In > 0 {
-		in = fmt.Sprintf("bandwidth:in=%dkbs/s\n", q.In/limits.Kilobyte)
+	rate := limits.FormatRate
+	err = l.printf("ops:default=%sops/s\nops:get=%sops/s\nops:put=%sops/s\nops:list=%sops/s\nops:delete=%sops/s\n"+
+		"bandwidth:out=%skbs/s\n", rate(q.Default), rate(q.Get), rate(q.Put), rate(q.List), rate(q.Delete),
+		limits.FormatKilobytes(q.Out))
+	if err != nil || q.In == 0 {
+		return err
 	}
-	_, err = fmt.Fprintf(l.OutOrStdout(), "ops:default=%.2fops/s\nops:get=%.2fops/s\nops:put=%.2fops/s\n"+
-		"ops:list=%.2fops/s\nops:delete=%.2fops/s\nbandwidth:out=%dkbs/s\n%s", q.Default, q.Get, q.Put, q.List,
-		q.Delete, q.Out/limits.Kilobyte, in)
-	return err
+	return l.printf("bandwidth:in=%skbs/s\n", limits.FormatKilobytes(q.In))
 }
 
 func removeLimits(open opener) *cobra.Command {

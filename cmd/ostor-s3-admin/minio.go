@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ostor/internal/fault"
+	"ostor/internal/typed"
 	"ostor/migrate/iam"
 )
 
@@ -35,7 +36,7 @@ MINIO_ROOT_PASSWORD is set, his own access key is imported too.`,
 	s.require("file")
 	s.slow = true
 	return s.run(func(ctx context.Context, c *client) error {
-		b, err := readInput(s.InOrStdin(), *file)
+		b, err := readBytes(s.InOrStdin(), *file)
 		if err != nil {
 			return err
 		}
@@ -43,7 +44,8 @@ MINIO_ROOT_PASSWORD is set, his own access key is imported too.`,
 		if err != nil {
 			return err
 		}
-		o := iam.Options{Root: *root, RootSecret: os.Getenv("MINIO_ROOT_PASSWORD"), Update: *update, DryRun: *dryRun}
+		o := iam.Options{Root: *root, Update: *update, DryRun: *dryRun,
+			RootSecret: string(typed.Text([]byte(os.Getenv("MINIO_ROOT_PASSWORD"))))}
 		if o.Owner, err = s.userID(ctx, c); err != nil {
 			return err
 		}

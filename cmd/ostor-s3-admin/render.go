@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ostor/gateway/admin"
+	"ostor/internal/plain"
 )
 
 // Scripts of administrators read the output of the commands, so don't change it. JSON uses the
@@ -17,10 +18,16 @@ import (
 
 const hidden = "***" // in place of a secret key
 
+// printf prints a result. Customers and endpoints choose much of it, so arguments are escaped.
+func (s *subcommand) printf(format string, args ...any) error {
+	_, err := io.WriteString(s.OutOrStdout(), plain.Sprintf(format, args...))
+	return err
+}
+
 // writeKeys prints the lines of key pairs.
 func writeKeys(b *strings.Builder, keys []admin.Key) {
 	for i, k := range keys {
-		fmt.Fprintf(b, "KeyPair[%d]:S3AccessKeyId:%s\nKeyPair[%d]:S3SecretAccessKey:%s\n",
+		plain.Printf(b, "KeyPair[%d]:S3AccessKeyId:%s\nKeyPair[%d]:S3SecretAccessKey:%s\n",
 			i, k.AccessKey, i, secretOf(&k))
 	}
 }
@@ -43,9 +50,9 @@ func flagsOf(u *admin.User) string {
 // writeCreated prints the result of create-user.
 func writeCreated(w io.Writer, u *admin.User) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "UserEmail:%s\nUserId:%s\n", u.Email, u.ID)
+	plain.Printf(&b, "UserEmail:%s\nUserId:%s\n", u.Email, u.ID)
 	writeKeys(&b, u.Keys)
-	fmt.Fprintf(&b, "Flags:%s\n", flagsOf(u))
+	plain.Printf(&b, "Flags:%s\n", flagsOf(u))
 	_, err := io.WriteString(w, b.String())
 	return err
 }
@@ -55,7 +62,7 @@ func writeAccount(w io.Writer, u *admin.User, a *admin.Account) error {
 	var b strings.Builder
 	state := *u
 	state.Disabled = u.Disabled || a.Disabled
-	fmt.Fprintf(&b, "UserEmail:%s\nUserId:%s\nAccountName:%s\nFlags:%s\n", u.Email, u.ID, a.Name, flagsOf(&state))
+	plain.Printf(&b, "UserEmail:%s\nUserId:%s\nAccountName:%s\nFlags:%s\n", u.Email, u.ID, a.Name, flagsOf(&state))
 	writeKeys(&b, a.Keys)
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -65,13 +72,13 @@ func writeAccount(w io.Writer, u *admin.User, a *admin.Account) error {
 func writeAccounts(w io.Writer, u *admin.User) error {
 	var b strings.Builder
 	const form = "%-24s  %-16s  %-24s  %-20s  %s\n"
-	fmt.Fprintf(&b, form, "NAME", "USER_ID", "EMAIL", "S3AccessKeyId", "S3SecretAccessKey")
+	plain.Printf(&b, form, "NAME", "USER_ID", "EMAIL", "S3AccessKeyId", "S3SecretAccessKey")
 	for _, a := range u.Accounts {
 		if len(a.Keys) == 0 {
-			fmt.Fprintf(&b, form, a.Name, u.ID, u.Email, "-", "-")
+			plain.Printf(&b, form, a.Name, u.ID, u.Email, "-", "-")
 		}
 		for _, k := range a.Keys {
-			fmt.Fprintf(&b, form, a.Name, u.ID, u.Email, k.AccessKey, secretOf(&k))
+			plain.Printf(&b, form, a.Name, u.ID, u.Email, k.AccessKey, secretOf(&k))
 		}
 	}
 	_, err := io.WriteString(w, b.String())
@@ -81,18 +88,18 @@ func writeAccounts(w io.Writer, u *admin.User) error {
 // writeUser prints the result of query-user-info.
 func writeUser(w io.Writer, u *admin.User) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "Query user: user id=%s, user email=%s\n", u.ID, u.Email)
+	plain.Printf(&b, "Query user: user id=%s, user email=%s\n", u.ID, u.Email)
 	for i, k := range u.Keys {
-		fmt.Fprintf(&b, "Key pair[%d]: access key id=%s,\nsecret access key=%s\n", i, k.AccessKey, secretOf(&k))
+		plain.Printf(&b, "Key pair[%d]: access key id=%s,\nsecret access key=%s\n", i, k.AccessKey, secretOf(&k))
 		if k.Expires != nil {
-			fmt.Fprintf(&b, "expires=%s\n", k.Expires.Format(time.RFC3339))
+			plain.Printf(&b, "expires=%s\n", k.Expires.Format(time.RFC3339))
 		}
 	}
 	if u.Owner != "" {
-		fmt.Fprintf(&b, "owner=%s\n", u.Owner)
+		plain.Printf(&b, "owner=%s\n", u.Owner)
 	}
 	if len(u.Groups) > 0 {
-		fmt.Fprintf(&b, "groups=%s\n", strings.Join(u.Groups, ","))
+		plain.Printf(&b, "groups=%s\n", strings.Join(u.Groups, ","))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -108,7 +115,7 @@ func writeUsers(w io.Writer, users []admin.User, secrets bool) error {
 	var b strings.Builder
 	for _, u := range users {
 		if len(u.Keys) == 0 {
-			fmt.Fprintf(&b, "%-16s  %20s  %*s  %s\n", u.ID, "-", width, "-", u.Email)
+			plain.Printf(&b, "%-16s  %20s  %*s  %s\n", u.ID, "-", width, "-", u.Email)
 		}
 		for i, k := range u.Keys {
 			secret := hidden
@@ -116,9 +123,9 @@ func writeUsers(w io.Writer, users []admin.User, secrets bool) error {
 				secret = secretOf(&k)
 			}
 			if i == 0 {
-				fmt.Fprintf(&b, "%-16s  %20s  %*s  %s\n", u.ID, k.AccessKey, width, secret, u.Email)
+				plain.Printf(&b, "%-16s  %20s  %*s  %s\n", u.ID, k.AccessKey, width, secret, u.Email)
 			} else {
-				fmt.Fprintf(&b, "%-16s  %20s  %*s\n", "", k.AccessKey, width, secret)
+				plain.Printf(&b, "%-16s  %20s  %*s\n", "", k.AccessKey, width, secret)
 			}
 		}
 	}
@@ -175,7 +182,7 @@ func writeXML(w io.Writer, root, list string, fill func(add func(any) error) err
 	if err := fill(func(v any) error {
 		b, err := xml.Marshal(v)
 		if err == nil {
-			_, err = w.Write(b)
+			_, err = io.WriteString(w, withReferences(b))
 		}
 		return err
 	}); err != nil {
@@ -183,6 +190,20 @@ func writeXML(w io.Writer, root, list string, fill func(add func(any) error) err
 	}
 	_, err := fmt.Fprintf(w, "</%s></%s>\n", list, root)
 	return err
+}
+
+// withReferences writes the hidden characters of a document as references, which mean the same to
+// a parser and nothing to a terminal.
+func withReferences(doc []byte) string {
+	var b strings.Builder
+	for _, r := range string(doc) {
+		if plain.Hidden(r) {
+			fmt.Fprintf(&b, "&#x%X;", r)
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
 }
 
 // bucketXML is an element of list-all-buckets -X. ostor does not certify objects, so Notary is off.
@@ -226,22 +247,22 @@ func writeBuckets(w io.Writer, buckets []admin.Bucket) error {
 	for i := range buckets {
 		width = max(width, len(buckets[i].Name))
 	}
+	var out strings.Builder
 	for _, b := range buckets {
-		if _, err := fmt.Fprintf(w, "%-*s    %s  %s  %10s  %20s\n", width, b.Name, b.Owner,
-			b.Created.UTC().Format(timeForm), b.Versioning, sizeOf(&b)); err != nil {
-			return err
-		}
+		plain.Printf(&out, "%-*s    %s  %s  %10s  %20s\n", width, b.Name, b.Owner, b.Created.UTC().Format(timeForm),
+			b.Versioning, sizeOf(&b))
 	}
-	return nil
+	_, err := io.WriteString(w, out.String())
+	return err
 }
 
 // writeBucketInfo prints the result of query-bucket-info.
 func writeBucketInfo(w io.Writer, b *admin.Bucket) error {
 	var out strings.Builder
-	fmt.Fprintf(&out, "%s  %s  %s  %s  %7s\n\n", b.Name, b.Owner, b.Created.UTC().Format(timeForm), b.Versioning,
+	plain.Printf(&out, "%s  %s  %s  %s  %7s\n\n", b.Name, b.Owner, b.Created.UTC().Format(timeForm), b.Versioning,
 		sizeOf(b))
 	for _, g := range b.ACL {
-		fmt.Fprintf(&out, "ACL: %s: %s\n", g.Grantee, g.Permission)
+		plain.Printf(&out, "ACL: %s: %s\n", g.Grantee, g.Permission)
 	}
 	_, err := io.WriteString(w, out.String())
 	return err

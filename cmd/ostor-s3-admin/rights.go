@@ -15,9 +15,11 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
+	"ostor/gateway/policy"
 	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/typed"
 )
 
 // findUser returns the id of a user that is named by id or e-mail address.
@@ -116,8 +118,10 @@ they allow. The keys of an account with a policy may do only what that allows to
 		if err != nil {
 			return err
 		}
-		if !json.Valid(doc) {
-			return fault.New(fault.Invalid, "the policy in %s is no JSON", *file)
+		if v, err := typed.ParseJSON(doc); err != nil {
+			return fault.Wrap(fault.Invalid, err, "the policy in %s", *file)
+		} else if doc[v.Start] != '{' { // null would remove the policy
+			return fault.New(fault.Invalid, "the policy in %s is no JSON object; rm-policy removes a policy", *file)
 		}
 		path, err := h.path(ctx, c)
 		if err != nil {
@@ -128,6 +132,12 @@ they allow. The keys of an account with a policy may do only what that allows to
 			method = "PUT"
 		}
 		p, err := call[withPolicy](ctx, c, method, path, withPolicy{doc})
+		if errors.Is(err, fault.Invalid) && len(doc) <= policy.MaxBytes {
+			// The API has seen the policy in one line, so it cannot say where the mistake is.
+			if _, mistake := policy.ParseIdentity(doc); mistake != nil {
+				return fault.Wrap(fault.Invalid, mistake, "the policy in %s is not valid", *file)
+			}
+		}
 		if err != nil || !*h.asJSON {
 			return err
 		}
@@ -220,7 +230,7 @@ func listGroups(open opener) *cobra.Command {
 			return writeJSON(s.OutOrStdout(), admin.GroupPage{Groups: all})
 		}
 		for _, g := range all {
-			if _, err := fmt.Fprintln(s.OutOrStdout(), g.Name); err != nil {
+			if err := s.printf("%s\n", g.Name); err != nil {
 				return err
 			}
 		}
@@ -300,6 +310,10 @@ audience, and have all claims. * in the value of a claim stands for any text.`,
 			if !ok {
 				return command.Usage(fault.New(fault.Invalid, "--claim %q: want NAME=VALUE", claim))
 			}
+			if _, twice := t.Claims[name]; twice {
+				return command.Usage(fault.New(fault.Invalid, "--claim %q is given twice: add a trust for each value",
+					name))
+			}
 			if t.Claims == nil {
 				t.Claims = map[string]string{}
 			}
@@ -321,8 +335,7 @@ audience, and have all claims. * in the value of a claim stands for any text.`,
 		if err != nil || *s.asJSON {
 			return s.printRights(&u, err)
 		}
-		_, err = fmt.Fprintf(s.OutOrStdout(), "RoleArn: arn:aws:iam::%s:role/%s\n", cmp.Or(u.Owner, u.ID), u.ID)
-		return err
+		return s.printf("RoleArn: arn:aws:iam::%s:role/%s\n", cmp.Or(u.Owner, u.ID), u.ID)
 	})
 }
 
@@ -380,7 +393,6 @@ the address of the client. Give the values with --condition.`,
 		if e.Allowed {
 			answer = "allowed"
 		}
-		_, err = fmt.Fprintf(s.OutOrStdout(), "%s: %s (%s)\n", answer, e.Reason, e.Rule)
-		return err
+		return s.printf("%s: %s (%s)\n", answer, e.Reason, e.Rule)
 	})
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net/url"
 	"os"
@@ -12,6 +11,7 @@ import (
 
 	"ostor/gateway/admin"
 	"ostor/internal/fault"
+	"ostor/internal/typed"
 )
 
 const targetURLs = `URLs of targets. An s at the end of the protocol turns on TLS.
@@ -69,13 +69,19 @@ configurations of their buckets. It prints the ARN for them.
 		if *s.asJSON {
 			return writeJSON(s.OutOrStdout(), t)
 		}
-		_, err = fmt.Fprintln(s.OutOrStdout(), t.ARN)
-		return err
+		return s.printf("%s\n", t.ARN)
 	})
 }
 
-// readInput reads a file, or the standard input for "-".
+// readInput reads a text file, or the standard input for "-". It returns UTF-8 without a byte order
+// mark.
 func readInput(stdin io.Reader, name string) ([]byte, error) {
+	b, err := readBytes(stdin, name)
+	return typed.Text(b), err
+}
+
+// readBytes is readInput for a file that is no text.
+func readBytes(stdin io.Reader, name string) ([]byte, error) {
 	if name == "-" {
 		return io.ReadAll(stdin)
 	}
@@ -102,7 +108,7 @@ func listTargets(open opener) *cobra.Command {
 		}
 		for _, t := range list.Targets {
 			line := append([]string{t.Name, t.URL}, t.Users...)
-			if _, err := fmt.Fprintln(s.OutOrStdout(), strings.Join(line, "  ")); err != nil {
+			if err := s.printf("%s\n", strings.Join(line, "  ")); err != nil {
 				return err
 			}
 		}

@@ -25,7 +25,8 @@ The usage of an hour is known some minutes after its end. ostor keeps hours for 
 400 days. Without a user or bucket, --csv also has the size of the file system.
 
 TIME is a duration before now, such as 24h or 7d, a day such as 2026-12-31, or a time such as
-2026-12-31T08:00:00Z.`,
+2026-12-31T08:00:00Z. The lines are those that begin at --from or later, and before --to. So the
+--to of one bill is the --from of the next.`,
 		Example: `  ostor-s3-admin query-usage
   ostor-s3-admin query-usage -e user@email.com --from 7d
   ostor-s3-admin query-usage -b bucket1 --from 2026-12-01 --to 2027-01-01 --csv >december.csv`,

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +14,7 @@ import (
 	"ostor/gateway/admin"
 	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/typed"
 )
 
 func createUser(open opener) *cobra.Command {
@@ -182,8 +182,7 @@ be created meanwhile. After an interruption the user may stay disabled.`,
 		if *s.asJSON {
 			return writeJSON(s.OutOrStdout(), stateJSON{UserID: id, State: "deleted"})
 		}
-		_, err = fmt.Fprintf(s.OutOrStdout(), "Deleted user: user id=%s\n", id)
-		return err
+		return s.printf("Deleted user: user id=%s\n", id)
 	})
 }
 
@@ -203,12 +202,16 @@ or reads that from its standard input.`,
 		"`NAME` of the account that gets the key (default: the user himself)")
 	key := s.Flags().StringP("key", "k", "", "access `KEY` id that the user has already")
 	expires := s.Flags().String("expires", "",
-		"`TIME` when the key stops working: 2027-01-31, 2027-01-31T12:00:00Z or 720h")
+		"`TIME` when the key stops working: 30d, 2027-01-31 (midnight UTC) or 2027-01-31T12:00:00Z")
 	return s.run(func(ctx context.Context, c *client) error {
 		n := admin.NewKey{Account: *account, AccessKey: *key}
 		var err error
-		if n.Expires, err = parseExpiry(*expires, time.Now()); err != nil {
-			return command.Usage(err)
+		if *expires != "" {
+			t, err := typed.Future(*expires, time.Now())
+			if err != nil {
+				return command.Usage(fault.Wrap(fault.Invalid, err, "--expires"))
+			}
+			n.Expires = &t
 		}
 		if *key != "" {
 			if n.SecretKey, err = readSecret(s); err != nil {
@@ -230,28 +233,9 @@ or reads that from its standard input.`,
 			return writeJSON(s.OutOrStdout(), changedKeyJSON{UserID: id,
 				LegacyKey: admin.LegacyKey{AWSAccessKeyID: k.AccessKey, AWSSecretAccessKey: k.SecretKey}})
 		}
-		_, err = fmt.Fprintf(s.OutOrStdout(), "Generate access key: user id=%s, access key id=%s,\nsecret access "+
+		return s.printf("Generate access key: user id=%s, access key id=%s,\nsecret access "+
 			"key=%s\n", id, k.AccessKey, k.SecretKey)
-		return err
 	})
-}
-
-// parseExpiry reads a day, a time, or a duration from now.
-func parseExpiry(text string, now time.Time) (*time.Time, error) {
-	if text == "" {
-		return nil, nil
-	}
-	if d, err := time.ParseDuration(text); err == nil {
-		t := now.Add(d).UTC()
-		return &t, nil
-	}
-	for _, layout := range []string{time.DateOnly, time.RFC3339} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return &t, nil
-		}
-	}
-	return nil, fault.New(fault.Invalid, "--expires %q: want a day such as 2027-01-31, a time such as "+
-		"2027-01-31T12:00:00Z, or a duration such as 720h", text)
 }
 
 // readSecret reads a secret key without showing it.
@@ -260,13 +244,17 @@ func readSecret(s *subcommand) (string, error) {
 		fmt.Fprint(s.ErrOrStderr(), "Secret key: ")
 		b, err := term.ReadPassword(int(in.Fd()))
 		fmt.Fprintln(s.ErrOrStderr())
-		return strings.TrimSpace(string(b)), err
+		return nonEmpty(typed.Secret(b), err)
 	}
-	line, err := bufio.NewReader(s.InOrStdin()).ReadString('\n')
-	if line = strings.TrimSpace(line); line == "" {
-		return "", fault.New(fault.Invalid, "standard input has no secret key: %v", err)
+	return nonEmpty(typed.SecretLine(s.InOrStdin()))
+}
+
+// nonEmpty refuses an empty secret, for which the API would make a random one that nobody sees.
+func nonEmpty(secret string, err error) (string, error) {
+	if err == nil && secret == "" {
+		err = fault.New(fault.Invalid, "standard input has no secret key")
 	}
-	return line, nil
+	return secret, err
 }
 
 func revokeAccessKey(open opener) *cobra.Command {
@@ -290,7 +278,6 @@ func revokeAccessKey(open opener) *cobra.Command {
 			return writeJSON(s.OutOrStdout(), changedKeyJSON{UserID: id,
 				LegacyKey: admin.LegacyKey{AWSAccessKeyID: *key}, State: "revoked"})
 		}
-		_, err = fmt.Fprintf(s.OutOrStdout(), "Revoke access key: user id=%s, access key id=%s\n", id, *key)
-		return err
+		return s.printf("Revoke access key: user id=%s, access key id=%s\n", id, *key)
 	})
 }

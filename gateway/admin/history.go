@@ -125,6 +125,8 @@ func (m *Manager) UsageHistory(ctx context.Context, q *UsageQuery) (h UsageHisto
 	if to.Sub(from) <= hourlyDays*step && now.Sub(from) <= 2*hourlyDays*step {
 		h.Step, step = "hour", time.Hour
 	}
+	// A point belongs to the range in which it begins, so that adjacent ranges share none.
+	from, to = from.Add(step-1).Truncate(step), to.Add(step-1).Truncate(step)
 	s, storage, err := m.series(ctx, q)
 	if err != nil {
 		return h, err

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"net/http"
 	"slices"
 	"strconv"
@@ -23,7 +22,8 @@ import (
 // Older billing systems use requests such as PUT /?ostor-users&emailAddress=user@email.com. The
 // first parameter selects the resource. Numbers in replies are strings, as these systems expect.
 
-// Query has the parameters of a request.
+// Query has the parameters of a request. If it also has a method Names() []string that lists them,
+// misspelt ones are refused.
 type Query interface {
 	Lookup(name string) (value string, given bool)
 }
@@ -66,8 +66,12 @@ func (m *Manager) ServeLegacy(ctx context.Context, resource, method string, q Qu
 	if call == nil {
 		return fault.New(fault.MethodNotAllowed, "?%s has no method %s", resource, method)
 	}
+	request := &Legacy{method, q, m}
+	if err := request.checkParameters(resource); err != nil {
+		return err
+	}
 	b := bufio.NewWriterSize(w, replyBuffer)
-	if err := call(&Legacy{method, q, m}, ctx, b); err != nil {
+	if err := call(request, ctx, b); err != nil {
 		return err
 	}
 	return b.Flush()
@@ -472,11 +476,11 @@ func (q *Legacy) getLimits(ctx context.Context, w *bufio.Writer) error {
 	if err != nil {
 		return err
 	}
-	rate := func(v float64) string { return strconv.FormatFloat(v, 'f', 2, 64) }
+	rate := limits.FormatRate
 	return write(w, map[string]string{
 		"ops:default": rate(now.Default), "ops:get": rate(now.Get), "ops:put": rate(now.Put),
 		"ops:list": rate(now.List), "ops:delete": rate(now.Delete),
-		"bandwidth:out": strconv.FormatInt(now.Out/limits.Kilobyte, 10),
+		"bandwidth:out": limits.FormatKilobytes(now.Out),
 	})
 }
 
@@ -542,7 +546,7 @@ func (q *Legacy) getQuota(ctx context.Context, w *bufio.Writer) error {
 	if err != nil {
 		return err
 	}
-	size := strconv.FormatInt((now.Bytes+gigabyte-1)/gigabyte, 10)
+	size := strconv.FormatUint((uint64(now.Bytes)+gigabyte-1)/gigabyte, 10)
 	return write(w, map[string]string{"version": "1", "type": of.kind, "size": size})
 }
 
@@ -551,11 +555,11 @@ func (q *Legacy) putQuota(ctx context.Context, _ *bufio.Writer) error {
 	if err != nil {
 		return err
 	}
-	size, err := strconv.ParseInt(q.get("quota-size"), 10, 64)
-	if err != nil || size < 0 || size > math.MaxInt64/gigabyte {
-		return fault.New(fault.Invalid, "quota-size is %q, want a number of GB; 0 is no quota", q.get("quota-size"))
+	c := limits.Change{}
+	if err := c.SetText("quotaBytes", q.get("quota-size"), gigabyte); err != nil {
+		return fault.Wrap(fault.Invalid, err, "quota-size")
 	}
-	return q.manager.changeLimits(ctx, of, limits.Change{"quotaBytes": new(float64(size * gigabyte))})
+	return q.manager.changeLimits(ctx, of, c)
 }
 
 func (q *Legacy) deleteQuota(ctx context.Context, _ *bufio.Writer) error {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -136,6 +137,9 @@ type ListUsersInput struct {
 // ListUsers returns a page of users.
 func (m *Manager) ListUsers(ctx context.Context, in *ListUsersInput) (page UserPage, err error) {
 	page.Users = []User{}
+	if filters := []string{in.Email, in.Key, in.Group, in.Owner}; len(slices.DeleteFunc(filters, isEmpty)) > 1 {
+		return page, fault.New(fault.Invalid, "name only one of email, key, group and owner")
+	}
 	if in.Email != "" || in.Key != "" {
 		find, value := m.Accounts.FindEmailID, in.Email
 		if in.Key != "" {
@@ -182,6 +186,8 @@ func (m *Manager) ListUsers(ctx context.Context, in *ListUsersInput) (page UserP
 	}
 	return page, err
 }
+
+func isEmpty(s string) bool { return s == "" }
 
 // NewUser describes a user to create.
 type NewUser struct {

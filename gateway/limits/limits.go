@@ -6,10 +6,9 @@
 package limits
 
 import (
-	"bytes"
 	"encoding/json"
 	"math"
-	"strconv"
+	"strings"
 
 	"ostor/internal/fault"
 )
@@ -47,24 +46,6 @@ var Names = map[string]map[string]string{
 
 // Kilobyte is the unit of bandwidth in commands and in the older API.
 const Kilobyte = 1000
-
-// Set sets a limit that is named as in Names.
-func (c Change) Set(kind, name, text string) error {
-	field := Names[kind][name]
-	if field == "" {
-		return fault.New(fault.Invalid, "there is no limit %q of %s: want default, get, put, list or delete of ops, "+
-			"or out or in of bandwidth", name, kind)
-	}
-	v, err := strconv.ParseFloat(text, 64)
-	if err != nil || !(v >= 0 && v <= MaxRate) {
-		return fault.New(fault.Invalid, "the limit %s is %q, want a number from 0 to %g", name, text, float64(MaxRate))
-	}
-	if kind == "bandwidth" {
-		v = math.Round(v * Kilobyte)
-	}
-	c[field] = &v
-	return nil
-}
 
 // Defaults are the limits of users and buckets that have none of their own.
 type Defaults struct {
@@ -137,15 +118,28 @@ func (l *Limits) Check() error {
 // Changed returns the limits after a change. It returns fault.Invalid for unknown names and
 // impossible values.
 func (l *Limits) Changed(c Change) (Limits, error) {
-	b, err := json.Marshal(c)
-	if err != nil {
-		return Limits{}, fault.Wrap(fault.Invalid, err, "limits")
-	}
 	out := *l
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&out); err != nil {
-		return Limits{}, fault.Wrap(fault.Invalid, err, "limits")
+	counts := map[string]**int64{"quotabytes": &out.QuotaBytes, "quotaobjects": &out.QuotaObjects,
+		"bytesout": &out.BytesOut, "bytesin": &out.BytesIn}
+	rates := map[string]**float64{"requests": &out.Requests, "get": &out.Get, "put": &out.Put, "list": &out.List,
+		"delete": &out.Delete}
+	for name, v := range c {
+		switch count, rate := counts[strings.ToLower(name)], rates[strings.ToLower(name)]; {
+		case count == nil && rate == nil:
+			return Limits{}, fault.New(fault.Invalid, "there is no limit %q: want quotaBytes, quotaObjects, requests, "+
+				"get, put, list, delete, bytesOut or bytesIn", name)
+		case rate != nil && v == nil:
+			*rate = nil
+		case rate != nil:
+			*rate = new(*v)
+		case v == nil:
+			*count = nil
+		case *v < 0 || *v >= math.MaxInt64 || *v != math.Trunc(*v):
+			return Limits{}, fault.New(fault.Invalid, "the limit %s is %g: want a whole number from 0 (none) to 9e18",
+				name, *v)
+		default:
+			*count = new(int64(*v))
+		}
 	}
 	return out, out.Check()
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"ostor/internal/typed"
 )
 
 // Limits of a document.
@@ -83,7 +85,8 @@ func (p *parser) parse(bucket string) (*Policy, error) {
 		return nil, p.fail("", MaxBytes, "the policy has more than %d bytes", MaxBytes)
 	}
 	if !utf8.Valid(doc) {
-		return nil, p.fail("", 0, "the policy is not UTF-8")
+		offset, _, _ := typed.JSONMistake(doc)
+		return nil, p.fail("", offset, "the policy is not UTF-8")
 	}
 	root, err := p.tree()
 	if err != nil {

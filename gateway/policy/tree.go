@@ -7,6 +7,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"ostor/internal/typed"
 )
 
 type kind uint8
@@ -92,7 +94,11 @@ func (p *parser) token() (json.Token, int, error) {
 	t, err := p.dec.Token()
 	end := int(p.dec.InputOffset())
 	if err != nil {
-		return nil, end, p.fail("", end, "the policy is not valid JSON")
+		offset, cause, _ := typed.JSONMistake(p.doc)
+		if cause != "" {
+			cause = ": " + cause
+		}
+		return nil, end, p.fail("", offset, "the policy is not valid JSON%s", cause)
 	}
 	return t, end, nil
 }

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"ostor/internal/typed"
 )
 
 // PostPolicy is the policy document of a POST Object request. It limits the content of the form and
@@ -73,7 +75,11 @@ func ParsePostPolicy(encoded string, maxBytes int64) (*PostPolicy, error) {
 		return nil, badPolicy("not base64.")
 	}
 	var doc map[string]json.RawMessage
-	if err := json.Unmarshal([]byte(unescapeDollar.Replace(string(text))), &doc); err != nil {
+	text = typed.Text([]byte(unescapeDollar.Replace(string(text))))
+	if _, err := typed.ParseJSON(text); err != nil {
+		return nil, badPolicy("Invalid JSON: " + err.Error() + ".")
+	}
+	if err := json.Unmarshal(text, &doc); err != nil {
 		return nil, badPolicy("Invalid JSON.")
 	}
 	p := &PostPolicy{max: maxBytes}
@@ -87,6 +93,11 @@ func ParsePostPolicy(encoded string, maxBytes int64) (*PostPolicy, error) {
 	var conditions []json.RawMessage
 	if json.Unmarshal(doc["conditions"], &conditions) != nil || conditions == nil {
 		return nil, badPolicy("Policy missing conditions.")
+	}
+	for name := range doc {
+		if name != "expiration" && name != "conditions" { // probably a condition in the wrong place
+			return nil, badPolicy("Unexpected: " + strconv.Quote(name) + ".")
+		}
 	}
 	for _, c := range conditions {
 		if err := p.addCondition(c); err != nil {

@@ -83,6 +83,9 @@ func TestPostPolicyErrors(t *testing.T) {
 	}
 	for doc, want := range map[string]string{
 		``: "Invalid JSON", `[]`: "Invalid JSON", `{}\`: "Invalid JSON",
+		`{"conditions":[],"conditions":[]}`:                                     "given twice",
+		`{"expiration":"2030-01-01T00:00:00Z","conditions":[],"acl":"private"}`: `Unexpected: "acl"`,
+
 		`{"conditions":[]}`:                                       "missing expiration",
 		`{"expiration":1,"conditions":[]}`:                        "missing expiration",
 		`{"expiration":"2030","conditions":[]}`:                   "Invalid 'expiration' value",

@@ -46,6 +46,13 @@ func TestUsageHistory(t *testing.T) {
 			t.Errorf("%s: %+v", of, p)
 		}
 	}
+	// Two bills that meet within an hour have this hour once.
+	middle := end.Add(-time.Hour + time.Nanosecond).UTC().Format(time.RFC3339Nano)
+	first, _ := manage[admin.UsageHistory](s, 200, "GET", "/usage-history?bucket=box&to="+middle+from, "")
+	second, _ := manage[admin.UsageHistory](s, 200, "GET", "/usage-history?bucket=box&from="+middle, "")
+	if len(first.Points) != 1 || len(second.Points) != 0 {
+		t.Errorf("until %s: %+v; from then: %+v", middle, first, second)
+	}
 	h, _ := manage[admin.UsageHistory](s, 200, "GET", "/usage-history?user="+s.bob.ID.String(), "")
 	if len(h.Points) > 0 {
 		t.Errorf("a user without a bucket: %+v", h)

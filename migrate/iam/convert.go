@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"ostor/gateway/policy"
@@ -97,12 +98,33 @@ func convert(doc json.RawMessage) ([]statement, []string) {
 	if err != nil {
 		return []statement{denyAll}, []string{"it is no policy, and denies everything here: " + withoutValue(err)}
 	}
+	var elements []map[string]json.RawMessage
+	_ = json.Unmarshal(in.Statement, &elements) // it has as many objects as list
 	c := &converter{}
 	for i := range list {
-		c.statement(list[i])
+		switch name := unknownElement(elements[i]); {
+		case name == "":
+			c.statement(list[i])
+		case list[i].Effect == allow:
+			c.note("a statement has the unknown element " + name + ", so it allows nothing")
+		default:
+			c.note("a statement has the unknown element " + name + ", so it denies everything")
+			c.out = append(c.out, denyAll)
+		}
 	}
 	slices.Sort(c.notes)
 	return c.out, slices.Compact(c.notes)
+}
+
+// unknownElement returns a name in a statement that no policy has, such as a misspelt Condition.
+func unknownElement(elements map[string]json.RawMessage) string {
+	known := strings.Fields("sid effect action notaction resource notresource condition principal notprincipal")
+	for _, name := range slices.Sorted(maps.Keys(elements)) {
+		if !slices.Contains(known, strings.ToLower(name)) {
+			return strconv.Quote(name)
+		}
+	}
+	return ""
 }
 
 // denyAll stands for a Deny that cannot be translated at all.

@@ -112,6 +112,8 @@ func TestConvert(t *testing.T) {
 		{name: "two names",
 			doc: `{"Effect":"Allow","Action":["s3:*"],"Condition":{"StringEquals":` +
 				`{"aws:userid":["bob","alice"],"aws:username":["bob"]}}}`, not: "s3:GetObject b/k"},
+		{name: "misspelt Condition",
+			doc: `{"Effect":"Allow","Action":["s3:*"],"Condtion":{}}`, not: "s3:GetObject b/k", notes: "Condtion"},
 		{name: "no policy",
 			doc: `{"Effect":"Allow","Action":{"a":"b"}}`, not: "s3:GetObject b/k", notes: "no policy"},
 	} {

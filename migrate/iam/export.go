@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ostor/internal/fault"
+	"ostor/internal/typed"
 )
 
 // Export is the content of an export. The maps are by name, those of keys by access key.
@@ -35,24 +36,40 @@ func (e *Export) Has(accessKey string) bool {
 type (
 	user struct {
 		SecretKey string `json:"secretKey"`
-		Status    string `json:"status"` // enabled, disabled
+		Disabled  status `json:"status"`
 	}
 	group struct {
-		Status  string   `json:"status"` // enabled, disabled
-		Members []string `json:"members"`
+		Disabled status   `json:"status"`
+		Members  []string `json:"members"`
 	}
 	serviceAccount struct {
 		Parent        string          `json:"parent"`
 		SecretKey     string          `json:"secretKey"`
 		SessionPolicy json.RawMessage `json:"sessionPolicy"` // null = that of the parent
-		Status        string          `json:"status"`        // on, off
-		Name          string          `json:"name"`          // since 2023
-		Expiration    *time.Time      `json:"expiration"`    // since 2023; 1970 = never
+		Disabled      status          `json:"status"`
+		Name          string          `json:"name"`       // since 2023
+		Expiration    *time.Time      `json:"expiration"` // since 2023; 1970 = never
 	}
 	mapping struct {
 		Policy string `json:"policy"` // names with commas between them
 	}
 )
+
+// status says whether a user, a group or a service account is disabled.
+type status bool
+
+// UnmarshalText implements encoding.TextUnmarshaler. An unknown status must not let somebody in.
+func (s *status) UnmarshalText(text []byte) error {
+	switch strings.ToLower(string(text)) {
+	case "", "enabled", "on":
+		*s = false
+	case "disabled", "off":
+		*s = true
+	default:
+		return fault.New(fault.Invalid, "the status %.20q is none of enabled, disabled, on and off", text)
+	}
+	return nil
+}
 
 // maxBytes limits the size of an export, packed and unpacked. A service account needs about 700
 // bytes.
@@ -87,7 +104,11 @@ func Read(r io.ReaderAt, n int64) (*Export, error) {
 			return nil, err
 		}
 		left -= int64(len(b))
-		if err := json.Unmarshal(b, to); err != nil {
+		b = typed.Text(b) // somebody may have edited it
+		if _, err = typed.ParseJSON(b); err == nil {
+			err = json.Unmarshal(b, to)
+		}
+		if err != nil {
 			return nil, fault.New(fault.Invalid, "%s in the export is damaged: %s", name, withoutValue(err))
 		}
 	}

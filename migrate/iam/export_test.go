@@ -55,15 +55,17 @@ func TestReadDamaged(t *testing.T) {
 		zip  []byte
 		want string
 	}{
-		"nothing":       {nil, "no zip file"},
-		"text":          {[]byte(`{"users":{}}`), "no zip file"},
-		"half a file":   {good[:len(good)/2], "no zip file"},
-		"another zip":   {pack(t, "data.txt", "x"), "mc admin cluster iam export"},
-		"a file twice":  {pack(t, "users.json", "{}", "users.json", "{}"), "twice"},
-		"no JSON":       {pack(t, "users.json", "secret-1"), "users.json in the export is damaged"},
-		"a list":        {pack(t, "users.json", "[]"), "damaged"},
-		"a wrong type":  {pack(t, "users.json", `{"alice":{"secretKey":12345678}}`), "wrong type"},
-		"nested values": {pack(t, "policies.json", deep), "damaged"},
+		"nothing":        {nil, "no zip file"},
+		"text":           {[]byte(`{"users":{}}`), "no zip file"},
+		"half a file":    {good[:len(good)/2], "no zip file"},
+		"another zip":    {pack(t, "data.txt", "x"), "mc admin cluster iam export"},
+		"a file twice":   {pack(t, "users.json", "{}", "users.json", "{}"), "twice"},
+		"no JSON":        {pack(t, "users.json", "secret-1"), "users.json in the export is damaged"},
+		"a list":         {pack(t, "users.json", "[]"), "damaged"},
+		"a wrong type":   {pack(t, "users.json", `{"alice":{"secretKey":12345678}}`), "wrong type"},
+		"a user twice":   {pack(t, "users.json", `{"a":{"status":"disabled"},"a":{}}`), `"a" is given twice`},
+		"a wrong status": {pack(t, "users.json", "\ufeff"+`{"a":{"status":"disabeld"}}`), "none of enabled"},
+		"nested values":  {pack(t, "policies.json", deep), "damaged"},
 	} {
 		_, err := Read(bytes.NewReader(tc.zip), int64(len(tc.zip)))
 		if !errors.Is(err, fault.Invalid) || !strings.Contains(err.Error(), tc.want) ||

@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -64,7 +65,7 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 	for _, name := range sortedKeys(e.groups) {
 		policies := p.policies(e.groupPolicies[name], "group "+name, converted, attached)
 		switch g := e.groups[name]; {
-		case g.Status == "disabled":
+		case bool(g.Disabled):
 			p.note("group "+name, "it is disabled, so it was left out, and its users are disabled here")
 			for _, member := range g.Members {
 				lockedOut[member] = true
@@ -80,7 +81,7 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 		u := e.users[name]
 		m := wantedMember{what: "user " + name, names: []string{name}, groups: groups[name],
 			key:      account.NewKey{AccessKey: name, Secret: u.SecretKey},
-			disabled: u.Status == "disabled" || lockedOut[name]}
+			disabled: bool(u.Disabled) || lockedOut[name]}
 		for _, policy := range e.userPolicies[name].names() {
 			if s := p.policies(mapping{policy}, m.what, converted, attached); len(s) > 0 {
 				m.groups = append(m.groups, p.group(policy, s[0]))
@@ -132,7 +133,7 @@ func (p *plan) group(name string, statements []statement) int {
 	g := wantedGroup{policy: encode(statements),
 		denies: slices.ContainsFunc(statements, func(s statement) bool { return s.Effect == deny })}
 	for n := 1; ; n++ {
-		g.name = numbered(plain(name), n)
+		g.name = numbered(allowedName(name), n)
 		at := slices.IndexFunc(p.groups, func(o wantedGroup) bool { return strings.EqualFold(o.name, g.name) })
 		if at < 0 {
 			p.groups = append(p.groups, g)
@@ -151,8 +152,8 @@ func numbered(name string, n int) string {
 	return fmt.Sprintf("%s-%d", name, n)
 }
 
-// plain returns a name with the characters that names of groups and accounts can have.
-func plain(name string) string {
+// allowedName returns a name with the characters that names of groups and accounts can have.
+func allowedName(name string) string {
 	const longest = 120 // leaves room for a number
 	name = strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-._@+", r) {
@@ -172,7 +173,7 @@ func (p *plan) serviceAccounts(e *Export, o *Options) {
 	for _, key := range sortedKeys(e.keys) {
 		k := e.keys[key]
 		a := wantedAccount{what: "service account " + key, key: account.NewKey{AccessKey: key, Secret: k.SecretKey},
-			disabled: k.Status == "off", names: slices.DeleteFunc([]string{plain(k.Name), plain(key)},
+			disabled: bool(k.Disabled), names: slices.DeleteFunc([]string{allowedName(k.Name), allowedName(key)},
 				func(s string) bool { return s == "" })}
 		if k.Expiration != nil && k.Expiration.Unix() > 0 {
 			if a.key.Expires = *k.Expiration; !a.key.Expires.After(p.now) {
@@ -218,11 +219,12 @@ func some(names []string) string {
 // sessionPolicy returns the own policy of a service account, nil when it has that of its user.
 func (p *plan) sessionPolicy(of string, doc json.RawMessage) json.RawMessage {
 	var head struct {
-		Version   string
-		Statement []any
+		ID, Version string
+		Statement   []any
 	}
-	isEmpty := len(doc) == 0 || string(doc) == "null"
-	if isEmpty || json.Unmarshal(doc, &head) == nil && head.Version == "" && len(head.Statement) == 0 {
+	d := json.NewDecoder(bytes.NewReader(doc))
+	d.DisallowUnknownFields() // a misspelt Statement must not give all rights of the user
+	if len(doc) == 0 || d.Decode(&head) == nil && head.Version == "" && len(head.Statement) == 0 {
 		return nil
 	}
 	statements, notes := convert(doc)

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"strings"
-	"unicode"
+
+	"ostor/internal/plain"
 )
 
 // Print writes the report for people.
@@ -25,13 +25,7 @@ func (r *Report) Print(w io.Writer, dryRun bool) error {
 		b.WriteString("\nDifferent from MinIO:\n")
 	}
 	for _, n := range r.Notes {
-		line := strings.Map(func(r rune) rune { // names in an export can have any characters
-			if unicode.IsPrint(r) {
-				return r
-			}
-			return unicode.ReplacementChar
-		}, n.Subject+": "+n.Text)
-		fmt.Fprintf(&b, "  %s\n", line)
+		plain.Printf(&b, "  %s: %s\n", n.Subject, n.Text) // names in an export can have any characters
 	}
 	_, err := w.Write(b.Bytes())
 	return err

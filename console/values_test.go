@@ -1,0 +1,28 @@
+package console_test
+
+import (
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestTypedValues types values into forms as into the flags of commands.
+func TestTypedValues(t *testing.T) {
+	t.Parallel()
+	admin := asAdmin(t)
+	_, _ = newUser(t, admin, "email", "\ufeffZoë@example.com")
+	_, found := admin.get("/admin/users?email=" + url.QueryEscape("ZOË@example.com"))
+	page := regexp.MustCompile(`/admin/users/[0-9a-f]{16}`).FindString(found)
+	admin.must(`value="1500"`, page, "do", "limits", "quotaBytes", "1.5T")
+	admin.must(`value="2048"`, page, "do", "limits", "bytesOut", "2 KiB/s")
+	for want, form := range map[string]url.Values{
+		"too small":    {"do": {"limits"}, "quotaBytes": {"1e-12"}},
+		"not a number": {"do": {"limits"}, "get": {"NaN"}},
+		"line 3":       {"do": {"policy"}, "policy": {"{\r\n\r\n\"Statment\": []}"}},
+	} {
+		if status, text := admin.post(page, form); status != 400 || !strings.Contains(text, want) {
+			t.Errorf("%v: %d\n%s", form, status, text)
+		}
+	}
+}

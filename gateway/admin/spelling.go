@@ -1,0 +1,148 @@
+package admin
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"ostor/gateway/limits"
+	"ostor/internal/fault"
+	"ostor/internal/typed"
+)
+
+// respelled lets requests have values as people type them for commands, such as "10GB" and "30d".
+// It writes them as the schema has them before next sees them. It also refuses the bodies of which
+// a decoder of JSON would drop a part.
+func respelled(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r = r.Clone(r.Context())
+		err := respellQuery(r, time.Now())
+		if err == nil && r.Body != nil {
+			err = respellBody(r, time.Now())
+		}
+		if err == nil {
+			next.ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(http.StatusBadRequest)
+		_ = json.NewEncoder(w).Encode(huma.NewError(http.StatusBadRequest, err.Error())) // the client has left
+	})
+}
+
+func respellQuery(r *http.Request, now time.Time) error {
+	q := r.URL.Query()
+	for name, values := range q {
+		var err error
+		switch text := values[0]; {
+		case text == "":
+			continue
+		case name == "from", name == "to":
+			var t time.Time
+			t, err = typed.Past(text, now)
+			values[0] = t.Format(time.RFC3339Nano)
+		case name == "locked", name == "total", name == "over":
+			var on bool
+			on, err = typed.Bool(text)
+			values[0] = strconv.FormatBool(on)
+		default:
+			continue
+		}
+		if err != nil {
+			return fault.Wrap(fault.Invalid, err, "%s", name)
+		}
+		r.URL.RawQuery = q.Encode()
+	}
+	return nil
+}
+
+func respellBody(r *http.Request, now time.Time) error {
+	doc, err := io.ReadAll(io.LimitReader(r.Body, MaxBodyBytes+1))
+	if err != nil {
+		return fault.Wrap(fault.Invalid, err, "read the body")
+	}
+	if len(doc) > 0 && len(doc) <= MaxBodyBytes { // the operation says what is wrong with others
+		s := speller{doc: typed.Text(doc), now: now}
+		root, err := typed.ParseJSON(s.doc)
+		if err == nil {
+			err = s.members(root)
+		}
+		if err != nil {
+			return fault.Wrap(fault.Invalid, err, "the body")
+		}
+		doc = append(s.out, s.doc[s.copied:]...)
+	}
+	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(doc)), int64(len(doc))
+	return nil
+}
+
+// speller copies a body and replaces values in it. The rest stays byte for byte, so that errors in
+// policies have the right lines.
+type speller struct {
+	doc    []byte
+	now    time.Time
+	out    []byte // the new form of doc[:copied]
+	copied int
+}
+
+func (s *speller) members(parent typed.JSON) error {
+	seen := map[string]bool{}
+	for _, v := range parent.Items {
+		name := strings.ToLower(v.Name) // as decoders compare names
+		if seen[name] && name != "" {
+			return typed.ErrorAt(s.doc, v.Start, "%.80q is given twice", v.Name)
+		}
+		seen[name] = true
+		if name == "policy" || name == "claims" { // others choose the names in them
+			continue
+		}
+		if err := s.value(strings.ToLower(parent.Name), v); err != nil {
+			return typed.ErrorAt(s.doc, v.Start, "%s: %v", v.Name, err)
+		}
+		if err := s.members(v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// value replaces a member of the object that has the name in, if it is typed text.
+func (s *speller) value(in string, v typed.JSON) error {
+	raw, text := s.doc[v.Start:v.End], ""
+	if raw[0] == '-' || raw[0] >= '0' && raw[0] <= '9' {
+		_, err := typed.Decimal(string(raw)) // a decoder reads 1e-999 as 0, which is no limit
+		return err
+	}
+	if raw[0] != '"' {
+		return nil
+	}
+	if err := json.Unmarshal(raw, &text); err != nil {
+		return err
+	}
+	switch {
+	case in == "limits" || in == "user" || in == "bucket":
+		c := limits.Change{}
+		if err := c.SetText(v.Name, text, 1); err != nil {
+			return err
+		}
+		s.replace(v, strconv.FormatFloat(*c[v.Name], 'f', -1, 64))
+	case strings.EqualFold(v.Name, "expires"):
+		t, err := typed.Future(text, s.now)
+		if err != nil {
+			return err
+		}
+		s.replace(v, `"`+t.Format(time.RFC3339Nano)+`"`)
+	}
+	return nil
+}
+
+func (s *speller) replace(v typed.JSON, with string) {
+	s.out = append(append(s.out, s.doc[s.copied:v.Start]...), with...)
+	s.copied = v.End
+}

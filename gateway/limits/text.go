@@ -1,0 +1,77 @@
+package limits
+
+import (
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"ostor/internal/fault"
+	"ostor/internal/typed"
+)
+
+// Set sets a limit that is named as in Names. A bandwidth without a unit counts kilobytes.
+func (c Change) Set(kind, name, text string) error {
+	field := Names[kind][name]
+	if field == "" {
+		return fault.New(fault.Invalid, "there is no limit %q of %s: want default, get, put, list or delete of ops, "+
+			"or out or in of bandwidth", name, kind)
+	}
+	return fault.Wrap(fault.Invalid, c.SetText(field, text, Kilobyte), "the limit %s", name)
+}
+
+// SetText sets a value of the change from what somebody has typed, such as 10GB, 500 KiB/s or 0.5.
+// A size without a unit counts in units of bare bytes. Only a zero gives 0, which is no limit.
+func (c Change) SetText(name, text string, bare int64) error {
+	var v float64
+	var n int64
+	var err error
+	switch strings.ToLower(name) {
+	case "quotabytes":
+		n, err = typed.Size(text, typed.Unit(bare))
+		v = float64(n)
+	case "quotaobjects":
+		n, err = typed.Between(text, 0, int64(math.MaxInt64))
+		v = float64(n)
+	case "bytesout", "bytesin":
+		n, err = bandwidth(text, typed.Unit(bare))
+		v = float64(n)
+	default:
+		v, err = typed.Decimal(perSecond.ReplaceAllString(text, ""))
+		if err == nil && (v < 0 || v > MaxRate) {
+			err = fault.New(fault.Invalid, "%q is not allowed; write a number from 0 to %.0f", text, MaxRate)
+		}
+	}
+	if err == nil {
+		c[name] = &v
+	}
+	return err
+}
+
+var (
+	perSecond = regexp.MustCompile(`(ops)?/s\s*$`)
+	bits      = regexp.MustCompile(`([KMGT]b|(?i:bits?|bps))\s*$`)
+)
+
+// bandwidth reads bytes a second.
+func bandwidth(text string, bare typed.Unit) (int64, error) {
+	size := perSecond.ReplaceAllString(strings.Replace(text, "kbs/s", "kB", 1), "") // as commands print it
+	if bits.MatchString(size) {
+		return 0, fault.New(fault.Invalid, "%q may mean bits; write bytes a second, such as 12.5MB", text)
+	}
+	return typed.Size(size, bare)
+}
+
+// FormatRate returns operations a second with two decimals, or with as many as they need.
+func FormatRate(rate float64) string {
+	text := strconv.FormatFloat(rate, 'f', -1, 64)
+	if _, decimals, _ := strings.Cut(text, "."); len(decimals) < 2 {
+		return strconv.FormatFloat(rate, 'f', 2, 64)
+	}
+	return text
+}
+
+// FormatKilobytes returns a bandwidth in kilobytes, without rounding.
+func FormatKilobytes(bytes int64) string {
+	return strconv.FormatFloat(float64(bytes)/Kilobyte, 'f', -1, 64)
+}

@@ -1,0 +1,119 @@
+package typed
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"ostor/internal/fault"
+)
+
+// JSON is a value of a JSON document, with its place.
+type JSON struct {
+	Name       string // of a member of an object
+	Start, End int    // offsets of the value in the document
+	Items      []JSON // of an object or an array
+}
+
+// ParseJSON checks a document. It refuses what package json would accept and change: a name that an
+// object has twice, and bytes that are not UTF-8. Its errors have a line and a column, and quote no
+// value, because that may be a secret.
+func ParseJSON(doc []byte) (JSON, error) {
+	if offset, cause, found := JSONMistake(doc); found {
+		if cause != "" {
+			cause = ": " + cause
+		}
+		return JSON{}, ErrorAt(doc, offset, "this is not valid JSON%s", cause)
+	}
+	d := json.NewDecoder(bytes.NewReader(doc))
+	d.UseNumber()
+	return jsonValue(doc, d)
+}
+
+// jsonValue reads the next value of a document whose syntax is right.
+func jsonValue(doc []byte, d *json.Decoder) (JSON, error) {
+	v := JSON{Start: len(doc) - len(bytes.TrimLeft(doc[d.InputOffset():], " \t\r\n,:"))}
+	first, err := d.Token()
+	if _, nested := first.(json.Delim); nested {
+		seen := map[string]bool{}
+		for d.More() {
+			name := ""
+			if first == json.Delim('{') {
+				t, err := d.Token()
+				if err != nil {
+					return v, err
+				}
+				if name, _ = t.(string); seen[name] {
+					return v, ErrorAt(doc, int(d.InputOffset()), "%.80q is given twice", name)
+				}
+				seen[name] = true
+			}
+			item, err := jsonValue(doc, d)
+			if err != nil {
+				return v, err
+			}
+			item.Name = name
+			v.Items = append(v.Items, item)
+		}
+		_, err = d.Token() // the closing bracket
+	}
+	v.End = int(d.InputOffset())
+	return v, err
+}
+
+// JSONMistake finds the first error in the syntax of a document. cause is empty unless it is a
+// mistake that people often make.
+func JSONMistake(doc []byte) (offset int, cause string, found bool) {
+	if !utf8.Valid(doc) {
+		for offset < len(doc) {
+			r, size := utf8.DecodeRune(doc[offset:])
+			if r == utf8.RuneError && size == 1 {
+				break
+			}
+			offset += size
+		}
+		return offset, "save it as UTF-8", true
+	}
+	if json.Valid(doc) {
+		return 0, "", false
+	}
+	e, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(doc, new(json.RawMessage)))
+	if !ok || len(bytes.TrimSpace(doc)) == 0 {
+		return 0, "", true
+	}
+	if strings.Contains(e.Error(), "unexpected end") {
+		return len(bytes.TrimRight(doc, " \t\r\n")), "it ends before its last bracket or quote", true
+	}
+	offset = min(max(int(e.Offset)-1, 0), len(doc)-1)
+	for offset > 0 && !utf8.RuneStart(doc[offset]) {
+		offset--
+	}
+	before := bytes.TrimRight(doc[:offset], " \t\r\n")
+	switch r, _ := utf8.DecodeRune(doc[offset:]); {
+	case (r == '}' || r == ']') && bytes.HasSuffix(before, []byte(",")):
+		return len(before) - 1, "remove the comma after the last item", true
+	case r == '/' || r == '#':
+		cause = "remove the comment"
+	case strings.ContainsRune("'‘’“”„", r):
+		cause = `use straight double quotes (")`
+	case r == byteOrderMark:
+		cause = "remove the byte order mark"
+	case r > unicode.MaxASCII && (unicode.IsSpace(r) || unicode.Is(unicode.Cf, r)):
+		cause = fmt.Sprintf("remove the invisible character %U", r)
+	case strings.Contains(e.Error(), "after object key:value pair"), strings.Contains(e.Error(), "after array element"):
+		cause = "a comma or a bracket is missing"
+	}
+	return offset, cause, true
+}
+
+// ErrorAt returns a fault.Invalid that names the line and the column of an offset in a document.
+// Columns count bytes.
+func ErrorAt(doc []byte, offset int, format string, args ...any) error {
+	line := 1 + bytes.Count(doc[:offset], []byte{'\n'})
+	column := offset - bytes.LastIndexByte(doc[:offset], '\n')
+	return fault.New(fault.Invalid, "%s, at line %d, column %d", fmt.Sprintf(format, args...), line, column)
+}
