@@ -81,12 +81,17 @@ func (c *call) wholeBody(maxBytes int64) ([]byte, error) {
 }
 
 // readDocument verifies and decodes the XML body of a request.
-func (c *call) readDocument(maxBytes int64, v any) error {
+func (c *call) readDocument(maxBytes int64, v s3.Document) error {
 	body, err := c.openBody(maxBytes)
 	if err != nil {
 		return documentError(err)
 	}
 	return s3.DecodeXML(body, maxBytes, v)
+}
+
+// malformedXML returns the error for a document that fits its schema, but breaks another rule.
+func malformedXML(cause string) error {
+	return s3.ErrMalformedXML.With(s3.ErrMalformedXML.Message + " " + cause)
 }
 
 // documentError replaces the error for an object that is too large by the one for a document.

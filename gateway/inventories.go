@@ -23,6 +23,8 @@ var inventories = &configurations{cluster.AttrInventory, "InventoryConfiguration
 
 type inventoryConfiguration struct{ inventory.Configuration }
 
+func (*inventoryConfiguration) XMLRoot() string { return "InventoryConfiguration" }
+
 func (c *inventoryConfiguration) check(id string) error { return c.Check(id) }
 
 // inventorySource reads buckets for package inventory, and writes the inventories.

@@ -3,7 +3,6 @@ package gateway
 import (
 	"crypto/rand"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -27,8 +26,8 @@ var transitionClasses = []string{
 	"STANDARD_IA", "INTELLIGENT_TIERING", "ONEZONE_IA", "REDUCED_REDUNDANCY", "GLACIER_IR", "GLACIER", "DEEP_ARCHIVE",
 }
 
-// lifecycleCheck checks the rules of a PutBucketLifecycleConfiguration. It returns the errors of
-// S3.
+// lifecycleCheck checks the rules of a PutBucketLifecycleConfiguration, which [s3.DecodeXML] has
+// checked against the schema. It returns the errors of S3.
 type lifecycleCheck struct {
 	// class returns the storage class of the volume with a name, 0 if such objects stay where they
 	// are, and false if the name is refused.
@@ -46,8 +45,8 @@ func (g *Gateway) transitionClass(name string) (class uint8, ok bool) {
 // check checks all rules. It gives an id to those that have none, and sets the numbers of storage
 // classes.
 func (l lifecycleCheck) check(rules []lifecycle.Rule) error {
-	if len(rules) == 0 || len(rules) > maxLifecycleRules {
-		return s3.ErrMalformedXML
+	if len(rules) > maxLifecycleRules {
+		return malformedXML(fmt.Sprintf("A bucket can have %d rules.", maxLifecycleRules))
 	}
 	ids := make(map[string]bool, len(rules))
 	for i := range rules {
@@ -70,8 +69,8 @@ func (l lifecycleCheck) check(rules []lifecycle.Rule) error {
 }
 
 func (l lifecycleCheck) rule(r *lifecycle.Rule) error {
-	if r.Status != "Enabled" && r.Status != "Disabled" || r.Filter == nil && r.Prefix == nil {
-		return s3.ErrMalformedXML
+	if r.Filter == nil && r.Prefix == nil {
+		return malformedXML("A Rule needs a Filter or a Prefix. An empty Filter selects all objects.")
 	}
 	if err := checkFilter(r.Filter); err != nil {
 		return err
@@ -92,7 +91,7 @@ func (l lifecycleCheck) rule(r *lifecycle.Rule) error {
 	if r.AbortUploads == nil {
 		return nil
 	}
-	if err := positive(r.AbortUploads.Days, "DaysAfterInitiation", "AbortIncompleteMultipartUpload"); err != nil {
+	if err := positive(*r.AbortUploads.Days, "DaysAfterInitiation", "AbortIncompleteMultipartUpload"); err != nil {
 		return err
 	}
 	return refuseConditions(r, "AbortIncompleteMultipartUpload")
@@ -106,11 +105,9 @@ func checkFilter(f *lifecycle.Filter) error {
 	conditions := f
 	if f.And != nil {
 		conditions = f.And
-		if conditionsOf(f) > 0 || f.And.And != nil || conditionsOf(f.And) < 2 {
-			return s3.ErrMalformedXML
+		if conditionsOf(f.And) < 2 {
+			return malformedXML("And needs at least two conditions. Write a single one directly into the Filter.")
 		}
-	} else if conditionsOf(f) > 1 {
-		return s3.ErrMalformedXML
 	}
 	for i, t := range conditions.Tags {
 		if slices.ContainsFunc(conditions.Tags[:i], func(other lifecycle.Tag) bool { return other.Key == t.Key }) {
@@ -162,24 +159,18 @@ func checkExpiration(r *lifecycle.Rule) error {
 	if e == nil {
 		return nil
 	}
-	if countTrue(e.Days != nil, e.Date != nil, e.ExpiredMarker != nil) != 1 {
-		return s3.ErrMalformedXML
-	}
 	if e.ExpiredMarker != nil {
 		return refuseConditions(r, "ExpiredObjectDeleteMarker")
 	}
 	if e.Date != nil {
 		return checkDate(*e.Date)
 	}
-	return positive(e.Days, "Days", "Expiration")
+	return positive(*e.Days, "Days", "Expiration")
 }
 
 // positive checks a number of days that an action must have.
-func positive(days *int, name, action string) error {
-	if days == nil {
-		return s3.ErrMalformedXML
-	}
-	if *days < 1 || *days > math.MaxInt32 {
+func positive(days int, name, action string) error {
+	if days < 1 {
 		return invalidArgument(fmt.Sprintf("'%s' for %s action must be a positive integer", name, action))
 	}
 	return nil
@@ -199,9 +190,6 @@ func (l lifecycleCheck) transitions(r *lifecycle.Rule) error {
 	byDays := r.Expiration != nil && r.Expiration.Days != nil
 	for i := range r.Transitions {
 		t := &r.Transitions[i]
-		if (t.Days == nil) == (t.Date == nil) {
-			return s3.ErrMalformedXML
-		}
 		steps[i] = transitionStep{name: t.StorageClass, class: &t.Class}
 		if t.Date != nil {
 			if err := checkDate(*t.Date); err != nil {
@@ -233,16 +221,13 @@ func (l lifecycleCheck) noncurrent(r *lifecycle.Rule) error {
 	steps, end := make([]transitionStep, len(r.NoncurrentTransitions)), int64(0)
 	for i := range r.NoncurrentTransitions {
 		t := &r.NoncurrentTransitions[i]
-		if t.Days == nil {
-			return s3.ErrMalformedXML
-		}
 		steps[i] = transitionStep{name: t.StorageClass, class: &t.Class, when: int64(*t.Days)}
 		if err := checkNewer(r, t.Newer, "NoncurrentVersionTransition"); err != nil {
 			return err
 		}
 	}
 	if e := r.NoncurrentExpiration; e != nil {
-		if err := positive(e.Days, "NoncurrentDays", "NoncurrentVersionExpiration"); err != nil {
+		if err := positive(*e.Days, "NoncurrentDays", "NoncurrentVersionExpiration"); err != nil {
 			return err
 		}
 		if err := checkNewer(r, e.Newer, "NoncurrentVersionExpiration"); err != nil {
@@ -282,7 +267,7 @@ func (l lifecycleCheck) order(r *lifecycle.Rule, steps []transitionStep, field s
 		if !ok {
 			return invalidArgument("Invalid target Storage class for " + action + " action")
 		}
-		if *s.class = class; field != "Date" && (s.when < 0 || s.when > math.MaxInt32) {
+		if *s.class = class; field != "Date" && s.when < 0 {
 			return invalidArgument(fmt.Sprintf("'%s' in %s action must be nonnegative", field, action))
 		}
 		for _, before := range steps[:i] {

@@ -17,11 +17,16 @@ const (
 // abacOn is the value of cluster.AttrABAC: version and status. With Disabled there is no attribute.
 var abacOn = []byte{1, 1}
 
+// abacStatus is the document of PutBucketAbac.
+type abacStatus struct {
+	Status string `xml:"Status"`
+}
+
+func (*abacStatus) XMLRoot() string { return "AbacStatus" }
+
 // putBucketABAC answers PutBucketAbac.
 func (g *Gateway) putBucketABAC(c *call) error {
-	var doc struct {
-		Status string `xml:"Status"`
-	}
+	var doc abacStatus
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {
 		return err
 	}

@@ -14,14 +14,19 @@ const formatAccelerate = 1
 // cluster.AttrAccelerate is the index.
 var accelerateStatuses = [...]string{1: "Enabled", 2: "Suspended"}
 
+// accelerateStatus is the document of PutBucketAccelerateConfiguration.
+type accelerateStatus struct {
+	Status string `xml:"Status"`
+}
+
+func (*accelerateStatus) XMLRoot() string { return "AccelerateConfiguration" }
+
 // putBucketAccelerate answers PutBucketAccelerateConfiguration.
 func (g *Gateway) putBucketAccelerate(c *call) error {
 	if strings.Contains(c.bucket, ".") {
 		return invalidRequest("S3 Transfer Acceleration is not supported for buckets with periods (.) in their names")
 	}
-	var doc struct {
-		Status string `xml:"Status"`
-	}
+	var doc accelerateStatus
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {
 		return err
 	}

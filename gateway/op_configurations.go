@@ -24,6 +24,7 @@ type configurations struct {
 
 // configuration is the document of one configuration. encoding/xml reads and writes it.
 type configuration interface {
+	s3.Document
 	// check returns an error when the document is not valid for the id in the URL.
 	check(id string) error
 }
@@ -231,6 +232,8 @@ func (s *selection) check(id string) error {
 // metricsConfiguration asks for metrics of requests.
 type metricsConfiguration struct{ selection }
 
+func (*metricsConfiguration) XMLRoot() string { return "MetricsConfiguration" }
+
 func (m *metricsConfiguration) check(id string) error {
 	if m.selection.check(id) != nil {
 		return s3.ErrMalformedXML // Amazon has no other error here
@@ -251,6 +254,8 @@ type analyticsConfiguration struct {
 		} `xml:"DataExport"`
 	} `xml:"StorageClassAnalysis"`
 }
+
+func (*analyticsConfiguration) XMLRoot() string { return "AnalyticsConfiguration" }
 
 func (a *analyticsConfiguration) check(id string) error {
 	if err := a.selection.check(id); err != nil {
@@ -285,6 +290,8 @@ type tieringConfiguration struct {
 		Tier string `xml:"AccessTier"`
 	} `xml:"Tiering"`
 }
+
+func (*tieringConfiguration) XMLRoot() string { return "IntelligentTieringConfiguration" }
 
 func (t *tieringConfiguration) check(id string) error {
 	if err := t.selection.check(id); err != nil {

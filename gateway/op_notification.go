@@ -24,6 +24,8 @@ type notificationXML struct {
 	EventBridge *struct{}             `xml:"EventBridgeConfiguration"`
 }
 
+func (*notificationXML) XMLRoot() string { return "NotificationConfiguration" }
+
 type notificationRuleXML struct {
 	ID       string   `xml:"Id"`
 	Topic    string   `xml:"Topic"`

@@ -38,10 +38,15 @@ func (g *Gateway) getObjectTorrent(c *call) error {
 	return s3.ErrNoSuchKey.With("The object has no torrent.")
 }
 
+// restoreRequest is the document of RestoreObject. It is checked, but nothing in it matters.
+type restoreRequest struct{}
+
+func (*restoreRequest) XMLRoot() string { return "RestoreRequest" }
+
 // restoreObject answers RestoreObject. No object is archived, so the answer is always
 // InvalidObjectState.
 func (g *Gateway) restoreObject(c *call) error {
-	var doc struct{} // nothing in it matters then
+	var doc restoreRequest
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {
 		return err
 	}

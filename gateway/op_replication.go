@@ -5,6 +5,7 @@ import (
 	"encoding/xml"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"ostor/gateway/replication"
 	"ostor/gateway/s3"
@@ -120,6 +121,11 @@ var (
 func (g *Gateway) checkReplicaBucket(c *call, to *replication.Destination) error {
 	if to.BucketName() == c.bucket {
 		return invalidRequest("Destination bucket cannot be the same as the source bucket.")
+	}
+	// Other servers have classes of their own. Here, a misspelled one would make every copy fail.
+	if class := to.StorageClass; class != "" && !slices.Contains(storageClasses[:], class) &&
+		!slices.Contains(otherClasses, class) {
+		return malformedXML("The StorageClass of a Destination is not a storage class, such as STANDARD_IA.")
 	}
 	b, err := g.freshBucket(c.r.Context(), to.BucketName())
 	switch {

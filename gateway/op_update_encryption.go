@@ -18,6 +18,8 @@ type objectEncryption struct {
 	} `xml:"SSE-KMS"`
 }
 
+func (*objectEncryption) XMLRoot() string { return "ObjectEncryption" }
+
 // updateObjectEncryption answers UpdateObjectEncryption. It encrypts only the key of the object
 // again, with a key of the key management service. The content stays as it is.
 func (g *Gateway) updateObjectEncryption(c *call) error {

@@ -20,6 +20,9 @@ type Configuration struct {
 	Targets map[string]Target `xml:"-" json:",omitempty"`
 }
 
+// XMLRoot implements [s3.Document].
+func (*Configuration) XMLRoot() string { return "ReplicationConfiguration" }
+
 // Target is a bucket on another S3 server.
 type Target struct {
 	Endpoint  string // URL without a path

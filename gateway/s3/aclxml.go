@@ -2,7 +2,8 @@ package s3
 
 import (
 	"bytes"
-	"encoding/xml"
+	"errors"
+	"strings"
 )
 
 // ACL is the access control policy document of a reply.
@@ -99,26 +100,32 @@ func (in *grantsXML) parse() (out []GivenGrant, ok bool) {
 	return out, true
 }
 
+// aclXML is the document of PutBucketAcl and PutObjectAcl.
+type aclXML struct {
+	Owner struct {
+		ID string `xml:"ID"`
+	} `xml:"Owner"`
+	List grantsXML `xml:"AccessControlList"`
+}
+
+func (*aclXML) XMLRoot() string { return "AccessControlPolicy" }
+
 // ParseACL reads an AccessControlPolicy document. It returns ErrMalformedACL when the document or a
 // grantee is not valid.
 func ParseACL(doc []byte) (GivenACL, error) {
-	var in struct {
-		XMLName xml.Name `xml:"AccessControlPolicy"`
-		Owner   *struct {
-			ID string `xml:"ID"`
-		} `xml:"Owner"`
-		List *grantsXML `xml:"AccessControlList"`
+	var in aclXML
+	if err := DecodeXML(bytes.NewReader(doc), int64(len(doc)), &in); err != nil {
+		if e, ok := errors.AsType[*Error](err); ok && e.Is(ErrMalformedXML) {
+			return GivenACL{}, ErrMalformedACL.With(
+				strings.Replace(e.Message, ErrMalformedXML.Message, ErrMalformedACL.Message, 1))
+		}
+		return GivenACL{}, ErrMalformedACL
 	}
-	var out GivenACL
-	if err := DecodeXML(bytes.NewReader(doc), int64(len(doc)), &in); err != nil || in.List == nil {
-		return out, ErrMalformedACL
+	grants, ok := in.List.parse()
+	if !ok {
+		return GivenACL{}, ErrMalformedACL.With(ErrMalformedACL.Message + badGrantee)
 	}
-	if in.Owner != nil {
-		out.OwnerID = in.Owner.ID
-	}
-	var ok bool
-	if out.Grants, ok = in.List.parse(); !ok {
-		return out, ErrMalformedACL
-	}
-	return out, nil
+	return GivenACL{OwnerID: in.Owner.ID, Grants: grants}, nil
 }
+
+const badGrantee = " A Grantee needs one of ID, EmailAddress or URI, and the xsi:type that belongs to it."

@@ -61,6 +61,9 @@ func (c *CORSConfiguration) Check() error {
 				return ErrInvalidRequest.With("AllowedOrigin " + strconv.Quote(o) +
 					" can not have more than one wildcard.")
 			}
+			if err := checkOrigin(o); err != nil {
+				return err
+			}
 		}
 		for _, h := range r.Headers {
 			if strings.Count(h, "*") > 1 {
@@ -83,17 +86,49 @@ func (c *CORSConfiguration) Check() error {
 	return nil
 }
 
+// checkOrigin refuses the patterns that no origin of a browser can match.
+func checkOrigin(pattern string) error {
+	_, host, _ := strings.Cut(pattern, "://")
+	_, path, _ := strings.Cut(host, "/")
+	if strings.ContainsAny(pattern, `,"'?#`) || path != "" && path != "*" {
+		return ErrInvalidRequest.With("AllowedOrigin " + strconv.Quote(pattern) + " is not an origin. Write one " +
+			"scheme and host without a path, such as https://www.example.com, in each AllowedOrigin.")
+	}
+	return nil
+}
+
 // Match returns the first rule that allows a request with the given origin, method and headers, and
 // the pattern of this rule that the origin matches. It returns nil when no rule allows the request.
 func (c *CORSConfiguration) Match(origin, method string, headers []string) (rule *CORSRule, pattern string) {
 	for i := range c.Rules {
 		r := &c.Rules[i]
-		at := slices.IndexFunc(r.Origins, func(p string) bool { return matchStar(p, origin) })
+		at := slices.IndexFunc(r.Origins, func(p string) bool { return matchOrigin(p, origin) })
 		if at >= 0 && slices.Contains(r.Methods, method) && r.allows(headers) {
 			return r, r.Origins[at]
 		}
 	}
 	return nil, ""
+}
+
+// defaultPorts are those that browsers leave out of an origin, by scheme.
+var defaultPorts = map[string]string{"http": ":80", "https": ":443"}
+
+// matchOrigin reports whether the origin of a request matches a pattern. People copy patterns from
+// an address bar, so one with a scheme may have capitals, the default port, and a slash at its end.
+func matchOrigin(pattern, origin string) bool {
+	if matchStar(pattern, origin) {
+		return true
+	}
+	scheme, host, ok := strings.Cut(origin, "://")
+	if !ok || !strings.Contains(pattern, "://") {
+		return false
+	}
+	pattern = strings.ToLower(pattern)
+	if strings.Count(pattern, "/") > len("//") {
+		pattern = strings.TrimSuffix(strings.TrimSuffix(pattern, "/*"), "/")
+	}
+	hasPort := strings.LastIndex(host, ":") > strings.LastIndex(host, "]")
+	return matchStar(pattern, origin) || !hasPort && matchStar(pattern, origin+defaultPorts[scheme])
 }
 
 func (r *CORSRule) allows(headers []string) bool {

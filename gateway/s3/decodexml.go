@@ -1,10 +1,12 @@
 package s3
 
 import (
+	"bytes"
 	"encoding/xml"
 	"errors"
-	"fmt"
 	"io"
+	"slices"
+	"strings"
 )
 
 // Limits of a document of any size. A short element or attribute takes twenty times its bytes in
@@ -19,116 +21,259 @@ const (
 // manyChildren is a document whose root has more than maxXMLChildren.
 type manyChildren interface{ maxChildren() int }
 
+// Document is a request document of S3.
+type Document interface {
+	// XMLRoot returns the name of the root element in the API reference. It selects the schema.
+	XMLRoot() string
+}
+
 // DecodeXML reads one document from r into v, a pointer to a struct with xml tags. It reads r to
 // its end, but at most maxBytes. When it returns nil and r is a [Body], the body is therefore
 // verified.
 //
 // It returns ErrMaxMessageLengthExceeded for more than maxBytes, ErrMissingRequestBody for an empty
-// document, and ErrMalformedXML for
+// document, and ErrMalformedXML with the line and the cause for
 //
 //   - document types, processing instructions, and entities other than the five of XML
-//   - character sets other than UTF-8
+//   - character sets other than UTF-8, which may have a byte order mark
 //   - more than 16 levels, 50,010 elements, 1,100 children of an element, or 64 KiB in one tag or
 //     text
-//   - anything but space after the root element
+//   - anything but space and comments around the root element
+//   - if v is a [Document]: unknown, repeated and missing elements, attributes, text between
+//     elements, and values of the wrong type. Namespaces and the order of elements do not matter
 //
-// It returns an error of r unchanged.
+// It returns ErrNotImplemented for elements of Amazon that ask for something ostor does not do, and
+// an error of r unchanged.
 func DecodeXML(r io.Reader, maxBytes int64, v any) error {
 	src := &xmlSource{r: r, left: maxBytes}
-	in := xml.NewDecoder(src)
-	guard := &xmlGuard{in: in, src: src, rootChildren: maxXMLChildren}
+	guard := &xmlGuard{in: xml.NewDecoder(src), src: src, rootChildren: maxXMLChildren}
+	guard.in.CharsetReader = onlyUTF8
 	if m, ok := v.(manyChildren); ok {
 		guard.rootChildren = m.maxChildren()
 	}
-	dec := xml.NewTokenDecoder(guard)
-	err := dec.Decode(v)
-	if err == nil {
-		err = xmlEnd(dec)
+	if d, ok := v.(Document); ok {
+		if guard.root = schemas[d.XMLRoot()]; guard.root == nil {
+			return ErrNotImplemented.With("The document " + d.XMLRoot() + " is not supported.")
+		}
+	}
+	err := xml.NewTokenDecoder(guard).Decode(v)
+	for err == nil { // the rest, after the root element
+		_, err = guard.Token()
 	}
 	switch {
 	case src.err != nil: // this is the cause of the parser's error
 		return src.err
-	case err == nil:
-		return nil
 	case src.n == 0:
 		return ErrMissingRequestBody
+	case err == io.EOF:
+		return nil
 	}
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
 	}
-	return fmt.Errorf("%w: %w", ErrMalformedXML, err)
-}
-
-// xmlEnd reads the rest of the document after the root element.
-func xmlEnd(dec *xml.Decoder) error {
-	for {
-		tok, err := dec.Token()
-		if err == io.EOF {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		switch t := tok.(type) {
-		case xml.Comment:
-		case xml.CharData:
-			for _, c := range t {
-				if c != ' ' && c != '\t' && c != '\r' && c != '\n' {
-					return ErrMalformedXML
-				}
-			}
-		default:
-			return ErrMalformedXML
+	cause := err.Error()
+	if e, ok := errors.AsType[*xml.SyntaxError](err); ok {
+		if cause = e.Msg; cause == "invalid UTF-8" {
+			cause = errCharset.Error()
 		}
 	}
+	line, _ := guard.in.InputPos()
+	return malformedAt(line, "%s", shortened(strings.TrimPrefix(cause, "xml: ")))
 }
 
-// xmlGuard passes on the tokens that a request may have, and refuses the others.
+var errCharset = errors.New("the document must be in UTF-8")
+
+// onlyUTF8 accepts the other names that XML libraries declare for text that is UTF-8.
+func onlyUTF8(charset string, r io.Reader) (io.Reader, error) {
+	if !slices.Contains([]string{"utf8", "us-ascii", "ascii"}, strings.ToLower(charset)) {
+		return nil, errCharset
+	}
+	return r, nil
+}
+
+const (
+	byteOrderMark = "\ufeff"
+	xmlSpace      = " \t\r\n"
+)
+
+// xmlGuard passes on the tokens that a request may have, and refuses the others. It returns io.EOF
+// only after a whole document.
 type xmlGuard struct {
-	in    *xml.Decoder
-	src   *xmlSource
+	in           *xml.Decoder
+	src          *xmlSource
+	root         *element // nil: all elements are accepted
+	rootChildren int      // that the root may have
+
+	open  [maxXMLDepth + 1]openElement // by depth; the first one is the document
 	depth int
 	items int
-	begun bool
+	begun bool   // a declaration comes too late
+	value []byte // text of the innermost element so far, if it must be checked
+}
 
-	rootChildren int                  // that the root may have
-	children     [maxXMLDepth + 1]int // of the open elements, by their depth
+// openElement is an element whose end has not come yet.
+type openElement struct {
+	name     xml.Name // with the prefix, not the namespace
+	line     int
+	children int
+	schema   *element // nil: it is not checked
+	seen     childSet
 }
 
 func (g *xmlGuard) Token() (xml.Token, error) {
 	g.src.token = maxXMLToken
-	tok, err := g.in.RawToken() // the outer decoder matches elements and resolves namespaces
+	line, _ := g.in.InputPos()
+	first := g.in.InputOffset() == 0
+	tok, err := g.in.RawToken() // the outer decoder resolves namespaces
 	switch t := tok.(type) {
+	case nil:
+		if err == io.EOF {
+			err = g.finish(line)
+		}
 	case xml.StartElement:
-		most := maxXMLChildren
-		if g.depth == 1 {
-			most = g.rootChildren
-		}
-		g.children[g.depth]++
-		g.items += 1 + len(t.Attr)
-		if g.children[g.depth] > most || g.depth == maxXMLDepth || g.items > maxXMLItems {
-			return nil, ErrMalformedXML
-		}
-		g.depth++
-		g.children[g.depth] = 0
+		err = g.start(t, line)
 	case xml.EndElement:
-		if g.depth--; g.depth < 0 {
-			return nil, ErrMalformedXML
+		err = g.end(t, line)
+	case xml.CharData:
+		if first {
+			if t = bytes.TrimPrefix(t, []byte(byteOrderMark)); len(t) == 0 {
+				return g.Token()
+			}
 		}
+		tok, err = g.text(t, line)
 	case xml.Comment:
-		if g.items++; g.items > maxXMLItems {
-			return nil, ErrMalformedXML
-		}
+		err = g.count(1, line)
 	case xml.Directive: // <!DOCTYPE, <!ENTITY
-		return nil, ErrMalformedXML
+		err = malformedAt(line, "document types are not allowed")
 	case xml.ProcInst:
-		if g.begun || t.Target != "xml" {
-			return nil, ErrMalformedXML
+		if t.Target != "xml" {
+			err = malformedAt(line, "processing instructions are not allowed")
+		} else if g.begun {
+			err = malformedAt(line, "the XML declaration must be at the very beginning")
 		}
 	}
-	g.begun = g.begun || tok != nil
-	return tok, err
+	if err != nil {
+		return nil, err
+	}
+	g.begun = true
+	return tok, nil
 }
+
+func (g *xmlGuard) start(t xml.StartElement, line int) error {
+	parent, most := &g.open[g.depth], maxXMLChildren
+	if g.depth == 1 {
+		most = g.rootChildren
+	}
+	switch parent.children++; {
+	case g.depth == 0 && parent.children > 1:
+		return malformedAt(line, "%s follows the end of the document", shortened(t.Name.Local))
+	case parent.children > most:
+		return malformedAt(line, "%s has more than %d elements", shortened(parent.name.Local), most)
+	case g.depth == maxXMLDepth:
+		return malformedAt(line, "the document has more than %d levels", maxXMLDepth)
+	}
+	if err := g.count(1+len(t.Attr), line); err != nil {
+		return err
+	}
+	schema, err := g.schemaOf(t, line)
+	if err != nil {
+		return err
+	}
+	g.depth++
+	g.open[g.depth], g.value = openElement{name: t.Name, line: line, schema: schema}, g.value[:0]
+	return nil
+}
+
+// schemaOf returns the schema of an element that begins, if it may stand there.
+func (g *xmlGuard) schemaOf(t xml.StartElement, line int) (e *element, err error) {
+	switch parent, name := &g.open[g.depth], t.Name.Local; {
+	case g.root == nil:
+		return nil, nil
+	case g.depth > 0:
+		if e, err = parent.schema.enter(name, line, &parent.seen); err != nil {
+			return nil, err
+		}
+	case name == g.root.name || slices.Contains(g.root.aliases, name):
+		e = g.root
+	default:
+		return nil, malformedAt(line, "the document is %s. This request takes %s", shortened(name), g.root.name)
+	}
+	for _, a := range t.Attr {
+		if !e.attributes && !aboutXML(a.Name) {
+			return nil, malformedAt(line, "%s has the attribute %s, but takes none", e.name, shortened(a.Name.Local))
+		}
+	}
+	return e, nil
+}
+
+// aboutXML reports whether an attribute is for XML tools, and says nothing about the request.
+func aboutXML(a xml.Name) bool {
+	return a.Space == "xmlns" || a.Space == "xml" || a.Local == "xmlns" || a.Local == "schemaLocation" ||
+		a.Local == "noNamespaceSchemaLocation"
+}
+
+func (g *xmlGuard) end(t xml.EndElement, line int) error {
+	e := &g.open[g.depth]
+	switch {
+	case g.depth == 0:
+		return malformedAt(line, "%s ends, but has not begun", shortened(t.Name.Local))
+	case t.Name != e.name:
+		return malformedAt(line, "%s ends, but %s of line %d is still open", shortened(t.Name.Local),
+			shortened(e.name.Local), e.line)
+	}
+	g.depth--
+	if e.schema == nil {
+		return nil
+	}
+	value := g.value
+	if !e.schema.keepsSpace() {
+		value = bytes.Trim(value, xmlSpace)
+	}
+	g.value = g.value[:0]
+	return e.schema.leave(e.line, e.seen, string(value))
+}
+
+// text checks a piece of text. Comments and CDATA sections split the value of an element.
+func (g *xmlGuard) text(t xml.CharData, line int) (xml.CharData, error) {
+	e, trimmed := g.open[g.depth].schema, bytes.Trim(t, xmlSpace)
+	switch {
+	case g.depth > 0 && (e == nil || e.content == contentText):
+		return t, nil
+	case g.depth > 0 && e.content != contentGroup:
+		if g.value = append(g.value, t...); len(g.value) > maxXMLToken {
+			return nil, errLongToken
+		}
+		return trimmed, nil
+	case len(trimmed) == 0:
+		return t, nil
+	}
+	line += bytes.Count(t[:bytes.Index(t, trimmed)], []byte("\n"))
+	if g.depth == 0 {
+		return nil, malformedAt(line, "the text %q is outside of the root element", shortened(string(trimmed)))
+	}
+	return nil, malformedAt(line, "%s has the text %q outside of an element. %s", e.name, shortened(string(trimmed)),
+		e.advice(""))
+}
+
+func (g *xmlGuard) count(items, line int) error {
+	if g.items += items; g.items > maxXMLItems {
+		return malformedAt(line, "the document has more than %d elements, attributes and comments", maxXMLItems)
+	}
+	return nil
+}
+
+// finish returns io.EOF if the input may end here.
+func (g *xmlGuard) finish(line int) error {
+	switch e := &g.open[g.depth]; {
+	case g.depth > 0:
+		return malformedAt(line, "the document ends, but %s of line %d is still open", shortened(e.name.Local), e.line)
+	case e.children == 0:
+		return malformedAt(line, "the document has no element")
+	}
+	return io.EOF
+}
+
+var errLongToken = errors.New("a tag or text has more than 64 KiB")
 
 // xmlSource limits the input of the parser, and remembers the error of the reader.
 type xmlSource struct {
@@ -149,8 +294,7 @@ func (s *xmlSource) Read(p []byte) (int, error) {
 	n, err := s.r.Read(p)
 	s.n += int64(n)
 	if s.token -= n; s.token < 0 {
-		s.err = ErrMalformedXML
-		return 0, s.err
+		return 0, errLongToken
 	}
 	if s.left -= int64(n); s.left < 0 {
 		s.err = ErrMaxMessageLengthExceeded

@@ -9,6 +9,7 @@
 //   - signature.go: the result of verifying a signature; packages sigv4 and sigv2 produce it
 //   - form.go, postpolicy.go: browser uploads with POST
 //   - decodexml.go, appendxml.go, *xml.go: XML documents of requests and replies
+//   - schema.go, schemas.go: which elements and values the documents of requests may have
 //
 // # Guarantees
 //

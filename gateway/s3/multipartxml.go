@@ -28,7 +28,7 @@ type CompletedPart struct {
 	Others     []struct {
 		XMLName xml.Name
 		Text    string `xml:",chardata"`
-	} `xml:",any"` // the checksum, and elements without a meaning
+	} `xml:",any"` // the checksum, and what ListParts says about the part
 }
 
 // Checksum returns the checksum that the client sent with the part. It is zero when there is none.

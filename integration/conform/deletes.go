@@ -48,6 +48,7 @@ func deleteCases() section {
 			remove("<Delete><Object><Key>a</Key></Delete>").fails(400, "MalformedXML"),
 			remove("no xml").fails(400, "MalformedXML"),
 			remove(all+"text").fails(400, "MalformedXML"),
+			remove(deletion("<Object><Key>a</Key><VersionID>null</VersionID></Object>")).fails(400, "MalformedXML"),
 			remove(`<!DOCTYPE d [<!ENTITY e "x">]>`+deletion(object("&e;"))).fails(400, "MalformedXML"),
 			remove(deletion(object("")+object("none"))).
 				shows("<Code>InvalidURI</Code>", "<Deleted><Key>none</Key></Deleted>"),

@@ -29,6 +29,15 @@ func lifecycleCases() section {
 	const noncurrent = "<NoncurrentVersionExpiration><NoncurrentDays>2</NoncurrentDays>" +
 		"<NewerNoncurrentVersions>3</NewerNoncurrentVersions></NoncurrentVersionExpiration>"
 	return section{"lifecycle", []testCase{
+		{"typos", []step{
+			put("/{b}?lifecycle", "\ufeff"+lifecycleRules(lifecycleRule("one", "<Prefix>logs/</Prefix>", days))),
+			malformed(one("\n<prefix>logs/</prefix>", days)).shows("line 2: prefix is not an element of Filter"),
+			malformed(one("logs/", days)),
+			malformed(one("<Prefix>logs/</Prefix><Prefix/>", days)),
+			malformed(one("", "<Expiration><Days>1</Days><ExpiredObjectAllVersions>true</ExpiredObjectAllVersions>"+
+				"</Expiration>")).shows("ExpiredObjectAllVersions is not supported"),
+			get("/{b}?lifecycle").shows("<Filter><Prefix>logs/</Prefix></Filter>"),
+		}},
 		{"configuration", []step{
 			get("/{b}?lifecycle").fails(404, "NoSuchLifecycleConfiguration"),
 			del("/{b}?lifecycle"),

@@ -34,6 +34,8 @@ func replicationCases() section {
 			put("/{c}", ""),
 			invalid("Destination bucket must have versioning enabled.", newer),
 			put("/{c}?versioning", versioning("Enabled")),
+			set(strings.Replace(newer, "</Bucket>", "</Bucket><StorageClass>standard_ia</StorageClass>", 1)).
+				fails(400, "MalformedXML"),
 			set(newer),
 			put("/{b}?versioning", versioning("Suspended")).fails(409, "InvalidBucketState"),
 			del("/{b}?replication"),

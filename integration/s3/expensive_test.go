@@ -92,8 +92,9 @@ func (s *site) expensiveDocuments() []expensive {
 	full := func(root, element string, size int) string {
 		return "<" + root + ">" + strings.Repeat(element, size/len(element)) + "</" + root + ">"
 	}
-	checksums := slices.Repeat([]string{"&quot;" + emptyMD5 + "&quot;</ETag><ChecksumSHA256>" +
-		"47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=</ChecksumSHA256><ETag>"}, cluster.MaxParts)
+	etags := slices.Repeat([]string{"&quot;" + emptyMD5 + "&quot;"}, cluster.MaxParts)
+	parts := strings.ReplaceAll(completeXML(etags...), "</ETag>",
+		"</ETag><ChecksumSHA256>47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=</ChecksumSHA256>")
 	tags := ""
 	for i := range 10 {
 		tags += fmt.Sprintf("<Tag><Key>%d</Key><Value>b</Value></Tag>", i)
@@ -108,8 +109,7 @@ func (s *site) expensiveDocuments() []expensive {
 		send("DeleteObjects: attributes", "POST", "/ruled?delete",
 			full("Delete", "<a "+strings.Repeat(`b="" `, 10_000)+"/>", 3_100_000), malformed),
 		send("DeleteObjects: comments", "POST", "/ruled?delete", full("Delete", "<!---->", 3_100_000), malformed),
-		send("CompleteMultipartUpload: 10,000 parts with checksums", "POST", unknown, completeXML(checksums...),
-			"InvalidPart"),
+		send("CompleteMultipartUpload: 10,000 parts with checksums", "POST", unknown, parts, "InvalidPart"),
 		send("CompleteMultipartUpload: empty parts", "POST", unknown,
 			full("CompleteMultipartUpload", "<Part/>", 4_100_000), malformed),
 		send("PutBucketLifecycleConfiguration: 1,000 rules with 10 tags", "PUT", "/ruled?lifecycle",

@@ -14,6 +14,9 @@ type Configuration struct {
 	MinimumSize string `xml:"-" json:"minimumSize,omitempty"`
 }
 
+// XMLRoot returns the name of the document of S3.
+func (*Configuration) XMLRoot() string { return "LifecycleConfiguration" }
+
 // Rule is one rule. It has a Prefix or a Filter, and at least one action.
 type Rule struct {
 	ID     string  `xml:"ID" json:"id"`

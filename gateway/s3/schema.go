@@ -1,0 +1,243 @@
+package s3
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// element describes an element of a request document, and what it may contain. schemas.go has the
+// elements of all documents. encoding/xml drops what it does not know, so [DecodeXML] checks each
+// token against them first: a filter with a misspelled condition would select all objects.
+type element struct {
+	name    string
+	content content
+	needed  bool // its parent is not valid without it
+	repeats bool
+
+	children []element // of a group; at most 64
+	choices  []choice  // of a group
+	values   []string  // of an enumeration; of a refused element, those that ask for nothing
+	refusal  *Error    // of a refused element; its message is the reason
+
+	aliases    []string // other names of a root
+	attributes bool     // it may have attributes
+}
+
+// content is the kind of what an element contains.
+type content uint8
+
+const (
+	contentGroup content = iota // elements, in any order
+	contentText
+	contentEnum
+	contentInt32
+	contentInt64
+	contentBool
+	contentTime
+	contentRefused // a request for something that ostor does not do
+)
+
+// choice is children that exclude each other.
+type choice struct {
+	names  []string
+	needed bool // one of them must be there
+}
+
+func group(name string, children ...element) element { return element{name: name, children: children} }
+
+func textOf(name string) element  { return element{name: name, content: contentText} }
+func int32Of(name string) element { return element{name: name, content: contentInt32} }
+func int64Of(name string) element { return element{name: name, content: contentInt64} }
+func boolOf(name string) element  { return element{name: name, content: contentBool} }
+func timeOf(name string) element  { return element{name: name, content: contentTime} }
+
+func enumOf(name string, values ...string) element {
+	return element{name: name, content: contentEnum, values: values}
+}
+
+// refusedOf returns an element that is only accepted when it is empty or has a harmless value.
+func refusedOf(name string, refusal *Error, harmless ...string) element {
+	return element{name: name, content: contentRefused, refusal: refusal, values: harmless}
+}
+
+func (e element) must() element { e.needed = true; return e }
+func (e element) many() element { e.repeats = true; return e }
+
+func (e element) alias(names ...string) element { e.aliases = names; return e }
+
+func (e element) withAttributes() element { e.attributes = true; return e }
+
+func (e element) oneOf(names ...string) element {
+	e.choices = append(slices.Clip(e.choices), choice{names, true})
+	return e
+}
+
+func (e element) atMostOneOf(names ...string) element {
+	e.choices = append(slices.Clip(e.choices), choice{names, false})
+	return e
+}
+
+// childSet has a bit for each child of an element that the document has.
+type childSet uint64
+
+func (s childSet) has(index int) bool { return s&(1<<index) != 0 }
+
+func (e *element) index(name string) int {
+	for i := range e.children {
+		if e.children[i].name == name {
+			return i
+		}
+	}
+	return -1
+}
+
+// enter returns the child of e that begins in a line, and adds it to seen.
+func (e *element) enter(name string, line int, seen *childSet) (*element, error) {
+	switch e.content {
+	case contentGroup:
+	case contentRefused:
+		return nil, e.refused(line)
+	default:
+		return nil, malformedAt(line, "%s has the element %s, but takes only a value", e.name, shortened(name))
+	}
+	i := e.index(name)
+	if i < 0 {
+		return nil, malformedAt(line, "%s is not an element of %s. %s", shortened(name), e.name, e.advice(name))
+	}
+	child := &e.children[i]
+	if seen.has(i) && !child.repeats {
+		return nil, malformedAt(line, "%s is repeated. %s takes only one", name, e.name)
+	}
+	for _, c := range e.choices {
+		if other := e.chosen(c, *seen); other != "" && slices.Contains(c.names, name) {
+			return nil, malformedAt(line, "%s has both %s and %s. It takes only one of %s", e.name, other, name,
+				listed(c.names))
+		}
+	}
+	*seen |= 1 << i
+	return child, nil
+}
+
+// chosen returns the child of a choice that the document has, or "".
+func (e *element) chosen(c choice, seen childSet) string {
+	for _, name := range c.names {
+		if seen.has(e.index(name)) {
+			return name
+		}
+	}
+	return ""
+}
+
+// advice says what to write in place of an unknown child.
+func (e *element) advice(unknown string) string {
+	var names []string
+	for i := range e.children {
+		switch c := &e.children[i]; {
+		case c.content == contentRefused:
+		case strings.EqualFold(c.name, unknown):
+			return "Write " + c.name
+		default:
+			names = append(names, c.name)
+		}
+	}
+	if names == nil {
+		return "Leave " + e.name + " empty"
+	}
+	return "It takes " + listed(names)
+}
+
+// leave checks an element at its end. It began in a line, and had these children or this value.
+func (e *element) leave(line int, seen childSet, value string) error {
+	switch e.content {
+	case contentGroup:
+		return e.checkComplete(line, seen)
+	case contentRefused:
+		if value != "" && !slices.Contains(e.values, value) {
+			return e.refused(line)
+		}
+		return nil
+	}
+	if want := e.wantedFor(value); want != "" {
+		return malformedAt(line, "%s is %q. Write %s", e.name, shortened(value), want)
+	}
+	return nil
+}
+
+func (e *element) checkComplete(line int, seen childSet) error {
+	for i := range e.children {
+		if e.children[i].needed && !seen.has(i) {
+			return malformedAt(line, "%s needs the element %s", e.name, e.children[i].name)
+		}
+	}
+	for _, c := range e.choices {
+		if c.needed && e.chosen(c, seen) == "" {
+			return malformedAt(line, "%s needs one of %s", e.name, listed(c.names))
+		}
+	}
+	return nil
+}
+
+// booleans are those of XML Schema, of the examples in the API reference, and of Python.
+var booleans = []string{"true", "false", "1", "0", "TRUE", "FALSE", "True", "False"}
+
+// wantedFor describes the values of e if value is not one of them. Otherwise it returns "". An
+// empty number or boolean is not valid, although encoding/xml would read it as 0 or false.
+func (e *element) wantedFor(value string) string {
+	switch e.content {
+	case contentEnum:
+		if !slices.Contains(e.values, value) {
+			return listed(slices.DeleteFunc(slices.Clone(e.values), func(v string) bool { return v == "" }))
+		}
+	case contentInt32:
+		if _, err := strconv.ParseInt(value, 10, 32); err != nil {
+			return "a whole number up to 2147483647, without a unit"
+		}
+	case contentInt64:
+		if _, err := strconv.ParseInt(value, 10, 64); err != nil {
+			return "a whole number without a unit"
+		}
+	case contentBool:
+		if !slices.Contains(booleans, value) {
+			return "true or false"
+		}
+	case contentTime:
+		if new(time.Time).UnmarshalText([]byte(value)) != nil {
+			return "a time such as 2030-01-31T00:00:00Z"
+		}
+	}
+	return ""
+}
+
+// keepsSpace reports whether space around the value of e belongs to the value, as in XML Schema.
+func (e *element) keepsSpace() bool { return e.content == contentText || e.content == contentEnum }
+
+func (e *element) refused(line int) error {
+	return e.refusal.With(fmt.Sprintf("In line %d: %s is not supported. %s", line, e.name, e.refusal.Message))
+}
+
+// malformedAt returns ErrMalformedXML with the place and the cause after the sentence of Amazon.
+func malformedAt(line int, format string, args ...any) error {
+	return ErrMalformedXML.With(fmt.Sprintf("%s In line %d: %s.", ErrMalformedXML.Message, line,
+		fmt.Sprintf(format, args...)))
+}
+
+// listed returns "a, b or c".
+func listed(names []string) string {
+	last := len(names) - 1
+	if last == 0 {
+		return names[0]
+	}
+	return strings.Join(names[:last], ", ") + " or " + names[last]
+}
+
+// shortened returns as much of a client's text as a message shows.
+func shortened(s string) string {
+	const most = 100
+	if len(s) > most {
+		return strings.ToValidUTF8(s[:most], "") + "..."
+	}
+	return s
+}
