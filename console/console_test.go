@@ -606,6 +606,14 @@ func TestSettings(t *testing.T) {
 	b.must("Delete old versions after 7 days.", page, "do", "add-lifecycle", "prefix", "tmp/", "days", "30",
 		"old-days", "7")
 	b.must("Rule removed", page, "do", "remove-lifecycle", "rule", "0", "title", "Objects that begin with tmp/")
+	for _, form := range [][]string{{"days", "3"}, {"old-days", "3"}, {"days", "3", "confirm", "other"}} {
+		b.must("Delete in the whole bucket?", page, append(form, "do", "add-lifecycle")...)
+	}
+	if _, shown := b.get(page); !strings.Contains(shown, "Objects stay until somebody deletes them.") {
+		t.Errorf("a rule for the whole bucket was saved without a confirmation:\n%s", shown)
+	}
+	b.must("Rule added", page, "do", "add-lifecycle", "days", "3", "confirm", "settings-test")
+	b.must("Rule added", page, "do", "add-lifecycle", "upload-days", "3") // it deletes no object
 	b.must("May send GET, PUT requests.", page, "do", "add-cors", "origins", "https://www.example.com", "method", "GET",
 		"method", "PUT")
 	b.must("Rule removed", page, "do", "remove-cors", "rule", "0", "title", "https://www.example.com")

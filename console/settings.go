@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -181,6 +182,10 @@ func describeLifecycle(r *types.LifecycleRule) rule {
 		if f.Tag != nil || f.And != nil && len(f.And.Tags) > 0 {
 			out.Texts = append(out.Texts, "Only objects with certain tags.")
 		}
+		if f.ObjectSizeGreaterThan != nil || f.ObjectSizeLessThan != nil ||
+			f.And != nil && (f.And.ObjectSizeGreaterThan != nil || f.And.ObjectSizeLessThan != nil) {
+			out.Texts = append(out.Texts, "Only objects of certain sizes.")
+		}
 	}
 	if prefix != "" {
 		out.Title = "Objects that begin with " + prefix
@@ -264,6 +269,9 @@ func (v *visit) changeSettings() error {
 		return errOldPage
 	}
 	text, err := change(v, v.bucket())
+	if q, ok := errors.AsType[*wholeBucket](err); ok {
+		return v.show("wholebucket", "buckets", "Delete in all of "+q.Bucket+"?", q)
+	}
 	if err != nil {
 		return err
 	}
@@ -381,16 +389,28 @@ var settingChanges = map[string]func(v *visit, bucket string) (string, error){
 	"remove-events":    (*visit).removeEvents,
 }
 
-func (v *visit) addLifecycle(string) (string, error) {
+// wholeBucket is the question before a rule is saved that deletes in the whole bucket. An empty
+// field is enough to make such a rule. The server asks, so that it works without scripts too.
+type wholeBucket struct {
+	Bucket string
+	Rule   rule
+	Days   []field // of the form, to send again
+}
+
+func (*wholeBucket) Error() string { return "the rule needs a confirmation" }
+
+func (v *visit) addLifecycle(bucket string) (string, error) {
 	rules, err := v.lifecycle()
 	if err != nil {
 		return "", err
 	}
 	var days [3]int32
+	var given []field
 	for i, name := range []string{"days", "old-days", "upload-days"} {
 		if days[i], err = v.number(name); err != nil {
 			return "", err
 		}
+		given = append(given, field{name, v.r.PostForm.Get(name)})
 	}
 	if days == [3]int32{} {
 		return "", invalid("The rule does nothing", "Enter at least one number of days.")
@@ -405,6 +425,10 @@ func (v *visit) addLifecycle(string) (string, error) {
 	}
 	if days[2] > 0 {
 		r.AbortIncompleteMultipartUpload = &types.AbortIncompleteMultipartUpload{DaysAfterInitiation: &days[2]}
+	}
+	deletes := r.Expiration != nil || r.NoncurrentVersionExpiration != nil
+	if deletes && *r.Filter.Prefix == "" && v.r.PostForm.Get("confirm") != bucket {
+		return "", &wholeBucket{bucket, describeLifecycle(&r), given}
 	}
 	return "Rule added.", v.putLifecycle(append(rules, r))
 }

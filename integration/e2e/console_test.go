@@ -197,6 +197,20 @@ func TestConsolePages(t *testing.T) {
 		t.Error("the script of an image has changed the page")
 	}
 	c.check("an image")
+
+	// A lifecycle rule for the whole bucket is saved only after a question.
+	const form = "details:has([value=add-lifecycle]) "
+	ask := chromedp.Steps(chromedp.Click(css(form+"summary")), chromedp.SendKeys(css(form+"[name=days]"), "30"),
+		chromedp.Click(css(form+"button")), chromedp.WaitVisible(css(".empty button.danger")))
+	c.open(s.console + "/buckets/pages/settings")
+	c.do("add a rule", ask)
+	c.accessible("the question")
+	c.do("cancel", chromedp.Click(css(".empty a.button")))
+	c.await("document.body.textContent.includes('Objects stay until somebody deletes them.')")
+	c.open(s.console + "/buckets/pages/settings")
+	c.do("confirm", ask, chromedp.Click(css(".empty button.danger")))
+	c.await("document.querySelector('.rule')?.textContent.includes('Delete them after 30 days.')")
+	c.check("the question")
 }
 
 // TestConsoleLargeUpload uploads 2 GiB through the page, and reloads it in the middle.
