@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/xml"
 	"errors"
@@ -14,6 +15,7 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 )
 
 // Finding is something that the copy does not have, or has differently.
@@ -25,10 +27,11 @@ type Finding struct {
 	Reason  string `json:"reason"`
 }
 
+// String returns one line that is safe to print.
 func (f Finding) String() string {
 	at := f.Bucket
 	if at == "" {
-		return f.What + ": " + f.Reason
+		return plain.Line(f.What + ": " + f.Reason)
 	}
 	if f.Key != "" {
 		at += "/" + f.Key
@@ -36,20 +39,44 @@ func (f Finding) String() string {
 	if f.Version != "" && f.Version != nullID {
 		at += " version " + f.Version
 	}
-	return at + ": " + f.What + ": " + f.Reason
+	return plain.Line(at + ": " + f.What + ": " + f.Reason)
 }
 
 // buckets returns the buckets of a store.
 func (s *Store) buckets(ctx context.Context) ([]string, error) {
-	var doc struct {
-		Names []string `xml:"Buckets>Bucket>Name"`
+	var all []string
+	for q, tried := (url.Values{}), map[string]bool{"": true}; ; {
+		var doc struct {
+			XMLName           xml.Name
+			Names             []string `xml:"Buckets>Bucket>Name"`
+			ContinuationToken string
+			IsTruncated       bool // with NextMarker, of stores that had pages before Amazon S3
+			NextMarker        string
+		}
+		if _, _, err := s.send(ctx, request{method: http.MethodGet, query: q}, nil, &doc); err != nil {
+			return nil, err
+		}
+		if !strings.HasPrefix(doc.XMLName.Local, "ListAllMyBuckets") {
+			return nil, fault.Wrap(fault.Invalid, errOtherReply, "%s answers with %q: is it an S3 endpoint?", s,
+				doc.XMLName.Local)
+		}
+		all = append(all, doc.Names...)
+		if !doc.IsTruncated && doc.ContinuationToken == "" {
+			return all, nil
+		}
+		next := cmp.Or(doc.ContinuationToken, doc.NextMarker)
+		if tried[next] {
+			return nil, fault.New(fault.Corrupt, "it says that there are more than %d buckets, but gives no marker "+
+				"that leads further", len(all))
+		}
+		if tried[next], q = true, (url.Values{"continuation-token": {next}}); doc.ContinuationToken == "" {
+			q = url.Values{"marker": {next}}
+		}
 	}
-	_, _, err := s.send(ctx, request{method: http.MethodGet}, nil, &doc)
-	return doc.Names, err
 }
 
-// configurations of buckets are copied as they are, after the objects. Otherwise a lifecycle rule
-// could delete objects while others are being copied.
+// configurations of buckets are copied after the objects. Otherwise a lifecycle rule could delete
+// objects while others are being copied.
 var configurations = []string{"tagging", "cors", "encryption", "ownershipControls", "publicAccessBlock", "policy",
 	"website", "notification", "requestPayment", "lifecycle"}
 
@@ -59,13 +86,13 @@ var manual = []struct{ name, element, reason string }{
 	{"replication", "Rule", "its targets need keys: see ostor-s3-admin set-replication-target"},
 	{"logging", "LoggingEnabled", "set it again when the target bucket exists"},
 	{"inventory", "InventoryConfiguration", "set it again when the target bucket exists"},
-	{"lifecycle", "ExpiredObjectAllVersions", "only MinIO has ExpiredObjectAllVersions: " + expireOldVersions},
-	{"lifecycle", "DelMarkerExpiration", "only MinIO has DelMarkerExpiration: " + expireOldVersions},
+	{"lifecycle", "ExpiredObjectAllVersions", "only MinIO has ExpiredObjectAllVersions" + expireOldVersions},
+	{"lifecycle", "DelMarkerExpiration", "only MinIO has DelMarkerExpiration" + expireOldVersions},
 	{"versioning", "ExcludedPrefixes", "only MinIO excludes prefixes: ostor keeps versions of all objects"},
 	{"versioning", "ExcludeFolders", "only MinIO excludes folders: ostor keeps versions of all objects"},
 }
 
-const expireOldVersions = "add a rule with NoncurrentVersionExpiration, or old versions stay"
+const expireOldVersions = ", so it is left out: add a rule with NoncurrentVersionExpiration, or old versions stay"
 
 // get returns a configuration of a bucket, nil if it has none.
 func (s *Store) get(ctx context.Context, bucket, name string) ([]byte, error) {
@@ -200,14 +227,15 @@ func (s *Store) checkImports(ctx context.Context, bucket string) error {
 func (m *Migration) configure(ctx context.Context, bucket string) error {
 	for _, name := range configurations {
 		doc, err := m.From.get(ctx, bucket, name)
-		if err == nil && !isEmpty(name, doc) {
+		if doc = adapt(name, doc); err == nil && !isEmpty(name, doc) {
 			var present []byte
 			if present, err = m.To.get(ctx, bucket, name); err == nil && isEmpty(name, present) {
 				err = m.To.put(ctx, bucket, name, doc)
 			}
 		}
 		if codeOf(err) != "" {
-			m.find(Finding{Bucket: bucket, What: name, Reason: err.Error()})
+			m.find(Finding{Bucket: bucket, What: name,
+				Reason: "the whole configuration is left out: " + err.Error()})
 		} else if err != nil {
 			return err
 		}

@@ -6,11 +6,12 @@ import (
 	"context"
 	"encoding/xml"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -22,6 +23,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/gateway/sigv4"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 )
 
 // Keys sign requests to a store.
@@ -81,7 +83,13 @@ func (e *refusal) Error() string {
 	if e.message != "" {
 		text += ": " + e.message
 	}
-	return fmt.Sprintf("%s: %d %s", e.request, e.status, text)
+	return plain.Sprintf("%s: %d %s", e.request, e.status, text)
+}
+
+// hasStatus reports whether err is a refusal with one of the statuses.
+func hasStatus(err error, statuses ...int) bool {
+	e, ok := errors.AsType[*refusal](err)
+	return ok && slices.Contains(statuses, e.status)
 }
 
 // codeOf returns the S3 error code of a refusal, or its status as text for a reply without a
@@ -143,7 +151,7 @@ func (s *Store) do(ctx context.Context, q request) (*http.Response, error) {
 	var doc struct{ Code, Message, Region string }
 	text, err := io.ReadAll(io.LimitReader(reply.Body, 1<<20))
 	if err == nil {
-		_ = xml.Unmarshal(text, &doc) // a reply to HEAD has no document; the status says enough
+		_ = xml.Unmarshal(disguised(text), &doc) // a reply to HEAD has no document; the status says enough
 	}
 	region := cmp.Or(reply.Header.Get("X-Amz-Bucket-Region"), doc.Region)
 	if q.bucket != "" && q.body == nil && region != "" && region != s.regionOf(q.bucket) {
@@ -152,7 +160,7 @@ func (s *Store) do(ctx context.Context, q request) (*http.Response, error) {
 		s.mu.Unlock()
 		return s.do(ctx, q)
 	}
-	return nil, &refusal{q.String(), reply.StatusCode, doc.Code, doc.Message}
+	return nil, &refusal{q.String(), reply.StatusCode, doc.Code, undisguised(doc.Message)}
 }
 
 func (s *Store) regionOf(bucket string) string {
@@ -207,7 +215,8 @@ func (s *Store) doOnce(ctx context.Context, q *request) (*http.Response, error) 
 }
 
 // send is do for a request with a small body, or none, and a reply with at most a document. It
-// repeats the request when that can help. doc may be nil.
+// repeats the request when that can help. doc may be nil. Its texts need undisguised if they can
+// have control characters.
 func (s *Store) send(ctx context.Context, q request, body []byte, doc any) (h http.Header, text []byte, err error) {
 	err = retry(ctx, func() error {
 		if q.body = nil; len(body) > 0 {
@@ -222,7 +231,8 @@ func (s *Store) send(ctx context.Context, q request, body []byte, doc any) (h ht
 		if text, err = io.ReadAll(io.LimitReader(reply.Body, maxDocument)); err != nil || doc == nil {
 			return err
 		}
-		return xml.Unmarshal(text, doc)
+		reflect.ValueOf(doc).Elem().SetZero() // an earlier try may have filled a part of it
+		return xml.Unmarshal(disguised(text), doc)
 	})
 	return h, text, err
 }

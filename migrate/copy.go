@@ -23,6 +23,7 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 )
 
 // copier copies versions from one store to another.
@@ -48,7 +49,7 @@ type object struct {
 	kmsKey   string    // the key for SSE-KMS that the last try has asked for; "" = none
 }
 
-func (o *object) String() string { return fmt.Sprintf("%s/%s version %s", o.bucket, o.key, o.ID) }
+func (o *object) String() string { return plain.Sprintf("%s/%s version %s", o.bucket, o.key, o.ID) }
 
 // query returns the query for the version at its source.
 func (o *object) query(more ...string) url.Values {
@@ -245,7 +246,7 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 	}
 	tags := make([]string, len(doc.Tags))
 	for i, t := range doc.Tags {
-		tags[i] = url.QueryEscape(t.Key) + "=" + url.QueryEscape(t.Value)
+		tags[i] = s3.URLEncode(undisguised(t.Key)) + "=" + s3.URLEncode(undisguised(t.Value))
 	}
 	out.Set("X-Amz-Tagging", strings.Join(tags, "&"))
 	return out, nil
@@ -412,21 +413,39 @@ func (s *Store) abortOwn(ctx context.Context, u upload) error {
 	if _, _, err := s.send(ctx, request{method: http.MethodGet}, nil, &user); err != nil {
 		return err
 	}
-	var doc struct {
-		Uploads []struct {
-			Key       string
-			ID        string `xml:"UploadId"`
-			Initiator string `xml:"Initiator>ID"`
-		} `xml:"Upload"`
-	}
-	_, _, err := s.send(ctx, request{method: http.MethodGet, bucket: u.Bucket,
-		query: url.Values{"uploads": {""}, "prefix": {u.Key}}}, nil, &doc)
-	for _, found := range doc.Uploads {
-		if found.Key == u.Key && found.Initiator == user.ID {
-			s.abort(ctx, u, found.ID)
+	// The key itself is the first one with this prefix.
+	q := url.Values{"uploads": {""}, "prefix": {u.Key}}
+	for {
+		var doc struct {
+			IsTruncated bool
+			Uploads     []struct {
+				Key       string
+				ID        string `xml:"UploadId"`
+				Initiator string `xml:"Initiator>ID"`
+			} `xml:"Upload"`
 		}
+		_, _, err := s.send(ctx, request{method: http.MethodGet, bucket: u.Bucket, query: q}, nil, &doc)
+		if err != nil {
+			return err
+		}
+		last := ""
+		for _, found := range doc.Uploads {
+			if undisguised(found.Key) != u.Key {
+				return nil
+			}
+			if last = found.ID; found.Initiator == user.ID {
+				s.abort(ctx, u, found.ID)
+			}
+		}
+		if !doc.IsTruncated {
+			return nil
+		}
+		if last == "" || last == q.Get("upload-id-marker") {
+			return fault.New(fault.Corrupt, "%s lists the uploads of %q without getting further", s, u.Key)
+		}
+		q.Set("key-marker", u.Key)
+		q.Set("upload-id-marker", last)
 	}
-	return err
 }
 
 // putPart uploads a part. It returns its ETag and its MD5.

@@ -6,6 +6,10 @@
 // itself says what is done. A small file says only where to continue, so that a large bucket is not
 // compared from its beginning.
 //
+// A listing ends only with a page that says so: one whose marker does not lead further is an error.
+// The source is listed twice, by versions and by objects, so that one listing shows what the other
+// skips. The pages of the last comparison end at other keys than those of the copy.
+//
 // [Migration.Follow] also copies what changes later. MinIO reports its changes, and a queue with a
 // bound holds them. Reports can be lost, so Follow also compares the listings from time to time,
 // and a last time at its end. Two goroutines never copy the same key at once.

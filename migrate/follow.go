@@ -3,7 +3,6 @@ package migrate
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"sync"
@@ -12,6 +11,7 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/pause"
+	"ostor/internal/plain"
 )
 
 // Following says how Follow works, and who hears of it. Its functions are never called at the same
@@ -82,7 +82,7 @@ func (m *Migration) Follow(ctx context.Context, o Following) error {
 	m.Bar.Finish()
 	defer pause.Every(o.Every, f.tell)()
 	for {
-		p, err := f.pass(ctx)
+		p, err := f.pass(ctx, laterPass)
 		switch {
 		case ctx.Err() != nil:
 			return f.finish(context.WithoutCancel(ctx), buckets)
@@ -97,7 +97,7 @@ func (m *Migration) Follow(ctx context.Context, o Following) error {
 }
 
 // pass compares all keys, and copies the differences.
-func (f *follower) pass(ctx context.Context) (Pass, error) {
+func (f *follower) pass(ctx context.Context, kind passKind) (Pass, error) {
 	f.mu.Lock()
 	f.missed, f.full = false, false
 	f.mu.Unlock()
@@ -108,7 +108,7 @@ func (f *follower) pass(ctx context.Context) (Pass, error) {
 	}
 	buckets, err := f.names(ctx)
 	if err == nil {
-		err = f.copyAll(ctx, buckets, &state{}, true)
+		err = f.copyAll(ctx, buckets, &state{}, kind)
 	}
 	p.Took = time.Since(p.Since)
 	p.Report = f.report(len(buckets))
@@ -158,7 +158,7 @@ func (f *follower) wait(ctx context.Context, p *Pass) {
 // finish makes the last pass. first are the buckets that have their configurations.
 func (f *follower) finish(ctx context.Context, first []string) error {
 	f.note("comparing all keys a last time")
-	p, err := f.pass(ctx)
+	p, err := f.pass(ctx, lastPass)
 	if err != nil {
 		return err
 	}
@@ -274,7 +274,7 @@ func (f *follower) stop() {
 func (f *follower) note(format string, args ...any) {
 	f.Migration.mu.Lock()
 	defer f.Migration.mu.Unlock()
-	f.o.Note(fmt.Sprintf(format, args...))
+	f.o.Note(plain.Sprintf(format, args...))
 }
 
 // listen keeps the connection to the source. It calls answered after the first answer.

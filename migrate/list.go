@@ -1,13 +1,9 @@
 package migrate
 
 import (
-	"cmp"
 	"context"
-	"encoding/xml"
-	"net/http"
 	"net/url"
-	"slices"
-	"strings"
+	"strconv"
 	"time"
 )
 
@@ -39,20 +35,23 @@ type listedKey struct {
 	versions []version
 }
 
-// listing reads all versions in a bucket, key by key. It requests the next page while the caller
-// uses the present one.
+// listing reads the pages of a listing, key by key. It requests the next page while the caller uses
+// the present one.
 type listing struct {
+	ctx   context.Context
 	pages chan versionsPage
 	stop  context.CancelFunc
+	after string // keys up to this one are left out: Ceph begins with the key of the marker
 
 	page versionsPage
 	at   int
 	next *listedKey // the begun key
-	err  error
 }
 
 type versionsPage struct {
+	number  int // from 0
 	entries []entry
+	last    bool
 	err     error
 }
 
@@ -61,29 +60,27 @@ type entry struct {
 	version
 }
 
-// list starts to read a bucket after a key; "" begins with the first one.
-func (s *Store) list(ctx context.Context, bucket, after string) *listing {
+// list starts to read all versions in a bucket after a key; "" begins with the first one. page is
+// the number of versions in a reply.
+func (s *Store) list(ctx context.Context, bucket, after string, page int) *listing {
+	q := url.Values{"versions": {""}, "max-keys": {strconv.Itoa(page)}}
+	if after != "" {
+		q.Set("key-marker", after)
+	}
+	return newListing(ctx, s.pager(bucket, q), after)
+}
+
+func newListing(ctx context.Context, from *pager, after string) *listing {
 	ctx, stop := context.WithCancel(ctx)
-	l := &listing{pages: make(chan versionsPage, 2), stop: stop}
+	l := &listing{ctx: ctx, pages: make(chan versionsPage, 2), stop: stop, after: after}
 	go func() {
 		defer close(l.pages)
-		q := url.Values{"versions": {""}, "max-keys": {"1000"}, "encoding-type": {"url"}}
-		if after != "" {
-			q.Set("key-marker", after)
-		}
-		for {
-			var doc versionsDocument
-			_, _, err := s.send(ctx, request{method: http.MethodGet, bucket: bucket, query: q}, nil, &doc)
-			p := versionsPage{err: err}
-			if err == nil {
-				p.entries, p.err = doc.entries()
-			}
+		for p := (versionsPage{}); !p.last && p.err == nil; p.number++ {
+			p.entries, p.err = from.next(ctx)
+			p.last = from.done
 			select {
 			case l.pages <- p:
 			case <-ctx.Done():
-				return
-			}
-			if p.err != nil || !doc.IsTruncated || !doc.next(q) {
 				return
 			}
 		}
@@ -98,32 +95,40 @@ func (l *listing) close() {
 	}
 }
 
-// key returns the next key, or nil at the end.
+// key returns the next key, or nil after the last one of the last page.
 func (l *listing) key() (*listedKey, error) {
-	for {
-		if l.err != nil {
-			return nil, l.err
-		}
-		for l.at < len(l.page.entries) {
+	for l.page.err == nil {
+		for ; l.at < len(l.page.entries); l.at++ {
 			e := &l.page.entries[l.at]
-			if l.next != nil && l.next.name != e.key {
-				k := l.next
-				l.next = nil
-				return k, nil
+			if e.key <= l.after {
+				continue
 			}
 			if l.next == nil {
 				l.next = &listedKey{name: e.key}
 			}
-			l.next.versions = append(l.next.versions, e.version)
-			l.at++
+			if l.next.name != e.key {
+				break
+			}
+			l.next.add(e.version)
 		}
-		p, ok := <-l.pages
-		if !ok {
+		if l.at < len(l.page.entries) || l.page.last {
 			k := l.next
 			l.next = nil
 			return k, nil
 		}
-		l.page, l.at, l.err = p, 0, p.err
+		p, ok := <-l.pages
+		if !ok {
+			return nil, l.ctx.Err()
+		}
+		l.page, l.at = p, 0
+	}
+	return nil, l.page.err
+}
+
+// add appends an older version. Some stores begin a page with the last version of the one before.
+func (k *listedKey) add(v version) {
+	if n := len(k.versions); n == 0 || !v.same(k.versions[n-1]) {
+		k.versions = append(k.versions, v)
 	}
 }
 
@@ -132,94 +137,30 @@ func (l *listing) key() (*listedKey, error) {
 func (s *Store) lookup(ctx context.Context, bucket, key string, versioned bool) (*listedKey, error) {
 	// The key itself is the first one with this prefix. For a listing of one object, MinIO reads
 	// only that object. For others it reads the names in its directory.
-	q := url.Values{"prefix": {key}, "max-keys": {"1"}, "encoding-type": {"url"}}
+	q := url.Values{"prefix": {key}, "max-keys": {"1"}}
 	if versioned {
 		q.Set("versions", "")
 		q.Set("max-keys", "10")
 	}
 	k := &listedKey{name: key}
-	for {
-		var doc versionsDocument
-		_, _, err := s.send(ctx, request{method: http.MethodGet, bucket: bucket, query: q}, nil, &doc)
+	for p := s.pager(bucket, q); !p.done; p.query.Set("max-keys", strconv.Itoa(copyPage)) {
+		all, err := p.next(ctx)
 		if err != nil {
 			return nil, err
 		}
-		all, err := doc.entries()
-		if err != nil {
-			return nil, err
-		}
-		others := false
 		for i := range all {
-			if others = all[i].key != key; others {
-				break
+			if all[i].key == key {
+				k.add(all[i].version)
 			}
-			k.versions = append(k.versions, all[i].version)
 		}
-		if others || !versioned || !doc.IsTruncated || !doc.next(q) {
+		if !versioned || len(all) > 0 && all[len(all)-1].key != key {
 			break
 		}
-		q.Set("max-keys", "1000")
 	}
 	if len(k.versions) == 0 {
 		return nil, nil
 	}
 	return k, nil
-}
-
-// next changes a query so that it requests the next page. It returns false if there is none.
-func (d *versionsDocument) next(q url.Values) bool {
-	next, err := url.QueryUnescape(d.NextKeyMarker)
-	if err != nil || next == "" {
-		return false
-	}
-	q.Set("key-marker", next)
-	if q.Del("version-id-marker"); d.NextVersionIDMarker != "" {
-		q.Set("version-id-marker", d.NextVersionIDMarker)
-	}
-	return true
-}
-
-// versionsDocument is the reply to ListObjectVersions, or to ListObjects.
-type versionsDocument struct {
-	IsTruncated         bool
-	NextKeyMarker       string
-	NextVersionIDMarker string `xml:"NextVersionIdMarker"`
-	All                 []struct {
-		XMLName      xml.Name
-		Key          string
-		VersionID    string `xml:"VersionId"`
-		LastModified time.Time
-		ETag         string
-		Size         int64
-		StorageClass string
-	} `xml:",any"`
-}
-
-// entries returns the versions and the delete markers in the order of the document.
-func (d *versionsDocument) entries() ([]entry, error) {
-	all := make([]entry, 0, len(d.All))
-	for i := range d.All {
-		e := &d.All[i]
-		if !slices.Contains([]string{"Version", "DeleteMarker", "Contents"}, e.XMLName.Local) {
-			continue
-		}
-		key, err := url.QueryUnescape(e.Key)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, entry{key, version{ID: e.VersionID, Marker: e.XMLName.Local == "DeleteMarker",
-			Modified: e.LastModified, ETag: strings.Trim(e.ETag, `"`), Size: e.Size, Class: e.StorageClass}})
-		if e.VersionID == "" { // some stores leave it out in buckets without versioning
-			all[len(all)-1].ID = nullID
-		}
-	}
-	byKey := func(a, b entry) int { return cmp.Compare(a.key, b.key) }
-	if !slices.IsSortedFunc(all, byKey) { // some stores list all delete markers after the versions
-		slices.SortStableFunc(all, func(a, b entry) int {
-			return cmp.Or(byKey(a, b), b.Modified.Compare(a.Modified))
-		})
-	}
-	return all, nil
 }
 
 const nullID = "null"

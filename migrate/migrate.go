@@ -14,6 +14,7 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 	"ostor/internal/progress"
 )
 
@@ -45,6 +46,7 @@ type Migration struct {
 	checked   bool       // the target accepts imports
 	prepared  sync.Map   // names of buckets
 	versioned sync.Map   // names of buckets at the source that have, or had, versioning
+	unchecked sync.Map   // names of buckets without a second listing, of which Found has heard
 }
 
 // Report says what a migration did, and what the comparison at its end found.
@@ -145,10 +147,10 @@ func (k *listedKey) bytes() (n int64) {
 
 // each calls fn for the keys of a bucket at the source.
 func (m *Migration) each(ctx context.Context, bucket, after string, fn func(*listedKey)) error {
-	l := m.From.list(ctx, bucket, after)
+	l := m.listSource(ctx, bucket, after, copyPage)
 	defer l.close()
 	for {
-		k, err := l.key()
+		k, err := l.key(ctx)
 		if err != nil || k == nil {
 			return err
 		}
@@ -190,7 +192,7 @@ func (m *Migration) copyFirst(ctx context.Context, buckets []string) (*state, er
 		}
 	}
 	state.Uploads = nil
-	if err := m.copyAll(ctx, buckets, state, false); err != nil {
+	if err := m.copyAll(ctx, buckets, state, firstPass); err != nil {
 		return nil, errors.Join(err, state.save())
 	}
 	for _, b := range buckets {
@@ -201,14 +203,22 @@ func (m *Migration) copyFirst(ctx context.Context, buckets []string) (*state, er
 	return state, nil
 }
 
-// copyAll copies what the target lacks. With deletions it also removes imported versions that the
-// source does not have any more.
-func (m *Migration) copyAll(ctx context.Context, buckets []string, state *state, deletions bool) error {
+// passKind says what a pass over all keys is for.
+type passKind int
+
+const (
+	firstPass passKind = iota // it copies what the target lacks
+	laterPass                 // it also removes imported versions that the source does not have
+	lastPass                  // it also decides whether the target has everything
+)
+
+// copyAll copies what the target lacks.
+func (m *Migration) copyAll(ctx context.Context, buckets []string, state *state, kind passKind) error {
 	counting, stop := context.WithCancel(ctx)
 	var counter sync.WaitGroup
 	defer counter.Wait()
 	defer stop()
-	if m.Bar.Shown() && !deletions {
+	if m.Bar.Shown() && kind == firstPass {
 		counter.Go(func() { m.estimate(counting, buckets, state) })
 	}
 	c := m.copier(state)
@@ -217,10 +227,10 @@ func (m *Migration) copyAll(ctx context.Context, buckets []string, state *state,
 			continue
 		}
 		if err := m.prepare(ctx, b); err != nil {
-			return fmt.Errorf("prepare bucket %s: %w", b, err)
+			return fmt.Errorf("prepare bucket %s: %w", plain.Line(b), err)
 		}
-		if err := m.copyBucket(ctx, c, b, state, deletions); err != nil {
-			return fmt.Errorf("copy bucket %s: %w", b, err)
+		if err := m.copyBucket(ctx, c, b, state, kind); err != nil {
+			return fmt.Errorf("copy bucket %s: %w", plain.Line(b), err)
 		}
 	}
 	return nil
@@ -263,15 +273,19 @@ func (p pair) name() string {
 }
 
 // pairs calls fn for each key that one of the stores has, in the order of the keys.
-func (m *Migration) pairs(ctx context.Context, bucket, after string, fn func(pair) error) error {
-	source, target := m.From.list(ctx, bucket, after), m.To.list(ctx, bucket, after)
+func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKind, fn func(pair) error) error {
+	page := copyPage
+	if kind == lastPass {
+		page = comparePage
+	}
+	source, target := m.listSource(ctx, bucket, after, page), m.To.list(ctx, bucket, after, page)
 	defer source.close()
 	defer target.close()
 	var p pair
 	var err error
 	for next := (pair{}); ; {
 		if next.from == nil {
-			if next.from, err = source.key(); err != nil {
+			if next.from, err = source.key(ctx); err != nil {
 				return err
 			}
 		}
@@ -281,6 +295,8 @@ func (m *Migration) pairs(ctx context.Context, bucket, after string, fn func(pai
 			}
 		}
 		switch p = next; {
+		case p == pair{} && kind == lastPass && source.skipped != "":
+			return m.checkSkipped(ctx, bucket, source.skipped, page)
 		case p == pair{}:
 			return nil
 		case p.from == nil || p.to != nil && p.to.name < p.from.name:
@@ -296,7 +312,7 @@ func (m *Migration) pairs(ctx context.Context, bucket, after string, fn func(pai
 	}
 }
 
-func (m *Migration) copyBucket(ctx context.Context, c *copier, bucket string, state *state, deletions bool) error {
+func (m *Migration) copyBucket(ctx context.Context, c *copier, bucket string, state *state, kind passKind) error {
 	workers, ctx := errgroup.WithContext(ctx)
 	jobs := make(chan job, m.Workers)
 	for range m.Workers {
@@ -306,7 +322,7 @@ func (m *Migration) copyBucket(ctx context.Context, c *copier, bucket string, st
 				if err != nil {
 					return err
 				}
-				failed := m.copyKey(ctx, c, bucket, &j, deletions)
+				failed := m.copyKey(ctx, c, bucket, &j, kind != firstPass)
 				unlock()
 				if err := ctx.Err(); err != nil {
 					return err
@@ -319,7 +335,7 @@ func (m *Migration) copyBucket(ctx context.Context, c *copier, bucket string, st
 		})
 	}
 	order := state.begin(bucket)
-	err := m.pairs(ctx, bucket, state.after(bucket), func(p pair) error {
+	err := m.pairs(ctx, bucket, state.after(bucket), kind, func(p pair) error {
 		j := job{pair: p, done: func(bool) error { return nil }}
 		if p.from != nil {
 			m.count(p.from)
@@ -460,7 +476,7 @@ func (m *Migration) compareAll(ctx context.Context, buckets []string) error {
 	for _, b := range buckets {
 		workers, ctx := errgroup.WithContext(ctx)
 		workers.SetLimit(m.Workers)
-		err := m.pairs(ctx, b, "", func(p pair) error {
+		err := m.pairs(ctx, b, "", lastPass, func(p pair) error {
 			if p.from == nil {
 				return nil
 			}
@@ -491,7 +507,7 @@ func (m *Migration) compareAll(ctx context.Context, buckets []string) error {
 			return nil
 		})
 		if err := errors.Join(workers.Wait(), err); err != nil {
-			return fmt.Errorf("verify bucket %s: %w", b, err)
+			return fmt.Errorf("verify bucket %s: %w", plain.Line(b), err)
 		}
 	}
 	return nil

@@ -27,6 +27,7 @@ import (
 	"ostor/gateway/admin"
 	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 	"ostor/internal/progress"
 	"ostor/migrate"
 	"ostor/migrate/iam"
@@ -198,6 +199,9 @@ func describePass(p *migrate.Pass) string {
 	if p.Failed > 0 {
 		return fmt.Sprintf("%s, %d keys failed", text, p.Failed)
 	}
+	if p.Different > 0 {
+		return fmt.Sprintf("%s, %d are different", text, p.Different)
+	}
 	return text + "\nostor has everything that was written before " + p.Since.Format(time.RFC3339)
 }
 
@@ -252,7 +256,7 @@ func printLine(w io.Writer, asJSON bool, kind string, v any, text string) {
 		b, _ := json.Marshal(map[string]any{kind: v}) // it has only texts and numbers
 		text = string(b)
 	}
-	_, _ = fmt.Fprintln(w, text)
+	_, _ = fmt.Fprintln(w, plain.Text(text))
 }
 
 func describeReport(r *migrate.Report, dryRun bool) string {
@@ -277,6 +281,9 @@ func describeReport(r *migrate.Report, dryRun bool) string {
 	text += fmt.Sprintf("\ncopied %d versions", r.Copied)
 	if r.Failed > 0 {
 		text += fmt.Sprintf("; %d keys failed", r.Failed)
+	}
+	if other := r.Findings - r.Failed - r.Different; other > 0 {
+		text += fmt.Sprintf("; %d things above need attention", other)
 	}
 	return text
 }

@@ -111,6 +111,7 @@ func (i *importer) know(u *admin.User) {
 // eachUser calls f for all users that a filter selects.
 func (i *importer) eachUser(ctx context.Context, filter, value string, f func(*admin.User)) error {
 	query := url.Values{filter: {value}, "limit": {"1000"}}
+	tried := map[string]bool{}
 	for {
 		page, _, err := admin.Call[admin.UserPage](ctx, i.send, "GET", "/users?"+query.Encode(), "", nil)
 		if err != nil {
@@ -122,6 +123,10 @@ func (i *importer) eachUser(ctx context.Context, filter, value string, f func(*a
 		if page.Next == "" {
 			return nil
 		}
+		if tried[page.Next] {
+			return fault.New(fault.Corrupt, "the list of users does not get further than %q", page.Next)
+		}
+		tried[page.Next] = true
 		query.Set("after", page.Next)
 	}
 }

@@ -1,0 +1,223 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"html"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var oddKeys = slices.Sorted(slices.Values([]string{" lead", "a\x01b", "a\rb", "a\x1b[2J", "a b", "a!", "a%", "a%20b",
+	"a%2Bb", "a%zz", "a&<b", "a+b", "a+c", "a,", "ts=10%3A00/1", "ts=10%3A00/2", "ts=10:00", "ü", "\uE00041"}))
+
+// lister is a store with one bucket, whose pages have one key.
+type lister struct {
+	keys      []string
+	key       func(string) string // how it writes a key
+	marker    func(string) string // how it writes NextKeyMarker
+	silent    bool                // it leaves out EncodingType
+	skips     string              // a key that is only in listings of versions with a prefix
+	hides     string              // a key that is in no listing of versions
+	versioned bool
+	noV2      bool
+}
+
+// asCeph writes a text as Ceph 16 writes a marker.
+func asCeph(s string) string {
+	return strings.NewReplacer("\x01", "&#x01;", "\x1b", "&#27;").Replace(html.EscapeString(s))
+}
+
+func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	q := r.URL.Query()
+	root, element := "ListVersionsResult", "Version"
+	after, _, _ := strings.Cut(q.Get("key-marker"), minioCache)
+	switch {
+	case r.Method == http.MethodHead:
+		return
+	case r.URL.Path == "/":
+		fmt.Fprint(w, "<ListAllMyBucketsResult><Buckets><Bucket><Name>b</Name></Bucket></Buckets>"+
+			"</ListAllMyBucketsResult>")
+		return
+	case q.Has("versioning"):
+		fmt.Fprintf(w, "<V><Status>%s</Status></V>", map[bool]string{true: "Enabled"}[l.versioned])
+		return
+	case q.Has("list-type") && l.noV2:
+		w.WriteHeader(http.StatusForbidden)
+		return
+	case q.Has("list-type"):
+		root, element, after = "ListBucketResult", "Contents", q.Get("continuation-token")
+	}
+	rest := slices.DeleteFunc(slices.Clone(l.keys), func(k string) bool {
+		return k <= after || !strings.HasPrefix(k, q.Get("prefix")) ||
+			q.Has("versions") && (k == l.hides || k == l.skips && !q.Has("prefix"))
+	})
+	fmt.Fprintf(w, "<%s><IsTruncated>%t</IsTruncated>", root, len(rest) > 1)
+	if !l.silent {
+		fmt.Fprint(w, "<EncodingType>url</EncodingType>")
+	}
+	if len(rest) > 0 {
+		fmt.Fprintf(w, "<%s><Key>%s</Key></%[1]s>", element, l.key(rest[0]))
+	}
+	if len(rest) > 1 && q.Has("versions") {
+		fmt.Fprintf(w, "<NextKeyMarker>%s</NextKeyMarker>", l.marker(rest[0]))
+	} else if len(rest) > 1 {
+		fmt.Fprintf(w, "<KeyCount>1</KeyCount><NextContinuationToken>%s</NextContinuationToken>", asCeph(rest[0]))
+	}
+	fmt.Fprintf(w, "</%s>", root)
+}
+
+func storeOf(t *testing.T, h http.Handler) *Store {
+	t.Helper()
+	server := httptest.NewServer(h)
+	t.Cleanup(server.Close)
+	s, err := NewStore(server.URL, "", func(context.Context) (Keys, error) {
+		return Keys{AccessKey: "a", SecretKey: "s"}, nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func amazonLike(keys []string) *lister {
+	return &lister{keys: keys, key: url.QueryEscape, marker: url.QueryEscape}
+}
+
+func keysOf(l *listing) (keys []string, err error) {
+	defer l.close()
+	for {
+		k, err := l.key()
+		if k == nil {
+			return keys, err
+		}
+		keys = append(keys, k.name)
+	}
+}
+
+// TestMarkers lists stores that encode keys and markers in different ways.
+func TestMarkers(t *testing.T) {
+	t.Parallel()
+	withCache := func(s string) string { return url.QueryEscape(s + minioCache + "v2,return:]") }
+	for name, l := range map[string]*lister{
+		"Amazon":                {key: url.QueryEscape, marker: url.QueryEscape},
+		"Ceph 16":               {key: url.QueryEscape, marker: asCeph},
+		"MinIO":                 {key: url.QueryEscape, marker: withCache},
+		"ignores encoding-type": {key: asCeph, marker: asCeph, silent: true},
+		"encodes silently":      {key: url.QueryEscape, marker: url.QueryEscape, silent: true},
+	} {
+		l.keys = oddKeys
+		got, err := keysOf(storeOf(t, l).list(t.Context(), "b", "", copyPage))
+		if err != nil || !slices.Equal(got, oddKeys) {
+			t.Errorf("%s: %q, %v", name, got, err)
+		}
+	}
+}
+
+// TestMarkersThatLeadNowhere: a listing that cannot go on must fail, and neither end nor loop.
+func TestMarkersThatLeadNowhere(t *testing.T) {
+	t.Parallel()
+	for name, marker := range map[string]func(string) string{
+		"none":      func(string) string { return "" },
+		"the same":  func(string) string { return "a" },
+		"backwards": func(k string) string { return map[string]string{"a": "b", "c": "a"}[k] },
+	} {
+		s := storeOf(t, &lister{keys: []string{"a", "b", "c", "d"}, key: url.QueryEscape, marker: marker})
+		got, err := keysOf(s.list(t.Context(), "b", "", copyPage))
+		if err == nil || !strings.Contains(err.Error(), "no marker") {
+			t.Errorf("%s: %q, %v", name, got, err)
+		}
+	}
+	page := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html/>") }))
+	if _, err := keysOf(page.list(t.Context(), "b", "", copyPage)); !errors.Is(err, errOtherReply) {
+		t.Errorf("a web page is an empty bucket: %v", err)
+	}
+	if _, err := page.buckets(t.Context()); !errors.Is(err, errOtherReply) {
+		t.Errorf("a web page is an empty store: %v", err)
+	}
+}
+
+// TestStoppedListing: a listing that is stopped has not ended. A comparison would find nothing.
+func TestStoppedListing(t *testing.T) {
+	t.Parallel()
+	s := storeOf(t, amazonLike(oddKeys))
+	ctx, stop := context.WithCancel(t.Context())
+	stop()
+	for range 20 {
+		if _, err := keysOf(s.list(ctx, "b", "", copyPage)); !errors.Is(err, context.Canceled) {
+			t.Fatalf("the listing ends with %v", err)
+		}
+	}
+}
+
+// TestSkippedKeys compares stores while the source leaves a key out of its listing of versions.
+func TestSkippedKeys(t *testing.T) {
+	t.Parallel()
+	all, lacking := []string{"a", "b\x1b", "c"}, []string{"a", "c"}
+	for name, tc := range map[string]struct {
+		from      lister
+		to        []string
+		different int64
+		says      string
+	}{
+		"complete":            {lister{}, all, 0, ""},
+		"not copied":          {lister{skips: all[1]}, lacking, 1, `b/b\x1b: different`},
+		"the last key":        {lister{skips: "c"}, all[:2], 1, "b/c: different"},
+		"copied":              {lister{skips: all[1]}, all, 0, ""},
+		"copied, of versions": {lister{skips: all[1], versioned: true}, all, 1, "old versions may be missing"},
+		"in no listing":       {lister{hides: all[1]}, lacking, 0, "leaves it out of its listings"},
+		"no second listing":   {lister{noV2: true}, all, 0, "no second listing"},
+	} {
+		from, said := tc.from, ""
+		from.keys, from.key, from.marker = all, url.QueryEscape, asCeph
+		m := Migration{From: storeOf(t, &from), To: storeOf(t, amazonLike(tc.to)), CompareOnly: true,
+			Found: func(f Finding) { said += f.String() }}
+		r, err := m.Run(t.Context())
+		if err != nil {
+			said += err.Error()
+		}
+		if r.Different != tc.different || !strings.Contains(said, tc.says) || tc.says == "" && said != "" {
+			t.Errorf("%s: %+v, %q", name, r, said)
+		}
+	}
+}
+
+// TestPagesOfBuckets lists a store that has its buckets on several pages.
+func TestPagesOfBuckets(t *testing.T) {
+	t.Parallel()
+	for more, want := range map[string][]string{
+		"<ContinuationToken>t</ContinuationToken>":                  {"b", "bt"},
+		"<IsTruncated>true</IsTruncated><NextMarker>m</NextMarker>": {"b", "bm"},
+		"<IsTruncated>true</IsTruncated>":                           nil,
+		"<ContinuationToken>again</ContinuationToken>":              nil,
+	} {
+		got, err := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			at, more := r.FormValue("continuation-token")+r.FormValue("marker"), more
+			if len(at) == 1 {
+				more = ""
+			}
+			fmt.Fprintf(w, "<ListAllMyBucketsResult><Buckets><Bucket><Name>b%s</Name></Bucket></Buckets>%s"+
+				"</ListAllMyBucketsResult>", at, more)
+		})).buckets(t.Context())
+		if !slices.Equal(got, want) || (err == nil) != (want != nil) {
+			t.Errorf("%s: %q, %v", more, got, err)
+		}
+	}
+}
+
+// TestRefusalsArePlain: neither a key nor the message of a store gives commands to the terminal.
+func TestRefusalsArePlain(t *testing.T) {
+	t.Parallel()
+	_, _, err := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusForbidden)
+		fmt.Fprint(w, "<Error><Code>No</Code><Message>a&#x1b;[2J\nb</Message></Error>")
+	})).send(t.Context(), request{method: http.MethodGet, bucket: "b", key: "\x1b]0;"}, nil, nil)
+	if want := `GET /b/\x1b]0;: 403 No: a\x1b[2J\nb`; err == nil || err.Error() != want {
+		t.Errorf("got %q, want %q", err, want)
+	}
+}
