@@ -69,7 +69,7 @@ func (e *Env) MoveSlots(ctx context.Context, volume cluster.ServiceID, m discove
 	}
 	st, err := e.awaitMove(ctx, m.From, progress)
 	ended := time.Now()
-	for told := false; err == nil; told = true {
+	for tell := WithoutRepeats(progress); err == nil; {
 		var v discovery.Volume
 		if v, err = discovery.LoadVolume(e.FS, volume); err != nil {
 			break
@@ -78,12 +78,19 @@ func (e *Env) MoveSlots(ctx context.Context, volume cluster.ServiceID, m discove
 		if !left.Overlaps(&m.Slots) {
 			break
 		}
-		if v.IsLeaving(m.To) || time.Since(ended) > namePatience {
+		waiting := fmt.Sprintf("waiting until %s publishes its new slots", m.To)
+		receiver, _ := e.SlotStatus(ctx, m.To) // only for the reason
+		if receiver.Error != "" {
+			waiting += ": " + receiver.Error
+		}
+		switch late := time.Since(ended) > namePatience; {
+		case late && receiver.Error != "" && !v.IsLeaving(m.To):
+			return st, fault.New(fault.Unavailable, "name server %s has not published its new slots, and goes on "+
+				"trying: %s", m.To, receiver.Error)
+		case late || v.IsLeaving(m.To):
 			return st, fault.New(fault.Busy, "the move to name server %s was given up", m.To)
 		}
-		if !told {
-			progress(fmt.Sprintf("waiting until %s publishes its new slots", m.To))
-		}
+		tell(waiting)
 		err = pause.For(ctx, movePoll)
 	}
 	return st, err

@@ -3,6 +3,7 @@ package discovery
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"ostor/internal/cluster"
@@ -23,16 +24,16 @@ func (t *Topology) KeysFor(bucket cluster.BucketID, key string) (cluster.Keys, e
 func (t *Topology) Shares(bucket cluster.BucketID) (shares []cluster.Share, err error) {
 	v := t.view.Load()
 	// If no slot has ever moved, name servers may be older than slots in listings.
-	if v.volume.KeySlots == nil || len(v.names) == 1 {
+	all := v.volume.BucketSlots.SlotsOf(bucket)
+	if len(v.names) == 1 || v.volume.KeySlots == nil && !t.anyTaken(&all) {
 		for _, s := range v.names {
 			shares = append(shares, cluster.Share{NameServer: s})
 		}
 		return shares, nil
 	}
-	table, at := v.volume.keySlots(), map[uint16]int{}
-	all := v.volume.BucketSlots.SlotsOf(bucket)
+	at := map[uint16]int{}
 	for slot := range all.All() {
-		server := table[slot]
+		server := t.slots[slot].serverIn(&v.volume)
 		i, known := at[server]
 		if !known {
 			i = len(shares)
@@ -55,6 +56,9 @@ func (t *Topology) RetryMoved(ctx context.Context, attempt int, err error) bool 
 	if fault.KindOf(err) != fault.Elsewhere || attempt >= moveAttempts {
 		return false
 	}
+	if attempt >= askAtAttempt {
+		t.askForTakers()
+	}
 	// In most cases the new descriptor exists already. The first attempts are close together,
 	// because the pause between the two name servers is short.
 	if attempt > 0 && !sleep(ctx, min(firstMovePause<<min(attempt, 10), lastMovePause), time.Now().Add(time.Hour)) {
@@ -71,15 +75,16 @@ func (t *Topology) RetryMoved(ctx context.Context, attempt int, err error) bool 
 
 // slotKeys sends calls about the keys of a slot to the name server that has the slot.
 type slotKeys struct {
-	t    *Topology
-	slot int
+	t     *Topology
+	slot  int
+	taker atomic.Pointer[taker] // see takenslots.go
 }
 
 var _ cluster.Keys = (*slotKeys)(nil)
 
 func (k *slotKeys) server() cluster.Keys {
 	v := k.t.view.Load()
-	return v.names[v.volume.keySlots()[k.slot]]
+	return v.names[k.serverIn(&v.volume)]
 }
 
 // again reports whether a call must be repeated because the slot has moved.

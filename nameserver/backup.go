@@ -24,31 +24,26 @@ type BackupReport struct {
 // backup is complete when Backup has returned nil and the caller has made the bytes durable.
 func (s *Server) Backup(ctx context.Context, service cluster.ServiceID, w io.Writer) (r BackupReport, err error) {
 	r.BackupHeader = BackupHeader{Service: service, Generation: s.generation, CreatedMs: s.now()}
-	canceled := cancelCheck{ctx: ctx}
+	slots := s.assignment(service)
 	err = s.view(func(snap *store.Snapshot) error {
 		bw, err := newBackupWriter(w, r.BackupHeader)
 		if err != nil {
 			return err
 		}
-		it := snap.Iter([]byte{0}, nil)
-		defer it.Close()
-		for it.Next() {
-			if err := canceled.err(); err != nil {
-				return err
-			}
-			if tag := it.Key()[0]; isDerived(tag) { // a restored server makes it anew
-				it.Seek([]byte{tag + 1})
-				continue
-			}
-			r.Entries++
-			if err := bw.add(it.Key(), it.Value()); err != nil {
-				return err
-			}
+		stored, _, err := snap.Get(slotsKey)
+		if err == nil {
+			err = addTables(ctx, bw, snap.Iter([]byte{0}, slotsKey))
 		}
-		r.Bytes = int64(bw.bytes)
-		if err := it.Err(); err != nil {
+		if err == nil {
+			err = slots.addSlots(bw, stored)
+		}
+		if err == nil {
+			err = addTables(ctx, bw, snap.Iter([]byte{tagSlots + 1}, nil))
+		}
+		if err != nil {
 			return err
 		}
+		r.Entries, r.Bytes = int64(bw.entries), int64(bw.bytes)
 		return bw.close()
 	})
 	if err != nil {
@@ -57,7 +52,26 @@ func (s *Server) Backup(ctx context.Context, service cluster.ServiceID, w io.Wri
 	return r, nil
 }
 
-// derivedTables follow from the others, or are made anew. They ascend.
+// addTables writes the entries of an iterator to a backup, and closes the iterator.
+func addTables(ctx context.Context, w *backupWriter, it *store.Iter) error {
+	defer it.Close()
+	canceled := cancelCheck{ctx: ctx}
+	for it.Next() {
+		if err := canceled.err(); err != nil {
+			return err
+		}
+		if tag := it.Key()[0]; isDerived(tag) { // a restored server makes it anew
+			it.Seek([]byte{tag + 1})
+			continue
+		}
+		if err := w.add(it.Key(), it.Value()); err != nil {
+			return err
+		}
+	}
+	return it.Err()
+}
+
+// derivedTables follow from the others, or are made anew. They ascend, and come before tagSlots.
 var derivedTables = [...]byte{tagUsageState, tagBackups, tagIndexState, tagUsage, tagLifecycle, tagLink}
 
 func isDerived(tag byte) bool { return bytes.IndexByte(derivedTables[:], tag) >= 0 }
@@ -76,18 +90,33 @@ func isDerived(tag byte) bool { return bytes.IndexByte(derivedTables[:], tag) >=
 // after it. Nothing is freed until ConfirmNames is called.
 func Restore(ctx context.Context, opts Options, service cluster.ServiceID, open func() (io.ReadCloser, error)) (
 	r BackupReport, err error) {
+	all, err := RestoreWith(ctx, opts, service, open, &MovedSlots{})
+	return all.BackupReport, err
+}
+
+// RestoreReport describes a restored name server.
+type RestoreReport struct {
+	BackupReport
+	// Lacks has slots whose names it does not have, or not all of them. Names are missing if the
+	// slot table gives it one of these.
+	Lacks cluster.SlotSet
+}
+
+// RestoreWith is Restore, and also takes the names of moved slots from other backups.
+func RestoreWith(ctx context.Context, opts Options, service cluster.ServiceID, open func() (io.ReadCloser, error),
+	moved *MovedSlots) (r RestoreReport, err error) {
 	opts.EnsureDefaults()
 	if err := opts.Validate(); err != nil {
 		return r, err
 	}
-	if err := restore(ctx, &opts, service, open, &r); err != nil {
+	if err := restore(ctx, &opts, service, open, moved, &r); err != nil {
 		return r, fmt.Errorf("nameserver: restore: %w", err)
 	}
 	return r, nil
 }
 
 func restore(ctx context.Context, opts *Options, service cluster.ServiceID, open func() (io.ReadCloser, error),
-	r *BackupReport) (err error) {
+	moved *MovedSlots, r *RestoreReport) (err error) {
 	// 1. Verify the backup.
 	r.BackupHeader, err = openBackup(open, func(k, v []byte) error {
 		r.Entries++
@@ -115,7 +144,7 @@ func restore(ctx context.Context, opts *Options, service cluster.ServiceID, open
 	if err != nil {
 		return err
 	}
-	err = putAll(ctx, st, open, completeness{state: namesUnconfirmed, sinceMs: r.CreatedMs})
+	r.Lacks, err = putAll(ctx, st, open, moved, completeness{state: namesUnconfirmed, sinceMs: r.CreatedMs})
 	// 3. Replace the old store. From here on the restore cannot be undone.
 	if err == nil {
 		err = st.Adopt(ctx)
@@ -142,36 +171,24 @@ const (
 	restoreBatchEntries = 1000
 )
 
-// putAll writes a backup to an empty store. c replaces the completeness in the backup.
-func putAll(ctx context.Context, st *store.Store, open func() (io.ReadCloser, error), c completeness) error {
+// applyBackup calls fn for each entry of a backup, in batches of the store.
+func applyBackup(ctx context.Context, st *store.Store, open func() (io.ReadCloser, error),
+	fn func(tx *store.Tx, k, v []byte) error) error {
 	var keys, values [][]byte
-	var slots []byte // value of tagSlots
 	size := 0
 	commit := func() error {
 		ks, vs := keys, values
 		keys, values, size = nil, nil, 0
 		return st.Update(ctx, func(tx *store.Tx) error {
 			for i := range ks {
-				tx.Put(ks[i], vs[i])
+				if err := fn(tx, ks[i], vs[i]); err != nil {
+					return err
+				}
 			}
 			return nil
 		})
 	}
 	_, err := openBackup(open, func(k, v []byte) error {
-		// The state that was shared with the partner is out of date.
-		if k[0] == tagCopy || k[0] == tagReplica {
-			return nil
-		}
-		if isDerived(k[0]) { // an earlier version did not know that
-			return nil
-		}
-		if k[0] == tagRefused { // who removes an object server repeats the order
-			return nil
-		}
-		if k[0] == tagSlots {
-			slots = bytes.Clone(v)
-			return nil
-		}
 		keys, values = append(keys, bytes.Clone(k)), append(values, append([]byte{}, v...))
 		if size += len(k) + len(v); size >= restoreBatchBytes || len(keys) >= restoreBatchEntries {
 			return commit()
@@ -181,15 +198,57 @@ func putAll(ctx context.Context, st *store.Store, open func() (io.ReadCloser, er
 	if err != nil {
 		return err
 	}
-	if err := commit(); err != nil {
-		return err
+	return commit()
+}
+
+// putAll writes a backup to an empty store, and returns the slots that the store lacks. c replaces
+// the completeness in the backup.
+func putAll(ctx context.Context, st *store.Store, open func() (io.ReadCloser, error), moved *MovedSlots,
+	c completeness) (lacks cluster.SlotSet, err error) {
+	var stored []byte // value of tagSlots
+	borrowed := moved.borrowed()
+	err = applyBackup(ctx, st, open, func(tx *store.Tx, k, v []byte) error {
+		if _, ok := isInSlots(moved.Placement, &borrowed, k, v); ok { // of a move that had not ended
+			return dropEntry(tx, k, v)
+		}
+		if k[0] == tagSlots {
+			stored = v
+		} else if isRestored(k, v) {
+			tx.Put(k, v)
+		}
+		return nil
+	})
+	if err != nil {
+		return lacks, err
 	}
-	return st.Update(ctx, func(tx *store.Tx) error {
+	slots := restoredSlots(stored, moved)
+	for i := range moved.From {
+		newest, err := putSlots(ctx, st, moved.Placement, &moved.From[i])
+		if err != nil {
+			return lacks, err
+		}
+		slots.versions = max(slots.versions, newest) // invariant 3 of slots.go
+	}
+	return slots.away, st.Update(ctx, func(tx *store.Tx) error {
 		tx.Put(completenessKey, c.encode())
-		tx.Put(slotsKey, restoredSlots(slots))
+		tx.Put(slotsKey, slots.encode())
 		tx.Put(ownReplicaKey, replica.RestoredState())
 		return nil
 	})
+}
+
+// isRestored reports whether an entry of a backup returns to the store.
+func isRestored(k, v []byte) bool {
+	switch k[0] {
+	case tagCopy, tagReplica: // the state that was shared with the partner is out of date
+		return false
+	case tagRefused: // who removes an object server repeats the order
+		return false
+	case tagSeal: // the deletion that holds a bucket may have ended since
+		end, err := decodeSeal(v)
+		return err != nil || end.state != held
+	}
+	return !isDerived(k[0]) // an earlier version did not know that
 }
 
 // checkRestored returns fault.Unavailable when an earlier version of ostor began a restore and did

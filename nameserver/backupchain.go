@@ -47,8 +47,9 @@ var backupsKey = []byte{tagBackups}
 // which no backup can continue.
 func (s *Server) BackupSince(ctx context.Context, service cluster.ServiceID, base BackupID, w io.Writer) (
 	r BackupReport, err error) {
+	slots := s.assignment(service)
 	if err = s.store.Checkpoint(ctx); err == nil {
-		r, err = s.backupSince(ctx, service, base, w)
+		r, err = s.backupSince(ctx, service, base, slots, w)
 	}
 	if r.ID == (BackupID{}) && errors.Is(err, fault.NoSpace) {
 		return s.Backup(ctx, service, w)
@@ -74,8 +75,8 @@ func (s *Server) AnswerBackup(service cluster.ServiceID) func(context.Context, *
 
 // backupSince is BackupSince after the checkpoint. When it returns a header without an id, it has
 // written nothing.
-func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, base BackupID, w io.Writer) (
-	r BackupReport, err error) {
+func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, base BackupID, slots *assignment,
+	w io.Writer) (r BackupReport, err error) {
 	err = s.view(func(snap *store.Snapshot) error {
 		n := backupNote{base: base, checkpoint: snap.Checkpointed()}
 		_, _ = rand.Read(n.id[:]) // never fails
@@ -92,11 +93,25 @@ func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, bas
 			return err
 		}
 		from := []byte{0}
-		for _, tag := range append(derivedTables[:], 0xff) {
+		for _, tag := range append(derivedTables[:], tagSlots, 0xff) {
 			if err := snap.Diff(ctx, since, from, []byte{tag}, store.Diff{Put: bw.add, Keep: bw.keep}); err != nil {
 				return err
 			}
 			from = []byte{tag + 1}
+			if tag != tagSlots {
+				continue
+			}
+			var stored []byte // as of the checkpoint. Every backup has it, also when it has not changed
+			err := snap.Diff(ctx, 0, slotsKey, from, store.Diff{Keep: bw.keep, Put: func(_, v []byte) error {
+				stored = bytes.Clone(v)
+				return nil
+			}})
+			if err == nil {
+				err = slots.addSlots(bw, stored)
+			}
+			if err != nil {
+				return err
+			}
 		}
 		r.Entries, r.Bytes = int64(bw.entries), int64(bw.bytes)
 		return bw.close()

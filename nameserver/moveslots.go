@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 	"time"
 
 	"ostor/discovery"
@@ -215,13 +216,17 @@ func (s *Server) moveSlots(ctx context.Context) {
 		}
 		s.log.Warn("cannot move slots, will retry", logkey.Error, err)
 		longest := lastMoveWait
-		if st := s.slots.state.Load(); st != nil && (st.out.phase == moveClosed || !st.unpublished.Empty()) {
+		// On a full disk each attempt to publish leaves an empty file, and clients use TakenSlots.
+		if st := s.slots.state.Load(); st != nil &&
+			(st.out.phase == moveClosed || !st.unpublished.Empty() && !isFull(err)) {
 			longest = closedWait // clients are waiting
 		}
 		timer.Reset(min(wait, longest))
 		wait = min(2*wait, lastMoveWait)
 	}
 }
+
+func isFull(err error) bool { return errors.Is(err, fault.NoSpace) || errors.Is(err, syscall.ENOSPC) }
 
 // continueMove makes one attempt to finish the outgoing move.
 func (s *Server) continueMove(ctx context.Context) error {

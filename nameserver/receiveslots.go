@@ -381,12 +381,15 @@ func (s *Server) publishSlots(ctx context.Context) error {
 	}
 	slots := st.unpublished
 	if err := s.opts.Moves.Publish(slots, s.opts.Owner.Check); err != nil {
-		return fmt.Errorf("nameserver: publish the new place of slots: %w", err)
+		err = fmt.Errorf("nameserver: publish the new place of slots: %w", err)
+		s.countMove(func(m *cluster.SlotStatus) { m.Error = err.Error() })
+		return err
 	}
 	if err := s.lockSlots(ctx); err != nil {
 		return err
 	}
 	defer s.unlockSlots()
+	s.slots.move.Error = ""
 	return s.changeSlots(ctx, func(_ *store.Tx, st *slotState) error {
 		st.unpublished.RemoveAll(&slots)
 		return nil

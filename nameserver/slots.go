@@ -12,6 +12,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/logkey"
 )
 
 // The keys of a slot can move to another name server while clients use them. The source is the name
@@ -23,8 +24,9 @@ import (
 //  3. When few changes are left, the source closes the slots: it refuses requests for them with
 //     fault.Elsewhere. It sends the last changes.
 //  4. The receiver takes the slots: from then on it answers the requests. Then it publishes the new
-//     slot table of the volume, so that gateways find it.
-//  5. The source removes the entries (sweepslots.go).
+//     slot table of the volume, so that gateways find it. Until that succeeds, they ask for it
+//     (TakenSlots).
+//  5. The source sees the new slot table, and removes the entries (sweepslots.go).
 //
 // Invariants:
 //
@@ -41,6 +43,8 @@ import (
 //  5. Entries of a slot that is not open here are neither used nor changed, until they are removed:
 //     requests are refused, listings leave them out, and the garbage collector passes over them.
 //     Otherwise the receiver could get only some of the last changes.
+//  6. No entry is removed while the slot table gives its slot to this server. So the name servers
+//     of a slot table have the names, also when the move is never published.
 
 // slotState is the value of tagSlots. There is none in a server whose slots never moved. A value in
 // use never changes: see changeSlots.
@@ -58,7 +62,7 @@ type slotState struct {
 	in  []incomingMove // the last move of each source, ascending by source
 
 	// restored says that the other fields must be made anew from the descriptor, because the names
-	// come from a backup.
+	// come from a backup. Until then they say what the backup had.
 	restored bool
 
 	// These are not stored.
@@ -286,14 +290,14 @@ func (s *Server) loadSlots(ctx context.Context) error {
 		return err
 	}
 	if st.restored && s.opts.Moves != nil {
+		here, missing := s.opts.Moves.Assigned(), st.away
+		if missing.KeepAll(&here); !missing.Empty() {
+			s.log.Error("the restored backup lacks names of slots that this name server has", logkey.Count,
+				missing.Len())
+		}
 		return s.changeSlots(ctx, func(_ *store.Tx, st *slotState) error {
-			*st = slotState{placement: s.opts.Moves.Placement, versions: st.versions}
-			for slot := range cluster.Slots {
-				st.away.Add(slot)
-			}
-			here := s.opts.Moves.Assigned()
-			st.away.RemoveAll(&here)
-			st.entries = st.away
+			away := allSlotsBut(&here)
+			*st = slotState{placement: s.opts.Moves.Placement, versions: st.versions, away: away, entries: away}
 			return nil
 		})
 	}
@@ -399,15 +403,6 @@ func decodeSlotState(b []byte) (*slotState, error) {
 	}
 	st.update()
 	return st, d.end()
-}
-
-// restoredSlots returns the value of tagSlots after a restore. old is that in the backup, or nil.
-func restoredSlots(old []byte) []byte {
-	st := &slotState{restored: true}
-	if before, err := decodeSlotState(old); err == nil {
-		st.versions = before.versions
-	}
-	return st.encode()
 }
 
 func (d *decoder) slotSet(s *cluster.SlotSet) {

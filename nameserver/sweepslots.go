@@ -21,11 +21,15 @@ const (
 	sweepBatch = 512  // entries that one step removes at most
 	sweepRest  = 1    // after each step the sweeper rests for this many times its duration
 	sweepRetry = time.Minute
+	sweepPoll  = 200 * time.Millisecond // while the slot table does not show a move yet
 )
 
 // sweepSlots removes what is left of moved slots, until ctx ends.
 func (s *Server) sweepSlots(ctx context.Context) {
 	defer s.tasks.Done()
+	if s.opts.Moves == nil {
+		return // it does not know the slot table (invariant 6 of slots.go)
+	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var swept time.Time // when the entries of the last moved slots were removed
@@ -45,7 +49,11 @@ func (s *Server) sweepSlots(ctx context.Context) {
 			err = s.sweepEntries(ctx, sweepRest)
 			swept = time.Now()
 		}
-		if st = s.slots.state.Load(); err == nil && !st.links.Empty() {
+		if st = s.slots.state.Load(); err == nil && !st.entries.Empty() {
+			timer.Reset(sweepPoll)
+			continue
+		}
+		if err == nil && !st.links.Empty() {
 			if swept.IsZero() { // they were removed before this process began
 				swept = time.Now()
 			}
@@ -63,7 +71,8 @@ func (s *Server) sweepSlots(ctx context.Context) {
 }
 
 // SweepSlots removes what is left of moved slots at once. It is for tools that have stopped all
-// searches for orphans.
+// searches for orphans. Without Options.Moves, the caller must know that the slot table gives none
+// of these slots to this server.
 func (s *Server) SweepSlots(ctx context.Context) error {
 	st := s.slots.state.Load()
 	if st == nil || st.entries.Empty() && st.links.Empty() {
@@ -82,6 +91,13 @@ func (s *Server) sweepEntries(ctx context.Context, resting time.Duration) error 
 	defer s.slots.sweeping.Unlock()
 	before := s.slots.state.Load()
 	slots, links := before.entries, before.links
+	if s.opts.Moves != nil { // invariant 6 of slots.go
+		listed := s.opts.Moves.Assigned()
+		slots.RemoveAll(&listed)
+	}
+	if slots.Empty() {
+		return nil
+	}
 	for _, tag := range sentTables[:copiedTables] {
 		remove := slots
 		if tag == tagLink {

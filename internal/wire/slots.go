@@ -74,6 +74,19 @@ func (s NameServer) ReceiveSlots(ctx context.Context, m cluster.SlotMessage) (cl
 	return receiveSlots.send(ctx, s.To, m)
 }
 
+var takenSlots = newCall(75, "TAKEN_SLOTS", idempotent, empty, slots,
+	func(srv cluster.NameServer, ctx context.Context, _ nothing) (cluster.SlotSet, error) {
+		if t, ok := srv.(cluster.SlotTaker); ok {
+			return t.TakenSlots(ctx)
+		}
+		return cluster.SlotSet{}, fault.New(fault.NotSupported, "this name server cannot receive slots")
+	})
+
+// TakenSlots implements cluster.SlotTaker.
+func (s NameServer) TakenSlots(ctx context.Context) (cluster.SlotSet, error) {
+	return takenSlots.send(ctx, s.To, nothing{})
+}
+
 // moveRequest asks a name server to move slots.
 type moveRequest struct {
 	Slots cluster.SlotSet

@@ -1,0 +1,131 @@
+package nameserver
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"slices"
+
+	"ostor/discovery"
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+)
+
+// MovedSlots are slots that a name server must have after a restore, and that its own backup lacks.
+type MovedSlots struct {
+	Placement discovery.KeyPlacement
+	From      []SlotSource
+	// Incomplete has the slots of which no backup is known to have all names.
+	Incomplete cluster.SlotSet
+}
+
+// SlotSource is the backup of another name server, which had some slots.
+type SlotSource struct {
+	Slots cluster.SlotSet
+	Open  func() (io.ReadCloser, error) // returns a backup that has everything, from its beginning
+}
+
+// borrowed returns the slots of all sources.
+func (m *MovedSlots) borrowed() (slots cluster.SlotSet) {
+	for i := range m.From {
+		slots.AddAll(&m.From[i].Slots)
+	}
+	return slots
+}
+
+// restoredSlots returns the slot state after a restore. old is the value in the backup, or nil. The
+// state says what the backups had, until the next start makes it anew from the slot table.
+func restoredSlots(old []byte, moved *MovedSlots) *slotState {
+	st := &slotState{restored: true}
+	if before, err := decodeSlotState(old); err == nil {
+		r := before.report()
+		st.placement, st.versions = before.placement, before.versions
+		st.received, st.away, st.entries = r.Has, r.Lacks, r.Rest
+	}
+	borrowed := moved.borrowed()
+	if borrowed.Empty() && moved.Incomplete.Empty() {
+		return st
+	}
+	st.placement = moved.Placement
+	st.received.AddAll(&borrowed)
+	st.received.RemoveAll(&moved.Incomplete)
+	st.away.AddAll(&moved.Incomplete)
+	st.away.RemoveAll(&st.received)
+	st.entries.AddAll(&borrowed)
+	st.entries.KeepAll(&st.away)
+	return st
+}
+
+// isInSlots reports whether an entry moves with one of the slots.
+func isInSlots(p discovery.KeyPlacement, slots *cluster.SlotSet, k, v []byte) (place, bool) {
+	if slots.Empty() || !slices.Contains(sentTables[:], k[0]) {
+		return place{}, false
+	}
+	n, ok, err := placeOfEntry(p, k, v)
+	return n, ok && err == nil && slots.Has(n.slot)
+}
+
+// dropEntry leaves an entry out of a restored store. What belongs to it comes earlier in a backup.
+func dropEntry(tx *store.Tx, k, v []byte) error {
+	if id, ok := embeddedObject(k[0], v); ok {
+		tx.Delete(dataKey(id))
+	}
+	if k[0] == tagChange {
+		return countChange(tx, k, -1)
+	}
+	return nil
+}
+
+// putSlots adds the entries of some slots from the backup of another name server to a restored
+// store. It returns the generation of the newest versions of that server.
+func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, from *SlotSource) (uint64, error) {
+	// 1. The content of deleted buckets stays behind, as in a move.
+	deleted, added := map[cluster.BucketID]bool{}, uint64(0)
+	h, err := openBackup(from.Open, func(k, v []byte) error {
+		if id, _, ok := splitBucketKey(k); ok && k[0] == tagSeal {
+			end, err := decodeSeal(v)
+			deleted[id] = err == nil && end.sealed()
+		} else if k[0] == tagSlots {
+			added = restoredSlots(v, &MovedSlots{}).versions
+		}
+		return ctx.Err()
+	})
+	if err != nil {
+		return 0, err
+	}
+	// 2. The names. An empty value marks each embedded object that they need.
+	err = applyBackup(ctx, st, from.Open, func(tx *store.Tx, k, v []byte) error {
+		n, ok := isInSlots(p, &from.Slots, k, v)
+		if !ok || isDerived(k[0]) || deleted[n.bucket] {
+			return nil
+		}
+		if end, err := getSeal(tx, n.bucket); err != nil || end.sealed() {
+			return err
+		}
+		if id, ok := embeddedObject(k[0], v); ok {
+			tx.Put(dataKey(id), []byte{})
+		}
+		if k[0] == tagGarbage && len(k) == garbageKeyBytes { // see keyThere
+			k = appendServiceID(bytes.Clone(k), h.Service)
+		}
+		tx.Put(k, v)
+		if k[0] == tagChange {
+			return countChange(tx, k, 1)
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	// 3. The embedded objects.
+	return h.Generation + added, applyBackup(ctx, st, from.Open, func(tx *store.Tx, k, v []byte) error {
+		if k[0] != tagData {
+			return nil
+		}
+		_, needed, err := tx.Get(k)
+		if needed {
+			tx.Put(k, v)
+		}
+		return err
+	})
+}

@@ -1,0 +1,147 @@
+package nameserver
+
+import (
+	"bytes"
+	"context"
+	"io"
+
+	"ostor/discovery"
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/pause"
+)
+
+// The slot table of the volume and the name servers can disagree: during a move, and after a
+// restore. So name servers, and their backups, say which slots they have. discovery.Volume.Owners
+// finds the truth from that.
+
+var _ cluster.SlotTaker = (*Server)(nil)
+
+// TakenSlots implements [cluster.SlotTaker].
+func (s *Server) TakenSlots(context.Context) (slots cluster.SlotSet, err error) {
+	if st := s.slots.state.Load(); st != nil {
+		slots = st.unpublished
+		slots.RemoveAll(&st.closed) // they open when the move is durable
+	}
+	return slots, nil
+}
+
+// SlotReport says which slots are here.
+func (s *Server) SlotReport() *cluster.SlotReport {
+	if st := s.slots.state.Load(); st != nil {
+		return st.report()
+	}
+	return &cluster.SlotReport{}
+}
+
+func (st *slotState) report() *cluster.SlotReport {
+	r := &cluster.SlotReport{Has: st.received, Unpublished: st.unpublished, Outgoing: st.out.slots, Lacks: st.away,
+		Rest: st.entries, Restored: st.restored}
+	r.Has.AddAll(&st.out.slots)
+	r.Has.RemoveAll(&st.away)
+	for i := range st.in {
+		r.Rest.AddAll(&st.in[i].slots)
+	}
+	return r
+}
+
+// ReopenSlots makes this server answer for slots that it has given away, with the names that it
+// still has. It is for tools that have opened all name servers, and found no other that has them.
+func (s *Server) ReopenSlots(ctx context.Context, slots cluster.SlotSet) error {
+	// The link index and the counters of these slots may be removed already.
+	if err := s.resetIndex(ctx, func(*store.Tx) {}); err != nil {
+		return err
+	}
+	if err := s.lockSlots(ctx); err != nil {
+		return err
+	}
+	defer s.unlockSlots()
+	defer pause.Wake(s.usage.wake)
+	err := s.changeSlots(ctx, func(tx *store.Tx, st *slotState) error {
+		st.away.RemoveAll(&slots)
+		st.entries.RemoveAll(&slots)
+		st.links.RemoveAll(&slots)
+		return s.resetUsage(tx)
+	})
+	if err != nil {
+		return err
+	}
+	return s.loadGuards()
+}
+
+// assignment is what the slot table gives to a name server.
+type assignment struct {
+	placement discovery.KeyPlacement
+	slots     cluster.SlotSet
+}
+
+// assignment returns the slots of this server, or nil when it is in no volume. A backup calls it
+// before it chooses its state. So slots that come or go in between are in the slot state.
+func (s *Server) assignment(service cluster.ServiceID) *assignment {
+	if m := s.opts.Moves; m != nil {
+		return &assignment{m.Placement, m.Assigned()}
+	}
+	if !s.opts.Tool {
+		return nil
+	}
+	past, _ := discovery.CheckFiles(s.opts.FS, service) // without its volume, LoadVolume fails
+	v, err := discovery.LoadVolume(s.opts.FS, past.Volume)
+	if err != nil {
+		return nil // the names matter more
+	}
+	return &assignment{v.BucketSlots, v.KeySlotsOf(service)}
+}
+
+// addSlots writes the slot state to a backup. stored is the value of tagSlots, or nil. In the
+// backup every slot is received or away, so that it does not depend on a slot table.
+func (a *assignment) addSlots(w *backupWriter, stored []byte) error {
+	st, err := &slotState{}, error(nil)
+	if stored != nil {
+		st, err = decodeSlotState(stored)
+	}
+	if a != nil && err == nil && !st.restored {
+		st.placement = a.placement
+		st.received.AddAll(&a.slots)
+		st.received.RemoveAll(&st.away)
+		st.away = allSlotsBut(&st.received)
+		stored = st.encode()
+	}
+	if stored == nil {
+		return nil
+	}
+	return w.add(slotsKey, stored)
+}
+
+func allSlotsBut(slots *cluster.SlotSet) (others cluster.SlotSet) {
+	for i := range slots {
+		others[i] = ^slots[i]
+	}
+	return others
+}
+
+// ReadBackupSlots returns which slots a backup has. It returns nil for a backup that continues
+// another one and says the same as that. It reads only a part of the backup.
+func ReadBackupSlots(r io.Reader) (*cluster.SlotReport, error) {
+	d, err := newBackupReader(r)
+	if err != nil {
+		return nil, err
+	}
+	for {
+		more, err := d.next()
+		switch {
+		case err != nil:
+			return nil, err
+		case !more || bytes.Compare(d.key, slotsKey) > 0:
+			return &cluster.SlotReport{}, nil
+		case bytes.Compare(d.last, slotsKey) < 0:
+			continue
+		case d.kept:
+			return nil, nil //nolint:nilnil // see above
+		}
+		st, err := decodeSlotState(d.value)
+		if err != nil {
+			return nil, err
+		}
+		return st.report(), nil
+	}
+}
