@@ -21,6 +21,8 @@
 //  2. Its time is not before the state of any of its files. So the state at a time never has later
 //     changes.
 //  3. A file is removed only when no point in time that is kept needs it.
+//  4. The file volume gives each slot to a name server whose file has all its names, also when a
+//     move was not published yet.
 //
 // # When a run backs up everything
 //

@@ -22,6 +22,8 @@ type State struct {
 	Bytes int64 // of all files that Open reads
 	// Volume is the descriptor of that time; nil when the point does not have all name servers.
 	Volume *discovery.Volume
+	// Moved has the slots that the name server needs besides: see OneIn.
+	Moved nameserver.MovedSlots
 
 	files []*File
 }
@@ -30,8 +32,8 @@ type State struct {
 func Hold(path string) (release func(), err error) { return lock(path, syscall.LOCK_SH) }
 
 // All returns the newest point in time up to at that has all name servers, and their states in the
-// same order as its files. When a file is missing or damaged, the error says which other times are
-// possible.
+// same order as its files. Its descriptor gives the slots to the files that have them. When a
+// file is missing or damaged, the error says which other times are possible.
 func (d *Dir) All(at time.Time) (*Point, []State, error) {
 	for i := len(d.points) - 1; i >= 0; i-- {
 		p := &d.points[i]
@@ -45,6 +47,13 @@ func (d *Dir) All(at time.Time) (*Point, []State, error) {
 				return nil, nil, d.possible(err, 0)
 			}
 			states = append(states, s)
+		}
+		owners, err := d.owners(p.Files, p.Volume) // earlier versions of ostor stored it as it was
+		if err == nil {
+			err = p.Volume.SetOwners(owners)
+		}
+		if err != nil {
+			return nil, nil, err
 		}
 		return p, states, nil
 	}

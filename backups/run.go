@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"sync"
@@ -90,8 +91,8 @@ func (d *Dir) addStable(ctx context.Context, src Source, progress func(int)) (r 
 	if err := d.saveKeys(src.Keys, src.Now()); err != nil {
 		return r, isFull(err), fmt.Errorf("backups: save the cluster's keys: %w", err)
 	}
-	for range mostMoves {
-		if r, err = d.add(ctx, src, progress); err != nil || r.Point.Volume != nil || len(r.Failed) > 0 {
+	for try := range mostMoves {
+		if r, err = d.add(ctx, src, try == mostMoves-1, progress); err != nil || r.Point.Volume != nil || len(r.Failed) > 0 {
 			break
 		}
 	}
@@ -103,8 +104,8 @@ func (d *Dir) addStable(ctx context.Context, src Source, progress func(int)) (r 
 	return r, full, err
 }
 
-// add makes one point in time.
-func (d *Dir) add(ctx context.Context, src Source, progress func(int)) (r Report, err error) {
+// add makes one point in time. last says that there will be no other attempt.
+func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)) (r Report, err error) {
 	before, err := src.Volume()
 	if err != nil {
 		return r, err
@@ -147,12 +148,44 @@ func (d *Dir) add(ctx context.Context, src Source, progress func(int)) (r Report
 	}
 	after, err := src.Volume()
 	if err == nil && len(r.Failed) == 0 && len(after.Names) == len(before.Names) && after.SameSlots(&before) {
-		err = writeDurable(filepath.Join(dir, volumeName), after.Append(nil))
+		var lacking map[cluster.ServiceID]error
+		if lacking, err = d.addVolume(dir, after); last {
+			maps.Copy(r.Failed, lacking)
+		}
 	}
 	if err == nil {
 		r.Point, err = d.publish(dir, taken)
 	}
 	return r, err
+}
+
+// addVolume completes a point in time with the descriptor, which gives each slot to the file that
+// has its names. If there is a slot that no file has, it returns an error for its name server
+// instead. That happens when a move ends between the backups of its two name servers.
+func (d *Dir) addVolume(dir string, v discovery.Volume) (lacking map[cluster.ServiceID]error, err error) {
+	p, err := readPoint(dir, time.Unix(1<<40, 0)) // later than the files that it continues
+	if err != nil {
+		return nil, err
+	}
+	owners, err := d.owners(p.Files, &v)
+	if err == nil {
+		err = v.SetOwners(owners)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if owners.Incomplete.Empty() {
+		return nil, writeDurable(filepath.Join(dir, volumeName), v.Append(nil))
+	}
+	lacking = make(map[cluster.ServiceID]error)
+	for _, id := range v.Names {
+		slots := v.KeySlotsOf(id)
+		if slots.KeepAll(&owners.Incomplete); !slots.Empty() {
+			lacking[id] = fault.New(fault.Unavailable, "it does not answer for %d of its slots, and no other name "+
+				"server does: try again, and if that stays so, stop ostor and run ostor-ctl fsck", slots.Len())
+		}
+	}
+	return lacking, nil
 }
 
 // publish gives a complete directory its final name: the first free one at or after a time.
