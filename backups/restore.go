@@ -22,7 +22,7 @@ type State struct {
 	Bytes int64 // of all files that Open reads
 	// Volume is the descriptor of that time; nil when the point does not have all name servers.
 	Volume *discovery.Volume
-	// Moved has the slots that the name server needs besides: see OneIn.
+	// Moved has the slots that the name server needs besides: see OneIn and AllIn.
 	Moved nameserver.MovedSlots
 
 	files []*File

@@ -53,8 +53,7 @@ func (d *Dir) slotsOf(f *File) (*cluster.SlotReport, error) {
 }
 
 // OneIn is One for a volume that has the descriptor now. If slots have moved to the name server
-// since, State.Moved takes their names from the other files of the same point in time. OneIn
-// verifies these files.
+// since, State.Moved takes their names from the other files of the same point in time.
 func (d *Dir) OneIn(ctx context.Context, now *discovery.Volume, id cluster.ServiceID, at time.Time) (State, error) {
 	s, err := d.One(id, at)
 	if err != nil {
@@ -69,9 +68,48 @@ func (d *Dir) OneIn(ctx context.Context, now *discovery.Volume, id cluster.Servi
 	if err != nil {
 		return s, err
 	}
-	wanted := now.KeySlotsOf(id)
-	s.Moved = nameserver.MovedSlots{Placement: now.BucketSlots, Incomplete: owners.Incomplete}
-	s.Moved.Incomplete.KeepAll(&wanted)
+	s.Moved, err = d.movedTo(ctx, id, now, p, owners)
+	return s, err
+}
+
+// AllIn is All for a volume that has the descriptor now. If a name server was removed since, the
+// descriptor of the result gives its slots to one that stays, and State.Moved has their names.
+func (d *Dir) AllIn(ctx context.Context, now *discovery.Volume, at time.Time) (*Point, []State, error) {
+	p, states, err := d.All(at)
+	if err != nil || p.Volume.ID != now.ID || now.CanRestoreSlots(p.Volume) == nil {
+		return p, states, err
+	}
+	owners, err := d.owners(p.Files, p.Volume)
+	if err != nil {
+		return nil, nil, err
+	}
+	stays := func(id cluster.ServiceID) bool { return slices.Contains(now.Names, id) }
+	heir := slices.IndexFunc(p.Volume.Names, stays)
+	if heir < 0 {
+		return nil, nil, now.CanRestoreSlots(p.Volume)
+	}
+	table, v, point := *owners, *p.Volume, *p
+	for slot, id := range table.Of {
+		if !stays(id) {
+			table.Of[slot] = v.Names[heir]
+		}
+	}
+	if err := v.SetOwners(&table); err != nil {
+		return nil, nil, err
+	}
+	point.Volume = &v
+	i := slices.IndexFunc(p.Files, func(f File) bool { return f.Service == v.Names[heir] })
+	states[i].Moved, err = d.movedTo(ctx, v.Names[heir], &v, p, owners)
+	return &point, states, err
+}
+
+// movedTo returns where the names are that a descriptor gives to a name server, and that others
+// owned at a point in time. It verifies their files.
+func (d *Dir) movedTo(ctx context.Context, id cluster.ServiceID, v *discovery.Volume, p *Point,
+	owners *discovery.SlotOwners) (nameserver.MovedSlots, error) {
+	wanted := v.KeySlotsOf(id)
+	moved := nameserver.MovedSlots{Placement: v.BucketSlots, Incomplete: owners.Incomplete}
+	moved.Incomplete.KeepAll(&wanted)
 	for i := range p.Files {
 		f := &p.Files[i]
 		slots := owners.SlotsOf(f.Service)
@@ -83,14 +121,14 @@ func (d *Dir) OneIn(ctx context.Context, now *discovery.Volume, id cluster.Servi
 			_, err = d.Verify(ctx, &other, f.Service, func(int) {})
 		}
 		if err != nil && f.Err == nil && fault.KindOf(err) != fault.Corrupt {
-			return s, err
+			return moved, err
 		}
 		if err != nil { // the other slots can still be restored
-			s.Moved.Incomplete.AddAll(&slots)
+			moved.Incomplete.AddAll(&slots)
 			continue
 		}
-		s.Moved.From = append(s.Moved.From, nameserver.SlotSource{Slots: slots,
+		moved.From = append(moved.From, nameserver.SlotSource{Slots: slots,
 			Open: func() (io.ReadCloser, error) { return other.Open(func(int) {}) }})
 	}
-	return s, nil
+	return moved, nil
 }

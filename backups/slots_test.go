@@ -219,3 +219,18 @@ func TestBackupDuringMove(t *testing.T) {
 		})
 	}
 }
+
+// TestRestoreAfterRemoval returns to a time at which a name server had names that is gone since.
+func TestRestoreAfterRemoval(t *testing.T) {
+	t.Parallel()
+	m := newMove(t)
+	d, r := m.run(beforeMove, beforeMove)
+	now := m.before
+	now.Names = now.Names[1:]
+	p, states, err := d.AllIn(t.Context(), &now, r.Point.Time)
+	m.must(err)
+	m.must(now.CanRestoreSlots(p.Volume))
+	if keys, lacks := m.restore(p.Volume, now.Names[0], &states[1]); keys != movedKeys || lacks {
+		t.Errorf("the name server that stays has %d keys; it lacks slots: %t", keys, lacks)
+	}
+}
