@@ -34,7 +34,7 @@ func openNATS(_ context.Context, a *address) (connection, error) {
 		return nil, err
 	}
 	c := &natsConnection{Conn: conn, subject: a.path}
-	if a.query.Get("jetstream") != "" {
+	if a.isOn("jetstream") {
 		if c.stream, err = conn.JetStream(); err != nil {
 			conn.Close()
 			return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/internal/fault"
+	"ostor/internal/typed"
 )
 
 // connection sends messages to one target. Several goroutines use it at the same time.
@@ -63,10 +64,32 @@ var protocols = map[string]*protocol{
 	"redis": {port: "6379", tlsPort: "6379", oneOf: []string{"list", "stream", "channel"}, open: openRedis},
 }
 
-// Check returns fault.Invalid for a target that could never work.
+// Check returns fault.Invalid for a target that could never work, or of whose URL a part would be
+// ignored. Stored targets do not go through it.
 func Check(t *account.Target) error {
-	_, _, err := parse(t)
-	return err
+	_, a, err := parse(t)
+	if err != nil || strings.HasPrefix(t.URL, "http") {
+		return err
+	}
+	_, query, _ := strings.Cut(t.URL, "?")
+	if _, err := url.ParseQuery(query); err != nil {
+		return fault.Wrap(fault.Invalid, err, "event target: the parameters of the URL")
+	}
+	for name, values := range a.query {
+		if len(values) > 1 {
+			return fault.New(fault.Invalid, "event target: the URL has the parameter %s twice", name)
+		}
+	}
+	if text := a.query.Get("jetstream"); text != "" {
+		_, err = typed.Bool(text)
+	}
+	return fault.Wrap(fault.Invalid, err, "event target: jetstream")
+}
+
+// isOn reports whether a parameter has a value, and that value does not say no.
+func (a *address) isOn(name string) bool {
+	on, err := typed.Bool(a.query.Get(name))
+	return on || err != nil && a.query.Get(name) != ""
 }
 
 // parse returns how to reach a target.
