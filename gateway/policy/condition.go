@@ -77,6 +77,17 @@ var operators = map[string]*operator{
 	"Null":                      {parseBool, nil, false},
 }
 
+// example returns the end of an error that shows a valid value for an operator, if that helps.
+func example(operator string) string {
+	switch {
+	case strings.Contains(operator, "Date"):
+		return "; write a time such as 2027-01-31T08:00:00Z"
+	case strings.Contains(operator, "IpAddress"):
+		return "; write an address or a network, such as 192.0.2.0/24"
+	}
+	return ""
+}
+
 // conditions parses the Condition element of a statement.
 func (p *parser) conditions(n *node, path string, variables bool, s *statement) error {
 	if n.kind != object {
@@ -122,7 +133,8 @@ func (p *parser) conditions(n *node, path string, variables bool, s *statement) 
 					k.operands[l], ok = k.op.parse(v.s, variables)
 				}
 				if !ok {
-					return p.at(v, here+"."+block.names[j], "%q is not a valid value for %s", v.s, full)
+					return p.at(v, here+"."+block.names[j], "%q is not a valid value for %s%s", v.s, full,
+						example(full))
 				}
 			}
 			s.conditions = append(s.conditions, k)

@@ -23,6 +23,9 @@ type JSON struct {
 // object has twice, and bytes that are not UTF-8. Its errors have a line and a column, and quote no
 // value, because that may be a secret.
 func ParseJSON(doc []byte) (JSON, error) {
+	if len(bytes.TrimSpace(doc)) == 0 {
+		return JSON{}, fault.New(fault.Invalid, "this is empty; write a JSON document")
+	}
 	if offset, cause, found := JSONMistake(doc); found {
 		if cause != "" {
 			cause = ": " + cause
@@ -100,6 +103,8 @@ func JSONMistake(doc []byte) (offset int, cause string, found bool) {
 		cause = "remove the comment"
 	case strings.ContainsRune("'‘’“”„", r):
 		cause = `use straight double quotes (")`
+	case r == '`':
+		cause = "remove the lines with ``` around it"
 	case r == byteOrderMark:
 		cause = "remove the byte order mark"
 	case r > unicode.MaxASCII && (unicode.IsSpace(r) || unicode.Is(unicode.Cf, r)):

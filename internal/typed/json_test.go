@@ -10,7 +10,8 @@ import (
 
 func TestJSONErrors(t *testing.T) {
 	for doc, want := range map[string]string{
-		"":                              "not valid JSON, at line 1, column 1",
+		"":                              "this is empty",
+		"```json\n{}\n```":              "remove the lines with ```",
 		"{\"a\": [1,\n]}":               "remove the comma after the last item, at line 1, column 9",
 		"{\"a\": 1\n \"b\": 2}":         "a comma or a bracket is missing, at line 2, column 2",
 		"{\n// why\n}":                  "remove the comment, at line 2, column 1",
