@@ -26,6 +26,7 @@ type State struct {
 	Moved nameserver.MovedSlots
 
 	files []*File
+	needs []*State // of removed name servers: Verify reads them too
 }
 
 // Hold keeps runs from changing the directory until release is called.
@@ -177,6 +178,11 @@ func (m *merged) Close() error {
 // and says which other times are possible: for this name server, or for all when id is 0.
 func (d *Dir) Verify(ctx context.Context, s *State, id cluster.ServiceID, progress func(int)) (
 	h nameserver.BackupHeader, err error) {
+	for _, other := range s.needs {
+		if _, err := d.Verify(ctx, other, id, func(int) {}); err != nil {
+			return h, err
+		}
+	}
 	r, err := s.Open(progress)
 	if err != nil {
 		return h, err

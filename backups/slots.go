@@ -53,7 +53,8 @@ func (d *Dir) slotsOf(f *File) (*cluster.SlotReport, error) {
 }
 
 // OneIn is One for a volume that has the descriptor now. If slots have moved to the name server
-// since, State.Moved takes their names from the other files of the same point in time.
+// since, State.Moved takes their names from the other files of the same point in time. It
+// verifies these files, and counts the slots of damaged ones as incomplete.
 func (d *Dir) OneIn(ctx context.Context, now *discovery.Volume, id cluster.ServiceID, at time.Time) (State, error) {
 	s, err := d.One(id, at)
 	if err != nil {
@@ -68,13 +69,22 @@ func (d *Dir) OneIn(ctx context.Context, now *discovery.Volume, id cluster.Servi
 	if err != nil {
 		return s, err
 	}
-	s.Moved, err = d.movedTo(ctx, id, now, p, owners)
+	err = s.borrow(id, now, p, owners, func(f *File) (*State, error) {
+		other, err := d.state(f)
+		if err == nil {
+			_, err = d.Verify(ctx, &other, f.Service, func(int) {})
+		}
+		if err != nil && (f.Err != nil || fault.KindOf(err) == fault.Corrupt) {
+			return nil, nil //nolint:nilnil // the other slots can still be restored
+		}
+		return &other, err
+	})
 	return s, err
 }
 
 // AllIn is All for a volume that has the descriptor now. If a name server was removed since, the
 // descriptor of the result gives its slots to one that stays, and State.Moved has their names.
-func (d *Dir) AllIn(ctx context.Context, now *discovery.Volume, at time.Time) (*Point, []State, error) {
+func (d *Dir) AllIn(now *discovery.Volume, at time.Time) (*Point, []State, error) {
 	p, states, err := d.All(at)
 	if err != nil || p.Volume.ID != now.ID || now.CanRestoreSlots(p.Volume) == nil {
 		return p, states, err
@@ -99,36 +109,37 @@ func (d *Dir) AllIn(ctx context.Context, now *discovery.Volume, at time.Time) (*
 	}
 	point.Volume = &v
 	i := slices.IndexFunc(p.Files, func(f File) bool { return f.Service == v.Names[heir] })
-	states[i].Moved, err = d.movedTo(ctx, v.Names[heir], &v, p, owners)
+	err = states[i].borrow(v.Names[heir], &v, p, owners, func(f *File) (*State, error) {
+		other, err := d.state(f)
+		states[i].needs = append(states[i].needs, &other)
+		return &other, err
+	})
 	return &point, states, err
 }
 
-// movedTo returns where the names are that a descriptor gives to a name server, and that others
-// owned at a point in time. It verifies their files.
-func (d *Dir) movedTo(ctx context.Context, id cluster.ServiceID, v *discovery.Volume, p *Point,
-	owners *discovery.SlotOwners) (nameserver.MovedSlots, error) {
+// borrow sets s.Moved to the slots that a descriptor gives to a name server, and that others owned
+// at a point in time. state returns the state of one of their files, or nil if it is unusable.
+func (s *State) borrow(id cluster.ServiceID, v *discovery.Volume, p *Point, owners *discovery.SlotOwners,
+	state func(*File) (*State, error)) error {
 	wanted := v.KeySlotsOf(id)
-	moved := nameserver.MovedSlots{Placement: v.BucketSlots, Incomplete: owners.Incomplete}
-	moved.Incomplete.KeepAll(&wanted)
+	s.Moved = nameserver.MovedSlots{Placement: v.BucketSlots, Incomplete: owners.Incomplete}
+	s.Moved.Incomplete.KeepAll(&wanted)
 	for i := range p.Files {
 		f := &p.Files[i]
 		slots := owners.SlotsOf(f.Service)
 		if slots.KeepAll(&wanted); f.Service == id || slots.Empty() {
 			continue
 		}
-		other, err := d.state(f)
-		if err == nil {
-			_, err = d.Verify(ctx, &other, f.Service, func(int) {})
+		other, err := state(f)
+		if err != nil {
+			return err
 		}
-		if err != nil && f.Err == nil && fault.KindOf(err) != fault.Corrupt {
-			return moved, err
-		}
-		if err != nil { // the other slots can still be restored
-			moved.Incomplete.AddAll(&slots)
+		if other == nil {
+			s.Moved.Incomplete.AddAll(&slots)
 			continue
 		}
-		moved.From = append(moved.From, nameserver.SlotSource{Slots: slots,
+		s.Moved.From = append(s.Moved.From, nameserver.SlotSource{Slots: slots,
 			Open: func() (io.ReadCloser, error) { return other.Open(func(int) {}) }})
 	}
-	return moved, nil
+	return nil
 }

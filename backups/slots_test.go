@@ -227,7 +227,7 @@ func TestRestoreAfterRemoval(t *testing.T) {
 	d, r := m.run(beforeMove, beforeMove)
 	now := m.before
 	now.Names = now.Names[1:]
-	p, states, err := d.AllIn(t.Context(), &now, r.Point.Time)
+	p, states, err := d.AllIn(&now, r.Point.Time)
 	m.must(err)
 	m.must(now.CanRestoreSlots(p.Volume))
 	if keys, lacks := m.restore(p.Volume, now.Names[0], &states[1]); keys != movedKeys || lacks {
