@@ -89,11 +89,6 @@ func (c *call) readDocument(maxBytes int64, v s3.Document) error {
 	return s3.DecodeXML(body, maxBytes, v)
 }
 
-// malformedXML returns the error for a document that fits its schema, but breaks another rule.
-func malformedXML(cause string) error {
-	return s3.ErrMalformedXML.With(s3.ErrMalformedXML.Message + " " + cause)
-}
-
 // documentError replaces the error for an object that is too large by the one for a document.
 func documentError(err error) error {
 	if errors.Is(err, s3.ErrEntityTooLarge) {

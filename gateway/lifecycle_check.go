@@ -46,7 +46,7 @@ func (g *Gateway) transitionClass(name string) (class uint8, ok bool) {
 // classes.
 func (l lifecycleCheck) check(rules []lifecycle.Rule) error {
 	if len(rules) > maxLifecycleRules {
-		return malformedXML(fmt.Sprintf("A bucket can have %d rules.", maxLifecycleRules))
+		return s3.MalformedXML(fmt.Sprintf("A bucket can have %d rules.", maxLifecycleRules))
 	}
 	ids := make(map[string]bool, len(rules))
 	for i := range rules {
@@ -70,7 +70,7 @@ func (l lifecycleCheck) check(rules []lifecycle.Rule) error {
 
 func (l lifecycleCheck) rule(r *lifecycle.Rule) error {
 	if r.Filter == nil && r.Prefix == nil {
-		return malformedXML("A Rule needs a Filter or a Prefix. An empty Filter selects all objects.")
+		return s3.MalformedXML("A Rule needs a Filter or a Prefix. An empty Filter selects all objects.")
 	}
 	if err := checkFilter(r.Filter); err != nil {
 		return err
@@ -106,7 +106,7 @@ func checkFilter(f *lifecycle.Filter) error {
 	if f.And != nil {
 		conditions = f.And
 		if conditionsOf(f.And) < 2 {
-			return malformedXML("And needs at least two conditions. Write a single one directly into the Filter.")
+			return s3.MalformedXML("And needs at least two conditions. Write a single one directly into the Filter.")
 		}
 	}
 	for i, t := range conditions.Tags {

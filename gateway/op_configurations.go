@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"encoding/xml"
+	"errors"
 	"net/http"
 	"regexp"
 	"slices"
@@ -196,21 +197,16 @@ func (s *selection) check(id string) error {
 	case !configurationID.MatchString(s.ID):
 		return invalidConfiguration("InvalidConfigId", "Config Id does not match the pattern "+configurationID.String())
 	case s.ID != id:
-		return s3.ErrMalformedXML
+		return s3.MalformedXML("The element Id differs from the id in the URL.")
 	case s.Filter == nil:
 		return nil
 	}
 	f := s.Filter
-	prefix, tags, members := f.Prefix, f.Tags, len(f.Tags)
-	if prefix != nil {
-		members++
-	}
+	prefix, tags := f.Prefix, f.Tags
 	if f.And != nil {
-		prefix, tags, members = f.And.Prefix, f.And.Tags, members+1
+		prefix, tags = f.And.Prefix, f.And.Tags
 	}
 	switch {
-	case members != 1:
-		return s3.ErrMalformedXML
 	case f.And != nil && (len(tags) == 0 || len(tags) == 1 && prefix == nil):
 		return invalidConfiguration("InvalidAnd", "Number of Prefixes and Tags combined cannot be less than 2. "+
 			"And cannot contain less than 2 elements.")
@@ -235,10 +231,11 @@ type metricsConfiguration struct{ selection }
 func (*metricsConfiguration) XMLRoot() string { return "MetricsConfiguration" }
 
 func (m *metricsConfiguration) check(id string) error {
-	if m.selection.check(id) != nil {
-		return s3.ErrMalformedXML // Amazon has no other error here
+	err := m.selection.check(id)
+	if err != nil && !errors.Is(err, s3.ErrMalformedXML) {
+		return s3.MalformedXML(errorFor(err).Message) // Amazon has no other error here
 	}
-	return nil
+	return err
 }
 
 // analyticsConfiguration asks for an analysis of storage classes, and can export it.
@@ -270,8 +267,6 @@ func (a *analyticsConfiguration) check(id string) error {
 	}
 	bucket, isARN := strings.CutPrefix(e.Bucket, "arn:aws:s3:::")
 	switch {
-	case e.Version != "V_1" || e.Format != "CSV":
-		return s3.ErrMalformedXML
 	case !isARN || s3.CheckBucketName(bucket) != nil:
 		return invalidConfiguration("InvalidDestination", "Invalid bucket ARN.")
 	case e.Prefix != nil && *e.Prefix == "":
@@ -297,9 +292,6 @@ func (t *tieringConfiguration) check(id string) error {
 	if err := t.selection.check(id); err != nil {
 		return err
 	}
-	if t.Status != "Enabled" && t.Status != "Disabled" || len(t.Tierings) == 0 {
-		return s3.ErrMalformedXML
-	}
 	if t.Filter != nil && t.Filter.And != nil {
 		keys := map[string]bool{}
 		for _, tag := range t.Filter.And.Tags {
@@ -314,8 +306,6 @@ func (t *tieringConfiguration) check(id string) error {
 	least, days := map[string]int{archive: 90, deep: 180}, map[string]int{}
 	for _, to := range t.Tierings {
 		switch {
-		case least[to.Tier] == 0:
-			return s3.ErrMalformedXML
 		case days[to.Tier] != 0:
 			return invalidTier("All Access Tiers in a configuration must be unique. Found duplicate entry for " +
 				to.Tier + ".")

@@ -31,8 +31,8 @@ func (g *Gateway) deleteObjects(c *call) error {
 	if err := s3.DecodeXML(body, maxDeleteXML, &doc); err != nil {
 		return err
 	}
-	if len(doc.Objects) == 0 || len(doc.Objects) > maxDeleteKeys {
-		return s3.ErrMalformedXML
+	if len(doc.Objects) > maxDeleteKeys {
+		return s3.MalformedXML("Delete takes up to 1000 elements Object.")
 	}
 	done := make([]s3.DeletedObject, len(doc.Objects))
 	var next atomic.Int64

@@ -76,10 +76,10 @@ func (g *Gateway) putBucketEncryption(c *call) error {
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {
 		return err
 	}
-	if len(doc.Rules) != 1 || doc.Rules[0].Default == nil && doc.Rules[0].Blocked == nil {
-		return s3.ErrMalformedXML
+	rule := &doc.Rules[0] // the schema has exactly one
+	if rule.Default == nil && rule.Blocked == nil {
+		return s3.MalformedXML("Rule needs ApplyServerSideEncryptionByDefault or BlockedEncryptionTypes.")
 	}
-	rule := &doc.Rules[0]
 	e := bucketEncryption{bucketKey: rule.BucketKey}
 	if d := rule.Default; d != nil {
 		var err error

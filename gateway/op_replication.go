@@ -125,7 +125,7 @@ func (g *Gateway) checkReplicaBucket(c *call, to *replication.Destination) error
 	// Other servers have classes of their own. Here, a misspelled one would make every copy fail.
 	if class := to.StorageClass; class != "" && !slices.Contains(storageClasses[:], class) &&
 		!slices.Contains(otherClasses, class) {
-		return malformedXML("The StorageClass of a Destination is not a storage class, such as STANDARD_IA.")
+		return s3.MalformedXML("The StorageClass of a Destination is not a storage class, such as STANDARD_IA.")
 	}
 	b, err := g.freshBucket(c.r.Context(), to.BucketName())
 	switch {

@@ -47,8 +47,11 @@ func (c *Configuration) Check(id string) error {
 	d := &c.Destination
 	if !slices.Contains([]string{"CSV", "ORC", "Parquet"}, d.Format) || c.Enabled == nil ||
 		!slices.Contains([]string{"Daily", weekly}, c.Frequency) ||
-		!slices.Contains([]string{allVersions, "Current"}, c.Versions) || c.Prefix != nil && *c.Prefix == "" {
+		!slices.Contains([]string{allVersions, "Current"}, c.Versions) {
 		return s3.ErrMalformedXML
+	}
+	if c.Prefix != nil && *c.Prefix == "" {
+		return s3.MalformedXML("The Prefix of a Filter cannot be empty. Leave out the Filter for all objects.")
 	}
 	if e := d.Encryption; e != nil && (e.Managed == nil) == (e.KMS == nil) {
 		return s3.ErrMalformedXML

@@ -113,7 +113,7 @@ func invalidArgument(message string) error { return s3.ErrInvalidArgument.With(m
 // that have none.
 func (c *Configuration) Check() error {
 	if c.Role == "" || len(c.Rules) == 0 || len(c.Rules) > maxRules {
-		return s3.ErrMalformedXML
+		return s3.MalformedXML("The configuration needs a Role that is not empty, and 1 to 1000 rules.")
 	}
 	ids, priorities, old := map[string]bool{}, map[int]bool{}, 0
 	for i := range c.Rules {
@@ -141,7 +141,7 @@ func (c *Configuration) Check() error {
 		priorities[*r.Priority] = true
 	}
 	if old > 0 && old < len(c.Rules) {
-		return s3.ErrMalformedXML
+		return s3.MalformedXML("Either all rules have a Filter, or all have a Prefix.")
 	}
 	return nil
 }
@@ -193,7 +193,7 @@ func (r *Rule) checkVersion() error {
 		}
 	}
 	if members > 1 || *r.Priority < 0 {
-		return s3.ErrMalformedXML
+		return s3.MalformedXML("A Filter has one condition or And, and Priority cannot be negative.")
 	}
 	_, tags := r.filter()
 	if len(tags) > 0 && r.Markers.on() {

@@ -123,9 +123,9 @@ func ParseACL(doc []byte) (GivenACL, error) {
 	}
 	grants, ok := in.List.parse()
 	if !ok {
-		return GivenACL{}, ErrMalformedACL.With(ErrMalformedACL.Message + badGrantee)
+		return GivenACL{}, ErrMalformedACL.With(ErrMalformedACL.Message + " " + badGrantee)
 	}
 	return GivenACL{OwnerID: in.Owner.ID, Grants: grants}, nil
 }
 
-const badGrantee = " A Grantee needs one of ID, EmailAddress or URI, and the xsi:type that belongs to it."
+const badGrantee = "A Grantee needs one of ID, EmailAddress or URI, and the xsi:type that belongs to it."

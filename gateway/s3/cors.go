@@ -41,12 +41,17 @@ var (
 // Check returns ErrMalformedXML or ErrInvalidRequest when the configuration is not valid.
 func (c *CORSConfiguration) Check() error {
 	if len(c.Rules) == 0 || len(c.Rules) > maxCORSRules {
-		return ErrMalformedXML
+		return MalformedXML("A bucket can have 1 to 100 elements CORSRule.")
 	}
 	for i := range c.Rules {
 		r := &c.Rules[i]
-		if len(r.Origins) == 0 || len(r.Methods) == 0 || len(r.ID) > maxCORSID || r.MaxAge != nil && *r.MaxAge < 0 {
-			return ErrMalformedXML
+		switch {
+		case len(r.Origins) == 0 || len(r.Methods) == 0:
+			return MalformedXML("A CORSRule needs an AllowedOrigin and an AllowedMethod.")
+		case len(r.ID) > maxCORSID:
+			return MalformedXML("The ID of a CORSRule can have 255 bytes.")
+		case r.MaxAge != nil && *r.MaxAge < 0:
+			return MalformedXML("MaxAgeSeconds cannot be negative.")
 		}
 		for _, m := range r.Methods {
 			switch m {

@@ -77,13 +77,13 @@ func (d *BucketLoggingStatus) Parse() (l *BucketLogging, grants []GivenGrant, er
 		return nil, nil, nil
 	}
 	if in.Bucket == "" || in.Prefix == nil {
-		return nil, nil, ErrMalformedXML
+		return nil, nil, MalformedXML("LoggingEnabled needs a TargetBucket and a TargetPrefix.")
 	}
 	l = &BucketLogging{Bucket: in.Bucket, Prefix: *in.Prefix}
 	if in.Grants != nil {
 		var ok bool
 		if grants, ok = in.Grants.parse(); !ok {
-			return nil, nil, ErrMalformedXML
+			return nil, nil, MalformedXML(badGrantee)
 		}
 	}
 	if f := in.Format; f != nil {

@@ -218,10 +218,13 @@ func (e *element) refused(line int) error {
 	return e.refusal.With(fmt.Sprintf("In line %d: %s is not supported. %s", line, e.name, e.refusal.Message))
 }
 
-// malformedAt returns ErrMalformedXML with the place and the cause after the sentence of Amazon.
+// MalformedXML returns ErrMalformedXML with a sentence about the cause after the one of Amazon.
+func MalformedXML(cause string) error {
+	return ErrMalformedXML.With(ErrMalformedXML.Message + " " + cause)
+}
+
 func malformedAt(line int, format string, args ...any) error {
-	return ErrMalformedXML.With(fmt.Sprintf("%s In line %d: %s.", ErrMalformedXML.Message, line,
-		fmt.Sprintf(format, args...)))
+	return MalformedXML(fmt.Sprintf("In line %d: %s.", line, fmt.Sprintf(format, args...)))
 }
 
 // listed returns "a, b or c".

@@ -1,8 +1,8 @@
 package s3
 
 // schemas has the request documents by the names of their roots. They follow the API reference.
-// TestDocumentsOfSDK in package gateway compares them with the AWS SDK, and checks that the handlers
-// read what they accept.
+// TestDocumentsOfSDK in package gateway compares them with the AWS SDK, and checks that the
+// handlers read what they accept.
 //
 // Values for which Amazon has another error than MalformedXML are text here, and the handlers check
 // them. Aliases are the roots that some releases of SDKs send, and that Amazon accepts.

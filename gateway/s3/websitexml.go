@@ -120,7 +120,7 @@ func checkProtocol(p string) error {
 func (r *RoutingRule) check() error {
 	to := r.Redirect
 	if to == nil {
-		return ErrMalformedXML.With(ErrMalformedXML.Message + " A RoutingRule needs the element Redirect.")
+		return MalformedXML("A RoutingRule needs the element Redirect.")
 	}
 	if err := checkProtocol(to.Protocol); err != nil {
 		return err
