@@ -234,7 +234,7 @@ func (w *lifecycleWalk) relocate(ctx context.Context, f *dueName, version cluste
 		return err
 	}
 	return relocate.Move(ctx, w.s, t.Topology, cluster.ReplaceLinkRequest{Bucket: w.bucket.ID, Key: f.key,
-		Version: version, Old: l, New: cluster.Link{Server: to, Object: cluster.NewObjectID()}}, info)
+		Version: version, Old: l, New: cluster.Link{Server: to, Object: relocate.Successor(l.Object)}}, info)
 }
 
 // setClass changes the storage class in the entry of a version.

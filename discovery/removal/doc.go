@@ -42,7 +42,9 @@
 //     for some minutes, so one of the two always reports a reference. A move also changes the
 //     descriptor, which makes the proof of invariant 2 begin again.
 //   - A name server is restored from a backup. It answers with fault.Precondition until an
-//     administrator has confirmed the names. The removal ends with this error.
+//     administrator has confirmed the names. The removal ends with this error. Its names lead to
+//     the old places of objects that have moved. Package fsck finds the copies by their ids
+//     (relocate.Lineage), also when the old server is gone.
 //   - Two administrators remove the same server. Both copy objects, and the name server accepts one
 //     copy of each. The other copy becomes garbage.
 //   - One administrator cancels a removal and another one begins it again. Both change the

@@ -217,7 +217,7 @@ func (m *mover) move(ctx context.Context, h cluster.LinkHolder) (size int64, err
 		return 0, err
 	}
 	r := cluster.ReplaceLinkRequest{Bucket: h.Bucket, Key: h.Key, Version: h.Version,
-		Old: old, New: cluster.Link{Server: to, Object: cluster.NewObjectID()}}
+		Old: old, New: cluster.Link{Server: to, Object: relocate.Successor(h.Object)}}
 	err = relocate.Move(ctx, ns, m.names, r, info)
 	if err == nil {
 		return info.Size, nil

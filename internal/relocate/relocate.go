@@ -1,5 +1,6 @@
 // Package relocate moves the bytes of an object to another object server, while clients read them.
-// It uses the calls that gateways use, and works for every kind of object server.
+// It uses the calls that gateways use, and works for every kind of object server. The id of a copy
+// tells which object it has replaced ([Lineage]), so that names from a backup find their bytes.
 package relocate
 
 import (
@@ -49,7 +50,8 @@ func readError(l cluster.Link, err error) error {
 }
 
 // Move copies the object r.Old to r.New, and gives the copy to the name in r. want is the result
-// of Stat for r.Old. After an error, the name still has the old object.
+// of Stat for r.Old. r.New must have the id that [Successor] returns. After an error, the name
+// still has the old object.
 //
 // It returns the errors of Guard and ReplaceLink. When the bytes are lost, it returns a LossError.
 func Move(ctx context.Context, names cluster.Keys, objects cluster.ObjectServers, r cluster.ReplaceLinkRequest,
@@ -99,6 +101,8 @@ func copyObject(ctx context.Context, objects cluster.ObjectServers, want cluster
 		return fault.Wrap(fault.Unavailable, err, "copy object %s to %s", from.Object, to.Server)
 	}
 	if got != want {
+		// Its lineage says that it has the right bytes, so it must not wait for the garbage queue.
+		_ = target.DeleteObjects(ctx, []cluster.ObjectID{to.Object})
 		return &LossError{
 			fault.New(fault.Corrupt, "the copy of object %s on %s has %d bytes with checksum %08x, want "+
 				"%d with %08x", from.Object, from.Server, got.Size, got.CRC32C, want.Size, want.CRC32C),
