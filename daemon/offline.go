@@ -11,6 +11,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/loss"
 	"ostor/nameserver"
 	"ostor/objserver"
 )
@@ -159,6 +160,11 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 		if err := store.AcceptLoss(e.FS, dir); err != nil {
 			return err
 		}
+		if id.Type() == cluster.TypeObject {
+			if err := e.mark(loss.Incomplete, id); err != nil {
+				return err
+			}
+		}
 		return e.open(ctx, id, l, 0, true)
 	})
 	if errors.Is(err, fault.Corrupt) {
@@ -173,19 +179,29 @@ var errWhole = errors.New("nothing is missing")
 
 // open opens a service and closes it again.
 func (e *Env) open(ctx context.Context, id cluster.ServiceID, l *lease.Lease, served uint64, lost bool) error {
-	var s interface{ Close(context.Context) error }
-	var err error
-	if id.Type() == cluster.TypeName {
-		o := e.NameOptions(id, l)
-		o.Served, o.NamesLost = served, lost
-		s, err = nameserver.Open(ctx, o)
-	} else {
+	if id.Type() == cluster.TypeObject {
 		o := e.objectOptions(id, l)
 		o.Served = served
-		s, err = objserver.Open(ctx, o)
+		s, err := objserver.Open(ctx, o)
+		if err != nil {
+			return err
+		}
+		return s.Close(context.WithoutCancel(ctx))
 	}
+	o := e.NameOptions(id, l)
+	o.Served, o.NamesLost = served, lost
+	s, err := nameserver.Open(ctx, o)
 	if err != nil {
 		return err
 	}
-	return s.Close(context.WithoutCancel(ctx))
+	if lost && hasLinks(ctx, s) { // the names that are left can be older than a move of their objects
+		err = e.MarkRestored(id)
+	}
+	return errors.Join(err, s.Close(context.WithoutCancel(ctx)))
+}
+
+// hasLinks reports whether a name server may have a name that refers to an object.
+func hasLinks(ctx context.Context, s *nameserver.Server) bool {
+	found := errors.New("there is one")
+	return s.EachLink(ctx, func(cluster.ServiceID, cluster.LinkHolder, int64) error { return found }) != nil
 }

@@ -46,6 +46,7 @@ var typeNames = map[cluster.ServiceType]string{
 
 // Describe implements admin.Options.Cluster.
 func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
+	d.recheckLosses(ctx)
 	now := time.Now()
 	o, err := agent.ReadOverview(ctx, d.env.FS, now, d.patience)
 	if err != nil {
@@ -88,6 +89,21 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	}
 	d.addManualHosts(&c)
 	return c, nil
+}
+
+// recheckLosses ends the marks of objects that were repaired. Others stay, and count as problems.
+func (d *Describer) recheckLosses(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	own := d.topology.Volume().ID
+	volumes, _ := discovery.Volumes(d.env.FS) // ReadOverview reports the error
+	for _, id := range volumes {
+		if id == own {
+			_, _ = marksOf(d.env.FS, id).Recheck(ctx, d.topology)
+		} else {
+			_ = d.env.recheckLosses(ctx, id)
+		}
+	}
 }
 
 func (d *Describer) service(r *agent.Row, leaving bool) admin.Service {

@@ -18,6 +18,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/loss"
 	"ostor/internal/rpc"
 	"ostor/internal/wire"
 	"ostor/nameserver"
@@ -67,6 +68,11 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 		if err != nil {
 			return nil, err
 		}
+		if srv.Unconfirmed() != nil {
+			if err := e.mark(loss.Unconfirmed, id); err != nil {
+				s.log.Warn("cannot record unconfirmed names for ostor-ctl status", logkey.Error, err)
+			}
+		}
 		names := newTimedNames(srv, s)
 		s.Name, s.close = names, srv.Close
 		s.metrics = func() []sample {
@@ -103,10 +109,12 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 		if e.Config.Scrub == 0 {
 			scrubEvery = -1
 		}
+		scrub := &scrubMarks{marks: marksOf(e.FS, s.past.Volume), server: id, log: s.log}
 		srv, err := objserver.Open(ctx, objserver.Options{
 			FS: e.FS, Dir: dir, Owner: s.lease, ID: id, Served: uint64(s.past.Generation),
 			Names: e.Names, Tally: e.countOrphans(s), TrashFor: e.Config.Trash,
 			ScrubRate: e.Config.Scrub << 20, ScrubReads: e.Config.Reads, ScrubEvery: scrubEvery,
+			ScrubFound: scrub.damaged, ScrubEnded: scrub.ended,
 			MemtableBytes: e.Config.Memtable << 20, CacheBytes: e.Config.Cache << 20, LogBytes: e.Config.LogBytes << 20,
 			ReadCache: e.reads, StallFor: stallFor, CheckWorkers: 1, Logger: s.log})
 		if err != nil {
@@ -133,6 +141,9 @@ const orphanCountAge = 3 * 24 * time.Hour
 // countOrphans returns the function that adds the orphans of all object servers of the volume.
 func (e *Env) countOrphans(s *Service) func(context.Context, cluster.OrphanCount) (cluster.OrphanCount, error) {
 	return func(_ context.Context, here cluster.OrphanCount) (cluster.OrphanCount, error) {
+		if err := e.checkSearched(s.past.Volume); err != nil {
+			return here, err
+		}
 		own := discovery.Tally{Server: s.ID, Wall: time.Now(), OrphanCount: here}
 		return discovery.TallyOrphans(e.FS, s.past.Volume, own, orphanCountAge)
 	}

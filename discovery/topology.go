@@ -85,6 +85,7 @@ type Topology struct {
 	view    atomic.Pointer[view]
 	set     atomic.Pointer[Settings]
 	removed atomic.Bool // the volume was removed
+	marking atomic.Bool // RecordLoss writes a mark
 
 	mu           sync.Mutex
 	closed       bool

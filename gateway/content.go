@@ -353,10 +353,20 @@ func (g *Gateway) readLink(
 			return err
 		}
 		now, nerr := newest()
+		if nerr == nil && now == l {
+			g.recordLoss(l, err)
+		}
 		if nerr != nil || now == l || now.Server.Type() != cluster.TypeObject || out.N == length {
 			return err
 		}
 		l = now
+	}
+}
+
+// recordLoss lets the status of the volume show that an object with a name cannot be read.
+func (g *Gateway) recordLoss(l cluster.Link, cause error) {
+	if r, ok := g.topology.(cluster.LossRecorder); ok {
+		r.RecordLoss(l, cause)
 	}
 }
 

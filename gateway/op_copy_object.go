@@ -459,7 +459,11 @@ func (g *Gateway) cloneObject(ctx context.Context, from objectRange, to content)
 			_, err := os.CloneObject(ctx, id, from.link.Object, from.offset, from.length)
 			return err
 		})
-	if err == nil || fault.KindOf(err) == fault.NotFound || ctx.Err() != nil {
+	if fault.KindOf(err) == fault.NotFound {
+		g.recordLoss(from.link, err) // the status ignores it if the source has just lost its name
+		return link, err
+	}
+	if err == nil || ctx.Err() != nil {
 		return link, err
 	}
 	// The server may be full, be leaving the volume, or have an earlier version. If the bytes

@@ -430,8 +430,11 @@ func (s *Server) runScrub() {
 			s.closing,
 			s.randomStart(),
 			ScrubPace{s.opts.ScrubRate, s.opts.ScrubReads},
-			s.logDamage,
+			s.foundDamage,
 		)
+		if s.opts.ScrubEnded != nil {
+			s.opts.ScrubEnded(err == nil)
+		}
 		switch {
 		case s.closing.Err() != nil:
 			return
@@ -443,6 +446,13 @@ func (s *Server) runScrub() {
 			s.log.Info("scrub finished", logkey.Count, r.Objects, logkey.Bytes, r.Bytes,
 				logkey.Duration, time.Since(begin), "damaged", r.Damaged)
 		}
+	}
+}
+
+func (s *Server) foundDamage(d Damage) {
+	s.logDamage(d)
+	if s.opts.ScrubFound != nil {
+		s.opts.ScrubFound(d)
 	}
 }
 

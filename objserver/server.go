@@ -66,6 +66,10 @@ type Options struct {
 	ScrubRate  int64         // bytes per second that the scrub reads. 0 = 8 MiB
 	ScrubReads int64         // reads per second of the scrub. 0 = 100
 	ScrubEvery time.Duration // from one scrub to the next. 0 = 24 h; negative = only ScrubObjects scrubs
+	// ScrubFound is called for each damaged object that a regular scrub finds, and ScrubEnded at
+	// the end of the scrub. whole says that it has read all objects. Both may be nil.
+	ScrubFound func(Damage)
+	ScrubEnded func(whole bool)
 
 	CheckWorkers int // goroutines of Check; 0 = one for each processor
 

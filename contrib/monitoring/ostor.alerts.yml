@@ -432,6 +432,13 @@ groups:
           summary: 'The mount of {{ $labels.instance }} shows new files late'
           description: 'A service could get two owners. Check the options of the mount now.'
           runbook: docs/operations.md#what-the-mount-can-do
+      - alert: OstorLostObjects
+        expr: 'max by (volume) (ostor_lost_objects) > 0'
+        labels: {severity: critical}
+        annotations:
+          summary: 'At least {{ $value }} objects of volume {{ $labels.volume }} cannot be read'
+          description: 'Their contents are lost or damaged. ostor-ctl status says what to do.'
+          runbook: docs/worst-day.md#contents-are-lost
       - alert: OstorDamagedObjects
         expr: 'sum by (service) (ostor_os_damaged_objects) > 0'
         labels: {severity: critical}

@@ -59,9 +59,9 @@ const (
 // shownIDs is how many ids a problem names.
 const shownIDs = 3
 
-// ReadHealth finds out whether all hosts and services of a cluster work. It reads the heartbeats
-// and the volumes, but no file of a service that its host reports. So it takes about as long with
-// 2,000 services as with 20.
+// ReadHealth finds out whether all hosts and services of a cluster work, and whether contents are
+// known to be lost. It reads the heartbeats and the volumes, but no file of a service that its host
+// reports. So it takes about as long with 2,000 services as with 20.
 //
 // When a host seems to be silent, ReadHealth waits for its next heartbeat, because clocks may
 // differ. wait is the limit.
@@ -121,6 +121,9 @@ func readHealth(ctx context.Context, fsys fsbackend.FS, now time.Time, wait time
 	h.checkHosts(hosts, plan)
 	h.checkServices(ctx, fsys, hosts, c.volumes)
 	h.checkGateways(hosts, plan)
+	for _, id := range h.Volumes {
+		h.checkLosses(fsys, id)
+	}
 	h.sortProblems()
 	return h, c, nil
 }

@@ -12,6 +12,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/loss"
 	"ostor/internal/pause"
 )
 
@@ -195,9 +196,9 @@ type proof struct {
 // guards. If nothing refers to the server, the descriptor loses it. Otherwise waiting says what is
 // left.
 //
-// With loss, names still refer to objects that cannot be read. Then finish cannot tell whether a
+// With lost, names still refer to objects that cannot be read. Then finish cannot tell whether a
 // running write has added another name. So it first ends all guards, and waits for two more passes.
-func (p *proof) finish(ctx context.Context, loss bool) (done bool, waiting string, err error) {
+func (p *proof) finish(ctx context.Context, lost bool) (done bool, waiting string, err error) {
 	o := p.o
 	v := o.Topology.Volume()
 	names, err := o.Topology.NameServers()
@@ -211,7 +212,7 @@ func (p *proof) finish(ctx context.Context, loss bool) (done bool, waiting strin
 		p.refusing = time.Now()
 	}
 	order := cluster.GuardsRefused
-	if loss || time.Since(p.refusing) >= o.WritesFor {
+	if lost || time.Since(p.refusing) >= o.WritesFor {
 		order = cluster.GuardsEnded
 	}
 	var use cluster.ServerUse
@@ -228,14 +229,20 @@ func (p *proof) finish(ctx context.Context, loss bool) (done bool, waiting strin
 	switch {
 	case use&cluster.UsedByGuards != 0:
 		return false, "running writes must end", nil
-	case use&cluster.UsedByLinks != 0 && !loss:
+	case use&cluster.UsedByLinks != 0 && !lost:
 		return false, "the name servers must delete garbage, which takes some minutes, " +
 			"or 20 if names have just moved between them", nil
-	case loss && p.unguarded != v.Epoch:
+	case lost && p.unguarded != v.Epoch:
 		p.unguarded, p.passes = v.Epoch, 0
 	}
-	if p.passes++; loss && p.passes <= 2 {
+	if p.passes++; lost && p.passes <= 2 {
 		return false, "looking for the last new names", nil
+	}
+	if lost {
+		marks := loss.In(o.FS, discovery.VolumeDir(v.ID))
+		if err := marks.Add(loss.Mark{Kind: loss.Incomplete, Service: o.Server}); err != nil {
+			return false, "", err
+		}
 	}
 	changed := fault.New(fault.Busy, "the volume has changed meanwhile")
 	_, err = discovery.ChangeVolume(o.FS, v.ID, func(now *discovery.Volume) error {

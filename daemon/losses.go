@@ -1,0 +1,186 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/gateway/account"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/logkey"
+	"ostor/internal/loss"
+	"ostor/objserver"
+)
+
+func marksOf(fsys fsbackend.FS, volume cluster.ServiceID) loss.Marks {
+	return loss.In(fsys, discovery.VolumeDir(volume))
+}
+
+// RecheckLosses asks the running servers whether the objects that are marked as lost in any volume
+// still are. Call it before agent.ReadHealth. Marks stay if it cannot ask.
+func RecheckLosses(ctx context.Context, c Config, fsys fsbackend.FS) error {
+	volumes, err := discovery.Volumes(fsys)
+	if err != nil {
+		return err
+	}
+	e := &Env{Config: c, FS: fsys, Log: slog.New(slog.DiscardHandler)}
+	for _, id := range volumes {
+		err = errors.Join(err, e.recheckLosses(ctx, id))
+	}
+	return err
+}
+
+func (e *Env) recheckLosses(ctx context.Context, volume cluster.ServiceID) error {
+	marks := marksOf(e.FS, volume)
+	if all, err := marks.List(); err != nil || len(all) == 0 {
+		return err
+	}
+	t, err := e.Topology(discovery.Volume{ID: volume})
+	if err != nil {
+		return err
+	}
+	_, err = marks.Recheck(ctx, t)
+	return errors.Join(err, t.Close())
+}
+
+// ObjectKey returns the key that encrypts the keys of objects, for fsck.Options.
+func (e *Env) ObjectKey() func(context.Context, [8]byte) ([]byte, error) {
+	open := sync.OnceValues(func() (*account.Accounts, error) { return OpenAccounts(e.FS, e.Config, nil) })
+	return func(ctx context.Context, id [8]byte) ([]byte, error) {
+		accounts, err := open()
+		if err != nil {
+			return nil, err
+		}
+		return accounts.ObjectKeyOf(ctx, id)
+	}
+}
+
+// MarkRestored records that a name server is about to get names of an earlier time. From then on,
+// objects without a name are kept until fsck has searched them for those that have moved.
+func (e *Env) MarkRestored(id cluster.ServiceID) error { return e.mark(loss.Restored, id) }
+
+// mark adds a mark for a service, whose files may be lost.
+func (e *Env) mark(kind loss.Kind, id cluster.ServiceID) error {
+	past, err := discovery.CheckFiles(e.FS, id)
+	if past.Volume == 0 {
+		return err
+	}
+	return marksOf(e.FS, past.Volume).Add(loss.Mark{Kind: kind, Service: id})
+}
+
+// checkSearched returns fault.Precondition while names of a volume may lack objects that have
+// moved. These objects look like orphans.
+func (e *Env) checkSearched(volume cluster.ServiceID) error {
+	marks, err := marksOf(e.FS, volume).List()
+	if i := slices.IndexFunc(marks, func(m loss.Mark) bool { return m.Kind == loss.Restored }); i >= 0 {
+		return fault.New(fault.Precondition, "name server %s has names of an earlier time, and objects without a name "+
+			"may have their bytes: stop ostor and run ostor-ctl fsck --rebuild", marks[i].Service)
+	}
+	return err
+}
+
+// scrubMarks records what the scrub of one object server finds. Only its goroutine uses it.
+type scrubMarks struct {
+	marks  loss.Marks
+	server cluster.ServiceID
+	log    *slog.Logger
+	found  []loss.Mark // by the running scrub
+}
+
+func (s *scrubMarks) damaged(d objserver.Damage) {
+	if len(s.found) >= loss.MaxObjects {
+		return
+	}
+	before := len(s.found)
+	s.found = append(s.found, loss.Mark{Kind: loss.Damaged, Service: s.server, Object: d.Object})
+	for _, h := range d.Holders { // also of its clones
+		s.found = append(s.found, loss.Mark{Kind: loss.Damaged, Service: s.server, Object: h.Object})
+	}
+	s.logError(s.marks.Add(s.found[before:]...))
+}
+
+// ended removes the marks of objects that a whole scrub has found intact.
+func (s *scrubMarks) ended(whole bool) {
+	if whole {
+		ours := func(m loss.Mark) bool { return m.Kind == loss.Damaged && m.Service == s.server }
+		s.logError(s.marks.Replace(ours, s.found))
+	}
+	s.found = nil
+}
+
+func (s *scrubMarks) logError(err error) {
+	if err != nil {
+		s.log.Warn("cannot record damaged objects for ostor-ctl status", logkey.Error, err)
+	}
+}
+
+// lossesEvery is how long the metric of lost objects is used before the mount is read again.
+const lossesEvery = 5 * time.Second
+
+// lossCollector exports how many objects of a gateway's volume are known to be lost. As in
+// spaceCollector, one goroutine at a time reads the mount, and requests for metrics wait only for a
+// moment.
+type lossCollector struct {
+	marks   loss.Marks
+	servers loss.Servers
+
+	mu    sync.Mutex
+	done  chan struct{} // closed when the last reading has ended; nil before the first
+	ended time.Time     // of the last reading; zero while one runs
+	lost  int
+	known bool // lost is set
+}
+
+func newLossCollector(e *Env, t *discovery.Topology) *lossCollector {
+	return &lossCollector{marks: marksOf(e.FS, t.Volume().ID), servers: t}
+}
+
+// Describe implements prometheus.Collector. It describes nothing, like Metrics.Describe.
+func (*lossCollector) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (c *lossCollector) Collect(ch chan<- prometheus.Metric) {
+	select {
+	case <-c.ask():
+	case <-time.After(spaceWait):
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.known {
+		collect(ch, []sample{{name: "ostor_lost_objects", kind: gauge, value: number(c.lost),
+			help: "at least so many objects of the volume have lost or damaged contents: see ostor-ctl status"}})
+	}
+}
+
+// ask lets a goroutine count the marks, unless one does or has just done. The channel is closed
+// when the count is there.
+func (c *lossCollector) ask() <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.done != nil && (c.ended.IsZero() || time.Since(c.ended) < lossesEvery) {
+		return c.done
+	}
+	done := make(chan struct{})
+	c.done, c.ended = done, time.Time{}
+	go func() {
+		marks, err := c.marks.Recheck(context.Background(), c.servers)
+		marks = slices.DeleteFunc(marks, func(m loss.Mark) bool {
+			return m.Kind == loss.Restored || m.Kind == loss.Unconfirmed
+		})
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.ended = time.Now(); err == nil {
+			c.lost, c.known = len(marks), true
+		}
+		close(done)
+	}()
+	return done
+}

@@ -1,0 +1,73 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+
+	"ostor/discovery"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/loss"
+	"ostor/objserver"
+)
+
+func volumeInMemory(t *testing.T) (*Env, discovery.Volume) {
+	t.Helper()
+	e := &Env{FS: memfs.New(), Log: slog.New(slog.DiscardHandler)}
+	if err := makeDirs(e.FS, "control", "volumes", "services"); err != nil {
+		t.Fatal(err)
+	}
+	v, err := discovery.CreateVolume(e.FS, discovery.VolumeSpec{Names: 1, Objects: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e, v
+}
+
+// TestOrphansWaitForSearch checks that no object counts as an orphan while it may have the bytes of
+// a restored name.
+func TestOrphansWaitForSearch(t *testing.T) {
+	t.Parallel()
+	e, v := volumeInMemory(t)
+	count := e.countOrphans(&Service{ID: v.Objects()[0], past: discovery.Past{Volume: v.ID}})
+	if _, err := count(t.Context(), cluster.OrphanCount{}); err != nil {
+		t.Fatal(err)
+	}
+	if err := e.MarkRestored(v.Names[0]); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := count(t.Context(), cluster.OrphanCount{}); !errors.Is(err, fault.Precondition) {
+		t.Errorf("after a restore: %v", err)
+	}
+}
+
+// silentServers is a volume whose servers do not answer.
+type silentServers struct{ loss.Servers }
+
+func (silentServers) EachNameServer(func(cluster.NameServer) error) error { return context.Canceled }
+
+// TestDamageIsCounted follows a damaged object from the scrub to the metric. It counts until a
+// whole scrub has found it intact.
+func TestDamageIsCounted(t *testing.T) {
+	t.Parallel()
+	e, v := volumeInMemory(t)
+	scrub := &scrubMarks{marks: marksOf(e.FS, v.ID), server: v.Objects()[0], log: e.Log}
+	want := func(when string, n int) {
+		t.Helper()
+		c := &lossCollector{marks: scrub.marks, servers: silentServers{}}
+		if <-c.ask(); !c.known || c.lost != n {
+			t.Errorf("%s: %d objects are lost, want %d", when, c.lost, n)
+		}
+	}
+	scrub.damaged(objserver.Damage{Object: cluster.NewObjectID()})
+	want("during the scrub", 1)
+	scrub.ended(true)
+	want("after the scrub", 1)
+	scrub.ended(false)
+	want("after a scrub that failed", 1)
+	scrub.ended(true)
+	want("after a scrub without damage", 0)
+}

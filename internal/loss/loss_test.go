@@ -1,0 +1,45 @@
+package loss
+
+import (
+	"slices"
+	"testing"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+)
+
+// TestBound adds more marks than a volume keeps. The rest must not be forgotten.
+func TestBound(t *testing.T) {
+	t.Parallel()
+	fsys, server := memfs.New(), cluster.NewServiceID(cluster.TypeObject, 1)
+	d := In(fsys, "volume")
+	list := func() []Mark {
+		t.Helper()
+		all, err := d.List()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return all
+	}
+	var marks []Mark
+	for range MaxObjects + 5 {
+		marks = append(marks, Mark{Missing, server, cluster.NewObjectID()})
+	}
+	restored := Mark{Kind: Restored, Service: cluster.NewServiceID(cluster.TypeName, 0)}
+	if err := d.Add(append(marks, restored)...); err != nil {
+		t.Fatal(err)
+	}
+	if all := list(); len(all) != MaxObjects+2 || !slices.Contains(all, Mark{Kind: Incomplete, Service: server}) {
+		t.Errorf("there are %d marks, or none for the server", len(all))
+	}
+	if f, err := fsys.Create("volume/lost/.DS_Store"); err != nil || f.Close() != nil {
+		t.Fatal(err)
+	}
+	last := marks[len(marks)-1]
+	if err := d.Replace(func(m Mark) bool { return m.Service == server }, []Mark{last}); err != nil {
+		t.Fatal(err)
+	}
+	if all := list(); !slices.Equal(all, []Mark{last, restored}) {
+		t.Errorf("after a check the marks are %v", all)
+	}
+}
