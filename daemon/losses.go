@@ -63,7 +63,7 @@ func (e *Env) ObjectKey() func(context.Context, [8]byte) ([]byte, error) {
 	}
 }
 
-// MarkRestored records that a name server is about to get names of an earlier time. From then on,
+// MarkRestored records that a name server gets names of an earlier time. From then on,
 // objects without a name are kept until fsck has searched them for those that have moved.
 func (e *Env) MarkRestored(id cluster.ServiceID) error { return e.mark(loss.Restored, id) }
 

@@ -7,7 +7,9 @@
 //   - no object that is older than a guard is without a name.
 //
 // Opening a service recovers it, as a start does, and gives it a new generation. Without
-// [Options.Repair] and [Options.Rebuild] nothing else is written.
+// [Options.Repair] and [Options.Rebuild] nothing else is written, except the marks of lost objects
+// for the status of the volume. With either option, names from a backup get the objects that have
+// moved since (moved.go).
 package fsck
 
 import (
@@ -24,6 +26,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/loss"
 	"ostor/nameserver"
 	"ostor/objserver"
 )
@@ -62,6 +65,10 @@ type Options struct {
 	// be nil.
 	Rebuilt func(cluster.ServiceID, objserver.RebuildReport)
 
+	// ObjectKey returns the key that encrypts the keys of objects, by its id. It helps to recognise
+	// encrypted objects that have moved (moved_content.go). May be nil.
+	ObjectKey func(ctx context.Context, id [8]byte) ([]byte, error)
+
 	// Progress is called with each step of the check. May be nil.
 	Progress func(step string)
 	// Reading is called before the contents of objects are read, with how many bytes they have, and
@@ -90,27 +97,34 @@ type Summary struct {
 // Run checks a volume and calls report for each problem. It returns an error only if the check
 // itself fails.
 func Run(ctx context.Context, o Options, report func(Problem)) (s Summary, err error) {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
+	r, err := newRun(o, report)
+	if err != nil {
+		return s, err
 	}
-	if err := discovery.CheckRestored(o.FS, o.Volume.ID); err != nil {
-		return s, err // names of two times would look like lost and orphaned objects
-	}
-	r := &run{o: o, report: report, objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{},
-		damaged: map[cluster.ServiceID]bool{}}
 	defer func() {
 		r.sum.Services = int64(len(r.names) + len(r.objects))
 		err = errors.Join(err, r.close(ctx))
 		s = r.sum
 	}()
-	steps := []func(context.Context) error{r.openNames, r.openObjects, r.rebuildMissing, r.checkServers, r.checkNames,
-		r.checkOrphans}
+	steps := []func(context.Context) error{r.openNames, r.openObjects, r.repairMoved, r.rebuildMissing,
+		r.rebuildMoved, r.checkServers, r.checkNames, r.recordLosses, r.checkOrphans}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return r.sum, err
 		}
 	}
 	return r.sum, nil
+}
+
+func newRun(o Options, report func(Problem)) (*run, error) {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if err := discovery.CheckRestored(o.FS, o.Volume.ID); err != nil {
+		return nil, err // names of two times would look like lost and orphaned objects
+	}
+	return &run{o: o, report: report, objects: map[cluster.ServiceID]*object{}, names: map[cluster.ServiceID]*name{},
+		damaged: map[cluster.ServiceID]bool{}}, nil
 }
 
 // Memory of all services together. Each gets its share, but at least one MiB of cache and four of
@@ -153,6 +167,10 @@ type run struct {
 	lost    map[cluster.Link]error                           // objects that a rebuild found incomplete, and why
 	// a name server may lack names (nameserver.Server.Unconfirmed)
 	unsure bool
+
+	moved      int64       // names that have got the objects to which their bytes had moved
+	searched   bool        // for such objects, on all services
+	unreadable []loss.Mark // of names whose objects are damaged
 
 	counting bool                // objects without a name are only counted
 	unnamed  cluster.OrphanCount // of all object servers

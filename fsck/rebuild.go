@@ -204,10 +204,7 @@ func (r *run) collectNames(ctx context.Context) error {
 				"name server %s cannot be opened, and a rebuild needs the names of all: restore it first", id)
 		}
 		r.unsure = r.unsure || n.Unconfirmed() != nil
-		err := errors.Join(n.BuildLinks(ctx), n.Check(ctx))
-		if errors.Is(err, nameserver.ErrUsage) {
-			err = nil // wrong counters hide no names: Check compares them at the end
-		}
+		err := n.checkLinks(ctx)
 		if err != nil {
 			return fault.Wrap(fault.KindOf(err), err,
 				"name server %s is damaged, and a rebuild would drop the objects of its lost names: restore it first",
@@ -226,4 +223,21 @@ func (r *run) collectNames(ctx context.Context) error {
 	}
 	r.wanted, r.lost = wanted, map[cluster.Link]error{}
 	return nil
+}
+
+// want adds an object to r.wanted, which collectNames has filled.
+func (r *run) want(l cluster.Link, size int64) {
+	if r.wanted[l.Server] == nil {
+		r.wanted[l.Server] = map[cluster.ObjectID]int64{}
+	}
+	r.wanted[l.Server][l.Object] = max(r.wanted[l.Server][l.Object], size)
+}
+
+// checkLinks returns nil if the name server can list all objects that it refers to.
+func (n *name) checkLinks(ctx context.Context) error {
+	err := errors.Join(n.BuildLinks(ctx), n.Check(ctx))
+	if errors.Is(err, nameserver.ErrUsage) {
+		return nil // wrong counters hide no names: Check compares them at the end
+	}
+	return err
 }

@@ -38,13 +38,14 @@ func backupCommand() *cobra.Command {
 		Short: "back up the names and metadata of all name servers",
 		Long: `backup --all writes what the name servers of the ostor directory DIR (or OSTOR_MOUNT) store to the
 directory --backup-dir: names, metadata, buckets, users, and the bytes of objects up to 2 KiB. The
-bytes of larger objects are not in it. The keys of the cluster are copied, too.
+contents of larger objects are NOT in it: if the store is lost, a backup does not bring them back. The
+keys of the cluster are copied, too.
 
-Run it on a schedule: the first backup has everything, the next ones only what has changed. About
-once a week there is one with everything again. Each backup is a point in time to which
+Run it on a schedule: the first backup has all names, the next ones only what has changed. About
+once a week there is one with all names again. Each backup is a point in time to which
 ostor-ctl restore --all can return. --backup-keep removes old ones. --list shows what there is.
 
-With --service and --output it writes a single file with everything that one name server stores.
+With --service and --output it writes a single file with the names and metadata of one name server.
 
 Name servers may run meanwhile. They are also found on other hosts, if this host was added to the
 cluster, or with --tls-cert, --tls-key and --tls-ca. If all are stopped, backup reads their files,
@@ -82,12 +83,16 @@ cannot be backed up, the others still are, and the exit code is 1.
 		if err != nil {
 			return err
 		}
-		return out.print(fields{"service": id, "generation": r.Generation, "entries": r.Entries, "bytes": r.Bytes},
-			"backup of %s name server %s, generation %d: %d entries, %d bytes", state, id, r.Generation, r.Entries,
-			r.Bytes)
+		return out.print(fields{"service": id, "generation": r.Generation, "entries": r.Entries, "bytes": r.Bytes,
+			"contents": false},
+			"backup of %s name server %s, generation %d: %d entries, %d bytes\n%s", state, id, r.Generation, r.Entries,
+			r.Bytes, onlyNames)
 	}
 	return cmd
 }
+
+// onlyNames says what a backup lacks.
+const onlyNames = "a backup has names and metadata, but not the contents of objects larger than 2 KiB"
 
 // findTimeout is how long a command waits for a running server.
 const findTimeout = 5 * time.Second
@@ -146,10 +151,15 @@ With --all it restores all name servers to the newest backup in --backup-dir, or
 newest one up to that time. With --service it restores one name server, from --backup-dir or from the
 file --input.
 
+A backup has no contents of objects larger than 2 KiB, so the object servers must still have them.
+restore compares the names with the objects. It finds those that ostor has moved since the backup,
+for example to another storage class, and says how many names have no bytes.
+
 Names that are newer than the backup are gone. Names that were deleted after the backup return, but
 their bytes may have been freed: that happens after --garbage-delay, a minute by default. So run
 ostor-ctl fsck --rebuild before you start any service: it recovers the bytes whose blocks were not
-reused, and lists the names whose bytes are lost.
+reused, and lists the names whose bytes are lost. It also finds the objects that have moved, if
+restore could not open all services.
 
 After a restore, ostor frees no bytes that a newer copy of the names might need. When there will be
 no newer copy, run ostor-ctl confirm-names. Until then the volume grows.
@@ -188,14 +198,15 @@ no newer copy, run ostor-ctl confirm-names. Until then the volume grows.
 		if err != nil {
 			return err
 		}
-		return out.print(fields{"service": id, "created": r.Created(), "entries": r.Entries, "bytes": r.Bytes},
-			"name server %s is as of %s: %d entries, %d bytes\n%s\n%s", id, r.Created().Format(time.RFC3339), r.Entries,
-			r.Bytes, thenRebuild, unconfirmed(e, id))
+		facts := fields{"service": id, "created": r.Created(), "entries": r.Entries, "bytes": r.Bytes}
+		next := findMoved(cmd, e, id, facts)
+		return out.print(facts, "name server %s is as of %s: %d entries, %d bytes\n%s\n%s", id,
+			r.Created().Format(time.RFC3339), r.Entries, r.Bytes, next, unconfirmed(e, id))
 	}
 	return cmd
 }
 
-const thenRebuild = "before you start a service, recover the bytes of names that were deleted since: " +
+const thenRebuild = "before you start a service, recover the bytes of names that were deleted or moved since: " +
 	"ostor-ctl fsck --rebuild"
 
 // nameServerOf opens the ostor directory of the arguments and reads --service. If file, the name of
@@ -247,6 +258,11 @@ func openEnv(cmd *cobra.Command, args []string, settings func() (daemon.Config, 
 func restore(ctx context.Context, e *daemon.Env, id cluster.ServiceID, h nameserver.BackupHeader,
 	open func() (io.ReadCloser, error)) (r nameserver.BackupReport, err error) {
 	err = e.WithLostLease(ctx, id, cluster.Generation(h.Generation), func(l *lease.Lease) (err error) {
+		if !e.Restores { // otherwise endRestore does it, before any service can start
+			if err := e.MarkRestored(id); err != nil {
+				return err
+			}
+		}
 		r, err = nameserver.Restore(ctx, e.NameOptions(id, l), id, open)
 		return err
 	})

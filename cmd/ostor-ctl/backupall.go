@@ -23,6 +23,7 @@ import (
 	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/plain"
 	"ostor/internal/progress"
 	"ostor/nameserver"
 	"ostor/nameserver/namerpc"
@@ -115,8 +116,8 @@ func printRun(out result, dir string, r *backups.Report) error {
 		problems = append(problems, "names were moved between name servers all the time: try again later")
 	}
 	p := newPointInfo(&r.Point)
-	err := out.print(fields{"backup": p, "failed": failed, "removed": r.Removed},
-		"backup of %s in %s: %s, %s", p.Time, dir, p.what(), bytesText(uint64(p.Bytes)))
+	err := out.print(fields{"backup": p, "failed": failed, "removed": r.Removed, "contents": false},
+		"backup of %s in %s: %s, %s\n%s", p.Time, dir, p.what(), bytesText(uint64(p.Bytes)), onlyNames)
 	if err == nil && len(problems) > 0 {
 		err = fault.New(fault.Unavailable, "the backup is not complete: %s", strings.Join(problems, "; "))
 	}
@@ -202,7 +203,7 @@ type pointInfo struct {
 type fileInfo struct {
 	Service    cluster.ServiceID `json:"service"`
 	Bytes      int64             `json:"bytes"`
-	Everything bool              `json:"everything"` // otherwise it has the changes since an earlier backup
+	Everything bool              `json:"everything"` // all names; otherwise the changes since an earlier backup
 	Error      string            `json:"error,omitempty"`
 }
 
@@ -237,9 +238,9 @@ func (p *pointInfo) what() string {
 	case 0:
 		text += ", changes"
 	case len(p.Files):
-		text += ", everything"
+		text += ", all names"
 	default:
-		text += fmt.Sprintf(", everything of %d, changes of the others", everything)
+		text += fmt.Sprintf(", all names of %d, changes of the others", everything)
 	}
 	if damaged > 0 {
 		text += fmt.Sprintf(", %d DAMAGED", damaged)
@@ -323,14 +324,15 @@ func restoreAll(cmd *cobra.Command, args []string, settings func() (daemon.Confi
 	}
 	which := "all name servers are"
 	confirm := "The space of deleted and orphaned objects is not freed until you confirm the names:\n" +
-		"  ostor-ctl confirm-names " + e.Path
+		"  ostor-ctl confirm-names " + plain.Word(e.Path)
 	if !all {
 		which = "name server " + r.states[0].id.String() + " is"
 		confirm = r.movedSince() + unconfirmed(e, r.states[0].id)
 	}
-	return out.print(fields{"time": r.time, "services": len(r.states), "entries": r.entries, "bytes": r.bytes},
-		"%s as of %s: %d entries, %d bytes\n%s\n%s", which, r.time.Format(time.RFC3339), r.entries, r.bytes,
-		thenRebuild, confirm)
+	facts := fields{"time": r.time, "services": len(r.states), "entries": r.entries, "bytes": r.bytes}
+	next := findMoved(cmd, e, r.states[0].id, facts)
+	return out.print(facts, "%s as of %s: %d entries, %d bytes\n%s\n%s", which, r.time.Format(time.RFC3339),
+		r.entries, r.bytes, next, confirm)
 }
 
 // restorer returns name servers to a point in time.
@@ -490,7 +492,21 @@ func (r *restorer) exclusively(ctx context.Context, restore func() error) error 
 		return fmt.Errorf("%w. The restore is not finished, and no service starts before: remove the cause, and run "+
 			"the same command again", err)
 	}
-	return discovery.EndRestore(r.env.FS, id)
+	return endRestore(r.env, id)
+}
+
+// endRestore lets the services of a volume start with names of an earlier time.
+func endRestore(e *daemon.Env, volume cluster.ServiceID) error {
+	v, err := discovery.LoadVolume(e.FS, volume)
+	if err != nil {
+		return err
+	}
+	for _, id := range v.Names {
+		if err := e.MarkRestored(id); err != nil {
+			return err
+		}
+	}
+	return discovery.EndRestore(e.FS, volume)
 }
 
 // restore changes one name server after the other. Each one also gets the slots back that it had.

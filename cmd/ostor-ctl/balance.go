@@ -22,8 +22,6 @@ too full or too busy.
 It copies objects through this host, 16 at a time, the oldest ones first. You may interrupt it at any
 time, and run it again. Wait two minutes before that: only then the old copies are deleted.
 
-Back up the name servers afterwards. In older backups, the moved objects have links to their old places.
-
 ` + exitCodes,
 		Example: `  ostor-ctl balance-objects
   ostor-ctl balance-objects /mnt/cluster/ostor -C 1`,

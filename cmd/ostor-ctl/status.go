@@ -18,6 +18,7 @@ import (
 	"ostor/daemon"
 	"ostor/discovery/agent"
 	"ostor/internal/fault"
+	"ostor/internal/plain"
 )
 
 // Exit codes of status besides those of all commands.
@@ -53,12 +54,16 @@ type clusterStatus struct {
 
 func statusCommand() *cobra.Command {
 	var asJSON bool
+	var settings func() (daemon.Config, error)
 	cmd := &cobra.Command{
 		Use:   "status [DIR]",
 		Short: "is all well? What should I do?",
 		Long: `status says whether the cluster works, how much space is free, and what to do about each problem. It
 reads the ostor directory DIR. On a host that was added to a cluster it needs no argument. It works
 while the configuration service is down, and takes about as long for 2,000 services as for 20.
+
+It also reports contents that a read, the scrub, a restore or fsck has found lost or damaged, until
+they are recovered, uploaded again or deleted. It does not search for such objects: ostor-ctl fsck does.
 
 What it prints can be some seconds old. ostor-ctl agent-status shows each service.
 
@@ -71,7 +76,7 @@ example because the mount hangs.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := awaitMount(cmd.Context(), statusLimit, func(ctx context.Context) (*clusterStatus, error) {
-				return readStatus(ctx, args)
+				return readStatus(ctx, args, settings)
 			})
 			if err != nil {
 				return exitError{err, exitUnknown}
@@ -93,6 +98,7 @@ example because the mount hangs.`,
 			return exitError{fmt.Errorf("the cluster is %s: %s", s.Status, plural(len(s.Problems), "problem")), code}
 		},
 	}
+	settings = config.Add(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")
 	return cmd
 }
@@ -127,7 +133,7 @@ func awaitMount[T any](ctx context.Context, limit time.Duration, read func(conte
 }
 
 // readStatus reads the status of the ostor directory of the arguments.
-func readStatus(ctx context.Context, args []string) (*clusterStatus, error) {
+func readStatus(ctx context.Context, args []string, settings func() (daemon.Config, error)) (*clusterStatus, error) {
 	dir, err := config.DirArg(args)
 	if err != nil {
 		return nil, err
@@ -135,6 +141,9 @@ func readStatus(ctx context.Context, args []string) (*clusterStatus, error) {
 	fs, err := openCluster(args)
 	if err != nil {
 		return nil, err
+	}
+	if c, err := settings(); err == nil { // without the servers' answers, losses count as they are marked
+		_ = daemon.RecheckLosses(ctx, c, fs)
 	}
 	health, err := agent.ReadHealth(ctx, fs, time.Now(), heartbeatLimit)
 	if err != nil {
@@ -168,7 +177,7 @@ func (s *clusterStatus) print(w io.Writer) error {
 		agent.Down:     "DOWN: clients can't use a part of their data, or can't write.",
 	}
 	fmt.Fprintf(&b, "%s\n\n", title[s.Status])
-	line := func(name string, value any) { fmt.Fprintf(&b, "%-16s %v\n", name, value) }
+	line := func(name string, value any) { plain.Printf(&b, "%-16s %v\n", name, value) }
 	for _, c := range []struct {
 		name string
 		agent.Count
@@ -193,7 +202,7 @@ func (s *clusterStatus) print(w io.Writer) error {
 			fmt.Fprintf(&b, "\n%s more: see ostor-ctl status --json\n", plural(len(s.Problems)-i, "problem"))
 			break
 		}
-		fmt.Fprintf(&b, "\n* %s\n  %s\n", p.What, p.Advice)
+		plain.Printf(&b, "\n* %s\n  %s\n", p.What, p.Advice)
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

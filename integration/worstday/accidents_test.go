@@ -303,6 +303,28 @@ var accidents = map[string]func(s *store, commands []string){
 		s.all(objects)
 	},
 
+	"Contents are lost": func(s *store, commands []string) {
+		s.up()
+		s.put("a", objects)
+		s.down()
+		for _, id := range []string{"1000000000000000", "1000000000000001", "1000000000000002"} {
+			for _, f := range slices.Concat(s.files(id, "pool-*"), s.files(id, "tree-*"), s.files(id, "log-*")) {
+				s.no(os.Remove(f))
+			}
+		}
+		said := s.run(commands[0], 1)
+		s.up()
+		if said := s.run(commands[1], 3); !strings.Contains(said, "is lost: reads get 410") {
+			s.Errorf("status does not report the loss:\n%s", said)
+		}
+		_, lost := s.read("ContentLost")
+		listed(s, said, lost)
+		s.remove(lost...)
+		if said, _ := s.shell(commands[1]).CombinedOutput(); bytes.Contains(said, []byte("is lost")) {
+			s.Errorf("status still reports the loss:\n%s", said) // its exit code depends on the free space
+		}
+	},
+
 	"Objects are damaged": func(s *store, commands []string) {
 		s.up()
 		s.put("a", objects)

@@ -1,0 +1,148 @@
+package fsck
+
+import (
+	"bytes"
+	"crypto/md5"
+	"encoding/hex"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/discovery"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/loss"
+	"ostor/internal/relocate"
+)
+
+// openSite is a site whose services are open. The object lost of its key "k"
+// is missing.
+type openSite struct {
+	*site
+	r     *run
+	bytes *object
+	lost  cluster.Link
+}
+
+func (st *site) open() *openSite {
+	st.Helper()
+	r, err := newRun(Options{FS: st.fs, Volume: st.volume, Own: st.own, Objects: objectOptions},
+		func(p Problem) { st.Error(p.Err) })
+	st.no(err)
+	st.no(r.openNames(st.Context()))
+	st.no(r.openObjects(st.Context()))
+	return &openSite{site: st, r: r, bytes: r.objects[st.volume.Objects()[0]]}
+}
+
+// nameOfKey returns the name server that has a key of bucket 1.
+func (o *openSite) nameOfKey(key string) *name {
+	slot := discovery.KeyPlacement(o.volume.BucketSlots).SlotOf(1, key)
+	for _, id := range o.volume.Names {
+		if slots := o.volume.KeySlotsOf(id); slots.Has(slot) {
+			return o.r.names[id]
+		}
+	}
+	panic("no name server has the key")
+}
+
+func (o *openSite) store(id cluster.ObjectID, data []byte) cluster.Link {
+	o.Helper()
+	_, err := o.bytes.CreateObject(o.Context(), id, int64(len(data)), bytes.NewReader(data))
+	o.no(err)
+	return cluster.Link{Server: o.volume.Objects()[0], Object: id}
+}
+
+func (o *openSite) guard(key string, l cluster.Link) {
+	o.Helper()
+	o.no(o.nameOfKey(key).Guard(o.Context(), cluster.Guard{Bucket: 1, Key: key, Content: l, Timeout: time.Hour}))
+}
+
+func (o *openSite) name(e cluster.Entry) {
+	o.Helper()
+	o.guard(e.Key, e.Content)
+	e.Modified = time.Now()
+	_, err := o.nameOfKey(e.Key).CreateEntry(o.Context(), cluster.CreateEntryRequest{Bucket: 1, Entry: e})
+	o.no(err)
+}
+
+// TestFindMoved gives a name without its object some candidates. It must get the right bytes or
+// none, and must not take an object from anybody else.
+func TestFindMoved(t *testing.T) {
+	t.Parallel()
+	right, wrong := bytes.Repeat([]byte("right"), 2000), bytes.Repeat([]byte("wrong"), 2000)
+	etagOf := func(b []byte) string { sum := md5.Sum(b); return hex.EncodeToString(sum[:]) }
+	crc := cluster.Checksum{Algorithm: cluster.ChecksumCRC64NVME,
+		Value: s3.SumChecksum(s3.ChecksumCRC64NVME, right).Value}
+	next := relocate.Successor
+	for _, c := range []struct {
+		what     string
+		etag     string
+		checksum cluster.Checksum
+		prepare  func(o *openSite)
+		found    bool
+	}{
+		{what: "moved twice", etag: "x", found: true,
+			prepare: func(o *openSite) { o.store(next(next(o.lost.Object)), right) }},
+		{what: "moved, then deleted", etag: "x", found: true, prepare: func(o *openSite) {
+			l := o.store(next(o.lost.Object), right)
+			o.no(o.bytes.DeleteObjects(o.Context(), []cluster.ObjectID{l.Object}))
+		}},
+		{what: "the copy is queued as garbage", etag: "x", found: true, prepare: func(o *openSite) {
+			l := o.store(next(o.lost.Object), right)
+			o.guard("k", l)
+			o.no(o.nameOfKey("k").DropGuard(o.Context(), []cluster.Link{l}))
+		}},
+		{what: "the copy has another name", etag: "x", found: true, prepare: func(o *openSite) {
+			o.name(cluster.Entry{Key: "other", Size: int64(len(right)), ETag: "x",
+				Content: o.store(next(o.lost.Object), right)})
+		}},
+		{what: "two copies differ", etag: "x", prepare: func(o *openSite) {
+			o.store(next(o.store(next(o.lost.Object), right).Object), wrong)
+		}},
+		{what: "two copies differ, and the MD5 decides", etag: etagOf(right), found: true, prepare: func(o *openSite) {
+			o.store(next(o.store(next(o.lost.Object), right).Object), wrong)
+		}},
+		{what: "the copy is shorter", etag: "x",
+			prepare: func(o *openSite) { o.store(next(o.lost.Object), right[1:]) }},
+		{what: "same content", etag: etagOf(right), checksum: crc, found: true, prepare: func(o *openSite) {
+			o.store(cluster.NewObjectID(), wrong)
+			o.store(cluster.NewObjectID(), right)
+		}},
+		{what: "same size", etag: etagOf(right), prepare: func(o *openSite) { o.store(cluster.NewObjectID(), wrong) }},
+		{what: "same MD5, other checksum", etag: etagOf(wrong), checksum: crc,
+			prepare: func(o *openSite) { o.store(cluster.NewObjectID(), wrong) }},
+		{what: "nothing to compare", etag: s3.RandomETag(),
+			prepare: func(o *openSite) { o.store(cluster.NewObjectID(), right) }},
+	} {
+		t.Run(c.what, func(t *testing.T) {
+			t.Parallel()
+			st := newSiteOf(t, 0, false)
+			o := st.open()
+			removed := cluster.NewServiceID(cluster.TypeObject, 7)
+			o.lost = cluster.Link{Server: removed, Object: cluster.NewObjectID()}
+			o.name(cluster.Entry{Key: "k", Size: int64(len(right)), ETag: c.etag, Checksum: c.checksum,
+				Content: o.lost})
+			c.prepare(o)
+			st.no(o.r.close(t.Context()))
+
+			s, said := st.check(Options{Rebuild: true})
+			marks, err := loss.In(st.fs, discovery.VolumeDir(st.volume.ID)).List()
+			st.no(err)
+			if s.Problems != 1 || (s.Repaired == 1) != c.found || (len(marks) == 0) != c.found {
+				t.Fatalf("%+v, marks %v\n%s", s, marks, strings.Join(said, "\n"))
+			}
+			if !c.found {
+				return
+			}
+			o = st.open()
+			defer func() { st.no(o.r.close(t.Context())) }()
+			e, err := o.nameOfKey("k").Lookup(t.Context(), cluster.LookupRequest{Bucket: 1, Key: "k"})
+			st.no(err)
+			var got bytes.Buffer
+			st.no(o.bytes.ReadObject(t.Context(), e.Content.Object, 0, e.Size, &got))
+			if !bytes.Equal(got.Bytes(), right) {
+				t.Errorf("the name has the bytes %.10q", got.Bytes())
+			}
+		})
+	}
+}

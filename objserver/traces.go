@@ -1,0 +1,31 @@
+package objserver
+
+import (
+	"context"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/pools"
+)
+
+// EachTrace calls fn with the object of each block that was ever written. Freed blocks keep their
+// headers, so this includes deleted objects, which [Rebuild] may be able to recover. Damaged
+// headers are left out.
+func (s *Server) EachTrace(ctx context.Context, fn func(cluster.ObjectID)) error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.leave()
+	for _, file := range s.pools.Files() {
+		err := s.pools.Headers(ctx, file, func(in pools.Inspected) error {
+			if in.Err == nil {
+				fn(in.Header.Object)
+			}
+			return nil
+		})
+		if err != nil && fault.KindOf(err) != fault.Corrupt {
+			return err
+		}
+	}
+	return nil
+}
