@@ -1,0 +1,90 @@
+//go:build linux
+
+package soak
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+)
+
+// accident ends a round. The repairs are those of docs/worst-day.md.
+type accident struct {
+	name   string
+	happen func(u *run, t *testing.T)
+}
+
+var noAccident = accident{"no-accident", func(*run, *testing.T) {}}
+
+// loseTree kills the store under load. After a check, an object server loses its tree.
+var loseTree = accident{"lose-tree", func(u *run, t *testing.T) {
+	u.underLoad(t, func() {
+		u.awaitWrites(t, 60)
+		u.endAll(syscall.SIGKILL)
+	})
+	if err := u.ctl(t.Context(), "fsck"); err != nil {
+		t.Error(err)
+	}
+	server := pick(u.r, u.descriptor().Class(0)...).String()
+	trees, err := filepath.Glob(filepath.Join(u.mount, "services", server, "gen", "*", "tree-*"))
+	must(t, err)
+	for _, tree := range trees {
+		must(t, os.Remove(tree))
+	}
+	if err := u.ctl(t.Context(), "fsck", "--rebuild", "--object-server", server); err != nil {
+		t.Error(err)
+	}
+	u.startAll()
+	u.check(t)
+}}
+
+var loseNameServer = accident{"lose-name-server", func(u *run, t *testing.T) {
+	u.endAll(syscall.SIGKILL)
+	server := pick(u.r, u.descriptor().Names...).String()
+	must(t, os.RemoveAll(filepath.Join(u.mount, "services", server)))
+	u.restore(t, someKeys, "--service", server)
+}}
+
+var returnToBackup = accident{"return-to-backup", func(u *run, t *testing.T) {
+	u.stopAll()
+	u.restore(t, allKeys, "--all")
+}}
+
+func (u *run) restore(t *testing.T, which extent, args ...string) {
+	u.mustCtl(t, append([]string{"restore", "--backup-dir", u.path("backups")}, args...)...)
+	// It ends with 1 if objects that clients have deleted since the backup are back without their bytes.
+	var exit *exec.ExitError
+	if err := u.ctl(t.Context(), "fsck", "--rebuild"); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != 1) {
+		t.Fatal(err)
+	}
+	u.mustCtl(t, "confirm-names")
+	u.startAll()
+	for _, c := range u.clients {
+		c.returnTo(u.backup, which)
+	}
+	u.check(t)
+}
+
+// makeBackup backs up all name servers, as a timer would.
+func (u *run) makeBackup(t *testing.T) {
+	await(t, "a backup", func() error { return u.backUp(t) })
+}
+
+// tryBackup is makeBackup at a moment when it may fail.
+func (u *run) tryBackup(t *testing.T) {
+	if err := u.backUp(t); err != nil {
+		t.Logf("no backup: %v", err)
+	}
+}
+
+func (u *run) backUp(t *testing.T) error {
+	must(t, os.MkdirAll(u.path("backups"), 0o700))
+	from := u.clock.now()
+	err := u.ctl(t.Context(), "backup", "--all", "--running", "--backup-dir", u.path("backups"))
+	u.backup = period{from, u.clock.now()}
+	u.backupFailed = err != nil
+	return err
+}

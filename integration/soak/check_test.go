@@ -1,0 +1,309 @@
+//go:build linux
+
+package soak
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/daemon"
+	"ostor/gateway/admin"
+)
+
+// check compares the store with what the clients remember, and ends their doubts. No client works
+// meanwhile. A key that is wrong is reported once, and then forgotten.
+func (u *run) check(t *testing.T) {
+	t.Helper()
+	buckets := []*bucket{plain, versioned, mirrored, archived}
+	for _, c := range u.clients {
+		buckets = append(buckets, c.drafts)
+	}
+	var keys int
+	for _, b := range buckets {
+		l := u.list(t, u.s3, b.name)
+		var wrong []error
+		for _, c := range u.clients {
+			c.keys = slices.DeleteFunc(c.keys, func(k *key) bool {
+				if k.bucket != b {
+					return false
+				}
+				keys++
+				err := c.checkKey(t.Context(), k, l.of(k.name))
+				if err != nil {
+					wrong = append(wrong, fmt.Errorf("%s: %w", k.name, err))
+					u.forgotten[k.name] = true
+				}
+				delete(l, k.name)
+				return err != nil
+			})
+		}
+		for name := range l {
+			if !u.forgotten[name] {
+				wrong = append(wrong, fmt.Errorf("%s: nobody has written it", name))
+			}
+		}
+		report(t, "keys of bucket "+b.name, wrong)
+		u.checkSummaries(t, b.name)
+	}
+	u.checkSummaries(t, mirrored.copies)
+	u.checkReplicas(t)
+	t.Logf("checked %d keys", keys)
+}
+
+func report(t *testing.T, what string, wrong []error) {
+	t.Helper()
+	if len(wrong) > 0 {
+		t.Errorf("%d %s are wrong, such as\n%v", len(wrong), what, errors.Join(wrong[:min(2, len(wrong))]...))
+	}
+}
+
+func (u *run) list(t *testing.T, s3 *awss3.Client, bucket string) (l listing) {
+	t.Helper()
+	await(t, "listing "+bucket, func() (err error) {
+		l, err = listAll(t.Context(), s3, bucket)
+		return err
+	})
+	return l
+}
+
+// reading is the result of a GET of a listed version.
+type reading struct {
+	object
+	err error
+}
+
+func (c *client) checkKey(ctx context.Context, k *key, e *entry) error {
+	read := make([]reading, len(e.versions))
+	for i, v := range e.versions {
+		read[i].err = persist(ctx, func() (err error) {
+			read[i].object, err = get(ctx, c.s3, k.bucket.name, k.name, v.VersionId, k.cipher)
+			if k.safe != nil && err != nil && read[i].etag != "" { // a later part is missing
+				return final{err}
+			}
+			return err
+		})
+	}
+	if k.bucket.expires {
+		return c.checkExpiring(ctx, k, e, read)
+	}
+	var differences []error
+	for i, s := range k.possible() {
+		found, err := k.match(s, e, read)
+		if err == nil {
+			k.settle(i, found, c.u.clock.now())
+			return c.tidy(ctx, k, e, read)
+		}
+		differences = append(differences, err)
+	}
+	return errors.Join(differences...)
+}
+
+// match compares a state with what the store has. It returns the state with all ids.
+func (k *key) match(s state, e *entry, read []reading) (state, error) {
+	if n := len(e.versions) + len(e.markers); n != len(s.versions) {
+		return s, fmt.Errorf("it has %d versions, want %d", n, len(s.versions))
+	}
+	s.versions = slices.Clone(s.versions)
+	versions, markers := e.versions, e.markers
+	for i := range s.versions {
+		v := &s.versions[i]
+		var id string
+		var latest bool
+		switch {
+		case v.marker && len(markers) > 0:
+			id, latest, markers = *markers[0].VersionId, *markers[0].IsLatest, markers[1:]
+		case !v.marker && len(versions) > 0:
+			if err := k.matchVersion(v, versions[0], read[0]); err != nil {
+				return s, fmt.Errorf("version %d: %w", i, err)
+			}
+			id, latest, versions, read = *versions[0].VersionId, *versions[0].IsLatest, versions[1:], read[1:]
+		default:
+			return s, errors.New("it has other delete markers")
+		}
+		if v.id != "" && v.id != id || latest != (i == 0) {
+			return s, fmt.Errorf("version %d is %s (latest: %t), want %s", i, id, latest, v.id)
+		}
+		v.id = id
+	}
+	var err error
+	s.upload, err = matchUpload(s.upload, e.uploads)
+	return s, err
+}
+
+func (k *key) matchVersion(v *version, listed types.ObjectVersion, got reading) error {
+	if *listed.Size != v.body.size() || v.etag != "" && v.etag != *listed.ETag {
+		return fmt.Errorf("it is listed with %d bytes and ETag %s, want %d and %s", *listed.Size, *listed.ETag,
+			v.body.size(), v.etag)
+	}
+	v.etag = *listed.ETag
+	switch {
+	case got.err != nil && k.safe != nil && !k.safe[v.serial]:
+		return nil
+	case got.err != nil:
+		return got.err
+	}
+	return v.compare(got.object, k.cipher)
+}
+
+func (v version) compare(got object, c cipher) error {
+	switch {
+	case got.serial != v.serial:
+		return fmt.Errorf("it is from write %d, want %d", got.serial, v.serial)
+	case !v.body.equal(got.body):
+		return errors.New("it has other bytes")
+	case got.tag != v.tag:
+		return fmt.Errorf("it has the tag %q, want %q", got.tag, v.tag)
+	case got.cipher != c.byServer():
+		return fmt.Errorf("it has the encryption %q, want %q", got.cipher, c)
+	}
+	return nil
+}
+
+func matchUpload(want *upload, listed []listedUpload) (*upload, error) {
+	switch {
+	case want == nil && len(listed) == 0:
+		return nil, nil
+	case want == nil || len(listed) != 1:
+		return nil, fmt.Errorf("it has %d running uploads (want one: %t)", len(listed), want != nil)
+	}
+	got := listed[0]
+	if want.id != "" && want.id != got.id || len(want.parts) != len(got.parts) {
+		return nil, fmt.Errorf("it has upload %s with %d parts, want %s with %d", got.id, len(got.parts), want.id,
+			len(want.parts))
+	}
+	found := &upload{got.id, want.serial, slices.Clone(want.parts)}
+	for i, p := range got.parts {
+		if w := want.parts[i]; *p.Size != w.body.size() || w.etag != "" && w.etag != *p.ETag {
+			return nil, fmt.Errorf("part %d of its upload is another one", i+1)
+		}
+		found.parts[i].etag = *p.ETag
+	}
+	return found, nil
+}
+
+// tidy deletes what a restore has brought back without its bytes, as its owner would.
+func (c *client) tidy(ctx context.Context, k *key, e *entry, read []reading) error {
+	if k.safe == nil {
+		return nil
+	}
+	s, _ := k.certain()
+	for i, v := range e.versions {
+		if read[i].err == nil {
+			continue
+		}
+		if err := persist(ctx, func() error {
+			_, err := c.s3.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: &k.bucket.name, Key: &k.name,
+				VersionId: v.VersionId})
+			return err
+		}); err != nil {
+			return err
+		}
+		if at := slices.IndexFunc(s.versions, func(w version) bool { return w.id == *v.VersionId }); at >= 0 {
+			s = s.without(at)
+		}
+	}
+	if s.upload != nil && k.touched {
+		ch := c.abort(ctx, k, s)
+		if err := persist(ctx, func() error { return ch.send(&ch.next) }); err != nil {
+			return err
+		}
+		s = ch.next
+	}
+	k.past, k.safe = []spell{{s, period{0, forEver}}}, nil
+	return nil
+}
+
+// checkExpiring is checkKey for a key that was written once, and may have expired at any time.
+func (c *client) checkExpiring(ctx context.Context, k *key, e *entry, read []reading) error {
+	for _, got := range read {
+		if got.err != nil && (k.safe != nil || status(got.err) == http.StatusNotFound) {
+			continue
+		}
+		if got.err != nil {
+			return got.err
+		}
+		if err := k.only.compare(got.object, k.cipher); err != nil {
+			return err
+		}
+	}
+	k.past = []spell{{state{}, period{0, forEver}}}
+	return c.tidy(ctx, k, e, read)
+}
+
+// checkSummaries compares the list of current objects and the usage of a bucket with its versions.
+// Replication and lifecycle rules can change the bucket meanwhile, so it tries again.
+func (u *run) checkSummaries(t *testing.T, bucket string) {
+	t.Helper()
+	running, err := daemon.FindRunning(u.config(), u.mount)
+	must(t, err)
+	defer running.Close()
+	if err := retry(t.Context(), func() error {
+		l, err := listAll(t.Context(), u.s3, bucket)
+		if err != nil {
+			return err
+		}
+		b, _, err := admin.New(admin.Options{Topology: running}).GetBucket(t.Context(), bucket)
+		if err != nil {
+			return err
+		}
+		usage, current := l.summary()
+		if b.Usage == nil || b.Usage.ClassUsage != usage {
+			return fmt.Errorf("its usage is %+v, and it has %+v", b.Usage, usage)
+		}
+		listed, err := listCurrent(t.Context(), u.s3, bucket)
+		if err == nil && !slices.EqualFunc(listed, current, func(o types.Object, v types.ObjectVersion) bool {
+			return *o.Key == *v.Key && *o.ETag == *v.ETag && *o.Size == *v.Size
+		}) {
+			return fmt.Errorf("its %d listed objects are not its %d current versions", len(listed), len(current))
+		}
+		return err
+	}); err != nil {
+		t.Errorf("bucket %s: %v", bucket, err)
+	}
+}
+
+func (l listing) summary() (n admin.ClassUsage, current []types.ObjectVersion) {
+	for _, name := range slices.Sorted(maps.Keys(l)) {
+		e := l[name]
+		n.DeleteMarkers += int64(len(e.markers))
+		for _, v := range e.versions {
+			if *v.IsLatest {
+				n.Objects++
+				n.Bytes += *v.Size
+				current = append(current, v)
+			} else {
+				n.OldVersions++
+				n.OldBytes += *v.Size
+			}
+		}
+		for _, up := range e.uploads {
+			n.Uploads++
+			for _, p := range up.parts {
+				n.UploadBytes += aws.ToInt64(p.Size)
+			}
+		}
+	}
+	return n, current
+}
+
+// completeUploads completes all running uploads, so that the next check reads their parts.
+func (u *run) completeUploads(t *testing.T) {
+	for _, c := range u.clients {
+		for _, k := range c.keys {
+			if s, _ := k.certain(); s.upload != nil && len(s.upload.parts) > 0 {
+				if err := c.write(k, s, c.complete(t.Context(), k, s)); refused(err) {
+					t.Errorf("%s/%s: %v", k.bucket.name, k.name, err)
+				}
+			}
+		}
+	}
+}

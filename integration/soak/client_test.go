@@ -1,0 +1,194 @@
+//go:build linux
+
+package soak
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/internal/pause"
+)
+
+// client makes random requests, one at a time, for keys that only it uses. After a request without
+// an answer it leaves the key alone until the next check, because the request may still take effect.
+type client struct {
+	u     *run
+	s3    *awss3.Client
+	r     *rand.Rand
+	name  string
+	keys  []*key
+	owed  []*replica
+	round int // the index of the first key of this round
+	made  int // keys
+	// drafts has one object and many running uploads. The client tries to delete it again and again.
+	drafts *bucket
+	keeper *key // that object
+
+	writes atomic.Int64 // acknowledged
+}
+
+func newClient(t *testing.T, u *run, i int, r *rand.Rand) *client {
+	c := &client{u: u, s3: u.s3, r: r, name: fmt.Sprint("client", i), drafts: &bucket{name: fmt.Sprint("drafts", i)}}
+	makeBucket(t, u.s3, c.drafts)
+	c.keeper = c.newKey(c.drafts)
+	await(t, "the first object", func() error {
+		return c.write(c.keeper, state{}, c.putOf(t.Context(), c.keeper, state{}, 30<<10))
+	})
+	return c
+}
+
+// underLoad lets the clients work while f runs.
+func (u *run) underLoad(t *testing.T, f func()) {
+	working, stop := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer stop()
+	for _, c := range u.clients {
+		c.round = len(c.keys)
+		wg.Go(func() {
+			var wrong []error
+			defer func() { report(t, "answers to "+c.name, wrong) }()
+			// The pauses grow, so that a long round does not cost much more than a short one.
+			for rest := 5 * time.Millisecond; pause.For(working, rest) == nil; {
+				if err := c.step(t.Context()); err != nil {
+					wrong = append(wrong, err)
+				}
+				rest = min(rest+time.Millisecond, 300*time.Millisecond)
+			}
+		})
+	}
+	f()
+}
+
+// awaitWrites waits until n more writes were acknowledged.
+func (u *run) awaitWrites(t *testing.T, n int64) {
+	sum := func() (n int64) {
+		for _, c := range u.clients {
+			n += c.writes.Load()
+		}
+		return n
+	}
+	want := sum() + n
+	await(t, "writes", func() error {
+		if got := sum(); got < want {
+			return fmt.Errorf("%d are missing", want-got)
+		}
+		return nil
+	})
+}
+
+// readSettled reads an object of each client, which has not changed since the test began.
+func (u *run) readSettled(t *testing.T) (err error) {
+	for _, c := range u.clients {
+		err = errors.Join(err, persist(t.Context(), func() error { return c.read(t.Context(), c.keeper) }))
+	}
+	return err
+}
+
+// step makes one request. It returns an error if the answer is wrong.
+func (c *client) step(ctx context.Context) error {
+	if c.r.IntN(25) == 0 {
+		return c.deleteDrafts(ctx)
+	}
+	k := c.chooseKey()
+	s, _ := k.certain()
+	var err error
+	if _, exists := s.current(); exists && !k.bucket.expires && c.r.IntN(6) == 0 {
+		err = c.read(ctx, k)
+	} else {
+		err = c.write(k, s, c.chooseWrite(ctx, k, s))
+	}
+	var wrong final
+	if refused(err) || errors.As(err, &wrong) {
+		return fmt.Errorf("%s/%s: %w", k.bucket.name, k.name, err)
+	}
+	return nil
+}
+
+// chooseKey leaves most keys of earlier rounds alone, so that a backup has many that do not change.
+func (c *client) chooseKey() *key {
+	from := c.keys[max(c.round, len(c.keys)-8):]
+	if c.r.IntN(20) == 0 {
+		from = c.keys
+	}
+	if len(from) > 0 && c.r.IntN(4) > 0 {
+		k := pick(c.r, from...)
+		if _, ok := k.certain(); ok && k != c.keeper && !k.bucket.expires {
+			return k
+		}
+	}
+	return c.newKey(pick(c.r, plain, plain, versioned, mirrored, archived, archived, c.drafts))
+}
+
+func (c *client) newKey(b *bucket) *key {
+	c.made++
+	k := &key{bucket: b, name: fmt.Sprintf("dir %d/%s+ü%%2F%d", c.r.IntN(16), c.name, c.made),
+		cipher: pick(c.r, noCipher, noCipher, noCipher, sseS3, sseS3, sseKMS, sseC)}
+	if k.cipher == sseC && (b.copies != "" || b == c.drafts) { // ostor does not replicate these
+		k.cipher = sseS3
+	}
+	k.mayBecome(state{}, 0)
+	c.keys = append(c.keys, k)
+	return k
+}
+
+// change is a write. It has the state that the write leaves. send adds the ids of the reply to it.
+type change struct {
+	next state
+	send func(next *state) error
+}
+
+func (c *client) write(k *key, s state, ch change) error {
+	from := c.u.clock.now()
+	err := ch.send(&ch.next)
+	if k.bucket.expires {
+		k.only, _ = ch.next.current()
+	}
+	switch {
+	case err == nil:
+		k.become(ch.next, from, c.u.clock.now())
+		c.writes.Add(1)
+		c.owe(k, s, ch.next)
+	case !refused(err):
+		k.mayBecome(ch.next, from)
+	}
+	return err
+}
+
+// read returns a final error if the newest version is not the one that was written.
+func (c *client) read(ctx context.Context, k *key) error {
+	s, _ := k.certain()
+	want, _ := s.current()
+	got, err := get(ctx, c.s3, k.bucket.name, k.name, nil, k.cipher)
+	if err != nil {
+		return err
+	}
+	if err := want.compare(got, k.cipher); err != nil {
+		return final{err}
+	}
+	return nil
+}
+
+func (c *client) deleteDrafts(ctx context.Context) error {
+	if _, err := c.s3.DeleteBucket(ctx, &awss3.DeleteBucketInput{Bucket: &c.drafts.name}); err == nil {
+		return fmt.Errorf("bucket %s has an object, and was deleted", c.drafts.name)
+	}
+	return nil
+}
+
+// returnTo notes a restore.
+func (c *client) returnTo(backup period, which extent) {
+	for _, k := range c.keys {
+		k.returnTo(backup, which)
+	}
+	c.owed = slices.DeleteFunc(c.owed, func(r *replica) bool { return !r.survives(backup) })
+}

@@ -1,0 +1,227 @@
+//go:build linux
+
+package soak
+
+import (
+	"bytes"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+)
+
+// tick orders what happens in the test.
+type tick int64
+
+const forEver tick = math.MaxInt64
+
+type clock struct{ last atomic.Int64 }
+
+func (c *clock) now() tick { return tick(c.last.Add(1)) }
+
+type period struct{ from, until tick }
+
+// key is what a client remembers of one key.
+type key struct {
+	bucket *bucket
+	name   string
+	cipher cipher
+	only   version // in a bucket that expires, the one write of the key
+	// past has the states that the key has had. Those that last for ever are the ones that it may
+	// have now: more than one after a request without an answer, or after a restore.
+	past []spell
+	// safe is nil except after a restore. Then only these versions must have their bytes: the others
+	// were deleted since the backup.
+	safe    map[serial]bool
+	touched bool // since the backup, so parts of its upload may be lost
+}
+
+type spell struct {
+	state
+	period
+}
+
+// state is never changed: its methods return a new one.
+type state struct {
+	versions []version // the newest first
+	upload   *upload
+}
+
+// serial numbers all writes. The metadata of an object has it.
+type serial = tick
+
+type version struct {
+	id     string // empty if the reply was lost
+	etag   string // the same
+	marker bool
+	serial serial
+	body   content
+	tag    string
+}
+
+type upload struct {
+	id     string // empty if the reply was lost
+	serial serial
+	parts  []part
+}
+
+type part struct {
+	etag string // empty if the reply was lost
+	body content
+}
+
+// possible returns the states that the key may have now.
+func (k *key) possible() (states []state) {
+	for _, s := range k.past {
+		if s.until == forEver {
+			states = append(states, s.state)
+		}
+	}
+	return states
+}
+
+// certain returns the state of the key, if there is no doubt about it.
+func (k *key) certain() (state, bool) {
+	states := k.possible()
+	return states[0], len(states) == 1
+}
+
+// become notes that a request, which began at a time, has left the key in a state.
+func (k *key) become(s state, from, now tick) {
+	for i := range k.past {
+		k.past[i].until = min(k.past[i].until, now)
+	}
+	k.mayBecome(s, from)
+}
+
+// settle ends the doubts: a check has found the key in the possible state i. found has all its ids.
+func (k *key) settle(i int, found state, now tick) {
+	for j := range k.past {
+		if s := &k.past[j]; s.until == forEver {
+			if i--; i == -1 {
+				s.state = found
+			} else {
+				s.until = now
+			}
+		}
+	}
+}
+
+// mayBecome is become for a request without an answer.
+func (k *key) mayBecome(s state, from tick) { k.past = append(k.past, spell{s, period{from, forEver}}) }
+
+// extent says which keys a restore concerns.
+type extent bool
+
+const (
+	allKeys  extent = true
+	someKeys extent = false // those of one name server
+)
+
+// returnTo notes that the key may be as it was at any moment of a backup.
+func (k *key) returnTo(backup period, which extent) {
+	now, _ := k.certain() // a check has ended all doubts
+	k.safe = map[serial]bool{}
+	for _, v := range now.versions {
+		k.safe[v.serial] = true
+	}
+	k.touched = k.past[len(k.past)-1].from > backup.from
+	for _, s := range k.past {
+		k.touched = k.touched || s.until != forEver && s.until > backup.from
+	}
+	k.past = slices.DeleteFunc(k.past, func(s spell) bool {
+		inBackup := s.from <= backup.until && s.until >= backup.from
+		return !inBackup && (which == allKeys || s.until != forEver)
+	})
+	for i := range k.past {
+		k.past[i].until = forEver
+	}
+}
+
+func (s state) current() (version, bool) {
+	if len(s.versions) == 0 || s.versions[0].marker {
+		return version{}, false
+	}
+	return s.versions[0], true
+}
+
+// with returns the state after a version was written.
+func (s state) with(b *bucket, v version) state {
+	switch {
+	case b.versioned:
+		s.versions = append([]version{v}, s.versions...)
+	case v.marker:
+		s.versions = nil
+	default:
+		s.versions = []version{v}
+	}
+	return s
+}
+
+func (s state) without(i int) state {
+	s.versions = slices.Delete(slices.Clone(s.versions), i, i+1)
+	return s
+}
+
+func (s state) withUpload(up *upload) state {
+	s.upload = up
+	return s
+}
+
+// content is the bytes of an object, as pieces of public and secret. So it costs no memory.
+type content struct {
+	pieces [][]byte
+	secret bool // it must never be stored without encryption
+}
+
+const (
+	minPart    = 5 << 20
+	secretMark = "<<nobody may read this>>"
+)
+
+var public, secret = noise(""), noise(secretMark)
+
+// noise returns random bytes, with a mark in every 256 of them.
+func noise(mark string) []byte {
+	b := make([]byte, minPart+1<<20)
+	rand.NewChaCha8([32]byte{byte(len(mark))}).Read(b)
+	for i := 0; i < len(b); i += 256 {
+		copy(b[i:], mark)
+	}
+	return b
+}
+
+func newContent(r *rand.Rand, size int, isSecret bool) content {
+	pool := public
+	if isSecret {
+		pool = secret
+	}
+	return content{[][]byte{pool[r.IntN(len(pool)-size):][:size]}, isSecret}
+}
+
+func join(parts []part) (c content) {
+	for _, p := range parts {
+		c.pieces = append(c.pieces, p.body.pieces...)
+		c.secret = c.secret || p.body.secret
+	}
+	return c
+}
+
+func (c content) size() (n int64) {
+	for _, p := range c.pieces {
+		n += int64(len(p))
+	}
+	return n
+}
+
+func (c content) bytes() []byte { return slices.Concat(c.pieces...) }
+
+func (c content) equal(b []byte) bool {
+	for _, p := range c.pieces {
+		var ok bool
+		if b, ok = bytes.CutPrefix(b, p); !ok {
+			return false
+		}
+	}
+	return len(b) == 0
+}

@@ -1,0 +1,192 @@
+//go:build linux
+
+package soak
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go/logging"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+)
+
+// dial returns a client that never repeats a request, so that each has one outcome.
+func dial(endpoint, user, password string) *awss3.Client {
+	return awss3.New(awss3.Options{BaseEndpoint: &endpoint, Region: "us-east-1", UsePathStyle: true,
+		Retryer: aws.NopRetryer{}, Logger: logging.Nop{},
+		Credentials: credentials.NewStaticCredentialsProvider(user, password, ""),
+		HTTPClient:  tlsProxy{&http.Client{Timeout: patience, Transport: &http.Transport{MaxIdleConnsPerHost: 8}}}})
+}
+
+// tlsProxy sends requests like a proxy that has ended TLS, which SSE-C needs.
+type tlsProxy struct{ *http.Client }
+
+func (p tlsProxy) Do(r *http.Request) (*http.Response, error) {
+	r.Header.Set("X-Forwarded-For", "127.0.0.1")
+	r.Header.Set("X-Forwarded-Proto", "https")
+	return p.Client.Do(r)
+}
+
+// status returns the HTTP status of an error, or 0 if there was no reply.
+func status(err error) int {
+	var reply *smithyhttp.ResponseError
+	if errors.As(err, &reply) {
+		return reply.HTTPStatusCode()
+	}
+	return 0
+}
+
+// refused reports whether an error is the answer to a request. After others, the outcome is unknown.
+func refused(err error) bool { return status(err)/100 == 4 }
+
+// persist repeats a request until it has an answer.
+func persist(ctx context.Context, request func() error) error {
+	return retry(ctx, func() error {
+		err := request()
+		if refused(err) {
+			return final{err}
+		}
+		return err
+	})
+}
+
+// cipher is how the objects of a key are encrypted.
+type cipher string
+
+const (
+	noCipher cipher = ""
+	sseS3    cipher = "AES256"
+	sseKMS   cipher = "aws:kms"
+	sseC     cipher = "customer"
+)
+
+// headers returns the headers of SSE-C, with a prefix.
+func (c cipher) headers(prefix string) func(*awss3.Options) {
+	return func(o *awss3.Options) {
+		if c != sseC {
+			return
+		}
+		key := public[32:64]
+		sum := md5.Sum(key)
+		name := prefix + "server-side-encryption-customer-"
+		o.APIOptions = append(o.APIOptions, smithyhttp.SetHeaderValue(name+"algorithm", "AES256"),
+			smithyhttp.SetHeaderValue(name+"key", base64.StdEncoding.EncodeToString(key)),
+			smithyhttp.SetHeaderValue(name+"key-md5", base64.StdEncoding.EncodeToString(sum[:])))
+	}
+}
+
+func (c cipher) ofObject() func(*awss3.Options) { return c.headers("x-amz-") }
+func (c cipher) ofSource() func(*awss3.Options) { return c.headers("x-amz-copy-source-") }
+
+func (c cipher) byServer() types.ServerSideEncryption {
+	if c == sseC {
+		return ""
+	}
+	return types.ServerSideEncryption(c)
+}
+
+// object is what a GET has returned.
+type object struct {
+	serial    serial
+	body      []byte
+	etag, tag string
+	cipher    types.ServerSideEncryption
+}
+
+func get(ctx context.Context, s3 *awss3.Client, bucket, key string, id *string, c cipher) (o object, err error) {
+	out, err := s3.GetObject(ctx, &awss3.GetObjectInput{Bucket: &bucket, Key: &key, VersionId: id}, c.ofObject())
+	if err != nil {
+		return o, err
+	}
+	defer out.Body.Close()
+	n, _ := strconv.ParseInt(out.Metadata["serial"], 10, 64)
+	o = object{serial: serial(n), body: make([]byte, *out.ContentLength), etag: *out.ETag,
+		cipher: out.ServerSideEncryption}
+	if _, err := io.ReadFull(out.Body, o.body); err != nil || aws.ToInt32(out.TagCount) == 0 {
+		return o, err
+	}
+	tags, err := s3.GetObjectTagging(ctx, &awss3.GetObjectTaggingInput{Bucket: &bucket, Key: &key, VersionId: id})
+	if err == nil && len(tags.TagSet) > 0 {
+		o.tag = *tags.TagSet[0].Value
+	}
+	return o, err
+}
+
+// pageSize is small, so that listings have several pages.
+const pageSize = 37
+
+func listCurrent(ctx context.Context, s3 *awss3.Client, bucket string) (all []types.Object, err error) {
+	pages := awss3.NewListObjectsV2Paginator(s3, &awss3.ListObjectsV2Input{Bucket: &bucket, MaxKeys: aws.Int32(pageSize)})
+	for pages.HasMorePages() {
+		page, err := pages.NextPage(ctx)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, page.Contents...)
+	}
+	return all, nil
+}
+
+// listing is all that a bucket has, by key. The SDK returns markers and versions in separate lists.
+type listing map[string]*entry
+
+type entry struct {
+	versions []types.ObjectVersion
+	markers  []types.DeleteMarkerEntry
+	uploads  []listedUpload
+}
+
+type listedUpload struct {
+	id    string
+	parts []types.Part
+}
+
+func (l listing) of(key string) *entry {
+	if l[key] == nil {
+		l[key] = &entry{}
+	}
+	return l[key]
+}
+
+func listAll(ctx context.Context, s3 *awss3.Client, bucket string) (listing, error) {
+	l := listing{}
+	versions := awss3.NewListObjectVersionsPaginator(s3,
+		&awss3.ListObjectVersionsInput{Bucket: &bucket, MaxKeys: aws.Int32(pageSize)})
+	for versions.HasMorePages() {
+		page, err := versions.NextPage(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range page.Versions {
+			l.of(*v.Key).versions = append(l.of(*v.Key).versions, v)
+		}
+		for _, m := range page.DeleteMarkers {
+			l.of(*m.Key).markers = append(l.of(*m.Key).markers, m)
+		}
+	}
+	uploads := awss3.NewListMultipartUploadsPaginator(s3,
+		&awss3.ListMultipartUploadsInput{Bucket: &bucket, MaxUploads: aws.Int32(pageSize)})
+	for uploads.HasMorePages() {
+		page, err := uploads.NextPage(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, up := range page.Uploads {
+			out, err := s3.ListParts(ctx, &awss3.ListPartsInput{Bucket: &bucket, Key: up.Key, UploadId: up.UploadId})
+			if err != nil {
+				return nil, err
+			}
+			l.of(*up.Key).uploads = append(l.of(*up.Key).uploads, listedUpload{*up.UploadId, out.Parts})
+		}
+	}
+	return l, nil
+}

@@ -1,0 +1,207 @@
+//go:build linux
+
+package soak
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/integration/programs"
+	"ostor/internal/cluster"
+	"ostor/internal/pause"
+)
+
+// patience is how long the test waits for anything, on a machine that may be very busy.
+const patience = 3 * time.Minute
+
+const diskSize = "size=4g" // a tmpfs takes only what is written
+
+// site is a store whose services are separate processes, and a second store that gets replicas.
+type site struct {
+	*supervisor
+	bin, home   string // the programs; what is not on the disk of the store
+	disk, mount string
+	fs          fsbackend.FS
+	volume      cluster.ServiceID
+	s3, archive *awss3.Client
+	archiveURL  string
+}
+
+func newSite(t *testing.T) *site {
+	bin, err := programs.Build("ostor/cmd/ostor", "ostor/cmd/ostor-ctl", "ostor/cmd/ostor-s3-admin",
+		"ostor/cmd/ostor-ns", "ostor/cmd/ostor-os", "ostor/cmd/ostor-s3gw")
+	must(t, err)
+	s := &site{bin: bin, home: t.TempDir()}
+	s.disk = s.path("disk")
+	s.mount = filepath.Join(s.disk, "ostor")
+	must(t, os.Mkdir(s.disk, 0o700))
+	must(t, syscall.Mount("none", s.disk, "tmpfs", 0, diskSize))
+	t.Cleanup(func() { syscall.Unmount(s.disk, syscall.MNT_DETACH) })
+	kmsKey := base64.StdEncoding.EncodeToString(public[:32])
+	must(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+kmsKey+"\n"), 0o600))
+
+	_, err = s.output(t.Context(), "ostor", "init", s.mount, "--ns", "2", "--os", "3")
+	must(t, err)
+	s.fs, err = fsbackend.NewOS(s.mount)
+	must(t, err)
+	volumes, err := discovery.Volumes(s.fs)
+	must(t, err)
+	s.volume = volumes[0]
+	_, err = discovery.AddClass(s.fs, s.volume, 1, 1, discovery.Attributes{})
+	must(t, err)
+	s.mustCtl(t, "put-settings", "ostor.lifecycle.day_seconds=1", "ostor.local_replication.enabled=1")
+
+	// The ports must stay the same after a restart, so the test has a loopback address of its own.
+	host := fmt.Sprintf("127.77.%d.%d", os.Getpid()>>8&255, os.Getpid()&255)
+	s.archiveURL = "http://" + host + ":9100"
+	s.supervisor = supervise(t, s.path("log"), func() map[process]*exec.Cmd { return s.processes(host) })
+	var user struct {
+		AWSAccessKeys []struct{ AWSAccessKeyID, AWSSecretAccessKey string }
+	}
+	await(t, "the first user", func() error {
+		out, err := s.output(t.Context(), "ostor-s3-admin", "create-user", "-e", "soak@example.com", "--json")
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal(out, &user)
+	})
+	s.s3 = dial("http://"+host+":9000", user.AWSAccessKeys[0].AWSAccessKeyID, user.AWSAccessKeys[0].AWSSecretAccessKey)
+	s.archive = dial(s.archiveURL, archiveUser, archivePassword)
+	s.interleaveSlots(t)
+	return s
+}
+
+const archiveUser, archivePassword = "archivist", "archive-password"
+
+func (s *site) path(name string) string { return filepath.Join(s.home, name) }
+
+// processes returns all that should run. The volume says which servers there are.
+func (s *site) processes(host string) map[process]*exec.Cmd {
+	program := func(name string, args ...string) *exec.Cmd { return s.command(context.Background(), name, args...) }
+	all := map[process]*exec.Cmd{
+		gateway: program("ostor-s3gw", s.mount, "--listen", host+":9000", "--trusted-proxy", "127.0.0.0/8"),
+		archive: program("ostor", "serve", s.path("archive"), "--listen", host+":9100", "--console", "none",
+			"--local-dir", s.path("local2"), "--run-dir", s.path("run2")),
+	}
+	all[archive].Env = append(all[archive].Env, "OSTOR_ROOT_USER="+archiveUser, "OSTOR_ROOT_PASSWORD="+archivePassword)
+	v := s.descriptor()
+	for _, id := range v.Names {
+		all[process(id.String())] = program("ostor-ns", s.mount, "--service", id.String(), "--garbage-delay", "1s")
+	}
+	for _, id := range v.Objects() {
+		all[process(id.String())] = program("ostor-os", s.mount, "--service", id.String())
+	}
+	return all
+}
+
+// descriptor returns the volume as it is. It has no servers if it cannot be read.
+func (s *site) descriptor() *discovery.Volume {
+	v, _ := discovery.LoadVolume(s.fs, s.volume)
+	return &v
+}
+
+func (s *site) config() daemon.Config {
+	return daemon.Config{Local: s.path("local"), Run: s.path("run"), Profile: "safe", RPC: "unix", Log: "error"}
+}
+
+// interleaveSlots gives the name servers every second slot, so that each bucket is on both.
+func (s *site) interleaveSlots(t *testing.T) {
+	e, err := daemon.OpenEnv(s.config(), s.mount, slog.New(slog.DiscardHandler))
+	must(t, err)
+	v := s.descriptor()
+	for i, from := range v.Names {
+		move := discovery.SlotMove{From: from, To: v.Names[1-i]}
+		own := v.KeySlotsOf(from)
+		for slot := range own.All() {
+			if slot%2 == i {
+				move.Slots.Add(slot)
+			}
+		}
+		await(t, "the first slot move", func() error {
+			_, err := e.MoveSlots(t.Context(), s.volume, move, func(string) {})
+			return err
+		})
+	}
+}
+
+func (s *site) command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, filepath.Join(s.bin, program), args...)
+	cmd.Env = []string{"HOME=" + s.home, "OSTOR_MOUNT=" + s.mount, "OSTOR_LOCAL_DIR=" + s.path("local"),
+		"OSTOR_RUN_DIR=" + s.path("run"), "OSTOR_PROFILE=safe", "OSTOR_MEMTABLE=2", "OSTOR_LOG_SIZE=16",
+		"OSTOR_KMS=" + s.path("kms.keys")}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	return cmd
+}
+
+// output runs a command. An error has all that the command has printed.
+func (s *site) output(ctx context.Context, program string, args ...string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	var stderr bytes.Buffer
+	cmd := s.command(ctx, program, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return out, fmt.Errorf("%s %s: %w\n%s%s", program, strings.Join(args, " "), err, out, &stderr)
+	}
+	return out, nil
+}
+
+func (s *site) ctl(ctx context.Context, args ...string) error {
+	_, err := s.output(ctx, "ostor-ctl", args...)
+	return err
+}
+
+func (s *site) mustCtl(t *testing.T, args ...string) {
+	t.Helper()
+	must(t, s.ctl(t.Context(), args...))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// retry calls try until it succeeds, and returns its last error if it never does.
+func retry(ctx context.Context, try func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for rest := 20 * time.Millisecond; ; rest = min(2*rest, 500*time.Millisecond) {
+		err := try()
+		var f final
+		if err == nil || errors.As(err, &f) || pause.For(ctx, rest) != nil {
+			return err
+		}
+	}
+}
+
+// final is an error that no further attempt can change.
+type final struct{ error }
+
+func (f final) Unwrap() error { return f.error }
+
+func await(t *testing.T, what string, try func() error) {
+	t.Helper()
+	if err := retry(t.Context(), try); err != nil {
+		t.Fatalf("%s: %v", what, err)
+	}
+}

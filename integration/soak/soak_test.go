@@ -1,0 +1,151 @@
+//go:build linux
+
+package soak
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"sync"
+	"testing"
+
+	"ostor/integration/programs"
+	"ostor/internal/longtest"
+	"ostor/internal/testseed"
+)
+
+func TestMain(m *testing.M) { programs.Main(m) }
+
+// round is a chore during some trouble, and then an accident.
+type round struct {
+	chore    chore
+	trouble  trouble
+	backup   moment
+	accident accident
+}
+
+// moment says when the backup of a round is made. Clients write meanwhile.
+type moment string
+
+const (
+	beforeChore moment = "before"
+	inTrouble   moment = "during"
+	afterChore  moment = "after"
+)
+
+func (r round) String() string {
+	return fmt.Sprintf("%s,%s,backup-%s,%s", r.chore.name, r.trouble.name, r.backup, r.accident.name)
+}
+
+var shortRun = []round{
+	{rotateKey, archiveAway, beforeChore, loseTree},
+	{transition, outage, beforeChore, loseNameServer},
+	{removeServer, kills, beforeChore, returnToBackup},
+	{moveSlots, fullDisk, inTrouble, returnToBackup},
+	{grow, kills, afterChore, loseNameServer},
+}
+
+func plan(t *testing.T, r *rand.Rand) []round {
+	text := os.Getenv("SOAK_ROUNDS")
+	if text == "" {
+		return shortRun
+	}
+	n, err := strconv.Atoi(text)
+	if err != nil {
+		t.Fatalf("SOAK_ROUNDS=%q is not a number", text)
+	}
+	rounds := make([]round, n)
+	for i := range rounds {
+		next := round{
+			pick(r, rotateKey, transition, removeServer, moveSlots, grow),
+			pick(r, archiveAway, outage, kills, fullDisk),
+			pick(r, beforeChore, inTrouble, afterChore),
+			pick(r, noAccident, loseTree, loseNameServer, returnToBackup),
+		}
+		if next.chore.movesNames && next.accident.name == loseNameServer.name {
+			next.backup = afterChore // the backup of one server does not have names that it received later
+		}
+		rounds[i] = next
+	}
+	return rounds
+}
+
+func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+// run is the state of the whole test.
+type run struct {
+	*site
+	r       *rand.Rand
+	clients []*client
+	clock   clock
+	backup  period // of the last backup
+
+	backupFailed bool
+	forgotten    map[string]bool // keys and version ids that were reported as wrong
+	// namesMoved says that a name server keeps links of names that it has given away.
+	namesMoved bool
+}
+
+func TestEverything(t *testing.T) {
+	longtest.Only(t, "it runs a cluster of processes for minutes")
+	if os.Geteuid() != 0 {
+		t.Skip("it needs root to mount a file system")
+	}
+	seed := testseed.New(t)
+	u := &run{site: newSite(t), r: rand.New(rand.NewPCG(seed, 0)), forgotten: map[string]bool{}}
+	u.makeBuckets(t)
+	for i := range 3 {
+		u.clients = append(u.clients, newClient(t, u, i, rand.New(rand.NewPCG(seed, uint64(1+i)))))
+	}
+	for _, r := range plan(t, u.r) {
+		ended := false
+		t.Run(r.String(), func(t *testing.T) {
+			u.play(t, r)
+			ended = true
+		})
+		if t.Failed() && !ended { // the cluster is in an unknown state
+			return
+		}
+	}
+	t.Run("end", func(t *testing.T) {
+		u.completeUploads(t)
+		u.awaitReplicas(t)
+		u.check(t)
+		u.stopAll()
+		u.mustCtl(t, "fsck", "--payloads")
+		u.findPlainText(t)
+	})
+}
+
+func (u *run) play(t *testing.T, r round) {
+	backupAt := func(m moment) {
+		if r.backup == m {
+			u.makeBackup(t)
+		}
+	}
+	u.underLoad(t, func() {
+		u.awaitWrites(t, 120)
+		backupAt(beforeChore)
+		var working sync.WaitGroup
+		defer working.Wait()
+		u.backupFailed = false
+		r.trouble.cause(u, t, func() {
+			steps := r.chore.steps(u)
+			working.Go(func() { u.work(t, steps) })
+		}, func() {
+			if r.backup == inTrouble {
+				u.tryBackup(t)
+			}
+		})
+		working.Wait()
+		u.namesMoved = u.namesMoved || r.chore.movesNames
+		if u.backupFailed {
+			u.makeBackup(t)
+		}
+		backupAt(afterChore)
+		u.awaitWrites(t, 30)
+	})
+	u.check(t)
+	r.accident.happen(u, t)
+}
