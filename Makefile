@@ -23,6 +23,7 @@ DELAYS ?= 0s,5ms,20ms
 SERVICES ?= 2,40,400,2000
 SIM_TIME ?= 10m
 SOAK_TIME ?= 3600
+SOAK_ROUNDS ?= 30
 FS ?= ceph
 MINIO ?= $(BIN)/minio/bin
 TOFU ?= $(BIN)/tofu/bin
@@ -62,7 +63,7 @@ test: ## the quick tests of all packages, in less than three minutes; SEED=n rep
 	@$(TEST) -p 4 -parallel 8 ./... $(REPORT)
 
 # Long tests are in the packages of make hosts, and in others whose tests import internal/longtest or a contract's suite.
-HOSTS = integration/fuse integration/guide
+HOSTS = integration/fuse integration/guide integration/soak
 LONG = $(filter-out $(addprefix ostor/,$(HOSTS) integration/report),$(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
   awk '/[[ ]ostor\/internal\/(longtest|cluster\/clustertest)[] ]/ {print $$1}'))
 
@@ -104,10 +105,11 @@ sim: ## whole clusters and ownership under faults in simulated time, for SIM_TIM
 	@seed=$${SEED:-$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')}; echo "make sim SEED=$$seed SIM_TIME=$(SIM_TIME)"; \
 	SEED=$$seed SIM_TIME=$(SIM_TIME) $(GO) test -count=1 -v -timeout 40m -run 'TestOwnership$$|TestCluster$$' ./integration/sim | grep -v '^=== \|^ *--- PASS'
 
-soak: ## every random test with fresh seeds, for SOAK_TIME (3600) seconds: make what it finds a test
+soak: build ## all features at once for SOAK_ROUNDS (30, needs root), then every other random test, with fresh seeds for SOAK_TIME (3600) seconds
 	@end=$$(( $$(date +%s) + $(SOAK_TIME) )); while [ $$(date +%s) -lt $$end ]; do \
 	  seed=$$(od -An -N4 -tu4 /dev/urandom | tr -d ' '); echo "== make soak: SEED=$$seed"; \
-	  SEED=$$seed SIM_TIME=5m OSTOR_LONG=1 $(GO) test -count=1 -timeout 40m ./... || exit 1; \
+	  SEED=$$seed SOAK_ROUNDS=$(SOAK_ROUNDS) OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -timeout 0 ./integration/soak || exit 1; \
+	  SEED=$$seed SIM_TIME=5m OSTOR_LONG=1 $(GO) test -count=1 -timeout 40m -skip '^TestEverything$$' ./... || exit 1; \
 	  $(MAKE) --no-print-directory fuzz-short || exit 1; \
 	done
 
@@ -121,8 +123,8 @@ attack: build ## what tenants notice while others attack the server, in five min
 e2e: build site ## real S3 clients against real processes, on a FUSE mount and on ostor serve (needs contrib/install-e2e-deps.sh)
 	@OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -parallel 3 -timeout 60m ./integration/e2e/... $(REPORT) -v
 
-hosts: build ## clusters of real processes that lose hosts, and the commands of docs/operations.md (needs root and contrib/install-e2e-deps.sh)
-	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -timeout 30m $(addprefix ostor/,$(HOSTS)) $(REPORT) -v
+hosts: build ## clusters of real processes that lose hosts, all features at once, and the commands of docs/operations.md (needs root and contrib/install-e2e-deps.sh)
+	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 30m $(addprefix ostor/,$(HOSTS)) $(REPORT) -v
 
 brokers: ## events to real message brokers, which stop meanwhile (needs contrib/install-e2e-deps.sh)
 	@OSTOR_BROKERS=1 $(TEST) ./integration/brokers $(REPORT) -v

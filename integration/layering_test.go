@@ -41,25 +41,28 @@ var arrows = map[string]string{
 	"internal/seccomptest":         "",              // runs tests without newer system calls
 	"internal/stall":               "",              // drops clients that do not read
 	"internal/command":             "base",
-	"internal/progress":            "base", // a line on a terminal
-	"fsck":                         "nameserver objserver discovery fsbackend fsbackend/store internal/cluster base",
-	"daemon":                       "all", // starts the servers of one process
-	"":                             "daemon discovery fsbackend gateway/account internal/cluster base",
-	"backups":                      "nameserver discovery fsbackend internal/cluster base", // files of name servers
-	"fsbackend":                    "base",
-	"fsbackend/fstest/memfs":       "fsbackend base",
-	"fsbackend/fstest/faultfs":     "fsbackend base",
-	"fsbackend/fstest/fusesim":     "fsbackend fsbackend/fstest/faultfs base",
-	"fsbackend/fstest/stalefs":     "fsbackend base", // for tests: a host's page cache at its worst
-	"fsbackend/fstest":             "fsbackend internal/testseed base",
-	"fsbackend/lease":              "fsbackend base",
-	"fsbackend/attributes":         "fsbackend base", // copies of files, as the file system's tools set them
-	"fsbackend/redolog":            "fsbackend base",
-	"fsbackend/btree":              "fsbackend base",
-	"fsbackend/store":              "fsbackend fsbackend/redolog fsbackend/btree fsbackend/lease base",
-	"pools":                        "fsbackend internal/cluster base",
-	"objserver":                    "pools fsbackend fsbackend/store discovery internal/cluster base",
-	"objserver/objrpc":             "internal/cluster internal/rpc internal/wire base",
+	"internal/loss":                "fsbackend internal/cluster base", // marks of lost contents, on the mount
+	"internal/progress":            "base",                            // a line on a terminal
+	// It verifies checksums and opens encrypted objects, to identify those that have moved.
+	"fsck": "nameserver objserver discovery fsbackend fsbackend/store internal/loss internal/relocate gateway/s3 " +
+		"gateway/sse internal/cluster base",
+	"daemon":                   "all", // starts the servers of one process
+	"":                         "daemon discovery fsbackend gateway/account internal/cluster base",
+	"backups":                  "nameserver discovery fsbackend internal/cluster base", // files of name servers
+	"fsbackend":                "base",
+	"fsbackend/fstest/memfs":   "fsbackend base",
+	"fsbackend/fstest/faultfs": "fsbackend base",
+	"fsbackend/fstest/fusesim": "fsbackend fsbackend/fstest/faultfs base",
+	"fsbackend/fstest/stalefs": "fsbackend base", // for tests: a host's page cache at its worst
+	"fsbackend/fstest":         "fsbackend internal/testseed base",
+	"fsbackend/lease":          "fsbackend base",
+	"fsbackend/attributes":     "fsbackend base", // copies of files, as the file system's tools set them
+	"fsbackend/redolog":        "fsbackend base",
+	"fsbackend/btree":          "fsbackend base",
+	"fsbackend/store":          "fsbackend fsbackend/redolog fsbackend/btree fsbackend/lease base",
+	"pools":                    "fsbackend internal/cluster base",
+	"objserver":                "pools fsbackend fsbackend/store discovery internal/cluster base",
+	"objserver/objrpc":         "internal/cluster internal/rpc internal/wire base",
 	"nameserver": "nameserver/replica fsbackend fsbackend/store discovery internal/lifecycle internal/relocate " +
 		"internal/cluster base",
 	// One copy of the records that two name servers keep.
@@ -67,7 +70,7 @@ var arrows = map[string]string{
 	"nameserver/namerpc": "internal/cluster internal/rpc internal/wire internal/fair base",
 	// It forwards calls to the services that it finds.
 	"discovery": "discovery/configuration fsbackend fsbackend/lease internal/control internal/cluster " +
-		"internal/wire base",
+		"internal/wire internal/loss base",
 	// What the administrator wants; pure functions.
 	"discovery/configuration": "internal/control internal/cluster internal/passwordcost base",
 	"discovery/authority":     "discovery/configuration internal/role internal/passwordcost base", // certificates
@@ -76,15 +79,16 @@ var arrows = map[string]string{
 		"internal/role internal/guests internal/cluster internal/passwordcost base",
 	"discovery/cfgd/raftlog": "base",
 	// It writes heartbeats to the mount, and probes it.
-	"discovery/agent": "discovery discovery/configuration fsbackend fsbackend/lease internal/cluster base",
+	"discovery/agent": "discovery discovery/configuration fsbackend fsbackend/lease internal/loss " +
+		"internal/cluster base",
 	// It moves objects away from a server with the calls that gateways use.
-	"discovery/removal": "discovery fsbackend fsbackend/lease internal/relocate internal/cluster base",
+	"discovery/removal": "discovery fsbackend fsbackend/lease internal/relocate internal/loss internal/cluster base",
 	"gateway": "gateway/... discovery internal/lifecycle internal/fair internal/unsent internal/stall " +
 		"internal/cluster base",
-	"gateway/s3":      "gateway/policy", // a credential has the policies of its user
+	"gateway/s3":      "gateway/policy internal/typed", // a credential has the policies of its user
 	"gateway/sigv4":   "gateway/s3",
 	"gateway/sigv2":   "gateway/s3",
-	"gateway/policy":  "",                      // pure functions
+	"gateway/policy":  "internal/typed",        // pure functions
 	"gateway/acl":     "",                      // pure functions
 	"gateway/fastcgi": "",                      // a protocol
 	"gateway/sse":     "internal/cluster base", // encryption of objects; knows no HTTP and no server

@@ -87,11 +87,13 @@ func (u *run) awaitWrites(t *testing.T, n int64) {
 }
 
 // readSettled reads an object of each client, which has not changed since the test began.
-func (u *run) readSettled(t *testing.T) (err error) {
+func (u *run) readSettled(t *testing.T) error {
 	for _, c := range u.clients {
-		err = errors.Join(err, persist(t.Context(), func() error { return c.read(t.Context(), c.keeper) }))
+		if err := persist(t.Context(), func() error { return c.read(t.Context(), c.keeper) }); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // step makes one request. It returns an error if the answer is wrong.
@@ -110,6 +112,9 @@ func (c *client) step(ctx context.Context) error {
 	var wrong final
 	if refused(err) || errors.As(err, &wrong) {
 		return fmt.Errorf("%s/%s: %w", k.bucket.name, k.name, err)
+	}
+	if err != nil { // back off, as real clients do
+		time.Sleep(300 * time.Millisecond)
 	}
 	return nil
 }

@@ -164,8 +164,12 @@ func (s *site) output(ctx context.Context, program string, args ...string) ([]by
 	return out, nil
 }
 
+// ctl runs ostor-ctl, and adds what it prints to the log of the processes.
 func (s *site) ctl(ctx context.Context, args ...string) error {
-	_, err := s.output(ctx, "ostor-ctl", args...)
+	out, err := s.output(ctx, "ostor-ctl", args...)
+	if s.supervisor != nil {
+		fmt.Fprintf(s.log, "ostor-ctl %s: %.600s\n", strings.Join(args, " "), bytes.TrimSpace(out))
+	}
 	return err
 }
 

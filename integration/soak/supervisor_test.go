@@ -149,6 +149,6 @@ func (s *supervisor) reviewLog() {
 		lines := slices.DeleteFunc(slices.Collect(bytes.Lines(log)), func(line []byte) bool {
 			return bytes.Contains(line, []byte("level=INFO"))
 		})
-		s.t.Logf("the last warnings:\n%s", bytes.Join(lines[max(0, len(lines)-60):], nil))
+		s.t.Logf("the last warnings and commands:\n%s", bytes.Join(lines[max(0, len(lines)-60):], nil))
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ostor/internal/pause"
 )
 
 // trouble is what goes wrong in a round. cause calls begin when the trouble has begun, and worst at
@@ -66,19 +68,17 @@ var fullDisk = trouble{"full-disk", func(u *run, t *testing.T, begin, worst func
 		must(t, syscall.Statfs(u.disk, &st))
 		return u.resize(fmt.Sprintf("nr_blocks=%d", st.Blocks-st.Bfree+256))
 	})
-	fill := func(d time.Duration) { // also what the store frees meanwhile
-		for end := time.Now().Add(d); time.Now().Before(end); {
-			if _, err := f.Write(public[:4096]); err != nil {
-				time.Sleep(2 * time.Millisecond)
-			}
+	fill := func() {
+		for err := error(nil); err == nil; {
+			_, err = f.Write(public[:4096])
 		}
 	}
-	fill(500 * time.Millisecond)
+	fill()
+	defer pause.Every(2*time.Millisecond, fill)() // also what the store frees meanwhile
 	begin()
-	fill(3 * time.Second)
+	time.Sleep(3 * time.Second)
 	worst()
 	u.endAll(syscall.SIGKILL)
-	fill(100 * time.Millisecond)
 	u.startAll()
 	if err := u.readSettled(t); err != nil {
 		t.Errorf("after kill -9 on a full disk: %v", err)
