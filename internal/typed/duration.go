@@ -28,7 +28,7 @@ var durationPart = regexp.MustCompile(`^(` + fraction + `)[\s\p{Zs}]*(\pL*)[\s\p
 // duration is not negative.
 func Duration(text string) (time.Duration, error) {
 	if n, ok := number(text); ok && n.Sign() > 0 {
-		return 0, refuse(text, "has no unit; write %ss, 1h or 2d", trim(text))
+		return 0, refuse(text, "has no unit; write %ss, 1h or 2d", Trim(text))
 	}
 	return DurationIn(text, time.Second)
 }
@@ -59,7 +59,7 @@ func DurationIn(text string, bare time.Duration) (time.Duration, error) {
 
 // sumOfParts returns the nanoseconds of a text such as 1h30m.
 func sumOfParts(text string) (*big.Rat, error) {
-	rest, negative := strings.CutPrefix(trim(text), "-")
+	rest, negative := strings.CutPrefix(Trim(text), "-")
 	if !negative {
 		rest = strings.TrimPrefix(rest, "+")
 	}
@@ -76,7 +76,8 @@ func sumOfParts(text string) (*big.Rat, error) {
 		case part[2] == "M":
 			return nil, refuse(text, "may mean minutes or months; write minutes as in 30m, and months as in 30d")
 		case !known:
-			return nil, refuse(text, "has the unknown unit %.20q; write ms, s, m, h, d or w, as in 1h30m or 365d", part[2])
+			return nil, refuse(text, "has the unknown unit %.20q; write ms, s, m, h, d or w, as in 1h30m or 365d",
+				part[2])
 		}
 		n, _ := number(part[1])
 		total.Add(total, n.Mul(n, big.NewRat(int64(unit), 1)))

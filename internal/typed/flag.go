@@ -3,16 +3,22 @@ package typed
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 )
 
-// Flags makes the flags of a set read numbers, booleans and durations as this package does. Their
-// variables, types and defaults stay. Calling it again changes nothing. Package command calls it for
-// all flags of each program.
+// Flags makes the flags of a set read numbers, booleans, durations and lists as this package does.
+// Their variables, types and defaults stay. Calling it again changes nothing. Package command calls
+// it for all flags of each program.
 func Flags(set *pflag.FlagSet) {
 	set.VisitAll(func(f *pflag.Flag) {
+		if list, ok := f.Value.(listValue); ok && f.Value.Type() == "stringSlice" && !IsFlag(f) {
+			if f.Value = (oneLine{list}); f.DefValue == "[]" {
+				f.DefValue = "" // which the help leaves out
+			}
+		}
 		respell, known := spellings[f.Value.Type()]
 		if !known || IsFlag(f) {
 			return
@@ -29,7 +35,7 @@ func Flags(set *pflag.FlagSet) {
 // IsFlag reports whether this package reads the values of a flag.
 func IsFlag(f *pflag.Flag) bool {
 	switch f.Value.(type) {
-	case respelled, *sizeFlag:
+	case respelled, oneLine, *sizeFlag:
 		return true
 	}
 	return false
@@ -62,6 +68,21 @@ func (v respelled) Set(text string) error {
 		return err
 	}
 	return v.Value.Set(text)
+}
+
+type listValue interface {
+	pflag.Value
+	pflag.SliceValue
+}
+
+// oneLine is a list of pflag, which would drop all lines of a text but the first.
+type oneLine struct{ listValue }
+
+func (v oneLine) Set(text string) error {
+	if text = Line(text); strings.ContainsAny(text, "\r\n") {
+		return refuse(text, "has several lines; write commas between the values, or repeat the flag")
+	}
+	return v.listValue.Set(text)
 }
 
 // SizeFlag returns the value of a flag that reads a Size into bytes.

@@ -19,7 +19,7 @@ func Whole[T Integer](text string) (T, error) {
 	switch {
 	case !ok:
 		return 0, refuse(text, "is not a whole number; write only digits, such as 1000")
-	case !n.IsInt() || thousands.MatchString(trim(text)):
+	case !n.IsInt() || thousands.MatchString(Trim(text)):
 		return 0, refuse(text, "is not a whole number; write one without a point, such as 2 or 1000")
 	}
 	switch i := n.Num(); {
@@ -57,7 +57,7 @@ func Decimal(text string) (float64, error) {
 
 // Bool reads true or false, yes or no, on or off, 1 or 0, in capitals or not.
 func Bool(text string) (bool, error) {
-	switch strings.ToLower(trim(text)) {
+	switch strings.ToLower(Trim(text)) {
 	case "true", "t", "yes", "y", "on", "1":
 		return true, nil
 	case "false", "f", "no", "n", "off", "0":
@@ -66,7 +66,8 @@ func Bool(text string) (bool, error) {
 	return false, refuse(text, "is neither true nor false; write true or false, yes or no, on or off")
 }
 
-// maxNumberBytes bounds the work of exact arithmetic, together with the three digits of an exponent.
+// maxNumberBytes bounds the work of exact arithmetic, together with the three digits of an
+// exponent.
 const maxNumberBytes = 100
 
 const (
@@ -83,7 +84,7 @@ var (
 
 // number reads a number exactly.
 func number(text string) (*big.Rat, bool) {
-	switch text = trim(text); {
+	switch text = Trim(text); {
 	case len(text) > maxNumberBytes:
 	case decimalNumber.MatchString(text):
 		return new(big.Rat).SetString(strings.ReplaceAll(text, "_", ""))

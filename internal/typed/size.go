@@ -56,9 +56,9 @@ func Size(text string, bare Unit) (int64, error) {
 	return inUnits(text, bytes, Byte)
 }
 
-// SizeIn is like Size for a value that is kept as a whole number of a unit, and returns that number.
-// It rounds a size with a unit: 1GB is 954 MiB. It refuses a bare number with a fraction, whose
-// author probably thought of a larger unit.
+// SizeIn is like Size for a value that is kept as a whole number of a unit, and returns that
+// number. It rounds a size with a unit: 1GB is 954 MiB. It refuses a bare number with a fraction,
+// whose author probably thought of a larger unit.
 func SizeIn(text string, unit Unit) (int64, error) {
 	bytes, isBare, err := size(text, unit)
 	if err != nil {
@@ -77,15 +77,16 @@ func size(text string, bare Unit) (bytes *big.Rat, isBare bool, err error) {
 	unit := bare
 	n, isBare := number(text)
 	if !isBare {
-		amount := strings.TrimRightFunc(trim(text), unicode.IsLetter)
+		amount := strings.TrimRightFunc(Trim(text), unicode.IsLetter)
 		var ok bool
 		if n, ok = number(amount); !ok {
-			return nil, false, refuse(text, "is not a size; write a number of %s, or a size such as 500MB or 1.5GiB", bare)
+			return nil, false, refuse(text, "is not a size; write a number of %s, or a size such as 500MB or 1.5GiB",
+				bare)
 		}
-		symbol := trim(text)[len(amount):]
+		symbol := Trim(text)[len(amount):]
 		if unit, ok = unitOf(symbol, bare); !ok {
-			return nil, false, refuse(text, "has the unknown unit %.20q; write B, KB, MB, GB, TB, PB or KiB, MiB, GiB, "+
-				"TiB, PiB, as in 10GB", symbol)
+			return nil, false, refuse(text, "has the unknown unit %.20q; write B, KB, MB, GB, TB, PB or KiB, MiB, "+
+				"GiB, TiB, PiB, as in 10GB", symbol)
 		}
 	}
 	if n.Sign() < 0 {

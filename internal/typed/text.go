@@ -16,7 +16,8 @@ import (
 // byteOrderMark is invisible. Editors and shells of Windows put it at the start of a file.
 const byteOrderMark = '\ufeff'
 
-// maxSecretBytes is more than any secret needs. It ends the reading of a wrong file, or of a device.
+// maxSecretBytes is more than any secret needs. It ends the reading of a wrong file, or of a
+// device.
 const maxSecretBytes = 1 << 20
 
 // Text returns the content of a text file in UTF-8, without a byte order mark. It converts UTF-16
@@ -72,9 +73,16 @@ func TextFile(name string) ([]byte, error) {
 	return Text(b), err
 }
 
+// Line returns a text without a byte order mark at its start and a line end at its end. A file of
+// variables from Windows leaves both in their values. Spaces stay: they can be a part of a
+// password.
+func Line(text string) string {
+	return strings.TrimRight(strings.TrimPrefix(text, string(byteOrderMark)), "\r\n")
+}
+
 // Secret returns the password, key or token in the content of a file: its Text without the white
 // space around it. It is empty if the file has nothing else.
-func Secret(b []byte) string { return trim(string(Text(b))) }
+func Secret(b []byte) string { return Trim(string(Text(b))) }
 
 // SecretFile reads the Secret in a file. An empty secret is an error.
 func SecretFile(name string) (string, error) {
@@ -106,8 +114,8 @@ type Lines struct {
 // NewLines returns the lines of r.
 func NewLines(r io.Reader) *Lines { return &Lines{r: r} }
 
-// Next returns the next line without its end, LF or CRLF, and without a byte order mark. Other white
-// space stays. The last line needs no end. After it, Next returns io.EOF.
+// Next returns the next line without its end, LF or CRLF, and without a byte order mark. Other
+// white space stays. The last line needs no end. After it, Next returns io.EOF.
 func (l *Lines) Next() (string, error) {
 	var line []byte
 	for b := make([]byte, 1); !l.complete(line); line = append(line, b[0]) {
@@ -154,10 +162,10 @@ func SecretLine(r io.Reader) (string, error) {
 	if err == io.EOF {
 		return "", nil
 	}
-	return trim(line), err
+	return Trim(line), err
 }
 
-// trim removes what cannot be seen from both ends of a text.
-func trim(text string) string {
+// Trim removes what cannot be seen from both ends of a text.
+func Trim(text string) string {
 	return strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || r == byteOrderMark })
 }

@@ -12,10 +12,10 @@ const timeExamples = "a day such as 2026-12-31, or a time such as 2026-12-31T08:
 var moment = regexp.MustCompile(
 	`^(\d{4}-\d\d-\d\d)(?:[T ](\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)? ?(Z|UTC|[+-]\d\d(?::?\d\d)?)?)?$`)
 
-// Time reads a day such as 2026-12-31, which begins at midnight UTC, or a time with its zone such as
-// 2026-12-31T08:00:00Z or "2026-12-31 09:00 +01:00". The result is in UTC.
+// Time reads a day such as 2026-12-31, which begins at midnight UTC, or a time with its zone such
+// as 2026-12-31T08:00:00Z or "2026-12-31 09:00 +01:00". The result is in UTC.
 func Time(text string) (time.Time, error) {
-	m := moment.FindStringSubmatch(strings.ToUpper(trim(text)))
+	m := moment.FindStringSubmatch(strings.ToUpper(Trim(text)))
 	if m == nil {
 		return time.Time{}, refuse(text, "is not a time; write "+timeExamples)
 	}
@@ -24,7 +24,8 @@ func Time(text string) (time.Time, error) {
 	case clock == "":
 		clock, zone = "00:00", "Z"
 	case zone == "":
-		return time.Time{}, refuse(text, "has no time zone; add Z for UTC or an offset, as in 2026-12-31T08:00:00+01:00")
+		return time.Time{}, refuse(text,
+			"has no time zone; add Z for UTC or an offset, as in 2026-12-31T08:00:00+01:00")
 	case zone == "UTC":
 		zone = "Z"
 	case zone != "Z":
@@ -50,12 +51,13 @@ func Future(text string, now time.Time) (time.Time, error) { return relative(tex
 var likeDuration = regexp.MustCompile(`^[+-]?` + fraction + `[\s\p{Zs}]*(\pL|$)`)
 
 func relative(text string, now time.Time, direction time.Duration) (time.Time, error) {
-	if moment.MatchString(strings.ToUpper(trim(text))) {
+	if moment.MatchString(strings.ToUpper(Trim(text))) {
 		return Time(text)
 	}
 	n, isBare := number(text)
-	if !likeDuration.MatchString(trim(text)) || isBare && n.Sign() != 0 {
-		return time.Time{}, refuse(text, "is not a time; write a duration with its unit such as 24h or 7d, "+timeExamples)
+	if !likeDuration.MatchString(Trim(text)) || isBare && n.Sign() != 0 {
+		return time.Time{}, refuse(text,
+			"is not a time; write a duration with its unit such as 24h or 7d, "+timeExamples)
 	}
 	d, err := Duration(text)
 	if err != nil {

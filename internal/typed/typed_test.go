@@ -139,7 +139,8 @@ func TestSecrets(t *testing.T) {
 		}
 	}
 	for raw, want := range map[string]string{
-		"a\x00b\x00\n\x00": "ab", "\xff\xfe\x00\x00a\x00\x00\x00": "a", "gr\xfcn\n": "gr\xfcn", "\xff\xfeabc": "\xff\xfeabc",
+		"a\x00b\x00\n\x00": "ab", "\xff\xfe\x00\x00a\x00\x00\x00": "a", "gr\xfcn\n": "gr\xfcn",
+		"\xff\xfeabc": "\xff\xfeabc",
 	} {
 		if got := Secret([]byte(raw)); got != want {
 			t.Errorf("%q: got %q, want %q", raw, got, want)
@@ -154,6 +155,7 @@ func TestFlags(t *testing.T) {
 	set := pflag.NewFlagSet("", pflag.ContinueOnError)
 	n, b, d := set.Int("n", 0, ""), set.Bool("b", false, ""), set.Duration("d", 7*Day, "")
 	off := set.Bool("off", true, "")
+	list := set.StringSlice("list", nil, "")
 	var bytes int64
 	set.Var(SizeFlag(&bytes, GB), "s", "")
 	Flags(set)
@@ -163,7 +165,22 @@ func TestFlags(t *testing.T) {
 	if err != nil || *n != 100 || !*b || *off || *d != Day || bytes != 1024 {
 		t.Errorf("got %v %v %v %v %v, %v", *n, *b, *off, *d, bytes, err)
 	}
+	if first, second := set.Set("list", "a,b\r"), set.Set("list", "c\nd"); first != nil ||
+		!errors.Is(second, fault.Invalid) || fmt.Sprint(*list) != "[a b]" {
+		t.Errorf("the list is %q: %v, %v", *list, first, second)
+	}
 	if !strings.Contains(help, "(default 7d)") || strings.Count(help, "default") != 2 {
 		t.Errorf("the help is\n%s", help)
 	}
+}
+
+func TestPath(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("HOME", "/home/somebody")
+	os.MkdirAll("~/there", 0o700)
+	os.Mkdir("store\r", 0o700)
+	check(t, Path, map[string]string{"~/s3\r": "/home/somebody/s3", "\ufeffa b ": "a b ", "~a": "~a", "": "",
+		"~/there": "~/there", "store\r": "store\r"})
+	t.Setenv("HOME", "")
+	check(t, Path, map[string]string{"~/s3": "!HOME is not set"})
 }
