@@ -3,6 +3,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"ostor/internal/fault"
+	"ostor/internal/plain"
+	"ostor/internal/typed"
 )
 
 // Exit codes of all commands. An error with a method ExitCode chooses another one.
@@ -49,6 +52,7 @@ func Version() string {
 
 // Main runs a command until it ends or a signal stops it, and exits with its code.
 func Main(root *cobra.Command) {
+	typeFlags(root)
 	if len(os.Args) == 3 && os.Args[1] == manualFlag {
 		if err := WriteManual(root, os.Args[2]); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -63,8 +67,12 @@ func Main(root *cobra.Command) {
 
 // execute runs a command, prints its error, and returns the exit code.
 func execute(ctx context.Context, root *cobra.Command) int {
+	// Customers and other servers choose much of what commands print.
+	root.SetOut(plain.Writer(root.OutOrStdout()))
+	root.SetErr(plain.Writer(root.ErrOrStderr()))
 	root.SilenceUsage, root.SilenceErrors = true, true
 	root.Version = Version()
+	root.SetFlagErrorFunc(flagError)
 	began := false
 	noteBegin(root, &began)
 	unknown := ""
@@ -83,6 +91,9 @@ func execute(ctx context.Context, root *cobra.Command) int {
 	}
 	if err == nil {
 		return ExitOK
+	}
+	if !began { // the value of a switch may be the argument that is too many
+		err = cmp.Or(checkSwitches(cmd, os.Args), err)
 	}
 	fmt.Fprintf(root.ErrOrStderr(), "%s: %v\n", root.Name(), err)
 	code := ExitFailed
@@ -104,6 +115,9 @@ func execute(ctx context.Context, root *cobra.Command) int {
 func noteBegin(cmd *cobra.Command, began *bool) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
+			if err := checkSwitches(cmd, os.Args); err != nil {
+				return err
+			}
 			*began = true
 			return run(cmd, args)
 		}
@@ -127,15 +141,18 @@ func Usage(err error) error {
 	return usageError{err}
 }
 
+// ErrNoDir is the error of DirArg when nothing names a directory.
+var ErrNoDir = fault.New(fault.Invalid, "which cluster? name its directory, or set OSTOR_MOUNT")
+
 // DirArg returns the directory that a command was given, or OSTOR_MOUNT.
 func DirArg(args []string) (string, error) {
 	if len(args) == 1 {
 		return args[0], nil
 	}
-	if dir := os.Getenv("OSTOR_MOUNT"); dir != "" {
-		return dir, nil
+	if dir, err := typed.Path(os.Getenv("OSTOR_MOUNT")); dir != "" || err != nil {
+		return dir, Usage(fault.Wrap(fault.Invalid, err, "OSTOR_MOUNT"))
 	}
-	return "", Usage(fault.New(fault.Invalid, "which cluster? name its directory, or set OSTOR_MOUNT"))
+	return "", Usage(ErrNoDir)
 }
 
 // WaitAndStop blocks until ctx ends, then calls stop with a deadline.

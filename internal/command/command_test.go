@@ -65,3 +65,20 @@ func TestExitCodes(t *testing.T) {
 		}
 	}
 }
+
+// TestOutputIsPlain checks that no text in the output or in an error can steer a terminal.
+func TestOutputIsPlain(t *testing.T) {
+	t.Parallel()
+	root := &cobra.Command{Use: "tool", RunE: func(cmd *cobra.Command, _ []string) error {
+		cmd.Println("\x1b[31m")
+		return errors.New("\x1b[32m")
+	}}
+	var out strings.Builder
+	root.SetOut(&out)
+	root.SetErr(&out)
+	root.SetArgs([]string{})
+	execute(t.Context(), root)
+	if want := `\x1b[31m` + "\ntool: " + `\x1b[32m` + "\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
+}

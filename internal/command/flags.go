@@ -1,0 +1,65 @@
+package command
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"ostor/internal/fault"
+	"ostor/internal/typed"
+)
+
+// typeFlags lets package typed read the numbers, booleans and durations in the flags of a command
+// and of all commands below it.
+func typeFlags(cmd *cobra.Command) {
+	typed.Flags(cmd.Flags())
+	typed.Flags(cmd.PersistentFlags())
+	for _, c := range cmd.Commands() {
+		typeFlags(c)
+	}
+}
+
+// flagError words the error about the value of a flag like those about variables and files.
+func flagError(_ *cobra.Command, err error) error {
+	var invalid *pflag.InvalidValueError
+	if !errors.As(err, &invalid) {
+		return err
+	}
+	flag, cause := invalid.GetFlag(), invalid.Unwrap()
+	if flag.Value.Type() == "bool" && !typed.IsFlag(flag) { // cobra adds --help and --version late
+		return fault.New(fault.Invalid, "--%s takes no value", flag.Name)
+	}
+	if !errors.Is(cause, fault.Invalid) {
+		return err
+	}
+	return fault.Wrap(fault.Invalid, cause, "--%s", flag.Name)
+}
+
+// checkSwitches refuses a command line such as "serve --new false". A switch takes its value only
+// after "=", so this one would be on, and the store would be in a new directory named false.
+func checkSwitches(cmd *cobra.Command, line []string) error {
+	for i := 1; i < len(line) && line[i-1] != "--"; i++ {
+		name, word := line[i-1], line[i]
+		if !slices.Contains([]string{"true", "false", "yes", "no", "on", "off"}, strings.ToLower(word)) {
+			continue
+		}
+		var flag *pflag.Flag
+		if long, ok := strings.CutPrefix(name, "--"); ok {
+			flag = cmd.Flags().Lookup(long)
+		} else if len(name) == 2 && name[0] == '-' {
+			flag = cmd.Flags().ShorthandLookup(name[1:])
+		}
+		if flag == nil || flag.Value.Type() != "bool" {
+			continue
+		}
+		if _, err := os.Lstat(word); err != nil {
+			return fault.New(fault.Invalid, "%s %s: a switch takes its value only after =; write %[1]s=%[2]s, or put "+
+				"the argument %[2]s before the flag", name, word)
+		}
+	}
+	return nil
+}

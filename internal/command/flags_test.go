@@ -1,0 +1,96 @@
+package command
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+func TestFlagValues(t *testing.T) {
+	t.Parallel()
+	for args, want := range map[string]string{
+		"--count 0100 --wait 7d --force=yes": "",
+		"--count 1.5":                        `tool: --count: "1.5" is not a whole number`,
+		"--wait 3600":                        `tool: --wait: "3600" has no unit`,
+		"--force=maybe":                      `tool: --force: "maybe" is neither true nor false`,
+		"--help=maybe":                       "tool: --help takes no value",
+	} {
+		root := &cobra.Command{Use: "tool"}
+		work := &cobra.Command{Use: "work", RunE: func(*cobra.Command, []string) error { return nil }}
+		count := root.PersistentFlags().Int("count", 0, "")
+		wait, force := work.Flags().Duration("wait", 0, ""), work.Flags().Bool("force", false, "")
+		root.AddCommand(work)
+		var says strings.Builder
+		root.SetErr(&says)
+		root.SetArgs(strings.Fields("work " + args))
+		typeFlags(root)
+		switch code := execute(t.Context(), root); {
+		case want == "" && (code != ExitOK || *count != 100 || *wait != 168*time.Hour || !*force):
+			t.Errorf("%s: got %d, %v, %v; it prints %q", args, *count, *wait, *force, says.String())
+		case want != "" && (code != ExitUsage || !strings.HasPrefix(says.String(), want)):
+			t.Errorf("%s: exit code %d; it prints %q, want %q", args, code, says.String(), want)
+		}
+	}
+}
+
+func TestWordAfterSwitch(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.Mkdir("no", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	cmd := &cobra.Command{}
+	cmd.Flags().BoolP("new", "n", false, "")
+	cmd.Flags().String("region", "", "")
+	for line, refused := range map[string]bool{
+		"serve --new false": true, "serve dir -n OFF": true, "serve --new=false": false, "serve --new dir": false,
+		"serve --region off": false, "serve --new no": false, "serve --new -- false": false,
+	} {
+		if err := checkSwitches(cmd, strings.Fields(line)); (err != nil) != refused {
+			t.Errorf("%s: got %v", line, err)
+		}
+	}
+}
+
+// TestNoFlagEscapes checks that package typed reads the flags of all programs: each starts in Main,
+// and none has a kind of flag that typed.Flags leaves to pflag.
+func TestNoFlagEscapes(t *testing.T) {
+	t.Parallel()
+	escapes := regexp.MustCompile(`(?m)\.((Bool|Duration|Float\d+|U?[Ii]nt\d*)Slice|StringToInt\d*)(Var)?P?\(|` +
+		`Flags\(\)\.(Count|Time)|\.(Count|Time)(Var|P|VarP)\(|\.ExecuteC?\(\)|\.ExecuteContext|^\t"flag"$`)
+	programs := 0
+	err := filepath.WalkDir("../../cmd", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
+			return err
+		}
+		b, err := os.ReadFile(name)
+		text := string(b)
+		if strings.Contains(text, "\nfunc main()") {
+			if programs++; !strings.Contains(text, "command.Main(") {
+				t.Errorf("%s does not call command.Main", name)
+			}
+		}
+		for _, found := range escapes.FindAllString(text, -1) {
+			t.Errorf("%s has %s, whose values typed.Flags does not read", name, found)
+		}
+		return err
+	})
+	if err != nil || programs < 9 {
+		t.Errorf("found %d programs, %v", programs, err)
+	}
+}
+
+// TestDayIsInUTC checks that the place of the administrator does not move a day.
+func TestDayIsInUTC(t *testing.T) {
+	defer func(local *time.Location) { time.Local = local }(time.Local)
+	time.Local = time.FixedZone("", -5*3600)
+	if got, err := ParseTime("at", "2026-12-25", time.Now()); err != nil ||
+		!got.Equal(time.Date(2026, 12, 25, 0, 0, 0, 0, time.UTC)) {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
