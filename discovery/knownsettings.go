@@ -3,8 +3,10 @@ package discovery
 import (
 	"strconv"
 	"strings"
+	"time"
 
 	"ostor/internal/fault"
+	"ostor/internal/typed"
 )
 
 // Keys of settings.
@@ -84,33 +86,58 @@ func knownSetting(key string) (KnownSetting, bool) {
 	return KnownSetting{}, false
 }
 
-// parse reads a value.
+// timeUnits has the unit of each setting that is a length of time.
+var timeUnits = map[string]time.Duration{
+	SettingLogEvery: time.Second, SettingLifecycleDay: time.Second, SettingUsageDays: typed.Day,
+}
+
+// parse reads a value as people type it. A bare number counts in the unit of the setting.
 func (k KnownSetting) parse(value string) (int, error) {
-	n, err := strconv.Atoi(value)
-	switch {
-	case err == nil && n >= k.Min && n <= k.Max && strconv.Itoa(n) == value:
-		return n, nil
+	var n int64
+	var err error
+	inUnit := ""
+	switch unit := timeUnits[k.Key]; {
 	case k.IsSwitch():
-		return 0, fault.New(fault.Invalid, "%s=%s: want 0 (off) or 1 (on)", k.Key, value)
+		on, err := typed.Bool(value)
+		if on {
+			return 1, nil
+		}
+		return 0, err
+	case k.Key == SettingMaxSize:
+		n, err = typed.SizeIn(value, typed.GB)
+		inUnit = " GB"
+	case unit != 0:
+		var d time.Duration
+		if d, err = typed.DurationIn(value, unit); d%unit == 0 {
+			n = int64(d / unit)
+		}
+		inUnit = map[time.Duration]string{time.Second: " seconds", typed.Day: " days"}[unit]
+	default:
+		n, err = typed.Whole[int64](value)
 	}
-	return 0, fault.New(fault.Invalid, "%s=%s: want a whole number from %d to %d", k.Key, value, k.Min, k.Max)
+	if err == nil && (n < int64(k.Min) || n > int64(k.Max)) {
+		err = fault.New(fault.Invalid, "%.80q is not allowed; want a whole number from %d to %d%s", value, k.Min, k.Max,
+			inUnit)
+	}
+	return int(n), err
 }
 
 // IsSwitch reports whether a setting is either on or off.
 func (k KnownSetting) IsSwitch() bool { return k.Min == 0 && k.Max == 1 }
 
-// check returns fault.Invalid when this program does not know the setting or its value.
-func (c Setting) check() error {
+// stored returns the value as the settings file has it: a plain number, which every release reads.
+// It returns fault.Invalid when this program does not know the setting or its value.
+func (c Setting) stored() (string, error) {
 	if k, ok := knownSetting(c.Key); ok {
-		_, err := k.parse(c.Value)
-		return err
+		n, err := k.parse(c.Value)
+		return strconv.Itoa(n), fault.Wrap(fault.Invalid, err, "%s", c.Key)
 	}
 	if instead, ok := foreignSettings[c.Key]; ok {
-		return fault.New(fault.Invalid, "%s has no meaning in ostor: %s", c.Key, instead)
+		return "", fault.New(fault.Invalid, "%s has no meaning in ostor: %s", c.Key, instead)
 	}
 	var keys []string
 	for _, k := range KnownSettings {
 		keys = append(keys, k.Key)
 	}
-	return fault.New(fault.Invalid, "there is no setting %q: want one of %s", c.Key, strings.Join(keys, ", "))
+	return "", fault.New(fault.Invalid, "there is no setting %q: want one of %s", c.Key, strings.Join(keys, ", "))
 }

@@ -136,12 +136,16 @@ func settingsEpochs(fsys fsbackend.FS) ([]uint64, error) {
 // PutSettings changes some settings and keeps the others. It returns the new settings, which are
 // durable then. Gateways adopt them at their next poll. It returns fault.Invalid for a key or value
 // that this program does not know, and the errors of [LoadSettings]. When several hosts change
-// settings at the same time, no change is lost.
+// settings at the same time, no change is lost. Values may have a unit or be a word, such as 2TB,
+// 5m or off; they are stored as plain numbers.
 func PutSettings(fsys fsbackend.FS, changes ...Setting) (Settings, error) {
+	changed := map[string]string{}
 	for _, c := range changes {
-		if err := c.check(); err != nil {
+		value, err := c.stored()
+		if err != nil {
 			return Settings{}, err
 		}
+		changed[c.Key] = value
 	}
 	if err := makeDir(fsys, settingsDir); err != nil {
 		return Settings{}, fmt.Errorf("discovery: settings: %w", err)
@@ -158,9 +162,7 @@ func PutSettings(fsys fsbackend.FS, changes ...Setting) (Settings, error) {
 		}
 		s = Settings{Epoch: next, values: map[string]string{}}
 		maps.Copy(s.values, before.values)
-		for _, c := range changes {
-			s.values[c.Key] = c.Value
-		}
+		maps.Copy(s.values, changed)
 		return s.Append(nil), nil
 	})
 	return s, err

@@ -43,8 +43,8 @@ func TestSettings(t *testing.T) {
 	if names, err := fsys.List(settingsDir); err != nil || len(names) != keptSettings {
 		t.Errorf("files %v, %v: want %d", names, err, keptSettings)
 	}
-	for _, c := range []Setting{{"ostor.sigv4.enabled", "0"}, {SettingSigV2, "off"}, {SettingSigV2, ""}, {"", "1"},
-		{SettingBalance, "2"}, {SettingBalance, "+1"}, {"OS.max_size", "0"}, {"gen.paxos.lease_tout", "5000"}} {
+	for _, c := range []Setting{{"ostor.sigv4.enabled", "0"}, {SettingSigV2, "of"}, {SettingSigV2, ""}, {"", "1"},
+		{SettingBalance, "2"}, {SettingBalance, "-1"}, {"OS.max_size", "0"}, {"gen.paxos.lease_tout", "5000"}} {
 		if _, err := PutSettings(fsys, c); !errors.Is(err, fault.Invalid) {
 			t.Errorf("put %v: %v", c, err)
 		}

@@ -48,7 +48,7 @@ func TestSettings(t *testing.T) {
 		t.Errorf("defaults: %q, %v", out, err)
 	}
 	for _, args := range [][]string{nil, {dir}, {"ostor.sigv2.enabled=0"}, {dir, "ostor.sigv2.enabled"},
-		{dir, "ostor.sigv2.enabled=yes"}, {dir, "sigv2=0"}, {dir, "ostor.sigv2.enabled=0", "x"},
+		{dir, "ostor.sigv2.enabled=maybe"}, {dir, "sigv2=0"}, {dir, "ostor.sigv2.enabled=0", "x"},
 		{dir, "gen.paxos.lease_tout=5000"}} {
 		if out, err := run(append([]string{"put-settings"}, args...)...); err == nil {
 			t.Errorf("%q is accepted: %s", args, out)
