@@ -65,3 +65,35 @@ func TestGatewayFollowsSettings(t *testing.T) {
 		t.Logf("%s=%s holds after %v", discovery.SettingSigV2, value, time.Since(begin).Round(time.Millisecond))
 	}
 }
+
+// TestGatewaySwitches switches features off on one gateway, although the cluster allows them.
+func TestGatewaySwitches(t *testing.T) {
+	t.Parallel()
+	c, dir := smallStore(t)
+	c.SigV2, c.DefaultCORS, c.DefaultBuckets = new(false), new(false), []string{"bucket"}
+	s3 := startStore(t, c, dir)
+	for _, tc := range []struct {
+		method string
+		header http.Header
+		want   int
+	}{
+		{http.MethodGet, http.Header{"Authorization": {"AWS " + s3.AccessKey + ":AAAAAAAAAAAAAAAAAAAAAAAAAAA="},
+			"Date": {time.Now().UTC().Format(http.TimeFormat)}}, http.StatusBadRequest},
+		{http.MethodOptions, http.Header{"Origin": {"https://a.example"}, "Access-Control-Request-Method": {"GET"}},
+			http.StatusForbidden},
+	} {
+		r, err := http.NewRequestWithContext(t.Context(), tc.method, s3.Endpoint+"/bucket", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header = tc.header
+		reply, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		reply.Body.Close()
+		if reply.StatusCode != tc.want {
+			t.Errorf("%s: got %s, want %d", tc.method, reply.Status, tc.want)
+		}
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/role"
 	"ostor/internal/rpc"
+	"ostor/internal/typed"
 )
 
 // maxSocketPath is the longest path of a unix socket that all systems accept.
@@ -73,14 +74,14 @@ func (c *Config) TLS() (*tls.Config, error) {
 	if c.TLSCert == "" && c.TLSKey == "" && c.TLSCA == "" {
 		return nil, nil
 	}
-	cert, err := tls.LoadX509KeyPair(c.TLSCert, c.TLSKey)
+	cert, err := typed.KeyPair(c.TLSCert, c.TLSKey)
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "--tls-cert and --tls-key")
 	}
 	if err := role.Check(cert.Leaf, role.Host); err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "--tls-cert")
 	}
-	pem, err := os.ReadFile(c.TLSCA)
+	pem, err := typed.PEMFile(c.TLSCA)
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "--tls-ca")
 	}

@@ -76,6 +76,10 @@ type Config struct {
 	// Websites are the base domains of websites.
 	Websites []string `mapstructure:"website-domain"`
 
+	// With false, a feature is off on this host, whatever the cluster's settings say. nil = true.
+	SigV2       *bool `mapstructure:"sigv2"`        // signature version 2
+	DefaultCORS *bool `mapstructure:"default-cors"` // buckets without a CORS configuration allow all origins
+
 	// The key management service of SSE-KMS.
 	KMS      string `mapstructure:"kms"`       // URL of the transit engine of Vault, or file with keys; "" = none
 	KMSToken string `mapstructure:"kms-token"` // file with the token for Vault
@@ -98,6 +102,9 @@ type Config struct {
 	// port of Listen.
 	PublicURL string `mapstructure:"public-url"`
 }
+
+// allows reports whether a switch of Config leaves a feature on.
+func allows(setting *bool) bool { return setting == nil || *setting }
 
 // Defaults returns the default settings.
 func Defaults() Config {
@@ -136,20 +143,20 @@ func (c *Config) Complete(local bool) (err error) {
 		return fault.Wrap(fault.Invalid, err, "--run-dir")
 	}
 	for _, n := range []struct {
-		name            string
+		name, unit      string
 		value, min, max int64
 	}{
-		{"ns", int64(c.Names), 1, 1024},
-		{"os", int64(c.Objects), 1, 1024},
-		{"cache", c.Cache, 1, 1 << 20},
-		{"memtable", c.Memtable, 1, 1 << 16},
-		{"log-size", c.LogBytes, 16, 1 << 20},
-		{"memory", c.Memory, 0, 1 << 24},
-		{"scrub-rate", c.Scrub, 0, 1 << 20},
-		{"scrub-reads", c.Reads, 1, 1 << 20},
+		{"ns", "", int64(c.Names), 1, 1024},
+		{"os", "", int64(c.Objects), 1, 1024},
+		{"cache", " MiB", c.Cache, 1, 1 << 20},
+		{"memtable", " MiB", c.Memtable, 1, 1 << 16},
+		{"log-size", " MiB", c.LogBytes, 16, 1 << 20},
+		{"memory", " MiB", c.Memory, 0, 1 << 24},
+		{"scrub-rate", " MiB", c.Scrub, 0, 1 << 20},
+		{"scrub-reads", "", c.Reads, 1, 1 << 20},
 	} {
 		if n.value < n.min || n.value > n.max {
-			return fault.New(fault.Invalid, "--%s is %d: want %d to %d", n.name, n.value, n.min, n.max)
+			return fault.New(fault.Invalid, "--%s is %d%s: want %d to %d%[3]s", n.name, n.value, n.unit, n.min, n.max)
 		}
 	}
 	if c.Garbage < 0 || c.Trash < 0 {

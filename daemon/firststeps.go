@@ -3,7 +3,6 @@ package daemon
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/typed"
 )
 
 // RootKey returns the key pair that the settings choose for the first user. Without such settings
@@ -27,7 +27,7 @@ func (c *Config) RootKey() (k account.NewKey, err error) {
 		return k, fault.New(fault.Invalid, "the first user needs both root-user and root-password "+
 			"(OSTOR_ROOT_USER and OSTOR_ROOT_PASSWORD), or none of them")
 	}
-	return k, k.Check(time.Now())
+	return k, fault.Wrap(fault.Invalid, k.Check(time.Now()), "root-user and root-password")
 }
 
 // textOrFile returns the value of a setting that can also be in a file.
@@ -38,14 +38,11 @@ func textOrFile(name, text, file string) (string, error) {
 	case text != "":
 		return "", fault.New(fault.Invalid, "set %s or %s-file, not both", name, name)
 	}
-	b, err := os.ReadFile(file)
-	if err != nil {
-		return "", fault.Wrap(fault.Invalid, err, "read %s-file", name)
+	text, err := typed.SecretFile(file)
+	if err == nil && strings.ContainsAny(text, "\r\n") {
+		err = fault.New(fault.Invalid, "%s has several lines; write only the value into it", file)
 	}
-	if text = strings.TrimSpace(string(b)); text == "" {
-		return "", fault.New(fault.Invalid, "%s-file: %s is empty", name, file)
-	}
-	return text, nil
+	return text, fault.Wrap(fault.Invalid, err, "read %s-file", name)
 }
 
 // MakeBuckets makes the default buckets that do not exist yet. They belong to owner.

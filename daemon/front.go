@@ -18,6 +18,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/typed"
 )
 
 // HostProxy is the nginx of this host, which ostor-configure-nginx has put in front of its
@@ -101,7 +102,7 @@ func (c *Config) https(log *slog.Logger) (*tls.Config, error) {
 			"file", c.HTTPSCert, logkey.Error, err)
 	}}
 	r.read = func() (*tls.Certificate, error) {
-		cert, err := tls.LoadX509KeyPair(c.HTTPSCert, c.HTTPSKey)
+		cert, err := typed.KeyPair(c.HTTPSCert, c.HTTPSKey)
 		return &cert, err
 	}
 	if err := r.open(); err != nil {

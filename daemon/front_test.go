@@ -97,3 +97,26 @@ func TestHostProxy(t *testing.T) {
 		}
 	}
 }
+
+// TestHTTPSFromWindows reads a chain whose files had a byte order mark each.
+func TestHTTPSFromWindows(t *testing.T) {
+	t.Parallel()
+	cert, key := newCA(t, t.TempDir()).issue(t, "one")
+	for file, times := range map[string]int{cert: 2, key: 1} {
+		b, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := strings.Repeat("\ufeff"+strings.ReplaceAll(string(b), "\n", "\r\n"), times)
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	security, err := (&Config{HTTPSCert: cert, HTTPSKey: key}).https(slog.Default())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := security.GetCertificate(nil); err != nil || len(got.Certificate) != 2 {
+		t.Errorf("got %d certificates, %v", len(got.Certificate), err)
+	}
+}

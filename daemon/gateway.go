@@ -83,8 +83,10 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	gw, err := gateway.New(gateway.Options{
 		Topology: t, Accounts: accounts, Front: front, TLS: security, Region: e.Config.Region,
 		Logger: e.Log, AccessLog: access, Metrics: reg, Tracer: e.tracer,
-		DefaultCORS:  func() bool { return t.Settings().On(discovery.SettingDefaultCORS) },
-		SigV2:        func() bool { return t.Settings().On(discovery.SettingSigV2) },
+		DefaultCORS: func() bool {
+			return allows(e.Config.DefaultCORS) && t.Settings().On(discovery.SettingDefaultCORS)
+		},
+		SigV2:        func() bool { return allows(e.Config.SigV2) && t.Settings().On(discovery.SettingSigV2) },
 		BlockPublic:  func() bool { return t.Settings().On(discovery.SettingBlockPublic) },
 		AnyClass:     func() bool { return t.Settings().On(discovery.SettingAnyClass) },
 		Unsigned:     func() bool { return t.Settings().On(discovery.SettingUnsigned) },

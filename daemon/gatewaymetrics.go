@@ -3,13 +3,13 @@ package daemon
 import (
 	"crypto/x509"
 	"encoding/pem"
-	"os"
 	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ostor/discovery"
 	"ostor/internal/cluster"
+	"ostor/internal/typed"
 )
 
 // settingsCollector exports the settings of the cluster that are numbers, as a gateway uses them.
@@ -44,7 +44,7 @@ func (certificateCollector) Describe(ch chan<- *prometheus.Desc) { ch <- certifi
 // Collect implements prometheus.Collector.
 func (c certificateCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, f := range []struct{ use, name string }{{"s3", c.c.HTTPSCert}, {"host", c.c.TLSCert}} {
-		b, err := os.ReadFile(f.name)
+		b, err := typed.PEMFile(f.name)
 		if err != nil { // also when there is none
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 
 	"ostor/discovery/cfgd"
 	"ostor/internal/fault"
+	"ostor/internal/typed"
 )
 
 // Membership is what a host knows of the cluster that it was added to. Its commands and services
@@ -31,8 +32,8 @@ const (
 // LocalDir returns the host-local directory of this user: OSTOR_LOCAL_DIR, or the default. systemd
 // names the directories of a service in STATE_DIRECTORY.
 func LocalDir() (string, error) {
-	if dir := os.Getenv("OSTOR_LOCAL_DIR"); dir != "" {
-		return dir, nil
+	if dir, err := typed.Path(os.Getenv("OSTOR_LOCAL_DIR")); dir != "" || err != nil {
+		return dir, fault.Wrap(fault.Invalid, err, "OSTOR_LOCAL_DIR")
 	}
 	if os.Getuid() == 0 {
 		return "/var/lib/ostor/local", nil

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"crypto/subtle"
 	"log/slog"
@@ -13,6 +12,7 @@ import (
 
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/typed"
 )
 
 // protect lets only requests with the token in a file reach the handler, which listens on addr.
@@ -37,6 +37,7 @@ func protect(h http.Handler, file, addr string, log *slog.Logger) (http.Handler,
 			return
 		}
 		scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+		given = typed.Trim(given) // a client that reads the same file may send its byte order mark
 		// Hashes have the same length, so that the time of the comparison says nothing.
 		want, got := sha256.Sum256(token), sha256.Sum256([]byte(given))
 		if !strings.EqualFold(scheme, "Bearer") || subtle.ConstantTimeCompare(want[:], got[:]) != 1 {
@@ -58,14 +59,8 @@ func readToken(file string) ([]byte, error) {
 	if info.Mode().Perm()&0o007 != 0 {
 		return nil, fault.New(fault.Invalid, "--metrics-token: all users of this host can read %s: chmod 600 it", file)
 	}
-	b, err := os.ReadFile(file)
-	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "--metrics-token")
-	}
-	if b = bytes.TrimSpace(b); len(b) == 0 {
-		return nil, fault.New(fault.Invalid, "--metrics-token: %s is empty", file)
-	}
-	return b, nil
+	token, err := typed.SecretFile(file)
+	return []byte(token), fault.Wrap(fault.Invalid, err, "--metrics-token")
 }
 
 // isLoopback reports whether only this host can reach an address.

@@ -76,6 +76,9 @@ func TestMetricsToken(t *testing.T) {
 	write("other", 0o600)
 	ask("Bearer secret", http.StatusUnauthorized)
 	ask("Bearer other", http.StatusOK)
+	write("\ufeffmarked\r\n", 0o600)
+	ask("Bearer marked", http.StatusOK)
+	ask("Bearer \ufeffmarked", http.StatusOK)
 	write("other", 0o644)
 	ask("Bearer other", http.StatusServiceUnavailable)
 }

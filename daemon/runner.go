@@ -105,6 +105,15 @@ func (r *runner) args(s agent.Start) ([]string, error) {
 		"--trash-for", c.Trash.String()), nil
 }
 
+// variables returns the agent's settings that are not flags of a service: those that can be
+// secrets, and those for which some releases have no flag.
+func (r *runner) variables() []string {
+	c := &r.env.Config
+	return []string{"OSTOR_AUDIT_WEBHOOK=" + c.AuditHook, "OSTOR_AUDIT_TOKEN=" + c.AuditToken,
+		"OSTOR_SIGV2=" + strconv.FormatBool(allows(c.SigV2)),
+		"OSTOR_DEFAULT_CORS=" + strconv.FormatBool(allows(c.DefaultCORS))}
+}
+
 // Start implements agent.Runner.
 func (r *runner) Start(s agent.Start) (agent.Process, error) {
 	args, err := r.args(s)
@@ -115,9 +124,7 @@ func (r *runner) Start(s agent.Start) (agent.Process, error) {
 	c := &child{id: s.Service, env: r.env, ready: make(chan string, 1), ended: make(chan struct{})}
 	c.cmd = exec.Command(r.programs[s.Service.Type()], args...)
 	c.cmd.Stderr = os.Stderr
-	// These can be secrets, so they are no arguments.
-	c.cmd.Env = append(os.Environ(), "OSTOR_AUDIT_WEBHOOK="+r.env.Config.AuditHook,
-		"OSTOR_AUDIT_TOKEN="+r.env.Config.AuditToken)
+	c.cmd.Env = append(os.Environ(), r.variables()...)
 	c.cmd.SysProcAttr = childAttributes(syscall.SIGTERM)
 	out, err := c.cmd.StdoutPipe()
 	if err != nil {

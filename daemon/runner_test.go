@@ -15,7 +15,7 @@ func TestGatewayOfAgent(t *testing.T) {
 	id := cluster.NewServiceID(cluster.TypeGateway, 1)
 	r := &runner{
 		env: &Env{Path: "/mnt", Config: Config{Region: "eu-1", AccessLog: "/var/log/s3", Traces: "http://c:4318",
-			Websites: []string{"web.example.com"}}},
+			Websites: []string{"web.example.com"}, SigV2: new(false)}},
 		metrics: &childMetrics{},
 	}
 	args, err := r.args(agent.Start{Service: id, Gateway: configuration.Gateway{ID: id, Address: "127.0.0.1:9000"}})
@@ -27,5 +27,8 @@ func TestGatewayOfAgent(t *testing.T) {
 		if i := slices.Index(args, name); i < 0 || args[i+1] != want {
 			t.Errorf("%q lacks %s %s", args, name, want)
 		}
+	}
+	if v := r.variables(); !slices.Contains(v, "OSTOR_SIGV2=false") || !slices.Contains(v, "OSTOR_DEFAULT_CORS=true") {
+		t.Errorf("the variables are %q", v)
 	}
 }

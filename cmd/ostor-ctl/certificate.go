@@ -5,7 +5,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"net"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/role"
+	"ostor/internal/typed"
 )
 
 // The names of the files of a certificate and its private key, as in Kubernetes secrets.
@@ -67,11 +67,11 @@ as --tls-cert, --tls-key and --tls-ca.
 
 // makeCertificate writes a certificate for the addresses of a host, and its key, to a directory.
 func makeCertificate(from string, addresses []string, to string) error {
-	issuer, err := os.ReadFile(filepath.Join(from, certificateFile))
+	issuer, err := typed.PEMFile(filepath.Join(from, certificateFile))
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "--authority")
 	}
-	issuerKey, err := os.ReadFile(filepath.Join(from, privateKeyFile))
+	issuerKey, err := typed.PEMFile(filepath.Join(from, privateKeyFile))
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "--authority")
 	}

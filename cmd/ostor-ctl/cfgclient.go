@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -17,6 +16,7 @@ import (
 	"ostor/discovery/configuration"
 	"ostor/fsbackend"
 	"ostor/internal/fault"
+	"ostor/internal/typed"
 )
 
 // cfgFlags say how a command reaches the configuration service.
@@ -163,7 +163,7 @@ func readPassword(cmd *cobra.Command, prompt string) (string, error) {
 		_, werr := fmt.Fprintln(cmd.ErrOrStderr())
 		return string(b), errors.Join(err, werr)
 	}
-	line, err := readLine(cmd.InOrStdin())
+	line, err := readLine(cmd)
 	if err != nil {
 		return "", fault.Wrap(fault.Invalid, err, "read the password from the standard input")
 	}
@@ -171,19 +171,18 @@ func readPassword(cmd *cobra.Command, prompt string) (string, error) {
 	return line, err
 }
 
-// readLine reads a line, and nothing after it.
-func readLine(r io.Reader) (string, error) {
-	var line []byte
-	for b := []byte{0}; ; {
-		if _, err := io.ReadFull(r, b); err != nil {
-			if errors.Is(err, io.EOF) && len(line) > 0 {
-				err = nil
-			}
-			return string(line), err
-		}
-		if b[0] == '\n' {
-			return strings.TrimSuffix(string(line), "\r"), nil
-		}
-		line = append(line, b[0])
+// pipedInput is a standard input that remembers its encoding from one line to the next.
+type pipedInput struct {
+	io.Reader
+	lines *typed.Lines
+}
+
+// readLine reads a line of the standard input, and nothing after it.
+func readLine(cmd *cobra.Command) (string, error) {
+	in, ok := cmd.InOrStdin().(pipedInput)
+	if !ok {
+		in = pipedInput{cmd.InOrStdin(), typed.NewLines(cmd.InOrStdin())}
+		cmd.SetIn(in)
 	}
+	return in.lines.Next()
 }

@@ -53,3 +53,16 @@ func TestIssue(t *testing.T) {
 		}
 	}
 }
+
+// TestSealedWithMark opens a key that was sealed with the byte order mark of a password file.
+func TestSealedWithMark(t *testing.T) {
+	t.Parallel()
+	longtest.NoRace(t, "computes in one goroutine")
+	sealed, err := seal("\ufeffcorrect horse", "key")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := Unseal("correct horse", sealed); got != "key" || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+}

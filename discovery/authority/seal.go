@@ -42,13 +42,16 @@ func Unseal(password string, sealed []byte) (private string, err error) {
 	if len(sealed) < saltBytes {
 		return "", fault.New(fault.Corrupt, "the sealed key of the certificate authority is too short")
 	}
-	box, err := sealer(password, sealed[:saltBytes])
-	if err != nil {
-		return "", err
+	// A released ostor-ctl sealed with the byte order mark of a password file. Logins ignore the
+	// mark (SASLprep), so nobody knows that their password has one.
+	for _, mark := range []string{"", "\ufeff"} {
+		box, err := sealer(mark+password, sealed[:saltBytes])
+		if err != nil {
+			return "", err
+		}
+		if b, err := box.Open(nil, nil, sealed[saltBytes:], nil); err == nil {
+			return string(b), nil
+		}
 	}
-	b, err := box.Open(nil, nil, sealed[saltBytes:], nil)
-	if err != nil {
-		return "", fault.New(fault.Denied, "wrong password")
-	}
-	return string(b), nil
+	return "", fault.New(fault.Denied, "wrong password")
 }

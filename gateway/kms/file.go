@@ -3,12 +3,12 @@ package kms
 import (
 	"context"
 	"encoding/base64"
-	"os"
 	"slices"
 	"strings"
 
 	"ostor/gateway/sse"
 	"ostor/internal/fault"
+	"ostor/internal/typed"
 )
 
 // File is a service whose keys are in a file on the hosts of the gateways (FORMAT.md). It is read
@@ -55,7 +55,7 @@ func (f File) Check() error {
 
 // read returns the keys with a name, in their order. With an empty name it only checks the file.
 func (f File) read(name string) (keys [][]byte, err error) {
-	b, err := os.ReadFile(f.Path)
+	b, err := typed.TextFile(f.Path)
 	if err != nil {
 		return nil, fault.Wrap(fault.Unavailable, err, "kms: read the keys")
 	}

@@ -37,7 +37,7 @@ func line(name string, b byte) string {
 func TestFile(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	f := File{write(t, "keys", "# comment\n\n"+line("s3", 1)+line("other", 2))}
+	f := File{write(t, "keys", "\ufeff# comment\r\n\n"+line("s3", 1)+line("other", 2))}
 	if err := f.Check(); err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func TestVaultErrors(t *testing.T) {
 			w.WriteHeader(tc.status)
 			_, _ = w.Write([]byte(tc.reply))
 		}))
-		v := Vault{URL: s.URL + "/v1/transit", TokenFile: write(t, "token", "s3cr3t\n")}
+		v := Vault{URL: s.URL + "/v1/transit", TokenFile: write(t, "token", "\ufeffs3cr3t\r\n")}
 		for name, call := range map[string]func() error{
 			"new":  func() error { _, err := v.NewKey(t.Context(), "s3"); return err },
 			"open": func() error { _, err := v.Open(t.Context(), "s3", []byte("vault:v1:x")); return err },

@@ -8,12 +8,12 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 
 	"ostor/gateway/sse"
 	"ostor/internal/fault"
+	"ostor/internal/typed"
 )
 
 // Vault is the transit engine of HashiCorp Vault, or of OpenBao. It needs a token that may update
@@ -64,7 +64,7 @@ func (r *vaultReply) key() (sse.Key, error) {
 
 // call sends a request. Errors have the text of Vault, which contains no secrets.
 func (v Vault) call(ctx context.Context, path string, body map[string]any) (*vaultReply, error) {
-	token, err := os.ReadFile(v.TokenFile)
+	token, err := typed.TextFile(v.TokenFile)
 	if err != nil {
 		return nil, fault.Wrap(fault.Unavailable, err, "kms: read the token for Vault")
 	}
@@ -79,7 +79,7 @@ func (v Vault) call(ctx context.Context, path string, body map[string]any) (*vau
 	if err != nil {
 		return nil, fault.Wrap(fault.Unavailable, err, "kms: Vault")
 	}
-	r.Header.Set("X-Vault-Token", strings.TrimSpace(string(token)))
+	r.Header.Set("X-Vault-Token", typed.Secret(token))
 	r.Header.Set("X-Vault-Request", "true") // an agent of Vault can require it
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
