@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -53,7 +54,7 @@ was acknowledged is there.
 		"trusted-proxy", "proxy-header", "https-cert", "https-key", "kms", "kms-token", "console", "public-url", "ns",
 		"os", "volume", "metrics", "metrics-token", "traces", "log", "log-json", "local-dir", "run-dir", "profile",
 		"new", "takeover", "memory", "cluster-key", "garbage-delay", "cache", "memtable", "log-size", "scrub-rate",
-		"scrub-reads", "trash-for")
+		"scrub-reads", "trash-for", "sigv2", "default-cors")
 	asJSON := cmd.Flags().Bool("json", false,
 		`print {"endpoint": ..., "console": ..., "accessKey": ..., "secretKey": ...}; the secret key only if it is new`)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -73,8 +74,10 @@ was acknowledged is there.
 			return command.Usage(err)
 		}
 		dir, err := command.DirArg(args)
-		if err != nil {
+		if errors.Is(err, command.ErrNoDir) {
 			dir = "ostor-data"
+		} else if err != nil {
+			return err
 		}
 		announce := func(s3 *ostor.Server) error {
 			secret := ""

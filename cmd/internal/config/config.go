@@ -1,19 +1,21 @@
 // Package config reads the settings of ostor's programs. Flags win over the environment (OSTOR_ and
 // the name in capitals, with "_" for "-"), the environment wins over the configuration file, and
 // that over the defaults.
+//
+// Each source gives the text that its author wrote. Only the setting decides what the text means,
+// so a value is the same in a flag, a variable and a file of any format.
 package config
 
 import (
 	"errors"
+	"io"
 	"io/fs"
-	"os"
+	"maps"
+	"slices"
 	"strings"
-	"time"
 
-	"github.com/go-viper/mapstructure/v2"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/spf13/viper"
 
 	"ostor/daemon"
 	"ostor/internal/command"
@@ -23,74 +25,8 @@ import (
 // defaultFile is read when it exists and no other file is named.
 const defaultFile = "/etc/ostor/ostor.yaml"
 
-// defaults has the default of each setting by its name.
-var defaults = func() (all map[string]any) {
-	if err := mapstructure.Decode(daemon.Defaults(), &all); err != nil {
-		panic(err) // daemon.Config has a field that cannot be a setting
-	}
-	return all
-}()
-
-// help has the text of each flag. Each setting has one.
-var help = map[string]string{
-	"local-dir": "host-local `DIR` for the host's identity and locks " +
-		"(default /var/lib/ostor/local, or ~/.local/state/ostor when not root)",
-	"run-dir": "host-local `DIR` for unix sockets (default /run/ostor, or a private directory of the user)",
-	"profile": "lease profile: test, fast, default or safe; the same on all hosts of a cluster",
-	"metrics": "serve Prometheus metrics on `ADDR`, for example 127.0.0.1:9100 or unix:/run/ostor/metrics " +
-		"(default off)",
-	"metrics-token": "`FILE` with the bearer token that requests for metrics need, except on a unix socket; may be " +
-		"replaced (default none)",
-	"log":        "log `LEVEL`: debug, info, warn, error",
-	"log-json":   "log in JSON",
-	"access-log": "write one line per S3 request to `FILE`, which may be rotated; - is standard error (default off)",
-	"audit-webhook": "send each line of the audit log to `URL`, with the bearer token in OSTOR_AUDIT_TOKEN or " +
-		"audit-token of the configuration file (default nowhere)",
-	"memory":      "soft limit of the heap in `MIB`; 0 is a quarter of the memory that the process may use",
-	"cluster-key": "`FILE` with the 32-byte cluster key that seals secrets (default control/cluster.key on the mount)",
-	"traces": "`URL` of an OpenTelemetry collector that gets traces of requests, such as http://127.0.0.1:4318 " +
-		"(default OTEL_EXPORTER_OTLP_ENDPOINT, or none)",
-	"listen": "serve S3 on `ADDR`",
-	"domain": "base `DOMAIN` for virtual-hosted buckets; may be repeated",
-	"region": "S3 region",
-	"website-domain": "base `DOMAIN` for the websites of buckets, which are at BUCKET.DOMAIN; may be repeated " +
-		"(default no websites)",
-	"trusted-proxy": "`ADDRESS` or network of a proxy that may say who its client is; this-host stands for all " +
-		"programs on this host; may be repeated (default nobody)",
-	"proxy-header": "`HEADER` in which trusted proxies name their client: X-Forwarded-For, Forwarded or PROXY",
-	"https-cert":   "PEM `FILE` with the certificates of the S3 endpoint, which serves HTTPS then; may be replaced",
-	"https-key":    "PEM `FILE` with the private key of --https-cert",
-	"kms": "`URL` of the transit engine of HashiCorp Vault, such as https://vault:8200/v1/transit, or a file with " +
-		"keys: the keys of SSE-KMS (default none)",
-	"console": "serve the web console on `ADDR`, none switches it off (default of ostor serve: the port after that " +
-		"of --listen)",
-	"public-url": "`URL` of the S3 endpoint for browsers, such as https://s3.example.com (default: the name in the " +
-		"address of the console, with the port of --listen)",
-	"kms-token": "`FILE` with the token for Vault; may be replaced",
-	"ns":        "name servers of a new volume; with 2 or more, users and buckets survive the loss of one",
-	"os":        "object servers of a new volume",
-	"volume":    "volume `ID` (default: the only one; gateways: the first one)",
-	"service":   "`ID` of the service, 16 hex digits",
-	"rpc": "where the service answers: unix, for services of one host, or `HOST:PORT` with the three " +
-		"--tls- flags",
-	"tls-cert":      "PEM `FILE` with the certificate of this service",
-	"tls-key":       "PEM `FILE` with its private key",
-	"tls-ca":        "PEM `FILE` with the CA of the cluster",
-	"new":           "make a new store, or serve the one that is there, although a mount seems to be missing",
-	"takeover":      "take the service over from a host that may be alive; waits until that host can no longer reply",
-	"over":          "start only if `GEN` is the newest generation of the service; 0 is any. For agents",
-	"dry-run":       "end before taking the service from its owner: shows whether it could start here",
-	"gateway":       "run an S3 gateway that listens on `ADDR`; may be repeated",
-	"garbage-delay": "time between a delete and the freeing of its bytes",
-	"backup-dir":    "`DIR` with the backups of all name servers",
-	"backup-keep":   "remove backups that are older than `AGE`, for example 30d (default never)",
-	"cache":         "`MIB` of B-tree pages in memory per service",
-	"memtable":      "`MIB` of changes in memory per service before a checkpoint",
-	"log-size":      "`MIB` of redo log per service since the last checkpoint: bounds the recovery time",
-	"trash-for":     "keep orphaned objects in the trash for this long",
-	"scrub-rate":    "`MIB` a second that each object server reads to find damage; 0 turns that off",
-	"scrub-reads":   "`READS` a second that each object server makes at most to find damage",
-}
+// Other marks a flag that has the name of a setting and another meaning.
+const Other = "ostor_other"
 
 // Add adds the named settings as flags, and --config, to a command. It returns the function that
 // reads the settings when the command runs. Its errors are wrong usage.
@@ -100,88 +36,97 @@ func Add(cmd *cobra.Command, names ...string) func() (daemon.Config, error) {
 	}
 	file := cmd.Flags().String("config", "",
 		"configuration `FILE` in YAML, TOML or JSON (default "+defaultFile+" if it exists)")
+	warned := false
 	return func() (daemon.Config, error) {
-		c, err := load(*file, cmd.Flags())
-		return c, command.Usage(err)
-	}
-}
-
-// Other marks a flag that has the name of a setting and another meaning.
-const Other = "ostor_other"
-
-func addFlag(flags *pflag.FlagSet, name string) {
-	text, ok := help[name]
-	if !ok {
-		panic("config: there is no setting " + name)
-	}
-	switch d := defaults[name].(type) {
-	case string:
-		flags.String(name, d, text)
-	case bool:
-		flags.Bool(name, d, text)
-	case int:
-		flags.Int(name, d, text)
-	case int64:
-		flags.Int64(name, d, text)
-	case uint64:
-		flags.Uint64(name, d, text)
-	case time.Duration:
-		flags.Duration(name, d, text)
-	case []string:
-		flags.StringSlice(name, d, text)
-	default:
-		panic("config: setting " + name + " has a type without a flag")
-	}
-}
-
-// load reads the settings of a command with these flags. An empty name stands for the default file.
-func load(file string, flags *pflag.FlagSet) (c daemon.Config, err error) {
-	v := viper.New()
-	for name, d := range defaults {
-		v.SetDefault(name, d)
-	}
-	v.SetEnvPrefix("ostor")
-	v.SetEnvKeyReplacer(strings.NewReplacer("-", "_"))
-	v.AutomaticEnv()
-	for _, name := range []string{"root-user", "root-user-file", "root-password", "root-password-file",
-		"default-buckets"} { // people bring these settings along from MinIO
-		variable := strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
-		if err := v.BindEnv(name, "OSTOR_"+variable, "MINIO_"+variable); err != nil {
-			return c, err
+		l := loader{config: daemon.Defaults(), flags: cmd.Flags(), own: names}
+		err := l.load(*file)
+		if err == nil && !warned {
+			warned = true
+			err = l.warn(cmd.ErrOrStderr())
 		}
+		return l.config, command.Usage(err)
 	}
+}
+
+// value is what somebody wrote for a setting.
+type value struct {
+	where  string   // its name and place, for messages
+	text   string   // unless it is a list
+	items  []string // if it is a list
+	isList bool
+	// isNumber is true for a number without quotes in a file.
+	isNumber bool
+}
+
+// loader reads the settings of one command.
+type loader struct {
+	config   daemon.Config
+	flags    *pflag.FlagSet
+	own      []string // the settings that the command uses
+	warnings []warning
+}
+
+// warning is about a value that works, but perhaps not as its author thinks.
+type warning struct{ message, where, advice string }
+
+// load reads all settings. An empty name stands for the default file.
+func (l *loader) load(file string) error {
 	explicit := file != ""
 	if !explicit {
 		file = defaultFile
 	}
-	v.SetConfigFile(file)
-	// Viper's own error would be about the type of a file that does not exist.
-	if _, err := os.Stat(file); explicit && err != nil {
-		return c, fault.Wrap(fault.Invalid, err, "read the configuration file")
+	values, err := readFile(file)
+	if err != nil && (explicit || !errors.Is(err, fs.ErrNotExist)) {
+		return err
 	}
-	if err := v.ReadInConfig(); err != nil && (explicit || !errors.Is(err, fs.ErrNotExist)) {
-		return c, fault.Wrap(fault.Invalid, err, "read the configuration file %s", file)
-	}
-	// A file may have settings of other commands, but none that no command knows.
-	for _, name := range v.AllKeys() {
-		if _, known := defaults[name]; !known {
-			return c, fault.New(fault.Invalid, "%s: unknown key %q", file, name)
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		v, ok := l.flag(name)
+		if !ok {
+			v, ok = variable(name)
+		}
+		if !ok {
+			v, ok = values[name]
+		}
+		if !ok {
+			continue
+		}
+		if err := l.set(name, v); err != nil {
+			return fault.Wrap(fault.Invalid, err, "%s", v.where)
 		}
 	}
-	if v.InConfig("root-password") {
-		return c, fault.New(fault.Invalid, "%s: everybody may be able to read this file: write root-password into a "+
-			"file of its own, and name that in root-password-file", file)
+	return l.config.Complete(l.flags.Lookup("local-dir") != nil)
+}
+
+// flag returns the value of a setting on the command line. The command may have defined the flag
+// by itself.
+func (l *loader) flag(name string) (value, bool) {
+	f := l.flags.Lookup(name)
+	if f == nil || !f.Changed {
+		return value{}, false
 	}
-	flags.VisitAll(func(f *pflag.Flag) {
-		if _, other := f.Annotations[Other]; !other {
-			err = errors.Join(err, v.BindPFlag(f.Name, f))
-		}
-	})
+	if _, other := f.Annotations[Other]; other {
+		return value{}, false
+	}
+	if list, ok := f.Value.(pflag.SliceValue); ok {
+		return value{where: "--" + name, items: list.GetSlice(), isList: true}, true
+	}
+	return value{where: "--" + name, text: f.Value.String()}, true
+}
+
+// warn logs the warnings about values and variables. It logs no values, which may be secrets.
+func (l *loader) warn(w io.Writer) error {
+	log, err := l.config.Logger(w)
 	if err != nil {
-		return c, err
+		return err
 	}
-	if err := v.Unmarshal(&c); err != nil {
-		return c, fault.Wrap(fault.Invalid, err, "configuration")
+	mistaken, unknown := strayVariables()
+	for _, w := range append(l.warnings, mistaken...) {
+		log.Warn(w.message, "setting", w.where, "advice", w.advice)
 	}
-	return c, c.Complete(flags.Lookup("local-dir") != nil)
+	// Scripts and container platforms have their own variables with our prefix, so only servers
+	// mention the others, and not as a warning.
+	if isServer := slices.Contains(l.own, "metrics"); isServer && len(unknown) > 0 {
+		log.Info("ignoring variables that are not settings", "variables", strings.Join(unknown, " "))
+	}
+	return nil
 }

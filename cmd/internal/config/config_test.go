@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/viper"
+	"go.yaml.in/yaml/v3"
 
 	"ostor/daemon"
 	"ostor/internal/cluster"
@@ -101,15 +101,16 @@ func TestSampleFile(t *testing.T) {
 // TestComposeFile checks that the variables in contrib/compose.yaml are settings.
 func TestComposeFile(t *testing.T) {
 	t.Parallel()
-	v := viper.New()
-	v.SetConfigFile("../../../contrib/compose.yaml")
-	if err := v.ReadInConfig(); err != nil {
+	b, err := os.ReadFile("../../../contrib/compose.yaml")
+	var compose struct {
+		Services map[string]struct{ Environment map[string]string }
+	}
+	if err := errors.Join(err, yaml.Unmarshal(b, &compose)); err != nil {
 		t.Fatal(err)
 	}
-	variables := v.GetStringMap("services.ostor.environment")
-	for name := range variables { // viper writes them in small letters
-		setting := strings.ReplaceAll(strings.TrimPrefix(name, "ostor_"), "_", "-")
-		if _, known := defaults[setting]; !known {
+	variables := compose.Services["ostor"].Environment
+	for name := range variables {
+		if _, known := settings[settingName(strings.TrimPrefix(name, prefix))]; !known {
 			t.Errorf("%s is no setting", name)
 		}
 	}

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"errors"
+
 	"ostor/daemon"
 	"ostor/internal/command"
 )
@@ -12,8 +14,8 @@ const packagedDir = "/var/lib/ostor/data"
 // and that of ostor.service.
 func DirArg(args []string) (string, error) {
 	dir, err := command.DirArg(args)
-	if err == nil {
-		return dir, nil
+	if !errors.Is(err, command.ErrNoDir) {
+		return dir, err
 	}
 	if local, lerr := daemon.LocalDir(); lerr == nil {
 		if m, merr := daemon.ReadMembership(local); merr == nil && m.Mount != "" {

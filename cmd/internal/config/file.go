@@ -1,0 +1,104 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ostor/daemon"
+	"ostor/internal/fault"
+	"ostor/internal/typed"
+)
+
+// entry is a key of a configuration file with its value.
+type entry struct {
+	value
+	key       string
+	line      int  // 0 = unknown
+	isNull    bool // there is no value
+	isSection bool // the value has keys, or lists, of its own
+}
+
+// readFile returns the settings in a configuration file, by their names. A file may have settings
+// of other commands, but none that no command knows.
+func readFile(file string) (map[string]value, error) {
+	text, err := typed.TextFile(file)
+	if err != nil {
+		return nil, fault.Wrap(fault.Invalid, err, "read the configuration file")
+	}
+	entries, err := parseFile(filepath.Ext(file), text)
+	if err != nil {
+		return nil, fault.Wrap(fault.Invalid, err, "read the configuration file %s", file)
+	}
+	values := map[string]value{}
+	for _, e := range entries {
+		place := file
+		if e.line > 0 {
+			place = fmt.Sprintf("%s, line %d", file, e.line)
+		}
+		name := settingName(e.key)
+		e.where = name + " in " + place
+		_, known := settings[name]
+		former, twice := values[name]
+		switch {
+		case !known:
+			return nil, fault.New(fault.Invalid, "%s: unknown key %.60q; %s", place, e.key, adviceForKey(name))
+		case e.isSection:
+			return nil, fault.New(fault.Invalid, "%s: settings are not nested; write the value right after the key",
+				e.where)
+		case e.isNull, !e.isList && e.text == "" && !takesText(name): // as in a template that is not filled in
+			continue
+		case name == "root-password":
+			return nil, fault.New(fault.Invalid, "%s: everybody may be able to read this file: write root-password "+
+				"into a file of its own, and name that in root-password-file", place)
+		case twice && (former.text != e.text || !slices.Equal(former.items, e.items)):
+			return nil, fault.New(fault.Invalid, "%s is set again, after %s; remove one of them", e.where, former.where)
+		}
+		values[name] = e.value
+	}
+	return values, nil
+}
+
+// takesText reports whether an empty text is a value of a setting.
+func takesText(name string) bool {
+	_, is := field(new(daemon.Config), name).(*string)
+	return is
+}
+
+// adviceForKey says what to write instead of a key that is not a setting.
+func adviceForKey(name string) string {
+	if key, ok := clusterSetting(name); ok {
+		return putSettings(key)
+	}
+	if name == "mount" {
+		return "name the ostor directory as an argument, or in OSTOR_MOUNT"
+	}
+	if meant, ok := similar(name, slices.Sorted(maps.Keys(settings))); ok {
+		return "did you mean " + meant + "?"
+	}
+	return "keys have the names of the flags in --help, such as listen"
+}
+
+// parseFile returns the entries of a file with this extension.
+func parseFile(extension string, text []byte) ([]entry, error) {
+	switch strings.ToLower(extension) {
+	case ".yaml", ".yml":
+		return parseYAML(text)
+	case ".json":
+		return parseJSON(text)
+	case ".toml":
+		return parseTOML(text)
+	case ".env", ".dotenv":
+		return parseVariables(text)
+	}
+	// A text with settings is valid in only one of these, or means the same in both JSON and YAML.
+	for _, parse := range []func([]byte) ([]entry, error){parseJSON, parseTOML, parseYAML} {
+		if entries, err := parse(text); err == nil {
+			return entries, nil
+		}
+	}
+	return nil, fault.New(fault.Invalid, "it is not valid YAML, TOML or JSON; name it .yaml, .toml or .json to see "+
+		"what is wrong")
+}

@@ -1,0 +1,216 @@
+package config
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+	"github.com/pelletier/go-toml/v2/unstable"
+	"github.com/subosito/gotenv"
+	"go.yaml.in/yaml/v3"
+
+	"ostor/internal/fault"
+)
+
+// The parsers keep each value as it is written. The types of the formats would change it: for YAML,
+// 012345 is an octal number.
+
+func parseYAML(text []byte) (entries []entry, err error) {
+	for d := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var document yaml.Node
+		if err := d.Decode(&document); err == io.EOF {
+			return entries, nil
+		} else if err != nil {
+			return nil, fault.New(fault.Invalid, "%v; write lines such as region: eu, indent with spaces, and put "+
+				"values that begin with a sign in quotes", err)
+		}
+		root := document.Content[0]
+		switch {
+		case root.ShortTag() == "!!null":
+			continue
+		case len(entries) > 0:
+			return nil, fault.New(fault.Invalid, "line %d: a second YAML document begins; remove the --- before it",
+				root.Line)
+		case root.Kind != yaml.MappingNode:
+			return nil, fault.New(fault.Invalid, "line %d is not a setting; write lines such as region: eu, with a "+
+				"space after the colon", root.Line)
+		}
+		var nodes map[string]yaml.Node
+		if err := root.Decode(&nodes); err != nil { // such as a key that is there twice
+			return nil, errors.New(strings.Join(strings.Fields(err.Error()), " "))
+		}
+		for _, key := range slices.Sorted(maps.Keys(nodes)) {
+			n := nodes[key]
+			e, err := yamlEntry(&n, false)
+			if err != nil {
+				return nil, fault.Wrap(fault.Invalid, err, "%.60q in line %d", key, n.Line)
+			}
+			e.key, e.line = key, n.Line
+			entries = append(entries, e)
+		}
+		slices.SortStableFunc(entries, func(a, b entry) int { return a.line - b.line })
+	}
+}
+
+func yamlEntry(n *yaml.Node, inList bool) (e entry, err error) {
+	if n.Kind == yaml.AliasNode {
+		n = n.Alias
+	}
+	switch tag := n.ShortTag(); {
+	case !strings.HasPrefix(tag, "!!"), tag == "!!null" && n.Anchor != "":
+		return e, errors.New("YAML drops a word that begins with ! or &; put the value in quotes")
+	case tag == "!!null", n.Kind == yaml.MappingNode && len(n.Content) == 0:
+		e.isNull = true
+	case n.Kind == yaml.MappingNode, n.Kind == yaml.SequenceNode && inList:
+		e.isSection = true
+	case n.Kind == yaml.SequenceNode:
+		e.isList = true
+		for _, child := range n.Content {
+			item, err := yamlEntry(child, true)
+			if err != nil {
+				return e, err
+			}
+			e.add(item)
+		}
+	case tag == "!!binary":
+		err = n.Decode(&e.text)
+	default:
+		e.text, e.isNumber = n.Value, tag == "!!int" || tag == "!!float"
+	}
+	return e, err
+}
+
+// add appends an item to a list.
+func (e *entry) add(item entry) {
+	e.items = append(e.items, item.text)
+	e.isSection = e.isSection || item.isSection || item.isList
+}
+
+func parseJSON(text []byte) (entries []entry, err error) {
+	if len(bytes.TrimSpace(text)) == 0 {
+		return nil, nil
+	}
+	var syntax *json.SyntaxError
+	var object map[string]json.RawMessage
+	if err := json.Unmarshal(text, &object); errors.As(err, &syntax) {
+		return nil, fault.New(fault.Invalid, "line %d: %v; JSON has double quotes, no comments and no comma after "+
+			"the last value", lineAt(text, syntax.Offset-1), err)
+	} else if err != nil {
+		return nil, fault.New(fault.Invalid, `it is not a JSON object; write one such as {"region": "eu"}`)
+	}
+	d := json.NewDecoder(bytes.NewReader(text)) // the map hides keys that are there twice
+	d.UseNumber()
+	if _, err := d.Token(); err != nil {
+		return nil, err
+	}
+	for d.More() {
+		key, err := d.Token()
+		if err != nil {
+			return nil, err
+		}
+		line := lineAt(text, d.InputOffset())
+		var v any
+		if err := d.Decode(&v); err != nil {
+			return nil, err
+		}
+		e := jsonEntry(v)
+		e.key, e.line = key.(string), line
+		entries = append(entries, e)
+	}
+	return entries, nil
+}
+
+func jsonEntry(v any) (e entry) {
+	switch v := v.(type) {
+	case nil:
+		e.isNull = true
+	case string:
+		e.text = v
+	case bool:
+		e.text = strconv.FormatBool(v)
+	case json.Number:
+		e.text, e.isNumber = v.String(), true
+	case []any:
+		e.isList = true
+		for _, item := range v {
+			e.add(jsonEntry(item))
+		}
+	case map[string]any:
+		e.isNull, e.isSection = len(v) == 0, len(v) > 0
+	}
+	return e
+}
+
+func parseTOML(text []byte) (entries []entry, err error) {
+	if err := toml.Unmarshal(text, new(map[string]any)); err != nil {
+		var syntax *toml.DecodeError
+		if !errors.As(err, &syntax) {
+			return nil, err
+		}
+		line, _ := syntax.Position()
+		return nil, fault.New(fault.Invalid, `line %d: %s; write each key once, and its value in quotes, as in `+
+			`trash-for = "7d"`, line, tomlCause(syntax))
+	}
+	var p unstable.Parser
+	for p.Reset(text); p.NextExpression(); {
+		n := p.Expression()
+		e := entry{isSection: true}
+		if n.Kind == unstable.KeyValue {
+			e = tomlEntry(n.Value())
+		}
+		var words []string
+		for key := n.Key(); key.Next(); {
+			words = append(words, string(key.Node().Data))
+			e.line = lineAt(text, int64(key.Node().Raw.Offset))
+		}
+		e.key = strings.Join(words, ".")
+		entries = append(entries, e)
+	}
+	return entries, p.Error()
+}
+
+// tomlCause returns the cause of an error without the functions that failed on the way.
+func tomlCause(err error) string {
+	cause, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "toml: "), ": strconv.")
+	return cause
+}
+
+func tomlEntry(n *unstable.Node) (e entry) {
+	switch n.Kind {
+	case unstable.InlineTable:
+		e.isNull, e.isSection = n.Child() == nil, n.Child() != nil
+	case unstable.Array:
+		e.isList = true
+		for items := n.Children(); items.Next(); {
+			e.add(tomlEntry(items.Node()))
+		}
+	default:
+		e.text, e.isNumber = string(n.Data), n.Kind == unstable.Integer || n.Kind == unstable.Float
+	}
+	return e
+}
+
+// parseVariables reads lines such as REGION=eu or OSTOR_REGION=eu. As in a shell, the last one
+// wins.
+func parseVariables(text []byte) (entries []entry, err error) {
+	variables, err := gotenv.StrictParse(bytes.NewReader(text))
+	if err != nil { // which has the line, and so perhaps a secret
+		return nil, fault.New(fault.Invalid, "a line is not a variable, or a quote is not closed; write lines such as "+
+			"OSTOR_REGION=eu")
+	}
+	for _, key := range slices.Sorted(maps.Keys(variables)) {
+		entries = append(entries, entry{key: strings.TrimPrefix(key, prefix), value: value{text: variables[key]}})
+	}
+	return entries, nil
+}
+
+// lineAt returns the number of the line that has the byte at an offset.
+func lineAt(text []byte, offset int64) int {
+	return 1 + bytes.Count(text[:min(max(offset, 0), int64(len(text)))], []byte("\n"))
+}

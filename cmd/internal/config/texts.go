@@ -1,0 +1,145 @@
+package config
+
+import (
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/daemon"
+	"ostor/internal/fault"
+	"ostor/internal/typed"
+)
+
+// textKind is what a setting of type string names.
+type textKind struct {
+	read     func(text string) (string, error) // gets a text that is not empty
+	example  string
+	optional bool // "off" and its like switch it off
+}
+
+// textKinds has the settings that are more than a word.
+var textKinds = map[string]textKind{
+	"local-dir":          {typed.Path, "/var/lib/ostor/local", false},
+	"run-dir":            {typed.Path, "/run/ostor", false},
+	"cluster-key":        {typed.Path, "/etc/ostor/cluster.key", false},
+	"backup-dir":         {typed.Path, "/backup/ostor", false},
+	"root-user-file":     {typed.Path, "/etc/ostor/root-user", false},
+	"root-password-file": {typed.Path, "/etc/ostor/root-password", false},
+	"metrics-token":      {typed.Path, "/etc/ostor/metrics-token", false},
+	"kms-token":          {typed.Path, "/etc/ostor/vault-token", false},
+	"tls-cert":           {typed.Path, "/etc/ostor/cert.pem", false},
+	"tls-key":            {typed.Path, "/etc/ostor/key.pem", false},
+	"tls-ca":             {typed.Path, "/etc/ostor/ca.pem", false},
+	"https-cert":         {typed.Path, "/etc/ostor/cert.pem", false},
+	"https-key":          {typed.Path, "/etc/ostor/key.pem", false},
+	"kms":                {typed.Path, "https://vault:8200/v1/transit", true},
+	"access-log":         {typed.Path, "/var/log/ostor/access.log", true},
+	"listen":             {address, "127.0.0.1:9000", false},
+	"metrics":            {address, "127.0.0.1:9100", true},
+	"console":            {address, "127.0.0.1:9001", true},
+	"audit-webhook":      {webhook, "https://logs.example.com/ostor", true},
+	"backup-keep":        {age, "30d", true},
+}
+
+// text reads a setting of type string.
+func (l *loader) text(name string, v value) (string, error) {
+	text := typed.Line(v.text)
+	kind, special := textKinds[name]
+	switch {
+	case name == "root-password" || text == "":
+		return text, nil
+	case !special:
+		return typed.Trim(text), nil
+	case name == "backup-keep" && typed.Trim(text) == "0": // see age
+	case kind.optional && isOff(text) && name == "console":
+		return daemon.NoConsole, nil
+	case kind.optional && isOff(text):
+		return "", nil
+	}
+	read, err := kind.read(v.text)
+	if kind.optional && isOn(text) || strings.EqualFold(text, "true") || strings.EqualFold(text, "false") {
+		err = fault.New(fault.Invalid, "%q does not fit, because this is not a switch; write a value such as %s", text,
+			kind.example)
+	}
+	if err != nil && !l.uses(name) {
+		return text, nil
+	}
+	if d, err := typed.Duration(text); name == "backup-keep" && err == nil && d < time.Hour {
+		l.note(name, v, "each backup removes nearly all older ones", minutesAdvice)
+	}
+	return read, err
+}
+
+func isOff(text string) bool {
+	return slices.Contains([]string{"false", "no", "off", "0", "none", "never"}, strings.ToLower(typed.Trim(text)))
+}
+
+func isOn(text string) bool {
+	return slices.Contains([]string{"true", "yes", "on", "1"}, strings.ToLower(typed.Trim(text)))
+}
+
+// address reads where a server listens. Only the attempt shows whether it can listen there.
+func address(text string) (string, error) {
+	text = typed.Trim(text)
+	if port, err := typed.Whole[uint16](text); err == nil {
+		return "", fault.New(fault.Invalid, "%q is only a port; write 127.0.0.1:%d for this host, or 0.0.0.0:%[2]d "+
+			"for the network", text, port)
+	}
+	if strings.Contains(text, "://") && !strings.HasPrefix(text, "unix:") {
+		return "", fault.New(fault.Invalid, "%q is a URL; write only host and port, such as 127.0.0.1:9000", text)
+	}
+	return text, nil
+}
+
+// webhook reads a URL that may contain a secret.
+func webhook(text string) (string, error) {
+	text = typed.Trim(text)
+	if u, err := url.Parse(text); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return "", fault.New(fault.Invalid, "this is not a URL; write one such as https://logs.example.com/ostor")
+	}
+	return text, nil
+}
+
+// age reads how old backups become.
+func age(text string) (string, error) {
+	if text = typed.Trim(text); text == "0" {
+		return "", fault.New(fault.Invalid, `"0" may mean that all backups stay, or none; write never, or 0s`)
+	}
+	_, err := typed.Past(text, time.Now())
+	return text, err
+}
+
+// list reads a setting that has several values. A single text has commas between them.
+func (l *loader) list(name string, v value) (list []string, err error) {
+	if !v.isList {
+		v.items = strings.Split(v.text, ",")
+	}
+	for _, item := range v.items {
+		if item = typed.Trim(item); item == "" { // such as after a last comma
+			continue
+		}
+		if (name == "domain" || name == "website-domain") && l.uses(name) {
+			if err := checkDomain(item); err != nil {
+				return nil, err
+			}
+		}
+		list = append(list, item)
+	}
+	return list, nil
+}
+
+var hostName = regexp.MustCompile(`^\.*[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*\.*$`)
+
+// checkDomain refuses a domain that the Host header of no request could match.
+func checkDomain(domain string) error {
+	switch base, wildcard := strings.CutPrefix(domain, "*."); {
+	case wildcard:
+		return fault.New(fault.Invalid, "%q has a wildcard; write only the part after the bucket, %q", domain, base)
+	case !hostName.MatchString(domain) || strings.EqualFold(domain, "true") || strings.EqualFold(domain, "false"):
+		return fault.New(fault.Invalid, "%q is not a domain; write one such as s3.example.com, without a scheme or a "+
+			"port, and an international one in its form xn--", domain)
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package config
+
+import (
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"ostor/discovery"
+	"ostor/internal/typed"
+)
+
+const prefix = "OSTOR_"
+
+// fromMinIO are the settings that people bring along from MinIO, with its prefix.
+var fromMinIO = []string{"root-user", "root-user-file", "root-password", "root-password-file", "default-buckets"}
+
+var underscores = strings.NewReplacer("-", "_", ".", "_")
+
+// capitals returns the name of a setting as variables spell it.
+func capitals(name string) string { return strings.ToUpper(underscores.Replace(name)) }
+
+// variable returns the value of a setting in the environment. An empty variable is not set.
+func variable(name string) (value, bool) {
+	names := []string{prefix + capitals(name)}
+	if slices.Contains(fromMinIO, name) {
+		names = append(names, "MINIO_"+capitals(name))
+	}
+	for _, n := range names {
+		if text := os.Getenv(n); typed.Line(text) != "" {
+			return value{where: n, text: text}, true
+		}
+	}
+	return value{}, false
+}
+
+// ofPlatform matches what Kubernetes and Docker set for a service that is named ostor or ostor-....
+var ofPlatform = regexp.MustCompile(`_SERVICE_(HOST|PORT)|_PORT(_\d+_[A-Z_]+)?=(tcp|udp)|_PORT_\d+_`)
+
+// strayVariables returns the variables with our prefix that nothing reads: warnings about those
+// that were probably meant as a setting, and the names of the others.
+func strayVariables() (mistaken []warning, unknown []string) {
+	for _, pair := range slices.Sorted(slices.Values(os.Environ())) {
+		variable, text, _ := strings.Cut(pair, "=")
+		rest, ours := strings.CutPrefix(capitals(strings.Trim(variable, "\ufeff ")), prefix)
+		if !ours || text == "" || variable == prefix+"MOUNT" || ofPlatform.MatchString(pair) {
+			continue
+		}
+		name := settingName(rest)
+		if _, known := settings[name]; known && variable == prefix+rest {
+			continue
+		}
+		const message = "ignoring a variable that is not a setting"
+		if key, ok := clusterSetting(name); ok {
+			mistaken = append(mistaken, warning{message, variable, putSettings(key)})
+		} else if name == "config" {
+			mistaken = append(mistaken, warning{message, variable, "name the file with --config"})
+		} else if meant, ok := similar(name, append(slices.Sorted(maps.Keys(settings)), "mount")); ok {
+			mistaken = append(mistaken, warning{message, variable, "did you mean " + prefix + capitals(meant) + "?"})
+		} else {
+			unknown = append(unknown, variable)
+		}
+	}
+	return mistaken, unknown
+}
+
+// settingName returns a key or the end of a variable as settings are spelled.
+func settingName(key string) string { return strings.ReplaceAll(strings.ToLower(key), "_", "-") }
+
+// clusterSetting returns the setting of the cluster that a name stands for.
+func clusterSetting(name string) (key string, ok bool) {
+	short := func(s string) string { return strings.TrimSuffix(strings.TrimPrefix(capitals(s), prefix), "_ENABLED") }
+	for _, k := range discovery.KnownSettings {
+		if short(k.Key) == short(name) {
+			return k.Key, true
+		}
+	}
+	return "", false
+}
+
+func putSettings(key string) string {
+	return "this is a setting of the whole cluster: run ostor-ctl put-settings " + key + "=VALUE"
+}
+
+// similar returns the name that somebody probably meant: one with few other letters, or else one
+// with more or fewer words at its end.
+func similar(wrong string, names []string) (meant string, ok bool) {
+	best := 3
+	for _, name := range names {
+		if d := distance(wrong, name); d < best && (d <= len(name)/4 || wrong == name+"s") {
+			meant, best = name, d
+		}
+	}
+	if meant != "" {
+		return meant, true
+	}
+	for _, name := range names {
+		if (strings.HasPrefix(wrong, name+"-") || strings.HasPrefix(name, wrong+"-")) && len(name) > len(meant) {
+			meant = name
+		}
+	}
+	return meant, meant != ""
+}
+
+// distance counts the letters to add, remove, replace or swap with their neighbour to get from a to
+// b.
+func distance(a, b string) int {
+	d := make([][]int, len(a)+1)
+	for i := range d {
+		d[i] = make([]int, len(b)+1)
+		for j := range d[i] {
+			switch {
+			case i == 0 || j == 0:
+				d[i][j] = i + j
+			case a[i-1] == b[j-1]:
+				d[i][j] = d[i-1][j-1]
+			default:
+				d[i][j] = 1 + min(d[i-1][j], d[i][j-1], d[i-1][j-1])
+				if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
+					d[i][j] = min(d[i][j], 1+d[i-2][j-2])
+				}
+			}
+		}
+	}
+	return d[len(a)][len(b)]
+}
