@@ -162,7 +162,7 @@ func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (nex
 			more = seekNext(versions, name)
 		}
 		if h, err := decodeHead(it.Value()); err == nil {
-			more = w.key(key, h.entry, versions, name, more)
+			more = w.key(snap, key, h.entry, versions, name, more)
 		}
 		if w.versions.key != "" {
 			return bytes.Clone(it.Key()), nil
@@ -198,19 +198,23 @@ func (w *lifecycleWalk) upload(key string, id, value []byte) {
 // key looks at all versions of a key. versions is at its first noncurrent version if there is one,
 // and name is the prefix of their store keys. If the step gets full, w.versions is the position
 // with which the next step continues. key leaves out damaged versions, and those behind them.
-func (w *lifecycleWalk) key(key string, current rawEntry, versions *store.Iter, name []byte, more bool) (
-	moreVersions bool) {
+func (w *lifecycleWalk) key(
+	snap *store.Snapshot, key string, current rawEntry, versions *store.Iter, name []byte, more bool,
+) (moreVersions bool) {
 	e, err := decodeEntry(current, key, detailAll)
 	if err != nil {
 		return more
 	}
 	has := func() bool { return more && bytes.HasPrefix(versions.Key(), name) }
+	unsent := w.unsent(snap, key)
 	at := w.versions
 	if w.versions = (versionsWalk{}); at.key != key {
 		at = versionsWalk{key: key, current: e.Version, since: e.Modified}
-		if expired, class := w.current(&e, has()); expired {
+		switch expired, class := w.current(&e, has()); {
+		case !expired && class == 0, unsent.has(e.Version):
+		case expired:
 			w.found = append(w.found, dueName{kind: dueCurrent, key: key, version: e.Version})
-		} else if class > 0 {
+		default:
 			w.found = append(w.found, dueName{kind: dueClass, key: key, version: e.Version, class: class})
 		}
 	} else if more && !at.last.IsZero() {
@@ -229,6 +233,8 @@ func (w *lifecycleWalk) key(key string, current rawEntry, versions *store.Iter, 
 		}
 		expired, class := w.noncurrent(&e, &at)
 		switch {
+		case (expired || class > 0) && unsent.has(e.Version):
+			expired, expiring = false, -1 // no range of expired versions may include it
 		case expired && expiring < 0:
 			expiring = len(w.found)
 			f := dueName{kind: dueNoncurrent, key: key, first: e.Version, version: e.Version, before: at}
@@ -247,6 +253,9 @@ func (w *lifecycleWalk) key(key string, current rawEntry, versions *store.Iter, 
 // current decides about the current version of a key: whether it has expired, and otherwise to
 // which storage class it moves. The class is 0 if it stays where it is.
 func (w *lifecycleWalk) current(e *cluster.Entry, hasOthers bool) (expired bool, class uint8) {
+	if w.lacksCopy(e) {
+		return false, 0
+	}
 	v := versionOf(e, e.Modified, 0)
 	if e.DeleteMarker {
 		return !hasOthers && w.rules.RemovesMarker(&v, w.now, w.day), 0
@@ -260,6 +269,9 @@ func (w *lifecycleWalk) current(e *cluster.Entry, hasOthers bool) (expired bool,
 
 // noncurrent is current for a noncurrent version. at is the position before it.
 func (w *lifecycleWalk) noncurrent(e *cluster.Entry, at *versionsWalk) (expired bool, class uint8) {
+	if w.lacksCopy(e) {
+		return false, 0
+	}
 	v := versionOf(e, at.since, len(at.newer))
 	if w.rules.RemovesNoncurrent(&v, w.now, w.day) && removable(e, w.now) {
 		return true, 0

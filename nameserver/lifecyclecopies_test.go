@@ -1,0 +1,126 @@
+package nameserver
+
+import (
+	"slices"
+	"testing"
+
+	"ostor/internal/cluster"
+	"ostor/internal/lifecycle"
+)
+
+func copyStatus(status byte) cluster.Attribute {
+	return cluster.Attribute{ID: cluster.AttrReplica, Value: []byte{1, status, '{', '}'}}
+}
+
+// newReplicatedSite has a bucket with replication and a rule.
+func newReplicatedSite(t *testing.T, r lifecycle.Rule) *lifecycleSite {
+	l := newLifecycleSite(t, cluster.VersioningEnabled)
+	l.bucket.Attrs = cluster.SetAttribute(l.bucket.Attrs, cluster.AttrReplication, []byte{1, '{', '}'})
+	l.setRules(t, rule("", r))
+	return l
+}
+
+// nights makes some passes, and returns the versions that are left. All rules are due in each pass.
+func (l *lifecycleSite) nights(t *testing.T) (left []string) {
+	t.Helper()
+	for range 4 {
+		l.clock.Advance(3 * day)
+		l.pass(t)
+	}
+	for _, e := range l.list(t) {
+		switch {
+		case e.DeleteMarker:
+			e.Key += " marker"
+		case e.StorageClass != cluster.StandardClass:
+			e.Key += " moved"
+		}
+		left = append(left, e.Key)
+	}
+	return left
+}
+
+var expireAll = lifecycle.Rule{Expiration: &lifecycle.Expiration{Days: ptr(1)},
+	NoncurrentExpiration: &lifecycle.NoncurrentExpiration{Days: ptr(1)}}
+
+// TestLifecycleWaitsForCopies has a current and a noncurrent version with each replication status.
+func TestLifecycleWaitsForCopies(t *testing.T) {
+	t.Parallel()
+	const pending, completed, failed, replica = 1, 2, 3, 4
+	moveAll := lifecycle.Rule{Filter: &lifecycle.Filter{LessThan: ptr(int64(100))},
+		Transitions:           []lifecycle.Transition{{Days: ptr(1), Class: 1}},
+		NoncurrentTransitions: []lifecycle.NoncurrentTransition{{Days: ptr(1), Class: 1}}}
+	for name, tc := range map[string]struct {
+		rule          lifecycle.Rule
+		before, after []string
+	}{
+		"expiration": {expireAll, []string{"f", "f", "p", "p"}, nil},
+		"transition": {moveAll, []string{"c moved", "c moved", "f", "f", "p", "p", "r moved", "r moved"},
+			[]string{"c moved", "c moved", "f moved", "f moved", "p moved", "p moved", "r moved", "r moved"}},
+	} {
+		l := newReplicatedSite(t, tc.rule)
+		for key, status := range map[string]byte{"p": pending, "c": completed, "f": failed, "r": replica} {
+			l.put(t, key, "", 1, copyStatus(status))
+			l.put(t, key, "", 1, copyStatus(status))
+		}
+		if got := l.nights(t); !slices.Equal(got, tc.before) {
+			t.Errorf("%s before the copies: got %q, want %q", name, got, tc.before)
+		}
+		for _, e := range l.list(t) {
+			if _, err := l.s.UpdateEntry(t.Context(), cluster.UpdateEntryRequest{
+				LookupRequest: cluster.LookupRequest{Bucket: l.bucket.ID, Key: e.Key, Version: e.Version},
+				Set:           []cluster.Attribute{copyStatus(completed)}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := l.nights(t); !slices.Equal(got, tc.after) {
+			t.Errorf("%s after the copies: got %q, want %q", name, got, tc.after)
+		}
+	}
+}
+
+// TestLifecycleWaitsForChanges has a delete marker and new tags in the queue of replication.
+func TestLifecycleWaitsForChanges(t *testing.T) {
+	t.Parallel()
+	l := newReplicatedSite(t, expireAll)
+	notes := []cluster.Note{{Queue: cluster.QueueReplication, Bucket: l.bucket.Name}}
+	l.put(t, "k", "", 1)
+	tagged := l.put(t, "k", "", 1)
+	l.put(t, "k", "", 1)
+	at := cluster.LookupRequest{Bucket: l.bucket.ID, Key: "k", Version: tagged.Version}
+	if _, err := l.s.UpdateEntry(t.Context(), cluster.UpdateEntryRequest{LookupRequest: at, Notes: notes}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := l.s.DeleteEntry(t.Context(), cluster.DeleteEntryRequest{
+		LookupRequest: cluster.LookupRequest{Bucket: l.bucket.ID, Key: "gone"},
+		Versioning:    cluster.VersioningEnabled, Modified: l.clock.Now(), Notes: notes}); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := l.nights(t), []string{"gone marker", "k marker", "k"}; !slices.Equal(got, want) {
+		t.Errorf("while the changes wait: got %q, want %q", got, want)
+	}
+	for _, key := range []string{"k", "gone"} {
+		taken, err := l.s.TakeChanges(t.Context(),
+			cluster.TakeChangesRequest{Queue: cluster.QueueReplication, Bucket: l.bucket.ID, Key: key})
+		if err == nil {
+			_, err = l.s.FinishChanges(t.Context(), cluster.FinishChangesRequest{Queue: cluster.QueueReplication,
+				Bucket: l.bucket.ID, Key: key, Changes: []cluster.FinishedChange{{ID: taken[0].ID}}})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := l.nights(t); got != nil {
+		t.Errorf("after the changes: got %q", got)
+	}
+}
+
+// TestLifecycleWithoutReplication removes a FAILED version of which nobody wants a copy.
+func TestLifecycleWithoutReplication(t *testing.T) {
+	t.Parallel()
+	l := newLifecycleSite(t, cluster.VersioningEnabled)
+	l.setRules(t, rule("", expireAll))
+	l.put(t, "k", "", 1, copyStatus(3))
+	if got := l.nights(t); got != nil {
+		t.Errorf("got %q", got)
+	}
+}
