@@ -20,6 +20,6 @@
 // # Goroutines and locks
 //
 // A Reader starts a goroutine for each key in its queue, up to maxWorkers, and one for the search
-// once a minute. That starts up to maxWorkers others. Reader.mu is held for short changes in memory
-// only.
+// once a minute. That starts up to maxWorkers others for each name server, and up to
+// maxSearchWorkers in all. Reader.mu is held for short changes in memory only.
 package changes

@@ -4,9 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -16,7 +15,9 @@ import (
 
 const (
 	maxWorkers = 32
-	maxQueued  = 10_000 // keys; the search finds the others
+	// maxSearchWorkers is for all name servers together, with those that earlier searches have left.
+	maxSearchWorkers = 8 * maxWorkers
+	maxQueued        = 10_000 // keys; the search finds the others
 	// A handler must end before the name server gives the changes to somebody else.
 	handleTimeout = cluster.TakenFor * 3 / 4
 	// restAfterNothing is how long a worker of the search rests after a key of which nothing could
@@ -65,6 +66,7 @@ type Reader struct {
 	cancel context.CancelFunc
 	stop   chan struct{} // ends the search
 	tasks  sync.WaitGroup
+	begun  atomic.Bool // Start was called
 
 	mu      sync.Mutex
 	queue   []name
@@ -86,7 +88,13 @@ func New(o Options) *Reader {
 }
 
 // Start begins to search for changes that others have left behind. The caller must call Close.
-func (r *Reader) Start() { r.tasks.Go(r.search) }
+func (r *Reader) Start() {
+	r.begun.Store(true)
+	r.tasks.Go(r.search)
+}
+
+// Started reports whether Start was called. The process of a command never calls it.
+func (r *Reader) Started() bool { return r.begun.Load() }
 
 // Close ends the search, and reports the changes of keys that Add has got before. It returns when
 // ctx ends at the latest. Other gateways report the rest. Close may be called again.
@@ -224,9 +232,11 @@ func (r *Reader) keep(c *cluster.Change) error {
 
 // search looks for changes every minute while somebody wants them, until Close is called.
 func (r *Reader) search() {
-	timer := time.NewTicker(cluster.TakenFor)
+	// A pause, not a ticker: a name server offers nothing a moment before its minute has passed.
+	timer := time.NewTimer(cluster.TakenFor)
 	defer timer.Stop()
-	for {
+	busy := make(chan struct{}, maxSearchWorkers)
+	for ; ; timer.Reset(cluster.TakenFor) {
 		select {
 		case <-r.stop:
 			return
@@ -237,7 +247,7 @@ func (r *Reader) search() {
 		}
 		var servers sync.WaitGroup
 		err := r.o.Topology.EachNameServer(func(ns cluster.NameServer) error {
-			servers.Go(func() { r.warn(r.searchServer(ns)) })
+			servers.Go(func() { r.warn(r.searchServer(ns, busy)) })
 			return nil
 		})
 		servers.Wait()
@@ -246,17 +256,18 @@ func (r *Reader) search() {
 }
 
 // searchServer reports what a name server offers. The gateways share this work, because the name
-// server offers each key to one of them.
-func (r *Reader) searchServer(ns cluster.NameServer) error {
-	var workers errgroup.Group
-	workers.SetLimit(maxWorkers)
-	defer func() { _ = workers.Wait() }() // always nil
-	for !r.stopped() {
+// server offers each key to one of them. It does not wait for its workers: one large copy would
+// keep the next search from all other keys. busy has an element for each worker of all searches.
+func (r *Reader) searchServer(ns cluster.NameServer, busy chan struct{}) error {
+	own := make(chan struct{}, maxWorkers)
+	for r.enter(own) && r.enter(busy) {
 		changes, err := ns.TakeChanges(r.ctx, cluster.TakeChangesRequest{Queue: r.o.Queue})
 		if err != nil || len(changes) == 0 {
+			<-busy
 			return err
 		}
-		workers.Go(func() error {
+		r.tasks.Go(func() {
+			defer func() { _, _ = <-own, <-busy }()
 			done, more, err := r.report(changes)
 			r.warn(err)
 			if more {
@@ -265,10 +276,19 @@ func (r *Reader) searchServer(ns cluster.NameServer) error {
 			if done == 0 {
 				_ = pause.For(r.ctx, restAfterNothing) // only an error if the Reader is closed
 			}
-			return nil
 		})
 	}
 	return nil
+}
+
+// enter waits for room among workers. It returns false when the search has ended.
+func (r *Reader) enter(workers chan struct{}) bool {
+	select {
+	case workers <- struct{}{}:
+		return !r.stopped()
+	case <-r.stop:
+		return false
+	}
 }
 
 func (r *Reader) stopped() bool {

@@ -1,0 +1,32 @@
+package changes
+
+import (
+	"testing"
+	"time"
+
+	"ostor/internal/cluster"
+)
+
+// TestSearchGoesOn lets the handler work for an hour on a key that the search has found. The next
+// searches must find other keys meanwhile.
+func TestSearchGoesOn(t *testing.T) {
+	t.Parallel()
+	run(t, func(t *testing.T, v *volume, _ *Reader) {
+		first := true
+		v.set(false, func(c *cluster.Change) ([]byte, error) {
+			if c.Key == "large" && first {
+				first = false
+				v.mu.Unlock() // for other calls of Deliver
+				time.Sleep(time.Hour)
+				v.mu.Lock()
+			}
+			return nil, nil
+		})
+		v.write(t, "large", "1")
+		time.Sleep(3 * cluster.TakenFor)
+		v.take()
+		v.write(t, "small", "2")
+		time.Sleep(2 * cluster.TakenFor)
+		expect(t, "during the large one", v.take(), "photos/small 2")
+	})
+}
