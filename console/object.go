@@ -328,9 +328,24 @@ func (v *visit) restoreVersion(o target) (string, error) {
 			VersionId: &p.Versions[0].ID})
 		return path.Base(o.key) + " restored.", err
 	}
-	_, err := v.s3().CopyObject(v.r.Context(), &awss3.CopyObjectInput{Bucket: &o.bucket, Key: &o.key,
-		CopySource: aws.String(copySource(o))})
-	return "The old version is the current one again.", err
+	return "The old version is the current one again.", v.copyInPlace(o, &awss3.CopyObjectInput{})
+}
+
+// copyInPlace makes a copy of a version the current one. The copy keeps the storage class and the
+// encryption, which S3 would take from the bucket.
+func (v *visit) copyInPlace(o target, in *awss3.CopyObjectInput) error {
+	head, err := v.s3().HeadObject(v.r.Context(), &awss3.HeadObjectInput{Bucket: &o.bucket, Key: &o.key,
+		VersionId: orNil(o.version)})
+	if err != nil {
+		return err
+	}
+	in.Bucket, in.Key, in.CopySource = &o.bucket, &o.key, aws.String(copySource(o))
+	in.CopySourceIfMatch = head.ETag // or somebody else's new content would be lost
+	in.StorageClass = head.StorageClass
+	in.ServerSideEncryption, in.SSEKMSKeyId = head.ServerSideEncryption, head.SSEKMSKeyId
+	in.BucketKeyEnabled = head.BucketKeyEnabled
+	_, err = v.s3().CopyObject(v.r.Context(), in)
+	return err
 }
 
 func copySource(o target) string {
@@ -368,8 +383,7 @@ func (v *visit) changeTags(o target) (string, error) {
 
 // changeMetadata copies the object to itself, because metadata can't be changed otherwise.
 func (v *visit) changeMetadata(o target) (string, error) {
-	in := &awss3.CopyObjectInput{Bucket: &o.bucket, Key: &o.key, CopySource: aws.String(copySource(o)),
-		MetadataDirective: types.MetadataDirectiveReplace, Metadata: map[string]string{}}
+	in := &awss3.CopyObjectInput{MetadataDirective: types.MetadataDirectiveReplace, Metadata: map[string]string{}}
 	for _, f := range v.fields() {
 		switch strings.ToLower(f.Name) {
 		case "content-type":
@@ -386,13 +400,5 @@ func (v *visit) changeMetadata(o target) (string, error) {
 			in.Metadata[f.Name] = f.Value
 		}
 	}
-	head, err := v.s3().HeadObject(v.r.Context(), &awss3.HeadObjectInput{Bucket: &o.bucket, Key: &o.key,
-		VersionId: orNil(o.version)})
-	if err != nil {
-		return "", err
-	}
-	in.CopySourceIfMatch = head.ETag // or somebody else's new content would be lost
-	in.StorageClass = head.StorageClass
-	_, err = v.s3().CopyObject(v.r.Context(), in)
-	return "Metadata saved.", err
+	return "Metadata saved.", v.copyInPlace(o, in)
 }
