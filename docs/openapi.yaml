@@ -352,6 +352,57 @@ components:
         - rule
         - reason
       type: object
+    FailedCopy:
+      properties:
+        current:
+          description: It is the current version of its key.
+          type: boolean
+        key:
+          type: string
+        lacking:
+          description: Destinations without the version. Others lack a change of it.
+          items:
+            type: string
+          type: array
+        modified:
+          format: date-time
+          type: string
+        size:
+          format: int64
+          type: integer
+        status:
+          enum:
+            - FAILED
+            - PENDING
+          type: string
+        versionId:
+          type: string
+      required:
+        - key
+        - versionId
+        - status
+        - size
+        - modified
+        - current
+      type: object
+    FailedCopyPage:
+      properties:
+        copies:
+          description: By key, the newest first. It can be empty although there is a next page.
+          items:
+            $ref: "#/components/schemas/FailedCopy"
+          type: array
+        next:
+          description: "If there are more: the value of after for the next page."
+          type: string
+        searched:
+          description: Versions in this page, with any status.
+          format: int64
+          type: integer
+      required:
+        - copies
+        - searched
+      type: object
     Grant:
       properties:
         grantee:
@@ -726,6 +777,28 @@ components:
         - endpoint
         - accessKey
         - secretKey
+      type: object
+    RetryPage:
+      properties:
+        next:
+          description: "If there are more: the value of after for the next page."
+          type: string
+        noRule:
+          description: Those that stay FAILED, because no enabled rule matches them.
+          format: int64
+          type: integer
+        retried:
+          description: Those that are PENDING again, and that gateways copy now.
+          format: int64
+          type: integer
+        searched:
+          description: Versions in this page, with any status.
+          format: int64
+          type: integer
+      required:
+        - searched
+        - retried
+        - noRule
       type: object
     Service:
       properties:
@@ -1249,7 +1322,7 @@ components:
       type: apiKey
       x-amazon-apigateway-authtype: awsSigv4
 info:
-  description: Manages users, buckets, limits and settings of a volume. Requests are signed like S3 requests, with signature version 4 and the keys of a system user.
+  description: Manages users, buckets, limits and settings of a volume. Requests are signed like S3 requests, with signature version 4 and the keys of a system user. Limits, expires, from and to may also be strings as for the commands, such as 10GB, 30d or 2026-12-31.
   license:
     identifier: Apache-2.0
     name: Apache 2.0
@@ -1659,6 +1732,166 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: Change owner or limits of a bucket
+  /buckets/{bucket}/failed-copies:
+    get:
+      operationId: list-failed-copies
+      parameters:
+        - in: path
+          name: bucket
+          required: true
+          schema:
+            type: string
+        - description: Only keys that begin with this text.
+          explode: false
+          in: query
+          name: prefix
+          schema:
+            description: Only keys that begin with this text.
+            type: string
+        - description: Also versions that are PENDING.
+          explode: false
+          in: query
+          name: pending
+          schema:
+            description: Also versions that are PENDING.
+            type: boolean
+        - description: The value of next in the page before. Repeat the other parameters.
+          explode: false
+          in: query
+          name: after
+          schema:
+            description: The value of next in the page before. Repeat the other parameters.
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FailedCopyPage"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: List the versions whose replication has failed
+  /buckets/{bucket}/failed-copies/retry:
+    post:
+      operationId: retry-failed-copies
+      parameters:
+        - in: path
+          name: bucket
+          required: true
+          schema:
+            type: string
+        - description: Only keys that begin with this text.
+          explode: false
+          in: query
+          name: prefix
+          schema:
+            description: Only keys that begin with this text.
+            type: string
+        - description: Also versions that are PENDING.
+          explode: false
+          in: query
+          name: pending
+          schema:
+            description: Also versions that are PENDING.
+            type: boolean
+        - description: The value of next in the page before. Repeat the other parameters.
+          explode: false
+          in: query
+          name: after
+          schema:
+            description: The value of next in the page before. Repeat the other parameters.
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RetryPage"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: Replicate the failed versions of a page again
   /buckets/{bucket}/replicate:
     post:
       operationId: replicate-bucket

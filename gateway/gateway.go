@@ -292,6 +292,7 @@ func New(o Options) (*Gateway, error) {
 		manage.Topology, manage.DeleteBucket = g.topology, g.intents.DeleteBucket
 		manage.Explain, manage.TryTarget = g.explain, g.sender.Try
 		manage.WithTarget, manage.ReplicateOld = g.withTarget, g.replicateOld
+		manage.FailedCopies, manage.RetryCopies = g.failedCopies, g.retryCopies
 		g.manager = admin.New(manage)
 	}
 	g.hostID = g.serviceID.String() + "-" + cluster.HostID(g.requestBase).String()

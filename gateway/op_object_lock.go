@@ -70,8 +70,8 @@ func (c *call) lockedBucket() error {
 	return nil
 }
 
-// parseRetention parses a mode and a date, which must be in the future unless it is imported. name
-// is the name of the date in error messages.
+// parseRetention parses a mode and a date, which must be in the future except for an import or a
+// replica. name is the name of the date in error messages.
 func (c *call) parseRetention(mode, until, name string) ([]byte, error) {
 	if mode != s3.Governance && mode != s3.Compliance {
 		return nil, badArgument("x-amz-object-lock-mode", mode, "Unknown wormMode directive.")
@@ -80,10 +80,22 @@ func (c *call) parseRetention(mode, until, name string) ([]byte, error) {
 	if err != nil || t.Year() > 9999 {
 		return nil, badArgument(name, until, "The retain until date must be provided in ISO 8601 format")
 	}
-	if !t.After(c.g.clock()) && c.imports == nil {
+	if !t.After(c.g.clock()) && c.imports == nil && c.original.IsZero() {
 		return nil, badArgument(name, until, "The retain until date must be in the future!")
 	}
 	return cluster.Retention{Compliance: mode == s3.Compliance, Until: t}.Encode(), nil
+}
+
+// passedRetention returns the retention in s3.ReplicaRetainedHeader, or nil if none counts.
+func (c *call) passedRetention() ([]byte, error) {
+	mode, until, given := strings.Cut(c.header(s3.ReplicaRetainedHeader), " ")
+	if !given || c.original.IsZero() {
+		return nil, nil
+	}
+	if ok, err := c.allows(writeRetention); !ok || err != nil { // it replaces the default of the bucket
+		return nil, err
+	}
+	return c.parseRetention(mode, until, strings.ToLower(s3.ReplicaRetainedHeader))
 }
 
 // asksLock reports whether the headers of the request set a retention or a legal hold.
@@ -118,6 +130,9 @@ func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) 
 	}
 	if mode != "" {
 		v, err := c.parseRetention(mode, until, "x-amz-object-lock-retain-until-date")
+		return cluster.SetAttribute(attrs, cluster.AttrRetention, v), err
+	}
+	if v, err := c.passedRetention(); v != nil || err != nil {
 		return cluster.SetAttribute(attrs, cluster.AttrRetention, v), err
 	}
 	d, err := decodeBucketLock(conf)
@@ -238,12 +253,15 @@ func (g *Gateway) putObjectRetention(c *call) error {
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {
 		return err
 	}
-	set := cluster.Attribute{ID: cluster.AttrRetention}
+	passed, err := c.passedRetention()
+	if err != nil {
+		return err
+	}
+	set := cluster.Attribute{ID: cluster.AttrRetention, Value: passed}
 	if doc != (s3.ObjectRetention{}) {
 		if doc.Mode != s3.Governance && doc.Mode != s3.Compliance || doc.Until == "" {
 			return s3.ErrMalformedXML
 		}
-		var err error
 		if set.Value, err = c.parseRetention(doc.Mode, doc.Until, "RetainUntilDate"); err != nil {
 			return err
 		}

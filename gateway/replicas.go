@@ -1,9 +1,11 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"io"
+	"iter"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -30,6 +32,7 @@ func (g *Gateway) newReplicator(localTargets func() bool) *replication.Replicato
 	}
 	return replication.New(replication.Options{
 		Local: g.inProcess, Secret: g.openTargetSecret, Entry: g.changedEntry,
+		Versions:   g.eachVersion,
 		SetReplica: g.setReplica, Tell: g.tellOfReplica, LocalTargets: localTargets, Clock: g.clock, Logger: g.log,
 		Wants: func(b *cluster.Bucket, event, key string) bool {
 			return attr(b.Attrs, cluster.AttrNotification) != nil && g.events.Wants(b, event, key)
@@ -98,6 +101,7 @@ func (c *call) replicate(e *cluster.Entry) []cluster.Note {
 	if !ok || !pending && !conf.Matches(&replication.Object{Key: e.Key, Tags: n.Tags, KMS: n.KMS}) {
 		return nil
 	}
+	n.Shorten(conf)
 	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica, replication.Pending.Encode())
 	return []cluster.Note{{Queue: cluster.QueueReplication, Bucket: c.bkt.Name, Text: n.Encode()}}
 }
@@ -268,9 +272,10 @@ func (t *inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 	read, write := io.Pipe()
 	w := &pipedReply{header: http.Header{}, body: write, status: make(chan int, 1)}
 	go func() {
+		var failed error
 		defer func() {
 			if p := recover(); p != nil { // http.ErrAbortHandler: the reply is not complete
-				write.CloseWithError(io.ErrUnexpectedEOF)
+				write.CloseWithError(cmp.Or(failed, io.ErrUnexpectedEOF))
 			}
 			w.WriteHeader(http.StatusInternalServerError) // unless there was another status
 			_ = write.Close()                             // always nil
@@ -278,7 +283,8 @@ func (t *inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 		t.g.answer(w, r, "", func(g *Gateway, c *call) error {
 			c.sig = &s3.Signature{Version: 4, Credential: t.user, Time: g.clock()}
 			c.who = principalOf(&t.user)
-			return g.serveOwn(c)
+			failed = g.serveOwn(c)
+			return failed
 		})
 	}()
 	reply := &http.Response{StatusCode: <-w.status, Header: w.sent, Body: read, ContentLength: -1, Request: r}
@@ -352,6 +358,9 @@ func (g *Gateway) replicateOld(ctx context.Context, b *cluster.Bucket, after str
 			}
 			p.Next = key
 		}
+		if len(versions) == 0 { // they were deleted meanwhile
+			continue
+		}
 		p.Objects += len(versions)
 		copied, err := g.replicateKey(ctx, b, conf, versions)
 		if p.Copied += copied; err != nil {
@@ -367,80 +376,124 @@ const maxHistory = 10_000
 // versionsOf returns the versions of a key, the newest first.
 func (g *Gateway) versionsOf(ctx context.Context, bucket cluster.BucketID, key string) (
 	all []*cluster.Entry, err error) {
-	r := cluster.ListVersionsRequest{Bucket: bucket, Prefix: key, Limit: maxListKeys}
-	for len(all) < maxHistory {
-		page, err := g.listVersions(ctx, r)
+	for e, err := range g.eachVersion(ctx, bucket, key) {
 		if err != nil {
 			return nil, err
 		}
-		for _, e := range page.entries {
-			if e.Key != key {
-				return all, nil
-			}
-			all = append(all, e)
-		}
-		if !page.more {
+		if all = append(all, e); len(all) == maxHistory {
 			break
 		}
-		r.KeyMarker, r.VersionMarker = key, all[len(all)-1].Version
 	}
 	return all, nil
 }
 
+// eachVersion lists the versions of a key, the newest first.
+func (g *Gateway) eachVersion(
+	ctx context.Context, bucket cluster.BucketID, key string,
+) iter.Seq2[*cluster.Entry, error] {
+	return func(yield func(*cluster.Entry, error) bool) {
+		r := cluster.ListVersionsRequest{Bucket: bucket, Prefix: key, Limit: maxListKeys}
+		for {
+			page, err := g.listVersions(ctx, r)
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, e := range page.entries {
+				if e.Key != key || !yield(e, nil) {
+					return
+				}
+				r.KeyMarker, r.VersionMarker = key, e.Version
+			}
+			if !page.more {
+				return
+			}
+		}
+	}
+}
+
 // replicateKey makes a change for each version of a key, the oldest first. When one of them may
-// have a copy already, it leaves out older ones: their copies would come after it, and hide it.
+// have a copy already, it leaves out older ones that have not failed: their copies would hide it.
 func (g *Gateway) replicateKey(
 	ctx context.Context, b *cluster.Bucket, conf *replication.Configuration, versions []*cluster.Entry,
 ) (copied int, err error) {
 	if !conf.Covers(versions[0].Key) {
 		return 0, nil
 	}
+	untouched := len(versions)
 	touched := func(e *cluster.Entry) bool { return attr(e.Attrs, cluster.AttrReplica) != nil }
 	if newest := slices.IndexFunc(versions, touched); newest >= 0 {
-		versions = versions[:max(newest, 1)] // the current one may have been refused
+		untouched = max(newest, 1) // the change of the current one may have been dropped
 	}
-	for len(versions) > 0 && versions[len(versions)-1].DeleteMarker { // it would hide nothing
-		versions = versions[:len(versions)-1]
+	for untouched > 0 && versions[untouched-1].DeleteMarker { // it would hide nothing, or was sent already
+		untouched--
 	}
-	for _, e := range slices.Backward(versions) {
-		begun, err := g.replicateEntry(ctx, b, conf, e)
-		if err != nil && fault.KindOf(err) != fault.NotFound { // it was deleted meanwhile
+	for i, e := range slices.Backward(versions) {
+		if isReplicated(e) || i >= untouched && !cluster.CopyFailed(e.Attrs) {
+			continue
+		}
+		result, err := g.replicateEntry(ctx, b, conf, e.Key, e.Version)
+		if err != nil {
 			return copied, err
 		}
-		if begun {
+		if result == copyQueued {
 			copied++
 		}
 	}
 	return copied, nil
 }
 
-// replicateEntry makes a change for a version that was listed, unless it has copies or is one.
+// copyResult says what replicateEntry has done with a version.
+type copyResult uint8
+
+const (
+	copyNeedless copyResult = iota // it has its copies, is one, or was deleted
+	copyUnwanted                   // no rule copies it
+	copyQueued
+)
+
+// replicateEntry makes a change that copies an existing version.
 func (g *Gateway) replicateEntry(
-	ctx context.Context, b *cluster.Bucket, conf *replication.Configuration, listed *cluster.Entry,
-) (begun bool, err error) {
-	status := replication.StatusOf(attr(listed.Attrs, cluster.AttrReplica))
-	if status == replication.Completed || status == replication.Replica {
-		return false, nil
-	}
-	ns, err := g.topology.KeysFor(b.ID, listed.Key)
+	ctx context.Context, b *cluster.Bucket, conf *replication.Configuration, key string, version cluster.VersionID,
+) (copyResult, error) {
+	ns, err := g.topology.KeysFor(b.ID, key)
 	if err != nil {
-		return false, err
+		return copyNeedless, err
 	}
-	r := cluster.UpdateEntryRequest{
-		LookupRequest: cluster.LookupRequest{Bucket: b.ID, Key: listed.Key, Version: listed.Version}}
+	r := cluster.UpdateEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: b.ID, Key: key, Version: version}}
 	e, err := ns.Lookup(ctx, r.LookupRequest) // listings have no tags
-	if err != nil {
-		return false, err
+	if err != nil || isReplicated(&e) {
+		return copyNeedless, unlessDeleted(err)
 	}
 	n, ok := noteOf(&e)
+	pending := cluster.CopyPending(e.Attrs) // without a rule, its change ends this status
 	o := replication.Object{Key: e.Key, Tags: n.Tags, KMS: n.KMS, DeleteMarker: e.DeleteMarker}
-	if !ok || !conf.Matches(&o) {
-		return false, nil
+	if !ok || !pending && !conf.Matches(&o) {
+		return copyUnwanted, nil
 	}
-	if n.Old = true; status != replication.Pending && !e.DeleteMarker { // an earlier change may complete it at any time
-		r.Set = []cluster.Attribute{{ID: cluster.AttrReplica, Value: replication.Pending.Encode()}}
+	n.Shorten(conf)
+	n.Old, n.Retry = true, pending || cluster.CopyFailed(e.Attrs)
+	if !pending && !e.DeleteMarker { // an earlier change may complete it at any time
+		r.Set = []cluster.Attribute{
+			{ID: cluster.AttrReplica, Value: replication.Again(attr(e.Attrs, cluster.AttrReplica))}}
 	}
 	r.Notes = []cluster.Note{{Queue: cluster.QueueReplication, Bucket: b.Name, Text: n.Encode()}}
-	_, err = ns.UpdateEntry(ctx, r)
-	return err == nil, err
+	if _, err = ns.UpdateEntry(ctx, r); err != nil {
+		return copyNeedless, unlessDeleted(err)
+	}
+	return copyQueued, nil
+}
+
+// unlessDeleted returns nil for the error about a version that was deleted since it was listed.
+func unlessDeleted(err error) error {
+	if fault.KindOf(err) == fault.NotFound {
+		return nil
+	}
+	return err
+}
+
+// isReplicated reports whether a version has all of its copies, or is one.
+func isReplicated(e *cluster.Entry) bool {
+	status := replication.StatusOf(attr(e.Attrs, cluster.AttrReplica))
+	return status == replication.Completed || status == replication.Replica
 }

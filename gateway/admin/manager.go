@@ -50,6 +50,10 @@ type Options struct {
 	// checks that server. ReplicateOld lets a page of objects be copied. Package gateway has them.
 	WithTarget   func(ctx context.Context, b *cluster.Bucket, t *ReplicationTarget) ([]byte, error)
 	ReplicateOld func(ctx context.Context, b *cluster.Bucket, after string) (ReplicationPage, error)
+	// FailedCopies searches a page of versions, and RetryCopies lets those that it has found be
+	// copied. Package gateway has them. nil = not supported
+	FailedCopies func(ctx context.Context, b *cluster.Bucket, q *CopyQuery) (FailedCopyPage, error)
+	RetryCopies  func(ctx context.Context, b *cluster.Bucket, found []FailedCopy) (RetryPage, error)
 
 	Audit *audit.Log // gets all changes; nil = none
 	// Secrets returns whether replies have the secret keys that were made earlier. nil = no
@@ -72,7 +76,7 @@ func New(o Options) *Manager {
 	}
 	mux := http.NewServeMux()
 	m.register(mux)
-	m.handler = mux
+	m.handler = respelled(mux)
 	return m
 }
 
@@ -83,7 +87,8 @@ func (m *Manager) Handler() http.Handler { return m.handler }
 func (m *Manager) register(mux *http.ServeMux) huma.API {
 	c := huma.DefaultConfig("ostor management API", "1")
 	c.Info.Description = "Manages users, buckets, limits and settings of a volume. Requests are signed like S3 " +
-		"requests, with signature version 4 and the keys of a system user."
+		"requests, with signature version 4 and the keys of a system user. Limits, expires, from and to may also " +
+		"be strings as for the commands, such as 10GB, 30d or 2026-12-31."
 	c.Info.License = &huma.License{Name: "Apache 2.0", Identifier: "Apache-2.0"}
 	c.DocsPath, c.SchemasPath, c.CreateHooks = "", "", nil
 	c.RejectUnknownQueryParameters = true

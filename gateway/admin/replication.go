@@ -62,7 +62,12 @@ func (m *Manager) registerReplication(api huma.API) {
 			if err != nil {
 				return nil, err
 			}
-			page, err := m.ReplicateOld(ctx, &b, in.After)
+			var page ReplicationPage
+			err = m.change(ctx, "replicate-bucket", b.Name, lookAt(&page), func() (err error) {
+				page, err = m.ReplicateOld(ctx, &b, in.After)
+				return err
+			})
 			return &struct{ Body ReplicationPage }{page}, err
 		})
+	m.registerFailedCopies(api)
 }

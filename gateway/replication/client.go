@@ -1,57 +1,20 @@
 package replication
 
 import (
+	"bytes"
 	"context"
+	"crypto/md5"
+	"encoding/base64"
 	"encoding/xml"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"net/url"
-	"strings"
+	"sync/atomic"
 	"time"
 
 	"ostor/gateway/sigv4"
 )
-
-// refusal is an answer that is not 2xx.
-type refusal struct {
-	request, code string
-	status        int
-	region        string
-}
-
-func (e *refusal) Error() string { return fmt.Sprintf("%s: got %d %s", e.request, e.status, e.code) }
-
-// isFinal reports whether the same request would fail again.
-func isFinal(err error) bool {
-	e, ok := errors.AsType[*refusal](err)
-	if !ok || e.status >= http.StatusInternalServerError && e.status != http.StatusNotImplemented {
-		return false
-	}
-	switch e.status {
-	case http.StatusRequestTimeout, http.StatusConflict, http.StatusTooEarly, http.StatusTooManyRequests:
-		return false
-	}
-	return e.code != "RequestTimeout" && e.code != "RequestTimeTooSkewed"
-}
-
-// reasonOf returns the reason that an event gives for a refusal (S3 User Guide, "Amazon S3
-// replication failure reasons").
-func reasonOf(err error) string {
-	e, ok := errors.AsType[*refusal](err)
-	switch {
-	case !ok:
-		return ""
-	case e.code == "NoSuchBucket":
-		return "DstBucketNotFound"
-	case strings.HasPrefix(e.request, http.MethodDelete):
-		return "DstDelObjNotPermitted"
-	case strings.HasPrefix(e.request, http.MethodPost):
-		return "DstMultipartInitNotPermitted"
-	}
-	return "DstPutObjectNotPermitted"
-}
 
 // bucket sends requests to a bucket.
 type bucket struct {
@@ -61,6 +24,12 @@ type bucket struct {
 
 // expectBytes is the size of a body above which the server is asked first whether it accepts it.
 const expectBytes = 1 << 20
+
+// stallTimeout ends a request that makes no progress. A server may answer a
+// CompleteMultipartUpload late.
+const stallTimeout = 5 * time.Minute
+
+var errStalled = errors.New("the request made no progress for " + stallTimeout.String())
 
 // signing signs requests.
 type signing struct {
@@ -79,45 +48,111 @@ func (s signing) RoundTrip(r *http.Request) (*http.Response, error) {
 	return s.RoundTripper.RoundTrip(r)
 }
 
-// do sends a request. The caller must close the body of the reply.
-func (b *bucket) do(ctx context.Context, method, key, query string, h http.Header, body io.Reader, size int64) (
+// payload is the body of a request. Every body is sent with its MD5: the signature does not cover
+// the body, and Amazon requires a digest for tags, locks, and all writes to buckets with object
+// lock.
+type payload struct {
+	io.Reader
+	size int64
+	md5  []byte
+}
+
+func payloadOf(b []byte) *payload {
+	sum := md5.Sum(b)
+	return &payload{bytes.NewReader(b), int64(len(b)), sum[:]}
+}
+
+// do sends a request. body is nil if it has none. The caller must close the body of the reply.
+//
+// If body cannot be read, do returns that error, and not what the server says about half a body.
+func (b *bucket) do(ctx context.Context, method, key, query string, h http.Header, body *payload) (
 	*http.Response, error) {
-	r, err := http.NewRequestWithContext(ctx, method, "", body)
-	if err != nil {
-		return nil, err
+	ctx, cancel := context.WithCancelCause(ctx)
+	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
+	end := func() {
+		stall.Stop()
+		cancel(nil)
 	}
 	u := b.url
 	if key != "" {
 		u.Path += "/" + key
 	}
 	u.RawQuery = query
-	if r.URL, r.ContentLength = &u, size; size == 0 {
-		r.Body = http.NoBody
+	r := (&http.Request{Method: method, URL: &u, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: h,
+		Body: http.NoBody}).WithContext(ctx)
+	if h == nil {
+		r.Header = http.Header{}
 	}
-	if h != nil {
-		r.Header = h
+	sent := &watched{stall: stall}
+	if body != nil {
+		r.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(body.md5))
+		if body.size > 0 {
+			sent.ReadCloser = io.NopCloser(body)
+			r.Body, r.ContentLength = sent, body.size
+		}
 	}
 	reply, err := b.transport.RoundTrip(r)
-	if err != nil {
-		return nil, err
-	}
-	if reply.StatusCode/100 == 2 {
+	if err == nil && reply.StatusCode/100 == 2 {
+		reply.Body = &watched{ReadCloser: reply.Body, stall: stall, closed: end}
 		return reply, nil
 	}
+	defer end()
+	if err == nil {
+		err = refusalOf(method+" "+u.Path, reply)
+	}
+	if ctx.Err() != nil { // a gateway in this process takes that for a mistake of its client
+		return nil, context.Cause(ctx)
+	}
+	if failed := sent.err.Load(); failed != nil {
+		return nil, unreadable{*failed}
+	}
+	return nil, err
+}
+
+// refusalOf reads and closes a reply that is not 2xx.
+func refusalOf(request string, reply *http.Response) *refusal {
 	defer reply.Body.Close()
-	var doc struct{ Code, Region string }
+	var doc struct{ Code, Message, Region string }
 	text, _ := io.ReadAll(io.LimitReader(reply.Body, 64<<10)) // the status alone says enough
 	_ = xml.Unmarshal(text, &doc)
 	if doc.Region == "" {
 		doc.Region = reply.Header.Get("X-Amz-Bucket-Region")
 	}
-	return nil, &refusal{method + " " + u.Path, doc.Code, reply.StatusCode, doc.Region}
+	return &refusal{request: request, code: doc.Code, message: doc.Message, status: reply.StatusCode,
+		region: doc.Region}
+}
+
+// watched is a body whose bytes count as progress of its request.
+type watched struct {
+	io.ReadCloser
+	stall  *time.Timer
+	closed func()                // nil: nothing follows Close
+	err    atomic.Pointer[error] // of Read; a transport can still read after it has returned
+}
+
+func (w *watched) Read(p []byte) (int, error) {
+	n, err := w.ReadCloser.Read(p)
+	if n > 0 {
+		w.stall.Reset(stallTimeout)
+	}
+	if err != nil && err != io.EOF {
+		failed := err
+		w.err.Store(&failed)
+	}
+	return n, err
+}
+
+func (w *watched) Close() error {
+	if w.closed != nil {
+		defer w.closed()
+	}
+	return w.ReadCloser.Close()
 }
 
 // send is do for a request whose reply has at most a small document.
-func (b *bucket) send(ctx context.Context, method, key, query string, h http.Header, body io.Reader, size int64,
-	doc any) (http.Header, error) {
-	reply, err := b.do(ctx, method, key, query, h, body, size)
+func (b *bucket) send(ctx context.Context, method, key, query string, h http.Header, body *payload, doc any) (
+	http.Header, error) {
+	reply, err := b.do(ctx, method, key, query, h, body)
 	if err != nil {
 		return nil, err
 	}
@@ -127,4 +162,14 @@ func (b *bucket) send(ctx context.Context, method, key, query string, h http.Hea
 		err = xml.Unmarshal(text, doc)
 	}
 	return reply.Header, err
+}
+
+// headerOf returns a header that the gateway may spell as S3 does.
+func headerOf(h http.Header, name string) string {
+	for n, values := range h {
+		if http.CanonicalHeaderKey(n) == name {
+			return values[0]
+		}
+	}
+	return ""
 }

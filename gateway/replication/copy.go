@@ -1,16 +1,15 @@
 package replication
 
 import (
-	"bytes"
 	"context"
 	"crypto/md5"
-	"encoding/base64"
+	"encoding/hex"
 	"encoding/xml"
 	"errors"
 	"io"
 	"maps"
+	"mime"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,7 +21,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// copy makes a change in the bucket of a rule. It returns the id of the version there.
+// copy makes a change in the bucket of a rule. It returns the id of the version there, also with an
+// error if the version was there before.
 func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, err error) {
 	to, err := d.r.target(ctx, d.bucket, d.conf, rule.To.BucketName())
 	if err != nil {
@@ -31,53 +31,59 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 	h := http.Header{s3.ReplicaHeader: {c.entry.Modified.Format(time.RFC3339Nano)},
 		s3.ReplicaOfHeader: {d.bucket.Name + "/" + c.Version.String()}}
 	if c.entry.DeleteMarker {
-		_, err := to.send(ctx, http.MethodDelete, c.Key, "", h, nil, 0, nil)
+		_, err := to.send(ctx, http.MethodDelete, c.Key, "", h, nil, nil)
 		return "", err
 	}
 	from, err := d.r.source(ctx, d.bucket, d.bucket.Name)
 	if err != nil {
-		return "", err
+		return "", unreadable{err}
 	}
-	v := version{from: from, to: to, key: c.Key, query: "versionId=" + c.Version.String(), mark: h}
+	v := version{r: d.r, from: from, to: to, key: c.Key, query: "versionId=" + c.Version.String(), mark: h,
+		locks: cluster.GetAttribute(d.bucket.Attrs, cluster.AttrLock) != nil}
 	if rule.To.Translation != nil {
 		v.grants = http.Header{s3.ReplicaOwnerHeader: {rule.To.Translation.Owner}}
 	} else if d.conf.keepsACL(rule) {
 		if v.grants, err = grantHeaders(cluster.GetAttribute(c.entry.Attrs, cluster.AttrACL)); err != nil {
-			return "", err
+			return "", unreadable{err}
 		}
 	}
-	if c.Update != "" {
-		id = d.copyOf(c, rule)
-		return id, v.update(ctx, c.Update, id)
+	switch id = d.copyOf(c, rule); {
+	case c.Update != "":
+		err = v.update(ctx, c.Update, id)
+	case c.Retry && id != "":
+		err = v.refresh(ctx, c, d.conf.keepsACL(rule), id)
+	case strings.Contains(c.ETag, "-") || c.entry.PartCount > 0:
+		id, err = v.copyParts(ctx, rule, c.Size)
+	default:
+		id, err = v.copyWhole(ctx, rule, c.knownMD5())
 	}
-	if strings.Contains(c.ETag, "-") {
-		return v.copyParts(ctx, rule, c.Size)
+	if v.endsSoon && statusOf(err) == http.StatusBadRequest && !isUnreadable(err) {
+		err = passing{err}
 	}
-	reply, err := v.get(ctx, "")
-	if err != nil {
-		return "", err
+	return id, err
+}
+
+// knownMD5 returns the MD5 of a version without parts, or nil if it must be computed. The ETag of
+// another store can be anything.
+func (c *change) knownMD5() []byte {
+	_, imported := cluster.ImportOf(c.entry.Attrs)
+	sum, err := hex.DecodeString(c.ETag)
+	if imported || !c.Doubted.IsZero() || err != nil || len(sum) != md5.Size {
+		return nil
 	}
-	defer reply.Body.Close()
-	if h, err = v.headers(ctx, rule, reply.Header); err != nil {
-		return "", err
-	}
-	for name, values := range reply.Header {
-		if name = http.CanonicalHeaderKey(name); strings.HasPrefix(name, "X-Amz-Checksum-") &&
-			name != "X-Amz-Checksum-Type" {
-			h[name] = values
-		}
-	}
-	h, err = to.send(ctx, http.MethodPut, c.Key, "", h, reply.Body, c.Size, nil)
-	return headerOf(h, "X-Amz-Version-Id"), err
+	return sum
 }
 
 // version is a version that is being copied.
 type version struct {
+	r        *Replicator
 	from, to *bucket
 	key      string
 	query    string      // of requests for this version
 	mark     http.Header // of requests that change its copy
 	grants   http.Header // say who may access a new copy
+	locks    bool        // its bucket has object lock
+	endsSoon bool        // its retention was sent, but may have passed by the clock of the destination
 }
 
 // grantHeaders returns the headers that give a new object an ACL. value is that of cluster.AttrACL.
@@ -105,114 +111,212 @@ func grantHeaders(value []byte) (http.Header, error) {
 	return h, nil
 }
 
-// get returns the version, or one of its parts.
-func (v *version) get(ctx context.Context, query string) (*http.Response, error) {
-	h := http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}}
-	reply, err := v.from.do(ctx, http.MethodGet, v.key, v.query+query, h, nil, 0)
-	if isMissing(err) {
-		return nil, errGone
+// copyWhole copies a version with one request. sum is its MD5, or nil.
+func (v *version) copyWhole(ctx context.Context, rule *Rule, sum []byte) (id string, err error) {
+	reply, body, err := v.open(ctx, "", sum)
+	if err != nil {
+		return "", err
 	}
-	return reply, err
+	defer reply.Body.Close()
+	h, err := v.headers(ctx, rule, reply.Header)
+	if err != nil {
+		return "", err
+	}
+	for name, values := range reply.Header {
+		if name = http.CanonicalHeaderKey(name); strings.HasPrefix(name, "X-Amz-Checksum-") &&
+			name != "X-Amz-Checksum-Type" {
+			h[name] = values
+		}
+	}
+	h, err = v.to.send(ctx, http.MethodPut, v.key, "", h, body, nil)
+	return headerOf(h, "X-Amz-Version-Id"), err
+}
+
+// bufferBytes is the size up to which bytes are kept in memory to compute their MD5.
+const bufferBytes = 1 << 20
+
+// open begins to read the version, or the part that query names. The caller must close the body of
+// the reply. If sum is nil, open computes the MD5. For that it reads large content twice, because
+// the MD5 is sent before the content.
+func (v *version) open(ctx context.Context, query string, sum []byte) (*http.Response, *payload, error) {
+	h := http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}}
+	reply, err := v.from.do(ctx, http.MethodGet, v.key, v.query+query, h, nil)
+	if err != nil {
+		return nil, nil, unreadable{err}
+	}
+	if sum != nil {
+		return reply, &payload{reply.Body, reply.ContentLength, sum}, nil
+	}
+	defer reply.Body.Close()
+	if reply.ContentLength <= bufferBytes {
+		b, err := io.ReadAll(reply.Body)
+		if err != nil {
+			return nil, nil, unreadable{err}
+		}
+		return reply, payloadOf(b), nil
+	}
+	hash := md5.New()
+	if _, err := io.Copy(hash, reply.Body); err != nil {
+		return nil, nil, unreadable{err}
+	}
+	return v.open(ctx, query, hash.Sum(nil))
 }
 
 // copiedHeaders are the headers of an object that its copy gets, besides x-amz-meta-*.
 var copiedHeaders = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language",
-	"Content-Type", "Expires", "X-Amz-Website-Redirect-Location", "X-Amz-Storage-Class", "X-Amz-Object-Lock-Mode",
-	"X-Amz-Object-Lock-Retain-Until-Date", "X-Amz-Object-Lock-Legal-Hold"}
+	"Content-Type", "Expires", "X-Amz-Website-Redirect-Location", "X-Amz-Storage-Class",
+	"X-Amz-Object-Lock-Legal-Hold"}
+
+const (
+	modeHeader  = "X-Amz-Object-Lock-Mode"
+	untilHeader = "X-Amz-Object-Lock-Retain-Until-Date"
+)
 
 // headers returns the headers of the request that creates the copy. given are those of the version.
+// It returns errNoEncryption if the destination would ignore those about encryption.
 func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (http.Header, error) {
 	h := v.mark.Clone()
 	maps.Copy(h, v.grants)
-	tagged, kms := false, false
 	for name, values := range given {
-		name = http.CanonicalHeaderKey(name) // the gateway spells them as S3 does
-		if strings.HasPrefix(name, "X-Amz-Meta-") || slices.Contains(copiedHeaders, name) {
+		switch name = http.CanonicalHeaderKey(name); { // the gateway spells them as S3 does
+		case strings.HasPrefix(name, "X-Amz-Meta-") && isAmazon(v.to.url.Hostname()):
+			h.Set(name, mime.BEncoding.Encode("UTF-8", values[0])) // ASCII stays as it is
+		case strings.HasPrefix(name, "X-Amz-Meta-"), slices.Contains(copiedHeaders, name):
 			h[name] = values
 		}
-		tagged = tagged || name == "X-Amz-Tagging-Count"
-		kms = kms || name == "X-Amz-Server-Side-Encryption" && values[0] == "aws:kms"
 	}
 	if rule.To.StorageClass != "" {
 		h.Set("X-Amz-Storage-Class", rule.To.StorageClass)
 	}
-	if kms && rule.To.Encryption != nil {
-		h.Set("X-Amz-Server-Side-Encryption", "aws:kms")
-		h.Set("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id", rule.To.Encryption.KMSKey)
+	if mode, until := headerOf(given, modeHeader), headerOf(given, untilHeader); v.retains(h, mode, until) {
+		h.Set(modeHeader, mode)
+		h.Set(untilHeader, until)
 	}
-	if tagged {
-		var doc struct {
-			Tags []s3.Tag `xml:"TagSet>Tag"`
-		}
-		if _, err := v.from.send(ctx, http.MethodGet, v.key, v.query+"&tagging=", nil, nil, 0, &doc); err != nil {
+	if headerOf(given, "X-Amz-Tagging-Count") != "" {
+		tags, err := v.tags(ctx)
+		if err != nil {
 			return nil, err
 		}
-		tags := url.Values{}
-		for _, t := range doc.Tags {
-			tags.Set(t.Key, t.Value)
-		}
-		h.Set("X-Amz-Tagging", tags.Encode())
+		h.Set("X-Amz-Tagging", tags)
 	}
-	return h, nil
+	encrypt(h, headerOf(given, sseHeader), rule)
+	return h, v.checkEncryption(ctx, h)
 }
 
-// update copies the tags or a lock of the version to a copy of it.
+// isAmazon reports whether a host belongs to Amazon S3. That reads other bytes than ASCII in
+// metadata as Latin-1, but decodes the words of RFC 2047 (S3 User Guide, "Working with object
+// metadata"). Other servers store the bytes that they get.
+func isAmazon(host string) bool {
+	host = strings.TrimSuffix(strings.ToLower(host), ".")
+	return strings.HasSuffix(host, ".amazonaws.com") || strings.HasSuffix(host, ".amazonaws.com.cn")
+}
+
+// maxClockSkew is how far the clock of a server that accepts a signature can be ahead.
+const maxClockSkew = 15 * time.Minute
+
+// retains reports whether a retention is still in force. S3 refuses one that has passed. So retains
+// puts that one in a header that only ostor reads.
+func (v *version) retains(h http.Header, mode, until string) bool {
+	if mode == "" {
+		return false
+	}
+	end, err := time.Parse(time.RFC3339, until)
+	left := end.Sub(v.r.o.Clock())
+	if err == nil && left <= 0 {
+		h.Set(s3.ReplicaRetainedHeader, mode+" "+until)
+		return false
+	}
+	v.endsSoon = err == nil && left < maxClockSkew
+	return true
+}
+
+// tags returns the tags of the version as x-amz-tagging has them. A space is %20, because Ceph does
+// not read + as one.
+func (v *version) tags(ctx context.Context) (string, error) {
+	var doc struct {
+		Tags []s3.Tag `xml:"TagSet>Tag"`
+	}
+	if _, err := v.from.send(ctx, http.MethodGet, v.key, v.query+"&tagging=", nil, nil, &doc); err != nil {
+		return "", unreadable{err}
+	}
+	pairs := make([]string, len(doc.Tags))
+	for i, t := range doc.Tags {
+		pairs[i] = escape(t.Key) + "=" + escape(t.Value)
+	}
+	return strings.Join(pairs, "&"), nil
+}
+
+// escape encodes a name or a value of a query.
+func escape(s string) string { return strings.ReplaceAll(s3.URLEncode(s), "/", "%2F") }
+
+// update copies the tags, the ACL or a lock of the version to a copy of it.
 func (v *version) update(ctx context.Context, what, copied string) error {
-	text := []byte("<Retention/>") // removes it
-	reply, err := v.from.do(ctx, http.MethodGet, v.key, what+"=&"+v.query, nil, nil, 0)
-	if err == nil {
-		text, err = io.ReadAll(reply.Body)
-		_ = reply.Body.Close() // it was read
-	} else if e, ok := errors.AsType[*refusal](err); ok && e.code == s3.ErrNoSuchObjectLockConfiguration.Code {
-		err = nil
-	} else if isMissing(err) {
-		return errGone
-	}
+	text, err := v.subresource(ctx, what)
 	if err != nil {
-		return err
+		return unreadable{err}
 	}
-	sum := md5.Sum(text)
-	h := v.mark.Clone()
-	h.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
+	h, passed := v.mark.Clone(), false
 	if what == "retention" {
+		var doc struct{ Mode, RetainUntilDate string }
+		if err := xml.Unmarshal(text, &doc); err != nil {
+			return unreadable{err}
+		}
+		if !v.retains(h, doc.Mode, doc.RetainUntilDate) {
+			text, passed = []byte(noRetention), doc.Mode != ""
+		}
 		h.Set("X-Amz-Bypass-Governance-Retention", "true")
 	}
-	_, err = v.to.send(ctx, http.MethodPut, v.key, what+"=&versionId="+url.QueryEscape(copied), h,
-		bytes.NewReader(text), int64(len(text)), nil)
+	_, err = v.to.send(ctx, http.MethodPut, v.key, what+"=&versionId="+escape(copied), h, payloadOf(text), nil)
+	switch code := codeOf(err); {
+	case code == "NoSuchVersion", code == "NoSuchKey": // the owner of the copy has deleted it
+		return nil
+	case code == "AccessControlListNotSupported": // new copies lose their ACL there, too
+		return nil
+	case passed && err != nil && patience(err) == final: // the copy keeps a retention of its own
+		return nil
+	}
 	return err
+}
+
+// noRetention removes a retention.
+const noRetention = "<Retention/>"
+
+// subresource returns the document with the tags, the ACL or a lock of the version.
+func (v *version) subresource(ctx context.Context, what string) ([]byte, error) {
+	reply, err := v.from.do(ctx, http.MethodGet, v.key, what+"=&"+v.query, nil, nil)
+	if codeOf(err) == s3.ErrNoSuchObjectLockConfiguration.Code {
+		return []byte(noRetention), nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer reply.Body.Close()
+	return io.ReadAll(reply.Body)
 }
 
 // copyParts copies an object of some size with the same parts, so that its ETag stays the same.
 func (v *version) copyParts(ctx context.Context, rule *Rule, size int64) (id string, err error) {
-	described, err := v.from.send(ctx, http.MethodHead, v.key, v.query, nil, nil, 0, nil)
-	if isMissing(err) {
-		return "", errGone
-	}
+	described, err := v.from.send(ctx, http.MethodHead, v.key, v.query, nil, nil, nil)
 	if err != nil {
-		return "", err
+		return "", unreadable{err}
 	}
 	h, err := v.headers(ctx, rule, described)
 	if err != nil {
 		return "", err
 	}
-	var upload struct {
-		ID string `xml:"UploadId"`
-	}
-	if _, err := v.to.send(ctx, http.MethodPost, v.key, "uploads=", h, nil, 0, &upload); err != nil {
+	query, _, err := v.beginUpload(ctx, h)
+	if err != nil {
 		return "", err
 	}
-	query := "uploadId=" + url.QueryEscape(upload.ID)
 	defer func() {
-		if err != nil { // after a crash, the lifecycle rules of the destination remove the upload
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dialTimeout)
-			defer cancel()
-			_, _ = v.to.send(ctx, http.MethodDelete, v.key, query, nil, nil, 0, nil)
+		if err != nil {
+			v.abortUpload(ctx, query)
 		}
 	}()
 	var doc completeUpload
 	for n, left := 1, size; left > 0 || len(doc.Parts) == 0; n++ { // numbers can have gaps
 		p, size, err := v.copyPart(ctx, n, query)
-		if e, ok := errors.AsType[*refusal](err); ok && e.code == "InvalidPart" && n < cluster.MaxParts {
+		if isUnreadable(err) && codeOf(err) == s3.ErrInvalidPart.Code && n < cluster.MaxParts {
 			continue
 		}
 		if err != nil {
@@ -229,12 +333,35 @@ func (v *version) copyParts(ctx context.Context, rule *Rule, size int64) (id str
 		XMLName xml.Name
 		Code    string
 	}
-	h, err = v.to.send(ctx, http.MethodPost, v.key, query, v.mark.Clone(),
-		bytes.NewReader(text), int64(len(text)), &result)
+	h, err = v.to.send(ctx, http.MethodPost, v.key, query, v.mark.Clone(), payloadOf(text), &result)
 	if err == nil && result.XMLName.Local == "Error" { // S3 may begin its reply before it knows the result
 		err = fault.New(fault.Unavailable, "the destination could not complete an upload: %s", result.Code)
 	}
-	return headerOf(h, "X-Amz-Version-Id"), err
+	if err != nil {
+		return "", err
+	}
+	return headerOf(h, "X-Amz-Version-Id"), nil
+}
+
+var errNoUpload = errors.New("the reply to CreateMultipartUpload has no upload id")
+
+// beginUpload creates an upload at the destination. query names it.
+func (v *version) beginUpload(ctx context.Context, h http.Header) (query string, reply http.Header, err error) {
+	var upload struct {
+		ID string `xml:"UploadId"`
+	}
+	reply, err = v.to.send(ctx, http.MethodPost, v.key, "uploads=", h, nil, &upload)
+	if (err == nil || reply != nil && err == io.EOF) && upload.ID == "" { // EOF: the reply is empty
+		err = errNoUpload
+	}
+	return "uploadId=" + escape(upload.ID), reply, err
+}
+
+// abortUpload removes an upload. If that fails, the lifecycle rules of the destination remove it.
+func (v *version) abortUpload(ctx context.Context, query string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dialTimeout)
+	defer cancel()
+	_, _ = v.to.send(ctx, http.MethodDelete, v.key, query, nil, nil, nil)
 }
 
 type completeUpload struct {
@@ -250,21 +377,11 @@ type completedPart struct {
 // copyPart copies part n into an upload. query names the upload.
 func (v *version) copyPart(ctx context.Context, n int, query string) (p completedPart, size int64, err error) {
 	number := "&partNumber=" + strconv.Itoa(n)
-	reply, err := v.get(ctx, number)
+	reply, body, err := v.open(ctx, number, nil)
 	if err != nil {
 		return p, 0, err
 	}
 	defer reply.Body.Close()
-	h, err := v.to.send(ctx, http.MethodPut, v.key, query+number, nil, reply.Body, reply.ContentLength, nil)
-	return completedPart{n, headerOf(h, "Etag")}, reply.ContentLength, err
-}
-
-// headerOf returns a header that the gateway may spell as S3 does.
-func headerOf(h http.Header, name string) string {
-	for n, values := range h {
-		if http.CanonicalHeaderKey(n) == name {
-			return values[0]
-		}
-	}
-	return ""
+	h, err := v.to.send(ctx, http.MethodPut, v.key, query+number, nil, body, nil)
+	return completedPart{n, headerOf(h, "Etag")}, body.size, err
 }

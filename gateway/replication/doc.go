@@ -12,4 +12,7 @@
 //     twice, and then the destination has two equal versions.
 //   - The changes of a key reach a destination in their order. When a destination does not answer,
 //     the others get the changes nevertheless.
+//   - A copy that fails holds up only the later changes of its key. Trouble that passes never makes
+//     it FAILED: trouble.go has the rules, and retry.go copies FAILED versions again.
+//   - The copy of an encrypted version is encrypted, or it is not made.
 package replication

@@ -4,14 +4,15 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"iter"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -22,7 +23,7 @@ import (
 	"ostor/internal/logkey"
 )
 
-// Options of New. All are required.
+// Options of New. All are required, except Versions.
 type Options struct {
 	// Local carries out requests in this cluster for the owner of a bucket.
 	Local func(ctx context.Context, owner cluster.UserID) (http.RoundTripper, error)
@@ -32,6 +33,8 @@ type Options struct {
 	// return fault.NotFound when the version does not exist any more.
 	Entry      func(ctx context.Context, c *cluster.Change) (cluster.Entry, error)
 	SetReplica func(ctx context.Context, c *cluster.Change, value []byte) error
+	// Versions lists the versions of a key, the newest first. Changes with Note.Retry need it.
+	Versions func(ctx context.Context, bucket cluster.BucketID, key string) iter.Seq2[*cluster.Entry, error]
 	// Wants returns whether a bucket has a rule for an event, and Tell makes events of a change.
 	Wants func(b *cluster.Bucket, event, key string) bool
 	Tell  func(ctx context.Context, c *cluster.Change, events []changes.Note) error
@@ -42,7 +45,7 @@ type Options struct {
 	// Copied is called for each change that a destination has got, with the size of the version and
 	// the time since the change.
 	Copied func(bytes int64, delay time.Duration)
-	// Failed is called for each version that a destination has refused.
+	// Failed is called for each change that a destination will not get.
 	Failed func()
 }
 
@@ -51,13 +54,13 @@ type Replicator struct {
 	o         Options
 	transport http.RoundTripper
 
-	mu   sync.Mutex
-	away map[string]time.Time // until when a destination gets no requests, because it did not answer
+	resting     expiringSet // destinations that do not answer
+	restingKeys expiringSet // keys whose last copy to a destination has failed
+	encrypting  expiringSet // destinations that have passed checkEncryption
 }
 
 const (
 	dialTimeout = 10 * time.Second
-	restTime    = 30 * time.Second
 	// idleTimeout is shorter than that of servers. If a server closes a connection while a request
 	// begins, the request fails.
 	idleTimeout = 4 * time.Second
@@ -73,10 +76,9 @@ func New(o Options) *Replicator {
 		}
 		return nil
 	}}).DialContext
-	t.ResponseHeaderTimeout = 5 * time.Minute // a server may answer a CompleteMultipartUpload late
 	t.DisableCompression = true
 	t.IdleConnTimeout = idleTimeout
-	return &Replicator{o: o, transport: t, away: map[string]time.Time{}}
+	return &Replicator{o: o, transport: t}
 }
 
 // sharedAddresses are those of providers behind their address translation (RFC 6598).
@@ -101,6 +103,13 @@ type Note struct {
 	Failed bool           `json:"failed,omitempty"` // one of them has refused it
 	Late   []string       `json:"late,omitempty"`   // rules with ReplicationTime that have taken too long
 	Events []changes.Note `json:"events,omitempty"` // that nobody has heard of yet
+
+	// Retry says that the version has failed before. Old is set, too.
+	Retry bool `json:"retry,omitempty"`
+	// Hides has the destinations where the copy may hide a newer version.
+	Hides []string `json:"hides,omitempty"`
+	// Doubted is since when the attempts fail with errors that may not pass.
+	Doubted time.Time `json:"doubted,omitzero"`
 }
 
 // Encode returns the note as it is stored.
@@ -112,13 +121,36 @@ func (n *Note) Encode() []byte {
 	return b
 }
 
+// maxNotedTags is the size of keys and values up to which a note has all tags of its version.
+const maxNotedTags = 256
+
+// Shorten removes the tags for which no rule asks from a note with large tags. Ten tags can be
+// larger than cluster.MaxNoteBytes. c is nil if the bucket has no rules.
+func (n *Note) Shorten(c *Configuration) {
+	size := 0
+	for _, t := range n.Tags {
+		size += len(t.Key) + len(t.Value)
+	}
+	if size <= maxNotedTags {
+		return
+	}
+	n.Tags = slices.DeleteFunc(n.Tags, func(t s3.Tag) bool {
+		return c == nil || !slices.ContainsFunc(c.Rules, func(r Rule) bool {
+			_, asked := r.filter()
+			return slices.Contains(asked, t)
+		})
+	})
+}
+
 // change is a change of a key that is being delivered.
 type change struct {
 	*cluster.Change
 	Note
 	entry  cluster.Entry
 	copies Copies // of the version
-	gone   bool   // the version does not exist any more
+	gone   bool   // the version does not exist any more, or the change repeats an earlier one
+	sent   bool   // all destinations have the change, or cannot get it
+	ended  bool   // its status is stored, and its events are made
 }
 
 // delivery has what the changes of one key share.
@@ -126,7 +158,9 @@ type delivery struct {
 	r      *Replicator
 	bucket *cluster.Bucket
 	conf   *Configuration
-	waits  map[string]bool // destinations that do not have an earlier change
+	list   []change
+	sent   map[string]cluster.VersionID // the last new version that a destination has got in this delivery
+	waits  map[string]bool              // destinations that do not have an earlier change
 	// newest has the last new version that a destination has got. After a crash, the changes before
 	// it come again, but must not be repeated: an old delete marker would hide this version.
 	newest map[string]int
@@ -135,16 +169,16 @@ type delivery struct {
 
 // Deliver implements changes.Deliverer.
 func (r *Replicator) Deliver(ctx context.Context, b *cluster.Bucket, all []cluster.Change) ([][]byte, error) {
-	d := &delivery{r: r, bucket: b, conf: new(Configuration), waits: map[string]bool{}, newest: map[string]int{}}
+	d := &delivery{r: r, bucket: b, conf: new(Configuration), list: make([]change, len(all)),
+		sent: map[string]cluster.VersionID{}, waits: map[string]bool{}, newest: map[string]int{}}
 	var err error
 	if v := cluster.GetAttribute(b.Attrs, cluster.AttrReplication); v != nil {
 		if d.conf, err = Decode(v); err != nil {
 			return nil, err
 		}
 	}
-	list := make([]change, len(all))
 	for i := range all {
-		c := &list[i]
+		c := &d.list[i]
 		c.Change = &all[i]
 		if len(c.Change.Note) > 0 && json.Unmarshal(c.Change.Note, &c.Note) != nil {
 			return nil, fault.New(fault.Corrupt, "the note of a change of %q is malformed", c.Key)
@@ -158,25 +192,42 @@ func (r *Replicator) Deliver(ctx context.Context, b *cluster.Bucket, all []clust
 			}
 		}
 	}
+	for i := range d.list {
+		d.advance(ctx, i)
+	}
+	d.uncover(ctx)
 	notes := make([][]byte, len(all))
-	for i := range list {
-		c := &list[i]
-		if c.Kind == cluster.ChangeUpdated { // the changes before it may have made the copies
-			if err := d.read(ctx, c); err != nil {
-				return nil, err
-			}
-		}
-		if c.gone {
-			continue
-		}
-		if done := d.deliver(ctx, c, i); !d.tell(ctx, c) || !done {
+	for i := range d.list {
+		if c := &d.list[i]; !d.end(ctx, c) {
 			notes[i] = c.Note.Encode()
-		}
-		if c.Version.Compare(d.last) > 0 {
-			d.last = c.Version
 		}
 	}
 	return notes, nil
+}
+
+// advance takes change i as far as it gets now.
+func (d *delivery) advance(ctx context.Context, i int) {
+	c := &d.list[i]
+	if c.Kind == cluster.ChangeUpdated { // the changes before it may have made the copies
+		if err := d.read(ctx, c); err != nil {
+			d.r.warn(c, "", err)
+			for j := range d.conf.Rules { // the later changes must not overtake it
+				d.waits[d.conf.place(d.conf.Rules[j].To.BucketName())] = true
+			}
+			return
+		}
+	}
+	if c.Old && d.unfinished(c) != nil {
+		c.gone = true
+	}
+	if c.gone {
+		return
+	}
+	c.sent = d.deliver(ctx, c, i)
+	d.end(ctx, c) // at once, so that a crash repeats little
+	if c.Version.Compare(d.last) > 0 {
+		d.last = c.Version
+	}
 }
 
 // read reads the version of a change.
@@ -185,24 +236,47 @@ func (d *delivery) read(ctx context.Context, c *change) (err error) {
 	if c.gone = fault.KindOf(err) == fault.NotFound; c.gone {
 		return nil
 	}
-	c.copies = copiesOf(cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica))
+	c.copies = Copies{}
+	maps.Copy(c.copies, copiesOf(cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica)))
+	if first := d.unfinished(c); first != nil { // the version learns of its copies when it has all
+		maps.Copy(c.copies, first.Done)
+	}
 	return err
+}
+
+// unfinished returns an earlier change that is still copying the version of c, or nil.
+func (d *delivery) unfinished(c *change) *change {
+	if c.Kind != cluster.ChangeUpdated {
+		return nil
+	}
+	for i := range d.list {
+		other := &d.list[i]
+		if other == c {
+			break
+		}
+		if other.Version == c.Version && other.Update == "" && !other.gone && !other.ended {
+			return other
+		}
+	}
+	return nil
 }
 
 // deliver sends change i to the destinations that do not have it. It reports whether all have it
 // now.
 func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
-	if c.Old {
-		if c.status() == Completed { // an earlier change has copied it
-			return true
-		}
+	if c.Old && c.status() == Completed || c.Retry && c.status() == 0 { // an earlier change has ended it
+		c.gone = true
+		return true
+	}
+	if c.Old && !c.Retry {
 		overtaken, err := d.isOvertaken(ctx, c)
 		if err != nil {
 			d.r.warn(c, "", err)
 			return false
 		}
 		if overtaken {
-			return c.entry.DeleteMarker || d.store(ctx, c, 0)
+			c.gone = c.entry.DeleteMarker || c.status() == Failed || d.store(ctx, c, 0, nil)
+			return false
 		}
 	}
 	if c.Done == nil {
@@ -210,52 +284,88 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 	}
 	all := true
 	for _, rule := range d.rulesFor(c) {
-		to := rule.To.BucketName()
-		at := d.conf.place(to)
+		at := d.conf.place(rule.To.BucketName())
 		if _, done := c.Done[at]; done {
 			continue
 		}
-		if newest, ok := d.newest[at]; ok && i <= newest {
+		if newest, ok := d.newest[at]; ok && i <= newest && c.Update == "" && !c.Retry {
 			c.Done[at] = c.copies[at]
 			continue
 		}
-		if d.waits[at] || d.r.isAway(at) {
-			d.waits[at], all = true, false
+		if d.mustWait(at, c.Key) || !d.attempt(ctx, rule, c) {
+			all = false
 			d.late(c, rule)
-			continue
 		}
-		id, err := d.copy(ctx, rule, c)
-		switch {
-		case err == nil:
-			d.r.o.Copied(c.Size, d.r.o.Clock().Sub(c.Time))
-			if d.event(c, rule, changes.Replicated, ""); d.isLate(c, rule) {
-				d.event(c, rule, changes.ReplicatedLate, "")
-			}
-		case errors.Is(err, errGone):
-		case isFinal(err):
-			d.r.warn(c, to, err)
-			d.r.o.Failed()
-			d.event(c, rule, changes.ReplicationFailed, reasonOf(err))
-			c.Failed = true
-		default:
-			d.r.warn(c, to, err)
-			d.r.rest(at)
-			d.waits[at], all = true, false
-			d.late(c, rule)
-			continue
+	}
+	return all
+}
+
+// attempt sends a change to the destination of a rule. It reports whether that has the change now,
+// or will never get it.
+func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
+	to := rule.To.BucketName()
+	at := d.conf.place(to)
+	id, err := d.copy(ctx, rule, c)
+	if isUnreadable(err) {
+		if _, missing := d.r.o.Entry(ctx, c.Change); fault.KindOf(missing) == fault.NotFound {
+			c.gone = true
+			return true
 		}
-		c.Done[at] = id
 	}
-	if !all || c.Kind != cluster.ChangeCreated && !c.Old || c.entry.DeleteMarker {
-		return all
+	if err != nil {
+		d.r.warn(c, to, err)
+		if !d.givesUp(c, err) {
+			d.rest(ctx, rule, c.Key, err)
+			return false
+		}
+		d.r.o.Failed()
+		d.event(c, rule, changes.ReplicationFailed, reasonOf(err))
+		c.Failed, c.Done[at] = true, c.copies[at]
+		return true
 	}
+	c.Done[at] = id
+	d.r.o.Copied(c.Size, d.r.o.Clock().Sub(c.Time))
+	if d.event(c, rule, changes.Replicated, ""); d.isLate(c, rule) {
+		d.event(c, rule, changes.ReplicatedLate, "")
+	}
+	if isNew := c.Update == "" && (!c.Retry || c.copies[at] == ""); isNew {
+		if d.sent[at] = c.Version; c.Retry && !c.entry.Latest {
+			c.Hides = append(c.Hides, at)
+		}
+	}
+	return true
+}
+
+// end stores the status of a change that was sent, and makes its events. It reports whether the
+// change need not come again.
+func (d *delivery) end(ctx context.Context, c *change) bool {
+	if c.ended {
+		return true
+	}
+	done := len(c.Hides) == 0 && (c.gone || c.sent && d.storeResult(ctx, c))
+	c.ended = d.tell(ctx, c) && done
+	return c.ended
+}
+
+// storeResult stores the status that follows from a change. It reports whether that has succeeded.
+func (d *delivery) storeResult(ctx context.Context, c *change) bool {
 	switch {
+	case c.entry.DeleteMarker: // it has no attributes
+		return true
+	case c.Update != "" && (!c.Failed || c.status() == Replica):
+		return true
+	case c.Update != "":
+		if first := d.unfinished(c); first != nil {
+			first.Failed = true
+			return true
+		}
+		return d.store(ctx, c, Failed, c.copies)
 	case c.Failed || c.status() == Failed && !c.Old:
-		return d.store(ctx, c, Failed)
+		return d.store(ctx, c, Failed, c.Done)
 	case len(c.Done) == 0: // the rule was removed meanwhile
-		return d.store(ctx, c, 0)
+		return d.store(ctx, c, 0, nil)
 	}
-	return d.store(ctx, c, Completed)
+	return d.store(ctx, c, Completed, c.Done)
 }
 
 // isOvertaken reports whether a destination may have a newer version than the old one of a change.
@@ -276,8 +386,8 @@ func (c *change) status() Status {
 }
 
 // store stores the status of a version. It reports whether that has succeeded.
-func (d *delivery) store(ctx context.Context, c *change, s Status) bool {
-	err := d.r.o.SetReplica(ctx, c.Change, encodeReplica(s, c.Done))
+func (d *delivery) store(ctx context.Context, c *change, s Status, copies Copies) bool {
+	err := d.r.o.SetReplica(ctx, c.Change, encodeReplica(s, copies))
 	if err != nil && fault.KindOf(err) != fault.NotFound {
 		d.r.warn(c, "", err)
 		return false
@@ -326,11 +436,17 @@ func (d *delivery) copyOf(c *change, rule *Rule) string {
 	if c.status() != Replica {
 		return c.copies[d.conf.place(rule.To.BucketName())]
 	}
-	bucket, id, _ := strings.Cut(c.copies[origin], "/")
+	bucket, id := c.original()
 	if bucket != rule.To.BucketName() || rule.Source == nil || !rule.Source.Modification.on() {
 		return ""
 	}
 	return id
+}
+
+// original returns the bucket and the version id of the original of a replica.
+func (c *change) original() (bucket, id string) {
+	bucket, id, _ = strings.Cut(c.copies[origin], "/")
+	return bucket, id
 }
 
 // rulesFor returns the rules for a change. Updates go to all copies of their version.
@@ -363,28 +479,6 @@ func (r *Replicator) warn(c *change, to string, err error) {
 	r.o.Logger.Warn("cannot replicate a version", "bucket", c.BucketName, "key", c.Key, "version", c.Version.String(),
 		"destination", to, logkey.Error, err)
 }
-
-// isAway reports whether a destination did not answer a moment ago.
-func (r *Replicator) isAway(to string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.o.Clock().Before(r.away[to])
-}
-
-func (r *Replicator) rest(to string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now := r.o.Clock()
-	for name, until := range r.away {
-		if now.After(until) {
-			delete(r.away, name)
-		}
-	}
-	r.away[to] = now.Add(restTime)
-}
-
-// errGone means that the version does not exist any more.
-var errGone = errors.New("the version was deleted")
 
 // source and target return the buckets of a copy.
 func (r *Replicator) source(ctx context.Context, b *cluster.Bucket, name string) (*bucket, error) {
@@ -423,7 +517,7 @@ func (r *Replicator) Probe(ctx context.Context, t *Target, secret, name string) 
 		if err != nil {
 			return false, err
 		}
-		_, err = b.send(ctx, http.MethodGet, "", "versioning=", nil, nil, 0, &doc)
+		_, err = b.send(ctx, http.MethodGet, "", "versioning=", nil, nil, &doc)
 		e, refused := errors.AsType[*refusal](err)
 		if !refused || !again || e.region == "" || e.region == t.Region {
 			return doc.Status == enabled, err
@@ -433,9 +527,4 @@ func (r *Replicator) Probe(ctx context.Context, t *Target, secret, name string) 
 }
 
 // NoBucket reports whether an error of Probe means that there is no such bucket.
-func NoBucket(err error) bool { return isMissing(err) }
-
-func isMissing(err error) bool {
-	e, ok := errors.AsType[*refusal](err)
-	return ok && e.status == http.StatusNotFound
-}
+func NoBucket(err error) bool { return statusOf(err) == http.StatusNotFound }

@@ -128,6 +128,9 @@ const (
 	// ReplicaOwnerHeader says that the replica belongs to the owner of its bucket. The caller needs
 	// s3:ObjectOwnerOverrideToBucketOwner.
 	ReplicaOwnerHeader = "X-Ostor-Replica-Owner"
+	// ReplicaRetainedHeader has a retention of the original that has passed: MODE DATE. The headers
+	// of S3 take only future dates. It counts if the caller has s3:PutObjectRetention.
+	ReplicaRetainedHeader = "X-Ostor-Replica-Retained"
 )
 
 // Shown returns a name as text that browsers show completely: with visible symbols for control

@@ -1,0 +1,122 @@
+package gateway
+
+import (
+	"context"
+	"encoding/base64"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"ostor/gateway/admin"
+	"ostor/gateway/replication"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// This file finds the versions whose replication has failed, and lets them be copied again. There
+// is no index of them: a search lists the bucket, one page for each request.
+
+// failedCopies implements [admin.Options.FailedCopies].
+func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.CopyQuery) (
+	p admin.FailedCopyPage, err error) {
+	r := cluster.ListVersionsRequest{Bucket: b.ID, Prefix: q.Prefix, Limit: maxListKeys}
+	if q.After != "" {
+		if r.KeyMarker, r.VersionMarker, err = parseCopyCursor(q.After); err != nil {
+			return p, err
+		}
+	}
+	page, err := g.listVersions(ctx, r)
+	if err != nil {
+		return p, err
+	}
+	entries := page.entries
+	if page.more && len(entries) > 0 {
+		// A retry copies the versions of a page in their order, so a key is not split if it fits.
+		lastKey := entries[len(entries)-1].Key
+		if n := slices.IndexFunc(entries, func(e *cluster.Entry) bool { return e.Key == lastKey }); n > 0 {
+			entries = entries[:n]
+		}
+		p.Next = copyCursor(entries[len(entries)-1])
+	}
+	p.Searched, p.Copies = len(entries), []admin.FailedCopy{}
+	for _, e := range entries {
+		if cluster.CopyFailed(e.Attrs) || q.Pending && cluster.CopyPending(e.Attrs) {
+			value := attr(e.Attrs, cluster.AttrReplica)
+			p.Copies = append(p.Copies, admin.FailedCopy{Key: e.Key, VersionID: versionID(e), Version: e.Version,
+				Status: replication.StatusOf(value).String(), Size: e.Size, Modified: e.Modified, Current: e.Latest,
+				Lacking: replication.Lacking(value)})
+		}
+	}
+	return p, nil
+}
+
+// copyCursor returns the position after a version.
+func copyCursor(e *cluster.Entry) string {
+	return e.Version.String() + "." + base64.RawURLEncoding.EncodeToString([]byte(e.Key))
+}
+
+func parseCopyCursor(cursor string) (key string, version cluster.VersionID, err error) {
+	id, encoded, _ := strings.Cut(cursor, ".")
+	name, err := base64.RawURLEncoding.DecodeString(encoded)
+	if err == nil {
+		version, err = cluster.ParseVersionID(id)
+	}
+	if err != nil || len(name) == 0 {
+		return "", version, fault.New(fault.Invalid, "after is %q, which is not the value of next in a page", cursor)
+	}
+	return string(name), version, nil
+}
+
+// retryWorkers is how many keys are queued at the same time. They share the syncs of name servers.
+const retryWorkers = 16
+
+// retryCopies implements [admin.Options.RetryCopies].
+func (g *Gateway) retryCopies(ctx context.Context, b *cluster.Bucket, found []admin.FailedCopy) (
+	p admin.RetryPage, err error) {
+	conf := g.replicationOf(b)
+	if conf == nil {
+		conf = new(replication.Configuration)
+	}
+	var mu sync.Mutex
+	workers, ctx := errgroup.WithContext(ctx)
+	workers.SetLimit(retryWorkers)
+	for len(found) > 0 {
+		n := slices.IndexFunc(found, func(c admin.FailedCopy) bool { return c.Key != found[0].Key })
+		if n < 0 {
+			n = len(found)
+		}
+		versions := found[:n]
+		found = found[n:]
+		workers.Go(func() error {
+			retried, noRule, err := g.retryKey(ctx, b, conf, versions)
+			mu.Lock()
+			defer mu.Unlock()
+			p.Retried, p.NoRule = p.Retried+retried, p.NoRule+noRule
+			return err
+		})
+	}
+	err = workers.Wait()
+	return p, err
+}
+
+// retryKey makes a change for versions of one key, the oldest first.
+func (g *Gateway) retryKey(
+	ctx context.Context, b *cluster.Bucket, conf *replication.Configuration, versions []admin.FailedCopy,
+) (retried, noRule int, err error) {
+	for _, v := range slices.Backward(versions) {
+		switch result, err := g.replicateEntry(ctx, b, conf, v.Key, v.Version); {
+		case err != nil:
+			return retried, noRule, err
+		case result == copyQueued:
+			retried++
+		case result == copyUnwanted:
+			noRule++
+		}
+	}
+	if retried > 0 && g.replicas.Started() { // a command would end in the middle of the copy
+		g.replicas.Add(b.ID, versions[0].Key)
+	}
+	return retried, noRule, nil
+}

@@ -1,0 +1,67 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+)
+
+const (
+	sseHeader    = "X-Amz-Server-Side-Encryption"
+	kmsKeyHeader = sseHeader + "-Aws-Kms-Key-Id"
+)
+
+// encrypt sets the headers that encrypt the copy of an encrypted version. method is that of the
+// original. SSE-KMS needs a key of the destination, which only the rule can name. Without one the
+// copy gets SSE-S3.
+func encrypt(h http.Header, method string, rule *Rule) {
+	switch {
+	case method == "":
+	case method == "aws:kms" && rule.To.Encryption != nil:
+		h.Set(sseHeader, method)
+		h.Set(kmsKeyHeader, rule.To.Encryption.KMSKey)
+	default:
+		h.Set(sseHeader, "AES256")
+	}
+}
+
+var errNoEncryption = errors.New("the destination ignores " + sseHeader + " and would store the copy in plain " +
+	"text: set up server-side encryption there")
+
+// encryptsFor is how long it is believed that a server encrypts.
+const encryptsFor = time.Hour
+
+// checkEncryption returns errNoEncryption if another server accepts the encryption that the headers
+// of a new copy ask for, but does not carry it out. Ceph 16 does that with SSE-S3. The check is an
+// upload that is aborted, so it leaves no version behind, and sends no byte of the original.
+func (v *version) checkEncryption(ctx context.Context, copied http.Header) error {
+	method := copied.Get(sseHeader)
+	name := v.to.url.String() + " " + method
+	if method == "" || v.to.url.Host == "" || v.r.encrypting.has(name, v.r.o.Clock()) {
+		return nil
+	}
+	h := http.Header{sseHeader: {method}}
+	if key := copied[kmsKeyHeader]; key != nil {
+		h[kmsKeyHeader] = key
+	}
+	query, reply, err := v.beginUpload(ctx, h)
+	if errors.Is(err, errNoUpload) || statusOf(err) == http.StatusNotImplemented {
+		return nil // it has no uploads, or no encryption: then it refuses the copy, too
+	}
+	if err != nil {
+		return err
+	}
+	defer v.abortUpload(ctx, query)
+	if reply.Get(sseHeader) == "" { // some servers confirm it only for parts
+		reply, err = v.to.send(ctx, http.MethodPut, v.key, query+"&partNumber=1", nil, payloadOf([]byte{0}), nil)
+		if err != nil {
+			return err
+		}
+	}
+	if reply.Get(sseHeader) == "" {
+		return errNoEncryption
+	}
+	v.r.encrypting.add(name, v.r.o.Clock(), encryptsFor)
+	return nil
+}

@@ -1,0 +1,226 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"ostor/gateway/s3"
+	"ostor/internal/fault"
+)
+
+// This file decides what an error means for a copy: whether it is tried again, and who has to wait.
+
+// refusal is an answer that is not 2xx.
+type refusal struct {
+	request, code, message string
+	status                 int
+	region                 string
+}
+
+func (e *refusal) Error() string {
+	return strings.TrimSpace(fmt.Sprintf("%s: got %d %s %.200s", e.request, e.status, e.code, e.message))
+}
+
+// codeOf returns the code of a refusal, and "" for other errors.
+func codeOf(err error) string {
+	if e, ok := errors.AsType[*refusal](err); ok {
+		return e.code
+	}
+	return ""
+}
+
+// statusOf returns the status of a refusal, and 0 for other errors.
+func statusOf(err error) int {
+	if e, ok := errors.AsType[*refusal](err); ok {
+		return e.status
+	}
+	return 0
+}
+
+// unreadable is an error of the original. It says nothing about the destination.
+type unreadable struct{ error }
+
+func (e unreadable) Error() string { return "read the original: " + e.error.Error() }
+func (e unreadable) Unwrap() error { return e.error }
+
+func isUnreadable(err error) bool {
+	_, ok := errors.AsType[unreadable](err)
+	return ok
+}
+
+// passing is a refusal that will end by itself. It does not unwrap, so its code has no meaning.
+type passing struct{ error }
+
+// How long a copy is tried while it meets the same kind of error. Then it is FAILED.
+const (
+	final   time.Duration = 0
+	brief                 = 2 * time.Minute
+	long                  = time.Hour
+	forever time.Duration = math.MaxInt64
+)
+
+// givesUp reports whether a change has failed for good with an error.
+func (d *delivery) givesUp(c *change, err error) bool {
+	limit, now := patience(err), d.r.o.Clock()
+	switch {
+	case limit == final:
+		return true
+	case limit == forever:
+		c.Doubted = time.Time{}
+		return false
+	case c.Doubted.IsZero():
+		c.Doubted = now.UTC().Truncate(time.Second)
+	}
+	return now.Sub(c.Doubted) >= limit
+}
+
+// patience returns how long a copy is tried after an error.
+func patience(err error) time.Duration {
+	e, refused := errors.AsType[*refusal](err)
+	switch {
+	case errors.Is(err, errNoEncryption):
+		return final
+	case isUnreadable(err):
+		return patienceWithOriginal(err)
+	case !refused || e.passes():
+		return forever
+	case doubtfulCodes[e.code]:
+		return long
+	}
+	return final
+}
+
+// patienceWithOriginal is patience for an error of the original. It never gives up at once: a key
+// management service with an expired token looks like a policy that denies the read. But it ends
+// for a damaged version, because the later versions of its key wait for it.
+func patienceWithOriginal(err error) time.Duration {
+	e, refused := errors.AsType[*refusal](err)
+	switch {
+	case !refused && fault.KindOf(err) == fault.Corrupt:
+		return long
+	case !refused:
+		return forever
+	case e.code == s3.ErrContentLost.Code:
+		return brief
+	case e.status == http.StatusInternalServerError || !e.passes():
+		return long
+	}
+	return forever
+}
+
+// passes reports whether the same request can succeed later, without a change of keys, policies or
+// rules.
+func (e *refusal) passes() bool {
+	switch e.status {
+	case http.StatusTemporaryRedirect, http.StatusRequestTimeout, http.StatusConflict, http.StatusLocked,
+		http.StatusTooEarly, http.StatusTooManyRequests:
+		return true
+	case http.StatusNotImplemented:
+		return false
+	case http.StatusBadRequest, http.StatusNotFound:
+		if e.code == "" { // a proxy answers while the S3 server is away
+			return true
+		}
+	}
+	return e.status >= http.StatusInternalServerError || passingCodes[e.code]
+}
+
+// passingCodes are the codes with a status of 4xx for trouble that passes.
+var passingCodes = map[string]bool{
+	"RequestTimeout": true, "RequestTimeTooSkewed": true, "IncompleteBody": true, "ClientDisconnected": true,
+	"SlowDown": true, "Throttling": true, "ThrottlingException": true, "RequestLimitExceeded": true,
+	"QuotaExceeded": true, "XMinioAdminBucketQuotaExceeded": true, "XMinioStorageFull": true,
+	"KMS.ThrottlingException": true, "KMS.KMSInternalException": true, "KMS.DependencyTimeoutException": true,
+	"KMS.KeyUnavailableException": true,
+}
+
+// doubtfulCodes say that bytes or an upload got lost on the way. The next attempt mostly succeeds.
+var doubtfulCodes = map[string]bool{
+	"BadDigest": true, "XAmzContentChecksumMismatch": true, "NoSuchUpload": true, "InvalidPart": true,
+}
+
+// reasonOf returns the reason that an event gives for a failure (S3 User Guide, "Amazon S3
+// replication failure reasons").
+func reasonOf(err error) string {
+	e, ok := errors.AsType[*refusal](err)
+	switch {
+	case isUnreadable(err):
+		return "SrcGetObjectNotPermitted"
+	case !ok:
+		return "DstPutObjectNotPermitted"
+	case e.code == "NoSuchBucket":
+		return "DstBucketNotFound"
+	case strings.HasPrefix(e.request, http.MethodDelete):
+		return "DstDelObjNotPermitted"
+	case strings.HasPrefix(e.request, http.MethodPost):
+		return "DstMultipartInitNotPermitted"
+	}
+	return "DstPutObjectNotPermitted"
+}
+
+// restTime is how long a key or a destination gets no requests after a failure.
+const restTime = 30 * time.Second
+
+// rest lets a key wait after a copy has failed. The other keys wait only if the destination does
+// not answer a simple question either.
+func (d *delivery) rest(ctx context.Context, rule *Rule, key string, err error) {
+	at := d.conf.place(rule.To.BucketName())
+	d.waits[at] = true
+	if isUnreadable(err) || d.answers(ctx, rule) {
+		d.r.restingKeys.add(at+"/"+key, d.r.o.Clock(), restTime)
+	} else {
+		d.r.resting.add(at, d.r.o.Clock(), restTime)
+	}
+}
+
+// mustWait reports whether a destination gets no change of a key at the moment.
+func (d *delivery) mustWait(at, key string) bool {
+	now := d.r.o.Clock()
+	if d.r.resting.has(at, now) || d.r.restingKeys.has(at+"/"+key, now) {
+		d.waits[at] = true
+	}
+	return d.waits[at]
+}
+
+// answers reports whether the destination of a rule is there. A refusal is an answer, too.
+func (d *delivery) answers(ctx context.Context, rule *Rule) bool {
+	if !d.conf.isOutside(rule) { // each key has its own servers here
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	to, err := d.r.target(ctx, d.bucket, d.conf, rule.To.BucketName())
+	if err == nil {
+		_, err = to.send(ctx, http.MethodGet, "", "versioning=", nil, nil, nil)
+	}
+	return err == nil || patience(err) != forever
+}
+
+// expiringSet has names for some time each. It forgets them early when they are too many.
+type expiringSet struct {
+	mu    sync.Mutex
+	until map[string]time.Time
+}
+
+const maxExpiring = 4096
+
+func (s *expiringSet) add(name string, now time.Time, d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.until == nil || len(s.until) >= maxExpiring {
+		s.until = map[string]time.Time{}
+	}
+	s.until[name] = now.Add(d)
+}
+
+func (s *expiringSet) has(name string, now time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return now.Before(s.until[name])
+}

@@ -1,0 +1,331 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"testing/synctest"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+type transportFunc func(*http.Request) (*http.Response, error)
+
+func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// intercept lets f answer requests in the cluster. Those for which it returns nil go to the world.
+func (w *world) intercept(r *Replicator, f func(*http.Request) *http.Response) {
+	r.o.Local = func(context.Context, cluster.UserID) (http.RoundTripper, error) {
+		return transportFunc(func(req *http.Request) (*http.Response, error) {
+			if reply := f(req); reply != nil {
+				return reply, nil
+			}
+			return w.RoundTrip(req)
+		}), nil
+	}
+}
+
+func replyOf(status int, code string) *http.Response {
+	return &http.Response{StatusCode: status, Header: http.Header{},
+		Body: io.NopCloser(strings.NewReader("<Error><Code>" + code + "</Code></Error>"))}
+}
+
+// TestPatience lets the source or a destination give the same error again and again.
+func TestPatience(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		bucket string
+		status int
+		code   string
+		want   time.Duration
+	}{
+		{"one", 403, "AccessDenied", final}, {"one", 404, "NoSuchBucket", final}, {"one", 501, "NotImplemented", final},
+		{"one", 400, "KMS.NotFoundException", final}, {"one", 403, "QuotaExceeded", forever},
+		{"one", 400, "XMinioAdminBucketQuotaExceeded", forever}, {"one", 507, "InsufficientStorage", forever},
+		{"one", 400, "IncompleteBody", forever}, {"one", 400, "KMS.ThrottlingException", forever},
+		{"one", 404, "", forever}, {"one", 429, "", forever}, {"one", 500, "InternalError", forever},
+		{"one", 307, "TemporaryRedirect", forever}, {"one", 400, "BadDigest", long},
+		{"from", 503, "ServiceUnavailable", forever}, {"from", 403, "AccessDenied", long},
+		{"from", 404, "NoSuchVersion", long}, {"from", 400, "KMS.NotFoundException", long},
+		{"from", 410, "ContentLost", brief},
+	} {
+		w, r := newWorld(t)
+		w.intercept(r, func(req *http.Request) *http.Response {
+			if strings.HasPrefix(req.URL.Path, "/"+tc.bucket) {
+				return replyOf(tc.status, tc.code)
+			}
+			return nil
+		})
+		list, waited := []cluster.Change{w.add(1, false)}, time.Duration(0)
+		for ; w.deliver(r, list) > 0; w.now = w.now.Add(time.Minute) {
+			if waited += time.Minute; waited > 2*long {
+				waited = forever
+				break
+			}
+		}
+		if failed := w.status(1) == Failed; waited != tc.want || failed != (tc.want != forever) {
+			t.Errorf("%+v: the status is %v after %v", tc, w.status(1), waited)
+		}
+	}
+}
+
+// TestBrokenRead lets the original end halfway. The destination blames its client, as S3 does.
+func TestBrokenRead(t *testing.T) {
+	t.Parallel()
+	w, r := newWorld(t)
+	broken := true
+	w.intercept(r, func(req *http.Request) *http.Response {
+		switch {
+		case !broken:
+			return nil
+		case req.Method == http.MethodGet:
+			return &http.Response{StatusCode: http.StatusOK, ContentLength: 2, Body: io.NopCloser(
+				io.MultiReader(strings.NewReader("x"), iotest.ErrReader(fault.New(fault.Unavailable, "away"))))}
+		}
+		io.Copy(io.Discard, req.Body)
+		return replyOf(http.StatusBadRequest, "InvalidRequest")
+	})
+	list := []cluster.Change{w.add(1, false)}
+	list[0].ETag = strings.Repeat("0", 32)
+	for range 3 {
+		if w.deliver(r, list) != 1 {
+			t.Fatalf("the change has ended with the status %v", w.status(1))
+		}
+		w.now = w.now.Add(long)
+	}
+	broken, list[0].ETag = false, ""
+	if w.deliver(r, list) != 0 || w.status(1) != Completed {
+		t.Errorf("the status is %v", w.status(1))
+	}
+}
+
+// TestStall lets a destination stop reading.
+func TestStall(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := bucket{transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+			for range 3 { // slow, but it makes progress
+				time.Sleep(stallTimeout / 2)
+				r.Body.Read(make([]byte, 1))
+			}
+			<-r.Context().Done()
+			return replyOf(http.StatusBadRequest, "InvalidRequest"), nil
+		})}
+		begun := time.Now()
+		_, err := b.send(t.Context(), http.MethodPut, "k", "", nil, payloadOf([]byte("12345")), nil)
+		if !errors.Is(err, errStalled) || patience(err) != forever || time.Since(begun) != stallTimeout*5/2 {
+			t.Errorf("got %v after %v", err, time.Since(begun))
+		}
+	})
+}
+
+// deliverOutside delivers a change to the bucket "copies" of a server. It reports whether the
+// change has ended.
+func (w *world) deliverOutside(r *Replicator, endpoint string, c cluster.Change) bool {
+	w.t.Helper()
+	w.local = true
+	conf := Configuration{Targets: map[string]Target{"copies": {Endpoint: endpoint, Region: "us-east-1"}},
+		Rules: []Rule{{Prefix: new(string), Status: enabled, To: Destination{Bucket: arnPrefix + "copies"}}}}
+	value, err := conf.Encode()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	notes, err := r.Deliver(w.t.Context(), &cluster.Bucket{Name: "from",
+		Attrs: []cluster.Attribute{{ID: cluster.AttrReplication, Value: value}}}, []cluster.Change{c})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return notes[0] == nil
+}
+
+// TestOneBadObject lets a server fail for one key, and then for all. Only then other keys wait.
+func TestOneBadObject(t *testing.T) {
+	t.Parallel()
+	w, r := newWorld(t)
+	away, requests := false, 0
+	r.transport = transportFunc(func(req *http.Request) (*http.Response, error) {
+		if requests++; away || req.URL.Path == "/copies/bad" {
+			return replyOf(http.StatusServiceUnavailable, "ServiceUnavailable"), nil
+		}
+		return replyOf(http.StatusOK, ""), nil
+	})
+	deliver := func(key string) bool {
+		c := w.add(1, false)
+		c.Key = key
+		return w.deliverOutside(r, "http://s3.test", c)
+	}
+	if deliver("bad") || !deliver("good") {
+		t.Error("only the bad object must wait")
+	}
+	away = true
+	deliver("first")
+	if requests = 0; deliver("second") || requests != 0 {
+		t.Errorf("a server that is away has got %d requests", requests)
+	}
+}
+
+// described lets all originals have headers and a tag.
+func (w *world) described(r *Replicator, h http.Header) {
+	w.intercept(r, func(req *http.Request) *http.Response {
+		text := "secret"
+		if req.URL.Query().Has("tagging") {
+			text = "<Tagging><TagSet><Tag><Key>b c</Key><Value>+ü/%</Value></Tag></TagSet></Tagging>"
+		}
+		return &http.Response{StatusCode: http.StatusOK, Header: h, ContentLength: int64(len(text)),
+			Body: io.NopCloser(strings.NewReader(text))}
+	})
+}
+
+// TestHeadersForOthers checks what other servers are strict about.
+func TestHeadersForOthers(t *testing.T) {
+	t.Parallel()
+	for endpoint, name := range map[string]string{
+		"http://s3.test": "Jörg", "http://test.amazonaws.com": "=?UTF-8?b?SsO2cmc=?=",
+	} {
+		w, r := newWorld(t)
+		w.described(r, http.Header{"x-amz-meta-name": {"Jörg"}, "x-amz-tagging-count": {"1"},
+			"x-amz-object-lock-mode": {"COMPLIANCE"}, "x-amz-object-lock-retain-until-date": {"2020-01-01T00:00:00Z"},
+			"x-amz-object-lock-legal-hold": {"ON"}})
+		var got http.Header
+		r.transport = transportFunc(func(req *http.Request) (*http.Response, error) { // nothing leaves the process
+			got = req.Header
+			return replyOf(http.StatusOK, ""), nil
+		})
+		w.deliverOutside(r, endpoint, w.add(1, false))
+		for header, want := range map[string]string{"X-Amz-Meta-Name": name, "X-Amz-Tagging": "b%20c=%2B%C3%BC%2F%25",
+			"Content-Md5": "Xr4ilOzQ4PCOq3aQ0qbuaQ==", modeHeader: "", untilHeader: "",
+			"X-Amz-Object-Lock-Legal-Hold": "ON"} {
+			if got.Get(header) != want {
+				t.Errorf("%s: %s is %q, want %q", endpoint, header, got.Get(header), want)
+			}
+		}
+	}
+}
+
+// TestIgnoredEncryption has a server that accepts the header of SSE-S3, and does not encrypt.
+func TestIgnoredEncryption(t *testing.T) {
+	t.Parallel()
+	w, r := newWorld(t)
+	w.described(r, http.Header{"x-amz-server-side-encryption": {"AES256"}})
+	got := make(chan string, 10)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		body, _ := io.ReadAll(req.Body)
+		got <- req.Method + " " + string(body)
+		io.WriteString(w, "<Result><UploadId>1</UploadId></Result>")
+	}))
+	defer server.Close()
+	if !w.deliverOutside(r, server.URL, w.add(1, false)) || w.status(1) != Failed {
+		t.Errorf("the status is %v", w.status(1))
+	}
+	for _, want := range []string{"POST ", "PUT \x00", "DELETE "} {
+		if len(got) == 0 || <-got != want {
+			t.Fatalf("the server has not got %q", want)
+		}
+	}
+}
+
+func (w *world) update(sequence uint64, n Note) cluster.Change {
+	return cluster.Change{Kind: cluster.ChangeUpdated, Key: "k", Size: 1, Time: w.now,
+		Version: cluster.VersionID{Sequence: sequence}, Note: n.Encode()}
+}
+
+// retry returns the change that copies a FAILED version again.
+func (w *world) retry(sequence uint64) cluster.Change {
+	e := w.entries[sequence]
+	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica,
+		Again(cluster.GetAttribute(e.Attrs, cluster.AttrReplica)))
+	w.entries[sequence] = e
+	if !cluster.CopyPending(e.Attrs) {
+		w.t.Error("name servers do not see that the version is PENDING")
+	}
+	return w.update(sequence, Note{Old: true, Retry: true})
+}
+
+// TestUpdateWhileOneAway changes the tags of a version that only one of two destinations has.
+func TestUpdateWhileOneAway(t *testing.T) {
+	t.Parallel()
+	w, r := newWorld(t)
+	w.answer["one"] = http.StatusServiceUnavailable
+	list := []cluster.Change{w.add(1, false)}
+	w.deliver(r, list)
+	w.expect("the version", "PUT two 1")
+	w.deliver(r, append(list, w.update(1, Note{Update: "tagging"})))
+	w.expect("its tags", "PUT two 1")
+}
+
+// TestRefusedUpdate lets a destination refuse new tags. A retry sends them, and no second copy.
+func TestRefusedUpdate(t *testing.T) {
+	t.Parallel()
+	w, r := newWorld(t)
+	w.latest = 1
+	w.deliver(r, []cluster.Change{w.add(1, false)})
+	w.answer["one"] = http.StatusForbidden
+	if w.deliver(r, []cluster.Change{w.update(1, Note{Update: "tagging"})}); !cluster.CopyFailed(w.entries[1].Attrs) {
+		t.Errorf("the status is %v", w.status(1))
+	}
+	w.answer["one"] = 0
+	var queries []string
+	w.intercept(r, func(req *http.Request) *http.Response {
+		if req.Method == http.MethodPut && req.URL.Path == "/one/k" {
+			queries = append(queries, req.URL.RawQuery)
+		}
+		return nil
+	})
+	w.deliver(r, []cluster.Change{w.retry(1)})
+	if w.status(1) != Completed || !slices.Equal(queries, []string{"tagging=&versionId=copy", "acl=&versionId=copy"}) {
+		t.Errorf("the status is %v after the requests %q", w.status(1), queries)
+	}
+}
+
+// TestRetryOrder copies two old versions late. The destination that lacks them gets the newest one
+// again, once, also if it is away in between.
+func TestRetryOrder(t *testing.T) {
+	t.Parallel()
+	for _, marker := range []bool{false, true} {
+		w, r := newWorld(t)
+		w.latest = 3
+		r.o.Versions = func(context.Context, cluster.BucketID, string) iter.Seq2[*cluster.Entry, error] {
+			return func(yield func(*cluster.Entry, error) bool) {
+				for n := w.latest; n > 0; n-- {
+					if e := w.entries[n]; !yield(&e, nil) {
+						return
+					}
+				}
+			}
+		}
+		w.answer["one"] = http.StatusForbidden
+		w.deliver(r, []cluster.Change{w.add(1, false), w.add(2, false)})
+		w.answer["one"] = 0
+		w.deliver(r, []cluster.Change{w.add(3, marker)})
+		if got := Lacking(cluster.GetAttribute(w.entries[1].Attrs, cluster.AttrReplica)); !slices.Equal(got,
+			[]string{"one"}) {
+			t.Errorf("%q lack the version", got)
+		}
+		w.requests = nil
+		w.intercept(r, func(*http.Request) *http.Response {
+			if len(w.requests) == 2 {
+				return replyOf(http.StatusServiceUnavailable, "")
+			}
+			return nil
+		})
+		list := []cluster.Change{w.retry(1), w.retry(2), w.retry(2)}
+		if n := w.deliver(r, list); n != 2 || w.status(2) != Pending {
+			t.Errorf("%d changes must come again; the status is %v", n, w.status(2))
+		}
+		w.expect("the old versions", "PUT one 1", "PUT one 2")
+		w.now = w.now.Add(time.Minute)
+		if n := w.deliver(r, list[:2]); n != 0 || w.status(1) != Completed || w.status(2) != Completed {
+			t.Errorf("%d changes must come again; the statuses are %v and %v", n, w.status(1), w.status(2))
+		}
+		w.expect("the newest", map[bool]string{false: "PUT one 3", true: "DELETE one"}[marker])
+	}
+}

@@ -1,0 +1,144 @@
+package s3
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/gateway/admin"
+)
+
+// putInParts stores an object with one part.
+func (s *replicatingSite) putInParts(path, body string, header ...string) {
+	s.t.Helper()
+	id := s.want(200, "", ask{method: "POST", target: path + "?uploads", header: header}).between("UploadId")
+	part := s.want(200, "", ask{method: "PUT", target: path + "?partNumber=1&uploadId=" + id, body: body,
+		header: []string{md5Header(body)}})
+	s.want(200, "", ask{method: "POST", target: path + "?uploadId=" + id, body: "<CompleteMultipartUpload><Part>" +
+		"<PartNumber>1</PartNumber><ETag>" + part.header.Get("Etag") + "</ETag></Part></CompleteMultipartUpload>"})
+}
+
+// TestEncryptedReplicas copies encrypted objects within a cluster, and to another one that wants a
+// digest for each body.
+func TestEncryptedReplicas(t *testing.T) {
+	t.Parallel()
+	a, b := newReplicatingSite(t), newReplicatingSite(t)
+	strict := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ContentLength != 0 && r.Header.Get("Content-Md5") == "" {
+			t.Errorf("%s %s has no digest", r.Method, r.URL)
+		}
+		b.now.Load().ServeHTTP(w, r)
+	}))
+	defer strict.Close()
+	const method, keyID = "X-Amz-Server-Side-Encryption", "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"
+	for from, to := range map[string]*replicatingSite{"near": a, "far": b} {
+		a.versionedBucket(from)
+		to.versionedBucket("copies")
+		var geo []string
+		if key := b.alice.Keys[0]; to == b {
+			geo = []string{"X-Amz-Geo-Endpoint: " + strict.URL, "X-Amz-Geo-Access-Key: " + key.AccessKey,
+				"X-Amz-Geo-Access-Secret: " + key.Secret}
+		}
+		a.want(200, "", ask{method: "PUT", target: "/" + from + "?replication", header: geo, body: replicaRule("copies",
+			"<SourceSelectionCriteria><SseKmsEncryptedObjects><Status>Enabled</Status></SseKmsEncryptedObjects>"+
+				"</SourceSelectionCriteria>",
+			"<EncryptionConfiguration><ReplicaKmsKeyID>s3</ReplicaKmsKeyID></EncryptionConfiguration>")})
+		for i, how := range []string{"AES256", "aws:kms"} {
+			whole, parts := fmt.Sprint("/whole", i), fmt.Sprint("/parts", i)
+			bodies := map[string]string{whole: "secret", parts: strings.Repeat("secret", 200_000)} // read twice
+			a.want(200, "", ask{method: "PUT", target: "/" + from + whole, body: bodies[whole],
+				header: []string{method + ": " + how}})
+			a.putInParts("/"+from+parts, bodies[parts], method+": "+how)
+			for path, body := range bodies {
+				a.wait("/"+from+path, "COMPLETED")
+				got := to.want(200, "", ask{method: "GET", target: "/copies" + path})
+				if got.body != body || got.header.Get(method) != how || (got.header.Get(keyID) != "") != (i == 1) {
+					t.Errorf("%s%s: the copy has %d bytes and the headers %v", from, path, len(got.body), got.header)
+				}
+			}
+		}
+		if got := to.want(200, "", ask{method: "GET", target: "/copies?uploads"}); got.between("UploadId") != "" {
+			t.Errorf("an upload was left behind: %s", got.body)
+		}
+	}
+}
+
+// TestReplicaWithLargeTags has tags that are larger than the note of a change.
+func TestReplicaWithLargeTags(t *testing.T) {
+	t.Parallel()
+	s := newReplicatingSite(t)
+	s.versionedBucket("box")
+	s.versionedBucket("copies")
+	s.replicate("box", "copies", nil)
+	tags := url.Values{}
+	for i := range 10 {
+		tags.Set(fmt.Sprint("a b+", i), strings.Repeat("ü", 220))
+	}
+	s.want(200, "", ask{method: "PUT", target: "/box/k", header: []string{"X-Amz-Tagging: " + tags.Encode()}})
+	s.wait("/box/k", "COMPLETED")
+	want := s.want(200, "", ask{method: "GET", target: "/box/k?tagging"}).body
+	if got := s.want(200, "", ask{method: "GET", target: "/copies/k?tagging"}).body; got != want {
+		t.Errorf("the copy has the tags %s", got)
+	}
+}
+
+// TestRetryFailedCopies lets a destination refuse versions, one of them with a retention that has
+// passed when they are tried again.
+func TestRetryFailedCopies(t *testing.T) {
+	t.Parallel()
+	s := newReplicatingSite(t)
+	for _, name := range []string{"/box", "/copies"} {
+		s.want(200, "", ask{method: "PUT", target: name, header: []string{"X-Amz-Bucket-Object-Lock-Enabled: true"}})
+	}
+	s.replicate("box", "copies", nil)
+	s.want(204, "", ask{method: "PUT", target: "/copies?policy", body: `{"Version":"2012-10-17","Statement":[` +
+		`{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::copies/*"}]}`})
+	var until time.Time
+	for wait, status := time.Second, 0; status != 200 && wait < time.Minute; wait *= 2 { // the machine may be busy
+		until = time.Now().Add(wait).UTC().Truncate(time.Millisecond)
+		status = s.do(ask{method: "PUT", target: "/box/locked", body: "x", header: []string{md5Header("x"),
+			"X-Amz-Object-Lock-Mode: COMPLIANCE", "X-Amz-Object-Lock-Legal-Hold: ON",
+			"X-Amz-Object-Lock-Retain-Until-Date: " + until.Format(time.RFC3339Nano)}}).status
+	}
+	locked := s.wait("/box/locked", "FAILED")
+	old := s.want(200, "", ask{method: "PUT", target: "/box/k", body: "old"}).header.Get("X-Amz-Version-Id")
+	s.wait("/box/k", "FAILED")
+	s.want(204, "", ask{method: "DELETE", target: "/copies?policy"})
+	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "new"})
+	s.wait("/box/k", "COMPLETED")
+
+	const failed = "/buckets/box/failed-copies"
+	manage[problem](s.site, 400, "GET", failed+"?after=k", "")
+	page, _ := manage[admin.FailedCopyPage](s.site, 200, "GET", failed, "")
+	if len(page.Copies) != 2 || page.Searched != 3 || page.Next != "" {
+		t.Fatalf("got %+v", page)
+	}
+	if c := page.Copies[0]; c.Key != "k" || c.VersionID != old || c.Current || c.Status != "FAILED" ||
+		!slices.Equal(c.Lacking, []string{"copies"}) {
+		t.Errorf("got %+v", c)
+	}
+	s.eventually("the retention does not pass", func() bool { return time.Now().After(until) })
+	s.now.Load().Changes()[1].Start() // as in a server
+	if got, _ := manage[admin.RetryPage](s.site, 200, "POST", failed+"/retry", ""); got.Retried != 2 {
+		t.Errorf("got %+v", got)
+	}
+	s.wait("/box/k?versionId="+old, "COMPLETED")
+	if got := s.versions("copies", "k"); !slices.Equal(got, []string{etagOf("new"), etagOf("old"), etagOf("new")}) {
+		t.Errorf("the destination has %q", got)
+	}
+	s.wait("/box/locked", "COMPLETED")
+	got := s.wait("/copies/locked", "REPLICA")
+	for _, name := range []string{"Mode", "Retain-Until-Date", "Legal-Hold"} {
+		if name = "X-Amz-Object-Lock-" + name; got.header.Get(name) != locked.header.Get(name) {
+			t.Errorf("%s is %q, want %q", name, got.header.Get(name), locked.header.Get(name))
+		}
+	}
+	if page, _ := manage[admin.FailedCopyPage](s.site, 200, "GET", failed+"?pending=true", ""); len(page.Copies) != 0 {
+		t.Errorf("got %+v after the retry", page)
+	}
+}
