@@ -47,6 +47,9 @@ name, a name server has probably lost names. Then --repair leaves them alone, un
 ostor-ctl confirm-names). It never removes a name: if the bytes of an object are lost, delete the
 object or upload it again.
 
+After a restore, --repair and --rebuild give names the objects that ostor has moved since the backup.
+Each check of a whole volume tells ostor-ctl status which contents are lost.
+
 --rebuild makes a new object tree from the headers of the blocks, for each object server
 
 - whose log, tree or manifest is lost or damaged;
@@ -148,6 +151,7 @@ func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, asJSON bool) (er
 	o.Own = func(ctx context.Context, id cluster.ServiceID) (fsck.Owner, error) { return e.Own(ctx, id) }
 	out := printer(bar.Above(cmd.OutOrStdout()), asJSON)
 	o.Rebuilt = out.rebuilt
+	o.ObjectKey = e.ObjectKey()
 	s, err := fsck.Run(cmd.Context(), o, out.problem)
 	if err != nil {
 		return err // without a summary, whose counts would look like a result

@@ -92,7 +92,7 @@ func giveUpRestore(e *daemon.Env, out result) error {
 	if !errors.Is(err, fault.Precondition) {
 		return err
 	}
-	if err := discovery.EndRestore(e.FS, v.ID); err != nil {
+	if err := endRestore(e, v.ID); err != nil {
 		return err
 	}
 	return out.print(fields{"volume": v.ID}, "the services of volume %s can start, with names of two times\n%s\n"+

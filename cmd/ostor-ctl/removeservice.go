@@ -39,8 +39,7 @@ the server gets new objects again, and keeps those that were not moved.
 At the end it waits for running uploads, for at most an hour, and some minutes for the name servers to
 delete garbage. If names have just moved between name servers, that takes 20 minutes.
 
-Back up the name servers every day during the removal, and again afterwards. In older backups, the moved
-objects have links to the removed server. Don't begin while a name server waits for a restore.
+Don't begin while a name server waits for a restore.
 
 If objects are damaged, the server stays, and the command lists them. --accept-loss NUMBER removes it
 although that many names refer to objects that cannot be read. A server that does not answer need not be
@@ -184,7 +183,10 @@ func (r *remover) remove(ctx context.Context, left bool) error {
 		return fault.Wrap(fault.KindOf(err), err,
 			"service %s has left its volume, but its files are not deleted yet; run the same command again", r.id)
 	}
-	text := fmt.Sprintf("removed service %s; make new backups of the name servers now", r.id)
+	text := fmt.Sprintf("removed service %s", r.id)
+	if r.id.Type() == cluster.TypeName { // restore --all needs every name server that had names then
+		text += "; make new backups of the name servers now"
+	}
 	if p.Lost > 0 {
 		text += fmt.Sprintf("\n%d objects are lost: their names stay until somebody deletes them", p.Lost)
 	}
