@@ -158,8 +158,8 @@ func (t *Tree) finish(root Root, dirPages []PageID, written int) {
 	t.recent = max(written, t.recent-t.recent/4)
 	freed := t.space.commit()
 	t.dirPages = dirPages
-	if len(freed) > 0 {
-		t.pending = append(t.pending, release{tx: root.TxID, pages: freed})
+	if len(freed)+len(t.space.old) > 0 {
+		t.pending = append(t.pending, release{tx: root.TxID, pages: freed, old: t.space.old})
 	}
 	for _, f := range t.space.files {
 		if f.liveCount == 0 && !slices.ContainsFunc(t.dead, func(d deadFile) bool { return d.key == f.key }) {
@@ -195,6 +195,7 @@ func (t *Tree) reclaim() error {
 	}
 	for _, r := range t.pending[:pages] {
 		t.space.release(r.pages)
+		t.space.releaseOld(r.old)
 	}
 	t.pending = slices.Delete(t.pending, 0, pages)
 	t.dead = slices.DeleteFunc(t.dead, func(d deadFile) bool { return ready(d) && t.unlink(d.key) })

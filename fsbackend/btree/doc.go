@@ -21,7 +21,7 @@
 // # Space
 //
 // Free pages are reused. When there are more of them than checkpoints need, [Tree.Trim] gives their
-// space back to the file system by punching holes.
+// space back to the file system by punching holes. [Tree.Shrink] does so for single pages.
 //
 // Each file of the home generation has a map page with one bit for each page, which is set when the
 // durable root reaches the page. A checkpoint writes the maps of the files that it changed, and the

@@ -53,6 +53,10 @@ type fileSpace struct {
 	holes bitset // groups of pages without space in the file system: never written, or given back
 	sized bool   // holes is right; false for a file that an earlier process has written
 
+	// For Shrink; nil until they are needed.
+	punched bitset // free pages whose space it has given back
+	unused  bitset // of an older generation: pages that were released since Open
+
 	undoCount int // liveCount before the running transaction
 	undoBits  ref
 }
@@ -69,6 +73,7 @@ type space struct {
 	live    uint64 // number of live pages in all files
 
 	freed  []PageID // pages of the home generation that the running transaction freed
+	old    []PageID // pages of older generations that it freed
 	undone uint64   // live before the running transaction
 
 	changed bool // the running transaction allocated or freed a page
@@ -111,7 +116,7 @@ func (s *space) removeFile(k fileKey) {
 // begin starts a transaction.
 func (s *space) begin() {
 	s.at, s.pos, s.freed, s.undone = 0, 0, nil, s.live
-	s.changed = false
+	s.changed, s.old = false, nil
 	for _, f := range s.files {
 		f.undoCount, f.undoBits = f.liveCount, f.bits
 	}
@@ -134,6 +139,9 @@ func (s *space) take(n int) (id PageID, ok bool) {
 				f.live.set(j)
 				f.fresh.set(j)
 				f.holes.clear(j / groupPages)
+				if f.punched != nil {
+					f.punched.clear(j)
+				}
 			}
 			f.busyCount += n
 			f.liveCount += n
@@ -191,6 +199,7 @@ func (s *space) free(id PageID) {
 	s.live--
 	s.changed = true
 	if !f.home {
+		s.old = append(s.old, id)
 		return
 	}
 	i := id.index()

@@ -86,7 +86,8 @@ type Tree struct {
 // release lists pages that older roots reach, but root tx and later ones do not.
 type release struct {
 	tx    TxID
-	pages []PageID
+	pages []PageID // of the home generation
+	old   []PageID // of older generations
 }
 
 // deadFile is a file in which root tx reaches no page.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"ostor/fsbackend"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
@@ -26,6 +27,8 @@ const localDir = "lease" // directory of the lock files in Options.Local
 //   - fs.ErrNotExist if the service's directory does not exist;
 //   - fault.Stale if a higher claim appeared during the wait;
 //   - the error of ctx if it ended.
+//
+// With Options.Resume it resumes the newest generation instead: see [Lease.Resumed].
 //
 // The caller must then seal the files of older generations, write a durable manifest and call
 // Check, in this order, before it serves requests.
@@ -55,6 +58,12 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 	if err := o.FS.SyncDir(o.Dir); err != nil {
 		return nil, err
 	}
+	if o.Resume != nil {
+		if err := l.resume(ctx); err != nil {
+			return nil, err
+		}
+		return l.handOut()
+	}
 	s, claimed, err := l.claimNext(ctx)
 	if err != nil {
 		return nil, err
@@ -81,16 +90,24 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 		l.inherits = manifest && next && o.wasReleased(prior) && prior.claim.host == o.Host
 	}
 	o.removeOldLocks(s)
-	if err := l.Check(); err != nil {
+	return l.handOut()
+}
+
+// handOut is the last step of Acquire. It closes a lease that has ended meanwhile.
+func (l *Lease) handOut() (*Lease, error) {
+	_ = l.Check() // ends the lease if its deadline has passed
+	l.mu.Lock()
+	err := l.ended
+	if err == nil {
+		l.onLost = l.opts.OnLost
+	}
+	l.mu.Unlock()
+	if err != nil {
+		_ = l.Close()
 		return nil, err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.ended != nil {
-		return nil, l.ended
-	}
-	l.onLost = o.OnLost
-	o.Logger.Info("ownership acquired", logkey.Generation, l.claim.generation, "inherits", l.inherits)
+	_, inherits := l.Inherits()
+	l.opts.Logger.Info("ownership acquired", logkey.Generation, l.claim.generation, "inherits", inherits)
 	return l, nil
 }
 
@@ -194,7 +211,11 @@ func (l *Lease) createClaim(g uint64) (time.Duration, error) {
 	}
 	h, err := writeRecord(o.FS, o.claimName(g), &l.claim)
 	if err != nil {
-		if errors.Is(err, fs.ErrExist) {
+		// An empty claim would keep every later process from resuming. Its generation has done
+		// nothing, so this is like a power cut before the sync.
+		space, _ := fsbackend.SpaceOf(o.FS)
+		withdrawn := errors.Is(err, errEmptyRecord) && space.Local && o.FS.Remove(o.claimName(g)) == nil
+		if errors.Is(err, fs.ErrExist) || withdrawn {
 			l.files = l.files[:len(l.files)-1]
 			_, _ = lock.Close(), o.Local.Remove(lock.Name()) // no claim refers to it
 		}

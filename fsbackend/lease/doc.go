@@ -4,12 +4,12 @@
 // Every owner has a generation, a number that it gets by creating the file gen/<g>.claim below the
 // service's directory exclusively. These names are never deleted or reused. The owner with the
 // highest number counts. A file is written only by the generation that created it, or by the next
-// one under rule 5.
+// one under rule 5, or by a later one under rule 8.
 //
 // # Rules
 //
 // In these rules, g is the generation of an owner, and N is the unit of all times ([Profile]). The
-// randomised model in integration/model checks the rules. It also breaks each of them on purpose
+// randomised model in integration/model checks rules 1 to 7. It also breaks each of them on purpose
 // and shows what goes wrong.
 //
 //  1. Every 2N, an owner renews its lease: it notes the time t0 and lists gen/. If there is any
@@ -76,6 +76,20 @@
 //     Why: a host can freeze at any moment. Meanwhile another host takes the service over, and a
 //     client replaces an object. Without the check, the first host would wake up and return the old
 //     object.
+//
+//  8. On a local file system that is full, a process resumes the newest generation instead of
+//     claiming the next one, if all owners since the newest valid manifest ran on this host and
+//     have ended. It locks the claim and its host-local file, removes the release, and writes its
+//     boot into the claim. Then it renews the lease. It continues the files of that manifest, also
+//     after a kill.
+//
+//     Why: a new generation needs new files, so a full disk would allow only so many starts.
+//
+//     Why only on a local file system: there the kernel has finished all writes of a process before
+//     it releases its locks, so rule 5 has nothing to fear.
+//
+//     Why in this order: a claimer looks for proofs after it has made its claim. So either it finds
+//     none and waits, or the renewal finds its claim.
 //
 // # Clocks
 //

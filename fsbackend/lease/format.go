@@ -131,6 +131,10 @@ func readRecord(fsys fsbackend.FS, name string, kind uint16, service, generation
 	return r, nil
 }
 
+// errEmptyRecord is in the error of writeRecord when it has created the file, but a full storage
+// has refused the content.
+var errEmptyRecord = errors.New("the file stays empty")
+
 // writeRecord creates a file with a record, and makes its content and name durable. The file stays
 // open. It returns fs.ErrExist if the name exists. After any other error the file may exist, too.
 func writeRecord(fsys fsbackend.FS, name string, r *record) (fsbackend.File, error) {
@@ -139,7 +143,9 @@ func writeRecord(fsys fsbackend.FS, name string, r *record) (fsbackend.File, err
 	if err != nil {
 		return nil, err
 	}
-	if _, err = h.WriteAt(b, 0); err == nil {
+	if _, err = h.WriteAt(b, 0); errors.Is(err, fault.NoSpace) {
+		err = fault.Wrap(fault.NoSpace, fmt.Errorf("%w: %w", errEmptyRecord, err), "")
+	} else if err == nil {
 		if err = h.Sync(); err == nil {
 			err = fsys.SyncDir(path.Dir(name))
 		}

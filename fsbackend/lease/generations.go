@@ -145,8 +145,12 @@ func (o *Options) findProof(f formerOwner) (proof, error) {
 		}
 		return unproven, nil
 	}
-	if newestBoot(o.FS, o.Hosts, f.claim.host) > f.claim.boot {
-		return rebooted, nil
+	if boot := newestBoot(o.FS, o.Hosts, f.claim.host); boot > f.claim.boot {
+		// A process of the later boot may have resumed the generation since its claim was read.
+		now, err := readRecord(o.FS, o.claimName(f.generation), kindClaim, serviceID(o.Dir), f.generation)
+		if err == nil && boot > now.boot {
+			return rebooted, nil
+		}
 	}
 	return unproven, nil
 }
@@ -200,7 +204,7 @@ func (f formerOwner) describe() string {
 	if !f.readable {
 		return fmt.Sprintf("an unknown owner (its claim of generation %d is unreadable)", f.generation)
 	}
-	info := f.claim.info
+	info := strings.TrimSpace(f.claim.info)
 	if info == "" {
 		info = "a process"
 	}

@@ -68,6 +68,12 @@ type Options struct {
 	// again, so that no number is used twice. 0 if gen/ shows all generations.
 	After uint64
 
+	// Resume makes Acquire resume the newest generation instead of claiming the next one. Where rule
+	// 8 forbids that, Acquire returns ErrCannotResume. Set it only on a local file system
+	// (fsbackend.Space.Local) that is full. It returns the newest generation with a valid manifest,
+	// 0 if there is none. May be nil.
+	Resume func() uint64
+
 	Info   string       // describes the owner in messages: command, pid, host name; at most 1024 bytes
 	Logger *slog.Logger // default: none
 
@@ -121,6 +127,9 @@ type Lease struct {
 	opts     Options
 	claim    record
 	inherits bool
+	// resumedFrom is the generation whose files this owner continues under rule 8; 0 = it has made
+	// its claim itself.
+	resumedFrom uint64
 
 	deadline atomic.Int64 // on Clock; the lease is valid before it. endedAt once ownership has ended
 
@@ -147,8 +156,12 @@ var (
 func (l *Lease) Generation() uint64 { return l.claim.generation }
 
 // Inherits reports whether this owner may continue to write the files of generation prior (rule 5).
-// If not, it may only read the files of older generations.
+// If not, it may only read the files of older generations. For an owner that has resumed a
+// generation, prior may be that generation itself.
 func (l *Lease) Inherits() (prior uint64, ok bool) {
+	if l.resumedFrom != 0 {
+		return l.resumedFrom, true
+	}
 	if !l.inherits {
 		return 0, false
 	}
@@ -298,6 +311,8 @@ func (l *Lease) watchDeadline() {
 // if it runs on this host, it can inherit the files. Before the call, all I/O must have returned
 // without error, and all replies must have been sent (rule 6). If the ownership has already ended,
 // Release returns fault.Stale and writes nothing. Call it at most once, and Close after it.
+//
+// A full storage is no error. Then there is no release, as after a kill.
 func (l *Lease) Release(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -313,9 +328,17 @@ func (l *Lease) Release(ctx context.Context) error {
 	l.endLocked(errReleased, false)
 	l.mu.Unlock()
 
+	if l.resumedFrom != 0 && l.resumedFrom != l.claim.generation {
+		return nil // the generation has no valid manifest, so there is nothing to inherit
+	}
 	note := l.claim
 	note.kind, note.wall = kindRelease, time.Now()
 	h, err := writeRecord(l.opts.FS, l.opts.releaseName(note.generation), &note)
+	if errors.Is(err, fault.NoSpace) {
+		l.opts.Logger.Warn("the storage is full: no release, so another host has to wait for its takeover",
+			logkey.Generation, note.generation, logkey.Error, err)
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("lease: release generation %d of %s: %w", note.generation, l.opts.Dir, err)
 	}

@@ -33,6 +33,10 @@ type Options struct {
 	Existing     []Segment
 	Obsolete     LSN // segments in Existing without records above this LSN may be reused at once
 
+	// Resume says that Existing was written by a process of the same generation, which may have been
+	// killed. None of its writes may still be under way, and the caller has synced the files.
+	Resume bool
+
 	Mu *sync.Mutex // the log's lock; must be held for Append and the methods named ...Locked
 
 	// The log calls these functions. They may be nil.
@@ -130,7 +134,7 @@ type group struct {
 }
 
 // Open starts a log after the existing records. It creates a segment when no existing one can be
-// reused.
+// reused or continued.
 func Open(ctx context.Context, opts Options) (*Log, error) {
 	opts.EnsureDefaults()
 	l := &Log{
@@ -151,7 +155,7 @@ func Open(ctx context.Context, opts Options) (*Log, error) {
 		l.closeFiles()
 		return nil, err
 	}
-	if len(l.free) == 0 {
+	if len(l.free) == 0 && l.cur == nil {
 		s, err := l.newSegment(ctx, l.number)
 		if err != nil {
 			l.closeFiles()

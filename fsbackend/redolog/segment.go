@@ -90,9 +90,20 @@ func (l *Log) Stats() Stats {
 
 // adopt takes over the home's existing segments. It keeps those with needed records. The others are
 // reused, or removed when they have another size.
-func (l *Log) adopt() error {
-	for i := range l.opts.Existing {
-		e := &l.opts.Existing[i]
+func (l *Log) adopt() (err error) {
+	existing := l.opts.Existing
+	if l.opts.Resume {
+		if existing, l.cur, err = l.resume(); err != nil {
+			return err
+		}
+	}
+	if l.cur != nil {
+		l.number = l.cur.number + 1
+		l.files++
+		defer func() { l.used = append(l.used, l.cur) }() // after the older ones
+	}
+	for i := range existing {
+		e := &existing[i]
 		l.number = max(l.number, e.Number+1)
 		l.sequence = max(l.sequence, e.Header.Sequence+1)
 		l.files++
@@ -282,6 +293,9 @@ var zeroes [1 << 20]byte
 // reserving the space, so that the fdatasync of a record has no metadata to write.
 func (l *Log) newSegment(ctx context.Context, number uint64) (s *segment, err error) {
 	name := l.opts.Dir + "/" + SegmentName(number)
+	if fsbackend.Lacks(l.opts.FS, l.opts.SegmentBytes) {
+		return nil, fault.New(fault.NoSpace, "redolog: create %s: no space left on device", name)
+	}
 	f, err := l.opts.FS.Create(name)
 	if err != nil {
 		return nil, fault.Wrap(kindOf(err), err, "redolog: create %s", name)

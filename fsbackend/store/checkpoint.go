@@ -31,7 +31,11 @@ type checkpointer struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	finished time.Time // when the last checkpoint ended; used by the goroutine only
+	// Used by the goroutine only.
+	finished time.Time // when the last checkpoint ended
+	cleaned  bool      // the files of older generations are removed
+	ahead    uint64    // the tree may have changes up to this LSN, beyond that of its root (pieces.go)
+	shrunk   uint64    // transaction of the last root after which the tree was shrunk
 
 	reserveFile chan struct{} // a lock: holds a token while the reserve's file is created or removed; capacity 1
 
@@ -40,6 +44,7 @@ type checkpointer struct {
 	// not.
 	stuck    error
 	reserve  bool          // the reserve exists (reserve.go)
+	partial  bool          // it does not, but its file has more than the stub
 	restored time.Time     // when the reserve was last used, created, or tried to be created
 	pause    time.Duration // until the reserve is tried to be created again
 	done     uint64        // epoch of the last memtable that the tree contains
@@ -183,9 +188,17 @@ func (s *Store) checkpointOrReserve(ctx context.Context) error {
 	s.mu.Lock()
 	due := !s.ckpt.reserve && time.Since(s.ckpt.restored) >= s.ckpt.pause
 	s.mu.Unlock()
-	if due && s.redo.Full() == nil {
-		return s.restoreReserve()
+	if !due || s.redo.Full() != nil {
+		return nil
 	}
+	if err := s.restoreReserve(); err != nil || s.Room() == nil {
+		return err
+	}
+	if tx := uint64(s.tree.Root().TxID); tx != s.ckpt.shrunk {
+		s.ckpt.shrunk = tx
+		s.tree.Shrink(ctx)
+	}
+	s.freezeDeletions()
 	return nil
 }
 
@@ -213,7 +226,7 @@ func (s *Store) checkpointFrozen(ctx context.Context) error {
 	}
 
 	// Step 9: merge the other entries into the tree.
-	if err := s.tree.Apply(ctx, m.last, m.treeChanges()); err != nil {
+	if err := s.applyToTree(ctx, m); err != nil {
 		return fault.Wrap(fault.KindOf(err), err, "store: write the tree up to LSN %d", m.last)
 	}
 
@@ -237,6 +250,22 @@ func (s *Store) checkpointFrozen(ctx context.Context) error {
 	s.counters.checkpointNanos.Add(uint64(time.Since(start)))
 	s.log.Debug("checkpoint", logkey.LSN, m.last, logkey.Count, m.tree.Len(), logkey.Duration, time.Since(start))
 	return nil
+}
+
+// applyToTree is step 9. It works in pieces when there is no room for all changes at once, and no
+// reserve to make some.
+func (s *Store) applyToTree(ctx context.Context, m *memtable) error {
+	if s.ckpt.ahead >= m.last { // an earlier try has begun so
+		return s.applyInPieces(ctx, m)
+	}
+	err := s.tree.Apply(ctx, m.last, m.treeChanges())
+	s.mu.Lock()
+	reserve := s.ckpt.reserve || s.ckpt.partial
+	s.mu.Unlock()
+	if stuckKind(err) == fault.NoSpace && !reserve {
+		return s.applyInPieces(ctx, m)
+	}
+	return err
 }
 
 // useNewTree lets readers and writers use the tree that contains m instead of m. It does not take

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"path"
@@ -22,13 +23,12 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 		return nil
 	}
 	s.mu.Lock()
-	first := s.ckpt.done <= 1 // the first checkpoint since Open
 	sealed := s.sealed
 	s.mu.Unlock()
 	if len(sealed) > 0 && sealed[len(sealed)-1].Last > upTo {
 		return nil
 	}
-	if !first && len(sealed) == 0 {
+	if s.ckpt.cleaned {
 		return nil
 	}
 	gens, err := generations(s.opts.FS, s.opts.Dir)
@@ -39,14 +39,19 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 	if root := s.tree.Root(); root.Generation != s.home || root.LSN < upTo {
 		return nil
 	}
+	s.mu.Lock()
+	s.sealed = nil
+	s.mu.Unlock()
+	if s.needsOldLogs() {
+		return nil // a later checkpoint looks again
+	}
 	if kept, err := KeepsOld(s.opts.FS, s.opts.Dir); err != nil {
 		return fault.Wrap(openKind(err), err, "store: look at %s", s.opts.Dir)
 	} else if kept {
 		gens = nil
 	}
-	own := s.opts.Owner.Generation()
 	for _, g := range gens {
-		if g >= own || g == s.home {
+		if g >= s.manifest || g == s.home {
 			continue
 		}
 		if err := s.check(); err != nil {
@@ -56,10 +61,20 @@ func (s *Store) removeOldGenerations(upTo uint64) error {
 			return fault.Wrap(openKind(err), err, "store: clean up generation %d", g)
 		}
 	}
-	s.mu.Lock()
-	s.sealed = nil
-	s.mu.Unlock()
+	s.ckpt.cleaned = true
 	return nil
+}
+
+// needsOldLogs reports whether the tree may have a key of Options.Unswept.
+func (s *Store) needsOldLogs() bool {
+	prefix := s.opts.Unswept
+	if prefix == nil || s.tree == nil {
+		return prefix != nil
+	}
+	tree := s.tree.Snapshot()
+	defer tree.Release()
+	c := tree.Cursor()
+	return c.Seek(prefix) && bytes.HasPrefix(c.Key(), prefix) || c.Err() != nil
 }
 
 // removeGeneration removes the engine's files of an old generation, and its directory when it is

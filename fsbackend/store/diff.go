@@ -16,6 +16,12 @@ func (sn *Snapshot) Checkpointed() uint64 { return uint64(sn.tree.snap.Root().Tx
 // Diff compares the state of that checkpoint with the one of checkpoint since, which must be an
 // earlier state of this store. With since = 0 every entry is new. Changes that the checkpoint does
 // not have yet are left out. The cost depends on what has changed: see btree.Snapshot.Diff.
+//
+// It returns fault.NoSpace when a full file system has left the checkpoint incomplete. That is only
+// known after a call of [Store.Checkpoint].
 func (sn *Snapshot) Diff(ctx context.Context, since uint64, from, to []byte, d Diff) error {
+	if sn.tree.ahead {
+		return errAhead
+	}
 	return sn.tree.snap.Diff(ctx, btree.TxID(since), from, to, d)
 }

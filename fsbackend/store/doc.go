@@ -47,6 +47,11 @@
 //     generations are removed. After a crash in between, the next owner does that. Last, the tree
 //     gives the space of unused pages back to the file system, unless the next checkpoint waits.
 //
+// # A full file system
+//
+// The store keeps a reserve for its checkpoints (reserve.go), makes them in pieces when that is not
+// enough (pieces.go), and can start without new files (resume.go).
+//
 // # Reads
 //
 // A read looks for a key in the active memtable, then in the frozen one (while a checkpoint runs),
@@ -62,8 +67,8 @@
 // # Lock order
 //
 // Store.writer > Store.mu > Store.pub. The writer lock is held while an Update function runs, while
-// its batch waits for room in the log, and while a memtable is frozen. The checkpointer never takes
-// it. mu is also the log's lock. No I/O happens under mu or pub.
+// its batch waits for room in the log, and while a memtable is frozen. The checkpointer never waits
+// for it. mu is also the log's lock. No I/O happens under mu or pub.
 //
 // The writer lock is a channel of capacity 1, not a sync.Mutex, because it is held during waits:
 // the simulated clock of testing/synctest goes on while goroutines wait for a channel. Waiting

@@ -30,6 +30,8 @@ type memtable struct {
 	tree  *memTree
 	bytes int64  // of all entries
 	last  uint64 // LSN of the newest record in it; 0 = empty
+
+	deletions bool // it has, or had, a deleted entry
 }
 
 const memDegree = 16
@@ -43,6 +45,7 @@ func newMemtable(epoch uint64) *memtable {
 // set makes e the state of its key.
 func (m *memtable) set(e *entry) {
 	old, replaced := m.tree.Set(e)
+	m.deletions = m.deletions || e.deleted
 	m.bytes += e.bytes()
 	if replaced {
 		m.bytes -= old.bytes()
@@ -53,6 +56,7 @@ func (m *memtable) set(e *entry) {
 // one.
 func (m *memtable) setNear(e *entry, near *btree.PathHint) {
 	old, replaced := m.tree.SetHint(e, near)
+	m.deletions = m.deletions || e.deleted
 	m.bytes += e.bytes()
 	if replaced {
 		m.bytes -= old.bytes()

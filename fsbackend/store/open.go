@@ -26,6 +26,8 @@ import (
 //     manifest names root, segments, lengths and checksums.
 //  3. The owner's manifest is durable before any other file is created or written. The owner's
 //     right is checked after that, and before the store serves anything.
+//  4. An owner that has resumed a generation writes no manifest. It writes to the home of the
+//     newest one, where the next recovery looks anyway (resume.go).
 
 // found is the state that recovery has read.
 type found struct {
@@ -34,6 +36,7 @@ type found struct {
 	mem      *memtable         // the records above root
 	root     btree.Root        // newest
 	last     uint64            // LSN of the newest record
+	resumed  bool              // the manifest of manifest.Generation exists, and stays as it is
 }
 
 // Open recovers the store in opts.Dir: it reads the newest root and the log, and seals the files of
@@ -53,8 +56,8 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 	if err != nil {
 		return nil, fault.Wrap(openKind(err), err, "store: recover %s", opts.Dir)
 	}
-	s.home, s.sealed = r.manifest.Home, r.manifest.Sealed
-	if !opts.Anew { // otherwise Adopt writes it
+	s.home, s.sealed, s.manifest = r.manifest.Home, r.manifest.Sealed, r.manifest.Generation
+	if !opts.Anew && !r.resumed { // otherwise Adopt writes it, or it exists
 		if err := r.manifest.write(opts.FS, opts.Dir); err != nil {
 			return nil, s.failOwner(fault.Wrap(openKind(err), err, "store: write the manifest of generation %d",
 				r.manifest.Generation))
@@ -118,9 +121,12 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 	if err != nil {
 		return err
 	}
-	s.tree, err = btree.Open(ctx, btree.Options{
-		FS: o.FS, Dir: o.Dir, Home: s.home, Base: r.manifest.Base,
-		CacheBytes: o.CacheBytes, Check: s.check, Keep: o.Anew || kept, Logger: o.Logger,
+	err = s.withRoom(func() (err error) {
+		s.tree, err = btree.Open(ctx, btree.Options{
+			FS: o.FS, Dir: o.Dir, Home: s.home, Base: r.manifest.Base,
+			CacheBytes: o.CacheBytes, Check: s.check, Keep: o.Anew || kept, Logger: o.Logger,
+		})
+		return err
 	})
 	if err != nil {
 		return err
@@ -139,19 +145,23 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 	s.ckpt.kick, s.ckpt.pause = make(chan struct{}, 1), firstRestore
 	s.ckpt.reserveFile = make(chan struct{}, 1)
 	s.ckpt.stop, s.ckpt.cancel = context.WithCancel(context.Background())
-	s.redo, err = redolog.Open(ctx, redolog.Options{
+	logOptions := redolog.Options{
 		FS: o.FS, Dir: fsbackend.GenerationDir(o.Dir, s.home), Home: s.home, Generation: o.Owner.Generation(),
 		SegmentBytes: o.SegmentBytes, MaxSegments: int(max(o.LogBytes/o.SegmentBytes, 4)) + 1,
-		Next: r.last + 1, Existing: r.existing, Obsolete: r.root.LSN,
+		Next: r.last + 1, Existing: r.existing, Obsolete: r.root.LSN, Resume: r.resumed,
 		Mu: &s.mu, OnGroupEnd: s.groupEnds, OnDurable: s.groupDurable, OnFail: s.fail, OnFull: s.onFull,
 		Check: s.check, Logger: o.Logger, MaxDelay: o.MaxDelay, LazyDelay: o.LazyDelay,
+	}
+	err = s.withRoom(func() (err error) {
+		s.redo, err = redolog.Open(ctx, logOptions)
+		return err
 	})
 	if err != nil {
 		s.ckpt.cancel()
 		_ = s.tree.Close()
 		return err
 	}
-	if err := s.restoreReserve(); err != nil {
+	if err := s.firstReserve(); err != nil {
 		s.ckpt.cancel()
 		_ = s.redo.Close(ctx)
 		_ = s.tree.Close()
@@ -254,6 +264,9 @@ func (s *Store) recover(ctx context.Context) (*found, error) {
 	o := &s.opts
 	own := o.Owner.Generation()
 	r := &found{mem: newMemtable(1), manifest: Manifest{Generation: own, Home: own, First: 1}}
+	if Resumed(o.Owner) != 0 {
+		return s.resume(ctx, r)
+	}
 	if o.Anew {
 		return r, nil
 	}

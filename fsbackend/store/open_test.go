@@ -292,8 +292,8 @@ func TestOpenOnFullFileSystem(t *testing.T) {
 		s := mustOpen(t, o)
 		mustUpdate(t, s, put("a", "1"))
 		s.abandon()
-		fsys.SetCapacity(fsys.Used() + 4096) // for the manifest
-		o.Owner = &owner{generation: 2}
+		fsys.SetCapacity(fsys.Used() + 4096)                    // for the manifest
+		o.Owner, o.MemtableBytes = &owner{generation: 2}, 2<<20 // more than the old files can give
 		s = mustOpen(t, o)
 		if err := s.Room(); !errors.Is(err, fault.NoSpace) {
 			t.Errorf("room on a full file system: %v", err)

@@ -12,7 +12,7 @@ import (
 )
 
 // The reserve is a file that keeps space for the time when the file system is full. When a
-// checkpoint or the log meets a full file system, the store removes the reserve and repeats the
+// checkpoint or the log meets a full file system, the store frees the reserve and repeats the
 // write. So the log can be emptied, and batches that free space can go on. Until the reserve exists
 // again, other updates get fault.NoSpace.
 //
@@ -36,39 +36,70 @@ const (
 // the memtable, and twice that with the pages above.
 const maxReserveBytes = 16 << 20
 
-// makeReserve creates the reserve unless it exists. It returns fault.NoSpace when there is no room
-// for it.
-func (s *Store) makeReserve() (err error) {
-	fsys, dir := s.opts.FS, fsbackend.GenerationDir(s.opts.Dir, s.home)
-	name := path.Join(dir, reserveName)
-	size := min(s.opts.MemtableBytes, maxReserveBytes)
-	info, err := fsys.Stat(name)
-	if err == nil && info.Size == size {
-		return nil
+// stubBytes is what stays of a reserve of the largest size when it is used. It is for the first
+// small files of the next owner: see LendReserve.
+const stubBytes = 2 * lendBytes
+
+// reserveBytes returns the size of the whole reserve and of its stub.
+func (s *Store) reserveBytes() (whole, stub int64) {
+	if s.opts.MemtableBytes < maxReserveBytes/4 {
+		return s.opts.MemtableBytes, 0
 	}
-	if err == nil { // an earlier try was interrupted, or the size was configured differently
-		if err := fsys.Remove(name); err != nil {
-			return err
+	return min(s.opts.MemtableBytes, maxReserveBytes), stubBytes
+}
+
+func (s *Store) reservePath() string {
+	return path.Join(fsbackend.GenerationDir(s.opts.Dir, s.home), reserveName)
+}
+
+// makeReserve creates the reserve unless it exists, and returns the size of its file. It returns
+// fault.NoSpace when there is no room for it. Then the file keeps its size, or grows to a stub.
+func (s *Store) makeReserve() (size int64, err error) {
+	whole, stub := s.reserveBytes()
+	info, err := s.opts.FS.Stat(s.reservePath())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return 0, err
+	}
+	if info.Size >= whole { // larger if the size was configured differently
+		if info.Size > whole {
+			err = cutReserve(s.opts.FS, s.reservePath(), whole)
 		}
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return err
+		return whole, err
+	}
+	if err = s.growReserve(info.Size, whole); err == nil {
+		return whole, nil
+	}
+	if errors.Is(err, fault.NoSpace) && info.Size < stub && s.growReserve(info.Size, stub) == nil {
+		return stub, err
+	}
+	return info.Size, err
+}
+
+// growReserve extends the file of the reserve, or creates it. After an error it has its old size.
+func (s *Store) growReserve(from, to int64) (err error) {
+	fsys, name := s.opts.FS, s.reservePath()
+	if fsbackend.Lacks(fsys, to-from) {
+		return fault.New(fault.NoSpace, "allocate %s: no space left on device", name)
 	}
 	f, err := fsys.Create(name)
+	if errors.Is(err, fs.ErrExist) {
+		f, err = fsys.Open(name)
+	}
 	if err != nil {
 		return err
 	}
 	defer func() {
 		f.Close()
 		if err != nil {
-			_ = fsys.Remove(name)
+			_ = cutReserve(fsys, name, from)
 		}
 	}()
-	err = f.Allocate(0, size)
+	err = f.Allocate(from, to-from)
 	if errors.Is(err, fault.NotSupported) {
 		err = nil
 		zeroes := make([]byte, 256<<10)
-		for off := int64(0); off < size && err == nil; off += int64(len(zeroes)) {
-			_, err = f.WriteAt(zeroes[:min(int64(len(zeroes)), size-off)], off)
+		for off := from; off < to && err == nil; off += int64(len(zeroes)) {
+			_, err = f.WriteAt(zeroes[:min(int64(len(zeroes)), to-off)], off)
 		}
 	}
 	if err != nil {
@@ -77,7 +108,45 @@ func (s *Store) makeReserve() (err error) {
 	if err := f.Sync(); err != nil {
 		return err
 	}
-	return fsys.SyncDir(dir)
+	return fsys.SyncDir(path.Dir(name))
+}
+
+// cutReserve shortens the file of a reserve. It removes the file if nothing would be left, or if a
+// quota refuses even that.
+func cutReserve(fsys fsbackend.FS, name string, size int64) error {
+	if size > 0 {
+		f, err := fsys.Open(name)
+		if err != nil {
+			return err
+		}
+		if info, _ := fsys.Stat(name); info.Size > size { // somebody may have borrowed from it
+			err = f.Truncate(size)
+		}
+		if err == nil {
+			err = f.Sync()
+		}
+		if f.Close(); !errors.Is(err, fault.NoSpace) {
+			return err
+		}
+	}
+	if err := fsys.Remove(name); err != nil {
+		return err
+	}
+	return fsbackend.SyncRemovals(fsys, path.Dir(name))
+}
+
+// firstReserve is restoreReserve for a start, when older generations may have the space.
+func (s *Store) firstReserve() error {
+	if err := s.restoreReserve(); err != nil || s.opts.Anew || s.Room() == nil {
+		return err
+	}
+	if gens, err := generations(s.opts.FS, s.opts.Dir); err != nil || len(gens) == 0 || gens[0] >= s.home {
+		return err
+	}
+	if err := s.shedOldFiles(); err != nil {
+		return err
+	}
+	return s.restoreReserve()
 }
 
 // restoreReserve creates the reserve when there is room for it, and notes whether it exists. A full
@@ -85,11 +154,12 @@ func (s *Store) makeReserve() (err error) {
 func (s *Store) restoreReserve() error {
 	s.ckpt.reserveFile <- struct{}{}
 	defer func() { <-s.ckpt.reserveFile }()
-	err := s.makeReserve()
+	size, err := s.makeReserve()
+	_, stub := s.reserveBytes()
 	full := errors.Is(err, fault.NoSpace)
 	s.mu.Lock()
 	changed := s.ckpt.reserve == full
-	s.ckpt.reserve = !full && err == nil
+	s.ckpt.reserve, s.ckpt.partial = err == nil, err != nil && size > stub
 	s.ckpt.restored, s.ckpt.pause = time.Now(), min(2*s.ckpt.pause, lastRestore)
 	s.mu.Unlock()
 	if full {
@@ -104,14 +174,14 @@ func (s *Store) restoreReserve() error {
 	return nil
 }
 
-// useReserve removes the reserve, so that a write that met a full file system can be repeated. It
+// useReserve frees the reserve, so that a write that met a full file system can be repeated. It
 // reports whether the reserve existed.
 func (s *Store) useReserve() (bool, error) {
 	s.ckpt.reserveFile <- struct{}{}
 	defer func() { <-s.ckpt.reserveFile }()
 	s.mu.Lock()
-	had := s.ckpt.reserve
-	s.ckpt.reserve = false
+	had := s.ckpt.reserve || s.ckpt.partial
+	s.ckpt.reserve, s.ckpt.partial = false, false
 	if had && time.Since(s.ckpt.restored) > calmRestore {
 		s.ckpt.pause = firstRestore
 	}
@@ -122,8 +192,9 @@ func (s *Store) useReserve() (bool, error) {
 	if !had {
 		return false, nil
 	}
-	if err := s.removeReserve(s.home); err != nil {
-		return false, err
+	_, stub := s.reserveBytes()
+	if err := cutReserve(s.opts.FS, s.reservePath(), stub); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, fault.Wrap(fault.Unavailable, err, "store: use the reserve")
 	}
 	s.log.Warn("the file system is full: using the reserve")
 	return true, nil

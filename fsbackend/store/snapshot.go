@@ -11,10 +11,12 @@ type treeRef struct {
 	snap  *btree.Snapshot
 	refs  atomic.Int64 // at least one while the store uses it
 	steps *atomic.Uint64
+	ahead bool // the tree may have changes beyond the LSN of its root (pieces.go)
 }
 
 func (s *Store) newTreeRef() *treeRef {
 	r := &treeRef{snap: s.tree.Snapshot(), steps: &s.counters.steps}
+	r.ahead = r.snap.Root().LSN < s.ckpt.ahead
 	r.refs.Store(1)
 	return r
 }

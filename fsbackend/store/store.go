@@ -63,6 +63,11 @@ type Options struct {
 	// fault.NoSpace it is called again later; any other error fails the store.
 	Sweep func(ctx context.Context, lsn uint64, entries iter.Seq2[[]byte, []byte]) error
 
+	// Unswept is the prefix of keys that were volatile for an earlier owner, and that the caller has
+	// to store elsewhere itself. While the tree has such a key, the logs of older generations stay,
+	// so that Salvage finds its value if the tree is lost. nil = there are none.
+	Unswept []byte
+
 	// Anew starts with an empty store, for a rebuild from other sources. Files of earlier
 	// generations are neither read nor removed. Adopt writes the manifest at the end, so a store
 	// that is only half rebuilt is never used: until then, Open of a later generation returns
@@ -130,6 +135,10 @@ type Store struct {
 	home  uint64       // generation whose files this store writes
 	begun bool         // the home already had a log segment in use at Open
 	check func() error // Owner.Check
+
+	// manifest is the generation whose manifest describes the files: the owner's, unless that has
+	// resumed a generation without one.
+	manifest uint64
 
 	failure  atomic.Pointer[error] // why the store has failed; nil = it has not
 	counters counters

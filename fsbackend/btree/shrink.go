@@ -1,0 +1,102 @@
+package btree
+
+import (
+	"context"
+	"errors"
+
+	"ostor/internal/fault"
+	"ostor/internal/logkey"
+)
+
+// headroomPages is the number of free pages whose space Shrink leaves to the next Apply: 2 MiB.
+const headroomPages = 256
+
+// Shrink is Trim for a full file system. It also gives back single pages, and those pages of older
+// generations that were freed since Open. That costs a call for each hole.
+func (t *Tree) Shrink(ctx context.Context) {
+	t.applying <- struct{}{}
+	defer func() { <-t.applying }()
+	if t.failed != nil || t.noHoles {
+		return
+	}
+	err := t.reclaim()
+	t.updateStats()
+	keep := headroomPages
+	for _, f := range t.space.files {
+		if err == nil && (f.home || !t.opts.Keep) {
+			err = t.shrinkFile(ctx, f, &keep)
+		}
+	}
+	switch {
+	case errors.Is(err, fault.NotSupported):
+		t.noHoles = true
+	case err != nil && ctx.Err() == nil:
+		t.log.Warn("cannot free the space of unused pages", logkey.Error, err)
+	}
+}
+
+// shrinkFile punches the unused pages of a file. In the home generation it leaves out the first
+// *keep of them, and counts these down.
+func (t *Tree) shrinkFile(ctx context.Context, f *fileSpace, keep *int) error {
+	if !f.home && f.unused == nil {
+		return nil
+	}
+	file, err := t.opts.FS.Open(f.key.name(t.opts.Dir))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	size, err := file.Size()
+	if err != nil {
+		return err
+	}
+	if f.punched == nil {
+		f.punched = make(bitset, bitsetWords)
+	}
+	pages := int(min((size+PageBytes-1)/PageBytes, maxFilePages))
+	for i := 0; i < pages; i++ {
+		if !f.wastes(i) {
+			continue
+		}
+		if f.home && *keep > 0 {
+			*keep--
+			continue
+		}
+		first := i
+		for i < pages && f.wastes(i) {
+			i++
+		}
+		if err := errors.Join(ctx.Err(), t.opts.Check()); err != nil {
+			return err
+		}
+		if err := file.PunchHole(int64(first)*PageBytes, int64(i-first)*PageBytes); err != nil {
+			return err
+		}
+		for ; first < i; first++ {
+			f.punched.set(first)
+		}
+	}
+	return nil
+}
+
+// wastes reports whether nobody needs page i, and Shrink has not punched it.
+func (f *fileSpace) wastes(i int) bool {
+	if f.home {
+		return !f.busy.has(i) && !f.punched.has(i)
+	}
+	return f.unused.has(i) && !f.punched.has(i)
+}
+
+// releaseOld notes pages of older generations that no root needs any more.
+func (s *space) releaseOld(ids []PageID) {
+	for _, id := range ids {
+		f := s.byKey[id.file()]
+		if f == nil {
+			continue // the whole file was removed
+		}
+		if f.unused == nil {
+			f.unused = make(bitset, bitsetWords)
+		}
+		f.unused.set(id.index())
+	}
+}

@@ -1,0 +1,105 @@
+package lease
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/internal/fault"
+)
+
+// resuming returns the options of a process that wants to resume generation 1 on a disk that takes
+// no new file.
+func (w *world) resuming(host uint64) Options {
+	o := w.options(host)
+	full := faultfs.Rule{Ops: faultfs.OpCreate, Err: fault.NoSpace}
+	o.FS, o.Local = faultfs.New(o.FS, 1, full), faultfs.New(o.Local, 1, full)
+	o.Resume = func() uint64 { return 1 }
+	w.fs.SetCapacity(w.fs.Used())
+	return o
+}
+
+// TestResume resumes a generation many times in the same second, after kills and clean stops.
+func TestResume(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		l := w.acquire(w.options(1))
+		w.writeManifest(l)
+		for i := range 40 {
+			last := l.Resumed()
+			if i%2 == 0 {
+				if err := l.Release(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			l.Close()
+			o := w.resuming(1)
+			o.Info = strings.Repeat("x", i)
+			next, took := w.timeAcquire(o)
+			if l = next; l.Generation() != 1 || l.Resumed() <= last || took != 0 {
+				t.Fatalf("generation %d, process %d after %d, in %v", l.Generation(), l.Resumed(), last, took)
+			}
+			wantInherits(t, l, 1)
+			if _, err := Acquire(t.Context(), w.resuming(1)); !errors.Is(err, fault.Exists) {
+				t.Fatalf("a second process: %v", err)
+			}
+		}
+	})
+}
+
+// TestResumeWithdrawsProofs resumes a generation that was released in an earlier boot. Another host
+// must not take either for a proof that the new process has ended.
+func TestResumeWithdrawsProofs(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		first := w.acquire(w.options(1))
+		w.writeManifest(first)
+		const hostDir = "control/hosts/0000000000000001"
+		err := errors.Join(first.Release(t.Context()), first.Close(), w.fs.MkdirAll(hostDir))
+		boot, bootErr := registerBoot(w.fs, hostDir, "second", Boot{1, "first"})
+		if err = errors.Join(err, bootErr); err != nil {
+			t.Fatal(err)
+		}
+		o := w.resuming(1)
+		o.Boot = boot
+		resumed := w.acquire(o)
+		w.fs.SetCapacity(0)
+		o = w.options(2)
+		o.Takeover = true
+		if _, took := w.timeAcquire(o); took < Default.Wait() {
+			t.Errorf("the other host waited for %v", took)
+		}
+		check(t, resumed, fault.Stale)
+	})
+}
+
+// TestCannotResume has generations whose writes may still arrive, or whose number is too low.
+func TestCannotResume(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		first := w.acquire(w.options(1))
+		w.writeManifest(first)
+		if err := errors.Join(first.Release(t.Context()), first.Close()); err != nil {
+			t.Fatal(err)
+		}
+		for name, change := range map[string]func(*Options){
+			"another host":       func(o *Options) { *o = w.resuming(2) },
+			"a sandbox":          func(o *Options) { o.Boot = UnknownBoot },
+			"a later generation": func(o *Options) { o.After = 2 },
+			"no valid manifest":  func(o *Options) { o.Resume = func() uint64 { return 0 } },
+		} {
+			o := w.resuming(1)
+			change(&o)
+			if _, err := Acquire(t.Context(), o); !errors.Is(err, ErrCannotResume) || !w.exists(o.releaseName(1)) {
+				t.Errorf("%s: %v, or the release is gone", name, err)
+			}
+		}
+	})
+}
+
+// TestBootWithoutRoom numbers a boot on a disk that takes no new file.
+func TestBootWithoutRoom(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		if k, err := registerBoot(w.resuming(1).FS, dir, "new", Boot{4, "old"}); k != 5 || err != nil {
+			t.Errorf("boot %d, %v; want 5", k, err)
+		}
+	})
+}

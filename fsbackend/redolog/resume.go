@@ -1,0 +1,81 @@
+package redolog
+
+import (
+	"slices"
+
+	"ostor/internal/fault"
+)
+
+// resume prepares the segments of a process that had the same generation, and may have been killed.
+// The newest segment becomes the current one, so that a start needs no other. resume returns the
+// rest of Options.Existing.
+//
+// A power cut can leave valid records after the end of the log. Usually the higher generation of
+// the next writer keeps them from being taken for successors of its records. Here they are erased.
+func (l *Log) resume() (rest []Segment, cur *segment, err error) {
+	o := &l.opts
+	rest = slices.Clone(o.Existing)
+	newest, sequence := -1, uint64(0)
+	for i, e := range rest {
+		if e.Valid && e.Header.Sequence > sequence {
+			newest, sequence = i, e.Header.Sequence
+		}
+	}
+	for i := range rest {
+		e := &rest[i]
+		if i == newest || e.Valid && e.Last > o.Obsolete {
+			continue
+		}
+		// The first write of the next use may have been torn.
+		next := SegmentHeader{Home: o.Home, Number: e.Number, Sequence: sequence + 1}
+		if err := l.eraseRecords(e, HeaderBytes, next.seed()); err != nil {
+			return nil, nil, err
+		}
+	}
+	if newest < 0 {
+		return rest, nil, nil
+	}
+	e := rest[newest]
+	if err := e.Read(o.FS, 0, o.Obsolete, nil); err != nil {
+		return nil, nil, err
+	}
+	if e.Last != o.Next-1 { // the tree has its records, and a torn reuse has damaged them
+		next := SegmentHeader{Home: o.Home, Number: e.Number, Sequence: sequence + 1}
+		return rest, nil, l.eraseRecords(&e, HeaderBytes, next.seed())
+	}
+	if err := l.eraseRecords(&e, e.End, e.Header.seed()); err != nil {
+		return nil, nil, err
+	}
+	f, err := o.FS.Open(e.Name())
+	if err != nil {
+		return nil, nil, fault.Wrap(kindOf(err), err, "redolog: continue %s", e.Name())
+	}
+	l.tail, l.sequence = e.End, sequence+1
+	cur = &segment{number: e.Number, sizeBytes: e.SizeBytes, file: f, header: e.Header, seed: e.Header.seed(),
+		last: e.Last}
+	return slices.Delete(rest, newest, newest+1), cur, nil
+}
+
+// eraseRecords overwrites a segment with zeroes from an offset on, if it has a valid record of the
+// use with this seed there.
+func (l *Log) eraseRecords(e *Segment, from int64, seed uint32) error {
+	b, free, err := readAll(l.opts.FS, e.Name(), e.SizeBytes)
+	if err != nil {
+		return err
+	}
+	_, _, found := findDurable(b, int(from), seed, 0)
+	if free(); !found {
+		return nil
+	}
+	f, err := l.opts.FS.Open(e.Name())
+	if err == nil {
+		defer f.Close()
+		for off := from; off < e.SizeBytes && err == nil; off += int64(len(zeroes)) {
+			_, err = f.WriteAt(zeroes[:min(int64(len(zeroes)), e.SizeBytes-off)], off)
+		}
+	}
+	if err == nil {
+		err = f.Datasync()
+	}
+	return fault.Wrap(kindOf(err), err, "redolog: erase the torn end of %s", e.Name())
+}

@@ -1,0 +1,157 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"math"
+	"path"
+	"slices"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/redolog"
+	"ostor/internal/fault"
+)
+
+// A start on a full file system. An owner that has resumed a generation (rule 8 of package lease)
+// continues the files of the newest manifest, and creates none. Any other owner needs new files,
+// and takes their space from what older generations do not need.
+
+// Resumed returns 0 unless an earlier process had the generation of o, too. Then the result is
+// higher than that of all those processes. An Owner says so with a method Resumed.
+func Resumed(o Owner) uint32 {
+	if r, ok := o.(interface{ Resumed() uint32 }); ok {
+		return r.Resumed()
+	}
+	return 0
+}
+
+// Resumable returns the generation of the manifest that a recovery of the service in dir starts
+// from. It returns 0 if there is none, or if it cannot be read.
+func Resumable(fsys fsbackend.FS, dir string) uint64 {
+	m, err := newestManifest(fsys, dir, math.MaxUint64)
+	if err != nil || m == nil {
+		return 0
+	}
+	return m.Generation
+}
+
+// resume is recover for an owner that has resumed a generation.
+func (s *Store) resume(ctx context.Context, r *found) (*found, error) {
+	o := &s.opts
+	if o.Anew {
+		return nil, fault.New(fault.NoSpace,
+			"the storage is full, and the new files need room beside the old ones: free some space, then try again")
+	}
+	g, _ := o.Owner.Inherits()
+	prior, err := ReadManifest(o.FS, o.Dir, g)
+	if err != nil {
+		return nil, err
+	}
+	if err := o.checkServed(prior); err != nil {
+		return nil, err
+	}
+	// The last process may have been killed between a write and its sync.
+	if err := s.syncOld(prior.Home); err != nil {
+		return nil, err
+	}
+	r.manifest.Generation, r.resumed = g, true
+	return s.inherit(ctx, prior, r)
+}
+
+// withRoom calls create. While the file system is full, it frees space of older generations and
+// calls create again.
+func (s *Store) withRoom(create func() error) error {
+	err := create()
+	if !errors.Is(err, fault.NoSpace) || s.opts.Anew {
+		return err
+	}
+	if err := s.shedOldFiles(); err != nil {
+		return err
+	}
+	return create()
+}
+
+// shedOldFiles removes the reserves of older generations, and those parts of their logs that no
+// recovery and no salvage needs. The manifest that names the other parts is durable.
+func (s *Store) shedOldFiles() error {
+	o := &s.opts
+	gens, err := generations(o.FS, o.Dir)
+	if err != nil {
+		return err
+	}
+	kept, err := KeepsOld(o.FS, o.Dir)
+	if err != nil {
+		return err
+	}
+	for _, g := range gens {
+		if g >= s.home {
+			break
+		}
+		if err := s.check(); err != nil {
+			return err
+		}
+		if err := s.removeReserve(g); err != nil {
+			return err
+		}
+		if !kept {
+			if err := s.shedLog(g); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// shedLog frees the ends of the sealed segments of an older generation, and removes its unneeded
+// segments.
+func (s *Store) shedLog(g uint64) error {
+	fsys, dir := s.opts.FS, fsbackend.GenerationDir(s.opts.Dir, g)
+	segs, err := redolog.List(fsys, dir, g)
+	if err != nil {
+		return nil //nolint:nilerr // the space is not worth a failed start, and a salvage may want these files
+	}
+	sealed, _ := splitHome(s.sealed, g)
+	// If a generation has sealed segments, no later one has made a checkpoint. So its other
+	// segments were swept by its own checkpoints.
+	swept := len(sealed) > 0 || !s.needsOldLogs()
+	for _, seg := range segs {
+		i := slices.IndexFunc(sealed, func(e redolog.Segment) bool { return e.Number == seg.Number })
+		switch {
+		case i >= 0:
+			punchEnd(fsys, seg.Name(), sealed[i].End, seg.SizeBytes)
+		case swept || !seg.Valid:
+			if err := fsys.Remove(seg.Name()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+	}
+	return fsbackend.SyncRemovals(fsys, dir)
+}
+
+// punchEnd frees the space of a file after its first bytes, if the mount can do that.
+func punchEnd(fsys fsbackend.FS, name string, keep, size int64) {
+	keep = (keep + 4095) &^ 4095
+	if f, err := fsys.Open(name); err == nil {
+		_ = f.PunchHole(keep, size-keep) // also fails if nothing is left to free
+		f.Close()
+	}
+}
+
+// lendBytes is how much LendReserve frees. A start needs a tenth of it, but XFS wants more than it
+// uses.
+const lendBytes = 512 << 10
+
+// LendReserve makes a reserve of the service in dir a little shorter, so that a few small files can
+// be created on a full file system. It reports whether there was one. The caller need not own the
+// service: nobody reads a reserve.
+func LendReserve(fsys fsbackend.FS, dir string) bool {
+	gens, _ := generations(fsys, dir) // without them there is nothing to lend
+	for _, g := range gens {
+		name := path.Join(fsbackend.GenerationDir(dir, g), reserveName)
+		if info, err := fsys.Stat(name); err == nil && cutReserve(fsys, name, info.Size-lendBytes) == nil {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,210 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/fault"
+)
+
+// resumer is an owner that has resumed its generation.
+type resumer struct{ *owner }
+
+func (resumer) Resumed() uint32 { return 1 }
+
+// resumeOptions resumes a generation on a file system that takes no new file and no new byte, and
+// on which somebody else gets each byte that becomes free.
+func resumeOptions(fsys *memfs.FS, generation uint64) Options {
+	fsys.SetCapacity(1)
+	return smallOptions(faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpCreate, Err: fault.NoSpace}),
+		resumer{&owner{generation: generation, prior: Resumable(fsys, testDir)}})
+}
+
+func deleting(keys ...string) func(*Tx) error {
+	return func(tx *Tx) error {
+		for _, k := range keys {
+			tx.Delete([]byte(k))
+		}
+		return nil
+	}
+}
+
+// fillKeys puts n keys with values of 1000 bytes, and adds them to want.
+func fillKeys(t *testing.T, s *Store, prefix string, n int, want map[string]string) {
+	t.Helper()
+	for i := range n {
+		k := fmt.Sprintf("%s%04d", prefix, i)
+		want[k] = k + strings.Repeat("v", 1000)
+		mustUpdate(t, s, put(k, want[k]))
+	}
+}
+
+// TestResumeOften starts a store again and again without any room, after power cuts and clean
+// stops, in the generation of the manifest and in a later one. Each process deletes a key.
+func TestResumeOften(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fsys, want := newFS(t), map[string]string{}
+		s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+		fillKeys(t, s, "k", 150, want)
+		for i := range 40 {
+			if i%3 == 0 {
+				mustClose(t, s)
+			} else {
+				s.abandon()
+			}
+			fsys = fsys.CrashClone(memfs.Some(uint64(i)))
+			s = mustOpen(t, resumeOptions(fsys, uint64(1+i/20)))
+			wantContents(t, s, want)
+			k := fmt.Sprintf("k%04d", i)
+			mustUpdate(t, s, deleting(k))
+			delete(want, k)
+		}
+		s.abandon()
+		fsys.SetCapacity(0)
+		o := smallOptions(fsys, &owner{generation: 3})
+		o.Served = 1
+		s = mustOpen(t, o)
+		wantContents(t, s, want)
+		mustClose(t, s)
+	})
+}
+
+// TestResumeAfterTornTail loses the first of two records in a power cut. The next process of the
+// same generation writes a record of the same length in its place. That must not bring the second
+// one back, in the middle of a segment or at its start.
+func TestResumeAfterTornTail(t *testing.T) {
+	t.Parallel()
+	for _, before := range []int{0, 1} {
+		synctest.Test(t, func(t *testing.T) {
+			fsys, want := newFS(t), map[string]string{}
+			s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+			synctest.Wait()
+			fillKeys(t, s, "k", before, want)
+			for _, k := range []string{"a", "b"} {
+				if err := s.UpdateLazy(t.Context(), put(k, "torn")); err != nil {
+					t.Fatal(err)
+				}
+			}
+			s.abandon() // writes both in one group
+			torn := int64(20)
+			if before > 0 {
+				torn = 4096 + 1100 // in the first of the two records; otherwise in the header
+			}
+			if err := fsys.Flip(fsbackend.GenerationDir(testDir, 1)+"/log-00000001", torn, 1); err != nil {
+				t.Fatal(err)
+			}
+			for range 2 {
+				s = mustOpen(t, resumeOptions(fsys, 1))
+				wantContents(t, s, want)
+				if want["c"] == "" {
+					want["c"] = "next"
+					mustUpdate(t, s, freeing("c", "next"))
+				}
+				s.abandon()
+			}
+		})
+	}
+}
+
+// TestSealOften kills a store again and again on a full file system where it cannot resume. Each
+// generation must find the room for its files in those of the older ones.
+func TestSealOften(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fsys, want := newFS(t), map[string]string{}
+		options := func(g uint64) Options {
+			o := smallOptions(fsys, &owner{generation: g})
+			o.SegmentBytes, o.LogBytes, o.MemtableBytes = 1<<20, 8<<20, 4<<20
+			return o
+		}
+		s := mustOpen(t, options(1))
+		fillKeys(t, s, "k", 40, want)
+		synctest.Wait()
+		fsys.SetCapacity(fsys.Used())
+		for g := range uint64(30) {
+			s.abandon()
+			if !LendReserve(fsys, testDir) {
+				t.Fatalf("no reserve after %d starts", g)
+			}
+			s = mustOpen(t, options(g+2))
+			k := fmt.Sprintf("k%04d", g)
+			mustUpdate(t, s, deleting(k))
+			delete(want, k)
+			synctest.Wait()
+		}
+		wantContents(t, s, want)
+		mustClose(t, s)
+	})
+}
+
+// TestDeletionsMakeRoom fills the file system with values in the tree, and deletes keys in all
+// leaves. A copy of these leaves has no room. The space must come back all the same, also that of
+// an older generation, and no power cut on the way may change what the store has.
+func TestDeletionsMakeRoom(t *testing.T) {
+	t.Parallel()
+	for _, prior := range []uint64{1, 0} {
+		synctest.Test(t, func(t *testing.T) {
+			fsys, want := newFS(t), map[string]string{}
+			s := mustOpen(t, smallOptions(fsys, &owner{generation: 1}))
+			for i := range 100 {
+				mustUpdate(t, s, func(tx *Tx) error {
+					for j := range 20 {
+						k := fmt.Sprintf("k%02d%02d", i, j)
+						want[k] = k + strings.Repeat("v", 2000)
+						tx.Put([]byte(k), []byte(want[k]))
+					}
+					return nil
+				})
+			}
+			mustClose(t, s)
+			s = mustOpen(t, smallOptions(fsys, &owner{generation: 2, prior: prior}))
+			synctest.Wait()
+			fsys.SetCapacity(fsys.Used())
+			for i := 0; ; i++ {
+				k, v := fmt.Sprint("new", i), strings.Repeat("n", 2000)
+				if _, err := timed(s, put(k, v)); errors.Is(err, fault.NoSpace) {
+					break
+				} else if err != nil {
+					t.Fatal(err)
+				}
+				want[k] = v
+			}
+			var keys []string
+			for k := range want {
+				if !strings.HasSuffix(k, "0") {
+					keys = append(keys, k)
+					delete(want, k)
+				}
+			}
+			mustUpdate(t, s, deleting(keys...))
+			var cuts []*memfs.FS
+			fsys.OnSync(func(_, name string) {
+				if strings.HasSuffix(name, rootsName) && len(cuts) < 4 {
+					cuts = append(cuts, fsys.CrashClone(memfs.Nothing))
+				}
+			})
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			fsys.OnSync(nil)
+			then := maps.Clone(want)
+			fillKeys(t, s, "after", 200, want)
+			wantContents(t, s, want)
+			mustClose(t, s)
+			for _, cut := range cuts {
+				cut.SetCapacity(0)
+				s = mustOpen(t, smallOptions(cut, &owner{generation: 3}))
+				wantContents(t, s, then)
+				s.abandon()
+			}
+		})
+	}
+}
