@@ -2,10 +2,12 @@ package objserver
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"time"
 
+	"ostor/fsbackend"
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -17,6 +19,11 @@ const (
 	idleRounds   = 3   // number of rounds for which an empty file is kept for new objects
 	punchRegions = 32  // largest number of empty regions freed per round
 	punchHoles   = 256 // largest number of holes per round in files of earlier generations
+
+	// With less free space, the space of all free blocks is given back. The reserves and logs of a
+	// few services need about as much. A janitor without work looks in one of quietLook rounds.
+	lowSpaceBytes = 128 << 20
+	quietLook     = 5
 
 	minRest = 10 * time.Millisecond // between two rounds when there is more to do
 
@@ -32,6 +39,8 @@ type janitor struct {
 	quiet         int              // rounds in a row that found nothing to do, and before which no block was freed
 	old           []pools.RegionID // regions of earlier generations to be emptied
 	next          pools.Pool       // pool of which a region is emptied next
+	punchedAll    bool             // relieveFullDisk has looked at all blocks
+	punchedAt     int64            // value of Pools.Freed then
 	stuck         map[pools.RegionID]stuckRegion
 }
 
@@ -96,6 +105,9 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 	if j.quiet++; freed != j.freed || s.forgetStuck(time.Now()) {
 		j.freed, j.quiet = freed, 0
 	}
+	if holes, err := s.relieveFullDisk(ctx, freed, idle); holes > 0 || err != nil {
+		return holes > 0, err
+	}
 	if j.quiet > idle {
 		return false, nil
 	}
@@ -103,7 +115,10 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 	// 1. Find blocks for the pending payloads of earlier generations.
 	if !j.payloadsMoved {
 		j.payloadsMoved, err = s.moveOldPayloads(ctx)
-		return true, err
+		if fault.KindOf(err) != fault.NoSpace { // otherwise the next steps may make the room
+			return true, err
+		}
+		defer func(full error) { err = cmp.Or(err, full) }(err)
 	}
 
 	// 2. Leave regions alone that were used in the last two to four seconds.
@@ -132,6 +147,27 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 	// 4. Move objects out of sparse regions.
 	emptied, err := s.defragment(ctx)
 	return regions+holes > 0 || emptied, err
+}
+
+// relieveFullDisk gives the space of free blocks back if the file system is full, or nearly so. It
+// returns the number of holes. freed is the value of Pools.Freed.
+func (s *Server) relieveFullDisk(ctx context.Context, freed int64, idle int) (holes int, err error) {
+	j := &s.janitor
+	if j.punchedAll && j.punchedAt == freed || j.quiet > idle && j.quiet%quietLook != 0 {
+		return 0, nil
+	}
+	if s.store.Room() == nil {
+		if space, ok := fsbackend.SpaceOf(s.opts.FS); !ok || space.FreeBytes >= lowSpaceBytes {
+			return 0, nil
+		}
+	}
+	holes, err = s.pools.PunchFree(ctx, punchHoles, s.opts.Owner.Check)
+	j.punchedAll, j.punchedAt = holes < punchHoles, freed
+	if err != nil && ctx.Err() == nil && s.opts.Owner.Check() == nil { // the other steps may work
+		s.log.Warn("could not free the space of free blocks", logkey.Error, err.Error())
+		return 0, nil
+	}
+	return holes, err
 }
 
 // unlinkEmpty removes pool files that were empty in the last idle rounds.

@@ -32,7 +32,7 @@ type file struct {
 	draining    bitset         // blocks of the region that is being emptied: not to be reserved. nil if none.
 
 	allocated bitset // regions that may have space in the file system. For writable files only.
-	holes     bitset // free blocks without space in the file system. For old files only, nil if not known yet.
+	holes     bitset // free blocks without space in the file system. nil if not known yet.
 	changed   bitset // regions in which PunchEmpty or PunchOld may find something: blocks were freed there
 
 	clock     *atomic.Uint32 // Pools.clock
@@ -89,6 +89,9 @@ func (f *file) reserveBelow(limit uint32) (block uint32, ok bool) {
 		f.busy.set(block)
 		f.free--
 		f.emptyPasses = 0
+		if f.holes != nil {
+			f.holes.clear(block)
+		}
 		region := block / f.geo.BlocksPerRegion
 		f.allocated.set(region)
 		f.changedAt[region] = f.clock.Load()
