@@ -169,20 +169,31 @@ func (x *indexer) unlock() { <-x.pass }
 // That is enough for a new server.
 func (s *Server) openIndex(ctx context.Context) error {
 	s.indexer.active.Store(true)
+	known := false // an earlier process of this generation has stored the same
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
 		tx.Frees() // so that a server can start when the file system is full
 		st, err := getIndexState(tx)
 		if err != nil {
 			return err
 		}
+		usage, _, err := tx.Get(usageStateKey)
+		if err != nil {
+			return err
+		}
+		same := st.generation == s.generation && st.number != 0
 		if s.opts.Served > st.generation || st.number == 0 {
 			st = s.newIndex()
 		}
 		st.generation = s.generation
 		tx.Put(indexStateKey, st.encode())
-		return s.openUsage(tx)
+		if err := s.openUsage(tx); err != nil {
+			return err
+		}
+		now, _, err := tx.Get(usageStateKey)
+		known = same && bytes.Equal(usage, now)
+		return err
 	})
-	if err != nil {
+	if err != nil && !(known && errors.Is(err, fault.NoSpace)) { // reads need no room in the log
 		return err
 	}
 	_, _ = s.buildLinks(ctx) // buildIndex tries again, and logs the error

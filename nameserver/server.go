@@ -165,6 +165,7 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 	s.changes.init()
 	s.usage.wake = make(chan struct{}, 1)
 	s.versions.Store(s.generation)
+	s.sequence = uint64(store.Resumed(opts.Owner)) << 32 // above those of earlier processes of the generation
 	if err := s.start(ctx); err != nil {
 		_ = st.Close(context.WithoutCancel(ctx)) // the first error is the cause
 		return nil, fmt.Errorf("nameserver: open %s: %w", opts.Dir, err)

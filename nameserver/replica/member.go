@@ -313,6 +313,7 @@ func (m *Member) storeLocked(b *batch) error {
 	err := m.opts.Update(context.WithoutCancel(m.run), func(tx *store.Tx) error {
 		m.put(tx, b.list)
 		if inTerm {
+			tx.Frees() // the backup has taken the change, so a full disk must not refuse it here
 			tx.Put(m.opts.State, s.encode())
 		}
 		return nil

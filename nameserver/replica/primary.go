@@ -2,6 +2,8 @@ package replica
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"time"
 
 	"ostor/fsbackend/store"
@@ -159,9 +161,18 @@ func (m *Member) endTermLocked(term uint64) error {
 // decide makes the mount decide which member has ended a term, and reports whether it was this one.
 func (m *Member) decide(term uint64) (won bool, err error) {
 	m.mu.Lock()
-	missing := m.missing
+	missing, wasEnding := m.missing, m.ending
 	m.ending = true // until the result is stored; after an error it may be on the mount too
 	m.mu.Unlock()
+	defer func() {
+		// A full disk has certainly refused the name. The term goes on if the partner comes back,
+		// because the partner can't end it either.
+		if errors.Is(err, fault.NoSpace) && errors.Is(err, fs.ErrNotExist) {
+			m.mu.Lock()
+			m.ending = wasEnding
+			m.mu.Unlock()
+		}
+	}()
 	if missing == 0 {
 		return m.terms.end(term, m.isHome())
 	}
