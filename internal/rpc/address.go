@@ -25,7 +25,7 @@ func splitAddress(addr string) (network, rest string, err error) {
 
 // Listen opens a listener on "unix:/path" or "tcp:host:port". A socket file gets the mode 0600.
 // Listen replaces the socket file of a process that was killed. It returns fault.Exists when
-// another process listens on the address.
+// another process listens on the address. On Linux a socket also works without room for its file.
 func Listen(ctx context.Context, addr string) (net.Listener, error) {
 	network, rest, err := splitAddress(addr)
 	if err != nil {
@@ -40,6 +40,11 @@ func Listen(ctx context.Context, addr string) (net.Listener, error) {
 		return nil, err
 	}
 	l, err := lc.Listen(ctx, network, rest)
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		if l, err := listenAbstract(ctx, rest); err == nil {
+			return l, nil
+		}
+	}
 	if err != nil {
 		return nil, inUse(err, addr)
 	}
@@ -90,6 +95,11 @@ func dial(ctx context.Context, addr string, cfg *tls.Config) (net.Conn, error) {
 	}
 	var d net.Dialer
 	nc, err := d.DialContext(ctx, network, rest)
+	if network == "unix" && errors.Is(err, syscall.ENOENT) {
+		if nc, err := dialAbstract(ctx, rest); err == nil {
+			return nc, nil
+		}
+	}
 	if err != nil || network != "tcp" {
 		return nc, err
 	}
