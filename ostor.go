@@ -21,6 +21,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -56,7 +57,7 @@ type Options struct {
 	// does nothing else than to serve S3.
 	TuneRuntime bool
 	// Announce is the last step of the start, for a program that shows the keys of a new user once.
-	// If it fails, the start fails. May be nil.
+	// If it fails, the start fails, except on a full disk when no user is new. May be nil.
 	Announce func(*Server) error
 }
 
@@ -163,7 +164,11 @@ func (s *Server) announce(tell func(*Server) error) (err error) {
 		return err
 	}
 	if tell != nil {
-		if err := tell(s); err != nil {
+		err := tell(s)
+		// Its output may be a file on the full disk. Only the keys of a new user must not be lost.
+		if full := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT); full && !s.NewUser {
+			s.env.Log.Warn("cannot announce the endpoint", logkey.Error, err)
+		} else if err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/internal/fault"
+	"ostor/internal/logkey"
 )
 
 // applyRootKey gives FirstUser the key pair that the settings choose, and makes the default
@@ -36,7 +37,11 @@ func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) e
 			}
 		}
 	}
-	return c.MakeBuckets(ctx, s.topology, u.ID)
+	if err = c.MakeBuckets(ctx, s.topology, u.ID); errors.Is(err, fault.NoSpace) {
+		s.env.Log.Warn("the storage is full: a later start makes the default buckets", logkey.Error, err)
+		return nil
+	}
+	return err
 }
 
 func hasKey(u account.User, key account.NewKey) bool {

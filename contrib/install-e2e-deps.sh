@@ -11,4 +11,4 @@ if [ ! -e $policy ]; then
   printf '#!/bin/sh\nexit 101\n' >$policy
   chmod +x $policy
 fi
-apt-get install -y -qq --no-install-recommends ca-certificates curl make git awscli s3cmd rclone python3-boto3 restic s3fs fuse3 nginx attr chromium prometheus rabbitmq-server mosquitto redis-server nats-server systemd >/dev/null
+apt-get install -y -qq --no-install-recommends ca-certificates curl make git awscli s3cmd rclone python3-boto3 restic s3fs fuse3 e2fsprogs xfsprogs nginx attr chromium prometheus rabbitmq-server mosquitto redis-server nats-server systemd >/dev/null

@@ -1,10 +1,12 @@
 package daemon
 
 import (
+	"errors"
 	"io"
 	"log/slog"
 	"os"
 	"sync"
+	"syscall"
 	"time"
 
 	"ostor/internal/fault"
@@ -20,13 +22,14 @@ type logFile struct {
 	now  func() time.Time
 
 	mu      sync.Mutex
-	f       *os.File
+	f       *os.File // nil = the disk had no room for it yet; its methods then return an error
 	checked time.Time
 }
 
 func openLogFile(path string) (*logFile, error) {
 	l := &logFile{path: path, now: time.Now}
-	if err := l.open(); err != nil {
+	// On a full disk the file is created later, and the records until then are lost.
+	if err := l.open(); err != nil && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		return nil, fault.Wrap(fault.Invalid, err, "open the access log; choose another file with --access-log")
 	}
 	return l, nil
@@ -63,6 +66,9 @@ func (l *logFile) Write(p []byte) (int, error) {
 func (l *logFile) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.f == nil {
+		return nil
+	}
 	return l.f.Close()
 }
 

@@ -114,9 +114,15 @@ func (p *Process) lockAgent() (fsbackend.File, error) {
 }
 
 // Probe tests the mount, and logs each ability that it lacks. It returns an error when safety needs
-// one of these. A full storage would fail the tests, so Probe first waits for free space.
+// one of these. A full storage would fail the tests, so Probe first waits for free space. It does
+// not test a full local disk that has services: these can start there.
 func (e *Env) Probe(ctx context.Context) error {
 	dir := discovery.HostsDir + "/" + e.Host.ID.String()
+	if e.onFullDisk(dir) {
+		if services, _ := discovery.Services(e.FS); len(services) > 0 {
+			return nil
+		}
+	}
 	if err := e.awaitSpace(ctx, dir, e.Log); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/fsbackend/lease"
+	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
@@ -181,21 +182,40 @@ func (e *Env) DropOwned(ctx context.Context) (err error) {
 	return err
 }
 
+// acquire returns a lease for the present files of a service. On a full disk it resumes the last
+// generation if it can.
 func (e *Env) acquire(ctx context.Context, id cluster.ServiceID, past discovery.Past) (*lease.Lease, error) {
+	if dir := discovery.ServiceDir(id); e.onFullDisk(dir) {
+		l, err := e.acquireBy(ctx, id, past, func() uint64 { return store.Resumable(e.FS, dir) })
+		if !errors.Is(err, lease.ErrCannotResume) {
+			return l, err
+		}
+	}
+	return e.claim(ctx, id, past)
+}
+
+// claim returns the lease of a new generation.
+func (e *Env) claim(ctx context.Context, id cluster.ServiceID, past discovery.Past) (*lease.Lease, error) {
+	if err := e.awaitSpace(ctx, discovery.ServiceDir(id), e.Log.With(logkey.Service, id.String())); err != nil {
+		return nil, fmt.Errorf("service %s: %w", id, err)
+	}
+	return e.acquireBy(ctx, id, past, nil)
+}
+
+// acquireBy acquires a lease. resume is lease.Options.Resume.
+func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discovery.Past, resume func() uint64) (
+	*lease.Lease, error) {
 	profile, err := e.Config.LeaseProfile()
 	if err != nil {
 		return nil, err
 	}
 	log := e.Log.With(logkey.Service, id.String())
-	if err := e.awaitSpace(ctx, discovery.ServiceDir(id), log); err != nil {
-		return nil, fmt.Errorf("service %s: %w", id, err)
-	}
 	origin, changed, originErr := e.findOrigin(id)
 	hostname, _ := os.Hostname()
 	l, err := lease.Acquire(ctx, lease.Options{
 		FS: e.FS, Dir: discovery.ServiceDir(id), After: uint64(past.Generation),
 		Host: uint64(e.Host.ID), Boot: e.Boot, Local: e.Host.Local, Profile: profile,
-		Takeover: e.Config.Takeover, Over: e.Config.Over,
+		Takeover: e.Config.Takeover, Over: e.Config.Over, Resume: resume,
 		Info:   fmt.Sprintf("%s pid %d on %s", filepath.Base(os.Args[0]), os.Getpid(), hostname),
 		Logger: log, OnLost: func(err error) { e.lost(id, err) }})
 	if err != nil {

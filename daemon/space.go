@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 )
@@ -21,19 +25,69 @@ func ReadSpace(dir string) (free, size uint64, err error) {
 	return st.Bavail * uint64(st.Bsize), st.Blocks * uint64(st.Bsize), err
 }
 
+// With less room than this, a local disk counts as full: a new generation could not make its first
+// log segments and its reserve.
+const (
+	fullBelowBytes = 32 << 20
+	fullBelowFiles = 64
+)
+
+// onFullDisk reports whether dir is on a local file system that is full. There a service starts
+// without new files (rule 8 of package lease).
+func (e *Env) onFullDisk(dir string) bool {
+	space, ok := fsbackend.SpaceOf(e.FS)
+	if !ok || !space.Local {
+		return false
+	}
+	return space.FreeBytes < fullBelowBytes || space.FreeFiles < fullBelowFiles ||
+		errors.Is(discovery.TryRoom(e.FS, dir, e.Host.ID), fault.NoSpace) // a quota
+}
+
+// maxLoans bounds what one call of withRoom takes from the reserves. A quota below the used space,
+// or another program that takes each free byte, would otherwise get all of them.
+const maxLoans = 3
+
+// withRoom calls write, which makes small files. While the storage is full, it takes some space
+// from a reserve and calls write again. The reserve of the service in dir comes first.
+func (e *Env) withRoom(dir string, write func() error) error {
+	err := write()
+	for loans := 0; loans < maxLoans && errors.Is(err, fault.NoSpace) && e.borrow(dir); loans++ {
+		err = write()
+	}
+	return err
+}
+
+// borrow frees some space of a reserve. It reports whether there was one.
+func (e *Env) borrow(dir string) bool {
+	if store.LendReserve(e.FS, dir) {
+		return true
+	}
+	all, _ := discovery.Services(e.FS) // without them there is nothing to borrow
+	return slices.ContainsFunc(all, func(id cluster.ServiceID) bool {
+		return store.LendReserve(e.FS, discovery.ServiceDir(id))
+	})
+}
+
 // awaitSpace returns when the storage accepts new content in dir. Call it before a claim: on a full
 // storage the file of the claim can be created, but not written. An empty claim ends the present
 // owner. The next owner would then have to wait, because an empty claim does not say which process
 // made it.
 //
-// While the storage is full, a service tries again every N. A tool gets fault.NoSpace.
+// It takes the space from the reserves of the services. If that does not help, a service tries
+// again every N. A tool gets fault.NoSpace.
 func (e *Env) awaitSpace(ctx context.Context, dir string, log *slog.Logger) error {
 	profile, err := e.Config.LeaseProfile()
 	if err != nil {
 		return err
 	}
 	for waited := false; ; waited = true {
-		err := discovery.TryRoom(e.FS, dir, e.Host.ID)
+		try := func() error { return discovery.TryRoom(e.FS, dir, e.Host.ID) }
+		var err error
+		if waited {
+			err = try()
+		} else {
+			err = e.withRoom(dir, try)
+		}
 		switch {
 		case err == nil && waited:
 			log.Info("the storage has free space again")

@@ -3,6 +3,7 @@ package discovery
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"ostor/fsbackend"
@@ -42,6 +43,30 @@ func PublishOwner(fsys fsbackend.FS, dir string, o Owner) error {
 	}
 	if err := createFile(fsys, gen+"/"+fsbackend.OwnerName, o.Append(nil)); err != nil {
 		return fmt.Errorf("discovery: publish owner: %w", withKind(err))
+	}
+	announce(fsys, change{o.Service, uint64(o.Generation)})
+	return nil
+}
+
+// ReplaceOwner is PublishOwner for a generation that may have a file already: a full storage has
+// refused its content, or the generation was resumed (package lease). It overwrites that file in
+// place, which needs no space. A reader that finds it torn gets an error, and tries again.
+func ReplaceOwner(fsys fsbackend.FS, dir string, o Owner) error {
+	gen := fsbackend.GenerationDir(dir, uint64(o.Generation))
+	name := gen + "/" + fsbackend.OwnerName
+	if _, err := fsys.Stat(name); errors.Is(err, fs.ErrNotExist) {
+		return PublishOwner(fsys, dir, o)
+	}
+	if err := o.validate(); err != nil {
+		return err
+	}
+	content := o.Append(nil)
+	f, err := fsys.Open(name)
+	if err == nil {
+		err = errors.Join(f.Truncate(int64(len(content))), writeNewFile(fsys, f, gen, content))
+	}
+	if err != nil {
+		return fmt.Errorf("discovery: replace owner: %w", err)
 	}
 	announce(fsys, change{o.Service, uint64(o.Generation)})
 	return nil

@@ -10,7 +10,7 @@ import (
 
 const (
 	roomName  = "room"
-	roomBytes = 4096
+	roomBytes = 128 << 10 // enough for the claim, the manifest and the other small files of a start
 )
 
 // TryRoom finds out whether the storage has room for new content. It writes a small file durably in

@@ -65,7 +65,11 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 	}
 	a.mu.Unlock()
 	begin := a.now()
-	if err := discovery.PublishHeartbeat(a.opts.FS, h); err != nil {
+	err := discovery.PublishHeartbeat(a.opts.FS, h)
+	a.mu.Lock()
+	a.placement.full = errors.Is(err, fault.NoSpace)
+	a.mu.Unlock()
+	if err != nil {
 		if errors.Is(err, fault.Exists) { // another agent runs on this host
 			*seq = 0
 		}

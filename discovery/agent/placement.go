@@ -54,6 +54,7 @@ type placement struct {
 	failedHandovers int           // in a row: the service did not stop cleanly, and this host started it again
 
 	suspicions uint64
+	full       bool // a full storage has refused the last heartbeat of this host
 
 	plan     *configuration.State // what the administrator wants; nil = nothing special
 	returned map[cluster.ServiceID]returned
@@ -170,8 +171,12 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 ) (d decision) {
 	d.suspected, d.changed = p.updateHosts(looked)
 	d.cutOff = p.updateCutOff(now)
-	if !p.hosts[p.self].alive(now, p.units(suspectAfter)) || now-looked >= p.units(suspectAfter) {
+	if now-looked >= p.units(suspectAfter) {
 		return d // invariant 1 in doc.go
+	}
+	if !p.hosts[p.self].alive(now, p.units(suspectAfter)) {
+		d.take = p.ownOnFullStorage(services, held)
+		return d
 	}
 	loads := p.countServices(services, held)
 	away, allRun := p.isAway(), true
@@ -207,6 +212,19 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 		p.handingOver = d.give != 0
 	}
 	return d
+}
+
+// ownOnFullStorage returns the services that this host starts without heartbeats: while the storage
+// is full, those that it ran last. No other agent takes them then, and only deletes make room.
+func (p *placement) ownOnFullStorage(services []serviceState, held func(cluster.ServiceID) discovery.Condition) (
+	take []serviceState,
+) {
+	for _, s := range services {
+		if p.full && s.host == p.self && !s.running && held(s.id) == "" {
+			take = append(take, s)
+		}
+	}
+	return take
 }
 
 // isLiving reports whether a host counts as living. Its silence counts only

@@ -1,0 +1,66 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"sync"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/logkey"
+	"ostor/internal/pause"
+)
+
+// publishServed records in the volume that the generation of a service serves. For a generation
+// that was resumed, the record of an earlier one is enough: it writes the same files.
+func (e *Env) publishServed(s *Service) error {
+	g := cluster.Generation(s.lease.Generation())
+	publish := func() error { return discovery.PublishServed(e.FS, s.past.Volume, s.ID, g) }
+	if s.lease.Resumed() == 0 {
+		return e.withRoom(discovery.ServiceDir(s.ID), publish)
+	}
+	if prior, _ := s.lease.Inherits(); prior != uint64(g) || s.past.Generation == g {
+		return nil // a record would promise a manifest of this generation, or it exists
+	}
+	if err := publish(); !errors.Is(err, fault.NoSpace) && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return nil
+}
+
+// publishAddress tells other processes where a service answers. If the storage has no room for
+// that, the service starts all the same, because the gateway of this process needs no address.
+// Then a goroutine tries again until the service is closed.
+func (e *Env) publishAddress(s *Service) error {
+	dir := discovery.ServiceDir(s.ID)
+	owner := discovery.Owner{Service: s.ID, Host: e.Host.ID, Generation: cluster.Generation(s.lease.Generation()),
+		Addresses: []string{s.Addr}}
+	if err := discovery.PublishHost(e.FS, dir, e.Host.ID); err != nil && !errors.Is(err, fault.NoSpace) {
+		return err // the file is only for people, so a full storage may leave it as it is
+	}
+	publish := func() error { return discovery.ReplaceOwner(e.FS, dir, owner) }
+	err := e.withRoom(dir, publish)
+	if !errors.Is(err, fault.NoSpace) {
+		return err
+	}
+	s.log.Warn("the storage is full: other processes cannot find this service yet", logkey.Error, err)
+	profile, err := e.Config.LeaseProfile()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var retries sync.WaitGroup
+	retries.Go(func() {
+		for pause.For(ctx, profile.N) == nil && s.lease.Check() == nil && publish() != nil {
+		}
+	})
+	closeServer := s.close
+	s.close = func(ctx context.Context) error {
+		cancel()
+		retries.Wait()
+		return closeServer(ctx)
+	}
+	return nil
+}
