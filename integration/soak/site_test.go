@@ -85,6 +85,7 @@ func newSite(t *testing.T) *site {
 	s.s3 = dial("http://"+host+":9000", user.AWSAccessKeys[0].AWSAccessKeyID, user.AWSAccessKeys[0].AWSSecretAccessKey)
 	s.archive = dial(s.archiveURL, archiveUser, archivePassword)
 	s.interleaveSlots(t)
+	s.end(gateway, syscall.SIGTERM)() // it would avoid object servers that were slow to start
 	return s
 }
 
