@@ -67,7 +67,8 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		return nil, errors.Join(err, closer.Close())
 	}
 	reg = volumeRegisterer(reg, t.Volume().ID)
-	if err := reg.Register(settingsCollector{t.Settings}); err != nil {
+	if err := errors.Join(reg.Register(settingsCollector{t.Settings}),
+		reg.Register(newLossCollector(e, t))); err != nil {
 		return nil, errors.Join(err, closer.Close())
 	}
 	id := cluster.NewServiceID(cluster.TypeGateway, uint64(e.Host.ID)>>8)
