@@ -31,6 +31,8 @@ func RecheckLosses(ctx context.Context, c Config, fsys fsbackend.FS) error {
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, loss.RecheckFor) // for all volumes together
+	defer cancel()
 	e := &Env{Config: c, FS: fsys, Log: slog.New(slog.DiscardHandler)}
 	for _, id := range volumes {
 		err = errors.Join(err, e.recheckLosses(ctx, id))

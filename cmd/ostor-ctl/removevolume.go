@@ -24,7 +24,7 @@ func removeVolumeCommand() *cobra.Command {
 		Use:   "remove-vol [DIR] VOLUME [--delete-everything-in VOLUME]",
 		Short: "delete a volume with all its buckets and objects",
 		Long: `remove-vol deletes a volume: all its buckets, objects and users, and the files of its services. Nothing
-can bring them back, except backups.
+can bring them back, except a copy of the whole store. ostor-ctl backup saves only their names.
 
 Without --delete-everything-in it only says what would be lost. With this option, whose value must be
 the id of the volume again, it deletes. Remove the gateways of the volume first, with ostor-ctl

@@ -96,7 +96,7 @@ type Epoch uint64
 
 // ObjectID identifies the bytes of an object or a part. It is never used again. The first 6 bytes
 // are the milliseconds since 1970, so objects that are created together are stored together. The
-// other 10 bytes are random. Zero is none.
+// other 10 bytes are random, and a copy that replaces the object keeps them. Zero is none.
 type ObjectID [16]byte
 
 // NewObjectID returns a new id.

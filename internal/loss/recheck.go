@@ -11,8 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// recheckFor is how long Recheck asks servers.
-const recheckFor = 5 * time.Second
+// RecheckFor is how long Recheck asks servers.
+const RecheckFor = 5 * time.Second
 
 // Servers are the running servers of a volume. A discovery.Topology is that.
 type Servers interface {
@@ -29,7 +29,7 @@ func (d Marks) Recheck(ctx context.Context, servers Servers) ([]Mark, error) {
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, recheckFor)
+	ctx, cancel := context.WithTimeout(ctx, RecheckFor)
 	defer cancel()
 	var over []Mark
 	objects := map[cluster.ServiceID][]Mark{}
