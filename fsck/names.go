@@ -208,6 +208,7 @@ func (n *names) read(ctx context.Context, name nameOf) error {
 	kind := fault.KindOf(err)
 	if err != nil && ctx.Err() == nil && kind != fault.NotFound && kind != fault.Invalid { // examine reports these
 		n.problem(name.server, false, fmt.Errorf("%s: its bytes are damaged: %w", n.where(ctx, name), err))
+		n.noteDamaged(name.link)
 	}
 	return ctx.Err()
 }

@@ -46,7 +46,7 @@
 // server.go opens and closes a server. key.go and values.go encode keys and values. object.go has
 // the requests for objects, and version.go the rules for their versions. guard.go, garbage.go,
 // collect.go and expand.go show how bytes are deleted. linkindex.go finds the name of an object.
-// slots.go explains how names move to another name server. changes.go keeps the changes for event
-// notifications.
-// check.go lists the invariants of the tables.
+// slots.go explains how names move to another name server, and slotreport.go how backups and checks
+// know where they are. changes.go keeps the changes for event notifications. check.go lists the
+// invariants of the tables.
 package nameserver

@@ -1,0 +1,64 @@
+package nameserver
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/pause"
+	"ostor/internal/wire"
+)
+
+// TestHoldDuringMove moves the slots of a held bucket to a name server that knows nothing of it.
+// The upload must wait for the end of the hold, and then arrive with its counters.
+func TestHoldDuringMove(t *testing.T) {
+	t.Parallel()
+	v := newSlotVolume(t, 64)
+	a, b := v.servers[0].Load(), v.servers[1].Load()
+	const bucket = 7
+	u := cluster.Upload{ID: cluster.NewUploadID(), Key: "dir/key", Initiated: when}
+	filled := make(chan struct{}, 1)
+	v.lose = func(m cluster.SlotMessage) (request, reply bool) {
+		if m.Step == cluster.SlotsFill && m.Seq > 1 { // the first one has the seals
+			pause.Wake(filled)
+		}
+		return false, false
+	}
+	err := errors.Join(a.CreateUpload(ctxb, bucket, u), a.HoldBucket(ctxb, bucket, 5), a.RecountUsage(ctxb),
+		a.CollectNow(ctxb), a.Check(ctxb), a.MoveSlots(ctxb, everySlot, nameB))
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-filled
+	if err := errors.Join(b.UnsealBucket(ctxb, bucket, 5), a.UnsealBucket(ctxb, bucket, 5)); err != nil {
+		t.Fatal(err)
+	}
+	v.move(t, 0, everySlot)
+	if _, err := b.GetUpload(ctxb, bucket, u.Key, u.ID); errors.Join(err, b.Check(ctxb)) != nil {
+		t.Errorf("the upload: %v; the tables: %v", err, b.Check(ctxb))
+	}
+}
+
+// olderServer is a name server that does not know HOLD_BUCKET.
+type olderServer struct{ to cluster.NameServer }
+
+func (s olderServer) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
+	if wire.OpName(op) == "HOLD_BUCKET" {
+		return nil, fault.New(fault.NotSupported, "operation %d", op)
+	}
+	return wire.ServeName(ctx, s.to, op, request, reply)
+}
+
+// TestHoldOnOlderServer holds a bucket during a rolling upgrade. It must be closed all the same.
+func TestHoldOnOlderServer(t *testing.T) {
+	t.Parallel()
+	s := newSlotVolume(t, 64).servers[0].Load()
+	if err := wire.NewNameServer(olderServer{s}).HoldBucket(ctxb, 7, 5); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.List(ctxb, cluster.ListRequest{Bucket: 7}); !errors.Is(err, fault.NoBucket) {
+		t.Errorf("got %v, want fault.NoBucket", err)
+	}
+}
