@@ -49,7 +49,7 @@ func (e *Env) WithLostLease(ctx context.Context, id cluster.ServiceID, after clu
 		return err
 	}
 	past.Generation = max(past.Generation, after)
-	l, err := e.own(ctx, id, past)
+	l, err := e.claim(ctx, id, past)
 	if err != nil {
 		return err
 	}

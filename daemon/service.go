@@ -179,8 +179,7 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 			err = errors.Join(err, s.close(context.WithoutCancel(ctx)))
 		}
 	}()
-	generation := cluster.Generation(s.lease.Generation())
-	if err := discovery.PublishServed(e.FS, s.past.Volume, id, generation); err != nil {
+	if err := e.publishServed(s); err != nil {
 		return nil, err
 	}
 	if err := s.listen(ctx, e, handler); err != nil {
@@ -191,11 +190,7 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 			err = errors.Join(err, s.endReplies(context.WithoutCancel(ctx)))
 		}
 	}()
-	if err := discovery.PublishHost(e.FS, dir, e.Host.ID); err != nil {
-		return nil, err
-	}
-	owner := discovery.Owner{Service: id, Host: e.Host.ID, Generation: generation, Addresses: []string{s.Addr}}
-	if err := discovery.PublishOwner(e.FS, dir, owner); err != nil {
+	if err := e.publishAddress(s); err != nil {
 		return nil, err
 	}
 	e.rememberStore()

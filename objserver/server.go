@@ -218,6 +218,7 @@ func (s *Server) storeOptions() store.Options {
 		FS: o.FS, Dir: o.Dir, Owner: o.Owner, Served: o.Served, Logger: o.Logger,
 		SegmentBytes: o.SegmentBytes, LogBytes: o.LogBytes, MemtableBytes: o.MemtableBytes, CacheBytes: o.CacheBytes,
 		StallFor: o.StallFor, CheckWorkers: o.CheckWorkers, Volatile: s.isVolatile, Sweep: s.sweep,
+		Unswept: []byte{prefixPayload},
 	}
 }
 
