@@ -3,6 +3,7 @@
 //
 //   - the files of each server keep their invariants: each used block belongs to one object,
 //     bitmaps match the object tree, and tables match each other;
+//   - the slot table leads to the name servers that have the names;
 //   - each name has its own bytes, of the right size;
 //   - no object that is older than a guard is without a name.
 //
@@ -106,7 +107,7 @@ func Run(ctx context.Context, o Options, report func(Problem)) (s Summary, err e
 		err = errors.Join(err, r.close(ctx))
 		s = r.sum
 	}()
-	steps := []func(context.Context) error{r.openNames, r.openObjects, r.repairMoved, r.rebuildMissing,
+	steps := []func(context.Context) error{r.openNames, r.checkSlots, r.openObjects, r.repairMoved, r.rebuildMissing,
 		r.rebuildMoved, r.checkServers, r.checkNames, r.recordLosses, r.checkOrphans}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
@@ -184,6 +185,7 @@ type object struct {
 type name struct {
 	*nameserver.Server
 	owner Owner
+	slotShare
 }
 
 func (r *run) problem(id cluster.ServiceID, repaired bool, err error) {
@@ -235,8 +237,9 @@ func (r *run) openNames(ctx context.Context) error {
 			}
 			continue
 		}
-		r.names[id] = &name{srv, owner}
+		r.names[id] = &name{Server: srv, owner: owner}
 	}
+	r.shareSlots()
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -149,7 +150,8 @@ that. If the directory of a name server was lost, restore makes a new one.
 
 With --all it restores all name servers to the newest backup in --backup-dir, or with --at to the
 newest one up to that time. With --service it restores one name server, from --backup-dir or from the
-file --input.
+file --input. If names have moved to it since, it takes them from the other files in --backup-dir.
+If it does not find them, the exit code is 1.
 
 A backup has no contents of objects larger than 2 KiB, so the object servers must still have them.
 restore compares the names with the objects. It finds those that ostor has moved since the backup,
@@ -194,14 +196,15 @@ no newer copy, run ostor-ctl confirm-names. Until then the volume grows.
 		if err = errors.Join(err, f.Close()); err != nil {
 			return err
 		}
-		r, err := restore(cmd.Context(), e, id, h, open)
+		r, err := restore(cmd.Context(), e, id, h, &nameserver.MovedSlots{}, open)
 		if err != nil {
 			return err
 		}
 		facts := fields{"service": id, "created": r.Created(), "entries": r.Entries, "bytes": r.Bytes}
 		next := findMoved(cmd, e, id, facts)
-		return out.print(facts, "name server %s is as of %s: %d entries, %d bytes\n%s\n%s", id,
+		err = out.print(facts, "name server %s is as of %s: %d entries, %d bytes\n%s\n%s", id,
 			r.Created().Format(time.RFC3339), r.Entries, r.Bytes, next, unconfirmed(e, id))
+		return cmp.Or(err, checkRestoredSlots(e, map[cluster.ServiceID]cluster.SlotSet{id: r.Lacks}))
 	}
 	return cmd
 }
@@ -256,14 +259,14 @@ func openEnv(cmd *cobra.Command, args []string, settings func() (daemon.Config, 
 // restore restores a backup with the header h into a new generation. That is higher than the
 // backup's and than all that have served. Then it verifies the name server.
 func restore(ctx context.Context, e *daemon.Env, id cluster.ServiceID, h nameserver.BackupHeader,
-	open func() (io.ReadCloser, error)) (r nameserver.BackupReport, err error) {
+	moved *nameserver.MovedSlots, open func() (io.ReadCloser, error)) (r nameserver.RestoreReport, err error) {
 	err = e.WithLostLease(ctx, id, cluster.Generation(h.Generation), func(l *lease.Lease) (err error) {
 		if !e.Restores { // otherwise endRestore does it, before any service can start
 			if err := e.MarkRestored(id); err != nil {
 				return err
 			}
 		}
-		r, err = nameserver.Restore(ctx, e.NameOptions(id, l), id, open)
+		r, err = nameserver.RestoreWith(ctx, e.NameOptions(id, l), id, open, moved)
 		return err
 	})
 	if err != nil {

@@ -313,7 +313,7 @@ func restoreAll(cmd *cobra.Command, args []string, settings func() (daemon.Confi
 	if all {
 		err = r.planAll(limit)
 	} else {
-		err = r.planOne(limit)
+		err = r.planOne(ctx, limit)
 	}
 	if err == nil {
 		err = r.run(ctx)
@@ -327,12 +327,13 @@ func restoreAll(cmd *cobra.Command, args []string, settings func() (daemon.Confi
 		"  ostor-ctl confirm-names " + plain.Word(e.Path)
 	if !all {
 		which = "name server " + r.states[0].id.String() + " is"
-		confirm = r.movedSince() + unconfirmed(e, r.states[0].id)
+		confirm = movedSince(r.states[0].state) + unconfirmed(e, r.states[0].id)
 	}
 	facts := fields{"time": r.time, "services": len(r.states), "entries": r.entries, "bytes": r.bytes}
 	next := findMoved(cmd, e, r.states[0].id, facts)
-	return out.print(facts, "%s as of %s: %d entries, %d bytes\n%s\n%s", which, r.time.Format(time.RFC3339),
+	err = out.print(facts, "%s as of %s: %d entries, %d bytes\n%s\n%s", which, r.time.Format(time.RFC3339),
 		r.entries, r.bytes, next, confirm)
+	return cmp.Or(err, checkRestoredSlots(e, r.lacks))
 }
 
 // restorer returns name servers to a point in time.
@@ -347,6 +348,7 @@ type restorer struct {
 	one    cluster.ServiceID // 0: all
 
 	entries, bytes int64
+	lacks          map[cluster.ServiceID]cluster.SlotSet
 }
 
 // restored is a name server that will be restored.
@@ -360,19 +362,16 @@ func (r *restorer) planAll(at time.Time) error {
 	if err != nil {
 		return err
 	}
-	p, states, err := r.dir.All(at)
+	p, states, err := r.dir.AllIn(&v, at)
 	if err != nil {
 		return err
 	}
 	if p.Volume.ID != v.ID {
 		return fault.New(fault.Invalid, "the backups are of volume %s, not of %s", p.Volume.ID, v.ID)
 	}
-	if err := v.CanRestoreSlots(p.Volume); err != nil {
-		return r.laterTime(&v, err)
-	}
 	r.time, r.volume = p.Time, p.Volume
 	for i := range states {
-		if id := p.Files[i].Service; slices.Contains(v.Names, id) { // else it had no names, and was removed
+		if id := p.Files[i].Service; slices.Contains(v.Names, id) { // else it was removed: see AllIn
 			r.states = append(r.states, restored{id, &states[i]})
 		}
 	}
@@ -384,18 +383,7 @@ func (r *restorer) planAll(at time.Time) error {
 	return nil
 }
 
-// laterTime adds to an error the first time that is possible, because all name servers that had
-// names then still exist.
-func (r *restorer) laterTime(v *discovery.Volume, err error) error {
-	for _, p := range r.dir.Points() {
-		if p.Volume != nil && v.CanRestoreSlots(p.Volume) == nil {
-			return fmt.Errorf("%w. The first possible time is --at %s", err, p.Time.Format(time.RFC3339))
-		}
-	}
-	return fmt.Errorf("%w, and there is no later backup", err)
-}
-
-func (r *restorer) planOne(at time.Time) error {
+func (r *restorer) planOne(ctx context.Context, at time.Time) error {
 	id, err := config.ParseService(r.env.Config.Service, cluster.TypeName)
 	if err != nil {
 		return err
@@ -403,25 +391,13 @@ func (r *restorer) planOne(at time.Time) error {
 	if err := discovery.CheckRestoredOf(r.env.FS, id); err != nil {
 		return err
 	}
-	s, err := r.dir.One(id, at)
+	v, err := volumeOfService(r.env, id)
+	if err != nil {
+		return err
+	}
+	s, err := r.dir.OneIn(ctx, &v, id, at)
 	r.time, r.one, r.states = s.Time, id, []restored{{id, &s}}
 	return err
-}
-
-// movedSince warns when names have moved to the only restored name server after its backup.
-func (r *restorer) movedSince() string {
-	then := r.states[0].state.Volume
-	now, err := daemon.FindVolume(r.env.FS, r.env.Config.Volume)
-	if err != nil || then == nil {
-		return ""
-	}
-	slots, before := now.KeySlotsOf(r.one), then.KeySlotsOf(r.one)
-	slots.RemoveAll(&before)
-	if slots.Len() == 0 {
-		return ""
-	}
-	return fmt.Sprintf("%d of %d slots have moved to this name server since. Their names are not in its backup: "+
-		"only restore --all brings them back\n", slots.Len(), discovery.Slots)
 }
 
 // run verifies everything first. Then it changes the name servers.
@@ -512,9 +488,14 @@ func endRestore(e *daemon.Env, volume cluster.ServiceID) error {
 // restore changes one name server after the other. Each one also gets the slots back that it had.
 // So each name stays reachable at any time, as long as a name server has it.
 func (r *restorer) restore(ctx context.Context, headers []nameserver.BackupHeader) error {
+	r.lacks = make(map[cluster.ServiceID]cluster.SlotSet)
 	for i, s := range r.states {
 		r.bar.Title("restoring name server " + s.id.String())
-		report, err := restore(ctx, r.env, s.id, headers[i], func() (io.ReadCloser, error) {
+		moved := &nameserver.MovedSlots{}
+		if s.state != nil {
+			moved = &s.state.Moved
+		}
+		report, err := restore(ctx, r.env, s.id, headers[i], moved, func() (io.ReadCloser, error) {
 			if s.state != nil {
 				return s.state.Open(r.read)
 			}
@@ -528,6 +509,7 @@ func (r *restorer) restore(ctx context.Context, headers []nameserver.BackupHeade
 			return fault.Wrap(cmp.Or(fault.KindOf(err), fault.Unavailable), err, "restore name server %s", s.id)
 		}
 		r.entries, r.bytes = r.entries+report.Entries, r.bytes+report.Bytes
+		r.lacks[s.id] = report.Lacks
 	}
 	return nil
 }

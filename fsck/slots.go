@@ -1,0 +1,159 @@
+package fsck
+
+import (
+	"context"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// slotShare is the part of the names for which a name server answers.
+type slotShare struct {
+	placement discovery.KeyPlacement
+	// stale has the slots for which another name server answers, and of which this one may have an
+	// old copy: after a move, or from a backup.
+	stale cluster.SlotSet
+	// needed has the slots whose names must stay here, even if the name server has given them away.
+	needed cluster.SlotSet
+}
+
+// EachLink leaves out old copies of names.
+func (n *name) EachLink(ctx context.Context, fn func(cluster.ServiceID, cluster.LinkHolder, int64) error) error {
+	return n.Server.EachLink(ctx, func(server cluster.ServiceID, h cluster.LinkHolder, size int64) error {
+		if n.stale.Has(n.placement.SlotOf(h.Bucket, h.Key)) {
+			return nil
+		}
+		return fn(server, h, size)
+	})
+}
+
+// SweepSlots removes old copies of names, unless some of them may be needed.
+func (n *name) SweepSlots(ctx context.Context) error {
+	if r := n.SlotReport(); r.Restored || r.Rest.Overlaps(&n.needed) {
+		return nil
+	}
+	return n.Server.SweepSlots(ctx)
+}
+
+// slotOwners returns which of the open name servers has which slots, and what each says itself.
+func (r *run) slotOwners() (*discovery.SlotOwners, map[cluster.ServiceID]*cluster.SlotReport) {
+	reports := map[cluster.ServiceID]*cluster.SlotReport{}
+	for id, n := range r.names {
+		reports[id] = n.SlotReport()
+	}
+	return r.o.Volume.Owners(reports), reports
+}
+
+// shareSlots sets the share of each open name server.
+func (r *run) shareSlots() {
+	v := &r.o.Volume
+	owners, reports := r.slotOwners()
+	for id, n := range r.names {
+		owned := owners.SlotsOf(id)
+		n.slotShare = slotShare{placement: v.BucketSlots, stale: staleSlots(reports[id], &owned), needed: owned}
+		listed := v.KeySlotsOf(id)
+		n.needed.AddAll(&listed)
+	}
+}
+
+// checkSlots verifies that the slot table leads to the name servers that have the names. A repair
+// or a rebuild corrects the table.
+func (r *run) checkSlots(ctx context.Context) error {
+	r.begin("compare the slot table with the name servers")
+	v := &r.o.Volume
+	owners, reports := r.slotOwners()
+	var wrong []Problem
+	for _, id := range v.Names {
+		own, owned := reports[id], owners.SlotsOf(id)
+		if own == nil { // it cannot be opened
+			continue
+		}
+		wrong = append(wrong, misplaced(v, id, &owned, reports)...)
+		r.checkUnreached(id, own, &owned)
+		if err := r.checkLacking(ctx, id, own, owned); err != nil {
+			return err
+		}
+	}
+	repair := len(wrong) > 0 && (r.o.Repair || r.o.Rebuild)
+	if repair {
+		changed, err := discovery.ChangeVolume(r.o.FS, v.ID, func(v *discovery.Volume) error {
+			return v.SetOwners(owners)
+		})
+		if err != nil {
+			return err
+		}
+		*v = changed
+	}
+	for _, p := range wrong {
+		r.problem(p.Service, repair, p.Err)
+	}
+	return nil
+}
+
+// staleSlots returns the slots of others of which a name server may have an old copy.
+func staleSlots(own *cluster.SlotReport, owned *cluster.SlotSet) cluster.SlotSet {
+	stale := own.Lacks
+	stale.AddAll(&own.Outgoing)
+	for slot := 0; own.Restored && slot < cluster.Slots; slot++ {
+		stale.Add(slot)
+	}
+	stale.RemoveAll(owned)
+	return stale
+}
+
+// misplaced returns a problem for each name server to which the table gives slots that id owns. A
+// move that only waits to be published is none.
+func misplaced(v *discovery.Volume, id cluster.ServiceID, owned *cluster.SlotSet,
+	reports map[cluster.ServiceID]*cluster.SlotReport) (all []Problem) {
+	for _, other := range v.Names {
+		slots := v.KeySlotsOf(other)
+		slots.KeepAll(owned)
+		if o := reports[other]; o == nil || !o.Restored {
+			slots.RemoveAll(&reports[id].Unpublished)
+		}
+		if other != id && !slots.Empty() {
+			all = append(all, Problem{Service: id, Err: fault.New(fault.Corrupt, "it has the names of %d slots that "+
+				"the slot table gives to name server %s. --repair and --rebuild correct the table", slots.Len(), other)})
+		}
+	}
+	return all
+}
+
+// checkUnreached reports slots for which two name servers answer. Gateways ask only one of them.
+func (r *run) checkUnreached(id cluster.ServiceID, own *cluster.SlotReport, owned *cluster.SlotSet) {
+	slots := own.Has
+	slots.RemoveAll(owned)
+	slots.RemoveAll(&own.Outgoing)
+	if !own.Restored && !slots.Empty() {
+		r.problem(id, false, fault.New(fault.Corrupt, "it has names of %d slots for which another name server "+
+			"answers, so clients do not see them. Return all name servers to one time with ostor-ctl restore --all",
+			slots.Len()))
+	}
+}
+
+// checkLacking reports slots that a name server owns, but refuses or has only a part of. A repair
+// opens them again.
+func (r *run) checkLacking(ctx context.Context, id cluster.ServiceID, own *cluster.SlotReport,
+	slots cluster.SlotSet) error {
+	if slots.KeepAll(&own.Lacks); slots.Empty() {
+		return nil
+	}
+	if own.Restored {
+		r.problem(id, false, fault.New(fault.Corrupt, "names of %d of its slots are missing, because they were moving "+
+			"or at another name server at the time of its backup. Restore it with --backup-dir, or from another time",
+			slots.Len()))
+		return nil
+	}
+	if r.o.Repair {
+		if err := r.names[id].ReopenSlots(ctx, slots); err != nil {
+			return err
+		}
+	}
+	gone := slots
+	gone.RemoveAll(&own.Rest)
+	r.problem(id, r.o.Repair && gone.Empty(), fault.New(fault.Corrupt, "it has given %d slots away that no other name "+
+		"server has, and has removed the names of %d of them. ostor-ctl restore --all brings names back; --repair "+
+		"opens the slots with the names that are left", slots.Len(), gone.Len()))
+	return nil
+}
