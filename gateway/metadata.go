@@ -8,6 +8,7 @@ import (
 
 	"ostor/gateway/replication"
 	"ostor/gateway/s3"
+	"ostor/gateway/sse"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -29,38 +30,12 @@ const (
 	maxSystemHeader    = 2 << 10 // bytes of one value
 )
 
-// refusedHeaders ask for features that this server does not have. If it ignored them, an object
-// would be stored without the encryption that its writer expects.
-var refusedHeaders = []string{
-	"X-Amz-Bucket-Namespace",
-	"X-Amz-If-Match-Initiated-Time",
-	"X-Amz-Mfa",
-	"X-Amz-Write-Offset-Bytes",
-}
-
 func set(names ...string) map[string]bool {
 	m := make(map[string]bool, len(names))
 	for _, n := range names {
 		m[n] = true
 	}
 	return m
-}
-
-// checkHeaders returns NotImplemented for a header in refusedHeaders. It also sets c.asksForSSE.
-// Websites ignore these headers.
-func (c *call) checkHeaders() error {
-	for name := range c.r.Header {
-		if !strings.HasPrefix(name, "X-Amz-") {
-			continue
-		}
-		if slices.Contains(refusedHeaders, name) && !c.op.isWebsite() {
-			return notImplemented("The header " + strings.ToLower(name))
-		}
-		if len(name) >= len(sseHeader) && strings.Contains(name, "Server-Side-Encryption") {
-			c.asksForSSE = true
-		}
-	}
-	return nil
 }
 
 // metadata is everything that a write stores with its object besides the bytes.
@@ -119,6 +94,10 @@ func (c *call) writeMetadata() (metadata, error) {
 	}
 	if m.encryption, err = c.newEncryption(); err != nil {
 		return m, err
+	}
+	if c.asksForSSE && c.header("X-Amz-Server-Side-Encryption-Context") != "" &&
+		(m.encryption == nil || m.encryption.Method != sse.KMS) {
+		return m, invalidArgument("An encryption context needs the header x-amz-server-side-encryption: aws:kms.")
 	}
 	if m.encryption != nil {
 		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrSSE, m.encryption.Encode())
@@ -291,6 +270,10 @@ func (c *call) writeCondition() (cluster.Condition, error) {
 	if len(none) == 1 {
 		if cond.IfNoneMatch = s3.TrimETag(none[0]); cond.IfNoneMatch == "" {
 			return cond, invalidArgument("If-None-Match is empty.")
+		}
+		// A list would match no object, so the write would always be made.
+		if strings.ContainsAny(cond.IfNoneMatch, `",`) {
+			return cond, notImplemented("If-None-Match with several ETags in a write")
 		}
 	}
 	if cond.IfMatch != "" && cond.IfNoneMatch != "" {

@@ -36,6 +36,9 @@ func (g *Gateway) createMultipartUpload(c *call) error {
 	if err != nil {
 		return err
 	}
+	if err := c.checkUploadCondition(ns); err != nil {
+		return err
+	}
 	u := cluster.Upload{
 		ID: cluster.NewUploadID(), Key: c.key, Initiated: g.modified(), Owner: c.who.user,
 		Template: cluster.Entry{
@@ -54,6 +57,28 @@ func (g *Gateway) createMultipartUpload(c *call) error {
 	}
 	c.abortHeaders(&u)
 	return c.replyXML(func(x *s3.XML) { s3.WriteInitiateMultipartUpload(x, c.bucket, c.key, u.ID.String()) })
+}
+
+// checkUploadCondition checks If-Match and If-None-Match when an upload begins. Some clients of
+// MinIO send them only here. Only the condition of CompleteMultipartUpload is atomic.
+func (c *call) checkUploadCondition(ns cluster.Keys) error {
+	cond, err := c.writeCondition()
+	if err != nil || cond == (cluster.Condition{}) {
+		return err
+	}
+	e, err := ns.Lookup(c.r.Context(), cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key})
+	if err != nil && fault.KindOf(err) != fault.NotFound {
+		return err
+	}
+	exists := err == nil && !e.DeleteMarker
+	matches := func(etag string) bool { return exists && (etag == "*" || etag == e.ETag) }
+	switch {
+	case cond.IfMatch != "" && !exists:
+		return s3.ErrNoSuchKey
+	case cond.IfMatch != "" && !matches(cond.IfMatch), cond.IfNoneMatch != "" && matches(cond.IfNoneMatch):
+		return s3.ErrPreconditionFailed
+	}
+	return nil
 }
 
 // uploadChecksum reads the checksum algorithm and type of an upload. The default type is COMPOSITE,

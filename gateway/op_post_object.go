@@ -136,8 +136,10 @@ func (c *call) authenticateForm() error {
 // formHeaders replaces the headers of the request by the fields that describe the object.
 func (c *call) formHeaders() error {
 	h := make(http.Header, len(c.form.Fields))
-	// These come from the request. crossOrigin and authorize need them.
-	for _, name := range []string{"Origin", "X-Amz-Expected-Bucket-Owner"} {
+	// These come from the request. crossOrigin and authorize need the first ones. The others are
+	// conditions, or say that the file is only a piece.
+	for _, name := range []string{"Origin", "X-Amz-Expected-Bucket-Owner", "If-Match", "If-None-Match",
+		"If-Unmodified-Since", "Content-Range", "X-Amz-Write-Offset-Bytes"} {
 		if v := c.r.Header[name]; v != nil {
 			h[name] = v
 		}
@@ -158,7 +160,8 @@ func (c *call) formHeaders() error {
 			"x-amz-content-sha256", "x-amz-trailer":
 			continue
 		default:
-			if !strings.HasPrefix(f.Name, "x-amz-") {
+			_, known := writeHeaders[textproto.CanonicalMIMEHeaderKey(f.Name)]
+			if !strings.HasPrefix(f.Name, "x-amz-") && (!known || f.Name == "range") { // a usual name in forms
 				continue
 			}
 		}

@@ -310,10 +310,14 @@ var operations = []operation{
 	{name: "DeleteBucketMetadataConfiguration", request: "DELETE /bucket?metadataConfiguration"},
 	{name: "UpdateBucketMetadataInventoryTableConfiguration", request: "PUT /bucket?metadataInventoryTable"},
 	{name: "UpdateBucketMetadataJournalTableConfiguration", request: "PUT /bucket?metadataJournalTable"},
+	{name: "UpdateBucketMetadataAnnotationTableConfiguration", request: "PUT /bucket?metadataAnnotationTable"},
 	{name: "GetBucketMetadataTableConfiguration", request: "GET /bucket?metadataTable"},
 	{name: "CreateBucketMetadataTableConfiguration", request: "POST /bucket?metadataTable"},
 	{name: "DeleteBucketMetadataTableConfiguration", request: "DELETE /bucket?metadataTable"},
 	{name: "CreateSession", request: "GET /bucket?session"},
+	{name: "GetObjectAnnotation", request: "GET /bucket/key?annotation"}, // and ListObjectAnnotations
+	{name: "PutObjectAnnotation", request: "PUT /bucket/key?annotation"},
+	{name: "DeleteObjectAnnotation", request: "DELETE /bucket/key?annotation"},
 	{name: "RenameObject", request: "PUT /bucket/key?renameObject"},
 	{name: "SelectObjectContent", request: "POST /bucket/key?select"},
 }

@@ -22,6 +22,8 @@ type routingTable struct {
 	levels  [3]level // service, bucket, object
 	options *operation
 	numbers int // of operations, for metrics: see operation.number
+
+	bareNames map[string]bool // of all sub-resources: see bareName
 }
 
 // level has the operations on the service, on buckets or on objects.
@@ -66,7 +68,7 @@ func methodIndex(method string) int {
 // newRoutingTable reads the rows. A row that is malformed or given twice is a mistake in the
 // source: it panics at the start of the program.
 func newRoutingTable(rows []operation) *routingTable {
-	t := &routingTable{numbers: firstNumber}
+	t := &routingTable{numbers: firstNumber, bareNames: map[string]bool{}}
 	for i := range t.levels {
 		t.levels[i].subresources = make(map[string]*byMethod)
 	}
@@ -122,6 +124,7 @@ func (t *routingTable) place(request string) **choice {
 	if ops == nil {
 		ops = new(byMethod)
 		t.levels[i].subresources[subresource] = ops
+		t.bareNames[bareName(subresource)] = true
 	}
 	return &ops[m]
 }
@@ -163,7 +166,7 @@ func (o *operation) isGiven(h http.Header, q query) bool {
 //
 // A sub-resource of another level is refused: if it counted as an ordinary option, then PUT
 // /bucket/key?policy would write an object. A parameter that is no sub-resource at all is an option
-// of an operation, or means nothing to S3.
+// of an operation, or means nothing to S3: see checkParameters.
 func (t *routingTable) subresource(l *level, q query) (*byMethod, error) {
 	ops, found := &l.plain, ""
 	for i := range q {

@@ -1,0 +1,118 @@
+package gateway
+
+import (
+	"net/http"
+	"net/textproto"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// S3 ignores query parameters that it does not know, and applications add their own. But the query
+// also selects the operation. If a sub-resource is misspelt or unknown, what is left of the request
+// is a PutObject or DeleteObject, and it destroys the object. So writes refuse the parameters that
+// seem to select something.
+
+// foreignParameters select operations of other stores: appends and renames of Ceph and OSS, and
+// large objects of Swift.
+var foreignParameters = []string{"append", "position", "rename", "multipart-manifest"}
+
+// checkParameters refuses the parameters of a write that would make it do something else than its
+// sender means.
+func (c *call) checkParameters() error {
+	for _, p := range c.query {
+		if err := c.checkParameter(p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *call) checkParameter(p param) error {
+	_, subresource, _ := strings.Cut(c.op.request, "?")
+	lower := strings.ToLower(p.name)
+	switch {
+	case p.name == subresource:
+		return nil
+	case p.name == "x-id":
+		return c.checkNamedOperation(p.value)
+	case strings.HasPrefix(lower, "x-amz-"):
+		return c.checkHeaderInQuery(p)
+	case strings.HasPrefix(lower, "x-"): // S3 leaves these to applications
+		return nil
+	case p.name == "versionId" && c.key == "",
+		(p.name == "partNumber" || p.name == "prefix") && c.r.Method == http.MethodDelete:
+		return badArgument(p.name, p.value, c.op.name+" does not take the parameter "+p.name+".")
+	}
+	if meant := misspelt(p.name, "versionId", "uploadId", "partNumber"); meant != "" {
+		return badArgument(p.name, p.value, "The parameter "+strconv.Quote(p.name)+" is unknown. Is it "+meant+"?")
+	}
+	if subresource != "" || p.name == "" || c.op.auth == signedForm {
+		return nil
+	}
+	// Sub-resources are words without a value. Numbers without one only get past caches.
+	isWord := p.value == "" && lower[0] >= 'a' && lower[0] <= 'z' && !strings.ContainsAny(lower, "0123456789_")
+	if isWord && !strings.HasPrefix(lower, "response-") || slices.Contains(foreignParameters, lower) ||
+		routes.isSubresource(p.name) {
+		return notImplemented("The sub-resource " + strconv.Quote(p.name))
+	}
+	return nil
+}
+
+// checkNamedOperation refuses a request that has become a PutObject or a DeleteObject, although the
+// SDK that made it names another operation. An AbortMultipartUpload without an id of an upload
+// would delete the object.
+func (c *call) checkNamedOperation(name string) error {
+	if name == c.op.name || c.op.name != "PutObject" && c.op.name != "DeleteObject" ||
+		!slices.Contains([]string{"CopyObject", "UploadPart", "UploadPartCopy", "AbortMultipartUpload"}, name) {
+		return nil
+	}
+	return invalidRequest("x-id says " + name + ", but the request is a " + c.op.name + ": its uploadId or its " +
+		"x-amz-copy-source is missing.")
+}
+
+// checkHeaderInQuery refuses a header that is a parameter of a URL that is not presigned. It would
+// have no effect there.
+func (c *call) checkHeaderInQuery(p param) error {
+	name := textproto.CanonicalMIMEHeaderKey(p.name)
+	_, known := writeHeaders[name]
+	switch {
+	case !known && !slices.Contains(refusedHeaders, name), signatureParams[name]:
+	case c.header(name) == strings.TrimSpace(p.value): // takeQueryHeaders has made it a header, or it is both
+	case name == "X-Amz-Acl" && p.value == "private": // the default
+	default:
+		return badArgument(p.name, "", "Only a presigned URL can have "+p.name+" as a parameter. Send it as a header.")
+	}
+	return nil
+}
+
+// misspelt returns the one of names that name is a wrong spelling of, or "". Apart from case and
+// separators, they differ in at most one letter, or in the order of two.
+func misspelt(name string, names ...string) string {
+	if slices.Contains(names, name) {
+		return ""
+	}
+	given := bareName(name)
+	for _, meant := range names {
+		a, b := given, strings.ToLower(meant)
+		for a != "" && b != "" && a[0] == b[0] {
+			a, b = a[1:], b[1:]
+		}
+		for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
+			a, b = a[:len(a)-1], b[:len(b)-1]
+		}
+		if len(a) <= 1 && len(b) <= 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0] {
+			return meant
+		}
+	}
+	return ""
+}
+
+// bareName returns a name without what people get wrong in it. "amp;" is left of a URL that was
+// escaped for HTML.
+func bareName(name string) string { return separators.Replace(strings.ToLower(name)) }
+
+var separators = strings.NewReplacer("-", "", "_", "", " ", "", "?", "", "amp;", "")
+
+// isSubresource reports whether a name is that of a sub-resource, apart from case and separators.
+func (t *routingTable) isSubresource(name string) bool { return t.bareNames[bareName(name)] }

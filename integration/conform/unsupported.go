@@ -1,0 +1,116 @@
+package conform
+
+// unsupportedCases send requests that ask for something that the server does not do. They must fail
+// and change nothing.
+func unsupportedCases() section {
+	const date = "Sat, 29 Oct 1994 19:43:31 GMT"
+	first, unchanged := put("/{b}/k", "bar"), get("/{b}/k").exactly("bar")
+	begin := post("/{b}/k?uploads", "").save("u=UploadId")
+	lacking := func(st step) step { return st.fails(501, "NotImplemented") }
+	invalid := func(st step) step { return st.fails(400, "InvalidArgument") }
+	each := func(fails func(step) step, st step, headers ...string) []step {
+		steps := []step{first, put("/{b}/from", "source")}
+		for _, h := range headers {
+			steps = append(steps, fails(st.with(h)))
+		}
+		return append(steps, unchanged)
+	}
+	queries := func(fails func(step) step, queries ...string) []step {
+		steps := []step{first}
+		for _, q := range queries {
+			steps = append(steps, fails(put("/{b}/k?"+q, "x")), fails(del("/{b}/k?"+q)))
+		}
+		return append(steps, unchanged)
+	}
+	copying := put("/{b}/k", "").with("x-amz-copy-source: {b}/from")
+	upload := func(fields ...string) step {
+		return form{fields: append([]string{"key", "k"}, fields...), file: "x"}.step()
+	}
+	return section{"unsupported", []testCase{
+		{"headers of PutObject", each(lacking, put("/{b}/k", "x"),
+			"Content-Range: bytes 2-2/3", "Range: bytes=2-2", "If-Unmodified-Since: "+date, "If-Modified-Since: "+date,
+			`If-None-Match: "other", `+barETag, "x-amz-if-match-size: 1",
+			"x-amz-rename-source: from", "x-amz-copy-source-range: bytes=0-1", "x-amz-copy-source-if-match: *",
+			"x-amz-object-lock-event-hold: ON", "x-amz-object-lock-retain-until: 2100-01-01T00:00:00Z",
+			"x-amz-server-side-encryption-kms-key-id: a", "x-amz-meta-snowball-auto-extract: true")},
+		{"headers of CopyObject", each(lacking, copying,
+			"x-amz-copy-source-version-id: null", "Content-Range: bytes 0-1/3")},
+		{"headers of DeleteObject", each(lacking, del("/{b}/k"),
+			"If-Unmodified-Since: "+date, "Range: bytes=0-0", "x-amz-object-if-match: other",
+			"x-minio-force-delete: true", "x-minio-source-deletemarker: true")},
+		{"headers of other operations", []step{
+			lacking(del("/{b}").with("If-Match: other")),
+			first, begin,
+			lacking(put("/{b}/k?partNumber=1&uploadId={u}", "x").with("Content-Range: bytes 0-0/3")),
+			lacking(put("/{b}/k?tagging", tagSet("a", "b")).with("If-Match: other")),
+			lacking(put("/{b}/k?acl", "").with("x-amz-acl: private", "x-amz-copy-source: {b}/k")),
+			lacking(remove("<Delete><Object><Key>k</Key></Object></Delete>").with("If-Match: other")),
+			lacking(get("/{b}/k").with("x-minio-extract: true")),
+			unchanged,
+		}},
+		{"conditions of a new upload", []step{
+			begin.with("If-None-Match: *"),
+			post("/{b}/k?uploads", "").with("If-Match: *").fails(404, "NoSuchKey"),
+			first,
+			post("/{b}/k?uploads", "").with("If-None-Match: *").fails(412, "PreconditionFailed"),
+			post("/{b}/k?uploads", "").with("If-Match: other").fails(412, "PreconditionFailed"),
+			begin.with("If-Match: " + barETag),
+		}},
+		{"values", []step{
+			invalid(put("/{c}", "").with("x-amz-bucket-object-lock-enabled: Enabled")),
+			head("/{c}").fails(404, "NoSuchBucket"),
+			first,
+			invalid(put("/{b}/k", "x").with("x-amz-storage-class: STANDARD", "x-amz-storage-class: GLACIER")),
+			invalid(put("/{b}/k", "x").with("x-amz-server-side-encryption-context: e30=")),
+			invalid(copying.with("x-amz-object-annotation-directive: REPLACE")),
+			unchanged,
+		}},
+		{"sub-resources", append(queries(lacking, "annotation&annotationName=a", "taging", "Tagging=1", "legalhold=",
+			"append&position=3", "position=3"), lacking(get("/{b}/k?annotation")))},
+		{"sub-resources of buckets", []step{
+			lacking(del("/{b}?lifecyle")), lacking(del("/{b}?public-access-block")),
+			invalid(del("/{b}?versionId=null")), invalid(del("/{b}?prefix=a")),
+			lacking(put("/{c}?qos", "")), lacking(put("/{b}?metadataAnnotationTable", "")),
+			head("/{b}"), head("/{c}").fails(404, "NoSuchBucket"),
+		}},
+		{"parameters", queries(invalid, "versionid=null", "version-id=null", "verisonId=null", "uploadID=1",
+			"partNumber=1", "x-amz-copy-source={b}%2Fk", "x-amz-server-side-encryption=AES256")},
+		{"another operation", []step{
+			first,
+			del("/{b}/k?x-id=AbortMultipartUpload").fails(400, "InvalidRequest"),
+			put("/{b}/k?x-id=CopyObject", "").fails(400, "InvalidRequest"),
+			unchanged,
+		}},
+		{"bodies", []step{
+			first, put("/{b}/from", "source"), put("/{b}/k?tagging", tagSet("a", "1", "b", "2")),
+			copying.body("x").fails(400, "UnexpectedContent"),
+			del("/{b}/k").body("<VersionId>1</VersionId>").fails(400, "UnexpectedContent"),
+			del("/{b}/k?tagging").body(tagSet("a", "1")).fails(400, "UnexpectedContent"),
+			put("/{b}/k", "1\r\nx\r\n0\r\n\r\n").
+				with("Content-Encoding: aws-chunked", "x-amz-decoded-content-length: 1").fails(400, "InvalidRequest"),
+			unchanged.replyHeader("x-amz-tagging-count: 2"),
+		}},
+		{"forms", []step{
+			first, put("/{b}?acl", "").with("x-amz-acl: public-read-write"),
+			lacking(upload().with("Content-Range: bytes 2-2/3")),
+			lacking(upload("x-amz-copy-source", "{b}/k")),
+			lacking(upload("x-minio-fanout-list", `{"key":"a"}`)),
+			upload().with("If-None-Match: *").fails(412, "PreconditionFailed"),
+			upload("If-None-Match", "*").fails(412, "PreconditionFailed"),
+			unchanged,
+		}},
+		{"harmless", []step{
+			put("/{c}", "").with("x-amz-bucket-namespace: global", "x-amz-bucket-object-lock-enabled: False"),
+			del("/{c}").with("x-minio-force-delete: true"),
+			put("/{b}/k?x-id=PutObject&x-trace&1700000000&_=1&user=a&version=2&response-content-type=a", "bar").
+				with("x-amz-metadata-directive: COPY", "x-amz-object-lock-event-hold: OFF", "x-amz-unknown: 1",
+					"x-amz-decoded-content-length: 3", "x-amz-storage-class: STANDARD",
+					"x-amz-storage-class: STANDARD"),
+			put("/{b}/copy", "").with("x-amz-copy-source: {b}/k", "x-amz-object-annotation-directive: EXCLUDE"),
+			begin.with("x-amz-copy-source: {b}/copy", "x-amz-metadata-directive: REPLACE"),
+			get("/{b}/k?download").with("Content-Range: bytes 0-0/3").exactly("bar"),
+			del("/{b}/k?x-id=DeleteObject").body("{}"),
+			get("/{b}/k").fails(404, "NoSuchKey"),
+		}},
+	}}
+}
