@@ -25,7 +25,7 @@ var arrows = map[string]string{
 	"internal/control":             "base",                  // the format of control files; knows no kind of them
 	"internal/control/controltest": "internal/control base", // control files with wrong content, for tests
 	// Spans of requests. It is the only user of OpenTelemetry.
-	"internal/trace":               "internal/fault internal/logkey",
+	"internal/trace":               "internal/fault internal/logkey internal/typed",
 	"internal/trace/tracetest":     "base", // a collector for tests
 	"internal/cluster":             "base",
 	"internal/cluster/clustertest": "internal/cluster internal/longtest base", // suites of the contracts

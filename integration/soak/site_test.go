@@ -31,7 +31,7 @@ import (
 // patience is how long the test waits for anything, on a machine that may be very busy.
 const patience = 3 * time.Minute
 
-const diskSize = "size=4g" // a tmpfs takes only what is written
+const diskSize = "size=4g,nr_inodes=1m" // a tmpfs takes only what is written
 
 // site is a store whose services are separate processes, and a second store that gets replicas.
 type site struct {

@@ -42,8 +42,8 @@ var shortRun = []round{
 	{rotateKey, archiveAway, beforeChore, loseTree},
 	{transition, outage, beforeChore, loseNameServer},
 	{removeServer, kills, beforeChore, returnToBackup},
-	{moveSlots, fullDisk, inTrouble, returnToBackup},
-	{grow, kills, afterChore, loseNameServer},
+	{moveSlots, noInodes, inTrouble, returnToBackup},
+	{grow, fullDisk, afterChore, loseNameServer},
 }
 
 func plan(t *testing.T, r *rand.Rand) []round {
@@ -59,7 +59,7 @@ func plan(t *testing.T, r *rand.Rand) []round {
 	for i := range rounds {
 		next := round{
 			pick(r, rotateKey, transition, removeServer, moveSlots, grow),
-			pick(r, archiveAway, outage, kills, fullDisk),
+			pick(r, archiveAway, outage, kills, fullDisk, noInodes),
 			pick(r, beforeChore, inTrouble, afterChore),
 			pick(r, noAccident, loseTree, loseNameServer, returnToBackup),
 		}

@@ -54,36 +54,46 @@ var archiveAway = trouble{"archive-away", func(u *run, _ *testing.T, begin, wors
 	worst()
 }}
 
-// fullDisk takes all free bytes, and kills the whole store. It must start and serve reads.
-var fullDisk = trouble{"full-disk", func(u *run, t *testing.T, begin, worst func()) {
-	filler := filepath.Join(u.disk, "filler")
-	defer func() {
-		must(t, errors.Join(os.Remove(filler), u.resize(diskSize)))
-	}()
-	f, err := os.Create(filler)
-	must(t, err)
-	defer f.Close()
-	await(t, "a small disk", func() error {
-		var st syscall.Statfs_t
-		must(t, syscall.Statfs(u.disk, &st))
-		return u.resize(fmt.Sprintf("nr_blocks=%d", st.Blocks-st.Bfree+256))
-	})
-	fill := func() {
-		for err := error(nil); err == nil; {
-			_, err = f.Write(public[:4096])
+// fullDisk takes all free bytes.
+var fullDisk = exhaustion("full-disk", func(st *syscall.Statfs_t) string {
+	return fmt.Sprint("nr_blocks=", st.Blocks-st.Bfree+256)
+}, public[:4096])
+
+// noInodes takes all free inodes. Logs go on, but nothing can be published as a new file.
+var noInodes = exhaustion("no-inodes", func(st *syscall.Statfs_t) string {
+	return fmt.Sprint("nr_inodes=", st.Files-st.Ffree+16)
+}, nil)
+
+// exhaustion shrinks the disk with a mount option, and keeps it full with files of some content.
+// Then it kills the whole store, which must start and serve reads.
+func exhaustion(name string, option func(*syscall.Statfs_t) string, content []byte) trouble {
+	return trouble{name, func(u *run, t *testing.T, begin, worst func()) {
+		filler := filepath.Join(u.disk, "filler")
+		must(t, os.Mkdir(filler, 0o700))
+		defer func() { must(t, errors.Join(os.RemoveAll(filler), u.resize(diskSize))) }()
+		await(t, "a small disk", func() error {
+			var st syscall.Statfs_t
+			must(t, syscall.Statfs(u.disk, &st))
+			return u.resize(option(&st))
+		})
+		files := 0
+		fill := func() {
+			for os.WriteFile(filepath.Join(filler, fmt.Sprint(files)), content, 0o600) == nil {
+				files++
+			}
 		}
-	}
-	fill()
-	defer pause.Every(2*time.Millisecond, fill)() // also what the store frees meanwhile
-	begin()
-	time.Sleep(3 * time.Second)
-	worst()
-	u.endAll(syscall.SIGKILL)
-	u.startAll()
-	if err := u.readSettled(t); err != nil {
-		t.Errorf("after kill -9 on a full disk: %v", err)
-	}
-}}
+		fill()
+		defer pause.Every(2*time.Millisecond, fill)() // also what the store frees meanwhile
+		begin()
+		time.Sleep(3 * time.Second)
+		worst()
+		u.endAll(syscall.SIGKILL)
+		u.startAll()
+		if err := u.readSettled(t); err != nil {
+			t.Errorf("after kill -9 on a full disk: %v", err)
+		}
+	}}
+}
 
 func (u *run) resize(option string) error {
 	return syscall.Mount("none", u.disk, "tmpfs", syscall.MS_REMOUNT, option)
