@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"ostor/daemon"
 	"ostor/internal/fault"
 	"ostor/internal/typed"
 )
@@ -38,7 +37,7 @@ func readFile(file string) (map[string]value, error) {
 		if e.line > 0 {
 			place = fmt.Sprintf("%s, line %d", file, e.line)
 		}
-		name := settingName(e.key)
+		name := settingName(typed.Trim(e.key))
 		e.where = name + " in " + place
 		_, known := settings[name]
 		former, twice := values[name]
@@ -48,7 +47,7 @@ func readFile(file string) (map[string]value, error) {
 		case e.isSection:
 			return nil, fault.New(fault.Invalid, "%s: settings are not nested; write the value right after the key",
 				e.where)
-		case e.isNull, !e.isList && e.text == "" && !takesText(name): // as in a template that is not filled in
+		case e.isNull, !e.isList && e.text == "": // as in a template that is not filled in
 			continue
 		case name == "root-password":
 			return nil, fault.New(fault.Invalid, "%s: everybody may be able to read this file: write root-password "+
@@ -59,12 +58,6 @@ func readFile(file string) (map[string]value, error) {
 		values[name] = e.value
 	}
 	return values, nil
-}
-
-// takesText reports whether an empty text is a value of a setting.
-func takesText(name string) bool {
-	_, is := field(new(daemon.Config), name).(*string)
-	return is
 }
 
 // adviceForKey says what to write instead of a key that is not a setting.

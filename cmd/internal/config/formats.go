@@ -93,9 +93,6 @@ func (e *entry) add(item entry) {
 }
 
 func parseJSON(text []byte) (entries []entry, err error) {
-	if len(bytes.TrimSpace(text)) == 0 {
-		return nil, nil
-	}
 	var syntax *json.SyntaxError
 	var object map[string]json.RawMessage
 	if err := json.Unmarshal(text, &object); errors.As(err, &syntax) {

@@ -43,9 +43,15 @@ var textKinds = map[string]textKind{
 	"backup-keep":        {age, "30d", true},
 }
 
+var inQuotes = regexp.MustCompile(`^["'“„‘].*["'”“’]$`)
+
 // text reads a setting of type string.
 func (l *loader) text(name string, v value) (string, error) {
 	text := typed.Line(v.text)
+	if inQuotes.MatchString(text) {
+		l.warnings = append(l.warnings, warning{"quotes are a part of the value", v.where,
+			"remove them, unless you mean that; docker --env-file keeps quotes, and YAML knows only straight ones"})
+	}
 	kind, special := textKinds[name]
 	switch {
 	case name == "root-password" || text == "":

@@ -183,6 +183,9 @@ func TestFiles(t *testing.T) {
 		{"c.toml", "ns = 99999999999999999999", "", "!line 1"},
 		{"c.yaml", "garbage-dealy: 1h", "", "!did you mean garbage-delay?"},
 		{"c.yaml", "encryption: true", "", "!put-settings ostor.encryption.enabled="},
+		{"c.yaml", "region\u00a0: eu", "region", "eu"},
+		{"c.env", "OSTOR_LISTEN=", "listen", "127.0.0.1:9000"},
+		{"c.json", "", "", "!line 1"},
 		{"c.yaml", "", "region", "us-east-1"},
 	} {
 		expect(t, tc.file+" with "+tc.text, tc.name, tc.want, "--config", writeFile(t, tc.file, tc.text))
@@ -211,6 +214,7 @@ func TestWarnings(t *testing.T) {
 		{"OSTOR_TRASH_FOR", "0", "WARN.*default"},
 		{"OSTOR_BACKUP_KEEP", "6m", "WARN.*minutes"},
 		{"OSTOR_GARBAGE_DELAY", "3600ns", "WARN.*too short"},
+		{"OSTOR_ROOT_PASSWORD", `"hidden"`, "WARN.*quotes"},
 		{"OSTOR_COLOUR", "hidden", "INFO.*not settings"},
 		{"OSTOR_SERVICE_HOST", "10.0.0.1", ""},
 		{"OSTOR_CONSOLE_PORT", "tcp://10.0.0.1:9001", ""},
