@@ -184,7 +184,7 @@ func (a *Accounts) Delete(ctx context.Context, id cluster.UserID) error {
 			"account: delete user %s: interrupted after the user was disabled, delete it again", id)
 	}
 	if err := a.checkUnused(ctx, id); err != nil {
-		if !wasDisabled && errors.Is(err, fault.NotEmpty) {
+		if !wasDisabled {
 			err = errors.Join(err, a.SetDisabled(ctx, id, false))
 		}
 		return err

@@ -1,0 +1,26 @@
+package account
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	"ostor/internal/fault"
+)
+
+// TestFailedDeleteKeepsUserEnabled loses a name server between the two checks of Delete.
+func TestFailedDeleteKeepsUserEnabled(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		a := open(t, f)
+		u := create(t, a, "u@example.com")
+		f.users.before = func() { f.other.set(func() { f.other.down = fault.Unavailable }) }
+		if err := a.Delete(t.Context(), u.ID); !errors.Is(err, fault.Unavailable) {
+			t.Fatal(err)
+		}
+		if u, err := a.Describe(t.Context(), u.ID); err != nil || u.Disabled {
+			t.Errorf("%+v, %v", u, err)
+		}
+	})
+}
