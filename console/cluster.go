@@ -126,18 +126,14 @@ func (v *visit) changeClusterSettings() error {
 	if err := v.manage("GET", "/settings", nil, &now); err != nil {
 		return err
 	}
-	changes := map[string]int{}
+	changes := map[string]string{}
 	for _, s := range now.Settings {
 		text, given := v.r.PostForm[s.Name]
 		if !given {
 			continue
 		}
-		n, err := strconv.Atoi(strings.TrimSpace(text[len(text)-1]))
-		if err != nil {
-			return invalid(s.Name+" must be a number", "The page has "+text[len(text)-1]+".")
-		}
-		if n != s.Value {
-			changes[s.Name] = n
+		if value := strings.TrimSpace(text[len(text)-1]); value != strconv.Itoa(s.Value) {
+			changes[s.Name] = value
 		}
 	}
 	if len(changes) == 0 {

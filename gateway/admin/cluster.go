@@ -2,8 +2,8 @@ package admin
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
-	"strconv"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -32,6 +32,23 @@ type SettingList struct {
 	Settings []Setting `json:"settings"`
 }
 
+// settingText is the new value of a setting: a number, or a string as ostor-ctl put-settings takes
+// it, such as "off".
+type settingText string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *settingText) UnmarshalJSON(b []byte) error {
+	if *t = settingText(b); b[0] != '"' {
+		return nil
+	}
+	return json.Unmarshal(b, (*string)(t))
+}
+
+// Schema implements huma.SchemaProvider. Generated clients send numbers.
+func (settingText) Schema(huma.Registry) *huma.Schema {
+	return &huma.Schema{Type: huma.TypeInteger, Format: "int64"}
+}
+
 // ListSettings returns all settings that this program knows.
 func (m *Manager) ListSettings() (list SettingList, err error) {
 	s, err := m.Settings.LoadSettings()
@@ -58,11 +75,11 @@ func (m *Manager) registerCluster(api huma.API) {
 	operation(api, "change-settings", http.MethodPatch, "/settings",
 		"Change settings. Gateways adopt them within 5 seconds.", http.StatusOK,
 		func(ctx context.Context, in *struct {
-			Body map[string]int `doc:"New values by name. Other settings stay as they are."`
+			Body map[string]settingText `doc:"New values by name. Other settings stay as they are."`
 		}) (*settingsReply, error) {
 			var changes []discovery.Setting
 			for name, value := range in.Body {
-				changes = append(changes, discovery.Setting{Key: name, Value: strconv.Itoa(value)})
+				changes = append(changes, discovery.Setting{Key: name, Value: string(value)})
 			}
 			if len(changes) == 0 {
 				return nil, fault.New(fault.Invalid, "name at least one setting")
@@ -72,7 +89,7 @@ func (m *Manager) registerCluster(api huma.API) {
 			}
 			list, err := m.ListSettings()
 			return &settingsReply{list}, err
-		})
+		}, func(o *huma.Operation) { o.SkipValidateBody = true }) // ChangeSettings checks the values
 	type defaults struct {
 		ETag string `header:"ETag"`
 		Body limits.Defaults

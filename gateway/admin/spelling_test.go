@@ -41,7 +41,7 @@ func TestRespelled(t *testing.T) {
 // TestRefusedBodies goes through the handler of a Manager, which has nothing to change.
 func TestRefusedBodies(t *testing.T) {
 	t.Parallel()
-	api := respelled(New(Options{}).Handler())
+	api := New(Options{}).Handler()
 	for body, want := range map[string]string{
 		`{"disabled":true,"disabled":false}`:   "given twice",
 		`{"disabled":true,"Disabled":false}`:   "given twice",
