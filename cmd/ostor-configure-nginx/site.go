@@ -1,7 +1,6 @@
 package main
 
 import (
-	"crypto/tls"
 	_ "embed" // the template
 	"net"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/plain"
+	"ostor/internal/typed"
 )
 
 // site is what a configuration of nginx depends on.
@@ -137,7 +137,7 @@ func (s *site) check() (err error) {
 	case s.Cert == "" || s.Key == "":
 		return fault.New(fault.Invalid, "--ssl needs --ssl-cert and --ssl-key")
 	}
-	pair, err := tls.LoadX509KeyPair(s.Cert, s.Key)
+	pair, err := typed.KeyPair(s.Cert, s.Key)
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "--ssl-cert and --ssl-key")
 	}

@@ -24,7 +24,8 @@ func settingsHelp() string {
 	for _, k := range discovery.KnownSettings {
 		fmt.Fprintf(&b, "  %-26s  %d..%d (%d)  %s\n", k.Key, k.Min, k.Max, k.Default, k.Meaning)
 	}
-	return b.String() + "\nFor a switch, 0 is off and 1 is on.\n\n" + exitCodes
+	return b.String() + "\nFor a switch, 0 is off and 1 is on. Words and units work too: off, yes, 2TB, 5m, 30d." +
+		"\n\n" + exitCodes
 }
 
 func getSettingsCommand() *cobra.Command {

@@ -75,7 +75,7 @@ All gateways adopt a change within five seconds.
 		setState(open, "enable-user", false), deleteUser(open), genAccessKey(open), revokeAccessKey(open),
 		createAccount(open), listAccounts(open), queryAccount(open), deleteAccount(open), importMinIO(open),
 		listBuckets(open), queryBucket(open), queryUsage(open), changeOwner(open), deleteBucket(open),
-		setReplicationTarget(open), replicateBucket(open),
+		setReplicationTarget(open), replicateBucket(open), listFailedCopies(open), retryFailedCopies(open),
 		setPolicy(open), queryPolicy(open), removePolicy(open), listGroups(open), deleteGroup(open),
 		setGroup(open, "join-group", true), setGroup(open, "leave-group", false), addTrust(open), removeTrusts(open),
 		explain(open), addTarget(open), listTargets(open), testTarget(open), removeTarget(open),
@@ -106,7 +106,7 @@ func newCommand(open opener, c *cobra.Command) *subcommand {
 	s := &subcommand{Command: c, open: open}
 	c.Flags().StringP("volume", "V", "", "volume `ID` (default: the only one)")
 	s.config = config.Add(c, "cluster-key", "run-dir", "log", "log-json", "tls-cert", "tls-key", "tls-ca")
-	c.Flags().StringVar(&s.target.mount, "mount", os.Getenv("OSTOR_MOUNT"), "ostor `DIR` of the cluster, on its mount")
+	c.Flags().StringVar(&s.target.mount, "mount", "", "ostor `DIR` of the cluster, on its mount (default: OSTOR_MOUNT)")
 	c.Flags().StringVar(&s.target.endpoint, "endpoint-url", "", "manage through this S3 endpoint: a `URL`")
 	c.Flags().StringVar(&s.target.profile, "profile", "",
 		"`NAME` of the profile with keys and endpoint, as for the AWS tools")

@@ -45,7 +45,7 @@ MINIO_ROOT_PASSWORD is set, his own access key is imported too.`,
 			return err
 		}
 		o := iam.Options{Root: *root, Update: *update, DryRun: *dryRun,
-			RootSecret: string(typed.Text([]byte(os.Getenv("MINIO_ROOT_PASSWORD"))))}
+			RootSecret: typed.Line(os.Getenv("MINIO_ROOT_PASSWORD"))}
 		if o.Owner, err = s.userID(ctx, c); err != nil {
 			return err
 		}
