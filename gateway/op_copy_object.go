@@ -56,6 +56,9 @@ func (g *Gateway) copyObject(c *call) error {
 	if err != nil {
 		return err
 	}
+	if c.header("X-Amz-Copy-Source-Range") != "" {
+		return notImplemented("The header x-amz-copy-source-range in CopyObject")
+	}
 	altered := replace || retag || c.header("X-Amz-Storage-Class") != "" || redirectOf(m.headers) != "" ||
 		m.encryption != nil ||
 		c.hasCustomerKey(&sourceKeyHeaders)
