@@ -260,7 +260,7 @@ func (g *Gateway) putObjectRetention(c *call) error {
 	set := cluster.Attribute{ID: cluster.AttrRetention, Value: passed}
 	if doc != (s3.ObjectRetention{}) {
 		if doc.Mode != s3.Governance && doc.Mode != s3.Compliance || doc.Until == "" {
-			return s3.ErrMalformedXML
+			return s3.MalformedXML("Retention needs both Mode and RetainUntilDate, or neither.")
 		}
 		if set.Value, err = c.parseRetention(doc.Mode, doc.Until, "RetainUntilDate"); err != nil {
 			return err

@@ -8,10 +8,13 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"ostor/gateway/sigv4"
 )
@@ -36,15 +39,30 @@ type signing struct {
 	http.RoundTripper
 	accessKey, secret, region string
 	clock                     func() time.Time
+	skipsOddSpace             bool // metadata with hasOddSpace is not signed
+}
+
+// hasOddSpace reports whether a text has other white space than U+0020. Servers disagree on how to
+// sign that: MinIO takes U+3000 for a space, and Ceph does not take a tab for one.
+func hasOddSpace(s string) bool {
+	return strings.ContainsFunc(s, func(r rune) bool { return r != ' ' && unicode.IsSpace(r) })
 }
 
 func (s signing) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.ContentLength > expectBytes {
 		r.Header.Set("Expect", "100-continue")
 	}
+	unsigned := http.Header{}
+	for name, values := range r.Header {
+		if s.skipsOddSpace && strings.HasPrefix(name, "X-Amz-Meta-") && hasOddSpace(values[0]) {
+			unsigned[name] = values
+			delete(r.Header, name)
+		}
+	}
 	if err := sigv4.Sign(r, s.accessKey, s.secret, s.region, s.clock()); err != nil {
 		return nil, err
 	}
+	maps.Copy(r.Header, unsigned)
 	return s.RoundTripper.RoundTrip(r)
 }
 

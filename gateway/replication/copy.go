@@ -22,7 +22,7 @@ import (
 )
 
 // copy makes a change in the bucket of a rule. It returns the id of the version there, also with an
-// error if the version was there before.
+// error if only its tags or locks are missing.
 func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, err error) {
 	to, err := d.r.target(ctx, d.bucket, d.conf, rule.To.BucketName())
 	if err != nil {
@@ -52,13 +52,28 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 		err = v.update(ctx, c.Update, id)
 	case c.Retry && id != "":
 		err = v.refresh(ctx, c, d.conf.keepsACL(rule), id)
-	case strings.Contains(c.ETag, "-") || c.entry.PartCount > 0:
-		id, err = v.copyParts(ctx, rule, c.Size)
 	default:
-		id, err = v.copyWhole(ctx, rule, c.knownMD5())
+		id, err = v.create(ctx, rule, c)
 	}
 	if v.endsSoon && statusOf(err) == http.StatusBadRequest && !isUnreadable(err) {
 		err = passing{err}
+	}
+	return id, err
+}
+
+// create makes a new copy.
+func (v *version) create(ctx context.Context, rule *Rule, c *change) (id string, err error) {
+	if strings.Contains(c.ETag, "-") || c.entry.PartCount > 0 {
+		id, err = v.copyParts(ctx, rule, c.Size)
+	} else {
+		id, err = v.copyWhole(ctx, rule, c.knownMD5())
+	}
+	s, signs := v.to.transport.(signing)
+	if signs && !s.skipsOddSpace && id == "" && codeOf(err) == "SignatureDoesNotMatch" &&
+		slices.ContainsFunc(c.entry.UserMeta, func(h cluster.Header) bool { return hasOddSpace(h.Value) }) {
+		s.skipsOddSpace = true
+		v.to.transport = s
+		return v.create(ctx, rule, c)
 	}
 	return id, err
 }
@@ -164,12 +179,13 @@ func (v *version) open(ctx context.Context, query string, sum []byte) (*http.Res
 
 // copiedHeaders are the headers of an object that its copy gets, besides x-amz-meta-*.
 var copiedHeaders = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language",
-	"Content-Type", "Expires", "X-Amz-Website-Redirect-Location", "X-Amz-Storage-Class",
-	"X-Amz-Object-Lock-Legal-Hold"}
+	"Content-Type", "Expires", "X-Amz-Website-Redirect-Location", "X-Amz-Storage-Class", holdHeader}
 
 const (
-	modeHeader  = "X-Amz-Object-Lock-Mode"
-	untilHeader = "X-Amz-Object-Lock-Retain-Until-Date"
+	tagCountHeader = "X-Amz-Tagging-Count"
+	holdHeader     = "X-Amz-Object-Lock-Legal-Hold"
+	modeHeader     = "X-Amz-Object-Lock-Mode"
+	untilHeader    = "X-Amz-Object-Lock-Retain-Until-Date"
 )
 
 // headers returns the headers of the request that creates the copy. given are those of the version.
@@ -192,7 +208,7 @@ func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (h
 		h.Set(modeHeader, mode)
 		h.Set(untilHeader, until)
 	}
-	if headerOf(given, "X-Amz-Tagging-Count") != "" {
+	if headerOf(given, tagCountHeader) != "" {
 		tags, err := v.tags(ctx)
 		if err != nil {
 			return nil, err
@@ -266,7 +282,13 @@ func (v *version) update(ctx context.Context, what, copied string) error {
 		}
 		h.Set("X-Amz-Bypass-Governance-Retention", "true")
 	}
-	_, err = v.to.send(ctx, http.MethodPut, v.key, what+"=&versionId="+escape(copied), h, payloadOf(text), nil)
+	query := what + "=&versionId=" + escape(copied)
+	_, err = v.to.send(ctx, http.MethodPut, v.key, query, h.Clone(), payloadOf(text), nil)
+	if string(text) == noRetention && codeOf(err) == "MalformedXML" { // Ceph can only shorten a retention
+		text = []byte("<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>" +
+			v.r.o.Clock().Add(time.Minute).UTC().Format(time.RFC3339) + "</RetainUntilDate></Retention>")
+		_, err = v.to.send(ctx, http.MethodPut, v.key, query, h, payloadOf(text), nil)
+	}
 	switch code := codeOf(err); {
 	case code == "NoSuchVersion", code == "NoSuchKey": // the owner of the copy has deleted it
 		return nil
@@ -308,11 +330,15 @@ func (v *version) copyParts(ctx context.Context, rule *Rule, size int64) (id str
 	if err != nil {
 		return "", err
 	}
-	defer func() {
-		if err != nil {
-			v.abortUpload(ctx, query)
-		}
-	}()
+	if id, err = v.fillUpload(ctx, query, size); err != nil {
+		v.abortUpload(ctx, query)
+		return "", err
+	}
+	return id, v.addIgnored(ctx, h, id)
+}
+
+// fillUpload copies all parts into the upload that query names, and completes it.
+func (v *version) fillUpload(ctx context.Context, query string, size int64) (id string, err error) {
 	var doc completeUpload
 	for n, left := 1, size; left > 0 || len(doc.Parts) == 0; n++ { // numbers can have gaps
 		p, size, err := v.copyPart(ctx, n, query)
@@ -333,7 +359,7 @@ func (v *version) copyParts(ctx context.Context, rule *Rule, size int64) (id str
 		XMLName xml.Name
 		Code    string
 	}
-	h, err = v.to.send(ctx, http.MethodPost, v.key, query, v.mark.Clone(), payloadOf(text), &result)
+	h, err := v.to.send(ctx, http.MethodPost, v.key, query, v.mark.Clone(), payloadOf(text), &result)
 	if err == nil && result.XMLName.Local == "Error" { // S3 may begin its reply before it knows the result
 		err = fault.New(fault.Unavailable, "the destination could not complete an upload: %s", result.Code)
 	}
@@ -341,6 +367,45 @@ func (v *version) copyParts(ctx context.Context, rule *Rule, size int64) (id str
 		return "", err
 	}
 	return headerOf(h, "X-Amz-Version-Id"), nil
+}
+
+// addIgnored sends the tags and locks that the headers of an upload have asked for, if the copy on
+// another server does not show them. Ceph 16 loses the tags of an upload.
+func (v *version) addIgnored(ctx context.Context, asked http.Header, copied string) error {
+	type property struct{ subresource, asked, shown string }
+	all := slices.DeleteFunc([]property{
+		{"tagging", "X-Amz-Tagging", tagCountHeader}, {"retention", modeHeader, untilHeader},
+		{"legal-hold", holdHeader, holdHeader},
+	}, func(p property) bool { return asked.Get(p.asked) == "" })
+	if len(all) == 0 || v.to.url.Host == "" || copied == "" {
+		return nil
+	}
+	// Without an answer, all of them are sent.
+	shown, _ := v.to.send(ctx, http.MethodHead, v.key, "versionId="+escape(copied), nil, nil, nil)
+	for _, p := range all {
+		if hasProperty(shown, asked, p.shown) {
+			continue
+		}
+		// A key that may only upload can neither see nor repeat what the upload has probably set.
+		if err := v.update(ctx, p.subresource, copied); err != nil && statusOf(err) != http.StatusForbidden {
+			return err
+		}
+	}
+	return nil
+}
+
+// hasProperty reports whether a reply shows a header as it was asked for. A retention can also be
+// the default of the destination.
+func hasProperty(shown, asked http.Header, name string) bool {
+	switch name {
+	case tagCountHeader:
+		return shown.Get(name) == strconv.Itoa(strings.Count(asked.Get("X-Amz-Tagging"), "="))
+	case untilHeader:
+		got, _ := time.Parse(time.RFC3339, shown.Get(name)) // zero without a retention
+		want, _ := time.Parse(time.RFC3339, asked.Get(name))
+		return !got.Before(want.Truncate(time.Second))
+	}
+	return shown.Get(name) == asked.Get(name)
 }
 
 var errNoUpload = errors.New("the reply to CreateMultipartUpload has no upload id")

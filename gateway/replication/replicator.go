@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -320,15 +321,15 @@ func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 		}
 		d.r.o.Failed()
 		d.event(c, rule, changes.ReplicationFailed, reasonOf(err))
-		c.Failed, c.Done[at] = true, c.copies[at]
-		return true
+		c.Failed = true
+	} else {
+		d.r.o.Copied(c.Size, d.r.o.Clock().Sub(c.Time))
+		if d.event(c, rule, changes.Replicated, ""); d.isLate(c, rule) {
+			d.event(c, rule, changes.ReplicatedLate, "")
+		}
 	}
-	c.Done[at] = id
-	d.r.o.Copied(c.Size, d.r.o.Clock().Sub(c.Time))
-	if d.event(c, rule, changes.Replicated, ""); d.isLate(c, rule) {
-		d.event(c, rule, changes.ReplicatedLate, "")
-	}
-	if isNew := c.Update == "" && (!c.Retry || c.copies[at] == ""); isNew {
+	c.Done[at] = cmp.Or(id, c.copies[at])
+	if arrived := err == nil || id != ""; arrived && c.Update == "" && (!c.Retry || c.copies[at] == "") {
 		if d.sent[at] = c.Version; c.Retry && !c.entry.Latest {
 			c.Hides = append(c.Hides, at)
 		}
@@ -503,7 +504,7 @@ func (r *Replicator) outside(t *Target, secret, name string) (*bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &bucket{signing{r.transport, t.AccessKey, secret, t.Region, r.o.Clock},
+	return &bucket{signing{r.transport, t.AccessKey, secret, t.Region, r.o.Clock, false},
 		url.URL{Scheme: u.Scheme, Host: u.Host, Path: "/" + name}}, nil
 }
 

@@ -329,3 +329,39 @@ func TestRetryOrder(t *testing.T) {
 		w.expect("the newest", map[bool]string{false: "PUT one 3", true: "DELETE one"}[marker])
 	}
 }
+
+// TestLikeCeph has a server that ignores the tags and locks of an upload, signs a tab differently,
+// and cannot remove a retention.
+func TestLikeCeph(t *testing.T) {
+	t.Parallel()
+	w, r := newWorld(t)
+	w.described(r, http.Header{"x-amz-tagging-count": {"1"}, "x-amz-object-lock-legal-hold": {"ON"},
+		"x-amz-meta-name": {"a\tb"}})
+	var got []string
+	r.transport = transportFunc(func(req *http.Request) (*http.Response, error) {
+		body, _ := io.ReadAll(req.Body)
+		switch {
+		case strings.Contains(req.Header.Get("Authorization"), "x-amz-meta-name"):
+			return replyOf(http.StatusForbidden, "SignatureDoesNotMatch"), nil
+		case string(body) == noRetention:
+			return replyOf(http.StatusBadRequest, "MalformedXML"), nil
+		}
+		got = append(got, req.Method+" "+req.URL.RawQuery+req.Header.Get("X-Amz-Meta-Name"))
+		return &http.Response{StatusCode: http.StatusOK,
+			Header: http.Header{"X-Amz-Version-Id": {"v"}, "X-Amz-Tagging-Count": {"0"}},
+			Body:   io.NopCloser(strings.NewReader("<R><UploadId>u</UploadId></R>"))}, nil
+	})
+	c := w.add(1, false)
+	c.ETag = "0-1"
+	w.entries[1] = cluster.Entry{Key: "k", UserMeta: []cluster.Header{{Name: "name", Value: "a\tb"}}}
+	w.deliverOutside(r, "http://s3.test", c)
+	w.intercept(r, func(*http.Request) *http.Response {
+		return replyOf(http.StatusNotFound, "NoSuchObjectLockConfiguration")
+	})
+	w.deliverOutside(r, "http://s3.test", w.update(1, Note{Update: "retention"}))
+	want := []string{"POST uploads=a\tb", "PUT uploadId=u&partNumber=1", "POST uploadId=u", "HEAD versionId=v",
+		"PUT tagging=&versionId=v", "PUT legal-hold=&versionId=v", "PUT retention=&versionId=v"}
+	if !slices.Equal(got, want) || w.status(1) != Completed {
+		t.Errorf("the status is %v after the requests %q", w.status(1), got)
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ostor/gateway/admin"
+	"ostor/internal/cluster"
 )
 
 // putInParts stores an object with one part.
@@ -140,5 +141,38 @@ func TestRetryFailedCopies(t *testing.T) {
 	}
 	if page, _ := manage[admin.FailedCopyPage](s.site, 200, "GET", failed+"?pending=true", ""); len(page.Copies) != 0 {
 		t.Errorf("got %+v after the retry", page)
+	}
+}
+
+// TestFailedCopiesInPages has more FAILED versions than a page holds, most of them of one key.
+func TestFailedCopiesInPages(t *testing.T) {
+	t.Parallel()
+	s := newReplicatingSite(t)
+	s.versionedBucket("box")
+	records, err := s.topology.NameServerOfBucket("box")
+	s.must(err)
+	b, err := records.GetBucket(t.Context(), "box")
+	s.must(err)
+	for key, n := range map[string]int{"a": 2, "b": 1001, "c": 1} {
+		ns, err := s.topology.KeysFor(b.ID, key)
+		s.must(err)
+		for range n {
+			_, err := ns.CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: b.ID, Versioning: b.Versioning,
+				Entry: cluster.Entry{Key: key, Modified: time.Now(), Attrs: []cluster.Attribute{
+					{ID: cluster.AttrReplica, Value: []byte("\x01\x03" + `{"/copies":""}`)}}}})
+			s.must(err)
+		}
+	}
+	var sizes []int
+	seen := map[string]bool{}
+	for after := ""; len(sizes) == 0 || after != ""; {
+		page, _ := manage[admin.FailedCopyPage](s.site, 200, "GET", "/buckets/box/failed-copies?after="+after, "")
+		for _, c := range page.Copies {
+			seen[c.Key+c.VersionID] = true
+		}
+		sizes, after = append(sizes, len(page.Copies)), page.Next
+	}
+	if len(seen) != 1004 || !slices.Equal(sizes, []int{2, 1000, 2}) {
+		t.Errorf("got %d versions in pages of %v", len(seen), sizes)
 	}
 }
