@@ -34,7 +34,7 @@ func unsupportedCases() section {
 			"x-amz-object-lock-event-hold: ON", "x-amz-object-lock-retain-until: 2100-01-01T00:00:00Z",
 			"x-amz-server-side-encryption-kms-key-id: a", "x-amz-meta-snowball-auto-extract: true")},
 		{"headers of CopyObject", each(lacking, copying,
-			"x-amz-copy-source-version-id: null", "Content-Range: bytes 0-1/3")},
+			"x-amz-copy-source-range: bytes=0-1", "x-amz-copy-source-version-id: null", "Content-Range: bytes 0-1/3")},
 		{"headers of DeleteObject", each(lacking, del("/{b}/k"),
 			"If-Unmodified-Since: "+date, "Range: bytes=0-0", "x-amz-object-if-match: other",
 			"x-minio-force-delete: true", "x-minio-source-deletemarker: true")},
