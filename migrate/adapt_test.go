@@ -1,6 +1,11 @@
 package migrate
 
-import "testing"
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+)
 
 // TestAdaptLifecycle converts rules of Ceph and MinIO. No rule may lose a condition.
 func TestAdaptLifecycle(t *testing.T) {
@@ -44,5 +49,39 @@ func TestAdaptPublicAccessBlock(t *testing.T) {
 	got := adapt("publicAccessBlock", []byte("<Block"+body+"BlockPublicAccessBlockConfiguration>"))
 	if want := "<" + body + "PublicAccessBlockConfiguration>"; string(got) != want {
 		t.Errorf("got %s", got)
+	}
+}
+
+// TestRefusedConfigurations: a configuration that the target refuses does not stop a migration, and
+// a finding says what is left out.
+func TestRefusedConfigurations(t *testing.T) {
+	t.Parallel()
+	has := func(r *http.Request) bool { return r.URL.Query().Has("lifecycle") || r.URL.Query().Has("object-lock") }
+	from := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if has(r) {
+			fmt.Fprint(w, "<C><Rule><Unknown/></Rule></C>")
+		} else {
+			fmt.Fprint(w, "<C/>")
+		}
+	}))
+	to := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if has(r) && r.Method == http.MethodPut {
+			w.WriteHeader(http.StatusBadRequest)
+		}
+		fmt.Fprint(w, "<C/>")
+	}))
+	said := ""
+	m := Migration{From: from, To: to, checked: true, Found: func(f Finding) { said += f.String() + "\n" }}
+	if err := m.prepare(t.Context(), "b"); err != nil {
+		t.Fatal(err)
+	}
+	if err := m.configure(t.Context(), "b"); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"b: object-lock: the default for new objects is left out",
+		"b: lifecycle: the whole configuration is left out"} {
+		if !strings.Contains(said, want) {
+			t.Errorf("%q lacks %q", said, want)
+		}
 	}
 }

@@ -29,6 +29,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/plain"
 	"ostor/internal/progress"
+	"ostor/internal/typed"
 	"ostor/migrate"
 	"ostor/migrate/iam"
 )
@@ -283,7 +284,7 @@ func describeReport(r *migrate.Report, dryRun bool) string {
 		text += fmt.Sprintf("; %d keys failed", r.Failed)
 	}
 	if other := r.Findings - r.Failed - r.Different; other > 0 {
-		text += fmt.Sprintf("; %d things above need attention", other)
+		text += fmt.Sprintf("; other findings above: %d", other)
 	}
 	return text
 }
@@ -298,8 +299,9 @@ func openSource(ctx context.Context, endpoint string, o *migrateOptions, prompt 
 		}
 		return migrate.NewStore(endpoint, cmp.Or(o.sourceRegion, c.Region), keysOf(c))
 	}
-	k := migrate.Keys{AccessKey: os.Getenv("SOURCE_ACCESS_KEY_ID"), SecretKey: os.Getenv("SOURCE_SECRET_ACCESS_KEY"),
-		SessionToken: os.Getenv("SOURCE_SESSION_TOKEN")}
+	k := migrate.Keys{AccessKey: typed.Line(os.Getenv("SOURCE_ACCESS_KEY_ID")),
+		SecretKey:    typed.Line(os.Getenv("SOURCE_SECRET_ACCESS_KEY")),
+		SessionToken: typed.Line(os.Getenv("SOURCE_SESSION_TOKEN"))}
 	if k.AccessKey == "" || k.SecretKey == "" {
 		if !term.IsTerminal(int(os.Stdin.Fd())) {
 			return nil, fault.New(fault.Invalid, "the keys of the source are missing: set SOURCE_ACCESS_KEY_ID and "+
