@@ -24,6 +24,8 @@
 //  7. Files of earlier generations are read, and their blocks are freed, but nothing is written to
 //     them. The janitor gives the space of free blocks back to the file system. For that it may
 //     move objects to files of the home generation. It unlinks the files that are empty.
+//  8. A payload that was pending at a crash is in the old log until the janitor has written it to
+//     blocks, even if the tree has it. So a rebuild finds it when the tree is lost.
 //
 // # Memory
 //
@@ -39,7 +41,7 @@
 // From Open to Close:
 //
 //   - the janitor moves objects out of old and sparse places, unlinks empty files and frees the
-//     space of empty regions (janitor.go)
+//     space of empty regions, and of all free blocks on a full file system (janitor.go)
 //   - the orphan search looks for objects without a name, if the name servers are known
 //     (orphans.go)
 //   - the scrub verifies all objects (scrubber.go)

@@ -1,0 +1,231 @@
+package ostor
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/internal/longtest"
+	"ostor/internal/rpc"
+)
+
+// fullDiskVariable makes TestFullDisk the server of the disk that it names.
+const fullDiskVariable = "OSTOR_TEST_FULL_DISK"
+
+// TestFullDisk kills and stops a server on real file systems that also have its local directory and
+// its sockets. Before each start, other files take every byte and every inode. Each process must
+// read and delete, and in the end the deletions must make room for new objects.
+func TestFullDisk(t *testing.T) {
+	if disk := os.Getenv(fullDiskVariable); disk != "" {
+		serveUntilEOF(t, disk)
+		return
+	}
+	longtest.Only(t, "it makes file systems and starts many processes")
+	if os.Geteuid() != 0 {
+		t.Skip("mounts need root")
+	}
+	for name, mount := range map[string]string{
+		"ext4":  "truncate -s 100M img && mkfs.ext4 -q -m 0 -b 4096 -N 256 img && mount -o loop img disk",
+		"xfs":   "truncate -s 300M img && mkfs.xfs -q img && mount -o loop img disk",
+		"tmpfs": "mount -t tmpfs -o size=80m,nr_inodes=256,mode=700 none disk",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			restartOnFullDisk(t, mountDisk(t, mount))
+		})
+	}
+}
+
+func restartOnFullDisk(t *testing.T, disk string) {
+	const starts, bucket = 6, "bucket"
+	ctx, body := t.Context(), bytes.Repeat([]byte("full"), 512<<10)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := startOnDisk(t, disk)
+	put := func(key string) (minio.UploadInfo, error) {
+		return s.PutObject(ctx, bucket, key, bytes.NewReader(body), int64(len(body)), minio.PutObjectOptions{})
+	}
+	must(s.MakeBucket(ctx, bucket, minio.MakeBucketOptions{}))
+	must(s.EnableVersioning(ctx, bucket))
+	var versions []string
+	for range starts + 4 {
+		info, err := put("key")
+		must(err)
+		versions = append(versions, info.VersionID)
+	}
+	newest := versions[len(versions)-1]
+	for i, version := range versions[:starts] {
+		s.stop(t, i%2 == 0)
+		fillDisk(t, disk)
+		s = startOnDisk(t, disk)
+		object, err := s.GetObject(ctx, bucket, "key", minio.GetObjectOptions{VersionID: version})
+		must(err)
+		if got, err := io.ReadAll(object); err != nil || !bytes.Equal(got, body) {
+			t.Fatalf("start %d: read %d bytes: %v", i, len(got), err)
+		}
+		must(s.RemoveObject(ctx, bucket, "key", minio.RemoveObjectOptions{VersionID: version}))
+
+		// Processes of one generation must not give out the same version ids.
+		must(s.RemoveObject(ctx, bucket, "key", minio.RemoveObjectOptions{}))
+		for o := range s.ListObjects(ctx, bucket, minio.ListObjectsOptions{WithVersions: true}) {
+			if must(o.Err); !o.IsLatest {
+				continue
+			}
+			if o.VersionID <= newest {
+				t.Errorf("start %d: the delete marker has the id %s after %s", i, o.VersionID, newest)
+			}
+			newest = o.VersionID
+		}
+	}
+	s.ping(t, disk)
+
+	// Deleted objects make room for new ones. Only the inodes of others must go.
+	must(os.RemoveAll(filepath.Join(disk, "empty")))
+	for _, version := range versions[starts:] {
+		must(s.RemoveObject(ctx, bucket, "key", minio.RemoveObjectOptions{VersionID: version}))
+	}
+	for {
+		_, err := put("new")
+		if err == nil {
+			break
+		}
+		if s.deadline.Err() != nil {
+			t.Fatal("writes do not work again:", err)
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	s.stop(t, false)
+}
+
+// mountDisk runs a command that mounts a file system on the directory disk, and returns its path.
+func mountDisk(t *testing.T, command string) string {
+	tmp, err := os.MkdirTemp("", "full") // t.TempDir is too long for the names of sockets
+	if err != nil {
+		t.Fatal(err)
+	}
+	disk := filepath.Join(tmp, "disk")
+	t.Cleanup(func() {
+		_ = syscall.Unmount(disk, syscall.MNT_DETACH)
+		_ = os.RemoveAll(tmp)
+	})
+	cmd := exec.Command("sh", "-c", "mkdir disk && "+command+" && mkdir disk/empty && touch disk/other")
+	cmd.Dir = tmp
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Skipf("cannot mount (Debian packages e2fsprogs and xfsprogs): %v: %s", err, out)
+	}
+	return disk
+}
+
+// fillDisk takes all free bytes and inodes.
+func fillDisk(t *testing.T, disk string) {
+	f, err := os.OpenFile(filepath.Join(disk, "other"), os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for n := int64(8 << 20); n >= 4096; {
+		if end, _ := f.Seek(0, io.SeekEnd); syscall.Fallocate(int(f.Fd()), 0, end, n) != nil {
+			n /= 2
+		}
+	}
+	for {
+		empty, err := os.CreateTemp(filepath.Join(disk, "empty"), "")
+		if errors.Is(err, syscall.ENOSPC) {
+			return
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		empty.Close()
+	}
+}
+
+// diskServer is a process of serveUntilEOF, and its client.
+type diskServer struct {
+	*minio.Client
+	cmd      *exec.Cmd
+	input    io.Closer
+	deadline context.Context // ends the process
+}
+
+func startOnDisk(t *testing.T, disk string) *diskServer {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	s := &diskServer{cmd: exec.CommandContext(ctx, os.Args[0], "-test.run=^TestFullDisk$"), deadline: ctx}
+	s.cmd.Env = append(os.Environ(), fullDiskVariable+"="+disk)
+	s.input, _ = s.cmd.StdinPipe() // fails only after Start
+	out, _ := s.cmd.StdoutPipe()
+	if err := s.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { cancel(); _ = s.cmd.Wait() })
+	lines := bufio.NewReader(out)
+	line, _ := lines.ReadString('\n')
+	var endpoint, access, secret string
+	if _, err := fmt.Sscanf(line, "http://%s %s %s", &endpoint, &access, &secret); err != nil {
+		rest, _ := io.ReadAll(lines)
+		t.Fatalf("no start: %s%s", line, rest)
+	}
+	var err error
+	s.Client, err = minio.New(endpoint, &minio.Options{Creds: credentials.NewStaticV4(access, secret, ""),
+		Region: "us-east-1", MaxRetries: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func (s *diskServer) stop(t *testing.T, kill bool) {
+	t.Helper()
+	if kill {
+		_ = s.cmd.Process.Kill()
+	}
+	s.input.Close()
+	if err := s.cmd.Wait(); err != nil && !kill {
+		t.Fatal("clean stop:", err)
+	}
+}
+
+// ping checks that other processes find the name server, and that it answers them.
+func (s *diskServer) ping(t *testing.T, disk string) {
+	t.Helper()
+	b, err := os.ReadFile(filepath.Join(disk, "s3/services/0800000000000000/gen/0000000001/owner"))
+	owner, decodeErr := discovery.DecodeOwner(b)
+	if err = errors.Join(err, decodeErr); err != nil {
+		t.Fatal(err)
+	}
+	c := rpc.NewClient(rpc.ClientOptions{Address: owner.Addresses[0], Service: uint64(owner.Service),
+		Generation: uint64(owner.Generation)})
+	defer c.Close()
+	if err := c.Ping(s.deadline); err != nil {
+		t.Error(err)
+	}
+}
+
+// serveUntilEOF serves a store on a disk until standard input ends.
+func serveUntilEOF(t *testing.T, disk string) {
+	c := daemon.Defaults()
+	c.Local, c.Run = filepath.Join(disk, "local"), filepath.Join(disk, "run")
+	c.Profile, c.Cache, c.Memtable, c.LogBytes = "safe", 4, 1, 16
+	c.Garbage = 0
+	s := startStore(t, c, filepath.Join(disk, "s3"))
+	fmt.Println(s.Endpoint, s.AccessKey, s.SecretKey)
+	_, _ = io.Copy(io.Discard, os.Stdin)
+}

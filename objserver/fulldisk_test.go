@@ -1,0 +1,86 @@
+package objserver
+
+import (
+	"testing"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+)
+
+// TestRebuildAfterTool kills a server whose small objects are only in the log. Processes without a
+// janitor, as those of tools, then move the payloads to the tree. A rebuild must still find them
+// when the tree is lost. The old log must go once they have their blocks.
+func TestRebuildAfterTool(t *testing.T) {
+	t.Parallel()
+	fs, wanted := newFS(t), map[cluster.ObjectID]int64{}
+	s := open(t, testOptions(fs, &owner{generation: 1}))
+	data := content(1, 30_000)
+	for range 5 {
+		wanted[create(t, s, data)] = int64(len(data))
+	}
+	fs = fs.CrashClone(memfs.Everything)
+	for _, next := range []*owner{{generation: 2}, {generation: 3, prior: 2}} {
+		if err := s.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		s = open(t, testOptions(fs, next))
+	}
+	lost := fs.CrashClone(memfs.Everything)
+	destroy(t, lost, "tree-")
+	if r := rebuildOf(t, lost, 4, wanted); r.Objects != 5 || len(r.Lost) != 0 {
+		t.Errorf("the rebuild found %d of 5 objects: %v", r.Objects, r.Lost)
+	}
+
+	if err := s.Collect(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := fs.Stat(fsbackend.GenerationDir(testDir, 1) + "/log-00000001"); err == nil {
+		t.Error("the old log is still there")
+	}
+}
+
+// nearlyFull is a file system that says that it has no room.
+type nearlyFull struct{ *memfs.FS }
+
+func (nearlyFull) Space() (fsbackend.Space, bool) { return fsbackend.Space{}, true }
+
+// TestFullDiskGetsFreeBlocks deletes a few objects of a region. Their space must go back to a full
+// file system, also when the same blocks are used and freed again.
+func TestFullDiskGetsFreeBlocks(t *testing.T) {
+	t.Parallel()
+	const size = 128 << 10
+	fs := newFS(t)
+	s := openChecked(t, testOptions(nearlyFull{fs}, &owner{generation: 1}))
+	data := content(1, size)
+	allocated := func() int64 {
+		info, err := fs.Stat(s.pools.Files()[0].Name(testDir))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return info.Alloc
+	}
+	var ids []cluster.ObjectID
+	for range 8 {
+		ids = append(ids, create(t, s, data))
+	}
+	for range 2 {
+		before := allocated()
+		if err := s.DeleteObjects(t.Context(), []cluster.ObjectID{ids[1], ids[4]}); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Collect(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if freed := before - allocated(); freed != 2*size {
+			t.Errorf("%d bytes came back, want %d", freed, 2*size)
+		}
+		ids[1], ids[4] = create(t, s, data), create(t, s, data)
+	}
+	for _, id := range ids {
+		wantBytes(t, s, id, data)
+	}
+}
