@@ -1,12 +1,14 @@
 package config
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"ostor/daemon"
 	"ostor/internal/fault"
 	"ostor/internal/typed"
 )
@@ -29,6 +31,9 @@ func readFile(file string) (map[string]value, error) {
 	}
 	entries, err := parseFile(filepath.Ext(file), text)
 	if err != nil {
+		if at := bytes.IndexRune(text, '\u00a0'); at >= 0 { // from a web page, and invisible in an editor
+			err = fmt.Errorf("%w; line %d has a no-break space: type a normal one", err, lineAt(text, int64(at)))
+		}
 		return nil, fault.Wrap(fault.Invalid, err, "read the configuration file %s", file)
 	}
 	values := map[string]value{}
@@ -47,7 +52,7 @@ func readFile(file string) (map[string]value, error) {
 		case e.isSection:
 			return nil, fault.New(fault.Invalid, "%s: settings are not nested; write the value right after the key",
 				e.where)
-		case e.isNull, !e.isList && e.text == "": // as in a template that is not filled in
+		case e.isNull, !e.isList && e.text == "" && !takesText(name): // as in a template that is not filled in
 			continue
 		case name == "root-password":
 			return nil, fault.New(fault.Invalid, "%s: everybody may be able to read this file: write root-password "+
@@ -58,6 +63,13 @@ func readFile(file string) (map[string]value, error) {
 		values[name] = e.value
 	}
 	return values, nil
+}
+
+// takesText reports whether an empty text is a value of a setting. For ostor serve, an empty listen
+// is any free port.
+func takesText(name string) bool {
+	_, is := field(new(daemon.Config), name).(*string)
+	return is
 }
 
 // adviceForKey says what to write instead of a key that is not a setting.

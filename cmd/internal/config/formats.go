@@ -202,7 +202,8 @@ func parseVariables(text []byte) (entries []entry, err error) {
 			"OSTOR_REGION=eu")
 	}
 	for _, key := range slices.Sorted(maps.Keys(variables)) {
-		entries = append(entries, entry{key: strings.TrimPrefix(key, prefix), value: value{text: variables[key]}})
+		entries = append(entries, entry{key: strings.TrimPrefix(key, prefix), value: value{text: variables[key]},
+			isNull: variables[key] == ""})
 	}
 	return entries, nil
 }

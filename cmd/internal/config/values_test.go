@@ -185,6 +185,8 @@ func TestFiles(t *testing.T) {
 		{"c.yaml", "encryption: true", "", "!put-settings ostor.encryption.enabled="},
 		{"c.yaml", "region\u00a0: eu", "region", "eu"},
 		{"c.env", "OSTOR_LISTEN=", "listen", "127.0.0.1:9000"},
+		{"c.yaml", "listen: ''", "listen", ""},
+		{"c.toml", "ns = 1\nos =\u00a02", "", "!line 2 has a no-break space"},
 		{"c.json", "", "", "!line 1"},
 		{"c.yaml", "", "region", "us-east-1"},
 	} {
