@@ -266,6 +266,7 @@ type inProcess struct {
 }
 
 // RoundTrip implements [http.RoundTripper]. The request ends when the body of the reply is closed.
+// If it fails, the body ends with the cause in place of io.EOF.
 func (t *inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 	r.RequestURI, r.TLS = r.URL.RequestURI(), &tls.ConnectionState{}              // it is as safe as with TLS
 	r.Header["Content-Length"] = []string{strconv.FormatInt(r.ContentLength, 10)} // as net/http does
@@ -275,10 +276,10 @@ func (t *inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 		var failed error
 		defer func() {
 			if p := recover(); p != nil { // http.ErrAbortHandler: the reply is not complete
-				write.CloseWithError(cmp.Or(failed, io.ErrUnexpectedEOF))
+				failed = cmp.Or(failed, io.ErrUnexpectedEOF)
 			}
 			w.WriteHeader(http.StatusInternalServerError) // unless there was another status
-			_ = write.Close()                             // always nil
+			_ = write.CloseWithError(failed)              // always nil
 		}()
 		t.g.answer(w, r, "", func(g *Gateway, c *call) error {
 			c.sig = &s3.Signature{Version: 4, Credential: t.user, Time: g.clock()}

@@ -17,6 +17,7 @@ import (
 	"unicode"
 
 	"ostor/gateway/sigv4"
+	"ostor/internal/fault"
 )
 
 // bucket sends requests to a bucket.
@@ -131,13 +132,13 @@ func (b *bucket) do(ctx context.Context, method, key, query string, h http.Heade
 func refusalOf(request string, reply *http.Response) *refusal {
 	defer reply.Body.Close()
 	var doc struct{ Code, Message, Region string }
-	text, _ := io.ReadAll(io.LimitReader(reply.Body, 64<<10)) // the status alone says enough
+	text, cause := io.ReadAll(io.LimitReader(reply.Body, 64<<10))
 	_ = xml.Unmarshal(text, &doc)
 	if doc.Region == "" {
 		doc.Region = reply.Header.Get("X-Amz-Bucket-Region")
 	}
 	return &refusal{request: request, code: doc.Code, message: doc.Message, status: reply.StatusCode,
-		region: doc.Region}
+		region: doc.Region, damaged: fault.KindOf(cause) == fault.Corrupt}
 }
 
 // watched is a body whose bytes count as progress of its request.

@@ -21,6 +21,7 @@ type refusal struct {
 	request, code, message string
 	status                 int
 	region                 string
+	damaged                bool // the gateway of this process has found damaged data
 }
 
 func (e *refusal) Error() string {
@@ -108,7 +109,7 @@ func patienceWithOriginal(err error) time.Duration {
 		return forever
 	case e.code == s3.ErrContentLost.Code:
 		return brief
-	case e.status == http.StatusInternalServerError || !e.passes():
+	case e.damaged || !e.passes():
 		return long
 	}
 	return forever

@@ -56,7 +56,7 @@ func TestPatience(t *testing.T) {
 		{"one", 307, "TemporaryRedirect", forever}, {"one", 400, "BadDigest", long},
 		{"from", 503, "ServiceUnavailable", forever}, {"from", 403, "AccessDenied", long},
 		{"from", 404, "NoSuchVersion", long}, {"from", 400, "KMS.NotFoundException", long},
-		{"from", 410, "ContentLost", brief},
+		{"from", 410, "ContentLost", brief}, {"from", 500, "InternalError", forever},
 	} {
 		w, r := newWorld(t)
 		w.intercept(r, func(req *http.Request) *http.Response {
@@ -105,6 +105,24 @@ func TestBrokenRead(t *testing.T) {
 	broken, list[0].ETag = false, ""
 	if w.deliver(r, list) != 0 || w.status(1) != Completed {
 		t.Errorf("the status is %v", w.status(1))
+	}
+}
+
+// TestDamagedOriginal gives up on a version whose checksum is wrong, at the start or halfway.
+func TestDamagedOriginal(t *testing.T) {
+	t.Parallel()
+	for _, status := range []int{http.StatusInternalServerError, http.StatusOK} {
+		w, r := newWorld(t)
+		w.intercept(r, func(*http.Request) *http.Response {
+			return &http.Response{StatusCode: status,
+				Body: io.NopCloser(iotest.ErrReader(fault.New(fault.Corrupt, "wrong checksum")))}
+		})
+		list := []cluster.Change{w.add(1, false)}
+		before := w.deliver(r, list)
+		w.now = w.now.Add(long)
+		if before != 1 || w.deliver(r, list) != 0 || w.status(1) != Failed {
+			t.Errorf("%d: the status is %v", status, w.status(1))
+		}
 	}
 }
 
