@@ -28,7 +28,8 @@ func TestFailedCopies(t *testing.T) {
 	}
 	ctx, from, to := t.Context(), aws.String("from"), aws.String("copies")
 	create := func(name *string) { // object lock brings versioning
-		must(client.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: name, ObjectLockEnabledForBucket: aws.Bool(true)}))
+		must(client.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: name,
+			ObjectLockEnabledForBucket: aws.Bool(true)}))
 	}
 	replicate := func(status types.ReplicationRuleStatus) {
 		must(client.PutBucketReplication(ctx, &awss3.PutBucketReplicationInput{Bucket: from,

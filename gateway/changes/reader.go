@@ -15,7 +15,7 @@ import (
 
 const (
 	maxWorkers = 32
-	// maxSearchWorkers is for all name servers together, with those that earlier searches have left.
+	// maxSearchWorkers is for all name servers together, with the workers of earlier searches.
 	maxSearchWorkers = 8 * maxWorkers
 	maxQueued        = 10_000 // keys; the search finds the others
 	// A handler must end before the name server gives the changes to somebody else.
