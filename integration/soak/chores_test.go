@@ -13,6 +13,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"ostor/discovery"
 	"ostor/internal/cluster"
 )
 
@@ -41,6 +42,8 @@ func (u *run) ctlStep(args ...string) step {
 
 var rotateKey = chore{"rotate-key", false, func(u *run) []step { return []step{u.ctlStep("rotate-cluster-key")} }}
 
+// moveSlots calls the name server itself. So the move begins at once, as one does that a large name
+// server begins by itself, also on a disk where ostor-ctl would stop.
 var moveSlots = chore{"move-slots", true, func(u *run) []step {
 	v := u.descriptor()
 	slots := func(id cluster.ServiceID) int {
@@ -48,8 +51,26 @@ var moveSlots = chore{"move-slots", true, func(u *run) []step {
 		return own.Len()
 	}
 	names := slices.SortedFunc(slices.Values(v.Names), func(a, b cluster.ServiceID) int { return slots(b) - slots(a) })
-	return []step{u.ctlStep("slots", "move", "--service", names[0].String(), "--to", pick(u.r, names[1:]...).String())}
+	return []step{u.moveStep(names[0], pick(u.r, names[1:]...), func(int) bool { return u.r.IntN(2) == 0 })}
 }}
+
+// moveStep moves some slots of a name server.
+func (s *site) moveStep(from, to cluster.ServiceID, chosen func(slot int) bool) step {
+	move := discovery.SlotMove{From: from, To: to}
+	own := s.descriptor().KeySlotsOf(from)
+	for slot := range own.All() {
+		if chosen(slot) {
+			move.Slots.Add(slot)
+		}
+	}
+	return func(ctx context.Context) error {
+		if there := s.descriptor().KeySlotsOf(to); there.Overlaps(&move.Slots) { // by an earlier attempt
+			return nil
+		}
+		_, err := s.env.MoveSlots(ctx, s.volume, move, func(string) {})
+		return err
+	}
+}
 
 var grow = chore{"grow", true, func(u *run) []step {
 	return []step{u.ctlStep("add-services", "--os-count", "1", "--ns-count", "1", "--no-balance"),

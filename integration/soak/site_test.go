@@ -22,7 +22,6 @@ import (
 
 	"ostor/daemon"
 	"ostor/discovery"
-	"ostor/fsbackend"
 	"ostor/integration/programs"
 	"ostor/internal/cluster"
 	"ostor/internal/pause"
@@ -38,7 +37,7 @@ type site struct {
 	*supervisor
 	bin, home   string // the programs; what is not on the disk of the store
 	disk, mount string
-	fs          fsbackend.FS
+	env         *daemon.Env
 	volume      cluster.ServiceID
 	s3, archive *awss3.Client
 	archiveURL  string
@@ -59,12 +58,12 @@ func newSite(t *testing.T) *site {
 
 	_, err = s.output(t.Context(), "ostor", "init", s.mount, "--ns", "2", "--os", "3")
 	must(t, err)
-	s.fs, err = fsbackend.NewOS(s.mount)
+	s.env, err = daemon.OpenEnv(s.config(), s.mount, slog.New(slog.DiscardHandler))
 	must(t, err)
-	volumes, err := discovery.Volumes(s.fs)
+	volumes, err := discovery.Volumes(s.env.FS)
 	must(t, err)
 	s.volume = volumes[0]
-	_, err = discovery.AddClass(s.fs, s.volume, 1, 1, discovery.Attributes{})
+	_, err = discovery.AddClass(s.env.FS, s.volume, 1, 1, discovery.Attributes{})
 	must(t, err)
 	s.mustCtl(t, "put-settings", "ostor.lifecycle.day_seconds=1", "ostor.local_replication.enabled=1")
 
@@ -114,7 +113,7 @@ func (s *site) processes(host string) map[process]*exec.Cmd {
 
 // descriptor returns the volume as it is. It has no servers if it cannot be read.
 func (s *site) descriptor() *discovery.Volume {
-	v, _ := discovery.LoadVolume(s.fs, s.volume)
+	v, _ := discovery.LoadVolume(s.env.FS, s.volume)
 	return &v
 }
 
@@ -124,21 +123,10 @@ func (s *site) config() daemon.Config {
 
 // interleaveSlots gives the name servers every second slot, so that each bucket is on both.
 func (s *site) interleaveSlots(t *testing.T) {
-	e, err := daemon.OpenEnv(s.config(), s.mount, slog.New(slog.DiscardHandler))
-	must(t, err)
-	v := s.descriptor()
-	for i, from := range v.Names {
-		move := discovery.SlotMove{From: from, To: v.Names[1-i]}
-		own := v.KeySlotsOf(from)
-		for slot := range own.All() {
-			if slot%2 == i {
-				move.Slots.Add(slot)
-			}
-		}
-		await(t, "the first slot move", func() error {
-			_, err := e.MoveSlots(t.Context(), s.volume, move, func(string) {})
-			return err
-		})
+	names := s.descriptor().Names
+	for i, from := range names {
+		move := s.moveStep(from, names[1-i], func(slot int) bool { return slot%2 == i })
+		await(t, "the first slot move", func() error { return move(t.Context()) })
 	}
 }
 
