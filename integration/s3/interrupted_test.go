@@ -287,6 +287,12 @@ type interleaving struct {
 	acked  map[string]bool
 }
 
+// looksEmpty is a topology in which a deletion reads no object, as if all had arrived just after
+// that. So it meets them when it holds the bucket.
+type looksEmpty struct{ cluster.Topology }
+
+func (looksEmpty) Shares(cluster.BucketID) ([]cluster.Share, error) { return nil, nil }
+
 // run reports whether each of the two reached its step.
 func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 	s := in.site
@@ -300,7 +306,7 @@ func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 		}
 	}
 	stopped, goOn, ended := make(chan struct{}), make(chan struct{}), make(chan struct{})
-	other := &steps{Topology: s.topology, before: func(step int) error {
+	other := &steps{Topology: looksEmpty{s.topology}, before: func(step int) error {
 		if step == in.m {
 			close(stopped)
 			<-goOn
@@ -322,7 +328,7 @@ func (in *interleaving) run(finisher, object, late bool) (first, second bool) {
 			}
 		}
 	}
-	one := &steps{Topology: s.topology, before: func(step int) error {
+	one := &steps{Topology: looksEmpty{s.topology}, before: func(step int) error {
 		if step != in.n {
 			return nil
 		}
