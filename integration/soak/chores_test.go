@@ -54,27 +54,50 @@ var moveSlots = chore{"move-slots", true, func(u *run) []step {
 	return []step{u.moveStep(names[0], pick(u.r, names[1:]...), func(int) bool { return u.r.IntN(2) == 0 })}
 }}
 
-// moveStep moves some slots of a name server.
+// moveStep moves some slots of a name server. It leaves out those that the receiver has had, because
+// they cannot return for 20 minutes.
 func (s *site) moveStep(from, to cluster.ServiceID, chosen func(slot int) bool) step {
+	s.noteSlots()
 	move := discovery.SlotMove{From: from, To: to}
 	own := s.descriptor().KeySlotsOf(from)
+	own.RemoveAll(s.slotsOnce[to])
 	for slot := range own.All() {
 		if chosen(slot) {
 			move.Slots.Add(slot)
 		}
 	}
 	return func(ctx context.Context) error {
-		if there := s.descriptor().KeySlotsOf(to); there.Overlaps(&move.Slots) { // by an earlier attempt
-			return nil
+		if there := s.descriptor().KeySlotsOf(to); move.Slots.Empty() || there.Overlaps(&move.Slots) {
+			return nil // an earlier attempt has succeeded
 		}
 		_, err := s.env.MoveSlots(ctx, s.volume, move, func(string) {})
 		return err
 	}
 }
 
+// noteSlots notes which slots the name servers have now.
+func (s *site) noteSlots() {
+	v := s.descriptor()
+	for _, id := range v.Names {
+		own := v.KeySlotsOf(id)
+		if once := s.slotsOnce[id]; once != nil {
+			own.AddAll(once)
+		}
+		s.slotsOnce[id] = &own
+	}
+}
+
 var grow = chore{"grow", true, func(u *run) []step {
+	from := pick(u.r, u.descriptor().Names...)
+	var move step
 	return []step{u.ctlStep("add-services", "--os-count", "1", "--ns-count", "1", "--no-balance"),
-		u.ctlStep("slots", "balance"), u.ctlStep("balance-objects")}
+		func(ctx context.Context) error {
+			if move == nil {
+				move = u.moveStep(from, slices.Max(u.descriptor().Names), func(slot int) bool { return slot%4 < 2 })
+			}
+			return move(ctx)
+		},
+		u.ctlStep("balance-objects")}
 }}
 
 var removeServer = chore{"remove-server", false, func(u *run) (steps []step) {
@@ -83,14 +106,15 @@ var removeServer = chore{"remove-server", false, func(u *run) (steps []step) {
 		steps = append(steps, u.ctlStep("add-services", "--os-count", "1"))
 	}
 	id := pick(u.r, servers...).String()
+	remove := []string{"remove-service", id, "--delete-orphans"} // kills and restores leave some
 	if !u.namesMoved {
-		return append(steps, u.ctlStep("remove-service", id))
+		return append(steps, u.ctlStep(remove...))
 	}
 	// The removal would wait for 20 minutes, so the administrator gives up when it has moved the objects.
 	return append(steps, func(ctx context.Context) error {
 		short, cancel := context.WithTimeout(ctx, 15*time.Second)
 		defer cancel()
-		if err := u.ctl(short, "remove-service", id); short.Err() == nil {
+		if err := u.ctl(short, remove...); short.Err() == nil {
 			return err
 		}
 		return u.ctl(ctx, "remove-service", id, "--cancel")

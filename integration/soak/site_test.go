@@ -41,13 +41,14 @@ type site struct {
 	volume      cluster.ServiceID
 	s3, archive *awss3.Client
 	archiveURL  string
+	slotsOnce   map[cluster.ServiceID]*cluster.SlotSet // that each name server has had
 }
 
 func newSite(t *testing.T) *site {
 	bin, err := programs.Build("ostor/cmd/ostor", "ostor/cmd/ostor-ctl", "ostor/cmd/ostor-s3-admin",
 		"ostor/cmd/ostor-ns", "ostor/cmd/ostor-os", "ostor/cmd/ostor-s3gw")
 	must(t, err)
-	s := &site{bin: bin, home: t.TempDir()}
+	s := &site{bin: bin, home: t.TempDir(), slotsOnce: map[cluster.ServiceID]*cluster.SlotSet{}}
 	s.disk = s.path("disk")
 	s.mount = filepath.Join(s.disk, "ostor")
 	must(t, os.Mkdir(s.disk, 0o700))
@@ -157,7 +158,7 @@ func (s *site) output(ctx context.Context, program string, args ...string) ([]by
 func (s *site) ctl(ctx context.Context, args ...string) error {
 	out, err := s.output(ctx, "ostor-ctl", args...)
 	if s.supervisor != nil {
-		fmt.Fprintf(s.log, "ostor-ctl %s: %.600s\n", strings.Join(args, " "), bytes.TrimSpace(out))
+		fmt.Fprintf(s.log, "ostor-ctl %s: %.400s (%.400v)\n", strings.Join(args, " "), bytes.TrimSpace(out), err)
 	}
 	return err
 }

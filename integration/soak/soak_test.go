@@ -139,6 +139,7 @@ func (u *run) play(t *testing.T, r round) {
 			}
 		})
 		working.Wait()
+		u.noteSlots()
 		u.namesMoved = u.namesMoved || r.chore.movesNames
 		if u.backupFailed {
 			u.makeBackup(t)
