@@ -174,13 +174,10 @@ func (c *lossCollector) ask() <-chan struct{} {
 	c.done, c.ended = done, time.Time{}
 	go func() {
 		marks, err := c.marks.Recheck(context.Background(), c.servers)
-		marks = slices.DeleteFunc(marks, func(m loss.Mark) bool {
-			return m.Kind == loss.Restored || m.Kind == loss.Unconfirmed
-		})
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.ended = time.Now(); err == nil {
-			c.lost, c.known = len(marks), true
+			c.lost, c.known = loss.Count(marks), true
 		}
 		close(done)
 	}()

@@ -166,7 +166,7 @@ type run struct {
 	damaged map[cluster.ServiceID]bool                       // object servers on which a check found something wrong
 	wanted  map[cluster.ServiceID]map[cluster.ObjectID]int64 // for rebuilds: the objects of all names, with their sizes
 	lost    map[cluster.Link]error                           // objects that a rebuild found incomplete, and why
-	// a name server may lack names (nameserver.Server.Unconfirmed)
+	// a name server may lack names (nameserver.Server.Unconfirmed), or links to moved objects
 	unsure bool
 
 	moved      int64       // names that have got the objects to which their bytes had moved

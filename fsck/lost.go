@@ -83,11 +83,16 @@ func (n *names) lostInCells(ctx context.Context) (lost []nameOf, err error) {
 // recordLosses lets the status of the volume show what the check has found. A check does not fail
 // for that: it must work on a full disk.
 func (r *run) recordLosses(ctx context.Context) error {
+	var lost int64
 	var err error
 	if r.sum.Problems > r.sum.Repaired {
-		_, err = r.markLost(ctx)
+		lost, err = r.markLost(ctx)
 	} else {
 		err = r.replaceMarks(nil)
+	}
+	if lost > 0 && !r.o.Rebuild && r.awaitsSearch() {
+		r.problem(r.o.Volume.ID, false, fault.New(fault.Precondition, "names were restored, and the missing bytes may "+
+			"only have moved: run ostor-ctl fsck --rebuild before you delete any name"))
 	}
 	if err != nil && ctx.Err() == nil {
 		r.o.Logger.Error("cannot record lost objects for ostor-ctl status", logkey.Error, err)
@@ -117,6 +122,14 @@ func (r *run) markLost(ctx context.Context) (count int64, err error) {
 	return count, r.replaceMarks(marks)
 }
 
+// awaitsSearch reports whether names may still lack objects that have moved.
+func (r *run) awaitsSearch() bool {
+	marks, err := r.marks().List()
+	return err != nil || slices.ContainsFunc(marks, func(m loss.Mark) bool { return m.Kind == loss.Restored })
+}
+
+func (r *run) marks() loss.Marks { return loss.In(r.o.FS, discovery.VolumeDir(r.o.Volume.ID)) }
+
 // noteDamaged records a name whose object cannot be read.
 func (r *run) noteDamaged(l cluster.Link) {
 	r.mu.Lock()
@@ -142,5 +155,5 @@ func (r *run) replaceMarks(missing []loss.Mark) error {
 		}
 		return true
 	}
-	return loss.In(r.o.FS, discovery.VolumeDir(r.o.Volume.ID)).Replace(checked, append(missing, r.unreadable...))
+	return r.marks().Replace(checked, append(missing, r.unreadable...))
 }

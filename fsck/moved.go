@@ -209,7 +209,7 @@ func (s *search) find(ctx context.Context, lost []nameOf) error {
 	for _, id := range slices.Sorted(maps.Keys(moved)) {
 		if n := moved[id]; n > 0 {
 			s.moved += n
-			s.problem(id, true, fault.New(fault.Corrupt, "%d names led to places from which their bytes have moved", n))
+			s.problem(id, true, fault.New(fault.Corrupt, "names whose bytes had moved to another place: %d", n))
 		}
 	}
 	return err

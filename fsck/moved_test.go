@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"ostor/discovery"
+	"ostor/fsbackend/fstest/memfs"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/loss"
 	"ostor/internal/relocate"
+	"ostor/objserver"
 )
 
 // openSite is a site whose services are open. The object lost of its key "k"
@@ -144,5 +146,42 @@ func TestFindMoved(t *testing.T) {
 				t.Errorf("the name has the bytes %.10q", got.Bytes())
 			}
 		})
+	}
+}
+
+// TestMovedWithoutTree loses the tree of an object server that has the copies of two names. The
+// small one is only in its log. A rebuild makes only objects with names, but must not drop these.
+func TestMovedWithoutTree(t *testing.T) {
+	t.Parallel()
+	st := newSiteOf(t, 0, false)
+	server := st.volume.Objects()[0]
+	r, err := newRun(Options{FS: st.fs, Volume: st.volume, Own: st.own,
+		Objects: func() objserver.Options { o := objectOptions(); o.SmallBytes = 0; return o }},
+		func(p Problem) { t.Error(p.Err) })
+	st.no(err)
+	st.no(r.openNames(t.Context()))
+	st.no(r.openObjects(t.Context()))
+	t.Cleanup(func() { _ = r.close(t.Context()) })
+	o := &openSite{site: st, r: r, bytes: r.objects[server]}
+	for key, size := range map[string]int{"small": 3000, "large": 100_000} {
+		lost := cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 7), Object: cluster.NewObjectID()}
+		o.name(cluster.Entry{Key: key, Size: int64(size), ETag: "x", Content: lost})
+		o.store(relocate.Successor(lost.Object), make([]byte, size))
+	}
+	st.no(r.marks().Add(loss.Mark{Kind: loss.Restored, Service: st.volume.Names[0]}))
+	st.fs = st.fs.CrashClone(memfs.Everything)
+	for dir, f := range st.files(server) {
+		if strings.HasPrefix(f, "tree-") || f == "roots" {
+			st.no(st.fs.Remove(dir + f))
+		}
+	}
+	if _, said := st.check(Options{}); !strings.Contains(strings.Join(said, "\n"), "may only have moved") {
+		t.Errorf("a plain check does not warn before the names are deleted: %q", said)
+	}
+	rebuilds := 0
+	s, said := st.check(Options{Rebuild: true, Payloads: true,
+		Rebuilt: func(cluster.ServiceID, objserver.RebuildReport) { rebuilds++ }})
+	if s.Problems != s.Repaired || s.Links != 2 || rebuilds == 0 {
+		t.Errorf("%+v after %d rebuilds\n%s", s, rebuilds, strings.Join(said, "\n"))
 	}
 }

@@ -185,6 +185,7 @@ func (r *run) collectNames(ctx context.Context) error {
 	if r.wanted != nil {
 		return nil
 	}
+	r.unsure = r.awaitsSearch()
 	wanted := map[cluster.ServiceID]map[cluster.ObjectID]int64{}
 	var mu sync.Mutex
 	add := func(l cluster.Link, size int64) {

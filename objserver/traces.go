@@ -3,14 +3,15 @@ package objserver
 import (
 	"context"
 
+	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/pools"
 )
 
-// EachTrace calls fn with the object of each block that was ever written. Freed blocks keep their
-// headers, so this includes deleted objects, which [Rebuild] may be able to recover. Damaged
-// headers are left out.
+// EachTrace calls fn with the object of each block that was ever written, and of each payload in
+// the logs of earlier generations. Freed blocks keep their headers, so this includes deleted
+// objects, which [Rebuild] may be able to recover. Damaged headers and records are left out.
 func (s *Server) EachTrace(ctx context.Context, fn func(cluster.ObjectID)) error {
 	if err := s.enter(); err != nil {
 		return err
@@ -27,5 +28,14 @@ func (s *Server) EachTrace(ctx context.Context, fn func(cluster.ObjectID)) error
 			return err
 		}
 	}
-	return nil
+	_, err := store.Salvage(ctx, s.opts.FS, s.opts.Dir, s.home, func(key, _ []byte) error {
+		if key[0] != prefixPayload {
+			return nil
+		}
+		if _, id, err := decodePayloadKey(key); err == nil {
+			fn(id)
+		}
+		return nil
+	})
+	return err
 }

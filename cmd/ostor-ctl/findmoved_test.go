@@ -25,6 +25,7 @@ import (
 	"ostor/discovery/removal"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/longtest"
 	"ostor/internal/relocate"
 )
 
@@ -267,7 +268,8 @@ func TestRestoreFindsMoved(t *testing.T) {
 			}
 			s.down()
 			s.no(os.RemoveAll(filepath.Join(s.dir, "services", nsID)))
-			for range 2 { // the second restore finds them again
+			s.must("each name has its bytes", restore...)
+			if longtest.On(t) { // a second restore finds them again
 				s.must("each name has its bytes", restore...)
 			}
 			s.must(" 0 problems", "fsck", s.dir, "--payloads")

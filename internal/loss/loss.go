@@ -74,6 +74,23 @@ func parse(name string) (m Mark, ok bool) {
 	return m, err == nil && m.name() == name
 }
 
+// Count returns how many objects cannot be read, at least.
+func Count(marks []Mark) (n int) {
+	listed := map[cluster.ServiceID]bool{}
+	for _, m := range marks {
+		if m.Kind == Missing || m.Kind == Damaged {
+			n++
+			listed[m.Service] = true
+		}
+	}
+	for _, m := range marks {
+		if m.Kind == Incomplete && !listed[m.Service] {
+			n++
+		}
+	}
+	return n
+}
+
 // Marks are the marks of one volume.
 type Marks struct {
 	fs          fsbackend.FS

@@ -32,6 +32,9 @@ func TestBound(t *testing.T) {
 	if all := list(); len(all) != MaxObjects+2 || !slices.Contains(all, Mark{Kind: Incomplete, Service: server}) {
 		t.Errorf("there are %d marks, or none for the server", len(all))
 	}
+	if n := Count(list()); n != MaxObjects {
+		t.Errorf("at least %d objects are lost, want %d", n, MaxObjects)
+	}
 	if f, err := fsys.Create("volume/lost/.DS_Store"); err != nil || f.Close() != nil {
 		t.Fatal(err)
 	}
