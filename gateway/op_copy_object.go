@@ -56,9 +56,6 @@ func (g *Gateway) copyObject(c *call) error {
 	if err != nil {
 		return err
 	}
-	if c.header("X-Amz-Copy-Source-Range") != "" {
-		return notImplemented("The header x-amz-copy-source-range in CopyObject")
-	}
 	altered := replace || retag || c.header("X-Amz-Storage-Class") != "" || redirectOf(m.headers) != "" ||
 		m.encryption != nil ||
 		c.hasCustomerKey(&sourceKeyHeaders)
@@ -75,6 +72,9 @@ func (g *Gateway) copyObject(c *call) error {
 	var from cluster.Entry
 	var done copied
 	err = g.withSource(ctx, c, src, func(e *cluster.Entry) error {
+		if c.header("X-Amz-Copy-Source-Range") != "" {
+			return notImplemented("The header x-amz-copy-source-range in CopyObject")
+		}
 		if e.Size > cluster.MaxPutBytes {
 			return invalidRequest("The specified copy source is larger than the maximum allowable size for a " +
 				"copy source: " + strconv.FormatInt(cluster.MaxPutBytes, 10))
