@@ -55,7 +55,8 @@ var returnToBackup = accident{"return-to-backup", func(u *run, t *testing.T) {
 
 func (u *run) restore(t *testing.T, which extent, args ...string) {
 	u.mustCtl(t, append([]string{"restore", "--backup-dir", u.path("backups")}, args...)...)
-	// It ends with 1 if objects that clients have deleted since the backup are back without their bytes.
+	// It ends with 1 if objects that clients have deleted since the backup are back without their
+	// bytes.
 	var exit *exec.ExitError
 	if err := u.ctl(t.Context(), "fsck", "--rebuild"); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != 1) {
 		t.Fatal(err)

@@ -54,8 +54,8 @@ var moveSlots = chore{"move-slots", true, func(u *run) []step {
 	return []step{u.moveStep(names[0], pick(u.r, names[1:]...), func(int) bool { return u.r.IntN(2) == 0 })}
 }}
 
-// moveStep moves some slots of a name server. It leaves out those that the receiver has had, because
-// they cannot return for 20 minutes.
+// moveStep moves some slots of a name server. It leaves out those that the receiver has had,
+// because they cannot return for 20 minutes.
 func (s *site) moveStep(from, to cluster.ServiceID, chosen func(slot int) bool) step {
 	s.noteSlots()
 	move := discovery.SlotMove{From: from, To: to}
@@ -110,7 +110,8 @@ var removeServer = chore{"remove-server", false, func(u *run) (steps []step) {
 	if !u.namesMoved {
 		return append(steps, u.ctlStep(remove...))
 	}
-	// The removal would wait for 20 minutes, so the administrator gives up when it has moved the objects.
+	// The removal would wait for 20 minutes, so the administrator gives up when it has moved the
+	// objects.
 	return append(steps, func(ctx context.Context) error {
 		short, cancel := context.WithTimeout(ctx, 15*time.Second)
 		defer cancel()

@@ -19,7 +19,8 @@ import (
 )
 
 // client makes random requests, one at a time, for keys that only it uses. After a request without
-// an answer it leaves the key alone until the next check, because the request may still take effect.
+// an answer it leaves the key alone until the next check, because the request may still take
+// effect.
 type client struct {
 	u     *run
 	s3    *awss3.Client
@@ -29,7 +30,8 @@ type client struct {
 	owed  []*replica
 	round int // the index of the first key of this round
 	made  int // keys
-	// drafts has one object and many running uploads. The client tries to delete it again and again.
+	// drafts has one object and many running uploads. The client tries to delete it again and
+	// again.
 	drafts *bucket
 	keeper *key // that object
 

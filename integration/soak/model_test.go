@@ -30,8 +30,8 @@ type key struct {
 	// past has the states that the key has had. Those that last for ever are the ones that it may
 	// have now: more than one after a request without an answer, or after a restore.
 	past []spell
-	// safe is nil except after a restore. Then only these versions must have their bytes: the others
-	// were deleted since the backup.
+	// safe is nil except after a restore. Then only these versions must have their bytes: the
+	// others were deleted since the backup.
 	safe    map[serial]bool
 	touched bool // since the backup, so parts of its upload may be lost
 }

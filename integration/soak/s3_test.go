@@ -45,7 +45,8 @@ func status(err error) int {
 	return 0
 }
 
-// refused reports whether an error is the answer to a request. After others, the outcome is unknown.
+// refused reports whether an error is the answer to a request. After others, the outcome is
+// unknown.
 func refused(err error) bool { return status(err)/100 == 4 }
 
 // persist repeats a request until it has an answer.
@@ -125,7 +126,8 @@ func get(ctx context.Context, s3 *awss3.Client, bucket, key string, id *string, 
 const pageSize = 37
 
 func listCurrent(ctx context.Context, s3 *awss3.Client, bucket string) (all []types.Object, err error) {
-	pages := awss3.NewListObjectsV2Paginator(s3, &awss3.ListObjectsV2Input{Bucket: &bucket, MaxKeys: aws.Int32(pageSize)})
+	pages := awss3.NewListObjectsV2Paginator(s3,
+		&awss3.ListObjectsV2Input{Bucket: &bucket, MaxKeys: aws.Int32(pageSize)})
 	for pages.HasMorePages() {
 		page, err := pages.NextPage(ctx)
 		if err != nil {

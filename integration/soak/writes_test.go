@@ -193,7 +193,8 @@ func (c *client) beginUpload(ctx context.Context, k *key, s state) change {
 	up := &upload{serial: c.u.clock.now()}
 	return change{s.withUpload(up), func(*state) error {
 		out, err := c.s3.CreateMultipartUpload(ctx, &awss3.CreateMultipartUploadInput{Bucket: &k.bucket.name,
-			Key: &k.name, Metadata: metadata(up.serial), ServerSideEncryption: k.cipher.byServer()}, k.cipher.ofObject())
+			Key: &k.name, Metadata: metadata(up.serial), ServerSideEncryption: k.cipher.byServer()},
+			k.cipher.ofObject())
 		if err == nil {
 			up.id = *out.UploadId
 		}
