@@ -196,6 +196,9 @@ func (e *Env) acquire(ctx context.Context, id cluster.ServiceID, past discovery.
 
 // claim returns the lease of a new generation.
 func (e *Env) claim(ctx context.Context, id cluster.ServiceID, past discovery.Past) (*lease.Lease, error) {
+	if space, ok := fsbackend.SpaceOf(e.FS); ok && space.FreeBytes < startBytes {
+		e.borrow(discovery.ServiceDir(id))
+	}
 	if err := e.awaitSpace(ctx, discovery.ServiceDir(id), e.Log.With(logkey.Service, id.String())); err != nil {
 		return nil, fmt.Errorf("service %s: %w", id, err)
 	}

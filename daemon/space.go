@@ -32,6 +32,9 @@ const (
 	fullBelowFiles = 64
 )
 
+// startBytes is what a new generation needs at least, with a small first log segment.
+const startBytes = 512 << 10
+
 // onFullDisk reports whether dir is on a local file system that is full. There a service starts
 // without new files (rule 8 of package lease).
 func (e *Env) onFullDisk(dir string) bool {

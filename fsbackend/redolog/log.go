@@ -1,8 +1,10 @@
 package redolog
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,6 +34,10 @@ type Options struct {
 	Next         LSN   // LSN of the first record to append; all records before it are durable
 	Existing     []Segment
 	Obsolete     LSN // segments in Existing without records above this LSN may be reused at once
+
+	// FirstBytes is the size of the segment that Open creates, for a file system without room for a
+	// whole one. Larger records wait for the next segment. 0 = SegmentBytes.
+	FirstBytes int64
 
 	// Resume says that Existing was written by a process of the same generation, which may have been
 	// killed. None of its writes may still be under way, and the caller has synced the files.
@@ -156,7 +162,7 @@ func Open(ctx context.Context, opts Options) (*Log, error) {
 		return nil, err
 	}
 	if len(l.free) == 0 && l.cur == nil {
-		s, err := l.newSegment(ctx, l.number)
+		s, err := l.newSegment(ctx, l.number, cmp.Or(opts.FirstBytes, opts.SegmentBytes))
 		if err != nil {
 			l.closeFiles()
 			return nil, err
@@ -231,12 +237,13 @@ func (l *Log) Append(p Payload, lazy bool) (LSN, error) {
 // segment when necessary.
 func (l *Log) openGroupLocked(size int) (*group, error) {
 	if l.cur == nil || l.tail+int64(size) > l.cur.sizeBytes {
-		if len(l.free) == 0 {
+		i := l.freeForLocked(size)
+		if i < 0 {
 			l.wakePreparer()
 			return nil, l.errNoRoomLocked()
 		}
 		l.cutLocked()
-		l.activateLocked()
+		l.activateLocked(i)
 		g := l.newGroupLocked()
 		g.buf = l.cur.header.append(g.buf)
 		g.buf = append(g.buf, make([]byte, HeaderBytes-len(g.buf))...)
@@ -250,11 +257,18 @@ func (l *Log) openGroupLocked(size int) (*group, error) {
 	return l.newGroupLocked(), nil
 }
 
-// activateLocked makes the first free segment the current one. Once the new header is durable,
-// records of earlier uses are no longer valid.
-func (l *Log) activateLocked() {
-	s := l.free[0]
-	l.free = l.free[1:]
+// freeForLocked returns the index of the first free segment for a record of size bytes, or -1. A
+// record that is too large for every segment counts as fitting a whole one: Append refuses it.
+func (l *Log) freeForLocked(size int) int {
+	need := min(HeaderBytes+int64(size), l.opts.SegmentBytes)
+	return slices.IndexFunc(l.free, func(s *segment) bool { return s.sizeBytes >= need })
+}
+
+// activateLocked makes free segment i the current one. Once the new header is durable, records of
+// earlier uses are no longer valid.
+func (l *Log) activateLocked(i int) {
+	s := l.free[i]
+	l.free = slices.Delete(l.free, i, i+1)
 	s.header = SegmentHeader{
 		Home:       l.opts.Home,
 		Number:     s.number,

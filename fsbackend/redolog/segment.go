@@ -187,7 +187,8 @@ func (l *Log) UsedBytesLocked() (n int64) {
 // FitsLocked reports whether a record with n bytes of payload can be appended now without using the
 // last keep free segments. Mu must be held.
 func (l *Log) FitsLocked(n, keep int) bool {
-	return len(l.free) > keep || l.cur != nil && l.tail+int64(RecordBytes(n)) <= l.cur.sizeBytes
+	size := RecordBytes(n)
+	return l.cur != nil && l.tail+int64(size) <= l.cur.sizeBytes || len(l.free) > keep && l.freeForLocked(size) >= 0
 }
 
 // RoomLocked returns a channel that is closed when FitsLocked may have changed. err is
@@ -266,7 +267,7 @@ func (l *Log) prepareOne(ctx context.Context) error {
 	l.files++
 	l.mu.Unlock()
 
-	s, err := l.newSegment(ctx, number)
+	s, err := l.newSegment(ctx, number, l.opts.SegmentBytes)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -291,9 +292,9 @@ var zeroes [1 << 20]byte
 
 // newSegment creates a zero-filled segment and makes it durable. It writes zeroes instead of only
 // reserving the space, so that the fdatasync of a record has no metadata to write.
-func (l *Log) newSegment(ctx context.Context, number uint64) (s *segment, err error) {
+func (l *Log) newSegment(ctx context.Context, number uint64, size int64) (s *segment, err error) {
 	name := l.opts.Dir + "/" + SegmentName(number)
-	if fsbackend.Lacks(l.opts.FS, l.opts.SegmentBytes) {
+	if fsbackend.Lacks(l.opts.FS, size) {
 		return nil, fault.New(fault.NoSpace, "redolog: create %s: no space left on device", name)
 	}
 	f, err := l.opts.FS.Create(name)
@@ -306,11 +307,11 @@ func (l *Log) newSegment(ctx context.Context, number uint64) (s *segment, err er
 			_ = l.opts.FS.Remove(name) // if it stays, it does no harm: it has no header
 		}
 	}()
-	for off := int64(0); off < l.opts.SegmentBytes; off += int64(len(zeroes)) {
+	for off := int64(0); off < size; off += int64(len(zeroes)) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if _, err := f.WriteAt(zeroes[:min(int64(len(zeroes)), l.opts.SegmentBytes-off)], off); err != nil {
+		if _, err := f.WriteAt(zeroes[:min(int64(len(zeroes)), size-off)], off); err != nil {
 			return nil, fault.Wrap(kindOf(err), err, "redolog: fill %s", name)
 		}
 	}
@@ -320,7 +321,7 @@ func (l *Log) newSegment(ctx context.Context, number uint64) (s *segment, err er
 	if err := l.opts.FS.SyncDir(l.opts.Dir); err != nil {
 		return nil, fault.Wrap(kindOf(err), err, "redolog: sync %s", l.opts.Dir)
 	}
-	return &segment{number: number, sizeBytes: l.opts.SegmentBytes, file: f}, nil
+	return &segment{number: number, sizeBytes: size, file: f}, nil
 }
 
 // kindOf returns fault.NoSpace for a full file system, and fault.Unavailable for all other errors.

@@ -169,18 +169,19 @@ func stuckKind(err error) fault.Kind {
 }
 
 // checkpointOrReserve makes a checkpoint. When the file system is full it gives the reserve's space
-// back and tries once more. After a successful checkpoint it creates the reserve again where it is
-// missing.
+// back and tries again. It does so in steps, because others may take what the checkpoint does not
+// need. After a successful checkpoint it creates the reserve again where it is missing.
 func (s *Store) checkpointOrReserve(ctx context.Context) error {
 	err := s.checkpointFrozen(ctx)
-	if stuckKind(err) == fault.NoSpace {
-		used, e := s.useReserve()
+	for bytes := int64(stubBytes); stuckKind(err) == fault.NoSpace; bytes *= 4 {
+		used, e := s.useReserve(bytes)
 		if e != nil {
 			return e
 		}
-		if used {
-			err = s.checkpointFrozen(ctx)
+		if !used {
+			break
 		}
+		err = s.checkpointFrozen(ctx)
 	}
 	if err != nil {
 		return err

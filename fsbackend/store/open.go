@@ -156,6 +156,10 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		s.redo, err = redolog.Open(ctx, logOptions)
 		return err
 	})
+	if errors.Is(err, fault.NoSpace) && o.SegmentBytes > smallSegmentBytes {
+		logOptions.FirstBytes = smallSegmentBytes
+		s.redo, err = redolog.Open(ctx, logOptions)
+	}
 	if err != nil {
 		s.ckpt.cancel()
 		_ = s.tree.Close()

@@ -174,9 +174,9 @@ func (s *Store) restoreReserve() error {
 	return nil
 }
 
-// useReserve frees the reserve, so that a write that met a full file system can be repeated. It
-// reports whether the reserve existed.
-func (s *Store) useReserve() (bool, error) {
+// useReserve frees up to so many bytes of the reserve, so that a write that met a full file system
+// can be repeated. It reports whether there were any. A reserve without a stub is freed whole.
+func (s *Store) useReserve(bytes int64) (bool, error) {
 	s.ckpt.reserveFile <- struct{}{}
 	defer func() { <-s.ckpt.reserveFile }()
 	s.mu.Lock()
@@ -193,16 +193,24 @@ func (s *Store) useReserve() (bool, error) {
 		return false, nil
 	}
 	_, stub := s.reserveBytes()
-	if err := cutReserve(s.opts.FS, s.reservePath(), stub); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	left := stub
+	if stub > 0 {
+		info, _ := s.opts.FS.Stat(s.reservePath()) // cutReserve reports the error
+		left = max(stub, info.Size-bytes)
+	}
+	if err := cutReserve(s.opts.FS, s.reservePath(), left); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, fault.Wrap(fault.Unavailable, err, "store: use the reserve")
 	}
+	s.mu.Lock()
+	s.ckpt.partial = left > stub
+	s.mu.Unlock()
 	s.log.Warn("the file system is full: using the reserve")
 	return true, nil
 }
 
 // onFull makes room for the log when the file system has refused its last group.
 func (s *Store) onFull(error) {
-	if _, err := s.useReserve(); err != nil {
+	if _, err := s.useReserve(maxReserveBytes); err != nil {
 		s.fail(err)
 	}
 	s.ckpt.wake() // it creates the reserve again later

@@ -59,6 +59,10 @@ func (s *Store) resume(ctx context.Context, r *found) (*found, error) {
 	return s.inherit(ctx, prior, r)
 }
 
+// smallSegmentBytes is the size of a first log segment where a whole one has no room. It takes about
+// a thousand deletions, which make room for the next one.
+const smallSegmentBytes = 256 << 10
+
 // withRoom calls create. While the file system is full, it frees space of older generations and
 // calls create again.
 func (s *Store) withRoom(create func() error) error {
@@ -138,8 +142,8 @@ func punchEnd(fsys fsbackend.FS, name string, keep, size int64) {
 	}
 }
 
-// lendBytes is how much LendReserve frees. A start needs a tenth of it, but XFS wants more than it
-// uses.
+// lendBytes is how much LendReserve frees. It is enough for the files of a start with a small
+// segment.
 const lendBytes = 512 << 10
 
 // LendReserve makes a reserve of the service in dir a little shorter, so that a few small files can

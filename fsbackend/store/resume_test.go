@@ -208,3 +208,48 @@ func TestDeletionsMakeRoom(t *testing.T) {
 		})
 	}
 }
+
+// TestSmallFirstSegment starts a store without room for a whole segment. Small batches must work at
+// once, and large ones when there is room again.
+func TestSmallFirstSegment(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fsys := newFS(t)
+		fsys.SetCapacity(2 * smallSegmentBytes)
+		o := smallOptions(fsys, &owner{generation: 1})
+		o.SegmentBytes, o.LogBytes = 1<<20, 8<<20
+		s := mustOpen(t, o)
+		large := freeing("!large", strings.Repeat("v", smallSegmentBytes))
+		if _, err := timed(s, large); !errors.Is(err, fault.NoSpace) {
+			t.Errorf("a batch that is larger than the segment: %v", err)
+		}
+		mustUpdate(t, s, freeing("a", "1"))
+		fsys.SetCapacity(0)
+		time.Sleep(time.Minute)
+		mustUpdate(t, s, large)
+		s.abandon()
+		o.Owner = &owner{generation: 2}
+		s = mustOpen(t, o)
+		wantContents(t, s, map[string]string{"a": "1", "!large": strings.Repeat("v", smallSegmentBytes)})
+		mustClose(t, s)
+	})
+}
+
+// TestReserveInSteps has a small checkpoint on a full file system. It must leave most of the
+// reserve, so that a few deletions are enough to bring it back.
+func TestReserveInSteps(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fsys := newFS(t)
+		o := smallOptions(fsys, &owner{generation: 1})
+		o.MemtableBytes = 4 << 20
+		s := mustOpen(t, o)
+		mustUpdate(t, s, put("a", "1"))
+		synctest.Wait()
+		fsys.SetCapacity(fsys.Used())
+		mustClose(t, s)
+		if info, err := fsys.Stat(s.reservePath()); info.Size != 3<<20 || s.tree.Root().LSN != 1 {
+			t.Errorf("a reserve of %d bytes, a root at %d: %v", info.Size, s.tree.Root().LSN, err)
+		}
+	})
+}
