@@ -92,7 +92,8 @@ func (d *Dir) addStable(ctx context.Context, src Source, progress func(int)) (r 
 		return r, isFull(err), fmt.Errorf("backups: save the cluster's keys: %w", err)
 	}
 	for try := range mostMoves {
-		if r, err = d.add(ctx, src, try == mostMoves-1, progress); err != nil || r.Point.Volume != nil || len(r.Failed) > 0 {
+		r, err = d.add(ctx, src, try == mostMoves-1, progress)
+		if err != nil || r.Point.Volume != nil || len(r.Failed) > 0 {
 			break
 		}
 	}

@@ -114,7 +114,8 @@ func misplaced(v *discovery.Volume, id cluster.ServiceID, owned *cluster.SlotSet
 		}
 		if other != id && !slots.Empty() {
 			all = append(all, Problem{Service: id, Err: fault.New(fault.Corrupt, "it has the names of %d slots that "+
-				"the slot table gives to name server %s. --repair and --rebuild correct the table", slots.Len(), other)})
+				"the slot table gives to name server %s. --repair and --rebuild correct the table",
+				slots.Len(), other)})
 		}
 	}
 	return all

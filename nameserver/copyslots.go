@@ -85,8 +85,8 @@ func (c *slotCopier) sendSeals(ctx context.Context) error {
 	return nil
 }
 
-// sentSeal returns a value of tagSeal for the receiver. A hold becomes a seal, which all versions of
-// ostor know. The receiver takes it only if it has nothing that a seal would remove.
+// sentSeal returns a value of tagSeal for the receiver. A hold becomes a seal, which all versions
+// of ostor know. The receiver takes it only if it has nothing that a seal would remove.
 func sentSeal(value []byte) []byte {
 	if v, err := decodeSeal(value); err == nil && v.state == held {
 		return seal{sealedEmpty, v.epoch}.encode()

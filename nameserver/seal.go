@@ -140,7 +140,7 @@ func (s *Server) UnsealBucket(ctx context.Context, id cluster.BucketID, epoch cl
 	})
 }
 
-// checkNotSealed returns fault.NoBucket when the bucket is held or sealed in the state that r shows.
+// checkNotSealed returns fault.NoBucket when the bucket is held or sealed in the state of r.
 func (s *Server) checkNotSealed(r reader, id cluster.BucketID) error {
 	v, err := s.sealOf(r, id)
 	if err == nil && (v.sealed() || v.state == held) {
