@@ -105,20 +105,17 @@ var removeServer = chore{"remove-server", false, func(u *run) (steps []step) {
 	if len(servers) < 3 {
 		steps = append(steps, u.ctlStep("add-services", "--os-count", "1"))
 	}
-	id := pick(u.r, servers...).String()
-	remove := []string{"remove-service", id, "--delete-orphans"} // kills and restores leave some
-	if !u.namesMoved {
-		return append(steps, u.ctlStep(remove...))
-	}
-	// The removal would wait for 20 minutes, so the administrator gives up when it has moved the
-	// objects.
+	id := pick(u.r, servers...)
+	// A removal waits for 20 minutes after a move of slots, and for an hour after a gateway was
+	// killed in a write. Then the administrator gives up, when it has moved the objects.
 	return append(steps, func(ctx context.Context) error {
-		short, cancel := context.WithTimeout(ctx, 15*time.Second)
+		short, cancel := context.WithTimeout(ctx, 45*time.Second)
 		defer cancel()
-		if err := u.ctl(short, remove...); short.Err() == nil {
+		err := u.ctl(short, "remove-service", id.String(), "--delete-orphans") // kills and restores leave some
+		if short.Err() == nil || !slices.Contains(u.descriptor().Objects(), id) {
 			return err
 		}
-		return u.ctl(ctx, "remove-service", id, "--cancel")
+		return u.ctl(ctx, "remove-service", id.String(), "--cancel")
 	})
 }}
 

@@ -64,7 +64,7 @@ func (u *run) underLoad(t *testing.T, f func()) {
 				if err := c.step(t.Context()); err != nil {
 					wrong = append(wrong, err)
 				}
-				rest = min(rest+time.Millisecond, 300*time.Millisecond)
+				rest = min(rest+rest/25, time.Second)
 			}
 		})
 	}

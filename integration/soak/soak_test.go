@@ -39,9 +39,9 @@ func (r round) String() string {
 }
 
 var shortRun = []round{
-	{rotateKey, archiveAway, beforeChore, loseTree},
-	{transition, outage, beforeChore, loseNameServer},
-	{removeServer, kills, beforeChore, returnToBackup},
+	{removeServer, archiveAway, beforeChore, returnToBackup},
+	{transition, kills, beforeChore, loseNameServer},
+	{rotateKey, outage, beforeChore, loseTree},
 	{moveSlots, noInodes, inTrouble, returnToBackup},
 	{grow, fullDisk, afterChore, loseNameServer},
 }
@@ -83,8 +83,6 @@ type run struct {
 
 	backupFailed bool
 	forgotten    map[string]bool // keys and version ids that were reported as wrong
-	// namesMoved says that a name server keeps links of names that it has given away.
-	namesMoved bool
 }
 
 func TestEverything(t *testing.T) {
@@ -140,7 +138,6 @@ func (u *run) play(t *testing.T, r round) {
 		})
 		working.Wait()
 		u.noteSlots()
-		u.namesMoved = u.namesMoved || r.chore.movesNames
 		if u.backupFailed {
 			u.makeBackup(t)
 		}
