@@ -6,9 +6,9 @@ type Space struct {
 	FreeBytes uint64 // for this process
 	FreeFiles uint64 // inodes; math.MaxUint64 if the file system has no such limit
 
-	// Local is set for a file system of this kernel that overwrites bytes in place: ext4, XFS, tmpfs
-	// and overlays. Its locks work, and it performs no write of a process after the end of that
-	// process.
+	// Local is set for a file system of this kernel that overwrites bytes in place: ext4, XFS,
+	// tmpfs and overlays. Its locks work, and it performs no write of a process after the end of
+	// that process.
 	Local bool
 }
 

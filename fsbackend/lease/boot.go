@@ -77,8 +77,8 @@ func registerBoot(fsys fsbackend.FS, hostDir, id string, last Boot) (uint64, err
 	if err == nil {
 		err = errors.Join(h.Sync(), h.Close())
 	}
-	// Without the file, other hosts only lack a proof. All processes of this boot still get the same
-	// number.
+	// Without the file, other hosts only lack a proof. All processes of this boot still get the
+	// same number.
 	if err != nil && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fault.NoSpace) {
 		return 0, err
 	}

@@ -68,8 +68,8 @@ type Options struct {
 	// again, so that no number is used twice. 0 if gen/ shows all generations.
 	After uint64
 
-	// Resume makes Acquire resume the newest generation instead of claiming the next one. Where rule
-	// 8 forbids that, Acquire returns ErrCannotResume. Set it only on a local file system
+	// Resume makes Acquire resume the newest generation instead of claiming the next one. Where
+	// rule 8 forbids that, Acquire returns ErrCannotResume. Set it only on a local file system
 	// (fsbackend.Space.Local) that is full. It returns the newest generation with a valid manifest,
 	// 0 if there is none. May be nil.
 	Resume func() uint64

@@ -39,8 +39,8 @@ type Options struct {
 	// whole one. Larger records wait for the next segment. 0 = SegmentBytes.
 	FirstBytes int64
 
-	// Resume says that Existing was written by a process of the same generation, which may have been
-	// killed. None of its writes may still be under way, and the caller has synced the files.
+	// Resume says that Existing was written by a process of the same generation, which may have
+	// been killed. None of its writes may still be under way, and the caller has synced the files.
 	Resume bool
 
 	Mu *sync.Mutex // the log's lock; must be held for Append and the methods named ...Locked

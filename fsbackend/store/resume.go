@@ -59,8 +59,8 @@ func (s *Store) resume(ctx context.Context, r *found) (*found, error) {
 	return s.inherit(ctx, prior, r)
 }
 
-// smallSegmentBytes is the size of a first log segment where a whole one has no room. It takes about
-// a thousand deletions, which make room for the next one.
+// smallSegmentBytes is the size of a first log segment where a whole one has no room. It takes
+// about a thousand deletions, which make room for the next one.
 const smallSegmentBytes = 256 << 10
 
 // withRoom calls create. While the file system is full, it frees space of older generations and

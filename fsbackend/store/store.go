@@ -63,9 +63,9 @@ type Options struct {
 	// fault.NoSpace it is called again later; any other error fails the store.
 	Sweep func(ctx context.Context, lsn uint64, entries iter.Seq2[[]byte, []byte]) error
 
-	// Unswept is the prefix of keys that were volatile for an earlier owner, and that the caller has
-	// to store elsewhere itself. While the tree has such a key, the logs of older generations stay,
-	// so that Salvage finds its value if the tree is lost. nil = there are none.
+	// Unswept is the prefix of keys that were volatile for an earlier owner, and that the caller
+	// has to store elsewhere itself. While the tree has such a key, the logs of older generations
+	// stay, so that Salvage finds its value if the tree is lost. nil = there are none.
 	Unswept []byte
 
 	// Anew starts with an empty store, for a rebuild from other sources. Files of earlier

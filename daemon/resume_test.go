@@ -1,0 +1,45 @@
+package daemon
+
+import (
+	"path/filepath"
+	"testing"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/fsbackend/lease"
+	"ostor/internal/cluster"
+)
+
+// fullDisk says that it is a local file system without room.
+type fullDisk struct{ fsbackend.FS }
+
+func (fullDisk) Space() (fsbackend.Space, bool) { return fsbackend.Space{Local: true}, true }
+
+// TestResumedAndNotOpened resumes a killed service, and gives it up without opening it. A release
+// would let the next owner continue files that nobody has synced.
+func TestResumedAndNotOpened(t *testing.T) {
+	t.Parallel()
+	e := testHost(t, t.TempDir(), filepath.Join(t.TempDir(), "local"))
+	e.Config.Profile, e.Config.Memtable, e.Config.LogBytes = "safe", 1, 16
+	v, err := InitVolume(e.FS, e.Config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := v.Objects()[0]
+	s, err := StartObject(t.Context(), e, id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.lease.Close() // as after a kill, there is no release
+	s.Stop(t.Context())
+	e.FS = fullDisk{e.FS}
+	if err := e.OwnAll(t.Context(), []cluster.ServiceID{id}); err != nil {
+		t.Fatal(err)
+	}
+	if err := e.DropOwned(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if st, err := lease.ReadStatus(e.FS, discovery.ServiceDir(id), lease.Status{}); st.Generation != 1 || st.Released {
+		t.Errorf("%+v, %v; want generation 1 without a release", st, err)
+	}
+}
