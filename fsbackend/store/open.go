@@ -172,6 +172,7 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		return err
 	}
 	s.mu.Lock()
+	s.begun = s.begun || r.resumed && s.redo.UsedBytesLocked() > 0 // it continues a segment of any length
 	s.maybeFreezeLocked()
 	if !s.ckpt.reserve {
 		s.ckpt.wake()

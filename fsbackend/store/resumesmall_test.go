@@ -1,0 +1,32 @@
+package store
+
+import (
+	"testing"
+	"testing/synctest"
+)
+
+// TestResumeInFullSmallSegment starts a store whose only segment is a small one without room. Begin
+// must not need a record there, or the service could not even answer reads.
+func TestResumeInFullSmallSegment(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fsys := newFS(t)
+		fsys.SetCapacity(2 * smallSegmentBytes)
+		o := smallOptions(fsys, &owner{generation: 1})
+		o.SegmentBytes, o.LogBytes = 1<<20, 8<<20
+		s := mustOpen(t, o)
+		for size := smallSegmentBytes / 2; size > 0; size /= 2 {
+			for err := error(nil); err == nil; {
+				_, err = timed(s, freeing("!", string(make([]byte, size-1))))
+			}
+		}
+		s.abandon()
+		again := resumeOptions(fsys, 1)
+		again.SegmentBytes, again.LogBytes = o.SegmentBytes, o.LogBytes
+		s = mustOpen(t, again)
+		defer s.abandon()
+		if err := s.Begin(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
