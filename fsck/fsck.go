@@ -239,6 +239,7 @@ func (r *run) openNames(ctx context.Context) error {
 		}
 		r.names[id] = &name{Server: srv, owner: owner}
 	}
+	r.refreshSlots()
 	r.shareSlots()
 	return nil
 }

@@ -2,6 +2,7 @@ package fsck
 
 import (
 	"context"
+	"slices"
 
 	"ostor/discovery"
 	"ostor/internal/cluster"
@@ -43,6 +44,16 @@ func (r *run) slotOwners() (*discovery.SlotOwners, map[cluster.ServiceID]*cluste
 		reports[id] = n.SlotReport()
 	}
 	return r.o.Volume.Owners(reports), reports
+}
+
+// refreshSlots takes the newest slot table. Slots can have moved since the caller read the
+// descriptor, until the name servers were stopped.
+func (r *run) refreshSlots() {
+	v := &r.o.Volume
+	now, err := discovery.LoadVolume(r.o.FS, v.ID) // without a descriptor, that of the caller counts
+	if err == nil && now.Epoch > v.Epoch && slices.Equal(now.Names, v.Names) {
+		*v = now
+	}
 }
 
 // shareSlots sets the share of each open name server.
