@@ -37,7 +37,7 @@ type call struct {
 	inside      bool                // the gateway itself sends the request, see serveOwn
 	place       fair.Place          // in the queue of the gateway: enter
 	counted     bool                // in Gateway.inFlight
-	asksForSSE  bool                // a header about encryption was sent: checkHeaders
+	asksForSSE  bool                // a header about encryption was sent: checkRequest
 	limited     bool                // refused because of a limit of the user or the bucket
 	fresh       bool                // bkt was read from the name server for this request
 	form        *postForm           // of POST Object

@@ -427,7 +427,7 @@ func (g *Gateway) serveSigned(c *call) error {
 	if c.op.handle == nil {
 		return s3.ErrNotImplemented
 	}
-	if err := c.checkHeaders(); err != nil {
+	if err := c.checkRequest(); err != nil {
 		return err
 	}
 	err = c.op.handle(g, c)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ostor/gateway/s3"
+	"ostor/internal/cluster"
 )
 
 // A handler reads the headers that it knows. This file decides about all others. Most of them are
@@ -33,13 +34,16 @@ var defaultValues = map[string]string{
 	"X-Amz-Bucket-Namespace":       "global",
 	"X-Amz-Object-Lock-Event-Hold": "OFF",
 	"X-Minio-Extract":              "false",
-	"X-Minio-Force-Delete":         "false",
 	"X-Minio-Source-Deletemarker":  "false",
+	forceHeader:                    "false",
 	snowballHeader:                 "false",
 }
 
 // snowballHeader makes MinIO store the files in a tar archive, and not the archive.
 const snowballHeader = "X-Amz-Meta-Snowball-Auto-Extract"
+
+// forceHeader makes MinIO delete all versions of a key, and all keys in a folder.
+const forceHeader = "X-Minio-Force-Delete"
 
 // headerRule says what a request that changes something may do with a header.
 type headerRule struct {
@@ -100,9 +104,9 @@ var writeHeaders = map[string]headerRule{
 
 	// Extensions of MinIO. Its forced DeleteBucket is harmless: a bucket with objects stays, and
 	// the reply says so.
-	"X-Minio-Fanout-List":         {in: nowhere}, // stores the file of a form under several keys
-	"X-Minio-Force-Delete":        {in: onlyIn("DeleteBucket")},
+	"X-Minio-Fanout-List":         {in: nowhere},               // stores the file of a form under several keys
 	"X-Minio-Source-Deletemarker": {in: notIn("DeleteObject")}, // creates the version instead of deleting it
+	forceHeader:                   {in: notIn("DeleteObject")},
 	snowballHeader:                {in: notIn("PutObject")},
 
 	"X-Amz-Bucket-Object-Lock-Enabled":        boolean,
@@ -150,9 +154,9 @@ var writeHeaders = map[string]headerRule{
 var protectingHeaders = []string{"X-Amz-Bucket-Object-Lock", "X-Amz-Copy-Source", "X-Amz-Grant-", "X-Amz-If-",
 	"X-Amz-Object-Lock", "X-Amz-Rename-", "X-Amz-Server-Side-Encryption"}
 
-// checkHeaders refuses a request whose headers, parameters or body ask for something that its
+// checkRequest refuses a request whose headers, parameters or body ask for something that its
 // operation does not do. It also sets c.asksForSSE. Websites ignore all of them.
-func (c *call) checkHeaders() error {
+func (c *call) checkRequest() error {
 	writes := c.writes()
 	for name, values := range c.r.Header {
 		if len(name) >= len(sseHeader) && strings.Contains(name, "Server-Side-Encryption") {
@@ -204,8 +208,14 @@ func (c *call) checkHeader(name string, values []string, writes bool) error {
 
 // isHarmless reports whether a header that this server does not carry out asks for nothing.
 func (c *call) isHarmless(name string, values []string) bool {
-	if name == snowballHeader && (c.imports != nil || !c.original.IsZero()) {
+	switch {
+	case !strings.HasPrefix(name, "X-") && strings.Join(values, "") == "":
+		return true // proxies and libraries pass on ranges and conditions that nobody has set
+	case name == snowballHeader && (c.imports != nil || !c.original.IsZero()):
 		return true // it is metadata of the original
+	case name == forceHeader && c.op.name == "DeleteObject" && c.bkt.Versioning == cluster.Unversioned &&
+		!strings.HasSuffix(c.key, "/"):
+		return true // applications set it for plain deletions
 	}
 	v, ok := defaultValues[name]
 	return ok && len(values) == 1 && strings.EqualFold(values[0], v)

@@ -84,7 +84,7 @@ func TestOperationsOfTheSDK(t *testing.T) {
 		c, err := m.call()
 		if err != nil || c.op.name != m.name && c.op.handle != nil {
 			t.Errorf("%s is taken for %s, %v: add a row to operations", m.name, c.op, err)
-		} else if err := c.checkHeaders(); err != nil && c.op.handle != nil {
+		} else if err := c.checkRequest(); err != nil && c.op.handle != nil {
 			t.Errorf("%s with its parameters: %v", m.name, err)
 		}
 	}

@@ -13,9 +13,14 @@ import (
 // is a PutObject or DeleteObject, and it destroys the object. So writes refuse the parameters that
 // seem to select something.
 
-// foreignParameters select operations of other stores: appends and renames of Ceph and OSS, and
-// large objects of Swift.
-var foreignParameters = []string{"append", "position", "rename", "multipart-manifest"}
+// foreignParameters select operations of other stores: appends of Ceph and OSS, and large objects
+// of Swift.
+var foreignParameters = []string{"append", "multipart-manifest"}
+
+// idleParameters are headers with a value that changes nothing, so they may be in any query.
+var idleParameters = map[string]string{
+	"X-Amz-Acl": "private", "X-Amz-Request-Payer": "requester", "X-Amz-Storage-Class": "STANDARD",
+}
 
 // checkParameters refuses the parameters of a write that would make it do something else than its
 // sender means.
@@ -44,19 +49,43 @@ func (c *call) checkParameter(p param) error {
 		(p.name == "partNumber" || p.name == "prefix") && c.r.Method == http.MethodDelete:
 		return badArgument(p.name, p.value, c.op.name+" does not take the parameter "+p.name+".")
 	}
-	if meant := misspelt(p.name, "versionId", "uploadId", "partNumber"); meant != "" {
+	if meant := misspelt(p.name, "versionId", "uploadId", "partNumber"); meant != "" && !c.isPlainWrite() {
 		return badArgument(p.name, p.value, "The parameter "+strconv.Quote(p.name)+" is unknown. Is it "+meant+"?")
 	}
 	if subresource != "" || p.name == "" || c.op.auth == signedForm {
 		return nil
 	}
-	// Sub-resources are words without a value. Numbers without one only get past caches.
-	isWord := p.value == "" && lower[0] >= 'a' && lower[0] <= 'z' && !strings.ContainsAny(lower, "0123456789_")
-	if isWord && !strings.HasPrefix(lower, "response-") || slices.Contains(foreignParameters, lower) ||
-		routes.isSubresource(p.name) {
+	if slices.Contains(foreignParameters, lower) || c.seemsSubresource(p) {
 		return notImplemented("The sub-resource " + strconv.Quote(p.name))
 	}
 	return nil
+}
+
+// isPlainWrite reports whether the request stores a whole object, and was not meant as a part. Then
+// names such as upload_id are the application's own.
+func (c *call) isPlainWrite() bool {
+	names := func(meant string) bool {
+		return slices.ContainsFunc(c.query, func(p param) bool { return isNear(p.name, meant) })
+	}
+	return slices.Contains([]string{"PutObject", "PostObject", "CopyObject", "CreateMultipartUpload"}, c.op.name) &&
+		!(names("uploadId") && names("partNumber"))
+}
+
+// seemsSubresource reports whether a parameter that selects no operation was meant to select one.
+// Sub-resources are words without a value. But so is ?nocache, which applications add to the URLs
+// of objects.
+func (c *call) seemsSubresource(p param) bool {
+	lower := strings.ToLower(p.name)
+	switch {
+	case p.value != "", lower[0] < 'a' || lower[0] > 'z', strings.HasPrefix(lower, "response-"):
+		return false
+	case routes.resemblesSubresource(p.name):
+		return true
+	case strings.ContainsAny(lower, "0123456789_"):
+		return false
+	}
+	// An SDK of Amazon that sends an unknown word is newer than this server.
+	return c.key == "" || c.header("Amz-Sdk-Invocation-Id") != ""
 }
 
 // checkNamedOperation refuses a request that has become a PutObject or a DeleteObject, although the
@@ -79,33 +108,34 @@ func (c *call) checkHeaderInQuery(p param) error {
 	switch {
 	case !known && !slices.Contains(refusedHeaders, name), signatureParams[name]:
 	case c.header(name) == strings.TrimSpace(p.value): // takeQueryHeaders has made it a header, or it is both
-	case name == "X-Amz-Acl" && p.value == "private": // the default
+	case p.value != "" && p.value == idleParameters[name]:
 	default:
 		return badArgument(p.name, "", "Only a presigned URL can have "+p.name+" as a parameter. Send it as a header.")
 	}
 	return nil
 }
 
-// misspelt returns the one of names that name is a wrong spelling of, or "". Apart from case and
-// separators, they differ in at most one letter, or in the order of two.
+// misspelt returns the one of names that name is a wrong spelling of, or "".
 func misspelt(name string, names ...string) string {
-	if slices.Contains(names, name) {
-		return ""
-	}
-	given := bareName(name)
 	for _, meant := range names {
-		a, b := given, strings.ToLower(meant)
-		for a != "" && b != "" && a[0] == b[0] {
-			a, b = a[1:], b[1:]
-		}
-		for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
-			a, b = a[:len(a)-1], b[:len(b)-1]
-		}
-		if len(a) <= 1 && len(b) <= 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0] {
+		if name != meant && isNear(name, meant) {
 			return meant
 		}
 	}
 	return ""
+}
+
+// isNear reports whether two names differ in at most one letter, or in the order of two, apart from
+// case and separators.
+func isNear(a, b string) bool {
+	a, b = bareName(a), bareName(b)
+	for a != "" && b != "" && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
+		a, b = a[:len(a)-1], b[:len(b)-1]
+	}
+	return len(a) <= 1 && len(b) <= 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
 }
 
 // bareName returns a name without what people get wrong in it. "amp;" is left of a URL that was
@@ -114,5 +144,15 @@ func bareName(name string) string { return separators.Replace(strings.ToLower(na
 
 var separators = strings.NewReplacer("-", "", "_", "", " ", "", "?", "", "amp;", "")
 
-// isSubresource reports whether a name is that of a sub-resource, apart from case and separators.
-func (t *routingTable) isSubresource(name string) bool { return t.bareNames[bareName(name)] }
+// resemblesSubresource reports whether a name is near that of a sub-resource, or begins like it, as
+// tags and tagging do.
+func (t *routingTable) resemblesSubresource(name string) bool {
+	const stem = 3
+	name = bareName(name)
+	for known := range t.bareNames {
+		if isNear(name, known) || len(name) >= stem && strings.HasPrefix(known, name[:stem]) {
+			return true
+		}
+	}
+	return false
+}

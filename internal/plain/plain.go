@@ -1,5 +1,5 @@
 // Package plain keeps text that somebody else chose from being run by the program that shows it: a
-// terminal, a shell or a spreadsheet.
+// terminal or a shell.
 //
 // Characters that a terminal obeys, or that hide or reorder text, become escapes such as \n, \x1b
 // and \u202e. So do bytes that are not UTF-8. Ordinary text in any script stays as it is, and so
@@ -117,16 +117,6 @@ func Word(s string) string {
 		}
 	}
 	return "$'" + b.String() + "'"
-}
-
-// Cell returns s as a field of a CSV file. Text that a spreadsheet would take for a formula gets an
-// apostrophe in front. Numbers do not go through Cell.
-func Cell(s string) string {
-	s = Line(s)
-	if first, _ := utf8.DecodeRuneInString(strings.TrimSpace(s)); strings.ContainsRune("=+-@＝＋－＠", first) {
-		return "'" + s
-	}
-	return s
 }
 
 // Hidden reports whether Line escapes r.

@@ -64,15 +64,6 @@ func TestShellReadsWords(t *testing.T) {
 	}
 }
 
-func TestCell(t *testing.T) {
-	for in, want := range map[string]string{"": "", "a=b": "a=b", "=1+1@x.com": "'=1+1@x.com", " @a": "' @a",
-		"-2": "'-2", "+a": "'+a", "\t=1": `\t=1`} {
-		if got := Cell(in); got != want {
-			t.Errorf("Cell(%q) = %q, want %q", in, got, want)
-		}
-	}
-}
-
 func TestWriterJoinsCharacters(t *testing.T) {
 	var b strings.Builder
 	w := Writer(&b)
