@@ -603,8 +603,12 @@ func TestSettings(t *testing.T) {
 	b.must(`value="AES256" selected`, page, "do", "encryption", "algorithm", "AES256")
 	b.must("as the server says", page, "do", "encryption", "algorithm", "")
 	b.must(`value="shop"`, page, "do", "tags", "name", "team", "value", "shop")
+	if status, _ := b.post(page, url.Values{"do": {"add-lifecycle"}, "prefix": {"tmp/"}, "days": {"36h"}}); status !=
+		http.StatusBadRequest {
+		t.Errorf("a day and a half got %d", status)
+	}
 	b.must("Delete old versions after 7 days.", page, "do", "add-lifecycle", "prefix", "tmp/", "days", "30",
-		"old-days", "7")
+		"old-days", "1w")
 	b.must("Rule removed", page, "do", "remove-lifecycle", "rule", "0", "title", "Objects that begin with tmp/")
 	for _, form := range [][]string{{"days", "3"}, {"old-days", "3"}, {"days", "3", "confirm", "other"}} {
 		b.must("Delete in the whole bucket?", page, append(form, "do", "add-lifecycle")...)

@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/gateway/admin"
+	"ostor/internal/typed"
 )
 
 // settingsPage is the content of the page with the settings of a bucket. Settings that the visitor
@@ -278,17 +279,19 @@ func (v *visit) changeSettings() error {
 	return v.done(bucketURL(v.bucket(), "settings"), text)
 }
 
-// number reads a number of days. "" is 0.
+// number reads a number of days, or a duration such as 2w. "" is 0.
 func (v *visit) number(name string) (int32, error) {
 	s := strings.TrimSpace(v.r.PostForm.Get(name))
 	if s == "" {
 		return 0, nil
 	}
-	n, err := strconv.ParseInt(s, 10, 32)
-	if err != nil || n < 0 {
-		return 0, invalid("This is not a number of days", s)
+	if n, err := typed.Whole[int32](s); err == nil && n >= 0 { // can be too many for a duration
+		return n, nil
 	}
-	return int32(n), nil
+	if d, err := typed.Duration(s); err == nil && d%typed.Day == 0 {
+		return int32(d / typed.Day), nil
+	}
+	return 0, invalid("This is not a number of days", "The page has "+s+". Write whole days, such as 30, 30d or 2w.")
 }
 
 // settingChanges return a text about the result.
