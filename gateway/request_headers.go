@@ -234,7 +234,7 @@ func (c *call) checkBody() error {
 	// The body of a DELETE may say which part of the resource its sender means. Some libraries for
 	// HTTP send an empty value of JSON.
 	body, err := c.wholeBody(int64(len("null")))
-	if err == nil && slices.Contains([]string{"", "{}", `""`, "null"}, strings.TrimSpace(string(body))) {
+	if err == nil && slices.Contains([]string{"", "{}", "[]", `""`, "null"}, strings.TrimSpace(string(body))) {
 		return nil
 	}
 	return s3.ErrUnexpectedContent.With(c.op.name + " takes no body.")

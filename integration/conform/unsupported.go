@@ -90,7 +90,7 @@ func unsupportedCases() section {
 			put("/{b}/k?part_number=1&x-amz-storage-class=STANDARD&x-amz-request-payer=requester", "bar").
 				with("Range: ", "Content-Range: ", "If-Unmodified-Since: "),
 			unchanged,
-			del("/{b}/k?nocache&Policy=a&position=3"), get("/{b}/k").fails(404, "NoSuchKey"),
+			del("/{b}/k?nocache&Policy=a&position=3").body("[]"), get("/{b}/k").fails(404, "NoSuchKey"),
 		}},
 		{"another operation", []step{
 			first,
