@@ -19,6 +19,7 @@ import (
 // world has a source bucket "from", whose versions have their number as content, and two
 // destinations.
 type world struct {
+	expires  bool // the bucket has lifecycle rules
 	t        *testing.T
 	entries  map[uint64]cluster.Entry // by the sequence of the version
 	latest   uint64                   // sequence of the current version
@@ -114,6 +115,9 @@ func (w *world) deliver(r *Replicator, list []cluster.Change) (left int) {
 		w.t.Fatal(err)
 	}
 	b := &cluster.Bucket{Name: "from", Attrs: []cluster.Attribute{{ID: cluster.AttrReplication, Value: value}}}
+	if w.expires {
+		b.Attrs = append(b.Attrs, cluster.Attribute{ID: cluster.AttrLifecycle, Value: []byte{1}})
+	}
 	notes, err := r.Deliver(w.t.Context(), b, list)
 	if err != nil {
 		w.t.Fatal(err)

@@ -116,6 +116,8 @@ func (d *delivery) resendNewest(ctx context.Context, rule *Rule, late *change) e
 // isThere reports whether the destination of a rule has a version, as a copy or as its original.
 func (d *delivery) isThere(c *change, rule *Rule) bool {
 	switch {
+	case c.entry.DeleteMarker && cluster.GetAttribute(d.bucket.Attrs, cluster.AttrLifecycle) != nil:
+		return false // a rule may have made it, and then it must not hide the copies
 	case c.entry.DeleteMarker:
 		return slices.ContainsFunc(d.conf.rulesFor(&Object{Key: c.Key, DeleteMarker: true}),
 			func(r *Rule) bool { return r.To.Bucket == rule.To.Bucket })

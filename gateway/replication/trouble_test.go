@@ -311,15 +311,7 @@ func TestRetryOrder(t *testing.T) {
 	for _, marker := range []bool{false, true} {
 		w, r := newWorld(t)
 		w.latest = 3
-		r.o.Versions = func(context.Context, cluster.BucketID, string) iter.Seq2[*cluster.Entry, error] {
-			return func(yield func(*cluster.Entry, error) bool) {
-				for n := w.latest; n > 0; n-- {
-					if e := w.entries[n]; !yield(&e, nil) {
-						return
-					}
-				}
-			}
-		}
+		r.o.Versions = w.versions
 		w.answer["one"] = http.StatusForbidden
 		w.deliver(r, []cluster.Change{w.add(1, false), w.add(2, false)})
 		w.answer["one"] = 0
@@ -345,6 +337,31 @@ func TestRetryOrder(t *testing.T) {
 			t.Errorf("%d changes must come again; the statuses are %v and %v", n, w.status(1), w.status(2))
 		}
 		w.expect("the newest", map[bool]string{false: "PUT one 3", true: "DELETE one"}[marker])
+	}
+}
+
+// TestRetryBehindExpiry copies a version late that a lifecycle rule has hidden. The destination
+// never had that delete marker, and must not get it.
+func TestRetryBehindExpiry(t *testing.T) {
+	t.Parallel()
+	w, r := newWorld(t)
+	w.latest, w.expires = 2, true
+	r.o.Versions = w.versions
+	w.answer["one"] = http.StatusForbidden
+	w.deliver(r, []cluster.Change{w.add(1, false)})
+	w.answer["one"], w.requests = 0, nil
+	w.add(2, true)
+	w.deliver(r, []cluster.Change{w.retry(1)})
+	w.expect("the retry", "PUT one 1")
+}
+
+func (w *world) versions(context.Context, cluster.BucketID, string) iter.Seq2[*cluster.Entry, error] {
+	return func(yield func(*cluster.Entry, error) bool) {
+		for n := w.latest; n > 0; n-- {
+			if e := w.entries[n]; !yield(&e, nil) {
+				return
+			}
+		}
 	}
 }
 
