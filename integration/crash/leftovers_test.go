@@ -88,6 +88,11 @@ func (y *yard) want(status int, a answer) answer {
 func (y *yard) clean(what string) {
 	y.t.Helper()
 	y.must(y.w.collect(y.t.Context()))
+	// A server that has just replied can still hold blocks.
+	for end := time.Now().Add(time.Minute); y.w.usage() != y.before && time.Now().Before(end); {
+		time.Sleep(10 * time.Millisecond)
+		y.must(y.w.collect(y.t.Context()))
+	}
 	if got := y.w.usage(); got != y.before {
 		y.t.Errorf("%s: usage is %+v, was %+v", what, got, y.before)
 	}
