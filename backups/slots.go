@@ -75,7 +75,7 @@ func (d *Dir) OneIn(ctx context.Context, now *discovery.Volume, id cluster.Servi
 			_, err = d.Verify(ctx, &other, f.Service, func(int) {})
 		}
 		if err != nil && (f.Err != nil || fault.KindOf(err) == fault.Corrupt) {
-			return nil, nil //nolint:nilnil // the other slots can still be restored
+			return nil, nil //nolint:nilerr // the other slots can still be restored
 		}
 		return &other, err
 	})

@@ -19,7 +19,7 @@ func TestTypedValues(t *testing.T) {
 	for want, form := range map[string]url.Values{
 		"too small":    {"do": {"limits"}, "quotaBytes": {"1e-12"}},
 		"not a number": {"do": {"limits"}, "get": {"NaN"}},
-		"line 3":       {"do": {"policy"}, "policy": {"{\r\n\r\n\"Statment\": []}"}},
+		"line 3":       {"do": {"policy"}, "policy": {"{\r\n\r\n\"Statemint\": []}"}},
 	} {
 		if status, text := admin.post(page, form); status != 400 || !strings.Contains(text, want) {
 			t.Errorf("%v: %d\n%s", form, status, text)

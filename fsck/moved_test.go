@@ -38,7 +38,7 @@ func (st *site) open() *openSite {
 
 // nameOfKey returns the name server that has a key of bucket 1.
 func (o *openSite) nameOfKey(key string) *name {
-	slot := discovery.KeyPlacement(o.volume.BucketSlots).SlotOf(1, key)
+	slot := o.volume.BucketSlots.SlotOf(1, key)
 	for _, id := range o.volume.Names {
 		if slots := o.volume.KeySlotsOf(id); slots.Has(slot) {
 			return o.r.names[id]

@@ -184,8 +184,9 @@ func (c *call) writes() bool {
 }
 
 func (c *call) checkHeader(name string, values []string, writes bool) error {
-	refused, rule, known := slices.Contains(refusedHeaders, name), headerRule{}, false
+	refused, rule := slices.Contains(refusedHeaders, name), headerRule{}
 	if writes && !refused {
+		var known bool
 		if rule, known = writeHeaders[name]; known {
 			refused = !rule.in(c.op.name)
 		} else {

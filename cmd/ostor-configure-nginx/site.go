@@ -46,10 +46,11 @@ func (s *site) url() string {
 // withConsole sets the address of the console, as the settings of this host have it.
 func (s *site) withConsole(address string) error {
 	host, port, err := net.SplitHostPort(address)
-	if s.Console == "" && (err != nil || port == "0") {
+	known := err == nil && port != "0"
+	if !known && s.Console == "" {
 		return nil
 	}
-	if err != nil || port == "0" {
+	if !known {
 		return fault.New(fault.Invalid, "--console-domain needs the address of the console: put "+
 			"console: 127.0.0.1:9001 into /etc/ostor/ostor.yaml, and run systemctl restart ostor-agentd")
 	}

@@ -189,7 +189,7 @@ func (s *Store) checkpointOrReserve(ctx context.Context) error {
 	s.mu.Lock()
 	due := !s.ckpt.reserve && time.Since(s.ckpt.restored) >= s.ckpt.pause
 	s.mu.Unlock()
-	if !due || s.redo.Full() != nil {
+	if full := s.redo.Full() != nil; !due || full {
 		return nil
 	}
 	if err := s.restoreReserve(); err != nil || s.Room() == nil {

@@ -50,7 +50,7 @@ func TestRefusedBodies(t *testing.T) {
 		`{"limits":{"get":1e-999}}`:            "out of range",
 		"{\"groups\":[\"a\",\n\"caf\xe9\"]}":   "UTF-8, at line 2",
 		"{\"disabled\":true,\n\"groups\":[],}": "line 2, column 12",
-		`{"disabeld":true}`:                    "disabeld",
+		`{"disablid":true}`:                    "disablid",
 	} {
 		w := httptest.NewRecorder()
 		api.ServeHTTP(w, httptest.NewRequest("PATCH", Prefix+"/users/1", strings.NewReader(body)))

@@ -133,9 +133,8 @@ func Hidden(r rune) bool {
 func escape(s, keep string) string {
 	var b strings.Builder
 	copied := 0 // b has the result for s[:copied]
-	for i, size := 0, 0; i < len(s); i += size {
-		var r rune
-		r, size = utf8.DecodeRuneInString(s[i:])
+	for i, r := range s {
+		_, size := utf8.DecodeRuneInString(s[i:])
 		invalid := r == utf8.RuneError && size == 1
 		if r >= ' ' && r <= '~' || !invalid && (!Hidden(r) || strings.ContainsRune(keep, r)) {
 			continue

@@ -64,7 +64,7 @@ func TestReadDamaged(t *testing.T) {
 		"a list":         {pack(t, "users.json", "[]"), "damaged"},
 		"a wrong type":   {pack(t, "users.json", `{"alice":{"secretKey":12345678}}`), "wrong type"},
 		"a user twice":   {pack(t, "users.json", `{"a":{"status":"disabled"},"a":{}}`), `"a" is given twice`},
-		"a wrong status": {pack(t, "users.json", "\ufeff"+`{"a":{"status":"disabeld"}}`), "none of enabled"},
+		"a wrong status": {pack(t, "users.json", "\ufeff"+`{"a":{"status":"disablid"}}`), "none of enabled"},
 		"nested values":  {pack(t, "policies.json", deep), "damaged"},
 	} {
 		_, err := Read(bytes.NewReader(tc.zip), int64(len(tc.zip)))
