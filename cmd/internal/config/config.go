@@ -8,7 +8,6 @@ package config
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 	"maps"
 	"slices"
@@ -20,6 +19,7 @@ import (
 	"ostor/daemon"
 	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/logkey"
 )
 
 // defaultFile is read when it exists and no other file is named.
@@ -42,7 +42,7 @@ func Add(cmd *cobra.Command, names ...string) func() (daemon.Config, error) {
 		err := l.load(*file)
 		if err == nil && !warned {
 			warned = true
-			err = l.warn(cmd.ErrOrStderr())
+			err = l.warn(cmd)
 		}
 		return l.config, command.Usage(err)
 	}
@@ -114,11 +114,12 @@ func (l *loader) flag(name string) (value, bool) {
 }
 
 // warn logs the warnings about values and variables. It logs no values, which may be secrets.
-func (l *loader) warn(w io.Writer) error {
-	log, err := l.config.Logger(w)
+func (l *loader) warn(cmd *cobra.Command) error {
+	log, err := l.config.Logger(cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}
+	log = log.With(logkey.Process, nameOf(cmd, &l.config))
 	mistaken, unknown := strayVariables()
 	for _, w := range append(l.warnings, mistaken...) {
 		log.Warn(w.message, "setting", w.where, "advice", w.advice)
