@@ -97,12 +97,13 @@ func TestEverything(t *testing.T) {
 		u.clients = append(u.clients, newClient(t, u, i, rand.New(rand.NewPCG(seed, uint64(1+i)))))
 	}
 	for _, r := range plan(t, u.r) {
-		ended := false
+		interrupted := false
 		t.Run(r.String(), func(t *testing.T) {
+			interrupted = true
 			u.play(t, r)
-			ended = true
+			interrupted = false
 		})
-		if t.Failed() && !ended { // the cluster is in an unknown state
+		if interrupted { // the cluster is in an unknown state
 			return
 		}
 	}
