@@ -189,8 +189,8 @@ func (s *Store) checkpointOrReserve(ctx context.Context) error {
 	s.mu.Lock()
 	due := !s.ckpt.reserve && time.Since(s.ckpt.restored) >= s.ckpt.pause
 	s.mu.Unlock()
-	if full := s.redo.Full() != nil; !due || full {
-		return nil
+	if !due || s.redo.Full() != nil {
+		return nil //nolint:nilerr // a full log is no error of the checkpoint
 	}
 	if err := s.restoreReserve(); err != nil || s.Room() == nil {
 		return err
