@@ -39,9 +39,9 @@ func (r round) String() string {
 }
 
 var shortRun = []round{
-	{removeServer, archiveAway, beforeChore, returnToBackup},
+	{removeServer, outage, beforeChore, returnToBackup},
 	{transition, kills, beforeChore, loseNameServer},
-	{rotateKey, outage, beforeChore, loseTree},
+	{rotateKey, archiveAway, beforeChore, loseTree},
 	{moveSlots, noInodes, inTrouble, returnToBackup},
 	{grow, fullDisk, afterChore, loseNameServer},
 }
@@ -112,8 +112,8 @@ func TestEverything(t *testing.T) {
 		u.awaitReplicas(t)
 		u.check(t)
 		u.stopAll()
-		u.mustCtl(t, "fsck", "--payloads")
 		u.findPlainText(t)
+		u.mustCtl(t, "fsck", "--payloads")
 	})
 }
 
