@@ -219,7 +219,16 @@ func TestSmallFirstSegment(t *testing.T) {
 		o := smallOptions(fsys, &owner{generation: 1})
 		o.SegmentBytes, o.LogBytes = 1<<20, 8<<20
 		s := mustOpen(t, o)
-		large := freeing("!large", strings.Repeat("v", smallSegmentBytes))
+		want := map[string]string{"a": "1"}
+		large := func(tx *Tx) error {
+			tx.Frees()
+			for i := range smallSegmentBytes / MaxValueBytes {
+				key, value := fmt.Sprint("large", i), strings.Repeat("v", MaxValueBytes)
+				want[key] = value
+				tx.Put([]byte(key), []byte(value))
+			}
+			return nil
+		}
 		if _, err := timed(s, large); !errors.Is(err, fault.NoSpace) {
 			t.Errorf("a batch that is larger than the segment: %v", err)
 		}
@@ -230,7 +239,7 @@ func TestSmallFirstSegment(t *testing.T) {
 		s.abandon()
 		o.Owner = &owner{generation: 2}
 		s = mustOpen(t, o)
-		wantContents(t, s, map[string]string{"a": "1", "!large": strings.Repeat("v", smallSegmentBytes)})
+		wantContents(t, s, want)
 		mustClose(t, s)
 	})
 }
