@@ -125,8 +125,15 @@ func TestFourServers(t *testing.T) {
 	s.must(s.command(s.bridge, "ip link set h4 down"))
 	lost.run("kill -9 -1")
 	d.use("host4 is lost")
-	if out := s.cook("Pull a plug"); !strings.Contains(out, "3 of 4 work") {
-		t.Errorf("the status does not miss a host:\n%s", out)
+	// Clients can succeed before the host has been silent for long enough.
+	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Second) {
+		out := s.cook("Pull a plug")
+		if strings.Contains(out, "3 of 4 work") {
+			break
+		}
+		if time.Now().After(end) {
+			t.Fatalf("the status does not miss a host:\n%s", out)
+		}
 	}
 
 	// The disks of host1 stay, because the copies that host4 had are not made again so soon.
