@@ -1,0 +1,44 @@
+#!/usr/bin/env bash
+# build.sh COMMIT PART prints the directory of a part of a release. It makes the part once, in the
+# cache of the user. The parts are src (the source), bin (the programs) and dist (the deb and the
+# image, by the script of that commit).
+set -euo pipefail
+commit=$1 part=$2
+root=$(cd "$(dirname "$0")/../../.." && pwd)
+kept=${XDG_CACHE_HOME:-$HOME/.cache}/ostor/release-$commit
+# With these settings, Go's cache has the dependencies from the build of today's programs.
+GOTOOLCHAIN=$(sed -n 's/^toolchain //p' "$root/go.mod")
+export GOTOOLCHAIN CGO_ENABLED=0 GOFLAGS="-trimpath -buildvcs=false" GO=${GO:-go}
+
+src() { git -C "$root" archive "$commit" | tar -x -C "$1"; }
+bin() {
+  once src
+  $GO -C "$kept/src" build -ldflags "-s -w -X ostor/internal/command.version=$commit" -o "$1/" ./cmd/...
+}
+dist() {
+  mkdir "$1/src" && src "$1/src" && cd "$1/src"
+  # Leave out the rpm and the website, and do not compress the tarball well.
+  sed -i -e 's/in deb rpm;/in deb;/' -e '/|| site$/d' -e 's/gzip -9n >/gzip -1n >/' contrib/packages/build.sh
+  SOURCE_DATE_EPOCH=$(git -C "$root" log -1 --format=%ct "$commit") BIN=bin VERSION=$commit \
+    contrib/packages/build.sh all "$($GO env GOHOSTARCH)"
+  mv dist/* "$1" && cd "$1" && rm -rf src
+}
+once() {
+  [ ! -d "$kept/$1" ] || return 0
+  mkdir -p "$kept"
+  (
+    flock 9
+    [ ! -d "$kept/$1" ] || exit 0
+    rm -rf "$kept/$1.part" && mkdir "$kept/$1.part"
+    "$1" "$kept/$1.part" >&2
+    mv "$kept/$1.part" "$kept/$1"
+  ) 9>"$kept/$1.lock"
+}
+
+case $part in src | bin | dist) ;; *) echo "usage: build.sh COMMIT src|bin|dist" >&2; exit 2 ;; esac
+if ! git -C "$root" cat-file -e "$commit^{commit}"; then
+  echo "this needs the commit $commit: in a shallow clone, run git fetch --unshallow" >&2
+  exit 1
+fi
+once "$part"
+echo "$kept/$part"

@@ -1,0 +1,95 @@
+// Package releases gives tests the source and the programs of each released version of ostor.
+//
+// The file RELEASES at the top of the repository lists them. They come from the git history, and
+// are built once, in the cache of the user.
+package releases
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// Release is a line of the file RELEASES.
+type Release struct {
+	Version string // such as 0.2.0
+	Commit  string
+}
+
+// All returns the releases, oldest first.
+func All(t testing.TB) []Release {
+	t.Helper()
+	list, err := os.ReadFile(filepath.Join(Root(t), "RELEASES"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all []Release
+	for line := range strings.Lines(string(list)) {
+		line, _, _ = strings.Cut(line, "#")
+		switch words := strings.Fields(line); len(words) {
+		case 0:
+		case 2:
+			all = append(all, Release{Version: words[0], Commit: words[1]})
+		default:
+			t.Fatalf("RELEASES has the line %q: want a version and a commit", line)
+		}
+	}
+	if len(all) == 0 {
+		t.Fatal("RELEASES names no release")
+	}
+	return all
+}
+
+// Newest returns the last release.
+func Newest(t testing.TB) Release {
+	t.Helper()
+	all := All(t)
+	return all[len(all)-1]
+}
+
+// Root returns the top of the repository.
+func Root(t testing.TB) string {
+	t.Helper()
+	dir, err := os.Getwd()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "RELEASES")); err == nil {
+			return dir
+		}
+	}
+	t.Fatal("the test does not run in the repository: no directory above it has the file RELEASES")
+	return ""
+}
+
+// Source returns a directory with the source of the release. Callers must not change it.
+func (r Release) Source(t testing.TB) string {
+	t.Helper()
+	return r.part(t, "src")
+}
+
+// Bin returns a directory with all programs of the release.
+func (r Release) Bin(t testing.TB) string {
+	t.Helper()
+	return r.part(t, "bin")
+}
+
+func (r Release) part(t testing.TB, name string) string {
+	t.Helper()
+	root := Root(t)
+	if exec.Command("git", "-C", root, "cat-file", "-e", r.Commit+"^{commit}").Run() != nil {
+		t.Skipf("needs the git history with release %s: a shallow clone or an archive has none", r.Version)
+	}
+	var log bytes.Buffer
+	build := exec.Command(filepath.Join(root, "integration/internal/releases/build.sh"), r.Commit, name)
+	build.Stderr = &log
+	dir, err := build.Output()
+	if err != nil {
+		t.Fatalf("cannot make %s of release %s: %v\n%s", name, r.Version, err, &log)
+	}
+	return strings.TrimSpace(string(dir))
+}
