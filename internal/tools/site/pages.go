@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -65,11 +64,8 @@ func (s *site) read() error {
 		return err
 	}
 	err := fs.WalkDir(s.dir, "docs", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() && name == "docs/changelog" {
-			return cmp.Or(err, fs.SkipDir)
-		}
-		if path.Ext(name) != ".md" {
-			return nil
+		if err != nil || path.Ext(name) != ".md" {
+			return err
 		}
 		return s.add(name)
 	})
@@ -121,40 +117,28 @@ func (s *site) add(source string) error {
 	})
 }
 
-// content returns the text of a page. A directory without README.md gets a list of its pages. The
-// changelog gets the changes since the last release.
+// content returns the text of a page. A directory without README.md gets a list of its pages.
 func (s *site) content(source string) ([]byte, error) {
 	text, err := fs.ReadFile(s.dir, source)
+	if !errors.Is(err, fs.ErrNotExist) || path.Base(source) != "README.md" {
+		return text, err
+	}
 	dir := path.Dir(source)
-	switch {
-	case errors.Is(err, fs.ErrNotExist) && path.Base(source) == "README.md":
-		names, _ := fs.Glob(s.dir, dir+"/*.md")
-		if len(names) == 0 {
+	names, _ := fs.Glob(s.dir, dir+"/*.md")
+	if len(names) == 0 {
+		return nil, err
+	}
+	title := path.Base(dir)
+	list := "# " + strings.ToUpper(title[:1]) + title[1:] + "\n\n"
+	for _, name := range names {
+		b, err := fs.ReadFile(s.dir, name)
+		if err != nil {
 			return nil, err
 		}
-		title := path.Base(dir)
-		list := "# " + strings.ToUpper(title[:1]) + title[1:] + "\n\n"
-		for _, name := range names {
-			b, err := fs.ReadFile(s.dir, name)
-			if err != nil {
-				return nil, err
-			}
-			first, _, _ := strings.Cut(string(b), "\n")
-			list += fmt.Sprintf("- [%s](%s)\n", strings.TrimPrefix(first, "# "), path.Base(name))
-		}
-		return []byte(list), nil
-	case err == nil && source == "CHANGELOG.md":
-		text = bytes.ReplaceAll(text, []byte("See docs/changelog/unreleased.\n"), nil)
-		names, _ := fs.Glob(s.dir, "docs/changelog/unreleased/*.md")
-		for _, name := range slices.Backward(names) {
-			b, err := fs.ReadFile(s.dir, name)
-			if err != nil {
-				return nil, err
-			}
-			text = append(text, "\n##"+strings.ReplaceAll(string(b), "](../../", "](docs/")...)
-		}
+		first, _, _ := strings.Cut(string(b), "\n")
+		list += fmt.Sprintf("- [%s](%s)\n", strings.TrimPrefix(first, "# "), path.Base(name))
 	}
-	return text, err
+	return []byte(list), nil
 }
 
 // cards stands where the start page has the table of documents. The site shows cards there.
