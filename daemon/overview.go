@@ -177,7 +177,7 @@ func (d *Describer) askNames(ctx context.Context, id cluster.ServiceID) func() {
 	if err != nil {
 		return func() {}
 	}
-	does, _ := d.topology.NameWork(ctx, id) // earlier versions don't know it
+	does, _ := d.topology.NameWork(ctx, id) // a server that has just stopped does no work
 	names, unknown := d.topology.CountNames(ctx, id)
 	return func() {
 		if unknown == nil {
@@ -223,7 +223,7 @@ func (d *Describer) askObjects(ctx context.Context, id cluster.ServiceID) func()
 	if err != nil {
 		return func() {}
 	}
-	does, _ := server.ObjectWork(ctx) // earlier versions don't know it
+	does, _ := server.ObjectWork(ctx) // a server that has just stopped does no work
 	return func() {
 		d.sizes[id] = size
 		d.work.Scrubs += does.Scrubs

@@ -19,8 +19,8 @@ import (
 // The number is the generation of a service that answers now, or the epoch of a volume or of the
 // settings. So a process reads one small directory to learn what changed in a cluster of any size.
 //
-// The list is a hint. An entry is missing when its writer was interrupted, or runs an older version
-// of ostor. So the readers also look at the files themselves from time to time.
+// The list is a hint. An entry is missing when its writer was interrupted. So the readers also
+// look at the files themselves from time to time.
 const changesDir = "control/changes"
 
 const (

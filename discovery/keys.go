@@ -23,7 +23,7 @@ func (t *Topology) KeysFor(bucket cluster.BucketID, key string) (cluster.Keys, e
 // Shares implements cluster.Topology.
 func (t *Topology) Shares(bucket cluster.BucketID) (shares []cluster.Share, err error) {
 	v := t.view.Load()
-	// If no slot has ever moved, name servers may be older than slots in listings.
+	// If no slot has ever moved, each name server has only its own names.
 	all := v.volume.BucketSlots.SlotsOf(bucket)
 	if len(v.names) == 1 || v.volume.KeySlots == nil && !t.anyTaken(&all) {
 		for _, s := range v.names {

@@ -113,8 +113,6 @@ func (a *answer) final(idempotent bool) bool {
 	switch fault.KindOf(a.err) {
 	case fault.Elsewhere:
 		return false
-	case fault.NotSupported: // a partner of an older version
-		return !a.fromPartner
 	case fault.Unavailable:
 		return !idempotent && !NotExecuted(a.err)
 	}

@@ -45,7 +45,7 @@ func (t *Topology) askForTakers() {
 			ctx, cancel := context.WithTimeout(t.ctx, askTimeout)
 			defer cancel()
 			slots, err := s.TakenSlots(ctx)
-			if err != nil { // it is down, or has an earlier version of ostor
+			if err != nil { // it is down, or runs 0.2.0
 				return nil, err
 			}
 			found := &taker{v.volume.Epoch, uint16(i), time.Now().Add(takenFor)}

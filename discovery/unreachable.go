@@ -20,7 +20,7 @@ const MaxUnreachable = 4096
 const unreachableSuffix = ".unreachable"
 
 // An Unreachable counts for keptUnreachable heartbeats of its host. Its host writes it again after
-// renewUnreachable heartbeats. So the file of a host that runs an older version now has no effect.
+// renewUnreachable heartbeats. So a file that its host has left behind loses its effect.
 const (
 	renewUnreachable = 16
 	keptUnreachable  = 48

@@ -115,7 +115,7 @@ func (g *Gateway) copyObject(c *call) error {
 	}
 	r.Notes = append(r.Notes, c.replicate(&r.Entry)...)
 	e, err = g.createEntry(ctx, to, r, done.stored)
-	if done.parts != nil && fault.KindOf(err) == fault.NotSupported { // a name server of an earlier version
+	if done.parts != nil && fault.KindOf(err) == fault.NotSupported { // the parts have too many pieces
 		c.r.Header.Set("X-Amz-Checksum-Algorithm", defaultChecksum.String()) // so the parts are joined
 		return g.copyObject(c)
 	}
@@ -469,8 +469,8 @@ func (g *Gateway) cloneObject(ctx context.Context, from objectRange, to content)
 	if err == nil || ctx.Err() != nil {
 		return link, err
 	}
-	// The server may be full, be leaving the volume, or have an earlier version. If the bytes
-	// cannot be copied either, the client gets that error.
+	// The server may be full, or be leaving the volume. If the bytes cannot be copied either, the
+	// client gets that error.
 	g.log.Debug("cannot clone an object, copying its bytes",
 		slog.String(logkey.Object, from.link.Object.String()), slog.Any(logkey.Error, err))
 	return cluster.Link{}, nil
@@ -547,7 +547,7 @@ func (g *Gateway) uploadPartCopy(c *call) error {
 		if p.Pieces == nil || fault.KindOf(err) != fault.NotSupported {
 			return err
 		}
-		to.joined = true // the upload has too many pieces, or its name server is of an earlier version
+		to.joined = true // the upload has too many pieces
 	}
 	if src.target.bucket.Versioning != cluster.Unversioned {
 		c.set("x-amz-copy-source-version-id", versionID(&from))

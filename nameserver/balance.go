@@ -30,7 +30,7 @@ const (
 func (s *Server) balanceSlots(ctx context.Context) {
 	defer s.tasks.Done()
 	if s.opts.Moves.Placement == 0 {
-		return // an old volume: its buckets are spread already, and old gateways may use it
+		return // a volume of 0.1.0: its buckets are spread already
 	}
 	timer := time.NewTimer(balanceEvery)
 	defer timer.Stop()

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -28,8 +27,8 @@ type slotCopier struct {
 	changed map[string]struct{} // store keys that have changed since they were read
 	rounds  int                 // pages that had only changes
 	seq     uint64              // of the last message
-	// counted says that the receiver gets the counters of tagUsage. An earlier version of ostor
-	// refuses them, and counts the names after its update.
+	// counted says that the receiver gets the counters of tagUsage. If they are incomplete, it
+	// counts the names itself.
 	counted bool
 	resets  uint64    // of usageCounter when the counters were complete
 	busy    time.Time // since when the receiver refuses the page; zero: it does not
@@ -73,11 +72,6 @@ func (c *slotCopier) sendSeals(ctx context.Context) error {
 		if err == nil {
 			err = c.send(ctx, seals)
 		}
-		if fault.KindOf(err) == fault.Invalid {
-			// The receiver has an older version. That knows only volumes whose name servers were
-			// all made together, so it has all seals.
-			return nil
-		}
 		if err != nil {
 			return err
 		}
@@ -85,8 +79,8 @@ func (c *slotCopier) sendSeals(ctx context.Context) error {
 	return nil
 }
 
-// sentSeal returns a value of tagSeal for the receiver. A hold becomes a seal, which all versions
-// of ostor know. The receiver takes it only if it has nothing that a seal would remove.
+// sentSeal returns a value of tagSeal for the receiver. A hold becomes a seal, because 0.2.0 knows
+// no holds. The receiver takes it only if it has nothing that a seal would remove.
 func sentSeal(value []byte) []byte {
 	if v, err := decodeSeal(value); err == nil && v.state == held {
 		return seal{sealedEmpty, v.epoch}.encode()
@@ -192,13 +186,7 @@ func (c *slotCopier) send(ctx context.Context, entries []cluster.ReplicaEntry) e
 		}
 		c.seq++
 		fill := cluster.SlotMessage{Step: cluster.SlotsFill, Seq: c.seq, Entries: entries[:n]}
-		_, err := c.s.sendSlots(ctx, c.m, fill)
-		if fault.KindOf(err) == fault.Invalid && c.counted {
-			c.counted = false
-			entries = slices.DeleteFunc(entries, isCounter)
-			continue
-		}
-		if err != nil {
+		if _, err := c.s.sendSlots(ctx, c.m, fill); err != nil {
 			return fmt.Errorf("send names to name server %s: %w", c.m.to, err)
 		}
 		c.s.countMove(func(m *cluster.SlotStatus) { m.Sent += int64(n) })
@@ -206,8 +194,6 @@ func (c *slotCopier) send(ctx context.Context, entries []cluster.ReplicaEntry) e
 	}
 	return nil
 }
-
-func isCounter(e cluster.ReplicaEntry) bool { return e.Key[0] == tagUsage }
 
 // handOver sends the last changes, and lets the receiver take the slots, which are closed. When
 // that takes too long, the slots open here again, and the move begins anew. Then it has more time.

@@ -52,8 +52,7 @@ func (s *Server) Leftovers(ctx context.Context) (l cluster.Leftovers, err error)
 	return l, err
 }
 
-// OthersAdded implements [cluster.SlotMover]. Before this server gives slots to an added one, it
-// has read the descriptor that has it.
+// OthersAdded implements [cluster.SlotMover]. Only programs outside of ostor call it.
 func (s *Server) OthersAdded() bool { return s.opts.Moves != nil && s.opts.Moves.Added() }
 
 // countEntries counts the entries of a table, up to cluster.MaxLeftovers.

@@ -342,7 +342,7 @@ func (s *Server) takeSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 		if m.Versions >= s.generation+st.versions { // invariant 3
 			st.versions = m.Versions + 1 - s.generation
 		}
-		if m.Seq == 0 { // an earlier version of ostor has no counters
+		if m.Seq == 0 { // the source had no complete counters
 			return s.resetUsage(tx)
 		}
 		if used, err := getUsageState(tx); err != nil || !used.complete() { // it would count the slots again

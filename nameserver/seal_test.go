@@ -41,7 +41,7 @@ func TestHoldDuringMove(t *testing.T) {
 	}
 }
 
-// olderServer is a name server that does not know HOLD_BUCKET.
+// olderServer is a name server of 0.2.0, which does not know HOLD_BUCKET.
 type olderServer struct{ to cluster.NameServer }
 
 func (s olderServer) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {

@@ -20,7 +20,6 @@ import (
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
 	"ostor/internal/testseed"
-	"ostor/internal/wire"
 )
 
 const nameA, nameB = cluster.ServiceID(0x0800000000000000), cluster.ServiceID(0x0800000000000001)
@@ -31,7 +30,6 @@ type slotVolume struct {
 	sites     [2]*site
 	servers   [2]atomic.Pointer[Server]
 	leaving   [2]atomic.Bool
-	added     atomic.Bool                                     // name servers were added to the volume
 	lose      func(cluster.SlotMessage) (request, reply bool) // messages that are lost; nil = none
 
 	mu   sync.Mutex
@@ -118,7 +116,6 @@ func (v *slotVolume) moves(i int) *Moves {
 			return []cluster.ServiceID{nameA + cluster.ServiceID(1-i)}
 		},
 		Automatic: func() bool { return false },
-		Added:     v.added.Load,
 		Leaving:   func() (bool, error) { return v.leaving[i].Load(), nil },
 		Status: func(ctx context.Context, id cluster.ServiceID) (cluster.SlotStatus, error) {
 			return v.servers[id-nameA].Load().SlotStatus(ctx)
@@ -777,33 +774,5 @@ func TestTwoSources(t *testing.T) {
 		if err = errors.Join(err, merr); err != nil {
 			t.Fatal(err)
 		}
-	}
-}
-
-// olderGateway sends the calls of a gateway that does not know SEAL_BUCKET_EVERYWHERE.
-type olderGateway struct{ to cluster.NameServer }
-
-func (g olderGateway) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
-	if wire.OpName(op) == "SEAL_BUCKET_EVERYWHERE" {
-		return nil, fault.New(fault.NotSupported, "operation %d", op)
-	}
-	return wire.ServeName(ctx, g.to, op, request, reply)
-}
-
-// TestOlderGateway deletes a bucket through a gateway that does not know name servers that were
-// added later. It must not succeed when there are some.
-func TestOlderGateway(t *testing.T) {
-	t.Parallel()
-	v := newSlotVolume(t, 64)
-	old := wire.NewNameServer(olderGateway{v.servers[0].Load()})
-	if err := old.SealBucket(ctxb, 7, 5, false); err != nil {
-		t.Errorf("in a volume without other name servers: %v", err)
-	}
-	v.added.Store(true)
-	if err := old.SealBucket(ctxb, 8, 5, false); !errors.Is(err, fault.Unavailable) {
-		t.Errorf("in a volume with others: %v", err)
-	}
-	if err := v.servers[0].Load().SealBucket(ctxb, 8, 5, false); err != nil {
-		t.Error(err)
 	}
 }

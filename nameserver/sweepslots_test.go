@@ -149,9 +149,9 @@ func TestMoveEndsBeforeSweep(t *testing.T) {
 	}
 }
 
-// TestOldVersionMoved lets an earlier version of ostor move slots away. It leaves their counters
-// behind, which must not count when the slots come back.
-func TestOldVersionMoved(t *testing.T) {
+// TestStaleCountersOfMovedSlots leaves the counters of slots behind that have moved away. They must
+// not count when the slots come back.
+func TestStaleCountersOfMovedSlots(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
 	s := v.servers[0].Load()

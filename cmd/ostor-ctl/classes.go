@@ -37,8 +37,6 @@ func setStorageClassCommand() *cobra.Command {
 their files as ATTRIBUTES say. Clients choose the class of a new object with x-amz-storage-class, and
 change it by copying the object. Its bytes are then on these object servers only.
 
-Update ostor on all hosts first. Gateways of an older version store parts of uploads in class 0.
-
 ` + classNames + attributes.Help + `
 
 ` + secretHelp,

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -36,10 +34,6 @@ you see no ids, run the same command again.
 
 Without agents, start ostor serve again afterwards. Only then it runs the new servers.
 
-Update ostor on all hosts before you add name servers, and start all gateways and services again. The
-command refuses when it finds an older service. It can't find older gateways, which answer 503 for
-objects whose names have moved.
-
 ` + classNames + secretHelp,
 		Example: `  ostor-ctl add-services -V 0100000000000001 --os-count 3 --ns-count 3
   ostor-ctl add-services -V 0100000000000001 --os-count 2 -C 1
@@ -70,11 +64,6 @@ objects whose names have moved.
 		g.Attributes = func(text string) (discovery.Attributes, error) {
 			return daemon.AttributesFor(cmd.Context(), e.Path, text)
 		}
-		if g.Names > 0 {
-			if err := checkVersions(cmd.Context(), e, &v); err != nil {
-				return err
-			}
-		}
 		added, err := addServices(flags, e, v.ID, g)
 		if err != nil {
 			return err
@@ -93,30 +82,6 @@ objects whose names have moved.
 		return out.print(facts, "%s", text)
 	}
 	return cmd
-}
-
-// checkVersions returns an error if a running service of a volume has an older version, which does
-// not know name servers that are added later. It skips services that don't answer.
-func checkVersions(ctx context.Context, e *daemon.Env, v *discovery.Volume) error {
-	for _, id := range slices.Concat(v.Names, v.Objects()) {
-		var err error
-		if id.Type() == cluster.TypeName {
-			_, err = e.Leftovers(ctx, id)
-		} else {
-			_, err = e.UsedBytes(ctx, id)
-		}
-		switch fault.KindOf(err) {
-		case fault.NotSupported:
-			return fault.Wrap(fault.Precondition, err, "service %s runs an older version of ostor: update its host, "+
-				"and start all gateways and services there again", id)
-		case fault.Precondition, fault.Unavailable, fault.NotFound: // it stays, does not run, or never ran
-		default:
-			if err != nil {
-				return fmt.Errorf("cannot find out which version service %s runs: %w", id, err)
-			}
-		}
-	}
-	return nil
 }
 
 func idLines(ids []cluster.ServiceID) string {

@@ -49,9 +49,6 @@ If the server has objects without a name at the end, the command keeps its files
 copies of objects whose names are lost, or somebody has restored them from the trash. Delete them with
 --delete-orphans.
 
-Update ostor on all hosts before, and restart all services. Gateways of earlier versions go on to use the
-server, and clients get 503 for a part of their writes.
-
 ` + exitCodes,
 		Example: `  ostor-ctl remove-service 1000000000000003
   ostor-ctl remove-service /mnt/cluster/ostor 1000000000000003 --cancel`,

@@ -32,9 +32,9 @@ type Options struct {
 	// Ping asks another host's agent for its last heartbeat. When it is nil, heartbeats come from
 	// the mount only.
 	Ping func(ctx context.Context, last discovery.Heartbeat) (discovery.Heartbeat, error)
-	// Reach calls another host's agent. It returns nil when anything answers there,
-	// fault.NotSupported when that host has an older version, and ErrNotCalled when the call could
-	// not begin. When Reach is nil, nobody notices a host that has lost only its network.
+	// Reach calls another host's agent. It returns nil when that answers, and ErrNotCalled when the
+	// call could not begin. When Reach is nil, nobody notices a host that has lost only its
+	// network.
 	Reach func(ctx context.Context, last discovery.Heartbeat) error
 	// NoLink reports that the network interface of this host has no link. nil = not known
 	NoLink func() bool

@@ -145,7 +145,7 @@ func TestLookCost(t *testing.T) {
 }
 
 // TestSignIsLost checks that a host counts as living when its entry in the list of living hosts is
-// missing or old. An older version of ostor writes no entries.
+// missing or old.
 func TestSignIsLost(t *testing.T) {
 	t.Parallel()
 	const alive = "control/alive"

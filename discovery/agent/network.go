@@ -12,7 +12,6 @@ import (
 
 	"ostor/discovery"
 	"ostor/internal/cluster"
-	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
 )
@@ -61,7 +60,6 @@ type peer struct {
 	missedAt    time.Duration // the first of them
 	unreachable bool          // it lives, and the last calls failed
 	answered    bool          // at least once
-	old         bool          // its version does not hand services over when it is cut off
 }
 
 // toCall returns the hosts to call now. hosts are all living other hosts, ascending.
@@ -104,7 +102,7 @@ func (n *network) note(now, heard time.Duration, h cluster.HostID, answered bool
 		n.peers[h] = p
 	}
 	if answered {
-		*p = peer{answered: true, old: p.old}
+		*p = peer{answered: true}
 		return
 	}
 	if p.misses == 0 {
@@ -128,17 +126,6 @@ func (n *network) unreachable() (lost, never []cluster.HostID) {
 	slices.Sort(lost)
 	slices.Sort(never)
 	return lost[:min(len(lost), discovery.MaxUnreachable)], never[:min(len(never), discovery.MaxUnreachable)]
-}
-
-// hasOld reports whether a living host has a version that would return services to hosts that are
-// cut off.
-func (n *network) hasOld() bool {
-	for _, p := range n.peers {
-		if p.old {
-			return true
-		}
-	}
-	return false
 }
 
 // member is a living host with its report.
@@ -316,12 +303,11 @@ type ownNetwork struct {
 	since  time.Duration // since when cutOffHosts says the opposite; 0 = it does not
 	times  int           // how often the host became cut off
 	backAt time.Duration // when that last ended
-	mixed  bool          // another host has an older version
 }
 
 // update adopts what cutOffHosts says about this host after it has said so for long enough.
 func (o *ownNetwork) update(now, unit time.Duration, cutOff bool) {
-	if cutOff == o.cutOff || cutOff && o.mixed {
+	if cutOff == o.cutOff {
 		o.since = 0
 		return
 	}
@@ -430,7 +416,6 @@ func (a *Agent) callOthers(ctx context.Context) {
 		noLink := len(hosts) > 0 && a.opts.NoLink != nil && a.opts.NoLink()
 		a.mu.Lock()
 		a.network.noLink = noLink
-		a.placement.own.mixed = a.network.hasOld()
 		changed := a.reportChangedLocked()
 		a.mu.Unlock()
 		if changed {
@@ -454,7 +439,7 @@ func (a *Agent) callHosts(ctx context.Context, hosts []discovery.Heartbeat) {
 			if ctx.Err() != nil {
 				return
 			}
-			old, mute := errors.Is(err, fault.NotSupported), errors.Is(err, ErrNotCalled)
+			mute := errors.Is(err, ErrNotCalled)
 			a.mu.Lock()
 			defer a.mu.Unlock()
 			if mute && !a.network.mute {
@@ -465,10 +450,7 @@ func (a *Agent) callHosts(ctx context.Context, hosts []discovery.Heartbeat) {
 			}
 			a.stats.Calls++
 			before := a.network.isUnreachable(h.Host)
-			a.network.note(begin, a.placement.hosts[h.Host].heard, h.Host, err == nil || old)
-			if p := a.network.peers[h.Host]; p.misses == 0 {
-				p.old = old
-			}
+			a.network.note(begin, a.placement.hosts[h.Host].heard, h.Host, err == nil)
 			switch after := a.network.isUnreachable(h.Host); {
 			case after && !before:
 				a.log.Warn("cannot reach another host", logkey.Host, h.Host.String(), "hostname", h.Hostname,

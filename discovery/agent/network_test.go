@@ -238,13 +238,6 @@ func TestServicesReturn(t *testing.T) {
 	if want := []int{8, 16, 32, 64, 128, 256, 256, 256}; !slices.Equal(waits, want) {
 		t.Errorf("gets services again after %v N, want %v", waits, want)
 	}
-	o.mixed = true
-	for range 100 {
-		now += unit
-		if o.update(now, unit, true); o.cutOff {
-			t.Fatal("cut off while another host has an older version")
-		}
-	}
 }
 
 // TestDeadHostIsNotUnreachable checks that a host without new heartbeats is not reported.
@@ -407,11 +400,6 @@ func TestHealthyHostsKeepServices(t *testing.T) {
 		}},
 		{"one pair", func(s *simulation) { s.cutPairs([2]cluster.HostID{1, 2}) }},
 		{"two pairs", func(s *simulation) { s.cutPairs([2]cluster.HostID{1, 2}, [2]cluster.HostID{3, 4}) }},
-		{"another host has an older version", func(s *simulation) {
-			s.hosts[3].old.Store(true)
-			time.Sleep(5 * unit)
-			s.setNetwork(s.hosts[1])
-		}},
 		{"this host can't make calls", func(s *simulation) { s.hosts[1].mute.Store(true) }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -449,8 +449,8 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 		return all[turn%len(all)]
 	}
 	// The number of all services decides only for a new service, and for one that was handed over
-	// to balance the hosts. Agents of older versions ignore it. They must agree with this one when
-	// a host stops or is lost, or else the service waits for 8N.
+	// to balance the hosts. All agents must agree when a host stops or is lost, also those of the
+	// newest release, or else the service waits for 8N.
 	balance := s.generation == 0 || s.released && p.isFit(s.host)
 	return slices.MinFunc(candidates, func(a, b cluster.HostID) int {
 		t := s.id.Type()

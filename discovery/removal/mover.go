@@ -161,7 +161,7 @@ func (m *mover) count(h cluster.LinkHolder, size int64, err error) {
 		m.busy++
 		m.last = fmt.Errorf("%q in bucket %s: %w", h.Key, h.Bucket, err)
 		switch fault.KindOf(err) {
-		case fault.NotSupported, fault.Invalid, fault.Internal: // for example a name server of an earlier version
+		case fault.NotSupported, fault.Invalid, fault.Internal: // another attempt would fail too
 			m.fatal = m.last
 		}
 	}

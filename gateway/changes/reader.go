@@ -303,7 +303,7 @@ func (r *Reader) stopped() bool {
 // warn logs an error, unless it is a normal one. The changes come again.
 func (r *Reader) warn(err error) {
 	switch fault.KindOf(err) {
-	case fault.NoBucket, fault.Elsewhere, fault.NotSupported: // the last one by an earlier version of ostor
+	case fault.NoBucket, fault.Elsewhere:
 		return
 	}
 	if err != nil && r.ctx.Err() == nil {

@@ -99,8 +99,8 @@ type SlotMessage struct {
 	Move MoveID
 	Step SlotStep
 	// Seq counts the messages of a move, so that an old one that arrives late has no effect. In
-	// SlotsTake it is 1 when the counters of the slots were sent, and 0 from earlier versions of
-	// ostor.
+	// SlotsTake it is 1 when the counters of the slots were sent, and 0 when they were not
+	// complete.
 	Seq     uint64
 	Slots   SlotSet // SlotsOffer
 	Entries []ReplicaEntry

@@ -38,10 +38,6 @@ func Of(cert *x509.Certificate) Role {
 			return known(r)
 		}
 	}
-	// Earlier versions of the configuration service named the role only here.
-	if units := cert.Subject.OrganizationalUnit; cert.Issuer.CommonName == Authority && len(units) == 1 {
-		return known(units[0])
-	}
 	return ""
 }
 

@@ -23,8 +23,6 @@ func TestOf(t *testing.T) {
 		}
 		return parsed
 	}
-	unit := func(names ...string) pkix.Name { return pkix.Name{OrganizationalUnit: names} }
-	company, ours := pkix.Name{CommonName: "company"}, pkix.Name{CommonName: Authority}
 	for _, tc := range []struct {
 		name string
 		cert x509.Certificate
@@ -35,10 +33,7 @@ func TestOf(t *testing.T) {
 		{"nothing", x509.Certificate{}, ""},
 		{"an unknown role", x509.Certificate{URIs: uris("ostor:admin")}, ""},
 		{"another form", x509.Certificate{URIs: uris("ostor://host", "https://ostor/host")}, ""},
-		{"a host of an earlier version", x509.Certificate{Issuer: ours, Subject: unit("host")}, Host},
-		{"a replica of an earlier version", x509.Certificate{Issuer: ours, Subject: unit("replica")}, Replica},
-		{"a department of a company", x509.Certificate{Issuer: company, Subject: unit("host")}, ""},
-		{"an unknown role of an earlier version", x509.Certificate{Issuer: ours, Subject: unit("admin")}, ""},
+		{"a department", x509.Certificate{Subject: pkix.Name{OrganizationalUnit: []string{"host"}}}, ""},
 	} {
 		if got := Of(&tc.cert); got != tc.want {
 			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)

@@ -31,9 +31,7 @@ func (c *Client) Call(ctx context.Context, op uint16, request, reply []byte) (_ 
 	ctx, span := c.startSpan(ctx, op)
 	defer endSpan(span, &err)
 	if c.shares(int64(len(request))) {
-		if reply, err := c.callShared(ctx, op, request, nil, nil, reply); !errors.Is(err, errUnshared) {
-			return reply, err
-		}
+		return c.callShared(ctx, op, request, nil, nil, reply)
 	}
 	x, err := c.begin(ctx, op, 0, request)
 	if err != nil {
@@ -93,9 +91,7 @@ func (c *Client) Upload(ctx context.Context, op uint16, request []byte, body io.
 	ctx, span := c.startSpan(ctx, op)
 	defer endSpan(span, &err)
 	if size >= 0 && c.shares(max(size, int64(len(request)))) {
-		if reply, err := c.callShared(ctx, op, request, body, nil, reply); !errors.Is(err, errUnshared) {
-			return reply, err
-		}
+		return c.callShared(ctx, op, request, body, nil, reply)
 	}
 	x, err := c.begin(ctx, op, flagBody, request)
 	if err != nil {
@@ -138,9 +134,7 @@ func (c *Client) download(ctx context.Context, op uint16, request []byte, w io.W
 	ctx, span := c.startSpan(ctx, op)
 	defer endSpan(span, &err)
 	if size >= 0 && c.shares(max(size, int64(len(request)))) {
-		if reply, err := c.callShared(ctx, op, request, nil, w, reply); !errors.Is(err, errUnshared) {
-			return reply, err
-		}
+		return c.callShared(ctx, op, request, nil, w, reply)
 	}
 	x, err := c.begin(ctx, op, 0, request)
 	if err != nil {

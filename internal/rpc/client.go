@@ -70,10 +70,9 @@ type Client struct {
 	active  atomic.Int64  // places that are taken in both
 	highest atomic.Uint64 // the highest generation that a server has reported
 
-	shared   atomic.Pointer[sharedConn] // nil: there is none
-	sharing  chan struct{}              // lock, capacity 1: held while the shared connection is opened
-	unshared atomic.Bool                // the server knows no shared connections
-	calls    sync.Pool                  // *sharedCall
+	shared  atomic.Pointer[sharedConn] // nil: there is none
+	sharing chan struct{}              // lock, capacity 1: held while the shared connection is opened
+	calls   sync.Pool                  // *sharedCall
 
 	mu     sync.Mutex
 	idle   []*clientConn // the last one was used last
@@ -98,15 +97,13 @@ const (
 const (
 	maxSlowDownloads = 128
 	maxSlowUploads   = 1536
-	maxSlowBefore    = 512 // for servers of older versions, which have half as many connections
 )
 
 // clientConn is a connection of a client.
 type clientConn struct {
 	*conn
 	place fair.Place        // of the running call, unless it was set aside
-	users bool              // the server understands flagUser
-	spans bool              // the server understands flagTrace, and traces its calls
+	spans bool              // the server traces its calls
 	first [prefixBytes]byte // buffer for the prefix of a call
 	used  time.Time         // when its last call ended
 	abort func()            // closes the connection; may run concurrently with a call
@@ -253,9 +250,6 @@ func (c *Client) setAside(cc *clientConn) {
 	var last *clientConn
 	c.mu.Lock()
 	if slow, most := &c.slow[cc.kind], c.most[cc.kind]; !cc.ended {
-		if !cc.users {
-			most = min(most, maxSlowBefore)
-		}
 		*slow = append(*slow, cc)
 		if len(*slow) > most {
 			last = slow.lastOfMost()
@@ -316,9 +310,6 @@ func (c *Client) connect(ctx context.Context, flags uint8) (*clientConn, error) 
 	}
 	if err != nil {
 		cc.close()
-		if errors.Is(err, fault.Invalid) && flags != 0 {
-			return nil, errUnshared // an older server refuses flags that it does not know
-		}
 		if k := fault.KindOf(err); k != fault.Stale && k != fault.Unavailable {
 			err = fault.Wrap(fault.Unavailable, err, "rpc: hello to %s", c.opts.Address)
 		}
@@ -356,17 +347,14 @@ func (c *Client) hello(cc *clientConn, flags uint8) error {
 		c.noteGeneration(h.generation)
 		return staleError(c.opts.Service, c.opts.Generation, h.generation)
 	}
-	cc.users, cc.spans = h.request&featureUsers != 0, h.request&featureTraces != 0
+	cc.spans = h.request&featureTraces != 0
 	return nil
 }
 
 // prefixOf returns what the server wants to know about a call. left is the time until the deadline,
 // 0 if there is none.
 func (cc *clientConn) prefixOf(ctx context.Context, left time.Duration) prefix {
-	p := prefix{limit: left}
-	if cc.users {
-		p.user = fair.UserOf(ctx)
-	}
+	p := prefix{limit: left, user: fair.UserOf(ctx)}
 	if cc.spans {
 		p.span = trace.Of(ctx).Parent()
 	}

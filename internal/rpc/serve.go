@@ -28,7 +28,7 @@ const (
 type Call struct {
 	Op        uint16
 	RequestID uint64 // of the S3 request to which the call belongs, for logs; 0: none
-	User      uint64 // for whom it is: see fair.WithUser. Older clients always send 0
+	User      uint64 // for whom it is: see fair.WithUser. 0: not known
 	Request   []byte // valid until the handler returns
 	Reply     []byte // append the reply here, at most MaxMessageBytes
 

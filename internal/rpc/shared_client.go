@@ -3,7 +3,6 @@ package rpc
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -82,11 +81,10 @@ func (c *Client) freeCall(s *sharedCall) {
 // request, its body, and the expected data; it is negative when it is not known. While no other
 // call runs, a connection of its own is cheaper, because the caller itself reads the answer.
 func (c *Client) shares(size int64) bool {
-	return size >= 0 && size <= sharedBytes && c.active.Load() > 0 && !c.unshared.Load()
+	return size >= 0 && size <= sharedBytes && c.active.Load() > 0
 }
 
-// callShared does a call on the shared connection. body and w may be nil. It returns errUnshared
-// when the server knows no shared connections. Then nothing was read from body.
+// callShared does a call on the shared connection. body and w may be nil.
 func (c *Client) callShared(ctx context.Context, op uint16, request []byte, body io.Reader, w io.Writer, reply []byte) (
 	[]byte, error) {
 	reply = reply[:0]
@@ -185,9 +183,6 @@ func readSmall(body io.Reader, buf []byte) ([]byte, error) {
 	}
 }
 
-// errUnshared says that the server knows no shared connections, because it is older.
-var errUnshared = errors.New("rpc: the server knows no shared connections")
-
 // connectShared returns the shared connection. If there is none, the first caller opens it, and the
 // others wait.
 func (c *Client) connectShared(ctx context.Context) (*sharedConn, error) {
@@ -206,14 +201,7 @@ func (c *Client) connectShared(ctx context.Context) (*sharedConn, error) {
 	if sc := c.shared.Load(); sc != nil {
 		return sc, nil
 	}
-	if c.unshared.Load() {
-		return nil, errUnshared
-	}
 	cc, err := c.connect(ctx, flagShared)
-	if errors.Is(err, errUnshared) {
-		c.unshared.Store(true)
-		return nil, errUnshared
-	}
 	if err != nil {
 		return nil, refusal{err}
 	}

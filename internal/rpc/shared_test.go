@@ -245,37 +245,3 @@ func TestSharedFrozen(t *testing.T) {
 		}
 	}
 }
-
-// TestOlderServer calls a server that knows no shared connections.
-func TestOlderServer(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, "unix", ServerOptions{})
-	dials := 0
-	c := f.sharing(t, func(o *ClientOptions) {
-		o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
-			if dials++; dials > 1 {
-				return dial(ctx, address, nil)
-			}
-			here, there := net.Pipe()
-			go func() {
-				c := newConn(there)
-				h, sum, _ := c.receive()
-				_, _ = c.payload(nil, h, sum)
-				_ = c.send(header{kind: typeError, code: uint16(fault.Invalid)}, nil,
-					appendError(nil, frameError("unknown flags %02x", h.flags)))
-				_ = c.flush()
-				_ = there.Close()
-			}()
-			return here, nil
-		}
-	})
-	for range 3 {
-		got, err := c.Upload(t.Context(), opSum, nil, bytes.NewReader([]byte("x")), 1, nil)
-		if want := fmt.Sprintf("1 %x", sha256.Sum256([]byte("x"))); err != nil || string(got) != want {
-			t.Errorf("got %q, %v", got, err)
-		}
-	}
-	if dials != 2 {
-		t.Errorf("%d connections, want 2", dials)
-	}
-}

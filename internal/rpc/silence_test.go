@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"ostor/internal/fair"
 	"ostor/internal/fault"
 )
 
@@ -59,24 +58,7 @@ func welcome(nc net.Conn) {
 	}
 }
 
-// TestServerWithoutUsers calls a server of an older version. It would refuse a request with a flag
-// that it doesn't know.
-func TestServerWithoutUsers(t *testing.T) {
-	t.Parallel()
-	flags := make(chan uint8, 1)
-	addr := frozen(t, answerOnce(flags))
-	c := NewClient(ClientOptions{Address: addr, Service: testService, Generation: testGeneration})
-	defer c.Close()
-	if _, err := c.Call(fair.WithUser(t.Context(), 7), opEcho, nil, nil); err != nil {
-		t.Error(err)
-	}
-	if got := <-flags; got != 0 {
-		t.Errorf("the request has flags %02x", got)
-	}
-}
-
-// answerOnce answers a hello and one request as the first version did. flags gets those of the
-// request.
+// answerOnce answers a hello and one request without tracing. flags gets those of the request.
 func answerOnce(flags chan<- uint8) func(net.Conn) {
 	return func(nc net.Conn) {
 		welcome(nc)

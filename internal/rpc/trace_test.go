@@ -2,9 +2,7 @@ package rpc
 
 import (
 	"bytes"
-	"encoding/binary"
 	"io"
-	"net"
 	"testing"
 
 	"ostor/internal/trace/tracetest"
@@ -56,9 +54,8 @@ func TestTrace(t *testing.T) {
 	})
 }
 
-// TestTraceOldServer makes a traced call to a server of an older version. It would refuse a request
-// with a flag that it doesn't know.
-func TestTraceOldServer(t *testing.T) {
+// TestServerWithoutTraces makes a traced call to a server that does not want to know of traces.
+func TestServerWithoutTraces(t *testing.T) {
 	t.Parallel()
 	flags := make(chan uint8, 1)
 	addr := frozen(t, answerOnce(flags))
@@ -77,47 +74,5 @@ func TestTraceOldServer(t *testing.T) {
 	tracer.Close()
 	if n := len(collector.Spans()); n != 2 {
 		t.Errorf("%d spans, want those of the request and of the call", n)
-	}
-}
-
-// TestTraceOldClient sends the frames of an older client to a server that traces its calls.
-func TestTraceOldClient(t *testing.T) {
-	t.Parallel()
-	collector := tracetest.New(t)
-	tracer := collector.Tracer("there")
-	f := newFixture(t, "unix", ServerOptions{Tracer: tracer})
-	nc, err := net.Dial("unix", f.addr[len("unix:"):])
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := newConn(nc)
-	defer c.close()
-	hello := binary.LittleEndian.AppendUint64(make([]byte, 0, helloBytes), testService)
-	for _, frame := range []struct {
-		kind    frameType
-		payload []byte
-		want    frameType
-	}{{typeHello, hello[:helloBytes], typeWelcome}, {typeRequest, []byte("\x00\x00\x00\x00hello"), typeReply}} {
-		h := header{kind: frame.kind, code: opEcho, generation: testGeneration}
-		if frame.kind == typeHello {
-			h.code = 0
-		}
-		if err := c.send(h, nil, frame.payload); err != nil {
-			t.Fatal(err)
-		}
-		if err := c.flush(); err != nil {
-			t.Fatal(err)
-		}
-		h, sum, err := c.receive()
-		if err != nil || h.kind != frame.want {
-			t.Fatalf("got %+v, %v", h, err)
-		}
-		if got, err := c.payload(nil, h, sum); err != nil || h.kind == typeReply && string(got) != "hello" {
-			t.Errorf("got %q, %v", got, err)
-		}
-	}
-	tracer.Close()
-	if n := len(collector.Spans()); n != 0 {
-		t.Errorf("%d spans of a call that is not traced", n)
 	}
 }

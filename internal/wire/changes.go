@@ -4,13 +4,11 @@ import (
 	"context"
 
 	"ostor/internal/cluster"
-	"ostor/internal/fault"
 )
 
 // Calls about the list of changes, and the notes in requests that change names.
 
-// notes are those of a request that has some. A bit before them says so. Earlier versions of ostor
-// refuse it with fault.Invalid.
+// notes are those of a request that has some. A bit before them says so.
 func notes(c *codec, v *[]cluster.Note) {
 	list(c, v, func(c *codec, v *cluster.Note) {
 		u8(c, &v.Queue)
@@ -20,18 +18,6 @@ func notes(c *codec, v *[]cluster.Note) {
 	if len(*v) == 0 {
 		c.fail("a list without notes")
 	}
-}
-
-// sendNoted is send for a request r with notes, which are part of r. A name server of an earlier
-// version refuses them. Then it gets the request without them: the write matters more than the news
-// of it.
-func (c *call[S, Q, R]) sendNoted(ctx context.Context, to Caller, r *Q, notes *[]cluster.Note) (R, error) {
-	reply, err := c.send(ctx, to, *r)
-	if len(*notes) == 0 || fault.KindOf(err) != fault.Invalid {
-		return reply, err
-	}
-	*notes = nil
-	return c.send(ctx, to, *r)
 }
 
 func change(c *codec, v *cluster.Change) {

@@ -28,17 +28,6 @@ func sealFields(c *codec, v *sealRequest) {
 	c.bool(&v.Force)
 }
 
-// sealFirst comes from gateways of earlier versions, which don't ask name servers that were added
-// to the volume later. Such a gateway could delete a bucket whose objects are there.
-var sealFirst = newCall(36, "SEAL_BUCKET", atMostOnce, sealFields, empty,
-	noReply(func(srv cluster.NameServer, ctx context.Context, r sealRequest) error {
-		if s, ok := srv.(cluster.SlotMover); ok && s.OthersAdded() {
-			return fault.New(fault.Unavailable, "this gateway runs an older version of ostor, which does not know all "+
-				"name servers of the volume: start it again")
-		}
-		return srv.SealBucket(ctx, r.ID, r.Epoch, r.Force)
-	}))
-
 var sealBucket = newCall(56, "SEAL_BUCKET_EVERYWHERE", atMostOnce, sealFields, empty,
 	noReply(func(srv cluster.NameServer, ctx context.Context, r sealRequest) error {
 		return srv.SealBucket(ctx, r.ID, r.Epoch, r.Force)
@@ -46,12 +35,7 @@ var sealBucket = newCall(56, "SEAL_BUCKET_EVERYWHERE", atMostOnce, sealFields, e
 
 // SealBucket implements cluster.NameServer.
 func (s NameServer) SealBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch, force bool) error {
-	r := sealRequest{id, epoch, force}
-	err := sealBucket.do(ctx, s.To, r)
-	if fault.KindOf(err) == fault.NotSupported { // a name server of an earlier version
-		err = sealFirst.do(ctx, s.To, r)
-	}
-	return err
+	return sealBucket.do(ctx, s.To, sealRequest{id, epoch, force})
 }
 
 var holdBucket = newCall(74, "HOLD_BUCKET", atMostOnce, sealFields, empty,
@@ -59,7 +43,7 @@ var holdBucket = newCall(74, "HOLD_BUCKET", atMostOnce, sealFields, empty,
 		return srv.HoldBucket(ctx, r.ID, r.Epoch)
 	}))
 
-// HoldBucket implements cluster.NameServer. A name server of an earlier version can only seal.
+// HoldBucket implements cluster.NameServer. A name server of 0.2.0 can only seal.
 func (s NameServer) HoldBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
 	err := holdBucket.do(ctx, s.To, sealRequest{ID: id, Epoch: epoch})
 	if fault.KindOf(err) == fault.NotSupported {
@@ -104,7 +88,7 @@ var createEntry = newCall(3, "CREATE", atMostOnce,
 
 // CreateEntry implements cluster.NameServer.
 func (s NameServer) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
-	return createEntry.sendNoted(ctx, s.To, &r, &r.Notes)
+	return createEntry.send(ctx, s.To, r)
 }
 
 // embedded is an entry with the bytes of its embedded object.
@@ -137,8 +121,7 @@ var createEmbedded = newCall(45, "CREATE_EMBEDDED", atMostOnce,
 // CreateEmbedded implements cluster.NameServer.
 func (s NameServer) CreateEmbedded(ctx context.Context, r cluster.CreateEntryRequest, data []byte) (
 	cluster.Entry, error) {
-	q := createEmbeddedRequest{r, data}
-	return createEmbedded.sendNoted(ctx, s.To, &q, &q.Request.Notes)
+	return createEmbedded.send(ctx, s.To, createEmbeddedRequest{r, data})
 }
 
 type createFromPartsRequest struct {
@@ -156,7 +139,6 @@ func serveCreateFromParts(srv cluster.NameServer, ctx context.Context, r createF
 	return srv.CreateFromParts(ctx, r.Request, r.Parts)
 }
 
-// As with PUT_PIECES, name servers of earlier versions refuse parts that they cannot store.
 var (
 	createFromParts  = newCall(65, "CREATE_FROM_PARTS", atMostOnce, createFromPartsFields, entry, serveCreateFromParts)
 	createFromPieces = newCall(67, "CREATE_FROM_PIECES", atMostOnce, createFromPartsFields, entry, serveCreateFromParts)
@@ -228,7 +210,7 @@ var updateEntry = newCall(5, "UPDATE", atMostOnce,
 
 // UpdateEntry implements cluster.NameServer.
 func (s NameServer) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) (cluster.Entry, error) {
-	return updateEntry.sendNoted(ctx, s.To, &r, &r.Notes)
+	return updateEntry.send(ctx, s.To, r)
 }
 
 var replaceLink = newCall(54, "REPLACE_LINK", idempotent,
@@ -264,7 +246,7 @@ var deleteEntry = newCall(6, "DELETE", atMostOnce,
 
 // DeleteEntry implements cluster.NameServer.
 func (s NameServer) DeleteEntry(ctx context.Context, r cluster.DeleteEntryRequest) (cluster.Deleted, error) {
-	return deleteEntry.sendNoted(ctx, s.To, &r, &r.Notes)
+	return deleteEntry.send(ctx, s.To, r)
 }
 
 func listPage(c *codec, v *cluster.ListPage) {

@@ -137,16 +137,7 @@ var listOwned = newCall(68, "LIST_OWNED", idempotent, listBucketsFields,
 
 // ListOwned implements cluster.Records.
 func (s Records) ListOwned(ctx context.Context, r cluster.ListBucketsRequest) (cluster.OwnedPage, error) {
-	page, err := listOwned.send(ctx, s.To, r)
-	if fault.KindOf(err) != fault.NotSupported {
-		return page, err
-	}
-	all, err := s.ListBuckets(ctx, r) // from a name server of an earlier version
-	page.More = all.More
-	for i := range all.Buckets {
-		page.Buckets = append(page.Buckets, all.Buckets[i].Owned())
-	}
-	return page, err
+	return listOwned.send(ctx, s.To, r)
 }
 
 var getRecord = newCall(25, "GET_RECORD", idempotent, (*codec).string, record, cluster.Records.GetRecord)

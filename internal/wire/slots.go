@@ -163,8 +163,7 @@ func mover(srv cluster.NameServer) (cluster.SlotMover, error) {
 	return nil, fault.New(fault.NotSupported, "this name server cannot move slots")
 }
 
-// Listings that name slots have codes of their own, because earlier versions of ostor do not know
-// the field.
+// Listings that name slots have codes of their own: the others have no bytes for the field.
 
 var listShare = newCall(50, "LIST_SHARE", idempotent,
 	func(c *codec, v *cluster.ListRequest) {

@@ -106,8 +106,6 @@ func servePutPart(srv cluster.NameServer, ctx context.Context, r putPartRequest)
 	return nothing{}, srv.PutPart(ctx, r.Upload.Bucket, r.Upload.Key, r.Upload.ID, r.Part)
 }
 
-// Name servers of earlier versions do not know PUT_PIECES, so they refuse parts that they cannot
-// store.
 var (
 	putPart   = newCall(20, "PUT_PART", atMostOnce, putPartFields, empty, servePutPart)
 	putPieces = newCall(66, "PUT_PIECES", atMostOnce, putPartFields, empty, servePutPart)
@@ -198,7 +196,7 @@ var completeUpload = newCall(23, "COMPLETE_UPLOAD", atMostOnce,
 
 // CompleteUpload implements cluster.NameServer.
 func (s NameServer) CompleteUpload(ctx context.Context, r cluster.CompleteUploadRequest) (cluster.Entry, error) {
-	return completeUpload.sendNoted(ctx, s.To, &r, &r.Notes)
+	return completeUpload.send(ctx, s.To, r)
 }
 
 var abortUpload = newCall(24, "ABORT_UPLOAD", atMostOnce, uploadRefFields, empty,

@@ -2,7 +2,6 @@ package wire
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"errors"
 	"flag"
@@ -226,31 +225,6 @@ func TestGolden(t *testing.T) {
 		if err := os.WriteFile(file, golden, 0o644); err != nil {
 			t.Fatal(err)
 		}
-	}
-}
-
-// earlier is a name server that knows no pieces.
-type earlier struct{ Caller }
-
-func (earlier) Call(_ context.Context, op uint16, _, reply []byte) ([]byte, error) {
-	if op == putPieces.code || op == createFromPieces.code {
-		return reply, fault.New(fault.NotSupported, "operation %d", op)
-	}
-	return reply, fault.New(fault.Invalid, "malformed")
-}
-
-// TestEarlierServersRefusePieces checks that the gateway hears that it must copy the bytes.
-func TestEarlierServersRefusePieces(t *testing.T) {
-	t.Parallel()
-	ns := NewNameServer(earlier{})
-	p := cluster.Part{Number: 2, Size: 2, Pieces: []cluster.Piece{{Size: 1}, {Size: 1}}}
-	err := ns.PutPart(t.Context(), 1, "k", cluster.UploadID{}, p)
-	if !errors.Is(err, fault.NotSupported) {
-		t.Errorf("PutPart: %v", err)
-	}
-	_, err = ns.CreateFromParts(t.Context(), cluster.CreateEntryRequest{}, []cluster.Part{{Number: 1}, p})
-	if !errors.Is(err, fault.NotSupported) {
-		t.Errorf("CreateFromParts: %v", err)
 	}
 }
 
