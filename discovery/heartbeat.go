@@ -13,6 +13,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/control"
 	"ostor/internal/fault"
+	"ostor/internal/format1"
 )
 
 // HostsDir holds a directory for each host, with its boots (package lease) and its heartbeats.
@@ -289,6 +290,10 @@ func (h *Heartbeat) Append(b []byte) []byte {
 // DecodeHeartbeat decodes the output of Append. It returns the errors of [control.Decode], and
 // fault.Corrupt for impossible values.
 func DecodeHeartbeat(b []byte) (Heartbeat, error) {
+	b, err := format1.Translate(b)
+	if err != nil {
+		return Heartbeat{}, err
+	}
 	var f heartbeatFile
 	if err := control.Decode(b, heartbeatKind, &f); err != nil {
 		return Heartbeat{}, err

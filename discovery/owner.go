@@ -10,6 +10,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/control"
 	"ostor/internal/fault"
+	"ostor/internal/format1"
 )
 
 // Limits of an owner file.
@@ -124,6 +125,9 @@ func (o Owner) Append(b []byte) []byte { return control.Append(b, ownerKind, o) 
 // DecodeOwner decodes the output of Append. It returns the errors of [control.Decode], and
 // fault.Corrupt for impossible values.
 func DecodeOwner(b []byte) (o Owner, err error) {
+	if b, err = format1.Translate(b); err != nil {
+		return Owner{}, err
+	}
 	if err = control.Decode(b, ownerKind, &o); err != nil {
 		return Owner{}, err
 	}

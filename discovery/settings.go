@@ -13,6 +13,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/control"
 	"ostor/internal/fault"
+	"ostor/internal/format1"
 )
 
 const settingsDir = "control/settings"
@@ -182,6 +183,10 @@ func (s Settings) Append(b []byte) []byte {
 // DecodeSettings decodes the output of Append. It returns the errors of [control.Decode], and
 // fault.Corrupt for impossible values.
 func DecodeSettings(b []byte) (Settings, error) {
+	b, err := format1.Translate(b)
+	if err != nil {
+		return Settings{}, err
+	}
 	var f settingsFile
 	if err := control.Decode(b, settingsKind, &f); err != nil {
 		return Settings{}, err

@@ -14,6 +14,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/control"
 	"ostor/internal/fault"
+	"ostor/internal/format1"
 )
 
 // Limits of a volume.
@@ -498,8 +499,11 @@ func decodeSlots(rows []string) (slots []uint16, err error) {
 // DecodeVolume decodes the output of Append. It returns the errors of [control.Decode], and
 // fault.Corrupt for impossible values.
 func DecodeVolume(b []byte) (Volume, error) {
+	b, err := format1.Translate(b)
+	if err != nil {
+		return Volume{}, err
+	}
 	var f volumeFile
-	var err error
 	for _, kind := range slices.Backward(volumeKinds[:]) {
 		if err = control.Decode(b, kind, &f); !errors.Is(err, fault.NotSupported) {
 			break

@@ -24,6 +24,7 @@ var arrows = map[string]string{
 	"internal/plain":               "",                      // makes other people's text safe to print
 	"internal/control":             "base",                  // the format of control files; knows no kind of them
 	"internal/control/controltest": "internal/control base", // control files with wrong content, for tests
+	"internal/format1":             "internal/control base", // reads the control files of 0.1.0
 	// Spans of requests. It is the only user of OpenTelemetry.
 	"internal/trace":               "internal/fault internal/logkey internal/typed",
 	"internal/trace/tracetest":     "base", // a collector for tests
@@ -70,7 +71,7 @@ var arrows = map[string]string{
 	"nameserver/namerpc": "internal/cluster internal/rpc internal/wire internal/fair base",
 	// It forwards calls to the services that it finds.
 	"discovery": "discovery/configuration fsbackend fsbackend/lease internal/control internal/cluster " +
-		"internal/wire internal/loss base",
+		"internal/wire internal/loss internal/format1 base",
 	// What the administrator wants; pure functions.
 	"discovery/configuration": "internal/control internal/cluster internal/passwordcost base",
 	"discovery/authority":     "discovery/configuration internal/role internal/passwordcost base", // certificates
@@ -98,7 +99,7 @@ var arrows = map[string]string{
 	// It is a client of the gateway, which it knows only as a handler.
 	"console": "gateway/account gateway/admin gateway/limits gateway/policy gateway/s3 base",
 	// It finishes operations of dead gateways, and knows only the name servers.
-	"gateway/intent":  "internal/control internal/cluster base",
+	"gateway/intent":  "internal/control internal/format1 internal/cluster base",
 	"gateway/limits":  "base", // pure functions
 	"gateway/webhook": "internal/fault",
 	"gateway/audit":   "gateway/webhook fsbackend internal/cluster base", // the log of changes, on the mount
@@ -119,7 +120,8 @@ var arrows = map[string]string{
 	// It sends events to targets, which the administrator defines like users.
 	"gateway/notify": "gateway/account gateway/s3 gateway/webhook internal/cluster base",
 	// It looks up keys for the verifiers (gateway/s3), and reads the file of the cluster's key.
-	"gateway/account": "gateway/s3 gateway/limits gateway/policy fsbackend internal/control internal/cluster base",
+	"gateway/account": "gateway/s3 gateway/limits gateway/policy fsbackend internal/control internal/format1 " +
+		"internal/cluster base",
 	// It asks OpenID Connect providers.
 	"gateway/webidentity": "base",
 	// It asks a key management service.

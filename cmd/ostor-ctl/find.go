@@ -21,6 +21,7 @@ import (
 	"ostor/gateway/traffic"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/format1"
 	"ostor/pools"
 )
 
@@ -285,7 +286,7 @@ func (in *inspector) byMagic(f *file) error {
 	if err != nil {
 		return err
 	}
-	switch s := string(b); {
+	switch kind := controlKind(b); {
 	case redolog.IsSegment(b):
 		return in.log(f)
 	case btree.IsPage(b):
@@ -298,25 +299,35 @@ func (in *inspector) byMagic(f *file) error {
 		return in.manifest(f)
 	case lease.IsClaim(b):
 		return in.claim(f, 0, "")
-	case strings.HasPrefix(s, "ostor owner "):
+	case kind == "owner":
 		return in.owner(f)
-	case strings.HasPrefix(s, "ostor volume "):
+	case kind == "volume":
 		return in.volume(f)
-	case strings.HasPrefix(s, "ostor heartbeat "):
+	case kind == "heartbeat":
 		return in.heartbeat(f)
-	case strings.HasPrefix(s, "ostor unreachable "):
+	case kind == "unreachable":
 		return in.unreachable(f)
-	case strings.HasPrefix(s, "ostor settings "):
+	case kind == "settings":
 		return in.settings(f)
-	case strings.HasPrefix(s, "ostor configuration "):
+	case kind == "configuration":
 		return in.configuration(f)
-	case strings.HasPrefix(s, "ostor orphans "):
+	case kind == "orphans":
 		return in.tally(f)
-	case strings.HasPrefix(s, "ostor origin "):
+	case kind == "origin":
 		return in.origin(f)
 	}
 	in.note(f.abs, 0, "unknown file: neither its name nor its first bytes are those of a file of ostor")
 	return nil
+}
+
+// controlKind returns the kind of the control file that begins with start, and "" for other files.
+func controlKind(start []byte) string {
+	rest, ok := strings.CutPrefix(string(start), "ostor ")
+	if !ok {
+		return format1.Kind(start)
+	}
+	kind, _, _ := strings.Cut(rest, " ")
+	return kind
 }
 
 // readStart returns the first n bytes of a file, fewer when it is shorter.

@@ -82,6 +82,7 @@ type Accounts struct {
 	sessions sessionCache
 	limits   limitCache
 	used     usedKeys
+	first    firstUser
 }
 
 // OneKey is Options.Keys for a cluster key that is never replaced.
@@ -144,11 +145,10 @@ func (a *Accounts) page(ctx context.Context, after string, limit int) (users []*
 		return nil, false, fmt.Errorf("account: list users: %w", err)
 	}
 	for _, r := range page {
-		u, err := decodeUser(r.Name, r.Value)
+		u, err := a.userOf(ctx, r)
 		if err != nil {
 			return nil, false, err
 		}
-		u.epoch = r.Epoch
 		users = append(users, u)
 	}
 	return users, more && len(page) > 0, nil
@@ -259,9 +259,5 @@ func (a *Accounts) read(ctx context.Context, id cluster.UserID) (*userRecord, er
 	if err != nil {
 		return nil, fmt.Errorf("account: read user %s: %w", id, err)
 	}
-	u, err := decodeUser(name, r.Value)
-	if err == nil {
-		u.epoch = r.Epoch
-	}
-	return u, err
+	return a.userOf(ctx, r)
 }

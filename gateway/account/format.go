@@ -13,6 +13,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/control"
 	"ostor/internal/fault"
+	"ostor/internal/format1"
 )
 
 const (
@@ -186,6 +187,10 @@ func ownerOfKey(accessKey string) cluster.UserID {
 func decodeUser(name string, b []byte) (*userRecord, error) {
 	bad := func(what string) (*userRecord, error) {
 		return nil, fault.New(fault.Corrupt, "account: user record %s: %s", name, what)
+	}
+	b, err := format1.Translate(b)
+	if err != nil {
+		return nil, fmt.Errorf("account: user record %s: %w", name, err)
 	}
 	u, version, err := &userRecord{}, 0, control.ErrVersion
 	for version < len(userKinds) && errors.Is(err, control.ErrVersion) {

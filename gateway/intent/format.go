@@ -7,6 +7,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/control"
 	"ostor/internal/fault"
+	"ostor/internal/format1"
 )
 
 const (
@@ -40,6 +41,10 @@ func (r *record) encode() []byte { return control.Append(nil, intentKind, r) }
 // decodeRecord reads the record that was found under name. It returns fault.NotSupported for a
 // version or an operation that this program does not know, and fault.Corrupt for a damaged record.
 func decodeRecord(name string, b []byte) (record, error) {
+	b, err := format1.Translate(b)
+	if err != nil {
+		return record{}, fmt.Errorf("intent: record %s: %w", name, err)
+	}
 	var r record
 	if err := control.Decode(b, intentKind, &r); err != nil {
 		return record{}, fmt.Errorf("intent: record %s: %w", name, err)

@@ -1,0 +1,70 @@
+package account
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"ostor/internal/cluster"
+	"ostor/internal/format1"
+)
+
+// firstUser makes the first user of a volume of 0.1.0 a system user, as the first user of a new
+// volume is. It writes nothing, so it works on a full storage and after a restore. The next change
+// of the user stores the result, and then the record decides.
+type firstUser struct {
+	// The user whose age was compared with that of all others, and the result.
+	known atomic.Pointer[age]
+}
+
+type age struct {
+	user   cluster.UserID
+	oldest bool
+}
+
+// userOf decodes the record of a user.
+func (a *Accounts) userOf(ctx context.Context, r cluster.Record) (*userRecord, error) {
+	u, err := decodeUser(r.Name, r.Value)
+	if err != nil {
+		return nil, err
+	}
+	u.epoch = r.Epoch
+	if !format1.MayBeFirstUser(r.Value) {
+		return u, nil
+	}
+	known := a.first.known.Load()
+	if known == nil || known.user != u.ID {
+		oldest, err := a.isOldest(ctx, u)
+		if err != nil {
+			return nil, fmt.Errorf("account: find the first user: %w", err)
+		}
+		known = &age{u.ID, oldest}
+		a.first.known.Store(known)
+	}
+	u.System = known.oldest
+	return u, nil
+}
+
+// isOldest reports whether no user was created before u. It skips damaged records, because they
+// must not lock the administrator out.
+func (a *Accounts) isOldest(ctx context.Context, u *userRecord) (bool, error) {
+	ns, err := a.topology.NameServerOfRecord(directory)
+	if err != nil {
+		return false, err
+	}
+	for after := ""; ; {
+		page, more, err := ns.ListRecords(ctx, userPrefix, after, 0)
+		if err != nil {
+			return false, err
+		}
+		for _, r := range page {
+			if other, err := decodeUser(r.Name, r.Value); err == nil && other.Created.Before(u.Created) {
+				return false, nil
+			}
+			after = r.Name
+		}
+		if !more || len(page) == 0 {
+			return true, nil
+		}
+	}
+}

@@ -1,0 +1,206 @@
+package format1
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"ostor/internal/checksum"
+	"ostor/internal/control"
+)
+
+// Limits of a volume.
+const (
+	slots       = 4096
+	slotsPerRow = 64 // in the control file
+	maxServers  = 1024
+	maxClasses  = 16
+)
+
+type volume struct {
+	ID      string    `json:"volume"`
+	Epoch   uint64    `json:"epoch"`
+	Created time.Time `json:"created"`
+	Names   []string  `json:"name_servers"`
+	Classes []class   `json:"storage_classes"`
+	Slots   []string  `json:"slots"`
+}
+
+type class struct {
+	Class   uint8    `json:"class"`
+	Servers []string `json:"object_servers"`
+}
+
+func readVolume(b []byte) (any, error) {
+	const lengthAt = 12
+	if len(b) < lengthAt+4 || uint64(len(b)) < uint64(binary.LittleEndian.Uint32(b[lengthAt:])) {
+		return nil, control.ErrCut
+	}
+	r, err := newFields(b)
+	if err != nil {
+		return nil, err
+	}
+	r.bytes(8) // magic
+	r.check(r.uint32() == 1, "version")
+	r.check(uint64(r.uint32()) == uint64(len(b)), "length")
+	v := volume{ID: r.id(), Epoch: r.uint64(), Created: r.time()}
+	names, classes := r.count(maxServers), r.count(maxClasses)
+	r.check(r.uint16() == slots && r.uint16() == 0, "number of slots")
+	v.Names = r.ids(names)
+	table := make([]string, slots)
+	for i := range table {
+		table[i] = strconv.Itoa(int(r.uint16()))
+	}
+	for row := range slices.Chunk(table, slotsPerRow) {
+		v.Slots = append(v.Slots, strings.Join(row, " "))
+	}
+	for range classes {
+		number, zero, servers := r.uint8(), r.uint8(), r.count(maxServers)
+		r.check(zero == 0 && r.uint32() == 0, "storage class")
+		v.Classes = append(v.Classes, class{number, r.ids(servers)})
+	}
+	return v, r.end()
+}
+
+const (
+	userMagic    = "OUSR"
+	userSystem   = 1 << 0
+	userDisabled = 1 << 1
+	maxEmail     = 254
+	suffixBytes  = 4
+	sealedBytes  = 12 + 40 + 16 // nonce, secret, tag
+)
+
+type user struct {
+	ID       string    `json:"user"`
+	Email    string    `json:"email"`
+	System   bool      `json:"system"`
+	Disabled bool      `json:"disabled"`
+	Created  time.Time `json:"created"`
+	Keys     []key     `json:"keys"`
+}
+
+type key struct {
+	AccessKey    string    `json:"access_key"`
+	Created      time.Time `json:"created"`
+	SealedSecret []byte    `json:"sealed_secret"`
+}
+
+func readUser(b []byte) (any, error) { return parseUser(b) }
+
+func parseUser(b []byte) (user, error) {
+	r, err := newFields(b)
+	if err != nil {
+		return user{}, err
+	}
+	r.check(string(r.bytes(4)) == userMagic && r.uint16() == 1, "version")
+	flags := r.uint16()
+	u := user{ID: r.id(), Created: r.time(), System: flags&userSystem != 0, Disabled: flags&userDisabled != 0}
+	emailBytes, keys := r.count(maxEmail), r.uint8()
+	r.check(r.uint8() == 0 && flags&^(userSystem|userDisabled) == 0, "flags")
+	u.Email = r.text(emailBytes)
+	for range keys {
+		u.Keys = append(u.Keys, key{u.ID + r.text(suffixBytes), r.time(), r.bytes(sealedBytes)})
+	}
+	return u, r.end()
+}
+
+const (
+	deleteBucket  = 1
+	maxBucketName = 255
+)
+
+type intent struct {
+	Operation string    `json:"operation"`
+	Forced    bool      `json:"forced"`
+	Bucket    string    `json:"bucket"`
+	Name      string    `json:"name"`
+	Attempt   string    `json:"attempt"`
+	Begun     time.Time `json:"begun"`
+	Takeovers uint32    `json:"takeovers"`
+}
+
+func readIntent(b []byte) (any, error) {
+	r, err := newFields(b)
+	if err != nil {
+		return nil, err
+	}
+	r.bytes(4) // magic
+	r.check(r.uint16() == 1, "version")
+	r.check(r.uint8() == deleteBucket, "operation")
+	flags := r.uint8()
+	r.check(flags <= 1, "flags")
+	i := intent{Operation: "delete-bucket", Forced: flags == 1, Bucket: r.id(), Attempt: r.id(), Begun: r.time(),
+		Takeovers: r.uint32()}
+	i.Name = r.text(r.count(maxBucketName))
+	return i, r.end()
+}
+
+// fields reads the fields of a binary file in their order. It keeps the first error for end. Fields
+// behind the end of the file are zero.
+type fields struct {
+	rest []byte
+	verdict
+}
+
+// newFields verifies the CRC32C in the last four bytes of b.
+func newFields(b []byte) (*fields, error) {
+	at := len(b) - 4
+	if at < 0 || binary.LittleEndian.Uint32(b[at:]) != checksum.CRC32C(b[:at]) {
+		return nil, control.ErrChecksum
+	}
+	return &fields{rest: b[:at]}, nil
+}
+
+// end returns the first error, or an error when bytes are left.
+func (r *fields) end() error {
+	r.check(len(r.rest) == 0, "length")
+	return r.err
+}
+
+func (r *fields) bytes(n int) []byte {
+	if n > len(r.rest) {
+		r.check(false, "length")
+		return make([]byte, n)
+	}
+	b := r.rest[:n]
+	r.rest = r.rest[n:]
+	return b
+}
+
+func (r *fields) uint8() uint8   { return r.bytes(1)[0] }
+func (r *fields) uint16() uint16 { return binary.LittleEndian.Uint16(r.bytes(2)) }
+func (r *fields) uint32() uint32 { return binary.LittleEndian.Uint32(r.bytes(4)) }
+func (r *fields) uint64() uint64 { return binary.LittleEndian.Uint64(r.bytes(8)) }
+func (r *fields) id() string     { return fmt.Sprintf("%016x", r.uint64()) }
+
+// count reads a number of two bytes, which is at most limit.
+func (r *fields) count(limit int) int {
+	n := int(r.uint16())
+	r.check(n <= limit, "count")
+	return min(n, limit)
+}
+
+func (r *fields) ids(n int) []string {
+	all := make([]string, n)
+	for i := range all {
+		all[i] = r.id()
+	}
+	return all
+}
+
+func (r *fields) text(n int) string {
+	b := r.bytes(n)
+	r.check(utf8.Valid(b), "text")
+	return string(b)
+}
+
+func (r *fields) time() time.Time {
+	t, ok := timeOf(int64(r.uint64()))
+	r.check(ok, "time")
+	return t
+}

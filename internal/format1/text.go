@@ -1,0 +1,162 @@
+package format1
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"ostor/internal/checksum"
+	"ostor/internal/control"
+)
+
+type owner struct {
+	Service    string   `json:"service"`
+	Host       string   `json:"host"`
+	Generation uint64   `json:"generation"`
+	Addresses  []string `json:"addresses"`
+}
+
+func readOwner(b []byte) (any, error) {
+	r, err := newLines(b)
+	if err != nil {
+		return nil, err
+	}
+	o := owner{r.one("service"), r.one("host"), r.number(r.one("generation")), r.all("address")}
+	return o, r.end()
+}
+
+type heartbeat struct {
+	Host      string    `json:"host"`
+	Boot      uint64    `json:"boot"`
+	Sequence  uint64    `json:"sequence"`
+	Time      time.Time `json:"time"`
+	Leaving   bool      `json:"leaving"`
+	Hostname  string    `json:"hostname"`
+	Addresses []string  `json:"addresses,omitempty"`
+	Services  []running `json:"services"`
+}
+
+type running struct {
+	Service   string `json:"service"`
+	Condition string `json:"condition"`
+	Restarts  uint64 `json:"restarts"`
+	Address   string `json:"address,omitempty"`
+	Uptime    uint64 `json:"uptime_seconds"`
+}
+
+func readHeartbeat(b []byte) (any, error) {
+	r, err := newLines(b)
+	if err != nil {
+		return nil, err
+	}
+	h := heartbeat{Host: r.one("host"), Boot: r.number(r.one("boot")), Sequence: r.number(r.one("seq")),
+		Time: r.time(r.one("wall")), Services: []running{}}
+	state := r.one("state")
+	r.check(state == "live" || state == "leaving", "state")
+	h.Leaving, h.Hostname, h.Addresses = state == "leaving", optional(r.one("name")), r.all("address")
+	for _, line := range r.all("service") {
+		words := strings.Split(line, " ")
+		if len(words) != 5 {
+			return nil, impossible("service")
+		}
+		h.Services = append(h.Services, running{Service: words[0], Condition: words[1], Uptime: r.number(words[2]),
+			Restarts: r.number(words[3]), Address: optional(words[4])})
+	}
+	return h, r.end()
+}
+
+// optional returns the value of a field that has a hyphen when it is empty.
+func optional(word string) string {
+	if word == "-" {
+		return ""
+	}
+	return word
+}
+
+type settings struct {
+	Epoch    uint64            `json:"epoch"`
+	Settings map[string]string `json:"settings"`
+}
+
+func readSettings(b []byte) (any, error) {
+	r, err := newLines(b)
+	if err != nil {
+		return nil, err
+	}
+	s := settings{r.number(r.one("epoch")), map[string]string{}}
+	for _, line := range r.all("set") {
+		key, value, ok := strings.Cut(line, "=")
+		r.check(ok, "setting")
+		s.Settings[key] = value
+	}
+	return s, r.end()
+}
+
+// maxLines is the number of lines of the longest heartbeat: its fields, 8 addresses and 4096
+// services.
+const maxLines = 7 + 8 + 4096
+
+// lines reads the lines of a text file in their order. Each is a name, a space and a value. It
+// keeps the first error for end.
+type lines struct {
+	rest []string
+	verdict
+}
+
+// newLines verifies the version in the first line of b, and the CRC32C in its last line.
+func newLines(b []byte) (*lines, error) {
+	text, complete := strings.CutSuffix(string(b), "\n")
+	all := strings.Split(text, "\n")
+	sum, hasSum := strings.CutPrefix(all[len(all)-1], "crc32c ")
+	if !complete || !hasSum {
+		return nil, control.ErrCut
+	}
+	if sum != fmt.Sprintf("%08x", checksum.CRC32C(b[:strings.LastIndexByte(text, '\n')+1])) {
+		return nil, control.ErrChecksum
+	}
+	r := &lines{rest: all[1 : len(all)-1]}
+	_, version, _ := strings.Cut(all[0], " ")
+	r.check(version == "1", "version")
+	r.check(len(r.rest) <= maxLines, "number of lines")
+	r.check(!strings.ContainsFunc(text, func(c rune) bool { return c != '\n' && c < ' ' || c > '~' }), "character")
+	return r, r.err
+}
+
+// end returns the first error, or an error when lines are left.
+func (r *lines) end() error {
+	r.check(len(r.rest) == 0, "line")
+	return r.err
+}
+
+// all returns the values of the next lines that have this name.
+func (r *lines) all(name string) (values []string) {
+	for len(r.rest) > 0 {
+		value, ok := strings.CutPrefix(r.rest[0], name+" ")
+		if !ok {
+			break
+		}
+		values, r.rest = append(values, value), r.rest[1:]
+	}
+	return values
+}
+
+// one is all for a line that must be there once.
+func (r *lines) one(name string) string {
+	values := r.all(name)
+	r.check(len(values) == 1, name)
+	return strings.Join(values, "")
+}
+
+func (r *lines) number(value string) uint64 {
+	n, err := strconv.ParseUint(value, 10, 64)
+	r.check(err == nil, "number")
+	return n
+}
+
+func (r *lines) time(value string) time.Time {
+	milliseconds, err := strconv.ParseInt(value, 10, 64)
+	t, ok := timeOf(milliseconds)
+	r.check(err == nil && ok, "time")
+	return t
+}
