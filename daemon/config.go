@@ -26,6 +26,8 @@ type Config struct {
 	// MetricsToken is the file with the token that requests to Metrics need, except on a unix
 	// socket. "" = none.
 	MetricsToken string `mapstructure:"metrics-token"`
+	// OldMetricNames says whether metrics also have the names that they had in 0.1.0. nil = true.
+	OldMetricNames *bool `mapstructure:"old-metric-names"`
 
 	Traces string `mapstructure:"traces"` // URL of the OpenTelemetry collector; "" = OTEL_EXPORTER_OTLP_ENDPOINT
 

@@ -162,9 +162,13 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	services := m.services
 	m.mu.Unlock()
 	for _, s := range services {
-		labels := s.labels()
+		labels, oldLabels := s.labels(), prometheus.Labels{serviceLabel: s.ID.String()}
 		for _, x := range s.metrics() {
-			ch <- x.metric(labels)
+			if x.old {
+				ch <- x.metric(oldLabels)
+			} else {
+				ch <- x.metric(labels)
+			}
 		}
 		s.latencies.Collect(ch)
 	}

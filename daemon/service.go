@@ -76,7 +76,8 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 		names := newTimedNames(srv, s)
 		s.Name, s.close = names, srv.Close
 		s.metrics = func() []sample {
-			return append(nameMetrics(srv.Stats()), sample{name: "ostor_ns_backups_total", kind: counter,
+			all := nameMetrics(srv.Stats(), allows(e.Config.OldMetricNames))
+			return append(all, sample{name: "ostor_ns_backups_total", kind: counter,
 				help: "finished backups (ostor-ctl backup)", value: number(s.backups.Load())})
 		}
 		handler := rpc.WithCheck(namerpc.Handler(names), wire.OpCheck, func(ctx context.Context) error {
@@ -122,7 +123,7 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 		}
 		objects := newTimedObjects(srv, s)
 		s.Bytes, s.close = objects, srv.Close
-		s.metrics = func() []sample { return objectMetrics(srv.Stats()) }
+		s.metrics = func() []sample { return objectMetrics(srv.Stats(), allows(e.Config.OldMetricNames)) }
 		return rpc.WithCheck(objrpc.Handler(objects), wire.OpCheck, srv.Check), nil
 	})
 }

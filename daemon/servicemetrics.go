@@ -30,6 +30,7 @@ type sample struct {
 	kind       prometheus.ValueType
 	value      float64
 	commits    *redolog.Stats // nil, or a histogram of the times of these commits takes the place of value
+	old        bool           // a name of oldMetrics
 }
 
 // metric returns the sample with some labels.
@@ -64,13 +65,21 @@ func flag(on bool) float64 {
 	return 0
 }
 
-func nameMetrics(s nameserver.Stats) []sample {
+// nameMetrics returns the metrics of a name server, with or without the old names.
+func nameMetrics(s nameserver.Stats, oldNames bool) []sample {
 	all := append(samples("ostor_ns_", nameTable, &s), samples("ostor_ns_store_", storeTable, &s.Store)...)
+	if oldNames {
+		all = append(all, oldSamples("ns", all, internals{Stats: &s.Store})...)
+	}
 	return append(all, commitLatency(&s.Store))
 }
 
-func objectMetrics(s objserver.Stats) []sample {
+// objectMetrics is nameMetrics for an object server.
+func objectMetrics(s objserver.Stats, oldNames bool) []sample {
 	all := append(samples("ostor_os_", objectTable, &s), samples("ostor_os_store_", storeTable, &s.Store)...)
+	if oldNames {
+		all = append(all, oldSamples("os", all, internals{&s.Store, &s.Pools})...)
+	}
 	return append(all, commitLatency(&s.Store))
 }
 

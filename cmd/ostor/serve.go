@@ -54,7 +54,7 @@ was acknowledged is there.
 		"trusted-proxy", "proxy-header", "https-cert", "https-key", "kms", "kms-token", "console", "public-url", "ns",
 		"os", "volume", "metrics", "metrics-token", "traces", "log", "log-json", "local-dir", "run-dir", "profile",
 		"new", "takeover", "memory", "cluster-key", "garbage-delay", "cache", "memtable", "log-size", "scrub-rate",
-		"scrub-reads", "trash-for", "sigv2", "default-cors")
+		"scrub-reads", "trash-for", "sigv2", "default-cors", "old-metric-names")
 	asJSON := cmd.Flags().Bool("json", false,
 		`print {"endpoint": ..., "console": ..., "accessKey": ..., "secretKey": ...}; the secret key only if it is new`)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -10,6 +10,8 @@ var help = map[string]string{
 		"(default off)",
 	"metrics-token": "`FILE` with the bearer token that requests for metrics need, except on a unix socket; may be " +
 		"replaced (default none)",
+	"old-metric-names": "also export metrics under the names that they had in ostor 0.1.0; false leaves these " +
+		"out",
 	"log":        "log `LEVEL`: debug, info, warn, error",
 	"log-json":   "log in JSON",
 	"access-log": "write one line per S3 request to `FILE`, which may be rotated; - is standard error (default off)",

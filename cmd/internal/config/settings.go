@@ -84,7 +84,7 @@ func (l *loader) set(name string, v value) (err error) {
 	case *bool:
 		*to, err = typed.Bool(v.text)
 	case **bool:
-		*to, err = l.gatewaySwitch(name, v)
+		*to, err = l.hostSwitch(name, v)
 	case *time.Duration:
 		*to, err = l.duration(name, v)
 	case *int:
@@ -124,11 +124,12 @@ func amount(name, text string) (int64, error) {
 	return typed.Whole[int64](text)
 }
 
-func (l *loader) gatewaySwitch(name string, v value) (*bool, error) {
+// hostSwitch reads a switch that is on by default.
+func (l *loader) hostSwitch(name string, v value) (*bool, error) {
 	on, err := typed.Bool(v.text)
-	if err == nil && !on {
+	if key, ok := forAllGateways[name]; ok && err == nil && !on {
 		l.note(name, v, "a feature is off on this host only",
-			"for all gateways, run ostor-ctl put-settings "+forAllGateways[name]+"=0")
+			"for all gateways, run ostor-ctl put-settings "+key+"=0")
 	}
 	return &on, err
 }

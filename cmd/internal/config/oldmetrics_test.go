@@ -1,0 +1,19 @@
+package config
+
+import "testing"
+
+// TestOldMetricNames checks that the switch is on by default, and that turning it off is no reason
+// for a warning.
+func TestOldMetricNames(t *testing.T) {
+	if c, _, err := load(); err != nil || c.OldMetricNames != nil {
+		t.Errorf("by default: %v, %v", c.OldMetricNames, err)
+	}
+	const name = "old-metric-names"
+	expect(t, "flag", name, "false", "--"+name+"=false")
+	expect(t, "file", name, "false", "--config", writeFile(t, "c.yaml", name+": off"))
+	t.Setenv("OSTOR_OLD_METRIC_NAMES", "no")
+	expect(t, "variable", name, "false")
+	if _, log, _ := load(); log != "" {
+		t.Errorf("the log has %q", log)
+	}
+}
