@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"ostor/integration/internal/releases"
 )
 
 // installDeb returns the commands that install the deb, start the store and show its keys.
@@ -100,8 +102,7 @@ func TestFailingStart(t *testing.T) {
 	m.awaitUnit("ostor", "SubState=running")
 }
 
-// TestUpgrade begins with the previous package, whose unit forbids a system call that its program
-// needs. Its users have a service that fails again and again, or they have allowed the call.
+// TestUpgrade begins with the package of the newest release.
 func TestUpgrade(t *testing.T) {
 	begin(t)
 	upgrade := func(m *machine) {
@@ -114,21 +115,27 @@ func TestUpgrade(t *testing.T) {
 		m.expect("ostor-agentd", "ActiveState=inactive")
 		m.run("cmp /usr/bin/ostor /proc/" + m.property("ostor", "MainPID") + "/exe")
 	}
-	t.Run("of a service that fails", func(t *testing.T) {
-		t.Parallel()
-		m := newMachine(t, previous(t, debFile))
-		install := installDeb(t)
-		m.run(install[0], install[1]+" --no-block")
-		m.awaitLog("ostor", "needs Linux 5.6")
-		upgrade(m)
-		m.firstObject(install[2]).put("after", "two")
-	})
+	// The unit of 0.2.0 forbids a system call that its program needs.
+	broken := releases.Newest(t).Version == "0.2.0"
+	if broken {
+		t.Run("of a service that fails", func(t *testing.T) {
+			t.Parallel()
+			m := newMachine(t, previous(t, debFile))
+			install := installDeb(t)
+			m.run(install[0], install[1]+" --no-block")
+			m.awaitLog("ostor", "needs Linux 5.6")
+			upgrade(m)
+			m.firstObject(install[2]).put("after", "two")
+		})
+	}
 	t.Run("of a service with data", func(t *testing.T) {
 		t.Parallel()
 		m := newMachine(t, previous(t, debFile))
 		install := installDeb(t)
 		m.run(install[0])
-		m.override("ostor.service", "[Service]", "RestrictSUIDSGID=no")
+		if broken {
+			m.override("ostor.service", "[Service]", "RestrictSUIDSGID=no")
+		}
 		u := m.firstObject(install[1:]...)
 		upgrade(m)
 		u.check("first", "one")
