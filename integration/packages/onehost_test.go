@@ -178,7 +178,7 @@ func (m *machine) backUpByTimer() {
 		"touch --date '2 days ago' /var/lib/systemd/timers/stamp-ostor-backup.timer")
 	lines := everyDay[1]
 	m.run(lines[:len(lines)-1]...) // the last one starts the service by hand
-	m.awaitLog("ostor-backup", ", all names")
+	m.awaitLog("ostor-backup", ", everything")
 	m.awaitUnit("ostor-backup", "ActiveState=inactive", "Result=success")
 	if m.run("find /backup/ostor -type f -size +0 -user ostor") == "" {
 		m.Error("the directory has no backup")
