@@ -33,8 +33,9 @@ type site struct {
 	units  string // the directory contrib
 	bridge int    // a process in the network that connects the hosts
 	hosts  []*host
-	copies bool // the file system keeps copies of files, as attributes say
-	bare   bool // nothing is mounted: the test makes its own file system
+	copies bool     // the file system keeps copies of files, as attributes say
+	bare   bool     // nothing is mounted: the test makes its own file system
+	env    []string // variables of the commands on all hosts
 }
 
 // host is a pair of namespaces, which a sleeping process keeps.
@@ -144,6 +145,8 @@ fi
 [ "$1" = start ] || exit 0
 unit=/run/units/$2
 start=/run/bin/$(sed -n 's|^ExecStart=/usr/local/bin/||p' $unit)
+unset OSTOR_MOUNT
+for f in $(sed -n 's/^EnvironmentFile=-\?//p' $unit); do [ ! -e $f ] || { set -a; . $f; set +a; }; done
 if grep -q ^User=ostor $unit; then
 	user=%s
 	for d in /var/lib/ostor /run/ostor; do
@@ -236,6 +239,7 @@ func (h *host) run(script string) string {
 	h.site.t.Helper()
 	cmd := exec.Command("nsenter", "-t", fmt.Sprint(h.pid), "-n", "-m", "-p", "bash", "-ec", script)
 	cmd.Env = append(os.Environ(), "PATH="+h.site.path("sbin")+":"+h.site.bin+":"+os.Getenv("PATH"))
+	cmd.Env = append(cmd.Env, h.site.env...)
 	cmd.Stdin = strings.NewReader(password + "\n" + password + "\n")
 	var out, log bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &log

@@ -1,0 +1,185 @@
+//go:build linux
+
+package guide
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+)
+
+// What TestUpgrade does while the hosts run two versions.
+
+// nameServer is a line of ostor-ctl slots list.
+type nameServer struct {
+	ID             string `json:"name_server"`
+	Slots, Entries int
+}
+
+func (s *site) nameServers() (all []nameServer) {
+	s.t.Helper()
+	for line := range strings.Lines(s.hosts[0].run("ostor-ctl slots list --json")) {
+		var n nameServer
+		s.must(json.Unmarshal([]byte(line), &n))
+		all = append(all, n)
+	}
+	return all
+}
+
+// pinNameServers binds one name server to each host, so that its version is that of the host. It
+// returns their ids in the order of the hosts. The second one has most names of the load.
+func (s *site) pinNameServers() []string {
+	s.t.Helper()
+	all := s.nameServers()
+	slices.SortFunc(all, func(a, b nameServer) int { return cmp.Compare(a.Entries, b.Entries) })
+	ids := []string{all[0].ID, all[2].ID, all[1].ID}
+	for i, id := range ids {
+		s.hosts[0].run(fmt.Sprintf("ostor-ctl bind -H host%d -S %s", i+1, id))
+	}
+	return ids
+}
+
+func (s *site) awaitPinned(ids []string) {
+	s.t.Helper()
+	for i, id := range ids {
+		s.hosts[i].await(`ostor-ctl agent-status | grep -E "` + id +
+			` +ACTIVE .* $(head -c 16 /var/lib/ostor/local/host-id)"`)
+	}
+}
+
+// moveAll returns the command that moves all slots of a name server.
+func (s *site) moveAll(from, to string) string {
+	s.t.Helper()
+	all := s.nameServers()
+	at := slices.IndexFunc(all, func(n nameServer) bool { return n.ID == from })
+	return fmt.Sprintf("ostor-ctl slots move --service %s --to %s --count %d", from, to, all[at].Slots)
+}
+
+// moveUnpublished moves all slots of an old name server to the new one on the first host, which
+// cannot write the descriptor of the volume for a while. The new gateway must find the names all
+// the same, by asking name servers of both versions.
+func (s *site) moveUnpublished(l *load, from, to string) {
+	s.t.Helper()
+	s.ctl("fail --host 0 --ops create --name ostor/volumes/*/[0-9]*")
+	old := s.hosts[1]
+	old.run("(" + s.moveAll(from, to) + "; touch /run/moved) >/run/move.log 2>&1 &")
+	old.await("ostor-ctl slots list | grep '^" + to + ".*publish'")
+	l.compareListing(l.gateways[0])
+	l.work()
+	s.ctl("clear --host 0")
+	old.await("test -e /run/moved && ostor-ctl slots list | grep -E '^" + from + " +0 '")
+}
+
+func (l *load) compareListings() {
+	l.t.Helper()
+	for _, gateway := range l.gateways {
+		l.compareListing(gateway)
+	}
+}
+
+// compareListing checks that a gateway lists each stored object once.
+func (l *load) compareListing(gateway *awss3.Client) {
+	l.t.Helper()
+	l.mu.Lock()
+	stored := slices.Clone(l.stored)
+	l.mu.Unlock()
+	listed := map[string]int{}
+	name := bucket
+	for list := awss3.NewListObjectsV2Paginator(gateway, &awss3.ListObjectsV2Input{Bucket: &name}); list.HasMorePages(); {
+		page, err := list.NextPage(l.t.Context(), patiently)
+		if err != nil {
+			l.t.Fatal(err)
+		}
+		for _, o := range page.Contents {
+			listed[*o.Key]++
+		}
+	}
+	for _, key := range stored {
+		if listed[key] != 1 {
+			l.t.Fatalf("%s lists %s %d times", *gateway.Options().BaseEndpoint, key, listed[key])
+		}
+	}
+}
+
+// patiently lets a request outlast a service that moves to another host.
+func patiently(o *awss3.Options) { o.RetryMaxAttempts = 8 }
+
+// deleteBuckets deletes buckets through each gateway, while the other one stores an object there.
+// Only one of the two may succeed, and a bucket that stays must be open on all name servers.
+func (l *load) deleteBuckets(prefix string) {
+	l.t.Helper()
+	for i := range 8 {
+		name := fmt.Sprintf("%s-%d", prefix, i)
+		if err := deleteBucket(l.t.Context(), l.gateways[i%2], l.gateways[1-i%2], name); err != nil {
+			l.t.Fatalf("gateway %d deletes the bucket %s: %v", 1+i%2, name, err)
+		}
+	}
+}
+
+func deleteBucket(ctx context.Context, deleter, writer *awss3.Client, name string) error {
+	key := "key"
+	is := func(err error, code string) bool { return err != nil && strings.Contains(err.Error(), code) }
+	put := func() error {
+		_, err := writer.PutObject(ctx, &awss3.PutObjectInput{Bucket: &name, Key: &key, Body: strings.NewReader(key)},
+			patiently)
+		return err
+	}
+	remove := func() error {
+		_, err := deleter.DeleteBucket(ctx, &awss3.DeleteBucketInput{Bucket: &name}, patiently)
+		return err
+	}
+	if _, err := writer.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &name}, patiently); err != nil {
+		return err
+	}
+	if _, err := writer.CreateMultipartUpload(ctx, &awss3.CreateMultipartUploadInput{Bucket: &name, Key: &key},
+		patiently); err != nil {
+		return err
+	}
+	var stored error
+	var writing sync.WaitGroup
+	writing.Go(func() { stored = put() })
+	removed := remove()
+	writing.Wait()
+	switch {
+	case removed == nil && stored == nil:
+		return errors.New("the bucket is gone with an acknowledged object")
+	case is(removed, "BucketNotEmpty"):
+		if err := put(); err != nil {
+			return fmt.Errorf("after a refused deletion: %w", err)
+		}
+		if _, err := deleter.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: &name, Key: &key}, patiently); err != nil {
+			return err
+		}
+		removed = remove()
+	}
+	if removed != nil {
+		return removed
+	}
+	if err := put(); !is(err, "NoSuchBucket") {
+		return fmt.Errorf("a PUT after the deletion must get NoSuchBucket: %w", err)
+	}
+	return nil
+}
+
+// administer changes the configuration, the settings and the users with the commands of each of two
+// hosts. The other host must read the result.
+func (s *site) administer(a, b *host) {
+	s.t.Helper()
+	for i, pair := range [][2]*host{{a, b}, {b, a}} {
+		writer, reader := pair[0], pair[1]
+		email := fmt.Sprintf("host%d-%d@example.com", a.number, i)
+		setting := fmt.Sprint("ostor.default_cors.enabled=", i)
+		writer.run("ostor-ctl drain-host host3 && ostor-ctl undrain-host host3")
+		writer.run("ostor-ctl put-settings /mnt/cluster/ostor " + setting)
+		writer.run("ostor-s3-admin create-user -e " + email)
+		reader.run("ostor-ctl get-config && ostor-s3-admin query-user-info -e " + email)
+		reader.await("ostor-ctl get-settings /mnt/cluster/ostor | grep " + setting)
+	}
+}
