@@ -29,7 +29,8 @@ func TestAcceptLoss(t *testing.T) {
 	h.refused(fault.Corrupt, "until an administrator confirms the names", append(repair, "--believe-orphans")...)
 	h.must("confirmed", "confirm-names", dir, "--service", nsID)
 	h.refused(fault.Corrupt, "too many to be believed", repair...)
-	h.must("0 objects, 82 in the trash", append(repair, "--believe-orphans")...)
+	h.must(`"orphans_freed":82,"orphans_trashed":82`, append(repair, "--believe-orphans", "--json")...)
+	h.must("0 objects, 82 in the trash", "fsck", dir)
 
 	list := strings.Split(strings.TrimSpace(h.must("believed", "trash", "list", dir)), "\n")
 	if len(list) != 82 {
