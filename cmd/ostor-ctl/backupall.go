@@ -238,9 +238,9 @@ func (p *pointInfo) what() string {
 	case 0:
 		text += ", changes"
 	case len(p.Files):
-		text += ", all names"
+		text += ", everything"
 	default:
-		text += fmt.Sprintf(", all names of %d, changes of the others", everything)
+		text += fmt.Sprintf(", everything of %d, changes of the others", everything)
 	}
 	if damaged > 0 {
 		text += fmt.Sprintf(", %d DAMAGED", damaged)

@@ -25,7 +25,7 @@ func TestBackupAll(t *testing.T) {
 	h.refused(fault.Invalid, "use another file system", "backup", dir, "--all", "--backup-dir", dir+"/control")
 	h.refused(fault.Unavailable, "is ostor running", "backup", dir, "--all", "--running", "--backup-dir", to)
 	h.refused(fault.Invalid, "--all", "restore", dir, "--backup-dir", to)
-	h.must("1 name server, all names", "backup", dir, "--all", "--backup-dir", to)
+	h.must("1 name server, everything", "backup", dir, "--all", "--backup-dir", to)
 	h.must("1 name server, changes", "backup", dir, "--all", "--backup-dir", to, "--backup-keep", "30d")
 	if out := h.must("SIZE", "backup", "--list", "--backup-dir", to); strings.Count(out, "1 name server") != 2 {
 		t.Errorf("the list is:\n%s", out)
@@ -79,7 +79,7 @@ func TestBackupAll(t *testing.T) {
 		}
 	}
 	give(1)
-	h.must("2 name servers, all names", "backup", dir, "--all", "--backup-dir", to)
+	h.must("2 name servers, everything", "backup", dir, "--all", "--backup-dir", to)
 	give(0)
 	h.must("1 of 4096 slots have moved", "restore", dir, "--service", nsID, "--backup-dir", to)
 }
@@ -98,7 +98,7 @@ func TestBackupWithoutOne(t *testing.T) {
 		}
 		return err
 	}
-	if err := run("2 name servers, all names", "backup", st.dir, "--all", "--running"); err != nil {
+	if err := run("2 name servers, everything", "backup", st.dir, "--all", "--running"); err != nil {
 		t.Fatal(err)
 	}
 	if err := run("", "restore", st.dir, "--all"); !strings.Contains(err.Error(), "2 name servers still run") {

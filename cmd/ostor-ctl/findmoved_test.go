@@ -312,7 +312,7 @@ func TestStatusOfLostContents(t *testing.T) {
 	s := newServedStore(t)
 	servers := s.running.Volume().Objects()
 	a, b := s.put("a", randomBytes(70_000), nil), s.put("b", randomBytes(70_000), nil)
-	s.must("all names", "backup", s.dir, "--all", "--backup-dir", s.backups)
+	s.must("everything", "backup", s.dir, "--all", "--backup-dir", s.backups)
 	s.wantStatus(0, "All is well")
 
 	// Reads find out.
@@ -369,7 +369,7 @@ func TestRestoreBesideRunning(t *testing.T) {
 		t.Fatal(err)
 	}
 	st.running = append(st.running, objects)
-	h.must("all names", "backup", st.dir, "--all", "--backup-dir", to)
+	h.must("everything", "backup", st.dir, "--all", "--backup-dir", to)
 	st.stop(t, st.names)
 	h.must("could not be compared", "restore", st.dir, "--service", nsID, "--backup-dir", to)
 	h.must("confirmed", "confirm-names", st.dir)
