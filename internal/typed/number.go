@@ -55,12 +55,12 @@ func Decimal(text string) (float64, error) {
 	return f, nil
 }
 
-// Bool reads true or false, yes or no, on or off, 1 or 0, in capitals or not.
+// Bool reads true or false, yes or no, on or off, enabled or disabled, 1 or 0, in capitals or not.
 func Bool(text string) (bool, error) {
 	switch strings.ToLower(Trim(text)) {
-	case "true", "t", "yes", "y", "on", "1":
+	case "true", "t", "yes", "y", "on", "enabled", "1":
 		return true, nil
-	case "false", "f", "no", "n", "off", "0":
+	case "false", "f", "no", "n", "off", "disabled", "0":
 		return false, nil
 	}
 	return false, refuse(text, "is neither true nor false; write true or false, yes or no, on or off")

@@ -51,7 +51,7 @@ func TestNumbers(t *testing.T) {
 		"Inf": "!not a number", "1e400": "!out of range", "1e-400": "!out of range"})
 	check(t, Bool, map[string]string{
 		"yes": "true", "ON": "true", "T": "true", "1": "true", "No\r": "false", "off": "false", "0": "false",
-		"": "!true or false", "2": "!true or false", "flase": "!true or false"})
+		"enabled": "true", "Disabled": "false", "": "!true or false", "2": "!true or false", "flase": "!true or false"})
 }
 
 func TestSizes(t *testing.T) {

@@ -52,6 +52,8 @@ func readFile(file string) (map[string]value, error) {
 		case e.isSection:
 			return nil, fault.New(fault.Invalid, "%s: settings are not nested; write the value right after the key",
 				e.where)
+		case !e.isNull && !e.isList && e.text == "" && (name == "sigv2" || name == "default-cors"):
+			e.text = "false" // as 0.1.0 read it: the default would allow more
 		case e.isNull, !e.isList && e.text == "" && !takesText(name): // as in a template that is not filled in
 			continue
 		case name == "root-password":
