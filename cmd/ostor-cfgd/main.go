@@ -50,5 +50,5 @@ It prints "ready ADDRESS" once it knows the configuration.
 				command.NotifyReady()
 			}})
 	}
-	command.Main(cmd)
+	command.Main(config.WarnOfVariables(cmd))
 }

@@ -23,7 +23,7 @@ const exitCodes = `Exit codes: 0 done; 1 failed, the message says why, and the f
 
 const defaultFile = "/etc/nginx/conf.d/ostor-s3.conf"
 
-func main() { command.Main(root()) }
+func main() { command.Main(config.WarnOfVariables(root())) }
 
 func root() *cobra.Command {
 	cmd := &cobra.Command{

@@ -7,12 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ostor/cmd/internal/config"
 	"ostor/internal/command"
 )
 
 const exitCodes = `Exit codes: 0 done; 1 failed, the message says why; 2 wrong usage.`
 
-func main() { command.Main(root()) }
+func main() { command.Main(config.WarnOfVariables(root())) }
 
 func root() *cobra.Command {
 	cmd := &cobra.Command{

@@ -17,7 +17,7 @@ import (
 )
 
 func main() {
-	command.Main(config.Process(&cobra.Command{
+	command.Main(config.WarnOfVariables(config.Process(&cobra.Command{
 		Use:   "ostor-ns DIR --service ID",
 		Short: "run one name server",
 		Long: `ostor-ns keeps the names and metadata of a part of the namespace, in services/<ID> of the ostor
@@ -29,7 +29,7 @@ that directory. It refuses to start while another process owns the service.
   ostor-ns /mnt/cluster/ostor --service 0800000000000000 --rpc 10.0.0.1:2540 \
     --tls-cert c.pem --tls-key k.pem --tls-ca ca.pem`,
 	}, []string{"service", "volume", "takeover", "over", "dry-run", "rpc",
-		"cache", "memtable", "log-size", "garbage-delay"}, run))
+		"cache", "memtable", "log-size", "garbage-delay"}, run)))
 }
 
 func run(ctx context.Context, p *daemon.Process) (err error) {

@@ -17,7 +17,7 @@ import (
 )
 
 func main() {
-	command.Main(config.Process(&cobra.Command{
+	command.Main(config.WarnOfVariables(config.Process(&cobra.Command{
 		Use:   "ostor-os DIR --service ID",
 		Short: "run one object server",
 		Long: `ostor-os keeps the bytes of objects in 12 pools, in services/<ID> of the ostor directory DIR (or
@@ -29,7 +29,7 @@ refuses to start while another process owns the service.
   ostor-os /mnt/cluster/ostor --service 1000000000000000 --rpc 10.0.0.1:2541 \
     --tls-cert c.pem --tls-key k.pem --tls-ca ca.pem`,
 	}, []string{"service", "takeover", "over", "dry-run", "rpc",
-		"cache", "memtable", "log-size", "scrub-rate", "scrub-reads", "trash-for"}, run))
+		"cache", "memtable", "log-size", "scrub-rate", "scrub-reads", "trash-for"}, run)))
 }
 
 func run(ctx context.Context, p *daemon.Process) (err error) {

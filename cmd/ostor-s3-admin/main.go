@@ -22,7 +22,7 @@ import (
 	"ostor/internal/fault"
 )
 
-func main() { command.Main(rootCommand(open)) }
+func main() { command.Main(config.WarnOfVariables(rootCommand(open))) }
 
 // timeout is the longest that a command may take, except for those that work on all buckets.
 // delete-user waits account.MaxTTL of it.

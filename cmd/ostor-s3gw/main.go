@@ -17,7 +17,7 @@ import (
 )
 
 func main() {
-	command.Main(config.Process(&cobra.Command{
+	command.Main(config.WarnOfVariables(config.Process(&cobra.Command{
 		Use:   "ostor-s3gw DIR",
 		Short: "run an S3 gateway",
 		Long: `ostor-s3gw answers S3 requests for a volume of the ostor directory DIR (or OSTOR_MOUNT). It finds the
@@ -29,7 +29,7 @@ name servers and object servers through that directory, also when they move or r
   ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9001 --volume 0100000000000001 --domain s3.example.com`,
 	}, []string{"listen", "domain", "website-domain", "region", "access-log", "audit-webhook", "trusted-proxy",
 		"proxy-header", "https-cert", "https-key", "kms", "kms-token", "console", "public-url", "volume",
-		"cluster-key", "sigv2", "default-cors"}, run))
+		"cluster-key", "sigv2", "default-cors"}, run)))
 }
 
 func run(ctx context.Context, p *daemon.Process) (err error) {

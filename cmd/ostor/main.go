@@ -4,6 +4,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"ostor/cmd/internal/config"
 	"ostor/internal/command"
 )
 
@@ -20,5 +21,5 @@ cluster file system.
   ostor init /mnt/cluster/ostor --ns 2 --os 4   make a volume for ostor-ns, ostor-os and ostor-s3gw`,
 	}
 	root.AddCommand(serveCommand(), initCommand(), migrateCommand(), healthCommand())
-	command.Main(root)
+	command.Main(config.WarnOfVariables(root))
 }

@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"strconv"
 	"testing"
+
+	_ "ostor/internal/longtest" // keeps the programs from warning of the variables of tests
 )
 
 // dir has the programs that this process has built.

@@ -11,7 +11,6 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -119,15 +118,14 @@ func (l *loader) warn(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	log = log.With(logkey.Process, nameOf(cmd, &l.config))
-	mistaken, unknown := strayVariables()
-	for _, w := range append(l.warnings, mistaken...) {
-		log.Warn(w.message, "setting", w.where, "advice", w.advice)
+	process := nameOf(cmd, &l.config)
+	for _, w := range l.warnings {
+		log.Warn(w.message, logkey.Process, process, "setting", w.where, "advice", w.advice)
 	}
-	// Scripts and container platforms have their own variables with our prefix, so only servers
-	// mention the others, and not as a warning.
-	if isServer := slices.Contains(l.own, "metrics"); isServer && len(unknown) > 0 {
-		log.Info("ignoring variables that are not settings", "variables", strings.Join(unknown, " "))
+	if ctx := cmd.Context(); ctx != nil {
+		if unknown, ok := ctx.Value(unknownKey{}).(*unknownVariables); ok {
+			unknown.report(l.config, process)
+		}
 	}
 	return nil
 }

@@ -205,21 +205,11 @@ func TestSettingsOfOthers(t *testing.T) {
 
 func TestWarnings(t *testing.T) {
 	for _, tc := range []struct{ variable, text, want string }{
-		{"OSTOR_GARBAGE_DELAI", "14d", "WARN.*did you mean OSTOR_GARBAGE_DELAY?"},
-		{"OSTOR_ROOT_PASWORD", "hidden", "WARN.*OSTOR_ROOT_PASSWORD?"},
-		{"OSTOR_LOG_LEVEL", "debug", "WARN.*OSTOR_LOG?"},
-		{"OSTOR_TRASH", "14d", "WARN.*OSTOR_TRASH_FOR?"},
-		{"ostor_region", "eu", "WARN.*OSTOR_REGION?"},
-		{"OSTOR_SIGV2_ENABLED", "0", "WARN.*put-settings ostor.sigv2.enabled="},
-		{"OSTOR_SIGV2", "false", "WARN.*put-settings ostor.sigv2.enabled=0"},
 		{"OSTOR_TRASH_FOR", "1m", "WARN.*minutes"},
 		{"OSTOR_TRASH_FOR", "0", "WARN.*default"},
 		{"OSTOR_BACKUP_KEEP", "6m", "WARN.*minutes"},
 		{"OSTOR_GARBAGE_DELAY", "3600ns", "WARN.*too short"},
 		{"OSTOR_ROOT_PASSWORD", `"hidden"`, "WARN.*quotes"},
-		{"OSTOR_COLOUR", "hidden", "INFO.*not settings"},
-		{"OSTOR_SERVICE_HOST", "10.0.0.1", ""},
-		{"OSTOR_CONSOLE_PORT", "tcp://10.0.0.1:9001", ""},
 		{"OSTOR_REGION", "eu", ""},
 	} {
 		t.Run(tc.variable, func(t *testing.T) {
@@ -248,6 +238,9 @@ func TestGatewaySwitches(t *testing.T) {
 	const off = "false"
 	expect(t, "flag", "default-cors", off, "--default-cors=false")
 	expect(t, "file", "sigv2", off, "--config", writeFile(t, "c.yaml", "sigv2: false"))
+	expect(t, "empty text", "sigv2", off, "--config", writeFile(t, "c.yaml", "sigv2: ''"))
+	t.Setenv("OSTOR_SIGV2", "enabled")
+	expect(t, "variable", "sigv2", "true")
 	t.Setenv("OSTOR_SIGV2", "false")
 	expect(t, "variable", "sigv2", off)
 }

@@ -1,9 +1,7 @@
 package config
 
 import (
-	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -33,36 +31,6 @@ func variable(name string) (value, bool) {
 		}
 	}
 	return value{}, false
-}
-
-// ofPlatform matches what Kubernetes and Docker set for a service that is named ostor or ostor-....
-var ofPlatform = regexp.MustCompile(`_SERVICE_(HOST|PORT)|_PORT(_\d+_[A-Z_]+)?=(tcp|udp)|_PORT_\d+_`)
-
-// strayVariables returns the variables with our prefix that nothing reads: warnings about those
-// that were probably meant as a setting, and the names of the others.
-func strayVariables() (mistaken []warning, unknown []string) {
-	for _, pair := range slices.Sorted(slices.Values(os.Environ())) {
-		variable, text, _ := strings.Cut(pair, "=")
-		rest, ours := strings.CutPrefix(capitals(strings.Trim(variable, "\ufeff ")), prefix)
-		if !ours || text == "" || variable == prefix+"MOUNT" || ofPlatform.MatchString(pair) {
-			continue
-		}
-		name := settingName(rest)
-		if _, known := settings[name]; known && variable == prefix+rest {
-			continue
-		}
-		const message = "ignoring a variable that is not a setting"
-		if key, ok := clusterSetting(name); ok {
-			mistaken = append(mistaken, warning{message, variable, putSettings(key)})
-		} else if name == "config" {
-			mistaken = append(mistaken, warning{message, variable, "name the file with --config"})
-		} else if meant, ok := similar(name, append(slices.Sorted(maps.Keys(settings)), "mount")); ok {
-			mistaken = append(mistaken, warning{message, variable, "did you mean " + prefix + capitals(meant) + "?"})
-		} else {
-			unknown = append(unknown, variable)
-		}
-	}
-	return mistaken, unknown
 }
 
 // settingName returns a key or the end of a variable as settings are spelled.

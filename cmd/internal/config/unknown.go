@@ -1,0 +1,110 @@
+package config
+
+import (
+	"context"
+	"io"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ostor/daemon"
+	"ostor/internal/logkey"
+)
+
+// ignoreVariable lists variables with our prefix that belong to somebody else, such as a script.
+const ignoreVariable = prefix + "IGNORE_VARIABLES"
+
+// notSettings are the other variables that some program of ostor reads, spelled like settings.
+var notSettings = []string{"fuse-control", "ignore-variables", "mount"}
+
+// WarnOfVariables makes each command of a program warn of the variables with our prefix that no
+// program reads. It returns root.
+//
+// A command with settings warns when it has read them, because they choose the format of its log.
+func WarnOfVariables(root *cobra.Command) *cobra.Command {
+	if run := root.RunE; run != nil {
+		root.RunE = func(cmd *cobra.Command, args []string) error {
+			unknown := &unknownVariables{w: cmd.ErrOrStderr(), warnings: findUnknown()}
+			cmd.SetContext(context.WithValue(cmd.Context(), unknownKey{}, unknown))
+			defaults := daemon.Defaults()
+			if cmd.Flags().Lookup("config") == nil {
+				unknown.report(defaults, nameOf(cmd, &defaults))
+			}
+			defer unknown.report(defaults, nameOf(cmd, &defaults)) // if it has ended without its settings
+			return run(cmd, args)
+		}
+	}
+	for _, c := range root.Commands() {
+		WarnOfVariables(c)
+	}
+	return root
+}
+
+// unknownKey finds the *unknownVariables in the context of a command.
+type unknownKey struct{}
+
+// unknownVariables has the warnings that a command still has to print.
+type unknownVariables struct {
+	w        io.Writer
+	warnings []warning
+}
+
+// report prints the warnings once, at every log level: a misspelt name can leave a store open. It
+// prints no values, which may be secrets. Child processes do not repeat the warnings.
+func (u *unknownVariables) report(c daemon.Config, process string) {
+	c.Log = "warn"
+	log, err := c.Logger(u.w)
+	if err != nil || len(u.warnings) == 0 {
+		return
+	}
+	names := ignored()
+	for _, w := range u.warnings {
+		log.Warn(w.message, logkey.Process, process, "variable", w.where, "advice", w.advice)
+		names = append(names, w.where)
+	}
+	u.warnings = nil
+	_ = os.Setenv(ignoreVariable, strings.Join(names, ",")) // at worst, children warn too
+}
+
+func ignored() []string {
+	return strings.Fields(strings.ReplaceAll(os.Getenv(ignoreVariable), ",", " "))
+}
+
+// ofPlatform matches what Kubernetes and Docker set for a service that is named ostor or ostor-....
+var ofPlatform = regexp.MustCompile(
+	`^\w*(_SERVICE_(HOST|PORT\w*)=|_PORT=(tcp|udp|sctp)://|_PORT_\d+_(TCP|UDP|SCTP)\w*=)`)
+
+// findUnknown returns a warning for each variable with our prefix that nothing reads.
+func findUnknown() (warnings []warning) {
+	known := append(slices.Sorted(maps.Keys(settings)), notSettings...)
+	others := ignored()
+	for _, pair := range slices.Sorted(slices.Values(os.Environ())) {
+		variable, _, _ := strings.Cut(pair, "=")
+		rest, ours := strings.CutPrefix(capitals(strings.Trim(variable, "\ufeff ")), prefix)
+		name := settingName(rest)
+		isRead := variable == prefix+rest && slices.Contains(known, name)
+		if ours && !isRead && !slices.Contains(others, variable) && !ofPlatform.MatchString(pair) {
+			warnings = append(warnings, warning{"ignoring an unknown variable", variable, adviceForVariable(name, known)})
+		}
+	}
+	return warnings
+}
+
+// adviceForVariable says what to write instead of a variable that nothing reads.
+func adviceForVariable(name string, known []string) string {
+	if key, ok := clusterSetting(name); ok && !slices.Contains(known, name) {
+		return putSettings(key)
+	}
+	if name == "config" {
+		return "name the file with --config"
+	}
+	if meant, ok := similar(name, known); ok {
+		return "did you mean " + prefix + capitals(meant) + "?"
+	}
+	nearest := slices.MinFunc(known, func(a, b string) int { return distance(name, a) - distance(name, b) })
+	return "the nearest known name is " + prefix + capitals(nearest) + "; list your own variables in " + ignoreVariable
+}

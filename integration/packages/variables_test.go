@@ -1,0 +1,5 @@
+//go:build linux
+
+package packages
+
+import _ "ostor/internal/longtest" // keeps the programs from warning of the variables of tests

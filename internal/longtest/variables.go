@@ -1,0 +1,21 @@
+package longtest
+
+import (
+	"os"
+	"strings"
+)
+
+// The variables that choose tests, such as OSTOR_LONG, have the prefix of ostor's settings. The
+// programs that a test starts inherit them, and would warn of them.
+func init() {
+	const list = "OSTOR_IGNORE_VARIABLES"
+	var names []string
+	for _, pair := range os.Environ() {
+		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "OSTOR_") && name != list {
+			names = append(names, name)
+		}
+	}
+	if len(names) > 0 {
+		_ = os.Setenv(list, strings.Join(names, ",")) // the name is valid
+	}
+}
