@@ -1,0 +1,212 @@
+package compat
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/integration/internal/releases"
+	"ostor/internal/longtest"
+)
+
+// openAPI is the part of an OpenAPI document on which clients depend.
+type openAPI struct {
+	Servers    []struct{ URL string }
+	Paths      map[string]map[string]*apiOperation // by path and method
+	Components struct{ Schemas map[string]*jsonSchema }
+}
+
+type apiOperation struct {
+	ID         string `yaml:"operationId"`
+	Parameters []apiParameter
+	Request    apiMessage `yaml:"requestBody"`
+	Responses  map[string]apiMessage
+}
+
+type apiParameter struct {
+	In, Name, Style   string
+	Required, Explode bool
+	Schema            *jsonSchema
+}
+
+type apiMessage struct {
+	Required bool
+	Content  map[string]struct{ Schema *jsonSchema } // by media type
+	Headers  map[string]struct{ Schema *jsonSchema }
+}
+
+// openAPIOf returns the document in the source of ostor, or an empty one: 0.1.0 has no such API.
+func openAPIOf(t *testing.T, source string) openAPI {
+	t.Helper()
+	file := filepath.Join(source, "docs/openapi.yaml")
+	if _, err := os.Stat(file); os.IsNotExist(err) {
+		return openAPI{}
+	}
+	return readDocument[openAPI](t, file)
+}
+
+// meantInOpenAPI has differences from the document of a release, each with its reason.
+var meantInOpenAPI = map[string]string{}
+
+// TestOpenAPI compares docs/openapi.yaml, and the document that the server has, with each release.
+func TestOpenAPI(t *testing.T) {
+	longtest.Only(t, "builds programs")
+	t.Parallel()
+	written := openAPIOf(t, releases.Root(t))
+	served := decodeDocument[openAPI](t, startAPIServer(t, today(t)).send("GET", apiPrefix+"/openapi.json", "").body)
+	if len(openAPIOf(t, releases.Newest(t).Source(t)).Paths) == 0 {
+		t.Fatal("the newest release has no docs/openapi.yaml")
+	}
+	breaks := map[string][]string{}
+	for _, r := range releases.All(t) {
+		old := openAPIOf(t, r.Source(t))
+		breaks[r.Version] = append(openAPIBreaks(old, written), openAPIBreaks(old, served)...)
+	}
+	reportBreaks(t, breaks, meantInOpenAPI)
+}
+
+func openAPIBreaks(old, now openAPI) []string {
+	c := schemaComparison{old: old.Components.Schemas, now: now.Components.Schemas}
+	for _, s := range old.Servers {
+		if !slices.Contains(now.Servers, s) {
+			c.note("the prefix "+s.URL, "is gone")
+		}
+	}
+	for name := range c.old { // generated clients name their types after them
+		if c.now[name] == nil {
+			c.note("the schema "+name, "is gone")
+		}
+	}
+	for path, methods := range old.Paths {
+		for method, o := range methods {
+			c.compareOperations(strings.ToUpper(method)+" "+path, o, now.Paths[path][method])
+		}
+	}
+	return c.breaks
+}
+
+func (c *schemaComparison) compareOperations(where string, old, now *apiOperation) {
+	if now == nil {
+		c.note(where, "is gone")
+		return
+	}
+	if old.ID != now.ID {
+		c.note(where, "the operationId was %s, and is %s", old.ID, now.ID)
+	}
+	c.compare(where+" parameters", fromUser, old.parameterSchema(), now.parameterSchema())
+	if now.Request.Required && !old.Request.Required {
+		c.note(where+" request", "is newly required")
+	}
+	c.compareMessages(where+" request", fromUser, old.Request, now.Request)
+	for status, reply := range old.Responses {
+		if _, ok := now.Responses[status]; !ok {
+			c.note(where+" reply "+status, "is gone")
+			continue
+		}
+		c.compareMessages(where+" reply "+status, fromOstor, reply, now.Responses[status])
+	}
+	for status := range now.Responses {
+		if _, ok := old.Responses[status]; !ok && status < "400" {
+			c.note(where+" reply "+status, "is a new kind of success")
+		}
+	}
+}
+
+// parameterSchema describes the parameters as the fields of an object.
+func (o *apiOperation) parameterSchema() *jsonSchema {
+	all := &jsonSchema{Properties: map[string]*jsonSchema{}}
+	for _, p := range o.Parameters {
+		name := p.In + "." + p.Name
+		if p.Schema != nil && p.Schema.Items != nil && (p.Explode || p.Style != "") { // how a list is written
+			name += "(" + cmp.Or(p.Style, "explode") + ")"
+		}
+		all.Properties[name] = cmp.Or(p.Schema, &jsonSchema{})
+		if p.Required {
+			all.Required = append(all.Required, name)
+		}
+	}
+	return all
+}
+
+func (c *schemaComparison) compareMessages(where string, side schemaSide, old, now apiMessage) {
+	for mediaType, content := range old.Content {
+		if _, ok := now.Content[mediaType]; !ok {
+			c.note(where+" as "+mediaType, "is gone")
+			continue
+		}
+		c.compare(where+" body", side, content.Schema, now.Content[mediaType].Schema)
+	}
+	for name, header := range old.Headers {
+		if _, ok := now.Headers[name]; !ok {
+			c.note(where+" header "+name, "is gone")
+			continue
+		}
+		c.compare(where+" header "+name, side, header.Schema, now.Headers[name].Schema)
+	}
+}
+
+// TestOpenAPIRules changes a small document, and checks which changes count as breaks.
+func TestOpenAPIRules(t *testing.T) {
+	t.Parallel()
+	const document = `
+servers: [{url: /v1}]
+paths:
+  /users:
+    post:
+      operationId: create-user
+      parameters: [{in: query, name: limit, schema: {type: integer, default: 100, maximum: 1000}}]
+      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/New"}}}}
+      responses:
+        "201":
+          headers: {ETag: {schema: {type: string}}}
+          content: {application/json: {schema: {$ref: "#/components/schemas/User"}}}
+components:
+  schemas:
+    New:
+      additionalProperties: false
+      properties: {email: {type: string, minLength: 1}, role: {enum: [a, b]}, quota: {type: [number, "null"]}}
+    User:
+      required: [id]
+      properties: {id: {type: string}, state: {enum: [up, down]}, peers: {items: {$ref: "#/components/schemas/User"}}}
+`
+	for _, c := range []struct{ old, now, want string }{
+		{"/v1", "/v2", "prefix /v1: is gone"},
+		{"/users", "/people", "POST /users: is gone"},
+		{"post", "put", "POST /users: is gone"},
+		{"create-user", "add-user", "operationId"},
+		{"name: limit", "name: count", "query.limit: is gone"},
+		{"name: limit", "name: limit, required: true", "query.limit: is newly required"},
+		{"default: 100", "default: 10", "default was 100"},
+		{"maximum: 1000", "maximum: 999", "maximum was 1000"},
+		{"maximum: 1000", "maximum: 2000", ""},
+		{"type: integer", "type: number", ""},
+		{"requestBody: {", "requestBody: {required: true, ", "request: is newly required"},
+		{"additionalProperties: false", "required: [role]", "body.role: is newly required"},
+		{"additionalProperties: false", "description: open", ""},
+		{"minLength: 1", "minLength: 2", "minLength was 1"},
+		{"minLength: 1", "pattern: a+", "pattern was"},
+		{"minLength: 1", "enum: [me]", "takes only"},
+		{", minLength: 1", "", ""},
+		{"a, b", "a", "the value b is gone"},
+		{"a, b", "a, b, c", ""},
+		{`[number, "null"]`, "number", "body.quota: the type was"},
+		{`"201"`, `"200"`, "reply 201: is gone"},
+		{"responses:", "responses:\n        \"202\": {}", "new kind of success"},
+		{"ETag", "Tag", "header ETag: is gone"},
+		{"state:", "status:", "body.state: is gone"},
+		{"state:", "age: {}, state:", ""},
+		{"required: [id]", "", "body.id: may be missing"},
+		{"id: {type: string", "id: {type: integer", "body.id: the type was"},
+		{"up, down", "up, down, gone", "has other values"},
+	} {
+		changed := strings.Replace(document, c.old, c.now, 1)
+		got := strings.Join(openAPIBreaks(decodeDocument[openAPI](t, []byte(document)),
+			decodeDocument[openAPI](t, []byte(changed))), "\n")
+		if changed == document || !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%q in place of %q: got %q, want %q", c.now, c.old, got, c.want)
+		}
+	}
+}

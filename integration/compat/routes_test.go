@@ -1,0 +1,266 @@
+package compat
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/gateway/sigv4"
+	"ostor/integration/internal/releases"
+	"ostor/internal/longtest"
+)
+
+const apiPrefix = "/-/admin/v1"
+
+// apiCall is a request. Its target can have names in braces, as in the OpenAPI document.
+type apiCall struct{ method, target, body string }
+
+// otherRoutes are those beside the OpenAPI document. Each counts for the releases that serve it.
+var otherRoutes = []apiCall{
+	{"GET", "/metrics", ""},
+	{"GET", "/-/healthy", ""},
+	{"GET", "/-/ready", ""},
+	{"HEAD", "/", ""},
+	{"OPTIONS", "/", ""},
+	{"GET", apiPrefix + "/openapi.json", ""},
+	{"GET", apiPrefix + "/openapi.yaml", ""},
+	{"PUT", "/box", ""},
+	{"PUT", "/?ostor-users&emailAddress=old@example.com", ""},
+	{"POST", "/?ostor-users&emailAddress=old@example.com&genKey", ""},
+	{"POST", "/?ostor-accounts&emailAddress=old@example.com&accountName=app", ""},
+	{"GET", "/?ostor-users", ""},
+	{"GET", "/?ostor-users&emailAddress=old@example.com", ""},
+	{"GET", "/?ostor-buckets", ""},
+	{"PUT", "/?ostor-limits&emailAddress=old@example.com&bandwidth&out=100", ""},
+	{"GET", "/?ostor-limits&emailAddress=old@example.com", ""},
+	{"DELETE", "/?ostor-limits&emailAddress=old@example.com", ""},
+	{"PUT", "/?ostor-quotas&emailAddress=old@example.com&quota-size=1", ""},
+	{"GET", "/?ostor-quotas&emailAddress=old@example.com", ""},
+	{"DELETE", "/?ostor-quotas&emailAddress=old@example.com", ""},
+	{"GET", "/?ostor-usage", ""},
+	{"GET", "/?ostor-settings", ""},
+	{"DELETE", "/?ostor-accounts&emailAddress=old@example.com&accountName=app", ""},
+	{"DELETE", "/?ostor-users&emailAddress=old@example.com", ""},
+}
+
+// apiBodies has the bodies of operations that need more than {}.
+var apiBodies = map[string]string{
+	"create-user":     `{"email":"ann@example.com","keys":[{"accessKey":"anns-key","secretKey":"anns-secret"}]}`,
+	"create-account":  `{"name":"app"}`,
+	"replace-key":     `{"secretKey":"another-secret"}`,
+	"change-user":     `{"limits":{"get":10}}`,
+	"change-account":  `{"disabled":true}`,
+	"change-bucket":   `{"limits":{"get":10}}`,
+	"change-settings": `{"ostor.usage.enabled":0}`,
+	"put-target":      `{"url":"{endpoint}/hook"}`,
+	"put-group": `{"policy":{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:GetObject",` +
+		`"Resource":"arn:aws:s3:::box/*"}]}}`,
+}
+
+// timedReplies are parts of targets whose replies have more fields as time goes by. TestOpenAPI
+// compares their fields.
+var timedReplies = []string{"/cluster", "/audit", "/usage-history", "/traffic", "ostor-usage", "/openapi."}
+
+// meantInReplies has differences from the replies of a release, each with its reason.
+var meantInReplies = map[string]string{}
+
+// TestRoutes sends the same requests to the server of each release and to today's: all operations
+// of the release's OpenAPI document, and otherRoutes. It compares status, media type and fields.
+func TestRoutes(t *testing.T) {
+	longtest.Only(t, "builds programs")
+	t.Parallel()
+	breaks := map[string][]string{}
+	for _, r := range releases.All(t) {
+		old, now := startAPIServer(t, r.Bin(t)), startAPIServer(t, today(t))
+		served := 0
+		for _, call := range append(slices.Clone(otherRoutes), documentedCalls(openAPIOf(t, r.Source(t)))...) {
+			want := old.send(call.method, call.target, call.body)
+			// To a release without the route it is a request of S3, which has replies in XML.
+			if slices.Contains(otherRoutes, call) && (want.status >= 300 || want.mediaType == "application/xml") {
+				if r == releases.Newest(t) {
+					t.Errorf("%s answers %v with %d: correct the request\n%s", r.Version, call, want.status, want.body)
+				}
+				continue
+			}
+			served++
+			t.Logf("%s: %s %s: %d", r.Version, call.method, call.target, want.status)
+			got := now.send(call.method, call.target, call.body)
+			breaks[r.Version] = append(breaks[r.Version], call.breaks(want, got)...)
+		}
+		if served == 0 {
+			t.Errorf("%s has answered no request", r.Version)
+		}
+	}
+	reportBreaks(t, breaks, meantInReplies)
+}
+
+// documentedCalls returns a request for each operation. Things are made first and deleted last.
+func documentedCalls(document openAPI) (calls []apiCall) {
+	for _, method := range []string{"POST", "PUT", "PATCH", "GET", "DELETE"} {
+		paths := slices.Sorted(maps.Keys(document.Paths))
+		if method == "DELETE" {
+			slices.Reverse(paths)
+		}
+		for _, path := range paths {
+			if o := document.Paths[path][strings.ToLower(method)]; o != nil {
+				call := apiCall{method, apiPrefix + path, ""}
+				if o.Request.Content != nil {
+					call.body = cmp.Or(apiBodies[o.ID], "{}")
+				}
+				if o.ID == "explain" {
+					call.target += "?user=ann@example.com&action=s3:GetObject&resource=box/key"
+				}
+				calls = append(calls, call)
+			}
+		}
+	}
+	return calls
+}
+
+func (call apiCall) breaks(old, now apiReply) (breaks []string) {
+	where := call.method + " " + call.target
+	if old.status != now.status || old.mediaType != now.mediaType {
+		return []string{fmt.Sprintf("%s: the reply was %d %s, and is %d %s", where, old.status, old.mediaType,
+			now.status, now.mediaType)}
+	}
+	if slices.ContainsFunc(timedReplies, func(part string) bool { return strings.Contains(call.target, part) }) {
+		return nil
+	}
+	fields := now.fields()
+	for field := range old.fields() {
+		if !fields[field] {
+			breaks = append(breaks, fmt.Sprintf("%s: the reply lacks %s", where, field))
+		}
+	}
+	return breaks
+}
+
+type apiReply struct {
+	status    int
+	mediaType string
+	body      []byte
+}
+
+// fields returns the paths and types of the values in a reply with JSON, such as ".keys[].id
+// (string)".
+func (r apiReply) fields() map[string]bool {
+	all := map[string]bool{}
+	var visit func(path string, value any)
+	visit = func(path string, value any) {
+		switch value := value.(type) {
+		case map[string]any:
+			for name, v := range value {
+				visit(path+"."+name, v)
+			}
+			all[path+" (object)"] = true
+		case []any:
+			for _, v := range value {
+				visit(path+"[]", v)
+			}
+			all[path+" (list)"] = true
+		case nil:
+		default:
+			all[fmt.Sprintf("%s (%T)", path, value)] = true
+		}
+	}
+	var body any
+	if json.Unmarshal(r.body, &body) == nil {
+		visit("", body)
+	}
+	return all
+}
+
+// apiServer is a running ostor serve with a new store.
+type apiServer struct {
+	Endpoint, AccessKey, SecretKey string
+
+	t       *testing.T
+	metrics string // socket
+	user    string // id of the one that create-user has made
+}
+
+func startAPIServer(t *testing.T, bin string) *apiServer {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "ostor") // sockets need a short path
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	s := &apiServer{t: t, metrics: dir + "/metrics"}
+	cmd := exec.Command(filepath.Join(bin, "ostor"), "serve", dir+"/data", "--json", "--listen", "127.0.0.1:0",
+		"--profile", "safe", "--local-dir", dir+"/local", "--run-dir", dir+"/run", "--metrics", "unix:"+s.metrics)
+	var log strings.Builder
+	cmd.Env, cmd.Stderr = []string{"HOME=" + dir}, &log
+	out, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		cmd.Process.Kill()
+		if cmd.Wait(); s.Endpoint == "" {
+			t.Log(log.String())
+		}
+	})
+	line, _ := bufio.NewReader(out).ReadBytes('\n')
+	if err := json.Unmarshal(line, s); err != nil {
+		t.Fatalf("%s printed %q: %v", cmd, line, err)
+	}
+	return s
+}
+
+// send signs all requests but those of monitors and load balancers.
+func (s *apiServer) send(method, target, body string) apiReply {
+	s.t.Helper()
+	names := strings.NewReplacer("{user}", s.user, "{bucket}", "box", "{account}", "app", "{group}", "staff",
+		"{target}", "hook", "{key}", "anns-key", "{name}", "none", "{endpoint}", s.Endpoint)
+	r, err := http.NewRequest(method, s.Endpoint+names.Replace(target), strings.NewReader(names.Replace(body)))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	if body != "" {
+		r.Header.Set("Content-Type", "application/json")
+	}
+	transport := &http.Transport{DisableKeepAlives: true}
+	switch target {
+	case "/metrics":
+		transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			return net.Dial("unix", s.metrics)
+		}
+	case "/", "/-/healthy", "/-/ready":
+	default:
+		if err := sigv4.Sign(r, s.AccessKey, s.SecretKey, "us-east-1", time.Now()); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	response, err := transport.RoundTrip(r)
+	if err != nil {
+		s.t.Fatalf("%s %s: %v", method, target, err)
+	}
+	defer response.Body.Close()
+	reply := apiReply{status: response.StatusCode}
+	reply.mediaType, _, _ = strings.Cut(response.Header.Get("Content-Type"), ";")
+	if reply.body, err = io.ReadAll(response.Body); err != nil {
+		s.t.Fatalf("%s %s: %v", method, target, err)
+	}
+	var created struct{ ID string }
+	if method == "POST" && target == apiPrefix+"/users" && json.Unmarshal(reply.body, &created) == nil {
+		s.user = created.ID
+	}
+	return reply
+}
