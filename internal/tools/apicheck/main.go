@@ -1,0 +1,142 @@
+// Command apicheck compares the Go API of the module in the working directory with that of each
+// release, by the rules of apidiff. It fails for an incompatible change, and for a new package that
+// other modules can import. `make api` runs it:
+//
+//	apicheck VERSION=DIR...
+//
+// DIR has the source of a release. Types come from the compiler, so Go's cache keeps the side of a
+// release, and shares the work with the builds of the programs.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"go/types"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/exp/apidiff"
+	"golang.org/x/tools/go/packages"
+)
+
+func main() {
+	if len(os.Args) < 2 {
+		fmt.Fprintln(os.Stderr, "usage: apicheck VERSION=DIR...")
+		os.Exit(2)
+	}
+	if err := run(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func run(arguments []string) error {
+	today, err := load(".")
+	if err != nil {
+		return err
+	}
+	releases := map[string]module{}
+	for _, argument := range arguments {
+		version, dir, _ := strings.Cut(argument, "=")
+		if dir == "" {
+			return fmt.Errorf("%q names no directory: write VERSION=DIR", argument)
+		}
+		if releases[version], err = load(dir); err != nil {
+			return fmt.Errorf("release %s: %w", version, err)
+		}
+	}
+	if problems := check(today, releases, meant); len(problems) > 0 {
+		return errors.New(strings.Join(problems, "\n"))
+	}
+	fmt.Printf("The Go API is compatible with %s.\n", strings.Join(slices.Sorted(maps.Keys(releases)), ", "))
+	return nil
+}
+
+// module has the packages of a module that are no programs, by their paths.
+type module map[string]*types.Package
+
+// load returns the module in a directory.
+func load(dir string) (module, error) {
+	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedFiles}, "./...")
+	if err != nil {
+		return nil, err
+	}
+	var paths []string
+	for _, p := range all {
+		if p.Name != "main" && len(p.GoFiles) > 0 {
+			paths = append(paths, p.PkgPath)
+		}
+	}
+	if len(paths) == 0 {
+		return nil, fmt.Errorf("%s has no packages", dir)
+	}
+	all, err = packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes}, paths...)
+	if err != nil {
+		return nil, err
+	}
+	if packages.PrintErrors(all) > 0 {
+		return nil, fmt.Errorf("the packages in %s do not compile", dir)
+	}
+	m := module{}
+	for _, p := range all {
+		m[p.PkgPath] = p.Types
+	}
+	return m, nil
+}
+
+// importable reports whether another module can import a package.
+func importable(path string) bool { return !slices.Contains(strings.Split(path, "/"), "internal") }
+
+// check returns a line for each break of the rules.
+func check(today module, releases map[string]module, meant exceptions) (problems []string) {
+	released := map[string]bool{}
+	needless := maps.Clone(meant.changes)
+	for _, version := range slices.Sorted(maps.Keys(releases)) {
+		for path := range releases[version] {
+			released[path] = true
+		}
+		for _, change := range incompatible(releases[version], today) {
+			delete(needless, change)
+			if meant.changes[change] == "" {
+				problems = append(problems, fmt.Sprintf("%s. This breaks programs written against %s: keep what "+
+					"it had, and add the new beside it", change, version))
+			}
+		}
+	}
+	for _, path := range slices.Sorted(maps.Keys(today)) {
+		if importable(path) && !released[path] && meant.packages[path] == "" {
+			problems = append(problems, fmt.Sprintf("%s is a new package that other modules can import: move it "+
+				"below a folder internal, or list it in %s if it is meant for other people", path, exceptionsFile))
+		}
+	}
+	for _, change := range slices.Sorted(maps.Keys(needless)) {
+		problems = append(problems, fmt.Sprintf("%s excuses %q, which is no change: remove it", exceptionsFile, change))
+	}
+	for _, path := range slices.Sorted(maps.Keys(meant.packages)) {
+		if today[path] == nil {
+			problems = append(problems, fmt.Sprintf("%s has %s, which is no package: remove it", exceptionsFile, path))
+		}
+	}
+	return problems
+}
+
+// incompatible returns the changes that can keep a program for the old module from compiling.
+func incompatible(old, today module) (changes []string) {
+	exposed := exposedTypes(old)
+	for _, path := range slices.Sorted(maps.Keys(old)) {
+		switch {
+		case !importable(path) && len(exposed[path]) == 0:
+		case today[path] == nil:
+			changes = append(changes, path+": package removed")
+		default:
+			for _, c := range apidiff.Changes(old[path], today[path]).Changes {
+				if !c.Compatible && (importable(path) || exposed[path].concerns(c.Message)) {
+					changes = append(changes, path+": "+c.Message)
+				}
+			}
+		}
+	}
+	return changes
+}

@@ -1,0 +1,85 @@
+package main
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"strings"
+	"testing"
+)
+
+// source is a module with a file for each package. Imported packages come first.
+const source = `
+package m/internal/core
+type Record struct { Size int; Owner *Owner; cache Cache }
+type Owner struct { Name string }
+func (*Owner) Rename(string) {}
+type Server interface { Get() Record }
+type Cache struct { Hits int }
+func Helper() {}
+
+package m/store
+import "m/internal/core"
+const Limit = 10
+type Record = core.Record
+type Key struct { Name string }
+func Open(s core.Server) error { return nil }
+
+package m/store/storetest
+func Run() {}
+`
+
+func (m module) Import(path string) (*types.Package, error) { return m[path], nil }
+
+func compile(t *testing.T, source string) module {
+	t.Helper()
+	m, files := module{}, token.NewFileSet()
+	for _, text := range strings.Split(source, "\npackage ")[1:] {
+		path, _, _ := strings.Cut(text, "\n")
+		f, err := parser.ParseFile(files, path, "package "+text[strings.LastIndex(path, "/")+1:], 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if m[path], err = (&types.Config{Importer: m}).Check(path, files, []*ast.File{f}, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return m
+}
+
+func TestCheck(t *testing.T) {
+	releases := map[string]module{"0.2.0": compile(t, source)}
+	for _, c := range []struct {
+		name, old, new string
+		meant          exceptions
+		want           string // "" = no problem
+	}{
+		{name: "a new function", old: "func Run", new: "func Walk() {}\nfunc Run"},
+		{name: "an unexported function", old: "Open", new: "open", want: "m/store: Open: removed"},
+		{name: "a constant", old: "= 10", new: "= 11", want: "Limit: value changed"},
+		{name: "comparability", old: "Key struct {", new: "Key struct { b []byte;", want: "old is comparable"},
+		{name: "a package", old: "store/storetest", new: "internal/storetest", want: "storetest: package removed"},
+		{name: "a field behind an alias", old: "Size", new: "Bytes", want: "core: Record.Size: removed"},
+		{name: "a method behind a field", old: "Rename(string", new: "Rename(int", want: "(*Owner).Rename: changed"},
+		{name: "an interface of a parameter", old: "Get()", new: "Put(); Get()", want: "Server.Put: added"},
+		{name: "an internal type that is hidden", old: "Hits", new: "Misses"},
+		{name: "an internal function", old: "Helper", new: "helper"},
+		{name: "a new internal package", old: "func Run() {}", new: "func Run() {}\npackage m/store/internal/x\n"},
+		{name: "a new package", old: "func Run() {}", new: "func Run() {}\npackage m/internals\n",
+			want: "m/internals is a new package"},
+		{name: "a new package for others", old: "func Run() {}", new: "func Run() {}\npackage m/client\n",
+			meant: exceptions{packages: map[string]string{"m/client": "a reason"}}},
+		{name: "an excused change", old: "= 10", new: "= 11",
+			meant: exceptions{changes: map[string]string{"m/store: Limit: value changed from 10 to 11": "a reason"}}},
+		{name: "a needless excuse", want: "which is no change",
+			meant: exceptions{changes: map[string]string{"m/store: Open: removed": "a reason"}}},
+		{name: "a needless package", want: "which is no package",
+			meant: exceptions{packages: map[string]string{"m/client": "a reason"}}},
+	} {
+		problems := check(compile(t, strings.Replace(source, c.old, c.new, 1)), releases, c.meant)
+		if got := strings.Join(problems, "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
