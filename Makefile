@@ -36,11 +36,13 @@ REPORT  = | $(GO) run ostor/integration/report -record "$(TEST_NOTES)"
 LINT    := $(BIN)/golangci-lint
 # What tests need and no commit changes is built once, for all checkouts.
 CACHE   := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ostor
-# What --version prints. Set it when there is no git checkout, as for a package.
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+# What --version prints, and the version of packages and images.
+VERSION ?= $(shell contrib/packages/version.sh)
+# "$(RELEASE) COMMIT PART" prints the directory with the source, programs or packages of a release.
+RELEASE = GO="$(GO)" integration/internal/releases/build.sh
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-space bench-idle bench-check bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio site clients chart static seeded
+.PHONY: help run build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-space bench-idle bench-check bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio site clients chart static seeded api
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-13s %s\n", $$1, $$2}'
@@ -215,12 +217,21 @@ cross: ## check that everything compiles for macOS, and for Linux on ARM
 	@mkdir -p $(BIN) && cd internal/tools && $(GO) build -o ../../$(BIN)/typecheck ./typecheck
 	@$(BIN)/typecheck darwin/arm64 linux/arm64 -- ./...
 
+# 0.1.0 had no documented Go API. Both sides are compiled like the packages, so that they have the same
+# standard library, and Go's cache has most of the work.
+api: export GOTOOLCHAIN := $(NEWEST_GO)
+api: ## compare the Go API with that of each release, and refuse new public packages
+	@mkdir -p $(BIN) && cd internal/tools && $(GO) test -vet=off ./apicheck && $(GO) build -o ../../$(BIN)/apicheck ./apicheck
+	@sources=; while read -r version commit; do sources+=" $$version=$$($(RELEASE) $$commit src)" || exit 1; \
+	  done < <(awk '/^[0-9]/ && $$1 != "0.1.0" {print $$1, $$2}' RELEASES); $(BIN)/apicheck $$sources
+
 check: static seeded ## what CI runs first: both of the next two
 
-static: ## formatting, linters, other platforms, and the Helm chart
+static: ## formatting, linters, other platforms, the Go API, and the Helm chart
 	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:" $$files >&2; exit 1; }
 	@$(MAKE) --no-print-directory lint
 	@$(MAKE) --no-print-directory cross
+	@$(MAKE) --no-print-directory api
 	@$(MAKE) --no-print-directory chart
 
 seeded: test test-long race ## the quick tests, the long ones, and the race detector
@@ -258,12 +269,9 @@ $(DEBIAN):
 	  --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/doc/*' --format=tar bookworm $@.part
 	@mv $@.part $@
 
-# The deb and the image from which packages-test upgrades. They are built once.
-$(CACHE)/dist-%:
-	@GOTOOLCHAIN=$(NEWEST_GO) GO="$(GO)" integration/packages/build-previous.sh $* $@
-
-PREVIOUS_DIST = $(CACHE)/dist-4b45b2d
-PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) OSTOR_PREVIOUS=$(abspath $(PREVIOUS_DIST)) \
+# It prints the directory with the deb and the image of the newest release, from which packages-test upgrades.
+PREVIOUS_DIST = $(RELEASE) $(shell awk '/^[0-9]/ {commit = $$2} END {print commit}' RELEASES) dist
+PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) OSTOR_PREVIOUS="$$($(PREVIOUS_DIST))" \
   GO="$(GO)" BIN="$(BIN)" VERSION="$(VERSION)" $(TEST) -parallel 16 -timeout 20m
 
 # Two jobs at a time, because each of them waits now and then.
@@ -274,7 +282,7 @@ packages-test: ## packages under systemd and the image in Podman, with the comma
 packages-test-dist:
 	@mkdir -p $(BIN) && rm -f $(BIN)/test-key* && ssh-keygen -q -t ed25519 -N "" -C ostor -f $(BIN)/test-key
 	@$(MAKE) --no-print-directory release ARCHES="$$($(GO) env GOHOSTARCH)" SIGNING_KEY=$(BIN)/test-key
-	@$(MAKE) --no-print-directory -s $(PREVIOUS_DIST)
+	@$(PREVIOUS_DIST) >/dev/null
 
 # With the toolchain of the packages, and the pods with that of "make chart": Go's cache has both.
 packages-test-machines: packages-test-dist $(DEBIAN)
@@ -288,4 +296,4 @@ chart: ## lint and render the Helm chart in contrib/helm, and check each field o
 	@(cd integration/chart && $(TEST) .) $(REPORT)
 
 clean: ## remove what was built
-	@rm -rf $(BIN) dist coverage.out $(CACHE)/{debian,dist,programs}-*
+	@rm -rf $(BIN) dist coverage.out $(CACHE)/{debian,release}-*

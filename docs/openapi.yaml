@@ -250,6 +250,9 @@ components:
           description: When this was found out. Usually that is some seconds ago.
           format: date-time
           type: string
+        version:
+          description: The version of ostor that the answering gateway runs.
+          type: string
         work:
           $ref: "#/components/schemas/Work"
       required:
@@ -1327,7 +1330,7 @@ info:
     identifier: Apache-2.0
     name: Apache 2.0
   title: ostor management API
-  version: "1"
+  version: 0.3.0-dev
 openapi: 3.1.0
 paths:
   /audit:

@@ -16,6 +16,7 @@ var arrows = map[string]string{
 	"internal/checksum":            "",
 	"internal/logkey":              "",
 	"internal/passwordcost":        "",
+	"internal/version":             "",
 	"internal/pause":               "",
 	"internal/testseed":            "",                      // seeds of random tests
 	"internal/longtest":            "",                      // which tests are long
@@ -136,7 +137,7 @@ var arrows = map[string]string{
 }
 
 const base = "internal/fault internal/invariant internal/checksum internal/logkey internal/pause " +
-	"internal/setsum internal/trace internal/typed internal/plain"
+	"internal/setsum internal/trace internal/typed internal/plain internal/version"
 
 func TestArrows(t *testing.T) {
 	t.Parallel()

@@ -17,6 +17,7 @@ import (
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
 	"ostor/discovery/agent"
+	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/plain"
 )
@@ -50,6 +51,7 @@ type clusterStatus struct {
 	Free   uint64 `json:"free_bytes"`
 	Size   uint64 `json:"size_bytes"`
 	agent.Health
+	Version string `json:"version"` // of this program
 }
 
 func statusCommand() *cobra.Command {
@@ -149,7 +151,7 @@ func readStatus(ctx context.Context, args []string, settings func() (daemon.Conf
 	if err != nil {
 		return nil, err
 	}
-	s := &clusterStatus{Dir: dir, Health: health}
+	s := &clusterStatus{Dir: dir, Health: health, Version: command.Version()}
 	if s.Free, s.Size, err = readSpace(dir); err != nil {
 		return nil, fmt.Errorf("free space of %s: %w", dir, err)
 	}
@@ -197,6 +199,7 @@ func (s *clusterStatus) print(w io.Writer) error {
 			agent.PercentFree(s.Free, s.Size)))
 	}
 	line("directory", s.Dir)
+	line("version", s.Version+" (on this host)")
 	for i, p := range s.Problems {
 		if i == shownProblems {
 			fmt.Fprintf(&b, "\n%s more: see ostor-ctl status --json\n", plural(len(s.Problems)-i, "problem"))

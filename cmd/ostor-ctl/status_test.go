@@ -16,6 +16,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/lease"
 	"ostor/internal/cluster"
+	"ostor/internal/version"
 )
 
 // The tests must not depend on the free space of the machine, nor wait for heartbeats.
@@ -92,6 +93,9 @@ func TestStatus(t *testing.T) {
 	}
 	if code != 0 || !strings.HasPrefix(text, "All is well.\n") || s.Status != "well" {
 		t.Errorf("a healthy cluster has exit code %d:\n%s", code, text)
+	}
+	if !strings.HasPrefix(s.Version, version.Number) || !strings.Contains(text, s.Version) {
+		t.Errorf("the version is %q, want %s:\n%s", s.Version, version.Number, text)
 	}
 	if lines := strings.Count(text, "\n"); lines > 24 || s.Size == 0 || s.Free == 0 {
 		t.Errorf("%d lines, %d of %d bytes free:\n%s", lines, s.Free, s.Size, text)

@@ -4,24 +4,27 @@
 # Makefile. All files get the time of the commit, so the same commit gives the same bytes.
 set -euo pipefail
 what=$1; shift
-SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}; export SOURCE_DATE_EPOCH
+# In an archive of git, each file has the time of the commit.
+commit_time() { if [ -e .git ]; then git log -1 --format=%ct; else date -r go.mod +%s; fi; }
+SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(commit_time)}; export SOURCE_DATE_EPOCH
 
-# v1.2.3-4-gabcdef becomes 1.2.3+4.gabcdef. A commit without a tag gets its time, and is older than
-# each release.
+# 1.2.3-dev becomes 1.2.3~dev, which dpkg and rpm sort before 1.2.3. v1.2.3-4-gabcdef of git describe
+# becomes 1.2.3+4.gabcdef. A VERSION that is no number gets the time, and is older than each release.
 PACKAGE_VERSION=${VERSION#v}
 if [[ ! $PACKAGE_VERSION =~ ^[0-9]+\.[0-9] ]]; then
   PACKAGE_VERSION=0.0~$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M).$PACKAGE_VERSION
 fi
 PACKAGE_VERSION=$(sed -E 's/-([0-9]+)-g/+\1.g/; s/-dirty$/+dirty/; s/-/~/g' <<<"$PACKAGE_VERSION")
 export PACKAGE_VERSION MAINTAINER="${MAINTAINER:-ostor maintainers <root@localhost>}"
-tag=${PACKAGE_VERSION//[+\~]/-} # the characters that images allow
+# The tags of the image, with the characters that they allow. The Helm chart asks for the second.
+tags=${PACKAGE_VERSION//[+\~]/-},$(contrib/packages/version.sh number),latest
 
 # The tools are compiled like the program, so that they share its packages in Go's cache.
 export CGO_ENABLED=0
 commands=$(cd cmd && ls -d ostor*)
 work=$BIN/packages
 mkdir -p dist "$work"
-find dist -maxdepth 1 -type f ! -name "*$PACKAGE_VERSION*" -delete # of other versions
+find dist -maxdepth 1 -type f ! -name "ostor[-_]${PACKAGE_VERSION}[-_]*" -delete # of other versions
 rm -rf "${work:?}"/*
 (cd internal/tools && $GO build -trimpath -o "../../$BIN/" ./onebinary ./components ./image \
   github.com/goreleaser/nfpm/v2/cmd/nfpm)
@@ -32,7 +35,7 @@ compile() {
   mkdir -p "$work/$1"
   GOARCH=$1 GOOS=linux $GO build -overlay "$work/_source/overlay.json" -trimpath -buildvcs=false \
     -ldflags "-s -w -X ostor/internal/command.version=$VERSION" -o "$work/$1/ostor" ./cmd/all
-  "$BIN/components" -version "$PACKAGE_VERSION" -sbom "dist/ostor-$PACKAGE_VERSION-$1.cdx.json" \
+  "$BIN/components" -version "${VERSION#v}" -sbom "dist/ostor-$PACKAGE_VERSION-$1.cdx.json" \
     -licences "$work/$1/copyright" "$work/$1/ostor"
 }
 
@@ -101,7 +104,7 @@ texts
 for arch in "$@"; do
   [ "$arch" = "$host" ] || compile "$arch"
   [ "$what" = image ] || packages "$arch"
-  [ "$what" = packages ] || "$BIN/image" -arch "$arch" -version "$tag" -licences "$work/$arch/copyright" \
-    -o "dist/ostor-$PACKAGE_VERSION-image-$arch.tar" "$work/$arch/ostor"
+  [ "$what" = packages ] || "$BIN/image" -arch "$arch" -version "${VERSION#v}" -tags "$tags" \
+    -licences "$work/$arch/copyright" -o "dist/ostor-$PACKAGE_VERSION-image-$arch.tar" "$work/$arch/ostor"
 done
 [ "$what" != all ] || site

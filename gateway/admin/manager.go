@@ -16,6 +16,7 @@ import (
 	"ostor/gateway/traffic"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/version"
 )
 
 // Prefix begins the paths of the management API.
@@ -85,7 +86,7 @@ func (m *Manager) Handler() http.Handler { return m.handler }
 
 // register adds all operations to mux.
 func (m *Manager) register(mux *http.ServeMux) huma.API {
-	c := huma.DefaultConfig("ostor management API", "1")
+	c := huma.DefaultConfig("ostor management API", version.Number)
 	c.Info.Description = "Manages users, buckets, limits and settings of a volume. Requests are signed like S3 " +
 		"requests, with signature version 4 and the keys of a system user. Limits, expires, from and to may also " +
 		"be strings as for the commands, such as 10GB, 30d or 2026-12-31."

@@ -20,6 +20,7 @@ type Cluster struct {
 	Hosts    []Host    `json:"hosts"`
 	Services []Service `json:"services"`
 	Work     Work      `json:"work"`
+	Version  string    `json:"version,omitempty" doc:"The version of ostor that the answering gateway runs."`
 }
 
 // Problem is something that an administrator should do.

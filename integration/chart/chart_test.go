@@ -161,3 +161,18 @@ func TestSchema(t *testing.T) {
 		}
 	}
 }
+
+// TestImageTag checks that pods run the version of the chart, unless the values name a tag.
+func TestImageTag(t *testing.T) {
+	t.Parallel()
+	c, err := loader.Load(chartDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for tag, want := range map[string]string{"": c.Metadata.Version, "latest": "latest"} {
+		pods := render(t, map[string]any{"image": map[string]any{"tag": tag}})["ostor/templates/pods.yaml"]
+		if !strings.Contains(pods, "ostor:"+want) || !strings.Contains(pods, `version: "`+want+`"`) {
+			t.Errorf("with the tag %q, image or label lack %s:\n%s", tag, want, pods)
+		}
+	}
+}

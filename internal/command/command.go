@@ -18,6 +18,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/plain"
 	"ostor/internal/typed"
+	source "ostor/internal/version"
 )
 
 // Exit codes of all commands. An error with a method ExitCode chooses another one.
@@ -35,7 +36,7 @@ it, nothing acknowledged is lost.`
 // stopDeadline is how long a program may take to stop cleanly.
 const stopDeadline = 30 * time.Second
 
-// version is set by the Makefile: builds from an archive have no version control information.
+// version is set by the Makefile, from its variable VERSION.
 var version string
 
 // Version returns the version of this program.
@@ -43,11 +44,8 @@ func Version() string {
 	if version != "" {
 		return version
 	}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
-	}
-	return info.Main.Version
+	info, _ := debug.ReadBuildInfo()
+	return source.Of(info)
 }
 
 // Main runs a command until it ends or a signal stops it, and exits with its code.

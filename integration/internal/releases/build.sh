@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # build.sh COMMIT PART prints the directory of a part of a release. It makes the part once, in the
 # cache of the user. The parts are src (the source), bin (the programs) and dist (the deb and the
-# image, by the script of that commit).
+# image, by the script of that commit). They get the number that RELEASES gives the commit. The
+# programs of 0.1.0 have no --version.
 set -euo pipefail
 commit=$1 part=$2
 root=$(cd "$(dirname "$0")/../../.." && pwd)
+version=$(awk -v commit="$commit" '/^[0-9]/ && $2 == commit {print $1}' "$root/RELEASES")
 kept=${XDG_CACHE_HOME:-$HOME/.cache}/ostor/release-$commit
 # With these settings, Go's cache has the dependencies from the build of today's programs.
 GOTOOLCHAIN=$(sed -n 's/^toolchain //p' "$root/go.mod")
@@ -13,13 +15,13 @@ export GOTOOLCHAIN CGO_ENABLED=0 GOFLAGS="-trimpath -buildvcs=false" GO=${GO:-go
 src() { git -C "$root" archive "$commit" | tar -x -C "$1"; }
 bin() {
   once src
-  $GO -C "$kept/src" build -ldflags "-s -w -X ostor/internal/command.version=$commit" -o "$1/" ./cmd/...
+  $GO -C "$kept/src" build -ldflags "-s -w -X ostor/internal/command.version=$version" -o "$1/" ./cmd/...
 }
 dist() {
   mkdir "$1/src" && src "$1/src" && cd "$1/src"
   # Leave out the rpm and the website, and do not compress the tarball well.
   sed -i -e 's/in deb rpm;/in deb;/' -e '/|| site$/d' -e 's/gzip -9n >/gzip -1n >/' contrib/packages/build.sh
-  SOURCE_DATE_EPOCH=$(git -C "$root" log -1 --format=%ct "$commit") BIN=bin VERSION=$commit \
+  SOURCE_DATE_EPOCH=$(git -C "$root" log -1 --format=%ct "$commit") BIN=bin VERSION=$version \
     contrib/packages/build.sh all "$($GO env GOHOSTARCH)"
   mv dist/* "$1" && cd "$1" && rm -rf src
 }
@@ -36,6 +38,7 @@ once() {
 }
 
 case $part in src | bin | dist) ;; *) echo "usage: build.sh COMMIT src|bin|dist" >&2; exit 2 ;; esac
+[ -n "$version" ] || { echo "RELEASES has no line with the commit $commit" >&2; exit 2; }
 if ! git -C "$root" cat-file -e "$commit^{commit}"; then
   echo "this needs the commit $commit: in a shallow clone, run git fetch --unshallow" >&2
   exit 1

@@ -1,9 +1,9 @@
 // Command image writes a container image with the program of onebinary, without a container engine:
 //
-//	image -arch ARCH -version VERSION -licences FILE -o FILE PROGRAM
+//	image -arch ARCH -version VERSION -tags TAG,... -licences FILE -o FILE PROGRAM
 //
-// The file is an archive that `docker load`, `podman load` and `skopeo copy oci-archive:` read. The
-// same program gives the same bytes. Times in the image are those of SOURCE_DATE_EPOCH.
+// The file is an archive that `docker load`, `podman load` and `skopeo copy oci-archive:FILE:TAG`
+// read. The same program gives the same bytes. Times in the image are those of SOURCE_DATE_EPOCH.
 //
 // The program runs as a user without rights. It writes only to the volume /data, and keeps its
 // sockets in /dev/shm. Unlike /run and /tmp, that directory stays writable for any user when Docker
@@ -23,7 +23,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/crypto/x509roots/fallback/bundle"
@@ -33,6 +35,7 @@ func main() {
 	var i image
 	flag.StringVar(&i.arch, "arch", "", "architecture, as Go names it")
 	flag.StringVar(&i.version, "version", "", "of ostor")
+	tags := flag.String("tags", "latest", "of the image, with commas between them")
 	licences := flag.String("licences", "", "file with licence texts")
 	out := flag.String("o", "", "file to write")
 	flag.Parse()
@@ -40,6 +43,7 @@ func main() {
 		flag.Usage()
 		os.Exit(2)
 	}
+	i.tags = slices.Compact(strings.Split(*tags, ","))
 	if err := i.write(*out, flag.Arg(0), *licences); err != nil {
 		fmt.Fprintln(os.Stderr, "image:", err)
 		os.Exit(1)
@@ -48,6 +52,7 @@ func main() {
 
 type image struct {
 	arch, version string
+	tags          []string
 	created       time.Time
 }
 
@@ -88,15 +93,18 @@ func (i *image) write(out, program, licences string) error {
 		"schemaVersion": 2, "mediaType": manifestType, "config": config, "layers": layers,
 	}))
 	manifest.Platform = object{"os": "linux", "architecture": i.arch}
-	// Podman reads one name from here. Docker takes all names from manifest.json.
-	manifest.Annotations = map[string]string{"org.opencontainers.image.ref.name": "latest",
-		"io.containerd.image.name": "docker.io/library/ostor:latest"}
+	var tagged []descriptor // the index lists the image once for each tag, as docker save does
+	var names []string
+	for _, tag := range i.tags {
+		manifest.Annotations = map[string]string{"org.opencontainers.image.ref.name": tag,
+			"io.containerd.image.name": "docker.io/library/ostor:" + tag}
+		tagged, names = append(tagged, manifest), append(names, "docker.io/library/ostor:"+tag)
+	}
 	blobs = append(blobs,
 		file{name: "index.json", content: encode(object{"schemaVersion": 2,
-			"mediaType": "application/vnd.oci.image.index.v1+json", "manifests": []descriptor{manifest}})},
-		file{name: "manifest.json", content: encode([]object{{ // for docker before version 25
-			"Config": config.path(), "RepoTags": []string{"ostor:" + i.version, "ostor:latest"},
-			"Layers": []string{layers[0].path()}}})})
+			"mediaType": "application/vnd.oci.image.index.v1+json", "manifests": tagged})},
+		file{name: "manifest.json", content: encode([]object{{ // for Podman, and Docker without containerd
+			"Config": config.path(), "RepoTags": names, "Layers": []string{layers[0].path()}}})})
 	f, err := os.Create(out)
 	if err != nil {
 		return err

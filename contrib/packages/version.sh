@@ -1,0 +1,12 @@
+#!/usr/bin/env bash
+# Prints the version of the source in the working directory, as Of in internal/version does. It
+# needs neither a tag nor git. With the argument "number" it leaves out the commit.
+set -euo pipefail
+version=$(sed -n 's/^const Number = "\(.*\)"$/\1/p' internal/version/version.go)
+# An archive may be unpacked inside another repository.
+if [ "${1:-}" != number ] && [ -e .git ] &&
+  commit=$(TZ=UTC git log -1 --no-show-signature --date=format-local:%Y%m%d%H%M%S --format=%cd.g%H 2>/dev/null); then
+  [[ $version != *-dev ]] || version+=.${commit:0:23}
+  [ -z "$(git status --porcelain)" ] || version+=+dirty
+fi
+echo "$version"

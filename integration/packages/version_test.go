@@ -1,0 +1,54 @@
+//go:build linux
+
+package packages
+
+import (
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+
+	"ostor/integration/internal/releases"
+	"ostor/internal/version"
+)
+
+// TestVersions checks that packages, programs and manual pages have the version of make, and that
+// dpkg and rpm sort it after the last release and not after the next one.
+func TestVersions(t *testing.T) {
+	begin(t)
+	want := os.Getenv("VERSION")
+	next, between := strings.CutSuffix(version.Number, "-dev")
+	if !strings.HasPrefix(want, version.Number) {
+		t.Skipf("make has VERSION=%s, not the version of the source", want)
+	}
+	m := newMachine(t, built(t, debFile), built(t, rpmFile))
+	m.run(installDeb(t)[0])
+	for _, program := range strings.Fields(m.run("cd /usr/bin && ls ostor*")) {
+		contains(t, m.run(program+" --version"), program+" version "+want)
+		contains(t, m.run("zgrep ^.TH /usr/share/man/man1/"+program+".1.gz"), want)
+	}
+	contains(t, onHost(t, "head", "-n", "20", built(t, "ostor-*-"+runtime.GOARCH+".cdx.json")), want)
+
+	packaged := strings.Replace(want, "-", "~", 1)
+	contains(t, m.run("dpkg-query --show ostor"), packaged)
+	contains(t, m.run("rpm --query --package "+rpmFile), "ostor-"+packaged+"-")
+	order := []string{releases.Newest(t).Version, packaged}
+	if between {
+		order = append(order, next)
+	}
+	for i := 1; i < len(order); i++ {
+		m.run("dpkg --compare-versions " + order[i-1] + " lt " + order[i])
+		contains(t, m.run(`rpm --eval '%{lua:print(rpm.vercmp("`+order[i-1]+`", "`+order[i]+`"))}'`), "-1")
+	}
+}
+
+// TestImageVersion checks the tags and the label of the image.
+func TestImageVersion(t *testing.T) {
+	begin(t)
+	e := newEngine(t)
+	e.run("docker load -i " + built(t, imageFile))
+	for _, tag := range []string{"latest", version.Number} {
+		contains(t, e.run("docker image inspect --format '{{.Labels}}' ostor:"+tag),
+			"org.opencontainers.image.version:"+strings.TrimPrefix(os.Getenv("VERSION"), "v"))
+	}
+}
