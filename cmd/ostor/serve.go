@@ -29,7 +29,8 @@ one user. An existing volume keeps its users, keys and data.
 
 It prints the endpoint once it serves. On a terminal it prints the secret key of the first user, at the
 first start that succeeds. ostor-s3-admin query-user-info shows it later, and to services, whose output
-ends in a log.
+ends in a log. --json prints the secret key at every start, unless you have chosen it: don't use
+--json in a service.
 
 The environment can choose the first user's keys, and buckets to make:
   OSTOR_ROOT_USER, OSTOR_ROOT_PASSWORD             access key and secret key
@@ -56,7 +57,7 @@ was acknowledged is there.
 		"new", "takeover", "memory", "cluster-key", "garbage-delay", "cache", "memtable", "log-size", "scrub-rate",
 		"scrub-reads", "trash-for", "sigv2", "default-cors", "old-metric-names")
 	asJSON := cmd.Flags().Bool("json", false,
-		`print {"endpoint": ..., "console": ..., "accessKey": ..., "secretKey": ...}; the secret key only if it is new`)
+		`print {"endpoint": ..., "console": ..., "accessKey": ..., "secretKey": ...}`)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := settings()
 		if err != nil {
@@ -81,7 +82,7 @@ was acknowledged is there.
 		}
 		announce := func(s3 *ostor.Server) error {
 			secret := ""
-			if s3.NewUser && root.Secret == "" && (*asJSON || term.IsTerminal(int(os.Stdout.Fd()))) {
+			if root.Secret == "" && (*asJSON || s3.NewUser && term.IsTerminal(int(os.Stdout.Fd()))) {
 				secret = s3.SecretKey
 			}
 			return printServer(cmd.OutOrStdout(), s3, secret, dir, findHints(&c, dir, s3.Volume), *asJSON)
