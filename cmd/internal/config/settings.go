@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"ostor/daemon"
-	"ostor/discovery"
 	"ostor/internal/fault"
 	"ostor/internal/typed"
 )
@@ -31,10 +30,6 @@ func field(c *daemon.Config, name string) any {
 
 // inMiB are the settings that are sizes.
 var inMiB = []string{"memory", "cache", "memtable", "log-size", "scrub-rate"}
-
-// forAllGateways names the setting of the cluster that does for all gateways what a switch does for
-// one.
-var forAllGateways = map[string]string{"sigv2": discovery.SettingSigV2, "default-cors": discovery.SettingDefaultCORS}
 
 // addFlag defines the flag of a setting.
 func addFlag(flags *pflag.FlagSet, name string) {
@@ -84,7 +79,8 @@ func (l *loader) set(name string, v value) (err error) {
 	case *bool:
 		*to, err = typed.Bool(v.text)
 	case **bool:
-		*to, err = l.hostSwitch(name, v)
+		*to = new(bool)
+		**to, err = typed.Bool(v.text)
 	case *time.Duration:
 		*to, err = l.duration(name, v)
 	case *int:
@@ -124,22 +120,12 @@ func amount(name, text string) (int64, error) {
 	return typed.Whole[int64](text)
 }
 
-// hostSwitch reads a switch that is on by default.
-func (l *loader) hostSwitch(name string, v value) (*bool, error) {
-	on, err := typed.Bool(v.text)
-	if key, ok := forAllGateways[name]; ok && err == nil && !on {
-		l.note(name, v, "a feature is off on this host only",
-			"for all gateways, run ostor-ctl put-settings "+key+"=0")
-	}
-	return &on, err
-}
-
 // duration reads a delay. Both delays say how long deleted data can still be saved.
 func (l *loader) duration(name string, v value) (time.Duration, error) {
-	// Programs in Go write a duration into a file as nanoseconds. Ten whole seconds or more can
-	// have no other unit: as seconds they are too many for a duration.
+	// Programs in Go write a duration into a file as nanoseconds. Whole seconds can have no other
+	// unit: a billion seconds are 31 years.
 	if n, err := typed.Whole[time.Duration](v.text); v.isNumber && err == nil &&
-		n >= 10*time.Second && n%time.Second == 0 {
+		n >= time.Second && n%time.Second == 0 {
 		l.note(name, v, "a duration without a unit counts as nanoseconds", "write "+typed.FormatDuration(n))
 		return n, nil
 	}

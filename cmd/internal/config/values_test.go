@@ -158,6 +158,7 @@ func TestFiles(t *testing.T) {
 		{"c.yaml", "scrub-rate:\nregion: ~", "region", "us-east-1"},
 		{"c.json", `{"scrub-rate": "", "region": null}`, "scrub-rate", "8"},
 		{"c.json", `{"garbage-delay": 3600000000000}`, "garbage-delay", "1h0m0s"},
+		{"c.json", `{"garbage-delay": 1000000000}`, "garbage-delay", "1s"},
 		{"c.json", `{"garbage-delay": 2592000000}`, "", "!has no unit"},
 		{"c.yaml", "tls-cert: &pem /a.pem\ntls-key: *pem", "tls-key", "/a.pem"},
 		{"c.yaml", "<<: {region: eu}", "region", "eu"},
