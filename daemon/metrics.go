@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"ostor/fsbackend"
+	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/rpc"
 )
@@ -38,7 +40,7 @@ const maxMetricsConns = 64
 func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	m := &Metrics{reg: reg}
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		mountCollector{e.Mount}, newSpaceCollector(e.Path), certificateCollector{&e.Config}, m)
+		mountCollector{e.Mount}, newSpaceCollector(e.Path), certificateCollector{&e.Config}, buildInfo(), m)
 	e.metrics = m.all(reg)
 	addr := e.Config.Metrics
 	if addr == "" {
@@ -67,6 +69,14 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 		_ = m.server.Serve(netutil.LimitListener(l, maxMetricsConns)) // ErrServerClosed: Close was called
 	}()
 	return m, nil
+}
+
+// buildInfo returns the metric that says which version a process is.
+func buildInfo() prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "ostor_build_info",
+		Help:        "the version of ostor and of Go, as labels; always 1",
+		ConstLabels: prometheus.Labels{"version": command.Version(), "goversion": runtime.Version()}},
+		func() float64 { return 1 })
 }
 
 // all returns a gatherer of reg and of SetOthers.
