@@ -1,0 +1,132 @@
+package compat
+
+import (
+	"crypto/md5"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+)
+
+// metricStep is work after which TestMetrics compares.
+type metricStep struct {
+	name      string
+	needs     string         // a command of ostor-s3-admin: releases without it skip the step
+	unsettles *regexp.Regexp // metrics whose values cannot be compared from here on
+	do        func(*testing.T, *metricStore)
+}
+
+// metricSteps begin with work that all releases do in the same way, because an excuse holds for all
+// later steps too.
+var metricSteps = []metricStep{
+	{name: "objects", do: func(t *testing.T, s *metricStore) {
+		s.request(t, 200, "PUT /watched", "")
+		for i, size := range []int{5000, 70_000, 300_000, 9000, 11_000} {
+			s.request(t, 200, fmt.Sprint("PUT /watched/", i), strings.Repeat("x", size))
+		}
+		s.request(t, 200, "GET /watched/0", "")
+		s.request(t, 200, "GET /watched/2", "")
+		s.request(t, 206, "GET /watched/1", "", "Range", "bytes=100-299")
+		s.request(t, 200, "HEAD /watched/1", "")
+		s.request(t, 404, "HEAD /watched/missing", "")
+		s.request(t, 304, "GET /watched/1", "", "If-None-Match", "*")
+		anonymous, wrong := *s, *s
+		anonymous.keys, wrong.keys.SecretAccessKey = aws.Credentials{}, "wrong"
+		anonymous.request(t, 403, "HEAD /watched/0", "")
+		wrong.request(t, 403, "HEAD /watched", "")
+		s.request(t, 204, "DELETE /watched/3", "")
+		s.request(t, 204, "DELETE /watched/4", "")
+		s.await(t, "garbage collection", func() bool { return s.value(t, "ostor_os_objects") == 3 })
+	}},
+	{name: "documents", unsettles: regexp.MustCompile(`^ostor_s3gw_(out|bucket|user)_bytes_total$`), // XML may grow
+		do: func(t *testing.T, s *metricStore) {
+			for _, target := range []string{"/", "/watched", "/watched?list-type=2", "/watched?versions",
+				"/watched?uploads", "/watched?acl", "/watched?location", "/watched?versioning", "/watched/0?acl",
+				"/watched/0?tagging"} {
+				s.request(t, 200, "GET "+target, "")
+			}
+			s.request(t, 200, "HEAD /watched", "")
+			s.request(t, 200, "GET /watched/0?attributes", "", "X-Amz-Object-Attributes", "ETag")
+			s.request(t, 200, "POST /watched?delete", "<Delete><Object><Key>missing</Key></Object></Delete>")
+			s.request(t, 404, "GET /missing/0", "")
+
+			upload := s.beginUpload(t, "/watched/parts")
+			etag := s.request(t, 200, "PUT "+upload+"&partNumber=1", strings.Repeat("x", 20_000)).header.Get("ETag")
+			s.request(t, 200, "GET "+upload, "")
+			s.request(t, 200, "POST "+upload, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+
+				"</ETag></Part></CompleteMultipartUpload>")
+			s.request(t, 204, "DELETE "+s.beginUpload(t, "/watched/aborted"), "")
+		}},
+	{name: "copy", do: func(t *testing.T, s *metricStore) {
+		s.request(t, 200, "PUT /watched/copy", "", "X-Amz-Copy-Source", "/watched/2")
+	}},
+	{name: "small object", do: func(t *testing.T, s *metricStore) {
+		s.request(t, 200, "PUT /watched/small", "small")
+	}},
+	{name: "event", needs: "add-target", do: func(t *testing.T, s *metricStore) {
+		hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		t.Cleanup(hook.Close)
+		s.output(t, "ostor-s3-admin", "add-target", "-n", "hook", "--url", hook.URL)
+		s.request(t, 200, "PUT /watched?notification", "<NotificationConfiguration><TopicConfiguration>"+
+			"<Topic>arn:aws:sns:::hook</Topic><Event>s3:ObjectCreated:*</Event>"+
+			"</TopicConfiguration></NotificationConfiguration>")
+		tests := s.value(t, "ostor_s3gw_events_total")
+		s.request(t, 200, "PUT /watched/event", "small")
+		s.await(t, "the event", func() bool { return s.value(t, "ostor_s3gw_events_total") > max(tests, 0) })
+	}},
+}
+
+// beginUpload returns the path and query of a new multipart upload.
+func (s *metricStore) beginUpload(t *testing.T, path string) string {
+	t.Helper()
+	_, id, _ := strings.Cut(s.request(t, 200, "POST "+path+"?uploads", "").body, "<UploadId>")
+	id, _, _ = strings.Cut(id, "<")
+	return path + "?uploadId=" + id
+}
+
+type metricReply struct {
+	header http.Header
+	body   string
+}
+
+// request sends a request once, and checks its status. header is a name and a value.
+func (s *metricStore) request(t *testing.T, status int, line, body string, header ...string) metricReply {
+	t.Helper()
+	method, target, _ := strings.Cut(line, " ")
+	r, err := http.NewRequestWithContext(t.Context(), method, s.endpoint+target, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const payload = "UNSIGNED-PAYLOAD"
+	r.Header.Set("X-Amz-Content-Sha256", payload)
+	if body != "" {
+		sum := md5.Sum([]byte(body))
+		r.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
+	}
+	if header != nil {
+		r.Header.Set(header[0], header[1])
+	}
+	if s.keys.HasKeys() {
+		if err := v4.NewSigner().SignHTTP(t.Context(), s.keys, r, payload, "s3", "us-east-1", time.Now()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	resp, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	reply, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode != status {
+		t.Fatalf("%s: %s: %s, want %d: %v\n%.500s", s.bin, line, resp.Status, status, err, reply)
+	}
+	return metricReply{resp.Header, string(reply)}
+}
