@@ -14,6 +14,7 @@ import (
 	"ostor/discovery/agent"
 	"ostor/gateway/admin"
 	"ostor/internal/cluster"
+	"ostor/internal/command"
 )
 
 // Describer describes a cluster for the management API. Its calls must not overlap.
@@ -61,7 +62,7 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 		d.ask(ctx, o.Services)
 	}
 	c = admin.Cluster{Time: now.UTC().Truncate(time.Millisecond), State: o.State(), Problems: []admin.Problem{},
-		Hosts: []admin.Host{}, Services: []admin.Service{}, Work: d.work}
+		Hosts: []admin.Host{}, Services: []admin.Service{}, Work: d.work, Version: command.Version()}
 	for _, p := range o.Problems {
 		c.Problems = append(c.Problems, admin.Problem(p))
 	}
