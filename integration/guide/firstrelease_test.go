@@ -11,8 +11,9 @@ import (
 )
 
 // TestUpgradeOfFirstRelease begins with three hosts of 0.1.0, whose agents run as root and have no
-// configuration service. All stop, and the present programs start with the unit and the settings of
-// 0.1.0. Then the services get a user of their own, while clients store and read objects.
+// configuration service. A host that starts the present programs too early says what to do. All
+// stop, and the present programs start with the unit and the settings of 0.1.0. Then the services
+// get a user of their own. Clients store and read objects all the time.
 func TestUpgradeOfFirstRelease(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -27,6 +28,12 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 		}
 		h.run("systemctl stop ostor-agentd.service")
 		h.installPrograms()
+		if h.number == 1 { // too early
+			h.run("systemctl start ostor-agentd.service")
+			h.await("ostor-s3-admin query-users 2>&1 | grep 'stop ostor on all hosts'")
+			l.work()
+			h.run("systemctl stop ostor-agentd.service")
+		}
 	}
 	for _, h := range s.hosts {
 		h.run("systemctl start ostor-agentd.service")
@@ -46,12 +53,13 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 		t.Logf("host %d runs without root, longest wait %.1f s", h.number, l.reset().Seconds())
 	}
 	for _, h := range s.hosts {
-		out := h.run("for p in $(pgrep -u root ^ostor-); do readlink /proc/$p/exe || true; done; " + // no zombies
-			"find /mnt/cluster/ostor -ignore_readdir_race ! -user " + serviceUser)
+		out := h.run("for p in $(pgrep -u root ^ostor-); do readlink /proc/$p/exe || true; done") // no zombies
 		if out != "" {
-			t.Errorf("processes and files of root on host %d:\n%s", h.number, out)
+			t.Errorf("processes of root on host %d:\n%s", h.number, out)
 		}
 	}
+	// The simulator makes each file as root, and then gives it away.
+	s.hosts[0].await("! find /mnt/cluster/ostor -ignore_readdir_race ! -user " + serviceUser + " | grep .")
 	l.check(s.hosts[0])
 }
 

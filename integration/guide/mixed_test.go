@@ -92,7 +92,8 @@ func (l *load) compareListing(gateway *awss3.Client) {
 	l.mu.Unlock()
 	listed := map[string]int{}
 	name := bucket
-	for list := awss3.NewListObjectsV2Paginator(gateway, &awss3.ListObjectsV2Input{Bucket: &name}); list.HasMorePages(); {
+	list := awss3.NewListObjectsV2Paginator(gateway, &awss3.ListObjectsV2Input{Bucket: &name})
+	for list.HasMorePages() {
 		page, err := list.NextPage(l.t.Context(), patiently)
 		if err != nil {
 			l.t.Fatal(err)
@@ -154,7 +155,8 @@ func deleteBucket(ctx context.Context, deleter, writer *awss3.Client, name strin
 		if err := put(); err != nil {
 			return fmt.Errorf("after a refused deletion: %w", err)
 		}
-		if _, err := deleter.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: &name, Key: &key}, patiently); err != nil {
+		_, err := deleter.DeleteObject(ctx, &awss3.DeleteObjectInput{Bucket: &name, Key: &key}, patiently)
+		if err != nil {
 			return err
 		}
 		removed = remove()

@@ -63,7 +63,7 @@ func TestUpgrade(t *testing.T) {
 func (s *site) install(r releases.Release) {
 	s.t.Helper()
 	for _, h := range s.hosts {
-		h.run(fmt.Sprintf("mount --bind -r %[1]s %[2]s; mount --bind -r %[1]s /run/bin; mount --bind -r %[3]s /run/units",
+		h.run(fmt.Sprintf("mount -Br %[1]s %[2]s; mount -Br %[1]s /run/bin; mount -Br %[3]s /run/units",
 			r.Bin(s.t), s.bin, filepath.Join(r.Source(s.t), "contrib")))
 	}
 }

@@ -343,6 +343,9 @@ func (c *Client) hello(cc *clientConn, flags uint8) error {
 		return c.remoteError(h, b)
 	case h.kind != typeWelcome || h.length != 0:
 		return frameError("type %d of %d bytes instead of a welcome", h.kind, h.length)
+	case h.request&featureUsers == 0:
+		return fault.New(fault.Unavailable, "rpc: %s runs ostor 0.1.0, which cannot work with this version: "+
+			"stop ostor on all hosts, then start the new version", c.opts.Address)
 	case h.generation != c.opts.Generation:
 		c.noteGeneration(h.generation)
 		return staleError(c.opts.Service, c.opts.Generation, h.generation)

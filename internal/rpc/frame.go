@@ -30,7 +30,7 @@ const (
 	prefixBytes   = deadlineBytes + userBytes + trace.ParentBytes // at most, before a request
 
 	// In the request field of a welcome: flags that the server understands.
-	featureUsers  = 1 << 0 // flagUser. Always set: clients of 0.2.0 look for it
+	featureUsers  = 1 << 0 // flagUser. Only 0.1.0 does not set it
 	featureTraces = 1 << 1 // flagTrace
 )
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -47,14 +48,29 @@ func frozen(t *testing.T, talk func(nc net.Conn)) (addr string) {
 }
 
 // welcome answers hellos only.
-func welcome(nc net.Conn) {
+func welcome(nc net.Conn) { welcomeWith(nc, featureUsers) }
+
+func welcomeWith(nc net.Conn, features uint64) {
 	c := newConn(nc)
 	h, sum, err := c.receive()
 	if err == nil {
 		_, err = c.payload(nil, h, sum)
 	}
-	if err == nil && c.send(header{kind: typeWelcome, generation: testGeneration}, nil, nil) == nil {
+	if err == nil && c.send(header{kind: typeWelcome, request: features, generation: testGeneration}, nil, nil) == nil {
 		_ = c.flush()
+	}
+}
+
+// TestServerOfFirstRelease calls a server of 0.1.0. It must get no request.
+func TestServerOfFirstRelease(t *testing.T) {
+	t.Parallel()
+	addr := frozen(t, func(nc net.Conn) { welcomeWith(nc, 0) })
+	c := NewClient(ClientOptions{Address: addr, Service: testService, Generation: testGeneration,
+		ReplyTimeout: time.Second})
+	defer c.Close()
+	_, err := c.Call(t.Context(), opEcho, nil, nil)
+	if !notExecuted(err) || !strings.Contains(err.Error(), "stop ostor on all hosts") {
+		t.Errorf("got %v, want a refusal that says what to do", err)
 	}
 }
 
