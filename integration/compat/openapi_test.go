@@ -2,6 +2,7 @@ package compat
 
 import (
 	"cmp"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,7 +57,11 @@ func TestOpenAPI(t *testing.T) {
 	longtest.Only(t, "builds programs")
 	t.Parallel()
 	written := openAPIOf(t, releases.Root(t))
-	served := decodeDocument[openAPI](t, startAPIServer(t, today(t)).send("GET", apiPrefix+"/openapi.json", "").body)
+	reply, err := startAPIServer(t, today(t)).send(apiCall{method: "GET", target: apiPrefix + "/openapi.json"})
+	if err != nil || reply.status != http.StatusOK {
+		t.Fatalf("the server has no document: %v\n%s", err, reply.body)
+	}
+	served := decodeDocument[openAPI](t, reply.body)
 	if len(openAPIOf(t, releases.Newest(t).Source(t)).Paths) == 0 {
 		t.Fatal("the newest release has no docs/openapi.yaml")
 	}

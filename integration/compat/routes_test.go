@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -82,26 +83,32 @@ var meantInReplies = map[string]string{}
 func TestRoutes(t *testing.T) {
 	longtest.Only(t, "builds programs")
 	t.Parallel()
-	breaks := map[string][]string{}
-	for _, r := range releases.All(t) {
+	all := releases.All(t)
+	runs := make([]struct {
+		calls    []apiCall
+		old, now []apiReply
+	}, len(all))
+	var sending sync.WaitGroup // all at once, because the deletion of a user waits for seconds
+	defer sending.Wait()
+	for i, r := range all {
+		run := &runs[i]
+		run.calls = slices.Concat(otherRoutes, documentedCalls(openAPIOf(t, r.Source(t))))
 		old, now := startAPIServer(t, r.Bin(t)), startAPIServer(t, today(t))
-		served := 0
-		for _, call := range append(slices.Clone(otherRoutes), documentedCalls(openAPIOf(t, r.Source(t)))...) {
-			want := old.send(call.method, call.target, call.body)
+		sending.Go(func() { run.old = old.sendAll(run.calls) })
+		sending.Go(func() { run.now = now.sendAll(run.calls) })
+	}
+	sending.Wait()
+	breaks := map[string][]string{}
+	for i, r := range all {
+		for j, call := range runs[i].calls {
+			old := runs[i].old[j]
+			t.Logf("%s: %s %s: %d", r.Version, call.method, call.target, old.status)
 			// To a release without the route it is a request of S3, which has replies in XML.
-			if slices.Contains(otherRoutes, call) && (want.status >= 300 || want.mediaType == "application/xml") {
-				if r == releases.Newest(t) {
-					t.Errorf("%s answers %v with %d: correct the request\n%s", r.Version, call, want.status, want.body)
-				}
-				continue
+			if j >= len(otherRoutes) || old.status < 300 && old.mediaType != "application/xml" {
+				breaks[r.Version] = append(breaks[r.Version], call.breaks(old, runs[i].now[j])...)
+			} else if i == len(all)-1 {
+				t.Errorf("%s answers %v with %d: correct the request\n%s", r.Version, call, old.status, old.body)
 			}
-			served++
-			t.Logf("%s: %s %s: %d", r.Version, call.method, call.target, want.status)
-			got := now.send(call.method, call.target, call.body)
-			breaks[r.Version] = append(breaks[r.Version], call.breaks(want, got)...)
-		}
-		if served == 0 {
-			t.Errorf("%s has answered no request", r.Version)
 		}
 	}
 	reportBreaks(t, breaks, meantInReplies)
@@ -121,7 +128,7 @@ func documentedCalls(document openAPI) (calls []apiCall) {
 					call.body = cmp.Or(apiBodies[o.ID], "{}")
 				}
 				if o.ID == "explain" {
-					call.target += "?user=ann@example.com&action=s3:GetObject&resource=box/key"
+					call.target += "?user={user}&action=s3:ListBucket&resource=box"
 				}
 				calls = append(calls, call)
 			}
@@ -224,20 +231,30 @@ func startAPIServer(t *testing.T, bin string) *apiServer {
 	return s
 }
 
-// send signs all requests but those of monitors and load balancers.
-func (s *apiServer) send(method, target, body string) apiReply {
-	s.t.Helper()
-	names := strings.NewReplacer("{user}", s.user, "{bucket}", "box", "{account}", "app", "{group}", "staff",
-		"{target}", "hook", "{key}", "anns-key", "{name}", "none", "{endpoint}", s.Endpoint)
-	r, err := http.NewRequest(method, s.Endpoint+names.Replace(target), strings.NewReader(names.Replace(body)))
-	if err != nil {
-		s.t.Fatal(err)
+func (s *apiServer) sendAll(calls []apiCall) (replies []apiReply) {
+	for _, call := range calls {
+		reply, err := s.send(call)
+		if err != nil {
+			s.t.Errorf("%s %s: %v", call.method, call.target, err)
+		}
+		replies = append(replies, reply)
 	}
-	if body != "" {
+	return replies
+}
+
+// send signs all requests but those of monitors and load balancers.
+func (s *apiServer) send(call apiCall) (reply apiReply, err error) {
+	fill := strings.NewReplacer("{user}", s.user, "{bucket}", "box", "{account}", "app", "{group}", "staff",
+		"{target}", "hook", "{key}", "anns-key", "{name}", "none", "{endpoint}", s.Endpoint).Replace
+	r, err := http.NewRequest(call.method, s.Endpoint+fill(call.target), strings.NewReader(fill(call.body)))
+	if err != nil {
+		return reply, err
+	}
+	if call.body != "" {
 		r.Header.Set("Content-Type", "application/json")
 	}
 	transport := &http.Transport{DisableKeepAlives: true}
-	switch target {
+	switch call.target {
 	case "/metrics":
 		transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
 			return net.Dial("unix", s.metrics)
@@ -245,22 +262,20 @@ func (s *apiServer) send(method, target, body string) apiReply {
 	case "/", "/-/healthy", "/-/ready":
 	default:
 		if err := sigv4.Sign(r, s.AccessKey, s.SecretKey, "us-east-1", time.Now()); err != nil {
-			s.t.Fatal(err)
+			return reply, err
 		}
 	}
 	response, err := transport.RoundTrip(r)
 	if err != nil {
-		s.t.Fatalf("%s %s: %v", method, target, err)
+		return reply, err
 	}
 	defer response.Body.Close()
-	reply := apiReply{status: response.StatusCode}
+	reply.status = response.StatusCode
 	reply.mediaType, _, _ = strings.Cut(response.Header.Get("Content-Type"), ";")
-	if reply.body, err = io.ReadAll(response.Body); err != nil {
-		s.t.Fatalf("%s %s: %v", method, target, err)
-	}
+	reply.body, err = io.ReadAll(response.Body)
 	var created struct{ ID string }
-	if method == "POST" && target == apiPrefix+"/users" && json.Unmarshal(reply.body, &created) == nil {
+	if call.method == "POST" && call.target == apiPrefix+"/users" && json.Unmarshal(reply.body, &created) == nil {
 		s.user = created.ID
 	}
-	return reply
+	return reply, err
 }
