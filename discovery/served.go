@@ -117,8 +117,11 @@ func newestServed(fsys fsbackend.FS, volume cluster.ServiceID) (map[cluster.Serv
 }
 
 // PublishServed records in the volume that generation g of a service serves. It must return before
-// the service answers a request.
+// the service answers a request. From then on, programs of 0.1.0 refuse the volume.
 func PublishServed(fsys fsbackend.FS, volume, id cluster.ServiceID, g cluster.Generation) error {
+	if err := fence(fsys, volume); err != nil {
+		return err
+	}
 	dir := VolumeDir(volume) + "/" + servedDir
 	name := dir + "/" + numberedName(id, uint64(g))
 	err := createFile(fsys, name, nil)

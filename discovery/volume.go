@@ -331,6 +331,9 @@ func ChangeVolume(fsys fsbackend.FS, id cluster.ServiceID, edit func(*Volume) er
 	if err != nil {
 		return v, err
 	}
+	if err := fence(fsys, id); err != nil { // 0.1.0 would skip the new epoch, and use the one before
+		return v, err
+	}
 	r := volumeRecord(fsys, id)
 	err = r.change(func(next cluster.Epoch) ([]byte, error) {
 		if v, err = LoadVolume(fsys, id); err != nil {
@@ -381,23 +384,29 @@ func LoadVolume(fsys fsbackend.FS, id cluster.ServiceID) (Volume, error) {
 
 // LastDescriptor is LoadVolume that also returns the descriptor of a volume that is being removed.
 func LastDescriptor(fsys fsbackend.FS, id cluster.ServiceID) (Volume, error) {
+	v, _, err := newestDescriptor(fsys, id)
+	return v, err
+}
+
+// newestDescriptor is LastDescriptor that also returns the bytes of the file.
+func newestDescriptor(fsys fsbackend.FS, id cluster.ServiceID) (Volume, []byte, error) {
 	epochs, err := volumeEpochs(fsys, id)
 	if err != nil {
-		return Volume{}, err
+		return Volume{}, nil, err
 	}
 	var damaged, unfinished error
 	for _, e := range slices.Backward(epochs) {
-		v, err := readVolume(fsys, id, e)
+		v, file, err := readDescriptor(fsys, id, e)
 		switch {
 		case err == nil:
-			return v, nil
+			return v, file, nil
 		case errors.Is(err, fault.NotFound):
 		case isUnfinished(err):
 			unfinished = err
 		case errors.Is(err, fault.Corrupt):
 			damaged = err
 		default:
-			return Volume{}, err
+			return Volume{}, nil, err
 		}
 	}
 	if damaged == nil && unfinished != nil {
@@ -405,16 +414,16 @@ func LastDescriptor(fsys fsbackend.FS, id cluster.ServiceID) (Volume, error) {
 		// was cut later, and callers must not create another volume in its place.
 		served, err := fsys.List(VolumeDir(id) + "/" + servedDir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return Volume{}, fmt.Errorf("discovery: volume %s: %w", id, err)
+			return Volume{}, nil, fmt.Errorf("discovery: volume %s: %w", id, err)
 		}
 		if len(served) > 0 {
 			damaged = unfinished
 		}
 	}
 	if damaged != nil {
-		return Volume{}, damaged
+		return Volume{}, nil, damaged
 	}
-	return Volume{}, fault.New(fault.NotFound, "discovery: there is no volume %s", id)
+	return Volume{}, nil, fault.New(fault.NotFound, "discovery: there is no volume %s", id)
 }
 
 func volumeEpochs(fsys fsbackend.FS, id cluster.ServiceID) ([]uint64, error) {
@@ -422,20 +431,25 @@ func volumeEpochs(fsys fsbackend.FS, id cluster.ServiceID) ([]uint64, error) {
 	return r.list()
 }
 
-func readVolume(fsys fsbackend.FS, id cluster.ServiceID, epoch uint64) (Volume, error) {
-	name := VolumeDir(id) + "/" + epochName(cluster.Epoch(epoch))
+// readDescriptor returns an epoch of a volume, and the bytes of its file.
+func readDescriptor(fsys fsbackend.FS, id cluster.ServiceID, epoch uint64) (Volume, []byte, error) {
+	name := descriptorName(id, epoch)
 	b, err := readFile(fsys, name)
 	if err != nil {
-		return Volume{}, fmt.Errorf("discovery: volume %s: %w", id, err)
+		return Volume{}, nil, fmt.Errorf("discovery: volume %s: %w", id, err)
 	}
 	v, err := DecodeVolume(b)
 	if err != nil {
-		return Volume{}, fmt.Errorf("discovery: volume descriptor %s: %w", name, err)
+		return Volume{}, nil, fmt.Errorf("discovery: volume descriptor %s: %w", name, err)
 	}
 	if v.ID != id || uint64(v.Epoch) != epoch {
-		return Volume{}, misplaced(name, fmt.Sprintf("descriptor of volume %s, epoch %d", v.ID, v.Epoch))
+		return Volume{}, nil, misplaced(name, fmt.Sprintf("descriptor of volume %s, epoch %d", v.ID, v.Epoch))
 	}
-	return v, nil
+	return v, b, nil
+}
+
+func descriptorName(id cluster.ServiceID, epoch uint64) string {
+	return VolumeDir(id) + "/" + epochName(cluster.Epoch(epoch))
 }
 
 func epochName(e cluster.Epoch) string { return fsbackend.GenerationName(uint64(e)) }

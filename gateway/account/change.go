@@ -171,6 +171,9 @@ func (a *Accounts) Delete(ctx context.Context, id cluster.UserID) error {
 	if err := a.checkUnused(ctx, id); err != nil {
 		return err
 	}
+	if err := a.settleFirstUser(ctx); err != nil {
+		return err
+	}
 	wasDisabled := false
 	if _, err := a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
 		wasDisabled = u.Disabled

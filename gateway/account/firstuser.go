@@ -2,16 +2,18 @@ package account
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 	"ostor/internal/format1"
 )
 
 // firstUser makes the first user of a volume of 0.1.0 a system user, as the first user of a new
-// volume is. It writes nothing, so it works on a full storage and after a restore. The next change
-// of the user stores the result, and then the record decides.
+// volume is. Reading the user writes nothing, so it works on a full storage and after a restore.
+// The next change of the user stores the result, and then the record decides.
 type firstUser struct {
 	// The user whose age was compared with that of all others, and the result.
 	known atomic.Pointer[age]
@@ -67,4 +69,28 @@ func (a *Accounts) isOldest(ctx context.Context, u *userRecord) (bool, error) {
 			return true, nil
 		}
 	}
+}
+
+// settleFirstUser stores whether the user with the first address is a system user. Call it before
+// a user is deleted: otherwise a customer with this address could become the oldest user.
+func (a *Accounts) settleFirstUser(ctx context.Context) error {
+	ns, err := a.topology.NameServerOfRecord(directory)
+	if err != nil {
+		return err
+	}
+	var id cluster.UserID
+	r, err := ns.GetRecord(ctx, mailName(format1.FirstEmail))
+	if err == nil {
+		id, err = decodeID(r.Name, r.Value)
+	}
+	if err == nil {
+		r, err = ns.GetRecord(ctx, userName(id))
+	}
+	if err == nil && format1.MayBeFirstUser(r.Value) {
+		_, err = a.change(ctx, id, cluster.AnyEpoch, func(*userRecord) error { return nil })
+	}
+	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Corrupt) {
+		return nil
+	}
+	return err
 }

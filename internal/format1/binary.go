@@ -36,7 +36,6 @@ type class struct {
 }
 
 func readVolume(b []byte) (any, error) {
-	const lengthAt = 12
 	if len(b) < lengthAt+4 || uint64(len(b)) < uint64(binary.LittleEndian.Uint32(b[lengthAt:])) {
 		return nil, control.ErrCut
 	}
@@ -45,7 +44,9 @@ func readVolume(b []byte) (any, error) {
 		return nil, err
 	}
 	r.bytes(8) // magic
-	r.check(r.uint32() == 1, "version")
+	if version := r.uint32(); version != fenceVersion {
+		r.version(uint64(version))
+	}
 	r.check(uint64(r.uint32()) == uint64(len(b)), "length")
 	v := volume{ID: r.id(), Epoch: r.uint64(), Created: r.time()}
 	names, classes := r.count(maxServers), r.count(maxClasses)
@@ -67,7 +68,6 @@ func readVolume(b []byte) (any, error) {
 }
 
 const (
-	userMagic    = "OUSR"
 	userSystem   = 1 << 0
 	userDisabled = 1 << 1
 	maxEmail     = 254
@@ -97,7 +97,8 @@ func parseUser(b []byte) (user, error) {
 	if err != nil {
 		return user{}, err
 	}
-	r.check(string(r.bytes(4)) == userMagic && r.uint16() == 1, "version")
+	r.bytes(4) // magic
+	r.version(uint64(r.uint16()))
 	flags := r.uint16()
 	u := user{ID: r.id(), Created: r.time(), System: flags&userSystem != 0, Disabled: flags&userDisabled != 0}
 	emailBytes, keys := r.count(maxEmail), r.uint8()
@@ -130,7 +131,7 @@ func readIntent(b []byte) (any, error) {
 		return nil, err
 	}
 	r.bytes(4) // magic
-	r.check(r.uint16() == 1, "version")
+	r.version(uint64(r.uint16()))
 	r.check(r.uint8() == deleteBucket, "operation")
 	flags := r.uint8()
 	r.check(flags <= 1, "flags")

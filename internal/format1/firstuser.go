@@ -1,7 +1,7 @@
 package format1
 
-// firstEmail is the address of the user that `ostor serve` of 0.1.0 made in a volume without users.
-const firstEmail = "admin@ostor.local"
+// FirstEmail is the address of the user that `ostor serve` of 0.1.0 made in a volume without users.
+const FirstEmail = "admin@ostor.local"
 
 // MayBeFirstUser reports whether a user record is one of 0.1.0 with the address of the first user,
 // and no system user. 0.1.0 had no management API, so it did not make its first user a system user.
@@ -12,5 +12,5 @@ func MayBeFirstUser(record []byte) bool {
 		return false
 	}
 	u, err := parseUser(record)
-	return err == nil && u.Email == firstEmail && !u.System
+	return err == nil && u.Email == FirstEmail && !u.System
 }

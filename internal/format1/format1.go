@@ -7,7 +7,8 @@
 // Nothing on the mount is converted. So no crash can interrupt a conversion, a full or read-only
 // storage opens, and so does a backup. An old file goes when the next change replaces it.
 //
-// The package does no I/O, and nothing writes these formats.
+// Only one file is written in an old format: the [Fence], which keeps programs of 0.1.0 out of a
+// volume that a later release has served. The package does no I/O.
 package format1
 
 import (
@@ -31,7 +32,7 @@ var formats = [...]format{
 	{"ostor-owner ", "owner", readOwner},
 	{"ostor-heartbeat ", "heartbeat", readHeartbeat},
 	{"ostor-settings ", "settings", readSettings},
-	{userMagic, "user", readUser},
+	{"OUSR", "user", readUser},
 	{"OINT", "intent", readIntent},
 }
 
@@ -39,8 +40,8 @@ var formats = [...]format{
 const maxBytes = 1 << 20
 
 // Translate returns the control file that says the same as b, if b is a file of 0.1.0. It returns
-// other bytes as they are. Its errors are control.ErrCut, control.ErrChecksum and
-// control.ErrContent.
+// other bytes as they are. Its errors are control.ErrCut, control.ErrChecksum,
+// control.ErrVersion and control.ErrContent.
 func Translate(b []byte) ([]byte, error) {
 	for _, f := range formats {
 		if len(b) > 0 && len(b) < len(f.magic) && f.magic[:len(b)] == string(b) {
@@ -82,6 +83,14 @@ type verdict struct{ err error }
 func (v *verdict) check(ok bool, what string) {
 	if !ok && v.err == nil {
 		v.err = impossible(what)
+	}
+}
+
+// version accepts version 1.
+func (v *verdict) version(n uint64) {
+	v.check(n != 0, "version")
+	if n != 1 && v.err == nil {
+		v.err = fmt.Errorf("it has version %d: %w", n, control.ErrVersion)
 	}
 }
 

@@ -117,7 +117,7 @@ func newLines(b []byte) (*lines, error) {
 	}
 	r := &lines{rest: all[1 : len(all)-1]}
 	_, version, _ := strings.Cut(all[0], " ")
-	r.check(version == "1", "version")
+	r.version(r.number(version))
 	r.check(len(r.rest) <= maxLines, "number of lines")
 	r.check(!strings.ContainsFunc(text, func(c rune) bool { return c != '\n' && c < ' ' || c > '~' }), "character")
 	return r, r.err
