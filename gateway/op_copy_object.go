@@ -72,8 +72,10 @@ func (g *Gateway) copyObject(c *call) error {
 	var from cluster.Entry
 	var done copied
 	err = g.withSource(ctx, c, src, func(e *cluster.Entry) error {
-		if c.header("X-Amz-Copy-Source-Range") != "" {
-			return notImplemented("The header x-amz-copy-source-range in CopyObject")
+		if h := c.header("X-Amz-Copy-Source-Range"); h != "" {
+			if r, ok, _ := s3.ParseRange(h, e.Size); !ok || r.Length != e.Size {
+				return notImplemented("A piece of the source (x-amz-copy-source-range) in CopyObject")
+			}
 		}
 		if e.Size > cluster.MaxPutBytes {
 			return invalidRequest("The specified copy source is larger than the maximum allowable size for a " +
