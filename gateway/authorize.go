@@ -353,7 +353,8 @@ func (c *call) authorizeDeletes() error {
 		user, owner := caller.PolicyIDs()
 		cond := &conditions{target: t, c: c}
 		values := cond.values
-		q := policy.Request{User: user, Owner: owner, Condition: caller.BucketCondition(c.bkt.Owner, values)}
+		q := policy.Request{User: user, Owner: owner}
+		q.Condition = caller.ConditionFor(c.settings.Policy, c.bkt.Owner, values)
 		narrowed := *c.settings
 		narrowed.Policy = c.settings.Policy.Narrow(&q)
 		c.settings = &narrowed

@@ -93,7 +93,3 @@ func (c *call) header(name string) string {
 func (c *call) names() (cluster.Keys, error) {
 	return c.g.topology.KeysFor(c.bkt.ID, c.key)
 }
-
-// shownUser returns a user as replies show him: by his id, like Amazon since November 2025. An
-// e-mail address is not for other customers.
-func shownUser(id cluster.UserID) s3.Owner { return s3.Owner{ID: id.String()} }

@@ -29,10 +29,9 @@
 //
 // # State, goroutines and locks
 //
-// A gateway has caches of bucket records with their access settings (for a second), of display
-// names (for a minute) and of signing keys, counters, and lines of the access logs of buckets (for
-// some minutes), and connections to the targets of events. Any number of gateways may serve the
-// same cluster.
+// A gateway has caches of bucket records with their access settings (for a second) and of signing
+// keys, counters, lines of the access logs of buckets (for some minutes), and connections to the
+// targets of events. Any number of gateways may serve the same cluster.
 //
 // A request runs on the goroutine of its connection. It starts other goroutines to send a guard
 // while the bytes are sent, to read the source of a copy, to read the first pages of a listing, and

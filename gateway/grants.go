@@ -177,9 +177,7 @@ func (c *call) headerACL(canned func(name string) (acl.ACL, error)) (acl.ACL, er
 	return grants, aclError(err)
 }
 
-// grantee finds the user or group that a request names by id or URI. Amazon answers an e-mail
-// address with MethodNotAllowed since October 2025. With addresses, anybody could find out who is a
-// customer.
+// grantee finds the user or group that a request names by id, e-mail address or URI.
 func (g *Gateway) grantee(ctx context.Context, n acl.Named) (acl.Grantee, error) {
 	var (
 		id  cluster.UserID
@@ -192,7 +190,7 @@ func (g *Gateway) grantee(ctx context.Context, n acl.Named) (acl.Grantee, error)
 			err = invalidArgument("Invalid id")
 		}
 	case n.Email != "":
-		err = s3.ErrMethodNotAllowed.With("ACLs cannot name a user by an e-mail address. Use the id.")
+		id, err = g.userByEmail(ctx, n.Email)
 	default:
 		kind, err := acl.ParseGroup(n.URI)
 		return acl.Grantee{Kind: kind}, aclError(err)
@@ -201,10 +199,15 @@ func (g *Gateway) grantee(ctx context.Context, n acl.Named) (acl.Grantee, error)
 		return acl.Grantee{}, err
 	}
 	u, err := g.accounts.Describe(ctx, id)
-	if err == nil && u.Owner != 0 { // as for the users of an account at Amazon
-		err = invalidArgument("ACLs cannot name a member. Use a bucket policy.")
+	switch {
+	case err != nil:
+		return acl.Grantee{}, err
+	case u.Owner == 0:
+		return acl.Grantee{Kind: acl.User, User: uint64(id)}, nil
+	case n.ID == "": // strangers must not learn that a member has this address
+		return acl.Grantee{}, s3.ErrUnresolvableGrantByEmailAddress
 	}
-	return acl.Grantee{Kind: acl.User, User: uint64(id)}, err
+	return acl.Grantee{}, invalidArgument("ACLs cannot name a member. Use a bucket policy.") // as at Amazon
 }
 
 // aclError returns the S3 error for an error of package acl.
@@ -249,7 +252,7 @@ func (c *call) replyACL(owner cluster.UserID, grants acl.ACL) error {
 	if grants == nil {
 		grants = acl.Private(uint64(owner))
 	}
-	doc := s3.ACL{Owner: shownUser(owner), Grants: c.shownGrants(grants)}
+	doc := s3.ACL{Owner: c.shownUser(owner), Grants: c.shownGrants(grants)}
 	return c.replyXMLStatus(http.StatusOK, doc.Write)
 }
 
@@ -263,7 +266,7 @@ func (c *call) shownGrants(grants acl.ACL) []s3.Grant {
 	}
 	for _, g := range grants {
 		if g.Grantee.Kind == acl.User {
-			user := shownUser(cluster.UserID(g.Grantee.User))
+			user := c.shownUser(cluster.UserID(g.Grantee.User))
 			out = append(out, s3.Grant{Owner: user, Permission: g.Permission.String()})
 		}
 	}

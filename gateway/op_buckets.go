@@ -24,7 +24,7 @@ func (g *Gateway) listBuckets(c *call) error {
 		return err
 	}
 	region := c.query.get("bucket-region")
-	result := s3.ListBucketsResult{Owner: shownUser(c.who.user), Prefix: c.query.get("prefix"), NextToken: next}
+	result := s3.ListBucketsResult{Owner: c.shownUser(c.who.user), Prefix: c.query.get("prefix"), NextToken: next}
 	for i := range all {
 		if loc := g.locationOf(all[i].Location); region == "" || region == loc {
 			result.Buckets = append(result.Buckets, s3.ListedBucket{

@@ -83,7 +83,7 @@ func (g *Gateway) listObjects(c *call) error {
 			}
 			if withOwner {
 				if o.Owner = &owner; owner.ID == "" || ownerID != e.Owner {
-					ownerID, owner = e.Owner, shownUser(c.settings.ObjectOwner(e.Owner, begunAt(e)))
+					ownerID, owner = e.Owner, c.shownUser(c.settings.ObjectOwner(e.Owner, begunAt(e)))
 				}
 			}
 			x.Object(&o, head.URLEncode)

@@ -316,8 +316,8 @@ func (g *Gateway) listParts(c *call) error {
 	if err != nil {
 		return err
 	}
-	result.Initiator = shownUser(u.Owner)
-	result.Owner = shownUser(c.settings.ObjectOwner(u.Template.Owner, u.Initiated))
+	result.Initiator = c.shownUser(u.Owner)
+	result.Owner = c.shownUser(c.settings.ObjectOwner(u.Template.Owner, u.Initiated))
 	c.abortHeaders(&u)
 	result.StorageClass = storageClass(u.Template.StorageClass)
 	result.Algorithm = algorithmName(u.Template.Checksum.Algorithm)

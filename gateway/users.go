@@ -2,10 +2,60 @@ package gateway
 
 import (
 	"context"
+	"errors"
 
+	"ostor/gateway/account"
+	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
+
+// shownUser returns a user as the reply shows them. The display name is the e-mail address for the
+// user themselves, and the id for everybody else. So it needs no lookup, and deleted users have
+// one.
+func (c *call) shownUser(id cluster.UserID) s3.Owner {
+	text := id.String()
+	switch {
+	case id == logDeliveryUser:
+		return s3.Owner{ID: text, DisplayName: "s3-log-service"} // as at Amazon
+	case id == c.who.user && c.who.name != "" && c.hasOwnKey():
+		return s3.Owner{ID: text, DisplayName: c.who.name}
+	}
+	return s3.Owner{ID: text, DisplayName: text}
+}
+
+// hasOwnKey reports whether the sender holds a full key of the user. Presigned URLs, temporary
+// keys, keys with a policy and keys of members are made to be given to other people.
+func (c *call) hasOwnKey() bool {
+	if c.sig == nil || c.sig.Presigned {
+		return false
+	}
+	key := &c.sig.Credential
+	return key.Member == 0 && !key.Temporary && !key.Restricted
+}
+
+// emailFinder is what [Accounts] also need for grants to e-mail addresses.
+type emailFinder interface {
+	FindEmailID(ctx context.Context, email string) (cluster.UserID, error)
+}
+
+var _ emailFinder = (*account.Accounts)(nil)
+
+// userByEmail returns the user with an e-mail address. Its errors name no user.
+func (g *Gateway) userByEmail(ctx context.Context, email string) (cluster.UserID, error) {
+	finder, ok := g.accounts.(emailFinder)
+	if !ok {
+		return 0, s3.ErrUnresolvableGrantByEmailAddress
+	}
+	id, err := finder.FindEmailID(ctx, email)
+	switch kind := fault.KindOf(err); {
+	case errors.Is(err, account.ErrAmbiguousEmail):
+		return 0, s3.ErrAmbiguousGrantByEmailAddress
+	case kind == fault.NotFound, kind == fault.Invalid:
+		return 0, s3.ErrUnresolvableGrantByEmailAddress
+	}
+	return id, err
+}
 
 // knownUser parses the id of a user in a request, and reports whether the user exists.
 func (g *Gateway) knownUser(ctx context.Context, text string) (cluster.UserID, bool, error) {

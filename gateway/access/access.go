@@ -164,9 +164,22 @@ func (r *Request) AskIdentity() (policy.Decision, policy.Reason) {
 	return r.Caller.Identity.Decide(&q)
 }
 
-// BucketCondition returns the condition values that the policy of a bucket sees. aws:username is an
-// e-mail address, so it is only for policies of the caller and of his owner. Others could guess it
-// letter by letter: a condition that holds changes the reply and the access log.
+// ConditionFor returns the condition values that the policy p of a bucket sees. They are those of
+// [Caller.BucketCondition], unless p has the whole address of the caller: then its author knows the
+// address already. That does not hold for members, whose owner can give them any free address.
+func (c Caller) ConditionFor(p *policy.Policy, owner cluster.UserID, values func(string) []string,
+) func(string) []string {
+	if c.User != 0 && c.User != owner && c.Member == 0 && values != nil {
+		if name := values("aws:username"); len(name) == 1 && p.NamesUser(name[0]) {
+			return values
+		}
+	}
+	return c.BucketCondition(owner, values)
+}
+
+// BucketCondition returns the condition values that every policy of a bucket sees. aws:username is
+// an e-mail address, so it is only for policies of the caller and of their owner. Others could
+// guess it letter by letter: a condition that holds changes the reply and the access log.
 func (c Caller) BucketCondition(owner cluster.UserID, values func(string) []string) func(string) []string {
 	if c.User == owner || values == nil {
 		return values
@@ -187,7 +200,7 @@ func (r *Request) askPolicy(user, owner string) policy.Decision {
 	}
 	q := r.PolicyRequest()
 	q.User, q.Owner = user, owner
-	q.Condition = r.Caller.BucketCondition(r.Owner, r.Condition)
+	q.Condition = r.Caller.ConditionFor(r.Settings.Policy, r.Owner, r.Condition)
 	d := r.Settings.Policy.Decide(&q)
 	restricted := r.Settings.PublicPolicy && r.Settings.Block.Has(RestrictPublicBuckets)
 	if d == policy.Allow && restricted && !r.Caller.is(r.Owner) && r.Caller.Service == "" {

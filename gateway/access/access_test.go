@@ -301,7 +301,8 @@ func TestPolicyCanAllow(t *testing.T) {
 }
 
 // TestNamesStayHidden: the policy of a bucket learns e-mail addresses only of its owner and of his
-// members. A member's own policies always know his address.
+// members. A member's own policies always know his address. Other customers are recognised by
+// their whole address.
 func TestNamesStayHidden(t *testing.T) {
 	t.Parallel()
 	named := func(doc string) *policy.Policy {
@@ -314,11 +315,16 @@ func TestNamesStayHidden(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		caller Caller
+		name   string
 		want   Effect
-	}{{Caller{User: owner}, Allowed}, {Caller{User: owner, Member: 7}, Allowed}, {Caller{User: friend}, Denied},
-		{Caller{User: friend, Member: 7}, Denied}} {
+	}{
+		{Caller{User: owner}, "a*", Allowed}, {Caller{User: owner, Member: 7}, "a*", Allowed},
+		{Caller{User: friend}, "a*", Denied}, {Caller{User: friend, Member: 7}, "a*", Denied},
+		{Caller{User: friend}, "a@example.com", Allowed}, {Caller{User: friend}, "a@example.co?", Denied},
+		{Caller{User: friend}, "b@example.com", Denied}, {Caller{User: friend, Member: 7}, "a@example.com", Denied},
+	} {
 		r := Request{Caller: tc.caller, Action: getTags, Bucket: "box", Owner: owner, Key: "key",
-			Settings: &Settings{Policy: named("a*"), Ownership: BucketOwnerEnforced},
+			Settings: &Settings{Policy: named(tc.name), Ownership: BucketOwnerEnforced},
 			Condition: func(key string) []string {
 				if key == "aws:username" {
 					return []string{"a@example.com"}
@@ -326,7 +332,7 @@ func TestNamesStayHidden(t *testing.T) {
 				return nil
 			}}
 		if got := Decide(&r); got.Effect != tc.want || got.Effect == Allowed && got.Rule != PolicyAllows {
-			t.Errorf("%+v: got %v, want %v", tc.caller, got, tc.want)
+			t.Errorf("%+v as %s: got %v, want %v", tc.caller, tc.name, got, tc.want)
 		}
 	}
 }

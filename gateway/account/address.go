@@ -24,6 +24,9 @@ import (
 // except for the case of ASCII letters. A volume may have several users with spellings of one
 // address, and each of them is found by their own spelling.
 
+// ErrAmbiguousEmail is the cause of the error for an address that several users have.
+var ErrAmbiguousEmail = errors.New("name one by its id")
+
 // FindEmail returns the user with an e-mail address, or fault.NotFound. Case, the normal form and
 // invisible characters do not matter. It returns fault.Invalid if several users have other
 // spellings of the address, and none has this one.
@@ -46,7 +49,7 @@ func (a *Accounts) FindEmailID(ctx context.Context, email string) (cluster.UserI
 	case len(ids) == 0:
 		return 0, fault.New(fault.NotFound, "account: there is no user with e-mail address %s", email)
 	case len(ids) > 1:
-		return 0, fault.New(fault.Invalid, "account: the users %v have e-mail addresses like %s: name one by its id",
+		return 0, fault.Wrap(fault.Invalid, ErrAmbiguousEmail, "account: the users %v have e-mail addresses like %s",
 			ids, email)
 	default:
 		return ids[0], nil

@@ -76,7 +76,8 @@ func TestStoredSpellings(t *testing.T) {
 			t.Errorf("%+q: %+v, %v", email, u, err)
 		}
 	}
-	if _, err := a.FindEmailID(t.Context(), "e\u0301mile@x.com"); !errors.Is(err, fault.Invalid) {
+	if _, err := a.FindEmailID(t.Context(), "e\u0301mile@x.com"); !errors.Is(err, fault.Invalid) ||
+		!errors.Is(err, ErrAmbiguousEmail) {
 		t.Errorf("one of two users was chosen: %v", err)
 	}
 	if _, err := a.Create(t.Context(), CreateOptions{Email: "bob@x.com"}); !errors.Is(err, fault.Exists) {

@@ -81,7 +81,7 @@ func (p *Policy) Narrow(r *Request) *Policy {
 	if p == nil {
 		return nil
 	}
-	out := new(Policy)
+	out := &Policy{usernames: p.usernames}
 	for _, s := range p.statements {
 		if !s.concerns(r.User, r.Owner) {
 			continue

@@ -41,6 +41,7 @@ func (e *Error) Error() string {
 // Policy is a parsed policy.
 type Policy struct {
 	statements []statement
+	usernames  map[string]bool // what conditions compare aws:username with, in lower case; no patterns
 }
 
 // statement is one statement of a policy. A flag says whether a field has the values of Principal
@@ -142,6 +143,7 @@ func (p *parser) policy(root *node, bucket string) (*Policy, error) {
 		if err := p.statement(n, path, bucket, variables, &out.statements[i]); err != nil {
 			return nil, err
 		}
+		out.noteUsernames(&out.statements[i])
 	}
 	return out, nil
 }

@@ -41,6 +41,7 @@ func (x *XML) grants(name string, grants []Grant) {
 		} else {
 			x.b = append(x.b, `<Grantee xmlns:xsi="`+schemaInstance+`" xsi:type="CanonicalUser">`...)
 			x.Text("ID", g.Owner.ID)
+			x.Optional("DisplayName", g.Owner.DisplayName)
 		}
 		x.Close("Grantee")
 		x.Text("Permission", g.Permission)

@@ -32,6 +32,8 @@ var (
 		"Access Denied.", http.StatusForbidden}
 	ErrAccessControlListNotSupported = &Error{"AccessControlListNotSupported",
 		"The bucket does not allow ACLs.", http.StatusBadRequest}
+	ErrAmbiguousGrantByEmailAddress = &Error{"AmbiguousGrantByEmailAddress",
+		"The e-mail address that you provided is associated with more than one account.", http.StatusBadRequest}
 	ErrAuthorizationHeaderMalformed = &Error{"AuthorizationHeaderMalformed",
 		"The authorization header that you provided is not valid.", http.StatusBadRequest}
 	ErrAuthorizationQueryParameters = &Error{"AuthorizationQueryParametersError",
@@ -208,6 +210,8 @@ var (
 		"Please reduce your request rate.", http.StatusServiceUnavailable}
 	ErrUnexpectedContent = &Error{"UnexpectedContent",
 		"This request contains unsupported content.", http.StatusBadRequest}
+	ErrUnresolvableGrantByEmailAddress = &Error{"UnresolvableGrantByEmailAddress",
+		"The e-mail address that you provided does not match any account on record.", http.StatusBadRequest}
 	// ErrVersionExists is only for imports. Amazon S3 has no such error.
 	ErrVersionExists = &Error{"VersionAlreadyExists",
 		"The key has a different version with this id, or a newer null version.", http.StatusConflict}

@@ -88,7 +88,10 @@ type ListedObject struct {
 }
 
 // Owner is a user in a reply.
-type Owner struct{ ID string }
+type Owner struct {
+	ID          string
+	DisplayName string // "" = left out
+}
 
 // Object writes one Contents element. A page has up to a thousand of them, so it appends the text
 // between two values in one piece.
@@ -126,6 +129,7 @@ func (x *XML) content(o *ListedObject) {
 func (x *XML) Owner(element string, o Owner) {
 	x.Open(element)
 	x.Text("ID", o.ID)
+	x.Optional("DisplayName", o.DisplayName)
 	x.Close(element)
 }
 

@@ -15,7 +15,7 @@ type Credential struct {
 	AccessKey string
 	Secret    string // never logged
 	UserID    uint64 // the user; for a member, his owner
-	Email     string // of UserID; replies show it as the display name
+	Email     string // of UserID; the display name in replies to that user
 	System    bool   // may use the management API
 
 	Member      uint64 // the member that has the key; 0 = UserID himself

@@ -9,7 +9,10 @@ const (
 	logDelivery   = "http://acs.amazonaws.com/groups/s3/LogDelivery"
 )
 
-const denied = "AccessDenied"
+const (
+	denied       = "AccessDenied"
+	unresolvable = "UnresolvableGrantByEmailAddress"
+)
 
 // refused expects AccessDenied instead of the reply that the step describes.
 func (s step) refused() step {
@@ -44,13 +47,18 @@ func shownGrant(who, permission string) string {
 	if strings.Contains(who, "://") {
 		return start + `Group"><URI>` + who + "</URI>" + end
 	}
-	return start + `CanonicalUser"><ID>{` + who + "}</ID>" + end
+	return start + `CanonicalUser">` + shownUser(who) + end
+}
+
+// shownUser returns a user as replies show them to the sender of the step.
+func shownUser(who string) string {
+	return "<ID>{" + who + "}</ID><DisplayName>{" + who + "name}</DisplayName>"
 }
 
 // shownACL returns an ACL as replies show it. Pairs are grantees and permissions.
 func shownACL(owner string, pairs ...string) string {
 	var b strings.Builder
-	b.WriteString("<Owner><ID>{" + owner + "}</ID></Owner><AccessControlList>")
+	b.WriteString("<Owner>" + shownUser(owner) + "</Owner><AccessControlList>")
 	for i := 0; i+1 < len(pairs); i += 2 {
 		b.WriteString(shownGrant(pairs[i], pairs[i+1]))
 	}
@@ -98,14 +106,13 @@ func aclCases() section {
 			get("/{b}/k?acl").by(alt).shows(allGranted),
 			get("/{b}/k").by(alt).shows("x"),
 			put("/{b}/k?acl", "").with(`x-amz-grant-read: uri="` + allUsers +
-				`", id="{other}" , id={alt}`),
+				`", id="{other}" , emailAddress={altmail}`),
 			get("/{b}/k?acl").shows(shownACL("main", allUsers, "READ", "other", "READ", "alt", "READ")),
 			get("/{b}/k").by(nobody).shows("x"),
 			put("/{b}/k?acl", "").with("x-amz-grant-read: id=_foo").fails(400, "InvalidArgument"),
 			put("/{b}/k?acl", "").with("x-amz-grant-read: id=0123456789abcdef").fails(400, "InvalidArgument"),
-			put("/{b}/k?acl", "").with("x-amz-grant-read: emailAddress={altmail}").fails(405, "MethodNotAllowed"),
 			put("/{b}/k?acl", "").with("x-amz-grant-read: emailAddress=nobody@example.invalid").
-				fails(405, "MethodNotAllowed"),
+				fails(400, unresolvable),
 			put("/{b}/k?acl", "").with("x-amz-grant-read: uri=http://acs.amazonaws.com/groups/global/Everybody").
 				fails(400, "InvalidArgument"),
 			put("/{b}/k?acl", "").with("x-amz-grant-read: {alt}").fails(400, "InvalidArgument"),
@@ -118,6 +125,7 @@ func aclCases() section {
 			put("/{b}?acl", "").fails(400, "MissingSecurityHeader"),
 			put("/{b}/k?acl", "").fails(400, "MissingSecurityHeader"),
 		}},
+		{"grants to addresses", grantsToAddresses()},
 		{"documents", []step{
 			put("/{b}/k", "x"),
 			put("/{b}?acl", aclDocument("{main}", grantDocument("{main}", "FULL_CONTROL"),
@@ -299,9 +307,8 @@ func badACLs() []step {
 			)
 		}
 		steps = append(steps,
-			put(target, aclDocument("{main}", grantDocument("{altmail}", "READ"))).fails(405, "MethodNotAllowed"),
 			put(target, aclDocument("{main}", grantDocument("nobody@example.invalid", "READ"))).
-				fails(405, "MethodNotAllowed"),
+				fails(400, unresolvable),
 			put(target, aclDocument("{alt}", grantDocument("{alt}", "READ"))).fails(403, denied),
 			put(target, aclDocument("{main}", full)).with("x-amz-acl: private").fails(400, "UnexpectedContent"),
 			put(target, "").with("x-amz-acl: aws-exec-read").fails(501, "NotImplemented"),
@@ -311,23 +318,65 @@ func badACLs() []step {
 	return steps
 }
 
-// emailSteps read everything that names users. Nobody sees e-mail addresses, not even his own.
+// grantsToAddresses name a grantee by e-mail address in every request that takes grants.
+func grantsToAddresses() []step {
+	const header = `x-amz-grant-read: emailAddress="{altmail}"`
+	granted := func(target string) step { return get(target).shows(shownGrant("alt", "READ")).hides("{altmail}") }
+	document := aclDocument("{main}", grantDocument("{main}", "FULL_CONTROL"), grantDocument("{altmail}", "READ"))
+	logging := func(grant string) step {
+		return put("/{b}?logging", "<BucketLoggingStatus><LoggingEnabled><TargetBucket>{c}</TargetBucket>"+
+			"<TargetPrefix/><TargetGrants>"+grant+"</TargetGrants></LoggingEnabled></BucketLoggingStatus>")
+	}
+	// Clients send the names back that they have read, or their own.
+	named := strings.ReplaceAll(aclDocument("{main}", grantDocument("{alt}", "READ")), "</ID>",
+		"</ID><DisplayName>{othermail}</DisplayName>")
+	return []step{
+		put("/{c}", "").with(header), granted("/{c}?acl"), get("/{c}").by(alt),
+		put("/{b}?acl", document), granted("/{b}?acl"),
+		put("/{b}/k", "x").with(header), granted("/{b}/k?acl"), get("/{b}/k").by(alt),
+		put("/{b}/from", "x"),
+		put("/{b}/copy", "").with("x-amz-copy-source: {b}/from", header), granted("/{b}/copy?acl"),
+		put("/{b}/k", "x"), put("/{b}/k?acl", document), granted("/{b}/k?acl"),
+		put("/{b}/k", "x"), put("/{b}/k?acl", named), granted("/{b}/k?acl").hides("{othermail}"),
+		post("/{b}/large?uploads", "").with(header).save("u=UploadId"),
+		put("/{b}/large?partNumber=1&uploadId={u}", "bar"),
+		post("/{b}/large?uploadId={u}", "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+barETag+
+			"</ETag></Part></CompleteMultipartUpload>"),
+		granted("/{b}/large?acl"),
+		put("/{c}?acl", "").with("x-amz-acl: log-delivery-write"),
+		logging(grantDocument("{altmail}", "READ")), granted("/{b}?logging"),
+		logging(grantDocument("nobody@example.invalid", "READ")).fails(400, unresolvable),
+		put("/{b}?logging", "<BucketLoggingStatus/>"),
+		put("/{b}?acl", "").with("x-amz-acl: public-read-write"),
+		form{fields: []string{"key", "form", "x-amz-grant-read", "emailAddress={altmail}"}, file: "x"}.step(),
+		granted("/{b}/form?acl"),
+		put("/{b}/none", "x").with("x-amz-grant-read: emailAddress=no-address").fails(400, unresolvable),
+		head("/{b}/none").fails(404, "NoSuchKey"),
+	}
+}
+
+// emailSteps read everything that names users. Users see no e-mail address but their own.
 func emailSteps() []step {
 	const everybody = "uri=" + allUsers
+	const own, id = "<ID>{main}</ID><DisplayName>{mainmail}<", "<ID>{main}</ID><DisplayName>{main}<"
 	public := []string{"x-amz-grant-read: " + everybody, "x-amz-grant-read-acp: " + everybody,
-		"x-amz-grant-write-acp: id={alt}"}
+		"x-amz-grant-write: id={alt}"}
 	steps := []step{
 		put("/{c}", "").with(public...),
 		put("/{c}/k", "x").with(public...),
 		post("/{c}/large?uploads", "").save("id=UploadId"),
-		get("/{c}/large?uploadId={id}").shows("<ID>{main}</ID>").hides("@", "<DisplayName>"),
-		get("/").shows("<ID>{main}</ID>").hides("@", "<DisplayName>"),
+		get("/{c}/large?uploadId={id}").shows("<Initiator>"+own, "<Owner>"+own),
+		get("/").shows(own),
+		put("/{c}/theirs", "x").by(alt),
+		post("/{c}/theirs?uploads", "").by(alt),
 	}
 	for _, target := range []string{"/{c}", "/{c}?list-type=2&fetch-owner=true", "/{c}?versions", "/{c}?uploads",
 		"/{c}?acl", "/{c}/k?acl"} {
 		steps = append(steps,
-			get(target).shows("<ID>{main}</ID>").hides("@", "<DisplayName>"),
-			get(target).by(nobody).shows("<ID>{main}</ID>").hides("@", "<DisplayName>"),
+			get(target).shows(own, "<ID>{alt}</ID><DisplayName>{alt}<").hides("{altmail}"),
+			get(target).by(alt).shows(id, "<ID>{alt}</ID><DisplayName>{altmail}<").hides("{mainmail}"),
+			get(target).by(other).shows(id).hides("@"),
+			get(target).by(nobody).shows(id).hides("@"),
 		)
 	}
 	return steps

@@ -107,6 +107,7 @@ func conditionKeyCases() section {
 			read().with("Referer: http://a.test/x"), read().with("Referer: http://b.test/x")},
 		{"aws:userid", "s3:GetObject", equals("aws:userid", "{alt}"), read(), read().by(other)},
 		{"aws:userid of nobody", "s3:GetObject", equals("aws:userid", "anonymous"), read().by(nobody), read()},
+		{"aws:username", "s3:GetObject", equals("aws:username", "{altmail}"), read(), read().by(other)},
 		{"aws:username of others", "s3:GetObject", `"Null":{"aws:username":"true"}`, read(), step{}},
 		{"aws:PrincipalArn", "s3:GetObject", `"ArnEquals":{"aws:PrincipalArn":"arn:aws:iam::{alt}:root"}`, read(),
 			read().by(other)},

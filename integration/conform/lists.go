@@ -67,7 +67,7 @@ func listCases() section {
 			listed("", []string{"bar", "baz", "foo", "quxx"}, none, plain...),
 			[]step{
 				get("/{b}").shows("<Marker></Marker>", "<Prefix></Prefix>",
-					"<Owner><ID>{main}</ID></Owner>",
+					"<Owner><ID>{main}</ID><DisplayName>{mainmail}</DisplayName></Owner>",
 					"<StorageClass>STANDARD</StorageClass>", "<Size>3</Size>",
 					"<ETag>"+strings.ReplaceAll(barETag, `"`, "&quot;")+"</ETag>").
 					hides("<Delimiter>", "<NextMarker>", "<EncodingType>"),
@@ -75,7 +75,7 @@ func listCases() section {
 					hides("<Owner>", "<Marker>", "<Delimiter>", "<StartAfter>", "<ContinuationToken>",
 						"<NextContinuationToken>"),
 				get("/{b}?list-type=2&fetch-owner=true").
-					shows("<Owner><ID>{main}</ID></Owner>"),
+					shows("<Owner><ID>{main}</ID><DisplayName>{mainmail}</DisplayName></Owner>"),
 				get("/{b}?list-type=2&fetch-owner=false").hides("<Owner>"),
 			},
 		)},

@@ -129,6 +129,12 @@ func (r *reply) element(name string) (string, bool) {
 // that the step saves.
 func (s step) run(t *testing.T, site *Site, vars map[string]string) {
 	t.Helper()
+	// {mainname} is the display name of main for this sender, and so on.
+	for user, name := range map[who]string{main: "main", alt: "alt", other: "other"} {
+		if vars[name+"name"] = vars[name]; user == s.user {
+			vars[name+"name"] = vars[name+"mail"]
+		}
+	}
 	expand := func(v string) string {
 		for name, value := range vars {
 			v = strings.ReplaceAll(v, "{"+name+"}", value)

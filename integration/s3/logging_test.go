@@ -194,9 +194,9 @@ func TestAccessLogs(t *testing.T) {
 	}
 	// The owner and the grants are those of Amazon's logs.
 	got := s.want(200, "", ask{method: "GET", target: "/logs/" + keys[0] + "?acl"})
-	for _, part := range []string{"<Owner><ID>3272ee65a908a767</ID></Owner>",
-		"<ID>" + alice + "</ID></Grantee><Permission>FULL_CONTROL<",
-		"<ID>" + s.bob.ID.String() + "</ID></Grantee><Permission>READ<"} {
+	for _, part := range []string{"<Owner><ID>3272ee65a908a767</ID><DisplayName>s3-log-service</DisplayName></Owner>",
+		"<ID>" + alice + "</ID><DisplayName>alice@example.com</DisplayName></Grantee><Permission>FULL_CONTROL<",
+		"<DisplayName>" + s.bob.ID.String() + "</DisplayName></Grantee><Permission>READ<"} {
 		if !strings.Contains(got.body, part) {
 			t.Errorf("the ACL lacks %s: %s", part, got.body)
 		}

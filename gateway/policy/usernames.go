@@ -1,0 +1,25 @@
+package policy
+
+import "strings"
+
+// NamesUser reports whether a condition of the policy compares aws:username with this whole name,
+// in any case. Patterns do not count.
+func (p *Policy) NamesUser(name string) bool { return p != nil && p.usernames[strings.ToLower(name)] }
+
+// noteUsernames collects the names of a statement for NamesUser.
+func (p *Policy) noteUsernames(s *statement) {
+	for _, c := range s.conditions {
+		if c.key != "aws:username" {
+			continue
+		}
+		for _, o := range c.operands {
+			if !o.pat.plain {
+				continue
+			}
+			if p.usernames == nil {
+				p.usernames = map[string]bool{}
+			}
+			p.usernames[strings.ToLower(o.pat.literal)] = true
+		}
+	}
+}

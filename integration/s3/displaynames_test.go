@@ -1,0 +1,99 @@
+package s3
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
+
+	"ostor/gateway/admin"
+)
+
+// TestAddressNeedsOwnKey: what a user gives to other people does not show them the user's address.
+func TestAddressNeedsOwnKey(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, 1)
+	ctx, id := t.Context(), s.alice.ID.String()
+	s.bucket("box")
+	s.want(200, "", ask{method: "PUT", target: "/box/a", body: "x"})
+	session, err := s.stsOf(&s.alice).GetSessionToken(ctx, &sts.GetSessionTokenInput{})
+	s.must(err)
+	temporary := session.Credentials
+	member := s.newUser("member@example.com", `,"owner":"`+id+`"`)
+	s.allow("/users/"+member.ID.String(), `"s3:*"`, "*")
+	with := func(key, secret string) *s3.Client { return s.s3With(&key, &secret, new("")) }
+	account := func(fields string) *s3.Client {
+		a, _ := manage[admin.Account](s, 201, "POST", "/users/"+id+"/accounts", "{"+fields+"}")
+		return with(a.Keys[0].AccessKey, a.Keys[0].SecretKey)
+	}
+	const policy = `{"Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"}]}`
+	for _, tc := range []struct {
+		key    string
+		client *s3.Client
+		want   string
+	}{
+		{"of the user", s.aws(), s.alice.Email},
+		{"of an account", account(`"name":"full"`), s.alice.Email},
+		{"with a policy", account(`"name":"limited","policy":` + policy), id},
+		{"of a member", with(member.Keys[0].AccessKey, member.Keys[0].Secret), id},
+		{"of a session", s.s3With(temporary.AccessKeyId, temporary.SecretAccessKey, temporary.SessionToken), id},
+	} {
+		out, err := tc.client.ListBuckets(ctx, &s3.ListBucketsInput{})
+		s.must(err)
+		if got := aws.ToString(out.Owner.DisplayName); got != tc.want {
+			t.Errorf("a key %s sees the display name %q, want %q", tc.key, got, tc.want)
+		}
+	}
+
+	list := s.request(ask{method: "GET", target: "/box?X-Amz-Expires=600"})
+	url, _, err := signer().PresignHTTP(ctx, credentials(&s.alice), list, "UNSIGNED-PAYLOAD", "s3", "us-east-1",
+		time.Now())
+	s.must(err)
+	resp, err := http.Get(url)
+	s.must(err)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	s.must(err)
+	if !strings.Contains(string(body), "<DisplayName>"+id+"<") {
+		t.Errorf("a presigned URL shows %s", body)
+	}
+}
+
+// TestGrantToAddress grants with the SDK, and reads the grant also when its user is gone.
+func TestGrantToAddress(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, 1)
+	ctx, client, box := t.Context(), s.aws(), new("box")
+	s.bucket("box")
+	friend := s.newUser("friend@example.com", "")
+	s.newUser("member@example.com", `,"owner":"`+s.bob.ID.String()+`"`)
+	grant := func(address string) error {
+		_, err := client.PutBucketAcl(ctx, &s3.PutBucketAclInput{Bucket: box,
+			AccessControlPolicy: &types.AccessControlPolicy{Grants: []types.Grant{{Permission: types.PermissionRead,
+				Grantee: &types.Grantee{Type: types.TypeAmazonCustomerByEmail, EmailAddress: &address}}}}})
+		return err
+	}
+	check := func() {
+		t.Helper()
+		out, err := client.GetBucketAcl(ctx, &s3.GetBucketAclInput{Bucket: box})
+		s.must(err)
+		g, id := out.Grants[0].Grantee, friend.ID.String()
+		if g.Type != types.TypeCanonicalUser || *g.ID != id || aws.ToString(g.DisplayName) != id ||
+			g.EmailAddress != nil {
+			t.Errorf("the grantee is %s %s with the name %q", g.Type, *g.ID, aws.ToString(g.DisplayName))
+		}
+	}
+	wantCode(t, "a member", grant("member@example.com"), "UnresolvableGrantByEmailAddress")
+	wantCode(t, "another spelling", grant("Friend@Example.com"), "")
+	s.want(200, "", ask{method: "GET", target: "/box", who: friend})
+	check()
+	manage[any](s, 204, "DELETE", "/users/"+friend.ID.String(), "")
+	check()
+	wantCode(t, "a deleted user", grant(friend.Email), "UnresolvableGrantByEmailAddress")
+}
