@@ -71,7 +71,11 @@ var (
 		"/SSEAlgorithm=aws:fsx", "/SSEAlgorithm=aws:backup"} // these two describe objects of other services
 	unreadOfSDK = []string{"/DisplayName", "RestoreRequest", "AccessControlPolicy",
 		"CreateBucketConfiguration/Location", "CreateBucketConfiguration/Bucket"} // the handler refuses these two
-	singleOfSDK = []string{"OwnershipControls/Rule", "ServerSideEncryptionConfiguration/Rule"}
+	// These do no harm when they are empty, and these when they have unknown elements.
+	emptyOfSDK = []string{"/Quiet", "/MaxAgeSeconds", "/Priority", "/BucketKeyEnabled", "/ExpiredObjectDeleteMarker",
+		"PublicAcls", "/BlockPublicPolicy", "/RestrictPublicBuckets"}
+	lenientOfSDK = []string{"/Part", "AccessControlPolicy/Owner", "/Grantee"}
+	singleOfSDK  = []string{"OwnershipControls/Rule", "ServerSideEncryptionConfiguration/Rule"}
 	// The model does not say which members exclude each other. The API reference does.
 	exclusiveOfSDK = map[string][]string{
 		"Filter":                        {"Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan", "And"},
@@ -232,8 +236,19 @@ func (d sdkDocument) check(t *testing.T, path []*node) {
 	if len(path) == 1 || path[len(path)-2].count(name) == 1 || endsWith(pathName(path), singleOfSDK) {
 		wrong[name] = tag(name, flat) + tag(name, flat)
 	}
+	harmless := map[string]bool{name + ` is ""`: endsWith(pathName(path), emptyOfSDK),
+		"Stray": endsWith(pathName(path), lenientOfSDK)}
+	if len(path) == 1 { // TestNamesOfRoots has these
+		delete(wrong, strings.ToLower(name))
+	}
 	for cause, element := range wrong {
 		_, line, err := decode(element)
+		if harmless[cause] {
+			if err != nil {
+				t.Errorf("%s as %s: %v", pathName(path), element, err)
+			}
+			continue
+		}
 		if !errors.Is(err, s3.ErrMalformedXML) || !strings.Contains(err.Error(), line) ||
 			!strings.Contains(err.Error(), cause) {
 			t.Errorf("%s as %s: got %v, want %s and %s", pathName(path), element, err, line, cause)

@@ -255,33 +255,6 @@ func lastModified(t time.Time) string {
 	return string(t.UTC().AppendFormat(b[:0], http.TimeFormat))
 }
 
-// writeCondition reads If-Match and If-None-Match of a write.
-func (c *call) writeCondition() (cluster.Condition, error) {
-	var cond cluster.Condition
-	match, none := c.r.Header["If-Match"], c.r.Header["If-None-Match"]
-	if len(match) > 1 || len(none) > 1 {
-		return cond, invalidRequest("A condition is given more than once.")
-	}
-	if len(match) == 1 {
-		if cond.IfMatch = s3.TrimETag(match[0]); cond.IfMatch == "" {
-			return cond, invalidArgument("If-Match is empty.")
-		}
-	}
-	if len(none) == 1 {
-		if cond.IfNoneMatch = s3.TrimETag(none[0]); cond.IfNoneMatch == "" {
-			return cond, invalidArgument("If-None-Match is empty.")
-		}
-		// A list would match no object, so the write would always be made.
-		if strings.ContainsAny(cond.IfNoneMatch, `",`) {
-			return cond, notImplemented("If-None-Match with several ETags in a write")
-		}
-	}
-	if cond.IfMatch != "" && cond.IfNoneMatch != "" {
-		return cond, notImplemented("If-Match together with If-None-Match in a write")
-	}
-	return cond, nil
-}
-
 // missingKey replaces fault.NotFound by NoSuchKey, or by NoSuchVersion when the request names a
 // version.
 func missingKey(err error, version bool) error {

@@ -30,6 +30,14 @@ func (g *Gateway) deleteObject(c *call) error {
 	if err := c.deleteCondition(&r.Condition); err != nil {
 		return err
 	}
+	if r.Condition.IfMatch == "" && c.hasDateCondition() {
+		if r.Condition.IfMatch, err = c.checkedETag(r.LookupRequest); err != nil {
+			return err
+		}
+		if r.Condition == (cluster.Condition{}) && !versioned { // an object that appears now must stay
+			return c.replyEmpty(http.StatusNoContent)
+		}
+	}
 	r.Notes = c.noteVersion(deletionEvent(&r), &r.LookupRequest)
 	ctx, cancel := committing(c.r.Context())
 	defer cancel()

@@ -26,7 +26,10 @@ func (c *call) lookupVersion() (cluster.Entry, error) {
 	if e.DeleteMarker {
 		return e, c.hideOwnMissing(c.deleteMarker(&e, versioned))
 	}
-	return e, c.checkEntry(&e)
+	if err := c.checkEntry(&e); err != nil || !c.writes() {
+		return e, err
+	}
+	return e, c.checkConditionsOfWrite(&e)
 }
 
 // getObjectTorrent answers GetObjectTorrent. No object has a torrent, so the answer is always

@@ -93,6 +93,13 @@ func (g *Gateway) updateEntry(c *call, event string, set cluster.Attribute) (clu
 	ctx, cancel := committing(c.r.Context())
 	defer cancel()
 	update := cluster.UpdateEntryRequest{LookupRequest: r, Set: []cluster.Attribute{set}}
+	if cond := c.conditionsOfWrite(); !cond.IsZero() { // change the version for which they hold
+		e, err := c.lookupVersion()
+		if err != nil {
+			return cluster.Entry{}, err
+		}
+		update.LookupRequest = cluster.LookupRequest{Bucket: r.Bucket, Key: r.Key, Version: e.Version}
+	}
 	if event != "" {
 		update.Notes = c.noteVersion(event, &r)
 	}

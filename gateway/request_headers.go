@@ -1,7 +1,9 @@
 package gateway
 
 import (
+	"cmp"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -69,25 +71,30 @@ func notIn(names ...string) operationSet {
 var (
 	repeatable = headerRule{in: anywhere}
 	single     = headerRule{in: anywhere, once: true}
-	boolean    = headerRule{in: anywhere, once: true, values: []string{"true", "false"}}
-	ofCopies   = headerRule{once: true, in: onlyIn("CopyObject", "UploadPartCopy",
-		"CreateMultipartUpload", "CompleteMultipartUpload", "AbortMultipartUpload")} // these repeat the headers
-	creations = []string{"PutObject", "PostObject", "CopyObject", "CreateMultipartUpload", "CompleteMultipartUpload"}
+	ofCopies   = headerRule{once: true, in: notIn("PutObject", "PostObject", "UploadPart")}
+	ofPieces   = headerRule{in: notIn("PutObject", "PostObject", "CopyObject", "DeleteObject", "UploadPart",
+		"UploadPartCopy")}
+
+	// conditional has the operations that check conditions, and those of an upload that change no
+	// object: clients repeat the headers there.
+	conditional = onlyIn("PutObject", "PostObject", "CopyObject", "DeleteObject",
+		"CreateMultipartUpload", "CompleteMultipartUpload", "UploadPart", "UploadPartCopy", "AbortMultipartUpload",
+		"PutObjectAcl", "PutObjectTagging", "DeleteObjectTagging", "PutObjectRetention", "PutObjectLegalHold",
+		"UpdateObjectEncryption", "RestoreObject")
 )
 
 // writeHeaders has the headers of PUT, POST and DELETE. TestHeadersOfTheSDK checks that it has all
 // of the API. A header outside of its operations is NotImplemented, as in S3.
 var writeHeaders = map[string]headerRule{
 	// A piece of an object would replace all of it.
-	"Content-Range":  {in: nowhere},
-	"Range":          {in: nowhere},
+	"Content-Range":  ofPieces,
+	"Range":          ofPieces,
 	"X-Update-Range": {in: nowhere},
 
 	// The change would be made although the condition does not hold.
-	"If-Match":                          {in: onlyIn(append([]string{"DeleteObject"}, creations...)...)},
-	"If-None-Match":                     {in: onlyIn(creations...)},
-	"If-Modified-Since":                 {in: nowhere},
-	"If-Unmodified-Since":               {in: nowhere},
+	"If-Match":                          {in: conditional},
+	"If-None-Match":                     {in: conditional}, // deleteObject refuses it
+	"If-Unmodified-Since":               {in: conditional, once: true},
 	"X-Amz-If-Match-Last-Modified-Time": {in: onlyIn("DeleteObject"), once: true},
 	"X-Amz-If-Match-Size":               {in: onlyIn("DeleteObject"), once: true},
 
@@ -100,7 +107,7 @@ var writeHeaders = map[string]headerRule{
 	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Algorithm": single, // MinIO's clients send them with parts
 	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Key":       single,
 	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Key-Md5":   single,
-	"X-Amz-Copy-Source-Range":                                     ofCopies, // copyObject refuses it
+	"X-Amz-Copy-Source-Range":                                     ofCopies, // copyObject refuses a piece
 
 	// Extensions of MinIO. Its forced DeleteBucket is harmless: a bucket with objects stays, and
 	// the reply says so.
@@ -109,12 +116,15 @@ var writeHeaders = map[string]headerRule{
 	forceHeader:                   {in: notIn("DeleteObject")},
 	snowballHeader:                {in: notIn("PutObject")},
 
-	"X-Amz-Bucket-Object-Lock-Enabled":        boolean,
-	"X-Amz-Bypass-Governance-Retention":       boolean,
-	"X-Amz-Confirm-Remove-Self-Bucket-Access": boolean,
-	"X-Amz-Skip-Destination-Validation":       boolean,
-	// No object has annotations, so both values do the same.
-	"X-Amz-Object-Annotation-Directive": {in: anywhere, values: []string{"COPY", "EXCLUDE"}},
+	// The bucket would have no lock with another spelling of true.
+	"X-Amz-Bucket-Object-Lock-Enabled": {in: anywhere, once: true, values: []string{"true", "false"}},
+
+	// All values but true leave the protection on.
+	"X-Amz-Bypass-Governance-Retention":       single,
+	"X-Amz-Confirm-Remove-Self-Bucket-Access": repeatable,
+	"X-Amz-Skip-Destination-Validation":       single,
+
+	"X-Amz-Object-Annotation-Directive": repeatable, // no object has annotations
 
 	"X-Amz-Acl":                                       single,
 	"X-Amz-Bucket-Object-Lock-Token":                  single,
@@ -200,7 +210,7 @@ func (c *call) checkHeader(name string, values []string, writes bool) error {
 			s3.Detail{Name: "Header", Value: name})
 	case rule.once && slices.ContainsFunc(values, func(v string) bool { return v != values[0] }):
 		return invalidArgument("The header " + strings.ToLower(name) + " is given more than once.")
-	case rule.values != nil && values[0] != "" &&
+	case rule.values != nil && values[0] != "" && !isOff(values[0]) &&
 		!slices.ContainsFunc(rule.values, func(v string) bool { return strings.EqualFold(v, values[0]) }):
 		return badArgument(strings.ToLower(name), values[0], "The value must be "+strings.Join(rule.values, " or ")+".")
 	}
@@ -212,6 +222,14 @@ func (c *call) isHarmless(name string, values []string) bool {
 	switch {
 	case !strings.HasPrefix(name, "X-") && strings.Join(values, "") == "":
 		return true // proxies and libraries pass on ranges and conditions that nobody has set
+	case name == "If-Unmodified-Since":
+		return len(values) == 1 && !c.hasDateCondition() // RFC 9110, 13.1.4
+	case name == "If-Match":
+		return slices.Equal(values, []string{"*"}) && c.op.name != "CreateBucket" && c.op.name != "DeleteObjects"
+	case name == "If-None-Match":
+		return c.op.name == "CreateBucket" // it never changes a bucket that exists
+	case name == "Range", name == "Content-Range":
+		return len(values) == 1 && c.coversBody(values[0])
 	case name == snowballHeader && (c.imports != nil || !c.original.IsZero()):
 		return true // it is metadata of the original
 	case name == forceHeader && c.op.name == "DeleteObject" && c.bkt.Versioning == cluster.Unversioned &&
@@ -219,13 +237,46 @@ func (c *call) isHarmless(name string, values []string) bool {
 		return true // applications set it for plain deletions
 	}
 	v, ok := defaultValues[name]
-	return ok && len(values) == 1 && strings.EqualFold(values[0], v)
+	return ok && len(values) == 1 && (strings.EqualFold(values[0], v) || v == "false" && isOff(values[0]))
+}
+
+// isOff reports whether a value is a spelling of false.
+func isOff(value string) bool {
+	return slices.Contains([]string{"false", "0", "no", "off", "disabled"}, strings.ToLower(value))
+}
+
+// byteRange matches the values of Range and Content-Range: first byte, last byte and total.
+var byteRange = regexp.MustCompile(`^bytes[ =](\d{1,18})-(\d{0,18})(?:/(\d{1,18}|\*))?$`)
+
+// coversBody reports whether a range says only where the body belongs anyway: it is the whole
+// object, or as long as the part. Uploaders for browsers send one with every request.
+func (c *call) coversBody(value string) bool {
+	m := byteRange.FindStringSubmatch(value)
+	if m == nil {
+		return false
+	}
+	first, _ := strconv.ParseInt(m[1], 10, 64)
+	last, err := strconv.ParseInt(m[2], 10, 64)
+	if err != nil { // up to the end
+		return first == 0 && m[3] == ""
+	}
+	length := strconv.FormatInt(last-first+1, 10)
+	body := cmp.Or(c.header("X-Amz-Decoded-Content-Length"), strconv.FormatInt(c.r.ContentLength, 10))
+	switch c.op.name {
+	case "UploadPart":
+		return length == body
+	case "PutObject":
+		return first == 0 && length == m[3] && length == body
+	case "PostObject":
+		return first == 0 && length == m[3]
+	}
+	return false
 }
 
 // checkBody refuses a body that would be ignored, or stored with its framing.
 func (c *call) checkBody() error {
 	switch {
-	case c.r.ContentLength == 0:
+	case c.r.ContentLength == 0, c.op.name == "DeleteBucket", c.op.name == "AbortMultipartUpload":
 		return nil
 	case c.op.name == "PutObject" || c.op.name == "UploadPart":
 		return c.checkFraming()
@@ -234,8 +285,10 @@ func (c *call) checkBody() error {
 	}
 	// The body of a DELETE may say which part of the resource its sender means. Some libraries for
 	// HTTP send an empty value of JSON.
-	body, err := c.wholeBody(int64(len("null")))
-	if err == nil && slices.Contains([]string{"", "{}", "[]", `""`, "null"}, strings.TrimSpace(string(body))) {
+	const most = 100
+	body, err := c.wholeBody(most)
+	text := strings.Join(strings.Fields(string(body)), "")
+	if err == nil && slices.Contains([]string{"", "{}", "[]", `""`, "null", "undefined"}, text) {
 		return nil
 	}
 	return s3.ErrUnexpectedContent.With(c.op.name + " takes no body.")

@@ -20,7 +20,15 @@ var foreignParameters = []string{"append", "multipart-manifest"}
 // idleParameters are headers with a value that changes nothing, so they may be in any query.
 var idleParameters = map[string]string{
 	"X-Amz-Acl": "private", "X-Amz-Request-Payer": "requester", "X-Amz-Storage-Class": "STANDARD",
+	"X-Amz-Metadata-Directive": "COPY", "X-Amz-Tagging-Directive": "COPY",
+	"X-Amz-Bypass-Governance-Retention": "false", "X-Amz-Bucket-Object-Lock-Enabled": "false",
 }
+
+// idleWords are added to URLs by applications and people, and select nothing in any store. Some of
+// them begin like a sub-resource.
+var idleWords = set("attachment", "cachebust", "cachebuster", "debug", "download", "inline", "nocache", "notify",
+	"overwrite", "pretty", "replace", "requestid", "resize", "retry", "sessionid", "timestamp", "token", "trace",
+	"verbose")
 
 // checkParameters refuses the parameters of a write that would make it do something else than its
 // sender means.
@@ -45,11 +53,13 @@ func (c *call) checkParameter(p param) error {
 		return c.checkHeaderInQuery(p)
 	case strings.HasPrefix(lower, "x-"): // S3 leaves these to applications
 		return nil
+	case idleWords[bareName(p.name)], p.value == "" && isNear(p.name, "versionId") && c.key != "":
+		return nil
 	case p.name == "versionId" && c.key == "",
 		(p.name == "partNumber" || p.name == "prefix") && c.r.Method == http.MethodDelete:
 		return badArgument(p.name, p.value, c.op.name+" does not take the parameter "+p.name+".")
 	}
-	if meant := misspelt(p.name, "versionId", "uploadId", "partNumber"); meant != "" && !c.isPlainWrite() {
+	if meant := misspelt(p.name, "versionId", "uploadId", "partNumber"); meant != "" && c.couldMiss(meant) {
 		return badArgument(p.name, p.value, "The parameter "+strconv.Quote(p.name)+" is unknown. Is it "+meant+"?")
 	}
 	if subresource != "" || p.name == "" || c.op.auth == signedForm {
@@ -59,6 +69,17 @@ func (c *call) checkParameter(p param) error {
 		return notImplemented("The sub-resource " + strconv.Quote(p.name))
 	}
 	return nil
+}
+
+// couldMiss reports whether the request would do something else with a parameter that it lacks.
+func (c *call) couldMiss(name string) bool {
+	switch {
+	case c.query.has(name), c.op.name == "DeleteObjects" && name != "versionId":
+		return false
+	case c.query.has("uploadId"): // an abort may be meant for one part
+		return c.op.name == "AbortMultipartUpload" && name == "partNumber"
+	}
+	return !c.isPlainWrite()
 }
 
 // isPlainWrite reports whether the request stores a whole object, and was not meant as a part. Then
@@ -109,6 +130,7 @@ func (c *call) checkHeaderInQuery(p param) error {
 	case !known && !slices.Contains(refusedHeaders, name), signatureParams[name]:
 	case c.header(name) == strings.TrimSpace(p.value): // takeQueryHeaders has made it a header, or it is both
 	case p.value != "" && p.value == idleParameters[name]:
+	case name == "X-Amz-Sdk-Checksum-Algorithm": // it only announces a checksum
 	default:
 		return badArgument(p.name, "", "Only a presigned URL can have "+p.name+" as a parameter. Send it as a header.")
 	}

@@ -43,6 +43,7 @@ func (c *CORSConfiguration) Check() error {
 	if len(c.Rules) == 0 || len(c.Rules) > maxCORSRules {
 		return MalformedXML("A bucket can have 1 to 100 elements CORSRule.")
 	}
+	useful := false // an origin that never matches does no harm beside others
 	for i := range c.Rules {
 		r := &c.Rules[i]
 		switch {
@@ -66,9 +67,7 @@ func (c *CORSConfiguration) Check() error {
 				return ErrInvalidRequest.With("AllowedOrigin " + strconv.Quote(o) +
 					" can not have more than one wildcard.")
 			}
-			if err := checkOrigin(o); err != nil {
-				return err
-			}
+			useful = useful || checkOrigin(o) == nil
 		}
 		for _, h := range r.Headers {
 			if strings.Count(h, "*") > 1 {
@@ -87,6 +86,9 @@ func (c *CORSConfiguration) Check() error {
 				return ErrInvalidRequest.With(strconv.Quote(text) + " is neither an origin nor the name of a header.")
 			}
 		}
+	}
+	if !useful {
+		return checkOrigin(c.Rules[0].Origins[0])
 	}
 	return nil
 }

@@ -40,7 +40,8 @@ type Document interface {
 //     text
 //   - anything but space and comments around the root element
 //   - if v is a [Document]: unknown, repeated and missing elements, attributes, text between
-//     elements, and values of the wrong type. Namespaces and the order of elements do not matter
+//     elements, and values of the wrong type, unless the schema knows that they do no harm.
+//     Namespaces and the order of elements do not matter
 //
 // It returns ErrNotImplemented for elements of Amazon that ask for something ostor does not do, and
 // an error of r unchanged.
@@ -187,16 +188,16 @@ func (g *xmlGuard) start(t xml.StartElement, line int) error {
 // schemaOf returns the schema of an element that begins, if it may stand there.
 func (g *xmlGuard) schemaOf(t xml.StartElement, line int) (e *element, err error) {
 	switch parent, name := &g.open[g.depth], t.Name.Local; {
-	case g.root == nil:
+	case g.root == nil, g.depth > 0 && parent.schema == nil:
 		return nil, nil
 	case g.depth > 0:
-		if e, err = parent.schema.enter(name, line, &parent.seen); err != nil {
+		if e, err = parent.schema.enter(name, line, &parent.seen); e == nil {
 			return nil, err
 		}
-	case name == g.root.name || slices.Contains(g.root.aliases, name):
+	case g.root.takesName(name):
 		e = g.root
 	default:
-		return nil, malformedAt(line, "the document is %s. This request takes %s", shortened(name), g.root.name)
+		return nil, g.wrongRoot(name, line)
 	}
 	for _, a := range t.Attr {
 		if !e.attributes && !aboutXML(a.Name) {
@@ -206,10 +207,15 @@ func (g *xmlGuard) schemaOf(t xml.StartElement, line int) (e *element, err error
 	return e, nil
 }
 
-// aboutXML reports whether an attribute is for XML tools, and says nothing about the request.
+func (g *xmlGuard) wrongRoot(name string, line int) error {
+	return malformedAt(line, "the document is %s. This request takes %s", shortened(name), g.root.name)
+}
+
+// aboutXML reports whether an attribute is for XML tools, and says nothing about the request. An
+// element with xsi:nil is an empty one.
 func aboutXML(a xml.Name) bool {
 	return a.Space == "xmlns" || a.Space == "xml" || a.Local == "xmlns" || a.Local == "schemaLocation" ||
-		a.Local == "noNamespaceSchemaLocation"
+		a.Local == "noNamespaceSchemaLocation" || a.Space != "" && (a.Local == "nil" || a.Local == "type")
 }
 
 func (g *xmlGuard) end(t xml.EndElement, line int) error {
@@ -225,6 +231,9 @@ func (g *xmlGuard) end(t xml.EndElement, line int) error {
 	if e.schema == nil {
 		return nil
 	}
+	if g.depth == 0 && e.children == 0 && !g.root.isNamed(e.name.Local) { // an empty Retention removes one
+		return g.wrongRoot(e.name.Local, e.line)
+	}
 	value := g.value
 	if !e.schema.keepsSpace() {
 		value = bytes.Trim(value, xmlSpace)
@@ -232,6 +241,10 @@ func (g *xmlGuard) end(t xml.EndElement, line int) error {
 	g.value = g.value[:0]
 	return e.schema.leave(e.line, e.seen, string(value))
 }
+
+// separators removes what scripts leave between elements: the commas of an array in a template of
+// JavaScript, and escapes that a shell has not expanded.
+var separators = strings.NewReplacer(",", "", `\n`, "", `\r`, "", `\t`, "")
 
 // text checks a piece of text. Comments and CDATA sections split the value of an element.
 func (g *xmlGuard) text(t xml.CharData, line int) (xml.CharData, error) {
@@ -244,7 +257,7 @@ func (g *xmlGuard) text(t xml.CharData, line int) (xml.CharData, error) {
 			return nil, errLongToken
 		}
 		return trimmed, nil
-	case len(trimmed) == 0:
+	case len(trimmed) == 0, strings.Trim(separators.Replace(string(trimmed)), xmlSpace) == "":
 		return t, nil
 	}
 	line += bytes.Count(t[:bytes.Index(t, trimmed)], []byte("\n"))

@@ -3,6 +3,7 @@ package s3
 import (
 	"encoding/base64"
 	"encoding/json"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -66,6 +67,15 @@ func policyFailed(what string) error {
 	return ErrAccessDenied.With("Invalid according to Policy: " + what)
 }
 
+// seemsCondition reports whether an unknown member of a policy is a condition in the wrong place.
+// Others, such as a version or a comment, do no harm.
+func seemsCondition(name string, value json.RawMessage) bool {
+	name = strings.ToLower(name)
+	return value[0] == '[' || value[0] == '{' || slices.ContainsFunc([]string{"acl", "bucket", "cache", "condition",
+		"content", "expir", "key", "length", "redirect", "size", "success", "tagging", "x-amz"},
+		func(word string) bool { return strings.Contains(name, word) })
+}
+
 // ParsePostPolicy reads a policy in base64. It returns ErrInvalidPolicyDocument when the policy is
 // not valid. The names of its elements are case-sensitive. The names of fields and operators are
 // not.
@@ -94,8 +104,8 @@ func ParsePostPolicy(encoded string, maxBytes int64) (*PostPolicy, error) {
 	if json.Unmarshal(doc["conditions"], &conditions) != nil || conditions == nil {
 		return nil, badPolicy("Policy missing conditions.")
 	}
-	for name := range doc {
-		if name != "expiration" && name != "conditions" { // probably a condition in the wrong place
+	for name, value := range doc {
+		if name != "expiration" && name != "conditions" && seemsCondition(name, value) {
 			return nil, badPolicy("Unexpected: " + strconv.Quote(name) + ".")
 		}
 	}

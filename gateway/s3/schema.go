@@ -23,7 +23,10 @@ type element struct {
 	refusal  *Error    // of a refused element; its message is the reason
 
 	aliases    []string // other names of a root
+	exact      bool     // a root that has no other name, not even an unknown one
 	attributes bool     // it may have attributes
+	lenient    bool     // a group whose unknown children are ignored, because none can change its meaning
+	emptyIsOK  bool     // a number or boolean that may be empty, because 0 or false does no harm
 }
 
 // content is the kind of what an element contains.
@@ -70,6 +73,28 @@ func (e element) alias(names ...string) element { e.aliases = names; return e }
 
 func (e element) withAttributes() element { e.attributes = true; return e }
 
+func (e element) exactly() element    { e.exact = true; return e }
+func (e element) withOthers() element { e.lenient = true; return e }
+func (e element) orEmpty() element    { e.emptyIsOK = true; return e }
+
+func (e *element) isNamed(name string) bool {
+	return name == e.name || slices.Contains(e.aliases, name)
+}
+
+// takesName reports whether a root may have a name. Libraries name roots after their own types, so
+// all names do but those of other documents: these were sent to the wrong address.
+func (e *element) takesName(name string) bool {
+	if e.isNamed(name) {
+		return true
+	}
+	for _, other := range schemas {
+		if other.isNamed(name) {
+			return false
+		}
+	}
+	return !e.exact
+}
+
 func (e element) oneOf(names ...string) element {
 	e.choices = append(slices.Clip(e.choices), choice{names, true})
 	return e
@@ -94,7 +119,8 @@ func (e *element) index(name string) int {
 	return -1
 }
 
-// enter returns the child of e that begins in a line, and adds it to seen.
+// enter returns the child of e that begins in a line, and adds it to seen. It returns nil for a
+// child that is ignored.
 func (e *element) enter(name string, line int, seen *childSet) (*element, error) {
 	switch e.content {
 	case contentGroup:
@@ -104,6 +130,10 @@ func (e *element) enter(name string, line int, seen *childSet) (*element, error)
 		return nil, malformedAt(line, "%s has the element %s, but takes only a value", e.name, shortened(name))
 	}
 	i := e.index(name)
+	if i < 0 && e.lenient &&
+		!slices.ContainsFunc(e.children, func(c element) bool { return strings.EqualFold(c.name, name) }) {
+		return nil, nil
+	}
 	if i < 0 {
 		return nil, malformedAt(line, "%s is not an element of %s. %s", shortened(name), e.name, e.advice(name))
 	}
@@ -160,7 +190,7 @@ func (e *element) leave(line int, seen childSet, value string) error {
 		}
 		return nil
 	}
-	if want := e.wantedFor(value); want != "" {
+	if want := e.wantedFor(value); want != "" && (value != "" || !e.emptyIsOK) {
 		return malformedAt(line, "%s is %q. Write %s", e.name, shortened(value), want)
 	}
 	return nil
@@ -180,9 +210,6 @@ func (e *element) checkComplete(line int, seen childSet) error {
 	return nil
 }
 
-// booleans are those of XML Schema, of the examples in the API reference, and of Python.
-var booleans = []string{"true", "false", "1", "0", "TRUE", "FALSE", "True", "False"}
-
 // wantedFor describes the values of e if value is not one of them. Otherwise it returns "". An
 // empty number or boolean is not valid, although encoding/xml would read it as 0 or false.
 func (e *element) wantedFor(value string) string {
@@ -200,7 +227,7 @@ func (e *element) wantedFor(value string) string {
 			return "a whole number without a unit"
 		}
 	case contentBool:
-		if !slices.Contains(booleans, value) {
+		if _, err := strconv.ParseBool(value); err != nil {
 			return "true or false"
 		}
 	case contentTime:

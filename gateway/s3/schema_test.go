@@ -120,6 +120,26 @@ func TestSpellingsOfXML(t *testing.T) {
 	}
 }
 
+func TestNamesOfRoots(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		root, text string
+		ok         bool
+	}{
+		{"Delete", "<DeleteRequest><Object><Key>a</Key></Object></DeleteRequest>", true},
+		{"Tagging", "<tagging><TagSet/></tagging>", true},
+		{"Retention", "<ObjectLockRetention/>", true},
+		{"Retention", "<x/>", false}, // it would remove the retention
+		{"VersioningConfiguration", "<AccelerateConfiguration><Status>Suspended</Status></AccelerateConfiguration>",
+			false},
+		{"AccessControlPolicy", "<Policy><AccessControlList/></Policy>", false},
+	} {
+		if err := checkSchema(tc.root, tc.text); (err == nil) != tc.ok {
+			t.Errorf("%s as %s: %v", tc.text, tc.root, err)
+		}
+	}
+}
+
 // TestDocumentsOfMinIO checks what minio-go and mc send. Extensions are refused by their names.
 func TestDocumentsOfMinIO(t *testing.T) {
 	t.Parallel()

@@ -5,12 +5,12 @@ package s3
 // handlers read what they accept.
 //
 // Values for which Amazon has another error than MalformedXML are text here, and the handlers check
-// them. Aliases are the roots that some releases of SDKs send, and that Amazon accepts.
+// them. Aliases are the roots that some releases of SDKs send, also without content.
 var schemas = byName(
 	lifecycleSchema(), replicationSchema(), notificationSchema(), websiteSchema(), inventorySchema(),
 	completeSchema(),
 
-	group("Delete", boolOf("Quiet"),
+	group("Delete", boolOf("Quiet").orEmpty(),
 		group("Object", textOf("Key"), textOf("VersionId"), textOf("ETag"), textOf("LastModifiedTime"),
 			int64Of("Size")).must().many()),
 
@@ -21,12 +21,13 @@ var schemas = byName(
 
 	group("Tagging", group("TagSet", tagElement.many()).must()),
 
-	group("AccessControlPolicy", group("Owner", textOf("ID"), textOf("DisplayName")),
-		grantsElement("AccessControlList").must()),
+	group("AccessControlPolicy", group("Owner", textOf("ID"), textOf("DisplayName")).withOthers(),
+		grantsElement("AccessControlList").must()).exactly(),
 
 	group("CORSConfiguration",
 		group("CORSRule", textOf("ID"), textOf("AllowedOrigin").must().many(), textOf("AllowedMethod").must().many(),
-			textOf("AllowedHeader").many(), textOf("ExposeHeader").many(), int32Of("MaxAgeSeconds")).must().many()),
+			textOf("AllowedHeader").many(), textOf("ExposeHeader").many(), int64Of("MaxAgeSeconds").orEmpty(),
+		).must().many()),
 
 	group("VersioningConfiguration", enumOf("Status", "Enabled", "Suspended", ""),
 		enumOf("MfaDelete", "Enabled", "Disabled", ""),
@@ -48,22 +49,24 @@ var schemas = byName(
 	group("ServerSideEncryptionConfiguration", group("Rule",
 		group("ApplyServerSideEncryptionByDefault", enumOf("SSEAlgorithm", "AES256", "aws:kms", "aws:kms:dsse").must(),
 			textOf("KMSMasterKeyID")),
-		boolOf("BucketKeyEnabled"),
-		group("BlockedEncryptionTypes", enumOf("EncryptionType", "NONE", "SSE-C").many())).must()),
+		boolOf("BucketKeyEnabled").orEmpty(),
+		group("BlockedEncryptionTypes", enumOf("EncryptionType", "NONE", "SSE-C").many())).must()).exactly(),
 
-	group("ObjectEncryption", group("SSE-KMS", textOf("KMSKeyArn"), textOf("BucketKeyEnabled"))),
+	group("ObjectEncryption", group("SSE-KMS", textOf("KMSKeyArn"), textOf("BucketKeyEnabled"))).exactly(),
 
 	group("BucketLoggingStatus", group("LoggingEnabled", textOf("TargetBucket").must(), textOf("TargetPrefix").must(),
 		grantsElement("TargetGrants"),
 		group("TargetObjectKeyFormat", group("SimplePrefix"),
 			group("PartitionedPrefix", enumOf("PartitionDateSource", eventTime, deliveryTime, "")),
-		).oneOf("SimplePrefix", "PartitionedPrefix"))),
+		).oneOf("SimplePrefix", "PartitionedPrefix"))).exactly(),
 
 	group("OwnershipControls", group("Rule",
-		enumOf("ObjectOwnership", "BucketOwnerPreferred", "ObjectWriter", "BucketOwnerEnforced").must()).must()),
+		enumOf("ObjectOwnership", "BucketOwnerPreferred", "ObjectWriter", "BucketOwnerEnforced").must()).must(),
+	).exactly(),
 
-	group("PublicAccessBlockConfiguration", boolOf("BlockPublicAcls"), boolOf("IgnorePublicAcls"),
-		boolOf("BlockPublicPolicy"), boolOf("RestrictPublicBuckets")),
+	group("PublicAccessBlockConfiguration", boolOf("BlockPublicAcls").orEmpty(),
+		boolOf("IgnorePublicAcls").orEmpty(), boolOf("BlockPublicPolicy").orEmpty(),
+		boolOf("RestrictPublicBuckets").orEmpty()).exactly(),
 
 	group("RequestPaymentConfiguration", enumOf("Payer", "Requester", "BucketOwner").must()),
 	group("AccelerateConfiguration", enumOf("Status", "Enabled", "Suspended").must()),
@@ -119,9 +122,8 @@ func byName(roots ...element) map[string]*element {
 
 func grantsElement(name string) element {
 	return group(name, group("Grant",
-		group("Grantee", textOf("ID"), textOf("EmailAddress"), textOf("URI"), textOf("DisplayName"),
-			textOf("Type"), // MinIO and its SDKs repeat xsi:type
-		).withAttributes().must(),
+		group("Grantee", textOf("ID"), textOf("EmailAddress"), textOf("URI"), textOf("DisplayName")).
+			withOthers().withAttributes().must(), // MinIO and its SDKs repeat xsi:type as an element
 		enumOf("Permission", "FULL_CONTROL", "READ", "WRITE", "READ_ACP", "WRITE_ACP").must()).many())
 }
 
@@ -134,7 +136,7 @@ func lifecycleSchema() element {
 	rule := group("Rule", textOf("ID"), statusElement, prefix,
 		group("Filter", prefix, tagElement, greater, less, group("And", prefix, tagElement.many(), greater, less)).
 			atMostOneOf("Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan", "And"),
-		group("Expiration", days, date, boolOf("ExpiredObjectDeleteMarker"),
+		group("Expiration", days, date, boolOf("ExpiredObjectDeleteMarker").orEmpty(),
 			refusedOf("ExpiredObjectAllVersions", allVersions, "false", "False"),
 		).oneOf("Days", "Date", "ExpiredObjectDeleteMarker"),
 		group("Transition", days, date, class).oneOf("Days", "Date").many(),
@@ -150,7 +152,7 @@ func lifecycleSchema() element {
 
 func replicationSchema() element {
 	minutes := int32Of("Minutes")
-	rule := group("Rule", textOf("ID"), int32Of("Priority"), statusElement, textOf("Prefix"),
+	rule := group("Rule", textOf("ID"), int64Of("Priority").orEmpty(), statusElement, textOf("Prefix"),
 		group("Filter", textOf("Prefix"), tagElement, group("And", textOf("Prefix"), tagElement.many())).
 			atMostOneOf("Prefix", "Tag", "And"),
 		group("SourceSelectionCriteria", group("SseKmsEncryptedObjects", statusElement),
@@ -176,8 +178,8 @@ func notificationSchema() element {
 				refusedOf("S3Metadata", onlyCeph), refusedOf("S3Tags", onlyCeph)))...).many()
 	}
 	return group("NotificationConfiguration", rule("Topic"), rule("Queue"),
-		rule("CloudFunction", refusedOf("InvocationRole", ErrNotImplemented.With("Events are sent without a role."))),
-		group("EventBridgeConfiguration"))
+		rule("CloudFunction", textOf("InvocationRole")), // events need no role
+		group("EventBridgeConfiguration")).exactly()
 }
 
 func websiteSchema() element {
@@ -208,8 +210,8 @@ func inventorySchema() element {
 }
 
 func completeSchema() element {
-	part := group("Part", int32Of("PartNumber").must(), textOf("ETag").must(),
-		textOf("Size"), textOf("LastModified")) // of clients that send back what ListParts has answered
+	part := group("Part", int32Of("PartNumber").must(), textOf("ETag").must()).
+		withOthers() // clients send back what ListParts or UploadPart has answered
 	for _, c := range checksums[ChecksumCRC32:] {
 		part.children = append(part.children, textOf(c.element))
 	}

@@ -57,7 +57,8 @@ func (s *Site) Run(t *testing.T) {
 			aclCases(), accessCases(), ownershipCases(), publicCases(), policyCases(), actionCases(),
 			conditionKeyCases(), formCases(), corsCases(), tagCases(), lockCases(), presignedCases(), paymentCases(),
 			lifecycleCases(), configurationCases(), replicationCases(), websiteCases(), redirectCases(), loggingCases(),
-			notificationCases(), encryptionCases(), customerKeyCases(), kmsCases(), unsupportedCases()} {
+			notificationCases(), encryptionCases(), customerKeyCases(), kmsCases(), unsupportedCases(),
+			habitCases()} {
 			t.Run(sec.name, func(t *testing.T) {
 				t.Parallel()
 				for _, c := range sec.cases {

@@ -1,0 +1,120 @@
+package conform
+
+import "strings"
+
+// habitCases send what clients add to requests although the API does not ask for it, where it has
+// one meaning or none. unsupportedCases has the relatives that must fail.
+func habitCases() section {
+	const (
+		past, future = "Sat, 29 Oct 1994 19:43:31 GMT", "Fri, 01 Jan 2100 00:00:00 GMT"
+		null         = ` xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:nil="true"/>`
+		part         = "<Part><PartNumber>1</PartNumber><ETag>" + barETag + "</ETag>"
+	)
+	first, unchanged, gone := put("/{b}/k", "bar"), get("/{b}/k").exactly("bar"), get("/{b}/k").fails(404, "NoSuchKey")
+	failed := func(st step) step { return st.fails(412, "PreconditionFailed") }
+	unmodified := func(st step, since string) step { return st.with("If-Unmodified-Since: " + since) }
+	begin := post("/{b}/k?uploads", "").save("u=UploadId")
+	upload := put("/{b}/k?partNumber=1&uploadId={u}", "bar")
+	complete := post("/{b}/k?uploadId={u}", "<CompleteMultipartUpload>"+part+"</Part></CompleteMultipartUpload>")
+	copying := put("/{b}/k", "").with("x-amz-copy-source: {b}/from")
+	tagging := put("/{b}/k?tagging", tagSet("a", "b"))
+	cors := func(more string) step {
+		return put("/{b}?cors", "<CORSConfiguration><CORSRule><AllowedOrigin>https://a.test</AllowedOrigin>"+
+			"<AllowedMethod>GET</AllowedMethod>"+more+"</CORSRule></CORSConfiguration>").withMD5()
+	}
+	policy := func(member string) step {
+		return form{fields: []string{"key", "k"}, file: "bar", document: `{"expiration":"2100-01-01T00:00:00Z",` +
+			member + `,"conditions":[{"bucket":"{b}"},{"key":"k"}]}`}.step()
+	}
+	return section{"habits", []testCase{
+		{"empty elements", []step{
+			first, remove(deletion("<Quiet/>" + object("k"))).shows("<Deleted><Key>k<"), gone,
+			first, remove(deletion("<Quiet" + null + object("k", "<VersionId"+null))).shows("<Deleted>"), gone,
+			cors("<MaxAgeSeconds/>"), cors("<ID" + null + "<MaxAgeSeconds" + null),
+			put("/{b}?publicAccessBlock", "<PublicAccessBlockConfiguration><BlockPublicAcls/>"+
+				"<IgnorePublicAcls>T</IgnorePublicAcls></PublicAccessBlockConfiguration>"),
+			get("/{b}?publicAccessBlock").shows("<BlockPublicAcls>false<", "<IgnorePublicAcls>true<"),
+			put("/{b}?lifecycle", lifecycleRules(lifecycleRule("all", "<ObjectSizeGreaterThan"+null,
+				"<Expiration><Days>1</Days></Expiration>"))).fails(400, "MalformedXML"),
+		}},
+		{"roots and separators", []step{
+			first, remove("<DeleteObjectsRequest>" + object("k") + "," + object("l") + "</DeleteObjectsRequest>"), gone,
+			put("/{b}?versioning", `<?xml version="1.0"?>\n<BucketVersioningConfiguration>\n\t<Status>Enabled</Status>`+
+				"</BucketVersioningConfiguration>"),
+			get("/{b}?versioning").shows("Enabled"),
+			begin, upload,
+			complete.body("<CompleteMultipartUploadRequest>" + part + "<Size>3</Size><Metadata><Status>200</Status>" +
+				"</Metadata></Part></CompleteMultipartUploadRequest>"),
+			unchanged,
+			put("/{b}?acl", strings.ReplaceAll(aclDocument("{main}", grantDocument("{main}", "FULL_CONTROL")),
+				"</ID>", "</ID><Name>main</Name>")),
+		}},
+		{"origins and ages", []step{
+			cors("<AllowedOrigin>https://b.test/app</AllowedOrigin><MaxAgeSeconds>31536000000</MaxAgeSeconds>"),
+			get("/{b}").with("Origin: https://a.test").replyHeader("Access-Control-Allow-Origin: https://a.test"),
+			get("/{b}").with("Origin: https://b.test").replyHeader("Access-Control-Allow-Origin:"),
+		}},
+		{"policies of forms", []step{
+			policy(`"maxSize":1`).fails(400, "InvalidPolicyDocument"), policy(`"Version":"2012-10-17"`), unchanged,
+		}},
+		{"dates", []step{
+			unmodified(put("/{b}/k", "new"), past), unmodified(put("/{b}/k", "newer"), future),
+			unmodified(put("/{b}/k", "newest"), "0"), first.with("If-Modified-Since: " + past),
+			put("/{b}/from", "source"), begin, upload,
+			failed(unmodified(put("/{b}/k", "x"), past)), failed(unmodified(copying, past)),
+			failed(unmodified(complete, past)), failed(unmodified(del("/{b}/k"), past)),
+			failed(unmodified(tagging, past)), unchanged.replyHeader("x-amz-tagging-count:"),
+			unmodified(first, past).with("If-Match: " + barETag), // it overrides the date
+			unmodified(complete, future), unmodified(copying, future), get("/{b}/k").exactly("source"),
+			unmodified(del("/{b}/k"), future).with("If-Modified-Since: 0"), gone, unmodified(del("/{b}/k"), past),
+			put("/{b}?versioning", versioning("Enabled")).with("If-Modified-Since: " + past),
+			first.save("v=@x-amz-version-id"), put("/{b}/k", "newer"),
+			failed(unmodified(del("/{b}/k?versionId={v}"), past)), unmodified(del("/{b}/k?versionId={v}"), future),
+			get("/{b}/k?versionId={v}").fails(404, "NoSuchVersion"), get("/{b}/k").exactly("newer"),
+		}},
+		{"ETags", []step{
+			first.with(`If-None-Match: "a", "b"`), first.with(`If-None-Match: "a", "b"`),
+			failed(put("/{b}/k", "x").with(`If-None-Match: "a", ` + barETag)), unchanged,
+			failed(tagging.with("If-Match: other")), unchanged.replyHeader("x-amz-tagging-count:"),
+			tagging.with("If-Match: " + barETag), failed(del("/{b}/k?tagging").with("If-None-Match: *")),
+			unchanged.replyHeader("x-amz-tagging-count: 1"),
+			failed(put("/{b}/k?acl", "").with("x-amz-acl: public-read", "If-Match: other")),
+			put("/{b}/k?acl", "").by(alt).with("x-amz-acl: public-read", "If-Match: other").refused(),
+			get("/{b}/k").by(nobody).refused(),
+			put("/{b}/k?acl", "").with("x-amz-acl: public-read", "If-Match: "+barETag), unchanged.by(nobody),
+			begin, upload.with("If-Match: " + barETag), upload.with("If-None-Match: *"),
+			del("/{b}/k?uploadId={u}").with("If-None-Match: *"),
+			put("/{c}", "").with("If-None-Match: *"), del("/{c}").with("If-Match: *"),
+		}},
+		{"conditions of locks", []step{
+			put("/{c}", "").with("x-amz-bucket-object-lock-enabled: true"), put("/{c}/k", "bar"),
+			failed(put("/{c}/k?legal-hold", "<LegalHold><Status>ON</Status></LegalHold>").with("If-Match: other")),
+			failed(put("/{c}/k?retention", "<Retention/>").with("If-Match: other")),
+			put("/{c}/k?legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>").with("If-Match: " + barETag),
+		}},
+		{"whole ranges", []step{
+			first.with("Content-Range: bytes 0-2/3"), first.with("Range: bytes=0-"), unchanged,
+			begin, upload.with("Content-Range: bytes 100-102/103"), complete.with("Content-Range: bytes 0-102/103"),
+			put("/{b}?acl", "").with("x-amz-acl: public-read-write"),
+			form{fields: []string{"key", "k"}, file: "bar"}.step().with("Content-Range: bytes 0-2/3"), unchanged,
+		}},
+		{"switches", []step{
+			first, del("/{b}/k").with("x-amz-bypass-governance-retention: 1"), gone,
+			put("/{c}", "").with("x-amz-bucket-object-lock-enabled: true"),
+			put("/{c}/k", "bar").withMD5().save("v=@x-amz-version-id").with("x-amz-object-lock-mode: GOVERNANCE",
+				"x-amz-object-lock-retain-until-date: 2100-01-01T00:00:00Z"),
+			del("/{c}/k?versionId={v}").with("x-amz-bypass-governance-retention: 1").refused(),
+			del("/{c}/k?versionId={v}").with("x-amz-bypass-governance-retention: true"),
+			put("/{c}x", "").with("x-amz-bucket-object-lock-enabled: 0"), del("/{c}x").body("<Delete/>"),
+		}},
+		{"parameters and bodies", []step{
+			put("/{c}?nocache", ""), del("/{c}?debug"),
+			put("/{b}/k?retry=&request_id&x-amz-sdk-checksum-algorithm=CRC32", "bar").with("amz-sdk-invocation-id: 1"),
+			put("/{b}/k?acl", "").with("x-amz-acl: private", "x-amz-copy-source: {b}/k"),
+			begin, put("/{b}/k?partNumber=1&uploadId={u}&upload_id=7&part_number=1&version_id=3", "bar"),
+			del("/{b}/k?uploadId={u}&part_number=1").fails(400, "InvalidArgument"),
+			del("/{b}/k?uploadId={u}&upload_id=7").body(`{"reason":"cancelled"}`), unchanged,
+			del("/{b}/k?version_id=").body("{ }\r\n"), gone,
+		}},
+	}}
+}
