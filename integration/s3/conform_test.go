@@ -19,7 +19,7 @@ import (
 // TestConformanceTable runs the conformance table on a cluster in this process.
 func TestConformanceTable(t *testing.T) {
 	t.Parallel()
-	newSite(t, 2, 3).conform(t)
+	newSite(t, 2, 3).conformSite(t).Run(t)
 }
 
 // TestConformanceDuringMoves runs the table while slots move between two name servers. Each slot
@@ -60,10 +60,11 @@ func TestConformanceDuringMoves(t *testing.T) {
 			t.Errorf("slots moved only %d times", n)
 		}
 	})
-	s.conform(t)
+	s.conformSite(t).Run(t)
 }
 
-func (s *site) conform(t *testing.T) {
+// conformSite serves the site with and without TLS, for a conformance table.
+func (s *site) conformSite(t *testing.T) *conform.Site {
 	user := func(u *account.User) conform.User {
 		return conform.User{ID: u.ID.String(), Email: u.Email, AccessKey: u.Keys[0].AccessKey,
 			SecretKey: u.Keys[0].Secret}
@@ -74,6 +75,6 @@ func (s *site) conform(t *testing.T) {
 	t.Cleanup(func() { s.must(server.Shutdown(context.Background())) })
 	secure := httptest.NewTLSServer(s.gateway)
 	t.Cleanup(secure.Close)
-	(&conform.Site{Endpoint: "http://" + l.Addr().String(), Secure: secure.URL, Main: user(&s.alice), Alt: user(&s.bob),
-		Other: user(&s.carol)}).Run(t)
+	return &conform.Site{Endpoint: "http://" + l.Addr().String(), Secure: secure.URL, Main: user(&s.alice),
+		Alt: user(&s.bob), Other: user(&s.carol)}
 }

@@ -1,0 +1,140 @@
+package s3
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/integration/internal/releases"
+	"ostor/internal/longtest"
+)
+
+// changedReply is a reply that differs from that of a release on purpose.
+type changedReply struct {
+	version string
+	failure string // regular expression for "SECTION/CASE: what the table of the release reports"
+	reason  string
+}
+
+var changedReplies = []changedReply{
+	{"0.1.0", `, want 501`, "the operation or its option is implemented"},
+	{"0.1.0", `^(condition_keys/s3:(x-amz-acl|x-amz-grant-|RequestObjectTag)|policy/lists_of_new_objects)`,
+		"s3:PutObject alone let a writer publish an object, or give it the tags that policies trust"},
+	{"0.1.0", `^actions/GetObject(Version)?Attributes_GET: .*got 403`,
+		"GetObjectAttributes answered callers who may not read the object"},
+	{"0.1.0", `^checksum/attributes: .*the reply has "<Checksum>"`, "every object has a checksum, as at Amazon"},
+	{"0.1.0", `^multipart/copied_as_a_whole: .*(the reply has "-2|partNumber=2 )`,
+		"a copy shares the parts of its source since 0.2.0, whose table asks for that"},
+	{"0.2.0", `^acl/.*, want 405 MethodNotAllowed`, "grants to e-mail addresses work"},
+	{"0.2.0", `^acl/bad_documents: GET .*: the reply lacks`, "one of its bad documents is a grant to an address"},
+}
+
+// TestConformanceOfReleases runs the conformance table of each release on today's gateway.
+func TestConformanceOfReleases(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t, "builds and runs the table of each release")
+	longtest.NoRace(t, "has the goroutines of TestConformanceTable")
+	for _, r := range releases.All(t) {
+		t.Run(r.Version, func(t *testing.T) {
+			t.Parallel()
+			failures := runTableOf(t, r)
+			for _, c := range changedReplies {
+				if c.version != r.Version {
+					continue
+				}
+				before := len(failures)
+				failures = slices.DeleteFunc(failures, regexp.MustCompile(c.failure).MatchString)
+				if len(failures) == before {
+					t.Errorf("the row %q of changedReplies excuses nothing: remove it", c.reason)
+				}
+			}
+			for _, f := range failures {
+				t.Errorf("%s answered otherwise. Bring its reply back, or add a row to changedReplies if it was "+
+					"wrong.\n%s", r.Version, f)
+			}
+		})
+	}
+}
+
+// tableRunner is the test that runTableOf adds to the package conform of a release. It compares
+// replies without display names, which each release shows in its own way.
+const tableRunner = `package conform
+
+import ("encoding/json"; "os"; "regexp"; "strings"; "testing")
+
+var displayName = regexp.MustCompile("<DisplayName>[^<]*</DisplayName>")
+
+func replyContains(body, part string) bool {
+	return strings.Contains(displayName.ReplaceAllString(body, ""), displayName.ReplaceAllString(part, ""))
+}
+
+func TestRelease(t *testing.T) {
+	var s Site
+	if err := json.Unmarshal([]byte(os.Getenv("CONFORM_SITE")), &s); err != nil {
+		t.Fatal(err)
+	}
+	s.Run(t)
+}
+`
+
+// tableEdits let a table use replyContains, and go on after a failure: a change that is meant must
+// not hide the later steps of its case.
+var tableEdits = strings.NewReplacer("strings.Contains(got.body, part)", "replyContains(got.body, part)",
+	"if t.Failed() {", "if false {")
+
+// runTableOf returns what the table of a release reports about a new site.
+func runTableOf(t *testing.T, r releases.Release) (failures []string) {
+	s := newSite(t, 1, 1)
+	sources, err := filepath.Glob(filepath.Join(r.Source(t), "integration/conform/*.go"))
+	s.must(err)
+	scratch, args := t.TempDir(), []string{"test", "-json", "-count=1", "-vet=off", "-run", "^TestRelease$"}
+	add := func(name, text string) {
+		args = append(args, filepath.Join(scratch, name))
+		s.must(os.WriteFile(filepath.Join(scratch, name), []byte(text), 0o600))
+	}
+	add("release_test.go", tableRunner)
+	for _, path := range sources {
+		text, err := os.ReadFile(path)
+		s.must(err)
+		add(filepath.Base(path), tableEdits.Replace(string(text)))
+	}
+	site, err := json.Marshal(s.conformSite(t))
+	s.must(err)
+
+	// In today's module, the table finds its dependencies in Go's cache.
+	test := exec.CommandContext(t.Context(), "go", args...)
+	test.Env = append(os.Environ(), "CONFORM_SITE="+string(site))
+	out, err := test.CombinedOutput()
+	printed, passed, ended := map[string]string{}, 0, false
+	for line := range bytes.Lines(out) {
+		var e struct{ Action, Test, Output string }
+		if json.Unmarshal(line, &e) != nil {
+			continue // of the go command
+		}
+		switch name := strings.TrimPrefix(e.Test, "TestRelease/tables/"); {
+		case e.Action == "output" && strings.HasPrefix(e.Output, "    "):
+			printed[name] += e.Output
+		case e.Test == "TestRelease":
+			ended = ended || e.Action == "pass" || e.Action == "fail"
+		case e.Action == "pass":
+			passed++
+		case e.Action == "fail":
+			for _, report := range reportStart.Split(printed[name], -1)[1:] {
+				failures = append(failures, name+": "+report)
+			}
+		}
+	}
+	if !ended || passed == 0 || bytes.Contains(out, []byte("panic: ")) {
+		t.Fatalf("the table of %s did not run to its end: %v\n%s", r.Version, err, out[max(len(out)-4000, 0):])
+	}
+	return failures
+}
+
+// reportStart is how package testing begins a message.
+var reportStart = regexp.MustCompile(`(?m)^    \w+\.go:\d+: `)
