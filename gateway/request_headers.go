@@ -210,6 +210,8 @@ func (c *call) checkHeader(name string, values []string, writes bool) error {
 			s3.Detail{Name: "Header", Value: name})
 	case rule.once && slices.ContainsFunc(values, func(v string) bool { return v != values[0] }):
 		return invalidArgument("The header " + strings.ToLower(name) + " is given more than once.")
+	case name == "If-Unmodified-Since" && values[0] != "" && !c.hasDateCondition():
+		return badArgument("If-Unmodified-Since", values[0], "Write a date such as Sat, 29 Oct 1994 19:43:31 GMT.")
 	case rule.values != nil && values[0] != "" && !isOff(values[0]) &&
 		!slices.ContainsFunc(rule.values, func(v string) bool { return strings.EqualFold(v, values[0]) }):
 		return badArgument(strings.ToLower(name), values[0], "The value must be "+strings.Join(rule.values, " or ")+".")
@@ -222,8 +224,6 @@ func (c *call) isHarmless(name string, values []string) bool {
 	switch {
 	case !strings.HasPrefix(name, "X-") && strings.Join(values, "") == "":
 		return true // proxies and libraries pass on ranges and conditions that nobody has set
-	case name == "If-Unmodified-Since":
-		return len(values) == 1 && !c.hasDateCondition() // RFC 9110, 13.1.4
 	case name == "If-Match":
 		return slices.Equal(values, []string{"*"}) && c.op.name != "CreateBucket" && c.op.name != "DeleteObjects"
 	case name == "If-None-Match":

@@ -48,7 +48,11 @@ func (c *call) writeCondition() (cluster.Condition, error) {
 // is none (RFC 9110, 13.1.3): web applications send it with every request to get around caches.
 func (c *call) conditionsOfWrite() s3.Conditions {
 	all := s3.ParseConditions(c.r.Header)
-	return s3.Conditions{IfMatch: all.IfMatch, IfNoneMatch: all.IfNoneMatch, IfUnmodifiedSince: all.IfUnmodifiedSince}
+	cond := s3.Conditions{IfMatch: all.IfMatch, IfNoneMatch: all.IfNoneMatch}
+	if date := c.header("If-Unmodified-Since"); date != "" {
+		cond.IfUnmodifiedSince, _ = s3.ParseDate(date) // checkHeader has refused other text
+	}
+	return cond
 }
 
 // hasDateCondition reports whether the request has an If-Unmodified-Since with a date.

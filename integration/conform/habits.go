@@ -59,7 +59,10 @@ func habitCases() section {
 		}},
 		{"dates", []step{
 			unmodified(put("/{b}/k", "new"), past), unmodified(put("/{b}/k", "newer"), future),
-			unmodified(put("/{b}/k", "newest"), "0"), first.with("If-Modified-Since: " + past),
+			first.with("If-Modified-Since: " + past),
+			unmodified(put("/{b}/k", "x"), "yesterday").fails(400, "InvalidArgument"),
+			failed(unmodified(put("/{b}/k", "x"), "1994-10-29T19:43:31Z")),
+			failed(unmodified(unmodified(put("/{b}/k", "x"), past), past)),
 			put("/{b}/from", "source"), begin, upload,
 			failed(unmodified(put("/{b}/k", "x"), past)), failed(unmodified(copying, past)),
 			failed(unmodified(complete, past)), failed(unmodified(del("/{b}/k"), past)),
