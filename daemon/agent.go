@@ -28,7 +28,7 @@ import (
 const (
 	opHeartbeat     = 1 // the reply is the agent's last heartbeat
 	opOverwrite     = 2 // the request is the id of the caller's host and a number (agent.Agent.Overwrite)
-	opReach         = 3 // no request and no reply; older agents answer that they don't know it
+	opReach         = 3 // no request and no reply
 	agentGeneration = 1 // agents have one generation
 )
 

@@ -253,8 +253,8 @@ func reserveID(fsys fsbackend.FS, id cluster.ServiceID) error {
 	return f.Close()
 }
 
-// KeepReserved makes sure that the id of a removed service is never used again. Volumes that an
-// earlier version of ostor has made have no reservations.
+// KeepReserved makes sure that the id of a removed service is never used again. Volumes of 0.1.0
+// have no reservations.
 func KeepReserved(fsys fsbackend.FS, id cluster.ServiceID) error {
 	err := makeDir(fsys, reservedDir)
 	if err == nil {

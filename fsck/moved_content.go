@@ -16,11 +16,10 @@ import (
 	"ostor/internal/relocate"
 )
 
-// A copy that was made by an earlier version of ostor has a random id, which means that it has no
-// lineage. Only its bytes say which name it belongs to. They are accepted if they have the name's
-// size, its MD5, and its additional checksum if it has one. An object that is encrypted with the
-// cluster key must also open with the name's own key. Other names have nothing to compare with:
-// their ETags are random.
+// A copy that was made by 0.2.0 has a random id, which means that it has no lineage. Only its bytes
+// say which name it belongs to. They are accepted if they have the name's size, its MD5, and its
+// additional checksum if it has one. An object that is encrypted with the cluster key must also
+// open with the name's own key. Other names have nothing to compare with: their ETags are random.
 
 // Limits of the search by content, which must try objects one by one.
 const (

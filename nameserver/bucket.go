@@ -130,7 +130,7 @@ func (r *records) UpdateBucket(ctx context.Context, b cluster.Bucket) (out clust
 		if old.Owner != out.Owner {
 			tx.Delete(ownerKey(old.Owner, old.Name))
 		}
-		tx.Put(ownerKey(out.Owner, out.Name), ownedValue(&out)) // also because earlier versions stored nothing there
+		tx.Put(ownerKey(out.Owner, out.Name), ownedValue(&out)) // also because 0.1.0 stored nothing there
 		return nil
 	})
 	if err != nil {
@@ -189,7 +189,7 @@ func (r *records) ListOwned(ctx context.Context, q cluster.ListBucketsRequest) (
 				b, err := decodeOwned(value, name)
 				return b, 0, err
 			}
-			b, err := indexedBucket(v, name) // its entry is from an earlier version
+			b, err := indexedBucket(v, name) // its entry is from 0.1.0
 			return b.Owned(), 0, err
 		})
 	return page, err

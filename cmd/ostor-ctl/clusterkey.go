@@ -65,7 +65,7 @@ func rotateClusterKeyCommand() *cobra.Command {
 		Short: "replace the cluster key while the cluster runs",
 		Long: `rotate-cluster-key makes a new cluster key for the running cluster in the ostor directory DIR (or
 OSTOR_MOUNT), and encrypts the secret keys of all users with it. Users keep their keys, and their
-requests go on. After an error, repeat the command. All gateways must have this version of ostor.
+requests go on. After an error, repeat the command.
 
 The new key has its own file: control/cluster.key-2, and so on. Copy it to your backup. Never delete
 the old files: backups from before need them.

@@ -223,7 +223,7 @@ func prepareDir(dir string, m member) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fault.Wrap(fault.Invalid, err, "make the directory of the configuration")
 	}
-	if err := os.Chmod(dir, 0o700); err != nil { // an older directory; the snapshots have secrets
+	if err := os.Chmod(dir, 0o700); err != nil { // it may exist already; the snapshots have secrets
 		return err
 	}
 	if err := os.RemoveAll(m.data(dir)); err != nil {

@@ -75,8 +75,8 @@ type keyRecord struct {
 
 func (u *userRecord) encode() []byte { return control.Append(nil, userKinds[u.version()-1], u) }
 
-// version returns the lowest version that has all fields of the record. So gateways of an earlier
-// version can read the users that use nothing new.
+// version returns the lowest version that has all fields of the record. So a new version does not
+// keep gateways of the last release from reading the other users.
 func (u *userRecord) version() int {
 	isNew := func(a accountRecord) bool { return a.Disabled || a.Policy != nil }
 	isForeign := func(k keyRecord) bool { return strings.Trim(k.AccessKey, nameAlphabet) != "" }

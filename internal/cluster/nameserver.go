@@ -48,7 +48,7 @@ type NameServer interface {
 
 	// Usage returns what each of the buckets uses on this server. The cost does not depend on the
 	// number of objects. It returns fault.Busy while the server counts its names, after an
-	// update from a version without counters. [ReadUsage] asks all name servers.
+	// upgrade from 0.1.0. [ReadUsage] asks all name servers.
 	Usage(ctx context.Context, r UsageRequest) ([]Usage, error)
 
 	// TakeRates takes from budgets that all gateways share. It is for limits of requests and
@@ -67,7 +67,7 @@ type NameServer interface {
 	// that are older than the names of this server, and the call returns fault.Precondition until
 	// an administrator has confirmed the names. It returns fault.Stale when another call for the
 	// same object server ran at the same time, and fault.Unavailable while the server builds the
-	// index that this call and the next two need, after an upgrade.
+	// index that this call and the next two need, after an upgrade from 0.1.0.
 	UnknownLinks(ctx context.Context, server ServiceID, ids []ObjectID) ([]ObjectID, error)
 	// ListLinks returns the objects of an object server that this name server refers to and whose
 	// ids are greater than after and at most last. It leaves out running writes. An object that is
