@@ -88,7 +88,8 @@ func findUnknown() (warnings []warning) {
 		name := settingName(rest)
 		isRead := variable == prefix+rest && slices.Contains(known, name)
 		if ours && !isRead && !slices.Contains(others, variable) && !ofPlatform.MatchString(pair) {
-			warnings = append(warnings, warning{"ignoring an unknown variable", variable, adviceForVariable(name, known)})
+			advice := adviceForVariable(name, known)
+			warnings = append(warnings, warning{"ignoring an unknown variable", variable, advice})
 		}
 	}
 	return warnings

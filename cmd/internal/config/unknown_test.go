@@ -19,7 +19,8 @@ func stderrOf(args ...string) string {
 	with.RunE = func(*cobra.Command, []string) error { _, err := read(); return err }
 	Add(early)
 	early.RunE = func(*cobra.Command, []string) error { return errors.New("wrong usage") }
-	root.AddCommand(with, early, &cobra.Command{Use: "without", RunE: func(*cobra.Command, []string) error { return nil }})
+	without := &cobra.Command{Use: "without", RunE: func(*cobra.Command, []string) error { return nil }}
+	root.AddCommand(with, early, without)
 	var log strings.Builder
 	root.SetErr(&log)
 	root.SetArgs(args)
@@ -84,7 +85,8 @@ func TestUnknownVariableOnce(t *testing.T) {
 	t.Setenv(ignoreVariable, "OSTOR_YOURS, OSTOR_MINE")
 	var line struct{ Level, Variable string }
 	log := stderrOf("with", "--config", writeFile(t, "c.yaml", "log-json: true"))
-	if err := json.Unmarshal([]byte(log), &line); err != nil || line.Level != "WARN" || line.Variable != "OSTOR_COLOUR" {
+	err := json.Unmarshal([]byte(log), &line)
+	if err != nil || line.Level != "WARN" || line.Variable != "OSTOR_COLOUR" {
 		t.Errorf("got %q, %v", log, err)
 	}
 	if log := stderrOf("with"); log != "" {
