@@ -294,7 +294,7 @@ func (p *fsckPrinter) service(id cluster.ServiceID, state string, problems int) 
 
 func (p *fsckPrinter) summary(volume cluster.ServiceID, s fsck.Summary) {
 	if p.json != nil {
-		// orphans_freed is the name of 0.1.0 for the objects that the repair took out of the volume.
+		// orphans_freed is the name in 0.1.0 for the objects that the repair has removed.
 		_ = p.json.Encode(map[string]any{"kind": "summary", "volume": volume.String(), "services": s.Services,
 			"links": s.Links, "objects": s.Objects, "trash": s.Trash, "orphans_trashed": s.Orphans.Trashed,
 			"orphans_freed": s.Orphans.Trashed, "problems": s.Problems, "repaired": s.Repaired})

@@ -1,0 +1,105 @@
+package compat
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"os"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// cliCluster makes a cluster of one host with the configuration service, changes it, and takes it
+// apart.
+func cliCluster(s *cliSession) {
+	s.isolate()
+	s.stdin = "a-long-password\na-long-password\n"
+	s.vars["DIR"] = s.expand("$TMP/mount/ostor")
+	s.env = slices.DeleteFunc(s.env, func(pair string) bool { return strings.HasPrefix(pair, "OSTOR_MOUNT=") })
+	const ctl, replica = "ostor-ctl ", " -r $TMP/replica"
+	s.shape(ctl + "create -n 127.0.0.1" + replica)
+	_, stopReplica := s.start("ostor-cfgd $TMP/replica")
+	s.exact(ctl + "init-storage -n 127.0.0.1 -s $TMP/mount" + replica)
+	s.vars["HOST"] = s.exact(ctl + "add-host --hostname one --roles OBJ -H 127.0.0.1" + replica).field("host")
+	s.exact(ctl + "add-vol --type OBJ -s $TMP/mount --os-count 1 --ns-count 1" + replica)
+	s.exact(ctl + "add-acc -V $VOLUME -s $TMP/mount" + replica)
+	s.vars["GATEWAY"] = s.exact(ctl + "add-s3gw -a 127.0.0.1:9000 -V $VOLUME" + replica).field("gateway")
+	s.exact(ctl + "bind -H $HOST -S $NS" + replica)
+	_, stopAgent := s.start("ostor-agentd")
+	s.await(ctl+"agent-status", "ACTIVE", 3)
+	s.shape(ctl + "status")
+	added := s.exact(ctl + "add-services -V $VOLUME --os-count 1 --no-balance" + replica)
+	s.vars["ADDED"] = regexp.MustCompile(`\b10[0-9a-f]{14}\b`).FindString(added.stdout)
+	s.await(ctl+"agent-status", "ACTIVE", 4)
+	s.shape(ctl + "balance-objects -V $VOLUME")
+	s.exact(ctl + "remove-service $ADDED" + replica)
+	s.exact(ctl + "remove-s3gw $GATEWAY" + replica)
+	stopAgent()
+	s.exact(ctl + "set-storage-class -s $TMP/mount -V $VOLUME -C 1 -O 1 --vstorage-attr=" + replica)
+	s.exact(ctl + "cfg-storage -V $VOLUME" + replica)
+	s.shape(ctl + "get-config" + replica)
+	s.shape(ctl + "get-config -V" + replica)
+	s.exact(ctl + "drain-host one" + replica)
+	s.exact(ctl + "undrain-host one" + replica)
+	s.text(ctl + "add-vol --type OBJ -s $TMP/mount --os-count 1 --ns-count 1" + replica)
+	s.shape(ctl + "remove-vol $VOLUME --delete-everything-in $VOLUME" + replica)
+	s.text(ctl + "add-s3gw -a 127.0.0.1:9001 -V 0100000000000002" + replica)
+	s.shape(ctl + "join -n 127.0.0.1 -a 127.0.0.2 -r $TMP/second --local-dir $TMP/local2")
+	s.exact(ctl + "leave 127.0.0.2" + replica)
+	s.exact(ctl + "remove-host one" + replica)
+	stopReplica()
+	s.shape(ctl + "rebuild-config" + replica)
+	s.writeAuthority()
+	s.shape(ctl + "make-certificate --authority $TMP -a 127.0.0.1 $TMP/tls")
+}
+
+// isolate gives the programs that this goroutine starts their own loopback interface and their own
+// mounts, with an empty file system on $TMP/mount. Commands look for storages on all mounts.
+func (s *cliSession) isolate() {
+	runtime.LockOSThread() // the thread ends with the test
+	if err := unix.Unshare(unix.CLONE_NEWNS | unix.CLONE_NEWNET); err != nil {
+		s.t.Skipf("needs root, for namespaces: %v", err)
+	}
+	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
+		s.t.Fatal(err)
+	}
+	mounts, err := os.ReadFile("/proc/thread-self/mounts")
+	for line := range strings.Lines(string(mounts)) {
+		if point := strings.Fields(line)[1]; strings.HasPrefix(point, os.TempDir()+"/") &&
+			!strings.HasPrefix(s.version.programs["ostor"], point) {
+			unix.Unmount(point, unix.MNT_DETACH) // the copy of another test's mount would keep it alive
+		}
+	}
+	point := s.expand("$TMP/mount")
+	err = errors.Join(err, os.Mkdir(point, 0o755), unix.Mount("tmpfs", point, "tmpfs", 0, "mode=755"))
+	s.t.Cleanup(func() { unix.Unmount(point, unix.MNT_DETACH) })
+	socket, serr := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	defer unix.Close(socket)
+	loopback, _ := unix.NewIfreq("lo")
+	loopback.SetUint16(unix.IFF_UP)
+	if err := errors.Join(err, serr, unix.IoctlIfreq(socket, unix.SIOCSIFFLAGS, loopback)); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// writeAuthority writes the certificate and the key of a new authority to $TMP.
+func (s *cliSession) writeAuthority() {
+	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	template := &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+		NotAfter: time.Now().AddDate(1, 0, 0)}
+	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	private, kerr := x509.MarshalPKCS8PrivateKey(key)
+	if err := errors.Join(err, kerr); err != nil {
+		s.t.Fatal(err)
+	}
+	s.write("tls.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})))
+	s.write("tls.key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
+}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package compat
+
+func cliCluster(s *cliSession) { s.t.Skip("needs the namespaces of Linux") }

@@ -1,0 +1,308 @@
+package compat
+
+import (
+	"archive/zip"
+	"bytes"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/integration/internal/releases"
+	"ostor/internal/longtest"
+)
+
+// cliScripts are run by each version that has the command needs. A new command with --json needs a
+// line in one of them. Lines that the oldest such version lacks must not change what later lines
+// print.
+var cliScripts = []struct {
+	name, needs string
+	run         func(*cliSession)
+}{
+	{"users", "ostor serve", cliUsers},
+	{"repair", "ostor serve", cliRepair},
+	{"services", "ostor init", cliServices},
+	{"management", "ostor-s3-admin create-account", cliManagement},
+	{"cluster", "ostor-ctl create", cliCluster},
+}
+
+// cliScriptsMeant has the differences of TestScripts that are meant.
+var cliScriptsMeant = map[string]string{
+	`^0.1.0: ostor-ctl fsck --repair .*: the value summary.objects`: "0.2.0 counts the objects after the repair, " +
+		"0.1.0 before it, and both cannot hold",
+	`^0.2.0: ostor-ctl restore .*: the line before you start a service`: "restore does that step itself",
+	`^0.1.0: ostor-ctl fsck: the line .* were freed`:                    "0.2.0 prints the trash there",
+}
+
+// TestScripts runs the same command lines with each release and with today's programs, on real
+// stores. It compares exit codes, the fields of --json with their types and values, and text.
+func TestScripts(t *testing.T) {
+	longtest.Only(t, "runs all commands of all releases")
+	t.Parallel()
+	now, released := cliAllVersions(t)
+	versions := append([]*cliVersion{now}, released...)
+	records := make([][]cliRecord, len(cliScripts)*len(versions))
+	ran := make([]bool, len(records))
+	t.Run("run", func(t *testing.T) {
+		for i := range records {
+			script, v := cliScripts[i/len(versions)], versions[i%len(versions)]
+			records[i], ran[i] = cliRecall[[]cliRecord](t, v, script.name)
+			if ran[i] = ran[i] || v != now && v.commands[script.needs] == nil; ran[i] {
+				continue
+			}
+			t.Run(script.name+"/"+v.name, func(t *testing.T) {
+				t.Parallel()
+				s := newCLISession(t, v)
+				script.run(s)
+				records[i], ran[i] = s.records, true
+			})
+		}
+	})
+	d := newCLIDifferences(t, cliScriptsMeant)
+	covered := map[string]bool{}
+	for i, list := range records {
+		v, first := versions[i%len(versions)], i-i%len(versions)
+		for _, old := range list {
+			covered[v.name+" "+old.Command] = true
+			at := slices.IndexFunc(records[first], func(r cliRecord) bool { return r.Line == old.Line })
+			if v == now || at < 0 { // then today's script has failed
+				continue
+			}
+			r := records[first][at]
+			if r.Code != old.Code {
+				d.add(v, fmt.Sprintf("%s: the exit code is %d, not %d", old.Line, r.Code, old.Code))
+			}
+			excused := true
+			for _, fact := range r.lacks(old) {
+				excused = d.add(v, fmt.Sprintf("%s: %s is gone", old.Line, fact)) && excused
+			}
+			if !excused {
+				t.Logf("%s prints:\n%.1500s\ntoday:\n%.1500s", v.name, old.Output, r.Output)
+			}
+		}
+	}
+	if slices.Contains(ran, false) { // a script has failed, or it needs root
+		return
+	}
+	d.checkRows()
+	for _, v := range versions {
+		for name, c := range v.commands {
+			if _, has := c.flags["json"]; has && !covered[v.name+" "+name] {
+				t.Errorf("%s: no script sees what %s --json prints. Add a line to one of cliScripts", v.name, name)
+			}
+		}
+	}
+	for i, list := range records {
+		cliKeep(t, versions[i%len(versions)], cliScripts[i/len(versions)].name, list)
+	}
+}
+
+// cliUsers manages the users and the settings of one process.
+func cliUsers(s *cliSession) {
+	stop := s.serve("")
+	const admin, user = "ostor-s3-admin ", " -e user@example.com"
+	s.text(admin + "query-users -a -X")
+	s.vars["ID"] = s.exact(admin + "create-user" + user + " --mount $DIR -V $VOLUME").field("UserId")
+	s.vars["KEY"] = s.exact(admin + "gen-access-key -i $ID").field("AWSAccessKeyId")
+	s.exact(admin + "query-user-info" + user)
+	s.text(admin + "query-user-info" + user)
+	s.exact(admin + "revoke-access-key -k $KEY" + user)
+	s.text(admin + "gen-access-key" + user)
+	s.text(admin + "create-user -S -e system@example.com")
+	s.exact(admin + "disable-user" + user)
+	s.exact(admin + "query-users -a")
+	s.text(admin + "query-users")
+	s.exact(admin + "enable-user" + user)
+	s.fails(admin + "create-user" + user)
+	s.fails(admin + "query-user-info -e nobody@example.com")
+	s.fails(admin + "query-user-info -i x")
+	s.fails(admin + "query-users --no-such-flag")
+	s.exact(admin + "delete-user" + user)
+	s.exact("ostor-ctl get-settings")
+	s.text("ostor-ctl get-settings $DIR")
+	s.exact("ostor-ctl put-settings $DIR ostor.default_cors.enabled=0")
+	s.fails("ostor-ctl put-settings ostor.nothing=1")
+	s.fails("ostor-ctl put-settings ostor.sigv2.enabled=maybe")
+	s.fails("ostor-ctl get-settings $TMP/nothing")
+	s.fails("ostor-ctl fsck")
+	s.fails("ostor serve --config $TMP/nothing.yaml")
+	stop()
+	s.serve("")
+}
+
+// cliRepair restores names that are older than some objects, repairs the store, and damages it.
+func cliRepair(s *cliSession) {
+	large := strings.Repeat("contents", 40_000)
+	stop := s.serve("")
+	s.put("/bucket", "")
+	s.put("/bucket/large", large)
+	s.text("ostor-ctl backup $DIR --service $NS --output $TMP/names")
+	s.shape("ostor-ctl backup $DIR --service $NS -o $TMP/names2")
+	for i := range 3 {
+		s.put(fmt.Sprint("/bucket/later", i), strings.ToUpper(large))
+	}
+	stop()
+	s.shape("ostor-ctl inspect check $DIR", "damages")
+	s.shape("ostor-ctl inspect dump --limit 50 $DIR")
+	s.fails("ostor-ctl inspect check $TMP/nothing")
+	s.exact("ostor-ctl fsck $DIR --payloads")
+	s.text("ostor-ctl fsck")
+	s.exact("ostor-ctl fsck --service $NS")
+	s.shape("ostor-ctl fsck --rebuild --object-server $OS", "objects", "bytes", "lost", "conflicts")
+	s.shape("ostor-ctl restore $DIR --service $NS -i $TMP/names2")
+	s.text("ostor-ctl restore $DIR --service $NS --input $TMP/names")
+	s.exact("ostor-ctl confirm-names")
+	s.fails("ostor-ctl fsck --orphan-age 1ms --json")
+	s.shape("ostor-ctl fsck --repair --believe-orphans --orphan-age 1ms", "orphans_freed", "orphans_trashed", "objects",
+		"trash", "links", "problems", "repaired")
+	s.vars["OBJECT"] = s.shape("ostor-ctl trash list", "bytes", "size").field("object")
+	s.exact("ostor-ctl trash restore $DIR $OBJECT")
+	s.exact("ostor-ctl trash empty $DIR --all")
+	pools, _ := filepath.Glob(s.expand("$DIR/services/$OS/gen/*/pool-*"))
+	for _, name := range pools {
+		cliDamage(s.t, name)
+	}
+	s.fails("ostor-ctl inspect check $DIR --json")
+	s.fails("ostor-ctl fsck --payloads --json")
+	if s.has("ostor-ctl new-cluster-key") {
+		os.Remove(s.expand("$DIR/control/cluster.key"))
+		s.exact("ostor-ctl new-cluster-key")
+		os.RemoveAll(s.expand("$DIR/services/$OS/gen"))
+		s.exact("ostor-ctl accept-loss --service $OS")
+	}
+}
+
+// cliDamage changes a byte of each object at the beginning of a pool file.
+func cliDamage(t *testing.T, name string) {
+	f, err := os.OpenFile(name, os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	b := make([]byte, 4<<20)
+	n, _ := f.ReadAt(b, 0)
+	for at := 0; at < n; at += 4096 {
+		if bytes.HasPrefix(b[at:], []byte("contents")) && at%(64<<10) == 0 {
+			f.WriteAt([]byte("!"), int64(at))
+		}
+	}
+}
+
+// cliServices runs the services as separate processes, by hand and with an agent.
+func cliServices(s *cliSession) {
+	s.exact("ostor init $DIR --ns 1 --os 1")
+	s.fails("ostor init $DIR")
+	s.text("ostor init $TMP/other --ns 2 --os 3")
+	s.fails("ostor-os $DIR --service $NS")
+	var stops []func() string
+	for _, line := range []string{"ostor-os $DIR --service $OS", "ostor-ns --service $NS",
+		"ostor-s3gw --listen 127.0.0.1:0"} {
+		_, stop := s.start(line)
+		stops = append(stops, stop)
+	}
+	for _, stop := range slices.Backward(stops) {
+		stop()
+	}
+	s.vars["FREE"] = cliFreeAddress(s.t)
+	s.start("ostor-agentd --gateway $FREE")
+	s.await("ostor-ctl agent-status", "ACTIVE", 3)
+	s.shape("ostor-ctl agent-status $DIR", "type", "status", "svc_id")
+	header, _, _ := strings.Cut(s.must("ostor-ctl agent-status"), "\n")
+	s.recordText("ostor-ctl agent-status", header)
+	s.fails("ostor-ctl agent-status $TMP/nothing")
+	if _, ok := s.version.commands["ostor"].flags["version"]; ok || s.version.name == cliToday {
+		s.recordText("ostor --version", strings.Join(strings.Fields(s.must("ostor --version"))[:2], " "))
+		s.must("ostor --write-manual-pages $TMP")
+	}
+}
+
+// cliManagement uses the commands for customers, and those for a store that runs.
+func cliManagement(s *cliSession) {
+	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer hook.Close()
+	s.vars["HOOK"] = hook.URL
+	s.write("policy", `{"Version": "2012-10-17",
+		"Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]}`)
+	s.write("nginx", "#!/bin/sh\n")
+	s.write("iam.zip", cliMinIOExport(s.t))
+	s.must("ostor init $DIR --ns 2 --os 2")
+	s.must("ostor-ctl put-settings ostor.local_replication.enabled=1")
+	stop := s.serve("")
+	for _, bucket := range []string{"/bucket", "/given", "/deleted"} {
+		s.put(bucket, "")
+		s.put(bucket+"/key", "value")
+	}
+	s.put("/copy", "")
+	for _, bucket := range []string{"/bucket", "/copy"} {
+		s.put(bucket+"?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	}
+	const admin, owner, bob = "ostor-s3-admin ", " -e owner@example.com", " -e bob@example.com"
+	other := s.exact(admin + "create-user" + owner)
+	for _, line := range []string{
+		"create-user --owner owner@example.com" + bob, "gen-access-key --expires 720h" + bob,
+		"create-account -n shop" + owner, "query-account-info -n shop" + owner, "list-user-accounts" + owner,
+		"set-policy -g readers -f policy", "join-group -g readers" + bob, "list-groups", "query-policy -g readers",
+		"set-policy -f policy" + bob, "add-trust --user owner@example.com" + bob, "query-user-info" + bob,
+		"explain --user bob@example.com --action s3:GetObject --resource bucket/key",
+		"rm-trusts" + bob, "rm-policy" + bob, "leave-group -g readers" + bob, "delete-group -g readers",
+		"delete-account -n shop" + owner,
+		"set-quotas -s 1.5 --objects 1000" + owner, "query-quotas" + owner, "rm-quotas" + owner,
+		"set-limits -b bucket -t ops -L get=3600", "set-limits -b bucket -t bandwidth -L out=100",
+		"query-limits -b bucket", "rm-limits -b bucket",
+		"add-target -n hook --url $HOOK", "test-target -n hook", "list-targets", "rm-target -n hook",
+		"change-bucket-owner -b given" + owner,
+	} {
+		s.exact(admin + line)
+	}
+	s.shape(admin + "import-minio-users -f iam.zip --dry-run" + owner)
+	s.shape(admin+"list-all-buckets", "name")
+	s.shape(admin+"query-bucket-info -b bucket", "name", "versioning")
+	s.shape(admin + "query-usage --from 24h")
+	s.shape(admin + "delete-bucket -b deleted")
+	s.write("secret", s.vars["SECRET"])
+	s.exact(admin + "set-replication-target -b bucket --to copy --endpoint $ENDPOINT --access-key $ACCESS " +
+		"--secret-file secret")
+	s.put("/bucket?replication", "<ReplicationConfiguration><Role>role</Role><Rule><Status>Enabled</Status>"+
+		"<Prefix>none</Prefix><Destination><Bucket>arn:aws:s3:::copy</Bucket></Destination></Rule>"+
+		"</ReplicationConfiguration>")
+	s.shape(admin + "replicate-bucket -b bucket")
+	s.shape(admin + "list-failed-copies -b bucket")
+	s.shape(admin + "retry-failed-copies -b bucket")
+
+	s.env = append(s.env, s.expand("SOURCE_ACCESS_KEY_ID=$ACCESS"), s.expand("SOURCE_SECRET_ACCESS_KEY=$SECRET"),
+		"AWS_ACCESS_KEY_ID="+other.field("AWSAccessKeyId"), "AWS_SECRET_ACCESS_KEY="+other.field("AWSSecretAccessKey"))
+	s.shape("ostor migrate $ENDPOINT --dry-run --bucket bucket")
+	s.shape("ostor-ctl top --interval 1s")
+	s.shape("ostor-ctl slots move --service $NS --to $NS1 --count 1")
+	s.shape("ostor-ctl slots list")
+	s.shape("ostor-ctl slots balance")
+	s.shape("ostor-ctl rotate-cluster-key")
+	s.shape("ostor-ctl audit")
+	os.Mkdir(s.expand("$TMP/backups"), 0o700)
+	s.text("ostor-ctl backup --all --running --backup-dir $TMP/backups --backup-keep 30d")
+	s.shape("ostor-ctl backup --all --backup-dir $TMP/backups")
+	s.shape("ostor-ctl backup --list --backup-dir $TMP/backups", "everything")
+	const nginx = " --file $TMP/site.conf --gateway 127.0.0.1:9000"
+	s.exact("ostor-configure-nginx create -D s3.example.com -p 80" + nginx)
+	s.exact("ostor-configure-nginx update" + nginx)
+	s.exact("ostor-configure-nginx remove --file $TMP/site.conf")
+	stop()
+	s.fails("ostor-ctl status --json")
+	s.shape("ostor-ctl inspect dump --limit 100 $DIR")
+	s.shape("ostor-ctl restore --all --backup-dir $TMP/backups", "services")
+}
+
+// cliMinIOExport returns users as MinIO exports them.
+func cliMinIOExport(t *testing.T) string {
+	var b strings.Builder
+	z := zip.NewWriter(&b)
+	if err := errors.Join(z.AddFS(os.DirFS(releases.Root(t)+"/migrate/iam/testdata/2025")), z.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return b.String()
+}

@@ -1,0 +1,231 @@
+package compat
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io/fs"
+	"os"
+	"path"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// cliSource has what the source of a version says, and its help does not.
+type cliSource struct {
+	keys      map[string]string // of the configuration file, with their kinds
+	variables map[string]bool   // that are read by their names
+	// fields has the kinds of the JSON fields of exported types, by "package.Type field". A program
+	// prints some of them only when they are not empty, or after an error.
+	fields   map[string]string
+	programs map[string]*cliProgramSource // by their directories
+}
+
+type cliProgramSource struct {
+	flags          map[string][]string // kinds; commands may use a name for different things
+	hiddenFlags    []string
+	hiddenCommands []string
+	fields         map[string][]string // kinds of the JSON fields that the program makes itself
+}
+
+// cliWorthParsing matches the files outside of programs that have something for a cliSource.
+var cliWorthParsing = []string{`json:"`, `mapstructure:"`, "os.Getenv(", "os.LookupEnv("}
+
+func cliReadSource(t *testing.T, v *cliVersion) *cliSource {
+	s := &cliSource{keys: map[string]string{}, variables: map[string]bool{}, fields: map[string]string{},
+		programs: map[string]*cliProgramSource{}}
+	for program := range v.programs {
+		s.programs[v.sourceOf(program)] = &cliProgramSource{flags: map[string][]string{}, fields: map[string][]string{}}
+	}
+	src := os.DirFS(v.src)
+	err := fs.WalkDir(src, ".", func(name string, d fs.DirEntry, err error) error {
+		if name == "internal/tools" || path.Base(name) == "testdata" || name == ".git" && d.IsDir() {
+			return fs.SkipDir
+		}
+		p := s.programs[path.Dir(name)]
+		if err != nil || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") ||
+			p == nil && strings.HasPrefix(name, "integration/") {
+			return err
+		}
+		b, err := fs.ReadFile(src, name)
+		text := string(b)
+		if p == nil && !slices.ContainsFunc(cliWorthParsing, func(w string) bool { return strings.Contains(text, w) }) {
+			return err
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
+		if err == nil {
+			s.read(name, file)
+			if p != nil {
+				ast.Inspect(file, p.read)
+			}
+		}
+		return err
+	})
+	if err != nil || len(s.keys) == 0 || len(s.variables) == 0 {
+		t.Fatalf("the source of %s has %d keys and %d variables: %v", v.name, len(s.keys), len(s.variables), err)
+	}
+	return s
+}
+
+func (s *cliSource) read(name string, file *ast.File) {
+	forTests := regexp.MustCompile(`test\w*/`).MatchString(name)
+	ast.Inspect(file, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.CallExpr:
+			f := types.ExprString(n.Fun)
+			if (f == "os.Getenv" || f == "os.LookupEnv") && !forTests && cliLiteral(n.Args[0]) != "" {
+				s.variables[cliLiteral(n.Args[0])] = true
+			}
+		case *ast.TypeSpec:
+			if record, ok := n.Type.(*ast.StructType); ok && n.Name.IsExported() && file.Name.Name != "main" {
+				for key, kind := range cliTagged(record, "mapstructure") {
+					s.keys[key] = kind
+				}
+				for field, kind := range cliTagged(record, "json") {
+					s.fields[file.Name.Name+"."+n.Name.Name+" "+field] = kind
+				}
+			}
+		}
+		return true
+	})
+}
+
+// cliFlagMethod matches the methods of pflag that define a flag.
+var cliFlagMethod = regexp.MustCompile(`^(Bool|String|Duration|Float|Int|Uint|)\d*(Slice|Array|Func)?(Var)?P?$`)
+
+func (p *cliProgramSource) read(n ast.Node) bool {
+	field := func(name, kind string) {
+		if name != "" {
+			p.fields[name] = append(p.fields[name], kind)
+		}
+	}
+	switch n := n.(type) {
+	case *ast.CallExpr:
+		p.readCall(n)
+	case *ast.StructType:
+		for name, kind := range cliTagged(n, "json") {
+			field(name, kind)
+		}
+	case *ast.AssignStmt: // facts["name"] = value
+		if index, ok := n.Lhs[0].(*ast.IndexExpr); ok {
+			field(cliLiteral(index.Index), "")
+		}
+	case *ast.CompositeLit:
+		kind, elements := "", map[string]ast.Expr{}
+		if n.Type != nil {
+			kind = types.ExprString(n.Type)
+		}
+		for _, e := range n.Elts {
+			if pair, ok := e.(*ast.KeyValueExpr); ok {
+				elements[types.ExprString(pair.Key)] = pair.Value
+				if kind == "fields" || kind == "map[string]any" {
+					field(cliLiteral(pair.Key), "")
+				}
+			} else if inner, ok := e.(*ast.CompositeLit); ok && kind == "[]field" {
+				field(cliLiteral(inner.Elts[0]), "")
+			}
+		}
+		if kind == "field" && len(n.Elts) > 0 {
+			field(cliLiteral(n.Elts[0]), "")
+		}
+		if kind == "cobra.Command" && (elements["Hidden"] != nil || elements["Deprecated"] != nil) {
+			name, _, _ := strings.Cut(cliLiteral(elements["Use"]), " ")
+			p.hiddenCommands = append(p.hiddenCommands, name)
+		}
+	}
+	return true
+}
+
+func (p *cliProgramSource) readCall(call *ast.CallExpr) {
+	method, ok := call.Fun.(*ast.SelectorExpr)
+	if !ok || len(call.Args) == 0 {
+		return
+	}
+	if name := method.Sel.Name; name == "MarkHidden" || name == "MarkDeprecated" {
+		p.hiddenFlags = append(p.hiddenFlags, cliLiteral(call.Args[0]))
+	}
+	m := cliFlagMethod.FindStringSubmatch(method.Sel.Name)
+	if m == nil || len(call.Args) < 3 {
+		return
+	}
+	name := cliLiteral(call.Args[0])
+	if m[3] != "" {
+		name = cliLiteral(call.Args[1])
+	}
+	kind := cliKind(strings.ToLower(m[1]))
+	switch m[2] {
+	case "Slice":
+		kind = "list"
+	case "Array": // takes commas as a part of the value
+		kind = "repeated text"
+	}
+	if name != "" {
+		p.flags[name] = append(p.flags[name], kind)
+	}
+}
+
+// cliTagged returns the kinds of the fields of a struct by their names in a format. It is empty if
+// no field has a tag for the format.
+func cliTagged(record *ast.StructType, format string) map[string]string {
+	kinds, tagged := map[string]string{}, false
+	for _, f := range record.Fields.List {
+		tag := ""
+		if f.Tag != nil {
+			tag = reflect.StructTag(cliLiteral(f.Tag)).Get(format)
+		}
+		tagged = tagged || tag != ""
+		name, options, _ := strings.Cut(tag, ",")
+		kind := cliKind(types.ExprString(f.Type))
+		if strings.Contains(options, "string") {
+			kind = "text"
+		}
+		for _, id := range f.Names {
+			if name == "" && id.IsExported() {
+				kinds[id.Name] = kind
+			} else if name != "" && name != "-" {
+				kinds[name] = kind
+			}
+		}
+	}
+	if !tagged {
+		return nil
+	}
+	return kinds
+}
+
+// cliKind returns what a type of Go is for a user, or "" if its name does not tell.
+func cliKind(goType string) string {
+	switch name := strings.TrimRight(strings.TrimPrefix(goType, "*"), "0123456789"); {
+	case name == "bool":
+		return "switch"
+	case name == "string":
+		return "text"
+	case name == "int", name == "uint":
+		return "whole number"
+	case name == "float":
+		return "number"
+	case name == "duration", name == "time.Duration":
+		return "duration"
+	case name == "time.Time":
+		return "time"
+	case strings.HasPrefix(name, "[]") && name != "[]byte":
+		return "list"
+	case strings.HasPrefix(name, "map["):
+		return "object"
+	}
+	return ""
+}
+
+// cliLiteral returns the value of a literal string, or "".
+func cliLiteral(e ast.Expr) string {
+	if literal, ok := e.(*ast.BasicLit); ok && literal.Kind == token.STRING {
+		text, _ := strconv.Unquote(literal.Value)
+		return text
+	}
+	return ""
+}

@@ -1,0 +1,88 @@
+package compat
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"ostor/internal/longtest"
+)
+
+// TestGatewaySwitches sends real requests to gateways with sigv2 and default-cors from each source.
+// Each release that has these settings must give the same answers as today's programs.
+func TestGatewaySwitches(t *testing.T) {
+	longtest.Only(t, "starts many gateways")
+	t.Parallel()
+	now, released := cliAllVersions(t)
+	for _, v := range append([]*cliVersion{now}, released...) {
+		_, done := cliRecall[bool](t, v, "switches")
+		if s := (cliSession{version: v}); s.has("ostor-s3gw --sigv2") && !done {
+			t.Run(v.name, func(t *testing.T) {
+				t.Parallel()
+				cliSwitches(newCLISession(t, v))
+				cliKeep(t, v, "switches", true)
+			})
+		}
+	}
+}
+
+func cliSwitches(s *cliSession) {
+	s.write("c.yaml", "sigv2: false\n")
+	s.write("c.json", `{"default-cors": false}`)
+	s.write("c.toml", "sigv2 = false\ndefault-cors = false\n")
+	s.write("c.env", "SIGV2=false\n")
+	// try starts a gateway with variables, and checks which features it has.
+	try := func(variables, line, want string) {
+		s.t.Helper()
+		defer func(env []string) { s.env = env }(s.env)
+		s.env = append(strings.Fields(variables), s.env...)
+		s.vars["FREE"] = cliFreeAddress(s.t)
+		first, stop := s.start(line)
+		if s.vars["ENDPOINT"] = "http://" + s.vars["FREE"]; strings.HasPrefix(line, "ostor-agentd") {
+			s.await("ostor-ctl agent-status $DIR", "ACTIVE", 3)
+		} else {
+			_, address, _ := strings.Cut(first.stdout, "http://")
+			s.vars["ENDPOINT"] = "http://" + address[:strings.IndexAny(address, "\"\n")]
+		}
+		if got := s.features(); got != want {
+			s.t.Errorf("%s %s allows %q, want %q", variables, line, got, want)
+		}
+		if log := stop(); strings.Contains(strings.ToLower(log), "sigv2") {
+			s.t.Errorf("%s %s complains:\n%s", variables, line, log)
+		}
+	}
+	const gateway, serve = "ostor-s3gw $DIR --listen 127.0.0.1:0 ", "ostor serve $DIR --json --listen 127.0.0.1:0 "
+	stop := s.serve("")
+	s.put("/bucket", "")
+	try("", gateway, "sigv2 cors")
+	try("", gateway+"--sigv2=false --default-cors=false", "")
+	try("OSTOR_SIGV2=false", gateway, "cors")
+	try("OSTOR_DEFAULT_CORS=0", gateway+"--config c.yaml", "")
+	try("", gateway+"--config c.json", "sigv2")
+	try("", gateway+"--config c.env", "cors")
+	try("OSTOR_SIGV2=true", gateway+"--config c.toml", "sigv2")
+	try("OSTOR_SIGV2=false", gateway+"--sigv2", "sigv2 cors")
+	stop()
+	try("OSTOR_SIGV2=false", serve+"--default-cors=false", "")
+	try("", "ostor-agentd $DIR --gateway $FREE --config c.yaml --default-cors=false", "")
+	s.must("ostor-ctl put-settings $DIR ostor.sigv2.enabled=0 ostor.default_cors.enabled=0")
+	try("", serve+"--sigv2=true --default-cors=true", "")
+}
+
+// features returns which of the two features the gateway at $ENDPOINT has.
+func (s *cliSession) features() string {
+	s.t.Helper()
+	var on []string
+	if status, body := s.send(http.MethodGet, "/bucket", ""); status == http.StatusOK {
+		on = append(on, "sigv2")
+	} else if !strings.Contains(body, "InvalidRequest") {
+		s.t.Errorf("a request with signature version 2: %d %s", status, body)
+	}
+	preflight := http.Header{"Origin": {"https://a.example"}, "Access-Control-Request-Method": {"GET"}}
+	if status, body := s.request(http.MethodOptions, "/bucket", "", preflight); status == http.StatusOK {
+		on = append(on, "cors")
+	} else if status != http.StatusForbidden {
+		s.t.Errorf("a preflight request: %d %s", status, body)
+	}
+	return strings.Join(on, " ")
+}
