@@ -96,7 +96,8 @@ func habitCases() section {
 			put("/{c}/k?legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>").with("If-Match: " + barETag),
 		}},
 		{"whole ranges", []step{
-			first.with("Content-Range: bytes 0-2/3"), first.with("Range: bytes=0-"), unchanged,
+			first.with("Content-Range: bytes 0-2/3"), first.with("Range: bytes=0-"), put("/{b}/from", "bar"),
+			copying.with("x-amz-copy-source-range: bytes=0-2"), unchanged,
 			begin, upload.with("Content-Range: bytes 100-102/103"), complete.with("Content-Range: bytes 0-102/103"),
 			put("/{b}?acl", "").with("x-amz-acl: public-read-write"),
 			form{fields: []string{"key", "k"}, file: "bar"}.step().with("Content-Range: bytes 0-2/3"), unchanged,
