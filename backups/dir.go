@@ -36,6 +36,9 @@ type Point struct {
 	Files []File // ascending by name server
 	// Volume is the volume's descriptor; nil when the point does not have all name servers.
 	Volume *discovery.Volume
+	// Newer says which file a newer ostor wrote; nil when there is none. Such a point cannot be
+	// restored by this program, and must stay.
+	Newer error
 
 	dir string
 }
@@ -128,13 +131,19 @@ func readPoint(dir string, t time.Time) (p Point, err error) {
 	}
 	for _, e := range entries {
 		if name := e.Name(); strings.HasSuffix(name, allSuffix) || strings.HasSuffix(name, changesSuffix) {
-			p.Files = append(p.Files, readFile(filepath.Join(dir, name), t))
+			f := readFile(filepath.Join(dir, name), t)
+			if fault.IsNewer(f.Err) {
+				p.Newer = f.Err
+			}
+			p.Files = append(p.Files, f)
 		}
 	}
 	b, err := os.ReadFile(filepath.Join(dir, volumeName))
 	if err == nil {
 		if v, err := discovery.DecodeVolume(b); err == nil { // otherwise the point is not complete
 			p.Volume = &v
+		} else if fault.IsNewer(err) {
+			p.Newer = fmt.Errorf("%s: %w", filepath.Join(dir, volumeName), err)
 		}
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return p, fmt.Errorf("backups: %w", err)
@@ -199,6 +208,16 @@ func (f *File) readHeader() (err error) {
 // Points returns all points in time, the oldest first.
 func (d *Dir) Points() []Point { return d.points }
 
+// newer returns an error if a newer ostor has made a point in time.
+func (d *Dir) newer() error {
+	for i := range d.points {
+		if err := d.points[i].Newer; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // chain returns the files that are necessary to restore f: one with everything, and the changes up
 // to f.
 func (d *Dir) chain(f *File) ([]*File, error) {
@@ -214,6 +233,9 @@ func (d *Dir) chain(f *File) ([]*File, error) {
 		}
 		base := d.byID[f.Base]
 		if base == nil || !base.time.Before(f.time) {
+			if before := d.newest(f.Service, f.time.Add(-1)); before != nil && fault.IsNewer(before.Err) {
+				return nil, before.Err
+			}
 			return nil, fault.New(fault.Corrupt, "%s needs an earlier backup, which is missing or damaged", f.Path)
 		}
 		f = base

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,9 @@ func Hold(path string) (release func(), err error) { return lock(path, syscall.L
 func (d *Dir) All(at time.Time) (*Point, []State, error) {
 	for i := len(d.points) - 1; i >= 0; i-- {
 		p := &d.points[i]
+		if p.Newer != nil && !p.Time.After(at) {
+			return nil, nil, d.possible(p.Newer, 0)
+		}
 		if p.Volume == nil || p.Time.After(at) {
 			continue
 		}
@@ -49,7 +53,7 @@ func (d *Dir) All(at time.Time) (*Point, []State, error) {
 			}
 			states = append(states, s)
 		}
-		owners, err := d.owners(p.Files, p.Volume) // earlier versions of ostor stored it as it was
+		owners, err := d.owners(p.Files, p.Volume) // 0.2.0 stored it as it was
 		if err == nil {
 			err = p.Volume.SetOwners(owners)
 		}
@@ -83,7 +87,7 @@ func (d *Dir) state(f *File) (s State, err error) {
 	}
 	for i := range d.points {
 		if d.points[i].Time.Equal(f.time) {
-			s.Volume = d.points[i].Volume
+			s.Volume, err = d.points[i].Volume, cmp.Or(err, d.points[i].Newer)
 		}
 	}
 	return s, err
@@ -109,7 +113,7 @@ func (d *Dir) possible(err error, id cluster.ServiceID) error {
 	for i := range d.points {
 		p := &d.points[len(d.points)-1-i]
 		if f := p.file(id); f != nil {
-			if _, err := d.chain(f); err == nil {
+			if _, err := d.state(f); err == nil {
 				times = append(times, p.Time.Format(time.RFC3339))
 			}
 		} else if id == 0 && p.Volume != nil && d.usable(p) == nil {
@@ -188,7 +192,12 @@ func (d *Dir) Verify(ctx context.Context, s *State, id cluster.ServiceID, progre
 		return h, err
 	}
 	defer r.Close()
-	h, err = nameserver.ReadBackup(r, func(_, _ []byte) error { return ctx.Err() })
+	h, err = nameserver.ReadBackup(r, func(k, v []byte) error {
+		if err := nameserver.Verify(k, v); fault.IsNewer(err) {
+			return fmt.Errorf("the backup of %s: %w", s.Time.Format(time.RFC3339), err)
+		}
+		return ctx.Err()
+	})
 	if !errors.Is(err, fault.Corrupt) {
 		return h, err
 	}

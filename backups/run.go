@@ -72,6 +72,9 @@ func Run(ctx context.Context, path string, src Source, keepSince time.Time, prog
 	if err != nil {
 		return r, err
 	}
+	if err := d.newer(); err != nil { // nobody can tell which other backups that one needs
+		return r, fmt.Errorf("%w, or use another directory for backups", err)
+	}
 	clock := d.checkClock(src.Now())
 	r, full, err := d.addStable(ctx, src, progress)
 	if keep := src.Now().Sub(keepSince); !keepSince.IsZero() && (err == nil || full) {

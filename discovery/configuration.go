@@ -66,8 +66,8 @@ func removeOldConfigurations(fsys fsbackend.FS, newest cluster.Epoch) error {
 }
 
 // LoadConfiguration returns the newest configuration on a storage. It skips damaged epochs, because
-// their writer may have been interrupted. It returns fault.NotFound when there is none: then the
-// cluster has no configuration service.
+// their writer may have been interrupted, but none that a newer ostor wrote. It returns
+// fault.NotFound when there is none: then the cluster has no configuration service.
 func LoadConfiguration(fsys fsbackend.FS) (*configuration.State, error) {
 	epochs, err := configurationEpochs(fsys)
 	if err != nil {
@@ -84,8 +84,12 @@ func LoadConfiguration(fsys fsbackend.FS) (*configuration.State, error) {
 				err = fault.New(fault.Corrupt, "it has epoch %d: was it copied?", s.Epoch)
 			}
 		}
+		err = fmt.Errorf("discovery: configuration %d: %w", e, err)
+		if fault.IsNewer(err) {
+			return nil, err
+		}
 		if first == nil {
-			first = fmt.Errorf("discovery: configuration %d: %w", e, err)
+			first = err
 		}
 	}
 	if first == nil {

@@ -104,6 +104,9 @@ func readSettings(fsys fsbackend.FS, epoch uint64) (Settings, error) {
 		return Settings{}, fmt.Errorf("discovery: settings: %w", err)
 	}
 	s, err := DecodeSettings(b)
+	if fault.IsNewer(err) {
+		return Settings{}, fmt.Errorf("discovery: settings file %s: %w", name, err)
+	}
 	if err != nil {
 		return Settings{}, fmt.Errorf("discovery: settings file %s (remove it to return to the settings before it): %w",
 			name, err)

@@ -14,6 +14,7 @@
 package fsck
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,7 +97,8 @@ type Summary struct {
 }
 
 // Run checks a volume and calls report for each problem. It returns an error only if the check
-// itself fails.
+// itself fails. That includes data of a newer ostor, which is no problem: the check ends there,
+// because it would take the objects of unreadable names for orphans, and the reverse for losses.
 func Run(ctx context.Context, o Options, report func(Problem)) (s Summary, err error) {
 	r, err := newRun(o, report)
 	if err != nil {
@@ -110,8 +112,8 @@ func Run(ctx context.Context, o Options, report func(Problem)) (s Summary, err e
 	steps := []func(context.Context) error{r.openNames, r.checkSlots, r.openObjects, r.repairMoved, r.rebuildMissing,
 		r.rebuildMoved, r.checkServers, r.checkNames, r.recordLosses, r.checkOrphans}
 	for _, step := range steps {
-		if err := step(ctx); err != nil {
-			return r.sum, err
+		if err := step(ctx); r.newer != nil || err != nil {
+			return r.sum, cmp.Or(r.newer, err)
 		}
 	}
 	return r.sum, nil
@@ -159,6 +161,7 @@ type run struct {
 	o       Options
 	mu      sync.Mutex // held by problem, which several goroutines call
 	report  func(Problem)
+	newer   error // the first error about data of a newer ostor
 	sum     Summary
 	objects map[cluster.ServiceID]*object
 	names   map[cluster.ServiceID]*name
@@ -191,6 +194,12 @@ type name struct {
 func (r *run) problem(id cluster.ServiceID, repaired bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.newer == nil && fault.IsNewer(err) {
+		r.newer = fmt.Errorf("service %s: %w", id, err)
+	}
+	if r.newer != nil {
+		return
+	}
 	r.sum.Problems++
 	if repaired {
 		r.sum.Repaired++
@@ -373,6 +382,9 @@ func (r *run) checkServers(ctx context.Context) error {
 		}
 		if err == nil {
 			continue
+		}
+		if fault.IsNewer(err) {
+			return fmt.Errorf("service %s: %w", id, err)
 		}
 		r.damaged[id] = true
 		fixed := 0

@@ -53,6 +53,9 @@ func (r *run) rebuild(ctx context.Context, id cluster.ServiceID) error {
 	report, err := objserver.Rebuild(ctx, objserver.RebuildOptions{Options: r.objectOptions(id, past, owner),
 		Wanted: r.wanted[id], Marks: marks, SkipUnreadable: r.o.SkipUnreadable, KeepOld: r.unsure})
 	r.reading(0)
+	if fault.IsNewer(err) { // nothing was written, so the owner ends cleanly
+		return errors.Join(fmt.Errorf("rebuild of %s: %w", id, err), end(ctx, id, ended{}, owner))
+	}
 	if err := end(ctx, id, ended{err}, owner); err != nil {
 		return fmt.Errorf("rebuild of %s: %w", id, err)
 	}
@@ -206,6 +209,9 @@ func (r *run) collectNames(ctx context.Context) error {
 		}
 		r.unsure = r.unsure || n.Unconfirmed() != nil
 		err := n.checkLinks(ctx)
+		if fault.IsNewer(err) {
+			return fmt.Errorf("name server %s: %w", id, err)
+		}
 		if err != nil {
 			return fault.Wrap(fault.KindOf(err), err,
 				"name server %s is damaged, and a rebuild would drop the objects of its lost names: restore it first",

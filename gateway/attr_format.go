@@ -46,7 +46,7 @@ func decodeTags(b []byte) (tags []s3.Tag, err error) {
 		return nil, nil
 	}
 	if b[0] != cluster.FormatTags {
-		return nil, errAttr
+		return nil, fault.Undecodable("gateway: the list of tags", b, cluster.FormatTags)
 	}
 	for b = b[1:]; len(b) > 0; {
 		var t s3.Tag
@@ -87,7 +87,7 @@ func encodeCORS(conf *s3.CORSConfiguration) []byte {
 // decodeCORS decodes the value of cluster.AttrCORS.
 func decodeCORS(b []byte) (*s3.CORSConfiguration, error) {
 	if len(b) == 0 || b[0] != formatCORS {
-		return nil, errAttr
+		return nil, fault.Undecodable("gateway: the CORS configuration", b, formatCORS)
 	}
 	conf := new(s3.CORSConfiguration)
 	var err error
@@ -144,7 +144,7 @@ func decodeConfigurations(b []byte) (texts []string, err error) {
 		return nil, nil
 	}
 	if b[0] != formatConfigurations {
-		return nil, errAttr
+		return nil, fault.Undecodable("gateway: the list of configurations", b, formatConfigurations)
 	}
 	for b = b[1:]; len(b) > 0; {
 		var text string
@@ -167,7 +167,7 @@ func encodeWebsite(w *s3.WebsiteConfiguration) ([]byte, error) {
 // decodeWebsite decodes the value of cluster.AttrWebsite.
 func decodeWebsite(b []byte) (*s3.WebsiteConfiguration, error) {
 	if len(b) == 0 || b[0] != formatWebsite {
-		return nil, errAttr
+		return nil, fault.Undecodable("gateway: the website configuration", b, formatWebsite)
 	}
 	w := new(s3.WebsiteConfiguration)
 	if err := json.Unmarshal(b[1:], w); err != nil {

@@ -50,6 +50,10 @@ func errorFor(err error) *s3.Error {
 	if e, ok := errors.AsType[*s3.Error](err); ok {
 		return e
 	}
+	if fault.IsNewer(err) { // another attempt may reach a host that has the update
+		return s3.ErrServiceUnavailable.With("A newer ostor wrote this data. The administrator must update ostor on " +
+			"this host.")
+	}
 	var tooBig *http.MaxBytesError
 	if errors.As(err, &tooBig) {
 		return s3.ErrMaxMessageLengthExceeded

@@ -6,6 +6,7 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 const formatAccelerate = 1
@@ -44,7 +45,7 @@ func (g *Gateway) getBucketAccelerate(c *call) error {
 	status := ""
 	if v := attr(c.bkt.Attrs, cluster.AttrAccelerate); v != nil {
 		if len(v) != 2 || v[0] != formatAccelerate || int(v[1]) >= len(accelerateStatuses) {
-			return errAttr
+			return fault.Undecodable("gateway: the accelerate configuration", v, formatAccelerate)
 		}
 		status = accelerateStatuses[v[1]]
 	}

@@ -7,6 +7,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/gateway/sse"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // bucketEncryption is the default encryption of a bucket: the value of cluster.AttrEncryption.
@@ -42,7 +43,7 @@ func (e *bucketEncryption) encode() []byte {
 
 func decodeBucketEncryption(b []byte) (e bucketEncryption, err error) {
 	if len(b) < 3 || b[0] != formatBucketEncryption || b[2] >= encryptionEnd {
-		return e, errAttr
+		return e, fault.Undecodable("gateway: the encryption of the bucket", b, formatBucketEncryption)
 	}
 	e = bucketEncryption{sse.Method(b[1]), b[2]&encryptionBucketKey != 0, b[2]&encryptionBlocked != 0, string(b[3:])}
 	switch e.method {

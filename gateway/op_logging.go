@@ -34,7 +34,7 @@ func (t *logTarget) encode() []byte {
 
 func decodeLogTarget(b []byte) (t logTarget, err error) {
 	if len(b) < 2 || b[0] != formatLogging || b[1] > byte(s3.LogKeyByDeliveryTime) {
-		return t, errAttr
+		return t, fault.Undecodable("gateway: the logging configuration", b, formatLogging)
 	}
 	t.format = s3.LogKeyFormat(b[1])
 	if t.bucket, b, err = cutString(b[2:]); err != nil {
@@ -45,7 +45,7 @@ func decodeLogTarget(b []byte) (t logTarget, err error) {
 	}
 	if len(b) > 0 {
 		if t.grants, err = acl.Decode(b); err != nil {
-			return t, errAttr
+			return t, fault.Wrap(fault.Corrupt, err, "gateway: the grants of the logging configuration")
 		}
 	}
 	return t, nil

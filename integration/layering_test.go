@@ -19,6 +19,7 @@ var arrows = map[string]string{
 	"internal/version":             "",
 	"internal/pause":               "",
 	"internal/testseed":            "",                      // seeds of random tests
+	"internal/goldentest":          "",                      // golden files, for tests
 	"internal/longtest":            "",                      // which tests are long
 	"internal/setsum":              "",                      // compares large sets, for checks
 	"internal/typed":               "internal/fault",        // reads values as people type them
@@ -91,7 +92,7 @@ var arrows = map[string]string{
 	"gateway/sigv4":   "gateway/s3",
 	"gateway/sigv2":   "gateway/s3",
 	"gateway/policy":  "internal/typed",        // pure functions
-	"gateway/acl":     "",                      // pure functions
+	"gateway/acl":     "base",                  // pure functions
 	"gateway/fastcgi": "",                      // a protocol
 	"gateway/sse":     "internal/cluster base", // encryption of objects; knows no HTTP and no server
 	"gateway/proxies": "base",                  // who sent a request that came through proxies

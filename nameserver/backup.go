@@ -125,6 +125,9 @@ func restore(ctx context.Context, opts *Options, service cluster.ServiceID, open
 			return fault.New(fault.Corrupt,
 				"the backup was made from a server whose own restore had not finished: use another one")
 		}
+		if err := Verify(k, v); fault.IsNewer(err) {
+			return fmt.Errorf("the backup: %w", err)
+		}
 		return ctx.Err()
 	})
 	if err != nil {
@@ -136,6 +139,9 @@ func restore(ctx context.Context, opts *Options, service cluster.ServiceID, open
 	if g := opts.Owner.Generation(); r.Generation >= g {
 		return fault.New(fault.Stale,
 			"the owner has generation %d, but it must be later than generation %d of the backup", g, r.Generation)
+	}
+	if err := store.FindNewer(ctx, opts.FS, opts.Dir, Verify); err != nil {
+		return err
 	}
 	// 2. Write it to a new store.
 	o := opts.storeOptions()
@@ -248,10 +254,10 @@ func isRestored(k, v []byte) bool {
 		end, err := decodeSeal(v)
 		return err != nil || end.state != held
 	}
-	return !isDerived(k[0]) // an earlier version did not know that
+	return !isDerived(k[0]) // the server makes them anew
 }
 
-// checkRestored returns fault.Unavailable when an earlier version of ostor began a restore and did
+// checkRestored returns fault.Unavailable when 0.1.0 began a restore and did
 // not finish it.
 func checkRestored(r reader) error {
 	_, marked, err := r.Get([]byte{tagRestore})

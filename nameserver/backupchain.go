@@ -155,7 +155,7 @@ func encodeBackupNotes(notes []backupNote) []byte {
 
 func decodeBackupNotes(b []byte) (notes []backupNote, err error) {
 	if len(b) <= 1 || b[0] != formatBackups || len(b)%backupNoteBytes != 1 {
-		return nil, errMalformed
+		return nil, fault.Undecodable("the list of backups", b, formatBackups)
 	}
 	for n := range slices.Chunk(b[1:], backupNoteBytes) {
 		notes = append(notes, backupNote{BackupID(n), BackupID(n[16:]), binary.LittleEndian.Uint64(n[32:])})

@@ -89,10 +89,12 @@ func readBackupHeader(r io.Reader) (h BackupHeader, sum uint32, length int64, er
 	}
 	h.ID, h.Base = BackupID(part), BackupID(part[16:])
 	if h.ID == (BackupID{}) || le.Uint32(part[32:]) != 0 {
-		return h, 0, 0, fault.New(fault.NotSupported, "the header of the backup has unknown flags: use a newer ostor")
+		return h, 0, 0, errBackupFlags
 	}
 	return h, checksum.CRC32C(b), int64(len(b)), nil
 }
+
+var errBackupFlags = fault.Wrap(fault.NotSupported, fault.ErrNewer, "the backup has unknown flags")
 
 // ReadBackupHeader reads only the header of a backup.
 func ReadBackupHeader(r io.Reader) (BackupHeader, error) {
@@ -109,8 +111,11 @@ func decodeBackupHeader(b []byte) (h BackupHeader, err error) {
 		return h, fault.New(fault.Corrupt, "the checksum of the backup's header does not match")
 	}
 	reservedIsZero := le.Uint32(b[10:]) == 0 && le.Uint16(b[14:]) == 0 && le.Uint32(b[40:]) == 0
-	if v := le.Uint16(b[8:]); v != backupVersion && v != partVersion || !reservedIsZero {
-		return h, fault.New(fault.NotSupported, "the backup has version %d, or unknown flags: use a newer ostor", v)
+	if v := le.Uint16(b[8:]); v != backupVersion && v != partVersion {
+		return h, fault.UnknownVersion("the backup", v)
+	}
+	if !reservedIsZero {
+		return h, errBackupFlags
 	}
 	return BackupHeader{Service: cluster.ServiceID(le.Uint64(b[16:])), Generation: le.Uint64(b[24:]),
 		CreatedMs: int64(le.Uint64(b[32:]))}, nil

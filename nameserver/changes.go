@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -429,7 +430,7 @@ func decodeChange(k, v []byte) (c cluster.Change, err error) {
 	bucket, key, rest, ok := splitName(k)
 	d := decoder{b: v}
 	if !ok || len(rest) != changeRestBytes || d.u8() != formatChange {
-		return c, fault.New(fault.Corrupt, "change %x is malformed, or its format is unknown", k)
+		return c, fault.Undecodable(fmt.Sprintf("change %x", k), v, formatChange)
 	}
 	c.Bucket, c.Key = bucket, key
 	c.ID = cluster.VersionID{Generation: binary.BigEndian.Uint64(rest[1:]), Sequence: binary.BigEndian.Uint64(rest[9:])}

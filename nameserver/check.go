@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -40,8 +41,9 @@ import (
 //  14. The number of waiting changes is stored for each queue.
 
 // Check verifies all invariants of the tables in one durable state, and those of the store below.
-// It returns fault.Corrupt for the first violation. Other calls may run at the same time. Its
-// memory does not depend on the number of names: see checker.
+// It returns fault.Corrupt for the first violation, and fault.NotSupported if a value of a newer
+// ostor is in the way. Other calls may run at the same time. Its memory does not depend on the
+// number of names: see checker.
 //
 // If there are very many names, it returns fault.Unavailable until the link index is complete.
 func (s *Server) Check(ctx context.Context) error {
@@ -49,7 +51,14 @@ func (s *Server) Check(ctx context.Context) error {
 	defer cancel()
 	storeErr := make(chan error, 1)
 	go func() { storeErr <- s.store.Check(ctx) }()
-	err := s.view(func(snap *store.Snapshot) error { return newChecker(ctx, s, snap).run() })
+	err := s.view(func(snap *store.Snapshot) error {
+		c := newChecker(ctx, s, snap)
+		err := c.run()
+		if errors.Is(err, fault.Corrupt) {
+			return cmp.Or(c.findNewer(), err)
+		}
+		return err
+	})
 	if err == nil {
 		err = s.checkGuards(ctx)
 	}
@@ -148,6 +157,19 @@ func (c *checker) run() error {
 		}
 	}
 	return c.compareCounters()
+}
+
+// findNewer returns the error about the first value of a newer ostor, or nil. Such a value seems to
+// break invariants, because this program cannot tell what it refers to.
+func (c *checker) findNewer() error {
+	it := c.snap.Iter([]byte{0}, []byte{0xff})
+	defer it.Close()
+	for c.ctx.Err() == nil && it.Next() {
+		if err := Verify(it.Key(), it.Value()); fault.IsNewer(err) {
+			return fmt.Errorf("nameserver: key %q: %w", it.Key(), err)
+		}
+	}
+	return nil
 }
 
 // comparing returns the steps that compare tables, in their order.

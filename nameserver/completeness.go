@@ -47,13 +47,13 @@ func (c completeness) encode() []byte {
 
 func decodeCompleteness(b []byte) (c completeness, err error) {
 	if len(b) != completenessBytes || b[0] != formatCompleteness || b[1] < namesComplete || b[1] > namesUnconfirmed {
-		return c, errMalformed
+		return c, fault.Undecodable("the completeness of the names", b, formatCompleteness)
 	}
 	return completeness{b[1], int64(binary.LittleEndian.Uint64(b[2:]))}, nil
 }
 
 // loadCompleteness reads the stored value, or sets it when there is none. Then the directory is
-// new, or an earlier version of ostor wrote it, and the names are complete from now on.
+// new, or 0.1.0 wrote it, and the names are complete from now on.
 func (s *Server) loadCompleteness(ctx context.Context) error {
 	var c completeness
 	found := false
@@ -63,7 +63,9 @@ func (s *Server) loadCompleteness(ctx context.Context) error {
 			return err
 		}
 		found = true
-		if c, err = decodeCompleteness(b); err != nil {
+		if c, err = decodeCompleteness(b); fault.IsNewer(err) {
+			return err
+		} else if err != nil {
 			s.log.Error("cannot read whether names are missing: assuming that they are", logkey.Error, err)
 			c = completeness{state: namesUnconfirmed, sinceMs: s.now()}
 		}

@@ -22,7 +22,7 @@ import (
 // usageState is the value of tagUsageState.
 type usageState struct {
 	// generation is the newest owner that has kept the counters up to date. If a later one has
-	// served, it was an earlier version of ostor.
+	// served, it was 0.1.0.
 	generation uint64
 	placement  discovery.KeyPlacement // by which the rows are divided
 	next       []byte                 // store key with which countNames continues; empty: all is counted
@@ -50,7 +50,7 @@ func (st *usageState) encode() []byte {
 
 func decodeUsageState(b []byte) (st usageState, err error) {
 	if len(b) < usageStateFixedBytes || b[0] != formatUsageState {
-		return st, fault.New(fault.Corrupt, "state of the counters is malformed, or its format is unknown")
+		return st, fault.Undecodable("the state of the counters", b, formatUsageState)
 	}
 	st.generation = binary.LittleEndian.Uint64(b[1:])
 	st.placement = discovery.KeyPlacement(binary.LittleEndian.Uint16(b[9:]))
@@ -60,7 +60,7 @@ func decodeUsageState(b []byte) (st usageState, err error) {
 	return st, nil
 }
 
-// getUsageState returns the state of the counters. If there is none, or if it cannot be decoded,
+// getUsageState returns the state of the counters. If there is none, or if it is malformed,
 // all names must be counted.
 func getUsageState(r getter) (usageState, error) {
 	b, ok, err := r.Get(usageStateKey)
@@ -68,8 +68,8 @@ func getUsageState(r getter) (usageState, error) {
 		return usageState{}, err
 	}
 	if ok {
-		if st, err := decodeUsageState(b); err == nil {
-			return st, nil
+		if st, err := decodeUsageState(b); err == nil || fault.IsNewer(err) {
+			return st, err
 		}
 	}
 	return usageState{next: countStart}, nil

@@ -1,6 +1,7 @@
 package nameserver
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 
@@ -39,6 +40,9 @@ func Describe(key, value []byte) (string, error) {
 	case tagOwner:
 		if len(key) < 10 {
 			return "", errMalformed
+		}
+		if err := fault.CheckValue("the index entry of a bucket", value, formatOwned); err != nil {
+			return "", err
 		}
 		return fmt.Sprintf("owner %x has bucket %q", key[1:9], key[9:]), nil
 	case tagData:
@@ -216,7 +220,7 @@ func describeOfKey(tag byte, key, value []byte) (string, error) {
 	case tagTable:
 		ps, err := decodeChunk(value, nil)
 		if err != nil || len(ps) == 0 {
-			return "", errMalformed
+			return "", cmp.Or(err, errMalformed)
 		}
 		return fmt.Sprintf("parts %d to %d of %s, from offset %d",
 			ps[0].Number, ps[len(ps)-1].Number, where, ps[0].Offset), nil

@@ -147,9 +147,18 @@ type rawEntry []byte
 func rawEntryOf(b []byte) (rawEntry, error) {
 	if len(b) < entryFixedBytes || b[0] != formatEntry || b[entryFlagsOffset]&^knownEntryFlags != 0 ||
 		b[entryFormOffset] > etagMD5Parts {
-		return nil, fault.New(fault.Corrupt, "entry is malformed, or its format is unknown")
+		return nil, undecodableEntry(b)
 	}
 	return b, nil
+}
+
+// undecodableEntry returns the error for an entry that rawEntryOf refuses. A new kind of object
+// gets a flag, and no new format.
+func undecodableEntry(b []byte) error {
+	if len(b) >= entryFixedBytes && b[0] == formatEntry && b[entryFlagsOffset]&^knownEntryFlags != 0 {
+		return fault.Wrap(fault.NotSupported, fault.ErrNewer, "the entry has the flags %#x", b[entryFlagsOffset])
+	}
+	return fault.Undecodable("the entry", b, formatEntry)
 }
 
 func (r rawEntry) null() bool         { return r[entryFlagsOffset]&flagNull != 0 }

@@ -78,7 +78,7 @@ func (st *lifecycleState) encode() []byte {
 
 func decodeLifecycleState(b []byte) (st lifecycleState, err error) {
 	if len(b) < 9 || b[0] != formatLifecycle {
-		return st, fault.New(fault.Corrupt, "the state of the lifecycle pass is malformed, or its format is unknown")
+		return st, fault.Undecodable("the state of the lifecycle pass", b, formatLifecycle)
 	}
 	return lifecycleState{int64(binary.LittleEndian.Uint64(b[1:])), bytes.Clone(b[9:])}, nil
 }
@@ -132,7 +132,7 @@ func (s *Server) lifecyclePass(ctx context.Context, st *lifecycleState) error {
 			st.next = appendBucketPrefix(nil, tagHead, b.ID)
 		}
 		err := s.lifecycleBucket(ctx, b, clock, st)
-		if errors.Is(err, fault.Corrupt) {
+		if errors.Is(err, fault.Corrupt) || fault.IsNewer(err) {
 			s.log.Error("cannot apply the lifecycle rules of a bucket", logkey.Bucket, b.Name, logkey.Error, err)
 		} else if err != nil {
 			return err

@@ -28,7 +28,7 @@ import (
 // reference moves, for example from a part to a part table, or to the garbage queue. It is removed
 // together with the queue's entry, when the object server has deleted the bytes.
 //
-// The index is incomplete when an earlier version of ostor has served, because that did not add
+// The index is incomplete when 0.1.0 has served, because that did not add
 // entries. It is out of date when names were lost. Then buildLinks makes it anew, in the background
 // and in small steps. It walks over all tables in the order of their tags. A reference may move
 // meanwhile from a table that it has not reached to one that it has passed. The request that moves
@@ -67,7 +67,7 @@ func (n linkName) append(b []byte) []byte {
 
 func decodeLinkName(b []byte) (linkName, error) {
 	if len(b) < linkNameFixedBytes || b[0] != formatLink || len(b) > linkNameFixedBytes+cluster.MaxKeyBytes {
-		return linkName{}, fault.New(fault.Corrupt, "entry of the link index is malformed, or its format is unknown")
+		return linkName{}, fault.Undecodable("an entry of the link index", b, formatLink)
 	}
 	return linkName{cluster.BucketID(binary.LittleEndian.Uint64(b[1:])), string(b[linkNameFixedBytes:])}, nil
 }
@@ -75,7 +75,7 @@ func decodeLinkName(b []byte) (linkName, error) {
 // indexState is the value of tagIndexState.
 type indexState struct {
 	// generation is the newest owner that has kept the index up to date. If a later one has served,
-	// it was an earlier version of ostor.
+	// it was 0.1.0.
 	generation uint64
 	number     uint64 // identifies the index: it changes whenever the index is built anew
 	next       []byte // store key with which buildLinks continues; empty = the index is complete
@@ -103,7 +103,7 @@ func (st indexState) encode() []byte {
 
 func decodeIndexState(b []byte) (st indexState, err error) {
 	if len(b) < indexStateFixedBytes || b[0] != formatIndexState {
-		return st, fault.New(fault.Corrupt, "state of the link index is malformed, or its format is unknown")
+		return st, fault.Undecodable("the state of the link index", b, formatIndexState)
 	}
 	st.generation, st.number = binary.LittleEndian.Uint64(b[1:]), binary.LittleEndian.Uint64(b[9:])
 	if len(b) > indexStateFixedBytes {
@@ -112,7 +112,7 @@ func decodeIndexState(b []byte) (st indexState, err error) {
 	return st, nil
 }
 
-// getIndexState returns the state of the index. If there is none, or if it cannot be decoded, the
+// getIndexState returns the state of the index. If there is none, or if it is malformed, the
 // index must be built from the beginning.
 func getIndexState(r getter) (indexState, error) {
 	b, ok, err := r.Get(indexStateKey)
@@ -120,8 +120,8 @@ func getIndexState(r getter) (indexState, error) {
 		return indexState{}, err
 	}
 	if ok {
-		if st, err := decodeIndexState(b); err == nil {
-			return st, nil
+		if st, err := decodeIndexState(b); err == nil || fault.IsNewer(err) {
+			return st, err
 		}
 	}
 	return indexState{next: indexStart}, nil

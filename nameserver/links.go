@@ -124,7 +124,7 @@ func (s *Server) FindLinks(_ context.Context, server cluster.ServiceID, ids []cl
 					holders = append(holders, ref.holder(n.bucket, n.key))
 				}
 			})
-			if errors.Is(err, fault.Corrupt) { // the index knows at least the key
+			if errors.Is(err, fault.Corrupt) || fault.IsNewer(err) { // the index knows at least the key
 				holders = holders[:0]
 				for id := range objects {
 					holders = append(holders, cluster.LinkHolder{Object: id, Bucket: n.bucket, Key: n.key})

@@ -106,7 +106,7 @@ func (o guardOrder) encode() []byte {
 
 func decodeGuardOrder(b []byte) (guardOrder, error) {
 	if len(b) != guardOrderBytes || b[0] != formatRefused || b[1] > byte(cluster.GuardsEnded) {
-		return guardOrder{}, fault.New(fault.Corrupt, "an order about guards is malformed, or its format is unknown")
+		return guardOrder{}, fault.Undecodable("an order about guards", b, formatRefused)
 	}
 	return guardOrder{cluster.Epoch(binary.LittleEndian.Uint64(b[2:])), cluster.GuardOrder(b[1])}, nil
 }

@@ -375,7 +375,7 @@ func appendMove(b []byte, other cluster.ServiceID, id cluster.MoveID) []byte {
 func decodeSlotState(b []byte) (*slotState, error) {
 	d, st := decoder{b: b}, &slotState{}
 	if d.u8() != formatSlots {
-		return nil, fault.New(fault.Corrupt, "the state of the slots is malformed, or its format is unknown")
+		return nil, fault.Undecodable("the state of the slots", b, formatSlots)
 	}
 	restored := d.u8()
 	st.restored = restored == 1

@@ -22,7 +22,7 @@ import (
 // A bucket has a row for each of its slots that was ever used here. So the counters move to another
 // name server together with the names of a slot.
 //
-// When an earlier version of ostor has served, the counters are out of date. Then countusage.go
+// When 0.1.0 has served, the counters are out of date. Then countusage.go
 // counts all names again.
 
 // usageRow is the value of tagUsage: what the names in one slot of a bucket use.
@@ -115,9 +115,12 @@ func (u *usageRow) encode() []byte {
 }
 
 // errCounters says that a row cannot be read. Then all names must be counted again.
-var errCounters = fault.New(fault.Corrupt, "counters of a bucket are malformed, or their format is unknown")
+var errCounters = fault.New(fault.Corrupt, "counters of a bucket are malformed")
 
 func (u *usageRow) decode(b []byte) error {
+	if err := fault.CheckValue("a row of counters", b, formatUsage); err != nil {
+		return err
+	}
 	d := decoder{b: b}
 	if d.u8() != formatUsage {
 		d.bad = true

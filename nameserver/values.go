@@ -37,7 +37,7 @@ func headOf(entry rawEntry, null cluster.VersionID) []byte {
 
 func decodeHead(b []byte) (h head, err error) {
 	if len(b) < headPrefixBytes || b[0] != formatHead {
-		return h, fault.New(fault.Corrupt, "head is malformed, or its format is unknown")
+		return h, fault.Undecodable("the head", b, formatHead)
 	}
 	h.null.Generation = binary.LittleEndian.Uint64(b[1:])
 	h.null.Sequence = binary.LittleEndian.Uint64(b[9:])
@@ -130,7 +130,7 @@ const partSizeOffset = 1 + 4 + 1 + 8
 
 func sizeOfPart(b []byte) (int64, error) {
 	if len(b) < partSizeOffset+8 || b[0] != formatPart {
-		return 0, errMalformed
+		return 0, fault.Undecodable("the part", b, formatPart)
 	}
 	return int64(binary.LittleEndian.Uint64(b[partSizeOffset:])), nil
 }
@@ -142,7 +142,7 @@ func decodePart(b []byte) (cluster.Part, error) {
 	}
 	p := d.part()
 	if err := d.end(); err != nil {
-		return cluster.Part{}, fault.New(fault.Corrupt, "part is malformed, or its format is unknown")
+		return cluster.Part{}, fault.Undecodable("the part", b, formatPart)
 	}
 	return p, nil
 }
@@ -192,7 +192,7 @@ func decodeChunk(b []byte, ps []cluster.Part) ([]cluster.Part, error) {
 		ps = append(ps, d.part())
 	}
 	if err := d.end(); err != nil {
-		return nil, fault.New(fault.Corrupt, "chunk of a part table is malformed, or its format is unknown")
+		return nil, fault.Undecodable("a chunk of a part table", b, formatEncryptedChunk)
 	}
 	return ps, nil
 }
@@ -237,7 +237,7 @@ func decodeUpload(b []byte, key string, id cluster.UploadID, detail entryDetail)
 	u.Initiated = fromMillis(int64(d.u64()))
 	u.Owner = cluster.UserID(d.u64())
 	if d.bad {
-		return cluster.Upload{}, fault.New(fault.Corrupt, "upload is malformed, or its format is unknown")
+		return cluster.Upload{}, fault.Undecodable("the upload", b, formatUpload)
 	}
 	if u.Template, err = decodeEntry(b[d.off:], "", detail); err != nil {
 		return cluster.Upload{}, err
@@ -268,7 +268,7 @@ func decodeBucket(b []byte, name string) (cluster.Bucket, error) {
 	out.Location = d.string()
 	out.Attrs = d.attrs(detailAll)
 	if out.Versioning > cluster.VersioningSuspended || d.end() != nil {
-		return cluster.Bucket{}, fault.New(fault.Corrupt, "bucket %q is malformed, or its format is unknown", name)
+		return cluster.Bucket{}, fault.Undecodable(fmt.Sprintf("bucket %q", name), b, formatBucket)
 	}
 	return out, nil
 }
@@ -289,8 +289,8 @@ func decodeOwned(b []byte, name string) (cluster.OwnedBucket, error) {
 	out := cluster.OwnedBucket{Name: name, ID: cluster.BucketID(d.u64()), Created: fromMillis(int64(d.u64())),
 		Location: d.string()}
 	if d.end() != nil {
-		return cluster.OwnedBucket{}, fault.New(fault.Corrupt,
-			"the index entry of bucket %q is malformed, or its format is unknown", name)
+		return cluster.OwnedBucket{}, fault.Undecodable(fmt.Sprintf("the index entry of bucket %q", name), b,
+			formatOwned)
 	}
 	return out, nil
 }
@@ -311,7 +311,7 @@ func (g guard) encode() []byte {
 
 func decodeGuard(b []byte) (guard, error) {
 	if len(b) < 18 || b[0] != formatGuard || len(b) > 17+cluster.MaxKeyBytes {
-		return guard{}, fault.New(fault.Corrupt, "guard is malformed, or its format is unknown")
+		return guard{}, fault.Undecodable("the guard", b, formatGuard)
 	}
 	return guard{
 		deadline: int64(binary.LittleEndian.Uint64(b[1:])),
@@ -380,7 +380,7 @@ func decodeGarbage(b []byte) (g garbage, err error) {
 		d.bad = true
 	}
 	if d.bad || len(b) > garbageFixedBytes+cluster.MaxKeyBytes {
-		return garbage{}, fault.New(fault.Corrupt, "garbage entry is malformed, or its format is unknown")
+		return garbage{}, fault.Undecodable("the garbage entry", b, formatGarbage)
 	}
 	g.key = string(b[d.off:])
 	return g, nil
@@ -423,7 +423,7 @@ func decodeSeal(b []byte) (seal, error) {
 	case len(b) == 10 && (b[0] == formatSeal && b[1] <= byte(unsealed) || b[0] == formatHold && b[1] == byte(held)):
 		return seal{sealState(b[1]), cluster.Epoch(binary.LittleEndian.Uint64(b[2:]))}, nil
 	}
-	return seal{}, fault.New(fault.Corrupt, "seal is malformed, or its format is unknown")
+	return seal{}, fault.Undecodable("the seal", b, formatHold)
 }
 
 // getSeal returns the seal of a bucket. Its state is neverSealed when there is none.
@@ -448,7 +448,7 @@ func newRecord(epoch cluster.Epoch, value []byte) []byte {
 // decodeRecord decodes a record. The result shares no memory with b.
 func decodeRecord(b []byte, name string) (cluster.Record, error) {
 	if len(b) < 9 || b[0] != formatRecord {
-		return cluster.Record{}, fault.New(fault.Corrupt, "record %q is malformed, or its format is unknown", name)
+		return cluster.Record{}, fault.Undecodable(fmt.Sprintf("record %q", name), b, formatRecord)
 	}
 	epoch := cluster.Epoch(binary.LittleEndian.Uint64(b[1:]))
 	return cluster.Record{Name: name, Epoch: epoch, Value: append([]byte{}, b[9:]...)}, nil

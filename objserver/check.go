@@ -57,7 +57,7 @@ func (s *Server) check(ctx context.Context, payloads bool) error {
 		if err := <-storeErr; err != nil {
 			return fmt.Errorf("objserver: store: %w", err)
 		}
-		if err != nil {
+		if err := cmp.Or(c.newer, err); err != nil {
 			return err
 		}
 		slices.SortFunc(c.problems, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
@@ -86,6 +86,7 @@ type checker struct {
 
 	mu       sync.Mutex
 	problems []error
+	newer    error            // about data of a newer ostor: then the problems may be none
 	suspects []pools.RegionID // with a header or payload that does not fit the objects
 }
 
@@ -97,7 +98,9 @@ const (
 func (c *checker) report(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.problems) < maxProblems {
+	if fault.IsNewer(err) {
+		c.newer = err
+	} else if len(c.problems) < maxProblems {
 		c.problems = append(c.problems, err)
 	}
 }

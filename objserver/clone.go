@@ -113,7 +113,7 @@ func (c *clones) encode() []byte {
 
 func decodeClones(v []byte) (c clones, err error) {
 	if len(v) < 8 || len(v)%4 != 0 || [4]byte(v) != [4]byte{clonesVersion} {
-		return c, fault.New(fault.Corrupt, "clones record of %d bytes is invalid", len(v))
+		return c, fault.Undecodable("the clones record", v, clonesVersion)
 	}
 	c.total = binary.LittleEndian.Uint32(v[4:])
 	for v = v[8:]; len(v) > 0; v = v[4:] {

@@ -88,6 +88,9 @@ func Rebuild(ctx context.Context, opts RebuildOptions) (RebuildReport, error) {
 	if err := opts.Validate(); err != nil {
 		return RebuildReport{}, err
 	}
+	if err := FindNewer(ctx, opts.FS, opts.Dir); err != nil {
+		return RebuildReport{}, fmt.Errorf("objserver: rebuild: %w", err)
+	}
 	s := newServer(ctx, opts.Options)
 	defer s.stop()
 	s.home = opts.Owner.Generation()

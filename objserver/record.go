@@ -103,13 +103,13 @@ func (h head) append(b []byte) []byte {
 // decodeHead decodes the head of an object record. rest is the remainder of b, without the origin
 // of a clone.
 func decodeHead(b []byte) (h head, rest []byte, err error) {
-	if len(b) < headBytes {
-		return h, nil, fault.New(fault.Corrupt, "object record of %d bytes", len(b))
+	if len(b) < headBytes || b[headOffVersion] != recordVersion {
+		return h, nil, fault.Undecodable("the object record", b, recordVersion)
 	}
 	le := binary.LittleEndian
-	if b[headOffVersion] != recordVersion || b[headOffFlags]&^flagSmall != 0 {
-		return h, nil, fault.New(fault.NotSupported, "object record has unknown version %d or flags %#x",
-			b[headOffVersion], b[headOffFlags])
+	if b[headOffFlags]&^flagSmall != 0 {
+		return h, nil, fault.Wrap(fault.NotSupported, fault.ErrNewer, "the object record has the flags %#x",
+			b[headOffFlags])
 	}
 	h = head{
 		Small:     b[headOffFlags]&flagSmall != 0,

@@ -1,6 +1,7 @@
 package objserver
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -20,7 +21,7 @@ const repairBatch = 256
 // because the busy set in memory may be wrong.
 //
 // When an object record cannot be decoded, its blocks are not known. Then RepairRegions changes
-// nothing and returns fault.Corrupt.
+// nothing and returns fault.Corrupt, or fault.NotSupported for a record of a newer ostor.
 func (s *Server) RepairRegions(ctx context.Context) (n int, err error) {
 	if err := s.enter(); err != nil {
 		return 0, err
@@ -62,8 +63,8 @@ type regionChange struct {
 func (s *Server) wrongRegions(ctx context.Context) (changes []regionChange, err error) {
 	err = s.store.View(func(sn *store.Snapshot) error {
 		c := &checker{s: s, sn: sn, regions: newRegionSums(s.pools)}
-		if err := c.checkObjects(ctx); err != nil {
-			return err
+		if err := c.checkObjects(ctx); err != nil || c.newer != nil {
+			return cmp.Or(c.newer, err)
 		}
 		for _, err := range c.problems {
 			if fault.KindOf(err) == fault.Corrupt {

@@ -115,6 +115,8 @@ func (p *scrubber) scrubRange(ctx context.Context, after, last cluster.ObjectID)
 				p.failed = 0
 			case p.s.interrupted(ctx) != nil:
 				return err
+			case fault.IsNewer(err):
+				p.s.log.Warn("cannot scrub an object", "object", id.String(), logkey.Error, err.Error())
 			case fault.KindOf(err) == fault.Corrupt:
 				p.failed = 0
 				damaged = append(damaged, newDamage(id, err))

@@ -35,7 +35,7 @@ func (st searchState) encode() []byte {
 
 func decodeSearchState(v []byte) (st searchState, err error) {
 	if len(v) != searchBytes || v[0] != searchVersion {
-		return st, fault.New(fault.Corrupt, "search state of %d bytes is invalid", len(v))
+		return st, fault.Undecodable("the search state", v, searchVersion)
 	}
 	st.through = cluster.ObjectID(v[1:17])
 	st.full = time.UnixMilli(int64(binary.LittleEndian.Uint64(v[17:]))).UTC()
@@ -53,6 +53,8 @@ func (s *Server) loadSearchState() (st searchState, err error) {
 		}
 		if got, err := decodeSearchState(v); err == nil {
 			st = got
+		} else if fault.IsNewer(err) {
+			return err
 		}
 		return nil
 	})

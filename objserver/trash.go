@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"time"
 
@@ -55,7 +56,7 @@ func trashedMs(t cluster.TrashedObject) int64 {
 
 func decodeTrashed(k, v []byte) (t cluster.TrashedObject, err error) {
 	if len(k) != trashKeyBytes || k[0] != prefixTrash || len(v) != trashBytes || v[0] != trashVersion {
-		return t, fault.New(fault.Corrupt, "trash record with key %x and %d bytes is invalid", k, len(v))
+		return t, fault.Undecodable(fmt.Sprintf("the trash record with key %x", k), v, trashVersion)
 	}
 	t.Object, t.State, t.Size = cluster.ObjectID(k[1:]), cluster.TrashState(v[1]),
 		int64(binary.LittleEndian.Uint64(v[10:]))

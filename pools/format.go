@@ -170,9 +170,11 @@ func DecodeSystem(b []byte) (System, error) {
 		return s, fault.New(fault.Corrupt, "pool file does not begin with its magic number")
 	case le.Uint32(b[systemOffCRC:]) != checksum.CRC32C(b[:systemOffCRC]):
 		return s, fault.New(fault.Corrupt, "system block does not match its checksum")
-	case le.Uint16(b[systemOffVersion:]) != formatVersion || le.Uint32(b[systemOffFlags:]) != 0:
-		return s, fault.New(fault.NotSupported, "pool file has unknown version %d or flags %#x",
-			le.Uint16(b[systemOffVersion:]), le.Uint32(b[systemOffFlags:]))
+	case le.Uint16(b[systemOffVersion:]) != formatVersion:
+		return s, fault.UnknownVersion("the pool file", le.Uint16(b[systemOffVersion:]))
+	case le.Uint32(b[systemOffFlags:]) != 0:
+		return s, fault.Wrap(fault.NotSupported, fault.ErrNewer, "the pool file has the flags %#x",
+			le.Uint32(b[systemOffFlags:]))
 	}
 	s.Service = cluster.ServiceID(le.Uint64(b[systemOffService:]))
 	s.File = FileID{
@@ -267,7 +269,7 @@ func decodeHeader(b []byte, service cluster.ServiceID, a Addr) (h Header, ok boo
 	case le.Uint32(b[headerOffCRC:]) != headerSum(b, service, a.Number):
 		return h, false, fault.New(fault.Corrupt, "header does not match its checksum")
 	case b[headerOffVersion] != formatVersion:
-		return h, false, fault.New(fault.NotSupported, "header has unknown version %d", b[headerOffVersion])
+		return h, false, fault.UnknownVersion("the header", b[headerOffVersion])
 	case Pool(b[headerOffPool]) != a.Pool || le.Uint64(b[headerOffGeneration:]) != a.Generation ||
 		le.Uint32(b[headerOffBlock:]) != a.Block:
 		return h, false, fault.New(fault.Corrupt, "header belongs to another block")
@@ -310,11 +312,11 @@ func (r RegionRecord) Append(b []byte) []byte {
 // DecodeRegionRecord decodes a region record. Mask of the result is a part of b. It returns
 // fault.Corrupt when b is not a valid record.
 func DecodeRegionRecord(b []byte) (r RegionRecord, err error) {
+	if len(b) > 0 && b[0] != formatVersion {
+		return r, fault.UnknownVersion("the region record", b[0])
+	}
 	if len(b) <= regionRecordFixed || len(b) > MaxRegionRecordBytes {
 		return r, fault.New(fault.Corrupt, "region record has %d bytes", len(b))
-	}
-	if b[0] != formatVersion {
-		return r, fault.New(fault.NotSupported, "region record has unknown version %d", b[0])
 	}
 	r = RegionRecord{binary.LittleEndian.Uint32(b[1:]), binary.LittleEndian.Uint64(b[5:]), b[regionRecordFixed:]}
 	used := uint64(r.Used())

@@ -17,7 +17,7 @@ import (
 type Inspected struct {
 	Block  uint32
 	Header Header // zero if the header is damaged
-	Err    error  // a *fault.Corruption if the header or the payload is damaged, else nil
+	Err    error  // a *fault.Corruption if the header or the payload is damaged, fault.ErrNewer, or nil
 }
 
 // Inspect reads one pool file, without any other file, and calls fn for every block that was ever
@@ -157,6 +157,10 @@ func inspectBlock(h fsbackend.File, sys System, a Addr, b []byte, payload bool) 
 	}
 	var err error
 	in.Header, written, err = decodeHeader(b, sys.Service, a)
+	if fault.IsNewer(err) {
+		in.Err = fmt.Errorf("%s+%d: %w", h.Name(), sys.Geometry.HeaderOffset(a.Pool, a.Block), err)
+		return in, true
+	}
 	if err != nil {
 		corrupt(sys.Geometry.HeaderOffset(a.Pool, a.Block), "header", "its header", err.Error())
 		return in, true

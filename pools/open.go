@@ -22,6 +22,7 @@ import (
 //
 // Damaged files do not make Open fail. Reads of objects in a missing file, or in a file of another
 // service, return fault.Corrupt. A file whose system block is damaged can be read, but not written.
+// A file of a newer ostor makes Open fail, because it would be removed when it looks unused.
 func Open(ctx context.Context, opts Options, records iter.Seq2[RegionID, RegionRecord]) (*Pools, error) {
 	p := &Pools{opts: opts, log: cmp.Or(opts.Logger, slog.Default()).With("component", "pools")}
 	p.staging.New = func() any { b := fsbackend.AlignedBuffer(stagingBytes); return &b }
@@ -168,7 +169,7 @@ func (p *Pools) openFile(ctx context.Context, id FileID) (*file, error) {
 		f := newFile(id, name, p.opts.Geometry(id.Pool))
 		f.systemErr = err
 		return f, nil
-	case errors.Is(err, fault.Corrupt), errors.Is(err, fault.NotSupported):
+	case errors.Is(err, fault.Corrupt):
 		return p.newUnreadableFile(id, err), nil
 	}
 	return nil, err
@@ -193,6 +194,8 @@ func readSystemOf(h fsbackend.File, readAt fsbackend.ReadFunc, name string) (Sys
 	sys, err := DecodeSystem(b)
 	if errors.Is(err, fault.Corrupt) {
 		err = &fault.Corruption{File: name, What: "system block", Want: "a pool file", Got: err.Error()}
+	} else if err != nil {
+		err = fault.Wrap(fault.NotSupported, err, "pools: %s", name)
 	}
 	return sys, err
 }

@@ -148,6 +148,9 @@ func (p *Pools) readHeader(f *file, h fsbackend.File, readAt fsbackend.ReadFunc,
 		return hd, false, nil
 	}
 	hd, ok, err = decodeHeader(b[:], p.opts.Service, a)
+	if fault.IsNewer(err) {
+		return hd, false, fmt.Errorf("%s+%d: %w", f.name, off, err)
+	}
 	if err != nil {
 		err = &fault.Corruption{
 			File: f.name, Offset: off, What: fmt.Sprintf("header of block %d", a.Block),

@@ -196,6 +196,9 @@ no newer copy, run ostor-ctl confirm-names. Until then the volume grows.
 		if err = errors.Join(err, f.Close()); err != nil {
 			return err
 		}
+		if err := checkReplaceable(cmd.Context(), e, id); err != nil {
+			return err
+		}
 		r, err := restore(cmd.Context(), e, id, h, &nameserver.MovedSlots{}, open)
 		if err != nil {
 			return err

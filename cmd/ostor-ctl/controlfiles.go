@@ -15,7 +15,7 @@ func (in *inspector) heartbeat(f *file) error {
 	}
 	h, err := discovery.DecodeHeartbeat(b)
 	if err != nil {
-		in.damage(f.abs, 0, "heartbeat", "a valid one", err.Error())
+		in.refused(f.abs, 0, "heartbeat", "a valid one", err)
 		return nil
 	}
 	in.items++
@@ -36,7 +36,7 @@ func (in *inspector) unreachable(f *file) error {
 	}
 	u, err := discovery.DecodeUnreachable(b)
 	if err != nil {
-		in.damage(f.abs, 0, "unreachable hosts", "a valid report", err.Error())
+		in.refused(f.abs, 0, "unreachable hosts", "a valid report", err)
 		return nil
 	}
 	in.items++
@@ -55,7 +55,7 @@ func (in *inspector) settings(f *file) error {
 	}
 	s, err := discovery.DecodeSettings(b)
 	if err != nil {
-		in.damage(f.abs, 0, "settings", "valid ones", err.Error())
+		in.refused(f.abs, 0, "settings", "valid ones", err)
 		return nil
 	}
 	in.items++
@@ -74,7 +74,7 @@ func (in *inspector) configuration(f *file) error {
 	}
 	s, err := configuration.Decode(b)
 	if err != nil {
-		in.damage(f.abs, 0, "configuration", "a valid one", err.Error())
+		in.refused(f.abs, 0, "configuration", "a valid one", err)
 		return nil
 	}
 	in.items++

@@ -13,7 +13,8 @@ import (
 	"ostor/internal/progress"
 )
 
-const inspectCodes = `Exit codes: 0 all is well; 1 there is damage, or a file cannot be read; 2 wrong usage.`
+const inspectCodes = `Exit codes: 0 all is well; 1 there is damage, a file cannot be read, or a newer ostor
+wrote it; 2 wrong usage.`
 
 // options of dump and check.
 type options struct {
@@ -70,7 +71,7 @@ be there, and what is there.
 If PATH contains the whole directory of a service, check also reads the log and the tree together, as
 a start of the service does. It reports missing records, entries that do not decode, and used blocks
 without their object. Leftovers that nothing refers to, such as a torn end of a log, are notes and not
-damage.
+damage. What a newer ostor wrote is no damage either: its lines have the kind "newer".
 
 ` + inspectCodes,
 		Example: `  ostor-ctl inspect check /mnt/ostor
@@ -125,6 +126,9 @@ func run(cmd *cobra.Command, o options, args []string) error {
 	}
 	if r.damages > 0 {
 		return fault.New(fault.Corrupt, "%s", plural(r.damages, "damaged place"))
+	}
+	if r.newer > 0 {
+		return fault.Wrap(fault.NotSupported, fault.ErrNewer, "cannot read %s", plural(r.newer, "place"))
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func (in *inspector) log(f *file) error {
 	}
 	h, err := redolog.DecodeSegmentHeader(b)
 	if err != nil { // a sector is written whole or not at all: no crash leaves half a header
-		in.damage(f.abs, 0, "segment header", "a valid header", err.Error())
+		in.refused(f.abs, 0, "segment header", "a valid header", err)
 		return nil
 	}
 	if !zero(b[redolog.SegmentHeaderBytes:]) {
@@ -88,14 +88,14 @@ func (in *inspector) record(f *file, off int64, r *redolog.Record) {
 		}
 		text, err := d.describe(key, value)
 		if err != nil {
-			in.damage(f.abs, off, fmt.Sprintf("value of key %q in the record of LSN %d", key, r.LSN),
-				"a record of its table", err.Error())
+			in.refused(f.abs, off, fmt.Sprintf("value of key %q in the record of LSN %d", key, r.LSN),
+				"a record of its table", err)
 			return
 		}
 		in.line(f.abs, off, "  put", entryFields(key, len(value), text)...)
 	})
 	if err != nil {
-		in.damage(f.abs, off, fmt.Sprintf("record of LSN %d", r.LSN), "a batch", err.Error())
+		in.refused(f.abs, off, fmt.Sprintf("record of LSN %d", r.LSN), "a batch", err)
 	}
 }
 

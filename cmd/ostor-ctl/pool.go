@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 	"ostor/pools"
 )
 
@@ -30,7 +31,7 @@ func (in *inspector) pool(f *file) error {
 	}
 	switch {
 	case err != nil:
-		in.damage(f.abs, 0, "system block", "that of a pool file", err.Error())
+		in.refused(f.abs, 0, "system block", "that of a pool file", err)
 		return nil
 	case f.svc != nil && (sys.Service != f.svc.id || sys.File.Name(f.dir) != name):
 		in.damage(f.abs, 0, "system block", fmt.Sprintf("service %s, %s", f.svc.id, name),
@@ -51,7 +52,7 @@ func (in *inspector) pool(f *file) error {
 	_, err = pools.Inspect(in.ctx, f.fs, name, true, func(x pools.Inspected) error {
 		seen.set(x.Block)
 		if x.Err != nil {
-			if known && !blocks.written(x.Block) {
+			if known && !blocks.written(x.Block) && !fault.IsNewer(x.Err) {
 				free++
 			} else {
 				in.failed(f.base(), f.abs, "block", x.Err)

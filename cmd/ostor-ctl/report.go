@@ -20,10 +20,11 @@ type report struct {
 	files   int
 	items   int // headers, records, pages, blocks verified
 	damages int
+	newer   int // places that a newer ostor wrote
 	notes   int
 	under   string // only damage in files at or below this path is reported
 	name    func(abs string) string
-	seen    map[string]bool // damage that was reported
+	seen    map[string]bool // places that were reported
 	lines   int             // of the present file
 }
 
@@ -109,16 +110,33 @@ func jsonLine(fields []field) []byte {
 
 // damage reports a damaged place, once.
 func (r *report) damage(abs string, off int64, what, want, got string) {
-	key := abs + "+" + strconv.FormatInt(off, 10)
-	if abs != r.under && !strings.HasPrefix(abs, strings.TrimSuffix(r.under, "/")+"/") || r.seen[key] {
-		return
+	if r.first(abs, off) {
+		r.damages++
+		r.print("DAMAGE", abs, off, []field{{"what", what}, {"want", want}, {"got", got}})
 	}
-	r.seen[key] = true
-	r.damages++
-	r.print("DAMAGE", abs, off, []field{{"what", what}, {"want", want}, {"got", got}})
 }
 
-// failed reports an error as damage: a fault.Corruption at its own place, and any other error at
+// refused reports the error of a decoder. It is damage, unless a newer ostor wrote the place.
+func (r *report) refused(abs string, off int64, what, want string, err error) {
+	if !fault.IsNewer(err) {
+		r.damage(abs, off, what, want, err.Error())
+	} else if r.first(abs, off) {
+		r.newer++
+		r.print("newer", abs, off, []field{{"what", what}, {"text", err.Error()}})
+	}
+}
+
+// first reports whether a place is in the path that the user named, and was not reported yet.
+func (r *report) first(abs string, off int64) bool {
+	key := abs + "+" + strconv.FormatInt(off, 10)
+	if abs != r.under && !strings.HasPrefix(abs, strings.TrimSuffix(r.under, "/")+"/") || r.seen[key] {
+		return false
+	}
+	r.seen[key] = true
+	return true
+}
+
+// failed reports an error like refused: a fault.Corruption at its own place, and any other error at
 // the beginning of the file. base is the directory that names in corruptions are relative to.
 func (r *report) failed(base, abs, what string, err error) {
 	var c *fault.Corruption
@@ -126,7 +144,7 @@ func (r *report) failed(base, abs, what string, err error) {
 		r.damage(join(base, abs, c.File), c.Offset, c.What, c.Want, c.Got)
 		return
 	}
-	r.damage(abs, 0, what, "a valid one", err.Error())
+	r.refused(abs, 0, what, "a valid one", err)
 }
 
 // note prints a remark that is not damage.
@@ -136,6 +154,9 @@ func (r *report) note(abs string, off int64, text string) {
 }
 
 func (r *report) summary() {
-	r.print("summary", "", 0, []field{{"files", r.files}, {"items", r.items}, {"damages", r.damages},
-		{"notes", r.notes}})
+	fields := []field{{"files", r.files}, {"items", r.items}, {"damages", r.damages}, {"notes", r.notes}}
+	if r.newer > 0 || r.opts.json {
+		fields = append(fields, field{"newer", r.newer})
+	}
+	r.print("summary", "", 0, fields)
 }

@@ -191,7 +191,7 @@ func (in *inspector) entries(s *service, damage func(error)) {
 		}
 		if err != nil {
 			s.damaged = true
-			in.damage(abs, off, fmt.Sprintf("value of key %q", key), "a record of its table", err.Error())
+			in.refused(abs, off, fmt.Sprintf("value of key %q", key), "a record of its table", err)
 		}
 	})
 	if err != nil {
@@ -259,7 +259,7 @@ func (in *inspector) regionRecords(s *service, damage func(error)) {
 		abs := filepath.Join(filepath.Dir(s.abs), name)
 		b, err := readStart(abs, pools.SystemBytes)
 		if err != nil {
-			in.damage(abs, 0, "pool file", "a file with blocks in use", err.Error())
+			in.refused(abs, 0, "pool file", "a file with blocks in use", err)
 			continue
 		}
 		sys, err := pools.DecodeSystem(b)

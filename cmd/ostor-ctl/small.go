@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"ostor/fsbackend/redolog"
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // manifest inspects the manifest of a generation.
@@ -28,11 +30,11 @@ func (in *inspector) manifest(f *file) error {
 		err = fmt.Errorf("generation %d, want %d", m.Generation, f.generation)
 	}
 	if err != nil {
-		if f.svc != nil && !served(filepath.Dir(f.abs)) {
+		if f.svc != nil && !fault.IsNewer(err) && !served(filepath.Dir(f.abs)) {
 			in.note(f.abs, 0, "torn: its generation made no other file, so it does not count: "+err.Error())
 			return nil
 		}
-		in.damage(f.abs, 0, "manifest", "a valid one", err.Error())
+		in.refused(f.abs, 0, "manifest", "a valid one", err)
 		return nil
 	}
 	in.items++
@@ -93,7 +95,7 @@ func (in *inspector) roots(f *file) error {
 		root, err := btree.DecodeRoot(p)
 		switch {
 		case err != nil:
-			in.damage(f.abs, int64(off), "root", "a valid root", err.Error())
+			in.refused(f.abs, int64(off), "root", "a valid root", err)
 			continue
 		case f.generation > 0 && root.Generation != f.generation:
 			in.damage(f.abs, int64(off), "root", fmt.Sprintf("generation %d", f.generation),
@@ -138,7 +140,7 @@ func (in *inspector) claim(f *file, generation uint64, kind string) error {
 	n, err := lease.Describe(b)
 	switch {
 	case err != nil:
-		in.damage(f.abs, 0, "lease record", "a claim or release", err.Error())
+		in.refused(f.abs, 0, "lease record", "a claim or release", err)
 		return nil
 	case generation > 0 && (n.Generation != generation || n.Kind != kind):
 		in.damage(f.abs, 0, "lease record", fmt.Sprintf("%s of generation %d", kind, generation),
@@ -169,7 +171,7 @@ func (in *inspector) owner(f *file) error {
 	o, err := discovery.DecodeOwner(b)
 	switch {
 	case err != nil:
-		in.damage(f.abs, 0, "owner record", "a valid record", err.Error())
+		in.refused(f.abs, 0, "owner record", "a valid record", err)
 		return nil
 	case f.svc != nil && (o.Service != f.svc.id || uint64(o.Generation) != f.generation):
 		in.damage(f.abs, 0, "owner record", fmt.Sprintf("service %s generation %d", f.svc.id, f.generation),
@@ -188,9 +190,13 @@ func (in *inspector) volume(f *file) error {
 	if err != nil {
 		return err
 	}
+	if len(b) == 0 && hasOtherEpoch(f) {
+		in.note(f.abs, 0, "empty: being written, or its writer died: another epoch counts")
+		return nil
+	}
 	v, err := discovery.DecodeVolume(b)
 	if err != nil {
-		in.damage(f.abs, 0, "volume descriptor", "a valid one", err.Error())
+		in.refused(f.abs, 0, "volume descriptor", "a valid one", err)
 		return nil
 	}
 	up := filepath.Dir(f.abs)
@@ -219,6 +225,14 @@ func (in *inspector) volume(f *file) error {
 	return nil
 }
 
+// hasOtherEpoch reports whether the directory of a volume descriptor has another one.
+func hasOtherEpoch(f *file) bool {
+	entries, _ := os.ReadDir(filepath.Dir(f.abs))
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		return e.Name() != f.name && generationOf(e.Name()) > 0
+	})
+}
+
 // tally inspects the result of a search for orphans.
 func (in *inspector) tally(f *file) error {
 	b, err := readSmall(f.abs)
@@ -227,7 +241,7 @@ func (in *inspector) tally(f *file) error {
 	}
 	t, err := discovery.DecodeTally(b)
 	if err != nil {
-		in.damage(f.abs, 0, "count of orphans", "a valid one", err.Error())
+		in.refused(f.abs, 0, "count of orphans", "a valid one", err)
 		return nil
 	}
 	in.items++
@@ -261,7 +275,7 @@ func (in *inspector) attributes(f *file) error {
 	}
 	a, err := attributes.Parse(strings.TrimSuffix(string(b), "\n"))
 	if err != nil {
-		in.damage(f.abs, 0, "attributes", "valid ones", err.Error())
+		in.refused(f.abs, 0, "attributes", "valid ones", err)
 		return nil
 	}
 	in.items++
@@ -277,7 +291,7 @@ func (in *inspector) origin(f *file) error {
 	}
 	o, err := discovery.DecodeOrigin(b)
 	if err != nil {
-		in.damage(f.abs, 0, "origin file", "a valid one", err.Error())
+		in.refused(f.abs, 0, "origin file", "a valid one", err)
 		return nil
 	}
 	in.items++

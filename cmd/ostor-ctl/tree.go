@@ -33,7 +33,7 @@ func (in *inspector) tree(f *file) error {
 	err := btree.ScanFile(in.ctx, f.fs, f.dir, generation, number,
 		func(p btree.PageInfo, entries []btree.PageEntry, err error) error {
 			if err != nil {
-				if whole && !reached.has(p.ID) {
+				if whole && !reached.has(p.ID) && !fault.IsNewer(err) {
 					unused++
 					return nil
 				}
@@ -70,7 +70,7 @@ func (in *inspector) page(f *file, p btree.PageInfo, entries []btree.PageEntry) 
 		}
 		text, err := d.describe(e.Key, e.Value)
 		if err != nil {
-			in.damage(f.abs, off, fmt.Sprintf("value of key %q", e.Key), "a record of its table", err.Error())
+			in.refused(f.abs, off, fmt.Sprintf("value of key %q", e.Key), "a record of its table", err)
 			continue
 		}
 		fields := entryFields(e.Key, e.Bytes, text)

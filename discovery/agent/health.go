@@ -87,10 +87,16 @@ func readHealth(ctx context.Context, fsys fsbackend.FS, now time.Time, wait time
 	switch {
 	case errors.Is(err, fault.NotFound):
 		plan = &configuration.State{}
+	case fault.IsNewer(err):
+		h.add(false, err.Error(), updateAdvice)
+		plan = &configuration.State{}
 	case err != nil:
 		h.add(false, "the configuration on the mount can't be read: "+err.Error(),
 			"ostor-cfgd writes it again at the next change")
 		plan = &configuration.State{}
+	}
+	if _, err := discovery.LoadSettings(fsys); fault.IsNewer(err) {
+		h.add(false, err.Error(), updateAdvice)
 	}
 	if h.Volumes, err = discovery.Volumes(fsys); err != nil {
 		return h, c, err
@@ -236,6 +242,9 @@ func readHosts(fsys fsbackend.FS, now time.Time) ([]*hostHealth, error) {
 	var hosts []*hostHealth
 	for _, id := range ids {
 		b, err := newestHeartbeat(fsys, id)
+		if fault.IsNewer(err) { // its services would look lost
+			return nil, err
+		}
 		if err != nil || b.Seq == 0 || b.Leaving {
 			continue // an unreadable heartbeat counts as missing
 		}
@@ -341,7 +350,8 @@ func (h *Health) checkHosts(hosts []*hostHealth, plan *configuration.State) {
 				"add it with ostor-ctl add-host, or start ostor-agentd there with --rpc ADDRESS:2530 and certificates")
 		case len(host.reach.Never) > 0:
 			h.add(false, fmt.Sprintf("host %s has never reached %s", host.name(), listOf(host.reach.Never)),
-				"open all ports between the hosts, and see ostor-ctl add-host for addresses and certificates")
+				"open all ports between the hosts, and see ostor-ctl add-host for addresses and certificates. "+
+					"If they still run ostor 0.1.0, stop ostor on all hosts, then start the new version")
 		case len(host.reach.Hosts) > 0 && !anyApart(hosts, host.reach.Hosts):
 			h.add(false, fmt.Sprintf("host %s can't reach %s", host.name(), listOf(host.reach.Hosts)),
 				"check the network and the firewall between them")
@@ -393,6 +403,10 @@ func (h *Health) checkServices(ctx context.Context, fsys fsbackend.FS, hosts []*
 					h.add(true, fmt.Sprintf("the files of service %s are lost: %v", s, err), "see docs/repair.md")
 					continue
 				}
+				if err := findNewer(fsys, s); err != nil {
+					h.add(true, fmt.Sprintf("service %s: %v", s, err), updateAdvice)
+					continue
+				}
 				if isNew(fsys, &v, s) {
 					added = append(added, s)
 					continue
@@ -435,6 +449,16 @@ func isNew(fsys fsbackend.FS, v *discovery.Volume, id cluster.ServiceID) bool {
 	slots := v.KeySlotsOf(id)
 	s, err := lease.ReadStatus(fsys, discovery.ServiceDir(id), lease.Status{})
 	return err == nil && s.Generation == 0 && slots.Len() == 0
+}
+
+const updateAdvice = "install the version of ostor that the other hosts have, and leave the file as it is"
+
+// findNewer returns an error if a newer ostor owns a service, or was its last owner.
+func findNewer(fsys fsbackend.FS, id cluster.ServiceID) error {
+	if _, err := discovery.ReadOwner(fsys, discovery.ServiceDir(id)); fault.IsNewer(err) {
+		return err
+	}
+	return lease.FindNewer(fsys, discovery.ServiceDir(id))
 }
 
 // isUnmanaged reports whether a service of a cluster without agents has an owner that accepts

@@ -363,8 +363,9 @@ func (l *looker) reportLost(id cluster.ServiceID) {
 }
 
 // hear reads the newest heartbeat of a host when it is not known yet, and returns the number of the
-// newest one that is known then. An unreadable heartbeat does not count as a sign of life. An error
-// means that this host cannot read the mount. It says nothing about the other host.
+// newest one that is known then. An unreadable heartbeat does not count as a sign of life, unless
+// a newer ostor wrote it. An error means that this host cannot read the mount. It says nothing
+// about the other host.
 //
 // sign is the host's entry in the list of living hosts. When it shows that the host lives and has
 // no news, nothing is read. The host's own directory is listed when the entry is missing, or shows
@@ -388,6 +389,11 @@ func (a *Agent) hear(h cluster.HostID, sign discovery.Sign) (newest uint64, err 
 		return known.Seq, nil
 	}
 	b, err := discovery.ReadHeartbeat(a.opts.FS, h, seq)
+	if fault.IsNewer(err) { // the host lives, and keeps its services
+		// It may not take more of them. With Trouble it gets none, and the log says why.
+		b = known
+		b.Host, b.Seq, b.Leaving, b.Trouble, err = h, seq, false, err.Error(), nil
+	}
 	if err != nil {
 		a.log.Debug("cannot read a heartbeat", logkey.Host, h.String(), logkey.Error, err)
 		return known.Seq, nil

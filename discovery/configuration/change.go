@@ -79,12 +79,11 @@ func (c *Change) Encode() ([]byte, error) { return json.Marshal(c) }
 // newer program.
 func DecodeChange(b []byte) (*Change, error) {
 	c := &Change{}
-	if err := json.Unmarshal(b, c); err != nil {
+	if err := json.Unmarshal(b, c); err != nil && c.Version <= ChangeVersion { // a later one may have other types
 		return nil, fault.Wrap(fault.Corrupt, err, "configuration: malformed change")
 	}
 	if c.Version < 1 || c.Version > ChangeVersion {
-		return nil, fault.New(fault.NotSupported,
-			"configuration: this program does not know changes of version %d: update ostor on this host", c.Version)
+		return nil, fault.UnknownVersion("configuration: the change", c.Version)
 	}
 	return c, nil
 }

@@ -186,8 +186,11 @@ func DecodeRoot(b []byte) (Root, error) {
 	if got, want := checksum.CRC32C(b[8:]), le.Uint32(b[4:]); got != want {
 		return Root{}, fault.New(fault.Corrupt, "btree: root has checksum %#x, want %#x", got, want)
 	}
-	if v, size := le.Uint16(b[8:]), le.Uint32(b[12:]); v != formatVersion || size != PageBytes {
-		return Root{}, fault.New(fault.NotSupported, "btree: root of format version %d with pages of %d bytes", v, size)
+	if v := le.Uint16(b[8:]); v != formatVersion {
+		return Root{}, fault.UnknownVersion("btree: the root", v)
+	}
+	if size := le.Uint32(b[12:]); size != PageBytes {
+		return Root{}, fault.Wrap(fault.NotSupported, fault.ErrNewer, "btree: the root has pages of %d bytes", size)
 	}
 	r := Root{
 		Generation: le.Uint64(b[16:]), TxID: TxID(le.Uint64(b[24:])), LSN: le.Uint64(b[32:]),

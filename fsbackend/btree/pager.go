@@ -1,6 +1,7 @@
 package btree
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -145,7 +146,7 @@ func (g *pager) load(id PageID, kind uint8, readAt fsbackend.ReadFunc) (*page, e
 	}
 	p, want, got := decodePage(buf[:n], id)
 	if p == nil {
-		return nil, g.corrupt(id, kind, want, got)
+		return nil, g.undecodable(buf[:n], id, kind, want, got)
 	}
 	if kind != 0 && p.kind != kind {
 		return nil, g.corrupt(id, kind, kindNames[kind]+" page", kindNames[p.kind]+" page")
@@ -168,6 +169,17 @@ func parallel(n int, read func(i int)) {
 		})
 	}
 	_ = reads.Wait()
+}
+
+// undecodable returns the error for bytes that decodePage has refused. The last byte of the magic
+// is the version, as a digit.
+func (g *pager) undecodable(b []byte, id PageID, kind uint8, want, got string) error {
+	le := binary.LittleEndian
+	if len(b) == PageBytes && le.Uint32(b)<<8 == pageMagic&0xffffff<<8 && '0'+formatVersion < b[3] && b[3] <= '9' &&
+		checksum.CRC32C(b[8:]) == le.Uint32(b[4:]) {
+		return fmt.Errorf("%s+%d: %w", id.file().name(g.dir), id.Offset(), fault.Newer("the page", b[3]-'0'))
+	}
+	return g.corrupt(id, kind, want, got)
 }
 
 func (g *pager) corrupt(id PageID, kind uint8, want, got string) error {

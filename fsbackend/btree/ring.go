@@ -7,6 +7,7 @@ import (
 	"io/fs"
 
 	"ostor/fsbackend"
+	"ostor/internal/fault"
 )
 
 // Slot is the content of one slot of a ring of roots.
@@ -19,13 +20,17 @@ type Slot struct {
 
 // NewestRoot reads the ring of roots of a generation and returns the root of the highest
 // transaction. ok is false when there is none, because no Apply of the generation has succeeded. It
-// ignores a slot that is not valid: its owner died while it wrote the slot. It writes nothing.
+// ignores a slot that is not valid: its owner died while it wrote the slot. A root of a newer
+// ostor is an error, because the others may be outdated. It writes nothing.
 func NewestRoot(fsys fsbackend.FS, dir string, generation uint64) (root Root, ok bool, err error) {
 	slots, err := ReadRing(fsys, dir, generation)
 	if err != nil {
 		return Root{}, false, err
 	}
 	for _, s := range slots {
+		if fault.IsNewer(s.Err) {
+			return Root{}, false, fmt.Errorf("%s+%d: %w", ringName(dir, generation), s.Offset, s.Err)
+		}
 		if s.Err == nil && s.Root.TxID > root.TxID {
 			root, ok = s.Root, true
 		}
@@ -61,7 +66,7 @@ func ReadRing(fsys fsbackend.FS, dir string, generation uint64) ([]Slot, error) 
 	for i := range RingSlots {
 		s := decodeSlot(b[i*RingSlotBytes:][:RingSlotBytes], i, generation)
 		c := decodeSlot(cached[i*RingSlotBytes:][:RingSlotBytes], i, generation)
-		if c.Err == nil && c.Root.TxID > s.Root.TxID {
+		if c.Err == nil && c.Root.TxID > s.Root.TxID && !fault.IsNewer(s.Err) {
 			s = c
 		}
 		if n < (i+1)*RingSlotBytes && s.Err == nil && s.Root.IsZero() {
@@ -94,6 +99,9 @@ func decodeSlot(b []byte, i int, generation uint64) Slot {
 	}
 	for _, at := range [...]int{0, RingCopyOffset} {
 		r, err := DecodeRoot(b[at:])
+		if fault.IsNewer(err) {
+			return Slot{Index: i, Offset: s.Offset, Err: err}
+		}
 		if err == nil && (r.Generation != generation || slotOf(r.TxID) != i) {
 			err = fmt.Errorf("root of generation %d, transaction %d in slot %d of generation %d", r.Generation, r.TxID,
 				i, generation)

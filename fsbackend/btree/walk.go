@@ -180,7 +180,8 @@ func ScanFile(
 		}
 		p, want, got := decodePage(b[:n], k.page(i))
 		if p == nil {
-			if err := fn(PageInfo{ID: k.page(i)}, nil, g.corrupt(k.page(i), 0, want, got)); err != nil {
+			why := g.undecodable(b[:n], k.page(i), 0, want, got)
+			if err := fn(PageInfo{ID: k.page(i)}, nil, why); err != nil {
 				return err
 			}
 			continue

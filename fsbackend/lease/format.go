@@ -20,6 +20,8 @@ const (
 	headerBytes  = 80
 	crcBytes     = 4
 	maxInfoBytes = 1024
+
+	maxRecordBytes = 64 << 10 // of all versions
 )
 
 const (
@@ -70,6 +72,9 @@ func decode(b []byte) (record, error) {
 		return record{}, fmt.Errorf("magic %q, want %q", b[:8], magic)
 	}
 	if v := binary.LittleEndian.Uint16(b[8:]); v != version {
+		if body := b[:len(b)-crcBytes]; checksum.CRC32C(body) == binary.LittleEndian.Uint32(b[len(body):]) {
+			return record{}, fault.UnknownVersion("the lease record", v)
+		}
 		return record{}, fmt.Errorf("version %d, want %d", v, version)
 	}
 	infoBytes := binary.LittleEndian.Uint32(b[12:])
@@ -113,13 +118,17 @@ func serviceID(dir string) uint64 {
 }
 
 // readRecord reads a record from a file and checks that it is the expected one. It returns
-// fs.ErrNotExist if there is no file, and fault.Corrupt if it is unreadable or another record.
+// fs.ErrNotExist if there is no file, fault.ErrNewer for a later version, and fault.Corrupt if it
+// is unreadable or another record.
 func readRecord(fsys fsbackend.FS, name string, kind uint16, service, generation uint64) (record, error) {
-	b, err := fsbackend.ReadFile(fsys, name, headerBytes+maxInfoBytes+crcBytes)
+	b, err := fsbackend.ReadFile(fsys, name, maxRecordBytes)
 	if err != nil && !errors.Is(err, fault.Corrupt) {
 		return record{}, err
 	}
 	r, err := decode(b)
+	if fault.IsNewer(err) {
+		return record{}, fmt.Errorf("%s: %w", name, err)
+	}
 	if err == nil && (r.kind != kind || r.service != service || r.generation != generation) {
 		err = fmt.Errorf("kind %d, service %016x, generation %d; want kind %d, service %016x, generation %d",
 			r.kind, r.service, r.generation, kind, service, generation)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,6 +76,9 @@ func (o *Options) readGenerationsOnce() (generations, error) {
 		switch {
 		case err == nil:
 			f.readable = true
+			if err := o.newerRelease(names, g); err != nil {
+				return generations{}, err
+			}
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fault.Corrupt):
 			o.Logger.Warn("claim is missing or unreadable, its generation counts as taken",
 				logkey.Generation, g, logkey.Error, err)
@@ -84,6 +88,18 @@ func (o *Options) readGenerationsOnce() (generations, error) {
 		s.old = append(s.old, f)
 	}
 	return s, nil
+}
+
+// newerRelease returns fault.ErrNewer if generation g has a release of a later version. names are
+// the files of gen/.
+func (o *Options) newerRelease(names []string, g uint64) error {
+	if !slices.Contains(names, path.Base(o.releaseName(g))) {
+		return nil
+	}
+	if _, err := readRecord(o.FS, o.releaseName(g), kindRelease, serviceID(o.Dir), g); fault.IsNewer(err) {
+		return err
+	}
+	return nil
 }
 
 // syncManifest reports whether generation g has a manifest, and makes it durable. A manifest shows

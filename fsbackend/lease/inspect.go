@@ -26,8 +26,8 @@ type Description struct {
 	Info       string
 }
 
-// Describe decodes a claim or release. It returns fault.Corrupt if b is neither, or has a later
-// version.
+// Describe decodes a claim or release. It returns fault.Corrupt if b is neither, and
+// fault.NotSupported if it has a later version.
 func Describe(b []byte) (Description, error) {
 	r, err := decode(b)
 	if err != nil {
@@ -91,6 +91,21 @@ func ReadStatus(fsys fsbackend.FS, dir string, known Status) (Status, error) {
 		s.Released = released && o.wasReleased(formerOwner{generation: s.Generation, claim: claim, readable: true})
 	}
 	return s, nil
+}
+
+// FindNewer returns an error if a newer ostor has written the newest claim of the service in dir,
+// or its release. Then this program cannot own the service.
+func FindNewer(fsys fsbackend.FS, dir string) error {
+	s, _ := ReadStatus(fsys, dir, Status{}) // without a status there is no claim of generation 0
+	o := Options{FS: fsys, Dir: dir}
+	_, err := readRecord(fsys, o.claimName(s.Generation), kindClaim, serviceID(dir), s.Generation)
+	if !fault.IsNewer(err) {
+		_, err = readRecord(fsys, o.releaseName(s.Generation), kindRelease, serviceID(dir), s.Generation)
+	}
+	if fault.IsNewer(err) {
+		return err
+	}
+	return nil
 }
 
 // IsClaim reports whether a file that begins with b is a claim or a release.

@@ -92,8 +92,7 @@ func DecodeSegmentHeader(b []byte) (SegmentHeader, error) {
 		return h, fault.New(fault.Corrupt, "segment header: checksum %08x, want %08x", got, want)
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v != formatVersion {
-		return h, fault.New(fault.NotSupported, "segment header: format version %d, this program knows %d", v,
-			formatVersion)
+		return h, fault.UnknownVersion("the segment", v)
 	}
 	for i, p := range [...]*uint64{&h.Home, &h.Number, &h.Sequence, &h.SizeBytes, &h.Generation, &h.First} {
 		*p = binary.LittleEndian.Uint64(b[16+8*i:])

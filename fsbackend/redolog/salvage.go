@@ -15,7 +15,7 @@ const maxGuesses = 1 << 12
 
 // Salvage calls fn for every valid record in the segments of generation home, also after damage.
 // dir is the generation's directory. The records come in no particular order. A payload is valid
-// during the call. An error of fn ends Salvage.
+// during the call. An error of fn ends Salvage, and so does a segment of a newer ostor.
 //
 // The checksum of a record depends on the use of its segment. When a header is damaged, Salvage
 // tries the sequence numbers that no other segment has. It returns the number of lost segments:
@@ -37,7 +37,9 @@ func Salvage(fsys fsbackend.FS, dir string, home uint64, fn func(*Record) error)
 			continue
 		}
 		s := Segment{Dir: dir, Number: n}
-		if err := s.readHeader(fsys, home); err != nil && !errors.Is(err, fault.Corrupt) {
+		if err := s.readHeader(fsys, home); fault.IsNewer(err) {
+			return lost, err
+		} else if err != nil && !errors.Is(err, fault.Corrupt) {
 			lost++
 			continue
 		}

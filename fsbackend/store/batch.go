@@ -53,7 +53,7 @@ func appendBatch(b []byte, ops []entry) []byte {
 }
 
 // decodeBatch decodes the output of appendBatch. The operations point into b. It returns
-// fault.Corrupt for anything else.
+// fault.ErrNewer for a later version, and fault.Corrupt for anything else.
 func decodeBatch(b []byte) ([]entry, error) { return appendOps(nil, b) }
 
 // appendOps is decodeBatch that appends to ops. With an error it returns ops unchanged.
@@ -61,7 +61,7 @@ func appendOps(ops []entry, b []byte) ([]entry, error) {
 	was := ops
 	bad := func(what string) error { return fault.New(fault.Corrupt, "batch: %s", what) }
 	if len(b) == 0 || b[0] != batchVersion {
-		return was, bad("unknown version")
+		return was, fault.Undecodable("the batch", b, batchVersion)
 	}
 	b = b[1:]
 	count, n := binary.Uvarint(b)

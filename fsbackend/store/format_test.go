@@ -99,7 +99,7 @@ func TestDecodeBatchLimits(t *testing.T) {
 		ok bool
 	}{
 		"empty batch":        {[]byte{batchVersion, 0}, true},
-		"other version":      {[]byte{2, 0}, false},
+		"version 0":          {[]byte{0, 0}, false},
 		"huge count":         {binary.AppendUvarint([]byte{batchVersion}, 1<<60), false},
 		"unknown operation":  {[]byte{batchVersion, 1, 3, 1, 'k', 0}, false},
 		"one byte more":      {[]byte{batchVersion, 0, 0}, false},
@@ -306,7 +306,7 @@ func TestUnknownBatchInLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.abandon()
-	if _, err := Open(t.Context(), smallOptions(fsys, &owner{generation: 2})); !errors.Is(err, fault.Corrupt) {
-		t.Errorf("open: %v, want Corrupt", err)
+	if _, err := Open(t.Context(), smallOptions(fsys, &owner{generation: 2})); !fault.IsNewer(err) {
+		t.Errorf("open: %v, want the error about a newer ostor", err)
 	}
 }

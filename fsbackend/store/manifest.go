@@ -78,7 +78,7 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 		return nil, fault.New(fault.Corrupt, "manifest: "+format, args...)
 	}
 	switch {
-	case len(b) < manifestFixedSize:
+	case len(b) < manifestHeaderSize: // the header is the same in all versions
 		return bad("%d bytes, want %d at least", len(b), manifestFixedSize)
 	case [8]byte(b[:8]) != manifestMagic:
 		return bad("wrong magic")
@@ -89,8 +89,10 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 		return bad("checksum %08x, want %08x", got, want)
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v != manifestVersion {
-		return nil, fault.New(fault.NotSupported, "manifest: format version %d, this program knows %d", v,
-			manifestVersion)
+		return nil, fault.UnknownVersion("the manifest", v)
+	}
+	if len(b) < manifestFixedSize {
+		return bad("%d bytes, want %d at least", len(b), manifestFixedSize)
 	}
 	u64 := func() uint64 { v := binary.LittleEndian.Uint64(b); b = b[8:]; return v }
 	u32 := func() uint32 { v := binary.LittleEndian.Uint32(b); b = b[4:]; return v }

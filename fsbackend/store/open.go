@@ -81,9 +81,10 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 
 // failOwner tells the owner of an error in writing, so that there is no clean release. It ignores
 // three kinds of errors, after which the files are as they should be: a full file system, and a
-// file that is missing or damaged.
+// file that is missing, damaged or of a newer ostor.
 func (s *Store) failOwner(err error) error {
-	if !errors.Is(err, fault.NoSpace) && !errors.Is(err, fault.Corrupt) && !errors.Is(err, fs.ErrNotExist) {
+	if !errors.Is(err, fault.NoSpace) && !errors.Is(err, fault.Corrupt) && !errors.Is(err, fs.ErrNotExist) &&
+		!fault.IsNewer(err) {
 		s.opts.Owner.Fail(err)
 	}
 	return err

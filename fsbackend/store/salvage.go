@@ -8,13 +8,15 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/btree"
 	"ostor/fsbackend/redolog"
+	"ostor/internal/fault"
 )
 
 // Salvage calls fn for every value that can still be read in the logs and tree files of generations
 // below a given one, even when other parts are damaged. That includes old values and deleted keys,
 // in no particular order. So it is useful only for values that never change, and only when another
 // source says which keys are wanted. Slices are valid during the call. Salvage returns how many
-// files, records and pages could not be read. An error of fn ends it.
+// files, records and pages could not be read. An error of fn ends it, and so does a segment,
+// record or page of a newer ostor.
 func Salvage(ctx context.Context, fsys fsbackend.FS, dir string, below uint64,
 	fn func(key, value []byte) error) (lost int, err error) {
 	gens, err := generations(fsys, dir)
@@ -30,6 +32,9 @@ func Salvage(ctx context.Context, fsys fsbackend.FS, dir string, below uint64,
 				return err
 			}
 			ops, err := decodeBatch(r.Payload)
+			if fault.IsNewer(err) {
+				return fault.Wrap(fault.NotSupported, err, "store: %s: record of LSN %d", dir, r.LSN)
+			}
 			if err != nil {
 				lost++
 				return nil //nolint:nilerr // it is counted as lost
@@ -68,6 +73,10 @@ func salvageTree(ctx context.Context, fsys fsbackend.FS, dir string, g uint64,
 		var stop error
 		err := btree.ScanFile(ctx, fsys, dir, g, number, func(p btree.PageInfo, entries []btree.PageEntry,
 			err error) error {
+			if fault.IsNewer(err) {
+				stop = err
+				return stop
+			}
 			if err != nil {
 				lost++
 				return nil //nolint:nilerr // the page is counted as lost

@@ -131,13 +131,17 @@ func EncodeOwners(former []FormerOwner) []byte {
 
 func decodeOwners(b []byte) (former []FormerOwner, err error) {
 	if len(b)%16 != 1 || b[0] != settingVersion {
-		return nil, fmt.Errorf("value %x", b)
+		return nil, undecodable(b)
 	}
 	for b = b[1:]; len(b) > 0; b = b[16:] {
 		former = append(former, FormerOwner{cluster.UserID(binary.LittleEndian.Uint64(b)),
 			time.UnixMilli(int64(binary.LittleEndian.Uint64(b[8:])))})
 	}
 	return former, nil
+}
+
+func undecodable(value []byte) error {
+	return fault.Undecodable(fmt.Sprintf("value %x", value), value, settingVersion)
 }
 
 // HasSettings reports whether ParseSettings would return anything but the zero value.
@@ -174,17 +178,17 @@ func ParseSettings(b *cluster.Bucket) (*Settings, error) {
 			s.PublicPolicy = s.Policy.Public()
 		case cluster.AttrOwnership:
 			if len(v) != 2 || v[0] != settingVersion || int(v[1]) >= len(ownershipNames) {
-				return nil, damaged("the ownership", fmt.Errorf("value %x", v))
+				return nil, damaged("the ownership", undecodable(v))
 			}
 			s.Ownership = Ownership(v[1])
 		case cluster.AttrPublic:
 			if len(v) != 2 || v[0] != settingVersion || PublicAccessBlock(v[1]) >= publicAccessBlockEnd {
-				return nil, damaged("the public access block", fmt.Errorf("value %x", v))
+				return nil, damaged("the public access block", undecodable(v))
 			}
 			s.Block = PublicAccessBlock(v[1])
 		case cluster.AttrPayer:
 			if len(v) != 2 || v[0] != settingVersion || v[1] != requesterPays {
-				return nil, damaged("the payer", fmt.Errorf("value %x", v))
+				return nil, damaged("the payer", undecodable(v))
 			}
 			s.RequesterPays = true
 		case cluster.AttrLimits:

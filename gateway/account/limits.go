@@ -146,7 +146,7 @@ func (a *Accounts) Limits(ctx context.Context, id cluster.UserID) (Effective, er
 	now := a.now()
 	defaults, err := a.readLimits(ctx, 0, &knownDefaults, now, func(ctx context.Context) (limits.Defaults, error) {
 		d, _, err := a.Defaults(ctx)
-		if errors.Is(err, fault.Corrupt) { // damaged, or of a later version: this must not stop all requests
+		if errors.Is(err, fault.Corrupt) || fault.IsNewer(err) { // this must not stop all requests
 			err = nil
 		}
 		return d, err

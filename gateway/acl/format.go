@@ -1,6 +1,10 @@
 package acl
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"ostor/internal/fault"
+)
 
 // FORMAT.md describes the bytes of an ACL.
 const (
@@ -27,8 +31,11 @@ func (a ACL) Encode() []byte {
 }
 
 // Decode parses the bytes of an ACL. It returns ErrMalformed for bytes that Encode does not
-// produce.
+// produce. If they have a later version, the error also says that a newer ostor wrote them.
 func Decode(b []byte) (ACL, error) {
+	if err := fault.CheckValue("the ACL", b, formatVersion); err != nil {
+		return nil, newerError{err}
+	}
 	if len(b) < headerBytes || b[0] != formatVersion || b[1] != 0 {
 		return nil, ErrMalformed
 	}
@@ -50,3 +57,10 @@ func Decode(b []byte) (ACL, error) {
 	}
 	return a, nil
 }
+
+// newerError is the error for an ACL of a later version. It is an ErrMalformed for callers, which
+// refuse access, but does not read like one.
+type newerError struct{ error }
+
+func (e newerError) Unwrap() error      { return e.error }
+func (newerError) Is(target error) bool { return target == ErrMalformed }

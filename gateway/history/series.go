@@ -166,13 +166,13 @@ const headBytes, tailBytes = 1 + 8 + 8, 4
 
 // decode reads the output of encode.
 func decode(b []byte) (s Series, err error) {
-	if len(b) > 0 && b[0] > formatVersion {
-		return s, fault.New(fault.NotSupported, "history: a record of version %d: update this gateway", b[0])
-	}
 	damaged := fault.New(fault.Corrupt, "history: a record is damaged")
 	end := len(b) - tailBytes
-	if end < headBytes || binary.LittleEndian.Uint32(b[end:]) != checksum.CRC32C(b[:end]) || b[0] != formatVersion {
+	if end < headBytes || binary.LittleEndian.Uint32(b[end:]) != checksum.CRC32C(b[:end]) {
 		return s, damaged
+	}
+	if b[0] != formatVersion {
+		return s, fault.UnknownVersion("history: a record", b[0])
 	}
 	s.Bucket = cluster.BucketID(binary.LittleEndian.Uint64(b[1:]))
 	s.Owner = cluster.UserID(binary.LittleEndian.Uint64(b[9:]))

@@ -168,7 +168,7 @@ func Decode(b []byte) (l Limits, err error) {
 		return l, nil
 	}
 	if b[0] != format || json.Unmarshal(b[1:], &l) != nil || l.Check() != nil {
-		return Limits{}, fault.New(fault.Corrupt, "limits: malformed, or of a newer version")
+		return Limits{}, fault.Undecodable("the attribute with the limits", b, format)
 	}
 	return l, nil
 }

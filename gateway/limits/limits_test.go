@@ -17,7 +17,7 @@ func TestEncode(t *testing.T) {
 			t.Errorf("got %+v, %v; want %+v", got, err, l)
 		}
 	}
-	for _, bad := range []string{"\x02{}", "\x01{", `x`, "\x01{\"quotaBytes\":-1}"} {
+	for _, bad := range []string{"\x00{}", "\x01{", `x`, "\x01{\"quotaBytes\":-1}"} {
 		if _, err := Decode([]byte(bad)); !errors.Is(err, fault.Corrupt) {
 			t.Errorf("%q: %v", bad, err)
 		}

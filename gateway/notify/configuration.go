@@ -55,7 +55,7 @@ func Of(b *cluster.Bucket) (*Configuration, error) {
 		return c, nil
 	}
 	if v[0] != formatConfiguration {
-		return nil, fault.New(fault.Corrupt, "notify: the rules of bucket %s have format %d", b.Name, v[0])
+		return nil, fault.Undecodable("notify: the configuration of bucket "+b.Name, v, formatConfiguration)
 	}
 	if err := json.Unmarshal(v[1:], c); err != nil {
 		return nil, fault.Wrap(fault.Corrupt, err, "notify: the rules of bucket %s are malformed", b.Name)

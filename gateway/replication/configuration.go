@@ -307,7 +307,7 @@ func (c *Configuration) Encode() ([]byte, error) {
 func Decode(b []byte) (*Configuration, error) {
 	c := new(Configuration)
 	if len(b) == 0 || b[0] != format || json.Unmarshal(b[1:], c) != nil {
-		return nil, fault.New(fault.Corrupt, "replication: the configuration of a bucket is malformed")
+		return nil, fault.Undecodable("replication: the configuration of a bucket", b, format)
 	}
 	return c, nil
 }
@@ -355,7 +355,7 @@ func encodeReplica(s Status, copies Copies) []byte {
 const origin = ""
 
 // ReplicaOf returns the value of cluster.AttrReplica for a replica. of is that of
-// s3.ReplicaOfHeader, "" if an earlier version of ostor has made the replica.
+// s3.ReplicaOfHeader, "" if the request has none.
 func ReplicaOf(of string) []byte {
 	if of == "" || len(of) > maxOrigin {
 		return Replica.Encode()

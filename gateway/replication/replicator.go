@@ -238,7 +238,11 @@ func (d *delivery) read(ctx context.Context, c *change) (err error) {
 		return nil
 	}
 	c.copies = Copies{}
-	maps.Copy(c.copies, copiesOf(cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica)))
+	status := cluster.GetAttribute(c.entry.Attrs, cluster.AttrReplica)
+	if err := fault.CheckValue("the replication status", status, format); err != nil {
+		return err // the change waits for a gateway that can read it
+	}
+	maps.Copy(c.copies, copiesOf(status))
 	if first := d.unfinished(c); first != nil { // the version learns of its copies when it has all
 		maps.Copy(c.copies, first.Done)
 	}

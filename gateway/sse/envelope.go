@@ -149,10 +149,13 @@ func (e *Envelope) Encode() []byte {
 	return append(e.appendFields(make([]byte, 0, 128)), e.sealed[:]...)
 }
 
-var errEnvelope = fault.New(fault.Corrupt, "sse: how an object is encrypted is malformed, or its format is unknown")
+var errEnvelope = fault.New(fault.Corrupt, "sse: how an object is encrypted is malformed")
 
 // DecodeEnvelope decodes the value of cluster.AttrSSE. It returns fault.Corrupt for other bytes.
 func DecodeEnvelope(b []byte) (*Envelope, error) {
+	if err := fault.CheckValue("sse: the envelope of the object", b, envelopeVersion); err != nil {
+		return nil, err
+	}
 	if len(b) < 2+SealedKeyBytes || b[0] != envelopeVersion {
 		return nil, errEnvelope
 	}

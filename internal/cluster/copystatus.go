@@ -7,7 +7,11 @@ const (
 )
 
 // CopyPending reports whether a version with these attributes has the replication status PENDING.
-func CopyPending(attrs []Attribute) bool { return hasCopyStatus(attrs, copyPending) }
+// A status of a newer ostor counts as that, so that lifecycle rules keep the version.
+func CopyPending(attrs []Attribute) bool {
+	v := GetAttribute(attrs, AttrReplica)
+	return hasCopyStatus(attrs, copyPending) || len(v) > 0 && v[0] > copyPending[0]
+}
 
 // CopyFailed reports whether a version with these attributes has the replication status FAILED.
 func CopyFailed(attrs []Attribute) bool { return hasCopyStatus(attrs, copyFailed) }

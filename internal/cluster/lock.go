@@ -35,7 +35,7 @@ func (r Retention) Encode() []byte {
 // ParseRetention parses the result of Encode. It returns fault.Corrupt for other bytes.
 func ParseRetention(b []byte) (Retention, error) {
 	if len(b) != retentionBytes || b[0] != formatLock || b[1] != 1 && b[1] != 2 {
-		return Retention{}, fault.New(fault.Corrupt, "a retention is malformed")
+		return Retention{}, fault.Undecodable("a retention", b, formatLock)
 	}
 	return Retention{b[1] == 2, time.UnixMilli(int64(binary.LittleEndian.Uint64(b[2:]))).UTC()}, nil
 }
@@ -51,7 +51,7 @@ func EncodeLegalHold(on bool) []byte {
 // ParseLegalHold parses the result of EncodeLegalHold. It returns fault.Corrupt for other bytes.
 func ParseLegalHold(b []byte) (on bool, err error) {
 	if len(b) != 2 || b[0] != formatLock || b[1] > 1 {
-		return false, fault.New(fault.Corrupt, "a legal hold is malformed")
+		return false, fault.Undecodable("a legal hold", b, formatLock)
 	}
 	return b[1] == 1, nil
 }

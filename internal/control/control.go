@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 
 	"ostor/internal/checksum"
@@ -33,7 +34,8 @@ type Kind struct {
 }
 
 // The errors of [Decode]. They name the problem and the remedy. ErrVersion is a fault.NotSupported,
-// all others are fault.Corrupt.
+// all others are fault.Corrupt. Who reads several versions of a kind tries the next one after
+// ErrVersion.
 var (
 	ErrEmpty = fault.New(fault.Corrupt, "it is empty: its writer is still writing or was interrupted; "+
 		"try again in a few seconds, and restore the file from a backup if it stays empty")
@@ -42,7 +44,7 @@ var (
 	ErrChecksum = fault.New(fault.Corrupt, "its checksum does not match: it was damaged, or edited by hand; "+
 		"restore the file from a backup")
 	ErrKind    = fault.New(fault.Corrupt, "it is another kind of file: was it copied to a wrong place?")
-	ErrVersion = fault.New(fault.NotSupported, "this program does not know its version: update ostor on this host")
+	ErrVersion = fault.ErrNewer
 	ErrContent = fault.New(fault.Corrupt, "its content does not belong to its kind and version: "+
 		"restore the file from a backup")
 )
@@ -83,21 +85,19 @@ func Decode(b []byte, k Kind, v any) error {
 		return fault.New(fault.Corrupt, "it has %d bytes: want at most %d", len(b), MaxBytes)
 	case !bytes.HasPrefix(b, []byte(magic)[:min(len(b), len(magic))]):
 		return ErrKind
-	case !bytes.HasSuffix(b, []byte(end)):
-		return ErrCut
 	}
 	line, content, _ := bytes.Cut(b, []byte("\n"))
 	header, sum, _ := strings.Cut(string(line), headerField)
-	if at := len(header) + len(headerField); at+len(noSum) != len(line) || sum != sumOf(b, at) {
-		return ErrChecksum
+	at := len(header) + len(headerField)
+	intact := at+len(noSum) == len(line) && sum == sumOf(b, at)
+	if intact && header != fmt.Sprintf("%s%s v%d", magic, k.Name, k.Version) { // whatever its content looks like
+		return otherKind(strings.TrimPrefix(header, magic), k)
 	}
-	if header != fmt.Sprintf("%s%s v%d", magic, k.Name, k.Version) {
-		name, version, _ := strings.Cut(header[len(magic):], " ")
-		err := ErrVersion
-		if name != k.Name {
-			err = ErrKind
-		}
-		return fmt.Errorf("it is %s %s, want %s v%d: %w", name, version, k.Name, k.Version, err)
+	if !bytes.HasSuffix(b, []byte(end)) {
+		return ErrCut
+	}
+	if !intact {
+		return ErrChecksum
 	}
 	d := json.NewDecoder(bytes.NewReader(content))
 	d.DisallowUnknownFields()
@@ -108,6 +108,18 @@ func Decode(b []byte, k Kind, v any) error {
 		return fmt.Errorf("there is more than one JSON value: %w", ErrContent)
 	}
 	return nil
+}
+
+// otherKind returns the error for an intact file whose header says is, and not want.
+func otherKind(is string, want Kind) error {
+	name, version, _ := strings.Cut(is, " v")
+	if name != want.Name {
+		return fmt.Errorf("it is %s, want %s v%d: %w", is, want.Name, want.Version, ErrKind)
+	}
+	if n, err := strconv.Atoi(version); err != nil || n < 1 || n == want.Version {
+		return fmt.Errorf("it is %s: %w", is, ErrContent)
+	}
+	return fmt.Errorf("it is %s: %w", is, ErrVersion)
 }
 
 // sumOf returns the CRC32C of a control file without the eight digits at offset at, as these

@@ -115,10 +115,13 @@ func New(k Kind, format string, args ...any) error {
 }
 
 // Wrap returns an error with a kind whose cause is err. The message says what failed. Wrap returns
-// nil if err is nil.
+// nil if err is nil. Data of a newer ostor is never Corrupt: such an error keeps its kind.
 func Wrap(k Kind, err error, format string, args ...any) error {
 	if err == nil {
 		return nil
+	}
+	if k == Corrupt && IsNewer(err) {
+		k = NotSupported
 	}
 	return &Error{Kind: k, Msg: fmt.Sprintf(format, args...), Err: err}
 }

@@ -93,7 +93,7 @@ func (c *Configuration) Encode() ([]byte, error) {
 // Parse parses the result of Encode. It returns fault.Corrupt for other bytes.
 func Parse(b []byte) (*Configuration, error) {
 	if len(b) == 0 || b[0] != format {
-		return nil, fault.New(fault.Corrupt, "lifecycle rules are malformed, or their format is unknown")
+		return nil, fault.Undecodable("the lifecycle configuration", b, format)
 	}
 	c := new(Configuration)
 	if err := json.Unmarshal(b[1:], c); err != nil {

@@ -18,6 +18,7 @@ const (
 const (
 	formText       = 0 // the text
 	formCorruption = 1 // the offset, then file, what, want, got and the text before them, each after a 2-byte length
+	formNewer      = 2 // the text of a fault.ErrNewer. Releases without this form take it for formText
 )
 
 // refusal marks the error of a call that no handler saw.
@@ -28,9 +29,18 @@ func (r refusal) Unwrap() error { return r.error }
 // NotExecuted says that the call had no effect and may be sent to another server.
 func (refusal) NotExecuted() bool { return true }
 
+// newerError is the text of a server that has met data of a newer ostor.
+type newerError string
+
+func (e newerError) Error() string { return string(e) }
+func (newerError) Unwrap() error   { return fault.ErrNewer }
+
 // appendError encodes err without its kind, which is in the header of the frame.
 func appendError(b []byte, err error) []byte {
 	text := err.Error()
+	if fault.IsNewer(err) {
+		return append(append(b, formNewer), cut(text, maxTextBytes)...)
+	}
 	c, ok := errors.AsType[*fault.Corruption](err)
 	if !ok {
 		return append(append(b, formText), cut(text, maxTextBytes)...)
@@ -52,6 +62,9 @@ func decodeError(kind fault.Kind, b []byte) error {
 		return &fault.Error{Kind: kind, Msg: kind.Error()}
 	}
 	form, rest := b[0], b[1:]
+	if form == formNewer {
+		return &fault.Error{Kind: kind, Err: newerError(cut(string(rest), maxTextBytes))}
+	}
 	if form != formCorruption || len(rest) < 8 {
 		return &fault.Error{Kind: kind, Msg: cut(string(rest), maxTextBytes)}
 	}

@@ -64,6 +64,9 @@ func ProblemsOf(err error) (problems []error, failed error) {
 	if err == nil {
 		return nil, nil
 	}
+	if fault.IsNewer(err) { // the check cannot say what is wrong
+		return nil, err
+	}
 	if j, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // only a join itself
 		return j.Unwrap(), nil
 	}

@@ -48,7 +48,7 @@ func (s state) encode() []byte {
 
 func decodeState(b []byte) (s state, err error) {
 	if len(b) != stateBytes || b[0] != stateFormat || role(b[1]) > restored {
-		return s, fault.New(fault.Corrupt, "replica: the state is malformed, or its format is unknown")
+		return s, fault.Undecodable("replica: the state", b, stateFormat)
 	}
 	s.role = role(b[1])
 	for i, v := range [...]*uint64{&s.term, &s.seq, &s.nonce} {

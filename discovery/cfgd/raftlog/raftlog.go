@@ -225,12 +225,15 @@ func encodeEntry(l *raft.Log) []byte {
 }
 
 func decodeEntry(b []byte, l *raft.Log) error {
-	if len(b) < headBytes+sumBytes || b[0] != entryFormat {
-		return fault.New(fault.Corrupt, "%d bytes, or an unknown format", len(b))
+	if len(b) < headBytes+sumBytes {
+		return fault.New(fault.Corrupt, "it has only %d bytes", len(b))
 	}
 	body, sum := b[:len(b)-sumBytes], binary.BigEndian.Uint32(b[len(b)-sumBytes:])
 	if checksum.CRC32C(body) != sum {
 		return fault.New(fault.Corrupt, "its checksum does not match")
+	}
+	if b[0] != entryFormat {
+		return fault.UnknownVersion("it", b[0])
 	}
 	*l = raft.Log{
 		Type:  raft.LogType(b[1]),
