@@ -1,0 +1,12 @@
+package daemon
+
+import (
+	"testing"
+
+	"ostor/internal/goldentest"
+)
+
+func TestGoldenFields(t *testing.T) {
+	t.Parallel()
+	goldentest.CheckJSON[Membership](t, "membership")
+}

@@ -1,0 +1,38 @@
+package agent
+
+import (
+	"testing"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/internal/control"
+	"ostor/internal/control/controltest"
+	"ostor/internal/fault"
+)
+
+// TestNewerHeartbeats checks that a host is not taken for lost because it has got an update.
+func TestNewerHeartbeats(t *testing.T) {
+	inCluster(t, 2, 1, 1, func(s *simulation) {
+		s.await("begin", anywhere)
+		s.hosts[2].kill() // the test writes its heartbeats, and it answers no pings
+		seq, err := discovery.LastHeartbeat(s.fs, 2)
+		for range 40 {
+			seq++
+			var f fsbackend.File
+			if f, err = s.fs.Create(discovery.HostsDir + "/" + s.hosts[2].id.String() + "/" +
+				fsbackend.GenerationName(seq)); err != nil {
+				t.Fatal(err)
+			}
+			_, err = f.WriteAt(controltest.File(control.Kind{Name: "heartbeat", Version: 2}, "{\n}\n"), 0)
+			f.Close()
+			time.Sleep(unit / 2)
+		}
+		if st := s.hosts[1].agent.Load().Stats(); err != nil || st.Suspicions != 0 {
+			t.Errorf("%+v, %v: want no suspicion", st, err)
+		}
+		if _, err := Status(s.fs, time.Now()); !fault.IsNewer(err) {
+			t.Errorf("status: %v", err)
+		}
+	})
+}

@@ -1,0 +1,12 @@
+package cfgd
+
+import (
+	"testing"
+
+	"ostor/internal/goldentest"
+)
+
+func TestGoldenFields(t *testing.T) {
+	t.Parallel()
+	goldentest.CheckJSON[member](t, "replica")
+}

@@ -1,0 +1,22 @@
+package audit
+
+import (
+	"testing"
+
+	"ostor/internal/goldentest"
+)
+
+// TestGolden checks two lines, of which the second has the hash of the first.
+func TestGolden(t *testing.T) {
+	t.Parallel()
+	e := goldentest.Full[Entry]()
+	var lines []byte
+	for _, e.State = range []State{Begun, Done} {
+		line, err := encode(e)
+		if err != nil {
+			t.Fatal(err)
+		}
+		lines, e.Previous = append(append(lines, line...), '\n'), hash(line)
+	}
+	goldentest.Check(t, "lines", lines)
+}

@@ -1,0 +1,112 @@
+package gateway
+
+import (
+	"encoding/binary"
+	"testing"
+
+	"ostor/gateway/access"
+	"ostor/gateway/acl"
+	"ostor/gateway/changes"
+	"ostor/gateway/limits"
+	"ostor/gateway/notify"
+	"ostor/gateway/replication"
+	"ostor/gateway/s3"
+	"ostor/gateway/sse"
+	"ostor/internal/cluster"
+	"ostor/internal/goldentest"
+	"ostor/internal/lifecycle"
+)
+
+// storedAttribute is an example of an attribute.
+type storedAttribute struct {
+	id     uint16
+	value  []byte
+	decode func([]byte) error // nil if its readers return no errors
+}
+
+// storedAttributes returns all attributes of FORMAT.md, by the names of their golden files.
+func storedAttributes(t *testing.T) map[string]storedAttribute {
+	must := func(b []byte, err error) []byte {
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+	setting := func(id uint16, value []byte) storedAttribute {
+		return storedAttribute{id, value, func(b []byte) error {
+			_, err := access.ParseSettings(&cluster.Bucket{Attrs: []cluster.Attribute{{ID: id, Value: b}}})
+			return err
+		}}
+	}
+	list := func(id uint16) storedAttribute {
+		return storedAttribute{id, encodeConfigurations([]string{"<Id>a</Id>"}), errorOf(decodeConfigurations)}
+	}
+	grants := acl.ACL{{Grantee: acl.Grantee{Kind: acl.User, User: 7}, Permission: acl.Read}}
+	encryption := bucketEncryption{sse.KMS, true, true, "key"}
+	logging := logTarget{"logs", "prefix/", s3.LogKeyByDeliveryTime, grants}
+	lock := s3.DefaultRetention{Mode: s3.Compliance, Years: new(int64(3))}
+	return map[string]storedAttribute{
+		"acl":  setting(cluster.AttrACL, grants.Encode()),
+		"tags": {cluster.AttrTags, encodeTags([]s3.Tag{{Key: "k", Value: "v"}}), errorOf(decodeTags)},
+		"retention": {cluster.AttrRetention, goldentest.Full[cluster.Retention]().Encode(),
+			errorOf(cluster.ParseRetention)},
+		"legal-hold": {cluster.AttrLegalHold, cluster.EncodeLegalHold(true), errorOf(cluster.ParseLegalHold)},
+		"policy":     {cluster.AttrPolicy, []byte("{}"), nil},
+		"cors":       {cluster.AttrCORS, encodeCORS(goldentest.Full[s3.CORSConfiguration]()), errorOf(decodeCORS)},
+		"ownership":  setting(cluster.AttrOwnership, access.BucketOwnerEnforced.Encode()),
+		"public":     setting(cluster.AttrPublic, (access.BlockPublicACLs | access.BlockPublicPolicy).Encode()),
+		"lock":       {cluster.AttrLock, encodeBucketLock(&lock), errorOf(decodeBucketLock)},
+		"payer":      setting(cluster.AttrPayer, access.EncodeRequesterPays()),
+		"limits":     setting(cluster.AttrLimits, goldentest.Full[limits.Limits]().Encode()),
+		"owners":     setting(cluster.AttrOwners, access.EncodeOwners(*goldentest.Full[[]access.FormerOwner]())),
+		"lifecycle": {cluster.AttrLifecycle, must(goldentest.Full[lifecycle.Configuration]().Encode()),
+			errorOf(lifecycle.Parse)},
+		"website": {cluster.AttrWebsite, must(encodeWebsite(goldentest.Full[s3.WebsiteConfiguration]())),
+			errorOf(decodeWebsite)},
+		"encryption": {cluster.AttrEncryption, encryption.encode(), errorOf(decodeBucketEncryption)},
+		"envelope":   {cluster.AttrSSE, (&sse.Envelope{Method: sse.Managed}).Encode(), errorOf(sse.DecodeEnvelope)},
+		"logging":    {cluster.AttrLogging, logging.encode(), errorOf(decodeLogTarget)},
+		"accelerate": {cluster.AttrAccelerate, []byte{formatAccelerate, 1}, nil},
+		"metrics":    list(cluster.AttrMetrics),
+		"analytics":  list(cluster.AttrAnalytics),
+		"tiering":    list(cluster.AttrTiering),
+		"inventory":  list(cluster.AttrInventory),
+		"abac":       {cluster.AttrABAC, abacOn, nil},
+		"notification": {cluster.AttrNotification, must(goldentest.Full[notify.Configuration]().Encode()),
+			func(b []byte) error {
+				_, err := notify.Of(&cluster.Bucket{Attrs: cluster.SetAttribute(nil, cluster.AttrNotification, b)})
+				return err
+			}},
+		"replication": {cluster.AttrReplication, must(goldentest.Full[replication.Configuration]().Encode()),
+			errorOf(replication.Decode)},
+		"replica":  {cluster.AttrReplica, replication.ReplicaOf("bucket/version"), nil},
+		"imported": {cluster.AttrImported, goldentest.Full[cluster.Imported]().Attribute().Value, nil},
+	}
+}
+
+func errorOf[T any](decode func([]byte) (T, error)) func([]byte) error {
+	return func(b []byte) error {
+		_, err := decode(b)
+		return err
+	}
+}
+
+// TestGoldenAttributes checks the id and the value of each attribute.
+func TestGoldenAttributes(t *testing.T) {
+	t.Parallel()
+	for name, a := range storedAttributes(t) {
+		goldentest.Check(t, name, append(binary.LittleEndian.AppendUint16(nil, a.id), a.value...))
+		if a.decode == nil {
+			continue
+		}
+		if err := a.decode(a.value); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestGoldenNotes(t *testing.T) {
+	t.Parallel()
+	goldentest.CheckJSON[changes.Note](t, "note-event")
+	goldentest.CheckJSON[replication.Note](t, "note-replication")
+}

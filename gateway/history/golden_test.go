@@ -1,0 +1,12 @@
+package history
+
+import (
+	"testing"
+
+	"ostor/internal/goldentest"
+)
+
+func TestGoldenFields(t *testing.T) {
+	t.Parallel()
+	goldentest.CheckJSON[state](t, "state")
+}

@@ -1,0 +1,26 @@
+package kms
+
+import (
+	"testing"
+
+	"ostor/gateway/sse"
+	"ostor/internal/goldentest"
+)
+
+// TestGolden opens an outer key with a file of keys. The golden file has the key, and then the
+// encrypted one.
+func TestGolden(t *testing.T) {
+	t.Parallel()
+	f := File{write(t, "keys", line("s3", 1))}
+	b := goldentest.Read(t, "outer-key", func() []byte {
+		o, err := f.NewKey(t.Context(), "s3")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return append(o.Key[:], o.Sealed...)
+	})
+	want := sse.Key(b)
+	if got, err := f.Open(t.Context(), "s3", b[len(want):]); err != nil || got != want {
+		t.Errorf("the outer key of the golden file does not open: %v", err)
+	}
+}

@@ -1,0 +1,31 @@
+package gateway
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// TestNewerAttributes gives each attribute the next version.
+func TestNewerAttributes(t *testing.T) {
+	t.Parallel()
+	for name, a := range storedAttributes(t) {
+		if a.decode == nil {
+			continue
+		}
+		err := a.decode([]byte{a.value[0] + 1})
+		if !fault.IsNewer(err) || errors.Is(err, fault.Corrupt) {
+			t.Errorf("%s: %v", name, err)
+		} else if e := errorFor(err); e.Status != http.StatusServiceUnavailable ||
+			!strings.Contains(e.Message, "newer ostor") {
+			t.Errorf("%s: the client gets %v", name, e)
+		}
+	}
+	if !cluster.CopyPending(cluster.SetAttribute(nil, cluster.AttrReplica, []byte{2})) {
+		t.Error("lifecycle rules may remove a version whose replication status is unknown")
+	}
+}

@@ -1,0 +1,289 @@
+package compat
+
+import (
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/integration/internal/releases"
+	"ostor/internal/longtest"
+)
+
+// storedFormat says where the source has the versions of a row of docs/formats.md.
+type storedFormat struct {
+	// Probes have spaces between them. PACKAGE:NAME is a constant with a version, and
+	// PACKAGE:"KIND" a kind of control file. PACKAGE:=WORD stands for version 1 if the package has
+	// this word.
+	probes string
+	golden string // the package, and a pattern for its golden files
+}
+
+var storedFormats = map[string]storedFormat{
+	"volume descriptor": {`discovery:"volume"`, "discovery/volume*"},
+	"owner":             {`discovery:"owner"`, "discovery/owner*"},
+	"heartbeat":         {`discovery:"heartbeat"`, "discovery/heartbeat*"},
+	"settings":          {`discovery:"settings"`, "discovery/settings*"},
+	"unreachable":       {`discovery:"unreachable"`, "discovery/unreachable*"},
+	"origin":            {`discovery:"origin"`, "discovery/origin*"},
+	"orphans":           {`discovery:"orphans"`, "discovery/orphans*"},
+	"configuration": {
+		`discovery/configuration:"configuration"`, "discovery/configuration/configuration"},
+	"user":         {`gateway/account:"user"`, "gateway/account/user*"},
+	"group":        {`gateway/account:"group"`, "gateway/account/group"},
+	"sessions":     {`gateway/account:"sessions"`, "gateway/account/sessions"},
+	"event-target": {`gateway/account:"event-target"`, "gateway/account/event-target"},
+	"defaults":     {`gateway/account:"defaults"`, "gateway/account/defaults"},
+	"intent":       {`gateway/intent:"intent"`, "gateway/intent/delete-bucket"},
+	"volume descriptor `OSTORVOL`": {
+		"discovery:volumeVersion internal/format1:fenceVersion", "internal/format1/volume"},
+	"owner `ostor-owner`": {"discovery:=ostor-owner", "internal/format1/owner"},
+	"heartbeat `ostor-heartbeat`": {
+		"discovery:=ostor-heartbeat", "internal/format1/heartbeat"},
+	"settings `ostor-settings`": {
+		"discovery:=ostor-settings", "internal/format1/settings"},
+	"user `OUSR`":    {"gateway/account:recordVersion", "internal/format1/user"},
+	"intent `OINT`":  {"gateway/intent:recordVersion", "internal/format1/delete-bucket"},
+	"claim, release": {"fsbackend/lease:version", "fsbackend/lease/claim"},
+	"manifest":       {"fsbackend/store:manifestVersion", "fsbackend/store/manifest"},
+	"batch":          {"fsbackend/store:batchVersion", "fsbackend/store/batch"},
+	"log segment":    {"fsbackend/redolog:formatVersion", "fsbackend/redolog/segment"},
+	"root, page":     {"fsbackend/btree:formatVersion", "fsbackend/btree/*"},
+	"pool file, block header, region record": {
+		"pools:formatVersion", "pools/*"},
+	"object record":         {"objserver:recordVersion", "objserver/small"},
+	"clone, clones record":  {"objserver:clonesVersion", "objserver/clone*"},
+	"trash record":          {"objserver:trashVersion", "objserver/trash"},
+	"search state":          {"objserver:searchVersion", "objserver/search"},
+	"entry":                 {"nameserver:formatEntry", "nameserver/entry"},
+	"head":                  {"nameserver:formatHead", "nameserver/head"},
+	"part":                  {"nameserver:formatPart", "nameserver/part"},
+	"upload":                {"nameserver:formatUpload", "nameserver/upload"},
+	"bucket":                {"nameserver:formatBucket", "nameserver/bucket"},
+	"guard":                 {"nameserver:formatGuard", "nameserver/guard"},
+	"garbage":               {"nameserver:formatGarbage", "nameserver/garbage"},
+	"record":                {"nameserver:formatRecord", "nameserver/record"},
+	"chunk":                 {"nameserver:formatChunk nameserver:formatEncryptedChunk", "nameserver/chunk*"},
+	"owned bucket":          {"nameserver:=tagOwner nameserver:formatOwned", "nameserver/owned"},
+	"seal":                  {"nameserver:formatSeal nameserver:formatHold", "nameserver/seal*"},
+	"link name":             {"nameserver:formatLink", "nameserver/link"},
+	"index state":           {"nameserver:formatIndexState", "nameserver/index-state"},
+	"completeness":          {"nameserver:formatCompleteness", "nameserver/completeness"},
+	"counters":              {"nameserver:formatUsage", "nameserver/usage"},
+	"counter state":         {"nameserver:formatUsageState", "nameserver/usage-state"},
+	"lifecycle state":       {"nameserver:formatLifecycle", "nameserver/lifecycle-state"},
+	"change":                {"nameserver:formatChange", "nameserver/change"},
+	"order":                 {"nameserver:formatRefused", "nameserver/order"},
+	"slot state":            {"nameserver:formatSlots", "nameserver/slots"},
+	"backup notes":          {"nameserver:formatBackups", "nameserver/backups"},
+	"replica state":         {"nameserver/replica:stateFormat", "nameserver/replica/states"},
+	"backup":                {"nameserver:backupVersion nameserver:partVersion", "nameserver/backup-changes"},
+	"ACL":                   {"gateway/acl:formatVersion", "gateway/acl/*.hex"},
+	"policy":                {"internal/cluster:=AttrPolicy", "gateway/policy"},
+	"tags":                  {"gateway:formatTags internal/cluster:FormatTags", "gateway/tags"},
+	"CORS":                  {"gateway:formatCORS", "gateway/cors"},
+	"retention, legal hold": {"internal/cluster:formatLock", "gateway/retention"},
+	"object lock":           {"gateway:formatBucketLock", "gateway/lock"},
+	"ownership, public access block, payer": {
+		"gateway:settingVersion gateway/access:settingVersion", "gateway/ownership"},
+	"former owners":      {"gateway/access:=FormerOwner", "gateway/owners"},
+	"limits":             {"gateway/limits:format", "gateway/limits"},
+	"lifecycle":          {"internal/lifecycle:format", "gateway/lifecycle"},
+	"website":            {"gateway:formatWebsite", "gateway/website"},
+	"default encryption": {"gateway:formatBucketEncryption", "gateway/encryption"},
+	"logging":            {"gateway:formatLogging", "gateway/logging"},
+	"accelerate":         {"gateway:formatAccelerate", "gateway/accelerate"},
+	"metrics, analytics, tiering, inventory": {
+		"gateway:formatConfigurations", "gateway/metrics"},
+	"ABAC":                 {"internal/cluster:=AttrABAC", "gateway/abac"},
+	"notification":         {"gateway/notify:formatConfiguration", "gateway/notification"},
+	"replication, replica": {"gateway/replication:format", "gateway/replica*"},
+	"imported":             {"internal/cluster:formatImported", "gateway/imported"},
+	"envelope, encrypted content": {
+		"gateway/sse:envelopeVersion", "gateway/sse/*.envelope"},
+	"note of a change": {"gateway/changes:=Note", "gateway/note-*"},
+	"session token":    {"gateway/account:tokenVersion", "gateway/account/token"},
+	"file of KMS keys, outer key": {
+		"gateway/kms:=fileKeyUse", "gateway/kms/outer-key"},
+	"history of usage":      {"gateway/history:formatVersion", "gateway/history/bucket"},
+	"state of the history":  {"gateway/history:=Counted", "gateway/history/state"},
+	"state of inventories":  {"gateway/inventory:=Runner", "gateway/inventory/day"},
+	"traffic":               {"gateway/traffic:=Item", "gateway/traffic/line"},
+	"audit log":             {"gateway/audit:=Entry", "gateway/audit/lines"},
+	"entry of the Raft log": {"discovery/cfgd/raftlog:entryFormat", "discovery/cfgd/raftlog/entry"},
+	"change of the configuration": {
+		"discovery/configuration:ChangeVersion", "discovery/configuration/change"},
+	"identity of a replica": {"discovery/cfgd:=replicaFile", "discovery/cfgd/replica"},
+	"membership of a host":  {"daemon:=memberFile", "daemon/membership"},
+	"state of a migration":  {"migrate:=openState", "migrate/state"},
+}
+
+// unstoredVersions has the constants that look like versions of stored formats, and are none.
+var unstoredVersions = []string{"internal/rpc:version", "gateway/fastcgi:version",
+	"fsbackend/fstest/fusesim:ProtocolVersion", "internal/fault:maxValueVersion"}
+
+var (
+	versionConstant = regexp.MustCompile(`^\s*(?:const )?((?:[fF]ormat\w*|\w*(?:[vV]ersion|Format)))\s+= (\d+)\b`)
+	controlKind     = regexp.MustCompile(`\{Name: ("[a-z-]+"), Version: (\d+)\}`)
+	formatRow       = regexp.MustCompile(`(?m)^\| \[(.+)\]\(\.\./.+\)[^|]*\|(.*)\|$`)
+)
+
+// formatSource is what a source tree says about formats.
+type formatSource struct {
+	versions map[string][]string // by probe
+	code     map[string][]string // the files of each package, without tests
+	pages    []string            // paths of the FORMAT.md files
+}
+
+func readFormatSource(t *testing.T, root string) formatSource {
+	t.Helper()
+	s := formatSource{versions: map[string][]string{}, code: map[string][]string{}}
+	err := fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && (name == "integration" || name == "internal/tools" || name != "." && name[0] == '.'):
+			return fs.SkipDir
+		case d.Name() == "FORMAT.md":
+			s.pages = append(s.pages, name)
+		case path.Ext(name) == ".go" && !strings.HasSuffix(name, "_test.go"):
+			b, err := os.ReadFile(filepath.Join(root, name))
+			s.add(path.Dir(name), string(b))
+			return err
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func (s formatSource) add(pkg, code string) {
+	s.code[pkg] = append(s.code[pkg], code)
+	for line := range strings.Lines(code) {
+		if !strings.Contains(line, "ersion") && !strings.Contains(line, "ormat") {
+			continue
+		}
+		for _, m := range append(versionConstant.FindAllStringSubmatch(line, 1),
+			controlKind.FindAllStringSubmatch(line, -1)...) {
+			if !strings.HasSuffix(m[1], "OffVersion") { // the offset of the field
+				s.versions[pkg+":"+m[1]] = append(s.versions[pkg+":"+m[1]], m[2])
+			}
+		}
+	}
+}
+
+// versionsOf returns the versions of a format that the source writes.
+func (s formatSource) versionsOf(f storedFormat) (versions []string) {
+	for probe := range strings.FieldsSeq(f.probes) {
+		versions = append(versions, s.versions[probe]...)
+		pkg, word, ok := strings.Cut(probe, ":=")
+		if ok && slices.ContainsFunc(s.code[pkg], func(code string) bool { return strings.Contains(code, word) }) {
+			versions = append(versions, "1")
+		}
+	}
+	slices.Sort(versions)
+	return slices.Compact(versions)
+}
+
+// formatTable is the table of docs/formats.md.
+type formatTable struct {
+	page     string
+	releases []string
+	cells    map[string][]string // by format, one for each release
+}
+
+func readFormatTable(t *testing.T) formatTable {
+	t.Helper()
+	b, err := os.ReadFile(filepath.Join(releases.Root(t), "docs/formats.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	table := formatTable{page: string(b), cells: map[string][]string{}}
+	_, head, _ := strings.Cut(table.page, "\n| format |")
+	head, _, _ = strings.Cut(head, "\n")
+	table.releases = strings.Fields(strings.ReplaceAll(head, "|", " "))
+	for _, m := range formatRow.FindAllStringSubmatch(table.page, -1) {
+		cells := strings.Split(m[2], "|")
+		if _, ok := storedFormats[m[1]]; !ok || len(cells) != len(table.releases) {
+			t.Fatalf("docs/formats.md: the row %q needs a cell for each release, and a row in storedFormats", m[1])
+		}
+		table.cells[m[1]] = cells
+	}
+	return table
+}
+
+func versionsIn(cells ...string) []string {
+	return strings.Fields(strings.ReplaceAll(strings.Join(cells, " "), ",", " "))
+}
+
+// TestFormatTable checks that docs/formats.md has every version of every format of today's source,
+// and that each format has a golden file.
+func TestFormatTable(t *testing.T) {
+	t.Parallel()
+	root, table := releases.Root(t), readFormatTable(t)
+	source := readFormatSource(t, root)
+	unlisted := maps.Clone(source.versions)
+	for name, f := range storedFormats {
+		for _, v := range source.versionsOf(f) {
+			if !slices.Contains(versionsIn(table.cells[name]...), v) {
+				t.Errorf("docs/formats.md lacks version %s of %q: add it to the last column", v, name)
+			}
+		}
+		for probe := range strings.FieldsSeq(f.probes) {
+			delete(unlisted, probe)
+		}
+		pattern := path.Dir(f.golden) + goldenDir + "*/" + path.Base(f.golden)
+		if found, _ := fs.Glob(os.DirFS(root), pattern); len(found) == 0 {
+			t.Errorf("the format %q has no golden file %s", name, pattern)
+		}
+	}
+	for probe := range unlisted {
+		if !slices.Contains(unstoredVersions, probe) {
+			t.Errorf("%s is the version of a format that docs/formats.md and storedFormats do not have", probe)
+		}
+	}
+	for _, page := range source.pages {
+		if !strings.Contains(table.page, "](../"+page) {
+			t.Errorf("docs/formats.md has no link to %s", page)
+		}
+	}
+}
+
+// TestFormatTableOfReleases checks each column of docs/formats.md against the source of its
+// release. The column after the last release is that of today's source.
+func TestFormatTableOfReleases(t *testing.T) {
+	longtest.Only(t, "it reads the source of the releases")
+	t.Parallel()
+	table, all := readFormatTable(t), releases.All(t)
+	written := map[string][]string{} // by the releases so far
+	for i := range len(all) + 1 {
+		root, release, column := releases.Root(t), "the coming release", -1
+		if i < len(all) {
+			root, release, column = all[i].Source(t), all[i].Version, slices.Index(table.releases, all[i].Version)
+		} else if last := len(table.releases) - 1; table.releases[last] != all[i-1].Version {
+			column = last
+		}
+		source := readFormatSource(t, root)
+		for name, f := range storedFormats {
+			first := slices.DeleteFunc(source.versionsOf(f), func(v string) bool {
+				return slices.Contains(written[name], v)
+			})
+			written[name] = append(written[name], first...)
+			var listed []string
+			if cells := table.cells[name]; column >= 0 && cells != nil {
+				listed = versionsIn(cells[column])
+			}
+			if !slices.Equal(listed, first) {
+				t.Errorf("docs/formats.md says that %s first wrote the versions %v of %q, and its source says %v",
+					release, listed, name, first)
+			}
+		}
+	}
+}

@@ -1,0 +1,12 @@
+package migrate
+
+import (
+	"testing"
+
+	"ostor/internal/goldentest"
+)
+
+func TestGoldenFields(t *testing.T) {
+	t.Parallel()
+	goldentest.CheckJSON[state](t, "state")
+}

@@ -1,0 +1,25 @@
+package nameserver
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"ostor/internal/fault"
+)
+
+// TestNewerValues gives each kind of value a version of the future, and one that cannot exist.
+func TestNewerValues(t *testing.T) {
+	t.Parallel()
+	for name, f := range formats() {
+		b := bytes.Clone(f.encoded)
+		b[0] = 9
+		if _, err := f.decode(b); !fault.IsNewer(err) || errors.Is(err, fault.Corrupt) {
+			t.Errorf("%s of version 9: %v", name, err)
+		}
+		b[0] = 0
+		if _, err := f.decode(b); !errors.Is(err, fault.Corrupt) {
+			t.Errorf("%s of version 0: %v", name, err)
+		}
+	}
+}
