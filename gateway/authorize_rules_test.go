@@ -107,7 +107,7 @@ func TestAuthorize(t *testing.T) {
 		{name: "another owner than expected", operation: "GetObject", who: principal{user: owner},
 			headers: "X-Amz-Expected-Bucket-Owner: 0000000000000002", want: s3.ErrAccessDenied},
 		{name: "damaged settings", operation: "GetObject", who: principal{user: owner},
-			attrs: []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte{9}}}, want: fault.Corrupt},
+			attrs: []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte{0}}}, want: fault.Corrupt},
 
 		{name: "requester does not confirm", operation: "GetObject", who: principal{user: friend},
 			attrs: []cluster.Attribute{all, pays}, want: s3.ErrAccessDenied},
@@ -313,7 +313,7 @@ func TestAuthorizeSource(t *testing.T) {
 		{name: "pays", key: "public/a", who: friend, attrs: []cluster.Attribute{pays},
 			headers: "X-Amz-Request-Payer: requester"},
 		{name: "damaged settings", key: "public/a", who: friend, want: fault.Corrupt,
-			attrs: []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte{9}}}},
+			attrs: []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte{0}}}},
 		{name: "too much work", key: "public/a", who: friend, work: maxPolicyWork + 1, want: s3.ErrSlowDown},
 		{name: "from home", key: "a", who: principal{anonymous: true}, attrs: []cluster.Attribute{fromHome}},
 		// CORS says which pages may read the bucket, and not which may copy from it.

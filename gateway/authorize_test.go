@@ -293,7 +293,7 @@ func TestConditionsOfCopySource(t *testing.T) {
 // TestDamagedACL: nobody has access by a damaged ACL of an object, but the owner can replace it.
 func TestDamagedACL(t *testing.T) {
 	t.Parallel()
-	e := &cluster.Entry{Owner: 7, Attrs: []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte{9}}}}
+	e := &cluster.Entry{Owner: 7, Attrs: []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte{0}}}}
 	ask := access.Decision{Effect: access.AskObject}
 	for _, tc := range []struct {
 		user cluster.UserID

@@ -3,6 +3,7 @@ package gateway
 import (
 	"encoding/binary"
 	"testing"
+	"time"
 
 	"ostor/gateway/access"
 	"ostor/gateway/acl"
@@ -109,4 +110,8 @@ func TestGoldenNotes(t *testing.T) {
 	t.Parallel()
 	goldentest.CheckJSON[changes.Note](t, "note-event")
 	goldentest.CheckJSON[replication.Note](t, "note-replication")
+
+	older := goldentest.Full[replication.Note]()
+	older.Retry, older.Hides, older.Doubted = false, nil, time.Time{}
+	goldentest.Check(t, "note-replication-0.2.0", older.Encode())
 }
