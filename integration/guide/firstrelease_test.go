@@ -12,8 +12,9 @@ import (
 
 // TestUpgradeOfFirstRelease begins with three hosts of 0.1.0, whose agents run as root and have no
 // configuration service. A host that starts the present programs too early says what to do. All
-// stop, and the present programs start with the unit and the settings of 0.1.0. Then the services
-// get a user of their own. Clients store and read objects all the time.
+// stop, and the present programs start with the unit and the settings of 0.1.0. A host that comes
+// back with 0.1.0 gets nothing. Then the services get a user of their own. Clients store and read
+// objects all the time.
 func TestUpgradeOfFirstRelease(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -27,18 +28,32 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 			t.Fatalf("host %d does not run the programs of %s", h.number, r.Version)
 		}
 		h.run("systemctl stop ostor-agentd.service")
-		h.installPrograms()
 		if h.number == 1 { // too early
+			h.installPrograms()
 			h.run("systemctl start ostor-agentd.service")
-			h.await("ostor-s3-admin query-users 2>&1 | grep 'stop ostor on all hosts'")
+			h.await("ostor-s3-admin query-users 2>&1 | grep 'ostor 0.1.0.* stop '")
 			l.work()
 			h.run("systemctl stop ostor-agentd.service")
 		}
 	}
-	for _, h := range s.hosts {
+	s.hosts[1].installPrograms()
+	for _, h := range s.hosts[:2] {
 		h.run("systemctl start ostor-agentd.service")
 	}
 	s.awaitServices(s.hosts[0], 11, "OS", "NS", "S3GW")
+	l.work()
+
+	// The agent of 0.1.0 cannot read the heartbeats of the others, and wants all their services.
+	forgotten := s.hosts[2]
+	const log = " /var/lib/ostor/ostor-agentd.service.log"
+	forgotten.run("systemctl start ostor-agentd.service")
+	forgotten.await("grep -E 'msg=acquired|volume descriptor of version'" + log)
+	l.work()
+	if out := forgotten.run("systemctl stop ostor-agentd.service; grep msg=acquired" + log + " || true"); out != "" {
+		t.Fatalf("%s has taken services of the upgraded cluster:\n%s", r.Version, out)
+	}
+	forgotten.installPrograms()
+	forgotten.run("systemctl start ostor-agentd.service")
 	l.work()
 	t.Logf("all hosts are upgraded, longest wait %.1f s", l.reset().Seconds())
 	for _, st := range steps(t, "The user of the services") {

@@ -3,78 +3,82 @@
 package guide
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
 )
 
 // What TestUpgrade does while the hosts run two versions.
 
-// nameServer is a line of ostor-ctl slots list.
-type nameServer struct {
-	ID             string `json:"name_server"`
-	Slots, Entries int
-}
-
-func (s *site) nameServers() (all []nameServer) {
+// volume returns the newest descriptor of the only volume.
+func (s *site) volume() discovery.Volume {
 	s.t.Helper()
-	for line := range strings.Lines(s.hosts[0].run("ostor-ctl slots list --json")) {
-		var n nameServer
-		s.must(json.Unmarshal([]byte(line), &n))
-		all = append(all, n)
-	}
-	return all
+	fsys, err := fsbackend.NewOS(s.path("source/ostor"))
+	s.must(err)
+	v, err := daemon.FindVolume(fsys, "")
+	s.must(err)
+	return v
 }
 
 // pinNameServers binds one name server to each host, so that its version is that of the host. It
-// returns their ids in the order of the hosts. The second one has most names of the load.
-func (s *site) pinNameServers() []string {
+// returns their ids in the order of the hosts. The second one has the names of the first client.
+func (s *site) pinNameServers() []cluster.ServiceID {
 	s.t.Helper()
-	all := s.nameServers()
-	slices.SortFunc(all, func(a, b nameServer) int { return cmp.Compare(a.Entries, b.Entries) })
-	ids := []string{all[0].ID, all[2].ID, all[1].ID}
+	var shown struct{ ID string }
+	s.must(json.Unmarshal([]byte(s.hosts[0].run("ostor-s3-admin query-bucket-info --json -b "+bucket)), &shown))
+	id, err := strconv.ParseUint(shown.ID, 16, 64)
+	s.must(err)
+	v := s.volume()
+	ids := slices.Clone(v.Names)
+	at := v.Slots[v.BucketSlots.SlotOf(cluster.BucketID(id), "directory0/")]
+	ids[1], ids[at] = ids[at], ids[1]
 	for i, id := range ids {
 		s.hosts[0].run(fmt.Sprintf("ostor-ctl bind -H host%d -S %s", i+1, id))
 	}
 	return ids
 }
 
-func (s *site) awaitPinned(ids []string) {
+func (s *site) awaitPinned(ids []cluster.ServiceID) {
 	s.t.Helper()
 	for i, id := range ids {
-		s.hosts[i].await(`ostor-ctl agent-status | grep -E "` + id +
+		s.hosts[i].await(`ostor-ctl agent-status | grep -E "` + id.String() +
 			` +ACTIVE .* $(head -c 16 /var/lib/ostor/local/host-id)"`)
 	}
 }
 
 // moveAll returns the command that moves all slots of a name server.
-func (s *site) moveAll(from, to string) string {
+func (s *site) moveAll(from, to cluster.ServiceID) string {
 	s.t.Helper()
-	all := s.nameServers()
-	at := slices.IndexFunc(all, func(n nameServer) bool { return n.ID == from })
-	return fmt.Sprintf("ostor-ctl slots move --service %s --to %s --count %d", from, to, all[at].Slots)
+	v := s.volume()
+	slots := v.KeySlotsOf(from)
+	return fmt.Sprintf("ostor-ctl slots move --service %s --to %s --count %d", from, to, slots.Len())
 }
 
 // moveUnpublished moves all slots of an old name server to the new one on the first host, which
 // cannot write the descriptor of the volume for a while. The new gateway must find the names all
 // the same, by asking name servers of both versions.
-func (s *site) moveUnpublished(l *load, from, to string) {
+func (s *site) moveUnpublished(l *load, from, to cluster.ServiceID) {
 	s.t.Helper()
 	s.ctl("fail --host 0 --ops create --name ostor/volumes/*/[0-9]*")
 	old := s.hosts[1]
 	old.run("(" + s.moveAll(from, to) + "; touch /run/moved) >/run/move.log 2>&1 &")
-	old.await("ostor-ctl slots list | grep '^" + to + ".*publish'")
+	old.await(fmt.Sprintf("ostor-ctl slots list | grep '^%s.*publish'", to))
 	l.compareListing(l.gateways[0])
 	l.work()
 	s.ctl("clear --host 0")
-	old.await("test -e /run/moved && ostor-ctl slots list | grep -E '^" + from + " +0 '")
+	old.await(fmt.Sprintf("test -e /run/moved && ostor-ctl slots list | grep -E '^%s +0 '", from))
 }
 
 func (l *load) compareListings() {

@@ -95,6 +95,6 @@ func (h *host) restart(units ...string) {
 // await repeats a command until it succeeds.
 func (h *host) await(command string) {
 	h.site.t.Helper()
-	h.run(fmt.Sprintf("for i in $(seq 180); do { %s; } >/dev/null 2>&1 && exit; sleep 1; done; "+
+	h.run(fmt.Sprintf("while [ $SECONDS -lt 180 ]; do { %s; } >/dev/null 2>&1 && exit; sleep 1; done; "+
 		"ostor-ctl agent-status || true; %[1]s", command))
 }
