@@ -42,7 +42,11 @@ func (s *site) pinNameServers() []cluster.ServiceID {
 	s.must(err)
 	v := s.volume()
 	ids := slices.Clone(v.Names)
-	at := v.Slots[v.BucketSlots.SlotOf(cluster.BucketID(id), "directory0/")]
+	slot := v.BucketSlots.SlotOf(cluster.BucketID(id), "directory0/")
+	at := slices.IndexFunc(ids, func(n cluster.ServiceID) bool {
+		slots := v.KeySlotsOf(n)
+		return slots.Has(slot)
+	})
 	ids[1], ids[at] = ids[at], ids[1]
 	for i, id := range ids {
 		s.hosts[0].run(fmt.Sprintf("ostor-ctl bind -H host%d -S %s", i+1, id))
