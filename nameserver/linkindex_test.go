@@ -76,7 +76,7 @@ func TestIndexWhileNamesMove(t *testing.T) {
 	}
 }
 
-// removeIndex removes the link index, as if an earlier version of ostor had written the store.
+// removeIndex removes the link index, as if 0.1.0 had written the store.
 func removeIndex(t testing.TB, s *Server) {
 	t.Helper()
 	err := s.store.Update(ctxb, func(tx *store.Tx) error {

@@ -242,7 +242,7 @@ func (v *volume) restore(id cluster.ServiceID, backup []byte) {
 }
 
 // TestUpgradeWithoutPartners opens a volume whose name servers were written without partners, as
-// earlier versions of ostor did. All records must be there, and must be copied to a partner.
+// 0.1.0 did. All records must be there, and must be copied to a partner.
 func TestUpgradeWithoutPartners(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
