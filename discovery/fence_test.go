@@ -1,12 +1,10 @@
 package discovery
 
 import (
-	"context"
 	"errors"
 	"os"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 
@@ -14,9 +12,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
-	"ostor/internal/fault"
 	"ostor/internal/format1"
-	"ostor/internal/wire"
 )
 
 // goldenOfFormat1 returns a file that 0.1.0 has written.
@@ -189,19 +185,5 @@ func TestFenceOfSeveralHosts(t *testing.T) {
 		if v, _ := LoadVolume(fsys, vol1); !checkVolume(t, fsys) || !v.IsLeaving(os0) {
 			t.Fatalf("the fence or the change is lost: epoch %d has the leaving servers %v", v.Epoch, v.Leaving)
 		}
-	}
-}
-
-func TestNoCallsToFormat1(t *testing.T) {
-	t.Parallel()
-	fsys, owner := volumeOfFormat1(t), sampleOwner()
-	claim(t, fsys, ns0, uint64(owner.Generation))
-	plant(t, fsys, fsbackend.GenerationDir(ServiceDir(ns0), uint64(owner.Generation)), fsbackend.OwnerName,
-		goldenOfFormat1(t, "owner"))
-	tp := open(t, Options{FS: fsys, Volume: vol1,
-		DialName: func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) { return &fakeName{}, nil }})
-	_, err := newRemoteName(tp, ns0).find(t.Context())
-	if !errors.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "0.1.0") {
-		t.Errorf("got %v, want a refusal that names 0.1.0", err)
 	}
 }

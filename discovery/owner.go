@@ -29,8 +29,6 @@ type Owner struct {
 	// Addresses are "unix:/path" or "tcp:host:port", the preferred one first: 1 to MaxAddresses,
 	// each printable ASCII without spaces.
 	Addresses []string `json:"addresses"`
-
-	format1 bool // the process is of 0.1.0; only ReadOwner sets it
 }
 
 // PublishOwner writes the owner file of a generation. When it is durable, others send their
@@ -118,7 +116,6 @@ func readOwnerOf(fsys fsbackend.FS, dir string, g cluster.Generation) (Owner, er
 	if o.Generation != g || !strings.HasSuffix(dir, o.Service.String()) {
 		return Owner{}, misplaced(name, fmt.Sprintf("generation %s of service %s", o.Generation, o.Service))
 	}
-	o.format1 = format1.Kind(b) != ""
 	return o, nil
 }
 

@@ -319,10 +319,6 @@ func (r *remote[S]) find(ctx context.Context) (*session[S], error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Unavailable, err, "find service %s", r.id)
 	}
-	if o.format1 { // it would store records that its gateways cannot read
-		return nil, fault.New(fault.Unavailable, "service %s was last started by ostor 0.1.0: "+
-			"stop the processes of that version on all hosts, and start this one", r.id)
-	}
 	if highest, ok := r.plausible(o.Generation); !ok {
 		return nil, fault.New(fault.Unavailable,
 			"find service %s: the mount shows generation %s, but %s was seen before", r.id, o.Generation, highest)
