@@ -1,0 +1,153 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"fmt"
+	"strings"
+)
+
+func acls(c client) func() {
+	owner, guest := c.newUser("owner"), c.newUser("guest")
+	c = c.as(owner).create("X-Amz-Grant-Full-Control: id="+owner.id, "X-Amz-Grant-Write: id="+guest.id)
+	c.put("private", "x")
+	c.put("public", "x", "X-Amz-Acl: public-read")
+	c.put("users", "x", "X-Amz-Acl: authenticated-read")
+	c.put("granted", "x")
+	c.put("granted?acl", "", "X-Amz-Grant-Read: id="+guest.id, "X-Amz-Grant-Read-Acp: id="+owner.id)
+	c.as(guest).put("of-guest", "x", "X-Amz-Acl: bucket-owner-read")
+	c.askAll("/", "", "?acl", "private?acl", "public?acl", "users?acl", "granted?acl", "of-guest")
+	c.as(guest).askAll("granted", "users", "of-guest?acl")
+	c.as(guest).ask(403, "GET private")
+	c.as(guest).ask(403, "GET ")
+	c.anonymous().askAll("public")
+	c.anonymous().ask(403, "GET users")
+	return func() {
+		c.as(guest).put("new", "x")
+		c.put("public?acl", "", "X-Amz-Acl: private")
+		c.anonymous().do(403, "GET public", "")
+		c.put("?acl", "", "X-Amz-Acl: private")
+		c.as(guest).await(403, "PUT new", "")
+	}
+}
+
+// setPolicy gives the bucket a policy. In the statements, BUCKET stands for its ARN.
+func (c client) setPolicy(statements ...string) {
+	c.Helper()
+	policy := `{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`
+	c.do(204, "PUT ?policy", strings.ReplaceAll(policy, "BUCKET", "arn:aws:s3:::"+c.bucket))
+}
+
+func policies(c client) func() {
+	guest := c.as(c.newUser("guest"))
+	c.create().put("open/a", "x")
+	c.put("open/secret", "x", "X-Amz-Tagging: level=secret")
+	c.put("closed", "x")
+	c.setPolicy(`{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"BUCKET/open/*"}`,
+		`{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"BUCKET/*",
+			"Condition":{"StringEquals":{"s3:ExistingObjectTag/level":"secret"}}}`,
+		fmt.Sprintf(`{"Effect":"Allow","Principal":{"AWS":"arn:aws:iam::%s:root"},"Action":["s3:Put*","s3:GetObject"],
+			"Resource":"BUCKET/${aws:userid}/*",
+			"Condition":{"IpAddress":{"aws:SourceIp":"127.0.0.0/8"}}}`, guest.user.id))
+	guest.put(guest.user.id+"/own", "x")
+	c.askAll("?policy", "?policyStatus")
+	guest.askAll(guest.user.id + "/own")
+	c.anonymous().askAll("open/a")
+	c.anonymous().ask(403, "GET open/secret")
+	c.anonymous().ask(403, "GET closed")
+	return func() {
+		guest.put(guest.user.id+"/new", "x")
+		guest.do(403, "PUT new", "x")
+		c.delete("?policy")
+		c.anonymous().await(403, "GET open/a", "")
+	}
+}
+
+// ownership has the other settings that decide about access to a bucket.
+func ownership(c client) func() {
+	enforced := c.in("enforced").create("X-Amz-Object-Ownership: BucketOwnerEnforced")
+	enforced.askAll("?ownershipControls")
+
+	blocked := c.in("blocked").create()
+	blocked.put("key", "x", "X-Amz-Acl: public-read")
+	blocked.put("?publicAccessBlock", "<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls>"+
+		"<IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>")
+	blocked.askAll("?publicAccessBlock")
+	blocked.anonymous().ask(403, "GET key")
+
+	guest := c.as(c.newUser("guest"))
+	c.create().put("key", "x", "X-Amz-Acl: authenticated-read")
+	c.put("?requestPayment", "<RequestPaymentConfiguration><Payer>Requester</Payer></RequestPaymentConfiguration>")
+	c.askAll("?requestPayment")
+	guest.ask(403, "GET key")
+	guest.ask(200, "GET key", "X-Amz-Request-Payer: requester")
+	return func() {
+		enforced.do(400, "PUT key", "x", "X-Amz-Acl: public-read")
+		blocked.do(403, "PUT new", "x", "X-Amz-Acl: public-read")
+		blocked.delete("?publicAccessBlock")
+		blocked.anonymous().await(200, "GET key", "")
+	}
+}
+
+func cors(c client) func() {
+	const origin = "Origin: https://app.example.com"
+	c.create().put("?cors", "<CORSConfiguration><CORSRule><ID>app</ID><AllowedOrigin>https://*.example.com"+
+		"</AllowedOrigin><AllowedMethod>GET</AllowedMethod><AllowedMethod>PUT</AllowedMethod><AllowedHeader>*"+
+		"</AllowedHeader><ExposeHeader>ETag</ExposeHeader><MaxAgeSeconds>77</MaxAgeSeconds></CORSRule>"+
+		"</CORSConfiguration>")
+	c.ask(200, "GET ?cors", origin)
+	c.anonymous().ask(200, "OPTIONS key", origin, "Access-Control-Request-Method: PUT")
+	c.anonymous().ask(403, "OPTIONS key", origin, "Access-Control-Request-Method: DELETE")
+	return func() {
+		c.delete("?cors")
+		c.await(404, "GET ?cors", "")
+	}
+}
+
+const websiteDomain = "web.test"
+
+func websites(c client) func() {
+	const public = "X-Amz-Acl: public-read"
+	c.create(public).put("?website", "<WebsiteConfiguration><IndexDocument><Suffix>index</Suffix></IndexDocument>"+
+		"<ErrorDocument><Key>error</Key></ErrorDocument><RoutingRules><RoutingRule><Condition><KeyPrefixEquals>old/"+
+		"</KeyPrefixEquals></Condition><Redirect><ReplaceKeyPrefixWith>new/</ReplaceKeyPrefixWith></Redirect>"+
+		"</RoutingRule></RoutingRules></WebsiteConfiguration>")
+	c.put("index", "welcome", public)
+	c.put("error", "sorry", public)
+	c.put("moved", "", public, "X-Amz-Website-Redirect-Location: /index")
+	c.askAll("?website", "moved")
+	host := "Host: " + c.bucket + "." + websiteDomain
+	for page, status := range map[string]int{"/": 200, "/missing": 404, "/moved": 301, "/old/page": 301} {
+		c.anonymous().ask(status, "GET "+page, host)
+	}
+	return func() {
+		c.put("dir/index", "new", public)
+		c.anonymous().holds("/dir/", "new", host)
+	}
+}
+
+// configurations has those of a bucket that have no feature of their own.
+func configurations(c client) func() {
+	c.create()
+	documents := map[string]string{
+		"?abac":           "<AbacStatus><Status>Enabled</Status></AbacStatus>",
+		"?accelerate":     "<AccelerateConfiguration><Status>Enabled</Status></AccelerateConfiguration>",
+		"?metrics&id=a":   "<MetricsConfiguration><Id>a</Id><Filter><Prefix>p</Prefix></Filter></MetricsConfiguration>",
+		"?analytics&id=a": "<AnalyticsConfiguration><Id>a</Id><StorageClassAnalysis/></AnalyticsConfiguration>",
+		"?intelligent-tiering&id=a": "<IntelligentTieringConfiguration><Id>a</Id><Status>Enabled</Status><Tiering>" +
+			"<AccessTier>ARCHIVE_ACCESS</AccessTier><Days>90</Days></Tiering></IntelligentTieringConfiguration>",
+	}
+	for target, document := range documents {
+		if strings.Contains(target, "&id=") {
+			c.do(204, "PUT "+target, document)
+		} else {
+			c.put(target, document)
+		}
+		c.askAll(target)
+	}
+	return func() {
+		c.do(204, "PUT ?metrics&id=b", "<MetricsConfiguration><Id>b</Id></MetricsConfiguration>")
+		c.await(200, "GET ?metrics", "<Id>a</Id>")
+		c.delete("?analytics&id=a")
+	}
+}

@@ -1,0 +1,278 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"encoding/json"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// difference is a fact that today's programs give differently on purpose.
+type difference struct {
+	release string
+	change  *regexp.Regexp // matches "QUESTION: FACT was OLD and is NEW"
+	reason  string
+}
+
+var differences = []difference{
+	{"0.1.0", regexp.MustCompile(`query-users --json: \.Users\[\d+\]\.Flags count was "0" and is "1"`),
+		"the first user becomes an administrator"},
+	{"0.1.0", regexp.MustCompile(`in acls-.*/DisplayName was "\S+@\S+" and is "[0-9a-f]{16}"`),
+		"a user must not see the e-mail address of another one"},
+}
+
+// volatile matches the facts that change without an upgrade: those of the request itself and of the
+// clock. The length of a document changes with each addition, and messages are for people.
+var volatile = regexp.MustCompile(`^(Date|X-Amz-Request-Id|X-Amz-Id-2|X-Amz-Req-Time-Micros)$|` +
+	`^/Error/(RequestId|HostId|Message|CanonicalRequest|StringToSign|SignatureProvided)|\.(lastHour|lastUsed)\b`)
+
+// items are the XML elements of which a list has one for each stored thing. Unlike other elements,
+// they must not appear where the release has shown none.
+var items = []string{"Bucket", "CommonPrefixes", "Contents", "DeleteMarker", "Grant", "Part", "Tag", "Upload",
+	"Version"}
+
+// question is a request or a command that changes nothing.
+type question struct {
+	name   string
+	status int // that the release must give, so that no question is useless by mistake
+	send   func() (reply, error)
+	// settles says that the answer may be missing for a while after a start.
+	settles bool
+	answer  facts
+}
+
+// facts are the details of an answer, by their names: the status, each header, and each value of a
+// document.
+type facts map[string]string
+
+// ask adds a request to the questions. The release answers them when the store is full.
+func (c client) ask(status int, request string, header ...string) *question {
+	name := fmt.Sprintf("%s in %s by %q %.60q", request, c.bucket, c.user.email, header)
+	return c.store.add(&question{name: name, status: status,
+		send: func() (reply, error) { return c.send(request, "", header...) }})
+}
+
+// askAll adds a GET of each target.
+func (c client) askAll(targets ...string) {
+	for _, target := range targets {
+		c.ask(200, "GET "+target)
+	}
+}
+
+// askCommand adds a command to the questions.
+func (s *store) askCommand(program string, args ...string) *question {
+	return s.add(&question{name: program + " " + strings.Join(args, " "), send: func() (reply, error) {
+		out, err := s.output("", program, args...)
+		return reply{body: out}, err
+	}})
+}
+
+func (s *store) add(q *question) *question {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.questions = append(s.questions, q)
+	return q
+}
+
+// answered returns an error while a service that the question needs is away.
+func (q *question) answered() error {
+	r, err := q.send()
+	if err == nil && r.status >= 500 {
+		err = fmt.Errorf("%s: status %d: %s", q.name, r.status, r.body)
+	}
+	return err
+}
+
+// record keeps the answers of the release.
+func (s *store) record() {
+	s.recordAgain()
+	for _, q := range s.questions {
+		if got := q.answer["status"]; got != strconv.Itoa(q.status) {
+			s.Errorf("%s: %s answers with status %s, want %d: %v", q.name, s.release.Version, got, q.status, q.answer)
+		}
+	}
+	s.Logf("%d questions", len(s.questions))
+}
+
+// recordAgain keeps the answers of the programs that run.
+func (s *store) recordAgain() {
+	for _, q := range s.questions {
+		r, err := q.send()
+		must(s.T, err)
+		q.answer = factsOf(r)
+	}
+	s.recordedBy = s.bin
+}
+
+// compare asks all questions again.
+func (s *store) compare(when string) {
+	s.Helper()
+	var allowed []difference
+	for _, d := range differences {
+		if d.release == s.release.Version && s.recordedBy != s.today {
+			allowed = append(allowed, d)
+		}
+	}
+	for _, q := range s.questions {
+		check := func() error {
+			r, err := q.send()
+			if err != nil {
+				return err
+			}
+			return s.unexcused(q, factsOf(r), allowed)
+		}
+		err := check()
+		if err != nil && q.settles && !s.Failed() {
+			err = retry(s.Context(), check)
+		}
+		if err != nil {
+			s.Errorf("store of %s, %s: %s:\n%v", s.release.Version, when, q.name, err)
+		}
+	}
+	if s.Failed() {
+		s.Fatal("Today's programs must read what each release has stored. If an answer has changed on purpose, " +
+			"add a row to the table differences.")
+	}
+}
+
+// unexcused returns an error with the changes of an answer that no difference allows.
+func (s *store) unexcused(q *question, got facts, allowed []difference) error {
+	var errs []error
+	for _, name := range q.answer.changedIn(got) {
+		change := fmt.Sprintf("%s was %q and is gone", name, q.answer[name])
+		if value, ok := got[name]; ok {
+			change = fmt.Sprintf("%s was %q and is %q", name, q.answer[name], value)
+		}
+		i := slices.IndexFunc(allowed, func(d difference) bool { return d.change.MatchString(q.name + ": " + change) })
+		if i < 0 {
+			errs = append(errs, errors.New(change))
+		} else {
+			s.excused[allowed[i]] = true
+		}
+	}
+	if was := q.answer["status"]; len(errs) > 0 && got["status"] != was {
+		return fmt.Errorf("status was %s and is %s %s", was, got["status"], got["/Error/Code"])
+	}
+	return errors.Join(errs[:min(len(errs), 5)]...)
+}
+
+// checkDifferences fails if a difference of the release has excused nothing.
+func (s *store) checkDifferences() {
+	for _, d := range differences {
+		if d.release == s.release.Version && !s.excused[d] {
+			s.Errorf("the difference %q of %s excuses nothing: remove its row", d.change, d.release)
+		}
+	}
+}
+
+// changedIn returns the names of the facts that are gone or different in a later answer.
+func (f facts) changedIn(later facts) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(f)) {
+		if value, ok := later[name]; (!ok || value != f[name]) && !volatile.MatchString(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func factsOf(r reply) facts {
+	f := facts{"status": strconv.Itoa(r.status)}
+	for name, values := range r.header {
+		f[name] = strings.Join(values, ", ")
+	}
+	var tree xmlElement
+	var value any
+	switch {
+	case strings.HasPrefix(r.body, "<?xml") && xml.Unmarshal([]byte(r.body), &tree) == nil:
+		f.addXML("/"+tree.XMLName.Local, tree)
+	case strings.HasPrefix(r.body, "{") && json.Unmarshal([]byte(r.body), &value) == nil:
+		f.addJSON("", value)
+	default:
+		f["body"] = fmt.Sprintf("%.200s (%d bytes, CRC %08x)", r.body, len(r.body), crc32.ChecksumIEEE([]byte(r.body)))
+		if r.status < 300 {
+			return f
+		}
+		delete(f, "body") // an error page has the id of its request
+	}
+	delete(f, "Content-Length")
+	return f
+}
+
+type xmlElement struct {
+	XMLName  xml.Name
+	Attrs    []xml.Attr   `xml:",any,attr"`
+	Text     string       `xml:",chardata"`
+	Children []xmlElement `xml:",any"`
+}
+
+func (f facts) addXML(path string, e xmlElement) {
+	f[path] = e.Text
+	for _, a := range e.Attrs {
+		f[path+"@"+a.Name.Local] = a.Value
+	}
+	counts := map[string]int{}
+	for _, name := range items {
+		counts[name] = 0
+	}
+	for _, child := range e.Children {
+		name := child.XMLName.Local
+		if counts[name]++; counts[name] > 1 {
+			name += fmt.Sprintf("[%d]", counts[name])
+		}
+		f.addXML(path+"/"+name, child)
+	}
+	for name, n := range counts {
+		if n > 0 || len(e.Children) > 0 || slices.Contains(lists, e.XMLName.Local) {
+			f[path+"/"+name+" count"] = strconv.Itoa(n)
+		}
+	}
+}
+
+// lists are the XML elements that have nothing but items.
+var lists = []string{"AccessControlList", "Buckets", "TagSet"}
+
+func (f facts) addJSON(path string, value any) {
+	switch v := value.(type) {
+	case map[string]any:
+		for name, member := range v {
+			f.addJSON(path+"."+name, member)
+		}
+	case []any:
+		f[path+" count"] = strconv.Itoa(len(v))
+		for i, item := range v {
+			f.addJSON(fmt.Sprintf("%s[%d]", path, i), item)
+		}
+	default:
+		f[path] = fmt.Sprintf("%#v", v)
+	}
+}
+
+func TestChangedFacts(t *testing.T) {
+	const x = `<?xml version="1.0"?>`
+	for _, c := range []struct{ was, is, changed string }{
+		{x + "<L><A>1</A></L>", x + "<L><New>2</New><A>1</A></L>", ""},
+		{x + "<L><A>1</A></L>", x + "<L><A>2</A></L>", "/L/A"},
+		{x + "<L><A>1</A></L>", x + "<L><A>1</A><A>1</A></L>", "/L/A count"},
+		{x + "<L><A>1</A></L>", x + "<L><A>1</A><Contents/></L>", "/L/Contents count"},
+		{x + "<L><TagSet/></L>", x + "<L><TagSet><Tag/></TagSet></L>", "/L/TagSet/Tag count"},
+		{`{"a":1}`, `{"a":1,"b":2}`, ""},
+		{`{"a":1}`, `{"a":"1"}`, ".a"},
+		{`{"a":1}`, `{"b":1}`, ".a"},
+		{`{"a":[]}`, `{"a":[1]}`, ".a count"},
+		{"bytes", "bytez", "body"},
+	} {
+		changed := factsOf(reply{body: c.was}).changedIn(factsOf(reply{body: c.is}))
+		if got := strings.Join(changed, ","); got != c.changed {
+			t.Errorf("from %s to %s: changed %q, want %q", c.was, c.is, got, c.changed)
+		}
+	}
+}

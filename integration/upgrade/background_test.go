@@ -1,0 +1,225 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"compress/gzip"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"strings"
+	"sync"
+	"sync/atomic"
+)
+
+// receivers get events and replicas. They refuse writes until after the upgrade, so that the
+// release leaves work that waits.
+type receivers struct {
+	open     atomic.Bool
+	webhook  *httptest.Server // its paths that begin with /early never refuse
+	replicas *httptest.Server // another way to the store itself
+
+	mu     sync.Mutex
+	events []string // path, token and body of each request
+}
+
+func newReceivers(s *store) *receivers {
+	r := &receivers{}
+	gate := func(next http.Handler) *httptest.Server {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+			writes := req.Method != "GET" && req.Method != "HEAD"
+			if writes && !r.open.Load() && !strings.HasPrefix(req.URL.Path, "/early") {
+				w.WriteHeader(http.StatusServiceUnavailable)
+				return
+			}
+			next.ServeHTTP(w, req)
+		}))
+		s.Cleanup(server.Close)
+		return server
+	}
+	r.webhook = gate(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		body, _ := io.ReadAll(req.Body)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.events = append(r.events, fmt.Sprintf("%s %s %s", req.URL.Path, req.Header.Get("Authorization"), body))
+	}))
+	r.replicas = gate(&httputil.ReverseProxy{Transport: transport, Rewrite: func(p *httputil.ProxyRequest) {
+		p.Out.URL.Scheme, p.Out.URL.Host, _ = strings.Cut(s.url(), "://")
+	}})
+	return r
+}
+
+// got returns an error unless the webhook has got an event with all these texts.
+func (r *receivers) got(texts ...string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, event := range r.events {
+		if containsAll(event, texts) {
+			return nil
+		}
+	}
+	return fmt.Errorf("none of %d events has %q", len(r.events), texts)
+}
+
+func containsAll(text string, parts []string) bool {
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			return false
+		}
+	}
+	return true
+}
+
+func events(c client) func() {
+	c.create()
+	var rules string
+	for _, kind := range []string{"early", "late"} {
+		target := kind + "-" + c.name()
+		c.put(api+"/targets/"+target,
+			fmt.Sprintf(`{"url":"%s/%s","secret":"token"}`, c.store.receivers.webhook.URL, target))
+		rules += "<TopicConfiguration><Id>" + kind + "</Id><Topic>arn:aws:sns:::" + target + "</Topic>" +
+			"<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectRemoved:*</Event><Filter><S3Key><FilterRule>" +
+			"<Name>prefix</Name><Value>" + kind + "</Value></FilterRule></S3Key></Filter></TopicConfiguration>"
+	}
+	c.put("?notification", "<NotificationConfiguration>"+rules+"</NotificationConfiguration>",
+		"X-Amz-Skip-Destination-Validation: true")
+	arrives := func(kind, key string, texts ...string) {
+		texts = append(texts, "/"+kind+"-"+c.name()+" Bearer token ", `"key":"`+key+`"`, `"name":"`+c.bucket+`"`)
+		await(c.T, func() error { return c.store.receivers.got(texts...) })
+	}
+	c.put("early-old", "x")
+	arrives("early", "early-old")
+	etag := c.put("late-old", content("event", 4321)).header.Get("ETag")
+	c.delete("late-old")
+	c.askAll("?notification")
+	return func() {
+		c.put("late-old", "again") // without a change of its key, an event waits for a minute
+		arrives("late", "late-old", "ObjectCreated:Put", `"size":4321`, strings.Trim(etag, `"`), `"127.0.0.1"`)
+		arrives("late", "late-old", "ObjectRemoved:Delete")
+		c.put("early-new", "x")
+		arrives("early", "early-new")
+	}
+}
+
+// replication has copies that are done, in the same store, and copies that wait for another server.
+func replication(c client) func() {
+	c = c.as(c.newUser("owner"))
+	replicate := func(from client, header ...string) (to client) {
+		to = from.versioned().in("copy").versioned()
+		from.put("?replication", "<ReplicationConfiguration><Role>arn:aws:iam::1:role/copy</Role><Rule><ID>all</ID>"+
+			"<Status>Enabled</Status><Priority>1</Priority><Filter/><DeleteMarkerReplication><Status>Enabled</Status>"+
+			"</DeleteMarkerReplication><Destination><Bucket>arn:aws:s3:::"+to.bucket+"</Bucket></Destination></Rule>"+
+			"</ReplicationConfiguration>", header...)
+		from.put("key", content("replica", 9000), "X-Amz-Tagging: a=1", "X-Amz-Meta-Kind: old")
+		from.askAll("?replication", "key")
+		return to
+	}
+	near, far := c.in("near"), c.in("far")
+	nearCopy := replicate(near)
+	farCopy := replicate(far, "X-Amz-Geo-Endpoint: "+c.store.receivers.replicas.URL,
+		"X-Amz-Geo-Access-Key: "+c.user.accessKey, "X-Amz-Geo-Access-Secret: "+c.user.secretKey)
+	far.put("marked", "x")
+	far.delete("marked")
+	near.await(200, "HEAD key", "COMPLETED")
+	far.await(200, "HEAD key", "PENDING")
+	nearCopy.askAll("key", "?versions")
+	farCopy.askAll("?versions")
+	return func() {
+		// Without a change of its key, a copy waits for a minute.
+		far.put("marked", "new")
+		for from, to := range map[client]client{near: nearCopy, far: farCopy} {
+			from.put("key", "new")
+			from.await(200, "HEAD key", "COMPLETED")
+			to.holds("key", "new")
+			versions := to.do(200, "GET ?versions&prefix=key", "").elements("VersionId")
+			if len(versions) < 2 {
+				c.Fatalf("%s lacks the version that the release has stored", to.bucket)
+			}
+			to.holds("key?versionId="+versions[1], content("replica", 9000))
+			to.await(200, "GET key?tagging&versionId="+versions[1], "<Key>a</Key>")
+		}
+		far.await(200, "HEAD marked", "COMPLETED")
+		farCopy.await(200, "GET ?versions", "<DeleteMarker>")
+	}
+}
+
+// lifecycle has a rule that works at once, because a day lasts a second, and one that must wait.
+func lifecycle(c client) func() {
+	c.create().put("?lifecycle", "<LifecycleConfiguration><Rule><ID>soon</ID><Status>Enabled</Status><Filter>"+
+		"<Tag><Key>life</Key><Value>short</Value></Tag></Filter><Expiration><Days>1</Days></Expiration></Rule>"+
+		"<Rule><ID>late</ID><Status>Enabled</Status><Filter><And><Prefix>late</Prefix><ObjectSizeGreaterThan>1"+
+		"</ObjectSizeGreaterThan></And></Filter><Expiration><Days>30000</Days></Expiration>"+
+		"<NoncurrentVersionExpiration><NoncurrentDays>20000</NoncurrentDays><NewerNoncurrentVersions>3"+
+		"</NewerNoncurrentVersions></NoncurrentVersionExpiration></Rule><Rule><ID>uploads</ID><Status>Enabled</Status>"+
+		"<Filter/><AbortIncompleteMultipartUpload><DaysAfterInitiation>10000</DaysAfterInitiation>"+
+		"</AbortIncompleteMultipartUpload></Rule></LifecycleConfiguration>")
+	c.put("late", "stays")
+	c.put("tagged-later", "x")
+	c.put("expired", content("expired", 5000), "X-Amz-Tagging: life=short")
+	c.await(404, "HEAD expired", "")
+	c.askAll("?lifecycle", "", "late", c.begin("upload").target)
+	return func() {
+		c.put("tagged-later?tagging", tagging("life", "short"))
+		c.await(404, "HEAD tagged-later", "")
+		c.holds("late", "stays")
+	}
+}
+
+// awaitReport waits until a service has written an object with a text to the bucket.
+func (c client) awaitReport(text string) (key string) {
+	c.Helper()
+	await(c.T, func() error {
+		for _, key = range c.do(200, "GET ", "").elements("Key") {
+			body := c.do(200, "GET "+strings.ReplaceAll(key, "=", "%3D"), "").body
+			if unzip, err := gzip.NewReader(strings.NewReader(body)); err == nil {
+				b, _ := io.ReadAll(unzip)
+				body = string(b)
+			}
+			if strings.Contains(body, text) {
+				return nil
+			}
+		}
+		return fmt.Errorf("no object in %s has %q", c.bucket, text)
+	})
+	return key
+}
+
+// reports makes a bucket to which a service may write.
+func (c client) reports(service string) client {
+	target := c.in("reports").create()
+	target.setPolicy(`{"Effect":"Allow","Principal":{"Service":"` + service +
+		`"},"Action":"s3:PutObject","Resource":"BUCKET/*"}`)
+	return target
+}
+
+func inventory(c client) func() {
+	target := c.reports("s3.amazonaws.com")
+	c.create().put("of-the-release", "x")
+	c.do(204, "PUT ?inventory&id=all", "<InventoryConfiguration><Id>all</Id><IsEnabled>true</IsEnabled><Destination>"+
+		"<S3BucketDestination><Bucket>arn:aws:s3:::"+target.bucket+"</Bucket><Format>CSV</Format>"+
+		"</S3BucketDestination></Destination><Schedule><Frequency>Daily</Frequency></Schedule><IncludedObjectVersions>"+
+		"All</IncludedObjectVersions><OptionalFields><Field>Size</Field></OptionalFields></InventoryConfiguration>")
+	target.awaitReport("of-the-release")
+	c.askAll("?inventory&id=all")
+	return func() {
+		c.put("of-today", "x")
+		target.awaitReport("of-today")
+		c.delete("?inventory&id=all")
+	}
+}
+
+func bucketLogs(c client) func() {
+	target := c.reports("logging.s3.amazonaws.com")
+	c.create().put("?logging", "<BucketLoggingStatus><LoggingEnabled><TargetBucket>"+target.bucket+
+		"</TargetBucket><TargetPrefix>access/</TargetPrefix></LoggingEnabled></BucketLoggingStatus>")
+	c.put("of-the-release", "x")
+	log := target.awaitReport("of-the-release")
+	target.askAll(log, log+"?acl")
+	c.askAll("?logging")
+	return func() {
+		c.put("of-today", "x")
+		target.awaitReport("of-today")
+	}
+}

@@ -1,0 +1,197 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"context"
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"html"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+)
+
+// user signs requests. The zero user is anonymous.
+type user struct{ id, email, accessKey, secretKey, token string }
+
+// client sends the requests of a part.
+//
+// A request is a method and a target, such as "GET key?acl". A target that does not begin with a
+// slash is in the bucket of the client. Headers have the form "Name: value".
+type client struct {
+	*part
+	user   user
+	bucket string
+}
+
+// reply is what a request or a command has returned.
+type reply struct {
+	status int
+	header http.Header
+	body   string
+}
+
+const api = "/-/admin/v1"
+
+func (c client) as(u user) client        { c.user = u; return c }
+func (c client) anonymous() client       { return c.as(user{}) }
+func (c client) manager() client         { return c.as(c.store.admin) }
+func (c client) in(suffix string) client { c.bucket += "-" + suffix; return c }
+
+// create makes the bucket of the client.
+func (c client) create(header ...string) client {
+	c.Helper()
+	c.put("", "", header...)
+	return c
+}
+
+// versioned makes the bucket of the client, with versions.
+func (c client) versioned() client {
+	c.Helper()
+	c.create().setVersioning("Enabled")
+	return c
+}
+
+func (c client) setVersioning(status string) {
+	c.Helper()
+	c.put("?versioning", "<VersioningConfiguration><Status>"+status+"</Status></VersioningConfiguration>")
+}
+
+func (c client) put(target, body string, header ...string) reply {
+	c.Helper()
+	return c.do(200, "PUT "+target, body, header...)
+}
+
+func (c client) delete(target string, header ...string) reply {
+	c.Helper()
+	return c.do(204, "DELETE "+target, "", header...)
+}
+
+// holds checks the content of an object.
+func (c client) holds(target, want string, header ...string) {
+	c.Helper()
+	if got := c.do(200, "GET "+target, "", header...).body; got != want {
+		c.Errorf("%s/%s has %d bytes %.20q, want %d bytes %.20q", c.bucket, target, len(got), got, len(want), want)
+	}
+}
+
+// do sends a request that must get a status.
+func (c client) do(status int, request, body string, header ...string) reply {
+	c.Helper()
+	r, err := c.try(status, request, body, header...)
+	must(c.T, err)
+	return r
+}
+
+// await repeats a request until its reply has a status, and a text in the headers or the body.
+func (c client) await(status int, request, text string) (r reply) {
+	c.Helper()
+	await(c.T, func() (err error) {
+		if r, err = c.try(status, request, ""); err == nil && !strings.Contains(fmt.Sprint(r.header, r.body), text) {
+			err = fmt.Errorf("%s in %s lacks %q: %v %.1000s", request, c.bucket, text, r.header, r.body)
+		}
+		return err
+	})
+	return r
+}
+
+func (c client) try(status int, request, body string, header ...string) (reply, error) {
+	r, err := c.send(request, body, header...)
+	if err == nil && r.status != status {
+		err = fmt.Errorf("%s in %s: status %d, want %d: %.500q", request, c.bucket, r.status, status, r.body)
+	}
+	return r, err
+}
+
+var transport = &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 32}
+
+func (c client) send(request, body string, header ...string) (reply, error) {
+	method, target, _ := strings.Cut(request, " ")
+	if !strings.HasPrefix(target, "/") {
+		target = "/" + c.bucket + "/" + target
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, c.store.url()+target, strings.NewReader(body))
+	if err != nil {
+		return reply{}, err
+	}
+	if strings.HasPrefix(target, api) {
+		req.Header.Set("Content-Type", "application/json")
+	} else if strings.HasPrefix(body, "<") { // some documents need it
+		req.Header.Set("Content-MD5", md5Of(body))
+	}
+	for _, h := range header {
+		if name, value, _ := strings.Cut(h, ": "); name == "Host" {
+			req.Host = value
+		} else {
+			req.Header.Set(name, value)
+		}
+	}
+	if err := c.user.sign(req, body); err != nil {
+		return reply{}, err
+	}
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		return reply{}, fmt.Errorf("%s: %w", request, err)
+	}
+	defer resp.Body.Close()
+	var got strings.Builder
+	got.Grow(int(max(resp.ContentLength, 0)))
+	_, err = io.Copy(&got, resp.Body)
+	return reply{resp.StatusCode, resp.Header, got.String()}, err
+}
+
+func (u user) sign(req *http.Request, body string) error {
+	if u.accessKey == "" {
+		return nil
+	}
+	service, hash := "s3", "UNSIGNED-PAYLOAD"
+	if strings.HasPrefix(body, "Action=") {
+		service, hash = "sts", fmt.Sprintf("%x", sha256.Sum256([]byte(body)))
+	}
+	req.Header.Set("X-Amz-Content-Sha256", hash)
+	keys := aws.Credentials{AccessKeyID: u.accessKey, SecretAccessKey: u.secretKey, SessionToken: u.token}
+	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
+	return signer.SignHTTP(req.Context(), keys, req, hash, service, "us-east-1", time.Now())
+}
+
+// elements returns the texts of all elements with a name.
+func (r reply) elements(name string) (texts []string) {
+	for _, rest := range strings.Split(r.body, "<"+name+">")[1:] {
+		text, _, _ := strings.Cut(rest, "</"+name+">")
+		texts = append(texts, html.UnescapeString(text))
+	}
+	return texts
+}
+
+// element returns the text of the first element with a name, or "".
+func (r reply) element(name string) string { return append(r.elements(name), "")[0] }
+
+func (r reply) version() string { return r.header.Get("X-Amz-Version-Id") }
+
+// content returns random bytes that depend only on the seed. They never look like a document.
+func content(seed string, size int) string {
+	b := make([]byte, size)
+	rand.NewChaCha8(sha256.Sum256([]byte(seed))).Read(b)
+	if size > 0 {
+		b[0] = '.'
+	}
+	return string(b)
+}
+
+func md5Of(text string) string {
+	sum := md5.Sum([]byte(text))
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
+func with(header []string, more ...string) []string { return slices.Concat(header, more) }

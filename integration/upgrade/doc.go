@@ -1,0 +1,10 @@
+// Package upgrade tests that what a release has stored opens, whole, with today's programs.
+//
+// For each line of RELEASES, the programs of the release fill a store with all their features, and
+// answer questions about it. They end under writes, once with SIGTERM and once with SIGKILL.
+// Today's programs must find no damage, give the same answers, go on with each feature, and restore
+// the backups of the release.
+//
+// A feature that stores something needs a row in features_test.go, with the first version that has
+// it. An answer that changes on purpose needs a row in answers_test.go.
+package upgrade

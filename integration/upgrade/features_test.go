@@ -1,0 +1,132 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"sync"
+	"testing"
+)
+
+// feature is something that a release can store.
+type feature struct {
+	name  string // also of its bucket
+	since string // the first version that has it
+	// fill uses the feature with the programs of the release, and asks questions about the result.
+	// What it returns goes on with today's programs.
+	fill func(client) (goOn func())
+	// alone says that the feature concerns the whole store. It is used once, between the rounds.
+	alone bool
+}
+
+var serveFeatures = []feature{
+	{name: "first-user", since: "0.1.0", fill: firstUser, alone: true},
+	{name: "users", since: "0.1.0", fill: users},
+	{name: "acls", since: "0.1.0", fill: acls},
+	{name: "policies", since: "0.1.0", fill: policies},
+	{name: "ownership", since: "0.1.0", fill: ownership},
+	{name: "cors", since: "0.1.0", fill: cors},
+	{name: "sizes", since: "0.1.0", fill: sizes},
+	{name: "metadata", since: "0.1.0", fill: metadata},
+	{name: "tags", since: "0.1.0", fill: tags},
+	{name: "checksums", since: "0.1.0", fill: checksums},
+	{name: "versions", since: "0.1.0", fill: versions},
+	{name: "locks", since: "0.1.0", fill: locks},
+	{name: "uploads", since: "0.1.0", fill: uploads},
+	{name: "copies", since: "0.1.0", fill: copies},
+	{name: "deleted", since: "0.1.0", fill: deleted},
+	{name: "settings", since: "0.1.0", fill: settings, alone: true},
+
+	{name: "newer-checksums", since: "0.2.0", fill: newerChecksums},
+	{name: "encryption", since: "0.2.0", fill: encryption},
+	{name: "websites", since: "0.2.0", fill: websites},
+	{name: "configurations", since: "0.2.0", fill: configurations},
+	{name: "lifecycle", since: "0.2.0", fill: lifecycle},
+	{name: "replication", since: "0.2.0", fill: replication},
+	{name: "events", since: "0.2.0", fill: events},
+	{name: "inventory", since: "0.2.0", fill: inventory},
+	{name: "bucket-logs", since: "0.2.0", fill: bucketLogs},
+	{name: "accounts", since: "0.2.0", fill: accounts},
+	{name: "teams", since: "0.2.0", fill: teams},
+	{name: "temporary-keys", since: "0.2.0", fill: temporaryKeys},
+	{name: "quotas", since: "0.2.0", fill: quotas},
+	{name: "new-owner", since: "0.2.0", fill: newOwner},
+	{name: "audit", since: "0.2.0", fill: audit},
+	{name: "defaults", since: "0.2.0", fill: defaults, alone: true},
+	{name: "traffic", since: "0.2.0", fill: traffic, alone: true},
+	{name: "history", since: "0.2.0", fill: history, alone: true},
+	{name: "slots", since: "0.2.0", fill: movedSlots, alone: true},
+	{name: "cluster-key", since: "0.2.0", fill: rotatedKey, alone: true},
+}
+
+// clusterFeatures need the configuration service, or reach each kind of service.
+var clusterFeatures = []feature{
+	{name: "acls", since: "0.1.0", fill: acls},
+	{name: "versions", since: "0.1.0", fill: versions},
+	{name: "copies", since: "0.1.0", fill: copies},
+	{name: "classes", since: "0.2.0", fill: classes},
+	{name: "configuration", since: "0.2.0", fill: configuration, alone: true},
+}
+
+// round says where the data of a part is when the release ends.
+type round string
+
+const (
+	inTree round = "tree"
+	inLog  round = "log"
+)
+
+// part is one use of a feature.
+type part struct {
+	*testing.T // of the step that runs
+	store      *store
+	feature    feature
+	round      round
+	goOn       func()
+}
+
+func (p *part) name() string { return p.feature.name + "-" + string(p.round) }
+
+// client returns an anonymous client that belongs to no feature.
+func (s *store) client(name string) client {
+	return client{part: &part{T: s.T, store: s, feature: feature{name: name}, round: inLog}, bucket: name}
+}
+
+// fillRound uses all features that the release has.
+func (s *store) fillRound(features []feature, r round) {
+	var parts []*part
+	for _, f := range features {
+		if s.has(f.since) && (!f.alone || r == inTree) {
+			parts = append(parts, &part{store: s, feature: f, round: r})
+		}
+	}
+	s.parts = append(s.parts, parts...)
+	s.each(parts, "fill", func(p *part) { p.goOn = p.feature.fill(client{p, s.admin, p.name()}) })
+}
+
+// goOn works with all that the release has stored.
+func (s *store) goOn() { s.each(s.parts, "go-on", func(p *part) { p.goOn() }) }
+
+// each runs a step of some parts. Most run at the same time, because they wait for background work.
+func (s *store) each(parts []*part, name string, step func(*part)) {
+	run := func(p *part) {
+		s.Run(name+"-"+p.name(), func(t *testing.T) {
+			p.T = t
+			step(p)
+		})
+	}
+	var running sync.WaitGroup
+	for _, p := range parts {
+		if !p.feature.alone {
+			running.Go(func() { run(p) })
+		}
+	}
+	running.Wait()
+	for _, p := range parts {
+		if p.feature.alone {
+			run(p)
+		}
+	}
+	if s.Failed() {
+		s.FailNow()
+	}
+}

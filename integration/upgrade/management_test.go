@@ -1,0 +1,138 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// putSettings sets what the features need, before they begin.
+func (s *store) putSettings() {
+	args := []string{"put-settings", s.mount(), "ostor.sigv2.enabled=0", "ostor.default_cors.enabled=0"}
+	if s.has("0.2.0") {
+		args = append(args, "ostor.lifecycle.day_seconds=1", "ostor.bucket_logs.seconds=1",
+			"ostor.local_replication.enabled=1")
+	}
+	s.run("ostor-ctl", args...)
+}
+
+// settings checks that those of putSettings stay in effect.
+func settings(c client) func() {
+	c.create().store.askCommand("ostor-ctl", "get-settings", "--json")
+	c.anonymous().ask(403, "OPTIONS key", "Origin: https://example.com", "Access-Control-Request-Method: GET")
+	c.anonymous().ask(400, "GET ", "Authorization: AWS "+c.user.accessKey+":AAAAAAAAAAAAAAAAAAAAAAAAAAA=",
+		"Date: "+time.Now().UTC().Format(time.RFC1123Z))
+	return func() {
+		var now map[string]string
+		c.decode(c.store.run("ostor-ctl", "put-settings", "--json", "ostor.usage.days=30"), &now)
+		if now["ostor.usage.days"] != "30" || now["ostor.sigv2.enabled"] != "0" {
+			c.Errorf("after a change of ostor.usage.days, the settings are %v", now)
+		}
+	}
+}
+
+// quotas also has limits, and the usage that a quota counts.
+func quotas(c client) func() {
+	c = c.as(c.newUser("owner")).versioned()
+	c.put("key", content("old", 3000))
+	c.put("key", content("new", 4000))
+	c.delete("marked")
+	c.begin("upload").add(1, content("part", 5000))
+	owner, bucket := api+"/users/"+c.user.id, api+"/buckets/"+c.bucket
+	c.manager().do(200, "PATCH "+owner, `{"limits":{"quotaBytes":20000,"get":1001,"put":1002}}`)
+	c.manager().do(200, "PATCH "+bucket, `{"limits":{"quotaBytes":30000,"list":1003,"delete":1004}}`)
+	c.manager().put("/?ostor-limits&bandwidth&out=100000&bucket="+c.bucket, "")
+	c.manage("set-quotas", "-b", c.bucket, "--objects", "100")
+	c.manager().askAll(owner, "/?ostor-limits&bucket="+c.bucket)
+	for _, target := range []string{bucket, owner + "/usage"} {
+		c.manager().ask(200, "GET "+target).settles = true
+	}
+	return func() {
+		c.do(403, "PUT large", content("large", 9000))
+		c.put("small", content("small", 1000))
+		c.manager().await(200, "GET "+bucket, `"totalBytes":13000`)
+		c.manager().do(200, "PATCH "+owner, `{"limits":{"quotaBytes":null}}`)
+		await(c.T, func() error {
+			_, err := c.try(200, "PUT large", content("large", 9000))
+			return err
+		})
+	}
+}
+
+func defaults(c client) func() {
+	c.do(200, "PATCH "+api+"/defaults", `{"user":{"quotaBytes":100000000000},"bucket":{"list":100000}}`)
+	c.askAll(api+"/defaults", api+"/info", api+"/targets", api+"/groups")
+	return func() {
+		c.do(200, "PATCH "+api+"/defaults", `{"bucket":{"list":null}}`)
+		c.await(200, "GET "+api+"/defaults", "100000000000")
+	}
+}
+
+// newOwner gives a bucket away. Its objects still name the former owner.
+func newOwner(c client) func() {
+	former, next := c.as(c.newUser("former")), c.as(c.newUser("next"))
+	former.create().put("key", "x")
+	c.manage("change-bucket-owner", "-b", c.bucket, "-e", next.user.email)
+	next.await(200, "GET key", "")
+	next.askAll("/", "key", "key?acl")
+	former.askAll("/")
+	former.ask(403, "GET key")
+	return func() { next.put("key", "y") }
+}
+
+// audit checks that today's entries continue the chain of the release.
+func audit(c client) func() {
+	u := c.newUser("subject")
+	c.do(200, "PATCH "+api+"/users/"+u.id, `{"limits":{"get":5}}`)
+	c.await(200, "GET "+api+"/audit?text="+u.id, u.email)
+	c.askAll(api + "/audit?text=" + u.id)
+	return func() {
+		c.manage("delete-user", "-e", u.email)
+		// The command verifies the hashes of all lines.
+		out, err := c.store.output("", "ostor-ctl", "audit", "--json", "--subject", u.id)
+		if err != nil || strings.Count(out, "\n") < 3 || !strings.Contains(out, "delete-user") {
+			c.Errorf("the audit log lacks old or new entries: %v\n%s", err, out)
+		}
+	}
+}
+
+// traffic asks for the counts of the requests so far. A stop of the gateway ends their period.
+func traffic(c client) func() {
+	c.store.host.stop(c.store, syscall.SIGTERM)
+	c.store.host.start(c.store)
+	var list struct{ Periods []struct{ Name string } }
+	c.decode(c.await(200, "GET "+api+"/traffic?over=true", "s3-usage").body, &list)
+	name := url.PathEscape(list.Periods[0].Name)
+	c.askAll(api+"/traffic/"+name, "/?ostor-usage&obj="+name)
+	return func() {
+		c.delete(api + "/traffic/" + name)
+		c.do(404, "GET "+api+"/traffic/"+name, "")
+	}
+}
+
+func nameServer(i int) string { return fmt.Sprintf("08%014x", i) }
+
+// movedSlots lets names move to the other name server.
+func movedSlots(c client) func() {
+	move := func(count string) {
+		_, err := c.store.output("", "ostor-ctl", "slots", "move", "--service", nameServer(0), "--to", nameServer(1),
+			"--count", count)
+		must(c.T, err)
+	}
+	move("700")
+	return func() { move("300") }
+}
+
+// rotatedKey leaves objects and sessions with the first cluster key, and users with the second.
+func rotatedKey(c client) func() {
+	rotate := func() {
+		_, err := c.store.output("", "ostor-ctl", "rotate-cluster-key")
+		must(c.T, err)
+	}
+	rotate()
+	return rotate
+}

@@ -1,0 +1,358 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"net/url"
+	"strings"
+)
+
+const (
+	embedded = 2 << 10 // the largest object that is stored with its name
+	minPart  = 5 << 20
+)
+
+// sizes stores objects with their names, in blocks of each size, and in several blocks.
+func sizes(c client) func() {
+	c.create()
+	all := []int{0, 1, embedded, embedded + 1}
+	for block := 4 << 10; block <= 1<<20 || c.round == inTree && block <= 8<<20; block *= 2 {
+		all = append(all, block)
+	}
+	all = append(all, all[len(all)-1]+70_001)
+	for _, size := range all {
+		c.put(fmt.Sprint(size), content(fmt.Sprint(size), size))
+		c.askAll(fmt.Sprint(size))
+	}
+	c.ask(206, "GET 1048576", "Range: bytes=65000-140000")
+	c.askAll("", "?list-type=2&fetch-owner=true", "?location")
+	return func() {
+		c.put("1", content("larger", 9000))
+		c.put("8192", "smaller")
+		c.delete("65536")
+		c.holds("1", content("larger", 9000))
+		c.holds("8192", "smaller")
+		c.do(404, "GET 65536", "")
+		for _, size := range all[2:12] { // new blocks must not be those of old objects
+			c.put(fmt.Sprint("new-", size), content("new", size))
+		}
+		c.holds("4096", content("4096", 4096))
+	}
+}
+
+// metadata stores headers, odd keys, and more names than fit on a page of a tree.
+func metadata(c client) func() {
+	c.create()
+	keys := []string{"plain", "a%20b/%C3%A4%E2%82%AC", "dir/", "dir/deep/er", strings.Repeat("k", 1024)}
+	for _, key := range keys {
+		c.put(key, content(key, 100), "Content-Type: text/x-odd", "Cache-Control: max-age=7", "Content-Language: de",
+			"Content-Encoding: gzip", "Content-Disposition: attachment", "Expires: Thu, 01 Jan 2099 00:00:00 GMT",
+			"X-Amz-Meta-Colour: blue", "X-Amz-Meta-Long: "+strings.Repeat("v", 1500))
+	}
+	for i := range 30 {
+		c.put(fmt.Sprintf("many/%d/%d", i%5, i), content(fmt.Sprint(i), 1500))
+	}
+	c.askAll(keys...)
+	c.askAll("?list-type=2", "?delimiter=/&prefix=many/", "?marker=many/2&max-keys=7")
+	next := c.do(200, "GET ?list-type=2&max-keys=9", "").element("NextContinuationToken")
+	c.askAll("?list-type=2&continuation-token=" + url.QueryEscape(next))
+	etag := c.do(200, "HEAD plain", "").header.Get("ETag")
+	c.ask(304, "GET plain", "If-None-Match: "+etag)
+	return func() {
+		c.do(412, "PUT plain", "new", "If-None-Match: *")
+		c.put("plain", "new", "If-Match: "+etag)
+		c.holds("plain", "new")
+	}
+}
+
+func tagging(key, value string) string {
+	return "<Tagging><TagSet><Tag><Key>" + key + "</Key><Value>" + value + "</Value></Tag></TagSet></Tagging>"
+}
+
+func tags(c client) func() {
+	c.create().do(204, "PUT ?tagging", tagging("team", "blue"))
+	c.put("by-header", "x", "X-Amz-Tagging: a=1&b=two%20words&empty=")
+	c.put("later", content("later", 5000))
+	c.put("later?tagging", tagging("c", "3"))
+	c.put("removed", "x", "X-Amz-Tagging: a=1")
+	c.delete("removed?tagging")
+	c.askAll("?tagging", "by-header", "by-header?tagging", "later?tagging", "removed?tagging")
+	return func() {
+		c.put("later?tagging", tagging("d", "4"))
+		c.await(200, "GET later?tagging", "<Key>d</Key>")
+		c.holds("later", content("later", 5000))
+		c.delete("?tagging")
+	}
+}
+
+func checksums(c client) func() {
+	return withChecksums(c, "CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256")
+}
+
+func newerChecksums(c client) func() {
+	random := c.in("random").create()
+	random.do(204, "PUT ?tagging", tagging("ostor:etag", "random"))
+	random.put("key", content("random", 5000))
+	random.askAll("key", "?tagging")
+	goOn := withChecksums(c, "MD5", "SHA512", "XXHASH3", "XXHASH64", "XXHASH128")
+	return func() {
+		goOn()
+		if etag := random.put("new", "x").header.Get("ETag"); !strings.HasSuffix(etag, `-1"`) {
+			c.Errorf("the ETag %s is not random", etag)
+		}
+	}
+}
+
+// withChecksums lets the server compute each checksum, for a copy.
+func withChecksums(c client, algorithms ...string) func() {
+	body := content("sum", 3000)
+	c.create().put("source", body)
+	sums := map[string]string{}
+	for _, a := range algorithms {
+		sums[a] = c.put(a, "", c.source("source"), "X-Amz-Checksum-Algorithm: "+a).element("Checksum" + a)
+		c.put(a+"-sent", body, "X-Amz-Checksum-"+a+": "+sums[a])
+		c.ask(200, "GET "+a, "X-Amz-Checksum-Mode: ENABLED")
+		c.ask(200, "GET "+a+"-sent?attributes", allAttributes)
+	}
+	return func() {
+		for a, sum := range sums {
+			c.put("copy", "", c.source(a))
+			got := c.do(200, "HEAD copy", "", "X-Amz-Checksum-Mode: ENABLED").header.Get("X-Amz-Checksum-" + a)
+			if got != sum {
+				c.Errorf("the copy has the %s %q, want %q", a, got, sum)
+			}
+		}
+	}
+}
+
+const allAttributes = "X-Amz-Object-Attributes: ETag,Checksum,ObjectParts,StorageClass,ObjectSize"
+
+func (c client) source(key string) string { return "X-Amz-Copy-Source: /" + c.bucket + "/" + key }
+
+func versions(c client) func() {
+	c.create().put("key", "null version")
+	c.setVersioning("Enabled")
+	first := c.put("key", content("first", 5000), "X-Amz-Tagging: v=1").version()
+	second := c.put("key", "second").version()
+	marker := c.delete("key").version()
+	gone := c.put("other", "gone").version()
+	c.put("other", "stays")
+	c.delete("other?versionId=" + gone)
+	c.askAll("?versioning", "?versions", "", "other", "key?versionId=null", "key?versionId="+first,
+		"key?tagging&versionId="+first, "?versions&key-marker=key&version-id-marker="+second)
+	c.ask(404, "GET key")
+	c.ask(405, "GET key?versionId="+marker)
+	c.ask(404, "GET other?versionId="+gone)
+
+	suspended := c.in("suspended").versioned()
+	kept := suspended.put("key", "kept").version()
+	suspended.setVersioning("Suspended")
+	suspended.put("key", "replaced")
+	suspended.delete("marked")
+	suspended.askAll("?versioning", "?versions", "key")
+	return func() {
+		c.delete("key?versionId=" + marker)
+		c.holds("key", "second")
+		c.put("key", "third")
+		c.holds("key", "third")
+		c.delete("key?versionId=" + second)
+		c.holds("key?versionId="+first, content("first", 5000))
+		suspended.put("key", "again")
+		suspended.holds("key?versionId=null", "again")
+		suspended.holds("key?versionId="+kept, "kept")
+	}
+}
+
+func locks(c client) func() {
+	const bypass, until = "X-Amz-Bypass-Governance-Retention: true", "2099-01-02T03:04:05Z"
+	c.create("X-Amz-Bucket-Object-Lock-Enabled: true")
+	lock := func(key string, header ...string) string {
+		return key + "?versionId=" + c.put(key, "x", with(header, "Content-MD5: "+md5Of("x"))...).version()
+	}
+	retain := func(mode string) string {
+		return lock(mode, "X-Amz-Object-Lock-Mode: "+mode, "X-Amz-Object-Lock-Retain-Until-Date: "+until)
+	}
+	compliance, governance := retain("COMPLIANCE"), retain("GOVERNANCE")
+	held := lock("held", "X-Amz-Object-Lock-Legal-Hold: ON")
+	c.put("?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"+
+		"<DefaultRetention><Mode>GOVERNANCE</Mode><Years>2</Years></DefaultRetention></Rule></ObjectLockConfiguration>")
+	byDefault := lock("by-default")
+	c.askAll("?object-lock", compliance, governance+"&retention", held, held+"&legal-hold", byDefault)
+	return func() {
+		for _, version := range []string{compliance, governance, held, byDefault, lock("new")} {
+			c.do(403, "DELETE "+version, "")
+		}
+		c.do(403, "DELETE "+compliance, "", bypass)
+		c.do(403, "DELETE "+held, "", bypass)
+		c.delete(governance, bypass)
+		c.put(held+"&legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>")
+		c.delete(held)
+	}
+}
+
+// upload is a multipart upload.
+type upload struct {
+	client
+	key, target string
+	parts       [3]string // what CompleteMultipartUpload says about the parts 1 and 2
+}
+
+func (c client) begin(key string, header ...string) *upload {
+	c.Helper()
+	id := c.do(200, "POST "+key+"?uploads", "", header...).element("UploadId")
+	return &upload{client: c, key: key, target: key + "?uploadId=" + url.QueryEscape(id)}
+}
+
+func (u *upload) add(number int, body string, header ...string) {
+	u.Helper()
+	r := u.put(fmt.Sprint(u.target, "&partNumber=", number), body, header...)
+	part := "<ETag>" + r.header.Get("ETag") + r.element("ETag") + "</ETag>" // a copy has it in the body
+	if sum := r.header.Get("X-Amz-Checksum-Sha256"); sum != "" {
+		part += "<ChecksumSHA256>" + sum + "</ChecksumSHA256>"
+	}
+	u.parts[number] = fmt.Sprintf("<Part><PartNumber>%d</PartNumber>%s</Part>", number, part)
+}
+
+func (u *upload) complete(header ...string) {
+	u.Helper()
+	document := "<CompleteMultipartUpload>" + u.parts[1] + u.parts[2] + "</CompleteMultipartUpload>"
+	if r := u.do(200, "POST "+u.target, document, header...); r.element("ETag") == "" {
+		u.Fatalf("the upload of %s does not complete: %s", u.key, r.body)
+	}
+}
+
+func sha256Header(body string) string {
+	sum := sha256.Sum256([]byte(body))
+	return "X-Amz-Checksum-Sha256: " + base64.StdEncoding.EncodeToString(sum[:])
+}
+
+func uploads(c client) func() {
+	c.create()
+	large, small := content("large", minPart), content("small", 7000)
+	done := c.begin("done", "X-Amz-Checksum-Algorithm: SHA256", "X-Amz-Meta-Kind: done")
+	done.add(1, large, sha256Header(large))
+	done.add(2, small, sha256Header(small))
+	done.complete()
+	c.ask(206, "GET done?partNumber=2", "X-Amz-Checksum-Mode: ENABLED")
+	c.ask(206, "GET done", fmt.Sprintf("Range: bytes=%d-", minPart-100))
+	c.ask(200, "GET done?attributes", allAttributes)
+
+	running := c.begin("running", "X-Amz-Meta-Kind: running", "X-Amz-Tagging: a=1", "X-Amz-Acl: public-read")
+	running.add(2, "replaced")
+	running.add(2, small)
+	summed := c.begin("summed", "X-Amz-Checksum-Algorithm: SHA256")
+	summed.add(1, small, sha256Header(small))
+	whole := c.begin("whole", "X-Amz-Checksum-Algorithm: CRC32", "X-Amz-Checksum-Type: FULL_OBJECT")
+	whole.add(1, "123456789", "X-Amz-Checksum-Crc32: y/Q5Jg==")
+	unwanted, aborted := c.begin("unwanted"), c.begin("aborted")
+	unwanted.add(1, small)
+	aborted.add(1, small)
+	c.delete(aborted.target)
+	c.askAll("", "?uploads", running.target, summed.target, whole.target)
+	c.ask(404, "GET "+aborted.target)
+	return func() {
+		running.add(1, "", c.source("done"), fmt.Sprint("X-Amz-Copy-Source-Range: bytes=0-", minPart-1))
+		running.complete()
+		c.anonymous().holds("running", large+small)
+		c.await(200, "HEAD running", "X-Amz-Meta-Kind:[running]")
+		c.await(200, "GET running?tagging", "<Key>a</Key>")
+		summed.complete()
+		c.holds("summed", small)
+		whole.complete("X-Amz-Checksum-Crc32: y/Q5Jg==")
+		c.delete(unwanted.target)
+		done.complete() // a client that has missed the reply
+	}
+}
+
+// copies share the blocks of their source, in the releases that can do so. Deleting some of them
+// must not free the blocks of the others.
+func copies(c client) func() {
+	body := content("shared", 300_000)
+	c.create().put("source", body)
+	for _, key := range []string{"a", "b", "early"} {
+		c.put(key, "", c.source("source"))
+	}
+	c.delete("early")
+	part := c.begin("range")
+	part.add(1, "", c.source("source"), "X-Amz-Copy-Source-Range: bytes=1000-200999")
+	part.complete()
+	c.askAll("source", "a", "b", "range")
+	return func() {
+		c.put("new", "", c.source("a"))
+		c.delete("source")
+		c.delete("a")
+		c.put("other", content("other", len(body)))
+		c.holds("b", body)
+		c.holds("new", body)
+		c.holds("range", body[1000:201000])
+	}
+}
+
+// deleted leaves garbage, a deleted bucket, and a bucket with the name of a deleted one.
+func deleted(c client) func() {
+	gone := c.in("gone")
+	for _, b := range []client{c, gone} {
+		b.create().put("old", content("old", 20_000))
+		b.begin("upload").add(1, content("part", 20_000))
+		b.delete("old")
+		b.delete("")
+	}
+	c.create().put("new", "x")
+	c.askAll("", "?uploads")
+	c.ask(404, "GET old")
+	gone.ask(404, "GET ")
+	return func() {
+		gone.create().do(404, "GET old", "")
+		c.do(409, "DELETE ", "")
+		c.delete("new")
+		c.delete("")
+	}
+}
+
+func encryption(c client) func() {
+	const sse = "X-Amz-Server-Side-Encryption"
+	key := content("customer", 32)
+	customer := []string{sse + "-Customer-Algorithm: AES256", sse + "-Customer-Key-Md5: " + md5Of(key),
+		sse + "-Customer-Key: " + base64.StdEncoding.EncodeToString([]byte(key)),
+		"X-Forwarded-For: 127.0.0.1", "X-Forwarded-Proto: https"} // like a proxy that has ended TLS
+	context := base64.StdEncoding.EncodeToString([]byte(`{"team":"blue"}`))
+	kinds := map[string]struct{ write, read []string }{
+		"s3": {write: []string{sse + ": AES256"}},
+		"kms": {write: []string{sse + ": aws:kms", sse + "-Aws-Kms-Key-Id: other",
+			sse + "-Context: " + context}},
+		"bucket-key": {write: []string{sse + ": aws:kms", sse + "-Bucket-Key-Enabled: true"}},
+		"customer":   {customer, customer},
+	}
+	c.create()
+	body := content("secret", 150_000) // three chunks
+	running := map[string]*upload{}
+	for name, kind := range kinds {
+		c.put(name, body, kind.write...)
+		c.put(name+"-small", "small", kind.write...)
+		done := c.begin(name+"-done", kind.write...)
+		done.add(2, body, kind.read...)
+		done.complete(kind.read...)
+		running[name] = c.begin(name+"-running", kind.write...)
+		running[name].add(1, body, kind.read...)
+		for _, suffix := range []string{"", "-small", "-done"} {
+			c.ask(200, "GET "+name+suffix, with(kind.read, "X-Amz-Checksum-Mode: ENABLED")...)
+		}
+		c.ask(206, "GET "+name, with(kind.read, "Range: bytes=65000-66000")...)
+	}
+	c.put("?encryption", "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>"+
+		"AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>")
+	c.askAll("?encryption", "")
+	c.ask(400, "GET customer")
+	return func() {
+		for name, kind := range kinds {
+			running[name].complete(kind.read...)
+			c.holds(name+"-running", body, kind.read...)
+		}
+		c.put("copy", "", c.source("kms"))
+		c.holds("copy", body)
+		c.await(200, "HEAD copy", "AES256")
+	}
+}

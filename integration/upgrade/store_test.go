@@ -1,0 +1,178 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/releases"
+	"ostor/internal/pause"
+)
+
+// patience is how long the test waits for anything, on a machine that may be very busy.
+const patience = 3 * time.Minute
+
+const nameServers = 2
+
+// store is a store that a release makes and today's programs take over.
+type store struct {
+	*testing.T
+	release  releases.Release
+	today    string // the directory of today's programs
+	bin      string // the directory of the programs that are in use
+	home     string // has all files
+	place    string // the folder in home with the mount and the host's own files
+	host     host
+	admin    user
+	launcher []string // the command that starts each program, if any
+
+	receivers    *receivers
+	parts        []*part
+	acknowledged acknowledged
+	recordedBy   string // the programs that gave the answers
+	excused      map[difference]bool
+
+	mu        sync.Mutex
+	endpoint  string
+	questions []*question
+}
+
+// host is a way to run the services of a store.
+type host interface {
+	// create makes the store and its administrator. No service of the volume runs afterwards.
+	create(*store)
+	// start returns when the endpoint serves.
+	start(*store)
+	stop(*store, syscall.Signal)
+}
+
+func newStore(t *testing.T, release releases.Release, today string) *store {
+	s := &store{T: t, release: release, today: today, bin: release.Bin(t), place: "original",
+		excused: map[difference]bool{}}
+	var err error
+	s.home, err = os.MkdirTemp("", "up") // short, because of the unix sockets
+	must(t, err)
+	t.Cleanup(func() {
+		if log, _ := os.ReadFile(s.path("log")); t.Failed() {
+			t.Logf("the end of the log:\n%s", log[max(0, len(log)-4000):])
+		}
+		os.RemoveAll(s.home)
+	})
+	key := base64.StdEncoding.EncodeToString([]byte(content("kms", 32)))
+	must(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+key+"\nother "+key+"\n"), 0o600))
+	must(t, os.MkdirAll(s.path(s.place, "disk"), 0o700))
+	must(t, os.Mkdir(s.path("backups"), 0o700))
+	s.receivers = newReceivers(s)
+	return s
+}
+
+// has reports whether the release is that version or a later one.
+func (s *store) has(version string) bool {
+	numbers := func(version string) []int {
+		n := make([]int, 3)
+		_, err := fmt.Sscanf(version, "%d.%d.%d", &n[0], &n[1], &n[2])
+		must(s.T, err)
+		return n
+	}
+	return slices.Compare(numbers(s.release.Version), numbers(version)) >= 0
+}
+
+func (s *store) path(names ...string) string { return filepath.Join(s.home, filepath.Join(names...)) }
+func (s *store) mount() string               { return s.path(s.place, "disk", "ostor") }
+
+func (s *store) url() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.endpoint
+}
+
+func (s *store) setURL(endpoint string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.endpoint = endpoint
+}
+
+// onCopy runs a test on a copy of the stopped store. So each of several programs can be the first
+// of today that opens the files of the release.
+func (s *store) onCopy(name string, test func()) {
+	parent, original := s.T, s.place
+	defer func() { s.T, s.place = parent, original }()
+	parent.Run(name, func(t *testing.T) {
+		s.T, s.place = t, name
+		if out, err := exec.Command("cp", "-a", s.path(original), s.path(name)).CombinedOutput(); err != nil {
+			t.Fatalf("cp: %v\n%s", err, out)
+		}
+		t.Cleanup(func() { os.RemoveAll(s.path(name)) })
+		test()
+	})
+}
+
+// command returns a command of the programs that are in use. A release ignores the variables that
+// it does not know.
+func (s *store) command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	words := slices.Concat(s.launcher, []string{filepath.Join(s.bin, program)}, args)
+	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
+	cmd.Env = []string{"HOME=" + s.home, "PATH=" + os.Getenv("PATH"), "OSTOR_MOUNT=" + s.mount(),
+		"OSTOR_LOCAL_DIR=" + s.path(s.place, "local"), "OSTOR_RUN_DIR=" + s.path("run"), "OSTOR_PROFILE=safe",
+		"OSTOR_GARBAGE_DELAY=100ms", "OSTOR_KMS=" + s.path("kms.keys"), "OSTOR_CONSOLE=none",
+		"OSTOR_TRUSTED_PROXY=127.0.0.0/8", "OSTOR_WEBSITE_DOMAIN=" + websiteDomain}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	return cmd
+}
+
+// output runs a command. An error has all that the command has printed.
+func (s *store) output(stdin, program string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	var stderr bytes.Buffer
+	cmd := s.command(ctx, program, args...)
+	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("%s: %w\n%.3000s%.3000s", cmd, err, out, &stderr)
+	}
+	return string(out), err
+}
+
+// run runs a command that must succeed.
+func (s *store) run(program string, args ...string) string {
+	s.Helper()
+	out, err := s.output("", program, args...)
+	must(s.T, err)
+	return out
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// retry calls try until it succeeds, and returns its last error if it never does.
+func retry(ctx context.Context, try func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for rest := 20 * time.Millisecond; ; rest = min(2*rest, 500*time.Millisecond) {
+		if err := try(); err == nil || pause.For(ctx, rest) != nil {
+			return err
+		}
+	}
+}
+
+func await(t *testing.T, try func() error) {
+	t.Helper()
+	must(t, retry(t.Context(), try))
+}

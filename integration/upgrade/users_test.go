@@ -1,0 +1,160 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"encoding/json"
+	"net/url"
+	"strings"
+)
+
+// manage runs ostor-s3-admin on the mount.
+func (c client) manage(args ...string) string {
+	c.Helper()
+	out, err := c.store.output("", "ostor-s3-admin", args...)
+	must(c.T, err)
+	return out
+}
+
+func (c client) decode(text string, into any) {
+	c.Helper()
+	must(c.T, json.Unmarshal([]byte(text), into))
+}
+
+// newUser makes a user for the part. flags are those of create-user.
+func (c client) newUser(name string, flags ...string) user {
+	c.Helper()
+	email := name + "@" + c.name() + ".example.com"
+	var made struct {
+		UserID        string
+		AWSAccessKeys []struct{ AWSAccessKeyID, AWSSecretAccessKey string }
+	}
+	c.decode(c.manage(with([]string{"create-user", "--json", "-e", email}, flags...)...), &made)
+	return user{id: made.UserID, email: email,
+		accessKey: made.AWSAccessKeys[0].AWSAccessKeyID, secretKey: made.AWSAccessKeys[0].AWSSecretAccessKey}
+}
+
+// newKey returns a user with one more pair of keys.
+func (c client) newKey(u user) user {
+	c.Helper()
+	var made struct{ AWSAccessKeyID, AWSSecretAccessKey string }
+	c.decode(c.manage("gen-access-key", "--json", "-e", u.email), &made)
+	u.accessKey, u.secretKey = made.AWSAccessKeyID, made.AWSSecretAccessKey
+	return u
+}
+
+// firstUser checks that the user whom ostor serve has made is an administrator after the upgrade.
+func firstUser(c client) func() {
+	c.askAll("/")
+	c.store.askCommand("ostor-s3-admin", "query-users", "--json")
+	return func() {
+		c.await(200, "GET "+api+"/users?email="+c.user.email, `"system":true`)
+		c.do(201, "POST "+api+"/users", `{"email":"made-by-the-first@example.com"}`)
+	}
+}
+
+func users(c client) func() {
+	revoked, disabled, removed := c.newUser("keys"), c.newUser("disabled"), c.newUser("removed")
+	system := c.newUser("system", "--system")
+	second := c.newKey(revoked)
+	c.manage("revoke-access-key", "-e", revoked.email, "-k", revoked.accessKey)
+	third := c.newKey(revoked)
+	c.manage("disable-user", "-e", disabled.email)
+	c.manage("delete-user", "-e", removed.email)
+	c = c.as(second).create()
+	c.askAll("/")
+	c.as(third).askAll("")
+	for _, u := range []user{revoked, disabled, removed} {
+		c.as(u).ask(403, "GET /")
+	}
+	c.store.askCommand("ostor-s3-admin", "query-user-info", "--json", "-e", second.email)
+	return func() {
+		c.do(403, "GET "+api+"/users", "")
+		c.as(system).do(200, "GET "+api+"/users", "")
+		c.manage("revoke-access-key", "-e", second.email, "-k", second.accessKey)
+		c.manage("enable-user", "-e", disabled.email)
+		c.as(c.newKey(third)).await(200, "PUT new", "")
+		c.as(third).put("old", "x")
+		c.await(403, "GET /", "")
+		c.as(disabled).await(200, "GET /", "")
+		c.newUser("removed") // the address is free
+		if _, err := c.store.output("", "ostor-s3-admin", "create-user", "-e", second.email); err == nil {
+			c.Errorf("two users have the address %s", second.email)
+		}
+	}
+}
+
+const readOnly = `{"Statement":[{"Effect":"Allow","Action":["s3:Get*","s3:List*"],"Resource":"*"}]}`
+
+// accounts has named keys with a policy, and a key from another system that expires.
+func accounts(c client) func() {
+	c = c.as(c.newUser("owner")).create()
+	path := api + "/users/" + c.user.id
+	var made struct {
+		Keys []struct{ AccessKey, SecretKey string }
+	}
+	c.decode(c.manager().do(201, "POST "+path+"/accounts", `{"name":"reader"}`).body, &made)
+	c.manager().do(200, "PATCH "+path+"/accounts/reader", `{"policy":`+readOnly+`}`)
+	reader := c.as(user{accessKey: made.Keys[0].AccessKey, secretKey: made.Keys[0].SecretKey})
+	imported := c.as(user{accessKey: "key-of-" + c.name(), secretKey: "an imported secret"})
+	c.manager().do(201, "POST "+path+"/keys", `{"accessKey":"`+imported.user.accessKey+`","secretKey":"`+
+		imported.user.secretKey+`","expires":"2099-12-31T00:00:00Z"}`)
+	c.manager().askAll(path, path+"/accounts/reader", api+"/users?key="+imported.user.accessKey,
+		"/?ostor-users&emailAddress="+c.user.email)
+	reader.askAll("")
+	imported.askAll("")
+	return func() {
+		imported.put("key", "x")
+		reader.do(403, "PUT key", "x")
+		c.manager().delete(path + "/accounts/reader")
+		reader.await(403, "GET ", "")
+	}
+}
+
+// teams has a member with a group and an inline policy.
+func teams(c client) func() {
+	c = c.as(c.newUser("owner")).create()
+	c.put("key", "x")
+	member := c.as(c.newUser("member", "--owner", c.user.email))
+	path, group := api+"/users/"+member.user.id, api+"/groups/"+c.name()
+	c.manager().put(group, `{"policy":`+readOnly+`}`)
+	c.manage("join-group", "-g", c.name(), "-e", member.user.email)
+	c.manager().do(200, "PATCH "+path,
+		`{"policy":{"Statement":[{"Effect":"Allow","Action":"s3:PutObject","Resource":"arn:aws:s3:::*/inbox/*"}]}}`)
+	member.await(200, "PUT inbox/old", "")
+	member.askAll("key", "inbox/old?acl", "/")
+	c.manager().askAll(path, group, api+"/users?owner="+c.user.id, api+"/users?group="+c.name())
+	return func() {
+		member.put("inbox/new", "x")
+		member.do(403, "PUT key", "x")
+		c.manage("leave-group", "-g", c.name(), "-e", member.user.email)
+		member.await(403, "GET key", "")
+		c.manager().delete(group)
+	}
+}
+
+func temporaryKeys(c client) func() {
+	c = c.as(c.newUser("owner")).create()
+	guest := c.as(c.newUser("guest"))
+	session := func(of client, form string) client {
+		r := of.do(200, "POST /", form+"&Version=2011-06-15&DurationSeconds=43200",
+			"Content-Type: application/x-www-form-urlencoded")
+		return c.as(user{accessKey: r.element("AccessKeyId"), secretKey: r.element("SecretAccessKey"),
+			token: r.element("SessionToken")})
+	}
+	c.manage("add-trust", "-e", c.user.email, "--issuer", "https://127.0.0.1:1", "--audience", "ostor",
+		"--claim", "sub=a")
+	_, role, _ := strings.Cut(c.manage("add-trust", "-e", c.user.email, "--user", guest.user.email), "RoleArn: ")
+	assume := "Action=AssumeRole&RoleSessionName=test&RoleArn=" + url.QueryEscape(strings.TrimSpace(role))
+	own, reader := session(c, "Action=GetSessionToken"), session(guest, assume+"&Policy="+url.QueryEscape(readOnly))
+	own.askAll("")
+	reader.askAll("")
+	c.manager().askAll(api + "/users/" + c.user.id)
+	return func() {
+		own.put("key", "x")
+		reader.do(403, "PUT key", "x")
+		session(guest, assume).put("key", "y")
+		c.manage("revoke-access-key", "-e", c.user.email, "-k", c.user.accessKey)
+		own.await(403, "GET ", "")
+	}
+}
