@@ -195,7 +195,8 @@ func (n *nameServers) backup(ctx context.Context, id cluster.ServiceID, base nam
 // pointInfo is a point in time as the commands show it.
 type pointInfo struct {
 	Time     string     `json:"time"`
-	Complete bool       `json:"complete"` // restore --all can use it
+	Complete bool       `json:"complete"`        // restore --all can use it
+	Newer    bool       `json:"newer,omitempty"` // a newer ostor wrote it
 	Bytes    int64      `json:"bytes"`
 	Files    []fileInfo `json:"name_servers"`
 }
@@ -208,7 +209,8 @@ type fileInfo struct {
 }
 
 func newPointInfo(p *backups.Point) pointInfo {
-	info := pointInfo{Time: p.Time.Format(time.RFC3339), Complete: p.Volume != nil, Bytes: p.Bytes()}
+	info := pointInfo{Time: p.Time.Format(time.RFC3339), Complete: p.Volume != nil, Bytes: p.Bytes(),
+		Newer: p.Newer != nil}
 	for _, f := range p.Files {
 		i := fileInfo{Service: f.Service, Bytes: f.Bytes, Everything: f.Base == nameserver.BackupID{}}
 		if f.Err != nil {
@@ -221,6 +223,9 @@ func newPointInfo(p *backups.Point) pointInfo {
 
 // what describes the files of a point in time.
 func (p *pointInfo) what() string {
+	if p.Newer {
+		return fault.ErrNewer.Error()
+	}
 	everything, damaged := 0, 0
 	for _, f := range p.Files {
 		if f.Everything {
@@ -414,6 +419,9 @@ func (r *restorer) run(ctx context.Context) error {
 	}
 	headers := make([]nameserver.BackupHeader, len(r.states))
 	for i, s := range r.states {
+		if err := checkReplaceable(ctx, r.env, s.id); err != nil {
+			return err
+		}
 		if s.state == nil {
 			continue
 		}

@@ -111,13 +111,13 @@ failed; 2 wrong usage.`,
 		}
 		limitMemory()
 		if e.Config.Service == "" {
-			return runFsck(cmd, e, o, asJSON)
+			return printNewer(cmd.OutOrStdout(), asJSON, runFsck(cmd, e, o, asJSON))
 		}
 		if o.Payloads || o.Repair || o.Rebuild {
 			return command.Usage(fault.New(fault.Invalid, "--payloads, --repair and --rebuild need the whole volume: "+
 				"stop its services, and leave out --service"))
 		}
-		return checkService(cmd, e, asJSON)
+		return printNewer(cmd.OutOrStdout(), asJSON, checkService(cmd, e, asJSON))
 	}
 	return cmd
 }
