@@ -185,7 +185,7 @@ func (s *servedStore) linksTo(server cluster.ServiceID) []cluster.ObjectID {
 	return page.Objects
 }
 
-// moveByRandomIDs moves all objects of a server as earlier versions of ostor do.
+// moveByRandomIDs moves all objects of a server as 0.2.0 does.
 func (s *servedStore) moveByRandomIDs(from, to cluster.ServiceID) {
 	s.Helper()
 	names, err := s.running.NameServers()
