@@ -5,6 +5,9 @@ package upgrade
 import (
 	"fmt"
 	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -20,7 +23,7 @@ func TestCluster(t *testing.T) {
 		// The configuration has the addresses, so each cluster has a loopback address of its own.
 		s.host = &cluster{ip: fmt.Sprintf("127.%d.%d.%d", 100+clusters.Add(1)%100, os.Getpid()>>8&255, os.Getpid()&255)}
 		s.fill(clusterFeatures, stop)
-		s.upgrade()
+		s.upgrade(stop)
 	})
 }
 
@@ -92,16 +95,35 @@ func (h *cluster) stop(s *store, signal syscall.Signal) {
 		h.first.stop(s, signal)
 		return
 	}
+	if signal == syscall.SIGKILL {
+		killChildren(s, h.agent)
+	}
 	h.agent.end(s, signal)
 	if s.has("0.2.0") {
 		h.cfgd.end(s, signal)
 	}
 }
 
+// killChildren kills the services of an agent. They would stop cleanly after its end.
+func killChildren(s *store, agent *process) {
+	must(s.T, agent.Process.Signal(syscall.SIGSTOP)) // so that it starts no others
+	lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", agent.Process.Pid))
+	must(s.T, err)
+	for _, list := range lists {
+		children, _ := os.ReadFile(list) // the thread may have ended
+		for child := range strings.FieldsSeq(string(children)) {
+			pid, err := strconv.Atoi(child)
+			must(s.T, err)
+			syscall.Kill(pid, syscall.SIGKILL)
+		}
+	}
+}
+
 // configuration changes the configuration of the release, with its password and its certificates.
 func configuration(c client) func() {
 	h := c.store.host.(*cluster)
-	c.store.askCommand("ostor-ctl", "get-config", "--json", "-r", c.store.path("configuration"))
+	// Until its election, a replica shows the configuration of its last snapshot.
+	c.store.askCommand("ostor-ctl", "get-config", "--json", "-r", c.store.path("configuration")).settles = true
 	return func() {
 		must(c.T, h.configure(c.store, "add-s3gw", "-a", h.ip+secondGatewayPort, "-V", volume))
 		first := c.store.url()

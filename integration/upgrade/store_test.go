@@ -127,7 +127,8 @@ func (s *store) command(ctx context.Context, program string, args ...string) *ex
 	cmd.Env = []string{"HOME=" + s.home, "PATH=" + os.Getenv("PATH"), "OSTOR_MOUNT=" + s.mount(),
 		"OSTOR_LOCAL_DIR=" + s.path(s.place, "local"), "OSTOR_RUN_DIR=" + s.path("run"), "OSTOR_PROFILE=safe",
 		"OSTOR_GARBAGE_DELAY=100ms", "OSTOR_KMS=" + s.path("kms.keys"), "OSTOR_CONSOLE=none",
-		"OSTOR_TRUSTED_PROXY=127.0.0.0/8", "OSTOR_WEBSITE_DOMAIN=" + websiteDomain}
+		"OSTOR_TRUSTED_PROXY=127.0.0.0/8", "OSTOR_WEBSITE_DOMAIN=" + websiteDomain,
+		"OSTOR_LOG_SIZE=16", "GOGC=400"} // these two save processor time
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return cmd
 }

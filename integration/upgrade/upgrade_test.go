@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"regexp"
 	"sync"
 	"syscall"
 	"testing"
@@ -27,7 +28,7 @@ func TestServe(t *testing.T) {
 		} else if s.has("0.2.0") {
 			s.onCopy("restore", s.restoreLost)
 		}
-		s.upgrade()
+		s.upgrade(stop)
 		s.checkDifferences()
 	})
 }
@@ -71,8 +72,10 @@ func (s *store) fill(features []feature, stop syscall.Signal) {
 }
 
 // upgrade starts today's programs on the store of the release, and works with it.
-func (s *store) upgrade() {
-	s.inspect()
+func (s *store) upgrade(stop syscall.Signal) {
+	if report := s.inspect(); stop == syscall.SIGKILL && !inTreeAndLog.MatchString(report) {
+		s.Fatalf("no name server has data both in its tree and only in its log:\n%s", report)
+	}
 	s.host.start(s)
 	s.compare("after the upgrade")
 	s.acknowledged.check()
@@ -89,5 +92,7 @@ func (s *store) upgrade() {
 	s.inspect()
 }
 
-func (s *store) fsck()    { s.run("ostor-ctl", "fsck", s.mount(), "--payloads") }
-func (s *store) inspect() { s.run("ostor-ctl", "inspect", "check", s.mount()) }
+var inTreeAndLog = regexp.MustCompile(`type=NS .* entries_in_tree=[1-9]\d* changes_above=[1-9]`)
+
+func (s *store) fsck()           { s.run("ostor-ctl", "fsck", s.mount(), "--payloads") }
+func (s *store) inspect() string { return s.run("ostor-ctl", "inspect", "check", s.mount()) }

@@ -25,6 +25,14 @@ func (c client) decode(text string, into any) {
 func (c client) newUser(name string, flags ...string) user {
 	c.Helper()
 	email := name + "@" + c.name() + ".example.com"
+	if c.store.has("0.2.0") && len(flags) == 0 { // a request costs much less than a command
+		var made struct {
+			ID   string
+			Keys []struct{ AccessKey, SecretKey string }
+		}
+		c.decode(c.manager().do(201, "POST "+api+"/users", `{"email":"`+email+`"}`).body, &made)
+		return user{id: made.ID, email: email, accessKey: made.Keys[0].AccessKey, secretKey: made.Keys[0].SecretKey}
+	}
 	var made struct {
 		UserID        string
 		AWSAccessKeys []struct{ AWSAccessKeyID, AWSSecretAccessKey string }
