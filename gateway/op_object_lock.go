@@ -9,6 +9,7 @@ import (
 	"ostor/gateway/access"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // Handlers here only read and show locks. Name servers enforce them, in the transaction that
@@ -40,7 +41,7 @@ func encodeBucketLock(d *s3.DefaultRetention) []byte {
 // default retention.
 func decodeBucketLock(b []byte) (*s3.DefaultRetention, error) {
 	if len(b) != bucketLockBytes || b[0] != formatBucketLock || b[1] > 2 || b[2] > 1 {
-		return nil, errAttr
+		return nil, fault.Undecodable("gateway: the object lock of the bucket", b, formatBucketLock)
 	}
 	if b[1] == 0 {
 		return nil, nil

@@ -450,7 +450,8 @@ func TestDamagedSettings(t *testing.T) {
 		"short owners":           {ID: cluster.AttrOwners, Value: append([]byte{1}, make([]byte, 15)...)},
 	} {
 		b := &cluster.Bucket{Name: "box", Owner: owner, Attrs: []cluster.Attribute{attr}}
-		if s, err := ParseSettings(b); s != nil || !errors.Is(err, fault.Corrupt) || !HasSettings(b) {
+		s, err := ParseSettings(b)
+		if s != nil || !errors.Is(err, fault.Corrupt) && !fault.IsNewer(err) || !HasSettings(b) {
 			t.Errorf("%s: %v, %v", name, s, err)
 		}
 	}
