@@ -85,12 +85,13 @@ func TestNoFlagEscapes(t *testing.T) {
 	}
 }
 
-// TestDayIsInUTC checks that the place of the administrator does not move a day.
-func TestDayIsInUTC(t *testing.T) {
-	defer func(local *time.Location) { time.Local = local }(time.Local)
-	time.Local = time.FixedZone("", -5*3600)
-	if got, err := ParseTime("at", "2026-12-25", time.Now()); err != nil ||
-		!got.Equal(time.Date(2026, 12, 25, 0, 0, 0, 0, time.UTC)) {
-		t.Errorf("got %v, %v", got, err)
+// TestDayBeginsInZoneOfCaller checks that scripts for 0.2.0 keep their local days.
+func TestDayBeginsInZoneOfCaller(t *testing.T) {
+	t.Parallel()
+	for zone, hour := range map[*time.Location]int{time.UTC: 0, time.FixedZone("", -5*3600): 5} {
+		got, err := ParseTime("at", "2026-12-25", time.Now().In(zone))
+		if want := time.Date(2026, 12, 25, hour, 0, 0, 0, time.UTC); err != nil || !got.Equal(want) {
+			t.Errorf("got %v, %v; want %v", got, err, want)
+		}
 	}
 }
