@@ -16,7 +16,7 @@ if [[ ! $PACKAGE_VERSION =~ ^[0-9]+\.[0-9] ]]; then
 fi
 PACKAGE_VERSION=$(sed -E 's/-([0-9]+)-g/+\1.g/; s/-dirty$/+dirty/; s/-/~/g' <<<"$PACKAGE_VERSION")
 export PACKAGE_VERSION MAINTAINER="${MAINTAINER:-ostor maintainers <root@localhost>}"
-# The tags of the image, with the characters that they allow. The Helm chart asks for the second.
+# The tags of the image, with the characters that they allow.
 tags=${PACKAGE_VERSION//[+\~]/-},$(contrib/packages/version.sh number),latest
 
 # The tools are compiled like the program, so that they share its packages in Go's cache.

@@ -162,17 +162,20 @@ func TestSchema(t *testing.T) {
 	}
 }
 
-// TestImageTag checks that pods run the version of the chart, unless the values name a tag.
+// TestImageTag checks that pods run the tag latest and show the version of the chart, unless the
+// values name a tag.
 func TestImageTag(t *testing.T) {
 	t.Parallel()
 	c, err := loader.Load(chartDir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for tag, want := range map[string]string{"": c.Metadata.Version, "latest": "latest"} {
+	for tag, want := range map[string]struct{ image, label string }{
+		"": {"ostor:latest", c.Metadata.Version}, "1.2.3": {"ostor:1.2.3", "1.2.3"},
+	} {
 		pods := render(t, map[string]any{"image": map[string]any{"tag": tag}})["ostor/templates/pods.yaml"]
-		if !strings.Contains(pods, "ostor:"+want) || !strings.Contains(pods, `version: "`+want+`"`) {
-			t.Errorf("with the tag %q, image or label lack %s:\n%s", tag, want, pods)
+		if !strings.Contains(pods, want.image) || !strings.Contains(pods, `version: "`+want.label+`"`) {
+			t.Errorf("with the tag %q, the pods lack %+v:\n%s", tag, want, pods)
 		}
 	}
 }

@@ -47,8 +47,7 @@ func TestImageVersion(t *testing.T) {
 	begin(t)
 	e := newEngine(t)
 	e.run("docker load -i " + built(t, imageFile))
-	for _, tag := range []string{"latest", version.Number} {
-		contains(t, e.run("docker image inspect --format '{{.Labels}}' ostor:"+tag),
-			"org.opencontainers.image.version:"+strings.TrimPrefix(os.Getenv("VERSION"), "v"))
-	}
+	contains(t, e.run("docker image inspect --format '{{.Labels}}' ostor"),
+		"org.opencontainers.image.version:"+strings.TrimPrefix(os.Getenv("VERSION"), "v"))
+	contains(t, onHost(t, "tar", "-xOf", built(t, imageFile), "manifest.json"), `"ostor:`+version.Number+`"`)
 }

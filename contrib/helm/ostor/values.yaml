@@ -2,7 +2,7 @@
 
 image:
   repository: ostor
-  tag: "" # default: the appVersion of the chart
+  tag: "" # default: latest. With a version such as 0.3.0, each upgrade pulls its image
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 

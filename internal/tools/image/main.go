@@ -2,8 +2,8 @@
 //
 //	image -arch ARCH -version VERSION -tags TAG,... -licences FILE -o FILE PROGRAM
 //
-// The file is an archive that `docker load`, `podman load` and `skopeo copy oci-archive:FILE:TAG`
-// read. The same program gives the same bytes. Times in the image are those of SOURCE_DATE_EPOCH.
+// The file is an archive that `docker load`, `podman load` and `skopeo copy oci-archive:` read. The
+// same program gives the same bytes. Times in the image are those of SOURCE_DATE_EPOCH.
 //
 // The program runs as a user without rights. It writes only to the volume /data, and keeps its
 // sockets in /dev/shm. Unlike /run and /tmp, that directory stays writable for any user when Docker
@@ -93,17 +93,18 @@ func (i *image) write(out, program, licences string) error {
 		"schemaVersion": 2, "mediaType": manifestType, "config": config, "layers": layers,
 	}))
 	manifest.Platform = object{"os": "linux", "architecture": i.arch}
-	var tagged []descriptor // the index lists the image once for each tag, as docker save does
+	// Podman reads one name from here, and skopeo refuses an index with several. Docker takes all
+	// names from manifest.json.
+	manifest.Annotations = map[string]string{"org.opencontainers.image.ref.name": "latest",
+		"io.containerd.image.name": "docker.io/library/ostor:latest"}
 	var names []string
 	for _, tag := range i.tags {
-		manifest.Annotations = map[string]string{"org.opencontainers.image.ref.name": tag,
-			"io.containerd.image.name": "docker.io/library/ostor:" + tag}
-		tagged, names = append(tagged, manifest), append(names, "docker.io/library/ostor:"+tag)
+		names = append(names, "ostor:"+tag)
 	}
 	blobs = append(blobs,
 		file{name: "index.json", content: encode(object{"schemaVersion": 2,
-			"mediaType": "application/vnd.oci.image.index.v1+json", "manifests": tagged})},
-		file{name: "manifest.json", content: encode([]object{{ // for Podman, and Docker without containerd
+			"mediaType": "application/vnd.oci.image.index.v1+json", "manifests": []descriptor{manifest}})},
+		file{name: "manifest.json", content: encode([]object{{ // for docker before version 25
 			"Config": config.path(), "RepoTags": names, "Layers": []string{layers[0].path()}}})})
 	f, err := os.Create(out)
 	if err != nil {

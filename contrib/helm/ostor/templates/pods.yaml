@@ -1,5 +1,5 @@
 {{- $name := include "ostor.name" . }}
-{{- $image := printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) }}
+{{- $image := printf "%s:%s" .Values.image.repository (.Values.image.tag | default "latest") }}
 {{- define "ostor.container" -}}
 securityContext:
   allowPrivilegeEscalation: false
