@@ -296,4 +296,4 @@ chart: ## lint and render the Helm chart in contrib/helm, and check each field o
 	@(cd integration/chart && $(TEST) .) $(REPORT)
 
 clean: ## remove what was built
-	@rm -rf $(BIN) dist coverage.out $(CACHE)/{debian,release}-*
+	@rm -rf $(BIN) dist coverage.out $(CACHE)
