@@ -108,9 +108,9 @@ var oldMetrics = []oldMetric{
 	onlyOld("ostor_*_store_log_free", "files of the redo log that are ready for use",
 		func(s internals) float64 { return number(s.Log.Free) }),
 	onlyOld("ostor_*_store_log_next", "position of the next record in the redo log",
-		func(s internals) float64 { return number(uint64(s.Log.Next)) }),
+		func(s internals) float64 { return number(s.Log.Next) }),
 	onlyOld("ostor_*_store_log_durable", "position up to which the redo log is durable",
-		func(s internals) float64 { return number(uint64(s.Log.Durable)) }),
+		func(s internals) float64 { return number(s.Log.Durable) }),
 
 	renamed("ostor_*_store_tree_pages_written", "ostor_*_store_tree_written_pages_total"),
 	renamed("ostor_*_store_tree_cache_hits", "ostor_*_store_cache_hits_total"),
