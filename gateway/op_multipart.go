@@ -118,9 +118,9 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	if err != nil {
 		return err
 	}
-	cond, err := c.writeCondition()
-	if err != nil {
-		return err
+	cond, unmet := c.writeCondition() // a repeated request meets the object that it has made
+	if unmet != nil && !errors.Is(unmet, s3.ErrPreconditionFailed) {
+		return unmet
 	}
 	given, err := c.takeChecksum()
 	if err != nil {
@@ -153,6 +153,8 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	case fault.KindOf(err) == fault.NoUpload: // it may be completed already; the name server knows
 	case err != nil:
 		return err
+	case unmet != nil:
+		return unmet
 	default:
 		r.Notes = append(r.Notes, c.replicate(&u.Template)...)
 		if c.hasCustomerKey(&customerKeyHeaders) { // it is not needed here, but must not be a wrong one

@@ -98,7 +98,7 @@ func (g *Gateway) updateEntry(c *call, event string, set cluster.Attribute) (clu
 		if err != nil {
 			return cluster.Entry{}, err
 		}
-		update.LookupRequest = cluster.LookupRequest{Bucket: r.Bucket, Key: r.Key, Version: e.Version}
+		update.LookupRequest = cluster.LookupRequest{Bucket: r.Bucket, Key: r.Key, Version: e.Version, Bypass: r.Bypass}
 	}
 	if event != "" {
 		update.Notes = c.noteVersion(event, &r)

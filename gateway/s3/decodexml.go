@@ -119,6 +119,7 @@ type openElement struct {
 	children int
 	schema   *element // nil: it is not checked
 	seen     childSet
+	comma    bool // it has one outside of its children
 }
 
 func (g *xmlGuard) Token() (xml.Token, error) {
@@ -234,6 +235,9 @@ func (g *xmlGuard) end(t xml.EndElement, line int) error {
 	if g.depth == 0 && e.children == 0 && !g.root.isNamed(e.name.Local) { // an empty Retention removes one
 		return g.wrongRoot(e.name.Local, e.line)
 	}
+	if e.comma && e.children == 0 { // a Filter would be read as empty, and select everything
+		return malformedAt(e.line, `%s has the text "," outside of an element. %s`, e.schema.name, e.schema.advice(""))
+	}
 	value := g.value
 	if !e.schema.keepsSpace() {
 		value = bytes.Trim(value, xmlSpace)
@@ -258,6 +262,9 @@ func (g *xmlGuard) text(t xml.CharData, line int) (xml.CharData, error) {
 		}
 		return trimmed, nil
 	case len(trimmed) == 0, strings.Trim(separators.Replace(string(trimmed)), xmlSpace) == "":
+		if bytes.ContainsRune(trimmed, ',') {
+			g.open[g.depth].comma = true
+		}
 		return t, nil
 	}
 	line += bytes.Count(t[:bytes.Index(t, trimmed)], []byte("\n"))

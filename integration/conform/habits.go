@@ -42,6 +42,8 @@ func habitCases() section {
 			put("/{b}?versioning", `<?xml version="1.0"?>\n<BucketVersioningConfiguration>\n\t<Status>Enabled</Status>`+
 				"</BucketVersioningConfiguration>"),
 			get("/{b}?versioning").shows("Enabled"),
+			put("/{b}?lifecycle", lifecycleRules(lifecycleRule("all", ",",
+				"<Expiration><Days>1</Days></Expiration>"))).fails(400, "MalformedXML"),
 			begin, upload,
 			complete.body("<CompleteMultipartUploadRequest>" + part + "<Size>3</Size><Metadata><Status>200</Status>" +
 				"</Metadata></Part></CompleteMultipartUploadRequest>"),
@@ -67,8 +69,9 @@ func habitCases() section {
 			failed(unmodified(put("/{b}/k", "x"), past)), failed(unmodified(copying, past)),
 			failed(unmodified(complete, past)), failed(unmodified(del("/{b}/k"), past)),
 			failed(unmodified(tagging, past)), unchanged.replyHeader("x-amz-tagging-count:"),
-			unmodified(first, past).with("If-Match: " + barETag), // it overrides the date
-			unmodified(complete, future), unmodified(copying, future), get("/{b}/k").exactly("source"),
+			unmodified(first, past).with("If-Match: " + barETag),     // it overrides the date
+			unmodified(complete, future), unmodified(complete, past), // it is done, and its reply may have been lost
+			unmodified(copying, future), get("/{b}/k").exactly("source"),
 			unmodified(del("/{b}/k"), future).with("If-Modified-Since: 0"), gone, unmodified(del("/{b}/k"), past),
 			put("/{b}?versioning", versioning("Enabled")).with("If-Modified-Since: " + past),
 			first.save("v=@x-amz-version-id"), put("/{b}/k", "newer"),
@@ -107,6 +110,8 @@ func habitCases() section {
 			put("/{c}", "").with("x-amz-bucket-object-lock-enabled: true"),
 			put("/{c}/k", "bar").withMD5().save("v=@x-amz-version-id").with("x-amz-object-lock-mode: GOVERNANCE",
 				"x-amz-object-lock-retain-until-date: 2100-01-01T00:00:00Z"),
+			put("/{c}/k?retention", "<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>2099-01-01T00:00:00Z"+
+				"</RetainUntilDate></Retention>").withMD5().with(bypass, "If-Match: "+barETag),
 			del("/{c}/k?versionId={v}").with("x-amz-bypass-governance-retention: 1").refused(),
 			del("/{c}/k?versionId={v}").with("x-amz-bypass-governance-retention: true"),
 			put("/{c}x", "").with("x-amz-bucket-object-lock-enabled: 0"), del("/{c}x").body("<Delete/>"),
