@@ -11,7 +11,8 @@ import (
 )
 
 // Describe returns one line about an entry in the store of a name server, for offline inspection of
-// the store. It returns fault.Corrupt for an entry that does not decode.
+// the store. It returns fault.Corrupt for an entry that does not decode, and fault.ErrNewer for a
+// later version or an unknown table.
 func Describe(key, value []byte) (string, error) {
 	if len(key) == 0 {
 		return "", errMalformed
@@ -141,8 +142,10 @@ func Describe(key, value []byte) (string, error) {
 	case tagBackups:
 		notes, err := decodeBackupNotes(value)
 		return fmt.Sprintf("backups that others can continue: %d", len(notes)), err
+	case tagHead, tagVersion, tagChange, tagUpload, tagPart, tagTable, tagRestore:
+		return describeOfKey(tag, key, value)
 	}
-	return describeOfKey(tag, key, value)
+	return "", fault.UnknownTable(tag)
 }
 
 // Verify returns the error of Describe. For the tables with the most entries it is many times
@@ -225,5 +228,5 @@ func describeOfKey(tag byte, key, value []byte) (string, error) {
 		return fmt.Sprintf("parts %d to %d of %s, from offset %d",
 			ps[0].Number, ps[len(ps)-1].Number, where, ps[0].Offset), nil
 	}
-	return "", fault.New(fault.Corrupt, "unknown table %q", tag)
+	return "", errMalformed
 }

@@ -42,7 +42,7 @@ type Decoder struct {
 }
 
 // Decode decodes one record. It returns fault.Corrupt when the record is invalid, and
-// fault.NotSupported when it has another version.
+// fault.NotSupported when it has another version or an unknown table.
 func (d *Decoder) Decode(key, value []byte) (r Record, err error) {
 	invalid := func(what string) (Record, error) {
 		return Record{}, fault.New(fault.Corrupt, "%s has the invalid key %x", what, key)
@@ -103,7 +103,7 @@ func (d *Decoder) Decode(key, value []byte) (r Record, err error) {
 			key[9], binary.BigEndian.Uint64(key[1:]), binary.LittleEndian.Uint32(value))
 		return r, nil
 	}
-	return invalid("record of unknown type")
+	return r, fault.UnknownTable(key[0])
 }
 
 func (d *Decoder) object(key, value []byte) (r Record, err error) {

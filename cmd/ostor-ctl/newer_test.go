@@ -266,6 +266,34 @@ func TestNewerServiceData(t *testing.T) {
 	}
 }
 
+// TestPlaceOfNewerPage checks the offset at which docs/repair.md sets a flipped version back.
+func TestPlaceOfNewerPage(t *testing.T) {
+	t.Parallel()
+	s := &newerStore{ctlHost: &ctlHost{t, t.TempDir()}, dir: copyOfFixture(t), backups: t.TempDir()}
+	name := mustGlob(t, filepath.Join(s.dir, "services", nsID, "gen/*/tree-001"))[0]
+	s.rewrite(name, func(b []byte) []byte { newerPages(b[btree.PageBytes:][:btree.PageBytes]); return b })
+	if out := s.refuses("inspect", "check", name); !strings.Contains(out, "tree-001+8192 newer") {
+		t.Errorf("inspect does not print the place of the page:\n%s", out)
+	}
+}
+
+// TestNewerTables adds a table that this program does not know. A restore or a rebuild would drop
+// it.
+func TestNewerTables(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t, "it restores and rebuilds a store")
+	s := newNewerStore(t)
+	for _, id := range []string{nsID, osID} {
+		s.update(id, func(tx *store.Tx) error {
+			tx.Put([]byte("Zkey"), []byte{1})
+			return nil
+		})
+		s.refuses("inspect", "check", filepath.Join(s.dir, "services", id))
+	}
+	s.refuses("restore", s.dir, "--all", "--backup-dir", s.backups)
+	s.refuses("fsck", s.dir, "--rebuild", "--object-server", osID)
+}
+
 // TestNewerControlFiles adds a control file of a later version, next to the older ones of its kind.
 func TestNewerControlFiles(t *testing.T) {
 	t.Parallel()

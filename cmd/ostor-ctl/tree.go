@@ -32,8 +32,12 @@ func (in *inspector) tree(f *file) error {
 	unused := 0
 	err := btree.ScanFile(in.ctx, f.fs, f.dir, generation, number,
 		func(p btree.PageInfo, entries []btree.PageEntry, err error) error {
+			if fault.IsNewer(err) {
+				in.refused(f.abs, p.ID.Offset(), "page", "a valid one", err)
+				return nil
+			}
 			if err != nil {
-				if whole && !reached.has(p.ID) && !fault.IsNewer(err) {
+				if whole && !reached.has(p.ID) {
 					unused++
 					return nil
 				}

@@ -28,6 +28,15 @@ func UnknownVersion[V uint8 | uint16 | uint32 | int](what string, version V) err
 	return Newer(what, version)
 }
 
+// UnknownTable returns the error for a key whose first byte names no table that this program knows.
+// The names of tables are letters, so any other byte is damage.
+func UnknownTable(tag byte) error {
+	if lower := tag | 0x20; 'a' <= lower && lower <= 'z' {
+		return fmt.Errorf("unknown table %q: %w", tag, ErrNewer)
+	}
+	return New(Corrupt, "unknown table %q", tag)
+}
+
 // maxValueVersion is the highest version that a value will ever have in its first byte. So most
 // bytes that are no value at all are not taken for those of a newer ostor.
 const maxValueVersion = 99
