@@ -29,8 +29,8 @@ one user. An existing volume keeps its users, keys and data.
 
 It prints the endpoint once it serves. On a terminal it prints the secret key of the first user, at the
 first start that succeeds. ostor-s3-admin query-user-info shows it later, and to services, whose output
-ends in a log. --json prints the secret key at every start, unless you have chosen it: don't use
---json in a service.
+ends in a log. --json prints the secret key at every start, unless the settings have it: don't
+use --json in a service.
 
 The environment can choose the first user's keys, and buckets to make:
   OSTOR_ROOT_USER, OSTOR_ROOT_PASSWORD             access key and secret key

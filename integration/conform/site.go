@@ -99,9 +99,10 @@ func (s *Site) runCase(t *testing.T, c testCase) {
 }
 
 // changedByNginx reports whether a step has another result behind nginx. nginx refuses keys with a
-// NUL. It may find out the length of a body in chunks.
+// NUL, and a repeated If-Unmodified-Since. It may find out the length of a body in chunks.
 func (s step) changedByNginx() bool {
-	return s.code == "MissingContentLength" || strings.Contains(fmt.Sprint(s.target, s.header, s.has), "%00")
+	return s.code == "MissingContentLength" || strings.Count(fmt.Sprint(s.header), "If-Unmodified-Since:") > 1 ||
+		strings.Contains(fmt.Sprint(s.target, s.header, s.has), "%00")
 }
 
 func bucketName() string { return "conform-" + strings.ToLower(rand.Text()[:12]) }
