@@ -130,7 +130,7 @@ var unstoredVersions = []string{"internal/rpc:version", "gateway/fastcgi:version
 var (
 	versionConstant = regexp.MustCompile(`^\s*(?:const )?((?:[fF]ormat\w*|\w*(?:[vV]ersion|Format)))\s+= (\d+)\b`)
 	controlKind     = regexp.MustCompile(`\{Name: ("[a-z-]+"), Version: (\d+)\}`)
-	formatRow       = regexp.MustCompile(`(?m)^\| \[(.+)\]\(\.\./.+\)[^|]*\|(.*)\|$`)
+	formatRow       = regexp.MustCompile(`(?m)^\| \[?([^|]+?)(?:\]\(\.\./.+\)| \(\S+\.go.\))[^|]*\|(.*)\|$`)
 )
 
 // formatSource is what a source tree says about formats.

@@ -101,6 +101,8 @@ func (s *site) add(source string) error {
 		target, _ := p.target(n)
 		switch {
 		case target == "" || s.files[target]:
+		case path.Ext(target) == ".go": // a copy below dist or bin would be a broken package of the module
+			s.problems = append(s.problems, fmt.Errorf("%s links to Go source: name %s in the text", source, target))
 		case path.Ext(target) == ".md":
 			if err := s.add(target); errors.Is(err, fs.ErrNotExist) {
 				s.problems = append(s.problems, fmt.Errorf("%s has a link to %s, which does not exist", source, target))
