@@ -300,9 +300,9 @@ func TestPolicyCanAllow(t *testing.T) {
 	}
 }
 
-// TestNamesStayHidden: the policy of a bucket learns e-mail addresses only of its owner and of his
-// members. A member's own policies always know his address. Other customers are recognised by
-// their whole address.
+// TestNamesStayHidden: the policy of a bucket learns e-mail addresses only of its owner and the
+// owner's members. A member's own policies always know their address. Other customers are
+// recognised by their whole address.
 func TestNamesStayHidden(t *testing.T) {
 	t.Parallel()
 	named := func(doc string) *policy.Policy {
