@@ -2,53 +2,8 @@
 package main
 
 import (
-	"fmt"
-	"os"
-
-	"github.com/spf13/cobra"
-
-	"ostor/cmd/internal/config"
-	"ostor/daemon"
-	"ostor/discovery/cfgd"
+	"ostor/cmd/internal/service"
 	"ostor/internal/command"
 )
 
-func main() {
-	cmd := &cobra.Command{
-		Use:   "ostor-cfgd [DIR]",
-		Short: "serve a replica of the cluster's configuration",
-		Long: `ostor-cfgd serves the replica of the cluster's configuration in the directory DIR. ostor-ctl create or
-ostor-ctl join makes that directory. It must be on a disk of this host, not on the cluster file system.
-
-The configuration service is only needed to change the configuration. S3 and the takeover of services
-go on while it is down. Run three replicas, so that one of them can be away.
-
-It prints "ready ADDRESS" once it knows the configuration.
-
-` + command.ExitCodes,
-		Example: `  ostor-cfgd
-  ostor-cfgd /var/lib/ostor/configuration --log debug`,
-		Args: cobra.MaximumNArgs(1),
-	}
-	settings := config.Add(cmd, "log", "log-json")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := settings()
-		if err != nil {
-			return err
-		}
-		log, err := c.Logger(os.Stderr)
-		if err != nil {
-			return err
-		}
-		dir := daemon.ConfigurationDir
-		if len(args) == 1 {
-			dir = args[0]
-		}
-		return cfgd.Run(cmd.Context(), cfgd.Options{Dir: dir, Logger: log, Publish: daemon.PublishConfiguration,
-			Ready: func(address string) {
-				fmt.Println("ready", address)
-				command.NotifyReady()
-			}})
-	}
-	command.Main(config.WarnOfVariables(cmd))
-}
+func main() { command.Main(service.ConfigService()) }

@@ -2,24 +2,8 @@
 package main
 
 import (
-	"github.com/spf13/cobra"
-
-	"ostor/cmd/internal/config"
+	"ostor/cmd/internal/serve"
 	"ostor/internal/command"
 )
 
-func main() {
-	root := &cobra.Command{
-		Use:   "ostor",
-		Short: "an S3-compatible object store in a directory",
-		Long: `ostor keeps S3 buckets and objects in the files of one directory: on a laptop, or on the mount of a
-cluster file system.
-
-` + command.ExitCodes,
-		Example: `  ostor serve ~/s3                 serve S3 on http://127.0.0.1:9000
-  ostor serve /mnt/cluster/ostor --listen 10.0.0.1:9000 --metrics 127.0.0.1:9100
-  ostor init /mnt/cluster/ostor --ns 2 --os 4   make a volume for ostor-ns, ostor-os and ostor-s3gw`,
-	}
-	root.AddCommand(serveCommand(), initCommand(), migrateCommand(), healthCommand())
-	command.Main(config.WarnOfVariables(root))
-}
+func main() { command.Main(serve.Command()) }

@@ -1,7 +1,7 @@
 // Package admin manages users, buckets, limits and settings.
 //
 // [Manager.Handler] serves the management API: JSON under [Prefix], with an OpenAPI document. The
-// commands use the same API: through an endpoint, or in their own process (cmd/ostor-s3-admin).
+// commands use the same API: through an endpoint, or in their own process (ostor-s3-admin).
 // legacy.go serves the older calls with ?ostor-... parameters by the same functions.
 //
 // # Guarantees

@@ -1,0 +1,31 @@
+package ctl
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"ostor/internal/fault"
+	"ostor/internal/longtest"
+)
+
+// TestAcceptShortLog checks that a service whose log ends before its high-water mark does not start
+// until the loss is accepted.
+func TestAcceptShortLog(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t, "starts a store many times")
+	dir, h := copyOfFixture(t), host(t)
+	generations, err := filepath.Glob(filepath.Join(dir, "services", nsID, "gen", "*", "roots"))
+	if err != nil || len(generations) == 0 {
+		t.Fatalf("generations %q, %v", generations, err)
+	}
+	mark := filepath.Join(filepath.Dir(generations[len(generations)-1]), "durable-00000000000000999999")
+	if err := os.WriteFile(mark, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	h.refused(fault.Precondition, "", "accept-loss", dir, "--service", osID) // it lacks nothing
+	h.refused(fault.Corrupt, "record 999999 was durable", "fsck", dir)
+	h.must("can start", "accept-loss", dir, "--service", nsID)
+	h.must("", "fsck", dir)
+	h.refused(fault.Invalid, "want the id of a", "accept-loss", dir, "--service", "8000000000000000") // of a gateway
+}

@@ -1,0 +1,37 @@
+package ctl
+
+import (
+	"github.com/spf13/cobra"
+)
+
+// addAccCommand exists because other object stores with the same commands need it.
+func addAccCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "add-acc -V VOLUME -s STORAGE",
+		Short: "does nothing: ostor needs no accounting service",
+		Long: `Other object stores have an accounting service for each volume, which add-acc creates. ostor has none and
+needs none. The command checks that the volume exists, says so, and changes nothing. So scripts that
+were written for such a store go on.
+
+` + exitCodes,
+		Example: `  ostor-ctl add-acc -V 0100000000000001 -s /mnt/cluster`,
+		Args:    cobra.NoArgs,
+	}
+	flags, out := addCfgFlags(cmd), addResult(cmd)
+	volume := cmd.Flags().StringP("volume", "V", "", "`ID` of the volume")
+	cmd.Flags().StringP("storage", "s", "", "`DIR` where the storage is mounted; not used")
+	must(cmd.MarkFlagRequired("volume"))
+	cmd.RunE = func(*cobra.Command, []string) error {
+		s, err := flags.state()
+		if err != nil {
+			return err
+		}
+		v, err := volumeIn(s, *volume)
+		if err != nil {
+			return err
+		}
+		return out.print(fields{"volume": v.ID, "changed": false},
+			"nothing to do: volume %s needs no accounting service", v.ID)
+	}
+	return cmd
+}

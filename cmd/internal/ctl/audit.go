@@ -1,0 +1,156 @@
+package ctl
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/fsbackend"
+	"ostor/gateway/audit"
+	"ostor/internal/command"
+	"ostor/internal/plain"
+)
+
+func auditCommand() *cobra.Command {
+	var asJSON, verify bool
+	var since, subject, user string
+	cmd := &cobra.Command{
+		Use:   "audit [DIR]",
+		Short: "show and verify the log of administrative changes",
+		Long: `audit prints who changed users, keys, policies, settings and quotas, and which administrative requests
+were refused. It reads the ostor directory DIR (or OSTOR_MOUNT).
+
+Each line of the log has the hash of the line before. audit verifies all of them. With --verify it
+prints only the number of lines and the last hash of each host. Keep these hashes elsewhere. If a hash
+is neither in the log later nor the last one, somebody has cut off the end:
+
+  grep HASH /mnt/cluster/ostor/audit/*/*.jsonl
+
+` + exitCodes,
+		Example: `  ostor-ctl audit --since 24h
+  ostor-ctl audit --subject bucket1 --json
+  ostor-ctl audit --verify`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			begin, err := command.ParseTime("since", since, time.Now())
+			if err != nil {
+				return err
+			}
+			dir, err := config.DirArg(args)
+			if err != nil {
+				return err
+			}
+			fs, err := fsbackend.NewOS(dir)
+			if err != nil {
+				return err
+			}
+			out := cmd.OutOrStdout()
+			begun := map[string]*audit.Entry{} // changes without a second line
+			chains, err := audit.Read(fs, func(_ string, e *audit.Entry) error {
+				if verify || e.Time.Before(begin) || subject != "" && !isAbout(e, subject) ||
+					user != "" && e.User != user {
+					return nil
+				}
+				if asJSON { // with both lines of a change
+					return json.NewEncoder(out).Encode(e)
+				}
+				if e.State == audit.Begun {
+					begun[e.ID] = e
+					return nil
+				}
+				delete(begun, e.ID)
+				return printEntry(out, e)
+			})
+			for _, e := range begun {
+				err = errors.Join(err, printEntry(out, e))
+			}
+			if err != nil || !verify {
+				return err
+			}
+			for _, c := range chains {
+				if _, err := fmt.Fprintln(out, c); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print each entry as a line of JSON, with the values before and after")
+	cmd.Flags().BoolVar(&verify, "verify", false, "print only the number of lines and the last hash of each host")
+	cmd.Flags().StringVar(&since, "since", "",
+		"print entries since this `TIME`: 24h, 7d, 2026-12-31 or 2026-12-31T08:00:00Z")
+	cmd.Flags().StringVar(&subject, "subject", "", "print entries about this `USER` (id or address) or bucket")
+	cmd.Flags().StringVar(&user, "user", "", "print requests of this `USER` id")
+	return cmd
+}
+
+// isAbout reports whether an entry is about a user or a bucket. When a user is created, he has no
+// id yet.
+func isAbout(e *audit.Entry, subject string) bool {
+	if strings.EqualFold(e.Subject, subject) {
+		return true
+	}
+	for _, v := range []json.RawMessage{e.Before, e.After} {
+		var is struct{ ID, Email string }
+		if json.Unmarshal(v, &is) == nil && (is.ID == subject || strings.EqualFold(is.Email, subject)) {
+			return true
+		}
+	}
+	return false
+}
+
+// printEntry prints an entry in one line, with the fields that the change has changed.
+func printEntry(w io.Writer, e *audit.Entry) error {
+	by := e.Address
+	if e.User != "" {
+		by = e.User + " " + by
+	}
+	line := fmt.Sprintf("%s  %-7s  %s %s  by %s", e.Time.Format(time.RFC3339), e.State, e.Action, e.Subject, by)
+	var before, after map[string]json.RawMessage
+	if json.Unmarshal(e.Before, &before) == nil || json.Unmarshal(e.After, &after) == nil {
+		_ = json.Unmarshal(e.After, &after) // nil after a deletion
+		for _, name := range slices.Sorted(maps.Keys(merged(before, after))) {
+			if was, is := before[name], after[name]; !bytes.Equal(was, is) && e.State == audit.Done {
+				line += fmt.Sprintf("  %s: %s -> %s", name, short(was), short(is))
+			}
+		}
+	}
+	if e.Error != "" {
+		line += "  " + e.Error
+	}
+	if e.Skipped > 0 {
+		line += fmt.Sprintf("  (and %d more since the last line)", e.Skipped)
+	}
+	_, err := fmt.Fprintln(w, plain.Line(line))
+	return err
+}
+
+func merged(a, b map[string]json.RawMessage) map[string]json.RawMessage {
+	all := maps.Clone(b)
+	if all == nil {
+		all = map[string]json.RawMessage{}
+	}
+	maps.Copy(all, a)
+	return all
+}
+
+// short returns the beginning of a JSON value.
+func short(v json.RawMessage) string {
+	const most = 100
+	if len(v) == 0 {
+		return "-"
+	}
+	if text := []rune(string(v)); len(text) > most {
+		return string(text[:most]) + "..."
+	}
+	return string(v)
+}

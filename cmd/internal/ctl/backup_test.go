@@ -1,0 +1,231 @@
+package ctl
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/longtest"
+	"ostor/nameserver"
+)
+
+// ctl runs a command on a directory whose services were killed, on the host that ran them.
+func ctl(t *testing.T, args ...string) (string, error) {
+	t.Helper()
+	return host(t).run(args...)
+}
+
+// ctlHost runs commands one after the other on the host that ran the services: each sees that those
+// before it have ended.
+type ctlHost struct {
+	*testing.T
+	local string
+}
+
+func host(t *testing.T) *ctlHost {
+	t.Helper()
+	local := t.TempDir()
+	if err := os.CopyFS(filepath.Join(local, "local"), os.DirFS(fixtureLocal)); err != nil {
+		t.Fatal(err)
+	}
+	return &ctlHost{t, local}
+}
+
+func (h *ctlHost) run(args ...string) (string, error) { return runOn(h.T, h.local, args) }
+
+// must runs a command that succeeds and prints want, and returns all that it prints.
+func (h *ctlHost) must(want string, args ...string) string {
+	h.Helper()
+	out, err := h.run(args...)
+	if err != nil || !strings.Contains(out, want) {
+		h.Fatalf("%q: %v\n%s", args, err, out)
+	}
+	return out
+}
+
+// refused runs a command that fails with an error of a kind. want is in its output or in the error.
+func (h *ctlHost) refused(kind fault.Kind, want string, args ...string) {
+	h.Helper()
+	if out, err := h.run(args...); !errors.Is(err, kind) || !strings.Contains(out+err.Error(), want) {
+		h.Errorf("%q: %v\n%s", args, err, out)
+	}
+}
+
+func runOn(t *testing.T, local string, args []string) (string, error) {
+	cmd := root()
+	var out bytes.Buffer
+	cmd.SetOut(&out)
+	cmd.SetErr(&out)
+	cmd.SetArgs(append(args, "--profile", "safe", "--local-dir", filepath.Join(local, "local"), "--run-dir",
+		filepath.Join(local, "run")))
+	err := cmd.ExecuteContext(t.Context())
+	return out.String(), err
+}
+
+// TestBackupRestore backs a name server up, loses its whole directory, and restores it into an
+// empty one: fsck finds every name with its bytes.
+func TestBackupRestore(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t, "starts a store many times")
+	dir := copyOfFixture(t)
+	file := filepath.Join(t.TempDir(), "ns.bak")
+	h := host(t)
+	h.must("entries", "backup", dir, "--service", nsID, "--output", file)
+	h.refused(fault.Exists, "", "backup", dir, "--service", nsID, "--output", file)
+	for what, lose := range map[string]func() error{
+		"nothing is there":    func() error { return os.RemoveAll(filepath.Join(dir, "services", nsID)) },
+		"an empty folder":     func() error { return emptyDir(filepath.Join(dir, "services", nsID)) },
+		"without generations": func() error { return emptyDir(filepath.Join(dir, "services", nsID, "gen")) },
+		"without its tree": func() error { // earlier generations may still have theirs
+			trees, err := filepath.Glob(filepath.Join(dir, "services", nsID, "gen/*/tree-*"))
+			for _, name := range trees {
+				err = errors.Join(err, os.Remove(name))
+			}
+			return err
+		},
+	} {
+		if err := lose(); err != nil {
+			t.Fatal(err)
+		}
+		for _, args := range [][]string{{"fsck", dir, "--repair", "--orphan-age", "1s"}, {"backup", dir, "--service",
+			nsID, "--output", file + what}} {
+			if out, err := h.run(args...); err == nil {
+				t.Errorf("%s: %q succeeds:\n%s", what, args, out)
+			}
+		}
+		h.must("confirm-names "+dir+" --service "+nsID, "restore", dir, "--service", nsID, "--input", file)
+		h.must("80 names with bytes, 82 objects, 0 in the trash: 0 problems", "fsck", dir, "--payloads")
+	}
+	h.must("confirmed", "confirm-names", dir)
+
+	b, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	torn := filepath.Join(t.TempDir(), "torn.bak")
+	if err := os.WriteFile(torn, b[:len(b)-10], 0o600); err != nil {
+		t.Fatal(err)
+	}
+	h.refused(fault.Corrupt, "", "restore", dir, "--service", nsID, "--input", torn)
+	h.must("80 names with bytes", "fsck", dir)
+	h.refused(fault.Invalid, "", "backup", dir, "--service", osID, "--output", torn+"2")
+	if left, _ := filepath.Glob(filepath.Dir(file) + "/*.part-*"); len(left) > 0 {
+		t.Errorf("left behind: %q", left)
+	}
+}
+
+// emptyDir makes a directory anew, as if nothing were mounted there.
+func emptyDir(name string) error {
+	return errors.Join(os.RemoveAll(name), os.Mkdir(name, 0o700))
+}
+
+// liveStore is a store of a name server and an object server. The name server runs in this process.
+// runOn finds it with tmp.
+type liveStore struct {
+	tmp, dir string
+	env      *daemon.Env
+	volume   discovery.Volume
+	names    *daemon.Service
+	running  []*daemon.Service
+}
+
+// stop stops a service before the end of the test.
+func (s *liveStore) stop(t *testing.T, service *daemon.Service) {
+	t.Helper()
+	s.running = slices.DeleteFunc(s.running, func(r *daemon.Service) bool { return r == service })
+	if err := service.Stop(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func startName(t *testing.T) *liveStore { return startNames(t, 1) }
+
+// startNames starts several name servers. names is the first one.
+func startNames(t *testing.T, n int) *liveStore {
+	t.Helper()
+	tmp := t.TempDir()
+	s := &liveStore{tmp: tmp, dir: filepath.Join(tmp, "ostor")}
+	if err := os.Mkdir(s.dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	c := daemon.Config{Local: filepath.Join(tmp, "local"), Run: filepath.Join(tmp, "run"), Profile: "safe",
+		Reads: 100, Names: n, Objects: 1, Cache: 4, Memtable: 2, LogBytes: 16}
+	var err error
+	if s.env, err = daemon.OpenEnv(c, s.dir, slog.New(slog.DiscardHandler)); err != nil {
+		t.Fatal(err)
+	}
+	if s.volume, err = daemon.InitVolume(s.env.FS, c); err != nil {
+		t.Fatal(err)
+	}
+	top, err := s.env.Topology(s.volume)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { // a service that ran on would write its lease while the directory is removed
+		if err := errors.Join(daemon.StopAll(context.Background(), s.running), top.Close()); err != nil {
+			t.Error(err)
+		}
+	})
+	for i := range s.volume.Names {
+		started, err := daemon.StartName(t.Context(), s.env, s.volume.Names[len(s.volume.Names)-1-i], top)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.names, s.running = started, append(s.running, started)
+	}
+	return s
+}
+
+// TestBackupOfRunning backs a name server up that runs in this process, as ostor-ctl finds it by
+// its directory, and once more when it has stopped.
+func TestBackupOfRunning(t *testing.T) {
+	t.Parallel()
+	st := startName(t)
+	if err := st.names.Name.ApplyRecords(t.Context(),
+		[]cluster.RecordChange{{Name: "/u/1", Value: []byte("x")}}); err != nil {
+		t.Fatal(err)
+	}
+	backup := func(name string) (string, []byte) {
+		t.Helper()
+		file := filepath.Join(st.tmp, name)
+		out, err := runOn(t, st.tmp, []string{"backup", st.dir, "--service", nsID, "--output", file})
+		if err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		b, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return out, b
+	}
+	entries := func(b []byte) (keys []string) {
+		t.Helper()
+		if _, err := nameserver.ReadBackup(bytes.NewReader(b),
+			func(k, v []byte) error { keys = append(keys, string(k)+"="+string(v)); return nil }); err != nil {
+			t.Fatal(err)
+		}
+		return keys
+	}
+	out, live := backup("live.bak")
+	if !strings.Contains(out, "of the running name server") {
+		t.Errorf("said: %s", out)
+	}
+	st.stop(t, st.names)
+	out, stopped := backup("stopped.bak")
+	if !strings.Contains(out, "of the stopped name server") {
+		t.Errorf("said: %s", out)
+	}
+	if l, s := entries(live), entries(stopped); len(l) == 0 || !slices.Equal(l, s) {
+		t.Errorf("running: %q, stopped: %q", l, s)
+	}
+}

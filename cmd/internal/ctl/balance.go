@@ -1,0 +1,59 @@
+package ctl
+
+import (
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/discovery/removal"
+)
+
+func balanceObjectsCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "balance-objects [DIR] [-V VOLUME] [-C CLASS]",
+		Short: "move old objects to object servers that were added later",
+		Long: `balance-objects moves objects of a storage class from the fullest object servers to the emptiest ones,
+until all have about the same number of bytes. Clients read and write meanwhile. New objects are spread
+over all object servers anyway, so you need this only after ostor-ctl add-services, if old servers are
+too full or too busy.
+
+It copies objects through this host, 16 at a time, the oldest ones first. You may interrupt it at any
+time, and run it again. Wait two minutes before that: only then the old copies are deleted.
+
+` + exitCodes,
+		Example: `  ostor-ctl balance-objects
+  ostor-ctl balance-objects /mnt/cluster/ostor -C 1`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	settings := config.Add(cmd, clientFlags...)
+	out := addResult(cmd)
+	volume := cmd.Flags().StringP("volume", "V", "", "`ID` of the volume (default: the only one)")
+	class := cmd.Flags().Uint8P("class", "C", 0, "`CLASS` of the objects: 0 to 3")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		e, err := openEnv(cmd, args, settings)
+		if err != nil {
+			return err
+		}
+		v, err := daemon.FindVolume(e.FS, *volume)
+		if err != nil {
+			return err
+		}
+		t, err := e.Topology(v)
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, t.Close()) }()
+		say := progressOf(out)
+		p, err := removal.Balance(cmd.Context(), removal.BalanceOptions{Topology: t, Class: *class, Used: e.UsedBytes,
+			Report: func(p removal.Progress) { say(movedText(p)) }})
+		printDamaged(cmd.ErrOrStderr(), p)
+		if err != nil {
+			return err
+		}
+		return out.print(fields{"volume": v.ID, "class": *class, "moved": p.Moved, "bytes": p.Bytes, "damaged": p.Lost},
+			"%s", movedText(p))
+	}
+	return cmd
+}

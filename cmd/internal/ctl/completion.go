@@ -1,0 +1,187 @@
+package ctl
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/discovery/configuration"
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+)
+
+// completer returns values for the shell, each with a description after a tab.
+type completer func(args []string) []string
+
+// completionTimeout is how long a completion may take.
+var completionTimeout = time.Second
+
+// within returns a completer that gives nothing when complete takes too long, because a mount
+// hangs. The goroutine then ends with the process.
+func within(limit time.Duration, complete completer) completer {
+	return func(args []string) []string {
+		done := make(chan []string, 1)
+		go func() { done <- complete(args) }()
+		select {
+		case list := <-done:
+			return list
+		case <-time.After(limit):
+			return nil
+		}
+	}
+}
+
+// flagCompleters complete the flags of these names, in all commands or in one.
+var flagCompleters = map[string]completer{
+	"service": services(cluster.TypeName, cluster.TypeObject), "to": services(cluster.TypeName),
+	"object-server": services(cluster.TypeObject), "volume": volumes, "host": hosts,
+	"class":                     func([]string) []string { return []string{"0", "1", "2", "3"} },
+	"set-storage-class --class": func([]string) []string { return []string{"1", "2", "3"} },
+	"type":                      func([]string) []string { return []string{"OBJ"} },
+	"roles":                     func([]string) []string { return []string{"OBJ"} },
+	"vstorage-attr": func([]string) []string {
+		return []string{"replicas=3", "encoding=5+2", "policy=", "failure-domain=host,tier=0,replicas=3"}
+	},
+}
+
+// argumentCompleters complete the first argument of commands whose usage has it.
+var argumentCompleters = []struct {
+	usage    *regexp.Regexp
+	complete completer
+}{
+	{regexp.MustCompile(`^\S*-host HOST`), hosts},
+	{regexp.MustCompile(`^leave HOST`), replicas},
+	{regexp.MustCompile(`^remove-s3gw ID`), gateways},
+	{regexp.MustCompile(`^put-settings `), settingKeys},
+}
+
+// addCompletion lets the shell complete ids. They come from the files on the mount, so that it
+// needs no password and no running service. All other arguments are files and directories.
+func addCompletion(cmd *cobra.Command) {
+	for name, complete := range flagCompleters {
+		if cmd.Flags().Lookup(name) == nil {
+			continue
+		}
+		if special := flagCompleters[cmd.Name()+" --"+name]; special != nil {
+			complete = special
+		}
+		must(cmd.RegisterFlagCompletionFunc(name, func(_ *cobra.Command, args []string, _ string) (
+			[]string, cobra.ShellCompDirective) {
+			return within(completionTimeout, complete)(args), cobra.ShellCompDirectiveNoFileComp
+		}))
+	}
+	for _, a := range argumentCompleters {
+		if a.usage.MatchString(cmd.Use) {
+			cmd.ValidArgsFunction = func(_ *cobra.Command, args []string, _ string) (
+				[]string, cobra.ShellCompDirective) {
+				return within(completionTimeout, a.complete)(args),
+					cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+			}
+		}
+	}
+	for _, sub := range cmd.Commands() {
+		addCompletion(sub)
+	}
+}
+
+// published returns the configuration from the first storage that this host mounts and that has
+// one.
+func published() *configuration.State {
+	mounted, err := daemon.FindStorages(context.Background())
+	if err != nil {
+		return &configuration.State{}
+	}
+	for _, m := range mounted {
+		if fsys, err := fsbackend.NewOS(m.Path); err == nil {
+			if s, err := discovery.LoadConfiguration(fsys); err == nil {
+				return s
+			}
+		}
+	}
+	return &configuration.State{}
+}
+
+func hosts([]string) (list []string) {
+	for _, h := range published().Hosts {
+		list = append(list, h.Name+"\t"+h.ID.String()+" "+h.Address)
+	}
+	return list
+}
+
+// replicas completes hosts with a replica of the configuration.
+func replicas([]string) (list []string) {
+	for _, r := range published().Replicas {
+		list = append(list, r.Host.String()+"\t"+r.Address)
+	}
+	return list
+}
+
+func gateways([]string) (list []string) {
+	for _, g := range published().Gateways {
+		list = append(list, g.ID.String()+"\t"+g.Address)
+	}
+	return list
+}
+
+func settingKeys([]string) (list []string) {
+	for _, k := range discovery.KnownSettings {
+		list = append(list, fmt.Sprintf("%s=\t%s", k.Key, k.Meaning))
+	}
+	return list
+}
+
+// directory opens the ostor directory of the arguments, or that of this host.
+func directory(args []string) (fsbackend.FS, bool) {
+	if len(args) > 1 {
+		args = args[:1]
+	}
+	dir, err := config.DirArg(args)
+	if err != nil {
+		return nil, false
+	}
+	fsys, err := fsbackend.NewOS(filepath.Clean(dir))
+	return fsys, err == nil
+}
+
+func volumes(args []string) (list []string) {
+	if fsys, ok := directory(args); ok {
+		all, err := discovery.Volumes(fsys)
+		if err != nil {
+			return nil
+		}
+		for _, id := range all {
+			list = append(list, id.String())
+		}
+	}
+	return list
+}
+
+// services completes the ids of services of some types.
+func services(types ...cluster.ServiceType) completer {
+	return func(args []string) (list []string) {
+		fsys, ok := directory(args)
+		if !ok {
+			return nil
+		}
+		all, err := discovery.Services(fsys)
+		if err != nil {
+			return nil
+		}
+		for _, id := range all {
+			for _, t := range types {
+				if id.Type() == t {
+					list = append(list, id.String()+"\t"+strings.TrimSpace(typeName(id)))
+				}
+			}
+		}
+		return list
+	}
+}

@@ -1,0 +1,48 @@
+package ctl
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func init() { completionTimeout = time.Minute } // the machine can be busy
+
+// TestCompletion completes ids of services and volumes, and the keys of settings.
+func TestCompletion(t *testing.T) {
+	t.Parallel()
+	dir := copyOfFixture(t)
+	for line, want := range map[string][]string{
+		"backup " + dir + " --service":   {nsID + "\tNS", osID + "\tOS"},
+		"slots move " + dir + " --to":    {nsID + "\tNS"},
+		"fsck " + dir + " --volume":      {"0100000000000001"},
+		"set-storage-class --class":      {"1\n2\n3\n:4"},
+		"cfg-storage --class":            {"0\n1\n2\n3\n:4"},
+		"put-settings":                   {"ostor.balance.enabled=\t", "ostor.sigv2.enabled=\t"},
+		"backup /no/directory --service": {":4"},
+	} {
+		cmd := root()
+		var out strings.Builder
+		cmd.SetOut(&out)
+		cmd.SetErr(&out)
+		cmd.SetArgs(append([]string{"__complete"}, append(strings.Fields(line), "")...))
+		if err := cmd.Execute(); err != nil {
+			t.Errorf("%s: %v", line, err)
+		}
+		for _, w := range want {
+			if !strings.Contains(out.String(), w) {
+				t.Errorf("%s: %q lacks %q", line, out.String(), w)
+			}
+		}
+	}
+}
+
+// TestCompletionOnHungMount checks that the shell does not wait for a mount that hangs.
+func TestCompletionOnHungMount(t *testing.T) {
+	t.Parallel()
+	hung := make(chan []string)
+	defer close(hung)
+	if list := within(time.Millisecond, func([]string) []string { return <-hung })(nil); list != nil {
+		t.Errorf("%q", list)
+	}
+}

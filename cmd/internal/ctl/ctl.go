@@ -1,0 +1,94 @@
+// Package ctl has the flags and the output of the command ostor-ctl.
+package ctl
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+)
+
+const exitCodes = `Exit codes: 0 done; 1 failed, the message says why; 2 wrong usage.`
+
+// Command returns ostor-ctl.
+func Command() *cobra.Command { return config.WarnOfVariables(root()) }
+
+func root() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "ostor-ctl",
+		Short: "make, change, inspect and repair a cluster",
+		Long: `ostor-ctl makes a cluster of several hosts, changes it, and repairs it. docs/operations.md shows the
+first steps.
+
+Many commands work on the ostor directory of the cluster, for example /mnt/cluster/ostor. Without the
+argument DIR they use OSTOR_MOUNT, or the directory of the cluster to which this host was added.
+
+Exit codes: 0 done, and all is well; 1 failed, or something is wrong, the message says what; 2 wrong
+usage. The help of some commands says more.`,
+		Example: `  ostor-ctl status                                   is all well? What should I do?
+  ostor-ctl top                                      what happens now, and who causes the load
+  ostor-ctl agent-status                             show which host runs which service
+  ostor-ctl inspect check /mnt/cluster/ostor         verify every file, while services run or not
+  ostor-ctl fsck /mnt/cluster/ostor                  verify the services of a stopped volume together
+  ostor-ctl backup /mnt/cluster/ostor --all --backup-dir /backup/ostor`,
+	}
+	cmd.AddCommand(
+		statusCommand(),
+		inspectCommand(),
+		fsckCommand(),
+		agentStatusCommand(),
+		topCommand(),
+		backupCommand(),
+		restoreCommand(),
+		confirmNamesCommand(),
+		acceptLossCommand(),
+		trashCommand(),
+		newClusterKeyCommand(),
+		rotateClusterKeyCommand(),
+		getSettingsCommand(),
+		putSettingsCommand(), auditCommand(),
+		slotsCommand(),
+		createCommand(),
+		joinCommand(),
+		leaveCommand(),
+		initStorageCommand(),
+		rebuildCommand(),
+		addHostCommand(),
+		makeCertificateCommand(),
+		removeHostCommand(),
+		drainCommand("drain-host", true),
+		drainCommand("undrain-host", false),
+		addVolCommand(),
+		addServicesCommand(),
+		balanceObjectsCommand(),
+		setStorageClassCommand(),
+		cfgStorageCommand(),
+		addAccCommand(),
+		addGatewayCommand(),
+		removeGatewayCommand(),
+		removeServiceCommand(),
+		removeVolumeCommand(),
+		bindCommand(),
+		getConfigCommand(),
+	)
+	for _, g := range groups {
+		cmd.AddGroup(&cobra.Group{ID: g.title, Title: g.title + ":"})
+		for _, name := range strings.Fields(g.commands) {
+			if c, _, err := cmd.Find([]string{name}); err == nil && c != cmd {
+				c.GroupID = g.title
+			}
+		}
+	}
+	addCompletion(cmd)
+	return cmd
+}
+
+// groups are the commands in the order of --help. Others are shown at the end.
+var groups = []struct{ title, commands string }{
+	{"See what there is", "status top agent-status get-config get-settings slots inspect"},
+	{"Make a cluster", "create join init-storage add-host add-vol add-acc add-s3gw make-certificate"},
+	{"Change it", "put-settings bind drain-host undrain-host remove-host remove-s3gw remove-service remove-vol " +
+		"leave rebuild-config set-storage-class cfg-storage add-services balance-objects"},
+	{"Back up and repair", "backup restore confirm-names accept-loss fsck trash new-cluster-key rotate-cluster-key"},
+}

@@ -1,0 +1,385 @@
+package ctl
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
+	"github.com/minio/minio-go/v7/pkg/lifecycle"
+	"github.com/minio/minio-go/v7/pkg/tags"
+
+	"ostor"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/discovery/removal"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/longtest"
+	"ostor/internal/relocate"
+)
+
+const servedBucket = "box"
+
+// servedStore is a whole store in this process, with two object servers and one of class 1.
+type servedStore struct {
+	*ctlHost
+	dir, backups string
+	config       daemon.Config
+	server       *ostor.Server
+	running      *daemon.Running
+	s3           *minio.Core
+}
+
+func newServedStore(t *testing.T) *servedStore {
+	tmp := t.TempDir()
+	s := &servedStore{ctlHost: &ctlHost{t, tmp}, dir: filepath.Join(tmp, "s3"), backups: t.TempDir()}
+	c := daemon.Defaults()
+	c.Local, c.Run, c.Log = filepath.Join(tmp, "local"), filepath.Join(tmp, "run"), "error"
+	c.Profile, c.Cache, c.Memtable, c.LogBytes, c.Objects, c.Garbage = "safe", 4, 2, 16, 2, 0
+	s.config = c
+	t.Cleanup(s.down)
+	s.up()
+	fsys, volume := s.running.Store.FS, s.running.Volume().ID
+	s.down()
+	_, err := discovery.AddClass(fsys, volume, 1, 1, discovery.Attributes{})
+	s.no(err)
+	_, err = discovery.PutSettings(fsys, discovery.Setting{Key: discovery.SettingLifecycleDay, Value: "1"})
+	s.no(err)
+	s.up()
+	s.no(s.s3.MakeBucket(t.Context(), servedBucket, minio.MakeBucketOptions{}))
+	return s
+}
+
+func (s *servedStore) no(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+func (s *servedStore) up() {
+	s.Helper()
+	var err error
+	s.server, err = ostor.Start(s.Context(), ostor.Options{Dir: s.dir, Config: &s.config})
+	s.no(err)
+	s.running, err = daemon.FindRunning(s.config, s.dir)
+	s.no(err)
+	s.s3, err = minio.NewCore(strings.TrimPrefix(s.server.Endpoint, "http://"),
+		&minio.Options{Creds: credentials.NewStaticV4(s.server.AccessKey, s.server.SecretKey, ""), MaxRetries: 1})
+	s.no(err)
+}
+
+func (s *servedStore) down() {
+	s.Helper()
+	server, running := s.server, s.running
+	s.server, s.running = nil, nil
+	if running != nil {
+		s.no(running.Close())
+	}
+	if server != nil {
+		s.no(server.Close())
+	}
+}
+
+func (s *servedStore) await(what string, done func() bool) {
+	s.Helper()
+	for begin := time.Now(); !done(); <-time.After(20 * time.Millisecond) {
+		if time.Since(begin) > 2*time.Minute {
+			s.Fatalf("still waiting until %s", what)
+		}
+	}
+}
+
+func randomBytes(n int) []byte {
+	b := make([]byte, n)
+	_, _ = rand.Read(b)
+	return b
+}
+
+// storedVersion is a version with its content.
+type storedVersion struct {
+	key, id string
+	body    []byte
+}
+
+func (s *servedStore) put(key string, body []byte, sse encrypt.ServerSide) storedVersion {
+	s.Helper()
+	done, err := s.s3.Client.PutObject(s.Context(), servedBucket, key, bytes.NewReader(body), int64(len(body)),
+		minio.PutObjectOptions{ServerSideEncryption: sse, DisableContentSha256: true})
+	s.no(err)
+	return storedVersion{key, done.VersionID, body}
+}
+
+// upload begins an upload with parts, and returns a function that completes it.
+func (s *servedStore) upload(key string, sse encrypt.ServerSide, bodies ...[]byte) func() storedVersion {
+	s.Helper()
+	id, err := s.s3.NewMultipartUpload(s.Context(), servedBucket, key,
+		minio.PutObjectOptions{ServerSideEncryption: sse})
+	s.no(err)
+	var parts []minio.CompletePart
+	for i, b := range bodies {
+		p, err := s.s3.PutObjectPart(s.Context(), servedBucket, key, id, i+1, bytes.NewReader(b), int64(len(b)),
+			minio.PutObjectPartOptions{})
+		s.no(err)
+		parts = append(parts, minio.CompletePart{PartNumber: i + 1, ETag: p.ETag})
+	}
+	return func() storedVersion {
+		done, err := s.s3.CompleteMultipartUpload(s.Context(), servedBucket, key, id, parts, minio.PutObjectOptions{})
+		s.no(err)
+		return storedVersion{key, done.VersionID, slices.Concat(bodies...)}
+	}
+}
+
+// copyRange makes an object of one part, which is a copy of a range.
+func (s *servedStore) copyRange(key string, from storedVersion, offset, length int64) storedVersion {
+	s.Helper()
+	id, err := s.s3.NewMultipartUpload(s.Context(), servedBucket, key, minio.PutObjectOptions{})
+	s.no(err)
+	part, err := s.s3.CopyObjectPart(s.Context(), servedBucket, from.key, servedBucket, key, id, 1, offset, length, nil)
+	s.no(err)
+	done, err := s.s3.CompleteMultipartUpload(s.Context(), servedBucket, key, id, []minio.CompletePart{part},
+		minio.PutObjectOptions{})
+	s.no(err)
+	return storedVersion{key, done.VersionID, from.body[offset:][:length]}
+}
+
+// read returns the error of a read. Wrong bytes fail the test.
+func (s *servedStore) read(v storedVersion) error {
+	s.Helper()
+	body, _, _, err := s.s3.GetObject(s.Context(), servedBucket, v.key, minio.GetObjectOptions{VersionID: v.id})
+	if err != nil {
+		return fmt.Errorf("%s: %s: %w", v.key, minio.ToErrorResponse(err).Code, err)
+	}
+	got, err := io.ReadAll(body)
+	if err = errors.Join(err, body.Close()); err == nil && !bytes.Equal(got, v.body) {
+		s.Errorf("%s has other bytes", v.key)
+	}
+	return err
+}
+
+func (s *servedStore) classOf(key string) string {
+	s.Helper()
+	info, err := s.s3.StatObject(s.Context(), servedBucket, key, minio.StatObjectOptions{})
+	s.no(err)
+	return info.Metadata.Get("X-Amz-Storage-Class")
+}
+
+// linksTo returns the objects of a server to which the name server refers.
+func (s *servedStore) linksTo(server cluster.ServiceID) []cluster.ObjectID {
+	s.Helper()
+	names, err := s.running.NameServers()
+	s.no(err)
+	page, err := names[0].ListLinks(s.Context(), server, cluster.ObjectID{}, cluster.ObjectID{0xff})
+	s.no(err)
+	return page.Objects
+}
+
+// moveByRandomIDs moves all objects of a server as 0.2.0 does.
+func (s *servedStore) moveByRandomIDs(from, to cluster.ServiceID) {
+	s.Helper()
+	names, err := s.running.NameServers()
+	s.no(err)
+	holders, err := names[0].FindLinks(s.Context(), from, s.linksTo(from))
+	s.no(err)
+	moved := map[cluster.ObjectID]bool{} // a part can be in two tables
+	for _, h := range holders {
+		if moved[h.Object] {
+			continue
+		}
+		moved[h.Object] = true
+		r := cluster.ReplaceLinkRequest{Bucket: h.Bucket, Key: h.Key, Version: h.Version,
+			Old: cluster.Link{Server: from, Object: h.Object},
+			New: cluster.Link{Server: to, Object: cluster.NewObjectID()}}
+		info, err := relocate.Stat(s.Context(), s.running, r.Old)
+		s.no(err)
+		s.no(relocate.Move(s.Context(), names[0], s.running, r, info))
+	}
+}
+
+func (s *servedStore) removeServer(id cluster.ServiceID) {
+	s.Helper()
+	fsys := s.running.Store.FS
+	_, err := removal.Server(s.Context(), removal.Options{FS: fsys, Topology: s.running.Topology, Server: id,
+		Pause: 20 * time.Millisecond, Notice: -1})
+	s.no(err)
+	s.no(removal.DeleteFiles(s.Context(), fsys, s.running.Volume().ID, id, removal.Stopping{Dead: time.Minute}))
+}
+
+// wantStatus checks the exit code of status, and that it prints a text.
+func (s *servedStore) wantStatus(code int, want string) {
+	s.Helper()
+	if _, text, got := statusOf(s.T, s.dir); got != code || !strings.Contains(text, want) {
+		s.Errorf("status ends with %d, want %d and %q:\n%s", got, code, want, text)
+	}
+}
+
+// TestRestoreFindsMoved backs up every kind of object. Then all objects move to another server, and
+// from there to another storage class. The restore must find them without the first server.
+func TestRestoreFindsMoved(t *testing.T) {
+	t.Parallel()
+	for _, how := range []string{"by lineage", "by content"} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			s := newServedStore(t)
+			volume := s.running.Volume()
+			first, second, cold := volume.Class(0)[0], volume.Class(0)[1], volume.Class(1)[0]
+			s.no(s.s3.EnableVersioning(t.Context(), servedBucket))
+			const size = 100 << 10
+			sse, twin := encrypt.NewSSE(), randomBytes(size)
+			parts := s.upload("parts", nil, randomBytes(cluster.MinPartBytes), randomBytes(size))()
+			all := []storedVersion{
+				s.put("plain", randomBytes(size), nil), s.put("plain", randomBytes(size), nil), // an old version
+				s.put("twin1", twin, nil), s.put("twin2", twin, nil), s.put("small", randomBytes(3000), nil),
+				s.put("secret1", twin, sse), s.put("secret2", twin, sse),
+				parts, s.upload("secret parts", sse, randomBytes(size))(),
+				s.copyRange("clone", parts, 5, size), s.copyRange("pieces", parts, cluster.MinPartBytes-size, 2*size),
+			}
+			running := []func() storedVersion{s.upload("running", nil, twin), s.upload("running", sse, twin)}
+			if how == "by lineage" { // nothing else finds an object without an MD5
+				random, err := tags.MapToBucketTags(map[string]string{"ostor:etag": "random"})
+				s.no(err)
+				s.no(s.s3.SetBucketTagging(t.Context(), servedBucket, random))
+				all = append(all, s.put("no MD5", randomBytes(size), nil))
+			}
+			s.must(onlyNames, "backup", s.dir, "--all", "--backup-dir", s.backups)
+			s.put("later", randomBytes(size), nil) // it loses its name, and has the size of others
+
+			restore := []string{"restore", s.dir, "--backup-dir", s.backups, "--all"}
+			if how == "by content" {
+				s.moveByRandomIDs(first, second)
+				s.moveByRandomIDs(second, cold)
+				s.removeServer(first)
+				s.await("the old objects are deleted", func() bool { return len(s.linksTo(second)) == 0 })
+			} else {
+				s.removeServer(first)
+				s.transition(second)
+				restore = append(restore[:4], "--service", nsID)
+			}
+			s.down()
+			s.no(os.RemoveAll(filepath.Join(s.dir, "services", nsID)))
+			s.must("each name has its bytes", restore...)
+			if longtest.On(t) { // a second restore finds them again
+				s.must("each name has its bytes", restore...)
+			}
+			s.must(" 0 problems", "fsck", s.dir, "--payloads")
+
+			s.up()
+			for _, complete := range running {
+				all = append(all, complete())
+			}
+			for _, v := range all {
+				s.no(s.read(v))
+			}
+			for _, key := range []string{"plain", "parts"} {
+				if class := s.classOf(key); class != "STANDARD_IA" {
+					t.Errorf("%s has the storage class %q, but its bytes have STANDARD_IA", key, class)
+				}
+			}
+			s.wantStatus(exitDegraded, "ostor-ctl confirm-names")
+			s.must("confirmed", "confirm-names", s.dir)
+			s.wantStatus(0, "All is well")
+		})
+	}
+}
+
+// transition lets a lifecycle rule move the current versions from a server to class 1, and waits
+// until their old objects are deleted.
+func (s *servedStore) transition(from cluster.ServiceID) {
+	s.Helper()
+	s.no(s.s3.SetBucketLifecycle(s.Context(), servedBucket, &lifecycle.Configuration{Rules: []lifecycle.Rule{{
+		ID: "cold", Status: "Enabled", RuleFilter: lifecycle.Filter{ObjectSizeGreaterThan: 1},
+		Transition: lifecycle.Transition{Days: 1, StorageClass: "STANDARD_IA"},
+	}}}))
+	const stay = 3 // an old version and two running uploads
+	s.await("the objects have moved", func() bool { return len(s.linksTo(from)) == stay })
+}
+
+// TestStatusOfLostContents loses contents in each way that ostor can notice. status must report
+// that until the objects are uploaded again or deleted, without another check.
+func TestStatusOfLostContents(t *testing.T) {
+	t.Parallel()
+	s := newServedStore(t)
+	servers := s.running.Volume().Objects()
+	a, b := s.put("a", randomBytes(70_000), nil), s.put("b", randomBytes(70_000), nil)
+	s.must("everything", "backup", s.dir, "--all", "--backup-dir", s.backups)
+	s.wantStatus(0, "All is well")
+
+	// Reads find out.
+	for _, id := range servers {
+		server, err := s.running.ObjectServer(id)
+		s.no(err)
+		s.no(server.DeleteObjects(t.Context(), s.linksTo(id)))
+	}
+	s.await("the reads have recorded both losses", func() bool {
+		for _, v := range []storedVersion{a, b} {
+			if err := s.read(v); err == nil || !strings.Contains(err.Error(), "ContentLost") {
+				t.Fatalf("read of a lost object: %v", err)
+			}
+		}
+		_, text, _ := statusOf(t, s.dir)
+		return strings.Contains(text, "at least 2 objects")
+	})
+	s.put("a", a.body, nil)
+	s.wantStatus(exitDown, "at least 1 object of")
+	s.no(s.s3.RemoveObject(t.Context(), servedBucket, "b", minio.RemoveObjectOptions{}))
+	s.wantStatus(0, "All is well")
+
+	// An administrator gives up the object servers.
+	s.down()
+	for _, id := range servers {
+		s.no(os.RemoveAll(filepath.Join(s.dir, discovery.ServiceDir(id))))
+		s.must("can start", "accept-loss", s.dir, "--service", id.String())
+	}
+	s.up()
+	s.wantStatus(exitDown, "contents are lost on")
+	s.put("a", randomBytes(70_000), nil)
+	s.wantStatus(0, "All is well")
+
+	// A restore brings back names without bytes. No client has asked for them.
+	s.down()
+	s.must("the bytes of 2 names are missing", "restore", s.dir, "--all", "--backup-dir", s.backups)
+	s.refused(fault.Corrupt, "its bytes are lost", "fsck", s.dir, "--rebuild")
+	s.must("confirmed", "confirm-names", s.dir)
+	s.up()
+	s.wantStatus(exitDown, "at least 2 objects")
+	s.put("a", a.body, nil)
+	s.put("b", b.body, nil)
+	s.wantStatus(0, "All is well")
+}
+
+// TestRestoreBesideRunning restores a name server while an object server runs, so that it cannot
+// search. Objects without a name must be kept until fsck has searched them.
+func TestRestoreBesideRunning(t *testing.T) {
+	t.Parallel()
+	st := startName(t)
+	h, to := &ctlHost{t, st.tmp}, t.TempDir()
+	objects, err := daemon.StartObject(t.Context(), st.env, st.volume.Objects()[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	st.running = append(st.running, objects)
+	h.must("everything", "backup", st.dir, "--all", "--backup-dir", to)
+	st.stop(t, st.names)
+	h.must("could not be compared", "restore", st.dir, "--service", nsID, "--backup-dir", to)
+	h.must("confirmed", "confirm-names", st.dir)
+	const waits = "objects without a name are not freed"
+	if _, text, _ := statusOf(t, st.dir); !strings.Contains(text, waits) {
+		t.Errorf("status does not ask for fsck:\n%s", text)
+	}
+	st.stop(t, objects)
+	h.must(" 0 problems", "fsck", st.dir, "--rebuild")
+	if _, text, _ := statusOf(t, st.dir); strings.Contains(text, waits) {
+		t.Errorf("status asks for fsck after it has run:\n%s", text)
+	}
+}

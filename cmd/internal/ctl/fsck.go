@@ -1,0 +1,306 @@
+package ctl
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/fsbackend"
+	"ostor/fsck"
+	"ostor/internal/cluster"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+	"ostor/internal/plain"
+	"ostor/internal/progress"
+	"ostor/internal/rpc"
+	"ostor/nameserver"
+	"ostor/objserver"
+)
+
+func fsckCommand() *cobra.Command {
+	var o fsck.Options
+	var only []string
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "fsck [DIR]",
+		Short: "verify the services of a stopped volume together, and repair them",
+		Long: `fsck verifies all services of a volume in the ostor directory DIR (or OSTOR_MOUNT) against each other,
+and prints one line for each problem. The services must be stopped: if one runs, fsck names it and
+ends. It verifies that
+
+- each used block belongs to one object, and the bitmaps of the regions match the object trees;
+- the tables of the name servers match each other;
+- each name has its bytes, of the right size;
+- no object older than --orphan-age is without a name.
+
+--repair writes wrong bitmaps again, and moves objects without a name to the trash, where they stay
+for a week (see ostor-ctl trash). If more than ten objects and more than a tenth of the volume have no
+name, a name server has probably lost names. Then --repair leaves them alone, unless you add
+--believe-orphans. It also leaves objects alone that are older than the names of a name server (see
+ostor-ctl confirm-names). It never removes a name: if the bytes of an object are lost, delete the
+object or upload it again.
+
+After a restore, --repair and --rebuild give names the objects that ostor has moved since the backup.
+Each check of a whole volume tells ostor-ctl status which contents are lost.
+
+--rebuild makes a new object tree from the headers of the blocks, for each object server
+
+- whose log, tree or manifest is lost or damaged;
+- that lacks the bytes of a name, for example after the restore of an old backup. The freed blocks
+  may still have them;
+- that --object-server names.
+
+All name servers must be complete, because their names decide which objects are made. Every payload is
+read and verified. fsck prints bucket and key of each object that is not complete. A rebuild writes
+only new files, which become valid together at its end. After an interruption run it again: the
+service does not start before.
+
+With --service fsck checks only one service: its files and tables, but not whether names and objects
+match. The service can run meanwhile. It reads its files in the background, with one processor.
+
+Exit codes: 0 all is well, or was repaired or rebuilt completely; 1 problems remain, or the check
+failed; 2 wrong usage.`,
+		Example: `  ostor-ctl fsck /mnt/cluster/ostor
+  ostor-ctl fsck /mnt/cluster/ostor --payloads
+  ostor-ctl fsck /mnt/cluster/ostor --service 0800000000000000
+  ostor-ctl fsck /mnt/cluster/ostor --repair
+  ostor-ctl fsck /mnt/cluster/ostor --rebuild
+  ostor-ctl fsck /mnt/cluster/ostor --rebuild --object-server 1000000000000003 --json`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	settings := config.Add(cmd, "local-dir", "run-dir", "profile", "takeover", "volume", "log", "log-json",
+		"service", "tls-cert", "tls-key", "tls-ca")
+	f := cmd.Flags()
+	f.BoolVar(&o.Payloads, "payloads", false, "also read and verify every byte of every object")
+	f.BoolVar(&o.Repair, "repair", false, "repair bitmaps, and move objects without a name to the trash")
+	f.BoolVar(&o.BelieveOrphans, "believe-orphans", false,
+		"with --repair: move objects without a name to the trash, even if there are many")
+	f.BoolVar(&o.Rebuild, "rebuild", false,
+		"make new object trees for object servers that cannot be opened, or lack bytes of names")
+	f.StringSliceVar(&only, "object-server", nil,
+		"with --rebuild: rebuild the object server `ID` even if it can be opened; may be repeated")
+	f.BoolVar(&o.SkipUnreadable, "skip-unreadable", false,
+		"with --rebuild: leave out objects with blocks that the file system cannot read")
+	f.BoolVar(&asJSON, "json", false, "print one JSON object a line")
+	f.DurationVar(&o.OrphanAge, "orphan-age", 48*time.Hour,
+		"ignore younger objects without a name: their upload may still run")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if (len(only) > 0 || o.SkipUnreadable) && !o.Rebuild {
+			return command.Usage(fault.New(fault.Invalid, "--object-server and --skip-unreadable need --rebuild"))
+		}
+		for _, text := range only {
+			id, err := config.ParseService(text, cluster.TypeObject)
+			if err != nil {
+				return err
+			}
+			o.Only = append(o.Only, id)
+		}
+		if o.OrphanAge <= 0 {
+			return command.Usage(fault.New(fault.Invalid, "--orphan-age is %s: want more than 0", o.OrphanAge))
+		}
+		e, err := openEnv(cmd, args, settings)
+		if err != nil {
+			return err
+		}
+		limitMemory()
+		if e.Config.Service == "" {
+			return printNewer(cmd.OutOrStdout(), asJSON, runFsck(cmd, e, o, asJSON))
+		}
+		if o.Payloads || o.Repair || o.Rebuild {
+			return command.Usage(fault.New(fault.Invalid, "--payloads, --repair and --rebuild need the whole volume: "+
+				"stop its services, and leave out --service"))
+		}
+		return printNewer(cmd.OutOrStdout(), asJSON, checkService(cmd, e, asJSON))
+	}
+	return cmd
+}
+
+func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, asJSON bool) (err error) {
+	v, err := daemon.FindVolume(e.FS, e.Config.Volume)
+	if err != nil {
+		return err
+	}
+	var read *fsbackend.Counters
+	e.FS, read = fsbackend.Count(e.FS)
+	bar := progress.Start(cmd.ErrOrStderr(), "starting", progress.Bytes)
+	defer bar.Finish()
+	bar.Follow(read.ReadBytes.Load)
+	o.FS, o.Volume, o.Logger, o.Progress = e.FS, v, e.Log, bar.Title
+	o.Reading = func(bytes int64) {
+		if bytes > 0 {
+			bytes += read.ReadBytes.Load()
+		}
+		bar.SetTotal(bytes, bytes > 0)
+	}
+	services := append(v.Objects(), v.Names...)
+	if profile, err := e.Config.LeaseProfile(); err == nil && e.Config.Takeover {
+		_, _ = fmt.Fprintf(bar.Above(cmd.ErrOrStderr()), "waiting up to %v until the former owners of %d services can "+
+			"no longer reply\n", profile.Wait().Round(time.Second), len(services))
+	}
+	if err := e.OwnAll(cmd.Context(), services); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, e.DropOwned(cmd.Context())) }()
+	o.Own = func(ctx context.Context, id cluster.ServiceID) (fsck.Owner, error) { return e.Own(ctx, id) }
+	out := printer(bar.Above(cmd.OutOrStdout()), asJSON)
+	o.Rebuilt = out.rebuilt
+	o.ObjectKey = e.ObjectKey()
+	s, err := fsck.Run(cmd.Context(), o, out.problem)
+	if err != nil {
+		return err // without a summary, whose counts would look like a result
+	}
+	out.summary(v.ID, s)
+	if left := s.Problems - s.Repaired; left > 0 {
+		return fault.New(fault.Corrupt, "%d problems remain", left)
+	}
+	return e.TrustCopies(v)
+}
+
+// checkService checks one service, which may run.
+func checkService(cmd *cobra.Command, e *daemon.Env, asJSON bool) error {
+	n, err := cluster.ParseID(e.Config.Service)
+	if err != nil {
+		return command.Usage(err)
+	}
+	id := cluster.ServiceID(n)
+	if t := id.Type(); t != cluster.TypeName && t != cluster.TypeObject {
+		return command.Usage(fault.New(fault.Invalid, "service %s is not a name server or an object server", id))
+	}
+	problems, state, err := problemsOf(cmd.Context(), e, id)
+	if err != nil {
+		return err
+	}
+	out := printer(cmd.OutOrStdout(), asJSON)
+	for _, p := range problems {
+		out.problem(fsck.Problem{Service: id, Err: errors.New(p)})
+	}
+	out.service(id, state, len(problems))
+	if len(problems) > 0 {
+		return fault.New(fault.Corrupt, "%d problems remain", len(problems))
+	}
+	return nil
+}
+
+// checker is a service that checks itself.
+type checker interface {
+	Check(ctx context.Context) (problems []string, err error)
+	Close() error
+}
+
+// problemsOf lets a running service check itself, or opens the files of a stopped one.
+func problemsOf(ctx context.Context, e *daemon.Env, id cluster.ServiceID) (problems []string, state string, err error) {
+	dial := func(ctx context.Context, id cluster.ServiceID) (checker, error) { return e.DialObject(ctx, id) }
+	if id.Type() == cluster.TypeName {
+		dial = func(ctx context.Context, id cluster.ServiceID) (checker, error) { return e.DialName(ctx, id) }
+	}
+	c, running, err := findRunning(ctx, dial, id)
+	if err != nil {
+		return nil, "", err
+	}
+	if running {
+		problems, err = c.Check(ctx)
+		return problems, "running", errors.Join(err, c.Close())
+	}
+	check := func(s interface {
+		Check(ctx context.Context) error
+	}) error {
+		found, err := rpc.ProblemsOf(s.Check(ctx))
+		for _, p := range found {
+			problems = append(problems, p.Error())
+		}
+		return err
+	}
+	if id.Type() == cluster.TypeName {
+		err = e.WithName(ctx, id, func(s *nameserver.Server) error { return check(s) })
+	} else {
+		err = e.WithObject(ctx, id, func(s *objserver.Server) error { return check(s) })
+	}
+	return problems, "stopped", err
+}
+
+// fsckPrinter prints problems as text or JSON.
+type fsckPrinter struct {
+	w    io.Writer
+	json *json.Encoder // nil = text
+}
+
+func printer(w io.Writer, asJSON bool) *fsckPrinter {
+	p := &fsckPrinter{w: w}
+	if asJSON {
+		p.json = json.NewEncoder(w)
+		p.json.SetEscapeHTML(false)
+	}
+	return p
+}
+
+func (p *fsckPrinter) problem(x fsck.Problem) {
+	what := "problem"
+	if x.Repaired {
+		what = "repaired"
+	}
+	if p.json != nil {
+		_ = p.json.Encode(map[string]any{"kind": what, "service": x.Service.String(), "error": x.Err.Error()})
+		return
+	}
+	plain.Printf(p.w, "%s\t%s\t%v\n", what, x.Service, x.Err)
+}
+
+func (p *fsckPrinter) rebuilt(id cluster.ServiceID, r objserver.RebuildReport) {
+	if p.json != nil {
+		_ = p.json.Encode(map[string]any{"kind": "rebuilt", "service": id.String(), "pool_files": r.Files,
+			"headers": r.Headers, "objects": r.Objects, "bytes": r.Bytes, "from_log": r.Logged,
+			"lost": len(r.Lost), "conflicts": r.Conflicts, "unfinished": r.Unfinished, "unnamed_headers": r.Unnamed,
+			"spare_headers": r.Spare, "damaged_headers": len(r.Damaged), "unreadable_records": r.Unreadable,
+			"kept": r.Kept})
+	} else {
+		_, _ = fmt.Fprintf(p.w, "rebuilt\t%s\t%d objects of %d bytes, %d of them from the log; %d lost, %d of them "+
+			"with two contents; %d unfinished uploads; %d blocks in %d files, %d of them of objects without a name, "+
+			"%d spare\n",
+			id, r.Objects, r.Bytes, r.Logged, len(r.Lost), r.Conflicts, r.Unfinished, r.Headers, r.Files, r.Unnamed,
+			r.Spare)
+		if r.Kept {
+			_, _ = fmt.Fprintf(p.w, "kept\t%s\tall old files, because another rebuild may find more in them; "+
+				"remove them with ostor-ctl accept-loss --service %s\n", id, id)
+		}
+		if r.Unreadable > 0 {
+			_, _ = fmt.Fprintf(p.w, "damaged\t%s\t%d records, pages or files of the old log and tree cannot be read\n",
+				id, r.Unreadable)
+		}
+	}
+	for _, err := range r.Damaged {
+		if p.json != nil {
+			_ = p.json.Encode(map[string]any{"kind": "damaged", "service": id.String(), "error": err.Error()})
+			continue
+		}
+		plain.Printf(p.w, "damaged\t%s\t%v\n", id, err)
+	}
+}
+
+func (p *fsckPrinter) service(id cluster.ServiceID, state string, problems int) {
+	if p.json != nil {
+		_ = p.json.Encode(map[string]any{"kind": "summary", "service": id.String(), "state": state,
+			"problems": problems})
+		return
+	}
+	_, _ = fmt.Fprintf(p.w, "the %s service %s: %d problems\n", state, id, problems)
+}
+
+func (p *fsckPrinter) summary(volume cluster.ServiceID, s fsck.Summary) {
+	if p.json != nil {
+		// orphans_freed is the name in 0.1.0 for the objects that the repair has removed.
+		_ = p.json.Encode(map[string]any{"kind": "summary", "volume": volume.String(), "services": s.Services,
+			"links": s.Links, "objects": s.Objects, "trash": s.Trash, "orphans_trashed": s.Orphans.Trashed,
+			"orphans_freed": s.Orphans.Trashed, "problems": s.Problems, "repaired": s.Repaired})
+		return
+	}
+	_, _ = fmt.Fprintf(p.w, "volume %s: %d services, %d names with bytes, %d objects, %d in the trash: "+
+		"%d problems, %d repaired\n",
+		volume, s.Services, s.Links, s.Objects, s.Trash, s.Problems, s.Repaired)
+}

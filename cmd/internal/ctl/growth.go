@@ -1,0 +1,171 @@
+package ctl
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/discovery/agent"
+	"ostor/discovery/configuration"
+	"ostor/internal/cluster"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+)
+
+func addServicesCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "add-services [DIR] [-V VOLUME] [--os-count N] [--ns-count N] [-C CLASS]",
+		Short: "add object servers and name servers to a volume",
+		Long: `add-services adds object servers to a storage class of a volume, and name servers to the volume, while
+clients work. It prints their ids. Their files get the same attributes as those of the others.
+
+The agents start the new servers within seconds. Object servers get new objects at once. Old objects
+stay where they are, until you run ostor-ctl balance-objects.
+
+Name servers get their share of the slots from the others: see ostor-ctl slots. That can take long. The
+ids are on the screen by then, and you may interrupt the command: ostor-ctl slots balance continues. If
+you see no ids, run the same command again.
+
+Without agents, start ostor serve again afterwards. Only then it runs the new servers.
+
+` + classNames + secretHelp,
+		Example: `  ostor-ctl add-services -V 0100000000000001 --os-count 3 --ns-count 3
+  ostor-ctl add-services -V 0100000000000001 --os-count 2 -C 1
+  ostor-ctl add-services /srv/s3 --os-count 1`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	settings := config.Add(cmd, clientFlags...)
+	flags, out := addCfgFlags(cmd), addResult(cmd)
+	volume := cmd.Flags().StringP("volume", "V", "", "`ID` of the volume (default: the only one)")
+	var g discovery.Growth
+	cmd.Flags().IntVar(&g.Objects, "os-count", 0, "`NUMBER` of object servers to add")
+	cmd.Flags().IntVar(&g.Names, "ns-count", 0, "`NUMBER` of name servers to add")
+	cmd.Flags().Uint8VarP(&g.Class, "class", "C", 0, "`CLASS` of the object servers: 0 to 3")
+	keep := cmd.Flags().Bool("no-balance", false, "leave all names where they are, until ostor-ctl slots balance")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if g.Names < 0 || g.Objects < 0 || g.Names+g.Objects == 0 {
+			return command.Usage(fault.New(fault.Invalid,
+				"say how many servers to add: --os-count, --ns-count, or both"))
+		}
+		e, err := openEnv(cmd, args, settings)
+		if err != nil {
+			return err
+		}
+		v, err := daemon.FindVolume(e.FS, *volume)
+		if err != nil {
+			return err
+		}
+		g.Attributes = func(text string) (discovery.Attributes, error) {
+			return daemon.AttributesFor(cmd.Context(), e.Path, text)
+		}
+		added, err := addServices(flags, e, v.ID, g)
+		if err != nil {
+			return err
+		}
+		progressOf(out)("the volume has these new servers: " + strings.ReplaceAll(idLines(added), "\n", " "))
+		facts, text := fields{"volume": v.ID, "services": added}, idLines(added)
+		next, err := balanceNew(out, e, v.ID, added[:g.Names], *keep, facts)
+		if err != nil {
+			return fault.Wrap(fault.KindOf(err), err, "the servers are added, but some names have not moved yet; "+
+				"continue with ostor-ctl slots balance")
+		}
+		if next != "" {
+			facts["next"] = next
+			text += "\n" + next
+		}
+		return out.print(facts, "%s", text)
+	}
+	return cmd
+}
+
+func idLines(ids []cluster.ServiceID) string {
+	lines := make([]string, len(ids))
+	for i, id := range ids {
+		lines[i] = id.String()
+	}
+	return strings.Join(lines, "\n")
+}
+
+// addServices adds servers to a volume, and to the configuration of the cluster if there is one. It
+// returns their ids. When an earlier command was interrupted between the two, it completes that.
+func addServices(flags *cfgFlags, e *daemon.Env, volume cluster.ServiceID, g discovery.Growth) (
+	added []cluster.ServiceID, err error) {
+	_, err = discovery.LoadConfiguration(e.FS)
+	if errors.Is(err, fault.NotFound) {
+		_, added, err = discovery.AddServices(e.FS, volume, g)
+		return added, err
+	}
+	if err != nil {
+		return nil, err
+	}
+	s, err := flags.state()
+	if err != nil {
+		return nil, err
+	}
+	v, err := discovery.LoadVolume(e.FS, volume)
+	if err != nil {
+		return nil, err
+	}
+	known, found := s.Volume(volume)
+	if !found {
+		return nil, fault.New(fault.NotFound,
+			"the configuration has no volume %s: ostor-ctl get-config -V shows the volumes", volume)
+	}
+	added = interrupted(&v, known.Services, g)
+	if added != nil {
+		flags.cmd.PrintErrln("completing an add-services that was interrupted; this adds no more servers")
+	} else {
+		if v, added, err = discovery.AddServices(e.FS, volume, g); err != nil {
+			return nil, err
+		}
+	}
+	if _, err = flags.change(&configuration.Change{ExtendVolume: &configuration.Extension{
+		Volume: volume, Services: slices.Concat(v.Names, v.Objects())}}); err != nil {
+		return nil, fault.Wrap(fault.KindOf(err), err, "the servers are made, but are not in the configuration yet; "+
+			"run the same command again")
+	}
+	return added, nil
+}
+
+// interrupted returns the servers that the configuration does not know, if they are as many as a
+// command would add. Then an earlier one was interrupted.
+func interrupted(v *discovery.Volume, known []cluster.ServiceID, g discovery.Growth) []cluster.ServiceID {
+	isKnown := func(id cluster.ServiceID) bool { return slices.Contains(known, id) }
+	names := slices.DeleteFunc(slices.Clone(v.Names), isKnown)
+	objects := slices.DeleteFunc(slices.Clone(v.Class(g.Class)), isKnown)
+	if len(names) != g.Names || len(objects) != g.Objects {
+		return nil
+	}
+	return append(names, objects...)
+}
+
+// balanceNew gives new name servers their share of the names. It returns what the administrator
+// should do next, or "".
+func balanceNew(out result, e *daemon.Env, volume cluster.ServiceID, names []cluster.ServiceID, keep bool,
+	facts fields) (next string, err error) {
+	agents, err := agent.AnyRuns(e.FS, time.Now())
+	if err != nil {
+		return "", err
+	}
+	const balance = "ostor-ctl slots balance gives names to the new name servers"
+	switch {
+	case !agents && len(names) == 0:
+		return "no agent runs: start ostor serve again, so that it runs the new servers", nil
+	case !agents:
+		return "no agent runs: start ostor serve again, so that it runs the new servers. Until then, buckets " +
+			"can't be deleted. Then " + balance, nil
+	case len(names) == 0:
+		return "", nil
+	case keep:
+		return balance, nil
+	}
+	r, err := e.BalanceSlots(out.cmd.Context(), volume, names, progressOf(out))
+	facts["balance"] = balanceFields(r)
+	return "names have moved: make new backups of all name servers", err
+}

@@ -1,0 +1,249 @@
+package ctl
+
+import (
+	"context"
+	"net"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/discovery/configuration"
+	"ostor/internal/cluster"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+)
+
+// agentPort is the port of the agents.
+const agentPort = "2530"
+
+func addHostCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "add-host [-r DIR | -n ADDRESS] [--hostname NAME] [--roles OBJ] [-H ADDRESS]",
+		Short: "add this host to the cluster",
+		Long: `add-host adds this host to the cluster, or changes what the cluster knows of it. The host gets a
+certificate for the calls between services, and its commands and services need no more settings.
+
+The host must mount a storage of the cluster. With --roles OBJ it runs name servers and object servers.
+Without a role it has only gateways.
+
+Then start the agent: systemctl start ostor-agentd.service
+
+` + secretHelp,
+		Example: `  ostor-ctl add-host -r /var/lib/ostor/configuration --hostname host510 --roles OBJ
+  ostor-ctl add-host --hostname host511 --roles OBJ -H 10.0.0.2
+  ostor-ctl add-host -n 10.0.0.1`,
+		Args: cobra.NoArgs,
+	}
+	settings := config.Add(cmd, "local-dir", "run-dir")
+	flags, out := addCfgFlags(cmd), addResult(cmd)
+	name := cmd.Flags().String("hostname", "", "`NAME` of this host (default: the system's)")
+	roles := cmd.Flags().StringSlice("roles", nil, "`ROLES` of this host: OBJ")
+	address := cmd.Flags().
+		StringP("address", "H", "", "internal IP `ADDRESS` at which the agent listens (default: the one "+
+			"with which this host reaches the configuration service)")
+	mount := cmd.Flags().StringP("storage", "s", "", "ostor `DIR` of this host's storage, if it mounts several")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		c, err := settings()
+		if err != nil {
+			return err
+		}
+		host, err := daemon.OpenHost(c)
+		if err != nil {
+			return err
+		}
+		ctx := cmd.Context()
+		flags.stranger = true
+		client, err := flags.client(ctx)
+		if err != nil {
+			return err
+		}
+		h := configuration.Host{ID: host.ID, Name: *name, Roles: *roles}
+		if h.Name == "" {
+			if h.Name, err = os.Hostname(); err != nil {
+				return err
+			}
+		}
+		if h.Address, err = agentAddress(*address, client.Addresses[0]); err != nil {
+			return err
+		}
+		storage, err := storageHere(ctx, *mount)
+		if err != nil {
+			return err
+		}
+		h.Storage = storage.URI
+		key, state, err := client.AddHost(ctx, h)
+		if err != nil {
+			return err
+		}
+		member := daemon.Membership{Name: h.Name, Address: h.Address, Mount: storage.Path}
+		if err := daemon.WriteMembership(c.Local, member, key); err != nil {
+			return err
+		}
+		if err := flags.publish(ctx, state); err != nil {
+			return err
+		}
+		return out.print(fields{"host": h.ID, "name": h.Name, "address": h.Address},
+			"added host %s (%s, %s); start ostor-agentd.service now", h.ID, h.Name, h.Address)
+	}
+	return cmd
+}
+
+// agentAddress returns the address of this host's agent.
+func agentAddress(chosen, service string) (string, error) {
+	if chosen == "" { // connecting a UDP socket sends nothing
+		c, err := net.Dial("udp", service)
+		if err != nil {
+			return "", fault.Wrap(fault.Unavailable, err, "cannot find the address of this host; name it with -H")
+		}
+		defer func() { _ = c.Close() }()
+		if chosen, _, err = net.SplitHostPort(c.LocalAddr().String()); err != nil {
+			return "", err
+		}
+	}
+	if _, _, err := net.SplitHostPort(chosen); err == nil {
+		return chosen, nil
+	}
+	return net.JoinHostPort(chosen, agentPort), nil
+}
+
+// storageHere returns the storage that this host mounts.
+func storageHere(ctx context.Context, path string) (s daemon.MountedStorage, err error) {
+	if path != "" {
+		return daemon.OpenStorage(path)
+	}
+	mounted, err := daemon.FindStorages(ctx)
+	mounted = slices.CompactFunc(mounted, func(a, b daemon.MountedStorage) bool { return a.URI == b.URI })
+	switch {
+	case err != nil:
+		return s, err
+	case len(mounted) == 1:
+		return mounted[0], nil
+	case len(mounted) > 1:
+		paths := make([]string, len(mounted))
+		for i, m := range mounted {
+			paths[i] = m.Path
+		}
+		return s, command.Usage(fault.New(fault.Invalid, "this host mounts several storages: choose one with -s: %s",
+			strings.Join(paths, ", ")))
+	}
+	return s, fault.New(fault.NotFound,
+		"this host mounts no storage of the cluster: mount it first, or prepare it with ostor-ctl init-storage")
+}
+
+func removeHostCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "remove-host HOST",
+		Short: "remove a host from the cluster",
+		Long: `remove-host removes a host, by its id or name, with its gateways. A running agent hands its services over
+to the other hosts, and starts none any more. Drain the host first, and wait until ostor-ctl
+agent-status shows no service there.
+
+` + exitCodes,
+		Example: `  ostor-ctl remove-host host510`,
+		Args:    cobra.ExactArgs(1),
+	}
+	flags, out := addCfgFlags(cmd), addResult(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		h, err := findHost(flags, args[0])
+		if err != nil {
+			return err
+		}
+		if _, err := flags.change(&configuration.Change{RemoveHost: &h.ID}); err != nil {
+			return err
+		}
+		return out.print(fields{"host": h.ID, "name": h.Name}, "removed host %s (%s)", h.ID, h.Name)
+	}
+	return cmd
+}
+
+func drainCommand(verb string, drained bool) *cobra.Command {
+	cmd := &cobra.Command{Use: verb + " HOST", Args: cobra.ExactArgs(1), Example: "  ostor-ctl " + verb + " host510"}
+	if cmd.Short = "let a host run services again"; drained {
+		cmd.Short = "move all services away from a host"
+	}
+	cmd.Long = `drain-host hands the name servers and object servers of a host over to other hosts, one after the other,
+for maintenance. Requests wait some seconds for each of them. ostor-ctl agent-status shows what is left.
+undrain-host lets the host run services again.
+
+` + exitCodes
+	flags, out := addCfgFlags(cmd), addResult(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		h, err := findHost(flags, args[0])
+		if err != nil {
+			return err
+		}
+		d := &configuration.Drain{Host: h.ID, Drained: drained}
+		if _, err := flags.change(&configuration.Change{Drain: d}); err != nil {
+			return err
+		}
+		return out.print(fields{"host": h.ID, "name": h.Name, "drained": drained},
+			"host %s (%s): drained=%t", h.ID, h.Name, drained)
+	}
+	return cmd
+}
+
+// findHost returns a host by its id or its name.
+func findHost(f *cfgFlags, text string) (h configuration.Host, err error) {
+	s, err := f.state()
+	if err != nil {
+		return h, err
+	}
+	id, _ := cluster.ParseID(text)
+	at := slices.IndexFunc(
+		s.Hosts,
+		func(h configuration.Host) bool { return h.Name == text || uint64(h.ID) == id && id != 0 },
+	)
+	if at < 0 {
+		return h, fault.New(fault.NotFound, "there is no host %s: ostor-ctl get-config shows the hosts", text)
+	}
+	return s.Hosts[at], nil
+}
+
+func bindCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "bind -H HOST -S SERVICE [-S SERVICE ...]",
+		Short: "choose the host that runs a service",
+		Long: `bind makes a host run some name servers and object servers. The host must mount the storage of their
+volume. While the host is away, other hosts run them. Without a binding, the agents share the services
+among the hosts. --remove ends the bindings of the services.
+
+` + exitCodes,
+		Example: `  ostor-ctl bind -H 4f0038db65274507 -S 0800000000000001 -S 1000000000000003
+  ostor-ctl bind --remove -S 0800000000000001`,
+		Args: cobra.NoArgs,
+	}
+	flags, out := addCfgFlags(cmd), addResult(cmd)
+	host := cmd.Flags().StringP("host", "H", "", "id or name of the `HOST`")
+	services := cmd.Flags().StringArrayP("service", "S", nil, "`ID` of a service; may be repeated")
+	remove := cmd.Flags().Bool("remove", false, "end the bindings of these services")
+	must(cmd.MarkFlagRequired("service"))
+	cmd.MarkFlagsMutuallyExclusive("host", "remove")
+	cmd.MarkFlagsOneRequired("host", "remove")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		b := &configuration.Bind{}
+		for _, text := range *services {
+			id, err := cluster.ParseID(text)
+			if err != nil {
+				return command.Usage(err)
+			}
+			b.Services = append(b.Services, cluster.ServiceID(id))
+		}
+		to := "no host"
+		if !*remove {
+			h, err := findHost(flags, *host)
+			if err != nil {
+				return err
+			}
+			b.Host, to = h.ID, "host "+h.ID.String()
+		}
+		if _, err := flags.change(&configuration.Change{Bind: b}); err != nil {
+			return err
+		}
+		return out.print(fields{"host": b.Host, "services": b.Services}, "bound %d services to %s", len(b.Services), to)
+	}
+	return cmd
+}

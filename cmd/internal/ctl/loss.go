@@ -1,0 +1,182 @@
+package ctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/plain"
+	"ostor/nameserver"
+)
+
+func acceptLossCommand() *cobra.Command {
+	var restore bool
+	cmd := &cobra.Command{
+		Use:   "accept-loss [DIR] --service ID",
+		Short: "start a service although data of it is lost",
+		Long: `accept-loss is for a name server or object server that does not start, because
+
+- its directory is missing or empty, or lacks files. Usually the file system is not mounted, or a
+  restore was not complete. Mount or restore it instead. If a name server is lost and you have a
+  backup, use ostor-ctl restore;
+- its log ends before a record that was once durable. If the service starts on another host, then
+  this host reads old data from its mount: mount it again, and nothing is lost. If the files were
+  copied while the service ran, look for a better copy.
+
+It is also for an object server that keeps its old files, because a rebuild left objects out.
+
+Use accept-loss when there is nothing left to restore, and no other host runs the service. Then the
+service starts with the content of its directory. Names that a name server has lost disappear from
+listings, and their bytes stay until you run ostor-ctl confirm-names. ostor-ctl fsck lists the names
+whose bytes an object server has lost.
+
+--unfinished-restore is for a restore --all that was interrupted and can't be finished, because its
+backups are gone. Then services start again, although some name servers have names of the earlier time
+and others have those of now. Objects that moved from one to another meanwhile can be missing.
+
+` + exitCodes,
+		Example: `  ostor-ctl accept-loss /mnt/cluster/ostor --service 1000000000000003
+  ostor-ctl accept-loss /mnt/cluster/ostor --unfinished-restore`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	settings, out := config.Add(cmd, serviceFlags...), addResult(cmd)
+	cmd.Flags().BoolVar(&restore, "unfinished-restore", false, "give up a restore --all that was interrupted")
+	cmd.MarkFlagsMutuallyExclusive("service", "unfinished-restore")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		e, err := openEnv(cmd, args, settings)
+		if err != nil {
+			return err
+		}
+		if restore {
+			return giveUpRestore(e, out)
+		}
+		id, err := config.ParseService(e.Config.Service, cluster.TypeName)
+		if err != nil {
+			id, err = config.ParseService(e.Config.Service, cluster.TypeObject)
+		}
+		if err != nil {
+			return err
+		}
+		if err := e.AcceptLoss(cmd.Context(), id); err != nil {
+			return err
+		}
+		text := fmt.Sprintf("service %s can start with the content of its directory", id)
+		if id.Type() == cluster.TypeName {
+			text += "\n" + unconfirmed(e, id)
+		}
+		return out.print(fields{"service": id, "names_confirmed": id.Type() != cluster.TypeName}, "%s", text)
+	}
+	return cmd
+}
+
+// giveUpRestore lets the services of a volume start although some of its name servers have names of
+// an earlier time.
+func giveUpRestore(e *daemon.Env, out result) error {
+	v, err := daemon.FindVolume(e.FS, e.Config.Volume)
+	if err != nil {
+		return err
+	}
+	err = discovery.CheckRestored(e.FS, v.ID)
+	if err == nil {
+		return fault.New(fault.Precondition, "volume %s has no unfinished restore: its services can start as they are",
+			v.ID)
+	}
+	if !errors.Is(err, fault.Precondition) {
+		return err
+	}
+	if err := endRestore(e, v.ID); err != nil {
+		return err
+	}
+	return out.print(fields{"volume": v.ID}, "the services of volume %s can start, with names of two times\n%s\n"+
+		"The space of deleted and orphaned objects is not freed until you confirm the names:\n"+
+		"  ostor-ctl confirm-names %s", v.ID, thenRebuild, plain.Word(e.Path))
+}
+
+// unconfirmed explains that a name server that may lack names needs a confirmation.
+func unconfirmed(e *daemon.Env, id cluster.ServiceID) string {
+	return fmt.Sprintf(
+		"The space of deleted and orphaned objects is not freed until you confirm the names of this name server:\n  "+
+			"ostor-ctl confirm-names %s --service %s", plain.Word(e.Path), id)
+}
+
+func confirmNamesCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "confirm-names [DIR] [--service ID]",
+		Short: "allow that objects without a name are deleted after a restore",
+		Long: `After a restore or a loss, a name server may lack names. Until you run confirm-names, ostor frees no
+object that could belong to such a name. confirm-names says that no newer copy of the names will
+return. Then object servers find the objects without a name within two days, keep them in the trash
+for a week, and delete them. See ostor-ctl trash.
+
+Without --service it confirms the names of all name servers of the volume. They may run or be stopped.
+
+` + exitCodes,
+		Example: `  ostor-ctl confirm-names /mnt/cluster/ostor
+  ostor-ctl confirm-names /mnt/cluster/ostor --service 0800000000000000`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	settings := config.Add(cmd, append([]string{"tls-cert", "tls-key", "tls-ca"}, serviceFlags...)...)
+	out := addResult(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		e, err := openEnv(cmd, args, settings)
+		if err != nil {
+			return err
+		}
+		ids, err := servicesOf(e, cluster.TypeName)
+		if err != nil {
+			return err
+		}
+		var confirmed []cluster.ServiceID
+		var text strings.Builder
+		for _, id := range ids {
+			if err = confirmNames(cmd.Context(), e, id); err != nil {
+				break
+			}
+			confirmed = append(confirmed, id)
+			fmt.Fprintf(&text, "the names of name server %s are confirmed\n", id)
+		}
+		if len(confirmed) == 0 {
+			return err
+		}
+		return errors.Join(err,
+			out.print(fields{"name_servers": confirmed, "names_confirmed": true}, "%s", text.String()))
+	}
+	return cmd
+}
+
+// servicesOf returns the service of --service, or all services of a type in the volume.
+func servicesOf(e *daemon.Env, t cluster.ServiceType) ([]cluster.ServiceID, error) {
+	if e.Config.Service != "" {
+		id, err := config.ParseService(e.Config.Service, t)
+		return []cluster.ServiceID{id}, err
+	}
+	v, err := daemon.FindVolume(e.FS, e.Config.Volume)
+	if err != nil {
+		return nil, err
+	}
+	if t == cluster.TypeObject {
+		return v.Objects(), nil
+	}
+	return v.Names, nil
+}
+
+// confirmNames sends the confirmation to the running name server, or opens the files of a stopped
+// one.
+func confirmNames(ctx context.Context, e *daemon.Env, id cluster.ServiceID) error {
+	c, running, err := findRunning(ctx, e.DialName, id)
+	if err != nil {
+		return err
+	}
+	if running {
+		return errors.Join(c.ConfirmNames(ctx), c.Close())
+	}
+	return e.WithName(ctx, id, func(s *nameserver.Server) error { return s.ConfirmNames(ctx) })
+}

@@ -1,0 +1,113 @@
+package ctl
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"ostor/daemon"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/longtest"
+)
+
+// TestAcceptLoss gives up an object server and a name server whose directories are lost. The
+// orphans are then in the trash, where they can be listed, read, restored and deleted.
+func TestAcceptLoss(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t, "starts a store many times")
+	dir, h := copyOfFixture(t), host(t)
+	repair := []string{"fsck", dir, "--repair", "--orphan-age", "1ms"}
+	h.refused(fault.Precondition, "can start as it is", "accept-loss", dir, "--service", nsID)
+	if err := emptyDir(filepath.Join(dir, "services", nsID)); err != nil {
+		t.Fatal(err)
+	}
+	h.refused(fault.Corrupt, "accept-loss DIR --service "+nsID, repair...)
+	h.must("confirm-names "+dir, "accept-loss", dir, "--service", nsID)
+	h.refused(fault.Corrupt, "until an administrator confirms the names", append(repair, "--believe-orphans")...)
+	h.must("confirmed", "confirm-names", dir, "--service", nsID)
+	h.refused(fault.Corrupt, "too many to be believed", repair...)
+	h.must(`"orphans_freed":82,"orphans_trashed":82`, append(repair, "--believe-orphans", "--json")...)
+	h.must("0 objects, 82 in the trash", "fsck", dir)
+
+	list := strings.Split(strings.TrimSpace(h.must("believed", "trash", "list", dir)), "\n")
+	if len(list) != 82 {
+		t.Fatalf("%d objects in the trash:\n%s", len(list), strings.Join(list, "\n"))
+	}
+	object := strings.Fields(list[1])
+	read := h.must("", "trash", "read", dir, "--service", object[1], object[0])
+	if want := strings.Repeat(read[:1], len(read)); read != want || !strings.Contains(list[1], "  "+object[2]+"  ") ||
+		len(read) < 3000 {
+		t.Errorf("%q reads as %d bytes", list[1], len(read))
+	}
+	h.must("restore: 1 objects", "trash", "restore", dir, object[0])
+	h.must("kept", "trash", "list", dir, "--json")
+	h.must("empty: 81 objects", "trash", "empty", dir, "--all")
+	h.refused(fault.NotFound, "1 of the objects", "trash", "empty", dir, cluster.NewObjectID().String())
+	h.refused(fault.Invalid, "name the objects", "trash", "empty", dir)
+
+	if err := emptyDir(filepath.Join(dir, "services", osID, "gen")); err != nil {
+		t.Fatal(err)
+	}
+	h.refused(fault.Corrupt, "accept-loss DIR --service "+osID, "fsck", dir)
+	h.refused(fault.Precondition, "not the directory that service "+osID+" served from", "fsck", dir, "--rebuild",
+		"--object-server", osID)
+	h.must("can start", "accept-loss", dir, "--service", osID)
+	h.must("0 names with bytes, 0 objects, 0 in the trash: 0 problems", "fsck", dir)
+}
+
+// TestRunningServices lists the trash and confirms the names of services that run in this process,
+// as ostor-ctl finds them by their directory.
+func TestRunningServices(t *testing.T) {
+	t.Parallel()
+	st := startName(t)
+	dir := st.dir
+	objects, err := daemon.StartObject(t.Context(), st.env, st.volume.Objects()[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	st.running = append(st.running, objects)
+	id := cluster.NewObjectID()
+	if _, err := objects.Bytes.CreateObject(t.Context(), id, 5, strings.NewReader("hello")); err != nil {
+		t.Fatal(err)
+	}
+	for _, tc := range []struct {
+		want string
+		args []string
+	}{
+		{"the names of name server " + nsID + " are confirmed", []string{"confirm-names", dir}},
+		{"", []string{"trash", "list", dir}},
+		{"hello", []string{"trash", "read", dir, id.String(), "--service", osID}},
+		{"restore: 0 objects", []string{"trash", "restore", dir, "--all"}},
+		{"empty: 0 objects", []string{"trash", "empty", dir, "--all"}},
+	} {
+		if out, err := runOn(t, st.tmp, tc.args); err != nil || !strings.Contains(out, tc.want) {
+			t.Errorf("%q: %v\n%s", tc.args, err, out)
+		}
+	}
+}
+
+// TestOneObject checks that commands with several results print one JSON object.
+func TestOneObject(t *testing.T) {
+	t.Parallel()
+	dir, h := copyOfFixture(t), host(t)
+	var names struct {
+		IDs []cluster.ServiceID `json:"name_servers"`
+	}
+	out := h.must("", "confirm-names", dir, "--json")
+	if err := json.Unmarshal([]byte(out), &names); err != nil || len(names.IDs) != 1 {
+		t.Errorf("confirm-names: %v\n%s", err, out)
+	}
+	if err := os.RemoveAll(filepath.Join(dir, daemon.KeyFile)); err != nil {
+		t.Fatal(err)
+	}
+	var keys struct {
+		Users []map[string]string `json:"users"`
+	}
+	out = h.must("", "new-cluster-key", dir, "--json")
+	if err := json.Unmarshal([]byte(out), &keys); err != nil || keys.Users == nil {
+		t.Errorf("new-cluster-key: %v\n%s", err, out)
+	}
+}

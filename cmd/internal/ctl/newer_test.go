@@ -1,0 +1,362 @@
+package ctl
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/fsbackend/btree"
+	"ostor/fsbackend/store"
+	"ostor/internal/checksum"
+	"ostor/internal/cluster"
+	"ostor/internal/control"
+	"ostor/internal/control/controltest"
+	"ostor/internal/fault"
+	"ostor/internal/longtest"
+	"ostor/pools"
+)
+
+// newerStore is a stopped store with a backup, of which a test gives one part a later version.
+type newerStore struct {
+	*ctlHost
+	dir, backups string
+}
+
+func newNewerStore(t *testing.T) *newerStore {
+	s := &newerStore{host(t), copyOfFixture(t), t.TempDir()}
+	s.must("0 problems", "fsck", s.dir)
+	s.must("", "backup", s.dir, "--all", "--backup-dir", s.backups)
+	return s
+}
+
+// copy returns a store of its own, on a host of its own. They share the backups.
+func (s *newerStore) copy(t *testing.T) *newerStore {
+	c := &newerStore{&ctlHost{t, t.TempDir()}, t.TempDir(), s.backups}
+	if err := errors.Join(os.CopyFS(c.dir, os.DirFS(s.dir)),
+		os.CopyFS(filepath.Join(c.local, "local"), os.DirFS(filepath.Join(s.local, "local")))); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// blames matches what no command may say about data of a newer ostor.
+var blames = regexp.MustCompile(`(?i)damage([^s]|s"?[=:][1-9])|corrupt|malformed|\blost\b|remove it|restore (it|the)`)
+
+// refuses runs a command that must stop at the newer data, and returns what it prints.
+func (s *newerStore) refuses(args ...string) string {
+	s.Helper()
+	var out string
+	var err error
+	switch args[0] {
+	case "inspect", "get-settings", "put-settings", "status": // they own no service
+		var b bytes.Buffer
+		cmd := root()
+		cmd.SilenceUsage, cmd.SilenceErrors = true, true
+		cmd.SetOut(&b)
+		cmd.SetArgs(args)
+		err = cmd.ExecuteContext(s.Context())
+		out = b.String()
+	default:
+		out, err = s.run(args...)
+		out, _, _ = strings.Cut(out, "Usage:")
+	}
+	if err == nil {
+		s.Fatalf("%q succeeds:\n%s", args, out)
+	}
+	said := strings.NewReplacer(s.dir, "", s.backups, "").Replace(out + err.Error())
+	if errors.Is(err, fault.Corrupt) || !strings.Contains(said, fault.ErrNewer.Error()) || blames.MatchString(said) {
+		s.Errorf("%q: %v\n%s", args, err, out)
+	}
+	return out
+}
+
+// newerChange gives something a later version, and returns a function that takes that back.
+type newerChange func(s *newerStore) (undo func())
+
+// newerFile changes the last file of a pattern.
+func newerFile(pattern string, change func(b []byte)) newerChange {
+	return func(s *newerStore) func() {
+		all := mustGlob(s.T, filepath.Join(s.dir, pattern))
+		return s.rewrite(all[len(all)-1], func(b []byte) []byte { change(b); return b })
+	}
+}
+
+// rewrite changes or makes a file. undo checks that nobody has touched it since.
+func (s *newerStore) rewrite(name string, change func(b []byte) []byte) (undo func()) {
+	old, missing := os.ReadFile(name)
+	changed := change(bytes.Clone(old))
+	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, changed, 0o600)); err != nil {
+		s.Fatal(err)
+	}
+	return func() {
+		if now, err := os.ReadFile(name); err != nil || !bytes.Equal(now, changed) {
+			s.Errorf("%s was changed or removed: %v", name, err)
+		}
+		err := os.WriteFile(name, old, 0o600)
+		if missing != nil {
+			err = os.Remove(name)
+		}
+		if err != nil {
+			s.Fatal(err)
+		}
+	}
+}
+
+func newerControlFile(kind string) func([]byte) []byte {
+	return func([]byte) []byte {
+		return controltest.File(control.Kind{Name: kind, Version: 9}, "{\n  \"unknown\": 1\n}\n")
+	}
+}
+
+// newerRecord changes the first value of a table.
+func newerRecord(service string, table byte) newerChange {
+	return func(s *newerStore) func() {
+		var key, value []byte
+		s.update(service, func(tx *store.Tx) error {
+			it := tx.Iter([]byte{table}, []byte{table + 1})
+			found := it.Next()
+			if found {
+				key, value = bytes.Clone(it.Key()), bytes.Clone(it.Value())
+			}
+			err := it.Err()
+			it.Close()
+			if !found {
+				return cmp.Or(err, errors.New("the table is empty"))
+			}
+			tx.Put(key, append([]byte{9}, value[1:]...))
+			return nil
+		})
+		return func() {
+			s.update(service, func(tx *store.Tx) error {
+				now, _, err := tx.Get(key)
+				if err != nil {
+					return err
+				}
+				if len(now) == 0 || now[0] != 9 {
+					return errors.New("the value was changed or removed")
+				}
+				tx.Put(key, value)
+				return nil
+			})
+		}
+	}
+}
+
+func (s *newerStore) update(service string, fn func(*store.Tx) error) {
+	s.Helper()
+	must := func(err error) {
+		s.Helper()
+		if err != nil {
+			s.Fatal(err)
+		}
+	}
+	ctx, id := context.Background(), idOf(service)
+	e, err := daemon.OpenEnv(daemon.Config{Local: filepath.Join(s.local, "local"), Run: filepath.Join(s.local, "run"),
+		Profile: "safe"}, s.dir, slog.New(slog.DiscardHandler))
+	must(err)
+	owner, err := e.Own(ctx, id)
+	must(err)
+	st, err := store.Open(ctx, store.Options{FS: e.FS, Dir: discovery.ServiceDir(id), Owner: owner, Logger: e.Log})
+	must(err)
+	must(errors.Join(st.Update(ctx, fn), st.Close(ctx), owner.Release(ctx), owner.Close()))
+}
+
+// sumAtEnd corrects the checksum in the last four bytes of b, which covers all others.
+func sumAtEnd(b []byte) {
+	binary.LittleEndian.PutUint32(b[len(b)-4:], checksum.CRC32C(b[:len(b)-4]))
+}
+
+func newerLease(b []byte) { b[8]++; sumAtEnd(b) }
+
+func newerRoots(b []byte) {
+	for ; len(b) > 0; b = b[btree.RingCopyOffset:] {
+		if btree.IsRoot(b) {
+			b[8]++
+			binary.LittleEndian.PutUint32(b[4:], checksum.CRC32C(b[8:btree.RootBytes]))
+		}
+	}
+}
+
+func newerPages(b []byte) {
+	for ; len(b) > 0; b = b[btree.PageBytes:] {
+		if btree.IsPage(b) {
+			b[3]++
+		}
+	}
+}
+
+// newerHeader changes the header of the first block of a pool file.
+func newerHeader(b []byte) {
+	sys, _ := pools.DecodeSystem(b[:pools.SystemBytes])
+	h := b[sys.Geometry.HeaderOffset(sys.File.Pool, 0):][:64]
+	h[2]++
+	file := binary.LittleEndian.AppendUint64(nil, uint64(sys.Service))
+	file = binary.LittleEndian.AppendUint32(file, sys.File.Number)
+	binary.LittleEndian.PutUint32(h[60:], checksum.Update(checksum.CRC32C(h[:60]), file))
+}
+
+// TestNewerServiceData gives each kind of file and record of a service a later version. No command
+// may take it for damage, and afterwards everything must still be there.
+func TestNewerServiceData(t *testing.T) {
+	t.Parallel()
+	type row struct {
+		name, service string
+		change        newerChange
+	}
+	rows := []row{
+		{"object record", osID, newerRecord(osID, 'O')},
+		{"region record", osID, newerRecord(osID, 'R')},
+		{"clones record", osID, newerRecord(osID, 'C')},
+		{"pool file", osID, newerFile("services/"+osID+"/gen/0000000001/pool-05.*", func(b []byte) {
+			b[8]++
+			sumAtEnd(b[:pools.SystemBytes])
+		})},
+		{"block header", osID, newerFile("services/"+osID+"/gen/0000000001/pool-05.*", newerHeader)},
+	}
+	for name, table := range map[string]byte{"head": 'o', "bucket": 'b', "link": 'l', "counters": 'a',
+		"counter state": 'A', "index state": 'L', "completeness": 'k'} {
+		rows = append(rows, row{name, nsID, newerRecord(nsID, table)})
+	}
+	for _, id := range []string{nsID, osID} {
+		for pattern, change := range map[string]func([]byte){"*.claim": newerLease, "*.release": newerLease,
+			"*/manifest": func(b []byte) { b[8]++ }, "*/log-00000001": func(b []byte) { b[8]++ }, "*/roots": newerRoots,
+			"*/tree-001": newerPages} {
+			if id == nsID && pattern != "*.claim" && pattern != "*/manifest" {
+				continue // both kinds of servers have the same engine
+			}
+			rows = append(rows, row{strings.Trim(pattern, "*./") + " of " + id[:2], id,
+				newerFile("services/"+id+"/gen/"+pattern, change)})
+		}
+	}
+	if !longtest.On(t) {
+		rows = rows[:1]
+	}
+	base := newNewerStore(t)
+	for _, r := range rows {
+		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
+			s := base.copy(t)
+			undo := r.change(s)
+			if out := s.refuses("inspect", "check", "--json", s.dir); !strings.Contains(out, `{"kind":"newer",`) {
+				t.Errorf("inspect prints no line for scripts:\n%s", out)
+			}
+			s.refuses("inspect", "dump", "--limit", "1", filepath.Join(s.dir, "services", r.service))
+			if out := s.refuses("fsck", s.dir, "--repair", "--payloads", "--json"); !strings.Contains(out, `"newer"`) {
+				t.Errorf("fsck prints no line for scripts:\n%s", out)
+			}
+			if idOf(r.service).Type() == cluster.TypeObject {
+				s.refuses("fsck", s.dir, "--rebuild", "--object-server", osID, "--skip-unreadable")
+			} else {
+				s.refuses("restore", s.dir, "--all", "--backup-dir", s.backups)
+			}
+			s.refuses("fsck", s.dir, "--service", r.service)
+			undo()
+			s.must("80 names with bytes, 82 objects, 0 in the trash: 0 problems", "fsck", s.dir, "--payloads")
+		})
+	}
+}
+
+// TestPlaceOfNewerPage checks the offset at which docs/repair.md sets a flipped version back.
+func TestPlaceOfNewerPage(t *testing.T) {
+	t.Parallel()
+	s := &newerStore{ctlHost: &ctlHost{t, t.TempDir()}, dir: copyOfFixture(t), backups: t.TempDir()}
+	name := mustGlob(t, filepath.Join(s.dir, "services", nsID, "gen/*/tree-001"))[0]
+	s.rewrite(name, func(b []byte) []byte { newerPages(b[btree.PageBytes:][:btree.PageBytes]); return b })
+	if out := s.refuses("inspect", "check", name); !strings.Contains(out, "tree-001+8192 newer") {
+		t.Errorf("inspect does not print the place of the page:\n%s", out)
+	}
+}
+
+// TestNewerTables adds a table that this program does not know. A restore or a rebuild would drop
+// it.
+func TestNewerTables(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t, "it restores and rebuilds a store")
+	s := newNewerStore(t)
+	for _, id := range []string{nsID, osID} {
+		s.update(id, func(tx *store.Tx) error {
+			tx.Put([]byte("Zkey"), []byte{1})
+			return nil
+		})
+		s.refuses("inspect", "check", filepath.Join(s.dir, "services", id))
+	}
+	s.refuses("restore", s.dir, "--all", "--backup-dir", s.backups)
+	s.refuses("fsck", s.dir, "--rebuild", "--object-server", osID)
+}
+
+// TestNewerControlFiles adds a control file of a later version, next to the older ones of its kind.
+func TestNewerControlFiles(t *testing.T) {
+	t.Parallel()
+	const host = "000000000000feed"
+	s := &newerStore{ctlHost: &ctlHost{T: t}, dir: copyOfFixture(t), backups: t.TempDir()}
+	s.local = t.TempDir()
+	descriptors, _ := filepath.Rel(s.dir, one(t, s.dir, "volumes/*"))
+	owner, _ := filepath.Rel(s.dir, one(t, s.dir, "services/"+nsID+"/gen/0000000002/owner"))
+	for _, c := range []struct {
+		kind, file string
+		commands   []string // besides inspect
+	}{
+		{"volume", descriptors + "/0000000009", []string{"status", "fsck"}},
+		{"settings", "control/settings/0000000009", []string{"status", "get-settings", "put-settings"}},
+		{"configuration", "control/configuration/0000000009", []string{"status"}},
+		{"heartbeat", "control/hosts/" + host + "/0000000009", []string{"status"}},
+		{"unreachable", "control/alive/" + host + ".0000000009.unreachable", nil},
+		{"orphans", descriptors + "/orphans/" + osID + ".0000000009", nil},
+		{"origin", "services/" + nsID + "/origin", nil},
+		{"owner", owner, []string{"status"}},
+	} {
+		name := filepath.Join(s.dir, c.file)
+		undo := s.rewrite(name, newerControlFile(c.kind))
+		s.refuses("inspect", "check", name)
+		for _, command := range c.commands {
+			args := []string{command, s.dir}
+			if command == "put-settings" {
+				args = append(args, discovery.SettingSigV2+"=0")
+			}
+			s.refuses(args...)
+		}
+		undo()
+
+		undo = s.rewrite(name, func([]byte) []byte { // one bit of the version, and the checksum tells
+			return bytes.Replace(newerControlFile(c.kind)(nil), []byte(" v9 "), []byte(" v8 "), 1)
+		})
+		if out, err := inspect(t, "check", name); !errors.Is(err, fault.Corrupt) {
+			t.Errorf("%s with a damaged version: %v\n%s", c.kind, err, out)
+		}
+		undo()
+	}
+}
+
+// TestNewerBackups checks that a point in time of a newer ostor is neither skipped nor removed.
+func TestNewerBackups(t *testing.T) {
+	t.Parallel()
+	s := newNewerStore(t)
+	s.must("", "backup", s.dir, "--all", "--backup-dir", s.backups)
+	for pattern, change := range map[string]func([]byte) []byte{
+		"*/volume": newerControlFile("volume"),
+		"*/" + nsID + ".*": func(b []byte) []byte {
+			b[8] = 9
+			sumAtEnd(b[:48])
+			return b
+		},
+	} {
+		undo := s.rewrite(mustGlob(t, filepath.Join(s.backups, pattern))[1], change)
+		s.refuses("restore", s.dir, "--all", "--backup-dir", s.backups)
+		s.refuses("restore", s.dir, "--service", nsID, "--backup-dir", s.backups)
+		s.refuses("backup", s.dir, "--all", "--backup-dir", s.backups, "--backup-keep", "0s")
+		if out := s.must("newer ostor", "backup", "--list", "--backup-dir", s.backups); blames.MatchString(out) {
+			t.Errorf("the list says:\n%s", out)
+		}
+		undo()
+	}
+}

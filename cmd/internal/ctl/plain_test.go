@@ -1,0 +1,34 @@
+package ctl
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"ostor/fsck"
+	"ostor/gateway/audit"
+	"ostor/internal/plain"
+)
+
+// TestForeignText prints names and errors that others have chosen. Each stays in its line.
+func TestForeignText(t *testing.T) {
+	t.Parallel()
+	const evil = "a\x1b[31m\nforged\u009b\u202e"
+	for name, print := range map[string]func(*strings.Builder){
+		"audit": func(b *strings.Builder) { printEntry(b, &audit.Entry{Subject: evil, Error: evil}) },
+		"fsck":  func(b *strings.Builder) { printer(b, false).problem(fsck.Problem{Err: errors.New(evil)}) },
+		"top":   func(b *strings.Builder) { b.WriteString(clip(evil, 80) + "\n") },
+		"inspect": func(b *strings.Builder) {
+			r := newReport(b, options{})
+			r.note(evil, 0, "unknown file")
+			r.flush()
+		},
+	} {
+		var b strings.Builder
+		print(&b)
+		if line := strings.TrimSuffix(b.String(), "\n"); !strings.Contains(line, plain.Line(evil)) ||
+			strings.ContainsAny(line, "\x1b\n") {
+			t.Errorf("%s printed %q", name, line)
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package ctl
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+)
+
+func TestSettings(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("OSTOR_MOUNT", "")
+	run := func(args ...string) (string, error) {
+		var out strings.Builder
+		cmd := root()
+		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		cmd.SetOut(&out)
+		cmd.SetArgs(args)
+		err := cmd.Execute()
+		return out.String(), err
+	}
+	if out, err := run("put-settings", dir, "ostor.sigv2.enabled=0"); err == nil ||
+		!strings.Contains(err.Error(), "is not an ostor directory") {
+		t.Errorf("an empty directory: %s, %v", out, err)
+	}
+	fsys, err := fsbackend.NewOS(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: 1, Objects: 1}); err != nil {
+		t.Fatal(err)
+	}
+	all := func(cors, sigV2 int) string {
+		return fmt.Sprintf(" OS.max_count=100\n OS.max_size=1000\n cfg.autosplit.enabled=0\n"+
+			" cfg.autosplit.max_active=1\n"+
+			" ostor.any_storage_class.enabled=0\n ostor.balance.enabled=1\n"+
+			" ostor.block_public_access.enabled=0\n ostor.bucket_logs.seconds=300\n"+
+			" ostor.default_cors.enabled=%d\n ostor.encryption.enabled=0\n"+
+			" ostor.events.max_waiting=1000000\n ostor.lifecycle.day_seconds=86400\n"+
+			" ostor.local_replication.enabled=0\n"+
+			" ostor.sigv2.enabled=%d\n ostor.unsigned_management.enabled=0\n ostor.usage.days=92\n"+
+			" ostor.usage.enabled=1\n", cors, sigV2)
+	}
+	if out, err := run("get-settings", dir); err != nil || out != all(1, 1) {
+		t.Errorf("defaults: %q, %v", out, err)
+	}
+	for _, args := range [][]string{nil, {dir}, {"ostor.sigv2.enabled=0"}, {dir, "ostor.sigv2.enabled"},
+		{dir, "ostor.sigv2.enabled=maybe"}, {dir, "sigv2=0"}, {dir, "ostor.sigv2.enabled=0", "x"},
+		{dir, "gen.paxos.lease_tout=5000"}} {
+		if out, err := run(append([]string{"put-settings"}, args...)...); err == nil {
+			t.Errorf("%q is accepted: %s", args, out)
+		}
+	}
+	if out, err := run("put-settings", dir, "ostor.sigv2.enabled=0"); err != nil || out != all(1, 0) {
+		t.Errorf("%q, %v", out, err)
+	}
+	t.Setenv("OSTOR_MOUNT", dir)
+	out, err := run("put-settings", "ostor.default_cors.enabled=0", "ostor.sigv2.enabled=1")
+	if err != nil || out != all(0, 1) {
+		t.Errorf("%q, %v", out, err)
+	}
+	var m map[string]string
+	out, err = run("get-settings", "--json")
+	if err != nil || json.Unmarshal([]byte(out), &m) != nil || len(m) != 17 ||
+		m["ostor.default_cors.enabled"] != "0" || m["ostor.sigv2.enabled"] != "1" {
+		t.Errorf("%q, %v", out, err)
+	}
+}

@@ -1,0 +1,222 @@
+package ctl
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/discovery/agent"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+	"ostor/internal/plain"
+)
+
+// Exit codes of status besides those of all commands.
+const (
+	exitDegraded = 1
+	exitDown     = 3
+	exitUnknown  = 4
+)
+
+// Limits of status.
+const (
+	shownProblems = 8                // so that the status fits on one screen
+	statusLimit   = 20 * time.Second // a host that seems to be silent takes 7 s
+)
+
+// exitError is an error with an exit code of its own.
+type exitError struct {
+	error
+	code int
+}
+
+func (e exitError) Unwrap() error { return e.error }
+func (e exitError) ExitCode() int { return e.code }
+
+// clusterStatus is what status prints.
+type clusterStatus struct {
+	Status string `json:"status"` // well, degraded or down
+	Dir    string `json:"directory"`
+	Free   uint64 `json:"free_bytes"`
+	Size   uint64 `json:"size_bytes"`
+	agent.Health
+	Version string `json:"version"` // of this program
+}
+
+func statusCommand() *cobra.Command {
+	var asJSON bool
+	var settings func() (daemon.Config, error)
+	cmd := &cobra.Command{
+		Use:   "status [DIR]",
+		Short: "is all well? What should I do?",
+		Long: `status says whether the cluster works, how much space is free, and what to do about each problem. It
+reads the ostor directory DIR. On a host that was added to a cluster it needs no argument. It works
+while the configuration service is down, and takes about as long for 2,000 services as for 20.
+
+It also reports contents that a read, the scrub, a restore or fsck has found lost or damaged, until
+they are recovered, uploaded again or deleted. It does not search for such objects: ostor-ctl fsck does.
+
+What it prints can be some seconds old. ostor-ctl agent-status shows each service.
+
+Exit codes: 0 all is well; 1 degraded: clients can use all data, but something is wrong; 2 wrong
+usage; 3 down: clients can't use a part of their data, or can't write; 4 the status can't be read, for
+example because the mount hangs.`,
+		Example: `  ostor-ctl status
+  ostor-ctl status /mnt/cluster/ostor --json
+  ostor-ctl status >/dev/null || echo "look at the cluster"`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, err := awaitMount(cmd.Context(), statusLimit, func(ctx context.Context) (*clusterStatus, error) {
+				return readStatus(ctx, args, settings)
+			})
+			if err != nil {
+				return exitError{err, exitUnknown}
+			}
+			if asJSON {
+				e := json.NewEncoder(cmd.OutOrStdout())
+				e.SetIndent("", "  ")
+				err = e.Encode(s)
+			} else {
+				err = s.print(cmd.OutOrStdout())
+			}
+			if err != nil || len(s.Problems) == 0 {
+				return err
+			}
+			code := exitDegraded
+			if s.Status == agent.Down {
+				code = exitDown
+			}
+			return exitError{fmt.Errorf("the cluster is %s: %s", s.Status, plural(len(s.Problems), "problem")), code}
+		},
+	}
+	settings = config.Add(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")
+	return cmd
+}
+
+// awaitMount calls read, and gives up after a limit or when ctx ends. read may never return when
+// the mount hangs. Its goroutine ends with the program then.
+func awaitMount[T any](ctx context.Context, limit time.Duration, read func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := signal.NotifyContext(ctx, os.Interrupt, unix.SIGTERM)
+	defer cancel()
+	ctx, cancelLimit := context.WithTimeout(ctx, limit)
+	defer cancelLimit()
+	type result struct {
+		value T
+		err   error
+	}
+	done := make(chan result, 1)
+	go func() {
+		v, err := read(ctx)
+		done <- result{v, err}
+	}()
+	select {
+	case r := <-done:
+		return r.value, r.err
+	case <-ctx.Done():
+		var none T
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return none, fault.New(fault.Unavailable, "the storage has not answered for %v: does the mount hang?",
+				limit)
+		}
+		return none, ctx.Err()
+	}
+}
+
+// readStatus reads the status of the ostor directory of the arguments.
+func readStatus(ctx context.Context, args []string, settings func() (daemon.Config, error)) (*clusterStatus, error) {
+	dir, err := config.DirArg(args)
+	if err != nil {
+		return nil, err
+	}
+	fs, err := openCluster(args)
+	if err != nil {
+		return nil, err
+	}
+	if c, err := settings(); err == nil { // without the servers' answers, losses count as they are marked
+		_ = daemon.RecheckLosses(ctx, c, fs)
+	}
+	health, err := agent.ReadHealth(ctx, fs, time.Now(), heartbeatLimit)
+	if err != nil {
+		return nil, err
+	}
+	s := &clusterStatus{Dir: dir, Health: health, Version: command.Version()}
+	if s.Free, s.Size, err = readSpace(dir); err != nil {
+		return nil, fmt.Errorf("free space of %s: %w", dir, err)
+	}
+	s.judge()
+	return s, nil
+}
+
+// heartbeatLimit is how long a host may take for its next heartbeat. Tests replace it.
+var heartbeatLimit = 7 * time.Second
+
+// readSpace returns the free and the whole size of a file system in bytes. Tests replace it.
+var readSpace = daemon.ReadSpace
+
+// judge adds problems of the free space, and sets the status.
+func (s *clusterStatus) judge() {
+	s.AddSpace(s.Free, s.Size)
+	s.Status = s.State()
+}
+
+func (s *clusterStatus) print(w io.Writer) error {
+	var b strings.Builder
+	title := map[string]string{
+		agent.Well:     "All is well.",
+		agent.Degraded: "DEGRADED: clients can use all data, but see the problems below.",
+		agent.Down:     "DOWN: clients can't use a part of their data, or can't write.",
+	}
+	fmt.Fprintf(&b, "%s\n\n", title[s.Status])
+	line := func(name string, value any) { plain.Printf(&b, "%-16s %v\n", name, value) }
+	for _, c := range []struct {
+		name string
+		agent.Count
+	}{{"hosts", s.Hosts}, {"name servers", s.Names}, {"object servers", s.Objects}, {"gateways", s.Gateways}} {
+		if c.All > 0 { // without agents, nobody reports hosts and gateways
+			line(c.name, fmt.Sprintf("%d of %d work", c.Well, c.All))
+		}
+	}
+	if s.Unmanaged > 0 {
+		line("",
+			fmt.Sprintf("%s without an agent: if one ends, nothing starts it again", plural(s.Unmanaged, "service")))
+	}
+	if s.Size == 0 {
+		line("free space", "unknown")
+	} else {
+		line("free space", fmt.Sprintf("%s of %s (%d %%)", bytesText(s.Free), bytesText(s.Size),
+			agent.PercentFree(s.Free, s.Size)))
+	}
+	line("directory", s.Dir)
+	line("version", s.Version+" (on this host)")
+	for i, p := range s.Problems {
+		if i == shownProblems {
+			fmt.Fprintf(&b, "\n%s more: see ostor-ctl status --json\n", plural(len(s.Problems)-i, "problem"))
+			break
+		}
+		plain.Printf(&b, "\n* %s\n  %s\n", p.What, p.Advice)
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// bytesText returns a size for people, for example "1.5 TiB".
+func bytesText(n uint64) string {
+	const units = "KMGTPE"
+	v, at := float64(n)/1024, 0
+	for ; v >= 1000 && at < len(units)-1; at++ {
+		v /= 1024
+	}
+	return fmt.Sprintf("%.1f %ciB", v, units[at])
+}

@@ -1,0 +1,225 @@
+package ctl
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/discovery"
+	"ostor/discovery/agent"
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/fsbackend/lease"
+	"ostor/internal/cluster"
+	"ostor/internal/version"
+)
+
+// The tests must not depend on the free space of the machine, nor wait for heartbeats.
+func init() {
+	heartbeatLimit = 100 * time.Millisecond
+	readSpace = func(string) (free, size uint64, err error) { return 50 << 30, 100 << 30, nil }
+}
+
+// statusOf runs ostor-ctl status --json, and returns what it prints and its exit code.
+func statusOf(t *testing.T, dir string) (s clusterStatus, text string, code int) {
+	t.Helper()
+	for _, args := range [][]string{{"status", dir}, {"status", dir, "--json"}} {
+		var out strings.Builder
+		cmd := root()
+		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		cmd.SetOut(&out)
+		cmd.SetArgs(args)
+		err := cmd.Execute()
+		var coded exitError
+		if code = 0; errors.As(err, &coded) {
+			code = coded.code
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		if len(args) == 2 {
+			text = out.String()
+		} else if err := json.Unmarshal([]byte(out.String()), &s); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return s, text, code
+}
+
+// TestStatus breaks a cluster of three hosts in several ways. The status must name each problem.
+func TestStatus(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	fsys, err := fsbackend.NewOS(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: 3, Objects: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	seq := uint64(0)
+	// publish writes the heartbeats of three hosts, each with a name server, an object server and a
+	// gateway.
+	publish := func(change func(b *discovery.Heartbeat)) {
+		t.Helper()
+		seq++
+		for i := range 3 {
+			b := discovery.Heartbeat{Host: cluster.HostID(i + 1), Boot: 1, Seq: seq, Wall: time.Now(),
+				Hostname: fmt.Sprint("host", i+1), Addresses: []string{fmt.Sprintf("tcp:10.0.0.%d:2530", i+1)}}
+			gateway := 0x8000000000000000 + cluster.ServiceID(i)
+			for _, id := range []cluster.ServiceID{v.Names[i], v.Objects()[i], gateway} {
+				b.Running = append(b.Running, discovery.Running{Service: id, Condition: discovery.Active})
+			}
+			if i == 1 && change != nil {
+				change(&b)
+			}
+			if err := errors.Join(fsys.MkdirAll(discovery.HostsDir+"/"+b.Host.String()),
+				discovery.PublishHeartbeat(fsys, b)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	publish(nil)
+	s, text, code := statusOf(t, dir)
+	for _, c := range []agent.Count{s.Hosts, s.Names, s.Objects, s.Gateways} {
+		if c != (agent.Count{Well: 3, All: 3}) {
+			t.Errorf("a healthy cluster has %+v", s.Health)
+		}
+	}
+	if code != 0 || !strings.HasPrefix(text, "All is well.\n") || s.Status != "well" {
+		t.Errorf("a healthy cluster has exit code %d:\n%s", code, text)
+	}
+	if !strings.HasPrefix(s.Version, version.Number) || !strings.Contains(text, s.Version) {
+		t.Errorf("the version is %q, want %s:\n%s", s.Version, version.Number, text)
+	}
+	if lines := strings.Count(text, "\n"); lines > 24 || s.Size == 0 || s.Free == 0 {
+		t.Errorf("%d lines, %d of %d bytes free:\n%s", lines, s.Free, s.Size, text)
+	}
+	// report publishes which hosts a host can't reach.
+	report := func(h cluster.HostID, cutOff bool, hosts ...cluster.HostID) {
+		u := discovery.Unreachable{Host: h, Seq: seq, Hosts: hosts, CutOff: cutOff}
+		if err := discovery.PublishUnreachable(fsys, u); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, tc := range []struct {
+		name   string
+		change func(b *discovery.Heartbeat)
+		want   string
+		code   int
+	}{
+		{"silent", func(b *discovery.Heartbeat) { b.Wall = b.Wall.Add(-time.Minute) },
+			"host host2 sends no heartbeats", 3},
+		{"silent, and its clock is ahead", func(b *discovery.Heartbeat) { b.Wall = b.Wall.Add(time.Minute) },
+			"host host2 sends no heartbeats", 3},
+		{"unable", func(b *discovery.Heartbeat) { b.Trouble = "no program" },
+			"host host2 can't start services: no program", 1},
+		{"a name server is away", func(b *discovery.Heartbeat) { b.Running = b.Running[1:] },
+			"name server " + v.Names[1].String() + " away", 3},
+		{"a gateway fails", func(b *discovery.Heartbeat) { b.Running[2].Condition = discovery.Failed },
+			"gateway 8000000000000001 can't serve", 1},
+		{"no network, and it still runs services", func(b *discovery.Heartbeat) { report(2, true, 1, 3) },
+			"host host2 is cut off from the network", 3},
+		{"no network, and others run its services", func(b *discovery.Heartbeat) {
+			b.Running = b.Running[2:]
+			report(2, true, 1, 3)
+		}, "host host2 is cut off from the network", 3},
+		{"one bad pair", func(*discovery.Heartbeat) { report(2, false, 1) },
+			"host host2 can't reach 0000000000000001", 1},
+		{"no host reaches another one", func(*discovery.Heartbeat) {
+			report(1, false, 2, 3)
+			report(2, false, 1, 3)
+			report(3, false, 1, 2)
+		}, "3 gateways", 3},
+	} {
+		publish(tc.change)
+		_, text, code := statusOf(t, dir)
+		if !strings.Contains(text, tc.want) || code != tc.code {
+			t.Errorf("%s: exit code %d, want %d and %q:\n%s", tc.name, code, tc.code, tc.want, text)
+		}
+	}
+}
+
+// TestStatusOfFreeSpace checks what a nearly full and a full storage mean.
+func TestStatusOfFreeSpace(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		free uint64
+		want string
+	}{{50 << 30, "well"}, {5 << 30, "degraded"}, {100 << 20, "down"}} {
+		s := clusterStatus{Free: tc.free, Size: 100 << 30}
+		if s.judge(); s.Status != tc.want || len(s.Problems) > 0 != (tc.want != "well") {
+			t.Errorf("%d bytes free: %+v, want %s", tc.free, s, tc.want)
+		}
+	}
+}
+
+// TestStatusOfUnusualStorages checks a storage that does not know its size, and a large one.
+func TestStatusOfUnusualStorages(t *testing.T) {
+	t.Parallel()
+	s := clusterStatus{}
+	if s.judge(); s.Status != "well" {
+		t.Errorf("a storage without a size: %+v", s)
+	}
+	s = clusterStatus{Free: 5 << 40, Size: 1 << 50}
+	if s.judge(); s.Status != "degraded" {
+		t.Errorf("5 TiB of 1 PiB are free: %+v", s)
+	}
+}
+
+// TestStatusWithoutAgents kills the process of services that were started by hand.
+func TestStatusWithoutAgents(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	fsys, err := fsbackend.NewOS(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: 1, Objects: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range []cluster.ServiceID{v.Names[0], v.Objects()[0]} {
+		claim, err := lease.Acquire(t.Context(), lease.Options{FS: fsys, Dir: discovery.ServiceDir(id), Host: 1,
+			Boot: 1, Local: memfs.New(), Profile: lease.Profile{N: time.Second}, OnLost: func(error) {}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = claim.Close() }()
+		o := discovery.Owner{Service: id, Host: 1, Generation: cluster.Generation(claim.Generation()),
+			Addresses: []string{"tcp:" + l.Addr().String()}}
+		if err := discovery.PublishOwner(fsys, discovery.ServiceDir(id), o); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if s, text, code := statusOf(t, dir); code != 0 || s.Unmanaged != 2 {
+		t.Errorf("services run: exit code %d\n%s", code, text)
+	}
+	_ = l.Close()
+	if _, text, code := statusOf(t, dir); code != 3 {
+		t.Errorf("nothing runs: exit code %d\n%s", code, text)
+	}
+}
+
+// TestStatusOfHangingMount checks that status ends although a read does not.
+func TestStatusOfHangingMount(t *testing.T) {
+	t.Parallel()
+	hang := make(chan struct{})
+	defer close(hang)
+	_, err := awaitMount(t.Context(), time.Millisecond, func(context.Context) (*clusterStatus, error) {
+		<-hang
+		return nil, nil
+	})
+	if err == nil || !strings.Contains(err.Error(), "does the mount hang?") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,223 @@
+package ctl
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/internal/cluster"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+	"ostor/internal/plain"
+	"ostor/objserver"
+)
+
+func trashCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "trash",
+		Short: "list, restore or delete objects that have no name",
+		Long: `The trash has the bytes of objects that no name server knows. Object servers search for them once a
+day, and delete them after a week (--trash-for). If the name of such an object returns, for example
+because you restore a name server, the object can be read again and leaves the trash.
+
+The commands work while object servers run, and when they are stopped.
+
+` + exitCodes,
+	}
+	cmd.AddCommand(trashListCommand(), trashReadCommand(), trashChangeCommand(
+		"restore", "keep objects although they have no name",
+		"restore takes objects out of the trash. ostor keeps them until you delete them with\n"+
+			"ostor-ctl trash empty and their ids.",
+		func(ctx context.Context, t cluster.Trash, ids []cluster.ObjectID) (int64, error) {
+			return t.RestoreTrash(ctx, ids)
+		},
+	), trashChangeCommand(
+		"empty", "delete objects in the trash now",
+		"empty deletes objects in the trash, but none that you have restored. Object servers ask all name\n"+
+			"servers again before they delete. A stopped object server deletes within minutes of its start.",
+		func(ctx context.Context, t cluster.Trash, ids []cluster.ObjectID) (int64, error) {
+			return t.EmptyTrash(ctx, ids)
+		},
+	))
+	return cmd
+}
+
+// objectStore is a running object server, or one whose files this command has opened.
+type objectStore interface {
+	cluster.ObjectServer
+	cluster.Trash
+}
+
+// eachTrash calls fn for the object server of --service, or for all of the volume.
+func eachTrash(ctx context.Context, e *daemon.Env, fn func(id cluster.ServiceID, s objectStore) error) error {
+	ids, err := servicesOf(e, cluster.TypeObject)
+	if err != nil {
+		return err
+	}
+	for _, id := range ids {
+		if err := withTrash(ctx, e, id, func(s objectStore) error { return fn(id, s) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withTrash connects to the running object server, or opens the files of a stopped one.
+func withTrash(ctx context.Context, e *daemon.Env, id cluster.ServiceID, fn func(s objectStore) error) error {
+	c, running, err := findRunning(ctx, e.DialObject, id)
+	if err != nil {
+		return err
+	}
+	if running {
+		return errors.Join(fn(c), c.Close())
+	}
+	return e.WithObject(ctx, id, func(s *objserver.Server) error { return fn(s) })
+}
+
+func trashListCommand() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "list [DIR] [--service ID]",
+		Short: "list the objects in the trash",
+		Long: `list prints a line for each object in the trash: its id, its object server, its size in bytes, the
+time when it was moved there, and the reason. The reason is found (no name server knows it), believed
+(an administrator said that such objects are garbage) or kept (an administrator restored it).
+
+` + exitCodes,
+		Example: `  ostor-ctl trash list /mnt/cluster/ostor
+  ostor-ctl trash list /mnt/cluster/ostor --service 1000000000000000 --json`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	settings := config.Add(cmd, allFlags...)
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object a line")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		e, err := openEnv(cmd, args, settings)
+		if err != nil {
+			return err
+		}
+		return eachTrash(cmd.Context(), e, func(id cluster.ServiceID, s objectStore) error {
+			return listTrash(cmd.Context(), cmd.OutOrStdout(), asJSON, id, s)
+		})
+	}
+	return cmd
+}
+
+func listTrash(ctx context.Context, w io.Writer, asJSON bool, id cluster.ServiceID, s cluster.Trash) error {
+	var after cluster.ObjectID
+	for {
+		page, err := s.ListTrash(ctx, after, 0)
+		if err != nil || len(page) == 0 {
+			return err
+		}
+		for _, t := range page {
+			since := "-" // it will be deleted now
+			if !t.Since.IsZero() {
+				since = t.Since.Format(time.RFC3339)
+			}
+			if asJSON {
+				err = json.NewEncoder(w).Encode(map[string]any{"object": t.Object.String(), "service": id.String(),
+					"bytes": t.Size, "since": since, "state": t.State.String()})
+			} else {
+				_, err = fmt.Fprintf(w, "%s  %s  %12d  %-20s  %s\n", t.Object, id, t.Size, since, t.State)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		after = page[len(page)-1].Object
+	}
+}
+
+func trashReadCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "read DIR --service ID OBJECT",
+		Short: "write the bytes of an object to standard output",
+		Long: `read writes the bytes of an object to standard output, whether it is in the trash or not. So you can
+upload an object again whose name is lost.
+
+` + exitCodes,
+		Example: `  ostor-ctl trash read /mnt/ostor --service 1000000000000000 01a20a7ccbee65ae0b93eb87e20d769e > f`,
+		Args:    cobra.ExactArgs(2),
+	}
+	settings := config.Add(cmd, allFlags...)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		object, err := cluster.ParseObjectID(args[1])
+		if err != nil {
+			return command.Usage(err)
+		}
+		e, err := openEnv(cmd, args[:1], settings)
+		if err != nil {
+			return err
+		}
+		id, err := config.ParseService(e.Config.Service, cluster.TypeObject)
+		if err != nil {
+			return err
+		}
+		return withTrash(cmd.Context(), e, id, func(s objectStore) error {
+			info, err := s.StatObject(cmd.Context(), object)
+			if err != nil {
+				return err
+			}
+			return s.ReadObject(cmd.Context(), object, 0, info.Size, plain.Raw(cmd.OutOrStdout()))
+		})
+	}
+	return cmd
+}
+
+func trashChangeCommand(name, short, long string,
+	change func(context.Context, cluster.Trash, []cluster.ObjectID) (int64, error)) *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   name + " DIR [--service ID] {OBJECT... | --all}",
+		Short: short,
+		Long:  long + "\n\n" + exitCodes,
+		Example: fmt.Sprintf(`  ostor-ctl trash %s /mnt/cluster/ostor 01a20a7ccbee65ae0b93eb87e20d769e
+  ostor-ctl trash %s /mnt/cluster/ostor --all`, name, name),
+		Args: cobra.MinimumNArgs(1),
+	}
+	settings := config.Add(cmd, allFlags...)
+	cmd.Flags().BoolVar(&all, "all", false, "all objects in the trash")
+	out := addResult(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var ids []cluster.ObjectID
+		for _, text := range args[1:] {
+			id, err := cluster.ParseObjectID(text)
+			if err != nil {
+				return command.Usage(err)
+			}
+			ids = append(ids, id)
+		}
+		if all == (len(ids) > 0) {
+			return command.Usage(fault.New(fault.Invalid, "name the objects, or add --all"))
+		}
+		e, err := openEnv(cmd, args[:1], settings)
+		if err != nil {
+			return err
+		}
+		total := int64(0)
+		err = eachTrash(cmd.Context(), e, func(_ cluster.ServiceID, s objectStore) error {
+			n, err := change(cmd.Context(), s, slices.Clone(ids))
+			total += n
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if err := out.print(fields{"objects": total}, "%s: %d objects", name, total); err != nil {
+			return err
+		}
+		if total < int64(len(ids)) {
+			return fault.New(fault.NotFound, "%d of the objects are not in the trash", int64(len(ids))-total)
+		}
+		return nil
+	}
+	return cmd
+}

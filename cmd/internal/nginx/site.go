@@ -1,0 +1,216 @@
+package nginx
+
+import (
+	_ "embed" // the template
+	"net"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"text/template"
+
+	"ostor/internal/command"
+	"ostor/internal/fault"
+	"ostor/internal/plain"
+	"ostor/internal/typed"
+)
+
+// site is what a configuration of nginx depends on.
+type site struct {
+	Domain    string
+	Websites  []string // domains of websites
+	Port      uint16
+	SSL       bool
+	Cert, Key string
+	FastCGI   bool
+	IPv6      bool     // listen there too
+	Gateways  []string // host:port
+
+	Console        string // domain of the web console; "" = nginx doesn't serve it
+	ConsoleAddress string // host:port
+}
+
+// url returns where clients reach S3.
+func (s *site) url() string {
+	scheme, standard := "http://", uint16(80)
+	if s.SSL {
+		scheme, standard = "https://", 443
+	}
+	if s.Port == standard {
+		return scheme + s.Domain
+	}
+	return scheme + net.JoinHostPort(s.Domain, strconv.Itoa(int(s.Port)))
+}
+
+// withConsole sets the address of the console, as the settings of this host have it.
+func (s *site) withConsole(address string) error {
+	host, port, err := net.SplitHostPort(address)
+	known := err == nil && port != "0"
+	if !known && s.Console == "" {
+		return nil
+	}
+	if !known {
+		return fault.New(fault.Invalid, "--console-domain needs the address of the console: put "+
+			"console: 127.0.0.1:9001 into /etc/ostor/ostor.yaml, and run systemctl restart ostor-agentd")
+	}
+	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	s.ConsoleAddress = net.JoinHostPort(host, port)
+	if !isAddress(s.ConsoleAddress) {
+		return command.Usage(fault.New(fault.Invalid, "--console %q is no address, such as 127.0.0.1:9001", address))
+	}
+	return nil
+}
+
+//go:embed ostor-s3.conf.tmpl
+var siteText string
+
+var siteTemplate = template.Must(template.New("ostor-s3.conf").Parse(siteText))
+
+// label is a part of a domain between two dots.
+const label = `[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?`
+
+var (
+	domainName = regexp.MustCompile(`^` + label + `(\.` + label + `)*$`)
+	hostName   = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*\.?$`) // names of containers can have underscores
+	socketName = regexp.MustCompile(`^unix:/[\w/.@+-]+$`)
+)
+
+// isAddress reports whether nginx reads address as one host and one port.
+func isAddress(address string) bool {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return false
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
+		return false
+	}
+	if strings.HasPrefix(address, "[") {
+		return strings.Contains(host, ":") && net.ParseIP(host) != nil
+	}
+	return hostName.MatchString(host)
+}
+
+// checkGateways refuses what nginx would not read as the address of one server. nginx takes port 80
+// where there is none.
+func checkGateways(gateways []string) error {
+	for _, g := range gateways {
+		if !isAddress(g) && !isAddress(g+":80") && !socketName.MatchString(g) {
+			return fault.New(fault.Invalid, "--gateway %q is no address, such as 127.0.0.1:9000", g)
+		}
+	}
+	return nil
+}
+
+// isBelow reports whether a name is in a domain. Case does not matter.
+func isBelow(name, domain string) bool {
+	return strings.HasSuffix(strings.ToLower(name), "."+strings.ToLower(domain))
+}
+
+// check refuses values that nginx would understand in another way, and certificates that clients
+// would refuse. It makes the names of files absolute.
+func (s *site) check() (err error) {
+	for _, d := range s.Websites {
+		if !domainName.MatchString(d) {
+			return fault.New(fault.Invalid, "--website-domain %q is no domain, such as web.mydomain.com", d)
+		}
+		if isBelow(s.Console, d) {
+			return fault.New(fault.Invalid, "--console-domain %s must not be below %s, where websites are",
+				s.Console, d)
+		}
+	}
+	switch {
+	case s.Console != "" && !domainName.MatchString(s.Console):
+		return fault.New(fault.Invalid, "--console-domain %q is no domain, such as console.mydomain.com", s.Console)
+	case s.Console != "" && (strings.EqualFold(s.Console, s.Domain) || isBelow(s.Console, s.Domain)):
+		return fault.New(fault.Invalid, "--console-domain %s must not be below %s, where buckets are", s.Console,
+			s.Domain)
+	case !domainName.MatchString(s.Domain):
+		return fault.New(fault.Invalid, "-D %q is no domain, such as s3.mydomain.com", s.Domain)
+	case s.Port == 0:
+		return fault.New(fault.Invalid, "-p 0 is no port")
+	case !s.SSL && s.Cert+s.Key != "":
+		return fault.New(fault.Invalid, "--ssl-cert and --ssl-key need --ssl")
+	case !s.SSL:
+		return nil
+	case s.Cert == "" || s.Key == "":
+		return fault.New(fault.Invalid, "--ssl needs --ssl-cert and --ssl-key")
+	}
+	pair, err := typed.KeyPair(s.Cert, s.Key)
+	if err != nil {
+		return fault.Wrap(fault.Invalid, err, "--ssl-cert and --ssl-key")
+	}
+	if s.Console != "" {
+		if err := pair.Leaf.VerifyHostname(s.Console); err != nil {
+			return fault.Wrap(fault.Invalid, err, "--ssl-cert must be for %s too", s.Console)
+		}
+	}
+	for _, name := range []string{s.Domain, "bucket." + s.Domain} {
+		if err := pair.Leaf.VerifyHostname(name); err != nil {
+			return fault.Wrap(fault.Invalid, err, "--ssl-cert must be for %s and *.%[1]s", s.Domain)
+		}
+	}
+	for _, d := range s.Websites {
+		if err := pair.Leaf.VerifyHostname("bucket." + d); err != nil {
+			return fault.Wrap(fault.Invalid, err, "--ssl-cert must be for *.%s", d)
+		}
+	}
+	for _, file := range []*string{&s.Cert, &s.Key} { // nginx looks for others in its own directory
+		if *file, err = filepath.Abs(*file); err != nil {
+			return err
+		}
+		if strings.ContainsAny(*file, `"\$`) || plain.Line(*file) != *file {
+			return fault.New(fault.Invalid, "nginx does not understand the name %q: choose another one", *file)
+		}
+	}
+	return nil
+}
+
+// render returns the text of the configuration.
+func (s *site) render() (string, error) {
+	var b strings.Builder
+	err := siteTemplate.Execute(&b, s)
+	return b.String(), err
+}
+
+// hasIPv6 reports whether nginx can listen on IPv6 here.
+func hasIPv6() bool {
+	l, err := net.Listen("tcp6", "[::]:0")
+	return err == nil && l.Close() == nil
+}
+
+// upstream is the list of gateways in a configuration, and gatewayLine is one of them.
+var (
+	upstream    = regexp.MustCompile(`(?m)^upstream ostor_s3 \{\n(?:.*\n)*?\}\n`)
+	gatewayLine = regexp.MustCompile(`^\s*server\s+([^\s;]+)`)
+)
+
+// replaceGateways adds and removes lines in the list of gateways. Others stay as they are, also
+// with parameters that an administrator has added.
+func replaceGateways(text string, gateways []string) (string, error) {
+	at := upstream.FindStringIndex(text)
+	if at == nil {
+		return "", fault.New(
+			fault.NotFound,
+			"there is no list \"upstream ostor_s3 {\": run ostor-configure-nginx create",
+		)
+	}
+	var lines []string
+	missing, end := slices.Clone(gateways), 1 // end is where new gateways go
+	for line := range strings.Lines(text[at[0]:at[1]]) {
+		m := gatewayLine.FindStringSubmatch(line)
+		if m == nil || slices.Contains(gateways, m[1]) {
+			lines = append(lines, line)
+		}
+		if m != nil {
+			end = len(lines)
+			missing = slices.DeleteFunc(missing, func(g string) bool { return g == m[1] })
+		}
+	}
+	for i, g := range missing {
+		missing[i] = "    server " + g + ";\n"
+	}
+	return text[:at[0]] + strings.Join(slices.Insert(lines, end, missing...), "") + text[at[1]:], nil
+}

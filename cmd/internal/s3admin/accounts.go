@@ -1,0 +1,111 @@
+package s3admin
+
+import (
+	"context"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"ostor/gateway/admin"
+	"ostor/internal/fault"
+)
+
+// withAccount adds the flag that names an account.
+func (s *subcommand) withAccount() (name *string) {
+	name = s.Flags().StringP("name", "n", "", "`NAME` of the account")
+	s.require("name")
+	return name
+}
+
+func createAccount(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:   "create-account -n NAME {-e ADDRESS | -i ID} [-V ID]",
+		Short: "add an account with a key pair to a user",
+		Long: `create-account gives a user a further holder of keys, for example an application. Its keys can do the
+same as those of the user. It can be deleted without changing the others.`,
+		Example: "  ostor-s3-admin create-account -n backup -e user@email.com",
+	}).withUser()
+	name := s.withAccount()
+	return s.runForUser(func(ctx context.Context, c *client, u *admin.User) error {
+		a, err := call[admin.Account](ctx, c, "POST", "/users/"+u.ID+"/accounts", map[string]string{"name": *name})
+		if err != nil {
+			return err
+		}
+		return s.printAccount(u, &a)
+	})
+}
+
+func (s *subcommand) printAccount(u *admin.User, a *admin.Account) error {
+	if *s.asJSON {
+		return writeJSON(s.OutOrStdout(), accountJSON{u.Email, u.ID, legacyOwner(a)})
+	}
+	return writeAccount(s.OutOrStdout(), u, a)
+}
+
+func legacyOwner(a *admin.Account) admin.LegacyOwner {
+	return admin.LegacyOwner{Name: a.Name, AWSAccessKeys: admin.LegacyKeys(a.Keys)}
+}
+
+func listAccounts(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:     "list-user-accounts {-e ADDRESS | -i ID} [-V ID]",
+		Short:   "list the accounts of a user",
+		Example: "  ostor-s3-admin list-user-accounts -e user@email.com",
+	}).withUser()
+	return s.runForUser(func(ctx context.Context, c *client, u *admin.User) error {
+		if *s.asJSON {
+			list := struct{ Accounts []admin.LegacyOwner }{[]admin.LegacyOwner{}}
+			for i := range u.Accounts {
+				list.Accounts = append(list.Accounts, legacyOwner(&u.Accounts[i]))
+			}
+			return writeJSON(s.OutOrStdout(), list)
+		}
+		return writeAccounts(s.OutOrStdout(), u)
+	})
+}
+
+func queryAccount(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:     "query-account-info -n NAME {-e ADDRESS | -i ID} [-V ID]",
+		Short:   "show an account with its keys",
+		Example: "  ostor-s3-admin query-account-info -n backup -e user@email.com",
+	}).withUser()
+	name := s.withAccount()
+	return s.runForUser(func(ctx context.Context, c *client, u *admin.User) error {
+		for i := range u.Accounts {
+			a := &u.Accounts[i]
+			if a.Name != *name {
+				continue
+			}
+			return s.printAccount(u, a)
+		}
+		return fault.New(fault.NotFound, "user %s has no account %q", u.ID, *name)
+	})
+}
+
+func deleteAccount(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:     "delete-account -n NAME {-e ADDRESS | -i ID} [-V ID]",
+		Short:   "delete an account with its keys",
+		Example: "  ostor-s3-admin delete-account -n backup -e user@email.com",
+	}).withUser()
+	name := s.withAccount()
+	return s.run(func(ctx context.Context, c *client) error {
+		id, err := s.userID(ctx, c)
+		if err != nil {
+			return err
+		}
+		_, err = call[struct{}](ctx, c, "DELETE", "/users/"+id+"/accounts/"+url.PathEscape(*name), nil)
+		if err != nil {
+			return err
+		}
+		if *s.asJSON {
+			return writeJSON(s.OutOrStdout(), struct {
+				UserID string `json:"UserId"`
+				Name   string
+				State  string
+			}{id, *name, "deleted"})
+		}
+		return s.printf("Deleted account: user id=%s, account name=%s\n", id, *name)
+	})
+}

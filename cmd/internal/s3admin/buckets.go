@@ -1,0 +1,251 @@
+package s3admin
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"ostor/gateway/admin"
+	"ostor/gateway/limits"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+	"ostor/internal/plain"
+)
+
+// eachBucket calls f for one page of buckets after the other. total asks for the number of buckets,
+// which only the first page has.
+func eachBucket(ctx context.Context, c *client, owner string, total bool, f func(page *admin.BucketPage) error) error {
+	filter := url.Values{}
+	if owner != "" {
+		filter.Set("owner", owner)
+	}
+	if total {
+		filter.Set("total", "true")
+	}
+	return eachPage(ctx, c, "/buckets", filter, func(page *admin.BucketPage) (next string, err error) {
+		filter.Del("total")
+		return page.Next, f(page)
+	})
+}
+
+func listBuckets(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:   "list-all-buckets [-i ID | -e ADDRESS] [-X] [-V ID]",
+		Short: "list the buckets of all users, or of one",
+		Long: `list-all-buckets prints the name, owner, creation date, versioning and size of each bucket. The size is
+that of all versions of all objects, and of unfinished multipart uploads, in bytes.`,
+		Example: `  ostor-s3-admin list-all-buckets
+  ostor-s3-admin list-all-buckets -i d7c53fc1f931661f
+  ostor-s3-admin list-all-buckets -X`,
+	})
+	s.addUser()
+	asXML := s.Flags().BoolP("xml", "X", false, "print XML")
+	s.MarkFlagsMutuallyExclusive("xml", "json")
+	s.slow = true
+	return s.run(func(ctx context.Context, c *client) error {
+		owner := ""
+		if *s.email != "" || *s.id != "" {
+			var err error
+			if owner, err = s.userID(ctx, c); err != nil {
+				return err
+			}
+		}
+		w := bufio.NewWriter(s.OutOrStdout())
+		var err error
+		switch {
+		case *s.asJSON:
+			err = writeList(w, "Buckets", func(add func(any) error) error {
+				return eachBucket(ctx, c, owner, false, func(page *admin.BucketPage) error {
+					for i := range page.Buckets {
+						if err := add(&page.Buckets[i]); err != nil {
+							return err
+						}
+					}
+					return nil
+				})
+			})
+		case *asXML:
+			err = writeBucketsXML(w, func(f func([]admin.Bucket) error) error {
+				return eachBucket(ctx, c, owner, false, func(page *admin.BucketPage) error { return f(page.Buckets) })
+			})
+		default:
+			err = eachBucket(ctx, c, owner, owner == "", func(page *admin.BucketPage) error {
+				if page.Total != nil {
+					plain.Printf(w, "Total %d buckets\n", *page.Total)
+				}
+				return writeBuckets(w, page.Buckets)
+			})
+		}
+		if err != nil {
+			return err
+		}
+		return w.Flush()
+	})
+}
+
+// withBucket adds the flag that names a bucket.
+func (s *subcommand) withBucket() (name *string) {
+	name = s.Flags().StringP("bucket", "b", "", "`NAME` of the bucket")
+	s.require("bucket")
+	return name
+}
+
+func queryBucket(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:     "query-bucket-info -b BUCKET [-V ID]",
+		Short:   "show a bucket with its ACL",
+		Example: "  ostor-s3-admin query-bucket-info -b bucket1",
+	})
+	name := s.withBucket()
+	return s.run(func(ctx context.Context, c *client) error {
+		b, err := call[admin.Bucket](ctx, c, "GET", "/buckets/"+url.PathEscape(*name), nil)
+		if err != nil {
+			return err
+		}
+		if *s.asJSON {
+			return writeJSON(s.OutOrStdout(), b)
+		}
+		return writeBucketInfo(s.OutOrStdout(), &b)
+	})
+}
+
+func changeOwner(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:   "change-bucket-owner -b BUCKET -i ID [-V ID]",
+		Short: "give a bucket to another user",
+		Long: `change-bucket-owner gives a bucket to another user. The objects that the former owner has written belong
+to the new one too.`,
+		Example: "  ostor-s3-admin change-bucket-owner -b bucket1 -i bf0b3b15eb7c9019",
+	}).withUser()
+	name := s.withBucket()
+	return s.run(func(ctx context.Context, c *client) error {
+		id, err := s.userID(ctx, c)
+		if err != nil {
+			return err
+		}
+		b, err := call[admin.Bucket](ctx, c, "PATCH", "/buckets/"+url.PathEscape(*name), admin.BucketChange{Owner: &id})
+		if err != nil {
+			return err
+		}
+		if *s.asJSON {
+			return writeJSON(s.OutOrStdout(), b)
+		}
+		return s.printf("Changed owner of the bucket %s. New owner %s\n", *name, id)
+	})
+}
+
+func deleteBucket(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:   "delete-bucket -b BUCKET [-V ID]",
+		Short: "delete a bucket with all objects, versions and unfinished uploads",
+		Long: `delete-bucket deletes a bucket with everything in it. Clients do not see the bucket any more when the
+command ends, at once even with many objects. Its space is freed in the background: the console shows
+how many objects are left. If the command is interrupted after its first step, a gateway finishes the
+deletion within a minute.`,
+		Example: "  ostor-s3-admin delete-bucket -b bucket1",
+	})
+	name := s.withBucket()
+	locked := s.Flags().Bool("locked", false, "delete objects even if object lock protects them")
+	return s.run(func(ctx context.Context, c *client) error {
+		path := "/buckets/" + url.PathEscape(*name)
+		b, err := call[admin.Bucket](ctx, c, "GET", path, nil)
+		if err != nil {
+			return err
+		}
+		if b.ObjectLock && !*locked {
+			return fault.New(fault.Denied,
+				"bucket %s has object lock, so some objects may be protected. Give --locked to delete them too",
+				*name)
+		}
+		if !*s.asJSON && b.Usage != nil {
+			plain.Printf(s.ErrOrStderr(), "Deleting bucket %s: %d objects, %d old versions, %d unfinished uploads\n",
+				*name, b.Usage.Objects, b.Usage.OldVersions, b.Usage.Uploads)
+		}
+		if _, err := call[struct{}](ctx, c, "DELETE", path+fmt.Sprintf("?locked=%t", *locked), nil); err != nil {
+			return err
+		}
+		if *s.asJSON {
+			return writeJSON(s.OutOrStdout(), struct{ Name, State string }{*name, "deleted"})
+		}
+		return nil
+	})
+}
+
+// limited is what quotas and limits are for.
+type limited struct {
+	*subcommand
+	bucket, everybody *string
+}
+
+// withLimited adds the flags that name a user, a bucket, or the default for all users or buckets.
+func (s *subcommand) withLimited() limited {
+	s.addUser()
+	l := limited{subcommand: s, bucket: s.Flags().StringP("bucket", "b", "", "`NAME` of a bucket")}
+	l.everybody = s.Flags().StringP("default", "o", "", "the default for all of this `KIND`: user or bucket")
+	s.MarkFlagsMutuallyExclusive("email", "id", "bucket", "default")
+	s.MarkFlagsOneRequired("email", "id", "bucket", "default")
+	return l
+}
+
+// kind returns user or bucket.
+func (l limited) kind() string {
+	if *l.everybody != "" {
+		return *l.everybody
+	}
+	if *l.bucket != "" {
+		return "bucket"
+	}
+	return "user"
+}
+
+// path returns where the API has these limits.
+func (l limited) path(ctx context.Context, c *client) (string, error) {
+	switch {
+	case *l.everybody != "" && *l.everybody != "user" && *l.everybody != "bucket":
+		return "", command.Usage(fault.New(fault.Invalid, "--default is %q, want user or bucket", *l.everybody))
+	case *l.everybody != "":
+		return "/defaults", nil
+	case *l.bucket != "":
+		return "/buckets/" + url.PathEscape(*l.bucket), nil
+	}
+	id, err := l.userID(ctx, c)
+	return "/users/" + id, err
+}
+
+// change changes limits. Those that it does not name stay as they are.
+func (l limited) change(ctx context.Context, c *client, change limits.Change) error {
+	path, err := l.path(ctx, c)
+	if err != nil {
+		return err
+	}
+	field := "limits"
+	if *l.everybody != "" {
+		field = *l.everybody
+	}
+	_, err = call[any](ctx, c, "PATCH", path, map[string]limits.Change{field: change})
+	return err
+}
+
+// values returns the limits that apply.
+func (l limited) values(ctx context.Context, c *client) (v limits.Values, err error) {
+	path, err := l.path(ctx, c)
+	if err != nil {
+		return v, err
+	}
+	d, err := call[limits.Defaults](ctx, c, "GET", "/defaults", nil)
+	if err != nil {
+		return v, err
+	}
+	defaults := &d.User
+	if l.kind() == "bucket" {
+		defaults = &d.Bucket
+	}
+	if *l.everybody != "" {
+		return defaults.Values(&limits.Limits{}), nil
+	}
+	now, err := call[struct{ Limits limits.Limits }](ctx, c, "GET", path, nil)
+	return now.Limits.Values(defaults), err
+}

@@ -1,0 +1,275 @@
+package s3admin
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/daemon"
+	"ostor/internal/longtest"
+)
+
+var rewrite = flag.Bool("rewrite", false, "write the output in docs/management.md again")
+
+// TestDocument runs the commands and requests in the code blocks of docs/management.md on a new
+// server, in their order. Each block has a command after "$ " or a request, and then the output.
+func TestDocument(t *testing.T) {
+	longtest.Only(t, "waits for the end of periods")
+	name, err := filepath.Abs("../../../docs/management.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	export, err := os.ReadFile(minioExport(t, "2022"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("myminio-iam-info.zip", export, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	policy := regexp.MustCompile(`\{"Statement":.*`).Find(b)
+	if err := os.WriteFile("readers.json", policy, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if left := time.Until(time.Now().Truncate(30 * time.Minute).Add(30 * time.Minute)); left < time.Minute {
+		time.Sleep(left + time.Second) // the traffic of the test belongs to one period
+	}
+	s := startServer(t)
+	s.useProfile(t)
+	s.store(t, "bucket1", "bucket2")
+	e := examples{}
+	e.replace(strings.Join([]string{s.AccessKey, s.SecretKey, s.admin.AccessKeyID, s.admin.SecretAccessKey}, " "))
+	s.recordUsage(t)
+	const maxLines = 40
+	renamed := map[string]string{} // ids that the document had, and those of the same places now
+	document := string(b)
+	played := regexp.MustCompile("(?s)```\n(.*?)```").ReplaceAllStringFunc(document, func(block string) string {
+		line, before, _ := strings.Cut(strings.TrimPrefix(block, "```\n"), "\n")
+		line = variables.ReplaceAllStringFunc(line, func(v string) string { return cmp.Or(renamed[v], v) })
+		var out string
+		if command, ok := strings.CutPrefix(line, "$ ostor-s3-admin "); ok {
+			out, err = s.run(append(strings.Fields(e.real(command)), "--mount", s.dir, "--run-dir", s.runDir)...)
+			if err != nil {
+				out += "Error: " + err.Error() + "\n"
+			}
+		} else {
+			out = s.request(t, e.real(line))
+		}
+		out = readable(e.replace(out), strings.HasPrefix(line, "$ ostor-s3-admin query-users"))
+		if lines := strings.SplitAfter(out, "\n"); len(lines) > maxLines {
+			out = strings.Join(lines[:maxLines-1], "") + "...\n"
+		}
+		then, now := variables.FindAllString(before, -1), variables.FindAllString(out, -1)
+		for i := range min(len(then), len(now)) {
+			renamed[then[i]] = now[i]
+		}
+		return "```\n" + line + "\n" + out + "```"
+	})
+	if played == document {
+		return
+	}
+	if !*rewrite {
+		t.Fatalf("docs/management.md has other output than this. Check it and run the test with -rewrite:\n%s", played)
+	}
+	if err := os.WriteFile(name, []byte(played), 0o644); err != nil { //nolint:gosec // a document
+		t.Fatal(err)
+	}
+}
+
+// recordUsage records the usage of this hour now, and not after its end.
+func (s *server) recordUsage(t *testing.T) {
+	t.Helper()
+	c := daemon.Defaults()
+	c.Run, c.Log = s.runDir, "error"
+	running, err := daemon.FindRunning(c, s.dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := daemon.NewRecorder(&daemon.Env{Path: s.dir, FS: running.Store.FS, Log: running.Log}, running.Topology, "test",
+		func() time.Time { return time.Now().Truncate(time.Hour).Add(time.Hour + 3*time.Minute) })
+	if err := errors.Join(r.Record(t.Context()), running.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// request sends "METHOD TARGET BODY" and returns the status and the reply.
+func (s *server) request(t *testing.T, line string) string {
+	t.Helper()
+	method, rest, _ := strings.Cut(line, " ")
+	target, body, _ := strings.Cut(rest, " ")
+	if strings.HasPrefix(target, "/?ostor-usage") && !s.restarted {
+		s.restart(t) // so that the period is over
+	}
+	c, err := openEndpoint(t.Context(), "", "shop")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := http.NewRequestWithContext(t.Context(), method, target, strings.NewReader(body))
+	if err != nil {
+		t.Fatalf("%s: %v", line, err)
+	}
+	if body != "" {
+		r.Header.Set("Content-Type", "application/json")
+	}
+	reply, err := c.do(r)
+	if err != nil {
+		t.Fatalf("%s: %v", line, err)
+	}
+	defer func() { _ = reply.Body.Close() }()
+	text, err := io.ReadAll(reply.Body)
+	if err != nil {
+		t.Fatalf("%s: %v", line, err)
+	}
+	return reply.Status + "\n" + string(text)
+}
+
+// examples replace ids, keys and times, which are different in each run.
+type examples map[string]string
+
+var (
+	variables = regexp.MustCompile(`s3-usage-[0-9a-f]{16}-\d{8}T\d{6}Z-\d+|` +
+		`\b[0-9a-f]{16}[A-Z0-9]{4}\b|\b[0-9a-f]{16}\b|\b[A-Za-z0-9]{40}\b`)
+	times = []struct {
+		form *regexp.Regexp
+		text string
+	}{
+		{regexp.MustCompile(`20[2-8]\d-\d\d-\d\dT\d\d:\d\d:\d\d\.\d\d\dZ`), "2026-12-21T09:32:35.000Z"},
+		{regexp.MustCompile(`20[2-8]\d-\d\d-\d\dT\d\d:\d\d:\d\d\.\d+Z`), "2026-12-21T09:32:35.123Z"},
+		{regexp.MustCompile(`20[2-8]\d-\d\d-\d\dT\d\d:\d\d:\d\dZ`), "2026-12-21T09:32:35Z"},
+		{regexp.MustCompile(`("epoch"|"start_ts"):[1-9]\d*`), "$1:1797845555"},
+		{regexp.MustCompile(`("last_ts":|"LastTs":")\d+`), "${1}499401"},
+		{regexp.MustCompile(`("period"|"seconds"):\d+`), "$1:1648"},
+		{regexp.MustCompile(`<RequestId>.*</HostId>`), "..."},
+		{regexp.MustCompile(`("h_integral"|"averageBytes"):\d+`), "$1:2"},
+		{regexp.MustCompile(`("requests":)\d+,"bytesIn":\d+,"bytesOut":\d+`), `${1}12,"bytesIn":5,"bytesOut":17389`},
+		{regexp.MustCompile(`T[\d:]*(Z,\d+,\d+),\d+,\d+,\d+`), `T00:00:00$1,12,5,17389`},
+		{regexp.MustCompile(`("time":"[\d-]*T)[\d:]*(Z","bytes")`), `${1}00:00:00$2`},
+		{regexp.MustCompile(`("until":"[\d-]*T)[\d:]*Z`), `${1}10:00:00Z`},
+		{regexp.MustCompile(`"next":"eyJ.*?"`), `"next":"eyJoIjp7IjAwMDAwMDAw..."`},
+		{regexp.MustCompile(`"id":"[0-9a-f]{32}"`), `"id":"01a29cc2a914cdb2309d554fe110f71b"`},
+		{regexp.MustCompile(`("downloaded"|"bytesOut"):\d+`), "$1:17389"},
+		{regexp.MustCompile(`"state":"\w+","problems":\[.*?\],"capacity":\{.*?\}`), `"state":"well","problems":[],` +
+			`"capacity":{"totalBytes":96000000000000,"usedBytes":24000000000000,"freeBytes":72000000000000}`},
+		{regexp.MustCompile(`("address":"\w+:)[^"]*`), "${1}/run/ostor/..."},
+		{regexp.MustCompile(`("address":")[\d.]+:\d+`), "${1}192.0.2.1:43210"},
+		{regexp.MustCompile(`("name":"|"hostName":")` + hostname()), "${1}host1"},
+		{regexp.MustCompile(`"uptime":\d+`), `"uptime":86400`},
+	}
+)
+
+func hostname() string {
+	name, _ := os.Hostname()
+	return regexp.QuoteMeta(name) + `\b`
+}
+
+func (e examples) replace(out string) string {
+	out = variables.ReplaceAllStringFunc(out, func(v string) string {
+		if regexp.MustCompile(`^(00|01|08|10)000000`).MatchString(v) { // nobody, the volume and its servers
+			return v
+		}
+		for shown, is := range e {
+			if is == v {
+				return shown
+			}
+		}
+		shown := e.invent(v)
+		e[shown] = v
+		return shown
+	})
+	for _, x := range times {
+		out = x.form.ReplaceAllString(out, x.text)
+	}
+	return out
+}
+
+// invent returns an example for an id, an access key or a secret key. Ids ascend.
+func (e examples) invent(v string) string {
+	sum := sha256.Sum256(fmt.Append(nil, len(e)))
+	if strings.HasPrefix(v, "s3-usage-") {
+		return "s3-usage-" + e.replace(v[9:25]) + "-20261221T093235Z-1648"
+	}
+	switch len(v) {
+	case 40:
+		return strings.NewReplacer("+", "x", "/", "y", "=", "z").Replace(base64.StdEncoding.EncodeToString(sum[:30]))
+	case 20:
+		return e.replace(v[:16]) + strings.ToUpper(hex.EncodeToString(sum[:2]))
+	}
+	return fmt.Sprintf("%02x", 0x20+4*len(e)) + hex.EncodeToString(sum[:7])
+}
+
+// real returns a command with the values of this run.
+func (e examples) real(command string) string {
+	return variables.ReplaceAllStringFunc(command, func(v string) string {
+		if is, ok := e[v]; ok {
+			return is
+		}
+		return v
+	})
+}
+
+// readable sorts users by the ids that the document shows, and indents long JSON.
+func readable(out string, isTable bool) string {
+	if out == "" {
+		return ""
+	}
+	out = strings.TrimSuffix(out, "\n") + "\n"
+	if isTable && !strings.Contains(out, "<") {
+		lines := strings.SplitAfter(out, "\n")
+		slices.Sort(lines)
+		return strings.Join(lines, "")
+	}
+	if m := regexp.MustCompile(`<User>.*?</User>`).FindAllString(out, -1); len(m) > 1 {
+		before, _, _ := strings.Cut(out, m[0])
+		_, after, _ := strings.Cut(out, m[len(m)-1])
+		slices.Sort(m)
+		return before + strings.Join(m, "") + after
+	}
+	start := strings.Index(out, "{")
+	if start < 0 || !json.Valid([]byte(out[start:])) {
+		return out
+	}
+	text := []byte(out[start:])
+	if m := regexp.MustCompile(`(?s)^(.*"(?:[Uu]sers|items)":)(\[.*\])([^\]]*)$`).FindSubmatch(text); m != nil {
+		var items []json.RawMessage
+		if json.Unmarshal(m[2], &items) == nil {
+			slices.SortFunc(items, func(a, b json.RawMessage) int { return bytes.Compare(a, b) })
+			text = slices.Concat(m[1], []byte("["), slices.Concat(separated(items)...), []byte("]"), m[3])
+		}
+	}
+	if len(text) > 100 {
+		var b bytes.Buffer
+		if json.Indent(&b, text, "", "  ") == nil {
+			text = b.Bytes()
+		}
+	}
+	return out[:start] + strings.TrimSuffix(string(text), "\n") + "\n"
+}
+
+func separated(items []json.RawMessage) (all [][]byte) {
+	for i, item := range items {
+		if i > 0 {
+			all = append(all, []byte(","))
+		}
+		all = append(all, item)
+	}
+	return all
+}

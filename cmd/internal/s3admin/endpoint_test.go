@@ -1,0 +1,236 @@
+package s3admin
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor"
+	"ostor/daemon"
+	"ostor/gateway/admin"
+)
+
+// server is a running server and its directories.
+type server struct {
+	*ostor.Server
+	dir, runDir string
+	options     ostor.Options
+	admin       aws.Credentials // of useProfile
+	restarted   bool
+}
+
+func startServer(t *testing.T) *server {
+	t.Helper()
+	runDir, err := os.MkdirTemp("", "ostor") // the path of a socket must be short
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(runDir) })
+	dir := filepath.Join(t.TempDir(), "data")
+	c := daemon.Defaults()
+	c.Local, c.Run, c.Profile, c.Names, c.Objects = t.TempDir(), runDir, "safe", 2, 1
+	s := &server{dir: dir, runDir: runDir, options: ostor.Options{Dir: dir, Config: &c}}
+	if s.Server, err = ostor.Start(t.Context(), s.options); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+	return s
+}
+
+func (s *server) restart(t *testing.T) {
+	t.Helper()
+	err := s.Close()
+	if err == nil {
+		s.Server, err = ostor.Start(t.Context(), s.options)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.restarted = true
+	s.writeProfile(t)
+}
+
+// run runs ostor-s3-admin. Its standard input has a secret key.
+func (s *server) run(args ...string) (string, error) {
+	cmd := rootCommand(open)
+	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	var out bytes.Buffer
+	cmd.SetOut(&out)
+	cmd.SetErr(&out)
+	cmd.SetIn(strings.NewReader("minio-secret\n"))
+	cmd.SetArgs(args)
+	err := cmd.Execute()
+	return out.String(), err
+}
+
+// useProfile makes the profile "shop" with the keys of a new system user.
+func (s *server) useProfile(t *testing.T) {
+	t.Helper()
+	out, err := s.run("create-user", "-e", "admin", "-S", "--mount", s.dir, "--run-dir", s.runDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	field := func(name string) string {
+		_, rest, _ := strings.Cut(out, name+":")
+		value, _, _ := strings.Cut(rest, "\n")
+		return value
+	}
+	s.admin = aws.Credentials{AccessKeyID: field("S3AccessKeyId"), SecretAccessKey: field("S3SecretAccessKey")}
+	s.writeProfile(t)
+}
+
+func (s *server) writeProfile(t *testing.T) {
+	t.Helper()
+	profile := filepath.Join(t.TempDir(), "config")
+	text := fmt.Appendf(nil, "[profile shop]\nendpoint_url = %s\naws_access_key_id = %s\naws_secret_access_key = %s\n",
+		s.Endpoint, s.admin.AccessKeyID, s.admin.SecretAccessKey)
+	if err := os.WriteFile(profile, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("AWS_CA_BUNDLE", "") // most machines do not have it, and the SDK behaves differently then
+	t.Setenv("AWS_CONFIG_FILE", profile)
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", filepath.Join(t.TempDir(), "none"))
+}
+
+// store makes buckets of the first user with an object in each.
+func (s *server) store(t *testing.T, buckets ...string) {
+	t.Helper()
+	client := awss3.New(awss3.Options{BaseEndpoint: &s.Endpoint, Region: "us-east-1", UsePathStyle: true,
+		Credentials: credentials.NewStaticCredentialsProvider(s.AccessKey, s.SecretKey, "")})
+	key := "dir/a"
+	for _, name := range buckets {
+		if _, err := client.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &name}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := client.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: &name, Key: &key,
+			Body: strings.NewReader("12345")}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestServer runs each command on a real server: through the directory of the cluster, and through
+// the endpoint with a profile. Both must print the same.
+func TestServer(t *testing.T) {
+	s := startServer(t)
+	s.useProfile(t)
+	s.store(t, "bucket1", "bucket2")
+	byMount := []string{"--mount", s.dir, "--run-dir", s.runDir}
+	byEndpoint := []string{"--profile", "shop"}
+	for _, tc := range []struct {
+		args string
+		want string // part of the output
+	}{
+		{"list-all-buckets", "Total 2 buckets\nbucket1"},
+		{"list-all-buckets -e " + ostor.FirstUser, "bucket2"},
+		{"list-all-buckets -X", "<Name>bucket1</Name><Owner>"},
+		{"list-all-buckets --json", `"totalBytes":5`},
+		{"query-bucket-info -b bucket1", ": FULL_CONTROL"},
+		{"query-bucket-info -b bucket1 --json", `"objects":1`},
+		{"set-quotas -b bucket1 -s 0.5 --objects 7", "version: '1'\nsize: '0.5'\nobjects: '7'\ntype: 'bucket'\n"},
+		{"query-quotas -b bucket1", "size: '0.5'"},
+		{"rm-quotas -b bucket1", "successfully removed quotas"},
+		{"set-quotas -o user -s 1024", "size: '1024'\ntype: 'user'\n"},
+		{"query-quotas -o user --json", `{"quotaBytes":1024000000000,"quotaObjects":0}`},
+		{"rm-quotas -o user", "successfully removed quotas"},
+		{"set-limits -e admin -t ops -L get=3600 -L put=1",
+			"ops:default=0.00ops/s\nops:get=3600.00ops/s\nops:put=1.00ops/s\n"},
+		{"set-limits -e admin -t bandwidth -L out=100", "bandwidth:out=100kbs/s\n"},
+		{"query-limits -e admin", "ops:get=3600.00ops/s"},
+		{"rm-limits -e admin", "successfully removed limits"},
+		{"query-user-info -e admin", "user email=admin"},
+		{"list-user-accounts -e admin", "S3AccessKeyId"},
+		{"query-users -X", "<Email>admin</Email>"},
+		{"query-users --json", `"UserEmail":"admin"`},
+		{"disable-user -e " + ostor.FirstUser, ""},
+		{"enable-user -e " + ostor.FirstUser, ""},
+	} {
+		var outputs []string
+		for _, how := range [][]string{byMount, byEndpoint} {
+			out, err := s.run(append(strings.Fields(tc.args), how...)...)
+			if err != nil || !strings.Contains(out, tc.want) {
+				t.Errorf("%s %s: %v\n%s\nwant %s", tc.args, how[0], err, out, tc.want)
+			}
+			outputs = append(outputs, out)
+		}
+		if tc.args != "query-user-info -e admin" && outputs[0] != outputs[1] { // an endpoint sends no secrets
+			t.Errorf("%s printed\n%s\nand through the endpoint\n%s", tc.args, outputs[0], outputs[1])
+		}
+	}
+	for i, how := range [][]string{byMount, byEndpoint} {
+		name := []string{"first", "second"}[i]
+		for _, tc := range []struct{ args, want string }{
+			{"create-account -e admin -n " + name, "AccountName:" + name + "\nFlags:system\nKeyPair[0]:S3AccessKeyId:"},
+			{"gen-access-key -e admin -n " + name + " -k own-" + name + " --expires 24h",
+				"secret access key=***"},
+			{"query-account-info -e admin -n " + name, "KeyPair[1]:S3AccessKeyId:own-" + name},
+			{"revoke-access-key -e admin -k own-" + name, "access key id=own-" + name},
+			{"delete-account -e admin -n " + name, "Deleted account"},
+			{"change-bucket-owner -e admin -b bucket" + fmt.Sprint(i+1), "New owner"},
+			{"delete-bucket -b bucket" + fmt.Sprint(i+1), "1 objects"},
+		} {
+			if out, err := s.run(append(strings.Fields(tc.args), how...)...); err != nil ||
+				!strings.Contains(out, tc.want) {
+				t.Errorf("%s %s: %v\n%s", tc.args, how[0], err, out)
+			}
+		}
+		if out, err := s.run(append([]string{"query-bucket-info", "-b", "bucket1"}, how...)...); err == nil {
+			t.Errorf("the deleted bucket: %s", out)
+		}
+	}
+	if _, err := s.run("list-all-buckets", "--profile", "none"); err == nil {
+		t.Error("a profile that does not exist")
+	}
+	if _, err := s.run("list-all-buckets", "--profile", "shop", "-V", "0100000000000099"); err == nil {
+		t.Error("another volume")
+	}
+	const nobody = "http://127.0.0.1:1"
+	_, err := s.run("list-all-buckets", "--profile", "shop", "--endpoint-url", nobody)
+	if err == nil || !strings.Contains(err.Error(), "cannot reach "+nobody) {
+		t.Errorf("an endpoint that does not answer: %v", err)
+	}
+}
+
+// TestPublishedBuckets prints the buckets of the administrator guide's samples.
+func TestPublishedBuckets(t *testing.T) {
+	t.Parallel()
+	bucket := func(name, created, versioning string, size int64) admin.Bucket {
+		at, err := time.Parse(timeForm, created)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return admin.Bucket{Name: name, Owner: "968d1a79968d1a79", Created: at, Versioning: versioning,
+			Usage: &admin.Usage{TotalBytes: size}}
+	}
+	var b bytes.Buffer
+	if err := writeBuckets(&b, []admin.Bucket{bucket("bucket1", "2015-08-18T09:32:35.000Z", "none", 1024),
+		bucket("bucket2", "2015-08-18T09:18:20.000Z", "enabled", 0),
+		bucket("bucket3", "2015-08-18T09:22:15.000Z", "suspended", 1024000)}); err != nil {
+		t.Fatal(err)
+	}
+	want := `bucket1    968d1a79968d1a79  2015-08-18T09:32:35.000Z        none                  1024
+bucket2    968d1a79968d1a79  2015-08-18T09:18:20.000Z     enabled                     0
+bucket3    968d1a79968d1a79  2015-08-18T09:22:15.000Z   suspended               1024000
+`
+	if b.String() != want {
+		t.Errorf("got\n%swant\n%s", b.String(), want)
+	}
+	b.Reset()
+	one := bucket("bucket1", "2017-12-21T12:42:46.000Z", "none", 0)
+	one.Owner, one.ACL = "d339edcf885eeafc", []admin.Grant{{Grantee: "d339edcf885eeafc", Permission: "FULL_CONTROL"}}
+	if err := writeBucketInfo(&b, &one); err != nil {
+		t.Fatal(err)
+	}
+	want = "bucket1  d339edcf885eeafc  2017-12-21T12:42:46.000Z  none        0\n\nACL: d339edcf885eeafc: FULL_CONTROL\n"
+	if b.String() != want {
+		t.Errorf("got\n%swant\n%s", b.String(), want)
+	}
+}

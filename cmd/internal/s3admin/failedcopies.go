@@ -1,0 +1,154 @@
+package s3admin
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/gateway/admin"
+	"ostor/internal/fault"
+	"ostor/internal/plain"
+	"ostor/internal/progress"
+)
+
+// copySearch is the search of a bucket for versions that lack a copy.
+type copySearch struct {
+	*subcommand
+	bucket *string
+	query  admin.CopyQuery
+}
+
+func newCopySearch(open opener, c *cobra.Command) *copySearch {
+	s := &copySearch{subcommand: newCommand(open, c)}
+	s.slow = true
+	s.bucket = s.withBucket()
+	s.Flags().StringVar(&s.query.Prefix, "prefix", "", "only keys that begin with this `TEXT`")
+	s.Flags().BoolVar(&s.query.Pending, "pending", false, "also versions that are PENDING")
+	s.Flags().StringVar(&s.query.After, "after", "", "continue at the `POSITION` that an interrupted run has printed")
+	return s
+}
+
+// eachPage calls page with the query of each page, and shows the progress on a terminal.
+func (s *copySearch) eachPage(bar *progress.Bar, page func(query string) (searched int, next string, err error)) error {
+	for after := s.query.After; ; {
+		q := url.Values{"prefix": {s.query.Prefix}, "pending": {strconv.FormatBool(s.query.Pending)}, "after": {after}}
+		searched, next, err := page(strings.ReplaceAll(q.Encode(), "+", "%20"))
+		if err != nil && after != s.query.After {
+			return fmt.Errorf("%w; continue with --after %s", err, after)
+		}
+		if bar.Add(int64(searched)); err != nil || next == "" {
+			return err
+		}
+		after = next
+	}
+}
+
+func (s *copySearch) path() string { return "/buckets/" + url.PathEscape(*s.bucket) + "/failed-copies" }
+
+func listFailedCopies(open opener) *cobra.Command {
+	s := newCopySearch(open, &cobra.Command{
+		Use:   "list-failed-copies -b BUCKET [--prefix TEXT] [--pending] [--after POSITION] [-V ID]",
+		Short: "list the versions whose replication has failed",
+		Long: `list-failed-copies prints a line for each version with the replication status FAILED: its status,
+version id, size in bytes and date, the destinations that lack it, and its key. A - in place of the
+destinations means that they have refused a later change of its tags, locks or ACL. The log of the
+gateways has the reason, in lines with "cannot replicate a version".
+
+The command reads all names of the bucket, or those with a prefix. Lifecycle rules leave these versions
+alone until retry-failed-copies has copied them.`,
+		Example: `  ostor-s3-admin list-failed-copies -b photos
+  ostor-s3-admin list-failed-copies -b photos --prefix 2026/ --pending --json`,
+	})
+	return s.run(func(ctx context.Context, c *client) error {
+		bar := progress.Start(s.ErrOrStderr(), "searching versions", progress.Items)
+		defer bar.Finish()
+		w := bufio.NewWriter(bar.Above(s.OutOrStdout()))
+		found := 0
+		each := func(show func(*admin.FailedCopy) error) error {
+			return s.eachPage(bar, func(query string) (int, string, error) {
+				page, err := call[admin.FailedCopyPage](ctx, c, "GET", s.path()+"?"+query, nil)
+				for i := 0; i < len(page.Copies) && err == nil; i++ {
+					err = show(&page.Copies[i])
+					found++
+				}
+				if !*s.asJSON {
+					err = errors.Join(err, w.Flush())
+				}
+				return page.Searched, page.Next, err
+			})
+		}
+		if *s.asJSON {
+			err := writeList(w, "copies", func(add func(any) error) error {
+				return each(func(f *admin.FailedCopy) error { return add(f) })
+			})
+			return errors.Join(err, w.Flush())
+		}
+		if err := each(func(f *admin.FailedCopy) error { return writeFailedCopy(w, f, found == 0) }); err != nil {
+			return err
+		}
+		if found == 0 {
+			fmt.Fprintln(w, "No failed copies")
+		}
+		return w.Flush()
+	})
+}
+
+// writeFailedCopy prints a line of list-failed-copies. The first one has the headings above it.
+func writeFailedCopy(w io.Writer, f *admin.FailedCopy, first bool) error {
+	const form = "%-7s  %-32s  %13v  %-20s  %-20s  %s\n"
+	if first {
+		fmt.Fprintf(w, form, "STATUS", "VERSION", "SIZE", "MODIFIED", "LACKING", "KEY")
+	}
+	_, err := io.WriteString(w, plain.Sprintf(form, f.Status, f.VersionID, f.Size,
+		f.Modified.UTC().Format(time.RFC3339), cmp.Or(strings.Join(f.Lacking, ","), "-"), f.Key))
+	return err
+}
+
+func retryFailedCopies(open opener) *cobra.Command {
+	s := newCopySearch(open, &cobra.Command{
+		Use:   "retry-failed-copies -b BUCKET [--prefix TEXT] [--pending] [--after POSITION] [-V ID]",
+		Short: "replicate the versions again whose replication has failed",
+		Long: `retry-failed-copies makes the versions that list-failed-copies shows PENDING, and gateways copy them to
+the destinations that lack them. Remove the cause first, such as a wrong key or policy. The command does
+not wait for the copies: list-failed-copies --pending shows those that have not arrived.
+
+If a destination has a newer version of the key, it gets that one a second time, so that it stays the
+current one. --pending is for versions whose change was dropped because too many were waiting. The
+command may run again at any time. It fails if versions stay FAILED because no enabled rule matches them.`,
+		Example: `  ostor-s3-admin retry-failed-copies -b photos
+  ostor-s3-admin retry-failed-copies -b photos --prefix 2026/report.pdf --json`,
+	})
+	return s.run(func(ctx context.Context, c *client) error {
+		bar := progress.Start(s.ErrOrStderr(), "searching versions", progress.Items)
+		var total admin.RetryPage
+		err := s.eachPage(bar, func(query string) (int, string, error) {
+			page, err := call[admin.RetryPage](ctx, c, "POST", s.path()+"/retry?"+query, nil)
+			total.Searched += page.Searched
+			total.Retried += page.Retried
+			total.NoRule += page.NoRule
+			return page.Searched, page.Next, err
+		})
+		if bar.Finish(); err != nil {
+			return err
+		}
+		if *s.asJSON {
+			err = writeJSON(s.OutOrStdout(), total)
+		} else {
+			_, err = fmt.Fprintf(s.OutOrStdout(), "%d of %d versions are copied again\n", total.Retried, total.Searched)
+		}
+		if err == nil && total.NoRule > 0 {
+			err = fault.New(fault.Precondition, "%d versions stay FAILED, because no enabled rule of the bucket "+
+				"matches them: add a rule and run the command again, or delete them", total.NoRule)
+		}
+		return err
+	})
+}

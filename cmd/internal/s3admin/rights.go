@@ -1,0 +1,399 @@
+package s3admin
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ostor/gateway/account"
+	"ostor/gateway/admin"
+	"ostor/gateway/policy"
+	"ostor/internal/cluster"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+	"ostor/internal/typed"
+)
+
+// findUser returns the id of a user that is named by id or e-mail address.
+func findUser(ctx context.Context, c *client, name string) (string, error) {
+	if id, err := cluster.ParseID(name); err == nil && id != 0 {
+		return cluster.UserID(id).String(), nil
+	}
+	u, err := userByEmail(ctx, c, name)
+	return u.ID, err
+}
+
+// change reads a user, and stores what f changes. When somebody changes the user meanwhile, it
+// starts again.
+func (s *subcommand) change(ctx context.Context, c *client, f func(u *admin.User) (admin.UserChange, error)) (
+	admin.User, error) {
+	id, err := s.userID(ctx, c)
+	if err != nil {
+		return admin.User{}, err
+	}
+	for {
+		u, etag, err := callIf[admin.User](ctx, c, "GET", "/users/"+id, "", nil)
+		if err != nil {
+			return u, err
+		}
+		change, err := f(&u)
+		if err != nil {
+			return u, err
+		}
+		u, _, err = callIf[admin.User](ctx, c, "PATCH", "/users/"+id, etag, change)
+		if !errors.Is(err, fault.Precondition) {
+			return u, err
+		}
+	}
+}
+
+// holder is what has a policy: a user or a group.
+type holder struct {
+	*subcommand
+	group, account *string
+}
+
+// withHolder adds the flags that name a user, an account of his, or a group.
+func (s *subcommand) withHolder() holder {
+	s.addUser()
+	h := holder{s, s.Flags().StringP("group", "g", "", "`NAME` of a group"), s.accountFlag()}
+	s.MarkFlagsMutuallyExclusive("email", "id", "group")
+	s.MarkFlagsMutuallyExclusive("account", "group")
+	s.MarkFlagsOneRequired("email", "id", "group")
+	return h
+}
+
+// path returns where the API has the holder.
+func (h holder) path(ctx context.Context, c *client) (string, error) {
+	if *h.group != "" {
+		return "/groups/" + url.PathEscape(*h.group), nil
+	}
+	id, err := h.userID(ctx, c)
+	return userPath(id, *h.account), err
+}
+
+// accountFlag adds the flag that names an account of the user.
+func (s *subcommand) accountFlag() (name *string) {
+	return s.Flags().StringP("account", "n", "", "`NAME` of an account of the user, instead of the user himself")
+}
+
+// userPath returns where the API has a user, or an account of his.
+func userPath(id, account string) string {
+	if account == "" {
+		return "/users/" + id
+	}
+	return "/users/" + id + "/accounts/" + url.PathEscape(account)
+}
+
+// withPolicy is the part of a user or group that has the policy.
+type withPolicy struct {
+	Policy json.RawMessage `json:"policy"`
+}
+
+func setPolicy(open opener) *cobra.Command {
+	h := newCommand(open, &cobra.Command{
+		Use:   "set-policy {-e ADDRESS | -i ID | -g GROUP} [-n ACCOUNT] -f FILE [-V ID]",
+		Short: "set the policy of a user or a group; creates the group",
+		Long: `set-policy stores a policy of a user or a group. It is a JSON document like the policy of a bucket, but
+without principals. If there is no group with this name, it is made.
+
+The policies of a member and of his groups say what he may do in the buckets of his owner. A user
+without an owner may do everything in his buckets. With policies, he and his members may do only what
+they allow. The keys of an account with a policy may do only what that allows too.`,
+		Example: `  ostor-s3-admin set-policy -g readers -f readers.json
+  ostor-s3-admin set-policy -e bob@example.com -f - < policy.json`,
+	}).withHolder()
+	file := h.Flags().StringP("file", "f", "", "`FILE` with the policy; - is the standard input")
+	h.require("file")
+	return h.run(func(ctx context.Context, c *client) error {
+		doc, err := readInput(h.InOrStdin(), *file)
+		if err != nil {
+			return err
+		}
+		if v, err := typed.ParseJSON(doc); err != nil {
+			return fault.Wrap(fault.Invalid, err, "the policy in %s", *file)
+		} else if doc[v.Start] != '{' { // null would remove the policy
+			return fault.New(fault.Invalid, "the policy in %s is no JSON object; rm-policy removes a policy", *file)
+		}
+		path, err := h.path(ctx, c)
+		if err != nil {
+			return err
+		}
+		method := "PATCH"
+		if *h.group != "" {
+			method = "PUT"
+		}
+		p, err := call[withPolicy](ctx, c, method, path, withPolicy{doc})
+		if errors.Is(err, fault.Invalid) && len(doc) <= policy.MaxBytes {
+			// The API has seen the policy in one line, so it cannot say where the mistake is.
+			if _, mistake := policy.ParseIdentity(doc); mistake != nil {
+				return fault.Wrap(fault.Invalid, mistake, "the policy in %s is not valid", *file)
+			}
+		}
+		if err != nil || !*h.asJSON {
+			return err
+		}
+		return writeJSON(h.OutOrStdout(), p)
+	})
+}
+
+func queryPolicy(open opener) *cobra.Command {
+	h := newCommand(open, &cobra.Command{
+		Use:     "query-policy {-e ADDRESS | -i ID | -g GROUP} [-n ACCOUNT] [-V ID]",
+		Short:   "print the policy of a user or a group",
+		Example: "  ostor-s3-admin query-policy -g readers",
+	}).withHolder()
+	return h.run(func(ctx context.Context, c *client) error {
+		path, err := h.path(ctx, c)
+		if err != nil {
+			return err
+		}
+		p, err := call[withPolicy](ctx, c, "GET", path, nil)
+		if err != nil {
+			return err
+		}
+		if *h.asJSON {
+			return writeJSON(h.OutOrStdout(), p)
+		}
+		if p.Policy == nil {
+			return fault.New(fault.NotFound, "there is no policy")
+		}
+		var text bytes.Buffer
+		if err := json.Indent(&text, p.Policy, "", "  "); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintln(h.OutOrStdout(), text.String())
+		return err
+	})
+}
+
+func removePolicy(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:     "rm-policy {-e ADDRESS | -i ID} [-n ACCOUNT] [-V ID]",
+		Short:   "remove the policy of a user; those of his groups stay",
+		Example: "  ostor-s3-admin rm-policy -e bob@example.com",
+	}).withUser()
+	account := s.accountFlag()
+	return s.run(func(ctx context.Context, c *client) error {
+		id, err := s.userID(ctx, c)
+		if err != nil {
+			return err
+		}
+		none := withPolicy{json.RawMessage("null")}
+		if _, err = call[withPolicy](ctx, c, "PATCH", userPath(id, *account), none); err != nil {
+			return err
+		}
+		u, err := call[admin.User](ctx, c, "GET", "/users/"+id, nil)
+		return s.printRights(&u, err)
+	})
+}
+
+// printRights prints what a changed user may do, with --json.
+func (s *subcommand) printRights(u *admin.User, err error) error {
+	if err != nil || !*s.asJSON {
+		return err
+	}
+	return writeJSON(s.OutOrStdout(), rightsJSON{u.ID, u.Groups, u.Policy, u.Trusts})
+}
+
+type rightsJSON struct {
+	UserID string `json:"UserId"`
+	Groups []string
+	Policy json.RawMessage `json:",omitempty"`
+	Trusts []account.Trust
+}
+
+func listGroups(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:     "list-groups [-V ID]",
+		Short:   "list the groups; query-users -g shows who is in one",
+		Example: "  ostor-s3-admin list-groups",
+	})
+	return s.run(func(ctx context.Context, c *client) error {
+		all := []account.Group{}
+		err := eachPage(ctx, c, "/groups", url.Values{}, func(page *admin.GroupPage) (next string, err error) {
+			all = append(all, page.Groups...)
+			return page.Next, nil
+		})
+		if err != nil {
+			return err
+		}
+		if *s.asJSON {
+			return writeJSON(s.OutOrStdout(), admin.GroupPage{Groups: all})
+		}
+		for _, g := range all {
+			if err := s.printf("%s\n", g.Name); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// groupFlag adds the flag that names a group.
+func (s *subcommand) groupFlag() (name *string) {
+	name = s.Flags().StringP("group", "g", "", "`NAME` of the group")
+	s.require("group")
+	return name
+}
+
+func deleteGroup(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:     "delete-group -g GROUP [-V ID]",
+		Short:   "delete a group without users",
+		Example: "  ostor-s3-admin delete-group -g readers",
+	})
+	name := s.groupFlag()
+	return s.run(func(ctx context.Context, c *client) error {
+		_, err := call[struct{}](ctx, c, "DELETE", "/groups/"+url.PathEscape(*name), nil)
+		if err != nil || !*s.asJSON {
+			return err
+		}
+		return writeJSON(s.OutOrStdout(), struct{ Name, State string }{*name, "deleted"})
+	})
+}
+
+// setGroup makes join-group and leave-group.
+func setGroup(open opener, name string, join bool) *cobra.Command {
+	short := "take a user out of a group"
+	if join {
+		short = "give a user the rights of a group"
+	}
+	s := newCommand(open, &cobra.Command{
+		Use:     name + " -g GROUP {-e ADDRESS | -i ID} [-V ID]",
+		Short:   short,
+		Example: "  ostor-s3-admin " + name + " -g readers -e bob@example.com",
+	}).withUser()
+	group := s.groupFlag()
+	return s.run(func(ctx context.Context, c *client) error {
+		u, err := s.change(ctx, c, func(u *admin.User) (admin.UserChange, error) {
+			groups := slices.DeleteFunc(u.Groups, func(g string) bool { return g == *group })
+			if join {
+				groups = append(groups, *group)
+			}
+			return admin.UserChange{Groups: &groups}, nil
+		})
+		return s.printRights(&u, err)
+	})
+}
+
+func addTrust(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use: "add-trust {-e ADDRESS | -i ID} {--user USER | --issuer URL --audience NAME --claim NAME=VALUE...} " +
+			"[-V ID]",
+		Short: "let others get temporary keys of a user",
+		Long: `add-trust lets somebody get temporary keys of a user: another user with AssumeRole, or the users of an
+OpenID Connect provider with AssumeRoleWithWebIdentity. The tokens of the provider must be for the
+audience, in aud or azp, and have all claims. * in the value of a claim stands for any text, and a
+dot in its name leads into an object, as in realm_access.roles.`,
+		Example: `  ostor-s3-admin add-trust -e deploy@example.com --user bob@example.com
+  ostor-s3-admin add-trust -e deploy@example.com --issuer https://token.actions.githubusercontent.com \
+    --audience sts.amazonaws.com --claim sub=repo:example/shop:*`,
+	}).withUser()
+	user := s.Flags().String("user", "", "e-mail address or id of the `USER` that may get keys")
+	issuer := s.Flags().String("issuer", "", "`URL` of an OpenID Connect provider")
+	audience := s.Flags().String("audience", "", "`NAME` of the audience or client of its tokens")
+	claims := s.Flags().StringArray("claim", nil, "`NAME=VALUE` that a token must have, such as sub=alice")
+	s.MarkFlagsOneRequired("user", "issuer")
+	s.MarkFlagsMutuallyExclusive("user", "issuer")
+	return s.run(func(ctx context.Context, c *client) error {
+		t := account.Trust{Issuer: *issuer, Audience: *audience}
+		for _, claim := range *claims {
+			name, value, ok := strings.Cut(claim, "=")
+			if !ok {
+				return command.Usage(fault.New(fault.Invalid, "--claim %q: want NAME=VALUE", claim))
+			}
+			if _, twice := t.Claims[name]; twice {
+				return command.Usage(fault.New(fault.Invalid, "--claim %q is given twice: add a trust for each value",
+					name))
+			}
+			if t.Claims == nil {
+				t.Claims = map[string]string{}
+			}
+			t.Claims[name] = value
+		}
+		if *user != "" {
+			var err error
+			if t.User, err = findUser(ctx, c, *user); err != nil {
+				return err
+			}
+		}
+		if err := t.Check(); err != nil {
+			return command.Usage(err)
+		}
+		u, err := s.change(ctx, c, func(u *admin.User) (admin.UserChange, error) {
+			trusts := append(u.Trusts, t)
+			return admin.UserChange{Trusts: &trusts}, nil
+		})
+		if err != nil || *s.asJSON {
+			return s.printRights(&u, err)
+		}
+		return s.printf("RoleArn: arn:aws:iam::%s:role/%s\n", cmp.Or(u.Owner, u.ID), u.ID)
+	})
+}
+
+func removeTrusts(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:   "rm-trusts {-e ADDRESS | -i ID} [-V ID]",
+		Short: "let nobody get temporary keys of a user any more",
+		Long: `rm-trusts removes everything that add-trust has added to a user. Existing temporary keys
+work until they expire. To end them now, disable the user.`,
+		Example: "  ostor-s3-admin rm-trusts -e deploy@example.com",
+	}).withUser()
+	return s.run(func(ctx context.Context, c *client) error {
+		id, err := s.userID(ctx, c)
+		if err != nil {
+			return err
+		}
+		u, err := call[admin.User](ctx, c, "PATCH", "/users/"+id, admin.UserChange{Trusts: &[]account.Trust{}})
+		return s.printRights(&u, err)
+	})
+}
+
+func explain(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:   "explain --user USER --action ACTION --resource RESOURCE [--condition NAME=VALUE] [-V ID]",
+		Short: "say whether a user may do something, and which rule decides",
+		Long: `explain says whether a request would be allowed, and why. Policies can have conditions, for example on
+the address of the client. Give the values with --condition.`,
+		Example: `  ostor-s3-admin explain --user bob@example.com --action s3:GetObject --resource bucket1/key
+  ostor-s3-admin explain --user anonymous --action s3:ListBucket --resource arn:aws:s3:::bucket1 \
+    --condition aws:SourceIp=192.0.2.1`,
+	})
+	user := s.Flags().String("user", "", "e-mail address or id of the `USER`, or anonymous")
+	action := s.Flags().String("action", "", "`ACTION` as in policies, such as s3:GetObject")
+	resource := s.Flags().String("resource", "", "`BUCKET` or BUCKET/KEY, also as an ARN")
+	conditions := s.Flags().StringArray("condition", nil, "`NAME=VALUE` of a condition key")
+	s.require("user")
+	s.require("action")
+	return s.run(func(ctx context.Context, c *client) error {
+		id := *user
+		if id != admin.Anonymous {
+			var err error
+			if id, err = findUser(ctx, c, id); err != nil {
+				return err
+			}
+		}
+		q := url.Values{"user": {id}, "action": {*action}, "resource": {*resource}, "condition": *conditions}
+		e, err := call[admin.Explanation](ctx, c, "GET", "/explain?"+q.Encode(), nil)
+		if err != nil {
+			return err
+		}
+		if *s.asJSON {
+			return writeJSON(s.OutOrStdout(), e)
+		}
+		answer := "denied"
+		if e.Allowed {
+			answer = "allowed"
+		}
+		return s.printf("%s: %s (%s)\n", answer, e.Reason, e.Rule)
+	})
+}

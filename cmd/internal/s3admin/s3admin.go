@@ -1,0 +1,225 @@
+// Package s3admin has the flags and the output of the command ostor-s3-admin.
+package s3admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/gateway/admin"
+	"ostor/internal/cluster"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+)
+
+// Command returns ostor-s3-admin.
+func Command() *cobra.Command { return config.WarnOfVariables(rootCommand(open)) }
+
+// timeout is the longest that a command may take, except for those that work on all buckets.
+// delete-user waits account.MaxTTL of it.
+const timeout = time.Minute
+
+// target says what a command manages.
+type target struct {
+	config                   daemon.Config
+	mount, endpoint, profile string
+}
+
+// opener returns a client.
+type opener func(ctx context.Context, t target) (*client, error)
+
+func open(ctx context.Context, t target) (*client, error) {
+	if t.endpoint != "" || t.profile != "" {
+		return openEndpoint(ctx, t.endpoint, t.profile)
+	}
+	if t.mount == "" {
+		var err error
+		if t.mount, err = config.DirArg(nil); err != nil {
+			if cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_ENDPOINT_URL"), os.Getenv("AWS_ENDPOINT_URL_S3")) != "" {
+				return openEndpoint(ctx, "", "")
+			}
+			return nil, command.Usage(fault.New(fault.Invalid, "say what to manage: the ostor directory of the "+
+				"cluster with --mount or OSTOR_MOUNT, or an endpoint with --endpoint-url and --profile"))
+		}
+	}
+	return openMount(t.config, t.mount)
+}
+
+func rootCommand(open opener) *cobra.Command {
+	root := &cobra.Command{
+		Use:   "ostor-s3-admin",
+		Short: "manage S3 users, buckets, quotas and limits",
+		Long: `ostor-s3-admin manages the S3 users of a volume, their buckets, quotas and limits.
+
+On a host with the mount it finds the running cluster through its ostor directory (--mount or
+OSTOR_MOUNT). From any other machine it uses an S3 endpoint and the keys of a system user
+(create-user -S), which it finds as the AWS tools do: in a profile, or in AWS_ACCESS_KEY_ID and
+AWS_SECRET_ACCESS_KEY.
+
+All gateways adopt a change within five seconds.
+
+` + adminExitCodes,
+		Example: `  ostor-s3-admin list-all-buckets
+  ostor-s3-admin list-all-buckets --endpoint-url https://s3.example.com --profile admin`,
+	}
+	root.AddCommand(createUser(open), queryUsers(open), queryUserInfo(open), setState(open, "disable-user", true),
+		setState(open, "enable-user", false), deleteUser(open), genAccessKey(open), revokeAccessKey(open),
+		createAccount(open), listAccounts(open), queryAccount(open), deleteAccount(open), importMinIO(open),
+		listBuckets(open), queryBucket(open), queryUsage(open), changeOwner(open), deleteBucket(open),
+		setReplicationTarget(open), replicateBucket(open), listFailedCopies(open), retryFailedCopies(open),
+		setPolicy(open), queryPolicy(open), removePolicy(open), listGroups(open), deleteGroup(open),
+		setGroup(open, "join-group", true), setGroup(open, "leave-group", false), addTrust(open), removeTrusts(open),
+		explain(open), addTarget(open), listTargets(open), testTarget(open), removeTarget(open),
+		setQuotas(open), queryQuotas(open), removeQuotas(open), setLimits(open), queryLimits(open), removeLimits(open))
+	return root
+}
+
+const adminExitCodes = `Exit codes: 0 done; 1 failed, the message says why; 2 wrong usage.`
+
+// subcommand is one command with the flags that all commands have.
+type subcommand struct {
+	*cobra.Command
+	open   opener
+	config func() (daemon.Config, error)
+	target target
+	asJSON *bool
+	slow   bool // it may take longer than timeout
+
+	email, id *string // of withUser
+}
+
+func newCommand(open opener, c *cobra.Command) *subcommand {
+	c.Args = cobra.NoArgs
+	if c.Long == "" {
+		c.Long = strings.ToUpper(c.Short[:1]) + c.Short[1:] + "."
+	}
+	c.Long += "\n\n" + adminExitCodes
+	s := &subcommand{Command: c, open: open}
+	c.Flags().StringP("volume", "V", "", "volume `ID` (default: the only one)")
+	s.config = config.Add(c, "cluster-key", "run-dir", "log", "log-json", "tls-cert", "tls-key", "tls-ca")
+	c.Flags().StringVar(&s.target.mount, "mount", "", "ostor `DIR` of the cluster, on its mount (default: OSTOR_MOUNT)")
+	c.Flags().StringVar(&s.target.endpoint, "endpoint-url", "", "manage through this S3 endpoint: a `URL`")
+	c.Flags().StringVar(&s.target.profile, "profile", "",
+		"`NAME` of the profile with keys and endpoint, as for the AWS tools")
+	if err := c.Flags().SetAnnotation("profile", config.Other, nil); err != nil {
+		panic(err) // the flag is one line above
+	}
+	s.asJSON = c.Flags().Bool("json", false, "print JSON")
+	return s
+}
+
+// withUser adds the flags that name a user.
+func (s *subcommand) withUser() *subcommand {
+	s.addUser()
+	s.MarkFlagsOneRequired("email", "id")
+	return s
+}
+
+func (s *subcommand) addUser() {
+	s.email = s.Flags().StringP("email", "e", "", "the user's e-mail `ADDRESS`")
+	s.id = s.Flags().StringP("id", "i", "", "the user's `ID`, 16 hexadecimal digits")
+	s.MarkFlagsMutuallyExclusive("email", "id")
+}
+
+// require makes a flag required.
+func (s *subcommand) require(flag string) {
+	if err := s.MarkFlagRequired(flag); err != nil {
+		panic(err) // the flag does not exist
+	}
+}
+
+// run sets the function of the command.
+func (s *subcommand) run(f func(ctx context.Context, c *client) error) *cobra.Command {
+	s.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+		ctx := cmd.Context()
+		if !s.slow {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, timeout)
+			defer cancel()
+		}
+		if s.target.config, err = s.config(); err != nil {
+			return err
+		}
+		if s.target.config.Log == "info" && !cmd.Flags().Changed("log") {
+			s.target.config.Log = "error" // people and scripts read the output
+		}
+		c, err := s.open(ctx, s.target)
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, c.close()) }()
+		if err := s.checkVolume(ctx, c); err != nil {
+			return err
+		}
+		return f(ctx, c)
+	}
+	return s.Command
+}
+
+// runForUser is run for a command about the user that the flags name.
+func (s *subcommand) runForUser(f func(ctx context.Context, c *client, u *admin.User) error) *cobra.Command {
+	return s.run(func(ctx context.Context, c *client) error {
+		u, err := s.user(ctx, c)
+		if err != nil {
+			return err
+		}
+		return f(ctx, c, &u)
+	})
+}
+
+// checkVolume returns an error when an endpoint serves another volume than the one that was named.
+func (s *subcommand) checkVolume(ctx context.Context, c *client) error {
+	want := s.target.config.Volume
+	if want == "" || c.mount != "" {
+		return nil
+	}
+	info, err := call[admin.Info](ctx, c, "GET", "/info", nil)
+	if err == nil && info.Volume != want {
+		err = fault.New(fault.Invalid, "the endpoint serves volume %s, not %s", info.Volume, want)
+	}
+	return err
+}
+
+// user finds the user that the flags name.
+func (s *subcommand) user(ctx context.Context, c *client) (admin.User, error) {
+	if *s.email != "" {
+		return userByEmail(ctx, c, *s.email)
+	}
+	id, err := s.userID(ctx, c)
+	if err != nil {
+		return admin.User{}, err
+	}
+	return call[admin.User](ctx, c, "GET", "/users/"+id, nil)
+}
+
+func userByEmail(ctx context.Context, c *client, address string) (admin.User, error) {
+	page, err := call[admin.UserPage](ctx, c, "GET", "/users?email="+url.QueryEscape(address), nil)
+	if err == nil && len(page.Users) == 0 {
+		err = fault.New(fault.NotFound, "there is no user with e-mail address %s", address)
+	}
+	if err != nil {
+		return admin.User{}, err
+	}
+	return page.Users[0], nil
+}
+
+// userID returns the id of the user that the flags name.
+func (s *subcommand) userID(ctx context.Context, c *client) (string, error) {
+	if *s.email != "" {
+		u, err := s.user(ctx, c)
+		return u.ID, err
+	}
+	id, err := cluster.ParseID(*s.id)
+	if err != nil || id == 0 {
+		return "", command.Usage(fault.New(fault.Invalid, "%q is not a user id: want 16 hexadecimal digits", *s.id))
+	}
+	return cluster.UserID(id).String(), nil
+}

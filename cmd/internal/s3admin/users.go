@@ -1,0 +1,283 @@
+package s3admin
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net/url"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"ostor/gateway/admin"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+	"ostor/internal/typed"
+)
+
+func createUser(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:   "create-user -e ADDRESS [-S | --owner USER] [-V ID]",
+		Short: "create a user with a key pair",
+		Long: `create-user creates a user with a key pair. With --owner he is a member: he works in the buckets of
+that user, and may do there what policies and groups allow (set-policy, join-group).`,
+		Example: `  ostor-s3-admin create-user -e user@email.com
+  ostor-s3-admin create-user -e billing -S
+  ostor-s3-admin create-user -e bob@email.com --owner user@email.com`,
+	})
+	email := s.Flags().StringP("email", "e", "", "the user's e-mail `ADDRESS`, which must be unique")
+	system := s.Flags().BoolP("system", "S", false, "the user may manage users, buckets and settings")
+	owner := s.Flags().String("owner", "", "e-mail address or id of the `USER` in whose buckets the new one works")
+	s.MarkFlagsMutuallyExclusive("system", "owner")
+	s.require("email")
+	return s.run(func(ctx context.Context, c *client) error {
+		n := admin.NewUser{Email: *email, System: *system}
+		if *owner != "" {
+			var err error
+			if n.Owner, err = findUser(ctx, c, *owner); err != nil {
+				return err
+			}
+		}
+		u, err := call[admin.User](ctx, c, "POST", "/users", n)
+		if err != nil {
+			return err
+		}
+		if *s.asJSON {
+			return writeJSON(s.OutOrStdout(), jsonUser(&u, true))
+		}
+		return writeCreated(s.OutOrStdout(), &u)
+	})
+}
+
+// eachUser calls f for one page of users after the other. filter selects some of them.
+func eachUser(ctx context.Context, c *client, filter url.Values, f func(users []admin.User) error) error {
+	return eachPage(ctx, c, "/users", filter, func(page *admin.UserPage) (next string, err error) {
+		return page.Next, f(page.Users)
+	})
+}
+
+func queryUsers(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:   "query-users [-a] [-X] [-g GROUP | --owner USER | -k KEY] [-V ID]",
+		Short: "list users with their access keys",
+		Long: `query-users prints the id, access key, secret key and e-mail address of each user. A second access key
+has its own line. Users without keys have minus signs. Secret keys are shown as *** without -a. An
+endpoint does not send secret keys.`,
+		Example: "  ostor-s3-admin query-users\n  ostor-s3-admin query-users " +
+			"-a -X",
+	})
+	secrets := s.Flags().BoolP("all", "a", false, "show secret keys")
+	asXML := s.Flags().BoolP("xml", "X", false, "print XML")
+	group := s.Flags().StringP("group", "g", "", "only users in the group with this `NAME`")
+	owner := s.Flags().String("owner", "", "only members of this `USER`: an e-mail address or id")
+	key := s.Flags().StringP("key", "k", "", "only the user who has this access `KEY`")
+	s.MarkFlagsMutuallyExclusive("group", "owner", "key")
+	s.MarkFlagsMutuallyExclusive("xml", "json")
+	s.slow = true
+	return s.run(func(ctx context.Context, c *client) error {
+		filter := url.Values{}
+		if *group != "" {
+			filter.Set("group", *group)
+		}
+		if *key != "" {
+			filter.Set("key", *key)
+		}
+		if *owner != "" {
+			id, err := findUser(ctx, c, *owner)
+			if err != nil {
+				return err
+			}
+			filter.Set("owner", id)
+		}
+		w := bufio.NewWriter(s.OutOrStdout())
+		switch {
+		case *s.asJSON:
+			if err := writeList(w, "Users", func(add func(any) error) error {
+				return eachUser(ctx, c, filter, func(users []admin.User) error {
+					for i := range users {
+						if err := add(jsonUser(&users[i], *secrets)); err != nil {
+							return err
+						}
+					}
+					return nil
+				})
+			}); err != nil {
+				return err
+			}
+		case *asXML:
+			if err := writeUsersXML(w, *secrets, func(f func([]admin.User) error) error {
+				return eachUser(ctx, c, filter, f)
+			}); err != nil {
+				return err
+			}
+		default:
+			err := eachUser(ctx, c, filter, func(users []admin.User) error { return writeUsers(w, users, *secrets) })
+			if err != nil {
+				return err
+			}
+		}
+		return w.Flush()
+	})
+}
+
+func queryUserInfo(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:     "query-user-info {-e ADDRESS | -i ID} [-V ID]",
+		Short:   "show a user with access and secret keys",
+		Example: "  ostor-s3-admin query-user-info -e user@email.com",
+	}).withUser()
+	return s.runForUser(func(ctx context.Context, c *client, u *admin.User) error {
+		if *s.asJSON {
+			return writeJSON(s.OutOrStdout(), jsonUser(u, true))
+		}
+		return writeUser(s.OutOrStdout(), u)
+	})
+}
+
+// setState makes disable-user and enable-user. They print nothing.
+func setState(open opener, name string, disable bool) *cobra.Command {
+	short := "let a disabled user in again"
+	if disable {
+		short = "refuse all requests of a user; keys and buckets stay"
+	}
+	s := newCommand(open, &cobra.Command{
+		Use:     name + " {-e ADDRESS | -i ID} [-n ACCOUNT] [-V ID]",
+		Short:   short,
+		Example: "  ostor-s3-admin " + name + " -e user@email.com",
+	}).withUser()
+	account := s.accountFlag()
+	return s.run(func(ctx context.Context, c *client) error {
+		id, err := s.userID(ctx, c)
+		if err != nil {
+			return err
+		}
+		_, err = call[any](ctx, c, "PATCH", userPath(id, *account), admin.UserChange{Disabled: &disable})
+		if err != nil || !*s.asJSON {
+			return err
+		}
+		return writeJSON(s.OutOrStdout(), stateJSON{UserID: id, State: admin.StateName(disable)})
+	})
+}
+
+func deleteUser(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:   "delete-user {-e ADDRESS | -i ID} [-V ID]",
+		Short: "delete a user without buckets and members",
+		Long: `delete-user deletes a user and the access keys. If the user has buckets or members it fails: delete
+them first.
+It first disables the user, and waits five seconds until all gateways know it, so that no bucket can
+be created meanwhile. After an interruption the user may stay disabled.`,
+		Example: "  ostor-s3-admin delete-user -i bf0b3b15eb7c9019",
+	}).withUser()
+	return s.run(func(ctx context.Context, c *client) error {
+		id, err := s.userID(ctx, c)
+		if err != nil {
+			return err
+		}
+		if _, err := call[struct{}](ctx, c, "DELETE", "/users/"+id, nil); err != nil {
+			return err
+		}
+		if *s.asJSON {
+			return writeJSON(s.OutOrStdout(), stateJSON{UserID: id, State: "deleted"})
+		}
+		return s.printf("Deleted user: user id=%s\n", id)
+	})
+}
+
+func genAccessKey(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:   "gen-access-key {-e ADDRESS | -i ID} [-n ACCOUNT] [-k KEY] [--expires TIME] [-V ID]",
+		Short: "add a key pair to a user",
+		Long: `gen-access-key adds a key pair to a user, or to one of his accounts. Each can have two.
+
+With -k, the user keeps an access key from another system. The command then asks for its secret key,
+or reads that from its standard input.`,
+		Example: `  ostor-s3-admin gen-access-key -e user@email.com
+  ostor-s3-admin gen-access-key -e user@email.com -k AKIAIOSFODNN7EXAMPLE < secret.txt
+  ostor-s3-admin gen-access-key -e user@email.com --expires 2027-01-31`,
+	}).withUser()
+	account := s.Flags().StringP("account", "n", "",
+		"`NAME` of the account that gets the key (default: the user himself)")
+	key := s.Flags().StringP("key", "k", "", "access `KEY` id that the user has already")
+	expires := s.Flags().String("expires", "",
+		"`TIME` when the key stops working: 30d, 2027-01-31 (midnight UTC) or 2027-01-31T12:00:00Z")
+	return s.run(func(ctx context.Context, c *client) error {
+		n := admin.NewKey{Account: *account, AccessKey: *key}
+		var err error
+		if *expires != "" {
+			t, err := typed.Future(*expires, time.Now())
+			if err != nil {
+				return command.Usage(fault.Wrap(fault.Invalid, err, "--expires"))
+			}
+			n.Expires = &t
+		}
+		if *key != "" {
+			if n.SecretKey, err = readSecret(s); err != nil {
+				return err
+			}
+		}
+		id, err := s.userID(ctx, c)
+		if err != nil {
+			return err
+		}
+		k, err := call[admin.Key](ctx, c, "POST", "/users/"+id+"/keys", n)
+		if err != nil {
+			return err
+		}
+		if *key != "" {
+			k.SecretKey = hidden // the user knows it
+		}
+		if *s.asJSON {
+			return writeJSON(s.OutOrStdout(), changedKeyJSON{UserID: id,
+				LegacyKey: admin.LegacyKey{AWSAccessKeyID: k.AccessKey, AWSSecretAccessKey: k.SecretKey}})
+		}
+		return s.printf("Generate access key: user id=%s, access key id=%s,\nsecret access "+
+			"key=%s\n", id, k.AccessKey, k.SecretKey)
+	})
+}
+
+// readSecret reads a secret key without showing it.
+func readSecret(s *subcommand) (string, error) {
+	if in, ok := s.InOrStdin().(*os.File); ok && term.IsTerminal(int(in.Fd())) {
+		fmt.Fprint(s.ErrOrStderr(), "Secret key: ")
+		b, err := term.ReadPassword(int(in.Fd()))
+		fmt.Fprintln(s.ErrOrStderr())
+		return nonEmpty(typed.Secret(b), err)
+	}
+	return nonEmpty(typed.SecretLine(s.InOrStdin()))
+}
+
+// nonEmpty refuses an empty secret, for which the API would make a random one that nobody sees.
+func nonEmpty(secret string, err error) (string, error) {
+	if err == nil && secret == "" {
+		err = fault.New(fault.Invalid, "standard input has no secret key")
+	}
+	return secret, err
+}
+
+func revokeAccessKey(open opener) *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:     "revoke-access-key {-e ADDRESS | -i ID} -k KEY [-V ID]",
+		Short:   "remove a key pair of a user",
+		Example: "  ostor-s3-admin revoke-access-key -e user@email.com -k de86d1c19e616455YIPU",
+	}).withUser()
+	key := s.Flags().StringP("key", "k", "", "access `KEY` id of the pair")
+	s.Flags().StringP("account", "n", "", "`NAME` of the account that has the key; the key is enough")
+	s.require("key")
+	return s.run(func(ctx context.Context, c *client) error {
+		id, err := s.userID(ctx, c)
+		if err != nil {
+			return err
+		}
+		if _, err := call[struct{}](ctx, c, "DELETE", "/users/"+id+"/keys/"+url.PathEscape(*key), nil); err != nil {
+			return err
+		}
+		if *s.asJSON {
+			return writeJSON(s.OutOrStdout(), changedKeyJSON{UserID: id,
+				LegacyKey: admin.LegacyKey{AWSAccessKeyID: *key}, State: "revoked"})
+		}
+		return s.printf("Revoke access key: user id=%s, access key id=%s\n", id, *key)
+	})
+}

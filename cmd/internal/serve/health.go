@@ -1,0 +1,77 @@
+package serve
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+)
+
+// healthTimeout is longer than a gateway needs for its own check.
+const healthTimeout = 5 * time.Second
+
+func healthCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "health",
+		Short: "ask the S3 endpoint of this host whether it can serve",
+		Long: `health asks the endpoint in --listen, or in the same settings that serve reads, whether it can serve
+requests. It is for the health checks of containers.
+
+Exit codes: 0 it can serve; 1 it can't, or there is none; 2 wrong usage.`,
+		Example: `  ostor health
+  ostor health --listen 127.0.0.1:9000`,
+		Args: cobra.NoArgs,
+	}
+	settings := config.Add(cmd, "listen", "https-cert", "https-key")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		c, err := settings()
+		if err != nil {
+			return err
+		}
+		return askReady(cmd.Context(), c.Listen, c.HTTPSCert != "")
+	}
+	return cmd
+}
+
+// askReady returns nil when the server that listens on an address of this host can serve.
+func askReady(ctx context.Context, listen string, https bool) error {
+	host, port, err := net.SplitHostPort(listen)
+	if err != nil {
+		return command.Usage(fault.Wrap(fault.Invalid, err, "--listen"))
+	}
+	switch host {
+	case "", "0.0.0.0":
+		host = "127.0.0.1"
+	case "::":
+		host = "::1"
+	}
+	url := "http://"
+	if https {
+		url = "https://"
+	}
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url+net.JoinHostPort(host, port)+"/-/ready", nil)
+	if err != nil {
+		return err
+	}
+	// The certificate is for the name that clients use, and this request carries no secrets.
+	client := http.Client{Transport: &http.Transport{
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} //nolint:gosec // see above
+	reply, err := client.Do(r)
+	if err != nil {
+		return fault.Wrap(fault.Unavailable, err, "no S3 endpoint answers")
+	}
+	_ = reply.Body.Close()
+	if reply.StatusCode != http.StatusOK {
+		return fault.New(fault.Unavailable, "%s says that it cannot serve: %s", listen, reply.Status)
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+package serve
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"ostor"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/gateway/sigv4"
+	"ostor/internal/command"
+)
+
+const adminName = "ostor-s3-admin"
+
+// hints makes the commands that serve prints. They work when pasted into another shell of this
+// host, which may have another working directory and none of serve's settings.
+type hints struct {
+	admin      string // how a shell calls ostor-s3-admin; "" = it is not installed
+	adminFlags string // that lead it to the served volume
+	aws        bool   // the AWS command line is installed
+	region     string
+}
+
+func findHints(c *daemon.Config, dir, volume string) hints {
+	self, _ := os.Executable() // without it, only PATH is searched
+	_, noAWS := exec.LookPath("aws")
+	h := hints{admin: findAdmin(self), aws: noAWS == nil, region: cmp.Or(c.Region, sigv4.DefaultRegion),
+		adminFlags: pathFlag("mount", dir)}
+	if c.Key != "" {
+		h.adminFlags += pathFlag("cluster-key", c.Key)
+	}
+	if fsys, err := fsbackend.NewOS(dir); err == nil {
+		if all, _ := discovery.Volumes(fsys); len(all) > 1 {
+			h.adminFlags += " --volume " + volume
+		}
+	}
+	return h
+}
+
+func pathFlag(name, path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		path = abs
+	}
+	return " --" + name + " " + command.Quote(path)
+}
+
+// findAdmin prefers the ostor-s3-admin beside the program self, because it has the same version.
+func findAdmin(self string) string {
+	onPath, pathErr := exec.LookPath(adminName)
+	beside, besideErr := exec.LookPath(filepath.Join(filepath.Dir(self), adminName))
+	switch {
+	case besideErr == nil && (pathErr != nil || !sameFile(onPath, beside)):
+		return command.Quote(beside)
+	case pathErr == nil:
+		return adminName
+	}
+	return ""
+}
+
+func sameFile(a, b string) bool {
+	first, firstErr := os.Stat(a)
+	second, secondErr := os.Stat(b)
+	return firstErr == nil && secondErr == nil && os.SameFile(first, second)
+}
+
+// adminCommand returns the lines that say how to show something with ostor-s3-admin.
+func (h hints) adminCommand(what, args string) string {
+	if h.admin == "" {
+		return fmt.Sprintf("The program %s shows %s. It is not installed: \"make build\" builds it.\n", adminName, what)
+	}
+	return fmt.Sprintf("This shows %s:\n  %s %s%s\n", what, h.admin, args, h.adminFlags)
+}
+
+// tryIt returns the lines that make a first bucket.
+func (h hints) tryIt(s3 *ostor.Server, secret string) string {
+	endpoint := reachable(s3.Endpoint)
+	if h.aws {
+		return fmt.Sprintf("  export AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s AWS_DEFAULT_REGION=%s\n"+
+			"  aws --endpoint-url %s s3 mb s3://hello\n",
+			command.Quote(s3.AccessKey), command.Quote(secret), command.Quote(h.region), command.Quote(endpoint))
+	}
+	return fmt.Sprintf("  curl --aws-sigv4 %s -u %s \\\n    -H x-amz-content-sha256:UNSIGNED-PAYLOAD -X PUT %s\n",
+		command.Quote("aws:amz:"+h.region+":s3"), command.Quote(s3.AccessKey+":"+secret),
+		command.Quote(endpoint+"/hello"))
+}
+
+// reachable replaces "all addresses" in a URL with one that a client can call.
+func reachable(endpoint string) string {
+	u, err := url.Parse(endpoint)
+	if err != nil || !net.ParseIP(u.Hostname()).IsUnspecified() {
+		return endpoint
+	}
+	u.Host = net.JoinHostPort("127.0.0.1", u.Port())
+	return u.String()
+}

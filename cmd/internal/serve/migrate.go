@@ -1,0 +1,329 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awsconfig "github.com/aws/aws-sdk-go-v2/config"
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"ostor/internal/command"
+	"ostor/internal/fault"
+	"ostor/internal/plain"
+	"ostor/internal/progress"
+	"ostor/internal/typed"
+	"ostor/migrate"
+)
+
+func migrateCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "migrate SOURCE",
+		Short: "copy buckets from MinIO or another S3 store",
+		Long: `migrate copies the buckets of the S3 endpoint SOURCE into ostor, with all versions, delete markers,
+metadata, tags and locks. Version ids, times and ETags stay the same. Then it copies the
+configurations of the buckets, compares both stores, and lists what is different or does not fit.
+
+It needs the keys of a system user of ostor, who becomes the owner of the buckets:
+  --profile NAME           a profile of ~/.aws, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+The keys of the source come from
+  --source-profile NAME    a profile of ~/.aws, or
+  SOURCE_ACCESS_KEY_ID and SOURCE_SECRET_ACCESS_KEY, or a prompt
+
+If ostor runs with the root key of MinIO, --iam makes the user with this key the owner of the buckets.
+
+Stop it at any time, and start the same command again to continue.
+
+With --follow it goes on after the first copy: it copies what changes at the source, and also deletes
+what is deleted there. MinIO reports its changes, so they arrive after seconds. Other stores are listed
+again and again. To switch, stop the applications that write to the source, and press Ctrl-C: the
+command compares all keys a last time, copies the differences, and ends. Press Ctrl-C again to end it
+at once.
+
+Exit codes: 0 everything is copied; 1 an object or a user is missing or different, or it failed;
+2 wrong usage.`,
+		Example: `  ostor migrate http://minio:9000 --dry-run                      count, and list what will not fit
+  ostor migrate http://minio:9000 --to http://127.0.0.1:9000     copy all buckets
+  ostor migrate http://minio:9000 --to http://127.0.0.1:9000 --iam myminio-iam-info.zip   users, too
+  ostor migrate https://s3.amazonaws.com --source-profile aws --profile ostor --bucket photos
+  ostor migrate http://minio:9000 --to http://127.0.0.1:9000 --follow
+  ostor migrate http://minio:9000 --to http://127.0.0.1:9000 --compare --read-back   after the switch`,
+		Args: cobra.ExactArgs(1),
+	}
+	var o migrateOptions
+	f := cmd.Flags()
+	f.StringVar(&o.to, "to", "", "endpoint `URL` of ostor (default: endpoint_url of the profile, or AWS_ENDPOINT_URL)")
+	f.StringVar(&o.profile, "profile", "", "`NAME` of the profile with the keys of a system user of ostor")
+	f.StringVar(&o.sourceProfile, "source-profile", "", "`NAME` of the profile with the keys of the source")
+	f.StringVar(&o.sourceRegion, "source-region", "", "`REGION` of the source (default us-east-1)")
+	f.StringArrayVar(&o.buckets, "bucket", nil, "copy only this bucket, also one of another owner; can be given "+
+		"several times")
+	f.IntVar(&o.workers, "workers", 16, "how many objects to copy at the same time")
+	f.BoolVar(&o.dryRun, "dry-run", false, "change nothing: count, and list what will not fit")
+	f.BoolVar(&o.compare, "compare", false, "change nothing: only compare both stores")
+	f.BoolVar(&o.anyETag, "any-etag", false, "also copy objects whose bytes do not have the MD5 that their ETag says")
+	f.BoolVar(&o.readBack, "read-back", false, "read all copies again at the end, and compare their bytes")
+	f.BoolVar(&o.acls, "acls", false, "also copy ACLs that let everybody read; for sources with ACLs, unlike MinIO")
+	f.BoolVar(&o.follow, "follow", false, "after the copy, go on to copy what changes at the source")
+	f.DurationVar(&o.every, "every", 10*time.Second, "with --follow: time between two reports, or between the "+
+		"beginnings of two listings of a source that does not report its changes")
+	f.StringVar(&o.state, "state", "", "`FILE` that says how far the copy is (default: one in ~/.local/state/ostor)")
+	f.StringVar(&o.iam, "iam", "", "first import the users, groups and policies in `FILE`, which "+
+		"\"mc admin cluster iam export\" has written")
+	f.BoolVar(&o.json, "json", false, "print each finding and the report as one line of JSON")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return runMigrate(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), args[0], &o)
+	}
+	return cmd
+}
+
+type migrateOptions struct {
+	to, profile, sourceProfile, sourceRegion, state string
+	iam                                             string
+	buckets                                         []string
+	workers                                         int
+	every                                           time.Duration
+	dryRun, compare, readBack, acls, follow, json   bool
+	anyETag                                         bool
+}
+
+func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *migrateOptions) error {
+	if o.workers < 1 || o.every < time.Second {
+		return command.Usage(fault.New(fault.Invalid, "--workers must be at least 1, and --every at least 1s"))
+	}
+	if o.dryRun && o.follow || o.dryRun && o.compare || o.compare && o.follow {
+		return command.Usage(fault.New(fault.Invalid, "--dry-run, --compare and --follow exclude each other"))
+	}
+	m := &migrate.Migration{Buckets: o.buckets, Workers: o.workers, ReadBack: o.readBack, CompareOnly: o.compare,
+		AnyETag: o.anyETag,
+		ACLs:    o.acls, State: o.state}
+	var err error
+	if m.From, err = openSource(ctx, source, o, errOut); err != nil {
+		return command.Usage(err)
+	}
+	if m.To, err = openTarget(ctx, o); err != nil && !o.dryRun {
+		return command.Usage(err)
+	}
+	if m.State == "" && !o.dryRun {
+		if m.State, err = stateFile(m); err != nil {
+			return err
+		}
+	}
+	failed, err := o.moveUsers(ctx, m, out)
+	if err != nil {
+		return err
+	}
+	if err := copyBuckets(ctx, out, errOut, m, o); err != nil || failed == 0 || o.dryRun {
+		return err
+	}
+	return fault.New(fault.Exists, "%d users, groups or service accounts were not imported, so their applications "+
+		"will not work: the first lines say why", failed)
+}
+
+func copyBuckets(ctx context.Context, out, errOut io.Writer, m *migrate.Migration, o *migrateOptions) error {
+	m.Found = func(f migrate.Finding) { printLine(out, o.json, "finding", f, f.String()) }
+	title := "copying"
+	if o.dryRun {
+		title = "counting"
+	}
+	m.Bar = progress.Start(errOut, title, progress.Bytes)
+	if o.follow {
+		return follow(ctx, out, m, o)
+	}
+	run := m.Run
+	if o.dryRun {
+		run = m.DryRun
+	}
+	r, err := run(ctx)
+	m.Bar.Finish()
+	if err != nil {
+		return stopped(ctx, err)
+	}
+	printLine(out, o.json, "report", r, describeReport(&r, o.dryRun))
+	return complete(&r)
+}
+
+// stopped returns the error of a command that may have been stopped by a signal.
+func stopped(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return fault.New(fault.Unavailable, "stopped: start the same command again to continue")
+	}
+	return err
+}
+
+func complete(r *migrate.Report) error {
+	if r.Failed+r.Different > 0 {
+		return fault.New(fault.Other, "ostor does not have everything: the lines above say what is missing and why")
+	}
+	return nil
+}
+
+// follow copies until a signal comes, and then once more.
+func follow(ctx context.Context, out io.Writer, m *migrate.Migration, o *migrateOptions) error {
+	// After the first signal, another ^C ends the process at once.
+	defer context.AfterFunc(ctx, func() { signal.Reset(os.Interrupt) })()
+	var last migrate.Pass
+	err := m.Follow(ctx, migrate.Following{Every: o.every,
+		Note: func(text string) { printLine(out, o.json, "note", text, text) },
+		Behind: func(b migrate.Behind) {
+			text := fmt.Sprintf("%d objects to copy, newest change %s ago", b.Waiting,
+				time.Since(b.Newest).Round(time.Second))
+			if b.Failed > 0 {
+				text += fmt.Sprintf(" (%d failed, and are tried again)", b.Failed)
+			}
+			printLine(out, o.json, "behind", b, text)
+		},
+		Synced: func(p migrate.Pass) {
+			last = p
+			printLine(out, o.json, "synced", p, describePass(&p))
+		}})
+	m.Bar.Finish()
+	if errors.Is(err, context.Canceled) {
+		return stopped(ctx, err)
+	}
+	if err != nil {
+		return err
+	}
+	return complete(&last.Report)
+}
+
+func describePass(p *migrate.Pass) string {
+	took := p.Took.Round(time.Second)
+	if took == 0 {
+		took = p.Took.Round(time.Millisecond)
+	}
+	text := fmt.Sprintf("compared %d keys in %s: %d versions copied, %d deleted", p.Keys, took, p.Copied, p.Deleted)
+	if p.Failed > 0 {
+		return fmt.Sprintf("%s, %d keys failed", text, p.Failed)
+	}
+	if p.Different > 0 {
+		return fmt.Sprintf("%s, %d are different", text, p.Different)
+	}
+	return text + "\nostor has everything that was written before " + p.Since.Format(time.RFC3339)
+}
+
+func printLine(w io.Writer, asJSON bool, kind string, v any, text string) {
+	if asJSON {
+		b, _ := json.Marshal(map[string]any{kind: v}) // it has only texts and numbers
+		text = string(b)
+	}
+	_, _ = fmt.Fprintln(w, plain.Text(text))
+}
+
+func describeReport(r *migrate.Report, dryRun bool) string {
+	unit, in := "MiB", float64(1<<20)
+	if r.Bytes >= 10<<30 {
+		unit, in = "GiB", 1<<30
+	}
+	size := fmt.Sprintf("%d buckets, %d keys, %d versions, %.1f %s", r.Buckets, r.Keys, r.Versions,
+		float64(r.Bytes)/in, unit)
+	if dryRun {
+		return fmt.Sprintf("the source has %s; %d things need attention", size, r.Findings)
+	}
+	text := fmt.Sprintf("compared %s: ", size)
+	if r.Different == 0 {
+		text += "both stores have the same"
+	} else {
+		text += fmt.Sprintf("%d are different", r.Different)
+	}
+	if r.Newer > 0 {
+		text += fmt.Sprintf(", but clients have written %d newer objects to ostor, which stay", r.Newer)
+	}
+	text += fmt.Sprintf("\ncopied %d versions", r.Copied)
+	if r.Failed > 0 {
+		text += fmt.Sprintf("; %d keys failed", r.Failed)
+	}
+	if other := r.Findings - r.Failed - r.Different; other > 0 {
+		text += fmt.Sprintf("; other findings above: %d", other)
+	}
+	return text
+}
+
+// openSource returns the source with its keys, which never are arguments: those are in the list of
+// processes and in the history of the shell.
+func openSource(ctx context.Context, endpoint string, o *migrateOptions, prompt io.Writer) (*migrate.Store, error) {
+	if o.sourceProfile != "" {
+		c, err := awsconfig.LoadDefaultConfig(ctx, awsconfig.WithSharedConfigProfile(o.sourceProfile))
+		if err != nil {
+			return nil, fault.Wrap(fault.Invalid, err, "read the profile of the source")
+		}
+		return migrate.NewStore(endpoint, cmp.Or(o.sourceRegion, c.Region), keysOf(c))
+	}
+	k := migrate.Keys{AccessKey: typed.Line(os.Getenv("SOURCE_ACCESS_KEY_ID")),
+		SecretKey:    typed.Line(os.Getenv("SOURCE_SECRET_ACCESS_KEY")),
+		SessionToken: typed.Line(os.Getenv("SOURCE_SESSION_TOKEN"))}
+	if k.AccessKey == "" || k.SecretKey == "" {
+		if !term.IsTerminal(int(os.Stdin.Fd())) {
+			return nil, fault.New(fault.Invalid, "the keys of the source are missing: set SOURCE_ACCESS_KEY_ID and "+
+				"SOURCE_SECRET_ACCESS_KEY, or name a profile with --source-profile")
+		}
+		_, _ = fmt.Fprintf(prompt, "Access key of %s: ", endpoint)
+		if _, err := fmt.Fscanln(os.Stdin, &k.AccessKey); err != nil {
+			return nil, fault.Wrap(fault.Invalid, err, "read the access key")
+		}
+		_, _ = fmt.Fprint(prompt, "Secret key: ")
+		b, err := term.ReadPassword(int(os.Stdin.Fd()))
+		_, _ = fmt.Fprintln(prompt)
+		if err != nil {
+			return nil, fault.Wrap(fault.Invalid, err, "read the secret key")
+		}
+		k.SecretKey = strings.TrimSpace(string(b))
+	}
+	return migrate.NewStore(endpoint, o.sourceRegion, func(context.Context) (migrate.Keys, error) { return k, nil })
+}
+
+// openTarget returns ostor, with the keys that ostor-s3-admin uses too.
+func openTarget(ctx context.Context, o *migrateOptions) (*migrate.Store, error) {
+	var options []func(*awsconfig.LoadOptions) error
+	if o.profile != "" {
+		options = append(options, awsconfig.WithSharedConfigProfile(o.profile))
+	}
+	c, err := awsconfig.LoadDefaultConfig(ctx, options...)
+	if err != nil {
+		return nil, fault.Wrap(fault.Invalid, err, "read the profile")
+	}
+	endpoint := cmp.Or(o.to, os.Getenv("AWS_ENDPOINT_URL_S3"), aws.ToString(c.BaseEndpoint))
+	if endpoint == "" {
+		return nil, fault.New(fault.Invalid, "where is ostor? Name its endpoint with --to, for example "+
+			"--to http://127.0.0.1:9000")
+	}
+	if _, err := c.Credentials.Retrieve(ctx); err != nil {
+		return nil, fault.Wrap(fault.Invalid, err,
+			"find the keys of a system user of ostor: set AWS_ACCESS_KEY_ID "+
+				"and AWS_SECRET_ACCESS_KEY, or name a profile with --profile")
+	}
+	return migrate.NewStore(endpoint, c.Region, keysOf(c))
+}
+
+func keysOf(c aws.Config) func(context.Context) (migrate.Keys, error) {
+	return func(ctx context.Context) (migrate.Keys, error) {
+		k, err := c.Credentials.Retrieve(ctx) // from a cache
+		return migrate.Keys{AccessKey: k.AccessKeyID, SecretKey: k.SecretAccessKey, SessionToken: k.SessionToken}, err
+	}
+}
+
+// stateFile returns the file for this pair of endpoints.
+func stateFile(m *migrate.Migration) (string, error) {
+	dir := os.Getenv("XDG_STATE_HOME")
+	if dir == "" {
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return "", fault.Wrap(fault.Invalid, err, "find a place for the state: name one with --state")
+		}
+		dir = filepath.Join(home, ".local", "state")
+	}
+	sum := sha256.Sum256([]byte(m.From.String() + " " + m.To.String()))
+	return filepath.Join(dir, "ostor", "migrate-"+hex.EncodeToString(sum[:6])+".json"), nil
+}

@@ -1,0 +1,130 @@
+package serve
+
+import (
+	"archive/zip"
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor"
+	"ostor/cmd/internal/endpoint"
+	"ostor/daemon"
+	"ostor/gateway/admin"
+	"ostor/internal/longtest"
+)
+
+const rootKey, rootSecret = "minioadmin", "root-secret"
+
+// startWithRootKey starts a store whose first user has the root key of MinIO.
+func startWithRootKey(t *testing.T, buckets ...string) *ostor.Server {
+	t.Helper()
+	runDir, err := os.MkdirTemp("", "ostor") // the path of a socket must be short
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(runDir) })
+	c := daemon.Defaults()
+	c.Local, c.Run, c.Profile, c.Names, c.Objects = t.TempDir(), runDir, "safe", 1, 1
+	c.RootUser, c.RootPassword, c.DefaultBuckets = rootKey, rootSecret, buckets
+	s, err := ostor.Start(t.Context(), ostor.Options{Dir: filepath.Join(t.TempDir(), "data"), Config: &c})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() })
+	return s
+}
+
+// TestMigrateWithRootKey moves to an ostor that has the root key of the source, with the keys of
+// another system user. Each key must reach the buckets, or the command must fail.
+func TestMigrateWithRootKey(t *testing.T) {
+	longtest.Only(t, "runs two stores and eight migrations")
+	from, to := startWithRootKey(t, "photos", "texts"), startWithRootKey(t)
+	for name, value := range map[string]string{"HOME": t.TempDir(), "AWS_EC2_METADATA_DISABLED": "true",
+		"SOURCE_ACCESS_KEY_ID": rootKey, "SOURCE_SECRET_ACCESS_KEY": rootSecret, "XDG_STATE_HOME": "",
+		"AWS_ACCESS_KEY_ID": "migration", "AWS_SECRET_ACCESS_KEY": "migration-secret"} {
+		t.Setenv(name, value)
+	}
+	export := filepath.Join(t.TempDir(), "iam.zip")
+	f, err := os.Create(export)
+	if err != nil {
+		t.Fatal(err)
+	}
+	z := zip.NewWriter(f)
+	if err := errors.Join(z.AddFS(os.DirFS("../../../migrate/iam/testdata/2025")), z.Close(), f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	e, err := endpoint.Find(t.Context(), to.Endpoint, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	manage := func(method, path string, request any) admin.UserPage {
+		t.Helper()
+		send := e.As(aws.Credentials{AccessKeyID: rootKey, SecretAccessKey: rootSecret})
+		page, _, err := admin.Call[admin.UserPage](t.Context(), send, method, path, "", request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return page
+	}
+	addUser := func(key string, system bool) {
+		manage(http.MethodPost, "/users", admin.NewUser{Email: key + "@example.com", System: system,
+			Keys: []admin.NewKey{{AccessKey: key, SecretKey: key + "-secret"}}})
+	}
+	userPath := func(key string) string {
+		return "/users/" + manage(http.MethodGet, "/users?key="+key, nil).Users[0].ID
+	}
+	migrate := func(succeeds bool, says string, args ...string) {
+		t.Helper()
+		var out strings.Builder
+		cmd := migrateCommand()
+		cmd.SetArgs(append(args, from.Endpoint, "--to", to.Endpoint))
+		cmd.SetOut(&out)
+		cmd.SetErr(io.Discard)
+		if err := cmd.Execute(); (err == nil) != succeeds || !strings.Contains(out.String(), says) {
+			t.Fatalf("%s: %v; want success: %t, and %q in\n%s", args, err, succeeds, says, &out)
+		}
+	}
+	sees := func(key, secret, want string) {
+		t.Helper()
+		client := s3.New(s3.Options{BaseEndpoint: &to.Endpoint, Region: "us-east-1",
+			Credentials: credentials.NewStaticCredentialsProvider(key, secret, "")})
+		got := ""
+		if list, err := client.ListBuckets(t.Context(), nil); err == nil {
+			for _, b := range list.Buckets {
+				got += *b.Name + " "
+			}
+		}
+		if got != want {
+			t.Errorf("%s sees %q, want %q", key, got, want)
+		}
+	}
+
+	addUser("migration", true)
+	migrate(true, "1 buckets", "--bucket", "photos")
+	migrate(true, "photos: its owner changes", "--iam", export, "--dry-run")
+	migrate(false, "Nothing was changed", "--iam", export, "--compare", "--bucket", "photos")
+	sees("migration", "migration-secret", "photos ")
+	sees("alice", "alice-secret-1", "")
+
+	addUser("ops", false) // the export has this key too
+	migrate(false, "ops@example.com has the access key ops already", "--iam", export, "--bucket", "texts")
+	manage(http.MethodDelete, userPath("ops"), nil)
+	migrate(true, "belong to admin@ostor.local", "--iam", export)
+	migrate(true, "both stores have the same", "--iam", export, "--compare")
+	migrate(true, "both stores have the same")
+	for key, secret := range map[string]string{rootKey: rootSecret, "alice": "alice-secret-1",
+		"AKROOT00000000000001": "secret-of-the-root-account"} {
+		sees(key, secret, "photos texts ")
+	}
+
+	manage(http.MethodPut, userPath("alice")+"/keys/alice", admin.KeyChange{SecretKey: "another-secret"})
+	migrate(false, "user alice: ostor has this access key with another secret key", "--iam", export)
+}

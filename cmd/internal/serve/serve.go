@@ -1,0 +1,152 @@
+package serve
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"os"
+	"strconv"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"ostor"
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/internal/command"
+)
+
+func serveCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "serve [DIR]",
+		Short: "serve S3 from a directory, all services in this process",
+		Long: `serve starts the name servers, object servers and an S3 gateway of the volume in DIR (default
+OSTOR_MOUNT, or ./ostor-data). A directory that is empty or does not exist becomes a new volume with
+one user. An existing volume keeps its users, keys and data.
+
+It prints the endpoint once it serves. On a terminal it prints the secret key of the first user, at the
+first start that succeeds. ostor-s3-admin query-user-info shows it later, and to services, whose output
+ends in a log. --json prints the secret key at every start, unless the settings have it: don't
+use --json in a service.
+
+The environment can choose the first user's keys, and buckets to make:
+  OSTOR_ROOT_USER, OSTOR_ROOT_PASSWORD             access key and secret key
+  OSTOR_ROOT_USER_FILE, OSTOR_ROOT_PASSWORD_FILE   files that contain them
+  OSTOR_DEFAULT_BUCKETS                            names with commas between them
+The names that MinIO uses for them (MINIO_ROOT_USER and so on) work too.
+
+An empty directory can also be the mount point of a file system that is not mounted. So serve makes
+no new store where this host has served one before, nor where /etc/fstab or a systemd unit has a
+mount that is missing. --new makes it all the same.
+
+It stops cleanly on SIGINT and SIGTERM. After kill -9 or a power cut, start it again: everything that
+was acknowledged is there.
+
+` + command.ExitCodes,
+		Example: `  ostor serve ~/s3
+  ostor serve /mnt/cluster/ostor --listen 0.0.0.0:9000 --domain s3.example.com
+  ostor serve --json          print one line of JSON for scripts`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	settings := config.Add(cmd, "listen", "domain", "website-domain", "region", "access-log", "audit-webhook",
+		"trusted-proxy", "proxy-header", "https-cert", "https-key", "kms", "kms-token", "oidc-issuer", "oidc-url",
+		"oidc-ca", "oidc-token", "console", "public-url", "ns", "os", "volume", "metrics", "metrics-token", "traces",
+		"log", "log-json", "local-dir", "run-dir", "profile", "new", "takeover", "memory", "cluster-key",
+		"garbage-delay", "cache", "memtable", "log-size", "scrub-rate", "scrub-reads", "trash-for", "sigv2",
+		"default-cors", "old-metric-names")
+	asJSON := cmd.Flags().Bool("json", false,
+		`print {"endpoint": ..., "console": ..., "accessKey": ..., "secretKey": ...}`)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		c, err := settings()
+		if err != nil {
+			return err
+		}
+		log, err := c.Logger(os.Stderr)
+		if err != nil {
+			return err
+		}
+		if c.Console == "" {
+			c.Console = consoleBeside(c.Listen)
+		}
+		root, err := c.RootKey()
+		if err != nil {
+			return command.Usage(err)
+		}
+		dir, err := command.DirArg(args)
+		if errors.Is(err, command.ErrNoDir) {
+			dir = "ostor-data"
+		} else if err != nil {
+			return err
+		}
+		announce := func(s3 *ostor.Server) error {
+			secret := ""
+			if root.Secret == "" && (*asJSON || s3.NewUser && term.IsTerminal(int(os.Stdout.Fd()))) {
+				secret = s3.SecretKey
+			}
+			return printServer(cmd.OutOrStdout(), s3, secret, dir, findHints(&c, dir, s3.Volume), *asJSON)
+		}
+		s3, err := ostor.Start(cmd.Context(), ostor.Options{Dir: dir, Listen: c.Listen, Log: log,
+			OnLost: daemon.ExitOnLoss, Config: &c, TuneRuntime: true, Announce: announce})
+		if err != nil {
+			return err
+		}
+		command.NotifyReady()
+		return command.WaitAndStop(cmd.Context(), s3.Shutdown)
+	}
+	return cmd
+}
+
+// consoleBeside returns the address of the console when the user has not chosen one: the port after
+// that of S3, or any free one if that is taken.
+func consoleBeside(listen string) string {
+	host, port, err := net.SplitHostPort(listen)
+	n, nerr := strconv.ParseUint(port, 10, 16)
+	if err != nil || nerr != nil || n == 0 || n == math.MaxUint16 {
+		return net.JoinHostPort(host, "0")
+	}
+	address := net.JoinHostPort(host, strconv.FormatUint(n+1, 10))
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return net.JoinHostPort(host, "0")
+	}
+	_ = l.Close() // nobody has connected
+	return address
+}
+
+// printServer prints the endpoint and the keys of the first user. Without a secret, it says how to
+// find it.
+func printServer(w io.Writer, s3 *ostor.Server, secret, dir string, h hints, asJSON bool) error {
+	if asJSON {
+		return json.NewEncoder(w).Encode(struct {
+			Endpoint  string `json:"endpoint"`
+			Console   string `json:"console,omitempty"`
+			AccessKey string `json:"accessKey"`
+			SecretKey string `json:"secretKey,omitempty"`
+		}{s3.Endpoint, s3.Console, s3.AccessKey, secret})
+	}
+	kind := "existing"
+	if s3.NewVolume {
+		kind = "new"
+	}
+	text := fmt.Sprintf("ostor serves S3 from %s (%s volume %s)\n\n  endpoint    %s\n", dir, kind, s3.Volume,
+		s3.Endpoint)
+	if s3.Console != "" {
+		text += fmt.Sprintf("  console     %s\n", s3.Console)
+	}
+	switch {
+	case s3.AccessKey == "":
+		text += fmt.Sprintf("\nThe user %s is disabled, deleted or without keys.\n", ostor.FirstUser) +
+			h.adminCommand("your users and their keys", "query-users -a")
+	case secret == "":
+		text += fmt.Sprintf("  access key  %s\n\n", s3.AccessKey) +
+			h.adminCommand("the secret key", "query-user-info -e "+ostor.FirstUser)
+	default:
+		text += fmt.Sprintf("  access key  %s\n  secret key  %s   (shown only now)\n\nTry it:\n", s3.AccessKey,
+			secret) + h.tryIt(s3, secret)
+	}
+	_, err := io.WriteString(w, text+"\nStop with Ctrl-C.\n")
+	return err
+}

@@ -1,0 +1,64 @@
+package serve
+
+import (
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"ostor"
+)
+
+// TestPrintServer checks that the output shows the secret key, or else names a command that shows
+// it.
+func TestPrintServer(t *testing.T) {
+	t.Parallel()
+	s3 := ostor.Server{Endpoint: "http://127.0.0.1:9000", AccessKey: "the-access-key"}
+	h := hints{admin: adminName, adminFlags: " --mount data", region: "us-east-1"}
+	for _, asJSON := range []bool{false, true} {
+		for _, secret := range []string{"", "the-secret-key"} {
+			var out strings.Builder
+			if err := printServer(&out, &s3, secret, "data", h, asJSON); err != nil {
+				t.Fatal(err)
+			}
+			if !strings.Contains(out.String(), s3.AccessKey) || !strings.Contains(out.String(), secret) {
+				t.Errorf("secret %q, JSON %t: lacks a key\n%s", secret, asJSON, out.String())
+			}
+			want := "ostor-s3-admin query-user-info -e admin@ostor.local --mount data"
+			if got := strings.Contains(out.String(), want); got != (secret == "" && !asJSON) {
+				t.Errorf("secret %q, JSON %t: says how to show the key: %t\n%s", secret, asJSON, got, out.String())
+			}
+		}
+	}
+}
+
+// TestHealth asks servers that can serve, that cannot, and one that is gone.
+func TestHealth(t *testing.T) {
+	t.Parallel()
+	status := http.StatusOK
+	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/-/ready" {
+			t.Errorf("asked for %s", r.URL)
+		}
+		w.WriteHeader(status)
+	})
+	plain, secure := httptest.NewServer(h), httptest.NewTLSServer(h)
+	t.Cleanup(plain.Close)
+	t.Cleanup(secure.Close)
+	_, port, _ := net.SplitHostPort(plain.Listener.Addr().String())
+	check := func(listen string, https, want bool) {
+		t.Helper()
+		if err := askReady(t.Context(), listen, https); (err == nil) != want {
+			t.Errorf("%s, HTTPS %t, status %d: %v", listen, https, status, err)
+		}
+	}
+	check("0.0.0.0:"+port, false, true)
+	check(":"+port, false, true)
+	check(secure.Listener.Addr().String(), true, true)
+	status = http.StatusServiceUnavailable
+	check(":"+port, false, false)
+	plain.Close()
+	check(":"+port, false, false)
+	check("nonsense", false, false)
+}

@@ -1,0 +1,66 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+)
+
+// Gateway returns ostor-s3gw.
+func Gateway() *cobra.Command {
+	return config.WarnOfVariables(config.Process(&cobra.Command{
+		Use:   "ostor-s3gw DIR",
+		Short: "run an S3 gateway",
+		Long: `ostor-s3gw answers S3 requests for a volume of the ostor directory DIR (or OSTOR_MOUNT). It finds the
+name servers and object servers through that directory, also when they move or restart. It prints
+"ready URL" once it serves.
+
+` + command.ExitCodes,
+		Example: `  ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9000
+  ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9001 --volume 0100000000000001 --domain s3.example.com`,
+	}, []string{"listen", "domain", "website-domain", "region", "access-log", "audit-webhook", "trusted-proxy",
+		"proxy-header", "https-cert", "https-key", "kms", "kms-token", "oidc-issuer", "oidc-url", "oidc-ca",
+		"oidc-token", "console", "public-url", "volume", "cluster-key", "sigv2", "default-cors"}, runGateway))
+}
+
+func runGateway(ctx context.Context, p *daemon.Process) (err error) {
+	v, err := daemon.GatewayVolume(p.FS, p.Config.Volume)
+	if err != nil {
+		return err
+	}
+	topology, err := p.Topology(v)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, topology.Close()) }()
+	accounts, err := daemon.OpenAccounts(p.FS, p.Config, topology)
+	if err != nil {
+		return err
+	}
+	l, err := net.Listen("tcp", p.Config.Listen)
+	if err != nil {
+		return fault.Wrap(fault.Invalid, err, "listen for S3; choose another address with --listen")
+	}
+	defer p.Trace("ostor-s3gw", l.Addr().String())()
+	server, err := daemon.StartGateway(p.Env, topology, accounts, l, p.Registry)
+	if err != nil {
+		return err
+	}
+	console, err := server.ServeConsole(&p.Config, true)
+	if err != nil {
+		return errors.Join(err, server.Shutdown(ctx))
+	}
+	if console != "" {
+		p.Log.Info("serving the console", "url", console)
+	}
+	fmt.Println("ready", server.URL)
+	return command.WaitAndStop(ctx, server.Shutdown)
+}

@@ -1,0 +1,45 @@
+package service
+
+import (
+	"errors"
+	"log/slog"
+	"path/filepath"
+	"testing"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/internal/fault"
+)
+
+// TestObjectServerDryRunWithLostDirectory removes the files of a service. A dry run succeeds all the same,
+// because the host can start services. A start fails.
+func TestObjectServerDryRunWithLostDirectory(t *testing.T) {
+	t.Parallel()
+	tmp := t.TempDir()
+	c := daemon.Config{Local: filepath.Join(tmp, "local"), Run: filepath.Join(tmp, "run"), Profile: "safe",
+		Reads: 100, Names: 1, Objects: 1}
+	e, err := daemon.OpenEnv(c, t.TempDir(), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, err := daemon.InitVolume(e.FS, c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := v.Objects()[0]
+	if err := discovery.PublishServed(e.FS, v.ID, id, 1); err != nil { // and no generation is there
+		t.Fatal(err)
+	}
+	_, lost := discovery.CheckService(e.FS, id)
+	if !errors.Is(lost, fault.Precondition) {
+		t.Fatalf("the service can start: %v", lost)
+	}
+	e.Config.Service, e.Config.DryRun = id.String(), true
+	if err := runObjectServer(t.Context(), &daemon.Process{Env: e}); err != nil {
+		t.Errorf("--dry-run: %v", err)
+	}
+	e.Config.DryRun = false
+	if err := runObjectServer(t.Context(), &daemon.Process{Env: e}); err == nil || err.Error() != lost.Error() {
+		t.Errorf("start: got %v, want %v", err, lost)
+	}
+}
