@@ -244,7 +244,7 @@ func parseVersion(v string, r *cluster.LookupRequest) error {
 	switch {
 	case err == nil && id.Generation != 0:
 		r.Version = id
-	case err == nil && !id.IsZero(): // clients know imported versions by other ids: nameserver/import.go
+	case err == nil && !id.IsZero(): // clients know imported versions by other ids: nameserver/version_import.go
 		r.Version = cluster.NoVersion
 	case err != nil && isForeignVersion(v):
 		r.Version, r.Imported = cluster.NoVersion, v

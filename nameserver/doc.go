@@ -27,11 +27,12 @@
 //
 // # Goroutines
 //
-// expire (guard.go) moves expired guards to the garbage queue. collect (collect.go) processes that
-// queue. buildIndex (linkindex.go) builds the link index after an upgrade. moveSlots
-// (moveslots.go), sweepSlots (sweepslots.go) and balanceSlots (balance.go) move names to other name
-// servers. Two copies of the bucket and service records are kept by package replica, which has
-// goroutines of its own. Close stops all of them and waits for them. Then it closes the store.
+// expire (guard.go) moves expired guards to the garbage queue. collect (garbage_collect.go)
+// processes that queue. buildIndex (links_index.go) builds the link index after an upgrade.
+// moveSlots (slots_move.go), sweepSlots (slots_sweep.go) and balanceSlots (slots_balance.go) move
+// names to other name servers. Two copies of the bucket and service records are kept by package
+// replica, which has goroutines of its own. Close stops all of them and waits for them. Then it
+// closes the store.
 //
 // # Locks
 //
@@ -45,8 +46,8 @@
 //
 // server.go opens and closes a server. key.go and values.go encode keys and values. object.go has
 // the requests for objects, and version.go the rules for their versions. guard.go, garbage.go,
-// collect.go and expand.go show how bytes are deleted. linkindex.go finds the name of an object.
-// slots.go explains how names move to another name server, and slotreport.go how backups and checks
-// know where they are. changes.go keeps the changes for event notifications. check.go lists the
-// invariants of the tables.
+// garbage_collect.go and garbage_expand.go show how bytes are deleted. links_index.go finds the
+// name of an object. slots.go explains how names move to another name server, and slots_report.go
+// how backups and checks know where they are. changes.go keeps the changes for event notifications.
+// check.go lists the invariants of the tables.
 package nameserver

@@ -23,8 +23,8 @@ import (
 // day, which begins at midnight UTC.
 //
 // A pass reads each name once, bucket after bucket, in small steps. A step reads a snapshot, and
-// finds the names to which a rule applies (lifecyclewalk.go). Then each of them is decided again,
-// in the transaction that changes it (lifecycleapply.go). So a rule never removes an object that
+// finds the names to which a rule applies (lifecycle_walk.go). Then each of them is decided again,
+// in the transaction that changes it (lifecycle_apply.go). So a rule never removes an object that
 // has just been replaced, tagged or locked. After a crash, a pass continues where it was some
 // seconds before. Names that arrive from another name server meanwhile may have to wait for the
 // next pass.

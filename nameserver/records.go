@@ -12,7 +12,7 @@ import (
 )
 
 // records are the bucket and service records of one name server: this server's own, or the copy of
-// its partner's. bucket.go and servicerecord.go have the requests.
+// its partner's. bucket.go and records_service.go have the requests.
 type records struct{ member *replica.Member }
 
 // Partners are the name servers with which a server shares its bucket and service records.

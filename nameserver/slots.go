@@ -18,15 +18,15 @@ import (
 // The keys of a slot can move to another name server while clients use them. The source is the name
 // server that has the slots, the receiver is the one that gets them. A move has these steps:
 //
-//  1. The source offers the slots. The receiver notes that it is receiving them (receiveslots.go).
+//  1. The source offers the slots. The receiver notes that it is receiving them (slots_receive.go).
 //  2. The source sends its seals. Then it sends all entries of the slots, table after table. With
-//     each page it sends the entries that have changed since the last one (moveslots.go).
+//     each page it sends the entries that have changed since the last one (slots_move.go).
 //  3. When few changes are left, the source closes the slots: it refuses requests for them with
 //     fault.Elsewhere. It sends the last changes.
 //  4. The receiver takes the slots: from then on it answers the requests. Then it publishes the new
 //     slot table of the volume, so that gateways find it. Until that succeeds, they ask for it
 //     (TakenSlots).
-//  5. The source sees the new slot table, and removes the entries (sweepslots.go).
+//  5. The source sees the new slot table, and removes the entries (slots_sweep.go).
 //
 // Invariants:
 //

@@ -22,7 +22,7 @@ import (
 // A bucket has a row for each of its slots that was ever used here. So the counters move to another
 // name server together with the names of a slot.
 //
-// When 0.1.0 has served, the counters are out of date. Then countusage.go
+// When 0.1.0 has served, the counters are out of date. Then usage_count.go
 // counts all names again.
 
 // usageRow is the value of tagUsage: what the names in one slot of a bucket use.
