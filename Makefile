@@ -46,22 +46,26 @@ VERSION ?= $(shell contrib/packages/version.sh)
 RELEASE = GO="$(GO)" integration/internal/releases/build.sh
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-space bench-idle bench-check bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration site clients chart static seeded api
+.PHONY: help run program build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-space bench-idle bench-check bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration site clients chart static seeded api
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-13s %s\n", $$1, $$2}'
 
 BUILD = $(GO) build -ldflags "-X ostor/internal/command.version=$(VERSION)" -o $(BIN)/
+# "$(call LINK,DIR)" gives the program in DIR the names of the other commands.
+LINK = for c in $(filter-out ostor,$(CMDS)); do ln -sf ostor $(1)/$$c || exit 1; done
 
-# It builds only the server and the command that the server names, because somebody waits for it.
-run: ## serve S3 on http://127.0.0.1:9000 from ./ostor-data (DIR=...)
-	@mkdir -p $(BIN) $(DIR)
-	@$(BUILD) ./cmd/ostor ./cmd/ostor-s3-admin
+run: program ## serve S3 on http://127.0.0.1:9000 from ./ostor-data (DIR=...)
+	@mkdir -p $(DIR)
 	@exec $(BIN)/ostor serve $(DIR)
 
-build: ## all commands, and the simulator ostor-fuse, into ./bin
+build: program ## the program ostor, links for its other commands, and the simulator ostor-fuse, into ./bin
+	@$(BUILD) ./integration/ostor-fuse
+
+program:
 	@mkdir -p $(BIN)
-	@$(BUILD) $(addprefix ./cmd/,$(CMDS)) ./integration/ostor-fuse
+	@$(BUILD) ./cmd/ostor
+	@$(call LINK,$(BIN))
 
 # Many tests wait for timers, so more of them run at a time than there are processors.
 test: ## the quick tests of all packages, in less than three minutes; SEED=n replays
@@ -255,7 +259,7 @@ static: ## formatting, linters, other platforms, the Go API, and the Helm chart
 
 seeded: test test-long race ## the quick tests, the long ones, and the race detector
 
-man: build ## manual pages of all commands into ./bin/man, from the texts of --help
+man: program ## manual pages of all commands into ./bin/man, from the texts of --help
 	@rm -rf $(BIN)/man && mkdir -p $(BIN)/man
 	@for c in $(CMDS); do $(BIN)/$$c --write-manual-pages $(BIN)/man || exit 1; done
 
@@ -263,8 +267,9 @@ site: ## the documentation as a website into ./dist/site
 	@cd internal/tools && $(GO) test ./site && $(GO) run ./site -source ../.. -o ../../dist/site
 	@echo "The documentation is in dist/site/index.html"
 
-install: build man ## commands and manual pages into PREFIX/bin and PREFIX/share/man (/usr/local)
-	@install -d $(DESTDIR)$(PREFIX)/bin && install $(addprefix $(BIN)/,$(CMDS)) $(DESTDIR)$(PREFIX)/bin/
+install: program man ## the program, its links and manual pages into PREFIX/bin and PREFIX/share/man (/usr/local)
+	@install -d $(DESTDIR)$(PREFIX)/bin && install $(BIN)/ostor $(DESTDIR)$(PREFIX)/bin/
+	@$(call LINK,$(DESTDIR)$(PREFIX)/bin)
 	@install -d $(DESTDIR)$(PREFIX)/share/man/man1 && install -m 644 $(BIN)/man/* $(DESTDIR)$(PREFIX)/share/man/man1/
 
 # Builds for ARCHES. GO, BIN and VERSION are those of this file.

@@ -50,7 +50,9 @@ func newRunner(e *Env) (*runner, error) {
 	}
 	for t, name := range programs {
 		path := filepath.Join(filepath.Dir(self), name)
-		if _, err := os.Stat(path); err != nil {
+		if _, err := os.Stat(path); err != nil && filepath.Base(self) == "ostor" {
+			path = self // the program with all commands, without its links
+		} else if err != nil {
 			if path, err = exec.LookPath(name); err != nil {
 				return nil, fault.Wrap(fault.Invalid, err, "cannot find program %s; install it beside %s or in PATH",
 					name, self)
@@ -59,6 +61,11 @@ func newRunner(e *Env) (*runner, error) {
 		r.programs[t] = path
 	}
 	return r, nil
+}
+
+// nameCommand sets the name by which the program with all commands knows what to run.
+func nameCommand(cmd *exec.Cmd, t cluster.ServiceType) {
+	cmd.Args[0] = filepath.Join(filepath.Dir(cmd.Path), programs[t])
 }
 
 // args returns the arguments of a service's command: the agent's settings as flags.
@@ -125,6 +132,7 @@ func (r *runner) Start(s agent.Start) (agent.Process, error) {
 	args = append(args, "--metrics", r.metrics.address(s.Service))
 	c := &child{id: s.Service, env: r.env, ready: make(chan string, 1), ended: make(chan struct{})}
 	c.cmd = exec.Command(r.programs[s.Service.Type()], args...)
+	nameCommand(c.cmd, s.Service.Type())
 	c.cmd.Stderr = os.Stderr
 	c.cmd.Env = append(os.Environ(), r.variables()...)
 	c.cmd.SysProcAttr = childAttributes(syscall.SIGTERM)
@@ -146,14 +154,15 @@ func (r *runner) Try(ctx context.Context, id cluster.ServiceID) error {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, r.programs[id.Type()], append(args, "--metrics", "", "--dry-run")...)
+	nameCommand(cmd, id.Type())
 	cmd.SysProcAttr = childAttributes(syscall.SIGKILL)
 	cmd.WaitDelay = time.Second
 	out, err := cmd.CombinedOutput()
 	switch {
 	case ctx.Err() != nil:
-		return fault.Wrap(fault.Unavailable, ctx.Err(), "%s --dry-run does not end", filepath.Base(cmd.Path))
+		return fault.Wrap(fault.Unavailable, ctx.Err(), "%s --dry-run does not end", programs[id.Type()])
 	case err != nil:
-		return fault.New(fault.Unavailable, "%s", errorLine(string(out), filepath.Base(cmd.Path), err))
+		return fault.New(fault.Unavailable, "%s", errorLine(string(out), programs[id.Type()], err))
 	}
 	return nil
 }

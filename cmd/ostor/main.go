@@ -1,9 +1,16 @@
-// Command ostor serves S3 from a directory, with everything in one process: `ostor serve DIR`.
+// Command ostor serves S3 from a directory, with everything in one process: `ostor serve DIR`. It
+// also contains all other commands, for `ostor ctl ...` and for links with their names.
 package main
 
 import (
-	"ostor/cmd/internal/serve"
+	"os"
+
+	"ostor/cmd/internal/program"
 	"ostor/internal/command"
 )
 
-func main() { command.Main(serve.Command()) }
+func main() {
+	root, line := program.Select(os.Args)
+	os.Args = line
+	command.Main(root)
+}

@@ -26,15 +26,14 @@ work=$BIN/packages
 mkdir -p dist "$work"
 find dist -maxdepth 1 -type f ! -name "ostor[-_]${PACKAGE_VERSION}[-_]*" -delete # of other versions
 rm -rf "${work:?}"/*
-(cd internal/tools && $GO build -trimpath -o "../../$BIN/" ./onebinary ./components ./image \
+(cd internal/tools && $GO build -trimpath -o "../../$BIN/" ./components ./image \
   github.com/goreleaser/nfpm/v2/cmd/nfpm)
-"$BIN/onebinary" "$work/_source" # go ignores directories with such names
 
 # compile ARCH makes the program, its bill of materials and the licences of its modules.
 compile() {
   mkdir -p "$work/$1"
-  GOARCH=$1 GOOS=linux $GO build -overlay "$work/_source/overlay.json" -trimpath -buildvcs=false \
-    -ldflags "-s -w -X ostor/internal/command.version=$VERSION" -o "$work/$1/ostor" ./cmd/all
+  GOARCH=$1 GOOS=linux $GO build -trimpath -buildvcs=false \
+    -ldflags "-s -w -X ostor/internal/command.version=$VERSION" -o "$work/$1/ostor" ./cmd/ostor
   "$BIN/components" -version "${VERSION#v}" -sbom "dist/ostor-$PACKAGE_VERSION-$1.cdx.json" \
     -licences "$work/$1/copyright" "$work/$1/ostor"
 }

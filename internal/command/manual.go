@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,9 +16,16 @@ import (
 // must be the first argument. `make man` uses it.
 const manualFlag = "--write-manual-pages"
 
+// ManualAnnotation marks a command that only stands for another one. Its value is the name of that
+// command's manual page.
+const ManualAnnotation = "manual-page"
+
 // WriteManual writes a manual page for a command and for each command below it, from the same texts
 // as --help. Section 1.
 func WriteManual(cmd *cobra.Command, dir string) error {
+	if cmd.Annotations[ManualAnnotation] != "" {
+		return nil
+	}
 	for _, c := range documented(cmd) {
 		if err := WriteManual(c, dir); err != nil {
 			return err
@@ -37,7 +45,9 @@ func documented(cmd *cobra.Command) (list []*cobra.Command) {
 	return list
 }
 
-func manualName(c *cobra.Command) string { return strings.ReplaceAll(c.CommandPath(), " ", "-") }
+func manualName(c *cobra.Command) string {
+	return cmp.Or(c.Annotations[ManualAnnotation], strings.ReplaceAll(c.CommandPath(), " ", "-"))
+}
 
 // manualPage returns the page of a command as troff.
 func manualPage(c *cobra.Command) string {

@@ -22,14 +22,17 @@ const adminName = "ostor-s3-admin"
 // hints makes the commands that serve prints. They work when pasted into another shell of this
 // host, which may have another working directory and none of serve's settings.
 type hints struct {
-	admin      string // how a shell calls ostor-s3-admin; "" = it is not installed
+	admin      string // how a shell calls ostor-s3-admin
 	adminFlags string // that lead it to the served volume
 	aws        bool   // the AWS command line is installed
 	region     string
 }
 
 func findHints(c *daemon.Config, dir, volume string) hints {
-	self, _ := os.Executable() // without it, only PATH is searched
+	self, err := os.Executable()
+	if err != nil {
+		self = os.Args[0]
+	}
 	_, noAWS := exec.LookPath("aws")
 	h := hints{admin: findAdmin(self), aws: noAWS == nil, region: cmp.Or(c.Region, sigv4.DefaultRegion),
 		adminFlags: pathFlag("mount", dir)}
@@ -51,17 +54,17 @@ func pathFlag(name, path string) string {
 	return " --" + name + " " + command.Quote(path)
 }
 
-// findAdmin prefers the ostor-s3-admin beside the program self, because it has the same version.
+// findAdmin returns the shortest way to call ostor-s3-admin in the version of the program self.
 func findAdmin(self string) string {
+	beside, err := exec.LookPath(filepath.Join(filepath.Dir(self), adminName))
 	onPath, pathErr := exec.LookPath(adminName)
-	beside, besideErr := exec.LookPath(filepath.Join(filepath.Dir(self), adminName))
 	switch {
-	case besideErr == nil && (pathErr != nil || !sameFile(onPath, beside)):
-		return command.Quote(beside)
-	case pathErr == nil:
+	case pathErr == nil && (sameFile(onPath, self) || sameFile(onPath, beside)):
 		return adminName
+	case err == nil:
+		return command.Quote(beside)
 	}
-	return ""
+	return command.Quote(self) + " admin"
 }
 
 func sameFile(a, b string) bool {
@@ -72,9 +75,6 @@ func sameFile(a, b string) bool {
 
 // adminCommand returns the lines that say how to show something with ostor-s3-admin.
 func (h hints) adminCommand(what, args string) string {
-	if h.admin == "" {
-		return fmt.Sprintf("The program %s shows %s. It is not installed: \"make build\" builds it.\n", adminName, what)
-	}
 	return fmt.Sprintf("This shows %s:\n  %s %s%s\n", what, h.admin, args, h.adminFlags)
 }
 

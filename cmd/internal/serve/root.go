@@ -19,7 +19,9 @@ cluster file system.
 ` + command.ExitCodes,
 		Example: `  ostor serve ~/s3                 serve S3 on http://127.0.0.1:9000
   ostor serve /mnt/cluster/ostor --listen 10.0.0.1:9000 --metrics 127.0.0.1:9100
-  ostor init /mnt/cluster/ostor --ns 2 --os 4   make a volume for ostor-ns, ostor-os and ostor-s3gw`,
+  ostor init /mnt/cluster/ostor --ns 2 --os 4   make a volume for ostor-ns, ostor-os and ostor-s3gw
+  ostor admin query-users -a --mount ~/s3       the same as ostor-s3-admin query-users ...
+  ostor ctl status ~/s3                         the same as ostor-ctl status ...`,
 	}
 	root.AddCommand(serveCommand(), initCommand(), migrateCommand(), healthCommand())
 	return config.WarnOfVariables(root)

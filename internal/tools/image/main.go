@@ -1,4 +1,4 @@
-// Command image writes a container image with the program of onebinary, without a container engine:
+// Command image writes a container image with the program ostor, without a container engine:
 //
 //	image -arch ARCH -version VERSION -tags TAG,... -licences FILE -o FILE PROGRAM
 //

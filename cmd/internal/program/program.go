@@ -1,0 +1,89 @@
+// Package program puts all commands into one program. The name under which the program is started
+// selects the command: a link named ostor-ctl is ostor-ctl. Under any other name it is ostor, and
+// reaches the other commands by a word: "ostor ctl status".
+package program
+
+import (
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/ctl"
+	"ostor/cmd/internal/nginx"
+	"ostor/cmd/internal/s3admin"
+	"ostor/cmd/internal/serve"
+	"ostor/cmd/internal/service"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+)
+
+// others are the commands besides ostor itself. Each has a folder in cmd, and a link to the
+// program.
+var others = []struct {
+	link, word, short string
+	command           func() *cobra.Command
+}{
+	{"ostor-ctl", "ctl", "make, change, inspect and repair a cluster", ctl.Command},
+	{"ostor-s3-admin", "admin", "manage users, buckets, quotas and limits", s3admin.Command},
+	{"ostor-configure-nginx", "configure-nginx", "put nginx in front of the gateways", nginx.Command},
+	{"ostor-agentd", "agentd", "run the services of this host", service.Agent},
+	{"ostor-cfgd", "cfgd", "run a replica of the configuration service", service.ConfigService},
+	{"ostor-ns", "ns", "run one name server", service.NameServer},
+	{"ostor-os", "os", "run one object server", service.ObjectServer},
+	{"ostor-s3gw", "s3gw", "run an S3 gateway", service.Gateway},
+}
+
+// Select returns the command that a command line means, and the line as that command reads it.
+func Select(line []string) (*cobra.Command, []string) {
+	for _, o := range others {
+		if filepath.Base(line[0]) == o.link {
+			return o.command(), line
+		}
+	}
+	for _, o := range others {
+		if at := wordAt(line); at > 0 && line[at] == o.word {
+			return shownAs("ostor "+o.word, o.command()), slices.Concat([]string{o.link}, line[1:at], line[at+1:])
+		}
+	}
+	return listOthers(serve.Command()), line
+}
+
+// wordAt returns the index of the word that can name another command, or 0. Help and the completion
+// of shells put a word of their own before it.
+func wordAt(line []string) int {
+	switch {
+	case len(line) < 2:
+		return 0
+	case line[1] == "help" && len(line) > 2:
+		return 2
+	case (line[1] == cobra.ShellCompRequestCmd || line[1] == cobra.ShellCompNoDescRequestCmd) && len(line) > 3:
+		return 2 // with fewer arguments, the word itself is being completed
+	}
+	return 1
+}
+
+func shownAs(name string, cmd *cobra.Command) *cobra.Command {
+	if cmd.Annotations == nil {
+		cmd.Annotations = map[string]string{}
+	}
+	cmd.Annotations[cobra.CommandDisplayNameAnnotation] = name
+	return cmd
+}
+
+// listOthers shows the other commands in the help and the completion of ostor.
+func listOthers(root *cobra.Command) *cobra.Command {
+	root.AddGroup(&cobra.Group{ID: "own", Title: "Commands:"},
+		&cobra.Group{ID: "others", Title: "The other commands of this program, which also have names of their own:"})
+	for _, c := range root.Commands() {
+		c.GroupID = "own"
+	}
+	for _, o := range others {
+		root.AddCommand(&cobra.Command{Use: o.word, Short: o.link + ": " + o.short, GroupID: "others",
+			Annotations: map[string]string{command.ManualAnnotation: o.link},
+			RunE: func(*cobra.Command, []string) error { // Select has taken all other lines
+				return command.Usage(fault.New(fault.Invalid, "%s must be the first argument", o.word))
+			}})
+	}
+	return root
+}

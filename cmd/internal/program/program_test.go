@@ -1,0 +1,44 @@
+package program
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestSelect(t *testing.T) {
+	for _, tc := range []struct{ line, name, rest string }{
+		{"ostor", "ostor", ""},
+		{"/usr/bin/ostor serve ctl", "ostor", "serve ctl"},
+		{"./ostor-0.3.0 serve dir", "ostor", "serve dir"},
+		{"/usr/bin/ostor-ctl status", "ostor-ctl", "status"},
+		{"ostor-ctl admin", "ostor-ctl", "admin"},
+		{"ostor ctl status --json", "ostor ctl", "status --json"},
+		{"ostor admin query-users", "ostor admin", "query-users"},
+		{"ostor ns dir", "ostor ns", "dir"},
+		{"ostor help", "ostor", "help"},
+		{"ostor help ctl status", "ostor ctl", "help status"},
+		{"ostor __complete ctl", "ostor", "__complete ctl"},
+		{"ostor __complete ctl sta", "ostor ctl", "__complete sta"},
+	} {
+		cmd, line := Select(strings.Fields(tc.line))
+		if rest := strings.Join(line[1:], " "); cmd.DisplayName() != tc.name || rest != tc.rest {
+			t.Errorf("%s: got %s with %q, want %s with %q", tc.line, cmd.DisplayName(), rest, tc.name, tc.rest)
+		}
+	}
+}
+
+// The Makefile makes a link for each folder in cmd.
+func TestEachFolderIsACommand(t *testing.T) {
+	mains, err := filepath.Glob("../../*/main.go")
+	if err != nil || len(mains) != len(others)+1 {
+		t.Fatalf("cmd has %d commands, the program has %d: %v", len(mains), len(others)+1, err)
+	}
+	for _, file := range mains {
+		name := filepath.Base(filepath.Dir(file))
+		if cmd, line := Select([]string{name, "-h"}); cmd.Name() != name || !slices.Equal(line[1:], []string{"-h"}) {
+			t.Errorf("%s runs %s with %q", name, cmd.Name(), line)
+		}
+	}
+}
