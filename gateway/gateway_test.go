@@ -17,6 +17,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"ostor/gateway/intent"
+	"ostor/gateway/internal/listing"
 	"ostor/internal/cluster"
 	"ostor/internal/fair"
 	"ostor/internal/fault"
@@ -408,26 +409,26 @@ func TestListMerge(t *testing.T) {
 					var got []string
 					r := cluster.ListRequest{Bucket: id, Prefix: prefix, Delimiter: delimiter, Limit: limit}
 					for {
-						page, err := s.gateway.list(t.Context(), r)
+						page, err := listing.Objects(t.Context(), s.cluster, r)
 						if err != nil {
 							t.Fatal(err)
 						}
 						var names []string
-						for _, e := range page.entries {
+						for _, e := range page.Entries {
 							names = append(names, e.Key)
 						}
-						names = append(names, page.prefixes...)
+						names = append(names, page.Prefixes...)
 						slices.Sort(names)
-						if len(names) > limit || page.more && len(names) != limit {
+						if len(names) > limit || page.More && len(names) != limit {
 							t.Fatalf(
 								"seed %d round %d: a page of %d names for a limit of %d, more %v", seed, round,
-								len(names), limit, page.more)
+								len(names), limit, page.More)
 						}
 						got = append(got, names...)
-						if !page.more {
+						if !page.More {
 							break
 						}
-						r.After = page.last
+						r.After = page.Last
 					}
 					if !slices.Equal(got, want) {
 						t.Fatalf(

@@ -9,6 +9,7 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/gateway/admin"
+	"ostor/gateway/internal/listing"
 	"ostor/gateway/inventory"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
@@ -71,16 +72,17 @@ func (s inventorySource) Objects(
 		key, version = after.Key, after.Version
 	}
 	if all {
-		page, err := s.g.listVersions(ctx, cluster.ListVersionsRequest{Bucket: bucket, Prefix: prefix, KeyMarker: key,
-			VersionMarker: version, Limit: maxListKeys})
-		return page.entries, err
+		page, err := listing.Versions(ctx, s.g.topology, cluster.ListVersionsRequest{Bucket: bucket, Prefix: prefix,
+			KeyMarker: key, VersionMarker: version, Limit: listing.MaxItems})
+		return page.Entries, err
 	}
 	for {
-		page, err := s.g.list(ctx, cluster.ListRequest{Bucket: bucket, Prefix: prefix, After: key, Limit: maxListKeys})
-		if err != nil || len(page.entries) > 0 || !page.more { // a page of deleted keys is empty
-			return page.entries, err
+		page, err := listing.Objects(ctx, s.g.topology,
+			cluster.ListRequest{Bucket: bucket, Prefix: prefix, After: key, Limit: listing.MaxItems})
+		if err != nil || len(page.Entries) > 0 || !page.More { // a page of deleted keys is empty
+			return page.Entries, err
 		}
-		key = page.last
+		key = page.Last
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"ostor/gateway/internal/listing"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
@@ -128,12 +129,12 @@ func (g *Gateway) listPage(c *call) error {
 		r.Delimiter = q.get("delimiter")
 	}
 	var err error
-	if r.Limit, err = q.count("max-keys", maxListKeys, maxListKeys); err != nil {
+	if r.Limit, err = q.count("max-keys", listing.MaxItems, listing.MaxItems); err != nil {
 		return err
 	}
-	var page listed
+	var page listing.Page
 	if r.Limit > 0 {
-		if page, err = g.list(c.r.Context(), r); err != nil {
+		if page, err = listing.Objects(c.r.Context(), g.topology, r); err != nil {
 			return err
 		}
 	}
@@ -149,7 +150,7 @@ func (g *Gateway) listPage(c *call) error {
 	return out.Flush()
 }
 
-func (c *call) pageOf(r cluster.ListRequest, page *listed) *pageData {
+func (c *call) pageOf(r cluster.ListRequest, page *listing.Page) *pageData {
 	d := &pageData{Style: template.CSS(pageCSS)}
 	dir := r.Prefix[:lastDelimiter(r.Prefix, r.Delimiter)]
 	d.Crumbs = c.crumbsOf(dir, r)
@@ -166,14 +167,14 @@ func (c *call) pageOf(r cluster.ListRequest, page *listed) *pageData {
 		d.Title += "/" + s3.Shown(r.Prefix)
 	}
 	d.Folders = func(yield func(pageLink) bool) {
-		for _, p := range page.prefixes {
+		for _, p := range page.Prefixes {
 			if !yield(pageLink{s3.Shown(p[len(dir):]), c.listURL(p, "", r)}) {
 				return
 			}
 		}
 	}
 	// Some clients create an empty object with the name of a directory, to keep it.
-	files := slices.DeleteFunc(page.entries, func(e *cluster.Entry) bool { return e.Key == dir && e.Size == 0 })
+	files := slices.DeleteFunc(page.Entries, func(e *cluster.Entry) bool { return e.Key == dir && e.Size == 0 })
 	d.Files = func(yield func(pageFile) bool) {
 		for _, e := range files {
 			if !yield(c.pageFile(e, dir)) {
@@ -181,13 +182,13 @@ func (c *call) pageOf(r cluster.ListRequest, page *listed) *pageData {
 			}
 		}
 	}
-	d.Empty = len(page.prefixes)+len(files) == 0
-	d.Count = plural(len(page.prefixes), "folder") + ", " + plural(len(files), "object")
+	d.Empty = len(page.Prefixes)+len(files) == 0
+	d.Count = plural(len(page.Prefixes), "folder") + ", " + plural(len(files), "object")
 	if r.After != "" {
 		d.First = c.listURL(r.Prefix, "", r)
 	}
-	if page.more {
-		d.Next = c.listURL(r.Prefix, page.last, r)
+	if page.More {
+		d.Next = c.listURL(r.Prefix, page.Last, r)
 		d.Count += ", and more"
 	}
 	return d

@@ -4,12 +4,10 @@ import (
 	"encoding/base64"
 	"strings"
 
+	"ostor/gateway/internal/listing"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
-
-// maxListKeys is the default and the maximum of max-keys, as in S3.
-const maxListKeys = 1000
 
 // listObjects answers ListObjects and ListObjectsV2.
 func (g *Gateway) listObjects(c *call) error {
@@ -25,7 +23,7 @@ func (g *Gateway) listObjects(c *call) error {
 	if head.URLEncode, err = q.encodingURL(); err != nil {
 		return err
 	}
-	if head.MaxKeys, err = q.count("max-keys", maxListKeys, maxListKeys); err != nil {
+	if head.MaxKeys, err = q.count("max-keys", listing.MaxItems, listing.MaxItems); err != nil {
 		return err
 	}
 	if v := c.header("X-Amz-Optional-Object-Attributes"); v != "" && v != "RestoreStatus" {
@@ -49,23 +47,23 @@ func (g *Gateway) listObjects(c *call) error {
 		after = head.Marker
 	}
 
-	var page listed
+	var page listing.Page
 	if head.MaxKeys > 0 {
-		page, err = g.list(c.r.Context(), cluster.ListRequest{
+		page, err = listing.Objects(c.r.Context(), g.topology, cluster.ListRequest{
 			Bucket: c.bkt.ID, Prefix: head.Prefix, Delimiter: head.Delimiter, After: after, Limit: head.MaxKeys,
 		})
 		if err != nil {
 			return err
 		}
 	}
-	head.Truncated = page.more
-	head.KeyCount = len(page.entries) + len(page.prefixes)
-	if page.more && head.V2 {
-		head.NextToken = encodeToken(page.last)
-	} else if n := len(page.entries); page.more &&
-		(head.Delimiter != "" || n == 0 || page.entries[n-1].Key != page.last) {
+	head.Truncated = page.More
+	head.KeyCount = len(page.Entries) + len(page.Prefixes)
+	if page.More && head.V2 {
+		head.NextToken = encodeToken(page.Last)
+	} else if n := len(page.Entries); page.More &&
+		(head.Delimiter != "" || n == 0 || page.Entries[n-1].Key != page.Last) {
 		// Otherwise clients take the last key as the next marker, as in S3.
-		head.NextMarker = page.last
+		head.NextMarker = page.Last
 	}
 	c.showRegion()
 	return c.replyXML(func(x *s3.XML) {
@@ -73,7 +71,7 @@ func (g *Gateway) listObjects(c *call) error {
 		var o s3.ListedObject
 		var owner s3.Owner
 		var ownerID cluster.UserID
-		for _, e := range page.entries {
+		for _, e := range page.Entries {
 			o = s3.ListedObject{
 				Key: e.Key, Modified: e.Modified, ETag: e.ETag, Size: e.Size,
 				StorageClass: storageClass(e.StorageClass),
@@ -88,7 +86,7 @@ func (g *Gateway) listObjects(c *call) error {
 			}
 			x.Object(&o, head.URLEncode)
 		}
-		for _, p := range page.prefixes {
+		for _, p := range page.Prefixes {
 			x.CommonPrefix(p, head.URLEncode)
 		}
 		x.Close("ListBucketResult")

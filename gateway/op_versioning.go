@@ -3,6 +3,7 @@ package gateway
 import (
 	"net/http"
 
+	"ostor/gateway/internal/listing"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -67,7 +68,7 @@ func (g *Gateway) listObjectVersions(c *call) error {
 	if head.URLEncode, err = q.encodingURL(); err != nil {
 		return err
 	}
-	if head.MaxKeys, err = q.count("max-keys", maxListKeys, maxListKeys); err != nil {
+	if head.MaxKeys, err = q.count("max-keys", listing.MaxItems, listing.MaxItems); err != nil {
 		return err
 	}
 	if v := c.header("X-Amz-Optional-Object-Attributes"); v != "" && v != "RestoreStatus" {
@@ -78,23 +79,23 @@ func (g *Gateway) listObjectVersions(c *call) error {
 			return err
 		}
 	}
-	var page listed
+	var page listing.Page
 	if r.Limit = head.MaxKeys; r.Limit > 0 {
-		if page, err = g.listVersions(c.r.Context(), r); err != nil {
+		if page, err = listing.Versions(c.r.Context(), g.topology, r); err != nil {
 			return err
 		}
 	}
-	if head.Truncated = page.more; page.more {
-		head.NextKeyMarker = page.last
-		if !page.lastVersion.IsZero() {
-			head.NextVersionMarker = page.lastVersion.String()
+	if head.Truncated = page.More; page.More {
+		head.NextKeyMarker = page.Last
+		if !page.LastVersion.IsZero() {
+			head.NextVersionMarker = page.LastVersion.String()
 		}
 	}
 	return c.replyXML(func(x *s3.XML) {
 		head.Begin(x)
 		var owner s3.Owner
 		var ownerID cluster.UserID
-		for _, e := range page.entries {
+		for _, e := range page.Entries {
 			if owner.ID == "" || ownerID != e.Owner {
 				ownerID, owner = e.Owner, c.shownUser(c.settings.ObjectOwner(e.Owner, begunAt(e)))
 			}
@@ -110,7 +111,7 @@ func (g *Gateway) listObjectVersions(c *call) error {
 			}
 			x.Version(&v, head.URLEncode)
 		}
-		for _, p := range page.prefixes {
+		for _, p := range page.Prefixes {
 			x.CommonPrefix(p, head.URLEncode)
 		}
 		x.Close("ListVersionsResult")

@@ -18,6 +18,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
 	"ostor/gateway/changes"
+	"ostor/gateway/internal/listing"
 	"ostor/gateway/replication"
 	"ostor/gateway/s3"
 	"ostor/gateway/sse"
@@ -366,18 +367,19 @@ func (g *Gateway) replicateOld(ctx context.Context, b *cluster.Bucket, after str
 	if conf == nil || len(conf.Rules) == 0 {
 		return p, fault.New(fault.Invalid, "bucket %s has no replication", b.Name)
 	}
-	page, err := g.listVersions(ctx, cluster.ListVersionsRequest{Bucket: b.ID, KeyMarker: after, Limit: maxListKeys})
+	page, err := listing.Versions(ctx, g.topology,
+		cluster.ListVersionsRequest{Bucket: b.ID, KeyMarker: after, Limit: listing.MaxItems})
 	if err != nil {
 		return p, err
 	}
-	for all := page.entries; len(all) > 0; {
+	for all := page.Entries; len(all) > 0; {
 		key := all[0].Key
 		n := slices.IndexFunc(all, func(e *cluster.Entry) bool { return e.Key != key })
 		if n < 0 {
 			n = len(all)
 		}
 		versions := all[:n]
-		if all = all[n:]; len(all) == 0 && page.more {
+		if all = all[n:]; len(all) == 0 && page.More {
 			if versions, err = g.versionsOf(ctx, b.ID, key); err != nil {
 				return p, err
 			}
@@ -417,20 +419,20 @@ func (g *Gateway) eachVersion(
 	ctx context.Context, bucket cluster.BucketID, key string,
 ) iter.Seq2[*cluster.Entry, error] {
 	return func(yield func(*cluster.Entry, error) bool) {
-		r := cluster.ListVersionsRequest{Bucket: bucket, Prefix: key, Limit: maxListKeys}
+		r := cluster.ListVersionsRequest{Bucket: bucket, Prefix: key, Limit: listing.MaxItems}
 		for {
-			page, err := g.listVersions(ctx, r)
+			page, err := listing.Versions(ctx, g.topology, r)
 			if err != nil {
 				yield(nil, err)
 				return
 			}
-			for _, e := range page.entries {
+			for _, e := range page.Entries {
 				if e.Key != key || !yield(e, nil) {
 					return
 				}
 				r.KeyMarker, r.VersionMarker = key, e.Version
 			}
-			if !page.more {
+			if !page.More {
 				return
 			}
 		}

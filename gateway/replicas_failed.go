@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ostor/gateway/admin"
+	"ostor/gateway/internal/listing"
 	"ostor/gateway/replication"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -21,18 +22,18 @@ import (
 // failedCopies implements [admin.Options.FailedCopies].
 func (g *Gateway) failedCopies(ctx context.Context, b *cluster.Bucket, q *admin.CopyQuery) (
 	p admin.FailedCopyPage, err error) {
-	r := cluster.ListVersionsRequest{Bucket: b.ID, Prefix: q.Prefix, Limit: maxListKeys}
+	r := cluster.ListVersionsRequest{Bucket: b.ID, Prefix: q.Prefix, Limit: listing.MaxItems}
 	if q.After != "" {
 		if r.KeyMarker, r.VersionMarker, err = parseCopyCursor(q.After); err != nil {
 			return p, err
 		}
 	}
-	page, err := g.listVersions(ctx, r)
+	page, err := listing.Versions(ctx, g.topology, r)
 	if err != nil {
 		return p, err
 	}
-	entries := page.entries
-	if page.more && len(entries) > 0 {
+	entries := page.Entries
+	if page.More && len(entries) > 0 {
 		// A retry copies the versions of a page in their order, so a key is not split if it fits.
 		lastKey := entries[len(entries)-1].Key
 		if n := slices.IndexFunc(entries, func(e *cluster.Entry) bool { return e.Key == lastKey }); n > 0 {

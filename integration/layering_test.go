@@ -97,6 +97,8 @@ var arrows = map[string]string{
 	"gateway/fastcgi": "",                      // a protocol
 	"gateway/sse":     "internal/cluster base", // encryption of objects; knows no HTTP and no server
 	"gateway/proxies": "base",                  // who sent a request that came through proxies
+	// The parts of the gateway know neither the gateway nor its requests.
+	"gateway/internal/listing": "internal/cluster base", // merges the pages of name servers
 	// Access decisions know no HTTP and no server.
 	"gateway/access": "gateway/acl gateway/limits gateway/policy internal/cluster base",
 	// It is a client of the gateway, which it knows only as a handler.

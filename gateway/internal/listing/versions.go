@@ -1,4 +1,4 @@
-package gateway
+package listing
 
 import (
 	"context"
@@ -6,10 +6,10 @@ import (
 	"ostor/internal/cluster"
 )
 
-// listVersions returns the first r.Limit versions and prefixes of a bucket. r.Limit must be at
+// Versions returns the first r.Limit versions and prefixes of a bucket. r.Limit must be at
 // least 1.
-func (g *Gateway) listVersions(ctx context.Context, r cluster.ListVersionsRequest) (listed, error) {
-	return eachShares(ctx, g.topology, r.Bucket, func(shares []cluster.Share) (listed, error) {
+func Versions(ctx context.Context, t cluster.Topology, r cluster.ListVersionsRequest) (Page, error) {
+	return eachShares(ctx, t, r.Bucket, func(shares []cluster.Share) (Page, error) {
 		streams := make([]rowStream[cluster.Entry], len(shares))
 		for i, share := range shares {
 			streams[i] = rowStream[cluster.Entry]{
@@ -19,9 +19,9 @@ func (g *Gateway) listVersions(ctx context.Context, r cluster.ListVersionsReques
 			}
 		}
 		m, err := mergeRows(ctx, streams, r.Limit)
-		out := listed{entries: m.rows, prefixes: m.prefixes, more: m.more, last: m.last}
+		out := Page{Entries: m.rows, Prefixes: m.prefixes, More: m.more, Last: m.last}
 		if n := len(m.rows); n > 0 && m.last != m.passed {
-			out.lastVersion = m.rows[n-1].Version
+			out.LastVersion = m.rows[n-1].Version
 		}
 		return out, err
 	})

@@ -1,4 +1,4 @@
-package gateway
+package listing
 
 import (
 	"context"
@@ -6,7 +6,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Listings of versions and of uploads are merged like those of objects (merge.go), with one
+// Listings of versions and of uploads are merged like listings of objects (objects.go), with one
 // difference. A key can have several rows, which all come from one server. So a row with the same
 // key as the last one must not be dropped. Only common prefixes come from several servers.
 
@@ -75,7 +75,7 @@ type mergedRows[T row] struct {
 
 // mergeRows returns the first limit items of all streams.
 func mergeRows[T row](ctx context.Context, streams []rowStream[T], limit int) (out mergedRows[T], err error) {
-	out.rows, out.size.limit = make([]*T, 0, min(limit, maxListKeys)), limit
+	out.rows, out.size.limit = make([]*T, 0, min(limit, MaxItems)), limit
 	first := out.size.wanted(len(streams))
 	if len(streams) > 1 {
 		err := inParallel(ctx, len(streams), func(ctx context.Context, i int) error {

@@ -1,0 +1,268 @@
+package listing
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"ostor/internal/cluster"
+)
+
+// volume has one bucket. All keys of a directory are on one of its name servers. Each key has
+// perKey versions, and as many uploads.
+type volume struct {
+	cluster.Topology
+	servers []*server
+
+	mu            sync.Mutex
+	pages, listed int // that name servers have sent, and the items in them
+}
+
+const perKey = 3
+
+func newVolume(servers int) *volume {
+	v := new(volume)
+	for range servers {
+		v.servers = append(v.servers, &server{v: v})
+	}
+	return v
+}
+
+// add adds a key that is larger than all others.
+func (v *volume) add(key string) {
+	h := fnv.New32a()
+	h.Write([]byte(key[:strings.LastIndex(key, "/")+1]))
+	s := v.servers[int(h.Sum32()>>8)%len(v.servers)]
+	s.keys = append(s.keys, key)
+}
+
+func (v *volume) Shares(cluster.BucketID) (shares []cluster.Share, _ error) {
+	for _, s := range v.servers {
+		shares = append(shares, cluster.Share{NameServer: s})
+	}
+	return shares, nil
+}
+
+func (v *volume) RetryMoved(context.Context, int, error) bool { return false }
+
+type server struct {
+	cluster.NameServer
+	v    *volume
+	keys []string // sorted
+}
+
+// item is a common prefix, or row n of a key. Rows count from 1.
+type item struct {
+	name string
+	n    int
+}
+
+// items returns the items of sorted keys that have so many rows each. With a delimiter, the part of
+// a key up to its first slash is a common prefix.
+func items(keys []string, rows int, delimiter string) (all []item) {
+	for _, key := range keys {
+		if dir, _, ok := strings.Cut(key, "/"); ok && delimiter != "" {
+			all = append(all, item{name: dir + "/"})
+			continue
+		}
+		for n := range rows {
+			all = append(all, item{key, n + 1})
+		}
+	}
+	return slices.Compact(all)
+}
+
+// page returns the items after a marker. A marker without a row passes its whole key.
+func (s *server) page(rows int, delimiter string, after item, limit int) (page []item, more bool) {
+	page = slices.DeleteFunc(items(s.keys, rows, delimiter), func(it item) bool {
+		return it.name < after.name || it.name == after.name && (after.n == 0 || it.n <= after.n)
+	})
+	page, more = page[:min(limit, len(page))], len(page) > limit
+	s.v.mu.Lock()
+	defer s.v.mu.Unlock()
+	s.v.pages++
+	s.v.listed += len(page)
+	return page, more
+}
+
+func (s *server) List(_ context.Context, r cluster.ListRequest) (p cluster.ListPage, _ error) {
+	page, more := s.page(1, r.Delimiter, item{name: r.After}, r.Limit)
+	for _, it := range page {
+		if p.More, p.Next = more, it.name; it.n == 0 {
+			p.Prefixes = append(p.Prefixes, it.name)
+		} else {
+			p.Entries = append(p.Entries, cluster.Entry{Key: it.name})
+		}
+	}
+	return p, nil
+}
+
+func (s *server) ListUploads(_ context.Context, r cluster.ListUploadsRequest) (p cluster.UploadPage, _ error) {
+	page, more := s.page(perKey, r.Delimiter, item{r.KeyMarker, int(r.UploadMarker[0])}, r.Limit)
+	for _, it := range page {
+		if p.More, p.NextKey, p.NextUpload = more, it.name, (cluster.UploadID{byte(it.n)}); it.n == 0 {
+			p.Prefixes = append(p.Prefixes, it.name)
+		} else {
+			p.Uploads = append(p.Uploads, cluster.Upload{Key: it.name, ID: p.NextUpload})
+		}
+	}
+	return p, nil
+}
+
+// TestPagesHaveEachItemOnce follows the markers of listings with pages of many sizes. Several name
+// servers return the same common prefix, and pages end between the uploads of a key.
+func TestPagesHaveEachItemOnce(t *testing.T) {
+	t.Parallel()
+	var keys []string
+	for i := range 120 {
+		keys = append(keys, fmt.Sprintf("%d/%d/k", i%7, i), fmt.Sprintf("%d-%d", i%7, i))
+	}
+	slices.Sort(keys)
+	for _, servers := range []int{1, 4} {
+		v := newVolume(servers)
+		for _, key := range keys {
+			v.add(key)
+		}
+		for _, delimiter := range []string{"", "/"} {
+			for _, limit := range []int{2, 7, 100, MaxItems} {
+				if got := allObjects(t, v, delimiter, limit); !slices.Equal(got, items(keys, 1, delimiter)) {
+					t.Errorf("%d servers, delimiter %q, pages of %d: objects %v", servers, delimiter, limit, got)
+				}
+				if got := allUploads(t, v, delimiter, limit); !slices.Equal(got, items(keys, perKey, delimiter)) {
+					t.Errorf("%d servers, delimiter %q, pages of %d: uploads %v", servers, delimiter, limit, got)
+				}
+			}
+		}
+	}
+}
+
+func allObjects(t *testing.T, v *volume, delimiter string, limit int) (all []item) {
+	for r := (cluster.ListRequest{Delimiter: delimiter, Limit: limit}); ; {
+		page, err := Objects(t.Context(), v, r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var rows []item
+		for _, e := range page.Entries {
+			rows = append(rows, item{e.Key, 1})
+		}
+		all = append(all, withPrefixes(rows, page.Prefixes)...)
+		if r.After = page.Last; !page.More {
+			return all
+		}
+	}
+}
+
+func allUploads(t *testing.T, v *volume, delimiter string, limit int) (all []item) {
+	for r := (cluster.ListUploadsRequest{Delimiter: delimiter, Limit: limit}); ; {
+		page, err := Uploads(t.Context(), v, r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var rows []item
+		for _, u := range page.Uploads {
+			rows = append(rows, item{u.Key, int(u.ID[0])})
+		}
+		if all = append(all, withPrefixes(rows, page.Prefixes)...); !page.More {
+			return all
+		}
+		if r.KeyMarker, r.UploadMarker = page.Last, (cluster.UploadID{}); page.EndsWithUpload {
+			r.UploadMarker = page.Uploads[len(page.Uploads)-1].ID
+		}
+	}
+}
+
+// withPrefixes puts the common prefixes of a page between its rows.
+func withPrefixes(rows []item, prefixes []string) []item {
+	for _, p := range prefixes {
+		rows = append(rows, item{name: p})
+	}
+	slices.SortStableFunc(rows, func(a, b item) int { return strings.Compare(a.name, b.name) })
+	return rows
+}
+
+// TestListFetches counts the entries that name servers send for one page. They must send less than
+// twice the page, in few rounds, whether the page is in one directory or in hundreds.
+func TestListFetches(t *testing.T) {
+	t.Parallel()
+	const total, limit, servers = 2500, 500, 4
+	for _, perDir := range []int{1, 30, 600, total} {
+		v := newVolume(servers)
+		for i := range total {
+			v.add(fmt.Sprintf("d%05d/%05d", i/perDir, i%perDir))
+		}
+		pages, names := 0, 0
+		for r := (cluster.ListRequest{Bucket: 7, Limit: limit}); ; pages++ {
+			page, err := Objects(t.Context(), v, r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			names += len(page.Entries)
+			if r.After = page.Last; !page.More {
+				break
+			}
+		}
+		if names != total {
+			t.Fatalf("%d names to a directory: %d are listed, want %d", perDir, names, total)
+		}
+		if most := 2*total + 8*32*servers; v.listed > most {
+			t.Errorf(
+				"%d names to a directory: name servers sent %d names for %d, want at most %d", perDir, v.listed,
+				total, most)
+		}
+		if most := (pages + 1) * (servers + 8); v.pages > most {
+			t.Errorf(
+				"%d names to a directory: %d pages of %d took %d requests, want at most %d", perDir, pages+1, limit,
+				v.pages, most)
+		}
+	}
+}
+
+// stopping is a name server that stops at a deleted key before its objects.
+type stopping struct {
+	cluster.NameServer
+	at   string
+	keys []string
+}
+
+func (s stopping) List(_ context.Context, r cluster.ListRequest) (page cluster.ListPage, err error) {
+	if r.After < s.at {
+		return cluster.ListPage{More: true, Next: s.at}, nil
+	}
+	for _, key := range s.keys {
+		if key > r.After {
+			page.Entries = append(page.Entries, cluster.Entry{Key: key})
+		}
+	}
+	return page, nil
+}
+
+// TestStopAtOddKey lets a name server stop at a deleted key that ends like a marker. The listing
+// must have the objects before this key.
+func TestStopAtOddKey(t *testing.T) {
+	t.Parallel()
+	shares := []cluster.Share{
+		{NameServer: stopping{at: "b" + cluster.StillOpen, keys: []string{"c"}}},
+		{NameServer: stopping{keys: []string{"a", "b5", "d"}}},
+	}
+	var got []string
+	for r := (cluster.ListRequest{Bucket: 7, Delimiter: "/", Limit: 10}); ; {
+		page, err := listFrom(t.Context(), shares, r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, e := range page.Entries {
+			got = append(got, e.Key)
+		}
+		if r.After = page.Last; !page.More {
+			break
+		}
+	}
+	if want := []string{"a", "b5", "c", "d"}; !slices.Equal(got, want) {
+		t.Errorf("listed %q, want %q", got, want)
+	}
+}

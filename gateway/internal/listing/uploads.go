@@ -1,0 +1,51 @@
+package listing
+
+import (
+	"context"
+
+	"ostor/internal/cluster"
+)
+
+// UploadPage is a page of multipart uploads, in order.
+type UploadPage struct {
+	Uploads        []*cluster.Upload
+	Prefixes       []string
+	More           bool
+	Last           string // the last returned key or prefix
+	EndsWithUpload bool   // Last is the key of the last upload, and not a prefix
+}
+
+// Uploads returns the first r.Limit uploads and prefixes of a bucket. r.Limit must be at least
+// 1.
+func Uploads(ctx context.Context, t cluster.Topology, r cluster.ListUploadsRequest) (UploadPage, error) {
+	return eachShares(ctx, t, r.Bucket, func(shares []cluster.Share) (UploadPage, error) {
+		streams := make([]rowStream[cluster.Upload], len(shares))
+		for i, share := range shares {
+			streams[i] = rowStream[cluster.Upload]{
+				read: uploadPages(share, r),
+				key:  func(u *cluster.Upload) string { return u.Key },
+				size: func(u *cluster.Upload) int { return len(u.Key) + u.Template.ListedBytes() },
+			}
+		}
+		m, err := mergeRows(ctx, streams, r.Limit)
+		return UploadPage{Uploads: m.rows, Prefixes: m.prefixes, More: m.more, Last: m.last,
+			EndsWithUpload: len(m.rows) > 0 && m.last != m.passed}, err
+	})
+}
+
+// uploadPages reads the uploads of a name server page by page.
+func uploadPages(share cluster.Share, r cluster.ListUploadsRequest) func(context.Context, string, int) (
+	rowPage[cluster.Upload], error) {
+	return func(ctx context.Context, passed string, limit int) (rowPage[cluster.Upload], error) {
+		if passed > r.KeyMarker {
+			r.KeyMarker, r.UploadMarker = passed, cluster.UploadID{}
+		}
+		r.Limit, r.Slots = limit, share.Slots
+		page, err := share.ListUploads(ctx, r)
+		if err == nil && page.More && len(page.Uploads)+len(page.Prefixes) == 0 {
+			err = errNoProgress(r.KeyMarker)
+		}
+		r.KeyMarker, r.UploadMarker = page.NextKey, page.NextUpload
+		return rowPage[cluster.Upload]{page.Uploads, page.Prefixes, page.More}, err
+	}
+}
