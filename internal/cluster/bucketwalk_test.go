@@ -1,0 +1,56 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+)
+
+// listedNames is a server with buckets of these sorted names. Without names it fails.
+type listedNames []string
+
+var errNoNames = errors.New("the server is away")
+
+func (l listedNames) ListBuckets(_ context.Context, r ListBucketsRequest) (page BucketPage, err error) {
+	if l == nil {
+		return page, errNoNames
+	}
+	for _, name := range l {
+		if page.More = len(page.Buckets) == r.Limit; page.More {
+			break
+		}
+		if name > r.After {
+			page.Buckets = append(page.Buckets, Bucket{Name: name})
+		}
+	}
+	return page, nil
+}
+
+func TestBucketWalk(t *testing.T) {
+	t.Parallel()
+	servers := []listedNames{{}, {}, {}}
+	var names []string
+	for i := range 100 { // several pages of two servers, and none of the third
+		names = append(names, fmt.Sprintf("b%03d", i))
+		servers[i%3%2] = append(servers[i%3%2], names[i])
+	}
+	var got []string
+	for b, err := range WalkBucketsOf(servers, ListBucketsRequest{After: names[9]}, 1).All(t.Context()) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		got = append(got, b.Name)
+	}
+	if !slices.Equal(got, names[10:]) {
+		t.Errorf("got %v", got)
+	}
+	var errs []error
+	for _, err := range WalkBucketsOf(append(servers, nil), ListBucketsRequest{}, 1).All(t.Context()) {
+		errs = append(errs, err)
+	}
+	if !slices.Equal(errs, []error{errNoNames}) {
+		t.Errorf("with a server that fails: %v", errs)
+	}
+}

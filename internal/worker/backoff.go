@@ -1,0 +1,33 @@
+package worker
+
+import "time"
+
+// Backoff spaces attempts that fail: it waits First after one failure, and twice as long after each
+// further one, up to Max. A copy counts its own failures. It is not safe for concurrent use.
+type Backoff struct {
+	First, Max time.Duration
+
+	failures int
+}
+
+// Next counts a failure, and returns the pause before the next attempt.
+func (b *Backoff) Next() time.Duration {
+	b.failures++
+	return b.After(b.failures)
+}
+
+// Reset forgets the failures, after a success.
+func (b *Backoff) Reset() { b.failures = 0 }
+
+// Failures returns the number of failures since the last Reset.
+func (b Backoff) Failures() int { return b.failures }
+
+// After returns the pause after a number of failures in a row, for callers that count them. The
+// pause is First at least.
+func (b Backoff) After(failures int) time.Duration {
+	doublings := max(failures-1, 0)
+	if b.First > b.Max>>doublings {
+		return b.Max
+	}
+	return b.First << doublings
+}

@@ -1,0 +1,96 @@
+package worker
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"sync"
+	"time"
+
+	"ostor/internal/logkey"
+)
+
+// Job describes work that repeats in the background. Name and Run are required.
+type Job struct {
+	// Name is unique within a service, such as "garbage". Scripts and alerts depend on it.
+	Name string
+	// Run does one round. It returns the time until the next round, [Idle] or [Done].
+	Run func(ctx context.Context) (wait time.Duration, err error)
+	// First is the time until the first round, or Idle.
+	First time.Duration
+	// Wake starts a round early. It has capacity 1, and pause.Wake writes to it.
+	Wake <-chan struct{}
+	// Retry, if set, replaces the wait after a failed round. Wake does not shorten a back-off.
+	Retry Backoff
+	// Report tells what the rounds do not. It is called concurrently with Run, and must not block.
+	Report func() Report
+
+	// Log gets Warning with the error of each failed round. A job without a Log does its own logging.
+	Log     *slog.Logger
+	Warning string
+}
+
+// Special waits.
+const (
+	Idle time.Duration = math.MaxInt64     // no round until the job is woken
+	Done time.Duration = math.MaxInt64 - 1 // the job ends
+)
+
+// Report is what a job says about itself.
+type Report struct {
+	Progress
+	Busy    bool  // goroutines of the job work between its rounds
+	Trouble error // a problem that outlasts a round, such as a target that does not answer
+}
+
+// Every returns a Run that calls round with a fixed pause between the calls.
+func Every(pause time.Duration, round func(context.Context) error) func(context.Context) (time.Duration, error) {
+	return func(ctx context.Context) (time.Duration, error) { return pause, round(ctx) }
+}
+
+// runner is a job that was started.
+type runner struct {
+	Job
+	cancel context.CancelFunc
+
+	mu     sync.Mutex
+	status Status
+}
+
+// loop makes rounds until ctx ends or the job is done.
+func (r *runner) loop(ctx context.Context) {
+	defer r.cancel()
+	defer r.noteWait(Done)
+	timer := time.NewTimer(Idle)
+	defer timer.Stop()
+	for wait, wake := r.First, r.Wake; wait != Done; {
+		if wait == Idle {
+			timer.Stop()
+		} else {
+			timer.Reset(wait)
+		}
+		select {
+		case <-ctx.Done():
+		case <-timer.C:
+		case <-wake:
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		r.noteBegin()
+		var err error
+		if wait, err = r.Run(ctx); ctx.Err() != nil {
+			return
+		}
+		wake = r.Wake
+		if err == nil {
+			r.Retry.Reset()
+		} else if r.Retry.First > 0 && wait != Done {
+			wait, wake = r.Retry.Next(), nil
+		}
+		r.noteEnd(err, wait)
+		if err != nil && r.Log != nil {
+			r.Log.Warn(r.Warning, logkey.Error, err)
+		}
+	}
+}

@@ -1,0 +1,131 @@
+package worker
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"ostor/internal/plain"
+)
+
+// State says what a job does.
+type State string
+
+// The states of a job.
+const (
+	StateIdle    State = "idle"    // it has nothing to do until something wakes it
+	StateWaiting State = "waiting" // for the time of its next round
+	StateRunning State = "running"
+	StateFailing State = "failing" // its last round failed, or it reports trouble; it keeps trying
+	StateStopped State = "stopped"
+)
+
+// Status describes a job at one moment. Counts are since its start. Processes of different versions
+// exchange it as JSON, so fields can only be added.
+type Status struct {
+	Name     string   `json:"name"`
+	State    State    `json:"state"`
+	Progress Progress `json:"progress,omitzero"`
+	Rounds   int64    `json:"rounds"`
+	Failures int64    `json:"failures"` // rounds that failed
+
+	LastSuccess time.Time `json:"last_success,omitzero"` // end of the last round without an error
+	Next        time.Time `json:"next,omitzero"`         // of the next round, if it has a time
+	// LastError stays after the job has recovered. It is one line that is safe to print.
+	LastError   string    `json:"last_error,omitempty"`
+	LastErrorAt time.Time `json:"last_error_at,omitzero"`
+
+	failed bool // the last round
+}
+
+// Progress says how much a job has done: since its start, or of the current Total.
+type Progress struct {
+	Done  int64  `json:"done"`
+	Total int64  `json:"total,omitempty"` // 0 = the work has no known end
+	Unit  string `json:"unit"`            // in the plural, such as "objects"
+}
+
+// String returns a text such as "12 of 80 objects", or "" for a job that counts nothing.
+func (p Progress) String() string {
+	switch {
+	case p.Unit == "":
+		return ""
+	case p.Total > 0:
+		return fmt.Sprintf("%d of %d %s", p.Done, p.Total, p.Unit)
+	}
+	return fmt.Sprintf("%d %s", p.Done, p.Unit)
+}
+
+// describe returns the status of a job, with what the job reports itself.
+func (r *runner) describe() Status {
+	var report Report
+	if r.Report != nil {
+		report = r.Report()
+	}
+	r.mu.Lock()
+	s := r.status
+	r.mu.Unlock()
+	s.Progress = report.Progress
+	switch {
+	case s.State == StateStopped:
+	case report.Trouble != nil:
+		s.State, s.LastError, s.LastErrorAt = StateFailing, errorText(report.Trouble), time.Now()
+	case s.failed:
+		s.State = StateFailing
+	case report.Busy:
+		s.State = StateRunning
+	}
+	return s
+}
+
+func (r *runner) noteBegin() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.status.State, r.status.Next = StateRunning, time.Time{}
+}
+
+func (r *runner) noteEnd(err error, wait time.Duration) {
+	now, text := time.Now(), ""
+	if err != nil {
+		text = errorText(err)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := &r.status
+	s.Rounds++
+	if s.failed = err != nil; s.failed {
+		s.Failures++
+		s.LastError, s.LastErrorAt = text, now
+	} else {
+		s.LastSuccess = now
+	}
+	s.await(now, wait)
+}
+
+func (r *runner) noteWait(wait time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.status.await(time.Now(), wait)
+}
+
+func (s *Status) await(now time.Time, wait time.Duration) {
+	switch wait {
+	case Idle:
+		s.State, s.Next = StateIdle, time.Time{}
+	case Done:
+		s.State, s.Next = StateStopped, time.Time{}
+	default:
+		s.State, s.Next = StateWaiting, now.Add(max(wait, 0))
+	}
+}
+
+// maxErrorBytes bounds the text of an error, which may quote another server.
+const maxErrorBytes = 500
+
+func errorText(err error) string {
+	text := plain.Line(strings.ReplaceAll(err.Error(), "\n", "; ")) // errors.Join has a line for each error
+	if len(text) > maxErrorBytes {
+		text = strings.ToValidUTF8(text[:maxErrorBytes], "") + "..."
+	}
+	return text
+}

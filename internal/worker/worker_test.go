@@ -1,0 +1,135 @@
+package worker
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+	"unicode/utf8"
+
+	"ostor/internal/pause"
+)
+
+func TestBackoff(t *testing.T) {
+	t.Parallel()
+	b := Backoff{First: time.Second, Max: 5 * time.Second}
+	got := []time.Duration{b.Next(), b.Next(), b.Next(), b.Next(), b.After(0), b.After(64), b.After(1 << 30)}
+	b.Reset()
+	got = append(got, b.Next())
+	for i := range got {
+		got[i] /= time.Second
+	}
+	if want := []time.Duration{1, 2, 4, 5, 1, 5, 5, 1}; !slices.Equal(got, want) {
+		t.Errorf("got pauses of %d seconds, want %d", got, want)
+	}
+}
+
+// after lets simulated time pass, and returns the status of the only job.
+func after(g *Group, d time.Duration) Status {
+	time.Sleep(d)
+	synctest.Wait()
+	return g.Status()[0]
+}
+
+// TestFailureAndRecovery follows a job through a back-off that a wake-up does not shorten.
+func TestFailureAndRecovery(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var g Group
+		defer g.Stop()
+		var log bytes.Buffer
+		var rounds []time.Duration
+		begin, wake := time.Now(), make(chan struct{}, 1)
+		g.Start(t.Context(), Job{Name: "test", First: time.Minute, Wake: wake,
+			Retry: Backoff{First: time.Second, Max: time.Hour},
+			Log:   slog.New(slog.NewTextHandler(&log, nil)), Warning: "cannot test",
+			Run: Every(time.Hour, func(context.Context) error {
+				if rounds = append(rounds, time.Since(begin)/time.Second); len(rounds) <= 3 {
+					return errors.Join(errors.New("one\x1b[2J"), errors.New("two"))
+				}
+				return nil
+			})})
+		if s := g.Status()[0]; s.State != StateWaiting || s.Next.Sub(begin) != time.Minute {
+			t.Errorf("before the first round: %+v", s)
+		}
+		if s := after(&g, 61*time.Second); s.State != StateFailing || s.LastError != `one\x1b[2J; two` {
+			t.Errorf("after two failures: %+v", s)
+		}
+		pause.Wake(wake)
+		s := after(&g, time.Minute)
+		if s.State != StateWaiting || s.Rounds != 5 || s.Failures != 3 || s.LastError == "" ||
+			!s.LastSuccess.After(s.LastErrorAt) {
+			t.Errorf("after the recovery: %+v", s)
+		}
+		if want := []time.Duration{60, 61, 63, 67, 67}; !slices.Equal(rounds, want) {
+			t.Errorf("rounds began after %d seconds, want %d", rounds, want)
+		}
+		if n := strings.Count(log.String(), "cannot test"); n != 3 {
+			t.Errorf("%d warnings, want 3:\n%s", n, &log)
+		}
+	})
+}
+
+func TestIdleAndDone(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var g Group
+		wake := make(chan struct{}, 1)
+		g.Start(t.Context(), Job{Name: "test", First: Idle, Wake: wake,
+			Run: func(context.Context) (time.Duration, error) { return Done, nil }})
+		if s := after(&g, 1000*time.Hour); s.State != StateIdle || s.Rounds != 0 || !s.Next.IsZero() {
+			t.Errorf("without a wake-up: %+v", s)
+		}
+		pause.Wake(wake)
+		g.Wait()
+		if s := g.Status()[0]; s.State != StateStopped || s.Rounds != 1 {
+			t.Errorf("at the end: %+v", s)
+		}
+	})
+}
+
+// TestStop stops a job in the middle of a round, which is no failure.
+func TestStop(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var g Group
+		ended := false
+		job := Job{Name: "test", Run: Every(0, func(ctx context.Context) error {
+			<-ctx.Done()
+			time.Sleep(time.Second)
+			ended = true
+			return ctx.Err()
+		})}
+		g.Start(t.Context(), job)
+		if s := after(&g, time.Hour); s.State != StateRunning {
+			t.Errorf("during the round: %+v", s)
+		}
+		g.Stop()
+		g.Start(t.Context(), job)
+		g.Stop()
+		if all := g.Status(); !ended || len(all) != 1 || all[0].State != StateStopped || all[0].Failures != 0 {
+			t.Errorf("the round has ended: %v; %+v", ended, all)
+		}
+	})
+}
+
+func TestReport(t *testing.T) {
+	t.Parallel()
+	var g Group
+	defer g.Stop()
+	report := Report{Progress: Progress{Done: 1, Total: 8, Unit: "objects"}, Busy: true}
+	g.Start(t.Context(), Job{Name: "test", First: Idle, Report: func() Report { return report }})
+	if s := g.Status()[0]; s.State != StateRunning || s.Progress.String() != "1 of 8 objects" {
+		t.Errorf("a busy job: %+v", s)
+	}
+	report.Trouble = errors.New("x" + strings.Repeat("ä", 1000))
+	if s := g.Status()[0]; s.State != StateFailing || len(s.LastError) > maxErrorBytes+3 ||
+		!utf8.ValidString(s.LastError) {
+		t.Errorf("a job in trouble: %+v", s)
+	}
+}
