@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/gateway/s3"
+	"ostor/internal/s3client"
 )
 
 // withParams appends the parameters "name", "value" and so on to a path. Empty values are left out.
@@ -69,7 +70,7 @@ func (v *visit) browse() error {
 		list = v.listWithDeleted
 	}
 	after, err := list(p, q.Get("after"), q.Get("after-version"))
-	if isCode(err, "AccessDenied") && v.who.System && !v.isPart() {
+	if s3client.HasCode(err, "AccessDenied") && v.who.System && !v.isPart() {
 		return v.showClosedBucket()
 	}
 	if err != nil {
@@ -237,7 +238,7 @@ func (v *visit) createFolder() error {
 	key := prefix + name + "/"
 	_, err := v.s3().PutObject(v.r.Context(), &awss3.PutObjectInput{Bucket: aws.String(v.bucket()), Key: &key,
 		IfNoneMatch: aws.String("*")})
-	if err != nil && !isCode(err, "PreconditionFailed") { // the folder exists
+	if err != nil && !s3client.HasCode(err, "PreconditionFailed") { // the folder exists
 		return err
 	}
 	redirect(v.w, v.r, bucketURL(v.bucket(), "", "prefix", key))

@@ -10,6 +10,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/internal/s3client"
 )
 
 // bucketsPage is the content of the first page.
@@ -30,7 +32,7 @@ func (v *visit) listBuckets() error {
 	p := &bucketsPage{Prefix: q.Get("prefix")}
 	own, err := v.ownBuckets(p.Prefix, q.Get("after"))
 	switch {
-	case isCode(err, "AccessDenied"):
+	case s3client.HasCode(err, "AccessDenied"):
 		p.Denied = true
 		return v.show("buckets", "buckets", "Buckets", p)
 	case err != nil:

@@ -7,6 +7,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/internal/s3client"
 )
 
 // emptying is the state while a bucket is deleted with everything in it. Like a deletion, it is in
@@ -39,7 +41,7 @@ func (v *visit) deleteBucket() error {
 		}
 	}
 	_, err := v.s3().DeleteBucket(v.r.Context(), &awss3.DeleteBucketInput{Bucket: &e.Bucket})
-	if isCode(err, "BucketNotEmpty") {
+	if s3client.HasCode(err, "BucketNotEmpty") {
 		return &problem{http.StatusConflict, "The bucket is not empty", "Choose to delete everything in it, too."}
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/gateway/admin"
+	"ostor/internal/s3client"
 )
 
 // targetsPage lists where events can go.
@@ -50,7 +51,7 @@ func (v *visit) changeTargets() error {
 	}
 	form := v.r.PostForm
 	name := strings.TrimSpace(form.Get("name"))
-	path := "/targets/" + segment(name)
+	path := "/targets/" + s3client.Segment(name)
 	var text string
 	var err error
 	switch form.Get("do") {

@@ -10,6 +10,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/gateway/s3"
+	"ostor/internal/s3client"
 )
 
 // loginPage is the content of the login page.
@@ -72,12 +73,12 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	}
 	v := &visit{Console: c, w: w, r: r, who: s3.Credential{AccessKey: p.AccessKey, Secret: secret}}
 	_, err := v.s3().ListBuckets(r.Context(), &awss3.ListBucketsInput{MaxBuckets: aws.Int32(1)})
-	if isCode(err, "InvalidAccessKeyId", "SignatureDoesNotMatch") {
+	if s3client.HasCode(err, "InvalidAccessKeyId", "SignatureDoesNotMatch") {
 		p.Error = "These keys are not right."
 		c.renderLogin(w, r, http.StatusForbidden, p)
 		return
 	}
-	if err != nil && !isCode(err, "AccessDenied") { // some members may not list buckets
+	if err != nil && !s3client.HasCode(err, "AccessDenied") { // some members may not list buckets
 		c.showProblem(w, r, problemOf(err), nil)
 		return
 	}

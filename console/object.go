@@ -16,6 +16,7 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/encodedword"
+	"ostor/internal/s3client"
 )
 
 // objectPage is the content of the page of an object, or of one of its versions.
@@ -68,7 +69,7 @@ func (v *visit) showObject() error {
 	folder := p.Key[:strings.LastIndexByte(p.Key, '/')+1]
 	p.Folder = bucketURL(p.Bucket, "", "prefix", folder)
 	p.Crumbs = crumbs(p.Bucket, folder)
-	if err := v.readVersions(p); err != nil && !isCode(err, "AccessDenied") {
+	if err := v.readVersions(p); err != nil && !s3client.HasCode(err, "AccessDenied") {
 		return err
 	}
 	head, err := v.s3().HeadObject(v.r.Context(), &awss3.HeadObjectInput{Bucket: &p.Bucket, Key: &p.Key,
@@ -78,7 +79,7 @@ func (v *visit) showObject() error {
 		if err := v.describe(p, head); err != nil {
 			return err
 		}
-	case len(p.Versions) == 0 || !isCode(err, "NotFound", "MethodNotAllowed", "NoSuchKey"):
+	case len(p.Versions) == 0 || !s3client.HasCode(err, "NotFound", "MethodNotAllowed", "NoSuchKey"):
 		return err
 	}
 	return v.show("object", "buckets", p.Name, p)
@@ -119,7 +120,7 @@ func (v *visit) describe(p *objectPage, head *awss3.HeadObjectOutput) error {
 		for _, t := range tags.TagSet {
 			p.Tags = append(p.Tags, field{aws.ToString(t.Key), aws.ToString(t.Value)})
 		}
-	} else if !isCode(err, "AccessDenied") {
+	} else if !s3client.HasCode(err, "AccessDenied") {
 		return err
 	}
 	if err := v.readLock(p, head); err != nil {
@@ -133,7 +134,7 @@ func (v *visit) readLock(p *objectPage, head *awss3.HeadObjectOutput) error {
 	conf, err := v.s3().GetObjectLockConfiguration(v.r.Context(),
 		&awss3.GetObjectLockConfigurationInput{Bucket: &p.Bucket})
 	if err != nil {
-		if isCode(err, "ObjectLockConfigurationNotFoundError", "AccessDenied") {
+		if s3client.HasCode(err, "ObjectLockConfigurationNotFoundError", "AccessDenied") {
 			return nil
 		}
 		return err
@@ -233,7 +234,7 @@ func (v *visit) preview(p *objectPage) error {
 func (v *visit) readText(p *objectPage) error {
 	out, err := v.s3().GetObject(v.r.Context(), &awss3.GetObjectInput{Bucket: &p.Bucket, Key: &p.Key,
 		VersionId: orNil(p.Version), Range: aws.String("bytes=0-" + strconv.Itoa(maxText-1))})
-	if isCode(err, "AccessDenied") {
+	if s3client.HasCode(err, "AccessDenied") {
 		p.Preview = ""
 		return nil
 	}

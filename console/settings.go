@@ -13,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/gateway/admin"
+	"ostor/internal/s3client"
 	"ostor/internal/typed"
 )
 
@@ -63,10 +64,10 @@ func (v *visit) showSettings() error {
 	for i, read := range []func(*settingsPage) error{v.readVersioning, v.readLockDefault, v.readEncryption,
 		v.readPolicy, v.readBlock, v.readLifecycle, v.readCORS, v.readEvents, v.readTags} {
 		err := read(p)
-		if err != nil && !isCode(err, append(absent, "AccessDenied")...) || i == 0 && isCode(err, "NoSuchBucket") {
+		if err != nil && !s3client.HasCode(err, append(absent, "AccessDenied")...) || i == 0 && s3client.HasCode(err, "NoSuchBucket") {
 			return err
 		}
-		closed = closed && isCode(err, "AccessDenied")
+		closed = closed && s3client.HasCode(err, "AccessDenied")
 	}
 	if v.who.System {
 		if closed {
@@ -153,7 +154,7 @@ func (v *visit) readBlock(p *settingsPage) error {
 func (v *visit) lifecycle() ([]types.LifecycleRule, error) {
 	out, err := v.s3().GetBucketLifecycleConfiguration(v.r.Context(),
 		&awss3.GetBucketLifecycleConfigurationInput{Bucket: aws.String(v.bucket())})
-	if isCode(err, "NoSuchLifecycleConfiguration") {
+	if s3client.HasCode(err, "NoSuchLifecycleConfiguration") {
 		return nil, nil
 	}
 	if err != nil {
@@ -221,7 +222,7 @@ func describeLifecycle(r *types.LifecycleRule) rule {
 
 func (v *visit) cors() ([]types.CORSRule, error) {
 	out, err := v.s3().GetBucketCors(v.r.Context(), &awss3.GetBucketCorsInput{Bucket: aws.String(v.bucket())})
-	if isCode(err, "NoSuchCORSConfiguration") {
+	if s3client.HasCode(err, "NoSuchCORSConfiguration") {
 		return nil, nil
 	}
 	if err != nil {

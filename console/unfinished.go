@@ -6,6 +6,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/internal/s3client"
 )
 
 // unfinishedPage lists the multipart uploads of a bucket that are neither completed nor aborted.
@@ -37,7 +39,7 @@ func (v *visit) listUnfinished() error {
 		o := &out.Uploads[i]
 		u := unfinished{Key: decoded(o.Key), ID: aws.ToString(o.UploadId), Begun: aws.ToTime(o.Initiated)}
 		parts, err := v.listParts(u.Key, u.ID)
-		if isCode(err, "NoSuchUpload") { // it has just ended
+		if s3client.HasCode(err, "NoSuchUpload") { // it has just ended
 			continue
 		}
 		if err == nil { // otherwise the visitor can still abort it
@@ -110,7 +112,7 @@ func (v *visit) abortUploads() error {
 func (v *visit) abort(key, id string) error {
 	_, err := v.s3().AbortMultipartUpload(v.r.Context(), &awss3.AbortMultipartUploadInput{
 		Bucket: aws.String(v.bucket()), Key: &key, UploadId: &id})
-	if isCode(err, "NoSuchUpload") {
+	if s3client.HasCode(err, "NoSuchUpload") {
 		return nil
 	}
 	return err

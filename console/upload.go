@@ -11,6 +11,8 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/internal/s3client"
 )
 
 // Uploads go from the browser straight to the gateway. The script of the console asks for presigned
@@ -103,7 +105,7 @@ func (v *visit) beginUpload() error {
 			out.UploadID = u.UploadID
 			return v.replyJSON(out)
 		}
-		if !isCode(err, "NoSuchUpload") {
+		if !s3client.HasCode(err, "NoSuchUpload") {
 			return err
 		}
 	}

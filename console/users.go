@@ -14,6 +14,7 @@ import (
 	"ostor/gateway/limits"
 	"ostor/gateway/policy"
 	"ostor/internal/fault"
+	"ostor/internal/s3client"
 	"ostor/internal/typed"
 )
 
@@ -99,7 +100,7 @@ var rates = []rate{
 	{"bytesIn", "Uploaded bytes, each second", ""},
 }
 
-func userPath(id string) string { return "/users/" + segment(id) }
+func userPath(id string) string { return "/users/" + s3client.Segment(id) }
 
 func (v *visit) showUser() error {
 	p := &userPage{}
@@ -236,9 +237,9 @@ func (v *visit) changeUser() error {
 		}
 		return v.showKeys(&u, a.Keys)
 	case "revoke":
-		text, err = "Key revoked.", v.manage("DELETE", path+"/keys/"+segment(form.Get("key")), nil, nil)
+		text, err = "Key revoked.", v.manage("DELETE", path+"/keys/"+s3client.Segment(form.Get("key")), nil, nil)
 	case "delete-account":
-		account := path + "/accounts/" + segment(form.Get("account"))
+		account := path + "/accounts/" + s3client.Segment(form.Get("account"))
 		text, err = "Account deleted.", v.manage("DELETE", account, nil, nil)
 	case "disable", "enable":
 		off := form.Get("do") == "disable"
@@ -346,7 +347,7 @@ func (v *visit) group() string { return cmp.Or(v.r.URL.Query().Get("name"), v.r.
 func (v *visit) showGroup() error {
 	p := &groupPage{Name: v.group(), Policy: v.policyPart(indented(newGroupPolicy))}
 	var g account.Group
-	err := v.manage("GET", "/groups/"+segment(p.Name), nil, &g)
+	err := v.manage("GET", "/groups/"+s3client.Segment(p.Name), nil, &g)
 	if errors.Is(err, fault.NotFound) {
 		p.New = true
 		return v.show("group", "groups", "New group", p)
@@ -368,7 +369,7 @@ func (v *visit) changeGroup() error {
 		return err
 	}
 	name := v.group()
-	path := "/groups/" + segment(name)
+	path := "/groups/" + s3client.Segment(name)
 	switch v.r.PostForm.Get("do") {
 	case "check-policy":
 		return v.fragment("group", "explained", v.policyPart(v.r.PostForm.Get("policy")))

@@ -1,23 +1,18 @@
 package console
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"io"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/gateway/admin"
 	"ostor/gateway/s3"
+	"ostor/internal/s3client"
 )
 
 // visit is a request of a visitor with a session.
@@ -67,31 +62,12 @@ func (v *visit) manage(method, path string, in, out any) error {
 	return json.Unmarshal(reply, out)
 }
 
-// segment escapes a name for a path of the management API, as signatures do. The router would
-// remove "." and "..".
-func segment(name string) string {
-	if isDots(name) {
-		return strings.Repeat("%2E", len(name))
-	}
-	return strings.ReplaceAll(url.QueryEscape(name), "+", "%20")
-}
-
 // send is an admin.Sender.
 func (v *visit) send(r *http.Request) (*http.Response, error) {
-	body, err := io.ReadAll(r.Body)
-	if err != nil {
-		return nil, err
-	}
-	r.Body = io.NopCloser(bytes.NewReader(body))
-	r.URL.Scheme, r.URL.Host, r.Host = "http", internalHost, internalHost
-	sum := sha256.Sum256(body)
-	hash := hex.EncodeToString(sum[:])
-	r.Header.Set("X-Amz-Content-Sha256", hash)
-	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }) // S3 escapes once
-	if err := signer.SignHTTP(r.Context(), v.credentials(), r, hash, "s3", v.Region, v.Clock()); err != nil {
-		return nil, err
-	}
-	return transport{v.Gateway, v.r}.RoundTrip(r)
+	client := s3client.Client{Endpoint: url.URL{Scheme: "http", Host: internalHost}, Region: v.Region, Clock: v.Clock,
+		Send: transport{v.Gateway, v.r}.RoundTrip,
+		Keys: s3client.Static(s3client.Keys{AccessKey: v.who.AccessKey, SecretKey: v.who.Secret})}
+	return client.Forward(r)
 }
 
 // bucket returns the bucket in the path of the request.
@@ -121,18 +97,4 @@ func (v *visit) readJSON(value any) error {
 func (v *visit) replyJSON(value any) error {
 	v.w.Header().Set("Content-Type", "application/json")
 	return json.NewEncoder(v.w).Encode(value)
-}
-
-// isCode reports whether an error of S3 has one of these codes.
-func isCode(err error, codes ...string) bool {
-	var e interface{ ErrorCode() string }
-	if !errors.As(err, &e) {
-		return false
-	}
-	for _, code := range codes {
-		if e.ErrorCode() == code {
-			return true
-		}
-	}
-	return false
 }

@@ -47,6 +47,8 @@ var arrows = map[string]string{
 	"internal/command":             "base",
 	"internal/loss":                "fsbackend internal/cluster base", // marks of lost contents, on the mount
 	"internal/progress":            "base",                            // a line on a terminal
+	// Signed requests to S3 servers, and their errors.
+	"internal/s3client": "gateway/s3 gateway/sigv4 base",
 	// It verifies checksums and opens encrypted objects, to identify those that have moved.
 	"fsck": "nameserver objserver discovery fsbackend fsbackend/store internal/loss internal/relocate gateway/s3 " +
 		"gateway/sse internal/cluster base",
@@ -102,7 +104,7 @@ var arrows = map[string]string{
 	// Access decisions know no HTTP and no server.
 	"gateway/access": "gateway/acl gateway/limits gateway/policy internal/cluster base",
 	// It is a client of the gateway, which it knows only as a handler.
-	"console": "gateway/account gateway/admin gateway/limits gateway/policy gateway/s3 base",
+	"console": "gateway/account gateway/admin gateway/limits gateway/policy gateway/s3 internal/s3client base",
 	// It finishes operations of dead gateways, and knows only the name servers.
 	"gateway/intent":  "internal/control internal/format1 internal/cluster base",
 	"gateway/limits":  "base", // pure functions
@@ -118,7 +120,7 @@ var arrows = map[string]string{
 	// It writes the inventories of buckets as objects. It gets the objects from the gateway.
 	"gateway/inventory": "gateway/acl gateway/replication gateway/s3 gateway/sse gateway/turn internal/cluster base",
 	// It copies objects to other buckets by requests of S3.
-	"gateway/replication": "gateway/acl gateway/changes gateway/s3 gateway/sigv4 internal/cluster base",
+	"gateway/replication": "gateway/acl gateway/changes gateway/s3 internal/s3client internal/cluster base",
 	// Users, buckets and limits as the management API shows them. The gateway checks who calls it.
 	"gateway/admin": "gateway/account gateway/audit gateway/access gateway/acl gateway/limits gateway/s3 " +
 		"gateway/traffic gateway/history gateway/notify discovery internal/cluster base",
@@ -134,7 +136,7 @@ var arrows = map[string]string{
 	// It brings users from MinIO, with the management API.
 	"migrate/iam": "gateway/admin gateway/account gateway/policy base",
 	// It copies from other stores by requests of S3.
-	"migrate":         "internal/cluster internal/progress gateway/policy gateway/s3 gateway/sigv4 base",
+	"migrate":         "internal/cluster internal/progress gateway/policy gateway/s3 internal/s3client base",
 	"integration/...": "all",
 	"integration":     "all",
 	"cmd/...":         "all",

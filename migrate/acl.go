@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"ostor/internal/s3client"
 )
 
 // accessControl is the reply to GetObjectAcl and GetBucketAcl.
@@ -49,7 +51,7 @@ func aclOf(ctx context.Context, from *Store, o *object, note func(Finding)) (str
 	var doc accessControl
 	_, _, err := from.send(ctx, request{method: http.MethodGet, bucket: o.bucket, key: o.key, query: q}, nil, &doc)
 	switch {
-	case hasStatus(err, http.StatusNotImplemented): // the store has no ACLs
+	case s3client.HasStatus(err, http.StatusNotImplemented): // the store has no ACLs
 		return "", nil
 	case isForbidden(err):
 		note(Finding{Bucket: o.bucket, Key: o.key, Version: o.ID, What: "ACL",

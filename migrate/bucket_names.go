@@ -12,6 +12,7 @@ import (
 
 	"ostor/internal/fault"
 	"ostor/internal/plain"
+	"ostor/internal/s3client"
 )
 
 // BucketNames returns the buckets to copy: Buckets, or else all that the source lists. A store
@@ -52,7 +53,7 @@ func (s *Store) checkReadable(ctx context.Context, bucket string) error {
 			return nil
 		}
 	}
-	if hasStatus(err, http.StatusNotFound) {
+	if s3client.HasStatus(err, http.StatusNotFound) {
 		return missing
 	}
 	if err != nil {
@@ -84,7 +85,7 @@ func (s *Store) buckets(ctx context.Context) ([]string, error) {
 	for {
 		var page bucketPage
 		_, _, err := s.send(ctx, request{method: http.MethodGet, query: q}, nil, &page)
-		if q.Has("max-buckets") && len(all) == 0 && hasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) {
+		if q.Has("max-buckets") && len(all) == 0 && s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) {
 			q.Del("max-buckets") // the store may refuse parameters that it does not know
 			continue
 		}

@@ -14,6 +14,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/fault"
 	"ostor/internal/plain"
+	"ostor/internal/s3client"
 )
 
 // Finding is something that the copy does not have, or has differently.
@@ -63,7 +64,7 @@ const expireOldVersions = ", so it is left out: add a rule with NoncurrentVersio
 func (s *Store) get(ctx context.Context, bucket, name string) ([]byte, error) {
 	_, text, err := s.send(ctx, request{method: http.MethodGet, bucket: bucket, query: url.Values{name: {""}}}, nil,
 		nil)
-	if saysNone(err) || err == nil && rootOf(text) == "ListBucketResult" { // or it ignores the parameter
+	if saysNone(err) || err == nil && s3client.RootOf(text) == "ListBucketResult" { // or it ignores the parameter
 		return nil, nil
 	}
 	if err != nil || isEmpty(name, text) {
@@ -80,27 +81,14 @@ func saysNone(err error) bool {
 		"RequestTimeout", "IllegalLocationConstraintException":
 		return false // these are about the request, whatever it asks for
 	}
-	return hasStatus(err, http.StatusNotFound, http.StatusBadRequest, http.StatusMethodNotAllowed,
+	return s3client.HasStatus(err, http.StatusNotFound, http.StatusBadRequest, http.StatusMethodNotAllowed,
 		http.StatusNotImplemented)
 }
 
 // isForbidden reports whether a store knows the key, and does not let it do this.
 func isForbidden(err error) bool {
-	return hasStatus(err, http.StatusForbidden) && !slices.Contains([]string{"InvalidAccessKeyId",
+	return s3client.HasStatus(err, http.StatusForbidden) && !slices.Contains([]string{"InvalidAccessKeyId",
 		"SignatureDoesNotMatch", "RequestTimeTooSkewed"}, codeOf(err))
-}
-
-// rootOf returns the name of the first element of a document, "" if it is not XML.
-func rootOf(doc []byte) string {
-	for d := xml.NewDecoder(bytes.NewReader(doc)); ; {
-		token, err := d.RawToken()
-		if err != nil {
-			return ""
-		}
-		if e, ok := token.(xml.StartElement); ok {
-			return e.Name.Local
-		}
-	}
 }
 
 func (s *Store) put(ctx context.Context, bucket, name string, doc []byte) error {
@@ -220,7 +208,7 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 		present, err = m.To.get(ctx, bucket, "object-lock")
 		if err == nil && !bytes.Contains(present, []byte("<Rule>")) {
 			err = m.To.put(ctx, bucket, "object-lock", lock)
-			if hasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) { // the copies have their own locks
+			if s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) { // the copies have their own locks
 				m.find(Finding{Bucket: bucket, What: "object-lock",
 					Reason: "the default for new objects is left out: " + err.Error()})
 				err = nil

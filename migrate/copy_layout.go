@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"ostor/internal/cluster"
+	"ostor/internal/s3client"
 )
 
 // layout says how the bytes of an object become the parts of its copy.
@@ -90,7 +91,7 @@ func (s *Store) askParts(ctx context.Context, o *object, n int, method string) (
 		err := retry(ctx, func() error {
 			reply, err := s.do(ctx, request{method: method, bucket: o.bucket, key: o.key,
 				query: o.query("partNumber", strconv.Itoa(number)), header: o.accept()})
-			if hasStatus(err, http.StatusInternalServerError) {
+			if s3client.HasStatus(err, http.StatusInternalServerError) {
 				return triedError{err} // ranges work without it
 			}
 			if err != nil {
@@ -100,7 +101,7 @@ func (s *Store) askParts(ctx context.Context, o *object, n int, method string) (
 			return reply.Body.Close()
 		})
 		switch {
-		case hasStatus(err, http.StatusBadRequest, http.StatusNotFound, http.StatusRequestedRangeNotSatisfiable):
+		case s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotFound, http.StatusRequestedRangeNotSatisfiable):
 			continue
 		case codeOf(err) != "":
 			return nil, nil

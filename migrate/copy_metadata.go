@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ostor/gateway/s3"
+	"ostor/internal/s3client"
 )
 
 // copiedHeaders belong to an object. The target gets them as the source has them.
@@ -36,7 +37,7 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 	o.kmsKey = c.encryption(out, h)
 	if c.acls {
 		name, err := aclOf(ctx, c.from, o, c.note)
-		if err != nil && !hasStatus(err, http.StatusNotImplemented, http.StatusMethodNotAllowed) { // it has no ACLs
+		if err != nil && !s3client.HasStatus(err, http.StatusNotImplemented, http.StatusMethodNotAllowed) { // it has no ACLs
 			return nil, err
 		}
 		if name != "" {
@@ -52,7 +53,7 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 	_, _, err := c.from.send(ctx, request{method: http.MethodGet, bucket: o.bucket, key: o.key,
 		query: o.query("tagging", "")}, nil, &doc)
 	switch {
-	case hasStatus(err, http.StatusNotImplemented, http.StatusMethodNotAllowed):
+	case s3client.HasStatus(err, http.StatusNotImplemented, http.StatusMethodNotAllowed):
 		c.note(o.finding("tags", "the copy has none, because the source does not send them: "+err.Error()))
 		return out, nil
 	case isForbidden(err): // no later run would add them to a copy, and policies may depend on them
@@ -63,7 +64,7 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 	}
 	tags := make([]string, len(doc.Tags))
 	for i, t := range doc.Tags {
-		tags[i] = s3.URLEncode(undisguised(t.Key)) + "=" + s3.URLEncode(undisguised(t.Value))
+		tags[i] = s3.URLEncode(s3client.Undisguised(t.Key)) + "=" + s3.URLEncode(s3client.Undisguised(t.Value))
 	}
 	out.Set("X-Amz-Tagging", strings.Join(tags, "&"))
 	return out, nil

@@ -25,7 +25,7 @@ func TestSilentSource(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.client.Transport = silentSource{}
+		s.client.Send = silentSource{}.RoundTrip
 		from, err := s.open(t.Context(), &object{bucket: "box", key: "key", version: version{ID: nullID, Size: 1}})
 		if err != nil {
 			t.Fatal(err)

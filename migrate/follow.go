@@ -12,6 +12,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/pause"
 	"ostor/internal/plain"
+	"ostor/internal/s3client"
 )
 
 // Following says how Follow works, and who hears of it. Its functions are never called at the same
@@ -466,7 +467,7 @@ func (m *Migration) copyDetails(ctx context.Context, o *object) error {
 		read := func(s *Store) (string, error) {
 			_, text, err := s.send(ctx, request{method: http.MethodGet, bucket: o.bucket, key: o.key,
 				query: o.query(d.name, "")}, nil, nil)
-			if hasStatus(err, http.StatusNotFound, http.StatusBadRequest, http.StatusNotImplemented) {
+			if s3client.HasStatus(err, http.StatusNotFound, http.StatusBadRequest, http.StatusNotImplemented) {
 				return d.none, nil // it has none, or the bucket or the store cannot have one
 			}
 			return string(text), err

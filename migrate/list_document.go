@@ -10,6 +10,7 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/fault"
+	"ostor/internal/s3client"
 )
 
 // versionsDocument is the reply to ListObjectVersions, ListObjects or ListObjectsV2.
@@ -49,7 +50,7 @@ func (d *versionsDocument) goesOn() bool {
 
 // decode returns the key that a text of the document stands for.
 func (d *versionsDocument) decode(text string) (string, error) {
-	switch text = undisguised(text); {
+	switch text = s3client.Undisguised(text); {
 	case d.rawKeys:
 		return text, nil
 	case d.plusStays:
@@ -73,7 +74,7 @@ type listed struct {
 // not, and the reply does not tell. The smaller meaning is first: if it is the wrong one, the next
 // page begins too early, but skips no key.
 func (d *versionsDocument) keyMarkers() []string {
-	raw := undisguised(d.NextKeyMarker)
+	raw := s3client.Undisguised(d.NextKeyMarker)
 	decoded, err := url.QueryUnescape(raw)
 	if d.plusStays {
 		decoded, err = url.PathUnescape(raw)

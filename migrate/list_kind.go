@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+
+	"ostor/internal/s3client"
 )
 
 // listingKind is one of the requests that list a bucket.
@@ -87,10 +89,10 @@ var errNoVersions = errors.New("its listing of versions is empty, but the bucket
 // lacksListing reports whether an error says that the store does not have a listing, or does not
 // allow it.
 func lacksListing(err error) bool {
-	if hasStatus(err, http.StatusNotFound) { // a router that does not know the request
+	if s3client.HasStatus(err, http.StatusNotFound) { // a router that does not know the request
 		return codeOf(err) != "NoSuchBucket"
 	}
-	return errors.Is(err, errOtherReply) || errors.Is(err, errNoVersions) || hasStatus(err, http.StatusBadRequest,
+	return errors.Is(err, errOtherReply) || errors.Is(err, errNoVersions) || s3client.HasStatus(err, http.StatusBadRequest,
 		http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusNotImplemented)
 }
 
@@ -120,7 +122,7 @@ func (m *Migration) checkHidden(ctx context.Context, bucket, key string, why err
 	}
 	id := nullID
 	if unknown && key != "" {
-		if id, err = m.From.currentID(ctx, bucket, key); err != nil && !hasStatus(err, http.StatusForbidden) {
+		if id, err = m.From.currentID(ctx, bucket, key); err != nil && !s3client.HasStatus(err, http.StatusForbidden) {
 			return false, err
 		}
 	}
@@ -141,7 +143,7 @@ func (m *Migration) checkHidden(ctx context.Context, bucket, key string, why err
 // currentID returns the version id of an object, "" if the key has none.
 func (s *Store) currentID(ctx context.Context, bucket, key string) (string, error) {
 	h, _, err := s.send(ctx, request{method: http.MethodHead, bucket: bucket, key: key}, nil, nil)
-	if hasStatus(err, http.StatusNotFound) {
+	if s3client.HasStatus(err, http.StatusNotFound) {
 		return "", nil
 	}
 	return cmp.Or(h.Get("X-Amz-Version-Id"), nullID), err
@@ -154,7 +156,7 @@ func (how bucketListing) identify(ctx context.Context, s *Store, bucket string, 
 		return k, nil
 	}
 	id, err := s.currentID(ctx, bucket, k.name)
-	if id == "" || err != nil && !hasStatus(err, http.StatusBadRequest, http.StatusForbidden) {
+	if id == "" || err != nil && !s3client.HasStatus(err, http.StatusBadRequest, http.StatusForbidden) {
 		return nil, err
 	}
 	k.versions[0].ID = id // after a refusal it is null, and the copy reports the refusal

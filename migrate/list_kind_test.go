@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"ostor/internal/s3client"
 )
 
 // TestLossyKeys lists stores whose texts do not say which key they mean.
@@ -64,7 +66,7 @@ func TestTwoRegions(t *testing.T) {
 		w.Header().Set("X-Amz-Bucket-Region", fmt.Sprint(!strings.Contains(r.Header.Get("Authorization"), "/true/")))
 		w.WriteHeader(http.StatusMovedPermanently)
 	})).firstKey(t.Context(), "b", ofVersions)
-	if !hasStatus(err, http.StatusMovedPermanently) {
+	if !s3client.HasStatus(err, http.StatusMovedPermanently) {
 		t.Errorf("got %v", err)
 	}
 }

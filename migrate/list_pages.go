@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"ostor/internal/fault"
+	"ostor/internal/s3client"
 )
 
 // pager requests the pages of one listing of a bucket. A listing ends only with a page that is not
@@ -41,7 +42,7 @@ func (s *Store) pager(bucket string, query url.Values) *pager {
 // of the store. It must not be called when done is set.
 func (p *pager) next(ctx context.Context) ([]entry, error) {
 	doc, err := p.request(ctx, p.query)
-	if hasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) && p.query.Has("encoding-type") {
+	if s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) && p.query.Has("encoding-type") {
 		without := maps.Clone(p.query)
 		without.Del("encoding-type")
 		if other, otherErr := p.request(ctx, without); otherErr == nil {
@@ -111,7 +112,7 @@ func (p *pager) hasRawKeys(ctx context.Context, doc *versionsDocument) (bool, er
 		slices.ContainsFunc(doc.All, func(e listed) bool { return strings.Contains(e.Key, " ") }) {
 		return true, nil
 	}
-	return p.listsAs(ctx, undisguised(doc.All[i].Key), doc.All[i].Key)
+	return p.listsAs(ctx, s3client.Undisguised(doc.All[i].Key), doc.All[i].Key)
 }
 
 // keepsPlus reports whether a "+" in an encoded key is itself. At Amazon S3 it is a space, but some
@@ -121,7 +122,7 @@ func (p *pager) keepsPlus(ctx context.Context, doc *versionsDocument) (bool, err
 	if i < 0 || doc.rawKeys || p.plusKnown {
 		return p.plusStays, nil
 	}
-	key, err := url.PathUnescape(undisguised(doc.All[i].Key))
+	key, err := url.PathUnescape(s3client.Undisguised(doc.All[i].Key))
 	if err != nil {
 		return false, fault.Wrap(fault.Corrupt, err, "read a key that %s lists", p.store)
 	}
@@ -148,7 +149,7 @@ func (p *pager) listsAs(ctx context.Context, key, text string) (bool, error) {
 // advanceObjects makes query ask for the page of objects after doc, whose last key is last. It
 // returns false if that does not lead further.
 func (p *pager) advanceObjects(doc *versionsDocument, last string) bool {
-	token, empty := undisguised(doc.NextContinuationToken), !doc.has("Contents")
+	token, empty := s3client.Undisguised(doc.NextContinuationToken), !doc.has("Contents")
 	if empty && token == "" {
 		last, _ = doc.decode(doc.NextMarker) // "" does not lead further
 	}
@@ -188,7 +189,7 @@ func (f *loopFinder) repeats(at string) bool {
 
 // advanceVersions is advanceObjects for a page of versions.
 func (p *pager) advanceVersions(doc *versionsDocument, last string) bool {
-	if token := undisguised(doc.NextContinuationToken); token != "" {
+	if token := s3client.Undisguised(doc.NextContinuationToken); token != "" {
 		p.query.Set("continuation-token", token)
 		return p.reach(last, token)
 	}

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"ostor/internal/s3client"
 )
 
 // replacement is what SeaweedFS writes for a character that XML cannot have. Its listings of
@@ -24,7 +26,7 @@ func (p *pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 	marker := doc.NextKeyMarker
 	for i := 0; doc.rawKeys && i < len(doc.All); i++ {
 		e := &doc.All[i]
-		text := undisguised(e.Key)
+		text := s3client.Undisguised(e.Key)
 		if !strings.Contains(text, replacement) {
 			continue
 		}
@@ -37,7 +39,7 @@ func (p *pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 		if key == "" {
 			continue
 		}
-		key = strings.ReplaceAll(key, string(disguise), string(disguised([]byte(string(disguise)))))
+		key = strings.ReplaceAll(key, string(s3client.Disguise), string(s3client.Disguised([]byte(string(s3client.Disguise)))))
 		if e.Key == marker {
 			doc.NextKeyMarker = key
 		}

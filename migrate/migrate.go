@@ -16,6 +16,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/plain"
 	"ostor/internal/progress"
+	"ostor/internal/s3client"
 )
 
 // Migration says what to copy. Only From and To are needed.
@@ -417,14 +418,14 @@ func (m *Migration) deleteCopy(ctx context.Context, bucket string, j *job, v *ve
 	// ask for it.
 	_, _, err := m.From.send(ctx, request{method: http.MethodHead, bucket: bucket, key: o.key, query: o.query()}, nil,
 		nil)
-	switch e, refused := errors.AsType[*refusal](err); {
+	switch e, refused := errors.AsType[*s3client.Refusal](err); {
 	case !refused:
 		return err
-	case e.status == http.StatusMethodNotAllowed, e.marker && v.Marker: // a delete marker that exists
+	case e.Status == http.StatusMethodNotAllowed, e.DeleteMarker && v.Marker: // a delete marker that exists
 		return nil
 	case isForbidden(err) && j.from != nil && j.from.versions[0].Current: // the key may not see old versions
 		return nil
-	case e.status != http.StatusNotFound:
+	case e.Status != http.StatusNotFound:
 		return err
 	}
 	h := o.identity()

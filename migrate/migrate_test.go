@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ostor/internal/fault"
+	"ostor/internal/s3client"
 )
 
 func at(seconds int64) time.Time { return time.Unix(seconds, 0).UTC() }
@@ -128,10 +129,10 @@ func TestFinalErrors(t *testing.T) {
 		want bool
 	}{
 		{errors.New("connection reset"), false},
-		{&refusal{status: http.StatusServiceUnavailable, code: "SlowDown"}, false},
-		{&refusal{status: http.StatusTooManyRequests}, false},
-		{&refusal{status: http.StatusInsufficientStorage}, true},
-		{&refusal{status: http.StatusForbidden, code: "AccessDenied"}, true},
+		{&s3client.Refusal{Status: http.StatusServiceUnavailable, Code: "SlowDown"}, false},
+		{&s3client.Refusal{Status: http.StatusTooManyRequests}, false},
+		{&s3client.Refusal{Status: http.StatusInsufficientStorage}, true},
+		{&s3client.Refusal{Status: http.StatusForbidden, Code: "AccessDenied"}, true},
 		{errGone, true},
 		{fault.New(fault.Corrupt, "x"), false},
 		{triedError{errors.New("connection reset")}, true},

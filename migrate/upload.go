@@ -13,6 +13,7 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/fault"
+	"ostor/internal/s3client"
 )
 
 // uploadedPart is an element of CompleteMultipartUpload.
@@ -127,7 +128,7 @@ func (s *Store) abortOwn(ctx context.Context, u upload) error {
 		}
 		last := ""
 		for _, found := range doc.Uploads {
-			if undisguised(found.Key) != u.Key {
+			if s3client.Undisguised(found.Key) != u.Key {
 				return nil
 			}
 			if last = found.ID; found.Initiator == user.ID {

@@ -18,6 +18,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/encodedword"
+	"ostor/internal/s3client"
 )
 
 // copy makes a change in the bucket of a rule. It returns the id of the version there, also with an
@@ -69,11 +70,9 @@ func (v *version) create(ctx context.Context, rule *Rule, c *change) (id string,
 	} else {
 		id, err = v.copyWhole(ctx, rule, c.knownMD5())
 	}
-	s, signs := v.to.transport.(signing)
-	if signs && !s.skipsOddSpace && id == "" && codeOf(err) == "SignatureDoesNotMatch" &&
+	if v.to.isOutside() && v.to.client.Unsigned == nil && id == "" && s3client.HasCode(err, "SignatureDoesNotMatch") &&
 		slices.ContainsFunc(c.entry.UserMeta, func(h cluster.Header) bool { return hasOddSpace(h.Value) }) {
-		s.skipsOddSpace = true
-		v.to.transport = s
+		v.to.client.Unsigned = isOddMetadata
 		return v.create(ctx, rule, c)
 	}
 	if err != nil {
@@ -227,7 +226,7 @@ func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (h
 // servers store encoded words without decoding them, and these could exceed their limit for
 // metadata.
 func (v *version) metadataValue(given string) string {
-	if text := encodedword.Decode(given); encodedword.IsLiteral(text) && !isAmazon(v.to.url.Hostname()) {
+	if text := encodedword.Decode(given); encodedword.IsLiteral(text) && !isAmazon(v.to.client.Endpoint.Hostname()) {
 		return text
 	}
 	return given
@@ -299,12 +298,12 @@ func (v *version) update(ctx context.Context, what, copied string) error {
 	query := what + "=&versionId=" + escape(copied)
 	_, err = v.to.send(ctx, http.MethodPut, v.key, query, h.Clone(), payloadOf(text), nil)
 	// Ceph and SeaweedFS can only shorten a retention.
-	if code := codeOf(err); string(text) == noRetention && (code == "MalformedXML" || code == "InvalidRequest") {
+	if code := s3client.Code(err); string(text) == noRetention && (code == "MalformedXML" || code == "InvalidRequest") {
 		text = []byte("<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>" +
 			v.r.o.Clock().Add(time.Minute).UTC().Format(time.RFC3339) + "</RetainUntilDate></Retention>")
 		_, err = v.to.send(ctx, http.MethodPut, v.key, query, h, payloadOf(text), nil)
 	}
-	switch code := codeOf(err); {
+	switch code := s3client.Code(err); {
 	case code == "NoSuchVersion", code == "NoSuchKey": // the owner of the copy has deleted it
 		return nil
 	case code == "AccessControlListNotSupported": // new copies lose their ACL there, too
@@ -321,7 +320,7 @@ const noRetention = "<Retention/>"
 // subresource returns the document with the tags, the ACL or a lock of the version.
 func (v *version) subresource(ctx context.Context, what string) ([]byte, error) {
 	reply, err := v.from.do(ctx, http.MethodGet, v.key, what+"=&"+v.query, nil, nil)
-	if codeOf(err) == s3.ErrNoSuchObjectLockConfiguration.Code {
+	if s3client.Code(err) == s3.ErrNoSuchObjectLockConfiguration.Code {
 		return []byte(noRetention), nil
 	}
 	if err != nil {
@@ -357,7 +356,7 @@ func (v *version) fillUpload(ctx context.Context, query string, size int64) (id 
 	var doc completeUpload
 	for n, left := 1, size; left > 0 || len(doc.Parts) == 0; n++ { // numbers can have gaps
 		p, size, err := v.copyPart(ctx, n, query)
-		if isUnreadable(err) && codeOf(err) == s3.ErrInvalidPart.Code && n < cluster.MaxParts {
+		if isUnreadable(err) && s3client.Code(err) == s3.ErrInvalidPart.Code && n < cluster.MaxParts {
 			continue
 		}
 		if err != nil {
@@ -386,7 +385,7 @@ func (v *version) addIgnored(ctx context.Context, asked http.Header, copied stri
 		{"tagging", "X-Amz-Tagging", tagCountHeader}, {"retention", modeHeader, untilHeader},
 		{"legal-hold", holdHeader, holdHeader},
 	}, func(p property) bool { return asked.Get(p.asked) == "" })
-	if len(all) == 0 || v.to.url.Host == "" || copied == "" {
+	if len(all) == 0 || !v.to.isOutside() || copied == "" {
 		return nil
 	}
 	// Without an answer, all of them are sent.
@@ -436,7 +435,7 @@ func (v *version) beginUpload(ctx context.Context, h http.Header) (upload, error
 	if (err == nil || reply != nil && err == io.EOF) && doc.ID == "" { // EOF: the reply is empty
 		err = errNoUpload
 	}
-	return upload{"uploadId=" + escape(doc.ID), doc.Key, reply}, err
+	return upload{"uploadId=" + escape(doc.ID), s3client.Undisguised(doc.Key), reply}, err
 }
 
 // abortUpload removes an upload. If that fails, the lifecycle rules of the destination remove it.

@@ -37,8 +37,8 @@ const encryptsFor = time.Hour
 // upload that is aborted, so it leaves no version behind, and sends no byte of the original.
 func (v *version) checkEncryption(ctx context.Context, copied http.Header) error {
 	method := copied.Get(sseHeader)
-	name := v.to.url.String() + " " + method
-	if method == "" || v.to.url.Host == "" || v.r.encrypting.has(name, v.r.o.Clock()) {
+	name := v.to.String() + " " + method
+	if method == "" || !v.to.isOutside() || v.r.encrypting.has(name, v.r.o.Clock()) {
 		return nil
 	}
 	h := http.Header{sseHeader: {method}}

@@ -26,8 +26,8 @@ const keepsKeysFor = time.Hour
 // is aborted: its reply names the key as the server has understood it.
 func (v *version) checkKey(ctx context.Context) error {
 	kind := oddities(v.key)
-	name := v.to.url.String() + " " + kind
-	if kind == "" || v.to.url.Host == "" || v.r.keepingKeys.has(name, v.r.o.Clock()) {
+	name := v.to.String() + " " + kind
+	if kind == "" || !v.to.isOutside() || v.r.keepingKeys.has(name, v.r.o.Clock()) {
 		return nil
 	}
 	if strings.Contains(kind, ".") {
@@ -87,7 +87,7 @@ func punctuation(key string) string {
 // checkContent returns errContentDropped if another server has made an empty folder of a copy with
 // some size. id is what the server has answered: a folder has no versions.
 func (v *version) checkContent(ctx context.Context, id string, size int64) error {
-	if id != "" || size == 0 || !strings.HasSuffix(v.key, "/") || v.to.url.Host == "" {
+	if id != "" || size == 0 || !strings.HasSuffix(v.key, "/") || !v.to.isOutside() {
 		return nil
 	}
 	h, err := v.to.send(ctx, http.MethodHead, v.key, "", nil, nil, nil)

@@ -22,6 +22,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/s3client"
 )
 
 // Options of New. All are required, except Versions.
@@ -489,7 +490,10 @@ func (r *Replicator) warn(c *change, to string, err error) {
 // source and target return the buckets of a copy.
 func (r *Replicator) source(ctx context.Context, b *cluster.Bucket, name string) (*bucket, error) {
 	t, err := r.o.Local(ctx, b.Owner)
-	return &bucket{t, url.URL{Path: "/" + name}}, err
+	if err != nil {
+		return nil, err
+	}
+	return &bucket{&s3client.Client{Send: t.RoundTrip}, name}, nil
 }
 
 func (r *Replicator) target(ctx context.Context, b *cluster.Bucket, conf *Configuration, name string) (*bucket, error) {
@@ -509,8 +513,9 @@ func (r *Replicator) outside(t *Target, secret, name string) (*bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &bucket{signing{r.transport, t.AccessKey, secret, t.Region, r.o.Clock, false},
-		url.URL{Scheme: u.Scheme, Host: u.Host, Path: "/" + name}}, nil
+	return &bucket{&s3client.Client{Endpoint: url.URL{Scheme: u.Scheme, Host: u.Host}, Send: r.transport.RoundTrip,
+		Keys: s3client.Static(s3client.Keys{AccessKey: t.AccessKey, SecretKey: secret}), Region: t.Region,
+		Clock: r.o.Clock}, name}, nil
 }
 
 // Probe finds out the region of a bucket on another server, and whether it has versioning.
@@ -524,11 +529,11 @@ func (r *Replicator) Probe(ctx context.Context, t *Target, secret, name string) 
 			return false, err
 		}
 		_, err = b.send(ctx, http.MethodGet, "", "versioning=", nil, nil, &doc)
-		e, refused := errors.AsType[*refusal](err)
-		if !refused || !again || e.region == "" || e.region == t.Region {
+		e, refused := errors.AsType[refusal](err)
+		if !refused || !again || e.Region == "" || e.Region == t.Region {
 			return doc.Status == enabled, err
 		}
-		t.Region = e.region
+		t.Region = e.Region
 	}
 }
 

@@ -12,34 +12,31 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/fault"
+	"ostor/internal/s3client"
 )
 
 // This file decides what an error means for a copy: whether it is tried again, and who has to wait.
 
-// refusal is an answer that is not 2xx.
-type refusal struct {
-	request, code, message string
-	status                 int
-	region                 string
-	damaged                bool // the gateway of this process has found damaged data
+// refusal is a reply that is not 2xx. Its text is short, because it is stored with the
+// failed copy.
+type refusal struct{ *s3client.Refusal }
+
+func (e refusal) Error() string {
+	return strings.TrimSpace(fmt.Sprintf("%s %s: got %d %s %.200s", e.Method, e.Path, e.Status, e.Code,
+		strings.Map(dropControl, e.Message)))
 }
 
-func (e *refusal) Error() string {
-	return strings.TrimSpace(fmt.Sprintf("%s: got %d %s %.200s", e.request, e.status, e.code, e.message))
-}
-
-// codeOf returns the code of a refusal, and "" for other errors.
-func codeOf(err error) string {
-	if e, ok := errors.AsType[*refusal](err); ok {
-		return e.code
+func dropControl(r rune) rune {
+	if r < ' ' && r != '\t' && r != '\n' && r != '\r' {
+		return -1
 	}
-	return ""
+	return r
 }
 
 // statusOf returns the status of a refusal, and 0 for other errors.
 func statusOf(err error) int {
-	if e, ok := errors.AsType[*refusal](err); ok {
-		return e.status
+	if e, ok := errors.AsType[refusal](err); ok {
+		return e.Status
 	}
 	return 0
 }
@@ -83,7 +80,7 @@ func (d *delivery) givesUp(c *change, err error) bool {
 
 // patience returns how long a copy is tried after an error.
 func patience(err error) time.Duration {
-	e, refused := errors.AsType[*refusal](err)
+	e, refused := errors.AsType[refusal](err)
 	switch {
 	case errors.Is(err, errNoEncryption), errors.Is(err, errKeyChanged), errors.Is(err, errContentDropped):
 		return final
@@ -91,7 +88,7 @@ func patience(err error) time.Duration {
 		return patienceWithOriginal(err)
 	case !refused || e.passes():
 		return forever
-	case doubtfulCodes[e.code]:
+	case doubtfulCodes[e.Code]:
 		return long
 	}
 	return final
@@ -101,15 +98,15 @@ func patience(err error) time.Duration {
 // management service with an expired token looks like a policy that denies the read. But it ends
 // for a damaged version, because the later versions of its key wait for it.
 func patienceWithOriginal(err error) time.Duration {
-	e, refused := errors.AsType[*refusal](err)
+	e, refused := errors.AsType[refusal](err)
 	switch {
 	case !refused && fault.KindOf(err) == fault.Corrupt:
 		return long
 	case !refused:
 		return forever
-	case e.code == s3.ErrContentLost.Code:
+	case e.Code == s3.ErrContentLost.Code:
 		return brief
-	case e.damaged || !e.passes():
+	case fault.KindOf(e.ReadError) == fault.Corrupt || !e.passes():
 		return long
 	}
 	return forever
@@ -117,19 +114,19 @@ func patienceWithOriginal(err error) time.Duration {
 
 // passes reports whether the same request can succeed later, without a change of keys, policies or
 // rules.
-func (e *refusal) passes() bool {
-	switch e.status {
+func (e refusal) passes() bool {
+	switch e.Status {
 	case http.StatusTemporaryRedirect, http.StatusRequestTimeout, http.StatusConflict, http.StatusLocked,
 		http.StatusTooEarly, http.StatusTooManyRequests:
 		return true
 	case http.StatusNotImplemented:
 		return false
 	case http.StatusBadRequest, http.StatusNotFound:
-		if e.code == "" { // a proxy answers while the S3 server is away
+		if e.Code == "" { // a proxy answers while the S3 server is away
 			return true
 		}
 	}
-	return e.status >= http.StatusInternalServerError || passingCodes[e.code]
+	return e.Status >= http.StatusInternalServerError || passingCodes[e.Code]
 }
 
 // passingCodes are the codes with a status of 4xx for trouble that passes.
@@ -149,17 +146,17 @@ var doubtfulCodes = map[string]bool{
 // reasonOf returns the reason that an event gives for a failure (S3 User Guide, "Amazon S3
 // replication failure reasons").
 func reasonOf(err error) string {
-	e, ok := errors.AsType[*refusal](err)
+	e, ok := errors.AsType[refusal](err)
 	switch {
 	case isUnreadable(err):
 		return "SrcGetObjectNotPermitted"
 	case !ok:
 		return "DstPutObjectNotPermitted"
-	case e.code == "NoSuchBucket":
+	case e.Code == "NoSuchBucket":
 		return "DstBucketNotFound"
-	case strings.HasPrefix(e.request, http.MethodDelete):
+	case e.Method == http.MethodDelete:
 		return "DstDelObjNotPermitted"
-	case strings.HasPrefix(e.request, http.MethodPost):
+	case e.Method == http.MethodPost:
 		return "DstMultipartInitNotPermitted"
 	}
 	return "DstPutObjectNotPermitted"

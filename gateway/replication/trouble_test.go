@@ -16,6 +16,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/s3client"
 )
 
 type transportFunc func(*http.Request) (*http.Response, error)
@@ -130,14 +131,14 @@ func TestDamagedOriginal(t *testing.T) {
 func TestStall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := bucket{transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+		b := bucket{client: &s3client.Client{Send: func(r *http.Request) (*http.Response, error) {
 			for range 3 { // slow, but it makes progress
 				time.Sleep(stallTimeout / 2)
 				r.Body.Read(make([]byte, 1))
 			}
 			<-r.Context().Done()
 			return replyOf(http.StatusBadRequest, "InvalidRequest"), nil
-		})}
+		}}}
 		begun := time.Now()
 		_, err := b.send(t.Context(), http.MethodPut, "k", "", nil, payloadOf([]byte("12345")), nil)
 		if !errors.Is(err, errStalled) || patience(err) != forever || time.Since(begun) != stallTimeout*5/2 {

@@ -1,21 +1,39 @@
-package migrate
+package s3client
 
 import (
 	"bytes"
 	"encoding/hex"
+	"encoding/xml"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 )
 
+// Disguise marks a byte in a text of a document.
+//
 // Keys can have characters that XML 1.0 cannot. Stores send them anyway, as they are or as
 // references such as &#x1b;, and encoding/xml refuses the document. It also turns a carriage return
 // into a line feed. So these characters pass the parser in disguise: each of their bytes is the
-// character disguise and two hex digits.
-const disguise = '\uE000'
+// character Disguise and two hex digits.
+const Disguise = '\uE000'
 
-// disguised returns a document that encoding/xml accepts. Its texts need undisguised.
-func disguised(doc []byte) []byte {
+// Unmarshal decodes a document. Its texts need [Undisguised] if they can have control characters.
+func Unmarshal(text []byte, doc any) error { return xml.Unmarshal(Disguised(text), doc) }
+
+// RootOf returns the name of the first element of XML or HTML, "" if there is none.
+func RootOf(text []byte) string {
+	d := xml.NewDecoder(bytes.NewReader(text))
+	d.Strict = false
+	for token, err := d.RawToken(); err == nil; token, err = d.RawToken() {
+		if start, ok := token.(xml.StartElement); ok {
+			return start.Name.Local
+		}
+	}
+	return ""
+}
+
+// Disguised returns a document that encoding/xml accepts. Its texts need Undisguised.
+func Disguised(doc []byte) []byte {
 	out := make([]byte, 0, len(doc))
 	for inTag := false; len(doc) > 0; {
 		r, n := utf8.DecodeRune(doc)
@@ -24,12 +42,12 @@ func disguised(doc []byte) []byte {
 		if ref, length := characterReference(doc); length > 0 {
 			r, n, meant = ref, length, utf8.AppendRune(nil, ref)
 		}
-		lost := r < ' ' && r != '\t' && r != '\n' || r == 0xFFFE || r == 0xFFFF || r == utf8.RuneError || r == disguise
+		lost := r < ' ' && r != '\t' && r != '\n' || r == 0xFFFE || r == 0xFFFF || r == utf8.RuneError || r == Disguise
 		if inTag || !lost {
 			out = append(out, doc[:n]...)
 		} else {
 			for i := range meant {
-				out = hex.AppendEncode(utf8.AppendRune(out, disguise), meant[i:i+1])
+				out = hex.AppendEncode(utf8.AppendRune(out, Disguise), meant[i:i+1])
 			}
 		}
 		doc = doc[n:]
@@ -58,9 +76,9 @@ func characterReference(b []byte) (rune, int) {
 	return rune(r), end + 1
 }
 
-// undisguised returns a text of a disguised document as the store has meant it.
-func undisguised(text string) string {
-	parts := strings.Split(text, string(disguise))
+// Undisguised returns a text of a disguised document as the store has meant it.
+func Undisguised(text string) string {
+	parts := strings.Split(text, string(Disguise))
 	for i := 1; i < len(parts); i++ {
 		if b, err := hex.DecodeString(parts[i][:min(2, len(parts[i]))]); err == nil {
 			parts[i] = string(b) + parts[i][2*len(b):]

@@ -1,0 +1,143 @@
+// Package s3client sends signed requests to an S3 server, and turns its refusals into errors.
+// Migration, replication, the console and the commands all reach servers through it.
+//
+// It runs no goroutines, and repeats a request only to sign it for another region. Callers decide
+// what is worth another try, because they can wait for very different times.
+package s3client
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"ostor/gateway/sigv4"
+)
+
+// Client sends requests to one endpoint. Set its fields before the first request. It is safe for
+// concurrent use.
+type Client struct {
+	Endpoint url.URL
+	// Send is the transport. It must not follow redirects: a signature is valid for one host.
+	Send func(*http.Request) (*http.Response, error)
+	// Keys is called for each request, because temporary keys change. Nil: requests are not signed.
+	Keys   func(context.Context) (Keys, error)
+	Region string           // "" = sigv4.DefaultRegion
+	Clock  func() time.Time // nil = time.Now
+
+	// FollowRegion signs a request again when a refusal names another region, and remembers it.
+	FollowRegion bool
+	// Unsigned selects headers that Do leaves out of the signature. It may be nil.
+	Unsigned func(name, value string) bool
+
+	mu      sync.Mutex
+	regions map[string]string // that refusals have named, by bucket; "" is the server itself
+}
+
+// Request is a request of S3, with the bucket in the path.
+type Request struct {
+	Method, Bucket, Key string
+	Query               string // encoded
+	Header              http.Header
+	Body                io.Reader // it is sent once
+	Size                int64
+}
+
+// Path returns the path of the request, not escaped.
+func (q *Request) Path() string {
+	if q.Key == "" {
+		return "/" + q.Bucket
+	}
+	return "/" + q.Bucket + "/" + q.Key
+}
+
+// Do sends a request whose signature does not cover the body. A reply that is not 2xx is a
+// [*Refusal]. The caller must close the body of any other reply.
+func (c *Client) Do(ctx context.Context, q Request) (*http.Response, error) {
+	for again := c.FollowRegion && q.Body == nil; ; again = false {
+		region := c.regionOf(q.Bucket)
+		reply, err := c.send(ctx, &q, region)
+		if err != nil || reply.StatusCode/100 == 2 {
+			return reply, err
+		}
+		refusal := readRefusal(&q, reply)
+		if !again || refusal.Region == "" || refusal.Region == region {
+			return nil, refusal
+		}
+		c.setRegion(q.Bucket, refusal.Region)
+	}
+}
+
+func (c *Client) send(ctx context.Context, q *Request, region string) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, q.Method, "", q.Body)
+	if err != nil {
+		return nil, err
+	}
+	r.URL = &url.URL{Scheme: c.Endpoint.Scheme, Host: c.Endpoint.Host, Path: q.Path(),
+		RawQuery: strings.ReplaceAll(q.Query, "+", "%20")}
+	if region != c.ownRegion() && strings.HasSuffix(r.URL.Host, ".amazonaws.com") {
+		r.URL.Host = "s3." + region + ".amazonaws.com"
+	}
+	if r.ContentLength = q.Size; q.Size == 0 {
+		r.Body = http.NoBody
+	}
+	maps.Copy(r.Header, q.Header)
+	if c.Keys != nil {
+		if err := c.signHeaders(r, region); err != nil {
+			return nil, err
+		}
+	}
+	return c.Send(r)
+}
+
+// Forward sends a request that has only a path and a query, and a body that fits in memory. The
+// signature covers the body. Forward returns any reply as it is, so it is an admin.Sender.
+func (c *Client) Forward(r *http.Request) (*http.Response, error) {
+	body, err := io.ReadAll(cmp.Or[io.Reader](r.Body, http.NoBody))
+	if err != nil {
+		return nil, err
+	}
+	u, err := url.Parse(strings.TrimSuffix(c.Endpoint.String(), "/") + r.URL.RequestURI())
+	if err != nil {
+		return nil, err
+	}
+	for again := c.FollowRegion; ; again = false {
+		region, signed := c.regionOf(""), r.Clone(r.Context())
+		signed.URL, signed.Host = u, u.Host
+		if err := c.signBody(signed, body, region); err != nil {
+			return nil, err
+		}
+		reply, err := c.Send(signed)
+		if err != nil {
+			return nil, err
+		}
+		named := reply.Header.Get(regionHeader)
+		if !again || reply.StatusCode != http.StatusBadRequest || named == "" || named == region {
+			return reply, nil
+		}
+		_ = reply.Body.Close()
+		c.setRegion("", named)
+	}
+}
+
+func (c *Client) ownRegion() string { return cmp.Or(c.Region, sigv4.DefaultRegion) }
+
+func (c *Client) regionOf(bucket string) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return cmp.Or(c.regions[bucket], c.regions[""], c.ownRegion())
+}
+
+func (c *Client) setRegion(bucket, region string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.regions == nil {
+		c.regions = map[string]string{}
+	}
+	c.regions[bucket] = region
+}
