@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -8,6 +9,7 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/gateway/account"
+	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fair"
@@ -95,3 +97,13 @@ func (c *call) header(name string) string {
 func (c *call) names() (cluster.Keys, error) {
 	return c.g.topology.KeysFor(c.bkt.ID, c.key)
 }
+
+// committing returns the context for the point of no return of a change.
+func committing(ctx context.Context) (context.Context, context.CancelFunc) {
+	return content.Committing(ctx)
+}
+
+const (
+	smallBodyBytes = content.SmallBytes
+	commitTimeout  = content.CommitTimeout
+)

@@ -15,15 +15,7 @@ const (
 
 func algorithmName(a cluster.ChecksumAlgorithm) string { return s3.ChecksumAlgorithm(a).String() }
 
-// storedChecksum returns a checksum as it is stored with an entry or part.
-func storedChecksum(c s3.Checksum) cluster.Checksum {
-	if c.Value == nil {
-		return cluster.Checksum{}
-	}
-	return cluster.Checksum{Algorithm: cluster.ChecksumAlgorithm(c.Algorithm), Composite: c.Composite, Value: c.Value}
-}
-
-// shownChecksum is the inverse of storedChecksum.
+// shownChecksum is the inverse of content.ChecksumOf.
 func shownChecksum(c cluster.Checksum) s3.Checksum {
 	return s3.Checksum{Algorithm: s3.ChecksumAlgorithm(c.Algorithm), Composite: c.Composite, Value: c.Value}
 }

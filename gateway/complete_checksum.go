@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
@@ -67,7 +68,7 @@ func (c *call) completeChecksum(
 		return cluster.Checksum{}, s3.ErrBadDigest.With(
 			"The " + algorithm.String() + " you specified did not match the calculated checksum.")
 	}
-	return storedChecksum(sum), nil
+	return content.ChecksumOf(sum), nil
 }
 
 // takeChecksum removes the x-amz-checksum-* header from a CompleteMultipartUpload and returns its

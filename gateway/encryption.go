@@ -30,17 +30,6 @@ func (e *encryption) contentKey() *sse.Key {
 	return e.key
 }
 
-// hidesMD5 reports whether the ETag is random. Only with SSE-S3 it is the MD5 of the content.
-func (e *encryption) hidesMD5() bool { return e != nil && e.Method != sse.Managed }
-
-// etag returns the ETag for the content of a body.
-func (e *encryption) etag(body *s3.Body) string {
-	if e.hidesMD5() {
-		return s3.RandomETag() // also when the client sent a Content-MD5
-	}
-	return body.ETag()
-}
-
 // customerHeaders are the headers that have a key of SSE-C.
 type customerHeaders struct{ algorithm, key, md5 string }
 

@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"runtime/debug"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 	"ostor/gateway/bucketlog"
 	"ostor/gateway/changes"
 	"ostor/gateway/intent"
+	"ostor/gateway/internal/content"
 	"ostor/gateway/kms"
 	"ostor/gateway/notify"
 	"ostor/gateway/proxies"
@@ -168,6 +168,7 @@ type Gateway struct {
 	router    *mux.Router
 	serviceID cluster.ServiceID
 	buckets   bucketCache
+	content   *content.Store
 	intents   *intent.Journal
 	turns     bucketTurns
 	readiness readiness
@@ -204,16 +205,10 @@ type Gateway struct {
 	requests     atomic.Uint64
 	slots        int64
 	queue        *fair.Queue
-	memory       int64 // that requests may need
-	embedBytes   int64
+	memory       int64        // that requests may need
 	inFlight     atomic.Int64 // requests that have had a turn in queue
-	storing      atomic.Int64 // bytes of small objects that are being stored
 	forms        formQueue
 	warnedFull   atomic.Int64 // time of the last warning about a full storage, in ns since 1970
-
-	// guardResults holds free channels of type chan error. Gateways do not share them, because they
-	// may live in different bubbles of testing/synctest.
-	guardResults sync.Pool
 }
 
 var _ http.Handler = (*Gateway)(nil)
@@ -269,9 +264,8 @@ func New(o Options) (*Gateway, error) {
 	g.memory = cmp.Or(o.Limits.Memory, defaultMemory)
 	g.queue = fair.New(int(g.slots), g.memory)
 	g.forms.limit = int(g.slots)
-	if g.embedBytes = o.EmbedBytes; g.embedBytes == 0 || g.embedBytes > cluster.MaxEmbeddedBytes {
-		g.embedBytes = cluster.MaxEmbeddedBytes
-	}
+	g.content = content.New(content.Options{
+		Topology: g.topology, Clock: g.clock, Logger: g.log, EmbedBytes: o.EmbedBytes})
 	front, err := NewFront(o.Domains, o.Websites, o.Proxies)
 	if err != nil {
 		return nil, err

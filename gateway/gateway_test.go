@@ -267,7 +267,8 @@ func TestBucketMadeAnew(t *testing.T) {
 	s := newSite(t, 2)
 	other := newSite(t, 2)
 	other.cluster = s.cluster
-	other.gateway.topology, other.gateway.intents = s.cluster, intent.New(s.cluster, nil)
+	other.use(s.cluster, -1)
+	other.gateway.intents = intent.New(s.cluster, nil)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(200, "", ask{method: "PUT", target: "/box/old", body: "x"})
 	other.want(204, "", ask{method: "DELETE", target: "/box/old"})

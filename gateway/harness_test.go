@@ -17,6 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
@@ -200,4 +201,11 @@ func escapeSigned(s string, slash bool) string {
 		}
 	}
 	return b.String()
+}
+
+// use lets the gateway work with another cluster. embedBytes is Options.EmbedBytes.
+func (s *site) use(t cluster.Topology, embedBytes int64) {
+	g := s.gateway
+	g.topology = t
+	g.content = content.New(content.Options{Topology: t, Clock: g.clock, Logger: g.log, EmbedBytes: embedBytes})
 }

@@ -1,20 +1,17 @@
 package gateway
 
 import (
-	"bytes"
 	"context"
-	"io"
-	"log/slog"
 	"strconv"
 	"strings"
 
 	"ostor/gateway/access"
 	"ostor/gateway/changes"
+	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/gateway/sse"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/logkey"
 )
 
 // copySource is the source of a copy, from x-amz-copy-source.
@@ -73,14 +70,14 @@ func (g *Gateway) copyToObject(c *call) error {
 		return invalidRequest("This copy request is illegal because it is trying to copy an object to itself without " +
 			"changing the object's metadata, storage class, website redirect location or encryption attributes.")
 	}
-	to, err := g.contentOf(c, 0)
+	ns, err := c.names()
 	if err != nil {
 		return err
 	}
-	to.class, to.encryption = m.class, m.encryption
+	to := c.contentTarget(ns, m.class, m.encryption)
 	ctx := c.r.Context()
 	var from cluster.Entry
-	var done copied
+	var done content.Copied
 	err = g.withSource(ctx, c, src, func(e *cluster.Entry) error {
 		if h := c.header("X-Amz-Copy-Source-Range"); h != "" {
 			if r, ok, _ := s3.ParseRange(h, e.Size); !ok || r.Length != e.Size {
@@ -99,11 +96,11 @@ func (g *Gateway) copyToObject(c *call) error {
 				return err
 			}
 		}
-		from = *e
+		from, c.size = *e, e.Size
 		if algorithm == s3.ChecksumNone && e.PartCount > 1 {
-			done, err = g.copyParts(ctx, c, src, e, to)
+			done, err = g.content.CopyParts(ctx, c.copyOf(src, e, to))
 		} else {
-			done, err = g.copyContent(ctx, c, src, e, s3.Range{Length: e.Size}, to, algorithm)
+			done, err = g.content.Copy(ctx, c.copyOf(src, e, to), s3.Range{Length: e.Size}, algorithm)
 		}
 		return err
 	})
@@ -111,8 +108,8 @@ func (g *Gateway) copyToObject(c *call) error {
 		return err
 	}
 	e := cluster.Entry{
-		Key: c.key, Modified: g.modified(), Owner: m.owner, Size: from.Size, ETag: done.etag,
-		Checksum: done.checksum, Headers: copiedHeaders(from.Headers, m.headers), UserMeta: from.UserMeta,
+		Key: c.key, Modified: g.modified(), Owner: m.owner, Size: from.Size, ETag: done.ETag,
+		Checksum: done.Checksum, Headers: copiedHeaders(from.Headers, m.headers), UserMeta: from.UserMeta,
 		Attrs: m.attrs, StorageClass: m.class, Encrypted: m.encryption != nil,
 	}
 	if replace {
@@ -126,14 +123,15 @@ func (g *Gateway) copyToObject(c *call) error {
 		Notes: c.note(changes.ObjectCopy, c.key),
 	}
 	r.Notes = append(r.Notes, c.replicate(&r.Entry)...)
-	e, err = g.createEntry(ctx, to, r, done.stored)
-	if done.parts != nil && fault.KindOf(err) == fault.NotSupported { // the parts have too many pieces
-		c.r.Header.Set("X-Amz-Checksum-Algorithm", defaultChecksum.String()) // so the parts are joined
+	e, err = g.content.Create(ctx, to, r, done.Stored)
+	if done.Scattered() && fault.KindOf(err) == fault.NotSupported { // the parts have too many pieces
+		c.r.Header.Set("X-Amz-Checksum-Algorithm", content.DefaultChecksum.String()) // so the parts are joined
 		return g.copyToObject(c)
 	}
 	if err != nil {
 		return err
 	}
+	g.report(r.Notes, r.Bucket, c.key)
 	if src.target.bucket.Versioning != cluster.Unversioned {
 		c.set("x-amz-copy-source-version-id", versionID(&from))
 	}
@@ -258,244 +256,19 @@ func (g *Gateway) withSource(ctx context.Context, c *call, src *copySource, use 
 	}
 }
 
-// copied describes bytes that have no name yet.
-type copied struct {
-	stored
-	etag     string
-	checksum cluster.Checksum
+// copyOf describes the copy of e, the version that withSource has found.
+func (c *call) copyOf(src *copySource, e *cluster.Entry, to content.Target) content.Copy {
+	from := content.Source{Bucket: src.target.bucket.ID, Entry: e, Cipher: src.decrypt}
+	return content.Copy{From: from, To: to, Progress: copyProgress{c}}
 }
 
-// copyContent stores a range of an entry's content as a new object or part, with an ETag and a
-// checksum. If it can, it lets the object servers make clones, which share the space of the bytes.
-// An object can only be one clone, a part can have several pieces. If the ETag and the checksum of
-// the bytes are known, too, copyContent does not even read them. The object servers have checksums
-// of their own. So without an algorithm, the copy keeps that of its source. For a part, it must be
-// one that CompleteMultipartUpload can combine.
-//
-// It returns fault.NotFound when the content is gone.
-func (g *Gateway) copyContent(
-	ctx context.Context, c *call, src *copySource, e *cluster.Entry, r s3.Range, to content,
-	a s3.ChecksumAlgorithm,
-) (copied, error) {
-	if a == s3.ChecksumNone {
-		a = s3.ChecksumAlgorithm(e.Checksum.Algorithm)
-		if a == s3.ChecksumNone || to.part != 0 && !a.FullObject() {
-			a = defaultChecksum
-		}
-	}
-	from, err := g.findOriginal(ctx, src.target.bucket.ID, e, r)
-	if err != nil {
-		return copied{}, err
-	}
-	if n := len(from.objects); !canClone(e, to) || n > cluster.MaxPieces || n > 1 && (to.part == 0 || to.joined) {
-		from.objects = nil
-	}
-	// A random ETag is replaced by an MD5 when the target bucket has MD5s.
-	sameETag := from.etag != "" && (s3.IsMD5(from.etag) || c.randomETags() || to.encryption.hidesMD5())
-	if sameETag && from.checksum.Algorithm == cluster.ChecksumAlgorithm(a) {
-		kept, err := g.copyBytes(ctx, c, src, e, r, to, from, nil)
-		if to.encryption.hidesMD5() {
-			from.etag = s3.RandomETag()
-		}
-		return copied{stored: kept, etag: from.etag, checksum: from.checksum}, err
-	}
-	var body *s3.Body
-	kept, err := g.copyBytes(ctx, c, src, e, r, to, from, func(src io.Reader) io.Reader {
-		body = s3.NewBody(src, s3.BodyOptions{Size: r.Length, Checksum: s3.Checksum{Algorithm: a}})
-		if c.randomETags() || to.encryption.hidesMD5() {
-			body.RandomETag()
-		}
-		return body
-	})
-	if err != nil {
-		return copied{}, err
-	}
-	return copied{stored: kept, etag: to.encryption.etag(body), checksum: storedChecksum(body.Checksum())}, nil
-}
-
-// original says where the bytes of a copy are.
-type original struct {
-	objects []objectRange // that have the bytes; nil if a name server has them
-
-	// Of the bytes. They are only set if the bytes are a whole object, or a whole part of one.
-	etag     string
-	checksum cluster.Checksum
-}
-
-// findOriginal finds the objects that have the bytes of a range.
-func (g *Gateway) findOriginal(ctx context.Context, bucket cluster.BucketID, e *cluster.Entry, r s3.Range) (
-	o original, err error) {
-	if e.PartCount == 0 {
-		if !e.Content.Embedded() {
-			o.objects = []objectRange{{e.Content, r.Offset, r.Length}}
-		}
-		if r.Length == e.Size {
-			o.etag, o.checksum = e.ETag, e.Checksum
-		}
-		return o, nil
-	}
-	ns, err := g.topology.KeysFor(bucket, e.Key)
-	if err != nil {
-		return o, err
-	}
-	for at, end := r.Offset, r.Offset+r.Length; ; {
-		parts, err := ns.Parts(ctx, bucket, e.Key, e.Table, at, partsPage(end-at))
-		if err != nil || len(parts) == 0 { // reading the bytes says what is wrong
-			return original{}, err
-		}
-		if p := &parts[0]; p.Offset == r.Offset && p.Size == r.Length {
-			o.etag, o.checksum = p.ETag, p.Checksum
-		}
-		for i := range parts {
-			begin := parts[i].Offset
-			for l, size := range parts[i].Objects {
-				if from, to := max(begin, at), min(begin+size, end); from < to {
-					o.objects = append(o.objects, objectRange{l, from - begin, to - from})
-				}
-				begin += size
-			}
-		}
-		last := &parts[len(parts)-1]
-		if at = last.Offset + last.Size; at >= end {
-			return o, nil
-		}
-	}
-}
-
-// copyBytes stores a range of an entry's content as a new object. When wrap is not nil, the bytes
-// pass through the reader that it returns, which is read until io.EOF.
-func (g *Gateway) copyBytes(
-	ctx context.Context, c *call, src *copySource, e *cluster.Entry, r s3.Range, to content, from original,
-	wrap func(io.Reader) io.Reader,
-) (stored, error) {
-	bucket := src.target.bucket.ID
-	c.size = r.Length
-	mustRead := wrap != nil
-	if !mustRead {
-		wrap = func(r io.Reader) io.Reader { return r }
-	}
-	if r.Length == 0 {
-		_, err := io.Copy(io.Discard, wrap(strings.NewReader("")))
-		return stored{}, err
-	}
-	if g.embeds(to, r.Length) {
-		var small bytes.Buffer
-		if err := g.readContent(ctx, bucket, e, src.decrypt, r.Offset, r.Length, &small); err != nil {
-			return stored{}, err
-		}
-		data, err := io.ReadAll(wrap(&small))
-		return stored{embed: data}, err
-	}
-	var kept stored
-	if from.objects != nil {
-		clones, err := g.cloneObjects(ctx, from.objects, to)
-		if err != nil {
-			return stored{}, err
-		}
-		if clones = g.allCloned(ctx, clones, to); len(clones) == 1 {
-			kept.link = clones[0].Content
-		} else {
-			kept.pieces = clones
-		}
-	}
-	cloned := !kept.link.IsZero() || kept.pieces != nil
-	if cloned && !mustRead {
-		return kept, nil
-	}
-	err := g.pipeContent(ctx, c, src, e, r, func(ctx context.Context, body io.Reader) (err error) {
-		if cloned {
-			return readAll(wrap(body))
-		}
-		kept.link, err = g.storeStream(ctx, to, r.Length, wrap(body))
-		return err
-	})
-	if err != nil {
-		g.dropGuard(ctx, to, kept.link)
-		g.dropPieces(ctx, to, kept.pieces)
-		return stored{}, err
-	}
-	return kept, nil
-}
-
-// readAll reads a body and forgets it.
-func readAll(body io.Reader) error {
-	buf, release := smallBuffer(smallBodyBytes)
-	defer release()
-	_, err := io.CopyBuffer(struct{ io.Writer }{io.Discard}, body, buf) // io.Discard itself reads 8 KiB at a time
-	return err
-}
-
-// pipeContent calls use with a reader of a range of an entry's content.
-func (g *Gateway) pipeContent(
-	ctx context.Context, c *call, src *copySource, e *cluster.Entry, r s3.Range,
-	use func(context.Context, io.Reader) error,
-) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	pr, pw := io.Pipe()
-	readErr := make(chan error, 1)
-	go func() {
-		err := g.readContent(ctx, src.target.bucket.ID, e, src.decrypt, r.Offset, r.Length, pw)
-		readErr <- err             // before the pipe is closed, so that the reader of the pipe finds the reason
-		_ = pw.CloseWithError(err) // always nil
-	}()
-	c.body.progress.begin(c.w.ResponseWriter)
-	err := use(ctx, &progressReader{pr, &c.body.progress})
-	select {
-	// The error of the reading side is the cause. The writing side only saw a body that ended
-	// early, and would blame the client.
-	case rerr := <-readErr:
-		if err != nil && rerr != nil {
-			err = rerr
-		}
-	default:
-		_ = pr.CloseWithError(io.ErrClosedPipe) // always nil; ends a read that is not needed any more
-		<-readErr                               //nolint:errcheck // err has the reason
-	}
-	c.body.progress.received()
-	return err
-}
-
-// canClone reports whether a copy can share the space of its source. An encrypted object has a key
-// of its own, so its stored bytes are others.
-func canClone(e *cluster.Entry, to content) bool {
-	return !e.Encrypted && to.encryption == nil && to.class == e.StorageClass
-}
-
-// cloneObject lets the object server make a clone of a range. It returns the zero Link when the
-// bytes must be copied. It returns fault.NotFound when the object is gone.
-func (g *Gateway) cloneObject(ctx context.Context, from objectRange, to content) (cluster.Link, error) {
-	link, err := g.storeOn(ctx, to, from.link.Server,
-		func(ctx context.Context, os cluster.ObjectServer, id cluster.ObjectID) error {
-			_, err := os.CloneObject(ctx, id, from.link.Object, from.offset, from.length)
-			return err
-		})
-	if fault.KindOf(err) == fault.NotFound {
-		g.recordLoss(from.link, err) // the status ignores it if the source has just lost its name
-		return link, err
-	}
-	if err == nil || ctx.Err() != nil {
-		return link, err
-	}
-	// The server may be full, or be leaving the volume. If the bytes cannot be copied either, the
-	// client gets that error.
-	g.log.Debug("cannot clone an object, copying its bytes",
-		slog.String(logkey.Object, from.link.Object.String()), slog.Any(logkey.Error, err))
-	return cluster.Link{}, nil
-}
-
-// progressReader extends the deadlines of the connection while a copy makes progress, because the
+// copyProgress extends the deadlines of the connection while a copy makes progress, because the
 // client sends nothing meanwhile.
-type progressReader struct {
-	io.Reader
-	progress *progress
-}
+type copyProgress struct{ c *call }
 
-func (m *progressReader) Read(p []byte) (int, error) {
-	n, err := m.Reader.Read(p)
-	m.progress.add(n)
-	return n, err
-}
+func (p copyProgress) Begin()    { p.c.body.progress.begin(p.c.w.ResponseWriter) }
+func (p copyProgress) Add(n int) { p.c.body.progress.add(n) }
+func (p copyProgress) End()      { p.c.body.progress.received() }
 
 // uploadPartCopy answers UploadPartCopy.
 func (g *Gateway) uploadPartCopy(c *call) error { return g.copyAnyReading(c, (*Gateway).copyToPart) }
@@ -510,19 +283,22 @@ func (g *Gateway) copyToPart(c *call) error {
 	if err != nil {
 		return err
 	}
-	to, err := g.contentOf(c, number)
+	ns, err := c.names()
 	if err != nil {
 		return err
 	}
 	ctx := c.r.Context()
-	u, err := to.ns.GetUpload(ctx, c.bkt.ID, c.key, id)
+	u, err := ns.GetUpload(ctx, c.bkt.ID, c.key, id)
 	if err != nil {
 		return err
 	}
-	to.class = u.Template.StorageClass
-	if to.encryption, err = c.encryptionOfUpload(&u); err != nil {
+	how, err := c.encryptionOfUpload(&u)
+	if err != nil {
 		return err
 	}
+	to := c.contentTarget(ns, u.Template.StorageClass, how)
+	to.Part = number
+	var done content.Copied
 	var from cluster.Entry
 	var p cluster.Part
 	copyPart := func(e *cluster.Entry) error {
@@ -540,10 +316,10 @@ func (g *Gateway) copyToPart(c *call) error {
 		if err := c.reserve(rng.Length, 0); err != nil {
 			return err
 		}
-		done, err := g.copyContent(ctx, c, src, e, rng, to, s3.ChecksumAlgorithm(u.Template.Checksum.Algorithm))
+		c.size = rng.Length
+		done, err = g.content.Copy(ctx, c.copyOf(src, e, to), rng, s3.ChecksumAlgorithm(u.Template.Checksum.Algorithm))
 		p = cluster.Part{
-			Number: number, Size: rng.Length, Content: done.link, Pieces: done.pieces, ETag: done.etag,
-			Modified: g.modified(), Checksum: done.checksum,
+			Number: number, Size: rng.Length, ETag: done.ETag, Modified: g.modified(), Checksum: done.Checksum,
 		}
 		return err
 	}
@@ -551,19 +327,19 @@ func (g *Gateway) copyToPart(c *call) error {
 		if err := g.withSource(ctx, c, src, copyPart); err != nil {
 			return err
 		}
-		err := g.putPart(ctx, to, id, p)
+		err := g.content.PutPart(ctx, to, id, p, done.Stored)
 		if err == nil {
 			break
 		}
-		if p.Pieces == nil || fault.KindOf(err) != fault.NotSupported {
+		if !done.Scattered() || fault.KindOf(err) != fault.NotSupported {
 			return err
 		}
-		to.joined = true // the upload has too many pieces
+		to.Joined = true // the upload has too many pieces
 	}
 	if src.target.bucket.Versioning != cluster.Unversioned {
 		c.set("x-amz-copy-source-version-id", versionID(&from))
 	}
-	c.encryptionHeaders(to.encryption)
+	c.encryptionHeaders(how)
 	result := s3.CopyResult{Modified: p.Modified, ETag: p.ETag, Checksum: namedChecksum(p.Checksum, 0)}
 	return c.replyXML(func(x *s3.XML) { result.Write(x, "CopyPartResult") })
 }

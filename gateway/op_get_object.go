@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/gateway/sse"
 	"ostor/internal/cluster"
@@ -37,7 +38,7 @@ func (g *Gateway) getObject(c *call) error {
 	ctx := c.r.Context()
 	var last cluster.VersionID
 	for try := 1; ; try++ {
-		e, data, err := lookup(ctx, ns, &r, c.r.Method == http.MethodGet)
+		e, data, err := content.Lookup(ctx, ns, &r, c.r.Method == http.MethodGet)
 		if err != nil {
 			err = c.hideOwnMissing(missingKey(err, versioned))
 			if c.r.Method == http.MethodHead && errors.Is(err, s3.ErrNoSuchKey) {
@@ -68,20 +69,6 @@ func (g *Gateway) getObject(c *call) error {
 		last = e.Version
 		c.clearHeaders()
 	}
-}
-
-// lookup returns an entry. With withData it also returns the bytes of an embedded object.
-func lookup(ctx context.Context, ns cluster.Keys, r *cluster.LookupRequest, withData bool) (
-	e cluster.Entry, data []byte, err error) {
-	if !withData {
-		e, err = ns.Lookup(ctx, *r)
-		return e, nil, err
-	}
-	e, data, err = ns.ReadEntry(ctx, *r)
-	if err == nil && e.Content.Embedded() && int64(len(data)) != e.StoredSize() {
-		err = fault.New(fault.Corrupt, "gateway: got %d of the %d bytes of %q", len(data), e.StoredSize(), e.Key)
-	}
-	return e, data, err
 }
 
 // deleteMarker returns the error for reading a delete marker: 404 as the current version, 405 by
@@ -158,10 +145,8 @@ func (g *Gateway) sendBytes(
 		g.boundUnsent(c.r)
 	}
 	out := bodyWriter{c.w, status}
-	if data != nil {
-		return writeEmbedded(e, key, data, rng.Offset, rng.Length, &out)
-	}
-	if err := g.readContent(ctx, c.bkt.ID, e, key, rng.Offset, rng.Length, &out); err != nil {
+	from := content.Source{Bucket: c.bkt.ID, Entry: e, Cipher: key, Embedded: data}
+	if err := g.content.Read(ctx, from, rng.Offset, rng.Length, &out); err != nil {
 		return fmt.Errorf("gateway: send %d bytes from %d of %d: %w", rng.Length, rng.Offset, e.Size, err)
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"ostor/gateway/changes"
+	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -259,7 +260,7 @@ func completedParts(doc *s3.CompleteMultipartUpload) ([]cluster.CompletePart, st
 		if err != nil {
 			return nil, "", err
 		}
-		parts[i] = cluster.CompletePart{Number: p.PartNumber, ETag: etags[i], Checksum: storedChecksum(sum)}
+		parts[i] = cluster.CompletePart{Number: p.PartNumber, ETag: etags[i], Checksum: content.ChecksumOf(sum)}
 	}
 	etag, err := s3.MultipartETag(etags)
 	return parts, etag, err

@@ -1,9 +1,9 @@
 package gateway
 
 import (
-	"context"
 	"net/http"
 
+	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
@@ -24,37 +24,36 @@ func (g *Gateway) uploadPart(c *call) error {
 	if err := c.reserve(body.Size(), 0); err != nil {
 		return err
 	}
-	to, err := g.contentOf(c, number)
+	ns, err := c.names()
 	if err != nil {
 		return err
 	}
 	ctx := c.r.Context()
-	u, err := to.ns.GetUpload(ctx, c.bkt.ID, c.key, id)
+	u, err := ns.GetUpload(ctx, c.bkt.ID, c.key, id)
 	if err != nil {
 		return err
 	}
-	to.class = u.Template.StorageClass
-	if to.encryption, err = c.encryptionOfUpload(&u); err != nil {
+	how, err := c.encryptionOfUpload(&u)
+	if err != nil {
 		return err
 	}
 	if err := c.computePartChecksum(body, u.Template.Checksum); err != nil {
 		return err
 	}
-	if c.randomETags() || to.encryption.hidesMD5() {
-		body.RandomETag()
-	}
-	kept, err := g.storeBody(ctx, c, to, body)
+	to := c.contentTarget(ns, u.Template.StorageClass, how)
+	to.Part = number
+	kept, err := c.storeBody(to, body)
 	if err != nil {
 		return err
 	}
 	p := cluster.Part{
-		Number: number, Size: body.Size(), Content: kept.link, ETag: to.encryption.etag(body), Modified: g.modified(),
-		Checksum: storedChecksum(body.Checksum()),
+		Number: number, Size: body.Size(), ETag: to.ETag.Of(body), Modified: g.modified(),
+		Checksum: content.ChecksumOf(body.Checksum()),
 	}
-	if err := g.putPart(ctx, to, id, p); err != nil {
+	if err := g.content.PutPart(ctx, to, id, p, kept); err != nil {
 		return err
 	}
-	c.encryptionHeaders(to.encryption)
+	c.encryptionHeaders(how)
 	c.set("ETag", s3.QuoteETag(p.ETag))
 	if p.Checksum.Algorithm != cluster.ChecksumNone {
 		s := shownChecksum(p.Checksum)
@@ -75,20 +74,6 @@ func (c *call) computePartChecksum(body *s3.Body, upload cluster.Checksum) error
 		}
 	}
 	return body.Compute(s3.ChecksumAlgorithm(upload.Algorithm))
-}
-
-// putPart records a part whose bytes are durable. When that fails, it drops their guard.
-func (g *Gateway) putPart(ctx context.Context, to content, id cluster.UploadID, p cluster.Part) error {
-	err := ctx.Err()
-	if err == nil {
-		commit, cancel := committing(ctx)
-		defer cancel()
-		err = to.ns.PutPart(commit, to.bucket, to.key, id, p)
-	}
-	if err != nil {
-		g.abandonContent(ctx, to, err, linksOf(p)...)
-	}
-	return err
 }
 
 // uploadAndPart parses uploadId and partNumber.

@@ -29,7 +29,7 @@ func TestStorageClass(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2)
 	c := &classes{fakeCluster: s.cluster}
-	s.gateway.topology = c
+	s.use(c, -1)
 	cheap := []string{"X-Amz-Storage-Class: STANDARD_IA"}
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	placed := func(what string, want int) {
@@ -40,9 +40,9 @@ func TestStorageClass(t *testing.T) {
 	}
 	s.want(200, "", ask{method: "PUT", target: "/box/plain", body: "x"})
 	placed("a plain object", 0)
-	s.gateway.embedBytes = cluster.MaxEmbeddedBytes // but not of this class
+	s.use(c, cluster.MaxEmbeddedBytes) // but not of this class
 	s.want(200, "", ask{method: "PUT", target: "/box/cheap", body: "tiny", header: cheap})
-	s.gateway.embedBytes = -1
+	s.use(c, -1)
 	placed("a tiny object", 1)
 	if got := s.want(200, "", ask{method: "HEAD", target: "/box/cheap"}); got.header.Get("X-Amz-Storage-Class") !=
 		"STANDARD_IA" {

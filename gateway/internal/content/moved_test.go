@@ -1,4 +1,4 @@
-package gateway
+package content
 
 import (
 	"bytes"
@@ -44,17 +44,14 @@ func (shrinking) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, error
 // TestMovedWhileRead reads an object that moves twice during the read.
 func TestMovedWhileRead(t *testing.T) {
 	t.Parallel()
-	g, err := New(Options{Topology: shrinking{newFake(1)}, Accounts: fakeAccounts{}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	store := newStore(shrinking{new(fakeCluster)})
 	link := func(n uint64) cluster.Link {
 		return cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, n), Object: cluster.ObjectID{byte(n)}}
 	}
 	for last, want := range map[uint64]int{3: 90, 2: 50} { // the object is complete on server 3 only
 		at := uint64(1)
 		var got bytes.Buffer
-		err := g.readLink(t.Context(), link(1), 10, 90, &got, func() (cluster.Link, error) {
+		err := store.readLink(t.Context(), link(1), 10, 90, &got, func() (cluster.Link, error) {
 			at = min(at+1, last)
 			return link(at), nil
 		})
@@ -73,10 +70,7 @@ func TestMovedWhileRead(t *testing.T) {
 // the read, and the range ends in the third.
 func TestPieceMovedWhileRead(t *testing.T) {
 	t.Parallel()
-	g, err := New(Options{Topology: shrinking{newFake(1)}, Accounts: fakeAccounts{}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	store := newStore(shrinking{new(fakeCluster)})
 	part := func(second uint64) cluster.Part {
 		p := cluster.Part{Size: 300}
 		for _, n := range []uint64{3, second, 3} {
@@ -87,7 +81,7 @@ func TestPieceMovedWhileRead(t *testing.T) {
 	}
 	var got bytes.Buffer
 	old := part(2)
-	err = g.readPart(t.Context(), &old, 90, 150, &got, func() ([]cluster.Part, error) {
+	err := store.readPart(t.Context(), &old, 90, 150, &got, func() ([]cluster.Part, error) {
 		return []cluster.Part{part(3)}, nil
 	})
 	if err != nil || got.Len() != 150 {
@@ -103,19 +97,16 @@ func TestPieceMovedWhileRead(t *testing.T) {
 // TestRefusedGuard stores bytes while name servers refuse guards for an object server.
 func TestRefusedGuard(t *testing.T) {
 	t.Parallel()
-	c := newFake(1)
+	c := new(fakeCluster)
 	s := &removing{c, 0}
-	g, err := New(Options{Topology: s, Accounts: fakeAccounts{}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	store := newStore(s)
 	c.onGuard = func() error {
 		if s.refreshed == 0 {
 			return fault.New(fault.GuardGone, "the server is being removed")
 		}
 		return nil
 	}
-	if _, err := g.storeBytes(t.Context(), content{ns: c.names[0]}, []byte("x")); err != nil || s.refreshed != 1 {
+	if _, err := store.Put(t.Context(), Target{Names: c.names()}, []byte("x")); err != nil || s.refreshed != 1 {
 		t.Errorf("refreshed %d times, %v", s.refreshed, err)
 	}
 }
@@ -135,16 +126,13 @@ func (s *removing) RetryMoved(context.Context, int, error) bool {
 // may be away then, so it must be asked only once.
 func TestDiscardsTogether(t *testing.T) {
 	t.Parallel()
-	c := &frozen{newFake(1), map[cluster.ServiceID]int{}}
-	g, err := New(Options{Topology: c, Accounts: fakeAccounts{}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := &frozen{new(fakeCluster), map[cluster.ServiceID]int{}}
+	store := newStore(c)
 	p := cluster.Part{Pieces: make([]cluster.Piece, 100)}
 	for i := range p.Pieces {
 		p.Pieces[i].Content = cluster.Link{Server: cluster.ServiceID(1 + i%2), Object: cluster.NewObjectID()}
 	}
-	g.abandonContent(t.Context(), content{ns: c.names[0]}, fault.GuardGone, linksOf(p)...)
+	store.abandon(t.Context(), Target{Names: c.names()}, fault.GuardGone, linksOf(p)...)
 	if c.asked[1] != 1 || c.asked[2] != 1 {
 		t.Errorf("the object servers were asked this often: %v", c.asked)
 	}

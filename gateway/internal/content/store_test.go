@@ -1,4 +1,4 @@
-package gateway
+package content
 
 import (
 	"io"
@@ -57,18 +57,15 @@ func TestSmallTogether(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				c := &seeds{fakeCluster: newFake(1), seen: map[uint64]int{}}
-				g, err := New(Options{Topology: c, Accounts: fakeAccounts{}})
-				if err != nil {
-					t.Fatal(err)
-				}
+				c := &seeds{fakeCluster: new(fakeCluster), seen: map[uint64]int{}}
+				store := newStore(c)
 				for second := 1; second <= 2; second++ {
 					var sent, stored sync.WaitGroup
 					sent.Add(1)
 					for range test.objects {
 						stored.Go(func() {
 							body := waiting{io.LimitReader(zeros{}, test.size), &sent}
-							_, err := g.storeStream(t.Context(), content{ns: c.names[0]}, test.size, body)
+							_, err := store.storeStream(t.Context(), Target{Names: c.names()}, test.size, body)
 							if err != nil {
 								t.Error(err)
 							}

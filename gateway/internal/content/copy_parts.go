@@ -1,0 +1,84 @@
+package content
+
+import (
+	"context"
+	"slices"
+
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// CopyParts copies an object that has several parts, each as a part of the new one. Amazon joins
+// them, and computes an MD5 of all bytes. But then somebody must read them.
+//
+// It returns fault.NotFound when a part is gone.
+func (s *Store) CopyParts(ctx context.Context, c Copy) (Copied, error) {
+	e, to := c.From.Entry, c.To
+	parts, err := s.allParts(ctx, c.From.Bucket, e)
+	if err != nil {
+		return Copied{}, err
+	}
+	copies := slices.Clone(parts)
+	for i := range copies {
+		copies[i].SetObjects(nil)
+	}
+	if canClone(e, to) {
+		err = s.cloneParts(ctx, parts, copies, to)
+	}
+	same := true // the ETags of the parts
+	for i := 0; i < len(copies) && err == nil; i++ {
+		p := &copies[i]
+		if p.Size == 0 || !p.Content.IsZero() || p.Pieces != nil {
+			continue
+		}
+		c.To.Part = p.Number
+		var done Copied
+		r := s3.Range{Offset: p.Offset, Length: p.Size}
+		done, err = s.Copy(ctx, c, r, s3.ChecksumAlgorithm(p.Checksum.Algorithm))
+		same = same && done.ETag == p.ETag
+		p.Content, p.Pieces, p.ETag, p.Checksum = done.link, done.pieces, done.ETag, done.Checksum
+	}
+	etag := e.ETag
+	if err == nil && !same {
+		etag, err = multipartETag(copies)
+	}
+	if err != nil {
+		s.dropGuard(ctx, to, linksOf(copies...)...)
+		return Copied{}, err
+	}
+	return Copied{Stored{parts: copies}, etag, e.Checksum}, nil
+}
+
+// allParts returns the parts of an object.
+func (s *Store) allParts(ctx context.Context, bucket cluster.BucketID, e *cluster.Entry) ([]cluster.Part, error) {
+	ns, err := s.topology.KeysFor(bucket, e.Key)
+	if err != nil {
+		return nil, err
+	}
+	var parts []cluster.Part
+	for offset := int64(0); ; offset = parts[len(parts)-1].Offset {
+		page, err := ns.Parts(ctx, bucket, e.Key, e.Table, offset, 0)
+		if err != nil {
+			return nil, err
+		}
+		// Each page begins with the last part of the one before. So an empty last part is found.
+		before := max(1, len(parts))
+		parts = append(parts[:before-1], page...)
+		if len(parts) == int(e.PartCount) {
+			return parts, nil
+		}
+		if len(parts) <= before {
+			return nil, fault.New(fault.Corrupt, "gateway: %q has %d of %d parts", e.Key, len(parts), e.PartCount)
+		}
+	}
+}
+
+// multipartETag returns the ETag of an object with these parts.
+func multipartETag(parts []cluster.Part) (string, error) {
+	etags := make([]string, len(parts))
+	for i := range parts {
+		etags[i] = parts[i].ETag
+	}
+	return s3.MultipartETag(etags)
+}

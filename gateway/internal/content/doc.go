@@ -1,0 +1,22 @@
+// Package content stores and reads the bytes of objects and parts. It knows name servers and object
+// servers, and nothing of HTTP requests, users or bucket settings.
+//
+// A write has two steps. [Store.Put], [Store.Stream], [Store.StreamUnsized], [Store.Copy] or
+// [Store.CopyParts] stores the bytes under a guard. Then [Store.Create] or [Store.PutPart] names
+// them, which is the point of no return. [Store.Read] reads them.
+//
+// # Guarantees
+//
+//   - Bytes are durable before they get a name. Bytes that the name server keeps beside the name
+//     (embedded objects) become durable together with it.
+//   - Bytes without a name always have a guard, so garbage collection frees what a failed write
+//     left. A method that fails drops the guards that it made or was given.
+//   - Bytes are encrypted before they leave the process when the [Target] has a cipher key.
+//   - A read follows bytes that move to another object server meanwhile.
+//   - The memory of a call does not depend on the size of the object.
+//
+// # Goroutines and locks
+//
+// A call starts goroutines to send a guard beside the bytes, to clone objects, and to read the
+// source of a copy. All of them end before the call returns. The package has no locks.
+package content

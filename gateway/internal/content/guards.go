@@ -1,0 +1,73 @@
+package content
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/logkey"
+)
+
+// dropGuard tells the name server that links will not be named. This only frees the space sooner: a
+// guard that is not dropped expires.
+func (s *Store) dropGuard(ctx context.Context, to Target, links ...cluster.Link) {
+	links = slices.DeleteFunc(links, cluster.Link.IsZero)
+	if len(links) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropTimeout)
+	defer cancel()
+	if err := to.Names.DropGuard(ctx, links); err != nil {
+		s.log.Warn("cannot drop a guard; it will expire",
+			slog.String(logkey.Object, links[0].Object.String()), slog.Any(logkey.Error, err))
+	}
+}
+
+func (s *Store) dropPieces(ctx context.Context, to Target, pieces []cluster.Piece) {
+	s.dropGuard(ctx, to, linksOf(cluster.Part{Pieces: pieces})...)
+}
+
+// discard drops guards and deletes their bytes. It is for bytes that the name server may not know
+// of: then no garbage queue has their links.
+func (s *Store) discard(ctx context.Context, to Target, links ...cluster.Link) {
+	links = slices.DeleteFunc(links, cluster.Link.IsZero)
+	s.dropGuard(ctx, to, links...)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropTimeout)
+	defer cancel()
+	objects := make(map[cluster.ServiceID][]cluster.ObjectID)
+	for _, l := range links {
+		objects[l.Server] = append(objects[l.Server], l.Object)
+	}
+	for server, ids := range objects {
+		os, err := s.topology.ObjectServer(server)
+		if err == nil {
+			err = os.DeleteObjects(ctx, ids)
+		}
+		if err != nil {
+			s.log.Warn("orphaned object left for garbage collection",
+				slog.String(logkey.Object, ids[0].String()), slog.Any(logkey.Error, err))
+		}
+	}
+}
+
+// abandon gives up bytes that could not be named because of err.
+func (s *Store) abandon(ctx context.Context, to Target, err error, links ...cluster.Link) {
+	if errors.Is(err, fault.GuardGone) {
+		s.discard(ctx, to, links...)
+		return
+	}
+	s.dropGuard(ctx, to, links...)
+}
+
+// linksOf returns the objects of parts.
+func linksOf(parts ...cluster.Part) (links []cluster.Link) {
+	for i := range parts {
+		for l := range parts[i].Objects {
+			links = append(links, l)
+		}
+	}
+	return links
+}

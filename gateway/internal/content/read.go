@@ -1,0 +1,202 @@
+package content
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"ostor/gateway/sse"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Source is a version whose content is read.
+type Source struct {
+	Bucket   cluster.BucketID
+	Entry    *cluster.Entry
+	Cipher   *sse.Key // of an encrypted entry, otherwise nil
+	Embedded []byte   // the stored bytes, if [Lookup] has returned them
+}
+
+// Lookup returns an entry. With withData it also returns the bytes of an embedded object.
+func Lookup(ctx context.Context, ns cluster.Keys, r *cluster.LookupRequest, withData bool) (
+	e cluster.Entry, data []byte, err error) {
+	if !withData {
+		e, err = ns.Lookup(ctx, *r)
+		return e, nil, err
+	}
+	e, data, err = ns.ReadEntry(ctx, *r)
+	if err == nil && e.Content.Embedded() && int64(len(data)) != e.StoredSize() {
+		err = fault.New(fault.Corrupt, "gateway: got %d of the %d bytes of %q", len(data), e.StoredSize(), e.Key)
+	}
+	return e, data, err
+}
+
+// Read writes the bytes [offset, offset+length) of a version to w. The range must not be empty, and
+// must be within the version. It returns fault.NotFound when an object server does not have the
+// bytes.
+func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w io.Writer) error {
+	bucket, e, key := from.Bucket, from.Entry, from.Cipher
+	if from.Embedded != nil {
+		return writeEmbedded(e, key, from.Embedded, offset, length, w)
+	}
+	if e.PartCount == 0 && !e.Content.Embedded() {
+		if key != nil {
+			offset, length, w = decrypt(sse.Content{Key: *key, Size: e.Size}, offset, length, w)
+		}
+		return s.readLink(ctx, e.Content, offset, length, w, func() (cluster.Link, error) {
+			ns, err := s.topology.KeysFor(bucket, e.Key)
+			if err != nil {
+				return cluster.Link{}, err
+			}
+			now, err := ns.Lookup(ctx, cluster.LookupRequest{Bucket: bucket, Key: e.Key, Version: e.Version})
+			if err == nil && (now.Version != e.Version || now.ETag != e.ETag || now.Size != e.Size) {
+				err = fault.New(fault.NotFound, "gateway: version %s of %q was replaced", e.Version, e.Key)
+			}
+			return now.Content, err
+		})
+	}
+	ns, err := s.topology.KeysFor(bucket, e.Key)
+	if err != nil {
+		return err
+	}
+	if e.PartCount == 0 {
+		r := cluster.LookupRequest{Bucket: bucket, Key: e.Key, Version: e.Version}
+		_, data, err := Lookup(ctx, ns, &r, true)
+		if err != nil {
+			return err
+		}
+		return writeEmbedded(e, key, data, offset, length, w)
+	}
+	for length > 0 {
+		parts, err := ns.Parts(ctx, bucket, e.Key, e.Table, offset, partsPage(length))
+		if err != nil {
+			return fmt.Errorf("gateway: parts: %w", err)
+		}
+		if len(parts) == 0 {
+			return fault.New(fault.Corrupt, "the parts of an object end at byte %d of %d", offset, e.Size)
+		}
+		for i := range parts {
+			p := &parts[i]
+			skip := offset - p.Offset
+			if skip < 0 || skip > p.Size {
+				return fault.New(
+					fault.Corrupt, "part %d has the bytes %d+%d, not byte %d", p.Number, p.Offset, p.Size, offset)
+			}
+			n := min(p.Size-skip, length)
+			if n == 0 {
+				continue
+			}
+			at, size, out := skip, n, w
+			if key != nil {
+				at, size, out = decrypt(sse.Content{Key: *key, Part: p.Number, Size: p.Size}, skip, n, w)
+			}
+			err := s.readPart(ctx, p, at, size, out, func() ([]cluster.Part, error) {
+				return ns.Parts(ctx, bucket, e.Key, e.Table, offset, 1)
+			})
+			if err != nil {
+				return err
+			}
+			offset += n
+			if length -= n; length == 0 {
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+// readPart writes a range of the stored bytes of a part to w. newest returns the part as it is now.
+func (s *Store) readPart(
+	ctx context.Context, p *cluster.Part, offset, length int64, w io.Writer, newest func() ([]cluster.Part, error),
+) error {
+	read := func(l cluster.Link, piece int, offset, length int64) error {
+		return s.readLink(ctx, l, offset, length, w, func() (cluster.Link, error) {
+			now, err := newest()
+			switch {
+			case err != nil || len(now) == 0:
+				return cluster.Link{}, err
+			case piece < len(now[0].Pieces):
+				return now[0].Pieces[piece].Content, nil
+			}
+			return now[0].Content, nil
+		})
+	}
+	if len(p.Pieces) == 0 {
+		return read(p.Content, 0, offset, length)
+	}
+	for i := range p.Pieces {
+		size := p.Pieces[i].Size
+		if n := min(size-offset, length); n > 0 {
+			if err := read(p.Pieces[i].Content, i, offset, n); err != nil {
+				return err
+			}
+			offset, length = offset+n, length-n
+		}
+		offset -= size
+	}
+	return nil
+}
+
+// decrypt returns which stored bytes have a range of the content, and the writer that takes these
+// bytes and writes the content to w.
+func decrypt(c sse.Content, offset, length int64, w io.Writer) (from, size int64, to io.Writer) {
+	from, size = c.Stored(offset, length)
+	return from, size, c.Decrypt(w, offset, length)
+}
+
+// writeEmbedded writes a range of an embedded object, whose stored bytes are data.
+func writeEmbedded(e *cluster.Entry, key *sse.Key, data []byte, offset, length int64, w io.Writer) error {
+	if key != nil {
+		offset, length, w = decrypt(sse.Content{Key: *key, Size: e.Size}, offset, length, w)
+	}
+	_, err := w.Write(data[offset:][:length])
+	return err
+}
+
+// partsPage returns the number of parts that a range can touch at most. All parts except the last
+// have at least MinPartBytes.
+func partsPage(length int64) int {
+	return int(min(length/cluster.MinPartBytes+2, 1000))
+}
+
+// readLink writes a range of an object or part to w. The bytes can move to another object server
+// meanwhile. So after an error it calls newest, which returns the present link. If that is another
+// one, it continues there.
+func (s *Store) readLink(
+	ctx context.Context, l cluster.Link, offset, length int64, w io.Writer, newest func() (cluster.Link, error),
+) error {
+	out := cluster.ClientWriter{W: w}
+	for {
+		err := s.readFrom(ctx, l, offset+out.N, length-out.N, &out)
+		if err == nil || out.Err != nil || ctx.Err() != nil {
+			return err
+		}
+		now, nerr := newest()
+		if nerr == nil && now == l {
+			s.recordLoss(l, err)
+		}
+		if nerr != nil || now == l || now.Server.Type() != cluster.TypeObject || out.N == length {
+			return err
+		}
+		l = now
+	}
+}
+
+// recordLoss lets the status of the volume show that an object with a name cannot be read.
+func (s *Store) recordLoss(l cluster.Link, cause error) {
+	if r, ok := s.topology.(cluster.LossRecorder); ok {
+		r.RecordLoss(l, cause)
+	}
+}
+
+func (s *Store) readFrom(ctx context.Context, l cluster.Link, offset, length int64, w io.Writer) error {
+	os, err := s.topology.ObjectServer(l.Server)
+	if err != nil {
+		return fmt.Errorf("gateway: object server %s: %w", l.Server, err)
+	}
+	if err := os.ReadObject(ctx, l.Object, offset, length, w); err != nil {
+		return fmt.Errorf("gateway: read object %s on %s: %w", l.Object, l.Server, err)
+	}
+	return nil
+}

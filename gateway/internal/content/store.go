@@ -1,0 +1,339 @@
+package content
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ostor/gateway/s3"
+	"ostor/gateway/sse"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Time limits for the steps of a write.
+const (
+	GuardTimeout  = 24 * time.Hour   // enough for 5 GiB at 60 KiB a second; a slower client must start over
+	CommitTimeout = 60 * time.Second // for naming an object whose bytes are durable, also when the client left
+	dropTimeout   = 10 * time.Second // for dropping a guard; one that is not dropped expires
+	placeTries    = 3                // attempts to find an object server for a body that can be sent again
+)
+
+// Options configure a [Store].
+type Options struct {
+	Topology cluster.Topology // required
+	Clock    func() time.Time // required
+	Logger   *slog.Logger     // required
+	// EmbedBytes is the size up to which name servers keep the bytes of new objects. 0 =
+	// cluster.MaxEmbeddedBytes, which is also the maximum; negative = none.
+	EmbedBytes int64
+}
+
+// Store stores and reads the content of one cluster. It is safe for concurrent use.
+type Store struct {
+	topology   cluster.Topology
+	clock      func() time.Time
+	log        *slog.Logger
+	embedBytes int64
+	seed       uint64       // makes gateways choose different servers for their small objects
+	storing    atomic.Int64 // bytes of small objects that are being stored
+
+	// guardResults holds free channels of type chan error. Stores do not share them, because they
+	// may live in different bubbles of testing/synctest.
+	guardResults sync.Pool
+}
+
+// New returns a Store.
+func New(o Options) *Store {
+	embed := min(cmp.Or(o.EmbedBytes, cluster.MaxEmbeddedBytes), cluster.MaxEmbeddedBytes)
+	return &Store{topology: o.Topology, clock: o.Clock, log: o.Logger, embedBytes: embed, seed: rand.Uint64()}
+}
+
+// Target says which object or part some bytes are for, and how they are stored.
+type Target struct {
+	Names  cluster.Keys // the name server of Key
+	Bucket cluster.BucketID
+	Key    string
+	Part   int32 // 0 for an object
+	Joined bool  // the bytes of a part must be in one object, not in pieces
+	Class  uint8 // storage class
+	ETag   ETagRule
+	Cipher *sse.Key // nil = the bytes are not encrypted
+}
+
+// storedSize returns how many bytes are stored for size bytes.
+func (to Target) storedSize(size int64) int64 {
+	if to.Cipher == nil {
+		return size
+	}
+	return cluster.StoredBytes(size)
+}
+
+// format says how size bytes are encrypted.
+func (to Target) format(size int64) sse.Content {
+	return sse.Content{Key: *to.Cipher, Part: to.Part, Size: size}
+}
+
+// ETagRule says how new content gets its ETag.
+type ETagRule uint8
+
+// The rules for ETags.
+const (
+	ETagMD5    ETagRule = iota // the MD5 of the content
+	ETagCheap                  // random, unless the MD5 must be computed anyway
+	ETagSecret                 // always random, because the MD5 would reveal something about the content
+)
+
+// Prepare saves body the MD5 where the rule allows it. Call it before the first read.
+func (r ETagRule) Prepare(body *s3.Body) {
+	if r != ETagMD5 {
+		body.RandomETag()
+	}
+}
+
+// Of returns the ETag of a body that was prepared and read.
+func (r ETagRule) Of(body *s3.Body) string {
+	if r == ETagSecret {
+		return s3.RandomETag() // also when the client sent a Content-MD5
+	}
+	return body.ETag()
+}
+
+// DefaultChecksum is stored with objects and parts when the client names no algorithm, as in S3.
+const DefaultChecksum = s3.ChecksumCRC64NVME
+
+// ChecksumOf returns a checksum as it is stored with an entry or part.
+func ChecksumOf(c s3.Checksum) cluster.Checksum {
+	if c.Value == nil {
+		return cluster.Checksum{}
+	}
+	return cluster.Checksum{Algorithm: cluster.ChecksumAlgorithm(c.Algorithm), Composite: c.Composite, Value: c.Value}
+}
+
+// Stored is content without a name yet. It is durable under a guard, or in pieces or parts with a
+// guard each, or still in memory because the name server will keep it beside the name. The zero
+// value is empty content.
+type Stored struct {
+	link   cluster.Link
+	pieces []cluster.Piece // of a part; nil = none
+	parts  []cluster.Part  // nil = none
+	embed  []byte          // not encrypted yet; nil = none
+}
+
+// Scattered reports whether the content is in pieces or parts. A name server may refuse too many
+// pieces with fault.NotSupported.
+func (k *Stored) Scattered() bool { return k.pieces != nil || k.parts != nil }
+
+// Put stores b durably, unless it is so small that the name server keeps it. b must not change
+// until the content is named. Put tries another object server when one is unavailable.
+func (s *Store) Put(ctx context.Context, to Target, b []byte) (Stored, error) {
+	switch size := int64(len(b)); {
+	case size == 0:
+		return Stored{}, nil
+	case s.embeds(to, size):
+		return Stored{embed: b}, nil
+	}
+	link, err := s.retryOnOtherServer(ctx, func() bool { return true }, func() (cluster.Link, error) {
+		return s.storeStream(ctx, to, int64(len(b)), bytes.NewReader(b))
+	})
+	return Stored{link: link}, err
+}
+
+// Stream stores size bytes of body durably. size must be at least 1. The object server creates no
+// object unless body ends with io.EOF, so body can refuse its own content at the end. Stream tries
+// another object server as long as unread reports that nothing of body was read.
+func (s *Store) Stream(ctx context.Context, to Target, size int64, body io.Reader, unread func() bool) (Stored, error) {
+	link, err := s.retryOnOtherServer(ctx, unread, func() (cluster.Link, error) {
+		return s.storeStream(ctx, to, size, body)
+	})
+	return Stored{link: link}, err
+}
+
+// Create names kept as the object r.Entry. When it fails, it drops the guards of its bytes.
+func (s *Store) Create(
+	ctx context.Context, to Target, r cluster.CreateEntryRequest, kept Stored,
+) (e cluster.Entry, err error) {
+	if err := ctx.Err(); err != nil { // the client left before the point of no return
+		s.dropGuard(ctx, to, kept.link)
+		s.dropGuard(ctx, to, linksOf(kept.parts...)...)
+		return cluster.Entry{}, err
+	}
+	commit, cancel := Committing(ctx)
+	defer cancel()
+	switch {
+	case kept.embed != nil:
+		if to.Cipher != nil {
+			kept.embed = to.format(r.Entry.Size).Seal(kept.embed)
+		}
+		e, err = to.Names.CreateEmbedded(commit, r, kept.embed)
+	case kept.parts != nil:
+		if e, err = to.Names.CreateFromParts(commit, r, kept.parts); err != nil {
+			s.abandon(ctx, to, err, linksOf(kept.parts...)...)
+		}
+	default:
+		r.Entry.Content = kept.link
+		if e, err = to.Names.CreateEntry(commit, r); err != nil {
+			s.abandon(ctx, to, err, kept.link)
+		}
+	}
+	if err != nil {
+		return cluster.Entry{}, err
+	}
+	return e, nil
+}
+
+// PutPart names kept as the part p of an upload. When it fails, it drops the guards of its bytes.
+func (s *Store) PutPart(ctx context.Context, to Target, id cluster.UploadID, p cluster.Part, kept Stored) error {
+	p.Content, p.Pieces = kept.link, kept.pieces
+	err := ctx.Err()
+	if err == nil {
+		commit, cancel := Committing(ctx)
+		defer cancel()
+		err = to.Names.PutPart(commit, to.Bucket, to.Key, id, p)
+	}
+	if err != nil {
+		s.abandon(ctx, to, err, linksOf(p)...)
+	}
+	return err
+}
+
+// Committing returns the context for the point of no return of a change. It does not end when the
+// client leaves, so that the outcome does not stay open.
+func Committing(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), CommitTimeout)
+}
+
+// embeds reports whether the name server keeps content of this size. It keeps none of a storage
+// class that has servers of its own.
+func (s *Store) embeds(to Target, size int64) bool {
+	return to.Part == 0 && to.Class == cluster.StandardClass && size > 0 && to.storedSize(size) <= s.embedBytes
+}
+
+// retryOnOtherServer calls store up to placeTries times while its object server is unavailable or
+// leaving the volume, and canResend returns true. store chooses a server each time.
+func (s *Store) retryOnOtherServer(
+	ctx context.Context, canResend func() bool, store func() (cluster.Link, error),
+) (link cluster.Link, err error) {
+	for try := range placeTries {
+		link, err = store()
+		if err == nil || ctx.Err() != nil || !canResend() {
+			break
+		}
+		if errors.Is(err, fault.GuardGone) {
+			// The server may be leaving the volume. With the newest descriptor store chooses
+			// another one.
+			if !s.topology.RetryMoved(ctx, try, fault.Elsewhere) {
+				break
+			}
+		} else if !errors.Is(err, fault.Unavailable) {
+			break
+		}
+	}
+	return link, err
+}
+
+// storeStream stores size bytes of body under a guard, and returns their link when they are
+// durable. size must be at least 1. It sends the guard and the bytes at the same time.
+//
+// After an error the guard is dropped, and garbage collection frees the stored bytes. body is not
+// read after the return.
+func (s *Store) storeStream(ctx context.Context, to Target, size int64, body io.Reader) (cluster.Link, error) {
+	if to.Cipher != nil {
+		body, size = to.format(size).Encrypt(body), to.storedSize(size)
+	}
+	seed := rand.Uint64()
+	if size <= SmallBytes {
+		seed = s.together(s.storing.Add(size) - size)
+		defer s.storing.Add(-size)
+	}
+	server, err := s.topology.PlaceObject(to.Class, seed)
+	if err != nil {
+		return cluster.Link{}, fmt.Errorf("gateway: place object: %w", err)
+	}
+	return s.storeOn(ctx, to, server, func(ctx context.Context, os cluster.ObjectServer, id cluster.ObjectID) error {
+		_, err := os.CreateObject(ctx, id, size, body)
+		return err
+	})
+}
+
+// storeOn calls store, which makes a new object on a server, under a guard. The errors are those of
+// storeStream.
+func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID,
+	store func(context.Context, cluster.ObjectServer, cluster.ObjectID) error) (cluster.Link, error) {
+	os, err := s.topology.ObjectServer(server)
+	if err != nil {
+		return cluster.Link{}, fmt.Errorf("gateway: object server %s: %w", server, err)
+	}
+	link := cluster.Link{Server: server, Object: cluster.NewObjectID()}
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	guarded := s.guardResult()
+	go func() {
+		err := to.Names.Guard(ctx, cluster.Guard{Bucket: to.Bucket, Key: to.Key, Content: link, Timeout: GuardTimeout})
+		if err != nil {
+			cancel() // stop sending bytes that cannot be named
+		}
+		guarded <- err
+	}()
+	err = store(ctx, os, link.Object)
+	guardErr := <-guarded
+	s.guardResults.Put(guarded)
+	switch {
+	case guardErr != nil:
+		s.discard(ctx, to, link)
+		return cluster.Link{}, fmt.Errorf("gateway: guard: %w", guardErr)
+	case err != nil:
+		s.dropGuard(ctx, to, link)
+		return cluster.Link{}, fmt.Errorf("gateway: store object %s on %s: %w", link.Object, server, err)
+	}
+	return link, nil
+}
+
+// togetherBytes is how many bytes of small objects go to one object server at the same time.
+const togetherBytes = 256 << 10
+
+// together returns a seed for PlaceObject. Small objects that are stored at the same time get the
+// same one, because a server syncs them together. A second later they get another one. before is
+// the size of the others.
+func (s *Store) together(before int64) uint64 {
+	return s.seed + uint64(s.clock().Unix())<<16 + uint64(before/togetherBytes)
+}
+
+// guardResult returns an empty channel with a buffer of one.
+func (s *Store) guardResult() chan error {
+	if c, ok := s.guardResults.Get().(chan error); ok {
+		return c
+	}
+	return make(chan error, 1)
+}
+
+// Buffers for small bodies. They are read and verified as a whole before they are stored.
+const (
+	SmallBytes = 128 << 10 // larger bodies are streamed
+	tinyBytes  = 16 << 10
+)
+
+var (
+	tinyBodies  = sync.Pool{New: func() any { return new([tinyBytes]byte) }}
+	smallBodies = sync.Pool{New: func() any { return new([SmallBytes]byte) }}
+)
+
+// Buffer returns a pooled buffer with length size, at most SmallBytes, and the function
+// that returns it to the pool.
+func Buffer(size int64) (b []byte, release func()) {
+	if size <= tinyBytes {
+		t := tinyBodies.Get().(*[tinyBytes]byte)
+		return t[:size], func() { tinyBodies.Put(t) }
+	}
+	t := smallBodies.Get().(*[SmallBytes]byte)
+	return t[:size], func() { smallBodies.Put(t) }
+}
