@@ -31,7 +31,6 @@ func (c *Config) kms() (kms.Service, error) {
 
 // kmsMonitor shows the state of a gateway's key management service: as a metric, and to [alarms].
 type kmsMonitor struct {
-	env   *Env
 	watch *kms.Watch // nil = the gateway has no service
 	away  discovery.GatewayProblem
 
@@ -40,7 +39,7 @@ type kmsMonitor struct {
 }
 
 func newKMSMonitor(e *Env) (*kmsMonitor, error) {
-	m := &kmsMonitor{env: e, away: discovery.VaultAway, cancel: func() {}}
+	m := &kmsMonitor{away: discovery.VaultAway, cancel: func() {}}
 	service, err := e.Config.kms()
 	if _, ok := service.(kms.File); ok {
 		m.away = discovery.KeyFileUnusable

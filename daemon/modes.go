@@ -115,7 +115,7 @@ func (e *Env) closeSecrets() {
 	c := &e.Config
 	files := []string{filepath.Join(c.Local, memberIdentity), c.Key, c.MetricsToken, c.HTTPSKey, c.TLSKey,
 		c.KMS, c.KMSToken, c.OIDCToken, c.RootPasswordFile}
-	_, keys, _ := clusterKeyFiles(e.FS) // reading the keys reports an error
+	keys, _ := c.keyStore(e.FS).NamesOnMount() // reading the keys reports an error
 	for _, name := range keys {
 		files = append(files, filepath.Join(e.Path, path.Dir(KeyFile), name))
 	}

@@ -3,11 +3,14 @@ package daemon
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"ostor/discovery"
+	"ostor/discovery/cfgd"
 	"ostor/discovery/configuration"
+	"ostor/fsbackend"
 	"ostor/internal/cluster"
 	"ostor/internal/logkey"
 )
@@ -60,4 +63,21 @@ func (e *Env) relay(ctx context.Context, s *configuration.State) error {
 		_, err = discovery.PublishConfiguration(e.FS, newest)
 	}
 	return err
+}
+
+// configurationClient returns a client for the configuration service, nil if this host was not
+// added to the cluster.
+func (e *Env) configurationClient(s *configuration.State) (*cfgd.Client, error) {
+	security, err := MemberTLS(e.Config.Local)
+	if err != nil || security == nil {
+		return nil, err
+	}
+	c := &cfgd.Client{Security: security}
+	if b, err := fsbackend.ReadFile(e.FS, serviceNameFile, 1<<10); err == nil {
+		c.Addresses = append(c.Addresses, cfgd.WithPort(strings.TrimSpace(string(b))))
+	}
+	for _, r := range s.Replicas {
+		c.Addresses = append(c.Addresses, r.Address)
+	}
+	return c, nil
 }

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"path"
 	"strings"
 	"syscall"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"ostor/fsbackend/lease"
 	"ostor/gateway/account"
 	"ostor/internal/cluster"
+	"ostor/internal/clusterkey"
 	"ostor/internal/fault"
 	"ostor/internal/rpc"
 	"ostor/internal/wire"
@@ -29,7 +29,7 @@ import (
 const ConfigurationDir = "/var/lib/ostor/configuration"
 
 // KeyFile is the file of the cluster key on the mount, unless --cluster-key names another file.
-const KeyFile = "control/cluster.key"
+const KeyFile = clusterkey.FirstFile
 
 // InitVolume makes a volume with the directories of its services. It makes the cluster key when
 // there is none. The volume and its services get no id in taken.
@@ -37,7 +37,7 @@ func InitVolume(fs fsbackend.FS, c Config, taken ...cluster.ServiceID) (discover
 	return InitVolumeWith(fs, c, discovery.VolumeSpec{Taken: taken})
 }
 
-// InitVolumeWith is InitVolume with all settings of a volume. The numbers of servers are those of
+// InitVolumeWith is InitVolume with all settings of a volume. The numbers of servers come from
 // c.
 func InitVolumeWith(fs fsbackend.FS, c Config, spec discovery.VolumeSpec) (discovery.Volume, error) {
 	if err := makeDirs(fs, "control", "volumes", "services"); err != nil {
@@ -49,43 +49,11 @@ func InitVolumeWith(fs fsbackend.FS, c Config, spec discovery.VolumeSpec) (disco
 			return v, err
 		}
 	}
-	if err := makeClusterKey(fs, c, spec.Once); err != nil {
+	if err := c.keyStore(fs).Init(spec.Once); err != nil {
 		return discovery.Volume{}, err
 	}
 	spec.Names, spec.Objects = c.Names, c.Objects
 	return discovery.CreateVolume(fs, spec)
-}
-
-// makeClusterKey makes the cluster key when there is none. shared says that other hosts may do so
-// at the same time.
-func makeClusterKey(fs fsbackend.FS, c Config, shared bool) error {
-	if c.Key != "" {
-		_, err := ClusterKeys(fs, c)
-		return err
-	}
-	_, files, err := clusterKeyFiles(fs)
-	if err != nil || len(files) > 0 && files[len(files)-1] != path.Base(KeyFile) { // it was replaced
-		return err
-	}
-	if shared {
-		return makeSharedKey(fs)
-	}
-	_, err = account.LoadOrCreateKey(fs, KeyFile)
-	return err
-}
-
-// makeSharedKey makes the first cluster key, unless another host does. Locks may not work between
-// hosts, so it never writes to a file that exists.
-func makeSharedKey(m fsbackend.FS) error {
-	err := account.CreateKey(m, KeyFile)
-	if !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	if _, err = account.LoadKey(m, KeyFile); errors.Is(err, fault.Corrupt) {
-		return fault.New(fault.Unavailable, "another host is making the cluster key: try again. If no other host is "+
-			"starting, one has crashed: remove %s, which nobody has used yet", KeyFile)
-	}
-	return err
 }
 
 // FindVolume returns the volume with an id, or the only one when id is "".
@@ -168,7 +136,7 @@ func (e *Env) topology(v discovery.Volume, relaxed bool) (*discovery.Topology, e
 }
 
 // StartNames starts all name servers of a volume and adds them to t. With an error it also returns
-// those that run: the caller stops them.
+// the servers that run: the caller stops them.
 func (e *Env) StartNames(ctx context.Context, v discovery.Volume, t *discovery.Topology) ([]*Service, error) {
 	var running []*Service
 	for _, id := range v.Names {

@@ -138,7 +138,12 @@ var arrows = map[string]string{
 	// It brings users from MinIO, with the management API.
 	"migrate/iam": "gateway/admin gateway/account gateway/policy base",
 	// It copies from other stores by requests of S3.
-	"migrate":         "internal/cluster internal/progress gateway/policy gateway/s3 internal/s3client base",
+	"migrate": "internal/cluster internal/progress gateway/policy gateway/s3 internal/s3client base",
+	// The files of the cluster key.
+	"internal/clusterkey": "fsbackend gateway/account base",
+	// It changes a running cluster, and starts no server.
+	"internal/maintain": "discovery/... fsbackend nameserver/namerpc objserver/objrpc gateway/account gateway/audit " +
+		"internal/clusterkey internal/cluster base",
 	"integration/...": "all",
 	"integration":     "all",
 	"cmd/...":         "all",

@@ -1,4 +1,4 @@
-package daemon
+package maintain
 
 import (
 	"context"
@@ -12,66 +12,31 @@ import (
 	"ostor/internal/pause"
 )
 
-// Administrators change which name servers have which slots with these functions. All state is in
-// the name servers and in the descriptor of the volume. So an interrupted change continues when
-// somebody begins it again, and two hosts can do the same at the same time.
-
 const (
-	nameTimeout = 10 * time.Second // for one call to a name server
-	movePoll    = 250 * time.Millisecond
+	movePoll = 250 * time.Millisecond
 	// How long a name server may be away before a change gives up. Another host needs 31 s to take
 	// a service over.
 	namePatience = 90 * time.Second
 )
 
-// OnName calls fn with a running name server.
-func OnName[R any](ctx context.Context, e *Env, id cluster.ServiceID,
-	fn func(context.Context, cluster.SlotMover) (R, error)) (r R, err error) {
-	ctx, cancel := context.WithTimeout(ctx, nameTimeout)
-	defer cancel()
-	c, err := e.DialName(ctx, id)
-	if err != nil {
-		return r, err
-	}
-	if r, err = fn(ctx, c); err != nil {
-		_ = c.Close() // callers need the kind of the first error
-		return r, err
-	}
-	return r, c.Close()
-}
-
-// SlotStatus asks a running name server how full it is.
-func (e *Env) SlotStatus(ctx context.Context, id cluster.ServiceID) (cluster.SlotStatus, error) {
-	return OnName(ctx, e, id, func(ctx context.Context, s cluster.SlotMover) (cluster.SlotStatus, error) {
-		return s.SlotStatus(ctx)
-	})
-}
-
-// Leftovers asks a running name server that is being removed what it still has.
-func (e *Env) Leftovers(ctx context.Context, id cluster.ServiceID) (cluster.Leftovers, error) {
-	return OnName(ctx, e, id, func(ctx context.Context, s cluster.SlotMover) (cluster.Leftovers, error) {
-		return s.Leftovers(ctx)
-	})
-}
-
 // MoveSlots moves slots to another name server, and returns when the descriptor of the volume shows
 // it. The move continues when ctx ends. It tells progress, in one line each, what happens.
-func (e *Env) MoveSlots(ctx context.Context, volume cluster.ServiceID, m discovery.SlotMove, progress func(string)) (
+func (c *Cluster) MoveSlots(ctx context.Context, volume cluster.ServiceID, m discovery.SlotMove, progress func(string)) (
 	cluster.SlotStatus, error) {
-	if _, err := e.SlotStatus(ctx, m.To); err != nil { // the move would wait for it
+	if _, err := c.SlotStatus(ctx, m.To); err != nil { // the move would wait for it
 		return cluster.SlotStatus{}, err
 	}
-	_, err := OnName(ctx, e, m.From, func(ctx context.Context, s cluster.SlotMover) (struct{}, error) {
+	_, err := OnName(ctx, c.Servers, m.From, func(ctx context.Context, s cluster.SlotMover) (struct{}, error) {
 		return struct{}{}, s.MoveSlots(ctx, m.Slots, m.To)
 	})
 	if err != nil {
 		return cluster.SlotStatus{}, err
 	}
-	st, err := e.awaitMove(ctx, m.From, progress)
+	st, err := c.awaitMove(ctx, m.From, progress)
 	ended := time.Now()
 	for tell := WithoutRepeats(progress); err == nil; {
 		var v discovery.Volume
-		if v, err = discovery.LoadVolume(e.FS, volume); err != nil {
+		if v, err = discovery.LoadVolume(c.FS, volume); err != nil {
 			break
 		}
 		left := v.KeySlotsOf(m.From)
@@ -79,7 +44,7 @@ func (e *Env) MoveSlots(ctx context.Context, volume cluster.ServiceID, m discove
 			break
 		}
 		waiting := fmt.Sprintf("waiting until %s publishes its new slots", m.To)
-		receiver, _ := e.SlotStatus(ctx, m.To) // only for the reason
+		receiver, _ := c.SlotStatus(ctx, m.To) // only for the reason
 		if receiver.Error != "" {
 			waiting += ": " + receiver.Error
 		}
@@ -97,10 +62,10 @@ func (e *Env) MoveSlots(ctx context.Context, volume cluster.ServiceID, m discove
 }
 
 // awaitMove waits until a name server moves no slots.
-func (e *Env) awaitMove(ctx context.Context, from cluster.ServiceID, progress func(string)) (
+func (c *Cluster) awaitMove(ctx context.Context, from cluster.ServiceID, progress func(string)) (
 	st cluster.SlotStatus, err error) {
 	for tell := WithoutRepeats(progress); ; {
-		st, err = e.SlotStatus(ctx, from)
+		st, err = c.SlotStatus(ctx, from)
 		if err == nil && st.Moving == 0 {
 			return st, nil
 		}
@@ -117,39 +82,29 @@ func (e *Env) awaitMove(ctx context.Context, from cluster.ServiceID, progress fu
 	}
 }
 
-// WithoutRepeats returns a function that calls tell, unless the text is the same as the last time.
-func WithoutRepeats(tell func(string)) func(string) {
-	last := ""
-	return func(text string) {
-		if text != last {
-			last = text
-			tell(text)
-		}
-	}
-}
-
 // BalanceReport is the result of BalanceSlots.
 type BalanceReport struct {
 	Moves, Slots int
 	Longest      time.Duration // for which nobody answered for moved slots
 }
 
-// BalanceSlots moves slots until all name servers of a volume have about the same number, and those
-// that leave have none. With a list of name servers, it only gives these their share. It makes one
-// move after the other, while clients work. After an interruption, the next call continues.
-func (e *Env) BalanceSlots(ctx context.Context, volume cluster.ServiceID, only []cluster.ServiceID,
+// BalanceSlots moves slots until all name servers of a volume have about the same number, and
+// servers that leave have none. With a list of name servers, it only gives these their share. It
+// makes one move after the other, while clients work. After an interruption, the next call
+// continues.
+func (c *Cluster) BalanceSlots(ctx context.Context, volume cluster.ServiceID, only []cluster.ServiceID,
 	progress func(string)) (BalanceReport, error) {
-	return e.moveAll(ctx, volume, progress, func(m discovery.SlotMove) bool {
+	return c.moveAll(ctx, volume, progress, func(m discovery.SlotMove) bool {
 		return len(only) == 0 || slices.Contains(only, m.To)
 	})
 }
 
-// moveAll makes those of the planned moves of a volume that are wanted.
-func (e *Env) moveAll(ctx context.Context, volume cluster.ServiceID, progress func(string),
+// moveAll makes the planned moves of a volume that are wanted.
+func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progress func(string),
 	wanted func(discovery.SlotMove) bool) (r BalanceReport, err error) {
 	began, tellWaiting := time.Now(), WithoutRepeats(progress)
 	for {
-		v, err := discovery.LoadVolume(e.FS, volume)
+		v, err := discovery.LoadVolume(c.FS, volume)
 		if err != nil {
 			return r, err
 		}
@@ -162,7 +117,7 @@ func (e *Env) moveAll(ctx context.Context, volume cluster.ServiceID, progress fu
 		var refused error
 		for _, m := range plan {
 			var st cluster.SlotStatus
-			if st, err = e.MoveSlots(ctx, volume, m, progress); err == nil {
+			if st, err = c.MoveSlots(ctx, volume, m, progress); err == nil {
 				progress(fmt.Sprintf("moved %d slots from %s to %s; they were closed for %s", m.Slots.Len(), m.From,
 					m.To, st.Pause.Round(time.Millisecond)))
 				r.Moves, r.Slots, r.Longest = r.Moves+1, r.Slots+m.Slots.Len(), max(r.Longest, st.Pause)

@@ -1,4 +1,4 @@
-package daemon
+package maintain
 
 import (
 	"context"
@@ -18,37 +18,37 @@ import (
 //
 // After an interruption, the next call continues. [discovery.KeepName] cancels a removal, also one
 // that runs: then RemoveName returns fault.Precondition.
-func (e *Env) RemoveName(ctx context.Context, volume, id cluster.ServiceID, progress func(string)) error {
-	err := discovery.MarkName(e.FS, volume, id)
+func (c *Cluster) RemoveName(ctx context.Context, volume, id cluster.ServiceID, progress func(string)) error {
+	err := discovery.MarkName(c.FS, volume, id)
 	if fault.KindOf(err) == fault.NotFound {
-		return e.confirmNameLeft(ctx, volume, id)
+		return c.confirmNameLeft(ctx, volume, id)
 	}
 	if err != nil {
 		return err
 	}
 	for tell := WithoutRepeats(progress); ; {
-		_, err := e.moveAll(ctx, volume, progress, func(m discovery.SlotMove) bool { return m.From == id })
+		_, err := c.moveAll(ctx, volume, progress, func(m discovery.SlotMove) bool { return m.From == id })
 		if err != nil {
 			return err
 		}
-		v, err := discovery.LoadVolume(e.FS, volume) // before the server is asked: see DropName
+		v, err := discovery.LoadVolume(c.FS, volume) // before the server is asked: see DropName
 		if err != nil {
 			return err
 		}
 		var now string
-		left, err := e.Leftovers(ctx, id)
+		left, err := c.Leftovers(ctx, id)
 		switch {
 		case fault.KindOf(err) == fault.Unavailable:
 			now = fmt.Sprintf("waiting for name server %s: %v", id, err)
 		case err != nil:
 			return err
 		case left == cluster.Leftovers{}:
-			if now = e.movesTo(ctx, &v, id); now != "" {
+			if now = c.movesTo(ctx, &v, id); now != "" {
 				break
 			}
-			err := discovery.DropName(e.FS, volume, id, v.Epoch)
+			err := discovery.DropName(c.FS, volume, id, v.Epoch)
 			if err == nil {
-				return discovery.MarkLeft(e.FS, volume, id)
+				return discovery.MarkLeft(c.FS, volume, id)
 			}
 			if fault.KindOf(err) != fault.Busy {
 				return err
@@ -66,8 +66,8 @@ func (e *Env) RemoveName(ctx context.Context, volume, id cluster.ServiceID, prog
 
 // confirmNameLeft completes a removal that was interrupted after the descriptor had lost the name
 // server. A damaged descriptor can lack one that is in use. So it asks the server what it has.
-func (e *Env) confirmNameLeft(ctx context.Context, volume, id cluster.ServiceID) error {
-	left, err := e.Leftovers(ctx, id)
+func (c *Cluster) confirmNameLeft(ctx context.Context, volume, id cluster.ServiceID) error {
+	left, err := c.Leftovers(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -75,17 +75,17 @@ func (e *Env) confirmNameLeft(ctx context.Context, volume, id cluster.ServiceID)
 		return fault.New(fault.Precondition, "the descriptor of volume %s does not have name server %s, but the "+
 			"server has names. Is a newer descriptor damaged? Look with ostor-ctl inspect check", volume, id)
 	}
-	return discovery.MarkLeft(e.FS, volume, id)
+	return discovery.MarkLeft(c.FS, volume, id)
 }
 
 // movesTo returns "" when no other name server has a move to id. The source of a move must be able
 // to ask its receiver what has become of it. Otherwise it returns for what to wait.
-func (e *Env) movesTo(ctx context.Context, v *discovery.Volume, id cluster.ServiceID) string {
+func (c *Cluster) movesTo(ctx context.Context, v *discovery.Volume, id cluster.ServiceID) string {
 	for _, other := range v.Names {
 		if other == id {
 			continue
 		}
-		st, err := e.SlotStatus(ctx, other)
+		st, err := c.SlotStatus(ctx, other)
 		if err != nil {
 			return fmt.Sprintf("waiting for name server %s: %v", other, err)
 		}

@@ -1,8 +1,7 @@
-package daemon
+package maintain
 
 import (
 	"context"
-	"log/slog"
 	"testing"
 
 	"ostor/discovery"
@@ -35,7 +34,6 @@ func TestGrowClass(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := &Env{FS: fsys, Log: slog.New(slog.DiscardHandler)}
 	sizes := map[cluster.ServiceID]int64{v.Objects()[0]: 900e9, v.Objects()[1]: 900e9}
 	grow := func(self, want int) {
 		t.Helper()
@@ -44,14 +42,18 @@ func TestGrowClass(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer top.Close()
-		added, err := e.growClass(t.Context(), top, top.Volume().Objects()[self],
-			func(_ context.Context, id cluster.ServiceID) (int64, error) {
+		g := Grower{FS: fsys, Topology: top, Self: top.Volume().Objects()[self],
+			Attributes: func(context.Context, string) (discovery.Attributes, error) {
+				return discovery.Attributes{}, nil
+			},
+			Size: func(_ context.Context, id cluster.ServiceID) (int64, error) {
 				n, runs := sizes[id]
 				if !runs {
 					return 0, fault.New(fault.Unavailable, "it starts")
 				}
 				return n, nil
-			})
+			}}
+		added, err := g.grow(t.Context())
 		if err != nil || len(added) != want {
 			t.Errorf("added %v, %v; want %d servers", added, err, want)
 		}

@@ -1,0 +1,101 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/logkey"
+	"ostor/internal/maintain"
+	"ostor/internal/pause"
+)
+
+// The functions of this file forward to package maintain.
+
+// maintenance returns the cluster as package maintain needs it.
+func (e *Env) maintenance() *maintain.Cluster {
+	return &maintain.Cluster{FS: e.FS, Path: e.Path, Servers: e}
+}
+
+// GrowClass adds object servers to the storage class of s when they are large, until ctx ends.
+func (e *Env) GrowClass(ctx context.Context, t *discovery.Topology, s *Service) {
+	grower := e.grower(t, s)
+	for pause.For(ctx, maintain.GrowEvery) == nil {
+		if err := grower.Step(ctx); err != nil && ctx.Err() == nil {
+			s.log.Warn("cannot add object servers, will retry", logkey.Error, err)
+		}
+	}
+}
+
+func (e *Env) grower(t *discovery.Topology, s *Service) *maintain.Grower {
+	return &maintain.Grower{FS: e.FS, Topology: t, Self: s.ID, Log: s.log, Client: e.configurationClient,
+		Size: func(ctx context.Context, id cluster.ServiceID) (int64, error) {
+			if sizer, ok := s.Bytes.(cluster.Sizer); ok && id == s.ID {
+				return sizer.UsedBytes(ctx)
+			}
+			return e.UsedBytes(ctx, id)
+		},
+		Attributes: func(ctx context.Context, text string) (discovery.Attributes, error) {
+			return AttributesFor(ctx, e.Path, text)
+		}}
+}
+
+// OnName calls fn with a running name server.
+func OnName[R any](ctx context.Context, e *Env, id cluster.ServiceID,
+	fn func(context.Context, cluster.SlotMover) (R, error)) (r R, err error) {
+	return maintain.OnName(ctx, e, id, fn)
+}
+
+// SlotStatus asks a running name server how full it is.
+func (e *Env) SlotStatus(ctx context.Context, id cluster.ServiceID) (cluster.SlotStatus, error) {
+	return e.maintenance().SlotStatus(ctx, id)
+}
+
+// Leftovers asks a running name server that is being removed what it still has.
+func (e *Env) Leftovers(ctx context.Context, id cluster.ServiceID) (cluster.Leftovers, error) {
+	return e.maintenance().Leftovers(ctx, id)
+}
+
+// UsedBytes asks a running object server for the size of its objects.
+func (e *Env) UsedBytes(ctx context.Context, id cluster.ServiceID) (int64, error) {
+	return e.maintenance().UsedBytes(ctx, id)
+}
+
+// MoveSlots moves slots to another name server, and returns when the descriptor of the volume shows
+// it. The move continues when ctx ends. It tells progress, in one line each, what happens.
+func (e *Env) MoveSlots(ctx context.Context, volume cluster.ServiceID, m discovery.SlotMove, progress func(string)) (
+	cluster.SlotStatus, error) {
+	return e.maintenance().MoveSlots(ctx, volume, m, progress)
+}
+
+// WithoutRepeats returns a function that calls tell, unless the text is the same as the last time.
+func WithoutRepeats(tell func(string)) func(string) {
+	return maintain.WithoutRepeats(tell)
+}
+
+// BalanceReport is the result of BalanceSlots.
+type BalanceReport struct {
+	Moves, Slots int
+	Longest      time.Duration // for which nobody answered for moved slots
+}
+
+// BalanceSlots moves slots until all name servers of a volume have about the same number, and those
+// that leave have none. With a list of name servers, it only gives these their share. It makes one
+// move after the other, while clients work. After an interruption, the next call continues.
+func (e *Env) BalanceSlots(ctx context.Context, volume cluster.ServiceID, only []cluster.ServiceID,
+	progress func(string)) (BalanceReport, error) {
+	r, err := e.maintenance().BalanceSlots(ctx, volume, only, progress)
+	return BalanceReport(r), err
+}
+
+// RemoveName removes a name server from a volume while clients work. It marks the server as
+// leaving, moves all its slots to others, waits until the server is empty, and changes the
+// descriptor. The server keeps the link index of moved names for 20 minutes, so this takes longer
+// than that. It tells progress, in one line each, what happens.
+//
+// After an interruption, the next call continues. [discovery.KeepName] cancels a removal, also one
+// that runs: then RemoveName returns fault.Precondition.
+func (e *Env) RemoveName(ctx context.Context, volume, id cluster.ServiceID, progress func(string)) error {
+	return e.maintenance().RemoveName(ctx, volume, id, progress)
+}

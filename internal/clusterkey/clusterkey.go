@@ -1,0 +1,155 @@
+// Package clusterkey keeps the cluster keys, which encrypt the secret keys of users and the keys of
+// SSE-S3 objects.
+//
+// Each key has its own file: control/cluster.key, and after a rotation control/cluster.key-2 and so
+// on. A file is never renamed, changed or removed, because other hosts could see old content for
+// seconds, and because old backups need the old keys. A second, empty file says that a new key is
+// durable. No host uses the key until that file exists.
+//
+// The package has no goroutines and no locks.
+package clusterkey
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+
+	"ostor/fsbackend"
+	"ostor/gateway/account"
+	"ostor/internal/fault"
+)
+
+const (
+	// FirstFile is the file of the first key on the mount.
+	FirstFile = "control/cluster.key"
+	// readySuffix ends the name of the empty file that says that a key is durable.
+	readySuffix = ".ready"
+	// unfinishedFile holds the replacement of a lost key until all users have new secrets.
+	unfinishedFile = FirstFile + ".new"
+)
+
+// Store is the place of a cluster's keys.
+type Store struct {
+	FS fsbackend.FS // the ostor directory
+	// Local is the host-local file of the first key, which the administrator provides. Later keys
+	// lie beside it. "" = the keys are on the mount.
+	Local string
+}
+
+// Load returns all cluster keys, the oldest first. There is one until somebody replaces it.
+// It returns fault.NotFound when the newest one is missing or damaged.
+func (s Store) Load() ([][]byte, error) {
+	if s.Local != "" {
+		return localKeys(s.Local)
+	}
+	keys, lost, err := keysOnMount(s.FS)
+	if err != nil {
+		return nil, err
+	}
+	if lost != nil {
+		return nil, fault.Wrap(fault.NotFound, lost,
+			"the cluster key is lost: restore control/cluster.key* from a copy, or make a new key with "+
+				"ostor-ctl new-cluster-key")
+	}
+	return keys, nil
+}
+
+// Files returns the files of all cluster keys by their names, for backups.
+func (s Store) Files() (map[string][]byte, error) {
+	files := make(map[string][]byte)
+	if s.Local != "" {
+		names, err := localKeyFiles(s.Local)
+		for _, name := range names {
+			b, rerr := os.ReadFile(name)
+			files[filepath.Base(name)], err = b, errors.Join(err, rerr)
+		}
+		return files, err
+	}
+	ready, _, err := clusterKeyFiles(s.FS)
+	for _, name := range ready {
+		b, rerr := fsbackend.ReadFile(s.FS, path.Join(path.Dir(FirstFile), name), account.KeyBytes)
+		if errors.Is(rerr, fs.ErrNotExist) { // it is lost, and an earlier backup has it
+			continue
+		}
+		files[name], err = b, errors.Join(err, rerr)
+		if name != path.Base(FirstFile) {
+			files[name+readySuffix] = nil
+		}
+	}
+	return files, err
+}
+
+// Init makes the cluster key when there is none. shared says that other hosts may do so
+// at the same time.
+func (s Store) Init(shared bool) error {
+	if s.Local != "" {
+		_, err := s.Load()
+		return err
+	}
+	_, files, err := clusterKeyFiles(s.FS)
+	if err != nil || len(files) > 0 && files[len(files)-1] != path.Base(FirstFile) { // it was replaced
+		return err
+	}
+	if shared {
+		return makeSharedKey(s.FS)
+	}
+	_, err = account.LoadOrCreateKey(s.FS, FirstFile)
+	return err
+}
+
+// Add makes a new key the newest one. For local keys, it makes the file durable that the
+// administrator has added.
+func (s Store) Add() error {
+	if s.Local != "" {
+		return syncNewestKey(s.Local)
+	}
+	return addClusterKey(s.FS)
+}
+
+// ReplaceLost makes a new key in place of the lost newest one. It calls adopt with the keys that
+// are left and the new one. Only when adopt has succeeded does the new file get its final name.
+// After an interruption, the next call continues with the same key. For local keys, the
+// administrator has provided the new one.
+func (s Store) ReplaceLost(adopt func(keys [][]byte) error) error {
+	if s.Local != "" {
+		keys, err := s.Load()
+		if err != nil {
+			return err
+		}
+		return adopt(keys)
+	}
+	keys, lost, err := keysOnMount(s.FS)
+	if err != nil {
+		return err
+	}
+	if lost == nil {
+		return fault.New(fault.Exists, "there is a cluster key in control/cluster.key*, so nothing was changed: "+
+			"if it is the wrong one, move it away first")
+	}
+	key, err := account.LoadOrCreateKey(s.FS, unfinishedFile)
+	if err != nil {
+		return err
+	}
+	if err := adopt(append(keys, key)); err != nil {
+		return err
+	}
+	name, err := nextKeyFile(s.FS)
+	if err == nil && name != FirstFile {
+		err = markReady(s.FS, name) // first, so that the key is not forgotten after a crash
+	}
+	if err == nil {
+		err = s.FS.Rename(unfinishedFile, name)
+	}
+	if err == nil {
+		err = s.FS.SyncDir(path.Dir(name))
+	}
+	return err
+}
+
+// NamesOnMount returns the names of all key files in the directory of FirstFile.
+func (s Store) NamesOnMount() ([]string, error) {
+	_, all, err := clusterKeyFiles(s.FS)
+	return all, err
+}

@@ -1,0 +1,66 @@
+package clusterkey
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/fault"
+)
+
+func newStore(t *testing.T) Store {
+	t.Helper()
+	s := Store{FS: memfs.New()}
+	if err := errors.Join(s.FS.MkdirAll("control"), s.Init(false)); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// TestOrderOfKeys adds more than nine keys, whose names do not sort as their numbers do.
+func TestOrderOfKeys(t *testing.T) {
+	t.Parallel()
+	s := newStore(t)
+	var before [][]byte
+	for n := 1; n <= 11; n++ {
+		keys, err := s.Load()
+		if err != nil || len(keys) != n || !slices.EqualFunc(keys[:n-1], before, bytes.Equal) {
+			t.Fatalf("got %d keys and %v, want the %d old keys and a new one", len(keys), err, n-1)
+		}
+		before = keys
+		if err := s.Add(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestReplaceLost interrupts the replacement of a lost key. The second attempt uses the same key.
+func TestReplaceLost(t *testing.T) {
+	t.Parallel()
+	s := newStore(t)
+	if err := s.ReplaceLost(nil); !errors.Is(err, fault.Exists) {
+		t.Errorf("with a key: %v, want fault.Exists", err)
+	}
+	if err := s.FS.Remove(FirstFile); err != nil {
+		t.Fatal(err)
+	}
+	var offered [][]byte
+	for _, result := range []error{errors.New("interrupted"), nil} {
+		if _, err := s.Load(); !errors.Is(err, fault.NotFound) {
+			t.Errorf("before the replacement has ended: %v, want fault.NotFound", err)
+		}
+		err := s.ReplaceLost(func(keys [][]byte) error {
+			offered = append(offered, keys...)
+			return result
+		})
+		if !errors.Is(err, result) {
+			t.Fatalf("got %v, want %v", err, result)
+		}
+	}
+	keys, err := s.Load()
+	if err != nil || !slices.EqualFunc(offered, slices.Concat(keys, keys), bytes.Equal) {
+		t.Errorf("the attempts did not both use the final key: %v", err)
+	}
+}

@@ -1,0 +1,69 @@
+package clusterkey
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"ostor/gateway/account"
+	"ostor/internal/fault"
+)
+
+func localKeys(name string) (keys [][]byte, err error) {
+	files, err := localKeyFiles(name)
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range files {
+		key, err := os.ReadFile(file)
+		if err != nil {
+			return nil, fault.Wrap(fault.Invalid, err, "--cluster-key")
+		}
+		if len(key) != account.KeyBytes {
+			return nil, fault.New(fault.Invalid, "--cluster-key: %s has %d bytes, want %d", file, len(key),
+				account.KeyBytes)
+		}
+		keys = append(keys, key)
+	}
+	return keys, nil
+}
+
+// localKeyFiles returns the file of --cluster-key, and the later key files beside it, the oldest
+// first.
+func localKeyFiles(name string) (files []string, err error) {
+	dir, err := os.ReadDir(filepath.Dir(name))
+	if err != nil {
+		return nil, fault.Wrap(fault.Invalid, err, "--cluster-key")
+	}
+	var names []string
+	for _, e := range dir {
+		names = append(names, e.Name())
+	}
+	for _, file := range keyFiles(names, filepath.Base(name)) {
+		files = append(files, filepath.Join(filepath.Dir(name), file))
+	}
+	if len(files) == 0 {
+		return nil, fault.New(fault.Invalid, "--cluster-key %s does not exist", name)
+	}
+	return files, nil
+}
+
+// syncNewestKey makes the newest key beside a file of --cluster-key durable, which the
+// administrator has copied there.
+func syncNewestKey(name string) error {
+	files, err := localKeyFiles(name)
+	if err != nil {
+		return err
+	}
+	for _, path := range []string{files[len(files)-1], filepath.Dir(name)} {
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(f.Sync(), f.Close()); err != nil {
+			return fmt.Errorf("sync %s: %w", path, err)
+		}
+	}
+	return nil
+}

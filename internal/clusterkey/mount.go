@@ -1,0 +1,122 @@
+package clusterkey
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ostor/fsbackend"
+	"ostor/gateway/account"
+	"ostor/internal/fault"
+)
+
+// keysOnMount returns the cluster keys that are there. lost says why there is no newest one.
+func keysOnMount(m fsbackend.FS) (keys [][]byte, lost, err error) {
+	files, _, err := clusterKeyFiles(m)
+	if err != nil {
+		return nil, nil, err
+	}
+	lost = fmt.Errorf("%s: %w", FirstFile, fs.ErrNotExist)
+	for _, name := range files {
+		var key []byte
+		key, lost = account.LoadKey(m, path.Join(path.Dir(FirstFile), name))
+		switch {
+		case lost == nil:
+			keys = append(keys, key)
+		case !errors.Is(lost, fs.ErrNotExist) && !errors.Is(lost, fault.Corrupt):
+			return nil, nil, lost
+		}
+	}
+	return keys, lost, nil
+}
+
+// clusterKeyFiles returns the files of the cluster keys on the mount, the oldest first. ready are
+// the files that may be used. One of them can be missing, because somebody has deleted it.
+func clusterKeyFiles(m fsbackend.FS) (ready, all []string, err error) {
+	names, err := m.List(path.Dir(FirstFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, err
+	}
+	for _, name := range names {
+		if name == path.Base(FirstFile) || strings.HasSuffix(name, readySuffix) {
+			ready = append(ready, strings.TrimSuffix(name, readySuffix))
+		}
+	}
+	return keyFiles(ready, path.Base(FirstFile)), keyFiles(names, path.Base(FirstFile)), nil
+}
+
+// keyNumber returns the number of the key in a file, 0 for other files.
+func keyNumber(name, base string) int {
+	if name == base {
+		return 1
+	}
+	text, ok := strings.CutPrefix(name, base+"-")
+	n, err := strconv.Atoi(text)
+	if !ok || err != nil || n < 2 || text != strconv.Itoa(n) {
+		return 0
+	}
+	return n
+}
+
+// keyFiles returns the names that are files of a cluster key, the oldest first.
+func keyFiles(names []string, base string) (files []string) {
+	for _, name := range names {
+		if keyNumber(name, base) > 0 {
+			files = append(files, name)
+		}
+	}
+	slices.SortFunc(files, func(a, b string) int { return keyNumber(a, base) - keyNumber(b, base) })
+	return files
+}
+
+// makeSharedKey makes the first cluster key, unless another host does. Locks may not work between
+// hosts, so it never writes to a file that exists.
+func makeSharedKey(m fsbackend.FS) error {
+	err := account.CreateKey(m, FirstFile)
+	if !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if _, err = account.LoadKey(m, FirstFile); errors.Is(err, fault.Corrupt) {
+		return fault.New(fault.Unavailable, "another host is making the cluster key: try again. If no other host is "+
+			"starting, one has crashed: remove %s, which nobody has used yet", FirstFile)
+	}
+	return err
+}
+
+// addClusterKey makes a new key with the next number.
+func addClusterKey(m fsbackend.FS) error {
+	next, err := nextKeyFile(m)
+	if err != nil {
+		return err
+	}
+	if err := account.CreateKey(m, next); err != nil {
+		return err
+	}
+	return markReady(m, next)
+}
+
+// nextKeyFile returns the file for a new key.
+func nextKeyFile(m fsbackend.FS) (string, error) {
+	ready, files, err := clusterKeyFiles(m)
+	number := 0
+	for _, name := range append(ready, files...) {
+		number = max(number, keyNumber(name, path.Base(FirstFile)))
+	}
+	if number == 0 {
+		return FirstFile, err
+	}
+	return FirstFile + "-" + strconv.Itoa(number+1), err
+}
+
+// markReady says that a key is durable.
+func markReady(m fsbackend.FS, name string) error {
+	f, err := m.Create(name + readySuffix)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Close(), m.SyncDir(path.Dir(name)))
+}
