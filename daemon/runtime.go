@@ -46,8 +46,8 @@ func (e *Env) TuneRuntime() (stop func()) {
 }
 
 // tuneHeap sets the garbage collector: the heap stays below the soft limit of the settings, and
-// collections are rare while it is small (decision 0007). A server allocates little per request, so
-// the heap may hold some tens of MiB of garbage, and that saves CPU.
+// collections are rare while it is small (docs/design/storage.md). A server allocates little per
+// request, so the heap may hold some tens of MiB of garbage, and that saves CPU.
 func (c *Config) tuneHeap() {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(c.memoryLimit())

@@ -18,7 +18,7 @@ type DirectWriter interface {
 // cache.
 //
 // Copying into fresh pages is most of the CPU time of a large buffered write: on ext4, 16 MiB in
-// pieces of 1 MiB cost 19 to 29 ms of CPU buffered and 2 ms direct (decision 0006). Direct writes
+// pieces of 1 MiB cost 19 to 29 ms of CPU buffered and 2 ms direct. Direct writes
 // are faster from about 128 KiB on. p should come from [AlignedBuffer].
 func WriteDirectAt(f File, p []byte, off int64) (n int, err error) {
 	if d, ok := f.(DirectWriter); ok {

@@ -12,8 +12,8 @@ import (
 )
 
 // A migration copies versions from another store with the id, time and ETag that they have there
-// (s3.ImportHeader, decision 0096). All other rules of S3 hold: policies, quotas and object lock.
-// Nobody hears of these versions, because they are not new.
+// (s3.ImportHeader, docs/design/replication.md). All other rules of S3 hold: policies, quotas and
+// object lock. Nobody hears of these versions, because they are not new.
 
 // importing is what the headers of an import say about its version.
 type importing struct {

@@ -90,17 +90,17 @@ func TestPackagePicture(t *testing.T) {
 	}
 }
 
-// TestFolderPage checks that integration/README.md has a row for each folder beside it.
+// TestFolderPage checks that docs/testing.md has a row for each folder of integration.
 func TestFolderPage(t *testing.T) {
 	t.Parallel()
-	page := readDocument(t, "integration/README.md")
+	page := readDocument(t, "docs/testing.md")
 	entries, err := os.ReadDir(".")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, e := range entries {
 		if e.IsDir() && !strings.Contains(page, "\n| `"+e.Name()+"/` |") {
-			t.Errorf("integration/README.md has no row for %s/", e.Name())
+			t.Errorf("docs/testing.md has no row for %s/", e.Name())
 		}
 	}
 }

@@ -1,10 +1,10 @@
 // Package migrate copies buckets from another S3 store, such as MinIO, into ostor.
 //
 // The copy has all versions and delete markers in their order, with the same version ids, times and
-// ETags (decision 0096). [Migration.Run] compares the listings of both stores key by key, and
-// copies what the target lacks. So it can be stopped and started again at any time: the target
-// itself says what is done. A small file says only where to continue, so that a large bucket is not
-// compared from its beginning.
+// ETags (docs/design/replication.md). [Migration.Run] compares the listings of both stores key by
+// key, and copies what the target lacks. So it can be stopped and started again at any time: the
+// target itself says what is done. A small file says only where to continue, so that a large bucket
+// is not compared from its beginning.
 //
 // A listing ends only with a page that says so: one whose marker does not lead further is an error.
 // The source is listed twice, by versions and by objects, so that one listing shows what the other

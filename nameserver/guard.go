@@ -21,7 +21,7 @@ const (
 )
 
 // Guard implements [cluster.NameServer]. It does not wait until the guard is durable
-// (docs/decisions/0002-lazy-guards.md).
+// (docs/design/objects.md).
 //
 // CreateEntry will need the pages of the key and of the bucket's counters. Guard reads them into
 // the cache, while the object server stores the bytes. So a PUT does not wait for them on a slow

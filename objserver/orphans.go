@@ -11,7 +11,7 @@ import (
 )
 
 // Orphans are objects that no name server knows. They remain when a guard is lost in a power cut
-// before it was durable (docs/decisions/0002-lazy-guards.md). The search for orphans compares the
+// before it was durable (docs/design/objects.md). The search for orphans compares the
 // objects with the lists of all name servers of the volume, in the order of their ids. Then it asks
 // the name servers about the objects that no list has. It puts the orphans into the trash
 // (trash.go), and deletes those that have been there for long enough.

@@ -275,7 +275,7 @@ func TestOrphansRace(t *testing.T) {
 
 // TestOrphansCrash simulates a power cut after the answer of the name servers, and one after the
 // deletion. Objects with a name must remain, and the next search deletes the other ones. The orphan
-// is made as described in decision 0002: the power cut loses the guard, but not the bytes.
+// arises like a real one: the power cut loses the guard, but not the bytes.
 func TestOrphansCrash(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)

@@ -20,7 +20,8 @@ import (
 
 const (
 	// pieceBytes is how many bytes are read, verified and written to the client at a time. They
-	// stay in the second-level cache of the processor between these steps.
+	// stay in the second-level cache of the processor between these steps. Smaller pieces, and
+	// pieces of 1 MiB that other goroutines read ahead, both cost more CPU time.
 	pieceBytes = 6 * pools.ChunkBytes
 
 	// A read that takes slowRead probably waited for a disk. After slowReadsInRow of them the rest

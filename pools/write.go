@@ -12,7 +12,7 @@ import (
 
 const (
 	stagingBytes = 1 << 20   // largest single write of a sweep
-	directBytes  = 128 << 10 // writes of at least this size bypass the page cache if possible (decision 0006)
+	directBytes  = 128 << 10 // writes of at least this size bypass the page cache if possible
 )
 
 // BlockHeader is the header of the block at Addr.

@@ -44,7 +44,8 @@ func (m *machine) State() *configuration.State {
 }
 
 // preview reads the state before the last stop: the newest snapshot, and all later changes up to an
-// index.
+// index. Raft's option RestoreCommittedLogs is meant for this, but in 1.8.0 it makes a restarted
+// replica forget the other replicas.
 func (m *machine) preview(snapshots raft.SnapshotStore, last uint64) error {
 	past := newMachine(m.store, m.fail)
 	at, err := past.readSnapshot(snapshots)

@@ -171,7 +171,7 @@ func (l *Lease) Inherits() (prior uint64, ok bool) {
 // Check returns nil if this owner may reply now. Otherwise it returns fault.Stale with the reason,
 // and will never return nil again. Call it directly before each reply, after the data that the
 // reply reflects is durable. Do not store its result: the deadline may pass at any moment. Check is
-// cheap. It usually makes no system call (docs/decisions/0010-cheap-deadline-checks.md).
+// cheap. It usually makes no system call (see bootClock).
 func (l *Lease) Check() error {
 	if int64(l.latestTime()) < l.deadline.Load() {
 		return nil

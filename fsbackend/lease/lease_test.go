@@ -490,8 +490,8 @@ func TestLostRaceForFreeService(t *testing.T) {
 	})
 }
 
-// TestProfiles compares the longest wait of a new owner with docs/failure-model.md, which says
-// 9.4N.
+// TestProfiles compares the longest wait of a new owner with the table of takeover times in
+// docs/guarantees.md.
 func TestProfiles(t *testing.T) {
 	t.Parallel()
 	for p, want := range map[Profile]time.Duration{Test: 470 * time.Millisecond, Fast: 9400 * time.Millisecond,

@@ -27,7 +27,7 @@ const (
 	lastRetry  = time.Second
 )
 
-// gather decides when a commit starts (docs/decisions/0003-group-commit-delay.md). It is guarded by
+// gather decides when a commit starts (docs/design/storage.md). It is guarded by
 // Log.mu.
 type gather struct {
 	maxDelay  time.Duration

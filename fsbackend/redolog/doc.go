@@ -20,7 +20,7 @@
 //
 // One goroutine, the committer, writes the log. All records that were appended during an fdatasync
 // are written with one write and one fdatasync. When there were more writers recently, the
-// committer waits for them for a moment (docs/decisions/0003-group-commit-delay.md). A single
+// committer waits for them for a moment (docs/design/storage.md). A single
 // writer never waits for others. A lazy record does not start a commit for LazyDelay. It is written
 // with the next commit.
 //

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gomodule/redigo/redis"
+	"github.com/gomodule/redigo/redis" // go-redis would add 15 MB more to the program
 
 	"ostor/internal/fault"
 )

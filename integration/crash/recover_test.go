@@ -188,8 +188,8 @@ var orphans atomic.Int64
 
 // tidy collects all garbage and compares the objects of the object servers, and their used space,
 // with the sizes of all objects that the name servers refer to. Copies may share space. Only
-// unanswered requests may leave more: a power cut can keep the bytes and lose their guard (decision
-// 0002).
+// unanswered requests may leave more: a power cut can keep the bytes and lose their guard
+// (docs/design/objects.md).
 func (w *world) tidy(ctx context.Context, h *history, p point) error {
 	if err := w.collect(ctx); err != nil {
 		return fmt.Errorf("collect: %w", err)

@@ -84,7 +84,7 @@ const (
 	MaxPutBytes    = 5 << 30 // of one PUT or one part
 	MaxKeyBytes    = 1024    // of UTF-8
 	// MaxEmbeddedBytes is the size up to which name servers keep the bytes of an object.
-	// docs/decisions/0021-embedded-objects.md says why it is not more.
+	// docs/design/storage.md says why it is not more.
 	MaxEmbeddedBytes = 2 << 10
 	MaxParts         = 10000
 	MinPartBytes     = 5 << 20 // of every part except the last

@@ -21,7 +21,8 @@ const manualFlag = "--write-manual-pages"
 const ManualAnnotation = "manual-page"
 
 // WriteManual writes a manual page for a command and for each command below it, from the same texts
-// as --help. Section 1.
+// as --help. Section 1. Cobra's generator would take these texts for Markdown and break their
+// tables.
 func WriteManual(cmd *cobra.Command, dir string) error {
 	if cmd.Annotations[ManualAnnotation] != "" {
 		return nil

@@ -1,5 +1,5 @@
 // Package trace shows where the time of a request went, with OpenTelemetry. It is the only package
-// that knows the SDK. docs/decisions/0097-traces.md says why it is built like this.
+// that knows the SDK. docs/design/gateway.md says why it is built like this.
 //
 // The gateway decides whether a request is traced ([Tracer.Request]). From then on its context has
 // a [Span], and each step that can take long adds one below it ([Start]). Package rpc carries the

@@ -117,7 +117,7 @@ func sampler(env func(string) string, log *slog.Logger) (ratio float64, joins bo
 
 // Request decides whether a request is traced, and begins its span if so. header may have the trace
 // of the client (traceparent). The client is a stranger, so that counts for few requests: see
-// docs/decisions/0097-traces.md.
+// docs/design/gateway.md.
 func (t *Tracer) Request(ctx context.Context, header http.Header) (context.Context, *Span) {
 	if t == nil {
 		return ctx, nil

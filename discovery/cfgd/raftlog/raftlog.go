@@ -1,6 +1,7 @@
 // Package raftlog stores the log and the votes of a replica of the configuration service in badger,
 // on a disk of the host. It must not be on a cluster file system: badger maps its files into
-// memory. FORMAT.md describes the keys and values.
+// memory. FORMAT.md describes the keys and values. The usual store, raft-boltdb, does not build
+// with raft 1.8.0.
 package raftlog
 
 import (

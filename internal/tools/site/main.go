@@ -7,6 +7,9 @@
 //
 // The site needs no server, and loads nothing from other sites. site fails when a link or an anchor
 // does not exist, or when a page of docs is not in the navigation.
+//
+// Hugo would need front matter, its own folders and a theme. MkDocs and its kind need Python or
+// Node.js, and a search service would not work offline.
 package main
 
 import (
