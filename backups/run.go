@@ -17,6 +17,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/fsbackend"
+	"ostor/internal/atomicfile"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/nameserver"
@@ -179,7 +180,7 @@ func (d *Dir) addVolume(dir string, v discovery.Volume) (lacking map[cluster.Ser
 		return nil, err
 	}
 	if owners.Incomplete.Empty() {
-		return nil, writeDurable(filepath.Join(dir, volumeName), v.Append(nil))
+		return nil, atomicfile.Replace(filepath.Join(dir, volumeName), v.Append(nil), 0o600)
 	}
 	lacking = make(map[cluster.ServiceID]error)
 	for _, id := range v.Names {
@@ -310,38 +311,27 @@ func (d *Dir) saveKeys(keys map[string][]byte, now time.Time) error {
 				err = nil
 			}
 			if err == nil {
-				err = writeDurable(filepath.Join(away, name+"."+now.UTC().Format(timeLayout)), old)
+				err = keepKey(filepath.Join(away, name+"."+now.UTC().Format(timeLayout)), old)
 			}
 			if err == nil {
 				err = fsbackend.InheritOwner(away)
-			}
-			if err == nil {
-				err = fsbackend.SyncHostDir(away)
 			}
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		part := to + ".part"
-		if err := errors.Join(os.RemoveAll(part), writeDurable(part, key), fsbackend.InheritOwner(part)); err != nil {
-			return err
-		}
-		if err := os.Rename(part, to); err != nil {
+		if err := atomicfile.Replace(to, key, 0o600); err != nil {
 			return err
 		}
 	}
 	return fsbackend.SyncHostDir(d.path)
 }
 
-// writeDurable writes a new file that only its owner can read.
-func writeDurable(name string, b []byte) error {
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
+// keepKey writes a key under a new name. Unlike atomicfile.Create it needs no hard links, which some
+// disks for backups lack. The lock of the directory keeps other writers out.
+func keepKey(name string, key []byte) error {
+	if _, err := os.Lstat(name); err == nil {
+		return &fs.PathError{Op: "create", Path: name, Err: fs.ErrExist}
 	}
-	_, err = f.Write(b)
-	if err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
+	return atomicfile.Replace(name, key, 0o600)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ostor/gateway/admin"
+	"ostor/internal/typed"
 )
 
 // clusterPage shows how the cluster is.
@@ -48,16 +49,16 @@ func (v *visit) showCluster() error {
 		{"Changes that wait for their replication", p.Cluster.Work.Replications, grouped},
 		{"Objects that lifecycle rules have deleted", p.Cluster.Work.Expired, grouped},
 		{"Objects that lifecycle rules have moved", p.Cluster.Work.Transitioned, grouped},
-		{"Read to find damage", p.Cluster.Work.Scrubbed, humanSize},
+		{"Read to find damage", p.Cluster.Work.Scrubbed, typed.DecimalSize.Format},
 		{"Damaged objects", p.Cluster.Work.Damaged, grouped},
-		{"In the trash", p.Cluster.Work.Trashed, humanSize},
+		{"In the trash", p.Cluster.Work.Trashed, typed.DecimalSize.Format},
 	} {
 		p.Work = append(p.Work, field{w.name, w.write(w.value)})
 	}
 	var h admin.UsageHistory
 	if v.manage("GET", "/usage-history", nil, &h) == nil { // the rest of the page is useful without it
 		used := func(u *admin.UsagePoint) int64 { return u.StorageUsed }
-		p.Storage = newChart("Storage", &h, humanSize, curve{"", used})
+		p.Storage = newChart("Storage", &h, typed.DecimalSize.Format, curve{"", used})
 	}
 	return v.show("cluster", "cluster", "Cluster", p)
 }

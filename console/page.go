@@ -22,6 +22,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/typed"
 )
 
 // frame is what each page shows around its content.
@@ -86,7 +87,7 @@ func parseTemplates() map[string]*template.Template {
 // functions are those that templates can call.
 var functions = template.FuncMap{
 	"icon": icon, "kind": iconOf, "bucketURL": bucketURL, "groupURL": groupURL,
-	"size": humanSize, "count": grouped, "plural": plural, "shown": s3.Shown, "label": label, "lasts": lasts,
+	"size": typed.DecimalSize.Format, "count": grouped, "plural": plural, "shown": s3.Shown, "label": label, "lasts": lasts,
 	"ago":      func(t time.Time) string { return ago(t, time.Now()) },
 	"stamp":    func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 	"date":     func(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04 UTC") },

@@ -1,31 +1,12 @@
 package console
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
 	"ostor/gateway/s3"
 )
-
-// humanSize returns a size with about three digits, such as "1.5 GB". Disks, bills and quotas count
-// in powers of 1,000.
-func humanSize(n int64) string {
-	if n < 1000 {
-		return strconv.FormatInt(n, 10) + " B"
-	}
-	v, unit := float64(n), -1
-	for v >= 999.5 && unit < 5 {
-		v /= 1000
-		unit++
-	}
-	digits := 0
-	if v < 99.95 {
-		digits = 1
-	}
-	return fmt.Sprintf("%.*f %cB", digits, v, "kMGTPE"[unit])
-}
 
 // ago returns how long ago something was, in the largest fitting unit.
 func ago(t, now time.Time) string {

@@ -10,6 +10,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/lease"
+	"ostor/internal/atomicfile"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 )
@@ -35,7 +36,7 @@ func registerBoot(fsys fsbackend.FS, hostDir, local, path string, log *slog.Logg
 		return boot.Number, nil
 	}
 	if err = MakeDir(filepath.Dir(name)); err == nil {
-		err = replaceFile(name, fmt.Appendf(nil, "%d %s\n", boot.Number, boot.ID))
+		err = atomicfile.Replace(name, fmt.Appendf(nil, "%d %s\n", boot.Number, boot.ID), 0o600)
 	}
 	if err != nil { // for example because the disk is full. The next process tries again
 		log.Warn("cannot note the number of this boot of the host", logkey.Error, err)

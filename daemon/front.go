@@ -15,6 +15,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/gateway"
 	"ostor/gateway/proxies"
+	"ostor/internal/atomicfile"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
@@ -45,7 +46,7 @@ func WriteHostProxy(local string, p HostProxy) error {
 	if err := MakeDir(local); err != nil {
 		return err
 	}
-	return replaceFile(filepath.Join(local, hostProxyFile), append(b, '\n'))
+	return atomicfile.Replace(filepath.Join(local, hostProxyFile), append(b, '\n'), 0o600)
 }
 
 // RemoveHostProxy tells the gateways of this host that it has no nginx any more. They stop trusting

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ostor/fsbackend"
+	"ostor/internal/atomicfile"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -58,43 +59,16 @@ func hostID(name string) (cluster.HostID, error) {
 			return 0, fmt.Errorf("read the host's identity: %w", err)
 		}
 		text = []byte(cluster.HostID(cluster.RandomID()).String() + "\n")
-		if err := createFile(name, text); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := atomicfile.Create(name, text); err != nil && !errors.Is(err, fs.ErrExist) {
 			return 0, fmt.Errorf("write the host's identity: %w", err)
 		}
 	}
 	return 0, fault.New(fault.Unavailable, "another process creates and removes %s again and again", name)
 }
 
-// createFile creates a durable host-local file, whole or not at all. It returns fs.ErrExist when
-// the file exists.
-func createFile(name string, data []byte) error { return writeFile(name, data, os.Link) }
-
-// replaceFile is createFile for a file that may exist.
-func replaceFile(name string, data []byte) error { return writeFile(name, data, os.Rename) }
-
 // ReplaceFile writes a host-local file that others may read, whole or not at all.
 func ReplaceFile(name string, data []byte, mode fs.FileMode) error {
-	return writeFile(name, data, func(from, to string) error {
-		return errors.Join(os.Chmod(from, mode), os.Rename(from, to))
-	})
-}
-
-// writeFile writes a temporary file and gives it its name with publish.
-func writeFile(name string, data []byte, publish func(from, to string) error) error {
-	f, err := os.CreateTemp(filepath.Dir(name), ".new-*")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	_, err = f.Write(data)
-	err = errors.Join(err, f.Sync(), f.Close(), fsbackend.InheritOwner(f.Name()))
-	if err == nil {
-		err = publish(f.Name(), name)
-	}
-	if err != nil {
-		return err
-	}
-	return fsbackend.SyncHostDir(filepath.Dir(name))
+	return atomicfile.Replace(name, data, mode)
 }
 
 // MakeDir makes a directory (0700) and its missing parents. Their names are durable: a power cut

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ostor/discovery/cfgd"
+	"ostor/internal/atomicfile"
 	"ostor/internal/fault"
 	"ostor/internal/typed"
 )
@@ -74,7 +75,7 @@ func WriteMembership(local string, m Membership, k cfgd.HostKey) error {
 	for _, f := range []struct{ name, content string }{
 		{memberIdentity, k.Identity}, {memberAuthorityFile, k.Authority}, {memberFile, string(b) + "\n"},
 	} {
-		if err := replaceFile(filepath.Join(local, f.name), []byte(f.content)); err != nil {
+		if err := atomicfile.Replace(filepath.Join(local, f.name), []byte(f.content), 0o600); err != nil {
 			return err
 		}
 	}

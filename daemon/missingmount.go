@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"ostor/internal/atomicfile"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 )
@@ -203,5 +204,5 @@ func rememberStore(local, dir string, t mountTables) error {
 	if err := MakeDir(filepath.Dir(name)); err != nil {
 		return err
 	}
-	return replaceFile(name, []byte(on+"\n"))
+	return atomicfile.Replace(name, []byte(on+"\n"), 0o600)
 }

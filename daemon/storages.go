@@ -13,6 +13,7 @@ import (
 	"ostor/discovery"
 	"ostor/discovery/configuration"
 	"ostor/fsbackend"
+	"ostor/internal/atomicfile"
 	"ostor/internal/fault"
 )
 
@@ -232,8 +233,8 @@ func InitStorage(path string, s MountedStorage) error {
 	if err := makeDirs(fsys, "control"); err != nil {
 		return err
 	}
-	if err := replaceFile(filepath.Join(path, serviceNameFile), []byte(s.Service+"\n")); err != nil {
+	if err := atomicfile.Replace(filepath.Join(path, serviceNameFile), []byte(s.Service+"\n"), 0o600); err != nil {
 		return err
 	}
-	return replaceFile(filepath.Join(path, storageFile), []byte(s.URI+"\n"))
+	return atomicfile.Replace(filepath.Join(path, storageFile), []byte(s.URI+"\n"), 0o600)
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	_ "embed" // the page
 	"encoding/base64"
-	"fmt"
 	"html/template"
 	"iter"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"ostor/gateway/internal/listing"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
+	"ostor/internal/typed"
 )
 
 // A browser gets a listing as a page instead of XML when the bucket is public. SDKs and curl accept
@@ -198,7 +198,7 @@ func (c *call) pageFile(e *cluster.Entry, dir string) pageFile {
 	t := e.Modified.UTC()
 	return pageFile{
 		pageLink: pageLink{cmp.Or(s3.Shown(e.Key[len(dir):]), "./"), c.objectURL(e.Key)},
-		Size:     humanSize(e.Size), Bytes: e.Size,
+		Size:     typed.BinarySize.Format(e.Size), Bytes: e.Size,
 		Date: t.Format("2006-01-02 15:04"), Stamp: t.Format(time.RFC3339),
 	}
 }
@@ -282,20 +282,6 @@ func (c *call) objectURL(key string) template.URL {
 	rest := strings.TrimLeft(key, "/")
 	path := strings.TrimSuffix(c.base(), "/") + "/" + strings.Repeat("%2F", len(key)-len(rest)) + s3.URLEncode(rest)
 	return template.URL(path)
-}
-
-// humanSize returns a size with about three digits, such as "1.5 MiB".
-func humanSize(n int64) string {
-	if n < 1024 {
-		return fmt.Sprintf("%d B", n)
-	}
-	v := float64(n)
-	unit := -1
-	for v >= 999.5 && unit < 5 {
-		v /= 1024
-		unit++
-	}
-	return fmt.Sprintf("%.*f %ciB", map[bool]int{true: 1, false: 0}[v < 99.95], v, "KMGTPE"[max(unit, 0)])
 }
 
 func plural(n int, what string) string {

@@ -47,6 +47,7 @@ var arrows = map[string]string{
 	"internal/command":             "base",
 	"internal/loss":                "fsbackend internal/cluster base", // marks of lost contents, on the mount
 	"internal/progress":            "base",                            // a line on a terminal
+	"internal/atomicfile":          "fsbackend",                       // files of a host, whole or not at all
 	// Signed requests to S3 servers, and their errors.
 	"internal/s3client": "gateway/s3 gateway/sigv4 base",
 	// It verifies checksums and opens encrypted objects, to identify those that have moved.
@@ -54,7 +55,7 @@ var arrows = map[string]string{
 		"gateway/sse internal/cluster base",
 	"daemon":                   "all", // starts the servers of one process
 	"":                         "daemon discovery fsbackend gateway/account internal/cluster base",
-	"backups":                  "nameserver discovery fsbackend internal/cluster base", // files of name servers
+	"backups":                  "internal/atomicfile nameserver discovery fsbackend internal/cluster base", // files of name servers
 	"fsbackend":                "base",
 	"fsbackend/fstest/memfs":   "fsbackend base",
 	"fsbackend/fstest/faultfs": "fsbackend base",
@@ -81,7 +82,7 @@ var arrows = map[string]string{
 	"discovery/configuration": "internal/control internal/cluster internal/passwordcost base",
 	"discovery/authority":     "discovery/configuration internal/role internal/passwordcost base", // certificates
 	// It keeps the configuration on disks of some hosts, without the mount.
-	"discovery/cfgd": "discovery/cfgd/raftlog discovery/authority discovery/configuration internal/control " +
+	"discovery/cfgd": "internal/atomicfile discovery/cfgd/raftlog discovery/authority discovery/configuration internal/control " +
 		"internal/role internal/guests internal/cluster internal/passwordcost base",
 	"discovery/cfgd/raftlog": "base",
 	// It writes heartbeats to the mount, and probes it.
@@ -138,7 +139,7 @@ var arrows = map[string]string{
 	// It brings users from MinIO, with the management API.
 	"migrate/iam": "gateway/admin gateway/account gateway/policy base",
 	// It copies from other stores by requests of S3.
-	"migrate": "internal/cluster internal/progress gateway/policy gateway/s3 internal/s3client base",
+	"migrate": "internal/atomicfile internal/cluster internal/progress gateway/policy gateway/s3 internal/s3client base",
 	// The files of the cluster key.
 	"internal/clusterkey": "fsbackend gateway/account base",
 	// It changes a running cluster, and starts no server.

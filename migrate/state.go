@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"ostor/internal/atomicfile"
 	"ostor/internal/fault"
 )
 
@@ -118,11 +119,11 @@ func (s *state) store() error {
 	if err := os.MkdirAll(filepath.Dir(s.file), 0o700); err != nil {
 		return err
 	}
-	if err := os.WriteFile(s.file+".new", b, 0o600); err != nil {
+	if err := atomicfile.Replace(s.file, b, 0o600); err != nil {
 		return err
 	}
 	s.saved = time.Now()
-	return os.Rename(s.file+".new", s.file)
+	return nil
 }
 
 func (s *state) remove() error {

@@ -18,6 +18,7 @@ import (
 	"ostor/discovery/authority"
 	"ostor/discovery/cfgd/raftlog"
 	"ostor/discovery/configuration"
+	"ostor/internal/atomicfile"
 	"ostor/internal/fault"
 	"ostor/internal/role"
 )
@@ -311,7 +312,7 @@ func writeReplica(dir string, m member, identity, authority string) error {
 	for _, f := range []struct{ name, content string }{
 		{identityFile, identity}, {authorityFile, authority}, {replicaFile, string(b) + "\n"},
 	} {
-		if err := writeFile(filepath.Join(dir, f.name), f.content); err != nil {
+		if err := atomicfile.Replace(filepath.Join(dir, f.name), []byte(f.content), 0o600); err != nil {
 			return err
 		}
 	}
@@ -322,26 +323,6 @@ func writeReplica(dir string, m member, identity, authority string) error {
 		}
 	}
 	return err
-}
-
-// writeFile makes a durable file that only this user can read.
-func writeFile(name, content string) error {
-	f, err := os.OpenFile(name+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(content)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(name+".new", name); err != nil {
-		return err
-	}
-	d, err := os.Open(filepath.Dir(name))
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }
 
 // Credentials returns the TLS settings of the replica in a directory.

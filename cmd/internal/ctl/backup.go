@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +14,7 @@ import (
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
 	"ostor/fsbackend/lease"
+	"ostor/internal/atomicfile"
 	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
@@ -281,35 +281,9 @@ func restore(ctx context.Context, e *daemon.Env, id cluster.ServiceID, h nameser
 }
 
 // writeWhole writes a file that gets its name when it is complete and durable.
-func writeWhole(name string, write func(io.Writer) error) (err error) {
+func writeWhole(name string, write func(io.Writer) error) error {
 	if _, err := os.Lstat(name); err == nil {
 		return fault.New(fault.Exists, "%s exists: name a new file, or remove this one first", name)
 	}
-	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".part-*")
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			_ = os.Remove(f.Name())
-		}
-	}()
-	err = write(f)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	if err := os.Link(f.Name(), name); err != nil { // unlike a rename, a link replaces no file
-		return err
-	}
-	if err := os.Remove(f.Name()); err != nil {
-		return err
-	}
-	d, err := os.Open(filepath.Dir(name))
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return atomicfile.Stream(name, write)
 }

@@ -25,6 +25,7 @@ import (
 	"ostor/internal/logkey"
 	"ostor/internal/plain"
 	"ostor/internal/progress"
+	"ostor/internal/typed"
 	"ostor/nameserver"
 	"ostor/nameserver/namerpc"
 )
@@ -117,7 +118,7 @@ func printRun(out result, dir string, r *backups.Report) error {
 	}
 	p := newPointInfo(&r.Point)
 	err := out.print(fields{"backup": p, "failed": failed, "removed": r.Removed, "contents": false},
-		"backup of %s in %s: %s, %s\n%s", p.Time, dir, p.what(), bytesText(uint64(p.Bytes)), onlyNames)
+		"backup of %s in %s: %s, %s\n%s", p.Time, dir, p.what(), typed.ColumnSize.Format(p.Bytes), onlyNames)
 	if err == nil && len(problems) > 0 {
 		err = fault.New(fault.Unavailable, "the backup is not complete: %s", strings.Join(problems, "; "))
 	}
@@ -275,7 +276,7 @@ func listBackups(settings func() (daemon.Config, error), out result) error {
 	for i := range d.Points() {
 		p := newPointInfo(&d.Points()[i])
 		points = append(points, p)
-		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\n", p.Time, bytesText(uint64(p.Bytes)), p.what())
+		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\n", p.Time, typed.ColumnSize.Format(p.Bytes), p.what())
 	}
 	_ = t.Flush()
 	return out.print(fields{"backups": points}, "%s", text.String())

@@ -20,6 +20,7 @@ import (
 	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/plain"
+	"ostor/internal/typed"
 )
 
 // Exit codes of status besides those of all commands.
@@ -195,7 +196,7 @@ func (s *clusterStatus) print(w io.Writer) error {
 	if s.Size == 0 {
 		line("free space", "unknown")
 	} else {
-		line("free space", fmt.Sprintf("%s of %s (%d %%)", bytesText(s.Free), bytesText(s.Size),
+		line("free space", fmt.Sprintf("%s of %s (%d %%)", typed.ColumnSize.Format(int64(s.Free)), typed.ColumnSize.Format(int64(s.Size)),
 			agent.PercentFree(s.Free, s.Size)))
 	}
 	line("directory", s.Dir)
@@ -209,14 +210,4 @@ func (s *clusterStatus) print(w io.Writer) error {
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
-}
-
-// bytesText returns a size for people, for example "1.5 TiB".
-func bytesText(n uint64) string {
-	const units = "KMGTPE"
-	v, at := float64(n)/1024, 0
-	for ; v >= 1000 && at < len(units)-1; at++ {
-		v /= 1024
-	}
-	return fmt.Sprintf("%.1f %ciB", v, units[at])
 }

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"ostor/internal/plain"
+	"ostor/internal/typed"
 )
 
 // topView is the screen of top: which table it shows, and in which order.
@@ -202,7 +203,7 @@ func sizeText(v float64) string {
 	if v < 1 {
 		return "0"
 	}
-	return bytesText(uint64(v))
+	return typed.ColumnSize.Format(int64(v))
 }
 
 func latencyText(ms float64) string {

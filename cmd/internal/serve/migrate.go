@@ -223,12 +223,11 @@ func printLine(w io.Writer, asJSON bool, kind string, v any, text string) {
 }
 
 func describeReport(r *migrate.Report, dryRun bool) string {
-	unit, in := "MiB", float64(1<<20)
+	unit := typed.MiB
 	if r.Bytes >= 10<<30 {
-		unit, in = "GiB", 1<<30
+		unit = typed.GiB
 	}
-	size := fmt.Sprintf("%d buckets, %d keys, %d versions, %.1f %s", r.Buckets, r.Keys, r.Versions,
-		float64(r.Bytes)/in, unit)
+	size := fmt.Sprintf("%d buckets, %d keys, %d versions, %s", r.Buckets, r.Keys, r.Versions, unit.Format(r.Bytes))
 	if dryRun {
 		return fmt.Sprintf("the source has %s; %d things need attention", size, r.Findings)
 	}

@@ -1,0 +1,44 @@
+package atomicfile
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestWholeOrNothing(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	name := filepath.Join(dir, "file")
+	half := func(w io.Writer) error {
+		_, err := io.WriteString(w, "half")
+		return errors.Join(err, io.ErrUnexpectedEOF)
+	}
+	for i, step := range []struct {
+		do      func() error
+		err     error
+		content string // "" = there is no file
+		mode    fs.FileMode
+	}{
+		{func() error { return Stream(name, half) }, io.ErrUnexpectedEOF, "", 0},
+		{func() error { return Create(name, []byte("one")) }, nil, "one", 0o600},
+		{func() error { return Create(name, []byte("two")) }, fs.ErrExist, "one", 0o600},
+		{func() error { return Stream(name, func(io.Writer) error { return nil }) }, fs.ErrExist, "one", 0o600},
+		{func() error { return Replace(name, []byte("three"), 0o644) }, nil, "three", 0o644},
+	} {
+		if err := step.do(); !errors.Is(err, step.err) {
+			t.Fatalf("step %d: got %v, want %v", i, err, step.err)
+		}
+		content, _ := os.ReadFile(name)
+		files, _ := os.ReadDir(dir)
+		if string(content) != step.content || len(files) != min(1, len(content)) {
+			t.Fatalf("step %d: the file has %q, and the directory %v", i, content, files)
+		}
+		if info, err := os.Stat(name); err == nil && info.Mode() != step.mode {
+			t.Errorf("step %d: the mode is %v, want %v", i, info.Mode(), step.mode)
+		}
+	}
+}

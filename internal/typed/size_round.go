@@ -1,0 +1,43 @@
+package typed
+
+import "fmt"
+
+// Rounding is a way to show sizes to people. FormatSize has the exact text, which Size reads again.
+type Rounding struct {
+	base   float64
+	units  []string
+	column bool // always one decimal, and no unit below the second
+}
+
+var binaryUnits = []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}
+
+var (
+	// DecimalSize has about three digits, as in "1.5 GB". Disks, bills and quotas count like this.
+	DecimalSize = Rounding{base: 1000, units: []string{"B", "kB", "MB", "GB", "TB", "PB", "EB"}}
+	// BinarySize has about three digits, as in "1.5 GiB".
+	BinarySize = Rounding{base: 1024, units: binaryUnits}
+	// ColumnSize is BinarySize for terminals, where decimal points line up: "0.5 KiB", "251.9 GiB".
+	ColumnSize = Rounding{base: 1024, units: binaryUnits, column: true}
+)
+
+// Format returns the text of a size.
+func (r Rounding) Format(bytes int64) string {
+	if float64(bytes) < r.base && !r.column {
+		return fmt.Sprintf("%d B", bytes)
+	}
+	v, unit, limit := float64(bytes)/r.base, 1, 999.5
+	if r.column {
+		limit = 1000
+	}
+	for ; v >= limit && unit < len(r.units)-1; unit++ {
+		v /= r.base
+	}
+	decimals := 0
+	if v < 99.95 || r.column {
+		decimals = 1
+	}
+	return fmt.Sprintf("%.*f %s", decimals, v, r.units[unit])
+}
+
+// Format returns a size in this unit, with one decimal.
+func (u Unit) Format(bytes int64) string { return fmt.Sprintf("%.1f %s", float64(bytes)/float64(u), u) }

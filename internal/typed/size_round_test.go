@@ -1,0 +1,22 @@
+package typed
+
+import (
+	"math"
+	"testing"
+)
+
+func TestRounding(t *testing.T) {
+	t.Parallel()
+	for bytes, want := range map[int64][3]string{
+		0:             {"0 B", "0 B", "0.0 KiB"},
+		1000:          {"1.0 kB", "1000 B", "1.0 KiB"},
+		99_949:        {"99.9 kB", "97.6 KiB", "97.6 KiB"},
+		999_500:       {"1.0 MB", "976 KiB", "976.1 KiB"},
+		1536 << 30:    {"1.6 TB", "1.5 TiB", "1.5 TiB"},
+		math.MaxInt64: {"9.2 EB", "8.0 EiB", "8.0 EiB"},
+	} {
+		if got := [3]string{DecimalSize.Format(bytes), BinarySize.Format(bytes), ColumnSize.Format(bytes)}; got != want {
+			t.Errorf("%d: got %q, want %q", bytes, got, want)
+		}
+	}
+}
