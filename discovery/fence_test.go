@@ -111,7 +111,7 @@ func TestFenceIsMadeOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	if epochs, _ := volumeEpochs(fsys, vol1); len(epochs) != 2 {
-		t.Errorf("the volume has the epochs %d, want that of 0.1.0 and one fence", epochs)
+		t.Errorf("the volume has the epochs %d, want the epoch of 0.1.0 and one fence", epochs)
 	}
 }
 
@@ -158,7 +158,7 @@ func TestFenceOnFullStorage(t *testing.T) {
 		t.Errorf("a full storage keeps the service from starting: %v", err)
 	}
 	if epochs, _ := volumeEpochs(fsys, vol1); len(epochs) != 1 {
-		t.Errorf("the volume has the epochs %d, want only that of 0.1.0", epochs)
+		t.Errorf("the volume has the epochs %d, want only the epoch of 0.1.0", epochs)
 	}
 	fsys.SetCapacity(1 << 30)
 	checkNextStart(t, fsys)

@@ -29,7 +29,7 @@ func firstAdded(volume cluster.ServiceID) uint64 { return uint64(volume) << 32 }
 
 // AddServices adds servers to a volume and returns the new descriptor and their ids. The agents
 // start them. Gateways use them when they have read the descriptor and the servers answer. New name
-// servers have no names yet: see [Volume.PlanSlots]. The attributes are those of the other servers
+// servers have no names yet: see [Volume.PlanSlots]. They get the attributes of the other servers
 // of the class.
 //
 // An error leaves no servers. When the caller is interrupted before the new descriptor is durable,
@@ -148,7 +148,7 @@ func publishServers(fsys fsbackend.FS, volume cluster.ServiceID, class uint8, se
 	return v, err
 }
 
-// add adds servers, unless the volume has them. class is that of the object servers.
+// add adds servers, unless the volume has them. class is the object servers' storage class.
 func (v *Volume) add(class uint8, ids []cluster.ServiceID) {
 	var names, objects []cluster.ServiceID
 	for _, id := range ids {

@@ -147,10 +147,10 @@ func ForgetHost(fsys fsbackend.FS, h cluster.HostID) error {
 	return nil
 }
 
-// aliveDir has an empty file for each host. Its name is that of the host's newest heartbeat and the
-// number of the first one that said the same: <host>.<sequence>.<since>. So one listing shows which
-// hosts live and which of them have news. An entry may be missing: then only the host's directory
-// shows its heartbeats.
+// aliveDir has an empty file for each host. Its name has the name of the host's newest heartbeat
+// and the number of the first one that said the same: <host>.<sequence>.<since>. So one listing
+// shows which hosts live and which of them have news. An entry may be missing: then only the host's
+// directory shows its heartbeats.
 const aliveDir = "control/alive"
 
 // Sign is an entry of Alive.

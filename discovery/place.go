@@ -49,8 +49,8 @@ func (p KeyPlacement) SlotsOf(bucket cluster.BucketID) (all cluster.SlotSet) {
 	return all
 }
 
-// These prefixes separate the hashes of buckets and records from those of keys, because no bucket
-// has these ids.
+// These prefixes separate the hashes of buckets and records from the hashes of keys, because no
+// bucket has these ids.
 const (
 	bucketSpace = 0
 	recordSpace = 1<<64 - 1

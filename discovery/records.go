@@ -45,8 +45,8 @@ type replicatedName struct {
 	itself
 }
 
-// itself embeds a name server one level deeper than wire.Records. So where both have a method, that
-// of wire.Records is called.
+// itself embeds a name server one level deeper than wire.Records. So where both have a method, the
+// method of wire.Records is called.
 type itself struct{ cluster.NameServer }
 
 var _ cluster.NameServer = replicatedName{}

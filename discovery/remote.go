@@ -87,7 +87,7 @@ type remote[S any] struct {
 	isNew atomic.Bool
 
 	current  atomic.Pointer[session[S]] // nil: not connected. Written under mu
-	outdated atomic.Bool                // there is a newer owner than that of current
+	outdated atomic.Bool                // current leads to an owner that was replaced
 	pinging  atomic.Bool
 
 	mu        sync.Mutex

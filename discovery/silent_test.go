@@ -19,7 +19,7 @@ import (
 	"ostor/internal/wire"
 )
 
-// stopped is a server that can be frozen. Then its calls fail after five seconds, as those of
+// stopped is a server that can be frozen. Then its calls fail after five seconds, as calls of
 // package rpc do. It counts the calls.
 type stopped struct {
 	cluster.NameServer

@@ -118,7 +118,7 @@ type view struct {
 	volume      Volume
 	names       []cluster.NameServer // by index in volume.Names
 	records     []cluster.NameServer // the same, but calls about records go to the primary: see replicatedName
-	withRecords []cluster.NameServer // those of records whose servers have records
+	withRecords []cluster.NameServer // the elements of records whose servers have records
 	objects     map[cluster.ServiceID]cluster.ObjectServer
 	place       map[uint8][]candidate // object servers by storage class
 }

@@ -543,7 +543,7 @@ func (v Volume) validate() error {
 	bad := func(what string) error { return fault.New(fault.Invalid, "volume descriptor: %s", what) }
 	switch {
 	case v.ID.Type() != cluster.TypeVolume:
-		return bad("its id is not that of a volume")
+		return bad("its id is not a volume id")
 	case v.Epoch == 0:
 		return bad("it has no epoch")
 	case !validServers(v.Names, cluster.TypeName):

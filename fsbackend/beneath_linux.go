@@ -7,8 +7,8 @@ import (
 )
 
 // chooseOpener returns the best way to open names below the directory root. Linux has openat2 since
-// version 5.6, and gVisor does not have it. Seccomp filters answer it with ENOSYS or EPERM: those
-// of older container runtimes, and that of systemd's RestrictSUIDSGID.
+// version 5.6, and gVisor does not have it. Seccomp filters answer it with ENOSYS or EPERM: the
+// filters of older container runtimes, and of systemd's RestrictSUIDSGID.
 //
 // The choice is made once, because a later EPERM can be the answer for one file.
 func chooseOpener(root int) opener {

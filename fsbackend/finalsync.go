@@ -11,7 +11,7 @@ import (
 // failed once. Only a full disk is not final.
 //
 // All packages that create names in the same directory must share this FS. A mount reports a lost
-// name to one caller of SyncDir only, and the name may be that of another caller, whose own SyncDir
+// name to one caller of SyncDir only, and the name may belong to another caller, whose own SyncDir
 // then succeeds. So calls for the same directory also wait for each other: one that begins while
 // another fails must fail, too.
 func FinalDirSyncs(fsys FS) FS { return &finalFS{FS: fsys, dirs: make(map[string]*finalDir)} }

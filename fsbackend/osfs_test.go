@@ -236,7 +236,7 @@ func TestOwners(t *testing.T) {
 }
 
 // TestOwnerPlantsLinks: while root gives a tree to its owner, the owner replaces a directory by a
-// link. Files behind the link stay those of root.
+// link. Files behind the link still belong to root.
 func TestOwnerPlantsLinks(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {

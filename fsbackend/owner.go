@@ -16,8 +16,8 @@ import (
 // InheritOwner gives path, and everything below it, the owner of the directory that path is in. It
 // does nothing unless this process runs as root.
 //
-// That owner may change the directory meanwhile. With os.Root, a link that he puts there does not
-// make files outside of it his.
+// That owner may change the directory meanwhile. With os.Root, a link that they put there does not
+// give them files outside of it.
 func InheritOwner(path string) error {
 	if os.Geteuid() != 0 {
 		return nil

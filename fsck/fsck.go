@@ -253,7 +253,7 @@ func (r *run) openNames(ctx context.Context) error {
 	return nil
 }
 
-// openObjects opens every object server, and rebuilds those of Options.Only first.
+// openObjects opens every object server, and rebuilds the servers in Options.Only first.
 func (r *run) openObjects(ctx context.Context) error {
 	if err := r.checkOnly(); err != nil {
 		return err

@@ -227,7 +227,7 @@ func TestLostBytes(t *testing.T) {
 		tx.Delete(append([]byte{'O'}, st.links[4].Object[:]...))
 		return nil
 	})
-	for _, repair := range []bool{false, true} { // no repair brings bytes back, but that of the masks is one
+	for _, repair := range []bool{false, true} { // no repair brings bytes back, but the masks are repaired
 		s, got := st.check(Options{Repair: repair})
 		all := strings.Join(got, "\n")
 		if !strings.Contains(all, `key "k4"`) || !strings.Contains(all, "its bytes are lost") ||

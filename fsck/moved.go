@@ -215,8 +215,8 @@ func (s *search) find(ctx context.Context, lost []nameOf) error {
 	return err
 }
 
-// listCandidates finds the objects with the lineage of a lost one, and those of the same size that
-// have no name.
+// listCandidates finds the objects with the lineage of a lost one, and objects of the same size
+// that have no name.
 func (s *search) listCandidates(ctx context.Context) error {
 	for _, id := range s.o.Volume.Objects() {
 		server := s.objects[id]

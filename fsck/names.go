@@ -16,10 +16,10 @@ import (
 )
 
 // This file compares the names with the objects. Names come in the order of their keys, and objects
-// in that of their ids. So it compares sums of hashes of their links and sizes (package setsum).
-// Only the names whose sums differ are examined one by one. A sum also differs when there is an
-// object without a name, such as queued garbage. So a few names are examined although they are
-// fine.
+// in the order of their ids. So it compares sums of hashes of their links and sizes (package
+// setsum). Only the names whose sums differ are examined one by one. A sum also differs when there
+// is an object without a name, such as queued garbage. So a few names are examined although they
+// are fine.
 
 const (
 	minNameCells = 1 << 10

@@ -50,7 +50,7 @@ func (r *run) slotOwners() (*discovery.SlotOwners, map[cluster.ServiceID]*cluste
 // descriptor, until the name servers were stopped.
 func (r *run) refreshSlots() {
 	v := &r.o.Volume
-	now, err := discovery.LoadVolume(r.o.FS, v.ID) // without a descriptor, that of the caller counts
+	now, err := discovery.LoadVolume(r.o.FS, v.ID) // without a descriptor, the caller's volume counts
 	if err == nil && now.Epoch > v.Epoch && slices.Equal(now.Names, v.Names) {
 		*v = now
 	}

@@ -69,7 +69,7 @@ func (s *Server) check(ctx context.Context, payloads bool) error {
 // the order of their blocks, each on all processors. For every region it compares two sums of
 // hashes: of the headers that the records want, and of those in the file. Only the objects of
 // regions whose sums differ are examined one by one. So the checker reads files in large pieces,
-// and its memory is that of regionSums.
+// and needs memory only for regionSums.
 //
 // Its methods report problems, and return errors that end the check.
 type checker struct {
@@ -341,7 +341,7 @@ func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regio
 	var oneChunk []pools.Stored
 	var sums []byte
 	for i, h := range headers {
-		if h.Length <= pools.ChunkBytes { // the checksum of its chunk is that of the block
+		if h.Length <= pools.ChunkBytes { // the checksum of its chunk is the block's checksum
 			oneChunk = append(oneChunk, pools.Stored{Addr: blocks[i], Object: h.Object, Length: int64(h.Length),
 				CRCs: binary.LittleEndian.AppendUint32(nil, h.CRC)})
 			continue

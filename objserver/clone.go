@@ -80,8 +80,8 @@ func decodeOrigin(b []byte) (o origin, rest []byte, err error) {
 	return o, b[originBytes:], nil
 }
 
-// blocks returns the blocks of the origin that the clone needs: from first to end-1. size is that
-// of the origin.
+// blocks returns the blocks of the origin that the clone needs: from first to end-1. size is the
+// origin's size.
 func (o origin) blocks(size int64) (first, end int) {
 	at := int64(0)
 	for i, k := range pools.Split(nil, size) {

@@ -9,7 +9,7 @@ import (
 )
 
 // TestRebuildAfterTool kills a server whose small objects are only in the log. Processes without a
-// janitor, as those of tools, then move the payloads to the tree. A rebuild must still find them
+// janitor, such as tools, then move the payloads to the tree. A rebuild must still find them
 // when the tree is lost. The old log must go once they have their blocks.
 func TestRebuildAfterTool(t *testing.T) {
 	t.Parallel()

@@ -48,7 +48,7 @@ func appendClonesKey(b []byte, origin cluster.ObjectID) []byte {
 	return append(append(b, prefixClone), origin[:]...)
 }
 
-// appendCloneKey appends the key that names a clone. It follows that of the clones record.
+// appendCloneKey appends the key that names a clone. It follows the key of the clones record.
 func appendCloneKey(b []byte, origin, clone cluster.ObjectID) []byte {
 	return append(appendClonesKey(b, origin), clone[:]...)
 }

@@ -52,8 +52,8 @@ func (b movedBlock) header(crc uint32) pools.BlockHeader {
 }
 
 // move copies blocks of objects to new blocks, and changes the records of the objects. It moves the
-// blocks that the relocation selects, which are those of one region or pending payloads. The ids
-// must be different.
+// blocks that the relocation selects, which are the blocks of one region or pending payloads. The
+// ids must be different.
 //
 // The blocks of many objects are copied together, with one sync for each file and one transaction.
 // A crash loses nothing: the copies are durable before the records refer to them, and the old

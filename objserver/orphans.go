@@ -285,10 +285,10 @@ func (s *Server) checkPlausible(ctx context.Context, here cluster.OrphanCount) e
 	return nil
 }
 
-// unlisted returns those of ids that no name server lists. They may be orphans. ids are objects
-// after from, up to and including to, in order. Each name server sends only the objects that it
-// knows in this range. So the cost depends on the number of objects, and hardly on that of name
-// servers.
+// unlisted returns the elements of ids that no name server lists. They may be orphans. ids are
+// objects after from, up to and including to, in order. Each name server sends only the objects
+// that it knows in this range. So the cost depends on the number of objects, and hardly on the
+// number of name servers.
 func (s *Server) unlisted(ctx context.Context, from, to cluster.ObjectID, ids []cluster.ObjectID) (
 	[]cluster.ObjectID, error) {
 	names, err := s.opts.Names()

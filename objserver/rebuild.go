@@ -70,7 +70,7 @@ type RebuildOptions struct {
 	// SkipUnreadable treats blocks that the file system cannot read as lost. If it is not set, such
 	// an error ends the rebuild, because it may be temporary.
 	SkipUnreadable bool
-	// Marks has the trash records of the old tree. Those of objects that are not recovered are
+	// Marks has the trash records of the old tree. Records of objects that are not recovered are
 	// dropped.
 	Marks []cluster.TrashedObject
 	// KeepOld keeps the files of earlier generations even if no object was lost, because Wanted may

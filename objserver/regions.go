@@ -112,7 +112,7 @@ func (b *regionBatch) remove(a pools.Addr, length int64, first bool) (removed bo
 }
 
 // uncount removes the object whose first block is a from the number of objects. The block stays in
-// use. Errors are those of remove.
+// use. It fails like remove.
 func (b *regionBatch) uncount(a pools.Addr) error {
 	e, _, err := b.entry(a)
 	if fault.KindOf(err) == fault.Corrupt {

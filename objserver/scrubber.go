@@ -470,7 +470,7 @@ func (s *Server) logDamage(d Damage) {
 	}
 }
 
-// randomStart returns a random id between those of the oldest and the newest object, or zero if
+// randomStart returns a random id between the ids of the oldest and the newest object, or zero if
 // there are no objects. It uses that ids begin with the time of their creation.
 func (s *Server) randomStart() (id cluster.ObjectID) {
 	var oldest cluster.ObjectID

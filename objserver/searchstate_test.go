@@ -33,8 +33,8 @@ func (c *counting) UnknownLinks(ctx context.Context, server cluster.ServiceID, i
 	return c.NameServer.UnknownLinks(ctx, server, ids)
 }
 
-// nextMillisecond returns in the next millisecond. The ids of new objects are then greater than
-// those of existing ones, as they are when an object is old enough for a search.
+// nextMillisecond returns in the next millisecond. The ids of new objects are then greater than the
+// ids of existing ones, as they are when an object is old enough for a search.
 func nextMillisecond() {
 	for now := time.Now().UnixMilli(); time.Now().UnixMilli() == now; {
 		runtime.Gosched()
@@ -102,8 +102,8 @@ func TestRegularSearch(t *testing.T) {
 	search(s, 0, 0, 0, 0)
 }
 
-// TestSearchAgain checks that the next search examines objects again that were too young, and those
-// of a search that found too many orphans.
+// TestSearchAgain checks that the next search examines objects again that were too young, and the
+// objects of a search that found too many orphans.
 func TestSearchAgain(t *testing.T) {
 	t.Parallel()
 	st := newOrphanSite(t, 1)

@@ -34,8 +34,8 @@ func makeChunkShift() (t [4][256]uint32) {
 	return t
 }
 
-// AppendChunkCRC returns the CRC32C of some bytes followed by a chunk. crc is that of the bytes
-// before, chunk is that of the chunk b. b is only read if it is shorter than ChunkBytes.
+// AppendChunkCRC returns the CRC32C of some bytes followed by a chunk. crc is the CRC32C of the
+// bytes before, chunk the CRC32C of b. b is only read if it is shorter than ChunkBytes.
 func AppendChunkCRC(crc, chunk uint32, b []byte) uint32 {
 	if len(b) != ChunkBytes {
 		return checksum.Update(crc, b)
@@ -44,8 +44,8 @@ func AppendChunkCRC(crc, chunk uint32, b []byte) uint32 {
 	return t[0][byte(crc)] ^ t[1][byte(crc>>8)] ^ t[2][byte(crc>>16)] ^ t[3][crc>>24] ^ chunk
 }
 
-// JoinCRC returns the CRC32C of some bytes followed by n others, at most ChunkBytes. crc is that of
-// the bytes before, next is that of the others.
+// JoinCRC returns the CRC32C of some bytes followed by n others, at most ChunkBytes. crc covers the
+// bytes before, and next covers the others.
 func JoinCRC(crc, next uint32, n int64) uint32 {
 	if n == ChunkBytes {
 		return AppendChunkCRC(crc, next, zeroChunk[:])
@@ -54,8 +54,8 @@ func JoinCRC(crc, next uint32, n int64) uint32 {
 	return checksum.Update(crc, zeroChunk[:n]) ^ checksum.CRC32C(zeroChunk[:n]) ^ next
 }
 
-// BlockCRC returns the CRC32C of a payload of length bytes, from those of its chunks: 4 bytes each,
-// little endian.
+// BlockCRC returns the CRC32C of a payload of length bytes, from the checksums of its chunks: 4
+// bytes each, little endian.
 func BlockCRC(crcs []byte, length int64) (crc uint32) {
 	for off := int64(0); off < length; off += ChunkBytes {
 		crc = JoinCRC(crc, binary.LittleEndian.Uint32(crcs[off/ChunkBytes*4:]), min(length-off, ChunkBytes))

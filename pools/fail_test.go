@@ -82,7 +82,7 @@ func TestFailedWriteAndSync(t *testing.T) {
 // lost.
 //
 // When a quota is full and refuses a sync, the file system may drop all bytes of the file that were
-// not synced yet, including those of other writers. Their own sync may succeed later, but must
+// not synced yet, including the writes of other writers. Their own sync may succeed later, but must
 // return NoSpace. Writers that begin after the refusal are not affected.
 func TestRefusedSync(t *testing.T) {
 	fsys := newFS(t, 3)

@@ -543,7 +543,7 @@ func BenchmarkSweep(b *testing.B) {
 // still accept writes after that.
 func TestUnlinkLost(t *testing.T) {
 	t.Parallel()
-	for _, generation := range []uint64{2, 4} { // only that of 4 has a directory
+	for _, generation := range []uint64{2, 4} { // only generation 4 has a directory
 		fs := newFS(t, 4)
 		lost := Addr{FileID{generation, 0, 1}, 5}
 		p := open(t, fs, 4, lost)

@@ -27,8 +27,8 @@ type Payload struct {
 	Data []byte // Header.Length bytes. Sweep does not keep them.
 }
 
-// Writer writes blocks, for example those of one object, and makes them durable together. It must
-// be used by one goroutine at a time.
+// Writer writes blocks, for example the blocks of one object, and makes them durable together. It
+// must be used by one goroutine at a time.
 type Writer struct {
 	p     *Pools
 	files []writtenFile // in order of first use
@@ -56,7 +56,7 @@ func (w *Writer) WriteBlock(a Addr, off int64, b []byte) error {
 }
 
 // WriteHeaders writes the headers of blocks. It sorts hs by address, and writes headers of
-// neighbouring blocks together. They are durable after Sync. Errors are those of WriteBlock.
+// neighbouring blocks together. They are durable after Sync. It fails like WriteBlock.
 func (w *Writer) WriteHeaders(hs []BlockHeader) error {
 	slices.SortFunc(hs, func(x, y BlockHeader) int { return x.Addr.Compare(y.Addr) })
 	var b []byte
@@ -120,8 +120,8 @@ func (w *Writer) file(id FileID) (*file, error) {
 
 // Sweep writes payloads and their headers with WritePayloads, and makes them durable.
 //
-// A sweep may be repeated, because it writes the same payloads to the same blocks. Errors are those
-// of WriteBlock and Sync.
+// A sweep may be repeated, because it writes the same payloads to the same blocks. It fails like
+// WriteBlock and Sync.
 func (p *Pools) Sweep(ctx context.Context, items []Payload) error {
 	if len(items) == 0 {
 		return nil
@@ -136,7 +136,7 @@ func (p *Pools) Sweep(ctx context.Context, items []Payload) error {
 
 // WritePayloads writes payloads and their headers. It sorts items by address and writes
 // neighbouring blocks together, so that it needs few writes. The payloads are durable after Sync.
-// Errors are those of WriteBlock.
+// It fails like WriteBlock.
 func (w *Writer) WritePayloads(ctx context.Context, items []Payload) error {
 	slices.SortFunc(items, func(x, y Payload) int { return x.Addr.Compare(y.Addr) })
 	buf := w.p.staging.Get().(*[]byte)

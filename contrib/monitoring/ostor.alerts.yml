@@ -205,7 +205,7 @@ groups:
             SlowDown
           description: >-
             Too many wait. Find the user who causes the load with ostor-ctl top, set limits for
-            him, or add a gateway.
+            them, or add a gateway.
           runbook: docs/operations.md#overload
       - alert: OstorPanic
         expr: 'sum by (instance) (increase(ostor_s3gw_panics_total[1h])) > 0'

@@ -26,7 +26,7 @@ type Options struct {
 	Boot      uint64
 	Unit      time.Duration // N of the lease's profile, the unit of all times here
 	Runner    Runner
-	Gateways  []configuration.Gateway // run on this host besides those of the configuration
+	Gateways  []configuration.Gateway // run on this host besides the configured gateways
 	Hostname  string                  // for people
 	Addresses []string                // where other agents reach Answer
 	// Ping asks another host's agent for its last heartbeat. When it is nil, heartbeats come from

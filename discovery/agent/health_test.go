@@ -66,7 +66,7 @@ func TestHealthOfLargeCluster(t *testing.T) {
 }
 
 // TestHealthOfTwoStorages has a cluster of two storages, each with a host, a volume and a gateway.
-// The status of a storage must not count those of the other one.
+// The status of a storage must not count the host, volume and gateway of the other one.
 func TestHealthOfTwoStorages(t *testing.T) {
 	t.Parallel()
 	plan := &configuration.State{}

@@ -449,7 +449,7 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 		return all[turn%len(all)]
 	}
 	// The number of all services decides only for a new service, and for one that was handed over
-	// to balance the hosts. All agents must agree when a host stops or is lost, also those of the
+	// to balance the hosts. All agents must agree when a host stops or is lost, also agents of the
 	// newest release, or else the service waits for 8N.
 	balance := s.generation == 0 || s.released && p.isFit(s.host)
 	return slices.MinFunc(candidates, func(a, b cluster.HostID) int {

@@ -194,7 +194,7 @@ func TestFullMount(t *testing.T) {
 	for _, tc := range []struct {
 		name       string
 		earlier    int // N from the last heartbeat of host 2 to the last one of this host
-		back       int // N from the first heartbeat of this host afterwards to that of host 2
+		back       int // N from the first heartbeat of this host afterwards to host 2's first
 		taken      int // N from there until the service is taken
 		suspicions uint64
 	}{{"both go on", 0, 2, never, 0}, {"both go on, and the last heartbeat was the own one", 2, 3, never, 0},

@@ -67,7 +67,7 @@ func (s *State) Public() *State {
 }
 
 // Rebuilds returns how often the service was made again after its replicas were lost. It is the
-// upper half of the epoch. So all epochs of a new service are higher than those of the lost
+// upper half of the epoch. So all epochs of a new service are higher than the epochs of the lost
 // replicas, which may return.
 func (s *State) Rebuilds() uint32 { return uint32(s.Epoch >> 32) }
 

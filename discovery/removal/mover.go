@@ -23,7 +23,7 @@ const (
 )
 
 // mover copies the objects of one server to others. Its memory depends on the number of workers,
-// and not on that of objects.
+// and not on the number of objects.
 type mover struct {
 	names   *discovery.Topology
 	server  cluster.ServiceID
@@ -32,7 +32,7 @@ type mover struct {
 	lost    bool // the server is gone: only count its objects
 
 	mu    sync.Mutex
-	done  Progress // of all passes; Lost and Examples are those of the last pass
+	done  Progress // of all passes; Lost and Examples describe the last pass
 	last  error    // why an object could not be moved, although it may work later
 	fatal error    // an error that does not pass
 	busy  int64    // objects of this pass that could not be moved yet
@@ -105,7 +105,7 @@ func (m *mover) eachPage(ctx context.Context, ns cluster.NameServer, fn func([]c
 	}
 }
 
-// moveAll moves those of the objects that have names.
+// moveAll moves the objects that have names.
 func (m *mover) moveAll(ctx context.Context, ns cluster.NameServer, ids []cluster.ObjectID) error {
 	holders, err := ns.FindLinks(ctx, m.server, ids)
 	if err != nil {

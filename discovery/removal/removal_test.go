@@ -454,7 +454,7 @@ func TestVolume(t *testing.T) {
 }
 
 // away is an object server that cannot be reached for a while. Its error has a cause of another
-// kind, like that of a missing directory.
+// kind, like the error of a missing directory.
 type away struct {
 	cluster.ObjectServer
 	calls atomic.Int32 // that fail

@@ -74,7 +74,7 @@ func tool(t *testing.T, name, script string) (dir string) {
 	return dir
 }
 
-// TestCephPools chooses among pools that Ceph describes. The answers are those of Ceph 16, without
+// TestCephPools chooses among pools that Ceph describes. The answers come from Ceph 16, without
 // fields that are not read.
 func TestCephPools(t *testing.T) {
 	tool(t, "ceph", `case "$*" in

@@ -24,9 +24,9 @@ type Change struct {
 // Apply walks changes twice, at the same time.
 //
 // After an error the tree has its old root, and a later Apply may succeed: after fault.NoSpace when
-// there is room again, after fault.Invalid with valid changes. Errors of SyncDir are final, and
-// those of Datasync except for lack of space, because then the state of the disk is unknown. Every
-// later Apply fails, and reads continue from the old root.
+// there is room again, after fault.Invalid with valid changes. Errors of SyncDir are final, and so
+// are errors of Datasync except for lack of space, because then the state of the disk is unknown.
+// Every later Apply fails, and reads continue from the old root.
 //
 // ctx can end an Apply until it begins to write its root. One Apply runs at a time, others wait.
 func (t *Tree) Apply(ctx context.Context, lsn uint64, changes iter.Seq[Change]) error {

@@ -17,8 +17,8 @@ const (
 	pageSmall = PageBytes / 3 // smaller pages are merged with a neighbour when they are rewritten
 )
 
-// item is an entry that waits to be written to a page. Entries of a leaf have val or big, those of
-// a branch have child.
+// item is an entry that waits to be written to a page. Entries of a leaf have val or big, entries
+// of a branch have child.
 type item struct {
 	key   []byte
 	val   []byte

@@ -48,7 +48,7 @@ func (s *Snapshot) Release() {
 	}
 }
 
-// oldestPin returns the oldest root that is in use: that of a snapshot, or the current one.
+// oldestPin returns the oldest root that is in use: a snapshot's root, or the current one.
 func (t *Tree) oldestPin() TxID {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -19,7 +19,7 @@ type Boot struct {
 	ID     string // from the kernel
 }
 
-// UnknownBoot is the number of a boot whose kernel shows no id, as that of gVisor. No boot has a
+// UnknownBoot is the number of a boot whose kernel shows no id, as in gVisor. No boot has a
 // higher number, so none proves the end of its processes (rule 4).
 const UnknownBoot = math.MaxUint64
 

@@ -45,7 +45,7 @@
 //     boot 2. If any other number were proof, this owner would count as dead while it replies. For
 //     the same reason the numbers go on when the boots of a host were deleted.
 //
-//     A kernel without a boot id is that of a sandbox such as gVisor. Other sandboxes do not see
+//     A kernel without a boot id belongs to a sandbox such as gVisor. Other sandboxes do not see
 //     its locks. So only a release proves the end of a process there, or to a process there.
 //
 //  5. An owner inherits the files of generation g-1, which means that it continues to write them,

@@ -18,8 +18,8 @@ import (
 var ErrCannotResume error = fault.New(fault.Precondition, "lease: the newest generation cannot be resumed")
 
 // Resumed returns 0 if this owner has made its claim itself. Otherwise it has resumed the
-// generation of a process that has ended (rule 8), and the result is higher than that of every
-// earlier process of the generation. Use it to keep apart what these processes count from 0.
+// generation of a process that has ended (rule 8), and the result is higher than the result in
+// every earlier process of the generation. Use it to keep apart what these processes count from 0.
 func (l *Lease) Resumed() uint32 {
 	if l.resumedFrom == 0 {
 		return 0
@@ -104,7 +104,7 @@ func (o *Options) checkEndedHere(s generations) error {
 }
 
 // claimedHere reports whether this host has made the claims from first to end-1. They matter when
-// the newest manifest, that of end, is torn.
+// the newest manifest, of generation end, is torn.
 func (o *Options) claimedHere(first, end uint64) bool {
 	for g := first; g < end; g++ {
 		c, err := readRecord(o.FS, o.claimName(g), kindClaim, serviceID(o.Dir), g)

@@ -164,7 +164,7 @@ func PeekRecord(b []byte) (lsn LSN, generation uint64, ok bool) {
 	return binary.LittleEndian.Uint64(b[16:]), binary.LittleEndian.Uint64(b[24:]), true
 }
 
-// decodeRecord decodes the first record in b, and returns its size. seed is that of the segment.
+// decodeRecord decodes the first record in b, and returns its size. seed is the segment's seed.
 // The payload points into b. ok is false when there is no valid record: the log ends here, or the
 // record is damaged. The records after it tell which.
 func decodeRecord(b []byte, seed uint32) (r Record, size int, ok bool) {

@@ -34,7 +34,7 @@ type checkpointer struct {
 	// Used by the goroutine only.
 	finished time.Time // when the last checkpoint ended
 	cleaned  bool      // the files of older generations are removed
-	ahead    uint64    // the tree may have changes up to this LSN, beyond that of its root (pieces.go)
+	ahead    uint64    // the tree may have changes up to this LSN, beyond its root's LSN (pieces.go)
 	shrunk   uint64    // transaction of the last root after which the tree was shrunk
 
 	reserveFile chan struct{} // a lock: holds a token while the reserve's file is created or removed; capacity 1

@@ -10,7 +10,7 @@ import (
 type Diff = btree.Diff
 
 // Checkpointed returns the number of the newest checkpoint that the snapshot is based on. Later
-// checkpoints have higher numbers, also those of later owners, except after Adopt.
+// checkpoints have higher numbers, also checkpoints of later owners, except after Adopt.
 func (sn *Snapshot) Checkpointed() uint64 { return uint64(sn.tree.snap.Root().TxID) }
 
 // Diff compares the state of that checkpoint with the one of checkpoint since, which must be an

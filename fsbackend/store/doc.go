@@ -62,7 +62,7 @@
 // # Goroutines
 //
 // The checkpointer (checkpoint.go), the one that publishes high-water marks (highwater.go), and
-// those of package redolog. Close ends them.
+// the goroutines of package redolog. Close ends them.
 //
 // # Lock order
 //

@@ -319,7 +319,7 @@ func (s *Store) inherit(ctx context.Context, prior *Manifest, r *found) (*found,
 }
 
 // checkServed returns fault.Corrupt when files of generation o.Served are missing. prior, the
-// newest manifest, must be that of o.Served or a later one, and its home must have a log (see
+// newest manifest, must belong to o.Served or a later one, and its home must have a log (see
 // Begin).
 func (o *Options) checkServed(prior *Manifest) error {
 	if o.Served == 0 || prior != nil && prior.Generation > o.Served { // a later generation has checked this
@@ -355,7 +355,7 @@ func (s *Store) Begin(ctx context.Context) error {
 	})
 }
 
-// splitHome separates the segments of a home from those of older generations.
+// splitHome separates the segments of a home from the segments of older generations.
 func splitHome(segs []redolog.Segment, home uint64) (own, older []redolog.Segment) {
 	for _, seg := range segs {
 		if seg.Header.Home == home {

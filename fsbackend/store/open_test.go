@@ -469,7 +469,7 @@ func TestSealGivesUp(t *testing.T) {
 	mustClose(t, s)
 }
 
-// TestNewestRoot: a recovery starts from the newer of two roots, that of the manifest and the
+// TestNewestRoot: a recovery starts from the newer of two roots, the root in the manifest and the
 // newest of the home.
 func TestNewestRoot(t *testing.T) {
 	t.Parallel()

@@ -18,7 +18,7 @@ import (
 // and takes their space from what older generations do not need.
 
 // Resumed returns 0 unless an earlier process had the generation of o, too. Then the result is
-// higher than that of all those processes. An Owner says so with a method Resumed.
+// higher than it was in all earlier processes. An Owner says so with a method Resumed.
 func Resumed(o Owner) uint32 {
 	if r, ok := o.(interface{ Resumed() uint32 }); ok {
 		return r.Resumed()

@@ -116,7 +116,7 @@ func TestResumeAfterTornTail(t *testing.T) {
 }
 
 // TestSealOften kills a store again and again on a full file system where it cannot resume. Each
-// generation must find the room for its files in those of the older ones.
+// generation must find the room for its files in the files of the older ones.
 func TestSealOften(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -147,8 +147,8 @@ func TestSealOften(t *testing.T) {
 }
 
 // TestDeletionsMakeRoom fills the file system with values in the tree, and deletes keys in all
-// leaves. A copy of these leaves has no room. The space must come back all the same, also that of
-// an older generation, and no power cut on the way may change what the store has.
+// leaves. A copy of these leaves has no room. The space must come back all the same, also the space
+// of an older generation, and no power cut on the way may change what the store has.
 func TestDeletionsMakeRoom(t *testing.T) {
 	t.Parallel()
 	for _, prior := range []uint64{1, 0} {

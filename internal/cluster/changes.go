@@ -9,7 +9,7 @@ import (
 // them. A change is in the list exactly when it was made, because both are one atomic step. It
 // stays there until a reader has finished it.
 //
-// Only writes with a [Note] are in the list, and those of lifecycle rules in buckets with
+// Only writes with a [Note] are in the list, and changes by lifecycle rules in buckets with
 // AttrNotification or AttrLogging. So other buckets pay nothing.
 
 // Changes are the calls of those who read the changes of names.

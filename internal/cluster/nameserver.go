@@ -22,7 +22,7 @@ type NameServer interface {
 	// waiting changes are as before. It returns fault.NotEmpty, and changes nothing, when the
 	// bucket has an entry, a version or a delete marker here. A sealed bucket stays sealed.
 	//
-	// epoch is that of the bucket's record, as the caller has read it. HoldBucket returns
+	// epoch comes from the bucket's record, as the caller has read it. HoldBucket returns
 	// fault.Stale when UnsealBucket was called for this epoch or a later one.
 	HoldBucket(ctx context.Context, id BucketID, epoch Epoch) error
 	// SealBucket is HoldBucket for a deletion that is certain: it also aborts the running uploads
@@ -82,7 +82,7 @@ type NameServer interface {
 	// to the object server here. So when it returns Unused, nothing here refers to the object
 	// server, and nothing ever will, until somebody calls it with GuardsAllowed.
 	//
-	// epoch is that of the volume's descriptor that the caller has read. After a call with a later
+	// epoch comes from the volume's descriptor that the caller has read. After a call with a later
 	// epoch, RefuseGuards returns fault.Stale and changes nothing. Like UnknownLinks, it returns
 	// fault.Precondition until an administrator has confirmed the names, and fault.Unavailable
 	// while the server builds its index.

@@ -47,8 +47,8 @@ type ObjectServer interface {
 type Locator interface {
 	// Locate returns the record of an object, which says where its bytes are. Package objserver
 	// knows its format. The bytes of the range stay there for some seconds, even if the object is
-	// deleted. Without an error and a record, only ReadObject can read them. The errors are those
-	// of ReadObject.
+	// deleted. Without an error and a record, only ReadObject can read them. It fails like
+	// ReadObject.
 	Locate(ctx context.Context, id ObjectID, offset, length int64) (record []byte, err error)
 }
 

@@ -6,10 +6,10 @@ import "context"
 // that by itself. For all other slots the slot table of the volume is right.
 type SlotReport struct {
 	Has         SlotSet // it has all their names
-	Unpublished SlotSet // those of Has that it has taken, and is about to publish
-	Outgoing    SlotSet // those of Has that it is giving to another name server
+	Unpublished SlotSet // slots of Has that it has taken, and is about to publish
+	Outgoing    SlotSet // slots of Has that it is giving to another name server
 	Lacks       SlotSet // it does not have all their names
-	Rest        SlotSet // those of Lacks of which it may have some or all names, which it does not use
+	Rest        SlotSet // slots of Lacks of which it may have some or all names, which it does not use
 	// Restored says that the names come from a backup, and that the name server has not served
 	// since. At its start it takes the slots that the table gives it, and removes all other names.
 	Restored bool

@@ -110,7 +110,7 @@ type SlotMessage struct {
 	Since    int64  // objects made before this time may have lost their names; milliseconds since 1970
 }
 
-// MoveID identifies a move among those of one name server. Later moves have greater ids.
+// MoveID identifies a move among the moves of one name server. Later moves have greater ids.
 type MoveID struct{ Generation, Number uint64 }
 
 // SlotReply is the reply to a SlotMessage.

@@ -35,8 +35,8 @@ func WriteManual(cmd *cobra.Command, dir string) error {
 	return os.WriteFile(filepath.Join(dir, manualName(cmd)+".1"), []byte(manualPage(cmd)), 0o644)
 }
 
-// documented returns the commands below cmd that have a manual page: those of ostor, and not the
-// ones that cobra adds.
+// documented returns the commands below cmd that have a manual page: ostor's own commands, and not
+// the ones that cobra adds.
 func documented(cmd *cobra.Command) (list []*cobra.Command) {
 	for _, c := range cmd.Commands() {
 		if !c.Hidden && c.Name() != "help" && c.Name() != "completion" {

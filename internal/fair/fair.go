@@ -2,7 +2,7 @@
 // the others.
 //
 // While processors are free, each request starts at once. Otherwise requests wait in a [Queue]. The
-// next one belongs to the tenant with the fewest running requests, and among his parts to the one
+// next one belongs to the tenant with the fewest running requests, and among its parts to the one
 // with the fewest. So a tenant who sends one request after the other hardly waits beside one with
 // thousands of connections, and nobody needs settings. A long request counts for longer than a
 // short one, so nobody has to guess what a request costs.
@@ -53,7 +53,7 @@ const (
 )
 
 // Sender says whose request it is. The tenant is the first of User, Public and Client that is set.
-// The other fields divide his requests into parts.
+// The other fields divide its requests into parts.
 type Sender struct {
 	User   uint64 // the account that signed the request
 	Public uint64 // the owner of the bucket, when the request is anonymous

@@ -49,7 +49,7 @@ func crowd(q *Queue, duration time.Duration, senders ...Sender) map[Sender]int {
 
 func times(n int, s Sender) []Sender { return slices.Repeat([]Sender{s}, n) }
 
-// TestShares: everybody gets the same share of a busy gateway, however many connections he has.
+// TestShares: everybody gets the same share of a busy gateway, however many connections they have.
 // Buckets and addresses get the same share of what their user gets.
 func TestShares(t *testing.T) {
 	t.Parallel()

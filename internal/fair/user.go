@@ -33,7 +33,7 @@ func (c userContext) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// Number returns a number for the tenant of a request, for [WithUser]. It is 0 while only his
+// Number returns a number for the tenant of a request, for [WithUser]. It is 0 while only its
 // address is known.
 func (s *Sender) Number() uint64 {
 	if s.User == 0 && s.Public != 0 {

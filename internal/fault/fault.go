@@ -108,7 +108,7 @@ func (e *Error) Unwrap() error { return e.Err }
 // Is reports whether target is the kind of the error.
 func (e *Error) Is(target error) bool { k, ok := target.(Kind); return ok && k == e.Kind }
 
-// New returns an error with a kind. The message is formatted like that of fmt.Errorf, but without
+// New returns an error with a kind. The message is formatted as by fmt.Errorf, but without
 // %w.
 func New(k Kind, format string, args ...any) error {
 	return &Error{Kind: k, Msg: fmt.Sprintf(format, args...)}

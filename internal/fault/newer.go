@@ -38,7 +38,7 @@ func UnknownTable(tag byte) error {
 }
 
 // maxValueVersion is the highest version that a value will ever have in its first byte. So most
-// bytes that are no value at all are not taken for those of a newer ostor.
+// bytes that are no value at all are not taken for data of a newer ostor.
 const maxValueVersion = 99
 
 // CheckValue returns [Newer] if the first byte of a value, its version, is a later one than newest.
@@ -49,8 +49,8 @@ func CheckValue(what string, value []byte, newest byte) error {
 	return nil
 }
 
-// Undecodable returns the error for a value that does not decode: that of [CheckValue], or else one
-// of the kind Corrupt.
+// Undecodable returns the error for a value that does not decode: the error of [CheckValue], or
+// else one of the kind Corrupt.
 func Undecodable(what string, value []byte, newest byte) error {
 	if err := CheckValue(what, value, newest); err != nil {
 		return err

@@ -3,7 +3,7 @@
 // other files have formats that their packages still read.
 //
 // [Translate] turns such a file into version 1 of its kind in package control, in memory. The
-// package that owns the kind then decodes it and checks its values, like those of any other file.
+// package that owns the kind then decodes it and checks its values, as for any other file.
 // Nothing on the mount is converted. So no crash can interrupt a conversion, a full or read-only
 // storage opens, and so does a backup. An old file goes when the next change replaces it.
 //

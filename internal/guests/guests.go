@@ -45,8 +45,8 @@ func (g *List) Enter(c net.Conn) (leave func()) {
 	}
 }
 
-// CloseOne closes the oldest connection of the address that has most. So a stranger only takes
-// places away from himself. It returns false if there is no guest.
+// CloseOne closes the oldest connection of the address that has most. So strangers only take places
+// away from themselves. It returns false if there is no guest.
 func (g *List) CloseOne() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

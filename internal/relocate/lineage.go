@@ -19,8 +19,9 @@ const timeBytes = len(cluster.ObjectID{}) - len(Lineage{})
 func LineageOf(id cluster.ObjectID) Lineage { return Lineage(id[timeBytes:]) }
 
 // Successor returns the id for a copy that replaces an object. It has the present time, because the
-// search for orphans examines only ids after those of its last run. The time is later than that of
-// id even if the clock was set back, so a lineage never returns to an id that is queued as garbage.
+// search for orphans examines only ids after the ids of its last run. The time is later than the
+// time of id even if the clock was set back, so a lineage never returns to an id that is queued as
+// garbage.
 func Successor(id cluster.ObjectID) cluster.ObjectID {
 	ms := max(time.Now().UnixMilli(), id.Made().UnixMilli()+1)
 	for i := range timeBytes {

@@ -81,8 +81,8 @@ func (c *Client) Ping(ctx context.Context) error {
 
 // Upload is Call with a body. size is a hint; it is negative when the size is not known. Upload
 // needs at most 256 KiB of memory. While body is slow, the call does not count for
-// ClientOptions.MaxConns. If there are too many of them, the user with the most loses his last one,
-// which ends with ErrSlow.
+// ClientOptions.MaxConns. If there are too many of them, the user with the most loses their last
+// one, which ends with ErrSlow.
 //
 // When body fails, Upload returns its error, wrapped, and the handler reads fault.Truncated. When
 // the server answers before the end of body, Upload does not read the rest.
@@ -122,8 +122,8 @@ var ErrSlow = fault.New(fault.Busy, "rpc: too many slow transfers")
 
 // DownloadPart is Download for data of which the caller can request the rest with another call. A
 // call with a slow w does not count for ClientOptions.MaxConns. If there are too many of them, the
-// user with the most loses his last one. It ends with ErrSlow, after w has taken what it was given.
-// So does a call with a slow w whose connection breaks.
+// user with the most loses their last one. It ends with ErrSlow, after w has taken what it was
+// given. So does a call with a slow w whose connection breaks.
 func (c *Client) DownloadPart(ctx context.Context, op uint16, request []byte, w io.Writer, size int64, reply []byte) (
 	[]byte, error) {
 	return c.download(ctx, op, request, w, size, reply, true)
@@ -223,8 +223,8 @@ func (x *exchange) broken(err error) error {
 	return x.c.broken(err)
 }
 
-// end returns the connection to the pool. It returns the error of the call, or that of ctx if the
-// call failed because ctx has ended.
+// end returns the connection to the pool. It returns the error of the call, or the error of ctx if
+// the call failed because ctx has ended.
 func (x *exchange) end(err error) error {
 	ended := x.stop != nil && !x.stop()
 	if ended && err != nil && x.ctx.Err() != nil {

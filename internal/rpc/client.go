@@ -245,7 +245,7 @@ func (c *Client) release(cc *clientConn, inOrder bool) {
 }
 
 // setAside frees the place of a connection whose call waits for a slow reader or body. If there are
-// too many of them, the user with the most loses his last one, and its call ends with ErrSlow.
+// too many of them, the user with the most loses their last one, and its call ends with ErrSlow.
 func (c *Client) setAside(cc *clientConn) {
 	var last *clientConn
 	c.mu.Lock()
@@ -294,7 +294,7 @@ func (c *Client) endSlow(cc *clientConn) {
 	cc.close()
 }
 
-// connect opens a connection and exchanges hello and welcome. flags are those of the hello.
+// connect opens a connection and exchanges hello and welcome. The hello carries flags.
 func (c *Client) connect(ctx context.Context, flags uint8) (*clientConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.DialTimeout)
 	defer cancel()

@@ -74,7 +74,7 @@ func TestServerOfFirstRelease(t *testing.T) {
 	}
 }
 
-// answerOnce answers a hello and one request without tracing. flags gets those of the request.
+// answerOnce answers a hello and one request without tracing. flags gets the request's flags.
 func answerOnce(flags chan<- uint8) func(net.Conn) {
 	return func(nc net.Conn) {
 		welcome(nc)

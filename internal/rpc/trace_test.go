@@ -73,6 +73,6 @@ func TestServerWithoutTraces(t *testing.T) {
 	}
 	tracer.Close()
 	if n := len(collector.Spans()); n != 2 {
-		t.Errorf("%d spans, want those of the request and of the call", n)
+		t.Errorf("%d spans, want the spans of the request and of the call", n)
 	}
 }

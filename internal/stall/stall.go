@@ -135,7 +135,7 @@ func (c *conn) applyLocked() error {
 // NetConn lets others find the socket.
 func (c *conn) NetConn() net.Conn { return c.Conn }
 
-// CloseWrite is that of a TCP connection. It does nothing to others.
+// CloseWrite closes the sending side of a TCP connection. It does nothing to others.
 func (c *conn) CloseWrite() error {
 	if t, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return t.CloseWrite()
@@ -143,7 +143,7 @@ func (c *conn) CloseWrite() error {
 	return nil
 }
 
-// SetLinger is that of a TCP connection. It does nothing to others.
+// SetLinger sets the linger time of a TCP connection. It does nothing to others.
 func (c *conn) SetLinger(seconds int) error {
 	if t, ok := c.Conn.(interface{ SetLinger(int) error }); ok {
 		return t.SetLinger(seconds)

@@ -176,7 +176,7 @@ func (s *Span) ID() string {
 	return s.span.SpanContext().TraceID().String()
 }
 
-// Parent identifies a span for another process: the id of the trace, then that of the span.
+// Parent identifies a span for another process: the id of the trace, then the id of the span.
 type Parent [ParentBytes]byte
 
 // ParentBytes is the length of a Parent.

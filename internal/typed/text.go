@@ -67,7 +67,7 @@ func fromWide(b []byte, width int, order binary.ByteOrder) (text []byte, ok bool
 	return text, true
 }
 
-// TextFile reads a file and returns its Text. Its errors are those of os.ReadFile.
+// TextFile reads a file and returns its Text. It fails like os.ReadFile.
 func TextFile(name string) ([]byte, error) {
 	b, err := os.ReadFile(name)
 	return Text(b), err

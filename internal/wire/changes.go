@@ -8,7 +8,7 @@ import (
 
 // Calls about the list of changes, and the notes in requests that change names.
 
-// notes are those of a request that has some. A bit before them says so.
+// notes are the notes of a request, if it has any. A bit before them says so.
 func notes(c *codec, v *[]cluster.Note) {
 	list(c, v, func(c *codec, v *cluster.Note) {
 		u8(c, &v.Queue)

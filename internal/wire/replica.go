@@ -68,8 +68,8 @@ func (c copyOf) Call(ctx context.Context, op uint16, request, reply []byte) ([]b
 	return c.to.Call(ctx, opRecordsOf, encode(nil, &recordsOf{c.home, op, request}, recordsOfFields), reply)
 }
 
-// recordsOf is a request about the records of name server Home, which is sent to its partner. The
-// reply is that of operation Op.
+// recordsOf is a request about the records of name server Home, which is sent to its partner. It
+// gets the reply of operation Op.
 type recordsOf struct {
 	Home    cluster.ServiceID
 	Op      uint16

@@ -90,7 +90,7 @@ func upload(c *codec, v *cluster.Upload) {
 	entry(c, &v.Template)
 }
 
-// condition is that of a request, with the notes of the request.
+// condition is a request's condition, together with its notes.
 func condition(c *codec, v *cluster.Condition, n *[]cluster.Note) {
 	c.string(&v.IfMatch)
 	c.string(&v.IfNoneMatch)

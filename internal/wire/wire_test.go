@@ -52,7 +52,7 @@ func (c *call[S, Q, R]) messages(name string) []message {
 	return []message{messageOf(name+" request", c.request), messageOf(name+" reply", c.reply)}
 }
 
-// The reply is that of the operation inside.
+// It gets the reply of the operation inside.
 func (serveRecordsOf) messages(name string) []message {
 	return []message{messageOf(name+" request", recordsOfFields)}
 }

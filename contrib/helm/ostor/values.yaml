@@ -19,10 +19,10 @@ cluster:
 
 storage:
   existingClaim: "" # a PersistentVolumeClaim; without it, the chart makes one
-  storageClass: "" # default: that of Kubernetes
+  storageClass: "" # default: the cluster's default class
   size: 100Gi
 
-# The first user, who manages all others. In a cluster, "ostor-s3-admin create-user -S" makes him.
+# The first user, who manages all others. In a cluster, run "ostor-s3-admin create-user -S" instead.
 rootUser:
   name: admin # access key
   # A secret with root-user and root-password. Without it, helm makes a random password.
@@ -37,7 +37,7 @@ settings: {}
 # HTTPS at the pods: a secret with tls.crt and tls.key.
 httpsSecret: ""
 
-# Pods get temporary keys with the tokens of their service accounts. issuer is that of this
+# Pods get temporary keys with the tokens of their service accounts. issuer names this
 # Kubernetes, such as https://kubernetes.default.svc.cluster.local; "" = off.
 serviceAccountTokens:
   issuer: ""

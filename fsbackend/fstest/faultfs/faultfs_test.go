@@ -290,7 +290,7 @@ func TestStuckLandsLate(t *testing.T) {
 		t.Fatal(errs)
 	}
 	if got := below()[:6]; got != "later." {
-		t.Errorf("content %q, want that of the late write", got)
+		t.Errorf("content %q, want the content of the late write", got)
 	}
 }
 

@@ -168,7 +168,7 @@ func (in *inode) allocate(host int, mode uint32, off, length int64) syscall.Errn
 	return errnoFrom(in.c.Allocate(mode, off, length))
 }
 
-// read returns what the host sees: its own writes, and those of other hosts that are already
+// read returns what the host sees: its own writes, and the writes of other hosts that are already
 // visible.
 func (in *inode) read(host int, p []byte, off int64) (int, syscall.Errno) {
 	in.mu.Lock()

@@ -111,7 +111,7 @@ func (n *node) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (ino
 	return inode, fs.OK
 }
 
-// staleGen distinguishes the node of a replaced file from that of the file under its own name.
+// staleGen distinguishes the node of a replaced file from the node of the file under its own name.
 const staleGen = 1 << 62
 
 func (n *node) lookupOld(ctx context.Context, at string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {

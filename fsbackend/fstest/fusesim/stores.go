@@ -297,7 +297,7 @@ func (s *sim) removeName(name string, do func() syscall.Errno) syscall.Errno {
 	return errno
 }
 
-// setBlocks sets the number of blocks of a file to that of its largest copy.
+// setBlocks sets the number of blocks of a file to the number in its largest copy.
 func (s *sim) setBlocks(a *fuse.Attr, ino uint64) {
 	if s.stores == nil || a.Mode&syscall.S_IFMT != syscall.S_IFREG {
 		return

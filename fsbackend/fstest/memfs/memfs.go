@@ -93,7 +93,7 @@ func (f *FS) Used() int64 { return f.used.Load() * pageBytes }
 // of f except those that sync. nil removes the hook.
 func (f *FS) OnSync(fn func(op, name string)) { setHook(&f.onSync, fn) }
 
-// BeforeSync sets a hook like that of OnSync, which is called before the sync has any effect.
+// BeforeSync sets a hook like OnSync does, but it is called before the sync has any effect.
 func (f *FS) BeforeSync(fn func(op, name string)) { setHook(&f.beforeSync, fn) }
 
 func setHook(at *atomic.Pointer[func(op, name string)], fn func(op, name string)) {

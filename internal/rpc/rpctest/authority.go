@@ -51,7 +51,7 @@ func (a *Authority) Config(t testing.TB) *tls.Config {
 	return a.ConfigFor(t, role.Host.URI())
 }
 
-// ConfigFor is Config with other URIs than that of a host in the certificate.
+// ConfigFor is Config with other URIs than a host's URI in the certificate.
 func (a *Authority) ConfigFor(t testing.TB, uris ...*url.URL) *tls.Config {
 	t.Helper()
 	key := newKey(t)

@@ -1,4 +1,4 @@
-// Command apicheck compares the Go API of the module in the working directory with that of each
+// Command apicheck compares the Go API of the module in the working directory with the API of each
 // release, by the rules of apidiff. It fails for an incompatible change, and for a new package that
 // other modules can import. `make api` runs it:
 //

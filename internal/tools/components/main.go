@@ -71,7 +71,7 @@ func write(program, version, sbom, licences string) error {
 	for _, c := range all {
 		fmt.Fprintf(text, "\n\n==== %s %s (%s)\n\n", c.Path, c.Version, strings.Join(c.licences, ", "))
 		if same, ok := first[string(c.text)]; ok {
-			fmt.Fprintf(text, "The text is that of %s.\n", same)
+			fmt.Fprintf(text, "The text is the same as for %s.\n", same)
 		} else {
 			first[string(c.text)] = c.Path
 			text.Write(c.text)

@@ -3,7 +3,7 @@
 //	image -arch ARCH -version VERSION -tags TAG,... -licences FILE -o FILE PROGRAM
 //
 // The file is an archive that `docker load`, `podman load` and `skopeo copy oci-archive:` read. The
-// same program gives the same bytes. Times in the image are those of SOURCE_DATE_EPOCH.
+// same program gives the same bytes. Times in the image come from SOURCE_DATE_EPOCH.
 //
 // The program runs as a user without rights. It writes only to the volume /data, and keeps its
 // sockets in /dev/shm. Unlike /run and /tmp, that directory stays writable for any user when Docker
@@ -56,8 +56,8 @@ type image struct {
 	created       time.Time
 }
 
-// user is that of contrib/ostor.sysusers. Its group is 0, because some clusters give each container
-// another user, and only this group.
+// user is defined in contrib/ostor.sysusers. Its group is 0, because some clusters give each
+// container another user, and only this group.
 const user = 791
 
 // commands are the names under which the program does other things than ostor.

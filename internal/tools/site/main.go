@@ -82,7 +82,7 @@ func build(source, to string) error {
 	return nil
 }
 
-// addStatic adds style, scripts, icon and the data of the search. The colours are those of the web
+// addStatic adds style, scripts, icon and the data of the search. The colours come from the web
 // console.
 func (s *site) addStatic(source string, out map[string][]byte) error {
 	entries, err := static.ReadDir("static")
