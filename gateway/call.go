@@ -10,6 +10,7 @@ import (
 	"ostor/gateway/access"
 	"ostor/gateway/account"
 	"ostor/gateway/internal/content"
+	"ostor/gateway/internal/throttle"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fair"
@@ -31,29 +32,29 @@ type call struct {
 
 	span        *trace.Span // nil: the request is not traced
 	who         principal
-	body        bodyReader          // the body as the client sends it
-	sig         *s3.Signature       // set by authenticate; nil for an anonymous request
-	bkt         *cluster.Bucket     // not modified; nil for operations on the account
-	original    time.Time           // of a replica: when the original was written; otherwise zero
-	imports     *importing          // of a version in another store; nil for other requests
-	inside      bool                // the gateway itself sends the request, see serveOwn
-	place       fair.Place          // in the queue of the gateway: enter
-	counted     bool                // in Gateway.inFlight
-	asksForSSE  bool                // a header about encryption was sent: checkRequest
-	limited     bool                // refused because of a limit of the user or the bucket
-	fresh       bool                // bkt was read from the name server for this request
-	form        *postForm           // of POST Object
-	sts         *stsRequest         // of the Security Token Service
-	page        *page               // of a website
-	assumed     map[string][]string // condition keys of a request that is only explained
-	settings    *access.Settings    // of bkt
-	decision    access.Decision     // of authorize
-	policyWork  atomic.Int64        // that decide has done
-	fewBuckets  bool                // ListBuckets shows only those that the caller may use
-	opened      *s3.Body            // of openBody
-	small       []byte              // a small body, verified and kept for a second attempt; a pooled buffer
-	release     func()              // gives small back at the end of the request
-	reserved    []reservation       // by reserve
+	body        bodyReader             // the body as the client sends it
+	sig         *s3.Signature          // set by authenticate; nil for an anonymous request
+	bkt         *cluster.Bucket        // not modified; nil for operations on the account
+	original    time.Time              // of a replica: when the original was written; otherwise zero
+	imports     *importing             // of a version in another store; nil for other requests
+	inside      bool                   // the gateway itself sends the request, see serveOwn
+	place       fair.Place             // in the queue of the gateway: enter
+	counted     bool                   // in Gateway.inFlight
+	asksForSSE  bool                   // a header about encryption was sent: checkRequest
+	limited     bool                   // refused because of a limit of the user or the bucket
+	fresh       bool                   // bkt was read from the name server for this request
+	form        *postForm              // of POST Object
+	sts         *stsRequest            // of the Security Token Service
+	page        *page                  // of a website
+	assumed     map[string][]string    // condition keys of a request that is only explained
+	settings    *access.Settings       // of bkt
+	decision    access.Decision        // of authorize
+	policyWork  atomic.Int64           // that decide has done
+	fewBuckets  bool                   // ListBuckets shows only those that the caller may use
+	opened      *s3.Body               // of openBody
+	small       []byte                 // a small body, verified and kept for a second attempt; a pooled buffer
+	release     func()                 // gives small back at the end of the request
+	reserved    []throttle.Reservation // by reserve
 	bucketLimit struct {
 		once sync.Once
 		err  error

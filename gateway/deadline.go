@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"ostor/gateway/internal/throttle"
 	"ostor/internal/fair"
 	"ostor/internal/stall"
 )
@@ -83,7 +84,7 @@ type bodyReader struct {
 	n        int64
 	end      time.Time // when the body ended or broke off; zero before
 	now      func() time.Time
-	paces    []pace // limits of bandwidth
+	paces    throttle.Paces // limits of bandwidth
 	place    *fair.Place
 	chunked  bool // net/http returns from a read only when the buffer is full or a chunk ends
 }
@@ -92,14 +93,14 @@ func (b *bodyReader) Read(p []byte) (int, error) {
 	b.place.Pause()
 	defer b.place.Resume()
 	if len(b.paces) > 0 {
-		p = p[:min(len(p), pieceOf(b.paces))]
+		p = p[:min(len(p), b.paces.Piece())]
 	}
 	if b.chunked {
 		p = p[:min(len(p), progressBytes/2)]
 	}
 	n, err := b.ReadCloser.Read(p)
-	for i := range b.paces {
-		b.paces[i].moved(n)
+	if len(b.paces) > 0 {
+		b.paces.Moved(n)
 	}
 	b.n += int64(n)
 	b.progress.add(n)
@@ -112,4 +113,11 @@ func (b *bodyReader) Read(p []byte) (int, error) {
 		}
 	}
 	return n, err
+}
+
+// Excuse implements [throttle.Client].
+func (b *bodyReader) Excuse() {
+	if b.progress.rc != nil && b.end.IsZero() {
+		b.progress.extend(time.Now())
+	}
 }

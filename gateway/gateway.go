@@ -21,6 +21,7 @@ import (
 	"ostor/gateway/changes"
 	"ostor/gateway/intent"
 	"ostor/gateway/internal/content"
+	"ostor/gateway/internal/throttle"
 	"ostor/gateway/kms"
 	"ostor/gateway/notify"
 	"ostor/gateway/proxies"
@@ -187,8 +188,7 @@ type Gateway struct {
 	manager      *admin.Manager // nil = no management API
 	traffic      *traffic.Log
 	policyLog    policyLog
-	quotas       quotas
-	rates        rates
+	throttle     *throttle.Throttle
 	logs         *bucketlog.Log
 	logsExpiry   atomic.Bool // this gateway has seen a bucket with an access log and lifecycle rules
 	sender       *notify.Sender
@@ -203,7 +203,6 @@ type Gateway struct {
 	hostIDHeader []string
 	requestBase  uint64
 	requests     atomic.Uint64
-	slots        int64
 	queue        *fair.Queue
 	memory       int64        // that requests may need
 	inFlight     atomic.Int64 // requests that have had a turn in queue
@@ -223,7 +222,7 @@ func New(o Options) (*Gateway, error) {
 		topology: o.Topology, accounts: o.Accounts, lookup: o.Accounts.Lookup, regions: newRegions(o.Region),
 		clock: o.Clock, log: o.Logger, accessLog: o.AccessLog, serviceID: o.ServiceID, tracer: o.Tracer,
 		defaultCORS: o.DefaultCORS, sigV2: o.SigV2, mountLost: o.MountLost, tls: o.TLS,
-		traffic: o.Traffic, requestBase: rand.Uint64(), slots: int64(o.Limits.Requests), turns: newBucketTurns(),
+		traffic: o.Traffic, requestBase: rand.Uint64(), turns: newBucketTurns(),
 		policyLog: newPolicyLog(),
 	}
 	yes := func() bool { return true }
@@ -258,14 +257,13 @@ func New(o Options) (*Gateway, error) {
 	if g.log == nil {
 		g.log = slog.New(slog.DiscardHandler)
 	}
-	if g.slots == 0 {
-		g.slots = defaultRequests
-	}
+	slots := cmp.Or(o.Limits.Requests, defaultRequests)
+	g.throttle = throttle.New(g.topology, g.clock, slots)
 	g.memory = cmp.Or(o.Limits.Memory, defaultMemory)
-	g.queue = fair.New(int(g.slots), g.memory)
-	g.forms.limit = int(g.slots)
 	g.content = content.New(content.Options{
 		Topology: g.topology, Clock: g.clock, Logger: g.log, EmbedBytes: o.EmbedBytes})
+	g.queue = fair.New(slots, g.memory)
+	g.forms.limit = slots
 	front, err := NewFront(o.Domains, o.Websites, o.Proxies)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"ostor/gateway/internal/listing"
+	"ostor/gateway/internal/pages"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
@@ -91,6 +92,51 @@ func (g *Gateway) listObjects(c *call) error {
 		}
 		x.Close("ListBucketResult")
 	})
+}
+
+// wantsPage reports whether a ListObjects request comes from a browser, which gets the listing of a
+// public bucket as a page. SDKs and curl accept any type (*/*) and get XML. So do signed requests,
+// and requests with list-type or encoding-type, because only programs send them.
+//
+// Each link of the page repeats prefix, marker and delimiter, so they may not be longer than a key.
+// Longer ones match no key, and get an empty listing as XML.
+func (c *call) wantsPage() bool {
+	if c.query.has("list-type") || !c.who.anonymous || c.query.has("encoding-type") {
+		return false
+	}
+	for _, name := range []string{"prefix", "marker", "delimiter"} {
+		if len(c.query.get(name)) > s3.MaxKeyBytes {
+			return false
+		}
+	}
+	return pages.Wanted(c.r.Header["Accept"])
+}
+
+// listPage answers ListObjects with a page that shows one directory, from the marker on. The
+// delimiter is a slash unless the URL has another one.
+func (g *Gateway) listPage(c *call) (err error) {
+	q := c.query
+	page := pages.Listing{
+		Bucket: c.bucket, Hosted: c.hosted != "", HasDelimiter: q.has("delimiter"), HasLimit: q.has("max-keys"),
+		Request: cluster.ListRequest{Bucket: c.bkt.ID, Prefix: q.get("prefix"), Delimiter: "/", After: q.get("marker")},
+	}
+	r := &page.Request
+	if page.HasDelimiter {
+		r.Delimiter = q.get("delimiter")
+	}
+	if r.Limit, err = q.count("max-keys", listing.MaxItems, listing.MaxItems); err != nil {
+		return err
+	}
+	if r.Limit > 0 {
+		if page.Found, err = listing.Objects(c.r.Context(), g.topology, *r); err != nil {
+			return err
+		}
+	}
+	h := c.w.Header()
+	h["Vary"] = append(append([]string(nil), h["Vary"]...), "Accept")
+	h["Content-Security-Policy"] = pages.Policy
+	c.set("Content-Type", pages.ContentType)
+	return page.Write(c.w)
 }
 
 // A continuation token is a version byte and the last returned name, in base64. So the server needs

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"ostor/gateway/internal/throttle"
 	"ostor/internal/cluster"
 )
 
@@ -64,7 +65,7 @@ func (l *policyLog) change(c *call, do func() error) error {
 	if c.g.manager == nil || c.g.manager.Audit == nil {
 		return do()
 	}
-	of := rateOf{user: c.who.user, kind: "policy"}
+	of := throttle.Subject{User: c.who.user}
 	if wait := l.take(c.who.user, c.g.clock()); wait > 0 {
 		return c.slowDown(of, wait)
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"ostor/gateway/internal/throttle"
 	"ostor/gateway/s3"
 	"ostor/internal/fair"
 )
@@ -21,8 +22,8 @@ type response struct {
 	refused bool // the client does not take the reply
 	status  int  // 0 before the reply began
 	bytes   int64
-	first   time.Time // when the reply began
-	paces   []pace    // limits of bandwidth
+	first   time.Time      // when the reply began
+	paces   throttle.Paces // limits of bandwidth
 	place   *fair.Place
 }
 
@@ -49,7 +50,7 @@ func (w *response) Write(p []byte) (int, error) {
 	if len(w.paces) == 0 {
 		n, err = w.ResponseWriter.Write(p)
 	} else {
-		n, err = writePaced(w.ResponseWriter, p, w.paces)
+		n, err = w.paces.Send(w.ResponseWriter, p)
 	}
 	w.bytes += int64(n)
 	if err != nil && !errors.Is(err, http.ErrContentLength) && !errors.Is(err, http.ErrBodyNotAllowed) {

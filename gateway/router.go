@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/gorilla/mux"
+
+	"ostor/gateway/internal/pages"
 )
 
 // ownPrefix begins the paths that belong to the gateway and not to S3. No bucket can have the name
@@ -71,6 +73,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	match.Handler.ServeHTTP(w, r)
 }
 
+func (g *Gateway) serveWelcome(w http.ResponseWriter, r *http.Request) { pages.Welcome(w, r, g.region) }
+
 func (g *Gateway) servePathStyle(w http.ResponseWriter, r *http.Request) { g.serveS3(w, r, "") }
 
 func isOwnPath(r *http.Request, _ *mux.RouteMatch) bool {
@@ -87,4 +91,4 @@ func hasNoOrigin(r *http.Request, _ *mux.RouteMatch) bool { return r.Header["Ori
 
 // isBrowser reports whether the client prefers HTML. S3 clients do not: they get the XML error of
 // an anonymous ListBuckets.
-func isBrowser(r *http.Request, _ *mux.RouteMatch) bool { return prefersHTML(r.Header["Accept"]) }
+func isBrowser(r *http.Request, _ *mux.RouteMatch) bool { return pages.Wanted(r.Header["Accept"]) }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gorilla/mux"
 
+	"ostor/gateway/internal/pages"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -34,7 +35,7 @@ func TestWelcomePage(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"Content-Type": "text/html; charset=utf-8", "X-Content-Type-Options": "nosniff",
-		"Content-Security-Policy": pagePolicy[0], "Vary": "Accept, Authorization",
+		"Content-Security-Policy": pages.Policy[0], "Vary": "Accept, Authorization",
 	} {
 		if got := page.header.Get(name); got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)

@@ -1,16 +1,15 @@
 package gateway
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"html/template"
 	"net/http"
 	"strconv"
 	"strings"
 
 	"ostor/gateway/access"
+	"ostor/gateway/internal/pages"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -113,7 +112,7 @@ func (g *Gateway) getPage(c *call, index string) error {
 	return err
 }
 
-// getErrorDocument sends the error document of a website for an error e, which is that of err.
+// getErrorDocument sends the error document of a website for err, whose S3 error is e.
 func (g *Gateway) getErrorDocument(c *call, key string, e *s3.Error, err error) error {
 	asked := c.key
 	second := g.sendPublic(c, key, page{failed: e})
@@ -189,7 +188,7 @@ func (c *call) follow(r *s3.RoutingRule, key string) error {
 }
 
 // redirectTo redirects the request to another path, and keeps its query. Without a protocol or a
-// host, those of the request stay.
+// host, the request's protocol or host stays.
 func (c *call) redirectTo(status int, protocol string, host *string, path string) error {
 	if protocol == "" {
 		protocol = "http"
@@ -229,33 +228,6 @@ func (c *call) redirect(status int, to string) error {
 	return c.replyEmpty(status)
 }
 
-// errorPage has the form of Amazon's pages.
-var errorPage = template.Must(template.New("error").Parse(`<html>
-<head><title>{{.Title}}</title></head>
-<body>
-<h1>{{.Title}}</h1>
-<ul>
-<li>Code: {{.Code}}</li>
-<li>Message: {{.Message}}</li>
-{{- range .Details}}{{if .Value}}
-<li>{{.Name}}: {{.Value}}</li>
-{{- end}}{{end}}
-<li>RequestId: {{.RequestID}}</li>
-<li>HostId: {{.HostID}}</li>
-</ul>
-{{- with .Second}}
-<h3>An Error Occurred While Attempting to Retrieve a Custom Error Document</h3>
-<ul>
-<li>Code: {{.Code}}</li>
-<li>Message: {{.Message}}</li>
-<li>Key: {{$.Key}}</li>
-</ul>
-{{- end}}
-<hr/>
-</body>
-</html>
-`))
-
 // errorCode names an error in the headers of the reply, because HEAD and error documents do not.
 func (c *call) errorCode(e *s3.Error) {
 	c.set("x-amz-error-code", e.Code)
@@ -264,29 +236,24 @@ func (c *call) errorCode(e *s3.Error) {
 
 // replyErrorPage sends a page that describes an error.
 func (c *call) replyErrorPage(e *s3.Error, err error) error {
-	page := struct {
-		s3.ErrorReply
-		Title  string
-		Second *s3.Error
-		Key    string // of the error document
-	}{Title: strconv.Itoa(e.Status) + " " + http.StatusText(e.Status)}
+	page := pages.Error{Status: e.Status}
 	page.Code, page.Message, page.RequestID, page.HostID = e.Code, e.Message, c.id, c.g.hostID
 	page.Details = c.detailsOf(e, err)
 	if none, ok := errors.AsType[*noErrorDocument](err); ok {
 		page.Second, page.Key = none.second, none.key
 	}
-	var b bytes.Buffer
-	if err := errorPage.Execute(&b, &page); err != nil {
+	html, err := page.HTML()
+	if err != nil {
 		return err
 	}
 	c.errorCode(e)
-	c.w.Header()["Content-Security-Policy"] = pagePolicy
-	c.set("Content-Type", "text/html; charset=utf-8")
-	c.set("Content-Length", strconv.Itoa(b.Len()))
+	c.w.Header()["Content-Security-Policy"] = pages.Policy
+	c.set("Content-Type", pages.ContentType)
+	c.set("Content-Length", strconv.Itoa(len(html)))
 	c.w.WriteHeader(e.Status)
 	if c.r.Method == http.MethodHead {
 		return nil
 	}
-	_, err = c.w.Write(b.Bytes())
+	_, err = c.w.Write(html)
 	return err
 }

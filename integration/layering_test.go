@@ -103,7 +103,9 @@ var arrows = map[string]string{
 	"gateway/sse":              "internal/cluster base", // encryption of objects; knows no HTTP and no server
 	"gateway/proxies":          "base",                  // who sent a request that came through proxies
 	// The parts of the gateway know neither the gateway nor its requests.
-	"gateway/internal/listing": "internal/cluster base", // merges the pages of name servers
+	"gateway/internal/listing":  "internal/cluster base",
+	"gateway/internal/throttle": "gateway/limits internal/cluster base",
+	"gateway/internal/pages":    "gateway/internal/listing gateway/s3 internal/cluster base",
 	// Access decisions know no HTTP and no server.
 	"gateway/access": "gateway/acl gateway/limits gateway/policy internal/cluster base",
 	// It is a client of the gateway, which it knows only as a handler.

@@ -1,4 +1,4 @@
-package gateway
+package pages
 
 import (
 	"bytes"
@@ -13,9 +13,9 @@ var welcomeHTML string
 
 var welcomePage = template.Must(template.New("welcome").Parse(welcomeHTML))
 
-// serveWelcome explains the endpoint to people who open it in a browser. The page shows nothing but
+// Welcome explains the endpoint to people who open it in a browser. The page shows nothing but
 // the region and the address that the browser asked for.
-func (g *Gateway) serveWelcome(w http.ResponseWriter, r *http.Request) {
+func Welcome(w http.ResponseWriter, r *http.Request, region string) {
 	scheme := "http"
 	if r.TLS != nil {
 		scheme = "https"
@@ -24,16 +24,16 @@ func (g *Gateway) serveWelcome(w http.ResponseWriter, r *http.Request) {
 	data := struct {
 		Style            template.CSS
 		Endpoint, Region string
-	}{template.CSS(pageCSS), scheme + "://" + r.Host, g.region}
+	}{template.CSS(pageCSS), scheme + "://" + r.Host, region}
 	if err := welcomePage.Execute(&b, data); err != nil {
 		http.Error(w, "the welcome page is broken", http.StatusInternalServerError)
 		return
 	}
 	h := w.Header()
-	h["Content-Security-Policy"] = pagePolicy
-	h["X-Content-Type-Options"] = noSniff
+	h["Content-Security-Policy"] = Policy
+	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
-	h.Set("Content-Type", "text/html; charset=utf-8")
+	h.Set("Content-Type", ContentType)
 	h.Set("Content-Length", strconv.Itoa(b.Len()))
 	h.Set("Vary", "Accept, Authorization")
 	_, _ = w.Write(b.Bytes()) // an error means that the client left

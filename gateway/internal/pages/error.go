@@ -1,0 +1,35 @@
+package pages
+
+import (
+	"bytes"
+	_ "embed" // the page
+	"html/template"
+	"net/http"
+	"strconv"
+
+	"ostor/gateway/s3"
+)
+
+//go:embed error.html
+var errorHTML string
+
+var errorPage = template.Must(template.New("error").Parse(errorHTML))
+
+// Error is the page of a website for an error. It has the form of Amazon's pages.
+type Error struct {
+	s3.ErrorReply
+	Status int
+
+	Second *s3.Error // why the website's own error document could not be sent; nil if it has none
+	Key    string    // of that document
+}
+
+// Title returns the status with its text, such as "404 Not Found".
+func (e *Error) Title() string { return strconv.Itoa(e.Status) + " " + http.StatusText(e.Status) }
+
+// HTML returns the page.
+func (e *Error) HTML() ([]byte, error) {
+	var b bytes.Buffer
+	err := errorPage.Execute(&b, e)
+	return b.Bytes(), err
+}

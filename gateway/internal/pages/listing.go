@@ -1,0 +1,209 @@
+package pages
+
+import (
+	"bufio"
+	"cmp"
+	_ "embed" // the page
+	"html/template"
+	"io"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ostor/gateway/internal/listing"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/typed"
+)
+
+//go:embed listing.html
+var listingHTML string
+
+var listingPage = template.Must(template.New("list").Parse(listingHTML))
+
+// Listing is the page that shows one directory of a public bucket, from a marker on.
+type Listing struct {
+	Bucket  string
+	Hosted  bool // the bucket is a virtual host, so links do not name it
+	Request cluster.ListRequest
+	Found   listing.Page // the answer to Request; Write may change its entries
+
+	// The URL of the page has these parameters, so its links keep them.
+	HasDelimiter, HasLimit bool
+}
+
+// Write sends the page while it is made, because with the longest keys it has 8 MB.
+func (l *Listing) Write(w io.Writer) error {
+	out := bufio.NewWriterSize(w, 32<<10)
+	if err := listingPage.Execute(out, l.data()); err != nil {
+		return err
+	}
+	return out.Flush()
+}
+
+// pageData is the content of the page. A name with an empty URL is shown without a link.
+type pageData struct {
+	Title, Count    string
+	Style           template.CSS
+	Crumbs          []pageLink
+	Up, First, Next template.URL
+	Folders         iter.Seq[pageLink]
+	Files           iter.Seq[pageFile]
+	Empty           bool
+}
+
+type pageLink struct {
+	Name string
+	URL  template.URL
+}
+
+type pageFile struct {
+	pageLink
+	Size, Date, Stamp string
+	Bytes             int64
+}
+
+func (l *Listing) data() *pageData {
+	r, page := &l.Request, &l.Found
+	d := &pageData{Style: template.CSS(pageCSS)}
+	dir := r.Prefix[:lastDelimiter(r.Prefix, r.Delimiter)]
+	d.Crumbs = l.crumbsOf(dir)
+	if n := len(d.Crumbs); n > 1 {
+		d.Up = d.Crumbs[n-2].URL
+	}
+	if rest := r.Prefix[len(dir):]; rest != "" {
+		d.Crumbs = append(d.Crumbs, pageLink{Name: s3.Shown(rest) + "…"})
+	} else {
+		d.Crumbs[len(d.Crumbs)-1].URL = ""
+	}
+	d.Title = l.Bucket
+	if r.Prefix != "" {
+		d.Title += "/" + s3.Shown(r.Prefix)
+	}
+	d.Folders = func(yield func(pageLink) bool) {
+		for _, p := range page.Prefixes {
+			if !yield(pageLink{s3.Shown(p[len(dir):]), l.listURL(p, "")}) {
+				return
+			}
+		}
+	}
+	// Some clients create an empty object with the name of a directory, to keep it.
+	files := slices.DeleteFunc(page.Entries, func(e *cluster.Entry) bool { return e.Key == dir && e.Size == 0 })
+	d.Files = func(yield func(pageFile) bool) {
+		for _, e := range files {
+			if !yield(l.pageFile(e, dir)) {
+				return
+			}
+		}
+	}
+	d.Empty = len(page.Prefixes)+len(files) == 0
+	d.Count = plural(len(page.Prefixes), "folder") + ", " + plural(len(files), "object")
+	if r.After != "" {
+		d.First = l.listURL(r.Prefix, "")
+	}
+	if page.More {
+		d.Next = l.listURL(r.Prefix, page.Last)
+		d.Count += ", and more"
+	}
+	return d
+}
+
+func (l *Listing) pageFile(e *cluster.Entry, dir string) pageFile {
+	t := e.Modified.UTC()
+	return pageFile{
+		pageLink: pageLink{cmp.Or(s3.Shown(e.Key[len(dir):]), "./"), l.objectURL(e.Key)},
+		Size:     typed.BinarySize.Format(e.Size), Bytes: e.Size,
+		Date: t.Format("2006-01-02 15:04"), Stamp: t.Format(time.RFC3339),
+	}
+}
+
+// maxCrumbs is the number of parent directories that a page links above its listing. Each link has
+// the whole path to its directory, so the size of all links would be quadratic in the length of the
+// prefix.
+const maxCrumbs = 16
+
+// crumbsOf returns links to the bucket and to the last maxCrumbs directories of the path dir.
+func (l *Listing) crumbsOf(dir string) []pageLink {
+	r := &l.Request
+	var ends []int // of each directory in dir
+	for end := 0; end < len(dir); {
+		end += strings.Index(dir[end:], r.Delimiter) + len(r.Delimiter)
+		ends = append(ends, end)
+	}
+	crumbs := []pageLink{{l.Bucket, l.listURL("", "")}}
+	start := 0
+	if left := len(ends) - maxCrumbs; left > 0 {
+		crumbs = append(crumbs, pageLink{Name: "…"})
+		start, ends = ends[left-1], ends[left:]
+	}
+	for _, end := range ends {
+		name := s3.Shown(strings.TrimSuffix(dir[start:end], r.Delimiter))
+		crumbs = append(crumbs, pageLink{name, l.listURL(dir[:end], "")})
+		start = end
+	}
+	return crumbs
+}
+
+// lastDelimiter returns the position after the last delimiter in a prefix, 0 when it has none.
+func lastDelimiter(prefix, delimiter string) int {
+	if delimiter == "" {
+		return 0
+	}
+	if i := strings.LastIndex(prefix, delimiter); i >= 0 {
+		return i + len(delimiter)
+	}
+	return 0
+}
+
+// base returns the path of the bucket: "/" for a virtual host.
+func (l *Listing) base() string {
+	if l.Hosted {
+		return "/"
+	}
+	return "/" + l.Bucket
+}
+
+// listURL returns the link to the page of a directory. It keeps the options of this request.
+func (l *Listing) listURL(prefix, marker string) template.URL {
+	var q []string
+	add := func(name, value string) { q = append(q, name+"="+s3.URLEncode(value)) }
+	if prefix != "" {
+		add("prefix", prefix)
+	}
+	if marker != "" {
+		add("marker", marker)
+	}
+	if l.HasDelimiter {
+		add("delimiter", l.Request.Delimiter)
+	}
+	if l.HasLimit {
+		add("max-keys", strconv.Itoa(l.Request.Limit))
+	}
+	if len(q) == 0 {
+		return template.URL(l.base())
+	}
+	return template.URL(l.base() + "?" + strings.Join(q, "&"))
+}
+
+// objectURL returns the link to an object. It returns "" for a key with a segment "." or "..",
+// because browsers remove such segments from a path, also when they are escaped. A slash at the
+// beginning of the key is escaped, because two slashes begin a host name.
+func (l *Listing) objectURL(key string) template.URL {
+	for segment := range strings.SplitSeq(key, "/") {
+		if segment == "." || segment == ".." {
+			return ""
+		}
+	}
+	rest := strings.TrimLeft(key, "/")
+	path := strings.TrimSuffix(l.base(), "/") + "/" + strings.Repeat("%2F", len(key)-len(rest)) + s3.URLEncode(rest)
+	return template.URL(path)
+}
+
+func plural(n int, what string) string {
+	if n == 1 {
+		return "1 " + what
+	}
+	return strconv.Itoa(n) + " " + what + "s"
+}

@@ -1,0 +1,71 @@
+// Package pages makes the HTML that browsers get from the S3 endpoint: the [Listing] of a public
+// bucket, the [Welcome] page, and the [Error] page of a website.
+//
+// A page has no script and loads nothing. Every name in it is escaped, and [Policy] forbids the
+// rest. The package asks no server and decides no access: the caller brings what a page shows. It
+// has no state, goroutines or locks.
+package pages
+
+import (
+	"crypto/sha256"
+	_ "embed" // the style
+	"encoding/base64"
+	"strconv"
+	"strings"
+)
+
+// ContentType is the type of all pages.
+const ContentType = "text/html; charset=utf-8"
+
+//go:embed page.css
+var pageCSS string
+
+// Policy is the Content-Security-Policy of all pages, as the value of a header. It allows their
+// style by its digest, and nothing else. A name that is not escaped as it should be can then do no
+// harm. It must not be modified.
+var Policy = []string{"default-src 'none'; style-src 'sha256-" + digestOfStyle() +
+	"'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"}
+
+func digestOfStyle() string {
+	sum := sha256.Sum256([]byte(pageCSS))
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
+// javaAccept begins the Accept header that Java's HttpURLConnection sends unless the program sets
+// one. No browser sends it.
+const javaAccept = "text/html, image/gif, image/jpeg,"
+
+// Wanted reports whether an Accept header names text/html and prefers it to XML (RFC 9110, 12.5.1).
+func Wanted(accept []string) bool {
+	html, xml := 0.0, -1.0
+	any := 0.0
+	for _, line := range accept {
+		if strings.HasPrefix(line, javaAccept) {
+			return false
+		}
+		for part := range strings.SplitSeq(line, ",") {
+			kind, params, _ := strings.Cut(part, ";")
+			q := 1.0
+			for p := range strings.SplitSeq(params, ";") {
+				if v, ok := strings.CutPrefix(strings.TrimSpace(p), "q="); ok {
+					var err error
+					if q, err = strconv.ParseFloat(v, 64); err != nil || q < 0 || q > 1 {
+						q = 0
+					}
+				}
+			}
+			switch strings.ToLower(strings.TrimSpace(kind)) {
+			case "text/html":
+				html = max(html, q)
+			case "application/xml", "text/xml":
+				xml = max(xml, q)
+			case "*/*", "application/*":
+				any = max(any, q)
+			}
+		}
+	}
+	if xml < 0 {
+		xml = any
+	}
+	return html > 0 && html > xml
+}

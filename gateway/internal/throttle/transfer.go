@@ -1,0 +1,145 @@
+package throttle
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"ostor/internal/pause"
+)
+
+// Direction says which way the bytes of a transfer move. Each direction has its own budget.
+type Direction string
+
+// The directions, seen from the gateway.
+const (
+	In  Direction = "in"
+	Out Direction = "out"
+)
+
+// Transfer describes the body of a request or a reply with a limited bandwidth.
+type Transfer struct {
+	Of        Subject
+	Direction Direction
+	Rate      int64 // bytes a second, for all transfers of the subject together
+	Client    Client
+}
+
+// Client is the other end of a transfer.
+type Client interface {
+	// Excuse is called before each wait for the budget, so that the wait does not count as a stall
+	// of the client.
+	Excuse()
+}
+
+// Pace slows one transfer down to one limit of bandwidth.
+type Pace struct {
+	ctx    context.Context // of the request
+	rates  *rates
+	of     rateOf
+	rate   float64
+	client Client
+}
+
+// Begin starts a transfer, which [Paces.End] must end. If the budget is too far in debt, or has too
+// many transfers already, it returns when to try again.
+func (t *Throttle) Begin(ctx context.Context, tr Transfer) (p Pace, wait time.Duration) {
+	r, of := &t.rates, rateOf{tr.Of, string(tr.Direction)}
+	if debt := r.debt(of, r.clock()) / float64(tr.Rate); debt > maxDebt {
+		return p, time.Duration(debt * float64(time.Second))
+	}
+	if !r.beginTransfer(of) {
+		return p, time.Second
+	}
+	return Pace{ctx, r, of, float64(tr.Rate), tr.Client}, 0
+}
+
+// Paces are all limits of one transfer: the user's and the bucket's.
+type Paces []Pace
+
+// Piece returns how many bytes to move between two calls of Moved. With small pieces, many slow
+// transfers share a small limit evenly.
+func (ps Paces) Piece() int {
+	const least, most = 4 << 10, 64 << 10
+	piece := most
+	for i := range ps {
+		piece = min(piece, max(least, int(ps[i].rate/20)))
+	}
+	return piece
+}
+
+// Moved takes n bytes from each budget, and waits while one is empty, or until the request ends.
+func (ps Paces) Moved(n int) {
+	for i := range ps {
+		ps[i].moved(n)
+	}
+}
+
+// Send writes p to w in small pieces, so that a transfer moves evenly.
+func (ps Paces) Send(w io.Writer, p []byte) (n int, err error) {
+	piece := ps.Piece()
+	for n < len(p) && err == nil {
+		var m int
+		m, err = w.Write(p[n:min(n+piece, len(p))])
+		n += m
+		ps.Moved(m)
+	}
+	return n, err
+}
+
+// End ends the transfer.
+func (ps Paces) End() {
+	for i := range ps {
+		ps[i].rates.endTransfer(ps[i].of)
+	}
+}
+
+func (p *Pace) moved(n int) {
+	r := p.rates
+	r.mu.Lock()
+	if s := r.m[p.of]; s != nil {
+		s.left -= float64(n)
+		s.used += float64(n)
+	}
+	r.mu.Unlock()
+	for {
+		wait := r.take(p.ctx, p.of, p.rate, 0)
+		if wait == 0 {
+			return
+		}
+		p.client.Excuse()
+		if pause.For(p.ctx, min(wait, time.Second)) != nil {
+			return
+		}
+	}
+}
+
+// beginTransfer counts a transfer with a limited bandwidth. It returns false when the budget has
+// too many already. They take long, and each has one of the slots that all requests need.
+func (r *rates) beginTransfer(of rateOf) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.transfers[of] >= r.maxTransfers {
+		return false
+	}
+	r.transfers[of]++
+	return true
+}
+
+func (r *rates) endTransfer(of rateOf) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.transfers[of]--; r.transfers[of] == 0 {
+		delete(r.transfers, of)
+	}
+}
+
+// debt returns how many bytes were moved too fast.
+func (r *rates) debt(of rateOf, now time.Time) float64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s := r.m[of]; s != nil && now.Sub(s.at) < debtKept {
+		return max(0, -s.left)
+	}
+	return 0
+}
