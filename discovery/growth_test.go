@@ -224,7 +224,7 @@ func TestNewServers(t *testing.T) {
 	}
 }
 
-// TestGrowOldVolume adds a name server to a volume of the first version. Listings must not need it.
+// TestGrowOldVolume adds a name server to a volume of 0.1.0. Listings must not need it.
 func TestGrowOldVolume(t *testing.T) {
 	t.Parallel()
 	fsys := memfs.New()

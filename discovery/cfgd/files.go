@@ -94,9 +94,10 @@ type Published struct {
 }
 
 // Rebuild makes the service again after most of its replicas were lost. The new service has one
-// replica, in dir. It continues with the newest of two configurations: that of the replica in dir,
-// and the published one. Each of them can be missing. self is only needed without a replica in dir,
-// and the password only without a readable one. Rebuild returns the new configuration.
+// replica, in dir. It continues with the newest of two configurations: the configuration of the
+// replica in dir, and the published one. Each of them can be missing. self is only needed without a
+// replica in dir, and the password only without a readable one. Rebuild returns the new
+// configuration.
 //
 // The replica must not run. Lost replicas that return stop when they see what the new service has
 // published, and it does not listen to them.

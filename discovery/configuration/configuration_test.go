@@ -50,7 +50,7 @@ func apply(t *testing.T, s *State, changes ...Change) *State {
 	return s
 }
 
-// sample is the example of the administrator's guide: two storages with two hosts each.
+// sample has two storages with two hosts each.
 func sample(t *testing.T) *State {
 	t.Helper()
 	return apply(
