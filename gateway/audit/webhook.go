@@ -6,11 +6,14 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ostor/gateway/webhook"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // Webhook sends lines to a URL, one POST request for each, in their order. While the URL does not
@@ -18,9 +21,10 @@ import (
 type Webhook struct {
 	client *webhook.Client
 	log    *slog.Logger
-	ctx    context.Context // ends some seconds after Close
-	stop   context.CancelFunc
-	done   sync.WaitGroup
+	jobs   worker.Group
+	wake   chan struct{} // capacity 1: there is a line, or Close was called
+	next   []byte        // the line that the job tries to send; nil = none
+	sent   atomic.Int64
 
 	mu     sync.Mutex
 	closed bool
@@ -37,12 +41,17 @@ const (
 
 // NewWebhook starts to send to a URL. token is sent as a bearer token, unless it is empty.
 func NewWebhook(url, token string, log *slog.Logger) *Webhook {
-	w := &Webhook{client: webhook.New(url, token), log: log, lines: make(chan []byte, maxQueued)}
-	w.ctx, w.stop = context.WithCancel(context.Background())
-	w.done.Add(1)
-	go w.run()
+	w := &Webhook{client: webhook.New(url, token), log: log, lines: make(chan []byte, maxQueued),
+		wake: make(chan struct{}, 1)}
+	w.jobs.Start(context.Background(), worker.Job{Name: "audit-webhook", First: worker.Idle, Wake: w.wake,
+		Run: w.sendNext, Retry: worker.Backoff{First: firstPause, Max: lastPause},
+		Log: log, Warning: "cannot send an entry of the audit log to the webhook, will retry",
+		Report: func() worker.Report { return worker.Count(w.sent.Load(), "entries") }})
 	return w
 }
+
+// Jobs describes the background job.
+func (w *Webhook) Jobs() []worker.Status { return w.jobs.Status() }
 
 // Send queues a line.
 func (w *Webhook) Send(line []byte) {
@@ -51,6 +60,7 @@ func (w *Webhook) Send(line []byte) {
 	if !w.closed {
 		select {
 		case w.lines <- bytes.Clone(line):
+			pause.Wake(w.wake)
 			return
 		default:
 		}
@@ -66,36 +76,36 @@ func (w *Webhook) Close() {
 		close(w.lines)
 	}
 	w.mu.Unlock()
-	timer := time.AfterFunc(closeWait, w.stop)
-	w.done.Wait()
+	pause.Wake(w.wake)
+	timer := time.AfterFunc(closeWait, w.jobs.Stop)
+	w.jobs.Wait()
 	timer.Stop()
-	w.stop()
 	w.client.Close()
 }
 
-func (w *Webhook) run() {
-	defer w.done.Done()
-	for line := range w.lines {
-		for pause := firstPause; w.ctx.Err() == nil; pause = min(2*pause, lastPause) {
-			err := w.post(line)
-			if err == nil {
-				break
+// sendNext sends the oldest line. After an error it keeps the line for the next round.
+func (w *Webhook) sendNext(ctx context.Context) (time.Duration, error) {
+	if w.next == nil {
+		select {
+		case line, open := <-w.lines:
+			if !open {
+				return worker.Done, nil
 			}
-			if errors.Is(err, fault.Invalid) {
-				w.log.Error("the webhook refuses an entry of the audit log", logkey.Error, err)
-				break
-			}
-			w.log.Warn("cannot send an entry of the audit log to the webhook, will retry", logkey.Error, err)
-			select {
-			case <-time.After(pause):
-			case <-w.ctx.Done():
-			}
+			w.next = line
+		default:
+			return worker.Idle, nil
 		}
 	}
-}
-
-func (w *Webhook) post(line []byte) error {
-	ctx, cancel := context.WithTimeout(w.ctx, sendTimeout)
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	return w.client.Post(ctx, line)
+	switch err := w.client.Post(ctx, w.next); {
+	case err == nil:
+		w.sent.Add(1)
+	case errors.Is(err, fault.Invalid):
+		w.log.Error("the webhook refuses an entry of the audit log", logkey.Error, err)
+	default:
+		return 0, err
+	}
+	w.next = nil
+	return 0, nil
 }

@@ -13,6 +13,6 @@
 //
 // # Goroutines and locks
 //
-// A Log has one goroutine, which waits for the next delivery. During a delivery it starts up to
-// maxDeliveries others. Log.mu is held for short changes in memory only.
+// A Log has one job, which waits for the next delivery. During a delivery it starts up to
+// maxDeliveries goroutines. Log.mu is held for short changes in memory only.
 package bucketlog

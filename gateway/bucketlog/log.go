@@ -3,6 +3,7 @@ package bucketlog
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // Limits of a Log.
@@ -46,20 +48,21 @@ type Options struct {
 // Log collects the lines of all buckets until they are delivered.
 type Log struct {
 	o      Options
-	wake   chan struct{} // capacity 1: there are lines
-	large  chan struct{} // capacity 1: there is a batch of largeBytes
-	stop   chan struct{}
-	done   chan struct{}
+	jobs   worker.Group
+	wake   chan struct{}   // capacity 1: there is a first line, or a batch of largeBytes
+	due    time.Time       // of the next delivery of all batches; zero = none. It belongs to the job
 	ctx    context.Context // of deliveries
 	cancel context.CancelFunc
 	once   sync.Once // for finish
 
-	mu      sync.Mutex
-	open    map[key]*batch // that get new lines
-	all     []*batch       // oldest first
-	bytes   int            // of all lines and batches
-	dropped int            // lines, since the last warning
-	closed  bool
+	mu        sync.Mutex
+	open      map[key]*batch // that get new lines
+	all       []*batch       // oldest first
+	bytes     int            // of all lines and batches
+	dropped   int            // lines, since the last warning
+	closed    bool
+	delivered int64 // batches
+	trouble   error // why batches wait; nil = none has failed
 }
 
 // key says to which batch a line belongs.
@@ -78,14 +81,26 @@ type batch struct {
 
 // New returns a Log. It collects lines, but delivers none before Start.
 func New(o Options) *Log {
-	l := &Log{o: o, wake: make(chan struct{}, 1), large: make(chan struct{}, 1), stop: make(chan struct{}),
-		done: make(chan struct{}), open: map[key]*batch{}}
+	l := &Log{o: o, wake: make(chan struct{}, 1), open: map[key]*batch{}}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
 
 // Start starts the deliveries. The caller must call Close.
-func (l *Log) Start() { go l.run() }
+func (l *Log) Start() {
+	l.jobs.Start(l.ctx, worker.Job{Name: "bucket-logs", First: worker.Idle, Wake: l.wake, Run: l.round, Report: l.report})
+}
+
+// Jobs describes the background job.
+func (l *Log) Jobs() []worker.Status { return l.jobs.Status() }
+
+func (l *Log) report() worker.Report {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	report := worker.Count(l.delivered, "log objects")
+	report.Trouble = l.trouble
+	return report
+}
 
 // Close delivers all lines. It returns when ctx ends at the latest. Lines that come later are lost,
 // such as those about the last log objects. Close may be called again.
@@ -104,12 +119,11 @@ func (l *Log) Close(ctx context.Context) {
 }
 
 func (l *Log) finish() {
-	close(l.stop)
-	<-l.done
+	l.jobs.Stop()
 	l.mu.Lock()
 	l.closed = true
 	l.mu.Unlock()
-	l.deliver(true)
+	_ = l.deliver(true) // it logs the error
 	l.mu.Lock()
 	for _, b := range l.all {
 		l.drop(b)
@@ -145,11 +159,11 @@ func (l *Log) Add(source *cluster.Bucket, at time.Time, line []byte) {
 	l.bytes += len(line)
 	if len(b.Lines) >= largeBytes {
 		delete(l.open, k)
-		pause.Wake(l.large)
+		pause.Wake(l.wake)
 	}
 }
 
-// makeRoom drops the oldest batches until an eighth of the memory is free. Those that could not be
+// makeRoom drops the oldest batches until an eighth of the memory is free. Batches that could not be
 // delivered are first, so that a bucket with a bad target does not cost others their lines.
 // Batches that are being delivered stay: at most maxDeliveries of about largeBytes.
 func (l *Log) makeRoom() {
@@ -186,40 +200,31 @@ func (l *Log) forgetEmpty() {
 	})
 }
 
-// run delivers everything each time when Every has passed since the first line. Large batches do
-// not wait. So a bucket that logs into itself gets one log object in this time, and not one for
-// each log object.
-func (l *Log) run() {
-	defer close(l.done)
-	for {
-		select {
-		case <-l.wake:
-		case <-l.stop:
-			return
-		}
-		over := time.After(l.o.Every())
-		for waiting := true; waiting; {
-			select {
-			case <-l.large:
-				l.deliver(false)
-			case <-over:
-				waiting = false
-			case <-l.stop:
-				return
-			}
-		}
-		l.deliver(true)
-		l.warnDropped()
-		l.mu.Lock()
-		if len(l.all) > 0 { // it could not be delivered, or came meanwhile
-			pause.Wake(l.wake)
-		}
-		l.mu.Unlock()
+// round delivers everything when Every has passed since the first line. Large batches do not wait.
+// So a bucket that logs into itself gets one log object in this time, and not one for each log
+// object. Deliveries use l.ctx, so that the end of the job does not interrupt them.
+func (l *Log) round(context.Context) (time.Duration, error) {
+	all := !l.due.IsZero() && !time.Now().Before(l.due)
+	if l.due.IsZero() {
+		l.due = time.Now().Add(l.o.Every())
 	}
+	err := l.deliver(all)
+	if !all {
+		return time.Until(l.due), err
+	}
+	l.warnDropped()
+	l.due = time.Time{}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.all) > 0 { // they could not be delivered, or came meanwhile
+		return 0, err
+	}
+	return worker.Idle, err
 }
 
-// deliver delivers all batches, or only the large ones that have not failed before.
-func (l *Log) deliver(all bool) {
+// deliver delivers all batches, or only the large ones that have not failed before. It
+// logs new failures, and returns one of the errors.
+func (l *Log) deliver(all bool) error {
 	var todo []*batch
 	l.mu.Lock()
 	for _, b := range l.all {
@@ -242,7 +247,7 @@ func (l *Log) deliver(all bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var first *batch
-	var why error
+	var why, failed error
 	count := 0
 	for i, b := range todo {
 		if failures[i] != nil && !b.failed {
@@ -250,13 +255,19 @@ func (l *Log) deliver(all bool) {
 				first, why = b, failures[i]
 			}
 		}
-		b.failed = failures[i] != nil
+		if b.failed = failures[i] != nil; b.failed {
+			failed = fmt.Errorf("access log of bucket %s: %w", b.Source.Name, failures[i])
+		}
+	}
+	if all || failed != nil {
+		l.trouble = failed
 	}
 	l.forgetEmpty()
 	if first != nil {
 		l.o.Logger.Warn("cannot deliver access logs of buckets, will retry", slog.Int("buckets", count),
 			slog.String(logkey.Bucket, first.Source.Name), slog.Any(logkey.Error, why))
 	}
+	return failed
 }
 
 // deliverOne delivers the lines that a batch has now. After an error it keeps them.
@@ -276,6 +287,7 @@ func (l *Log) deliverOne(b *batch) error {
 	case err == nil:
 		b.Lines = slices.Clone(b.Lines[len(what.Lines):])
 		b.begun = time.Now()
+		l.delivered++
 		l.bytes -= len(what.Lines)
 	case time.Since(b.begun) > keepFor:
 		l.drop(b)

@@ -19,7 +19,7 @@
 //
 // # Goroutines and locks
 //
-// A Reader starts a goroutine for each key in its queue, up to maxWorkers, and one for the search
+// A Reader starts a goroutine for each key in its queue, up to maxWorkers, and a job for the search
 // once a minute. That starts up to maxWorkers others for each name server, and up to
 // maxSearchWorkers in all. Reader.mu is held for short changes in memory only.
 package changes

@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 const (
@@ -46,7 +48,7 @@ type Deliverer interface {
 	Deliver(ctx context.Context, b *cluster.Bucket, changes []cluster.Change) (notes [][]byte, err error)
 }
 
-// Options of New. All are required, except Slow.
+// Options of New. All are required, except Slow and Trouble.
 type Options struct {
 	Topology cluster.Topology
 	Queue    cluster.Queue
@@ -56,7 +58,9 @@ type Options struct {
 	Slow bool
 	// Bucket returns the record of a bucket, or fault.NoBucket.
 	Bucket func(ctx context.Context, name string) (*cluster.Bucket, error)
-	Logger *slog.Logger
+	// Trouble returns why changes wait for their targets, or nil. It must not block.
+	Trouble func() error
+	Logger  *slog.Logger
 }
 
 // Reader reads changes. It is safe for concurrent use.
@@ -64,14 +68,19 @@ type Reader struct {
 	o      Options
 	ctx    context.Context
 	cancel context.CancelFunc
-	stop   chan struct{} // ends the search
-	tasks  sync.WaitGroup
-	begun  atomic.Bool // Start was called
+	stop   chan struct{}  // ends the search
+	jobs   worker.Group   // the search
+	tasks  sync.WaitGroup // workers
+	begun  atomic.Bool    // Start was called
+
+	reporting atomic.Int64 // keys at this moment
+	reported  atomic.Int64 // changes
 
 	mu      sync.Mutex
 	queue   []name
 	workers int
 	closed  bool
+	failure error // of a worker, since the last search began
 }
 
 type name struct {
@@ -90,7 +99,27 @@ func New(o Options) *Reader {
 // Start begins to search for changes that others have left behind. The caller must call Close.
 func (r *Reader) Start() {
 	r.begun.Store(true)
-	r.tasks.Go(r.search)
+	busy := make(chan struct{}, maxSearchWorkers)
+	// A pause, not a ticker: a name server offers nothing a moment before its minute has passed.
+	r.jobs.Start(r.ctx, worker.Job{Name: jobNames[r.o.Queue], First: cluster.TakenFor, Report: r.describe,
+		Run: worker.Every(cluster.TakenFor, func(context.Context) error { return r.search(busy) })})
+}
+
+var jobNames = map[cluster.Queue]string{cluster.QueueEvents: "events", cluster.QueueReplication: "replication"}
+
+// Jobs describes the search and the workers as one background job.
+func (r *Reader) Jobs() []worker.Status { return r.jobs.Status() }
+
+func (r *Reader) describe() worker.Report {
+	report := worker.Count(r.reported.Load(), "changes")
+	report.Busy = r.reporting.Load() > 0
+	if r.o.Trouble != nil {
+		report.Trouble = r.o.Trouble()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	report.Trouble = cmp.Or(report.Trouble, r.failure)
+	return report
 }
 
 // Started reports whether Start was called. The process of a command never calls it.
@@ -109,6 +138,7 @@ func (r *Reader) Close(ctx context.Context) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
+		r.jobs.Stop()
 		r.tasks.Wait()
 	}()
 	select {
@@ -168,6 +198,8 @@ func (r *Reader) read(keys cluster.Keys, n name) error {
 // report gives changes of one key to the handler, and finishes them. done is how many changes
 // nobody has to hear of any more. more says that there are other changes to report now.
 func (r *Reader) report(changes []cluster.Change) (done int, more bool, err error) {
+	r.reporting.Add(1)
+	defer r.reporting.Add(-1)
 	first := &changes[0]
 	b, err := r.o.Bucket(r.ctx, first.BucketName)
 	if err == nil && b.ID != first.Bucket {
@@ -188,6 +220,7 @@ func (r *Reader) report(changes []cluster.Change) (done int, more bool, err erro
 			done++
 		}
 	}
+	r.reported.Add(int64(done))
 	keys, err := r.o.Topology.KeysFor(first.Bucket, first.Key)
 	if err != nil {
 		return 0, false, err
@@ -230,29 +263,25 @@ func (r *Reader) keep(c *cluster.Change) error {
 	return err
 }
 
-// search looks for changes every minute while somebody wants them, until Close is called.
-func (r *Reader) search() {
-	// A pause, not a ticker: a name server offers nothing a moment before its minute has passed.
-	timer := time.NewTimer(cluster.TakenFor)
-	defer timer.Stop()
-	busy := make(chan struct{}, maxSearchWorkers)
-	for ; ; timer.Reset(cluster.TakenFor) {
-		select {
-		case <-r.stop:
-			return
-		case <-timer.C:
-		}
-		if !r.o.Handler.Active() {
-			continue
-		}
-		var servers sync.WaitGroup
-		err := r.o.Topology.EachNameServer(func(ns cluster.NameServer) error {
-			servers.Go(func() { r.warn(r.searchServer(ns, busy)) })
-			return nil
-		})
-		servers.Wait()
-		r.warn(err)
+// search looks for changes on all name servers, if somebody wants them. It returns the error that
+// it has logged last.
+func (r *Reader) search(busy chan struct{}) error {
+	r.mu.Lock()
+	r.failure = nil
+	r.mu.Unlock()
+	if !r.o.Handler.Active() {
+		return nil
 	}
+	var servers sync.WaitGroup
+	err := r.o.Topology.EachNameServer(func(ns cluster.NameServer) error {
+		servers.Go(func() { r.warn(r.searchServer(ns, busy)) })
+		return nil
+	})
+	servers.Wait()
+	r.warn(err)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failure
 }
 
 // searchServer reports what a name server offers. The gateways share this work, because the name
@@ -308,5 +337,8 @@ func (r *Reader) warn(err error) {
 	}
 	if err != nil && r.ctx.Err() == nil {
 		r.o.Logger.Warn("cannot report some changes of objects, will retry", logkey.Error, err)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.failure = err
 	}
 }

@@ -19,6 +19,6 @@
 //
 // # Goroutines and locks
 //
-// A Recorder has one goroutine, which Close ends. It starts up to 16 others for calls to name
+// A Recorder has one job, which Close ends. It starts up to 16 goroutines for calls to name
 // servers, and waits for them. Recorder.mu guards the sums of the running pass.
 package history

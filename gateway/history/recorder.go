@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -19,6 +20,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // Options of New.
@@ -26,7 +28,8 @@ type Options struct {
 	Topology cluster.Topology
 	Traffic  traffic.Periods
 	Name     string // of this gateway, for people
-	// Buckets returns a function that returns the next bucket each time, and nil at the end.
+	// Buckets returns a function that returns the next bucket each time, and nil at the end. nil =
+	// the buckets of Topology
 	Buckets func() (next func(context.Context) (*cluster.Bucket, error), err error)
 	// Space returns the free and the whole size of the storage.
 	Space func() (free, size uint64, err error)
@@ -44,14 +47,13 @@ const (
 	mostHours = 7 * 24          // of traffic that one pass reads, when no gateway has worked for long
 )
 
-// Recorder writes the histories. [Recorder.Start] runs one goroutine, and Close waits for it.
+// Recorder writes the histories. [Recorder.Start] starts its job, and Close waits for it.
 type Recorder struct {
-	o       Options
-	read    Reader
-	ctx     context.Context
-	cancel  context.CancelFunc
-	stopped chan struct{}
-	turn    *turn.Turn[state] // of the goroutine
+	o        Options
+	read     Reader
+	turn     *turn.Turn[state] // of the job
+	jobs     worker.Group
+	recorded atomic.Int64 // buckets
 
 	mu  sync.Mutex
 	sum *sums // of the running pass
@@ -65,29 +67,32 @@ func New(o Options) *Recorder {
 	if o.Small == 0 {
 		o.Small = cluster.MaxUsageBuckets
 	}
-	r := &Recorder{o: o, read: Reader{o.Topology}, stopped: make(chan struct{}),
+	if o.Buckets == nil {
+		o.Buckets = func() (func(context.Context) (*cluster.Bucket, error), error) {
+			walk, err := cluster.WalkBuckets(o.Topology, cluster.ListBucketsRequest{}, cluster.AllBuckets)
+			if err != nil {
+				return nil, err
+			}
+			return walk.Next, nil
+		}
+	}
+	return &Recorder{o: o, read: Reader{o.Topology},
 		turn: &turn.Turn[state]{Topology: o.Topology, Record: stateName, Clock: o.Clock}}
-	r.ctx, r.cancel = context.WithCancel(context.Background())
-	return r
 }
 
 // Start begins to record.
 func (r *Recorder) Start() {
-	go func() {
-		defer close(r.stopped)
-		for pause.For(r.ctx, interval) == nil {
-			if err := r.Record(r.ctx); err != nil && r.ctx.Err() == nil {
-				r.o.Logger.Warn("cannot record the history of usage yet, will retry", logkey.Error, err)
-			}
-		}
-	}()
+	r.jobs.Start(context.Background(), worker.Job{Name: "usage-history", First: interval,
+		Run: worker.Every(interval, r.Record),
+		Log: r.o.Logger, Warning: "cannot record the history of usage yet, will retry",
+		Report: func() worker.Report { return worker.Count(r.recorded.Load(), "buckets") }})
 }
 
 // Close stops the Recorder and waits for it. Another gateway continues.
-func (r *Recorder) Close() {
-	r.cancel()
-	<-r.stopped
-}
+func (r *Recorder) Close() { r.jobs.Stop() }
+
+// Jobs describes the background job.
+func (r *Recorder) Jobs() []worker.Status { return r.jobs.Status() }
 
 // sums are what a pass has found for users and for the volume.
 type sums struct {
@@ -259,6 +264,7 @@ func (r *Recorder) buckets(ctx context.Context, s *state, next func(context.Cont
 		if err := errors.Join(work.Wait(), r.alive(ctx, s)); err != nil {
 			return err
 		}
+		r.recorded.Add(int64(len(page)))
 		if more {
 			if err := pause.For(ctx, time.Since(begin)); err != nil {
 				return err

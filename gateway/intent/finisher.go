@@ -5,11 +5,13 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"ostor/internal/cluster"
+	"ostor/gateway/internal/claim"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/worker"
 )
 
 const (
@@ -24,24 +26,17 @@ const (
 	Bound = Interval + Patience + Interval
 )
 
-// Finisher finds unfinished operations of other gateways and finishes them. [Finisher.Start] runs
-// one goroutine, and Close waits for it.
+// Finisher finds unfinished operations of other gateways and finishes them. [Finisher.Start] starts
+// its job, and Close waits for it.
 type Finisher struct {
-	journal *Journal
-	clock   func() time.Time
+	journal  *Journal
+	clock    func() time.Time
+	once     sync.Once // starts the job
+	jobs     worker.Group
+	finished atomic.Int64
 
-	mu        sync.Mutex               // held during a pass
-	unchanged map[string]unchangedFrom // by the record's name
-
-	once    sync.Once
-	stop    context.CancelFunc
-	stopped chan struct{}
-}
-
-// unchangedFrom says since when a record has had its epoch.
-type unchangedFrom struct {
-	epoch cluster.Epoch
-	since time.Time
+	mu      sync.Mutex             // held during a pass
+	watched map[string]claim.Claim // records that were too young in the last pass, by name
 }
 
 // NewFinisher returns a Finisher for a journal. A nil clock is time.Now. Only differences between
@@ -50,42 +45,30 @@ func NewFinisher(j *Journal, clock func() time.Time) *Finisher {
 	if clock == nil {
 		clock = time.Now
 	}
-	return &Finisher{journal: j, clock: clock, stopped: make(chan struct{})}
+	return &Finisher{journal: j, clock: clock}
 }
 
 // Start begins to make a pass every [Interval].
 func (f *Finisher) Start() {
 	f.once.Do(func() {
-		ctx, cancel := context.WithCancel(context.Background())
-		f.stop = cancel
-		go f.run(ctx)
+		f.jobs.Start(context.Background(), worker.Job{Name: "bucket-deletions", First: Interval, Run: f.round,
+			Log: f.journal.log, Warning: "cannot finish interrupted operations yet",
+			Report: func() worker.Report { return worker.Count(f.finished.Load(), "buckets") }})
 	})
 }
 
 // Close stops the Finisher and waits for it. Another gateway continues the operation that it was
 // working on. Close may be called without Start, and several times.
-func (f *Finisher) Close() {
-	f.once.Do(func() { close(f.stopped) })
-	if f.stop != nil {
-		f.stop()
-	}
-	<-f.stopped
-}
+func (f *Finisher) Close() { f.jobs.Stop() }
 
-func (f *Finisher) run(ctx context.Context) {
-	defer close(f.stopped)
-	tick := time.NewTicker(Interval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		if _, err := f.Pass(ctx); err != nil && ctx.Err() == nil {
-			f.journal.log.Warn("cannot finish interrupted operations yet", slog.Any(logkey.Error, err))
-		}
-	}
+// Jobs describes the background job.
+func (f *Finisher) Jobs() []worker.Status { return f.jobs.Status() }
+
+// round makes a pass. The time that it takes counts as a part of the Interval, because of [Bound].
+func (f *Finisher) round(ctx context.Context) (time.Duration, error) {
+	begun := time.Now()
+	_, err := f.Pass(ctx)
+	return Interval - time.Since(begun), err
 }
 
 // Pass reads all records once and finishes the operations whose records have not changed for
@@ -94,25 +77,23 @@ func (f *Finisher) Pass(ctx context.Context) (left int, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := f.clock()
-	unchanged := make(map[string]unchangedFrom)
+	watched := make(map[string]claim.Claim)
 	var errs []error
 	for after, first := "", true; first || after != ""; first = false {
-		var page []storedRecord
+		var page []listedRecord
 		if page, after, err = f.journal.list(ctx, after); err != nil {
 			return left, errors.Join(append(errs, err)...)
 		}
 		for _, r := range page {
-			u := f.unchanged[r.recordName()]
-			if u.epoch != r.epoch {
-				u = unchangedFrom{r.epoch, now}
-			}
-			if now.Sub(u.since) < Patience {
-				unchanged[r.recordName()] = u
+			c := f.watched[r.recordName()]
+			if c.Observe(r.epoch, now) < Patience {
+				watched[r.recordName()] = c
 				left++
 				continue
 			}
-			switch err := f.journal.finish(ctx, r); {
+			switch err := f.journal.finish(ctx, storedRecord{r.record, c}); {
 			case err == nil:
+				f.finished.Add(1)
 				f.journal.log.Info("interrupted bucket deletion finished",
 					slog.String(logkey.Bucket, r.Name), slog.Int(logkey.Count, r.Takeovers+1))
 			case errors.Is(err, fault.Precondition):
@@ -123,6 +104,6 @@ func (f *Finisher) Pass(ctx context.Context) (left int, err error) {
 			}
 		}
 	}
-	f.unchanged = unchanged
+	f.watched = watched
 	return left, errors.Join(errs...)
 }

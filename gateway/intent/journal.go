@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"ostor/gateway/internal/claim"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
@@ -33,45 +34,40 @@ func New(t cluster.Topology, log *slog.Logger) *Journal {
 	return &Journal{topology: t, log: log}
 }
 
-// storedRecord is a record with the epoch that it has on the name server.
+// storedRecord is a record with this gateway's claim on it.
 type storedRecord struct {
 	record
-	epoch cluster.Epoch
+	claim claim.Claim
 }
 
-func (j *Journal) nameServer() (cluster.NameServer, error) {
-	return j.topology.NameServerOfRecord(directory)
+// listedRecord is a record with the epoch that it has on the name server.
+type listedRecord struct {
+	record
+	epoch cluster.Epoch
 }
 
 // begin makes the record of a new attempt durable. Other gateways may work on the same bucket at
 // the same time. They do no harm.
 func (j *Journal) begin(ctx context.Context, r record) (storedRecord, error) {
 	r.Attempt = fmt.Sprintf("%016x", rand.Uint64())
-	return j.put(ctx, r, 0)
+	return j.put(ctx, storedRecord{record: r})
 }
 
 // takeOver takes a record over from another gateway. It returns fault.Precondition when the record
 // has changed since it was read.
 func (j *Journal) takeOver(ctx context.Context, r storedRecord) (storedRecord, error) {
 	r.Takeovers++
-	return j.put(ctx, r.record, r.epoch)
+	return j.put(ctx, r)
 }
 
-func (j *Journal) put(ctx context.Context, r record, expect cluster.Epoch) (storedRecord, error) {
-	ns, err := j.nameServer()
-	if err == nil {
-		change := cluster.RecordChange{Name: r.recordName(), Value: r.encode(), Expect: expect}
-		err = ns.ApplyRecords(ctx, []cluster.RecordChange{change})
-	}
-	return storedRecord{r, expect + 1}, err
+func (j *Journal) put(ctx context.Context, r storedRecord) (storedRecord, error) {
+	err := r.claim.Write(ctx, j.topology, r.recordName(), r.encode(), time.Now)
+	return r, err
 }
 
 // end removes a record, unless another gateway has taken it over.
 func (j *Journal) end(ctx context.Context, r storedRecord) {
-	ns, err := j.nameServer()
-	if err == nil {
-		err = ns.ApplyRecords(ctx, []cluster.RecordChange{{Name: r.recordName(), Expect: r.epoch}})
-	}
+	err := r.claim.Remove(ctx, j.topology, r.recordName())
 	if err != nil && !errors.Is(err, fault.Precondition) {
 		j.log.Warn("cannot remove the record of a finished operation yet",
 			slog.String(logkey.Bucket, r.Name), slog.Any(logkey.Error, err))
@@ -80,8 +76,8 @@ func (j *Journal) end(ctx context.Context, r storedRecord) {
 
 // list returns one page of the records after a name, and the name to continue after, "" at the end.
 // It logs records that it cannot read, and leaves them out.
-func (j *Journal) list(ctx context.Context, after string) (all []storedRecord, next string, err error) {
-	ns, err := j.nameServer()
+func (j *Journal) list(ctx context.Context, after string) (all []listedRecord, next string, err error) {
+	ns, err := j.topology.NameServerOfRecord(directory)
 	if err != nil {
 		return nil, "", err
 	}
@@ -93,7 +89,7 @@ func (j *Journal) list(ctx context.Context, after string) (all []storedRecord, n
 		r, err := decodeRecord(p.Name, p.Value)
 		switch {
 		case err == nil:
-			all = append(all, storedRecord{r, p.Epoch})
+			all = append(all, listedRecord{r, p.Epoch})
 		case errors.Is(err, fault.NotSupported):
 			j.log.Debug("unfinished operation left to a newer gateway", slog.Any(logkey.Error, err))
 		default:

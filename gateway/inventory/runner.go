@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"ostor/gateway/turn"
 	"ostor/internal/cluster"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 const (
@@ -31,7 +33,7 @@ type Options struct {
 	Topology cluster.Topology
 	Name     string // of this gateway, for people
 	// Buckets returns a function that returns the next bucket after one each time, and nil at the
-	// end.
+	// end. nil = the buckets of Topology
 	Buckets func(after string) (next func(context.Context) (*cluster.Bucket, error), err error)
 	// Configurations returns those of a bucket.
 	Configurations func(*cluster.Bucket) ([]*Configuration, error)
@@ -42,43 +44,55 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Runner makes the inventories. [Runner.Start] runs one goroutine, and Close waits for it.
+// Runner makes the inventories. [Runner.Start] starts its job, and Close waits for it.
 type Runner struct {
-	o       Options
-	ctx     context.Context
-	cancel  context.CancelFunc
-	stopped chan struct{}
-	turn    *turn.Turn[state]
+	o      Options
+	turn   *turn.Turn[state]
+	jobs   worker.Group
+	listed atomic.Int64         // objects
+	missed atomic.Pointer[miss] // the last one; nil = none
+}
+
+// miss is an inventory that could not be written. The next attempt is on another day.
+type miss struct {
+	day int64
+	err error
 }
 
 // New returns a Runner.
 func New(o Options) *Runner {
-	r := &Runner{o: o, stopped: make(chan struct{}),
-		turn: &turn.Turn[state]{Topology: o.Topology, Record: recordName, Clock: o.Clock}}
-	r.ctx, r.cancel = context.WithCancel(context.Background())
-	return r
+	return &Runner{o: o, turn: &turn.Turn[state]{Topology: o.Topology, Record: recordName, Clock: o.Clock}}
 }
 
 // Start begins to look for inventories that are due.
-func (r *Runner) Start() { go r.run() }
+func (r *Runner) Start() {
+	r.jobs.Start(context.Background(), worker.Job{Name: "inventory", First: r.interval(), Report: r.report,
+		Log: r.o.Logger, Warning: "cannot make the inventories of buckets yet",
+		Run: func(ctx context.Context) (time.Duration, error) {
+			err := r.pass(ctx)
+			return r.interval(), err
+		}})
+}
 
 // Close stops the Runner and waits for it. Another gateway continues its work.
-func (r *Runner) Close() {
-	r.cancel()
-	<-r.stopped
+func (r *Runner) Close() { r.jobs.Stop() }
+
+// Jobs describes the background job.
+func (r *Runner) Jobs() []worker.Status { return r.jobs.Status() }
+
+func (r *Runner) report() worker.Report {
+	report := worker.Count(r.listed.Load(), "objects")
+	if m := r.missed.Load(); m != nil && m.day == r.today() {
+		report.Trouble = m.err
+	}
+	return report
 }
+
+// today returns the number of this day since 1970.
+func (r *Runner) today() int64 { return r.o.Clock().UnixNano() / int64(r.o.Day()) }
 
 // interval is the time between two looks at the record: 5 minutes, unless a test has short days.
 func (r *Runner) interval() time.Duration { return max(r.o.Day()/288, time.Second) }
-
-func (r *Runner) run() {
-	defer close(r.stopped)
-	for pause.For(r.ctx, r.interval()) == nil {
-		if err := r.pass(r.ctx); err != nil && r.ctx.Err() == nil {
-			r.o.Logger.Warn("cannot make the inventories of buckets yet", slog.Any(logkey.Error, err))
-		}
-	}
-}
 
 // pass makes all inventories that are due, unless another gateway does.
 func (r *Runner) pass(ctx context.Context) error {
@@ -100,7 +114,7 @@ func (r *Runner) pass(ctx context.Context) error {
 	if err := r.turn.Write(ctx, &s); err != nil {
 		return turn.Taken(err)
 	}
-	next, err := r.o.Buckets(s.After)
+	next, err := r.buckets(s.After)
 	if err != nil {
 		return err
 	}
@@ -117,6 +131,18 @@ func (r *Runner) pass(ctx context.Context) error {
 			return turn.Taken(err)
 		}
 	}
+}
+
+// buckets begins a walk over the buckets after a name.
+func (r *Runner) buckets(after string) (next func(context.Context) (*cluster.Bucket, error), err error) {
+	if r.o.Buckets != nil {
+		return r.o.Buckets(after)
+	}
+	walk, err := cluster.WalkBuckets(r.o.Topology, cluster.ListBucketsRequest{After: after}, cluster.AllBuckets)
+	if err != nil {
+		return nil, err
+	}
+	return walk.Next, nil
 }
 
 // startOf returns when a day begins.
@@ -142,6 +168,7 @@ func (r *Runner) bucket(ctx context.Context, b *cluster.Bucket, s *state, day ti
 		if err != nil {
 			r.o.Logger.Warn("cannot write the inventory "+c.ID, slog.String(logkey.Bucket, b.Name),
 				slog.Any(logkey.Error, err))
+			r.missed.Store(&miss{s.Day, fmt.Errorf("inventory %s of bucket %s: %w", c.ID, b.Name, err)})
 			err = nil
 		}
 	}
@@ -169,6 +196,7 @@ func (r *Runner) inventory(ctx context.Context, b *cluster.Bucket, c *Configurat
 		if err := out.add(ctx, page); err != nil {
 			return err
 		}
+		r.listed.Add(int64(len(page)))
 		last = page[len(page)-1]
 		if err := r.turn.Keep(ctx, s, r.interval()/2); err != nil {
 			return fmt.Errorf("%w: %w", errPass, err)

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ostor/gateway/sse"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // State says whether a service can be used.
@@ -42,11 +44,18 @@ const (
 type Watch struct {
 	service Service
 	log     *slog.Logger
-	failed  chan struct{} // a request found the service unavailable
+	jobs    worker.Group
+	wake    chan struct{} // capacity 1: suspect was set
+	suspect atomic.Bool   // a request found the service unavailable
 	changed chan struct{}
+
+	// These belong to the job.
+	earliest, due time.Time // of the next check
+	checked       string    // the token of the last check
 
 	mu     sync.Mutex
 	state  State
+	cause  error     // why the state is not Works
 	key    string    // the last one that worked; a policy need not allow DefaultKey
 	denied time.Time // of the last warning
 }
@@ -56,7 +65,7 @@ var _ Service = (*Watch)(nil)
 // NewWatch returns a Watch of a service. It checks nothing before Run.
 func NewWatch(s Service, log *slog.Logger) *Watch {
 	return &Watch{service: s, log: log, key: DefaultKey,
-		failed: make(chan struct{}, 1), changed: make(chan struct{}, 1)}
+		wake: make(chan struct{}, 1), changed: make(chan struct{}, 1)}
 }
 
 // NewKey implements Service.
@@ -91,31 +100,51 @@ func (w *Watch) note(name string, err error) {
 	case err == nil:
 		w.key = name
 	case errors.Is(err, fault.Unavailable) && w.state <= TokenEnds:
-		signal(w.failed)
+		w.suspect.Store(true)
+		pause.Wake(w.wake)
 	case errors.Is(err, fault.Denied) && time.Since(w.denied) >= deniedEvery:
 		w.denied = time.Now()
 		w.log.Warn("the policy of the token for Vault denies a key, so the client gets AccessDenied", logkey.Error, err)
 	}
 }
 
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // Run checks the service until ctx ends.
 func (w *Watch) Run(ctx context.Context) {
-	for {
-		token := w.token()
-		found := w.check(ctx)
-		if ctx.Err() != nil {
-			return
-		}
-		w.enter(found)
-		w.wait(ctx, found.next, token)
+	w.jobs.Start(ctx, worker.Job{Name: "kms", Wake: w.wake, Run: w.round, Report: w.report})
+	w.jobs.Wait()
+}
+
+// Jobs describes the background job.
+func (w *Watch) Jobs() []worker.Status { return w.jobs.Status() }
+
+// round makes a check when it is due, or sooner when a request has failed or the token was replaced.
+func (w *Watch) round(ctx context.Context) (time.Duration, error) {
+	if left := time.Until(w.earliest); left > 0 {
+		return left, nil
 	}
+	token, suspect := w.token(), w.suspect.Swap(false)
+	if left := time.Until(w.due); left > 0 && token == w.checked && !suspect {
+		return min(left, lookEvery), nil
+	}
+	found := w.check(ctx)
+	if ctx.Err() != nil {
+		return 0, ctx.Err()
+	}
+	w.enter(found)
+	w.checked, w.earliest, w.due = token, time.Now().Add(leastPause), time.Now().Add(found.next)
+	return leastPause, w.report().Trouble
+}
+
+func (w *Watch) report() (r worker.Report) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch w.state {
+	case TokenEnds:
+		r.Trouble = errors.Join(errors.New("the token for Vault expires soon"), w.cause)
+	case TokenRefused, Away:
+		r.Trouble = w.cause
+	}
+	return r
 }
 
 // token returns the token of the service, "" if it has none.
@@ -124,21 +153,6 @@ func (w *Watch) token() (token string) {
 		token, _ = v.token() // the check reports the error
 	}
 	return token
-}
-
-// wait returns after d, or sooner when a request has failed or the token was replaced.
-func (w *Watch) wait(ctx context.Context, d time.Duration, token string) {
-	end := time.Now().Add(d)
-	_ = pause.For(ctx, leastPause)
-	for time.Now().Before(end) && w.token() == token {
-		select {
-		case <-time.After(min(time.Until(end), lookEvery)):
-		case <-w.failed:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
 }
 
 // finding is the result of a check.
@@ -181,7 +195,7 @@ func (w *Watch) check(ctx context.Context) finding {
 func (w *Watch) enter(f finding) {
 	w.mu.Lock()
 	before := w.state
-	w.state = f.state
+	w.state, w.cause = f.state, f.cause
 	w.mu.Unlock()
 	if f.state == before {
 		return
@@ -200,5 +214,5 @@ func (w *Watch) enter(f finding) {
 	case before != Unknown:
 		w.log.Info("the key management service works again")
 	}
-	signal(w.changed)
+	pause.Wake(w.changed)
 }

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/worker"
 )
 
 // Limits of one target.
@@ -23,6 +25,8 @@ const (
 	lastPause      = time.Minute
 	maxSending     = 64 // messages that are being sent at the same time
 )
+
+var targetBackoff = worker.Backoff{First: firstPause, Max: lastPause}
 
 // outlet sends messages to one target.
 type outlet struct {
@@ -40,8 +44,8 @@ type outlet struct {
 	closed  bool
 
 	// After a failure, one message at a time tries the target.
-	pause  time.Duration // 0 = the target works
-	until  time.Time     // when the pause ends
+	pauses int       // in a row; 0 = the target works
+	until  time.Time // when the pause ends
 	trying bool
 	cause  error
 
@@ -76,6 +80,19 @@ func (o *outlet) fails() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.failures.isProblem(o.now()) || o.oversize.isProblem(o.now())
+}
+
+// trouble returns why events wait for the target, or nil.
+func (o *outlet) trouble() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	switch now := o.now(); {
+	case o.pauses > 0 && now.Sub(o.failures.last) <= staleAfter:
+		return fmt.Errorf("event target %s: %w", o.target.Name, o.cause)
+	case o.oversize.isProblem(now):
+		return fmt.Errorf("event target %s: an event is too large for it", o.target.Name)
+	}
+	return nil
 }
 
 type outletMetrics struct {
@@ -122,7 +139,7 @@ func (o *outlet) admit() (first bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
-	case o.pause == 0:
+	case o.pauses == 0:
 		return false, nil
 	case o.trying || o.now().Before(o.until):
 		return false, o.cause
@@ -140,19 +157,19 @@ func (o *outlet) note(first bool, err error) {
 	}
 	switch {
 	case hasAnswered(err):
-		if o.pause > 0 {
+		if o.pauses > 0 {
 			o.log.Info("an event target answers again", "target", o.target.Name)
 		}
-		o.pause, o.failures = 0, streak{}
+		o.pauses, o.failures = 0, streak{}
 		o.noteAnswer(err)
 	default:
 		o.metrics.failed.Inc()
 		o.failures.add(o.now())
-		if o.pause > 0 && !first {
+		if o.pauses > 0 && !first {
 			return // it was sent before the pause
 		}
-		o.pause = min(max(2*o.pause, firstPause), lastPause)
-		o.until, o.cause = o.now().Add(o.pause), err
+		o.pauses++
+		o.until, o.cause = o.now().Add(targetBackoff.After(o.pauses)), err
 		o.log.Warn("cannot send events to a target, will retry", "target", o.target.Name, logkey.Error, err)
 	}
 }

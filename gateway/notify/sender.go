@@ -5,7 +5,9 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -88,6 +90,17 @@ func (s *Sender) Failing() (names []string) {
 		}
 	}
 	return names
+}
+
+// Trouble returns the errors of the targets for which events wait, or nil.
+func (s *Sender) Trouble() (err error) {
+	s.mu.Lock()
+	outlets := s.outlets
+	s.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(outlets)) {
+		err = errors.Join(err, outlets[name].trouble())
+	}
+	return err
 }
 
 // DoneID returns how Change.Done names a target. It is short, so that the ids of all targets that a

@@ -6,5 +6,5 @@
 //
 // # Goroutines and locks
 //
-// A Log has one goroutine, which Close ends. Log.mu is held for short changes in memory only.
+// A Log has one job, which Close ends. Log.mu is held for short changes in memory only.
 package traffic

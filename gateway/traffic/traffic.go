@@ -2,6 +2,7 @@ package traffic
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // Dir has the files of all gateways.
@@ -79,23 +81,22 @@ type Options struct {
 // Log counts the requests of one gateway.
 type Log struct {
 	o    Options
-	wake chan struct{} // capacity 1: there is something to write
-	full chan struct{} // capacity 1: write it soon
-	stop chan struct{}
-	once sync.Once // closes stop
-	done sync.WaitGroup
+	jobs worker.Group
+	wake chan struct{} // capacity 1: there is a first count, or there are very many
+	once sync.Once     // for Close
 
 	mu  sync.Mutex
 	new map[Key]Counts // since the last write
 
-	// These belong to the goroutine.
-	name  string // of the present period, without extension; "" = none
-	end   time.Time
-	file  fsbackend.File // its log; nil: it must be opened again
-	size  int64
-	total map[Key]Counts // of the period; nil: too many
-	line  []byte         // not durable yet; it will be written again at the same place
-	added map[Key]Counts // the counts in line
+	// These belong to the job.
+	collecting bool   // it waits for FlushEvery after the first count
+	name       string // of the present period, without extension; "" = none
+	end        time.Time
+	file       fsbackend.File // its log; nil: it must be opened again
+	size       int64
+	total      map[Key]Counts // of the period; nil: too many
+	line       []byte         // not durable yet; it will be written again at the same place
+	added      map[Key]Counts // the counts in line
 }
 
 const (
@@ -111,12 +112,16 @@ func Open(o Options) *Log {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	l := &Log{o: o, wake: make(chan struct{}, 1), full: make(chan struct{}, 1), stop: make(chan struct{}),
-		new: map[Key]Counts{}}
-	l.done.Add(1)
-	go l.run()
+	l := &Log{o: o, wake: make(chan struct{}, 1), new: map[Key]Counts{}}
+	l.jobs.Start(context.Background(), worker.Job{Name: "traffic", First: worker.Idle, Wake: l.wake, Run: l.round,
+		Retry: worker.Backoff{First: FlushEvery, Max: FlushEvery}, Log: o.Logger, Warning: flushWarning})
 	return l
 }
+
+const flushWarning = "cannot store the usage of users and buckets, will retry"
+
+// Jobs describes the background job.
+func (l *Log) Jobs() []worker.Status { return l.jobs.Status() }
 
 // Count adds a request.
 func (l *Log) Count(k Key, c Counts) {
@@ -130,59 +135,39 @@ func (l *Log) Count(k Key, c Counts) {
 	sum.Add(c)
 	l.new[k] = sum
 	l.mu.Unlock()
-	if n == 0 {
+	if n == 0 || n == maxKeys/2 && !known {
 		pause.Wake(l.wake)
-	} else if n == maxKeys/2 && !known {
-		pause.Wake(l.full)
 	}
 }
 
 // Close writes the last counts and ends the period.
 func (l *Log) Close() {
-	l.once.Do(func() { close(l.stop) })
-	l.done.Wait()
-}
-
-// run writes the counts. While there are no requests it sleeps until the end of the period.
-func (l *Log) run() {
-	defer l.done.Done()
-	for running := true; running; {
-		var end *time.Timer
-		var over <-chan time.Time
-		if l.name != "" {
-			// Not all gateways should end their periods in the same moment.
-			end = time.NewTimer(l.end.Sub(l.o.Now()) + rand.N(overAfter/2))
-			over = end.C
-		}
-		select {
-		case <-l.wake:
-			running = l.rest()
-		case <-over:
-		case <-l.stop:
-			running = false
-		}
-		if end != nil {
-			end.Stop()
-		}
+	l.once.Do(func() {
+		l.jobs.Stop()
 		if err := l.flush(); err != nil {
-			l.o.Logger.Warn("cannot store the usage of users and buckets, will retry", logkey.Error, err)
-			pause.Wake(l.wake)
+			l.o.Logger.Warn(flushWarning, logkey.Error, err)
 		}
-	}
-	l.endPeriod()
+		l.endPeriod()
+	})
 }
 
-// rest waits until the next write. It returns false when the Log is closed.
-func (l *Log) rest() bool {
-	wait := time.NewTimer(FlushEvery)
-	defer wait.Stop()
-	select {
-	case <-wait.C:
-	case <-l.full:
-	case <-l.stop:
-		return false
+// round writes the counts FlushEvery after the first one, or sooner if they are very many. While
+// there are no requests it sleeps until the end of the period.
+func (l *Log) round(context.Context) (time.Duration, error) {
+	l.mu.Lock()
+	keys := len(l.new)
+	l.mu.Unlock()
+	if !l.collecting && keys > 0 && keys <= maxKeys/2 {
+		l.collecting = true
+		return FlushEvery, nil
 	}
-	return true
+	err := l.flush()
+	l.collecting = err != nil // the retry has waited long enough
+	if l.name == "" {
+		return worker.Idle, err
+	}
+	// Not all gateways should end their periods in the same moment.
+	return l.end.Sub(l.o.Now()) + rand.N(overAfter/2), err
 }
 
 // flush writes what was counted since the last call. After an error it must be called again.

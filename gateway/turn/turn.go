@@ -1,6 +1,6 @@
 // Package turn lets one gateway at a time do background work of a volume. A record of the service
-// bucket has the state of the work. The gateway that works changes it from time to time. When it
-// has not changed for long, another gateway continues.
+// bucket has the state of the work, as JSON. The gateway that works changes it from time to time.
+// When it has not changed for long, another gateway continues. Package claim decides who works.
 //
 // Two gateways may work at the same time for a moment, for example when one was frozen. The next
 // change of the slower one fails: see [Taken].
@@ -12,6 +12,7 @@ import (
 	"errors"
 	"time"
 
+	"ostor/gateway/internal/claim"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -22,9 +23,7 @@ type Turn[S any] struct {
 	Record   string // its name
 	Clock    func() time.Time
 
-	epoch   cluster.Epoch // of the record when it was read last
-	since   time.Time     // since when the record has it
-	changed time.Time     // when this gateway changed the record
+	claim claim.Claim
 }
 
 // Read returns the state, and for how long it has not changed while this gateway looked. Without a
@@ -34,11 +33,7 @@ func (t *Turn[S]) Read(ctx context.Context) (s S, unchanged time.Duration, found
 	if err != nil {
 		return s, 0, false, err
 	}
-	now := t.Clock()
-	if epoch != t.epoch {
-		t.epoch, t.since = epoch, now
-	}
-	return s, now.Sub(t.since), epoch != 0, nil
+	return s, t.claim.Observe(epoch, t.Clock()), epoch != 0, nil
 }
 
 // Read returns the state in a record, and its epoch. Without a record, both are zero.
@@ -60,28 +55,17 @@ func Read[S any](ctx context.Context, t cluster.Topology, record string) (s S, e
 // Write changes the state. With that a gateway takes the turn, and keeps it. Write returns
 // fault.Precondition when another gateway has changed the state since Read.
 func (t *Turn[S]) Write(ctx context.Context, s *S) error {
-	ns, err := t.Topology.NameServerOfRecord(t.Record)
-	if err != nil {
-		return err
-	}
 	value, err := json.Marshal(s)
 	if err != nil {
 		return err
 	}
-	change := cluster.RecordChange{Name: t.Record, Value: value, Expect: t.epoch}
-	if err := ns.ApplyRecords(ctx, []cluster.RecordChange{change}); err != nil {
-		return err
-	}
-	t.epoch++
-	t.changed = t.Clock()
-	t.since = t.changed
-	return nil
+	return t.claim.Write(ctx, t.Topology, t.Record, value, t.Clock)
 }
 
 // Keep is Write if this gateway has not changed the state for a time. The others then see that it
 // still works.
 func (t *Turn[S]) Keep(ctx context.Context, s *S, after time.Duration) error {
-	if t.Clock().Sub(t.changed) < after {
+	if t.Clock().Sub(t.claim.Written()) < after {
 		return nil
 	}
 	return t.Write(ctx, s)

@@ -43,6 +43,9 @@ type Report struct {
 	Trouble error // a problem that outlasts a round, such as a target that does not answer
 }
 
+// Count returns the Report of a job that only counts what it has done.
+func Count(done int64, unit string) Report { return Report{Progress: Progress{Done: done, Unit: unit}} }
+
 // Every returns a Run that calls round with a fixed pause between the calls.
 func Every(pause time.Duration, round func(context.Context) error) func(context.Context) (time.Duration, error) {
 	return func(ctx context.Context) (time.Duration, error) { return pause, round(ctx) }

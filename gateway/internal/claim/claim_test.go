@@ -1,0 +1,44 @@
+package claim
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"ostor/internal/cluster/clustertest"
+	"ostor/internal/fault"
+)
+
+// TestTakeOver lets a second gateway claim the work of a frozen one, which then can neither write
+// nor remove the record.
+func TestTakeOver(t *testing.T) {
+	t.Parallel()
+	const name = "/work"
+	ctx, servers, now := t.Context(), &clustertest.OneRecord{}, time.Unix(0, 0)
+	clock := func() time.Time { return now }
+	var first, second Claim
+	if err := first.Write(ctx, servers, name, []byte("1"), clock); err != nil {
+		t.Fatal(err)
+	}
+	if err := second.Write(ctx, servers, name, []byte("2"), clock); !errors.Is(err, fault.Precondition) {
+		t.Fatalf("a claim without a look at the record: %v", err)
+	}
+	r, err := servers.GetRecord(ctx, name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []time.Duration{0, time.Minute} {
+		now = now.Add(time.Minute)
+		if got := second.Observe(r.Epoch, now); got != want {
+			t.Errorf("unchanged for %v, want %v", got, want)
+		}
+	}
+	if err := second.Write(ctx, servers, name, []byte("2"), clock); err != nil || !second.Written().Equal(now) {
+		t.Fatalf("got %v, written at %v", err, second.Written())
+	}
+	for _, err := range []error{first.Write(ctx, servers, name, []byte("1"), clock), first.Remove(ctx, servers, name)} {
+		if !errors.Is(err, fault.Precondition) {
+			t.Errorf("the first gateway goes on: %v", err)
+		}
+	}
+}
