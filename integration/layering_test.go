@@ -19,15 +19,16 @@ var arrows = map[string]string{
 	"internal/version":             "",
 	"internal/pause":               "",
 	"internal/encodedword":         "",
-	"internal/testseed":            "",                      // seeds of random tests
-	"internal/goldentest":          "",                      // golden files, for tests
-	"internal/longtest":            "",                      // which tests are long
-	"internal/setsum":              "",                      // compares large sets, for checks
-	"internal/typed":               "internal/fault",        // reads values as people type them
-	"internal/plain":               "",                      // makes other people's text safe to print
-	"internal/control":             "base",                  // the format of control files; knows no kind of them
-	"internal/control/controltest": "internal/control base", // control files with wrong content, for tests
-	"internal/format1":             "internal/control base", // reads the control files of 0.1.0
+	"internal/testseed":            "",                               // seeds of random tests
+	"internal/goldentest":          "",                               // golden files, for tests
+	"internal/longtest":            "",                               // which tests are long
+	"internal/setsum":              "",                               // compares large sets, for checks
+	"internal/typed":               "internal/fault",                 // reads values as people type them
+	"internal/plain":               "",                               // makes other people's text safe to print
+	"internal/worker":              "internal/logkey internal/plain", // runs background jobs
+	"internal/control":             "base",                           // the format of control files; knows no kind of them
+	"internal/control/controltest": "internal/control base",          // control files with wrong content, for tests
+	"internal/format1":             "internal/control base",          // reads the control files of 0.1.0
 	// Spans of requests. It is the only user of OpenTelemetry.
 	"internal/trace":               "internal/fault internal/logkey internal/typed",
 	"internal/trace/tracetest":     "base", // a collector for tests
@@ -111,15 +112,16 @@ var arrows = map[string]string{
 	// It is a client of the gateway, which it knows only as a handler.
 	"console": "gateway/account gateway/admin gateway/limits gateway/policy gateway/s3 internal/s3client base",
 	// It finishes operations of dead gateways, and knows only the name servers.
-	"gateway/intent":  "internal/control internal/format1 internal/cluster base",
+	"gateway/intent":  "gateway/internal/claim internal/control internal/format1 internal/cluster base",
 	"gateway/limits":  "base", // pure functions
 	"gateway/webhook": "internal/fault",
 	"gateway/audit":   "gateway/webhook fsbackend internal/cluster base", // the log of changes, on the mount
 	"gateway/traffic": "fsbackend internal/cluster base",                 // requests and bytes, in files on the mount
-	// Usage over time, in records of the name servers.
-	"gateway/turn":    "internal/cluster base",
-	"gateway/history": "gateway/traffic gateway/turn internal/cluster base",
-	"gateway/changes": "internal/cluster base", // it knows only the name servers
+	// One gateway at a time, and the usage over time: both in records of the name servers.
+	"gateway/internal/claim": "internal/cluster",
+	"gateway/turn":           "gateway/internal/claim internal/cluster base",
+	"gateway/history":        "gateway/traffic gateway/turn internal/cluster base",
+	"gateway/changes":        "internal/cluster base", // it knows only the name servers
 	// It collects lines until the gateway stores them.
 	"gateway/bucketlog": "internal/cluster base",
 	// It writes the inventories of buckets as objects. It gets the objects from the gateway.
@@ -153,7 +155,8 @@ var arrows = map[string]string{
 }
 
 const base = "internal/fault internal/invariant internal/checksum internal/logkey internal/pause " +
-	"internal/setsum internal/trace internal/typed internal/plain internal/version internal/encodedword"
+	"internal/setsum internal/trace internal/typed internal/plain internal/version internal/encodedword " +
+	"internal/worker"
 
 func TestArrows(t *testing.T) {
 	t.Parallel()
