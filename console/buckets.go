@@ -100,7 +100,7 @@ func (v *visit) ownBuckets(prefix, token string) (own ownBuckets, err error) {
 	return own, nil
 }
 
-// isPart reports whether htmx asks for a part of a page.
+// isPart reports whether static/hx.js asks for a part of a page.
 func (v *visit) isPart() bool {
 	return v.r.Header.Get("HX-Request") != "" && v.r.Header.Get("HX-Boosted") == "" &&
 		v.r.Header.Get("HX-History-Restore-Request") == ""

@@ -1,7 +1,8 @@
 // Package console is the web console: pages to browse buckets, upload, share and manage.
 //
-// Pages are made on the server from the templates in pages/. htmx replaces parts of them, so there
-// is little script of our own (static/console.js). Nothing is loaded from other servers.
+// Pages are made on the server from the templates in pages/. static/hx.js puts them, or parts of
+// them, into the open document, and static/console.js has dialogs and uploads. Nothing is loaded
+// from other servers.
 //
 // # Guarantees
 //

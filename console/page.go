@@ -137,7 +137,7 @@ func (v *visit) frame(section, title string, data any) *frame {
 // email returns the address of the visitor.
 func (v *visit) email() string { return cmp.Or(v.who.MemberEmail, v.who.Email, "?") }
 
-// fragment sends a part of a page, which htmx puts into the page.
+// fragment sends a part of a page, which static/hx.js puts into the page.
 func (v *visit) fragment(page, name string, data any) error {
 	return v.render(v.w, v.r, http.StatusOK, page, name, data)
 }
@@ -263,7 +263,7 @@ func (c *Console) showProblem(w http.ResponseWriter, r *http.Request, p *problem
 	}
 	status := p.Status
 	if r.Header.Get("HX-History-Restore-Request") != "" {
-		status = http.StatusOK // when somebody goes back, htmx shows no page with another status
+		status = http.StatusOK // browsers would log an error for going back to a deleted object
 	}
 	if err := c.render(w, r, status, page, name, data); err != nil {
 		c.Logger.Error("console: cannot show an error", logkey.Error, err)

@@ -12,7 +12,7 @@ import (
 // some remove that prefix while others pass it on. So the console never writes an absolute path:
 //
 //   - URLs in pages begin with "./", and the <base> of each page leads up to the first page. They
-//     stay right when htmx puts them into a page with another address.
+//     stay right when hx.js puts them into a page with another address.
 //   - Redirects lead up from the address of their request.
 
 // rootOf returns the URL of the first page, for a reply to r. It ends with a slash.

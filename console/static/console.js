@@ -1,11 +1,11 @@
-// The script of the console: dialogs, selections, and uploads. Everything else is HTML and htmx.
+// The script of the console: dialogs, selections, and uploads. Everything else is HTML and hx.js.
 // Pages name what their elements do with data attributes, and this file listens on the document. So
-// it also works for parts that htmx puts in later.
+// it also works for parts that hx.js puts in later.
 "use strict";
 (() => {
   const $ = (selector, within = document) => within.querySelector(selector);
 
-  // All URLs are relative to <base>, which is relative itself. It must stay when htmx changes the address.
+  // All URLs are relative to <base>, which is relative itself. It must stay when hx.js changes the address.
   $("base").href = document.baseURI;
 
   // ---- Small things
@@ -31,7 +31,7 @@
   }
 
   // Only the browser can find out what is at an address.
-  htmx.onLoad((part) => {
+  document.addEventListener("hx:load", ({ detail: { part } }) => {
     const guess = part.matches("[data-probe]") ? part : $("[data-probe]", part);
     if (guess) {
       fetch(guess.dataset.probe, { mode: "no-cors", cache: "no-store", signal: AbortSignal.timeout(5000) })
@@ -55,7 +55,7 @@
 
   // The server compares it with the session, which another tab may have changed.
   const visitor = () => ({ "X-Visitor": $("[data-visitor]")?.dataset.visitor || "" });
-  document.addEventListener("htmx:configRequest", (e) => Object.assign(e.detail.headers, visitor()));
+  document.addEventListener("hx:request", (e) => Object.assign(e.detail.headers, visitor()));
 
   // A message about an error would be behind an open dialog. So it goes into the dialog.
   function alerts() {
@@ -64,27 +64,27 @@
     if (!$("[role=alert]", dialog)) dialog.prepend(Object.assign(make("div"), { role: "alert" }));
     return $("[role=alert]", dialog);
   }
-  document.addEventListener("htmx:beforeSwap", (e) => {
+  document.addEventListener("hx:swap", (e) => {
     if (e.detail.target.id === "alerts") e.detail.target = alerts();
   });
 
   const unreachable = "The server cannot be reached. Try again.";
-  document.addEventListener("htmx:sendError", () => {
+  document.addEventListener("hx:error", () => {
     alerts().replaceChildren(Object.assign(make("p", unreachable), { className: "problem" }));
   });
 
   // A page that deletes many objects sends requests until all are gone. Leaving the page ends that.
   // Otherwise the next reply would bring the page back.
-  const stop = (e) => {
+  document.addEventListener("hx:request", (e) => {
     const work = $("form[data-work]");
-    if (work && e.detail.elt !== work) htmx.trigger(work, "htmx:abort");
-  };
-  document.addEventListener("htmx:beforeRequest", stop);
-  document.addEventListener("htmx:historyCacheMiss", stop);
+    if (work && e.detail.source !== work) hx.abort(work);
+  });
 
   // After a click, a keyboard and a screen reader go on with the new page.
-  document.addEventListener("htmx:afterSettle", (e) => {
-    if (e.detail.target === document.body && document.activeElement === document.body) $("main").focus({ preventScroll: true });
+  let first = true;
+  document.addEventListener("hx:load", (e) => {
+    if (!first && e.detail.part === document.body && document.activeElement === document.body) $("main")?.focus({ preventScroll: true });
+    first = false;
   });
 
   async function copy(button) {
@@ -107,7 +107,7 @@
     $("input", next).focus();
   }
 
-  // Forms that delete something ask first. The listener runs before the one of htmx.
+  // Forms that delete something ask first. The listener runs before the one of hx.js.
   document.addEventListener("submit", (e) => {
     const form = e.target;
     if (form.dataset.confirm && !confirm(form.dataset.confirm)) {
@@ -412,7 +412,7 @@
     show();
     if (uploads.files.every((f) => f.state === "done")) setTimeout(() => { if (!busy()) $("#uploads").hidden = true; }, 6000);
     const rows = $("#rows[data-url]");
-    if (rows) htmx.ajax("GET", rows.dataset.url, { target: rows, swap: "innerHTML" }).catch(() => {}); // htmx:sendError
+    if (rows) hx.reload(rows, rows.dataset.url);
   }
 
   addEventListener("beforeunload", (e) => { if (busy()) e.preventDefault(); });

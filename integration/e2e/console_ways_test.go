@@ -89,11 +89,10 @@ func TestConsoleWays(t *testing.T) {
 		chromedp.WaitVisible(css("[data-shared-origin]")), chromedp.WaitReady(css(".login button:disabled")))
 }
 
-// click clicks an element once htmx has taken it over. Earlier, a link would load a whole page.
+// click clicks an element once the scripts run. Earlier, a link would load a whole page.
 func (c *tab) click(selector string) {
 	c.t.Helper()
-	c.await(fmt.Sprintf("document.readyState == 'complete' && document.querySelector(%q) && "+
-		"!document.querySelector('.htmx-added, .htmx-settling')", selector))
+	c.await(fmt.Sprintf("document.readyState == 'complete' && !!document.querySelector(%q)", selector))
 	c.do(selector, chromedp.Click(css(selector)))
 }
 
