@@ -31,6 +31,9 @@ VAULT ?= $(BIN)/vault/bin
 KUBERNETES ?= $(BIN)/kubernetes/bin
 TOFU ?= $(BIN)/tofu/bin
 ARROW ?= $(BIN)/arrow/bin
+HELM ?= $(BIN)/helm/bin
+# Packages of npm for browsers: the search of the site, and the rules of accessibility for tests.
+WEB = $(abspath $(BIN))/web/node_modules
 # The seed of random tests: from the commit, so that one commit always gives one answer.
 TEST_SEED = $(or $(SEED),$(shell printf %d 0x$$( (git rev-parse HEAD 2>/dev/null || echo 1) | cut -c1-15)))
 # Tests run as "$(TEST) ARGUMENTS $(REPORT)", which prints each package when it is done. With TEST_NOTES=DIR it
@@ -130,8 +133,8 @@ attack: build ## what tenants notice while others attack the server, in five min
 	@$(GO) build -o $(BIN)/test-attack ./integration/attack && $(GO) test -c -o $(BIN)/test-s3 ./integration/s3
 	@$(BIN)/test-attack -bin $(or $(OLD),$(BIN)) -tests $(BIN)/test-s3 -only "$(ONLY)"
 
-e2e: build site ## real S3 clients against real processes, on a FUSE mount and on ostor serve (needs contrib/install-e2e-deps.sh)
-	@OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -parallel 3 -timeout 60m ./integration/e2e/... $(REPORT) -v
+e2e: build site $(WEB) ## real S3 clients against real processes, on a FUSE mount and on ostor serve (needs contrib/install-e2e-deps.sh)
+	@OSTOR_WEB=$(WEB) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -parallel 3 -timeout 60m ./integration/e2e/... $(REPORT) -v
 
 hosts: build ## clusters of real processes that lose hosts, all features at once, and the commands of docs/operations.md (needs root and contrib/install-e2e-deps.sh)
 	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 30m $(addprefix ostor/,$(HOSTS)) $(REPORT) -v
@@ -152,7 +155,8 @@ $(BIN)/vault/bin/vault: CONDA = vault=2.0.1
 $(BIN)/kubernetes/bin/kube-apiserver: CONDA = kubernetes-server=1.34.3 etcd=3.4.16
 $(BIN)/tofu/bin/tofu: CONDA = opentofu=1.11.5 terraform-provider-aws=6.46.0
 $(BIN)/arrow/bin/python3: CONDA = python=3.12 pyarrow=25.0.0 deltalake=1.5.0
-$(BIN)/minio/bin/minio $(BIN)/stores/bin/garage $(BIN)/vault/bin/vault $(BIN)/kubernetes/bin/kube-apiserver $(BIN)/tofu/bin/tofu $(BIN)/arrow/bin/python3:
+$(BIN)/helm/bin/helm: CONDA = kubernetes-helm=4.2.0
+$(BIN)/helm/bin/helm $(BIN)/minio/bin/minio $(BIN)/stores/bin/garage $(BIN)/vault/bin/vault $(BIN)/kubernetes/bin/kube-apiserver $(BIN)/tofu/bin/tofu $(BIN)/arrow/bin/python3:
 	@command -v micromamba >/dev/null || { echo "$(@F) is missing: install micromamba, or say where it is (make help)" >&2; exit 1; }
 	@micromamba create -y -q -p $(abspath $(@D)/..) --override-channels -c conda-forge $(CONDA)
 
@@ -163,10 +167,15 @@ migration: build $(MINIO)/minio $(STORES)/garage ## make minio, and moves Garage
 	@OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_STORES=$(abspath $(STORES)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) \
 	  $(TEST) -parallel 5 -timeout 30m -run '^Test(MinIO|MigrationFrom)' ./integration/e2e $(REPORT) -v
 
+NPM = command -v npm >/dev/null || { echo "install npm: this target needs some of its packages" >&2; exit 1; }; \
+  npm install --silent --prefix $(@D) --save-exact --ignore-scripts --no-audit --no-update-notifier
+
+$(WEB):
+	@$(NPM) axe-core@4.14.1 minisearch@7.2.0
+
 # The tests install these again, from the cache beside them.
 $(BIN)/npm/package-lock.json:
-	@npm install --silent --prefix $(@D) --cache $(@D)/cache --save-exact --ignore-scripts --no-audit --no-update-notifier \
-	  --omit-lockfile-registry-resolved=false @aws-sdk/client-s3@3.1194.0 @aws-sdk/s3-request-presigner@3.1184.0
+	@$(NPM) --cache $(@D)/cache --omit-lockfile-registry-resolved=false @aws-sdk/client-s3@3.1194.0 @aws-sdk/s3-request-presigner@3.1184.0
 
 # With TEST_NOTES it leaves out the pages that make e2e runs.
 clients: build $(TOFU)/tofu $(ARROW)/python3 $(BIN)/npm/package-lock.json ## the pages of docs/clients, also Terraform's AWS provider, uploads from Chromium and Delta Lake (needs npm, and micromamba or TOFU=DIR ARROW=DIR)
@@ -263,8 +272,8 @@ man: program ## manual pages of all commands into ./bin/man, from the texts of -
 	@rm -rf $(BIN)/man && mkdir -p $(BIN)/man
 	@for c in $(CMDS); do $(BIN)/$$c --write-manual-pages $(BIN)/man || exit 1; done
 
-site: ## the documentation as a website into ./dist/site
-	@cd internal/tools && $(GO) test ./site && $(GO) run ./site -source ../.. -o ../../dist/site
+site: $(WEB) ## the documentation as a website into ./dist/site (needs npm)
+	@cd internal/tools && $(GO) test ./site && $(GO) run ./site -source ../.. -minisearch $(WEB)/minisearch -o ../../dist/site
 	@echo "The documentation is in dist/site/index.html"
 
 install: program man ## the program, its links and manual pages into PREFIX/bin and PREFIX/share/man (/usr/local)
@@ -273,7 +282,7 @@ install: program man ## the program, its links and manual pages into PREFIX/bin 
 	@install -d $(DESTDIR)$(PREFIX)/share/man/man1 && install -m 644 $(BIN)/man/* $(DESTDIR)$(PREFIX)/share/man/man1/
 
 # Builds for ARCHES. GO, BIN and VERSION are those of this file.
-PACKAGE = GOTOOLCHAIN=$(NEWEST_GO) GO="$(GO)" BIN="$(BIN)" VERSION="$(VERSION)" contrib/packages/build.sh
+PACKAGE = GOTOOLCHAIN=$(NEWEST_GO) GO="$(GO)" BIN="$(BIN)" WEB="$(WEB)" VERSION="$(VERSION)" contrib/packages/build.sh
 
 packages: ## a deb, an rpm and a tarball into ./dist, for this machine or for ARCHES="amd64 arm64"
 	@$(PACKAGE) packages $(or $(ARCHES),$$($(GO) env GOHOSTARCH))
@@ -281,7 +290,7 @@ packages: ## a deb, an rpm and a tarball into ./dist, for this machine or for AR
 image: ## a container image into ./dist, for this machine or for ARCHES="amd64 arm64"; no container engine is needed
 	@$(PACKAGE) image $(or $(ARCHES),$$($(GO) env GOHOSTARCH))
 
-release: ## packages and images for amd64 and arm64 into ./dist, with checksums, and a signature with SIGNING_KEY=FILE
+release: $(WEB) ## packages and images for amd64 and arm64 into ./dist, with checksums, and a signature with SIGNING_KEY=FILE
 	@$(PACKAGE) all $(or $(ARCHES),amd64 arm64)
 	@SIGNING_KEY="$(SIGNING_KEY)" contrib/packages/sign.sh
 
@@ -312,12 +321,12 @@ packages-test-dist:
 packages-test-machines: packages-test-dist $(DEBIAN)
 	@GOTOOLCHAIN=$(NEWEST_GO) $(PACKAGES_TEST) ./integration/packages $(REPORT) -v
 
-packages-test-pods: packages-test-dist
-	@(cd integration/chart && $(PACKAGES_TEST) -run Pod .) $(REPORT) -v
+packages-test-pods: packages-test-dist $(HELM)/helm
+	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(PACKAGES_TEST) -run Pod .) $(REPORT) -v
 
-# A module of its own, because Helm has many dependencies.
-chart: ## lint and render the Helm chart in contrib/helm, and check each field of its manifests
-	@(cd integration/chart && $(TEST) .) $(REPORT)
+# A module of its own, because the types of Kubernetes have many dependencies.
+chart: $(HELM)/helm ## lint and render contrib/helm with helm, and check each field (needs micromamba, or HELM=DIR with helm)
+	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(TEST) .) $(REPORT)
 
 clean: ## remove what was built
 	@rm -rf $(BIN) dist coverage.out $(CACHE)

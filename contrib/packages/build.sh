@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds everything that people install, into dist: build.sh WHAT ARCH..., where WHAT is packages,
-# image or all. `make packages`, `make image` and `make release` call it. GO, BIN and VERSION come from the
+# image or all. `make packages`, `make image` and `make release` call it. GO, BIN, WEB and VERSION come from the
 # Makefile. All files get the time of the commit, so the same commit gives the same bytes.
 set -euo pipefail
 what=$1; shift
@@ -91,7 +91,7 @@ packages() {
 
 # site makes a tarball with the documentation as a website.
 site() {
-  $GO run -C internal/tools -trimpath ./site -source "$PWD" -o "$PWD/$work/site"
+  $GO run -C internal/tools -trimpath ./site -source "$PWD" -minisearch "$WEB/minisearch" -o "$PWD/$work/site"
   find "$work/site" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
   tar -c -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mode=u+w,go=rX site |
     gzip -n >"dist/ostor-$PACKAGE_VERSION-site.tar.gz"

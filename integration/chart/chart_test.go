@@ -1,46 +1,39 @@
-// Package chart tests the Helm chart in contrib/helm with the library of Helm. `make chart` runs
-// it.
+// Package chart tests the Helm chart in contrib/helm with the program helm. `make chart` runs it.
 //
-// It has a go.mod of its own, so that ostor does not depend on Helm. A large part of Helm is
-// client-go, which talks to clusters. Templates are rendered without a cluster, so the directory
-// clientgo replaces it with the few types that Helm names. This makes the build four times as fast.
+// It has a go.mod of its own, so that ostor does not depend on the types of Kubernetes.
 package chart
 
 import (
-	"log/slog"
-	"maps"
+	"bytes"
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
 
 	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
-	"helm.sh/helm/v4/pkg/chart/common"
-	"helm.sh/helm/v4/pkg/chart/common/util"
-	"helm.sh/helm/v4/pkg/chart/v2/lint"
-	"helm.sh/helm/v4/pkg/chart/v2/loader"
-	"helm.sh/helm/v4/pkg/engine"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
-	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/yaml"
 )
 
 const chartDir = "../../contrib/helm/ostor"
 
-// The files with alerts are links, which Helm mentions each time.
-func init() { slog.SetLogLoggerLevel(slog.LevelWarn) }
-
 // kinds are all kinds of objects in the manifests. They come from k8s.io/api and from the
 // Prometheus operator.
 func kinds(t *testing.T) runtime.Decoder {
 	t.Helper()
-	all := runtime.NewScheme()
-	for _, add := range []func(*runtime.Scheme) error{scheme.AddToScheme, monitoringv1.AddToScheme} {
-		if err := add(all); err != nil {
-			t.Fatal(err)
-		}
+	all, groups := runtime.NewScheme(), runtime.NewSchemeBuilder(monitoringv1.AddToScheme,
+		appsv1.AddToScheme, corev1.AddToScheme, networkingv1.AddToScheme, policyv1.AddToScheme, storagev1.AddToScheme)
+	if err := groups.AddToScheme(all); err != nil {
+		t.Fatal(err)
 	}
 	return serializer.NewCodecFactory(all, serializer.EnableStrict).UniversalDeserializer()
 }
@@ -56,23 +49,41 @@ func manifests(text string) (all []string) {
 	return all
 }
 
-// render returns the rendered files of the chart by their names.
-func render(t *testing.T, values map[string]any) map[string]string {
+// helm runs a command of helm on the chart, with values in YAML. It has no cluster and no network.
+func helm(t *testing.T, values string, command ...string) (string, error) {
 	t.Helper()
-	c, err := loader.Load(chartDir)
+	dir := os.Getenv("OSTOR_HELM")
+	if dir == "" {
+		t.Fatal("OSTOR_HELM must name the directory with helm: run `make chart`")
+	}
+	var problems bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), filepath.Join(dir, "helm"),
+		append(command, chartDir, "--namespace", "storage", "--values", "-")...)
+	cmd.Env, cmd.Stdin, cmd.Stderr = []string{"HOME=" + t.TempDir()}, strings.NewReader(values), &problems
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("helm %s: %w\n%s%s", command[0], err, out, &problems)
+	}
+	return string(out), err
+}
+
+// render returns the manifests of the chart. It fails if the values do not fit the schema.
+func render(t *testing.T, values string) string {
+	t.Helper()
+	out, err := helm(t, values, "template", "ostor")
 	if err != nil {
 		t.Fatal(err)
 	}
-	all, err := util.ToRenderValues(c, values, common.ReleaseOptions{Name: "ostor", Namespace: "storage", Revision: 1,
-		IsInstall: true}, common.DefaultCapabilities)
-	if err != nil {
-		t.Fatal(err) // also when the values do not fit the schema
-	}
-	files, err := engine.Engine{Strict: true}.Render(c, all)
+	return out
+}
+
+func read(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return files
+	return string(text)
 }
 
 // TestChart lints the chart and renders it with each file in testdata. It decodes every manifest
@@ -87,25 +98,12 @@ func TestChart(t *testing.T) {
 	for _, name := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(name), ".yaml"), func(t *testing.T) {
 			t.Parallel()
-			values, err := common.ReadValuesFile(name)
-			if err != nil {
-				t.Fatal(err)
+			if _, err := helm(t, read(t, name), "lint", "--strict"); err != nil {
+				t.Error(err)
 			}
-			for _, m := range lint.RunAll(chartDir, values, "storage").Messages {
-				if !strings.Contains(m.Error(), "icon is recommended") {
-					t.Error(m)
-				}
-			}
-			rendered := render(t, values)
-			for _, file := range slices.Sorted(maps.Keys(rendered)) {
-				if strings.HasSuffix(file, ".txt") {
-					t.Logf("%s", rendered[file])
-					continue
-				}
-				for _, text := range manifests(rendered[file]) {
-					if _, _, err := decoder.Decode([]byte(text), nil, nil); err != nil {
-						t.Errorf("%s: %v\n%s", file, err, text)
-					}
+			for _, text := range manifests(render(t, read(t, name))) {
+				if _, _, err := decoder.Decode([]byte(text), nil, nil); err != nil {
+					t.Errorf("%v\n%s", err, text)
 				}
 			}
 		})
@@ -128,11 +126,7 @@ func TestGuide(t *testing.T) {
 	for _, block := range blocks {
 		block, _, _ = strings.Cut(block, "\n```")
 		if !strings.Contains(block, "apiVersion:") {
-			values, err := common.ReadValues([]byte(block))
-			if err != nil {
-				t.Fatalf("%v\n%s", err, block)
-			}
-			render(t, values)
+			render(t, block)
 			continue
 		}
 		for _, m := range manifests(block) {
@@ -146,18 +140,10 @@ func TestGuide(t *testing.T) {
 // TestSchema has values that helm must refuse.
 func TestSchema(t *testing.T) {
 	t.Parallel()
-	c, err := loader.Load(chartDir)
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, text := range []string{"cluster: {enable: true}", "cluster: {hosts: 0}", "storage: {size: 100}",
 		"rootUser: {password: secret}", "replicas: 3"} {
-		values, err := common.ReadValues([]byte(text))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := util.ToRenderValues(c, values, common.ReleaseOptions{}, nil); err == nil {
-			t.Errorf("the schema allows %s", text)
+		if _, err := helm(t, text, "template", "ostor"); err == nil || !strings.Contains(err.Error(), "schema") {
+			t.Errorf("the schema allows %s: %v", text, err)
 		}
 	}
 }
@@ -166,16 +152,42 @@ func TestSchema(t *testing.T) {
 // values name a tag.
 func TestImageTag(t *testing.T) {
 	t.Parallel()
-	c, err := loader.Load(chartDir)
-	if err != nil {
+	var chart struct{ Version string }
+	if err := yaml.Unmarshal([]byte(read(t, chartDir+"/Chart.yaml")), &chart); err != nil {
 		t.Fatal(err)
 	}
 	for tag, want := range map[string]struct{ image, label string }{
-		"": {"ostor:latest", c.Metadata.Version}, "1.2.3": {"ostor:1.2.3", "1.2.3"},
+		"": {"ostor:latest", chart.Version}, "1.2.3": {"ostor:1.2.3", "1.2.3"},
 	} {
-		pods := render(t, map[string]any{"image": map[string]any{"tag": tag}})["ostor/templates/pods.yaml"]
+		pods := render(t, fmt.Sprintf("image: {tag: %q}", tag))
 		if !strings.Contains(pods, want.image) || !strings.Contains(pods, `version: "`+want.label+`"`) {
 			t.Errorf("with the tag %q, the pods lack %+v:\n%s", tag, want, pods)
+		}
+	}
+}
+
+// TestValuesExist checks the names that templates read. helm takes a misspelt one for empty.
+func TestValuesExist(t *testing.T) {
+	t.Parallel()
+	var values map[string]any
+	if err := yaml.Unmarshal([]byte(read(t, chartDir+"/values.yaml")), &values); err != nil {
+		t.Fatal(err)
+	}
+	files, err := filepath.Glob(chartDir + "/templates/*")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no templates: %v", err)
+	}
+	for _, file := range files {
+		for _, m := range regexp.MustCompile(`\.Values\.([\w.]+)`).FindAllStringSubmatch(read(t, file), -1) {
+			at := values
+			for name := range strings.SplitSeq(m[1], ".") {
+				value, ok := at[name]
+				if !ok {
+					t.Errorf("%s reads %s, which values.yaml lacks", file, m[0])
+					break
+				}
+				at, _ = value.(map[string]any)
+			}
 		}
 	}
 }

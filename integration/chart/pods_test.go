@@ -14,6 +14,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/yaml"
 )
 
 // node runs pods with Podman, as the manifests say: their commands, users, environment and volumes,
@@ -57,12 +58,16 @@ func newNode(t *testing.T, values map[string]any) *node {
 		}
 	})
 	decoder := kinds(t)
-	for _, text := range render(t, values) {
-		for _, m := range manifests(text) {
-			if o, _, err := decoder.Decode([]byte(m), nil, nil); err == nil { // NOTES.txt is none
-				n.objects = append(n.objects, o)
-			}
+	text, err := yaml.Marshal(values)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range manifests(render(t, string(text))) {
+		o, _, err := decoder.Decode([]byte(m), nil, nil)
+		if err != nil {
+			t.Fatal(err)
 		}
+		n.objects = append(n.objects, o)
 	}
 	n.ip(n.network, "link add pods type bridge", "link set pods up", "address add 10.244.7.254/24 dev pods")
 	n.podman("", "load -i "+image[0])

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	_ "embed" // axe
 	"fmt"
 	"io"
 	"net/http"
@@ -139,16 +138,15 @@ func (c *tab) check(where string) {
 	c.problems = nil
 }
 
-// axe checks what a page needs for screen readers and keyboards (github.com/dequelabs/axe-core,
-// MPL).
-//
-//go:embed testdata/axe.min.js
-var axe string
-
-// accessible fails the test if the open page breaks a rule of axe.
+// accessible fails the test if the open page lacks something for screen readers and keyboards, by
+// the rules of axe-core.
 func (c *tab) accessible(where string) {
 	c.t.Helper()
-	if _, err := chromedp.Run(c.ctx, chromedp.Evaluate[any](axe+"; 0")); err != nil {
+	axe, err := os.ReadFile(filepath.Join(installed(c.t, "OSTOR_WEB"), "axe-core/axe.min.js"))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	if _, err := chromedp.Run(c.ctx, chromedp.Evaluate[any](string(axe)+"; 0")); err != nil {
 		c.t.Fatal(err)
 	}
 	broken, err := chromedp.Run(c.ctx, chromedp.Evaluate[[]string](
@@ -301,7 +299,7 @@ func TestConsoleLargeFolder(t *testing.T) {
 	c.check("the folder")
 
 	c.open(s.console + "/buckets/many")
-	c.await("document.addEventListener('htmx:sendAbort', () => { window.stopped = true }) || true")
+	c.await("document.addEventListener('hx:abort', () => { window.stopped = true }) || true")
 	c.do("delete it", chromedp.Click(css("#rows input")), chromedp.Click(css(".bulk button")),
 		chromedp.WaitVisible(css("[data-work]")), chromedp.Click(css(".side nav a")))
 	c.await("document.querySelector('h1').textContent == 'Buckets' && window.stopped")

@@ -29,19 +29,20 @@ var static embed.FS
 func main() {
 	source := flag.String("source", ".", "directory of ostor's source")
 	to := flag.String("o", "", "directory for the site; its files are replaced")
+	search := flag.String("minisearch", "", "directory of npm's package minisearch; without it the search does not work")
 	flag.Parse()
 	if flag.NArg() != 0 || *to == "" {
 		flag.Usage()
 		os.Exit(2)
 	}
-	if err := build(*source, *to); err != nil {
+	if err := build(*source, *search, *to); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
 // build reads all pages first, because a page shows the titles of others.
-func build(source, to string) error {
+func build(source, search, to string) error {
 	s := &site{dir: os.DirFS(source), pages: map[string]*page{}, files: map[string]bool{}}
 	if err := s.read(); err != nil {
 		return err
@@ -66,6 +67,11 @@ func build(source, to string) error {
 	}
 	if err := s.addStatic(source, out); err != nil {
 		return err
+	}
+	if search != "" {
+		if err := addSearch(search, out); err != nil {
+			return err
+		}
 	}
 	if err := os.RemoveAll(to); err != nil {
 		return err
@@ -121,4 +127,13 @@ func address(source string) string {
 		return dir + "index.html"
 	}
 	return dir + strings.ToLower(strings.TrimSuffix(file, ".md")) + ".html"
+}
+
+// addSearch adds the library that searches in the browser, and its licence.
+func addSearch(dir string, out map[string][]byte) (err error) {
+	if out["static/minisearch.js"], err = os.ReadFile(filepath.Join(dir, "dist/umd/index.js")); err != nil {
+		return err
+	}
+	out["static/minisearch.LICENSE"], err = os.ReadFile(filepath.Join(dir, "LICENSE.txt"))
+	return err
 }
