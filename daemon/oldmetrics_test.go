@@ -1,10 +1,8 @@
 package daemon
 
 import (
-	"os"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -65,32 +63,5 @@ func numberFields(v reflect.Value, name string, values map[string]float64) {
 	case v.CanInt() || v.CanUint():
 		v.Set(reflect.ValueOf(n).Convert(v.Type()))
 		values[name] = float64(n)
-	}
-}
-
-// TestOldMetricsDocumented checks that the manual has the table of old names.
-func TestOldMetricsDocumented(t *testing.T) {
-	t.Parallel()
-	rows := []string{"| name in 0.1.0 | name today |", "|---|---|"}
-	var withTotal, without []string
-	for _, m := range oldMetrics {
-		switch name := "`" + m.name + "`"; {
-		case m.get != nil:
-			without = append(without, name)
-		case slices.Equal(m.today, []string{m.name + "_total"}):
-			withTotal = append(withTotal, name)
-		default:
-			rows = append(rows, "| "+name+" | `"+strings.Join(m.today, " + ")+"` |")
-		}
-	}
-	rows = append(rows, "| "+strings.Join(withTotal, ", ")+" | the same with `_total` |",
-		"| "+strings.Join(without, ", ")+" | none |")
-	want := "\n\n" + strings.Join(rows, "\n") + "\n\n"
-	document, err := os.ReadFile("../docs/monitoring.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(string(document), want) {
-		t.Errorf("docs/monitoring.md must have this table:%s", want)
 	}
 }

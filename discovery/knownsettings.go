@@ -39,23 +39,25 @@ type KnownSetting struct {
 	Meaning           string // for people: one line
 }
 
-// KnownSettings are the settings of this program, ascending by key.
+// KnownSettings are the settings of this program, ascending by key. `make docs` copies them to
+// docs/configuration.md.
 var KnownSettings = []KnownSetting{
-	{SettingMaxCount, 1, MaxServers, 100, "a storage class gets no more object servers by itself when it has so many"},
-	{SettingMaxSize, 1, 16000, 1000, "a storage class gets new object servers when they have more GB on average"},
-	{SettingGrow, 0, 1, 0, "storage classes get new object servers by themselves"},
+	{SettingMaxCount, 1, MaxServers, 100, "automatic growth stops at this many object servers in a storage class"},
+	{SettingMaxSize, 1, 16000, 1000, "a storage class grows when its object servers hold more GB than this on average"},
+	{SettingGrow, 0, 1, 0, "storage classes get new object servers automatically"},
 	{SettingGrowAtOnce, 1, 100, 1, "how many object servers a storage class gets at a time"},
 	{SettingAnyClass, 0, 1, 0, "objects with a storage class that the volume does not have go to STANDARD"},
 	{SettingBalance, 0, 1, 1, "large name servers move names to smaller ones"},
-	{SettingBlockPublic, 0, 1, 0, "no bucket gives access to everybody, whatever its policy and ACLs say"},
+	{SettingBlockPublic, 0, 1, 0, "every bucket blocks all public access, whatever its owner sets"},
 	{SettingLogEvery, 1, 86400, 300, "how many seconds the access logs of buckets wait for their delivery"},
 	{SettingDefaultCORS, 0, 1, 1, "buckets without a CORS configuration allow pages of all origins"},
 	{SettingEncryption, 0, 1, 0, "buckets without a default encryption encrypt new objects with SSE-S3"},
-	{SettingMaxEvents, 1000, 100_000_000, 1_000_000, "how many events each name server keeps while their targets are " +
-		"away; further ones are lost"},
+	{SettingMaxEvents, 1000, 100_000_000, 1_000_000, "how many events each name server keeps for unreachable " +
+		"targets (about 400 bytes each); further events are lost"},
 	{SettingLifecycleDay, 1, 86400, 86400, "how many seconds a day of the lifecycle rules lasts: for tests only, " +
 		"because a shorter day deletes objects too early"},
-	{SettingLocalTargets, 0, 1, 0, "buckets can be replicated to S3 servers in private networks"},
+	{SettingLocalTargets, 0, 1, 0, "buckets can replicate to private addresses, which lets their owners send " +
+		"requests into your network"},
 	{SettingSigV2, 0, 1, 1, "signature version 2 is accepted"},
 	{SettingUnsigned, 0, 1, 0, "signature version 2 is accepted for ?ostor-..., over TLS and loopback only"},
 	{SettingUsageDays, 1, 3660, 92, "how many days the counted requests and bytes are kept"},

@@ -15,18 +15,18 @@ import (
 	"testing"
 )
 
-// TestCertificates makes certificates with the commands of docs/operations.md, and runs the
+// TestCertificates makes certificates with the commands of docs/cluster.md, and runs the
 // services of a volume on TCP with them. Without certificates they must refuse to start there.
 func TestCertificates(t *testing.T) {
 	p := newProcs(t)
 	dir, local, certs := filepath.Join(t.TempDir(), "s3"), t.TempDir(), t.TempDir()
-	guide, err := os.ReadFile("../../docs/operations.md")
+	page, err := os.ReadFile("../../docs/cluster.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands := regexp.MustCompile(`(?m)^    (openssl .*)$`).FindAllSubmatch(guide, -1)
+	commands := regexp.MustCompile(`(?m)^    (openssl .*)$`).FindAllSubmatch(page, -1)
 	if len(commands) != 5 {
-		t.Fatalf("docs/operations.md has %d commands of openssl, want 5", len(commands))
+		t.Fatalf("docs/cluster.md has %d commands of openssl, want 5", len(commands))
 	}
 	for _, c := range commands {
 		sh := exec.Command("sh", "-c", strings.ReplaceAll(string(c[1]), "10.0.0.1", "127.0.0.1"))

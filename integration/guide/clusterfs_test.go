@@ -9,8 +9,8 @@ import (
 )
 
 // "make guide" runs TestGuide on a real MooseFS. integration/clusterfs starts the file system, and
-// then this test. The commands of the guide are the same, with one exception: MooseFS has no tiers.
-// So a storage class of MooseFS replaces the attributes of class 1, as the guide says.
+// then this test. The commands of the manual are the same, with one exception: MooseFS has no
+// tiers. So a storage class of MooseFS replaces the attributes of class 1, as the manual says.
 
 // realFS returns the script of integration/clusterfs that has started MooseFS. "" = the test
 // simulates a file system.
@@ -36,7 +36,7 @@ func (s *site) mountCommand(host int) string {
 	return "mount --bind " + s.path("m", host) + " /mnt/cluster"
 }
 
-// forMooseFS returns a command of the guide as MooseFS needs it. It makes the storage class that
+// forMooseFS returns a command of the manual as MooseFS needs it. It makes the storage class that
 // the command then names.
 func (s *site) forMooseFS(command string) string {
 	s.t.Helper()

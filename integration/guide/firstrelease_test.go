@@ -56,7 +56,7 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 	forgotten.run("systemctl start ostor-agentd.service")
 	l.work()
 	t.Logf("all hosts are upgraded, longest wait %.1f s", l.reset().Seconds())
-	for _, st := range steps(t, "The user of the services") {
+	for _, st := range steps(t, "From 0.1.0") {
 		s.do(st)
 	}
 	for _, h := range s.hosts {

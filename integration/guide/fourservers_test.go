@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -45,57 +44,46 @@ mount -t tmpfs none /var/lib/mfs && chown mfs: /var/lib/mfs && mv /run/metadata.
 touch /run/fstab && mount --bind /run/fstab /etc/fstab
 cat >/run/system-units`
 
-var eachPrompt = regexp.MustCompile(`^(?:host(\d)|each)# `)
+// clusterOfFour is step 6 of the recipe, which refers to docs/cluster.md for its commands.
+const clusterOfFour = `host1# ostor-ctl create -r /var/lib/ostor/configuration -n 10.0.0.1
+host1# systemctl enable --now ostor-cfgd
+host2# ostor-ctl join -n 10.0.0.1 -a 10.0.0.2
+host2# systemctl enable --now ostor-cfgd
+host3# ostor-ctl join -n 10.0.0.1 -a 10.0.0.3
+host3# systemctl enable --now ostor-cfgd
+host1# ostor-ctl init-storage -n 10.0.0.1 -s /mnt/cluster
+host1# ostor-ctl add-host --hostname host1 --roles OBJ
+host2# ostor-ctl add-host --hostname host2 --roles OBJ
+host3# ostor-ctl add-host --hostname host3 --roles OBJ
+host4# ostor-ctl add-host --hostname host4 --roles OBJ
+host1# ostor-ctl add-vol --type OBJ -s /mnt/cluster --os-count 4 --ns-count 4 --vstorage-attr "replicas=2"
+host1# ostor-ctl add-s3gw -a 10.0.0.1:9000 -V 0100000000000001
+host2# ostor-ctl add-s3gw -a 10.0.0.2:9000 -V 0100000000000001
+host3# ostor-ctl add-s3gw -a 10.0.0.3:9000 -V 0100000000000001
+host4# ostor-ctl add-s3gw -a 10.0.0.4:9000 -V 0100000000000001
+each# echo 'trusted-proxy: [10.0.0.0/24]' >>/etc/ostor/ostor.yaml
+each# systemctl enable --now ostor-agentd`
 
-// recipe returns the commands of a section of docs/four-servers.md. Host 0 stands for all.
-func recipe(t *testing.T, section string) (all []step) {
-	t.Helper()
-	text, err := os.ReadFile("../../docs/four-servers.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, body, _ := strings.Cut(string(text), "\n## "+section+"\n")
-	body, _, _ = strings.Cut(body, "\n## ")
-	for _, block := range blocks.FindAllString(body, -1) {
-		for line := range strings.Lines(block) {
-			m := eachPrompt.FindStringSubmatch(line)
-			switch {
-			case strings.HasPrefix(line, "```"):
-			case m == nil: // of a file that the command writes
-				all[len(all)-1].command += line
-			case m[1] == "":
-				all = append(all, step{command: line[len(m[0]):]})
-			default:
-				all = append(all, step{host: int(m[1][0] - '0'), command: line[len(m[0]):]})
-			}
-		}
-	}
-	if len(all) == 0 {
-		t.Fatalf("the recipe has no section %q with commands", section)
-	}
-	return all
-}
-
-// cook runs the commands of a section of the recipe, and returns what the last ones printed.
-func (s *site) cook(section string) (out string) {
+// cook runs steps of the recipe, and returns what they print.
+func (s *site) cook(all []step) (out string) {
 	s.t.Helper()
 	begin := time.Now()
-	for _, st := range recipe(s.t, section) {
+	for _, st := range all {
 		if packages, install := strings.CutPrefix(st.command, "apt install ./ostor_*_amd64.deb "); install {
 			s.hosts[0].run("dpkg -s " + packages) // the machine has them
 			continue
 		}
 		for _, h := range s.hosts {
-			if st.host == 0 || st.host == h.number {
+			if st.host == eachHost || st.host == h.number {
 				out += h.run(st.command)
 			}
 		}
 	}
-	s.t.Logf("%s: %v", section, time.Since(begin).Round(time.Second))
+	s.t.Logf("%d steps up to %q: %v", len(all), all[len(all)-1].command, time.Since(begin).Round(time.Second))
 	return out
 }
 
-// TestFourServers follows docs/four-servers.md with a real MooseFS on the four hosts. Then one host
+// TestFourServers follows the recipe of docs/file-systems.md with a real MooseFS. Then one host
 // loses its power, and after that the metadata server of MooseFS is lost with its files.
 func TestFourServers(t *testing.T) {
 	if os.Getenv("OSTOR_MOOSEFS") == "" {
@@ -108,11 +96,12 @@ func TestFourServers(t *testing.T) {
 		h.run(fmt.Sprintf(ownFiles, s.path("srv", h.number)) + " <<'END'\n" + systemUnits + "END")
 		h.run("echo 'profile: fast' >/etc/ostor/ostor.yaml") // takeovers take 15 s instead of 35
 	}
-	for _, section := range []string{"Install", "MooseFS", "ostor"} {
-		s.cook(section)
-	}
+	s.cook(steps(t, "MooseFS on four servers"))
+	s.cook(commandsOf(clusterOfFour))
 	s.awaitServices(s.hosts[0], 12, "OS", "NS", "S3GW")
-	user := s.cook("One address for clients")
+	s.cook(steps(t, "Load balancers"))
+	user := s.hosts[0].run("ostor-s3-admin create-user -e user@example.com")
+	s.hosts[0].run("ostor-ctl status")
 	c := awss3.New(s.client(user, 2).Options(), func(o *awss3.Options) { // through HAProxy on host2
 		o.BaseEndpoint = aws.String("http://10.0.0.2")
 		o.HTTPClient = &http.Client{Transport: &http.Transport{DialContext: s.hosts[1].dial}, Timeout: 10 * time.Second}
@@ -127,7 +116,7 @@ func TestFourServers(t *testing.T) {
 	d.use("host4 is lost")
 	// Clients can succeed before the host has been silent for long enough.
 	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Second) {
-		out := s.cook("Pull a plug")
+		out := s.hosts[0].run("ostor-ctl status || true")
 		if strings.Contains(out, "3 of 4 work") {
 			break
 		}
@@ -139,7 +128,7 @@ func TestFourServers(t *testing.T) {
 	// The disks of host1 stay, because the copies that host4 had are not made again so soon.
 	s.hosts[0].run("kill -9 $(cat /run/moosefs-master.pid); rm -r /var/lib/mfs/*; " +
 		"ip address delete 10.0.0.10/24 dev eth0")
-	s.cook("When host1 is lost")
+	s.cook(steps(t, "Fail over the metadata server"))
 	d.use("host2 has the metadata server")
 }
 

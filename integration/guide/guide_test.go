@@ -1,6 +1,7 @@
 //go:build linux
 
-// Package guide runs the commands of docs/operations.md on simulated hosts.
+// Package guide runs the commands of docs/cluster.md and of the other pages about setting up
+// ostor, on simulated hosts.
 package guide
 
 import (
@@ -20,13 +21,13 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
-// follow runs the commands of the guide's section about a new cluster, and returns what create-user
-// has printed.
+// follow runs the commands of the manual's section about a new cluster, and returns what
+// create-user has printed.
 func (s *site) follow() (user string) {
 	s.t.Helper()
-	all := steps(s.t, "A cluster, step by step")
-	if len(all) < 25 {
-		s.t.Fatalf("the guide has only %d commands", len(all))
+	all := steps(s.t, "Set up a cluster")
+	if len(all) < 23 {
+		s.t.Fatalf("the manual has only %d commands", len(all))
 	}
 	for _, st := range all {
 		if strings.HasPrefix(st.command, "ostor-s3-admin") {
@@ -43,7 +44,7 @@ func (s *site) follow() (user string) {
 	return user
 }
 
-// TestGuide follows the guide, stores an object through one gateway, and reads it through another
+// TestGuide follows the manual, stores an object through one gateway, and reads it through another
 // one.
 func TestGuide(t *testing.T) {
 	t.Parallel()
@@ -64,7 +65,7 @@ func TestGuide(t *testing.T) {
 	if err != nil || string(b) != content {
 		t.Errorf("got %q, %v", b, err)
 	}
-	for _, st := range steps(t, "Copies and storage classes") {
+	for _, st := range steps(t, "Storage classes") {
 		s.do(st)
 	}
 	services := 13
@@ -74,7 +75,7 @@ func TestGuide(t *testing.T) {
 		s.removeServer(two, bucket)
 		services--
 	}
-	for _, st := range steps(t, "A volume that grows") {
+	for _, st := range steps(t, "Grow a volume") {
 		s.do(st)
 	}
 	s.awaitServices(s.hosts[0], services+4, "OS", "NS", "S3GW")
@@ -87,11 +88,17 @@ func TestGuide(t *testing.T) {
 	if out := s.hosts[2].run("ostor-ctl inspect check /mnt/cluster/ostor"); strings.Contains(out, "unknown file") {
 		t.Errorf("inspect does not know all files:\n%s", out)
 	}
+	for _, st := range steps(t, "Drain or remove a host") {
+		s.do(st)
+	}
+	if out := s.hosts[0].run("ostor-ctl get-config"); strings.Contains(out, "host3") {
+		t.Errorf("the removed host is still there:\n%s", out)
+	}
 }
 
 var attributes = regexp.MustCompile(` --vstorage-attr "[^"]*"`)
 
-// do runs a command of the guide, without attributes if the file system knows none.
+// do runs a command of the manual, without attributes if the file system knows none.
 func (s *site) do(st step) string {
 	s.t.Helper()
 	if !s.copies {

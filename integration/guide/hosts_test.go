@@ -123,7 +123,7 @@ func (s *site) build() {
 	}
 }
 
-// systemctl is what the guide needs of it. Like systemd, start gives the directories of a service
+// systemctl is what the manual needs of it. Like systemd, start gives the directories of a service
 // to its user, takes all rights of root from it, and waits until it is ready if its type is notify.
 // The programs are in /run/bin, and the units in /run/units.
 const systemctl = `#!/bin/bash

@@ -32,7 +32,7 @@ func (s *site) volume() discovery.Volume {
 	return v
 }
 
-// pinNameServers binds one name server to each host, so that its version is that of the host. It
+// pinNameServers binds one name server to each host, so that it has the host's version. It
 // returns their ids in the order of the hosts. The second one has the names of the first client.
 func (s *site) pinNameServers() []cluster.ServiceID {
 	s.t.Helper()

@@ -30,7 +30,7 @@ func has(t *testing.T, program, pkg string) bool {
 	return err == nil
 }
 
-// readThroughNginx reads an object at the domain of the guide. A policy allows it only for the
+// readThroughNginx reads an object at the domain of the manual. A policy allows it only for the
 // address of the third host, which is the client.
 func (s *site) readThroughNginx(user, bucket, key, content string) {
 	s.t.Helper()

@@ -9,44 +9,70 @@ import (
 	"testing"
 )
 
+// separateProcesses starts a volume without an agent, as `ostor init --help` shows it.
+const separateProcesses = `ostor init /mnt/cluster/ostor --ns 2 --os 2
+ostor-os /mnt/cluster/ostor --service 1000000000000000 &
+ostor-os /mnt/cluster/ostor --service 1000000000000001 &
+ostor-ns /mnt/cluster/ostor --service 0800000000000000 &
+ostor-ns /mnt/cluster/ostor --service 0800000000000001 &
+ostor-s3-admin create-user -e user@example.com --mount /mnt/cluster/ostor
+ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9000 &`
+
 // TestOneHost runs the commands of the sections that need only one host, as they are written there.
 func TestOneHost(t *testing.T) {
 	t.Parallel()
 	h, dir := newSite(t, 1).hosts[0], t.TempDir()
-	run := func(section string) {
+	runAll := func(all []step) {
 		t.Helper()
-		for _, st := range steps(t, section) {
+		for _, st := range all {
 			if server.MatchString(st.command) {
 				h.serve(dir, st.command)
 				continue
 			}
 			out := h.run("cd " + dir + "\n" + st.command)
 			t.Logf("# %s\n%s", st.command, out)
-			if strings.HasPrefix(st.command, "ostor-ctl get-settings") && out != st.output {
-				t.Errorf("the guide shows another output:\n%s", st.output)
+			if strings.HasPrefix(st.command, "ostor-ctl get-settings") && out != documentedSettings(t) {
+				t.Errorf("the manual has other settings:\n%s", documentedSettings(t))
 			}
 		}
 	}
+	run := func(section string) {
+		t.Helper()
+		runAll(steps(t, section))
+	}
 	h.serve(dir, "ostor serve DIR --listen 127.0.0.1:9001")
-	run("One process")
-	run("Separate processes")
+	runAll(commandsOf("ostor-s3-admin query-user-info -e admin@ostor.local --mount DIR"))
+	runAll(commandsOf(separateProcesses))
+	run("Certificates")
 	if out := h.run("ostor-ctl agent-status /mnt/cluster/ostor"); strings.Count(out, " MANUAL ") != 4 {
 		t.Errorf("want four services that were started by hand:\n%s", out)
 	}
 	run("Replace the cluster key")
 	run("Settings of the cluster")
-	run("Large buckets and name servers")
+	run("Balance name servers")
 	h.run("ostor init /mnt/cluster/ostor --add") // new gateways must go on to use the first volume
 	h.serve(dir, "ostor-s3gw /mnt/cluster/ostor --listen 127.0.0.1:9003")
 
 	h = newSite(t, 1).hosts[0] // with the certificates of the first one
 	h.run("echo 'profile: fast' >/etc/ostor/ostor.yaml")
-	run("Between clients and gateways")
-	run("Metrics")
-	run("A cluster with agents")
+	run("The client address")
+	run("The metrics endpoint")
+	run("Without the configuration service")
 	h.site.awaitServices(h, 10, "OS", "NS", "S3GW")
+	h.run("ostor-ns /mnt/cluster/ostor --dry-run --service 0800000000000000")
 	h.run(`ask() { curl -s -o /dev/null -w '%{http_code}\n' -H "Authorization: Bearer $1" http://10.0.0.1:9100/metrics; }
 		[ $(ask wrong) = 401 ] && [ $(ask $(cat /etc/ostor/metrics-token)) = 200 ]`)
+}
+
+var settingRow = regexp.MustCompile("(?m)^\\| `(\\w+\\.[\\w.]+)` \\| (\\d+) \\|")
+
+// documentedSettings returns the table of the cluster's settings as get-settings prints it.
+func documentedSettings(t *testing.T) (text string) {
+	t.Helper()
+	for _, m := range settingRow.FindAllStringSubmatch(readPage(t, "configuration"), -1) {
+		text += " " + m[1] + "=" + m[2] + "\n"
+	}
+	return text
 }
 
 // server matches the commands that run until somebody ends them.

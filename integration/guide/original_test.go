@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// original has the commands of the guide that administrators of the original product follow, as
+// original has the commands of the manual that administrators of the original product follow, as
 // they stand there. The steps 1 and 8 plan the network and the DNS, and have no commands. Hosts 1
 // to 3 run the services. Host 4 joins in the last step, and is the client afterwards.
 var original = []struct {
@@ -66,24 +66,24 @@ var original = []struct {
 	}},
 }
 
-// replacements are all differences between the guide and what the test types. $address is the
+// replacements are all differences between that manual and what the test types. $address is the
 // address of the host, $name its name, and $port a port that no other gateway has.
 var replacements = []struct{ old, new, reason string }{
 	{"shaman join", "true", "the agents of ostor find out which hosts live"},
 	{"yum install vstorage-ostor", "true", "the test has built the programs"},
 	{"yum install nginx", "nginx -v", "nginx comes from a package of Debian"},
-	{" **ssl", " --ssl", "the text of the guide lost the hyphens of all three flags"},
-	{"-a -V", "-a $address:$port -V", "the text of the guide lost the addresses"},
-	{"<IP_addr>", "10.0.0.1", "the guide lets the reader fill this in, and all below"},
+	{" **ssl", " --ssl", "its text lost the hyphens of all three flags"},
+	{"-a -V", "-a $address:$port -V", "its text lost the addresses"},
+	{"<IP_addr>", "10.0.0.1", "the original lets the reader fill this in, and all below"},
 	{"<remote_IP_addr>", "10.0.0.1", "the host of step 4"},
 	{"<local_IP_addr>", "$address", "the host of the command"},
 	{"<cluster_mount_point>", "/mnt/cluster", "where the hosts mount the file system"},
 	{"<name>", "$name", "the host of the command"},
-	{"<OS_num>", "6", "few services start fast. The guide advises 10 for each host"},
+	{"<OS_num>", "6", "few services start fast. The original advises 10 for each host"},
 	{"<NS_num>", "3", "likewise"},
 }
 
-// TestOriginal types the commands of the original guide. Then aws-cli and boto3 use the store
+// TestOriginal types the commands of the original manual. Then aws-cli and boto3 use the store
 // through nginx, with HTTPS.
 func TestOriginal(t *testing.T) {
 	slow(t)

@@ -11,7 +11,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// TestTwoStorages makes one cluster with two storages, like the example of the original guide: the
+// TestTwoStorages makes one cluster with two storages, like the example of the original manual: the
 // hosts 1 and 2 mount stor1, and host 3 mounts stor2. Each storage has a volume with a gateway.
 func TestTwoStorages(t *testing.T) {
 	slow(t)

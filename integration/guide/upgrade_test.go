@@ -68,7 +68,7 @@ func (s *site) install(r releases.Release) {
 	}
 }
 
-// installPrograms and installUnits replace those of the release by the present ones.
+// installPrograms and installUnits replace the release's files by the present ones.
 func (h *host) installPrograms() { h.run("umount -l " + h.site.bin + " /run/bin") }
 func (h *host) installUnits()    { h.run("umount -l /run/units") }
 

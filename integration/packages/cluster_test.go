@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// copies is the flag that the guide leaves out on file systems without such attributes.
+// copies is the flag that the manual leaves out on file systems without such attributes.
 var copies = regexp.MustCompile(` --vstorage-attr \S+`)
 
-// TestCluster makes a cluster of one host with the commands that the guide has for its first host,
+// TestCluster makes a cluster of one host with the commands that the manual has for its first host,
 // up to nginx. A tmpfs stands for the cluster file system.
 func TestCluster(t *testing.T) {
 	begin(t)
@@ -21,7 +21,7 @@ func TestCluster(t *testing.T) {
 	install := installDeb(t)[0]
 	m.run(install, "mkdir /mnt/cluster", "mount -t tmpfs -o mode=755 cluster /mnt/cluster")
 	var out string
-	for _, step := range blocks(t, "operations.md", "A cluster, step by step") {
+	for _, step := range blocks(t, "cluster.md", "Set up a cluster") {
 		if strings.Contains(step[0], "nginx") {
 			break
 		}
@@ -44,7 +44,7 @@ func TestCluster(t *testing.T) {
 	m.awaitCluster(u)
 	u.check("first", "one")
 
-	for _, line := range commands(t, "operations.md", "The configuration service") {
+	for _, line := range commands(t, "cluster.md", "The configuration service") {
 		m.run(strings.TrimPrefix(line, "host1# "))
 	}
 	contains(t, m.run("ostor-ctl get-config"), gateway)

@@ -1,0 +1,203 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+
+	"ostor/discovery/agent"
+	"ostor/internal/manualtest"
+)
+
+const manualPage = "../docs/monitoring.md"
+
+// documented is a row of the manual's table of metrics.
+type documented struct {
+	help      string
+	labels    []string
+	histogram bool
+}
+
+// TestManualMetrics checks the table of all metrics against the registry of a process that has
+// every role. A metric that the source names and this registry lacks fails the test.
+func TestManualMetrics(t *testing.T) {
+	t.Parallel()
+	reg, named := registryOfAllRoles(t), metricsInSource(t)
+	var all map[string]documented
+	// Some collectors export nothing until the mount has answered.
+	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		all = metricsOf(t, reg)
+		missing := slices.DeleteFunc(slices.Clone(named), func(name string) bool { return all[name].help != "" })
+		if len(missing) == 0 {
+			break
+		}
+		if time.Now().After(end) {
+			t.Fatalf("registryOfAllRoles does not export %v", missing)
+		}
+	}
+	rows := [][]string{{"metric", "meaning"}}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		m := all[name]
+		if strings.HasPrefix(name, "ostor_os_store_") {
+			continue // in the row of its twin
+		}
+		name = strings.Replace(name, "ostor_ns_store_", "ostor_*_store_", 1)
+		if len(m.labels) > 0 {
+			name += "{" + strings.Join(m.labels, ",") + "}"
+		}
+		help := strings.TrimSuffix(m.help, ".")
+		if first, _, _ := strings.Cut(help, " "); first[1:] == strings.ToLower(first[1:]) && first != "S3" &&
+			first != "Unix" {
+			help = strings.ToLower(help[:1]) + help[1:]
+		}
+		if m.histogram {
+			help = "histogram: " + help
+		}
+		rows = append(rows, []string{"`" + name + "`", strings.ReplaceAll(help, "_other", "`_other`")})
+	}
+	manualtest.Table(t, manualPage, "metrics", rows)
+}
+
+// registryOfAllRoles returns the registry of a process with a name server, an object server, a
+// gateway and the collector of an agent, without the names of 0.1.0.
+func registryOfAllRoles(t *testing.T) *prometheus.Registry {
+	t.Helper()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	atEnd := func(stop func(context.Context) error) { t.Cleanup(func() { check(stop(context.Background())) }) }
+	e, reg := testHost(t, t.TempDir(), t.TempDir()), prometheus.NewRegistry()
+	e.Config.OldMetricNames = new(false)
+	v, err := InitVolume(e.FS, e.Config)
+	check(err)
+	metrics, err := ServeMetrics(e, reg)
+	check(err)
+	topology, err := e.Topology(v)
+	check(err)
+	t.Cleanup(func() { check(errors.Join(topology.Close(), metrics.Close())) })
+	objects, err := StartObject(t.Context(), e, v.Objects()[0])
+	check(err)
+	atEnd(objects.Stop)
+	names, err := StartName(t.Context(), e, v.Names[0], topology)
+	check(err)
+	atEnd(names.Stop)
+	metrics.Watch(objects, names)
+	accounts, err := OpenAccounts(e.FS, e.Config, topology)
+	check(err)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	check(err)
+	gateway, err := StartGateway(e, topology, accounts, l, reg)
+	check(err)
+	atEnd(gateway.Shutdown)
+	idle, err := agent.New(agent.Options{FS: e.FS, Host: e.Host.ID, Boot: e.Boot, Unit: time.Second,
+		Runner: struct{ agent.Runner }{}, Logger: e.Log})
+	check(err)
+	check(reg.Register(agentCollector{idle, new(atomic.Int64)}))
+	return reg
+}
+
+// description matches prometheus.Desc.String, the only way to read a description.
+var description = regexp.MustCompile(`fqName: "(\w+)", help: ("(?:[^"\\]|\\.)*").*variableLabels: {(.*)}}$`)
+
+// metricsOf returns ostor's metrics in a registry. A vector without a series has only a
+// description, and some collectors have only series.
+func metricsOf(t *testing.T, reg *prometheus.Registry) map[string]documented {
+	t.Helper()
+	all := map[string]documented{}
+	descriptions := make(chan *prometheus.Desc, 1000)
+	reg.Describe(descriptions)
+	close(descriptions)
+	for d := range descriptions {
+		m := description.FindStringSubmatch(d.String())
+		if m == nil {
+			t.Fatalf("cannot read %s", d)
+		}
+		help, err := strconv.Unquote(m[2])
+		if err != nil {
+			t.Fatal(err)
+		}
+		all[m[1]] = documented{help: help, labels: strings.Fields(strings.ReplaceAll(m[3], ",", " "))}
+	}
+	families, err := reg.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range families {
+		m := all[f.GetName()]
+		m.help, m.histogram = cmp.Or(m.help, f.GetHelp()), f.GetType() == dto.MetricType_HISTOGRAM
+		for _, l := range f.GetMetric()[0].GetLabel() {
+			if name := l.GetName(); name != serviceLabel && name != volumeLabel && !slices.Contains(m.labels, name) {
+				m.labels = append(m.labels, name)
+			}
+		}
+		all[f.GetName()] = m
+	}
+	maps.DeleteFunc(all, func(name string, _ documented) bool { return !strings.HasPrefix(name, "ostor_") })
+	return all
+}
+
+// metricName matches a definition: a whole name, and then its help or other options.
+var metricName = regexp.MustCompile(`(?:[Nn]ame: +|NewDesc\(|counter\()"(ostor_\w+[a-z])"`)
+
+// metricsInSource returns the metrics that the product's source defines by their whole names.
+func metricsInSource(t *testing.T) (names []string) {
+	t.Helper()
+	source := os.DirFS("..")
+	err := fs.WalkDir(source, ".", func(file string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && slices.Contains([]string{".git", "bin", "dist", "integration", "testdata"}, d.Name()):
+			return fs.SkipDir
+		case filepath.Ext(file) != ".go" || strings.HasSuffix(file, "_test.go"):
+			return nil
+		}
+		text, err := fs.ReadFile(source, file)
+		for _, m := range metricName.FindAllSubmatch(text, -1) {
+			names = append(names, string(m[1]))
+		}
+		return err
+	})
+	if err != nil || len(names) == 0 {
+		t.Fatalf("found %d metrics in the source: %v", len(names), err)
+	}
+	return names
+}
+
+// TestManualOldMetrics checks the table of the metric names of 0.1.0.
+func TestManualOldMetrics(t *testing.T) {
+	t.Parallel()
+	rows := [][]string{{"name in 0.1.0", "name today"}}
+	var withTotal, without []string
+	for _, m := range oldMetrics {
+		switch name := "`" + m.name + "`"; {
+		case m.get != nil:
+			without = append(without, name)
+		case slices.Equal(m.today, []string{m.name + "_total"}):
+			withTotal = append(withTotal, name)
+		default:
+			rows = append(rows, []string{name, "`" + strings.Join(m.today, " + ") + "`"})
+		}
+	}
+	manualtest.Table(t, manualPage, "old-metrics", append(rows,
+		[]string{strings.Join(withTotal, ", "), "the same with `_total`"},
+		[]string{strings.Join(without, ", "), "none"}))
+}
