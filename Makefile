@@ -49,7 +49,7 @@ VERSION ?= $(shell contrib/packages/version.sh)
 RELEASE = GO="$(GO)" integration/internal/releases/build.sh
 
 .DEFAULT_GOAL := help
-.PHONY: help run program build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-space bench-idle bench-check bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration site clients chart static seeded api
+.PHONY: help run program build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-space bench-idle bench-check bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration docs site clients chart static seeded api
 
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-13s %s\n", $$1, $$2}'
@@ -136,7 +136,7 @@ attack: build ## what tenants notice while others attack the server, in five min
 e2e: build site $(WEB) ## real S3 clients against real processes, on a FUSE mount and on ostor serve (needs contrib/install-e2e-deps.sh)
 	@OSTOR_WEB=$(WEB) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -parallel 3 -timeout 60m ./integration/e2e/... $(REPORT) -v
 
-hosts: build ## clusters of real processes that lose hosts, all features at once, and the commands of docs/operations.md (needs root and contrib/install-e2e-deps.sh)
+hosts: build ## clusters of real processes that lose hosts, all features at once, and the commands of docs/cluster.md (needs root and contrib/install-e2e-deps.sh)
 	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 30m $(addprefix ostor/,$(HOSTS)) $(REPORT) -v
 
 brokers: ## events to real message brokers, which stop meanwhile (needs contrib/install-e2e-deps.sh)
@@ -193,7 +193,7 @@ clusterfs-%: build-clusterfs
 build-clusterfs: build
 	@$(GO) build -o $(BIN)/test-clusterfs ./integration/clusterfs
 
-guide: build-clusterfs ## the commands of docs/operations.md and docs/four-servers.md on hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
+guide: build-clusterfs ## the commands of docs/cluster.md and docs/file-systems.md on hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
 	@$(GO) test -c -o $(BIN)/test-guide ./integration/guide
 	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs moosefs -bin $(BIN) -command 'cd integration/guide && \
 	  SEED=$(TEST_SEED) OSTOR_LONG=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "Test(Guide|FourServers)$$"' | \
@@ -271,6 +271,9 @@ seeded: test test-long race ## the quick tests, the long ones, and the race dete
 man: program ## manual pages of all commands into ./bin/man, from the texts of --help
 	@rm -rf $(BIN)/man && mkdir -p $(BIN)/man
 	@for c in $(CMDS); do $(BIN)/$$c --write-manual-pages $(BIN)/man || exit 1; done
+
+docs: ## rewrite the generated tables of settings and metrics in docs
+	@UPDATE_DOCS=1 $(GO) test -vet=off -count=1 -run '^TestManual' ./cmd/internal/config ./daemon
 
 site: $(WEB) ## the documentation as a website into ./dist/site (needs npm)
 	@cd internal/tools && $(GO) test ./site && $(GO) run ./site -source ../.. -minisearch $(WEB)/minisearch -o ../../dist/site

@@ -14,7 +14,7 @@ import (
 // systems. Only root can read them.
 const cephMaps = "/sys/kernel/debug/ceph/*/mdsmap"
 
-// longestSession is the session_timeout that docs/operations.md recommends.
+// longestSession is the session_timeout that docs/file-systems.md recommends.
 const longestSession = 30 * time.Second
 
 // cephCommand shows the settings to an administrator of Ceph.

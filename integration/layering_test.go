@@ -21,6 +21,7 @@ var arrows = map[string]string{
 	"internal/encodedword":         "",
 	"internal/testseed":            "",                               // seeds of random tests
 	"internal/goldentest":          "",                               // golden files, for tests
+	"internal/manualtest":          "",                               // generated tables of the manual, for tests
 	"internal/longtest":            "",                               // which tests are long
 	"internal/setsum":              "",                               // compares large sets, for checks
 	"internal/typed":               "internal/fault",                 // reads values as people type them

@@ -18,7 +18,7 @@ func root() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ostor-ctl",
 		Short: "make, change, inspect and repair a cluster",
-		Long: `ostor-ctl makes a cluster of several hosts, changes it, and repairs it. docs/operations.md shows the
+		Long: `ostor-ctl makes a cluster of several hosts, changes it, and repairs it. docs/cluster.md shows the
 first steps.
 
 Many commands work on the ostor directory of the cluster, for example /mnt/cluster/ostor. Without the

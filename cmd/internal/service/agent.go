@@ -17,8 +17,8 @@ func Agent() *cobra.Command {
 processes and restarts them. With --gateway it also runs S3 gateways. Run one agent on each host.
 
 The agents share all services of all volumes among the hosts that are alive. When nothing was heard
-from a host for 4N, the others take over its services. Clients can write again about 13N after the
-host died. N is the unit of --profile. The agents need only the directory for that.
+from a host for 10 s (with the default --profile), the others take over its services. The agents need
+only the directory for that. docs/guarantees.md says how long clients wait.
 
 First it checks its settings, its certificate and the mount. If one is wrong, it takes no services,
 and ends with exit code 2. It prints "ready ADDRESS" once it works. SIGTERM stops the services

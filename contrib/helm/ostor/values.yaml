@@ -29,7 +29,7 @@ rootUser:
   existingSecret: ""
 buckets: [] # to make at the start, not in a cluster
 
-# Other settings of ostor, as in /etc/ostor/ostor.yaml: docs/operations.md#configuration
+# Other settings of ostor, as in /etc/ostor/ostor.yaml: docs/configuration.md#settings-of-a-host
 settings: {}
 #  region: eu-central-1
 #  trusted-proxy: [10.244.0.0/16]
