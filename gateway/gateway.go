@@ -17,13 +17,11 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
-	"ostor/gateway/bucketlog"
 	"ostor/gateway/changes"
 	"ostor/gateway/intent"
 	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/throttle"
 	"ostor/gateway/kms"
-	"ostor/gateway/notify"
 	"ostor/gateway/proxies"
 	"ostor/gateway/s3"
 	"ostor/gateway/traffic"
@@ -145,7 +143,6 @@ const statusClientGone = 499
 const (
 	defaultRequests = 1024
 	defaultMemory   = 1 << 30
-	defaultLogEvery = 5 * time.Minute
 )
 
 // Gateway answers S3 requests. It is an http.Handler, safe for concurrent use, and has no state
@@ -189,15 +186,7 @@ type Gateway struct {
 	traffic      *traffic.Log
 	policyLog    policyLog
 	throttle     *throttle.Throttle
-	logs         *bucketlog.Log
-	logsExpiry   atomic.Bool // this gateway has seen a bucket with an access log and lifecycle rules
-	sender       *notify.Sender
-	events       changes.Handler
-	changes      *changes.Reader
-	replicator   replicator
-	replicates   atomic.Bool // this gateway has seen a bucket with replication
-	begun        time.Time
-	replicas     *changes.Reader // of the queue of replication
+	jobs         jobs
 
 	hostID       string // x-amz-id-2: the process that answered
 	hostIDHeader []string
@@ -272,18 +261,6 @@ func New(o Options) (*Gateway, error) {
 		g.front = func() *Front { return front }
 	}
 	g.intents = intent.New(g.topology, g.log)
-	if g.sender, err = notify.New(notify.Options{Targets: o.Accounts.Targets, Region: g.region, Metrics: o.Metrics,
-		Logger: g.log, Now: g.clock}); err != nil {
-		return nil, err
-	}
-	if o.Manage != nil {
-		manage := *o.Manage
-		manage.Topology, manage.DeleteBucket = g.topology, g.intents.DeleteBucket
-		manage.Explain, manage.TryTarget = g.explain, g.sender.Try
-		manage.WithTarget, manage.ReplicateOld = g.withTarget, g.replicateOld
-		manage.FailedCopies, manage.RetryCopies = g.failedCopies, g.retryCopies
-		g.manager = admin.New(manage)
-	}
 	g.hostID = g.serviceID.String() + "-" + cluster.HostID(g.requestBase).String()
 	g.hostIDHeader = []string{g.hostID}
 	g.webIdentity = webidentity.NewWith(o.Clock, g.log, o.PrivateIssuer)
@@ -291,22 +268,17 @@ func New(o Options) (*Gateway, error) {
 		return nil, err
 	}
 	g.buckets.counts = &g.metrics.buckets
-	every := o.LogEvery
-	if every == nil {
-		every = func() time.Duration { return defaultLogEvery }
+	if err := g.jobs.init(g, &o); err != nil {
+		return nil, err
 	}
-	g.logs = bucketlog.New(bucketlog.Options{
-		Deliver: g.deliverLog, Every: every, Dropped: g.metrics.logDropped, Logger: g.log})
-	if g.events = o.Events; g.events == nil {
-		g.events = eventTargets{g.sender, g}
+	if o.Manage != nil {
+		manage := *o.Manage
+		manage.Topology, manage.DeleteBucket = g.topology, g.intents.DeleteBucket
+		manage.Explain, manage.TryTarget = g.explain, g.jobs.events.sender.Try
+		manage.WithTarget, manage.ReplicateOld = g.withTarget, g.replicateOld
+		manage.FailedCopies, manage.RetryCopies = g.failedCopies, g.retryCopies
+		g.manager = admin.New(manage)
 	}
-	g.changes = changes.New(changes.Options{
-		Topology: g.topology, Queue: cluster.QueueEvents, Handler: g.events, Bucket: g.bucket, Logger: g.log})
-	g.begun = g.clock()
-	g.replicator = replicator{g.newReplicator(o.LocalTargets), g}
-	g.replicas = changes.New(changes.Options{Topology: g.topology, Queue: cluster.QueueReplication,
-		Handler: g.replicator, Slow: true, Logger: g.log,
-		Bucket: g.freshBucket}) // an old record may lack the rule for a new object
 	g.router = g.newRouter()
 	return g, nil
 }

@@ -167,7 +167,7 @@ func newTarget(endpoint, key, secret string) (*replication.Target, error) {
 
 // probeTarget checks a destination on another server.
 func (g *Gateway) probeTarget(ctx context.Context, t *replication.Target, secret, bucket string) error {
-	versioned, err := g.replicator.Probe(ctx, t, secret, bucket)
+	versioned, err := g.jobs.replication.Probe(ctx, t, secret, bucket)
 	switch {
 	case replication.NoBucket(err):
 		return errReplicaMissing

@@ -13,21 +13,18 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ostor/gateway/fastcgi"
-	"ostor/gateway/intent"
-	"ostor/gateway/inventory"
 	"ostor/internal/stall"
+	"ostor/internal/worker"
 )
 
 // Server serves a gateway on a listener. It limits the number of connections, their headers, the
 // time in which a body may stall (deadline.go), and the time between requests. It runs one
-// goroutine for each listener, those of net/http, and those of an [intent.Finisher], an
-// [inventory.Runner], a [bucketlog.Log] and of each [changes.Reader].
+// goroutine for each listener, those of net/http, and the background jobs (job.go).
 type Server struct {
 	gateway     *Gateway
 	connections *connections
-	http        []*http.Server   // one for each listener
-	finisher    *intent.Finisher // finishes operations that other gateways left behind
-	inventories *inventory.Runner
+	http        []*http.Server // one for each listener
+	jobs        startedJobs
 	serving     errgroup.Group // returns the errors of the listeners
 }
 
@@ -36,10 +33,6 @@ const cutTimeout = 2 * time.Second
 
 // logTimeout is how long Shutdown still delivers access logs of buckets after its time has ended.
 const logTimeout = 2 * time.Second
-
-// reportTimeout is how long Shutdown still reports changes of objects. Other gateways report the
-// rest.
-const reportTimeout = time.Second
 
 // Limits of a connection.
 const (
@@ -50,18 +43,14 @@ const (
 
 // Serve starts to answer requests on l, and returns. The server closes l.
 func Serve(l net.Listener, g *Gateway) *Server {
-	s := &Server{gateway: g, connections: newConnections(g.memory),
-		finisher: intent.NewFinisher(g.intents, nil), inventories: g.newInventories()}
+	s := &Server{gateway: g, connections: newConnections(g.memory), jobs: g.startJobs()}
 	g.queue.WatchNetwork()
-	s.finisher.Start()
-	g.logs.Start()
-	s.inventories.Start()
-	for _, r := range g.Changes() {
-		r.Start()
-	}
 	s.Also(l, g)
 	return s
 }
+
+// Jobs describes the background jobs.
+func (s *Server) Jobs() []worker.Status { return s.jobs.status() }
 
 // Also answers the requests on another listener with h, under the same limits. The server closes l.
 // It must not be called after Shutdown.
@@ -119,14 +108,6 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		}
 	}
 	failed := s.serving.Wait()
-	for _, r := range s.gateway.Changes() {
-		reporting, cancel := context.WithTimeout(ctx, reportTimeout)
-		r.Close(reporting)
-		cancel()
-	}
-	s.gateway.sender.Close()
-	s.gateway.logs.Close(ctx)
-	s.finisher.Close()
-	s.inventories.Close()
+	s.jobs.stop(ctx)
 	return errors.Join(err, failed)
 }

@@ -157,7 +157,7 @@ func TestSlowestClients(t *testing.T) {
 	t.Run("download", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			g, l, server := slowSite(t, large)
-			server.inventories.Close() // the fake cluster has no records
+			server.jobs.inventories.Close() // the fake cluster has no records
 			defer func() { _ = server.Shutdown(context.Background()) }()
 			conn, _ := l.dial()
 			defer func() { _ = conn.Close() }()
@@ -190,7 +190,7 @@ func TestSlowestClients(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				_, l, server := slowSite(t, large)
-				server.inventories.Close() // the fake cluster has no records
+				server.jobs.inventories.Close() // the fake cluster has no records
 				defer func() { _ = server.Shutdown(context.Background()) }()
 				conn, _ := l.dial()
 				sent := make(chan struct{})

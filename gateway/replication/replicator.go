@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"iter"
 	"log/slog"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -60,6 +62,8 @@ type Replicator struct {
 	restingKeys expiringSet // keys whose last copy to a destination has failed
 	encrypting  expiringSet // destinations that have passed checkEncryption
 	keepingKeys expiringSet // destinations with a kind of key that has passed checkKey
+
+	failure atomic.Pointer[failure] // the last one
 }
 
 const (
@@ -485,6 +489,22 @@ func (c *Configuration) place(bucket string) string { return c.Targets[bucket].E
 func (r *Replicator) warn(c *change, to string, err error) {
 	r.o.Logger.Warn("cannot replicate a version", "bucket", c.BucketName, "key", c.Key, "version", c.Version.String(),
 		"destination", to, logkey.Error, err)
+	r.failure.Store(&failure{fmt.Errorf("copy from bucket %s to %s: %w", c.BucketName, to, err), r.o.Clock()})
+}
+
+// failure is a copy that has failed.
+type failure struct {
+	err error
+	at  time.Time
+}
+
+// Trouble returns the error of the last copy that has failed, or nil if that was long enough ago
+// for a retry to have failed again.
+func (r *Replicator) Trouble() error {
+	if f := r.failure.Load(); f != nil && r.o.Clock().Sub(f.at) < 3*cluster.TakenFor {
+		return f.err
+	}
+	return nil
 }
 
 // source and target return the buckets of a copy.

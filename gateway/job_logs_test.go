@@ -96,7 +96,7 @@ func TestLogExpiry(t *testing.T) {
 		body: "<BucketLoggingStatus><LoggingEnabled><TargetBucket>logs</TargetBucket><TargetPrefix>x/</TargetPrefix>" +
 			"</LoggingEnabled></BucketLoggingStatus>"})
 	g := s.gateway
-	g.logs.Start()
+	g.jobs.logs.Start()
 	b, err := g.freshBucket(t.Context(), "box")
 	if err != nil {
 		t.Fatal(err)
@@ -116,7 +116,7 @@ func TestLogExpiry(t *testing.T) {
 		}
 		g.logExpiry(b, &c, &n)
 	}
-	g.logs.Close(t.Context())
+	g.jobs.logs.Close(t.Context())
 	var log strings.Builder
 	for _, stored := range s.cluster.bytes {
 		log.Write(stored)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"ostor/gateway/access"
-	"ostor/gateway/admin"
 	"ostor/gateway/internal/listing"
 	"ostor/gateway/inventory"
 	"ostor/gateway/s3"
@@ -34,17 +33,9 @@ type inventorySource struct{ g *Gateway }
 func (g *Gateway) newInventories() *inventory.Runner {
 	s := inventorySource{g}
 	return inventory.New(inventory.Options{
-		Topology: g.topology, Name: g.hostID, Buckets: s.buckets, Configurations: s.configurations,
+		Topology: g.topology, Name: g.hostID, Configurations: s.configurations,
 		Lister: s, Writer: s, Day: g.lifecycleDay, Clock: g.clock, Logger: g.log,
 	})
-}
-
-func (s inventorySource) buckets(after string) (func(context.Context) (*cluster.Bucket, error), error) {
-	walk, err := admin.WalkBuckets(s.g.topology, cluster.ListBucketsRequest{After: after}, 1000)
-	if err != nil {
-		return nil, err
-	}
-	return walk.Next, nil
 }
 
 func (inventorySource) configurations(b *cluster.Bucket) ([]*inventory.Configuration, error) {

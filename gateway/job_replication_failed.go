@@ -116,8 +116,8 @@ func (g *Gateway) retryKey(
 			noRule++
 		}
 	}
-	if retried > 0 && g.replicas.Started() { // a command would end in the middle of the copy
-		g.replicas.Add(b.ID, versions[0].Key)
+	if retried > 0 && g.jobs.replication.reader.Started() { // a command would end in the middle of the copy
+		g.jobs.replication.reader.Add(b.ID, versions[0].Key)
 	}
 	return retried, noRule, nil
 }

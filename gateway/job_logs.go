@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"ostor/gateway/access"
@@ -18,6 +19,22 @@ import (
 // This file makes the lines of the access logs of buckets, and stores them as objects. Package
 // bucketlog has them in between.
 
+// logJob delivers the access logs of buckets.
+type logJob struct {
+	*bucketlog.Log
+	expiry atomic.Bool // this gateway has seen a bucket with an access log and lifecycle rules
+}
+
+const defaultLogEvery = 5 * time.Minute
+
+func (j *logJob) init(g *Gateway, every func() time.Duration) {
+	if every == nil {
+		every = func() time.Duration { return defaultLogEvery }
+	}
+	j.Log = bucketlog.New(bucketlog.Options{
+		Deliver: g.deliverLog, Every: every, Dropped: g.metrics.logDropped, Logger: g.log})
+}
+
 // logRequest adds a finished request to the access log of its bucket. A copy is also in the log of
 // the bucket that it reads, and DeleteObjects has a line for each key.
 func (g *Gateway) logRequest(c *call, start time.Time, status int, turnAround time.Duration) {
@@ -27,7 +44,7 @@ func (g *Gateway) logRequest(c *call, start time.Time, status int, turnAround ti
 		if src.found {
 			r.Status, r.Error, r.Size = http.StatusOK, "", src.size
 		}
-		g.logs.Add(src.target.bucket, start, r.Append(nil))
+		g.jobs.logs.Add(src.target.bucket, start, r.Append(nil))
 	}
 	b := c.bkt
 	if b == nil && c.bucket != "" { // refused early, maybe because of its signature
@@ -38,8 +55,8 @@ func (g *Gateway) logRequest(c *call, start time.Time, status int, turnAround ti
 	if !isLogged(b) {
 		return
 	}
-	if attr(b.Attrs, cluster.AttrLifecycle) != nil && !g.logsExpiry.Load() {
-		g.logsExpiry.Store(true)
+	if attr(b.Attrs, cluster.AttrLifecycle) != nil && !g.jobs.logs.expiry.Load() {
+		g.jobs.logs.expiry.Store(true)
 	}
 	r := c.logRecord(b, start, status)
 	for i := range c.deleted {
@@ -50,7 +67,7 @@ func (g *Gateway) logRequest(c *call, start time.Time, status int, turnAround ti
 		if d.Err != nil {
 			one.Status, one.Error = d.Err.Status, d.Err.Code
 		}
-		g.logs.Add(b, start, one.Append(nil))
+		g.jobs.logs.Add(b, start, one.Append(nil))
 	}
 	r.Operation, r.Key, r.Version, r.Size = c.logOperation(), c.key, c.query.get("versionId"), c.size
 	r.ByACL = status < http.StatusBadRequest && c.who.user != b.Owner &&
@@ -59,7 +76,7 @@ func (g *Gateway) logRequest(c *call, start time.Time, status int, turnAround ti
 		RequestURI: c.r.Method + " " + c.r.RequestURI + " " + c.r.Proto, Sent: c.w.bytes, Total: time.Since(start),
 		TurnAround: turnAround, Referer: c.header("Referer"), UserAgent: c.header("User-Agent"),
 	}
-	g.logs.Add(b, start, r.Append(nil))
+	g.jobs.logs.Add(b, start, r.Append(nil))
 }
 
 func isLogged(b *cluster.Bucket) bool { return b != nil && attr(b.Attrs, cluster.AttrLogging) != nil }
@@ -116,7 +133,7 @@ func cipherName(id uint16) string {
 var openSSLNames = strings.NewReplacer("TLS_RSA_WITH_", "", "TLS_", "", "_WITH_", "-", "AES_", "AES", "_CBC_", "-",
 	"POLY1305_SHA256", "POLY1305", "_", "-")
 
-// logResources are the resources whose name in a log is not that of the sub-resource.
+// logResources are the resources whose name in a log is not the name of the sub-resource.
 var logResources = map[string]string{
 	"/bucket":                     "BUCKET",
 	"/bucket?delete":              "MULTI_OBJECT_DELETE",
@@ -204,11 +221,11 @@ func (g *Gateway) logExpiry(b *cluster.Bucket, c *cluster.Change, n *changes.Not
 	if b.Versioning != cluster.Unversioned && !c.Version.IsZero() {
 		r.Version = versionID(&cluster.Entry{Version: c.Version, Null: c.Null})
 	}
-	g.logs.Add(b, c.Time, r.Append(nil))
+	g.jobs.logs.Add(b, c.Time, r.Append(nil))
 	n.Done = append(n.Done, loggedExpiry)
 }
 
-// As at Amazon, log objects belong to a user of their own. His id has the first digits of that one.
+// As at Amazon, log objects belong to a special user. The id has the first digits of Amazon's.
 const logDeliveryUser cluster.UserID = 0x3272ee65a908a767
 
 // deliverLog stores lines as an object in the target bucket.

@@ -28,17 +28,26 @@ import (
 
 // This file connects package replication with the gateway.
 
-func (g *Gateway) newReplicator(localTargets func() bool) *replication.Replicator {
+// replicationJob copies versions to other buckets. It reads the changes that name servers keep for
+// replication.
+type replicationJob struct {
+	*replication.Replicator
+	reader *changes.Reader
+	inUse  atomic.Bool // this gateway has seen a bucket with replication
+	clock  func() time.Time
+	begun  time.Time
+}
+
+func (j *replicationJob) init(g *Gateway, localTargets func() bool) {
 	if localTargets == nil {
 		localTargets = func() bool { return false }
 	}
-	return replication.New(replication.Options{
+	j.clock, j.begun = g.clock, g.clock()
+	j.Replicator = replication.New(replication.Options{
 		Local: g.inProcess, Secret: g.openTargetSecret, Entry: g.changedEntry,
 		Versions:   g.eachVersion,
 		SetReplica: g.setReplica, Tell: g.tellOfReplica, LocalTargets: localTargets, Clock: g.clock, Logger: g.log,
-		Wants: func(b *cluster.Bucket, event, key string) bool {
-			return attr(b.Attrs, cluster.AttrNotification) != nil && g.events.Wants(b, event, key)
-		},
+		Wants: g.jobs.events.wants,
 		Copied: func(bytes int64, delay time.Duration) {
 			g.metrics.replicated.Inc()
 			g.metrics.copied.Add(float64(bytes))
@@ -46,12 +55,9 @@ func (g *Gateway) newReplicator(localTargets func() bool) *replication.Replicato
 		},
 		Failed: g.metrics.refused.Inc,
 	})
-}
-
-// replicator is the reader of the changes for replication.
-type replicator struct {
-	*replication.Replicator
-	g *Gateway
+	j.reader = changes.New(changes.Options{Topology: g.topology, Queue: cluster.QueueReplication,
+		Handler: j, Slow: true, Trouble: j.Trouble, Logger: g.log,
+		Bucket: g.freshBucket}) // an old record may lack the rule for a new object
 }
 
 // searchTime is how long a gateway searches for changes that others have left behind, although it
@@ -60,8 +66,8 @@ const searchTime = 10 * time.Minute
 
 // Active implements [changes.Deliverer]. Without replication it is mostly false, so that clusters
 // stay idle.
-func (r replicator) Active() bool {
-	return r.g.replicates.Load() || r.g.clock().Sub(r.g.begun)%time.Hour < searchTime
+func (j *replicationJob) Active() bool {
+	return j.inUse.Load() || j.clock().Sub(j.begun)%time.Hour < searchTime
 }
 
 // replicationOf returns the configuration of a bucket, nil if it has none.
@@ -69,7 +75,7 @@ func (g *Gateway) replicationOf(b *cluster.Bucket) *replication.Configuration {
 	if attr(b.Attrs, cluster.AttrReplication) == nil {
 		return nil
 	}
-	g.replicates.Store(true)
+	g.jobs.replication.inUse.Store(true)
 	conf, err := decodeOnce(g, b,
 		func(e *cachedBucket) *atomic.Pointer[replication.Configuration] { return &e.replication },
 		func(b *cluster.Bucket) (*replication.Configuration, error) {
@@ -155,7 +161,7 @@ func (c *call) replicateUpdate(id uint16) []cluster.Note {
 	return []cluster.Note{{Queue: cluster.QueueReplication, Bucket: c.bkt.Name, Text: n.Encode()}}
 }
 
-// maxClockSkew is that of signatures.
+// maxClockSkew is the limit that signatures have too.
 const maxClockSkew = 15 * time.Minute
 
 var (
@@ -213,7 +219,7 @@ func (c *call) authorizeReplica(t *target) error {
 }
 
 func (g *Gateway) changedEntry(ctx context.Context, change *cluster.Change) (cluster.Entry, error) {
-	g.replicates.Store(true)
+	g.jobs.replication.inUse.Store(true)
 	ns, err := g.topology.KeysFor(change.Bucket, change.Key)
 	if err != nil {
 		return cluster.Entry{}, err

@@ -11,6 +11,32 @@ import (
 	"ostor/internal/cluster"
 )
 
+// eventJob sends event notifications. It reads the changes that name servers keep for them.
+type eventJob struct {
+	sender  *notify.Sender
+	handler changes.Handler // eventTargets, unless Options.Events replaces it
+	reader  *changes.Reader
+}
+
+func (j *eventJob) init(g *Gateway, o *Options) (err error) {
+	j.sender, err = notify.New(notify.Options{Targets: o.Accounts.Targets, Region: g.region, Metrics: o.Metrics,
+		Logger: g.log, Now: g.clock})
+	if err != nil {
+		return err
+	}
+	if j.handler = o.Events; j.handler == nil {
+		j.handler = eventTargets{j.sender, g}
+	}
+	j.reader = changes.New(changes.Options{Topology: g.topology, Queue: cluster.QueueEvents, Handler: j.handler,
+		Bucket: g.bucket, Trouble: j.sender.Trouble, Logger: g.log})
+	return nil
+}
+
+// wants reports whether a bucket may want a notification of an event.
+func (j *eventJob) wants(b *cluster.Bucket, event, key string) bool {
+	return attr(b.Attrs, cluster.AttrNotification) != nil && j.handler.Wants(b, event, key)
+}
+
 // note returns the notes for a request that changes a key: nil unless somebody may want to hear of
 // the event. The name server keeps them together with the change. After the change was made, the
 // caller calls report.
@@ -30,7 +56,7 @@ func (c *call) noteVersion(event string, r *cluster.LookupRequest) (notes []clus
 	if event == changes.ObjectHidden {
 		notes = c.replicateMarker(key)
 	}
-	if attr(c.bkt.Attrs, cluster.AttrNotification) == nil || !g.events.Wants(c.bkt, event, key) {
+	if !g.jobs.events.wants(c.bkt, event, key) {
 		return notes
 	}
 	n := changes.Note{Event: event, RequestID: c.id, HostID: g.hostID, Imported: r.Imported}
@@ -43,13 +69,13 @@ func (c *call) noteVersion(event string, r *cluster.LookupRequest) (notes []clus
 	return append(notes, cluster.Note{Queue: cluster.QueueEvents, Bucket: c.bkt.Name, Text: n.Encode()})
 }
 
-// report lets those hear of a change for whom it has notes.
+// report hands a change to the jobs for which it has notes.
 func (g *Gateway) report(notes []cluster.Note, bucket cluster.BucketID, key string) {
 	for i := range notes {
 		if notes[i].Queue == cluster.QueueReplication {
-			g.replicas.Add(bucket, key)
+			g.jobs.replication.reader.Add(bucket, key)
 		} else {
-			g.changes.Add(bucket, key)
+			g.jobs.events.reader.Add(bucket, key)
 		}
 	}
 }
@@ -78,7 +104,7 @@ type eventTargets struct {
 }
 
 // Active implements [changes.Handler].
-func (t eventTargets) Active() bool { return t.g.logsExpiry.Load() || t.Sender.Active() }
+func (t eventTargets) Active() bool { return t.g.jobs.logs.expiry.Load() || t.Sender.Active() }
 
 // Wants implements [changes.Handler].
 func (t eventTargets) Wants(b *cluster.Bucket, event, key string) bool {
@@ -128,7 +154,4 @@ func (t eventTargets) Deliver(ctx context.Context, b *cluster.Bucket, list []clu
 }
 
 // FailingTargets returns the names of the event targets that do not take events from this gateway.
-func (g *Gateway) FailingTargets() []string { return g.sender.Failing() }
-
-// Changes returns the readers of changes. [Serve] starts and closes them.
-func (g *Gateway) Changes() []*changes.Reader { return []*changes.Reader{g.changes, g.replicas} }
+func (g *Gateway) FailingTargets() []string { return g.jobs.events.sender.Failing() }
