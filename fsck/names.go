@@ -221,15 +221,12 @@ const maxBucketNames = 1 << 18
 func (r *run) bucketNames(ctx context.Context) map[cluster.BucketID]string {
 	names := map[cluster.BucketID]string{}
 	for _, n := range r.names {
-		for after, more := "", true; more && len(names) < maxBucketNames; {
-			page, err := n.ListBuckets(ctx, cluster.ListBucketsRequest{After: after})
-			if err != nil || len(page.Buckets) == 0 {
+		walk := cluster.WalkBucketsOf([]cluster.BucketLister{n}, cluster.ListBucketsRequest{}, cluster.AllBuckets)
+		for b, err := range walk.All(ctx) {
+			if err != nil || len(names) >= maxBucketNames {
 				break
 			}
-			for i := range page.Buckets {
-				names[page.Buckets[i].ID], after = page.Buckets[i].Name, page.Buckets[i].Name
-			}
-			more = page.More
+			names[b.ID] = b.Name
 		}
 	}
 	return names

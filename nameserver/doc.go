@@ -27,12 +27,10 @@
 //
 // # Goroutines
 //
-// expire (guard.go) moves expired guards to the garbage queue. collect (garbage_collect.go)
-// processes that queue. buildIndex (links_index.go) builds the link index after an upgrade.
-// moveSlots (slots_move.go), sweepSlots (slots_sweep.go) and balanceSlots (slots_balance.go) move
-// names to other name servers. Two copies of the bucket and service records are kept by package
-// replica, which has goroutines of its own. Close stops all of them and waits for them. Then it
-// closes the store.
+// jobs.go lists the background jobs, each with one goroutine. They collect garbage, end expired
+// guards, build the link index and the usage counters, apply lifecycle rules, and move names to
+// other name servers. Two copies of the bucket and service records are kept by package replica,
+// which has jobs of its own. Close stops all of them and waits for them. Then it closes the store.
 //
 // # Locks
 //

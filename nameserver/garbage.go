@@ -1,11 +1,16 @@
 package nameserver
 
 import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/internal/worker"
 )
 
 // enqueue adds an entry to the garbage queue of an object server. Entries that stand for many links
@@ -37,13 +42,14 @@ type collector struct {
 	// abandoned has the links whose guards have ended in this generation without a name, until
 	// their objects are deleted. A guard that arrives late must not revive them.
 	abandoned map[cluster.Link]struct{}
-	backoff   map[cluster.ServiceID]*backoff // of object servers that failed
+	failing   map[cluster.ServiceID]*failure // of object servers that failed
 }
 
-// backoff is the pause after an object server has failed.
-type backoff struct {
-	wait  time.Duration
-	until time.Time
+// failure is the state of an object server that has failed.
+type failure struct {
+	backoff worker.Backoff
+	until   time.Time
+	err     error
 }
 
 const (
@@ -53,7 +59,7 @@ const (
 
 func (c *collector) init() {
 	c.abandoned = make(map[cluster.Link]struct{})
-	c.backoff = make(map[cluster.ServiceID]*backoff)
+	c.failing = make(map[cluster.ServiceID]*failure)
 }
 
 func (c *collector) addAbandoned(l cluster.Link) {
@@ -79,26 +85,37 @@ func (c *collector) isAbandoned(l cluster.Link) bool {
 func (c *collector) isPaused(id cluster.ServiceID, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	b := c.backoff[id]
-	return b != nil && now.Before(b.until)
+	f := c.failing[id]
+	return f != nil && now.Before(f.until)
+}
+
+// trouble returns the errors of the object servers that keep failing, or nil.
+func (c *collector) trouble(now time.Time) (err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(c.failing)) {
+		if f := c.failing[id]; now.Sub(f.until) < maxBackoff { // otherwise it has no garbage any more
+			err = errors.Join(err, fmt.Errorf("garbage of %s: %w", id, f.err))
+		}
+	}
+	return err
 }
 
 // failed begins a pause for an object server. It is twice as long as the last one.
-func (c *collector) failed(id cluster.ServiceID, now time.Time) {
+func (c *collector) failed(id cluster.ServiceID, now time.Time, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	b := c.backoff[id]
-	if b == nil {
-		b = &backoff{wait: firstBackoff / 2}
-		c.backoff[id] = b
+	f := c.failing[id]
+	if f == nil {
+		f = &failure{backoff: worker.Backoff{First: firstBackoff, Max: maxBackoff}}
+		c.failing[id] = f
 	}
-	b.wait = min(2*b.wait, maxBackoff)
-	b.until = now.Add(b.wait)
+	f.until, f.err = now.Add(f.backoff.Next()), err
 }
 
 // succeeded ends the pauses of an object server.
 func (c *collector) succeeded(id cluster.ServiceID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.backoff, id)
+	delete(c.failing, id)
 }

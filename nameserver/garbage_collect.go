@@ -2,6 +2,7 @@ package nameserver
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/worker"
 )
 
 const (
@@ -21,32 +23,26 @@ const (
 	idlePoll       = 5 * time.Second // pause after a pass that found nothing
 )
 
-// collect processes the garbage queue until ctx ends. It polls, because entries are due only some
-// time after they were added.
-func (s *Server) collect(ctx context.Context) {
-	defer s.tasks.Done()
-	pause := time.Second
+// garbageJob processes the garbage queue. It polls, because entries are due only some time after
+// they were added.
+func (s *Server) garbageJob() worker.Job {
+	busy, idle := time.Second, idlePoll
 	if s.opts.GarbageDelay < time.Second {
-		pause = 20 * time.Millisecond
+		busy, idle = 20*time.Millisecond, 20*time.Millisecond
 	}
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
-		n, err := s.collectDue(ctx, false)
-		if err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot delete garbage, will retry", logkey.Error, err)
-		}
-		if n > 0 || s.opts.GarbageDelay < time.Second {
-			timer.Reset(pause)
-		} else {
-			timer.Reset(idlePoll)
-		}
-	}
+	return worker.Job{Name: "garbage", First: busy, Log: s.log, Warning: "cannot delete garbage, will retry",
+		Run: func(ctx context.Context) (time.Duration, error) {
+			n, err := s.collectDue(ctx, false)
+			if n > 0 {
+				return busy, err
+			}
+			return idle, err
+		},
+		Report: func() worker.Report {
+			report := worker.Count(int64(s.counters.collected.Load()), "objects")
+			report.Trouble = cmp.Or(s.Unconfirmed(), s.gc.trouble(time.Now()))
+			return report
+		}}
 }
 
 // CollectNow ends expired guards, and processes all garbage that is due. It also calls object
@@ -191,7 +187,7 @@ func (s *Server) collectServer(ctx context.Context, server cluster.ServiceID) (n
 		// 2. Delete them.
 		if err := s.deleteObjects(ctx, server, due); err != nil {
 			s.counters.refused.Add(1)
-			s.gc.failed(server, time.Now())
+			s.gc.failed(server, time.Now(), err)
 			return n, err
 		}
 		s.gc.succeeded(server)

@@ -11,8 +11,8 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 const (
@@ -185,34 +185,25 @@ func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int
 	return nil
 }
 
-// expire moves expired guards to the garbage queue, until ctx ends.
-func (s *Server) expire(ctx context.Context) {
-	defer s.tasks.Done()
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
-	for {
-		wait := time.Hour
-		if d, ok := s.guards.first(); ok {
-			wait = min(wait, max(time.Millisecond, time.Duration(d-s.now())*time.Millisecond))
-		}
-		timer.Reset(wait)
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.wake:
-			continue
-		case <-timer.C:
-		}
-		if err := s.expireNow(ctx); err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot end expired guards, will retry", logkey.Error, err)
-			timer.Reset(time.Second)
-			select {
-			case <-ctx.Done():
-				return
-			case <-timer.C:
-			}
-		}
+// guardJob moves expired guards to the garbage queue.
+func (s *Server) guardJob() worker.Job {
+	return worker.Job{Name: "guards", First: s.untilExpiry(), Wake: s.wake,
+		Retry: worker.Backoff{First: time.Second, Max: time.Second},
+		Log:   s.log, Warning: "cannot end expired guards, will retry",
+		Run: func(ctx context.Context) (time.Duration, error) {
+			err := s.expireNow(ctx)
+			return s.untilExpiry(), err
+		},
+		Report: func() worker.Report { return worker.Count(int64(s.counters.expired.Load()), "guards") }}
+}
+
+// untilExpiry returns the time until the first guard expires, but an hour at most.
+func (s *Server) untilExpiry() time.Duration {
+	deadline, ok := s.guards.first()
+	if !ok {
+		return time.Hour
 	}
+	return min(time.Hour, max(time.Millisecond, time.Duration(deadline-s.now())*time.Millisecond))
 }
 
 // expireNow ends all guards whose deadline has passed.

@@ -16,6 +16,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // Lifecycle rules delete objects, versions, delete markers and unfinished uploads, and move objects
@@ -83,31 +84,34 @@ func decodeLifecycleState(b []byte) (st lifecycleState, err error) {
 	return lifecycleState{int64(binary.LittleEndian.Uint64(b[1:])), bytes.Clone(b[9:])}, nil
 }
 
-// applyLifecycle makes a pass each day, until ctx ends.
-func (s *Server) applyLifecycle(ctx context.Context) {
-	defer s.tasks.Done()
+// lifecycleJob makes a pass each day.
+func (s *Server) lifecycleJob() worker.Job {
 	spread := rand.Float64() / lifecycleSpread
 	st, err := s.loadLifecycle()
 	if err != nil {
 		s.log.Warn("the pass for lifecycle rules begins again", logkey.Error, err)
 	}
-	// Other servers, which have the records of buckets, may start at the same time.
-	for wait := min(lifecyclePoll, s.opts.Lifecycle.Day()/10); pause.For(ctx, wait) == nil; {
-		wait = lifecyclePoll
+	passIfDue := func(ctx context.Context) (time.Duration, error) {
 		day := s.opts.Lifecycle.Day()
 		now := s.opts.Clock().Add(-time.Duration(spread * float64(day)))
 		if today := now.UnixNano() / int64(day); len(st.next) == 0 {
 			if today == st.day {
-				wait = min(wait, day/10)
-				continue
+				return min(lifecyclePoll, day/10), nil
 			}
 			st = lifecycleState{day: today, next: []byte{tagHead}}
 		}
-		if err := s.lifecyclePass(ctx, &st); err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot apply lifecycle rules, will retry", logkey.Error, err)
-			wait = min(lifecycleRetry, day/10)
+		if err := s.lifecyclePass(ctx, &st); err != nil {
+			return min(lifecycleRetry, day/10), err
 		}
+		return lifecyclePoll, nil
 	}
+	// It waits first: the servers with the records of buckets may start at the same time.
+	return worker.Job{Name: "lifecycle", First: min(lifecyclePoll, s.opts.Lifecycle.Day()/10), Run: passIfDue,
+		Log: s.log, Warning: "cannot apply lifecycle rules, will retry",
+		Report: func() worker.Report {
+			n := &s.counters
+			return worker.Count(int64(n.lifecycle.Load()+n.transitioned.Load()+n.aborted.Load()), "changes")
+		}}
 }
 
 // lifecyclePass makes a pass, or the rest of it. st always says how far it is. A damaged bucket
@@ -172,29 +176,21 @@ func (s *Server) saveLifecycle(ctx context.Context, st *lifecycleState) error {
 // bucketsWithRules returns the buckets that have lifecycle rules, and names here, sorted by id. Of
 // their records, only the name and the id are set.
 func (s *Server) bucketsWithRules(ctx context.Context) (found []cluster.Bucket, err error) {
-	servers, err := s.opts.Lifecycle.Topology.RecordServers()
+	walk, err := cluster.WalkBuckets(s.opts.Lifecycle.Topology, cluster.ListBucketsRequest{}, cluster.AllBuckets)
 	if err != nil {
 		return nil, err
 	}
-	for _, ns := range servers {
-		for r, more := (cluster.ListBucketsRequest{}), true; more; {
-			page, err := ns.ListBuckets(ctx, r)
-			if err != nil {
-				return nil, err
-			}
-			for i := range page.Buckets {
-				b := &page.Buckets[i]
-				r.After = b.Name
-				if cluster.GetAttribute(b.Attrs, cluster.AttrLifecycle) == nil {
-					continue
-				}
-				if here, err := s.hasNames(b.ID); err != nil {
-					return nil, err
-				} else if here {
-					found = append(found, cluster.Bucket{Name: b.Name, ID: b.ID})
-				}
-			}
-			more = page.More
+	for b, err := range walk.All(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if cluster.GetAttribute(b.Attrs, cluster.AttrLifecycle) == nil {
+			continue
+		}
+		if here, err := s.hasNames(b.ID); err != nil {
+			return nil, err
+		} else if here {
+			found = append(found, cluster.Bucket{Name: b.Name, ID: b.ID})
 		}
 	}
 	slices.SortFunc(found, func(a, b cluster.Bucket) int { return cmp.Compare(a.ID, b.ID) })

@@ -13,6 +13,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // The link index (tagLink) says which name an object has. Its keys are ordered by object server and
@@ -196,12 +197,12 @@ func (s *Server) openIndex(ctx context.Context) error {
 	if err != nil && !(known && errors.Is(err, fault.NoSpace)) { // reads need no room in the log
 		return err
 	}
-	_, _ = s.buildLinks(ctx) // buildIndex tries again, and logs the error
-	_, _ = s.countNames(ctx) // buildUsage does
+	_, _ = s.buildLinks(ctx) // indexJob tries again, and logs the error
+	_, _ = s.countNames(ctx) // usageJob does
 	return nil
 }
 
-// resetIndex lets buildIndex make the index anew, because it may not fit the names. other makes
+// resetIndex lets indexJob make the index anew, because it may not fit the names. other makes
 // further changes in the same batch.
 func (s *Server) resetIndex(ctx context.Context, other func(*store.Tx)) error {
 	if err := s.indexer.lock(ctx); err != nil {
@@ -220,42 +221,43 @@ func (s *Server) resetIndex(ctx context.Context, other func(*store.Tx)) error {
 	return err
 }
 
-// buildIndex builds the link index whenever it is incomplete, until ctx ends.
-func (s *Server) buildIndex(ctx context.Context) {
-	defer s.tasks.Done()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	if !s.indexer.active.Load() { // openIndex has completed it
-		timer.Stop()
-	}
-	begun, logged, before := time.Now(), time.Now(), s.indexer.added.Load()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.indexer.wake:
-			begun, before = time.Now(), s.indexer.added.Load()
-		case <-timer.C:
+// indexJob builds the link index whenever it is incomplete, one step in each round.
+func (s *Server) indexJob() worker.Job {
+	var begun, logged time.Time // of the present build; zero = none
+	var before int64            // entries that earlier builds have added
+	added := func() int64 { return int64(s.indexer.added.Load()) }
+	step := func(ctx context.Context) (time.Duration, error) {
+		now := time.Now()
+		if begun.IsZero() {
+			begun, logged, before = now, now, added()
 		}
-		step := time.Now()
 		done, err := s.buildLinks(ctx)
-		added := s.indexer.added.Load() - before
-		switch {
+		switch n := added() - before; {
 		case ctx.Err() != nil:
-			return
+			return worker.Done, nil
 		case err != nil:
 			s.log.Error("cannot build the link index, will retry", logkey.Error, err)
-			timer.Reset(indexRetry)
-		case done && added > 0:
-			s.log.Info("the link index is complete", logkey.Count, added, logkey.Duration, time.Since(begun))
-		case !done:
-			if time.Since(logged) >= indexLogEvery {
-				logged = time.Now()
-				s.log.Info("building the link index", logkey.Count, added)
+			return indexRetry, err
+		case done:
+			if n > 0 {
+				s.log.Info("the link index is complete", logkey.Count, n, logkey.Duration, time.Since(begun))
 			}
-			timer.Reset(indexRest * time.Since(step))
+			begun = time.Time{}
+			return worker.Idle, nil
+		case time.Since(logged) >= indexLogEvery:
+			logged = time.Now()
+			s.log.Info("building the link index", logkey.Count, n)
 		}
+		return indexRest * time.Since(now), nil
 	}
+	first := worker.Idle
+	if s.indexer.active.Load() { // otherwise openIndex has completed it
+		first = 0
+	}
+	return worker.Job{Name: "link-index", First: first, Wake: s.indexer.wake, Run: step,
+		Report: func() worker.Report {
+			return worker.Report{Progress: worker.Progress{Done: added(), Unit: "links"}, Busy: s.indexer.active.Load()}
+		}}
 }
 
 // BuildLinks completes the link index without pauses. It is for tools that need the index.

@@ -6,17 +6,17 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
-	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
-
-	"golang.org/x/sync/semaphore"
+	"ostor/internal/worker"
 )
 
 // Server is a name server. It is safe for concurrent use.
@@ -44,10 +44,10 @@ type Server struct {
 	changes      changeLog
 	completeness atomic.Pointer[completeness]
 
-	wake  chan struct{}   // capacity 1: the earliest guard deadline may have changed
-	run   context.Context // ends when Close begins
-	stop  context.CancelFunc
-	tasks sync.WaitGroup
+	wake chan struct{}   // capacity 1: the earliest guard deadline may have changed
+	run  context.Context // ends when Close begins
+	stop context.CancelFunc
+	jobs worker.Group
 
 	// Each reader takes 1 of maxReaders. Close takes all, to wait for their snapshots.
 	readers *semaphore.Weighted
@@ -174,21 +174,7 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 		s.log.Warn("garbage collection is paused", logkey.Error, err)
 	}
 	s.run, s.stop = context.WithCancel(context.Background())
-	s.tasks.Add(5)
-	go s.sweepSlots(s.run)
-	go s.buildIndex(s.run)
-	go s.buildUsage(s.run)
-	go s.expire(s.run)
-	go s.collect(s.run)
-	if opts.Moves != nil {
-		s.tasks.Add(2)
-		go s.moveSlots(s.run)
-		go s.balanceSlots(s.run)
-	}
-	if opts.Lifecycle != nil {
-		s.tasks.Add(1)
-		go s.applyLifecycle(s.run)
-	}
+	s.startJobs()
 	return s, nil
 }
 
@@ -262,7 +248,7 @@ func (s *Server) Close(ctx context.Context) error {
 	s.stop()
 	s.store.StopWaiting()
 	s.closeRecords()
-	s.tasks.Wait()
+	s.jobs.Stop()
 	_ = s.readers.Acquire(context.Background(), maxReaders) // never fails without a deadline
 	defer s.readers.Release(maxReaders)
 	if err := s.store.Close(ctx); err != nil {
@@ -300,6 +286,8 @@ type Stats struct {
 type counters struct {
 	expired, queued, collected, spared, refused atomic.Uint64
 	lifecycle, transitioned, aborted            atomic.Uint64
+
+	sent atomic.Int64 // entries that went to other name servers
 }
 
 // Stats returns counters and gauges.

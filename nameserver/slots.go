@@ -109,8 +109,8 @@ const (
 type slotTable struct {
 	state  atomic.Pointer[slotState] // nil: all keys in the store are here
 	change chan struct{}             // lock, capacity 1: held by changeSlots and ReceiveSlots
-	wake   chan struct{}             // capacity 1: moveSlots has work
-	sweep  chan struct{}             // capacity 1: sweepSlots has work
+	wake   chan struct{}             // capacity 1: moveJob has work
+	sweep  chan struct{}             // capacity 1: sweepJob has work
 	moved  changedKeys
 
 	sweeping sync.Mutex // held while entries of moved slots are removed; change comes after it

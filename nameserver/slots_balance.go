@@ -9,6 +9,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // A new bucket has all its keys on one or two name servers. When a name server has become large, it
@@ -26,32 +27,23 @@ const (
 	balancePause = 24 * time.Hour
 )
 
-// balanceSlots moves slots to smaller name servers when this one is large, until ctx ends.
-func (s *Server) balanceSlots(ctx context.Context) {
-	defer s.tasks.Done()
-	if s.opts.Moves.Placement == 0 {
-		return // a volume of 0.1.0: its buckets are spread already
-	}
-	timer := time.NewTimer(balanceEvery)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
-		wait := balanceEvery
-		if s.opts.Moves.Automatic() {
-			possible, err := s.balance(ctx, splitEntries)
-			if err != nil && ctx.Err() == nil && fault.KindOf(err) != fault.Busy {
-				s.log.Warn("cannot move names to a smaller name server, will retry", logkey.Error, err)
+// balanceJob moves slots to smaller name servers when this one is large.
+func (s *Server) balanceJob() worker.Job {
+	return worker.Job{Name: "slot-balance", First: balanceEvery,
+		Log: s.log, Warning: "cannot move names to a smaller name server, will retry",
+		Run: func(ctx context.Context) (time.Duration, error) {
+			if !s.opts.Moves.Automatic() {
+				return balanceEvery, nil
 			}
-			if err == nil && !possible {
-				wait = balancePause
+			switch possible, err := s.balance(ctx, splitEntries); {
+			case fault.KindOf(err) == fault.Busy:
+				return balanceEvery, nil
+			case err == nil && !possible:
+				return balancePause, nil
+			default:
+				return balanceEvery, err
 			}
-		}
-		timer.Reset(wait)
-	}
+		}}
 }
 
 // balance begins to move slots to the smallest name server, if this one has at least large entries

@@ -15,6 +15,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // slotCopier sends the entries of the slots of a move.
@@ -190,6 +191,7 @@ func (c *slotCopier) send(ctx context.Context, entries []cluster.ReplicaEntry) e
 			return fmt.Errorf("send names to name server %s: %w", c.m.to, err)
 		}
 		c.s.countMove(func(m *cluster.SlotStatus) { m.Sent += int64(n) })
+		c.s.counters.sent.Add(int64(n))
 		entries = entries[n:]
 	}
 	return nil
@@ -199,7 +201,7 @@ func (c *slotCopier) send(ctx context.Context, entries []cluster.ReplicaEntry) e
 // that takes too long, the slots open here again, and the move begins anew. Then it has more time.
 func (c *slotCopier) handOver(ctx context.Context) error {
 	s, begun := c.s, time.Now()
-	limit := min(firstPause<<min(c.m.id.Number-1, 10), lastPause)
+	limit := worker.Backoff{First: firstPause, Max: lastPause}.After(int(c.m.id.Number))
 	last, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	taken, err := c.sendLast(last)

@@ -12,8 +12,8 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // Moves connects a name server with the others of its volume, so that slots can move between them.
@@ -194,36 +194,25 @@ func (s *Server) SlotStatus(ctx context.Context) (cluster.SlotStatus, error) {
 	return m, nil
 }
 
-// moveSlots continues outgoing moves and publishes received slots, until ctx ends.
-func (s *Server) moveSlots(ctx context.Context) {
-	defer s.tasks.Done()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for wait := firstMoveWait; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.slots.wake:
-		case <-timer.C:
-		}
-		err := errors.Join(s.publishSlots(ctx), s.continueMove(ctx))
-		if ctx.Err() != nil {
-			return
-		}
-		if err == nil {
-			wait = firstMoveWait
-			continue
-		}
-		s.log.Warn("cannot move slots, will retry", logkey.Error, err)
-		longest := lastMoveWait
-		// On a full disk each attempt to publish leaves an empty file, and clients use TakenSlots.
-		if st := s.slots.state.Load(); st != nil &&
-			(st.out.phase == moveClosed || !st.unpublished.Empty() && !isFull(err)) {
-			longest = closedWait // clients are waiting
-		}
-		timer.Reset(min(wait, longest))
-		wait = min(2*wait, lastMoveWait)
-	}
+// moveJob continues outgoing moves and publishes received slots.
+func (s *Server) moveJob() worker.Job {
+	retry := worker.Backoff{First: firstMoveWait, Max: lastMoveWait} // not Job.Retry: new work ends the pause
+	return worker.Job{Name: "slot-move", Wake: s.slots.wake, Log: s.log, Warning: "cannot move slots, will retry",
+		Run: func(ctx context.Context) (time.Duration, error) {
+			err := errors.Join(s.publishSlots(ctx), s.continueMove(ctx))
+			if err == nil {
+				retry.Reset()
+				return worker.Idle, nil
+			}
+			wait := retry.Next()
+			// On a full disk each attempt to publish leaves an empty file, and clients use TakenSlots.
+			if st := s.slots.state.Load(); st != nil &&
+				(st.out.phase == moveClosed || !st.unpublished.Empty() && !isFull(err)) {
+				wait = min(wait, closedWait) // clients are waiting
+			}
+			return wait, err
+		},
+		Report: func() worker.Report { return worker.Count(s.counters.sent.Load(), "entries") }}
 }
 
 func isFull(err error) bool { return errors.Is(err, fault.NoSpace) || errors.Is(err, syscall.ENOSPC) }

@@ -7,8 +7,8 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
-	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 const (
@@ -24,50 +24,38 @@ const (
 	sweepPoll  = 200 * time.Millisecond // while the slot table does not show a move yet
 )
 
-// sweepSlots removes what is left of moved slots, until ctx ends.
-func (s *Server) sweepSlots(ctx context.Context) {
-	defer s.tasks.Done()
-	if s.opts.Moves == nil {
-		return // it does not know the slot table (invariant 6 of slots.go)
-	}
-	timer := time.NewTimer(0)
-	defer timer.Stop()
+// sweepJob removes what is left of moved slots: first their entries, and later their links.
+func (s *Server) sweepJob() worker.Job {
 	var swept time.Time // when the entries of the last moved slots were removed
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.slots.sweep:
-		case <-timer.C:
-		}
+	sweep := func(ctx context.Context) (time.Duration, error) {
 		st := s.slots.state.Load()
 		if st == nil {
-			continue
+			return worker.Idle, nil
 		}
-		var err error
 		if !st.entries.Empty() {
-			err = s.sweepEntries(ctx, sweepRest)
+			err := s.sweepEntries(ctx, sweepRest)
+			if swept = time.Now(); err != nil {
+				return sweepRetry, err
+			}
+		}
+		switch st = s.slots.state.Load(); {
+		case !st.entries.Empty():
+			return sweepPoll, nil
+		case st.links.Empty():
+			return worker.Idle, nil
+		case swept.IsZero(): // they were removed before this process began
 			swept = time.Now()
 		}
-		if st = s.slots.state.Load(); err == nil && !st.entries.Empty() {
-			timer.Reset(sweepPoll)
-			continue
+		if wait := keepLinks - time.Since(swept); wait > 0 {
+			return wait, nil
 		}
-		if err == nil && !st.links.Empty() {
-			if swept.IsZero() { // they were removed before this process began
-				swept = time.Now()
-			}
-			if wait := keepLinks - time.Since(swept); wait > 0 {
-				timer.Reset(wait)
-				continue
-			}
-			err = s.sweepLinks(ctx, sweepRest)
+		if err := s.sweepLinks(ctx, sweepRest); err != nil {
+			return sweepRetry, err
 		}
-		if err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot remove names that have moved to another name server, will retry", logkey.Error, err)
-			timer.Reset(sweepRetry)
-		}
+		return worker.Idle, nil
 	}
+	return worker.Job{Name: "slot-sweep", Wake: s.slots.sweep, Run: sweep,
+		Log: s.log, Warning: "cannot remove names that have moved to another name server, will retry"}
 }
 
 // SweepSlots removes what is left of moved slots at once. It is for tools that have stopped all

@@ -13,6 +13,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // countNames makes the counters of tagUsage anew. It removes the old ones, and then walks over the
@@ -99,7 +100,7 @@ func (s *Server) openUsage(tx *store.Tx) error {
 	return nil
 }
 
-// resetUsage lets buildUsage count all names again.
+// resetUsage lets usageJob count all names again.
 func (s *Server) resetUsage(tx *store.Tx) error {
 	s.usage.counting.Store(s.usage.resets.Add(1))
 	st, err := getUsageState(tx)
@@ -118,27 +119,21 @@ func (s *Server) countAgain(ctx context.Context) error {
 	return err
 }
 
-// buildUsage counts all names whenever the counters are incomplete, until ctx ends.
-func (s *Server) buildUsage(ctx context.Context) {
-	defer s.tasks.Done()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	begun, logged := time.Now(), time.Now()
+// usageJob counts all names whenever the counters are incomplete, one step in each round.
+func (s *Server) usageJob() worker.Job {
+	var begun, logged time.Time // of the present count; zero = none
 	rows := indexRows
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.usage.wake:
-			begun = time.Now()
-		case <-timer.C:
-		}
+	step := func(ctx context.Context) (time.Duration, error) {
 		if s.usage.counting.Load() == 0 {
-			continue
+			begun = time.Time{}
+			return worker.Idle, nil
 		}
-		step := time.Now()
+		now := time.Now()
+		if begun.IsZero() {
+			begun, logged = now, now
+		}
 		done, err := s.countSome(ctx, rows)
-		switch took := time.Since(step); { // requests that change names wait for a step
+		switch took := time.Since(now); { // requests that change names wait for a step
 		case took > slowStep:
 			rows = max(rows/2, 16)
 		case took < slowStep/10:
@@ -146,20 +141,22 @@ func (s *Server) buildUsage(ctx context.Context) {
 		}
 		switch {
 		case ctx.Err() != nil:
-			return
+			return worker.Done, nil
 		case err != nil:
 			s.log.Error("cannot count what buckets use, will retry", logkey.Error, err)
-			timer.Reset(indexRetry)
+			return indexRetry, err
 		case done:
 			s.log.Info("counted what buckets use", logkey.Duration, time.Since(begun))
-		default:
-			if time.Since(logged) >= indexLogEvery {
-				logged = time.Now()
-				s.log.Info("counting what buckets use")
-			}
-			timer.Reset(indexRest * time.Since(step))
+			begun = time.Time{}
+			return worker.Idle, nil
+		case time.Since(logged) >= indexLogEvery:
+			logged = time.Now()
+			s.log.Info("counting what buckets use")
 		}
+		return indexRest * time.Since(now), nil
 	}
+	return worker.Job{Name: "usage-count", Wake: s.usage.wake, Run: step,
+		Report: func() worker.Report { return worker.Report{Busy: s.usage.counting.Load() != 0} }}
 }
 
 // ErrUsage is the reason of errors of Check that RecountUsage repairs.

@@ -11,7 +11,6 @@ import (
 	"ostor/internal/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/pause"
 	"ostor/internal/trace"
 	"ostor/pools"
 )
@@ -40,7 +39,7 @@ func (s *Server) CreateObject(ctx context.Context, id cluster.ObjectID, size int
 	}
 	if err != nil {
 		if errors.Is(err, fault.NoSpace) && s.trashed.Load() > 0 {
-			pause.Wake(s.outOfSpace)
+			s.askTrash(s.outOfSpace)
 		}
 		return cluster.ObjectInfo{}, err
 	}

@@ -38,7 +38,7 @@
 //
 // # Goroutines
 //
-// From Open to Close:
+// From Open to Close (jobs.go):
 //
 //   - the janitor moves objects out of old and sparse places, unlinks empty files and frees the
 //     space of empty regions, and of all free blocks on a full file system (janitor.go)

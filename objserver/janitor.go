@@ -12,6 +12,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/worker"
 	"ostor/pools"
 )
 
@@ -44,31 +45,34 @@ type janitor struct {
 	stuck         map[pools.RegionID]stuckRegion
 }
 
-// runJanitor does rounds. It is a goroutine.
+// janitorJob does rounds.
 //
 // As long as there is something to do, it works for half of the time, so that other calls get at
 // least half of the disk. If the disk is slow, each round takes longer, and so does the rest after
 // it. It rests only shortly while the file system is full.
-func (s *Server) runJanitor() {
-	for wait := s.opts.JanitorEvery; s.sleep(s.closing, wait) == nil; {
+func (s *Server) janitorJob() worker.Job {
+	round := func(ctx context.Context) (time.Duration, error) {
 		s.opts.ReadCache.forget()
 		begin := time.Now()
-		more, err := s.janitorRound(s.closing, idleRounds)
-		wait = s.opts.JanitorEvery
+		more, err := s.janitorRound(ctx, idleRounds)
 		switch {
 		case err == nil && more && s.store.Room() != nil:
-			wait = minRest
+			return minRest, nil
 		case err == nil && more:
-			wait = max(minRest, time.Since(begin))
-		case err == nil, s.closing.Err() != nil, fault.KindOf(err) == fault.Busy: // requests come first
+			return max(minRest, time.Since(begin)), nil
+		case err == nil, ctx.Err() != nil, fault.KindOf(err) == fault.Busy: // requests come first
+			return s.opts.JanitorEvery, nil
 		case fault.KindOf(err) == fault.NoSpace:
 			s.log.Warn("janitor round failed because the file system is full", logkey.Error, err.Error())
 		case s.pools.Err() != nil || s.store.Err() != nil:
-			return // the server has failed, and the error was logged
+			return worker.Done, err // the server has failed, and the error was logged
 		default:
 			s.log.Error("janitor round failed", logkey.Error, err.Error())
 		}
+		return s.opts.JanitorEvery, err
 	}
+	return worker.Job{Name: "janitor", First: s.opts.JanitorEvery, Run: round,
+		Report: func() worker.Report { return worker.Count(s.n.moved.Load(), "objects moved") }}
 }
 
 // Collect does rounds of the janitor until there is nothing left to do. Unlike the regular rounds,

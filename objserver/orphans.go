@@ -2,12 +2,16 @@ package objserver
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // Orphans are objects that no name server knows. They remain when a guard is lost in a power cut
@@ -404,33 +408,62 @@ func (s *Server) sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// runOrphans searches for orphans at regular intervals. It also deletes objects from the trash when
-// an administrator wants that, or when the file system is full. It is a goroutine.
-func (s *Server) runOrphans() {
-	timer := time.NewTimer(min(firstSearchDelay, s.opts.OrphanEvery))
-	defer timer.Stop()
-	for {
-		select {
-		case <-s.closing.Done():
-			return
-		case <-timer.C:
-			timer.Reset(s.searchAndLog())
-		case <-s.emptyRequested:
-			s.orphansMu <- struct{}{}
-			s.logTrashError(s.emptyTrash(s.closing))
-			<-s.orphansMu
-		case <-s.outOfSpace:
-			begun := time.Now()
-			s.orphansMu <- struct{}{}
-			s.logTrashError(s.makeRoom(s.closing))
-			<-s.orphansMu
-			_ = s.sleep(s.closing, max(roomEvery, min(restFactor*time.Since(begun), maxRest)))
+// orphanJob searches for orphans at regular intervals. Between the searches it deletes objects from
+// the trash when an administrator wants that, or when the file system is full.
+func (s *Server) orphanJob() worker.Job {
+	first := min(firstSearchDelay, s.opts.OrphanEvery)
+	due := time.Now().Add(first)     // of the next search
+	var failed atomic.Pointer[error] // the result of the last one
+	round := func(ctx context.Context) (time.Duration, error) {
+		err := s.serveTrash(ctx)
+		if !time.Now().Before(due) {
+			next, searchErr := s.searchAndLog()
+			due, err = time.Now().Add(next), errors.Join(err, searchErr)
+			failed.Store(&searchErr)
 		}
+		return time.Until(due), err
 	}
+	return worker.Job{Name: "orphans", First: first, Wake: s.wakeOrphans, Run: round,
+		Report: func() worker.Report {
+			report := worker.Count(s.n.orphansExamined.Load(), "objects")
+			if err := failed.Load(); err != nil {
+				report.Trouble = *err
+			}
+			return report
+		}}
+}
+
+// askTrash makes a request, which is emptyRequested or outOfSpace. A running search answers it in
+// its next rest, and otherwise serveTrash does.
+func (s *Server) askTrash(request chan struct{}) {
+	pause.Wake(request)
+	pause.Wake(s.wakeOrphans)
+}
+
+// serveTrash answers a waiting request to delete objects from the trash.
+func (s *Server) serveTrash(ctx context.Context) (err error) {
+	select {
+	case <-s.emptyRequested:
+		s.orphansMu <- struct{}{}
+		err = s.emptyTrash(ctx)
+		<-s.orphansMu
+		s.logTrashError(err)
+	case <-s.outOfSpace:
+		begun := time.Now()
+		s.orphansMu <- struct{}{}
+		err = s.makeRoom(ctx)
+		<-s.orphansMu
+		s.logTrashError(err)
+		_ = s.sleep(ctx, max(roomEvery, min(restFactor*time.Since(begun), maxRest)))
+	default:
+		return nil
+	}
+	pause.Wake(s.wakeOrphans) // the other request may wait too
+	return err
 }
 
 // searchAndLog does a regular search, and returns the time until the next one.
-func (s *Server) searchAndLog() (next time.Duration) {
+func (s *Server) searchAndLog() (next time.Duration, err error) {
 	begun := time.Now()
 	r, err := s.freeOrphans(s.closing, false)
 	switch {
@@ -439,11 +472,11 @@ func (s *Server) searchAndLog() (next time.Duration) {
 		s.log.Error("too many orphans, none was put into the trash", logkey.Count, r.Kept, logkey.Error, err.Error())
 	case err != nil:
 		s.log.Warn("search for orphans failed, will be repeated", logkey.Error, err.Error())
-		return min(searchRetry, s.opts.OrphanEvery)
+		return min(searchRetry, s.opts.OrphanEvery), err
 	default:
 		s.n.orphanPasses.Add(1)
 		s.log.Info("search for orphans finished", logkey.Count, r.Examined, "trashed", r.Trashed,
 			"freed", r.Freed, logkey.Bytes, r.FreedBytes, logkey.Duration, time.Since(begun))
 	}
-	return s.opts.OrphanEvery
+	return s.opts.OrphanEvery, err
 }

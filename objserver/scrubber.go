@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"ostor/fsbackend/store"
@@ -14,6 +15,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/worker"
 	"ostor/pools"
 )
 
@@ -422,33 +424,38 @@ func (p *scrubber) throttle(ctx context.Context, n int) error {
 	return p.s.interrupted(ctx)
 }
 
-// runScrub scrubs all objects at regular intervals. It is a goroutine. Each scrub begins at a
-// random object. Otherwise, frequent restarts would prevent that the newest objects are ever
-// scrubbed.
-func (s *Server) runScrub() {
-	for wait := min(scrubDelay, s.opts.ScrubEvery); s.sleep(s.closing, wait) == nil; wait = s.opts.ScrubEvery {
+// scrubJob scrubs all objects at regular intervals. Each scrub begins at a random object.
+// Otherwise, frequent restarts would prevent that the newest objects are ever scrubbed.
+func (s *Server) scrubJob() worker.Job {
+	var before, total atomic.Int64 // objects that were scrubbed, and that existed, when the last scrub began
+	scrub := func(ctx context.Context) error {
 		begin := time.Now()
-		r, err := s.ScrubObjects(
-			s.closing,
-			s.randomStart(),
-			ScrubPace{s.opts.ScrubRate, s.opts.ScrubReads},
-			s.foundDamage,
-		)
+		before.Store(s.n.scrubbedObjects.Load())
+		total.Store(s.objects.Load())
+		r, err := s.ScrubObjects(ctx, s.randomStart(), ScrubPace{s.opts.ScrubRate, s.opts.ScrubReads}, s.foundDamage)
 		if s.opts.ScrubEnded != nil {
 			s.opts.ScrubEnded(err == nil)
 		}
 		switch {
-		case s.closing.Err() != nil:
-			return
+		case ctx.Err() != nil:
 		case err != nil:
 			s.log.Error("scrub failed, will be repeated", logkey.Error, err.Error())
 		default:
+			total.Store(r.Objects)
 			s.n.scrubPasses.Add(1)
 			s.n.damagedNow.Store(r.Damaged)
 			s.log.Info("scrub finished", logkey.Count, r.Objects, logkey.Bytes, r.Bytes,
 				logkey.Duration, time.Since(begin), "damaged", r.Damaged)
 		}
+		return err
 	}
+	return worker.Job{Name: "scrub", First: min(scrubDelay, s.opts.ScrubEvery),
+		Run: worker.Every(s.opts.ScrubEvery, scrub),
+		Report: func() worker.Report {
+			report := worker.Count(s.n.scrubbedObjects.Load()-before.Load(), "objects")
+			report.Total = max(total.Load(), report.Done)
+			return report
+		}}
 }
 
 func (s *Server) foundDamage(d Damage) {

@@ -7,18 +7,18 @@ import (
 	"errors"
 	"iter"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/worker"
 	"ostor/pools"
-
-	"golang.org/x/sync/semaphore"
 )
 
 var _ cluster.ObjectServer = (*Server)(nil)
@@ -122,7 +122,7 @@ type Server struct {
 	closing    context.Context // ends when Close begins
 	stop       context.CancelFunc
 	poolsReady chan struct{} // closed when pools is set, or when Open has failed
-	background sync.WaitGroup
+	jobs       worker.Group
 
 	janitorMu chan struct{} // lock, capacity 1: held during a round of the janitor. Guards janitor.
 	janitor   janitor
@@ -130,6 +130,7 @@ type Server struct {
 	orphansMu      chan struct{} // lock, capacity 1: held during a search for orphans
 	emptyRequested chan struct{} // capacity 1: an administrator wants the trash to be emptied
 	outOfSpace     chan struct{} // capacity 1: a write found the file system full
+	wakeOrphans    chan struct{} // capacity 1: one of these two has a request
 	trashed        atomic.Int64  // objects in the trash. Never too small while a transaction runs.
 	trashedBytes   atomic.Int64
 
@@ -177,15 +178,7 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 		_ = s.Close(context.WithoutCancel(ctx)) // the first error is more useful
 		return nil, err
 	}
-	if opts.JanitorEvery > 0 {
-		s.background.Go(s.runJanitor)
-	}
-	if opts.ScrubEvery > 0 {
-		s.background.Go(s.runScrub)
-	}
-	if opts.Names != nil && opts.OrphanEvery > 0 {
-		s.background.Go(s.runOrphans)
-	}
+	s.startJobs()
 	return s, nil
 }
 
@@ -206,6 +199,7 @@ func newServer(ctx context.Context, opts Options) *Server {
 		janitor:        janitor{payloadsFrom: []byte{prefixPayload}, stuck: make(map[pools.RegionID]stuckRegion)},
 		emptyRequested: make(chan struct{}, 1),
 		outOfSpace:     make(chan struct{}, 1),
+		wakeOrphans:    make(chan struct{}, 1),
 	}
 	s.reader.interrupted = s.interrupted
 	s.closing, s.stop = context.WithCancel(context.WithoutCancel(ctx))
@@ -348,7 +342,7 @@ func (s *Server) Close(ctx context.Context) error {
 	if s.closed {
 		return nil
 	}
-	s.background.Wait()
+	s.jobs.Stop()
 	failed := s.pools.Err()
 	if err := s.store.Close(ctx); err != nil {
 		return errors.Join(err, failed)

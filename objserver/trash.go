@@ -12,7 +12,6 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
-	"ostor/internal/pause"
 )
 
 // The trash contains orphans. An object in the trash has a trash record beside its object record
@@ -240,7 +239,7 @@ func (s *Server) EmptyTrash(ctx context.Context, ids []cluster.ObjectID) (int64,
 		return true
 	})
 	if n > 0 {
-		pause.Wake(s.emptyRequested)
+		s.askTrash(s.emptyRequested)
 	}
 	return n, err
 }

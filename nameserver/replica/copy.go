@@ -12,6 +12,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/worker"
 )
 
 // pageBytes is how much of the records is compared or copied at a time. Changes wait meanwhile.
@@ -22,8 +23,7 @@ const pageBytes = 256 << 10
 // up to 32 times Patience. It is short again when the last copy was long ago.
 type copier struct {
 	due, last time.Time
-	pause     time.Duration
-	warned    bool // that there is no second copy
+	pauses    worker.Backoff
 }
 
 // copyIfDue copies the records to the partner if it is time to, and begins a term.
@@ -33,7 +33,7 @@ func (c *copier) copyIfDue(m *Member, now time.Time) error {
 	}
 	longest := 32 * m.opts.Patience
 	if now.Sub(c.last) > 2*longest {
-		c.pause = m.opts.Patience
+		c.pauses = worker.Backoff{First: m.opts.Patience, Max: longest}
 	}
 	id := max(rand.Uint64(), 1)
 	err := m.callOK(cluster.ReplicaMessage{Kind: cluster.ReplicaCopy, Term: m.currentState().term + 1, Copy: id})
@@ -42,12 +42,15 @@ func (c *copier) copyIfDue(m *Member, now time.Time) error {
 	} else {
 		err = m.copyAll(id)
 		c.last = time.Now()
-		c.due, c.pause = c.last.Add(c.pause), min(2*c.pause, longest)
+		c.due = c.last.Add(c.pauses.Next())
 	}
-	if err != nil && !c.warned {
+	m.mu.Lock()
+	warned := m.uncopied != nil
+	m.uncopied = err
+	m.mu.Unlock()
+	if err != nil && !warned {
 		m.log.Warn("buckets and users have no second copy until the partner answers", logkey.Error, err)
 	}
-	c.warned = err != nil
 	return err
 }
 
@@ -158,7 +161,7 @@ func (m *Member) startTerm(id uint64) error {
 		err = m.callOK(cluster.ReplicaMessage{Kind: cluster.ReplicaBegin, Term: next.term, Copy: id})
 	}
 	if err != nil {
-		_ = m.endTermLocked(next.term) // if this fails, maintain tries again
+		_ = m.endTermLocked(next.term) // if this fails, maintenanceJob tries again
 		return err
 	}
 	m.mu.Lock()

@@ -44,8 +44,8 @@
 //
 // # Goroutines
 //
-// Member.maintain checks four times per Options.Patience whether something has to be done.
-// Member.ask asks the backup whether it follows, once for all readers that wait. Member.lookForEnds
+// Member.maintenanceJob checks four times per Options.Patience whether something has to be done.
+// Member.ask asks the backup whether it follows, once for all readers that wait. Member.termJob
 // looks at the mount now and then. Close waits for all of them.
 //
 // # Locks

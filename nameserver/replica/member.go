@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/invariant"
 	"ostor/internal/logkey"
+	"ostor/internal/worker"
 )
 
 // Member is one of the two copies of a name server's records. It is safe for concurrent use.
@@ -22,7 +24,8 @@ type Member struct {
 	terms termFiles
 	run   context.Context // ends when Close begins
 	stop  context.CancelFunc
-	work  sync.WaitGroup
+	jobs  worker.Group
+	work  sync.WaitGroup // questions to the backup
 
 	busy     chan struct{} // lock, capacity 1: see the package comment
 	unstored *batch        // the backup has it, but the store here had no room; guarded by busy
@@ -42,6 +45,7 @@ type Member struct {
 	ending        bool      // the end of the term may be on the mount, but is not in state yet
 	next          *question // not sent yet; nil = none
 	waiting       []*change
+	uncopied      error // why the last copy to the partner has failed; nil = it has not
 }
 
 // DefaultPatience is how long a backup waits for a message from the primary before it takes over.
@@ -86,8 +90,8 @@ func Open(o Options) (*Member, error) {
 		m.stop()
 		return nil, fault.Wrap(fault.KindOf(err), err, "replica: records of %s", o.Home)
 	}
-	m.work.Go(m.maintain)
-	m.work.Go(m.lookForEnds)
+	m.jobs.Start(m.run, m.maintenanceJob())
+	m.jobs.Start(m.run, m.termJob())
 	return m, nil
 }
 
@@ -136,7 +140,19 @@ func (m *Member) Close() {
 	m.closed = true
 	m.mu.Unlock()
 	m.stop()
+	m.jobs.Stop()
 	m.work.Wait()
+}
+
+// Jobs describes the background jobs.
+func (m *Member) Jobs() []worker.Status { return m.jobs.Status() }
+
+// jobName tells the jobs of the two members on a name server apart.
+func (m *Member) jobName(what string) string {
+	if m.isHome() {
+		return "records-" + what
+	}
+	return "partner-records-" + what
 }
 
 // setState makes a state durable. Then the member acts on it.
@@ -363,37 +379,43 @@ const steadyFor = 4
 // lookEvery is how often members look for an end of their term on the mount, in units of Patience.
 const lookEvery = 30
 
-// maintain does the regular work of the role, until Close.
-func (m *Member) maintain() {
-	step := m.opts.Patience / 4
-	tick := time.NewTimer(untilMultiple(time.Now(), step))
-	defer tick.Stop()
-	last := time.Now()
+// maintenanceJob does the regular work of the role.
+func (m *Member) maintenanceJob() worker.Job {
+	step, last := m.opts.Patience/4, time.Now()
 	var c copier
-	for {
-		select {
-		case <-m.run.Done():
-			return
-		case <-tick.C:
-		}
-		now := time.Now()
-		tick.Reset(untilMultiple(now, step))
-		// After a long pause this process was frozen. Then it could not hear the other member.
-		if pause := now.Sub(last); pause > 2*step {
-			m.mu.Lock()
-			m.lastContact = m.lastContact.Add(pause - step)
-			m.mu.Unlock()
-		}
-		last = now
-		m.logFailure(m.maintainOnce(&c, now))
-	}
+	return worker.Job{Name: m.jobName("sync"), First: untilMultiple(last, step), Report: m.report,
+		Run: func(context.Context) (time.Duration, error) {
+			now := time.Now()
+			// After a long pause this process was frozen. Then it could not hear the other member.
+			if pause := now.Sub(last); pause > 2*step {
+				m.mu.Lock()
+				m.lastContact = m.lastContact.Add(pause - step)
+				m.mu.Unlock()
+			}
+			last = now
+			err := m.logFailure(m.maintainOnce(&c, now))
+			return untilMultiple(now, step) - time.Since(now), err
+		}}
 }
 
-// logFailure logs an error of the regular work, which is repeated.
-func (m *Member) logFailure(err error) {
-	if err != nil && m.run.Err() == nil && fault.KindOf(err) != fault.Elsewhere {
-		m.log.Debug("will try again", logkey.Error, err)
+// report tells whether the records lack their second copy.
+func (m *Member) report() (r worker.Report) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.state.role == alone && m.uncopied != nil {
+		r.Trouble = fmt.Errorf("buckets and users have no second copy: %w", m.uncopied)
 	}
+	return r
+}
+
+// logFailure logs and returns an error of the regular work, which is repeated. A change of roles is
+// no failure.
+func (m *Member) logFailure(err error) error {
+	if err == nil || m.run.Err() != nil || fault.KindOf(err) == fault.Elsewhere {
+		return nil
+	}
+	m.log.Debug("will try again", logkey.Error, err)
+	return err
 }
 
 // untilMultiple returns the time from now to the next multiple of step on the system clock. All
@@ -428,27 +450,19 @@ func (m *Member) maintainOnce(c *copier, now time.Time) error {
 	return nil
 }
 
-// lookForEnds looks on the mount for an end of the term, until Close. A former process of this
-// member can make one at any time: when it has lost the name server to this process, but does not
-// know that yet. The partner could not take over then. This is no part of maintain, because a slow
-// mount must not delay the messages to the partner.
-func (m *Member) lookForEnds() {
-	timer := time.NewTimer(m.opts.Patience)
-	defer timer.Stop()
-	for {
-		select {
-		case <-m.run.Done():
-			return
-		case <-timer.C:
-		}
-		looked, err := m.lookForEnd()
-		m.logFailure(err)
-		if looked {
-			timer.Reset(lookEvery * m.opts.Patience)
-		} else {
-			timer.Reset(m.opts.Patience)
-		}
-	}
+// termJob looks on the mount for an end of the term. A former process of this member can make one
+// at any time: when it has lost the name server to this process, but does not know that yet. The
+// partner could not take over then. This is no part of maintenanceJob, because a slow mount must
+// not delay the messages to the partner.
+func (m *Member) termJob() worker.Job {
+	return worker.Job{Name: m.jobName("term"), First: m.opts.Patience,
+		Run: func(context.Context) (time.Duration, error) {
+			looked, err := m.lookForEnd()
+			if looked {
+				return lookEvery * m.opts.Patience, m.logFailure(err)
+			}
+			return m.opts.Patience, m.logFailure(err)
+		}}
 }
 
 // lookForEnd ends the term here if it has an end on the mount. It reports whether it could look.

@@ -10,6 +10,8 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // confirm returns nil when this member was the one that answers requests at some moment during the
@@ -245,16 +247,13 @@ func (m *Member) sendChange(s state, msg cluster.ReplicaMessage) (r cluster.Repl
 func (m *Member) callUntilAnswered(msg cluster.ReplicaMessage, limit time.Duration) (cluster.ReplicaReply, error) {
 	ctx, cancel := context.WithTimeout(m.run, limit)
 	defer cancel()
-	for pause := limit / 128; ; pause = min(2*pause, limit/16) {
+	retry := worker.Backoff{First: limit / 128, Max: limit / 16}
+	for {
 		r, err := m.call(ctx, msg)
 		if kind := fault.KindOf(err); kind != fault.Unavailable && kind != fault.Busy && kind != fault.Stale {
 			return r, err
 		}
-		wait := time.NewTimer(pause)
-		select {
-		case <-wait.C:
-		case <-ctx.Done():
-			wait.Stop()
+		if pause.For(ctx, retry.Next()) != nil {
 			return r, err
 		}
 	}
