@@ -8,6 +8,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/worker"
 )
 
 // The keys of a slot can move to another name server while clients use them. The old server then
@@ -61,7 +62,8 @@ func (t *Topology) RetryMoved(ctx context.Context, attempt int, err error) bool 
 	}
 	// In most cases the new descriptor exists already. The first attempts are close together,
 	// because the pause between the two name servers is short.
-	if attempt > 0 && !sleep(ctx, min(firstMovePause<<min(attempt, 10), lastMovePause), time.Now().Add(time.Hour)) {
+	retry := worker.Backoff{First: firstMovePause, Max: lastMovePause}
+	if attempt > 0 && !sleep(ctx, retry.After(attempt+1), time.Now().Add(time.Hour)) {
 		return false
 	}
 	read := t.refresh.DoChan("", func() (any, error) { return nil, t.pollVolume() })

@@ -10,6 +10,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/wire"
+	"ostor/internal/worker"
 )
 
 // Two name servers have the records of buckets and of the service bucket: the assigned server and
@@ -127,7 +128,8 @@ func (c primaryCaller) Call(ctx context.Context, op uint16, request, reply []byt
 		ask = c.askBoth
 		request = slices.Clone(request) // the slower of two servers may still read it when Call has returned
 	}
-	for pause := firstBackoff; ; pause = min(2*pause, maxBackoff) {
+	retry := worker.Backoff{First: firstBackoff, Max: maxBackoff}
+	for {
 		a := ask(ctx, op, request)
 		if a.final(idempotent) {
 			if fault.KindOf(a.err) != fault.Unavailable {
@@ -138,7 +140,7 @@ func (c primaryCaller) Call(ctx context.Context, op uint16, request, reply []byt
 		}
 		c.primary.failing.CompareAndSwap(0, time.Now().UnixNano())
 		until := time.Unix(0, c.primary.failing.Load()).Add(changeOver)
-		if !sleep(ctx, pause, until) {
+		if !sleep(ctx, retry.Next(), until) {
 			if errors.Is(a.err, fault.Elsewhere) {
 				a.err = fault.Wrap(fault.Unavailable, a.err, "no name server answers for the records of %s", c.home)
 			}

@@ -12,6 +12,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/worker"
 )
 
 const (
@@ -115,7 +116,8 @@ type attempt[S any] struct {
 // runs f again only when the first call was certainly not executed.
 func call[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S) (T, error)) (T, error) {
 	var zero T
-	for pause := time.Duration(0); ; pause = min(max(2*pause, firstBackoff), maxBackoff) {
+	retry := worker.Backoff{First: firstBackoff, Max: maxBackoff}
+	for pause := time.Duration(0); ; pause = retry.Next() {
 		end, err := r.admit(ctx)
 		if err != nil {
 			return zero, notSent{err}

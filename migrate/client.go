@@ -15,7 +15,9 @@ import (
 	"time"
 
 	"ostor/internal/fault"
+	"ostor/internal/pause"
 	"ostor/internal/s3client"
+	"ostor/internal/worker"
 )
 
 // Keys sign requests to a store.
@@ -138,7 +140,7 @@ func (e triedError) Unwrap() error { return e.error }
 
 // retry calls fn until it succeeds, or until another call would not help.
 func retry(ctx context.Context, fn func() error) error {
-	wait := 250 * time.Millisecond
+	pauses := worker.Backoff{First: 250 * time.Millisecond, Max: time.Minute}
 	for try := 1; ; try++ {
 		err := fn()
 		damaged := fault.KindOf(err) == fault.Corrupt || codeOf(err) == "BadDigest"
@@ -148,11 +150,8 @@ func retry(ctx context.Context, fn func() error) error {
 		if try == maxTries || damaged && try == 3 {
 			return triedError{err}
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(wait):
+		if err := pause.For(ctx, pauses.Next()); err != nil {
+			return err
 		}
-		wait *= 2
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"ostor/internal/pause"
 	"ostor/internal/plain"
 	"ostor/internal/s3client"
+	"ostor/internal/worker"
 )
 
 // Following says how Follow works, and who hears of it. Its functions are never called at the same
@@ -285,7 +286,8 @@ func (f *follower) listen(ctx context.Context, answered func()) {
 	if len(f.Buckets) == 1 {
 		bucket = f.Buckets[0]
 	}
-	for wait := time.Second; ; wait = min(2*wait, 30*time.Second) {
+	retry := worker.Backoff{First: time.Second, Max: 30 * time.Second}
+	for {
 		began := time.Now()
 		err := f.From.listen(ctx, bucket, func(late bool) {
 			if f.connect(true); late {
@@ -315,9 +317,9 @@ func (f *follower) listen(ctx context.Context, answered func()) {
 		}
 		answered()
 		if time.Since(began) > time.Minute {
-			wait = time.Second
+			retry.Reset()
 		}
-		if pause.For(ctx, wait) != nil {
+		if pause.For(ctx, retry.Next()) != nil {
 			return
 		}
 	}

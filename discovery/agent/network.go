@@ -316,7 +316,7 @@ func (o *ownNetwork) update(now, unit time.Duration, cutOff bool) {
 	}
 	wait := cutOffAfter * unit
 	if o.cutOff {
-		wait = returnAfter << min(o.times-1, returnDoublings) * unit
+		wait = doubled(returnAfter*unit, o.times-1, returnDoublings)
 	}
 	if now-o.since < wait {
 		return

@@ -490,7 +490,7 @@ func (p *placement) handedOver(now time.Duration, clean bool) {
 func (p *placement) serviceToHandOver(now time.Duration, services []serviceState, l loads,
 	held func(cluster.ServiceID) discovery.Condition,
 ) cluster.ServiceID {
-	pause := p.units(handoverPause << min(p.failedHandovers, maxPauseDoublings))
+	pause := doubled(p.units(handoverPause), p.failedHandovers, maxPauseDoublings)
 	givers := p.living()
 	receivers := slices.DeleteFunc(slices.Clone(givers), func(h cluster.HostID) bool { return !p.isFit(h) })
 	if now-p.handedOverAt < pause || now-p.unchangedSince < p.units(balanceAfter) || len(receivers) == 0 {
@@ -561,7 +561,7 @@ func (l loads) nextHandover(movable loads, givers, receivers []cluster.HostID) (
 func (p *placement) misplacedService(now time.Duration, services []serviceState,
 	held func(cluster.ServiceID) discovery.Condition,
 ) cluster.ServiceID {
-	pause := p.units(wishPause << min(p.failedHandovers, maxPauseDoublings))
+	pause := doubled(p.units(wishPause), p.failedHandovers, maxPauseDoublings)
 	if p.plan == nil || now-p.handedOverAt < pause {
 		return 0
 	}

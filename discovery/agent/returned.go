@@ -41,7 +41,7 @@ func (p *placement) noteTaken(now time.Duration, id cluster.ServiceID) {
 	case !found || r.bound != bound || now-r.until >= longest:
 		r = returned{bound: bound}
 	}
-	r.until = now + p.units(givenUpFor<<min(r.times, maxKeepDoublings))
+	r.until = now + doubled(p.units(givenUpFor), r.times, maxKeepDoublings)
 	r.times++
 	p.returned[id] = r
 }

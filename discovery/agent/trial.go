@@ -120,7 +120,7 @@ func (a *Agent) noteTrial(id cluster.ServiceID, err error, again time.Duration) 
 func (a *Agent) noteGivenUpLocked(id cluster.ServiceID) {
 	b := &a.trials
 	if b.gaveUp != 0 && b.gaveUp != id && a.now() >= b.avoidUntil {
-		pause := givenUpFor * a.opts.Unit << min(b.avoided, maxDoublings)
+		pause := doubled(givenUpFor*a.opts.Unit, b.avoided, maxDoublings)
 		b.avoided++
 		b.avoidReason = fmt.Sprintf("services %s and %s ended %d times in a row each", b.gaveUp, id, givenUpAfter)
 		b.avoidUntil = a.now() + pause

@@ -14,6 +14,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/loss"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // Options of Server. FS, Topology and Server are required.
@@ -118,7 +119,8 @@ func (o *Options) reach(ctx context.Context) error {
 // run does passes until the descriptor has lost the server.
 func (o *Options) run(ctx context.Context, m *mover) error {
 	p, begun := proof{o: o}, time.Now()
-	before, rest := int64(0), o.Pause
+	before, rest := int64(0), worker.Backoff{First: o.Pause, Max: 6 * o.Pause}
+	fruitless := 0 // passes in a row that have moved nothing
 	for {
 		if err := o.checkLeaving(); err != nil {
 			return err
@@ -151,11 +153,11 @@ func (o *Options) run(ctx context.Context, m *mover) error {
 		}
 		m.wait(waiting)
 		if moved := m.progress().Moved; moved > before { // otherwise it waits for others, and passes cost much
-			before, rest = moved, o.Pause
+			before, fruitless = moved, 0
 		} else {
-			rest = min(2*rest, 6*o.Pause)
+			fruitless++
 		}
-		if err := pause.For(ctx, rest); err != nil {
+		if err := pause.For(ctx, rest.After(fruitless+1)); err != nil {
 			return err
 		}
 	}

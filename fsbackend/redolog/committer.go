@@ -7,6 +7,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // The committer writes records to the log. Invariants:
@@ -227,7 +228,8 @@ func (l *Log) write(g *group) error {
 		b = sealRecord(b, g.seg.seed)
 	}
 	err := l.tryWrite(g)
-	for wait := firstRetry; errors.Is(err, fault.NoSpace); wait = min(2*wait, lastRetry) {
+	retry := worker.Backoff{First: firstRetry, Max: lastRetry}
+	for errors.Is(err, fault.NoSpace) {
 		if l.opts.OnFull != nil {
 			l.opts.OnFull(err)
 		}
@@ -238,7 +240,7 @@ func (l *Log) write(g *group) error {
 			return err
 		}
 		select {
-		case <-time.After(wait):
+		case <-time.After(retry.Next()):
 		case <-l.stop:
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"ostor/internal/invariant"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // Checkpoints: steps 7 to 10 of a write (see the package comment). Invariants:
@@ -43,12 +44,13 @@ type checkpointer struct {
 	// Why the last checkpoint must be tried again: fault.NoSpace or fault.Corrupt; nil = it need
 	// not.
 	stuck    error
-	reserve  bool          // the reserve exists (reserve.go)
-	partial  bool          // it does not, but its file has more than the stub
-	restored time.Time     // when the reserve was last used, created, or tried to be created
-	pause    time.Duration // until the reserve is tried to be created again
-	done     uint64        // epoch of the last memtable that the tree contains
-	started  time.Time     // when the frozen memtable was frozen; zero = there is none
+	reserve  bool           // the reserve exists (reserve.go)
+	partial  bool           // it does not, but its file has more than the stub
+	restored time.Time      // when the reserve was last used, created, or tried to be created
+	pause    time.Duration  // until the reserve is tried to be created again
+	pauses   worker.Backoff // gives the next pause
+	done     uint64         // epoch of the last memtable that the tree contains
+	started  time.Time      // when the frozen memtable was frozen; zero = there is none
 }
 
 // A checkpoint that met a full file system is tried again after firstRetry. The pause doubles each
@@ -100,7 +102,7 @@ func (s *Store) checkpointLoop() {
 	defer s.ckpt.wg.Done()
 	timer := time.NewTimer(trimIdle)
 	defer timer.Stop()
-	retry := firstRetry
+	retry := worker.Backoff{First: firstRetry, Max: lastRetry}
 	for {
 		select {
 		case <-s.ckpt.stop.Done():
@@ -118,7 +120,7 @@ func (s *Store) checkpointLoop() {
 		s.signalLocked()
 		s.mu.Unlock()
 		if err == nil {
-			retry = firstRetry
+			retry.Reset()
 		}
 		switch {
 		case err == nil && again:
@@ -129,8 +131,7 @@ func (s *Store) checkpointLoop() {
 			return // Close cancelled the checkpoint: the store has not failed
 		case stuckKind(err) == fault.NoSpace:
 			s.log.Warn("the file system is full: the checkpoint will be tried again", logkey.Error, err)
-			timer.Reset(retry)
-			retry = min(2*retry, lastRetry)
+			timer.Reset(retry.Next())
 		case stuckKind(err) == fault.Corrupt:
 			s.log.Error("a page of the tree is damaged: the checkpoint will be tried again; the log grows until then",
 				logkey.Error, err)

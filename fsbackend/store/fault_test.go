@@ -389,7 +389,7 @@ func TestQuotaFullNowAndThen(t *testing.T) {
 	refused, crashes := 0, 0
 	for range 600 {
 		s.mu.Lock()
-		s.ckpt.pause = time.Millisecond // with the normal pause nearly all updates would be refused
+		s.restartPauses(time.Millisecond) // with the normal pause nearly all updates would be refused
 		s.mu.Unlock()
 		before := len(h.states)
 		err := h.update(s, r, r.IntN(4) == 0)

@@ -15,6 +15,7 @@ import (
 	"ostor/fsbackend/redolog"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/worker"
 )
 
 // Recovery. Invariants:
@@ -143,7 +144,8 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		s.published.active = r.mem.tree.Copy()
 	}
 	s.live.refs.Add(1)
-	s.ckpt.kick, s.ckpt.pause = make(chan struct{}, 1), firstRestore
+	s.ckpt.kick = make(chan struct{}, 1)
+	s.restartPauses(firstRestore)
 	s.ckpt.reserveFile = make(chan struct{}, 1)
 	s.ckpt.stop, s.ckpt.cancel = context.WithCancel(context.Background())
 	logOptions := redolog.Options{
@@ -245,12 +247,14 @@ func writtenAfterManifest(name string) bool {
 // recoverAll calls recover, and calls it again after a while when the log is shorter than its
 // high-water mark says.
 func (s *Store) recoverAll(ctx context.Context) (*found, error) {
-	for try, wait := 1, time.Second; ; try, wait = try+1, 2*wait {
+	retry := worker.Backoff{First: time.Second, Max: time.Minute}
+	for try := 1; ; try++ {
 		r, err := s.recover(ctx)
 		var short *ShortLog
 		if !errors.As(err, &short) || try == shortTries {
 			return r, err
 		}
+		wait := retry.Next()
 		s.log.Warn("the log ends before its high-water mark: reading it again", logkey.LSN, short.last,
 			"high_water_mark", short.highWater,
 			logkey.Duration, wait)

@@ -9,6 +9,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/internal/worker"
 )
 
 // The reserve is a file that keeps space for the time when the file system is full. When a
@@ -149,6 +150,13 @@ func (s *Store) firstReserve() error {
 	return s.restoreReserve()
 }
 
+// restartPauses begins a new series of pauses before the reserve is created again. The caller holds
+// s.mu.
+func (s *Store) restartPauses(first time.Duration) {
+	s.ckpt.pauses = worker.Backoff{First: first, Max: lastRestore}
+	s.ckpt.pause = s.ckpt.pauses.Next()
+}
+
 // restoreReserve creates the reserve when there is room for it, and notes whether it exists. A full
 // file system is not an error.
 func (s *Store) restoreReserve() error {
@@ -160,7 +168,7 @@ func (s *Store) restoreReserve() error {
 	s.mu.Lock()
 	changed := s.ckpt.reserve == full
 	s.ckpt.reserve, s.ckpt.partial = err == nil, err != nil && size > stub
-	s.ckpt.restored, s.ckpt.pause = time.Now(), min(2*s.ckpt.pause, lastRestore)
+	s.ckpt.restored, s.ckpt.pause = time.Now(), s.ckpt.pauses.Next()
 	s.mu.Unlock()
 	if full {
 		if changed {
@@ -183,7 +191,7 @@ func (s *Store) useReserve(bytes int64) (bool, error) {
 	had := s.ckpt.reserve || s.ckpt.partial
 	s.ckpt.reserve, s.ckpt.partial = false, false
 	if had && time.Since(s.ckpt.restored) > calmRestore {
-		s.ckpt.pause = firstRestore
+		s.restartPauses(firstRestore)
 	}
 	if had {
 		s.ckpt.restored = time.Now() // otherwise it is created again before its space is used

@@ -16,9 +16,11 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/guests"
 	"ostor/internal/logkey"
+	"ostor/internal/pause"
 	"ostor/internal/role"
 	"ostor/internal/trace"
 	"ostor/internal/unsent"
+	"ostor/internal/worker"
 )
 
 // Handler serves the calls of one service. It runs in the goroutine of the connection, and must not
@@ -175,7 +177,8 @@ func (s *Server) Serve(l net.Listener) error {
 	defer s.work.Done()
 	defer func() { _ = l.Close() }()
 	secure := l.Addr().Network() == "tcp"
-	for pause := time.Duration(0); ; {
+	retry := worker.Backoff{First: 5 * time.Millisecond, Max: time.Second}
+	for {
 		nc, err := l.Accept()
 		if err != nil {
 			if s.isClosed() {
@@ -187,15 +190,11 @@ func (s *Server) Serve(l net.Listener) error {
 			if (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) && s.guests.CloseOne() {
 				continue // there were too many open files
 			}
-			pause = min(max(2*pause, 5*time.Millisecond), time.Second)
 			s.log.Warn("cannot accept connections", logkey.Error, err)
-			select {
-			case <-time.After(pause):
-			case <-s.ctx.Done():
-			}
+			_ = pause.For(s.ctx, retry.Next()) // after Close the next Accept fails
 			continue
 		}
-		pause = 0
+		retry.Reset()
 		if err := checkPeer(nc); err != nil {
 			s.log.Warn("connection refused", logkey.Error, err)
 			s.refused.Add(1)
