@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/policy"
 	"ostor/gateway/proxies"
 	"ostor/gateway/s3"
@@ -322,11 +323,11 @@ func (f *conditions) tag(attrs []cluster.Attribute, name string) []string {
 // kmsKeyValues returns the id of a KMS key as the client sent it, and as an ARN, because policies
 // have both forms.
 func (g *Gateway) kmsKeyValues(given string) []string {
-	name, err := kmsName(given)
+	name, err := objectkey.KMSName(given)
 	if given == "" || err != nil {
 		return one(given)
 	}
-	return []string{given, g.kmsARN(name)}
+	return []string{given, g.keys.ARN(name)}
 }
 
 // uploadEncryption returns the value of a key about encryption for a request of an upload.
@@ -345,7 +346,7 @@ func (f *conditions) uploadEncryption(key string) []string {
 	case key == keyKMSKey:
 		return f.c.g.kmsKeyValues(e.KMS.ID)
 	}
-	return one(methodName(e.Method))
+	return one(objectkey.MethodName(e.Method))
 }
 
 // lookup returns the entry of the target. It reads the entry when a policy asks for the first time.

@@ -20,6 +20,7 @@ import (
 	"ostor/gateway/changes"
 	"ostor/gateway/intent"
 	"ostor/gateway/internal/content"
+	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/internal/throttle"
 	"ostor/gateway/kms"
 	"ostor/gateway/proxies"
@@ -167,6 +168,7 @@ type Gateway struct {
 	serviceID cluster.ServiceID
 	buckets   bucketCache
 	content   *content.Store
+	keys      *objectkey.Keyring
 	intents   *intent.Journal
 	turns     bucketTurns
 	readiness readiness
@@ -181,7 +183,6 @@ type Gateway struct {
 	anyClass     func() bool
 	lifecycleDay func() time.Duration
 	encryptAll   func() bool
-	kms          *kms.Cache     // nil = none
 	manager      *admin.Manager // nil = no management API
 	traffic      *traffic.Log
 	policyLog    policyLog
@@ -237,9 +238,6 @@ func New(o Options) (*Gateway, error) {
 	if g.encryptAll = o.EncryptAll; g.encryptAll == nil {
 		g.encryptAll = no
 	}
-	if o.KMS != nil {
-		g.kms = kms.NewCache(o.KMS, time.Now)
-	}
 	if g.clock == nil {
 		g.clock = time.Now
 	}
@@ -260,6 +258,7 @@ func New(o Options) (*Gateway, error) {
 	if g.front = o.Front; g.front == nil {
 		g.front = func() *Front { return front }
 	}
+	g.keys = objectkey.NewKeyring(o.Accounts, o.KMS, g.region, g.log)
 	g.intents = intent.New(g.topology, g.log)
 	g.hostID = g.serviceID.String() + "-" + cluster.HostID(g.requestBase).String()
 	g.hostIDHeader = []string{g.hostID}

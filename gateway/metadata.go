@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/replication"
 	"ostor/gateway/s3"
-	"ostor/gateway/sse"
 	"ostor/internal/cluster"
 	"ostor/internal/encodedword"
 	"ostor/internal/fault"
@@ -47,7 +47,7 @@ type metadata struct {
 	owner   cluster.UserID
 	class   uint8 // storage class
 
-	encryption *encryption
+	encryption *objectkey.Key
 }
 
 // writeMetadata reads the metadata of a PutObject, copy or multipart upload.
@@ -95,10 +95,6 @@ func (c *call) writeMetadata() (metadata, error) {
 	}
 	if m.encryption, err = c.newEncryption(); err != nil {
 		return m, err
-	}
-	if c.asksForSSE && c.header("X-Amz-Server-Side-Encryption-Context") != "" &&
-		(m.encryption == nil || m.encryption.Method != sse.KMS) {
-		return m, invalidArgument("An encryption context needs the header x-amz-server-side-encryption: aws:kms.")
 	}
 	if m.encryption != nil {
 		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrSSE, m.encryption.Encode())

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ostor/gateway/access"
+	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
@@ -60,7 +61,7 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 	if err := c.checkObject(read, c.settings, readObject.ObjectACL, &e); err != nil {
 		return err
 	}
-	if _, err := c.encryptionOf(c.bkt.ID, &e, &customerKeyHeaders); err != nil {
+	if _, err := c.encryptionOf(c.bkt.ID, &e, &objectkey.ObjectHeaders); err != nil {
 		return err
 	}
 	if err := c.readConditions(&e); err != nil {

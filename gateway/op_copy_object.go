@@ -8,6 +8,7 @@ import (
 	"ostor/gateway/access"
 	"ostor/gateway/changes"
 	"ostor/gateway/internal/content"
+	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/s3"
 	"ostor/gateway/sse"
 	"ostor/internal/cluster"
@@ -65,7 +66,7 @@ func (g *Gateway) copyToObject(c *call) error {
 	}
 	altered := replace || retag || c.header("X-Amz-Storage-Class") != "" || redirectOf(m.headers) != "" ||
 		m.encryption != nil || algorithm != s3.ChecksumNone ||
-		c.hasCustomerKey(&sourceKeyHeaders)
+		objectkey.SourceHeaders.In(c.r.Header)
 	if !altered && !src.versioned && src.bucket == c.bucket && src.key == c.key {
 		return invalidRequest("This copy request is illegal because it is trying to copy an object to itself without " +
 			"changing the object's metadata, storage class, website redirect location or encryption attributes.")
@@ -242,11 +243,11 @@ func (g *Gateway) withSource(ctx context.Context, c *call, src *copySource, use 
 			return err
 		}
 		src.found, src.size = true, e.Size
-		how, err := c.encryptionOf(src.target.bucket.ID, &e, &sourceKeyHeaders)
+		how, err := c.encryptionOf(src.target.bucket.ID, &e, &objectkey.SourceHeaders)
 		if err != nil {
 			return err
 		}
-		src.decrypt = how.contentKey()
+		src.decrypt = how.Cipher()
 		if err = use(&e); err == nil || fault.KindOf(err) != fault.NotFound {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 
+	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/s3"
 	"ostor/gateway/sse"
 	"ostor/internal/cluster"
@@ -84,7 +85,7 @@ func (g *Gateway) putBucketEncryption(c *call) error {
 	e := bucketEncryption{bucketKey: rule.BucketKey}
 	if d := rule.Default; d != nil {
 		var err error
-		if e.method, err = methodNamed(d.Algorithm, s3.ErrMalformedXML); err != nil {
+		if e.method, err = objectkey.MethodNamed(d.Algorithm, s3.ErrMalformedXML); err != nil {
 			return err
 		}
 		if d.KeyID != nil {
@@ -136,7 +137,7 @@ func (g *Gateway) getBucketEncryption(c *call) error {
 		blocked = blockedCustomer
 	}
 	return c.replyXML(func(x *s3.XML) {
-		s3.WriteBucketEncryption(x, methodName(e.method), e.keyID, e.bucketKey, blocked)
+		s3.WriteBucketEncryption(x, objectkey.MethodName(e.method), e.keyID, e.bucketKey, blocked)
 	})
 }
 

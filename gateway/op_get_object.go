@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ostor/gateway/internal/content"
+	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/s3"
 	"ostor/gateway/sse"
 	"ostor/internal/cluster"
@@ -89,7 +90,7 @@ func (c *call) deleteMarker(e *cluster.Entry, byVersion bool) error {
 // sendObject replies with one version of an object. data are the bytes of an embedded object.
 func (g *Gateway) sendObject(ctx context.Context, c *call, e *cluster.Entry, data []byte) error {
 	c.size = e.Size
-	how, err := c.encryptionOf(c.bkt.ID, e, &customerKeyHeaders)
+	how, err := c.encryptionOf(c.bkt.ID, e, &objectkey.ObjectHeaders)
 	if err != nil {
 		return err
 	}
@@ -125,7 +126,7 @@ func (g *Gateway) sendObject(ctx context.Context, c *call, e *cluster.Entry, dat
 		c.set("Content-Range", contentRange(rng, e.Size))
 	}
 	c.describePart(e, &want)
-	return g.sendBytes(ctx, c, e, data, how.contentKey(), rng, status)
+	return g.sendBytes(ctx, c, e, data, how.Cipher(), rng, status)
 }
 
 // sendBytes sends the status and a range of the object.

@@ -12,6 +12,7 @@ import (
 
 	"ostor/gateway/changes"
 	"ostor/gateway/internal/content"
+	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -159,7 +160,7 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		return unmet
 	default:
 		r.Notes = append(r.Notes, c.replicate(&u.Template)...)
-		if c.hasCustomerKey(&customerKeyHeaders) { // it is not needed here, but must not be a wrong one
+		if objectkey.ObjectHeaders.In(c.r.Header) { // it is not needed here, but must not be a wrong one
 			if _, err := c.encryptionOfUpload(&u); err != nil {
 				return err
 			}

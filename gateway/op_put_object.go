@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ostor/gateway/internal/content"
+	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/s3"
 	"ostor/gateway/sse"
 	"ostor/internal/cluster"
@@ -98,13 +99,13 @@ func (c *call) computeChecksum(body *s3.Body) error {
 }
 
 // contentTarget returns where the bytes of the request's object go, and how they are stored.
-func (c *call) contentTarget(ns cluster.Keys, class uint8, how *encryption) content.Target {
+func (c *call) contentTarget(ns cluster.Keys, class uint8, how *objectkey.Key) content.Target {
 	to := content.Target{Names: ns, Bucket: c.bkt.ID, Key: c.key, Class: class}
 	if c.randomETags() {
 		to.ETag = content.ETagCheap
 	}
 	if how != nil {
-		to.Cipher = how.key
+		to.Cipher = how.Cipher()
 		if how.Method != sse.Managed { // only with SSE-S3 is the ETag the MD5 of the content
 			to.ETag = content.ETagSecret
 		}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/sse"
 	"ostor/internal/cluster"
 )
@@ -43,17 +44,14 @@ func (g *Gateway) updateObjectEncryption(c *call) error {
 		return invalidRequest("The UpdateObjectEncryption operation doesn't support source objects with the " +
 			"encryption type DSSE-KMS or SSE-C." + only)
 	}
-	how, err := c.encryptionOf(c.bkt.ID, &e, &customerKeyHeaders)
+	how, err := c.encryptionOf(c.bkt.ID, &e, &objectkey.ObjectHeaders)
 	if err != nil {
 		return err
 	}
-	k.Context = now.KMS.Context
-	outer, err := c.newOuterKey(k)
+	changed, err := g.keys.Reseal(c.r.Context(), c.keyRequest(), sse.Place{Bucket: c.bkt.ID, Key: c.key}, how, *k)
 	if err != nil {
 		return err
 	}
-	changed := sse.Envelope{Method: sse.KMS, KMS: *k}
-	changed.SealAgain(*how.key, outer, sse.Place{Bucket: c.bkt.ID, Key: c.key})
 	ns, err := c.names()
 	if err != nil {
 		return err
@@ -94,10 +92,10 @@ func (c *call) askedKMSKey() (*sse.KMSKey, error) {
 		return nil, invalidRequest("The BucketKeyEnabled value isn't valid. Valid values are true or false. Modify " +
 			"the request to specify a valid value, and then try again.")
 	}
-	name, err := kmsName(doc.KMS.KeyARN)
+	name, err := objectkey.KMSName(doc.KMS.KeyARN)
 	if err != nil || !strings.HasPrefix(doc.KMS.KeyARN, "arn:") {
 		return refuse(toKMS+"a valid AWS KMS key Amazon Resource Name (ARN).",
 			"Confirm that you have a correctly formatted KMS key ARN in your request")
 	}
-	return &sse.KMSKey{ID: name, BucketKey: doc.KMS.BucketKey == "true"}, c.requireKMS()
+	return &sse.KMSKey{ID: name, BucketKey: doc.KMS.BucketKey == "true"}, c.g.keys.RequireKMS(c.keyRequest())
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/s3"
 )
 
@@ -96,7 +97,7 @@ func TestHeadersOfTheSDK(t *testing.T) {
 	ofReads := set("If-Match", "If-Modified-Since", "If-None-Match", "If-Unmodified-Since", "Range",
 		"X-Amz-Checksum-Mode", "X-Amz-Expected-Bucket-Owner", "X-Amz-Max-Parts", "X-Amz-Object-Attributes",
 		"X-Amz-Optional-Object-Attributes", "X-Amz-Part-Number-Marker", "X-Amz-Request-Payer",
-		customerKeyHeaders.algorithm, customerKeyHeaders.key, customerKeyHeaders.md5)
+		objectkey.ObjectHeaders.Algorithm, objectkey.ObjectHeaders.Key, objectkey.ObjectHeaders.MD5)
 	ofContent := set("Content-Length", "Content-Md5")
 	for _, h := range systemHeaders {
 		ofContent[h.canonical] = true

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ostor/gateway/access"
+	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/internal/pages"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
@@ -161,7 +162,7 @@ func (g *Gateway) sendPage(ctx context.Context, c *call, e *cluster.Entry, data 
 	case failed == nil:
 		return g.sendObject(ctx, c, e, data)
 	}
-	how, err := c.encryptionOf(c.bkt.ID, e, &customerKeyHeaders)
+	how, err := c.encryptionOf(c.bkt.ID, e, &objectkey.ObjectHeaders)
 	if err != nil {
 		return err
 	}
@@ -169,7 +170,7 @@ func (g *Gateway) sendPage(ctx context.Context, c *call, e *cluster.Entry, data 
 	c.errorCode(failed)
 	c.objectHeaders(e)
 	c.encryptionHeaders(how)
-	return g.sendBytes(ctx, c, e, data, how.contentKey(), s3.Range{Length: e.Size}, failed.Status)
+	return g.sendBytes(ctx, c, e, data, how.Cipher(), s3.Range{Length: e.Size}, failed.Status)
 }
 
 // noErrorDocument is the error of a request whose error document could not be sent either.

@@ -96,14 +96,16 @@ var arrows = map[string]string{
 		"internal/cluster base",
 	// It stores and reads the bytes of objects, and knows no request.
 	"gateway/internal/content": "gateway/s3 gateway/sse internal/cluster base",
-	"gateway/s3":               "gateway/policy internal/typed", // a credential has the policies of its user
-	"gateway/sigv4":            "gateway/s3",
-	"gateway/sigv2":            "gateway/s3",
-	"gateway/policy":           "internal/typed",        // pure functions
-	"gateway/acl":              "base",                  // pure functions
-	"gateway/fastcgi":          "",                      // a protocol
-	"gateway/sse":              "internal/cluster base", // encryption of objects; knows no HTTP and no server
-	"gateway/proxies":          "base",                  // who sent a request that came through proxies
+	// It makes and opens the keys of encrypted objects, from the headers of a request.
+	"gateway/internal/objectkey": "gateway/account gateway/kms gateway/s3 gateway/sse internal/cluster base",
+	"gateway/s3":                 "gateway/policy internal/typed", // a credential has the policies of its user
+	"gateway/sigv4":              "gateway/s3",
+	"gateway/sigv2":              "gateway/s3",
+	"gateway/policy":             "internal/typed",        // pure functions
+	"gateway/acl":                "base",                  // pure functions
+	"gateway/fastcgi":            "",                      // a protocol
+	"gateway/sse":                "internal/cluster base", // encryption of objects; knows no HTTP and no server
+	"gateway/proxies":            "base",                  // who sent a request that came through proxies
 	// The parts of the gateway know neither the gateway nor its requests.
 	"gateway/internal/listing":  "internal/cluster base",
 	"gateway/internal/throttle": "gateway/limits internal/cluster base",

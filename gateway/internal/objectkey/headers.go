@@ -1,0 +1,116 @@
+package objectkey
+
+import (
+	"crypto/md5"
+	"encoding/base64"
+	"net/http"
+
+	"ostor/gateway/s3"
+	"ostor/gateway/sse"
+)
+
+// CustomerHeaders are the headers that have a key of SSE-C.
+type CustomerHeaders struct{ Algorithm, Key, MD5 string }
+
+// The headers with the key of the object of a request, and with the key of the source of a copy.
+var (
+	ObjectHeaders = CustomerHeaders{
+		"X-Amz-Server-Side-Encryption-Customer-Algorithm",
+		"X-Amz-Server-Side-Encryption-Customer-Key",
+		"X-Amz-Server-Side-Encryption-Customer-Key-Md5",
+	}
+	SourceHeaders = CustomerHeaders{
+		"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Algorithm",
+		"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Key",
+		"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Key-Md5",
+	}
+)
+
+// In reports whether one of the headers is given.
+func (names *CustomerHeaders) In(h http.Header) bool {
+	return h[names.Algorithm] != nil || h[names.Key] != nil || h[names.MD5] != nil
+}
+
+const (
+	aes256        = "AES256"
+	sseHeader     = "x-amz-server-side-encryption" // Amazon names it in all these errors
+	customerNeeds = "Requests specifying Server Side Encryption with Customer provided keys must "
+)
+
+// customerKey is a key of SSE-C.
+type customerKey struct {
+	key []byte
+	md5 string // in base64
+}
+
+// customerKey returns the key in some headers, nil when there is none.
+func (r *Request) customerKey(names *CustomerHeaders) (*customerKey, error) {
+	if !names.In(r.Header) {
+		return nil, nil
+	}
+	refuse := func(message string) (*customerKey, error) {
+		return nil, s3.Explain(s3.ErrInvalidArgument.With(message), s3.Detail{Name: "ArgumentName", Value: sseHeader})
+	}
+	algorithm, text, sum := r.Header.Get(names.Algorithm), r.Header.Get(names.Key), r.Header.Get(names.MD5)
+	switch {
+	case !r.TLS:
+		return refuse(customerNeeds + "be made over a secure connection.")
+	case text == "":
+		return refuse(customerNeeds + "provide an appropriate secret key.")
+	case algorithm == "":
+		return refuse(customerNeeds + "provide a valid encryption algorithm.")
+	case algorithm != aes256:
+		return nil, s3.Explain(s3.ErrInvalidEncryptionAlgorithm, s3.Detail{Name: "ArgumentName", Value: sseHeader},
+			s3.Detail{Name: "ArgumentValue", Value: algorithm})
+	case sum == "":
+		return refuse(customerNeeds + "provide the client calculated MD5 of the secret key.")
+	}
+	key, err := base64.StdEncoding.DecodeString(text)
+	if err != nil || len(key) != len(sse.Key{}) {
+		return refuse("The secret key was invalid for the specified algorithm.")
+	}
+	if got := md5.Sum(key); base64.StdEncoding.EncodeToString(got[:]) != sum {
+		return refuse("The calculated MD5 hash of the key did not match the hash that was provided.")
+	}
+	return &customerKey{key, sum}, nil
+}
+
+// askedMethod returns the method that x-amz-server-side-encryption names, 0 for none.
+func (r *Request) askedMethod() (method sse.Method, err error) {
+	name, named := r.Header["X-Amz-Server-Side-Encryption"]
+	if named {
+		if ObjectHeaders.In(r.Header) {
+			return 0, s3.BadArgument(sseHeader, name[0], "Server Side Encryption with Customer provided key is "+
+				"incompatible with the encryption method specified")
+		}
+		unknown := s3.BadArgument(sseHeader, name[0], "The encryption method specified is not supported")
+		if method, err = MethodNamed(name[0], unknown); err != nil {
+			return 0, err
+		}
+	}
+	if method != sse.KMS && r.Header["X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"] != nil {
+		return 0, s3.Explain(s3.ErrInvalidArgument.With("Server Side Encryption with AWS KMS managed key "+
+			"requires HTTP header x-amz-server-side-encryption : aws:kms"),
+			s3.Detail{Name: "ArgumentName", Value: sseHeader})
+	}
+	return method, nil
+}
+
+// methodNames are the values of x-amz-server-side-encryption.
+var methodNames = map[sse.Method]string{sse.Managed: aes256, sse.KMS: "aws:kms"}
+
+// MethodName returns the value of x-amz-server-side-encryption for a method, "" for SSE-C.
+func MethodName(m sse.Method) string { return methodNames[m] }
+
+// MethodNamed returns the method with a name. For another name it returns the error unknown.
+func MethodNamed(name string, unknown error) (sse.Method, error) {
+	if name == "aws:kms:dsse" {
+		return 0, s3.ErrNotImplemented.With("The encryption method " + name + " is not implemented.")
+	}
+	for m, n := range methodNames {
+		if n == name {
+			return m, nil
+		}
+	}
+	return 0, unknown
+}

@@ -1,0 +1,218 @@
+// Package objectkey makes and opens the keys of encrypted objects, as the headers of a request ask:
+// SSE-S3, SSE-KMS and SSE-C (S3 User Guide, "Protecting data with encryption").
+//
+// Each object has a key of its own. It is stored with the object, sealed by an outer key that comes
+// from the cluster, from the key management service or from the customer. Package sse has the
+// format, and package content encrypts the bytes. So name servers and object servers see only
+// encrypted bytes. Refusals are the errors of Amazon S3.
+//
+// The package runs no goroutines and has no locks. The cache of package kms has its own.
+package objectkey
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"ostor/gateway/account"
+	"ostor/gateway/kms"
+	"ostor/gateway/s3"
+	"ostor/gateway/sse"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Accounts has the outer keys of SSE-S3. Package account implements it.
+type Accounts interface {
+	ObjectKey() (account.ObjectKeyID, []byte)
+	ObjectKeyOf(ctx context.Context, id account.ObjectKeyID) ([]byte, error)
+}
+
+// Keyring has the outer keys. It is safe for concurrent use.
+type Keyring struct {
+	accounts Accounts
+	kms      *kms.Cache // nil = there is no SSE-KMS
+	region   string     // in the ARNs of keys
+	log      *slog.Logger
+}
+
+// NewKeyring returns a Keyring. Without a service it refuses SSE-KMS.
+func NewKeyring(accounts Accounts, service kms.Service, region string, log *slog.Logger) *Keyring {
+	k := &Keyring{accounts: accounts, region: region, log: log}
+	if service != nil {
+		k.kms = kms.NewCache(service, time.Now)
+	}
+	return k
+}
+
+// Request is what the rules of encryption need to know about a request.
+type Request struct {
+	ID        string // for the log
+	Header    http.Header
+	TLS       bool
+	SigV4     bool // it has a signature of version 4, or the gateway sends it for a service
+	NoContent bool // the reply has no content, so an outer key of the server is not needed
+}
+
+// Default is what a bucket says about requests that leave something out.
+type Default struct {
+	Method     sse.Method // 0 = objects are not encrypted
+	KMSKey     string     // "" = kms.DefaultKey
+	BucketKey  bool       // with SSE-KMS: objects share an outer key
+	NoCustomer bool       // SSE-C is refused
+}
+
+// Key says how an object is encrypted. A nil Key means that it is not.
+type Key struct {
+	sse.Envelope
+	cipher *sse.Key // nil when only the properties of the object are needed
+	keyMD5 string   // with SSE-C: the MD5 of the customer's key, as they sent it
+}
+
+// Cipher returns the key of the content, nil for content that is not encrypted.
+func (e *Key) Cipher() *sse.Key {
+	if e == nil {
+		return nil
+	}
+	return e.cipher
+}
+
+// New returns the key for a new object, nil when it is not encrypted.
+func (k *Keyring) New(ctx context.Context, r *Request, at sse.Place, bucket Default) (*Key, error) {
+	method, err := r.askedMethod()
+	if err != nil {
+		return nil, err
+	}
+	customer, err := r.customerKey(&ObjectHeaders)
+	if err != nil {
+		return nil, err
+	}
+	if customer != nil {
+		if bucket.NoCustomer {
+			return nil, s3.ErrAccessDenied
+		}
+		e := &Key{Envelope: sse.Envelope{Method: sse.Customer}, keyMD5: customer.md5}
+		e.seal(customer.key, at)
+		return e, nil
+	}
+	if method == 0 {
+		method = bucket.Method
+	}
+	switch method {
+	case sse.Managed:
+		id, outer := k.accounts.ObjectKey()
+		e := &Key{Envelope: sse.Envelope{Method: method, Outer: sse.KeyID(id)}}
+		e.seal(outer, at)
+		return e, nil
+	case sse.KMS:
+		return k.sealByKMS(ctx, r, at, bucket)
+	}
+	return nil, nil
+}
+
+// seal makes the key of an object.
+func (e *Key) seal(outer []byte, at sse.Place) {
+	key := e.Seal(outer, at)
+	e.cipher = &key
+}
+
+var (
+	errNeedsKey = s3.ErrInvalidRequest.With("The object was stored using a form of Server Side Encryption. " +
+		"The correct parameters must be provided to retrieve the object.")
+	errNoKeyNeeded = s3.ErrInvalidRequest.With("The encryption parameters are not applicable to this object.")
+	errWrongKey    = s3.ErrAccessDenied.With(customerNeeds + "provide the correct secret key.")
+
+	errPartNeedsKey = s3.ErrInvalidRequest.With("The multipart upload initiate requested encryption. " +
+		"Subsequent part requests must include the appropriate encryption parameters.")
+	errPartWrongKey = s3.ErrInvalidRequest.With(
+		"The provided encryption parameters did not match the ones used originally.")
+)
+
+// Open returns the key of an existing object, nil when it is not encrypted. names are the headers
+// with the key of the customer. With SSE-C, the caller must have it.
+func (k *Keyring) Open(
+	ctx context.Context, r *Request, bucket cluster.BucketID, e *cluster.Entry, names *CustomerHeaders,
+) (*Key, error) {
+	if v := r.Header["X-Amz-Server-Side-Encryption"]; v != nil && names == &ObjectHeaders {
+		return nil, s3.BadArgument(sseHeader, v[0], sseHeader+" header is not supported for this operation.")
+	}
+	customer, err := r.customerKey(names)
+	if err != nil {
+		return nil, err
+	}
+	if !e.Encrypted {
+		if customer != nil {
+			return nil, errNoKeyNeeded
+		}
+		return nil, nil
+	}
+	envelope, err := sse.DecodeEnvelope(cluster.GetAttribute(e.Attrs, cluster.AttrSSE))
+	if err != nil {
+		return nil, err
+	}
+	found := &Key{Envelope: *envelope}
+	var outer []byte
+	switch {
+	case found.Method == sse.Customer && customer == nil:
+		return nil, errNeedsKey
+	case found.Method == sse.Customer:
+		outer, found.keyMD5 = customer.key, customer.md5
+	case customer != nil:
+		return nil, errNoKeyNeeded
+	case r.NoContent:
+		return found, nil
+	case found.Method == sse.KMS:
+		if outer, err = k.openByKMS(ctx, r, &found.KMS); err != nil {
+			return nil, err
+		}
+	default:
+		outer, err = k.accounts.ObjectKeyOf(ctx, account.ObjectKeyID(found.Outer))
+		if err != nil {
+			return nil, err
+		}
+	}
+	key, ok := envelope.Open(outer, sse.Place{Bucket: bucket, Key: e.Key})
+	switch {
+	case ok:
+		found.cipher = &key
+		return found, nil
+	case found.Method == sse.Customer:
+		return nil, errWrongKey
+	}
+	return nil, fault.New(fault.Corrupt, "gateway: the encryption key of %q is damaged, or belongs to another object",
+		e.Key)
+}
+
+// OpenUpload returns the key for the parts of an upload. With SSE-C, the request must
+// have the key that the upload began with.
+func (k *Keyring) OpenUpload(
+	ctx context.Context, r *Request, bucket cluster.BucketID, u *cluster.Upload,
+) (*Key, error) {
+	e := u.Template
+	e.Key = u.Key
+	found, err := k.Open(ctx, r, bucket, &e, &ObjectHeaders)
+	switch err { //nolint:errorlint // the values above
+	case errNeedsKey, errNoKeyNeeded:
+		return nil, errPartNeedsKey
+	case errWrongKey:
+		return nil, errPartWrongKey
+	}
+	return found, err
+}
+
+// Describe sets the headers of a reply that say how an object is encrypted. e must not be nil.
+func (k *Keyring) Describe(e *Key, set func(name, value string)) {
+	if e.Method == sse.KMS {
+		set(sseHeader+"-aws-kms-key-id", k.ARN(e.KMS.ID))
+		if e.KMS.BucketKey {
+			set(sseHeader+"-bucket-key-enabled", "true")
+		}
+	}
+	if e.Method != sse.Customer {
+		set(sseHeader, MethodName(e.Method))
+		return
+	}
+	set("x-amz-server-side-encryption-customer-algorithm", aes256)
+	set("x-amz-server-side-encryption-customer-key-MD5", e.keyMD5)
+}

@@ -1,0 +1,165 @@
+package objectkey
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"strconv"
+	"strings"
+
+	"ostor/gateway/kms"
+	"ostor/gateway/s3"
+	"ostor/gateway/sse"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/logkey"
+)
+
+var errNoKMS = s3.ErrNotImplemented.With("Server side encryption specified but KMS is not configured.")
+
+// sealByKMS returns the key for a new object. The request can leave out the
+// key and the bucket key. Then the defaults of the bucket apply.
+func (k *Keyring) sealByKMS(ctx context.Context, r *Request, at sse.Place, bucket Default) (*Key, error) {
+	if err := k.RequireKMS(r); err != nil {
+		return nil, err
+	}
+	const prefix = "X-Amz-Server-Side-Encryption-"
+	given := r.Header.Get(prefix + "Aws-Kms-Key-Id")
+	if given == "" {
+		given = bucket.KMSKey
+	}
+	name, err := KMSName(given)
+	if err != nil {
+		return nil, err
+	}
+	key := sse.KMSKey{ID: name, BucketKey: bucket.BucketKey, Context: r.Header.Get(prefix + "Context")}
+	if v := r.Header.Get(prefix + "Bucket-Key-Enabled"); v != "" {
+		if key.BucketKey, err = strconv.ParseBool(v); err != nil {
+			return nil, s3.BadArgument(sseHeader+"-bucket-key-enabled", v, "The value must be true or false.")
+		}
+	}
+	if key.Context != "" {
+		if err := checkKMSContext(key.Context); err != nil {
+			return nil, err
+		}
+	}
+	outer, err := k.newOuterKey(ctx, r, &key, at.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	e := &Key{Envelope: sse.Envelope{Method: sse.KMS, KMS: key}}
+	e.seal(outer, at)
+	return e, nil
+}
+
+// Reseal returns an envelope with the opened key e, sealed by a new outer key of the service. The
+// content and the encryption context stay as they are.
+func (k *Keyring) Reseal(ctx context.Context, r *Request, at sse.Place, e *Key, by sse.KMSKey) (*sse.Envelope, error) {
+	by.Context = e.KMS.Context
+	outer, err := k.newOuterKey(ctx, r, &by, at.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	changed := &sse.Envelope{Method: sse.KMS, KMS: by}
+	changed.SealAgain(*e.cipher, outer, at)
+	return changed, nil
+}
+
+// newOuterKey returns an outer key that the service has made, and sets key.Sealed.
+func (k *Keyring) newOuterKey(
+	ctx context.Context, r *Request, key *sse.KMSKey, bucket cluster.BucketID,
+) (_ []byte, err error) {
+	var outer kms.Outer
+	if key.BucketKey {
+		outer, err = k.kms.BucketKey(ctx, key.ID, bucket)
+	} else {
+		outer, err = k.kms.NewKey(ctx, key.ID)
+	}
+	if err != nil {
+		return nil, k.kmsError(ctx, r, err, key.ID)
+	}
+	key.Sealed = outer.Sealed
+	return outer.Key[:], nil
+}
+
+// openByKMS returns the outer key of an object.
+func (k *Keyring) openByKMS(ctx context.Context, r *Request, key *sse.KMSKey) ([]byte, error) {
+	if err := k.RequireKMS(r); err != nil {
+		return nil, err
+	}
+	outer, err := k.kms.Open(ctx, key.ID, key.Sealed)
+	if err != nil {
+		return nil, k.kmsError(ctx, r, err, key.ID)
+	}
+	return outer[:], nil
+}
+
+// RequireKMS refuses requests that S3 refuses for all objects with SSE-KMS. So a policy or an ACL
+// cannot make them public.
+func (k *Keyring) RequireKMS(r *Request) error {
+	if k.kms == nil {
+		return errNoKMS
+	}
+	if !r.SigV4 {
+		return s3.BadArgument("Authorization", "null", "Requests specifying Server Side Encryption with AWS KMS "+
+			"managed keys require AWS Signature Version 4.")
+	}
+	return nil
+}
+
+// KMSName returns the name of a key. Clients send the name, an alias or an ARN. An alias is the
+// name here. Without any, it is kms.DefaultKey, which Amazon calls aws/s3.
+func KMSName(given string) (string, error) {
+	name := given
+	if strings.HasPrefix(name, "arn:") {
+		parts := strings.SplitN(name, ":", 6)
+		if len(parts) < 6 || parts[2] != "kms" {
+			return "", s3.ErrKMSNotFound.With("Invalid arn " + given)
+		}
+		name = strings.TrimPrefix(parts[5], "key/")
+	}
+	name = strings.TrimPrefix(name, "alias/")
+	if name == "" || name == "aws/s3" {
+		return kms.DefaultKey, nil
+	}
+	if !kms.ValidName(name) {
+		return "", s3.ErrKMSNotFound.With("Invalid keyId '" + given + "'")
+	}
+	return name, nil
+}
+
+// ARN returns the id of a key as replies show it.
+func (k *Keyring) ARN(name string) string {
+	return "arn:aws:kms:" + k.region + ":000000000000:key/" + name
+}
+
+// checkKMSContext checks an encryption context: a JSON object with strings, in base64.
+func checkKMSContext(v string) error {
+	b, err := base64.StdEncoding.DecodeString(v)
+	var pairs map[string]string
+	if err == nil {
+		err = json.Unmarshal(b, &pairs)
+	}
+	if err != nil || len(v) > sse.MaxKMSText {
+		return s3.BadArgument(sseHeader+"-context", v, "The header '"+sseHeader+"-context' shall be Base64-encoded "+
+			"UTF-8 string holding JSON which represents a string-string map")
+	}
+	return nil
+}
+
+// kmsError returns the S3 error for an error of the service.
+func (k *Keyring) kmsError(ctx context.Context, r *Request, err error, name string) error {
+	k.log.LogAttrs(ctx, slog.LevelDebug, "no key from the key management service",
+		slog.String(logkey.RequestID, r.ID), slog.Any(logkey.Error, err))
+	switch {
+	case errors.Is(err, fault.NotFound):
+		return s3.ErrKMSNotFound.With("Key '" + k.ARN(name) + "' does not exist")
+	case errors.Is(err, fault.Invalid):
+		return s3.ErrKMSInvalidState.With(k.ARN(name) + " cannot be used.")
+	case errors.Is(err, fault.Denied):
+		return s3.ErrAccessDenied
+	}
+	return err
+}

@@ -1,0 +1,76 @@
+package gateway
+
+import (
+	"net/http"
+
+	"ostor/gateway/internal/objectkey"
+	"ostor/gateway/sse"
+	"ostor/internal/cluster"
+)
+
+// This file connects a request with package objectkey.
+
+const aes256 = "AES256"
+
+// sseHeader begins the names of the headers about encryption.
+const sseHeader = "x-amz-server-side-encryption"
+
+func (c *call) keyRequest() *objectkey.Request {
+	return &objectkey.Request{ID: c.id, Header: c.r.Header, TLS: c.r.TLS != nil,
+		NoContent: c.r.Method == http.MethodHead, SigV4: c.who.service != nil || c.sig != nil && c.sig.Version != 2}
+}
+
+// newEncryption returns the key for the new object of the request, nil when it is not encrypted.
+func (c *call) newEncryption() (*objectkey.Key, error) {
+	b, err := c.bucketEncryption()
+	if err != nil {
+		return nil, err
+	}
+	key, err := c.g.keys.New(c.r.Context(), c.keyRequest(), sse.Place{Bucket: c.bkt.ID, Key: c.key},
+		objectkey.Default{Method: b.method, KMSKey: b.keyID, BucketKey: b.bucketKey, NoCustomer: b.blocked})
+	switch context := c.header("X-Amz-Server-Side-Encryption-Context"); {
+	case err != nil || context == "":
+	case key == nil || key.Method != sse.KMS:
+		return nil, invalidArgument("An encryption context needs the header x-amz-server-side-encryption: aws:kms.")
+	default:
+		c.set(sseHeader+"-context", context)
+	}
+	return key, err
+}
+
+// encryptionOf returns the key of an existing object, nil when it is not encrypted. names are the
+// headers with the key of the customer.
+func (c *call) encryptionOf(bucket cluster.BucketID, e *cluster.Entry, names *objectkey.CustomerHeaders) (
+	*objectkey.Key, error) {
+	if !e.Encrypted && !c.asksForSSE {
+		return nil, nil
+	}
+	return c.g.keys.Open(c.r.Context(), c.keyRequest(), bucket, e, names)
+}
+
+// encryptionOfUpload returns the key for the parts of an upload, nil when it is not encrypted.
+func (c *call) encryptionOfUpload(u *cluster.Upload) (*objectkey.Key, error) {
+	if !u.Template.Encrypted && !c.asksForSSE {
+		return nil, nil
+	}
+	return c.g.keys.OpenUpload(c.r.Context(), c.keyRequest(), c.bkt.ID, u)
+}
+
+// encryptionHeaders says in the reply how an object is encrypted.
+func (c *call) encryptionHeaders(key *objectkey.Key) {
+	if key != nil {
+		c.g.keys.Describe(key, c.set)
+	}
+}
+
+// completedHeaders is encryptionHeaders for a completed upload. It shows nothing about SSE-C, as in
+// S3.
+func (c *call) completedHeaders(e *cluster.Entry) {
+	if !e.Encrypted {
+		return
+	}
+	envelope, err := sse.DecodeEnvelope(attr(e.Attrs, cluster.AttrSSE))
+	if err == nil && envelope.Method != sse.Customer {
+		c.encryptionHeaders(&objectkey.Key{Envelope: *envelope})
+	}
+}
