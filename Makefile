@@ -52,7 +52,9 @@ RELEASE = GO="$(GO)" integration/internal/releases/build.sh
 .PHONY: help run program build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-space bench-idle bench-check bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration docs site clients chart static seeded api
 
 help: ## this list
-	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-13s %s\n", $$1, $$2}'
+	@awk -F':.*## ' '/^##@ / {print "\n" substr($$0, 5)} /^[a-z0-9-]+:.*##/ {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+
+##@ Run and install
 
 BUILD = $(GO) build -ldflags "-X ostor/internal/command.version=$(VERSION)" -o $(BIN)/
 # "$(call LINK,DIR)" gives the program in DIR the names of the other commands.
@@ -70,10 +72,35 @@ program:
 	@$(BUILD) ./cmd/ostor
 	@$(call LINK,$(BIN))
 
+install: program man ## the program, its links and manual pages into PREFIX/bin and PREFIX/share/man (/usr/local)
+	@install -d $(DESTDIR)$(PREFIX)/bin && install $(BIN)/ostor $(DESTDIR)$(PREFIX)/bin/
+	@$(call LINK,$(DESTDIR)$(PREFIX)/bin)
+	@install -d $(DESTDIR)$(PREFIX)/share/man/man1 && install -m 644 $(BIN)/man/* $(DESTDIR)$(PREFIX)/share/man/man1/
+
+man: program ## manual pages of all commands into ./bin/man, from the texts of --help
+	@rm -rf $(BIN)/man && mkdir -p $(BIN)/man
+	@for c in $(CMDS); do $(BIN)/$$c --write-manual-pages $(BIN)/man || exit 1; done
+
+clean: ## remove what was built
+	@rm -rf $(BIN) dist coverage.out $(CACHE)
+
+##@ Check a change
+
 # Many tests wait for timers, so more of them run at a time than there are processors.
 test: ## the quick tests of all packages, in less than three minutes; SEED=n replays
 	@echo "Building and running the tests with SEED=$(TEST_SEED). Each package prints a line when it is done."
 	@$(TEST) -p 4 -parallel 8 ./... $(REPORT)
+
+check: static seeded ## what CI runs first: both of the next two
+
+static: ## formatting, linters, other platforms, the Go API, and the Helm chart
+	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:" $$files >&2; exit 1; }
+	@$(MAKE) --no-print-directory lint
+	@$(MAKE) --no-print-directory cross
+	@$(MAKE) --no-print-directory api
+	@$(MAKE) --no-print-directory chart
+
+seeded: test test-long race ## the quick tests, the long ones, and the race detector
 
 # Long tests are in the packages of make hosts, and in others whose tests import internal/longtest or a contract's suite.
 HOSTS = integration/fuse integration/guide integration/soak
@@ -91,152 +118,6 @@ RACE ?= ./fsbackend/... ./pools/... ./objserver/... ./nameserver/... ./gateway/.
 race: ## the concurrent packages under the race detector; RACE=./... for all
 	@CGO_ENABLED=1 GORACE="clear_shadow_mmap_threshold=1000000000 atexit_sleep_ms=0" OSTOR_LONG=1 \
 	  $(TEST) -race -short -timeout 45m $(RACE) $(REPORT)
-
-skips: ## fail if a test was skipped in all runs with TEST_NOTES=DIR, unless .ci/skips names it
-	@$(GO) run ./integration/report -record "$(TEST_NOTES)" -allow .ci/skips
-
-invariants: ## the tests with costly internal checks
-	@OSTOR_LONG=1 $(TEST) -tags invariants -short ./... $(REPORT)
-
-fuzz: ## each fuzz target for FUZZTIME (30s)
-	@for p in $$($(GO) list ./...); do \
-	  for f in $$($(GO) test -list '^Fuzz' $$p 2>/dev/null | grep '^Fuzz'); do \
-	    echo "== $$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) $$p || exit 1; \
-	  done; done
-
-# By count: with a short time on a busy machine, go test fails with "context deadline exceeded" now and then.
-fuzz-short: ## about a minute of fuzzing: FUZZCOUNT (2000x) inputs for each target of the gateway
-	@for p in $$($(GO) list ./gateway/...); do \
-	  for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \
-	    out=$$($(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZCOUNT) -fuzzminimizetime 100x $$p 2>&1) || { echo "$$out"; exit 1; }; \
-	  done; done
-
-crash: ## power cuts at every sync point, I/O errors at every operation, kill -9 under load
-	@OSTOR_CRASH=long $(GO) test -count=1 -timeout 20m -run 'Crash|Kill|Nth|Every|Fail|IOError|Power|Error|Late' ./fsbackend/... ./pools/... ./objserver/... ./nameserver/... ./integration/...
-
-sim: ## whole clusters and ownership under faults in simulated time, for SIM_TIME (10m); SEED=n replays
-	@seed=$${SEED:-$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')}; echo "make sim SEED=$$seed SIM_TIME=$(SIM_TIME)"; \
-	SEED=$$seed SIM_TIME=$(SIM_TIME) $(GO) test -count=1 -v -timeout 40m -run 'TestOwnership$$|TestCluster$$' ./integration/sim | grep -v '^=== \|^ *--- PASS'
-
-soak: build ## all features at once for SOAK_ROUNDS (30, needs root), then every other random test, with fresh seeds for SOAK_TIME (3600) seconds
-	@end=$$(( $$(date +%s) + $(SOAK_TIME) )); while [ $$(date +%s) -lt $$end ]; do \
-	  seed=$$(od -An -N4 -tu4 /dev/urandom | tr -d ' '); echo "== make soak: SEED=$$seed"; \
-	  SEED=$$seed SOAK_ROUNDS=$(SOAK_ROUNDS) OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -timeout 0 ./integration/soak || exit 1; \
-	  SEED=$$seed SIM_TIME=5m OSTOR_LONG=1 $(GO) test -count=1 -timeout 40m -skip '^TestEverything$$' ./... || exit 1; \
-	  $(MAKE) --no-print-directory fuzz-short || exit 1; \
-	done
-
-recovery: ## how long a killed object server with a million objects and a full log takes to reply again
-	@OSTOR_RECOVERY=1 $(GO) test -count=1 -v -timeout 60m -run 'TestRecoveryTime' ./objserver | grep -v '^time='
-
-attack: build ## what tenants notice while others attack the server, in five minutes; ONLY=NAMES, OLD=DIR attacks older programs
-	@$(GO) build -o $(BIN)/test-attack ./integration/attack && $(GO) test -c -o $(BIN)/test-s3 ./integration/s3
-	@$(BIN)/test-attack -bin $(or $(OLD),$(BIN)) -tests $(BIN)/test-s3 -only "$(ONLY)"
-
-e2e: build site $(WEB) ## real S3 clients against real processes, on a FUSE mount and on ostor serve (needs contrib/install-e2e-deps.sh)
-	@OSTOR_WEB=$(WEB) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -parallel 3 -timeout 60m ./integration/e2e/... $(REPORT) -v
-
-hosts: build ## clusters of real processes that lose hosts, all features at once, and the commands of docs/cluster.md (needs root and contrib/install-e2e-deps.sh)
-	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 30m $(addprefix ostor/,$(HOSTS)) $(REPORT) -v
-
-brokers: ## events to real message brokers, which stop meanwhile (needs contrib/install-e2e-deps.sh)
-	@OSTOR_BROKERS=1 $(TEST) ./integration/brokers $(REPORT) -v
-
-vault: build $(VAULT)/vault ## SSE-KMS with a real HashiCorp Vault (needs micromamba, or VAULT=DIR with vault)
-	@OSTOR_VAULT=$(abspath $(VAULT)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestVault$$' ./integration/e2e $(REPORT) -v
-
-kubernetes: build $(KUBERNETES)/kube-apiserver ## temporary keys for service accounts of a real Kubernetes (needs micromamba, or KUBERNETES=DIR with kube-apiserver and etcd)
-	@OSTOR_KUBERNETES=$(abspath $(KUBERNETES)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestKubernetes$$' ./integration/e2e $(REPORT) -v
-
-# Programs for tests that Debian does not have. MinIO and Garage are under the AGPL: ostor contains nothing of them.
-$(BIN)/minio/bin/minio: CONDA = minio-server=2025.01.20.14.49.07 minio-client=2025.08.13.08.35.41
-$(BIN)/stores/bin/garage: CONDA = garage=2.2.0 seaweedfs=4.18
-$(BIN)/vault/bin/vault: CONDA = vault=2.0.1
-$(BIN)/kubernetes/bin/kube-apiserver: CONDA = kubernetes-server=1.34.3 etcd=3.4.16
-$(BIN)/tofu/bin/tofu: CONDA = opentofu=1.11.5 terraform-provider-aws=6.46.0
-$(BIN)/arrow/bin/python3: CONDA = python=3.12 pyarrow=25.0.0 deltalake=1.5.0
-$(BIN)/helm/bin/helm: CONDA = kubernetes-helm=4.2.0
-$(BIN)/helm/bin/helm $(BIN)/minio/bin/minio $(BIN)/stores/bin/garage $(BIN)/vault/bin/vault $(BIN)/kubernetes/bin/kube-apiserver $(BIN)/tofu/bin/tofu $(BIN)/arrow/bin/python3:
-	@command -v micromamba >/dev/null || { echo "$(@F) is missing: install micromamba, or say where it is (make help)" >&2; exit 1; }
-	@micromamba create -y -q -p $(abspath $(@D)/..) --override-channels -c conda-forge $(CONDA)
-
-minio: build $(MINIO)/minio ## moves the buckets and users of a real MinIO to ostor (needs micromamba, or MINIO=DIR with minio and mc)
-	@OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestMinIO' ./integration/e2e $(REPORT) -v
-
-migration: build $(MINIO)/minio $(STORES)/garage ## make minio, and moves Garage, SeaweedFS and Ceph too (needs contrib/install-e2e-deps.sh, and micromamba or STORES=DIR with garage and weed)
-	@OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_STORES=$(abspath $(STORES)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) \
-	  $(TEST) -parallel 5 -timeout 30m -run '^Test(MinIO|MigrationFrom)' ./integration/e2e $(REPORT) -v
-
-NPM = command -v npm >/dev/null || { echo "install npm: this target needs some of its packages" >&2; exit 1; }; \
-  npm install --silent --prefix $(@D) --save-exact --ignore-scripts --no-audit --no-update-notifier
-
-$(WEB):
-	@$(NPM) axe-core@4.14.1 minisearch@7.2.0
-
-# The tests install these again, from the cache beside them.
-$(BIN)/npm/package-lock.json:
-	@$(NPM) --cache $(@D)/cache --omit-lockfile-registry-resolved=false @aws-sdk/client-s3@3.1194.0 @aws-sdk/s3-request-presigner@3.1184.0
-
-# With TEST_NOTES it leaves out the pages that make e2e runs.
-clients: build $(TOFU)/tofu $(ARROW)/python3 $(BIN)/npm/package-lock.json ## the pages of docs/clients, also Terraform's AWS provider, uploads from Chromium and Delta Lake (needs npm, and micromamba or TOFU=DIR ARROW=DIR)
-	@OSTOR_CLIENTS=$(abspath $(TOFU)) OSTOR_ARROW=$(abspath $(ARROW)) OSTOR_NPM=$(abspath $(BIN)/npm) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) \
-	  $(TEST) -parallel 3 -timeout 30m -run '^TestClient(Pages|Terraform|InBrowser)$$$(if $(TEST_NOTES),/^(terraform|javascript|deltalake))' ./integration/e2e $(REPORT) -v
-
-clusterfs: clusterfs-$(FS) ## two hosts on a real cluster file system, with faults: FS=ceph|gluster|moosefs|nfs|nfs3, FAULTS=kill,freeze,... (needs root and contrib/install-clusterfs-deps.sh)
-
-# A run has its own processes, mounts and network, and mostly waits. So make -j can run several file systems at once.
-# With FS_LOGS=DIR, what ostor's programs log is in DIR/ceph and so on.
-clusterfs-%: build-clusterfs
-	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
-
-# Static, because it also runs in the virtual machines that mount NFS.
-build-clusterfs: build
-	@$(GO) build -o $(BIN)/test-clusterfs ./integration/clusterfs
-
-guide: build-clusterfs ## the commands of docs/cluster.md and docs/file-systems.md on hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
-	@$(GO) test -c -o $(BIN)/test-guide ./integration/guide
-	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs moosefs -bin $(BIN) -command 'cd integration/guide && \
-	  SEED=$(TEST_SEED) OSTOR_LONG=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "Test(Guide|FourServers)$$"' | \
-	  $(GO) tool test2json -t -p ostor/integration/guide $(REPORT) -v
-
-bench: build ## the table of docs/benchmarks.md: rates, CPU, fdatasyncs, preads (BENCHTIME=2s); OLD=FILE compares with an older ostor
-	@$(GO) run ./integration/bench -bin $(BIN)/ostor $(if $(OLD),-against $(OLD) -time 200ms,-time $(BENCHTIME))
-
-bench-fs: build-clusterfs ## the same on a real cluster file system, with 7 services: FS=ceph|gluster|moosefs, OLD=FILE (needs root and contrib/install-clusterfs-deps.sh)
-	@$(GO) build -o $(BIN)/bench ./integration/bench
-	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) -command \
-	  '$(BIN)/bench -dir "$$DIR" -bin $(BIN)/ostor -serve "--ns 4 --os 3" -only PUT-4K-16,GET-4K-16,PUT-1M-16,GET-1M-16 $(if $(OLD),-against $(OLD) -time 2s -rounds 5,-time 10s)'
-
-bench-scale: build ## the table of large buckets: lists, versions, deletions, parts among NAMES (1000000) names
-	@$(GO) run ./integration/bench -bin $(BIN)/ostor -names $(NAMES) -serve "--ns 4 --memory 400"
-
-bench-slow: build ## requests on a mount whose reads take DELAYS (0s,5ms,20ms), with NAMES (1000000) names in the bucket
-	@$(GO) run ./integration/bench -bin $(BIN)/ostor -fuse $(BIN)/ostor-fuse -names $(NAMES) -slow $(DELAYS) -time 10s
-
-bench-space: build ## how fast the space of deleted objects comes back, with and without kill -9; OLD=FILE adds an older ostor
-	@$(GO) run ./integration/bench -bin $(BIN)/ostor -space 256 $(if $(OLD),-against $(OLD))
-
-bench-idle: build ## what the processes of an idle host cost in clusters of 2 to 2000 SERVICES
-	@$(GO) run ./integration/bench -bin $(BIN)/ostor -idle $(SERVICES) -time 20s -dir /dev/shm
-
-bench-check: build ## time, CPU and memory of fsck and inspect check with NAMES (1000000) objects, or several numbers: 1000000,3000000
-	@$(GO) run ./integration/bench -bin $(BIN)/ostor -check $(NAMES)
-
-bench-procs: build ## separate processes on one host beside one process: CPU and wake-ups for each request; OLD=FILE compares with an older ostor
-	@$(GO) run ./integration/bench -bin $(BIN)/ostor -processes -time 200ms $(if $(OLD),-against $(OLD))
-
-bench-bounds: ## the benchmarks that fail when a restart, a refusal, or a request with a limit takes too long
-	@OSTOR_LONG=1 $(GO) test -run '^$$' -bench '^BenchmarkBound' -benchtime 1x -p 1 ./integration/{fuse,kill,s3}
-
-cover: ## coverage of all packages into coverage.out
-	@OSTOR_LONG=1 $(GO) test -short -coverprofile coverage.out -coverpkg ./... ./... >/dev/null; $(GO) tool cover -func coverage.out | tail -1
-
-mutate: ## changes of authorisation, signatures, leases and the store that no test notices; ONLY=gateway/policy, TESTS=integration/s3
-	@$(GO) build -o $(BIN)/mutate ./integration/mutate && OSTOR_LONG=1 $(BIN)/mutate -only "$(ONLY)" -tests "$(TESTS)"
-
-$(LINT): internal/tools/go.mod
-	@mkdir -p $(BIN)
-	@cd internal/tools && $(GO) build -o ../../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 lint: $(LINT) ## golangci-lint, built from internal/tools
 	@$(LINT) run ./...
@@ -257,45 +138,63 @@ api: ## compare the Go API with that of each release, and refuse new public pack
 	@sources=; while read -r version commit; do sources+=" $$version=$$($(RELEASE) $$commit src)" || exit 1; \
 	  done < <(awk '/^[0-9]/ && $$1 != "0.1.0" {print $$1, $$2}' RELEASES); $(BIN)/apicheck $$sources
 
-check: static seeded ## what CI runs first: both of the next two
-
-static: ## formatting, linters, other platforms, the Go API, and the Helm chart
-	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:" $$files >&2; exit 1; }
-	@$(MAKE) --no-print-directory lint
-	@$(MAKE) --no-print-directory cross
-	@$(MAKE) --no-print-directory api
-	@$(MAKE) --no-print-directory chart
-
-seeded: test test-long race ## the quick tests, the long ones, and the race detector
-
-man: program ## manual pages of all commands into ./bin/man, from the texts of --help
-	@rm -rf $(BIN)/man && mkdir -p $(BIN)/man
-	@for c in $(CMDS); do $(BIN)/$$c --write-manual-pages $(BIN)/man || exit 1; done
+# A module of its own, because the types of Kubernetes have many dependencies.
+chart: $(HELM)/helm ## lint and render contrib/helm with helm, and check each field (needs micromamba, or HELM=DIR with helm)
+	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(TEST) .) $(REPORT)
 
 docs: ## rewrite the generated tables of settings and metrics in docs
 	@UPDATE_DOCS=1 $(GO) test -vet=off -count=1 -run '^TestManual' ./cmd/internal/config ./daemon
 
-site: $(WEB) ## the documentation as a website into ./dist/site (needs npm)
-	@cd internal/tools && $(GO) test ./site && $(GO) run ./site -source ../.. -minisearch $(WEB)/minisearch -o ../../dist/site
-	@echo "The documentation is in dist/site/index.html"
+skips: ## fail if a test was skipped in all runs with TEST_NOTES=DIR, unless .ci/skips names it
+	@$(GO) run ./integration/report -record "$(TEST_NOTES)" -allow .ci/skips
 
-install: program man ## the program, its links and manual pages into PREFIX/bin and PREFIX/share/man (/usr/local)
-	@install -d $(DESTDIR)$(PREFIX)/bin && install $(BIN)/ostor $(DESTDIR)$(PREFIX)/bin/
-	@$(call LINK,$(DESTDIR)$(PREFIX)/bin)
-	@install -d $(DESTDIR)$(PREFIX)/share/man/man1 && install -m 644 $(BIN)/man/* $(DESTDIR)$(PREFIX)/share/man/man1/
+##@ Test with real clients and services
 
-# Builds for ARCHES. GO, BIN and VERSION are those of this file.
-PACKAGE = GOTOOLCHAIN=$(NEWEST_GO) GO="$(GO)" BIN="$(BIN)" WEB="$(WEB)" VERSION="$(VERSION)" contrib/packages/build.sh
+e2e: build site $(WEB) ## real S3 clients against real processes, on a FUSE mount and on ostor serve (needs contrib/install-e2e-deps.sh)
+	@OSTOR_WEB=$(WEB) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -parallel 3 -timeout 60m ./integration/e2e/... $(REPORT) -v
 
-packages: ## a deb, an rpm and a tarball into ./dist, for this machine or for ARCHES="amd64 arm64"
-	@$(PACKAGE) packages $(or $(ARCHES),$$($(GO) env GOHOSTARCH))
+# With TEST_NOTES it leaves out the pages that make e2e runs.
+clients: build $(TOFU)/tofu $(ARROW)/python3 $(BIN)/npm/package-lock.json ## the pages of docs/clients, also Terraform's AWS provider, uploads from Chromium and Delta Lake (needs npm, and micromamba or TOFU=DIR ARROW=DIR)
+	@OSTOR_CLIENTS=$(abspath $(TOFU)) OSTOR_ARROW=$(abspath $(ARROW)) OSTOR_NPM=$(abspath $(BIN)/npm) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) \
+	  $(TEST) -parallel 3 -timeout 30m -run '^TestClient(Pages|Terraform|InBrowser)$$$(if $(TEST_NOTES),/^(terraform|javascript|deltalake))' ./integration/e2e $(REPORT) -v
 
-image: ## a container image into ./dist, for this machine or for ARCHES="amd64 arm64"; no container engine is needed
-	@$(PACKAGE) image $(or $(ARCHES),$$($(GO) env GOHOSTARCH))
+brokers: ## events to real message brokers, which stop meanwhile (needs contrib/install-e2e-deps.sh)
+	@OSTOR_BROKERS=1 $(TEST) ./integration/brokers $(REPORT) -v
 
-release: $(WEB) ## packages and images for amd64 and arm64 into ./dist, with checksums, and a signature with SIGNING_KEY=FILE
-	@$(PACKAGE) all $(or $(ARCHES),amd64 arm64)
-	@SIGNING_KEY="$(SIGNING_KEY)" contrib/packages/sign.sh
+vault: build $(VAULT)/vault ## SSE-KMS with a real HashiCorp Vault (needs micromamba, or VAULT=DIR with vault)
+	@OSTOR_VAULT=$(abspath $(VAULT)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestVault$$' ./integration/e2e $(REPORT) -v
+
+kubernetes: build $(KUBERNETES)/kube-apiserver ## temporary keys for service accounts of a real Kubernetes (needs micromamba, or KUBERNETES=DIR with kube-apiserver and etcd)
+	@OSTOR_KUBERNETES=$(abspath $(KUBERNETES)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestKubernetes$$' ./integration/e2e $(REPORT) -v
+
+minio: build $(MINIO)/minio ## moves the buckets and users of a real MinIO to ostor (needs micromamba, or MINIO=DIR with minio and mc)
+	@OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestMinIO' ./integration/e2e $(REPORT) -v
+
+migration: build $(MINIO)/minio $(STORES)/garage ## make minio, and moves Garage, SeaweedFS and Ceph too (needs contrib/install-e2e-deps.sh, and micromamba or STORES=DIR with garage and weed)
+	@OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_STORES=$(abspath $(STORES)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) \
+	  $(TEST) -parallel 5 -timeout 30m -run '^Test(MinIO|MigrationFrom)' ./integration/e2e $(REPORT) -v
+
+##@ Test hosts, file systems and packages (as root)
+
+hosts: build ## clusters of real processes that lose hosts, all features at once, and the commands of docs/cluster.md (needs root and contrib/install-e2e-deps.sh)
+	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 30m $(addprefix ostor/,$(HOSTS)) $(REPORT) -v
+
+guide: build-clusterfs ## the commands of docs/cluster.md and docs/file-systems.md on hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
+	@$(GO) test -c -o $(BIN)/test-guide ./integration/guide
+	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs moosefs -bin $(BIN) -command 'cd integration/guide && \
+	  SEED=$(TEST_SEED) OSTOR_LONG=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "Test(Guide|FourServers)$$"' | \
+	  $(GO) tool test2json -t -p ostor/integration/guide $(REPORT) -v
+
+clusterfs: clusterfs-$(FS) ## two hosts on a real cluster file system, with faults: FS=ceph|gluster|moosefs|nfs|nfs3, FAULTS=kill,freeze,... (needs root and contrib/install-clusterfs-deps.sh)
+
+# A run has its own processes, mounts and network, and mostly waits. So make -j can run several file systems at once.
+# With FS_LOGS=DIR, what ostor's programs log is in DIR/ceph and so on.
+clusterfs-%: build-clusterfs
+	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
+
+# Static, because it also runs in the virtual machines that mount NFS.
+build-clusterfs: build
+	@$(GO) build -o $(BIN)/test-clusterfs ./integration/clusterfs
 
 # A small Debian with systemd for packages-test. It is built once.
 DEBIAN = $(CACHE)/debian-12-systemd.tar
@@ -327,9 +226,126 @@ packages-test-machines: packages-test-dist $(DEBIAN)
 packages-test-pods: packages-test-dist $(HELM)/helm
 	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(PACKAGES_TEST) -run Pod .) $(REPORT) -v
 
-# A module of its own, because the types of Kubernetes have many dependencies.
-chart: $(HELM)/helm ## lint and render contrib/helm with helm, and check each field (needs micromamba, or HELM=DIR with helm)
-	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(TEST) .) $(REPORT)
+##@ Search for faults
 
-clean: ## remove what was built
-	@rm -rf $(BIN) dist coverage.out $(CACHE)
+crash: ## power cuts at every sync point, I/O errors at every operation, kill -9 under load
+	@OSTOR_CRASH=long $(GO) test -count=1 -timeout 20m -run 'Crash|Kill|Nth|Every|Fail|IOError|Power|Error|Late' ./fsbackend/... ./pools/... ./objserver/... ./nameserver/... ./integration/...
+
+sim: ## whole clusters and ownership under faults in simulated time, for SIM_TIME (10m); SEED=n replays
+	@seed=$${SEED:-$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')}; echo "make sim SEED=$$seed SIM_TIME=$(SIM_TIME)"; \
+	SEED=$$seed SIM_TIME=$(SIM_TIME) $(GO) test -count=1 -v -timeout 40m -run 'TestOwnership$$|TestCluster$$' ./integration/sim | grep -v '^=== \|^ *--- PASS'
+
+soak: build ## all features at once for SOAK_ROUNDS (30, needs root), then every other random test, with fresh seeds for SOAK_TIME (3600) seconds
+	@end=$$(( $$(date +%s) + $(SOAK_TIME) )); while [ $$(date +%s) -lt $$end ]; do \
+	  seed=$$(od -An -N4 -tu4 /dev/urandom | tr -d ' '); echo "== make soak: SEED=$$seed"; \
+	  SEED=$$seed SOAK_ROUNDS=$(SOAK_ROUNDS) OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(GO) test -count=1 -v -timeout 0 ./integration/soak || exit 1; \
+	  SEED=$$seed SIM_TIME=5m OSTOR_LONG=1 $(GO) test -count=1 -timeout 40m -skip '^TestEverything$$' ./... || exit 1; \
+	  $(MAKE) --no-print-directory fuzz-short || exit 1; \
+	done
+
+fuzz: ## each fuzz target for FUZZTIME (30s)
+	@for p in $$($(GO) list ./...); do \
+	  for f in $$($(GO) test -list '^Fuzz' $$p 2>/dev/null | grep '^Fuzz'); do \
+	    echo "== $$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) $$p || exit 1; \
+	  done; done
+
+# By count: with a short time on a busy machine, go test fails with "context deadline exceeded" now and then.
+fuzz-short: ## about a minute of fuzzing: FUZZCOUNT (2000x) inputs for each target of the gateway
+	@for p in $$($(GO) list ./gateway/...); do \
+	  for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \
+	    out=$$($(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZCOUNT) -fuzzminimizetime 100x $$p 2>&1) || { echo "$$out"; exit 1; }; \
+	  done; done
+
+invariants: ## the tests with costly internal checks
+	@OSTOR_LONG=1 $(TEST) -tags invariants -short ./... $(REPORT)
+
+attack: build ## what tenants notice while others attack the server, in five minutes; ONLY=NAMES, OLD=DIR attacks older programs
+	@$(GO) build -o $(BIN)/test-attack ./integration/attack && $(GO) test -c -o $(BIN)/test-s3 ./integration/s3
+	@$(BIN)/test-attack -bin $(or $(OLD),$(BIN)) -tests $(BIN)/test-s3 -only "$(ONLY)"
+
+mutate: ## changes of authorisation, signatures, leases and the store that no test notices; ONLY=gateway/policy, TESTS=integration/s3
+	@$(GO) build -o $(BIN)/mutate ./integration/mutate && OSTOR_LONG=1 $(BIN)/mutate -only "$(ONLY)" -tests "$(TESTS)"
+
+cover: ## coverage of all packages into coverage.out
+	@OSTOR_LONG=1 $(GO) test -short -coverprofile coverage.out -coverpkg ./... ./... >/dev/null; $(GO) tool cover -func coverage.out | tail -1
+
+##@ Measure
+
+bench: build ## the table of docs/benchmarks.md: rates, CPU, fdatasyncs, preads (BENCHTIME=2s); OLD=FILE compares with an older ostor
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor $(if $(OLD),-against $(OLD) -time 200ms,-time $(BENCHTIME))
+
+bench-fs: build-clusterfs ## the same on a real cluster file system, with 7 services: FS=ceph|gluster|moosefs, OLD=FILE (needs root and contrib/install-clusterfs-deps.sh)
+	@$(GO) build -o $(BIN)/bench ./integration/bench
+	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) -command \
+	  '$(BIN)/bench -dir "$$DIR" -bin $(BIN)/ostor -serve "--ns 4 --os 3" -only PUT-4K-16,GET-4K-16,PUT-1M-16,GET-1M-16 $(if $(OLD),-against $(OLD) -time 2s -rounds 5,-time 10s)'
+
+bench-scale: build ## the table of large buckets: lists, versions, deletions, parts among NAMES (1000000) names
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor -names $(NAMES) -serve "--ns 4 --memory 400"
+
+bench-slow: build ## requests on a mount whose reads take DELAYS (0s,5ms,20ms), with NAMES (1000000) names in the bucket
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor -fuse $(BIN)/ostor-fuse -names $(NAMES) -slow $(DELAYS) -time 10s
+
+bench-space: build ## how fast the space of deleted objects comes back, with and without kill -9; OLD=FILE adds an older ostor
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor -space 256 $(if $(OLD),-against $(OLD))
+
+bench-idle: build ## what the processes of an idle host cost in clusters of 2 to 2000 SERVICES
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor -idle $(SERVICES) -time 20s -dir /dev/shm
+
+bench-check: build ## time, CPU and memory of fsck and inspect check with NAMES (1000000) objects, or several numbers: 1000000,3000000
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor -check $(NAMES)
+
+bench-procs: build ## separate processes on one host beside one process: CPU and wake-ups for each request; OLD=FILE compares with an older ostor
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor -processes -time 200ms $(if $(OLD),-against $(OLD))
+
+bench-bounds: ## the benchmarks that fail when a restart, a refusal, or a request with a limit takes too long
+	@OSTOR_LONG=1 $(GO) test -run '^$$' -bench '^BenchmarkBound' -benchtime 1x -p 1 ./integration/{fuse,kill,s3}
+
+recovery: ## how long a killed object server with a million objects and a full log takes to reply again
+	@OSTOR_RECOVERY=1 $(GO) test -count=1 -v -timeout 60m -run 'TestRecoveryTime' ./objserver | grep -v '^time='
+
+##@ Release
+
+# Builds for ARCHES. GO, BIN and VERSION are those of this file.
+PACKAGE = GOTOOLCHAIN=$(NEWEST_GO) GO="$(GO)" BIN="$(BIN)" WEB="$(WEB)" VERSION="$(VERSION)" contrib/packages/build.sh
+
+packages: ## a deb, an rpm and a tarball into ./dist, for this machine or for ARCHES="amd64 arm64"
+	@$(PACKAGE) packages $(or $(ARCHES),$$($(GO) env GOHOSTARCH))
+
+image: ## a container image into ./dist, for this machine or for ARCHES="amd64 arm64"; no container engine is needed
+	@$(PACKAGE) image $(or $(ARCHES),$$($(GO) env GOHOSTARCH))
+
+release: $(WEB) ## packages and images for amd64 and arm64 into ./dist, with checksums, and a signature with SIGNING_KEY=FILE
+	@$(PACKAGE) all $(or $(ARCHES),amd64 arm64)
+	@SIGNING_KEY="$(SIGNING_KEY)" contrib/packages/sign.sh
+
+site: $(WEB) ## the documentation as a website into ./dist/site (needs npm)
+	@cd internal/tools && $(GO) test ./site && $(GO) run ./site -source ../.. -minisearch $(WEB)/minisearch -o ../../dist/site
+	@echo "The documentation is in dist/site/index.html"
+
+# Tools, which the targets above install when they need them.
+
+# Programs for tests that Debian does not have. MinIO and Garage are under the AGPL: ostor contains nothing of them.
+$(BIN)/minio/bin/minio: CONDA = minio-server=2025.01.20.14.49.07 minio-client=2025.08.13.08.35.41
+$(BIN)/stores/bin/garage: CONDA = garage=2.2.0 seaweedfs=4.18
+$(BIN)/vault/bin/vault: CONDA = vault=2.0.1
+$(BIN)/kubernetes/bin/kube-apiserver: CONDA = kubernetes-server=1.34.3 etcd=3.4.16
+$(BIN)/tofu/bin/tofu: CONDA = opentofu=1.11.5 terraform-provider-aws=6.46.0
+$(BIN)/arrow/bin/python3: CONDA = python=3.12 pyarrow=25.0.0 deltalake=1.5.0
+$(BIN)/helm/bin/helm: CONDA = kubernetes-helm=4.2.0
+$(BIN)/helm/bin/helm $(BIN)/minio/bin/minio $(BIN)/stores/bin/garage $(BIN)/vault/bin/vault $(BIN)/kubernetes/bin/kube-apiserver $(BIN)/tofu/bin/tofu $(BIN)/arrow/bin/python3:
+	@command -v micromamba >/dev/null || { echo "$(@F) is missing: install micromamba, or say where it is (make help)" >&2; exit 1; }
+	@micromamba create -y -q -p $(abspath $(@D)/..) --override-channels -c conda-forge $(CONDA)
+
+NPM = command -v npm >/dev/null || { echo "install npm: this target needs some of its packages" >&2; exit 1; }; \
+  npm install --silent --prefix $(@D) --save-exact --ignore-scripts --no-audit --no-update-notifier
+
+$(WEB):
+	@$(NPM) axe-core@4.14.1 minisearch@7.2.0
+
+# The tests install these again, from the cache beside them.
+$(BIN)/npm/package-lock.json:
+	@$(NPM) --cache $(@D)/cache --omit-lockfile-registry-resolved=false @aws-sdk/client-s3@3.1194.0 @aws-sdk/s3-request-presigner@3.1184.0
+
+$(LINT): internal/tools/go.mod
+	@mkdir -p $(BIN)
+	@cd internal/tools && $(GO) build -o ../../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
