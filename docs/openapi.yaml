@@ -1254,7 +1254,7 @@ components:
     Work:
       properties:
         damagedObjects:
-          description: Found by the last scrubs. See docs/repair.md.
+          description: Found by the last scrubs. See docs/recovery.md.
           format: int64
           type: integer
         eventsWaiting:

@@ -65,7 +65,7 @@ func errorFor(err error) *s3.Error {
 }
 
 // contentLost returns the error for an object that has a name, but whose bytes are lost
-// (docs/worst-day.md). Its status is not 5xx, because clients would repeat the request.
+// (docs/recovery.md). Its status is not 5xx, because clients would repeat the request.
 func contentLost(err error) error {
 	return fault.Wrap(fault.Corrupt, errors.Join(s3.ErrContentLost, err), "an object has lost its content")
 }

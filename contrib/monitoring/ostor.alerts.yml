@@ -24,7 +24,7 @@ groups:
           description: >-
             Other hosts take its services over, so clients can go on. Run ostor-ctl status on
             another host, then repair or restart this one.
-          runbook: docs/worst-day.md#a-host-is-gone
+          runbook: docs/recovery.md#a-host-is-gone
       - alert: OstorServiceWithoutHost
         expr: 'max(ostor_agent_unowned_services) > 0'
         for: 2m
@@ -33,7 +33,7 @@ groups:
           summary: '{{ $value }} name servers or object servers run on no host'
           description: >-
             Clients get 503 for a part of their data. ostor-ctl status says why, and what to do.
-          runbook: docs/repair.md#a-service-does-not-start
+          runbook: docs/recovery.md#a-service-does-not-start
       - alert: OstorGatewayDown
         expr: 'ostor_agent_gateways_down > 0'
         for: 2m
@@ -68,7 +68,7 @@ groups:
         annotations:
           summary: 'Services do not start on {{ $labels.instance }}'
           description: 'The log of the host says why: journalctl -u ostor-agentd.'
-          runbook: docs/repair.md#a-service-does-not-start
+          runbook: docs/recovery.md#a-service-does-not-start
       - alert: OstorServiceHangs
         expr: 'sum by (instance) (increase(ostor_agent_kills_total[1h])) > 0'
         labels: {severity: warning}
@@ -330,7 +330,7 @@ groups:
           description: >-
             Nothing acknowledged is lost. Its agent starts it again. If this repeats, the mount or
             a disk is failing.
-          runbook: docs/repair.md#a-service-does-not-start
+          runbook: docs/recovery.md#a-service-does-not-start
       - alert: OstorStoreDamaged
         expr: '{__name__=~"ostor_(ns|os)_store_damaged"} > 0'
         labels: {severity: critical}
@@ -338,7 +338,7 @@ groups:
           summary: >-
             Service {{ $labels.service }} has found a damaged page and can soon write no more
           description: 'Find the damage with ostor-ctl fsck DIR --service {{ $labels.service }}.'
-          runbook: docs/repair.md#check-a-running-service
+          runbook: docs/recovery.md#check-a-store
       - alert: OstorOneCopyOfRecords
         expr: >-
           min by (volume) (ostor_ns_record_copies) < 2 and count by (volume)
@@ -349,7 +349,7 @@ groups:
           summary: >-
             The buckets and users of volume {{ $labels.volume }} are on one name server only
           description: 'Start the missing name server.'
-          runbook: docs/repair.md#a-name-server-is-down
+          runbook: docs/recovery.md#a-name-server-is-down
       - alert: OstorConfirmNames
         expr: 'max by (service) (ostor_ns_unconfirmed) > 0'
         for: 1d
@@ -360,7 +360,7 @@ groups:
             $labels.service }}
           description: >-
             Check that the restored buckets are complete, then run ostor-ctl confirm-names.
-          runbook: docs/repair.md#confirm-the-names
+          runbook: docs/recovery.md#confirm-the-names
       - alert: OstorNoBackup
         expr: >-
           sum by (service) (increase(ostor_ns_backups_total[2d])) == 0 and sum by (service)
@@ -371,7 +371,7 @@ groups:
           description: >-
             journalctl -u ostor-backup says why. If nobody makes backups, start ostor-backup.timer.
             Remove this alert if you copy the whole store in another way.
-          runbook: docs/worst-day.md#before-it-happens-names-and-key
+          runbook: docs/recovery.md#back-up-metadata-and-keys
 
   # Space, damage, and the mount.
   - name: ostor-storage
@@ -446,7 +446,7 @@ groups:
         annotations:
           summary: 'At least {{ $value }} objects of volume {{ $labels.volume }} cannot be read'
           description: 'Their contents are lost or damaged. ostor-ctl status says what to do.'
-          runbook: docs/worst-day.md#contents-are-lost
+          runbook: docs/recovery.md#contents-are-lost
       - alert: OstorKMSProblem
         expr: 'max by (instance) (ostor_kms_problem) > 0'
         for: 2m
@@ -465,14 +465,14 @@ groups:
           description: >-
             Its log names them. Upload them again from another copy, or delete them. Replace a
             failing disk first.
-          runbook: docs/repair.md#damaged-objects
+          runbook: docs/recovery.md#objects-are-damaged
       - alert: OstorDamagedReads
         expr: 'sum by (service) (increase(ostor_os_corrupt_reads_total[1h])) > 0'
         labels: {severity: critical}
         annotations:
           summary: 'Clients of object server {{ $labels.service }} could not read damaged data'
           description: 'Its log names the objects. Clients got an error, and no wrong bytes.'
-          runbook: docs/repair.md#damaged-objects
+          runbook: docs/recovery.md#objects-are-damaged
       - alert: OstorTooManyOrphans
         expr: 'sum by (service) (increase(ostor_os_orphans_kept_total[1d])) > 0'
         labels: {severity: warning}
@@ -480,7 +480,7 @@ groups:
           summary: 'Many objects of object server {{ $labels.service }} have no name'
           description: >-
             They are kept. Find out what happened to the name servers before you delete anything.
-          runbook: docs/repair.md#how-ostor-finds-objects-without-a-name
+          runbook: docs/recovery.md#the-trash
       - alert: OstorCertificateEnds
         expr: 'min by (instance, use) (ostor_certificate_end_seconds) - time() < 14 * 86400'
         for: 1h

@@ -401,7 +401,7 @@ func (h *Health) checkServices(ctx context.Context, fsys fsbackend.FS, hosts []*
 			if !active && checked < maxChecked {
 				checked++
 				if _, err := discovery.CheckFiles(fsys, s); errors.Is(err, fault.Precondition) {
-					h.add(true, fmt.Sprintf("the files of service %s are lost: %v", s, err), "see docs/repair.md")
+					h.add(true, fmt.Sprintf("the files of service %s are lost: %v", s, err), "see docs/recovery.md")
 					continue
 				}
 				if err := findNewer(fsys, s); err != nil {

@@ -79,7 +79,7 @@ type Work struct {
 	Unconfirmed  int64 `json:"unconfirmedServers"`
 	Scrubs       int64 `json:"scrubs" doc:"Finished scrubs of object servers, since these have started."`
 	Scrubbed     int64 `json:"scrubbedBytes" doc:"Verified by scrubs since then."`
-	Damaged      int64 `json:"damagedObjects" doc:"Found by the last scrubs. See docs/repair.md."`
+	Damaged      int64 `json:"damagedObjects" doc:"Found by the last scrubs. See docs/recovery.md."`
 	Trashed      int64 `json:"trashedBytes" doc:"Objects without a name, which will be deleted. See ostor-ctl trash."`
 }
 

@@ -155,11 +155,11 @@ func TestBackup(t *testing.T) {
 	m.backUpByTimer()
 
 	m.env = []string{"OSTOR_MOUNT=/var/lib/ostor/data", "BACKUP=/backup/ostor"}
-	m.run(commands(t, "worst-day.md", "Before it happens: names and key")...)
+	m.run(commands(t, "recovery.md", "Back up metadata and keys")...)
 	m.run("systemctl stop ostor")
 	names := strings.TrimSpace(m.run("echo $OSTOR_MOUNT/services/08*"))
 	m.run("rm -r " + names)
-	for _, line := range commands(t, "worst-day.md", "A name server is damaged, or its directory is gone") {
+	for _, line := range commands(t, "recovery.md", "A name server is damaged or gone") {
 		m.run(strings.Replace(line, "0800000000000001", filepath.Base(names), 1))
 	}
 	m.run("systemctl start ostor") // it can use the files that root has made
@@ -171,7 +171,7 @@ func TestBackup(t *testing.T) {
 // delay of up to an hour is taken from the timer.
 func (m *machine) backUpByTimer() {
 	m.Helper()
-	everyDay := blocks(m.T, "repair.md", "Every day")
+	everyDay := blocks(m.T, "recovery.md", "Daily backups")
 	m.add(settings, everyDay[0]...)
 	m.override("ostor-backup.timer", "[Timer]", "RandomizedDelaySec=0")
 	m.run("mkdir -p /var/lib/systemd/timers",

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// accident ends a round. The repairs are those of docs/worst-day.md.
+// accident ends a round. The repairs follow docs/recovery.md.
 type accident struct {
 	name   string
 	happen func(u *run, t *testing.T)

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	namesAndKey = "Before it happens: names and key"
-	wholeStore  = "Before it happens: the whole store"
+	namesAndKey = "Back up metadata and keys"
+	wholeStore  = "Back up the whole store"
+	restore     = "A name server is damaged or gone"
 	copyWarning = "the files of this service are a copy"
 	objects     = 60
 )
@@ -87,7 +88,7 @@ var accidents = map[string]func(s *store, commands []string){
 		}
 	},
 
-	"Files of an object server are damaged or missing": func(s *store, commands []string) {
+	"Files of an object server are damaged": func(s *store, commands []string) {
 		s.up()
 		s.put("a", objects)
 		s.down()
@@ -132,7 +133,7 @@ var accidents = map[string]func(s *store, commands []string){
 		s.run(commands[1], 0)
 	},
 
-	"A name server is damaged, or its directory is gone": func(s *store, commands []string) {
+	restore: func(s *store, commands []string) {
 		s.up()
 		// Let the damaged one have all names.
 		s.run("ostor-ctl slots move --service 0800000000000000 --to 0800000000000001 --count 2048", 0)
@@ -153,6 +154,14 @@ var accidents = map[string]func(s *store, commands []string){
 		if len(lost) > 0 || len(back) != len(deleted) || len(whole) != objects {
 			s.Errorf("%d objects are whole, %d of them were deleted after the backup, and %d are lost", len(whole),
 				len(back), len(lost))
+		}
+		const reminder = "ostor-ctl confirm-names"
+		if said := s.status(); !strings.Contains(said, reminder) {
+			s.Errorf("status does not ask to confirm the names:\n%s", said)
+		}
+		s.run(commands[1], 0)
+		if said := s.status(); strings.Contains(said, reminder) {
+			s.Errorf("status still asks to confirm the names:\n%s", said)
 		}
 	},
 
@@ -254,7 +263,7 @@ var accidents = map[string]func(s *store, commands []string){
 		}
 	},
 
-	"All you have is a copy of a running store": func(s *store, commands []string) {
+	"You only have a copy of a running store": func(s *store, commands []string) {
 		s.up()
 		s.put("a", objects)
 		s.run(`mkdir "$BACKUP/store" "$BACKUP/store/services"; `+
@@ -340,6 +349,100 @@ var accidents = map[string]func(s *store, commands []string){
 		s.put("a", objects)
 		s.all(objects)
 	},
+
+	"A service does not start": func(s *store, _ []string) {
+		s.up()
+		s.put("a", objects)
+		s.down()
+		dir, away := s.service("1000000000000001"), filepath.Join(s.backup, "away")
+		s.no(os.Rename(dir, away))
+		if said := s.start(serve); !strings.Contains(said, "1000000000000001") {
+			s.Errorf("the start does not name the service: %s", said)
+		}
+		s.no(os.RemoveAll(dir))
+		s.no(os.Rename(away, dir))
+		s.up()
+		s.all(objects)
+	},
+
+	// The section has no commands. Its messages need separate processes: fuse.TestOneNameServerAway.
+	"A name server is down": func(s *store, commands []string) {
+		if len(commands) > 0 {
+			s.Errorf("no test runs %q", commands)
+		}
+	},
+
+	"A version number is damaged": func(s *store, commands []string) {
+		s.up()
+		s.put("a", objects)
+		s.down()
+		manifest := s.files("0800000000000000", "manifest")[0]
+		b, err := os.ReadFile(manifest)
+		s.no(err)
+		b[8] ^= 0x40
+		s.no(os.WriteFile(manifest, b, 0o600))
+		said := s.run(s.block("Inspect files", 0), 1)
+		if !strings.Contains(said, manifest+"+") || !strings.Contains(said, "the manifest has version") {
+			s.Errorf("inspect does not name the place:\n%s", said)
+		}
+		s.run(strings.Replace(commands[0], "FILE", manifest, 1), 0)
+		s.up()
+		s.all(objects)
+	},
+
+	"Check a store": func(s *store, commands []string) {
+		s.up()
+		s.put("a", objects)
+		s.run(commands[0], 1) // the services run
+		s.run(commands[1], 0)
+		s.down()
+		s.run(commands[0], 0)
+	},
+
+	"The trash": func(s *store, commands []string) {
+		s.up()
+		s.run("ostor-ctl slots move --service 0800000000000000 --to 0800000000000001 --count 2048", 0)
+		s.run(s.block(namesAndKey, 0), 0)
+		s.put("a", objects) // the restore makes them orphans
+		s.down()
+		s.run(s.block(restore, 0)+s.block(restore, 1), 0)
+		s.run("ostor-ctl fsck --repair --believe-orphans --orphan-age 1ms", 0)
+		s.up()
+		list := s.run(commands[0], 0)
+		found := regexp.MustCompile(`([0-9a-f]{32})\s+(10[0-9a-f]{14})`).FindStringSubmatch(list)
+		if found == nil {
+			s.Fatalf("the trash is empty:\n%s", list)
+		}
+		s.run(strings.NewReplacer("OBJECT", found[1], "1000000000000000", found[2]).Replace(commands[1]), 0)
+		s.run(commands[2], 0)
+		saved, err := os.ReadFile(filepath.Join(s.root, "saved"))
+		s.no(err)
+		for i := range objects {
+			if bytes.Equal(saved, content(key("a", i))) {
+				return
+			}
+		}
+		s.Errorf("the %d saved bytes belong to no object", len(saved))
+	},
+
+	"Inspect files": func(s *store, commands []string) {
+		s.up()
+		s.put("a", objects)
+		s.down()
+		if said := s.run(commands[0], 0); !strings.Contains(said, "damages=0") {
+			s.Errorf("no summary:\n%s", said)
+		}
+		damage(s, content(key("a", 7)))
+		if said := s.run(commands[0], 1); !regexp.MustCompile(`pool-\S+\+\d+ DAMAGE`).MatchString(said) {
+			s.Errorf("inspect does not name the damaged block:\n%s", said)
+		}
+	},
+}
+
+// status returns what ostor-ctl status prints. Its exit code depends on the free space.
+func (s *store) status() string {
+	said, _ := s.shell("ostor-ctl status").CombinedOutput()
+	return string(said)
 }
 
 // listed checks that the output of a command names the objects, one in a line.

@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package worstday tests docs/worst-day.md. It causes each accident of the page and runs the
+// Package worstday tests docs/recovery.md. It causes each accident of the page and runs the
 // commands as they are written there, on real processes. Each section needs an accident here, and
 // each accident a section.
 package worstday
@@ -21,7 +21,7 @@ type section struct {
 // commands before the first section set variables, which the tests set themselves.
 func readPage(t *testing.T) []section {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/worst-day.md")
+	page, err := os.ReadFile("../../docs/recovery.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -266,7 +266,7 @@ func TestNewerServiceData(t *testing.T) {
 	}
 }
 
-// TestPlaceOfNewerPage checks the offset at which docs/repair.md sets a flipped version back.
+// TestPlaceOfNewerPage checks the offset at which docs/recovery.md sets a flipped version back.
 func TestPlaceOfNewerPage(t *testing.T) {
 	t.Parallel()
 	s := &newerStore{ctlHost: &ctlHost{t, t.TempDir()}, dir: copyOfFixture(t), backups: t.TempDir()}

@@ -24,13 +24,20 @@ import (
 	"ostor/internal/longtest"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the output in docs/management.md again")
+var rewrite = flag.Bool("rewrite", false, "update the output in docs/management.md and testdata/transcript.md")
 
-// TestDocument runs the commands and requests in the code blocks of docs/management.md on a new
-// server, in their order. Each block has a command after "$ " or a request, and then the output.
+// TestDocument plays the examples of the manual, and a transcript of the whole interface.
 func TestDocument(t *testing.T) {
 	longtest.Only(t, "waits for the end of periods")
-	name, err := filepath.Abs("../../../docs/management.md")
+	for _, file := range []string{"../../../docs/management.md", "testdata/transcript.md"} {
+		t.Run(filepath.Base(file), func(t *testing.T) { play(t, file) })
+	}
+}
+
+// play runs the commands and requests in the code blocks of a file on a new server, in their order.
+// Each block has a command after "$ " or a request, and then the output.
+func play(t *testing.T, file string) {
+	name, err := filepath.Abs(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +95,7 @@ func TestDocument(t *testing.T) {
 		return
 	}
 	if !*rewrite {
-		t.Fatalf("docs/management.md has other output than this. Check it and run the test with -rewrite:\n%s", played)
+		t.Fatalf("%s has other output than this. Check it and run the test with -rewrite:\n%s", file, played)
 	}
 	if err := os.WriteFile(name, []byte(played), 0o644); err != nil { //nolint:gosec // a document
 		t.Fatal(err)

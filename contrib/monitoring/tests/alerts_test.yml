@@ -416,4 +416,4 @@ tests:
               description: >-
                 Other hosts take its services over, so clients can go on. Run ostor-ctl status on another
                 host, then repair or restart this one.
-              runbook: docs/worst-day.md#a-host-is-gone
+              runbook: docs/recovery.md#a-host-is-gone
