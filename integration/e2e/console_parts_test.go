@@ -1,0 +1,62 @@
+package e2e
+
+import (
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+)
+
+// TestConsoleParts uses what console/static/hx.js does, and never loads another document.
+func TestConsoleParts(t *testing.T) {
+	t.Parallel()
+	s := serveSite(t)
+	for _, name := range []string{"one", "two"} {
+		newSDK(s).makeBucket(t, name)
+	}
+	c := openConsole(t, s)
+	c.await("document.readyState == 'complete' && (window.uploadsBefore = document.querySelector('#uploads'), true)")
+	const names = "[...document.querySelectorAll('#rows .name a')].map((a) => a.innerText.trim()).join()"
+
+	c.do("search", chromedp.SendKeys(css("[name=prefix]"), "tw"))
+	c.await(names + " == 'two' && location.search == '?prefix=tw' && document.activeElement.name == 'prefix'")
+	c.await("history.back() || true")
+	c.await(names + " == 'one,two'")
+	c.await("history.forward() || true")
+	c.await(names + " == 'two'")
+
+	c.click("#rows .name a")
+	c.await("document.title.startsWith('two') && document.activeElement.id == 'main'")
+	c.click("main a[href$='/settings']")
+	c.click("[hx-get$='example=public']")
+	c.await("document.querySelector('#policy').value.includes('s3:GetObject')")
+	explained := c.await("document.querySelector('#explained').innerText").(string)
+	c.await("window.explained = document.querySelector('#explained'), true")
+	c.do("type", chromedp.SendKeys(css("#policy"), "x"))
+	c.await("!window.explained.isConnected && document.activeElement.id == 'policy'")
+	if text := c.await("document.querySelector('#explained').innerText"); text == explained {
+		t.Errorf("a broken policy is explained as %q", text)
+	}
+
+	// A double click sends one request, with the value of its button.
+	c.click("[hx-get$='example=https']")
+	c.await("document.querySelector('#policy').value.includes('SecureTransport')")
+	if sent := c.await(`(() => {
+		let sent = 0;
+		document.addEventListener('hx:request', () => sent++);
+		const save = document.querySelector('button[value=policy]');
+		save.click(), save.click();
+		return sent;
+	})()`); sent != 1.0 {
+		t.Errorf("a double click sent %v requests", sent)
+	}
+	c.await("document.querySelector('.notice') && document.querySelector('#policy').value.includes('SecureTransport')")
+
+	c.click(".side a[href$='/admin/users']")
+	c.do("a form that asks", chromedp.SendKeys(css("form.search input"), "a+b@example.com"+kb.Enter))
+	c.await("location.search == '?email=a%2Bb%40example.com'")
+	if kept := c.await("String(window.uploadsBefore === document.querySelector('#uploads'))"); kept != "true" {
+		t.Error("the list of uploads did not outlive the pages")
+	}
+	c.check("the parts")
+}
