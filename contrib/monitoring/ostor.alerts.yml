@@ -43,7 +43,7 @@ groups:
           description: >-
             Clients must use the other gateways. The log of the host says why: journalctl -u
             ostor-agentd.
-          runbook: docs/operations.md#when-a-gateway-dies
+          runbook: docs/cluster.md#what-agents-do
       - alert: OstorHostUnable
         expr: 'max(ostor_agent_unable_hosts) > 0'
         for: 5m
@@ -51,7 +51,7 @@ groups:
         annotations:
           summary: '{{ $value }} hosts cannot start services'
           description: 'Other hosts run their services. ostor-ctl agent-status shows the reason.'
-          runbook: docs/operations.md#what-agents-do
+          runbook: docs/cluster.md#what-agents-do
       - alert: OstorHostCutOff
         expr: 'max(ostor_agent_cut_off_hosts) > 0'
         for: 5m
@@ -61,7 +61,7 @@ groups:
           description: >-
             They live, but others cannot reach them. Repair the network of the host that ostor-ctl
             status names.
-          runbook: docs/operations.md#what-agents-do
+          runbook: docs/cluster.md#what-agents-do
       - alert: OstorStartsFail
         expr: 'sum by (instance) (increase(ostor_svc_start_failed_count_total[15m])) > 3'
         labels: {severity: warning}
@@ -77,7 +77,7 @@ groups:
           description: >-
             It was started again. If this repeats, look for a slow disk, a slow network, or too
             little memory.
-          runbook: docs/operations.md#when-a-service-doesnt-answer
+          runbook: docs/proxy.md#when-a-service-does-not-answer
       - alert: OstorConfigurationUnreachable
         expr: 'sum by (instance) (increase(ostor_svc_registry_cfg_failed_total[2h])) > 2'
         labels: {severity: warning}
@@ -86,7 +86,7 @@ groups:
           description: >-
             Clients notice nothing, but this host does not learn of changes. Start ostor-cfgd on
             most of its hosts.
-          runbook: docs/operations.md#the-configuration-service
+          runbook: docs/cluster.md#the-configuration-service
       - alert: OstorBusy
         expr: 'instance:ostor_cpu:ratio_rate5m > 0.75'
         for: 10m
@@ -96,7 +96,7 @@ groups:
             ostor uses {{ $value | humanizePercentage }} of the processors of {{ $labels.instance
             }}
           description: 'Requests will soon wait. Add a gateway on another host, or processors.'
-          runbook: docs/operations.md#overload
+          runbook: docs/proxy.md#overload
       - alert: OstorVeryBusy
         expr: 'instance:ostor_cpu:ratio_rate5m > 0.9'
         for: 10m
@@ -108,7 +108,7 @@ groups:
           description: >-
             Requests wait. Find the user who causes the load with ostor-ctl top, or add a gateway
             on another host.
-          runbook: docs/operations.md#overload
+          runbook: docs/proxy.md#overload
 
   # What clients notice.
   - name: ostor-gateways
@@ -153,7 +153,7 @@ groups:
           description: >-
             They lose their connection, or their timeout is shorter than the reply takes. Look at
             the latency, at load balancers and at the network.
-          runbook: docs/operations.md#load-balancers
+          runbook: docs/proxy.md#load-balancers
       - alert: OstorManyCancelled
         expr: >-
           100 * instance_vol_svc:ostor_s3gw_req_cancelled:rate5m /
@@ -166,7 +166,7 @@ groups:
           description: >-
             They lose their connection, or their timeout is shorter than the reply takes. Look at
             the latency, at load balancers and at the network.
-          runbook: docs/operations.md#load-balancers
+          runbook: docs/proxy.md#load-balancers
       - alert: OstorFailures
         expr: >-
           100 * instance_vol_svc:ostor_req_server_err:rate5m /
@@ -180,7 +180,7 @@ groups:
           description: >-
             ostor-ctl status says what does not work. The access log has the error code of each
             request.
-          runbook: docs/operations.md#when-a-service-doesnt-answer
+          runbook: docs/proxy.md#when-a-service-does-not-answer
       - alert: OstorManyFailures
         expr: >-
           100 * instance_vol_svc:ostor_req_server_err:rate5m /
@@ -194,7 +194,7 @@ groups:
           description: >-
             ostor-ctl status says what does not work. The access log has the error code of each
             request.
-          runbook: docs/operations.md#when-a-service-doesnt-answer
+          runbook: docs/proxy.md#when-a-service-does-not-answer
       - alert: OstorRefusesLoad
         expr: 'sum by (instance) (rate(ostor_s3gw_shed_total[5m])) > 0'
         for: 10m
@@ -206,7 +206,7 @@ groups:
           description: >-
             Too many wait. Find the user who causes the load with ostor-ctl top, set limits for
             them, or add a gateway.
-          runbook: docs/operations.md#overload
+          runbook: docs/proxy.md#overload
       - alert: OstorPanic
         expr: 'sum by (instance) (increase(ostor_s3gw_panics_total[1h])) > 0'
         labels: {severity: warning}
@@ -214,7 +214,7 @@ groups:
           summary: 'A request ended in a bug of the gateway on {{ $labels.instance }}'
           description: >-
             Only this request failed. The log has a line with "panic": please report it.
-          runbook: docs/operations.md#the-log-of-a-host
+          runbook: docs/monitoring.md#logs
       - alert: OstorEventsLost
         expr: 'sum by (service) (increase(ostor_ns_changes_dropped_total[1h])) > 0'
         labels: {severity: critical}
@@ -224,7 +224,7 @@ groups:
           description: >-
             Too many were waiting. Repair the target that does not answer, or raise
             ostor.events.max_waiting.
-          runbook: docs/operations.md#settings-of-the-cluster
+          runbook: docs/configuration.md#settings-of-the-cluster
       - alert: OstorEventTargetFails
         expr: 'sum by (target) (increase(ostor_s3gw_events_total{result="failed"}[5m])) > 0'
         for: 8m
@@ -383,7 +383,7 @@ groups:
         annotations:
           summary: 'Only {{ $value | humanize }} % of the storage is free'
           description: 'Add disks or quota before it is full.'
-          runbook: docs/operations.md#full-disk
+          runbook: docs/file-systems.md#full-disk
       - alert: OstorSpaceFull
         expr: '100 * min(ostor_mount_free_bytes / ostor_mount_size_bytes) < 2'
         for: 1m
@@ -392,7 +392,7 @@ groups:
           summary: >-
             Only {{ $value | humanize }} % of the storage is free: clients soon cannot write
           description: 'Delete objects, or add disks or quota. No restart is needed afterwards.'
-          runbook: docs/operations.md#full-disk
+          runbook: docs/file-systems.md#full-disk
       - alert: OstorSpaceSoonFull
         expr: >-
           min(predict_linear(ostor_mount_free_bytes[1d], 7 * 86400)) < 0 and
@@ -404,7 +404,7 @@ groups:
           description: >-
             It fills as fast as during the last day. Order disks, or find who uses the space with
             ostor-s3-admin.
-          runbook: docs/operations.md#full-disk
+          runbook: docs/file-systems.md#full-disk
       - alert: OstorCannotWrite
         expr: '{__name__=~"ostor_(ns|os)_store_full"} > 0'
         for: 1m
@@ -412,7 +412,7 @@ groups:
         annotations:
           summary: 'Service {{ $labels.service }} cannot write: the storage or its quota is full'
           description: 'Delete objects, or add disks or quota. No restart is needed afterwards.'
-          runbook: docs/operations.md#full-disk
+          runbook: docs/file-systems.md#full-disk
       - alert: OstorMountHangs
         expr: 'max by (instance) (ostor_mount_silent_seconds) > 20'
         labels: {severity: critical}
@@ -423,7 +423,7 @@ groups:
           description: >-
             Other hosts take its services over, unless the whole file system hangs. Repair the
             mount or the network to the storage.
-          runbook: docs/operations.md#when-a-service-doesnt-answer
+          runbook: docs/proxy.md#when-a-service-does-not-answer
       - alert: OstorMountFails
         expr: 'sum by (instance) (increase(ostor_agent_heartbeat_failures_total[5m])) > 3'
         labels: {severity: critical}
@@ -432,14 +432,14 @@ groups:
           description: >-
             It hangs, is full, read-only or failing. ostor-ctl status and the log of the host say
             more.
-          runbook: docs/operations.md#what-the-mount-can-do
+          runbook: docs/file-systems.md#what-the-mount-must-do
       - alert: OstorMountUnsafe
         expr: 'sum by (instance) (increase(ostor_agent_late_names_total[1h])) > 0'
         labels: {severity: critical}
         annotations:
           summary: 'The mount of {{ $labels.instance }} shows new files late'
           description: 'A service could get two owners. Check the options of the mount now.'
-          runbook: docs/operations.md#what-the-mount-can-do
+          runbook: docs/file-systems.md#what-the-mount-must-do
       - alert: OstorLostObjects
         expr: 'max by (volume) (ostor_lost_objects) > 0'
         labels: {severity: critical}
@@ -491,7 +491,7 @@ groups:
             humanizeDuration }}
           description: >-
             Replace its files. "s3" is the certificate for clients, "host" the one between hosts.
-          runbook: docs/operations.md#certificates
+          runbook: docs/cluster.md#certificates
       - alert: OstorCertificateEnded
         expr: 'min by (instance, use) (ostor_certificate_end_seconds) - time() < 86400'
         labels: {severity: critical}
@@ -502,4 +502,4 @@ groups:
           description: >-
             Replace its files now. "s3" is the certificate for clients, "host" the one between
             hosts.
-          runbook: docs/operations.md#certificates
+          runbook: docs/cluster.md#certificates
