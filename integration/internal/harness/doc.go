@@ -1,0 +1,21 @@
+// Package harness has what the tests and tools below integration need to drive real programs.
+//
+//	process.go   start a server, wait for its "ready", stop it, and show its log after a failure
+//	run.go       run a command to its end
+//	wait.go      wait for a condition
+//	network.go   free ports, unix sockets and certificates
+//	ostor.go     read what `ostor serve`, `ostor init` and create-user print
+//	s3.go        clients of Amazon's SDK, and single signed requests
+//	listing.go   list a whole bucket, and count it
+//	proc.go      the children and the memory of a process
+//
+// A function that takes a testing.TB ends the test when it fails, so only the goroutine of the test
+// may call it. All other functions return errors, and serve programs such as integration/bench too.
+// Callers choose every time limit. The programs come from package programs, or from package
+// releases.
+//
+// # Goroutines
+//
+// Each [Process] has two: one waits for its end, and one reads its standard output. Both end with
+// the process. Each buffer of output has a lock, and no other lock is taken while it is held.
+package harness

@@ -1,0 +1,112 @@
+package harness
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os/exec"
+	"strconv"
+	"sync/atomic"
+	"testing"
+)
+
+// Free ports are below the range that the kernel hands out, so that no connection takes one while
+// its server starts. They are above the ports that browsers refuse.
+const firstPort, portCount = 11000, 9000
+
+// Each program takes its ports in turn from a random one, so it gets none twice, and seldom meets
+// another program.
+var (
+	portOffset = rand.IntN(portCount)
+	portsTaken atomic.Int64
+)
+
+// FindPort returns a free port of 127.0.0.1 for a server that cannot choose one and tell it.
+func FindPort() (int, error) {
+	for range portCount {
+		port := firstPort + (portOffset+int(portsTaken.Add(1)))%portCount
+		if l, err := net.Listen("tcp", Loopback(port)); err == nil {
+			return port, l.Close()
+		}
+	}
+	return 0, errors.New("no port of 127.0.0.1 is free")
+}
+
+// FreePort is [FindPort] for a test.
+func FreePort(t testing.TB) int {
+	t.Helper()
+	port, err := FindPort()
+	Must(t, err)
+	return port
+}
+
+// FreeAddress returns 127.0.0.1 with a [FreePort].
+func FreeAddress(t testing.TB) string {
+	t.Helper()
+	return Loopback(FreePort(t))
+}
+
+// Loopback returns the address of a port of 127.0.0.1.
+func Loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
+
+// Listen listens on a port of a host's address, for the time of a test.
+func Listen(t testing.TB, ip string) *net.TCPListener {
+	t.Helper()
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.ParseIP(ip)})
+	Must(t, err)
+	t.Cleanup(func() { _ = l.Close() })
+	return l
+}
+
+// Accepts returns an error unless a server accepts connections at an address.
+func Accepts(address string) error {
+	c, err := net.Dial("tcp", address)
+	if err != nil {
+		return err
+	}
+	return c.Close()
+}
+
+// UnixTransport sends all requests to a unix socket.
+func UnixTransport(socket string) *http.Transport {
+	return &http.Transport{DisableKeepAlives: true, DisableCompression: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", socket)
+		}}
+}
+
+// Metrics returns the text that a program serves with --metrics unix:SOCKET.
+func Metrics(socket string) (string, error) {
+	reply, err := Request{Method: http.MethodGet, URL: "http://localhost/metrics"}.Send(context.Background(),
+		UnixTransport(socket))
+	if err == nil && reply.Status != http.StatusOK {
+		err = fmt.Errorf("the metrics at %s have status %d: %s", socket, reply.Status, reply.Body)
+	}
+	return reply.Body, err
+}
+
+// LoopbackCertificate returns a certificate for 127.0.0.1 and its key, as PEM. The certificate is
+// its own authority, and does not name localhost. It comes from package httptest.
+func LoopbackCertificate() (cert, key []byte, err error) {
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	pair := server.TLS.Certificates[0]
+	der, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
+}
+
+// SelfSigned lets openssl write a certificate that is its own authority, and its key. names are its
+// alternative names, such as "IP:127.0.0.1".
+func SelfSigned(certFile, keyFile, names string) error {
+	_, err := Output(exec.Command("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+		"-nodes", "-days", "1", "-subj", "/CN=ostor", "-addext", "subjectAltName="+names, "-keyout", keyFile,
+		"-out", certFile))
+	return err
+}

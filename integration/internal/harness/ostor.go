@@ -1,0 +1,82 @@
+package harness
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"testing"
+	"time"
+)
+
+// Served is what `ostor serve --json` prints when it is ready.
+type Served struct {
+	Endpoint, Console string
+	Keys              // of the first user
+}
+
+// Served is [Process.WaitServed] for a test.
+func (p *Process) Served(t testing.TB, patience time.Duration) Served {
+	t.Helper()
+	s, err := p.WaitServed(patience)
+	Must(t, err)
+	return s
+}
+
+// WaitServed waits until `ostor serve --json` is ready.
+func (p *Process) WaitServed(patience time.Duration) (s Served, err error) {
+	line, err := p.WaitLine(AnyLine, patience)
+	if err != nil {
+		return s, err
+	}
+	if err := json.Unmarshal([]byte(line[0]), &s); err != nil {
+		return s, fmt.Errorf("%s printed %q: %w", p, line[0], err)
+	}
+	return s, nil
+}
+
+// Volume is what `ostor init --json` prints.
+type Volume struct {
+	ID                         string `json:"volume"`
+	NameServers, ObjectServers []string
+}
+
+// VolumeIn reads the output of `ostor init --json`.
+func VolumeIn(t testing.TB, output string) (v Volume) {
+	t.Helper()
+	if err := json.Unmarshal([]byte(output), &v); err != nil {
+		t.Fatalf("ostor init printed %q: %v", output, err)
+	}
+	return v
+}
+
+// User is a new user.
+type User struct {
+	ID string // only the output with --json is searched for it
+	Keys
+}
+
+// UserIn is [ParseUser] for a test.
+func UserIn(t testing.TB, output string) User {
+	t.Helper()
+	u, err := ParseUser(output)
+	Must(t, err)
+	return u
+}
+
+var printedKeys = regexp.MustCompile(`(?s)S3AccessKeyId:(\S+)\s.*?S3SecretAccessKey:(\S+)`)
+
+// ParseUser reads the output of `ostor-s3-admin create-user`, with or without --json.
+func ParseUser(output string) (User, error) {
+	if m := printedKeys.FindStringSubmatch(output); m != nil {
+		return User{Keys: Keys{AccessKey: m[1], SecretKey: m[2]}}, nil
+	}
+	var made struct {
+		UserID        string
+		AWSAccessKeys []struct{ AWSAccessKeyID, AWSSecretAccessKey string }
+	}
+	if json.Unmarshal([]byte(output), &made) != nil || len(made.AWSAccessKeys) != 1 {
+		return User{}, fmt.Errorf("create-user printed %q, want a user with one key", output)
+	}
+	key := made.AWSAccessKeys[0]
+	return User{made.UserID, Keys{AccessKey: key.AWSAccessKeyID, SecretKey: key.AWSSecretAccessKey}}, nil
+}

@@ -1,0 +1,231 @@
+package harness
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/internal/pause"
+)
+
+// ErrStuck says that a process has ignored a signal, and was killed.
+var ErrStuck = errors.New("it does not stop")
+
+// stopPatience is how long a process may need to stop at the end of a test.
+const stopPatience = time.Minute
+
+// logTail is how many bytes of a log a failed test shows.
+const logTail = 8000
+
+// Process is a program that runs in the background.
+type Process struct {
+	Cmd *exec.Cmd // its ProcessState is valid after the end
+
+	stdout, stderr output
+	stdoutClosed   chan struct{}
+	ended          chan struct{}
+	exit           error // valid after the end
+}
+
+// Start is [Launch] for a test. At the end of the test the process gets the signal stop, and must
+// end within a minute. A failed test shows the end of the log.
+func Start(t testing.TB, cmd *exec.Cmd, stop syscall.Signal) *Process {
+	t.Helper()
+	p, err := Launch(cmd)
+	Must(t, err)
+	t.Cleanup(func() {
+		if err := p.Stop(stop, stopPatience); errors.Is(err, ErrStuck) {
+			t.Error(err)
+		}
+		if log := p.Log(); t.Failed() && log != "" {
+			t.Logf("the log of %s (%v):\n%s", p, cmd.ProcessState, Tail(log, logTail))
+		}
+	})
+	return p
+}
+
+// Launch starts a command, and collects each output that the caller has not redirected. While it
+// collects the standard error, the process ends only with the last child that has inherited it.
+//
+// On Linux, a command without a SysProcAttr is killed when this program dies.
+func Launch(cmd *exec.Cmd) (*Process, error) {
+	p := &Process{Cmd: cmd, stdoutClosed: make(chan struct{}), ended: make(chan struct{})}
+	p.stdout.grown = make(chan struct{}, 1)
+	if cmd.SysProcAttr == nil {
+		EndWithParent(cmd, syscall.SIGKILL)
+	}
+	if cmd.Stderr == nil {
+		cmd.Stderr = &p.stderr
+	}
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer w.Close()
+	if cmd.Stdout == nil {
+		cmd.Stdout = w
+	}
+	go func() {
+		defer close(p.stdoutClosed)
+		defer r.Close()
+		_, _ = io.Copy(&p.stdout, r) // an error ends the output too
+	}()
+
+	started := make(chan error)
+	go func() {
+		// The kernel sends the signal of EndWithParent when the starting thread ends. Tests that
+		// enter namespaces end threads, so nobody else may get this one.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		defer close(p.ended)
+		err := cmd.Start()
+		if started <- err; err == nil {
+			p.exit = cmd.Wait()
+		}
+	}()
+	if err := <-started; err != nil {
+		return nil, fmt.Errorf("start %s: %w", p, err)
+	}
+	return p, nil
+}
+
+// AnyLine matches the first line that is not empty. Services of ostor print it when they are ready.
+const AnyLine = `.+`
+
+// Ready is [Process.WaitLine] for a test.
+func (p *Process) Ready(t testing.TB, pattern string, patience time.Duration) []string {
+	t.Helper()
+	match, err := p.WaitLine(pattern, patience)
+	Must(t, err)
+	return match
+}
+
+// WaitLine waits for a line of the standard output that matches a regular expression, and returns
+// the submatches of the first one. It fails as soon as the process has ended without such a line.
+func (p *Process) WaitLine(pattern string, patience time.Duration) ([]string, error) {
+	re, err := regexp.Compile(pattern)
+	if err != nil {
+		return nil, err
+	}
+	late := time.After(patience)
+	for closed := false; ; {
+		for line := range strings.Lines(p.Printed()) {
+			line, whole := strings.CutSuffix(line, "\n")
+			if match := re.FindStringSubmatch(line); whole && match != nil {
+				return match, nil
+			}
+		}
+		grown, stdoutClosed, ended := p.stdout.grown, p.stdoutClosed, p.ended
+		if closed {
+			grown, stdoutClosed = nil, nil
+		} else {
+			ended = nil // the pipe may still have the line
+		}
+		select {
+		case <-grown:
+		case <-stdoutClosed:
+			closed = true
+		case <-ended:
+			return nil, fmt.Errorf("%s ended before it was ready (%v):\n%s", p, p.Cmd.ProcessState, p.lastWords())
+		case <-late:
+			return nil, fmt.Errorf("%s was not ready in %v:\n%s", p, patience, p.lastWords())
+		}
+	}
+}
+
+func (p *Process) lastWords() string { return Tail(p.Printed(), logTail) + Tail(p.Log(), logTail) }
+
+// Signal sends a signal, unless the process has ended. If the process leads a process group, the
+// whole group gets the signal.
+func (p *Process) Signal(sig syscall.Signal) {
+	// Both calls fail only if the process has just ended.
+	if attr := p.Cmd.SysProcAttr; attr != nil && attr.Setpgid && p.Running() {
+		_ = syscall.Kill(-p.Pid(), sig)
+	} else {
+		_ = p.Cmd.Process.Signal(sig)
+	}
+}
+
+// Stop sends a signal, and returns the result of [Process.Wait]. A process that outlasts the
+// patience is killed, and the error is [ErrStuck]. Stop may be called again.
+func (p *Process) Stop(sig syscall.Signal, patience time.Duration) error {
+	p.Signal(sig)
+	select {
+	case <-p.ended:
+		return p.exit
+	case <-time.After(patience):
+		p.Kill()
+		return fmt.Errorf("%s, %v after the signal %q: %w", p, patience, sig, ErrStuck)
+	}
+}
+
+// Kill ends the process as kill -9 does, and waits for its end.
+func (p *Process) Kill() {
+	p.Signal(syscall.SIGKILL)
+	<-p.ended
+}
+
+// Wait waits for the end of the process. It returns nil after exit code 0.
+func (p *Process) Wait() error {
+	<-p.ended
+	return p.exit
+}
+
+// Ended is closed after the end of the process.
+func (p *Process) Ended() <-chan struct{} { return p.ended }
+
+// Running reports whether the process has not ended.
+func (p *Process) Running() bool {
+	select {
+	case <-p.ended:
+		return false
+	default:
+		return true
+	}
+}
+
+// Pid returns the id of the process.
+func (p *Process) Pid() int { return p.Cmd.Process.Pid }
+
+// Printed returns the standard output so far.
+func (p *Process) Printed() string { return p.stdout.String() }
+
+// Log returns the standard error so far.
+func (p *Process) Log() string { return p.stderr.String() }
+
+// String returns the name of the program.
+func (p *Process) String() string { return filepath.Base(p.Cmd.Path) }
+
+// output collects what a process writes, while others read it.
+type output struct {
+	grown chan struct{} // wakes one reader; may be nil
+
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (o *output) Write(b []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	defer pause.Wake(o.grown)
+	return o.text.Write(b)
+}
+
+func (o *output) String() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.text.String()
+}
+
+// Tail returns the last n bytes of a text.
+func Tail(text string, n int) string { return text[max(0, len(text)-n):] }

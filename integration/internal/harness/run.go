@@ -1,0 +1,70 @@
+package harness
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// Must ends the test if there is an error.
+func Must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Run is [Output] for a command that must succeed.
+func Run(t testing.TB, cmd *exec.Cmd) string {
+	t.Helper()
+	out, err := Output(cmd)
+	Must(t, err)
+	return out
+}
+
+// RunCombined is [Run], but also returns the standard error, mixed with the standard output.
+func RunCombined(t testing.TB, cmd *exec.Cmd) string {
+	t.Helper()
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+	return string(out)
+}
+
+// Output runs a command to its end, and returns its standard output, also after a failure. An error
+// has the command line and both outputs.
+func Output(cmd *exec.Cmd) (string, error) {
+	var stdout, stderr strings.Builder
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	err := cmd.Run()
+	if err != nil {
+		err = fmt.Errorf("%s: %w\n%s%s", cmd, err, &stdout, &stderr)
+	}
+	return stdout.String(), err
+}
+
+// ExitCode returns the exit code in the error of a command, or -1 if the command did not run or a
+// signal has ended it.
+func ExitCode(err error) int {
+	if err == nil {
+		return 0
+	}
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return exit.ExitCode()
+	}
+	return -1
+}
+
+// ShortDir returns a directory for the time of a test. Unlike t.TempDir, its path is short enough
+// for unix sockets.
+func ShortDir(t testing.TB) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "o")
+	Must(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
+}

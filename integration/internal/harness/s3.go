@@ -1,0 +1,133 @@
+package harness
+
+import (
+	"cmp"
+	"context"
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/gateway/s3"
+	"ostor/gateway/sigv4"
+	"ostor/internal/s3client"
+)
+
+// Keys sign requests.
+type Keys = s3client.Keys
+
+// SDK returns a client of Amazon's SDK with its default settings, and the bucket in the path.
+func SDK(endpoint string, k Keys, options ...func(*awss3.Options)) *awss3.Client {
+	return awss3.New(awss3.Options{BaseEndpoint: &endpoint, Region: sigv4.DefaultRegion, UsePathStyle: true,
+		Credentials: credentials.NewStaticCredentialsProvider(k.AccessKey, k.SecretKey, k.SessionToken)}, options...)
+}
+
+// NoRetries is an option of [SDK]: each request is sent once, so it has one outcome.
+func NoRetries(o *awss3.Options) { o.Retryer = aws.NopRetryer{} }
+
+// Over is an option of [SDK] that sets the transport, and a time limit for each request (0 = none).
+func Over(transport http.RoundTripper, limit time.Duration) func(*awss3.Options) {
+	return func(o *awss3.Options) { o.HTTPClient = &http.Client{Transport: transport, Timeout: limit} }
+}
+
+// Status returns the HTTP status in an error of the SDK, or 0 if there was no reply.
+func Status(err error) int {
+	var reply interface{ HTTPStatusCode() int }
+	if errors.As(err, &reply) {
+		return reply.HTTPStatusCode()
+	}
+	return 0
+}
+
+// Request is one request, for tests that must control its bytes, or see the whole reply.
+type Request struct {
+	Method, URL string   // the URL is sent and signed as it is escaped
+	Header      []string // each is "Name: value"
+	Body        string
+	Keys        Keys   // none = anonymous
+	Region      string // "" = the default region
+	SignBody    bool   // the signature covers the body
+}
+
+// Reply is the reply to a [Request], with any status.
+type Reply struct {
+	Status int
+	Header http.Header
+	Body   string
+}
+
+// Send signs and sends a request once, and follows no redirect.
+func (q Request) Send(ctx context.Context, transport http.RoundTripper) (Reply, error) {
+	r, err := q.Signed(ctx)
+	if err != nil {
+		return Reply{}, err
+	}
+	return Exchange(transport, r)
+}
+
+// Signed returns the signed request.
+func (q Request) Signed(ctx context.Context) (*http.Request, error) {
+	r, err := http.NewRequestWithContext(ctx, q.Method, q.URL, strings.NewReader(q.Body))
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range q.Header {
+		if name, value, _ := strings.Cut(h, ": "); name == "Host" {
+			r.Host = value
+		} else {
+			r.Header.Set(name, value)
+		}
+	}
+	if q.Keys.AccessKey == "" {
+		return r, nil
+	}
+	payload := s3.UnsignedPayload
+	if q.SignBody {
+		payload = fmt.Sprintf("%x", sha256.Sum256([]byte(q.Body)))
+	}
+	return r, s3client.Sign(r, q.Keys, payload, cmp.Or(q.Region, sigv4.DefaultRegion), time.Now())
+}
+
+// SignedForSTS returns the request with a signature for the service "sts", which covers the body.
+func (q Request) SignedForSTS(ctx context.Context) (*http.Request, error) {
+	q.SignBody = true
+	r, err := q.Signed(ctx)
+	if err != nil || q.Keys.AccessKey == "" {
+		return r, err
+	}
+	keys := aws.Credentials{AccessKeyID: q.Keys.AccessKey, SecretAccessKey: q.Keys.SecretKey,
+		SessionToken: q.Keys.SessionToken}
+	return r, v4.NewSigner().SignHTTP(ctx, keys, r, r.Header.Get("X-Amz-Content-Sha256"), "sts",
+		cmp.Or(q.Region, sigv4.DefaultRegion), time.Now())
+}
+
+// Exchange sends a request as it is, and reads the whole reply.
+func Exchange(transport http.RoundTripper, r *http.Request) (Reply, error) {
+	resp, err := transport.RoundTrip(r)
+	if err != nil {
+		return Reply{}, fmt.Errorf("%s %s: %w", r.Method, r.URL, err)
+	}
+	defer resp.Body.Close()
+	var body strings.Builder
+	if r.Method != http.MethodHead {
+		body.Grow(int(max(resp.ContentLength, 0)))
+	}
+	_, err = io.Copy(&body, resp.Body)
+	return Reply{resp.StatusCode, resp.Header, body.String()}, err
+}
+
+// ContentMD5 returns a header with the digest of a body, which some documents need.
+func ContentMD5(body string) string {
+	sum := md5.Sum([]byte(body))
+	return "Content-MD5: " + base64.StdEncoding.EncodeToString(sum[:])
+}

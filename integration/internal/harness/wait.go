@@ -1,0 +1,83 @@
+package harness
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"ostor/internal/pause"
+)
+
+// Wait says how to wait for a condition.
+type Wait struct {
+	// Patience is the time after which the condition counts as never reached. It must be enough for
+	// a very busy machine.
+	Patience time.Duration
+	// Pause is the time between two looks. The first three pauses are shorter.
+	Pause time.Duration
+}
+
+// Within returns a Wait with a pause that suits conditions which are cheap to check.
+func Within(patience time.Duration) Wait { return Wait{patience, 100 * time.Millisecond} }
+
+// Every returns w with another pause.
+func (w Wait) Every(d time.Duration) Wait { return Wait{w.Patience, d} }
+
+// Until ends the test unless done returns true in time.
+func (w Wait) Until(t testing.TB, what string, done func() bool) {
+	t.Helper()
+	if !w.Reached(done) {
+		t.Fatalf("waited %v in vain for %s", w.Patience, what)
+	}
+}
+
+// Reached reports whether done returns true in time.
+func (w Wait) Reached(done func() bool) bool {
+	return w.Retry(context.Background(), func() error {
+		if done() {
+			return nil
+		}
+		return errNotYet
+	}) == nil
+}
+
+var errNotYet = errors.New("not yet")
+
+// For ends the test unless try succeeds in time. The failure shows the last error.
+func (w Wait) For(t testing.TB, what string, try func() error) {
+	t.Helper()
+	if err := w.Retry(context.Background(), try); err != nil {
+		t.Fatalf("waited in vain for %s: %v", what, err)
+	}
+}
+
+// Retry calls try until it succeeds. It returns the last error when that is [Final], the patience
+// is used up, or ctx ends.
+func (w Wait) Retry(ctx context.Context, try func() error) error {
+	end := time.Now().Add(w.Patience)
+	for rest := w.Pause / 8; ; rest = min(2*rest, w.Pause) {
+		err := try()
+		if err == nil || IsFinal(err) || time.Now().After(end) || pause.For(ctx, rest) != nil {
+			return err
+		}
+	}
+}
+
+// Final marks an error that no further attempt can change. It returns nil for nil.
+func Final(err error) error {
+	if err == nil {
+		return nil
+	}
+	return final{err}
+}
+
+// IsFinal reports whether [Final] has marked an error.
+func IsFinal(err error) bool {
+	_, ok := errors.AsType[final](err)
+	return ok
+}
+
+type final struct{ error }
+
+func (f final) Unwrap() error { return f.error }
