@@ -2,11 +2,15 @@
 package programs
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	_ "ostor/internal/longtest" // keeps the programs from warning of the variables of tests
@@ -39,16 +43,47 @@ func MainParallel(m *testing.M, n int) {
 	Main(m)
 }
 
-// Build builds the programs of some packages, and returns the directory that has them. OSTOR_BIN
-// can name a directory that has them already.
+// Build builds the programs of some packages, and returns the directory that has them. As in an
+// installation, all commands in cmd are links to one program. OSTOR_BIN can name a directory that
+// has the programs already.
 func Build(packages ...string) (string, error) {
 	if bin := os.Getenv("OSTOR_BIN"); bin != "" {
 		return bin, nil
 	}
+	mains, err := goCommand("list", append([]string{`-f={{if eq .Name "main"}}{{.ImportPath}}{{end}}`}, packages...))
+	if err != nil {
+		return "", err
+	}
+	var build []string
+	for _, main := range strings.Fields(mains) {
+		if name, ok := strings.CutPrefix(main, "ostor/cmd/"); ok && main != oneProgram {
+			main = oneProgram
+			if err := os.Symlink("ostor", filepath.Join(dir, name)); err != nil && !errors.Is(err, os.ErrExist) {
+				return "", err
+			}
+		}
+		if !slices.Contains(build, main) {
+			build = append(build, main)
+		}
+	}
 	// Linking takes half the time without symbols.
-	args := append([]string{"build", "-ldflags=-s -w", "-o", dir + "/"}, packages...)
-	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build: %w\n%s", err, out)
+	if _, err := goCommand("build", append([]string{"-ldflags=-s -w", "-o", dir + "/"}, build...)); err != nil {
+		return "", err
 	}
 	return dir, nil
+}
+
+// oneProgram contains all commands, and chooses one by the name of its link.
+const oneProgram = "ostor/cmd/ostor"
+
+// goCommand runs a command of the go tool, and returns its standard output.
+func goCommand(name string, args []string) (string, error) {
+	var log strings.Builder
+	cmd := exec.Command("go", append([]string{name}, args...)...)
+	cmd.Stderr = &log
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("go %s: %w\n%s", name, err, &log)
+	}
+	return string(out), nil
 }
