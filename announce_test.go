@@ -45,7 +45,11 @@ func TestFirstUserStaysNew(t *testing.T) {
 		}
 	}
 	for _, want := range []bool{true, false} {
-		s3, err := startOnce(t, oneVolume(t, dir), dir)
+		c := oneVolume(t, dir)
+		s3, err := Start(t.Context(), Options{Dir: dir, Config: &c})
+		if err == nil {
+			err = s3.Close()
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,4 +57,11 @@ func TestFirstUserStaysNew(t *testing.T) {
 			t.Errorf("new user %t, want %t", s3.NewUser, want)
 		}
 	}
+}
+
+// oneVolume returns the settings of a store whose directory also has the files of the host.
+func oneVolume(t *testing.T, dir string) daemon.Config {
+	c, _ := smallStore(t)
+	c.Local, c.Run = filepath.Join(dir, "local"), filepath.Join(dir, "run")
+	return c
 }

@@ -1,4 +1,4 @@
-package ostor
+package serve
 
 import (
 	"bytes"
@@ -164,15 +164,17 @@ func TestRemoveObjectServer(t *testing.T) {
 			}
 		})
 	}
-	v := s3.topology.Volume()
+	running := connect(t, c, dir)
+	topology, fsys := running.Topology, running.Store.FS
+	v := topology.Volume()
 	for _, id := range v.Objects()[:2] {
-		p, err := removal.Server(t.Context(), removal.Options{FS: s3.env.FS, Topology: s3.topology, Server: id,
-			Pause: 200 * time.Millisecond, Notice: -1})
+		p, err := removal.Server(t.Context(), removal.Options{FS: fsys, Topology: topology, Server: id,
+			Pause: 200 * time.Millisecond, Notice: 4 * time.Second}) // the gateway reads the volume each second
 		if err != nil {
 			t.Fatalf("%+v, %v", p, err)
 		}
 		stopping := removal.Stopping{Dead: time.Minute}
-		if err := removal.DeleteFiles(t.Context(), s3.env.FS, v.ID, id, stopping); err != nil {
+		if err := removal.DeleteFiles(t.Context(), fsys, v.ID, id, stopping); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := os.Stat(filepath.Join(dir, discovery.ServiceDir(id))); !os.IsNotExist(err) {
@@ -194,12 +196,12 @@ func TestRemoveObjectServer(t *testing.T) {
 			}
 		}
 	}
-	last := s3.topology.Volume()
+	last := topology.Volume()
 	if left := last.Objects(); len(left) != 1 || slices.Contains(left, v.Objects()[0]) || len(last.Leaving) != 0 {
 		t.Errorf("the volume has %v, leaving %v", left, last.Leaving)
 	}
 	_, err = removal.Server(t.Context(),
-		removal.Options{FS: s3.env.FS, Topology: s3.topology, Server: last.Objects()[0]}) // it has to stay
+		removal.Options{FS: fsys, Topology: topology, Server: last.Objects()[0]}) // it has to stay
 	if !errors.Is(err, fault.Precondition) {
 		t.Errorf("the last object server: %v", err)
 	}

@@ -1,4 +1,4 @@
-package ostor
+package serve
 
 import (
 	"errors"
@@ -10,11 +10,12 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"ostor"
 	"ostor/daemon"
+	"ostor/integration/internal/harness"
 	"ostor/internal/fault"
 )
 
@@ -28,7 +29,7 @@ func TestReplaceClusterKey(t *testing.T) {
 		key := filepath.Join(dir, daemon.KeyFile)
 		serve := func() (string, error) {
 			t.Helper()
-			s3, err := Start(t.Context(), Options{Dir: dir, Config: &c})
+			s3, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
 			if err != nil {
 				return "", err
 			}
@@ -82,12 +83,11 @@ func TestLostObjectKey(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
 	file := filepath.Join(dir, daemon.KeyFile)
-	server, err := Start(t.Context(), Options{Dir: dir, Config: &c})
+	server, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
 	if err != nil {
 		t.Fatal(err)
 	}
-	client := s3.New(s3.Options{BaseEndpoint: &server.Endpoint, Region: "us-east-1", UsePathStyle: true,
-		Credentials: credentials.NewStaticCredentialsProvider(server.AccessKey, server.SecretKey, "")})
+	client := harness.SDK(server.Endpoint, keysOf(server))
 	if _, err := client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: aws.String("box")}); err != nil {
 		t.Fatal(err)
 	}
@@ -117,11 +117,7 @@ func TestLostObjectKey(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		if err = readSecret(server, "k"); err == nil || time.Since(begun) > 20*time.Second {
-			break
-		}
-	}
+	err = harness.Within(20*time.Second).Retry(t.Context(), func() error { return readSecret(server, "k") })
 	if err != nil {
 		t.Errorf("with the old key: %v", err)
 	}

@@ -1,7 +1,6 @@
-package ostor
+package serve
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -19,6 +18,7 @@ import (
 
 	"ostor/daemon"
 	"ostor/discovery"
+	"ostor/integration/internal/harness"
 	"ostor/internal/longtest"
 	"ostor/internal/rpc"
 )
@@ -102,30 +102,18 @@ func restartOnFullDisk(t *testing.T, disk string) {
 	for _, version := range versions[starts:] {
 		must(s.RemoveObject(ctx, bucket, "key", minio.RemoveObjectOptions{VersionID: version}))
 	}
-	for {
+	must(harness.Within(lifetime).Retry(s.deadline, func() error {
 		_, err := put("new")
-		if err == nil {
-			break
-		}
-		if s.deadline.Err() != nil {
-			t.Fatal("writes do not work again:", err)
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
+		return err
+	}))
 	s.stop(t, false)
 }
 
 // mountDisk runs a command that mounts a file system on the directory disk, and returns its path.
 func mountDisk(t *testing.T, command string) string {
-	tmp, err := os.MkdirTemp("", "full") // t.TempDir is too long for the names of sockets
-	if err != nil {
-		t.Fatal(err)
-	}
+	tmp := harness.ShortDir(t)
 	disk := filepath.Join(tmp, "disk")
-	t.Cleanup(func() {
-		_ = syscall.Unmount(disk, syscall.MNT_DETACH)
-		_ = os.RemoveAll(tmp)
-	})
+	t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
 	cmd := exec.Command("sh", "-c", "mkdir disk && "+command+" && mkdir disk/empty && touch disk/other")
 	cmd.Dir = tmp
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -157,34 +145,28 @@ func fillDisk(t *testing.T, disk string) {
 	}
 }
 
+// lifetime is the time after which a process of serveUntilEOF is killed.
+const lifetime = 2 * time.Minute
+
 // diskServer is a process of serveUntilEOF, and its client.
 type diskServer struct {
 	*minio.Client
-	cmd      *exec.Cmd
+	process  *harness.Process
 	input    io.Closer
 	deadline context.Context // ends the process
 }
 
 func startOnDisk(t *testing.T, disk string) *diskServer {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	s := &diskServer{cmd: exec.CommandContext(ctx, os.Args[0], "-test.run=^TestFullDisk$"), deadline: ctx}
-	s.cmd.Env = append(os.Environ(), fullDiskVariable+"="+disk)
-	s.input, _ = s.cmd.StdinPipe() // fails only after Start
-	out, _ := s.cmd.StdoutPipe()
-	if err := s.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { cancel(); _ = s.cmd.Wait() })
-	lines := bufio.NewReader(out)
-	line, _ := lines.ReadString('\n')
-	var endpoint, access, secret string
-	if _, err := fmt.Sscanf(line, "http://%s %s %s", &endpoint, &access, &secret); err != nil {
-		rest, _ := io.ReadAll(lines)
-		t.Fatalf("no start: %s%s", line, rest)
-	}
-	var err error
-	s.Client, err = minio.New(endpoint, &minio.Options{Creds: credentials.NewStaticV4(access, secret, ""),
+	ctx, cancel := context.WithTimeout(context.Background(), lifetime)
+	t.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestFullDisk$")
+	cmd.Env = append(os.Environ(), fullDiskVariable+"="+disk)
+	input, err := cmd.StdinPipe()
+	harness.Must(t, err)
+	s := &diskServer{process: harness.Start(t, cmd, syscall.SIGKILL), input: input, deadline: ctx}
+	m := s.process.Ready(t, `^http://(\S+) (\S+) (\S+)`, lifetime)
+	s.Client, err = minio.New(m[1], &minio.Options{Creds: credentials.NewStaticV4(m[2], m[3], ""),
 		Region: "us-east-1", MaxRetries: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -195,10 +177,10 @@ func startOnDisk(t *testing.T, disk string) *diskServer {
 func (s *diskServer) stop(t *testing.T, kill bool) {
 	t.Helper()
 	if kill {
-		_ = s.cmd.Process.Kill()
+		s.process.Kill()
 	}
 	s.input.Close()
-	if err := s.cmd.Wait(); err != nil && !kill {
+	if err := s.process.Wait(); err != nil && !kill {
 		t.Fatal("clean stop:", err)
 	}
 }

@@ -1,21 +1,26 @@
-package ostor
+package serve
 
 import (
 	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
+	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"ostor"
+	"ostor/daemon"
 	"ostor/discovery"
 	"ostor/fsbackend"
+	"ostor/integration/internal/harness"
 )
 
 // TestLifecycle applies lifecycle rules to a store with two storage classes, where a day lasts a
@@ -25,7 +30,7 @@ func TestLifecycle(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
 	c.Names, c.Garbage = 2, 0
-	first, err := Start(t.Context(), Options{Dir: dir, Config: &c}) // makes the volume
+	first, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c}) // makes the volume
 	if err == nil {
 		err = first.Close()
 	}
@@ -48,10 +53,13 @@ func TestLifecycle(t *testing.T) {
 	if _, err := discovery.PutSettings(fsys, second); err != nil {
 		t.Fatal(err)
 	}
-	server := startStore(t, c, dir)
+	server, err := ostor.Start(t.Context(),
+		ostor.Options{Dir: dir, Config: &c, OnLost: func(err error) { t.Error(err) }})
+	harness.Must(t, err)
+	stop := sync.OnceValue(server.Close)
+	defer stop()
 	ctx, box := t.Context(), aws.String("box")
-	client := s3.New(s3.Options{BaseEndpoint: &server.Endpoint, Region: "us-east-1", UsePathStyle: true,
-		Credentials: credentials.NewStaticCredentialsProvider(server.AccessKey, server.SecretKey, "")})
+	client := harness.SDK(server.Endpoint, keysOf(server))
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -115,7 +123,7 @@ func TestLifecycle(t *testing.T) {
 		}}})
 	must(err)
 
-	for begin := time.Now(); ; <-time.After(50 * time.Millisecond) {
+	harness.Within(2*time.Minute).For(t, "the effect of the rules", func() error {
 		wrong := ""
 		for key, body := range contents {
 			got, err := client.GetObject(ctx, &s3.GetObjectInput{Bucket: box, Key: &key})
@@ -135,18 +143,14 @@ func TestLifecycle(t *testing.T) {
 		}
 		uploads, err := client.ListMultipartUploads(ctx, &s3.ListMultipartUploadsInput{Bucket: box})
 		must(err)
-		if wrong == "" && len(uploads.Uploads) == 0 {
-			break
+		if wrong != "" || len(uploads.Uploads) > 0 {
+			return fmt.Errorf("%q is wrong, and there are %d uploads", wrong, len(uploads.Uploads))
 		}
-		if time.Since(begin) > 2*time.Minute {
-			t.Fatalf("the rules have no effect on %q, %d uploads", wrong, len(uploads.Uploads))
-		}
-	}
+		return nil
+	})
+	must(stop())
 	links := 0
-	for _, s := range server.services {
-		if s.Name == nil {
-			continue
-		}
+	for _, s := range startNameServers(t, c, dir, volume) {
 		must(s.Name.(interface{ Check(context.Context) error }).Check(ctx))
 		for _, id := range volume.Class(1) {
 			page, err := s.Name.ListLinks(ctx, id, [16]byte{}, [16]byte{0xff})
@@ -157,4 +161,26 @@ func TestLifecycle(t *testing.T) {
 	if links != 5 {
 		t.Errorf("the servers of STANDARD_IA have %d objects, want 5: a block, two parts and two pieces", links)
 	}
+}
+
+// startNameServers starts only the name servers of a stopped store, so that a test can look into
+// them.
+func startNameServers(t *testing.T, c daemon.Config, dir string, v discovery.Volume) []*daemon.Service {
+	t.Helper()
+	e, err := daemon.OpenEnv(c, dir, slog.New(slog.DiscardHandler))
+	harness.Must(t, err)
+	topology, err := e.Topology(v)
+	harness.Must(t, err)
+	harness.Must(t, e.OwnAll(t.Context(), v.Names))
+	services, err := e.StartNames(t.Context(), v, topology)
+	t.Cleanup(func() {
+		for _, s := range services {
+			if err := s.Stop(context.Background()); err != nil {
+				t.Error(err)
+			}
+		}
+		_ = topology.Close()
+	})
+	harness.Must(t, err)
+	return services
 }

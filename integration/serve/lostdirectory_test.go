@@ -1,4 +1,4 @@
-package ostor
+package serve
 
 import (
 	"bytes"
@@ -11,7 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"ostor"
 	"ostor/daemon"
+	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/longtest"
@@ -30,8 +32,9 @@ func newLostSite(t *testing.T) *lostSite {
 	return &lostSite{t, c, dir, map[string]cluster.Link{}}
 }
 
-func (st *lostSite) serve() (*Server, error) {
-	return Start(st.Context(), Options{Dir: st.dir, Config: &st.config, OnLost: func(err error) { st.Error(err) }})
+func (st *lostSite) serve() (*ostor.Server, error) {
+	return ostor.Start(st.Context(),
+		ostor.Options{Dir: st.dir, Config: &st.config, OnLost: func(err error) { st.Error(err) }})
 }
 
 // with serves while fn runs.
@@ -41,18 +44,19 @@ func (st *lostSite) with(fn func(ns cluster.NameServer, os cluster.ObjectServer)
 	if err != nil {
 		st.Fatal(err)
 	}
-	fn(s3.services[1].Name, s3.services[0].Bytes)
-	if err := s3.Close(); err != nil {
+	running, err := daemon.FindRunning(st.config, st.dir)
+	st.must(err)
+	names, err := running.NameServers()
+	st.must(err)
+	objects, err := running.ObjectServer(cluster.NewServiceID(cluster.TypeObject, 0))
+	st.must(err)
+	fn(names[0], objects)
+	if err := errors.Join(running.Close(), s3.Close()); err != nil {
 		st.Error(err)
 	}
 }
 
-func (st *lostSite) must(err error) {
-	st.Helper()
-	if err != nil {
-		st.Fatal(err)
-	}
-}
+func (st *lostSite) must(err error) { st.Helper(); harness.Must(st, err) }
 
 // fill stores some objects.
 func (st *lostSite) fill(ns cluster.NameServer, os cluster.ObjectServer) {

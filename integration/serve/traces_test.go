@@ -1,4 +1,4 @@
-package ostor
+package serve
 
 import (
 	"strings"

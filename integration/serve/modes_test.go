@@ -1,4 +1,4 @@
-package ostor
+package serve
 
 import (
 	"errors"
@@ -12,7 +12,9 @@ import (
 	"syscall"
 	"testing"
 
+	"ostor"
 	"ostor/daemon"
+	"ostor/integration/internal/harness"
 )
 
 // oneVolume returns the settings of a container whose only volume has the store and the files of
@@ -24,8 +26,8 @@ func oneVolume(t *testing.T, dir string) daemon.Config {
 }
 
 // startOnce starts a store and stops it.
-func startOnce(t *testing.T, c daemon.Config, dir string) (*Server, error) {
-	s3, err := Start(t.Context(), Options{Dir: dir, Config: &c})
+func startOnce(t *testing.T, c daemon.Config, dir string) (*ostor.Server, error) {
+	s3, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
 	if err != nil {
 		return nil, err
 	}
@@ -59,9 +61,7 @@ func TestStartAfterModesWereLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, modes := range []string{"g+rwX", "777", "u=rwX,go=rX"} { // the last as after a copy
-		if out, err := exec.CommandContext(t.Context(), "chmod", "-R", modes, dir).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
+		harness.Run(t, exec.Command("chmod", "-R", modes, dir))
 		again, err := startOnce(t, c, dir)
 		if err != nil {
 			t.Fatalf("after chmod -R %s: %v", modes, err)

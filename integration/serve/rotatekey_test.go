@@ -1,4 +1,4 @@
-package ostor
+package serve
 
 import (
 	"bytes"
@@ -16,13 +16,14 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"ostor"
 	"ostor/daemon"
 	"ostor/gateway/account"
 	"ostor/gateway/sse"
+	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -34,16 +35,15 @@ func TestRotateClusterKey(t *testing.T) {
 	t.Parallel()
 	c, dir := smallStore(t)
 	c.Names = 2
-	server, err := Start(t.Context(), Options{Dir: dir, Config: &c})
+	server, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx := t.Context()
-	users, err := daemon.OpenAccounts(server.env.FS, c, server.topology)
-	if err != nil {
-		t.Fatal(err)
-	}
-	first, err := users.FindEmail(ctx, FirstUser)
+	running := connect(t, c, dir)
+	users, err := running.Accounts()
+	harness.Must(t, err)
+	first, err := users.FindEmail(ctx, ostor.FirstUser)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,11 +56,9 @@ func TestRotateClusterKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client := func(accessKey, secret, token string) *s3.Client {
-		return s3.New(s3.Options{BaseEndpoint: &server.Endpoint, Region: "us-east-1", UsePathStyle: true,
-			RetryMaxAttempts: 1, Credentials: credentials.NewStaticCredentialsProvider(accessKey, secret, token)})
-	}
-	permanent := client(server.AccessKey, server.SecretKey, "")
+	permanent := harness.SDK(server.Endpoint, keysOf(server), harness.NoRetries)
+	session := harness.SDK(server.Endpoint, harness.Keys{AccessKey: temporary.AccessKey, SecretKey: temporary.Secret,
+		SessionToken: temporary.Token}, harness.NoRetries)
 	if _, err := permanent.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: aws.String("box")}); err != nil {
 		t.Fatal(err)
 	}
@@ -76,8 +74,7 @@ func TestRotateClusterKey(t *testing.T) {
 	working, stop := context.WithCancel(ctx)
 	defer stop()
 	var requests atomic.Int64
-	for name, client := range map[string]*s3.Client{"permanent": permanent,
-		"temporary": client(temporary.AccessKey, temporary.Secret, temporary.Token)} {
+	for name, client := range map[string]*s3.Client{"permanent": permanent, "temporary": session} {
 		clients.Go(func() {
 			for working.Err() == nil {
 				if err := put(client, name); err != nil {
@@ -95,38 +92,33 @@ func TestRotateClusterKey(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for working.Err() == nil && requests.Load() == before {
-			time.Sleep(10 * time.Millisecond)
-		}
+		harness.Within(time.Minute).Until(t, "a request after the rotation", func() bool {
+			return working.Err() != nil || requests.Load() > before
+		})
 	}
 	rotate(false)
 	rotate(false)
 	time.Sleep(account.MaxTTL + time.Second) // until the gateway has read the users again
 	stop()
 	clients.Wait()
-	if keyOf(t, server, "first") == keyOf(t, server, "permanent") {
+	if keyOf(t, running, "first") == keyOf(t, running, "permanent") {
 		t.Error("new objects are encrypted with the old key")
 	}
 	rotate(true)
-	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		_, err := client(temporary.AccessKey, temporary.Secret, temporary.Token).ListBuckets(ctx, nil)
-		if err != nil && strings.Contains(err.Error(), "InvalidToken") {
-			break
+	harness.Within(time.Minute).For(t, "the end of the temporary keys", func() error {
+		switch _, err := session.ListBuckets(ctx, nil); {
+		case err == nil:
+			return errors.New("they work")
+		case !strings.Contains(err.Error(), "InvalidToken"):
+			return harness.Final(err)
 		}
-		if err != nil || time.Since(begun) > time.Minute {
-			t.Fatalf("the temporary keys did not end: %v", err)
-		}
-	}
+		return nil
+	})
 	files, err := filepath.Glob(filepath.Join(dir, daemon.KeyFile+"*"))
 	if err != nil || len(files) != 1+3*2 {
 		t.Errorf("the key files are %v, %v", files, err)
 	}
 	// With the old key alone, no secret opens.
-	running, err := daemon.FindRunning(c, dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = running.Close() }()
 	before, err := account.New(account.Options{Topology: running, Keys: account.OneKey(old)})
 	if err != nil {
 		t.Fatal(err)
@@ -150,9 +142,9 @@ func TestRotateClusterKey(t *testing.T) {
 }
 
 // keyOf returns which cluster key encrypts an object in the bucket "box".
-func keyOf(t *testing.T, s *Server, key string) sse.KeyID {
+func keyOf(t *testing.T, running *daemon.Running, key string) sse.KeyID {
 	t.Helper()
-	names, err := s.topology.NameServerOfBucket("box")
+	names, err := running.NameServerOfBucket("box")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +152,7 @@ func keyOf(t *testing.T, s *Server, key string) sse.KeyID {
 	if err != nil {
 		t.Fatal(err)
 	}
-	keys, err := s.topology.KeysFor(b.ID, key)
+	keys, err := running.KeysFor(b.ID, key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,9 +174,8 @@ func keyOf(t *testing.T, s *Server, key string) sse.KeyID {
 }
 
 // readSecret reads an object in the bucket "box", which must contain "secret".
-func readSecret(s *Server, key string) error {
-	client := s3.New(s3.Options{BaseEndpoint: &s.Endpoint, Region: "us-east-1", UsePathStyle: true, RetryMaxAttempts: 1,
-		Credentials: credentials.NewStaticCredentialsProvider(s.AccessKey, s.SecretKey, "")})
+func readSecret(s *ostor.Server, key string) error {
+	client := harness.SDK(s.Endpoint, keysOf(s), harness.NoRetries)
 	got, err := client.GetObject(context.Background(), &s3.GetObjectInput{Bucket: aws.String("box"), Key: &key})
 	if err != nil {
 		return err
@@ -224,11 +215,11 @@ func TestRotateLocalKey(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	users, err := daemon.OpenAccounts(server.env.FS, c, server.topology)
+	users, err := connect(t, c, dir).Accounts()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if u, err := users.FindEmail(t.Context(), FirstUser); err != nil || u.Keys[0].Secret != server.SecretKey {
+	if u, err := users.FindEmail(t.Context(), ostor.FirstUser); err != nil || u.Keys[0].Secret != server.SecretKey {
 		t.Errorf("after two rotations: %+v, %v", u, err)
 	}
 }
@@ -241,7 +232,7 @@ func TestLostNewestKey(t *testing.T) {
 	key := filepath.Join(dir, daemon.KeyFile)
 	serve := func() (string, error) {
 		t.Helper()
-		s3, err := Start(t.Context(), Options{Dir: dir, Config: &c})
+		s3, err := ostor.Start(t.Context(), ostor.Options{Dir: dir, Config: &c})
 		if err != nil {
 			return "", err
 		}

@@ -1,0 +1,3 @@
+// Package serve tests whole features of a store that [ostor.Start] runs in the process of the test:
+// keys, lifecycle rules, the removal of servers, settings, traces, and starts after accidents.
+package serve

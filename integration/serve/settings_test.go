@@ -1,0 +1,82 @@
+package serve
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor"
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/integration/internal/harness"
+)
+
+// TestGatewayFollowsSettings switches signature version 2 off and on for the cluster while a
+// gateway serves.
+func TestGatewayFollowsSettings(t *testing.T) {
+	t.Parallel()
+	c, dir := smallStore(t)
+	s3 := startStore(t, c, dir)
+	fsys, err := fsbackend.NewOS(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	refused := func() bool {
+		reply, err := harness.Request{Method: http.MethodGet, URL: s3.Endpoint + "/", Header: wrongV2(s3)}.Send(
+			t.Context(), http.DefaultTransport)
+		harness.Must(t, err)
+		switch text := reply.Body; {
+		case strings.Contains(text, "<Code>InvalidRequest</Code>"):
+			return true
+		case !strings.Contains(text, "<Code>SignatureDoesNotMatch</Code>"):
+			t.Fatalf("%d: %s", reply.Status, text)
+		}
+		return false
+	}
+	if refused() {
+		t.Fatal("refused before it was switched off")
+	}
+	for _, value := range []string{"0", "1", "0"} {
+		if _, err := discovery.PutSettings(
+			fsys,
+			discovery.Setting{Key: discovery.SettingSigV2, Value: value},
+		); err != nil {
+			t.Fatal(err)
+		}
+		begin := time.Now()
+		harness.Within(time.Minute).Until(t, "the gateway to follow the value "+value, func() bool {
+			return refused() == (value == "0")
+		})
+		t.Logf("%s=%s holds after %v", discovery.SettingSigV2, value, time.Since(begin).Round(time.Millisecond))
+	}
+}
+
+// TestGatewaySwitches switches features off on one gateway, although the cluster allows them.
+func TestGatewaySwitches(t *testing.T) {
+	t.Parallel()
+	c, dir := smallStore(t)
+	c.SigV2, c.DefaultCORS, c.DefaultBuckets = new(false), new(false), []string{"bucket"}
+	s3 := startStore(t, c, dir)
+	for _, tc := range []struct {
+		method string
+		header []string
+		want   int
+	}{
+		{http.MethodGet, wrongV2(s3), http.StatusBadRequest},
+		{http.MethodOptions, []string{"Origin: https://a.example", "Access-Control-Request-Method: GET"},
+			http.StatusForbidden},
+	} {
+		reply, err := harness.Request{Method: tc.method, URL: s3.Endpoint + "/bucket", Header: tc.header}.Send(
+			t.Context(), http.DefaultTransport)
+		if err != nil || reply.Status != tc.want {
+			t.Errorf("%s: got %d, %v, want %d", tc.method, reply.Status, err, tc.want)
+		}
+	}
+}
+
+// wrongV2 returns the headers of a wrong signature of version 2.
+func wrongV2(s *ostor.Server) []string {
+	return []string{"Authorization: AWS " + s.AccessKey + ":AAAAAAAAAAAAAAAAAAAAAAAAAAA=",
+		"Date: " + time.Now().UTC().Format(http.TimeFormat)}
+}
