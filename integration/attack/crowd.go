@@ -20,6 +20,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"ostor/integration/internal/harness"
 )
 
 // attack is what many clients of one user, or of nobody, do at the same time. They run in a process
@@ -78,7 +80,7 @@ var attacks = []attack{
 	}},
 	{name: "unknown keys", conns: 64, prepare: putSmall, connect: func(c *crowd, k *conn) error {
 		own := bytes.Clone(c.request)
-		user := own[bytes.Index(own, []byte(c.User.Access)):][:16]
+		user := own[bytes.Index(own, []byte(c.User.AccessKey)):][:16]
 		return c.repeat(k, func() []byte { copy(user, fmt.Sprintf("%016x", rand.Uint64())); return own })
 	}},
 	{name: "silent to name server", conns: 2700, separate: true, names: true, connect: stall},
@@ -170,7 +172,7 @@ func (c *crowd) hold(k *conn, begin, piece []byte, every time.Duration) error {
 // form is the head of an upload by a web page, from nobody to a bucket that does not exist.
 func (c *crowd) form() []byte {
 	nobody := c.client
-	nobody.User = user{}
+	nobody.User = harness.Keys{}
 	return nobody.head("POST", "/no-such-bucket", 1<<20, "Content-Type: multipart/form-data; boundary=b")
 }
 

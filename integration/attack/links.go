@@ -72,11 +72,10 @@ func (s *server) end(started error) error {
 		signal = syscall.SIGKILL
 	}
 	var errs []error
-	for _, cmd := range s.cmds {
-		_ = cmd.Process.Signal(signal) // fails when it has ended
-		errs = append(errs, cmd.Wait())
+	for _, p := range s.running {
+		errs = append(errs, p.Stop(signal, patience))
 	}
-	s.cmds = nil
+	s.running = nil
 	return errors.Join(errs...)
 }
 

@@ -3,30 +3,26 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
-	"strings"
-	"syscall"
-	"time"
+
+	"ostor/integration/internal/harness"
 )
 
 // server is a new store and the processes that serve it.
 type server struct {
 	bin, dir string
-	endpoint string // host:port of the gateway
-	second   string // host:port of another gateway, if there is one
-	names    string // host:port of the name server, if it is a process of its own
-	users    []user // the tenants, and then the attacker
-	cmds     []*exec.Cmd
+	endpoint string         // host:port of the gateway
+	second   string         // host:port of another gateway, if there is one
+	names    string         // host:port of the name server, if it is a process of its own
+	users    []harness.Keys // the tenants, and then the attacker
+	running  []*harness.Process
 	files    int // that a process may open; 0 = as many as this process
 	log      *os.File
 
@@ -44,8 +40,8 @@ func newServer(bin string) (*server, error) {
 }
 
 func (s *server) stop() {
-	for _, cmd := range s.cmds {
-		_, _ = cmd.Process.Kill(), cmd.Wait()
+	for _, p := range s.running {
+		p.Kill()
 	}
 	s.log.Close()
 	_ = os.RemoveAll(s.dir)
@@ -67,25 +63,23 @@ func (s *server) run(ready, name string, args ...string) (string, error) {
 			args...)...)
 	}
 	cmd.Stderr = s.log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	out, err := cmd.StdoutPipe()
+	p, err := harness.Launch(cmd)
 	if err != nil {
 		return "", err
 	}
-	if err := cmd.Start(); err != nil {
-		return "", err
+	s.running = append(s.running, p)
+	m, err := p.WaitLine(ready, patience)
+	if err != nil {
+		p.Kill()
+		log, _ := os.ReadFile(s.log.Name())
+		return "", fmt.Errorf("%s did not start: %w%s", name, err, log)
 	}
-	s.cmds = append(s.cmds, cmd)
-	defer time.AfterFunc(patience, func() { _ = cmd.Process.Kill() }).Stop()
-	pattern := regexp.MustCompile(ready)
-	lines := bufio.NewScanner(out)
-	for lines.Scan() {
-		if m := pattern.FindStringSubmatch(lines.Text()); m != nil {
-			return m[1], nil
-		}
-	}
-	text, _ := os.ReadFile(s.log.Name())
-	return "", fmt.Errorf("%s did not start: %s", name, text)
+	return m[1], nil
+}
+
+// output runs a program to its end.
+func (s *server) output(name string, args ...string) (string, error) {
+	return harness.Output(exec.Command(filepath.Join(s.bin, name), args...))
 }
 
 // start runs `ostor serve` with more arguments, and creates the users.
@@ -108,9 +102,8 @@ func (s *server) startSeparate() error {
 	if err := certificate(s.dir); err != nil {
 		return err
 	}
-	if out, err := exec.Command(filepath.Join(s.bin, "ostor"), append([]string{"init"}, s.common()...)...).
-		CombinedOutput(); err != nil {
-		return fmt.Errorf("ostor init: %w: %s", err, out)
+	if _, err := s.output("ostor", append([]string{"init"}, s.common()...)...); err != nil {
+		return err
 	}
 	secure := []string{"--tls-cert", s.dir + "/c.pem", "--tls-key", s.dir + "/k.pem", "--tls-ca", s.dir + "/c.pem"}
 	common := append(s.common(), append(secure, "--profile", "fast")...)
@@ -141,61 +134,43 @@ func (s *server) startSecond() (err error) {
 
 // restartGateway ends the gateway, and starts it again at the same address.
 func (s *server) restartGateway() error {
-	last := len(s.cmds) - 1
-	_, _ = s.cmds[last].Process.Kill(), s.cmds[last].Wait()
-	s.cmds = s.cmds[:last]
+	last := len(s.running) - 1
+	s.running[last].Kill()
+	s.running = s.running[:last]
 	_, err := s.startGateway(s.endpoint, "/other-host")
 	return err
 }
 
 // certificate makes a certificate and its key, c.pem and k.pem, which is also its own authority.
 func certificate(dir string) error {
-	cmd := exec.Command("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-		"-days", "1", "-subj", "/CN=ostor", "-addext", "subjectAltName=IP:127.0.0.1,URI:ostor:host", "-keyout", "k.pem",
-		"-out", "c.pem")
-	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("openssl: %w: %s", err, out)
-	}
-	return nil
+	return harness.SelfSigned(dir+"/c.pem", dir+"/k.pem", "IP:127.0.0.1,URI:ostor:host")
 }
 
 func (s *server) createUsers(args ...string) error {
 	for i := range len(tenants) + 1 {
-		out, err := exec.Command(filepath.Join(s.bin, "ostor-s3-admin"), append([]string{"create-user", "-e",
+		out, err := s.output("ostor-s3-admin", append([]string{"create-user", "-e",
 			fmt.Sprintf("user%d@example.com", i), "--mount", s.store(), "--run-dir", s.dir + "/run", "--json"},
-			args...)...).Output()
+			args...)...)
 		if err != nil {
-			return fmt.Errorf("ostor-s3-admin create-user: %w", err)
+			return err
 		}
-		var made struct {
-			AWSAccessKeys []struct{ AWSAccessKeyId, AWSSecretAccessKey string }
+		made, err := harness.ParseUser(out)
+		if err != nil {
+			return err
 		}
-		if err := json.Unmarshal(out, &made); err != nil || len(made.AWSAccessKeys) == 0 {
-			return fmt.Errorf("create-user printed %q: %w", out, err)
-		}
-		k := made.AWSAccessKeys[0]
-		s.users = append(s.users, user{k.AWSAccessKeyId, k.AWSSecretAccessKey})
+		s.users = append(s.users, made.Keys)
 	}
 	return nil
 }
 
 // peak returns the most memory that the processes have used, in bytes.
 func (s *server) peak() (sum int64, err error) {
-	for _, cmd := range s.cmds {
-		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid))
+	for _, p := range s.running {
+		peak, err := p.PeakMemory()
 		if err != nil {
 			return 0, err
 		}
-		_, rest, ok := strings.Cut(string(b), "VmHWM:")
-		if !ok {
-			return 0, fmt.Errorf("%s has ended", cmd.Path)
-		}
-		kib, err := strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
-		if err != nil {
-			return 0, err
-		}
-		sum += kib << 10
+		sum += peak
 	}
 	return sum, nil
 }
@@ -219,9 +194,9 @@ func (s *server) healthy() error {
 	if _, rest, found := bytes.Cut(shown, []byte("panic")); found {
 		return fmt.Errorf("the server panicked: %.500s", rest)
 	}
-	for _, cmd := range s.cmds {
+	for _, p := range s.running {
 		for _, file := range []string{"cmdline", "environ"} {
-			b, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", cmd.Process.Pid, file))
+			b, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", p.Pid(), file))
 			if err != nil {
 				return err
 			}
@@ -229,7 +204,7 @@ func (s *server) healthy() error {
 		}
 	}
 	for _, u := range s.users {
-		if bytes.Contains(shown, []byte(u.Secret)) {
+		if bytes.Contains(shown, []byte(u.SecretKey)) {
 			return errors.New("the log, the arguments or the environment of the server contain a secret key")
 		}
 	}

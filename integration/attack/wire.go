@@ -5,7 +5,6 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"net"
@@ -13,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"ostor/integration/internal/harness"
+	"ostor/internal/s3client"
 )
 
 // Addresses of clients. In a proxied attack, all connections come from the address of the proxy,
@@ -25,13 +24,11 @@ const (
 	proxyAddress   = "127.0.0.9"
 )
 
-type user struct{ Access, Secret string }
-
 // client sends requests that were signed before. So a reply costs the client far less CPU time than
 // the server, with which it shares the machine.
 type client struct {
 	Endpoint string // host:port of the gateway
-	User     user
+	User     harness.Keys
 	Address  string // of the client
 	Proxied  bool
 }
@@ -48,10 +45,8 @@ func (c client) head(method, target string, size int, header ...string) []byte {
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Set(name, value)
 	}
-	if c.User.Access != "" {
-		signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
-		if err := signer.SignHTTP(context.Background(), aws.Credentials{AccessKeyID: c.User.Access,
-			SecretAccessKey: c.User.Secret}, r, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now()); err != nil {
+	if c.User.AccessKey != "" {
+		if err := s3client.Sign(r, c.User, "UNSIGNED-PAYLOAD", "us-east-1", time.Now()); err != nil {
 			panic(err) // the credentials are complete
 		}
 	}

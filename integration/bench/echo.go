@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,19 +60,15 @@ func echoCost(conns int) (_ time.Duration, err error) {
 	if err != nil {
 		return 0, err
 	}
-	server := exec.Command(self, "-echo", dir+"/s")
-	out, err := server.StdoutPipe()
+	server, err := launch(self, "-echo", dir+"/s")
 	if err != nil {
 		return 0, err
 	}
-	if err := server.Start(); err != nil {
+	defer server.Kill()
+	if _, err := server.WaitLine("ready", patience); err != nil {
 		return 0, err
 	}
-	defer func() { _, _ = server.Process.Kill(), server.Wait() }()
-	if _, err := io.ReadFull(out, make([]byte, len("ready"))); err != nil {
-		return 0, err
-	}
-	pids := []int{os.Getpid(), server.Process.Pid}
+	pids := []int{os.Getpid(), server.Pid()}
 	clients := make([]net.Conn, conns)
 	for i := range clients {
 		if clients[i], err = net.Dial("unix", dir+"/s"); err != nil {

@@ -4,11 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -23,6 +19,7 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/fsbackend/lease"
+	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/rpc"
@@ -95,28 +92,22 @@ func idleCost(c config, n int) (cost hostCost, err error) {
 	}
 	defer stop()
 
-	agent := exec.Command(filepath.Join(filepath.Dir(c.bin), "ostor-agentd"), dir, "--local-dir", dir+"/local",
+	agent, err := launch(filepath.Join(filepath.Dir(c.bin), "ostor-agentd"), dir, "--local-dir", dir+"/local",
 		"--run-dir", dir+"/run", "--gateway", "127.0.0.1:0", "--metrics", "unix:"+dir+"/metrics.sock", "--log", "error")
-	agent.Stderr = os.Stderr
-	if err := agent.Start(); err != nil {
+	if err != nil {
 		return cost, err
 	}
-	defer func() {
-		_ = agent.Process.Signal(os.Interrupt)
-		_ = agent.Wait()
-	}()
+	defer end(agent)
 	for _, id := range slices.Concat(v.Names[:here], v.Objects()[:here]) {
-		for begin := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-			if _, err = discovery.ReadOwner(fsys, discovery.ServiceDir(id)); err == nil {
-				break
-			}
-			if time.Since(begin) > 2*time.Minute {
-				return cost, fmt.Errorf("service %s does not start: %w", id, err)
-			}
+		if err := harness.Within(2*time.Minute).Retry(ctx, func() error {
+			_, err := discovery.ReadOwner(fsys, discovery.ServiceDir(id))
+			return err
+		}); err != nil {
+			return cost, fmt.Errorf("service %s does not start: %w", id, err)
 		}
 	}
 	time.Sleep(settle)
-	return measureHost(agent.Process.Pid, dir+"/metrics.sock", c.time)
+	return measureHost(agent.Pid(), dir+"/metrics.sock", c.time)
 }
 
 // runOthers makes services look as if they ran on other hosts, until stop is called.
@@ -198,10 +189,7 @@ func pretend(ctx context.Context, fsys, local fsbackend.FS, server *rpc.Server, 
 
 // measureHost measures an agent and its child processes for a while.
 func measureHost(agent int, metrics string, d time.Duration) (cost hostCost, err error) {
-	pids, err := family(agent)
-	if err != nil {
-		return cost, err
-	}
+	pids := family(agent)
 	// Reading the metrics costs CPU time, so it is outside of the time that counts.
 	operations, lists, err := mountOperations(metrics)
 	if err != nil {
@@ -233,29 +221,7 @@ func measureHost(agent int, metrics string, d time.Duration) (cost hostCost, err
 }
 
 // family returns a process and its children.
-func family(parent int) (pids []int, err error) {
-	all, err := filepath.Glob("/proc/[0-9]*/stat")
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range all {
-		b, err := os.ReadFile(name)
-		if err != nil {
-			continue // the process has ended
-		}
-		var state string
-		var ppid int
-		_, rest, _ := strings.Cut(string(b), ") ")
-		if _, err := fmt.Sscan(rest, &state, &ppid); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(name)))
-		if pid == parent || ppid == parent {
-			pids = append(pids, pid)
-		}
-	}
-	return pids, nil
-}
+func family(parent int) []int { return append(harness.Children(parent), parent) }
 
 // cpuOf returns the CPU time of several processes.
 func cpuOf(pids []int) (sum time.Duration, err error) {
@@ -303,17 +269,8 @@ func usage(pid int) (sockets int, memory int64, err error) {
 // mountOperations returns how many operations all processes of a host have done on the mount, and
 // how many of these were listings.
 func mountOperations(socket string) (all, lists float64, err error) {
-	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", socket)
-	}
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}
-	resp, err := client.Get("http://agent/metrics")
-	if err != nil {
-		return 0, 0, err
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	for line := range strings.Lines(string(text)) {
+	text, err := harness.Metrics(socket)
+	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 		name, _, _ = strings.Cut(name, "{")
 		if !strings.HasPrefix(name, "ostor_mount_") || strings.HasSuffix(name, "_bytes_total") {

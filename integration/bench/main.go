@@ -17,13 +17,11 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -31,8 +29,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"text/tabwriter"
 	"time"
+
+	"ostor/integration/internal/harness"
 )
 
 type config struct {
@@ -423,52 +424,54 @@ func start(c *config) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd, err := startIn(c, dir, dir)
+	server, err := startIn(c, dir, dir)
 	if err != nil {
 		_ = os.RemoveAll(dir)
 		return nil, err
 	}
 	return func() {
-		end(cmd)
+		end(server)
 		_ = os.RemoveAll(dir)
 	}, nil
 }
 
-func end(cmd *exec.Cmd) {
-	_ = cmd.Process.Signal(os.Interrupt)
-	_ = cmd.Wait()
+// patience is how long a program may need to start or stop, also with millions of names.
+const patience = 30 * time.Minute
+
+// launch starts a program whose log goes to the terminal. It stops cleanly if the benchmark dies.
+func launch(program string, args ...string) (*harness.Process, error) {
+	cmd := exec.Command(program, args...)
+	cmd.Stderr = os.Stderr
+	harness.EndWithParent(cmd, syscall.SIGTERM)
+	return harness.Launch(cmd)
 }
+
+func end(p *harness.Process) { _ = p.Stop(syscall.SIGINT, patience) } // its log tells of a failure
 
 // startIn runs `ostor serve` on a directory and stores its address and keys in c. host is a
 // directory for files that belong to this host.
-func startIn(c *config, dir, host string) (*exec.Cmd, error) {
-	ms, err := net.Listen("tcp", "127.0.0.1:0")
+func startIn(c *config, dir, host string) (*harness.Process, error) {
+	port, err := harness.FindPort()
 	if err != nil {
 		return nil, err
 	}
-	addr := ms.Addr().String()
-	_ = ms.Close()
+	addr := harness.Loopback(port)
 	args := append([]string{"serve", dir, "--json", "--listen", "127.0.0.1:0", "--metrics", addr, "--local-dir",
 		host + "/local", "--run-dir", host + "/run", "--log", "warn"}, strings.Fields(c.extra)...)
-	cmd := exec.Command(c.bin, args...)
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
+	server, err := launch(c.bin, args...)
 	if err != nil {
 		return nil, err
 	}
-	if err := cmd.Start(); err != nil {
+	hello, err := server.WaitServed(patience)
+	if err != nil {
+		server.Kill()
 		return nil, err
 	}
-	var hello struct{ Endpoint, AccessKey, SecretKey string }
-	if err := json.NewDecoder(out).Decode(&hello); err != nil {
-		_, _ = cmd.Process.Kill(), cmd.Wait()
-		return nil, fmt.Errorf("ostor serve printed no address: %w", err)
-	}
-	c.dir, c.endpoint, c.metrics, c.pids = dir, hello.Endpoint, "http://"+addr+"/metrics", []int{cmd.Process.Pid}
+	c.dir, c.endpoint, c.metrics, c.pids = dir, hello.Endpoint, "http://"+addr+"/metrics", []int{server.Pid()}
 	if hello.SecretKey != "" { // only the first start prints it
 		c.access, c.secret = hello.AccessKey, hello.SecretKey
 	}
-	return cmd, nil
+	return server, nil
 }
 
 // counters are metrics of the server at one moment.

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
+
+	"ostor/integration/internal/harness"
 )
 
 // This file compares one process with separate processes on one host. One side is `ostor serve`.
@@ -60,38 +60,31 @@ func startSeparate(c *config) (stop func(), err error) {
 		}
 	}()
 	// This makes the volume and its first user.
-	cmd, err := startIn(c, dir, dir)
+	server, err := startIn(c, dir, dir)
 	if err != nil {
 		return nil, err
 	}
-	end(cmd)
+	end(server)
 
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := harness.FindPort()
 	if err != nil {
 		return nil, err
 	}
-	address := l.Addr().String()
-	_ = l.Close()
-	agent := exec.Command(filepath.Join(filepath.Dir(c.bin), "ostor-agentd"), append([]string{dir, "--gateway", address,
+	address := harness.Loopback(port)
+	agent, err := launch(filepath.Join(filepath.Dir(c.bin), "ostor-agentd"), append([]string{dir, "--gateway", address,
 		"--local-dir", dir + "/local", "--run-dir", dir + "/run", "--log", "error"}, strings.Fields(c.extra)...)...)
-	agent.Stderr = os.Stderr
-	if err := agent.Start(); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	c.endpoint, c.metrics = "http://"+address, ""
-	for begin := time.Now(); ; time.Sleep(50 * time.Millisecond) {
-		if _, err = newClient(*c).do(context.Background(), "GET", "/", "", nil, io.Discard); err == nil {
-			break
-		}
-		if time.Since(begin) > time.Minute {
-			end(agent)
-			return nil, fmt.Errorf("the separate processes do not serve: %w", err)
-		}
-	}
-	if c.pids, err = family(agent.Process.Pid); err != nil {
+	if err := harness.Within(time.Minute).Retry(context.Background(), func() error {
+		_, err := newClient(*c).do(context.Background(), "GET", "/", "", nil, io.Discard)
+		return err
+	}); err != nil {
 		end(agent)
-		return nil, err
+		return nil, fmt.Errorf("the separate processes do not serve: %w", err)
 	}
+	c.pids = family(agent.Pid())
 	return func() {
 		end(agent)
 		_ = os.RemoveAll(dir)

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"ostor/daemon"
+	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
 	"ostor/nameserver"
 )
@@ -58,11 +59,11 @@ func runSlow(c config) (err error) {
 	if err := fillSlow(c, dir, host, bucket); err != nil {
 		return fmt.Errorf("fill the bucket: %w", err)
 	}
-	cmd, err := startIn(&c, dir, host)
+	server, err := startIn(&c, dir, host)
 	if err != nil {
 		return err
 	}
-	defer end(cmd)
+	defer end(server)
 	s := &scale{c: c, cl: newClient(c), n: c.names}
 	fmt.Printf("%-10s %6s %8s %6s %8s %8s %8s %7s %9s %9s\n", "operation", "delay", "ops/s", "share", "p50 ms",
 		"p99 ms", "max ms", "503/s", "preads/op", "syncs/op")
@@ -98,11 +99,11 @@ func runSlow(c config) (err error) {
 
 // slowBucket starts a server, creates the bucket, and stops the server.
 func slowBucket(c *config, dir, host string) (b cluster.Bucket, err error) {
-	cmd, err := startIn(c, dir, host)
+	server, err := startIn(c, dir, host)
 	if err != nil {
 		return b, err
 	}
-	defer end(cmd)
+	defer end(server)
 	s, err := newScale(*c, newClient(*c))
 	if err != nil {
 		return b, err
@@ -193,7 +194,7 @@ func (s *scale) slowRow(op string, r *slowRow) error {
 // slowMount is a running ostor-fuse.
 type slowMount struct {
 	bin, control, mount string
-	cmd                 *exec.Cmd
+	process             *harness.Process
 }
 
 func mountSlow(bin, parent string) (*slowMount, error) {
@@ -204,27 +205,20 @@ func mountSlow(bin, parent string) (*slowMount, error) {
 			return nil, err
 		}
 	}
-	m.cmd = exec.Command(bin, "--source", files, "--control", m.control, m.mount)
-	m.cmd.Stderr = os.Stderr
-	out, err := m.cmd.StdoutPipe()
-	if err != nil {
+	var err error
+	if m.process, err = launch(bin, "--source", files, "--control", m.control, m.mount); err != nil {
 		return nil, err
 	}
-	if err := m.cmd.Start(); err != nil {
-		return nil, err
-	}
-	if _, err := out.Read(make([]byte, 64)); err != nil { // it prints "ready"
+	if _, err := m.process.WaitLine("ready", patience); err != nil {
 		m.unmount()
-		return nil, fmt.Errorf("%s did not mount: %w", bin, err)
+		return nil, err
 	}
-	go func() { _, _ = io.Copy(io.Discard, out) }() // ends with the process
 	return m, nil
 }
 
 func (m *slowMount) unmount() {
 	runtime.GC() // closes descriptors of this process on the mount
-	_ = m.cmd.Process.Signal(os.Interrupt)
-	_ = m.cmd.Wait()
+	end(m.process)
 }
 
 // delay sets the time that each read takes in addition.
@@ -236,9 +230,6 @@ func (m *slowMount) delay(d time.Duration) error {
 }
 
 func (m *slowMount) ctl(args ...string) error {
-	out, err := exec.Command(m.bin, append([]string{"ctl", "--control", m.control}, args...)...).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("ostor-fuse ctl %s: %w: %s", args[0], err, out)
-	}
-	return nil
+	_, err := harness.Output(exec.Command(m.bin, append([]string{"ctl", "--control", m.control}, args...)...))
+	return err
 }

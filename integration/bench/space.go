@@ -59,11 +59,11 @@ func spaceRow(c config, size int, kill bool) (r spaceResult, err error) {
 		return r, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	cmd, err := startIn(&c, dir, dir)
+	server, err := startIn(&c, dir, dir)
 	if err != nil {
 		return r, err
 	}
-	defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
+	defer func() { server.Kill() }()
 	cl := newClient(c)
 	if err := createBucket(cl); err != nil {
 		return r, err
@@ -99,12 +99,12 @@ func spaceRow(c config, size int, kill bool) (r spaceResult, err error) {
 	// 2. Kill the server when it has freed the blocks.
 	if kill {
 		time.Sleep(3 * time.Second)
-		_, _ = cmd.Process.Kill(), cmd.Wait()
+		server.Kill()
 		next, err := startIn(&c, dir, dir)
 		if err != nil {
 			return r, err
 		}
-		cmd, cl = next, newClient(c)
+		server, cl = next, newClient(c)
 	}
 
 	// 3. Watch the disk.

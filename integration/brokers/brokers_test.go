@@ -15,6 +15,7 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/gateway/notify"
+	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
 )
 
@@ -67,7 +68,7 @@ func TestBrokers(t *testing.T) {
 				}
 				now := pending[:min(atOnce, len(pending))]
 				left, err := sender.Deliver(t.Context(), bucket, now)
-				must(t, err)
+				harness.Must(t, err)
 				var again []notify.Change
 				for i := range now {
 					if left[i] {
@@ -80,12 +81,12 @@ func TestBrokers(t *testing.T) {
 					time.Sleep(100 * time.Millisecond) // as the reader of a change log would
 				}
 			}
-			must(t, <-restarted)
+			harness.Must(t, <-restarted)
 			got := b.read(events)
 			check(t, got, events, keys)
 			t.Logf("%d messages for %d events; %d deliveries failed", len(got), events, failures)
 			if b.plain != "" {
-				must(t, sender.Try(t.Context(), &account.Target{URL: b.plain, Secret: secret}))
+				harness.Must(t, sender.Try(t.Context(), &account.Target{URL: b.plain, Secret: secret}))
 			}
 			testLogin(t, b.url)
 			if !strings.HasPrefix(b.url, "redis") {
@@ -157,12 +158,5 @@ func check(t *testing.T, messages []stored, events, keys int) {
 		if n < int64(events-keys) {
 			t.Errorf("the last event of %s is %d of %d", key, n, events)
 		}
-	}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/nats-io/nats.go"
+
+	"ostor/integration/internal/harness"
 )
 
 func jetStream(t *testing.T) *broker {
@@ -16,27 +18,27 @@ func jetStream(t *testing.T) *broker {
 		secret, certificate)
 	p.tls = p.port
 	p.args = []string{need(t, "nats-server"), "-c", conf}
-	must(t, p.start())
+	harness.Must(t, p.start())
 	connect := func() nats.JetStreamContext {
 		c, err := nats.Connect("nats://"+p.address(), nats.UserInfo(user, secret), nats.NoReconnect())
-		must(t, err)
+		harness.Must(t, err)
 		t.Cleanup(c.Close)
 		js, err := c.JetStream(nats.Context(t.Context()))
-		must(t, err)
+		harness.Must(t, err)
 		return js
 	}
 	add := func(c nats.StreamConfig) {
 		_, err := connect().AddStream(&c)
-		must(t, err)
+		harness.Must(t, err)
 	}
 	add(nats.StreamConfig{Name: "EVENTS", Subjects: []string{"s3.events"}})
 	read := func(stream string) (all []stored) {
 		js := connect()
 		info, err := js.StreamInfo(stream)
-		must(t, err)
+		harness.Must(t, err)
 		for n := info.State.FirstSeq; n <= info.State.LastSeq; n++ {
 			m, err := js.GetMsg(stream, n)
-			must(t, err)
+			harness.Must(t, err)
 			all = append(all, stored{m.Header.Get(nats.MsgIdHdr), m.Data})
 		}
 		return all
@@ -57,7 +59,7 @@ func jetStream(t *testing.T) *broker {
 		takes(t, to("one?jetstream=1"), "k")
 		refuses(t, to("one?jetstream=1"), "maximum messages")
 		refuses(t, to("one?jetstream=1"), "maximum messages")
-		must(t, connect().PurgeStream("one"))
+		harness.Must(t, connect().PurgeStream("one"))
 		takes(t, to("one?jetstream=1"), "refused")
 		if got := read("one"); len(got) != 1 {
 			t.Errorf("the stream has %q", got)

@@ -3,18 +3,17 @@
 package brokers
 
 import (
-	"crypto/x509"
-	"encoding/pem"
+	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
+
+	"ostor/integration/internal/harness"
 )
 
 const (
@@ -22,21 +21,25 @@ const (
 	secret = "p@ss/w&rd%41,?"
 )
 
+// patience is how long a broker may need to start or stop. RabbitMQ needs minutes on a busy
+// machine.
+const patience = 10 * time.Minute
+
 // process is a broker that can be stopped and started again, on the same port and with its data.
 type process struct {
-	t    *testing.T
-	dir  string // its own
-	port int
-	tls  int // another port
-	env  []string
-	args []string
-	cmd  *exec.Cmd // nil = it does not run
+	t       *testing.T
+	dir     string // its own
+	port    int
+	tls     int // another port
+	env     []string
+	args    []string
+	running *harness.Process // nil = it does not run
 }
 
 // newProcess returns a broker that args start. It does not run yet.
 func newProcess(t *testing.T) *process {
 	t.Helper()
-	p := &process{t: t, dir: t.TempDir(), port: freePort(t), tls: freePort(t)}
+	p := &process{t: t, dir: t.TempDir(), port: harness.FreePort(t), tls: harness.FreePort(t)}
 	t.Cleanup(p.stop)
 	return p
 }
@@ -45,13 +48,11 @@ func newProcess(t *testing.T) *process {
 var certificate string
 
 func TestMain(m *testing.M) {
-	s := httptest.NewTLSServer(nil)
-	key, err := x509.MarshalPKCS8PrivateKey(s.TLS.Certificates[0].PrivateKey)
+	cert, key, err := harness.LoopbackCertificate()
 	if err != nil {
 		panic(err)
 	}
-	text := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	text := append(cert, key...)
 	dir, err := os.MkdirTemp("", "ostor-brokers")
 	if err != nil {
 		panic(err)
@@ -61,7 +62,6 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	code := m.Run()
-	s.Close()
 	_ = os.RemoveAll(dir)
 	os.Exit(code)
 }
@@ -76,16 +76,6 @@ func need(t *testing.T, program string) string {
 	return path
 }
 
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().(*net.TCPAddr).Port
-}
-
 // file writes a file into the directory of the process and returns its name.
 func (p *process) file(name, format string, args ...any) string {
 	p.t.Helper()
@@ -96,42 +86,36 @@ func (p *process) file(name, format string, args ...any) string {
 	return path
 }
 
-// start starts the process and waits until it listens. RabbitMQ needs minutes on a busy machine.
+// start starts the process and waits until it listens.
 func (p *process) start() error {
 	log, err := os.OpenFile(filepath.Join(p.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = log.Close() }()
-	p.cmd = exec.Command(p.args[0], p.args[1:]...)
-	p.cmd.Env, p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = append(os.Environ(), p.env...), p.dir, log, log
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := p.cmd.Start(); err != nil {
+	cmd := exec.Command(p.args[0], p.args[1:]...)
+	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr = append(os.Environ(), p.env...), p.dir, log, log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if p.running, err = harness.Launch(cmd); err != nil {
 		return err
 	}
-	for end := time.Now().Add(10 * time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		c, err := net.Dial("tcp", p.address())
-		if err == nil {
-			return c.Close()
-		}
-		if time.Now().After(end) {
-			text, _ := os.ReadFile(log.Name())
-			return fmt.Errorf("%s does not listen: %w\n%s", p.args[0], err, text)
-		}
+	listens := func() error { return harness.Accepts(p.address()) }
+	if err := harness.Within(patience).Every(20*time.Millisecond).Retry(context.Background(), listens); err != nil {
+		text, _ := os.ReadFile(log.Name())
+		return fmt.Errorf("%s does not listen: %w\n%s", p.args[0], err, text)
 	}
+	return nil
 }
 
 // stop ends the process and its children.
 func (p *process) stop() {
-	if p.cmd == nil {
-		return
+	if p.running != nil {
+		_ = p.running.Stop(syscall.SIGTERM, patience)
+		p.running = nil
 	}
-	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGTERM)
-	_ = p.cmd.Wait()
-	p.cmd = nil
 }
 
-func (p *process) address() string { return fmt.Sprintf("127.0.0.1:%d", p.port) }
+func (p *process) address() string { return harness.Loopback(p.port) }
 
 // url returns the URL of a target.
 func url(scheme string, port int, path string) string {
@@ -141,7 +125,5 @@ func url(scheme string, port int, path string) string {
 // hash replaces the passwords in a file of mosquitto by their hashes.
 func (p *process) hash(file string) {
 	p.t.Helper()
-	if out, err := exec.Command(need(p.t, "mosquitto_passwd"), "-U", file).CombinedOutput(); err != nil {
-		p.t.Fatalf("mosquitto_passwd: %v\n%s", err, out)
-	}
+	harness.Run(p.t, exec.Command(need(p.t, "mosquitto_passwd"), "-U", file))
 }

@@ -15,6 +15,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"ostor/gateway/account"
+	"ostor/integration/internal/harness"
 )
 
 // rabbit is a RabbitMQ that also speaks MQTT, but only 3.1.1.
@@ -29,8 +30,8 @@ func rabbitMQ(t *testing.T) *broker {
 	need(t, "rabbitmq-server")
 	names := newProcess(t) // the name service of Erlang, which would otherwise stay
 	names.args = []string{"epmd", "-address", "127.0.0.1", "-port", strconv.Itoa(names.port)}
-	must(t, names.start())
-	p := &rabbit{newProcess(t), freePort(t), freePort(t)}
+	harness.Must(t, names.start())
+	p := &rabbit{newProcess(t), harness.FreePort(t), harness.FreePort(t)}
 	// RabbitMQ needs seconds to translate its newer format into this one.
 	conf := p.file("rabbitmq.config", `[{rabbit, [{tcp_listeners, [{"127.0.0.1", %d}]},
 		{ssl_listeners, [{"127.0.0.1", %d}]}, {ssl_options, [{certfile, %[3]q}, {keyfile, %[3]q}, {cacertfile, %[3]q}]},
@@ -43,9 +44,9 @@ func rabbitMQ(t *testing.T) *broker {
 		"RABBITMQ_CONFIG_FILE=" + conf, "RABBITMQ_ENABLED_PLUGINS_FILE=" + p.file("plugins", "[rabbitmq_mqtt]."),
 		"RABBITMQ_CONF_ENV_FILE=/dev/null", "RABBITMQ_PID_FILE=" + p.dir + "/pid",
 		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=+S 1 -kernel inet_dist_use_interface {127,0,0,1} -setcookie " + cookie}
-	must(t, p.start())
+	harness.Must(t, p.start())
 	_, err := p.channel("/").QueueDeclare("events", true, false, false, false, nil)
-	must(t, err)
+	harness.Must(t, err)
 	// As rabbitmqctl's stop_app and start_app: Erlang would need seconds to load it all again.
 	return &broker{url: url("amqps", p.tls, "?key=events"), plain: url("amqp", p.port, "?key=events"),
 		start: func() error { return p.call("rabbit:start()") }, stop: func() { _ = p.call("rabbit:stop()") },
@@ -66,10 +67,10 @@ func (p *rabbit) call(expression string) error {
 func (p *rabbit) channel(vhost string) *amqp.Channel {
 	conn, err := amqp.DialConfig("amqp://"+p.address(), amqp.Config{Vhost: vhost,
 		SASL: []amqp.Authentication{&amqp.PlainAuth{Username: user, Password: secret}}})
-	must(p.t, err)
+	harness.Must(p.t, err)
 	p.t.Cleanup(func() { _ = conn.CloseDeadline(time.Now()) })
 	channel, err := conn.Channel()
-	must(p.t, err)
+	harness.Must(p.t, err)
 	return channel
 }
 
@@ -77,7 +78,7 @@ func (p *rabbit) drain(vhost, queue string) (all []stored) {
 	channel := p.channel(vhost)
 	for {
 		m, ok, err := channel.Get(queue, true)
-		must(p.t, err)
+		harness.Must(p.t, err)
 		if !ok {
 			return all
 		}
@@ -89,22 +90,22 @@ func (p *rabbit) test(t *testing.T) {
 	channel := p.channel("/")
 	_, err := channel.QueueDeclare("full", true, false, false, false,
 		amqp.Table{"x-max-length": 0, "x-overflow": "reject-publish"})
-	must(t, err)
+	harness.Must(t, err)
 	refuses(t, url("amqp", p.port, "?key=full"), "did not accept")
 	refuses(t, url("amqp", p.port, "?key=missing"), "no queue gets")
 	refuses(t, url("amqp", p.port, "?exchange=missing"), "no exchange 'missing'")
 	refuses(t, url("amqp", p.port, "missing?key=events"), "vhost")
 
 	_, err = channel.QueueDeclare("mqtt", true, false, false, false, nil)
-	must(t, err)
-	must(t, channel.QueueBind("mqtt", "events.s3", "amq.topic", false, nil))
+	harness.Must(t, err)
+	harness.Must(t, channel.QueueBind("mqtt", "events.s3", "amq.topic", false, nil))
 	takes(t, url("mqtt", p.mqtt, "events/s3"), "k")
 	if got := p.drain("/", "mqtt"); len(got) != 1 || !strings.HasPrefix(string(got[0].body), `{"Records"`) {
 		t.Errorf("by MQTT 3.1.1 came %q", got)
 	}
 	testLogin(t, url("mqtt", p.mqtt, "events/s3"))
 
-	must(t, p.call(`rabbit_auth_backend_internal:set_permissions(<<"`+user+
+	harness.Must(t, p.call(`rabbit_auth_backend_internal:set_permissions(<<"`+user+
 		`">>, <<"/">>, <<".*">>, <<"^amq.default$">>, <<".*">>, <<"test">>)`))
 	refuses(t, url("amqp", p.port, "?exchange=amq.topic&key=events.s3"), "ACCESS_REFUSED")
 	if try(t, url("mqtt", p.mqtt, "events/s3"), time.Second) == nil { // the broker stays silent
@@ -112,7 +113,7 @@ func (p *rabbit) test(t *testing.T) {
 	}
 	takes(t, url("amqp", p.port, "%2F?key=events"), "k")
 
-	must(t, p.call("vm_memory_monitor:set_vm_memory_high_watermark(0.0001)"))
+	harness.Must(t, p.call("vm_memory_monitor:set_vm_memory_high_watermark(0.0001)"))
 	for patience := 100 * time.Millisecond; ; patience *= 2 {
 		err := try(t, url("amqp", p.port, "?key=events"), patience)
 		if err != nil && strings.Contains(err.Error(), "low on memory") {

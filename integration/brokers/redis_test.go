@@ -6,9 +6,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/gomodule/redigo/redis"
+
+	"ostor/integration/internal/harness"
 )
 
 // startRedis returns a running Redis that logs each write, and a function that sends a command.
@@ -18,19 +19,18 @@ func startRedis(t *testing.T, args ...string) (p *process, do func(command strin
 		"--tls-port", strconv.Itoa(p.tls), "--tls-cert-file", certificate, "--tls-key-file", certificate,
 		"--tls-auth-clients", "no", "--dir", p.dir, "--appendonly", "yes",
 		"--user", user, "on", ">" + secret, "~*", "&events", "+@all"}, args...)
-	must(t, p.start())
+	harness.Must(t, p.start())
 	return p, func(command string, args ...any) (any, error) {
 		c, err := redis.Dial("tcp", p.address(), redis.DialUsername(user), redis.DialPassword(secret),
 			redis.DialDatabase(2))
-		must(t, err)
+		harness.Must(t, err)
 		defer func() { _ = c.Close() }()
-		for { // after a start, Redis reads its file first
-			reply, err := c.Do(command, args...)
-			if err == nil || !strings.HasPrefix(err.Error(), "LOADING") {
-				return reply, err
-			}
-			time.Sleep(10 * time.Millisecond)
-		}
+		var reply any
+		harness.Within(patience).Until(t, "Redis to read its file", func() bool {
+			reply, err = c.Do(command, args...)
+			return err == nil || !strings.HasPrefix(err.Error(), "LOADING")
+		})
+		return reply, err
 	}
 }
 
@@ -38,7 +38,7 @@ func redisList(t *testing.T) *broker {
 	p, do := startRedis(t)
 	read := func(int) (all []stored) {
 		list, err := redis.ByteSlices(do("LRANGE", "events", 0, -1))
-		must(t, err)
+		harness.Must(t, err)
 		for _, body := range list {
 			all = append(all, stored{string(body), body}) // a list has no place for ids
 		}
@@ -50,7 +50,7 @@ func redisList(t *testing.T) *broker {
 			refuses(t, url("redis", p.port, "2?channel=denied"), "NOPERM")
 			refuses(t, url("redis", p.port, "99?list=events"), "out of range")
 			_, err := do("CONFIG", "SET", "maxmemory", 1)
-			must(t, err)
+			harness.Must(t, err)
 			refuses(t, url("redis", p.port, "2?list=events"), "OOM")
 			replica, _ := startRedis(t, "--replicaof", "127.0.0.1", strconv.Itoa(p.port), "--masterauth", "wrong")
 			refuses(t, url("redis", replica.port, "2?list=events"), "READONLY")
@@ -64,10 +64,10 @@ func redisStream(t *testing.T) *broker {
 	return &broker{url: url("rediss", p.tls, "2?stream=events"), plain: url("redis", p.port, "2?stream=events"),
 		start: p.start, stop: p.stop, read: func(int) (all []stored) {
 			list, err := redis.Values(do("XRANGE", "events", "-", "+"))
-			must(t, err)
+			harness.Must(t, err)
 			for _, entry := range list { // its id, and its fields with their values
 				fields, err := redis.StringMap(entry.([]any)[1], nil)
-				must(t, err)
+				harness.Must(t, err)
 				all = append(all, stored{fields["message-id"], []byte(fields["event"])})
 			}
 			return all

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
-	"net"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"ostor/gateway/account"
 	"ostor/gateway/notify"
+	"ostor/integration/internal/harness"
 )
 
 // outcome is what became of some events.
@@ -35,7 +35,7 @@ func deliver(t *testing.T, url, secret string, keys ...string) outcome {
 	if !strings.Contains(url, "@") {
 		target.Secret = ""
 	}
-	must(t, notify.Check(&target))
+	harness.Must(t, notify.Check(&target))
 	sender, bucket := senderWith(t, target, notify.Options{Now: time.Now, Metrics: metrics,
 		Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	var changes []notify.Change
@@ -43,11 +43,11 @@ func deliver(t *testing.T, url, secret string, keys ...string) outcome {
 		changes = append(changes, notify.Change{Event: "ObjectCreated:Put", Key: key})
 	}
 	left, err := sender.Deliver(t.Context(), bucket, changes)
-	must(t, err)
+	harness.Must(t, err)
 	sender.Close()
 	o := outcome{left: left, log: log.String()}
 	families, err := metrics.Gather()
-	must(t, err)
+	harness.Must(t, err)
 	for _, f := range families {
 		for _, m := range f.Metric {
 			if m.Label[0].GetValue() == "failed" {
@@ -112,9 +112,7 @@ func testLogin(t *testing.T, url string) {
 // certificate does not name localhost.
 func testHosts(t *testing.T, url string) {
 	t.Helper()
-	broken, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer broken.Close()
+	broken := harness.Listen(t, "127.0.0.1")
 	go func() {
 		for c, err := broken.Accept(); err == nil; c, err = broken.Accept() {
 			c.Close()

@@ -17,10 +17,11 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go"
+
+	"ostor/integration/internal/harness"
 )
 
 const (
@@ -62,12 +63,9 @@ type wait struct {
 	failed  error // the error of a request that never succeeded
 }
 
-func newS3(endpoint, access, secret string) *awss3.Client {
-	return awss3.New(awss3.Options{
-		BaseEndpoint: &endpoint, Region: "us-east-1", UsePathStyle: true, Retryer: aws.NopRetryer{},
-		Credentials: credentials.NewStaticCredentialsProvider(access, secret, ""),
-		HTTPClient:  &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: writers + readers}},
-	})
+func newS3(endpoint string, keys harness.Keys) *awss3.Client {
+	return harness.SDK(endpoint, keys, harness.NoRetries,
+		harness.Over(&http.Transport{MaxIdleConnsPerHost: writers + readers}, 0))
 }
 
 // startLoad starts the clients. Each round has other random choices and keys.
@@ -264,7 +262,7 @@ var errBrokenOff = errors.New("the reply broke off")
 
 // damaged reports whether a read failed for good, and not only with 503.
 func damaged(err error) bool {
-	return status(err) == http.StatusInternalServerError || errors.Is(err, errBrokenOff)
+	return harness.Status(err) == http.StatusInternalServerError || errors.Is(err, errBrokenOff)
 }
 
 // get reads an object and checks it.
@@ -272,7 +270,7 @@ func get(ctx context.Context, s3 *awss3.Client, l *ledger, key, when string) err
 	before := l.begin(key)
 	out, err := s3.GetObject(ctx, &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
 	var seen content
-	if status(err) != http.StatusNotFound {
+	if harness.Status(err) != http.StatusNotFound {
 		if err != nil {
 			return err
 		}
@@ -291,15 +289,12 @@ func get(ctx context.Context, s3 *awss3.Client, l *ledger, key, when string) err
 func list(ctx context.Context, s3 *awss3.Client, l *ledger, when string) error {
 	before := l.begin("")
 	seen := map[string]content{}
-	for p := awss3.NewListObjectsV2Paginator(s3, &awss3.ListObjectsV2Input{Bucket: &bucket,
-		MaxKeys: aws.Int32(100)}); p.HasMorePages(); {
-		page, err := p.NextPage(ctx)
-		if err != nil {
-			return err
-		}
-		for _, o := range page.Contents {
-			seen[*o.Key] = content{etag: strings.Trim(*o.ETag, `"`), size: int(*o.Size)}
-		}
+	listed, err := harness.Objects(ctx, s3, &awss3.ListObjectsV2Input{Bucket: &bucket, MaxKeys: aws.Int32(100)})
+	if err != nil {
+		return err
+	}
+	for _, o := range listed {
+		seen[*o.Key] = content{etag: strings.Trim(*o.ETag, `"`), size: int(*o.Size)}
 	}
 	for key := range before {
 		if _, ok := seen[key]; !ok {
@@ -371,26 +366,18 @@ func sum(b []byte) string {
 // brief shortens an error of the client.
 func brief(err error) error {
 	if e := smithy.APIError(nil); errors.As(err, &e) {
-		return fmt.Errorf("status %d %s", status(err), e.ErrorCode())
+		return fmt.Errorf("status %d %s", harness.Status(err), e.ErrorCode())
 	}
 	return err
 }
 
-// status returns the HTTP status of an error, or 0 if there was no reply.
-func status(err error) int {
-	var re interface{ HTTPStatusCode() int }
-	if errors.As(err, &re) {
-		return re.HTTPStatusCode()
-	}
-	return 0
-}
-
 // makeBucket creates the bucket of all clients. The gateway may still be starting.
-func makeBucket(ctx context.Context, s3 *awss3.Client) (err error) {
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
-		if _, err = s3.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &bucket}); err == nil {
-			return nil
-		}
+func makeBucket(ctx context.Context, s3 *awss3.Client) error {
+	if err := harness.Within(patience).Every(200*time.Millisecond).Retry(ctx, func() error {
+		_, err := s3.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &bucket})
+		return err
+	}); err != nil {
+		return fmt.Errorf("create the bucket: %w", err)
 	}
-	return fmt.Errorf("create the bucket: %w", err)
+	return nil
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
 )
 
 // pause is the time under load before a fault, and between its steps.
@@ -121,16 +123,16 @@ func (c *cluster) takeover(from *host) error {
 }
 
 // serves waits until the gateway of a host answers.
-func (c *cluster) serves(h *host) (err error) {
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
+func (c *cluster) serves(h *host) error {
+	if err := harness.Within(patience).Every(200*time.Millisecond).Retry(context.Background(), func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), replyTimeout)
-		_, err = c.gateways[h.number].HeadBucket(ctx, &awss3.HeadBucketInput{Bucket: &bucket})
-		cancel()
-		if err == nil {
-			return nil
-		}
+		defer cancel()
+		_, err := c.gateways[h.number].HeadBucket(ctx, &awss3.HeadBucketInput{Bucket: &bucket})
+		return err
+	}); err != nil {
+		return fmt.Errorf("host %d does not serve again within %v: %w", h.number+1, patience, brief(err))
 	}
-	return fmt.Errorf("host %d does not serve again within %v: %w", h.number+1, patience, brief(err))
+	return nil
 }
 
 // victim waits until all servers are active. It returns the host with most of them, and the other
@@ -176,14 +178,11 @@ func (c *cluster) startReaders() error {
 	}
 	begin := time.Now()
 	for _, h := range c.hosts {
-		for {
-			if _, err := h.machine.run(hang, "test", "-e", h.local+"/read"); err == nil {
-				break
-			}
-			if time.Since(begin) > patience {
-				return fmt.Errorf("%w: host %d cannot read all files within %v", errFileSystem, h.number+1, patience)
-			}
-			time.Sleep(rest)
+		if !harness.Within(patience - time.Since(begin)).Every(rest).Reached(func() bool {
+			_, err := h.machine.run(hang, "test", "-e", h.local+"/read")
+			return err == nil
+		}) {
+			return fmt.Errorf("%w: host %d cannot read all files within %v", errFileSystem, h.number+1, patience)
 		}
 	}
 	say("all files were read once, in %.0f s", time.Since(begin).Seconds())

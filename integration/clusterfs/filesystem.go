@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"ostor/integration/internal/harness"
 )
 
 //go:embed ceph.sh gluster.sh moosefs.sh nfs.sh
@@ -143,10 +145,8 @@ func (fs *filesystem) remount(host int) error {
 	if err := fs.release(host); err != nil {
 		return fmt.Errorf("%w: unmount: %w", errFileSystem, err)
 	}
-	for begin := time.Now(); threads(pid) > 1; time.Sleep(100 * time.Millisecond) { // a zombie has one
-		if time.Since(begin) > hang {
-			return fmt.Errorf("%w: the client of host %d cannot be killed", errFileSystem, host+1)
-		}
+	if !harness.Within(hang).Reached(func() bool { return threads(pid) <= 1 }) { // a zombie has one
+		return fmt.Errorf("%w: the client of host %d cannot be killed", errFileSystem, host+1)
 	}
 	if err := fs.script(patience, "mount_host", fs.mount(host)); err != nil {
 		return err

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
 )
 
 // hosts is the number of hosts.
@@ -139,18 +141,15 @@ func startCluster(fs *filesystem, bin string, log *os.File) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	var user struct {
-		AWSAccessKeys []struct{ AWSAccessKeyId, AWSSecretAccessKey string }
-	}
-	if err := json.Unmarshal([]byte(out), &user); err != nil || len(user.AWSAccessKeys) == 0 {
-		return nil, fmt.Errorf("create-user printed %q: %w", out, err)
+	user, err := harness.ParseUser(out)
+	if err != nil {
+		return nil, err
 	}
 	for _, h := range c.hosts {
 		if h.id, err = h.machine.run(time.Minute, "cat", h.local+"/host-id"); err != nil {
 			return nil, err
 		}
-		k := user.AWSAccessKeys[0]
-		c.gateways = append(c.gateways, newS3("http://"+h.address(), k.AWSAccessKeyId, k.AWSSecretAccessKey))
+		c.gateways = append(c.gateways, newS3("http://"+h.address(), user.Keys))
 	}
 	return c, nil
 }
@@ -179,15 +178,16 @@ func (c *cluster) services(from *host) ([]service, error) {
 func (c *cluster) await(what string, ok func([]service) bool) error {
 	var all []service
 	var err error
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(2 * rest) {
+	inactive := func(s service) bool { return s.Status != "ACTIVE" }
+	if harness.Within(patience).Every(2 * rest).Reached(func() bool {
 		for _, h := range c.hosts {
 			if all, err = c.services(h); err == nil {
 				break
 			}
 		}
-		if err == nil && ok(all) && !slices.ContainsFunc(all, func(s service) bool { return s.Status != "ACTIVE" }) {
-			return nil
-		}
+		return err == nil && ok(all) && !slices.ContainsFunc(all, inactive)
+	}) {
+		return nil
 	}
 	return fmt.Errorf("%v after %s not all servers are active: %+v, %w", patience, what, all, err)
 }

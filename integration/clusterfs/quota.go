@@ -11,6 +11,8 @@ import (
 	"time"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
 )
 
 const (
@@ -90,7 +92,7 @@ func (ld *load) putZeroes(key string, size int) (full bool, err error) {
 	err = ld.repeat(new(wait), 0, func(ctx context.Context, s3 *awss3.Client) error {
 		in := &awss3.PutObjectInput{Bucket: &bucket, Key: &key, Body: bytes.NewReader(body)}
 		_, err := s3.PutObject(ctx, in)
-		if full = status(err) == http.StatusInsufficientStorage; full {
+		if full = harness.Status(err) == http.StatusInsufficientStorage; full {
 			return nil
 		}
 		return err

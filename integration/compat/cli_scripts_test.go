@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/internal/longtest"
 )
@@ -208,7 +209,7 @@ func cliServices(s *cliSession) {
 	for _, stop := range slices.Backward(stops) {
 		stop()
 	}
-	s.vars["FREE"] = cliFreeAddress(s.t)
+	s.vars["FREE"] = harness.FreeAddress(s.t)
 	s.start("ostor-agentd --gateway $FREE")
 	s.await("ostor-ctl agent-status", "ACTIVE", 3)
 	s.shape("ostor-ctl agent-status $DIR", "type", "status", "svc_id")

@@ -1,8 +1,6 @@
 package compat
 
 import (
-	"bufio"
-	"bytes"
 	"crypto/hmac"
 	"crypto/sha1"
 	"encoding/base64"
@@ -10,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -22,6 +19,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ostor/integration/internal/harness"
 )
 
 // cliSession runs command lines with the programs of one version, and keeps what they print. In a
@@ -51,11 +50,7 @@ type cliOutput struct {
 }
 
 func newCLISession(t *testing.T, v *cliVersion) *cliSession {
-	tmp, err := os.MkdirTemp("", "compat") // short enough for sockets
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(tmp) })
+	tmp := harness.ShortDir(t)
 	return &cliSession{t: t, version: v,
 		vars: map[string]string{"TMP": tmp, "DIR": tmp + "/store", "VOLUME": "0100000000000001",
 			"NS": "0800000000000000", "NS1": "0800000000000001", "OS": "1000000000000000"},
@@ -153,41 +148,27 @@ func (s *cliSession) fails(line string) {
 // await runs a line until its output has a text so many times.
 func (s *cliSession) await(line, text string, times int) {
 	s.t.Helper()
-	for pause, begin := 100*time.Millisecond, time.Now(); ; pause = min(2*pause, time.Second) {
-		time.Sleep(pause)
-		out := s.run(line)
-		if strings.Count(out.stdout, text) == times {
-			return
-		} else if time.Since(begin) > 3*time.Minute {
-			s.t.Fatalf("%s does not print %s %d times:\n%s%s", line, text, times, out.stdout, out.stderr)
+	harness.Within(3*time.Minute).Every(time.Second).For(s.t, line, func() error {
+		if out := s.run(line); strings.Count(out.stdout, text) != times {
+			return fmt.Errorf("it does not print %s %d times:\n%s%s", text, times, out.stdout, out.stderr)
 		}
-	}
+		return nil
+	})
 }
 
 // start starts a server, and returns its first line. stop ends it, and returns its log.
 func (s *cliSession) start(line string) (first cliOutput, stop func() string) {
 	s.t.Helper()
-	var log bytes.Buffer
-	cmd := s.command(line)
-	cmd.Stderr = &log
-	pipe, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	const patience = 10 * time.Minute
+	p := harness.Start(s.t, s.command(line), syscall.SIGTERM)
 	stop = sync.OnceValue(func() string {
-		cmd.Process.Signal(syscall.SIGTERM)
-		if err := cmd.Wait(); err != nil {
-			s.t.Errorf("%s: %v\n%s", line, err, &log)
+		if err := p.Stop(syscall.SIGTERM, patience); err != nil {
+			s.t.Errorf("%s: %v", line, err)
 		}
-		return log.String()
+		return p.Log()
 	})
 	s.t.Cleanup(func() { stop() })
-	if first.stdout, err = bufio.NewReader(pipe).ReadString('\n'); err != nil {
-		s.t.Fatalf("%s prints no line:\n%s", line, stop())
-	}
+	first.stdout = p.Ready(s.t, ".*", patience)[0] + "\n"
 	if strings.Contains(line, "--json") {
 		s.recordJSON(line, first, nil)
 	} else {
@@ -329,17 +310,11 @@ func (s *cliSession) send(method, resource, body string) (int, string) {
 func (s *cliSession) request(method, resource, body string, header http.Header) (int, string) {
 	s.t.Helper()
 	r, err := http.NewRequest(method, s.vars["ENDPOINT"]+resource, strings.NewReader(body))
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	harness.Must(s.t, err)
 	r.Header, r.Close = header, true
-	reply, err := http.DefaultClient.Do(r)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	defer reply.Body.Close()
-	text, _ := io.ReadAll(reply.Body)
-	return reply.StatusCode, string(text)
+	reply, err := harness.Exchange(http.DefaultTransport, r)
+	harness.Must(s.t, err)
+	return reply.Status, reply.Body
 }
 
 // put makes a bucket, an object or a configuration.
@@ -348,14 +323,4 @@ func (s *cliSession) put(resource, body string) {
 	if status, reply := s.send(http.MethodPut, resource, body); status != http.StatusOK {
 		s.t.Fatalf("PUT %s: %d %s", resource, status, reply)
 	}
-}
-
-func cliFreeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }

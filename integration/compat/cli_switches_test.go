@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"ostor/integration/internal/harness"
 	"ostor/internal/longtest"
 )
 
@@ -36,7 +37,7 @@ func cliSwitches(s *cliSession) {
 		s.t.Helper()
 		defer func(env []string) { s.env = env }(s.env)
 		s.env = append(strings.Fields(variables), s.env...)
-		s.vars["FREE"] = cliFreeAddress(s.t)
+		s.vars["FREE"] = harness.FreeAddress(s.t)
 		first, stop := s.start(line)
 		if s.vars["ENDPOINT"] = "http://" + s.vars["FREE"]; strings.HasPrefix(line, "ostor-agentd") {
 			s.await("ostor-ctl agent-status $DIR", "ACTIVE", 3)

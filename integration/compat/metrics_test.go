@@ -11,6 +11,7 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 
+	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/internal/longtest"
 )
@@ -133,17 +134,15 @@ func (c *metricComparison) run(t *testing.T, wiring string, old, now *metricStor
 		step.do(t, old)
 		step.do(t, now)
 		// Programs count some things after they have replied.
-		for end := time.Now().Add(metricPatience); ; time.Sleep(200 * time.Millisecond) {
+		harness.Within(metricPatience).Every(200*time.Millisecond).For(t, "equal metrics", func() error {
 			faults, excuses := c.compare(t, wiring, old, now, metricSteps[:i+1])
-			if len(faults) == 0 {
-				maps.Copy(c.used, excuses)
-				break
+			if len(faults) > 0 {
+				return fmt.Errorf("after the step %q, metrics differ from release %s:\n%s\n%s", step.name,
+					c.release.Version, strings.Join(faults, "\n"), metricAdvice)
 			}
-			if time.Now().After(end) {
-				t.Fatalf("after the step %q, metrics differ from those of %s:\n%s\n%s", step.name, c.release.Version,
-					strings.Join(faults, "\n"), metricAdvice)
-			}
-		}
+			maps.Copy(c.used, excuses)
+			return nil
+		})
 	}
 }
 

@@ -1,19 +1,14 @@
 package compat
 
 import (
-	"crypto/md5"
-	"encoding/base64"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"ostor/integration/internal/harness"
 )
 
 // metricStep is work after which TestMetrics compares.
@@ -39,7 +34,7 @@ var metricSteps = []metricStep{
 		s.request(t, 404, "HEAD /watched/missing", "")
 		s.request(t, 304, "GET /watched/1", "", "If-None-Match", "*")
 		anonymous, wrong := *s, *s
-		anonymous.keys, wrong.keys.SecretAccessKey = aws.Credentials{}, "wrong"
+		anonymous.keys, wrong.keys.SecretKey = harness.Keys{}, "wrong"
 		anonymous.request(t, 403, "HEAD /watched/0", "")
 		wrong.request(t, 403, "HEAD /watched", "")
 		s.request(t, 204, "DELETE /watched/3", "")
@@ -101,32 +96,17 @@ type metricReply struct {
 func (s *metricStore) request(t *testing.T, status int, line, body string, header ...string) metricReply {
 	t.Helper()
 	method, target, _ := strings.Cut(line, " ")
-	r, err := http.NewRequestWithContext(t.Context(), method, s.endpoint+target, strings.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
-	const payload = "UNSIGNED-PAYLOAD"
-	r.Header.Set("X-Amz-Content-Sha256", payload)
+	q := harness.Request{Method: method, URL: s.endpoint + target, Body: body, Keys: s.keys,
+		Header: []string{"X-Amz-Content-Sha256: UNSIGNED-PAYLOAD"}}
 	if body != "" {
-		sum := md5.Sum([]byte(body))
-		r.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
+		q.Header = append(q.Header, harness.ContentMD5(body))
 	}
 	if header != nil {
-		r.Header.Set(header[0], header[1])
+		q.Header = append(q.Header, header[0]+": "+header[1])
 	}
-	if s.keys.HasKeys() {
-		if err := v4.NewSigner().SignHTTP(t.Context(), s.keys, r, payload, "s3", "us-east-1", time.Now()); err != nil {
-			t.Fatal(err)
-		}
+	reply, err := q.Send(t.Context(), http.DefaultTransport)
+	if err != nil || reply.Status != status {
+		t.Fatalf("%s: %s: status %d, want %d: %v\n%.500s", s.bin, line, reply.Status, status, err, reply.Body)
 	}
-	resp, err := http.DefaultClient.Do(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	reply, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode != status {
-		t.Fatalf("%s: %s: %s, want %d: %v\n%.500s", s.bin, line, resp.Status, status, err, reply)
-	}
-	return metricReply{resp.Header, string(reply)}
+	return metricReply{reply.Header, reply.Body}
 }

@@ -1,25 +1,22 @@
 package compat
 
 import (
-	"bufio"
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
-	"net"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"ostor/gateway/sigv4"
+	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/internal/longtest"
 )
@@ -192,7 +189,7 @@ func (r apiReply) fields() map[string]bool {
 
 // apiServer is a running ostor serve with a new store.
 type apiServer struct {
-	Endpoint, AccessKey, SecretKey string
+	harness.Served
 
 	t       *testing.T
 	metrics string // socket
@@ -201,33 +198,12 @@ type apiServer struct {
 
 func startAPIServer(t *testing.T, bin string) *apiServer {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "ostor") // sockets need a short path
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := harness.ShortDir(t)
 	s := &apiServer{t: t, metrics: dir + "/metrics"}
 	cmd := exec.Command(filepath.Join(bin, "ostor"), "serve", dir+"/data", "--json", "--listen", "127.0.0.1:0",
 		"--profile", "safe", "--local-dir", dir+"/local", "--run-dir", dir+"/run", "--metrics", "unix:"+s.metrics)
-	var log strings.Builder
-	cmd.Env, cmd.Stderr = []string{"HOME=" + dir}, &log
-	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		cmd.Process.Kill()
-		if cmd.Wait(); s.Endpoint == "" {
-			t.Log(log.String())
-		}
-	})
-	line, _ := bufio.NewReader(out).ReadBytes('\n')
-	if err := json.Unmarshal(line, s); err != nil {
-		t.Fatalf("%s printed %q: %v", cmd, line, err)
-	}
+	cmd.Env = []string{"HOME=" + dir}
+	s.Served = harness.Start(t, cmd, syscall.SIGKILL).Served(t, 10*time.Minute)
 	return s
 }
 
@@ -256,23 +232,16 @@ func (s *apiServer) send(call apiCall) (reply apiReply, err error) {
 	transport := &http.Transport{DisableKeepAlives: true}
 	switch call.target {
 	case "/metrics":
-		transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
-			return net.Dial("unix", s.metrics)
-		}
+		transport = harness.UnixTransport(s.metrics)
 	case "/", "/-/healthy", "/-/ready":
 	default:
 		if err := sigv4.Sign(r, s.AccessKey, s.SecretKey, "us-east-1", time.Now()); err != nil {
 			return reply, err
 		}
 	}
-	response, err := transport.RoundTrip(r)
-	if err != nil {
-		return reply, err
-	}
-	defer response.Body.Close()
-	reply.status = response.StatusCode
-	reply.mediaType, _, _ = strings.Cut(response.Header.Get("Content-Type"), ";")
-	reply.body, err = io.ReadAll(response.Body)
+	got, err := harness.Exchange(transport, r)
+	reply.status, reply.body = got.Status, []byte(got.Body)
+	reply.mediaType, _, _ = strings.Cut(got.Header.Get("Content-Type"), ";")
 	var created struct{ ID string }
 	if call.method == "POST" && call.target == apiPrefix+"/users" && json.Unmarshal(reply.body, &created) == nil {
 		s.user = created.ID

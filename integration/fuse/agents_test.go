@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -21,6 +20,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/fsbackend/fstest/fusesim"
+	"ostor/integration/internal/harness"
 	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
@@ -38,25 +38,21 @@ type statusRow struct {
 // and three gateways.
 type agents struct {
 	*site
-	procs    []*process // by host
-	ids      []string   // by host
-	gateways []string   // by host: endpoint
+	procs    []*harness.Process // by host
+	ids      []string           // by host
+	gateways []string           // by host: endpoint
 }
 
 func newAgents(t *testing.T, mount ...string) *agents {
 	t.Helper()
-	a := &agents{site: newMounts(t, mount...), procs: make([]*process, 3), ids: make([]string, 3),
+	a := &agents{site: newMounts(t, mount...), procs: make([]*harness.Process, 3), ids: make([]string, 3),
 		gateways: make([]string, 3)}
-	var made struct{ Volume string }
-	if err := json.Unmarshal([]byte(a.run("ostor",
-		append([]string{"init"}, a.on(0, "--ns", "1", "--os", "3", "--json")...)...)), &made); err != nil {
-		t.Fatal(err)
-	}
+	made := a.init(a.on(0, "--ns", "1", "--os", "3"))
 	for h := range a.procs {
 		a.up(h)
 	}
 	a.settle("begin", func(rows []statusRow) bool { return len(rows) == 7 })
-	a.user(made.Volume, 0)
+	a.user(made.ID, 0)
 	a.s3 = a.client(a.gateways[0])
 	if _, err := a.s3.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}); err != nil {
 		t.Fatal(err)
@@ -70,10 +66,7 @@ func (a *agents) up(h int, more ...string) {
 	p := a.start("ostor-agentd", a.on(h, append([]string{"--gateway", "127.0.0.1:0", "--garbage-delay", "1s"},
 		more...)...)...)
 	a.procs[h] = p
-	a.t.Cleanup(func() {
-		a.signal(h, syscall.SIGCONT)
-		a.stop(p)
-	})
+	a.t.Cleanup(func() { a.signal(h, syscall.SIGCONT) })
 	a.await(p, time.Minute)
 	id, err := os.ReadFile(filepath.Join(a.path(fmt.Sprint("local", h)), "host-id"))
 	if err != nil {
@@ -95,45 +88,34 @@ func (a *agents) status(from int) (rows []statusRow) {
 // gateways.
 func (a *agents) settle(when string, ok func(rows []statusRow) bool) {
 	a.t.Helper()
-	var rows []statusRow
-	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
-		rows = a.status(0)
-		if ok(rows) && !slices.ContainsFunc(rows, func(r statusRow) bool { return r.Status != "ACTIVE" }) {
-			for _, r := range rows {
-				if h := slices.Index(a.ids, r.Host); r.Type == "S3GW" {
-					a.gateways[h] = r.Addrs[0]
-				}
-			}
-			return
+	harness.Within(3*time.Minute).Every(500*time.Millisecond).For(a.t, "all services "+when, func() error {
+		rows := a.status(0)
+		if !ok(rows) || slices.ContainsFunc(rows, func(r statusRow) bool { return r.Status != "ACTIVE" }) {
+			return fmt.Errorf("not everything is active: %+v", rows)
 		}
-	}
-	a.t.Fatalf("%s: not everything is active: %+v", when, rows)
+		for _, r := range rows {
+			if h := slices.Index(a.ids, r.Host); r.Type == "S3GW" {
+				a.gateways[h] = r.Addrs[0]
+			}
+		}
+		return nil
+	})
 }
 
 // children returns the processes that the agent of a host has started.
-func (a *agents) children(h int) (pids []int) {
-	parent := fmt.Sprintf("\nPPid:\t%d\n", a.procs[h].Process.Pid)
-	all, _ := filepath.Glob("/proc/[0-9]*/status")
-	for _, name := range all {
-		if b, err := os.ReadFile(name); err == nil && strings.Contains(string(b), parent) {
-			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(name)))
-			pids = append(pids, pid)
-		}
-	}
-	return pids
-}
+func (a *agents) children(h int) []int { return harness.Children(a.procs[h].Pid()) }
 
 // signal sends a signal to every process of a host. It stops the agent first, so that the agent
 // starts nothing meanwhile.
 func (a *agents) signal(h int, sig syscall.Signal) {
-	p := a.procs[h].Process
+	p := a.procs[h]
 	if sig != syscall.SIGCONT {
-		_ = p.Signal(syscall.SIGSTOP)
+		p.Signal(syscall.SIGSTOP)
 	}
 	for _, pid := range a.children(h) {
 		_ = syscall.Kill(pid, sig)
 	}
-	_ = p.Signal(sig)
+	p.Signal(sig)
 }
 
 // again starts an agent on a host without one.
@@ -187,7 +169,7 @@ func (r *reader) work(ctx context.Context, s3 *awss3.Client, keys []string, rng 
 				r.reads++
 				break
 			}
-			if status(err) != http.StatusServiceUnavailable {
+			if harness.Status(err) != http.StatusServiceUnavailable {
 				r.odd = append(r.odd, fmt.Sprintf("get %s: %v", key, err))
 			}
 			time.Sleep(50 * time.Millisecond)
@@ -312,17 +294,13 @@ func (a *agents) loseHost(victim int, lose, heal func()) {
 // settleElsewhere waits until every server is active on a host that was not lost.
 func (a *agents) settleElsewhere(victim, from int) {
 	a.t.Helper()
-	var rows []statusRow
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
-		rows = a.status(from)
-		if !slices.ContainsFunc(rows, func(r statusRow) bool {
-			return r.Type != "S3GW" &&
-				(r.Host == a.ids[victim] || r.Status != "ACTIVE")
-		}) {
-			return
+	left := func(r statusRow) bool { return r.Type != "S3GW" && (r.Host == a.ids[victim] || r.Status != "ACTIVE") }
+	harness.Within(2*time.Minute).Every(500*time.Millisecond).For(a.t, "the takeover", func() error {
+		if rows := a.status(from); slices.ContainsFunc(rows, left) {
+			return fmt.Errorf("not everything was taken over: %+v", rows)
 		}
-	}
-	a.t.Fatalf("not everything was taken over: %+v", rows)
+		return nil
+	})
 }
 
 // TestInitSurvivesPowerCut cuts the power directly after ostor init. The name of the directory was

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ostor/fsbackend/fstest/fusesim"
+	"ostor/integration/internal/harness"
 )
 
 // TestCtl uses ostor-fuse as an administrator does: mounts, faults and exit codes.
@@ -30,7 +31,6 @@ func TestCtl(t *testing.T) {
 	}
 	sim := s.start("ostor-fuse", "--source", s.path("source"), "--control", s.path("control"), "--no-punch-hole",
 		s.path("host0"), s.path("host1"))
-	t.Cleanup(func() { s.stop(sim) })
 	if line := s.await(sim, time.Minute); line != "ready "+s.path("host0")+" "+s.path("host1") {
 		t.Errorf("it says %q", line)
 	}
@@ -64,9 +64,8 @@ func TestCtl(t *testing.T) {
 		1: {"ctl", "--control", s.path("control"), "freeze", "--host", "7"},
 		2: {"ctl", "--control", s.path("control"), "dance", "--host", "0"},
 	} {
-		var exit *exec.ExitError
-		if out, err := exec.Command(filepath.Join(s.bin, "ostor-fuse"), args...).CombinedOutput(); !errors.As(err,
-			&exit) || exit.ExitCode() != want {
+		out, err := exec.Command(filepath.Join(s.bin, "ostor-fuse"), args...).CombinedOutput()
+		if harness.ExitCode(err) != want {
 			t.Errorf("%v: %v, want exit code %d; it says %s", args, err, want, out)
 		}
 	}

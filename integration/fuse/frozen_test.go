@@ -5,7 +5,6 @@ package fuse
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -22,6 +21,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"ostor/fsbackend/fstest/fusesim"
+	"ostor/integration/internal/harness"
 )
 
 // waits says how long clients waited for replies while a service was frozen.
@@ -56,29 +56,19 @@ func BenchmarkBoundFrozen(b *testing.B) {
 
 // newProcesses starts a name server, two object servers and a gateway on a plain directory, without
 // agents.
-func newProcesses(t testing.TB) (s *timedSite, objects []*process) {
+func newProcesses(t testing.TB) (s *timedSite, objects []*harness.Process) {
 	t.Helper()
 	s = &timedSite{site: bare(t)}
 	if err := os.Mkdir(s.path("host0"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	var made struct {
-		Volume                     string
-		NameServers, ObjectServers []string
-	}
 	// leases are longer than the pauses of the test
 	safe := func(args ...string) []string { return append(s.on(0, args...), "--profile", "safe") }
-	if err := json.Unmarshal([]byte(s.run("ostor",
-		append([]string{"init"}, safe("--ns", "1", "--os", "2", "--json")...)...)), &made); err != nil {
-		t.Fatal(err)
-	}
+	made := s.init(safe("--ns", "1", "--os", "2"))
 	s.name = made.NameServers[0]
-	begin := func(name string, args ...string) *process {
+	begin := func(name string, args ...string) *harness.Process {
 		p := s.start(name, safe(args...)...)
-		t.Cleanup(func() {
-			_ = p.Process.Signal(syscall.SIGCONT)
-			s.stop(p)
-		})
+		t.Cleanup(func() { p.Signal(syscall.SIGCONT) })
 		return p
 	}
 	for _, id := range made.ObjectServers {
@@ -88,7 +78,7 @@ func newProcesses(t testing.TB) (s *timedSite, objects []*process) {
 	for _, p := range append(objects, s.services[s.name]) {
 		s.await(p, time.Minute)
 	}
-	s.user(made.Volume, 0)
+	s.user(made.ID, 0)
 	gw := begin("ostor-s3gw", "--listen", "127.0.0.1:0")
 	s.s3 = s.client(strings.TrimPrefix(s.await(gw, time.Minute), "ready "))
 	if _, err := s.s3.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}); err != nil {
@@ -182,22 +172,20 @@ func frozenObjectServer(t testing.TB) waits {
 	if written < 38 {
 		t.Errorf("%d of 40 writes succeeded, want nearly all", written)
 	}
-	_ = objects[0].Process.Signal(syscall.SIGCONT)
+	objects[0].Signal(syscall.SIGCONT)
 	s.again(lost)
 	return s.waits
 }
 
 // freeze stops a process and waits until all its threads have stopped. kill(2) does not wait for
 // running threads, and one of them could still answer a request.
-func freeze(t testing.TB, p *process) {
+func freeze(t testing.TB, p *harness.Process) {
 	t.Helper()
-	if err := p.Process.Signal(syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
-	for begin := time.Now(); ; time.Sleep(time.Millisecond) {
-		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.Process.Pid))
+	p.Signal(syscall.SIGSTOP)
+	harness.Within(time.Minute).Every(time.Millisecond).For(t, "SIGSTOP", func() error {
+		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.Pid()))
 		if err != nil || len(threads) == 0 {
-			t.Fatalf("no threads of process %d: %v", p.Process.Pid, err)
+			t.Fatalf("no threads of process %d: %v", p.Pid(), err)
 		}
 		stopped := 0
 		for _, name := range threads {
@@ -206,13 +194,11 @@ func freeze(t testing.TB, p *process) {
 				stopped++
 			}
 		}
-		if stopped == len(threads) {
-			return
+		if stopped < len(threads) {
+			return fmt.Errorf("%d of %d threads stopped", stopped, len(threads))
 		}
-		if time.Since(begin) > time.Minute {
-			t.Fatalf("%d of %d threads stopped", stopped, len(threads))
-		}
-	}
+		return nil
+	})
 }
 
 // again waits until all keys can be read.
@@ -220,15 +206,10 @@ func (s *timedSite) again(keys []string) {
 	s.t.Helper()
 	begin := time.Now()
 	for _, key := range keys {
-		for {
-			if _, ok := s.timedGet(key); ok {
-				break
-			}
-			if time.Since(begin) > time.Minute {
-				s.t.Fatalf("%s cannot be read a minute after the server woke up", key)
-			}
-			time.Sleep(100 * time.Millisecond)
-		}
+		harness.Within(time.Minute-time.Since(begin)).Until(s.t, key+" after the server woke up", func() bool {
+			_, ok := s.timedGet(key)
+			return ok
+		})
 	}
 	s.t.Logf("all read again after %v", time.Since(begin))
 }
@@ -280,22 +261,19 @@ func frozenNameServer(t testing.TB) waits {
 			s.waits.later = append(s.waits.later, took)
 		}
 	}
-	_ = s.services[s.name].Process.Signal(syscall.SIGCONT)
-	for begin := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		if _, ok := s.timedPut("k", 100); ok {
-			return s.waits
-		}
-		if time.Since(begin) > time.Minute {
-			t.Fatal("no write a minute after the name server woke up")
-		}
-	}
+	s.services[s.name].Signal(syscall.SIGCONT)
+	harness.Within(time.Minute).Until(t, "a write after the name server woke up", func() bool {
+		_, ok := s.timedPut("k", 100)
+		return ok
+	})
+	return s.waits
 }
 
 // TestThreeCopies runs the store on three copies (user.vstorage.replicas=3) and loses the disks of
 // two hosts. All objects must be readable, and writes must go on.
 func TestThreeCopies(t *testing.T) {
 	t.Parallel()
-	root := shortTemp(t)
+	root := harness.ShortDir(t)
 	var stores []string
 	for i := range 3 {
 		dir := fmt.Sprintf("%s/store%d", root, i)

@@ -18,6 +18,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/fsbackend/fstest/fusesim"
+	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
 	"ostor/internal/testseed"
 )
@@ -35,7 +36,7 @@ const killed = -1
 // These are the faults of a host.
 type ending struct {
 	name  string
-	fault func(s *site, host int, p *process)
+	fault func(s *site, host int, p *harness.Process)
 	heal  func(s *site, host int)
 	exit  int // exit codes of the old owner
 }
@@ -43,15 +44,16 @@ type ending struct {
 func endings() []ending {
 	boot := func(s *site, host int) { s.do(fusesim.Request{Do: "boot", Host: host}) }
 	heal := func(s *site, host int) { s.do(fusesim.Request{Do: "heal", Host: host}) }
-	kill := func(p *process) { _ = p.Process.Signal(syscall.SIGKILL) }
+	kill := func(p *harness.Process) { p.Signal(syscall.SIGKILL) }
 	return []ending{
-		{"kill", func(_ *site, _ int, p *process) { kill(p) }, heal, killed},
-		{"freeze", func(s *site, host int, _ *process) {
+		{"kill", func(_ *site, _ int, p *harness.Process) { kill(p) }, heal, killed},
+		{"freeze", func(s *site, host int, _ *harness.Process) {
 			s.do(fusesim.Request{Do: "freeze", Host: host, Locks: "drop"})
 		}, heal, 3},
-		{"partition", func(s *site, host int, _ *process) { s.do(fusesim.Request{Do: "partition", Host: host}) }, heal,
-			3},
-		{"power cut", func(s *site, host int, p *process) {
+		{"partition", func(s *site, host int, _ *harness.Process) {
+			s.do(fusesim.Request{Do: "partition", Host: host})
+		}, heal, 3},
+		{"power cut", func(s *site, host int, p *harness.Process) {
 			s.do(fusesim.Request{Do: "power", Host: host, Keep: fusesim.KeepSome, Seed: seed})
 			kill(p)
 		}, boot, killed},
@@ -96,7 +98,7 @@ func (c *client) work(ctx context.Context) {
 		_, err := c.s3.PutObject(rctx, &awss3.PutObjectInput{Bucket: &bucket, Key: &key, Body: bytes.NewReader(value)})
 		cancel()
 		c.longest = max(c.longest, time.Since(begin))
-		switch code := status(err); {
+		switch code := harness.Status(err); {
 		case err == nil:
 			c.values[key] = [][]byte{value}
 			c.acks = append(c.acks, time.Now())
@@ -124,11 +126,12 @@ func (c *client) check(ctx context.Context, t testing.TB, s *site, when string) 
 	t.Helper()
 	end := time.Now().Add(30 * time.Second)
 	for key, allowed := range c.values {
-		got, err := s.get(ctx, key)
-		for status(err) == http.StatusServiceUnavailable && time.Now().Before(end) {
-			time.Sleep(100 * time.Millisecond)
+		var got []byte
+		var err error
+		harness.Within(time.Until(end)).Reached(func() bool {
 			got, err = s.get(ctx, key)
-		}
+			return harness.Status(err) != http.StatusServiceUnavailable
+		})
 		if err != nil {
 			t.Errorf("%s: get %s: %v", when, key, err)
 			continue
@@ -266,16 +269,16 @@ func longestGap(clients []*client, begin time.Time) (gap time.Duration, after in
 }
 
 // waitEnd waits for the end of the old owner and checks its exit code.
-func waitEnd(t testing.TB, e ending, old *process) {
+func waitEnd(t testing.TB, e ending, old *harness.Process) {
 	t.Helper()
 	select {
-	case <-old.ended:
+	case <-old.Ended():
 	case <-time.After(time.Minute):
 		t.Fatal("the old owner is still there")
 	}
 	// it can notice the loss of its mount before the signal
-	if got := old.ProcessState.ExitCode(); got != e.exit && !(e.exit == killed && got == 3) {
-		t.Errorf("the old owner ended with %v (code %d), want code %d: %s", old.ProcessState, got, e.exit,
-			old.log.String())
+	if got := old.Cmd.ProcessState.ExitCode(); got != e.exit && !(e.exit == killed && got == 3) {
+		t.Errorf("the old owner ended with %v (code %d), want code %d: %s", old.Cmd.ProcessState, got, e.exit,
+			old.Log())
 	}
 }

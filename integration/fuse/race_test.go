@@ -18,6 +18,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
 )
 
 const (
@@ -149,7 +151,7 @@ func (r *race) refused() int {
 
 // outcome converts the error of a change to an output.
 func (r *race) outcome(err error, conditional bool) int {
-	switch code := status(err); {
+	switch code := harness.Status(err); {
 	case err == nil:
 		return 0
 	case conditional && (code == http.StatusPreconditionFailed || code == http.StatusNotFound):
@@ -218,7 +220,7 @@ func (r *race) one(ctx context.Context, id int, s3 *awss3.Client, rng *rand.Rand
 // get returns the value of a key, 0 for no object, or noAnswer.
 func (r *race) get(ctx context.Context, s3 *awss3.Client, key string) (value int, tag string, err error) {
 	out, err := s3.GetObject(ctx, &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
-	if status(err) == http.StatusNotFound {
+	if harness.Status(err) == http.StatusNotFound {
 		return 0, "", nil
 	}
 	if err == nil {

@@ -4,9 +4,9 @@ package fuse
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +20,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/fsbackend"
+	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
 	"ostor/nameserver/replica"
 )
@@ -50,15 +51,14 @@ func TestOneNameServerAway(t *testing.T) {
 		case "frozen":
 			freeze(t, p)
 		default:
-			_ = p.Process.Kill()
-			<-p.ended
+			p.Kill()
 		}
 		began := time.Now()
 		a.work(how)
 		t.Logf("%s: all done in %v", how, time.Since(began))
 		switch how {
 		case "frozen":
-			_ = p.Process.Signal(syscall.SIGCONT)
+			p.Signal(syscall.SIGCONT)
 		case "destroyed":
 			a.destroy(users)
 			a.run("ostor-ctl", a.command("restore", "--service", users.String(), "--input", backup)...)
@@ -72,8 +72,7 @@ func TestOneNameServerAway(t *testing.T) {
 		if id != users {
 			a.settle()
 			p := a.services[id.String()]
-			_ = p.Process.Kill()
-			<-p.ended
+			p.Kill()
 			a.work(id.String())
 			a.name(id.String())
 			a.work("after " + id.String())
@@ -88,16 +87,12 @@ func newOneAway(t *testing.T) *oneAway {
 		t.Fatal(err)
 	}
 	a.flags = a.on(0)
-	var made struct{ Volume string }
-	out := a.run("ostor", append([]string{"init"}, a.on(0, "--ns", "3", "--os", "1", "--json")...)...)
-	if err := json.Unmarshal([]byte(out), &made); err != nil {
-		t.Fatal(err)
-	}
+	made := a.init(a.on(0, "--ns", "3", "--os", "1"))
 	mount, err := fsbackend.NewOS(a.flags[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, err := cluster.ParseID(made.Volume)
+	id, err := cluster.ParseID(made.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,9 +104,8 @@ func newOneAway(t *testing.T) *oneAway {
 	for _, id := range a.volume.Names {
 		a.name(id.String())
 	}
-	a.user(made.Volume, 0)
+	a.user(made.ID, 0)
 	gw := a.start("ostor-s3gw", a.on(0, "--listen", "127.0.0.1:0")...)
-	t.Cleanup(func() { a.stop(gw) })
 	a.s3 = a.client(strings.TrimPrefix(a.await(gw, time.Minute), "ready "))
 	return a
 }
@@ -121,7 +115,7 @@ func newOneAway(t *testing.T) *oneAway {
 // old.
 func (a *oneAway) settle() {
 	a.t.Helper()
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+	harness.Within(time.Minute).Until(a.t, "all records on two name servers", func() bool {
 		two := 0
 		for _, id := range a.volume.Names {
 			entries, _ := os.ReadDir(filepath.Join(a.flags[0], replica.Dir, id.String()))
@@ -134,18 +128,15 @@ func (a *oneAway) settle() {
 				two++
 			}
 		}
-		if two == len(a.volume.Names) {
-			return
-		}
-	}
-	a.t.Fatal("some records are on one name server only")
+		return two == len(a.volume.Names)
+	})
 }
 
 // name starts a name server.
 func (a *oneAway) name(id string) {
 	a.t.Helper()
 	p := a.serve(0, id, "--takeover", "--profile", "safe") // its lease must outlast a freeze
-	a.t.Cleanup(func() { _ = p.Process.Signal(syscall.SIGCONT) })
+	a.t.Cleanup(func() { p.Signal(syscall.SIGCONT) })
 	a.await(p, time.Minute)
 }
 
@@ -168,17 +159,15 @@ func (a *oneAway) destroy(id cluster.ServiceID) {
 // insist repeats a request that gets 503, as clients do.
 func (a *oneAway) insist(what string, request func(ctx context.Context) error) {
 	a.t.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
+	harness.Within(time.Minute).Every(200*time.Millisecond).For(a.t, what, func() error {
 		ctx, cancel := context.WithTimeout(a.t.Context(), hang)
+		defer cancel()
 		err := request(ctx)
-		cancel()
-		if err == nil {
-			return
+		if harness.Status(err) != http.StatusServiceUnavailable {
+			return harness.Final(err)
 		}
-		if s := status(err); time.Now().After(end) || s != 503 {
-			a.t.Fatalf("%s: %v", what, err)
-		}
-	}
+		return err
+	})
 }
 
 // work creates and uses a user and some buckets. It checks that all others are still there.
@@ -234,7 +223,7 @@ func (a *oneAway) work(when string) {
 			Body: strings.NewReader(key)})
 		if err == nil {
 			written++
-		} else if status(err) != 503 {
+		} else if harness.Status(err) != 503 {
 			a.t.Errorf("%s: PUT: %v", when, err)
 		}
 	}
@@ -247,13 +236,13 @@ func (a *oneAway) work(when string) {
 func (a *oneAway) admin(name string, more ...string) string {
 	a.t.Helper()
 	args := append([]string{name, "-V", a.volume.ID.String(), "--mount", a.flags[0]}, more...)
-	for end := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
-		out, err := exec.Command(filepath.Join(a.bin, "ostor-s3-admin"), args...).CombinedOutput()
-		if err == nil || strings.Contains(string(out), "already") {
-			return string(out)
+	var out []byte
+	harness.Within(time.Minute).Every(200*time.Millisecond).For(a.t, "ostor-s3-admin "+name, func() (err error) {
+		out, err = exec.Command(filepath.Join(a.bin, "ostor-s3-admin"), args...).CombinedOutput()
+		if err != nil && !strings.Contains(string(out), "already") {
+			return fmt.Errorf("%v: %w\n%s", args, err, out)
 		}
-		if time.Now().After(end) {
-			a.t.Fatalf("ostor-s3-admin %v: %v\n%s", args, err, out)
-		}
-	}
+		return nil
+	})
+	return string(out)
 }

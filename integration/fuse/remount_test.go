@@ -3,7 +3,6 @@
 package fuse
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/daemon"
+	"ostor/integration/internal/harness"
 )
 
 // TestMountComesBack kills the client of the file system, and mounts the file system again. An
@@ -24,28 +24,23 @@ func TestMountComesBack(t *testing.T) {
 	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
 		t.Skip("needs FUSE and root")
 	}
-	a := &agents{site: bare(t), procs: make([]*process, 1), ids: make([]string, 1), gateways: make([]string, 1)}
+	a := &agents{site: bare(t), procs: make([]*harness.Process, 1), ids: make([]string, 1), gateways: make([]string, 1)}
 	for _, d := range []string{"source", "host0"} {
 		if err := os.Mkdir(a.path(d), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
-	mount := func() *process {
+	mount := func() *harness.Process {
 		t.Helper()
 		sim := a.start("ostor-fuse", "--source", a.path("source"), a.path("host0"))
 		a.await(sim, time.Minute)
 		return sim
 	}
 	sim := mount()
-	t.Cleanup(func() { a.stop(sim) })
 
-	var made struct{ Volume string }
-	out := a.run("ostor", append([]string{"init"}, a.on(0, "--ns", "1", "--os", "1", "--json")...)...)
-	if err := json.Unmarshal([]byte(out), &made); err != nil {
-		t.Fatal(err)
-	}
-	var serve, gateway *process
-	var keys struct{ Endpoint, AccessKey, SecretKey string }
+	made := a.init(a.on(0, "--ns", "1", "--os", "1"))
+	var serve, gateway *harness.Process
+	var served harness.Served
 	start := func() {
 		t.Helper()
 		a.up(0)
@@ -53,20 +48,15 @@ func TestMountComesBack(t *testing.T) {
 		gateway = a.start("ostor-s3gw", a.on(0, "--listen", "127.0.0.1:0")...)
 		serve = a.start("ostor", "serve", a.path("host0/alone"), "--local-dir", a.path("alone"),
 			"--run-dir", a.path("alone.run"), "--profile", "fast", "--listen", "127.0.0.1:0", "--json")
-		for _, p := range []*process{gateway, serve} {
-			t.Cleanup(func() { a.stop(p) })
-		}
-		if err := json.Unmarshal([]byte(a.await(serve, time.Minute)), &keys); err != nil {
-			t.Fatal(err)
-		}
+		served = serve.Served(t, time.Minute)
 	}
 	start()
-	a.user(made.Volume, 0)
+	a.user(made.ID, 0)
 	clients := func() []*awss3.Client {
 		own := a.client(strings.TrimPrefix(a.await(gateway, time.Minute), "ready "))
 		alone := *a.site
-		alone.access, alone.secret = keys.AccessKey, keys.SecretKey
-		return []*awss3.Client{a.client(a.gateways[0]), own, alone.client(keys.Endpoint)}
+		alone.keys = served.Keys
+		return []*awss3.Client{a.client(a.gateways[0]), own, alone.client(served.Endpoint)}
 	}
 	for i, s3 := range clients() {
 		key := fmt.Sprint("key", i)
@@ -81,31 +71,30 @@ func TestMountComesBack(t *testing.T) {
 		}
 	}
 
-	_ = sim.Process.Kill()
-	<-sim.ended
+	sim.Kill()
 	time.Sleep(leaseUnit) // the mount returns ENOTCONN
 	if err := syscall.Unmount(a.path("host0"), syscall.MNT_DETACH); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(6 * leaseUnit) // the path is now the empty mount point, which no process may take for the new mount
 	select {
-	case <-a.procs[0].ended:
+	case <-a.procs[0].Ended():
 		t.Error("the agent ended before there was a new mount")
-	case <-gateway.ended:
+	case <-gateway.Ended():
 		t.Error("the gateway ended before there was a new mount")
 	default:
 	}
 	sim = mount()
 	begin := time.Now()
-	for _, p := range []*process{a.procs[0], gateway, serve} {
+	for _, p := range []*harness.Process{a.procs[0], gateway, serve} {
 		select {
-		case <-p.ended:
-			t.Logf("%s ended %.1fN after the mount was back", p.what, units(time.Since(begin)))
+		case <-p.Ended():
+			t.Logf("%s ended %.1fN after the mount was back", p, units(time.Since(begin)))
 		case <-time.After(time.Minute):
-			t.Fatalf("%s goes on with the dead mount", p.what)
+			t.Fatalf("%s goes on with the dead mount", p)
 		}
-		if code := p.ProcessState.ExitCode(); code != daemon.ExitLost {
-			t.Errorf("%s ended with exit code %d, want %d: %s", p.what, code, daemon.ExitLost, p.log.String())
+		if code := p.Cmd.ProcessState.ExitCode(); code != daemon.ExitLost {
+			t.Errorf("%s ended with exit code %d, want %d: %s", p, code, daemon.ExitLost, p.Log())
 		}
 	}
 

@@ -5,7 +5,6 @@ package fuse
 import (
 	"bytes"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -18,6 +17,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/middleware"
 
+	"ostor/integration/internal/harness"
 	"ostor/internal/trace/tracetest"
 )
 
@@ -43,22 +43,18 @@ s3gw GetObject > s3gw read pool files`
 func TestTraces(t *testing.T) {
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "50") // milliseconds
 	collector := tracetest.New(t)
-	a := &agents{site: bare(t), procs: make([]*process, 1), ids: make([]string, 1), gateways: make([]string, 1)}
+	a := &agents{site: bare(t), procs: make([]*harness.Process, 1), ids: make([]string, 1), gateways: make([]string, 1)}
 	if err := os.MkdirAll(a.on(0)[0], 0o700); err != nil {
 		t.Fatal(err)
 	}
-	var made struct{ Volume string }
-	out := a.run("ostor", append([]string{"init"}, a.on(0, "--json")...)...)
-	if err := json.Unmarshal([]byte(out), &made); err != nil {
-		t.Fatal(err)
-	}
+	made := a.init(a.on(0))
 	accessLog := filepath.Join(a.root, "access.log")
 	start := func() {
 		a.up(0, "--traces", collector.URL, "--access-log", accessLog)
 		a.settle("begin", func(rows []statusRow) bool { return len(rows) == 3 })
 	}
 	start()
-	a.user(made.Volume, 0)
+	a.user(made.ID, 0)
 	c := a.client(a.gateways[0])
 	if _, err := c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}); err != nil {
 		t.Fatal(err)
@@ -117,7 +113,7 @@ func TestTraces(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range all {
-		if text := s.String(); strings.Contains(text, "customer") || strings.Contains(text, a.access) {
+		if text := s.String(); strings.Contains(text, "customer") || strings.Contains(text, a.keys.AccessKey) {
 			t.Errorf("a span names a key: %s", text)
 		}
 		if id := s.Text("aws.request_id"); want[id] != "" && !strings.Contains(string(log), "trace_id="+s.Trace()) {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ostor/integration/internal/harness"
 )
 
 // TestHostThatCannotStart has two hosts. On the second one ostor-ns and ostor-os refuse their
@@ -15,7 +17,7 @@ import (
 // the repair the second host gets its share without a restart of its agent.
 func TestHostThatCannotStart(t *testing.T) {
 	t.Parallel()
-	a := &agents{site: bare(t), procs: make([]*process, 2), ids: make([]string, 2), gateways: make([]string, 2)}
+	a := &agents{site: bare(t), procs: make([]*harness.Process, 2), ids: make([]string, 2), gateways: make([]string, 2)}
 	if err := os.Mkdir(a.path("shared"), 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"ostor/gateway/intent"
+	"ostor/integration/internal/harness"
 	"ostor/internal/testseed"
 )
 
@@ -66,12 +67,14 @@ func TestKilledWhileDeletingBuckets(t *testing.T) {
 			})
 		}
 		<-reached
-		srv.kill()
+		srv.Kill()
 		wg.Wait()
 
 		srv, _ = start(t, dir)
 		begun := time.Now()
-		for pass := 0; ; pass++ {
+		pass := 0
+		wait := harness.Within(4 * intent.Bound).Every(time.Second) // the machine may be slow
+		wait.For(t, fmt.Sprintf("the deletions of seed %d, round %d", s, round), func() error {
 			closed := 0
 			for i := range buckets {
 				switch state, err := bucketState(t, srv, name(i)); {
@@ -83,19 +86,16 @@ func TestKilledWhileDeletingBuckets(t *testing.T) {
 					closed++
 				}
 			}
-			if pass == 0 {
+			if pass++; pass == 1 {
 				interrupted += closed
 			}
-			if closed == 0 {
-				break
+			if closed > 0 {
+				return fmt.Errorf("after %v %d buckets are still closed", time.Since(begun), closed)
 			}
-			if time.Since(begun) > 4*intent.Bound { // the machine may be slow
-				t.Fatalf("seed %d, round %d: after %v %d buckets are still closed", s, round, time.Since(begun), closed)
-			}
-			time.Sleep(time.Second) // for events in another process
-		}
+			return nil
+		})
 		t.Logf("round %d: settled after %v", round, time.Since(begun).Round(time.Second))
-		srv.kill()
+		srv.Kill()
 	}
 	t.Logf("%d deletions were interrupted between their steps", interrupted)
 }

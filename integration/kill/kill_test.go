@@ -19,7 +19,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"ostor"
 	"path/filepath"
 	"sync"
 	"syscall"
@@ -27,12 +26,13 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"ostor"
 	"ostor/daemon"
 	"ostor/fsck"
+	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
 	"ostor/internal/longtest"
 	"ostor/internal/testseed"
@@ -67,7 +67,9 @@ func serve(dir string) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	if err := json.NewEncoder(os.Stdout).Encode([]string{s3.Endpoint, s3.AccessKey, s3.SecretKey}); err != nil {
+	served := harness.Served{Endpoint: s3.Endpoint,
+		Keys: harness.Keys{AccessKey: s3.AccessKey, SecretKey: s3.SecretKey}}
+	if err := json.NewEncoder(os.Stdout).Encode(served); err != nil {
 		os.Exit(1)
 	}
 	select {}
@@ -75,43 +77,25 @@ func serve(dir string) {
 
 // server is the child process.
 type server struct {
-	cmd *exec.Cmd
-	s3  *awss3.Client
-	out io.Closer
+	*harness.Process
+	s3 *awss3.Client
 }
 
 func start(t testing.TB, dir string) (*server, time.Duration) {
 	t.Helper()
 	begin := time.Now()
-	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), "OSTOR_KILL_DIR="+dir)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	var hello []string
-	if err := json.NewDecoder(out).Decode(&hello); err != nil {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		t.Fatalf("the server did not start: %v\n%s", err, stderr.String())
-	}
-	s3 := awss3.New(awss3.Options{BaseEndpoint: &hello[0], Region: "us-east-1", UsePathStyle: true,
-		Retryer:     aws.NopRetryer{},
-		Credentials: credentials.NewStaticCredentialsProvider(hello[1], hello[2], ""),
-		HTTPClient:  &http.Client{Timeout: time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: 32}}})
-	return &server{cmd, s3, out}, time.Since(begin)
+	p := harness.Start(t, command(dir), syscall.SIGKILL)
+	served := p.Served(t, 10*time.Minute)
+	s3 := harness.SDK(served.Endpoint, served.Keys, harness.NoRetries,
+		harness.Over(&http.Transport{MaxIdleConnsPerHost: 32}, time.Minute))
+	return &server{p, s3}, time.Since(begin)
 }
 
-func (s *server) kill() {
-	_ = s.cmd.Process.Kill()
-	_ = s.cmd.Wait()
-	_ = s.out.Close()
+// command returns this program as the server of a directory.
+func command(dir string) *exec.Cmd {
+	cmd := exec.Command(os.Args[0])
+	cmd.Env = append(os.Environ(), "OSTOR_KILL_DIR="+dir)
+	return cmd
 }
 
 // worker owns some keys. Only it writes them, so it knows their values.
@@ -313,7 +297,6 @@ func killUnderLoad(t testing.TB, rounds int) (slowest time.Duration) {
 			state: map[string]*value{}})
 	}
 	srv, _ := start(t, dir)
-	defer func() { srv.kill() }()
 	for i := range buckets {
 		if _, err := srv.s3.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &buckets[i]}); err != nil {
 			t.Fatal(err)
@@ -340,12 +323,11 @@ func killUnderLoad(t testing.TB, rounds int) (slowest time.Duration) {
 				}
 			})
 		}
-		timer := time.AfterFunc(time.Duration(100+rng.IntN(900))*time.Millisecond,
-			func() { _ = srv.cmd.Process.Kill() })
+		timer := time.AfterFunc(time.Duration(100+rng.IntN(900))*time.Millisecond, srv.Kill)
 		wg.Wait()
 		cancel()
 		timer.Stop()
-		srv.kill()
+		srv.Kill()
 		var took time.Duration
 		srv, took = start(t, dir)
 		slowest = max(slowest, took)
@@ -365,7 +347,7 @@ func killUnderLoad(t testing.TB, rounds int) (slowest time.Duration) {
 	if acked == 0 {
 		t.Error("nothing was acknowledged: the test tried nothing")
 	}
-	srv.kill()
+	srv.Kill()
 	checkFiles(t, dir)
 	return slowest
 }
@@ -385,18 +367,14 @@ func verify(t testing.TB, round int, srv *server, workers []*worker) {
 		}
 	}
 	for i := range buckets {
-		for p := awss3.NewListObjectsV2Paginator(srv.s3, &awss3.ListObjectsV2Input{Bucket: &buckets[i],
-			MaxKeys: aws.Int32(7)}); p.HasMorePages(); {
-			page, err := p.NextPage(t.Context())
-			if err != nil {
-				t.Fatal(err)
+		listed, err := harness.Objects(t.Context(), srv.s3,
+			&awss3.ListObjectsV2Input{Bucket: &buckets[i], MaxKeys: aws.Int32(7)})
+		harness.Must(t, err)
+		for _, o := range listed {
+			if !want[*o.Key] {
+				t.Errorf("round %d: the listing shows %s, which is not there", round, *o.Key)
 			}
-			for _, o := range page.Contents {
-				if !want[*o.Key] {
-					t.Errorf("round %d: the listing shows %s, which is not there", round, *o.Key)
-				}
-				delete(want, *o.Key)
-			}
+			delete(want, *o.Key)
 		}
 	}
 	for key := range want {
@@ -433,15 +411,11 @@ func TestSecondServer(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "s3")
 	srv, _ := start(t, dir)
-	defer srv.kill()
-	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), "OSTOR_KILL_DIR="+dir)
-	out, err := cmd.CombinedOutput()
-	var exit *exec.ExitError
-	if !errors.As(err, &exit) || exit.ExitCode() != 1 {
+	out, err := command(dir).CombinedOutput()
+	if harness.ExitCode(err) != 1 {
 		t.Fatalf("the second server ended with %v, want exit code 1; it said %s", err, out)
 	}
-	if want := fmt.Sprintf("pid %d", srv.cmd.Process.Pid); !bytes.Contains(out, []byte(want)) {
+	if want := fmt.Sprintf("pid %d", srv.Pid()); !bytes.Contains(out, []byte(want)) {
 		t.Errorf("the second server said %q: it does not name the holder, %s", out, want)
 	}
 	if _, err := srv.s3.ListBuckets(t.Context(), &awss3.ListBucketsInput{}); err != nil {

@@ -18,6 +18,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"ostor/integration/internal/harness"
 	"ostor/internal/testseed"
 )
 
@@ -62,11 +63,10 @@ func TestKilledWhileReplicating(t *testing.T) {
 			})
 		}
 		time.Sleep(time.Second + rand.N(time.Second))
-		srv.kill()
+		srv.Kill()
 		writing.Wait()
 	}
 	srv, _ = start(t, dir)
-	defer srv.kill()
 	read := func(bucket *string, key string) (body string, status types.ReplicationStatus) {
 		got, err := srv.s3.GetObject(ctx, &awss3.GetObjectInput{Bucket: bucket, Key: &key})
 		if err != nil {
@@ -83,7 +83,7 @@ func TestKilledWhileReplicating(t *testing.T) {
 	for w := range contents {
 		for key, possible := range contents[w] {
 			keys++
-			for {
+			harness.Within(5*time.Minute-time.Since(begun)).For(t, "a copy", func() error {
 				original, status := read(from, key)
 				copied, mark := read(to, key)
 				if status == types.ReplicationStatusCompleted && copied == original &&
@@ -91,13 +91,11 @@ func TestKilledWhileReplicating(t *testing.T) {
 					if !slices.Contains(possible, original) {
 						t.Errorf("seed %d: %s has %q, want one of %q", seed, key, original, possible)
 					}
-					break
+					return nil
 				}
-				if time.Since(begun) > 5*time.Minute {
-					t.Fatalf("seed %d: %s has %q (%s), and its copy %q (%s)", seed, key, original, status, copied, mark)
-				}
-				time.Sleep(100 * time.Millisecond)
-			}
+				return fmt.Errorf("seed %d: %s has %q (%s), and its copy %q (%s)", seed, key, original, status, copied,
+					mark)
+			})
 		}
 	}
 	t.Logf("%d keys were equal %v after the last start", keys, time.Since(begun).Round(time.Second))

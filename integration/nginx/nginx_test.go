@@ -23,6 +23,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/gateway/fastcgi"
+	"ostor/integration/internal/harness"
 )
 
 // ways are the protocols to nginx and to the gateways.
@@ -197,25 +198,18 @@ func (s *site) abort() {
 	if _, err := s.transport().RoundTrip(req); !errors.Is(err, context.Canceled) {
 		s.t.Errorf("an aborted upload: %v", err)
 	}
-	for range 100 {
-		log, err := os.ReadFile(s.config.AccessLog)
-		if err == nil && strings.Contains(string(log), "key=aborted status=4") {
-			return
+	harness.Within(5*time.Second).For(s.t, "the gateway to notice an aborted upload", func() error {
+		if log, _ := os.ReadFile(s.config.AccessLog); !strings.Contains(string(log), "key=aborted status=4") {
+			return fmt.Errorf("its log has %s", harness.Tail(string(log), 600))
 		}
-		time.Sleep(50 * time.Millisecond)
-	}
-	log, _ := os.ReadFile(s.config.AccessLog)
-	s.t.Errorf("the gateway still waits for an aborted upload: %s", log[max(0, len(log)-600):])
+		return nil
+	})
 }
 
 // brokenGateway closes each connection after the first byte. It counts them.
 func brokenGateway(t *testing.T) (address string, requests *atomic.Int64) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
+	l := harness.Listen(t, "127.0.0.1")
 	requests = new(atomic.Int64)
 	go func() {
 		for {
@@ -258,10 +252,7 @@ func TestReadsGoOn(t *testing.T) {
 func TestCutRead(t *testing.T) {
 	t.Parallel()
 	for _, flags := range [][]string{nil, {"--fastcgi"}} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		l := harness.Listen(t, "127.0.0.1")
 		dying := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("X-Dying", "1")
 			if r.URL.Path == "/box/k" { // the other path has a reply without a length
@@ -314,10 +305,7 @@ func (c lateConn) Close() error {
 // next request there. A write would get 502.
 func TestEndOfConnection(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := harness.Listen(t, "127.0.0.1")
 	closing := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Connection", "close")
 		w.Header().Set("X-Closing", "1")

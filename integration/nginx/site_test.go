@@ -25,14 +25,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor"
 	"ostor/daemon"
 	"ostor/gateway/account"
 	"ostor/integration/conform"
+	"ostor/integration/internal/harness"
 	"ostor/integration/programs"
 	"ostor/internal/longtest"
 )
@@ -68,13 +67,13 @@ func newSite(t testing.TB, secure bool, flags []string, other ...string) *site {
 	s.config.Local, s.config.Run, s.config.Profile = s.path("local"), s.path("run"), "safe"
 	s.config.AccessLog, s.config.KMS = s.path("access.log"), s.path("kms.keys")
 	s.must(os.WriteFile(s.config.KMS, []byte(conform.KMSKeys), 0o600))
-	s.config.Console = fmt.Sprintf("127.0.0.1:%d", s.freePort())
+	s.config.Console = harness.FreeAddress(s.t)
 	var err error
 	s.store, err = ostor.Start(t.Context(), ostor.Options{Dir: s.path("s3"), Config: &s.config})
 	s.must(err)
 	t.Cleanup(func() { _ = s.store.Close() })
 
-	s.port = s.freePort()
+	s.port = harness.FreePort(t)
 	if secure {
 		s.certificate()
 		flags = append(flags, "--ssl", "--ssl-cert", s.path("s3.crt"), "--ssl-key", s.path("s3.key"))
@@ -84,22 +83,9 @@ func newSite(t testing.TB, secure bool, flags []string, other ...string) *site {
 	return s
 }
 
-func (s *site) freePort() int {
-	s.t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	s.must(err)
-	s.must(l.Close())
-	return l.Addr().(*net.TCPAddr).Port
-}
-
 func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
 
-func (s *site) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
+func (s *site) must(err error) { s.t.Helper(); harness.Must(s.t, err) }
 
 var commands = sync.OnceValues(func() (string, error) { return programs.Build("ostor/cmd/ostor-configure-nginx") })
 
@@ -124,11 +110,7 @@ func (s *site) configure(args []string, other ...string) string {
 	}
 	cmd := exec.Command(filepath.Join(bin, "ostor-configure-nginx"), args...)
 	cmd.Env = append(os.Environ(), "PATH="+s.path("bin")+":"+os.Getenv("PATH"))
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		s.t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, out)
-	}
-	return string(out)
+	return harness.RunCombined(s.t, cmd)
 }
 
 // nginxConf is like the configuration of distributions, with a default server that has the same
@@ -157,13 +139,9 @@ func (s *site) startNginx() {
 		args[3] += " user root;"
 	}
 	cmd := exec.Command("nginx", args...)
-	cmd.Stderr = os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	s.must(cmd.Start())
-	s.nginx = cmd.Process.Pid
+	harness.EndWithParent(cmd, syscall.SIGTERM)
+	s.nginx = harness.Start(s.t, cmd, syscall.SIGTERM).Pid()
 	s.t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		_ = cmd.Wait()
 		if b, err := os.ReadFile(s.path("error.log")); err == nil && s.t.Failed() {
 			s.t.Logf("the log of nginx:\n%.3000s", b)
 		}
@@ -175,21 +153,14 @@ func (s *site) startNginx() {
 // waitFor waits until nginx listens on an address.
 func (s *site) waitFor(address string) {
 	s.t.Helper()
-	for range 500 {
-		if c, err := net.Dial("tcp", address); err == nil {
-			_ = c.Close()
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	s.t.Fatal("nginx does not listen on " + address)
+	harness.Within(5*time.Second).For(s.t, "nginx", func() error { return harness.Accepts(address) })
 }
 
 // addHTTP makes nginx serve HTTP beside HTTPS, with a line that an administrator would add. It
 // returns the address.
 func (s *site) addHTTP() string {
 	s.t.Helper()
-	address := fmt.Sprintf("127.0.0.1:%d", s.freePort())
+	address := harness.FreeAddress(s.t)
 	b, err := os.ReadFile(s.path("ostor-s3.conf"))
 	s.must(err)
 	text := strings.Replace(string(b), "server {\n", "server {\n    listen "+address+";\n", 1)
@@ -199,7 +170,7 @@ func (s *site) addHTTP() string {
 	return address
 }
 
-func (s *site) address() string { return fmt.Sprintf("127.0.0.1:%d", s.port) }
+func (s *site) address() string { return harness.Loopback(s.port) }
 
 // certificate makes a wildcard certificate for the API and for websites.
 func (s *site) certificate() {
@@ -241,9 +212,9 @@ func (s *site) endpoint() string {
 
 // client returns a client of the first user. It does not repeat requests.
 func (s *site) client(options ...func(*s3.Options)) *s3.Client {
-	return s3.New(s3.Options{BaseEndpoint: aws.String(s.endpoint()), Region: "us-east-1", Retryer: aws.NopRetryer{},
-		Credentials: credentials.NewStaticCredentialsProvider(s.store.AccessKey, s.store.SecretKey, ""),
-		HTTPClient:  &http.Client{Transport: s.transport()}}, options...)
+	virtualHosts := func(o *s3.Options) { o.UsePathStyle = false }
+	return harness.SDK(s.endpoint(), harness.Keys{AccessKey: s.store.AccessKey, SecretKey: s.store.SecretKey},
+		append([]func(*s3.Options){virtualHosts, harness.NoRetries, harness.Over(s.transport(), 0)}, options...)...)
 }
 
 // user makes another user.

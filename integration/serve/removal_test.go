@@ -169,7 +169,7 @@ func TestRemoveObjectServer(t *testing.T) {
 	v := topology.Volume()
 	for _, id := range v.Objects()[:2] {
 		p, err := removal.Server(t.Context(), removal.Options{FS: fsys, Topology: topology, Server: id,
-			Pause: 200 * time.Millisecond, Notice: 4 * time.Second}) // the gateway reads the volume each second
+			Pause: 200 * time.Millisecond, Notice: 3 * time.Second}) // the gateway reads the volume each second
 		if err != nil {
 			t.Fatalf("%+v, %v", p, err)
 		}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"ostor/integration/internal/harness"
 )
 
 // accident ends a round. The repairs follow docs/recovery.md.
@@ -30,9 +32,9 @@ var loseTree = accident{"lose-tree", func(u *run, t *testing.T) {
 	}
 	server := pick(u.r, u.descriptor().Class(0)...).String()
 	trees, err := filepath.Glob(filepath.Join(u.mount, "services", server, "gen", "*", "tree-*"))
-	must(t, err)
+	harness.Must(t, err)
 	for _, tree := range trees {
-		must(t, os.Remove(tree))
+		harness.Must(t, os.Remove(tree))
 	}
 	if err := u.ctl(t.Context(), "fsck", "--rebuild", "--object-server", server); err != nil {
 		t.Error(err)
@@ -44,7 +46,7 @@ var loseTree = accident{"lose-tree", func(u *run, t *testing.T) {
 var loseNameServer = accident{"lose-name-server", func(u *run, t *testing.T) {
 	u.endAll(syscall.SIGKILL)
 	server := pick(u.r, u.descriptor().Names...).String()
-	must(t, os.RemoveAll(filepath.Join(u.mount, "services", server)))
+	harness.Must(t, os.RemoveAll(filepath.Join(u.mount, "services", server)))
 	u.restore(t, someKeys, "--service", server)
 }}
 
@@ -71,7 +73,7 @@ func (u *run) restore(t *testing.T, which extent, args ...string) {
 
 // makeBackup backs up all name servers, as a timer would.
 func (u *run) makeBackup(t *testing.T) {
-	await(t, "a backup", func() error { return u.backUp(t) })
+	wait.For(t, "a backup", func() error { return u.backUp(t) })
 }
 
 // tryBackup is makeBackup at a moment when it may fail.
@@ -82,7 +84,7 @@ func (u *run) tryBackup(t *testing.T) {
 }
 
 func (u *run) backUp(t *testing.T) error {
-	must(t, os.MkdirAll(u.path("backups"), 0o700))
+	harness.Must(t, os.MkdirAll(u.path("backups"), 0o700))
 	from := u.clock.now()
 	err := u.ctl(t.Context(), "backup", "--all", "--running", "--backup-dir", u.path("backups"))
 	u.backup = period{from, u.clock.now()}

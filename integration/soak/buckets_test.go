@@ -41,10 +41,10 @@ func (u *run) makeBuckets(t *testing.T) {
 		makeBucket(t, u.s3, b)
 		if b.copies != "" {
 			makeBucket(t, u.destination(b), &bucket{name: b.copies, versioned: true})
-			await(t, "replication", func() error { return u.putReplication(t.Context(), b) })
+			wait.For(t, "replication", func() error { return u.putReplication(t.Context(), b) })
 		}
 	}
-	await(t, "a lifecycle rule", func() error {
+	wait.For(t, "a lifecycle rule", func() error {
 		return u.putLifecycle(t.Context(), archived, types.LifecycleRule{Status: types.ExpirationStatusEnabled,
 			Filter: &types.LifecycleRuleFilter{}, Expiration: &types.LifecycleExpiration{Days: aws.Int32(1)},
 			NoncurrentVersionExpiration: &types.NoncurrentVersionExpiration{NoncurrentDays: aws.Int32(1)}})
@@ -52,7 +52,7 @@ func (u *run) makeBuckets(t *testing.T) {
 }
 
 func makeBucket(t *testing.T, s3 *awss3.Client, b *bucket) {
-	await(t, "bucket "+b.name, func() error {
+	wait.For(t, "bucket "+b.name, func() error {
 		_, err := s3.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &b.name})
 		if err == nil && b.versioned {
 			_, err = s3.PutBucketVersioning(t.Context(), &awss3.PutBucketVersioningInput{Bucket: &b.name,

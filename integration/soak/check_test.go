@@ -6,17 +6,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/daemon"
 	"ostor/gateway/admin"
+	"ostor/integration/internal/harness"
 )
 
 // check compares the store with what the clients remember, and ends their doubts. No client works
@@ -37,7 +36,7 @@ func (u *run) check(t *testing.T) {
 					return false
 				}
 				keys++
-				err := c.checkKey(t.Context(), k, l.of(k.name))
+				err := c.checkKey(t.Context(), k, l.Of(k.name))
 				if err != nil {
 					wrong = append(wrong, fmt.Errorf("%s: %w", k.name, err))
 					u.forgotten[k.name] = true
@@ -66,10 +65,10 @@ func report(t *testing.T, what string, wrong []error) {
 	}
 }
 
-func (u *run) list(t *testing.T, s3 *awss3.Client, bucket string) (l listing) {
+func (u *run) list(t *testing.T, s3 *awss3.Client, bucket string) (l harness.Listing) {
 	t.Helper()
-	await(t, "listing "+bucket, func() (err error) {
-		l, err = listAll(t.Context(), s3, bucket)
+	wait.For(t, "listing "+bucket, func() (err error) {
+		l, err = harness.ListAll(t.Context(), s3, bucket, pageSize)
 		return err
 	})
 	return l
@@ -81,13 +80,13 @@ type reading struct {
 	err error
 }
 
-func (c *client) checkKey(ctx context.Context, k *key, e *entry) error {
-	read := make([]reading, len(e.versions))
-	for i, v := range e.versions {
+func (c *client) checkKey(ctx context.Context, k *key, e *harness.Entry) error {
+	read := make([]reading, len(e.Versions))
+	for i, v := range e.Versions {
 		read[i].err = persist(ctx, func() (err error) {
 			read[i].object, err = get(ctx, c.s3, k.bucket.name, k.name, v.VersionId, k.cipher)
 			if k.safe != nil && err != nil && read[i].etag != "" { // a later part is missing
-				return final{err}
+				return harness.Final(err)
 			}
 			return err
 		})
@@ -108,12 +107,12 @@ func (c *client) checkKey(ctx context.Context, k *key, e *entry) error {
 }
 
 // match compares a state with what the store has. It returns the state with all ids.
-func (k *key) match(s state, e *entry, read []reading) (state, error) {
-	if n := len(e.versions) + len(e.markers); n != len(s.versions) {
+func (k *key) match(s state, e *harness.Entry, read []reading) (state, error) {
+	if n := len(e.Versions) + len(e.Markers); n != len(s.versions) {
 		return s, fmt.Errorf("it has %d versions, want %d", n, len(s.versions))
 	}
 	s.versions = slices.Clone(s.versions)
-	versions, markers := e.versions, e.markers
+	versions, markers := e.Versions, e.Markers
 	for i := range s.versions {
 		v := &s.versions[i]
 		var id string
@@ -135,7 +134,7 @@ func (k *key) match(s state, e *entry, read []reading) (state, error) {
 		v.id = id
 	}
 	var err error
-	s.upload, err = matchUpload(s.upload, e.uploads)
+	s.upload, err = matchUpload(s.upload, e.Uploads)
 	return s, err
 }
 
@@ -168,7 +167,7 @@ func (v version) compare(got object, c cipher) error {
 	return nil
 }
 
-func matchUpload(want *upload, listed []listedUpload) (*upload, error) {
+func matchUpload(want *upload, listed []harness.Upload) (*upload, error) {
 	switch {
 	case want == nil && len(listed) == 0:
 		return nil, nil
@@ -176,12 +175,12 @@ func matchUpload(want *upload, listed []listedUpload) (*upload, error) {
 		return nil, fmt.Errorf("it has %d running uploads (want one: %t)", len(listed), want != nil)
 	}
 	got := listed[0]
-	if want.id != "" && want.id != got.id || len(want.parts) != len(got.parts) {
-		return nil, fmt.Errorf("it has upload %s with %d parts, want %s with %d", got.id, len(got.parts), want.id,
+	if want.id != "" && want.id != got.ID || len(want.parts) != len(got.Parts) {
+		return nil, fmt.Errorf("it has upload %s with %d parts, want %s with %d", got.ID, len(got.Parts), want.id,
 			len(want.parts))
 	}
-	found := &upload{got.id, want.serial, slices.Clone(want.parts)}
-	for i, p := range got.parts {
+	found := &upload{got.ID, want.serial, slices.Clone(want.parts)}
+	for i, p := range got.Parts {
 		if w := want.parts[i]; *p.Size != w.body.size() || w.etag != "" && w.etag != *p.ETag {
 			return nil, fmt.Errorf("part %d of its upload is another one", i+1)
 		}
@@ -191,12 +190,12 @@ func matchUpload(want *upload, listed []listedUpload) (*upload, error) {
 }
 
 // tidy deletes what a restore has brought back without its bytes, as its owner would.
-func (c *client) tidy(ctx context.Context, k *key, e *entry, read []reading) error {
+func (c *client) tidy(ctx context.Context, k *key, e *harness.Entry, read []reading) error {
 	if k.safe == nil {
 		return nil
 	}
 	s, _ := k.certain()
-	for i, v := range e.versions {
+	for i, v := range e.Versions {
 		if read[i].err == nil {
 			continue
 		}
@@ -223,9 +222,9 @@ func (c *client) tidy(ctx context.Context, k *key, e *entry, read []reading) err
 }
 
 // checkExpiring is checkKey for a key that was written once, and may have expired at any time.
-func (c *client) checkExpiring(ctx context.Context, k *key, e *entry, read []reading) error {
+func (c *client) checkExpiring(ctx context.Context, k *key, e *harness.Entry, read []reading) error {
 	for _, got := range read {
-		if got.err != nil && (k.safe != nil || status(got.err) == http.StatusNotFound) {
+		if got.err != nil && (k.safe != nil || harness.Status(got.err) == http.StatusNotFound) {
 			continue
 		}
 		if got.err != nil {
@@ -244,10 +243,10 @@ func (c *client) checkExpiring(ctx context.Context, k *key, e *entry, read []rea
 func (u *run) checkSummaries(t *testing.T, bucket string) {
 	t.Helper()
 	running, err := daemon.FindRunning(u.config(), u.mount)
-	must(t, err)
+	harness.Must(t, err)
 	defer running.Close()
-	if err := retry(t.Context(), func() error {
-		l, err := listAll(t.Context(), u.s3, bucket)
+	if err := wait.Retry(t.Context(), func() error {
+		l, err := harness.ListAll(t.Context(), u.s3, bucket, pageSize)
 		if err != nil {
 			return err
 		}
@@ -255,7 +254,7 @@ func (u *run) checkSummaries(t *testing.T, bucket string) {
 		if err != nil {
 			return err
 		}
-		usage, current := l.summary()
+		usage, current := l.Count()
 		if b.Usage == nil || b.Usage.ClassUsage != usage {
 			return fmt.Errorf("its usage is %+v, and it has %+v", b.Usage, usage)
 		}
@@ -269,30 +268,6 @@ func (u *run) checkSummaries(t *testing.T, bucket string) {
 	}); err != nil {
 		t.Errorf("bucket %s: %v", bucket, err)
 	}
-}
-
-func (l listing) summary() (n admin.ClassUsage, current []types.ObjectVersion) {
-	for _, name := range slices.Sorted(maps.Keys(l)) {
-		e := l[name]
-		n.DeleteMarkers += int64(len(e.markers))
-		for _, v := range e.versions {
-			if *v.IsLatest {
-				n.Objects++
-				n.Bytes += *v.Size
-				current = append(current, v)
-			} else {
-				n.OldVersions++
-				n.OldBytes += *v.Size
-			}
-		}
-		for _, up := range e.uploads {
-			n.Uploads++
-			for _, p := range up.parts {
-				n.UploadBytes += aws.ToInt64(p.Size)
-			}
-		}
-	}
-	return n, current
 }
 
 // completeUploads completes all running uploads, so that the next check reads their parts.

@@ -29,7 +29,7 @@ type step func(ctx context.Context) error
 
 func (u *run) work(t *testing.T, steps []step) {
 	for _, s := range steps {
-		if err := retry(t.Context(), func() error { return s(t.Context()) }); err != nil {
+		if err := wait.Retry(t.Context(), func() error { return s(t.Context()) }); err != nil {
 			t.Errorf("the chore fails: %v", err)
 			return
 		}

@@ -4,7 +4,6 @@ package soak
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"ostor/integration/internal/harness"
 	"ostor/internal/pause"
 )
 
@@ -42,7 +42,7 @@ func newClient(t *testing.T, u *run, i int, r *rand.Rand) *client {
 	c := &client{u: u, s3: u.s3, r: r, name: fmt.Sprint("client", i), drafts: &bucket{name: fmt.Sprint("drafts", i)}}
 	makeBucket(t, u.s3, c.drafts)
 	c.keeper = c.newKey(c.drafts)
-	await(t, "the first object", func() error {
+	wait.For(t, "the first object", func() error {
 		return c.write(c.keeper, state{}, c.putOf(t.Context(), c.keeper, state{}, 30<<10))
 	})
 	return c
@@ -80,7 +80,7 @@ func (u *run) awaitWrites(t *testing.T, n int64) {
 		return n
 	}
 	want := sum() + n
-	await(t, "writes", func() error {
+	wait.For(t, "writes", func() error {
 		if got := sum(); got < want {
 			return fmt.Errorf("%d are missing", want-got)
 		}
@@ -111,8 +111,7 @@ func (c *client) step(ctx context.Context) error {
 	} else {
 		err = c.write(k, s, c.chooseWrite(ctx, k, s))
 	}
-	var wrong final
-	if refused(err) || errors.As(err, &wrong) {
+	if refused(err) || harness.IsFinal(err) {
 		return fmt.Errorf("%s/%s: %w", k.bucket.name, k.name, err)
 	}
 	if err != nil { // back off, as real clients do
@@ -180,7 +179,7 @@ func (c *client) read(ctx context.Context, k *key) error {
 		return err
 	}
 	if err := want.compare(got, k.cipher); err != nil {
-		return final{err}
+		return harness.Final(err)
 	}
 	return nil
 }

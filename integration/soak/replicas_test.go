@@ -16,6 +16,8 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"golang.org/x/sys/unix"
+
+	"ostor/integration/internal/harness"
 )
 
 // replica is a copy that an acknowledged write has earned.
@@ -51,7 +53,7 @@ func (u *run) checkReplicas(t *testing.T) (missing []error) {
 		var wrong []error
 		copies := map[serial]object{}
 		for name, e := range l {
-			for _, v := range e.versions {
+			for _, v := range e.Versions {
 				if err := persist(t.Context(), func() error {
 					o, err := get(t.Context(), u.destination(b), b.copies, name, v.VersionId, noCipher)
 					if err == nil {
@@ -103,10 +105,10 @@ func (r *replica) check(got object, arrived bool, now tick) error {
 // the lifecycle rule must delete the originals.
 func (u *run) awaitReplicas(t *testing.T) {
 	done := map[string]bool{} // by key and version id
-	if err := retry(t.Context(), func() error {
+	if err := wait.Retry(t.Context(), func() error {
 		for _, b := range []*bucket{mirrored, archived} {
 			for name, e := range u.list(t, u.s3, b.name) {
-				for _, v := range e.versions {
+				for _, v := range e.Versions {
 					if done[name+*v.VersionId] || u.forgotten[name] {
 						continue
 					}
@@ -144,7 +146,7 @@ func (u *run) replicated(t *testing.T, b *bucket, name string, id *string) error
 // backups.
 func (u *run) findPlainText(t *testing.T) {
 	var wrong []error
-	must(t, filepath.WalkDir(u.home, func(path string, d fs.DirEntry, err error) error {
+	harness.Must(t, filepath.WalkDir(u.home, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
 			return err
 		}

@@ -6,25 +6,25 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/base64"
-	"errors"
 	"io"
 	"net/http"
 	"strconv"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go/logging"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"ostor/integration/internal/harness"
 )
 
 // dial returns a client that never repeats a request, so that each has one outcome.
-func dial(endpoint, user, password string) *awss3.Client {
-	return awss3.New(awss3.Options{BaseEndpoint: &endpoint, Region: "us-east-1", UsePathStyle: true,
-		Retryer: aws.NopRetryer{}, Logger: logging.Nop{},
-		Credentials: credentials.NewStaticCredentialsProvider(user, password, ""),
-		HTTPClient:  tlsProxy{&http.Client{Timeout: patience, Transport: &http.Transport{MaxIdleConnsPerHost: 8}}}})
+func dial(endpoint string, keys harness.Keys) *awss3.Client {
+	return harness.SDK(endpoint, keys, harness.NoRetries, func(o *awss3.Options) {
+		o.Logger = logging.Nop{}
+		o.HTTPClient = tlsProxy{&http.Client{Timeout: patience, Transport: &http.Transport{MaxIdleConnsPerHost: 8}}}
+	})
 }
 
 // tlsProxy sends requests like a proxy that has ended TLS, which SSE-C needs.
@@ -36,25 +36,16 @@ func (p tlsProxy) Do(r *http.Request) (*http.Response, error) {
 	return p.Client.Do(r)
 }
 
-// status returns the HTTP status of an error, or 0 if there was no reply.
-func status(err error) int {
-	var reply *smithyhttp.ResponseError
-	if errors.As(err, &reply) {
-		return reply.HTTPStatusCode()
-	}
-	return 0
-}
-
 // refused reports whether an error is the answer to a request. After others, the outcome is
 // unknown.
-func refused(err error) bool { return status(err)/100 == 4 }
+func refused(err error) bool { return harness.Status(err)/100 == 4 }
 
 // persist repeats a request until it has an answer.
 func persist(ctx context.Context, request func() error) error {
-	return retry(ctx, func() error {
+	return wait.Retry(ctx, func() error {
 		err := request()
 		if refused(err) {
-			return final{err}
+			return harness.Final(err)
 		}
 		return err
 	})
@@ -125,70 +116,6 @@ func get(ctx context.Context, s3 *awss3.Client, bucket, key string, id *string, 
 // pageSize is small, so that listings have several pages.
 const pageSize = 37
 
-func listCurrent(ctx context.Context, s3 *awss3.Client, bucket string) (all []types.Object, err error) {
-	pages := awss3.NewListObjectsV2Paginator(s3,
-		&awss3.ListObjectsV2Input{Bucket: &bucket, MaxKeys: aws.Int32(pageSize)})
-	for pages.HasMorePages() {
-		page, err := pages.NextPage(ctx)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, page.Contents...)
-	}
-	return all, nil
-}
-
-// listing is all that a bucket has, by key. The SDK returns markers and versions in separate lists.
-type listing map[string]*entry
-
-type entry struct {
-	versions []types.ObjectVersion
-	markers  []types.DeleteMarkerEntry
-	uploads  []listedUpload
-}
-
-type listedUpload struct {
-	id    string
-	parts []types.Part
-}
-
-func (l listing) of(key string) *entry {
-	if l[key] == nil {
-		l[key] = &entry{}
-	}
-	return l[key]
-}
-
-func listAll(ctx context.Context, s3 *awss3.Client, bucket string) (listing, error) {
-	l := listing{}
-	versions := awss3.NewListObjectVersionsPaginator(s3,
-		&awss3.ListObjectVersionsInput{Bucket: &bucket, MaxKeys: aws.Int32(pageSize)})
-	for versions.HasMorePages() {
-		page, err := versions.NextPage(ctx)
-		if err != nil {
-			return nil, err
-		}
-		for _, v := range page.Versions {
-			l.of(*v.Key).versions = append(l.of(*v.Key).versions, v)
-		}
-		for _, m := range page.DeleteMarkers {
-			l.of(*m.Key).markers = append(l.of(*m.Key).markers, m)
-		}
-	}
-	uploads := awss3.NewListMultipartUploadsPaginator(s3,
-		&awss3.ListMultipartUploadsInput{Bucket: &bucket, MaxUploads: aws.Int32(pageSize)})
-	for uploads.HasMorePages() {
-		page, err := uploads.NextPage(ctx)
-		if err != nil {
-			return nil, err
-		}
-		for _, up := range page.Uploads {
-			out, err := s3.ListParts(ctx, &awss3.ListPartsInput{Bucket: &bucket, Key: up.Key, UploadId: up.UploadId})
-			if err != nil {
-				return nil, err
-			}
-			l.of(*up.Key).uploads = append(l.of(*up.Key).uploads, listedUpload{*up.UploadId, out.Parts})
-		}
-	}
-	return l, nil
+func listCurrent(ctx context.Context, s3 *awss3.Client, bucket string) ([]types.Object, error) {
+	return harness.Objects(ctx, s3, &awss3.ListObjectsV2Input{Bucket: &bucket, MaxKeys: aws.Int32(pageSize)})
 }

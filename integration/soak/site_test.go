@@ -3,11 +3,8 @@
 package soak
 
 import (
-	"bytes"
 	"context"
 	"encoding/base64"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -22,13 +19,15 @@ import (
 
 	"ostor/daemon"
 	"ostor/discovery"
+	"ostor/integration/internal/harness"
 	"ostor/integration/programs"
 	"ostor/internal/cluster"
-	"ostor/internal/pause"
 )
 
 // patience is how long the test waits for anything, on a machine that may be very busy.
 const patience = 3 * time.Minute
+
+var wait = harness.Within(patience).Every(500 * time.Millisecond)
 
 const diskSize = "size=4g,nr_inodes=1m" // a tmpfs takes only what is written
 
@@ -45,45 +44,43 @@ type site struct {
 }
 
 func newSite(t *testing.T) *site {
-	bin, err := programs.Build("ostor/cmd/ostor", "ostor/cmd/ostor-ctl", "ostor/cmd/ostor-s3-admin",
-		"ostor/cmd/ostor-ns", "ostor/cmd/ostor-os", "ostor/cmd/ostor-s3gw")
-	must(t, err)
+	bin, err := programs.Build("ostor/cmd/...")
+	harness.Must(t, err)
 	s := &site{bin: bin, home: t.TempDir(), slotsOnce: map[cluster.ServiceID]*cluster.SlotSet{}}
 	s.disk = s.path("disk")
 	s.mount = filepath.Join(s.disk, "ostor")
-	must(t, os.Mkdir(s.disk, 0o700))
-	must(t, syscall.Mount("none", s.disk, "tmpfs", 0, diskSize))
+	harness.Must(t, os.Mkdir(s.disk, 0o700))
+	harness.Must(t, syscall.Mount("none", s.disk, "tmpfs", 0, diskSize))
 	t.Cleanup(func() { syscall.Unmount(s.disk, syscall.MNT_DETACH) })
 	kmsKey := base64.StdEncoding.EncodeToString(public[:32])
-	must(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+kmsKey+"\n"), 0o600))
+	harness.Must(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+kmsKey+"\n"), 0o600))
 
 	_, err = s.output(t.Context(), "ostor", "init", s.mount, "--ns", "2", "--os", "3")
-	must(t, err)
+	harness.Must(t, err)
 	s.env, err = daemon.OpenEnv(s.config(), s.mount, slog.New(slog.DiscardHandler))
-	must(t, err)
+	harness.Must(t, err)
 	volumes, err := discovery.Volumes(s.env.FS)
-	must(t, err)
+	harness.Must(t, err)
 	s.volume = volumes[0]
 	_, err = discovery.AddClass(s.env.FS, s.volume, 1, 1, discovery.Attributes{})
-	must(t, err)
+	harness.Must(t, err)
 	s.mustCtl(t, "put-settings", "ostor.lifecycle.day_seconds=1", "ostor.local_replication.enabled=1")
 
 	// The ports must stay the same after a restart, so the test has a loopback address of its own.
 	host := fmt.Sprintf("127.77.%d.%d", os.Getpid()>>8&255, os.Getpid()&255)
 	s.archiveURL = "http://" + host + ":9100"
 	s.supervisor = supervise(t, s.path("log"), func() map[process]*exec.Cmd { return s.processes(host) })
-	var user struct {
-		AWSAccessKeys []struct{ AWSAccessKeyID, AWSSecretAccessKey string }
-	}
-	await(t, "the first user", func() error {
+	var user harness.User
+	wait.For(t, "the first user", func() error {
 		out, err := s.output(t.Context(), "ostor-s3-admin", "create-user", "-e", "soak@example.com", "--json")
 		if err != nil {
 			return err
 		}
-		return json.Unmarshal(out, &user)
+		user, err = harness.ParseUser(out)
+		return err
 	})
-	s.s3 = dial("http://"+host+":9000", user.AWSAccessKeys[0].AWSAccessKeyID, user.AWSAccessKeys[0].AWSSecretAccessKey)
-	s.archive = dial(s.archiveURL, archiveUser, archivePassword)
+	s.s3 = dial("http://"+host+":9000", user.Keys)
+	s.archive = dial(s.archiveURL, harness.Keys{AccessKey: archiveUser, SecretKey: archivePassword})
 	s.interleaveSlots(t)
 	s.end(gateway, syscall.SIGTERM)() // it would avoid object servers that were slow to start
 	return s
@@ -127,7 +124,7 @@ func (s *site) interleaveSlots(t *testing.T) {
 	names := s.descriptor().Names
 	for i, from := range names {
 		move := s.moveStep(from, names[1-i], func(slot int) bool { return slot%2 == i })
-		await(t, "the first slot move", func() error { return move(t.Context()) })
+		wait.For(t, "the first slot move", func() error { return move(t.Context()) })
 	}
 }
 
@@ -136,66 +133,27 @@ func (s *site) command(ctx context.Context, program string, args ...string) *exe
 	cmd.Env = []string{"HOME=" + s.home, "OSTOR_MOUNT=" + s.mount, "OSTOR_LOCAL_DIR=" + s.path("local"),
 		"OSTOR_RUN_DIR=" + s.path("run"), "OSTOR_PROFILE=safe", "OSTOR_MEMTABLE=2", "OSTOR_LOG_SIZE=16",
 		"OSTOR_KMS=" + s.path("kms.keys")}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	harness.EndWithParent(cmd, syscall.SIGKILL)
 	return cmd
 }
 
 // output runs a command. An error has all that the command has printed.
-func (s *site) output(ctx context.Context, program string, args ...string) ([]byte, error) {
+func (s *site) output(ctx context.Context, program string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	var stderr bytes.Buffer
-	cmd := s.command(ctx, program, args...)
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return out, fmt.Errorf("%s %s: %w\n%s%s", program, strings.Join(args, " "), err, out, &stderr)
-	}
-	return out, nil
+	return harness.Output(s.command(ctx, program, args...))
 }
 
 // ctl runs ostor-ctl, and adds what it prints to the log of the processes.
 func (s *site) ctl(ctx context.Context, args ...string) error {
 	out, err := s.output(ctx, "ostor-ctl", args...)
 	if s.supervisor != nil {
-		fmt.Fprintf(s.log, "ostor-ctl %s: %.400s (%.400v)\n", strings.Join(args, " "), bytes.TrimSpace(out), err)
+		fmt.Fprintf(s.log, "ostor-ctl %s: %.400s (%.400v)\n", strings.Join(args, " "), strings.TrimSpace(out), err)
 	}
 	return err
 }
 
 func (s *site) mustCtl(t *testing.T, args ...string) {
 	t.Helper()
-	must(t, s.ctl(t.Context(), args...))
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// retry calls try until it succeeds, and returns its last error if it never does.
-func retry(ctx context.Context, try func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for rest := 20 * time.Millisecond; ; rest = min(2*rest, 500*time.Millisecond) {
-		err := try()
-		var f final
-		if err == nil || errors.As(err, &f) || pause.For(ctx, rest) != nil {
-			return err
-		}
-	}
-}
-
-// final is an error that no further attempt can change.
-type final struct{ error }
-
-func (f final) Unwrap() error { return f.error }
-
-func await(t *testing.T, what string, try func() error) {
-	t.Helper()
-	if err := retry(t.Context(), try); err != nil {
-		t.Fatalf("%s: %v", what, err)
-	}
+	harness.Must(t, s.ctl(t.Context(), args...))
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"ostor/integration/internal/harness"
 	"ostor/internal/pause"
 )
 
@@ -31,20 +32,15 @@ type supervisor struct {
 	wanted func() map[process]*exec.Cmd
 
 	mu      sync.Mutex
-	running map[process]*child
-	held    map[process]bool // must not start
+	running map[process]*harness.Process // the present or last one
+	held    map[process]bool             // must not start
 	allHeld bool
-}
-
-type child struct {
-	*os.Process
-	ended chan struct{}
 }
 
 func supervise(t *testing.T, logPath string, wanted func() map[process]*exec.Cmd) *supervisor {
 	log, err := os.OpenFile(logPath, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	must(t, err)
-	s := &supervisor{t: t, log: log, wanted: wanted, running: map[process]*child{}, held: map[process]bool{}}
+	harness.Must(t, err)
+	s := &supervisor{t: t, log: log, wanted: wanted, running: map[process]*harness.Process{}, held: map[process]bool{}}
 	stop := pause.Every(250*time.Millisecond, s.startMissing)
 	t.Cleanup(func() {
 		stop()
@@ -63,30 +59,23 @@ func (s *supervisor) startMissing() {
 		return
 	}
 	for p, cmd := range s.wanted() {
-		if s.running[p] != nil || s.held[p] {
+		if c := s.running[p]; c != nil && c.Running() || s.held[p] {
 			continue
 		}
 		cmd.Stderr = s.log
-		if err := cmd.Start(); err != nil {
+		c, err := harness.Launch(cmd)
+		if err != nil {
 			s.t.Error(err)
 			continue
 		}
-		c := &child{cmd.Process, make(chan struct{})}
 		s.running[p] = c
-		go func() {
-			cmd.Wait()
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			delete(s.running, p)
-			close(c.ended)
-		}()
 	}
 }
 
 // all returns the processes that should run, in the same order each time.
 func (s *supervisor) all() []process { return slices.Sorted(maps.Keys(s.wanted())) }
 
-func (s *supervisor) signal(p process, sig syscall.Signal) *child {
+func (s *supervisor) signal(p process, sig syscall.Signal) *harness.Process {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.running[p]
@@ -100,7 +89,7 @@ func (s *supervisor) signal(p process, sig syscall.Signal) *child {
 func (s *supervisor) end(p process, sig syscall.Signal) (again func()) {
 	s.hold(p, true)
 	if c := s.signal(p, sig); c != nil {
-		<-c.ended
+		<-c.Ended()
 	}
 	return func() {
 		s.hold(p, false)
@@ -124,7 +113,7 @@ func (s *supervisor) endAll(sig syscall.Signal) {
 		c.Signal(sig)
 	}
 	for _, c := range children {
-		<-c.ended
+		<-c.Ended()
 	}
 }
 

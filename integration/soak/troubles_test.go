@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"ostor/integration/internal/harness"
 	"ostor/internal/pause"
 )
 
@@ -69,11 +70,11 @@ var noInodes = exhaustion("no-inodes", func(st *syscall.Statfs_t) string {
 func exhaustion(name string, option func(*syscall.Statfs_t) string, content []byte) trouble {
 	return trouble{name, func(u *run, t *testing.T, begin, worst func()) {
 		filler := filepath.Join(u.disk, "filler")
-		must(t, os.Mkdir(filler, 0o700))
-		defer func() { must(t, errors.Join(os.RemoveAll(filler), u.resize(diskSize))) }()
-		await(t, "a small disk", func() error {
+		harness.Must(t, os.Mkdir(filler, 0o700))
+		defer func() { harness.Must(t, errors.Join(os.RemoveAll(filler), u.resize(diskSize))) }()
+		wait.For(t, "a small disk", func() error {
 			var st syscall.Statfs_t
-			must(t, syscall.Statfs(u.disk, &st))
+			harness.Must(t, syscall.Statfs(u.disk, &st))
 			return u.resize(option(&st))
 		})
 		files := 0

@@ -16,6 +16,8 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"ostor/integration/internal/harness"
 )
 
 // chooseWrite returns a random write that must succeed in a state.
@@ -99,7 +101,7 @@ func (c *client) post(ctx context.Context, k *key, s state) change {
 				o.Conditions = append(o.Conditions, map[string]string{field: fmt.Sprint(v.serial)})
 			})
 		if err != nil {
-			return final{err}
+			return harness.Final(err)
 		}
 		var body bytes.Buffer
 		form := multipart.NewWriter(&body)

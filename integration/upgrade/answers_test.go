@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"ostor/integration/internal/harness"
 )
 
 // difference is a fact that today's programs give differently on purpose.
@@ -107,7 +109,7 @@ func (s *store) record() {
 func (s *store) recordAgain() {
 	for _, q := range s.questions {
 		r, err := q.send()
-		must(s.T, err)
+		harness.Must(s.T, err)
 		q.answer = factsOf(r)
 	}
 	s.recordedBy = s.bin
@@ -132,7 +134,7 @@ func (s *store) compare(when string) {
 		}
 		err := check()
 		if err != nil && q.settles && !s.Failed() {
-			err = retry(s.Context(), check)
+			err = wait.Retry(s.Context(), check)
 		}
 		if err != nil {
 			s.Errorf("store of %s, %s: %s:\n%v", s.release.Version, when, q.name, err)

@@ -87,7 +87,7 @@ func events(c client) func() {
 		"X-Amz-Skip-Destination-Validation: true")
 	arrives := func(kind, key string, texts ...string) {
 		texts = append(texts, "/"+kind+"-"+c.name()+" Bearer token ", `"key":"`+key+`"`, `"name":"`+c.bucket+`"`)
-		await(c.T, func() error { return c.store.receivers.got(texts...) })
+		wait.For(c.T, "an answer", func() error { return c.store.receivers.got(texts...) })
 	}
 	c.put("early-old", "x")
 	arrives("early", "early-old")
@@ -170,7 +170,7 @@ func lifecycle(c client) func() {
 // awaitReport waits until a service has written an object with a text to the bucket.
 func (c client) awaitReport(text string) (key string) {
 	c.Helper()
-	await(c.T, func() error {
+	wait.For(c.T, "an answer", func() error {
 		for _, key = range c.do(200, "GET ", "").elements("Key") {
 			body := c.do(200, "GET "+strings.ReplaceAll(key, "=", "%3D"), "").body
 			if unzip, err := gzip.NewReader(strings.NewReader(body)); err == nil {

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"ostor/integration/internal/harness"
 )
 
 // backUp backs up the running name servers: each to a file, and all to a directory if the release
@@ -30,7 +32,7 @@ func (s *store) restoreFiles() {
 // restoreLost removes the name servers, and makes them again from the directory of backups.
 func (s *store) restoreLost() {
 	for i := range nameServers {
-		must(s.T, os.RemoveAll(filepath.Join(s.mount(), "services", nameServer(i))))
+		harness.Must(s.T, os.RemoveAll(filepath.Join(s.mount(), "services", nameServer(i))))
 	}
 	s.run("ostor-ctl", "restore", s.mount(), "--all", "--backup-dir", s.path("backups"))
 	s.checkRestored()

@@ -9,15 +9,12 @@ import (
 	"encoding/base64"
 	"fmt"
 	"html"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"ostor/integration/internal/harness"
 )
 
 // user signs requests. The zero user is anonymous.
@@ -88,14 +85,14 @@ func (c client) holds(target, want string, header ...string) {
 func (c client) do(status int, request, body string, header ...string) reply {
 	c.Helper()
 	r, err := c.try(status, request, body, header...)
-	must(c.T, err)
+	harness.Must(c.T, err)
 	return r
 }
 
 // await repeats a request until its reply has a status, and a text in the headers or the body.
 func (c client) await(status int, request, text string) (r reply) {
 	c.Helper()
-	await(c.T, func() (err error) {
+	wait.For(c.T, "an answer", func() (err error) {
 		if r, err = c.try(status, request, ""); err == nil && !strings.Contains(fmt.Sprint(r.header, r.body), text) {
 			err = fmt.Errorf("%s in %s lacks %q: %v %.1000s", request, c.bucket, text, r.header, r.body)
 		}
@@ -121,48 +118,23 @@ func (c client) send(request, body string, header ...string) (reply, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, c.store.url()+target, strings.NewReader(body))
-	if err != nil {
-		return reply{}, err
-	}
 	if strings.HasPrefix(target, api) {
-		req.Header.Set("Content-Type", "application/json")
-	} else if strings.HasPrefix(body, "<") { // some documents need it
-		req.Header.Set("Content-MD5", md5Of(body))
+		header = with([]string{"Content-Type: application/json"}, header...)
+	} else if strings.HasPrefix(body, "<") {
+		header = with([]string{harness.ContentMD5(body)}, header...)
 	}
-	for _, h := range header {
-		if name, value, _ := strings.Cut(h, ": "); name == "Host" {
-			req.Host = value
-		} else {
-			req.Header.Set(name, value)
-		}
+	q := harness.Request{Method: method, URL: c.store.url() + target, Header: header, Body: body,
+		Keys: harness.Keys{AccessKey: c.user.accessKey, SecretKey: c.user.secretKey, SessionToken: c.user.token}}
+	sign := q.Signed
+	if strings.HasPrefix(body, "Action=") {
+		sign = q.SignedForSTS
 	}
-	if err := c.user.sign(req, body); err != nil {
+	req, err := sign(ctx)
+	if err != nil {
 		return reply{}, err
 	}
-	resp, err := transport.RoundTrip(req)
-	if err != nil {
-		return reply{}, fmt.Errorf("%s: %w", request, err)
-	}
-	defer resp.Body.Close()
-	var got strings.Builder
-	got.Grow(int(max(resp.ContentLength, 0)))
-	_, err = io.Copy(&got, resp.Body)
-	return reply{resp.StatusCode, resp.Header, got.String()}, err
-}
-
-func (u user) sign(req *http.Request, body string) error {
-	if u.accessKey == "" {
-		return nil
-	}
-	service, hash := "s3", "UNSIGNED-PAYLOAD"
-	if strings.HasPrefix(body, "Action=") {
-		service, hash = "sts", fmt.Sprintf("%x", sha256.Sum256([]byte(body)))
-	}
-	req.Header.Set("X-Amz-Content-Sha256", hash)
-	keys := aws.Credentials{AccessKeyID: u.accessKey, SecretAccessKey: u.secretKey, SessionToken: u.token}
-	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
-	return signer.SignHTTP(req.Context(), keys, req, hash, service, "us-east-1", time.Now())
+	got, err := harness.Exchange(transport, req)
+	return reply{got.Status, got.Header, got.Body}, err
 }
 
 // elements returns the texts of all elements with a name.

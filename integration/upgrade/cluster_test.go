@@ -5,12 +5,11 @@ package upgrade
 import (
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
+
+	"ostor/integration/internal/harness"
 )
 
 // TestCluster upgrades a host whose agent runs each service in a process of its own. The release
@@ -39,7 +38,7 @@ const (
 // cluster is one host with ostor-agentd.
 type cluster struct {
 	ip          string
-	cfgd, agent *process
+	cfgd, agent *harness.Process
 	// first runs the first round. An agent is slow to start, and with it lifecycle rules wait for
 	// the clocks of other hosts.
 	first serve
@@ -53,14 +52,16 @@ func (h *cluster) create(s *store) {
 	// Each program gets a mount point that only it sees, so no other cluster finds the storage.
 	disk := s.path(s.place, "disk")
 	s.launcher = []string{"unshare", "--mount", "sh", "-c", `mount --bind "$0" "$0" && exec "$@"`, disk}
-	must(s.T, h.configure(s, "create"))
+	harness.Must(s.T, h.configure(s, "create"))
 	h.cfgd = s.spawn("ostor-cfgd", s.path("configuration"))
-	must(s.T, h.configure(s, "init-storage", "-s", disk))
-	must(s.T, h.configure(s, "add-host", "-s", s.mount(), "--hostname", "one", "--roles", "OBJ", "-H", h.ip+agentPort))
-	must(s.T, h.configure(s, "add-vol", "-s", s.mount(), "--ns-count", fmt.Sprint(nameServers)))
-	must(s.T, h.configure(s, "set-storage-class", "-s", s.mount(), "-V", volume, "-C", "1", "--vstorage-attr", ""))
-	must(s.T, h.configure(s, "add-s3gw", "-a", h.ip+gatewayPort, "-V", volume))
-	h.cfgd.end(s, syscall.SIGTERM)
+	harness.Must(s.T, h.configure(s, "init-storage", "-s", disk))
+	harness.Must(s.T, h.configure(s, "add-host", "-s", s.mount(), "--hostname", "one", "--roles", "OBJ",
+		"-H", h.ip+agentPort))
+	harness.Must(s.T, h.configure(s, "add-vol", "-s", s.mount(), "--ns-count", fmt.Sprint(nameServers)))
+	harness.Must(s.T, h.configure(s, "set-storage-class", "-s", s.mount(), "-V", volume, "-C", "1",
+		"--vstorage-attr", ""))
+	harness.Must(s.T, h.configure(s, "add-s3gw", "-a", h.ip+gatewayPort, "-V", volume))
+	s.end(h.cfgd, syscall.SIGTERM)
 }
 
 // configure runs a command of the configuration service.
@@ -85,7 +86,7 @@ func (h *cluster) start(s *store) {
 	s.setURL("http://" + h.ip + gatewayPort)
 	// The gateway answers before all servers do. Only these requests may fail for that.
 	for _, q := range s.questions {
-		await(s.T, q.answered)
+		wait.For(s.T, "an answer", q.answered)
 	}
 	c.manager().await(200, "GET /", "")
 }
@@ -98,24 +99,17 @@ func (h *cluster) stop(s *store, signal syscall.Signal) {
 	if signal == syscall.SIGKILL {
 		killChildren(s, h.agent)
 	}
-	h.agent.end(s, signal)
+	s.end(h.agent, signal)
 	if s.has("0.2.0") {
-		h.cfgd.end(s, signal)
+		s.end(h.cfgd, signal)
 	}
 }
 
 // killChildren kills the services of an agent. They would stop cleanly after its end.
-func killChildren(s *store, agent *process) {
-	must(s.T, agent.Process.Signal(syscall.SIGSTOP)) // so that it starts no others
-	lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", agent.Process.Pid))
-	must(s.T, err)
-	for _, list := range lists {
-		children, _ := os.ReadFile(list) // the thread may have ended
-		for child := range strings.FieldsSeq(string(children)) {
-			pid, err := strconv.Atoi(child)
-			must(s.T, err)
-			syscall.Kill(pid, syscall.SIGKILL)
-		}
+func killChildren(s *store, agent *harness.Process) {
+	agent.Signal(syscall.SIGSTOP) // so that it starts no others
+	for _, pid := range harness.Children(agent.Pid()) {
+		syscall.Kill(pid, syscall.SIGKILL)
 	}
 }
 
@@ -125,7 +119,7 @@ func configuration(c client) func() {
 	// Until its election, a replica shows the configuration of its last snapshot.
 	c.store.askCommand("ostor-ctl", "get-config", "--json", "-r", c.store.path("configuration")).settles = true
 	return func() {
-		must(c.T, h.configure(c.store, "add-s3gw", "-a", h.ip+secondGatewayPort, "-V", volume))
+		harness.Must(c.T, h.configure(c.store, "add-s3gw", "-a", h.ip+secondGatewayPort, "-V", volume))
 		first := c.store.url()
 		defer c.store.setURL(first)
 		c.store.setURL("http://" + h.ip + secondGatewayPort)

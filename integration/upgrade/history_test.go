@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 )
 
@@ -42,9 +43,9 @@ func buildHistory(c client) string {
 	building.Lock()
 	defer building.Unlock()
 	file, err := filepath.Abs("testdata/history/main.go")
-	must(c.T, err)
+	harness.Must(c.T, err)
 	text, err := os.ReadFile(file)
-	must(c.T, err)
+	harness.Must(c.T, err)
 	source := c.store.release.Source(c.T)
 	program := filepath.Join(filepath.Dir(source), fmt.Sprintf("history-%.6x", sha256.Sum256(text)))
 	if _, err := os.Stat(program); err == nil {
@@ -52,7 +53,7 @@ func buildHistory(c client) string {
 	}
 	// With the settings of the release's build, Go's cache has all packages.
 	module, err := os.ReadFile(filepath.Join(releases.Root(c.T), "go.mod"))
-	must(c.T, err)
+	harness.Must(c.T, err)
 	_, toolchain, _ := strings.Cut(string(module), "\ntoolchain ")
 	toolchain, _, _ = strings.Cut(toolchain, "\n")
 	unfinished := fmt.Sprint(program, ".", os.Getpid())
@@ -62,6 +63,6 @@ func buildHistory(c client) string {
 	if out, err := build.CombinedOutput(); err != nil {
 		c.Fatalf("%s: %v\n%s", build, err, out)
 	}
-	must(c.T, os.Rename(unfinished, program))
+	harness.Must(c.T, os.Rename(unfinished, program))
 	return program
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"ostor/integration/internal/harness"
 )
 
 // putSettings sets what the features need, before they begin.
@@ -56,7 +58,7 @@ func quotas(c client) func() {
 		c.put("small", content("small", 1000))
 		c.manager().await(200, "GET "+bucket, `"totalBytes":13000`)
 		c.manager().do(200, "PATCH "+owner, `{"limits":{"quotaBytes":null}}`)
-		await(c.T, func() error {
+		wait.For(c.T, "an answer", func() error {
 			_, err := c.try(200, "PUT large", content("large", 9000))
 			return err
 		})
@@ -121,7 +123,7 @@ func movedSlots(c client) func() {
 	move := func(count string) {
 		_, err := c.store.output("", "ostor-ctl", "slots", "move", "--service", nameServer(0), "--to", nameServer(1),
 			"--count", count)
-		must(c.T, err)
+		harness.Must(c.T, err)
 	}
 	move("700")
 	return func() { move("300") }
@@ -131,7 +133,7 @@ func movedSlots(c client) func() {
 func rotatedKey(c client) func() {
 	rotate := func() {
 		_, err := c.store.output("", "ostor-ctl", "rotate-cluster-key")
-		must(c.T, err)
+		harness.Must(c.T, err)
 	}
 	rotate()
 	return rotate

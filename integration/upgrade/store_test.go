@@ -3,7 +3,6 @@
 package upgrade
 
 import (
-	"bytes"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -17,12 +16,14 @@ import (
 	"testing"
 	"time"
 
+	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
-	"ostor/internal/pause"
 )
 
 // patience is how long the test waits for anything, on a machine that may be very busy.
 const patience = 3 * time.Minute
+
+var wait = harness.Within(patience).Every(500 * time.Millisecond)
 
 const nameServers = 2
 
@@ -61,19 +62,16 @@ type host interface {
 func newStore(t *testing.T, release releases.Release, today string) *store {
 	s := &store{T: t, release: release, today: today, bin: release.Bin(t), place: "original",
 		excused: map[difference]bool{}}
-	var err error
-	s.home, err = os.MkdirTemp("", "up") // short, because of the unix sockets
-	must(t, err)
+	s.home = harness.ShortDir(t)
 	t.Cleanup(func() {
 		if log, _ := os.ReadFile(s.path("log")); t.Failed() {
-			t.Logf("the end of the log:\n%s", log[max(0, len(log)-4000):])
+			t.Logf("the end of the log:\n%s", harness.Tail(string(log), 4000))
 		}
-		os.RemoveAll(s.home)
 	})
 	key := base64.StdEncoding.EncodeToString([]byte(content("kms", 32)))
-	must(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+key+"\nother "+key+"\n"), 0o600))
-	must(t, os.MkdirAll(s.path(s.place, "disk"), 0o700))
-	must(t, os.Mkdir(s.path("backups"), 0o700))
+	harness.Must(t, os.WriteFile(s.path("kms.keys"), []byte("s3 "+key+"\nother "+key+"\n"), 0o600))
+	harness.Must(t, os.MkdirAll(s.path(s.place, "disk"), 0o700))
+	harness.Must(t, os.Mkdir(s.path("backups"), 0o700))
 	s.receivers = newReceivers(s)
 	return s
 }
@@ -83,7 +81,7 @@ func (s *store) has(version string) bool {
 	numbers := func(version string) []int {
 		n := make([]int, 3)
 		_, err := fmt.Sscanf(version, "%d.%d.%d", &n[0], &n[1], &n[2])
-		must(s.T, err)
+		harness.Must(s.T, err)
 		return n
 	}
 	return slices.Compare(numbers(s.release.Version), numbers(version)) >= 0
@@ -111,9 +109,7 @@ func (s *store) onCopy(name string, test func()) {
 	defer func() { s.T, s.place = parent, original }()
 	parent.Run(name, func(t *testing.T) {
 		s.T, s.place = t, name
-		if out, err := exec.Command("cp", "-a", s.path(original), s.path(name)).CombinedOutput(); err != nil {
-			t.Fatalf("cp: %v\n%s", err, out)
-		}
+		harness.Run(t, exec.Command("cp", "-a", s.path(original), s.path(name)))
 		t.Cleanup(func() { os.RemoveAll(s.path(name)) })
 		test()
 	})
@@ -129,7 +125,7 @@ func (s *store) command(ctx context.Context, program string, args ...string) *ex
 		"OSTOR_GARBAGE_DELAY=100ms", "OSTOR_KMS=" + s.path("kms.keys"), "OSTOR_CONSOLE=none",
 		"OSTOR_TRUSTED_PROXY=127.0.0.0/8", "OSTOR_WEBSITE_DOMAIN=" + websiteDomain,
 		"OSTOR_LOG_SIZE=16", "GOGC=400"} // these two save processor time
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	harness.EndWithParent(cmd, syscall.SIGKILL)
 	return cmd
 }
 
@@ -137,43 +133,15 @@ func (s *store) command(ctx context.Context, program string, args ...string) *ex
 func (s *store) output(stdin, program string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	var stderr bytes.Buffer
 	cmd := s.command(ctx, program, args...)
-	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%s: %w\n%.3000s%.3000s", cmd, err, out, &stderr)
-	}
-	return string(out), err
+	cmd.Stdin = strings.NewReader(stdin)
+	return harness.Output(cmd)
 }
 
 // run runs a command that must succeed.
 func (s *store) run(program string, args ...string) string {
 	s.Helper()
 	out, err := s.output("", program, args...)
-	must(s.T, err)
+	harness.Must(s.T, err)
 	return out
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// retry calls try until it succeeds, and returns its last error if it never does.
-func retry(ctx context.Context, try func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for rest := 20 * time.Millisecond; ; rest = min(2*rest, 500*time.Millisecond) {
-		if err := try(); err == nil || pause.For(ctx, rest) != nil {
-			return err
-		}
-	}
-}
-
-func await(t *testing.T, try func() error) {
-	t.Helper()
-	must(t, retry(t.Context(), try))
 }

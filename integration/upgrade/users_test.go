@@ -6,19 +6,21 @@ import (
 	"encoding/json"
 	"net/url"
 	"strings"
+
+	"ostor/integration/internal/harness"
 )
 
 // manage runs ostor-s3-admin on the mount.
 func (c client) manage(args ...string) string {
 	c.Helper()
 	out, err := c.store.output("", "ostor-s3-admin", args...)
-	must(c.T, err)
+	harness.Must(c.T, err)
 	return out
 }
 
 func (c client) decode(text string, into any) {
 	c.Helper()
-	must(c.T, json.Unmarshal([]byte(text), into))
+	harness.Must(c.T, json.Unmarshal([]byte(text), into))
 }
 
 // newUser makes a user for the part. flags are those of create-user.
