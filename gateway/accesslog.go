@@ -3,10 +3,21 @@ package gateway
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
+	"ostor/gateway/traffic"
 	"ostor/internal/logkey"
+	"ostor/internal/trace"
 )
+
+// recorder has the places where finished requests are recorded, besides the metrics.
+type recorder struct {
+	accessLog  *slog.Logger  // nil = none
+	tracer     *trace.Tracer // nil = none
+	traffic    *traffic.Log  // nil = none
+	warnedFull atomic.Int64  // time of the last warning about a full storage, in ns since 1970
+}
 
 // maxAgent and maxLogged bound the text that a client can write into the access log with its
 // User-Agent, bucket and key.
@@ -20,7 +31,7 @@ const (
 // signature, which is as good as a password until it expires.
 func (g *Gateway) logAccess(c *call, start time.Time, status int) {
 	ctx := context.Background() // write the record also when the client left
-	if g.accessLog == nil || !g.accessLog.Enabled(ctx, slog.LevelInfo) {
+	if g.recorder.accessLog == nil || !g.recorder.accessLog.Enabled(ctx, slog.LevelInfo) {
 		return
 	}
 	user := ""
@@ -32,7 +43,7 @@ func (g *Gateway) logAccess(c *call, start time.Time, status int) {
 	case c.who.anonymous:
 		user = usageAnonymous
 	}
-	c.withTrace(g.accessLog).LogAttrs(ctx, slog.LevelInfo, "request",
+	c.withTrace(g.recorder.accessLog).LogAttrs(ctx, slog.LevelInfo, "request",
 		slog.String(logkey.RequestID, c.id),
 		slog.String(logkey.Addr, c.r.RemoteAddr),
 		slog.String(logkey.User, user),

@@ -81,7 +81,7 @@ func (c *call) authenticate() error {
 	switch {
 	case sigv4.InHeader(r) || sigv4.InQuery(r):
 		c.sig, err = g.verifierOf(c.op).Verify(r, now, c.lookup())
-	case (sigv2.InHeader(r) || sigv2.InQuery(r)) && !g.sigV2():
+	case (sigv2.InHeader(r) || sigv2.InQuery(r)) && !g.settings.sigV2():
 		return errNoSigV2
 	case sigv2.InHeader(r) || sigv2.InQuery(r):
 		c.sig, err = sigv2.Verify(r, now, c.hosted, c.lookup())

@@ -64,13 +64,14 @@ func (c *call) decide(t *target, a access.Action) (access.Decision, error) {
 	if t.settings.Policy == nil && c.who.identity == nil { // the usual case costs no allocation
 		return access.Decide(&r), nil
 	}
-	if err := c.readTagsFor(&r); err != nil {
+	given, err := c.readTagsFor(&r)
+	if err != nil {
 		return access.Decision{}, err
 	}
 	if c.policyWork.Load() > maxPolicyWork {
 		return access.Decision{}, errPolicyWork
 	}
-	cond := &conditions{target: *t, c: c, writes: a == writeObject}
+	cond := &conditions{target: *t, c: c, writes: a == writeObject, given: given}
 	r.Condition, r.Work = cond.values, &c.policyWork
 	d := access.Decide(&r)
 	if cond.usedAddress && c.sentByPage(t) {
@@ -83,7 +84,6 @@ func (c *call) decide(t *target, a access.Action) (access.Decision, error) {
 		return access.Decision{}, cond.err
 	}
 	if d.Effect == access.Denied && cond.writes && cond.usedFirst {
-		var err error
 		if d, err = c.decideAsBegun(*t, d); err != nil {
 			return access.Decision{}, err
 		}
@@ -109,20 +109,19 @@ var errPolicyWork = s3.ErrSlowDown.With("The policies take too long for all keys
 // but not which may copy from it to another one.
 func (c *call) sentByPage(t *target) bool {
 	return c.who.anonymous && c.header("Origin") != "" &&
-		(t.copySource || attr(t.bucket.Attrs, cluster.AttrCORS) == nil && c.g.defaultCORS())
+		(t.copySource || attr(t.bucket.Attrs, cluster.AttrCORS) == nil && c.g.settings.defaultCORS())
 }
 
 // readTagsFor reads the tags in the body of PutObjectTagging when conditions of the policy ask
 // about them. It does not wait for the body of an anonymous caller that the policy allows nothing.
-func (c *call) readTagsFor(r *access.Request) error {
+func (c *call) readTagsFor(r *access.Request) ([]s3.Tag, error) {
 	if !c.op.hasTagsInBody() || !r.Settings.Policy.NeedsRequestTags() && !c.who.identity.NeedsRequestTags() {
-		return nil
+		return nil, nil
 	}
 	if r.Caller.Anonymous && !r.Settings.PolicyCanAllow(r.Caller, r.Action) {
-		return nil
+		return nil, nil
 	}
-	_, err := c.documentTags()
-	return err
+	return c.documentTags()
 }
 
 // authorizeTarget returns AccessDenied unless the caller may do an action. It is for actions that

@@ -222,7 +222,7 @@ func TestAuthorize(t *testing.T) {
 	} {
 		c := callFor(t, g, tc.operation, tc.who, tc.headers, tc.attrs...)
 		c.policyWork.Store(tc.work)
-		g.defaultCORS = func() bool { return !tc.noCORS }
+		g.settings.defaultCORS = func() bool { return !tc.noCORS }
 		if err := c.authorize(); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}

@@ -82,14 +82,23 @@ func (c *call) wholeBody(maxBytes int64) ([]byte, error) {
 
 // readDocument verifies and decodes the XML body of a request.
 func (c *call) readDocument(maxBytes int64, v s3.Document) error {
-	if c.peeked != nil {
-		return s3.DecodeXML(bytes.NewReader(c.peeked), maxBytes, v)
+	if c.document != nil {
+		return s3.DecodeXML(bytes.NewReader(c.document), maxBytes, v)
 	}
 	body, err := c.openBody(maxBytes)
 	if err != nil {
 		return documentError(err)
 	}
 	return s3.DecodeXML(body, maxBytes, v)
+}
+
+// keepDocument reads a small document and keeps it for readDocument. So policies and the handler,
+// also in a second attempt, can decode it in any order.
+func (c *call) keepDocument() (err error) {
+	if c.document == nil {
+		c.document, err = c.wholeBody(maxSmallXML)
+	}
+	return err
 }
 
 // documentError replaces the error for an object that is too large by the one for a document.

@@ -12,27 +12,27 @@ import (
 // changed the record at the same time.
 const updateTries = 16
 
-// bucketTurns serialises the changes of one bucket record in this gateway. Without it, many clients
+// bucketLocks serialises the changes of one bucket record in this gateway. Without it, many clients
 // that set an ACL at the same time would make each other start over until some fail. Buckets with
-// ids that are equal modulo 64 share a turn. A turn is held during the calls to the name server,
+// ids that are equal modulo 64 share a lock. A lock is held during the calls to the name server,
 // for at most commitTimeout.
-type bucketTurns [64]chan struct{}
+type bucketLocks [64]chan struct{}
 
-func newBucketTurns() (t bucketTurns) {
-	for i := range t {
-		t[i] = make(chan struct{}, 1)
+func newBucketLocks() (l bucketLocks) {
+	for i := range l {
+		l[i] = make(chan struct{}, 1)
 	}
-	return t
+	return l
 }
 
-// take waits for the turn of a bucket, for at most commitTimeout. The caller must call end.
-func (t *bucketTurns) take(ctx context.Context, id cluster.BucketID) (end func(), err error) {
+// lock locks a bucket. It waits for at most commitTimeout. The caller must call unlock.
+func (l *bucketLocks) lock(ctx context.Context, id cluster.BucketID) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	turn := t[uint64(id)%uint64(len(t))]
+	lock := l[uint64(id)%uint64(len(l))]
 	select {
-	case turn <- struct{}{}:
-		return func() { <-turn }, nil
+	case lock <- struct{}{}:
+		return func() { <-lock }, nil
 	case <-ctx.Done():
 		return nil, fault.Wrap(fault.Unavailable, ctx.Err(), "waiting for other changes of bucket %s", id)
 	}
@@ -53,11 +53,11 @@ func (g *Gateway) updateBucket(c *call, change func(b *cluster.Bucket) error) er
 	if err != nil {
 		return err
 	}
-	end, err := g.turns.take(c.r.Context(), c.bkt.ID)
+	unlock, err := g.bucketLocks.lock(c.r.Context(), c.bkt.ID)
 	if err != nil {
 		return err
 	}
-	defer end()
+	defer unlock()
 	ctx, cancel := committing(c.r.Context())
 	defer cancel()
 	b := *c.bkt

@@ -7,25 +7,25 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestBucketTurns: a change of a bucket waits for another one, and gives up when that takes too
+// TestBucketLocks: a change of a bucket waits for another one, and gives up when that takes too
 // long.
-func TestBucketTurns(t *testing.T) {
+func TestBucketLocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := newBucketTurns()
-		end, err := turns.take(t.Context(), 7)
+		locks := newBucketLocks()
+		unlock, err := locks.lock(t.Context(), 7)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if other, err := turns.take(t.Context(), 8); err != nil {
+		if other, err := locks.lock(t.Context(), 8); err != nil {
 			t.Errorf("another bucket waits: %v", err)
 		} else {
 			other()
 		}
 		second := make(chan error, 1)
 		go func() {
-			end, err := turns.take(t.Context(), 7)
+			unlock, err := locks.lock(t.Context(), 7)
 			if err == nil {
-				end()
+				unlock()
 			}
 			second <- err
 		}()
@@ -33,16 +33,16 @@ func TestBucketTurns(t *testing.T) {
 		if len(second) > 0 {
 			t.Error("the second change did not wait")
 		}
-		end()
+		unlock()
 		if err := <-second; err != nil {
 			t.Error(err)
 		}
-		end, err = turns.take(t.Context(), 7)
+		unlock, err = locks.lock(t.Context(), 7)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer end()
-		if _, err := turns.take(t.Context(), 7); fault.KindOf(err) != fault.Unavailable {
+		defer unlock()
+		if _, err := locks.lock(t.Context(), 7); fault.KindOf(err) != fault.Unavailable {
 			t.Errorf("waiting for ever: %v", err)
 		}
 	})

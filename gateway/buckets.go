@@ -55,7 +55,7 @@ var (
 // settingsOf returns the access settings of a bucket. It returns fault.Corrupt when they are
 // damaged: then nobody has access. If the cluster blocks public access, all bits of Block are set.
 func (g *Gateway) settingsOf(b *cluster.Bucket) (*access.Settings, error) {
-	blocked := g.blockPublic()
+	blocked := g.settings.blockPublic()
 	if !access.HasSettings(b) {
 		if blocked {
 			return &blockedSettings, nil

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"ostor/gateway/access"
 	"ostor/gateway/account"
@@ -35,11 +34,10 @@ type call struct {
 	body        bodyReader             // the body as the client sends it
 	sig         *s3.Signature          // set by authenticate; nil for an anonymous request
 	bkt         *cluster.Bucket        // not modified; nil for operations on the account
-	original    time.Time              // of a replica: when the original was written; otherwise zero
-	imports     *importing             // of a version in another store; nil for other requests
+	origin      origin                 // of the versions that the request writes
 	inside      bool                   // the gateway itself sends the request, see serveOwn
 	place       fair.Place             // in the queue of the gateway: enter
-	counted     bool                   // in Gateway.inFlight
+	counted     bool                   // in admission.inFlight
 	asksForSSE  bool                   // a header about encryption was sent: checkRequest
 	limited     bool                   // refused because of a limit of the user or the bucket
 	fresh       bool                   // bkt was read from the name server for this request
@@ -52,6 +50,7 @@ type call struct {
 	policyWork  atomic.Int64           // that decide has done
 	fewBuckets  bool                   // ListBuckets shows only those that the caller may use
 	opened      *s3.Body               // of openBody
+	document    []byte                 // the body, once keepDocument has read it
 	small       []byte                 // a small body, verified and kept for a second attempt; a pooled buffer
 	release     func()                 // gives small back at the end of the request
 	reserved    []throttle.Reservation // by reserve
@@ -67,11 +66,6 @@ type call struct {
 	size    int64              // of the object; -1 = unknown
 	copied  *copySource        // of a copy
 	deleted []s3.DeletedObject // of DeleteObjects
-
-	peeked     []byte                        // the document, if a policy has read it before the handler
-	givenTags  []s3.Tag                      // the tags in the body of PutObjectTagging or TagResource
-	tagsParsed bool                          // givenTags is filled: documentTags, resourceTags
-	newBucket  *s3.CreateBucketConfiguration // of bucketDocument
 
 	always       []struct{ name, value string } // headers of every reply of this request, also of errors
 	values       []string                       // storage for the values of reply headers

@@ -29,8 +29,11 @@ type conditions struct {
 	encoded []byte // of tags
 	tags    []s3.Tag
 
-	lock      *objectLock             // nil until a policy asks
-	inventory *inventoryConfiguration // the same
+	// What the request asks for. Each is nil until a policy needs it.
+	lock      *objectLock
+	inventory *inventoryConfiguration
+	creation  *s3.CreateBucketConfiguration
+	given     []s3.Tag // in the document of PutObjectTagging or TagResource
 
 	usedFirst   bool // the policy asked for a header that only the first request of an upload has
 	usedAddress bool // the policy asked for the address of the client
@@ -370,7 +373,7 @@ func (f *conditions) lookup() *cluster.Entry {
 // requestTag returns the values of a key about the tags in the request: those of x-amz-tagging, or
 // of the document of PutObjectTagging.
 func (f *conditions) requestTag(key string) []string {
-	tags, err := f.c.givenTags, error(nil)
+	tags, err := f.given, error(nil)
 	if !f.c.op.hasTagsInBody() {
 		tags, err = s3.ParseTagging(f.writeHeader("X-Amz-Tagging"))
 	}

@@ -88,8 +88,7 @@ func (f *conditions) inventoryFields() []string {
 func (f *conditions) location() []string {
 	location := f.bucket.Location
 	if f.c.op.String() == "CreateBucket" && f.err == nil {
-		var conf *s3.CreateBucketConfiguration
-		if conf, f.err = f.c.bucketDocument(); f.err == nil {
+		if conf := f.newBucket(); f.err == nil {
 			location, _ = f.c.g.newLocation(conf.LocationConstraint) // the handler refuses a wrong one
 		}
 	}
@@ -103,15 +102,51 @@ func (f *conditions) peek(doc s3.Document) {
 	if f.err != nil || c.who.anonymous && !f.settings.PolicyCanAllow(c.who.caller(), c.op.needs) {
 		return
 	}
-	if f.err = c.keepDocument(); f.err == nil && len(c.peeked) > 0 { // the handler refuses an empty one
-		f.err = s3.DecodeXML(bytes.NewReader(c.peeked), maxSmallXML, doc)
+	if f.err = c.keepDocument(); f.err == nil && len(c.document) > 0 { // the handler refuses an empty one
+		f.err = s3.DecodeXML(bytes.NewReader(c.document), maxSmallXML, doc)
 	}
 }
 
-// keepDocument reads the body, so that policies and the handler can decode it in any order.
-func (c *call) keepDocument() (err error) {
-	if c.peeked == nil {
-		c.peeked, err = c.wholeBody(maxSmallXML)
+// resourceTag returns the values of keyTagKeys or of a key that begins with keyRequestTag.
+func (f *conditions) resourceTag(key string) []string {
+	if f.err != nil { // the body can't be read again
+		return nil
 	}
-	return err
+	var tags []s3.Tag
+	switch c := f.c; c.op.String() {
+	case "UntagResource":
+		if key == keyTagKeys {
+			return c.control.tagKeys
+		}
+	case "TagResource":
+		if f.given == nil {
+			f.given, f.err = c.resourceTags()
+		}
+		tags = f.given
+	case "CreateBucket":
+		if conf := f.newBucket(); f.err == nil && conf.Tags != nil {
+			tags = conf.Tags.Tags
+		}
+	}
+	if key == keyTagKeys {
+		return keysOf(tags)
+	}
+	var values []string // the name of a condition key has no case, but that of a tag has
+	for _, t := range tags {
+		if strings.EqualFold(t.Key, key[len(keyRequestTag):]) {
+			values = append(values, t.Value)
+		}
+	}
+	if len(values) > 1 { // one of them would pass the condition for the other
+		f.err = s3.ErrInvalidTag.With("A policy asks about a tag whose key is given in two spellings. Send only one.")
+	}
+	return values
+}
+
+// newBucket returns the document of CreateBucket, or sets f.err.
+func (f *conditions) newBucket() *s3.CreateBucketConfiguration {
+	if f.creation == nil {
+		f.creation, f.err = f.c.bucketDocument()
+	}
+	return f.creation
 }

@@ -158,7 +158,7 @@ func (g *Gateway) boundUnsent(r *http.Request) {
 	conn, ok := r.Context().Value(connKey{}).(net.Conn)
 	switch {
 	case !ok: // in tests
-	case g.inFlight.Load() > fewReplies:
+	case g.admission.inFlight.Load() > fewReplies:
 		unsent.Bound(conn)
 	default:
 		unsent.Free(conn)

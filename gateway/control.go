@@ -107,6 +107,6 @@ func (c *call) failControl(e *s3.Error, err error) {
 	}
 	c.failure = e.Code
 	doc := s3.ErrorReply{Code: e.Code, Message: e.Message, Details: s3.DetailsOf(err), RequestID: c.id,
-		HostID: c.g.hostID}
+		HostID: c.g.ids.host}
 	_ = c.replyXMLStatus(e.Status, doc.WriteControl)
 }

@@ -12,7 +12,7 @@ import (
 func TestEncryptAll(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
-	s.gateway.encryptAll = func() bool { return true }
+	s.gateway.settings.encryptAll = func() bool { return true }
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	if got := s.want(200, "", ask{method: "GET", target: "/box?encryption"}); !strings.Contains(got.body, "AES256") {
 		t.Errorf("the default of the bucket is %s", got.body)

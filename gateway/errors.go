@@ -143,7 +143,7 @@ func (c *call) fail(err error) {
 		return
 	}
 	doc := s3.ErrorReply{
-		Code: e.Code, Message: e.Message, Resource: resourceOf(c.r.URL), RequestID: c.id, HostID: c.g.hostID,
+		Code: e.Code, Message: e.Message, Resource: resourceOf(c.r.URL), RequestID: c.id, HostID: c.g.ids.host,
 	}
 	if isScopeError(e) {
 		doc.Region = c.g.region // s3cmd, boto and minio-go sign again with this region
@@ -267,8 +267,8 @@ func (g *Gateway) logFailure(c *call, e *s3.Error, err error) {
 const fullEvery = 10 * time.Second
 
 func (g *Gateway) mayWarnFull() bool {
-	now, last := g.clock().UnixNano(), g.warnedFull.Load()
-	return time.Duration(now-last) >= fullEvery && g.warnedFull.CompareAndSwap(last, now)
+	now, last := g.clock().UnixNano(), g.recorder.warnedFull.Load()
+	return time.Duration(now-last) >= fullEvery && g.recorder.warnedFull.CompareAndSwap(last, now)
 }
 
 // allowedMethods returns the Allow header for a resource without a sub-resource.

@@ -59,8 +59,12 @@ func (c *call) admitFile(size int64, exact bool) error {
 	return c.reserve(size, 1)
 }
 
-// storeFile stores the large file of a form durably, and verifies it through body.
+// storeFile stores the file of a form like storeBody.
 func (c *call) storeFile(to content.Target, body *s3.Body) (content.Stored, error) {
+	if c.form.large == nil {
+		return c.storeBody(to, body)
+	}
+	to.ETag.Prepare(body)
 	if body.Size() > 0 { // an earlier attempt has used up the first bytes
 		return content.Stored{}, s3.ErrServiceUnavailable
 	}

@@ -45,9 +45,9 @@ func (c *call) readForm() error {
 
 // queueForm calls read, which reads fields, in the queue of forms.
 func (c *call) queueForm(read func() error) error {
-	place := c.g.forms.enter(http.NewResponseController(c.w.ResponseWriter))
+	place := c.g.admission.forms.enter(http.NewResponseController(c.w.ResponseWriter))
 	err := read()
-	cut := c.g.forms.leave(place)
+	cut := c.g.admission.forms.leave(place)
 	if err != nil && cut {
 		c.g.metrics.shed.Inc()
 		return s3.ErrSlowDown

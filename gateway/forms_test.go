@@ -46,7 +46,7 @@ func TestIdleFormsTakeNoSlots(t *testing.T) {
 		"Content-Length: %d\r\n\r\n"
 	synctest.Test(t, func(t *testing.T) {
 		g, l, server := slowSite(t, 1)
-		g.queue, g.forms.limit = fair.New(slots, 1<<30), slots
+		g.admission.queue, g.admission.forms.limit = fair.New(slots, 1<<30), slots
 		begun := time.Now()
 		conns := make([]net.Conn, idle)
 		for i := range conns {
@@ -56,10 +56,10 @@ func TestIdleFormsTakeNoSlots(t *testing.T) {
 			}
 			synctest.Wait()
 		}
-		if n := g.inFlight.Load(); n != 0 {
+		if n := g.admission.inFlight.Load(); n != 0 {
 			t.Errorf("%d slots are taken by idle connections", n)
 		}
-		if n := g.forms.forms.Len(); n != slots {
+		if n := g.admission.forms.forms.Len(); n != slots {
 			t.Errorf("%d forms are being read, want %d", n, slots)
 		}
 
@@ -118,7 +118,7 @@ func TestStrangersTakeNoSlots(t *testing.T) {
 				t.Fatal(err)
 			}
 			synctest.Wait()
-			if n := g.inFlight.Load(); n != 0 {
+			if n := g.admission.inFlight.Load(); n != 0 {
 				t.Errorf("%s takes a slot while its body does not come", line)
 			}
 			if status := askOver(t, conn, strings.Repeat("x", 1000)); status != 403 {

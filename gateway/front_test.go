@@ -24,8 +24,8 @@ func TestUnsentBody(t *testing.T) {
 func TestOneFront(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
-	front, calls := s.gateway.front, 0
-	s.gateway.front = func() *Front { calls++; return front() }
+	front, calls := s.gateway.settings.front, 0
+	s.gateway.settings.front = func() *Front { calls++; return front() }
 	r := httptest.NewRequest("GET", "/key", nil)
 	r.Host = "box.s3.example.com"
 	s.gateway.ServeHTTP(httptest.NewRecorder(), r)

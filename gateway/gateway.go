@@ -2,149 +2,33 @@ package gateway
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"runtime/debug"
-	"sync/atomic"
 	"time"
 
 	"github.com/gorilla/mux"
-	"github.com/prometheus/client_golang/prometheus"
 
-	"ostor/gateway/account"
 	"ostor/gateway/admin"
-	"ostor/gateway/changes"
 	"ostor/gateway/intent"
 	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/objectkey"
+	"ostor/gateway/internal/readiness"
 	"ostor/gateway/internal/throttle"
-	"ostor/gateway/kms"
-	"ostor/gateway/proxies"
 	"ostor/gateway/s3"
-	"ostor/gateway/traffic"
 	"ostor/gateway/webidentity"
 	"ostor/internal/cluster"
 	"ostor/internal/fair"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/stall"
-	"ostor/internal/trace"
 )
-
-// Accounts knows the users. Package account implements it.
-type Accounts interface {
-	// Lookup returns the user and the secret of an access key. It is an s3.Lookup.
-	Lookup(ctx context.Context, accessKey string) (s3.Credential, error)
-	// Email returns the address of a user, or fault.NotFound.
-	Email(ctx context.Context, id cluster.UserID) (string, error)
-	// Limits returns the limits of a user, and those of buckets without limits of their own.
-	Limits(ctx context.Context, id cluster.UserID) (account.Effective, error)
-	// Used notes that an access key was used.
-	Used(accessKey string)
-	// Session returns the credential of a temporary key, which comes with a token.
-	Session(ctx context.Context, accessKey, token string) (s3.Credential, error)
-	// Identity returns the credential of a user, without a secret.
-	Identity(ctx context.Context, id cluster.UserID) (s3.Credential, error)
-	// CreateSession makes a temporary key.
-	CreateSession(ctx context.Context, n account.NewSession) (account.Temporary, error)
-	// Describe returns a user, or fault.NotFound.
-	Describe(ctx context.Context, id cluster.UserID) (account.User, error)
-	// ObjectKey returns the newest key that encrypts the keys of objects.
-	ObjectKey() (account.ObjectKeyID, []byte)
-	// ObjectKeyOf returns the key with an id.
-	ObjectKeyOf(ctx context.Context, id account.ObjectKeyID) ([]byte, error)
-	// Targets returns all targets for events.
-	Targets(ctx context.Context) ([]account.Target, error)
-}
-
-// Limits bound the work that clients can give a gateway at once.
-type Limits struct {
-	// Requests is the number of requests that the gateway works on at the same time. More wait, and
-	// get 503 SlowDown when that takes too long: package fair. 0 means 1024. Forms have limits of
-	// their own: forms.go.
-	Requests int
-	// Memory is what all requests together may need, in bytes. A user, or the anonymous readers of
-	// his buckets, get at most half. More requests get 503 SlowDown. Half as much is for
-	// connections without a request. 0 means 1 GiB.
-	Memory int64
-}
-
-// Options configure a [Gateway].
-type Options struct {
-	Topology  cluster.Topology      // required
-	Accounts  Accounts              // required
-	Domains   []string              // names under which buckets are virtual hosts (bucket.domain)
-	Websites  []string              // names under which buckets are websites
-	Proxies   proxies.Trusted       // that may say who their client is
-	Region    string                // the only one in signatures and of buckets; "" = all are accepted
-	Clock     func() time.Time      // nil = time.Now
-	Limits    Limits                // zero values mean the defaults
-	Logger    *slog.Logger          // nil = none
-	AccessLog *slog.Logger          // gets one record for each request, at level Info; nil = none
-	Metrics   prometheus.Registerer // nil = not exported
-	Tracer    *trace.Tracer         // traces requests; nil = none
-	ServiceID cluster.ServiceID     // of this gateway: the first half of its request ids
-	// EmbedBytes is the size up to which name servers keep the bytes of new objects. 0 =
-	// cluster.MaxEmbeddedBytes, which is also the maximum; negative = none.
-	EmbedBytes int64
-
-	TLS *tls.Config // nil = HTTP without TLS. NextProtos must not have HTTP/2
-
-	// Front returns the current domains and proxies. nil = always Domains, Websites and Proxies. It
-	// is called for each request.
-	Front func() *Front
-
-	// MountLost reports that this host can't read the mount. The gateway then can't find services
-	// that move, so it is not ready. nil = never
-	MountLost func() bool
-
-	// These are called when a request depends on the setting. nil = always true.
-	DefaultCORS func() bool // buckets without a CORS configuration allow pages of all origins
-	SigV2       func() bool // signature version 2 is accepted, in headers, queries and forms
-	// BlockPublic switches on the public access block of all buckets. nil = never
-	BlockPublic func() bool
-	// AnyClass lets objects with a storage class that the volume does not have go to STANDARD. nil
-	// = they are refused.
-	AnyClass func() bool
-	// LifecycleDay is how long a day of the lifecycle rules lasts. nil = always 24 hours
-	LifecycleDay func() time.Duration
-
-	// LogEvery is the time between two deliveries of the access logs of buckets. nil = five minutes
-	LogEvery func() time.Duration
-	// EncryptAll encrypts new objects with SSE-S3 when neither the request nor the bucket says
-	// something else. nil = they are not encrypted.
-	EncryptAll func() bool
-	// LocalTargets allows replication to private addresses. nil = never
-	LocalTargets func() bool
-	KMS          kms.Service // has the keys of SSE-KMS; nil = there is no SSE-KMS
-	// PrivateIssuer is an OpenID Connect provider that needs a token, a certificate authority or
-	// another address. Zero = none
-	PrivateIssuer webidentity.Private
-	// Events reports changes of objects in buckets with AttrNotification. nil = package notify does
-	// it.
-	Events changes.Handler
-
-	// Manage describes the management API. nil = there is none. New sets Topology, DeleteBucket,
-	// Explain and TryTarget.
-	Manage  *admin.Options
-	Traffic *traffic.Log // counts the requests of users and buckets; nil = none
-	// Unsigned allows signature version 2 for ?ostor-... over TLS and from this host. Its
-	// parameters are not signed. nil = never
-	Unsigned func() bool
-}
 
 // statusClientGone is the status in logs and metrics when the client left before the reply was
 // complete.
 const statusClientGone = 499
-
-const (
-	defaultRequests = 1024
-	defaultMemory   = 1 << 30
-)
 
 // Gateway answers S3 requests. It is an http.Handler, safe for concurrent use, and has no state
 // that another gateway would need.
@@ -152,52 +36,38 @@ const (
 // It extends the deadlines of its connections while data moves. The server must set them again for
 // the next request, as [Serve] does.
 type Gateway struct {
-	regions
-	topology  cluster.Topology
-	accounts  Accounts
-	lookup    s3.Lookup // of permanent keys
-	front     func() *Front
-	tls       *tls.Config
-	readers   stall.Limits // zero = readerLimits
-	clock     func() time.Time
-	log       *slog.Logger
-	accessLog *slog.Logger
-	metrics   *metrics
-	tracer    *trace.Tracer
+	// What it is given.
+	topology cluster.Topology
+	accounts Accounts
+	settings settings
+	clock    func() time.Time
+	log      *slog.Logger
+	tls      *tls.Config
+	readers  stall.Limits // zero = readerLimits
+	memory   int64        // that requests may need
+
+	// The steps of a request, in their order.
 	router    *mux.Router
-	serviceID cluster.ServiceID
-	buckets   bucketCache
-	content   *content.Store
-	keys      *objectkey.Keyring
-	intents   *intent.Journal
-	turns     bucketTurns
-	readiness readiness
-	mountLost func() bool
+	ids       requestIDs
+	admission admission
+	regions
+	lookup   s3.Lookup // of permanent keys
+	buckets  bucketCache
+	throttle *throttle.Throttle
+	metrics  *metrics
+	recorder recorder
 
+	// What the operations work with.
+	content     *content.Store
+	keys        *objectkey.Keyring
+	intents     *intent.Journal
+	bucketLocks bucketLocks
+	policyLog   policyLog
 	webIdentity *webidentity.Verifier
+	readiness   *readiness.Checker
+	manager     *admin.Manager // nil = no management API
 
-	defaultCORS  func() bool
-	sigV2        func() bool
-	blockPublic  func() bool
-	unsigned     func() bool
-	anyClass     func() bool
-	lifecycleDay func() time.Duration
-	encryptAll   func() bool
-	manager      *admin.Manager // nil = no management API
-	traffic      *traffic.Log
-	policyLog    policyLog
-	throttle     *throttle.Throttle
-	jobs         jobs
-
-	hostID       string // x-amz-id-2: the process that answered
-	hostIDHeader []string
-	requestBase  uint64
-	requests     atomic.Uint64
-	queue        *fair.Queue
-	memory       int64        // that requests may need
-	inFlight     atomic.Int64 // requests that have had a turn in queue
-	forms        formQueue
-	warnedFull   atomic.Int64 // time of the last warning about a full storage, in ns since 1970
+	jobs jobs // the work in the background
 }
 
 var _ http.Handler = (*Gateway)(nil)
@@ -208,62 +78,29 @@ func New(o Options) (*Gateway, error) {
 	if o.Topology == nil || o.Accounts == nil {
 		return nil, fault.New(fault.Invalid, "gateway: Topology and Accounts are required")
 	}
+	live, err := newSettings(&o)
+	if err != nil {
+		return nil, err
+	}
+	slots, memory := cmp.Or(o.Limits.Requests, defaultRequests), cmp.Or(o.Limits.Memory, defaultMemory)
 	g := &Gateway{
-		topology: o.Topology, accounts: o.Accounts, lookup: o.Accounts.Lookup, regions: newRegions(o.Region),
-		clock: o.Clock, log: o.Logger, accessLog: o.AccessLog, serviceID: o.ServiceID, tracer: o.Tracer,
-		defaultCORS: o.DefaultCORS, sigV2: o.SigV2, mountLost: o.MountLost, tls: o.TLS,
-		traffic: o.Traffic, requestBase: rand.Uint64(), turns: newBucketTurns(),
-		policyLog: newPolicyLog(),
-	}
-	yes := func() bool { return true }
-	if g.defaultCORS == nil {
-		g.defaultCORS = yes
-	}
-	if g.sigV2 == nil {
-		g.sigV2 = yes
-	}
-	no := func() bool { return false }
-	if g.unsigned = o.Unsigned; g.unsigned == nil {
-		g.unsigned = no
-	}
-	if g.blockPublic = o.BlockPublic; g.blockPublic == nil {
-		g.blockPublic = no
-	}
-	if g.anyClass = o.AnyClass; g.anyClass == nil {
-		g.anyClass = no
-	}
-	if g.lifecycleDay = o.LifecycleDay; g.lifecycleDay == nil {
-		g.lifecycleDay = func() time.Duration { return 24 * time.Hour }
-	}
-	if g.encryptAll = o.EncryptAll; g.encryptAll == nil {
-		g.encryptAll = no
+		topology: o.Topology, accounts: o.Accounts, settings: live, clock: o.Clock,
+		log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), tls: o.TLS, memory: memory,
+		ids: newRequestIDs(o.ServiceID), regions: newRegions(o.Region), lookup: o.Accounts.Lookup,
+		admission:   admission{queue: fair.New(slots, memory), forms: formQueue{limit: slots}},
+		recorder:    recorder{accessLog: o.AccessLog, tracer: o.Tracer, traffic: o.Traffic},
+		bucketLocks: newBucketLocks(), policyLog: newPolicyLog(), readiness: readiness.New(o.Topology, o.MountLost),
 	}
 	if g.clock == nil {
 		g.clock = time.Now
 	}
-	if g.log == nil {
-		g.log = slog.New(slog.DiscardHandler)
-	}
-	slots := cmp.Or(o.Limits.Requests, defaultRequests)
 	g.throttle = throttle.New(g.topology, g.clock, slots)
-	g.memory = cmp.Or(o.Limits.Memory, defaultMemory)
 	g.content = content.New(content.Options{
 		Topology: g.topology, Clock: g.clock, Logger: g.log, EmbedBytes: o.EmbedBytes})
-	g.queue = fair.New(slots, g.memory)
-	g.forms.limit = slots
-	front, err := NewFront(o.Domains, o.Websites, o.Proxies)
-	if err != nil {
-		return nil, err
-	}
-	if g.front = o.Front; g.front == nil {
-		g.front = func() *Front { return front }
-	}
 	g.keys = objectkey.NewKeyring(o.Accounts, o.KMS, g.region, g.log)
 	g.intents = intent.New(g.topology, g.log)
-	g.hostID = g.serviceID.String() + "-" + cluster.HostID(g.requestBase).String()
-	g.hostIDHeader = []string{g.hostID}
 	g.webIdentity = webidentity.NewWith(o.Clock, g.log, o.PrivateIssuer)
-	if g.metrics, err = newMetrics(o.Metrics, g.queue); err != nil {
+	if g.metrics, err = newMetrics(o.Metrics, g.admission.queue); err != nil {
 		return nil, err
 	}
 	g.buckets.counts = &g.metrics.buckets
@@ -292,9 +129,9 @@ func (g *Gateway) serveS3(w http.ResponseWriter, r *http.Request, hosted string)
 func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, serve handler) {
 	start := time.Now()
 	restoreExpectation(r.Header)
-	number, id := g.newRequestID()
-	ctx, span := g.tracer.Request(logkey.WithRequestID(r.Context(), number), r.Header)
-	c := &call{g: g, req: *r.WithContext(ctx), id: id, size: -1, span: span}
+	number, id := g.ids.next()
+	ctx, span := g.recorder.tracer.Request(logkey.WithRequestID(r.Context(), number), r.Header)
+	c := &call{g: g, req: *r.WithContext(ctx), id: id, size: -1, span: span, origin: fromClient{}}
 	c.r = &c.req
 	c.w = &response{ResponseWriter: w, now: time.Now, place: &c.place}
 	c.body = bodyReader{ReadCloser: r.Body, now: time.Now, place: &c.place, chunked: len(r.TransferEncoding) > 0}
@@ -481,4 +318,38 @@ func (g *Gateway) finish(c *call, start time.Time) {
 	c.endSpan(status)
 	g.logAccess(c, start, status)
 	g.logRequest(c, start, status, turnAround)
+}
+
+// settings are the [Options] that may change while the gateway runs. None is nil.
+type settings struct {
+	front        func() *Front
+	defaultCORS  func() bool
+	sigV2        func() bool
+	blockPublic  func() bool
+	unsigned     func() bool
+	anyClass     func() bool
+	encryptAll   func() bool
+	lifecycleDay func() time.Duration
+}
+
+func newSettings(o *Options) (settings, error) {
+	front, err := NewFront(o.Domains, o.Websites, o.Proxies)
+	return settings{
+		front:        orAlways(o.Front, front),
+		defaultCORS:  orAlways(o.DefaultCORS, true),
+		sigV2:        orAlways(o.SigV2, true),
+		blockPublic:  orAlways(o.BlockPublic, false),
+		unsigned:     orAlways(o.Unsigned, false),
+		anyClass:     orAlways(o.AnyClass, false),
+		encryptAll:   orAlways(o.EncryptAll, false),
+		lifecycleDay: orAlways(o.LifecycleDay, 24*time.Hour),
+	}, err
+}
+
+// orAlways returns current, or in place of nil a function that returns v.
+func orAlways[T any](current func() T, v T) func() T {
+	if current != nil {
+		return current
+	}
+	return func() T { return v }
 }

@@ -369,7 +369,7 @@ func TestFullStorageLogsLittle(t *testing.T) {
 func TestShed(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
-	s.gateway.queue = fair.New(0, 1<<30)
+	s.gateway.admission.queue = fair.New(0, 1<<30)
 	if got := s.want(503, "SlowDown", ask{method: "GET", target: "/"}); got.header.Get("Retry-After") == "" {
 		t.Error("no Retry-After")
 	}

@@ -89,12 +89,12 @@ func (c *call) newObject() (owner cluster.UserID, value []byte, err error) {
 	if c.who.service != nil {
 		return c.who.service.newObject(c)
 	}
-	if !c.original.IsZero() && c.r.Header[s3.ReplicaOwnerHeader] != nil {
+	if c.isReplica() && c.r.Header[s3.ReplicaOwnerHeader] != nil {
 		return c.bkt.Owner, nil, nil
 	}
 	ownership := c.settings.Ownership
 	owner = c.who.user
-	if c.who.anonymous || ownership == access.BucketOwnerEnforced || c.imports != nil {
+	if c.who.anonymous || ownership == access.BucketOwnerEnforced || c.isImport() {
 		owner = c.bkt.Owner
 	}
 	if !c.hasACLHeader() {
@@ -113,7 +113,7 @@ func (c *call) newObject() (owner cluster.UserID, value []byte, err error) {
 		// An upload may say that the bucket's owner gets full control, because they always do.
 		// The owner's own "private" says the same. A replica or an import loses its ACL.
 		onlyOwner := grants.IsPrivate(uint64(owner)) && (canned == "" || c.who.user == owner)
-		if forBucketOwner || onlyOwner || !c.original.IsZero() || c.imports != nil {
+		if forBucketOwner || onlyOwner || c.hasOriginal() {
 			return owner, nil, nil
 		}
 		return 0, nil, s3.ErrAccessControlListNotSupported

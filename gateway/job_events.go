@@ -37,57 +37,6 @@ func (j *eventJob) wants(b *cluster.Bucket, event, key string) bool {
 	return attr(b.Attrs, cluster.AttrNotification) != nil && j.handler.Wants(b, event, key)
 }
 
-// note returns the notes for a request that changes a key: nil unless somebody may want to hear of
-// the event. The name server keeps them together with the change. After the change was made, the
-// caller calls report.
-//
-// Several goroutines of a DeleteObjects call it at the same time, so it only reads c.
-func (c *call) note(event, key string) []cluster.Note {
-	return c.noteVersion(event, &cluster.LookupRequest{Key: key})
-}
-
-// noteVersion is note for a change of the version that a request names.
-func (c *call) noteVersion(event string, r *cluster.LookupRequest) (notes []cluster.Note) {
-	key := r.Key
-	g := c.g
-	if c.imports != nil {
-		return nil
-	}
-	if event == changes.ObjectHidden {
-		notes = c.replicateMarker(key)
-	}
-	if !g.jobs.events.wants(c.bkt, event, key) {
-		return notes
-	}
-	n := changes.Note{Event: event, RequestID: c.id, HostID: g.hostID, Imported: r.Imported}
-	if ip := c.sourceIP(); ip != nil {
-		n.SourceIP = ip[0]
-	}
-	if c.sig != nil {
-		n.Principal = c.who.self().String()
-	}
-	return append(notes, cluster.Note{Queue: cluster.QueueEvents, Bucket: c.bkt.Name, Text: n.Encode()})
-}
-
-// report hands a change to the jobs for which it has notes.
-func (g *Gateway) report(notes []cluster.Note, bucket cluster.BucketID, key string) {
-	for i := range notes {
-		if notes[i].Queue == cluster.QueueReplication {
-			g.jobs.replication.reader.Add(bucket, key)
-		} else {
-			g.jobs.events.reader.Add(bucket, key)
-		}
-	}
-}
-
-// createdBy returns the event of a request that creates an object from its body.
-func (c *call) createdBy() string {
-	if c.form != nil {
-		return changes.ObjectPost
-	}
-	return changes.ObjectPut
-}
-
 // deletionEvent returns the event that a deletion will probably cause. The name server decides.
 func deletionEvent(r *cluster.DeleteEntryRequest) string {
 	if r.Versioning == cluster.Unversioned || !r.Version.IsZero() || r.Null {

@@ -9,8 +9,10 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/gateway/internal/listing"
+	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/inventory"
 	"ostor/gateway/s3"
+	"ostor/gateway/sse"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/lifecycle"
@@ -33,8 +35,8 @@ type inventorySource struct{ g *Gateway }
 func (g *Gateway) newInventories() *inventory.Runner {
 	s := inventorySource{g}
 	return inventory.New(inventory.Options{
-		Topology: g.topology, Name: g.hostID, Configurations: s.configurations,
-		Lister: s, Writer: s, Day: g.lifecycleDay, Clock: g.clock, Logger: g.log,
+		Topology: g.topology, Name: g.ids.host, Configurations: s.configurations,
+		Lister: s, Writer: s, Day: g.settings.lifecycleDay, Clock: g.clock, Logger: g.log,
 	})
 }
 
@@ -97,7 +99,7 @@ func (s inventorySource) Expires(ctx context.Context, b *cluster.Bucket, e *clus
 		}
 		e = &found
 	}
-	at, _ := conf.Expiration(expiring(e), s.g.lifecycleDay())
+	at, _ := conf.Expiration(expiring(e), s.g.settings.lifecycleDay())
 	return at, nil
 }
 
@@ -118,7 +120,7 @@ func (s inventorySource) Put(
 		h["X-Amz-Server-Side-Encryption"] = []string{"aws:kms"}
 		h["X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"] = []string{e.KMS.KeyID}
 	} else if e != nil {
-		h["X-Amz-Server-Side-Encryption"] = []string{aes256}
+		h["X-Amz-Server-Side-Encryption"] = []string{objectkey.MethodName(sse.Managed)}
 	}
 	return s.g.putAs(ctx, &service{name: access.Inventories, source: source}, c.Target(), key, h, body)
 }

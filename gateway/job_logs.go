@@ -84,7 +84,7 @@ func isLogged(b *cluster.Bucket) bool { return b != nil && attr(b.Attrs, cluster
 // logRecord returns the fields that all lines of a request share.
 func (c *call) logRecord(b *cluster.Bucket, start time.Time, status int) bucketlog.Record {
 	r := bucketlog.Record{
-		Owner: b.Owner.String(), Bucket: b.Name, Time: start, RequestID: c.id, HostID: c.g.hostID, Host: c.r.Host,
+		Owner: b.Owner.String(), Bucket: b.Name, Time: start, RequestID: c.id, HostID: c.g.ids.host, Host: c.r.Host,
 		Status: status, Size: -1,
 	}
 	if status != http.StatusNotModified {
@@ -214,7 +214,7 @@ func (g *Gateway) logExpiry(b *cluster.Bucket, c *cluster.Change, n *changes.Not
 		return
 	}
 	r := bucketlog.Record{Owner: b.Owner.String(), Bucket: b.Name, Time: c.Time, Requester: "AmazonS3",
-		RequestID: c.ID.String(), Operation: operation, Key: c.Key, Status: -1, Size: c.Size, HostID: g.hostID}
+		RequestID: c.ID.String(), Operation: operation, Key: c.Key, Status: -1, Size: c.Size, HostID: g.ids.host}
 	if c.Kind == cluster.ChangeMoved {
 		r.Operation = cmp.Or(transitions[storageClass(c.StorageClass)], operation)
 	}

@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ostor/gateway/access"
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
 	"ostor/gateway/changes"
@@ -91,14 +90,6 @@ func (g *Gateway) replicationOf(b *cluster.Bucket) *replication.Configuration {
 // replicate gives a new version its replication status. If the version has destinations, it returns
 // the note for the name server.
 func (c *call) replicate(e *cluster.Entry) []cluster.Note {
-	if c.imports != nil {
-		return nil
-	}
-	if !c.original.IsZero() {
-		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica,
-			replication.ReplicaOf(c.header(s3.ReplicaOfHeader)))
-		return nil
-	}
 	conf := c.g.replicationOf(c.bkt)
 	// An upload can have begun before the configuration was removed.
 	pending := replication.StatusOf(attr(e.Attrs, cluster.AttrReplica)) == replication.Pending
@@ -134,7 +125,7 @@ func noteOf(e *cluster.Entry) (n replication.Note, ok bool) {
 
 // replicateMarker returns the note for a new delete marker, nil if it has no destination.
 func (c *call) replicateMarker(key string) []cluster.Note {
-	if !c.original.IsZero() {
+	if c.isReplica() {
 		return nil
 	}
 	conf := c.g.replicationOf(c.bkt)
@@ -150,7 +141,7 @@ var updates = map[uint16]string{cluster.AttrTags: "tagging", cluster.AttrRetenti
 
 // replicateUpdate returns the note for a changed attribute of a version, nil if it has no copies.
 func (c *call) replicateUpdate(id uint16) []cluster.Note {
-	if !c.original.IsZero() {
+	if c.isReplica() {
 		return nil
 	}
 	conf := c.g.replicationOf(c.bkt)
@@ -159,63 +150,6 @@ func (c *call) replicateUpdate(id uint16) []cluster.Note {
 	}
 	n := replication.Note{Update: updates[id]}
 	return []cluster.Note{{Queue: cluster.QueueReplication, Bucket: c.bkt.Name, Text: n.Encode()}}
-}
-
-// maxClockSkew is the limit that signatures have too.
-const maxClockSkew = 15 * time.Minute
-
-var (
-	replicateObject = only("s3:ReplicateObject")
-	replicateDelete = only("s3:ReplicateDelete")
-	overrideOwner   = only("s3:ObjectOwnerOverrideToBucketOwner")
-)
-
-// replicationFor returns the action that stands for a in the request of a replica. The policy of a
-// destination at Amazon allows only this one. It counts only where no write destroys a version,
-// and not for the tags of an original, because tags can open a version or let it expire.
-func (f *conditions) replicationFor(a access.Action) (access.Action, bool) {
-	c := f.c
-	if c.r.Header[s3.ReplicaHeader] == nil || c.op == nil || c.op.keysInBody || f.copySource ||
-		f.bucket.Versioning != cluster.VersioningEnabled {
-		return access.Action{}, false
-	}
-	switch a.Name {
-	case writeObject.Name, writeTags.Name:
-		if !c.op.hasTagsInBody() {
-			return replicateObject, true
-		}
-		e := f.lookup()
-		gone := f.versioned && e.Key == "" // the sender must learn that
-		return replicateObject, gone || replication.StatusOf(attr(e.Attrs, cluster.AttrReplica)) == replication.Replica
-	case deleteKey.Name:
-		return replicateDelete, !f.versioned
-	}
-	return access.Action{}, false
-}
-
-// authorizeReplica reads s3.ReplicaHeader. It returns AccessDenied unless the caller may write
-// replicas.
-func (c *call) authorizeReplica(t *target) error {
-	if c.sig == nil || c.sig.Version == 2 { // which does not sign the header
-		return s3.ErrAccessDenied
-	}
-	a := replicateObject
-	if c.op.class == classDelete {
-		a = replicateDelete
-	}
-	if err := c.authorizeTarget(t, a); err != nil {
-		return err
-	}
-	if c.r.Header[s3.ReplicaOwnerHeader] != nil {
-		if err := c.authorizeTarget(t, overrideOwner); err != nil {
-			return err
-		}
-	}
-	written, err := c.timeOfOriginal(s3.ReplicaHeader)
-	if err == nil {
-		c.original = written
-	}
-	return err
 }
 
 func (g *Gateway) changedEntry(ctx context.Context, change *cluster.Change) (cluster.Entry, error) {

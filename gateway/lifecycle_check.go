@@ -39,7 +39,7 @@ func (g *Gateway) transitionClass(name string) (class uint8, ok bool) {
 	if n := slices.Index(storageClasses[:], name); n > 0 && g.topology.HasClass(uint8(n)) {
 		return uint8(n), true
 	}
-	return 0, g.anyClass() && slices.Contains(transitionClasses, name)
+	return 0, g.settings.anyClass() && slices.Contains(transitionClasses, name)
 }
 
 // check checks all rules. It gives an id to those that have none, and sets the numbers of storage

@@ -33,7 +33,7 @@ func (o *operation) manages() bool { return o == management || o == legacyManage
 
 // serveManagement answers a request below /-/admin/.
 func (g *Gateway) serveManagement(w http.ResponseWriter, r *http.Request) {
-	if g.manager == nil || !g.front().isOwn(r.Host) {
+	if g.manager == nil || !g.settings.front().isOwn(r.Host) {
 		http.NotFound(w, r)
 		return
 	}
@@ -148,7 +148,7 @@ func (g *Gateway) manageLegacy(c *call) error {
 	if c.sig.Version == 2 && resource != c.query[0].name { // then it is not signed
 		return s3.ErrAccessDenied
 	}
-	if c.sig.Version == 2 && (!g.unsigned() || c.r.TLS == nil && !isLocal(c.r)) {
+	if c.sig.Version == 2 && (!g.settings.unsigned() || c.r.TLS == nil && !isLocal(c.r)) {
 		return s3.ErrAccessDenied.With("Signature version 2 does not protect the parameters of this request. Use " +
 			"version 4. An administrator can allow version 2 here for TLS and loopback connections, with the setting " +
 			"ostor.unsigned_management.enabled.")

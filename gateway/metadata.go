@@ -50,6 +50,12 @@ type metadata struct {
 	encryption *objectkey.Key
 }
 
+// entry returns an entry with the metadata, and without content.
+func (m *metadata) entry(key string) cluster.Entry {
+	return cluster.Entry{Key: key, Owner: m.owner, Headers: m.headers, UserMeta: m.user, Attrs: m.attrs,
+		StorageClass: m.class, Encrypted: m.encryption != nil}
+}
+
 // writeMetadata reads the metadata of a PutObject, copy or multipart upload.
 func (c *call) writeMetadata() (metadata, error) {
 	h := c.r.Header
@@ -98,10 +104,6 @@ func (c *call) writeMetadata() (metadata, error) {
 	}
 	if m.encryption != nil {
 		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrSSE, m.encryption.Encode())
-	}
-	if c.imports != nil {
-		a := c.imports.from.Attribute()
-		m.attrs = cluster.SetAttribute(m.attrs, a.ID, a.Value)
 	}
 	if m.owner = owner; grants != nil {
 		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrACL, grants)

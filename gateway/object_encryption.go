@@ -10,8 +10,6 @@ import (
 
 // This file connects a request with package objectkey.
 
-const aes256 = "AES256"
-
 // sseHeader begins the names of the headers about encryption.
 const sseHeader = "x-amz-server-side-encryption"
 

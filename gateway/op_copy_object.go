@@ -108,23 +108,15 @@ func (g *Gateway) copyToObject(c *call) error {
 	if err != nil {
 		return err
 	}
-	e := cluster.Entry{
-		Key: c.key, Modified: g.modified(), Owner: m.owner, Size: from.Size, ETag: done.ETag,
-		Checksum: done.Checksum, Headers: copiedHeaders(from.Headers, m.headers), UserMeta: from.UserMeta,
-		Attrs: m.attrs, StorageClass: m.class, Encrypted: m.encryption != nil,
-	}
-	if replace {
-		e.Headers, e.UserMeta = m.headers, m.user
+	e := m.entry(c.key)
+	e.Modified, e.Size, e.ETag, e.Checksum = g.modified(), from.Size, done.ETag, done.Checksum
+	if !replace {
+		e.Headers, e.UserMeta = copiedHeaders(from.Headers, m.headers), from.UserMeta
 	}
 	if !retag {
 		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrTags, attr(from.Attrs, cluster.AttrTags))
 	}
-	r := cluster.CreateEntryRequest{
-		Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Entry: e, Condition: cond,
-		Notes: c.note(changes.ObjectCopy, c.key),
-	}
-	r.Notes = append(r.Notes, c.replicate(&r.Entry)...)
-	e, err = g.content.Create(ctx, to, r, done.Stored)
+	e, err = c.createVersion(to, done.Stored, e, cond, changes.ObjectCopy)
 	if done.Scattered() && fault.KindOf(err) == fault.NotSupported { // the parts have too many pieces
 		c.r.Header.Set("X-Amz-Checksum-Algorithm", content.DefaultChecksum.String()) // so the parts are joined
 		return g.copyToObject(c)
@@ -132,7 +124,6 @@ func (g *Gateway) copyToObject(c *call) error {
 	if err != nil {
 		return err
 	}
-	g.report(r.Notes, r.Bucket, c.key)
 	if src.target.bucket.Versioning != cluster.Unversioned {
 		c.set("x-amz-copy-source-version-id", versionID(&from))
 	}

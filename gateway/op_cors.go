@@ -36,7 +36,7 @@ func (g *Gateway) corsOf(b *cluster.Bucket) (*s3.CORSConfiguration, error) {
 	case v != nil:
 		return decodeOnce(g, b, func(e *cachedBucket) *atomic.Pointer[s3.CORSConfiguration] { return &e.cors },
 			func(*cluster.Bucket) (*s3.CORSConfiguration, error) { return decodeCORS(v) })
-	case !g.defaultCORS():
+	case !g.settings.defaultCORS():
 		return nil, nil
 	}
 	return defaultCORS, nil

@@ -14,8 +14,8 @@ import (
 // deleteObject answers DeleteObject. As in S3, deleting a missing object succeeds, unless the
 // request has a condition.
 func (g *Gateway) deleteObject(c *call) error {
-	if c.imports != nil {
-		return g.importDeletion(c)
+	if from, ok := c.origin.(*fromImport); ok {
+		return from.delete(c)
 	}
 	r := g.deleteRequest(c, c.key)
 	versioned := c.query.has("versionId")

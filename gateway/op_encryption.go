@@ -59,7 +59,7 @@ func (c *call) bucketEncryption() (e bucketEncryption, err error) {
 	if v := attr(c.bkt.Attrs, cluster.AttrEncryption); v != nil {
 		e, err = decodeBucketEncryption(v)
 	}
-	if e.method == 0 && c.g.encryptAll() {
+	if e.method == 0 && c.g.settings.encryptAll() {
 		e.method = sse.Managed
 	}
 	return e, err

@@ -81,7 +81,7 @@ func (c *call) expirationHeader(e *cluster.Entry) {
 	if conf == nil || err != nil {
 		return
 	}
-	if at, rule := conf.Expiration(expiring(e), c.g.lifecycleDay()); !at.IsZero() {
+	if at, rule := conf.Expiration(expiring(e), c.g.settings.lifecycleDay()); !at.IsZero() {
 		c.set("x-amz-expiration", `expiry-date="`+lastModified(at)+`", rule-id="`+shownRuleID(rule)+`"`)
 	}
 }
@@ -97,7 +97,7 @@ func (c *call) abortHeaders(u *cluster.Upload) {
 	if conf == nil || err != nil {
 		return
 	}
-	if at, rule := conf.AbortsUpload(u.Key, u.Initiated, c.g.lifecycleDay()); !at.IsZero() {
+	if at, rule := conf.AbortsUpload(u.Key, u.Initiated, c.g.settings.lifecycleDay()); !at.IsZero() {
 		c.set("x-amz-abort-date", lastModified(at))
 		c.set("x-amz-abort-rule-id", shownRuleID(rule))
 	}

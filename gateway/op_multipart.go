@@ -44,12 +44,10 @@ func (g *Gateway) createMultipartUpload(c *call) error {
 	}
 	u := cluster.Upload{
 		ID: cluster.NewUploadID(), Key: c.key, Initiated: g.modified(), Owner: c.who.user,
-		Template: cluster.Entry{
-			Key: c.key, Owner: m.owner, Headers: m.headers, UserMeta: m.user, Attrs: m.attrs, Checksum: sum,
-			StorageClass: m.class, Encrypted: m.encryption != nil,
-		},
+		Template: m.entry(c.key),
 	}
-	c.replicate(&u.Template) // completeMultipartUpload makes the note
+	u.Template.Checksum = sum
+	u.Template.Attrs, _ = c.origin.mark(c, u.Template) // completeMultipartUpload makes the note
 	if err := ns.CreateUpload(c.r.Context(), c.bkt.ID, u); err != nil {
 		return err
 	}
@@ -146,7 +144,7 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	if err != nil {
 		return c.namePart(ctx, ns, id, parts, err)
 	}
-	etag = c.importedETag(etag)
+	etag = c.origin.etag(etag)
 	r := cluster.CompleteUploadRequest{
 		Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Key: c.key, ID: id, Parts: parts, Modified: c.modified(),
 		ETag: etag, Condition: cond, Notes: c.note(changes.ObjectCompleted, c.key),
@@ -159,7 +157,8 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	case unmet != nil:
 		return unmet
 	default:
-		r.Notes = append(r.Notes, c.replicate(&u.Template)...)
+		_, copies := c.origin.mark(c, u.Template)
+		r.Notes = append(r.Notes, copies...)
 		if objectkey.ObjectHeaders.In(c.r.Header) { // it is not needed here, but must not be a wrong one
 			if _, err := c.encryptionOfUpload(&u); err != nil {
 				return err
@@ -170,8 +169,8 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 		}
 	}
 	e, err := ns.CompleteUpload(ctx, r)
-	if err != nil && c.imports != nil {
-		if e, err = c.importedBefore(ctx, ns, -1, etag, err); err == nil {
+	if err != nil {
+		if e, err = c.origin.repeated(ctx, c, ns, -1, etag, err); err == nil {
 			_ = ns.AbortUpload(ctx, c.bkt.ID, c.key, id) // nobody needs it; it may have ended already
 		}
 	}

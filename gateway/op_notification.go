@@ -158,7 +158,7 @@ func (d *notificationRuleXML) parse(kind notify.Kind, regions *regions) (r notif
 
 // validateTargets returns an error that names all targets that cannot get events of the bucket.
 func (g *Gateway) validateTargets(c *call, rules []notify.Rule) error {
-	errs, err := g.jobs.events.sender.Validate(c.r.Context(), c.bkt, rules, c.id, g.hostID)
+	errs, err := g.jobs.events.sender.Validate(c.r.Context(), c.bkt, rules, c.id, g.ids.host)
 	if err != nil {
 		return err
 	}

@@ -81,7 +81,7 @@ func (c *call) parseRetention(mode, until, name string) ([]byte, error) {
 	if !ok || t.Year() > 9999 {
 		return nil, badArgument(name, until, "The retain until date must be provided in ISO 8601 format")
 	}
-	if !t.After(c.g.clock()) && c.imports == nil && c.original.IsZero() {
+	if !t.After(c.g.clock()) && !c.hasOriginal() {
 		return nil, badArgument(name, until, "The retain until date must be in the future!")
 	}
 	return cluster.Retention{Compliance: mode == s3.Compliance, Until: t}.Encode(), nil
@@ -90,7 +90,7 @@ func (c *call) parseRetention(mode, until, name string) ([]byte, error) {
 // passedRetention returns the retention in s3.ReplicaRetainedHeader, or nil if none counts.
 func (c *call) passedRetention() ([]byte, error) {
 	mode, until, given := strings.Cut(c.header(s3.ReplicaRetainedHeader), " ")
-	if !given || c.original.IsZero() {
+	if !given || !c.isReplica() {
 		return nil, nil
 	}
 	if ok, err := c.allows(writeRetention); !ok || err != nil { // it replaces the default of the bucket
@@ -137,7 +137,7 @@ func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) 
 		return cluster.SetAttribute(attrs, cluster.AttrRetention, v), err
 	}
 	d, err := decodeBucketLock(conf)
-	if err != nil || d == nil || c.imports != nil { // an import has what the other store says
+	if err != nil || d == nil || c.isImport() { // an import has what the other store says
 		return attrs, err
 	}
 	t := c.g.modified()

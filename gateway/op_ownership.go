@@ -116,7 +116,7 @@ func (c *call) newBucketAttrs() ([]cluster.Attribute, error) {
 	if o == access.BucketOwnerEnforced {
 		return nil, s3.ErrInvalidBucketACLWithOwnership
 	}
-	if list.Public() && c.g.blockPublic() {
+	if list.Public() && c.g.settings.blockPublic() {
 		return nil, s3.ErrAccessDenied
 	}
 	return cluster.SetAttribute(attrs, cluster.AttrACL, list.Encode()), nil

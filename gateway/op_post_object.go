@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ostor/gateway/changes"
 	"ostor/gateway/s3"
 	"ostor/gateway/sigv2"
 	"ostor/gateway/sigv4"
@@ -93,7 +94,7 @@ func (c *call) verifyForm(now time.Time) (*s3.Signature, error) {
 		return nil, err4
 	case err2 != nil:
 		return nil, err2
-	case v2 && !c.g.sigV2():
+	case v2 && !c.g.settings.sigV2():
 		return nil, errNoSigV2
 	case v4:
 		return c.g.verifier.VerifyForm(c.r.Context(), c.form.Form, now, lookup)
@@ -212,13 +213,10 @@ func (g *Gateway) postObject(c *call) error {
 			return err
 		}
 	}
-	e, err := g.createObject(c)
+	e, err := g.createObject(c, changes.ObjectPost, (*call).storeFile)
 	if err != nil {
 		return err
 	}
-	c.set("ETag", s3.QuoteETag(e.ETag))
-	c.checksumHeaders(e.Checksum, 0)
-	c.writtenVersion(&e)
 	redirect := c.form.Get("success_action_redirect")
 	if redirect == "" {
 		redirect = c.form.Get("redirect")

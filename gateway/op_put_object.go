@@ -2,8 +2,8 @@ package gateway
 
 import (
 	"net/http"
-	"time"
 
+	"ostor/gateway/changes"
 	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/s3"
@@ -11,75 +11,77 @@ import (
 	"ostor/internal/cluster"
 )
 
-// putObject answers PutObject. First the bytes are stored durably under a guard and verified. Then
-// CreateEntry names them, which is the point of no return. Then the reply is sent.
+// putObject answers PutObject.
 func (g *Gateway) putObject(c *call) error {
 	if c.lengthless() {
 		return s3.ErrMissingContentLength
 	}
-	e, err := g.createObject(c)
-	if err != nil {
+	if _, err := g.createObject(c, changes.ObjectPut, (*call).storeBody); err != nil {
 		return err
 	}
-	c.set("ETag", s3.QuoteETag(e.ETag))
-	c.checksumHeaders(e.Checksum, 0)
-	c.writtenVersion(&e)
 	return c.replyEmpty(http.StatusOK)
 }
 
-// createObject creates an object from the headers and the body of the request. The reply will say
-// how it is encrypted.
-func (g *Gateway) createObject(c *call) (cluster.Entry, error) {
+// createObject creates an object from the headers and the body of the request, and describes it in
+// the headers of the reply. store stores the body, and event is what others hear of the object.
+func (g *Gateway) createObject(
+	c *call, event string, store func(*call, content.Target, *s3.Body) (content.Stored, error),
+) (e cluster.Entry, err error) {
+	// Refuse what can be refused before the body is read.
 	m, err := c.writeMetadata()
 	if err != nil {
-		return cluster.Entry{}, err
+		return e, err
 	}
 	cond, err := c.writeCondition()
 	if err != nil {
-		return cluster.Entry{}, err
+		return e, err
 	}
-	body, err := c.openBody(cluster.MaxPutBytes)
+	body, err := c.openContent()
 	if err != nil {
-		return cluster.Entry{}, err
-	}
-	if c.asksLock() && !body.Digested() {
-		// A locked object cannot be deleted, so its bytes must be those that the client meant.
-		return cluster.Entry{}, invalidRequest("Content-MD5 OR x-amz-checksum- HTTP header is required for " +
-			"Put Object requests with Object Lock parameters")
-	}
-	if err := c.computeChecksum(body); err != nil {
-		return cluster.Entry{}, err
+		return e, err
 	}
 	if err := c.reserve(body.Size(), 1); err != nil {
-		return cluster.Entry{}, err
+		return e, err
 	}
 	ns, err := c.names()
 	if err != nil {
-		return cluster.Entry{}, err
+		return e, err
 	}
+
+	// Verify the bytes, and store them durably under a guard.
 	to := c.contentTarget(ns, m.class, m.encryption)
-	ctx := c.r.Context()
-	kept, err := c.storeBody(to, body)
+	kept, err := store(c, to, body)
 	if err != nil {
-		return cluster.Entry{}, err
+		return e, err
 	}
-	e := cluster.Entry{
-		Key: c.key, Modified: c.modified(), Owner: m.owner, Size: body.Size(),
-		ETag:    c.importedETag(to.ETag.Of(body)),
-		Headers: m.headers, UserMeta: m.user, Attrs: m.attrs,
-		Checksum: content.ChecksumOf(body.Checksum()), StorageClass: m.class, Encrypted: m.encryption != nil,
+
+	// Give them their name.
+	e = m.entry(c.key)
+	e.Modified, e.Size = c.modified(), body.Size()
+	e.ETag, e.Checksum = to.ETag.Of(body), content.ChecksumOf(body.Checksum())
+	if e, err = c.createVersion(to, kept, e, cond, event); err != nil {
+		return e, err
 	}
+
+	c.set("ETag", s3.QuoteETag(e.ETag))
+	c.checksumHeaders(e.Checksum, 0)
 	c.encryptionHeaders(m.encryption)
-	r := cluster.CreateEntryRequest{
-		Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Entry: e, Condition: cond, Notes: c.note(c.createdBy(), c.key),
-	}
-	r.Notes = append(r.Notes, c.replicate(&r.Entry)...)
-	e, err = g.content.Create(ctx, to, r, kept)
-	if err != nil {
-		return c.importedBefore(ctx, ns, r.Entry.Size, r.Entry.ETag, err)
-	}
-	g.report(r.Notes, r.Bucket, c.key)
+	c.writtenVersion(&e)
 	return e, nil
+}
+
+// openContent returns the body of a request that creates an object.
+func (c *call) openContent() (*s3.Body, error) {
+	body, err := c.openBody(cluster.MaxPutBytes)
+	if err != nil {
+		return nil, err
+	}
+	if c.asksLock() && !body.Digested() {
+		// A locked object cannot be deleted, so its bytes must be those that the client meant.
+		return nil, invalidRequest("Content-MD5 OR x-amz-checksum- HTTP header is required for " +
+			"Put Object requests with Object Lock parameters")
+	}
+	return body, c.computeChecksum(body)
 }
 
 // computeChecksum makes body compute the checksum to store: the one that the client sent, that of
@@ -113,21 +115,6 @@ func (c *call) contentTarget(ns cluster.Keys, class uint8, how *objectkey.Key) c
 	return to
 }
 
-// modified returns the time of a new version. Versions are ordered by their ids, not by this time.
-func (g *Gateway) modified() time.Time { return g.clock().UTC().Truncate(time.Millisecond) }
-
-// modified returns the time of the new version of the request. Replicas and imports keep that of
-// the original.
-func (c *call) modified() time.Time {
-	if c.imports != nil {
-		return c.imports.written
-	}
-	if !c.original.IsZero() {
-		return c.original
-	}
-	return c.g.modified()
-}
-
 // storeBody stores a body durably, unless it is so small that the name server keeps it.
 //
 // A small body is read and verified first, so a bad one never reaches an object server. It is kept
@@ -136,9 +123,6 @@ func (c *call) modified() time.Time {
 // while nothing of it was read.
 func (c *call) storeBody(to content.Target, body *s3.Body) (content.Stored, error) {
 	to.ETag.Prepare(body)
-	if c.form != nil && c.form.large != nil {
-		return c.storeFile(to, body)
-	}
 	ctx, store := c.r.Context(), c.g.content
 	c.size = body.Size()
 	if body.Size() > content.SmallBytes {

@@ -1,10 +1,8 @@
 package gateway
 
 import (
-	"bytes"
 	"net/http"
 	"slices"
-	"strings"
 
 	"ostor/gateway/access"
 	"ostor/gateway/policy"
@@ -148,11 +146,10 @@ func (c *call) authorizeFirstTags() error {
 	return nil
 }
 
-// resourceTags reads and checks the document of TagResource. The second call returns the same tags,
-// because a policy may need them before the handler does.
+// resourceTags reads and checks the document of TagResource. It can be called again.
 func (c *call) resourceTags() ([]s3.Tag, error) {
-	if c.tagsParsed {
-		return c.givenTags, nil
+	if err := c.keepDocument(); err != nil {
+		return nil, err
 	}
 	var doc s3.TagResourceRequest
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {
@@ -167,62 +164,20 @@ func (c *call) resourceTags() ([]s3.Tag, error) {
 	if err := checkBucketTags(doc.Tags); err != nil {
 		return nil, err
 	}
-	c.givenTags, c.tagsParsed = doc.Tags, true
 	return doc.Tags, nil
 }
 
 // bucketDocument reads the document of CreateBucket, which is empty without a body. Like
 // resourceTags, it can be called again.
 func (c *call) bucketDocument() (*s3.CreateBucketConfiguration, error) {
-	if c.newBucket != nil {
-		return c.newBucket, nil
-	}
-	body, err := c.wholeBody(maxSmallXML)
-	if err != nil {
+	if err := c.keepDocument(); err != nil {
 		return nil, err
 	}
 	conf := new(s3.CreateBucketConfiguration)
-	if len(body) > 0 {
-		if err := s3.DecodeXML(bytes.NewReader(body), maxSmallXML, conf); err != nil {
-			return nil, err
-		}
+	if len(c.document) == 0 {
+		return conf, nil
 	}
-	c.newBucket = conf
-	return conf, nil
-}
-
-// resourceTag returns the values of keyTagKeys or of a key that begins with keyRequestTag.
-func (f *conditions) resourceTag(key string) []string {
-	if f.err != nil { // the body can't be read again
-		return nil
-	}
-	var tags []s3.Tag
-	switch c := f.c; c.op.String() {
-	case "UntagResource":
-		if key == keyTagKeys {
-			return c.control.tagKeys
-		}
-	case "TagResource":
-		tags, f.err = c.resourceTags()
-	case "CreateBucket":
-		var conf *s3.CreateBucketConfiguration
-		if conf, f.err = c.bucketDocument(); f.err == nil && conf.Tags != nil {
-			tags = conf.Tags.Tags
-		}
-	}
-	if key == keyTagKeys {
-		return keysOf(tags)
-	}
-	var values []string // the name of a condition key has no case, but that of a tag has
-	for _, t := range tags {
-		if strings.EqualFold(t.Key, key[len(keyRequestTag):]) {
-			values = append(values, t.Value)
-		}
-	}
-	if len(values) > 1 { // one of them would pass the condition for the other
-		f.err = s3.ErrInvalidTag.With("A policy asks about a tag whose key is given in two spellings. Send only one.")
-	}
-	return values
+	return conf, c.readDocument(maxSmallXML, conf)
 }
 
 func keysOf(tags []s3.Tag) (keys []string) {

@@ -138,7 +138,7 @@ func TestControlAddresses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.gateway.front = func() *Front { return front } // takes unknown host names for websites
+	s.gateway.settings.front = func() *Front { return front } // takes unknown host names for websites
 	host := s.bucketHost("box")
 	s.want(200, "", ask{method: "PUT", target: "/v20180820"})
 	for _, host := range []string{"", host} {

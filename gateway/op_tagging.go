@@ -54,18 +54,12 @@ func (c *call) readTags(limit int) ([]s3.Tag, error) {
 	return doc.TagSet.Tags, s3.CheckTags(doc.TagSet.Tags, limit)
 }
 
-// documentTags reads the document of PutObjectTagging. The second call returns the same tags,
-// because a policy may need them before the handler does.
+// documentTags returns the tags in the document of PutObjectTagging. It can be called again.
 func (c *call) documentTags() ([]s3.Tag, error) {
-	if c.tagsParsed {
-		return c.givenTags, nil
-	}
-	tags, err := c.readTags(s3.MaxObjectTags)
-	if err != nil {
+	if err := c.keepDocument(); err != nil {
 		return nil, err
 	}
-	c.givenTags, c.tagsParsed = tags, true
-	return tags, nil
+	return c.readTags(s3.MaxObjectTags)
 }
 
 // versionRequest returns the request for the version in the URL, or for the current one.

@@ -15,7 +15,7 @@ func TestBehindProxy(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	var log bytes.Buffer
-	s.gateway.accessLog = slog.New(slog.NewTextHandler(&log, nil))
+	s.gateway.recorder.accessLog = slog.New(slog.NewTextHandler(&log, nil))
 	trust := func(list ...string) {
 		trusted, err := proxies.Parse(list, "")
 		if err != nil {
@@ -25,7 +25,7 @@ func TestBehindProxy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.gateway.front = func() *Front { return front }
+		s.gateway.settings.front = func() *Front { return front }
 	}
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x"})

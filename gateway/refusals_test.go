@@ -36,7 +36,7 @@ func TestRefusedUploadIsRead(t *testing.T) {
 				t.Fatalf("%s: got %d", tc.name, status)
 			}
 			synctest.Wait()
-			if n := g.inFlight.Load(); n != 0 {
+			if n := g.admission.inFlight.Load(); n != 0 {
 				t.Errorf("%s: %d refused requests keep their place", tc.name, n)
 			}
 			if tc.shutdown {

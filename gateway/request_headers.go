@@ -230,7 +230,7 @@ func (c *call) isHarmless(name string, values []string) bool {
 		return c.op.name == "CreateBucket" // it never changes a bucket that exists
 	case name == "Range", name == "Content-Range":
 		return len(values) == 1 && c.coversBody(values[0])
-	case name == snowballHeader && (c.imports != nil || !c.original.IsZero()):
+	case name == snowballHeader && c.hasOriginal():
 		return true // it is metadata of the original
 	case name == forceHeader && c.op.name == "DeleteObject" && c.bkt.Versioning == cluster.Unversioned &&
 		!strings.HasSuffix(c.key, "/"):

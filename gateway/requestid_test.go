@@ -13,8 +13,8 @@ import (
 // servers.
 func TestRequestIDTravels(t *testing.T) {
 	t.Parallel()
-	g := &Gateway{serviceID: 0x80000000000000ff}
-	number, text := g.newRequestID()
+	g := &Gateway{ids: newRequestIDs(0x80000000000000ff)}
+	number, text := g.ids.next()
 	if want := "80000000000000ff"; len(text) != 32 || text[:16] != want {
 		t.Errorf("request id %q, want 32 digits beginning with %s", text, want)
 	}

@@ -4,13 +4,16 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ostor/gateway/internal/throttle"
 	"ostor/gateway/s3"
+	"ostor/internal/cluster"
 	"ostor/internal/fair"
 )
 
@@ -94,21 +97,36 @@ var noSniff = []string{"nosniff"}
 func (c *call) standardHeaders() {
 	h := c.w.Header()
 	c.set("x-amz-request-id", c.id)
-	h["x-amz-id-2"] = c.g.hostIDHeader
+	h["x-amz-id-2"] = c.g.ids.hostHeader
 	h["X-Content-Type-Options"] = noSniff
 	for i := range c.always {
 		c.set(c.always[i].name, c.always[i].value)
 	}
 }
 
-// newRequestID returns the id of a request: 16 digits of the gateway's service id, and 16 digits of
+// requestIDs makes the ids that replies, logs and events have.
+type requestIDs struct {
+	service    cluster.ServiceID
+	base       uint64 // random, so that ids differ after a restart
+	count      atomic.Uint64
+	host       string   // x-amz-id-2: the process that answered
+	hostHeader []string // host, shared by all replies
+}
+
+func newRequestIDs(service cluster.ServiceID) requestIDs {
+	base := rand.Uint64()
+	host := service.String() + "-" + cluster.HostID(base).String()
+	return requestIDs{service: service, base: base, host: host, hostHeader: []string{host}}
+}
+
+// next returns the id of a request: 16 digits of the gateway's service id, and 16 digits of
 // a number that is different for each request, also after a restart. The servers get the number.
-func (g *Gateway) newRequestID() (number uint64, text string) {
+func (ids *requestIDs) next() (number uint64, text string) {
 	// An odd multiplier permutes the values of the counter. So numbers stay unique, but successive
 	// ones do not look alike.
-	number = (g.requests.Add(1) + g.requestBase) * 0x9e3779b97f4a7c15
+	number = (ids.count.Add(1) + ids.base) * 0x9e3779b97f4a7c15
 	var b [16]byte
-	binary.BigEndian.PutUint64(b[:8], uint64(g.serviceID))
+	binary.BigEndian.PutUint64(b[:8], uint64(ids.service))
 	binary.BigEndian.PutUint64(b[8:], number)
 	var digits [32]byte
 	hex.Encode(digits[:], b[:])

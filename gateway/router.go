@@ -52,7 +52,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// it. S3 requests get more time in serveS3. Writers without a connection return an error.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(refusalTimeout))
 	}
-	front := g.front() // once: the domains may change at any time
+	front := g.settings.front() // once: the domains may change at any time
 	front.Restore(r)
 	bucket, website := front.hostedBucket(r.Host)
 	if website {

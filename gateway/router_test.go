@@ -12,6 +12,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"ostor/gateway/internal/pages"
+	"ostor/gateway/internal/readiness"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -77,7 +78,8 @@ func TestHealth(t *testing.T) {
 		{method: "OPTIONS", target: "/", key: "-"},
 	}
 	asks := &countedServers{Topology: s.cluster}
-	s.gateway.topology = asks
+	lost := false
+	s.gateway.readiness = readiness.New(asks, func() bool { return lost })
 	begin := time.Now()
 	for range 20 {
 		for _, a := range checks {
@@ -93,8 +95,7 @@ func TestHealth(t *testing.T) {
 	for _, key := range []string{"/-/ready", "/-/healthy"} {
 		s.want(404, "NoSuchKey", ask{method: "GET", target: key, host: s.bucketHost("box")}) // a customer's
 	}
-	lost := true
-	s.gateway.mountLost = func() bool { return lost }
+	lost = true
 	s.want(503, "", checks[0])
 	lost = false
 	s.want(200, "", checks[0])
@@ -107,10 +108,7 @@ func TestHealth(t *testing.T) {
 		{&countedServers{Topology: s.cluster, silentNames: 1000}, 503},
 		{&countedServers{Topology: s.cluster, noObjects: true}, 503},
 	} {
-		s.gateway.topology = tc.servers
-		s.gateway.readiness.mu.Lock()
-		s.gateway.readiness.checked = time.Time{}
-		s.gateway.readiness.mu.Unlock()
+		s.gateway.readiness = readiness.New(tc.servers, nil)
 		s.want(tc.ready, "", checks[0])
 		s.want(200, "", ask{method: "GET", target: "/-/healthy", key: "-"})
 	}

@@ -44,7 +44,7 @@ const (
 // Serve starts to answer requests on l, and returns. The server closes l.
 func Serve(l net.Listener, g *Gateway) *Server {
 	s := &Server{gateway: g, connections: newConnections(g.memory), jobs: g.startJobs()}
-	g.queue.WatchNetwork()
+	g.admission.queue.WatchNetwork()
 	s.Also(l, g)
 	return s
 }
@@ -56,7 +56,7 @@ func (s *Server) Jobs() []worker.Status { return s.jobs.status() }
 // It must not be called after Shutdown.
 func (s *Server) Also(l net.Listener, h http.Handler) {
 	g := s.gateway
-	l = stall.Listener{Listener: g.front().proxies.Listen(l), Limits: cmp.Or(g.readers, readerLimits)}
+	l = stall.Listener{Listener: g.settings.front().proxies.Listen(l), Limits: cmp.Or(g.readers, readerLimits)}
 	if g.tls != nil {
 		l = tls.NewListener(l, g.tls)
 	} else {
@@ -103,7 +103,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		defer cancel()
 		err = errors.Join(err, s.onAll((*http.Server).Close))
 		// Their requests end now, and are counted.
-		for end := time.Now().Add(cutTimeout); s.gateway.inFlight.Load() > 0 && time.Now().Before(end); {
+		for end := time.Now().Add(cutTimeout); s.gateway.admission.inFlight.Load() > 0 && time.Now().Before(end); {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}

@@ -1,8 +1,6 @@
 package gateway
 
-import (
-	"testing"
-)
+import "testing"
 
 // TestNoSigV2: when signature version 2 is off, the gateway refuses it in every place of a request,
 // before it looks up a key.
@@ -34,7 +32,7 @@ func TestNoSigV2(t *testing.T) {
 			t.Errorf("switched on, %s %s: %d %s %s", a.method, a.target, got.status, got.code(), got.body)
 		}
 	}
-	s.gateway.sigV2 = func() bool { return false }
+	s.gateway.settings.sigV2 = func() bool { return false }
 	for _, a := range asks {
 		s.want(400, "InvalidRequest", a)
 	}

@@ -167,7 +167,7 @@ func TestSlowClients(t *testing.T) {
 				_ = conn.Close()
 				client.Wait()
 				synctest.Wait()
-				if n := g.inFlight.Load(); n != 0 {
+				if n := g.admission.inFlight.Load(); n != 0 {
 					t.Errorf("%d requests are still being answered", n)
 				}
 				if n := valueOf(t, g.metrics.panics); n != 0 {

@@ -78,7 +78,7 @@ func TestReadersOfRealSockets(t *testing.T) {
 	check := func(way, client string) error {
 		g := slowGateway(t, large)
 		log := make(records, 1)
-		g.readers, g.accessLog = limits, slog.New(slog.NewTextHandler(log, nil))
+		g.readers, g.recorder.accessLog = limits, slog.New(slog.NewTextHandler(log, nil))
 		if way == "TLS" {
 			g.tls = rpctest.NewAuthority(t).Config(t)
 			g.tls.ClientAuth, g.tls.VerifyConnection = tls.NoClientCert, nil

@@ -33,7 +33,7 @@ func (c *call) newClass() (uint8, error) {
 	if class >= 0 && c.g.topology.HasClass(uint8(class)) {
 		return uint8(class), nil
 	}
-	if c.g.anyClass() && (class >= 0 || slices.Contains(otherClasses, name)) {
+	if c.g.settings.anyClass() && (class >= 0 || slices.Contains(otherClasses, name)) {
 		return cluster.StandardClass, nil
 	}
 	return 0, s3.ErrInvalidStorageClass

@@ -3,11 +3,19 @@ package gateway
 import (
 	"errors"
 	"net/netip"
+	"sync/atomic"
 
 	"ostor/gateway/proxies"
 	"ostor/gateway/s3"
 	"ostor/internal/fair"
 )
+
+// admission decides when a request runs.
+type admission struct {
+	queue    *fair.Queue
+	inFlight atomic.Int64 // requests that have had a turn in queue
+	forms    formQueue    // forms whose sender is not known yet
+}
 
 // enter waits for the turn of the request. All that is known is which address it comes from. So a
 // stranger only delays others of his own address. It returns s3.ErrSlowDown when too many requests
@@ -16,7 +24,7 @@ func (c *call) enter() error {
 	if err := c.takeTurn(fair.Sender{Client: networkOf(c.r.RemoteAddr)}, fair.Reads); err != nil {
 		return err
 	}
-	c.g.inFlight.Add(1)
+	c.g.admission.inFlight.Add(1)
 	c.g.metrics.inFlight.Inc()
 	c.counted = true
 	return nil
@@ -34,7 +42,7 @@ func (c *call) enterAsUser() error {
 }
 
 func (c *call) takeTurn(s fair.Sender, k fair.Kind) error {
-	return c.slowWhenBusy(c.place.Enter(c.r.Context(), c.g.queue, s, k))
+	return c.slowWhenBusy(c.place.Enter(c.r.Context(), c.g.admission.queue, s, k))
 }
 
 // sender says whose request it is. Anonymous requests count for the owner of the bucket, but not
@@ -85,7 +93,7 @@ func (c *call) leave() {
 	c.place.Leave()
 	if c.counted {
 		c.counted = false
-		c.g.inFlight.Add(-1)
+		c.g.admission.inFlight.Add(-1)
 		c.g.metrics.inFlight.Dec()
 	}
 }

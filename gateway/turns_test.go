@@ -30,7 +30,7 @@ func TestSlowClientsDelayNobody(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g, l, server := slowSite(t, 1<<20)
 				publish(g)
-				g.queue = fair.New(running, 1<<30)
+				g.admission.queue = fair.New(running, 1<<30)
 				conns := make([]net.Conn, slow)
 				for i := range conns {
 					conns[i], _ = l.dial()
@@ -39,7 +39,7 @@ func TestSlowClientsDelayNobody(t *testing.T) {
 					}
 					synctest.Wait()
 				}
-				if n := g.inFlight.Load(); n != slow {
+				if n := g.admission.inFlight.Load(); n != slow {
 					t.Errorf("%d slow requests are being answered, want %d", n, slow)
 				}
 				begun := time.Now()
@@ -110,13 +110,13 @@ func TestMemoryIsBounded(t *testing.T) {
 		memory int64
 		status int
 	}{{large, 200}, {large - 1, 503}} {
-		s.gateway.queue = fair.New(10, tc.memory)
+		s.gateway.admission.queue = fair.New(10, tc.memory)
 		code := map[int]string{503: "SlowDown"}[tc.status]
 		s.want(tc.status, code, ask{method: "GET", target: "/box/k"})
 		s.want(tc.status, code, ask{method: "PUT", target: "/box/k", body: fmt.Sprintf("%01000000d", 1)})
 		s.want(200, "", ask{method: "PUT", target: "/box/small", body: "x"})
 	}
-	s.gateway.queue = fair.New(10, large)
+	s.gateway.admission.queue = fair.New(10, large)
 	s.want(503, "SlowDown", ask{method: "POST", target: "/box/k?uploadId=" + cluster.NewUploadID().String(),
 		body: fmt.Sprintf("%0400000d", 1)})
 }

@@ -57,7 +57,7 @@ func (u *usage) add(c *call, in, out int64) {
 // countTraffic counts a finished request for the management API. Refused requests of others do not
 // count for a bucket.
 func (g *Gateway) countTraffic(c *call, status int) {
-	if g.traffic == nil || c.op == nil {
+	if g.recorder.traffic == nil || c.op == nil {
 		return
 	}
 	k := traffic.Key{User: c.who.user}
@@ -68,7 +68,7 @@ func (g *Gateway) countTraffic(c *call, status int) {
 	}
 	n := traffic.Counts{In: c.body.n, Out: c.w.bytes}
 	*[classCount]*int64{&n.Other, &n.Get, &n.Put, &n.List, &n.Delete}[c.op.class] = 1
-	g.traffic.Count(k, n)
+	g.recorder.traffic.Count(k, n)
 }
 
 // usageTable has the counters by bucket or by user.

@@ -238,7 +238,7 @@ func (c *call) errorCode(e *s3.Error) {
 // replyErrorPage sends a page that describes an error.
 func (c *call) replyErrorPage(e *s3.Error, err error) error {
 	page := pages.Error{Status: e.Status}
-	page.Code, page.Message, page.RequestID, page.HostID = e.Code, e.Message, c.id, c.g.hostID
+	page.Code, page.Message, page.RequestID, page.HostID = e.Code, e.Message, c.id, c.g.ids.host
 	page.Details = c.detailsOf(e, err)
 	if none, ok := errors.AsType[*noErrorDocument](err); ok {
 		page.Second, page.Key = none.second, none.key

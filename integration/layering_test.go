@@ -98,6 +98,8 @@ var arrows = map[string]string{
 	"gateway/internal/content": "gateway/s3 gateway/sse internal/cluster base",
 	// It makes and opens the keys of encrypted objects, from the headers of a request.
 	"gateway/internal/objectkey": "gateway/account gateway/kms gateway/s3 gateway/sse internal/cluster base",
+	// It asks whether a name server and an object server answer.
+	"gateway/internal/readiness": "internal/cluster base",
 	"gateway/s3":                 "gateway/policy internal/typed", // a credential has the policies of its user
 	"gateway/sigv4":              "gateway/s3",
 	"gateway/sigv2":              "gateway/s3",

@@ -1,10 +1,13 @@
-package gateway
+// Package readiness answers the health check of load balancers: can this gateway reach the cluster?
+//
+// Its cost does not depend on how often it is asked. A check asks servers on goroutines that end
+// before it returns. Its one lock is held meanwhile, so that only one check runs at a time.
+package readiness
 
 import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"net/http"
 	"strconv"
 	"sync"
 	"time"
@@ -21,8 +24,11 @@ const (
 	readyServers = 8                      // servers of each type that a check asks at most
 )
 
-// readiness remembers whether this gateway can serve.
-type readiness struct {
+// Checker finds out whether a gateway can serve, and remembers it. It is safe for concurrent use.
+type Checker struct {
+	topology  cluster.Topology
+	mountLost func() bool
+
 	mu      sync.Mutex // held during a check: one at a time
 	checked time.Time
 	ok      bool
@@ -30,25 +36,29 @@ type readiness struct {
 	objects uint64 // leads to the object server that answered last
 }
 
-// isReady reports whether a name server and an object server answer this gateway. When only some
+// New returns a Checker. mountLost reports that this host can't read the mount; nil = never.
+func New(topology cluster.Topology, mountLost func() bool) *Checker {
+	return &Checker{topology: topology, mountLost: mountLost}
+}
+
+// Ready reports whether a name server and an object server answer this gateway. When only some
 // are down, they are down for all gateways, and a load balancer would stop using all of them. But
 // when this host has lost the mount, other gateways can find services that this one can't.
-func (g *Gateway) isReady() bool {
-	if g.mountLost != nil && g.mountLost() {
+func (c *Checker) Ready() bool {
+	if c.mountLost != nil && c.mountLost() {
 		return false
 	}
-	r := &g.readiness
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.checked.IsZero() && time.Since(r.checked) < readyFor {
-		return r.ok
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.checked.IsZero() && time.Since(c.checked) < readyFor {
+		return c.ok
 	}
 	// Not the context of a request: its client could leave, and others wait for the result.
 	ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
 	defer cancel()
-	r.ok = oneAnswers(ctx, &r.names, g.askNames) && oneAnswers(ctx, &r.objects, g.askObjects)
-	r.checked = time.Now()
-	return r.ok
+	c.ok = oneAnswers(ctx, &c.names, c.askNames) && oneAnswers(ctx, &c.objects, c.askObjects)
+	c.checked = time.Now()
+	return c.ok
 }
 
 // oneAnswers asks servers until one answers. seed leads to the first one, and then to the one that
@@ -87,9 +97,9 @@ func oneAnswers(ctx context.Context, seed *uint64, ask func(context.Context, uin
 }
 
 // askNames reads the record of a bucket that does not exist.
-func (g *Gateway) askNames(ctx context.Context, seed uint64) error {
+func (c *Checker) askNames(ctx context.Context, seed uint64) error {
 	name := "-" + strconv.FormatUint(seed, 36)
-	ns, err := g.topology.NameServerOfBucket(name)
+	ns, err := c.topology.NameServerOfBucket(name)
 	if err == nil {
 		_, err = ns.GetBucket(ctx, name)
 	}
@@ -100,12 +110,12 @@ func (g *Gateway) askNames(ctx context.Context, seed uint64) error {
 }
 
 // askObjects looks for an object that does not exist.
-func (g *Gateway) askObjects(ctx context.Context, seed uint64) error {
-	id, err := g.topology.PlaceObject(cluster.StandardClass, seed)
+func (c *Checker) askObjects(ctx context.Context, seed uint64) error {
+	id, err := c.topology.PlaceObject(cluster.StandardClass, seed)
 	if err != nil {
 		return err
 	}
-	server, err := g.topology.ObjectServer(id)
+	server, err := c.topology.ObjectServer(id)
 	if err == nil {
 		_, err = server.StatObject(ctx, cluster.NewObjectID())
 	}
@@ -113,18 +123,4 @@ func (g *Gateway) askObjects(ctx context.Context, seed uint64) error {
 		return nil
 	}
 	return err
-}
-
-// serveHealthy answers while the process runs. A supervisor restarts a process that does not
-// answer.
-func serveHealthy(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }
-
-// serveReady answers 200 when this gateway can serve requests.
-func (g *Gateway) serveReady(w http.ResponseWriter, _ *http.Request) {
-	if !g.isReady() {
-		w.Header().Set("Retry-After", "1")
-		w.WriteHeader(http.StatusServiceUnavailable)
-		return
-	}
-	w.WriteHeader(http.StatusOK)
 }

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strings"
@@ -15,11 +16,11 @@ import (
 // (s3.ImportHeader, docs/design/replication.md). All other rules of S3 hold: policies, quotas and
 // object lock. Nobody hears of these versions, because they are not new.
 
-// importing is what the headers of an import say about its version.
-type importing struct {
-	written time.Time
-	from    cluster.Imported
-	etag    string // "" = as usual
+// fromImport is the [origin] of an import: what its headers say about the version.
+type fromImport struct {
+	time      time.Time
+	from      cluster.Imported
+	givenETag string // "" = as usual
 }
 
 // authorizeImport reads the headers of an import. It returns AccessDenied unless the caller is a
@@ -47,8 +48,8 @@ func (c *call) authorizeImport() error {
 		}
 	}
 	id := c.header(s3.ImportVersionHeader)
-	i := &importing{written: written, from: cluster.Imported{ID: id, Order: order},
-		etag: s3.TrimETag(c.header(s3.ImportETagHeader))}
+	i := &fromImport{time: written, from: cluster.Imported{ID: id, Order: order},
+		givenETag: s3.TrimETag(c.header(s3.ImportETagHeader))}
 	switch {
 	case id == nullVersion:
 		i.from.ID = ""
@@ -59,7 +60,7 @@ func (c *call) authorizeImport() error {
 	case c.bkt.Versioning == cluster.Unversioned:
 		return s3.ErrInvalidBucketState.With("Only a bucket with versioning can have versions with ids.")
 	}
-	c.imports = i
+	c.origin = i
 	return nil
 }
 
@@ -102,43 +103,44 @@ func generationOf(v string) uint64 {
 	return id.Generation
 }
 
-// importedETag returns the ETag for an imported version, otherwise the given one.
-func (c *call) importedETag(etag string) string {
-	if c.imports != nil && c.imports.etag != "" {
-		return c.imports.etag
-	}
-	return etag
+func (i *fromImport) written() time.Time { return i.time }
+
+func (i *fromImport) etag(computed string) string { return cmp.Or(i.givenETag, computed) }
+
+func (i *fromImport) mark(_ *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
+	a := i.from.Attribute()
+	return cluster.SetAttribute(e.Attrs, a.ID, a.Value), nil
 }
 
-// importedBefore returns the version that an earlier request has imported, when err says that there
-// is one. So an import can be repeated.
-func (c *call) importedBefore(ctx context.Context, ns cluster.Keys, size int64, etag string, err error) (
+// repeated returns the version that an earlier request has imported, when err says that there is
+// one.
+func (i *fromImport) repeated(ctx context.Context, c *call, ns cluster.Keys, size int64, etag string, err error) (
 	cluster.Entry, error) {
-	if c.imports == nil || fault.KindOf(err) != fault.Exists && fault.KindOf(err) != fault.NoUpload {
+	if fault.KindOf(err) != fault.Exists && fault.KindOf(err) != fault.NoUpload {
 		return cluster.Entry{}, err
 	}
-	e, lerr := ns.Lookup(ctx, c.importedVersion())
+	e, lerr := ns.Lookup(ctx, i.version(c))
 	if fault.KindOf(lerr) == fault.NotFound {
 		return e, err
 	}
-	if lerr == nil && (e.ETag != etag || size >= 0 && e.Size != size || !e.Modified.Equal(c.imports.written)) {
+	if lerr == nil && (e.ETag != etag || size >= 0 && e.Size != size || !e.Modified.Equal(i.time)) {
 		lerr = s3.ErrVersionExists
 	}
 	return e, lerr
 }
 
-// importedVersion returns the request for the version that the import is about.
-func (c *call) importedVersion() cluster.LookupRequest {
+// version returns the request for the version that the import is about.
+func (i *fromImport) version(c *call) cluster.LookupRequest {
 	r := cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key}
-	if r.Null = c.imports.from.ID == ""; !r.Null {
-		r.Version, r.Imported = cluster.NoVersion, c.imports.from.ID
+	if r.Null = i.from.ID == ""; !r.Null {
+		r.Version, r.Imported = cluster.NoVersion, i.from.ID
 	}
 	return r
 }
 
-// importDeletion answers DeleteObject of an import. With a versionId it removes that version if it
+// delete answers DeleteObject of an import. With a versionId it removes that version if it
 // was imported, never one that was written here. Without one it imports a delete marker.
-func (g *Gateway) importDeletion(c *call) error {
+func (i *fromImport) delete(c *call) error {
 	ns, err := c.names()
 	if err != nil {
 		return err
@@ -148,10 +150,10 @@ func (g *Gateway) importDeletion(c *call) error {
 	c.set(s3.ImportHeader, "yes") // other servers ignore the header of the request
 	if !c.query.has("versionId") {
 		e := cluster.Entry{Key: c.key, DeleteMarker: true, Modified: c.modified(), Owner: c.bkt.Owner,
-			Attrs: []cluster.Attribute{c.imports.from.Attribute()}}
+			Attrs: []cluster.Attribute{i.from.Attribute()}}
 		e, err := ns.CreateEntry(ctx, cluster.CreateEntryRequest{
 			Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Entry: e})
-		if e, err = c.repeatedImport(ctx, ns, e, err); err != nil {
+		if e, err = i.repeatedMarker(ctx, c, ns, e, err); err != nil {
 			return err
 		}
 		c.set("x-amz-delete-marker", "true")
@@ -161,32 +163,32 @@ func (g *Gateway) importDeletion(c *call) error {
 	if v := c.query.get("versionId"); v != c.header(s3.ImportVersionHeader) {
 		return badArgument("versionId", v, "It must be the version in "+strings.ToLower(s3.ImportVersionHeader)+".")
 	}
-	e, err := ns.Lookup(ctx, c.importedVersion())
+	e, err := ns.Lookup(ctx, i.version(c))
 	if _, imported := cluster.ImportOf(e.Attrs); fault.KindOf(err) == fault.NotFound || err == nil && !imported {
 		return c.replyEmpty(http.StatusNoContent)
 	}
 	if err != nil {
 		return err
 	}
-	r := g.deleteRequest(c, c.key)
+	r := c.g.deleteRequest(c, c.key)
 	r.Version = e.Version
 	if r.Bypass, err = c.bypasses(c.key, c.query.get("versionId")); err != nil {
 		return err
 	}
-	if _, err := g.deleteEntry(ctx, r); err != nil {
+	if _, err := c.g.deleteEntry(ctx, r); err != nil {
 		return err
 	}
 	c.versionHeader(&e)
 	return c.replyEmpty(http.StatusNoContent)
 }
 
-// repeatedImport is importedBefore for a delete marker.
-func (c *call) repeatedImport(ctx context.Context, ns cluster.Keys, e cluster.Entry, err error) (
+// repeatedMarker is repeated for a delete marker.
+func (i *fromImport) repeatedMarker(ctx context.Context, c *call, ns cluster.Keys, e cluster.Entry, err error) (
 	cluster.Entry, error) {
 	if err == nil {
 		return e, nil
 	}
-	old, err := c.importedBefore(ctx, ns, 0, "", err)
+	old, err := i.repeated(ctx, c, ns, 0, "", err)
 	if err == nil && !old.DeleteMarker {
 		err = s3.ErrVersionExists
 	}

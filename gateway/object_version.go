@@ -1,0 +1,136 @@
+package gateway
+
+import (
+	"context"
+	"time"
+
+	"ostor/gateway/changes"
+	"ostor/gateway/internal/content"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+)
+
+// This file has the last step of PutObject, PostObject and CopyObject, which makes stored bytes a
+// version of a key, and what it shares with other changes of objects.
+
+// createVersion names stored bytes as the version e. This is the point of no return. The name
+// server records the notes for events and replication in the same step.
+func (c *call) createVersion(
+	to content.Target, kept content.Stored, e cluster.Entry, cond cluster.Condition, event string,
+) (cluster.Entry, error) {
+	ctx := c.r.Context()
+	r := cluster.CreateEntryRequest{
+		Bucket: c.bkt.ID, Versioning: c.bkt.Versioning, Entry: e, Condition: cond, Notes: c.note(event, c.key),
+	}
+	var copies []cluster.Note
+	r.Entry.ETag = c.origin.etag(e.ETag)
+	r.Entry.Attrs, copies = c.origin.mark(c, e)
+	r.Notes = append(r.Notes, copies...)
+	created, err := c.g.content.Create(ctx, to, r, kept)
+	if err != nil {
+		return c.origin.repeated(ctx, c, to.Names, e.Size, r.Entry.ETag, err)
+	}
+	c.g.report(r.Notes, r.Bucket, c.key)
+	return created, nil
+}
+
+// origin is where the versions that a request writes come from: from its client, from another
+// bucket (object_replica.go) or from another store (object_import.go). authorize chooses it.
+type origin interface {
+	// written returns when the original was written, or the zero time if there is no original.
+	written() time.Time
+	// etag returns the ETag of a version. computed is the ETag of its content.
+	etag(computed string) string
+	// mark returns the attributes of a new version with those that its origin adds, and the notes
+	// that cause its replication.
+	mark(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note)
+	// repeated is called when a version with this size (negative = any) and ETag could not be
+	// created. It returns err, or the version if an earlier request has created it.
+	repeated(ctx context.Context, c *call, ns cluster.Keys, size int64, etag string, err error) (cluster.Entry, error)
+}
+
+// fromClient is the origin of new data.
+type fromClient struct{}
+
+func (fromClient) written() time.Time          { return time.Time{} }
+func (fromClient) etag(computed string) string { return computed }
+
+func (fromClient) mark(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note) {
+	if attr(c.bkt.Attrs, cluster.AttrReplication) == nil && attr(e.Attrs, cluster.AttrReplica) == nil {
+		return e.Attrs, nil
+	}
+	notes := c.replicate(&e)
+	return e.Attrs, notes
+}
+
+func (fromClient) repeated(_ context.Context, _ *call, _ cluster.Keys, _ int64, _ string, err error) (
+	cluster.Entry, error) {
+	return cluster.Entry{}, err
+}
+
+func (c *call) isImport() bool {
+	_, ok := c.origin.(*fromImport)
+	return ok
+}
+
+// isReplica reports whether the caller was allowed to write a replica. It may be an import too.
+func (c *call) isReplica() bool {
+	return c.hasOriginal() && c.r.Header[s3.ReplicaHeader] != nil
+}
+
+// hasOriginal reports whether the request is a replica or an import.
+func (c *call) hasOriginal() bool { return c.origin != nil && c.origin != fromClient{} }
+
+// modified returns the time of the version that the request writes.
+func (c *call) modified() time.Time {
+	if t := c.origin.written(); !t.IsZero() {
+		return t
+	}
+	return c.g.modified()
+}
+
+// modified returns the time of a new version. Versions are ordered by their ids, not by this time.
+func (g *Gateway) modified() time.Time { return g.clock().UTC().Truncate(time.Millisecond) }
+
+// note returns the notes for a request that changes a key: nil unless somebody may want to hear of
+// the event. The name server keeps them together with the change. After the change was made, the
+// caller calls report.
+//
+// Several goroutines of a DeleteObjects call it at the same time, so it only reads c.
+func (c *call) note(event, key string) []cluster.Note {
+	return c.noteVersion(event, &cluster.LookupRequest{Key: key})
+}
+
+// noteVersion is note for a change of the version that a request names.
+func (c *call) noteVersion(event string, r *cluster.LookupRequest) (notes []cluster.Note) {
+	key := r.Key
+	g := c.g
+	if c.isImport() { // the version is not new
+		return nil
+	}
+	if event == changes.ObjectHidden {
+		notes = c.replicateMarker(key)
+	}
+	if !g.jobs.events.wants(c.bkt, event, key) {
+		return notes
+	}
+	n := changes.Note{Event: event, RequestID: c.id, HostID: g.ids.host, Imported: r.Imported}
+	if ip := c.sourceIP(); ip != nil {
+		n.SourceIP = ip[0]
+	}
+	if c.sig != nil {
+		n.Principal = c.who.self().String()
+	}
+	return append(notes, cluster.Note{Queue: cluster.QueueEvents, Bucket: c.bkt.Name, Text: n.Encode()})
+}
+
+// report hands a change to the jobs for which it has notes.
+func (g *Gateway) report(notes []cluster.Note, bucket cluster.BucketID, key string) {
+	for i := range notes {
+		if notes[i].Queue == cluster.QueueReplication {
+			g.jobs.replication.reader.Add(bucket, key)
+		} else {
+			g.jobs.events.reader.Add(bucket, key)
+		}
+	}
+}
