@@ -2,6 +2,7 @@ package maintain
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"ostor/discovery"
@@ -80,4 +81,27 @@ func TestGrowClass(t *testing.T) {
 	set(discovery.SettingMaxSize, "100")
 	set(discovery.SettingGrow, "0")
 	grow(0, 0)
+}
+
+// TestInterrupted repeats an add-services that was interrupted before the configuration had the new
+// servers.
+func TestInterrupted(t *testing.T) {
+	t.Parallel()
+	v := &discovery.Volume{Names: []cluster.ServiceID{1, 2, 3}, Classes: []discovery.ObjectClass{
+		{Servers: []cluster.ServiceID{11, 12}}, {Class: 1, Servers: []cluster.ServiceID{13}}}}
+	known := []cluster.ServiceID{1, 2, 11, 13}
+	for _, tc := range []struct {
+		g    discovery.Growth
+		want []cluster.ServiceID
+	}{
+		{discovery.Growth{Names: 1, Objects: 1}, []cluster.ServiceID{3, 12}},
+		{discovery.Growth{Names: 2, Objects: 1}, nil},
+		{discovery.Growth{Names: 1, Objects: 1, Class: 1}, nil},
+		{discovery.Growth{Names: 1, Class: 1}, []cluster.ServiceID{3}},
+	} {
+		if got := interrupted(v, known, tc.g); !slices.Equal(got, tc.want) {
+			t.Errorf("%d name servers, %d object servers of class %d: %v, want %v", tc.g.Names, tc.g.Objects,
+				tc.g.Class, got, tc.want)
+		}
+	}
 }

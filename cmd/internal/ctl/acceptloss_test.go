@@ -7,6 +7,7 @@ import (
 
 	"ostor/internal/fault"
 	"ostor/internal/longtest"
+	"ostor/internal/storetest"
 )
 
 // TestAcceptShortLog checks that a service whose log ends before its high-water mark does not start
@@ -14,7 +15,7 @@ import (
 func TestAcceptShortLog(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "starts a store many times")
-	dir, h := copyOfFixture(t), host(t)
+	dir, h := storetest.Copy(t), host(t)
 	generations, err := filepath.Glob(filepath.Join(dir, "services", nsID, "gen", "*", "roots"))
 	if err != nil || len(generations) == 0 {
 		t.Fatalf("generations %q, %v", generations, err)

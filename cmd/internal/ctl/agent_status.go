@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ostor/discovery/agent"
-	"ostor/internal/cluster"
+	"ostor/internal/status"
 )
 
 func agentStatusCommand() *cobra.Command {
@@ -61,19 +61,6 @@ Exit codes: 0 printed; 1 the directory cannot be read, or has no cluster; 2 wron
 	return cmd
 }
 
-// typeName names a service type as administrators know it.
-func typeName(id cluster.ServiceID) string {
-	switch id.Type() {
-	case cluster.TypeName:
-		return "NS"
-	case cluster.TypeObject:
-		return "OS"
-	case cluster.TypeGateway:
-		return "S3GW"
-	}
-	return id.Type().String()
-}
-
 func printStatus(w io.Writer, rows []agent.Row) error {
 	var b strings.Builder
 	const layout = "%-8s %-20s %-12s %9v  %-18s %s\n"
@@ -83,7 +70,7 @@ func printStatus(w io.Writer, rows []agent.Row) error {
 		if r.Host != 0 {
 			host = r.Host.String()
 		}
-		line := fmt.Sprintf(layout, typeName(r.Service), r.Service, r.Status, int64(r.Uptime/time.Second), host,
+		line := fmt.Sprintf(layout, status.TypeName(r.Service), r.Service, r.Status, int64(r.Uptime/time.Second), host,
 			r.Address)
 		if r.Service == 0 {
 			line = fmt.Sprintf(layout, "HOST", "-", r.Status, "-", host, r.Trouble)
@@ -108,7 +95,7 @@ func printStatusJSON(w io.Writer, rows []agent.Row) error {
 	}
 	list := make([]row, 0, len(rows))
 	for _, r := range rows {
-		j := row{Type: typeName(r.Service), Service: r.Service.String(), Status: r.Status,
+		j := row{Type: status.TypeName(r.Service), Service: r.Service.String(), Status: r.Status,
 			Uptime: int64(r.Uptime / time.Second), Hostname: r.Hostname, Addrs: []string{}, Restarts: r.Restarts,
 			Trouble: r.Trouble}
 		if r.Service == 0 {

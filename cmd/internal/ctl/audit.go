@@ -3,12 +3,10 @@ package ctl
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +14,7 @@ import (
 	"ostor/cmd/internal/config"
 	"ostor/fsbackend"
 	"ostor/gateway/audit"
+	"ostor/internal/auditquery"
 	"ostor/internal/command"
 	"ostor/internal/plain"
 )
@@ -54,25 +53,16 @@ is neither in the log later nor the last one, somebody has cut off the end:
 				return err
 			}
 			out := cmd.OutOrStdout()
-			begun := map[string]*audit.Entry{} // changes without a second line
-			chains, err := audit.Read(fs, func(_ string, e *audit.Entry) error {
-				if verify || e.Time.Before(begin) || subject != "" && !isAbout(e, subject) ||
-					user != "" && e.User != user {
+			q := auditquery.Query{Since: begin, Subject: subject, User: user, BothLines: asJSON}
+			chains, err := q.Each(fs, func(e *audit.Entry) error {
+				switch {
+				case verify:
 					return nil
-				}
-				if asJSON { // with both lines of a change
+				case asJSON:
 					return json.NewEncoder(out).Encode(e)
 				}
-				if e.State == audit.Begun {
-					begun[e.ID] = e
-					return nil
-				}
-				delete(begun, e.ID)
 				return printEntry(out, e)
 			})
-			for _, e := range begun {
-				err = errors.Join(err, printEntry(out, e))
-			}
 			if err != nil || !verify {
 				return err
 			}
@@ -91,21 +81,6 @@ is neither in the log later nor the last one, somebody has cut off the end:
 	cmd.Flags().StringVar(&subject, "subject", "", "print entries about this `USER` (id or address) or bucket")
 	cmd.Flags().StringVar(&user, "user", "", "print requests of this `USER` id")
 	return cmd
-}
-
-// isAbout reports whether an entry is about a user or a bucket. When a user is created, he has no
-// id yet.
-func isAbout(e *audit.Entry, subject string) bool {
-	if strings.EqualFold(e.Subject, subject) {
-		return true
-	}
-	for _, v := range []json.RawMessage{e.Before, e.After} {
-		var is struct{ ID, Email string }
-		if json.Unmarshal(v, &is) == nil && (is.ID == subject || strings.EqualFold(is.Email, subject)) {
-			return true
-		}
-	}
-	return false
 }
 
 // printEntry prints an entry in one line, with the fields that the change has changed.

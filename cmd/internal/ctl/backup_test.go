@@ -16,6 +16,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/longtest"
+	"ostor/internal/storetest"
 	"ostor/nameserver"
 )
 
@@ -35,9 +36,7 @@ type ctlHost struct {
 func host(t *testing.T) *ctlHost {
 	t.Helper()
 	local := t.TempDir()
-	if err := os.CopyFS(filepath.Join(local, "local"), os.DirFS(fixtureLocal)); err != nil {
-		t.Fatal(err)
-	}
+	storetest.CopyLocal(t, filepath.Join(local, "local"))
 	return &ctlHost{t, local}
 }
 
@@ -77,7 +76,7 @@ func runOn(t *testing.T, local string, args []string) (string, error) {
 func TestBackupRestore(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "starts a store many times")
-	dir := copyOfFixture(t)
+	dir := storetest.Copy(t)
 	file := filepath.Join(t.TempDir(), "ns.bak")
 	h := host(t)
 	h.must("entries", "backup", dir, "--service", nsID, "--output", file)

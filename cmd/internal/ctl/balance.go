@@ -1,8 +1,6 @@
 package ctl
 
 import (
-	"errors"
-
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
@@ -31,7 +29,7 @@ time, and run it again. Wait two minutes before that: only then the old copies a
 	out := addResult(cmd)
 	volume := cmd.Flags().StringP("volume", "V", "", "`ID` of the volume (default: the only one)")
 	class := cmd.Flags().Uint8P("class", "C", 0, "`CLASS` of the objects: 0 to 3")
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		e, err := openEnv(cmd, args, settings)
 		if err != nil {
 			return err
@@ -40,14 +38,9 @@ time, and run it again. Wait two minutes before that: only then the old copies a
 		if err != nil {
 			return err
 		}
-		t, err := e.Topology(v)
-		if err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, t.Close()) }()
 		say := progressOf(out)
-		p, err := removal.Balance(cmd.Context(), removal.BalanceOptions{Topology: t, Class: *class, Used: e.UsedBytes,
-			Report: func(p removal.Progress) { say(movedText(p)) }})
+		p, err := maintenance(e, nil).BalanceObjects(cmd.Context(), v, *class,
+			func(p removal.Progress) { say(movedText(p)) })
 		printDamaged(cmd.ErrOrStderr(), p)
 		if err != nil {
 			return err

@@ -20,7 +20,7 @@ func TestMakeCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{certificateFile: a.Certificate, privateKeyFile: key} {
+	for name, text := range map[string]string{"tls.crt": a.Certificate, "tls.key": key} {
 		if err := os.WriteFile(filepath.Join(from, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -30,8 +30,8 @@ func TestMakeCertificate(t *testing.T) {
 	if err := cmd.Execute(); err != nil {
 		t.Fatal(err)
 	}
-	c := daemon.Config{TLSCert: filepath.Join(to, certificateFile), TLSKey: filepath.Join(to, privateKeyFile),
-		TLSCA: filepath.Join(to, authorityFile), Local: t.TempDir()}
+	c := daemon.Config{TLSCert: filepath.Join(to, "tls.crt"), TLSKey: filepath.Join(to, "tls.key"),
+		TLSCA: filepath.Join(to, "ca.crt"), Local: t.TempDir()}
 	security, err := c.TLS()
 	if err != nil {
 		t.Fatal(err)

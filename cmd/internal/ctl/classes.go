@@ -2,11 +2,8 @@ package ctl
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -19,6 +16,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/provision"
 )
 
 const classNames = `Class  name in S3 requests
@@ -56,7 +54,7 @@ change it by copying the object. Its bytes are then on these object servers only
 		if *class < 1 || *class > cluster.MaxStorageClass {
 			return command.Usage(fault.New(fault.Invalid, "--class %d: want 1 to %d", *class, cluster.MaxStorageClass))
 		}
-		storage, err := storageAt(*mount)
+		storage, err := provision.StorageAt(*mount)
 		if err != nil {
 			return err
 		}
@@ -68,52 +66,15 @@ change it by copying the object. Its bytes are then on these object servers only
 		if err != nil {
 			return err
 		}
-		if known.Storage != storage.URI {
-			return fault.New(fault.Invalid, "volume %s is on %s, and not on %s", known.ID, known.Storage, storage.URI)
-		}
-		a, err := daemon.AttributesFor(cmd.Context(), storage.Path, *text)
+		added, err := flags.client().AddClass(cmd.Context(), storage, known,
+			provision.NewClass{Class: *class, Servers: *servers, Attributes: *text})
 		if err != nil {
 			return err
 		}
-		fsys, err := fsbackend.NewOS(storage.Path)
-		if err != nil {
-			return err
-		}
-		v, err := discovery.AddClass(fsys, known.ID, *class, *servers, a)
-		added := v.Class(*class)
-		if errors.Is(err, fault.Exists) && !containsAll(known.Services, added) {
-			// An earlier attempt was interrupted before the configuration knew the servers.
-			err = sameClass(fsys, *class, added, *servers, a.Text)
-		}
-		if err != nil {
-			return err
-		}
-		if _, err := flags.change(&configuration.Change{
-			ExtendVolume: &configuration.Extension{Volume: v.ID, Services: added}}); err != nil {
-			return fault.Wrap(fault.KindOf(err), err, "storage class %d is made, but its services are not in the "+
-				"configuration yet; run the same command again", *class)
-		}
-		return out.print(fields{"volume": v.ID, "class": *class, "services": added},
+		return out.print(fields{"volume": known.ID, "class": *class, "services": added},
 			"Storage %d class is successfully assigned to services", *class)
 	}
 	return cmd
-}
-
-// sameClass returns fault.Exists if a storage class differs from what the command asks for.
-func sameClass(fsys fsbackend.FS, class uint8, has []cluster.ServiceID, servers int, text string) error {
-	old, err := discovery.AttributesOf(fsys, has[0])
-	if err != nil {
-		return err
-	}
-	if len(has) != servers || old != text {
-		return fault.New(fault.Exists, "an interrupted command has made storage class %d: complete it with "+
-			"--os-count %d --vstorage-attr %q", class, len(has), old)
-	}
-	return nil
-}
-
-func containsAll(all, some []cluster.ServiceID) bool {
-	return !slices.ContainsFunc(some, func(id cluster.ServiceID) bool { return !slices.Contains(all, id) })
 }
 
 // volumeIn finds a volume of the configuration by its id. "" is the only one.
@@ -186,22 +147,16 @@ size N. Then cfg-storage records the new attributes.
 		if err != nil {
 			return err
 		}
-		storage, err := mountedStorage(cmd.Context(), known.Storage)
+		storage, err := provision.MountOf(cmd.Context(), known.Storage)
 		if err != nil {
 			return err
 		}
 		if *text == "" {
 			return printClasses(out, storage, known.ID)
 		}
-		a, n, err := changeClass(cmd.Context(), storage, host.ID, known.ID, *class, change)
+		a, n, err := flags.client().ChangeClass(cmd.Context(), storage, host.ID, known.ID, *class, change)
 		if err != nil {
 			return err
-		}
-		if *class == cluster.StandardClass {
-			if _, err := flags.change(&configuration.Change{
-				ExtendVolume: &configuration.Extension{Volume: known.ID, Attributes: a.String()}}); err != nil {
-				return err
-			}
 		}
 		return out.print(fields{"volume": known.ID, "class": *class, "attributes": a.String(), "services": n},
 			"storage class %d has %s now, on %d services", *class, a, n)
@@ -231,71 +186,4 @@ func printClasses(out result, storage daemon.MountedStorage, volume cluster.Serv
 		classes = append(classes, fields{"class": c.Class, "object_servers": c.Servers, "attributes": a})
 	}
 	return out.print(fields{"volume": volume, "classes": classes}, "%s", text)
-}
-
-// mountedStorage returns the mount of a storage on this host.
-func mountedStorage(ctx context.Context, uri string) (daemon.MountedStorage, error) {
-	all, err := daemon.FindStorages(ctx)
-	if err != nil {
-		return daemon.MountedStorage{}, err
-	}
-	for _, m := range all {
-		if m.URI == uri {
-			return m, nil
-		}
-	}
-	return daemon.MountedStorage{}, fault.New(fault.NotFound, "this host does not mount %s: run the command on one "+
-		"that does", uri)
-}
-
-// changeClass changes attributes of the directories of a storage class. Attributes that change does
-// not name stay. It returns all attributes, and the number of directories. It may be repeated after
-// an error.
-func changeClass(ctx context.Context, storage daemon.MountedStorage, host cluster.HostID, volume cluster.ServiceID,
-	class uint8, change attributes.Attributes) (a attributes.Attributes, n int, err error) {
-	fsys, err := fsbackend.NewOS(storage.Path)
-	if err != nil {
-		return a, 0, err
-	}
-	v, err := discovery.LoadVolume(fsys, volume)
-	if err != nil {
-		return a, 0, err
-	}
-	services := slices.Clone(v.Class(class))
-	if len(services) == 0 {
-		return a, 0, fault.New(fault.NotFound, "volume %s has no storage class %d: ostor-ctl set-storage-class adds it",
-			volume, class)
-	}
-	if class == cluster.StandardClass {
-		services = append(services, v.Names...)
-	}
-	before, err := discovery.AttributesOf(fsys, services[0])
-	if err != nil {
-		return a, 0, err
-	}
-	var old attributes.Attributes
-	if before != "" {
-		if old, err = attributes.Parse(before); err != nil {
-			return a, 0, err
-		}
-	}
-	if change.Data > 0 || old.Data > 0 {
-		return a, 0, fault.New(fault.NotSupported,
-			"an erasure code can't be changed: make another storage class, and copy the objects to it")
-	}
-	a = old.With(change)
-	setter, err := attributes.NewChanger(ctx, storage.Path, a)
-	if err != nil {
-		return a, 0, err
-	}
-	for _, id := range services {
-		dir := filepath.Join(storage.Path, discovery.ServiceDir(id))
-		if err := setter.Change(ctx, dir); err != nil {
-			return a, 0, err
-		}
-		if err := discovery.RecordAttributes(fsys, id, host, a.String()); err != nil {
-			return a, 0, err
-		}
-	}
-	return a, len(services), nil
 }

@@ -5,32 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"ostor/discovery"
-	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
 )
-
-// TestSameClass repeats an interrupted set-storage-class with the same and with other arguments.
-func TestSameClass(t *testing.T) {
-	t.Parallel()
-	fsys := memfs.New()
-	v, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: 1, Objects: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if v, err = discovery.AddClass(fsys, v.ID, 1, 2, discovery.Attributes{Text: "replicas=2"}); err != nil {
-		t.Fatal(err)
-	}
-	if err := sameClass(fsys, 1, v.Class(1), 2, "replicas=2"); err != nil {
-		t.Error(err)
-	}
-	for text, n := range map[string]int{"replicas=3": 2, "replicas=2": 3} {
-		if err := sameClass(fsys, 1, v.Class(1), n, text); !errors.Is(err, fault.Exists) ||
-			!strings.Contains(err.Error(), `--os-count 2 --vstorage-attr "replicas=2"`) {
-			t.Errorf("%d servers with %s: %v", n, text, err)
-		}
-	}
-}
 
 // TestChangeNeedsClass checks that a change without a class does not go to class 0.
 func TestChangeNeedsClass(t *testing.T) {

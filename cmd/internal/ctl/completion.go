@@ -1,7 +1,6 @@
 package ctl
 
 import (
-	"context"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -11,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
-	"ostor/daemon"
 	"ostor/discovery"
-	"ostor/discovery/configuration"
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
+	"ostor/internal/provision"
+	"ostor/internal/status"
 )
 
 // completer returns values for the shell, each with a description after a tab.
@@ -92,25 +91,8 @@ func addCompletion(cmd *cobra.Command) {
 	}
 }
 
-// published returns the configuration from the first storage that this host mounts and that has
-// one.
-func published() *configuration.State {
-	mounted, err := daemon.FindStorages(context.Background())
-	if err != nil {
-		return &configuration.State{}
-	}
-	for _, m := range mounted {
-		if fsys, err := fsbackend.NewOS(m.Path); err == nil {
-			if s, err := discovery.LoadConfiguration(fsys); err == nil {
-				return s
-			}
-		}
-	}
-	return &configuration.State{}
-}
-
 func hosts([]string) (list []string) {
-	for _, h := range published().Hosts {
+	for _, h := range provision.Published().Hosts {
 		list = append(list, h.Name+"\t"+h.ID.String()+" "+h.Address)
 	}
 	return list
@@ -118,14 +100,14 @@ func hosts([]string) (list []string) {
 
 // replicas completes hosts with a replica of the configuration.
 func replicas([]string) (list []string) {
-	for _, r := range published().Replicas {
+	for _, r := range provision.Published().Replicas {
 		list = append(list, r.Host.String()+"\t"+r.Address)
 	}
 	return list
 }
 
 func gateways([]string) (list []string) {
-	for _, g := range published().Gateways {
+	for _, g := range provision.Published().Gateways {
 		list = append(list, g.ID.String()+"\t"+g.Address)
 	}
 	return list
@@ -178,7 +160,7 @@ func services(types ...cluster.ServiceType) completer {
 		for _, id := range all {
 			for _, t := range types {
 				if id.Type() == t {
-					list = append(list, id.String()+"\t"+strings.TrimSpace(typeName(id)))
+					list = append(list, id.String()+"\t"+strings.TrimSpace(status.TypeName(id)))
 				}
 			}
 		}

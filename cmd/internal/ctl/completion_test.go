@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ostor/internal/storetest"
 )
 
 func init() { completionTimeout = time.Minute } // the machine can be busy
@@ -11,7 +13,7 @@ func init() { completionTimeout = time.Minute } // the machine can be busy
 // TestCompletion completes ids of services and volumes, and the keys of settings.
 func TestCompletion(t *testing.T) {
 	t.Parallel()
-	dir := copyOfFixture(t)
+	dir := storetest.Copy(t)
 	for line, want := range map[string][]string{
 		"backup " + dir + " --service":   {nsID + "\tNS", osID + "\tOS"},
 		"slots move " + dir + " --to":    {nsID + "\tNS"},

@@ -1,25 +1,20 @@
 package ctl
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
-	"ostor/discovery"
 	"ostor/discovery/cfgd"
 	"ostor/discovery/configuration"
-	"ostor/fsbackend"
-	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/plain"
+	"ostor/internal/provision"
 )
 
 const secretHelp = `The password is read from the terminal, or from the standard input if that is no terminal.
@@ -51,16 +46,7 @@ Then start the service: systemctl start ostor-cfgd.service
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(cfgd.CheckFree(*dir), checkLocalDisk(*dir)); err != nil {
-			return err
-		}
-		password, err := newPassword(cmd)
-		if err != nil {
-			return err
-		}
-		if err = cfgd.Create(*dir, self, password); err == nil {
-			err = fsbackend.InheritOwner(*dir)
-		}
+		err = provision.Create(*dir, self, func() (string, error) { return newPassword(cmd) })
 		if err != nil {
 			return err
 		}
@@ -76,32 +62,6 @@ func startReplica(dir string) string {
 		return "start ostor-cfgd " + plain.Word(dir) + " now"
 	}
 	return "start ostor-cfgd.service now"
-}
-
-// must is for errors that only a wrong program can cause.
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
-
-// checkLocalDisk refuses a directory on a cluster file system. The configuration service must work
-// when that is down, and its database maps files into memory, which is not safe there.
-func checkLocalDisk(dir string) error {
-	for ; ; dir = filepath.Dir(dir) {
-		if _, err := os.Stat(dir); err == nil || dir == filepath.Dir(dir) {
-			break
-		}
-	}
-	if scheme := daemon.SchemeOf(dir); scheme != "file" {
-		return fault.New(
-			fault.Invalid,
-			"%s is on a cluster file system (%s): choose a directory on a disk of this host",
-			dir,
-			scheme,
-		)
-	}
-	return nil
 }
 
 // newPassword asks twice for a new password.
@@ -126,11 +86,7 @@ func replicaHere(settings func() (daemon.Config, error), address string) (r conf
 	if err != nil {
 		return r, err
 	}
-	host, err := daemon.OpenHost(c)
-	if err != nil {
-		return r, err
-	}
-	return configuration.Replica{Host: host.ID, Address: cfgd.WithPort(address)}, nil
+	return provision.ReplicaHere(c, address)
 }
 
 func joinCommand() *cobra.Command {
@@ -156,24 +112,34 @@ Then start the service: systemctl start ostor-cfgd.service
 		if err != nil {
 			return err
 		}
-		if err := checkLocalDisk(*flags.dir); err != nil {
-			return err
-		}
-		ctx := cmd.Context()
-		flags.stranger = true
-		client, err := flags.client(ctx)
+		s, err := flags.client().Join(cmd.Context(), self)
 		if err != nil {
 			return err
 		}
-		s, err := client.Join(ctx, *flags.dir, self)
-		if err == nil {
-			err = fsbackend.InheritOwner(*flags.dir)
-		}
+		return out.print(fields{"repository": flags.service.Dir, "replicas": s.Replicas},
+			"the configuration has %d replicas; %s", len(s.Replicas), startReplica(flags.service.Dir))
+	}
+	return cmd
+}
+
+func leaveCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "leave HOST",
+		Short: "remove a replica of the configuration",
+		Long: `leave removes the replica of the cluster's configuration on a host, by its id or address. Stop
+ostor-cfgd.service there afterwards, and remove its directory.
+
+` + exitCodes,
+		Example: `  ostor-ctl leave 10.0.0.3`,
+		Args:    cobra.ExactArgs(1),
+	}
+	flags, out := addCfgFlags(cmd), addResult(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		r, err := flags.client().RemoveReplica(cmd.Context(), args[0])
 		if err != nil {
 			return err
 		}
-		return out.print(fields{"repository": *flags.dir, "replicas": s.Replicas},
-			"the configuration has %d replicas; %s", len(s.Replicas), startReplica(*flags.dir))
+		return out.print(fields{"replica": r}, "removed the replica %s", r.Address)
 	}
 	return cmd
 }
@@ -202,14 +168,7 @@ that host is lost, write the address of another replica into the file.
 			return command.Usage(fault.New(fault.Invalid, "--directory %q: want one name", *sub))
 		}
 		path := filepath.Join(*mount, *sub)
-		if mounted, err := daemon.IsMountPoint(*mount); err != nil || !mounted {
-			return errors.Join(err, fault.New(fault.Invalid, "no file system is mounted on %s", *mount))
-		}
-		s, uri, err := initStorage(flags, *mount, path, *name)
-		if err != nil {
-			return err
-		}
-		added, err := adoptVolumes(flags, s, path, uri)
+		uri, added, err := flags.client().InitStorage(cmd.Context(), *mount, *sub, *name)
 		if err != nil {
 			return err
 		}
@@ -220,86 +179,6 @@ that host is lost, write the address of another replica into the file.
 		return out.print(fields{"path": path, "uri": uri, "volumes": added}, "%s", text)
 	}
 	return cmd
-}
-
-// initStorage prepares a directory and adds it to the configuration. It returns the URI.
-func initStorage(flags *cfgFlags, mount, path, name string) (s *configuration.State, uri string, err error) {
-	flags.stranger = true
-	if s, err = flags.state(); err != nil {
-		return nil, "", err
-	}
-	if old, err := daemon.OpenStorage(path); err == nil && keepsName(s, old) {
-		uri = old.URI
-	} else if uri, err = storageURI(s, daemon.SchemeOf(mount), name, filepath.Base(path)); err != nil {
-		return nil, "", err
-	}
-	if err := daemon.InitStorage(path, daemon.MountedStorage{URI: uri, Service: *flags.address}); err != nil {
-		return nil, "", err
-	}
-	s, err = flags.change(&configuration.Change{AddStorage: &configuration.Storage{URI: uri}})
-	return s, uri, err
-}
-
-// keepsName reports whether a storage that was prepared earlier can keep its URI. A former cluster
-// may have given it one that this cluster uses for another storage.
-func keepsName(s *configuration.State, old daemon.MountedStorage) bool {
-	if !slices.ContainsFunc(s.Storages, func(t configuration.Storage) bool { return t.URI == old.URI }) {
-		return true
-	}
-	fsys, err := fsbackend.NewOS(old.Path)
-	if err != nil {
-		return false
-	}
-	there, err := discovery.LoadConfiguration(fsys)
-	return err == nil && there.Authority.Certificate == s.Authority.Certificate
-}
-
-// adoptVolumes adds the volumes of a storage to the configuration that were made without it, for
-// example with ostor init. It returns their ids.
-func adoptVolumes(flags *cfgFlags, s *configuration.State, path, uri string) (added []cluster.ServiceID, err error) {
-	fsys, err := fsbackend.NewOS(path)
-	if err != nil {
-		return nil, err
-	}
-	all, err := discovery.Volumes(fsys)
-	if err != nil {
-		return nil, err
-	}
-	for _, id := range all {
-		if v, known := s.Volume(id); known && v.Storage == uri {
-			continue
-		}
-		v, err := discovery.LoadVolume(fsys, id)
-		if err != nil {
-			return added, err
-		}
-		text, err := discovery.AttributesOf(fsys, v.Names[0])
-		if err != nil {
-			return added, err
-		}
-		if _, err := flags.change(&configuration.Change{AddVolume: volumeOf(v, uri, text)}); err != nil {
-			return added, err
-		}
-		added = append(added, id)
-	}
-	return added, nil
-}
-
-// storageURI returns the URI of a new storage.
-func storageURI(s *configuration.State, scheme, name, directory string) (string, error) {
-	for n := 1; ; n++ {
-		try := name
-		if name == "" {
-			try = fmt.Sprintf("cluster%d", n)
-		}
-		uri := scheme + "://" + try + "/" + directory
-		if !slices.ContainsFunc(s.Storages, func(t configuration.Storage) bool { return t.URI == uri }) {
-			return uri, nil
-		}
-		if name != "" {
-			return "", fault.New(fault.Exists, "another storage is %s: choose another --cluster-name", uri)
-		}
-	}
 }
 
 func rebuildCommand() *cobra.Command {
@@ -330,11 +209,6 @@ themselves.
 	incomplete := cmd.Flags().Bool("incomplete", false, "continue although some storages cannot be read here")
 	out := addResult(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		published, err := newestPublished(cmd.Context(), *storage)
-		if err != nil {
-			return err
-		}
-		published.Incomplete = *incomplete
 		self := configuration.Replica{}
 		if _, err := cfgd.ReadReplica(*dir); errors.Is(err, fault.NotFound) {
 			if *address == "" {
@@ -344,60 +218,15 @@ themselves.
 				return err
 			}
 		}
-		s, err := cfgd.Rebuild(*dir, self, published, func() (string, error) {
-			return readPassword(cmd, "Please enter the password of the object storage: ")
-		})
-		if err == nil {
-			err = fsbackend.InheritOwner(*dir)
-		}
+		err := provision.Rebuild(cmd.Context(), provision.RebuildOptions{Dir: *dir, Self: self, Storage: *storage,
+			Incomplete: *incomplete, Warn: warnerOf(cmd), Password: func() (string, error) {
+				return readPassword(cmd, "Please enter the password of the object storage: ")
+			}})
 		if err != nil {
 			return err
-		}
-		newest, err := daemon.PublishConfiguration(cmd.Context(), s)
-		switch {
-		case newest != nil && newest.Replicas[0] != s.Replicas[0]:
-			return fault.New(
-				fault.Exists,
-				"another host has made the service again at the same time, with the address %s: "+
-					"remove %s, and run ostor-ctl join here",
-				newest.Replicas[0].Address,
-				*dir,
-			)
-		case err != nil:
-			cmd.PrintErrf("warning: the configuration is not published yet: %v\n", err)
 		}
 		return out.print(fields{"repository": *dir},
 			"the configuration has one replica now; %s, and add others with ostor-ctl join", startReplica(*dir))
 	}
 	return cmd
-}
-
-// newestPublished returns the newest configuration on the mounts of this host.
-func newestPublished(ctx context.Context, storage string) (p cfgd.Published, err error) {
-	mounted, err := daemon.FindStorages(ctx)
-	if err != nil {
-		return p, err
-	}
-	if storage != "" {
-		m, err := daemon.OpenStorage(storage)
-		if err != nil {
-			return p, err
-		}
-		mounted = append(mounted, m)
-	}
-	for _, m := range mounted {
-		fsys, err := fsbackend.NewOS(m.Path)
-		if err != nil {
-			continue
-		}
-		s, err := discovery.LoadConfiguration(fsys)
-		if err != nil {
-			continue // Rebuild says which storages are missing
-		}
-		p.Storages = append(p.Storages, m.URI)
-		if p.State == nil || s.Epoch > p.State.Epoch {
-			p.State = s
-		}
-	}
-	return p, nil
 }

@@ -1,7 +1,6 @@
 package ctl
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,15 +11,13 @@ import (
 
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
-	"ostor/fsbackend"
 	"ostor/fsck"
 	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/plain"
 	"ostor/internal/progress"
-	"ostor/internal/rpc"
-	"ostor/nameserver"
+	"ostor/internal/repair"
 	"ostor/objserver"
 )
 
@@ -122,45 +119,24 @@ failed; 2 wrong usage.`,
 	return cmd
 }
 
-func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, asJSON bool) (err error) {
+func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, asJSON bool) error {
 	v, err := daemon.FindVolume(e.FS, e.Config.Volume)
 	if err != nil {
 		return err
 	}
-	var read *fsbackend.Counters
-	e.FS, read = fsbackend.Count(e.FS)
 	bar := progress.Start(cmd.ErrOrStderr(), "starting", progress.Bytes)
 	defer bar.Finish()
-	bar.Follow(read.ReadBytes.Load)
-	o.FS, o.Volume, o.Logger, o.Progress = e.FS, v, e.Log, bar.Title
-	o.Reading = func(bytes int64) {
-		if bytes > 0 {
-			bytes += read.ReadBytes.Load()
-		}
-		bar.SetTotal(bytes, bytes > 0)
-	}
-	services := append(v.Objects(), v.Names...)
 	if profile, err := e.Config.LeaseProfile(); err == nil && e.Config.Takeover {
 		_, _ = fmt.Fprintf(bar.Above(cmd.ErrOrStderr()), "waiting up to %v until the former owners of %d services can "+
-			"no longer reply\n", profile.Wait().Round(time.Second), len(services))
+			"no longer reply\n", profile.Wait().Round(time.Second), len(v.Objects())+len(v.Names))
 	}
-	if err := e.OwnAll(cmd.Context(), services); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, e.DropOwned(cmd.Context())) }()
-	o.Own = func(ctx context.Context, id cluster.ServiceID) (fsck.Owner, error) { return e.Own(ctx, id) }
 	out := printer(bar.Above(cmd.OutOrStdout()), asJSON)
-	o.Rebuilt = out.rebuilt
-	o.ObjectKey = e.ObjectKey()
-	s, err := fsck.Run(cmd.Context(), o, out.problem)
-	if err != nil {
-		return err // without a summary, whose counts would look like a result
+	o.Volume, o.Rebuilt = v, out.rebuilt
+	s, err := repair.CheckVolume(cmd.Context(), e, o, bar, out.problem)
+	if s != nil {
+		out.summary(v.ID, *s)
 	}
-	out.summary(v.ID, s)
-	if left := s.Problems - s.Repaired; left > 0 {
-		return fault.New(fault.Corrupt, "%d problems remain", left)
-	}
-	return e.TrustCopies(v)
+	return err
 }
 
 // checkService checks one service, which may run.
@@ -173,7 +149,7 @@ func checkService(cmd *cobra.Command, e *daemon.Env, asJSON bool) error {
 	if t := id.Type(); t != cluster.TypeName && t != cluster.TypeObject {
 		return command.Usage(fault.New(fault.Invalid, "service %s is not a name server or an object server", id))
 	}
-	problems, state, err := problemsOf(cmd.Context(), e, id)
+	problems, running, err := repair.CheckService(cmd.Context(), e, id)
 	if err != nil {
 		return err
 	}
@@ -181,48 +157,11 @@ func checkService(cmd *cobra.Command, e *daemon.Env, asJSON bool) error {
 	for _, p := range problems {
 		out.problem(fsck.Problem{Service: id, Err: errors.New(p)})
 	}
-	out.service(id, state, len(problems))
+	out.service(id, stateText(running), len(problems))
 	if len(problems) > 0 {
 		return fault.New(fault.Corrupt, "%d problems remain", len(problems))
 	}
 	return nil
-}
-
-// checker is a service that checks itself.
-type checker interface {
-	Check(ctx context.Context) (problems []string, err error)
-	Close() error
-}
-
-// problemsOf lets a running service check itself, or opens the files of a stopped one.
-func problemsOf(ctx context.Context, e *daemon.Env, id cluster.ServiceID) (problems []string, state string, err error) {
-	dial := func(ctx context.Context, id cluster.ServiceID) (checker, error) { return e.DialObject(ctx, id) }
-	if id.Type() == cluster.TypeName {
-		dial = func(ctx context.Context, id cluster.ServiceID) (checker, error) { return e.DialName(ctx, id) }
-	}
-	c, running, err := findRunning(ctx, dial, id)
-	if err != nil {
-		return nil, "", err
-	}
-	if running {
-		problems, err = c.Check(ctx)
-		return problems, "running", errors.Join(err, c.Close())
-	}
-	check := func(s interface {
-		Check(ctx context.Context) error
-	}) error {
-		found, err := rpc.ProblemsOf(s.Check(ctx))
-		for _, p := range found {
-			problems = append(problems, p.Error())
-		}
-		return err
-	}
-	if id.Type() == cluster.TypeName {
-		err = e.WithName(ctx, id, func(s *nameserver.Server) error { return check(s) })
-	} else {
-		err = e.WithObject(ctx, id, func(s *objserver.Server) error { return check(s) })
-	}
-	return problems, "stopped", err
 }
 
 // fsckPrinter prints problems as text or JSON.
@@ -303,4 +242,13 @@ func (p *fsckPrinter) summary(volume cluster.ServiceID, s fsck.Summary) {
 	_, _ = fmt.Fprintf(p.w, "volume %s: %d services, %d names with bytes, %d objects, %d in the trash: "+
 		"%d problems, %d repaired\n",
 		volume, s.Services, s.Links, s.Objects, s.Trash, s.Problems, s.Repaired)
+}
+
+// printNewer writes a line of JSON if data of a newer ostor has ended a check, so that scripts can
+// tell that from other failures. It returns err.
+func printNewer(w io.Writer, asJSON bool, err error) error {
+	if asJSON && fault.IsNewer(err) {
+		_ = json.NewEncoder(w).Encode(map[string]string{"kind": "newer", "error": err.Error()})
+	}
+	return err
 }

@@ -14,6 +14,7 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/internal/fault"
+	"ostor/internal/storetest"
 	"ostor/pools"
 )
 
@@ -23,18 +24,9 @@ func fsckOf(t *testing.T, dir string, args ...string) (string, error) {
 	return ctl(t, append([]string{"fsck", dir}, args...)...)
 }
 
-func copyOfFixture(t *testing.T) string {
-	t.Helper()
-	dir := filepath.Join(t.TempDir(), "ostor")
-	if err := os.CopyFS(dir, os.DirFS(fixture)); err != nil {
-		t.Fatal(err)
-	}
-	return dir
-}
-
 func TestFsck(t *testing.T) {
 	t.Parallel()
-	dir := copyOfFixture(t)
+	dir := storetest.Copy(t)
 	out, err := fsckOf(t, dir, "--payloads")
 	if err != nil || !strings.Contains(out, ": 0 problems, 0 repaired") || !strings.Contains(out, "2 services") {
 		t.Fatalf("%v\n%s", err, out)
@@ -71,11 +63,11 @@ func TestFsckUsage(t *testing.T) {
 	if out, err := fsckOf(t, t.TempDir()); !errors.Is(err, fault.NotFound) {
 		t.Errorf("%v\n%s", err, out)
 	}
-	if out, err := fsckOf(t, copyOfFixture(t), "--orphan-age", "-1s"); !errors.Is(err, fault.Invalid) {
+	if out, err := fsckOf(t, storetest.Copy(t), "--orphan-age", "-1s"); !errors.Is(err, fault.Invalid) {
 		t.Errorf("%v\n%s", err, out)
 	}
 	// A check that did not come to its end has no result.
-	dir := copyOfFixture(t)
+	dir := storetest.Copy(t)
 	gen := filepath.Join(dir, "services", osID, "gen")
 	if err := errors.Join(os.RemoveAll(gen), os.WriteFile(gen, nil, 0o600)); err != nil {
 		t.Fatal(err)
@@ -159,7 +151,7 @@ func TestFsckRebuild(t *testing.T) {
 // TestFsckService checks single services: first they are stopped, then they run.
 func TestFsckService(t *testing.T) {
 	t.Parallel()
-	dir, tmp := copyOfFixture(t), t.TempDir()
+	dir, tmp := storetest.Copy(t), t.TempDir()
 	check := func(state, id string, args ...string) {
 		t.Helper()
 		out, err := fsckOf(t, dir, append([]string{"--service", id}, args...)...)

@@ -1,8 +1,6 @@
 package ctl
 
 import (
-	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,7 +10,6 @@ import (
 	"ostor/daemon"
 	"ostor/discovery"
 	"ostor/discovery/agent"
-	"ostor/discovery/configuration"
 	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
@@ -64,7 +61,7 @@ Without agents, start ostor serve again afterwards. Only then it runs the new se
 		g.Attributes = func(text string) (discovery.Attributes, error) {
 			return daemon.AttributesFor(cmd.Context(), e.Path, text)
 		}
-		added, err := addServices(flags, e, v.ID, g)
+		added, err := maintenance(e, flags).AddServices(cmd.Context(), v.ID, g, progressOf(out))
 		if err != nil {
 			return err
 		}
@@ -92,59 +89,6 @@ func idLines(ids []cluster.ServiceID) string {
 	return strings.Join(lines, "\n")
 }
 
-// addServices adds servers to a volume, and to the configuration of the cluster if there is one. It
-// returns their ids. When an earlier command was interrupted between the two, it completes that.
-func addServices(flags *cfgFlags, e *daemon.Env, volume cluster.ServiceID, g discovery.Growth) (
-	added []cluster.ServiceID, err error) {
-	_, err = discovery.LoadConfiguration(e.FS)
-	if errors.Is(err, fault.NotFound) {
-		_, added, err = discovery.AddServices(e.FS, volume, g)
-		return added, err
-	}
-	if err != nil {
-		return nil, err
-	}
-	s, err := flags.state()
-	if err != nil {
-		return nil, err
-	}
-	v, err := discovery.LoadVolume(e.FS, volume)
-	if err != nil {
-		return nil, err
-	}
-	known, found := s.Volume(volume)
-	if !found {
-		return nil, fault.New(fault.NotFound,
-			"the configuration has no volume %s: ostor-ctl get-config -V shows the volumes", volume)
-	}
-	added = interrupted(&v, known.Services, g)
-	if added != nil {
-		flags.cmd.PrintErrln("completing an add-services that was interrupted; this adds no more servers")
-	} else {
-		if v, added, err = discovery.AddServices(e.FS, volume, g); err != nil {
-			return nil, err
-		}
-	}
-	if _, err = flags.change(&configuration.Change{ExtendVolume: &configuration.Extension{
-		Volume: volume, Services: slices.Concat(v.Names, v.Objects())}}); err != nil {
-		return nil, fault.Wrap(fault.KindOf(err), err, "the servers are made, but are not in the configuration yet; "+
-			"run the same command again")
-	}
-	return added, nil
-}
-
-// interrupted returns the servers that the configuration does not know, if they are as many as a
-// command would add. Then an earlier one was interrupted.
-func interrupted(v *discovery.Volume, known []cluster.ServiceID, g discovery.Growth) []cluster.ServiceID {
-	isKnown := func(id cluster.ServiceID) bool { return slices.Contains(known, id) }
-	names := slices.DeleteFunc(slices.Clone(v.Names), isKnown)
-	objects := slices.DeleteFunc(slices.Clone(v.Class(g.Class)), isKnown)
-	if len(names) != g.Names || len(objects) != g.Objects {
-		return nil
-	}
-	return append(names, objects...)
-}
-
 // balanceNew gives new name servers their share of the names. It returns what the administrator
 // should do next, or "".
 func balanceNew(out result, e *daemon.Env, volume cluster.ServiceID, names []cluster.ServiceID, keep bool,
@@ -165,7 +109,7 @@ func balanceNew(out result, e *daemon.Env, volume cluster.ServiceID, names []clu
 	case keep:
 		return balance, nil
 	}
-	r, err := e.BalanceSlots(out.cmd.Context(), volume, names, progressOf(out))
+	r, err := maintenance(e, nil).BalanceSlots(out.cmd.Context(), volume, names, progressOf(out))
 	facts["balance"] = balanceFields(r)
 	return "names have moved: make new backups of all name servers", err
 }

@@ -1,12 +1,8 @@
 package ctl
 
 import (
-	"slices"
 	"strings"
 	"testing"
-
-	"ostor/discovery"
-	"ostor/internal/cluster"
 )
 
 // TestAddServices adds servers to a volume without agents, and balances its slots.
@@ -28,29 +24,6 @@ func TestAddServices(t *testing.T) {
 		if refused != (err != nil) || !refused && !strings.Contains(out, text) ||
 			refused && !strings.Contains(err.Error(), text) {
 			t.Errorf("%s: %v, want %q\n%s", tc.args, err, tc.want, out)
-		}
-	}
-}
-
-// TestInterrupted repeats an add-services that was interrupted before the configuration had the new
-// servers.
-func TestInterrupted(t *testing.T) {
-	t.Parallel()
-	v := &discovery.Volume{Names: []cluster.ServiceID{1, 2, 3}, Classes: []discovery.ObjectClass{
-		{Servers: []cluster.ServiceID{11, 12}}, {Class: 1, Servers: []cluster.ServiceID{13}}}}
-	known := []cluster.ServiceID{1, 2, 11, 13}
-	for _, tc := range []struct {
-		g    discovery.Growth
-		want []cluster.ServiceID
-	}{
-		{discovery.Growth{Names: 1, Objects: 1}, []cluster.ServiceID{3, 12}},
-		{discovery.Growth{Names: 2, Objects: 1}, nil},
-		{discovery.Growth{Names: 1, Objects: 1, Class: 1}, nil},
-		{discovery.Growth{Names: 1, Class: 1}, []cluster.ServiceID{3}},
-	} {
-		if got := interrupted(v, known, tc.g); !slices.Equal(got, tc.want) {
-			t.Errorf("%d name servers, %d object servers of class %d: %v, want %v", tc.g.Names, tc.g.Objects,
-				tc.g.Class, got, tc.want)
 		}
 	}
 }

@@ -1,24 +1,16 @@
 package ctl
 
 import (
-	"context"
-	"net"
-	"os"
-	"slices"
-	"strings"
+	"errors"
 
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
-	"ostor/daemon"
 	"ostor/discovery/configuration"
 	"ostor/internal/cluster"
 	"ostor/internal/command"
-	"ostor/internal/fault"
+	"ostor/internal/provision"
 )
-
-// agentPort is the port of the agents.
-const agentPort = "2530"
 
 func addHostCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -51,87 +43,18 @@ Then start the agent: systemctl start ostor-agentd.service
 		if err != nil {
 			return err
 		}
-		host, err := daemon.OpenHost(c)
+		h, err := flags.client().AddHost(cmd.Context(), c, provision.NewHost{Name: *name, Roles: *roles,
+			Address: *address, Storage: *mount})
+		if errors.Is(err, provision.ErrSeveralStorages) {
+			return command.Usage(err)
+		}
 		if err != nil {
-			return err
-		}
-		ctx := cmd.Context()
-		flags.stranger = true
-		client, err := flags.client(ctx)
-		if err != nil {
-			return err
-		}
-		h := configuration.Host{ID: host.ID, Name: *name, Roles: *roles}
-		if h.Name == "" {
-			if h.Name, err = os.Hostname(); err != nil {
-				return err
-			}
-		}
-		if h.Address, err = agentAddress(*address, client.Addresses[0]); err != nil {
-			return err
-		}
-		storage, err := storageHere(ctx, *mount)
-		if err != nil {
-			return err
-		}
-		h.Storage = storage.URI
-		key, state, err := client.AddHost(ctx, h)
-		if err != nil {
-			return err
-		}
-		member := daemon.Membership{Name: h.Name, Address: h.Address, Mount: storage.Path}
-		if err := daemon.WriteMembership(c.Local, member, key); err != nil {
-			return err
-		}
-		if err := flags.publish(ctx, state); err != nil {
 			return err
 		}
 		return out.print(fields{"host": h.ID, "name": h.Name, "address": h.Address},
 			"added host %s (%s, %s); start ostor-agentd.service now", h.ID, h.Name, h.Address)
 	}
 	return cmd
-}
-
-// agentAddress returns the address of this host's agent.
-func agentAddress(chosen, service string) (string, error) {
-	if chosen == "" { // connecting a UDP socket sends nothing
-		c, err := net.Dial("udp", service)
-		if err != nil {
-			return "", fault.Wrap(fault.Unavailable, err, "cannot find the address of this host; name it with -H")
-		}
-		defer func() { _ = c.Close() }()
-		if chosen, _, err = net.SplitHostPort(c.LocalAddr().String()); err != nil {
-			return "", err
-		}
-	}
-	if _, _, err := net.SplitHostPort(chosen); err == nil {
-		return chosen, nil
-	}
-	return net.JoinHostPort(chosen, agentPort), nil
-}
-
-// storageHere returns the storage that this host mounts.
-func storageHere(ctx context.Context, path string) (s daemon.MountedStorage, err error) {
-	if path != "" {
-		return daemon.OpenStorage(path)
-	}
-	mounted, err := daemon.FindStorages(ctx)
-	mounted = slices.CompactFunc(mounted, func(a, b daemon.MountedStorage) bool { return a.URI == b.URI })
-	switch {
-	case err != nil:
-		return s, err
-	case len(mounted) == 1:
-		return mounted[0], nil
-	case len(mounted) > 1:
-		paths := make([]string, len(mounted))
-		for i, m := range mounted {
-			paths[i] = m.Path
-		}
-		return s, command.Usage(fault.New(fault.Invalid, "this host mounts several storages: choose one with -s: %s",
-			strings.Join(paths, ", ")))
-	}
-	return s, fault.New(fault.NotFound,
-		"this host mounts no storage of the cluster: mount it first, or prepare it with ostor-ctl init-storage")
 }
 
 func removeHostCommand() *cobra.Command {
@@ -148,7 +71,7 @@ agent-status shows no service there.
 	}
 	flags, out := addCfgFlags(cmd), addResult(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		h, err := findHost(flags, args[0])
+		h, err := flags.client().FindHost(cmd.Context(), args[0])
 		if err != nil {
 			return err
 		}
@@ -172,7 +95,7 @@ undrain-host lets the host run services again.
 ` + exitCodes
 	flags, out := addCfgFlags(cmd), addResult(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		h, err := findHost(flags, args[0])
+		h, err := flags.client().FindHost(cmd.Context(), args[0])
 		if err != nil {
 			return err
 		}
@@ -184,23 +107,6 @@ undrain-host lets the host run services again.
 			"host %s (%s): drained=%t", h.ID, h.Name, drained)
 	}
 	return cmd
-}
-
-// findHost returns a host by its id or its name.
-func findHost(f *cfgFlags, text string) (h configuration.Host, err error) {
-	s, err := f.state()
-	if err != nil {
-		return h, err
-	}
-	id, _ := cluster.ParseID(text)
-	at := slices.IndexFunc(
-		s.Hosts,
-		func(h configuration.Host) bool { return h.Name == text || uint64(h.ID) == id && id != 0 },
-	)
-	if at < 0 {
-		return h, fault.New(fault.NotFound, "there is no host %s: ostor-ctl get-config shows the hosts", text)
-	}
-	return s.Hosts[at], nil
 }
 
 func bindCommand() *cobra.Command {
@@ -234,7 +140,7 @@ among the hosts. --remove ends the bindings of the services.
 		}
 		to := "no host"
 		if !*remove {
-			h, err := findHost(flags, *host)
+			h, err := flags.client().FindHost(cmd.Context(), *host)
 			if err != nil {
 				return err
 			}

@@ -1,27 +1,18 @@
 package ctl
 
 import (
-	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"ostor/internal/fault"
+	"ostor/internal/inspect"
 	"ostor/internal/progress"
 )
 
 const inspectCodes = `Exit codes: 0 all is well; 1 there is damage, a file cannot be read, or a newer ostor
 wrote it; 2 wrong usage.`
-
-// options of dump and check.
-type options struct {
-	json  bool
-	limit int // lines per file of a dump; 0 = all
-	check bool
-}
 
 func inspectCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -41,7 +32,7 @@ or the whole store. Secrets are never printed.
 }
 
 func dumpCommand() *cobra.Command {
-	var o options
+	var o inspect.Options
 	cmd := &cobra.Command{
 		Use:   "dump PATH...",
 		Short: "print the content of files",
@@ -53,15 +44,15 @@ offset. Keys are quoted as in Go. It prints as damage what it cannot decode.
   ostor-ctl inspect dump --limit 20 /mnt/ostor/services/1000000000000000
   ostor-ctl inspect dump --json /mnt/ostor/volumes | jq .`,
 		Args: paths,
-		RunE: func(cmd *cobra.Command, args []string) error { return run(cmd, o, args) },
+		RunE: func(cmd *cobra.Command, args []string) error { return runInspect(cmd, o, args) },
 	}
-	cmd.Flags().BoolVar(&o.json, "json", false, "print JSON, one object a line")
-	cmd.Flags().IntVar(&o.limit, "limit", 0, "print at most `N` lines of each file; 0 = all")
+	cmd.Flags().BoolVar(&o.JSON, "json", false, "print JSON, one object a line")
+	cmd.Flags().IntVar(&o.Limit, "limit", 0, "print at most `N` lines of each file; 0 = all")
 	return cmd
 }
 
 func checkCommand() *cobra.Command {
-	o := options{check: true}
+	o := inspect.Options{Check: true}
 	cmd := &cobra.Command{
 		Use:   "check PATH...",
 		Short: "verify the content of files",
@@ -78,9 +69,9 @@ damage. What a newer ostor wrote is no damage either: its lines have the kind "n
   ostor-ctl inspect check /mnt/ostor/services/1000000000000000
   ostor-ctl inspect check --json copy-of-a-log-segment`,
 		Args: paths,
-		RunE: func(cmd *cobra.Command, args []string) error { return run(cmd, o, args) },
+		RunE: func(cmd *cobra.Command, args []string) error { return runInspect(cmd, o, args) },
 	}
-	cmd.Flags().BoolVar(&o.json, "json", false, "print JSON, one object a line")
+	cmd.Flags().BoolVar(&o.JSON, "json", false, "print JSON, one object a line")
 	return cmd
 }
 
@@ -97,64 +88,22 @@ func paths(_ *cobra.Command, args []string) error {
 	return nil
 }
 
-// run runs dump and check.
-func run(cmd *cobra.Command, o options, args []string) error {
+// runInspect runs dump and check.
+func runInspect(cmd *cobra.Command, o inspect.Options, args []string) error {
 	bar := &progress.Bar{}
-	if o.check {
+	if o.Check {
 		limitMemory()
 		bar = progress.Start(cmd.ErrOrStderr(), "check", progress.Bytes)
 		defer bar.Finish()
 	}
-	r := newReport(bar.Above(cmd.OutOrStdout()), o)
-	in := &inspector{ctx: cmd.Context(), report: r, check: o.check, services: make(map[string]*service)}
-	in.began = func(file string) { bar.Title("check " + filepath.Base(file)) }
+	o.Began = func(file string) { bar.Title("check " + filepath.Base(file)) }
 	if bar.Shown() {
-		bar.SetTotal(inspectedBytes.Load()+allocated(args), true)
-		bar.Follow(inspectedBytes.Load)
+		bar.SetTotal(inspect.BytesRead()+inspect.Allocated(args), true)
+		bar.Follow(inspect.BytesRead)
 	}
-	for _, a := range args {
-		if err := in.path(a); err != nil {
-			_ = r.flush()
-			return err
-		}
-	}
-	if o.check {
-		r.summary()
-	}
-	if err := r.flush(); err != nil {
+	s, err := inspect.Run(cmd.Context(), bar.Above(cmd.OutOrStdout()), args, o)
+	if err != nil {
 		return err
 	}
-	if r.damages > 0 {
-		return fault.New(fault.Corrupt, "%s", plural(r.damages, "damaged place"))
-	}
-	if r.newer > 0 {
-		return fault.Wrap(fault.NotSupported, fault.ErrNewer, "cannot read %s", plural(r.newer, "place"))
-	}
-	return nil
-}
-
-// allocated returns how much space files and directories take. It is an estimate: what cannot be
-// read counts as nothing.
-func allocated(paths []string) (bytes int64) {
-	for _, p := range paths {
-		_ = filepath.WalkDir(p, func(_ string, d fs.DirEntry, _ error) error {
-			if d == nil || !d.Type().IsRegular() {
-				return nil
-			}
-			if info, err := d.Info(); err == nil {
-				if st, ok := info.Sys().(*syscall.Stat_t); ok {
-					bytes += min(info.Size(), st.Blocks*512)
-				}
-			}
-			return nil
-		})
-	}
-	return bytes
-}
-
-func plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
+	return s.Err()
 }

@@ -1,7 +1,6 @@
 package ctl
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,15 +9,14 @@ import (
 
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
-	"ostor/discovery"
 	"ostor/internal/cluster"
-	"ostor/internal/fault"
 	"ostor/internal/plain"
-	"ostor/nameserver"
+	"ostor/internal/repair"
+	"ostor/internal/restore"
 )
 
 func acceptLossCommand() *cobra.Command {
-	var restore bool
+	var unfinished bool
 	cmd := &cobra.Command{
 		Use:   "accept-loss [DIR] --service ID",
 		Short: "start a service although data of it is lost",
@@ -48,14 +46,14 @@ and others have those of now. Objects that moved from one to another meanwhile c
 		Args: cobra.MaximumNArgs(1),
 	}
 	settings, out := config.Add(cmd, serviceFlags...), addResult(cmd)
-	cmd.Flags().BoolVar(&restore, "unfinished-restore", false, "give up a restore --all that was interrupted")
+	cmd.Flags().BoolVar(&unfinished, "unfinished-restore", false, "give up a restore --all that was interrupted")
 	cmd.MarkFlagsMutuallyExclusive("service", "unfinished-restore")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		e, err := openEnv(cmd, args, settings)
 		if err != nil {
 			return err
 		}
-		if restore {
+		if unfinished {
 			return giveUpRestore(e, out)
 		}
 		id, err := config.ParseService(e.Config.Service, cluster.TypeName)
@@ -84,15 +82,7 @@ func giveUpRestore(e *daemon.Env, out result) error {
 	if err != nil {
 		return err
 	}
-	err = discovery.CheckRestored(e.FS, v.ID)
-	if err == nil {
-		return fault.New(fault.Precondition, "volume %s has no unfinished restore: its services can start as they are",
-			v.ID)
-	}
-	if !errors.Is(err, fault.Precondition) {
-		return err
-	}
-	if err := endRestore(e, v.ID); err != nil {
+	if err := restore.GiveUp(e, v.ID); err != nil {
 		return err
 	}
 	return out.print(fields{"volume": v.ID}, "the services of volume %s can start, with names of two times\n%s\n"+
@@ -137,7 +127,7 @@ Without --service it confirms the names of all name servers of the volume. They 
 		var confirmed []cluster.ServiceID
 		var text strings.Builder
 		for _, id := range ids {
-			if err = confirmNames(cmd.Context(), e, id); err != nil {
+			if err = repair.ConfirmNames(cmd.Context(), e, id); err != nil {
 				break
 			}
 			confirmed = append(confirmed, id)
@@ -150,33 +140,4 @@ Without --service it confirms the names of all name servers of the volume. They 
 			out.print(fields{"name_servers": confirmed, "names_confirmed": true}, "%s", text.String()))
 	}
 	return cmd
-}
-
-// servicesOf returns the service of --service, or all services of a type in the volume.
-func servicesOf(e *daemon.Env, t cluster.ServiceType) ([]cluster.ServiceID, error) {
-	if e.Config.Service != "" {
-		id, err := config.ParseService(e.Config.Service, t)
-		return []cluster.ServiceID{id}, err
-	}
-	v, err := daemon.FindVolume(e.FS, e.Config.Volume)
-	if err != nil {
-		return nil, err
-	}
-	if t == cluster.TypeObject {
-		return v.Objects(), nil
-	}
-	return v.Names, nil
-}
-
-// confirmNames sends the confirmation to the running name server, or opens the files of a stopped
-// one.
-func confirmNames(ctx context.Context, e *daemon.Env, id cluster.ServiceID) error {
-	c, running, err := findRunning(ctx, e.DialName, id)
-	if err != nil {
-		return err
-	}
-	if running {
-		return errors.Join(c.ConfirmNames(ctx), c.Close())
-	}
-	return e.WithName(ctx, id, func(s *nameserver.Server) error { return s.ConfirmNames(ctx) })
 }

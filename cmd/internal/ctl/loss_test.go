@@ -11,6 +11,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/longtest"
+	"ostor/internal/storetest"
 )
 
 // TestAcceptLoss gives up an object server and a name server whose directories are lost. The
@@ -18,7 +19,7 @@ import (
 func TestAcceptLoss(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "starts a store many times")
-	dir, h := copyOfFixture(t), host(t)
+	dir, h := storetest.Copy(t), host(t)
 	repair := []string{"fsck", dir, "--repair", "--orphan-age", "1ms"}
 	h.refused(fault.Precondition, "can start as it is", "accept-loss", dir, "--service", nsID)
 	if err := emptyDir(filepath.Join(dir, "services", nsID)); err != nil {
@@ -92,7 +93,7 @@ func TestRunningServices(t *testing.T) {
 // TestOneObject checks that commands with several results print one JSON object.
 func TestOneObject(t *testing.T) {
 	t.Parallel()
-	dir, h := copyOfFixture(t), host(t)
+	dir, h := storetest.Copy(t), host(t)
 	var names struct {
 		IDs []cluster.ServiceID `json:"name_servers"`
 	}

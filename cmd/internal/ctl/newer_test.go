@@ -23,6 +23,7 @@ import (
 	"ostor/internal/control/controltest"
 	"ostor/internal/fault"
 	"ostor/internal/longtest"
+	"ostor/internal/storetest"
 	"ostor/pools"
 )
 
@@ -33,7 +34,7 @@ type newerStore struct {
 }
 
 func newNewerStore(t *testing.T) *newerStore {
-	s := &newerStore{host(t), copyOfFixture(t), t.TempDir()}
+	s := &newerStore{host(t), storetest.Copy(t), t.TempDir()}
 	s.must("0 problems", "fsck", s.dir)
 	s.must("", "backup", s.dir, "--all", "--backup-dir", s.backups)
 	return s
@@ -86,7 +87,7 @@ type newerChange func(s *newerStore) (undo func())
 // newerFile changes the last file of a pattern.
 func newerFile(pattern string, change func(b []byte)) newerChange {
 	return func(s *newerStore) func() {
-		all := mustGlob(s.T, filepath.Join(s.dir, pattern))
+		all := storetest.Glob(s.T, filepath.Join(s.dir, pattern))
 		return s.rewrite(all[len(all)-1], func(b []byte) []byte { change(b); return b })
 	}
 }
@@ -269,8 +270,8 @@ func TestNewerServiceData(t *testing.T) {
 // TestPlaceOfNewerPage checks the offset at which docs/recovery.md sets a flipped version back.
 func TestPlaceOfNewerPage(t *testing.T) {
 	t.Parallel()
-	s := &newerStore{ctlHost: &ctlHost{t, t.TempDir()}, dir: copyOfFixture(t), backups: t.TempDir()}
-	name := mustGlob(t, filepath.Join(s.dir, "services", nsID, "gen/*/tree-001"))[0]
+	s := &newerStore{ctlHost: &ctlHost{t, t.TempDir()}, dir: storetest.Copy(t), backups: t.TempDir()}
+	name := storetest.Glob(t, filepath.Join(s.dir, "services", nsID, "gen/*/tree-001"))[0]
 	s.rewrite(name, func(b []byte) []byte { newerPages(b[btree.PageBytes:][:btree.PageBytes]); return b })
 	if out := s.refuses("inspect", "check", name); !strings.Contains(out, "tree-001+8192 newer") {
 		t.Errorf("inspect does not print the place of the page:\n%s", out)
@@ -298,10 +299,10 @@ func TestNewerTables(t *testing.T) {
 func TestNewerControlFiles(t *testing.T) {
 	t.Parallel()
 	const host = "000000000000feed"
-	s := &newerStore{ctlHost: &ctlHost{T: t}, dir: copyOfFixture(t), backups: t.TempDir()}
+	s := &newerStore{ctlHost: &ctlHost{T: t}, dir: storetest.Copy(t), backups: t.TempDir()}
 	s.local = t.TempDir()
-	descriptors, _ := filepath.Rel(s.dir, one(t, s.dir, "volumes/*"))
-	owner, _ := filepath.Rel(s.dir, one(t, s.dir, "services/"+nsID+"/gen/0000000002/owner"))
+	descriptors, _ := filepath.Rel(s.dir, storetest.First(t, s.dir, "volumes/*"))
+	owner, _ := filepath.Rel(s.dir, storetest.First(t, s.dir, "services/"+nsID+"/gen/0000000002/owner"))
 	for _, c := range []struct {
 		kind, file string
 		commands   []string // besides inspect
@@ -330,7 +331,7 @@ func TestNewerControlFiles(t *testing.T) {
 		undo = s.rewrite(name, func([]byte) []byte { // one bit of the version, and the checksum tells
 			return bytes.Replace(newerControlFile(c.kind)(nil), []byte(" v9 "), []byte(" v8 "), 1)
 		})
-		if out, err := inspect(t, "check", name); !errors.Is(err, fault.Corrupt) {
+		if out, err := inspectOf(t, "check", name); !errors.Is(err, fault.Corrupt) {
 			t.Errorf("%s with a damaged version: %v\n%s", c.kind, err, out)
 		}
 		undo()
@@ -350,7 +351,7 @@ func TestNewerBackups(t *testing.T) {
 			return b
 		},
 	} {
-		undo := s.rewrite(mustGlob(t, filepath.Join(s.backups, pattern))[1], change)
+		undo := s.rewrite(storetest.Glob(t, filepath.Join(s.backups, pattern))[1], change)
 		s.refuses("restore", s.dir, "--all", "--backup-dir", s.backups)
 		s.refuses("restore", s.dir, "--service", nsID, "--backup-dir", s.backups)
 		s.refuses("backup", s.dir, "--all", "--backup-dir", s.backups, "--backup-keep", "0s")

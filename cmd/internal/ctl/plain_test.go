@@ -17,12 +17,6 @@ func TestForeignText(t *testing.T) {
 	for name, print := range map[string]func(*strings.Builder){
 		"audit": func(b *strings.Builder) { printEntry(b, &audit.Entry{Subject: evil, Error: evil}) },
 		"fsck":  func(b *strings.Builder) { printer(b, false).problem(fsck.Problem{Err: errors.New(evil)}) },
-		"top":   func(b *strings.Builder) { b.WriteString(clip(evil, 80) + "\n") },
-		"inspect": func(b *strings.Builder) {
-			r := newReport(b, options{})
-			r.note(evil, 0, "unknown file")
-			r.flush()
-		},
 	} {
 		var b strings.Builder
 		print(&b)

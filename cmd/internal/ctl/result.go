@@ -31,3 +31,24 @@ func (r result) print(facts fields, format string, args ...any) error {
 	_, err := fmt.Fprintln(r.cmd.OutOrStdout(), strings.TrimSuffix(fmt.Sprintf(format, args...), "\n"))
 	return err
 }
+
+func plural(n int, what string) string {
+	if n == 1 {
+		return "1 " + what
+	}
+	return fmt.Sprintf("%d %ss", n, what)
+}
+
+// progressOf returns a function that prints what happens. The result of the command is on the
+// standard output, and this is not.
+func progressOf(out result) func(string) {
+	return func(text string) { _, _ = fmt.Fprintln(out.cmd.ErrOrStderr(), text) }
+}
+
+// stateText says whether a command has called a service, or opened its files.
+func stateText(running bool) string {
+	if running {
+		return "running"
+	}
+	return "stopped"
+}

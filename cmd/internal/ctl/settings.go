@@ -11,7 +11,6 @@ import (
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
 	"ostor/discovery"
-	"ostor/fsbackend"
 	"ostor/gateway/admin"
 	"ostor/internal/fault"
 	"ostor/internal/plain"
@@ -125,23 +124,6 @@ func settingsArgs(args []string) (dir []string, changes []discovery.Setting, err
 		changes = append(changes, discovery.Setting{Key: k, Value: v})
 	}
 	return dir, changes, nil
-}
-
-// openCluster opens the ostor directory of the arguments.
-func openCluster(args []string) (fsbackend.FS, error) {
-	dir, err := config.DirArg(args)
-	if err != nil {
-		return nil, err
-	}
-	fs, err := fsbackend.NewOS(dir)
-	if err != nil {
-		return nil, err
-	}
-	volumes, err := discovery.Volumes(fs)
-	if err == nil && len(volumes) == 0 {
-		err = fault.New(fault.NotFound, "%s has no volume: it is not an ostor directory", dir)
-	}
-	return fs, err
 }
 
 func printSettings(w io.Writer, s discovery.Settings) error {

@@ -1,12 +1,9 @@
 package ctl
 
 import (
-	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -14,9 +11,8 @@ import (
 
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
-	"ostor/discovery"
 	"ostor/internal/cluster"
-	"ostor/internal/fault"
+	"ostor/internal/maintain"
 	"ostor/internal/plain"
 )
 
@@ -33,17 +29,6 @@ ostor-ctl put-settings DIR ostor.balance.enabled=0.
 	}
 	cmd.AddCommand(slotsListCommand(), slotsMoveCommand(), slotsBalanceCommand())
 	return cmd
-}
-
-// slotServer is a name server in the list of slots.
-type slotServer struct {
-	ID     cluster.ServiceID `json:"name_server"`
-	Slots  int               `json:"slots"`
-	Names  int64             `json:"entries"`
-	Moving int               `json:"moving"`
-	To     string            `json:"to,omitempty"`
-	Sent   int64             `json:"sent,omitempty"`
-	Error  string            `json:"error,omitempty"`
 }
 
 func slotsListCommand() *cobra.Command {
@@ -66,34 +51,16 @@ tables (two for most objects), and what it is moving to another name server.
 		if err != nil {
 			return err
 		}
-		all, err := slotServers(cmd.Context(), e)
+		v, err := daemon.FindVolume(e.FS, e.Config.Volume)
 		if err != nil {
 			return err
 		}
-		return printSlots(cmd.OutOrStdout(), all, asJSON)
+		return printSlots(cmd.OutOrStdout(), maintenance(e, nil).ListSlots(cmd.Context(), &v), asJSON)
 	}
 	return cmd
 }
 
-func slotServers(ctx context.Context, e *daemon.Env) (all []slotServer, err error) {
-	v, err := daemon.FindVolume(e.FS, e.Config.Volume)
-	if err != nil {
-		return nil, err
-	}
-	for _, id := range v.Names {
-		slots := v.KeySlotsOf(id)
-		s := slotServer{ID: id, Slots: slots.Len()}
-		if st, err := e.SlotStatus(ctx, id); err != nil {
-			s.Error = err.Error()
-		} else if s.Names, s.Error = st.Names, st.Error; st.Moving > 0 {
-			s.Moving, s.To, s.Sent = st.Moving, st.To.String(), st.Sent
-		}
-		all = append(all, s)
-	}
-	return all, nil
-}
-
-func printSlots(w io.Writer, all []slotServer, asJSON bool) error {
+func printSlots(w io.Writer, all []maintain.SlotServer, asJSON bool) error {
 	if asJSON {
 		enc := json.NewEncoder(w)
 		for i := range all {
@@ -165,35 +132,18 @@ func moveSlots(out result, e *daemon.Env, from, to cluster.ServiceID, count int)
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(v.Names, to) || v.IsLeaving(to) {
-		return fault.New(fault.Invalid, "the volume has no name server %s, or it is being removed", to)
+	move, err := maintain.PlanMove(&v, from, to, count)
+	if err != nil {
+		return err
 	}
-	here := v.KeySlotsOf(from)
-	count = cmp.Or(count, (here.Len()+1)/2)
-	if count < 1 || count > here.Len() {
-		return fault.New(fault.Invalid, "name server %s has %d slots: --count must be 1 to %[2]d", from, here.Len())
-	}
-	// The last slots: most buckets have their slots next to each other.
-	var moved cluster.SlotSet
-	skip := here.Len() - count
-	for slot := range here.All() {
-		if skip--; skip < 0 {
-			moved.Add(slot)
-		}
-	}
-	st, err := e.MoveSlots(ctx, v.ID, discovery.SlotMove{From: from, To: to, Slots: moved}, progressOf(out))
+	count = move.Slots.Len()
+	st, err := maintenance(e, nil).MoveSlots(ctx, v.ID, move, progressOf(out))
 	if err != nil {
 		return err
 	}
 	return out.print(fields{"slots": count, "entries": st.Sent, "to": to, "closed_ms": st.Pause.Milliseconds()},
 		"moved %d slots with %d entries to %s; they were closed for %s", count, st.Sent, to,
 		st.Pause.Round(time.Millisecond))
-}
-
-// progressOf returns a function that prints what happens. The result of the command is on the
-// standard output, and this is not.
-func progressOf(out result) func(string) {
-	return func(text string) { _, _ = fmt.Fprintln(out.cmd.ErrOrStderr(), text) }
 }
 
 func slotsBalanceCommand() *cobra.Command {
@@ -222,7 +172,7 @@ that runs ends by itself. Run the command again for the others.
 		if err != nil {
 			return err
 		}
-		r, err := e.BalanceSlots(cmd.Context(), v.ID, nil, progressOf(out))
+		r, err := maintenance(e, nil).BalanceSlots(cmd.Context(), v.ID, nil, progressOf(out))
 		if err != nil {
 			return err
 		}
@@ -231,11 +181,11 @@ that runs ends by itself. Run the command again for the others.
 	return cmd
 }
 
-func balanceFields(r daemon.BalanceReport) fields {
+func balanceFields(r maintain.BalanceReport) fields {
 	return fields{"moves": r.Moves, "slots": r.Slots, "closed_ms": r.Longest.Milliseconds()}
 }
 
-func balanceText(r daemon.BalanceReport) string {
+func balanceText(r maintain.BalanceReport) string {
 	if r.Moves == 0 {
 		return "all name servers have about the same number of slots"
 	}

@@ -3,23 +3,19 @@ package ctl
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/signal"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
 	"ostor/discovery/agent"
 	"ostor/internal/command"
-	"ostor/internal/fault"
 	"ostor/internal/plain"
+	"ostor/internal/status"
 	"ostor/internal/typed"
 )
 
@@ -45,16 +41,6 @@ type exitError struct {
 func (e exitError) Unwrap() error { return e.error }
 func (e exitError) ExitCode() int { return e.code }
 
-// clusterStatus is what status prints.
-type clusterStatus struct {
-	Status string `json:"status"` // well, degraded or down
-	Dir    string `json:"directory"`
-	Free   uint64 `json:"free_bytes"`
-	Size   uint64 `json:"size_bytes"`
-	agent.Health
-	Version string `json:"version"` // of this program
-}
-
 func statusCommand() *cobra.Command {
 	var asJSON bool
 	var settings func() (daemon.Config, error)
@@ -78,7 +64,7 @@ example because the mount hangs.`,
   ostor-ctl status >/dev/null || echo "look at the cluster"`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := awaitMount(cmd.Context(), statusLimit, func(ctx context.Context) (*clusterStatus, error) {
+			s, err := awaitMount(cmd.Context(), statusLimit, func(ctx context.Context) (*status.Report, error) {
 				return readStatus(ctx, args, settings)
 			})
 			if err != nil {
@@ -89,7 +75,7 @@ example because the mount hangs.`,
 				e.SetIndent("", "  ")
 				err = e.Encode(s)
 			} else {
-				err = s.print(cmd.OutOrStdout())
+				err = printReport(cmd.OutOrStdout(), s)
 			}
 			if err != nil || len(s.Problems) == 0 {
 				return err
@@ -106,37 +92,8 @@ example because the mount hangs.`,
 	return cmd
 }
 
-// awaitMount calls read, and gives up after a limit or when ctx ends. read may never return when
-// the mount hangs. Its goroutine ends with the program then.
-func awaitMount[T any](ctx context.Context, limit time.Duration, read func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := signal.NotifyContext(ctx, os.Interrupt, unix.SIGTERM)
-	defer cancel()
-	ctx, cancelLimit := context.WithTimeout(ctx, limit)
-	defer cancelLimit()
-	type result struct {
-		value T
-		err   error
-	}
-	done := make(chan result, 1)
-	go func() {
-		v, err := read(ctx)
-		done <- result{v, err}
-	}()
-	select {
-	case r := <-done:
-		return r.value, r.err
-	case <-ctx.Done():
-		var none T
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return none, fault.New(fault.Unavailable, "the storage has not answered for %v: does the mount hang?",
-				limit)
-		}
-		return none, ctx.Err()
-	}
-}
-
 // readStatus reads the status of the ostor directory of the arguments.
-func readStatus(ctx context.Context, args []string, settings func() (daemon.Config, error)) (*clusterStatus, error) {
+func readStatus(ctx context.Context, args []string, settings func() (daemon.Config, error)) (*status.Report, error) {
 	dir, err := config.DirArg(args)
 	if err != nil {
 		return nil, err
@@ -145,19 +102,11 @@ func readStatus(ctx context.Context, args []string, settings func() (daemon.Conf
 	if err != nil {
 		return nil, err
 	}
-	if c, err := settings(); err == nil { // without the servers' answers, losses count as they are marked
-		_ = daemon.RecheckLosses(ctx, c, fs)
+	o := status.Options{FS: fs, Dir: dir, HeartbeatWait: heartbeatLimit, Space: readSpace, Version: command.Version()}
+	if c, err := settings(); err == nil {
+		o.Config = &c
 	}
-	health, err := agent.ReadHealth(ctx, fs, time.Now(), heartbeatLimit)
-	if err != nil {
-		return nil, err
-	}
-	s := &clusterStatus{Dir: dir, Health: health, Version: command.Version()}
-	if s.Free, s.Size, err = readSpace(dir); err != nil {
-		return nil, fmt.Errorf("free space of %s: %w", dir, err)
-	}
-	s.judge()
-	return s, nil
+	return status.Read(ctx, o)
 }
 
 // heartbeatLimit is how long a host may take for its next heartbeat. Tests replace it.
@@ -166,13 +115,7 @@ var heartbeatLimit = 7 * time.Second
 // readSpace returns the free and the whole size of a file system in bytes. Tests replace it.
 var readSpace = daemon.ReadSpace
 
-// judge adds problems of the free space, and sets the status.
-func (s *clusterStatus) judge() {
-	s.AddSpace(s.Free, s.Size)
-	s.Status = s.State()
-}
-
-func (s *clusterStatus) print(w io.Writer) error {
+func printReport(w io.Writer, s *status.Report) error {
 	var b strings.Builder
 	title := map[string]string{
 		agent.Well:     "All is well.",
@@ -196,8 +139,8 @@ func (s *clusterStatus) print(w io.Writer) error {
 	if s.Size == 0 {
 		line("free space", "unknown")
 	} else {
-		line("free space", fmt.Sprintf("%s of %s (%d %%)", typed.ColumnSize.Format(int64(s.Free)), typed.ColumnSize.Format(int64(s.Size)),
-			agent.PercentFree(s.Free, s.Size)))
+		line("free space", fmt.Sprintf("%s of %s (%d %%)", typed.ColumnSize.Format(int64(s.Free)),
+			typed.ColumnSize.Format(int64(s.Size)), agent.PercentFree(s.Free, s.Size)))
 	}
 	line("directory", s.Dir)
 	line("version", s.Version+" (on this host)")

@@ -16,6 +16,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/lease"
 	"ostor/internal/cluster"
+	"ostor/internal/status"
 	"ostor/internal/version"
 )
 
@@ -26,7 +27,7 @@ func init() {
 }
 
 // statusOf runs ostor-ctl status --json, and returns what it prints and its exit code.
-func statusOf(t *testing.T, dir string) (s clusterStatus, text string, code int) {
+func statusOf(t *testing.T, dir string) (s status.Report, text string, code int) {
 	t.Helper()
 	for _, args := range [][]string{{"status", dir}, {"status", dir, "--json"}} {
 		var out strings.Builder
@@ -145,33 +146,6 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// TestStatusOfFreeSpace checks what a nearly full and a full storage mean.
-func TestStatusOfFreeSpace(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct {
-		free uint64
-		want string
-	}{{50 << 30, "well"}, {5 << 30, "degraded"}, {100 << 20, "down"}} {
-		s := clusterStatus{Free: tc.free, Size: 100 << 30}
-		if s.judge(); s.Status != tc.want || len(s.Problems) > 0 != (tc.want != "well") {
-			t.Errorf("%d bytes free: %+v, want %s", tc.free, s, tc.want)
-		}
-	}
-}
-
-// TestStatusOfUnusualStorages checks a storage that does not know its size, and a large one.
-func TestStatusOfUnusualStorages(t *testing.T) {
-	t.Parallel()
-	s := clusterStatus{}
-	if s.judge(); s.Status != "well" {
-		t.Errorf("a storage without a size: %+v", s)
-	}
-	s = clusterStatus{Free: 5 << 40, Size: 1 << 50}
-	if s.judge(); s.Status != "degraded" {
-		t.Errorf("5 TiB of 1 PiB are free: %+v", s)
-	}
-}
-
 // TestStatusWithoutAgents kills the process of services that were started by hand.
 func TestStatusWithoutAgents(t *testing.T) {
 	t.Parallel()
@@ -215,7 +189,7 @@ func TestStatusOfHangingMount(t *testing.T) {
 	t.Parallel()
 	hang := make(chan struct{})
 	defer close(hang)
-	_, err := awaitMount(t.Context(), time.Millisecond, func(context.Context) (*clusterStatus, error) {
+	_, err := awaitMount(t.Context(), time.Millisecond, func(context.Context) (*status.Report, error) {
 		<-hang
 		return nil, nil
 	})

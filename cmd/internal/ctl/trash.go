@@ -1,23 +1,19 @@
 package ctl
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
-	"ostor/daemon"
 	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/plain"
-	"ostor/objserver"
+	"ostor/internal/repair"
 )
 
 func trashCommand() *cobra.Command {
@@ -36,50 +32,14 @@ The commands work while object servers run, and when they are stopped.
 		"restore", "keep objects although they have no name",
 		"restore takes objects out of the trash. ostor keeps them until you delete them with\n"+
 			"ostor-ctl trash empty and their ids.",
-		func(ctx context.Context, t cluster.Trash, ids []cluster.ObjectID) (int64, error) {
-			return t.RestoreTrash(ctx, ids)
-		},
+		cluster.Trash.RestoreTrash,
 	), trashChangeCommand(
 		"empty", "delete objects in the trash now",
 		"empty deletes objects in the trash, but none that you have restored. Object servers ask all name\n"+
 			"servers again before they delete. A stopped object server deletes within minutes of its start.",
-		func(ctx context.Context, t cluster.Trash, ids []cluster.ObjectID) (int64, error) {
-			return t.EmptyTrash(ctx, ids)
-		},
+		cluster.Trash.EmptyTrash,
 	))
 	return cmd
-}
-
-// objectStore is a running object server, or one whose files this command has opened.
-type objectStore interface {
-	cluster.ObjectServer
-	cluster.Trash
-}
-
-// eachTrash calls fn for the object server of --service, or for all of the volume.
-func eachTrash(ctx context.Context, e *daemon.Env, fn func(id cluster.ServiceID, s objectStore) error) error {
-	ids, err := servicesOf(e, cluster.TypeObject)
-	if err != nil {
-		return err
-	}
-	for _, id := range ids {
-		if err := withTrash(ctx, e, id, func(s objectStore) error { return fn(id, s) }); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// withTrash connects to the running object server, or opens the files of a stopped one.
-func withTrash(ctx context.Context, e *daemon.Env, id cluster.ServiceID, fn func(s objectStore) error) error {
-	c, running, err := findRunning(ctx, e.DialObject, id)
-	if err != nil {
-		return err
-	}
-	if running {
-		return errors.Join(fn(c), c.Close())
-	}
-	return e.WithObject(ctx, id, func(s *objserver.Server) error { return fn(s) })
 }
 
 func trashListCommand() *cobra.Command {
@@ -103,37 +63,34 @@ time when it was moved there, and the reason. The reason is found (no name serve
 		if err != nil {
 			return err
 		}
-		return eachTrash(cmd.Context(), e, func(id cluster.ServiceID, s objectStore) error {
-			return listTrash(cmd.Context(), cmd.OutOrStdout(), asJSON, id, s)
-		})
-	}
-	return cmd
-}
-
-func listTrash(ctx context.Context, w io.Writer, asJSON bool, id cluster.ServiceID, s cluster.Trash) error {
-	var after cluster.ObjectID
-	for {
-		page, err := s.ListTrash(ctx, after, 0)
-		if err != nil || len(page) == 0 {
+		ids, err := servicesOf(e, cluster.TypeObject)
+		if err != nil {
 			return err
 		}
-		for _, t := range page {
-			since := "-" // it will be deleted now
-			if !t.Since.IsZero() {
-				since = t.Since.Format(time.RFC3339)
-			}
-			if asJSON {
-				err = json.NewEncoder(w).Encode(map[string]any{"object": t.Object.String(), "service": id.String(),
-					"bytes": t.Size, "since": since, "state": t.State.String()})
-			} else {
-				_, err = fmt.Fprintf(w, "%s  %s  %12d  %-20s  %s\n", t.Object, id, t.Size, since, t.State)
-			}
+		for _, id := range ids {
+			err := repair.ListTrash(cmd.Context(), e, id, func(t cluster.TrashedObject) error {
+				return printTrashed(cmd.OutOrStdout(), asJSON, id, t)
+			})
 			if err != nil {
 				return err
 			}
 		}
-		after = page[len(page)-1].Object
+		return nil
 	}
+	return cmd
+}
+
+func printTrashed(w io.Writer, asJSON bool, id cluster.ServiceID, t cluster.TrashedObject) error {
+	since := "-" // it will be deleted now
+	if !t.Since.IsZero() {
+		since = t.Since.Format(time.RFC3339)
+	}
+	if asJSON {
+		return json.NewEncoder(w).Encode(map[string]any{"object": t.Object.String(), "service": id.String(),
+			"bytes": t.Size, "since": since, "state": t.State.String()})
+	}
+	_, err := fmt.Fprintf(w, "%s  %s  %12d  %-20s  %s\n", t.Object, id, t.Size, since, t.State)
+	return err
 }
 
 func trashReadCommand() *cobra.Command {
@@ -161,19 +118,12 @@ upload an object again whose name is lost.
 		if err != nil {
 			return err
 		}
-		return withTrash(cmd.Context(), e, id, func(s objectStore) error {
-			info, err := s.StatObject(cmd.Context(), object)
-			if err != nil {
-				return err
-			}
-			return s.ReadObject(cmd.Context(), object, 0, info.Size, plain.Raw(cmd.OutOrStdout()))
-		})
+		return repair.ReadObject(cmd.Context(), e, id, object, plain.Raw(cmd.OutOrStdout()))
 	}
 	return cmd
 }
 
-func trashChangeCommand(name, short, long string,
-	change func(context.Context, cluster.Trash, []cluster.ObjectID) (int64, error)) *cobra.Command {
+func trashChangeCommand(name, short, long string, change repair.TrashChange) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   name + " DIR [--service ID] {OBJECT... | --all}",
@@ -202,12 +152,11 @@ func trashChangeCommand(name, short, long string,
 		if err != nil {
 			return err
 		}
-		total := int64(0)
-		err = eachTrash(cmd.Context(), e, func(_ cluster.ServiceID, s objectStore) error {
-			n, err := change(cmd.Context(), s, slices.Clone(ids))
-			total += n
+		servers, err := servicesOf(e, cluster.TypeObject)
+		if err != nil {
 			return err
-		})
+		}
+		total, err := repair.ChangeTrash(cmd.Context(), e, servers, change, ids)
 		if err != nil {
 			return err
 		}

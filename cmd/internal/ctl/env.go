@@ -1,0 +1,149 @@
+package ctl
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/signal"
+	"runtime/debug"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/maintain"
+)
+
+// clientFlags are the settings of commands that call running services.
+var clientFlags = []string{"tls-cert", "tls-key", "tls-ca", "local-dir", "run-dir", "profile", "log", "log-json"}
+
+// allFlags are the settings of commands that call a running service, or open the files of a stopped
+// one.
+var allFlags = append([]string{"tls-cert", "tls-key", "tls-ca"}, serviceFlags...)
+
+// serviceFlags are the settings of commands that open a service.
+var serviceFlags = []string{"local-dir", "run-dir", "profile", "takeover", "service", "volume", "log", "log-json"}
+
+// openEnv opens the ostor directory of the arguments. It logs only errors, unless --log is given,
+// because the command prints the rest.
+func openEnv(cmd *cobra.Command, args []string, settings func() (daemon.Config, error)) (*daemon.Env, error) {
+	c, err := settings()
+	if err != nil {
+		return nil, err
+	}
+	dir, err := config.DirArg(args)
+	if err != nil {
+		return nil, err
+	}
+	if err := daemon.IsStore(dir); err != nil {
+		return nil, err
+	}
+	if !cmd.Flags().Changed("log") {
+		c.Log = "error"
+	}
+	log, err := c.Logger(cmd.ErrOrStderr())
+	if err != nil {
+		return nil, err
+	}
+	e, err := daemon.OpenEnv(c, dir, log)
+	if err != nil {
+		return nil, err
+	}
+	e.OnLost = daemon.ExitOnLoss
+	return e, nil
+}
+
+// openCluster opens the ostor directory of the arguments.
+func openCluster(args []string) (fsbackend.FS, error) {
+	dir, err := config.DirArg(args)
+	if err != nil {
+		return nil, err
+	}
+	fs, err := fsbackend.NewOS(dir)
+	if err != nil {
+		return nil, err
+	}
+	volumes, err := discovery.Volumes(fs)
+	if err == nil && len(volumes) == 0 {
+		err = fault.New(fault.NotFound, "%s has no volume: it is not an ostor directory", dir)
+	}
+	return fs, err
+}
+
+// servicesOf returns the service of --service, or all services of a type in the volume.
+func servicesOf(e *daemon.Env, t cluster.ServiceType) ([]cluster.ServiceID, error) {
+	if e.Config.Service != "" {
+		id, err := config.ParseService(e.Config.Service, t)
+		return []cluster.ServiceID{id}, err
+	}
+	v, err := daemon.FindVolume(e.FS, e.Config.Volume)
+	if err != nil {
+		return nil, err
+	}
+	if t == cluster.TypeObject {
+		return v.Objects(), nil
+	}
+	return v.Names, nil
+}
+
+// maintenance returns the cluster of an environment, for changes while it runs. flags is nil for
+// commands that do not change the configuration.
+func maintenance(e *daemon.Env, flags *cfgFlags) *maintain.Cluster {
+	c := &maintain.Cluster{FS: e.FS, Path: e.Path, Servers: e}
+	if flags != nil {
+		c.Configuration = flags.client()
+	}
+	return c
+}
+
+// awaitMount calls read, and gives up after a limit or when ctx ends. read may never return when
+// the mount hangs. Its goroutine ends with the program then.
+func awaitMount[T any](ctx context.Context, limit time.Duration, read func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := signal.NotifyContext(ctx, os.Interrupt, unix.SIGTERM)
+	defer cancel()
+	ctx, cancelLimit := context.WithTimeout(ctx, limit)
+	defer cancelLimit()
+	type result struct {
+		value T
+		err   error
+	}
+	done := make(chan result, 1)
+	go func() {
+		v, err := read(ctx)
+		done <- result{v, err}
+	}()
+	select {
+	case r := <-done:
+		return r.value, r.err
+	case <-ctx.Done():
+		var none T
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return none, fault.New(fault.Unavailable, "the storage has not answered for %v: does the mount hang?",
+				limit)
+		}
+		return none, ctx.Err()
+	}
+}
+
+// maxCheckMemory is the soft limit of the heap of checks. Their data needs less, whatever the size
+// of the volume. Without a limit there could be as much garbage again.
+const maxCheckMemory = 400 << 20
+
+func limitMemory() {
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(maxCheckMemory)
+	}
+}
+
+// must is for errors that only a wrong program can cause.
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}

@@ -1,0 +1,133 @@
+package ctl
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/discovery/removal"
+	"ostor/internal/cluster"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+	"ostor/internal/maintain"
+	"ostor/internal/plain"
+)
+
+func removeServiceCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "remove-service [DIR] ID",
+		Short: "remove an object server or a name server from its volume while clients work",
+		Long: `remove-service moves all objects of an object server to the other object servers of its storage class.
+Clients read and write meanwhile. When no name refers to the server any more, it is removed from the
+volume, its process stops, and its files are deleted. Its id is never used again.
+
+It removes name servers too, if ostor-ctl add-services has added them. Their names move to the other name
+servers. That takes at least 20 minutes. The name servers that a volume was made with have the records of
+buckets and users, and stay. To stop using a host, move its services with ostor-ctl drain-host.
+
+You may interrupt the command at any time. Run it again, and it continues. --cancel ends the removal:
+the server gets new objects again, and keeps those that were not moved.
+
+At the end it waits for running uploads, for at most an hour, and some minutes for the name servers to
+delete garbage. If names have just moved between name servers, that takes 20 minutes.
+
+Don't begin while a name server waits for a restore.
+
+If objects are damaged, the server stays, and the command lists them. --accept-loss NUMBER removes it
+although that many names refer to objects that cannot be read. A server that does not answer need not be
+lost: its files are on the cluster file system. Start it, or repair it with ostor-ctl fsck --rebuild.
+
+If the server has objects without a name at the end, the command keeps its files. They can be the last
+copies of objects whose names are lost, or somebody has restored them from the trash. Delete them with
+--delete-orphans.
+
+` + exitCodes,
+		Example: `  ostor-ctl remove-service 1000000000000003
+  ostor-ctl remove-service /mnt/cluster/ostor 1000000000000003 --cancel`,
+		Args: cobra.RangeArgs(1, 2),
+	}
+	settings := config.Add(cmd, clientFlags...)
+	flags, out := addCfgFlags(cmd), addResult(cmd)
+	cancel := cmd.Flags().Bool("cancel", false, "end a removal that has not finished")
+	accept := cmd.Flags().Int64("accept-loss", -1, "lose up to `NUMBER` objects that cannot be read")
+	orphans := cmd.Flags().Bool("delete-orphans", false, "also delete objects without a name")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		last := len(args) - 1
+		n, err := cluster.ParseID(args[last])
+		if err != nil {
+			return command.Usage(err)
+		}
+		id := cluster.ServiceID(n)
+		if t := id.Type(); t != cluster.TypeObject && t != cluster.TypeName {
+			return command.Usage(fault.New(fault.Invalid,
+				"%s is of type %s: want an object server (OS) or a name server (NS)", id, t))
+		}
+		e, err := openEnv(cmd, args[:last], settings)
+		if err != nil {
+			return err
+		}
+		if *cancel {
+			volume, err := maintenance(e, flags).CancelRemoval(cmd.Context(), id)
+			if err != nil {
+				return err
+			}
+			return out.print(fields{"service": id, "removed": false}, "service %s stays in volume %s", id, volume)
+		}
+		return removeService(out, e, flags, maintain.Removal{Service: id, MaxLoss: *accept, DeleteOrphans: *orphans})
+	}
+	return cmd
+}
+
+func removeService(out result, e *daemon.Env, flags *cfgFlags, r maintain.Removal) error {
+	profile, err := e.Config.LeaseProfile()
+	if err != nil {
+		return err
+	}
+	r.Profile, r.Progress = profile, progressOf(out)
+	tell := maintain.WithoutRepeats(r.Progress)
+	r.Moving = func(p removal.Progress) { tell(progressText(p)) }
+	r.Moved = func(p removal.Progress) { printDamaged(out.cmd.ErrOrStderr(), p) }
+	p, err := maintenance(e, flags).RemoveService(out.cmd.Context(), r)
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("removed service %s", r.Service)
+	if r.Service.Type() == cluster.TypeName { // restore --all needs every name server that had names then
+		text += "; make new backups of the name servers now"
+	}
+	if p.Lost > 0 {
+		text += fmt.Sprintf("\n%d objects are lost: their names stay until somebody deletes them", p.Lost)
+	}
+	return out.print(fields{"service": r.Service, "removed": true, "moved": p.Moved, "bytes": p.Bytes, "lost": p.Lost},
+		"%s", text)
+}
+
+func movedText(p removal.Progress) string {
+	return fmt.Sprintf("%d objects moved, %d MiB", p.Moved, p.Bytes>>20)
+}
+
+func progressText(p removal.Progress) string {
+	text := fmt.Sprintf("%s, %d left", movedText(p), p.Left)
+	if p.Lost > 0 {
+		text += fmt.Sprintf("; %d cannot be read", p.Lost)
+	}
+	if p.Waiting != "" {
+		text += "; " + p.Waiting
+	}
+	return text
+}
+
+func printDamaged(w io.Writer, p removal.Progress) {
+	var text strings.Builder
+	for _, d := range p.Examples {
+		plain.Printf(&text, "cannot read %q in bucket %s: %.200s\n", d.Key, d.Bucket, d.Error)
+	}
+	if more := p.Lost - int64(len(p.Examples)); more > 0 {
+		fmt.Fprintf(&text, "and %d more\n", more)
+	}
+	_, _ = io.WriteString(w, text.String())
+}

@@ -1,0 +1,97 @@
+package ctl
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+	"ostor/internal/maintain"
+)
+
+func removeVolumeCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "remove-vol [DIR] VOLUME [--delete-everything-in VOLUME]",
+		Short: "delete a volume with all its buckets and objects",
+		Long: `remove-vol deletes a volume: all its buckets, objects and users, and the files of its services. Nothing
+can bring them back, except a copy of the whole store. ostor-ctl backup saves only their names.
+
+Without --delete-everything-in it only says what would be lost. With this option, whose value must be
+the id of the volume again, it deletes. Remove the gateways of the volume first, with ostor-ctl
+remove-s3gw. Stop ostor serve, and gateways that you started by hand.
+
+You may interrupt the command. The volume stays unusable then. Run the same command again to free the
+rest of the space. Ids of removed volumes and services are never used again.
+
+` + exitCodes,
+		Example: `  ostor-ctl remove-vol 0100000000000002
+  ostor-ctl remove-vol 0100000000000002 --delete-everything-in 0100000000000002`,
+		Args: cobra.RangeArgs(1, 2),
+	}
+	settings := config.Add(cmd, clientFlags...)
+	flags, out := addCfgFlags(cmd), addResult(cmd)
+	confirmed := cmd.Flags().
+		String("delete-everything-in", "", "`VOLUME` again, to confirm that its data is not needed")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		last := len(args) - 1
+		n, err := cluster.ParseID(args[last])
+		if err != nil {
+			return command.Usage(err)
+		}
+		id := cluster.ServiceID(n)
+		if *confirmed != "" && *confirmed != id.String() {
+			return command.Usage(fault.New(fault.Invalid, "--delete-everything-in %s: want %s", *confirmed, id))
+		}
+		e, err := openEnv(cmd, args[:last], settings)
+		if err != nil {
+			return err
+		}
+		c := maintenance(e, flags)
+		if *confirmed == "" {
+			if err := c.CheckUnused(cmd.Context(), id); err != nil {
+				return err
+			}
+			return fault.New(fault.Precondition, "%s. Nothing is deleted yet. To delete it for ever, add "+
+				"--delete-everything-in %s", contentOf(cmd.Context(), c, id), id)
+		}
+		profile, err := e.Config.LeaseProfile()
+		if err != nil {
+			return err
+		}
+		if err := c.RemoveVolume(cmd.Context(), id, profile, progressOf(out)); err != nil {
+			return err
+		}
+		return out.print(fields{"volume": id, "removed": true}, "removed volume %s", id)
+	}
+	return cmd
+}
+
+// shownBuckets is how many buckets contentOf names.
+const shownBuckets = 10
+
+// contentOf says which buckets a volume has.
+func contentOf(ctx context.Context, c *maintain.Cluster, id cluster.ServiceID) string {
+	v, err := discovery.LoadVolume(c.FS, id)
+	if err != nil {
+		return fmt.Sprintf("volume %s is partly deleted", id)
+	}
+	names, err := c.Buckets(ctx, v)
+	switch n := len(names); {
+	case err != nil:
+		return fmt.Sprintf("volume %s can have any number of buckets, because its name servers do not answer (%v)",
+			id, err)
+	case n == 0:
+		return fmt.Sprintf("volume %s has no buckets", id)
+	case n > shownBuckets:
+		return fmt.Sprintf("volume %s has %d buckets: %s and %d more", id, n,
+			strings.Join(names[:shownBuckets], ", "), n-shownBuckets)
+	default:
+		return fmt.Sprintf("volume %s has %d buckets: %s", id, n, strings.Join(names, ", "))
+	}
+}

@@ -1,0 +1,165 @@
+package ctl
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+	"ostor/internal/plain"
+	"ostor/internal/progress"
+	"ostor/internal/repair"
+	"ostor/internal/restore"
+)
+
+func restoreCommand() *cobra.Command {
+	var input, at string
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "restore [DIR] --all --backup-dir DIR [--at TIME]",
+		Short: "return stopped name servers to an earlier point in time",
+		Long: `restore replaces everything that name servers store by a backup that ostor-ctl backup made of them.
+Stop all services first. restore verifies the backup before it changes anything, and the result
+afterwards. If it is interrupted, run it again. After an interrupted --all, no service starts before
+that. If the directory of a name server was lost, restore makes a new one.
+
+With --all it restores all name servers to the newest backup in --backup-dir, or with --at to the
+newest one up to that time. With --service it restores one name server, from --backup-dir or from the
+file --input. If names have moved to it since, it takes them from the other files in --backup-dir.
+If it does not find them, the exit code is 1.
+
+A backup has no contents of objects larger than 2 KiB, so the object servers must still have them.
+restore compares the names with the objects. It finds those that ostor has moved since the backup,
+for example to another storage class, and says how many names have no bytes.
+
+Names that are newer than the backup are gone. Names that were deleted after the backup return, but
+their bytes may have been freed: that happens after --garbage-delay, a minute by default. So run
+ostor-ctl fsck --rebuild before you start any service: it recovers the bytes whose blocks were not
+reused, and lists the names whose bytes are lost. It also finds the objects that have moved, if
+restore could not open all services.
+
+After a restore, ostor frees no bytes that a newer copy of the names might need. When there will be
+no newer copy, run ostor-ctl confirm-names. Until then the volume grows.
+
+` + exitCodes,
+		Example: `  ostor-ctl restore /mnt/cluster/ostor --all --backup-dir /backup/ostor --at 2026-12-22T10:00:00Z
+  ostor-ctl restore /mnt/cluster/ostor --service 0800000000000000 --backup-dir /backup/ostor
+  ostor-ctl restore /mnt/cluster/ostor --service 0800000000000000 --input /backup/ns-2026-11-23.bak`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	settings, out := config.Add(cmd, append([]string{"backup-dir"}, allFlags...)...), addResult(cmd)
+	cmd.Flags().BoolVar(&all, "all", false, "restore all name servers from --backup-dir")
+	cmd.Flags().StringVar(&at, "at", "", "return to `TIME`: 2026-12-22T10:00:00Z, 2026-12-22, or how long ago, "+
+		"such as 12h or 3d (default: the newest backup)")
+	cmd.Flags().StringVarP(&input, "input", "i", "", "read the backup of --service from `FILE`")
+	cmd.MarkFlagsMutuallyExclusive("all", "input")
+	cmd.MarkFlagsMutuallyExclusive("at", "input")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if input == "" {
+			return restoreAll(cmd, args, settings, out, all, at)
+		}
+		e, id, err := nameServerOf(cmd, args, settings, input, "")
+		if err != nil {
+			return err
+		}
+		r, err := restore.FromFile(cmd.Context(), e, id, input)
+		if err != nil {
+			return err
+		}
+		facts := fields{"service": id, "created": r.Time, "entries": r.Entries, "bytes": r.Bytes}
+		next := findMoved(cmd, e, id, facts)
+		err = out.print(facts, "name server %s is as of %s: %d entries, %d bytes\n%s\n%s", id,
+			r.Time.Format(time.RFC3339), r.Entries, r.Bytes, next, unconfirmed(e, id))
+		return cmp.Or(err, r.CheckSlots(e))
+	}
+	return cmd
+}
+
+const thenRebuild = "before you start a service, recover the bytes of names that were deleted or moved since: " +
+	"ostor-ctl fsck --rebuild"
+
+// restoreAll restores all name servers, or the server of --service, to a point in time.
+func restoreAll(cmd *cobra.Command, args []string, settings func() (daemon.Config, error), out result, all bool,
+	at string) error {
+	e, err := openEnv(cmd, args, settings)
+	if err != nil {
+		return err
+	}
+	if !all && e.Config.Service == "" {
+		return command.Usage(fault.New(fault.Invalid, "restore all name servers with --all, or one with --service"))
+	}
+	dir, err := backupDir(e.Config)
+	if err != nil {
+		return err
+	}
+	now := time.Now()
+	limit, err := command.ParseTime("at", at, now)
+	if err != nil {
+		return err
+	}
+	if at == "" {
+		limit = now.AddDate(100, 0, 0) // clocks of hosts differ
+	}
+	o := restore.Options{Dir: dir, At: limit, Terminal: cmd.ErrOrStderr()}
+	if !all {
+		if o.Service, err = config.ParseService(e.Config.Service, cluster.TypeName); err != nil {
+			return err
+		}
+	}
+	r, err := restore.FromDir(cmd.Context(), e, o)
+	if err != nil {
+		return err
+	}
+	which := "all name servers are"
+	confirm := "The space of deleted and orphaned objects is not freed until you confirm the names:\n" +
+		"  ostor-ctl confirm-names " + plain.Word(e.Path)
+	if !all {
+		which = "name server " + o.Service.String() + " is"
+		confirm = movedSince(r.MovedSlots) + unconfirmed(e, o.Service)
+	}
+	facts := fields{"time": r.Time, "services": len(r.Services), "entries": r.Entries, "bytes": r.Bytes}
+	next := findMoved(cmd, e, r.Services[0], facts)
+	err = out.print(facts, "%s as of %s: %d entries, %d bytes\n%s\n%s", which, r.Time.Format(time.RFC3339),
+		r.Entries, r.Bytes, next, confirm)
+	return cmp.Or(err, r.CheckSlots(e))
+}
+
+// movedSince returns a line about the n slots that a restore has taken from other name servers.
+func movedSince(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d of %d slots have moved to this name server since. Their names come from the backups of "+
+		"the name servers that had them\n", n, discovery.Slots)
+}
+
+// findMoved follows the restore of the name server id, or of all in its volume. It gives the names
+// the objects that have moved since the backup. It adds the result to facts, and returns a text
+// that says what to do next.
+//
+// The restore has succeeded by then. So a search that is not possible is no error: ostor-ctl fsck
+// --rebuild makes it later, and the objects are kept until then.
+func findMoved(cmd *cobra.Command, e *daemon.Env, id cluster.ServiceID, facts fields) string {
+	bar := progress.Start(cmd.ErrOrStderr(), "comparing the names with the objects", progress.Bytes)
+	found, err := repair.FindMoved(cmd.Context(), e, id, bar.Title)
+	bar.Finish()
+	facts["compared"], facts["moved"], facts["lost"] = err == nil, found.Moved, found.Lost
+	text := ""
+	if found.Moved > 0 {
+		text = fmt.Sprintf("found the bytes of %s that ostor has moved since\n", plural(int(found.Moved), "name"))
+	}
+	switch {
+	case err != nil:
+		return text + plain.Sprintf("the names could not be compared with the objects: %v\n", err) + thenRebuild
+	case found.Lost > 0:
+		return text + fmt.Sprintf("the bytes of %s are missing\n%s", plural(int(found.Lost), "name"), thenRebuild)
+	}
+	return text + "each name has its bytes"
+}

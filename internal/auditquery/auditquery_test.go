@@ -1,0 +1,37 @@
+package auditquery
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/gateway/audit"
+)
+
+// TestEach queries a log with two finished changes, and an unfinished one between them.
+func TestEach(t *testing.T) {
+	t.Parallel()
+	fsys := memfs.New()
+	log := audit.New(fsys, 1, nil, slog.New(slog.DiscardHandler))
+	defer log.Close()
+	for _, e := range []audit.Entry{{Action: "a", User: "1"}, {Action: "b", Subject: "Box"}, {Action: "c"}} {
+		end, err := log.Begin(t.Context(), e)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if e.Action != "b" {
+			end(nil, map[string]string{"email": e.Action + "@example.com"}, nil)
+		}
+	}
+	for q, want := range map[Query]string{
+		{}: "acb", {BothLines: true}: "aabcc", {User: "1"}: "a", {Subject: "box"}: "b",
+		{Subject: "C@example.com"}: "c", {Since: time.Now().AddDate(1, 0, 0)}: "",
+	} {
+		got := ""
+		chains, err := q.Each(fsys, func(e *audit.Entry) error { got += e.Action; return nil })
+		if err != nil || len(chains) != 1 || got != want {
+			t.Errorf("%+v: got %q, %d chains, %v; want %q", q, got, len(chains), err, want)
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package inspect
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/maphash"
+
+	"ostor/fsbackend/btree"
+	"ostor/internal/cluster"
+	"ostor/pools"
+)
+
+// groupBlocks is the number of blocks whose owners are compared at once.
+const groupBlocks = 512
+
+// fileBlocks says which blocks of a pool file belong to objects, with two bits for each block. It
+// knows their objects only as a sum of hashes for each group of blocks. So an object server with
+// 100 million blocks needs 30 MB.
+type fileBlocks struct {
+	used, pending bitmap // pending: the payload is in the log, and may not be in the block yet
+	owners        []uint64
+}
+
+type bitmap []uint64
+
+func (b bitmap) has(i uint32) bool { return int(i/64) < len(b) && b[i/64]&(1<<(i%64)) != 0 }
+
+func (b *bitmap) set(i uint32) {
+	for int(i/64) >= len(*b) {
+		*b = append(*b, 0)
+	}
+	(*b)[i/64] |= 1 << (i % 64)
+}
+
+var ownerSeed = maphash.MakeSeed()
+
+func ownerHash(block uint32, object cluster.ObjectID) uint64 {
+	var b [20]byte
+	copy(b[:], object[:])
+	binary.LittleEndian.PutUint32(b[16:], block)
+	return maphash.Bytes(ownerSeed, b[:])
+}
+
+// add notes that a block belongs to an object. It returns false when it belongs to another one,
+// too.
+func (f *fileBlocks) add(block uint32, object cluster.ObjectID, pending bool) bool {
+	if f.used.has(block) {
+		return false
+	}
+	f.used.set(block)
+	if pending {
+		f.pending.set(block)
+		return true
+	}
+	for int(block/groupBlocks) >= len(f.owners) {
+		f.owners = append(f.owners, 0)
+	}
+	f.owners[block/groupBlocks] += ownerHash(block, object)
+	return true
+}
+
+// written reports whether a block must have the header and the payload of its object.
+func (f *fileBlocks) written(block uint32) bool { return f.used.has(block) && !f.pending.has(block) }
+
+// pageSet has the pages of a tree that its root reaches, with one bit for each page.
+type pageSet map[uint64]*bitmap // by generation and file
+
+func pageOf(id btree.PageID) (file uint64, page uint32) {
+	return id.Generation()<<32 | uint64(id.File()), uint32(id.Offset() / btree.PageBytes)
+}
+
+func (s pageSet) add(id btree.PageID) {
+	file, page := pageOf(id)
+	if s[file] == nil {
+		s[file] = &bitmap{}
+	}
+	s[file].set(page)
+}
+
+func (s pageSet) has(id btree.PageID) bool {
+	file, page := pageOf(id)
+	return s[file] != nil && s[file].has(page)
+}
+
+// wrongOwners compares the headers of a pool file with the objects that have the blocks of some
+// groups. It reads all objects again for that, because there is usually nothing to compare.
+func (in *inspector) wrongOwners(f *file, sys pools.System, name string, groups map[uint32]bool) error {
+	owners := map[uint32]cluster.ObjectID{}
+	err := in.eachEntry(f.svc, func(error) {}, func(_ string, _ int64, key, value []byte) {
+		r, err := f.svc.decoder.Decode(key, value)
+		if err != nil {
+			return // it was reported
+		}
+		for _, b := range r.Blocks {
+			if b.Addr.FileID == sys.File && groups[b.Addr.Block/groupBlocks] {
+				owners[b.Addr.Block] = r.Object
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	blocks := f.svc.blocks[sys.File]
+	_, err = pools.Inspect(in.ctx, f.fs, name, false, func(x pools.Inspected) error {
+		owner, ok := owners[x.Block]
+		if ok && x.Err == nil && blocks.written(x.Block) && owner != x.Header.Object {
+			in.damage(f.abs, sys.Geometry.HeaderOffset(sys.File.Pool, x.Block),
+				fmt.Sprintf("header of block %d", x.Block), "that of object "+owner.String(),
+				"that of object "+x.Header.Object.String())
+		}
+		return nil
+	})
+	return err
+}

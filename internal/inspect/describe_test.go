@@ -1,0 +1,35 @@
+package inspect
+
+import (
+	"testing"
+
+	"ostor/internal/cluster"
+	"ostor/internal/testseed"
+)
+
+// TestDescribeSurvivesAnything describes random entries, because a disk may hold any bytes.
+func TestDescribeSurvivesAnything(t *testing.T) {
+	t.Parallel()
+	r := testseed.Rand(t)
+	const tags = "bBgopqrstuvLORV?"
+	said := 0
+	for range 50000 {
+		key, value := make([]byte, 1+r.IntN(50)), make([]byte, r.IntN(120))
+		for i := range key {
+			key[i] = byte(r.IntN(3))
+		}
+		for i := range value {
+			value[i] = byte(r.IntN(3))
+		}
+		key[0] = tags[r.IntN(len(tags))]
+		for _, kind := range []cluster.ServiceType{cluster.TypeName, cluster.TypeObject} {
+			d := decoder{kind: kind}
+			if _, err := d.describe(key, value); err == nil {
+				said++
+			}
+		}
+	}
+	if said == 0 {
+		t.Error("nothing decoded at all: the test reaches too little")
+	}
+}

@@ -1,0 +1,84 @@
+package inspect
+
+import (
+	"time"
+
+	"ostor/discovery"
+	"ostor/discovery/configuration"
+)
+
+// heartbeat prints a heartbeat of a host's agent, and a line for each of its services.
+func (in *inspector) heartbeat(f *file) error {
+	b, err := readSmall(f.abs)
+	if err != nil {
+		return err
+	}
+	h, err := discovery.DecodeHeartbeat(b)
+	if err != nil {
+		in.refused(f.abs, 0, "heartbeat", "a valid one", err)
+		return nil
+	}
+	in.Items++
+	in.line(f.abs, 0, "heartbeat", field{"host", h.Host.String()}, field{"number", h.Seq},
+		field{"time", h.Wall.Format(time.RFC3339)}, field{"leaving", h.Leaving}, field{"trouble", h.Trouble})
+	for _, r := range h.Running {
+		in.line(f.abs, 0, "runs", field{"service", r.Service.String()}, field{"condition", string(r.Condition)},
+			field{"restarts", r.Restarts}, field{"address", r.Address})
+	}
+	return nil
+}
+
+// unreachable prints which hosts another host can't reach.
+func (in *inspector) unreachable(f *file) error {
+	b, err := readSmall(f.abs)
+	if err != nil {
+		return err
+	}
+	u, err := discovery.DecodeUnreachable(b)
+	if err != nil {
+		in.refused(f.abs, 0, "unreachable hosts", "a valid report", err)
+		return nil
+	}
+	in.Items++
+	for _, h := range u.Hosts {
+		in.line(f.abs, 0, "unreachable", field{"from", u.Host.String()}, field{"host", h.String()},
+			field{"no_link", u.NoLink})
+	}
+	return nil
+}
+
+// settings prints an epoch of the cluster's settings.
+func (in *inspector) settings(f *file) error {
+	b, err := readSmall(f.abs)
+	if err != nil {
+		return err
+	}
+	s, err := discovery.DecodeSettings(b)
+	if err != nil {
+		in.refused(f.abs, 0, "settings", "valid ones", err)
+		return nil
+	}
+	in.Items++
+	in.line(f.abs, 0, "settings", field{"epoch", uint64(s.Epoch)})
+	for _, one := range s.All() {
+		in.line(f.abs, 0, "setting", field{"key", one.Key}, field{"value", one.Value})
+	}
+	return nil
+}
+
+// configuration prints what an epoch of the cluster's configuration has, without its secrets.
+func (in *inspector) configuration(f *file) error {
+	b, err := readSmall(f.abs)
+	if err != nil {
+		return err
+	}
+	s, err := configuration.Decode(b)
+	if err != nil {
+		in.refused(f.abs, 0, "configuration", "a valid one", err)
+		return nil
+	}
+	in.Items++
+	in.line(f.abs, 0, "configuration", field{"epoch", uint64(s.Epoch)}, field{"replicas", len(s.Replicas)},
+		field{"hosts", len(s.Hosts)}, field{"volumes", len(s.Volumes)}, field{"gateways", len(s.Gateways)})
+	return nil
+}

@@ -1,0 +1,98 @@
+package inspect
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/pools"
+)
+
+// pool inspects a pool file. In a service's directory only the blocks of objects are needed. A file
+// by itself does not show which these are.
+func (in *inspector) pool(f *file) error {
+	b, err := readStart(f.abs, pools.SystemBytes)
+	if err != nil {
+		return err
+	}
+	blocks := &fileBlocks{}
+	known := false
+	if f.svc != nil && in.opts.Check && f.svc.id.Type() == cluster.TypeObject {
+		if s := in.load(f.svc); s != nil && s.Manifest != nil && !f.svc.damaged {
+			known = true
+		}
+	}
+	sys, err := pools.DecodeSystem(b)
+	name := f.dir
+	if f.svc != nil {
+		name = genDir(f) + "/" + f.name
+	}
+	switch {
+	case err != nil:
+		in.refused(f.abs, 0, "system block", "that of a pool file", err)
+		return nil
+	case f.svc != nil && (sys.Service != f.svc.id || sys.File.Name(f.dir) != name):
+		in.damage(f.abs, 0, "system block", fmt.Sprintf("service %s, %s", f.svc.id, name),
+			fmt.Sprintf("service %s, %s", sys.Service, sys.File.Name(f.dir)))
+		return nil
+	}
+	if known && f.svc.blocks[sys.File] != nil {
+		blocks = f.svc.blocks[sys.File]
+	}
+	in.Items++
+	in.line(f.abs, 0, "pool", field{"service", sys.Service.String()}, field{"file", sys.File.String()},
+		field{"block_bytes", sys.File.Pool.BlockBytes()}, field{"blocks", sys.Geometry.Blocks()},
+		field{"blocks_per_region", sys.Geometry.BlocksPerRegion}, field{"regions", sys.Geometry.Regions},
+		field{"created_ms", sys.CreatedMs}, crcField(binary.LittleEndian.Uint32(b[pools.SystemBytes-4:])))
+	free := 0
+	var seen bitmap
+	left := slices.Clone(blocks.owners) // without the headers that were found
+	_, err = pools.Inspect(in.ctx, f.fs, name, true, func(x pools.Inspected) error {
+		seen.set(x.Block)
+		if x.Err != nil {
+			if known && !blocks.written(x.Block) && !fault.IsNewer(x.Err) {
+				free++
+			} else {
+				in.failed(f.base(), f.abs, "block", x.Err)
+			}
+			return nil
+		}
+		if blocks.written(x.Block) {
+			left[x.Block/groupBlocks] -= ownerHash(x.Block, x.Header.Object)
+		}
+		in.Items++
+		if h := x.Header; !in.opts.Check {
+			in.line(f.abs, sys.Geometry.BlockOffset(sys.File.Pool, x.Block), "block", field{"number", x.Block},
+				field{"object", h.Object.String()}, field{"part", h.Part}, field{"object_offset", h.Offset},
+				field{"bytes", h.Length}, field{"object_bytes", h.SizeBytes}, crcField(h.CRC))
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for i := range uint32(len(blocks.used) * 64) {
+		if blocks.written(i) && !seen.has(i) {
+			in.damage(f.abs, sys.Geometry.HeaderOffset(sys.File.Pool, i), fmt.Sprintf("header of block %d", i),
+				"that of an object", "none")
+		}
+	}
+	differing := map[uint32]bool{}
+	for group, sum := range left {
+		if sum != 0 {
+			differing[uint32(group)] = true
+		}
+	}
+	if len(differing) > 0 {
+		if err := in.wrongOwners(f, sys, name, differing); err != nil {
+			return err
+		}
+	}
+	if free > 0 {
+		in.note(f.abs, 0, fmt.Sprintf("%s without an object and without a valid payload: this is no damage",
+			plural(free, "block")))
+	}
+	return nil
+}

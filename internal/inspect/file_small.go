@@ -1,0 +1,310 @@
+package inspect
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/fsbackend/attributes"
+	"ostor/fsbackend/btree"
+	"ostor/fsbackend/lease"
+	"ostor/fsbackend/redolog"
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// manifest inspects the manifest of a generation.
+func (in *inspector) manifest(f *file) error {
+	b, err := readSmall(f.abs)
+	if err != nil {
+		return err
+	}
+	m, err := store.DecodeManifest(b)
+	if err == nil && f.generation > 0 && m.Generation != f.generation {
+		err = fmt.Errorf("generation %d, want %d", m.Generation, f.generation)
+	}
+	if err != nil {
+		if f.svc != nil && !fault.IsNewer(err) && !served(filepath.Dir(f.abs)) {
+			in.note(f.abs, 0, "torn: its generation made no other file, so it does not count: "+err.Error())
+			return nil
+		}
+		in.refused(f.abs, 0, "manifest", "a valid one", err)
+		return nil
+	}
+	in.Items++
+	in.line(f.abs, 0, "manifest", field{"generation", m.Generation}, field{"home", m.Home}, field{"first_lsn", m.First},
+		field{"base", rootText(m.Base)}, field{"sealed", len(m.Sealed)})
+	for i := range m.Sealed {
+		s := &m.Sealed[i]
+		in.line(f.abs, 0, "sealed", field{"segment", fsbackend.GenerationName(s.Header.Home) + "/" +
+			redolog.SegmentName(s.Number)}, field{"sequence", s.Header.Sequence},
+			field{"generation", s.Header.Generation}, field{"first_lsn", s.Header.First}, field{"last_lsn", s.Last},
+			field{"bytes", s.End}, crcField(s.CRC))
+	}
+	return nil
+}
+
+// served says whether a generation's directory has files that only follow its manifest.
+func served(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return true
+	}
+	for _, e := range entries {
+		if n := e.Name(); n == btree.RootsName || strings.HasPrefix(n, "log-") || strings.HasPrefix(n, "tree-") ||
+			strings.HasPrefix(n, "pool-") {
+			return true
+		}
+	}
+	return false
+}
+
+func crcField(crc uint32) field { return field{"crc", fmt.Sprintf("%08x", crc)} }
+
+func rootText(r btree.Root) string {
+	if r.IsZero() {
+		return "empty"
+	}
+	return fmt.Sprintf("generation %d tx %d lsn %d page %v directory %v height %d entries %d pages %d", r.Generation,
+		r.TxID, r.LSN, r.Page, r.Directory, r.Height, r.Entries, r.Pages)
+}
+
+// roots inspects a ring of roots. It verifies both copies in each slot, although a reader needs
+// only one.
+func (in *inspector) roots(f *file) error {
+	b, err := readSmall(f.abs)
+	if err != nil {
+		return err
+	}
+	if len(b) != btree.RingSlots*btree.RingSlotBytes {
+		in.damage(f.abs, int64(len(b)), "ring of roots", fmt.Sprintf("%d bytes", btree.RingSlots*btree.RingSlotBytes),
+			fmt.Sprintf("%d bytes", len(b)))
+	}
+	for off := 0; off+btree.RootBytes <= len(b); off += btree.RingCopyOffset {
+		p := b[off : off+btree.RootBytes]
+		if zero(p) {
+			continue
+		}
+		slot := off / btree.RingSlotBytes
+		root, err := btree.DecodeRoot(p)
+		switch {
+		case err != nil:
+			in.refused(f.abs, int64(off), "root", "a valid root", err)
+			continue
+		case f.generation > 0 && root.Generation != f.generation:
+			in.damage(f.abs, int64(off), "root", fmt.Sprintf("generation %d", f.generation),
+				fmt.Sprint(root.Generation))
+			continue
+		case uint64(root.TxID)%btree.RingSlots != uint64(slot):
+			in.damage(f.abs, int64(off), "root", fmt.Sprintf("a transaction of slot %d", slot),
+				fmt.Sprintf("transaction %d", root.TxID))
+			continue
+		}
+		in.Items++
+		in.line(f.abs, int64(off), "root", field{"slot", slot},
+			field{"copy", off % btree.RingSlotBytes / btree.RingCopyOffset},
+			field{"generation", root.Generation}, field{"tx", uint64(root.TxID)},
+			field{"lsn", root.LSN}, field{"page", root.Page.String()}, field{"directory", root.Directory.String()},
+			field{"height", root.Height}, field{"entries", root.Entries},
+			field{"pages", root.Pages})
+	}
+	return nil
+}
+
+func zero(b []byte) bool {
+	for _, c := range b {
+		if c != 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// claim inspects a claim or a release. generation and kind come from its name; 0 and "" = not
+// known.
+func (in *inspector) claim(f *file, generation uint64, kind string) error {
+	b, err := readSmall(f.abs)
+	if err != nil {
+		return err
+	}
+	if len(b) == 0 {
+		in.note(f.abs, 0, "empty: being written, or its writer died: the generation is taken all the same")
+		return nil
+	}
+	n, err := lease.Describe(b)
+	switch {
+	case err != nil:
+		in.refused(f.abs, 0, "lease record", "a claim or release", err)
+		return nil
+	case generation > 0 && (n.Generation != generation || n.Kind != kind):
+		in.damage(f.abs, 0, "lease record", fmt.Sprintf("%s of generation %d", kind, generation),
+			fmt.Sprintf("%s of generation %d", n.Kind, n.Generation))
+		return nil
+	case f.svc != nil && n.Service != uint64(f.svc.id):
+		in.damage(f.abs, 0, "lease record", "service "+f.svc.id.String(),
+			"service "+cluster.ServiceID(n.Service).String())
+		return nil
+	}
+	in.Items++
+	in.line(f.abs, 0, n.Kind, field{"service", cluster.ServiceID(n.Service).String()},
+		field{"generation", n.Generation}, field{"host", cluster.HostID(n.Host).String()}, field{"boot", n.Boot},
+		field{"nonce", n.Nonce}, field{"n", n.N.String()}, field{"wall", n.Wall.Format(time.RFC3339)},
+		field{"info", n.Info})
+	return nil
+}
+
+func (in *inspector) owner(f *file) error {
+	b, err := readSmall(f.abs)
+	if err != nil {
+		return err
+	}
+	if len(b) == 0 {
+		in.note(f.abs, 0, "empty: being written, or its writer died")
+		return nil
+	}
+	o, err := discovery.DecodeOwner(b)
+	switch {
+	case err != nil:
+		in.refused(f.abs, 0, "owner record", "a valid record", err)
+		return nil
+	case f.svc != nil && (o.Service != f.svc.id || uint64(o.Generation) != f.generation):
+		in.damage(f.abs, 0, "owner record", fmt.Sprintf("service %s generation %d", f.svc.id, f.generation),
+			fmt.Sprintf("service %s generation %s", o.Service, o.Generation))
+		return nil
+	}
+	in.Items++
+	in.line(f.abs, 0, "owner", field{"service", o.Service.String()}, field{"host", o.Host.String()},
+		field{"generation", uint64(o.Generation)}, field{"addresses", o.Addresses})
+	return nil
+}
+
+// volume inspects a volume descriptor.
+func (in *inspector) volume(f *file) error {
+	b, err := readSmall(f.abs)
+	if err != nil {
+		return err
+	}
+	if len(b) == 0 && hasOtherEpoch(f) {
+		in.note(f.abs, 0, "empty: being written, or its writer died: another epoch counts")
+		return nil
+	}
+	v, err := discovery.DecodeVolume(b)
+	if err != nil {
+		in.refused(f.abs, 0, "volume descriptor", "a valid one", err)
+		return nil
+	}
+	up := filepath.Dir(f.abs)
+	if filepath.Base(filepath.Dir(up)) == "volumes" && (v.ID.String() != filepath.Base(up) ||
+		fsbackend.GenerationName(uint64(v.Epoch)) != f.name) {
+		in.damage(f.abs, 0, "volume descriptor", fmt.Sprintf("volume %s epoch %s", filepath.Base(up), f.name),
+			fmt.Sprintf("volume %s epoch %d", v.ID, v.Epoch))
+		return nil
+	}
+	in.Items++
+	in.line(f.abs, 0, "volume", field{"id", v.ID.String()}, field{"epoch", uint64(v.Epoch)},
+		field{"created", v.Created.Format(time.RFC3339)}, field{"names", len(v.Names)},
+		field{"slots", len(v.Slots)}, field{"classes", len(v.Classes)})
+	share := make([]int, len(v.Names))
+	for _, s := range v.Slots {
+		share[s]++
+	}
+	for i, id := range v.Names {
+		in.line(f.abs, 0, "name-server", field{"id", id.String()}, field{"slots", share[i]})
+	}
+	for _, c := range v.Classes {
+		for _, id := range c.Servers {
+			in.line(f.abs, 0, "object-server", field{"id", id.String()}, field{"class", c.Class})
+		}
+	}
+	return nil
+}
+
+// hasOtherEpoch reports whether the directory of a volume descriptor has another one.
+func hasOtherEpoch(f *file) bool {
+	entries, _ := os.ReadDir(filepath.Dir(f.abs))
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		return e.Name() != f.name && generationOf(e.Name()) > 0
+	})
+}
+
+// tally inspects the result of a search for orphans.
+func (in *inspector) tally(f *file) error {
+	b, err := readSmall(f.abs)
+	if err != nil {
+		return err
+	}
+	t, err := discovery.DecodeTally(b)
+	if err != nil {
+		in.refused(f.abs, 0, "count of orphans", "a valid one", err)
+		return nil
+	}
+	in.Items++
+	in.line(f.abs, 0, "orphans", field{"service", t.Server.String()}, field{"wall", t.Wall.Format(time.RFC3339)},
+		field{"examined", t.Examined}, field{"unknown", t.Unknown})
+	return nil
+}
+
+// id inspects a file that contains one id.
+func (in *inspector) id(f *file) error {
+	b, err := readStart(f.abs, 64)
+	if err != nil {
+		return err
+	}
+	text := strings.TrimSuffix(string(b), "\n")
+	id, err := cluster.ParseID(text)
+	if whole := err == nil && len(b) == 17; !whole {
+		in.damage(f.abs, 0, f.name+" file", "16 hex digits and a line feed", fmt.Sprintf("%q", b))
+		return nil
+	}
+	in.Items++
+	in.line(f.abs, 0, f.name, field{"id", cluster.ServiceID(id).String()})
+	return nil
+}
+
+// attributes inspects what the file system was told about the directory of a service.
+func (in *inspector) attributes(f *file) error {
+	b, err := readSmall(f.abs)
+	if err != nil {
+		return err
+	}
+	a, err := attributes.Parse(strings.TrimSuffix(string(b), "\n"))
+	if err != nil {
+		in.refused(f.abs, 0, "attributes", "valid ones", err)
+		return nil
+	}
+	in.Items++
+	in.line(f.abs, 0, "attributes", field{"text", a.String()})
+	return nil
+}
+
+// origin inspects the file that identifies the files of a service, so that a copy is noticed.
+func (in *inspector) origin(f *file) error {
+	b, err := readSmall(f.abs)
+	if err != nil {
+		return err
+	}
+	o, err := discovery.DecodeOrigin(b)
+	if err != nil {
+		in.refused(f.abs, 0, "origin file", "a valid one", err)
+		return nil
+	}
+	in.Items++
+	in.line(f.abs, 0, f.name, field{"inode", o.Inode}, field{"changed", o.Changed}, field{"suspect", o.Suspect})
+	return nil
+}
+
+// reserve prints the size of a reserve. Its content has no meaning.
+func (in *inspector) reserve(f *file) error {
+	st, err := os.Stat(f.abs)
+	if err != nil {
+		return err
+	}
+	in.line(f.abs, 0, "reserve", field{"bytes", st.Size()})
+	return nil
+}

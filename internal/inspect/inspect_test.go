@@ -1,0 +1,304 @@
+package inspect
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"ostor/fsbackend/btree"
+	"ostor/internal/longtest"
+	"ostor/internal/plain"
+	"ostor/internal/storetest"
+)
+
+func TestMain(m *testing.M) { storetest.Main(m) }
+
+const nsID, osID = storetest.NameServer, storetest.ObjectServer
+
+var check, dump = Options{Check: true}, Options{}
+
+// run returns the output of an inspection. Damage is an error.
+func run(t *testing.T, o Options, paths ...string) (string, error) {
+	t.Helper()
+	var out strings.Builder
+	s, err := Run(t.Context(), &out, paths, o)
+	return out.String(), cmp.Or(err, s.Err())
+}
+
+func TestCleanDirectoryPasses(t *testing.T) {
+	t.Parallel()
+	dir := storetest.Copy(t)
+	before := digest(t, dir)
+	out, err := run(t, check, dir)
+	if err != nil {
+		t.Fatalf("check: %v\n%s", err, out)
+	}
+	for _, want := range []string{"service id=" + nsID, "service id=" + osID, "can be a file that is being written",
+		"damages=0", "entries_in_tree="} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %q in\n%s", want, out)
+		}
+	}
+	if strings.Contains(out, "unknown file") {
+		t.Errorf("a file of ours is not known:\n%s", out)
+	}
+	if after := digest(t, dir); after != before {
+		t.Error("check changed the directory")
+	}
+}
+
+// digest is names, sizes and times of everything.
+func digest(t *testing.T, dir string) string {
+	t.Helper()
+	var s strings.Builder
+	err := filepath.WalkDir(dir, func(p string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		st, err := d.Info()
+		if err == nil {
+			fmt.Fprintln(&s, p, st.Size(), st.ModTime().UnixNano(), st.Mode())
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s.String()
+}
+
+func TestDumpSaysWhatIsThere(t *testing.T) {
+	t.Parallel()
+	dir := storetest.Copy(t)
+	out, err := run(t, dump, dir)
+	if err != nil {
+		t.Fatalf("dump: %v", err)
+	}
+	for _, want := range []string{
+		"manifest generation=1 home=1", "claim service=" + nsID + " generation=2",
+		"release service=" + osID + " generation=1", "owner service=" + osID,
+		"volume id=", "name-server id=" + nsID + " slots=4096", "object-server id=" + osID, "host id=", "secret text=",
+		"segment home=", "record lsn=", `\x01`, `bucket \"photos\"`, "etag \\\"" + storetest.ETag + "\\\"",
+		"crc32c", "page id=",
+		"type=leaf", "entry key=", "root slot=",
+		"deleted, has clones", fmt.Sprintf("clone with the bytes %d+%d of object", 130<<10, 70<<10), "has 1 clones",
+		"pool service=" + osID, "block number=0 object=", fmt.Sprintf("object_bytes=%d", storetest.BigBytes),
+		"region 0 of",
+	} {
+		if !strings.Contains(out, want) {
+			t.Errorf("dump lacks %q", want)
+		}
+	}
+	key, err := os.ReadFile(filepath.Join(dir, "control", "cluster.key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(out, string(key)) || strings.Contains(out, fmt.Sprintf("%x", key)) ||
+		strings.Contains(out, fmt.Sprintf("%q", key)) {
+		t.Error("dump shows the cluster key")
+	}
+}
+
+// TestFlippedByteIsFound flips one byte of each kind of file.
+func TestFlippedByteIsFound(t *testing.T) {
+	t.Parallel()
+	tests := []struct {
+		name    string
+		pattern string
+		off     int64
+		at      int64 // the reported offset
+		lone    bool  // check finds the damage in a copy of the file, too
+	}{
+		{"segment header", "services/" + nsID + "/gen/*/log-*", 20, 0, true},
+		{"manifest", "services/" + nsID + "/gen/*/manifest", 30, 0, true},
+		{"manifest of object server", "services/" + osID + "/gen/*/manifest", 60, 0, true},
+		{"owner", "services/" + nsID + "/gen/*/owner", 40, 0, true},
+		{"claim", "services/" + nsID + "/gen/*.claim", 30, 0, true},
+		{"release", "services/" + osID + "/gen/*.release", 50, 0, true},
+		{"first copy of a root", "services/" + nsID + "/gen/*/roots", 4096 + 40, 4096, true},
+		{"second copy of a root", "services/" + nsID + "/gen/*/roots", 4096 + 2048 + 40, 4096 + 2048, true},
+		{"system block", "services/" + osID + "/gen/*/pool-*", 100, 0, true},
+		{"volume", "volumes/*/*", 3000, 0, true},
+		{"id file", "services/" + nsID + "/volume", 16, 0, false},
+	}
+	for _, tc := range tests {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			dir := storetest.Copy(t)
+			name := storetest.First(t, dir, tc.pattern)
+			storetest.Flip(t, name, tc.off)
+			wantDamage(t, name, tc.at, dir, name)
+			if !tc.lone {
+				return
+			}
+			b, err := os.ReadFile(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			lone := filepath.Join(t.TempDir(), filepath.Base(name))
+			if err := os.WriteFile(lone, b, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			// whose file names say nothing elsewhere
+			if filepath.Dir(filepath.Dir(name)) != filepath.Join(dir, "volumes") {
+				wantDamage(t, lone, tc.at, lone)
+			} else if _, err := run(t, check, lone); err == nil {
+				t.Error("a damaged copy passes")
+			}
+		})
+	}
+}
+
+// wantDamage runs check on paths. It must report damage at an offset of a file.
+func wantDamage(t *testing.T, name string, off int64, paths ...string) {
+	t.Helper()
+	for _, p := range paths {
+		out, err := run(t, check, p)
+		if err == nil {
+			t.Errorf("check %s passes:\n%s", p, out)
+			continue
+		}
+		if want := fmt.Sprintf("%s+%d DAMAGE ", name, off); !strings.Contains(out, want) {
+			t.Errorf("check %s lacks %q:\n%s", p, want, out)
+		}
+	}
+}
+
+// place returns the offset of the first line of a dump that holds all words.
+func place(t *testing.T, name string, words ...string) int64 {
+	t.Helper()
+	out, err := run(t, Options{JSON: true}, name)
+	if err != nil {
+		t.Fatal(err)
+	}
+next:
+	for _, l := range strings.Split(out, "\n") {
+		for _, w := range words {
+			if !strings.Contains(l, w) {
+				continue next
+			}
+		}
+		var v struct{ Offset int64 }
+		if err := json.Unmarshal([]byte(l), &v); err != nil {
+			t.Fatal(err)
+		}
+		return v.Offset
+	}
+	t.Fatalf("dump of %s has no line with %q", name, words)
+	return 0
+}
+
+func TestFlippedRecordIsFound(t *testing.T) {
+	t.Parallel()
+	for _, id := range []string{nsID, osID} {
+		dir := storetest.Copy(t)
+		name := storetest.First(t, dir, "services/"+id+"/gen/*/log-*")
+		for _, l := range storetest.Glob(t, filepath.Join(dir, "services", id, "gen", "*", "log-*")) {
+			if out, _ := run(t, dump, l); strings.Count(out, " record ") > 10 {
+				name = l
+			}
+		}
+		off := place(t, name, `"kind":"record"`)
+		storetest.Flip(t, name, off+40) // the first record is short: store.Begin
+		wantDamage(t, name, off, name)
+	}
+}
+
+func TestFlippedPageIsFound(t *testing.T) {
+	t.Parallel()
+	for _, id := range []string{nsID, osID} {
+		dir := storetest.Copy(t)
+		name := storetest.First(t, dir, "services/"+id+"/gen/*/tree-*")
+		off := place(t, name, `"type":"leaf"`)
+		storetest.Flip(t, name, off+btree.PageBytes-10)
+		wantDamage(t, name, off, dir, filepath.Join(dir, "services", id), filepath.Dir(name), name)
+	}
+}
+
+func TestFlippedPayloadIsFound(t *testing.T) {
+	t.Parallel()
+	dir := storetest.Copy(t)
+	for _, name := range storetest.Glob(t, filepath.Join(dir, "services", osID, "gen", "*", "pool-*")) {
+		off := place(t, name, `"kind":"block"`)
+		storetest.Flip(t, name, off+100)
+		wantDamage(t, name, off, dir, name)
+	}
+}
+
+func TestTruncatedFilesAreFound(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t, "checks many copies of a store")
+	for _, pattern := range []string{"services/" + nsID + "/gen/*/log-*", "services/" + nsID + "/gen/*/manifest",
+		"services/" + nsID + "/gen/*/roots", "services/" + nsID + "/gen/*/tree-*",
+		"services/" + osID + "/gen/*/pool-*", "services/" + nsID + "/gen/*/owner", "services/" + nsID + "/gen/*.claim",
+		"volumes/*/*"} {
+		t.Run(pattern, func(t *testing.T) {
+			t.Parallel()
+			dir := storetest.Copy(t)
+			name := storetest.First(t, dir, pattern)
+			st, err := os.Stat(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, size := range []int64{st.Size() - 1, st.Size() / 2, 50} {
+				if strings.Contains(name, "pool-") && size > 50 {
+					size = st.Size() / 2
+				}
+				if err := os.Truncate(name, size); err != nil {
+					t.Fatal(err)
+				}
+				out, err := run(t, check, dir)
+				if err == nil || !strings.Contains(out, name+"+") || !strings.Contains(out, " DAMAGE ") {
+					t.Errorf("truncated to %d bytes: %v\n%s", size, err, out)
+				}
+			}
+		})
+	}
+}
+
+func TestMissingFilesAreFound(t *testing.T) {
+	t.Parallel()
+	for _, pattern := range []string{"services/" + nsID + "/gen/*/tree-*", "services/" + osID + "/gen/*/pool-*",
+		"services/" + nsID + "/gen/0000000002/manifest"} {
+		dir := storetest.Copy(t)
+		name := storetest.First(t, dir, pattern)
+		if err := os.Remove(name); err != nil {
+			t.Fatal(err)
+		}
+		if out, err := run(t, check, dir); err == nil || !strings.Contains(out, "DAMAGE") {
+			t.Errorf("without %s: %v\n%s", name, err, out)
+		}
+	}
+}
+
+func TestUnknownFilesAreTold(t *testing.T) {
+	t.Parallel()
+	dir := storetest.Copy(t)
+	name := filepath.Join(dir, "services", nsID, "gen", "strange")
+	if err := os.WriteFile(name, []byte("hello"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	out, err := run(t, check, dir)
+	if err != nil || !strings.Contains(out, name+"+0 note text=\"unknown file") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// TestForeignText prints a name that others have chosen. It stays in its line.
+func TestForeignText(t *testing.T) {
+	t.Parallel()
+	const evil = "a\x1b[31m\nforged\u009b\u202e"
+	var b strings.Builder
+	r := newReport(&b, Options{})
+	r.note(evil, 0, "unknown file")
+	r.flush()
+	line := strings.TrimSuffix(b.String(), "\n")
+	if !strings.Contains(line, plain.Line(evil)) || strings.ContainsAny(line, "\x1b\n") {
+		t.Errorf("printed %q", line)
+	}
+}

@@ -1,0 +1,158 @@
+package inspect
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"ostor/internal/fault"
+	"ostor/internal/plain"
+)
+
+// report writes lines, as text or JSON, and counts.
+type report struct {
+	Summary
+	w     *bufio.Writer
+	opts  Options
+	under string // only damage in files at or below this path is reported
+	name  func(abs string) string
+	seen  map[string]bool // places that were reported
+	lines int             // of the present file
+}
+
+func newReport(w io.Writer, o Options) *report {
+	return &report{w: bufio.NewWriter(w), opts: o, seen: make(map[string]bool),
+		name: func(s string) string { return s }}
+}
+
+func (r *report) flush() error { return r.w.Flush() }
+
+// field is one named value of a line. Keys of stores are of type quoted.
+type field struct {
+	name  string
+	value any
+}
+
+// quoted is bytes that are printed in Go's syntax.
+type quoted string
+
+func (q quoted) MarshalText() ([]byte, error) { return []byte(strconv.Quote(string(q))), nil }
+
+// line prints a fact about a file at an offset, but only in a dump. It returns false when the limit
+// is reached.
+func (r *report) line(abs string, off int64, kind string, fields ...field) bool {
+	if r.opts.Check {
+		return true
+	}
+	if r.opts.Limit > 0 && r.lines >= r.opts.Limit {
+		return false
+	}
+	r.lines++
+	r.print(kind, abs, off, fields)
+	return true
+}
+
+func (r *report) print(kind, abs string, off int64, fields []field) {
+	all := []field{{"kind", strings.TrimSpace(kind)}}
+	if abs != "" {
+		all = append(all, field{"file", r.name(abs)}, field{"offset", off})
+	}
+	all = append(all, fields...)
+	if r.opts.JSON {
+		_, _ = r.w.Write(jsonLine(all)) // flush returns the first error
+		return
+	}
+	var b []byte
+	if abs != "" {
+		b = fmt.Appendf(b, "%s+%d ", r.name(abs), off)
+	}
+	b = append(b, kind...)
+	for _, f := range fields {
+		switch v := f.value.(type) {
+		case quoted:
+			b = fmt.Appendf(b, " %s=%q", f.name, string(v))
+		case string:
+			if v == "" || strings.ContainsAny(v, " \n\"=") {
+				b = fmt.Appendf(b, " %s=%q", f.name, v)
+				continue
+			}
+			b = fmt.Appendf(b, " %s=%s", f.name, v)
+		default:
+			b = fmt.Appendf(b, " %s=%v", f.name, v)
+		}
+	}
+	_, _ = r.w.WriteString(plain.Line(string(b)) + "\n")
+}
+
+// jsonLine keeps the order of the fields.
+func jsonLine(fields []field) []byte {
+	b := []byte{'{'}
+	for i, f := range fields {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		v, err := json.Marshal(f.value)
+		if err != nil {
+			v = []byte("null")
+		}
+		b = append(fmt.Appendf(b, "%q:", f.name), v...)
+	}
+	return append(b, '}', '\n')
+}
+
+// damage reports a damaged place, once.
+func (r *report) damage(abs string, off int64, what, want, got string) {
+	if r.first(abs, off) {
+		r.Damages++
+		r.print("DAMAGE", abs, off, []field{{"what", what}, {"want", want}, {"got", got}})
+	}
+}
+
+// refused reports the error of a decoder. It is damage, unless a newer ostor wrote the place.
+func (r *report) refused(abs string, off int64, what, want string, err error) {
+	if !fault.IsNewer(err) {
+		r.damage(abs, off, what, want, err.Error())
+	} else if r.first(abs, off) {
+		r.Newer++
+		r.print("newer", abs, off, []field{{"what", what}, {"text", err.Error()}})
+	}
+}
+
+// first reports whether a place is in the path that the user named, and was not reported yet.
+func (r *report) first(abs string, off int64) bool {
+	key := abs + "+" + strconv.FormatInt(off, 10)
+	if abs != r.under && !strings.HasPrefix(abs, strings.TrimSuffix(r.under, "/")+"/") || r.seen[key] {
+		return false
+	}
+	r.seen[key] = true
+	return true
+}
+
+// failed reports an error like refused: a fault.Corruption at its own place, and any other error at
+// the beginning of the file. base is the directory that names in corruptions are relative to.
+func (r *report) failed(base, abs, what string, err error) {
+	var c *fault.Corruption
+	if errors.As(err, &c) {
+		r.damage(join(base, abs, c.File), c.Offset, c.What, c.Want, c.Got)
+		return
+	}
+	r.refused(abs, 0, what, "a valid one", err)
+}
+
+// note prints a remark that is not damage.
+func (r *report) note(abs string, off int64, text string) {
+	r.Notes++
+	r.print("note", abs, off, []field{{"text", text}})
+}
+
+func (r *report) summary() {
+	fields := []field{{"files", r.Files}, {"items", r.Items}, {"damages", r.Damages}, {"notes", r.Notes}}
+	if r.Newer > 0 || r.opts.JSON {
+		fields = append(fields, field{"newer", r.Newer})
+	}
+	r.print("summary", "", 0, fields)
+}

@@ -1,0 +1,295 @@
+package inspect
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/btree"
+	"ostor/fsbackend/redolog"
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/nameserver"
+	"ostor/objserver"
+	"ostor/pools"
+)
+
+// service is the directory of a service, with the content of its files once loaded.
+type service struct {
+	abs string
+	id  cluster.ServiceID
+	fs  fsbackend.FS // of the directory above
+	dir string       // last part of abs: the service within fs
+
+	loaded  bool
+	damaged bool // the fields below are incomplete
+	found   store.Inspected
+	overlay map[string][]byte // changes above the root, by key; nil = removed
+	reached pageSet
+	blocks  map[pools.FileID]*fileBlocks
+	regions map[pools.RegionID]pools.RegionRecord
+	moving  map[cluster.ObjectID]bool // objects with a payload that is not in their blocks yet
+	decoder objserver.Decoder         // for the entries in the order of their keys
+}
+
+// note returns the path of a claim or release.
+func (s *service) note(g uint64, kind string) string {
+	return filepath.Join(s.abs, fsbackend.GenDir, fsbackend.GenerationName(g)+"."+kind)
+}
+
+// begin prints a line about a whole service, and reads its files for a check.
+func (in *inspector) begin(s *service) {
+	for _, other := range in.services { // whose files were checked: free the memory
+		if other != s {
+			*other = service{abs: other.abs, id: other.id, fs: other.fs, dir: other.dir}
+		}
+	}
+	newest := uint64(0)
+	entries, _ := os.ReadDir(filepath.Join(s.abs, fsbackend.GenDir))
+	for _, e := range entries {
+		if digits, ok := strings.CutSuffix(e.Name(), ".claim"); ok {
+			newest = max(newest, generationOf(digits))
+		}
+	}
+	if newest > 0 && !s.released(newest) {
+		in.print("note", s.abs, 0, []field{{"text",
+			fmt.Sprintf("generation %d has no release: its owner was killed, or still runs. If it runs, damage can "+
+				"be a file that is being written", newest)}})
+		in.Notes++
+	}
+	if !in.opts.Check {
+		in.line(s.abs, 0, "service", field{"id", s.id.String()}, field{"type", s.id.Type().String()},
+			field{"generation", newest})
+		return
+	}
+	if in.opts.Began != nil {
+		in.opts.Began(s.abs)
+	}
+	if f := in.load(s); f != nil && f.Manifest != nil {
+		in.print("service", s.abs, 0, []field{{"id", s.id.String()}, {"type", s.id.Type().String()},
+			{"generation", newest}, {"home", f.Manifest.Home}, {"root_lsn", f.Root.LSN},
+			{"last_lsn", f.Last}, {"entries_in_tree", f.Root.Entries}, {"changes_above", len(s.overlay)},
+			{"pages", f.Root.Pages}})
+	}
+}
+
+// load reads the log and the tree of a service as a start does, but only once. It reports damage in
+// the files that the user named.
+func (in *inspector) load(s *service) *store.Inspected {
+	if s.loaded {
+		return &s.found
+	}
+	s.loaded = true
+	s.overlay, s.reached, s.decoder = make(map[string][]byte), pageSet{}, objserver.Decoder{NoText: true}
+	s.blocks, s.regions, s.moving = make(map[pools.FileID]*fileBlocks), make(map[pools.RegionID]pools.RegionRecord),
+		make(map[cluster.ObjectID]bool)
+	damage := func(err error) {
+		s.damaged = true
+		in.failed(filepath.Dir(s.abs), s.abs, "service", err)
+	}
+	var err error
+	s.found, err = store.Inspect(in.ctx, s.fs, s.dir, func(r *redolog.Record) error {
+		err := store.DumpBatch(r, func(key, value []byte, deleted bool) {
+			if deleted {
+				s.overlay[string(key)] = nil
+			} else {
+				s.overlay[string(key)] = append([]byte{}, value...)
+			}
+		})
+		if err != nil {
+			damage(err)
+		}
+		return nil
+	}, damage)
+	if err != nil {
+		if !errors.Is(err, fs.ErrNotExist) {
+			damage(err)
+		}
+		return &s.found
+	}
+	if s.found.Manifest == nil {
+		return &s.found
+	}
+	in.owners(s)
+	if s.id.Type() == cluster.TypeObject {
+		in.payloads(s, damage)
+	}
+	in.entries(s, damage)
+	if !s.damaged { // order, bounds and counts
+		if _, err := btree.Inspect(in.ctx, s.fs, s.dir, s.found.Root); err != nil {
+			damage(err)
+		}
+	}
+	if !s.damaged && s.id.Type() == cluster.TypeObject {
+		in.regionRecords(s, damage)
+	}
+	return &s.found
+}
+
+// owners checks that each generation with an owner file has a manifest, which was durable before.
+func (in *inspector) owners(s *service) {
+	gens, _ := filepath.Glob(filepath.Join(s.abs, fsbackend.GenDir, "*", fsbackend.OwnerName))
+	for _, name := range gens {
+		manifest := filepath.Join(filepath.Dir(name), fsbackend.ManifestName)
+		if _, err := os.Stat(manifest); errors.Is(err, fs.ErrNotExist) {
+			in.damage(manifest, 0, "manifest", "a file: its generation has answered", "none")
+		}
+	}
+}
+
+// payloads notes the objects whose payload is not in their blocks yet.
+func (in *inspector) payloads(s *service, damage func(error)) {
+	from, to := objserver.PayloadRange()
+	note := func(key, value []byte) {
+		var d objserver.Decoder
+		if bytes.Compare(key, from) < 0 || bytes.Compare(key, to) >= 0 {
+			return
+		}
+		if r, err := d.Decode(key, value); err == nil && r.Payload {
+			s.moving[r.Object] = true
+		}
+	}
+	for k, v := range s.overlay {
+		if v != nil {
+			note([]byte(k), v)
+		}
+	}
+	err := btree.Walk(in.ctx, s.fs, s.dir, s.found.Root, from, to,
+		btree.Pages{Page: func(p btree.PageInfo, list []btree.PageEntry) error {
+			for _, e := range list {
+				if _, changed := s.overlay[string(e.Key)]; p.Level == 0 && !changed {
+					note(e.Key, e.Value)
+				}
+			}
+			return nil
+		}})
+	if err != nil {
+		damage(err)
+	}
+}
+
+// entries decodes every entry of the service: those of the tree, and those above it.
+func (in *inspector) entries(s *service, damage func(error)) {
+	err := in.eachEntry(s, damage, func(abs string, off int64, key, value []byte) {
+		in.Items++
+		var err error
+		switch s.id.Type() {
+		case cluster.TypeName:
+			err = nameserver.Verify(key, value)
+		case cluster.TypeObject:
+			var r objserver.Record
+			if r, err = s.decoder.Decode(key, value); err == nil {
+				err = s.take(r)
+			}
+		}
+		if err != nil {
+			s.damaged = true
+			in.refused(abs, off, fmt.Sprintf("value of key %q", key), "a record of its table", err)
+		}
+	})
+	if err != nil {
+		damage(err)
+	}
+}
+
+// eachEntry calls fn for every entry of the service, with the place where it is: first those of the
+// tree in the order of their keys, and then those above it.
+func (in *inspector) eachEntry(s *service, damage func(error),
+	fn func(abs string, off int64, key, value []byte)) error {
+	treeFile := func(id btree.PageID) string {
+		return filepath.Join(s.abs, fsbackend.GenDir, fsbackend.GenerationName(id.Generation()),
+			fmt.Sprintf("tree-%03d", id.File()))
+	}
+	err := btree.Walk(in.ctx, s.fs, s.dir, s.found.Root, nil, nil, btree.Pages{Damage: damage, Reach: s.reached.add,
+		Page: func(p btree.PageInfo, list []btree.PageEntry) error {
+			if p.Level > 0 {
+				return nil
+			}
+			abs := treeFile(p.ID)
+			for _, e := range list {
+				if _, changed := s.overlay[string(e.Key)]; !changed && (e.Value != nil || e.Overflow == 0) {
+					fn(abs, p.ID.Offset(), e.Key, e.Value)
+				}
+			}
+			return nil
+		}})
+	if err != nil {
+		return err
+	}
+	for _, k := range slices.Sorted(maps.Keys(s.overlay)) {
+		if v := s.overlay[k]; v != nil {
+			fn(s.abs, 0, []byte(k), v)
+		}
+	}
+	return nil
+}
+
+// take notes the facts about blocks in a record of an object server.
+func (s *service) take(r objserver.Record) error {
+	if r.Region != nil {
+		s.regions[*r.Region] = pools.RegionRecord{Objects: r.InUse.Objects, LiveBytes: r.InUse.LiveBytes,
+			Mask: bytes.Clone(r.InUse.Mask)}
+	}
+	for _, b := range r.Blocks {
+		if b.Addr.Block >= pools.MaxFileBlocks {
+			return fmt.Errorf("block %v is beyond the end of any file", b.Addr)
+		}
+		if s.blocks[b.Addr.FileID] == nil {
+			s.blocks[b.Addr.FileID] = &fileBlocks{}
+		}
+		if !s.blocks[b.Addr.FileID].add(b.Addr.Block, r.Object, s.moving[r.Object]) {
+			return fmt.Errorf("block %v belongs to another object, too", b.Addr)
+		}
+	}
+	return nil
+}
+
+// regionRecords compares the masks of blocks in use with the objects' blocks.
+func (in *inspector) regionRecords(s *service, damage func(error)) {
+	used := make(map[pools.RegionID]int)
+	for id, blocks := range s.blocks {
+		name := id.Name(s.dir)
+		abs := filepath.Join(filepath.Dir(s.abs), name)
+		b, err := readStart(abs, pools.SystemBytes)
+		if err != nil {
+			in.refused(abs, 0, "pool file", "a file with blocks in use", err)
+			continue
+		}
+		sys, err := pools.DecodeSystem(b)
+		if err != nil {
+			continue // the check of that file reports it
+		}
+		for i := range uint32(len(blocks.used) * 64) {
+			if !blocks.used.has(i) {
+				continue
+			}
+			region := pools.RegionID{FileID: id, Region: i / sys.Geometry.BlocksPerRegion}
+			used[region]++
+			if r, ok := s.regions[region]; !ok || !r.Has(i%sys.Geometry.BlocksPerRegion) {
+				in.damage(abs, sys.Geometry.HeaderOffset(id.Pool, i), fmt.Sprintf("block %d", i),
+					"a region record that has it in use", "none: it could be given to another object")
+			}
+		}
+		for n := range sys.Geometry.Regions {
+			region := pools.RegionID{FileID: id, Region: n}
+			if r, ok := s.regions[region]; ok && used[region] != r.Used() {
+				in.damage(abs, 0, fmt.Sprintf("region %d", region.Region),
+					fmt.Sprintf("%d blocks in use, as objects say", used[region]),
+					fmt.Sprintf("%d in its record", r.Used()))
+			}
+		}
+	}
+	for region, r := range s.regions {
+		if s.blocks[region.FileID] == nil {
+			damage(fmt.Errorf("region %d of %v has %d blocks in use, no object has one", region.Region, region.FileID,
+				r.Used()))
+		}
+	}
+}

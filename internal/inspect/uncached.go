@@ -1,0 +1,92 @@
+package inspect
+
+import (
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"ostor/fsbackend"
+)
+
+// Inspection reads around the page cache. The services may run on other hosts, and there
+//
+//   - a cached read can hang for ever: ceph-fuse 16 keeps a page locked while it reads it, and when
+//     the file is written on another host it waits for that page before it answers the read;
+//   - a cached read can be old.
+
+// openDir returns the files below a directory, for reading only.
+func openDir(path string) (*uncachedFS, error) {
+	osfs, err := fsbackend.NewOS(path)
+	if err != nil {
+		return nil, err
+	}
+	return &uncachedFS{osfs}, nil
+}
+
+type uncachedFS struct {
+	fsbackend.FS
+}
+
+// Close gives the descriptor of the directory back.
+func (u *uncachedFS) Close() error { return u.FS.(io.Closer).Close() }
+
+// OpenRead opens a file whose reads go around the cache.
+func (u *uncachedFS) OpenRead(name string) (fsbackend.File, error) {
+	f, err := u.FS.OpenRead(name)
+	if err != nil {
+		return nil, err
+	}
+	return &uncachedFile{File: f, next: -1}, nil
+}
+
+// sequentialBytes are read at once when a read goes on where the last one ended.
+const sequentialBytes = 256 << 10
+
+// uncachedFile keeps the last piece that it has read. Safe for concurrent use.
+type uncachedFile struct {
+	fsbackend.File
+
+	mu   sync.Mutex
+	have []byte
+	at   int64 // where have begins in the file
+	next int64 // where the last ReadAt ended
+}
+
+// inspectedBytes counts what was read from all files.
+var inspectedBytes atomic.Int64
+
+// ReadUncachedAt counts the bytes.
+func (f *uncachedFile) ReadUncachedAt(p []byte, off int64) (n int, err error) {
+	n, err = f.File.ReadUncachedAt(p, off)
+	inspectedBytes.Add(int64(n))
+	return n, err
+}
+
+func (f *uncachedFile) ReadAt(p []byte, off int64) (n int, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for n < len(p) && err == nil {
+		at := off + int64(n)
+		if at < f.at || at >= f.at+int64(len(f.have)) {
+			if err = f.fill(at, len(p)-n); len(f.have) == 0 {
+				return n, err
+			}
+			err = nil // an error behind the bytes is for the next call
+		}
+		n += copy(p[n:], f.have[at-f.at:])
+	}
+	f.next = off + int64(n)
+	return n, nil
+}
+
+// fill reads the piece that begins at off.
+func (f *uncachedFile) fill(off int64, want int) error {
+	if off == f.next {
+		want = max(want, sequentialBytes)
+	}
+	f.at, f.have = off, slices.Grow(f.have[:0], want)[:want]
+	n, err := f.ReadUncachedAt(f.have, off)
+	f.have = f.have[:n]
+	return err
+}

@@ -1,0 +1,56 @@
+package inspect
+
+import (
+	"bytes"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// TestUncachedReads compares reads around the page cache with the file's bytes, at places of all
+// kinds.
+func TestUncachedReads(t *testing.T) {
+	t.Parallel()
+	dir, rng := t.TempDir(), rand.New(rand.NewPCG(1, 2))
+	want := make([]byte, 3*sequentialBytes+777)
+	for i := range want {
+		want[i] = byte(rng.Uint32())
+	}
+	if err := os.WriteFile(filepath.Join(dir, "f"), want, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	fs, err := openDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := fs.OpenRead("f")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if _, ok := f.(*uncachedFile); !ok {
+		t.Fatalf("the file system of %s has no reads around the cache", dir)
+	}
+	check := func(off, n int) {
+		t.Helper()
+		p := make([]byte, n)
+		k, err := f.ReadAt(p, int64(off))
+		left := want[min(off, len(want)):]
+		if wantErr := len(left) < n; k != min(n, len(left)) || !bytes.Equal(p[:k], left[:k]) ||
+			wantErr != (err == io.EOF) || !wantErr && err != nil {
+			t.Errorf("%d bytes at %d: got %d, %v", n, off, k, err)
+		}
+	}
+	for _, at := range [][2]int{{0, 1}, {0, len(want)}, {0, len(want) + 1}, {len(want) - 1, 1}, {len(want), 1},
+		{len(want) + 5000, 10}, {4095, 2}} {
+		check(at[0], at[1])
+	}
+	for off := 0; off < len(want); off += 10000 { // in order, as logs are read
+		check(off, 10000)
+	}
+	for range 500 {
+		check(rng.IntN(len(want)+10), 1+rng.IntN(1<<rng.IntN(20)))
+	}
+}

@@ -1,0 +1,199 @@
+package maintain
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"ostor/discovery"
+	"ostor/discovery/configuration"
+	"ostor/discovery/removal"
+	"ostor/fsbackend/lease"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Removal says which server RemoveService removes, and what may be lost with it.
+type Removal struct {
+	Service       cluster.ServiceID // a name server or an object server
+	MaxLoss       int64             // so many objects may be lost; -1 = none, and the server must answer
+	DeleteOrphans bool              // also delete objects without a name
+	Profile       lease.Profile     // of the server's lease
+
+	Progress func(string)
+	Moving   func(removal.Progress) // called while the objects of an object server move
+	Moved    func(removal.Progress) // called when the moves have ended, also after an error
+}
+
+// RemoveService moves what a server has to the others, removes the server from its volume and from
+// the configuration, waits until it has stopped, and deletes its files.
+func (c *Cluster) RemoveService(ctx context.Context, r Removal) (p removal.Progress, err error) {
+	id := r.Service
+	volume, left, err := c.findService(id)
+	switch {
+	case err != nil || left:
+	case id.Type() == cluster.TypeName:
+		err = c.RemoveName(ctx, volume, id, r.Progress)
+	default:
+		p, err = c.emptyObjectServer(ctx, volume, r)
+	}
+	if err != nil {
+		return p, err
+	}
+	if err := c.leaveConfiguration(ctx, volume); err != nil {
+		return p, fault.Wrap(fault.KindOf(err), err,
+			"service %s has left its volume, but not the configuration; run the same command again", id)
+	}
+	r.Progress(fmt.Sprintf("waiting until service %s has stopped, then deleting its files", id))
+	stopping := c.stopping(id, r.Profile)
+	if !r.DeleteOrphans {
+		if err := c.checkOrphans(ctx, id, stopping); err != nil {
+			return p, err
+		}
+	}
+	if err := removal.DeleteFiles(ctx, c.FS, volume, id, stopping); err != nil {
+		return p, fault.Wrap(fault.KindOf(err), err,
+			"service %s has left its volume, but its files are not deleted yet; run the same command again", id)
+	}
+	return p, nil
+}
+
+// CancelRemoval keeps a server whose removal has not finished. It returns the server's volume.
+func (c *Cluster) CancelRemoval(ctx context.Context, id cluster.ServiceID) (volume cluster.ServiceID, err error) {
+	volume, left, err := c.findService(id)
+	switch {
+	case err != nil:
+		return 0, err
+	case left:
+		return 0, fault.New(fault.NotFound, "service %s was removed from volume %s: it is too late to cancel",
+			id, volume)
+	case id.Type() == cluster.TypeName:
+		return volume, discovery.KeepName(c.FS, volume, id)
+	}
+	t, err := c.topology(volume)
+	if err != nil {
+		return 0, err
+	}
+	return volume, errors.Join(removal.Cancel(ctx, c.FS, t, id), t.Close())
+}
+
+// findService returns the volume of a service. left reports that the service was removed from it.
+func (c *Cluster) findService(id cluster.ServiceID) (volume cluster.ServiceID, left bool, err error) {
+	if volume, err = discovery.LeftVolume(c.FS, id); fault.KindOf(err) != fault.NotFound {
+		return volume, err == nil, err
+	}
+	all, err := discovery.Volumes(c.FS)
+	if err != nil {
+		return 0, false, err
+	}
+	var damaged error // a volume that cannot be read can have the service
+	for _, of := range all {
+		v, err := discovery.LoadVolume(c.FS, of)
+		if err != nil {
+			damaged = err
+		} else if slices.Contains(v.Objects(), id) || slices.Contains(v.Names, id) {
+			return of, false, nil
+		}
+	}
+	if volume, err = discovery.VolumeOf(c.FS, id); err == nil {
+		return volume, false, nil
+	}
+	return 0, false, errors.Join(fault.New(fault.NotFound, "no volume in %s has a service %s", c.Path, id), damaged)
+}
+
+// emptyObjectServer moves the objects of a server to others, and removes it from its volume.
+func (c *Cluster) emptyObjectServer(ctx context.Context, volume cluster.ServiceID, r Removal) (
+	p removal.Progress, err error) {
+	t, err := c.topology(volume)
+	if err != nil {
+		return p, err
+	}
+	defer func() { err = errors.Join(err, t.Close()) }()
+	p, err = removal.Server(ctx, removal.Options{FS: c.FS, Topology: t, Server: r.Service,
+		AcceptLoss: r.MaxLoss >= 0, MaxLoss: r.MaxLoss, Report: r.Moving})
+	if fault.KindOf(err) == fault.Exists { // another command has done it
+		return p, nil
+	}
+	r.Moved(p)
+	return p, err
+}
+
+func (c *Cluster) topology(volume cluster.ServiceID) (*discovery.Topology, error) {
+	v, err := discovery.LoadVolume(c.FS, volume)
+	if err != nil {
+		return nil, err
+	}
+	return c.Servers.Topology(v)
+}
+
+// leaveConfiguration gives the volume in the configuration the services that its descriptor has,
+// if the cluster has a configuration. Others may change the list at the same time,
+// from an older descriptor or state. So it looks again after each change.
+func (c *Cluster) leaveConfiguration(ctx context.Context, volume cluster.ServiceID) error {
+	if _, err := discovery.LoadConfiguration(c.FS); fault.KindOf(err) == fault.NotFound {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	s, err := c.Configuration.State(ctx)
+	for err == nil {
+		known, found := s.Volume(volume)
+		if !found {
+			return nil
+		}
+		v, verr := discovery.LoadVolume(c.FS, volume)
+		if verr != nil {
+			return verr
+		}
+		services := slices.Concat(v.Names, v.Objects())
+		if slices.Equal(known.Services, services) {
+			return nil
+		}
+		known.Services = services
+		if _, err = c.Configuration.Change(ctx, &configuration.Change{AddVolume: &known}); err == nil {
+			s, err = c.Configuration.State(ctx)
+		}
+	}
+	return err
+}
+
+// checkOrphans returns an error if the stopped server has objects without a name. Nobody else looks
+// at them before they are deleted.
+func (c *Cluster) checkOrphans(ctx context.Context, id cluster.ServiceID, stopping removal.Stopping) error {
+	const limit = 1_000_000
+	if id.Type() == cluster.TypeName || removal.Deleting(c.FS, id) {
+		return nil
+	}
+	if err := stopping.Await(ctx, c.FS, id); err != nil {
+		return err
+	}
+	n, err := c.Servers.LeftObjects(ctx, id, limit)
+	if err != nil {
+		return fault.Wrap(fault.KindOf(err), err,
+			"cannot find out whether service %s has objects without a name; to delete its files all the same, "+
+				"add --delete-orphans", id)
+	}
+	if n > 0 {
+		return fault.New(fault.Precondition, "service %s has left its volume, but has %d objects without a name "+
+			"(at most %d are counted). They can be the last copies of objects whose names are lost. Its files stay "+
+			"in %s/%s. To delete them, add --delete-orphans", id, n, limit, c.Path, discovery.ServiceDir(id))
+	}
+	return nil
+}
+
+// stopping says how to find out that a removed service has stopped.
+func (c *Cluster) stopping(id cluster.ServiceID, profile lease.Profile) removal.Stopping {
+	return removal.Stopping{Dead: 2 * profile.Wait(),
+		Answers: func(ctx context.Context) bool { return c.answers(ctx, id) }}
+}
+
+// answers reports whether a service runs.
+func (c *Cluster) answers(ctx context.Context, id cluster.ServiceID) bool {
+	if id.Type() == cluster.TypeName {
+		server, err := c.Servers.DialName(ctx, id)
+		return err == nil && server.Close() == nil
+	}
+	server, err := c.Servers.DialObject(ctx, id)
+	return err == nil && server.Close() == nil
+}

@@ -1,0 +1,152 @@
+package maintain
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/pause"
+)
+
+const (
+	movePoll = 250 * time.Millisecond
+	// How long a name server may be away before a change gives up. Another host needs 31 s to take
+	// a service over.
+	namePatience = 90 * time.Second
+)
+
+// MoveSlots moves slots to another name server, and returns when the descriptor of the volume shows
+// it. The move continues when ctx ends. It tells progress, in one line each, what happens.
+func (c *Cluster) MoveSlots(ctx context.Context, volume cluster.ServiceID, m discovery.SlotMove,
+	progress func(string)) (cluster.SlotStatus, error) {
+	if _, err := c.SlotStatus(ctx, m.To); err != nil { // the move would wait for it
+		return cluster.SlotStatus{}, err
+	}
+	_, err := OnName(ctx, c.Servers, m.From, func(ctx context.Context, s cluster.SlotMover) (struct{}, error) {
+		return struct{}{}, s.MoveSlots(ctx, m.Slots, m.To)
+	})
+	if err != nil {
+		return cluster.SlotStatus{}, err
+	}
+	st, err := c.awaitMove(ctx, m.From, progress)
+	ended := time.Now()
+	for tell := WithoutRepeats(progress); err == nil; {
+		var v discovery.Volume
+		if v, err = discovery.LoadVolume(c.FS, volume); err != nil {
+			break
+		}
+		left := v.KeySlotsOf(m.From)
+		if !left.Overlaps(&m.Slots) {
+			break
+		}
+		waiting := fmt.Sprintf("waiting until %s publishes its new slots", m.To)
+		receiver, _ := c.SlotStatus(ctx, m.To) // only for the reason
+		if receiver.Error != "" {
+			waiting += ": " + receiver.Error
+		}
+		switch late := time.Since(ended) > namePatience; {
+		case late && receiver.Error != "" && !v.IsLeaving(m.To):
+			return st, fault.New(fault.Unavailable, "name server %s has not published its new slots, and goes on "+
+				"trying: %s", m.To, receiver.Error)
+		case late || v.IsLeaving(m.To):
+			return st, fault.New(fault.Busy, "the move to name server %s was given up", m.To)
+		}
+		tell(waiting)
+		err = pause.For(ctx, movePoll)
+	}
+	return st, err
+}
+
+// awaitMove waits until a name server moves no slots.
+func (c *Cluster) awaitMove(ctx context.Context, from cluster.ServiceID, progress func(string)) (
+	st cluster.SlotStatus, err error) {
+	for tell := WithoutRepeats(progress); ; {
+		st, err = c.SlotStatus(ctx, from)
+		if err == nil && st.Moving == 0 {
+			return st, nil
+		}
+		now := fmt.Sprintf("%s moves %d slots to %s: %d entries sent", from, st.Moving, st.To, st.Sent)
+		if err != nil {
+			now = fmt.Sprintf("waiting for name server %s: %v", from, err)
+		} else if st.Error != "" {
+			now += "; waiting: " + st.Error
+		}
+		tell(now)
+		if err := pause.For(ctx, movePoll); err != nil {
+			return st, err
+		}
+	}
+}
+
+// BalanceReport is the result of BalanceSlots.
+type BalanceReport struct {
+	Moves, Slots int
+	Longest      time.Duration // for which nobody answered for moved slots
+}
+
+// BalanceSlots moves slots until all name servers of a volume have about the same number, and
+// servers that leave have none. With a list of name servers, it only gives these their share. It
+// makes one move after the other, while clients work. After an interruption, the next call
+// continues.
+func (c *Cluster) BalanceSlots(ctx context.Context, volume cluster.ServiceID, only []cluster.ServiceID,
+	progress func(string)) (BalanceReport, error) {
+	return c.moveAll(ctx, volume, progress, func(m discovery.SlotMove) bool {
+		return len(only) == 0 || slices.Contains(only, m.To)
+	})
+}
+
+// moveAll makes the planned moves of a volume that are wanted.
+func (c *Cluster) moveAll(ctx context.Context, volume cluster.ServiceID, progress func(string),
+	wanted func(discovery.SlotMove) bool) (r BalanceReport, err error) {
+	began, tellWaiting := time.Now(), WithoutRepeats(progress)
+	for {
+		v, err := discovery.LoadVolume(c.FS, volume)
+		if err != nil {
+			return r, err
+		}
+		plan := slices.DeleteFunc(v.PlanSlots(), func(m discovery.SlotMove) bool { return !wanted(m) })
+		if len(plan) == 0 {
+			return r, nil
+		}
+		// A name server takes part in one move at a time, and may have begun one by itself. So the
+		// first move that is possible is made, and then there is a new plan.
+		var refused error
+		for _, m := range plan {
+			var st cluster.SlotStatus
+			if st, err = c.MoveSlots(ctx, volume, m, progress); err == nil {
+				progress(fmt.Sprintf("moved %d slots from %s to %s; they were closed for %s", m.Slots.Len(), m.From,
+					m.To, st.Pause.Round(time.Millisecond)))
+				r.Moves, r.Slots, r.Longest = r.Moves+1, r.Slots+m.Slots.Len(), max(r.Longest, st.Pause)
+				began = time.Now()
+				break
+			}
+			if ctx.Err() != nil {
+				return r, ctx.Err()
+			}
+			if refused == nil {
+				refused = err
+			}
+		}
+		if err == nil {
+			continue
+		}
+		switch fault.KindOf(refused) {
+		case fault.Busy: // another move runs, or a name server still removes what has moved away
+			began = time.Now()
+		case fault.Unavailable, fault.Invalid, fault.Precondition: // the plan may be out of date
+			if time.Since(began) > namePatience {
+				return r, refused
+			}
+		default:
+			return r, refused
+		}
+		tellWaiting(fmt.Sprintf("waiting: %v", refused))
+		if err := pause.For(ctx, time.Second); err != nil {
+			return r, err
+		}
+	}
+}

@@ -1,0 +1,59 @@
+package maintain
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// SlotServer is a name server in the list of slots.
+type SlotServer struct {
+	ID     cluster.ServiceID `json:"name_server"`
+	Slots  int               `json:"slots"`
+	Names  int64             `json:"entries"`
+	Moving int               `json:"moving"`
+	To     string            `json:"to,omitempty"`
+	Sent   int64             `json:"sent,omitempty"`
+	Error  string            `json:"error,omitempty"`
+}
+
+// ListSlots asks each name server of a volume for its slots. Servers that do not answer have an
+// Error.
+func (c *Cluster) ListSlots(ctx context.Context, v *discovery.Volume) (all []SlotServer) {
+	for _, id := range v.Names {
+		slots := v.KeySlotsOf(id)
+		s := SlotServer{ID: id, Slots: slots.Len()}
+		if st, err := c.SlotStatus(ctx, id); err != nil {
+			s.Error = err.Error()
+		} else if s.Names, s.Error = st.Names, st.Error; st.Moving > 0 {
+			s.Moving, s.To, s.Sent = st.Moving, st.To.String(), st.Sent
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// PlanMove chooses count slots of a name server for another one. 0 is half of its slots.
+func PlanMove(v *discovery.Volume, from, to cluster.ServiceID, count int) (m discovery.SlotMove, err error) {
+	if !slices.Contains(v.Names, to) || v.IsLeaving(to) {
+		return m, fault.New(fault.Invalid, "the volume has no name server %s, or it is being removed", to)
+	}
+	here := v.KeySlotsOf(from)
+	count = cmp.Or(count, (here.Len()+1)/2)
+	if count < 1 || count > here.Len() {
+		return m, fault.New(fault.Invalid, "name server %s has %d slots: --count must be 1 to %[2]d", from, here.Len())
+	}
+	// The last slots: most buckets have their slots next to each other.
+	var moved cluster.SlotSet
+	skip := here.Len() - count
+	for slot := range here.All() {
+		if skip--; skip < 0 {
+			moved.Add(slot)
+		}
+	}
+	return discovery.SlotMove{From: from, To: to, Slots: moved}, nil
+}

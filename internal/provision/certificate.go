@@ -1,0 +1,73 @@
+package provision
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"path/filepath"
+	"time"
+
+	"ostor/daemon"
+	"ostor/discovery/authority"
+	"ostor/discovery/configuration"
+	"ostor/internal/fault"
+	"ostor/internal/role"
+	"ostor/internal/typed"
+)
+
+// The names of the files of a certificate and its private key, as in Kubernetes secrets.
+const (
+	certificateFile = "tls.crt"
+	privateKeyFile  = "tls.key"
+	authorityFile   = "ca.crt"
+)
+
+// MakeCertificate writes a certificate for the addresses of a host, and its key, to a directory.
+// The directory from has the certificate and the key of the authority.
+func MakeCertificate(from string, addresses []string, to string) error {
+	issuer, err := typed.PEMFile(filepath.Join(from, certificateFile))
+	if err != nil {
+		return fault.Wrap(fault.Invalid, err, "--authority")
+	}
+	issuerKey, err := typed.PEMFile(filepath.Join(from, privateKeyFile))
+	if err != nil {
+		return fault.Wrap(fault.Invalid, err, "--authority")
+	}
+	key, public, err := authority.NewKey()
+	if err != nil {
+		return err
+	}
+	state := &configuration.State{Authority: configuration.Authority{Certificate: string(issuer)},
+		Secrets: &configuration.Secrets{AuthorityKey: string(issuerKey)}}
+	certificate, err := authority.Issue(state, public, role.Host, addresses[0], addresses, time.Now())
+	if err != nil {
+		return err
+	}
+	if err := checkCertificate(certificate, string(issuer)); err != nil {
+		return err
+	}
+	if err := daemon.MakeDir(to); err != nil {
+		return err
+	}
+	return errors.Join(
+		daemon.ReplaceFile(filepath.Join(to, privateKeyFile), []byte(key), 0o600),
+		daemon.ReplaceFile(filepath.Join(to, certificateFile), []byte(certificate), 0o644),
+		daemon.ReplaceFile(filepath.Join(to, authorityFile), issuer, 0o644))
+}
+
+// checkCertificate returns an error if other hosts would refuse the certificate.
+func checkCertificate(certificate, issuer string) error {
+	trusted, err := authority.Pool(issuer)
+	if err != nil {
+		return err
+	}
+	block, _ := pem.Decode([]byte(certificate))
+	c, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		return err
+	}
+	if _, err := c.Verify(x509.VerifyOptions{Roots: trusted}); err != nil {
+		return fault.Wrap(fault.Invalid, err, "--authority must have the certificate of an authority")
+	}
+	return nil
+}

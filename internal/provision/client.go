@@ -1,0 +1,146 @@
+// Package provision sets up a cluster of several hosts: replicas of the configuration service,
+// storages, hosts, volumes, storage classes and certificates.
+//
+// Most steps change the mount first and the configuration second. If such a step is interrupted,
+// the same call finds what the first one has made, and completes it.
+//
+// The package has no goroutines and no locks. A [Client] is for one goroutine.
+package provision
+
+import (
+	"context"
+	"fmt"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/discovery/cfgd"
+	"ostor/discovery/configuration"
+	"ostor/fsbackend"
+	"ostor/internal/fault"
+)
+
+// Client reaches the configuration service from this host. It connects anew for each call.
+type Client struct {
+	Address string // of a replica; "" = find one
+	Dir     string // of the replica on this host, which need not exist
+	// Password asks the user. It is called when this host has no certificate.
+	Password func(address string) (string, error)
+	// Warn gets errors that do not make a call fail.
+	Warn func(error)
+
+	secret string // the password, once the user has typed it
+	// stranger makes the client log in with the password, because this host can have the
+	// certificate of a former cluster.
+	stranger bool
+}
+
+// Change makes a change, and publishes it on the mounts of this host.
+func (c *Client) Change(ctx context.Context, change *configuration.Change) (*configuration.State, error) {
+	client, err := c.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s, err := client.Change(ctx, change)
+	if err == nil {
+		err = c.publish(ctx, s)
+	}
+	return s, err
+}
+
+// State returns the configuration.
+func (c *Client) State(ctx context.Context) (*configuration.State, error) {
+	client, err := c.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return client.State(ctx)
+}
+
+// connect returns a client for the configuration service. It logs in with the certificate of this
+// host, or with the password.
+func (c *Client) connect(ctx context.Context) (*cfgd.Client, error) {
+	client, err := c.newClient(ctx)
+	if err != nil || c.stranger {
+		return client, err
+	}
+	if _, err := cfgd.ReadReplica(c.Dir); err == nil {
+		if client.Security, err = cfgd.Credentials(c.Dir); err != nil {
+			return nil, err
+		}
+		return client, nil
+	}
+	local, err := daemon.LocalDir()
+	if err == nil {
+		client.Security, err = daemon.MemberTLS(local)
+	}
+	return client, err
+}
+
+// newClient returns a client without a certificate.
+func (c *Client) newClient(ctx context.Context) (*cfgd.Client, error) {
+	client := &cfgd.Client{}
+	if c.Address != "" {
+		client.Addresses = []string{cfgd.WithPort(c.Address)}
+	}
+	if r, err := cfgd.ReadReplica(c.Dir); err == nil {
+		client.Addresses = append(client.Addresses, r.Address)
+	}
+	if c.Address == "" {
+		found, err := publishedAddresses(ctx)
+		if err != nil {
+			return nil, err
+		}
+		client.Addresses = append(client.Addresses, found...)
+	}
+	if len(client.Addresses) == 0 {
+		return nil, fault.New(fault.NotFound, "cannot find the configuration service: no mounted file system has its "+
+			"address; name it with -n")
+	}
+	client.Password = func() (_ string, err error) {
+		if c.secret == "" {
+			c.secret, err = c.Password(client.Addresses[0])
+		}
+		return c.secret, err
+	}
+	return client, nil
+}
+
+// publishedAddresses returns the addresses of replicas that the mounts of this host name.
+func publishedAddresses(ctx context.Context) (list []string, err error) {
+	mounted, err := daemon.FindStorages(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range mounted {
+		list = append(list, cfgd.WithPort(m.Service))
+		fsys, err := fsbackend.NewOS(m.Path)
+		if err != nil {
+			continue
+		}
+		if s, err := discovery.LoadConfiguration(fsys); err == nil {
+			for _, r := range s.Replicas {
+				list = append(list, r.Address)
+			}
+		}
+	}
+	return list, nil
+}
+
+// publish writes the configuration to the mounts of this host. The replicas do that too, but
+// perhaps later. The change is made already, so an error is only a warning. It returns an error
+// when the change was made by replicas that count as lost.
+func (c *Client) publish(ctx context.Context, s *configuration.State) error {
+	newest, err := daemon.PublishConfiguration(ctx, s)
+	if newest != nil && newest.Rebuilds() > s.Rebuilds() {
+		return fault.New(
+			fault.Precondition,
+			"the change has no effect: it was made by lost replicas that have returned. "+
+				"Name a replica of the service that counts with -n: %s",
+			newest.Replicas[0].Address,
+		)
+	}
+	if err != nil {
+		c.Warn(fmt.Errorf("the change is made, but this host cannot publish it yet: %w", err))
+	}
+	return nil
+}

@@ -1,0 +1,124 @@
+package provision
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+
+	"ostor/daemon"
+	"ostor/discovery/configuration"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// NewHost describes this host for AddHost. Empty fields get defaults.
+type NewHost struct {
+	Name    string
+	Roles   []string
+	Address string // of the agent, with or without a port
+	Storage string // the ostor directory
+}
+
+// ErrSeveralStorages says that AddHost needs NewHost.Storage.
+var ErrSeveralStorages = fault.New(fault.Invalid, "this host mounts several storages")
+
+// AddHost adds this host to the cluster, or changes its entry. It stores the host's certificate in
+// the host-local directory. It logs in with the password.
+func (c *Client) AddHost(ctx context.Context, local daemon.Config, n NewHost) (h configuration.Host, err error) {
+	host, err := daemon.OpenHost(local)
+	if err != nil {
+		return h, err
+	}
+	c.stranger = true
+	client, err := c.connect(ctx)
+	if err != nil {
+		return h, err
+	}
+	h = configuration.Host{ID: host.ID, Name: n.Name, Roles: n.Roles}
+	if h.Name == "" {
+		if h.Name, err = os.Hostname(); err != nil {
+			return h, err
+		}
+	}
+	if h.Address, err = agentAddress(n.Address, client.Addresses[0]); err != nil {
+		return h, err
+	}
+	storage, err := storageHere(ctx, n.Storage)
+	if err != nil {
+		return h, err
+	}
+	h.Storage = storage.URI
+	key, state, err := client.AddHost(ctx, h)
+	if err != nil {
+		return h, err
+	}
+	member := daemon.Membership{Name: h.Name, Address: h.Address, Mount: storage.Path}
+	if err := daemon.WriteMembership(local.Local, member, key); err != nil {
+		return h, err
+	}
+	return h, c.publish(ctx, state)
+}
+
+// agentPort is the port of the agents.
+const agentPort = "2530"
+
+// agentAddress returns the address of this host's agent.
+func agentAddress(chosen, service string) (string, error) {
+	if chosen == "" { // connecting a UDP socket sends nothing
+		c, err := net.Dial("udp", service)
+		if err != nil {
+			return "", fault.Wrap(fault.Unavailable, err, "cannot find the address of this host; name it with -H")
+		}
+		defer func() { _ = c.Close() }()
+		if chosen, _, err = net.SplitHostPort(c.LocalAddr().String()); err != nil {
+			return "", err
+		}
+	}
+	if _, _, err := net.SplitHostPort(chosen); err == nil {
+		return chosen, nil
+	}
+	return net.JoinHostPort(chosen, agentPort), nil
+}
+
+// storageHere returns the storage that this host mounts.
+func storageHere(ctx context.Context, path string) (s daemon.MountedStorage, err error) {
+	if path != "" {
+		return daemon.OpenStorage(path)
+	}
+	mounted, err := daemon.FindStorages(ctx)
+	mounted = slices.CompactFunc(mounted, func(a, b daemon.MountedStorage) bool { return a.URI == b.URI })
+	switch {
+	case err != nil:
+		return s, err
+	case len(mounted) == 1:
+		return mounted[0], nil
+	case len(mounted) > 1:
+		paths := make([]string, len(mounted))
+		for i, m := range mounted {
+			paths[i] = m.Path
+		}
+		return s, fmt.Errorf("%w: choose one with -s: %s", ErrSeveralStorages, strings.Join(paths, ", "))
+	}
+	return s, fault.New(fault.NotFound,
+		"this host mounts no storage of the cluster: mount it first, or prepare it with ostor-ctl init-storage")
+}
+
+// FindHost returns a host by its id or its name.
+func (c *Client) FindHost(ctx context.Context, text string) (h configuration.Host, err error) {
+	s, err := c.State(ctx)
+	if err != nil {
+		return h, err
+	}
+	id, _ := cluster.ParseID(text)
+	at := slices.IndexFunc(
+		s.Hosts,
+		func(h configuration.Host) bool { return h.Name == text || uint64(h.ID) == id && id != 0 },
+	)
+	if at < 0 {
+		return h, fault.New(fault.NotFound, "there is no host %s: ostor-ctl get-config shows the hosts", text)
+	}
+	return s.Hosts[at], nil
+}

@@ -1,0 +1,168 @@
+package provision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/discovery/cfgd"
+	"ostor/discovery/configuration"
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// ReplicaHere returns the replica that this host gets at an address.
+func ReplicaHere(c daemon.Config, address string) (r configuration.Replica, err error) {
+	host, err := daemon.OpenHost(c)
+	if err != nil {
+		return r, err
+	}
+	return configuration.Replica{Host: host.ID, Address: cfgd.WithPort(address)}, nil
+}
+
+// Create makes the configuration of a new cluster in dir, with self as its only replica. It asks
+// for the new password only when dir can be used.
+func Create(dir string, self configuration.Replica, newPassword func() (string, error)) error {
+	if err := errors.Join(cfgd.CheckFree(dir), checkLocalDisk(dir)); err != nil {
+		return err
+	}
+	password, err := newPassword()
+	if err != nil {
+		return err
+	}
+	if err := cfgd.Create(dir, self, password); err != nil {
+		return err
+	}
+	return fsbackend.InheritOwner(dir)
+}
+
+// Join adds the replica self, in the directory c.Dir. It logs in with the password.
+func (c *Client) Join(ctx context.Context, self configuration.Replica) (*configuration.State, error) {
+	if err := checkLocalDisk(c.Dir); err != nil {
+		return nil, err
+	}
+	c.stranger = true
+	client, err := c.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s, err := client.Join(ctx, c.Dir, self)
+	if err != nil {
+		return nil, err
+	}
+	return s, fsbackend.InheritOwner(c.Dir)
+}
+
+// checkLocalDisk refuses a directory on a cluster file system. The configuration service must work
+// when that is down, and its database maps files into memory, which is not safe there.
+func checkLocalDisk(dir string) error {
+	for ; ; dir = filepath.Dir(dir) {
+		if _, err := os.Stat(dir); err == nil || dir == filepath.Dir(dir) {
+			break
+		}
+	}
+	if scheme := daemon.SchemeOf(dir); scheme != "file" {
+		return fault.New(
+			fault.Invalid,
+			"%s is on a cluster file system (%s): choose a directory on a disk of this host",
+			dir,
+			scheme,
+		)
+	}
+	return nil
+}
+
+// RemoveReplica removes the replica of a host, by its id or its address.
+func (c *Client) RemoveReplica(ctx context.Context, host string) (r configuration.Replica, err error) {
+	s, err := c.State(ctx)
+	if err != nil {
+		return r, err
+	}
+	id, _ := cluster.ParseID(host)
+	at := slices.IndexFunc(s.Replicas, func(r configuration.Replica) bool {
+		return r.Address == cfgd.WithPort(host) || uint64(r.Host) == id && id != 0
+	})
+	if at < 0 {
+		return r, fault.New(fault.NotFound, "%s has no replica of the configuration", host)
+	}
+	r = s.Replicas[at]
+	_, err = c.Change(ctx, &configuration.Change{RemoveReplica: &r.Host})
+	return r, err
+}
+
+// RebuildOptions are for Rebuild.
+type RebuildOptions struct {
+	Dir        string                // of this host's replica
+	Self       configuration.Replica // only if Dir has no replica
+	Storage    string                // an ostor directory that is not found among the mounts; "" = none
+	Incomplete bool                  // continue although some storages cannot be read
+	Password   func() (string, error)
+	Warn       func(error)
+}
+
+// Rebuild makes a configuration service with one replica, on this host, after most replicas were
+// lost. It continues with the newest configuration in the replica and on the mounts.
+func Rebuild(ctx context.Context, o RebuildOptions) error {
+	published, err := newestPublished(ctx, o.Storage)
+	if err != nil {
+		return err
+	}
+	published.Incomplete = o.Incomplete
+	s, err := cfgd.Rebuild(o.Dir, o.Self, published, o.Password)
+	if err == nil {
+		err = fsbackend.InheritOwner(o.Dir)
+	}
+	if err != nil {
+		return err
+	}
+	newest, err := daemon.PublishConfiguration(ctx, s)
+	switch {
+	case newest != nil && newest.Replicas[0] != s.Replicas[0]:
+		return fault.New(
+			fault.Exists,
+			"another host has made the service again at the same time, with the address %s: "+
+				"remove %s, and run ostor-ctl join here",
+			newest.Replicas[0].Address,
+			o.Dir,
+		)
+	case err != nil:
+		o.Warn(fmt.Errorf("the configuration is not published yet: %w", err))
+	}
+	return nil
+}
+
+// newestPublished returns the newest configuration on the mounts of this host.
+func newestPublished(ctx context.Context, storage string) (p cfgd.Published, err error) {
+	mounted, err := daemon.FindStorages(ctx)
+	if err != nil {
+		return p, err
+	}
+	if storage != "" {
+		m, err := daemon.OpenStorage(storage)
+		if err != nil {
+			return p, err
+		}
+		mounted = append(mounted, m)
+	}
+	for _, m := range mounted {
+		fsys, err := fsbackend.NewOS(m.Path)
+		if err != nil {
+			continue
+		}
+		s, err := discovery.LoadConfiguration(fsys)
+		if err != nil {
+			continue // Rebuild says which storages are missing
+		}
+		p.Storages = append(p.Storages, m.URI)
+		if p.State == nil || s.Epoch > p.State.Epoch {
+			p.State = s
+		}
+	}
+	return p, nil
+}

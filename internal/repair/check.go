@@ -1,0 +1,120 @@
+package repair
+
+import (
+	"context"
+	"errors"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/fsck"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/progress"
+	"ostor/internal/rpc"
+	"ostor/nameserver"
+	"ostor/objserver"
+)
+
+// CheckVolume runs fsck on the stopped volume o.Volume. o says what to check and repair;
+// CheckVolume adds the files, the leases and the progress. It returns fault.Corrupt if problems
+// remain. The summary is nil if the check did not end, because its counts would look like a result.
+func CheckVolume(ctx context.Context, e *daemon.Env, o fsck.Options, bar *progress.Bar, found func(fsck.Problem)) (
+	summary *fsck.Summary, err error) {
+	counted := *e
+	var read *fsbackend.Counters
+	counted.FS, read = fsbackend.Count(e.FS)
+	bar.Follow(read.ReadBytes.Load)
+	o.Progress = bar.Title
+	o.Reading = func(bytes int64) {
+		if bytes > 0 {
+			bytes += read.ReadBytes.Load()
+		}
+		bar.SetTotal(bytes, bytes > 0)
+	}
+	err = withVolume(ctx, &counted, o, func(o fsck.Options) error {
+		s, err := fsck.Run(ctx, o, found)
+		if err != nil {
+			return err
+		}
+		summary = &s
+		if left := s.Problems - s.Repaired; left > 0 {
+			return fault.New(fault.Corrupt, "%d problems remain", left)
+		}
+		return counted.TrustCopies(o.Volume)
+	})
+	return summary, err
+}
+
+// FindMoved follows the restore of the name server id, or of all in its volume. It gives the names
+// the objects that have moved since the backup. All services of the volume must be stopped.
+func FindMoved(ctx context.Context, e *daemon.Env, id cluster.ServiceID, step func(string)) (
+	found fsck.Found, err error) {
+	volume, err := discovery.VolumeOf(e.FS, id)
+	if err != nil {
+		return found, err
+	}
+	v, err := discovery.LoadVolume(e.FS, volume)
+	if err != nil {
+		return found, err
+	}
+	polite := *e
+	polite.Config.Takeover = false // it was meant for the restored servers: the others may still run
+	err = withVolume(ctx, &polite, fsck.Options{Volume: v, Progress: step}, func(o fsck.Options) (err error) {
+		found, err = fsck.FindMoved(ctx, o)
+		return err
+	})
+	if err == nil && !found.Complete {
+		err = errors.New("a service is damaged, or its files are lost")
+	}
+	return found, err
+}
+
+// withVolume owns all services of o.Volume, and calls fn with options that can open them.
+func withVolume(ctx context.Context, e *daemon.Env, o fsck.Options, fn func(fsck.Options) error) (err error) {
+	if err := e.OwnAll(ctx, append(o.Volume.Objects(), o.Volume.Names...)); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, e.DropOwned(ctx)) }()
+	o.FS, o.Logger, o.ObjectKey = e.FS, e.Log, e.ObjectKey()
+	o.Own = func(ctx context.Context, id cluster.ServiceID) (fsck.Owner, error) { return e.Own(ctx, id) }
+	return fn(o)
+}
+
+// CheckService lets a running service check itself, or opens the files of a stopped one.
+func CheckService(ctx context.Context, e *daemon.Env, id cluster.ServiceID) (
+	problems []string, running bool, err error) {
+	dial := func(ctx context.Context, id cluster.ServiceID) (checker, error) { return e.DialObject(ctx, id) }
+	if id.Type() == cluster.TypeName {
+		dial = func(ctx context.Context, id cluster.ServiceID) (checker, error) { return e.DialName(ctx, id) }
+	}
+	c, running, err := DialRunning(ctx, dial, id)
+	if err != nil {
+		return nil, false, err
+	}
+	if running {
+		problems, err = c.Check(ctx)
+		return problems, true, errors.Join(err, c.Close())
+	}
+	check := func(s interface {
+		Check(ctx context.Context) error
+	}) error {
+		found, err := rpc.ProblemsOf(s.Check(ctx))
+		for _, p := range found {
+			problems = append(problems, p.Error())
+		}
+		return err
+	}
+	if id.Type() == cluster.TypeName {
+		err = e.WithName(ctx, id, func(s *nameserver.Server) error { return check(s) })
+	} else {
+		err = e.WithObject(ctx, id, func(s *objserver.Server) error { return check(s) })
+	}
+	return problems, false, err
+}
+
+// checker is a service that checks itself.
+type checker interface {
+	Check(ctx context.Context) (problems []string, err error)
+	Close() error
+}

@@ -1,0 +1,82 @@
+package restore
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"ostor/backups"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/fsbackend/lease"
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/nameserver"
+)
+
+// restored is a name server that will be restored.
+type restored struct {
+	id    cluster.ServiceID
+	state *backups.State // nil: it was added later, and will be empty
+}
+
+// planAll chooses the newest complete point in time up to at, and a backup for each name server.
+func (r *restorer) planAll(at time.Time) error {
+	v, err := daemon.FindVolume(r.env.FS, r.env.Config.Volume)
+	if err != nil {
+		return err
+	}
+	p, states, err := r.dir.AllIn(&v, at)
+	if err != nil {
+		return err
+	}
+	if p.Volume.ID != v.ID {
+		return fault.New(fault.Invalid, "the backups are of volume %s, not of %s", p.Volume.ID, v.ID)
+	}
+	r.time, r.volume = p.Time, p.Volume
+	for i := range states {
+		if id := p.Files[i].Service; slices.Contains(v.Names, id) { // else it was removed: see AllIn
+			r.states = append(r.states, restored{id, &states[i]})
+		}
+	}
+	for _, id := range v.Names {
+		if !slices.Contains(p.Volume.Names, id) {
+			r.states = append(r.states, restored{id: id})
+		}
+	}
+	return nil
+}
+
+// planOne chooses the newest backup of one name server up to at.
+func (r *restorer) planOne(ctx context.Context, id cluster.ServiceID, at time.Time) error {
+	if err := discovery.CheckRestoredOf(r.env.FS, id); err != nil {
+		return err
+	}
+	v, err := volumeOfService(r.env, id)
+	if err != nil {
+		return err
+	}
+	s, err := r.dir.OneIn(ctx, &v, id, at)
+	r.time, r.one, r.states = s.Time, id, []restored{{id, &s}}
+	return err
+}
+
+// volumeOfService returns the descriptor of the volume of a service whose files may be lost.
+func volumeOfService(e *daemon.Env, id cluster.ServiceID) (discovery.Volume, error) {
+	past, err := discovery.CheckFiles(e.FS, id)
+	if past.Volume == 0 {
+		return discovery.Volume{}, err
+	}
+	return discovery.LoadVolume(e.FS, past.Volume)
+}
+
+// checkReplaceable returns an error if a newer ostor has written files of a name server. A restore
+// calls it before it changes anything.
+func checkReplaceable(ctx context.Context, e *daemon.Env, id cluster.ServiceID) error {
+	dir := discovery.ServiceDir(id)
+	if err := lease.FindNewer(e.FS, dir); err != nil {
+		return err
+	}
+	return store.FindNewer(ctx, e.FS, dir, nameserver.Verify)
+}

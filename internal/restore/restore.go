@@ -1,0 +1,136 @@
+// Package restore takes the backups of a volume's name servers, and plans and runs restores.
+// Package backups keeps the directory of backups, and package nameserver knows their format.
+//
+// # Guarantees
+//
+//  1. A restore verifies every backup that it needs before it changes anything.
+//  2. While all name servers are restored, no service of the volume can start. After an interruption
+//     that stays so, until another restore succeeds or [GiveUp] is called.
+//  3. A restored name server is marked before any service can start, so that objects without a name
+//     are kept until repair.FindMoved or fsck has searched them.
+//
+// # Goroutines
+//
+// One goroutine for each name server finds out whether it runs. The caller waits for all of them.
+// The package has no locks. A restore from a directory holds backups.Hold, and then one lease at a
+// time.
+package restore
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"ostor/backups"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/progress"
+	"ostor/nameserver"
+)
+
+// Options are for FromDir.
+type Options struct {
+	Dir      string            // of the backups
+	At       time.Time         // use the newest backup up to this time
+	Service  cluster.ServiceID // the name server to restore; 0 = all of the volume
+	Terminal io.Writer         // gets a progress bar, if it is a terminal
+}
+
+// Result says what a restore has done.
+type Result struct {
+	Time           time.Time // of the backup
+	Services       []cluster.ServiceID
+	Entries, Bytes int64
+	MovedSlots     int // slots that moved after the backup, and came from other name servers' backups
+
+	lacks map[cluster.ServiceID]cluster.SlotSet // slots whose names were in no backup
+}
+
+// FromDir returns stopped name servers to a point in time.
+func FromDir(ctx context.Context, e *daemon.Env, o Options) (*Result, error) {
+	release, err := backups.Hold(o.Dir)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	d, err := backups.Open(o.Dir)
+	if err != nil {
+		return nil, err
+	}
+	r := restorer{env: e, dir: d, bar: progress.Start(o.Terminal, "verifying the backup", progress.Bytes)}
+	defer r.bar.Finish()
+	if o.Service == 0 {
+		err = r.planAll(o.At)
+	} else {
+		err = r.planOne(ctx, o.Service, o.At)
+	}
+	if err == nil {
+		err = r.run(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &r.result, nil
+}
+
+// FromFile restores a stopped name server from a file that BackupOne has written.
+func FromFile(ctx context.Context, e *daemon.Env, id cluster.ServiceID, file string) (*Result, error) {
+	open := func() (io.ReadCloser, error) { return os.Open(file) }
+	f, err := open()
+	if err != nil {
+		return nil, fault.Wrap(fault.NotFound, err, "open the backup")
+	}
+	h, err := nameserver.ReadBackup(f, func(_, _ []byte) error { return ctx.Err() })
+	if err = errors.Join(err, f.Close()); err != nil {
+		return nil, err
+	}
+	if err := checkReplaceable(ctx, e, id); err != nil {
+		return nil, err
+	}
+	r, err := restoreServer(ctx, e, id, h, &nameserver.MovedSlots{}, open)
+	if err != nil {
+		return nil, err
+	}
+	return &Result{Time: r.Created(), Services: []cluster.ServiceID{id}, Entries: r.Entries, Bytes: r.Bytes,
+		lacks: map[cluster.ServiceID]cluster.SlotSet{id: r.Lacks}}, nil
+}
+
+// CheckSlots returns an error for each restored name server that lacks slots which the slot
+// table gives it.
+func (r *Result) CheckSlots(e *daemon.Env) error {
+	var errs []error
+	for _, id := range slices.Sorted(maps.Keys(r.lacks)) {
+		v, err := volumeOfService(e, id)
+		if err != nil {
+			return err
+		}
+		missing, listed := r.lacks[id], v.KeySlotsOf(id)
+		if missing.KeepAll(&listed); !missing.Empty() {
+			errs = append(errs, fault.New(fault.Precondition, "name server %s is restored, but names of %d of its "+
+				"slots are missing: they were moving, or at another name server, at the time of its backup. Restore "+
+				"the other name servers too and run ostor-ctl fsck --rebuild, or use --backup-dir and another --at",
+				id, missing.Len()))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// GiveUp ends an interrupted restore of a volume. Its services can start again, although some name
+// servers have names of an earlier time.
+func GiveUp(e *daemon.Env, volume cluster.ServiceID) error {
+	err := discovery.CheckRestored(e.FS, volume)
+	if err == nil {
+		return fault.New(fault.Precondition, "volume %s has no unfinished restore: its services can start as they are",
+			volume)
+	}
+	if !errors.Is(err, fault.Precondition) {
+		return err
+	}
+	return endRestore(e, volume)
+}

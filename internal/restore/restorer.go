@@ -1,0 +1,179 @@
+package restore
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"ostor/backups"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/fsbackend/lease"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/progress"
+	"ostor/nameserver"
+)
+
+// restorer returns name servers to a point in time.
+type restorer struct {
+	env *daemon.Env
+	dir *backups.Dir
+	bar *progress.Bar
+
+	time   time.Time
+	volume *discovery.Volume // the descriptor of that time; nil: it stays
+	states []restored
+	one    cluster.ServiceID // 0: all
+
+	result Result
+}
+
+// run verifies everything first. Then it changes the name servers.
+func (r *restorer) run(ctx context.Context) error {
+	total := int64(0)
+	for _, s := range r.states {
+		if s.state != nil {
+			total += 3 * s.state.Bytes // read here, and twice by nameserver.Restore
+		}
+	}
+	r.bar.SetTotal(total, true)
+	if err := r.checkStopped(ctx); err != nil {
+		return err
+	}
+	headers := make([]nameserver.BackupHeader, len(r.states))
+	for i, s := range r.states {
+		if err := checkReplaceable(ctx, r.env, s.id); err != nil {
+			return err
+		}
+		if s.state == nil {
+			continue
+		}
+		var err error
+		if headers[i], err = r.dir.Verify(ctx, s.state, r.one, r.read); err != nil {
+			return err
+		}
+	}
+	if r.volume == nil {
+		return r.restore(ctx, headers)
+	}
+	return r.exclusively(ctx, func() error { return r.restore(ctx, headers) })
+}
+
+// checkStopped returns fault.Busy when one of the name servers answers.
+func (r *restorer) checkStopped(ctx context.Context) error {
+	ids := make([]cluster.ServiceID, len(r.states))
+	for i, s := range r.states {
+		ids[i] = s.id
+	}
+	names, err := findNames(ctx, r.env, ids)
+	if err != nil {
+		return err
+	}
+	names.close()
+	if len(names.running) > 0 {
+		return fault.New(fault.Busy, "%d name servers still run: stop ostor on all hosts first", len(names.running))
+	}
+	return nil
+}
+
+// exclusively calls restore while no service of the volume can start. If restore does not succeed,
+// that stays so until another run does: the name servers have names of different times.
+func (r *restorer) exclusively(ctx context.Context, restore func() error) error {
+	id := r.volume.ID
+	unfinished := discovery.CheckRestored(r.env.FS, id)
+	if unfinished != nil && !errors.Is(unfinished, fault.Precondition) {
+		return unfinished
+	}
+	if err := discovery.BeginRestore(r.env.FS, id, r.time); err != nil {
+		return err
+	}
+	if err := r.checkStopped(ctx); err != nil { // a service can have started while the backup was verified
+		if unfinished == nil {
+			err = errors.Join(err, discovery.EndRestore(r.env.FS, id))
+		}
+		return err
+	}
+	r.env.Restores = true
+	defer func() { r.env.Restores = false }()
+	if err := restore(); err != nil {
+		return fmt.Errorf("%w. The restore is not finished, and no service starts before: remove the cause, and run "+
+			"the same command again", err)
+	}
+	return endRestore(r.env, id)
+}
+
+// endRestore lets the services of a volume start with names of an earlier time.
+func endRestore(e *daemon.Env, volume cluster.ServiceID) error {
+	v, err := discovery.LoadVolume(e.FS, volume)
+	if err != nil {
+		return err
+	}
+	for _, id := range v.Names {
+		if err := e.MarkRestored(id); err != nil {
+			return err
+		}
+	}
+	return discovery.EndRestore(e.FS, volume)
+}
+
+// restore changes one name server after the other. Each one also gets the slots back that it had.
+// So each name stays reachable at any time, as long as a name server has it.
+func (r *restorer) restore(ctx context.Context, headers []nameserver.BackupHeader) error {
+	r.result = Result{Time: r.time, lacks: make(map[cluster.ServiceID]cluster.SlotSet)}
+	for i, s := range r.states {
+		r.bar.Title("restoring name server " + s.id.String())
+		moved := &nameserver.MovedSlots{}
+		if s.state != nil {
+			moved = &s.state.Moved
+		}
+		report, err := restoreServer(ctx, r.env, s.id, headers[i], moved, func() (io.ReadCloser, error) {
+			if s.state != nil {
+				return s.state.Open(r.read)
+			}
+			b, err := nameserver.EmptyBackup(s.id, r.time)
+			return io.NopCloser(bytes.NewReader(b)), err
+		})
+		if err == nil && r.volume != nil && s.state != nil {
+			err = discovery.RestoreSlots(r.env.FS, r.volume, s.id)
+		}
+		if err != nil {
+			return fault.Wrap(cmp.Or(fault.KindOf(err), fault.Unavailable), err, "restore name server %s", s.id)
+		}
+		r.result.Services = append(r.result.Services, s.id)
+		r.result.Entries += report.Entries
+		r.result.Bytes += report.Bytes
+		for i := range moved.From {
+			r.result.MovedSlots += moved.From[i].Slots.Len()
+		}
+		r.result.lacks[s.id] = report.Lacks
+	}
+	return nil
+}
+
+func (r *restorer) read(n int) { r.bar.Add(int64(n)) }
+
+// restoreServer restores a backup with the header h into a new generation. That generation is
+// higher than the backup's, and than any that has served. Then it verifies the name server.
+func restoreServer(ctx context.Context, e *daemon.Env, id cluster.ServiceID, h nameserver.BackupHeader,
+	moved *nameserver.MovedSlots, open func() (io.ReadCloser, error)) (r nameserver.RestoreReport, err error) {
+	err = e.WithLostLease(ctx, id, cluster.Generation(h.Generation), func(l *lease.Lease) (err error) {
+		if !e.Restores { // otherwise endRestore does it, before any service can start
+			if err := e.MarkRestored(id); err != nil {
+				return err
+			}
+		}
+		r, err = nameserver.RestoreWith(ctx, e.NameOptions(id, l), id, open, moved)
+		return err
+	})
+	if err != nil {
+		return r, err
+	}
+	return r, e.WithName(ctx, id, func(s *nameserver.Server) error {
+		return errors.Join(s.BuildLinks(ctx), s.Check(ctx))
+	})
+}

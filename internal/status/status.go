@@ -1,0 +1,77 @@
+// Package status finds out whether a cluster is healthy, from the files on its mount. It needs no
+// configuration service. Package agent knows the problems and the advice for each of them.
+//
+// The package has no goroutines and no locks. A read can hang with the mount, so callers set their
+// own time limit.
+package status
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"ostor/daemon"
+	"ostor/discovery/agent"
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+)
+
+// Report is the state of a cluster.
+type Report struct {
+	Status string `json:"status"` // well, degraded or down
+	Dir    string `json:"directory"`
+	Free   uint64 `json:"free_bytes"`
+	Size   uint64 `json:"size_bytes"`
+	agent.Health
+	Version string `json:"version"` // of this program
+}
+
+// Options say which cluster Read looks at.
+type Options struct {
+	FS  fsbackend.FS // the ostor directory
+	Dir string       // its path
+	// Config lets Read ask the servers whether lost objects are still lost. nil = losses count as
+	// they are marked.
+	Config *daemon.Config
+	// HeartbeatWait is how long a host that seems to be silent may take for its next heartbeat.
+	HeartbeatWait time.Duration
+	// Space returns the free and the whole size of a file system in bytes.
+	Space   func(dir string) (free, size uint64, err error)
+	Version string // of this program
+}
+
+// Read returns the state of a cluster.
+func Read(ctx context.Context, o Options) (*Report, error) {
+	if o.Config != nil {
+		_ = daemon.RecheckLosses(ctx, *o.Config, o.FS) // without an answer, the marks stay
+	}
+	health, err := agent.ReadHealth(ctx, o.FS, time.Now(), o.HeartbeatWait)
+	if err != nil {
+		return nil, err
+	}
+	r := &Report{Dir: o.Dir, Health: health, Version: o.Version}
+	if r.Free, r.Size, err = o.Space(o.Dir); err != nil {
+		return nil, fmt.Errorf("free space of %s: %w", o.Dir, err)
+	}
+	r.judge()
+	return r, nil
+}
+
+// judge adds problems of the free space, and sets the status.
+func (r *Report) judge() {
+	r.AddSpace(r.Free, r.Size)
+	r.Status = r.State()
+}
+
+// TypeName names a service type as administrators know it.
+func TypeName(id cluster.ServiceID) string {
+	switch id.Type() {
+	case cluster.TypeName:
+		return "NS"
+	case cluster.TypeObject:
+		return "OS"
+	case cluster.TypeGateway:
+		return "S3GW"
+	}
+	return id.Type().String()
+}

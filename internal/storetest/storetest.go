@@ -1,0 +1,202 @@
+// Package storetest gives the tests of tools a small store on disk, which it builds once for each
+// test program.
+package storetest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"ostor/daemon"
+	"ostor/internal/cluster"
+)
+
+// fixture is an ostor directory with one name server and one object server; stopped cleanly once,
+// and then copied while both ran, as a power cut leaves it.
+var fixture string
+
+// fixtureLocal is the local directory of the host that ran the services: with a copy of it a
+// command sees that they have ended, and waits for nothing.
+var fixtureLocal string
+
+// CopyLocal copies the local directory of the host that ran the services to dir.
+func CopyLocal(t *testing.T, dir string) {
+	t.Helper()
+	if err := os.CopyFS(dir, os.DirFS(fixtureLocal)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Main builds the store, runs the tests and ends the process. Call it from TestMain.
+func Main(m *testing.M) {
+	code, err := func() (int, error) {
+		// Each start of a service writes and syncs 40 MiB, and these tests start hundreds.
+		if free, _, err := daemon.ReadSpace("/dev/shm"); err == nil && free > 8<<30 && os.Getenv("TMPDIR") == "" {
+			if err := os.Setenv("TMPDIR", "/dev/shm"); err != nil {
+				return 1, err
+			}
+		}
+		tmp, err := os.MkdirTemp("", "storetest")
+		if err != nil {
+			return 1, err
+		}
+		defer func() { _ = os.RemoveAll(tmp) }()
+		fixture, fixtureLocal = filepath.Join(tmp, "ostor"), filepath.Join(tmp, "local")
+		if err := build(tmp); err != nil {
+			return 1, err
+		}
+		return m.Run(), nil
+	}()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+	}
+	os.Exit(code)
+}
+
+// The content of the store.
+const (
+	ETag         = "0123456789abcdef0123456789abcdef"
+	NameServer   = "0800000000000000"
+	ObjectServer = "1000000000000000"
+	BigBytes     = 200 << 10
+)
+
+func build(tmp string) error {
+	ctx := context.Background()
+	live := filepath.Join(tmp, "live")
+	if err := os.Mkdir(live, 0o700); err != nil {
+		return err
+	}
+	c := daemon.Config{Local: fixtureLocal, Run: filepath.Join(tmp, "run"), Profile: "safe",
+		Reads: 100, Names: 1, Objects: 1, Memtable: 4, Cache: 4, LogBytes: 16, RPC: "unix"}
+	e, err := daemon.OpenEnv(c, live, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return err
+	}
+	v, err := daemon.InitVolume(e.FS, c)
+	if err != nil {
+		return err
+	}
+	for round := range 2 {
+		topology, err := e.Topology(v)
+		if err != nil {
+			return err
+		}
+		o, err := daemon.StartObject(ctx, e, v.Objects()[0])
+		if err != nil {
+			return err
+		}
+		topology.SetLocalObject(o.ID, o.Bytes)
+		n, err := daemon.StartName(ctx, e, v.Names[0], topology)
+		if err != nil {
+			return err
+		}
+		if err := fill(ctx, n, o, round); err != nil {
+			return err
+		}
+		if round == 1 {
+			if err := os.CopyFS(fixture, os.DirFS(live)); err != nil {
+				return err
+			}
+		}
+		if err := daemon.StopAll(ctx, []*daemon.Service{o, n}); err != nil {
+			return err
+		}
+		_ = topology.Close()
+	}
+	return nil
+}
+
+// fill writes a bucket, small objects and a large one.
+func fill(ctx context.Context, n, o *daemon.Service, round int) error {
+	b := cluster.Bucket{Name: "photos", ID: 7, Owner: 9, Created: time.UnixMilli(1)}
+	if round == 0 {
+		if _, err := n.Name.CreateBucket(ctx, b); err != nil {
+			return err
+		}
+	}
+	for i := range 40 {
+		size := 3000 + i
+		if i == 0 {
+			size = BigBytes
+		}
+		l := cluster.Link{Server: o.ID, Object: cluster.NewObjectID()}
+		key := fmt.Sprintf("%d/pic \x01%02d", round, i)
+		if err := n.Name.Guard(ctx, cluster.Guard{Bucket: b.ID, Key: key, Content: l, Timeout: time.Hour}); err != nil {
+			return err
+		}
+		if _, err := o.Bytes.CreateObject(ctx, l.Object, int64(size),
+			bytes.NewReader(bytes.Repeat([]byte{byte(i + 1)}, size))); err != nil {
+			return err
+		}
+		if _, err := n.Name.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: b.ID,
+			Entry: cluster.Entry{Key: key, Modified: time.UnixMilli(2), Size: int64(size), ETag: ETag,
+				Content: l}}); err != nil {
+			return err
+		}
+	}
+	// A clone needs the last two blocks of a deleted object.
+	deleted := cluster.NewObjectID()
+	if _, err := o.Bytes.CreateObject(ctx, deleted, BigBytes, bytes.NewReader(make([]byte, BigBytes))); err != nil {
+		return err
+	}
+	if _, err := o.Bytes.CloneObject(ctx, cluster.NewObjectID(), deleted, 130<<10, 70<<10); err != nil {
+		return err
+	}
+	return o.Bytes.DeleteObjects(ctx, []cluster.ObjectID{deleted})
+}
+
+// Copy returns a copy of the store: one name server and one object server that were killed.
+func Copy(t *testing.T) string {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "ostor")
+	if err := os.CopyFS(dir, os.DirFS(fixture)); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// First returns the first file of a pattern below dir.
+func First(t *testing.T, dir, pattern string) string {
+	t.Helper()
+	all, err := filepath.Glob(filepath.Join(dir, pattern))
+	if err != nil || len(all) == 0 {
+		t.Fatalf("no %s: %v", pattern, err)
+	}
+	return all[0]
+}
+
+// Glob returns all files of a pattern.
+func Glob(t *testing.T, pattern string) []string {
+	t.Helper()
+	all, err := filepath.Glob(pattern)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+// Flip changes one bit of a file.
+func Flip(t *testing.T, name string, off int64) {
+	t.Helper()
+	f, err := os.OpenFile(name, os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var b [1]byte
+	if _, err := f.ReadAt(b[:], off); err != nil {
+		t.Fatal(err)
+	}
+	b[0] ^= 0x10
+	if _, err := f.WriteAt(b[:], off); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.Close(); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,162 @@
+package top
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"ostor/daemon"
+	"ostor/internal/pause"
+	"ostor/internal/plain"
+)
+
+// view is the screen of top: which table it shows, and in which order.
+type view struct {
+	dir   string
+	every time.Duration
+	table byte // key of tables
+	sort  string
+	load  *Report // nil = not known yet
+	err   error   // of the last look
+}
+
+// run shows the view until somebody presses q, or ctx ends.
+func (v *view) run(ctx context.Context, out io.Writer, look Look, keys <-chan byte, size func() (int, int)) (
+	err error) {
+	if _, err := io.WriteString(out, enterScreen); err != nil {
+		return err
+	}
+	defer func() { _, _ = io.WriteString(out, leaveScreen) }()
+	type result struct {
+		hosts []daemon.HostMetrics
+		err   error
+	}
+	// A host may answer slowly, and keys must work meanwhile.
+	ctx, cancel := context.WithCancel(ctx)
+	looks := make(chan result)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for ctx.Err() == nil {
+			hosts, err := look(ctx)
+			select {
+			case looks <- result{hosts, err}:
+			case <-ctx.Done():
+			}
+			_ = pause.For(ctx, v.every)
+		}
+	}()
+	defer func() { cancel(); <-done }()
+	var last []daemon.HostMetrics
+	redraw := time.NewTicker(time.Second) // the size of the terminal may change
+	defer redraw.Stop()
+	for {
+		width, height := size()
+		if _, err := io.WriteString(out, v.draw(width, height, time.Now())); err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case key, ok := <-keys:
+			if !ok || !v.press(key) {
+				return nil
+			}
+		case r := <-looks:
+			if v.err = r.err; r.err == nil {
+				if last != nil {
+					v.load = ratesBetween(last, r.hosts)
+				}
+				last = r.hosts
+			}
+		case <-redraw.C:
+		}
+	}
+}
+
+// press changes the view. It returns false for the keys that end top.
+func (v *view) press(key byte) bool {
+	const ctrlC, ctrlD = 3, 4
+	switch key {
+	case 'q', 'Q', ctrlC, ctrlD:
+		return false
+	}
+	for _, t := range tables {
+		if t.key == key {
+			v.table = key
+		}
+	}
+	for _, c := range columns {
+		if c.key == key {
+			v.sort = c.name
+		}
+	}
+	return true
+}
+
+// Escape sequences of terminals.
+const (
+	bold, reverse, normal = "\x1b[1m", "\x1b[7m", "\x1b[0m"
+	enterScreen           = "\x1b[?1049h\x1b[?25l" // another screen, without a cursor
+	leaveScreen           = "\x1b[?25h\x1b[?1049l"
+	home, endLine, rest   = "\x1b[H", "\x1b[K", "\x1b[J" // go to the start; clear the rest of the line; of the screen
+)
+
+// draw returns the whole screen.
+func (v *view) draw(width, height int, now time.Time) string {
+	lines := []string{fmt.Sprintf("ostor top - %s  %s, every %v", v.dir, now.Format(time.TimeOnly), v.every)}
+	switch {
+	case v.err != nil:
+		lines = append(lines, "cannot look at the cluster: "+v.err.Error())
+	case v.load == nil:
+		lines = append(lines, "looking at the cluster ...")
+	default:
+		lines = append(lines, v.load.summary())
+		for _, s := range v.load.Silent {
+			lines = append(lines, "no answer from "+s)
+		}
+	}
+	lines = append(lines, "")
+	head := len(lines)
+	if v.load != nil {
+		for _, t := range tables {
+			if t.key == v.table {
+				lines = append(lines, tableLines(t.title, t.rows(v.load), v.sort)...)
+			}
+		}
+	}
+	if len(lines) > height-1 {
+		lines = lines[:max(height-1, 0)]
+	}
+	for len(lines) < height-1 {
+		lines = append(lines, "")
+	}
+	lines = append(lines,
+		"q quit  s services  h hosts  b buckets  u users   sort: r req  i in  o out  l latency  e errors  p cpu")
+	var b strings.Builder
+	b.WriteString(home)
+	for i, line := range lines {
+		if i > 0 {
+			b.WriteString("\r\n")
+		}
+		line = clip(line, width)
+		switch i {
+		case 0:
+			line = bold + line + normal
+		case head, len(lines) - 1:
+			line = reverse + line + strings.Repeat(" ", max(width-utf8.RuneCountInString(line), 0)) + normal
+		}
+		b.WriteString(line + endLine)
+	}
+	return b.String() + rest
+}
+
+// clip cuts a line at the edge of the screen. Names of hosts come from files, so it also escapes
+// what a terminal would execute.
+func clip(line string, width int) string {
+	runes := []rune(plain.Line(line))
+	return string(runes[:min(len(runes), max(width, 0))])
+}

@@ -1,0 +1,155 @@
+package top
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"ostor/internal/plain"
+	"ostor/internal/typed"
+)
+
+// tables are the tables by their key.
+var tables = []struct {
+	key   byte
+	title string
+	rows  func(*Report) []Load
+}{
+	{'s', "services", func(c *Report) []Load { return c.Services }},
+	{'h', "hosts", func(c *Report) []Load { return c.Hosts }},
+	{'b', "buckets", func(c *Report) []Load { return c.Buckets }},
+	{'u', "users", func(c *Report) []Load { return c.Users }},
+}
+
+// columns are the columns with numbers. Each has a key that sorts by it.
+var columns = []struct {
+	key    byte
+	name   string // for --sort
+	title  string
+	text   func(*Load) string
+	always bool // also for buckets and users
+}{
+	{'r', "requests", "REQ/S", func(l *Load) string { return rateText(l.Requests) }, true},
+	{'i', "in", "IN/S", func(l *Load) string { return sizeText(l.In) }, true},
+	{'o', "out", "OUT/S", func(l *Load) string { return sizeText(l.Out) }, true},
+	{'l', "latency", "LATENCY", func(l *Load) string { return latencyText(l.Slow) }, false},
+	{'e', "errors", "ERRORS/S", func(l *Load) string { return rateText(l.Errors) }, false},
+	{'p', "processors", "CPU", func(l *Load) string { return cpuText(l.CPU) }, false},
+}
+
+// IsColumn reports whether tables can be sorted by a column of this name.
+func IsColumn(name string) bool {
+	for _, c := range columns {
+		if c.name == name {
+			return true
+		}
+	}
+	return false
+}
+
+// shownRows is how many buckets and users WriteTables prints.
+const shownRows = 10
+
+// WriteTables prints all tables, sorted by a column.
+func (c *Report) WriteTables(w io.Writer, by string) error {
+	var b strings.Builder
+	fmt.Fprintln(&b, c.summary())
+	for _, s := range c.Silent {
+		plain.Printf(&b, "no answer from %s\n", s)
+	}
+	for _, t := range tables {
+		lines := tableLines(t.title, t.rows(c), by)
+		if t.key == 'b' || t.key == 'u' {
+			lines = lines[:min(len(lines), shownRows+1)]
+		}
+		fmt.Fprintf(&b, "\n%s\n", strings.Join(lines, "\n"))
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// summary describes the load of the whole cluster.
+func (c *Report) summary() string {
+	t := &c.Total
+	return fmt.Sprintf("%s requests/s, %s errors/s, in %s/s, out %s/s, 95 %% of the requests take up to %s",
+		rateText(t.Requests), rateText(t.Errors), sizeText(t.In), sizeText(t.Out), latencyText(t.Slow))
+}
+
+// tableLines returns a table with its heads, sorted by a column.
+func tableLines(title string, rows []Load, by string) []string {
+	sortLoads(rows, by)
+	traffic := title == "buckets" || title == "users"
+	name := 20
+	for i := range rows {
+		name = min(max(name, len(rows[i].Name)), 40)
+	}
+	line := func(first string, column func(i int) string) string {
+		for i, c := range columns {
+			if c.always || !traffic {
+				first += fmt.Sprintf(" %10s", column(i))
+			}
+		}
+		return first
+	}
+	describe := func(kind, id, host string) string {
+		switch title {
+		case "services":
+			return fmt.Sprintf("%-5s %-17s %-20s", kind, id, clip(host, 20))
+		default:
+			return fmt.Sprintf("%-*s", name, clip(id, name))
+		}
+	}
+	heads := map[string]string{"services": "SERVICE", "hosts": "HOST", "buckets": "BUCKET", "users": "USER"}
+	lines := []string{line(describe("TYPE", heads[title], "HOST"), func(i int) string {
+		if columns[i].name == by {
+			return "*" + columns[i].title
+		}
+		return columns[i].title
+	})}
+	for i := range rows {
+		r := &rows[i]
+		lines = append(lines,
+			line(describe(r.Type, r.Name, r.Host), func(i int) string { return columns[i].text(r) }))
+	}
+	if len(rows) == 0 {
+		lines = append(lines, "none")
+	}
+	return lines
+}
+
+func rateText(v float64) string {
+	switch {
+	case v == 0:
+		return "0"
+	case v < 10:
+		return fmt.Sprintf("%.1f", v)
+	}
+	return fmt.Sprintf("%.0f", v)
+}
+
+// cpuText returns the share of a processor. It is not known for services that share a process.
+func cpuText(v float64) string {
+	if v == 0 {
+		return "-"
+	}
+	return rateText(100*v) + " %"
+}
+
+func sizeText(v float64) string {
+	if v < 1 {
+		return "0"
+	}
+	return typed.ColumnSize.Format(int64(v))
+}
+
+func latencyText(ms float64) string {
+	switch {
+	case ms == 0:
+		return "-"
+	case ms < 10:
+		return fmt.Sprintf("%.1f ms", ms)
+	case ms < 10000:
+		return fmt.Sprintf("%.0f ms", ms)
+	}
+	return fmt.Sprintf("%.0f s", ms/1000)
+}

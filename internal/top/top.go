@@ -1,0 +1,63 @@
+// Package top computes the load of a cluster from two looks at its metrics, and shows it as tables:
+// by service, host, bucket and user.
+//
+// [Show] runs one goroutine that looks at the cluster, so that keys work while a host answers
+// slowly. Show waits for that goroutine before it returns. The package has no locks.
+package top
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"ostor/daemon"
+	"ostor/internal/fault"
+	"ostor/internal/pause"
+)
+
+// Look returns the present [Metrics] of all hosts.
+type Look func(context.Context) ([]daemon.HostMetrics, error)
+
+// Options are for Measure and Show.
+type Options struct {
+	Look  Look
+	Every time.Duration // between two looks
+	Sort  string        // name of a column: see IsColumn
+	Dir   string        // the ostor directory, for the title of the screen
+}
+
+// Measure looks twice, and returns the load between the two looks.
+func Measure(ctx context.Context, o Options) (*Report, error) {
+	before, err := o.Look(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(before) == 0 {
+		return nil, fault.New(fault.Unavailable, "no service runs: see ostor-ctl status")
+	}
+	if err := pause.For(ctx, o.Every); err != nil {
+		return nil, err
+	}
+	after, err := o.Look(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := ratesBetween(before, after)
+	for _, t := range tables {
+		sortLoads(t.rows(c), o.Sort)
+	}
+	return c, nil
+}
+
+// Terminal is where Show draws.
+type Terminal struct {
+	Out  io.Writer
+	Keys <-chan byte // closed at the end of the input
+	Size func() (width, height int)
+}
+
+// Show draws the load after each look, until the user presses q or ctx ends.
+func Show(ctx context.Context, o Options, t Terminal) error {
+	v := &view{dir: o.Dir, every: o.Every, table: 's', sort: o.Sort}
+	return v.run(ctx, t.Out, o.Look, t.Keys, t.Size)
+}

@@ -1,0 +1,139 @@
+package top
+
+import (
+	"bytes"
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+
+	"ostor/daemon"
+	"ostor/internal/cluster"
+	"ostor/internal/plain"
+)
+
+// hostMetrics returns the metrics of a host at a second.
+func hostMetrics(t *testing.T, host cluster.HostID, second int64, text string) daemon.HostMetrics {
+	t.Helper()
+	p := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := p.TextToMetricFamilies(strings.NewReader(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return daemon.HostMetrics{Host: host, Name: "host" + string(rune('0'+host)), At: time.Unix(second, 0),
+		Families: families}
+}
+
+const topBefore = `# TYPE ostor_s3gw_req_total counter
+ostor_s3gw_req_total{class="2xx",operation="GetObject",service="8000000000000100"} 100
+# TYPE ostor_s3gw_bucket_req_total counter
+ostor_s3gw_bucket_req_total{bucket="busy",kind="get",service="8000000000000100"} 100
+ostor_s3gw_bucket_req_total{bucket="quiet",kind="get",service="8000000000000100"} 0
+# TYPE ostor_s3gw_req_latency_ms histogram
+ostor_s3gw_req_latency_ms_bucket{operation="GetObject",service="8000000000000100",le="10"} 100
+ostor_s3gw_req_latency_ms_bucket{operation="GetObject",service="8000000000000100",le="100"} 100
+ostor_s3gw_req_latency_ms_bucket{operation="GetObject",service="8000000000000100",le="+Inf"} 100
+ostor_s3gw_req_latency_ms_sum{operation="GetObject",service="8000000000000100"} 500
+ostor_s3gw_req_latency_ms_count{operation="GetObject",service="8000000000000100"} 100
+`
+
+const topAfter = `# TYPE ostor_s3gw_req_total counter
+ostor_s3gw_req_total{class="2xx",operation="GetObject",service="8000000000000100"} 120
+# TYPE ostor_s3gw_bucket_req_total counter
+ostor_s3gw_bucket_req_total{bucket="busy",kind="get",service="8000000000000100"} 116
+ostor_s3gw_bucket_req_total{bucket="quiet",kind="get",service="8000000000000100"} 4
+# TYPE ostor_s3gw_req_latency_ms histogram
+ostor_s3gw_req_latency_ms_bucket{operation="GetObject",service="8000000000000100",le="10"} 110
+ostor_s3gw_req_latency_ms_bucket{operation="GetObject",service="8000000000000100",le="100"} 120
+ostor_s3gw_req_latency_ms_bucket{operation="GetObject",service="8000000000000100",le="+Inf"} 120
+ostor_s3gw_req_latency_ms_sum{operation="GetObject",service="8000000000000100"} 900
+ostor_s3gw_req_latency_ms_count{operation="GetObject",service="8000000000000100"} 120
+`
+
+// TestTopRates compares two looks at two hosts. The gateway of the second host has restarted
+// between them, and a third host does not answer.
+func TestTopRates(t *testing.T) {
+	t.Parallel()
+	restarted := `# TYPE ostor_s3gw_out_bytes_total counter
+ostor_s3gw_out_bytes_total{service="8000000000000200"} `
+	c := ratesBetween(
+		[]daemon.HostMetrics{hostMetrics(t, 1, 10, topBefore), hostMetrics(t, 2, 10, restarted+"5000\n")},
+		[]daemon.HostMetrics{hostMetrics(t, 1, 12, topAfter), hostMetrics(t, 2, 12, restarted+"400\n"),
+			{Host: 3, Name: "host3", Err: context.DeadlineExceeded}})
+	if c.Total.Requests != 10 || c.Total.Out != 200 || c.Total.Latency != 20 || c.Total.Slow != 91 {
+		t.Errorf("the total is %+v, want 10 requests/s, 200 B/s, 20 ms and 91 ms", c.Total)
+	}
+	if len(c.Services) != 2 || c.Services[0].Host != "host1" || c.Services[0].Type != "S3GW" {
+		t.Errorf("services: %+v", c.Services)
+	}
+	if len(c.Buckets) != 2 || c.Buckets[0].Name != "busy" || c.Buckets[0].Requests != 8 || c.Buckets[1].Requests != 2 {
+		t.Errorf("buckets: %+v", c.Buckets)
+	}
+	if len(c.Silent) != 1 || !strings.HasPrefix(c.Silent[0], "host3: ") {
+		t.Errorf("silent: %q", c.Silent)
+	}
+}
+
+// TestTopScreen presses keys. The table must change, and nothing may leave the screen or reach the
+// terminal as a command.
+func TestTopScreen(t *testing.T) {
+	t.Parallel()
+	looks := 0
+	look := func(ctx context.Context) ([]daemon.HostMetrics, error) {
+		if looks++; looks > 2 { // another result could arrive before the key, and empty the tables
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		if looks == 1 {
+			return []daemon.HostMetrics{hostMetrics(t, 1, 10, topBefore)}, nil
+		}
+		after := hostMetrics(t, 1, 12, topAfter)
+		after.Name = "evil\x1b]0;"
+		return []daemon.HostMetrics{after}, nil
+	}
+	v := &view{dir: "/mnt/ostor", every: time.Millisecond, table: 's', sort: "requests"}
+	keys, out := make(chan byte, 1), &bytes.Buffer{}
+	ended := make(chan error, 1)
+	size := func() (int, int) {
+		if v.load != nil {
+			select {
+			case keys <- 'q': // the load is drawn before the key is read
+			default:
+			}
+		}
+		return 60, 8
+	}
+	go func() { ended <- v.run(t.Context(), out, look, keys, size) }()
+	if err := <-ended; err != nil {
+		t.Fatal(err)
+	}
+	if s := out.String(); !strings.HasSuffix(s, leaveScreen) || strings.Contains(s, "evil\x1b") {
+		t.Errorf("wrote %q", s)
+	}
+	for _, key := range "\x1b[Abo" { // an arrow key, then buckets by their output
+		if !v.press(byte(key)) {
+			t.Errorf("key %q ends top", key)
+		}
+	}
+	screen := v.draw(60, 8, time.Unix(0, 0))
+	lines := strings.Split(screen, "\r\n")
+	if len(lines) != 8 || !strings.Contains(screen, "busy") || !strings.Contains(screen, "*OUT/S") {
+		t.Errorf("buckets by their output, in %d lines: %q", len(lines), screen)
+	}
+	if v.press('q') {
+		t.Error("q does not end top")
+	}
+}
+
+// TestForeignText prints a name that others have chosen. It stays in its line.
+func TestForeignText(t *testing.T) {
+	t.Parallel()
+	const evil = "a\x1b[31m\nforged\u009b\u202e"
+	line := clip(evil, 80)
+	if !strings.Contains(line, plain.Line(evil)) || strings.ContainsAny(line, "\x1b\n") {
+		t.Errorf("printed %q", line)
+	}
+}
