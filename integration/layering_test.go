@@ -154,9 +154,24 @@ var arrows = map[string]string{
 	// It changes a running cluster, and starts no server.
 	"internal/maintain": "discovery/... fsbackend nameserver/namerpc objserver/objrpc gateway/account gateway/audit " +
 		"internal/clusterkey internal/cluster base",
-	"integration/...": "all",
-	"integration":     "all",
-	"cmd/...":         "all",
+	// The logic of the commands. None of these packages knows a flag.
+	"internal/inspect": "discovery/... fsbackend/... nameserver objserver pools gateway/audit gateway/traffic " +
+		"internal/format1 internal/cluster base",
+	"internal/status":     "daemon discovery/agent fsbackend internal/cluster base",
+	"internal/top":        "daemon internal/status internal/cluster base",
+	"internal/auditquery": "gateway/audit fsbackend",
+	"internal/provision":  "daemon discovery/... fsbackend fsbackend/attributes internal/role internal/cluster base",
+	"internal/repair": "daemon fsck discovery fsbackend nameserver objserver internal/progress internal/rpc " +
+		"internal/cluster base",
+	"internal/restore": "daemon backups discovery fsbackend/... nameserver nameserver/namerpc internal/repair " +
+		"internal/atomicfile internal/progress internal/cluster base",
+	"internal/nginxconf":  "daemon gateway/proxies base",
+	"internal/localadmin": "daemon discovery gateway gateway/admin gateway/traffic base",
+	"internal/usermove":   "migrate migrate/iam gateway/account gateway/admin base",
+	"internal/storetest":  "daemon internal/cluster", // a small store, for tests of tools
+	"integration/...":     "all",
+	"integration":         "all",
+	"cmd/...":             "all",
 }
 
 const base = "internal/fault internal/invariant internal/checksum internal/logkey internal/pause " +

@@ -6,17 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
-	"ostor/gateway/proxies"
 	"ostor/internal/command"
-	"ostor/internal/fault"
+	"ostor/internal/nginxconf"
 )
 
 const exitCodes = `Exit codes: 0 done; 1 failed, the message says why, and the file is as before; 2 wrong usage.`
@@ -59,21 +56,8 @@ func addFlags(cmd *cobra.Command) *flags {
 	}
 }
 
-// gateways returns the addresses of the gateways of this host, which are safe to write into the
-// file of nginx.
-func (f *flags) gateways(c daemon.Config) ([]string, error) {
-	if err := checkGateways(c.Gateways); err != nil {
-		return nil, command.Usage(err)
-	}
-	all, err := daemon.GatewaysOfHost(c, *f.volume)
-	if err != nil {
-		return nil, err
-	}
-	return all, fault.Wrap(fault.Invalid, checkGateways(all), "the configuration of the cluster")
-}
-
 func createCommand() *cobra.Command {
-	s := site{}
+	var s nginxconf.Site
 	cmd := &cobra.Command{
 		Use: "create -D DOMAIN -p PORT [--website-domain DOMAIN] [--console-domain DOMAIN] " +
 			"[--ssl --ssl-cert FILE --ssl-key FILE]",
@@ -122,37 +106,8 @@ nginx reads it again after systemctl reload nginx.
 		if err != nil {
 			return err
 		}
-		if err := s.check(); err != nil {
-			return command.Usage(err)
-		}
-		if err := s.withConsole(c.Console); err != nil {
-			return err
-		}
-		if !strings.EqualFold(c.ProxyHeader, string(proxies.XForwardedFor)) {
-			return fault.New(fault.Invalid, "nginx will name its clients in %s, but the setting proxy-header is %s: "+
-				"remove that setting", proxies.XForwardedFor, c.ProxyHeader)
-		}
-		if c.HTTPSCert != "" {
-			return fault.New(fault.Invalid, "the gateways serve HTTPS themselves, but nginx talks HTTP to them: "+
-				"remove https-cert and https-key from their settings, and give the files to nginx with --ssl")
-		}
-		if s.Gateways, err = f.gateways(c); err != nil {
-			return err
-		}
-		s.IPv6 = hasIPv6()
-		text, err := s.render()
-		if err != nil {
-			return err
-		}
-		tested, restore, err := install(*f.file, text)
-		if err != nil {
-			return err
-		}
-		if err := daemon.WriteHostProxy(c.Local, daemon.HostProxy{Domain: s.Domain, Websites: s.Websites,
-			URL: s.url()}); err != nil {
-			return errors.Join(err, restore())
-		}
-		return f.report(cmd.OutOrStdout(), true, tested, s.Gateways)
+		r, err := nginxconf.Create(f.host(c), s)
+		return f.report(cmd.OutOrStdout(), r, err)
 	}
 	return cmd
 }
@@ -174,26 +129,8 @@ stays as it is, also what you have changed. Run it after ostor-ctl add-s3gw and 
 		if err != nil {
 			return err
 		}
-		old, err := os.ReadFile(*f.file)
-		if err != nil {
-			return fault.Wrap(fault.NotFound, err, "there is nothing to update; run ostor-configure-nginx create")
-		}
-		gateways, err := f.gateways(c)
-		if err != nil {
-			return err
-		}
-		text, err := replaceGateways(string(old), gateways)
-		if err != nil {
-			return fault.Wrap(fault.Invalid, err, "%s", *f.file)
-		}
-		if text == string(old) {
-			return f.report(cmd.OutOrStdout(), false, false, gateways)
-		}
-		tested, _, err := install(*f.file, text)
-		if err != nil {
-			return err
-		}
-		return f.report(cmd.OutOrStdout(), true, tested, gateways)
+		r, err := nginxconf.Update(f.host(c))
+		return f.report(cmd.OutOrStdout(), r, err)
 	}
 	return cmd
 }
@@ -217,12 +154,8 @@ Exit codes: 0 done, or there was nothing to remove; 1 failed, the message says w
 		if err != nil {
 			return err
 		}
-		err = os.Remove(*file)
-		changed := err == nil
-		if errors.Is(err, os.ErrNotExist) {
-			err = nil
-		}
-		if err = errors.Join(err, daemon.RemoveHostProxy(c.Local)); err != nil {
+		changed, err := nginxconf.Remove(nginxconf.Host{Config: c, File: *file})
+		if err != nil {
 			return err
 		}
 		if *asJSON {
@@ -238,65 +171,29 @@ Exit codes: 0 done, or there was nothing to remove; 1 failed, the message says w
 	return cmd
 }
 
-// report says what was done, and what to do next.
-func (f *flags) report(w io.Writer, changed, tested bool, gateways []string) error {
-	if *f.asJSON {
-		return json.NewEncoder(w).Encode(struct {
-			File     string   `json:"file"`
-			Changed  bool     `json:"changed"`
-			Tested   bool     `json:"tested"` // nginx accepts the file
-			Gateways []string `json:"gateways"`
-		}{*f.file, changed, tested, gateways})
-	}
-	text := fmt.Sprintf("%s has the gateways %s\n", *f.file, strings.Join(gateways, ", "))
+func (f *flags) host(c daemon.Config) nginxconf.Host {
+	return nginxconf.Host{Config: c, File: *f.file, Volume: *f.volume}
+}
+
+// report says what was done, and what to do next. It returns err if that is not nil.
+func (f *flags) report(w io.Writer, r nginxconf.Result, err error) error {
 	switch {
-	case !changed:
+	case errors.As(err, &nginxconf.ValueError{}):
+		return command.Usage(err)
+	case err != nil:
+		return err
+	case *f.asJSON:
+		return json.NewEncoder(w).Encode(r)
+	}
+	text := fmt.Sprintf("%s has the gateways %s\n", r.File, strings.Join(r.Gateways, ", "))
+	switch {
+	case !r.Changed:
 		text += "Nothing has changed.\n"
-	case tested:
+	case r.Tested:
 		text += "nginx accepts the file. Next: systemctl reload-or-restart nginx.service\n"
 	default:
 		text += "nginx is not installed. Install it, then: systemctl start nginx.service\n"
 	}
-	_, err := io.WriteString(w, text)
+	_, err = io.WriteString(w, text)
 	return err
-}
-
-// install writes the file and lets nginx test its whole configuration. If nginx refuses it, the
-// former file comes back: nginx would not start again. restore brings it back later.
-func install(file, text string) (tested bool, restore func() error, err error) {
-	former, err := os.ReadFile(file)
-	isNew := errors.Is(err, os.ErrNotExist)
-	if err != nil && !isNew {
-		return false, nil, err
-	}
-	restore = func() error {
-		if isNew {
-			return os.Remove(file)
-		}
-		return daemon.ReplaceFile(file, former, 0o644)
-	}
-	if err := daemon.ReplaceFile(file, []byte(text), 0o644); err != nil {
-		return false, nil, fault.Wrap(fault.Invalid, err, "write the configuration of nginx; is nginx installed?")
-	}
-	nginx, err := findNginx()
-	if err != nil {
-		return false, restore, nil //nolint:nilerr // the file can be written before nginx is installed
-	}
-	out, err := exec.Command(nginx, "-t").CombinedOutput()
-	if err == nil {
-		return true, restore, nil
-	}
-	return false, nil, errors.Join(fault.New(fault.Invalid,
-		"nginx refuses the new configuration, so %s is as before:\n%s", file, strings.TrimSpace(string(out))),
-		restore())
-}
-
-// findNginx looks also where the PATH of users does not lead.
-func findNginx() (string, error) {
-	for _, name := range []string{"nginx", "/usr/sbin/nginx", "/usr/local/sbin/nginx"} {
-		if path, err := exec.LookPath(name); err == nil {
-			return path, nil
-		}
-	}
-	return "", fault.New(fault.NotFound, "there is no nginx")
 }

@@ -79,26 +79,6 @@ func TestFormerFile(t *testing.T) {
 	}
 }
 
-// TestReplaceGateways keeps what an administrator has changed in the list.
-func TestReplaceGateways(t *testing.T) {
-	t.Parallel()
-	const before = "# x\nupstream ostor_s3 {\n    least_conn;\n    server a:1 weight=2;\n    server b:1;\n" +
-		"    # server c:1;\n    keepalive 9;\n}\nserver {\n}\n"
-	for _, tc := range []struct {
-		gateways []string
-		old, new string
-	}{
-		{[]string{"b:1", "a:1"}, "", ""},
-		{[]string{"a:1", "c:1"}, "    server b:1;\n", "    server c:1;\n"},
-		{[]string{"c:1"}, "    server a:1 weight=2;\n    server b:1;\n", "    server c:1;\n"},
-	} {
-		want := strings.Replace(before, tc.old, tc.new, 1)
-		if got, err := replaceGateways(before, tc.gateways); err != nil || got != want {
-			t.Errorf("%v: got %s, %v", tc.gateways, got, err)
-		}
-	}
-}
-
 // TestRefused: wrong values do not get into the configuration of nginx. integration/nginx tests the
 // right ones.
 func TestRefused(t *testing.T) {
@@ -172,8 +152,5 @@ func TestValuesStayValues(t *testing.T) {
 				t.Fatalf("%s %q: %v; the file has %q", args[0], c, err, b)
 			}
 		}
-	}
-	if err := checkGateways([]string{"10.0.0.1:9000", "[::1]:9000", "s3_gw.a:80", "gw", "unix:/run/a"}); err != nil {
-		t.Error(err)
 	}
 }

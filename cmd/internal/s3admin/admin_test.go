@@ -18,6 +18,7 @@ import (
 	"ostor/gateway/admin"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/localadmin"
 )
 
 // volume is the users' part of a volume, in memory: one administrator at a time.
@@ -90,8 +91,9 @@ func (v *volume) run(t *testing.T, args ...string) (string, error) {
 		if err != nil {
 			return nil, err
 		}
-		return inProcess(gateway.Options{Topology: v, Accounts: a, Manage: &admin.Options{Accounts: a}}, to.mount,
-			func() error { v.closed++; return nil })
+		send, err := localadmin.Sender(gateway.Options{Topology: v, Accounts: a, Manage: &admin.Options{Accounts: a}},
+			to.mount)
+		return &client{do: send, mount: to.mount, close: func() error { v.closed++; return nil }}, err
 	}
 	root := rootCommand(open)
 	root.SilenceErrors, root.SilenceUsage = true, true

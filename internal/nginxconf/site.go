@@ -1,4 +1,4 @@
-package nginx
+package nginxconf
 
 import (
 	_ "embed" // the template
@@ -10,29 +10,28 @@ import (
 	"strings"
 	"text/template"
 
-	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/plain"
 	"ostor/internal/typed"
 )
 
-// site is what a configuration of nginx depends on.
-type site struct {
+// Site is what a configuration of nginx depends on.
+type Site struct {
 	Domain    string
 	Websites  []string // domains of websites
 	Port      uint16
 	SSL       bool
 	Cert, Key string
 	FastCGI   bool
-	IPv6      bool     // listen there too
-	Gateways  []string // host:port
+	IPv6      bool     // listen there too; set by Create
+	Gateways  []string // host:port; set by Create
 
 	Console        string // domain of the web console; "" = nginx doesn't serve it
-	ConsoleAddress string // host:port
+	ConsoleAddress string // host:port; set by Create
 }
 
 // url returns where clients reach S3.
-func (s *site) url() string {
+func (s *Site) url() string {
 	scheme, standard := "http://", uint16(80)
 	if s.SSL {
 		scheme, standard = "https://", 443
@@ -44,7 +43,7 @@ func (s *site) url() string {
 }
 
 // withConsole sets the address of the console, as the settings of this host have it.
-func (s *site) withConsole(address string) error {
+func (s *Site) withConsole(address string) error {
 	host, port, err := net.SplitHostPort(address)
 	known := err == nil && port != "0"
 	if !known && s.Console == "" {
@@ -59,7 +58,7 @@ func (s *site) withConsole(address string) error {
 	}
 	s.ConsoleAddress = net.JoinHostPort(host, port)
 	if !isAddress(s.ConsoleAddress) {
-		return command.Usage(fault.New(fault.Invalid, "--console %q is no address, such as 127.0.0.1:9001", address))
+		return ValueError{fault.New(fault.Invalid, "--console %q is no address, such as 127.0.0.1:9001", address)}
 	}
 	return nil
 }
@@ -111,7 +110,7 @@ func isBelow(name, domain string) bool {
 
 // check refuses values that nginx would understand in another way, and certificates that clients
 // would refuse. It makes the names of files absolute.
-func (s *site) check() (err error) {
+func (s *Site) check() (err error) {
 	for _, d := range s.Websites {
 		if !domainName.MatchString(d) {
 			return fault.New(fault.Invalid, "--website-domain %q is no domain, such as web.mydomain.com", d)
@@ -169,7 +168,7 @@ func (s *site) check() (err error) {
 }
 
 // render returns the text of the configuration.
-func (s *site) render() (string, error) {
+func (s *Site) render() (string, error) {
 	var b strings.Builder
 	err := siteTemplate.Execute(&b, s)
 	return b.String(), err

@@ -1,0 +1,91 @@
+// Package localadmin answers requests of the management API in the caller's own process. It needs
+// no keys and no running gateway, because it reads the files of the cluster and calls the name
+// servers. Changes appear in the audit log as made by a command. The package has no goroutines or
+// locks of its own.
+package localadmin
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/gateway"
+	"ostor/gateway/admin"
+	"ostor/gateway/traffic"
+	"ostor/internal/plain"
+)
+
+// Open returns a sender for the running cluster in the ostor directory mount. closer ends its
+// connections.
+func Open(c daemon.Config, mount string) (send admin.Sender, closer func() error, err error) {
+	running, err := daemon.FindRunning(c, mount)
+	if err != nil {
+		return nil, nil, err
+	}
+	accounts, err := running.Accounts()
+	if err != nil {
+		return nil, nil, errors.Join(err, running.Close())
+	}
+	fs := running.Store.FS
+	log, end := c.CommandAudit(fs)
+	closer = func() error {
+		end()
+		return running.Close()
+	}
+	describer := daemon.NewDescriber(&daemon.Env{Config: c, Path: mount, FS: fs, Log: running.Log}, running.Topology)
+	send, err = Sender(gateway.Options{Topology: running, Accounts: accounts, Logger: running.Log,
+		LocalTargets: func() bool { return running.Settings().On(discovery.SettingLocalTargets) },
+		Manage: &admin.Options{Volume: running.Volume().ID, Accounts: accounts, Settings: running.Store,
+			Traffic: traffic.Periods{FS: fs}, Audit: log, Cluster: describer.Describe}}, mount)
+	if err != nil {
+		return nil, nil, errors.Join(err, closer())
+	}
+	return send, closer, nil
+}
+
+// Sender returns a sender for a gateway in this process, which serves nobody else. mount is for
+// messages.
+func Sender(o gateway.Options, mount string) (admin.Sender, error) {
+	o.Manage.Secrets = func() bool { return true } // the caller can read the cluster key
+	g, err := gateway.New(o)
+	if err != nil {
+		return nil, err
+	}
+	handler := g.Management().Handler()
+	return func(r *http.Request) (*http.Response, error) {
+		var cause error
+		ctx := admin.WithCaller(admin.WithCause(r.Context(), &cause), daemon.Commander())
+		w := &recorder{header: http.Header{}, status: http.StatusOK}
+		handler.ServeHTTP(w, r.WithContext(ctx))
+		if cause != nil {
+			cause = oneLine{cause}
+		}
+		if cause != nil && mount != "" {
+			cause = daemon.ExplainUnreachable(cause, mount)
+		}
+		if cause != nil {
+			return nil, cause
+		}
+		return &http.Response{StatusCode: w.status, Header: w.header, Body: io.NopCloser(&w.body)}, nil
+	}, nil
+}
+
+// oneLine is an error that may quote another server, such as the target of events.
+type oneLine struct{ error }
+
+func (e oneLine) Error() string { return plain.Line(e.error.Error()) }
+func (e oneLine) Unwrap() error { return e.error }
+
+// recorder keeps a reply in memory.
+type recorder struct {
+	header http.Header
+	status int
+	body   bytes.Buffer
+}
+
+func (w *recorder) Header() http.Header         { return w.header }
+func (w *recorder) WriteHeader(status int)      { w.status = status }
+func (w *recorder) Write(p []byte) (int, error) { return w.body.Write(p) }

@@ -1,0 +1,161 @@
+// Package nginxconf writes the configuration with which nginx serves S3 through the gateways of
+// this host, and tells the gateways to trust that nginx.
+//
+// No value gets into the file that nginx would read as a directive. If nginx refuses a new file, or
+// the gateways cannot be told, the former file comes back. The package has no goroutines and no
+// locks.
+package nginxconf
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"strings"
+
+	"ostor/daemon"
+	"ostor/gateway/proxies"
+	"ostor/internal/fault"
+)
+
+// Host is the host whose nginx is configured.
+type Host struct {
+	Config daemon.Config // its settings
+	File   string        // of nginx
+	Volume string        // whose gateways to use; "" = the only volume with gateways here
+}
+
+// Result says what Create or Update has done.
+type Result struct {
+	File     string   `json:"file"`
+	Changed  bool     `json:"changed"`
+	Tested   bool     `json:"tested"` // nginx accepts the file
+	Gateways []string `json:"gateways"`
+}
+
+// ValueError says that the caller has given a value that nginx or its clients could not use.
+type ValueError struct{ error }
+
+func (e ValueError) Unwrap() error { return e.error }
+
+// Create writes a new configuration for a site.
+func Create(h Host, s Site) (_ Result, err error) {
+	if err := s.check(); err != nil {
+		return Result{}, ValueError{err}
+	}
+	if err := s.withConsole(h.Config.Console); err != nil {
+		return Result{}, err
+	}
+	if !strings.EqualFold(h.Config.ProxyHeader, string(proxies.XForwardedFor)) {
+		return Result{}, fault.New(fault.Invalid, "nginx will name its clients in %s, but the setting "+
+			"proxy-header is %s: remove that setting", proxies.XForwardedFor, h.Config.ProxyHeader)
+	}
+	if h.Config.HTTPSCert != "" {
+		return Result{}, fault.New(fault.Invalid, "the gateways serve HTTPS themselves, but nginx talks HTTP to them: "+
+			"remove https-cert and https-key from their settings, and give the files to nginx with --ssl")
+	}
+	if s.Gateways, err = h.gateways(); err != nil {
+		return Result{}, err
+	}
+	s.IPv6 = hasIPv6()
+	text, err := s.render()
+	if err != nil {
+		return Result{}, err
+	}
+	tested, restore, err := install(h.File, text)
+	if err != nil {
+		return Result{}, err
+	}
+	if err := daemon.WriteHostProxy(h.Config.Local, daemon.HostProxy{Domain: s.Domain, Websites: s.Websites,
+		URL: s.url()}); err != nil {
+		return Result{}, errors.Join(err, restore())
+	}
+	return Result{File: h.File, Changed: true, Tested: tested, Gateways: s.Gateways}, nil
+}
+
+// Update writes the present gateways into the configuration, and leaves the rest as it is.
+func Update(h Host) (Result, error) {
+	old, err := os.ReadFile(h.File)
+	if err != nil {
+		return Result{}, fault.Wrap(fault.NotFound, err, "there is nothing to update; run ostor-configure-nginx create")
+	}
+	gateways, err := h.gateways()
+	if err != nil {
+		return Result{}, err
+	}
+	text, err := replaceGateways(string(old), gateways)
+	if err != nil {
+		return Result{}, fault.Wrap(fault.Invalid, err, "%s", h.File)
+	}
+	if text == string(old) {
+		return Result{File: h.File, Gateways: gateways}, nil
+	}
+	tested, _, err := install(h.File, text)
+	if err != nil {
+		return Result{}, err
+	}
+	return Result{File: h.File, Changed: true, Tested: tested, Gateways: gateways}, nil
+}
+
+// Remove deletes the configuration, and ends the trust of the gateways. It reports whether there
+// was a file.
+func Remove(h Host) (changed bool, err error) {
+	err = os.Remove(h.File)
+	changed = err == nil
+	if errors.Is(err, os.ErrNotExist) {
+		err = nil
+	}
+	return changed, errors.Join(err, daemon.RemoveHostProxy(h.Config.Local))
+}
+
+// gateways returns the addresses of the gateways of this host, which are safe to write into the
+// file of nginx.
+func (h *Host) gateways() ([]string, error) {
+	if err := checkGateways(h.Config.Gateways); err != nil {
+		return nil, ValueError{err}
+	}
+	all, err := daemon.GatewaysOfHost(h.Config, h.Volume)
+	if err != nil {
+		return nil, err
+	}
+	return all, fault.Wrap(fault.Invalid, checkGateways(all), "the configuration of the cluster")
+}
+
+// install writes the file and lets nginx test its whole configuration. If nginx refuses it, the
+// former file comes back: nginx would not start again. restore brings it back later.
+func install(file, text string) (tested bool, restore func() error, err error) {
+	former, err := os.ReadFile(file)
+	isNew := errors.Is(err, os.ErrNotExist)
+	if err != nil && !isNew {
+		return false, nil, err
+	}
+	restore = func() error {
+		if isNew {
+			return os.Remove(file)
+		}
+		return daemon.ReplaceFile(file, former, 0o644)
+	}
+	if err := daemon.ReplaceFile(file, []byte(text), 0o644); err != nil {
+		return false, nil, fault.Wrap(fault.Invalid, err, "write the configuration of nginx; is nginx installed?")
+	}
+	nginx, err := findNginx()
+	if err != nil {
+		return false, restore, nil //nolint:nilerr // the file can be written before nginx is installed
+	}
+	out, err := exec.Command(nginx, "-t").CombinedOutput()
+	if err == nil {
+		return true, restore, nil
+	}
+	return false, nil, errors.Join(fault.New(fault.Invalid,
+		"nginx refuses the new configuration, so %s is as before:\n%s", file, strings.TrimSpace(string(out))),
+		restore())
+}
+
+// findNginx looks also where the PATH of users does not lead.
+func findNginx() (string, error) {
+	for _, name := range []string{"nginx", "/usr/sbin/nginx", "/usr/local/sbin/nginx"} {
+		if path, err := exec.LookPath(name); err == nil {
+			return path, nil
+		}
+	}
+	return "", fault.New(fault.NotFound, "there is no nginx")
+}

@@ -1,0 +1,179 @@
+// Package usermove is the step of a migration that precedes the copy: it decides which user of
+// ostor owns the buckets, and imports the users of MinIO as members of that user. It can be
+// repeated, and uses only the management API. It has no goroutines and no locks.
+package usermove
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+
+	"ostor/gateway/account"
+	"ostor/gateway/admin"
+	"ostor/internal/fault"
+	"ostor/internal/plain"
+	"ostor/migrate"
+	"ostor/migrate/iam"
+)
+
+// Endpoint is the S3 endpoint of the ostor to which a migration copies.
+type Endpoint interface {
+	iam.SecretChecker
+	As(aws.Credentials) admin.Sender
+	Region() string
+}
+
+// Options are for Run.
+type Options struct {
+	Ostor  Endpoint
+	Keys   aws.Credentials // of a system user of ostor
+	Export *iam.Export     // nil = import no users
+	Update bool            // change users that were imported earlier
+	DryRun bool            // change nothing
+	Note   func(string)    // is told when the owner is not the user of Keys
+}
+
+// Result says what was imported.
+type Result struct {
+	Report *iam.Report // nil without an export
+	Failed int         // users, groups and service accounts that ostor lacks
+}
+
+// Run chooses the owner of the buckets of m, and imports the users. It may give m.To other keys.
+func Run(ctx context.Context, m *migrate.Migration, o Options) (r Result, err error) {
+	u := userMove{Options: o, m: m, send: o.Ostor.As(o.Keys)}
+	if u.source, err = m.From.Keys(ctx); err != nil {
+		return r, err
+	}
+	owner, err := u.holderOf(ctx, o.Keys.AccessKeyID)
+	switch {
+	case owner == nil && o.Export == nil:
+		return r, nil // the copy needs no management API, and says what is wrong with its keys
+	case err != nil:
+		return r, err
+	case owner == nil || m.To == nil:
+		return r, fault.New(fault.Invalid, "--iam needs the endpoint of ostor, and a permanent key of a system user")
+	}
+	if owner, err = u.chooseOwner(ctx, owner); err != nil || o.Export == nil {
+		return r, err
+	}
+	return u.importUsers(ctx, owner)
+}
+
+// userMove is the state of Run.
+type userMove struct {
+	Options
+	m      *migrate.Migration
+	source migrate.Keys
+	send   admin.Sender // with the keys of the owner
+}
+
+// chooseOwner returns who owns the buckets. That is self, unless another system user has the key of
+// the source, as when ostor runs with the root key of MinIO. This key cannot become a member of
+// self, so with --iam its user takes the place of self, also for buckets that self has copied
+// already. Later runs find that user by the buckets, with or without --iam.
+func (u *userMove) chooseOwner(ctx context.Context, self *admin.User) (*admin.User, error) {
+	root, err := u.holderOf(ctx, u.source.AccessKey)
+	if err != nil || root == nil || root.ID == self.ID || !u.mayOwn(root) {
+		return self, err
+	}
+	owned, err := u.bucketsByOwner(ctx)
+	if err != nil {
+		return nil, err
+	}
+	member, err := u.firstUser(ctx, "owner", self.ID)
+	if err != nil {
+		return nil, err
+	}
+	takesOver := u.Export != nil && !u.m.CompareOnly && member == nil // members of self would lose the buckets
+	if !takesOver && (len(owned[root.ID]) == 0 || len(owned[self.ID]) > 0) {
+		return self, nil
+	}
+	if ok, err := u.Ostor.Accepts(ctx, u.source.AccessKey, u.source.SecretKey); !ok {
+		return self, err
+	}
+	if u.m.To, err = migrate.NewStore(u.m.To.String(), u.Ostor.Region(), u.m.From.Keys); err != nil {
+		return nil, err
+	}
+	u.send = u.Ostor.As(aws.Credentials{AccessKeyID: u.source.AccessKey, SecretAccessKey: u.source.SecretKey})
+	u.note("the buckets belong to %s, who has the key of the source in ostor", root.Email)
+	for _, b := range owned[self.ID] {
+		if u.note("%s: its owner changes from %s to %s", b, self.Email, root.Email); u.DryRun {
+			continue
+		}
+		_, _, err := admin.Call[admin.Bucket](ctx, u.send, http.MethodPatch, "/buckets/"+url.PathEscape(b), "",
+			admin.BucketChange{Owner: &root.ID})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return root, nil
+}
+
+// mayOwn reports whether the key of the source can import into buckets of its user.
+func (u *userMove) mayOwn(user *admin.User) bool {
+	return user.System && !user.Disabled && user.Owner == "" &&
+		slices.ContainsFunc(user.Keys, func(k admin.Key) bool { return k.AccessKey == u.source.AccessKey })
+}
+
+// bucketsByOwner returns the buckets of the source that ostor has, by the id of their owner. It
+// looks beyond --bucket, because the users are imported for all buckets.
+func (u *userMove) bucketsByOwner(ctx context.Context) (map[string][]string, error) {
+	names, err := (&migrate.Migration{From: u.m.From}).BucketNames(ctx)
+	if err != nil && len(u.m.Buckets) == 0 {
+		return nil, err
+	}
+	owned := map[string][]string{}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(names, u.m.Buckets...)))) {
+		b, _, err := admin.Call[admin.Bucket](ctx, u.send, http.MethodGet, "/buckets/"+url.PathEscape(name), "", nil)
+		switch {
+		case err == nil:
+			owned[b.Owner] = append(owned[b.Owner], name)
+		case !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Invalid):
+			return nil, err
+		}
+	}
+	return owned, nil
+}
+
+// holderOf returns the user of ostor who has an access key, nil if nobody has.
+func (u *userMove) holderOf(ctx context.Context, accessKey string) (*admin.User, error) {
+	return u.firstUser(ctx, "key", accessKey)
+}
+
+func (u *userMove) firstUser(ctx context.Context, filter, value string) (*admin.User, error) {
+	query := url.Values{filter: {value}, "limit": {"1"}}
+	page, _, err := admin.Call[admin.UserPage](ctx, u.send, http.MethodGet, "/users?"+query.Encode(), "", nil)
+	if err != nil || len(page.Users) == 0 {
+		return nil, err
+	}
+	return &page.Users[0], nil
+}
+
+// importUsers makes the users of MinIO members of the owner. A permanent key of the source that is
+// not in the export belongs to MinIO's root user, unless an ostor has made it.
+func (u *userMove) importUsers(ctx context.Context, owner *admin.User) (Result, error) {
+	options := iam.Options{Owner: owner.ID, Update: u.Update, DryRun: u.DryRun || u.m.CompareOnly, Secrets: u.Ostor}
+	if key := u.source.AccessKey; !u.Export.Has(key) && u.source.SessionToken == "" && !account.IsGenerated(key) {
+		options.Root, options.RootSecret = u.source.AccessKey, u.source.SecretKey
+	}
+	r, err := iam.Import(ctx, u.send, u.Export, options)
+	if err != nil {
+		return Result{}, err
+	}
+	if options.Root == "" {
+		r.Notes = append(r.Notes, iam.Note{Subject: "root user", Text: "it is left out, because the key of the " +
+			"source is another one. If applications use it, see import-minio-users --root"})
+	}
+	failed := r.Failed()
+	if u.m.CompareOnly { // what an import would add is missing
+		failed += r.Groups.New + r.Users.New + r.Accounts.New
+	}
+	return Result{Report: r, Failed: failed}, nil
+}
+
+func (u *userMove) note(format string, args ...any) { u.Note(plain.Sprintf(format, args...)) }
