@@ -216,7 +216,7 @@ func TestEveryDay(t *testing.T) {
 		v.now = v.now.Add(day + time.Duration(v.rng.IntN(1000))*time.Second)
 	}
 	d := v.open()
-	if n := len(d.Points()); n > 24 { // 15, the newest one before, and those from which they continue
+	if n := len(d.Points()); n > 24 { // 15, the newest one before, and the points they depend on
 		t.Errorf("%d points in time are left", n)
 	}
 	for age := time.Duration(0); age < keep; age += 7 * time.Hour {

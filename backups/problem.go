@@ -22,8 +22,8 @@ func explain(path string, err error) error {
 	case errors.Is(err, syscall.EROFS):
 		return fault.Wrap(fault.Denied, err, "the file system of %s is read-only: mount it for writing", path)
 	case errors.Is(err, fs.ErrPermission):
-		return fault.Wrap(fault.Denied, err, "this user cannot use %s: run the command as its owner, and give him all "+
-			"files in it (chown -R)", path)
+		return fault.Wrap(fault.Denied, err, "this user cannot use %s: run the command as its owner, and give that "+
+			"user all files in it (chown -R)", path)
 	}
 	return err
 }

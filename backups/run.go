@@ -51,8 +51,8 @@ const (
 	mostMoves = 3
 )
 
-// Run makes a point in time in the directory path, and removes those before keepSince that no other
-// one needs. A zero keepSince keeps all. progress gets the number of bytes that were written.
+// Run makes a point in time in the directory path, and removes older points than keepSince that no
+// other one needs. A zero keepSince keeps all. progress gets the number of bytes that were written.
 //
 // One name server that fails does not stop the others: see Report.Failed. After an error there is
 // no new point in time. It returns fault.Busy while another run works.
@@ -327,8 +327,8 @@ func (d *Dir) saveKeys(keys map[string][]byte, now time.Time) error {
 	return fsbackend.SyncHostDir(d.path)
 }
 
-// keepKey writes a key under a new name. Unlike atomicfile.Create it needs no hard links, which some
-// disks for backups lack. The lock of the directory keeps other writers out.
+// keepKey writes a key under a new name. Unlike atomicfile.Create it needs no hard links, which
+// some disks for backups lack. The lock of the directory keeps other writers out.
 func keepKey(name string, key []byte) error {
 	if _, err := os.Lstat(name); err == nil {
 		return &fs.PathError{Op: "create", Path: name, Err: fs.ErrExist}

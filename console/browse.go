@@ -290,7 +290,7 @@ func (v *visit) deleteObjects() error {
 	return v.done(bucketURL(d.Bucket, "", "prefix", d.Prefix), plural(d.Deleted, "object")+" deleted.")
 }
 
-// keysIn returns the first keys of a folder and of those in it.
+// keysIn returns the first keys of a folder and its subfolders.
 func (v *visit) keysIn(prefix string, limit int32) (keys []string, more bool, err error) {
 	out, err := v.s3().ListObjectsV2(v.r.Context(), &awss3.ListObjectsV2Input{Bucket: aws.String(v.bucket()),
 		Prefix: &prefix, MaxKeys: &limit, EncodingType: types.EncodingTypeUrl})

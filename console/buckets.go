@@ -126,8 +126,8 @@ func (v *visit) createBucket() error {
 		_, err := v.s3().PutBucketVersioning(v.r.Context(), &awss3.PutBucketVersioningInput{Bucket: &name,
 			VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
 		if err != nil {
-			return &problem{http.StatusBadGateway, "The bucket was created, but keeps no old versions",
-				problemOf(err).Detail + " Try again on the page of its settings."}
+			return &problem{http.StatusBadGateway, "The bucket was created, but versioning is not enabled",
+				problemOf(err).Detail + " Try again in the bucket's settings."}
 		}
 	}
 	return v.done(bucketURL(name, ""), "Bucket "+name+" created.")

@@ -13,7 +13,7 @@ import (
 // clusterPage shows how the cluster is.
 type clusterPage struct {
 	admin.Cluster
-	Shown   []admin.Service // those that need attention first
+	Shown   []admin.Service // services that need attention come first
 	Hidden  int             // services that are not shown
 	Used    float64         // part of the storage, in percent
 	Storage *chart
@@ -44,12 +44,12 @@ func (v *visit) showCluster() error {
 		value int64
 		write func(int64) string
 	}{
-		{"Deleted objects whose space comes back soon", p.Cluster.Work.Garbage, grouped},
-		{"Events that wait for their targets", p.Cluster.Work.Events, grouped},
-		{"Changes that wait for their replication", p.Cluster.Work.Replications, grouped},
-		{"Objects that lifecycle rules have deleted", p.Cluster.Work.Expired, grouped},
-		{"Objects that lifecycle rules have moved", p.Cluster.Work.Transitioned, grouped},
-		{"Read to find damage", p.Cluster.Work.Scrubbed, typed.DecimalSize.Format},
+		{"Deleted objects awaiting garbage collection", p.Cluster.Work.Garbage, grouped},
+		{"Events awaiting delivery", p.Cluster.Work.Events, grouped},
+		{"Changes awaiting replication", p.Cluster.Work.Replications, grouped},
+		{"Objects expired by lifecycle rules", p.Cluster.Work.Expired, grouped},
+		{"Objects moved by lifecycle rules", p.Cluster.Work.Transitioned, grouped},
+		{"Verified by the scrub", p.Cluster.Work.Scrubbed, typed.DecimalSize.Format},
 		{"Damaged objects", p.Cluster.Work.Damaged, grouped},
 		{"In the trash", p.Cluster.Work.Trashed, typed.DecimalSize.Format},
 	} {
@@ -143,5 +143,5 @@ func (v *visit) changeClusterSettings() error {
 	if err := v.manage("PATCH", "/settings", changes, nil); err != nil {
 		return err
 	}
-	return v.done("./admin/settings", "Settings saved. Gateways adopt them within 5 seconds.")
+	return v.done("./admin/settings", "Settings saved. Gateways apply them within 5 seconds.")
 }

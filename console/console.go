@@ -24,7 +24,7 @@ type Accounts interface {
 
 // Options describe a [Console]. All fields are required, except for EndpointSource and Clock.
 type Options struct {
-	Gateway  http.Handler // answers S3 requests and those of the management API
+	Gateway  http.Handler // answers S3 and management requests
 	Accounts Accounts
 	Region   string
 	// Endpoint returns the URL under which a visitor's browser reaches S3, for example

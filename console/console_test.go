@@ -84,7 +84,7 @@ func (b *browser) send(method, path, kind, body string, headers ...string) (int,
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
-	r.Host = r.Header.Get("Host") // "" = that of the URL
+	r.Host = r.Header.Get("Host") // "" = the URL's host
 	reply, err := b.Do(r)
 	if err != nil {
 		b.t.Fatal(err)
@@ -139,7 +139,7 @@ func put(t *testing.T, bucket, key, text string) {
 	}
 }
 
-// newUser makes a user on the page for that, and returns his keys.
+// newUser makes a user on the users page, and returns the keys.
 func newUser(t *testing.T, admin *browser, pairs ...string) (access, secret string) {
 	t.Helper()
 	page := admin.must("Copy the secret key now", "/admin/users", pairs...)
@@ -233,8 +233,8 @@ func TestNextStaysHere(t *testing.T) {
 	}
 }
 
-// TestOtherOrigins checks that pages of others cannot use the session of a visitor: not those of
-// other websites, and not those in public buckets, which are on another port of the same host.
+// TestOtherOrigins checks that pages of others cannot use the session of a visitor: neither
+// other websites, nor pages in public buckets, which are on another port of the same host.
 func TestOtherOrigins(t *testing.T) {
 	t.Parallel()
 	b := asAdmin(t)
@@ -250,7 +250,7 @@ func TestOtherOrigins(t *testing.T) {
 	}
 }
 
-// TestRights checks that the console gives nobody more rights than his key has.
+// TestRights checks that the console gives nobody more rights than their key has.
 func TestRights(t *testing.T) {
 	t.Parallel()
 	admin := asAdmin(t)
@@ -347,7 +347,7 @@ func TestManyBuckets(t *testing.T) {
 	}
 }
 
-// TestOwnSizes checks that a customer sees how much his buckets and he himself may store.
+// TestOwnSizes checks that a customer sees the quotas of their buckets and their user.
 func TestOwnSizes(t *testing.T) {
 	t.Parallel()
 	admin := asAdmin(t)
@@ -599,9 +599,9 @@ func TestSettings(t *testing.T) {
 	b := asAdmin(t)
 	b.must("created", "/buckets", "name", "settings-test")
 	const page = "/buckets/settings-test/settings"
-	b.must("Stop keeping them", page, "do", "versions", "on", "1")
+	b.must("Suspend versioning", page, "do", "versions", "on", "1")
 	b.must(`value="AES256" selected`, page, "do", "encryption", "algorithm", "AES256")
-	b.must("as the server says", page, "do", "encryption", "algorithm", "")
+	b.must("use the server's default", page, "do", "encryption", "algorithm", "")
 	b.must(`value="shop"`, page, "do", "tags", "name", "team", "value", "shop")
 	if status, _ := b.post(page, url.Values{"do": {"add-lifecycle"}, "prefix": {"tmp/"}, "days": {"36h"}}); status !=
 		http.StatusBadRequest {
@@ -668,7 +668,7 @@ func TestEvents(t *testing.T) {
 	}
 	admin.must("created", "/buckets", "name", "console-events")
 	settings := "/buckets/console-events/settings"
-	page = admin.must("Hears of objects that were created or replaced and begin with in/", settings,
+	page = admin.must("Notified of objects that were created or replaced and begin with in/", settings,
 		"do", "add-events", "target", "console-hook", "event", "s3:ObjectCreated:*", "prefix", "in/")
 	if !strings.Contains(page, `<option value="console-hook">`) {
 		t.Errorf("the page offers no target:\n%s", page)
@@ -680,7 +680,7 @@ func TestEvents(t *testing.T) {
 			t.Errorf("the target got %s", got)
 		}
 	}
-	admin.must("No other program hears", settings, "do", "remove-events", "rule", "0", "title", "console-hook")
+	admin.must("sends no event notifications", settings, "do", "remove-events", "rule", "0", "title", "console-hook")
 	admin.must("No targets yet", "/admin/events", "do", "remove", "name", "console-hook")
 }
 
@@ -706,8 +706,8 @@ func TestUsers(t *testing.T) {
 		{"Copy the secret key now", "do", "account", "name", "backup"},
 		{"Account backup", "do", "limits"},
 		{"Account deleted", "do", "delete-account", "account", "backup"},
-		{"are refused now", "do", "disable"},
-		{"can work again", "do", "enable"},
+		{"all their requests are refused", "do", "disable"},
+		{"is enabled", "do", "enable"},
 		{"Key revoked", "do", "revoke", "key", access},
 		{"member@example.com deleted", "do", "delete"},
 	} {

@@ -17,7 +17,7 @@ import (
 // Downloads and previews pass through the console, because its address is the only one that the
 // browser is known to reach. Content of customers must not run there:
 //
-//  1. The console chooses the Content-Type. It is that of an image, a video, a sound or a PDF, or
+//  1. The console chooses the Content-Type. It is an image, video, audio or PDF type, or
 //     application/octet-stream. With nosniff, nothing is a page, a script or a style sheet.
 //  2. Everything but a PDF is an attachment and has a sandbox. <img> and <video> ignore both, and
 //     run no scripts. So an SVG is shown in a page, and saved when somebody opens its address.

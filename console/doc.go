@@ -8,7 +8,7 @@
 //
 //   - The console has no rights of its own. Each page sends S3 and management requests through the
 //     gateway, signed with the key of its visitor. So quotas, policies, logs and limits apply as
-//     for any other client, also those that look at the client's address.
+//     for any other client, including rules on the client's address.
 //   - Secret keys stay on the server. The cookie of a session names the access key, and is
 //     encrypted. The browser gets presigned URLs for uploads and share links.
 //   - A session ends after [SessionTime], and when its key is revoked or its user is disabled.

@@ -33,7 +33,7 @@ func (v *visit) listTargets() error {
 			if emails[id] == "" {
 				var u admin.User
 				if err := v.manage("GET", userPath(id), nil, &u); err != nil {
-					u.Email = id // he was deleted
+					u.Email = id // the user was deleted
 				}
 				emails[id] = u.Email
 			}
@@ -66,7 +66,7 @@ func (v *visit) changeTargets() error {
 		}
 		text, err = "Target "+name+" saved. Send a test event to see that it works.", v.manage("PUT", path, n, nil)
 	case "test":
-		text, err = name+" has got a test event.", v.manage("POST", path+"/test", nil, nil)
+		text, err = name+" received a test event.", v.manage("POST", path+"/test", nil, nil)
 	case "remove":
 		text, err = "Target "+name+" removed.", v.manage("DELETE", path, nil, nil)
 	default:
@@ -130,7 +130,7 @@ func (v *visit) readEvents(p *settingsPage) error {
 	return nil
 }
 
-// describeEvents says which target hears of what.
+// describeEvents says which events go to which target.
 func describeEvents(c *types.NotificationConfiguration) (all []rule) {
 	for i := range c.TopicConfigurations {
 		t := &c.TopicConfigurations[i]
@@ -144,7 +144,7 @@ func describeEvents(c *types.NotificationConfiguration) (all []rule) {
 			}
 			what = append(what, text)
 		}
-		text := "Hears of objects that were " + strings.Join(what, ", ")
+		text := "Notified of objects that were " + strings.Join(what, ", ")
 		if t.Filter != nil && t.Filter.Key != nil {
 			for _, f := range t.Filter.Key.FilterRules {
 				end := " and end with "
@@ -173,7 +173,7 @@ func (v *visit) addEvents(bucket string) (string, error) {
 		t.Events = append(t.Events, types.Event(e))
 	}
 	if len(t.Events) == 0 {
-		return "", invalid("Nothing is chosen", "Choose of which objects the target hears.")
+		return "", invalid("No event is selected", "Select the events to send to the target.")
 	}
 	var rules []types.FilterRule
 	for _, name := range types.FilterRuleName("").Values() {
@@ -185,7 +185,7 @@ func (v *visit) addEvents(bucket string) (string, error) {
 		t.Filter = &types.NotificationConfigurationFilter{Key: &types.S3KeyFilter{FilterRules: rules}}
 	}
 	c.TopicConfigurations = append(c.TopicConfigurations, t)
-	return "The target hears of these objects from now on.", v.putNotifications(bucket, c)
+	return "Notification rule added.", v.putNotifications(bucket, c)
 }
 
 func (v *visit) removeEvents(bucket string) (string, error) {
@@ -198,7 +198,7 @@ func (v *visit) removeEvents(bucket string) (string, error) {
 		return "", err
 	}
 	c.TopicConfigurations = slices.Delete(c.TopicConfigurations, i, i+1)
-	return "The target hears nothing of these objects any more.", v.putNotifications(bucket, c)
+	return "Notification rule removed.", v.putNotifications(bucket, c)
 }
 
 func (v *visit) putNotifications(bucket string, c *types.NotificationConfiguration) error {

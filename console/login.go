@@ -74,7 +74,7 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 	v := &visit{Console: c, w: w, r: r, who: s3.Credential{AccessKey: p.AccessKey, Secret: secret}}
 	_, err := v.s3().ListBuckets(r.Context(), &awss3.ListBucketsInput{MaxBuckets: aws.Int32(1)})
 	if s3client.HasCode(err, "InvalidAccessKeyId", "SignatureDoesNotMatch") {
-		p.Error = "These keys are not right."
+		p.Error = "The access key or the secret key is wrong."
 		c.renderLogin(w, r, http.StatusForbidden, p)
 		return
 	}

@@ -31,7 +31,7 @@ type objectPage struct {
 	Size     int64
 	Tags     []field // nil when they may not be read
 	Metadata []field
-	Headers  []field // those that describe the content
+	Headers  []field // headers that describe the content
 
 	Preview  string // image, video, audio, pdf, text or ""
 	URL      string // of the preview
@@ -39,7 +39,7 @@ type objectPage struct {
 	MoreText bool
 
 	Versions  []version
-	MoreOld   bool // there are more versions than those
+	MoreOld   bool // there are more versions than are shown
 	Retention *types.ObjectLockRetention
 	Hold      bool
 	Locked    bool // the bucket has object lock
@@ -295,7 +295,7 @@ var objectChanges = map[string]func(v *visit, o target) (string, error){
 	"delete-version": func(v *visit, o target) (string, error) {
 		_, err := v.s3().DeleteObject(v.r.Context(), &awss3.DeleteObjectInput{Bucket: &o.bucket, Key: &o.key,
 			VersionId: &o.version})
-		return "Version deleted for good.", err
+		return "Version permanently deleted.", err
 	},
 	"restore":  (*visit).restoreVersion,
 	"tags":     (*visit).changeTags,

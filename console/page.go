@@ -84,7 +84,7 @@ func parseTemplates() map[string]*template.Template {
 	return all
 }
 
-// functions are those that templates can call.
+// functions can be called from templates.
 var functions = template.FuncMap{
 	"icon": icon, "kind": iconOf, "bucketURL": bucketURL, "groupURL": groupURL,
 	"size": typed.DecimalSize.Format, "count": grouped, "plural": plural, "shown": s3.Shown, "label": label, "lasts": lasts,
@@ -214,7 +214,7 @@ func problemOf(err error) *problem {
 			return &problem{own.Status, cmp.Or(titles[own.Code], "The request failed"), own.Message}
 		}
 		return &problem{http.StatusInternalServerError, "Something went wrong",
-			"The log of the gateway has the details. Try again."}
+			"The gateway's log has the details. Try again."}
 	}
 	status := http.StatusBadRequest
 	var reply *smithyhttp.ResponseError
@@ -224,7 +224,7 @@ func problemOf(err error) *problem {
 	code, detail := api.ErrorCode(), api.ErrorMessage()
 	switch code {
 	case "AccessDenied", "Forbidden":
-		code, detail = "AccessDenied", "Your key has no right for it. Ask an administrator, or the owner of the bucket."
+		code, detail = "AccessDenied", "Your key lacks this permission. Ask an administrator or the bucket's owner."
 	case "NotFound": // a reply to HEAD has no text
 		code, detail = "NoSuchKey", "Somebody may have deleted it."
 	}

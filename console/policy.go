@@ -31,13 +31,13 @@ type meaning struct {
 func (v *visit) policyPart(doc string) policyPart {
 	bucket := v.bucket()
 	p := policyPart{URL: withParams("."+v.r.URL.EscapedPath(), "name", v.r.URL.Query().Get("name")), Text: doc,
-		Without: "Without a policy, only the owner has access, and those whom ACLs name."}
+		Without: "Without a policy, only the owner and the grantees of ACLs have access."}
 	parse := func() error {
 		_, err := policy.Parse([]byte(doc), bucket)
 		return err
 	}
 	if bucket == "" {
-		p.Without = "Without a policy, the other rules decide: those of the groups, and who owns a bucket."
+		p.Without = "Without a policy, group policies and bucket ownership decide."
 		parse = func() error {
 			_, err := policy.ParseIdentity([]byte(doc))
 			return err
@@ -88,7 +88,7 @@ type statement struct {
 	Condition               map[string]map[string]any
 }
 
-// explain returns what each statement of a valid policy does. bucket is "" for those of users.
+// explain returns what each statement of a valid policy does. bucket is "" for user policies.
 func explain(doc []byte, bucket string) (all []meaning) {
 	var p struct{ Statement json.RawMessage }
 	var list []statement

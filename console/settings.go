@@ -193,7 +193,7 @@ func describeLifecycle(r *types.LifecycleRule) rule {
 		out.Title = "Objects that begin with " + prefix
 	}
 	if r.Status != types.ExpirationStatusEnabled {
-		out.Texts = append(out.Texts, "This rule is switched off.")
+		out.Texts = append(out.Texts, "This rule is disabled.")
 	}
 	if e := r.Expiration; e != nil {
 		switch {
@@ -202,7 +202,7 @@ func describeLifecycle(r *types.LifecycleRule) rule {
 		case e.Date != nil:
 			out.Texts = append(out.Texts, "Delete them on "+e.Date.Format("2 January 2006")+".")
 		case aws.ToBool(e.ExpiredObjectDeleteMarker):
-			out.Texts = append(out.Texts, "Remove delete markers that hide nothing.")
+			out.Texts = append(out.Texts, "Remove expired delete markers.")
 		}
 	}
 	if e := r.NoncurrentVersionExpiration; e != nil {
@@ -292,13 +292,13 @@ func (v *visit) number(name string) (int32, error) {
 	if d, err := typed.Duration(s); err == nil && d%typed.Day == 0 {
 		return int32(d / typed.Day), nil
 	}
-	return 0, invalid("This is not a number of days", "The page has "+s+". Write whole days, such as 30, 30d or 2w.")
+	return 0, invalid("This is not a number of days", "You entered "+s+". Use whole days, such as 30, 30d or 2w.")
 }
 
 // settingChanges return a text about the result.
 var settingChanges = map[string]func(v *visit, bucket string) (string, error){
 	"versions": func(v *visit, bucket string) (string, error) {
-		status, text := types.BucketVersioningStatusSuspended, "New versions replace the old ones from now on."
+		status, text := types.BucketVersioningStatusSuspended, "Versioning suspended."
 		if v.r.PostForm.Get("on") != "" {
 			status, text = types.BucketVersioningStatusEnabled, "Old versions are kept from now on."
 		}
@@ -310,7 +310,7 @@ var settingChanges = map[string]func(v *visit, bucket string) (string, error){
 		algorithm := v.r.PostForm.Get("algorithm")
 		if algorithm == "" {
 			_, err := v.s3().DeleteBucketEncryption(v.r.Context(), &awss3.DeleteBucketEncryptionInput{Bucket: &bucket})
-			return "The default of the server applies to new objects.", err
+			return "The server's default applies to new objects.", err
 		}
 		rule := types.ServerSideEncryptionByDefault{SSEAlgorithm: types.ServerSideEncryption(algorithm)}
 		if algorithm == string(types.ServerSideEncryptionAwsKms) {
@@ -325,7 +325,7 @@ var settingChanges = map[string]func(v *visit, bucket string) (string, error){
 		doc := strings.TrimSpace(v.r.PostForm.Get("policy"))
 		if doc == "" {
 			_, err := v.s3().DeleteBucketPolicy(v.r.Context(), &awss3.DeleteBucketPolicyInput{Bucket: &bucket})
-			return "The bucket has no policy any more.", err
+			return "Bucket policy removed.", err
 		}
 		_, err := v.s3().PutBucketPolicy(v.r.Context(), &awss3.PutBucketPolicyInput{Bucket: &bucket, Policy: &doc})
 		return "Policy saved.", err
@@ -354,7 +354,7 @@ var settingChanges = map[string]func(v *visit, bucket string) (string, error){
 		}
 		_, err = v.s3().PutObjectLockConfiguration(v.r.Context(),
 			&awss3.PutObjectLockConfigurationInput{Bucket: &bucket, ObjectLockConfiguration: conf})
-		return "Protection of new objects saved.", err
+		return "Default retention saved.", err
 	},
 	"tags": func(v *visit, bucket string) (string, error) {
 		tags := v.tagSet()

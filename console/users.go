@@ -82,7 +82,7 @@ type userPage struct {
 	Usage   *admin.UserUsage // nil while it is not known
 	Owner   *admin.User      // of a member
 	Buckets []admin.Bucket
-	More    bool // he has more buckets
+	More    bool // the user has more buckets
 	Quota   string
 	Rates   []rate
 	Groups  []string // all
@@ -243,8 +243,8 @@ func (v *visit) changeUser() error {
 		text, err = "Account deleted.", v.manage("DELETE", account, nil, nil)
 	case "disable", "enable":
 		off := form.Get("do") == "disable"
-		if text = u.Email + " can work again."; off {
-			text = "All requests of " + u.Email + " are refused now."
+		if text = u.Email + " is enabled."; off {
+			text = u.Email + " is disabled: all their requests are refused."
 		}
 		err = v.manage("PATCH", path, admin.UserChange{Disabled: &off}, nil)
 	case "limits":

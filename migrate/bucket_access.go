@@ -12,7 +12,7 @@ const blockName = "publicAccessBlock"
 // publicAccessBlock is the configuration of that name. Its root may have any name, as at Ceph 16.
 type publicAccessBlock struct {
 	BlockPublicAcls, BlockPublicPolicy      bool // refuse new grants to everybody
-	IgnorePublicAcls, RestrictPublicBuckets bool // switch off those that exist
+	IgnorePublicAcls, RestrictPublicBuckets bool // disable existing grants
 }
 
 func readBlock(doc []byte) (b publicAccessBlock) {

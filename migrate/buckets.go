@@ -247,8 +247,8 @@ func (s *Store) checkImports(ctx context.Context, bucket string) error {
 	return err
 }
 
-// configure copies the configurations that a bucket at the target does not have. It reports those
-// that one of the stores refuses.
+// configure copies the configurations that a bucket at the target does not have. It reports
+// configurations that one of the stores refuses.
 func (m *Migration) configure(ctx context.Context, bucket string) error {
 	if err := m.configureAccess(ctx, bucket); err != nil {
 		return err
@@ -289,7 +289,7 @@ func (m *Migration) leftOut(bucket, name string, err error) error {
 }
 
 // examine reports configurations of a bucket that need a decision, or that the key of the source
-// may not read. With all it also reports those that the target will probably refuse.
+// may not read. With all it also reports what the target will probably refuse.
 func (m *Migration) examine(ctx context.Context, bucket string, all bool) error {
 	docs := map[string][]byte{}
 	var forbidden []string

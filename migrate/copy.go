@@ -84,7 +84,7 @@ func (o *object) identity() http.Header {
 // object, clients of the copy go on to get the one that is sent.
 func (o *object) keptETag() string { return cmp.Or(o.shown, o.ETag) }
 
-// strongETag returns the ETag of a reply, or "". A weak one is that of a proxy.
+// strongETag returns the ETag of a reply, or "". A weak ETag comes from a proxy.
 func strongETag(h http.Header) string {
 	if strings.HasPrefix(h.Get("ETag"), "W/") {
 		return ""

@@ -15,7 +15,7 @@ var copiedHeaders = []string{"Cache-Control", "Content-Disposition", "Content-En
 	"Content-Type", "Expires", "X-Amz-Website-Redirect-Location", "X-Amz-Object-Lock-Mode",
 	"X-Amz-Object-Lock-Retain-Until-Date", "X-Amz-Object-Lock-Legal-Hold"}
 
-// metadata returns the headers for a copy of the version. h are those of the source's reply.
+// metadata returns the headers for a copy of the version. h has the source's reply headers.
 func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.Header, error) {
 	out := o.identity()
 	if n := h.Get("X-Amz-Missing-Meta"); n != "" && n != "0" {

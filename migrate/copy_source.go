@@ -148,7 +148,7 @@ func (f *original) rangeHeader(offset, size int64) http.Header {
 	return h
 }
 
-// read requests some bytes of the version. Without ranges it skips those before them.
+// read requests some bytes of the version. Without ranges it skips the preceding bytes.
 func (f *original) read(ctx context.Context, offset, size int64, ranges bool) (*content, error) {
 	if size == 0 {
 		return &content{Reader: http.NoBody, close: func() {}}, nil

@@ -8,7 +8,7 @@
 //
 // A listing ends only with a page that says so: one whose marker does not lead further is an error.
 // The source is listed twice, by versions and by objects, so that one listing shows what the other
-// skips. The pages of the last comparison end at other keys than those of the copy. A source that
+// skips. The last comparison uses other page boundaries than the copy. A source that
 // does not list versions is listed by objects alone, in its own order. If such a bucket has
 // versioning, it counts as different.
 //

@@ -36,7 +36,7 @@ const (
 	maxDelay   = 5 * time.Minute
 )
 
-// event is what MinIO says of a change. The names are those of S3's event notifications.
+// event is what MinIO says of a change. The field names follow S3's event notifications.
 type event struct {
 	EventName string
 	S3        struct {
@@ -53,7 +53,7 @@ type event struct {
 // to maxDelay. MinIO sends them as lines of JSON (ListenNotification). Other stores answer with a
 // listing, and listen returns errNoEvents.
 //
-// MinIO drops events that it cannot send at once, and those of its other servers while they cannot
+// MinIO drops events that it cannot send at once, and events of its other servers while they cannot
 // reach this one. Nothing in the stream shows that.
 func (s *Store) listen(ctx context.Context, bucket string, begun func(late bool), each func(*event)) error {
 	ctx, stop := context.WithCancelCause(ctx)

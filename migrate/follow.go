@@ -20,7 +20,7 @@ import (
 // time.
 type Following struct {
 	// Every is the time between the beginnings of two passes over a source that does not report
-	// its changes, and between two calls of Behind for others. Those are listed rarely: see
+	// its changes, and between two calls of Behind for other sources, which are listed rarely: see
 	// fullListings.
 	Every time.Duration
 	// Note hears how the source is followed, and why it must be listed again.
@@ -202,14 +202,14 @@ type follower struct {
 	*Migration
 	o      *Following
 	copier *copier
-	queue  chan change   // those in waiting that no worker has taken; it has a place for each
+	queue  chan change   // changes in waiting that no worker has taken; it has a place for each
 	wake   chan struct{} // wait must look again
 	cancel context.CancelFunc
 	hangUp context.CancelFunc // ends the connection to the source
 	all    sync.WaitGroup
 
 	mu        sync.Mutex
-	waiting   map[change]bool // with those that are being copied; true: reported again
+	waiting   map[change]bool // including changes being copied; true: reported again
 	idle      *sync.Cond      // waiting has become shorter
 	failed    map[change]bool // tried again after some time
 	retried   time.Time

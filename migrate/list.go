@@ -19,8 +19,8 @@ type version struct {
 }
 
 // same reports whether two stores have the same version. The times of Amazon S3 have no fractions.
-// Those of others have, and they matter when an object was written twice in a second, with the same
-// bytes and other metadata. Some stores list objects without an ETag.
+// Other stores have fractions, which matter when an object was written twice in a second, with the
+// same bytes and other metadata. Some stores list objects without an ETag.
 func (v *version) same(w version) bool {
 	unit := time.Millisecond
 	if v.Modified.Nanosecond() == 0 || w.Modified.Nanosecond() == 0 {

@@ -7,7 +7,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// The pages of a comparison end at other keys than those of a copy. So what gets lost between two
+// A comparison uses other page boundaries than a copy. So what gets lost between two
 // pages of one listing is in the middle of a page of the other.
 const (
 	copyPage    = 1000

@@ -28,7 +28,7 @@ type Migration struct {
 	CompareOnly bool
 	// ReadBack also reads all copied bytes when it verifies the copy.
 	ReadBack bool
-	// AnyETag also copies objects whose ETag looks like an MD5, but is not that of their bytes.
+	// AnyETag also copies objects whose ETag looks like an MD5, but does not match their bytes.
 	AnyETag bool
 	// ACLs also copies ACLs with grants to everybody. It costs one more request for each version.
 	ACLs bool

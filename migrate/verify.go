@@ -13,7 +13,7 @@ import (
 )
 
 // verify reads a version at the target, and compares the bytes with its ETag. When the ETag is no
-// MD5, or the copy has other parts, it compares them with those of the source.
+// MD5, or the copy has other parts, it compares them with the source's bytes.
 func (c *copier) verify(ctx context.Context, o *object) error {
 	if o.Marker {
 		return nil

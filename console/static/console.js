@@ -383,7 +383,7 @@
       header.append(close);
     }
     parts.push(header);
-    if (kept.length) parts.push(make("small", "The uploaded parts count for the quota until you try again or abort."));
+    if (kept.length) parts.push(make("small", "The uploaded parts count towards the quota until you retry or abort."));
     if (busy()) {
       const bar = document.createElement("progress");
       Object.assign(bar, { max: total || 1, value: sent });

@@ -179,7 +179,7 @@ func TestConsolePages(t *testing.T) {
 		object + "e.html": "<script>", object + "c.pdf": "Size", "/admin": "Object server", "/admin/audit": "Result",
 		"/admin/users": "admin@ostor.local", "/admin/groups": "No groups yet", "/admin/groups/readers": "Create group",
 		"/admin/events": "No targets yet", "/buckets/pages/uploads": "No unfinished uploads",
-		"/admin/usage": "Who uses most", "/admin/settings": "ostor.encryption.enabled",
+		"/admin/usage": "Largest users", "/admin/settings": "ostor.encryption.enabled",
 	} {
 		if text := c.open(s.console + path); !strings.Contains(text, want) {
 			t.Errorf("%s has no %q:\n%s", path, want, text)

@@ -220,7 +220,7 @@ func (s *store) remove(keys ...string) {
 	}
 }
 
-// read reads every listed object. It returns those with the right bytes, and those that fail with
+// read reads every listed object. It returns the keys that are intact, and the keys that fail with
 // the code after one request.
 func (s *store) read(code string) (whole, lost []string) {
 	s.Helper()

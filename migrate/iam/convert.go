@@ -225,8 +225,8 @@ func encode(list []statement) json.RawMessage {
 	return b
 }
 
-// services removes actions that ostor does not have: those of other services, and those of MinIO's
-// own requests. It returns false when nothing is left.
+// services removes actions that ostor does not have: actions of other services, and MinIO's own
+// actions. It returns false when nothing is left.
 func (c *converter) services(s *statement) bool {
 	for _, list := range [...]*texts{&s.Action, &s.NotAction} {
 		var left texts

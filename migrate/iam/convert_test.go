@@ -9,8 +9,8 @@ import (
 	"ostor/gateway/policy"
 )
 
-// TestConvert decides about requests with converted policies. The wanted answers are those of
-// MinIO.
+// TestConvert decides about requests with converted policies. The wanted answers are
+// MinIO's.
 func TestConvert(t *testing.T) {
 	t.Parallel()
 	const user = "alice"

@@ -13,7 +13,7 @@ import (
 	"ostor/internal/typed"
 )
 
-// Export is the content of an export. The maps are by name, those of keys by access key.
+// Export is the content of an export. Maps are indexed by name, or by access key.
 type Export struct {
 	policies      map[string]json.RawMessage
 	users         map[string]user
@@ -45,7 +45,7 @@ type (
 	serviceAccount struct {
 		Parent        string          `json:"parent"`
 		SecretKey     string          `json:"secretKey"`
-		SessionPolicy json.RawMessage `json:"sessionPolicy"` // null = that of the parent
+		SessionPolicy json.RawMessage `json:"sessionPolicy"` // null = the parent's policy
 		Disabled      status          `json:"status"`
 		Name          string          `json:"name"`       // since 2023
 		Expiration    *time.Time      `json:"expiration"` // since 2023; 1970 = never

@@ -18,9 +18,9 @@ import (
 
 // Options of [Import].
 type Options struct {
-	Owner string // id of the user who has the copied buckets: all users become his members
-	// Root is the access key of MinIO's root user, who is not in the export. His service accounts
-	// are only imported with it. With RootSecret, his own key is imported too.
+	Owner string // id of the user who owns the copied buckets; all imported users become members
+	// Root is the access key of MinIO's root user, who is not in the export. Root's service
+	// accounts are only imported with it. With RootSecret, the root key is imported too.
 	Root, RootSecret string
 
 	Update bool // change what was imported before, if it is different in the export now
@@ -83,8 +83,8 @@ func Import(ctx context.Context, send admin.Sender, e *Export, o Options) (*Repo
 		return nil, err
 	}
 	if owner.Owner != "" || owner.Disabled {
-		return nil, fault.New(fault.Invalid, "user %s is disabled or works for another one: choose one with buckets "+
-			"of his own", owner.Email)
+		return nil, fault.New(fault.Invalid, "user %s is disabled or is a member: choose a user who can own "+
+			"buckets", owner.Email)
 	}
 	o.Owner = owner.ID
 	i := &importer{Options: o, plan: newPlan(e, &o, time.Now()), send: send, owner: &owner, report: &Report{},
@@ -298,7 +298,7 @@ func (i *importer) keepOwner(ctx context.Context, m *wantedMember) error {
 	return nil
 }
 
-// putMember makes a member with his accounts, or finds him.
+// putMember creates or finds a member, with their accounts.
 func (i *importer) putMember(ctx context.Context, m *wantedMember) error {
 	u := i.holders[m.key.AccessKey]
 	hasKey := func(k admin.Key) bool { return k.AccessKey == m.key.AccessKey }
@@ -328,8 +328,8 @@ func (i *importer) putMember(ctx context.Context, m *wantedMember) error {
 	return nil
 }
 
-// groupsOf returns the names of a member's groups, ascending. Without a group that has failed, he
-// has fewer rights. If that has a Deny, groupsOf returns an error.
+// groupsOf returns the names of a member's groups, ascending. A group that failed is left out,
+// which reduces the member's rights. If that group has a Deny, groupsOf returns an error.
 func (i *importer) groupsOf(m *wantedMember) ([]string, error) {
 	names := []string{}
 	for _, at := range m.groups {
@@ -361,7 +361,7 @@ func (i *importer) newMember(ctx context.Context, m *wantedMember) (*admin.User,
 		}
 		if other != nil || i.taken[" "+strings.ToLower(name)] {
 			taken = fault.New(fault.Exists,
-				"there is a user %s already. gen-access-key -k can give him this access key", name)
+				"there is a user %s already. gen-access-key -k can give them this access key", name)
 			continue
 		}
 		n := admin.NewUser{Email: name, Owner: i.Owner, Disabled: m.disabled, Policy: m.policy, Groups: groups,

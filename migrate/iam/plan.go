@@ -114,7 +114,7 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 
 var fullAccess = encode([]statement{{Effect: allow, Action: texts{allS3}, Resource: texts{arn + "*"}}})
 
-// policies returns the converted policies of a mapping, without those that allow nothing here.
+// policies returns the converted policies of a mapping, omitting policies that allow nothing here.
 func (p *plan) policies(m mapping, of string, converted map[string][]statement, attached map[string]bool) (
 	all [][]statement) {
 	for _, name := range m.names() {
@@ -164,7 +164,7 @@ func allowedName(name string) string {
 	return name[:min(len(name), longest)]
 }
 
-// serviceAccounts adds the service accounts to their users. Those of the root user become members.
+// serviceAccounts adds the service accounts to their users. Root's service accounts become members.
 func (p *plan) serviceAccounts(e *Export, o *Options) {
 	places, orphans := map[string]int{}, map[string][]string{}
 	for i := range p.members {
@@ -216,7 +216,7 @@ func some(names []string) string {
 	return fmt.Sprintf("%s and %d others", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
-// sessionPolicy returns the own policy of a service account, nil when it has that of its user.
+// sessionPolicy returns the inline policy of a service account, or nil if it inherits its user's.
 func (p *plan) sessionPolicy(of string, doc json.RawMessage) json.RawMessage {
 	var head struct {
 		ID, Version string
