@@ -89,7 +89,7 @@ func (c *Config) TLS() (*tls.Config, error) {
 	if !pool.AppendCertsFromPEM(pem) {
 		return nil, fault.New(fault.Invalid, "--tls-ca %s holds no certificate", c.TLSCA)
 	}
-	// Hosts that still have certificates of their own must work with those that were added.
+	// Hosts that still have certificates of their own must work with hosts that were added.
 	if member := filepath.Join(c.localDir(), memberAuthorityFile); member != c.TLSCA {
 		if pem, err := os.ReadFile(member); err == nil {
 			pool.AppendCertsFromPEM(pem)

@@ -15,7 +15,7 @@ import (
 	"ostor/internal/logkey"
 )
 
-// registerBoot registers this boot of the host in its directory on the mount. path is that of the
+// registerBoot registers this boot of the host in its directory on the mount. path names the
 // store. A host-local file, boots/<store>, keeps the number: other hosts remove the directory when
 // this one was away for long (discovery.ForgetHost).
 func registerBoot(fsys fsbackend.FS, hostDir, local, path string, log *slog.Logger) (uint64, error) {

@@ -113,8 +113,8 @@ func (c *Config) https(log *slog.Logger) (*tls.Config, error) {
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return r.get(), nil }}, nil
 }
 
-// GatewaysOfHost returns the addresses of the S3 gateways that the agent of this host runs: those
-// of the cluster's configuration, and those of --gateway. volume selects one volume; "" = the only
+// GatewaysOfHost returns the addresses of the S3 gateways that the agent of this host runs, from
+// the cluster's configuration and from --gateway. volume selects one volume; "" = the only
 // one that has gateways here.
 func GatewaysOfHost(c Config, volume string) ([]string, error) {
 	all := map[cluster.ServiceID][]string{}

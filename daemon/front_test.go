@@ -60,7 +60,7 @@ func TestHTTPSReload(t *testing.T) {
 	serves("three")
 }
 
-// TestHostProxy: the gateways notice ostor-configure-nginx while they run. They believe nginx only
+// TestHostProxy: the gateways notice ostor-configure-nginx while they run. They trust nginx only
 // in the header that it writes.
 func TestHostProxy(t *testing.T) {
 	t.Parallel()

@@ -25,8 +25,8 @@ func TestCertificateEnd(t *testing.T) {
 	}
 }
 
-// TestCommitLatency checks the histogram of commits: its buckets add up, and its last one has those
-// without a limit.
+// TestCommitLatency checks the histogram of commits: its buckets add up, and its last one has the
+// commits without a limit.
 func TestCommitLatency(t *testing.T) {
 	t.Parallel()
 	s := store.Stats{}

@@ -52,7 +52,7 @@ func (t *timed) start(ctx context.Context) (context.Context, running) {
 	return ctx, running{t, time.Now(), span}
 }
 
-// end counts the request and ends its span. size is that of an object: see timedBytes. err is the
+// end counts the request and ends its span. size is an object's size: see timedBytes. err is the
 // result.
 func (r running) end(size int64, err *error) {
 	if size <= timedBytes {

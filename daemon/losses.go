@@ -66,7 +66,7 @@ func (e *Env) ObjectKey() func(context.Context, [8]byte) ([]byte, error) {
 }
 
 // MarkRestored records that a name server gets names of an earlier time. From then on,
-// objects without a name are kept until fsck has searched them for those that have moved.
+// objects without a name are kept until fsck has searched them for objects that have moved.
 func (e *Env) MarkRestored(id cluster.ServiceID) error { return e.mark(loss.Restored, id) }
 
 // mark adds a mark for a service, whose files may be lost.

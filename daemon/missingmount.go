@@ -96,7 +96,7 @@ func resolve(path string) (string, error) {
 	return filepath.Join(parent, filepath.Base(path)), err
 }
 
-// locate returns the result of resolve for a directory, and that of mountPoints.
+// locate returns the result of resolve for a directory, and the result of mountPoints.
 func (t mountTables) locate(dir string) (real string, mounted []string, err error) {
 	if real, err = resolve(dir); err != nil {
 		return "", nil, err

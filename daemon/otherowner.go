@@ -37,7 +37,7 @@ func ExplainOwner(err error, c Config, dir string) error {
 	return &ownerError{err, advice}
 }
 
-// ownerAdvice says how a user gets those of the directories that are another user's, or "" if there
+// ownerAdvice says how a user gets the directories that belong to another user, or "" if there
 // are none.
 func ownerAdvice(user, group int, dirs ...string) string {
 	var found []string

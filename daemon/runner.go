@@ -113,8 +113,8 @@ func (r *runner) args(s agent.Start) ([]string, error) {
 		"--trash-for", c.Trash.String()), nil
 }
 
-// variables returns the agent's settings that are not flags of a service: those that can be
-// secrets, and those for which some releases have no flag.
+// variables returns the agent's settings that are not flags of a service: settings that can be
+// secrets, and settings for which some releases have no flag.
 func (r *runner) variables() []string {
 	c := &r.env.Config
 	return []string{"OSTOR_AUDIT_WEBHOOK=" + c.AuditHook, "OSTOR_AUDIT_TOKEN=" + c.AuditToken,

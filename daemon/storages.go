@@ -137,8 +137,8 @@ func storagesOn(point string) (list []MountedStorage) {
 	return list
 }
 
-// trusted reports whether a directory belongs to root, to this user, to that of the services, or to
-// the owner of the whole file system. NFS shows files of root as those of another user.
+// trusted reports whether a directory belongs to root, to this user, to the services' user, or to
+// the owner of the whole file system. NFS shows root's files as owned by another user.
 func trusted(path, point string) bool {
 	owner := ownerOf(path)
 	return owner >= 0 && slices.Contains([]int{0, os.Geteuid(), serviceUser(), ownerOf(point)}, owner)

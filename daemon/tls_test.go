@@ -226,7 +226,7 @@ func (a *ca) issue(t *testing.T, name string) (cert, key string) {
 	return a.issueFor(t, name, role.Host.URI())
 }
 
-// issueFor issues a certificate with other URIs than that of a host.
+// issueFor issues a certificate with URIs that are not a host's URI.
 func (a *ca) issueFor(t *testing.T, name string, uris ...*url.URL) (cert, key string) {
 	t.Helper()
 	der, k := a.sign(t, &x509.Certificate{SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: name},

@@ -105,8 +105,8 @@ func (in *inspector) wrongOwners(f *file, sys pools.System, name string, groups 
 		owner, ok := owners[x.Block]
 		if ok && x.Err == nil && blocks.written(x.Block) && owner != x.Header.Object {
 			in.damage(f.abs, sys.Geometry.HeaderOffset(sys.File.Pool, x.Block),
-				fmt.Sprintf("header of block %d", x.Block), "that of object "+owner.String(),
-				"that of object "+x.Header.Object.String())
+				fmt.Sprintf("header of block %d", x.Block), "a header of object "+owner.String(),
+				"a header of object "+x.Header.Object.String())
 		}
 		return nil
 	})

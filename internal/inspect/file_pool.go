@@ -31,7 +31,7 @@ func (in *inspector) pool(f *file) error {
 	}
 	switch {
 	case err != nil:
-		in.refused(f.abs, 0, "system block", "that of a pool file", err)
+		in.refused(f.abs, 0, "system block", "the system block of a pool file", err)
 		return nil
 	case f.svc != nil && (sys.Service != f.svc.id || sys.File.Name(f.dir) != name):
 		in.damage(f.abs, 0, "system block", fmt.Sprintf("service %s, %s", f.svc.id, name),
@@ -76,7 +76,7 @@ func (in *inspector) pool(f *file) error {
 	for i := range uint32(len(blocks.used) * 64) {
 		if blocks.written(i) && !seen.has(i) {
 			in.damage(f.abs, sys.Geometry.HeaderOffset(sys.File.Pool, i), fmt.Sprintf("header of block %d", i),
-				"that of an object", "none")
+				"a header of an object", "none")
 		}
 	}
 	differing := map[uint32]bool{}

@@ -175,7 +175,7 @@ func (in *inspector) payloads(s *service, damage func(error)) {
 	}
 }
 
-// entries decodes every entry of the service: those of the tree, and those above it.
+// entries decodes every entry of the service: the entries of the tree, and the changes above it.
 func (in *inspector) entries(s *service, damage func(error)) {
 	err := in.eachEntry(s, damage, func(abs string, off int64, key, value []byte) {
 		in.Items++
@@ -199,8 +199,8 @@ func (in *inspector) entries(s *service, damage func(error)) {
 	}
 }
 
-// eachEntry calls fn for every entry of the service, with the place where it is: first those of the
-// tree in the order of their keys, and then those above it.
+// eachEntry calls fn for every entry of the service, with the place where it is: first the entries
+// of the tree in the order of their keys, and then the changes above it.
 func (in *inspector) eachEntry(s *service, damage func(error),
 	fn func(abs string, off int64, key, value []byte)) error {
 	treeFile := func(id btree.PageID) string {

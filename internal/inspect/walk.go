@@ -314,7 +314,7 @@ func (in *inspector) byMagic(f *file) error {
 	case kind == "origin":
 		return in.origin(f)
 	}
-	in.note(f.abs, 0, "unknown file: neither its name nor its first bytes are those of a file of ostor")
+	in.note(f.abs, 0, "unknown file: ostor knows neither its name nor its first bytes")
 	return nil
 }
 

@@ -26,8 +26,8 @@ func ctl(t *testing.T, args ...string) (string, error) {
 	return host(t).run(args...)
 }
 
-// ctlHost runs commands one after the other on the host that ran the services: each sees that those
-// before it have ended.
+// ctlHost runs commands one after the other on the host that ran the services: each sees that the
+// earlier commands have ended.
 type ctlHost struct {
 	*testing.T
 	local string

@@ -120,7 +120,7 @@ func settingKeys([]string) (list []string) {
 	return list
 }
 
-// directory opens the ostor directory of the arguments, or that of this host.
+// directory opens the ostor directory of the arguments, or this host's directory.
 func directory(args []string) (fsbackend.FS, bool) {
 	if len(args) > 1 {
 		args = args[:1]

@@ -62,7 +62,7 @@ service does not start before.
 With --service fsck checks only one service: its files and tables, but not whether names and objects
 match. The service can run meanwhile. It reads its files in the background, with one processor.
 
-Exit codes: 0 all is well, or was repaired or rebuilt completely; 1 problems remain, or the check
+Exit codes: 0 no problems, or all were repaired or rebuilt; 1 problems remain, or the check
 failed; 2 wrong usage.`,
 		Example: `  ostor-ctl fsck /mnt/cluster/ostor
   ostor-ctl fsck /mnt/cluster/ostor --payloads

@@ -20,7 +20,7 @@ func addServicesCommand() *cobra.Command {
 		Use:   "add-services [DIR] [-V VOLUME] [--os-count N] [--ns-count N] [-C CLASS]",
 		Short: "add object servers and name servers to a volume",
 		Long: `add-services adds object servers to a storage class of a volume, and name servers to the volume, while
-clients work. It prints their ids. Their files get the same attributes as those of the others.
+clients work. It prints their ids. Their files get the same attributes as the other servers' files.
 
 The agents start the new servers within seconds. Object servers get new objects at once. Old objects
 stay where they are, until you run ostor-ctl balance-objects.

@@ -11,7 +11,7 @@ import (
 	"ostor/internal/progress"
 )
 
-const inspectCodes = `Exit codes: 0 all is well; 1 there is damage, a file cannot be read, or a newer ostor
+const inspectCodes = `Exit codes: 0 no damage; 1 there is damage, a file cannot be read, or a newer ostor
 wrote it; 2 wrong usage.`
 
 func inspectCommand() *cobra.Command {

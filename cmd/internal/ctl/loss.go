@@ -38,7 +38,7 @@ whose bytes an object server has lost.
 
 --unfinished-restore is for a restore --all that was interrupted and can't be finished, because its
 backups are gone. Then services start again, although some name servers have names of the earlier time
-and others have those of now. Objects that moved from one to another meanwhile can be missing.
+and others have current names. Objects that moved from one to another meanwhile can be missing.
 
 ` + exitCodes,
 		Example: `  ostor-ctl accept-loss /mnt/cluster/ostor --service 1000000000000003

@@ -30,7 +30,7 @@ servers. That takes at least 20 minutes. The name servers that a volume was made
 buckets and users, and stay. To stop using a host, move its services with ostor-ctl drain-host.
 
 You may interrupt the command at any time. Run it again, and it continues. --cancel ends the removal:
-the server gets new objects again, and keeps those that were not moved.
+the server gets new objects again, and keeps the objects that were not moved.
 
 At the end it waits for running uploads, for at most an hour, and some minutes for the name servers to
 delete garbage. If names have just moved between name servers, that takes 20 minutes.

@@ -36,7 +36,7 @@ file --input. If names have moved to it since, it takes them from the other file
 If it does not find them, the exit code is 1.
 
 A backup has no contents of objects larger than 2 KiB, so the object servers must still have them.
-restore compares the names with the objects. It finds those that ostor has moved since the backup,
+restore compares the names with the objects. It finds the objects that have moved since the backup,
 for example to another storage class, and says how many names have no bytes.
 
 Names that are newer than the backup are gone. Names that were deleted after the backup return, but

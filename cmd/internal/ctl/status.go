@@ -19,7 +19,7 @@ import (
 	"ostor/internal/typed"
 )
 
-// Exit codes of status besides those of all commands.
+// Exit codes of status besides the common codes.
 const (
 	exitDegraded = 1
 	exitDown     = 3
@@ -46,7 +46,7 @@ func statusCommand() *cobra.Command {
 	var settings func() (daemon.Config, error)
 	cmd := &cobra.Command{
 		Use:   "status [DIR]",
-		Short: "is all well? What should I do?",
+		Short: "is the cluster healthy? What should I do?",
 		Long: `status says whether the cluster works, how much space is free, and what to do about each problem. It
 reads the ostor directory DIR. On a host that was added to a cluster it needs no argument. It works
 while the configuration service is down, and takes about as long for 2,000 services as for 20.
@@ -56,7 +56,7 @@ they are recovered, uploaded again or deleted. It does not search for such objec
 
 What it prints can be some seconds old. ostor-ctl agent-status shows each service.
 
-Exit codes: 0 all is well; 1 degraded: clients can use all data, but something is wrong; 2 wrong
+Exit codes: 0 healthy; 1 degraded: clients can use all data, but something is wrong; 2 wrong
 usage; 3 down: clients can't use a part of their data, or can't write; 4 the status can't be read, for
 example because the mount hangs.`,
 		Example: `  ostor-ctl status

@@ -28,8 +28,8 @@ all hosts of the ostor directory DIR (or OSTOR_MOUNT), and needs no configuratio
 Keys: s services, h hosts, b buckets, u users; r i o l e p sort by a column; q ends.
 
 The latency is the time until the reply begins. 95 % of the requests take less. Name servers and
-object servers count requests of gateways, and of those only objects and ranges up to 128 KiB have a
-latency. ostor-s3-admin query-users shows the names of users.
+object servers count the requests that gateways send them. Their latency covers only objects and ranges
+up to 128 KiB. ostor-s3-admin query-users shows the names of users.
 
 When its output is not a terminal, or with --once, top looks for one interval, prints all tables
 and ends.

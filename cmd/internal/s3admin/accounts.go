@@ -21,8 +21,8 @@ func createAccount(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "create-account -n NAME {-e ADDRESS | -i ID} [-V ID]",
 		Short: "add an account with a key pair to a user",
-		Long: `create-account gives a user a further holder of keys, for example an application. Its keys can do the
-same as those of the user. It can be deleted without changing the others.`,
+		Long: `create-account gives a user a further holder of keys, for example an application. Its keys have the
+same permissions as the user's keys. It can be deleted without changing the others.`,
 		Example: "  ostor-s3-admin create-account -n backup -e user@email.com",
 	}).withUser()
 	name := s.withAccount()

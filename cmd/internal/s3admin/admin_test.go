@@ -213,7 +213,7 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-// TestPublishedSamples prints the users of the administrator guide's samples.
+// TestPublishedSamples prints the users of published sample output.
 func TestPublishedSamples(t *testing.T) {
 	t.Parallel()
 	user := func(id cluster.UserID, email string, pairs ...string) admin.User {

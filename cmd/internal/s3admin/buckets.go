@@ -35,8 +35,8 @@ func listBuckets(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "list-all-buckets [-i ID | -e ADDRESS] [-X] [-V ID]",
 		Short: "list the buckets of all users, or of one",
-		Long: `list-all-buckets prints the name, owner, creation date, versioning and size of each bucket. The size is
-that of all versions of all objects, and of unfinished multipart uploads, in bytes.`,
+		Long: `list-all-buckets prints the name, owner, creation date, versioning and size of each bucket. The size
+is in bytes. It counts all versions of all objects, and unfinished multipart uploads.`,
 		Example: `  ostor-s3-admin list-all-buckets
   ostor-s3-admin list-all-buckets -i d7c53fc1f931661f
   ostor-s3-admin list-all-buckets -X`,
@@ -215,7 +215,7 @@ func (l limited) path(ctx context.Context, c *client) (string, error) {
 	return "/users/" + id, err
 }
 
-// change changes limits. Those that it does not name stay as they are.
+// change changes limits. Limits that it does not name stay as they are.
 func (l limited) change(ctx context.Context, c *client, change limits.Change) error {
 	path, err := l.path(ctx, c)
 	if err != nil {

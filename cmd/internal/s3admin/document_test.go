@@ -67,7 +67,7 @@ func play(t *testing.T, file string) {
 	e.replace(strings.Join([]string{s.AccessKey, s.SecretKey, s.admin.AccessKeyID, s.admin.SecretAccessKey}, " "))
 	s.recordUsage(t)
 	const maxLines = 40
-	renamed := map[string]string{} // ids that the document had, and those of the same places now
+	renamed := map[string]string{} // ids that the document had, and the ids that stand in their places
 	document := string(b)
 	played := regexp.MustCompile("(?s)```\n(.*?)```").ReplaceAllStringFunc(document, func(block string) string {
 		line, before, _ := strings.Cut(strings.TrimPrefix(block, "```\n"), "\n")

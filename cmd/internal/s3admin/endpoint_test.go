@@ -199,7 +199,7 @@ func TestServer(t *testing.T) {
 	}
 }
 
-// TestPublishedBuckets prints the buckets of the administrator guide's samples.
+// TestPublishedBuckets prints the buckets of published sample output.
 func TestPublishedBuckets(t *testing.T) {
 	t.Parallel()
 	bucket := func(name, created, versioning string, size int64) admin.Bucket {

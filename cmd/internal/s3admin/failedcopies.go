@@ -63,8 +63,8 @@ version id, size in bytes and date, the destinations that lack it, and its key. 
 destinations means that they have refused a later change of its tags, locks or ACL. The log of the
 gateways has the reason, in lines with "cannot replicate a version".
 
-The command reads all names of the bucket, or those with a prefix. Lifecycle rules leave these versions
-alone until retry-failed-copies has copied them.`,
+The command reads all names of the bucket, or only names with a prefix. Lifecycle rules leave these
+versions alone until retry-failed-copies has copied them.`,
 		Example: `  ostor-s3-admin list-failed-copies -b photos
   ostor-s3-admin list-failed-copies -b photos --prefix 2026/ --pending --json`,
 	})
@@ -119,7 +119,7 @@ func retryFailedCopies(open opener) *cobra.Command {
 		Short: "replicate the versions again whose replication has failed",
 		Long: `retry-failed-copies makes the versions that list-failed-copies shows PENDING, and gateways copy them to
 the destinations that lack them. Remove the cause first, such as a wrong key or policy. The command does
-not wait for the copies: list-failed-copies --pending shows those that have not arrived.
+not wait for the copies: list-failed-copies --pending shows the copies that have not arrived.
 
 If a destination has a newer version of the key, it gets that one a second time, so that it stays the
 current one. --pending is for versions whose change was dropped because too many were waiting. The

@@ -19,7 +19,7 @@ func setQuotas(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "set-quotas {-e ADDRESS | -i ID | -b BUCKET | -o user|bucket} {-s GB | --objects N} [-V ID]",
 		Short: "limit how much a user or a bucket may store",
-		Long: `set-quotas limits the bytes and the number of objects of a user (all his buckets together) or of
+		Long: `set-quotas limits the bytes and the number of objects of a user (all their buckets together) or of
 a bucket. All versions and unfinished uploads count. With -o it sets the default for all users or
 buckets that have no quota of their own. 0 is no quota, also if there is a default.
 

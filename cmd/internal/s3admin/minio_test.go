@@ -81,7 +81,7 @@ func (c minioClient) try(request string) string {
 }
 
 // TestImportMinIOUsers lets applications of a MinIO server go on with their keys. The wanted
-// answers are those of MinIO.
+// answers come from MinIO.
 func TestImportMinIOUsers(t *testing.T) {
 	s := startServer(t)
 	s.useProfile(t)
@@ -138,7 +138,7 @@ func TestImportMinIOUsers(t *testing.T) {
 		{"dora", "dora-secret-1", map[string]string{"PUT photos/c": "", "LIST photos": "", "GET home/dir/a": denied,
 			"LIST other": denied, "LIST ": "photos", "MAKE another": denied}},
 		{"eve", "eve-secret-12", map[string]string{"GET photos/dir/a": unknown}},
-		{"gus", "gus-secret-12", map[string]string{"GET photos/dir/a": unknown}}, // one of his groups is disabled
+		{"gus", "gus-secret-12", map[string]string{"GET photos/dir/a": unknown}}, // one of their groups is disabled
 		{"frank", "frank-secret-1", map[string]string{"PUT home/frank/a": "", "LIST home/frank/": "",
 			"LIST home": denied, "PUT home/alice/a": denied, "LIST ": denied}},
 		{"ops", "ops-secret-12", map[string]string{"GET photos/dir/a": "SignatureDoesNotMatch"}},

@@ -47,10 +47,11 @@ func replicateBucket(open opener) *cobra.Command {
 		Use:   "replicate-bucket -b BUCKET [--after KEY] [-V ID]",
 		Short: "replicate the objects that have no copies yet",
 		Long: `replicate-bucket lets the objects of a bucket be copied that were written before it had rules for
-replication, with their old versions, and those whose copy has FAILED. Once a destination has
-a version of an object, it gets no older ones, except for FAILED ones.
-The command prints how far it is. If it is interrupted, --after
-continues after a key. It may also run again from the beginning. Gateways begin to copy within a minute.`,
+replication, with their old versions, and the objects whose copy has FAILED. Once a destination has a
+version of an object, it gets no older ones, except for FAILED ones.
+
+The command prints its progress. If it is interrupted, --after continues after a key. It may also run
+again from the beginning. Gateways begin to copy within a minute.`,
 		Example: "  ostor-s3-admin replicate-bucket -b photos",
 	})
 	s.slow = true

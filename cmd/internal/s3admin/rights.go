@@ -61,7 +61,7 @@ type holder struct {
 	group, account *string
 }
 
-// withHolder adds the flags that name a user, an account of his, or a group.
+// withHolder adds the flags that name a user, one of their accounts, or a group.
 func (s *subcommand) withHolder() holder {
 	s.addUser()
 	h := holder{s, s.Flags().StringP("group", "g", "", "`NAME` of a group"), s.accountFlag()}
@@ -82,10 +82,10 @@ func (h holder) path(ctx context.Context, c *client) (string, error) {
 
 // accountFlag adds the flag that names an account of the user.
 func (s *subcommand) accountFlag() (name *string) {
-	return s.Flags().StringP("account", "n", "", "`NAME` of an account of the user, instead of the user himself")
+	return s.Flags().StringP("account", "n", "", "`NAME` of an account of the user, instead of the user")
 }
 
-// userPath returns where the API has a user, or an account of his.
+// userPath returns where the API has a user, or one of their accounts.
 func userPath(id, account string) string {
 	if account == "" {
 		return "/users/" + id
@@ -105,9 +105,9 @@ func setPolicy(open opener) *cobra.Command {
 		Long: `set-policy stores a policy of a user or a group. It is a JSON document like the policy of a bucket, but
 without principals. If there is no group with this name, it is made.
 
-The policies of a member and of his groups say what he may do in the buckets of his owner. A user
-without an owner may do everything in his buckets. With policies, he and his members may do only what
-they allow. The keys of an account with a policy may do only what that allows too.`,
+A member's inline policy and group policies say what the member may do in the owner's buckets. A user
+without an owner may do everything in their own buckets. If that user has policies, the policies limit
+the user and all members. An account's policy further limits the keys of that account.`,
 		Example: `  ostor-s3-admin set-policy -g readers -f readers.json
   ostor-s3-admin set-policy -e bob@example.com -f - < policy.json`,
 	}).withHolder()
@@ -178,7 +178,7 @@ func queryPolicy(open opener) *cobra.Command {
 func removePolicy(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:     "rm-policy {-e ADDRESS | -i ID} [-n ACCOUNT] [-V ID]",
-		Short:   "remove the policy of a user; those of his groups stay",
+		Short:   "remove the inline policy of a user; group policies stay",
 		Example: "  ostor-s3-admin rm-policy -e bob@example.com",
 	}).withUser()
 	account := s.accountFlag()

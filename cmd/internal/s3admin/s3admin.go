@@ -23,7 +23,7 @@ import (
 // Command returns ostor-s3-admin.
 func Command() *cobra.Command { return config.WarnOfVariables(rootCommand(open)) }
 
-// timeout is the longest that a command may take, except for those that work on all buckets.
+// timeout is the longest that a command may take, except for commands that work on all buckets.
 // delete-user waits account.MaxTTL of it.
 const timeout = time.Minute
 

@@ -21,8 +21,8 @@ func createUser(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "create-user -e ADDRESS [-S | --owner USER] [-V ID]",
 		Short: "create a user with a key pair",
-		Long: `create-user creates a user with a key pair. With --owner he is a member: he works in the buckets of
-that user, and may do there what policies and groups allow (set-policy, join-group).`,
+		Long: `create-user creates a user with a key pair. With --owner the new user is a member, who works in the
+owner's buckets, and may do there what policies and groups allow (set-policy, join-group).`,
 		Example: `  ostor-s3-admin create-user -e user@email.com
   ostor-s3-admin create-user -e billing -S
   ostor-s3-admin create-user -e bob@email.com --owner user@email.com`,
@@ -190,7 +190,7 @@ func genAccessKey(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "gen-access-key {-e ADDRESS | -i ID} [-n ACCOUNT] [-k KEY] [--expires TIME] [-V ID]",
 		Short: "add a key pair to a user",
-		Long: `gen-access-key adds a key pair to a user, or to one of his accounts. Each can have two.
+		Long: `gen-access-key adds a key pair to a user, or to one of their accounts. Each can have two.
 
 With -k, the user keeps an access key from another system. The command then asks for its secret key,
 or reads that from its standard input.`,
@@ -199,7 +199,7 @@ or reads that from its standard input.`,
   ostor-s3-admin gen-access-key -e user@email.com --expires 2027-01-31`,
 	}).withUser()
 	account := s.Flags().StringP("account", "n", "",
-		"`NAME` of the account that gets the key (default: the user himself)")
+		"`NAME` of the account that gets the key (default: the user)")
 	key := s.Flags().StringP("key", "k", "", "access `KEY` id that the user has already")
 	expires := s.Flags().String("expires", "",
 		"`TIME` when the key stops working: 30d, 2027-01-31 (midnight UTC) or 2027-01-31T12:00:00Z")

@@ -250,8 +250,8 @@ func describeReport(r *migrate.Report, dryRun bool) string {
 	return text
 }
 
-// openSource returns the source with its keys, which never are arguments: those are in the list of
-// processes and in the history of the shell.
+// openSource returns the source with its keys, which never are arguments: arguments are in the list
+// of processes and in the history of the shell.
 func openSource(ctx context.Context, endpoint string, o *migrateOptions, prompt io.Writer) (*migrate.Store, error) {
 	if o.sourceProfile != "" {
 		c, err := awsconfig.LoadDefaultConfig(ctx, awsconfig.WithSharedConfigProfile(o.sourceProfile))

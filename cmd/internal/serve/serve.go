@@ -100,7 +100,7 @@ was acknowledged is there.
 }
 
 // consoleBeside returns the address of the console when the user has not chosen one: the port after
-// that of S3, or any free one if that is taken.
+// the S3 port, or any free one if that is taken.
 func consoleBeside(listen string) string {
 	host, port, err := net.SplitHostPort(listen)
 	n, nerr := strconv.ParseUint(port, 10, 16)
