@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/policy"
 	"ostor/gateway/proxies"
@@ -31,7 +32,7 @@ type conditions struct {
 
 	// What the request asks for. Each is nil until a policy needs it.
 	lock      *objectLock
-	inventory *inventoryConfiguration
+	inventory *bucketconf.InventoryConfiguration
 	creation  *s3.CreateBucketConfiguration
 	given     []s3.Tag // in the document of PutObjectTagging or TagResource
 
@@ -310,7 +311,7 @@ func (f *conditions) versionID() []string {
 func (f *conditions) tag(attrs []cluster.Attribute, name string) []string {
 	if encoded := attr(attrs, cluster.AttrTags); !bytes.Equal(encoded, f.encoded) {
 		var err error
-		if f.tags, err = decodeTags(encoded); err != nil {
+		if f.tags, err = bucketconf.DecodeTags(encoded); err != nil {
 			f.err = err
 		}
 		f.encoded = encoded

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/s3"
 )
 
@@ -76,7 +77,7 @@ func (f *conditions) askedLock() *objectLock {
 // inventoryFields returns the optional fields in the document of PutBucketInventoryConfiguration.
 func (f *conditions) inventoryFields() []string {
 	if f.inventory == nil {
-		f.inventory = new(inventoryConfiguration)
+		f.inventory = new(bucketconf.InventoryConfiguration)
 		if f.c.op.String() == "PutBucketInventoryConfiguration" {
 			f.peek(f.inventory)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/gateway/acl"
+	"ostor/gateway/internal/bucketconf"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -75,7 +76,7 @@ func (c *call) uploadOf(t *target) (*cluster.Upload, error) {
 
 // firstHeaders returns sets of headers that give an object the ACL, the tags and the class of e.
 func firstHeaders(e *cluster.Entry, bucketOwner cluster.UserID) (all []http.Header, err error) {
-	tags, err := decodeTags(attr(e.Attrs, cluster.AttrTags))
+	tags, err := bucketconf.DecodeTags(attr(e.Attrs, cluster.AttrTags))
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/replication"
 	"ostor/gateway/s3"
 	"ostor/internal/lifecycle"
@@ -30,18 +31,18 @@ func TestDocumentsOfSDK(t *testing.T) {
 		documentOf[s3.CompleteMultipartUpload]((*awss3.Client).CompleteMultipartUpload),
 		documentOf[s3.CreateBucketConfiguration]((*awss3.Client).CreateBucket),
 		documentOf[s3.Delete]((*awss3.Client).DeleteObjects),
-		documentOf[abacStatus]((*awss3.Client).PutBucketAbac),
-		documentOf[accelerateStatus]((*awss3.Client).PutBucketAccelerateConfiguration),
+		documentOf[bucketconf.ABAC]((*awss3.Client).PutBucketAbac),
+		documentOf[bucketconf.Accelerate]((*awss3.Client).PutBucketAccelerateConfiguration),
 		documentOf[anyACL]((*awss3.Client).PutBucketAcl),
-		documentOf[analyticsConfiguration]((*awss3.Client).PutBucketAnalyticsConfiguration),
+		documentOf[bucketconf.AnalyticsConfiguration]((*awss3.Client).PutBucketAnalyticsConfiguration),
 		documentOf[s3.CORSConfiguration]((*awss3.Client).PutBucketCors),
 		documentOf[s3.BucketEncryption]((*awss3.Client).PutBucketEncryption),
-		documentOf[tieringConfiguration]((*awss3.Client).PutBucketIntelligentTieringConfiguration),
-		documentOf[inventoryConfiguration]((*awss3.Client).PutBucketInventoryConfiguration),
+		documentOf[bucketconf.TieringConfiguration]((*awss3.Client).PutBucketIntelligentTieringConfiguration),
+		documentOf[bucketconf.InventoryConfiguration]((*awss3.Client).PutBucketInventoryConfiguration),
 		documentOf[lifecycle.Configuration]((*awss3.Client).PutBucketLifecycleConfiguration),
 		documentOf[s3.BucketLoggingStatus]((*awss3.Client).PutBucketLogging),
-		documentOf[metricsConfiguration]((*awss3.Client).PutBucketMetricsConfiguration),
-		documentOf[notificationXML]((*awss3.Client).PutBucketNotificationConfiguration),
+		documentOf[bucketconf.MetricsConfiguration]((*awss3.Client).PutBucketMetricsConfiguration),
+		documentOf[bucketconf.Notification]((*awss3.Client).PutBucketNotificationConfiguration),
 		documentOf[s3.OwnershipControls]((*awss3.Client).PutBucketOwnershipControls),
 		documentOf[replication.Configuration]((*awss3.Client).PutBucketReplication),
 		documentOf[s3.RequestPaymentConfiguration]((*awss3.Client).PutBucketRequestPayment),
@@ -128,7 +129,7 @@ func documentOf[Doc, In, Out any](
 
 func (d sdkDocument) unionMembers() int {
 	switch d.empty().(type) {
-	case *metricsConfiguration, *analyticsConfiguration:
+	case *bucketconf.MetricsConfiguration, *bucketconf.AnalyticsConfiguration:
 		return 3
 	}
 	return 1

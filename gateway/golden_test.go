@@ -8,6 +8,7 @@ import (
 	"ostor/gateway/access"
 	"ostor/gateway/acl"
 	"ostor/gateway/changes"
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/limits"
 	"ostor/gateway/notify"
 	"ostor/gateway/replication"
@@ -39,40 +40,49 @@ func storedAttributes(t *testing.T) map[string]storedAttribute {
 			return err
 		}}
 	}
-	list := func(id uint16) storedAttribute {
-		return storedAttribute{id, encodeConfigurations([]string{"<Id>a</Id>"}), errorOf(decodeConfigurations)}
+	list := func(kind *bucketconf.Kind) storedAttribute {
+		var b cluster.Bucket
+		if err := kind.Put(&b, "a", "<Id>a</Id>"); err != nil {
+			t.Fatal(err)
+		}
+		return storedAttribute{b.Attrs[0].ID, b.Attrs[0].Value, func([]byte) error {
+			_, err := kind.Get(&b, "a")
+			return err
+		}}
 	}
 	grants := acl.ACL{{Grantee: acl.Grantee{Kind: acl.User, User: 7}, Permission: acl.Read}}
-	encryption := bucketEncryption{sse.KMS, true, true, "key"}
-	logging := logTarget{"logs", "prefix/", s3.LogKeyByDeliveryTime, grants}
+	encryption := bucketconf.Encryption{Method: sse.KMS, BucketKey: true, Blocked: true, KeyID: "key"}
+	logging := bucketconf.LogTarget{Bucket: "logs", Prefix: "prefix/", Format: s3.LogKeyByDeliveryTime, Grants: grants}
 	lock := s3.DefaultRetention{Mode: s3.Compliance, Years: new(int64(3))}
 	return map[string]storedAttribute{
-		"acl":  setting(cluster.AttrACL, grants.Encode()),
-		"tags": {cluster.AttrTags, encodeTags([]s3.Tag{{Key: "k", Value: "v"}}), errorOf(decodeTags)},
+		"acl": setting(cluster.AttrACL, grants.Encode()),
+		"tags": {cluster.AttrTags, bucketconf.EncodeTags([]s3.Tag{{Key: "k", Value: "v"}}),
+			errorOf(bucketconf.DecodeTags)},
 		"retention": {cluster.AttrRetention, goldentest.Full[cluster.Retention]().Encode(),
 			errorOf(cluster.ParseRetention)},
 		"legal-hold": {cluster.AttrLegalHold, cluster.EncodeLegalHold(true), errorOf(cluster.ParseLegalHold)},
 		"policy":     {cluster.AttrPolicy, []byte("{}"), nil},
-		"cors":       {cluster.AttrCORS, encodeCORS(goldentest.Full[s3.CORSConfiguration]()), errorOf(decodeCORS)},
-		"ownership":  setting(cluster.AttrOwnership, access.BucketOwnerEnforced.Encode()),
-		"public":     setting(cluster.AttrPublic, (access.BlockPublicACLs | access.BlockPublicPolicy).Encode()),
-		"lock":       {cluster.AttrLock, encodeBucketLock(&lock), errorOf(decodeBucketLock)},
-		"payer":      setting(cluster.AttrPayer, access.EncodeRequesterPays()),
-		"limits":     setting(cluster.AttrLimits, goldentest.Full[limits.Limits]().Encode()),
-		"owners":     setting(cluster.AttrOwners, access.EncodeOwners(*goldentest.Full[[]access.FormerOwner]())),
+		"cors": {cluster.AttrCORS, bucketconf.EncodeCORS(goldentest.Full[s3.CORSConfiguration]()),
+			errorOf(bucketconf.DecodeCORS)},
+		"ownership": setting(cluster.AttrOwnership, access.BucketOwnerEnforced.Encode()),
+		"public":    setting(cluster.AttrPublic, (access.BlockPublicACLs | access.BlockPublicPolicy).Encode()),
+		"lock":      {cluster.AttrLock, bucketconf.EncodeLock(&lock), errorOf(bucketconf.DecodeLock)},
+		"payer":     setting(cluster.AttrPayer, access.EncodeRequesterPays()),
+		"limits":    setting(cluster.AttrLimits, goldentest.Full[limits.Limits]().Encode()),
+		"owners":    setting(cluster.AttrOwners, access.EncodeOwners(*goldentest.Full[[]access.FormerOwner]())),
 		"lifecycle": {cluster.AttrLifecycle, must(goldentest.Full[lifecycle.Configuration]().Encode()),
 			errorOf(lifecycle.Parse)},
-		"website": {cluster.AttrWebsite, must(encodeWebsite(goldentest.Full[s3.WebsiteConfiguration]())),
-			errorOf(decodeWebsite)},
-		"encryption": {cluster.AttrEncryption, encryption.encode(), errorOf(decodeBucketEncryption)},
+		"website": {cluster.AttrWebsite, must(bucketconf.EncodeWebsite(goldentest.Full[s3.WebsiteConfiguration]())),
+			errorOf(bucketconf.DecodeWebsite)},
+		"encryption": {cluster.AttrEncryption, encryption.Encode(), errorOf(bucketconf.DecodeEncryption)},
 		"envelope":   {cluster.AttrSSE, (&sse.Envelope{Method: sse.Managed}).Encode(), errorOf(sse.DecodeEnvelope)},
-		"logging":    {cluster.AttrLogging, logging.encode(), errorOf(decodeLogTarget)},
-		"accelerate": {cluster.AttrAccelerate, []byte{formatAccelerate, 1}, nil},
-		"metrics":    list(cluster.AttrMetrics),
-		"analytics":  list(cluster.AttrAnalytics),
-		"tiering":    list(cluster.AttrTiering),
-		"inventory":  list(cluster.AttrInventory),
-		"abac":       {cluster.AttrABAC, abacOn, nil},
+		"logging":    {cluster.AttrLogging, logging.Encode(), errorOf(bucketconf.DecodeLogTarget)},
+		"accelerate": {cluster.AttrAccelerate, must((&bucketconf.Accelerate{Status: "Enabled"}).Encode()), nil},
+		"metrics":    list(bucketconf.Metrics),
+		"analytics":  list(bucketconf.Analytics),
+		"tiering":    list(bucketconf.Tiering),
+		"inventory":  list(bucketconf.Inventory),
+		"abac":       {cluster.AttrABAC, must((&bucketconf.ABAC{Status: "Enabled"}).Encode()), nil},
 		"notification": {cluster.AttrNotification, must(goldentest.Full[notify.Configuration]().Encode()),
 			func(b []byte) error {
 				_, err := notify.Of(&cluster.Bucket{Attrs: cluster.SetAttribute(nil, cluster.AttrNotification, b)})

@@ -2,12 +2,12 @@ package gateway
 
 import (
 	"context"
-	"encoding/xml"
 	"net/http"
 	"slices"
 	"time"
 
 	"ostor/gateway/access"
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/internal/listing"
 	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/inventory"
@@ -20,39 +20,15 @@ import (
 
 // This file connects package inventory with the gateway.
 
-var inventories = &configurations{cluster.AttrInventory, "InventoryConfiguration", "ListInventoryConfigurationsResult",
-	func() configuration { return new(inventoryConfiguration) }}
-
-type inventoryConfiguration struct{ inventory.Configuration }
-
-func (*inventoryConfiguration) XMLRoot() string { return "InventoryConfiguration" }
-
-func (c *inventoryConfiguration) check(id string) error { return c.Check(id) }
-
 // inventorySource reads buckets for package inventory, and writes the inventories.
 type inventorySource struct{ g *Gateway }
 
 func (g *Gateway) newInventories() *inventory.Runner {
 	s := inventorySource{g}
 	return inventory.New(inventory.Options{
-		Topology: g.topology, Name: g.ids.host, Configurations: s.configurations,
+		Topology: g.topology, Name: g.ids.host, Configurations: bucketconf.Inventories,
 		Lister: s, Writer: s, Day: g.settings.lifecycleDay, Clock: g.clock, Logger: g.log,
 	})
-}
-
-func (inventorySource) configurations(b *cluster.Bucket) ([]*inventory.Configuration, error) {
-	list, err := decodeConfigurations(attr(b.Attrs, cluster.AttrInventory))
-	if err != nil {
-		return nil, err
-	}
-	all := make([]*inventory.Configuration, len(list))
-	for i, text := range list {
-		all[i] = new(inventory.Configuration)
-		if err := xml.Unmarshal([]byte("<I>"+text+"</I>"), all[i]); err != nil {
-			return nil, errAttr
-		}
-	}
-	return all, nil
 }
 
 // Objects implements [inventory.Lister].

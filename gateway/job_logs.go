@@ -13,6 +13,7 @@ import (
 	"ostor/gateway/access"
 	"ostor/gateway/bucketlog"
 	"ostor/gateway/changes"
+	"ostor/gateway/internal/bucketconf"
 	"ostor/internal/cluster"
 )
 
@@ -230,7 +231,7 @@ const logDeliveryUser cluster.UserID = 0x3272ee65a908a767
 
 // deliverLog stores lines as an object in the target bucket.
 func (g *Gateway) deliverLog(ctx context.Context, b bucketlog.Batch) error {
-	t, err := decodeLogTarget(attr(b.Source.Attrs, cluster.AttrLogging))
+	t, err := bucketconf.DecodeLogTarget(attr(b.Source.Attrs, cluster.AttrLogging))
 	if err != nil {
 		return err
 	}
@@ -238,6 +239,6 @@ func (g *Gateway) deliverLog(ctx context.Context, b bucketlog.Batch) error {
 	if err != nil {
 		return err
 	}
-	sender := &service{name: access.LogDelivery, source: b.Source, grants: t.grants}
-	return g.putAs(ctx, sender, t.bucket, to.key, http.Header{"Content-Type": {"text/plain"}}, b.Lines)
+	sender := &service{name: access.LogDelivery, source: b.Source, grants: t.Grants}
+	return g.putAs(ctx, sender, t.Bucket, to.key, http.Header{"Content-Type": {"text/plain"}}, b.Lines)
 }

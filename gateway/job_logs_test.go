@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"ostor/gateway/changes"
-	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
 
@@ -62,25 +61,6 @@ func TestCipherNames(t *testing.T) {
 	} {
 		if got := cipherName(id); got != want {
 			t.Errorf("got %s, want %s", got, want)
-		}
-	}
-}
-
-// TestLogKeys checks the names of log objects.
-func TestLogKeys(t *testing.T) {
-	t.Parallel()
-	source := &cluster.Bucket{Name: "box", Owner: 0xa11ce}
-	now := time.Date(2026, 3, 1, 0, 5, 7, 0, time.UTC)
-	for format, want := range map[s3.LogKeyFormat]string{
-		s3.LogKeyDefault:        `^p/2026-03-01-00-05-07-[0-9A-F]{16}$`,
-		s3.LogKeySimple:         `^p/2026-03-01-00-05-07-[0-9A-F]{16}$`,
-		s3.LogKeyByEventTime:    `^p/00000000000a11ce/eu/box/2026/02/28/2026-02-28-00-00-00-[0-9A-F]{16}$`,
-		s3.LogKeyByDeliveryTime: `^p/00000000000a11ce/eu/box/2026/03/01/2026-03-01-00-05-07-[0-9A-F]{16}$`,
-	} {
-		l := logTarget{prefix: "p/", format: format}
-		if got := l.newKey(source, "eu", time.Date(2026, 2, 28, 0, 0, 0, 0, time.UTC), now); !regexp.MustCompile(
-			want).MatchString(got) {
-			t.Errorf("format %d: %s", format, got)
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
 	"ostor/gateway/changes"
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/internal/listing"
 	"ostor/gateway/replication"
 	"ostor/gateway/s3"
@@ -109,7 +110,7 @@ func (c *call) replicate(e *cluster.Entry) []cluster.Note {
 func noteOf(e *cluster.Entry) (n replication.Note, ok bool) {
 	var err error
 	if v := attr(e.Attrs, cluster.AttrTags); v != nil {
-		if n.Tags, err = decodeTags(v); err != nil {
+		if n.Tags, err = bucketconf.DecodeTags(v); err != nil {
 			return n, false
 		}
 	}

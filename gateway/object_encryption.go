@@ -25,7 +25,7 @@ func (c *call) newEncryption() (*objectkey.Key, error) {
 		return nil, err
 	}
 	key, err := c.g.keys.New(c.r.Context(), c.keyRequest(), sse.Place{Bucket: c.bkt.ID, Key: c.key},
-		objectkey.Default{Method: b.method, KMSKey: b.keyID, BucketKey: b.bucketKey, NoCustomer: b.blocked})
+		objectkey.Default{Method: b.Method, KMSKey: b.KeyID, BucketKey: b.BucketKey, NoCustomer: b.Blocked})
 	switch context := c.header("X-Amz-Server-Side-Encryption-Context"); {
 	case err != nil || context == "":
 	case key == nil || key.Method != sse.KMS:

@@ -4,54 +4,31 @@ import (
 	"net/http"
 	"strings"
 
-	"ostor/gateway/s3"
+	"ostor/gateway/internal/bucketconf"
 	"ostor/internal/cluster"
-	"ostor/internal/fault"
 )
-
-const formatAccelerate = 1
-
-// accelerateStatuses are the values of a setting without an effect. The second byte of
-// cluster.AttrAccelerate is the index.
-var accelerateStatuses = [...]string{1: "Enabled", 2: "Suspended"}
-
-// accelerateStatus is the document of PutBucketAccelerateConfiguration.
-type accelerateStatus struct {
-	Status string `xml:"Status"`
-}
-
-func (*accelerateStatus) XMLRoot() string { return "AccelerateConfiguration" }
 
 // putBucketAccelerate answers PutBucketAccelerateConfiguration.
 func (g *Gateway) putBucketAccelerate(c *call) error {
 	if strings.Contains(c.bucket, ".") {
 		return invalidRequest("S3 Transfer Acceleration is not supported for buckets with periods (.) in their names")
 	}
-	var doc accelerateStatus
+	var doc bucketconf.Accelerate
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {
 		return err
 	}
-	for i, status := range accelerateStatuses {
-		if status == doc.Status && i > 0 {
-			return g.setBucketAttr(c, cluster.AttrAccelerate, []byte{formatAccelerate, byte(i)}, http.StatusOK)
-		}
+	value, err := doc.Encode()
+	if err != nil {
+		return err
 	}
-	return s3.ErrMalformedXML
+	return g.setBucketAttr(c, cluster.AttrAccelerate, value, http.StatusOK)
 }
 
-// getBucketAccelerate answers GetBucketAccelerateConfiguration. A bucket that never had the setting
-// has no status.
+// getBucketAccelerate answers GetBucketAccelerateConfiguration.
 func (g *Gateway) getBucketAccelerate(c *call) error {
-	status := ""
-	if v := attr(c.bkt.Attrs, cluster.AttrAccelerate); v != nil {
-		if len(v) != 2 || v[0] != formatAccelerate || int(v[1]) >= len(accelerateStatuses) {
-			return fault.Undecodable("gateway: the accelerate configuration", v, formatAccelerate)
-		}
-		status = accelerateStatuses[v[1]]
+	doc, err := bucketconf.AccelerateOf(c.bkt)
+	if err != nil {
+		return err
 	}
-	return c.replyXML(func(x *s3.XML) {
-		x.Begin("AccelerateConfiguration")
-		x.Optional("Status", status)
-		x.Close("AccelerateConfiguration")
-	})
+	return c.replyXML(doc.Write)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ostor/gateway/access"
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -193,7 +194,7 @@ func (g *Gateway) createBucket(c *call) error {
 	}
 	if c.asksLockedBucket() {
 		b.Versioning = cluster.VersioningEnabled
-		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrLock, encodeBucketLock(nil))
+		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrLock, bucketconf.EncodeLock(nil))
 	}
 	if tags != nil {
 		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrTags, tags)
@@ -273,10 +274,10 @@ func (g *Gateway) bucketConfiguration(c *call) (location string, tags []byte, er
 		return "", nil, notImplemented("This element of CreateBucketConfiguration")
 	}
 	if conf.Tags != nil {
-		if err := checkBucketTags(conf.Tags.Tags); err != nil {
+		if err := bucketconf.CheckTags(conf.Tags.Tags); err != nil {
 			return "", nil, err
 		}
-		tags = encodeTags(conf.Tags.Tags)
+		tags = bucketconf.EncodeTags(conf.Tags.Tags)
 	}
 	location, err = g.newLocation(conf.LocationConstraint)
 	return location, tags, err

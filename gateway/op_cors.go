@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
@@ -35,7 +36,7 @@ func (g *Gateway) corsOf(b *cluster.Bucket) (*s3.CORSConfiguration, error) {
 	switch {
 	case v != nil:
 		return decodeOnce(g, b, func(e *cachedBucket) *atomic.Pointer[s3.CORSConfiguration] { return &e.cors },
-			func(*cluster.Bucket) (*s3.CORSConfiguration, error) { return decodeCORS(v) })
+			func(*cluster.Bucket) (*s3.CORSConfiguration, error) { return bucketconf.DecodeCORS(v) })
 	case !g.settings.defaultCORS():
 		return nil, nil
 	}
@@ -179,7 +180,7 @@ func (g *Gateway) putBucketCORS(c *call) error {
 	if err := conf.Check(); err != nil {
 		return err
 	}
-	return g.setBucketAttr(c, cluster.AttrCORS, encodeCORS(&conf), http.StatusOK)
+	return g.setBucketAttr(c, cluster.AttrCORS, bucketconf.EncodeCORS(&conf), http.StatusOK)
 }
 
 // getBucketCORS answers GetBucketCors with the stored configuration. It never shows the default.
@@ -188,7 +189,7 @@ func (g *Gateway) getBucketCORS(c *call) error {
 	if v == nil {
 		return s3.ErrNoSuchCORSConfiguration
 	}
-	conf, err := decodeCORS(v)
+	conf, err := bucketconf.DecodeCORS(v)
 	if err != nil {
 		return err
 	}

@@ -2,11 +2,10 @@ package gateway
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
 
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/lifecycle"
@@ -16,10 +15,6 @@ import (
 
 const maxLifecycleXML = 1 << 20 // a thousand rules of 1 KB
 
-// Values of minimumSizeHeader. In ostor both mean the same: objects below 128 KiB stay in their
-// storage class, unless the filter of a rule has a size.
-var minimumSizes = []string{"all_storage_classes_128K", "varies_by_storage_class"}
-
 const minimumSizeHeader = "X-Amz-Transition-Default-Minimum-Object-Size"
 
 // putBucketLifecycle answers PutBucketLifecycleConfiguration.
@@ -28,13 +23,7 @@ func (g *Gateway) putBucketLifecycle(c *call) error {
 	if err := c.readDocument(maxLifecycleXML, &conf); err != nil {
 		return err
 	}
-	if conf.MinimumSize == "" {
-		conf.MinimumSize = minimumSizes[0]
-	}
-	if !slices.Contains(minimumSizes, conf.MinimumSize) {
-		return invalidRequest("Invalid TransitionDefaultMinimumObjectSize found: " + conf.MinimumSize)
-	}
-	if err := (lifecycleCheck{g.transitionClass}).check(conf.Rules); err != nil {
+	if err := bucketconf.CheckLifecycle(&conf, g.topology, g.settings.anyClass()); err != nil {
 		return err
 	}
 	value, err := conf.Encode()
@@ -55,7 +44,7 @@ func (g *Gateway) getBucketLifecycle(c *call) error {
 		return s3.ErrNoSuchLifecycleConfiguration
 	}
 	c.set(minimumSizeHeader, conf.MinimumSize)
-	return c.replyXML(func(x *s3.XML) { writeLifecycle(x, conf) })
+	return c.replyXML(func(x *s3.XML) { bucketconf.WriteLifecycle(x, conf) })
 }
 
 // deleteBucketLifecycle answers DeleteBucketLifecycle.
@@ -110,94 +99,4 @@ func shownRuleID(id string) string {
 		return s3.URLEncode(id)
 	}
 	return id
-}
-
-// writeLifecycle writes the reply of GetBucketLifecycleConfiguration. The order is that of S3.
-func writeLifecycle(x *s3.XML, conf *lifecycle.Configuration) {
-	x.Begin("LifecycleConfiguration")
-	for i := range conf.Rules {
-		r := &conf.Rules[i]
-		x.Open("Rule")
-		x.Text("ID", r.ID)
-		if r.Filter == nil {
-			x.Text("Prefix", *r.Prefix)
-		} else {
-			writeFilter(x, "Filter", r.Filter)
-		}
-		x.Text("Status", r.Status)
-		for _, t := range r.Transitions {
-			x.Open("Transition")
-			writeWhen(x, "Days", t.Days, t.Date)
-			x.Text("StorageClass", t.StorageClass)
-			x.Close("Transition")
-		}
-		if e := r.Expiration; e != nil {
-			x.Open("Expiration")
-			writeWhen(x, "Days", e.Days, e.Date)
-			if e.ExpiredMarker != nil {
-				x.Bool("ExpiredObjectDeleteMarker", *e.ExpiredMarker)
-			}
-			x.Close("Expiration")
-		}
-		for _, t := range r.NoncurrentTransitions {
-			x.Open("NoncurrentVersionTransition")
-			writeWhen(x, "NoncurrentDays", t.Days, nil)
-			writeNewer(x, t.Newer)
-			x.Text("StorageClass", t.StorageClass)
-			x.Close("NoncurrentVersionTransition")
-		}
-		if e := r.NoncurrentExpiration; e != nil {
-			x.Open("NoncurrentVersionExpiration")
-			writeWhen(x, "NoncurrentDays", e.Days, nil)
-			writeNewer(x, e.Newer)
-			x.Close("NoncurrentVersionExpiration")
-		}
-		if a := r.AbortUploads; a != nil {
-			x.Open("AbortIncompleteMultipartUpload")
-			writeWhen(x, "DaysAfterInitiation", a.Days, nil)
-			x.Close("AbortIncompleteMultipartUpload")
-		}
-		x.Close("Rule")
-	}
-	x.Close("LifecycleConfiguration")
-}
-
-// writeWhen writes a number of days or a date.
-func writeWhen(x *s3.XML, name string, days *int, date *time.Time) {
-	if days != nil {
-		x.Int(name, int64(*days))
-	}
-	if date != nil {
-		x.Time("Date", *date)
-	}
-}
-
-func writeNewer(x *s3.XML, newer *int) {
-	if newer != nil {
-		x.Int("NewerNoncurrentVersions", int64(*newer))
-	}
-}
-
-// writeFilter writes a filter or its And.
-func writeFilter(x *s3.XML, name string, f *lifecycle.Filter) {
-	x.Open(name)
-	if f.And != nil {
-		writeFilter(x, "And", f.And)
-	}
-	if f.Prefix != nil {
-		x.Text("Prefix", *f.Prefix)
-	}
-	for _, t := range f.Tags {
-		x.Open("Tag")
-		x.Text("Key", t.Key)
-		x.Text("Value", t.Value)
-		x.Close("Tag")
-	}
-	if f.GreaterThan != nil {
-		x.Int("ObjectSizeGreaterThan", *f.GreaterThan)
-	}
-	if f.LessThan != nil {
-		x.Int("ObjectSizeLessThan", *f.LessThan)
-	}
-	x.Close(name)
 }

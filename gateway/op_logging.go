@@ -2,66 +2,17 @@ package gateway
 
 import (
 	"context"
-	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"time"
 
 	"ostor/gateway/access"
 	"ostor/gateway/acl"
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
-
-// logTarget says where the access logs of a bucket go. It is the value of cluster.AttrLogging.
-type logTarget struct {
-	bucket, prefix string
-	format         s3.LogKeyFormat
-	grants         acl.ACL // of each log object, for others than the owner
-}
-
-const formatLogging = 1
-
-func (t *logTarget) encode() []byte {
-	b := appendString(appendString([]byte{formatLogging, byte(t.format)}, t.bucket), t.prefix)
-	if len(t.grants) > 0 {
-		b = append(b, t.grants.Encode()...)
-	}
-	return b
-}
-
-func decodeLogTarget(b []byte) (t logTarget, err error) {
-	if len(b) < 2 || b[0] != formatLogging || b[1] > byte(s3.LogKeyByDeliveryTime) {
-		return t, fault.Undecodable("gateway: the logging configuration", b, formatLogging)
-	}
-	t.format = s3.LogKeyFormat(b[1])
-	if t.bucket, b, err = cutString(b[2:]); err != nil {
-		return t, err
-	}
-	if t.prefix, b, err = cutString(b); err != nil {
-		return t, err
-	}
-	if len(b) > 0 {
-		if t.grants, err = acl.Decode(b); err != nil {
-			return t, fault.Wrap(fault.Corrupt, err, "gateway: the grants of the logging configuration")
-		}
-	}
-	return t, nil
-}
-
-// newKey returns the key of a new log object with the requests of a day.
-func (t *logTarget) newKey(source *cluster.Bucket, region string, day, now time.Time) string {
-	partition := ""
-	if t.format == s3.LogKeyByEventTime {
-		now = day
-	}
-	if t.format == s3.LogKeyByEventTime || t.format == s3.LogKeyByDeliveryTime {
-		partition = fmt.Sprintf("%s/%s/%s/%s", source.Owner, region, source.Name, now.UTC().Format("2006/01/02/"))
-	}
-	return fmt.Sprintf("%s%s%s%016X", t.prefix, partition, now.UTC().Format("2006-01-02-15-04-05-"), rand.Uint64())
-}
 
 // getBucketLogging answers GetBucketLogging.
 func (g *Gateway) getBucketLogging(c *call) error {
@@ -69,11 +20,11 @@ func (g *Gateway) getBucketLogging(c *call) error {
 	if v == nil {
 		return c.replyXML((*s3.BucketLogging)(nil).Write)
 	}
-	t, err := decodeLogTarget(v)
+	t, err := bucketconf.DecodeLogTarget(v)
 	if err != nil {
 		return err
 	}
-	doc := s3.BucketLogging{Bucket: t.bucket, Prefix: t.prefix, KeyFormat: t.format, Grants: c.shownGrants(t.grants)}
+	doc := s3.BucketLogging{Bucket: t.Bucket, Prefix: t.Prefix, KeyFormat: t.Format, Grants: c.shownGrants(t.Grants)}
 	return c.replyXML(doc.Write)
 }
 
@@ -93,27 +44,27 @@ func (g *Gateway) putBucketLogging(c *call) error {
 	if len(grants) > acl.MaxGrants-2 { // service.newObject adds two
 		return s3.ErrMalformedXML
 	}
-	t := logTarget{bucket: given.Bucket, prefix: given.Prefix, format: given.KeyFormat}
-	if t.grants, err = c.grantsOf(grants, s3.ErrMalformedXML); err != nil {
+	t := bucketconf.LogTarget{Bucket: given.Bucket, Prefix: given.Prefix, Format: given.KeyFormat}
+	if t.Grants, err = c.grantsOf(grants, s3.ErrMalformedXML); err != nil {
 		return err
 	}
 	to, err := g.logBucket(c.r.Context(), c.bkt, &t, g.clock())
 	if err != nil {
 		return err
 	}
-	if len(t.grants) > 0 {
+	if len(t.Grants) > 0 {
 		if to.settings.Ownership == access.BucketOwnerEnforced {
 			return s3.ErrAccessControlListNotSupported.With(
 				"Target grants not allowed for bucket owner enforced buckets")
 		}
-		if err := checkNewACL(to.settings, t.grants); err != nil {
+		if err := checkNewACL(to.settings, t.Grants); err != nil {
 			return err
 		}
 	}
 	if err := g.authorizeLog(c.r.Context(), c.bkt, to); err != nil {
 		return err
 	}
-	return g.setBucketAttr(c, cluster.AttrLogging, t.encode(), http.StatusOK)
+	return g.setBucketAttr(c, cluster.AttrLogging, t.Encode(), http.StatusOK)
 }
 
 // badLogTarget returns the error for a bucket that cannot get logs.
@@ -126,17 +77,17 @@ func badLogTarget(bucket, message string) error {
 // of source (S3 User Guide, "Enabling Amazon S3 server access logging"). The log has requests of a
 // day.
 func (g *Gateway) logBucket(
-	ctx context.Context, source *cluster.Bucket, t *logTarget, day time.Time,
+	ctx context.Context, source *cluster.Bucket, t *bucketconf.LogTarget, day time.Time,
 ) (*target, error) {
-	b, err := g.freshBucket(ctx, t.bucket)
+	b, err := g.freshBucket(ctx, t.Bucket)
 	if fault.KindOf(err) == fault.NoBucket {
-		return nil, badLogTarget(t.bucket, "The target bucket for logging does not exist")
+		return nil, badLogTarget(t.Bucket, "The target bucket for logging does not exist")
 	}
 	if err != nil {
 		return nil, err
 	}
 	if b.Owner != source.Owner {
-		return nil, badLogTarget(t.bucket,
+		return nil, badLogTarget(t.Bucket,
 			"The owner for the bucket to be logged and the target bucket must be the same.")
 	}
 	settings, err := g.settingsOf(b)
@@ -144,15 +95,15 @@ func (g *Gateway) logBucket(
 		return nil, err
 	}
 	if settings.RequesterPays {
-		return nil, badLogTarget(t.bucket, "The target bucket for logging must not have Requester Pays enabled")
+		return nil, badLogTarget(t.Bucket, "The target bucket for logging must not have Requester Pays enabled")
 	}
 	if v := attr(b.Attrs, cluster.AttrLock); v != nil {
-		if retention, err := decodeBucketLock(v); err != nil || retention != nil {
-			return nil, badLogTarget(t.bucket,
+		if retention, err := bucketconf.DecodeLock(v); err != nil || retention != nil {
+			return nil, badLogTarget(t.Bucket,
 				"The target bucket for logging must not have a default retention period")
 		}
 	}
-	key := t.newKey(source, g.locationOf(source.Location), day, g.clock())
+	key := t.NewKey(source, g.locationOf(source.Location), day, g.clock())
 	return &target{bucket: b, settings: settings, key: key}, s3.CheckKey(key)
 }
 

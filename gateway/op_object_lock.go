@@ -1,67 +1,18 @@
 package gateway
 
 import (
-	"encoding/binary"
 	"errors"
 	"net/http"
 	"strings"
 
 	"ostor/gateway/access"
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
-	"ostor/internal/fault"
 )
 
 // Handlers here only read and show locks. Name servers enforce them, in the transaction that
 // removes a version or changes its retention.
-
-const (
-	formatBucketLock = 1
-	bucketLockBytes  = 7 // format, mode (0 none, 1 governance, 2 compliance), unit (0 days, 1 years), uint32 count
-)
-
-// encodeBucketLock returns the value of cluster.AttrLock.
-func encodeBucketLock(d *s3.DefaultRetention) []byte {
-	b := make([]byte, bucketLockBytes)
-	if b[0] = formatBucketLock; d == nil {
-		return b
-	}
-	if b[1] = 1; d.Mode == s3.Compliance {
-		b[1] = 2
-	}
-	n := d.Days
-	if n == nil {
-		b[2], n = 1, d.Years
-	}
-	binary.LittleEndian.PutUint32(b[3:], uint32(*n))
-	return b
-}
-
-// decodeBucketLock decodes the value of cluster.AttrLock. It returns nil for a lock without a
-// default retention.
-func decodeBucketLock(b []byte) (*s3.DefaultRetention, error) {
-	if len(b) != bucketLockBytes || b[0] != formatBucketLock || b[1] > 2 || b[2] > 1 {
-		return nil, fault.Undecodable("gateway: the object lock of the bucket", b, formatBucketLock)
-	}
-	if b[1] == 0 {
-		return nil, nil
-	}
-	d := &s3.DefaultRetention{Mode: retentionMode(b[1] == 2)}
-	n := int64(binary.LittleEndian.Uint32(b[3:]))
-	if b[2] == 0 {
-		d.Days = &n
-	} else {
-		d.Years = &n
-	}
-	return d, nil
-}
-
-func retentionMode(compliance bool) string {
-	if compliance {
-		return s3.Compliance
-	}
-	return s3.Governance
-}
 
 // lockedBucket returns an error unless the bucket of the request has object lock.
 func (c *call) lockedBucket() error {
@@ -136,7 +87,7 @@ func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) 
 	if v, err := c.passedRetention(); v != nil || err != nil {
 		return cluster.SetAttribute(attrs, cluster.AttrRetention, v), err
 	}
-	d, err := decodeBucketLock(conf)
+	d, err := bucketconf.DecodeLock(conf)
 	if err != nil || d == nil || c.isImport() { // an import has what the other store says
 		return attrs, err
 	}
@@ -163,7 +114,7 @@ func (c *call) lockHeaders(e *cluster.Entry) error {
 			return err
 		}
 		if ok {
-			c.set("x-amz-object-lock-mode", retentionMode(r.Compliance))
+			c.set("x-amz-object-lock-mode", bucketconf.RetentionMode(r.Compliance))
 			c.set("x-amz-object-lock-retain-until-date", s3.FormatTime(r.Until))
 		}
 	}
@@ -223,7 +174,7 @@ func (g *Gateway) putObjectLockConfiguration(c *call) error {
 			return s3.ErrInvalidBucketState.With(
 				"Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration")
 		}
-		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrLock, encodeBucketLock(d))
+		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrLock, bucketconf.EncodeLock(d))
 		return nil
 	})
 	if err != nil {
@@ -238,7 +189,7 @@ func (g *Gateway) getObjectLockConfiguration(c *call) error {
 	if v == nil {
 		return s3.ErrObjectLockConfigurationNotFound
 	}
-	d, err := decodeBucketLock(v)
+	d, err := bucketconf.DecodeLock(v)
 	if err != nil {
 		return err
 	}
@@ -320,7 +271,7 @@ func (g *Gateway) getObjectRetention(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.replyXML(func(x *s3.XML) { s3.WriteRetention(x, retentionMode(r.Compliance), r.Until) })
+	return c.replyXML(func(x *s3.XML) { s3.WriteRetention(x, bucketconf.RetentionMode(r.Compliance), r.Until) })
 }
 
 // putObjectLegalHold answers PutObjectLegalHold.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ostor/gateway/access"
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/policy"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
@@ -37,7 +38,7 @@ func (g *Gateway) listTagsForResource(c *call) error {
 	if err := c.admitControl(readBucketTags); err != nil {
 		return err
 	}
-	tags, err := decodeTags(attr(c.bkt.Attrs, cluster.AttrTags))
+	tags, err := bucketconf.DecodeTags(attr(c.bkt.Attrs, cluster.AttrTags))
 	if err != nil {
 		return err
 	}
@@ -81,7 +82,7 @@ func (g *Gateway) untagResource(c *call) error {
 // request sets at the same time.
 func (g *Gateway) changeBucketTags(c *call, remove []string, add []s3.Tag) error {
 	err := g.updateBucket(c, func(b *cluster.Bucket) error {
-		tags, err := decodeTags(attr(b.Attrs, cluster.AttrTags))
+		tags, err := bucketconf.DecodeTags(attr(b.Attrs, cluster.AttrTags))
 		if err != nil {
 			return err
 		}
@@ -89,7 +90,7 @@ func (g *Gateway) changeBucketTags(c *call, remove []string, add []s3.Tag) error
 		if tags = append(tags, add...); len(tags) > s3.MaxBucketTags {
 			return errTooManyTags
 		}
-		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrTags, encodeTags(tags))
+		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrTags, bucketconf.EncodeTags(tags))
 		return nil
 	})
 	if err != nil {
@@ -161,7 +162,7 @@ func (c *call) resourceTags() ([]s3.Tag, error) {
 	case len(doc.Tags) > s3.MaxBucketTags:
 		return nil, errTooManyTags
 	}
-	if err := checkBucketTags(doc.Tags); err != nil {
+	if err := bucketconf.CheckTags(doc.Tags); err != nil {
 		return nil, err
 	}
 	return doc.Tags, nil

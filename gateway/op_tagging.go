@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ostor/gateway/changes"
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -22,7 +23,13 @@ func (c *call) headerTags() ([]byte, error) {
 		return nil, invalidArgument("x-amz-tagging is given more than once.")
 	}
 	tags, err := s3.ParseTagging(v)
-	return encodeTags(tags), err
+	return bucketconf.EncodeTags(tags), err
+}
+
+// randomETags reports whether the bucket of the request saves the MD5 of each body.
+func (c *call) randomETags() bool {
+	v := attr(c.bkt.Attrs, cluster.AttrTags)
+	return v != nil && bucketconf.RandomETags(v)
 }
 
 // taggingHeader sets x-amz-tagging-count when the object has tags and the caller may read them.
@@ -34,7 +41,7 @@ func (c *call) taggingHeader(e *cluster.Entry) error {
 	if ok, err := c.allows(readTags); err != nil || !ok {
 		return err
 	}
-	tags, err := decodeTags(v)
+	tags, err := bucketconf.DecodeTags(v)
 	if err != nil {
 		return err
 	}
@@ -115,7 +122,7 @@ func (g *Gateway) putObjectTagging(c *call) error {
 	if err != nil {
 		return err
 	}
-	return g.setObjectTags(c, changes.TagsPut, encodeTags(tags), http.StatusOK)
+	return g.setObjectTags(c, changes.TagsPut, bucketconf.EncodeTags(tags), http.StatusOK)
 }
 
 // deleteObjectTagging answers DeleteObjectTagging.
@@ -138,7 +145,7 @@ func (g *Gateway) getObjectTagging(c *call) error {
 	if err != nil {
 		return err
 	}
-	tags, err := decodeTags(attr(e.Attrs, cluster.AttrTags))
+	tags, err := bucketconf.DecodeTags(attr(e.Attrs, cluster.AttrTags))
 	if err != nil {
 		return err
 	}
@@ -160,12 +167,12 @@ func sortTags(tags []s3.Tag) {
 func (g *Gateway) putBucketTagging(c *call) error {
 	tags, err := c.readTags(s3.MaxBucketTags)
 	if err == nil {
-		err = checkOwnTags(tags)
+		err = bucketconf.CheckOwnTags(tags)
 	}
 	if err != nil {
 		return err
 	}
-	return g.setBucketAttr(c, cluster.AttrTags, encodeTags(tags), http.StatusNoContent)
+	return g.setBucketAttr(c, cluster.AttrTags, bucketconf.EncodeTags(tags), http.StatusNoContent)
 }
 
 // deleteBucketTagging answers DeleteBucketTagging.
@@ -187,7 +194,7 @@ func (g *Gateway) setBucketAttr(c *call, id uint16, value []byte, status int) er
 
 // getBucketTagging answers GetBucketTagging.
 func (g *Gateway) getBucketTagging(c *call) error {
-	tags, err := decodeTags(attr(c.bkt.Attrs, cluster.AttrTags))
+	tags, err := bucketconf.DecodeTags(attr(c.bkt.Attrs, cluster.AttrTags))
 	if err != nil {
 		return err
 	}

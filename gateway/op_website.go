@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
@@ -21,7 +22,7 @@ func (g *Gateway) putBucketWebsite(c *call) error {
 	if err := conf.Check(); err != nil {
 		return err
 	}
-	value, err := encodeWebsite(&conf)
+	value, err := bucketconf.EncodeWebsite(&conf)
 	if err != nil {
 		return err
 	}
@@ -30,20 +31,11 @@ func (g *Gateway) putBucketWebsite(c *call) error {
 
 // getBucketWebsite answers GetBucketWebsite.
 func (g *Gateway) getBucketWebsite(c *call) error {
-	conf, err := websiteOf(c.bkt)
+	conf, err := bucketconf.WebsiteOf(c.bkt)
 	if err != nil {
 		return err
 	}
 	return c.replyXML(conf.Write)
-}
-
-// websiteOf returns the website of a bucket, or ErrNoSuchWebsiteConfiguration.
-func websiteOf(b *cluster.Bucket) (*s3.WebsiteConfiguration, error) {
-	value := attr(b.Attrs, cluster.AttrWebsite)
-	if value == nil {
-		return nil, s3.ErrNoSuchWebsiteConfiguration
-	}
-	return decodeWebsite(value)
 }
 
 // deleteBucketWebsite answers DeleteBucketWebsite.

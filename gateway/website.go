@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ostor/gateway/access"
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/internal/pages"
 	"ostor/gateway/s3"
@@ -57,7 +58,7 @@ func (g *Gateway) serveWebsite(w http.ResponseWriter, r *http.Request, bucket st
 //  5. the error document, for errors of class 4xx
 //  6. a page that describes the error
 func (g *Gateway) getWebsite(c *call) error {
-	site, err := websiteOf(c.bkt)
+	site, err := bucketconf.WebsiteOf(c.bkt)
 	if err != nil {
 		return err
 	}

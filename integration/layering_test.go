@@ -112,6 +112,9 @@ var arrows = map[string]string{
 	"gateway/internal/listing":  "internal/cluster base",
 	"gateway/internal/throttle": "gateway/limits internal/cluster base",
 	"gateway/internal/pages":    "gateway/internal/listing gateway/s3 internal/cluster base",
+	// It checks and encodes the settings of buckets; pure functions.
+	"gateway/internal/bucketconf": "gateway/acl gateway/inventory gateway/notify gateway/s3 gateway/sse " +
+		"internal/lifecycle internal/cluster base",
 	// Access decisions know no HTTP and no server.
 	"gateway/access": "gateway/acl gateway/limits gateway/policy internal/cluster base",
 	// It is a client of the gateway, which it knows only as a handler.

@@ -1,32 +1,35 @@
-package gateway
+package bucketconf
 
 import (
 	"encoding/hex"
 	"reflect"
+	"regexp"
 	"slices"
 	"testing"
+	"time"
 
 	"ostor/gateway/acl"
 	"ostor/gateway/s3"
+	"ostor/internal/cluster"
 )
 
 // TestTagsFormat checks the stored bytes. They must never change.
 func TestTagsFormat(t *testing.T) {
 	t.Parallel()
 	tags := []s3.Tag{{Key: "color", Value: "blue"}, {Key: "é"}}
-	b := encodeTags(tags)
+	b := EncodeTags(tags)
 	if got, want := hex.EncodeToString(b), "0105636f6c6f7204626c756502c3a900"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if got, err := decodeTags(b); err != nil || !slices.Equal(got, tags) {
+	if got, err := DecodeTags(b); err != nil || !slices.Equal(got, tags) {
 		t.Errorf("got %v, %v", got, err)
 	}
 	for n := 1; n < len(b); n++ {
-		if got, err := decodeTags(b[:n]); err == nil && len(got) >= len(tags) {
+		if got, err := DecodeTags(b[:n]); err == nil && len(got) >= len(tags) {
 			t.Errorf("%d bytes decode to %v", n, got)
 		}
 	}
-	if _, err := decodeTags([]byte{9}); err == nil {
+	if _, err := DecodeTags([]byte{9}); err == nil {
 		t.Error("an unknown format is read")
 	}
 }
@@ -42,15 +45,15 @@ func TestCORSFormat(t *testing.T) {
 		},
 		{Origins: []string{"o"}, Methods: []string{"PUT"}},
 	}}
-	b := encodeCORS(conf)
+	b := EncodeCORS(conf)
 	if got, want := hex.EncodeToString(b), "01016101012a01034745540101780101793d0001016f0103505554000000"; got != want {
 		t.Errorf("got %s", got)
 	}
-	if got, err := decodeCORS(b); err != nil || !reflect.DeepEqual(got, conf) {
+	if got, err := DecodeCORS(b); err != nil || !reflect.DeepEqual(got, conf) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	for n := range b {
-		if got, err := decodeCORS(b[:n]); err == nil && len(got.Rules) >= len(conf.Rules) {
+		if got, err := DecodeCORS(b[:n]); err == nil && len(got.Rules) >= len(conf.Rules) {
 			t.Errorf("%d bytes decode to %+v", n, got)
 		}
 	}
@@ -76,14 +79,14 @@ func TestWebsiteFormat(t *testing.T) {
 			`"HttpRedirectCode":"404","Protocol":"http","ReplaceKeyPrefixWith":"t","ReplaceKeyWith":"t"}}]}}`: conf,
 		"\x01" + `{"RedirectAllRequestsTo":{"HostName":"t","Protocol":"https"}}`: all,
 	} {
-		b, err := encodeWebsite(conf)
+		b, err := EncodeWebsite(conf)
 		if err != nil || string(b) != want {
 			t.Errorf("got %s, %v", b, err)
 		}
-		if got, err := decodeWebsite(b); err != nil || !reflect.DeepEqual(got, conf) {
+		if got, err := DecodeWebsite(b); err != nil || !reflect.DeepEqual(got, conf) {
 			t.Errorf("%s: got %+v, %v", want, got, err)
 		}
-		if _, err := decodeWebsite(b[1:]); err == nil {
+		if _, err := DecodeWebsite(b[1:]); err == nil {
 			t.Errorf("%s: a part is read", want)
 		}
 	}
@@ -97,14 +100,14 @@ func TestBucketLockFormat(t *testing.T) {
 		"01000000000000": nil, "0101002c010000": {Mode: s3.Governance, Days: &n},
 		"0102012c010000": {Mode: s3.Compliance, Years: &n},
 	} {
-		b := encodeBucketLock(d)
+		b := EncodeLock(d)
 		if got := hex.EncodeToString(b); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
-		if got, err := decodeBucketLock(b); err != nil || !reflect.DeepEqual(got, d) {
+		if got, err := DecodeLock(b); err != nil || !reflect.DeepEqual(got, d) {
 			t.Errorf("%s: got %+v, %v", want, got, err)
 		}
-		if _, err := decodeBucketLock(b[1:]); err == nil {
+		if _, err := DecodeLock(b[1:]); err == nil {
 			t.Errorf("%s: a part is read", want)
 		}
 	}
@@ -132,24 +135,43 @@ func TestConfigurationsFormat(t *testing.T) {
 func TestLogTargetFormat(t *testing.T) {
 	t.Parallel()
 	grants := acl.ACL{{Grantee: acl.Grantee{Kind: acl.AllUsers}, Permission: acl.Read}}
-	for want, l := range map[string]logTarget{
-		"0100046c6f677300":     {bucket: "logs"},
-		"0102046c6f677302702f": {bucket: "logs", prefix: "p/", format: s3.LogKeyByEventTime},
+	for want, l := range map[string]LogTarget{
+		"0100046c6f677300":     {Bucket: "logs"},
+		"0102046c6f677302702f": {Bucket: "logs", Prefix: "p/", Format: s3.LogKeyByEventTime},
 		"0103046c6f6773000100010002010000000000000000": {
-			bucket: "logs", format: s3.LogKeyByDeliveryTime, grants: grants,
+			Bucket: "logs", Format: s3.LogKeyByDeliveryTime, Grants: grants,
 		},
 	} {
-		b := l.encode()
+		b := l.Encode()
 		if got := hex.EncodeToString(b); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
-		if got, err := decodeLogTarget(b); err != nil || !reflect.DeepEqual(got, l) {
+		if got, err := DecodeLogTarget(b); err != nil || !reflect.DeepEqual(got, l) {
 			t.Errorf("%s: got %+v, %v", want, got, err)
 		}
 		for n := range b {
-			if got, err := decodeLogTarget(b[:n]); err == nil && (l.grants == nil || got.grants != nil) {
+			if got, err := DecodeLogTarget(b[:n]); err == nil && (l.Grants == nil || got.Grants != nil) {
 				t.Errorf("%x decodes to %+v", b[:n], got)
 			}
+		}
+	}
+}
+
+// TestLogKeys checks the names of log objects.
+func TestLogKeys(t *testing.T) {
+	t.Parallel()
+	source := &cluster.Bucket{Name: "box", Owner: 0xa11ce}
+	now := time.Date(2026, 3, 1, 0, 5, 7, 0, time.UTC)
+	for format, want := range map[s3.LogKeyFormat]string{
+		s3.LogKeyDefault:        `^p/2026-03-01-00-05-07-[0-9A-F]{16}$`,
+		s3.LogKeySimple:         `^p/2026-03-01-00-05-07-[0-9A-F]{16}$`,
+		s3.LogKeyByEventTime:    `^p/00000000000a11ce/eu/box/2026/02/28/2026-02-28-00-00-00-[0-9A-F]{16}$`,
+		s3.LogKeyByDeliveryTime: `^p/00000000000a11ce/eu/box/2026/03/01/2026-03-01-00-05-07-[0-9A-F]{16}$`,
+	} {
+		l := LogTarget{Prefix: "p/", Format: format}
+		if got := l.NewKey(source, "eu", time.Date(2026, 2, 28, 0, 0, 0, 0, time.UTC), now); !regexp.MustCompile(
+			want).MatchString(got) {
+			t.Errorf("format %d: %s", format, got)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package gateway
+package bucketconf
 
 import (
 	"crypto/rand"
@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"ostor/gateway/s3"
+	"ostor/internal/cluster"
 	"ostor/internal/lifecycle"
 )
 
@@ -26,23 +27,39 @@ var transitionClasses = []string{
 	"STANDARD_IA", "INTELLIGENT_TIERING", "ONEZONE_IA", "REDUCED_REDUNDANCY", "GLACIER_IR", "GLACIER", "DEEP_ARCHIVE",
 }
 
-// lifecycleCheck checks the rules of a PutBucketLifecycleConfiguration, which [s3.DecodeXML] has
-// checked against the schema. It returns the errors of S3.
-type lifecycleCheck struct {
-	// class returns the storage class of the volume with a name, 0 if such objects stay where they
-	// are, and false if the name is refused.
-	class func(name string) (uint8, bool)
+// Values of the header X-Amz-Transition-Default-Minimum-Object-Size. In ostor both mean the same:
+// objects below 128 KiB stay in their storage class, unless the filter of a rule has a size.
+var minimumSizes = []string{"all_storage_classes_128K", "varies_by_storage_class"}
+
+// CheckLifecycle checks the document of PutBucketLifecycleConfiguration. It fills in what was left
+// out: the minimum size, the ids of rules, and the numbers of storage classes. With anyClass, rules
+// may name storage classes that the volume does not have. Such objects stay where they are.
+func CheckLifecycle(conf *lifecycle.Configuration, volume cluster.StorageClasses, anyClass bool) error {
+	if conf.MinimumSize == "" {
+		conf.MinimumSize = minimumSizes[0]
+	}
+	if !slices.Contains(minimumSizes, conf.MinimumSize) {
+		return invalidRequest("Invalid TransitionDefaultMinimumObjectSize found: " + conf.MinimumSize)
+	}
+	return lifecycleCheck{volume, anyClass}.check(conf.Rules)
 }
 
-// transitionClass is the class function of a lifecycleCheck.
-func (g *Gateway) transitionClass(name string) (class uint8, ok bool) {
-	if n := slices.Index(storageClasses[:], name); n > 0 && g.topology.HasClass(uint8(n)) {
+// lifecycleCheck has what the checks of rules must know about the volume.
+type lifecycleCheck struct {
+	volume   cluster.StorageClasses
+	anyClass bool
+}
+
+// class returns the storage class of the volume with a name, 0 if such objects stay where they are,
+// and false if the name is refused.
+func (l lifecycleCheck) class(name string) (class uint8, ok bool) {
+	if n := slices.Index(s3.StorageClasses[:], name); n > 0 && l.volume.HasClass(uint8(n)) {
 		return uint8(n), true
 	}
-	return 0, g.settings.anyClass() && slices.Contains(transitionClasses, name)
+	return 0, l.anyClass && slices.Contains(transitionClasses, name)
 }
 
-// check checks all rules. It gives an id to those that have none, and sets the numbers of storage
+// check checks all rules. It gives an id to rules without one, and sets the numbers of storage
 // classes.
 func (l lifecycleCheck) check(rules []lifecycle.Rule) error {
 	if len(rules) > maxLifecycleRules {
@@ -55,10 +72,10 @@ func (l lifecycleCheck) check(rules []lifecycle.Rule) error {
 			r.ID = rand.Text()
 		}
 		if utf8.RuneCountInString(r.ID) > maxRuleID {
-			return badArgument("ID", r.ID, fmt.Sprintf("ID length should not exceed allowed limit of %d", maxRuleID))
+			return s3.BadArgument("ID", r.ID, fmt.Sprintf("ID length should not exceed allowed limit of %d", maxRuleID))
 		}
 		if ids[r.ID] {
-			return badArgument("ID", r.ID, "Rule ID must be unique. Found same ID for more than one rule")
+			return s3.BadArgument("ID", r.ID, "Rule ID must be unique. Found same ID for more than one rule")
 		}
 		ids[r.ID] = true
 		if err := l.rule(r); err != nil {

@@ -1,0 +1,46 @@
+package bucketconf
+
+import (
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+)
+
+// ABAC is the document of PutBucketAbac. With attribute-based access control enabled, policies can
+// ask about the tags of the bucket.
+type ABAC struct {
+	Status string `xml:"Status"`
+}
+
+const (
+	abacEnabled  = "Enabled"
+	abacDisabled = "Disabled"
+)
+
+func (*ABAC) XMLRoot() string { return "AbacStatus" }
+
+// Encode checks the document, and returns the value of cluster.AttrABAC: version and status. With
+// Disabled there is no attribute.
+func (a *ABAC) Encode() ([]byte, error) {
+	switch a.Status {
+	case abacEnabled:
+		return []byte{1, 1}, nil
+	case abacDisabled:
+		return nil, nil
+	}
+	return nil, s3.ErrMalformedXML
+}
+
+// ABACOf returns the setting of a bucket.
+func ABACOf(b *cluster.Bucket) *ABAC {
+	if cluster.GetAttribute(b.Attrs, cluster.AttrABAC) != nil {
+		return &ABAC{abacEnabled}
+	}
+	return &ABAC{abacDisabled}
+}
+
+// Write writes the reply of GetBucketAbac.
+func (a *ABAC) Write(x *s3.XML) {
+	x.Begin("AbacStatus")
+	x.Text("Status", a.Status)
+	x.Close("AbacStatus")
+}

@@ -1,0 +1,136 @@
+package bucketconf
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/lifecycle"
+)
+
+// codeOf returns the S3 error code of err, "" for nil.
+func codeOf(t *testing.T, err error) string {
+	t.Helper()
+	if err == nil {
+		return ""
+	}
+	e, ok := errors.AsType[*s3.Error](err)
+	if !ok {
+		t.Fatalf("not an error of S3: %v", err)
+	}
+	return e.Code
+}
+
+func decode(t *testing.T, doc s3.Document, content string) {
+	t.Helper()
+	text := "<" + doc.XMLRoot() + ">" + content + "</" + doc.XMLRoot() + ">"
+	if err := s3.DecodeXML(strings.NewReader(text), 1<<20, doc); err != nil {
+		t.Fatalf("%s: %v", text, err)
+	}
+}
+
+// withIA is a volume whose only other storage class is STANDARD_IA.
+type withIA struct{ cluster.StorageClasses }
+
+func (withIA) HasClass(class uint8) bool { return s3.StorageClasses[class] == "STANDARD_IA" }
+
+func TestCheckLifecycle(t *testing.T) {
+	t.Parallel()
+	const expire = "<Expiration><Days>30</Days></Expiration>"
+	move := func(days, class string) string {
+		return "<Transition><Days>" + days + "</Days><StorageClass>" + class + "</StorageClass></Transition>"
+	}
+	for _, tc := range []struct {
+		actions  string
+		anyClass bool
+		want     string
+	}{
+		{expire, false, ""},
+		{"", false, "InvalidRequest"},
+		{move("10", "STANDARD_IA") + expire, false, ""},
+		{move("30", "STANDARD_IA") + expire, false, "InvalidArgument"},
+		{move("10", "GLACIER"), false, "InvalidArgument"},
+		{move("10", "GLACIER"), true, ""},
+		{move("10", "GLACIER") + move("20", "STANDARD_IA"), true, "InvalidArgument"},
+	} {
+		var conf lifecycle.Configuration
+		decode(t, &conf, "<Rule><Filter/><Status>Enabled</Status>"+tc.actions+"</Rule>")
+		if got := codeOf(t, CheckLifecycle(&conf, withIA{}, tc.anyClass)); got != tc.want {
+			t.Errorf("%s: got %q, want %q", tc.actions, got, tc.want)
+		}
+		if conf.Rules[0].ID == "" || conf.MinimumSize == "" {
+			t.Errorf("%s: the id or the minimum size is not filled in", tc.actions)
+		}
+	}
+}
+
+func TestParseNotification(t *testing.T) {
+	t.Parallel()
+	queue := func(arn string) string {
+		return "<QueueConfiguration><Queue>" + arn + "</Queue><Event>s3:ObjectCreated:*</Event></QueueConfiguration>"
+	}
+	good := queue("arn:aws:sqs:eu:1:q")
+	for content, want := range map[string]string{
+		good:                          "",
+		good + good:                   "InvalidArgument", // they overlap
+		queue("arn:aws:sqs:us:1:q"):   "InvalidArgument",
+		queue("arn:aws:sns:eu:1:q"):   "InvalidArgument",
+		"<EventBridgeConfiguration/>": "NotImplemented",
+	} {
+		var doc Notification
+		decode(t, &doc, content)
+		_, err := doc.Parse(func(region string) bool { return region == "eu" })
+		if got := codeOf(t, err); got != want {
+			t.Errorf("%s: got %q, want %q", content, got, want)
+		}
+	}
+}
+
+// TestConfigurations fills a bucket with configurations, replaces one and deletes one.
+func TestConfigurations(t *testing.T) {
+	t.Parallel()
+	var b cluster.Bucket
+	put := func(id string) string {
+		doc := Metrics.NewDocument()
+		decode(t, doc, "<Id>"+id+"</Id>")
+		text, err := Metrics.Check(id, doc)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return codeOf(t, Metrics.Put(&b, id, text))
+	}
+	for i := range maxConfigurations {
+		if got := put(strconv.Itoa(i)); got != "" {
+			t.Fatalf("configuration %d: %s", i, got)
+		}
+	}
+	got := []string{put("more"), put("1"), codeOf(t, Metrics.Delete(&b, "1")), codeOf(t, Metrics.Delete(&b, "1")),
+		codeOf(t, Analytics.Delete(&b, "2")), put("more")}
+	want := []string{"TooManyConfigurations", "", "", "NoSuchConfiguration", "NoSuchConfiguration", ""}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOwnTags(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		tag    s3.Tag
+		want   string
+		random bool
+	}{
+		{s3.Tag{Key: "ostor:etag", Value: "random"}, "", true},
+		{s3.Tag{Key: "ostor:etag", Value: "randon"}, "InvalidTag", false},
+		{s3.Tag{Key: "note", Value: "ostor:etag"}, "", false},
+	} {
+		tags := []s3.Tag{tc.tag}
+		got, random := codeOf(t, CheckTags(tags)), RandomETags(EncodeTags(tags))
+		if got != tc.want || random != tc.random {
+			t.Errorf("%v: got %q, %t", tc.tag, got, random)
+		}
+	}
+}

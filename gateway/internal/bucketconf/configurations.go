@@ -1,0 +1,217 @@
+package bucketconf
+
+import (
+	"encoding/xml"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ostor/gateway/inventory"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Kind is a kind of configuration of which a bucket can have several, each with an id. Only
+// inventories have an effect. The others are checked, stored and shown, so that tools that manage
+// buckets work: see docs/s3.md.
+type Kind struct {
+	attr     uint16
+	element  string // name of the XML element of one configuration
+	list     string // root element of the list
+	document func() Document
+}
+
+// Document is the document of one configuration. encoding/xml reads and writes it.
+type Document interface {
+	s3.Document
+	// check returns an error when the document is not valid for the id in the URL.
+	check(id string) error
+}
+
+// The kinds of configurations.
+var (
+	Metrics = &Kind{cluster.AttrMetrics, "MetricsConfiguration", "ListMetricsConfigurationsResult",
+		func() Document { return new(MetricsConfiguration) }}
+	Analytics = &Kind{cluster.AttrAnalytics, "AnalyticsConfiguration", "ListBucketAnalyticsConfigurationsResult",
+		func() Document { return new(AnalyticsConfiguration) }}
+	Tiering = &Kind{cluster.AttrTiering, "IntelligentTieringConfiguration",
+		"ListIntelligentTieringConfigurationsResult", func() Document { return new(TieringConfiguration) }}
+	Inventory = &Kind{cluster.AttrInventory, "InventoryConfiguration", "ListInventoryConfigurationsResult",
+		func() Document { return new(InventoryConfiguration) }}
+)
+
+// Limits of one kind. Amazon allows 1000 configurations. Here they are in the record of the bucket,
+// which has 60 KiB for everything. A hundred is also what Amazon lists at a time, so a list never
+// needs a second page.
+const (
+	maxConfigurations      = 100
+	maxConfigurationsBytes = 8 << 10
+)
+
+// CheckID checks the id in the URL of a change.
+func CheckID(id string) error {
+	if id == "" {
+		return invalidConfiguration("InvalidConfigurationId", "The specified configuration id is invalid.")
+	}
+	return nil
+}
+
+// NewDocument returns an empty document of this kind, to decode into.
+func (k *Kind) NewDocument() Document { return k.document() }
+
+// Check checks a document for the id in the URL, and returns its text for Put.
+func (k *Kind) Check(id string, doc Document) (text string, err error) {
+	if err := doc.check(id); err != nil {
+		return "", err
+	}
+	var b strings.Builder
+	if err := xml.NewEncoder(&b).EncodeElement(doc, xml.StartElement{Name: xml.Name{Local: k.element}}); err != nil {
+		return "", err
+	}
+	return strings.TrimSuffix(strings.TrimPrefix(b.String(), "<"+k.element+">"), "</"+k.element+">"), nil
+}
+
+// Put adds a configuration to the record of a bucket, or replaces the one with this id.
+func (k *Kind) Put(b *cluster.Bucket, id, text string) error {
+	list, err := k.texts(b)
+	if err != nil {
+		return err
+	}
+	if i := indexOfID(list, id); i >= 0 {
+		list[i] = text
+		return k.store(b, list)
+	}
+	return k.store(b, append(list, text))
+}
+
+// Delete removes a configuration from the record of a bucket.
+func (k *Kind) Delete(b *cluster.Bucket, id string) error {
+	list, i, err := k.find(b, id)
+	if err != nil {
+		return err
+	}
+	return k.store(b, slices.Delete(list, i, i+1))
+}
+
+// Get returns a function that writes the reply of GetBucket...Configuration.
+func (k *Kind) Get(b *cluster.Bucket, id string) (func(*s3.XML), error) {
+	list, i, err := k.find(b, id)
+	if err != nil {
+		return nil, err
+	}
+	return func(x *s3.XML) {
+		x.Begin(k.element)
+		x.Raw(list[i])
+		x.Close(k.element)
+	}, nil
+}
+
+// List returns a function that writes the reply of ListBucket...Configurations. A list has one
+// page, so no continuation token is valid.
+func (k *Kind) List(b *cluster.Bucket, token string) (func(*s3.XML), error) {
+	if token != "" {
+		return nil, invalidConfiguration("MalformedContinuationToken",
+			"The continuation-token you provided is invalid.")
+	}
+	list, err := k.texts(b)
+	if err != nil {
+		return nil, err
+	}
+	return func(x *s3.XML) {
+		x.Begin(k.list)
+		x.Bool("IsTruncated", false)
+		for _, text := range list {
+			x.Open(k.element)
+			x.Raw(text)
+			x.Close(k.element)
+		}
+		x.Close(k.list)
+	}, nil
+}
+
+// Inventories returns the inventory configurations of a bucket.
+func Inventories(b *cluster.Bucket) ([]*inventory.Configuration, error) {
+	list, err := Inventory.texts(b)
+	if err != nil {
+		return nil, err
+	}
+	all := make([]*inventory.Configuration, len(list))
+	for i, text := range list {
+		all[i] = new(inventory.Configuration)
+		if err := xml.Unmarshal([]byte("<I>"+text+"</I>"), all[i]); err != nil {
+			return nil, errAttr
+		}
+	}
+	return all, nil
+}
+
+func (k *Kind) texts(b *cluster.Bucket) ([]string, error) {
+	return decodeConfigurations(cluster.GetAttribute(b.Attrs, k.attr))
+}
+
+// find returns all configurations, and the index of the one with this id.
+func (k *Kind) find(b *cluster.Bucket, id string) (list []string, i int, err error) {
+	if list, err = k.texts(b); err != nil {
+		return nil, 0, err
+	}
+	if i = indexOfID(list, id); i < 0 {
+		return nil, 0, s3.ErrNoSuchConfiguration
+	}
+	return list, i, nil
+}
+
+func (k *Kind) store(b *cluster.Bucket, list []string) error {
+	slices.Sort(list)
+	value := encodeConfigurations(list)
+	if len(list) > maxConfigurations || len(value) > maxConfigurationsBytes {
+		return invalidConfiguration("TooManyConfigurations", "A bucket can have "+strconv.Itoa(maxConfigurations)+
+			" configurations of this kind, with "+strconv.Itoa(maxConfigurationsBytes)+" bytes together.")
+	}
+	b.Attrs = cluster.SetAttribute(b.Attrs, k.attr, value)
+	return nil
+}
+
+// indexOfID returns the index of the configuration with this id, -1 if there is none.
+func indexOfID(list []string, id string) int {
+	return slices.IndexFunc(list, func(text string) bool { return strings.HasPrefix(text, "<Id>"+id+"</Id>") })
+}
+
+// invalidConfiguration returns an error with a code that only these configurations have.
+func invalidConfiguration(code, message string) error {
+	return &s3.Error{Code: code, Message: message, Status: http.StatusBadRequest}
+}
+
+const formatConfigurations = 1
+
+// encodeConfigurations returns the value of cluster.AttrMetrics, AttrAnalytics or AttrTiering, nil
+// for no configurations. Each text is the content of an XML element.
+func encodeConfigurations(texts []string) []byte {
+	if len(texts) == 0 {
+		return nil
+	}
+	b := []byte{formatConfigurations}
+	for _, text := range texts {
+		b = appendString(b, text)
+	}
+	return b
+}
+
+// decodeConfigurations is the inverse of encodeConfigurations.
+func decodeConfigurations(b []byte) (texts []string, err error) {
+	if len(b) == 0 {
+		return nil, nil
+	}
+	if b[0] != formatConfigurations {
+		return nil, fault.Undecodable("gateway: the list of configurations", b, formatConfigurations)
+	}
+	for b = b[1:]; len(b) > 0; {
+		var text string
+		if text, b, err = cutString(b); err != nil {
+			return nil, err
+		}
+		texts = append(texts, text)
+	}
+	return texts, nil
+}
