@@ -54,7 +54,7 @@ func (g *Gateway) logAccess(c *call, start time.Time, status int) {
 		slog.Int(logkey.Status, status),
 		slog.String(logkey.Code, c.failure),
 		slog.Int64(logkey.Bytes, c.w.bytes),
-		slog.Int64(logkey.Received, c.body.n),
+		slog.Int64(logkey.Received, c.body.Bytes),
 		slog.Duration(logkey.Duration, time.Since(start)),
 		slog.String(logkey.Agent, truncated(c.header("User-Agent"), maxAgent)))
 }

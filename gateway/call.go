@@ -8,6 +8,7 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/gateway/account"
+	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/throttle"
 	"ostor/gateway/s3"
@@ -31,7 +32,7 @@ type call struct {
 
 	span        *trace.Span // nil: the request is not traced
 	who         principal
-	body        bodyReader             // the body as the client sends it
+	body        conn.Body              // the body as the client sends it
 	sig         *s3.Signature          // set by authenticate; nil for an anonymous request
 	bkt         *cluster.Bucket        // not modified; nil for operations on the account
 	origin      origin                 // of the versions that the request writes

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"ostor/gateway/internal/conn"
 	"ostor/gateway/s3"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
@@ -129,9 +130,9 @@ func (c *call) fail(err error) {
 		return
 	}
 	// A client that still sends a large body learns from this header that it may stop. For those
-	// that read the reply only after they sent everything, see linger.
-	large := c.r.ContentLength > progressBytes || c.form != nil && c.form.large != nil
-	if large && c.body.end.IsZero() {
+	// that read the reply only after they sent everything, see package conn.
+	large := c.r.ContentLength > conn.ProgressBytes || c.form != nil && c.form.large != nil
+	if large && c.body.End.IsZero() {
 		c.set("Connection", "close")
 	}
 	if c.op.isWebsite() {

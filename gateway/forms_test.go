@@ -41,12 +41,12 @@ func statusFrom(t *testing.T, conn net.Conn) int {
 // the headers of a form on each. Other requests are served, also other forms.
 func TestIdleFormsTakeNoSlots(t *testing.T) {
 	t.Parallel()
-	const slots, idle = 8, 30
+	const slots, idle, formTimeout = 8, 30, 15 * time.Second
 	const formHead = "POST /box HTTP/1.1\r\nHost: h\r\nContent-Type: multipart/form-data; boundary=b\r\n" +
 		"Content-Length: %d\r\n\r\n"
 	synctest.Test(t, func(t *testing.T) {
 		g, l, server := slowSite(t, 1)
-		g.admission.queue, g.admission.forms.limit = fair.New(slots, 1<<30), slots
+		g.admission.queue, g.admission.forms.Limit = fair.New(slots, 1<<30), slots
 		begun := time.Now()
 		conns := make([]net.Conn, idle)
 		for i := range conns {
@@ -59,7 +59,7 @@ func TestIdleFormsTakeNoSlots(t *testing.T) {
 		if n := g.admission.inFlight.Load(); n != 0 {
 			t.Errorf("%d slots are taken by idle connections", n)
 		}
-		if n := g.admission.forms.forms.Len(); n != slots {
+		if n := g.admission.forms.Len(); n != slots {
 			t.Errorf("%d forms are being read, want %d", n, slots)
 		}
 

@@ -1,19 +1,32 @@
 package gateway
 
 import (
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 )
+
+// readDeadline is a reply that records the deadline for reading from its connection.
+type readDeadline struct {
+	http.ResponseWriter
+	at time.Time
+}
+
+func (d *readDeadline) SetReadDeadline(t time.Time) error {
+	d.at = t
+	return nil
+}
 
 // TestUnsentBody: no request may keep its connection for ever by not sending its body.
 func TestUnsentBody(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	for _, target := range []string{"/-/healthy", "/-/ready", "/-/other", "/"} {
-		d := deadlines{ResponseWriter: httptest.NewRecorder()}
+		d := readDeadline{ResponseWriter: httptest.NewRecorder()}
 		s.gateway.ServeHTTP(&d, httptest.NewRequest("POST", target, strings.NewReader("body")))
-		if d.read.IsZero() && d.sets == 0 {
+		if d.at.IsZero() {
 			t.Errorf("POST %s has no deadline", target)
 		}
 	}

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 
 	"ostor/gateway/admin"
 	"ostor/gateway/intent"
+	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/internal/readiness"
@@ -23,7 +23,6 @@ import (
 	"ostor/internal/fair"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
-	"ostor/internal/stall"
 )
 
 // statusClientGone is the status in logs and metrics when the client left before the reply was
@@ -42,9 +41,7 @@ type Gateway struct {
 	settings settings
 	clock    func() time.Time
 	log      *slog.Logger
-	tls      *tls.Config
-	readers  stall.Limits // zero = readerLimits
-	memory   int64        // that requests may need
+	conns    conn.Options // for Serve
 
 	// The steps of a request, in their order.
 	router    *mux.Router
@@ -85,15 +82,16 @@ func New(o Options) (*Gateway, error) {
 	slots, memory := cmp.Or(o.Limits.Requests, defaultRequests), cmp.Or(o.Limits.Memory, defaultMemory)
 	g := &Gateway{
 		topology: o.Topology, accounts: o.Accounts, settings: live, clock: o.Clock,
-		log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), tls: o.TLS, memory: memory,
+		log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)),
 		ids: newRequestIDs(o.ServiceID), regions: newRegions(o.Region), lookup: o.Accounts.Lookup,
-		admission:   admission{queue: fair.New(slots, memory), forms: formQueue{limit: slots}},
+		admission:   admission{queue: fair.New(slots, memory), forms: conn.Forms{Limit: slots}},
 		recorder:    recorder{accessLog: o.AccessLog, tracer: o.Tracer, traffic: o.Traffic},
 		bucketLocks: newBucketLocks(), policyLog: newPolicyLog(), readiness: readiness.New(o.Topology, o.MountLost),
 	}
 	if g.clock == nil {
 		g.clock = time.Now
 	}
+	g.conns = conn.Options{Memory: memory, TLS: o.TLS, Logger: g.log}
 	g.throttle = throttle.New(g.topology, g.clock, slots)
 	g.content = content.New(content.Options{
 		Topology: g.topology, Clock: g.clock, Logger: g.log, EmbedBytes: o.EmbedBytes})
@@ -128,13 +126,12 @@ func (g *Gateway) serveS3(w http.ResponseWriter, r *http.Request, hosted string)
 // cuts the connection when the reply cannot be completed.
 func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, serve handler) {
 	start := time.Now()
-	restoreExpectation(r.Header)
 	number, id := g.ids.next()
 	ctx, span := g.recorder.tracer.Request(logkey.WithRequestID(r.Context(), number), r.Header)
 	c := &call{g: g, req: *r.WithContext(ctx), id: id, size: -1, span: span, origin: fromClient{}}
 	c.r = &c.req
 	c.w = &response{ResponseWriter: w, now: time.Now, place: &c.place}
-	c.body = bodyReader{ReadCloser: r.Body, now: time.Now, place: &c.place, chunked: len(r.TransferEncoding) > 0}
+	c.body = conn.NewBody(r, &c.place)
 	c.req.Body = &c.body
 	c.hosted = hosted
 	if r.ContentLength == 0 && r.Header.Get("Expect") == "100-continue" {
@@ -153,7 +150,7 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 	c.standardHeaders()
 	if r.ContentLength != 0 {
 		// Also when no handler reads the body: net/http drains the rest before the next request.
-		c.body.progress.begin(w)
+		c.body.Progress.Begin(w)
 	}
 
 	defer func() {
@@ -287,8 +284,8 @@ func (g *Gateway) finish(c *call, start time.Time) {
 		replied = time.Now() // cut off before a reply
 	}
 	received := start
-	if !c.body.end.IsZero() {
-		received = c.body.end
+	if !c.body.End.IsZero() {
+		received = c.body.End
 	}
 	status := cmp.Or(c.outcome, w.status)
 	if status == 0 {
@@ -303,8 +300,8 @@ func (g *Gateway) finish(c *call, start time.Time) {
 		observed = http.StatusTooManyRequests // the server has no problem
 	}
 	turnAround := max(replied.Sub(received), 0)
-	g.metrics.observe(c.op, observed, turnAround, c.body.n, w.bytes)
-	g.metrics.usage.add(c, c.body.n, w.bytes)
+	g.metrics.observe(c.op, observed, turnAround, c.body.Bytes, w.bytes)
+	g.metrics.usage.add(c, c.body.Bytes, w.bytes)
 	g.countTraffic(c, status)
 	if c.sig != nil {
 		key := c.sig.Credential.AccessKey

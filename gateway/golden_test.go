@@ -45,8 +45,8 @@ func storedAttributes(t *testing.T) map[string]storedAttribute {
 		if err := kind.Put(&b, "a", "<Id>a</Id>"); err != nil {
 			t.Fatal(err)
 		}
-		return storedAttribute{b.Attrs[0].ID, b.Attrs[0].Value, func([]byte) error {
-			_, err := kind.Get(&b, "a")
+		return storedAttribute{b.Attrs[0].ID, b.Attrs[0].Value, func(v []byte) error {
+			_, err := kind.Get(&cluster.Bucket{Attrs: cluster.SetAttribute(nil, b.Attrs[0].ID, v)}, "a")
 			return err
 		}}
 	}

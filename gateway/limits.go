@@ -82,7 +82,7 @@ func (c *call) limitTo(l *limits.Values, of throttle.Subject) error {
 	case classGet:
 		transfer.Direction, transfer.Rate, paces = throttle.Out, l.Out, &c.w.paces
 	case classPut:
-		transfer.Direction, transfer.Rate, paces = throttle.In, l.In, &c.body.paces
+		transfer.Direction, transfer.Rate, paces = throttle.In, l.In, &c.body.Paces
 	}
 	if transfer.Rate == 0 {
 		return nil
@@ -114,9 +114,9 @@ func (c *call) slowDown(of throttle.Subject, wait time.Duration) error {
 
 // endTransfers ends the transfers with a limited bandwidth that limitTo has begun.
 func (c *call) endTransfers() {
-	if len(c.w.paces)+len(c.body.paces) > 0 {
+	if len(c.w.paces)+len(c.body.Paces) > 0 {
 		c.w.paces.End()
-		c.body.paces.End()
+		c.body.Paces.End()
 	}
 }
 

@@ -258,9 +258,9 @@ func (c *call) copyOf(src *copySource, e *cluster.Entry, to content.Target) cont
 // client sends nothing meanwhile.
 type copyProgress struct{ c *call }
 
-func (p copyProgress) Begin()    { p.c.body.progress.begin(p.c.w.ResponseWriter) }
-func (p copyProgress) Add(n int) { p.c.body.progress.add(n) }
-func (p copyProgress) End()      { p.c.body.progress.received() }
+func (p copyProgress) Begin()    { p.c.body.Progress.Begin(p.c.w.ResponseWriter) }
+func (p copyProgress) Add(n int) { p.c.body.Progress.Add(n) }
+func (p copyProgress) End()      { p.c.body.Progress.Received() }
 
 // uploadPartCopy answers UploadPartCopy.
 func (g *Gateway) uploadPartCopy(c *call) error { return g.copyAnyReading(c, (*Gateway).copyToPart) }

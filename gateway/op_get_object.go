@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/s3"
@@ -138,12 +139,12 @@ func (g *Gateway) sendBytes(
 		c.w.WriteHeader(status)
 		return nil
 	}
-	if rng.Length > progressBytes {
+	if rng.Length > conn.ProgressBytes {
 		if err := c.reserveMemory(streamBytes); err != nil {
 			return err
 		}
 		c.w.long = true
-		g.boundUnsent(c.r)
+		conn.BoundUnsent(c.r, g.admission.inFlight.Load())
 	}
 	out := bodyWriter{c.w, status}
 	from := content.Source{Bucket: c.bkt.ID, Entry: e, Cipher: key, Embedded: data}

@@ -126,8 +126,8 @@ func (c *call) storeBody(to content.Target, body *s3.Body) (content.Stored, erro
 	ctx, store := c.r.Context(), c.g.content
 	c.size = body.Size()
 	if body.Size() > content.SmallBytes {
-		before := c.body.n
-		return store.Stream(ctx, to, body.Size(), body, func() bool { return c.body.n == before })
+		before := c.body.Bytes
+		return store.Stream(ctx, to, body.Size(), body, func() bool { return c.body.Bytes == before })
 	}
 	if c.release == nil {
 		buf, release := content.Buffer(body.Size())

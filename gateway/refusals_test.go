@@ -16,11 +16,11 @@ import (
 // TestRefusedUploadIsRead has clients that read the reply only after they have sent their body.
 func TestRefusedUploadIsRead(t *testing.T) {
 	t.Parallel()
-	const size = 1 << 20
+	const size, piece, lingerStall = 1 << 20, 64 << 10, 5 * time.Second
 	head := fmt.Sprintf("PUT /box/k HTTP/1.1\r\nHost: h\r\nAuthorization: wrong\r\nContent-Length: %d\r\n\r\n", size)
 	for _, tc := range []struct {
 		name     string
-		pause    time.Duration // before each progressBytes
+		pause    time.Duration // before each piece
 		shutdown bool
 		sent     bool
 	}{
@@ -40,12 +40,15 @@ func TestRefusedUploadIsRead(t *testing.T) {
 				t.Errorf("%s: %d refused requests keep their place", tc.name, n)
 			}
 			if tc.shutdown {
-				server.connections.stopLingering()
+				begun := time.Now()
+				if err := server.conns.Shutdown(t.Context()); err != nil || time.Since(begun) >= lingerStall {
+					t.Errorf("the shutdown took %v: %v", time.Since(begun), err)
+				}
 			}
 			var err error
-			for n := 0; n < size && err == nil; n += progressBytes {
+			for n := 0; n < size && err == nil; n += piece {
 				time.Sleep(tc.pause)
-				_, err = io.WriteString(conn, strings.Repeat("x", progressBytes))
+				_, err = io.WriteString(conn, strings.Repeat("x", piece))
 			}
 			if (err == nil) != tc.sent {
 				t.Errorf("%s: sending the body ended with %v", tc.name, err)

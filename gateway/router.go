@@ -7,6 +7,7 @@ import (
 
 	"github.com/gorilla/mux"
 
+	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/pages"
 )
 
@@ -50,7 +51,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength != 0 {
 		// net/http reads the rest of the body before the next request, also when no handler wants
 		// it. S3 requests get more time in serveS3. Writers without a connection return an error.
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(refusalTimeout))
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(conn.RefusalTimeout))
 	}
 	front := g.settings.front() // once: the domains may change at any time
 	front.Restore(r)

@@ -1,15 +1,21 @@
 package gateway
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
+	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"ostor/gateway/internal/conn"
 	"ostor/internal/cluster"
 )
 
@@ -107,5 +113,146 @@ func TestHeaderLimits(t *testing.T) {
 	}
 	if err := server.Shutdown(t.Context()); err != nil {
 		t.Error(err)
+	}
+}
+
+// TestExpectationOverReusedConnection sends a body that looks like the head of a request, and then
+// another request.
+func TestExpectationOverReusedConnection(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := Serve(l, s.gateway)
+	t.Cleanup(func() { _ = server.Shutdown(context.Background()) })
+	s.url = "http://" + l.Addr().String()
+	s.want(200, "", ask{method: "PUT", target: "/box"})
+	body := "\r\nExpect: 200\r\n\r\n" + strings.Repeat("\nExpect: 300", 1000)
+	for range 3 {
+		s.want(200, "", ask{method: "PUT", target: "/box/key", body: body, header: []string{"Expect: 200"}})
+		got := s.want(200, "", ask{method: "GET", target: "/box/key", header: []string{"Expect: nothing"}})
+		if got.body != body {
+			t.Fatalf("the body was changed: %.100q", got.body)
+		}
+	}
+}
+
+// TestPipelinedBodyIsNeverHead sends two requests at once, and the rest of the second body after
+// the first reply. The body must arrive unchanged.
+func TestPipelinedBodyIsNeverHead(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := Serve(l, s.gateway)
+	t.Cleanup(func() { _ = server.Shutdown(context.Background()) })
+	s.url = "http://" + l.Addr().String()
+	s.want(200, "", ask{method: "PUT", target: "/box", header: []string{"X-Amz-Acl: public-read-write"}})
+	conn, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	const begun, rest = "begun", "\nExpect: 300\n"
+	fmt.Fprintf(
+		conn,
+		"GET /box/none HTTP/1.1\r\nHost: h\r\n\r\nPUT /box/key HTTP/1.1\r\nHost: h\r\nX-Amz-Acl: public-read\r\n"+
+			"Content-Length: %d\r\n\r\n%s",
+		len(begun+rest), begun)
+	r := bufio.NewReader(conn)
+	for _, want := range []int{http.StatusNotFound, http.StatusOK} {
+		if want == http.StatusOK {
+			fmt.Fprint(conn, rest)
+		}
+		resp, err := http.ReadResponse(r, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.Copy(io.Discard, resp.Body); err != nil || resp.StatusCode != want {
+			t.Fatalf("status %d, %v; want %d", resp.StatusCode, err, want)
+		}
+	}
+	if got := s.want(200, "", ask{method: "GET", target: "/box/key"}); got.body != begun+rest {
+		t.Errorf("the body was changed: %q", got.body)
+	}
+}
+
+// counting accepts connections and counts what the server could send to each.
+type counting struct {
+	net.Listener
+	conns []*countingConn // of one goroutine, until the server has ended
+	sent  atomic.Int64    // to all
+}
+
+func (l *counting) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	conn := &countingConn{TCPConn: c.(*net.TCPConn), all: &l.sent}
+	l.conns = append(l.conns, conn)
+	return conn, nil
+}
+
+type countingConn struct {
+	*net.TCPConn
+	sent int
+	all  *atomic.Int64
+}
+
+func (c *countingConn) Write(p []byte) (n int, err error) {
+	for n < len(p) && err == nil {
+		var k int
+		k, err = c.TCPConn.Write(p[n:min(n+64<<10, len(p))])
+		c.sent += k
+		c.all.Add(int64(k))
+		n += k
+	}
+	return n, err
+}
+
+func (c *countingConn) ReadFrom(r io.Reader) (int64, error) {
+	return io.Copy(struct{ io.Writer }{c}, r)
+}
+
+// TestStuckClients asks for many large objects and does not read them. The kernel must not take
+// much of them, because hundreds of such clients would keep the servers busy. Only the first ones
+// have no bound.
+func TestStuckClients(t *testing.T) {
+	t.Parallel()
+	g := slowGateway(t, 64<<20)
+	inner, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := &counting{Listener: inner}
+	server := Serve(l, g)
+	var clients []net.Conn
+	for range 2 * conn.FewReplies {
+		conn, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		clients = append(clients, conn)
+		sendSlowly(t, g, conn, "GET", "/box/large", nil, "", false, 0, true)
+		readSome(conn, 1) // so that the server has begun with this one before the next
+	}
+	for last := int64(-1); last != l.sent.Load(); time.Sleep(100 * time.Millisecond) {
+		last = l.sent.Load()
+	}
+	for _, conn := range clients {
+		_ = conn.Close()
+	}
+	if err := server.Shutdown(t.Context()); err != nil {
+		t.Error(err)
+	}
+	for i, c := range l.conns {
+		if i >= conn.FewReplies && c.sent > 2<<20 {
+			t.Errorf("the server sent %d bytes to client %d, which reads nothing", c.sent, i)
+		}
 	}
 }

@@ -78,10 +78,10 @@ func TestReadersOfRealSockets(t *testing.T) {
 	check := func(way, client string) error {
 		g := slowGateway(t, large)
 		log := make(records, 1)
-		g.readers, g.recorder.accessLog = limits, slog.New(slog.NewTextHandler(log, nil))
+		g.conns.Readers, g.recorder.accessLog = limits, slog.New(slog.NewTextHandler(log, nil))
 		if way == "TLS" {
-			g.tls = rpctest.NewAuthority(t).Config(t)
-			g.tls.ClientAuth, g.tls.VerifyConnection = tls.NoClientCert, nil
+			g.conns.TLS = rpctest.NewAuthority(t).Config(t)
+			g.conns.TLS.ClientAuth, g.conns.TLS.VerifyConnection = tls.NoClientCert, nil
 		}
 		server := Serve(&pipes{done: make(chan struct{})}, g)
 		defer func() { _ = server.Shutdown(context.Background()) }()

@@ -27,7 +27,7 @@ func (c *call) endSpan(status int) {
 	}
 	s.Text("http.route", route)
 	s.Text("aws.request_id", c.id)
-	s.Number("http.request.body.size", c.body.n)
+	s.Number("http.request.body.size", c.body.Bytes)
 	s.Number("http.response.body.size", c.w.bytes)
 	s.Number("http.response.status_code", int64(status))
 	if n := s.Dropped(); n > 0 {

@@ -2,10 +2,9 @@ package gateway
 
 import (
 	"errors"
-	"net/netip"
 	"sync/atomic"
 
-	"ostor/gateway/proxies"
+	"ostor/gateway/internal/conn"
 	"ostor/gateway/s3"
 	"ostor/internal/fair"
 )
@@ -14,14 +13,14 @@ import (
 type admission struct {
 	queue    *fair.Queue
 	inFlight atomic.Int64 // requests that have had a turn in queue
-	forms    formQueue    // forms whose sender is not known yet
+	forms    conn.Forms   // forms whose sender is not known yet
 }
 
 // enter waits for the turn of the request. All that is known is which address it comes from. So a
 // stranger only delays others of his own address. It returns s3.ErrSlowDown when too many requests
 // wait.
 func (c *call) enter() error {
-	if err := c.takeTurn(fair.Sender{Client: networkOf(c.r.RemoteAddr)}, fair.Reads); err != nil {
+	if err := c.takeTurn(fair.Sender{Client: conn.NetworkOf(c.r.RemoteAddr)}, fair.Reads); err != nil {
 		return err
 	}
 	c.g.admission.inFlight.Add(1)
@@ -48,7 +47,7 @@ func (c *call) takeTurn(s fair.Sender, k fair.Kind) error {
 // sender says whose request it is. Anonymous requests count for the owner of the bucket, but not
 // together with his own.
 func (c *call) sender() fair.Sender {
-	s := fair.Sender{User: uint64(c.who.user), Member: uint64(c.who.member), Client: networkOf(c.r.RemoteAddr)}
+	s := fair.Sender{User: uint64(c.who.user), Member: uint64(c.who.member), Client: conn.NetworkOf(c.r.RemoteAddr)}
 	if c.bkt != nil {
 		s.Bucket = uint64(c.bkt.ID)
 		if s.User == 0 {
@@ -56,18 +55,6 @@ func (c *call) sender() fair.Sender {
 		}
 	}
 	return s
-}
-
-// networkOf returns the address of a client. One of IPv6 has at least a /64, so its last half does
-// not count.
-func networkOf(remote string) netip.Addr {
-	a := proxies.AddrOf(remote)
-	if !a.Is6() {
-		return a
-	}
-	b := a.As16()
-	clear(b[8:])
-	return netip.AddrFrom16(b)
 }
 
 // Memory that a request needs beside its own share.

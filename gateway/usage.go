@@ -66,7 +66,7 @@ func (g *Gateway) countTraffic(c *call, status int) {
 	} else if c.sig == nil {
 		return
 	}
-	n := traffic.Counts{In: c.body.n, Out: c.w.bytes}
+	n := traffic.Counts{In: c.body.Bytes, Out: c.w.bytes}
 	*[classCount]*int64{&n.Other, &n.Get, &n.Put, &n.List, &n.Delete}[c.op.class] = 1
 	g.recorder.traffic.Count(k, n)
 }

@@ -92,7 +92,7 @@ var arrows = map[string]string{
 		"internal/cluster base",
 	// It moves objects away from a server with the calls that gateways use.
 	"discovery/removal": "discovery fsbackend fsbackend/lease internal/relocate internal/loss internal/cluster base",
-	"gateway": "gateway/... discovery internal/lifecycle internal/fair internal/unsent internal/stall " +
+	"gateway": "gateway/... discovery internal/lifecycle internal/fair " +
 		"internal/cluster base",
 	// It stores and reads the bytes of objects, and knows no request.
 	"gateway/internal/content": "gateway/s3 gateway/sse internal/cluster base",
@@ -115,6 +115,9 @@ var arrows = map[string]string{
 	// It checks and encodes the settings of buckets; pure functions.
 	"gateway/internal/bucketconf": "gateway/acl gateway/inventory gateway/notify gateway/s3 gateway/sse " +
 		"internal/lifecycle internal/cluster base",
+	// It bounds connections, and the time of slow clients; knows no S3.
+	"gateway/internal/conn": "gateway/internal/throttle gateway/fastcgi gateway/proxies internal/fair " +
+		"internal/stall internal/unsent",
 	// Access decisions know no HTTP and no server.
 	"gateway/access": "gateway/acl gateway/limits gateway/policy internal/cluster base",
 	// It is a client of the gateway, which it knows only as a handler.

@@ -1,4 +1,4 @@
-package gateway
+package conn
 
 import (
 	"io"
@@ -12,13 +12,13 @@ import (
 // lingers (RFC 9112, 9.6): the server ends its own direction, and discards what still arrives.
 const (
 	lingerTimeout = 30 * time.Second
-	lingerStall   = 5 * time.Second // for each progressBytes
+	lingerStall   = 5 * time.Second // for each ProgressBytes
 )
 
 // linger discards the rest of a body after a reply that ends its connection. The request has left
 // the queue, and the connection counts as one that waits: it closes when others need the room.
 func (cs *connections) linger(c net.Conn, w http.ResponseWriter, r *http.Request) {
-	if r.ContentLength >= 0 && r.ContentLength <= progressBytes { // net/http has read it
+	if r.ContentLength >= 0 && r.ContentLength <= ProgressBytes { // net/http has read it
 		return
 	}
 	// Only a reply with a length is complete before the handler returns.
@@ -34,13 +34,13 @@ func (cs *connections) linger(c net.Conn, w http.ResponseWriter, r *http.Request
 		if rc.SetReadDeadline(time.Now().Add(lingerStall)) != nil {
 			return
 		}
-		if _, err := io.CopyN(io.Discard, r.Body, progressBytes); err != nil {
+		if _, err := io.CopyN(io.Discard, r.Body, ProgressBytes); err != nil {
 			return
 		}
 	}
 }
 
-// beginLingering puts a connection among those that wait. It returns false during a shutdown.
+// beginLingering puts a connection among the idle ones. It returns false during a shutdown.
 func (cs *connections) beginLingering(c net.Conn) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

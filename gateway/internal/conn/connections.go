@@ -1,4 +1,4 @@
-package gateway
+package conn
 
 import (
 	"container/list"
@@ -10,6 +10,7 @@ import (
 	"sync"
 	"syscall"
 
+	"ostor/gateway/proxies"
 	"ostor/internal/unsent"
 )
 
@@ -21,9 +22,9 @@ const (
 )
 
 // connections bounds the number of connections. Each needs memory and an open file, and without
-// open files no service of the process can work. When there are too many, one closes that waits for
-// a request: of those that wait for longest, one of the address that has most connections. A client
-// opens a new one when needed. The queue bounds connections with requests.
+// open files no service of the process can work. When there are too many, an idle one is closed:
+// among the oldest, one of the address that holds most connections. A client opens a new one when
+// needed. The gateway's queue bounds the connections with requests.
 type connections struct {
 	most int
 
@@ -125,9 +126,21 @@ func (cs *connections) begin(c net.Conn, remote string) {
 	cs.stopWaiting(k)
 	if !k.from.IsValid() {
 		cs.leave(k.from)
-		k.from = networkOf(remote)
+		k.from = NetworkOf(remote)
 		cs.from[k.from]++
 	}
+}
+
+// NetworkOf returns the address of a client. An IPv6 client has at least a /64, so the last half
+// of its address does not count.
+func NetworkOf(remote string) netip.Addr {
+	a := proxies.AddrOf(remote)
+	if !a.Is6() {
+		return a
+	}
+	b := a.As16()
+	clear(b[8:])
+	return netip.AddrFrom16(b)
 }
 
 // connKey is the key of the connection in the context of a request.
@@ -143,22 +156,23 @@ func (cs *connections) handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := r.Context().Value(connKey{}).(net.Conn)
 		cs.begin(c, r.RemoteAddr)
+		restoreExpectation(r.Header)
 		next.ServeHTTP(w, r)
 		cs.linger(c, w, r)
 	})
 }
 
-// fewReplies is how many replies have no bound on unsent bytes. Without it, the server writes more
+// FewReplies is how many replies have no bound on unsent bytes. Without it, the server writes more
 // at a time, which costs less.
-const fewReplies = 32
+const FewReplies = 32
 
-// boundUnsent bounds what the kernel takes of a large reply, if there are many requests. Some of
+// BoundUnsent bounds what the kernel takes of a large reply, if many requests are running. Some of
 // their clients may be slow.
-func (g *Gateway) boundUnsent(r *http.Request) {
+func BoundUnsent(r *http.Request, requests int64) {
 	conn, ok := r.Context().Value(connKey{}).(net.Conn)
 	switch {
 	case !ok: // in tests
-	case g.admission.inFlight.Load() > fewReplies:
+	case requests > FewReplies:
 		unsent.Bound(conn)
 	default:
 		unsent.Free(conn)

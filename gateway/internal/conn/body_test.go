@@ -1,4 +1,4 @@
-package gateway
+package conn
 
 import (
 	"net/http"
@@ -21,8 +21,8 @@ func TestProgressExtendsDeadlines(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var d deadlines
-		var p progress
-		p.begin(&d)
+		var p Progress
+		p.Begin(&d)
 		start := time.Now()
 		if want := start.Add(stallTimeout); !d.read.Equal(want) || !d.write.IsZero() {
 			t.Fatalf("deadlines %v and %v, want %v", d.read, d.write, want)
@@ -30,7 +30,7 @@ func TestProgressExtendsDeadlines(t *testing.T) {
 		// One byte per second does not extend the deadline.
 		for range 59 {
 			time.Sleep(time.Second)
-			p.add(1)
+			p.Add(1)
 		}
 		if !d.read.Equal(start.Add(stallTimeout)) {
 			t.Errorf("a trickle moved the deadline to %v", d.read.Sub(start))
@@ -38,7 +38,7 @@ func TestProgressExtendsDeadlines(t *testing.T) {
 		// 2 KiB per second extend it for an hour.
 		for range 3600 {
 			time.Sleep(time.Second)
-			p.add(2 << 10)
+			p.Add(2 << 10)
 			if time.Now().After(d.read) && time.Since(start) > 2*stallTimeout {
 				t.Fatalf("cut off after %v", time.Since(start))
 			}
@@ -46,13 +46,13 @@ func TestProgressExtendsDeadlines(t *testing.T) {
 		// A fast client sets the deadline once a second, not at each read.
 		before := d.sets
 		for range 1000 {
-			p.add(1 << 20)
+			p.Add(1 << 20)
 			time.Sleep(time.Millisecond)
 		}
 		if n := d.sets - before; n > 4 {
 			t.Errorf("%d deadlines set in a second", n)
 		}
-		p.received()
+		p.Received()
 		if !d.read.IsZero() || !d.write.IsZero() {
 			t.Errorf("after the body: %v and %v", d.read, d.write)
 		}

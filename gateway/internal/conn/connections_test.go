@@ -1,22 +1,83 @@
-package gateway
+package conn
 
 import (
+	"bufio"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 )
 
-// TestTooManyConnections opens more connections than the server keeps. Those close that have waited
-// for a request for longest, and no request ends early.
+// pipes is a listener whose connections follow the clock of synctest.
+type pipes chan net.Conn
+
+func (p pipes) Accept() (net.Conn, error) {
+	if c, ok := <-p; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (p pipes) Close() error {
+	close(p)
+	return nil
+}
+
+func (p pipes) Addr() net.Addr { return &net.TCPAddr{} }
+
+// dial returns the client's end of a new connection, and a channel that gets a value when the
+// server closes its end.
+func (p pipes) dial() (net.Conn, <-chan struct{}) {
+	ours, theirs := net.Pipe()
+	closed := make(chan struct{}, 1)
+	p <- closing{theirs, sync.OnceFunc(func() { closed <- struct{}{} })}
+	return ours, closed
+}
+
+type closing struct {
+	net.Conn
+	note func()
+}
+
+func (c closing) Close() error {
+	c.note()
+	return c.Conn.Close()
+}
+
+// serve starts a server that reads each body, and answers 200 if it was complete.
+func serve() (pipes, *Server) {
+	l, s := make(pipes), NewServer(Options{Logger: slog.New(slog.DiscardHandler)})
+	s.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, err := io.Copy(io.Discard, r.Body); err != nil {
+			w.WriteHeader(http.StatusBadRequest)
+		}
+	}))
+	return l, s
+}
+
+// askOver sends the rest of a request, and returns the status of the reply.
+func askOver(t *testing.T, c net.Conn, text string) int {
+	t.Helper()
+	if _, err := io.WriteString(c, text); err != nil {
+		t.Fatal(err)
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(c), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return resp.StatusCode
+}
+
+// TestTooManyConnections opens more connections than the server keeps. The oldest idle ones are
+// closed, and no request ends early.
 func TestTooManyConnections(t *testing.T) {
 	t.Parallel()
 	const most, silent, used = 6, 10, 10
 	synctest.Test(t, func(t *testing.T) {
-		_, l, server := slowSite(t, 10)
+		l, server := serve()
 		server.connections.most = most
 		upload, _ := l.dial()
 		put := "PUT /box/k HTTP/1.1\r\nHost: h\r\nContent-Length: 10\r\n\r\nstart"
@@ -25,13 +86,13 @@ func TestTooManyConnections(t *testing.T) {
 		}
 		synctest.Wait()
 		conns := []net.Conn{upload}
-		var closed []<-chan time.Time
+		var closed []<-chan struct{}
 		for i := range silent + used {
 			conn, end := l.dial()
 			conns, closed = append(conns, conn), append(closed, end)
 			if i >= silent {
 				if status := askOver(t, conn, "GET /box?max-keys=1 HTTP/1.1\r\nHost: h\r\n\r\n"); status != 200 {
-					t.Errorf("connection %d: a listing got %d", i, status)
+					t.Errorf("connection %d: a request got %d", i, status)
 				}
 			}
 			synctest.Wait()
@@ -65,7 +126,7 @@ func (c *closable) Close() error {
 	return nil
 }
 
-// TestManyConnectionsOfOneAddress: who opens too many connections loses his own.
+// TestManyConnectionsOfOneAddress: a client that opens too many connections loses its own.
 func TestManyConnectionsOfOneAddress(t *testing.T) {
 	t.Parallel()
 	cs := newConnections(0)
@@ -104,12 +165,12 @@ func TestManyConnectionsOfOneAddress(t *testing.T) {
 	}
 }
 
-// TestRequestsForTheServer sends requests that net/http answers without the gateway. The connection
+// TestRequestsForTheServer sends requests that net/http answers without the handler. The connection
 // must wait only once after them.
 func TestRequestsForTheServer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		_, l, server := slowSite(t, 10)
+		l, server := serve()
 		conn, _ := l.dial()
 		for range 3 {
 			if status := askOver(t, conn, "OPTIONS * HTTP/1.1\r\nHost: h\r\n\r\n"); status != 200 {
@@ -125,80 +186,4 @@ func TestRequestsForTheServer(t *testing.T) {
 			t.Error(err)
 		}
 	})
-}
-
-// counting accepts connections and counts what the server could send to each.
-type counting struct {
-	net.Listener
-	conns []*countingConn // of one goroutine, until the server has ended
-	sent  atomic.Int64    // to all
-}
-
-func (l *counting) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	conn := &countingConn{TCPConn: c.(*net.TCPConn), all: &l.sent}
-	l.conns = append(l.conns, conn)
-	return conn, nil
-}
-
-type countingConn struct {
-	*net.TCPConn
-	sent int
-	all  *atomic.Int64
-}
-
-func (c *countingConn) Write(p []byte) (n int, err error) {
-	for n < len(p) && err == nil {
-		var k int
-		k, err = c.TCPConn.Write(p[n:min(n+64<<10, len(p))])
-		c.sent += k
-		c.all.Add(int64(k))
-		n += k
-	}
-	return n, err
-}
-
-func (c *countingConn) ReadFrom(r io.Reader) (int64, error) {
-	return io.Copy(struct{ io.Writer }{c}, r)
-}
-
-// TestStuckClients asks for many large objects and does not read them. The kernel must not take
-// much of them, because hundreds of such clients would keep the servers busy. Only the first ones
-// have no bound.
-func TestStuckClients(t *testing.T) {
-	t.Parallel()
-	g := slowGateway(t, 64<<20)
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l := &counting{Listener: inner}
-	server := Serve(l, g)
-	var clients []net.Conn
-	for range 2 * fewReplies {
-		conn, err := net.Dial("tcp", l.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		clients = append(clients, conn)
-		sendSlowly(t, g, conn, "GET", "/box/large", nil, "", false, 0, true)
-		readSome(conn, 1) // so that the server has begun with this one before the next
-	}
-	for last := int64(-1); last != l.sent.Load(); time.Sleep(100 * time.Millisecond) {
-		last = l.sent.Load()
-	}
-	for _, conn := range clients {
-		_ = conn.Close()
-	}
-	if err := server.Shutdown(t.Context()); err != nil {
-		t.Error(err)
-	}
-	for i, c := range l.conns {
-		if i >= fewReplies && c.sent > 2<<20 {
-			t.Errorf("the server sent %d bytes to client %d, which reads nothing", c.sent, i)
-		}
-	}
 }

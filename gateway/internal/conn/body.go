@@ -1,0 +1,131 @@
+package conn
+
+import (
+	"io"
+	"net/http"
+	"time"
+
+	"ostor/gateway/internal/throttle"
+	"ostor/internal/fair"
+	"ostor/internal/stall"
+)
+
+// A slow client may stall, or move a few bytes at a time, for stallTimeout. Each ProgressBytes give
+// it the same time again. So a client with 2 KiB a second may read an object for days, and one with
+// a byte a second is cut off. An upload must also end before its guard expires.
+const (
+	stallTimeout  = 60 * time.Second
+	ProgressBytes = 64 << 10
+)
+
+// RefusalTimeout is the time for the reply to a client that was cut off, and for a body that no
+// handler wants.
+const RefusalTimeout = 10 * time.Second
+
+// readerLimits apply to all replies. The connection keeps them, so handlers set no deadlines for
+// writing.
+var readerLimits = stall.Limits{Bytes: ProgressBytes, Time: stallTimeout, Most: 3 * stallTimeout}
+
+// Progress extends the deadline for reading from one connection while data arrives. Only one
+// goroutine at a time may use it.
+type Progress struct {
+	rc    *http.ResponseController
+	moved int64     // since the deadline was set
+	last  time.Time // when it was set
+}
+
+// Begin sets the first deadline of a transfer.
+func (p *Progress) Begin(w http.ResponseWriter) {
+	p.rc = http.NewResponseController(w)
+	p.extend(time.Now())
+}
+
+func (p *Progress) extend(now time.Time) {
+	p.moved, p.last = 0, now
+	// Writers without a connection, in tests, return an error. They need no deadline.
+	_ = p.rc.SetReadDeadline(now.Add(stallTimeout))
+}
+
+// Add counts n bytes. It sets deadlines at most once a second, because setting one takes a lock in
+// the runtime.
+func (p *Progress) Add(n int) {
+	if p.rc == nil {
+		return
+	}
+	if p.moved += int64(n); p.moved < ProgressBytes {
+		return
+	}
+	if now := time.Now(); now.Sub(p.last) >= time.Second {
+		p.extend(now)
+	}
+}
+
+// Received ends the deadline for reading when the body is complete. net/http sets the deadline for
+// the next request.
+func (p *Progress) Received() {
+	if p.rc == nil {
+		return
+	}
+	_ = p.rc.SetReadDeadline(time.Time{})
+}
+
+// failed is called when the body broke off. It keeps the deadline for reading: net/http reads up to
+// 256 KiB more before the next request, and would otherwise wait forever for a client that was cut
+// off because it was slow.
+func (p *Progress) failed() {
+	if p.rc == nil {
+		return
+	}
+	_ = p.rc.SetWriteDeadline(time.Now().Add(RefusalTimeout))
+}
+
+// Body is the body of a request as the client sends it. It extends the deadlines while bytes
+// arrive, and counts them. Other requests run while it waits for the client.
+type Body struct {
+	io.ReadCloser
+	Progress Progress
+	Paces    throttle.Paces // limits of bandwidth
+	Bytes    int64          // that were read
+	End      time.Time      // when the body ended or broke off; zero before
+
+	place   *fair.Place
+	chunked bool // net/http returns from a read only when the buffer is full or a chunk ends
+}
+
+// NewBody returns the body of a request that has a place in the queue.
+func NewBody(r *http.Request, place *fair.Place) Body {
+	return Body{ReadCloser: r.Body, place: place, chunked: len(r.TransferEncoding) > 0}
+}
+
+func (b *Body) Read(p []byte) (int, error) {
+	b.place.Pause()
+	defer b.place.Resume()
+	if len(b.Paces) > 0 {
+		p = p[:min(len(p), b.Paces.Piece())]
+	}
+	if b.chunked {
+		p = p[:min(len(p), ProgressBytes/2)]
+	}
+	n, err := b.ReadCloser.Read(p)
+	if len(b.Paces) > 0 {
+		b.Paces.Moved(n)
+	}
+	b.Bytes += int64(n)
+	b.Progress.Add(n)
+	if err != nil && b.End.IsZero() {
+		b.End = time.Now()
+		if err == io.EOF {
+			b.Progress.Received()
+		} else {
+			b.Progress.failed()
+		}
+	}
+	return n, err
+}
+
+// Excuse implements [throttle.Client].
+func (b *Body) Excuse() {
+	if b.Progress.rc != nil && b.End.IsZero() {
+		b.Progress.extend(time.Now())
+	}
+}

@@ -1,0 +1,94 @@
+package conn
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ostor/gateway/fastcgi"
+	"ostor/internal/stall"
+)
+
+// Options configure a [Server].
+type Options struct {
+	Memory  int64        // that all requests together may need, in bytes; idle connections get half as much
+	TLS     *tls.Config  // nil = plain HTTP and FastCGI
+	Readers stall.Limits // how slowly a client may read a reply; zero = readerLimits
+	Logger  *slog.Logger // required
+}
+
+// Server answers HTTP requests on several listeners, which share one bound on connections.
+type Server struct {
+	opts        Options
+	connections *connections
+	http        []*http.Server // one for each listener
+	serving     errgroup.Group // returns the errors of the listeners
+}
+
+// Limits of a connection.
+const (
+	headerTimeout  = 15 * time.Second
+	idleTimeout    = 120 * time.Second
+	maxHeaderBytes = 32 << 10 // S3 allows 8 KB of headers and 2 KB of metadata; net/http adds 4 KB
+)
+
+// NewServer returns a server without listeners.
+func NewServer(o Options) *Server { return &Server{opts: o, connections: newConnections(o.Memory)} }
+
+// Serve starts to answer the requests on l with h, and returns. The server closes l. Serve must not
+// be called after Shutdown.
+func (s *Server) Serve(l net.Listener, h http.Handler) {
+	l = stall.Listener{Listener: l, Limits: cmp.Or(s.opts.Readers, readerLimits)}
+	if s.opts.TLS != nil {
+		l = tls.NewListener(l, s.opts.TLS)
+	} else {
+		l = fastcgi.Listener{Listener: l}
+	}
+	server := &http.Server{
+		Handler:           s.connections.handler(h),
+		ConnState:         s.connections.noteState,
+		ConnContext:       connContext,
+		ReadHeaderTimeout: headerTimeout,
+		IdleTimeout:       idleTimeout,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ErrorLog:          slog.NewLogLogger(s.opts.Logger.Handler(), slog.LevelDebug), // caused by clients
+	}
+	s.http = append(s.http, server)
+	s.serving.Go(func() error {
+		err := server.Serve(expectListener{l})
+		if errors.Is(err, http.ErrServerClosed) {
+			return nil
+		}
+		s.opts.Logger.Error("the listener failed", slog.Any("error", err))
+		return err
+	})
+}
+
+// Shutdown closes the listeners and the connections without a request. It waits for running
+// requests until ctx ends.
+func (s *Server) Shutdown(ctx context.Context) error {
+	s.connections.stopLingering()
+	return s.onAll(func(server *http.Server) error { return server.Shutdown(ctx) })
+}
+
+// Close closes the listeners and all connections.
+func (s *Server) Close() error { return s.onAll((*http.Server).Close) }
+
+// Wait waits until the listeners are closed. It returns the error of a listener that has failed.
+func (s *Server) Wait() error { return s.serving.Wait() }
+
+// onAll calls f for the servers of all listeners at the same time.
+func (s *Server) onAll(f func(*http.Server) error) error {
+	var calls errgroup.Group
+	for _, server := range s.http {
+		calls.Go(func() error { return f(server) })
+	}
+	return calls.Wait()
+}
