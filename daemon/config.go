@@ -95,7 +95,7 @@ type Config struct {
 	// What `ostor serve` makes when it is missing: firststeps.go.
 	RootUser         string   `mapstructure:"root-user"` // access key of the first user; "" = a random one
 	RootUserFile     string   `mapstructure:"root-user-file"`
-	RootPassword     string   `mapstructure:"root-password"` // his secret key
+	RootPassword     string   `mapstructure:"root-password"` // that user's secret key
 	RootPasswordFile string   `mapstructure:"root-password-file"`
 	DefaultBuckets   []string `mapstructure:"default-buckets"`
 

@@ -108,7 +108,7 @@ func (m *machine) boot() {
 	}
 }
 
-// makeControlGroups makes a group below that of the test in each hierarchy in which systemd tracks
+// makeControlGroups makes a group below the test's group in each hierarchy in which systemd tracks
 // processes. In a common group, machines would take each other's services for their own.
 func (m *machine) makeControlGroups() (groups []string) {
 	m.Helper()

@@ -11,7 +11,7 @@ import (
 const packagedDir = "/var/lib/ostor/data"
 
 // DirArg is command.DirArg, but it knows the directory of the cluster that this host was added to,
-// and that of ostor.service.
+// and the directory of ostor.service.
 func DirArg(args []string) (string, error) {
 	dir, err := command.DirArg(args)
 	if !errors.Is(err, command.ErrNoDir) {

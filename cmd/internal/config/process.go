@@ -14,7 +14,7 @@ import (
 	"ostor/internal/logkey"
 )
 
-// processSettings are those of each program that serves a part of a cluster.
+// processSettings are the settings of each program that serves a part of a cluster.
 var processSettings = []string{"local-dir", "run-dir", "profile", "metrics", "metrics-token", "old-metric-names",
 	"traces", "log", "log-json", "memory", "tls-cert", "tls-key", "tls-ca"}
 

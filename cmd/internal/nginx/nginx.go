@@ -38,7 +38,7 @@ host, keeps it up to date, and removes it.
 	return cmd
 }
 
-// flags are those of all commands.
+// flags are shared by all commands.
 type flags struct {
 	settings func() (daemon.Config, error)
 	file     *string

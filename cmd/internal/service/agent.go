@@ -12,7 +12,7 @@ import (
 func Agent() *cobra.Command {
 	return config.WarnOfVariables(config.Process(&cobra.Command{
 		Use:   "ostor-agentd DIR",
-		Short: "run the services of this host, and take over those of lost hosts",
+		Short: "run the services of this host, and take over the services of lost hosts",
 		Long: `ostor-agentd runs name servers and object servers of the ostor directory DIR (or OSTOR_MOUNT) as child
 processes and restarts them. With --gateway it also runs S3 gateways. Run one agent on each host.
 
