@@ -3,18 +3,21 @@
 package e2e
 
 import (
-	"bufio"
 	"crypto/rand"
 	"fmt"
 	"io"
-	"net"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/chromedp/chromedp"
+
+	"ostor/integration/internal/harness"
 )
 
 // TestClientInBrowser runs docs/clients/browser.md: Chromium uploads files from a page of another
@@ -25,30 +28,12 @@ func TestClientInBrowser(t *testing.T) {
 	home := t.TempDir()
 	env := withNPM(t, home)
 	s := serveSite(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	origin := fmt.Sprint("http://app.test:", l.Addr().(*net.TCPAddr).Port)
+	origin := fmt.Sprint("http://app.test:", harness.FreePort(t))
 	page := strings.NewReplacer("http://localhost:8080", origin, "expiresIn: 600",
 		"expiresIn: 600, signingDate: new Date(Date.now() - 3600e3 * (globalThis.late = !globalThis.late))",
 	).Replace(s.clientPage(t, "browser"))
 	server := readPage(t, page, home).shell(t, home, env)
-	out, err := server.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	server.Stderr = server.Stdout
-	l.Close()
-	if err := server.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = server.Wait() })
-	for lines, printed := bufio.NewScanner(out), ""; lines.Text() != "Open "+origin; printed += lines.Text() + "\n" {
-		if !lines.Scan() {
-			t.Fatalf("the server has ended:\n%s", printed)
-		}
-	}
+	harness.Start(t, server, syscall.SIGKILL).Ready(t, "^Open "+regexp.QuoteMeta(origin)+"$", 10*time.Minute)
 
 	c := openTab(t)
 	c.do("open", chromedp.Navigate(origin))

@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"bytes"
-	"encoding/json"
 	"net/http"
 	"os"
 	"os/exec"
@@ -13,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"ostor/integration/internal/harness"
 )
 
 // TestCertificates makes certificates with the commands of docs/cluster.md, and runs the
@@ -31,17 +32,11 @@ func TestCertificates(t *testing.T) {
 	for _, c := range commands {
 		sh := exec.Command("sh", "-c", strings.ReplaceAll(string(c[1]), "10.0.0.1", "127.0.0.1"))
 		sh.Dir = certs
-		if out, err := sh.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", c[1], err, out)
-		}
+		harness.Run(t, sh)
 	}
 
 	common := []string{dir, "--local-dir", local, "--run-dir", filepath.Join(local, "run"), "--profile", "fast"}
-	var made struct{ Volume string }
-	if err := json.Unmarshal([]byte(p.run("ostor", append([]string{"init", "--json"}, common[:5]...)...)),
-		&made); err != nil {
-		t.Fatal(err)
-	}
+	harness.VolumeIn(t, p.run("ostor", append([]string{"init", "--json"}, common[:5]...)...))
 	var errOut bytes.Buffer
 	open := exec.Command(filepath.Join(p.bin, "ostor-ns"), append(common, "--service", "0800000000000000", "--rpc",
 		"127.0.0.1:0")...)
@@ -54,14 +49,13 @@ func TestCertificates(t *testing.T) {
 		"--tls-ca", filepath.Join(certs, "ca.pem")}
 	company := []string{"--tls-cert", filepath.Join(certs, "company.pem"), "--tls-key",
 		filepath.Join(certs, "company.key"), "--tls-ca", filepath.Join(certs, "ca.pem")}
-	ready := regexp.MustCompile(`ready`)
-	p.start(ready, "ostor-os", slices.Concat(common, company, []string{"--service", "1000000000000000", "--rpc",
+	p.service("ostor-os", slices.Concat(common, company, []string{"--service", "1000000000000000", "--rpc",
 		"127.0.0.1:0"})...)
 	common = append(common, secure...)
-	p.start(ready, "ostor-ns", append(common, "--service", "0800000000000000", "--rpc", "127.0.0.1:0")...)
+	p.service("ostor-ns", append(common, "--service", "0800000000000000", "--rpc", "127.0.0.1:0")...)
 	p.run("ostor-s3-admin", append([]string{"create-user", "-e", "e2e@example.com", "--mount", dir}, secure...)...)
-	gw := p.start(regexp.MustCompile(`ready (http://\S+)`), "ostor-s3gw", append(common, "--listen", "127.0.0.1:0")...)
-	if status := httpStatus(t, gw[1]+"/none"); status != http.StatusNotFound { // this needs the name server
+	gw := p.service("ostor-s3gw", append(common, "--listen", "127.0.0.1:0")...)
+	if status := httpStatus(t, gw+"/none"); status != http.StatusNotFound { // this needs the name server
 		t.Errorf("the gateway answers %d", status)
 	}
 }

@@ -12,11 +12,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/feature/s3/manager"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/minio/minio-go/v7"
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
+
+	"ostor/integration/internal/harness"
 )
 
 // client has the functions that each S3 client must do. The files are in one directory.
@@ -67,7 +68,8 @@ func (s *site) aws(t *testing.T, args ...string) string {
 }
 func (c awscli) makeBucket(t *testing.T, b string) { c.s.aws(t, "s3", "mb", "s3://"+b) }
 func (c awscli) uploadAll(t *testing.T, files []file, b string) {
-	args := []string{"s3", "cp", "--only-show-errors", "--recursive", filepath.Dir(files[0].path), "s3://" + b + "/dir/",
+	args := []string{"s3", "cp", "--only-show-errors", "--recursive", filepath.Dir(files[0].path),
+		"s3://" + b + "/dir/",
 		"--exclude", "*"}
 	for _, f := range files {
 		args = append(args, "--include", f.name())
@@ -169,10 +171,7 @@ func (c rclone) count(t *testing.T, b, prefix string) int {
 // sdk is aws-sdk-go-v2 with its defaults: checksums in trailers, multipart by the manager.
 type sdk struct{ c *awss3.Client }
 
-func newSDK(s *site) sdk {
-	return sdk{awss3.New(awss3.Options{BaseEndpoint: &s.endpoint, Region: "us-east-1", UsePathStyle: true,
-		Credentials: credentials.NewStaticCredentialsProvider(s.access, s.secret, "")})}
-}
+func newSDK(s *site) sdk { return sdk{harness.SDK(s.endpoint, s.keys())} }
 func (c sdk) makeBucket(t *testing.T, b string) {
 	t.Helper()
 	if _, err := c.c.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &b}); err != nil {
@@ -206,17 +205,11 @@ func (c sdk) remove(t *testing.T, b, k string) {
 		t.Fatal(err)
 	}
 }
-func (c sdk) count(t *testing.T, b, prefix string) (n int) {
+func (c sdk) count(t *testing.T, b, prefix string) int {
 	t.Helper()
-	for p := awss3.NewListObjectsV2Paginator(c.c, &awss3.ListObjectsV2Input{Bucket: &b,
-		Prefix: &prefix}); p.HasMorePages(); {
-		page, err := p.NextPage(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		n += len(page.Contents)
-	}
-	return n
+	all, err := harness.Objects(t.Context(), c.c, &awss3.ListObjectsV2Input{Bucket: &b, Prefix: &prefix})
+	harness.Must(t, err)
+	return len(all)
 }
 
 // mc is minio-go with its defaults: streaming signatures, multipart above 16 MiB.

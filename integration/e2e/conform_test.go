@@ -3,10 +3,10 @@
 package e2e
 
 import (
-	"encoding/json"
 	"testing"
 
 	"ostor/integration/conform"
+	"ostor/integration/internal/harness"
 )
 
 // TestConformance runs the tables of package conform on real processes. The packages s3 and nginx
@@ -22,14 +22,6 @@ func TestConformance(t *testing.T) {
 // newUser makes a user of the site's only volume.
 func (s *site) newUser(t *testing.T, email string) conform.User {
 	t.Helper()
-	out := s.procs.run("ostor-s3-admin", "create-user", "-e", email, "--mount", s.dir, "--json")
-	var made struct {
-		UserId        string //nolint:revive,staticcheck // the command's spelling
-		AWSAccessKeys []struct{ AWSAccessKeyId, AWSSecretAccessKey string }
-	}
-	if err := json.Unmarshal([]byte(out), &made); err != nil || len(made.AWSAccessKeys) != 1 {
-		t.Fatalf("create-user printed %q: %v", out, err)
-	}
-	return conform.User{ID: made.UserId, Email: email, AccessKey: made.AWSAccessKeys[0].AWSAccessKeyId,
-		SecretKey: made.AWSAccessKeys[0].AWSSecretAccessKey}
+	u := harness.UserIn(t, s.procs.run("ostor-s3-admin", "create-user", "-e", email, "--mount", s.dir, "--json"))
+	return conform.User{ID: u.ID, Email: email, AccessKey: u.AccessKey, SecretKey: u.SecretKey}
 }

@@ -3,17 +3,16 @@
 package e2e
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"io"
 	"net"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+
+	"ostor/integration/internal/harness"
 )
 
 // proxyConf has a server for each way in which people put nginx in front of the console. Everything
@@ -88,7 +87,7 @@ func startProxy(t *testing.T, s3, console string) (plain, secure string) {
 	cmd.Env = append(os.Environ(), "NGINX=3;4;")
 	var ports []string
 	for range 2 {
-		l := listenLocally(t, "127.0.0.1")
+		l := harness.Listen(t, "127.0.0.1")
 		f, err := l.File()
 		if err != nil {
 			t.Fatal(err)
@@ -98,42 +97,23 @@ func startProxy(t *testing.T, s3, console string) (plain, secure string) {
 	}
 	conf := strings.NewReplacer("PLAIN", "127.0.0.1:"+ports[0], "SECURE", "127.0.0.1:"+ports[1], "CONSOLE", console,
 		"S3", s3).Replace(proxyConf)
-	cert, key := testCertificate(t)
+	cert, key, err := harness.LoopbackCertificate()
+	harness.Must(t, err)
 	for name, b := range map[string][]byte{"nginx.conf": []byte(conf), "cert.pem": cert, "key.pem": key} {
 		if err := os.WriteFile(filepath.Join(dir, name), b, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	cmd.Stderr, cmd.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		_ = cmd.Wait()
-	})
+	harness.EndWithParent(cmd, syscall.SIGTERM)
+	harness.Start(t, cmd, syscall.SIGTERM)
 	return ports[0], ports[1]
-}
-
-// testCertificate returns the certificate of package httptest and its key, as PEM.
-func testCertificate(t *testing.T) (cert, key []byte) {
-	t.Helper()
-	server := httptest.NewTLSServer(nil)
-	defer server.Close()
-	pair := server.TLS.Certificates[0]
-	der, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 }
 
 // forwardPort passes the connections of a new port to the server at a URL, as ssh -L and docker -p
 // do. It returns the port.
 func forwardPort(t *testing.T, host, to string) string {
 	t.Helper()
-	l := listenLocally(t, host)
+	l := harness.Listen(t, host)
 	go func() {
 		for {
 			outer, err := l.Accept()
@@ -154,16 +134,6 @@ func forwardPort(t *testing.T, host, to string) string {
 		}
 	}()
 	return portOf(l.Addr().String())
-}
-
-func listenLocally(t *testing.T, host string) *net.TCPListener {
-	t.Helper()
-	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.ParseIP(host)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
-	return l
 }
 
 // portOf returns the port at the end of an address or a URL.

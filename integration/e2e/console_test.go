@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -26,6 +28,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ostor/gateway/sigv4"
+	"ostor/integration/internal/harness"
 )
 
 // tab is a tab of Chromium.
@@ -409,7 +412,9 @@ func TestConsoleUploadOverRestart(t *testing.T) {
 	c.do("begin", chromedp.Navigate(s.console+"/buckets/restart"),
 		chromedp.SetUploadFiles(css("[data-files]"), []string{name}))
 	c.await("+(document.querySelector('#uploads progress') || {}).value > 50e6")
-	p.stop()
+	if err := s.server.Stop(syscall.SIGTERM, time.Minute); errors.Is(err, harness.ErrStuck) {
+		t.Error(err)
+	}
 	c.await("document.querySelector('#uploads').textContent.includes('waiting for the server')")
 	flags := []string{"--listen", strings.TrimPrefix(s.endpoint, "http://"), "--console",
 		strings.Replace(s.console, "http://nas.test", "127.0.0.1", 1)}

@@ -15,11 +15,11 @@ import (
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/feature/s3/manager"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/conform"
+	"ostor/integration/internal/harness"
 )
 
 // encryptionFlags returns the flags of a gateway for HTTPS and keys of SSE-KMS, and the file of its
@@ -28,12 +28,7 @@ func encryptionFlags(t *testing.T) (flags []string, cert string) {
 	t.Helper()
 	dir := t.TempDir()
 	cert, key, keys := filepath.Join(dir, "s3.crt"), filepath.Join(dir, "s3.key"), filepath.Join(dir, "kms.keys")
-	out, err := exec.Command("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-		"-nodes", "-days", "1", "-subj", "/CN=ostor", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key,
-		"-out", cert).CombinedOutput()
-	if err != nil {
-		t.Fatalf("openssl: %v\n%s", err, out)
-	}
+	harness.Must(t, harness.SelfSigned(cert, key, "IP:127.0.0.1"))
 	if err := os.WriteFile(keys, []byte(conform.KMSKeys), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -130,10 +125,8 @@ func TestEncryption(t *testing.T) {
 	})
 
 	t.Run("aws-sdk-go-v2", func(t *testing.T) {
-		client := awss3.New(awss3.Options{BaseEndpoint: &s.endpoint, Region: "us-east-1", UsePathStyle: true,
-			Credentials: credentials.NewStaticCredentialsProvider(s.access, s.secret, ""),
-			HTTPClient: &http.Client{Transport: &http.Transport{
-				TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}}) //nolint:gosec // a test certificate
+		trusting := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // a test certificate
+		client := harness.SDK(s.endpoint, s.keys(), harness.Over(&http.Transport{TLSClientConfig: trusting}, 0))
 		sum := md5.Sum([]byte(customer))
 		algorithm, key := "AES256", base64.StdEncoding.EncodeToString([]byte(customer))
 		keyMD5 := base64.StdEncoding.EncodeToString(sum[:])

@@ -20,6 +20,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/minio/minio-go/v7"
 	miniocreds "github.com/minio/minio-go/v7/pkg/credentials"
+
+	"ostor/integration/internal/harness"
 )
 
 // These tests need no S3 client, only curl: forms and URLs that another program has signed, and
@@ -224,11 +226,10 @@ func openBucket(t *testing.T, s *site) {
 		t.Fatal(err)
 	}
 	// Gateways may cache the old state for up to five seconds.
-	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		if status, _ := s.curl(t, base+"/"); status == "200" || time.Now().After(end) {
-			break
-		}
-	}
+	harness.Within(time.Minute).Until(t, "the public listing", func() bool {
+		status, _ := s.curl(t, base+"/")
+		return status == "200"
+	})
 	get("200", `href="/open/index.html"`, base+"/") // a page for people, at both addresses of the bucket
 	get("200", `href="/open/index.html"`, base)
 	s.want(t, "200", "<Key>index.html</Key>", base+"/") // XML for programs

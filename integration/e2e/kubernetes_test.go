@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/sts"
+
+	"ostor/integration/internal/harness"
 )
 
 // kubernetes is a real API server with its etcd.
@@ -49,29 +51,26 @@ func startKubernetes(t *testing.T) *kubernetes {
 	}
 	dir := t.TempDir()
 	keyFile := secretFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})))
-	p := &procs{t: t, bin: bin, log: t.TempDir()}
-	t.Cleanup(p.stop)
-	etcd, peers, address := "http://"+freeAddress(t), "http://"+freeAddress(t), freeAddress(t)
+	p := &procs{t, bin}
+	etcd, peers := "http://"+harness.FreeAddress(t), "http://"+harness.FreeAddress(t)
+	address := harness.FreeAddress(t)
 	_, port, _ := net.SplitHostPort(address)
-	p.start(nil, "etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-client-urls", etcd,
+	p.start("etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-client-urls", etcd,
 		"--advertise-client-urls", etcd, "--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers,
 		"--initial-cluster", "default="+peers)
 	// Its jwks_uri has the external name, which is neither the issuer nor the address for ostor.
-	p.start(nil, "kube-apiserver", "--etcd-servers", etcd, "--bind-address", "127.0.0.1", "--secure-port", port,
+	p.start("kube-apiserver", "--etcd-servers", etcd, "--bind-address", "127.0.0.1", "--secure-port", port,
 		"--advertise-address", "127.0.0.1", "--external-hostname", "localhost", "--endpoint-reconciler-type", "none",
 		"--service-cluster-ip-range", "127.1.0.0/24", "--cert-dir", dir, "--authorization-mode", "RBAC",
 		"--token-auth-file", secretFile(t, kubernetesAdmin+",admin,1,system:masters\n"),
 		"--service-account-issuer", kubernetesIssuer, "--service-account-key-file", keyFile,
 		"--service-account-signing-key-file", keyFile)
 	k := &kubernetes{t: t, url: "https://" + address, ca: filepath.Join(dir, "apiserver.crt")}
-	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(200 * time.Millisecond) {
-		if _, ok := k.ask("GET", "/readyz", ""); ok {
-			return k
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the API server is not ready after 3 minutes")
-		}
-	}
+	harness.Within(3*time.Minute).Every(200*time.Millisecond).Until(t, "the API server", func() bool {
+		_, ok := k.ask("GET", "/readyz", "")
+		return ok
+	})
+	return k
 }
 
 // ask sends a request of the administrator. It returns the reply or the error.

@@ -12,8 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -21,6 +19,8 @@ import (
 	"time"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
 )
 
 // TestMemory streams objects that are larger than the allowed memory. The server must stay small.
@@ -62,7 +62,9 @@ func TestMemory(t *testing.T) {
 				}
 				return err
 			})
-			peak := peakMiB(t, s)
+			peak, err := s.server.PeakMemory()
+			harness.Must(t, err)
+			peak >>= 20
 			t.Logf("%d uploads of %d MiB in %v, downloads in %v; peak memory of the whole process %d MiB", tc.uploads,
 				tc.size>>20, up.Round(time.Second),
 				(time.Since(begin) - up).Round(time.Second), peak)
@@ -118,25 +120,6 @@ func putStream(t *testing.T, c sdk, key string, seed uint64, size int64) (uint32
 	return h.Sum32(), nil
 }
 
-var highWater = regexp.MustCompile(`VmHWM:\s+(\d+) kB`)
-
-func peakMiB(t *testing.T, s *site) int64 {
-	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.procs.all[0].Process.Pid))
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := highWater.FindSubmatch(status)
-	if m == nil {
-		t.Fatalf("no VmHWM in %s", status)
-	}
-	kb, err := strconv.ParseInt(string(m[1]), 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return kb >> 10
-}
-
 // TestFullDisk fills a small file system. Writes must get 507, while reads and deletes go on and
 // nothing acknowledged is lost. When there is space again, writes must work without a restart.
 func TestFullDisk(t *testing.T) {
@@ -146,9 +129,7 @@ func TestFullDisk(t *testing.T) {
 		t.Skip("mounting a tmpfs needs root")
 	}
 	dir, local := t.TempDir(), t.TempDir()
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=320m", "tmpfs", dir).CombinedOutput(); err != nil {
-		t.Fatalf("mount: %v: %s", err, out)
-	}
+	harness.Run(t, exec.Command("mount", "-t", "tmpfs", "-o", "size=320m", "tmpfs", dir))
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	s := serveAt(t, p, filepath.Join(dir, "s3"), local, "--log-size", "16", "--memtable", "4", "--garbage-delay",
 		"100ms")
@@ -216,24 +197,16 @@ func TestFullDisk(t *testing.T) {
 		read(k)
 	}
 	deadline := time.Now().Add(3 * time.Minute)
-	for i, k := range stored[:10] {
+	for _, k := range stored[:10] {
 		c.remove(t, "full", k)
-		_ = i
 	}
 	stored = stored[10:]
-	for {
+	wait := harness.Within(time.Until(deadline)).Every(200 * time.Millisecond)
+	wait.Until(t, "the space of 10 deleted objects of 4 MiB", func() bool {
 		code, err := put("again", 4<<20)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if code == http.StatusOK {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("still full 3 minutes after 10 objects of 4 MiB were deleted")
-		}
-		time.Sleep(200 * time.Millisecond) // garbage collection runs in another process
-	}
+		harness.Must(t, err)
+		return code == http.StatusOK
+	})
 	for _, k := range append(stored, "again") {
 		read(k)
 	}

@@ -23,6 +23,8 @@ import (
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"golang.org/x/sync/errgroup"
+
+	"ostor/integration/internal/harness"
 )
 
 // sourceKind says how a store starts, and what it can hold.
@@ -129,13 +131,12 @@ func (m *move) must(method, path, query, body string, headers ...string) (etag, 
 
 // insist repeats a request after errors of the server. SeaweedFS has them until it has made the
 // volumes of a bucket.
-func (m *move) insist(method, path, query, body string, headers ...string) (http.Header, string, error) {
-	for end := time.Now().Add(5 * time.Minute); ; <-time.After(200 * time.Millisecond) {
-		h, text, err := m.request(m.t, m.region, method, path, query, body, headers...)
-		if !errors.Is(err, errServer) || time.Now().After(end) {
-			return h, text, err
-		}
-	}
+func (m *move) insist(method, path, query, body string, headers ...string) (h http.Header, text string, err error) {
+	harness.Within(5 * time.Minute).Every(200 * time.Millisecond).Reached(func() bool {
+		h, text, err = m.request(m.t, m.region, method, path, query, body, headers...)
+		return !errors.Is(err, errServer)
+	})
+	return h, text, err
 }
 
 // store makes a bucket whose objects contain their keys. Folders are empty.
@@ -274,17 +275,12 @@ func (m *move) compareObjects() {
 	t := m.t
 	for bucket, objects := range m.objects {
 		var keys []string
-		pages := awss3.NewListObjectsV2Paginator(newSDK(m.to).c,
+		listed, err := harness.Objects(t.Context(), newSDK(m.to).c,
 			&awss3.ListObjectsV2Input{Bucket: &bucket, EncodingType: "url"})
-		for pages.HasMorePages() {
-			page, err := pages.NextPage(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, o := range page.Contents {
-				key, _ := url.QueryUnescape(*o.Key)
-				keys = append(keys, key)
-			}
+		harness.Must(t, err)
+		for _, o := range listed {
+			key, _ := url.QueryUnescape(*o.Key)
+			keys = append(keys, key)
 		}
 		if want := slices.Sorted(maps.Keys(objects)); !slices.Equal(keys, want) {
 			t.Fatalf("bucket %s has %d keys, want %d:\n%.40q\n%.40q", bucket, len(keys), len(want),

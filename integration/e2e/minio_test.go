@@ -5,16 +5,14 @@ package e2e
 import (
 	"bytes"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -23,6 +21,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/integration/conform"
+	"ostor/integration/internal/harness"
 )
 
 // startMove starts a real MinIO and an ostor. It puts the keys of both into the environment, where
@@ -35,16 +34,9 @@ func startMove(t *testing.T) (old, now *site) {
 	}
 	now = serveAt(t, newProcs(t), t.TempDir(), t.TempDir())
 
-	l, err := net.Listen("tcp", "127.0.0.1:0") // MinIO wants to know its port
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := l.Addr().String()
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	address := harness.FreeAddress(t)
 	old = &site{endpoint: "http://" + address, access: "minio-root", secret: "minio-secret", dir: t.TempDir(),
-		procs: &procs{t: t, bin: bin, log: t.TempDir()}}
+		procs: &procs{t, bin}}
 	for name, value := range map[string]string{
 		"MINIO_ROOT_USER": old.access, "MINIO_ROOT_PASSWORD": old.secret, "MINIO_BROWSER": "off", "MINIO_UPDATE": "off",
 		"MINIO_KMS_SECRET_KEY": "finance:" + base64.StdEncoding.EncodeToString(make([]byte, 32)),
@@ -55,8 +47,7 @@ func startMove(t *testing.T) (old, now *site) {
 	} {
 		t.Setenv(name, value)
 	}
-	t.Cleanup(old.procs.stop)
-	old.procs.start(nil, "minio", "server", "--quiet", "--address", address, old.dir)
+	old.procs.start("minio", "server", "--quiet", "--address", address, old.dir)
 	awaitHealth(t, old.endpoint+"/minio/health/cluster")
 	return old, now
 }
@@ -89,10 +80,8 @@ func TestMinIO(t *testing.T) {
 	}
 
 	// The command follows the changes. ^C makes it compare everything a last time.
-	p.start(regexp.MustCompile("ostor has everything"), "ostor", "migrate", old.endpoint, "--to", now.endpoint,
-		"--follow")
-	follower := p.all[len(p.all)-1]
-	p.all = p.all[:len(p.all)-1]
+	follower := p.start("ostor", "migrate", old.endpoint, "--to", now.endpoint, "--follow")
+	follower.Ready(t, "ostor has everything", patience)
 	for _, key := range []string{"dir0/000", "new"} {
 		if _, err := from.c.PutObject(t.Context(), &awss3.PutObjectInput{Bucket: aws.String("plain"), Key: &key,
 			Body: strings.NewReader("later")}); err != nil {
@@ -105,7 +94,7 @@ func TestMinIO(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := errors.Join(follower.Process.Signal(os.Interrupt), follower.Wait()); err != nil {
+	if err := follower.Stop(syscall.SIGINT, 10*time.Minute); err != nil {
 		t.Errorf("after ^C: %v", err)
 	}
 	for _, b := range []string{"plain", "box"} {
@@ -162,24 +151,13 @@ func TestMinIOExtras(t *testing.T) {
 // awaitHealth waits until a server answers 200.
 func awaitHealth(t *testing.T, url string) {
 	t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(time.Minute); ; <-tick.C {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
-		if err != nil {
-			t.Fatal(err)
+	harness.Within(time.Minute).For(t, url, func() error {
+		reply, err := harness.Request{Method: http.MethodGet, URL: url}.Send(t.Context(), http.DefaultTransport)
+		if err == nil && reply.Status != http.StatusOK {
+			err = fmt.Errorf("status %d", reply.Status)
 		}
-		resp, err := http.DefaultClient.Do(r)
-		if err == nil {
-			_ = resp.Body.Close()
-			if resp.StatusCode == http.StatusOK {
-				return
-			}
-		}
-		if time.Now().After(end) {
-			t.Fatalf("%s does not answer: %v", url, err)
-		}
-	}
+		return err
+	})
 }
 
 func fillMinIO(t *testing.T, s sdk) {

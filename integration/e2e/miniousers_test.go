@@ -3,13 +3,8 @@
 package e2e
 
 import (
-	"crypto/md5"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -22,8 +17,9 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
 )
 
 // statement returns a statement of a policy. Spaces separate the actions and the resources.
@@ -283,33 +279,17 @@ func mayDo(t *testing.T, s *site, key, request string) bool {
 	t.Helper()
 	method, rest, _ := strings.Cut(request, " ")
 	path, body, _ := strings.Cut(rest, " ")
-	header := http.Header{}
+	var header []string
 	if name, value, ok := strings.Cut(body, ":"); ok && strings.HasPrefix(name, "X-Amz-") {
-		header.Set(name, value)
-		body = ""
+		header, body = []string{name + ": " + value}, ""
 	}
-	r, err := http.NewRequestWithContext(t.Context(), method, s.endpoint+path, strings.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
+	q := harness.Request{Method: method, URL: s.endpoint + path, Header: append(header, harness.ContentMD5(body)),
+		Body: body, SignBody: true, Keys: harness.Keys{AccessKey: key, SecretKey: secretOf(key)}}
+	reply, err := q.Send(t.Context(), http.DefaultTransport)
+	if err != nil || reply.Status >= 500 || strings.Contains(reply.Body, "SignatureDoesNotMatch") {
+		t.Fatalf("%s: %s at %s: %d %s, %v", key, request, s.endpoint, reply.Status, reply.Body, err)
 	}
-	md, sha := md5.Sum([]byte(body)), sha256.Sum256([]byte(body))
-	header.Set("Content-Md5", base64.StdEncoding.EncodeToString(md[:]))
-	header.Set("X-Amz-Content-Sha256", hex.EncodeToString(sha[:]))
-	r.Header = header
-	if err := v4.NewSigner().SignHTTP(t.Context(), aws.Credentials{AccessKeyID: key, SecretAccessKey: secretOf(key)}, r,
-		hex.EncodeToString(sha[:]), "s3", "us-east-1", time.Now()); err != nil {
-		t.Fatal(err)
-	}
-	resp, err := http.DefaultClient.Do(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	reply, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode >= 500 || strings.Contains(string(reply), "SignatureDoesNotMatch") {
-		t.Fatalf("%s: %s at %s: %s %s, %v", key, request, s.endpoint, resp.Status, reply, err)
-	}
-	return resp.StatusCode != http.StatusForbidden && !refusedKey.Match(reply)
+	return reply.Status != http.StatusForbidden && !refusedKey.MatchString(reply.Body)
 }
 
 // refusedKey is in the reply of DeleteObjects, which has an answer for each key.

@@ -3,12 +3,11 @@
 package e2e
 
 import (
-	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -23,6 +22,8 @@ import (
 	"time"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
 )
 
 const monitoring = "../../contrib/monitoring/"
@@ -60,18 +61,13 @@ func TestMonitoring(t *testing.T) {
 	for _, name := range []string{"overview", "host"} {
 		queries = append(queries, dashboardQueries(t, name, target)...)
 	}
-	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
+	harness.Within(2 * time.Minute).Reached(func() bool {
 		load()
 		queries = slices.DeleteFunc(queries, func(q query) bool { return p.hasData(q) })
-		if len(queries) == 0 {
-			break
-		}
-		if time.Now().After(end) {
-			for _, q := range queries {
-				t.Errorf("%s returns no data: %s", q.from, q.text)
-			}
-			break
-		}
+		return len(queries) == 0
+	})
+	for _, q := range queries {
+		t.Errorf("%s returns no data: %s", q.from, q.text)
 	}
 	p.checkAlerts()
 	checkTop(t, s, load)
@@ -139,33 +135,19 @@ func agentSite(t *testing.T) (s *site, metrics, token string) {
 	if err := os.WriteFile(token, []byte("secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	metrics, listen := freeAddress(t), freeAddress(t)
-	p.start(regexp.MustCompile(`ready`), "ostor-agentd", append([]string{dir, "--gateway", listen, "--metrics", metrics,
+	metrics, listen := harness.FreeAddress(t), harness.FreeAddress(t)
+	p.service("ostor-agentd", append([]string{dir, "--gateway", listen, "--metrics", metrics,
 		"--metrics-token", token}, common...)...)
 	s = &site{name: "agent", endpoint: "http://" + listen, dir: dir, common: common, procs: p}
-	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		status := p.run("ostor-ctl", "agent-status", dir)
-		if strings.Count(status, " ACTIVE ") == 3 {
-			break
+	harness.Within(time.Minute).For(t, "the services", func() error {
+		if status := p.run("ostor-ctl", "agent-status", dir); strings.Count(status, " ACTIVE ") != 3 {
+			return errors.New(status)
 		}
-		if time.Now().After(end) {
-			t.Fatalf("the services do not start:\n%s", status)
-		}
-	}
-	user := p.run("ostor-s3-admin", "create-user", "-e", "e2e@example.com", "--mount", dir)
-	s.access = regexp.MustCompile(`S3AccessKeyId:(\S+)`).FindStringSubmatch(user)[1]
-	s.secret = regexp.MustCompile(`S3SecretAccessKey:(\S+)`).FindStringSubmatch(user)[1]
+		return nil
+	})
+	user := harness.UserIn(t, p.run("ostor-s3-admin", "create-user", "-e", "e2e@example.com", "--mount", dir))
+	s.access, s.secret = user.AccessKey, user.SecretKey
 	return s, metrics, token
-}
-
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
 }
 
 // prometheus is a running Prometheus.
@@ -191,9 +173,7 @@ func startPrometheus(t *testing.T, target, token string) *prometheus {
 		"apt-get", ":", "systemctl", ":").Replace(string(commands[1]))
 	cmd := exec.Command("bash", "-ec", script)
 	cmd.Dir = "../.."
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s\n%v\n%s", script, err, out)
-	}
+	harness.Run(t, cmd)
 
 	file := filepath.Join(dir, "prometheus.yml")
 	b, err := os.ReadFile(file)
@@ -208,28 +188,16 @@ func startPrometheus(t *testing.T, target, token string) *prometheus {
 	}
 	cmd = exec.Command("/usr/bin/prometheus", "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"),
 		"--web.listen-address=127.0.0.1:0")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	log, err := cmd.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatalf("%v: contrib/install-e2e-deps.sh installs it", err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
+	server := harness.Start(t, cmd, syscall.SIGKILL)
+	listening := regexp.MustCompile(`msg="Listening on" address=(\S+)\s`)
+	harness.Within(10*time.Minute).Until(t, "Prometheus", func() bool {
+		return !server.Running() || listening.MatchString(server.Log())
 	})
-	said, listening := "", regexp.MustCompile(`msg="Listening on" address=(\S+)`)
-	for lines := bufio.NewScanner(log); lines.Scan(); {
-		said += lines.Text() + "\n"
-		if m := listening.FindStringSubmatch(lines.Text()); m != nil {
-			go func() { _, _ = io.Copy(io.Discard, log) }() // it ends with Prometheus
-			return &prometheus{t, "http://" + m[1]}
-		}
+	m := listening.FindStringSubmatch(server.Log())
+	if m == nil {
+		t.Fatal("Prometheus does not listen")
 	}
-	t.Fatalf("Prometheus does not listen:\n%s", said)
-	return nil
+	return &prometheus{t, "http://" + m[1]}
 }
 
 // get calls Prometheus, and decodes the data of the reply. It returns false while Prometheus

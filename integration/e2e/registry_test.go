@@ -14,6 +14,8 @@ import (
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/integration/internal/harness"
 )
 
 // registry sends the requests of a container registry with S3 storage when images are pushed. A
@@ -71,12 +73,7 @@ type registryStore struct {
 	bucket string
 }
 
-func (r registryStore) must(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
-}
+func (r registryStore) must(err error) { r.t.Helper(); harness.Must(r.t, err) }
 
 // running finds the upload of a name and its parts. The id is empty if there is none.
 func (r registryStore) running(name string) (id string, parts []types.CompletedPart, lastSize int64) {

@@ -11,6 +11,8 @@ import (
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/integration/internal/harness"
 )
 
 // replication replicates a bucket with the AWS CLI, first to a bucket of the same cluster. Then the
@@ -35,12 +37,10 @@ func replication(t *testing.T, s *site) {
 		s.aws(t, "s3api", "put-bucket-replication", "--bucket", from, "--replication-configuration", rule)
 		s.aws(t, "s3", "cp", "--only-show-errors", "tools_test.go", "s3://"+from+"/to "+to)
 		key := "to " + to
-		for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
+		harness.Within(2*time.Minute).Every(200*time.Millisecond).Until(t, "the copy in "+to, func() bool {
 			head, err := c.c.HeadObject(t.Context(), &awss3.HeadObjectInput{Bucket: ptr(from), Key: &key})
-			if err == nil && head.ReplicationStatus == "COMPLETED" {
-				break
-			}
-		}
+			return err == nil && head.ReplicationStatus == "COMPLETED"
+		})
 		for bucket, want := range map[string]string{from: "COMPLETED", to: "REPLICA"} {
 			if got := s.aws(t, "s3api", "head-object", "--bucket", bucket, "--key", key, "--query",
 				"ReplicationStatus", "--output", "text"); strings.TrimSpace(got) != want {

@@ -6,25 +6,20 @@
 package e2e
 
 import (
-	"bufio"
 	"bytes"
 	"context"
-	"encoding/json"
-	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"ostor/integration/conform"
+	"ostor/integration/internal/harness"
 )
 
 // site is a running ostor.
@@ -35,16 +30,17 @@ type site struct {
 	dir                      string   // the ostor directory, through the mount if there is one
 	common                   []string // flags that other processes of the site need
 	procs                    *procs
+	server                   *harness.Process // nil unless it is ostor serve
 }
 
-// procs are the processes of a site. They end with the test, in reverse order.
+// procs starts the programs of a directory. They end with the test, in reverse order.
 type procs struct {
 	t   *testing.T
 	bin string
-	log string
-	mu  sync.Mutex
-	all []*exec.Cmd
 }
+
+// patience is how long a program may need to get ready.
+const patience = 2 * time.Minute
 
 func newProcs(t *testing.T) *procs {
 	t.Helper()
@@ -55,90 +51,20 @@ func newProcs(t *testing.T) *procs {
 	if _, err := os.Stat(filepath.Join(bin, "ostor")); err != nil {
 		t.Fatalf("no commands in OSTOR_BIN=%q: run `make e2e`", bin)
 	}
-	p := &procs{t: t, bin: bin, log: t.TempDir()}
-	t.Cleanup(p.stop)
-	return p
+	return &procs{t, bin}
 }
 
-// start runs one of our commands. If the test fails, it prints the standard error of the command.
-// If ready is not nil, start waits for a line of output that matches it, and returns the
-// submatches.
-func (p *procs) start(ready *regexp.Regexp, name string, args ...string) []string {
+// start starts a program, and does not wait for it.
+func (p *procs) start(name string, args ...string) *harness.Process {
 	p.t.Helper()
-	cmd := exec.Command(filepath.Join(p.bin, name), args...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	p.mu.Lock()
-	logName := filepath.Join(p.log, fmt.Sprintf("%02d-%s.log", len(p.all), name))
-	p.mu.Unlock()
-	lf, err := os.Create(logName)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	p.t.Cleanup(func() {
-		_ = lf.Close()
-		if b, err := os.ReadFile(logName); err == nil && p.t.Failed() && len(b) > 0 {
-			p.t.Logf("%s:\n%s", filepath.Base(logName), b[max(0, len(b)-4000):])
-		}
-	})
-	cmd.Stderr = lf
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		p.t.Fatal(err)
-	}
-	p.mu.Lock()
-	p.all = append(p.all, cmd)
-	p.mu.Unlock()
-	found := make(chan []string, 1)
-	go func() {
-		defer close(found)
-		sc := bufio.NewScanner(out)
-		for sc.Scan() {
-			if m := match(ready, sc.Text()); m != nil {
-				found <- m
-				break
-			}
-		}
-		_, _ = io.Copy(io.Discard, out)
-	}()
-	if ready == nil {
-		return nil
-	}
-	select {
-	case m, ok := <-found:
-		if !ok {
-			p.t.Fatalf("%s %s ended before it was ready", name, strings.Join(args, " "))
-		}
-		return m
-	case <-time.After(2 * time.Minute):
-		p.t.Fatalf("%s %s was not ready in 2 minutes", name, strings.Join(args, " "))
-		return nil
-	}
+	return harness.Start(p.t, exec.Command(filepath.Join(p.bin, name), args...), syscall.SIGTERM)
 }
 
-func match(re *regexp.Regexp, line string) []string {
-	if re == nil {
-		return nil
-	}
-	return re.FindStringSubmatch(line)
-}
-
-func (p *procs) stop() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for i := len(p.all) - 1; i >= 0; i-- {
-		c := p.all[i]
-		_ = c.Process.Signal(syscall.SIGTERM)
-		timer := time.AfterFunc(time.Minute, func() {
-			p.t.Errorf("%s did not stop in a minute", c.Path)
-			_ = c.Process.Kill()
-		})
-		_ = c.Wait()
-		timer.Stop()
-	}
-	p.all = nil
+// service starts a service of ostor, and waits until it is ready. It returns the address that the
+// service has printed, if any.
+func (p *procs) service(name string, args ...string) string {
+	p.t.Helper()
+	return p.start(name, args...).Ready(p.t, `ready ?(\S*)`, patience)[1]
 }
 
 // run runs one of our commands to its end and returns its output.
@@ -150,19 +76,13 @@ func (p *procs) run(name string, args ...string) string {
 // runWith is run with some environment variables besides those of the test.
 func (p *procs) runWith(env []string, name string, args ...string) string {
 	p.t.Helper()
-	var out, errOut bytes.Buffer
 	cmd := exec.Command(filepath.Join(p.bin, name), args...)
-	cmd.Stdout, cmd.Stderr, cmd.Env = &out, &errOut, append(os.Environ(), env...)
-	if err := cmd.Run(); err != nil {
-		p.t.Fatalf("%s %s: %v\n%s%s", name, strings.Join(args, " "), err, out.String(), errOut.String())
-	}
-	return out.String()
+	cmd.Env = append(os.Environ(), env...)
+	return harness.Run(p.t, cmd)
 }
 
 // domains are those of the gateways. Clients can also use the address.
 var domains = []string{"--domain", "s3.localhost", "--website-domain", conform.WebsiteDomain}
-
-var anyLine = regexp.MustCompile(`(.+)`)
 
 // serveSite is `ostor serve` on a local directory.
 func serveSite(t *testing.T) *site {
@@ -171,14 +91,11 @@ func serveSite(t *testing.T) *site {
 
 func serveAt(t *testing.T, p *procs, dir, local string, more ...string) *site {
 	t.Helper()
-	line := p.start(anyLine, "ostor", append([]string{"serve", dir, "--json", "--listen", "127.0.0.1:0", "--local-dir",
+	server := p.start("ostor", append([]string{"serve", dir, "--json", "--listen", "127.0.0.1:0", "--local-dir",
 		local, "--run-dir", filepath.Join(local, "run")}, more...)...)
-	var hello struct{ Endpoint, Console, AccessKey, SecretKey string }
-	if err := json.Unmarshal([]byte(line[1]), &hello); err != nil {
-		t.Fatalf("ostor serve printed %q: %v", line[1], err)
-	}
+	hello := server.Served(t, patience)
 	return &site{name: "serve", endpoint: hello.Endpoint, console: hello.Console, access: hello.AccessKey,
-		secret: hello.SecretKey, dir: dir,
+		secret: hello.SecretKey, dir: dir, server: server,
 		common: []string{"--local-dir", local, "--run-dir", filepath.Join(local, "run")}, procs: p}
 }
 
@@ -186,43 +103,33 @@ func serveAt(t *testing.T, p *procs, dir, local string, more ...string) *site {
 func fuseSite(t *testing.T) *site {
 	p := newProcs(t)
 	source, mount, local := t.TempDir(), t.TempDir(), t.TempDir()
-	p.start(regexp.MustCompile(`ready`), "ostor-fuse", "--source", source, mount)
+	p.service("ostor-fuse", "--source", source, mount)
 	dir := filepath.Join(mount, "ostor")
 	common := []string{"--local-dir", local, "--run-dir", filepath.Join(local, "run"), "--profile", "safe"}
-	var made struct {
-		Volume        string
-		NameServers   []string
-		ObjectServers []string
-	}
 	out := p.run("ostor", append([]string{"init", dir, "--ns", "2", "--os", "3", "--json"}, common...)...)
-	if err := json.Unmarshal([]byte(out), &made); err != nil {
-		t.Fatalf("ostor init printed %q: %v", out, err)
-	}
-	ready := regexp.MustCompile(`ready`)
+	made := harness.VolumeIn(t, out)
 	for _, id := range made.ObjectServers {
-		p.start(ready, "ostor-os", append([]string{dir, "--service", id}, common...)...)
+		p.service("ostor-os", append([]string{dir, "--service", id}, common...)...)
 	}
 	for _, id := range made.NameServers {
-		p.start(ready, "ostor-ns", append([]string{dir, "--service", id}, common...)...)
+		p.service("ostor-ns", append([]string{dir, "--service", id}, common...)...)
 	}
-	user := p.run("ostor-s3-admin", "create-user", "-e", "e2e@example.com", "-V", made.Volume, "--mount", dir)
-	access := regexp.MustCompile(`S3AccessKeyId:(\S+)`).FindStringSubmatch(user)
-	secret := regexp.MustCompile(`S3SecretAccessKey:(\S+)`).FindStringSubmatch(user)
-	if access == nil || secret == nil {
-		t.Fatalf("create-user printed %q", user)
-	}
-	gw := p.start(regexp.MustCompile(`ready (http://\S+)`), "ostor-s3gw",
+	user := p.run("ostor-s3-admin", "create-user", "-e", "e2e@example.com", "-V", made.ID, "--mount", dir)
+	keys := harness.UserIn(t, user)
+	gw := p.service("ostor-s3gw",
 		slices.Concat([]string{dir, "--listen", "127.0.0.1:0"}, common, domains)...)
-	return &site{name: "fuse", endpoint: gw[1], access: access[1], secret: secret[1], dir: dir, common: common,
-		procs: p}
+	return &site{name: "fuse", endpoint: gw, access: keys.AccessKey, secret: keys.SecretKey, dir: dir,
+		common: common, procs: p}
 }
 
 // gateway starts another gateway with some flags, and returns its endpoint.
 func (s *site) gateway(flags ...string) string {
 	s.procs.t.Helper()
-	return s.procs.start(regexp.MustCompile(`ready (https?://\S+)`), "ostor-s3gw",
-		slices.Concat([]string{s.dir, "--listen", "127.0.0.1:0"}, s.common, flags)...)[1]
+	return s.procs.service("ostor-s3gw",
+		slices.Concat([]string{s.dir, "--listen", "127.0.0.1:0"}, s.common, flags)...)
 }
+
+func (s *site) keys() harness.Keys { return harness.Keys{AccessKey: s.access, SecretKey: s.secret} }
 
 // tool runs a client and returns its output. It fails the test if the client fails.
 func (s *site) tool(t *testing.T, name string, args ...string) string {

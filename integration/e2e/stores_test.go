@@ -3,35 +3,33 @@
 package e2e
 
 import (
-	"crypto/md5"
-	"encoding/base64"
+	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"ostor/integration/internal/harness"
+	"ostor/internal/s3client"
 )
 
 // otherStore is a running S3 store of another maker. The tests only run these programs.
 type otherStore struct {
 	site
-	t      *testing.T
-	region string
-	reader *site // the keys of a user who may only read the bucket "shared"; nil = none
-	ended  chan string
+	t       *testing.T
+	region  string
+	reader  *site // the keys of a user who may only read the bucket "shared"; nil = none
+	servers []*harness.Process
 }
 
 // newOtherStore chooses the address of a store, and a directory, in memory if possible.
@@ -42,62 +40,28 @@ func newOtherStore(t *testing.T) *otherStore {
 		dir = t.TempDir()
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return &otherStore{t: t, region: "us-east-1", ended: make(chan string, 1), site: site{dir: dir,
-		endpoint: "http://127.0.0.1:" + quietPort(t), access: "store-root", secret: "store-secret"}}
-}
-
-var portsTaken atomic.Int64
-
-// quietPort returns a free port for a server that cannot choose one. It is below those that the
-// kernel hands out, so that no connection takes it while the server starts.
-func quietPort(t *testing.T) string {
-	t.Helper()
-	const first, count = 10000, 10000
-	for range count {
-		port := strconv.FormatInt(first+(int64(os.Getpid())*50+portsTaken.Add(1))%count, 10)
-		if l, err := net.Listen("tcp", "127.0.0.1:"+port); err == nil {
-			_ = l.Close()
-			return port
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
+	return &otherStore{t: t, region: "us-east-1", site: site{dir: dir,
+		endpoint: "http://" + harness.FreeAddress(t), access: "store-root", secret: "store-secret"}}
 }
 
 func (s *otherStore) command(env []string, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(s.t.Context(), program, args...)
 	cmd.Dir, cmd.Env = s.dir, append(env, "PATH=/usr/bin:/bin", "HOME="+s.dir, "TMPDIR="+s.dir)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	harness.EndWithParent(cmd, syscall.SIGKILL)
 	return cmd
 }
 
 // serve starts a server, which is killed at the end of the test.
 func (s *otherStore) serve(env []string, program string, args ...string) {
 	s.t.Helper()
-	log, err := os.CreateTemp(s.dir, "log")
-	if err != nil {
-		s.t.Fatal(err)
-	}
 	cmd := s.command(env, program, args...)
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
-		s.t.Fatal(err)
-	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		_ = cmd.Wait()
-		select {
-		case s.ended <- program:
-		default:
-		}
-	}()
+	p := harness.Start(s.t, cmd, syscall.SIGKILL)
+	s.servers = append(s.servers, p)
 	s.t.Cleanup(func() {
-		<-done
-		_ = log.Close()
-		s.t.Logf("%s: %s of processor time", program, cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())
-		if b, err := os.ReadFile(log.Name()); err == nil && s.t.Failed() {
-			s.t.Logf("%s:\n%s", program, b[max(0, len(b)-2000):])
+		p.Kill()
+		s.t.Logf("%s: %s of processor time", p, cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())
+		if s.t.Failed() {
+			s.t.Logf("the output of %s:\n%s", p, harness.Tail(p.Printed(), 2000))
 		}
 	})
 }
@@ -105,14 +69,7 @@ func (s *otherStore) serve(env []string, program string, args ...string) {
 // run runs a program to its end, and returns its output.
 func (s *otherStore) run(program string, args ...string) string {
 	s.t.Helper()
-	var errOut strings.Builder
-	cmd := s.command(nil, program, args...)
-	cmd.Stderr = &errOut
-	out, err := cmd.Output()
-	if err != nil {
-		s.t.Fatalf("%s %s: %v\n%s%s", program, args, err, out, &errOut)
-	}
-	return strings.TrimSpace(string(out))
+	return strings.TrimSpace(harness.Run(s.t, s.command(nil, program, args...)))
 }
 
 func (s *otherStore) write(name, text string) {
@@ -125,16 +82,15 @@ func (s *otherStore) write(name, text string) {
 // await repeats try until it succeeds, or a server ends.
 func (s *otherStore) await(try func() error) {
 	s.t.Helper()
-	end := time.After(5 * time.Minute)
-	for err := try(); err != nil; err = try() {
-		select {
-		case program := <-s.ended:
-			s.t.Fatalf("%s has ended: %v", program, err)
-		case <-end:
-			s.t.Fatalf("the store does not start: %v", err)
-		case <-time.After(200 * time.Millisecond):
+	harness.Within(5*time.Minute).Every(200*time.Millisecond).For(s.t, "the store", func() error {
+		err := try()
+		for _, p := range s.servers {
+			if err != nil && !p.Running() {
+				return harness.Final(fmt.Errorf("%s has ended: %w", p, err))
+			}
 		}
-	}
+		return err
+	})
 }
 
 // awaitS3 waits until the store answers with its keys.
@@ -148,16 +104,16 @@ func (s *otherStore) awaitS3() {
 
 // sign signs a request with the keys of a site.
 func (s *site) sign(r *http.Request, region string) error {
-	const unsigned = "UNSIGNED-PAYLOAD"
-	r.Header.Del("Authorization")
-	r.Header.Set("X-Amz-Content-Sha256", unsigned)
-	r.URL.RawPath = strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape(r.URL.Path))
-	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
-	return signer.SignHTTP(r.Context(), aws.Credentials{AccessKeyID: s.access, SecretAccessKey: s.secret}, r, unsigned,
-		"s3", region, time.Now())
+	r.URL.RawPath = escapePath(r.URL.Path)
+	return s3client.Sign(r, s.keys(), "UNSIGNED-PAYLOAD", region, time.Now())
 }
 
-var storeClient = &http.Client{Timeout: 5 * time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: 8}}
+// escapePath escapes a path as signatures have it.
+func escapePath(path string) string {
+	return strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape(path))
+}
+
+var storeTransport = &http.Transport{MaxIdleConnsPerHost: 8}
 
 var errServer = errors.New("the server has failed")
 
@@ -165,35 +121,20 @@ var errServer = errors.New("the server has failed")
 // reply that is not 2xx is an error.
 func (s *site) request(t *testing.T, region, method, path, query, body string, headers ...string) (
 	http.Header, string, error) {
-	r, err := http.NewRequestWithContext(t.Context(), method, s.endpoint+"/?"+query, strings.NewReader(body))
-	if err != nil {
-		return nil, "", err
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	if strings.HasPrefix(body, "<") {
+		headers = append(slices.Clone(headers), harness.ContentMD5(body))
 	}
-	r.URL.Path += path
-	for _, h := range headers {
-		name, value, _ := strings.Cut(h, ": ")
-		r.Header.Set(name, value)
+	reply, err := harness.Request{Method: method, URL: s.endpoint + "/" + escapePath(path) + "?" + query,
+		Header: headers, Body: body, Keys: s.keys(), Region: region}.Send(ctx, storeTransport)
+	if err == nil && reply.Status/100 != 2 {
+		err = fmt.Errorf("%s %q?%s: status %d: %s", method, path, query, reply.Status, reply.Body)
 	}
-	if strings.HasPrefix(body, "<") { // some documents need it
-		sum := md5.Sum([]byte(body))
-		r.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
-	}
-	if err := s.sign(r, region); err != nil {
-		return nil, "", err
-	}
-	reply, err := storeClient.Do(r)
-	if err != nil {
-		return nil, "", err
-	}
-	defer reply.Body.Close()
-	text, err := io.ReadAll(reply.Body)
-	if err == nil && reply.StatusCode/100 != 2 {
-		err = fmt.Errorf("%s %q?%s: %s: %s", method, path, query, reply.Status, text)
-	}
-	if reply.StatusCode >= http.StatusInternalServerError {
+	if reply.Status >= http.StatusInternalServerError {
 		err = errors.Join(err, errServer)
 	}
-	return reply.Header, string(text), err
+	return reply.Header, reply.Body, err
 }
 
 func (s *otherStore) startMinIO(bin string, flags ...string) {
@@ -213,13 +154,13 @@ func (s *otherStore) startGarage(bin string) {
 data_dir = "data"
 db_engine = "sqlite"
 replication_factor = 1
-rpc_bind_addr = "127.0.0.1:%[1]s"
-rpc_public_addr = "127.0.0.1:%[1]s"
+rpc_bind_addr = %[1]q
+rpc_public_addr = %[1]q
 rpc_secret = %q
 [s3_api]
 s3_region = %q
 api_bind_addr = %q
-`, quietPort(s.t), strings.Repeat("3", 64), s.region, s.host(s.t)))
+`, harness.FreeAddress(s.t), strings.Repeat("3", 64), s.region, s.host(s.t)))
 	program := filepath.Join(bin, "garage")
 	garage := func(args string) string { return s.run(program, strings.Fields("-c garage.toml "+args)...) }
 	s.serve([]string{"RUST_LOG=warn"}, program, "-c", "garage.toml", "server")
@@ -243,9 +184,9 @@ func (s *otherStore) startSeaweedFS(bin string) {
 		"-master.volumeSizeLimitMB=64 -volume.minFreeSpace=0 -filer.localSocket=filer.sock -s3 -s3.config=s3.json " +
 		"-s3.localSocket=s3.sock -s3.port.iceberg=0 -s3.port=" + port)
 	for _, part := range []string{"master", "volume", "filer", "s3"} {
-		grpc := quietPort(s.t)
+		grpc := strconv.Itoa(harness.FreePort(s.t))
 		if args = append(args, "-"+part+".port.grpc="+grpc); part != "s3" {
-			args = append(args, "-"+part+".port="+quietPort(s.t))
+			args = append(args, "-"+part+".port="+strconv.Itoa(harness.FreePort(s.t)))
 		}
 		s.t.Cleanup(func() { _ = os.Remove("/tmp/seaweedfs-" + part + "-grpc-" + grpc + ".sock") }) // it has no flag
 	}
@@ -257,7 +198,7 @@ func (s *otherStore) startSeaweedFS(bin string) {
 func (s *otherStore) startCeph() {
 	const cluster, osd = "00000000-0000-4000-8000-000000000001", "00000000-0000-4000-8000-000000000002"
 	s.reader = &site{endpoint: s.endpoint, access: "reader", secret: "reader-secret"}
-	monitor := "[v2:127.0.0.1:" + quietPort(s.t) + "]"
+	monitor := "[v2:" + harness.FreeAddress(s.t) + "]"
 	s.write("ceph.conf", fmt.Sprintf(`[global]
 fsid = %s
 mon host = %s

@@ -6,12 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +17,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/integration/internal/harness"
 )
 
 // vault is a real HashiCorp Vault with a transit engine, and the policy of docs/administration.md.
@@ -46,14 +46,7 @@ func startVault(t *testing.T) *vault {
 	if bin == "" {
 		t.Skip("needs a HashiCorp Vault: run `make vault`")
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0") // Vault wants to know its port
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := l.Addr().String()
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	address := harness.FreeAddress(t)
 	dir := t.TempDir()
 	v := &vault{t: t, url: "http://" + address, tokenFile: filepath.Join(dir, "token")}
 	config := filepath.Join(dir, "vault.json")
@@ -62,9 +55,7 @@ func startVault(t *testing.T) *vault {
 		0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := &procs{t: t, bin: bin, log: t.TempDir()}
-	t.Cleanup(p.stop)
-	p.start(regexp.MustCompile(`Vault server started`), "vault", "server", "-config", config)
+	(&procs{t, bin}).start("vault", "server", "-config", config).Ready(t, "Vault server started", patience)
 	first := v.ask("sys/init", `{"secret_shares":1,"secret_threshold":1}`)
 	v.root, v.unseal = first.Root, `{"key":"`+first.Keys[0]+`"}`
 	v.ask("sys/unseal", v.unseal)
@@ -150,16 +141,14 @@ func (s vaultSite) read(key string) {
 // awaitStatus waits until ostor-ctl status has a text. With "" it waits until Vault is not named.
 func (s vaultSite) awaitStatus(want string) {
 	s.t.Helper()
-	for begin := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+	harness.Within(2*time.Minute).For(s.t, "the status", func() error {
 		out, _ := exec.Command(filepath.Join(s.procs.bin, "ostor-ctl"), "status", s.dir).Output()
 		head, problems, _ := strings.Cut(string(out), "\n* ")
 		if head != "" && strings.Contains(problems, want) && strings.Contains(problems, "Vault") == (want != "") {
-			return
+			return nil
 		}
-		if time.Since(begin) > 2*time.Minute {
-			s.t.Fatalf("the status does not say %q:\n%s", want, out)
-		}
-	}
+		return fmt.Errorf("it does not say %q:\n%s", want, out)
+	})
 }
 
 func TestVault(t *testing.T) {
@@ -179,21 +168,17 @@ func TestVault(t *testing.T) {
 	v.ask("auth/token/revoke", token)
 	s.put("none", "", "StatusCode: 503")
 	s.awaitStatus("Vault refuses the token of host")
-	log, err := os.ReadFile(filepath.Join(s.procs.log, "00-ostor.log"))
-	if err != nil || !strings.Contains(string(log), v.tokenFile+" has expired") ||
-		strings.Contains(string(log), "hvs.") {
-		t.Errorf("the log must name the file of the token, and not the token: %v\n%s", err, log)
+	if log := s.server.Log(); !strings.Contains(log, v.tokenFile+" has expired") || strings.Contains(log, "hvs.") {
+		t.Errorf("the log must name the file of the token, and not the token:\n%s", log)
 	}
 
 	// This token has lost more than a third of its time, so the gateway renews it at once.
 	token = v.newToken(`"ttl":"1h"`)
 	v.ask("auth/token/renew", `{"token":"`+token+`","increment":"10m"}`)
 	token = v.use(token)
-	for begin := time.Now(); v.ask("auth/token/lookup", token).Data.Left <= 600; time.Sleep(time.Second / 10) {
-		if time.Since(begin) > 2*time.Minute {
-			t.Fatal("the gateway does not renew its token")
-		}
-	}
+	harness.Within(2*time.Minute).Until(t, "the gateway to renew its token", func() bool {
+		return v.ask("auth/token/lookup", token).Data.Left > 600
+	})
 	s.awaitStatus("")
 
 	v.ask("sys/seal", "")

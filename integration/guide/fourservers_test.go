@@ -3,6 +3,7 @@
 package guide
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
 )
 
 // systemUnits starts and stops the daemons of Debian's packages as their units say, with the
@@ -115,15 +118,13 @@ func TestFourServers(t *testing.T) {
 	lost.run("kill -9 -1")
 	d.use("host4 is lost")
 	// Clients can succeed before the host has been silent for long enough.
-	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Second) {
+	harness.Within(2*time.Minute).Every(time.Second).For(t, "the status to miss a host", func() error {
 		out := s.hosts[0].run("ostor-ctl status || true")
 		if strings.Contains(out, "3 of 4 work") {
-			break
+			return nil
 		}
-		if time.Now().After(end) {
-			t.Fatalf("the status does not miss a host:\n%s", out)
-		}
-	}
+		return errors.New(out)
+	})
 
 	// The disks of host1 stay, because the copies that host4 had are not made again so soon.
 	s.hosts[0].run("kill -9 $(cat /run/moosefs-master.pid); rm -r /var/lib/mfs/*; " +
@@ -144,15 +145,9 @@ func (d *diner) use(when string) {
 	d.t.Helper()
 	begin, bucket := time.Now(), "recipe"
 	try := func(what string, f func() error) {
-		for {
-			err := f()
-			if err == nil {
-				return
-			}
-			if time.Since(begin) > 4*time.Minute {
-				d.t.Fatalf("%s: %s: %v\n%s", when, what, err, d.hosts[1].run("ostor-ctl agent-status"))
-			}
-			time.Sleep(200 * time.Millisecond)
+		wait := harness.Within(4*time.Minute - time.Since(begin)).Every(200 * time.Millisecond)
+		if err := wait.Retry(d.t.Context(), f); err != nil {
+			d.t.Fatalf("%s: %s: %v\n%s", when, what, err, d.hosts[1].run("ostor-ctl agent-status"))
 		}
 	}
 	if d.stored == 0 {

@@ -16,9 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/integration/internal/harness"
 )
 
 // follow runs the commands of the manual's section about a new cluster, and returns what
@@ -206,7 +207,7 @@ func (s *site) uploadParts(c *awss3.Client, bucket, key string) {
 func (s *site) awaitServices(h *host, n int, types ...string) {
 	s.t.Helper()
 	status := ""
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(2 * time.Second) {
+	if !harness.Within(2 * time.Minute).Every(2 * time.Second).Reached(func() bool {
 		status = h.run("ostor-ctl agent-status /mnt/cluster/ostor || true") // a busy mount may not answer
 		active := 0
 		for line := range strings.Lines(status) {
@@ -215,22 +216,15 @@ func (s *site) awaitServices(h *host, n int, types ...string) {
 				active++
 			}
 		}
-		if active == n {
-			return
-		}
+		return active == n
+	}) {
+		s.t.Fatalf("want %d active services:\n%s\n%s", n, status, h.run("tail -n 30 /var/lib/ostor/*.log || true"))
 	}
-	s.t.Fatalf("want %d active services:\n%s\n%s", n, status, h.run("tail -n 30 /var/lib/ostor/*.log || true"))
 }
 
 // client returns an S3 client of the gateway of a host, for the user that create-user has printed.
 func (s *site) client(user string, number int) *awss3.Client {
 	s.t.Helper()
-	m := regexp.MustCompile(`S3AccessKeyId:(\S+)\s[^$]*S3SecretAccessKey:(\S+)`).FindStringSubmatch(user)
-	if m == nil {
-		s.t.Fatalf("create-user printed %q", user)
-	}
-	endpoint := "http://10.0.0." + strconv.Itoa(number) + ":9000"
-	return awss3.New(awss3.Options{BaseEndpoint: &endpoint, Region: "us-east-1", UsePathStyle: true,
-		Credentials: credentials.NewStaticCredentialsProvider(m[1], m[2], ""),
-		HTTPClient:  &http.Client{Transport: &http.Transport{DialContext: s.hosts[len(s.hosts)-1].dial}}})
+	return harness.SDK("http://10.0.0."+strconv.Itoa(number)+":9000", harness.UserIn(s.t, user).Keys,
+		harness.Over(&http.Transport{DialContext: s.hosts[len(s.hosts)-1].dial}, 0))
 }

@@ -3,7 +3,6 @@
 package guide
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net"
@@ -11,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -20,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ostor/integration/internal/harness"
 	"ostor/integration/programs"
 	"ostor/internal/longtest"
 )
@@ -183,54 +182,31 @@ func (s *site) mount(hostCount int) {
 		}
 	}
 	cmd := exec.Command(filepath.Join(s.bin, "ostor-fuse"), args...)
-	out, err := cmd.StdoutPipe()
-	s.must(err)
-	s.must(cmd.Start())
-	s.t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		_ = cmd.Wait()
-	})
-	if _, err := out.Read(make([]byte, 64)); err != nil {
-		s.t.Fatalf("ostor-fuse is not ready: %v", err)
-	}
+	harness.EndWithParent(cmd, syscall.SIGTERM)
+	harness.Start(s.t, cmd, syscall.SIGTERM).Ready(s.t, "ready", 10*time.Minute)
 }
 
 // sleep starts a process in new namespaces, which keeps them. All processes in them end with it.
 func (s *site) sleep(namespaces ...string) (pid int) {
 	s.t.Helper()
 	cmd := exec.Command("unshare", append(namespaces, "--pid", "--fork", "--kill-child", "sleep", "infinity")...)
-	s.must(cmd.Start())
-	s.t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-	children := fmt.Sprintf("/proc/%d/task/%[1]d/children", cmd.Process.Pid)
-	for range 1000 {
-		if b, err := os.ReadFile(children); err == nil && len(b) > 0 {
-			pid, err := strconv.Atoi(strings.TrimSpace(string(b)))
-			s.must(err)
-			return pid
+	keeper := harness.Start(s.t, cmd, syscall.SIGKILL)
+	harness.Within(10*time.Second).Until(s.t, "the namespaces of unshare", func() bool {
+		children := harness.Children(keeper.Pid())
+		if len(children) > 0 {
+			pid = children[0]
 		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	s.t.Fatal("unshare makes no namespaces")
-	return 0
+		return pid != 0
+	})
+	return pid
 }
 
-func (s *site) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
+func (s *site) must(err error) { s.t.Helper(); harness.Must(s.t, err) }
 
 // command runs a shell command in the network of a process.
 func (s *site) command(pid int, script string) error {
-	out, err := exec.Command("nsenter", "-t", fmt.Sprint(pid), "-n", "bash", "-ec", script).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("%s: %w\n%s", script, err, out)
-	}
-	return nil
+	_, err := harness.Output(exec.Command("nsenter", "-t", fmt.Sprint(pid), "-n", "bash", "-ec", script))
+	return err
 }
 
 // run runs a shell command on a host, and returns what it prints. The password is on its standard
@@ -241,12 +217,11 @@ func (h *host) run(script string) string {
 	cmd.Env = append(os.Environ(), "PATH="+h.site.path("sbin")+":"+h.site.bin+":"+os.Getenv("PATH"))
 	cmd.Env = append(cmd.Env, h.site.env...)
 	cmd.Stdin = strings.NewReader(password + "\n" + password + "\n")
-	var out, log bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &log
-	if err := cmd.Run(); err != nil {
-		h.site.t.Fatalf("host%d# %s: %v\n%s%s", h.number, script, err, out.String(), log.String())
+	out, err := harness.Output(cmd)
+	if err != nil {
+		h.site.t.Fatalf("host%d: %v", h.number, err)
 	}
-	return out.String()
+	return out
 }
 
 // dial connects from the network of a host.

@@ -17,6 +17,7 @@ import (
 	"ostor/daemon"
 	"ostor/discovery"
 	"ostor/fsbackend"
+	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
 )
 
@@ -100,15 +101,10 @@ func (l *load) compareListing(gateway *awss3.Client) {
 	l.mu.Unlock()
 	listed := map[string]int{}
 	name := bucket
-	list := awss3.NewListObjectsV2Paginator(gateway, &awss3.ListObjectsV2Input{Bucket: &name})
-	for list.HasMorePages() {
-		page, err := list.NextPage(l.t.Context(), patiently)
-		if err != nil {
-			l.t.Fatal(err)
-		}
-		for _, o := range page.Contents {
-			listed[*o.Key]++
-		}
+	all, err := harness.Objects(l.t.Context(), gateway, &awss3.ListObjectsV2Input{Bucket: &name}, patiently)
+	harness.Must(l.t, err)
+	for _, o := range all {
+		listed[*o.Key]++
 	}
 	for _, key := range stored {
 		if listed[key] != 1 {

@@ -5,10 +5,11 @@ package guide
 import (
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"ostor/integration/internal/harness"
 )
 
 // original has the commands of the manual that administrators of the original product follow, as
@@ -133,14 +134,11 @@ func (s *site) useClients() {
 		nginx -s reload`)
 	server.run("ostor-ctl add-acc -V 0100000000000001 -s /mnt/cluster") // before quotas, in the original product
 	user := server.run("ostor-s3-admin create-user -e user@example.com -V 0100000000000001")
-	keys := regexp.MustCompile(`S3AccessKeyId:(\S+)\s[^$]*S3SecretAccessKey:(\S+)`).FindStringSubmatch(user)
-	if keys == nil {
-		s.t.Fatalf("create-user printed %q", user)
-	}
+	keys := harness.UserIn(s.t, user)
 	config := ""
 	for _, style := range []string{"path", "virtual"} {
 		config += fmt.Sprintf("[profile %s]\nregion = us-east-1\naws_access_key_id = %s\naws_secret_access_key = %s\n"+
-			"s3 =\n  addressing_style = %[1]s\n", style, keys[1], keys[2])
+			"s3 =\n  addressing_style = %[1]s\n", style, keys.AccessKey, keys.SecretKey)
 	}
 	s.must(os.WriteFile(s.path("aws"), []byte(config), 0o600))
 	s.must(os.WriteFile(s.path("ca"), []byte(server.run("cat /var/lib/ostor/wildcard.cert")), 0o600))

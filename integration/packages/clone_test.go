@@ -3,7 +3,6 @@
 package packages
 
 import (
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -11,6 +10,8 @@ import (
 	"regexp"
 	"syscall"
 	"testing"
+
+	"ostor/integration/internal/harness"
 )
 
 var printed = regexp.MustCompile(`(?s)endpoint +http://(\S+)\s+console +(\S+)\s+access key +(\S+)\s+secret key +(\S+)`)
@@ -35,15 +36,9 @@ func TestClone(t *testing.T) {
 	run := exec.Command("script", "--quiet", "--flush", "--return", "--command",
 		"git clone --quiet "+repository+" "+first[1]+" && "+first[2], screen)
 	run.Dir = t.TempDir()
-	run.Env = append(os.Environ(), "OSTOR_LISTEN="+freeAddress(t), "OSTOR_LOCAL_DIR="+t.TempDir())
-	run.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	if err := run.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = run.Process.Signal(syscall.SIGTERM)
-		_ = run.Wait()
-	})
+	run.Env = append(os.Environ(), "OSTOR_LISTEN="+harness.FreeAddress(t), "OSTOR_LOCAL_DIR="+t.TempDir())
+	harness.EndWithParent(run, syscall.SIGTERM)
+	harness.Start(t, run, syscall.SIGTERM)
 	var m []string
 	await(t, "the keys on the screen", func() (string, bool) {
 		text, _ := os.ReadFile(screen)
@@ -54,15 +49,4 @@ func TestClone(t *testing.T) {
 	u.signIn(m[2])
 	u.makeBucket("hello")
 	u.put("hello", "one")
-}
-
-// freeAddress returns an address of this host that nobody uses.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ostor/integration/internal/harness"
 )
 
 // machine is a Debian with systemd that runs in systemd-nspawn. Its network has only loopback.
@@ -67,28 +69,19 @@ func (m *machine) boot() {
 	}
 	defer notes.Close()
 	groups := m.makeControlGroups()
-	ctx, stop := context.WithCancel(context.Background())
-	nspawn := exec.CommandContext(ctx, "sh", append([]string{"-ec", `for group; do echo $$ >$group/cgroup.procs; done
+	nspawn := exec.Command("sh", append([]string{"-ec", `for group; do echo $$ >$group/cgroup.procs; done
 		exec systemd-nspawn --directory "$0" --boot --register=no --keep-unit --private-network --link-journal=no \
 			--notify-ready=yes --console=read-only`, m.dir}, groups...)...)
-	var console strings.Builder
-	nspawn.Stdout, nspawn.Stderr = &console, &console
 	nspawn.Env = append(os.Environ(), "NOTIFY_SOCKET=@"+m.name)
-	nspawn.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	nspawn.Cancel = func() error { return nspawn.Process.Signal(syscall.SIGTERM) } // an orderly shutdown
-	nspawn.WaitDelay = patience
-	if err := nspawn.Start(); err != nil {
-		m.Fatal(err)
-	}
-	ended := make(chan struct{})
+	harness.EndWithParent(nspawn, syscall.SIGTERM)
+	p, err := harness.Launch(nspawn)
+	harness.Must(m, err)
 	go func() {
-		_ = nspawn.Wait()
+		<-p.Ended()
 		_ = notes.Close() // a boot that fails must not wait for notes
-		close(ended)
 	}()
 	m.powerOff = func() {
-		stop()
-		<-ended
+		_ = p.Stop(syscall.SIGTERM, patience) // an orderly shutdown
 		m.pid = 0
 		m.removeControlGroups(groups)
 	}
@@ -97,7 +90,7 @@ func (m *machine) boot() {
 		n, err := notes.Read(note)
 		if err != nil {
 			m.powerOff()
-			m.Fatalf("the machine does not boot: %v\n%s", err, &console)
+			m.Fatalf("the machine does not boot: %v\n%s%s", err, p.Printed(), p.Log())
 		}
 		if found := leader.FindSubmatch(note[:n]); found != nil {
 			m.pid, _ = strconv.Atoi(string(found[1]))

@@ -3,6 +3,7 @@
 package packages
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ostor/integration/internal/harness"
 )
 
 // patience is how long a test waits for anything. All tests share a machine that may be busy.
@@ -93,27 +96,18 @@ func commands(t *testing.T, page, title string) []string {
 // onHost runs a command on the machine of the test, and returns what it prints.
 func onHost(t *testing.T, command ...string) string {
 	t.Helper()
-	out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
-	if err != nil {
-		t.Fatalf("%q: %v\n%s", command, err, out)
-	}
-	return string(out)
+	return harness.RunCombined(t, exec.Command(command[0], command[1:]...))
 }
 
 // await looks until the condition holds. look also returns what it has seen.
 func await(t *testing.T, what string, look func() (seen string, ok bool)) {
 	t.Helper()
-	end := time.Now().Add(patience)
-	for pause := 100 * time.Millisecond; ; pause = min(2*pause, time.Second) {
-		seen, ok := look()
-		if ok {
-			return
+	harness.Within(patience).Every(time.Second).For(t, what, func() error {
+		if seen, ok := look(); !ok {
+			return errors.New("\n" + seen)
 		}
-		if time.Now().After(end) {
-			t.Fatalf("gave up waiting for %s:\n%s", what, seen)
-		}
-		time.Sleep(pause)
-	}
+		return nil
+	})
 }
 
 // contains checks that the output of something has a text.

@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"ostor/integration/internal/harness"
 )
 
 // TestSameBytes builds everything again in another directory, and compares the files.
@@ -20,9 +22,7 @@ func TestSameBytes(t *testing.T) {
 		" && SOURCE_DATE_EPOCH=$(git log -1 --format=%ct) && export SOURCE_DATE_EPOCH && cd "+dir+
 		" && contrib/packages/build.sh all "+runtime.GOARCH)
 	again.Dir = "../.."
-	if out, err := again.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	harness.Run(t, again)
 	check := exec.Command("sha256sum", "--check", "--quiet", "SHA256SUMS")
 	check.Dir = filepath.Join(dir, "dist")
 	want, err := os.ReadFile(sums)
@@ -42,7 +42,5 @@ func TestSignature(t *testing.T) {
 	begin(t)
 	check := exec.Command("sh", "-ec", strings.Join(commands(t, "install.md", "Check a download"), "\n"))
 	check.Dir = filepath.Dir(built(t, "SHA256SUMS.sig"))
-	if out, err := check.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
+	harness.Run(t, check)
 }

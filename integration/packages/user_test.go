@@ -17,10 +17,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"golang.org/x/sys/unix"
+
+	"ostor/integration/internal/harness"
 )
 
 // Where the documents say that a store on one host is.
@@ -53,9 +53,8 @@ func parseKeys(t *testing.T, out string) keys {
 }
 
 func (u user) client() *s3.Client {
-	return s3.New(s3.Options{BaseEndpoint: aws.String("http://" + u.address), Region: "us-east-1", UsePathStyle: true,
-		HTTPClient:  &http.Client{Transport: u.network, Timeout: patience},
-		Credentials: credentials.NewStaticCredentialsProvider(u.access, u.secret, "")})
+	return harness.SDK("http://"+u.address, harness.Keys{AccessKey: u.access, SecretKey: u.secret},
+		harness.Over(u.network, patience))
 }
 
 func (u user) makeBucket(bucket string) {
@@ -136,7 +135,7 @@ func networkOf(pid int) http.RoundTripper {
 				return nil, err
 			}
 			conn, err := new(net.Dialer).DialContext(ctx, network, address)
-			// The thread must return and live on: its end would stop the machines that it started.
+			// Other goroutines get the thread next, so it must return.
 			if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
 				return nil, errors.Join(err, back)
 			}

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -22,10 +21,10 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/credentials"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
 
+	"ostor/integration/internal/harness"
 	"ostor/integration/programs"
 	"ostor/internal/longtest"
 )
@@ -39,6 +38,9 @@ func TestMain(m *testing.M) { programs.Main(m) }
 
 const bucket = "photos"
 
+// patience is how long the server may need to start or stop.
+const patience = 10 * time.Minute
+
 // store is served by `ostor serve`, with two name servers and three object servers.
 type store struct {
 	*testing.T
@@ -49,8 +51,7 @@ type store struct {
 	backup string // $BACKUP
 	host   int    // another number means another host
 
-	server   *exec.Cmd
-	log      *bytes.Buffer // log of the server; read it after its end
+	server   *harness.Process
 	s3       *awss3.Client
 	requests int // requests that s3 has sent
 }
@@ -62,36 +63,21 @@ func newStore(t *testing.T, page []section) *store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	root, err := os.MkdirTemp("", "wd")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(root) })
+	root := harness.ShortDir(t)
 	s := &store{T: t, page: page, bin: bin, root: root, dir: filepath.Join(root, "mnt"),
 		backup: filepath.Join(root, "backup")}
 	s.no(os.Mkdir(s.dir, 0o700))
 	s.no(os.Mkdir(s.backup, 0o700))
-	t.Cleanup(func() {
-		if s.server != nil {
-			_ = s.server.Process.Kill()
-			_ = s.server.Wait()
-		}
-	})
 	return s
 }
 
-func (s *store) no(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
-}
+func (s *store) no(err error) { s.Helper(); harness.Must(s, err) }
 
 // shell returns a shell that runs commands of the page on the present host.
 func (s *store) shell(script string) *exec.Cmd {
 	cmd := exec.Command("bash", "-ec", script)
 	cmd.Dir = s.root
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	harness.EndWithParent(cmd, syscall.SIGKILL)
 	cmd.Env = append(os.Environ(), "PATH="+s.bin+":"+os.Getenv("PATH"), "OSTOR_MOUNT="+s.dir, "BACKUP="+s.backup,
 		"OSTOR_LOCAL_DIR="+s.path("local"), "OSTOR_RUN_DIR="+s.path("run"), "OSTOR_METRICS=unix:"+s.path("metrics"),
 		"OSTOR_LISTEN=127.0.0.1:0", "OSTOR_NS=2", "OSTOR_OS=3", "OSTOR_PROFILE=fast", "OSTOR_GARBAGE_DELAY=10ms")
@@ -120,35 +106,27 @@ const serve = `exec ostor serve "$OSTOR_MOUNT"`
 // returns the output.
 func (s *store) start(script string) (refused string) {
 	s.Helper()
-	s.server, s.log = s.shell(script), new(bytes.Buffer)
-	s.server.Stderr = s.log
-	out, err := s.server.StdoutPipe()
-	s.no(err)
-	s.no(s.server.Start())
-	said := make([]byte, 0, 4096)
-	for buf := make([]byte, 1024); !bytes.Contains(said, []byte("Stop with Ctrl-C")); {
-		n, err := out.Read(buf)
-		said = append(said, buf[:n]...)
-		if err != nil {
-			_ = s.server.Wait()
-			s.server = nil
-			return s.log.String()
+	s.server = harness.Start(s.T, s.shell(script), syscall.SIGKILL)
+	if _, err := s.server.WaitLine("Stop with Ctrl-C", patience); err != nil {
+		if s.server.Running() {
+			s.Fatal(err)
 		}
+		return s.server.Log()
 	}
+	said := s.server.Printed()
 	find := func(what string) string {
-		m := regexp.MustCompile(what + `[ =]+(\S+)`).FindSubmatch(said)
+		m := regexp.MustCompile(what + `[ =]+(\S+)`).FindStringSubmatch(said)
 		if m == nil {
 			s.Fatalf("the server did not say its %s:\n%s", what, said)
 		}
-		return string(m[1])
+		return m[1]
 	}
 	endpoint := find("endpoint")
-	if !bytes.Contains(said, []byte("shown only now")) { // the store is not new
-		said = append(said, s.run(`ostor-s3-admin query-user-info -e admin@ostor.local --mount "$OSTOR_MOUNT"`, 0)...)
+	if !strings.Contains(said, "shown only now") { // the store is not new
+		said += s.run(`ostor-s3-admin query-user-info -e admin@ostor.local --mount "$OSTOR_MOUNT"`, 0)
 	}
-	s.s3 = awss3.New(awss3.Options{BaseEndpoint: &endpoint, Region: "us-east-1", UsePathStyle: true,
-		HTTPClient:  countingClient{&s.requests},
-		Credentials: credentials.NewStaticCredentialsProvider(find("access key"), find("secret (?:access )?key"), "")})
+	keys := harness.Keys{AccessKey: find("access key"), SecretKey: find("secret (?:access )?key")}
+	s.s3 = harness.SDK(endpoint, keys, func(o *awss3.Options) { o.HTTPClient = countingClient{&s.requests} })
 	return ""
 }
 
@@ -167,15 +145,15 @@ func (s *store) up() {
 }
 
 // end ends the server with a signal and returns its log.
-func (s *store) end(sig os.Signal) string {
+func (s *store) end(sig syscall.Signal) string {
 	s.Helper()
-	s.no(s.server.Process.Signal(sig))
-	err := s.server.Wait()
-	s.server = nil
-	if sig == syscall.SIGTERM {
+	if !s.server.Running() {
+		s.Fatalf("the server has ended by itself: %v", s.server.Wait())
+	}
+	if err := s.server.Stop(sig, patience); sig == syscall.SIGTERM {
 		s.no(err)
 	}
-	return s.log.String()
+	return s.server.Log()
 }
 
 func (s *store) down() string { s.Helper(); return s.end(syscall.SIGTERM) }
@@ -260,27 +238,19 @@ func (s *store) all(n int) {
 // freed waits until the bytes of n deleted objects are freed.
 func (s *store) freed(n int) {
 	s.Helper()
-	c := http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", s.path("metrics"))
-	}}}
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		resp, err := c.Get("http://metrics/metrics")
+	harness.Within(time.Minute).Until(s, fmt.Sprintf("the bytes of %d deleted objects to be freed", n), func() bool {
+		text, err := harness.Metrics(s.path("metrics"))
 		s.no(err)
-		text, err := io.ReadAll(resp.Body)
-		s.no(errors.Join(err, resp.Body.Close()))
 		sum := 0
 		collected := regexp.MustCompile(`(?m)^ostor_ns_garbage_collected_total\S* (\d+)$`)
-		for _, m := range collected.FindAllStringSubmatch(string(text), -1) {
+		for _, m := range collected.FindAllStringSubmatch(text, -1) {
 			var v int
 			_, err := fmt.Sscan(m[1], &v)
 			s.no(err)
 			sum += v
 		}
-		if sum >= n {
-			return
-		}
-	}
-	s.Fatalf("the bytes of %d deleted objects were not freed within a minute", n)
+		return sum >= n
+	})
 }
 
 // service returns the directory of a service.
