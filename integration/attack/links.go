@@ -65,7 +65,7 @@ func plantLinks(c config, _ *server) (t tally, err error) {
 	return t, nil
 }
 
-// end stops the processes of a server in order, and kills those that have not started well.
+// end stops the processes of a server in order, and kills the processes that have not started well.
 func (s *server) end(started error) error {
 	signal := syscall.SIGTERM
 	if started != nil {

@@ -51,7 +51,8 @@ func (n *notice) at(q float64) time.Duration {
 	return n.waits[int(q*float64(len(n.waits)-1))]
 }
 
-// requests returns a request that makes the bucket of a tenant, and those that he repeats then.
+// requests returns a request that makes the bucket of a tenant, and the requests that the tenant
+// then repeats.
 func (t tenant) requests(c client) (bucket []byte, all [][]byte) {
 	name := fmt.Sprintf("/tenant-%x", t.size)
 	body := make([]byte, t.size)

@@ -2,7 +2,7 @@
 // operation: rate, latency, CPU time of the server, fdatasyncs, preads and written bytes. On a busy
 // machine trust the CPU time and the counters.
 //
-// The client runs on the same machine. The CPU time is that of the server alone, from its CPU
+// The client runs on the same machine. The CPU time is the server's alone, from its CPU
 // clock, and the counters are from its metrics. With -endpoint it measures a server that is already
 // running, and -pid gives its CPU time.
 //

@@ -35,8 +35,9 @@ type stored struct {
 	body []byte
 }
 
-// TestBrokers sends events to each broker, and stops it meanwhile. No event may be lost, and those
-// of a key must arrive in their order. Then the broker refuses events in each way that it has.
+// TestBrokers sends events to each broker, and stops it meanwhile. No event may be lost, and the
+// events of a key must arrive in their order. Then the broker refuses events in each way that it
+// has.
 func TestBrokers(t *testing.T) {
 	t.Parallel()
 	if os.Getenv("OSTOR_BROKERS") == "" {

@@ -96,7 +96,7 @@ func (n *node) curl(options ...string) []string {
 	return append([]string{"nsenter", "--net=/run/netns/" + n.network, "curl", "--noproxy", "*"}, options...)
 }
 
-// podman runs a command in the network of a pod; "" = that of this host.
+// podman runs a command in the network of a pod; "" = this host's network.
 func (n *node) podman(network, command string) string {
 	n.Helper()
 	out, err := n.try(network, command)

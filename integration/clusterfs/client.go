@@ -84,7 +84,7 @@ func startLoad(ctx context.Context, gateways []*awss3.Client, l *ledger, seed, r
 	return ld
 }
 
-// stop lets the clients end their requests. It gives up those that do not succeed within the
+// stop lets the clients end their requests. It gives up requests that do not succeed within the
 // patience.
 func (ld *load) stop() {
 	timer := time.AfterFunc(patience, ld.giveUp)

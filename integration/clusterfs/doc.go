@@ -12,7 +12,7 @@
 // that fails at the other gateway. Meanwhile one fault after the other happens, in this order:
 //
 //	kill     Kill all processes of a host with kill -9. The other host takes over. Then kill
-//	         those processes too, and start them again.
+//	         these processes too, and start them again.
 //	reader   Each host reads all files of all services until the end of the run. Then
 //	         continue as kill.
 //	freeze   Stop a host for 60 s, with the client of its mount. When it is back, stop the
@@ -36,7 +36,7 @@
 // reader reads the files only once.
 //
 // NFS_OPTIONS replaces the mount options hard,lookupcache=none,actimeo=0. The processors are
-// emulated, which is slow; NFS_ACCEL=kvm uses those of this machine.
+// emulated, which is slow; NFS_ACCEL=kvm uses this machine's processors.
 //
 // # The table
 //

@@ -74,7 +74,7 @@ func (l *ledger) ack(key string) {
 // one.
 type look map[string]int
 
-// begin notes the state of all keys with a prefix, except those with a reported error.
+// begin notes the state of all keys with a prefix, except keys with a reported error.
 func (l *ledger) begin(prefix string) look {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -222,7 +222,7 @@ func cliServices(s *cliSession) {
 	}
 }
 
-// cliManagement uses the commands for customers, and those for a store that runs.
+// cliManagement uses the commands for customers, and the commands for a store that runs.
 func cliManagement(s *cliSession) {
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer hook.Close()

@@ -257,7 +257,7 @@ func TestFormatTable(t *testing.T) {
 }
 
 // TestFormatTableOfReleases checks each column of docs/formats.md against the source of its
-// release. The column after the last release is that of today's source.
+// release. The column after the last release describes today's source.
 func TestFormatTableOfReleases(t *testing.T) {
 	longtest.Only(t, "it reads the source of the releases")
 	t.Parallel()

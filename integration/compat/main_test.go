@@ -1,5 +1,5 @@
-// Package compat compares the interfaces of today's programs with those of each release: what was
-// written against a release must keep working.
+// Package compat compares the interfaces of today's programs with each release's interfaces: what
+// was written against a release must keep working.
 package compat
 
 import (

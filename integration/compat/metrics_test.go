@@ -116,7 +116,7 @@ func TestOldMetricNamesOff(t *testing.T) {
 	}
 }
 
-// metricComparison compares today's metrics with those of one release.
+// metricComparison compares today's metrics with one release's metrics.
 type metricComparison struct {
 	release releases.Release
 	seen    map[string]bool // metrics that the programs of the release have exported
@@ -188,7 +188,7 @@ func (c *metricComparison) excuse(name string, change metricChange, wiring strin
 	return metricExcuse{}, false
 }
 
-// metricChange is one way in which a metric differs from that of a release.
+// metricChange is one way in which a metric differs from the metric of a release.
 type metricChange struct {
 	what   string // completes a sentence that begins with the name of the metric
 	detail string

@@ -26,7 +26,8 @@ const apiPrefix = "/-/admin/v1"
 // apiCall is a request. Its target can have names in braces, as in the OpenAPI document.
 type apiCall struct{ method, target, body string }
 
-// otherRoutes are those beside the OpenAPI document. Each counts for the releases that serve it.
+// otherRoutes are the routes beside the OpenAPI document. Each counts for the releases that serve
+// it.
 var otherRoutes = []apiCall{
 	{"GET", "/metrics", ""},
 	{"GET", "/-/healthy", ""},
@@ -218,7 +219,7 @@ func (s *apiServer) sendAll(calls []apiCall) (replies []apiReply) {
 	return replies
 }
 
-// send signs all requests but those of monitors and load balancers.
+// send signs all requests but the probes of monitors and load balancers.
 func (s *apiServer) send(call apiCall) (reply apiReply, err error) {
 	fill := strings.NewReplacer("{user}", s.user, "{bucket}", "box", "{account}", "app", "{group}", "staff",
 		"{target}", "hook", "{key}", "anns-key", "{name}", "none", "{endpoint}", s.Endpoint).Replace

@@ -141,8 +141,8 @@ func (c *schemaComparison) compareEnums(where string, side schemaSide, old, now 
 	}
 }
 
-// compareKeywords lets the bounds of input become wider, and those of replies narrower. A keyword
-// that it does not know must not change.
+// compareKeywords lets the bounds of input become wider, and the bounds of replies narrower. A
+// keyword that it does not know must not change.
 func (c *schemaComparison) compareKeywords(where string, side schemaSide, old, now map[string]any) {
 	all := map[string]any{}
 	maps.Copy(all, old)

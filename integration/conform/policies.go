@@ -158,7 +158,7 @@ func policyCases() section {
 			do("DELETE", "/{b}/keep/a").fails(403, denied), // also for the owner
 			get("/{b}/keep/a").shows("x"),
 		}},
-		{"client address", []step{ // is that of the connection
+		{"client address", []step{ // the address of the connection
 			put("/{b}/k", "x"),
 			set(allow("s3:GetObject", "{b}/*", `"IpAddress":{"aws:SourceIp":"203.0.113.7"}`)),
 			get("/{b}/k").by(nobody).with("X-Forwarded-For: 203.0.113.7").fails(403, denied), // proxies change it

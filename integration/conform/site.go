@@ -88,7 +88,7 @@ func (s *Site) runCase(t *testing.T, c testCase) {
 			continue
 		}
 		if !complete {
-			st.counts = nil // they are those of all keys
+			st.counts = nil // they count all keys
 		}
 		st.header = slices.Clone(st.header)
 		st.run(t, s, vars)

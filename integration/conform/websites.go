@@ -84,7 +84,7 @@ func websiteCases() section {
 			visit("/").with("If-Match: x").gives(412, "<h1>412 Precondition Failed</h1>"),
 			peek("/").replyHeader("Content-Length: 4"),
 			peek("/none").gives(403).replyHeader("x-amz-error-code: AccessDenied"),
-			// Those who may not list the bucket learn nothing about private keys.
+			// Users who may not list the bucket learn nothing about private keys.
 			visit("/none").gives(403, "<title>403 Forbidden</title>", "<li>Code: AccessDenied</li>"),
 			visit("/private").gives(403, "<li>Code: AccessDenied</li>").hides("secret"),
 			visit("/private/").gives(403, "<li>Code: AccessDenied</li>").hides("secret"),

@@ -12,7 +12,7 @@ import (
 
 var buckets = []string{"first", "second"}
 
-// These are the sizes of bodies: none, those that a name server keeps, one block,
+// These are the sizes of bodies: none, small enough for a name server, one block,
 // the largest in an object server's log, and several blocks.
 var sizes = []int{0, 1, 2048, 4096, 60 << 10, 200 << 10}
 

@@ -38,7 +38,8 @@ type objectClient interface {
 	remove(t *testing.T, bucket, key string)
 }
 
-// oneByOne makes a client of it. Those in Python take all files at once, because they start slowly.
+// oneByOne makes a client of it. Clients in Python take all files at once, because they start
+// slowly.
 type oneByOne struct{ objectClient }
 
 func (c oneByOne) uploadAll(t *testing.T, files []file, bucket string) {

@@ -153,8 +153,8 @@ func matches(shown, printed string) bool {
 	return regexp.MustCompile("^" + pattern + "$").MatchString(times.ReplaceAllString(printed, "TIME"))
 }
 
-// clientEnvironment is that of a user without any settings. Go gets its modules as from the
-// internet, but in the versions that ostor itself uses.
+// clientEnvironment is the environment of a user without any settings. Go gets its modules as from
+// the internet, but in the versions that ostor itself uses.
 func clientEnvironment(t *testing.T, home string) []string {
 	t.Helper()
 	out, err := exec.Command("go", "env", "GOROOT", "GOMODCACHE", "GOCACHE", "GOPROXY").Output()
@@ -170,7 +170,7 @@ func clientEnvironment(t *testing.T, home string) []string {
 		"GOPROXY=" + proxy.URL + "," + env[3], "GOSUMDB=off", "GOTOOLCHAIN=local"}
 }
 
-// modules serves the modules in the cache of Go. It knows only those versions that go.mod names.
+// modules serves the modules in the cache of Go. It knows only the versions that go.mod names.
 func modules(t *testing.T, cache string) http.Handler {
 	t.Helper()
 	mod, err := os.ReadFile("../../go.mod")

@@ -31,7 +31,7 @@ type kubernetes struct {
 }
 
 const (
-	kubernetesIssuer = "https://kubernetes.invalid" // like that of a cluster, seen from outside
+	kubernetesIssuer = "https://kubernetes.invalid" // like a cluster's issuer, seen from outside
 	kubernetesAdmin  = "token-of-the-administrator"
 )
 

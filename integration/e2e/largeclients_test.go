@@ -22,8 +22,8 @@ func installed(t *testing.T, variable string) string {
 	return dir
 }
 
-// offline returns variables that send all requests to a proxy, except those to this host. The proxy
-// fails the test.
+// offline returns variables that send all requests to a proxy, except requests to this host. The
+// proxy fails the test.
 func offline(t *testing.T) []string {
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		t.Errorf("a client wants to leave this host: %s %s", r.Method, r.Host)

@@ -132,8 +132,8 @@ func isStricter(request, key string) bool {
 }
 
 // TestMinIOUsers makes users in a real MinIO, and moves them with a real export. Then each sends
-// the same requests to both stores. Nobody may gain a right, and only those in stricter may lose
-// one.
+// the same requests to both stores. Nobody may gain a right, and only the users in stricter may
+// lose one.
 func TestMinIOUsers(t *testing.T) {
 	old, now := startMove(t)
 	version := fillForUsers(t, newSDK(old))

@@ -73,7 +73,7 @@ func (p *procs) run(name string, args ...string) string {
 	return p.runWith(nil, name, args...)
 }
 
-// runWith is run with some environment variables besides those of the test.
+// runWith is run with more environment variables than the test has.
 func (p *procs) runWith(env []string, name string, args ...string) string {
 	p.t.Helper()
 	cmd := exec.Command(filepath.Join(p.bin, name), args...)
@@ -81,7 +81,7 @@ func (p *procs) runWith(env []string, name string, args ...string) string {
 	return harness.Run(p.t, cmd)
 }
 
-// domains are those of the gateways. Clients can also use the address.
+// domains are the domains of the gateways. Clients can also use the address.
 var domains = []string{"--domain", "s3.localhost", "--website-domain", conform.WebsiteDomain}
 
 // serveSite is `ostor serve` on a local directory.

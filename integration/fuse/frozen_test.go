@@ -153,7 +153,7 @@ func frozenObjectServer(t testing.TB) waits {
 	}
 	wg.Wait()
 	if len(lost) == 0 || len(lost) == keys {
-		t.Fatalf("%d of %d reads failed: want those of one of two servers", len(lost), keys)
+		t.Fatalf("%d of %d reads failed: want the share of one of two servers", len(lost), keys)
 	}
 	written := 0
 	for i := range 40 {

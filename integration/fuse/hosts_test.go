@@ -88,7 +88,7 @@ func (c *client) work(ctx context.Context) {
 		if c.open[key] {
 			continue
 		}
-		// Name servers keep smaller objects, so those need no object server.
+		// Name servers keep smaller objects, which therefore need no object server.
 		value := make([]byte, cluster.MaxEmbeddedBytes+1+c.rng.IntN(30<<10))
 		for i := range value {
 			value[i] = byte(c.rng.Uint32())

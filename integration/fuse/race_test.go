@@ -292,7 +292,7 @@ func (r *race) check(t testing.TB) {
 			for _, o := range ops {
 				t.Logf("%s: client %d [%d, %d] %+v -> %v", key, o.ClientId, o.Call, o.Return, o.Input, o.Output)
 			}
-			t.Errorf("the history of %s is not that of one register", key)
+			t.Errorf("the history of %s does not fit one register", key)
 		case porcupine.Unknown:
 			given++
 		}

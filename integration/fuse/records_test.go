@@ -215,7 +215,7 @@ func (a *oneAway) work(when string) {
 	if want := slices.Sorted(slices.Values(a.buckets)); !slices.Equal(found, want) {
 		a.t.Errorf("%s: the buckets are %v, want %v", when, found, want)
 	}
-	// Write objects. Those of buckets on other name servers must work.
+	// Write objects. Writes to buckets on other name servers must work.
 	written := 0
 	for i := range 24 {
 		key := fmt.Sprintf("dir%d/key", i)

@@ -16,8 +16,8 @@ import (
 // simulates a file system.
 func realFS() string { return os.Getenv("OSTOR_MOOSEFS") }
 
-// connectStorage connects the network of the hosts with that of this process, where the servers of
-// MooseFS run.
+// connectStorage connects the network of the hosts with this process's network, where the servers
+// of MooseFS run.
 func (s *site) connectStorage() {
 	s.t.Helper()
 	s.must(s.command(os.Getpid(), fmt.Sprintf("ip link add storage type veth peer name storage netns %d && "+

@@ -34,7 +34,7 @@ func TestKilledWhileReplicating(t *testing.T) {
 	ctx, dir := t.Context(), filepath.Join(t.TempDir(), "d")
 	from, to := aws.String("source"), aws.String("copies")
 	const workers, rounds = 8, 4
-	// The newest content of each key. After the first element, those of writes that got no answer.
+	// The newest content of each key. Further elements come from writes that got no answer.
 	contents := make([]map[string][]string, workers)
 	var srv *server
 	for round := range rounds {

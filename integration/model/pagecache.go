@@ -8,8 +8,8 @@ const (
 	showsAll mountKind = iota
 
 	// keepsPages: a host always returns the bytes of its first read, also to other processes. It
-	// sees its own ordinary writes, but not those around the cache (O_DIRECT). Reads past the cache
-	// are correct. ceph-fuse behaves like that.
+	// sees its own ordinary writes, but not writes around the cache (O_DIRECT). Reads past the
+	// cache are correct. ceph-fuse behaves like that.
 	keepsPages
 
 	// lateDirect: reads past the cache may return old content for up to 6N. Ordinary reads are

@@ -14,7 +14,7 @@ type Process struct {
 	frozenUntil              int64
 	inFlight                 int // I/O operations
 
-	// Ownership. Times are those of the host's clock.
+	// Ownership. Times come from the host's clock.
 	claimed     *Claim // nil until the claim exists
 	silentSince int64  // when the old owner became silent
 	waitSince   int64

@@ -154,7 +154,7 @@ const (
 	countStaleReads  // ordinary reads that returned old content
 	countSecondLooks // that found the content for a checksum
 	countShortViews  // takeovers that first saw less of the log than was synced
-	countWarned      // those whose high-water mark showed it
+	countWarned      // the cases whose high-water mark showed it
 	countRefusals    // takeovers that gave up because of that, or because of an unreadable manifest
 	counterCount
 )

@@ -96,7 +96,8 @@ func (r *rewriter) isUntested(e ast.Expr) bool {
 }
 
 // returnNil adds a mutation that returns nil instead of an error. Errors that a function passes on,
-// and those in the body of an if, need none: the mutations of the condition have the same effect.
+// and the ones in the body of an if, need none: the mutations of the condition have the same
+// effect.
 func (r *rewriter) returnNil(n *ast.ReturnStmt, stack []ast.Node) {
 	var results *ast.FieldList
 	for _, outer := range stack {

@@ -66,7 +66,7 @@ var (
 )
 
 // blocks returns the lines of each code block in a section of a page in docs. The documents name
-// the files for amd64, and the result those for this machine.
+// the files for amd64, and the result names the files for this machine.
 func blocks(t *testing.T, page, title string) (all [][]string) {
 	t.Helper()
 	text, err := os.ReadFile("../../docs/" + page)

@@ -113,8 +113,8 @@ func (p *progress) endTest(e event) {
 	p.results = append(p.results, r)
 }
 
-// endPackage prints the line of a package. After a failure it prints all output but that of tests
-// that passed: a panic or a timeout ends tests without an event.
+// endPackage prints the line of a package. After a failure it prints all output but the output of
+// tests that passed: a panic or a timeout ends tests without an event.
 func (p *progress) endPackage(e event) {
 	defer delete(p.output, e.Package)
 	switch e.Action {

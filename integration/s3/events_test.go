@@ -14,7 +14,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// heardEvents is a changes.Handler that sends the events to a channel. Nobody wants those of keys
+// heardEvents is a changes.Handler that sends the events to a channel. Nobody wants events of keys
 // that begin with "quiet".
 type heardEvents chan heardEvent
 

@@ -192,7 +192,7 @@ func TestAccessLogs(t *testing.T) {
 			t.Errorf("another URL: %s", l[0])
 		}
 	}
-	// The owner and the grants are those of Amazon's logs.
+	// The owner and the grants are as in Amazon's logs.
 	got := s.want(200, "", ask{method: "GET", target: "/logs/" + keys[0] + "?acl"})
 	for _, part := range []string{"<Owner><ID>3272ee65a908a767</ID><DisplayName>s3-log-service</DisplayName></Owner>",
 		"<ID>" + alice + "</ID><DisplayName>alice@example.com</DisplayName></Grantee><Permission>FULL_CONTROL<",

@@ -45,26 +45,26 @@ func TestMembers(t *testing.T) {
 	foreign := ask{method: "GET", target: "/other/a", who: m}
 	put := ask{method: "PUT", target: "/box/b", body: "y", who: m}
 
-	// Without policies he may do nothing.
+	// Without policies the member may do nothing.
 	for _, a := range []ask{get, put, {method: "GET", target: "/", who: m}, {method: "PUT", target: "/new", who: m},
 		{method: "GET", target: "/box", who: m}, {method: "DELETE", target: "/box/a", who: m}, foreign} {
 		s.want(403, "AccessDenied", a)
 	}
-	// A group gives him rights in the buckets of his owner only.
+	// A group gives the member rights in the owner's buckets only.
 	s.allow("/groups/readers", `["s3:Get*","s3:List*"]`, "*")
 	manage[problem](s, 404, "PATCH", path, `{"groups":["writers"]}`)
 	manage[any](s, 200, "PATCH", path, `{"groups":["readers"]}`)
 	s.want(200, "", get)
 	if got := s.want(200, "", ask{method: "GET", target: "/", who: m}); !strings.Contains(got.body, "<Name>box<") ||
 		strings.Contains(got.body, "<Name>other<") {
-		t.Errorf("his buckets: %s", got.body)
+		t.Errorf("the member's buckets: %s", got.body)
 	}
 	s.want(403, "AccessDenied", foreign)
 	s.want(403, "AccessDenied", put)
 	manage[problem](s, 409, "DELETE", "/groups/readers", "")
 	manage[problem](s, 409, "DELETE", "/users/"+s.alice.ID.String(), "")
 
-	// His own policy adds others. What he makes belongs to the owner.
+	// An inline policy adds other rights. What the member makes belongs to the owner.
 	s.allow(path, `["s3:PutObject","s3:CreateBucket"]`, "*")
 	s.want(200, "", put)
 	s.want(200, "", ask{method: "PUT", target: "/new", who: m})
@@ -78,7 +78,7 @@ func TestMembers(t *testing.T) {
 	s.want(200, "", ask{method: "GET", target: "/box/b"})
 	s.want(403, "AccessDenied", ask{method: "DELETE", target: "/box/b", who: m})
 
-	// The bucket policy of another user is not enough, but with it his own policy counts there.
+	// The bucket policy of another user is not enough, but with it the inline policy counts there.
 	s.want(204, "", ask{method: "PUT", target: "/other?policy", who: &s.bob, body: `{"Statement":[{"Effect":"Allow",` +
 		`"Principal":{"AWS":"arn:aws:iam::` + s.alice.ID.String() + `:user/` + m.ID.String() +
 		`"},"Action":"s3:GetObject","Resource":"arn:aws:s3:::other/*"}]}`})
@@ -86,7 +86,7 @@ func TestMembers(t *testing.T) {
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/other/a"}) // the owner is not named
 	manage[any](s, 200, "PATCH", path, `{"groups":[]}`)
 	s.want(403, "AccessDenied", foreign)
-	// In the buckets of his owner, a bucket policy that names him is enough.
+	// In the owner's buckets, a bucket policy that names the member is enough.
 	s.want(403, "AccessDenied", get)
 	name := func(who string) ask {
 		return ask{method: "PUT", target: "/box?policy", body: `{"Statement":[{"Effect":"Allow","Principal":{"AWS":"` +
@@ -97,7 +97,7 @@ func TestMembers(t *testing.T) {
 	s.want(204, "", name(m.ID.String()))
 	s.want(200, "", get)
 
-	// A policy of the owner limits him and his members.
+	// A policy of the owner limits the owner and their members.
 	s.allow("/users/"+s.alice.ID.String(), `["s3:List*"]`, "*")
 	s.want(403, "AccessDenied", get)
 	s.want(403, "AccessDenied", ask{method: "GET", target: "/box/a"})
@@ -139,22 +139,22 @@ func TestMembersSeeTheirBuckets(t *testing.T) {
 		`{"StringEquals":{"s3:prefix":"member/"}}},{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}`
 	policy(seen)
 	if got := list(""); got != "box logs team" {
-		t.Errorf("he sees %s", got)
+		t.Errorf("the member sees %s", got)
 	}
 	if got := list("?max-buckets=3"); got != "box logs" { // secret is on this page
-		t.Errorf("he sees %s on the first page", got)
+		t.Errorf("the member sees %s on the first page", got)
 	}
-	// He sees the names of more buckets than he may list. Their sizes are not for him.
+	// The member sees the names of more buckets than they may list, but not their sizes.
 	for _, more := range []string{"", `,{"Effect":"Allow","Action":"s3:ListAllMyBuckets","Resource":"*"}`} {
 		policy(seen + more)
 		used := s.want(200, "", ask{method: "GET", target: "/?usage", who: m}).body
 		for name, listed := range map[string]bool{"box": true, "logs": false, "secret": false, "team": true} {
 			if strings.Contains(used, "<Bucket>"+name+"</Bucket><Bytes>") != listed {
-				t.Errorf("he may list %s: %t, but gets the usage %s", name, listed, used)
+				t.Errorf("the member may list %s: %t, but gets the usage %s", name, listed, used)
 			}
 		}
 		if !strings.Contains(used, "<Bucket>logs</Bucket><CreationDate>") {
-			t.Errorf("he sees the bucket logs, but not in the usage %s", used)
+			t.Errorf("the member sees the bucket logs, but not in the usage %s", used)
 		}
 	}
 	policy(seen + `,{"Effect":"Deny","Action":"s3:ListAllMyBuckets","Resource":"*"}`)

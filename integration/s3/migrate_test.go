@@ -193,7 +193,7 @@ func TestMigrate(t *testing.T) {
 		}
 	}
 
-	// ACLs for everybody are copied. Those for single users are reported.
+	// ACLs for everybody are copied. ACLs for single users are reported.
 	public := m("")
 	public.Buckets, public.ACLs = []string{"public"}, true
 	to.want(204, "", ask{method: "DELETE", target: "/public/key", who: &to.root})

@@ -74,7 +74,7 @@ func TestQuotas(t *testing.T) {
 		}
 		s.want(204, "", ask{method: "DELETE", target: "/free/b"})
 	}
-	// Others that write to his bucket are bound by it, but don't learn the figures.
+	// Others that write to the user's bucket are bound by it, but don't learn the figures.
 	got = s.want(403, "QuotaExceeded",
 		ask{method: "PUT", target: "/box/x", body: strings.Repeat(data, 2), who: &s.bob})
 	if strings.Contains(got.body, "200000") {

@@ -15,7 +15,7 @@ import (
 	"ostor/internal/longtest"
 )
 
-// changedReply is a reply that differs from that of a release on purpose.
+// changedReply is a reply that differs from a release's reply on purpose.
 type changedReply struct {
 	version string
 	failure string // regular expression for "SECTION/CASE: what the table of the release reports"

@@ -58,8 +58,8 @@ func TestReplicaModifications(t *testing.T) {
 	}
 }
 
-// TestReplicaOwner replicates to a bucket of another user. The replica belongs to him only if the
-// rule says so, and his policy allows it.
+// TestReplicaOwner replicates to a bucket of another user. The replica belongs to that user only if
+// the rule says so, and their policy allows it.
 func TestReplicaOwner(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)

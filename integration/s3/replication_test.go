@@ -37,7 +37,7 @@ type replicatingSite struct {
 	now  atomic.Pointer[gateway.Gateway]
 	away atomic.Bool
 
-	events changes.Handler // nil: that of the gateway
+	events changes.Handler // nil: the gateway's handler
 }
 
 func newReplicatingSite(t *testing.T) *replicatingSite {
@@ -307,7 +307,7 @@ func TestReplication(t *testing.T) {
 		t.Errorf("got %+v after everything was copied", got)
 	}
 
-	// Only those who may replicate can mark an object.
+	// Only users who may replicate can mark an object.
 	a.want(204, "", ask{method: "PUT", target: "/photos?policy", body: `{"Version":"2012-10-17","Statement":[` +
 		`{"Effect":"Allow","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::photos/*"}]}`})
 	a.want(200, "", ask{method: "PUT", target: "/photos/bobs", who: &a.bob})

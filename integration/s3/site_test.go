@@ -242,7 +242,7 @@ type ask struct {
 	method, target string
 	body           string
 	header         []string      // "Name: value"
-	host           string        // "" means that of the server
+	host           string        // "" means the server's host
 	who            *account.User // nil means alice
 	anonymous      bool
 }
@@ -265,7 +265,7 @@ func (a answer) code() string {
 	case xml.Unmarshal([]byte(a.body), &e) != nil:
 	case e.XMLName.Local == "Error":
 		return e.Code
-	case e.XMLName == xml.Name{Local: "ErrorResponse"}: // of S3 Control; that of STS has a namespace
+	case e.XMLName == xml.Name{Local: "ErrorResponse"}: // of S3 Control; an STS error has a namespace
 		return e.Wrapped
 	}
 	return ""

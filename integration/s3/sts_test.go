@@ -253,7 +253,7 @@ func provider(t *testing.T) string {
 	return server.URL
 }
 
-// login signs a user in at a provider, as a browser does, and returns his token.
+// login signs a user in at a provider, as a browser does, and returns their token.
 func login(t *testing.T, issuer, user string) string {
 	t.Helper()
 	const back = "http://localhost:9999/auth/callback"

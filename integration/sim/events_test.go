@@ -136,8 +136,8 @@ func (w *world) wantEvents(bucket string) bool {
 	return false
 }
 
-// checkEvents waits until the events of all acknowledged writes were heard. Gateways find those of
-// dead ones within three minutes.
+// checkEvents waits until the events of all acknowledged writes were heard. Gateways find the
+// events of dead ones within three minutes.
 func (w *world) checkEvents() {
 	began := time.Now()
 	for len(w.site.events.missing()) > 0 && time.Since(began) < 4*cluster.TakenFor {

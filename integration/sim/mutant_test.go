@@ -152,7 +152,7 @@ func (p *process) mutateNames(dir string, names []string) []string {
 		}
 		return kept
 	case bootDiffers:
-		// An old listing shows an earlier boot than that of the claim. The mutant takes any other
+		// An old listing shows an earlier boot than the claim's boot. The mutant takes any other
 		// boot as a proof.
 		if strings.HasPrefix(dir, "control/hosts/") && len(names) > 1 && p.w.faulty() && p.w.chance(0.3) {
 			return append(names, "boot-999999.differs")

@@ -397,7 +397,7 @@ func (c *s3client) get(key int) int64 {
 	return id
 }
 
-// verify compares the bytes of a reply with those of the write that the reply names.
+// verify compares the bytes of a reply with the bytes of the write that the reply names.
 func (c *s3client) verify(key int, r reply, part bool) int64 {
 	h := &c.w.site.s3
 	id, err := strconv.ParseInt(r.header.Get("X-Amz-Meta-Op"), 10, 64)

@@ -13,8 +13,8 @@ import (
 
 // This file has the reference model of the S3 operations, and the history that clients have seen.
 // Each write has its own number, which is stored in the metadata of the object. So a read shows
-// which write it has seen. Several writes can have the same content, because a copy has that of its
-// source. Listings show contents by their ETags.
+// which write it has seen. Several writes can have the same content, because a copy has the content
+// of its source. Listings show contents by their ETags.
 
 type s3kind uint8
 
@@ -101,7 +101,7 @@ func (h *s3history) init() {
 }
 
 // addBlob adds a content with its ETag and returns its number. A known content keeps its number,
-// such as that of a second copy of an upload.
+// such as from a second copy of an upload.
 func (h *s3history) addBlob(content int64, b *blob) int64 {
 	sum := md5.Sum(b.bytes())
 	b.etag = hex.EncodeToString(sum[:])

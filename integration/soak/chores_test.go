@@ -54,7 +54,7 @@ var moveSlots = chore{"move-slots", true, func(u *run) []step {
 	return []step{u.moveStep(names[0], pick(u.r, names[1:]...), func(int) bool { return u.r.IntN(2) == 0 })}
 }}
 
-// moveStep moves some slots of a name server. It leaves out those that the receiver has had,
+// moveStep moves some slots of a name server. It leaves out slots that the receiver has had,
 // because they cannot return for 20 minutes.
 func (s *site) moveStep(from, to cluster.ServiceID, chosen func(slot int) bool) step {
 	s.noteSlots()

@@ -27,7 +27,7 @@ type key struct {
 	name   string
 	cipher cipher
 	only   version // in a bucket that expires, the one write of the key
-	// past has the states that the key has had. Those that last for ever are the ones that it may
+	// past has the states that the key has had. States that last for ever are the ones that it may
 	// have now: more than one after a request without an answer, or after a restore.
 	past []spell
 	// safe is nil except after a restore. Then only these versions must have their bytes: the
@@ -115,7 +115,7 @@ type extent bool
 
 const (
 	allKeys  extent = true
-	someKeys extent = false // those of one name server
+	someKeys extent = false // the keys of one name server
 )
 
 // returnTo notes that the key may be as it was at any moment of a backup.

@@ -44,8 +44,8 @@ func (r *replica) survives(backup period) bool {
 	return r.seen != 0 && r.seen < backup.from
 }
 
-// checkReplicas reads all replicas. It returns those that have not arrived yet. A wrong replica is
-// reported once, and then forgotten.
+// checkReplicas reads all replicas. It returns the replicas that have not arrived yet. A wrong
+// replica is reported once, and then forgotten.
 func (u *run) checkReplicas(t *testing.T) (missing []error) {
 	t.Helper()
 	for _, b := range []*bucket{mirrored, archived} {

@@ -126,7 +126,7 @@ func websites(c client) func() {
 	}
 }
 
-// configurations has those of a bucket that have no feature of their own.
+// configurations has the bucket configurations that have no feature of their own.
 func configurations(c client) func() {
 	c.create()
 	documents := map[string]string{

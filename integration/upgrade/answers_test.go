@@ -32,7 +32,7 @@ var differences = []difference{
 		"a user must not see the e-mail address of another one"},
 }
 
-// volatile matches the facts that change without an upgrade: those of the request itself and of the
+// volatile matches the facts that change without an upgrade: facts of the request itself and of the
 // clock. The length of a document changes with each addition, and messages are for people.
 var volatile = regexp.MustCompile(`^(Date|X-Amz-Request-Id|X-Amz-Id-2|X-Amz-Req-Time-Micros)$|` +
 	`^/Error/(RequestId|HostId|Message|CanonicalRequest|StringToSign|SignatureProvided)|\.(lastHour|lastUsed)\b`)

@@ -22,7 +22,7 @@ func (s *store) putSettings() {
 	s.run("ostor-ctl", args...)
 }
 
-// settings checks that those of putSettings stay in effect.
+// settings checks that the settings of putSettings stay in effect.
 func settings(c client) func() {
 	c.create().store.askCommand("ostor-ctl", "get-settings", "--json")
 	c.anonymous().ask(403, "OPTIONS key", "Origin: https://example.com", "Access-Control-Request-Method: GET")

@@ -36,7 +36,7 @@ func sizes(c client) func() {
 		c.holds("1", content("larger", 9000))
 		c.holds("8192", "smaller")
 		c.do(404, "GET 65536", "")
-		for _, size := range all[2:12] { // new blocks must not be those of old objects
+		for _, size := range all[2:12] { // new blocks must not reuse the blocks of old objects
 			c.put(fmt.Sprint("new-", size), content("new", size))
 		}
 		c.holds("4096", content("4096", 4096))

@@ -23,7 +23,7 @@ func (c client) decode(text string, into any) {
 	harness.Must(c.T, json.Unmarshal([]byte(text), into))
 }
 
-// newUser makes a user for the part. flags are those of create-user.
+// newUser makes a user for the part. flags go to create-user.
 func (c client) newUser(name string, flags ...string) user {
 	c.Helper()
 	email := name + "@" + c.name() + ".example.com"
