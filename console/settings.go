@@ -64,7 +64,8 @@ func (v *visit) showSettings() error {
 	for i, read := range []func(*settingsPage) error{v.readVersioning, v.readLockDefault, v.readEncryption,
 		v.readPolicy, v.readBlock, v.readLifecycle, v.readCORS, v.readEvents, v.readTags} {
 		err := read(p)
-		if err != nil && !s3client.HasCode(err, append(absent, "AccessDenied")...) || i == 0 && s3client.HasCode(err, "NoSuchBucket") {
+		if err != nil && !s3client.HasCode(err, append(absent, "AccessDenied")...) ||
+			i == 0 && s3client.HasCode(err, "NoSuchBucket") {
 			return err
 		}
 		closed = closed && s3client.HasCode(err, "AccessDenied")

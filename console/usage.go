@@ -129,7 +129,8 @@ func (v *visit) showUsage() error {
 		newChart("Stored", &h, typed.DecimalSize.Format, curve{"", func(u *admin.UsagePoint) int64 { return u.Bytes }}),
 		newChart("Objects", &h, grouped, curve{"", func(u *admin.UsagePoint) int64 { return u.Objects }}),
 		newChart("Requests", &h, grouped, curve{"", func(u *admin.UsagePoint) int64 { return u.Requests }}),
-		newChart("Traffic", &h, typed.DecimalSize.Format, curve{"from clients", func(u *admin.UsagePoint) int64 { return u.BytesIn }},
+		newChart("Traffic", &h, typed.DecimalSize.Format,
+			curve{"from clients", func(u *admin.UsagePoint) int64 { return u.BytesIn }},
 			curve{"to clients", func(u *admin.UsagePoint) int64 { return u.BytesOut }}),
 	} {
 		if c != nil {

@@ -85,7 +85,8 @@ func (s *Store) buckets(ctx context.Context) ([]string, error) {
 	for {
 		var page bucketPage
 		_, _, err := s.send(ctx, request{method: http.MethodGet, query: q}, nil, &page)
-		if q.Has("max-buckets") && len(all) == 0 && s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) {
+		if q.Has("max-buckets") && len(all) == 0 &&
+			s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) {
 			q.Del("max-buckets") // the store may refuse parameters that it does not know
 			continue
 		}

@@ -208,7 +208,8 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 		present, err = m.To.get(ctx, bucket, "object-lock")
 		if err == nil && !bytes.Contains(present, []byte("<Rule>")) {
 			err = m.To.put(ctx, bucket, "object-lock", lock)
-			if s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) { // the copies have their own locks
+			if s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) {
+				// The copies have their own locks.
 				m.find(Finding{Bucket: bucket, What: "object-lock",
 					Reason: "the default for new objects is left out: " + err.Error()})
 				err = nil

@@ -107,8 +107,8 @@ func (s *Store) do(ctx context.Context, q request) (*http.Response, error) {
 }
 
 // send is do for a request with a small body, or none, and a reply with at most a document. It
-// repeats the request when that can help. doc may be nil. Its texts need s3client.Undisguised if they can
-// have control characters.
+// repeats the request when that can help. doc may be nil. Its texts need s3client.Undisguised if
+// they can have control characters.
 func (s *Store) send(ctx context.Context, q request, body []byte, doc any) (h http.Header, text []byte, err error) {
 	err = retry(ctx, func() error {
 		if q.body = nil; len(body) > 0 {

@@ -133,7 +133,8 @@ func (c *copier) adjust(o *object, err error) bool {
 		}
 	case code == s3.ErrBadDigest.Code && !o.noMD5 && c.mayBeNoMD5(o):
 		o.noMD5 = true
-	case (code == s3.ErrEntityTooLarge.Code || s3client.HasStatus(err, http.StatusRequestEntityTooLarge)) && !o.tooLarge:
+	case (code == s3.ErrEntityTooLarge.Code || s3client.HasStatus(err, http.StatusRequestEntityTooLarge)) &&
+		!o.tooLarge:
 		o.tooLarge = true
 	case errors.Is(err, errOtherSize) && !o.packed:
 		o.packed = true

@@ -101,7 +101,8 @@ func (s *Store) askParts(ctx context.Context, o *object, n int, method string) (
 			return reply.Body.Close()
 		})
 		switch {
-		case s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotFound, http.StatusRequestedRangeNotSatisfiable):
+		case s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotFound,
+			http.StatusRequestedRangeNotSatisfiable):
 			continue
 		case codeOf(err) != "":
 			return nil, nil

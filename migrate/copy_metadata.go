@@ -37,7 +37,8 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 	o.kmsKey = c.encryption(out, h)
 	if c.acls {
 		name, err := aclOf(ctx, c.from, o, c.note)
-		if err != nil && !s3client.HasStatus(err, http.StatusNotImplemented, http.StatusMethodNotAllowed) { // it has no ACLs
+		// A source without ACLs answers with one of these statuses.
+		if err != nil && !s3client.HasStatus(err, http.StatusNotImplemented, http.StatusMethodNotAllowed) {
 			return nil, err
 		}
 		if name != "" {

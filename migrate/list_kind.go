@@ -92,8 +92,8 @@ func lacksListing(err error) bool {
 	if s3client.HasStatus(err, http.StatusNotFound) { // a router that does not know the request
 		return codeOf(err) != "NoSuchBucket"
 	}
-	return errors.Is(err, errOtherReply) || errors.Is(err, errNoVersions) || s3client.HasStatus(err, http.StatusBadRequest,
-		http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusNotImplemented)
+	return errors.Is(err, errOtherReply) || errors.Is(err, errNoVersions) ||
+		s3client.HasStatus(err, http.StatusBadRequest, http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusNotImplemented)
 }
 
 // firstKey returns the first key of a listing, "" if it is empty.

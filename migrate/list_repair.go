@@ -39,7 +39,8 @@ func (p *pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 		if key == "" {
 			continue
 		}
-		key = strings.ReplaceAll(key, string(s3client.Disguise), string(s3client.Disguised([]byte(string(s3client.Disguise)))))
+		key = strings.ReplaceAll(key, string(s3client.Disguise),
+			string(s3client.Disguised([]byte(string(s3client.Disguise)))))
 		if e.Key == marker {
 			doc.NextKeyMarker = key
 		}

@@ -365,7 +365,8 @@ var accidents = map[string]func(s *store, commands []string){
 		s.all(objects)
 	},
 
-	// The section has no commands. Its messages need separate processes: fuse.TestOneNameServerAway.
+	// This section has no commands. Its messages need separate processes:
+	// fuse.TestOneNameServerAway.
 	"A name server is down": func(s *store, commands []string) {
 		if len(commands) > 0 {
 			s.Errorf("no test runs %q", commands)
