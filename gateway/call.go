@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"context"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -9,7 +8,6 @@ import (
 	"ostor/gateway/access"
 	"ostor/gateway/account"
 	"ostor/gateway/internal/conn"
-	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/throttle"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
@@ -59,7 +57,7 @@ type call struct {
 		once sync.Once
 		err  error
 	}
-	// userLimits are those of limitsUser, for limitsOf.
+	// userLimits are the limits of limitsUser, for limitsOf.
 	limitsUser cluster.UserID
 	userLimits account.Effective
 
@@ -75,31 +73,3 @@ type call struct {
 	failure      string // code of the error that the request ended with, "" for none
 	outcome      int    // status for logs and metrics, if not the one that was sent; otherwise 0
 }
-
-// errorHeader adds a header to the reply if it becomes an error.
-func (c *call) errorHeader(name, value string) {
-	c.errorHeaders = append(c.errorHeaders, struct{ name, value string }{name, value})
-}
-
-// header returns the first value of a request header; name is in canonical form.
-func (c *call) header(name string) string {
-	if v := c.r.Header[name]; len(v) > 0 {
-		return v[0]
-	}
-	return ""
-}
-
-// names returns the name server of the request's key.
-func (c *call) names() (cluster.Keys, error) {
-	return c.g.topology.KeysFor(c.bkt.ID, c.key)
-}
-
-// committing returns the context for the point of no return of a change.
-func committing(ctx context.Context) (context.Context, context.CancelFunc) {
-	return content.Committing(ctx)
-}
-
-const (
-	smallBodyBytes = content.SmallBytes
-	commitTimeout  = content.CommitTimeout
-)

@@ -1,16 +1,53 @@
 // Package gateway answers S3 requests. It authenticates and authorises them, finds name servers and
 // object servers through a [cluster.Topology], and moves data between them and the client.
 //
-// # The way of a request
+// # The steps of a request
 //
-//  1. The router (router.go) selects S3, a health check, or a page for browsers.
-//  2. Gateway.serve (gateway.go) has the steps of an S3 request. It finds the operation,
-//     authenticates the caller, finds the bucket and authorises the operation.
-//  3. The handler of the operation (op_*.go) carries it out and replies. An error at any step
-//     becomes an error document (errors.go).
+// Gateway.answer and Gateway.serve (gateway.go) call the steps in this order. Each step adds what
+// it finds out to a call (call.go), the state of one request.
 //
-// The table operations (operations.go) has one row for each S3 operation. The package access
-// decides whether a caller may do it; authorize.go collects the facts for that.
+//  1. request_route.go finds the service, the bucket, the key and the operation.
+//  2. request_admit.go lets the request wait in the fair queue for its address.
+//  3. request_authenticate.go verifies the signature.
+//  4. request_bucket.go finds the bucket record, usually in its cache.
+//  5. request_authorize.go collects the facts from which package access decides.
+//  6. request_admit.go lets the request wait for its user, and applies rate limits.
+//  7. request_check.go refuses headers and parameters that the operation would ignore.
+//  8. The handler in op_*.go carries out the operation. It reads the body with request_body.go and
+//     answers with request_reply.go. An error of any step becomes an error document.
+//  9. request_record.go counts and logs the request.
+//
+// The files object_*.go have what several operations on objects share: metadata, conditions,
+// encryption, and the creation of a version, which may be a replica or an import. createObject in
+// op_put_object.go shows how they fit together. The files job*.go connect the background jobs.
+//
+// # Adding an operation
+//
+// The table in operations.go has one row for each operation of S3, also for unimplemented ones.
+// Routing, access, limits, metrics and logs take everything from that row. Write the handler in a
+// file op_NAME.go and name it in the row. CONTRIBUTING.md lists the tests and documents that go
+// with it. A feature with state of its own gets a type or a package, not more fields of [Gateway].
+//
+// # Packages
+//
+// The public packages below this one form five groups:
+//
+//   - Protocol: s3 (messages), sigv4 and sigv2 (signatures), proxies, fastcgi.
+//   - Identity: account (users and keys), webidentity, policy, acl, access (the decision), limits.
+//   - Encryption: sse (the format), kms.
+//   - Management: admin, audit, traffic, history.
+//   - Jobs: changes, notify, webhook, replication, inventory, bucketlog, intent, and turn, which
+//     elects the gateway that does a job.
+//
+// The internal packages know neither a call nor the Gateway:
+//
+//   - content stores and reads bytes, and objectkey has the keys that encrypt them.
+//   - listing merges the pages of name servers.
+//   - throttle counts for quotas and rate limits.
+//   - bucketconf checks and encodes the settings of buckets.
+//   - conn has the connections and their deadlines, and readiness the health check.
+//   - pages has the HTML for browsers.
+//   - claim is the record with which a gateway claims a job, for turn and intent.
 //
 // # Guarantees
 //
@@ -27,15 +64,28 @@
 //   - A key is opaque bytes. It comes from the escaped path and is never cleaned or used as a file
 //     name.
 //
-// # State, goroutines and locks
+// # State
 //
-// A gateway has caches of bucket records with their access settings (for a second) and of signing
-// keys, counters, lines of the access logs of buckets (for some minutes), and connections to the
-// targets of events. Any number of gateways may serve the same cluster.
+// Any number of gateways may serve the same cluster. A gateway caches bucket records (for a
+// second), signing keys and keys of the key management service. It has counters, its share of rate
+// limits and quotas, and connections to the targets of events. A crash loses the lines of bucket
+// access logs and the traffic counts that it has not stored yet.
 //
-// A request runs on the goroutine of its connection. It starts other goroutines to send a guard
-// while the bytes are sent, to read the source of a copy, to read the first pages of a listing, and
-// for the keys of DeleteObjects. All of them end before the request ends. Package changes reports
-// changes of objects on goroutines of its own. The only locks are those of the caches and of the
-// list of connections (connections.go). No other package is called while one is held.
+// # Goroutines
+//
+// A request runs on the goroutine of its connection. It starts others in content (guards, clones,
+// the source of a copy), in listing, in readiness, for the keys of DeleteObjects, and to retry
+// failed replication. All of them end before the request ends. [Serve] starts the listeners and the
+// background jobs (job.go), and [Server.Shutdown] waits for them. A request that replication sends
+// to its own gateway runs on a goroutine that ends when the body of the reply is closed.
+//
+// # Locks
+//
+// Mutexes guard the bucket cache, the counters by bucket and by user, and the allowances for
+// changes of policies. No other lock is taken and no server is called while one of them is held.
+//
+// Three things are held while a request calls servers. It takes them in this order: its place in
+// the fair queue, one of the places for audited changes of policies (policyLog), and the lock of a
+// bucket record (bucketLocks). The wait for each is bounded. The packages below describe their own
+// locks.
 package gateway

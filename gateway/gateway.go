@@ -25,10 +25,6 @@ import (
 	"ostor/internal/logkey"
 )
 
-// statusClientGone is the status in logs and metrics when the client left before the reply was
-// complete.
-const statusClientGone = 499
-
 // Gateway answers S3 requests. It is an http.Handler, safe for concurrent use, and has no state
 // that another gateway would need.
 //
@@ -228,33 +224,12 @@ func (g *Gateway) serveSigned(c *call) error {
 	if err == nil || c.w.begun() || c.bkt == nil || !errors.Is(err, fault.NoBucket) {
 		return err
 	}
-	// The cached record may be that of a deleted bucket. Try again with the current one.
+	// The cached record may belong to a deleted bucket. Try again with the current one.
 	if err := c.renewBucket(ctx); err != nil {
 		return err
 	}
 	c.clearHeaders()
 	return c.op.handle(g, c)
-}
-
-// findOperation reads the request line and the headers that select the operation.
-func (c *call) findOperation() (err error) {
-	if isControl(c.r) {
-		return c.findControl()
-	}
-	if c.address, err = addressOf(c.r, c.hosted); err != nil {
-		return err
-	}
-	if c.r.Method == http.MethodOptions {
-		c.op = routes.options
-		return nil
-	}
-	if c.query, err = queryOf(c.r); err != nil {
-		return err
-	}
-	if c.op, err = findLegacy(c.address, c.query, c.r.URL.RawQuery); c.op == nil && err == nil {
-		c.op, err = routes.find(c.r, c.address, c.query)
-	}
-	return err
 }
 
 // recoverPanic turns a panic of a handler, which is a bug, into an InternalError of one request.
@@ -274,47 +249,6 @@ func (c *call) recoverPanic() {
 		c.set("Connection", "close")
 	}
 	c.fail(fault.New(fault.Internal, "panic"))
-}
-
-// finish counts and logs a request.
-func (g *Gateway) finish(c *call, start time.Time) {
-	w := c.w
-	replied := w.first
-	if replied.IsZero() {
-		replied = time.Now() // cut off before a reply
-	}
-	received := start
-	if !c.body.End.IsZero() {
-		received = c.body.End
-	}
-	status := cmp.Or(c.outcome, w.status)
-	if status == 0 {
-		status = http.StatusInternalServerError
-	}
-	if c.clientLeft() {
-		g.metrics.cancelled.Inc()
-		status = min(status, statusClientGone) // not counted as an error of the server
-	}
-	observed := status
-	if c.limited {
-		observed = http.StatusTooManyRequests // the server has no problem
-	}
-	turnAround := max(replied.Sub(received), 0)
-	g.metrics.observe(c.op, observed, turnAround, c.body.Bytes, w.bytes)
-	g.metrics.usage.add(c, c.body.Bytes, w.bytes)
-	g.countTraffic(c, status)
-	if c.sig != nil {
-		key := c.sig.Credential.AccessKey
-		if c.sig.Credential.Temporary {
-			key = c.sig.Credential.Parent
-		}
-		if key != "" {
-			g.accounts.Used(key)
-		}
-	}
-	c.endSpan(status)
-	g.logAccess(c, start, status)
-	g.logRequest(c, start, status, turnAround)
 }
 
 // settings are the [Options] that may change while the gateway runs. None is nil.

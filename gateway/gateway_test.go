@@ -17,6 +17,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"ostor/gateway/intent"
+	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/listing"
 	"ostor/internal/cluster"
 	"ostor/internal/fair"
@@ -30,7 +31,7 @@ func TestObjectRoundTrip(t *testing.T) {
 	s.want(404, "NoSuchBucket", ask{method: "GET", target: "/box/a"})
 	s.want(200, "", ask{method: "PUT", target: "/box"})
 	s.want(404, "NoSuchKey", ask{method: "GET", target: "/box/a"})
-	for _, size := range []int{0, 1, 4096, smallBodyBytes, smallBodyBytes + 1, 1 << 20} {
+	for _, size := range []int{0, 1, 4096, content.SmallBytes, content.SmallBytes + 1, 1 << 20} {
 		body := strings.Repeat("x", size)
 		put := s.want(200, "", ask{
 			method: "PUT", target: "/box/dir/a", body: body,
@@ -295,7 +296,7 @@ func TestFailedWritesLeaveNothing(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/box"})
-	large := strings.Repeat("y", smallBodyBytes+1)
+	large := strings.Repeat("y", content.SmallBytes+1)
 	for _, body := range []string{"x", large} {
 		s.want(400, "BadDigest", ask{
 			method: "PUT", target: "/box/key", body: body, header: []string{"Content-MD5: 1B2M2Y8AsgTpgAmY7PhCfg=="},

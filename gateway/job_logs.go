@@ -36,26 +36,19 @@ func (j *logJob) init(g *Gateway, every func() time.Duration) {
 		Deliver: g.deliverLog, Every: every, Dropped: g.metrics.logDropped, Logger: g.log})
 }
 
-// logRequest adds a finished request to the access log of its bucket. A copy is also in the log of
-// the bucket that it reads, and DeleteObjects has a line for each key.
-func (g *Gateway) logRequest(c *call, start time.Time, status int, turnAround time.Duration) {
-	if src := c.copied; src != nil && isLogged(src.target.bucket) {
-		r := c.logRecord(src.target.bucket, start, status)
-		r.Operation, r.Key, r.Version = c.logOperation()+"_GET", src.key, src.target.version
-		if src.found {
-			r.Status, r.Error, r.Size = http.StatusOK, "", src.size
-		}
-		g.jobs.logs.Add(src.target.bucket, start, r.Append(nil))
+// logCopySource adds a finished copy to the access log of the bucket that it reads.
+func (g *Gateway) logCopySource(c *call, src *copySource, start time.Time, status int) {
+	r := c.logRecord(src.target.bucket, start, status)
+	r.Operation, r.Key, r.Version = c.logOperation()+"_GET", src.key, src.target.version
+	if src.found {
+		r.Status, r.Error, r.Size = http.StatusOK, "", src.size
 	}
-	b := c.bkt
-	if b == nil && c.bucket != "" { // refused early, maybe because of its signature
-		if known := g.buckets.find(c.bucket); known != nil {
-			b = known.b
-		}
-	}
-	if !isLogged(b) {
-		return
-	}
+	g.jobs.logs.Add(src.target.bucket, start, r.Append(nil))
+}
+
+// logRequest adds a finished request to the access log of its bucket b. DeleteObjects has a line
+// for each key.
+func (g *Gateway) logRequest(c *call, b *cluster.Bucket, start time.Time, status int, turnAround time.Duration) {
 	if attr(b.Attrs, cluster.AttrLifecycle) != nil && !g.jobs.logs.expiry.Load() {
 		g.jobs.logs.expiry.Store(true)
 	}
@@ -79,8 +72,6 @@ func (g *Gateway) logRequest(c *call, start time.Time, status int, turnAround ti
 	}
 	g.jobs.logs.Add(b, start, r.Append(nil))
 }
-
-func isLogged(b *cluster.Bucket) bool { return b != nil && attr(b.Attrs, cluster.AttrLogging) != nil }
 
 // logRecord returns the fields that all lines of a request share.
 func (c *call) logRecord(b *cluster.Bucket, start time.Time, status int) bucketlog.Record {

@@ -18,6 +18,7 @@ import (
 	"ostor/gateway/admin"
 	"ostor/gateway/changes"
 	"ostor/gateway/internal/bucketconf"
+	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/listing"
 	"ostor/gateway/replication"
 	"ostor/gateway/s3"
@@ -167,7 +168,7 @@ func (g *Gateway) setReplica(ctx context.Context, change *cluster.Change, value 
 	if err != nil {
 		return err
 	}
-	ctx, cancel := committing(ctx)
+	ctx, cancel := content.Committing(ctx)
 	defer cancel()
 	_, err = ns.UpdateEntry(ctx, cluster.UpdateEntryRequest{LookupRequest: versionOf(change),
 		Set: []cluster.Attribute{{ID: cluster.AttrReplica, Value: value}}})
@@ -185,7 +186,7 @@ func (g *Gateway) tellOfReplica(ctx context.Context, change *cluster.Change, eve
 		r.Notes = append(r.Notes, cluster.Note{Queue: cluster.QueueEvents, Bucket: change.BucketName,
 			Text: events[i].Encode()})
 	}
-	ctx, cancel := committing(ctx)
+	ctx, cancel := content.Committing(ctx)
 	defer cancel()
 	if _, err = ns.UpdateEntry(ctx, r); err == nil {
 		g.report(r.Notes, change.Bucket, change.Key)

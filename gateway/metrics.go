@@ -1,15 +1,15 @@
 package gateway
 
 import (
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ostor/internal/cluster"
 	"ostor/internal/fair"
 )
 
-// metrics are the counters of a gateway, besides those by bucket and user (usage.go). Labels are
-// bounded: operation is a name of the S3 API, class is the first digit of the status ("2xx").
+// metrics are the counters of a gateway, besides those by bucket and user (request_record.go).
+// Labels are bounded: operation is a name of the S3 API, class is the first digit of the status
+// ("2xx").
 //
 //	ostor_s3gw_req_total{operation,class}    requests answered
 //	ostor_s3gw_req_cancelled_total           requests whose client left before the reply ended
@@ -125,27 +125,65 @@ func newMetrics(reg prometheus.Registerer, queue *fair.Queue) (*metrics, error) 
 	return m, nil
 }
 
-// observe counts a finished request. op is nil when the request was refused before its operation
-// was known.
-func (m *metrics) observe(op *operation, status int, latency time.Duration, in, out int64) {
-	o := &m.operations[numberNone]
-	if op != nil {
-		o = &m.operations[op.number]
+var (
+	bucketRequests = prometheus.NewDesc("ostor_s3gw_bucket_req_total",
+		"S3 requests by bucket and kind; _other: buckets that are not among the thousand last used, or do not exist.",
+		[]string{"bucket", "kind"}, nil)
+	bucketBytes = prometheus.NewDesc("ostor_s3gw_bucket_bytes_total",
+		"Bytes of request (in) and reply (out) bodies by bucket.", []string{"bucket", "direction"}, nil)
+	userRequests = prometheus.NewDesc("ostor_s3gw_user_req_total",
+		"S3 requests by user and kind; _other: users that are not among the thousand last seen, and bad signatures.",
+		[]string{"user", "kind"}, nil)
+	userBytes = prometheus.NewDesc("ostor_s3gw_user_bytes_total",
+		"Bytes of request (in) and reply (out) bodies by user.", []string{"user", "direction"}, nil)
+)
+
+// Describe implements prometheus.Collector.
+func (u *usage) Describe(ch chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{bucketRequests, bucketBytes, userRequests, userBytes} {
+		ch <- d
 	}
-	class := min(max(status/100, 2), 5)
-	o.requests[class].Inc()
-	if class == 5 {
-		o.errors.Inc()
+}
+
+// Collect implements prometheus.Collector.
+func (u *usage) Collect(ch chan<- prometheus.Metric) {
+	u.buckets.collect(ch, bucketRequests, bucketBytes, func(name string) string { return name })
+	u.users.collect(ch, userRequests, userBytes, func(id cluster.UserID) string {
+		if id == 0 {
+			return usageAnonymous
+		}
+		return id.String()
+	})
+}
+
+func (t *usageTable[K]) collect(ch chan<- prometheus.Metric, requests, bytes *prometheus.Desc, label func(K) string) {
+	var out []prometheus.Metric // sent without the lock, because the reader may be slow
+	t.mu.RLock()
+	for k, c := range t.m {
+		out = c.metrics(out, requests, bytes, label(k))
 	}
-	ms := float64(latency) / float64(time.Millisecond)
-	o.latency.Observe(ms)
-	if o.get != nil {
-		o.get.Observe(ms)
+	out = t.other.metrics(out, requests, bytes, usageOther)
+	t.mu.RUnlock()
+	for _, m := range out {
+		ch <- m
 	}
-	if in > 0 {
-		m.in.Add(float64(in))
+}
+
+// metrics appends the counters that are not zero.
+func (c *counters) metrics(
+	out []prometheus.Metric, requests, bytes *prometheus.Desc, label string,
+) []prometheus.Metric {
+	for i := range c.requests {
+		if n := c.requests[i].Load(); n > 0 {
+			m := prometheus.MustNewConstMetric(requests, prometheus.CounterValue, float64(n), label, classNames[i])
+			out = append(out, m)
+		}
 	}
-	if out > 0 {
-		m.out.Add(float64(out))
+	for i, direction := range [...]string{"in", "out"} {
+		if n := c.bytes[i].Load(); n > 0 {
+			out = append(
+				out, prometheus.MustNewConstMetric(bytes, prometheus.CounterValue, float64(n), label, direction))
+		}
 	}
+	return out
 }

@@ -54,13 +54,6 @@ func (c *call) encryptionOfUpload(u *cluster.Upload) (*objectkey.Key, error) {
 	return c.g.keys.OpenUpload(c.r.Context(), c.keyRequest(), c.bkt.ID, u)
 }
 
-// encryptionHeaders says in the reply how an object is encrypted.
-func (c *call) encryptionHeaders(key *objectkey.Key) {
-	if key != nil {
-		c.g.keys.Describe(key, c.set)
-	}
-}
-
 // completedHeaders is encryptionHeaders for a completed upload. It shows nothing about SSE-C, as in
 // S3.
 func (c *call) completedHeaders(e *cluster.Entry) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -93,7 +94,7 @@ func isForeignVersion(v string) bool {
 // versionPunctuation needs no escapes in XML, JSON and headers.
 const versionPunctuation = "._-+/=:"
 
-// generationOf returns the generation of a version id that looks like those of ostor, otherwise 1.
+// generationOf returns the generation of a version id that looks like an id of ostor, otherwise 1.
 // Imported versions have ids of generation 0 in the name server, which clients never see.
 func generationOf(v string) uint64 {
 	id, err := cluster.ParseVersionID(v)
@@ -145,7 +146,7 @@ func (i *fromImport) delete(c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := committing(c.r.Context())
+	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	c.set(s3.ImportHeader, "yes") // other servers ignore the header of the request
 	if !c.query.has("versionId") {

@@ -34,6 +34,14 @@ func (c *call) createVersion(
 	return created, nil
 }
 
+// writeCondition returns the condition under which the request creates a version.
+func (c *call) writeCondition() (cluster.Condition, error) {
+	if h := c.r.Header; h["If-Match"] == nil && h["If-None-Match"] == nil && h["If-Unmodified-Since"] == nil {
+		return cluster.Condition{}, nil
+	}
+	return c.parseWriteCondition()
+}
+
 // origin is where the versions that a request writes come from: from its client, from another
 // bucket (object_replica.go) or from another store (object_import.go). authorize chooses it.
 type origin interface {

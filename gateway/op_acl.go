@@ -6,6 +6,7 @@ import (
 	"ostor/gateway/access"
 	"ostor/gateway/acl"
 	"ostor/gateway/changes"
+	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
@@ -93,7 +94,7 @@ func (g *Gateway) putObjectACL(c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := committing(c.r.Context())
+	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	notes := append(c.note(changes.ACLPut, c.key), c.replicateUpdate(cluster.AttrACL)...)
 	updated, err := ns.UpdateEntry(ctx, cluster.UpdateEntryRequest{

@@ -10,6 +10,7 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/gateway/internal/bucketconf"
+	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -84,7 +85,7 @@ func (c *call) ownBuckets() (all []cluster.OwnedBucket, next string, err error) 
 }
 
 // getUsage answers GetUsage, an operation of Ceph, with what the caller's buckets store. Its
-// parameters are those of ListBuckets. Buckets that the caller may not list have no sizes.
+// parameters are the same as in ListBuckets. Buckets that the caller may not list have no sizes.
 func (g *Gateway) getUsage(c *call) error {
 	all, next, err := c.ownBuckets()
 	if err != nil {
@@ -186,7 +187,7 @@ func (g *Gateway) createBucket(c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := committing(c.r.Context())
+	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	b := cluster.Bucket{
 		Name: c.bucket, ID: cluster.BucketID(cluster.RandomID()), Owner: c.who.user,
@@ -309,7 +310,7 @@ func (g *Gateway) getBucketVersioning(c *call) error {
 // deleteBucket answers DeleteBucket. When this gateway dies during the deletion, another one
 // finishes it (package intent).
 func (g *Gateway) deleteBucket(c *call) error {
-	ctx, cancel := committing(c.r.Context())
+	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	err := g.intents.DeleteBucket(ctx, *c.bkt, false)
 	g.buckets.forget(c.bucket)

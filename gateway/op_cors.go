@@ -95,10 +95,6 @@ func (g *Gateway) preflight(c *call) error {
 	return c.replyEmpty(http.StatusOK)
 }
 
-// crossOrigin sets headers that let pages of another origin read the reply, when the CORS
-// configuration of the bucket allows it. Errors get them too.
-func (c *call) crossOrigin() error { return c.crossOriginOf(c.bkt) }
-
 // crossOriginOfRefusal is crossOrigin for a request that failed before it had its bucket. Uploaders
 // must read that their URL has expired, to ask for a new one.
 //

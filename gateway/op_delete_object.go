@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -40,7 +41,7 @@ func (g *Gateway) deleteObject(c *call) error {
 		}
 	}
 	r.Notes = c.noteVersion(deletionEvent(&r), &r.LookupRequest)
-	ctx, cancel := committing(c.r.Context())
+	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	d, err := g.deleteEntry(ctx, r)
 	if r.Condition.IfMatch == "*" && errors.Is(err, s3.ErrNoSuchKey) && c.isDeleteMarker(r.LookupRequest) {

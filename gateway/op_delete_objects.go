@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
@@ -94,7 +95,7 @@ func (g *Gateway) deleteOne(c *call, o *s3.DeleteObject) s3.DeletedObject {
 		return fail(err)
 	}
 	r.Notes = c.noteVersion(deletionEvent(&r), &r.LookupRequest)
-	ctx, cancel := committing(c.r.Context())
+	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	d, err := g.deleteEntry(ctx, r)
 	if err != nil {

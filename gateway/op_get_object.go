@@ -154,8 +154,8 @@ func (g *Gateway) sendBytes(
 	return nil
 }
 
-// describePart sets the headers about parts and checksums. The checksum must be that of the bytes
-// in the reply, so only a whole object or a whole part has one.
+// describePart sets the headers about parts and checksums. The checksum must cover exactly the
+// bytes in the reply, so only a whole object or a whole part has one.
 func (c *call) describePart(e *cluster.Entry, want *asked) {
 	p := want.part
 	if p != nil && c.query.has("partNumber") {

@@ -138,7 +138,7 @@ func (g *Gateway) completeMultipartUpload(c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := committing(c.r.Context())
+	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	parts, etag, err := completedParts(&doc)
 	if err != nil {
@@ -276,7 +276,7 @@ func (g *Gateway) abortMultipartUpload(c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := committing(c.r.Context())
+	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	if err := c.checkUpload(ctx, ns, id); err != nil {
 		return err

@@ -50,13 +50,6 @@ func (c *call) passedRetention() ([]byte, error) {
 	return c.parseRetention(mode, until, strings.ToLower(s3.ReplicaRetainedHeader))
 }
 
-// asksLock reports whether the headers of the request set a retention or a legal hold.
-func (c *call) asksLock() bool {
-	h := c.r.Header
-	return h["X-Amz-Object-Lock-Mode"] != nil || h["X-Amz-Object-Lock-Retain-Until-Date"] != nil ||
-		h["X-Amz-Object-Lock-Legal-Hold"] != nil
-}
-
 // newLocks adds the retention and the legal hold of a new version to attrs. They come from the
 // headers of the request, or from the default of the bucket.
 func (c *call) newLocks(attrs []cluster.Attribute) ([]cluster.Attribute, error) {

@@ -54,7 +54,7 @@ func (g *Gateway) deleteOwnershipControls(c *call) error {
 }
 
 // getPublicAccessBlock answers GetPublicAccessBlock with the settings that the bucket stores. The
-// setting of the cluster is not part of them, like that of an account at Amazon.
+// setting of the cluster is not part of them, like the setting of an account at Amazon.
 func (g *Gateway) getPublicAccessBlock(c *call) error {
 	if attr(c.bkt.Attrs, cluster.AttrPublic) == nil {
 		return s3.ErrNoSuchPublicAccessBlock

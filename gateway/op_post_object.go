@@ -20,7 +20,7 @@ import (
 type postForm struct {
 	*s3.Form
 	policy *s3.PostPolicy // nil for an anonymous form
-	large  *bufio.Reader  // the file, if it has more than smallBodyBytes
+	large  *bufio.Reader  // the file, if it has more than content.SmallBytes
 }
 
 // openForm authenticates a form, and checks its fields against its policy. After that, the request

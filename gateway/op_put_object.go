@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"ostor/gateway/changes"
+	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/s3"
@@ -84,8 +85,8 @@ func (c *call) openContent() (*s3.Body, error) {
 	return body, c.computeChecksum(body)
 }
 
-// computeChecksum makes body compute the checksum to store: the one that the client sent, that of
-// x-amz-checksum-algorithm, or the default.
+// computeChecksum makes body compute the checksum to store: the one that the client sent, the one
+// named in x-amz-checksum-algorithm, or the default.
 func (c *call) computeChecksum(body *s3.Body) error {
 	if v := c.header("X-Amz-Checksum-Algorithm"); v != "" {
 		a, err := s3.ParseChecksumAlgorithm(v)
@@ -113,6 +114,12 @@ func (c *call) contentTarget(ns cluster.Keys, class uint8, how *objectkey.Key) c
 		}
 	}
 	return to
+}
+
+// randomETags reports whether the bucket of the request saves the MD5 of each body.
+func (c *call) randomETags() bool {
+	v := attr(c.bkt.Attrs, cluster.AttrTags)
+	return v != nil && bucketconf.RandomETags(v)
 }
 
 // storeBody stores a body durably, unless it is so small that the name server keeps it.

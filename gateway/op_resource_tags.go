@@ -11,7 +11,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// S3 Control (control.go) reads and changes single tags of a bucket. They are the same tags that
+// S3 Control (op_control.go) reads and changes single tags of a bucket. They are the same tags that
 // PutBucketTagging replaces as a whole.
 
 // Actions on the tags of a bucket.

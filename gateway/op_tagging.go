@@ -8,6 +8,7 @@ import (
 
 	"ostor/gateway/changes"
 	"ostor/gateway/internal/bucketconf"
+	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -15,21 +16,11 @@ import (
 
 // headerTags returns the encoded tags of x-amz-tagging, nil when there are none.
 func (c *call) headerTags() ([]byte, error) {
-	v := c.header("X-Amz-Tagging")
-	if v == "" {
-		return nil, nil
-	}
 	if len(c.r.Header["X-Amz-Tagging"]) > 1 {
 		return nil, invalidArgument("x-amz-tagging is given more than once.")
 	}
-	tags, err := s3.ParseTagging(v)
+	tags, err := s3.ParseTagging(c.header("X-Amz-Tagging"))
 	return bucketconf.EncodeTags(tags), err
-}
-
-// randomETags reports whether the bucket of the request saves the MD5 of each body.
-func (c *call) randomETags() bool {
-	v := attr(c.bkt.Attrs, cluster.AttrTags)
-	return v != nil && bucketconf.RandomETags(v)
 }
 
 // taggingHeader sets x-amz-tagging-count when the object has tags and the caller may read them.
@@ -78,7 +69,8 @@ func (c *call) versionRequest() (r cluster.LookupRequest, err error) {
 	return r, err
 }
 
-// updateEntry sets an attribute of the version that the request names. event is that of S3, or "".
+// updateEntry sets an attribute of the version that the request names. event is the name of the S3
+// event, or "".
 func (g *Gateway) updateEntry(c *call, event string, set cluster.Attribute) (cluster.Entry, error) {
 	r, err := c.versionRequest()
 	if err != nil {
@@ -91,7 +83,7 @@ func (g *Gateway) updateEntry(c *call, event string, set cluster.Attribute) (clu
 	if err != nil {
 		return cluster.Entry{}, err
 	}
-	ctx, cancel := committing(c.r.Context())
+	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	update := cluster.UpdateEntryRequest{LookupRequest: r, Set: []cluster.Attribute{set}}
 	if cond := c.conditionsOfWrite(); !cond.IsZero() { // change the version for which they hold

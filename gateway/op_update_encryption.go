@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/sse"
 	"ostor/internal/cluster"
@@ -56,7 +57,7 @@ func (g *Gateway) updateObjectEncryption(c *call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := committing(c.r.Context())
+	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	_, err = ns.UpdateEntry(ctx, cluster.UpdateEntryRequest{
 		LookupRequest: cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key, Version: e.Version},
@@ -68,7 +69,7 @@ func (g *Gateway) updateObjectEncryption(c *call) error {
 	return c.replyEmpty(http.StatusOK)
 }
 
-// askedKMSKey returns the key that the document names. The errors are those of Amazon.
+// askedKMSKey returns the key that the document names. It returns Amazon's errors.
 func (c *call) askedKMSKey() (*sse.KMSKey, error) {
 	var doc objectEncryption
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {

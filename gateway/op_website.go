@@ -49,19 +49,16 @@ const redirectHeader = "x-amz-website-redirect-location"
 
 const maxRedirectBytes = 2 << 10
 
-// redirectLocation returns the redirect that a write gives its object, or "".
-func (c *call) redirectLocation() (string, error) {
-	to := c.header("X-Amz-Website-Redirect-Location")
+// checkRedirectLocation checks the redirect that a write gives its object.
+func checkRedirectLocation(to string) error {
 	switch {
-	case to == "":
-		return "", nil
 	case !strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "http://") && !strings.HasPrefix(to, "https://"):
-		return "", s3.ErrInvalidRedirectLocation
+		return s3.ErrInvalidRedirectLocation
 	case len(to) > maxRedirectBytes:
-		return "", s3.ErrInvalidRedirectLocation.With(
+		return s3.ErrInvalidRedirectLocation.With(
 			"The length of website redirect location cannot exceed 2,048 characters.")
 	}
-	return to, nil
+	return nil
 }
 
 // redirectOf returns the redirect in the headers of an object, or "".
@@ -72,8 +69,8 @@ func redirectOf(headers []cluster.Header) string {
 	return ""
 }
 
-// copiedHeaders returns the headers of a copy that keeps those of its source. S3 does not copy the
-// redirect: the copy has the one of the request.
+// copiedHeaders returns the headers of a copy that keeps the metadata of its source. S3 does not
+// copy the redirect: the copy has the one of the request.
 func copiedHeaders(source, request []cluster.Header) []cluster.Header {
 	if redirectOf(source) != "" {
 		source = source[:len(source)-1]

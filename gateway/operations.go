@@ -8,7 +8,7 @@ import (
 
 // operation is one operation of the S3 API. Other code takes everything about it from here.
 type operation struct {
-	// name is that of the API reference. Metrics and logs show it.
+	// name is the name in the API reference. Metrics and logs show it.
 	name string
 	// request is the method and the form of the URL, for example "GET /bucket/key?tagging".
 	request string
@@ -51,7 +51,7 @@ const (
 var classNames = [classCount]string{"other", "get", "put", "list", "delete"}
 
 // recordUse says which bucket record an operation may start with. A cached record is up to
-// bucketTTL old. When it turns out to be that of a deleted bucket, the operation starts again, so
+// bucketTTL old. When it turns out to belong to a deleted bucket, the operation starts again, so
 // it must not have read a body that cannot be read again.
 type recordUse uint8
 
@@ -244,7 +244,7 @@ var operations = []operation{
 	{name: "DeleteBucketWebsite", request: "DELETE /bucket?website",
 		needs: only("s3:DeleteBucketWebsite"), handle: (*Gateway).deleteBucketWebsite},
 
-	// S3 Control: control.go.
+	// S3 Control: op_control.go.
 	{name: "ListTagsForResource", request: "GET /v20180820/tags/arn",
 		needs: only("s3:ListTagsForResource"), handle: (*Gateway).listTagsForResource},
 	{name: "TagResource", request: "POST /v20180820/tags/arn",
@@ -330,8 +330,8 @@ var operations = []operation{
 	{name: "SelectObjectContent", request: "POST /bucket/key?select"},
 }
 
-// String returns the name under which metrics and logs count the operation. A nil operation is that
-// of a request that was refused before its operation was known.
+// String returns the name under which metrics and logs count the operation. A nil operation stands
+// for a request that was refused before its operation was known.
 func (o *operation) String() string {
 	switch {
 	case o == nil:
@@ -341,9 +341,6 @@ func (o *operation) String() string {
 	}
 	return o.name
 }
-
-// isWebsite is also defined for a nil operation.
-func (o *operation) isWebsite() bool { return o != nil && o.auth == neverSigned }
 
 // hasTagsInBody is also defined for a nil operation, which tests of conditions use.
 func (o *operation) hasTagsInBody() bool { return o != nil && o.tagsInBody }

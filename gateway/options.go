@@ -88,10 +88,10 @@ type Options struct {
 type Limits struct {
 	// Requests is the number of requests that the gateway works on at the same time. More wait, and
 	// get 503 SlowDown when that takes too long: package fair. 0 means 1024. Forms have limits of
-	// their own: forms.go.
+	// their own: request_admit_forms.go.
 	Requests int
 	// Memory is what all requests together may need, in bytes. A user, or the anonymous readers of
-	// his buckets, get at most half. More requests get 503 SlowDown. Half as much is for
+	// their buckets, get at most half. More requests get 503 SlowDown. Half as much is for
 	// connections without a request. 0 means 1 GiB.
 	Memory int64
 }
@@ -107,7 +107,7 @@ type Accounts interface {
 	Lookup(ctx context.Context, accessKey string) (s3.Credential, error)
 	// Email returns the address of a user, or fault.NotFound.
 	Email(ctx context.Context, id cluster.UserID) (string, error)
-	// Limits returns the limits of a user, and those of buckets without limits of their own.
+	// Limits returns the limits of a user, and the default limits of their buckets.
 	Limits(ctx context.Context, id cluster.UserID) (account.Effective, error)
 	// Used notes that an access key was used.
 	Used(accessKey string)

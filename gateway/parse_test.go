@@ -66,7 +66,7 @@ func FuzzRequestLine(f *testing.F) {
 }
 
 // FuzzCopySource: every accepted x-amz-copy-source names a valid bucket and key, and conditions of
-// a policy see the same names (conditions.go).
+// a policy see the same names (request_authorize_keys.go).
 func FuzzCopySource(f *testing.F) {
 	f.Add("/box/a%2Fb%20c?versionId=null")
 	f.Add("box/../x")

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ostor/gateway/internal/content"
 	"ostor/internal/cluster"
 )
 
@@ -61,7 +62,7 @@ func (c *closing) Close() error {
 }
 
 // TestSlowClients: the gateway closes the connection of clients that send headers or a body, or
-// read a reply, too slowly. After that it has no request in progress. The clock is that of
+// read a reply, too slowly. After that it has no request in progress. The clock comes from
 // synctest, so hours take no time.
 func TestSlowClients(t *testing.T) {
 	t.Parallel()
@@ -118,7 +119,7 @@ func TestSlowClients(t *testing.T) {
 		},
 		{
 			name: "a body that nobody wants", method: "GET", target: "/box/large", body: strings.Repeat(" ", 2000),
-			send: 10, limit: 2*stall + commitTimeout,
+			send: 10, limit: 2*stall + content.CommitTimeout,
 		},
 		{name: "GetObject is not read", method: "GET", target: "/box/large", read: 10, limit: 2 * stall},
 		{

@@ -32,7 +32,7 @@ type part struct {
 
 // parts has authorisation, signatures, leases and the store.
 var parts = []part{
-	{[]string{"gateway/authorize.go", "gateway/auth.go"}, nil},
+	{[]string{"gateway/request_authorize.go", "gateway/request_authenticate.go"}, nil},
 	{[]string{"gateway/access", "gateway/acl", "gateway/policy"}, nil},
 	{[]string{"gateway/sigv4", "gateway/sigv2"}, nil},
 	{[]string{"gateway/s3/signature.go", "gateway/s3/chunked.go", "gateway/s3/form.go", "gateway/s3/postpolicy.go"},

@@ -187,7 +187,7 @@ func TestRandomRequests(t *testing.T) {
 		}
 		classes[got.status/100]++
 		if a.target == "/" && (a.method == "OPTIONS" || a.method == "HEAD") {
-			continue // a health check (gateway/router.go): its replies have no request id
+			continue // a health check (gateway/request_route.go): its replies have no request id
 		}
 		if problem := wellFormed(req.Method, got); problem != "" {
 			if t.Errorf("%s: %s: %d %v %.500s", what, problem, got.status, got.header, got.body); failures == 10 {

@@ -264,7 +264,7 @@ func (s *Store) storeStream(ctx context.Context, to Target, size int64, body io.
 	})
 }
 
-// storeOn calls store, which makes a new object on a server, under a guard. The errors are those of
+// storeOn calls store, which makes a new object on a server, under a guard. It fails like
 // storeStream.
 func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID,
 	store func(context.Context, cluster.ObjectServer, cluster.ObjectID) error) (cluster.Link, error) {

@@ -1,0 +1,61 @@
+package gateway
+
+import (
+	"net"
+	"slices"
+	"strings"
+
+	"ostor/gateway/proxies"
+	"ostor/internal/fault"
+)
+
+// Front is what clients have in front of a gateway: host names and proxies. A value never changes
+// once a gateway has it.
+type Front struct {
+	domains []domain // longest first
+	// customers says that other host names belong to websites (docs/administration.md).
+	customers bool
+	proxies   proxies.Trusted
+	URL       string // where clients reach S3 through the proxy; "" = not known
+}
+
+// domain is a host name. Buckets are virtual hosts below it.
+type domain struct {
+	name    string // lower case
+	website bool   // for browsers; the others are for the S3 API
+}
+
+// NewFront returns a Front. Buckets are virtual hosts below the domains, and websites below the
+// website domains. It returns fault.Invalid when one is not a host name, or is given for both.
+func NewFront(domains, websites []string, trusted proxies.Trusted) (*Front, error) {
+	f := &Front{customers: len(domains) > 0 && len(websites) > 0, proxies: trusted}
+	for i, d := range slices.Concat(domains, websites) {
+		name := strings.ToLower(strings.Trim(d, "."))
+		if name == "" || strings.ContainsAny(name, "/:@ ") {
+			return nil, fault.New(fault.Invalid, "gateway: %q is not a domain", d)
+		}
+		website := i >= len(domains)
+		if slices.Contains(f.domains, domain{name, !website}) {
+			return nil, fault.New(fault.Invalid, "gateway: %s cannot be for the S3 API and for websites", name)
+		}
+		f.domains = append(f.domains, domain{name, website})
+	}
+	slices.SortFunc(f.domains, func(a, b domain) int { return len(b.name) - len(a.name) })
+	return f, nil
+}
+
+// TakesPathStyle reports whether requests with this Host header name their bucket in the path.
+func (f *Front) TakesPathStyle(host string) bool {
+	bucket, website := f.hostedBucket(host)
+	return bucket == "" && !website
+}
+
+// hostName returns the name in a Host header. Names have no case, and may end with a dot or a port.
+func hostName(host string) string {
+	if h, _, err := net.SplitHostPort(host); err == nil {
+		host = h
+	}
+	return strings.ToLower(strings.TrimSuffix(host, "."))
+}
+
+func isAddress(host string) bool { return net.ParseIP(strings.Trim(host, "[]")) != nil }

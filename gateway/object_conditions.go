@@ -1,0 +1,85 @@
+package gateway
+
+import (
+	"strings"
+
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Name servers check one ETag when they write. The gateway checks the other conditions of HTTP
+// against the current object, and makes the write depend on the state that it has seen.
+
+// parseWriteCondition is writeCondition for a request with such headers.
+func (c *call) parseWriteCondition() (cluster.Condition, error) {
+	var cond cluster.Condition
+	match, none := c.r.Header["If-Match"], c.r.Header["If-None-Match"]
+	if len(match) > 1 || len(none) > 1 {
+		return cond, invalidRequest("A condition is given more than once.")
+	}
+	if len(match) == 1 {
+		if cond.IfMatch = s3.TrimETag(match[0]); cond.IfMatch == "" {
+			return cond, invalidArgument("If-Match is empty.")
+		}
+	}
+	if len(none) == 1 {
+		if cond.IfNoneMatch = s3.TrimETag(none[0]); cond.IfNoneMatch == "" {
+			return cond, invalidArgument("If-None-Match is empty.")
+		}
+	}
+	if cond.IfMatch != "" && cond.IfNoneMatch != "" {
+		return cond, notImplemented("If-Match together with If-None-Match in a write")
+	}
+	if cond.IfMatch != "" || !c.hasDateCondition() && !strings.ContainsAny(cond.IfNoneMatch, `",`) {
+		return cond, nil
+	}
+	switch etag, err := c.checkedETag(cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key}); {
+	case err != nil:
+		return cond, err
+	case etag == "":
+		return cluster.Condition{IfNoneMatch: "*"}, nil
+	default:
+		return cluster.Condition{IfMatch: etag}, nil
+	}
+}
+
+// conditionsOfWrite returns the conditions of a request that changes something. If-Modified-Since
+// is none (RFC 9110, 13.1.3): web applications send it with every request to get around caches.
+func (c *call) conditionsOfWrite() s3.Conditions {
+	all := s3.ParseConditions(c.r.Header)
+	cond := s3.Conditions{IfMatch: all.IfMatch, IfNoneMatch: all.IfNoneMatch}
+	if date := c.header("If-Unmodified-Since"); date != "" {
+		cond.IfUnmodifiedSince, _ = s3.ParseConditionTime(date) // checkHeader has refused other text
+	}
+	return cond
+}
+
+// hasDateCondition reports whether the request has an If-Unmodified-Since with a date.
+func (c *call) hasDateCondition() bool { return !c.conditionsOfWrite().IfUnmodifiedSince.IsZero() }
+
+// checkConditionsOfWrite returns ErrPreconditionFailed unless the conditions hold for a version.
+func (c *call) checkConditionsOfWrite(e *cluster.Entry) error {
+	cond := c.conditionsOfWrite()
+	if cond.EvaluateRead(e.ETag, e.Modified) != nil {
+		return s3.ErrPreconditionFailed
+	}
+	return nil
+}
+
+// checkedETag returns the ETag of an object for which the conditions hold, and "" if there is no
+// object. The request must have no If-Match.
+func (c *call) checkedETag(r cluster.LookupRequest) (string, error) {
+	ns, err := c.names()
+	if err != nil {
+		return "", err
+	}
+	e, err := ns.Lookup(c.r.Context(), r)
+	switch {
+	case fault.KindOf(err) == fault.NotFound, err == nil && e.DeleteMarker:
+		return "", nil
+	case err != nil:
+		return "", err
+	}
+	return e.ETag, c.checkConditionsOfWrite(&e)
+}

@@ -1,0 +1,392 @@
+package gateway
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/gateway/access"
+	"ostor/gateway/acl"
+	"ostor/gateway/internal/objectkey"
+	"ostor/gateway/replication"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/encodedword"
+	"ostor/internal/fault"
+)
+
+// An object has a few system headers, which are returned as they were sent, and user metadata.
+
+// systemHeaders are stored with an object, sorted by their stored name (API Reference, PutObject).
+var systemHeaders = []struct{ stored, canonical string }{
+	{"cache-control", "Cache-Control"},
+	{"content-disposition", "Content-Disposition"},
+	{"content-encoding", "Content-Encoding"},
+	{"content-language", "Content-Language"},
+	{"content-type", "Content-Type"},
+	{"expires", "Expires"},
+}
+
+const (
+	defaultContentType = "binary/octet-stream"
+	maxSystemHeader    = 2 << 10 // bytes of one value
+)
+
+func set(names ...string) map[string]bool {
+	m := make(map[string]bool, len(names))
+	for _, n := range names {
+		m[n] = true
+	}
+	return m
+}
+
+// metadata is everything that a write stores with its object besides the bytes.
+type metadata struct {
+	headers []cluster.Header    // sorted by name
+	user    []cluster.Header    // sorted by name
+	attrs   []cluster.Attribute // tags, ACL and locks; sorted by id
+	owner   cluster.UserID
+	class   uint8 // storage class
+
+	encryption *objectkey.Key
+}
+
+// entry returns an entry with the metadata, and without content.
+func (m *metadata) entry(key string) cluster.Entry {
+	return cluster.Entry{Key: key, Owner: m.owner, Headers: m.headers, UserMeta: m.user, Attrs: m.attrs,
+		StorageClass: m.class, Encrypted: m.encryption != nil}
+}
+
+// writeMetadata reads the metadata of a PutObject, copy or multipart upload. A feature is only
+// asked when the request or the bucket mentions it.
+func (c *call) writeMetadata() (metadata, error) {
+	h := c.r.Header
+	var m metadata
+	switch {
+	case c.query.has("versionId"):
+		return m, invalidArgument("This operation does not accept a version-id.")
+	case c.query.has("partNumber"): // a part without its uploadId would replace the object
+		return m, invalidArgument("partNumber needs an uploadId.")
+	}
+	var err error
+	if m.class, err = c.newClass(); err != nil {
+		return m, err
+	}
+	if m.user, err = c.userMetadata(); err != nil {
+		return m, err
+	}
+	redirect := c.header("X-Amz-Website-Redirect-Location")
+	if redirect != "" {
+		if err := checkRedirectLocation(redirect); err != nil {
+			return m, err
+		}
+	}
+	if c.header("X-Amz-Tagging") != "" {
+		tags, err := c.headerTags()
+		if err != nil {
+			return m, err
+		}
+		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrTags, tags)
+	}
+	owner, grants, err := c.newObject()
+	if err != nil {
+		return m, err
+	}
+	if c.asksLock() || attr(c.bkt.Attrs, cluster.AttrLock) != nil {
+		if m.attrs, err = c.newLocks(m.attrs); err != nil {
+			return m, err
+		}
+	}
+	if c.asksForSSE || attr(c.bkt.Attrs, cluster.AttrEncryption) != nil || c.g.settings.encryptAll() {
+		if m.encryption, err = c.newEncryption(); err != nil {
+			return m, err
+		}
+	}
+	if m.encryption != nil {
+		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrSSE, m.encryption.Encode())
+	}
+	if m.owner = owner; grants != nil {
+		m.attrs = cluster.SetAttribute(m.attrs, cluster.AttrACL, grants)
+	}
+	for i := range systemHeaders {
+		v := c.header(systemHeaders[i].canonical)
+		if systemHeaders[i].stored == "content-encoding" {
+			v = s3.ContentEncoding(h)
+		}
+		if v == "" {
+			continue
+		}
+		if len(v) > maxSystemHeader {
+			return m, s3.ErrMetadataTooLarge
+		}
+		if m.headers == nil {
+			m.headers = make([]cluster.Header, 0, 2)
+		}
+		m.headers = append(m.headers, cluster.Header{Name: systemHeaders[i].stored, Value: v})
+	}
+	if redirect != "" {
+		m.headers = append(m.headers, cluster.Header{Name: redirectHeader, Value: redirect})
+	}
+	return m, nil
+}
+
+// userMetadata returns the x-amz-meta-* headers without the prefix, in lower case, sorted by name.
+// Several values of one name are joined by commas, as in S3. Encoded words are decoded, except in
+// forms, whose fields are UTF-8.
+func (c *call) userMetadata() ([]cluster.Header, error) {
+	var fields []cluster.Header
+	size := 0
+	for name, values := range c.r.Header {
+		name, ok := strings.CutPrefix(name, "X-Amz-Meta-")
+		if !ok || name == "" {
+			continue
+		}
+		f := cluster.Header{Name: strings.ToLower(name), Value: strings.Join(values, ",")}
+		if c.form == nil {
+			f.Value = encodedword.Decode(f.Value)
+		}
+		size += len(f.Name) + len(f.Value)
+		fields = append(fields, f)
+	}
+	if size > s3.MaxMetadataBytes {
+		sizes := s3.Sizes("Size", int64(size), "MaxSizeAllowed", s3.MaxMetadataBytes)
+		return nil, s3.Explain(s3.ErrMetadataTooLarge, sizes...)
+	}
+	slices.SortFunc(fields, func(a, b cluster.Header) int { return strings.Compare(a.Name, b.Name) })
+	return fields, nil
+}
+
+// storageClasses are the names of the storage classes 0 to cluster.MaxStorageClass.
+var storageClasses [cluster.MaxStorageClass + 1]string = s3.StorageClasses
+
+// otherClasses are classes of Amazon S3 that no volume has. Backup tools ask for them.
+var otherClasses = []string{
+	"INTELLIGENT_TIERING", "GLACIER_IR", "GLACIER", "DEEP_ARCHIVE", "EXPRESS_ONEZONE", "OUTPOSTS", "SNOW",
+}
+
+// storageClass returns the name of a stored class.
+func storageClass(class uint8) string {
+	if int(class) < len(storageClasses) {
+		return storageClasses[class]
+	}
+	return storageClasses[cluster.StandardClass] // of a newer version of ostor
+}
+
+// newClass returns the storage class that the request wants for a new object.
+func (c *call) newClass() (uint8, error) {
+	name := c.header("X-Amz-Storage-Class")
+	if name == "" {
+		return cluster.StandardClass, nil
+	}
+	class := slices.Index(storageClasses[:], name)
+	if class >= 0 && c.g.topology.HasClass(uint8(class)) {
+		return uint8(class), nil
+	}
+	if c.g.settings.anyClass() && (class >= 0 || slices.Contains(otherClasses, name)) {
+		return cluster.StandardClass, nil
+	}
+	return 0, s3.ErrInvalidStorageClass
+}
+
+// newObject returns the owner of an object that the request creates, and its ACL as an attribute
+// value, nil for the private ACL. An object of an anonymous caller belongs to the bucket's owner.
+// Otherwise nobody could change it.
+func (c *call) newObject() (owner cluster.UserID, value []byte, err error) {
+	if c.who.service != nil {
+		return c.who.service.newObject(c)
+	}
+	if c.isReplica() && c.r.Header[s3.ReplicaOwnerHeader] != nil {
+		return c.bkt.Owner, nil, nil
+	}
+	ownership := c.settings.Ownership
+	owner = c.who.user
+	if c.who.anonymous || ownership == access.BucketOwnerEnforced || c.isImport() {
+		owner = c.bkt.Owner
+	}
+	if !c.hasACLHeader() {
+		return owner, nil, nil
+	}
+	grants, err := c.headerACL(func(name string) (acl.ACL, error) {
+		return acl.CannedObject(name, uint64(owner), uint64(c.bkt.Owner))
+	})
+	if err != nil {
+		return 0, nil, err
+	}
+	canned := c.header("X-Amz-Acl")
+	forBucketOwner := canned == "bucket-owner-full-control"
+	switch {
+	case ownership == access.BucketOwnerEnforced:
+		// An upload may say that the bucket's owner gets full control, because they always do.
+		// The owner's own "private" says the same. A replica or an import loses its ACL.
+		onlyOwner := grants.IsPrivate(uint64(owner)) && (canned == "" || c.who.user == owner)
+		if forBucketOwner || onlyOwner || c.hasOriginal() {
+			return owner, nil, nil
+		}
+		return 0, nil, s3.ErrAccessControlListNotSupported
+	case ownership == access.BucketOwnerPreferred && forBucketOwner:
+		return c.bkt.Owner, nil, nil
+	case c.settings.Block.Has(access.BlockPublicACLs) && grants.Public():
+		return 0, nil, s3.ErrAccessDenied
+	}
+	return owner, encodeACL(grants, owner), nil
+}
+
+// hasACLHeader reports whether a header of the request sets an ACL.
+func (c *call) hasACLHeader() bool {
+	h := c.r.Header
+	if len(h["X-Amz-Acl"]) > 0 {
+		return true
+	}
+	for i := range grantHeaders {
+		if len(h[grantHeaders[i].name]) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// asksLock reports whether the headers of the request set a retention or a legal hold.
+func (c *call) asksLock() bool {
+	h := c.r.Header
+	return h["X-Amz-Object-Lock-Mode"] != nil || h["X-Amz-Object-Lock-Retain-Until-Date"] != nil ||
+		h["X-Amz-Object-Lock-Legal-Hold"] != nil
+}
+
+// objectHeaders sets the reply headers that describe an object, for GET, HEAD, and 304.
+func (c *call) objectHeaders(e *cluster.Entry) {
+	h := c.w.Header()
+	c.set("ETag", s3.QuoteETag(e.ETag))
+	c.set("Last-Modified", lastModified(e.Modified))
+	h["Accept-Ranges"] = acceptRanges
+	typed := false
+	for i := range e.Headers {
+		s := &e.Headers[i]
+		if s.Name == "content-type" {
+			typed = true
+		}
+		c.set(canonicalSystemHeader(s.Name), s.Value)
+	}
+	if !typed {
+		h["Content-Type"] = octetStream
+	}
+	for i := range e.UserMeta {
+		c.set("x-amz-meta-"+e.UserMeta[i].Name, encodedword.Encode(e.UserMeta[i].Value))
+	}
+	if e.StorageClass != cluster.StandardClass { // as Amazon S3 does
+		c.set("x-amz-storage-class", storageClass(e.StorageClass))
+	}
+	if s := replication.StatusOf(attr(e.Attrs, cluster.AttrReplica)); s != 0 {
+		c.set("x-amz-replication-status", s.String())
+	}
+	c.versionHeader(e)
+}
+
+// Values that many replies share. They are not modified.
+var (
+	acceptRanges = []string{"bytes"}
+	octetStream  = []string{defaultContentType}
+)
+
+func canonicalSystemHeader(stored string) string {
+	for i := range systemHeaders {
+		if systemHeaders[i].stored == stored {
+			return systemHeaders[i].canonical
+		}
+	}
+	return stored
+}
+
+// versionHeader sets x-amz-version-id. Replies have it only in buckets that have or had versioning.
+func (c *call) versionHeader(e *cluster.Entry) {
+	if c.bkt.Versioning != cluster.Unversioned {
+		c.set("x-amz-version-id", versionID(e))
+	}
+}
+
+// checksumHeaders sets the reply headers for a checksum.
+func (c *call) checksumHeaders(sum cluster.Checksum, parts int) {
+	if sum.Algorithm == cluster.ChecksumNone || len(sum.Value) == 0 {
+		return
+	}
+	s := shownChecksum(sum)
+	c.set(s.Algorithm.Header(), s.Text(parts))
+	c.set("x-amz-checksum-type", s.Type())
+}
+
+// shownChecksum is the inverse of content.ChecksumOf.
+func shownChecksum(c cluster.Checksum) s3.Checksum {
+	return s3.Checksum{Algorithm: s3.ChecksumAlgorithm(c.Algorithm), Composite: c.Composite, Value: c.Value}
+}
+
+// encryptionHeaders says in the reply how an object is encrypted.
+func (c *call) encryptionHeaders(key *objectkey.Key) {
+	if key != nil {
+		c.g.keys.Describe(key, c.set)
+	}
+}
+
+// writtenVersion sets x-amz-version-id and x-amz-expiration in the reply of a write. S3 leaves out
+// the id of a null version, also while versioning is suspended.
+func (c *call) writtenVersion(e *cluster.Entry) {
+	if attr(c.bkt.Attrs, cluster.AttrLifecycle) != nil {
+		c.expirationHeader(e)
+	}
+	if !e.Null {
+		c.versionHeader(e)
+	}
+}
+
+// versionID returns the id of a version as clients see it.
+func versionID(e *cluster.Entry) string {
+	if e.Null {
+		return nullVersion
+	}
+	if from, imported := cluster.ImportOf(e.Attrs); imported {
+		return from.ID
+	}
+	return e.Version.String()
+}
+
+const nullVersion = "null"
+
+// parseVersion reads a versionId parameter into r.
+func parseVersion(v string, r *cluster.LookupRequest) error {
+	switch v {
+	case "":
+		return badArgument("versionId", v, "Version id cannot be the empty string")
+	case nullVersion:
+		r.Null = true
+		return nil
+	}
+	id, err := cluster.ParseVersionID(v)
+	switch {
+	case err == nil && id.Generation != 0:
+		r.Version = id
+	case err == nil && !id.IsZero(): // clients know imported versions by other ids: nameserver/version_import.go
+		r.Version = cluster.NoVersion
+	case err != nil && isForeignVersion(v):
+		r.Version, r.Imported = cluster.NoVersion, v
+	default:
+		return badArgument("versionId", v, "Invalid version id specified")
+	}
+	return nil
+}
+
+// lastModified formats a time for HTTP headers.
+func lastModified(t time.Time) string {
+	var b [len(http.TimeFormat)]byte
+	return string(t.UTC().AppendFormat(b[:0], http.TimeFormat))
+}
+
+// missingKey replaces fault.NotFound by NoSuchKey, or by NoSuchVersion when the request names a
+// version.
+func missingKey(err error, version bool) error {
+	if fault.KindOf(err) != fault.NotFound {
+		return err
+	}
+	if version {
+		return s3.ErrNoSuchVersion
+	}
+	return s3.ErrNoSuchKey
+}

@@ -1,0 +1,208 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"ostor/gateway/acl"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// sharesBucket reports whether the headers of a CreateBucket ask for another ACL than private. Only
+// then does Amazon ask for s3:PutBucketAcl.
+func (c *call) sharesBucket() bool {
+	return c.hasACLHeader() && c.header("X-Amz-Acl") != "private" // headerACL refuses grants besides it
+}
+
+// givenACL returns the ACL in the headers or the body of a PutBucketAcl or PutObjectAcl. owner is
+// the owner of the bucket or object. canned makes the ACL that a canned name stands for.
+func (c *call) givenACL(owner cluster.UserID, canned func(name string) (acl.ACL, error)) (acl.ACL, error) {
+	grants, err := c.headerACL(canned)
+	if err != nil {
+		return nil, err
+	}
+	body, err := c.wholeBody(maxSmallXML)
+	switch {
+	case err != nil:
+		return nil, err
+	case c.hasACLHeader() && len(body) > 0:
+		return nil, s3.ErrUnexpectedContent
+	case c.hasACLHeader():
+		return grants, nil
+	case len(body) == 0:
+		return nil, s3.ErrMissingSecurityHeader.With(
+			"Your request was missing a required header: x-amz-acl, a grant header, or a document.")
+	}
+	doc, err := s3.ParseACL(body)
+	if err != nil {
+		return nil, err
+	}
+	if doc.OwnerID != "" && doc.OwnerID != owner.String() {
+		return nil, s3.ErrAccessDenied
+	}
+	if len(doc.Grants) > acl.MaxGrants {
+		return nil, aclError(acl.ErrTooMany)
+	}
+	return c.grantsOf(doc.Grants, s3.ErrMalformedACL)
+}
+
+// grantsOf returns the grants in a document. It returns malformed when a permission is unknown.
+func (c *call) grantsOf(given []s3.GivenGrant, malformed error) (acl.ACL, error) {
+	grants := make(acl.ACL, 0, len(given))
+	for i := range given {
+		g := &given[i]
+		p, err := acl.ParsePermission(g.Permission)
+		if err != nil {
+			return nil, malformed
+		}
+		grantee, err := c.g.grantee(c.r.Context(), acl.Named{ID: g.ID, Email: g.Email, URI: g.URI})
+		if err != nil {
+			return nil, err
+		}
+		grants = append(grants, acl.Grant{Grantee: grantee, Permission: p})
+	}
+	return grants, nil
+}
+
+// headerACL returns the ACL in the headers of the request, nil when they have none. canned makes
+// the ACL that a canned name stands for.
+func (c *call) headerACL(canned func(name string) (acl.ACL, error)) (acl.ACL, error) {
+	h := c.r.Header
+	var grants acl.ACL
+	for i := range grantHeaders {
+		values := h[grantHeaders[i].name]
+		if len(values) > 1 {
+			return nil, invalidArgument("A grant header is given more than once.")
+		}
+		for _, v := range values {
+			named, err := acl.ParseHeader(v)
+			if err != nil {
+				return nil, aclError(err)
+			}
+			for _, n := range named {
+				g, err := c.g.grantee(c.r.Context(), n)
+				if err != nil {
+					return nil, err
+				}
+				grants = append(grants, acl.Grant{Grantee: g, Permission: grantHeaders[i].p})
+			}
+		}
+	}
+	name := h["X-Amz-Acl"]
+	switch {
+	case len(name) > 1:
+		return nil, invalidArgument("x-amz-acl is given more than once.")
+	case len(name) == 1 && grants != nil:
+		return nil, invalidRequest("Specifying both Canned ACLs and Header Grants is not allowed")
+	case len(grants) > acl.MaxGrants:
+		return nil, aclError(acl.ErrTooMany)
+	case len(name) == 0:
+		return grants, nil
+	case name[0] == "aws-exec-read":
+		return nil, notImplemented("The canned ACL aws-exec-read")
+	}
+	grants, err := canned(name[0])
+	if errors.Is(err, acl.ErrCanned) {
+		return nil, badArgument("x-amz-acl", name[0], "Unknown canned ACL")
+	}
+	return grants, aclError(err)
+}
+
+// grantee finds the user or group that a request names by id, e-mail address or URI.
+func (g *Gateway) grantee(ctx context.Context, n acl.Named) (acl.Grantee, error) {
+	var (
+		id  cluster.UserID
+		err error
+	)
+	switch {
+	case n.ID != "":
+		var known bool
+		if id, known, err = g.knownUser(ctx, n.ID); err == nil && !known {
+			err = invalidArgument("Invalid id")
+		}
+	case n.Email != "":
+		id, err = g.userByEmail(ctx, n.Email)
+	default:
+		kind, err := acl.ParseGroup(n.URI)
+		return acl.Grantee{Kind: kind}, aclError(err)
+	}
+	if err != nil {
+		return acl.Grantee{}, err
+	}
+	u, err := g.accounts.Describe(ctx, id)
+	switch {
+	case err != nil:
+		return acl.Grantee{}, err
+	case u.Owner == 0:
+		return acl.Grantee{Kind: acl.User, User: uint64(id)}, nil
+	case n.ID == "": // strangers must not learn that a member has this address
+		return acl.Grantee{}, s3.ErrUnresolvableGrantByEmailAddress
+	}
+	return acl.Grantee{}, invalidArgument("ACLs cannot name a member. Use a bucket policy.") // as at Amazon
+}
+
+// aclError returns the S3 error for an error of package acl.
+func aclError(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, acl.ErrGroup):
+		return invalidArgument("Invalid group uri")
+	case errors.Is(err, acl.ErrTooMany):
+		return s3.ErrMalformedACL.With("An access control list has at most 100 grants.")
+	}
+	return invalidArgument("A grant is not of the form id=..., emailAddress=... or uri=...")
+}
+
+// objectACL returns the stored ACL of an object, nil for the private ACL. When it is damaged,
+// objectACL returns fault.Corrupt and an ACL that grants nothing.
+func objectACL(e *cluster.Entry) (acl.ACL, error) {
+	v := attr(e.Attrs, cluster.AttrACL)
+	if v == nil {
+		return nil, nil
+	}
+	grants, err := acl.Decode(v)
+	if err != nil {
+		return acl.ACL{}, fault.Wrap(fault.Corrupt, err, "the ACL of an object")
+	}
+	return grants, nil
+}
+
+// encodeACL returns the attribute value of an ACL, nil for the private ACL.
+func encodeACL(grants acl.ACL, owner cluster.UserID) []byte {
+	if grants.IsPrivate(uint64(owner)) {
+		return nil
+	}
+	return grants.Encode()
+}
+
+// replyACL sends an ACL, of which nil is the private one. Groups come first, then users, each in
+// the order in which they were given. S3 promises no order, but tools that compare ACLs expect this
+// one.
+func (c *call) replyACL(owner cluster.UserID, grants acl.ACL) error {
+	if grants == nil {
+		grants = acl.Private(uint64(owner))
+	}
+	doc := s3.ACL{Owner: c.shownUser(owner), Grants: c.shownGrants(grants)}
+	return c.replyXMLStatus(http.StatusOK, doc.Write)
+}
+
+// shownGrants returns grants as replies show them.
+func (c *call) shownGrants(grants acl.ACL) []s3.Grant {
+	out := make([]s3.Grant, 0, len(grants))
+	for _, g := range grants {
+		if g.Grantee.Kind != acl.User {
+			out = append(out, s3.Grant{URI: g.Grantee.Kind.URI(), Permission: g.Permission.String()})
+		}
+	}
+	for _, g := range grants {
+		if g.Grantee.Kind == acl.User {
+			user := c.shownUser(cluster.UserID(g.Grantee.User))
+			out = append(out, s3.Grant{Owner: user, Permission: g.Permission.String()})
+		}
+	}
+	return out
+}

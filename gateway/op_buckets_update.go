@@ -1,0 +1,99 @@
+package gateway
+
+import (
+	"context"
+
+	"ostor/gateway/internal/content"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// updateTries bounds how often a change of a bucket record starts over because another gateway
+// changed the record at the same time.
+const updateTries = 16
+
+// bucketLocks serialises the changes of one bucket record in this gateway. Without it, many clients
+// that set an ACL at the same time would make each other start over until some fail. Buckets with
+// ids that are equal modulo 64 share a lock. A lock is held during the calls to the name server,
+// for at most content.CommitTimeout.
+type bucketLocks [64]chan struct{}
+
+func newBucketLocks() (l bucketLocks) {
+	for i := range l {
+		l[i] = make(chan struct{}, 1)
+	}
+	return l
+}
+
+// lock locks a bucket. It waits for at most content.CommitTimeout. The caller must call unlock.
+func (l *bucketLocks) lock(ctx context.Context, id cluster.BucketID) (unlock func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, content.CommitTimeout)
+	defer cancel()
+	lock := l[uint64(id)%uint64(len(l))]
+	select {
+	case lock <- struct{}{}:
+		return func() { <-lock }, nil
+	case <-ctx.Done():
+		return nil, fault.Wrap(fault.Unavailable, ctx.Err(), "waiting for other changes of bucket %s", id)
+	}
+}
+
+// updateBucket changes the record of the request's bucket. change gets a copy of the newest record,
+// again for each attempt, and may return an error. It must replace attributes and not modify their
+// values (see cluster.SetAttribute). When updateBucket returns, this gateway's cache has the new
+// record. Other gateways see it within bucketTTL.
+//
+// It refuses callers whose key may have been revoked, because the change would last. If the bucket
+// got another owner since the request was authorised, the request must be sent again.
+func (g *Gateway) updateBucket(c *call, change func(b *cluster.Bucket) error) error {
+	if err := c.requireFresh(); err != nil {
+		return err
+	}
+	ns, err := g.topology.NameServerOfBucket(c.bucket)
+	if err != nil {
+		return err
+	}
+	unlock, err := g.bucketLocks.lock(c.r.Context(), c.bkt.ID)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	ctx, cancel := content.Committing(c.r.Context())
+	defer cancel()
+	b := *c.bkt
+	for try := 1; ; try++ {
+		if err := change(&b); err != nil {
+			return err
+		}
+		now := g.clock()
+		updated, err := ns.UpdateBucket(ctx, b)
+		if err == nil {
+			g.buckets.put(&updated, now)
+			c.bkt = &updated
+			return nil
+		}
+		if fault.KindOf(err) != fault.Stale {
+			return err
+		}
+		if try == updateTries {
+			return fault.Wrap(fault.Exists, err, "bucket %s is being changed by others", c.bucket) // OperationAborted
+		}
+		if b, err = g.sameBucket(ctx, ns, c); err != nil {
+			return err
+		}
+	}
+}
+
+// sameBucket reads the record of the request's bucket again. It returns fault.NoBucket when the
+// name now belongs to another bucket.
+func (g *Gateway) sameBucket(ctx context.Context, ns cluster.NameServer, c *call) (cluster.Bucket, error) {
+	b, err := ns.GetBucket(ctx, c.bucket)
+	if err == nil && b.ID != c.bkt.ID {
+		err = fault.New(fault.NoBucket, "bucket %s was deleted", c.bucket)
+	}
+	if err == nil && b.Owner != c.bkt.Owner {
+		err = s3.ErrOperationAborted
+	}
+	return b, err
+}

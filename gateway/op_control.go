@@ -1,0 +1,107 @@
+package gateway
+
+import (
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"ostor/gateway/s3"
+)
+
+// The endpoint also serves S3 Control, Amazon's API for accounts, as far as it is about the
+// tags of buckets (op_resource_tags.go). Its requests are signed like S3 requests.
+//
+// Amazon gives this API host names of its own. Here its paths are also the paths of a bucket named
+// v20180820, or of keys in a virtual host. The header x-amz-account-id tells them apart: S3 Control
+// requires it, S3 does not have it, and the signature covers it.
+//
+// Clients put the account id in front of the host name too. Neither that label nor the value of the
+// header selects anything: the ARN names the bucket, and the signature names the caller.
+
+const (
+	controlPrefix = "/v20180820/"
+	controlTags   = controlPrefix + "tags/" // an ARN follows
+)
+
+// controlRequest has what the URL of such a request says besides the bucket.
+type controlRequest struct {
+	tagKeys []string // of UntagResource
+}
+
+// otherControl stands for all calls of S3 Control that have no row in operations.
+var otherControl = &operation{name: "S3Control", record: noRecord, number: numberNotImplemented}
+
+// The errors of this API.
+var (
+	errNoSuchResource = &s3.Error{Code: "NoSuchResource", Status: http.StatusNotFound,
+		Message: "The specified resource doesn't exist."}
+	errOtherControl = s3.ErrNotImplemented.With(
+		"Of S3 Control, ostor has only TagResource, UntagResource and ListTagsForResource, for buckets.")
+)
+
+// findControl is findOperation for S3 Control.
+func (c *call) findControl() (err error) {
+	c.address = address{control: &controlRequest{}}
+	if arn, ok := strings.CutPrefix(c.r.URL.Path, controlTags); ok {
+		if c.bucket, err = bucketOfResource(arn); err != nil {
+			return err
+		}
+	}
+	var rest []string // tagKeys is the only parameter that may be repeated
+	for part := range strings.SplitSeq(c.r.URL.RawQuery, "&") {
+		escaped, ok := strings.CutPrefix(part, "tagKeys=")
+		if !ok {
+			rest = append(rest, part)
+			continue
+		}
+		key, err := url.QueryUnescape(escaped)
+		if err != nil {
+			return s3.ErrInvalidURI
+		}
+		c.control.tagKeys = append(c.control.tagKeys, key)
+	}
+	if c.query, err = parseQuery(strings.Join(rest, "&")); err != nil {
+		return err
+	}
+	if c.query.has("tagKeys") { // the signature would cover a key that the handler does not see
+		return badArgument("tagKeys", c.query.get("tagKeys"), "Write tagKeys=KEY, without escapes in the name.")
+	}
+	c.op, err = routes.find(c.r, c.address, c.query)
+	return err
+}
+
+// bucketOfResource returns the bucket that an ARN names, or "" for another kind of resource.
+func bucketOfResource(arn string) (string, error) {
+	f := strings.SplitN(arn, ":", 6) // arn, partition, service, region, account, resource
+	if len(f) != 6 || f[0] != "arn" || !strings.HasPrefix(f[1], "aws") || f[5] == "" {
+		return "", s3.ErrInvalidURI.With("The resource must be an ARN, such as arn:aws:s3:::BUCKET.")
+	}
+	if f[2] != "s3" || f[3] != "" || f[4] != "" || strings.Contains(f[5], "/") {
+		return "", nil
+	}
+	return f[5], nil
+}
+
+// notAuthorized is AccessDenied in Amazon's words. Terraform looks for them, and then uses
+// GetBucketTagging and PutBucketTagging, which the caller's policies may allow.
+func (c *call) notAuthorized(action string) *s3.Error {
+	return s3.ErrAccessDenied.With("User: " + c.who.arn() + " is not authorized to perform: " + action +
+		" on resource: arn:aws:s3:::" + c.bucket)
+}
+
+// failControl sends an error of this API.
+func (c *call) failControl(e *s3.Error, err error) {
+	switch {
+	case errors.Is(e, s3.ErrNoSuchBucket):
+		e = errNoSuchResource
+	case errors.Is(e, s3.ErrNotImplemented) && c.op == otherControl:
+		e = errOtherControl
+	case e == s3.ErrAccessDenied && c.sig != nil && c.bkt != nil:
+		e = c.notAuthorized(c.op.needs.Name)
+	}
+	c.failure = e.Code
+	doc := s3.ErrorReply{Code: e.Code, Message: e.Message, Details: s3.DetailsOf(err), RequestID: c.id,
+		HostID: c.g.ids.host}
+	_ = c.replyXMLStatus(e.Status, doc.WriteControl)
+}

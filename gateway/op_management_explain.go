@@ -1,0 +1,163 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"ostor/gateway/access"
+	"ostor/gateway/admin"
+	"ostor/gateway/policy"
+	"ostor/gateway/s3"
+	"ostor/internal/fault"
+)
+
+// explain says whether a request would be allowed, and which rule decides. It makes the decision as
+// for a real request.
+func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explanation, error) {
+	action, versioned, err := actionNamed(q.Action)
+	if err != nil {
+		return admin.Explanation{}, err
+	}
+	name := strings.TrimPrefix(q.Resource, "arn:aws:s3:::")
+	bucket, key, _ := strings.Cut(name, "/")
+	c := &call{g: g, address: address{bucket: bucket, key: key}, assumed: q.Conditions}
+	c.r = (&http.Request{Method: http.MethodGet, URL: &url.URL{}, Header: http.Header{}}).WithContext(ctx)
+	if q.User == 0 {
+		c.who.anonymous = true
+	} else {
+		cred, err := g.accounts.Identity(ctx, q.User)
+		if errors.Is(err, s3.ErrInvalidAccessKeyID) {
+			return admin.Explanation{Rule: "UserDisabled",
+				Reason: "the user does not exist, or the user or their owner is disabled"}, nil
+		}
+		if err != nil {
+			return admin.Explanation{}, err
+		}
+		c.sig = &s3.Signature{Version: 4, Credential: cred, Time: g.clock()}
+		c.who = principalOf(&cred)
+	}
+	if action.Name == policy.ListBuckets || action.Name == newBucket.Name {
+		return c.explainAccount(action)
+	}
+	if c.bkt, err = g.freshBucket(ctx, bucket); err != nil {
+		if fault.KindOf(err) == fault.NoBucket {
+			err = fault.New(fault.NotFound, "there is no bucket %q", bucket)
+		}
+		return admin.Explanation{}, err
+	}
+	if c.settings, err = g.settingsOf(c.bkt); err != nil {
+		return admin.Explanation{}, err
+	}
+	t := c.target()
+	t.versioned = versioned
+	d, err := c.decide(&t, action)
+	if err != nil {
+		return admin.Explanation{}, err
+	}
+	if action.OwnerAlways && d.Effect == access.Allowed && c.who.user != c.bkt.Owner {
+		return admin.Explanation{Rule: string(access.OwnerManagesPolicy),
+			Reason: "only the owner of a bucket can manage its policy"}, nil
+	}
+	r := c.accessRequest(&t, action)
+	r.Condition = (&conditions{target: t, c: c, writes: action == writeObject}).values
+	switch d.Effect {
+	case access.AskUpload:
+		return admin.Explanation{Rule: string(d.Rule), Reason: "only the user that started the upload may do it"}, nil
+	case access.AskObject:
+		if key == "" {
+			return admin.Explanation{}, fault.New(fault.Invalid, "%s is done to an object: name one, as in %s/KEY",
+				action.Name, bucket)
+		}
+		e := (&conditions{target: t, c: c}).lookup()
+		if e.Key == "" {
+			return admin.Explanation{}, fault.New(fault.NotFound, "there is no object %q in bucket %s", key, bucket)
+		}
+		list, err := objectACL(e)
+		if err != nil {
+			return admin.Explanation{}, err
+		}
+		d = access.DecideObject(r.Caller, c.settings, action.ObjectACL,
+			&access.Object{Owner: e.Owner, ACL: list, Written: begunAt(e)})
+	}
+	return admin.Explanation{Allowed: d.Effect == access.Allowed, Rule: string(d.Rule), Reason: reasonFor(&r, d)}, nil
+}
+
+// explainAccount explains ListAllMyBuckets and CreateBucket, which need no existing bucket.
+func (c *call) explainAccount(a access.Action) (admin.Explanation, error) {
+	switch err := c.authorizeAccount(a); {
+	case c.who.anonymous:
+		return admin.Explanation{Rule: string(access.ImplicitDeny), Reason: "anonymous requests have no buckets"}, nil
+	case err == nil:
+		return admin.Explanation{Allowed: true, Rule: string(access.BucketOwner),
+			Reason: "every user may list and create their own buckets"}, nil
+	case errors.Is(err, s3.ErrAccessDenied):
+		return admin.Explanation{Rule: string(access.IdentityDenies),
+			Reason: "the policies of the user do not allow it"}, nil
+	default:
+		return admin.Explanation{}, err
+	}
+}
+
+// reasons has a sentence for each rule that needs no details.
+var reasons = map[access.Rule]string{
+	access.OwnerManagesPolicy: "an owner can always manage the policy of their bucket",
+	access.EmptyACL:           "the ACL of the bucket is empty",
+	access.BucketOwner:        "the bucket belongs to the user or to their owner",
+	access.BucketACL:          "the ACL of the bucket allows it",
+	access.ObjectOwner:        "the object belongs to the user or to their owner",
+	access.ObjectACL:          "the ACL of the object allows it",
+	access.ImplicitDeny:       "neither the policy of the bucket nor an ACL allows it",
+}
+
+// reasonFor returns a sentence about a decision.
+func reasonFor(r *access.Request, d access.Decision) string {
+	q := r.PolicyRequest()
+	own := ""
+	if r.Caller.Identity != nil {
+		decision, why := r.AskIdentity()
+		switch {
+		case why.Policy == nil && why.Layer != nil:
+			own = "no policy of " + why.Layer.Of + " allows it"
+		case why.Policy != nil:
+			verb := " allows it"
+			if decision == policy.Deny {
+				verb = " denies it"
+			}
+			own = why.Policy.Policy.Which(&q, decision) + " in the policy of " + why.Policy.Name + verb
+		}
+	}
+	text := reasons[d.Rule]
+	switch d.Rule {
+	case access.IdentityDenies:
+		return own
+	case access.PolicyDenies:
+		text = r.Settings.Policy.Which(&q, policy.Deny) + " in the policy of the bucket denies it"
+	case access.PolicyAllows:
+		text = r.Settings.Policy.Which(&q, policy.Allow) + " in the policy of the bucket allows it"
+	}
+	if own != "" && d.Effect == access.Allowed {
+		text += ", and " + own
+	}
+	return text
+}
+
+// actionNamed returns the action with a name in policies, and whether it is about a version.
+func actionNamed(name string) (a access.Action, versioned bool, err error) {
+	for i := range operations {
+		if a := operations[i].needs; a.Name != "" && strings.EqualFold(a.Name, name) {
+			return a, false, nil
+		} else if a.VersionName != "" && strings.EqualFold(a.VersionName, name) {
+			return a, true, nil
+		}
+	}
+	if strings.EqualFold(name, bypassGovernance.Name) {
+		return bypassGovernance, false, nil
+	}
+	return a, false, fault.New(fault.Invalid, "%q is no action of S3, such as s3:GetObject", name)
+}
+
+// Management returns the manager of the volume, nil when there is no management API.
+func (g *Gateway) Management() *admin.Manager { return g.manager }

@@ -1,0 +1,144 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"strconv"
+	"strings"
+
+	"ostor/gateway/internal/content"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+)
+
+// completeChecksum computes the checksum of a multipart object from those stored with its parts. It
+// compares the result with the checksum, type and size that the client sent. When a part does not
+// exist, it returns no checksum and no error, because the name server decides about that.
+func (c *call) completeChecksum(
+	ctx context.Context, ns cluster.Keys, u *cluster.Upload, parts []cluster.CompletePart, given s3.Checksum,
+) (cluster.Checksum, error) {
+	algorithm, composite := s3.ChecksumAlgorithm(u.Template.Checksum.Algorithm), u.Template.Checksum.Composite
+	kind := strings.ToUpper(c.header("X-Amz-Checksum-Type"))
+	if kind != "" && kind != shownChecksum(u.Template.Checksum).Type() {
+		return cluster.Checksum{}, invalidRequest("The upload was created using the " +
+			shownChecksum(u.Template.Checksum).Type() +
+			" checksum mode. The complete request must use the same checksum mode.")
+	}
+	if given.Algorithm != s3.ChecksumNone && algorithm != s3.ChecksumNone && given.Algorithm != algorithm {
+		return cluster.Checksum{}, invalidRequest("The upload was created using a " + algorithm.String() +
+			" checksum, and the complete request has a " + given.Algorithm.String() + " checksum.")
+	}
+	if algorithm == s3.ChecksumNone && given.Algorithm > s3.ChecksumSHA256 {
+		// Amazon accepts only the older algorithms here.
+		return cluster.Checksum{}, invalidRequest("Checksum Type mismatch occurred, expected checksum Type: null, " +
+			"actual checksum Type: " + strings.ToLower(given.Algorithm.String()))
+	}
+	sums, ofParts, err := c.recordedChecksums(ctx, ns, u, parts)
+	if err != nil || len(sums) < len(parts) {
+		return cluster.Checksum{}, err
+	}
+	if sizeWanted := c.header("X-Amz-Mp-Object-Size"); sizeWanted != "" {
+		var size int64
+		for i := range sums {
+			size += sums[i].Size
+		}
+		if want, err := strconv.ParseInt(sizeWanted, 10, 64); err != nil || want != size {
+			return cluster.Checksum{}, invalidRequest(
+				"The provided x-amz-mp-object-size header value does not match what was computed.")
+		}
+	}
+	if algorithm == s3.ChecksumNone {
+		// The upload has no algorithm. Use the algorithm of the parts, which is CRC64NVME unless
+		// the client sent other checksums with them. A checksum of another algorithm can't be
+		// verified, and is ignored, as at Amazon.
+		if given.Algorithm != ofParts {
+			given = s3.Checksum{}
+		}
+		if given.Algorithm == s3.ChecksumNone && !ofParts.FullObject() {
+			return cluster.Checksum{}, nil
+		}
+		algorithm, composite = ofParts, given.Composite || !ofParts.FullObject()
+	}
+	sum, err := s3.CombineChecksums(algorithm, composite, sums)
+	if err != nil {
+		return cluster.Checksum{}, err
+	}
+	if given.Value != nil && !bytes.Equal(given.Value, sum.Value) {
+		return cluster.Checksum{}, s3.ErrBadDigest.With(
+			"The " + algorithm.String() + " you specified did not match the calculated checksum.")
+	}
+	return content.ChecksumOf(sum), nil
+}
+
+// takeChecksum removes the x-amz-checksum-* header from a CompleteMultipartUpload and returns its
+// value. It is about the whole object there, but code that reads the body would apply it to the
+// body.
+func (c *call) takeChecksum() (s3.Checksum, error) {
+	var given s3.Checksum
+	h := maps.Clone(c.r.Header)
+	c.r.Header = h
+	for name, v := range h {
+		if !strings.HasPrefix(name, "X-Amz-Checksum-") {
+			continue
+		}
+		a, ok := s3.ChecksumOfHeader(strings.ToLower(name))
+		if !ok {
+			continue
+		}
+		if given.Algorithm != s3.ChecksumNone || len(v) != 1 {
+			return given, invalidRequest("Expecting a single x-amz-checksum- header.")
+		}
+		var err error
+		if given, _, err = s3.ParseChecksum(a, v[0]); err != nil {
+			return given, err
+		}
+		delete(h, name)
+	}
+	return given, nil
+}
+
+// recordedChecksums returns size and checksum of the given parts, in their order, from the name
+// server, and the algorithm if all parts have the same. It returns fewer parts when one does not
+// exist, and InvalidPart when the client sent a checksum with a part that differs from the stored
+// one.
+func (c *call) recordedChecksums(
+	ctx context.Context, ns cluster.Keys, u *cluster.Upload, parts []cluster.CompletePart,
+) (sums []s3.PartChecksum, same s3.ChecksumAlgorithm, err error) {
+	sums = make([]s3.PartChecksum, 0, len(parts))
+	after := parts[0].Number - 1
+	for more := true; more && len(sums) < len(parts); {
+		var page []cluster.Part
+		page, more, err = ns.ListParts(ctx, c.bkt.ID, c.key, u.ID, after, 0)
+		if err != nil {
+			return nil, s3.ChecksumNone, err
+		}
+		for i := range page {
+			p := &page[i]
+			after = p.Number
+			if len(sums) == len(parts) || p.Number < parts[len(sums)].Number {
+				continue // the client left this part out
+			}
+			want := &parts[len(sums)]
+			if p.Number > want.Number {
+				return nil, s3.ChecksumNone, nil
+			}
+			if want.Checksum.Algorithm != cluster.ChecksumNone &&
+				(want.Checksum.Algorithm != p.Checksum.Algorithm ||
+					!bytes.Equal(want.Checksum.Value, p.Checksum.Value)) {
+				return nil, s3.ChecksumNone, s3.ErrInvalidPart
+			}
+			switch a := s3.ChecksumAlgorithm(p.Checksum.Algorithm); {
+			case len(sums) == 0:
+				same = a
+			case same != a:
+				same = s3.ChecksumNone
+			}
+			sums = append(sums, s3.PartChecksum{Value: p.Checksum.Value, Size: p.Size})
+		}
+		if len(page) == 0 {
+			break
+		}
+	}
+	return sums, same, nil
+}

@@ -1,0 +1,105 @@
+package gateway
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"ostor/gateway/internal/throttle"
+	"ostor/internal/cluster"
+)
+
+// policyLog writes changes of bucket policies to the audit log. Customers make them. So it limits
+// how much they add to the log, and how many of them wait for it beside administrators.
+type policyLog struct {
+	places chan struct{}
+
+	mu   sync.Mutex
+	left map[cluster.UserID]allowance
+}
+
+// allowance is how many changes a user may still make.
+type allowance struct {
+	changes float64
+	at      time.Time
+}
+
+const (
+	policyPlaces  = 4
+	policyBurst   = 5000 // changes that a user can make at once
+	policyRate    = 1    // changes a second after that
+	policyWait    = time.Second
+	maxPolicy     = 2 << 10 // bytes of a policy; of longer ones the log has the hash
+	maxAllowances = 100_000
+)
+
+func newPolicyLog() policyLog {
+	return policyLog{places: make(chan struct{}, policyPlaces), left: map[cluster.UserID]allowance{}}
+}
+
+// take counts a change. It returns how long the user must wait, 0 if they may go on.
+func (l *policyLog) take(user cluster.UserID, now time.Time) (wait time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	a, known := l.left[user]
+	if !known {
+		if len(l.left) >= maxAllowances {
+			clear(l.left)
+		}
+		a = allowance{policyBurst, now}
+	}
+	a.changes = min(policyBurst, a.changes+now.Sub(a.at).Seconds()*policyRate)
+	a.at = now
+	if a.changes < 1 {
+		return time.Duration((1 - a.changes) / policyRate * float64(time.Second))
+	}
+	a.changes--
+	l.left[user] = a
+	return 0
+}
+
+// change makes a change of the policy in c.bkt between two lines of the audit log.
+func (l *policyLog) change(c *call, do func() error) error {
+	if c.g.manager == nil || c.g.manager.Audit == nil {
+		return do()
+	}
+	of := throttle.Subject{User: c.who.user}
+	if wait := l.take(c.who.user, c.g.clock()); wait > 0 {
+		return c.slowDown(of, wait)
+	}
+	timer := time.NewTimer(policyWait)
+	defer timer.Stop()
+	select {
+	case l.places <- struct{}{}:
+		defer func() { <-l.places }()
+	case <-timer.C:
+		return c.slowDown(of, policyWait)
+	case <-c.r.Context().Done():
+		return c.r.Context().Err()
+	}
+	e := c.auditEntry()
+	e.Via, e.Action, e.Subject = "s3", c.op.name, c.bucket
+	end, err := c.g.manager.Audit.Begin(c.r.Context(), e)
+	if err != nil {
+		return err
+	}
+	before := loggedPolicy(c.bkt)
+	err = do()
+	end(before, loggedPolicy(c.bkt), err)
+	return err
+}
+
+// loggedPolicy returns the policy of a bucket as the audit log has it, nil without one.
+func loggedPolicy(b *cluster.Bucket) any {
+	doc := attr(b.Attrs, cluster.AttrPolicy)
+	if doc == nil {
+		return nil
+	}
+	if len(doc) <= maxPolicy {
+		return json.RawMessage(doc)
+	}
+	sum := sha256.Sum256(doc)
+	return map[string]any{"sha256": hex.EncodeToString(sum[:]), "bytes": len(doc)}
+}

@@ -1,0 +1,160 @@
+package gateway
+
+import (
+	"crypto/md5"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"ostor/gateway/internal/content"
+	"ostor/gateway/s3"
+	"ostor/internal/fault"
+)
+
+func formField(name, value string) string {
+	return "--b\r\nContent-Disposition: form-data; name=" + name + "\r\n\r\n" + value + "\r\n"
+}
+
+// formSite has the bucket box, in which everybody may write.
+func formSite(t *testing.T) *site {
+	s := newSite(t, 1)
+	s.want(200, "", ask{method: "PUT", target: "/box", header: []string{"x-amz-acl: public-read-write"}})
+	return s
+}
+
+// postForm sends a form that claims a length, or none if that is -1.
+func (s *site) postForm(body io.Reader, length int) answer {
+	r := httptest.NewRequest(http.MethodPost, "/box", body)
+	r.Header.Set("Content-Type", "multipart/form-data; boundary=b")
+	if r.ContentLength = int64(length); length < 0 {
+		r.TransferEncoding = []string{"chunked"}
+	}
+	w := httptest.NewRecorder()
+	s.gateway.ServeHTTP(w, r)
+	return answer{w.Code, w.Header(), w.Body.String()}
+}
+
+// wantStored checks how many objects the object servers have, and that none has a guard.
+func (s *site) wantStored(name string, objects int) {
+	s.t.Helper()
+	s.cluster.mu.Lock()
+	defer s.cluster.mu.Unlock()
+	if len(s.cluster.bytes) != objects || len(s.cluster.guards) != 0 {
+		s.t.Errorf("%s: %d objects and %d guards are left", name, len(s.cluster.bytes), len(s.cluster.guards))
+	}
+}
+
+// numberedFile returns a text in which no piece is like another one.
+func numberedFile(size int) string {
+	var b strings.Builder
+	for b.Len() < size {
+		fmt.Fprintf(&b, "\r\n--bx%57d", b.Len())
+	}
+	return b.String()[:size-1] + "."
+}
+
+func TestFormsOfEverySize(t *testing.T) {
+	t.Parallel()
+	s := formSite(t)
+	const encrypted = "x-amz-server-side-encryption"
+	usual := []string{"--b--\r\n"}
+	all := []string{"--b--\r\n", "--b--", "--b--\n", "--b--\r\nepilogue", formField("submit", "Upload") + "--b--\r\n"}
+	for _, tc := range []struct {
+		size int
+		ends []string
+	}{
+		{1000, all}, {content.SmallBytes, all[1:2]}, {content.SmallBytes + 1, all[:2]}, {content.SmallBytes + 4, all},
+		{8*content.SmallBytes + 20, usual}, // without a length it fills more than one segment
+	} {
+		file := numberedFile(tc.size)
+		sum := md5.Sum([]byte(file))
+		fields := formField("key", "k") + formField("acl", "public-read") +
+			formField("Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
+		for _, end := range tc.ends {
+			for _, more := range []string{"", formField(encrypted, "AES256")} {
+				form := fields + more + formField("file", file) + end
+				for _, length := range []int{len(form), -1} {
+					name := fmt.Sprintf("%d bytes, end %q, length %d, encrypted %v", tc.size, end, length, more != "")
+					got := s.postForm(strings.NewReader(form), length)
+					etag := got.header["ETag"] //nolint:staticcheck // the gateway spells it so
+					if got.status != 204 || more == "" && etag[0] != fmt.Sprintf(`"%x"`, sum) {
+						t.Fatalf("%s: %+v", name, got)
+					}
+					if read := s.do(ask{method: "GET", target: "/box/k", key: "-"}); read.body != file {
+						t.Fatalf("%s: read %d other bytes, status %d", name, len(read.body), read.status)
+					}
+					s.wantStored(name, 1)
+				}
+			}
+		}
+	}
+	if s.cluster.dropped == 0 {
+		t.Error("no form needed segments")
+	}
+	before := s.cluster.dropped
+	form := formField("key", "k") + formField("file", numberedFile(2*content.SmallBytes)) + usual[0]
+	if got := s.postForm(strings.NewReader(form), len(form)); got.status != 204 || s.cluster.dropped != before {
+		t.Errorf("a form that ends as usual was stored more than once: %+v", got)
+	}
+}
+
+func TestBadFormsStoreNothing(t *testing.T) {
+	t.Parallel()
+	s := formSite(t)
+	otherMD5 := formField("Content-MD5", "rL0Y20xC+Fzt72VPzMSk2A==")
+	for _, size := range []int{1000, 2 * content.SmallBytes} {
+		start := formField("key", "k") + formField("file", numberedFile(size))
+		form := start + formField("submit", "Upload") + "--b--\r\n"
+		check := func(name, code string, body io.Reader, length int) {
+			t.Helper()
+			name = fmt.Sprintf("%s, %d bytes, length %d", name, size, length)
+			if got := s.postForm(body, length); got.code() != code {
+				t.Errorf("%s: got %d %s, want %s", name, got.status, got.code(), code)
+			}
+			s.wantStored(name, 0)
+		}
+		for _, at := range []int{len(start) / 2, len(start) - 2, len(start) + 3, len(start) + 20, len(form) - 1} {
+			for _, length := range []int{len(form), -1} {
+				check(fmt.Sprint("broken after ", at), "IncompleteBody",
+					io.MultiReader(strings.NewReader(form[:at]), iotest.ErrReader(io.ErrUnexpectedEOF)), length)
+			}
+		}
+		for _, tc := range []struct{ name, code, form string }{
+			{"no end", "MalformedPOSTRequest", start},
+			{"half a boundary", "MalformedPOSTRequest", start + "--b-"},
+			{"long end", "MalformedPOSTRequest", form + strings.Repeat("x", s3.MaxFormEnd)},
+			{"digest", "BadDigest", otherMD5 + form},
+			{"digest, no CRLF", "BadDigest", otherMD5 + start + "--b--"},
+			{"digest, usual end", "BadDigest", otherMD5 + start + "--b--\r\n"},
+		} {
+			check(tc.name, tc.code, strings.NewReader(tc.form), len(tc.form))
+			check(tc.name, tc.code, strings.NewReader(tc.form), -1)
+		}
+	}
+
+	// The second attempt of a request must not take the rest of the file for the file.
+	form := formField("key", "k") + formField("file", numberedFile(2*content.SmallBytes)) + "--b--"
+	s.cluster.onCreate = func() error { s.cluster.onCreate = nil; return fault.NoBucket }
+	if got := s.postForm(strings.NewReader(form), len(form)); got.status != 503 {
+		t.Errorf("a second attempt: %+v", got)
+	}
+	s.wantStored("a second attempt", 0)
+	s.want(404, "NoSuchKey", ask{method: "GET", target: "/box/k"})
+}
+
+// TestRefusedFormEndsConnection: only then does the connection linger, so that a browser that still
+// sends the file can read the reason.
+func TestRefusedFormEndsConnection(t *testing.T) {
+	t.Parallel()
+	form := formField("key", "k") + formField("x-amz-storage-class", "WRONG") +
+		formField("file", numberedFile(4*content.SmallBytes)) + "--b--\r\n"
+	got := formSite(t).postForm(strings.NewReader(form), len(form))
+	if got.code() != "InvalidStorageClass" || got.header.Get("Connection") != "close" {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -1,0 +1,56 @@
+package gateway
+
+import (
+	"testing"
+
+	"ostor/gateway/proxies"
+)
+
+// TestHosts: a Host header selects a bucket, a website, or neither.
+func TestHosts(t *testing.T) {
+	t.Parallel()
+	front := func(domains, websites []string) *Front {
+		f, err := NewFront(domains, websites, proxies.Trusted{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return f
+	}
+	s3, web := []string{"s3.example.com"}, []string{"web.s3.example.com", "pages.example.com"}
+	both := front(s3, web)
+	for _, tc := range []struct {
+		front   *Front
+		host    string
+		bucket  string
+		website bool
+	}{
+		{both, "s3.example.com:9000", "", false},
+		{both, "a.b.S3.example.com.", "a.b", false},
+		{both, "a.b.web.s3.example.com:80", "a.b", true},
+		{both, "web.s3.example.com", "", true},
+		{both, "box.pages.example.com", "box", true},
+		{both, "www.customer.test", "www.customer.test", true},
+		{both, "127.0.0.1:9000", "", false},
+		{both, "[::ffff:192.0.2.1]", "", false},
+		{both, "localhost", "", false},
+		{both, "host1:9000", "", false},
+		{both, "", "", false},
+		// Without a domain for the S3 API, nobody knows whether a name belongs to the endpoint.
+		{front(nil, web), "www.customer.test", "", false},
+		{front(nil, web), "box.pages.example.com", "box", true},
+		{front(s3, nil), "www.customer.test", "", false},
+	} {
+		if bucket, website := tc.front.hostedBucket(tc.host); bucket != tc.bucket || website != tc.website {
+			t.Errorf("%q: got %q, %t", tc.host, bucket, website)
+		}
+	}
+	for _, websites := range [][]string{s3, {"a/b"}, {""}} {
+		if _, err := NewFront(s3, websites, proxies.Trusted{}); err == nil {
+			t.Errorf("%q is accepted", websites)
+		}
+	}
+	if own := front(nil, web); !own.isOwn("any.example.com") || both.isOwn("any.example.com") ||
+		both.isOwn(web[1]) || !both.isOwn(s3[0]) {
+		t.Error("isOwn is wrong")
+	}
+}

@@ -1,0 +1,281 @@
+package gateway
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"ostor/gateway/access"
+	"ostor/gateway/account"
+	"ostor/gateway/internal/conn"
+	"ostor/gateway/internal/throttle"
+	"ostor/gateway/limits"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/fair"
+)
+
+// This step decides when a request runs, and whether it may: it waits in the fair queue, first for
+// its address and then for its user, and counts against rate limits and quotas.
+
+// admission decides when a request runs.
+type admission struct {
+	queue    *fair.Queue
+	inFlight atomic.Int64 // requests that have had a turn in queue
+	forms    conn.Forms   // forms whose sender is not known yet
+}
+
+// enter waits for the turn of the request. All that is known is which address it comes from. So a
+// stranger only delays others at the same address. It returns s3.ErrSlowDown when too many requests
+// wait.
+func (c *call) enter() error {
+	if err := c.takeTurn(fair.Sender{Client: conn.NetworkOf(c.r.RemoteAddr)}, fair.Reads); err != nil {
+		return err
+	}
+	c.g.admission.inFlight.Add(1)
+	c.g.metrics.inFlight.Inc()
+	c.counted = true
+	return nil
+}
+
+// enterAsUser waits again, now for the turn of the user who sent the request.
+func (c *call) enterAsUser() error {
+	kind := fair.Reads
+	if c.op.class == classPut || c.op.class == classDelete && c.key != "" { // DeleteObjects needs the processor
+		kind = fair.Writes
+	}
+	s := c.sender()
+	c.req = *c.r.WithContext(fair.WithUser(c.r.Context(), s.Number())) // for the name servers
+	return c.takeTurn(s, kind)
+}
+
+func (c *call) takeTurn(s fair.Sender, k fair.Kind) error {
+	return c.slowWhenBusy(c.place.Enter(c.r.Context(), c.g.admission.queue, s, k))
+}
+
+// sender says whose request it is. Anonymous requests count for the owner of the bucket, but not
+// together with the owner's requests.
+func (c *call) sender() fair.Sender {
+	s := fair.Sender{User: uint64(c.who.user), Member: uint64(c.who.member), Client: conn.NetworkOf(c.r.RemoteAddr)}
+	if c.bkt != nil {
+		s.Bucket = uint64(c.bkt.ID)
+		if s.User == 0 {
+			s.Public = uint64(c.bkt.Owner)
+		}
+	}
+	return s
+}
+
+// Memory that a request needs beside its own share.
+const (
+	streamBytes = 256 << 10 // a large object on its way, seen with hundreds of slow clients
+	parsed      = 2         // a document and what is read from it take so many times its size
+)
+
+// reserveMemory counts memory that the request needs. It returns s3.ErrSlowDown when there is not
+// enough for this user.
+func (c *call) reserveMemory(bytes int64) error { return c.slowWhenBusy(c.place.Reserve(bytes)) }
+
+func (c *call) slowWhenBusy(err error) error {
+	if errors.Is(err, fair.ErrBusy) {
+		c.g.metrics.shed.Inc()
+		return s3.ErrSlowDown
+	}
+	return err
+}
+
+// leave gives the place in the queue back.
+func (c *call) leave() {
+	c.place.Leave()
+	if c.counted {
+		c.counted = false
+		c.g.admission.inFlight.Add(-1)
+		c.g.metrics.inFlight.Dec()
+	}
+}
+
+// The rest of this file says which limits apply to a request, and turns refusals into errors of
+// S3. Package throttle keeps the counts.
+
+// limitRates returns s3.ErrSlowDown when the caller or the bucket has used up its limit. It also
+// prepares the limits of bandwidth.
+//
+// If limits cannot be read, there are none: nobody should be refused because of a server that the
+// request does not need.
+func (c *call) limitRates() error {
+	if c.who.service != nil { // a slow transfer would delay the others
+		return nil
+	}
+	if !c.who.anonymous {
+		if l, err := c.limitsOf(c.who.user); err == nil {
+			if err := c.limitTo(&l.User, throttle.Subject{User: c.who.user}); err != nil {
+				return err
+			}
+		}
+	}
+	if c.bkt == nil || c.decision.Effect != access.Allowed {
+		return nil // limitBucket follows when the object, the upload or the keys in the body have decided
+	}
+	return c.limitBucket()
+}
+
+// limitBucket applies the limits of the bucket, once for each request. Only requests that are
+// allowed count: otherwise strangers could use up the limits.
+func (c *call) limitBucket() error {
+	c.bucketLimit.once.Do(func() {
+		var defaults limits.Limits
+		if l, err := c.limitsOf(c.bkt.Owner); err == nil {
+			defaults = l.Bucket
+		}
+		own := c.settings.Limits.Values(&defaults)
+		c.bucketLimit.err = c.limitTo(&own, throttle.Subject{Bucket: c.bkt.ID})
+	})
+	return c.bucketLimit.err
+}
+
+// limitsOf returns the limits of a user. It remembers the last answer.
+func (c *call) limitsOf(user cluster.UserID) (account.Effective, error) {
+	if c.limitsUser == user && user != 0 {
+		return c.userLimits, nil
+	}
+	l, err := c.g.accounts.Limits(c.r.Context(), user)
+	if err == nil {
+		c.limitsUser, c.userLimits = user, l
+	}
+	return l, err
+}
+
+// limitTo applies the limits of a user or a bucket.
+func (c *call) limitTo(l *limits.Values, of throttle.Subject) error {
+	if l.Operations == (limits.Operations{}) && l.Bandwidth == (limits.Bandwidth{}) {
+		return nil
+	}
+	if rate, kind := kindOf(&l.Operations, c.op.class); rate > 0 {
+		if wait := c.g.throttle.Request(c.r.Context(), of, kind, rate); wait > 0 {
+			return c.slowDown(of, wait)
+		}
+	}
+	// Only the bytes of objects are limited. Small replies would wait for large transfers.
+	transfer := throttle.Transfer{Of: of, Client: &c.body}
+	var paces *throttle.Paces
+	switch c.op.class {
+	case classGet:
+		transfer.Direction, transfer.Rate, paces = throttle.Out, l.Out, &c.w.paces
+	case classPut:
+		transfer.Direction, transfer.Rate, paces = throttle.In, l.In, &c.body.Paces
+	}
+	if transfer.Rate == 0 {
+		return nil
+	}
+	pace, wait := c.g.throttle.Begin(c.r.Context(), transfer)
+	if wait > 0 {
+		return c.slowDown(of, wait)
+	}
+	*paces = append(*paces, pace)
+	return nil
+}
+
+// kindOf returns the limit that applies to a request, and its name.
+func kindOf(r *limits.Operations, c class) (float64, string) {
+	own := [classCount]float64{classGet: r.Get, classPut: r.Put, classList: r.List, classDelete: r.Delete}[c]
+	if own > 0 {
+		return own, classNames[c]
+	}
+	return r.Default, "default"
+}
+
+// slowDown returns s3.ErrSlowDown and tells the client when to try again.
+func (c *call) slowDown(of throttle.Subject, wait time.Duration) error {
+	c.limited = true
+	c.errorHeader("Retry-After", strconv.FormatFloat(math.Ceil(wait.Seconds()), 'f', 0, 64))
+	return s3.ErrSlowDown.With("The limit of this " + of.Kind() +
+		" for requests or bandwidth is reached. Try again later.")
+}
+
+// endTransfers ends the transfers with a limited bandwidth that limitTo has begun.
+func (c *call) endTransfers() {
+	if len(c.w.paces)+len(c.body.Paces) > 0 {
+		c.w.paces.End()
+		c.body.Paces.End()
+	}
+}
+
+// reserve returns s3.ErrQuotaExceeded when the bucket of the request, or its owner, may not store
+// so much more. Otherwise the bytes and objects count as used until the end of the request. A
+// second call of the same request changes nothing.
+func (c *call) reserve(bytes, objects int64) error {
+	if len(c.reserved) > 0 {
+		return nil
+	}
+	effective, err := c.limitsOf(c.bkt.Owner)
+	if err != nil {
+		return err
+	}
+	add := limits.Quota{Bytes: bytes, Objects: objects}
+	for _, q := range [...]struct {
+		of    throttle.Subject
+		quota limits.Quota
+	}{
+		{throttle.Subject{Bucket: c.bkt.ID}, c.settings.Limits.Values(&effective.Bucket).Quota},
+		{throttle.Subject{User: c.bkt.Owner}, effective.User.Quota},
+	} {
+		if q.quota == (limits.Quota{}) {
+			continue
+		}
+		held, used, ok := c.g.throttle.Reserve(c.r.Context(), q.of, q.quota, add)
+		if !ok && add.Objects > 0 && !throttle.Exceeds(used, limits.Quota{Bytes: add.Bytes}, q.quota) && c.replaces() {
+			// Only the number of objects is at its limit, and it stays the same.
+			add.Objects = 0
+			held, used, ok = c.g.throttle.Reserve(c.r.Context(), q.of, q.quota, add)
+		}
+		if !ok {
+			return c.quotaExceeded(q.of.Kind(), q.quota, used, add)
+		}
+		c.reserved = append(c.reserved, held)
+	}
+	return nil
+}
+
+// replaces reports whether the request replaces an object, so that the number of objects stays.
+func (c *call) replaces() bool {
+	if c.bkt.Versioning != cluster.Unversioned || c.op.name == "CreateMultipartUpload" {
+		return false
+	}
+	names, err := c.names()
+	if err != nil {
+		return false
+	}
+	_, err = names.Lookup(c.r.Context(), cluster.LookupRequest{Bucket: c.bkt.ID, Key: c.key})
+	return err == nil
+}
+
+// quotaExceeded returns an error with the figures. Only the owner of the bucket may know them.
+func (c *call) quotaExceeded(what string, quota, used, add limits.Quota) error {
+	if c.who.user != c.bkt.Owner {
+		return s3.ErrQuotaExceeded.With("The owner of this bucket may not store more.")
+	}
+	text := "This " + what + " may store"
+	if quota.Bytes > 0 && used.Bytes+add.Bytes > quota.Bytes {
+		text += fmt.Sprintf(" %d bytes. It stores %d, and the request would add %d.",
+			quota.Bytes, used.Bytes, add.Bytes)
+	} else {
+		text += fmt.Sprintf(" %d objects, and has %d.", quota.Objects, used.Objects)
+	}
+	return s3.ErrQuotaExceeded.With(text)
+}
+
+// cancelReservations takes back what a request has reserved, so that it can reserve another size.
+func (c *call) cancelReservations() {
+	c.g.throttle.Release(c.reserved, false)
+	c.reserved = nil
+}
+
+// freeQuotas ends the reservations of a request.
+func (c *call) freeQuotas() {
+	if len(c.reserved) > 0 {
+		c.g.throttle.Release(c.reserved, c.failure == "" && c.outcome == 0 && !c.cut)
+	}
+}

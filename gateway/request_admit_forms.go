@@ -1,0 +1,34 @@
+package gateway
+
+import (
+	"ostor/gateway/internal/content"
+	"ostor/gateway/s3"
+)
+
+// The fields of a form hold its signature, so the sender is only known when all fields have
+// arrived. Until then the request may come from anybody. So it does not count as one that is being
+// answered (Limits.Requests). Reading the fields has its own limits: s3.OpenForm reads at most
+// 20 KB, and conn.Forms bounds the time and the number of such forms.
+
+// readForm reads the fields of a form. It returns s3.ErrSlowDown when the form was cut off to make
+// room for another one.
+func (c *call) readForm() error {
+	return c.queueForm(func() error {
+		form, err := s3.OpenForm(c.header("Content-Type"), c.r.ContentLength, c.r.Body, content.SmallBytes)
+		c.form = &postForm{Form: form}
+		return err
+	})
+}
+
+// queueForm calls read, which reads fields, in the queue of forms.
+func (c *call) queueForm(read func() error) error {
+	cut, err := c.g.admission.forms.Read(c.w.ResponseWriter, read)
+	if err != nil && cut {
+		c.g.metrics.shed.Inc()
+		return s3.ErrSlowDown
+	}
+	if err == nil {
+		c.body.Progress.Begin(c.w.ResponseWriter) // the rest of the body gets its own time
+	}
+	return err
+}

@@ -1,0 +1,122 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fair"
+)
+
+// TestSlowClientsDelayNobody: many more clients than requests may run send a body or read a reply
+// slowly. Others are answered at once.
+func TestSlowClientsDelayNobody(t *testing.T) {
+	t.Parallel()
+	const running, slow = 4, 30
+	for name, request := range map[string]string{
+		"uploads":       "PUT /box/k HTTP/1.1\r\nHost: h\r\nContent-Length: 1000\r\n\r\nstart",
+		"large uploads": "PUT /box/k HTTP/1.1\r\nHost: h\r\nContent-Length: 1000000\r\n\r\nstart",
+		"downloads":     "GET /public/large HTTP/1.1\r\nHost: h\r\n\r\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				g, l, server := slowSite(t, 1<<20)
+				publish(g)
+				g.admission.queue = fair.New(running, 1<<30)
+				conns := make([]net.Conn, slow)
+				for i := range conns {
+					conns[i], _ = l.dial()
+					if _, err := io.WriteString(conns[i], request); err != nil {
+						t.Fatal(err)
+					}
+					synctest.Wait()
+				}
+				if n := g.admission.inFlight.Load(); n != slow {
+					t.Errorf("%d slow requests are being answered, want %d", n, slow)
+				}
+				begun := time.Now()
+				client, _ := l.dial()
+				for range 3 {
+					if status := askOver(t, client, "GET /box?max-keys=1 HTTP/1.1\r\nHost: h\r\n\r\n"); status != 200 {
+						t.Errorf("a listing got %d", status)
+					}
+				}
+				if waited := time.Since(begun); waited != 0 {
+					t.Errorf("others waited %v", waited)
+				}
+				for _, conn := range append(conns, client) {
+					_ = conn.Close()
+				}
+				if err := server.Shutdown(context.Background()); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
+
+// publish adds a bucket whose large object everybody may read.
+func publish(g *Gateway) {
+	c := g.topology.(*fakeCluster)
+	policy := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject",
+		"Resource":"arn:aws:s3:::public/*"}]}`
+	c.buckets["public"] = cluster.Bucket{Name: "public", ID: 8, Owner: 1, Epoch: 1,
+		Attrs: []cluster.Attribute{{ID: cluster.AttrPolicy, Value: []byte(policy)}}}
+	c.names[0].entries[8] = c.names[0].entries[7]
+}
+
+// TestSender: requests count for the user who signed them, and anonymous ones for the owner of the
+// bucket. Behind a trusted proxy, RemoteAddr is the client's address: TestBehindProxy.
+func TestSender(t *testing.T) {
+	t.Parallel()
+	addr := netip.MustParseAddr
+	box := &cluster.Bucket{ID: 7, Owner: 1}
+	for _, tc := range []struct {
+		who    principal
+		bkt    *cluster.Bucket
+		remote string
+		want   fair.Sender
+	}{
+		{principal{user: 2}, nil, "192.0.2.1:80", fair.Sender{User: 2, Client: addr("192.0.2.1")}},
+		{principal{user: 2, member: 5}, box, "192.0.2.1:80",
+			fair.Sender{User: 2, Member: 5, Bucket: 7, Client: addr("192.0.2.1")}},
+		{principal{anonymous: true}, box, "[2001:db8:1:2:3:4:5:6]:80",
+			fair.Sender{Public: 1, Bucket: 7, Client: addr("2001:db8:1:2::")}},
+		{principal{anonymous: true}, nil, "", fair.Sender{}},
+	} {
+		c := &call{who: tc.who, bkt: tc.bkt, r: &http.Request{RemoteAddr: tc.remote}}
+		if got := c.sender(); got != tc.want {
+			t.Errorf("%+v from %q: %+v, want %+v", tc.who, tc.remote, got, tc.want)
+		}
+	}
+}
+
+// TestMemoryIsBounded: requests that would need too much memory get SlowDown.
+func TestMemoryIsBounded(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1)
+	s.want(200, "", ask{method: "PUT", target: "/box"})
+	s.want(200, "", ask{method: "PUT", target: "/box/k", body: fmt.Sprintf("%01000000d", 1)})
+	const large = 2 * (64<<10 + streamBytes)
+	for _, tc := range []struct {
+		memory int64
+		status int
+	}{{large, 200}, {large - 1, 503}} {
+		s.gateway.admission.queue = fair.New(10, tc.memory)
+		code := map[int]string{503: "SlowDown"}[tc.status]
+		s.want(tc.status, code, ask{method: "GET", target: "/box/k"})
+		s.want(tc.status, code, ask{method: "PUT", target: "/box/k", body: fmt.Sprintf("%01000000d", 1)})
+		s.want(200, "", ask{method: "PUT", target: "/box/small", body: "x"})
+	}
+	s.gateway.admission.queue = fair.New(10, large)
+	s.want(503, "SlowDown", ask{method: "POST", target: "/box/k?uploadId=" + cluster.NewUploadID().String(),
+		body: fmt.Sprintf("%0400000d", 1)})
+}

@@ -1,0 +1,182 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"net/textproto"
+	"slices"
+	"strings"
+
+	"ostor/gateway/access"
+	"ostor/gateway/policy"
+	"ostor/gateway/s3"
+	"ostor/gateway/sigv2"
+	"ostor/gateway/sigv4"
+	"ostor/internal/cluster"
+)
+
+// errNoSigV2 is the answer of S3 where it accepts only version 4.
+var errNoSigV2 = s3.ErrInvalidRequest.With(
+	"The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.")
+
+// principal is the user that sent a request.
+type principal struct {
+	user      cluster.UserID // 0 when anonymous
+	name      string         // e-mail address
+	anonymous bool
+
+	member     cluster.UserID // the member of user who sent it; 0 = user sent it
+	memberName string
+	identity   *policy.Identity
+
+	service *service // set when the gateway itself sends the request; user is 0 then
+}
+
+func principalOf(c *s3.Credential) principal {
+	return principal{user: cluster.UserID(c.UserID), name: c.Email, member: cluster.UserID(c.Member),
+		memberName: c.MemberEmail, identity: c.Identity}
+}
+
+func (p *principal) caller() access.Caller {
+	if p.service != nil {
+		return access.Caller{Service: p.service.name}
+	}
+	return access.Caller{User: p.user, Anonymous: p.anonymous, Member: p.member, Identity: p.identity}
+}
+
+// self returns the member, or the user who is none.
+func (p *principal) self() cluster.UserID { return cmp.Or(p.member, p.user) }
+
+// arn names the caller as Amazon does: a user is an account here, and its members are its users.
+func (p *principal) arn() string {
+	if p.member != 0 {
+		return "arn:aws:iam::" + p.user.String() + ":user/" + p.member.String()
+	}
+	return "arn:aws:iam::" + p.user.String() + ":root"
+}
+
+// authenticate finds out which user signed the request, and fills c.who and c.sig. Every request
+// that is not open to all passes here. Bodies are only opened with c.sig, so a handler reads the
+// signed bytes.
+//
+// The verifiers refuse headers that change the effect of a request and that the signature does not
+// cover. Otherwise x-amz-copy-source, added to a presigned URL of somebody else, would read any
+// object of the signer. A request with credentials must have valid ones. Only a request without
+// credentials is anonymous.
+func (c *call) authenticate() error {
+	if c.inside {
+		return nil
+	}
+	switch c.op.auth {
+	case signedForm:
+		return c.openForm()
+	case signedSTS:
+		return c.authenticateSTS()
+	case neverSigned:
+		c.who.anonymous = true
+		return nil
+	}
+	r, g := c.r, c.g
+	now := g.clock()
+	var err error
+	switch {
+	case sigv4.InHeader(r) || sigv4.InQuery(r):
+		c.sig, err = g.verifierOf(c.op).Verify(r, now, c.lookup())
+	case (sigv2.InHeader(r) || sigv2.InQuery(r)) && !g.settings.sigV2():
+		return errNoSigV2
+	case sigv2.InHeader(r) || sigv2.InQuery(r):
+		c.sig, err = sigv2.Verify(r, now, c.hosted, c.lookup())
+	case c.header("Authorization") != "":
+		return invalidArgument("Unsupported Authorization Type")
+	case len(r.Header["Authorization"]) > 0: // and empty
+		return s3.ErrAccessDenied
+	default:
+		c.who.anonymous = true
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	c.who = principalOf(&c.sig.Credential)
+	if c.sig.Presigned && !c.op.manages() { // which refuses presigned requests
+		return c.takeQueryHeaders()
+	}
+	return nil
+}
+
+// lookup returns the function that finds the credential of the request's access key. Temporary keys
+// come with a token.
+func (c *call) lookup() s3.Lookup {
+	token := c.header("X-Amz-Security-Token")
+	for _, p := range c.query {
+		if strings.EqualFold(p.name, "X-Amz-Security-Token") {
+			token = p.value
+		}
+	}
+	return c.g.lookupWith(token)
+}
+
+func (g *Gateway) lookupWith(token string) s3.Lookup {
+	if token == "" {
+		return g.lookup
+	}
+	return func(ctx context.Context, accessKey string) (s3.Credential, error) {
+		return g.accounts.Session(ctx, accessKey, token)
+	}
+}
+
+// verifierOf returns the verifier for an operation of S3. A client that asks for the region can't
+// sign with it yet.
+func (r *regions) verifierOf(op *operation) *sigv4.Verifier {
+	if op.name == "GetBucketLocation" {
+		return r.lenient
+	}
+	return r.verifier
+}
+
+// takeQueryHeaders turns the x-amz-* parameters of a presigned URL into headers of the request, as
+// S3 does. Some SDKs put the headers of a lock or an ACL there, and without this they would have no
+// effect. Version 4 signs the whole query, version 2 signs these parameters as headers.
+func (c *call) takeQueryHeaders() error {
+	for _, p := range c.query {
+		name := textproto.CanonicalMIMEHeaderKey(p.name)
+		if !strings.HasPrefix(strings.ToLower(p.name), "x-amz-") || signatureParams[name] || isChecksumOfNothing(p) {
+			continue
+		}
+		if err := s3.CheckHeaderParam(p.name, p.value); err != nil {
+			return err
+		}
+		if sent := c.r.Header[name]; len(sent) > 0 && (len(sent) > 1 || sent[0] != p.value) {
+			return invalidRequest("The header " + p.name + " and the query parameter of that name differ.")
+		}
+		c.r.Header[name] = []string{strings.TrimSpace(p.value)}
+	}
+	if c.sig != nil && c.sig.Version == 4 && !c.urlSigns("x-amz-content-sha256") {
+		// It only repeats what the signature says. The holder of the URL must not be able to change
+		// the condition key of this name with it.
+		c.r.Header.Del("X-Amz-Content-Sha256")
+	}
+	var err error
+	c.op, err = routes.find(c.r, c.address, c.query) // x-amz-copy-source selects another operation
+	return err
+}
+
+// urlSigns reports whether a presigned URL of version 4 lists a header, given in lower case.
+func (c *call) urlSigns(header string) bool {
+	return slices.Contains(strings.Split(strings.ToLower(c.query.get("X-Amz-SignedHeaders")), ";"), header)
+}
+
+// isChecksumOfNothing reports whether a parameter has the checksum of an empty body. The SDK for
+// JavaScript computes it when it makes a URL for a body that it has not seen. Amazon ignores all
+// checksums in a query. Here the others count, because somebody chose them to fix the content.
+func isChecksumOfNothing(p param) bool {
+	a, ok := s3.ChecksumOfHeader(strings.ToLower(p.name))
+	return ok && (p.value == "" || p.value == s3.SumChecksum(a, nil).Text(0))
+}
+
+// signatureParams are the parameters that belong to the signature. boto3 also leaves the name of a
+// checksum algorithm in a URL, although there is no checksum yet. It is ignored.
+var signatureParams = set(
+	"X-Amz-Sdk-Checksum-Algorithm", "X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires",
+	"X-Amz-Signedheaders", "X-Amz-Signature", "X-Amz-Security-Token", "X-Amz-Content-Sha256",
+)

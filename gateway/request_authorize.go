@@ -1,0 +1,578 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"slices"
+	"time"
+
+	"ostor/gateway/access"
+	"ostor/gateway/acl"
+	"ostor/gateway/internal/content"
+	"ostor/gateway/policy"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/logkey"
+)
+
+// Package access decides who may do what. The functions here collect the facts for its decisions,
+// and turn a refusal into an S3 error.
+
+// target is the bucket or object that a decision is about.
+type target struct {
+	bucket    *cluster.Bucket
+	settings  *access.Settings // of bucket
+	key       string           // "" for the bucket
+	version   string           // versionId as the client wrote it
+	versioned bool             // version is given
+
+	copySource bool   // headers that describe the new object do not apply
+	listed     string // asks whether a listing may show this key: it is the value of s3:prefix
+	etag       string // the condition for this key of a DeleteObjects: the value of s3:if-match
+
+	begun http.Header // stands for the first request of the upload: decideAsBegun
+}
+
+// target returns the bucket, key and version of the request itself.
+func (c *call) target() target {
+	t := target{bucket: c.bkt, settings: c.settings, key: c.key}
+	if c.key != "" {
+		t.version, t.versioned = c.query.lookup("versionId")
+	}
+	return t
+}
+
+// targetKey returns the target of a request that names a key or a version in its body.
+func (c *call) targetKey(key, version string) target {
+	return target{bucket: c.bkt, settings: c.settings, key: key, version: version, versioned: version != ""}
+}
+
+// accessRequest returns the facts of a decision, without conditions.
+func (c *call) accessRequest(t *target, a access.Action) access.Request {
+	return access.Request{
+		Caller: c.who.caller(), Action: a, Versioned: t.versioned,
+		Bucket: t.bucket.Name, Owner: t.bucket.Owner, Settings: t.settings, Key: t.key,
+	}
+}
+
+// decide asks package access about one action. It returns an error when a fact could not be found
+// out. The caller must then refuse the request.
+func (c *call) decide(t *target, a access.Action) (access.Decision, error) {
+	r := c.accessRequest(t, a)
+	if t.settings.Policy == nil && c.who.identity == nil { // the usual case costs no allocation
+		return access.Decide(&r), nil
+	}
+	given, err := c.readTagsFor(&r)
+	if err != nil {
+		return access.Decision{}, err
+	}
+	if c.policyWork.Load() > maxPolicyWork {
+		return access.Decision{}, errPolicyWork
+	}
+	cond := &conditions{target: *t, c: c, writes: a == writeObject, given: given}
+	r.Condition, r.Work = cond.values, &c.policyWork
+	d := access.Decide(&r)
+	if cond.usedAddress && c.sentByPage(t) {
+		cond.stranger = true
+		if s := access.Decide(&r); d.Effect == access.Allowed || s.Effect == access.Denied {
+			d = s
+		}
+	}
+	if cond.err != nil {
+		return access.Decision{}, cond.err
+	}
+	if d.Effect == access.Denied && cond.writes && cond.usedFirst {
+		if d, err = c.decideAsBegun(*t, d); err != nil {
+			return access.Decision{}, err
+		}
+	}
+	if d.Rule == access.ImplicitDeny {
+		if replicate, ok := cond.replicationFor(a); ok {
+			return c.decide(t, replicate)
+		}
+	}
+	return d, cond.err
+}
+
+// maxPolicyWork limits what the policies may cost in one request (policy.Request.Work): up to 50
+// ms. The longest policy compares a key with 600 patterns, and DeleteObjects has a thousand keys.
+const maxPolicyWork = 64 << 20
+
+// errPolicyWork is for the rest of the keys in a DeleteObjects. Clients may send them again.
+var errPolicyWork = s3.ErrSlowDown.With("The policies take too long for all keys of this request. Send fewer keys.")
+
+// sentByPage reports whether any website may have sent an unsigned request, through the browser of
+// somebody who does not know it. Then the address of the client does not open the bucket: the
+// page gets only what a stranger gets. A CORS configuration says which pages may read the bucket,
+// but not which may copy from it to another one.
+func (c *call) sentByPage(t *target) bool {
+	return c.who.anonymous && c.header("Origin") != "" &&
+		(t.copySource || attr(t.bucket.Attrs, cluster.AttrCORS) == nil && c.g.settings.defaultCORS())
+}
+
+// readTagsFor reads the tags in the body of PutObjectTagging when conditions of the policy ask
+// about them. It does not wait for the body of an anonymous caller that the policy allows nothing.
+func (c *call) readTagsFor(r *access.Request) ([]s3.Tag, error) {
+	if !c.op.hasTagsInBody() || !r.Settings.Policy.NeedsRequestTags() && !c.who.identity.NeedsRequestTags() {
+		return nil, nil
+	}
+	if r.Caller.Anonymous && !r.Settings.PolicyCanAllow(r.Caller, r.Action) {
+		return nil, nil
+	}
+	return c.documentTags()
+}
+
+// authorizeTarget returns AccessDenied unless the caller may do an action. It is for actions that
+// do not depend on the ACL of an object or on who started an upload.
+func (c *call) authorizeTarget(t *target, a access.Action) error {
+	d, err := c.decide(t, a)
+	if err == nil && d.Effect != access.Allowed {
+		err = c.refuse(d)
+	}
+	return err
+}
+
+// allows reports whether the caller may do another action on the object of the request. If not, the
+// reply leaves out the data that this action would show.
+func (c *call) allows(a access.Action) (bool, error) {
+	t := c.target()
+	d, err := c.decide(&t, a)
+	return d.Effect == access.Allowed, err
+}
+
+// refuse returns AccessDenied. The log says at level Debug which rule decided.
+func (c *call) refuse(d access.Decision) error {
+	c.g.log.LogAttrs(c.r.Context(), slog.LevelDebug, "access denied", slog.String(logkey.RequestID, c.id),
+		slog.String(logkey.Operation, c.op.String()), slog.String("rule", string(d.Rule)))
+	return s3.ErrAccessDenied
+}
+
+// enterBucket finds the bucket of the request and authorises the operation.
+func (c *call) enterBucket(ctx context.Context) error {
+	if c.op.record == noRecord {
+		if c.who.anonymous && c.sts == nil {
+			return s3.ErrAccessDenied
+		}
+		if c.op.needs.Name == policy.ListBuckets {
+			return c.authorizeBucketList()
+		}
+		return c.authorizeAccount(c.op.needs)
+	}
+	if err := s3.CheckBucketName(c.bucket); err != nil {
+		return err
+	}
+	if c.key != "" {
+		if err := s3.CheckKey(c.key); err != nil {
+			return err
+		}
+	}
+	var err error
+	if c.mayUseCache() {
+		c.bkt, err = c.g.bucket(ctx, c.bucket)
+	} else {
+		c.bkt, err = c.g.freshBucket(ctx, c.bucket)
+		c.fresh = true
+	}
+	if err != nil {
+		return err
+	}
+	return c.authorize()
+}
+
+// authorizeAccount returns AccessDenied unless the caller's own policies allow an action on their
+// account.
+func (c *call) authorizeAccount(a access.Action) error {
+	if c.who.identity == nil || a.Name == "" {
+		return nil
+	}
+	d, _, err := c.askAccount(a.Name, c.bucket, nil)
+	if err == nil && d != policy.Allow {
+		err = c.refuse(access.Decision{Effect: access.Denied, Rule: access.IdentityDenies})
+	}
+	return err
+}
+
+// askAccount asks the caller's own policies about an action on a bucket of their account, which may
+// not exist yet. assumed has the values of condition keys that the request does not have.
+func (c *call) askAccount(action, bucket string, assumed map[string][]string) (
+	policy.Decision, policy.Reason, error) {
+	user, owner := c.who.caller().PolicyIDs()
+	future := target{bucket: &cluster.Bucket{Name: bucket, Owner: c.who.user, Location: c.g.region}}
+	cond := &conditions{target: future, c: c}
+	q := policy.Request{User: user, Owner: owner, Action: action, Resource: bucket, Work: &c.policyWork,
+		Condition: func(key string) []string {
+			if v, ok := assumed[key]; ok {
+				return v
+			}
+			return cond.values(key)
+		}}
+	d, why := c.who.identity.Decide(&q)
+	return d, why, cond.err
+}
+
+// authorizeBucketList authorizes ListBuckets. When no policy of the caller mentions it, they see
+// only the buckets that they may use: seesBucket.
+func (c *call) authorizeBucketList() error {
+	if c.who.identity == nil {
+		return nil
+	}
+	d, why, err := c.askAccount(policy.ListBuckets, "", nil)
+	if err == nil && d == policy.Deny && why.Policy != nil {
+		return c.refuse(access.Decision{Effect: access.Denied, Rule: access.IdentityDenies})
+	}
+	c.fewBuckets = d != policy.Allow
+	return err
+}
+
+// seesBucket reports whether the caller's own policies let them list the top of a bucket, or ask
+// for its location. Tools send one of these requests to each bucket that they show.
+func (c *call) seesBucket(name string) (bool, error) {
+	top := map[string][]string{"s3:prefix": {""}, "s3:delimiter": {"/"}}
+	for _, action := range [...]string{listKeys.Name, "s3:GetBucketLocation"} {
+		if d, _, err := c.askAccount(action, name, top); d == policy.Allow || err != nil {
+			return err == nil, err
+		}
+		if c.policyWork.Load() > maxPolicyWork {
+			return false, errPolicyWork
+		}
+	}
+	return false, nil
+}
+
+// listsBucket reports whether the caller's own policies let them list a whole bucket.
+func (c *call) listsBucket(name string) (bool, error) {
+	d, _, err := c.askAccount(listKeys.Name, name, map[string][]string{"s3:prefix": {""}, "s3:delimiter": nil})
+	if err == nil && c.policyWork.Load() > maxPolicyWork {
+		err = errPolicyWork
+	}
+	return d == policy.Allow, err
+}
+
+// mayUseCache reports whether the operation may start with a cached bucket record.
+func (c *call) mayUseCache() bool {
+	switch c.op.record {
+	case cachedRecord:
+		return true
+	case cachedSmallBody:
+		return c.r.ContentLength >= 0 && c.r.ContentLength <= content.SmallBytes
+	}
+	return false
+}
+
+// authorize decides whether the caller may do the operation in the bucket of the request. When the
+// object or the upload decides, the handler finishes the decision: checkEntry, checkUpload.
+func (c *call) authorize() error {
+	if expected := c.header("X-Amz-Expected-Bucket-Owner"); expected != "" && expected != c.bkt.Owner.String() {
+		return s3.ErrAccessDenied
+	}
+	var err error
+	if c.settings, err = c.g.settingsOf(c.bkt); err != nil {
+		return err
+	}
+	if err := c.confirmPayer(c.settings, c.bkt); err != nil {
+		return err
+	}
+	if c.op.keysInBody {
+		return c.authorizeDeletes()
+	}
+	if c.op.isWebsite() {
+		return nil // sendPublic decides about each object
+	}
+	t := c.target()
+	if c.decision, err = c.decide(&t, c.op.needs); err != nil {
+		return err
+	}
+	if c.decision.Effect == access.Denied {
+		return c.refuse(c.decision)
+	}
+	if c.r.Method != http.MethodGet && c.r.Header[s3.ReplicaHeader] != nil {
+		if err := c.authorizeReplica(&t); err != nil {
+			return err
+		}
+	}
+	if c.r.Method != http.MethodGet && c.r.Header[s3.ImportHeader] != nil {
+		if err := c.authorizeImport(); err != nil {
+			return err
+		}
+	}
+	if c.op.needs.OwnerAlways && c.who.user != c.bkt.Owner {
+		return s3.ErrMethodNotAllowed // the policy allows it, but only an owner manages policies
+	}
+	if c.op.needs == writeObject {
+		return c.authorizeImplied(&t)
+	}
+	return nil
+}
+
+// confirmPayer refuses callers that do not confirm that they pay, in a bucket with Requester Pays
+// (S3 User Guide, "Using Requester Pays general purpose buckets"). The owner need not confirm it.
+// Nobody is billed here: the setting keeps out callers that do not expect to pay.
+func (c *call) confirmPayer(s *access.Settings, b *cluster.Bucket) error {
+	if !s.RequesterPays || !c.who.anonymous && c.who.user == b.Owner {
+		return nil
+	}
+	if c.who.anonymous || c.header("X-Amz-Request-Payer") != "requester" {
+		return s3.ErrAccessDenied
+	}
+	c.set("x-amz-request-charged", "requester")
+	return nil
+}
+
+// Actions that headers of a write imply. A policy must allow them besides s3:PutObject. WRITE in
+// the ACL of a bucket includes tags and ACLs, because ACLs have no finer permission, but no locks:
+// otherwise a writer could fill the bucket with objects that nobody can delete for a hundred years.
+var (
+	writeTags      = access.Action{Name: "s3:PutObjectTagging", BucketACL: acl.Write}
+	writeACL       = access.Action{Name: "s3:PutObjectAcl", BucketACL: acl.Write}
+	writeRetention = only("s3:PutObjectRetention")
+	writeLegalHold = only("s3:PutObjectLegalHold")
+)
+
+// authorizeImplied authorizes the actions that the headers of a write add to it, such as tagging.
+func (c *call) authorizeImplied(t *target) error {
+	h := c.r.Header
+	if c.header("X-Amz-Tagging") != "" {
+		if err := c.authorizeTarget(t, writeTags); err != nil {
+			return err
+		}
+	}
+	if c.sharesUpload() && c.who.service == nil { // Amazon's own policies for its services do not allow it
+		if err := c.authorizeTarget(t, writeACL); err != nil {
+			return err
+		}
+	}
+	if h["X-Amz-Object-Lock-Mode"] != nil || h["X-Amz-Object-Lock-Retain-Until-Date"] != nil {
+		if err := c.authorizeTarget(t, writeRetention); err != nil {
+			return err
+		}
+	}
+	if h["X-Amz-Object-Lock-Legal-Hold"] != nil {
+		return c.authorizeTarget(t, writeLegalHold)
+	}
+	return nil
+}
+
+// authorizeDeletes refuses a DeleteObjects before its body is read when neither policy nor ACL can
+// allow the caller any key. With a policy, a signed request always passes: authorizeKey decides.
+func (c *call) authorizeDeletes() error {
+	byACL := *c.settings
+	byACL.Policy = nil
+	t := c.target()
+	if c.settings.Policy != nil || c.who.identity != nil {
+		// Most conditions do not depend on the key. Narrow evaluates them once for all keys.
+		caller := c.who.caller()
+		user, owner := caller.PolicyIDs()
+		cond := &conditions{target: t, c: c}
+		values := cond.values
+		q := policy.Request{User: user, Owner: owner}
+		q.Condition = caller.ConditionFor(c.settings.Policy, c.bkt.Owner, values)
+		narrowed := *c.settings
+		narrowed.Policy = c.settings.Policy.Narrow(&q)
+		c.settings = &narrowed
+		q.Condition = values
+		c.who.identity = c.who.identity.Narrow(&q)
+		if cond.usedAddress && c.sentByPage(&t) {
+			return c.refuse(access.Decision{Effect: access.Denied, Rule: access.ImplicitDeny})
+		}
+		if !caller.Anonymous || narrowed.PolicyCanAllow(caller, deleteKey) {
+			return nil
+		}
+	}
+	t.settings = &byACL
+	return c.authorizeTarget(&t, deleteKey)
+}
+
+// authorizeKey decides about one key of DeleteObjects. Several goroutines may call it at once.
+func (c *call) authorizeKey(o *s3.DeleteObject) error {
+	t := c.targetKey(o.Key, o.VersionID)
+	t.etag = o.ETag
+	return c.authorizeTarget(&t, deleteKey)
+}
+
+// authorizeSource reads the record of the source's bucket and decides whether the caller may read
+// the source of a copy.
+func (c *call) authorizeSource(src *copySource, version string) error {
+	b := c.bkt
+	if src.bucket != c.bucket {
+		// The record is not taken from the cache. So a deleted bucket needs no second attempt. The
+		// copy itself costs far more than this read.
+		var err error
+		if b, err = c.g.freshBucket(c.r.Context(), src.bucket); err != nil {
+			return sourceError(err)
+		}
+	}
+	expected := c.header("X-Amz-Source-Expected-Bucket-Owner")
+	if expected != "" && expected != b.Owner.String() {
+		return s3.ErrAccessDenied
+	}
+	src.request.Bucket = b.ID
+	settings, err := c.g.settingsOf(b)
+	if err != nil {
+		return err
+	}
+	if err := c.confirmPayer(settings, b); err != nil {
+		return err
+	}
+	src.target = target{
+		bucket: b, settings: settings, key: src.key, version: version, versioned: src.versioned, copySource: true,
+	}
+	if src.decision, err = c.decide(&src.target, readObject); err != nil {
+		return err
+	}
+	if src.decision.Effect == access.Denied {
+		return c.refuse(src.decision)
+	}
+	return nil
+}
+
+// authorizeTagCopy decides whether a copy may take the tags of its source: the caller must be
+// allowed to read them there and to write them here.
+func (c *call) authorizeTagCopy(src *copySource) error {
+	if err := c.authorizeTarget(&src.target, readTags); err != nil {
+		return err
+	}
+	t := c.target()
+	return c.authorizeTarget(&t, writeTags)
+}
+
+// checkEntry finishes the decision about the request when the object decides.
+func (c *call) checkEntry(e *cluster.Entry) error {
+	if err := c.checkObject(c.decision, c.settings, c.op.needs.ObjectACL, e); err != nil {
+		return err
+	}
+	return c.limitBucket()
+}
+
+func (c *call) checkObject(d access.Decision, s *access.Settings, p acl.Permission, e *cluster.Entry) error {
+	if d.Effect != access.AskObject {
+		return nil
+	}
+	list, err := objectACL(e)
+	d = access.DecideObject(c.who.caller(), s, p, &access.Object{Owner: e.Owner, ACL: list,
+		Written: begunAt(e)})
+	switch {
+	case d.Effect == access.Allowed: // also an owner that replaces a damaged ACL
+		return nil
+	case err != nil:
+		return err
+	}
+	return c.refuse(d)
+}
+
+// checkUpload finishes the decision about the request when the upload decides. An upload that does
+// not exist is AccessDenied too, so that ids cannot be guessed.
+func (c *call) checkUpload(ctx context.Context, ns cluster.Keys, id cluster.UploadID) error {
+	if c.decision.Effect != access.AskUpload {
+		return nil
+	}
+	u, err := ns.GetUpload(ctx, c.bkt.ID, c.key, id)
+	if fault.KindOf(err) == fault.NoUpload {
+		return s3.ErrAccessDenied
+	}
+	if err != nil {
+		return err
+	}
+	initiator := c.settings.ObjectOwner(u.Owner, u.Initiated)
+	if d := access.DecideUpload(c.who.caller(), initiator); d.Effect != access.Allowed {
+		return c.refuse(d)
+	}
+	return c.limitBucket()
+}
+
+// hideOwnMissing is hideMissing for the object of the request.
+func (c *call) hideOwnMissing(err error) error {
+	t := c.target()
+	if err = c.hideMissing(&t, err); errors.Is(err, s3.ErrNoSuchKey) {
+		err = cmp.Or(c.limitBucket(), err)
+	}
+	return err
+}
+
+// errHidden is the AccessDenied of hideMissing.
+var errHidden = s3.Explain(s3.ErrAccessDenied)
+
+// hideMissing replaces NoSuchKey by errHidden when the caller may not list the bucket of t, so that
+// names cannot be guessed. Other errors stay as they are.
+func (c *call) hideMissing(t *target, err error) error {
+	missing := errors.Is(err, s3.ErrNoSuchKey) || errors.Is(err, s3.ErrNoSuchVersion) ||
+		errors.Is(err, s3.ErrMethodNotAllowed) // a delete marker that was asked for by its id
+	if !missing {
+		return err
+	}
+	bucket := target{bucket: t.bucket, settings: t.settings, listed: t.key}
+	d, derr := c.decide(&bucket, listKeys)
+	if derr != nil {
+		return derr
+	}
+	if d.Effect != access.Allowed {
+		c.errorHeaders = nil // they describe the delete marker
+		_ = c.refuse(d)
+		return errHidden
+	}
+	return err
+}
+
+// begunAt returns when the upload of a version began. A long one can end under another owner.
+func begunAt(e *cluster.Entry) time.Time {
+	id := e.Table
+	if id.IsZero() && !e.Content.Embedded() {
+		id = e.Content.Object
+	}
+	if made := id.Made(); !id.IsZero() && made.Before(e.Modified) {
+		return made
+	}
+	return e.Modified
+}
+
+// grantHeaders are the headers with explicit grants. An ACL made of them is shown in this order.
+var grantHeaders = [...]struct {
+	name string
+	p    acl.Permission
+}{
+	{"X-Amz-Grant-Read", acl.Read},
+	{"X-Amz-Grant-Write", acl.Write},
+	{"X-Amz-Grant-Read-Acp", acl.ReadACP},
+	{"X-Amz-Grant-Write-Acp", acl.WriteACP},
+	{"X-Amz-Grant-Full-Control", acl.FullControl},
+}
+
+// dropEmptyACL removes the ACL headers without a value, which applications send when their setting
+// for the ACL is empty. It runs between the signature, which covers them, and the policies, which
+// must see them as absent.
+func (c *call) dropEmptyACL() {
+	if !c.writes() {
+		return
+	}
+	drop := func(name string) {
+		if v := c.r.Header[name]; len(v) == 1 && v[0] == "" {
+			delete(c.r.Header, name)
+		}
+	}
+	drop("X-Amz-Acl")
+	for i := range grantHeaders {
+		drop(grantHeaders[i].name)
+	}
+}
+
+// sharesUpload reports whether the headers of an upload may grant something to others than the
+// caller and the owner of the bucket. Only then does Amazon ask for s3:PutObjectAcl.
+func (c *call) sharesUpload() bool {
+	for _, canned := range c.r.Header["X-Amz-Acl"] {
+		if canned != "private" && canned != "bucket-owner-read" && canned != "bucket-owner-full-control" {
+			return true
+		}
+	}
+	isOther := func(n acl.Named) bool { return n.ID != c.bkt.Owner.String() && n.ID != c.who.user.String() }
+	for i := range grantHeaders {
+		for _, v := range c.r.Header[grantHeaders[i].name] {
+			if named, err := acl.ParseHeader(v); err != nil || slices.ContainsFunc(named, isOther) {
+				return true
+			}
+		}
+	}
+	return false
+}

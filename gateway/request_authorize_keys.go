@@ -1,0 +1,394 @@
+package gateway
+
+import (
+	"bytes"
+	"crypto/tls"
+	"strconv"
+	"strings"
+	"time"
+
+	"ostor/gateway/internal/bucketconf"
+	"ostor/gateway/internal/objectkey"
+	"ostor/gateway/policy"
+	"ostor/gateway/proxies"
+	"ostor/gateway/s3"
+	"ostor/gateway/sse"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// conditions returns the values of condition keys for one decision of a policy.
+type conditions struct {
+	target
+	c      *call
+	writes bool // the decision is about s3:PutObject
+
+	looked bool          // entry is filled
+	entry  cluster.Entry // the object of the target; zero when there is none
+	err    error         // a fact could not be found out: the decision does not count
+
+	encoded []byte // of tags
+	tags    []s3.Tag
+
+	// What the request asks for. Each is nil until a policy needs it.
+	lock      *objectLock
+	inventory *bucketconf.InventoryConfiguration
+	creation  *s3.CreateBucketConfiguration
+	given     []s3.Tag // in the document of PutObjectTagging or TagResource
+
+	usedFirst   bool // the policy asked for a header that only the first request of an upload has
+	usedAddress bool // the policy asked for the address of the client
+	stranger    bool // answer with an address that nobody has
+}
+
+// strangersAddress is in no network that a policy trusts, except in networks that contain
+// everybody.
+const strangersAddress = "0.0.0.0"
+
+// Condition keys about encryption. Only the request that begins an upload has the first two.
+const (
+	keyEncryption = "s3:x-amz-server-side-encryption"
+	keyKMSKey     = "s3:x-amz-server-side-encryption-aws-kms-key-id"
+	keyCustomer   = "s3:x-amz-server-side-encryption-customer-algorithm"
+)
+
+// headerKeys are condition keys whose value is a header of the request.
+var headerKeys = map[string]string{
+	"s3:x-amz-storage-class":             "X-Amz-Storage-Class",
+	"s3:x-amz-acl":                       "X-Amz-Acl",
+	"s3:x-amz-grant-full-control":        "X-Amz-Grant-Full-Control",
+	"s3:x-amz-grant-read":                "X-Amz-Grant-Read",
+	"s3:x-amz-grant-read-acp":            "X-Amz-Grant-Read-Acp",
+	"s3:x-amz-grant-write":               "X-Amz-Grant-Write",
+	"s3:x-amz-grant-write-acp":           "X-Amz-Grant-Write-Acp",
+	"s3:x-amz-website-redirect-location": "X-Amz-Website-Redirect-Location",
+	"s3:x-amz-metadata-directive":        "X-Amz-Metadata-Directive",
+	"s3:x-amz-object-ownership":          "X-Amz-Object-Ownership",
+	keyEncryption:                        "X-Amz-Server-Side-Encryption",
+	keyKMSKey:                            "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id",
+	keyCustomer:                          "X-Amz-Server-Side-Encryption-Customer-Algorithm",
+	"s3:if-match":                        "If-Match",
+	"s3:if-none-match":                   "If-None-Match",
+}
+
+// values returns the values of a condition key, nil when the request does not have it. It is the
+// Condition of a policy.Request.
+func (f *conditions) values(key string) []string {
+	c := f.c
+	if v, ok := c.assumed[key]; ok {
+		return v
+	}
+	if key == "s3:if-match" && c.op != nil && c.op.keysInBody {
+		return one(f.etag)
+	}
+	if name, ok := headerKeys[key]; ok {
+		if f.copySource {
+			return nil
+		}
+		switch {
+		case (key == keyEncryption || key == keyKMSKey) && c.query.has("uploadId"):
+			return f.uploadEncryption(key)
+		case key == keyKMSKey:
+			return c.g.kmsKeyValues(c.header(name))
+		}
+		return one(f.writeHeader(name))
+	}
+	if name, ok := strings.CutPrefix(key, "s3:existingobjecttag/"); ok {
+		if f.key == "" {
+			return nil
+		}
+		return f.tag(f.lookup().Attrs, name)
+	}
+	if strings.HasPrefix(key, keysOfLocks) {
+		return f.lockValue(key)
+	}
+	if key == keyTagKeys || strings.HasPrefix(key, keyRequestTag) {
+		return f.resourceTag(key)
+	}
+	if strings.HasPrefix(key, "s3:requestobjecttag") {
+		return f.requestTag(key)
+	}
+	for _, family := range [...]string{"aws:resourcetag/", "s3:buckettag/"} {
+		if name, ok := strings.CutPrefix(key, family); ok && attr(f.bucket.Attrs, cluster.AttrABAC) != nil {
+			return f.tag(f.bucket.Attrs, name)
+		}
+	}
+	switch key {
+	case "s3:x-amz-copy-source":
+		return c.copySourceNames()
+	case "s3:x-amz-content-sha256":
+		return c.payloadHash()
+	case keyCreation:
+		return f.objectCreation()
+	case "s3:inventoryaccessibleoptionalfields":
+		return f.inventoryFields()
+	case "s3:prefix", "s3:delimiter", "s3:max-keys":
+		if f.listed != "" && key == "s3:prefix" {
+			return []string{f.listed}
+		}
+		if c.key != "" {
+			return nil
+		}
+		return given(c.query.lookup(key[len("s3:"):]))
+	case "s3:versionid":
+		return f.versionID()
+	case "s3:locationconstraint", "aws:requestedregion": // the client chooses the signature's region
+		return f.location()
+	case "aws:viaawsservice", "aws:viaawsmcpservice":
+		return one("false")
+	case "s3:resourceaccount", "aws:resourceaccount":
+		return given(f.bucket.Owner.String(), f.bucket.Owner != 0)
+	case "s3:tlsversion":
+		return c.tlsVersion()
+	case "aws:securetransport":
+		return []string{strconv.FormatBool(c.r.TLS != nil || c.who.service != nil)}
+	case "aws:sourceip":
+		f.usedAddress = true
+		if f.stranger {
+			return []string{strangersAddress}
+		}
+		return c.sourceIP()
+	case "aws:useragent":
+		return one(c.header("User-Agent"))
+	case "aws:referer":
+		return one(c.header("Referer"))
+	case "aws:currenttime":
+		return []string{c.g.clock().UTC().Format(time.RFC3339)}
+	case "aws:epochtime":
+		return []string{strconv.FormatInt(c.g.clock().Unix(), 10)}
+	}
+	return c.signatureValues(key)
+}
+
+func one(v string) []string { return given(v, v != "") }
+
+func given(v string, ok bool) []string {
+	if !ok {
+		return nil
+	}
+	return []string{v}
+}
+
+// keyCreation lets a policy demand If-None-Match only of the requests that can have it.
+const keyCreation = "s3:objectcreationoperation"
+
+// objectCreation returns whether a write makes an object, or only prepares one. Other requests do
+// not have the key.
+func (f *conditions) objectCreation() []string {
+	switch f.c.op.String() {
+	case "PutObject", "PostObject", "CopyObject", "CompleteMultipartUpload":
+		return given("true", !f.copySource)
+	case "CreateMultipartUpload", "UploadPart", "UploadPartCopy":
+		return given("false", !f.copySource)
+	}
+	return given("true", f.c.op == nil && f.writes) // of a request that is only explained
+}
+
+// payloadHash returns x-amz-content-sha256. A presigned URL has its value without the header.
+func (c *call) payloadHash() []string {
+	if v := c.header("X-Amz-Content-Sha256"); v != "" {
+		return one(v)
+	}
+	return given("UNSIGNED-PAYLOAD",
+		c.sig != nil && c.sig.Version == 4 && c.sig.Presigned && c.sig.Payload != s3.PayloadHashed)
+}
+
+// signatureValues returns the values of keys about the signature: how the request was signed, when,
+// and by which user.
+func (c *call) signatureValues(key string) []string {
+	if c.who.service != nil {
+		return c.who.service.conditionValue(key)
+	}
+	if c.sig == nil {
+		switch key {
+		case "aws:principaltype":
+			return []string{"Anonymous"}
+		case "aws:userid", "aws:principalaccount":
+			return []string{policy.Anonymous}
+		}
+		return nil
+	}
+	switch key {
+	case "s3:authtype":
+		if c.form != nil {
+			return []string{"POST"}
+		}
+		if c.sig.Presigned {
+			return []string{"REST-QUERY-STRING"}
+		}
+		return []string{"REST-HEADER"}
+	case "s3:signatureversion":
+		if c.sig.Version == 2 {
+			return []string{"AWS"}
+		}
+		return []string{"AWS4-HMAC-SHA256"}
+	case "s3:signatureage":
+		// A URL or form of version 2 has only an expiry, not the time when it was signed. It gets
+		// the largest age, so that a policy with a limit refuses it.
+		if c.sig.Version == 2 && (c.sig.Presigned || c.form != nil) {
+			return []string{"9223372036854775807"}
+		}
+		return []string{strconv.FormatInt(max(c.g.clock().Sub(c.sig.Time).Milliseconds(), 0), 10)}
+	case "aws:userid":
+		return []string{c.who.self().String()}
+	case "aws:principalaccount":
+		return []string{c.who.user.String()}
+	case "aws:username":
+		if c.who.member != 0 {
+			return one(c.who.memberName)
+		}
+		return one(c.who.name)
+	case "aws:principalarn":
+		return []string{c.who.arn()}
+	case "aws:principalisawsservice":
+		return []string{"false"}
+	case "aws:principaltype":
+		if c.who.member != 0 {
+			return []string{"User"}
+		}
+		return []string{"Account"}
+	}
+	return sessionValues(&c.sig.Credential, key)
+}
+
+// sessionValues returns the values of keys that only temporary keys have.
+func sessionValues(cred *s3.Credential, key string) []string {
+	if !cred.Temporary {
+		return nil
+	}
+	switch key {
+	case "aws:multifactorauthpresent":
+		return one("false")
+	case "aws:tokenissuetime":
+		return one(cred.Issued.UTC().Format(time.RFC3339))
+	}
+	_, provider, _ := strings.Cut(strings.ToLower(strings.TrimSuffix(cred.Web.Issuer, "/")), "://")
+	switch strings.Replace(key, "/:", ":", 1) { // some issuers end with a slash
+	case provider + ":sub":
+		return one(cred.Web.Subject)
+	case provider + ":aud":
+		return one(cred.Web.Audience)
+	}
+	return nil
+}
+
+// sourceIP returns the address of the client. Headers such as X-Forwarded-For count only from
+// trusted proxies (package proxies). If a proxy does not know its client, there is no address, so
+// that a policy cannot allow it.
+func (c *call) sourceIP() []string {
+	if a := proxies.AddrOf(c.r.RemoteAddr); a.IsValid() {
+		return []string{a.String()}
+	}
+	return nil
+}
+
+func (c *call) tlsVersion() []string {
+	if c.r.TLS == nil {
+		return nil
+	}
+	switch c.r.TLS.Version {
+	case tls.VersionTLS10:
+		return []string{"1.0"}
+	case tls.VersionTLS11:
+		return []string{"1.1"}
+	case tls.VersionTLS12:
+		return []string{"1.2"}
+	case tls.VersionTLS13:
+		return []string{"1.3"}
+	}
+	return nil
+}
+
+// versionID returns the id of the target's version as replies show it. A null version can also be
+// found by an id like any other version. A policy about "null" holds for that id too.
+func (f *conditions) versionID() []string {
+	if f.versioned && f.version != nullVersion && f.lookup().Null {
+		return []string{nullVersion}
+	}
+	return given(f.version, f.versioned)
+}
+
+// tag returns the value of a tag that the object or bucket with these attributes has.
+func (f *conditions) tag(attrs []cluster.Attribute, name string) []string {
+	if encoded := attr(attrs, cluster.AttrTags); !bytes.Equal(encoded, f.encoded) {
+		var err error
+		if f.tags, err = bucketconf.DecodeTags(encoded); err != nil {
+			f.err = err
+		}
+		f.encoded = encoded
+	}
+	for _, t := range f.tags {
+		if strings.EqualFold(t.Key, name) {
+			return []string{t.Value}
+		}
+	}
+	return nil
+}
+
+// kmsKeyValues returns the id of a KMS key as the client sent it, and as an ARN, because policies
+// have both forms.
+func (g *Gateway) kmsKeyValues(given string) []string {
+	name, err := objectkey.KMSName(given)
+	if given == "" || err != nil {
+		return one(given)
+	}
+	return []string{given, g.keys.ARN(name)}
+}
+
+// uploadEncryption returns the value of a key about encryption for a request of an upload.
+func (f *conditions) uploadEncryption(key string) []string {
+	u, err := f.c.uploadOf(&f.target)
+	var e *sse.Envelope
+	if u != nil && u.Template.Encrypted {
+		e, err = sse.DecodeEnvelope(attr(u.Template.Attrs, cluster.AttrSSE))
+	}
+	switch {
+	case err != nil:
+		f.err = err
+		return nil
+	case e == nil:
+		return nil
+	case key == keyKMSKey:
+		return f.c.g.kmsKeyValues(e.KMS.ID)
+	}
+	return one(objectkey.MethodName(e.Method))
+}
+
+// lookup returns the entry of the target. It reads the entry when a policy asks for the first time.
+func (f *conditions) lookup() *cluster.Entry {
+	r := cluster.LookupRequest{Bucket: f.bucket.ID, Key: f.key}
+	if f.looked || f.versioned && parseVersion(f.version, &r) != nil { // the handler refuses a bad version
+		return &f.entry
+	}
+	f.looked = true
+	ns, err := f.c.g.topology.KeysFor(f.bucket.ID, f.key)
+	if err != nil {
+		f.err = err
+		return &f.entry
+	}
+	if f.entry, err = ns.Lookup(f.c.r.Context(), r); err != nil && fault.KindOf(err) != fault.NotFound {
+		f.err = err
+	}
+	return &f.entry
+}
+
+// requestTag returns the values of a key about the tags in the request: in x-amz-tagging, or
+// in the document of PutObjectTagging.
+func (f *conditions) requestTag(key string) []string {
+	tags, err := f.given, error(nil)
+	if !f.c.op.hasTagsInBody() {
+		tags, err = s3.ParseTagging(f.writeHeader("X-Amz-Tagging"))
+	}
+	if err != nil || f.copySource { // the handler refuses bad tags
+		return nil
+	}
+	var out []string
+	for _, t := range tags {
+		if key == "s3:requestobjecttagkeys" {
+			out = append(out, t.Key)
+		} else if strings.EqualFold(t.Key, strings.TrimPrefix(key, "s3:requestobjecttag/")) {
+			return []string{t.Value}
+		}
+	}
+	return out
+}

@@ -1,0 +1,111 @@
+package gateway
+
+import (
+	"bytes"
+	"errors"
+	"io"
+
+	"ostor/gateway/internal/content"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+)
+
+// maxSmallXML bounds documents about one thing. Documents with up to a thousand keys or ten
+// thousand parts have their own bounds.
+const maxSmallXML = 64 << 10
+
+// openBody returns the body of the request. It verifies length, digests and signatures while it is
+// read, and allows at most maxBytes of content. A second call returns the same body.
+func (c *call) openBody(maxBytes int64) (*s3.Body, error) {
+	if c.opened != nil {
+		return c.opened, nil
+	}
+	if maxBytes < cluster.MaxPutBytes {
+		if err := c.reserveMemory(parsed * min(c.r.ContentLength, maxBytes)); err != nil {
+			return nil, err
+		}
+	} else if c.r.ContentLength > content.SmallBytes {
+		if err := c.reserveMemory(streamBytes); err != nil {
+			return nil, err
+		}
+	}
+	if err := c.gatherUnsized(); err != nil {
+		return nil, err
+	}
+	body, err := s3.OpenBody(c.r, c.sig, maxBytes)
+	if err != nil {
+		return nil, err
+	}
+	c.opened = body
+	return body, nil
+}
+
+// maxUnsizedBody bounds bodies without a length. They are held in memory, because an object server
+// needs the size before the bytes.
+const maxUnsizedBody = content.SmallBytes
+
+// gatherUnsized reads a body that came with Transfer-Encoding: chunked and no length, so that its
+// length is known. A larger one is MissingContentLength; S3 answers that to all such requests. A
+// body in aws-chunked encoding has its own length.
+func (c *call) gatherUnsized() error {
+	awsChunked := c.sig != nil && c.sig.Payload.Chunked() ||
+		c.sig == nil && len(c.r.Header["X-Amz-Decoded-Content-Length"]) > 0
+	if len(c.r.TransferEncoding) == 0 || awsChunked {
+		return nil
+	}
+	b, err := io.ReadAll(io.LimitReader(c.r.Body, maxUnsizedBody+1))
+	switch {
+	case err != nil:
+		return s3.ErrIncompleteBody
+	case len(b) > maxUnsizedBody:
+		return s3.ErrMissingContentLength
+	}
+	c.req.TransferEncoding, c.req.ContentLength, c.req.Body = nil, int64(len(b)), io.NopCloser(bytes.NewReader(b))
+	return nil
+}
+
+// lengthless reports whether a request has no header about the length of its body. net/http treats
+// it as one without a body. S3 refuses it where the body is an object.
+func (c *call) lengthless() bool {
+	return c.r.ContentLength == 0 && c.r.ProtoMajor == 1 &&
+		len(c.r.Header["Content-Length"]) == 0 && len(c.r.TransferEncoding) == 0
+}
+
+// wholeBody reads and verifies a small body. Without a body it returns an empty slice, also after
+// it checked that the signature was not made for another body.
+func (c *call) wholeBody(maxBytes int64) ([]byte, error) {
+	body, err := c.openBody(maxBytes)
+	if err != nil {
+		return nil, documentError(err)
+	}
+	return body.ReadAll(make([]byte, body.Size()))
+}
+
+// readDocument verifies and decodes the XML body of a request.
+func (c *call) readDocument(maxBytes int64, v s3.Document) error {
+	if c.document != nil {
+		return s3.DecodeXML(bytes.NewReader(c.document), maxBytes, v)
+	}
+	body, err := c.openBody(maxBytes)
+	if err != nil {
+		return documentError(err)
+	}
+	return s3.DecodeXML(body, maxBytes, v)
+}
+
+// keepDocument reads a small document and keeps it for readDocument. So policies and the handler,
+// also in a second attempt, can decode it in any order.
+func (c *call) keepDocument() (err error) {
+	if c.document == nil {
+		c.document, err = c.wholeBody(maxSmallXML)
+	}
+	return err
+}
+
+// documentError replaces the error for an object that is too large by the one for a document.
+func documentError(err error) error {
+	if errors.Is(err, s3.ErrEntityTooLarge) {
+		return s3.ErrMaxMessageLengthExceeded
+	}
+	return err
+}

@@ -1,0 +1,250 @@
+package gateway
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"ostor/gateway/access"
+	"ostor/gateway/notify"
+	"ostor/gateway/replication"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/lifecycle"
+)
+
+// This step finds the record of the request's bucket, and the name server of its key.
+
+// bucketCache keeps bucket records with their decoded access settings, so that a request for an
+// object does not ask two name servers.
+//
+// A record is used without a question for bucketTTL. After that, the gateway asks its name server
+// whether id and epoch are still the same, and a short answer renews it. So every gateway sees a
+// change, for example of versioning or a policy, within bucketTTL.
+//
+// A stale record does no harm to names and bytes: a bucket that is deleted and created again gets a
+// new BucketID, and name servers refuse the old one (see [call.renewBucket]). The cache does not
+// remember that a bucket does not exist.
+type bucketCache struct {
+	mu     sync.RWMutex
+	m      map[string]*cachedBucket // by name; bounded by maxCachedBuckets and maxCachedBytes
+	bytes  int
+	counts *cacheCounts
+}
+
+// cachedBucket is one record. Only the atomic fields change.
+type cachedBucket struct {
+	b           *cluster.Bucket // not modified
+	settings    atomic.Pointer[access.Settings]
+	lifecycle   atomic.Pointer[lifecycle.Configuration]
+	events      atomic.Pointer[notify.Configuration]
+	replication atomic.Pointer[replication.Configuration]
+	cors        atomic.Pointer[s3.CORSConfiguration]
+	until       atomic.Int64 // Unix time in ns; after it the name server is asked
+	used        atomic.Bool  // since the last eviction
+	size        int          // estimate, with the decoded settings
+}
+
+var (
+	defaultSettings access.Settings
+	blockedSettings = access.Settings{Block: access.BlockAll}
+)
+
+// settingsOf returns the access settings of a bucket. It returns fault.Corrupt when they are
+// damaged: then nobody has access. If the cluster blocks public access, all bits of Block are set.
+func (g *Gateway) settingsOf(b *cluster.Bucket) (*access.Settings, error) {
+	blocked := g.settings.blockPublic()
+	if !access.HasSettings(b) {
+		if blocked {
+			return &blockedSettings, nil
+		}
+		return &defaultSettings, nil
+	}
+	s, err := decodeOnce(g, b, func(e *cachedBucket) *atomic.Pointer[access.Settings] { return &e.settings },
+		access.ParseSettings)
+	if err != nil || !blocked {
+		return s, err
+	}
+	all := *s
+	all.Block = access.BlockAll
+	return &all, nil
+}
+
+// decodeOnce decodes a part of a record. For a cached record, it keeps the result in a field.
+func decodeOnce[T any](g *Gateway, b *cluster.Bucket, field func(*cachedBucket) *atomic.Pointer[T],
+	decode func(*cluster.Bucket) (*T, error)) (*T, error) {
+	e := g.buckets.find(b.Name)
+	if e == nil || e.b != b {
+		return decode(b)
+	}
+	if v := field(e).Load(); v != nil {
+		return v, nil
+	}
+	v, err := decode(b)
+	if err == nil {
+		field(e).Store(v)
+	}
+	return v, err
+}
+
+// cacheCounts count lookups by their result, and evictions.
+type cacheCounts struct{ hits, same, reads, evicted prometheus.Counter }
+
+const (
+	bucketTTL        = time.Second
+	maxCachedBuckets = 10000
+	maxCachedBytes   = 16 << 20
+)
+
+// sizeOf estimates the memory of a record. A decoded policy is a few times as large as its text.
+func sizeOf(b *cluster.Bucket) int {
+	n := 512 + len(b.Name) + len(b.Location)
+	for i := range b.Attrs {
+		n += 64 + 4*len(b.Attrs[i].Value)
+	}
+	return n
+}
+
+// find returns the cached record of a bucket, also an old one.
+func (bc *bucketCache) find(name string) *cachedBucket {
+	bc.mu.RLock()
+	defer bc.mu.RUnlock()
+	return bc.m[name]
+}
+
+// get returns a record that can be used without a question to its name server, otherwise nil.
+func (bc *bucketCache) get(name string, now time.Time) *cluster.Bucket {
+	e := bc.find(name)
+	if e == nil || now.UnixNano() >= e.until.Load() {
+		return nil
+	}
+	if !e.used.Load() {
+		e.used.Store(true)
+	}
+	bc.counts.hits.Inc()
+	return e.b
+}
+
+// put stores a record that a name server sent after now.
+func (bc *bucketCache) put(b *cluster.Bucket, now time.Time) {
+	e := &cachedBucket{b: b, size: sizeOf(b)}
+	e.until.Store(now.Add(bucketTTL).UnixNano())
+	bc.mu.Lock()
+	defer bc.mu.Unlock()
+	old := bc.m[b.Name]
+	// A read that overlapped with an update must not bring the old record back.
+	if old != nil && old.b.ID == b.ID && old.b.Epoch > b.Epoch {
+		return
+	}
+	if old != nil {
+		bc.bytes -= old.size
+		delete(bc.m, b.Name)
+	}
+	if len(bc.m) >= maxCachedBuckets || bc.bytes+e.size > maxCachedBytes {
+		bc.evict(e.size)
+	}
+	if bc.m == nil {
+		bc.m = make(map[string]*cachedBucket)
+	}
+	bc.m[b.Name] = e
+	bc.bytes += e.size
+}
+
+// evict makes room for size bytes, and for an eighth of the cache, so that the next calls of put
+// need no eviction. It keeps records that were used since the last eviction when there are others.
+func (bc *bucketCache) evict(size int) {
+	for range 2 {
+		for name, e := range bc.m {
+			if len(bc.m) <= maxCachedBuckets*7/8 && bc.bytes+size <= maxCachedBytes*7/8 {
+				return
+			}
+			if e.used.CompareAndSwap(true, false) {
+				continue
+			}
+			delete(bc.m, name)
+			bc.bytes -= e.size
+			bc.counts.evicted.Inc()
+		}
+	}
+}
+
+func (bc *bucketCache) forget(name string) {
+	bc.mu.Lock()
+	defer bc.mu.Unlock()
+	if e := bc.m[name]; e != nil {
+		bc.bytes -= e.size
+		delete(bc.m, name)
+	}
+}
+
+// bucket returns the record of a bucket from the cache or from its name server. The caller must not
+// modify it. It returns fault.NoBucket when the bucket does not exist.
+func (g *Gateway) bucket(ctx context.Context, name string) (*cluster.Bucket, error) {
+	if b := g.buckets.get(name, g.clock()); b != nil {
+		return b, nil
+	}
+	return g.freshBucket(ctx, name)
+}
+
+// freshBucket asks the name server for the record, or whether the cached one is still current.
+func (g *Gateway) freshBucket(ctx context.Context, name string) (*cluster.Bucket, error) {
+	now := g.clock() // taken before the question, so that the answer is not older
+	ns, err := g.topology.NameServerOfBucket(name)
+	if err != nil {
+		return nil, err
+	}
+	var b cluster.Bucket
+	same := false
+	old := g.buckets.find(name)
+	if old == nil {
+		b, err = ns.GetBucket(ctx, name)
+	} else {
+		b, same, err = ns.GetBucketSince(ctx, name, old.b.ID, old.b.Epoch)
+	}
+	switch {
+	case fault.KindOf(err) == fault.NoBucket:
+		g.buckets.forget(name)
+		return nil, err
+	case err != nil:
+		if old != nil { // it only serves to label refusals, until the name server confirms it
+			old.until.Store(0)
+		}
+		return nil, err
+	case same:
+		g.buckets.counts.same.Inc()
+		old.used.Store(true)
+		old.until.Store(now.Add(bucketTTL).UnixNano())
+		return old.b, nil
+	}
+	g.buckets.counts.reads.Inc()
+	g.buckets.put(&b, now)
+	return &b, nil
+}
+
+// renewBucket replaces the bucket record of a request after a name server refused the bucket's id.
+// It returns nil when the request should be tried again, because the cached record belonged to a
+// deleted bucket. Otherwise it returns fault.NoBucket, or fault.Unavailable while the bucket is
+// being deleted.
+func (c *call) renewBucket(ctx context.Context) error {
+	b, err := c.g.freshBucket(ctx, c.bucket)
+	if err != nil {
+		return err
+	}
+	if b.ID == c.bkt.ID || c.fresh {
+		return fault.New(fault.Unavailable, "bucket %s is being deleted", c.bucket)
+	}
+	c.bkt, c.fresh = b, true
+	return c.authorize()
+}
+
+// names returns the name server of the request's key.
+func (c *call) names() (cluster.Keys, error) {
+	return c.g.topology.KeysFor(c.bkt.ID, c.key)
+}
+
+// attr returns the value of an attribute, nil when it is not set.
+func attr(attrs []cluster.Attribute, id uint16) []byte { return cluster.GetAttribute(attrs, id) }

@@ -1,0 +1,324 @@
+package gateway
+
+import (
+	"cmp"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+)
+
+// A handler reads the headers that it knows. This file decides about all others. Most of them are
+// harmless: clients repeat the headers of an upload in each of its requests, and S3 ignores that.
+// But a request must fail if it would do something else than its sender means when a header is
+// ignored.
+
+// refusedHeaders ask for features that this server does not have, in any operation.
+var refusedHeaders = []string{
+	"X-Amz-Bucket-Namespace",
+	"X-Amz-If-Match-Initiated-Time",
+	"X-Amz-Mfa",
+	"X-Amz-Object-If-Match",
+	"X-Amz-Object-Lock-Event-Hold",
+	"X-Amz-Object-Lock-Event-Hold-Duration-Days",
+	"X-Amz-Object-Lock-Event-Hold-Duration-Years",
+	"X-Amz-Rename-Source",
+	"X-Amz-Write-Offset-Bytes",
+	"X-Minio-Extract", // reads the files in a ZIP archive
+}
+
+// defaultValues are values with which a header asks for what this server does anyway.
+var defaultValues = map[string]string{
+	"X-Amz-Bucket-Namespace":       "global",
+	"X-Amz-Object-Lock-Event-Hold": "OFF",
+	"X-Minio-Extract":              "false",
+	"X-Minio-Source-Deletemarker":  "false",
+	forceHeader:                    "false",
+	snowballHeader:                 "false",
+}
+
+// snowballHeader makes MinIO store the files in a tar archive, and not the archive.
+const snowballHeader = "X-Amz-Meta-Snowball-Auto-Extract"
+
+// forceHeader makes MinIO delete all versions of a key, and all keys in a folder.
+const forceHeader = "X-Minio-Force-Delete"
+
+// headerRule says what a request that changes something may do with a header.
+type headerRule struct {
+	in     operationSet // where the header is carried out, or is harmless
+	once   bool         // handlers read one value, so there must be no other
+	values []string     // all that are valid, in any case; nil: the handler checks the value
+}
+
+// operationSet reports whether an operation, given by its name, is in the set.
+type operationSet func(name string) bool
+
+func anywhere(string) bool { return true }
+func nowhere(string) bool  { return false }
+
+func onlyIn(names ...string) operationSet {
+	return func(name string) bool { return slices.Contains(names, name) }
+}
+
+func notIn(names ...string) operationSet {
+	return func(name string) bool { return !slices.Contains(names, name) }
+}
+
+var (
+	repeatable = headerRule{in: anywhere}
+	single     = headerRule{in: anywhere, once: true}
+	ofCopies   = headerRule{once: true, in: notIn("PutObject", "PostObject", "UploadPart")}
+	ofPieces   = headerRule{in: notIn("PutObject", "PostObject", "CopyObject", "DeleteObject", "UploadPart",
+		"UploadPartCopy")}
+
+	// conditional has the operations that check conditions, and the steps of an upload that change
+	// no object: clients repeat the headers there.
+	conditional = onlyIn("PutObject", "PostObject", "CopyObject", "DeleteObject",
+		"CreateMultipartUpload", "CompleteMultipartUpload", "UploadPart", "UploadPartCopy", "AbortMultipartUpload",
+		"PutObjectAcl", "PutObjectTagging", "DeleteObjectTagging", "PutObjectRetention", "PutObjectLegalHold",
+		"UpdateObjectEncryption", "RestoreObject")
+)
+
+// writeHeaders has the headers of PUT, POST and DELETE. TestHeadersOfTheSDK checks that it has all
+// of the API. A header outside of its operations is NotImplemented, as in S3.
+var writeHeaders = map[string]headerRule{
+	// A piece of an object would replace all of it.
+	"Content-Range":  ofPieces,
+	"Range":          ofPieces,
+	"X-Update-Range": {in: nowhere},
+
+	// The change would be made although the condition does not hold.
+	"If-Match":                          {in: conditional},
+	"If-None-Match":                     {in: conditional}, // deleteObject refuses it
+	"If-Unmodified-Since":               {in: conditional, once: true},
+	"X-Amz-If-Match-Last-Modified-Time": {in: onlyIn("DeleteObject"), once: true},
+	"X-Amz-If-Match-Size":               {in: onlyIn("DeleteObject"), once: true},
+
+	// A copy whose source is lost would store an empty object.
+	"X-Amz-Copy-Source":                                           ofCopies,
+	"X-Amz-Copy-Source-If-Match":                                  {in: ofCopies.in},
+	"X-Amz-Copy-Source-If-None-Match":                             {in: ofCopies.in},
+	"X-Amz-Copy-Source-If-Modified-Since":                         ofCopies,
+	"X-Amz-Copy-Source-If-Unmodified-Since":                       ofCopies,
+	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Algorithm": single, // MinIO's clients send them with parts
+	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Key":       single,
+	"X-Amz-Copy-Source-Server-Side-Encryption-Customer-Key-Md5":   single,
+	"X-Amz-Copy-Source-Range":                                     ofCopies, // copyObject refuses a piece
+
+	// Extensions of MinIO. Its forced DeleteBucket is harmless: a bucket with objects stays, and
+	// the reply says so.
+	"X-Minio-Fanout-List":         {in: nowhere},               // stores the file of a form under several keys
+	"X-Minio-Source-Deletemarker": {in: notIn("DeleteObject")}, // creates the version instead of deleting it
+	forceHeader:                   {in: notIn("DeleteObject")},
+	snowballHeader:                {in: notIn("PutObject")},
+
+	// The bucket would have no lock with another spelling of true.
+	"X-Amz-Bucket-Object-Lock-Enabled": {in: anywhere, once: true, values: []string{"true", "false"}},
+
+	// All values but true leave the protection on.
+	"X-Amz-Bypass-Governance-Retention":       single,
+	"X-Amz-Confirm-Remove-Self-Bucket-Access": repeatable,
+	"X-Amz-Skip-Destination-Validation":       single,
+
+	"X-Amz-Object-Annotation-Directive": repeatable, // no object has annotations
+
+	"X-Amz-Acl":                                       single,
+	"X-Amz-Bucket-Object-Lock-Token":                  single,
+	"X-Amz-Checksum-Algorithm":                        single,
+	"X-Amz-Checksum-Type":                             single,
+	"X-Amz-Expected-Bucket-Owner":                     single,
+	"X-Amz-Grant-Full-Control":                        repeatable,
+	"X-Amz-Grant-Read":                                repeatable,
+	"X-Amz-Grant-Read-Acp":                            repeatable,
+	"X-Amz-Grant-Write":                               repeatable,
+	"X-Amz-Grant-Write-Acp":                           repeatable,
+	"X-Amz-Metadata-Directive":                        single,
+	"X-Amz-Mp-Object-Size":                            single,
+	"X-Amz-Object-Lock-Legal-Hold":                    single,
+	"X-Amz-Object-Lock-Mode":                          single,
+	"X-Amz-Object-Lock-Retain-Until-Date":             single,
+	"X-Amz-Object-Ownership":                          single,
+	"X-Amz-Request-Payer":                             single,
+	"X-Amz-Sdk-Checksum-Algorithm":                    single,
+	"X-Amz-Server-Side-Encryption":                    single,
+	"X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id":     single,
+	"X-Amz-Server-Side-Encryption-Bucket-Key-Enabled": single,
+	"X-Amz-Server-Side-Encryption-Context":            single,
+	"X-Amz-Server-Side-Encryption-Customer-Algorithm": single,
+	"X-Amz-Server-Side-Encryption-Customer-Key":       single,
+	"X-Amz-Server-Side-Encryption-Customer-Key-Md5":   single,
+	"X-Amz-Source-Expected-Bucket-Owner":              single,
+	"X-Amz-Storage-Class":                             single,
+	"X-Amz-Tagging":                                   repeatable, // headerTags refuses a second one
+	"X-Amz-Tagging-Directive":                         single,
+	"X-Amz-Transition-Default-Minimum-Object-Size":    single,
+	"X-Amz-Website-Redirect-Location":                 single,
+}
+
+// protectingHeaders begin the names of headers that protect data or say where it comes from. One
+// that is not in writeHeaders is misspelt, or newer than this server.
+var protectingHeaders = []string{"X-Amz-Bucket-Object-Lock", "X-Amz-Copy-Source", "X-Amz-Grant-", "X-Amz-If-",
+	"X-Amz-Object-Lock", "X-Amz-Rename-", "X-Amz-Server-Side-Encryption"}
+
+// checkRequest refuses a request whose headers, parameters or body ask for something that its
+// operation does not do. It also sets c.asksForSSE. Websites ignore all of them.
+func (c *call) checkRequest() error {
+	writes := c.writes()
+	for name, values := range c.r.Header {
+		if len(name) >= len(sseHeader) && strings.Contains(name, "Server-Side-Encryption") {
+			c.asksForSSE = true
+		}
+		if c.op.isWebsite() || !writes && !strings.HasPrefix(name, "X-") {
+			continue
+		}
+		if err := c.checkHeader(name, values, writes); err != nil {
+			return err
+		}
+	}
+	if !writes {
+		return nil
+	}
+	for _, p := range c.query {
+		if err := c.checkParameter(p); err != nil {
+			return err
+		}
+	}
+	return c.checkBody()
+}
+
+// header returns the first value of a request header; name is in canonical form.
+func (c *call) header(name string) string {
+	if v := c.r.Header[name]; len(v) > 0 {
+		return v[0]
+	}
+	return ""
+}
+
+// writes reports whether the request is one of S3 that may change something.
+func (c *call) writes() bool {
+	return c.r.Method != http.MethodGet && c.r.Method != http.MethodHead && c.bucket != "" && !c.op.manages()
+}
+
+func (c *call) checkHeader(name string, values []string, writes bool) error {
+	refused, rule := slices.Contains(refusedHeaders, name), headerRule{}
+	if writes && !refused {
+		var known bool
+		if rule, known = writeHeaders[name]; known {
+			refused = !rule.in(c.op.name)
+		} else {
+			refused = slices.ContainsFunc(protectingHeaders, func(p string) bool { return strings.HasPrefix(name, p) })
+		}
+	}
+	switch {
+	case refused && c.isHarmless(name, values):
+	case refused:
+		return s3.Explain(notImplemented("The header "+strings.ToLower(name)+" in "+c.op.name),
+			s3.Detail{Name: "Header", Value: name})
+	case rule.once && slices.ContainsFunc(values, func(v string) bool { return v != values[0] }):
+		return invalidArgument("The header " + strings.ToLower(name) + " is given more than once.")
+	case name == "If-Unmodified-Since" && values[0] != "" && !c.hasDateCondition():
+		return badArgument("If-Unmodified-Since", values[0], "Write a date such as Sat, 29 Oct 1994 19:43:31 GMT.")
+	case rule.values != nil && values[0] != "" && !isOff(values[0]) &&
+		!slices.ContainsFunc(rule.values, func(v string) bool { return strings.EqualFold(v, values[0]) }):
+		return badArgument(strings.ToLower(name), values[0], "The value must be "+strings.Join(rule.values, " or ")+".")
+	}
+	return nil
+}
+
+// isHarmless reports whether a header that this server does not carry out asks for nothing.
+func (c *call) isHarmless(name string, values []string) bool {
+	switch {
+	case !strings.HasPrefix(name, "X-") && strings.Join(values, "") == "":
+		return true // proxies and libraries pass on ranges and conditions that nobody has set
+	case name == "If-Match":
+		return slices.Equal(values, []string{"*"}) && c.op.name != "CreateBucket" && c.op.name != "DeleteObjects"
+	case name == "If-None-Match":
+		return c.op.name == "CreateBucket" // it never changes a bucket that exists
+	case name == "Range", name == "Content-Range":
+		return len(values) == 1 && c.coversBody(values[0])
+	case name == snowballHeader && c.hasOriginal():
+		return true // it is metadata of the original
+	case name == forceHeader && c.op.name == "DeleteObject" && c.bkt.Versioning == cluster.Unversioned &&
+		!strings.HasSuffix(c.key, "/"):
+		return true // applications set it for plain deletions
+	}
+	v, ok := defaultValues[name]
+	return ok && len(values) == 1 && (strings.EqualFold(values[0], v) || v == "false" && isOff(values[0]))
+}
+
+// isOff reports whether a value is a spelling of false.
+func isOff(value string) bool {
+	return slices.Contains([]string{"false", "0", "no", "off", "disabled"}, strings.ToLower(value))
+}
+
+// byteRange matches the values of Range and Content-Range: first byte, last byte and total.
+var byteRange = regexp.MustCompile(`^bytes[ =](\d{1,18})-(\d{0,18})(?:/(\d{1,18}|\*))?$`)
+
+// coversBody reports whether a range says only where the body belongs anyway: it is the whole
+// object, or as long as the part. Uploaders for browsers send one with every request.
+func (c *call) coversBody(value string) bool {
+	m := byteRange.FindStringSubmatch(value)
+	if m == nil {
+		return false
+	}
+	first, _ := strconv.ParseInt(m[1], 10, 64)
+	last, err := strconv.ParseInt(m[2], 10, 64)
+	if err != nil { // up to the end
+		return first == 0 && m[3] == ""
+	}
+	length := strconv.FormatInt(last-first+1, 10)
+	body := cmp.Or(c.header("X-Amz-Decoded-Content-Length"), strconv.FormatInt(c.r.ContentLength, 10))
+	switch c.op.name {
+	case "UploadPart":
+		return length == body
+	case "PutObject":
+		return first == 0 && length == m[3] && length == body
+	case "PostObject":
+		return first == 0 && length == m[3]
+	}
+	return false
+}
+
+// checkBody refuses a body that would be ignored, or stored with its framing.
+func (c *call) checkBody() error {
+	switch {
+	case c.r.ContentLength == 0, c.op.name == "DeleteBucket", c.op.name == "AbortMultipartUpload":
+		return nil
+	case c.op.name == "PutObject" || c.op.name == "UploadPart":
+		return c.checkFraming()
+	case c.r.Method != http.MethodDelete && c.op.name != "CopyObject" && c.op.name != "UploadPartCopy":
+		return nil
+	}
+	// The body of a DELETE may say which part of the resource its sender means. Some libraries for
+	// HTTP send an empty value of JSON.
+	const most = 100
+	body, err := c.wholeBody(most)
+	text := strings.Join(strings.Fields(string(body)), "")
+	if err == nil && slices.Contains([]string{"", "{}", "[]", `""`, "null", "undefined"}, text) {
+		return nil
+	}
+	return s3.ErrUnexpectedContent.With(c.op.name + " takes no body.")
+}
+
+// checkFraming refuses a body in the encoding aws-chunked when x-amz-content-sha256 does not
+// announce it. Content-Encoding does not tell, because clients also send it with plain bodies.
+func (c *call) checkFraming() error {
+	decoded := c.header("X-Amz-Decoded-Content-Length")
+	chunked := c.sig != nil && c.sig.Payload.Chunked() ||
+		c.sig == nil && strings.HasPrefix(c.header("X-Amz-Content-Sha256"), "STREAMING-")
+	if decoded == "" || chunked {
+		return nil
+	}
+	if err := c.gatherUnsized(); err != nil {
+		return err
+	}
+	if decoded != strconv.FormatInt(c.r.ContentLength, 10) {
+		return invalidRequest("The body does not have the length in x-amz-decoded-content-length. A body in the " +
+			"encoding aws-chunked needs an x-amz-content-sha256 that begins with STREAMING-.")
+	}
+	return nil
+}

@@ -1,0 +1,87 @@
+package gateway
+
+import (
+	"cmp"
+	"errors"
+	"regexp"
+
+	"ostor/gateway/s3"
+	"ostor/gateway/sigv4"
+)
+
+// A cluster is in one place, so a region is only a name. Without Options.Region every name is
+// accepted, and a bucket keeps the one that it was created with. With it, signatures must name that
+// region, all buckets are in it, and the replies that clients look at say so.
+
+// defaultRegion is the region that replies name when neither the gateway nor the bucket has one.
+const defaultRegion = sigv4.DefaultRegion
+
+// regions has the rules about regions, and verifies signatures by them.
+type regions struct {
+	region    string // never empty
+	anyRegion bool
+	verifier  *sigv4.Verifier
+	lenient   *sigv4.Verifier // accepts every region
+}
+
+func newRegions(only string) regions {
+	lenient := sigv4.New(sigv4.Options{AnyRegion: true})
+	if only == "" {
+		return regions{region: defaultRegion, anyRegion: true, verifier: lenient, lenient: lenient}
+	}
+	return regions{region: only, verifier: sigv4.New(sigv4.Options{Region: only}), lenient: lenient}
+}
+
+// acceptsRegion reports whether a document may name a region. It need not name one.
+func (r *regions) acceptsRegion(name string) bool {
+	return r.anyRegion || name == "" || name == r.region
+}
+
+// regionName matches the names that SDKs can sign with: they are labels of host names.
+var regionName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9-]{0,62}$`)
+
+// newLocation returns the region of a new bucket with a LocationConstraint. It does not keep a
+// value such as Ceph's ":placement", because clients would take it for a region.
+func (r *regions) newLocation(constraint string) (string, error) {
+	switch {
+	case !r.acceptsRegion(constraint):
+		return "", s3.ErrInvalidLocationConstraint.With("The specified location constraint is not valid. The region " +
+			"of this server is " + r.region + ".")
+	case regionName.MatchString(constraint):
+		return constraint, nil
+	}
+	return r.region, nil
+}
+
+// locationOf returns the region of a bucket. A stored location may be older than the region of the
+// gateway. Then clients must not learn it, because they would sign with it.
+func (r *regions) locationOf(stored string) string {
+	if r.anyRegion {
+		return cmp.Or(stored, r.region)
+	}
+	return r.region
+}
+
+// showRegion puts the region of the bucket into the reply.
+func (c *call) showRegion() {
+	stored := ""
+	if c.bkt != nil {
+		stored = c.bkt.Location
+	}
+	c.set("x-amz-bucket-region", c.g.locationOf(stored))
+}
+
+// refusalShowsRegion reports whether clients look for the region in a refusal. SDKs find it with a
+// HeadBucket or a listing that has no signature, or one for the wrong region.
+func (c *call) refusalShowsRegion(e *s3.Error) bool {
+	if isScopeError(e) {
+		return true
+	}
+	return c.op != nil && !errors.Is(e, s3.ErrNoSuchBucket) &&
+		(c.op.name == "HeadBucket" || c.op.name == "ListObjects" || c.op.name == "ListObjectsV2")
+}
+
+// isScopeError reports whether e is the error for a signature of another region.
+func isScopeError(e *s3.Error) bool {
+	return errors.Is(e, s3.ErrAuthorizationHeaderMalformed) || errors.Is(e, s3.ErrAuthorizationQueryParameters)
+}

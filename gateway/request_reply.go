@@ -1,0 +1,192 @@
+package gateway
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ostor/gateway/internal/throttle"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/fair"
+)
+
+// response is the reply to a request. It records status, bytes and the time of the first byte.
+type response struct {
+	http.ResponseWriter
+	now     func() time.Time
+	long    bool // writes may wait for the client
+	refused bool // the client does not take the reply
+	status  int  // 0 before the reply began
+	bytes   int64
+	first   time.Time      // when the reply began
+	paces   throttle.Paces // limits of bandwidth
+	place   *fair.Place
+}
+
+// WriteHeader begins the reply. Only the first call counts.
+func (w *response) WriteHeader(status int) {
+	if w.status != 0 {
+		return
+	}
+	w.status = status
+	w.first = w.now()
+	w.ResponseWriter.WriteHeader(status)
+}
+
+func (w *response) Write(p []byte) (int, error) {
+	if w.status == 0 {
+		w.WriteHeader(http.StatusOK)
+	}
+	if w.long || len(w.paces) > 0 { // a short reply fits into the buffer of the connection
+		w.place.Pause()
+		defer w.place.Resume()
+	}
+	var n int
+	var err error
+	if len(w.paces) == 0 {
+		n, err = w.ResponseWriter.Write(p)
+	} else {
+		n, err = w.paces.Send(w.ResponseWriter, p)
+	}
+	w.bytes += int64(n)
+	if err != nil && !errors.Is(err, http.ErrContentLength) && !errors.Is(err, http.ErrBodyNotAllowed) {
+		w.refused = true
+	}
+	return n, err
+}
+
+// Unwrap lets http.ResponseController find the connection.
+func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// begun reports whether the client may have seen a status.
+func (w *response) begun() bool { return w.status != 0 }
+
+// set sets a header to one value. The name is sent as given, in the spelling of S3 ("ETag",
+// "x-amz-request-id").
+func (c *call) set(name, value string) {
+	if c.values == nil {
+		c.values = make([]string, 0, 16) // one allocation for the values of most replies
+	}
+	if len(c.values) == cap(c.values) {
+		c.values = make([]string, 0, 16)
+	}
+	n := len(c.values)
+	c.values = append(c.values, value)
+	c.w.Header()[name] = c.values[n : n+1 : n+1]
+}
+
+// clearHeaders removes the headers of a failed attempt, except the standard headers.
+func (c *call) clearHeaders() {
+	h := c.w.Header()
+	clear(h)
+	c.standardHeaders()
+}
+
+// noSniff stops browsers from guessing the type of stored bytes. They could take an object for a
+// page with scripts.
+var noSniff = []string{"nosniff"}
+
+// standardHeaders sets the headers of every reply.
+func (c *call) standardHeaders() {
+	h := c.w.Header()
+	c.set("x-amz-request-id", c.id)
+	h["x-amz-id-2"] = c.g.ids.hostHeader
+	h["X-Content-Type-Options"] = noSniff
+	for i := range c.always {
+		c.set(c.always[i].name, c.always[i].value)
+	}
+}
+
+// errorHeader adds a header to the reply if it becomes an error.
+func (c *call) errorHeader(name, value string) {
+	c.errorHeaders = append(c.errorHeaders, struct{ name, value string }{name, value})
+}
+
+// crossOrigin sets headers that let pages of another origin read the reply, when the CORS
+// configuration of the bucket allows it. Errors get them too.
+func (c *call) crossOrigin() error {
+	if c.bkt == nil || c.header("Origin") == "" && attr(c.bkt.Attrs, cluster.AttrCORS) == nil {
+		return nil
+	}
+	return c.crossOriginOf(c.bkt)
+}
+
+// clientLeft reports whether the client has closed its connection, or was dropped.
+func (c *call) clientLeft() bool { return c.w.refused || c.r.Context().Err() != nil }
+
+// requestIDs makes the ids that replies, logs and events have.
+type requestIDs struct {
+	service    cluster.ServiceID
+	base       uint64 // random, so that ids differ after a restart
+	count      atomic.Uint64
+	host       string   // x-amz-id-2: the process that answered
+	hostHeader []string // host, shared by all replies
+}
+
+func newRequestIDs(service cluster.ServiceID) requestIDs {
+	base := rand.Uint64()
+	host := service.String() + "-" + cluster.HostID(base).String()
+	return requestIDs{service: service, base: base, host: host, hostHeader: []string{host}}
+}
+
+// next returns the id of a request: 16 digits of the gateway's service id, and 16 digits of
+// a number that is different for each request, also after a restart. The servers get the number.
+func (ids *requestIDs) next() (number uint64, text string) {
+	// An odd multiplier permutes the values of the counter. So numbers stay unique, but successive
+	// ones do not look alike.
+	number = (ids.count.Add(1) + ids.base) * 0x9e3779b97f4a7c15
+	var b [16]byte
+	binary.BigEndian.PutUint64(b[:8], uint64(ids.service))
+	binary.BigEndian.PutUint64(b[8:], number)
+	var digits [32]byte
+	hex.Encode(digits[:], b[:])
+	return number, string(digits[:])
+}
+
+var xmlBuffers = sync.Pool{New: func() any { return new(s3.XML) }}
+
+// replyXML sends the document that write produces, with status 200.
+func (c *call) replyXML(write func(x *s3.XML)) error {
+	return c.replyXMLStatus(http.StatusOK, write)
+}
+
+// replyXMLStatus sends a long document in pieces, and then without a Content-Length.
+func (c *call) replyXMLStatus(status int, write func(x *s3.XML)) error {
+	x := xmlBuffers.Get().(*s3.XML)
+	defer xmlBuffers.Put(x)
+	c.set("Content-Type", "application/xml")
+	var err error
+	send := func(b []byte) {
+		if err == nil && c.r.Method != http.MethodHead {
+			_, err = c.w.Write(b)
+		}
+	}
+	x.Reset(func(b []byte) {
+		c.w.WriteHeader(status)
+		send(b)
+	})
+	write(x)
+	if !c.w.begun() {
+		c.set("Content-Length", strconv.Itoa(len(x.Bytes())))
+		c.w.WriteHeader(status)
+	}
+	send(x.Bytes())
+	x.Reset(nil)
+	return err
+}
+
+// replyEmpty sends a reply without a body.
+func (c *call) replyEmpty(status int) error {
+	if status != http.StatusNoContent && status != http.StatusNotModified {
+		c.set("Content-Length", "0")
+	}
+	c.w.WriteHeader(status)
+	return nil
+}

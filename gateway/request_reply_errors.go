@@ -1,0 +1,278 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"ostor/gateway/internal/conn"
+	"ostor/gateway/s3"
+	"ostor/internal/fault"
+	"ostor/internal/logkey"
+)
+
+// errorOfKind maps fault kinds to S3 errors. When a kind has another meaning for an operation, its
+// handler returns an *s3.Error, which is sent as it is.
+var errorOfKind = map[fault.Kind]*s3.Error{
+	fault.NotFound:     s3.ErrNoSuchKey,
+	fault.Exists:       s3.ErrOperationAborted,
+	fault.Stale:        s3.ErrServiceUnavailable, // the service moves to another owner
+	fault.Denied:       s3.ErrAccessDenied,
+	fault.Invalid:      s3.ErrInvalidArgument,
+	fault.NoSpace:      s3.ErrInsufficientStorage, // 507, so that a full disk looks different from a broken one
+	fault.Corrupt:      s3.ErrInternalError,
+	fault.Unavailable:  s3.ErrServiceUnavailable,
+	fault.Internal:     s3.ErrInternalError,
+	fault.Precondition: s3.ErrPreconditionFailed,
+	fault.NotEmpty:     s3.ErrBucketNotEmpty,
+	fault.NoBucket:     s3.ErrNoSuchBucket,
+	fault.NoUpload:     s3.ErrNoSuchUpload,
+	fault.InvalidPart:  s3.ErrInvalidPart,
+	fault.PartOrder:    s3.ErrInvalidPartOrder,
+	fault.PartTooSmall: s3.ErrEntityTooSmall,
+	fault.TooLarge:     s3.ErrEntityTooLarge,
+	// a name server restarted between guard and create; the same request succeeds
+	fault.GuardGone:        s3.ErrServiceUnavailable,
+	fault.Truncated:        s3.ErrIncompleteBody,
+	fault.NotSupported:     s3.ErrNotImplemented,
+	fault.MethodNotAllowed: s3.ErrMethodNotAllowed,
+	fault.Busy:             s3.ErrSlowDown,
+	fault.Elsewhere:        s3.ErrServiceUnavailable, // the key is moving to another name server
+}
+
+// errorFor returns the S3 error for err. An *s3.Error anywhere in the chain of err wins, because
+// errors of a request's body pass through the client of an object server.
+func errorFor(err error) *s3.Error {
+	if e, ok := errors.AsType[*s3.Error](err); ok {
+		return e
+	}
+	if fault.IsNewer(err) { // another attempt may reach a host that has the update
+		return s3.ErrServiceUnavailable.With("A newer ostor wrote this data. The administrator must update ostor on " +
+			"this host.")
+	}
+	var tooBig *http.MaxBytesError
+	if errors.As(err, &tooBig) {
+		return s3.ErrMaxMessageLengthExceeded
+	}
+	if e, ok := errorOfKind[fault.KindOf(err)]; ok {
+		return e
+	}
+	return s3.ErrInternalError
+}
+
+// contentLost returns the error for an object that has a name, but whose bytes are lost
+// (docs/recovery.md). Its status is not 5xx, because clients would repeat the request.
+func contentLost(err error) error {
+	return fault.Wrap(fault.Corrupt, errors.Join(s3.ErrContentLost, err), "an object has lost its content")
+}
+
+func invalidArgument(message string) *s3.Error { return s3.ErrInvalidArgument.With(message) }
+
+// badArgument is invalidArgument with the name and the value of the parameter, header or field.
+func badArgument(name, value, message string) error { return s3.BadArgument(name, value, message) }
+
+func invalidRequest(message string) *s3.Error { return s3.ErrInvalidRequest.With(message) }
+
+func notImplemented(what string) *s3.Error {
+	return s3.ErrNotImplemented.With(what + " is not implemented.")
+}
+
+// fail sends the error document for err. When the reply has already begun, it cuts the connection.
+func (c *call) fail(err error) {
+	e := errorFor(err)
+	c.failure = e.Code
+	switch {
+	case c.clientLeft() && (c.w.begun() || e.Status >= http.StatusInternalServerError):
+		c.failure, c.outcome = "", statusClientGone
+	case c.w.begun():
+		c.outcome = e.Status
+	}
+	c.logOurs(e, err)
+	if e.Status == http.StatusForbidden && c.op != nil && c.op.manages() {
+		c.auditRefused()
+	}
+	if c.w.begun() {
+		c.cut = true
+		return
+	}
+	c.crossOriginOfRefusal(e)
+	c.clearHeaders()
+	if e.Status == http.StatusServiceUnavailable { // errorHeaders may have a better time
+		c.set("Retry-After", "1")
+	}
+	if e.Status == http.StatusMethodNotAllowed {
+		c.set("Allow", allowedMethods(c.address))
+	}
+	if c.op == legacyManagement {
+		c.set(errorMessageHeader, headerText(e.Message))
+	}
+	for i := range c.errorHeaders {
+		c.set(c.errorHeaders[i].name, c.errorHeaders[i].value)
+	}
+	if c.refusalShowsRegion(e) {
+		c.showRegion()
+	}
+	if e.Status == http.StatusNotModified {
+		_ = c.replyEmpty(e.Status)
+		return
+	}
+	if c.op == management {
+		c.failManagement(e)
+		return
+	}
+	if c.sts != nil {
+		c.failSTS(e)
+		return
+	}
+	// A client that still sends a large body learns from this header that it may stop. For those
+	// that read the reply only after they sent everything, see package conn.
+	large := c.r.ContentLength > conn.ProgressBytes || c.form != nil && c.form.large != nil
+	if large && c.body.End.IsZero() {
+		c.set("Connection", "close")
+	}
+	if c.op.isWebsite() {
+		_ = c.replyErrorPage(e, err)
+		return
+	}
+	if c.control != nil {
+		c.failControl(e, err)
+		return
+	}
+	doc := s3.ErrorReply{
+		Code: e.Code, Message: e.Message, Resource: resourceOf(c.r.URL), RequestID: c.id, HostID: c.g.ids.host,
+	}
+	if isScopeError(e) {
+		doc.Region = c.g.region // s3cmd, boto and minio-go sign again with this region
+	}
+	doc.Details = c.detailsOf(e, err)
+	_ = c.replyXMLStatus(e.Status, doc.Write)
+}
+
+// logOurs logs an error that the server caused.
+func (c *call) logOurs(e *s3.Error, err error) {
+	ours := e.Status >= http.StatusInternalServerError && !errors.Is(e, s3.ErrNotImplemented) && !c.limited
+	if ours || errors.Is(e, s3.ErrContentLost) {
+		c.g.logFailure(c, e, err)
+	}
+}
+
+// detailsOf returns the details that err has, or the details for its code.
+func (c *call) detailsOf(e *s3.Error, err error) []s3.Detail {
+	if details := s3.DetailsOf(err); details != nil {
+		return details
+	}
+	return c.details(e)
+}
+
+// resourceOf returns the path for an error document. It returns the escaped path when there are
+// characters that XML cannot have. A parser would refuse the document, and the client would not see
+// the error code.
+func resourceOf(u *url.URL) string {
+	notInXML := func(r rune) bool { return r < ' ' || r == utf8.RuneError || r == 0xfffe || r == 0xffff }
+	if strings.ContainsFunc(u.Path, notInXML) {
+		return u.EscapedPath()
+	}
+	return u.Path
+}
+
+// details returns the elements that S3 adds to an error document for a code. For a copy it returns
+// none, because the error may be about the source.
+func (c *call) details(e *s3.Error) []s3.Detail {
+	if c.r.Header["X-Amz-Copy-Source"] != nil {
+		return nil
+	}
+	bucket := s3.Detail{Name: "BucketName", Value: c.address.bucket}
+	key := s3.Detail{Name: "Key", Value: c.address.key}
+	upload := s3.Detail{Name: "UploadId", Value: c.query.get("uploadId")}
+	switch e.Code {
+	case s3.ErrNoSuchBucket.Code, s3.ErrBucketNotEmpty.Code, s3.ErrInvalidBucketName.Code,
+		s3.ErrBucketAlreadyExists.Code, s3.ErrBucketAlreadyOwnedByYou.Code,
+		s3.ErrNoSuchBucketPolicy.Code, s3.ErrNoSuchConfiguration.Code, s3.ErrNoSuchCORSConfiguration.Code,
+		s3.ErrNoSuchLifecycleConfiguration.Code, s3.ErrNoSuchPublicAccessBlock.Code, s3.ErrNoSuchTagSet.Code,
+		s3.ErrNoSuchWebsiteConfiguration.Code,
+		s3.ErrObjectLockConfigurationNotFound.Code, s3.ErrOwnershipControlsNotFound.Code,
+		s3.ErrReplicationConfigurationNotFound.Code, s3.ErrServerSideEncryptionConfigNotFound.Code:
+		return []s3.Detail{bucket}
+	case s3.ErrNoSuchKey.Code:
+		return []s3.Detail{key}
+	case s3.ErrNoSuchVersion.Code:
+		return []s3.Detail{key, {Name: "VersionId", Value: c.query.get("versionId")}}
+	case s3.ErrNoSuchUpload.Code, s3.ErrInvalidPart.Code:
+		return []s3.Detail{upload}
+	case s3.ErrMethodNotAllowed.Code:
+		return []s3.Detail{
+			{Name: "Method", Value: c.r.Method}, {Name: "ResourceType", Value: resourceType(c.address)},
+		}
+	case s3.ErrPreconditionFailed.Code:
+		return []s3.Detail{{Name: "Condition", Value: failedCondition(c.r)}}
+	}
+	return nil
+}
+
+func resourceType(a address) string {
+	switch {
+	case a.bucket == "":
+		return "SERVICE"
+	case a.key == "":
+		return "BUCKET"
+	}
+	return "OBJECT"
+}
+
+// failedCondition returns the header that caused a 412. For reads, If-None-Match causes 304
+// instead. If-Match has precedence over If-Unmodified-Since.
+func failedCondition(r *http.Request) string {
+	other := "If-None-Match"
+	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+		other = "If-Unmodified-Since"
+	}
+	for _, name := range [...]string{"If-Match", other} {
+		if r.Header[name] != nil {
+			return name
+		}
+	}
+	return ""
+}
+
+// logFailure logs a request that failed because of the server. Damaged data and bugs are errors,
+// because somebody must act on them. Everything else is a warning.
+func (g *Gateway) logFailure(c *call, e *s3.Error, err error) {
+	level := slog.LevelWarn
+	switch fault.KindOf(err) {
+	case fault.Corrupt, fault.Internal, fault.Other:
+		level = slog.LevelError
+	case fault.NoSpace, fault.Busy:
+		if !g.mayWarnFull() {
+			level = slog.LevelDebug
+		}
+	}
+	if c.clientLeft() {
+		level = slog.LevelDebug
+	}
+	c.withTrace(g.log).Log(context.WithoutCancel(c.r.Context()), level, "request failed",
+		slog.String(logkey.RequestID, c.id), slog.String(logkey.Operation, c.op.String()),
+		slog.String(logkey.Bucket, c.address.bucket), slog.String(logkey.Key, c.address.key),
+		slog.Int(logkey.Status, e.Status), slog.Any(logkey.Error, err))
+}
+
+// fullEvery is the time between two warnings about a storage that is full or too slow. Every write
+// fails then, and clients repeat them.
+const fullEvery = 10 * time.Second
+
+func (g *Gateway) mayWarnFull() bool {
+	now, last := g.clock().UnixNano(), g.recorder.warnedFull.Load()
+	return time.Duration(now-last) >= fullEvery && g.recorder.warnedFull.CompareAndSwap(last, now)
+}
+
+// allowedMethods returns the Allow header for a resource without a sub-resource.
+func allowedMethods(a address) string {
+	if a.bucket == "" {
+		return "GET"
+	}
+	return "GET, HEAD, PUT, POST, DELETE"
+}

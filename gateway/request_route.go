@@ -1,0 +1,507 @@
+package gateway
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gorilla/mux"
+
+	"ostor/gateway/admin"
+	"ostor/gateway/internal/conn"
+	"ostor/gateway/internal/pages"
+	"ostor/gateway/s3"
+	"ostor/gateway/sigv2"
+	"ostor/gateway/sigv4"
+)
+
+// The first step of a request finds out what it asks for: the service (S3, a website, a health
+// check or the management API), the bucket and key, the query, and the operation.
+
+// ServeHTTP answers one request.
+func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.ContentLength != 0 {
+		// net/http reads the rest of the body before the next request, also when no handler wants
+		// it. S3 requests get more time in serveS3. Writers without a connection return an error.
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(conn.RefusalTimeout))
+	}
+	front := g.settings.front() // once: the domains may change at any time
+	front.Restore(r)
+	bucket, website := front.hostedBucket(r.Host)
+	if website {
+		g.serveWebsite(w, r, bucket)
+		return
+	}
+	if bucket != "" {
+		g.serveS3(w, r, bucket)
+		return
+	}
+	// Match is called directly, because the ServeHTTP of mux copies the request twice to carry
+	// variables that no route here has.
+	var match mux.RouteMatch
+	if !g.router.Match(r, &match) {
+		http.NotFound(w, r)
+		return
+	}
+	match.Handler.ServeHTTP(w, r)
+}
+
+// Restore makes a request look as if its client had sent it directly (proxies.Trusted).
+func (f *Front) Restore(r *http.Request) { f.proxies.Restore(r) }
+
+// hostedBucket returns the bucket that a Host header names, or "", and whether the request is for a
+// website.
+func (f *Front) hostedBucket(host string) (bucket string, website bool) {
+	if len(f.domains) == 0 {
+		return "", false
+	}
+	host = hostName(host)
+	for _, d := range f.domains { // longest first
+		if host == d.name {
+			return "", d.website
+		}
+		if b, ok := strings.CutSuffix(host, d.name); ok && len(b) > 1 && b[len(b)-1] == '.' {
+			return b[:len(b)-1], d.website
+		}
+	}
+	// Clients of S3 Control put a label in front of the endpoint, also if that is an address.
+	if _, parent, ok := strings.Cut(host, "."); f.customers && ok && !isAddress(host) && !isAddress(parent) {
+		return host, true // the bucket has the name of the customer's domain
+	}
+	return "", false
+}
+
+// ownPrefix begins the paths that belong to the gateway and not to S3. No bucket can have the name
+// "-", so no S3 request in path style has such a path.
+const ownPrefix = "/-/"
+
+// newRouter returns the routes of the endpoint, except for hosts such as bucket.DOMAIN. Keys may
+// have any name there, so ServeHTTP passes all their requests to S3 or to the bucket's website. The
+// first route that matches is taken:
+//
+//	/-/healthy           200 while the process answers
+//	/-/ready             200 while the gateway can serve requests, otherwise 503
+//	/-/admin/...         the management API
+//	HEAD /, OPTIONS /    the same as /-/ready, for load balancers of Ceph and HAProxy
+//	GET / of a browser   a page that explains this endpoint
+//	everything else      S3, path style
+//
+// The router neither cleans nor decodes paths, because keys are opaque bytes. Every S3 request
+// passes these matchers, so they are functions. From templates for hosts and paths, mux would make
+// regular expressions. Those are slower, and distinguish upper and lower case in host names.
+func (g *Gateway) newRouter() *mux.Router {
+	r := mux.NewRouter().SkipClean(true).UseEncodedPath()
+
+	own := r.MatcherFunc(isOwnPath).Subrouter()
+	own.HandleFunc("/-/healthy", serveHealthy)
+	own.HandleFunc("/-/ready", g.serveReady)
+	own.PathPrefix("/-/admin/").HandlerFunc(g.serveManagement)
+
+	root := r.MatcherFunc(isUnsignedRoot).Subrouter()
+	root.Methods(http.MethodHead).HandlerFunc(g.serveReady)
+	root.Methods(http.MethodOptions).MatcherFunc(hasNoOrigin).HandlerFunc(g.serveReady)
+	root.Methods(http.MethodGet).MatcherFunc(isBrowser).HandlerFunc(g.serveWelcome)
+
+	r.NewRoute().HandlerFunc(g.servePathStyle)
+	return r
+}
+
+func (g *Gateway) serveWelcome(w http.ResponseWriter, r *http.Request) { pages.Welcome(w, r, g.region) }
+
+func (g *Gateway) servePathStyle(w http.ResponseWriter, r *http.Request) { g.serveS3(w, r, "") }
+
+func isOwnPath(r *http.Request, _ *mux.RouteMatch) bool {
+	return strings.HasPrefix(r.URL.Path, ownPrefix)
+}
+
+// isUnsignedRoot reports whether a request is for "/" without any credentials or parameters.
+func isUnsignedRoot(r *http.Request, _ *mux.RouteMatch) bool {
+	return r.URL.Path == "/" && r.URL.RawQuery == "" && r.Header["Authorization"] == nil
+}
+
+// hasNoOrigin tells the check of a load balancer from the preflight request of a browser.
+func hasNoOrigin(r *http.Request, _ *mux.RouteMatch) bool { return r.Header["Origin"] == nil }
+
+// isBrowser reports whether the client prefers HTML. S3 clients do not: they get the XML error of
+// an anonymous ListBuckets.
+func isBrowser(r *http.Request, _ *mux.RouteMatch) bool { return pages.Wanted(r.Header["Accept"]) }
+
+// findOperation reads the request line and the headers that select the operation.
+func (c *call) findOperation() (err error) {
+	if isControl(c.r) {
+		return c.findControl()
+	}
+	if c.address, err = addressOf(c.r, c.hosted); err != nil {
+		return err
+	}
+	if c.r.Method == http.MethodOptions {
+		c.op = routes.options
+		return nil
+	}
+	if c.query, err = queryOf(c.r); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(c.query, func(p param) bool { return admin.IsLegacy(p.name) }) {
+		c.op, err = findLegacy(c.address, c.query, c.r.URL.RawQuery)
+		return err
+	}
+	c.op, err = routes.find(c.r, c.address, c.query)
+	return err
+}
+
+// isControl reports whether a request is for S3 Control.
+func isControl(r *http.Request) bool {
+	return strings.HasPrefix(r.URL.Path, controlPrefix) && r.Header["X-Amz-Account-Id"] != nil
+}
+
+// manages reports whether an operation belongs to the management API.
+func (o *operation) manages() bool { return o == management || o == legacyManagement }
+
+// isWebsite is also defined for a nil operation.
+func (o *operation) isWebsite() bool { return o != nil && o.auth == neverSigned }
+
+// address is the bucket and the key in a request's URL. A key is opaque bytes: it is never cleaned,
+// joined or used as a file name.
+type address struct {
+	bucket string // "" for the service itself
+	key    string // "" for the service or a bucket
+	// hosted is the bucket in the Host header (virtual-host style), "" in path style. Signature
+	// version 2 signs it.
+	hosted string
+	// control is set for a request to S3 Control. bucket is then the one in its ARN, or "".
+	control *controlRequest
+}
+
+// addressOf splits the path of a request. hosted is the bucket in its Host header, "" for none.
+//
+// It takes the path as the client escaped it, so that "a//b", "../x" and "%2F" stay unchanged. The
+// bucket ends at the first slash. Everything after it is the key, with one level of %XX removed.
+func addressOf(r *http.Request, hosted string) (address, error) {
+	a := address{hosted: hosted}
+	path, escaped := r.URL.Path, false
+	if r.URL.RawPath != "" {
+		path, escaped = r.URL.RawPath, true
+	}
+	rest, ok := strings.CutPrefix(path, "/")
+	if !ok {
+		return a, s3.ErrInvalidURI
+	}
+	if hosted != "" {
+		a.bucket, a.key = hosted, rest
+	} else {
+		a.bucket, a.key, _ = strings.Cut(rest, "/")
+		if a.bucket == "" && a.key != "" {
+			return a, s3.ErrInvalidBucketName
+		}
+	}
+	if escaped {
+		var err error
+		if a.key, err = url.PathUnescape(a.key); err != nil {
+			return a, s3.ErrInvalidURI
+		}
+		if hosted == "" {
+			if a.bucket, err = url.PathUnescape(a.bucket); err != nil {
+				return a, s3.ErrInvalidURI
+			}
+		}
+	}
+	return a, nil
+}
+
+// routingTable finds the operation of a request. It is made from the rows of operations.
+//
+// gorilla/mux selects the service (newRouter) and could also select the operation. This table does
+// it, for two reasons:
+//
+//   - BenchmarkRouting finds the route of a GetObject in 30 ns, and in 30 µs with mux, because mux
+//     tries about a hundred routes with regular expressions one after the other. Everything else
+//     that the gateway does for a GetObject takes 10 to 25 µs.
+//   - Two sub-resources in one request, or one of another level, are errors in S3. With mux, each
+//     would need a route of its own.
+type routingTable struct {
+	levels  [3]level // service, bucket, object
+	control byMethod // S3 Control on the tags of a bucket
+	options *operation
+	numbers int // of operations, for metrics: see operation.number
+
+	bareNames map[string]bool // of all sub-resources: see bareName
+}
+
+// level has the operations on the service, on buckets or on objects.
+type level struct {
+	plain        byMethod             // without a sub-resource
+	subresources map[string]*byMethod // by the name of the query parameter
+}
+
+// byMethod has an operation for each method, nil where the method is not allowed.
+type byMethod [5]*choice
+
+// choice is an operation, and the one that takes its place when a header or parameter is given.
+type choice struct {
+	op, variant *operation
+}
+
+// Numbers of the operations that are not counted by name.
+const (
+	numberNone           = 0 // refused before the operation was known
+	numberNotImplemented = 1
+	firstNumber          = 2
+)
+
+var routes = newRoutingTable(operations)
+
+func methodIndex(method string) int {
+	switch method {
+	case http.MethodGet:
+		return 0
+	case http.MethodHead:
+		return 1
+	case http.MethodPut:
+		return 2
+	case http.MethodPost:
+		return 3
+	case http.MethodDelete:
+		return 4
+	}
+	return -1
+}
+
+// newRoutingTable reads the rows. A row that is malformed or given twice is a mistake in the
+// source: it panics at the start of the program.
+func newRoutingTable(rows []operation) *routingTable {
+	t := &routingTable{numbers: firstNumber, bareNames: map[string]bool{}}
+	for i := range t.levels {
+		t.levels[i].subresources = make(map[string]*byMethod)
+	}
+	for _, op := range []*operation{management, legacyManagement} {
+		op.number = t.numbers
+	}
+	websiteRequest.number = t.numbers + 1
+	t.numbers += 2
+	for i := range rows {
+		op := &rows[i]
+		op.number = numberNotImplemented
+		if op.handle != nil {
+			op.number = t.numbers
+			t.numbers++
+		}
+		if op.request == http.MethodOptions {
+			t.options = op
+			continue
+		}
+		place := t.place(op.request)
+		switch {
+		case op.given == "" && *place == nil:
+			*place = &choice{op: op}
+		case op.given != "" && *place != nil && (*place).variant == nil:
+			(*place).variant = op
+		default:
+			panic(fmt.Sprintf("gateway: %s: another operation has the request %q", op.name, op.request))
+		}
+	}
+	return t
+}
+
+// place returns where the table keeps the operation of a request such as "GET /bucket?acl".
+func (t *routingTable) place(request string) **choice {
+	method, target, _ := strings.Cut(request, " ")
+	path, subresource, _ := strings.Cut(target, "?")
+	i, m := -1, methodIndex(method)
+	switch path {
+	case "/":
+		i = 0
+	case "/bucket":
+		i = 1
+	case "/bucket/key":
+		i = 2
+	case controlTags + "arn":
+		return &t.control[m]
+	}
+	if i < 0 || m < 0 {
+		panic(fmt.Sprintf("gateway: %q is no request", request))
+	}
+	if subresource == "" {
+		return &t.levels[i].plain[m]
+	}
+	ops := t.levels[i].subresources[subresource]
+	if ops == nil {
+		ops = new(byMethod)
+		t.levels[i].subresources[subresource] = ops
+		t.bareNames[bareName(subresource)] = true
+	}
+	return &ops[m]
+}
+
+// find returns the operation that method, address, query and headers select.
+func (t *routingTable) find(r *http.Request, a address, q query) (*operation, error) {
+	l := &t.levels[2]
+	switch {
+	case a.control != nil && a.bucket == "":
+		return otherControl, nil
+	case a.control != nil:
+		return t.control.find(r, q)
+	case a.bucket == "" && r.Method == http.MethodGet && q.has("Action"):
+		// The Security Token Service takes its fields in a GET too. GDAL sends them so.
+		return t.levels[0].plain[methodIndex(http.MethodPost)].op, nil
+	case a.bucket == "":
+		l = &t.levels[0]
+	case a.key == "":
+		l = &t.levels[1]
+	}
+	ops, err := t.subresource(l, q)
+	if err != nil {
+		return nil, err
+	}
+	return ops.find(r, q)
+}
+
+// find returns the operation of the request's method, or its variant.
+func (ops *byMethod) find(r *http.Request, q query) (*operation, error) {
+	m := methodIndex(r.Method)
+	if m < 0 || ops[m] == nil {
+		return nil, s3.ErrMethodNotAllowed
+	}
+	c := ops[m]
+	if c.variant != nil && c.variant.isGiven(r.Header, q) {
+		return c.variant, nil
+	}
+	return c.op, nil
+}
+
+// isGiven reports whether the request has the header or parameter that selects a variant.
+func (o *operation) isGiven(h http.Header, q query) bool {
+	if name, ok := strings.CutPrefix(o.given, "?"); ok {
+		return q.has(name)
+	}
+	return h[o.given] != nil
+}
+
+// subresource returns the operations on the one sub-resource that the query names, or those without
+// a sub-resource.
+//
+// A sub-resource of another level is refused: if it counted as an ordinary option, then PUT
+// /bucket/key?policy would write an object. A parameter that is no sub-resource at all is an option
+// of an operation, or means nothing to S3: see checkParameter.
+func (t *routingTable) subresource(l *level, q query) (*byMethod, error) {
+	ops, found := &l.plain, ""
+	for i := range q {
+		name := q[i].name
+		if sub := l.subresources[name]; sub != nil {
+			if found != "" {
+				return nil, invalidArgument("Conflicting query string parameters: " + found + ", " + name)
+			}
+			ops, found = sub, name
+			continue
+		}
+		for other := range t.levels {
+			if t.levels[other].subresources[name] != nil {
+				return nil, s3.ErrMethodNotAllowed
+			}
+		}
+	}
+	return ops, nil
+}
+
+// query has the parameters of a request in the order of the URL. Each name is unique. If a
+// parameter could be given twice, the signature, a policy and the operation could each use another
+// value.
+type query []param
+
+type param struct{ name, value string }
+
+const maxParams = 128
+
+// parseQuery splits and unescapes a raw query. It refuses duplicate parameters and malformed
+// escapes. A semicolon separates nothing: it is the same as %3B.
+func parseQuery(raw string) (query, error) { return splitQuery(raw, false) }
+
+// queryOf parses the query of an S3 request. In a read without a signature, the first value of a
+// repeated parameter counts, as at Amazon. Links to public objects collect such parameters.
+func queryOf(r *http.Request) (query, error) {
+	q, err := parseQuery(r.URL.RawQuery)
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if err != nil && reads && r.Header["Authorization"] == nil && !sigv4.InQuery(r) && !sigv2.InQuery(r) {
+		return splitQuery(r.URL.RawQuery, true)
+	}
+	return q, err
+}
+
+func splitQuery(raw string, skipRepeats bool) (query, error) {
+	if raw == "" {
+		return nil, nil
+	}
+	q := make(query, 0, strings.Count(raw, "&")+1)
+	for part := range strings.SplitSeq(raw, "&") {
+		if part == "" {
+			continue
+		}
+		if len(q) == maxParams {
+			return nil, s3.ErrInvalidURI
+		}
+		name, value, _ := strings.Cut(part, "=")
+		name, err := url.QueryUnescape(name)
+		if err != nil {
+			return nil, s3.ErrInvalidURI
+		}
+		if value, err = url.QueryUnescape(value); err != nil {
+			return nil, s3.ErrInvalidURI
+		}
+		switch {
+		case !q.has(name):
+			q = append(q, param{name, value})
+		case !skipRepeats:
+			return nil, invalidArgument("Query parameter " + strconv.Quote(name) + " is given more than once.")
+		}
+	}
+	return q, nil
+}
+
+// has reports whether a parameter is given, with or without a value.
+func (q query) has(name string) bool {
+	_, ok := q.lookup(name)
+	return ok
+}
+
+// get returns the value of a parameter, "" when it is not given.
+func (q query) get(name string) string {
+	v, _ := q.lookup(name)
+	return v
+}
+
+func (q query) lookup(name string) (string, bool) {
+	for i := range q {
+		if q[i].name == name {
+			return q[i].value, true
+		}
+	}
+	return "", false
+}
+
+// count returns the value of a max-* parameter, but not more than limit. It returns def when the
+// parameter is missing or empty. Like S3, it refuses everything but a number in [0, 2^31-1].
+func (q query) count(name string, def, limit int) (int, error) {
+	v := q.get(name)
+	if v == "" {
+		return def, nil
+	}
+	n, err := strconv.ParseUint(v, 10, 31)
+	if err != nil {
+		return 0, badArgument(name, v, "Argument "+name+" must be an integer between 0 and 2147483647")
+	}
+	return min(int(n), limit), nil
+}
+
+// encodingURL reports whether encoding-type is "url".
+func (q query) encodingURL() (bool, error) {
+	switch strings.ToLower(q.get("encoding-type")) {
+	case "":
+		return false, nil
+	case "url":
+		return true, nil
+	}
+	return false, badArgument("encoding-type", q.get("encoding-type"), "Invalid Encoding Method specified in Request")
+}
