@@ -87,7 +87,7 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 	}
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(l) }()
-	go p.relayConfiguration(ctx, &relayFailures) // it ends with ctx, unless the mount hangs
+	p.processJobs().Start(ctx, p.relayJob(&relayFailures)) // it ends with ctx, unless the mount hangs
 	fmt.Println("ready", addr)
 	err = a.Run(ctx)
 	closing, cancelClose := context.WithTimeout(context.WithoutCancel(ctx), time.Second)

@@ -8,6 +8,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/internal/logkey"
+	"ostor/internal/worker"
 )
 
 // alarms puts the problems of a gateway on the mount, where ostor-ctl status reads them.
@@ -16,40 +17,42 @@ type alarms struct {
 	keys    *kmsMonitor
 	targets func() []string // the names of the event targets that fail
 
-	cancel context.CancelFunc
-	done   chan struct{}
+	jobs   worker.Group
+	raised []discovery.Alarm // on the mount
+	begun  bool              // toEnd was called
+	failed error             // why the last call of replace could not change the mount
 }
 
 func startAlarms(e *Env, keys *kmsMonitor, targets func() []string) *alarms {
-	ctx, cancel := context.WithCancel(context.Background())
-	a := &alarms{env: e, keys: keys, targets: targets, cancel: cancel, done: make(chan struct{})}
-	go a.publish(ctx)
+	a := &alarms{env: e, keys: keys, targets: targets}
+	a.jobs.Start(context.Background(), worker.Job{Name: "alarms", Wake: keys.changed(),
+		Run: worker.Every(discovery.RenewAlarm, a.publish)})
 	return a
 }
 
 // stop ends the alarms of this gateway. It waits for the mount.
 func (a *alarms) stop() {
-	a.cancel()
-	<-a.done
+	a.jobs.Stop()
+	a.raised = a.replace(a.toEnd(), nil)
 }
 
-// publish keeps the alarms up to date until ctx ends.
-func (a *alarms) publish(ctx context.Context) {
-	defer close(a.done)
-	// Alarms of earlier processes end. Another gateway of this host raises its own again.
+// publish brings the alarms up to date.
+func (a *alarms) publish(context.Context) error {
+	a.raised = a.replace(a.toEnd(), a.problems())
+	return a.failed
+}
+
+// toEnd returns the alarms that this gateway has raised. The first call returns the alarms of
+// earlier processes instead. Another gateway of this host raises its own again.
+func (a *alarms) toEnd() []discovery.Alarm {
+	if a.begun {
+		return a.raised
+	}
+	a.begun = true
 	old, _ := discovery.Alarms(a.env.FS) // status reports the error
-	old = slices.DeleteFunc(old, func(alarm discovery.Alarm) bool {
+	return slices.DeleteFunc(old, func(alarm discovery.Alarm) bool {
 		return alarm.Host != a.env.Host.ID && alarm.Current(time.Now())
 	})
-	for ctx.Err() == nil {
-		old = a.replace(old, a.problems())
-		select {
-		case <-a.keys.changed():
-		case <-time.After(discovery.RenewAlarm):
-		case <-ctx.Done():
-		}
-	}
-	a.replace(old, nil)
 }
 
 func (a *alarms) problems() (all []discovery.GatewayProblem) {
@@ -75,7 +78,7 @@ func (a *alarms) replace(old []discovery.Alarm, problems []discovery.GatewayProb
 			err = errors.Join(err, alarm.End(a.env.FS))
 		}
 	}
-	if err != nil {
+	if a.failed = err; err != nil {
 		a.env.Log.Warn("cannot record the problems of the gateway for ostor-ctl status", logkey.Error, err)
 	}
 	return raised

@@ -77,6 +77,20 @@ func (c *childMetrics) Gather() ([]*dto.MetricFamily, error) {
 	return list, nil
 }
 
+// agentParameter marks the requests of an agent, which also get the details of jobs.
+const agentParameter = "agent"
+
+// forAgent returns a handler that passes the requests of an agent to all, and the rest to others.
+func forAgent(all, others http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has(agentParameter) {
+			all.ServeHTTP(w, r)
+		} else {
+			others.ServeHTTP(w, r)
+		}
+	})
+}
+
 // scrape reads the metrics at a socket. It returns nil when nobody answers.
 func scrape(ctx context.Context, path string) map[string]*dto.MetricFamily {
 	t := &http.Transport{DisableKeepAlives: true,
@@ -84,7 +98,7 @@ func scrape(ctx context.Context, path string) map[string]*dto.MetricFamily {
 			var d net.Dialer
 			return d.DialContext(ctx, "unix", path)
 		}}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://service/metrics", http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://service/metrics?"+agentParameter, http.NoBody)
 	if err != nil {
 		return nil
 	}

@@ -10,6 +10,8 @@
 // Changes of a running cluster are in internal/maintain: slots, growth, removal and key rotation.
 // The functions for them in this package only forward.
 //
+// jobs.go publishes the background jobs of a process, and asks a cluster for all of them.
+//
 // # Goroutines
 //
 // Each [Service] has goroutines for its lease, its server and its listener; Stop waits for them. A

@@ -20,6 +20,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/trace"
+	"ostor/internal/worker"
 	"ostor/objserver"
 )
 
@@ -51,6 +52,7 @@ type Env struct {
 
 	tracer  *trace.Tracer       // nil = nothing is traced: see Trace
 	metrics prometheus.Gatherer // of this process, and of others for an agent; nil before ServeMetrics
+	jobs    *worker.Group       // see processJobs
 
 	reads *objserver.ReadCache               // of all object servers of this process
 	owned map[cluster.ServiceID]*lease.Lease // by OwnAll, until Own returns them

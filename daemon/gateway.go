@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +25,7 @@ import (
 	"ostor/gateway/traffic"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/worker"
 )
 
 // Gateway serves S3 on a listener.
@@ -105,7 +107,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		PrivateIssuer: issuer,
 		LocalTargets:  func() bool { return t.Settings().On(discovery.SettingLocalTargets) },
 		Manage: &admin.Options{Volume: t.Volume().ID, Accounts: accounts, Settings: ClusterSettings{e.FS},
-			Traffic: traffic.Periods{FS: e.FS}, Audit: log, Cluster: describer.Describe},
+			Traffic: traffic.Periods{FS: e.FS}, Audit: log, Cluster: describer.Describe, Jobs: describer.Jobs},
 		Traffic:   counted,
 		MountLost: func() bool { return t.MountSilence() > mountLostAfter(profile) },
 		ServiceID: id,
@@ -122,22 +124,27 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	recorder := NewRecorder(e, t, id.String(), time.Now)
 	recorder.Start()
 	keys.start()
-	return &Gateway{Server: gateway.Serve(l, gw), URL: url, handler: gw, front: front, log: e.Log, accessLog: closer,
+	g := &Gateway{Server: gateway.Serve(l, gw), URL: url, handler: gw, front: front, log: e.Log, accessLog: closer,
 		accounts: accounts, traffic: counted, history: recorder, audit: log, hook: hook, keys: keys,
-		alarms: startAlarms(e, keys, gw.FailingTargets)}, nil
+		alarms: startAlarms(e, keys, gw.FailingTargets)}
+	describer.started.Store(g)
+	reg.MustRegister(jobCollector{jobs: g.Jobs}) // it describes no metric, so none can collide
+	return g, nil
+}
+
+// Jobs describes the background jobs of the gateway.
+func (g *Gateway) Jobs() []worker.Status {
+	all := slices.Concat(g.Server.Jobs(), g.traffic.Jobs(), g.history.Jobs(), g.keys.jobs(), g.alarms.jobs.Status())
+	if g.hook != nil {
+		all = append(all, g.hook.Jobs()...)
+	}
+	return all
 }
 
 // NewRecorder returns a recorder of the usage of the volume. gateway is its name for people.
 func NewRecorder(e *Env, t *discovery.Topology, gateway string, clock func() time.Time) *history.Recorder {
 	return history.New(history.Options{Topology: t, Traffic: traffic.Periods{FS: e.FS}, Name: gateway, Clock: clock,
-		Logger: e.Log, Space: func() (free, size uint64, err error) { return ReadSpace(e.Path) },
-		Buckets: func() (func(context.Context) (*cluster.Bucket, error), error) {
-			walk, err := admin.WalkBuckets(t, cluster.ListBucketsRequest{}, cluster.MaxUsageBuckets)
-			if err != nil {
-				return nil, err
-			}
-			return walk.Next, nil
-		}})
+		Logger: e.Log, Space: func() (free, size uint64, err error) { return ReadSpace(e.Path) }})
 }
 
 // ClusterSettings are the settings on the mount. It implements admin.Settings.

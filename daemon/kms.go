@@ -10,6 +10,7 @@ import (
 	"ostor/discovery"
 	"ostor/gateway/kms"
 	"ostor/internal/fault"
+	"ostor/internal/worker"
 )
 
 // kms returns the key management service, nil for none.
@@ -71,6 +72,14 @@ func (m *kmsMonitor) start() {
 func (m *kmsMonitor) stop() {
 	m.cancel()
 	m.running.Wait()
+}
+
+// jobs describes the job that checks the service, if there is one.
+func (m *kmsMonitor) jobs() []worker.Status {
+	if m.watch == nil {
+		return nil
+	}
+	return m.watch.Jobs()
 }
 
 // problem returns what is wrong, "" for nothing.

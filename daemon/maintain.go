@@ -6,9 +6,8 @@ import (
 
 	"ostor/discovery"
 	"ostor/internal/cluster"
-	"ostor/internal/logkey"
 	"ostor/internal/maintain"
-	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // The functions of this file forward to package maintain.
@@ -20,12 +19,11 @@ func (e *Env) maintenance() *maintain.Cluster {
 
 // GrowClass adds object servers to the storage class of s when they are large, until ctx ends.
 func (e *Env) GrowClass(ctx context.Context, t *discovery.Topology, s *Service) {
-	grower := e.grower(t, s)
-	for pause.For(ctx, maintain.GrowEvery) == nil {
-		if err := grower.Step(ctx); err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot add object servers, will retry", logkey.Error, err)
-		}
-	}
+	stop := s.jobs.Start(ctx, worker.Job{Name: "growth", First: maintain.GrowEvery,
+		Run: worker.Every(maintain.GrowEvery, e.grower(t, s).Step),
+		Log: s.log, Warning: "cannot add object servers, will retry"})
+	defer stop()
+	<-ctx.Done()
 }
 
 func (e *Env) grower(t *discovery.Topology, s *Service) *maintain.Grower {

@@ -40,15 +40,18 @@ const maxMetricsConns = 64
 func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 	m := &Metrics{reg: reg}
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		mountCollector{e.Mount}, newSpaceCollector(e.Path), certificateCollector{&e.Config}, buildInfo(), m)
+		mountCollector{e.Mount}, newSpaceCollector(e.Path), certificateCollector{&e.Config}, buildInfo(), m,
+		jobCollector{jobs: e.processJobs().Status})
 	e.metrics = m.all(reg)
 	addr := e.Config.Metrics
 	if addr == "" {
 		return m, nil
 	}
-	handler := promhttp.HandlerFor(e.metrics,
-		promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second})
-	if !strings.HasPrefix(addr, "unix:") { // only the user of this process can open the socket
+	limits := promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}
+	handler := promhttp.HandlerFor(withoutJobDetails(e.metrics), limits)
+	if strings.HasPrefix(addr, "unix:") { // only the user of this process can open the socket
+		handler = forAgent(promhttp.HandlerFor(e.metrics, limits), handler)
+	} else {
 		var err error
 		if handler, err = protect(handler, e.Config.MetricsToken, addr, e.Log); err != nil {
 			return nil, err
@@ -181,6 +184,7 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 			}
 		}
 		s.latencies.Collect(ch)
+		jobCollector{s.Jobs, labels}.Collect(ch)
 	}
 }
 

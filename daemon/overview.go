@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -21,7 +22,8 @@ import (
 type Describer struct {
 	env      *Env
 	topology *discovery.Topology
-	gateway  *admin.Service // that of this process; nil = none
+	gateway  *admin.Service          // that of this process; nil = none
+	started  atomic.Pointer[Gateway] // the same gateway, once it serves
 	begun    time.Time
 	patience time.Duration // how long a host may take for its next heartbeat
 	asked    time.Time     // when the services were asked last

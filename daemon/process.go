@@ -66,7 +66,7 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 		return err
 	}
 	defer func() { err = errors.Join(err, p.Metrics.Close()) }()
-	ctx, cancel := mount.watch(ctx, env.FS, profile.N)
+	ctx, cancel := mount.watch(ctx, env.processJobs(), env.FS, profile.N)
 	defer cancel()
 	err = run(ctx, p)
 	var lost lostError

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"sync"
+	"time"
 
 	"ostor/discovery"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
-	"ostor/internal/pause"
+	"ostor/internal/worker"
 )
 
 // publishServed records in the volume that the generation of a service serves. For a generation
@@ -32,7 +32,7 @@ func (e *Env) publishServed(s *Service) error {
 
 // publishAddress tells other processes where a service answers. If the storage has no room for
 // that, the service starts all the same, because the gateway of this process needs no address.
-// Then a goroutine tries again until the service is closed.
+// Then a job tries again until the service is closed.
 func (e *Env) publishAddress(s *Service) error {
 	dir := discovery.ServiceDir(s.ID)
 	owner := discovery.Owner{Service: s.ID, Host: e.Host.ID, Generation: cluster.Generation(s.lease.Generation()),
@@ -50,16 +50,19 @@ func (e *Env) publishAddress(s *Service) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var retries sync.WaitGroup
-	retries.Go(func() {
-		for pause.For(ctx, profile.N) == nil && s.lease.Check() == nil && publish() != nil {
-		}
-	})
+	stop := s.jobs.Start(context.Background(), worker.Job{Name: "publish-address", First: profile.N,
+		Run: func(context.Context) (time.Duration, error) {
+			if err := s.lease.Check(); err != nil {
+				return worker.Done, err
+			}
+			if err := publish(); err != nil {
+				return profile.N, err
+			}
+			return worker.Done, nil
+		}})
 	closeServer := s.close
 	s.close = func(ctx context.Context) error {
-		cancel()
-		retries.Wait()
+		stop()
 		return closeServer(ctx)
 	}
 	return nil

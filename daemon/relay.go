@@ -13,6 +13,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
 	"ostor/internal/logkey"
+	"ostor/internal/worker"
 )
 
 // An agent asks the configuration service for its newest state. It asks often when no replica is
@@ -22,26 +23,24 @@ const (
 	relaySeldom = 20 // times relayEvery
 )
 
-// relayConfiguration publishes the configuration on the storage of this host when no replica of the
-// configuration service mounts it. It counts failed calls, and runs until ctx ends.
-func (e *Env) relayConfiguration(ctx context.Context, failures *atomic.Int64) {
-	tick := time.NewTicker(relayEvery)
-	defer tick.Stop()
-	for n := 1; ; n++ {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		s, err := discovery.LoadConfiguration(e.FS)
-		if err != nil || !needsRelay(s, e.Host.ID) && n%relaySeldom != int(e.Host.ID%relaySeldom) {
-			continue // damaged files: a replica or an administrator writes new ones
-		}
-		if err := e.relay(ctx, s); err != nil {
-			failures.Add(1)
-			e.Log.Info("cannot ask the configuration service, will retry", logkey.Error, err)
-		}
-	}
+// relayJob publishes the configuration on the storage of this host when no replica of the
+// configuration service mounts it. It counts failed calls.
+func (e *Env) relayJob(failures *atomic.Int64) worker.Job {
+	n := 0
+	return worker.Job{Name: "configuration-relay", First: relayEvery,
+		Run: worker.Every(relayEvery, func(ctx context.Context) error {
+			n++
+			s, err := discovery.LoadConfiguration(e.FS)
+			due := err == nil && (needsRelay(s, e.Host.ID) || n%relaySeldom == int(e.Host.ID%relaySeldom))
+			if !due {
+				return nil // also with damaged files: a replica or an administrator writes new ones
+			}
+			if err = e.relay(ctx, s); err != nil {
+				failures.Add(1)
+				e.Log.Info("cannot ask the configuration service, will retry", logkey.Error, err)
+			}
+			return err
+		})}
 }
 
 // needsRelay reports whether no replica is on a host that mounts the storage of this host.

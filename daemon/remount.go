@@ -11,6 +11,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/fault"
+	"ostor/internal/worker"
 )
 
 // A process opens the ostor directory once, when it starts. When the client of the file system dies
@@ -65,25 +66,20 @@ func (m mountPoint) replaced(opened fsbackend.FS) bool {
 }
 
 // watch returns a context that ends with parent, or when the mount is replaced. Its cause is then
-// an error for the user. The goroutine ends with the context, but it can hang with the mount.
-func (m mountPoint) watch(parent context.Context, opened fsbackend.FS, every time.Duration) (
+// an error for the user. The job ends with the context, but it can hang with the mount.
+func (m mountPoint) watch(parent context.Context, jobs *worker.Group, opened fsbackend.FS, every time.Duration) (
 	context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
-	go func() {
-		tick := time.NewTicker(every)
-		defer tick.Stop()
-		for seen := 0; seen < remountChecks; {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick.C:
-			}
-			if seen++; !m.replaced(opened) {
-				seen = 0
-			}
+	seen := 0
+	jobs.Start(ctx, worker.Job{Name: "mount-watch", First: every, Run: worker.Every(every, func(context.Context) error {
+		if seen++; !m.replaced(opened) {
+			seen = 0
 		}
-		cancel(lostError{fault.New(fault.Unavailable,
-			"%s was mounted again: start this process again, so that it uses the new mount", filepath.Dir(m.volumes))})
-	}()
+		if seen == remountChecks {
+			cancel(lostError{fault.New(fault.Unavailable, "%s was mounted again: start this process again, so that "+
+				"it uses the new mount", filepath.Dir(m.volumes))})
+		}
+		return nil
+	})})
 	return ctx, func() { cancel(nil) }
 }

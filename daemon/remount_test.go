@@ -11,6 +11,7 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/fault"
+	"ostor/internal/worker"
 )
 
 // TestMountReplaced has a path that leads to one directory, to none, and to another one, as when a
@@ -87,10 +88,10 @@ func TestMountWatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		same, cancel := m.watch(t.Context(), opened, time.Second)
+		same, cancel := m.watch(t.Context(), new(worker.Group), opened, time.Second)
 		defer cancel()
 		m.device++
-		ctx, cancel := m.watch(t.Context(), opened, time.Second)
+		ctx, cancel := m.watch(t.Context(), new(worker.Group), opened, time.Second)
 		defer cancel()
 		time.Sleep(3500 * time.Millisecond)
 		synctest.Wait()

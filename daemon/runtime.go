@@ -11,6 +11,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"ostor/fsbackend"
+	"ostor/internal/worker"
 )
 
 // TuneRuntime adjusts the Go runtime of a process that does nothing else than to serve ostor. It
@@ -21,27 +22,18 @@ func (e *Env) TuneRuntime() (stop func()) {
 	if os.Getenv("GOMAXPROCS") != "" {
 		return func() {}
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		t := threads{mount: e.Mount}
-		defer t.normal()
-		for wait := idleLook; ; {
-			begun := time.Now()
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(wait):
+	t, begun := threads{mount: e.Mount}, time.Now()
+	stopJob := e.processJobs().Start(context.Background(), worker.Job{Name: "thread-tuning", First: idleLook,
+		Run: func(context.Context) (time.Duration, error) {
+			busy := t.tune(time.Since(begun))
+			if begun = time.Now(); busy {
+				return busyLook, nil
 			}
-			if wait = idleLook; t.tune(time.Since(begun)) {
-				wait = busyLook
-			}
-		}
-	}()
+			return idleLook, nil
+		}})
 	return func() {
-		cancel()
-		<-done
+		stopJob()
+		t.normal()
 	}
 }
 

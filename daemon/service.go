@@ -21,6 +21,7 @@ import (
 	"ostor/internal/loss"
 	"ostor/internal/rpc"
 	"ostor/internal/wire"
+	"ostor/internal/worker"
 	"ostor/nameserver"
 	"ostor/nameserver/namerpc"
 	"ostor/objserver"
@@ -47,7 +48,13 @@ type Service struct {
 	rpc       *rpc.Server
 	served    chan struct{} // closed when rpc no longer accepts connections
 	log       *slog.Logger
+
+	serverJobs func() []worker.Status
+	jobs       worker.Group // that this package adds to the jobs of the server
 }
+
+// Jobs describes the background jobs of the service.
+func (s *Service) Jobs() []worker.Status { return append(s.serverJobs(), s.jobs.Status()...) }
 
 // stallFor is how long requests wait for a checkpoint. Then clients get 503, and the header
 // Retry-After.
@@ -74,7 +81,7 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 			}
 		}
 		names := newTimedNames(srv, s)
-		s.Name, s.close = names, srv.Close
+		s.Name, s.close, s.serverJobs = names, srv.Close, srv.Jobs
 		s.metrics = func() []sample {
 			all := nameMetrics(srv.Stats(), allows(e.Config.OldMetricNames))
 			return append(all, sample{name: "ostor_ns_backups_total", kind: counter,
@@ -122,7 +129,7 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 			return nil, err
 		}
 		objects := newTimedObjects(srv, s)
-		s.Bytes, s.close = objects, srv.Close
+		s.Bytes, s.close, s.serverJobs = objects, srv.Close, srv.Jobs
 		s.metrics = func() []sample { return objectMetrics(srv.Stats(), allows(e.Config.OldMetricNames)) }
 		return rpc.WithCheck(objrpc.Handler(objects), wire.OpCheck, srv.Check), nil
 	})

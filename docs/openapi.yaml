@@ -504,6 +504,90 @@ components:
       required:
         - volume
       type: object
+    Job:
+      properties:
+        done:
+          description: What the job has done since its process started, or of total.
+          format: int64
+          type: integer
+        failures:
+          description: Rounds that failed.
+          format: int64
+          type: integer
+        host:
+          description: Id of the host.
+          type: string
+        hostName:
+          type: string
+        lastError:
+          description: It stays after the job has recovered.
+          type: string
+        lastErrorAt:
+          format: date-time
+          type: string
+        lastSuccess:
+          description: End of the last round without an error.
+          format: date-time
+          type: string
+        name:
+          type: string
+        next:
+          description: When the next round begins, if it has a time.
+          format: date-time
+          type: string
+        rounds:
+          description: Since the process started.
+          format: int64
+          type: integer
+        service:
+          description: Id of the service. Missing for a job of a whole process.
+          type: string
+        serviceType:
+          enum:
+            - name-server
+            - object-server
+            - gateway
+          type: string
+        state:
+          description: "idle: it waits for work. waiting: for the time of its next round. failing: its last round failed, or it reports trouble; it retries by itself."
+          enum:
+            - idle
+            - waiting
+            - running
+            - failing
+            - stopped
+          type: string
+        total:
+          description: Missing if the work has no known end.
+          format: int64
+          type: integer
+        unit:
+          description: What done and total count. Missing if the job counts nothing.
+          type: string
+      required:
+        - name
+        - state
+        - host
+        - done
+        - rounds
+        - failures
+      type: object
+    JobList:
+      properties:
+        jobs:
+          description: Sorted by host, service and name.
+          items:
+            $ref: "#/components/schemas/Job"
+          type: array
+        silent:
+          description: Hosts whose jobs are missing, each with the reason.
+          items:
+            type: string
+          type: array
+      required:
+        - jobs
+        - silent
+      type: object
     Key:
       properties:
         accessKey:
@@ -2585,6 +2669,53 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: What answers here
+  /jobs:
+    get:
+      operationId: list-jobs
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/JobList"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: Background jobs of all processes
   /settings:
     get:
       operationId: list-settings

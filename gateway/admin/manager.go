@@ -41,6 +41,8 @@ type Options struct {
 	// Cluster describes the cluster. It may be slow, or hang with the mount. Package daemon has it.
 	// nil = not supported
 	Cluster func(ctx context.Context) (Cluster, error)
+	// Jobs lists the background jobs of the cluster, and may hang in the same way. nil = not supported
+	Jobs func(ctx context.Context) (JobList, error)
 	// DeleteBucket deletes a bucket with its content. Package intent has it.
 	DeleteBucket func(ctx context.Context, b cluster.Bucket, force bool) error
 	// Explain says who may do what. Package gateway has it.
@@ -101,6 +103,7 @@ func (m *Manager) register(mux *http.ServeMux) huma.API {
 	m.registerReplication(api)
 	m.registerCluster(api)
 	m.registerOverview(api)
+	m.registerJobs(api)
 	m.registerAudit(api)
 	m.registerHistory(api)
 	m.registerTraffic(api)

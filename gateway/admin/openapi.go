@@ -73,6 +73,10 @@ var details = map[string]map[string]string{
 	"Service": {
 		"state": "As ostor-ctl agent-status shows it.",
 	},
+	"Job": {
+		"state": "idle: it waits for work. waiting: for the time of its next round. failing: its last round " +
+			"failed, or it reports trouble; it retries by itself.",
+	},
 	"Work": {
 		"garbageObjects": "Objects that must still be deleted. Each name server counts up to 10,000. Like all " +
 			"numbers here, it is about a minute old, and lacks servers that did not answer.",

@@ -14,18 +14,27 @@ type Group struct {
 	stopped bool
 }
 
-// Start runs a job until ctx ends or the group is stopped. After Stop it does nothing.
-func (g *Group) Start(ctx context.Context, j Job) {
+// Start runs a job until ctx ends or the group is stopped. After Stop it does nothing. stop ends
+// only this job, and waits for it.
+func (g *Group) Start(ctx context.Context, j Job) (stop func()) {
 	r := &runner{Job: j, status: Status{Name: j.Name}}
 	r.noteWait(j.First)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.stopped {
-		return
+		return func() {}
 	}
 	ctx, r.cancel = context.WithCancel(ctx)
 	g.jobs = append(g.jobs, r)
-	g.running.Go(func() { r.loop(ctx) })
+	ended := make(chan struct{})
+	g.running.Go(func() {
+		defer close(ended)
+		r.loop(ctx)
+	})
+	return func() {
+		r.cancel()
+		<-ended
+	}
 }
 
 // Stop cancels the context of all jobs, and waits for them. It may be called again.

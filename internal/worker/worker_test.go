@@ -105,9 +105,12 @@ func TestStop(t *testing.T) {
 			ended = true
 			return ctx.Err()
 		})}
-		g.Start(t.Context(), job)
+		stop := g.Start(t.Context(), job)
 		if s := after(&g, time.Hour); s.State != StateRunning {
 			t.Errorf("during the round: %+v", s)
+		}
+		if stop(); !ended {
+			t.Error("stop has not waited for the round")
 		}
 		g.Stop()
 		g.Start(t.Context(), job)

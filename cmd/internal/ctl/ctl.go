@@ -28,6 +28,7 @@ Exit codes: 0 done, and all is well; 1 failed, or something is wrong, the messag
 usage. The help of some commands says more.`,
 		Example: `  ostor-ctl status                                   is all well? What should I do?
   ostor-ctl top                                      what happens now, and who causes the load
+  ostor-ctl jobs                                     background jobs, and which of them fail
   ostor-ctl agent-status                             show which host runs which service
   ostor-ctl inspect check /mnt/cluster/ostor         verify every file, while services run or not
   ostor-ctl fsck /mnt/cluster/ostor                  verify the services of a stopped volume together
@@ -39,6 +40,7 @@ usage. The help of some commands says more.`,
 		fsckCommand(),
 		agentStatusCommand(),
 		topCommand(),
+		jobsCommand(),
 		backupCommand(),
 		restoreCommand(),
 		confirmNamesCommand(),
