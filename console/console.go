@@ -102,6 +102,7 @@ var routes = map[string]func(*visit) error{
 	"GET /admin/events":          (*visit).listTargets,
 	"POST /admin/events":         (*visit).changeTargets,
 	"GET /admin":                 (*visit).showCluster,
+	"GET /admin/jobs":            (*visit).showJobs,
 	"GET /admin/usage":           (*visit).showUsage,
 	"GET /admin/users.csv":       (*visit).usageOfUsers,
 	"GET /admin/audit":           (*visit).listAudit,

@@ -262,7 +262,7 @@ func TestRights(t *testing.T) {
 		t.Errorf("a customer sees\n%s", page)
 	}
 	for _, path := range []string{"/admin/users", "/admin/groups", "/admin/usage", "/admin", "/admin/audit",
-		"/admin/events",
+		"/admin/events", "/admin/jobs",
 		"/admin/settings",
 		"/buckets/rights-private", "/buckets/rights-private/object?key=a.txt"} {
 		if status, page := customer.get(path); status != http.StatusForbidden || strings.Contains(page, "secret text") {

@@ -53,6 +53,7 @@ func navigation(section string, system bool) []navItem {
 	if system {
 		items = append(items, navItem{Heading: "Administration"},
 			navItem{Icon: "server", Text: "Cluster", URL: "./admin"},
+			navItem{Icon: "history", Text: "Jobs", URL: "./admin/jobs"},
 			navItem{Icon: "chart", Text: "Usage", URL: "./admin/usage"},
 			navItem{Icon: "users", Text: "Users", URL: "./admin/users"},
 			navItem{Icon: "group", Text: "Groups", URL: "./admin/groups"},
