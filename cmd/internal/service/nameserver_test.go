@@ -11,8 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestNameServerDryRunWithLostDirectory removes the files of a service. A dry run succeeds all the same,
-// because the host can start services. A start fails.
+// TestNameServerDryRunWithLostDirectory removes the files of a service. A dry run succeeds all the
+// same, because the host can start services. A start fails.
 func TestNameServerDryRunWithLostDirectory(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()

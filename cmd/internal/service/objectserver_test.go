@@ -11,8 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestObjectServerDryRunWithLostDirectory removes the files of a service. A dry run succeeds all the same,
-// because the host can start services. A start fails.
+// TestObjectServerDryRunWithLostDirectory removes the files of a service. A dry run succeeds all
+// the same, because the host can start services. A start fails.
 func TestObjectServerDryRunWithLostDirectory(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()
