@@ -93,7 +93,8 @@ func lacksListing(err error) bool {
 		return codeOf(err) != "NoSuchBucket"
 	}
 	return errors.Is(err, errOtherReply) || errors.Is(err, errNoVersions) ||
-		s3client.HasStatus(err, http.StatusBadRequest, http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusNotImplemented)
+		s3client.HasStatus(err, http.StatusBadRequest, http.StatusForbidden, http.StatusMethodNotAllowed,
+			http.StatusNotImplemented)
 }
 
 // firstKey returns the first key of a listing, "" if it is empty.
