@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"ostor/gateway/account"
+	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
 	"ostor/internal/longtest"
 )
@@ -87,12 +88,11 @@ func (y *yard) want(status int, a answer) answer {
 // clean checks that there are no leftovers and no new names.
 func (y *yard) clean(what string) {
 	y.t.Helper()
-	y.must(y.w.collect(y.t.Context()))
 	// A server that has just replied can still hold blocks.
-	for end := time.Now().Add(time.Minute); y.w.usage() != y.before && time.Now().Before(end); {
-		time.Sleep(10 * time.Millisecond)
+	harness.Within(time.Minute).Every(10 * time.Millisecond).Reached(func() bool {
 		y.must(y.w.collect(y.t.Context()))
-	}
+		return y.w.usage() == y.before
+	})
 	if got := y.w.usage(); got != y.before {
 		y.t.Errorf("%s: usage is %+v, was %+v", what, got, y.before)
 	}

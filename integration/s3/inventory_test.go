@@ -21,6 +21,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/gateway"
+	"ostor/integration/internal/harness"
 )
 
 // inventory is a manifest with the rows of its files.
@@ -156,11 +157,10 @@ func TestInventory(t *testing.T) {
 		defer func() { s.must(server.Shutdown(context.Background())) }()
 	}
 	var current *inventory // it comes after the other one
-	for end := time.Now().Add(time.Minute); current == nil; time.Sleep(100 * time.Millisecond) {
-		if current = s.readInventory(client, "lists", "inv/source/current/"); time.Now().After(end) {
-			t.Fatal("there is no inventory after a minute")
-		}
-	}
+	harness.Within(time.Minute).Until(t, "an inventory", func() bool {
+		current = s.readInventory(client, "lists", "inv/source/current/")
+		return current != nil
+	})
 	if current.Schema != "Bucket, Key" || current.Target != "arn:aws:s3:::lists" || len(current.rows) != 2 {
 		t.Errorf("the inventory of the current objects below dir/ is %+v", current)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/gateway/account"
+	"ostor/integration/internal/harness"
 )
 
 // TestLegacyManagement sends each request of the older API, in the order of the rows. Replies must
@@ -144,12 +145,9 @@ func TestLegacyManagementV2(t *testing.T) {
 	}
 	_, err := discovery.PutSettings(s.fs, discovery.Setting{Key: discovery.SettingUnsigned, Value: "1"})
 	s.must(err)
-	end := time.Now().Add(10 * time.Second)
-	for ; !s.topology.Settings().On(discovery.SettingUnsigned); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the setting was not adopted")
-		}
-	}
+	harness.Within(10*time.Second).Until(t, "the setting", func() bool {
+		return s.topology.Settings().On(discovery.SettingUnsigned)
+	})
 	if got := s.send(legacyV2(s, "GET", list, &s.root)); got.status != 200 ||
 		!strings.Contains(got.body, "alice@example.com") {
 		t.Errorf("got %d %s", got.status, got.body)

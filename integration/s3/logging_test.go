@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"ostor/gateway"
+	"ostor/integration/internal/harness"
 )
 
 // logLine is the pattern that Amazon gives for Athena (S3 User Guide, "Using Amazon S3 server
@@ -219,15 +220,10 @@ func TestLogsOfLogs(t *testing.T) {
 		return l[logRequester] == "svc:logging.s3.amazonaws.com" && l[logOperation] == "REST.PUT.OBJECT" &&
 			l[logStatus] == "200" && l[logByACL] == "Yes" && strings.HasPrefix(l[logURI], `"PUT /box/20`)
 	}
-	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		lines, keys := s.readLogs(client, "box", "")
-		if slices.ContainsFunc(lines, byService) {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatalf("%d log objects, and no line about them", len(keys))
-		}
-	}
+	harness.Within(time.Minute).Until(t, "a line about the log objects", func() bool {
+		lines, _ := s.readLogs(client, "box", "")
+		return slices.ContainsFunc(lines, byService)
+	})
 	s.want(200, "", ask{method: "PUT", target: "/box?acl", header: []string{"X-Amz-Acl: private"}})
 	s.want(200, "", ask{method: "GET", target: "/box"})
 	stop()

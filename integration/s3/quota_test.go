@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ostor/gateway/limits"
+	"ostor/integration/internal/harness"
 )
 
 // TestQuotas fills a bucket and a user up to their quotas with every kind of upload.
@@ -64,16 +65,14 @@ func TestQuotas(t *testing.T) {
 	s.want(204, "", ask{method: "PUT", target: "/box?policy", body: `{"Version":"2012-10-17","Statement":[` +
 		`{"Effect":"Allow","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::box/*"}]}`})
 	// Gateways read limits every 5 s.
-	for end := time.Now().Add(10 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+	harness.Within(10*time.Second).For(t, "the quota of the user", func() error {
 		got := s.do(ask{method: "PUT", target: "/free/b", body: strings.Repeat(data, 2)})
 		if got.status == 403 && got.code() == "QuotaExceeded" {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatalf("the quota of the user: %d %s", got.status, got.body)
+			return nil
 		}
 		s.want(204, "", ask{method: "DELETE", target: "/free/b"})
-	}
+		return fmt.Errorf("got %d %s", got.status, got.body)
+	})
 	// Others that write to the user's bucket are bound by it, but don't learn the figures.
 	got = s.want(403, "QuotaExceeded",
 		ask{method: "PUT", target: "/box/x", body: strings.Repeat(data, 2), who: &s.bob})

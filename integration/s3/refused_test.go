@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ostor/integration/internal/harness"
 	"ostor/internal/cluster"
 )
 
@@ -66,10 +67,11 @@ func newSpreadSite(t *testing.T) *site {
 			}
 		}
 		s.must(s.names[from].MoveSlots(t.Context(), moved, v.Names[1-from]))
-		for ; here.Overlaps(&moved); time.Sleep(time.Millisecond) {
+		harness.Within(10*time.Minute).Every(time.Millisecond).Until(t, "the slots to move", func() bool {
 			now := s.topology.Volume()
 			here = now.KeySlotsOf(id)
-		}
+			return !here.Overlaps(&moved)
+		})
 	}
 	return s
 }

@@ -22,10 +22,8 @@ func replicaRule(bucket, rule, destination string) string {
 // eventually waits until ok returns true.
 func (s *site) eventually(what string, ok func() bool) {
 	s.t.Helper()
-	for end := time.Now().Add(20 * time.Second); !ok(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			s.t.Fatal(what)
-		}
+	if !soon.Reached(ok) {
+		s.t.Fatal(what)
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"ostor/gateway"
 	"ostor/gateway/admin"
 	"ostor/gateway/changes"
+	"ostor/integration/internal/harness"
 )
 
 // closeReaders waits until a gateway does not report changes any more.
@@ -93,19 +94,20 @@ func replicationXML(target string) string {
 		"</DeleteMarkerReplication></Rule></ReplicationConfiguration>"
 }
 
+// soon waits for replication.
+var soon = harness.Within(20 * time.Second).Every(20 * time.Millisecond)
+
 // wait returns the reply to HEAD when the object has a replication status.
-func (s *replicatingSite) wait(path, status string) answer {
+func (s *replicatingSite) wait(path, status string) (a answer) {
 	s.t.Helper()
-	for end := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
-		a := s.do(ask{method: "HEAD", target: path})
-		if a.header.Get("X-Amz-Replication-Status") == status {
-			return a
+	soon.For(s.t, path, func() error {
+		a = s.do(ask{method: "HEAD", target: path})
+		if got := a.header.Get("X-Amz-Replication-Status"); got != status {
+			return fmt.Errorf("got %d with status %q, want %s", a.status, got, status)
 		}
-		if time.Now().After(end) {
-			s.t.Fatalf("%s: got %d with status %q, want %s", path, a.status, a.header.Get("X-Amz-Replication-Status"),
-				status)
-		}
-	}
+		return nil
+	})
+	return a
 }
 
 // versions returns the ETags of all versions of a key, the newest first. A delete marker has none.
@@ -188,14 +190,9 @@ func TestReplication(t *testing.T) {
 		}
 	}
 	a.want(200, "", ask{method: "PUT", target: "/near/acl?acl", header: []string{"X-Amz-Acl: authenticated-read"}})
-	for end := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
-		if a.do(ask{method: "GET", target: "/copies/acl", who: &a.bob}).status == 200 {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatal("the new ACL did not reach the replica")
-		}
-	}
+	soon.Until(t, "the new ACL at the replica", func() bool {
+		return a.do(ask{method: "GET", target: "/copies/acl", who: &a.bob}).status == 200
+	})
 
 	// Later changes of tags and locks follow.
 	locked := ask{method: "PUT", target: "/vault", header: []string{"X-Amz-Bucket-Object-Lock-Enabled: true"}}
@@ -211,17 +208,15 @@ func TestReplication(t *testing.T) {
 		body: "<LegalHold><Status>ON</Status></LegalHold>"})
 	a.want(200, "", ask{method: "PUT", target: "/vault/k?retention", body: "<Retention/>",
 		header: []string{"X-Amz-Bypass-Governance-Retention: true"}})
-	for end := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+	soon.For(t, "the changes at the replica", func() error {
 		got := b.want(200, "", ask{method: "GET", target: "/vault/k"}).header
 		tags := b.want(200, "", ask{method: "GET", target: "/vault/k?tagging"})
 		if tags.between("Value") == "new" && got.Get("X-Amz-Object-Lock-Legal-Hold") == "ON" &&
 			got.Get("X-Amz-Object-Lock-Mode") == "" {
-			break
+			return nil
 		}
-		if time.Now().After(end) {
-			t.Fatalf("the replica has the tags %s and the headers %v", tags.body, got)
-		}
-	}
+		return fmt.Errorf("it has the tags %s and the headers %v", tags.body, got)
+	})
 
 	// Parts stay the same.
 	client, bucket, key := a.aws(), aws.String("photos"), aws.String("parts")
@@ -262,11 +257,8 @@ func TestReplication(t *testing.T) {
 	a.wait("/photos/late", "COMPLETED")
 	a.want(204, "", ask{method: "DELETE", target: "/photos/late"})
 	want := []string{"", etagOf("3"), etagOf("2"), etagOf("1")}
-	for end := time.Now().Add(20 * time.Second); !slices.Equal(b.versions("photos", "late"), want); {
-		if time.Now().After(end) {
-			t.Fatalf("got %q, want %q", b.versions("photos", "late"), want)
-		}
-		time.Sleep(20 * time.Millisecond)
+	if !soon.Reached(func() bool { return slices.Equal(b.versions("photos", "late"), want) }) {
+		t.Fatalf("got %q, want %q", b.versions("photos", "late"), want)
 	}
 	if n := len(a.versions("photos", "back5")); n != 1 {
 		t.Errorf("a replica came back: it has %d versions", n)
