@@ -18,6 +18,8 @@ import (
 	"time"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
 )
 
 // load is a number of clients on the last host that store objects and read them again, each in a
@@ -37,7 +39,8 @@ type load struct {
 const (
 	bucket       = "faults"
 	clientCount  = 16
-	answerWithin = 2 * time.Second // after that a client asks another gateway
+	answerWithin = 2 * time.Second  // after that a client asks another gateway
+	hang         = 20 * time.Minute // limits waits whose length is not the subject of a test
 )
 
 func (s *site) load(user string) *load {
@@ -78,16 +81,11 @@ func (l *load) check(h *host) {
 		l.t.Fatal(err)
 	}
 	var counted usage
-	list := awss3.NewListObjectsV2Paginator(l.gateways[0], &awss3.ListObjectsV2Input{Bucket: &name})
-	for list.HasMorePages() {
-		page, err := list.NextPage(l.t.Context())
-		if err != nil {
-			l.t.Fatal(err)
-		}
-		for _, o := range page.Contents {
-			counted.Objects++
-			counted.TotalBytes += *o.Size
-		}
+	listed, err := harness.Objects(l.t.Context(), l.gateways[0], &awss3.ListObjectsV2Input{Bucket: &name})
+	harness.Must(l.t, err)
+	for _, o := range listed {
+		counted.Objects++
+		counted.TotalBytes += *o.Size
 	}
 	if shown.Usage != counted {
 		l.t.Errorf("ostor-s3-admin says that the bucket uses %+v, and it has %+v", shown.Usage, counted)
@@ -123,15 +121,11 @@ func (l *load) work() {
 	before := l.steps
 	l.mu.Unlock()
 	for i := range before {
-		for {
+		harness.Within(hang).Until(l.t, "three steps of a client", func() bool {
 			l.mu.Lock()
-			after := l.steps[i]
-			l.mu.Unlock()
-			if after >= before[i]+3 || l.t.Failed() {
-				break
-			}
-			time.Sleep(100 * time.Millisecond)
-		}
+			defer l.mu.Unlock()
+			return l.steps[i] >= before[i]+3 || l.t.Failed()
+		})
 	}
 }
 
@@ -193,9 +187,7 @@ func (l *load) reset() time.Duration {
 func (s *site) ctl(command string) {
 	s.t.Helper()
 	args := append([]string{"ctl", "--control", s.path("control")}, strings.Fields(command)...)
-	if out, err := exec.Command(filepath.Join(s.bin, "ostor-fuse"), args...).CombinedOutput(); err != nil {
-		s.t.Fatalf("ostor-fuse ctl %s: %v\n%s", command, err, out)
-	}
+	harness.Run(s.t, exec.Command(filepath.Join(s.bin, "ostor-fuse"), args...))
 }
 
 // cut takes the power of a host away: its processes, its network, and what it has not synced.
@@ -258,9 +250,7 @@ func TestFaults(t *testing.T) {
 		l.reset()
 		cause()
 		other := s.hosts[h.number%3]
-		for h.services(other) > 0 {
-			time.Sleep(time.Second)
-		}
+		harness.Within(hang).Every(time.Second).Until(t, "the takeover", func() bool { return h.services(other) == 0 })
 		s.awaitServices(other, 9, "OS", "NS")
 		l.work()
 		t.Logf("host %d with %d services %-16s longest wait %4.1f s", h.number, had, name, l.reset().Seconds())
@@ -310,11 +300,8 @@ func (s *site) addHost(l *load) {
 		s.t.Helper()
 		l.reset()
 		begin := time.Now()
-		for !done() {
-			if time.Since(begin) > 3*time.Minute {
-				s.t.Fatalf("not within 3 minutes: %s\n%s", what, h.run("ostor-ctl agent-status"))
-			}
-			time.Sleep(time.Second)
+		if !harness.Within(3 * time.Minute).Every(time.Second).Reached(done) {
+			s.t.Fatalf("not within 3 minutes: %s\n%s", what, h.run("ostor-ctl agent-status"))
 		}
 		l.work()
 		s.t.Logf("%s after %.0f s, longest wait %.1f s", what, time.Since(begin).Seconds(), l.reset().Seconds())
