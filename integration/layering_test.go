@@ -72,8 +72,10 @@ var arrows = map[string]string{
 	"pools":                    "fsbackend internal/cluster base",
 	"objserver":                "pools fsbackend fsbackend/store discovery internal/cluster base",
 	"objserver/objrpc":         "internal/cluster internal/rpc internal/wire base",
-	"nameserver": "nameserver/replica fsbackend fsbackend/store discovery internal/lifecycle internal/relocate " +
-		"internal/cluster base",
+	"nameserver": "nameserver/internal/... nameserver/replica fsbackend fsbackend/store discovery " +
+		"internal/lifecycle internal/relocate internal/cluster base",
+	"nameserver/internal/table":      "internal/cluster base", // keys and values; reads no store
+	"nameserver/internal/backupfile": "internal/cluster base", // the files of backups
 	// One copy of the records that two name servers keep.
 	"nameserver/replica": "fsbackend fsbackend/store internal/cluster base",
 	"nameserver/namerpc": "internal/cluster internal/rpc internal/wire internal/fair base",

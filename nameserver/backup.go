@@ -9,6 +9,8 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/backupfile"
+	"ostor/nameserver/internal/table"
 	"ostor/nameserver/replica"
 )
 
@@ -26,25 +28,25 @@ func (s *Server) Backup(ctx context.Context, service cluster.ServiceID, w io.Wri
 	r.BackupHeader = BackupHeader{Service: service, Generation: s.generation, CreatedMs: s.now()}
 	slots := s.assignment(service)
 	err = s.view(func(snap *store.Snapshot) error {
-		bw, err := newBackupWriter(w, r.BackupHeader)
+		bw, err := backupfile.NewWriter(w, r.file())
 		if err != nil {
 			return err
 		}
-		stored, _, err := snap.Get(slotsKey)
+		stored, _, err := snap.Get(table.SlotsKey)
 		if err == nil {
-			err = addTables(ctx, bw, snap.Iter([]byte{0}, slotsKey))
+			err = addTables(ctx, bw, snap.Iter([]byte{0}, table.SlotsKey))
 		}
 		if err == nil {
 			err = slots.addSlots(bw, stored)
 		}
 		if err == nil {
-			err = addTables(ctx, bw, snap.Iter([]byte{tagSlots + 1}, nil))
+			err = addTables(ctx, bw, snap.Iter([]byte{table.TagSlots + 1}, nil))
 		}
 		if err != nil {
 			return err
 		}
-		r.Entries, r.Bytes = int64(bw.entries), int64(bw.bytes)
-		return bw.close()
+		r.Entries, r.Bytes = int64(bw.Entries), int64(bw.Bytes)
+		return bw.Close()
 	})
 	if err != nil {
 		return r, fmt.Errorf("nameserver: backup: %w", err)
@@ -53,7 +55,7 @@ func (s *Server) Backup(ctx context.Context, service cluster.ServiceID, w io.Wri
 }
 
 // addTables writes the entries of an iterator to a backup, and closes the iterator.
-func addTables(ctx context.Context, w *backupWriter, it *store.Iter) error {
+func addTables(ctx context.Context, w *backupfile.Writer, it *store.Iter) error {
 	defer it.Close()
 	canceled := cancelCheck{ctx: ctx}
 	for it.Next() {
@@ -64,15 +66,17 @@ func addTables(ctx context.Context, w *backupWriter, it *store.Iter) error {
 			it.Seek([]byte{tag + 1})
 			continue
 		}
-		if err := w.add(it.Key(), it.Value()); err != nil {
+		if err := w.Add(it.Key(), it.Value()); err != nil {
 			return err
 		}
 	}
 	return it.Err()
 }
 
-// derivedTables follow from the others, or are made anew. They ascend, and come before tagSlots.
-var derivedTables = [...]byte{tagUsageState, tagBackups, tagIndexState, tagUsage, tagLifecycle, tagLink}
+// derivedTables follow from the others, or are made anew. They ascend, and come before
+// table.TagSlots.
+var derivedTables = [...]byte{table.TagUsageState, table.TagBackups, table.TagIndexState, table.TagUsage,
+	table.TagLifecycle, table.TagLink}
 
 func isDerived(tag byte) bool { return bytes.IndexByte(derivedTables[:], tag) >= 0 }
 
@@ -121,7 +125,7 @@ func restore(ctx context.Context, opts *Options, service cluster.ServiceID, open
 	r.BackupHeader, err = openBackup(open, func(k, v []byte) error {
 		r.Entries++
 		r.Bytes += int64(len(k) + len(v))
-		if k[0] == tagRestore {
+		if k[0] == table.TagRestore {
 			return fault.New(fault.Corrupt,
 				"the backup was made from a server whose own restore had not finished: use another one")
 		}
@@ -211,13 +215,13 @@ func applyBackup(ctx context.Context, st *store.Store, open func() (io.ReadClose
 // the completeness in the backup.
 func putAll(ctx context.Context, st *store.Store, open func() (io.ReadCloser, error), moved *MovedSlots,
 	c completeness) (lacks cluster.SlotSet, err error) {
-	var stored []byte // value of tagSlots
+	var stored []byte // value of table.TagSlots
 	borrowed := moved.borrowed()
 	err = applyBackup(ctx, st, open, func(tx *store.Tx, k, v []byte) error {
 		if _, ok := isInSlots(moved.Placement, &borrowed, k, v); ok { // of a move that had not ended
 			return dropEntry(tx, k, v)
 		}
-		if k[0] == tagSlots {
+		if k[0] == table.TagSlots {
 			stored = v
 		} else if isRestored(k, v) {
 			tx.Put(k, v)
@@ -236,9 +240,9 @@ func putAll(ctx context.Context, st *store.Store, open func() (io.ReadCloser, er
 		slots.versions = max(slots.versions, newest) // invariant 3 of slots.go
 	}
 	return slots.away, st.Update(ctx, func(tx *store.Tx) error {
-		tx.Put(completenessKey, c.encode())
-		tx.Put(slotsKey, slots.encode())
-		tx.Put(ownReplicaKey, replica.RestoredState())
+		tx.Put(table.CompletenessKey, c.encode())
+		tx.Put(table.SlotsKey, slots.encode())
+		tx.Put(table.OwnReplicaKey, replica.RestoredState())
 		return nil
 	})
 }
@@ -246,13 +250,13 @@ func putAll(ctx context.Context, st *store.Store, open func() (io.ReadCloser, er
 // isRestored reports whether an entry of a backup returns to the store.
 func isRestored(k, v []byte) bool {
 	switch k[0] {
-	case tagCopy, tagReplica: // the state that was shared with the partner is out of date
+	case table.TagCopy, table.TagReplica: // the state that was shared with the partner is out of date
 		return false
-	case tagRefused: // who removes an object server repeats the order
+	case table.TagRefused: // who removes an object server repeats the order
 		return false
-	case tagSeal: // the deletion that holds a bucket may have ended since
-		end, err := decodeSeal(v)
-		return err != nil || end.state != held
+	case table.TagSeal: // the deletion that holds a bucket may have ended since
+		end, err := table.DecodeSeal(v)
+		return err != nil || end.State != table.Held
 	}
 	return !isDerived(k[0]) // the server makes them anew
 }
@@ -260,7 +264,7 @@ func isRestored(k, v []byte) bool {
 // checkRestored returns fault.Unavailable when 0.1.0 began a restore and did
 // not finish it.
 func checkRestored(r reader) error {
-	_, marked, err := r.Get([]byte{tagRestore})
+	_, marked, err := r.Get([]byte{table.TagRestore})
 	if err == nil && marked {
 		err = fault.New(fault.Unavailable, "a restore of this name server did not finish: restore it again")
 	}

@@ -14,6 +14,8 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/backupfile"
+	"ostor/nameserver/internal/table"
 )
 
 // Backups that continue others. Invariants:
@@ -36,8 +38,6 @@ const (
 	backupNoteBytes = 40
 	maxBackupNotes  = 32 // the oldest ones are forgotten: their next backup has everything
 )
-
-var backupsKey = []byte{tagBackups}
 
 // BackupSince writes what has changed since the backup base. When this server does not know that
 // one, it writes everything. Other requests may run at the same time. The backup has everything
@@ -88,21 +88,21 @@ func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, bas
 		if since > 0 {
 			r.Base = base
 		}
-		bw, err := newBackupWriter(w, r.BackupHeader)
+		bw, err := backupfile.NewWriter(w, r.file())
 		if err != nil {
 			return err
 		}
 		from := []byte{0}
-		for _, tag := range append(derivedTables[:], tagSlots, 0xff) {
-			if err := snap.Diff(ctx, since, from, []byte{tag}, store.Diff{Put: bw.add, Keep: bw.keep}); err != nil {
+		for _, tag := range append(derivedTables[:], table.TagSlots, 0xff) {
+			if err := snap.Diff(ctx, since, from, []byte{tag}, store.Diff{Put: bw.Add, Keep: bw.Keep}); err != nil {
 				return err
 			}
 			from = []byte{tag + 1}
-			if tag != tagSlots {
+			if tag != table.TagSlots {
 				continue
 			}
 			var stored []byte // as of the checkpoint. Every backup has it, also when it has not changed
-			err := snap.Diff(ctx, 0, slotsKey, from, store.Diff{Keep: bw.keep, Put: func(_, v []byte) error {
+			err := snap.Diff(ctx, 0, table.SlotsKey, from, store.Diff{Keep: bw.Keep, Put: func(_, v []byte) error {
 				stored = bytes.Clone(v)
 				return nil
 			}})
@@ -113,8 +113,8 @@ func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, bas
 				return err
 			}
 		}
-		r.Entries, r.Bytes = int64(bw.entries), int64(bw.bytes)
-		return bw.close()
+		r.Entries, r.Bytes = int64(bw.Entries), int64(bw.Bytes)
+		return bw.Close()
 	})
 	return r, err
 }
@@ -122,7 +122,7 @@ func (s *Server) backupSince(ctx context.Context, service cluster.ServiceID, bas
 // noteBackup adds a note, and returns the checkpoint of its base; 0 when the base is not known.
 func (s *Server) noteBackup(ctx context.Context, n backupNote) (since uint64, err error) {
 	err = s.store.Update(ctx, func(tx *store.Tx) error {
-		b, found, err := tx.Get(backupsKey)
+		b, found, err := tx.Get(table.BackupsKey)
 		var notes []backupNote
 		if err == nil && found {
 			notes, err = decodeBackupNotes(b)
@@ -139,7 +139,7 @@ func (s *Server) noteBackup(ctx context.Context, n backupNote) (since uint64, er
 		// Somebody who continues the same backup again did not get the one that continued it.
 		notes = slices.DeleteFunc(notes, func(old backupNote) bool { return since > 0 && old.base == n.base })
 		notes = append(notes, n)
-		tx.Put(backupsKey, encodeBackupNotes(notes[max(0, len(notes)-maxBackupNotes):]))
+		tx.Put(table.BackupsKey, encodeBackupNotes(notes[max(0, len(notes)-maxBackupNotes):]))
 		return nil
 	})
 	return since, err
@@ -163,105 +163,17 @@ func decodeBackupNotes(b []byte) (notes []backupNote, err error) {
 	return notes, nil
 }
 
-// MergeBackups reads a backup that has everything, and those that continue it, one after the other.
-// It writes a backup that has everything as of the last one. It returns fault.Corrupt when a part
-// is damaged, or does not continue the one before it.
-func MergeBackups(w io.Writer, chain []io.Reader) error {
-	var all entries
-	var h BackupHeader
-	for i, r := range chain {
-		d, err := newBackupReader(r)
-		if err != nil {
-			return err
-		}
-		if d.header.Base != h.ID || i > 0 && (h.ID == BackupID{} || d.header.Service != h.Service) {
-			return fault.New(fault.Corrupt, "a part of the backup does not continue the one before it")
-		}
-		h = d.header
-		if i == 0 {
-			all = d.entry
-		} else {
-			all = d.over(all)
-		}
-	}
-	h.ID, h.Base = BackupID{}, BackupID{}
-	bw, err := newBackupWriter(w, h)
-	if err != nil {
-		return err
-	}
-	for {
-		k, v, err := all()
-		if err != nil {
-			return err
-		}
-		if k == nil {
-			return bw.close()
-		}
-		if err := bw.add(k, v); err != nil {
-			return err
-		}
-	}
-}
+// MergeBackups reads a backup that has everything, and then the backups that continue it. It
+// writes a backup that has everything as of the last one. It returns fault.Corrupt when a part is
+// damaged, or does not continue the one before it.
+func MergeBackups(w io.Writer, chain []io.Reader) error { return backupfile.Merge(w, chain) }
 
 // EmptyBackup returns the backup of a name server without any names, as of a time.
 func EmptyBackup(service cluster.ServiceID, at time.Time) ([]byte, error) {
 	var b bytes.Buffer
-	w, err := newBackupWriter(&b, BackupHeader{Service: service, CreatedMs: at.UnixMilli()})
+	w, err := backupfile.NewWriter(&b, backupfile.Header{Service: service, CreatedMs: at.UnixMilli()})
 	if err == nil {
-		err = w.close()
+		err = w.Close()
 	}
 	return b.Bytes(), err
-}
-
-// entries returns the next entry, in ascending order of keys. k is nil after the last one. The
-// slices are valid until the next call.
-type entries func() (k, v []byte, err error)
-
-// entry is the entries of a backup that has everything.
-func (d *backupReader) entry() (k, v []byte, err error) {
-	more, err := d.next()
-	if err != nil || !more {
-		return nil, nil, err
-	}
-	return d.key, d.value, nil
-}
-
-// over returns the entries of a backup that continues base.
-func (d *backupReader) over(base entries) entries {
-	var k, v []byte // of the base; nil before its first entry
-	inside := false // k is in the range that d keeps, and was returned
-	return func() (_, _ []byte, err error) {
-		if inside && !bytes.Equal(k, d.last) {
-			if k, v, err = base(); err == nil && (k == nil || bytes.Compare(k, d.last) > 0) {
-				err = d.unfit()
-			}
-			return k, v, err
-		}
-		inside = false
-		more, err := d.next()
-		if err != nil || !more {
-			return nil, nil, err
-		}
-		if !d.kept {
-			return d.key, d.value, nil
-		}
-		for k == nil || bytes.Compare(k, d.key) < 0 {
-			if k, v, err = base(); err != nil {
-				return nil, nil, err
-			}
-			if k == nil {
-				return nil, nil, d.unfit()
-			}
-		}
-		if !bytes.Equal(k, d.key) {
-			return nil, nil, d.unfit()
-		}
-		inside = true
-		return k, v, nil
-	}
-}
-
-// unfit returns the error for a range whose first or last key the base does not have.
-func (d *backupReader) unfit() error {
-	return d.damaged("it does not fit to the backup that it continues")
 }

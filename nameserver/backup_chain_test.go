@@ -16,6 +16,8 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/longtest"
 	"ostor/internal/testseed"
+	"ostor/nameserver/internal/backupfile"
+	"ostor/nameserver/internal/table"
 )
 
 // backedUp is a backup, and the state that it must restore.
@@ -235,11 +237,12 @@ func TestBackupChainDamage(t *testing.T) {
 // goldenChanges returns a backup that continues another one.
 func goldenChanges(t testing.TB) []byte {
 	var b bytes.Buffer
-	w, err := newBackupWriter(&b, BackupHeader{Service: backupID, Generation: 7, CreatedMs: millis(when),
-		ID: BackupID{2}, Base: BackupID{1}})
+	w, err := backupfile.NewWriter(&b, backupfile.Header{Service: backupID, Generation: 7,
+		CreatedMs: table.Millis(when),
+		ID:        BackupID{2}, Base: BackupID{1}})
 	if err == nil {
-		err = errors.Join(w.add([]byte("a1"), []byte("value")), w.keep([]byte("a2"), []byte("a27")), w.flush(0),
-			w.keep([]byte("b"), []byte("b")), w.add([]byte("c"), nil), w.close())
+		err = errors.Join(w.Add([]byte("a1"), []byte("value")), w.Keep([]byte("a2"), []byte("a27")), w.Flush(),
+			w.Keep([]byte("b"), []byte("b")), w.Add([]byte("c"), nil), w.Close())
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -262,7 +265,8 @@ func TestGoldenBackupChanges(t *testing.T) {
 	if !bytes.Equal(goldenChanges(t), want) {
 		t.Error("the encoding has changed")
 	}
-	h := BackupHeader{Service: backupID, Generation: 7, CreatedMs: millis(when), ID: BackupID{2}, Base: BackupID{1}}
+	h := BackupHeader{Service: backupID, Generation: 7, CreatedMs: table.Millis(when), ID: BackupID{2},
+		Base: BackupID{1}}
 	if r, err := VerifyBackup(bytes.NewReader(want)); err != nil || r != (BackupReport{h, 4, 15}) {
 		t.Errorf("%+v, %v", r, err)
 	}

@@ -20,6 +20,8 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/longtest"
 	"ostor/internal/testseed"
+	"ostor/nameserver/internal/backupfile"
+	"ostor/nameserver/internal/table"
 )
 
 const backupID = cluster.ServiceID(0x0800000000000000)
@@ -33,11 +35,11 @@ func contents(t testing.TB, s *Server) map[string]string {
 		it := snap.Iter([]byte{0}, nil)
 		defer it.Close()
 		for it.Next() {
-			if tag := it.Key()[0]; tag != tagReplica && !isDerived(tag) && tag != tagSlots {
+			if tag := it.Key()[0]; tag != table.TagReplica && !isDerived(tag) && tag != table.TagSlots {
 				all[string(it.Key())] = string(it.Value())
 			}
 		}
-		delete(all, string(completenessKey))
+		delete(all, string(table.CompletenessKey))
 		return it.Err()
 	})
 	if err != nil {
@@ -221,10 +223,11 @@ func TestRestoreCrash(t *testing.T) {
 
 func goldenBackup(t testing.TB) []byte {
 	var b bytes.Buffer
-	w, err := newBackupWriter(&b, BackupHeader{Service: backupID, Generation: 7, CreatedMs: millis(when)})
+	w, err := backupfile.NewWriter(&b, backupfile.Header{Service: backupID, Generation: 7,
+		CreatedMs: table.Millis(when)})
 	if err == nil {
-		err = errors.Join(w.add([]byte("a"), []byte("value")), w.add([]byte("b\x00"), nil), w.flush(0),
-			w.add([]byte("c"), bytes.Repeat([]byte{1}, 300)), w.close())
+		err = errors.Join(w.Add([]byte("a"), []byte("value")), w.Add([]byte("b\x00"), nil), w.Flush(),
+			w.Add([]byte("c"), bytes.Repeat([]byte{1}, 300)), w.Close())
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -250,7 +253,7 @@ func TestGoldenBackup(t *testing.T) {
 	n := 0
 	h, err := ReadBackup(bytes.NewReader(want), func(_, _ []byte) error { n++; return nil })
 	if err != nil || n != 3 || !h.Created().Equal(when) ||
-		h != (BackupHeader{Service: backupID, Generation: 7, CreatedMs: millis(when)}) {
+		h != (BackupHeader{Service: backupID, Generation: 7, CreatedMs: table.Millis(when)}) {
 		t.Errorf("%+v, %d entries, %v", h, n, err)
 	}
 }
@@ -261,22 +264,22 @@ func FuzzReadBackup(f *testing.F) {
 	b := goldenBackup(f)
 	f.Add(b)
 	f.Add(b[:len(b)-3])
-	f.Add(b[:backupHeaderBytes])
+	f.Add(b[:backupfile.HeaderBytes])
 	f.Add(goldenChanges(f))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var out bytes.Buffer
-		var w *backupWriter
+		var w *backupfile.Writer
 		h, err := ReadBackup(bytes.NewReader(b), func(k, v []byte) error {
 			if w == nil {
 				hh, err := ReadBackupHeader(bytes.NewReader(b))
 				if err != nil {
 					return err
 				}
-				if w, err = newBackupWriter(&out, hh); err != nil {
+				if w, err = backupfile.NewWriter(&out, hh.file()); err != nil {
 					return err
 				}
 			}
-			return w.add(k, v)
+			return w.Add(k, v)
 		})
 		if err != nil {
 			if k := fault.KindOf(err); k != fault.Corrupt && k != fault.NotSupported && k != fault.Invalid {
@@ -287,7 +290,7 @@ func FuzzReadBackup(f *testing.F) {
 		if w == nil {
 			return
 		}
-		if err := w.close(); err != nil {
+		if err := w.Close(); err != nil {
 			t.Fatal(err)
 		}
 		again, err := ReadBackup(&out, func(_, _ []byte) error { return nil })

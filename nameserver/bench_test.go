@@ -10,6 +10,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // fill writes many names to the store directly, in large batches. Their objects are empty.
@@ -21,11 +22,11 @@ func fill(t testing.TB, s *Server, bucket cluster.BucketID, n int, name func(i i
 			for i := first; i < min(first+batch, n); i++ {
 				e := cluster.Entry{Modified: when, ETag: "5d41402abc4b2a76b9719d911017c592",
 					Headers: []cluster.Header{{Name: "content-type", Value: "binary/octet-stream"}}}
-				b := newHead(&e)
-				rawEntry(b[headPrefixBytes:]).setVersion(s.nextVersion(), true)
-				tx.Put(nameKey(tagHead, bucket, name(i), 0), b)
+				b := table.EncodeHead(&e)
+				table.RawEntry(b[table.HeadPrefixBytes:]).SetVersion(s.nextVersion(), true)
+				tx.Put(table.NameKey(table.TagHead, bucket, name(i), 0), b)
 				usage := s.editUsage(tx, bucket, name(i))
-				usage.version(b[headPrefixBytes:], true, 1)
+				usage.version(b[table.HeadPrefixBytes:], true, 1)
 				if err := usage.store(); err != nil {
 					return err
 				}
@@ -130,14 +131,14 @@ func BenchmarkEntryCodec(b *testing.B) {
 	b.Run("encode", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			newHead(&e)
+			table.EncodeHead(&e)
 		}
 	})
-	enc := appendEntry(nil, &e)
+	enc := table.AppendEntry(nil, &e)
 	b.Run("decode", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			if _, err := decodeEntry(enc, "k", detailAll); err != nil {
+			if _, err := table.DecodeEntry(enc, "k", table.DetailAll); err != nil {
 				b.Fatal(err)
 			}
 		}

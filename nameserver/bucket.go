@@ -6,6 +6,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 	"ostor/nameserver/replica"
 )
 
@@ -14,7 +15,7 @@ func (r *records) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.B
 	if err := checkBucket(&b); err != nil {
 		return cluster.Bucket{}, err
 	}
-	b.Epoch, b.Created = 1, fromMillis(millis(b.Created)) // as it is read later
+	b.Epoch, b.Created = 1, table.FromMillis(table.Millis(b.Created)) // as it is read later
 	var existing cluster.Bucket
 	err := r.member.Update(ctx, func(tx replica.Editor) error {
 		old, err := getBucket(tx, b.Name)
@@ -26,7 +27,7 @@ func (r *records) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.B
 			return err
 		}
 		putBucket(tx, &b)
-		tx.Put(ownerKey(b.Owner, b.Name), ownedValue(&b))
+		tx.Put(table.OwnerKey(b.Owner, b.Name), table.EncodeOwned(&b))
 		return nil
 	})
 	if err != nil {
@@ -65,7 +66,7 @@ func checkBucket(b *cluster.Bucket) (err error) {
 }
 
 func putBucket(tx replica.Editor, b *cluster.Bucket) {
-	tx.Put(stringKey(tagBucket, b.Name), newBucket(b))
+	tx.Put(table.StringKey(table.TagBucket, b.Name), table.EncodeBucket(b))
 }
 
 // GetBucket implements [cluster.NameServer].
@@ -81,14 +82,14 @@ func (r *records) GetBucket(ctx context.Context, name string) (b cluster.Bucket,
 }
 
 func getBucket(r getter, name string) (cluster.Bucket, error) {
-	v, ok, err := r.Get(stringKey(tagBucket, name))
+	v, ok, err := r.Get(table.StringKey(table.TagBucket, name))
 	if err != nil {
 		return cluster.Bucket{}, err
 	}
 	if !ok {
 		return cluster.Bucket{}, noBucket(name)
 	}
-	return decodeBucket(v, name)
+	return table.DecodeBucket(v, name)
 }
 
 func noBucket(name string) error { return fault.New(fault.NoBucket, "no bucket %q", name) }
@@ -128,9 +129,9 @@ func (r *records) UpdateBucket(ctx context.Context, b cluster.Bucket) (out clust
 		out.Owner, out.Versioning, out.Attrs = b.Owner, b.Versioning, b.Attrs
 		putBucket(tx, &out)
 		if old.Owner != out.Owner {
-			tx.Delete(ownerKey(old.Owner, old.Name))
+			tx.Delete(table.OwnerKey(old.Owner, old.Name))
 		}
-		tx.Put(ownerKey(out.Owner, out.Name), ownedValue(&out)) // also because 0.1.0 stored nothing there
+		tx.Put(table.OwnerKey(out.Owner, out.Name), table.EncodeOwned(&out)) // also because 0.1.0 stored nothing there
 		return nil
 	})
 	if err != nil {
@@ -155,8 +156,8 @@ func (r *records) DeleteBucket(ctx context.Context, name string, id cluster.Buck
 		if old.Epoch != epoch {
 			return fault.New(fault.Stale, "bucket %q has epoch %d, not %d", name, old.Epoch, epoch)
 		}
-		tx.Delete(stringKey(tagBucket, name))
-		tx.Delete(ownerKey(old.Owner, name))
+		tx.Delete(table.StringKey(table.TagBucket, name))
+		tx.Delete(table.OwnerKey(old.Owner, name))
 		return nil
 	})
 }
@@ -168,7 +169,7 @@ func (r *records) ListBuckets(ctx context.Context, q cluster.ListBucketsRequest)
 			if q.Owner != 0 {
 				b, err = indexedBucket(v, name)
 			} else {
-				b, err = decodeBucket(value, name)
+				b, err = table.DecodeBucket(value, name)
 			}
 			for i := range b.Attrs {
 				size += len(b.Attrs[i].Value)
@@ -186,7 +187,7 @@ func (r *records) ListOwned(ctx context.Context, q cluster.ListBucketsRequest) (
 	page.Buckets, page.More, err = listBuckets(ctx, r, q,
 		func(v replica.View, name string, value []byte) (cluster.OwnedBucket, int, error) {
 			if len(value) > 1 {
-				b, err := decodeOwned(value, name)
+				b, err := table.DecodeOwned(value, name)
 				return b, 0, err
 			}
 			b, err := indexedBucket(v, name) // its entry is from 0.1.0
@@ -207,12 +208,12 @@ func listBuckets[T any](ctx context.Context, r *records, q cluster.ListBucketsRe
 	if err := checkNames(q.Prefix, q.After); err != nil {
 		return nil, false, err
 	}
-	base := []byte{tagBucket}
+	base := []byte{table.TagBucket}
 	if q.Owner != 0 {
-		base = ownerPrefix(q.Owner) // the index by owner
+		base = table.OwnerPrefix(q.Owner) // the index by owner
 	}
 	lo := append(bytes.Clone(base), q.Prefix...)
-	hi := successor(lo)
+	hi := table.Successor(lo)
 	if q.After != "" {
 		if after := append(append(bytes.Clone(base), q.After...), 0); bytes.Compare(after, lo) > 0 {
 			lo = after

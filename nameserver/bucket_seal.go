@@ -2,29 +2,31 @@ package nameserver
 
 import (
 	"context"
+	"fmt"
 	"sync"
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // HoldBucket implements [cluster.NameServer].
 func (s *Server) HoldBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
-	return s.closeBucket(ctx, id, seal{held, epoch})
+	return s.closeBucket(ctx, id, table.Seal{State: table.Held, Epoch: epoch})
 }
 
 // SealBucket implements [cluster.NameServer]. The bucket disappears for clients at once. The
 // collector removes its content in batches, and continues after a restart.
 func (s *Server) SealBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch, force bool) error {
 	if force {
-		return s.closeBucket(ctx, id, seal{sealedForced, epoch})
+		return s.closeBucket(ctx, id, table.Seal{State: table.SealedForced, Epoch: epoch})
 	}
-	return s.closeBucket(ctx, id, seal{sealedEmpty, epoch})
+	return s.closeBucket(ctx, id, table.Seal{State: table.SealedEmpty, Epoch: epoch})
 }
 
 // closeBucket stores a hold or a seal. A hold can become a seal, but a seal stays what it is.
-func (s *Server) closeBucket(ctx context.Context, id cluster.BucketID, want seal) error {
+func (s *Server) closeBucket(ctx context.Context, id cluster.BucketID, want table.Seal) error {
 	if err := checkBucketID(id); err != nil {
 		return err
 	}
@@ -34,15 +36,15 @@ func (s *Server) closeBucket(ctx context.Context, id cluster.BucketID, want seal
 		if err != nil {
 			return err
 		}
-		next := seal{want.state, max(want.epoch, old.epoch)}
+		next := table.Seal{State: want.State, Epoch: max(want.Epoch, old.Epoch)}
 		switch {
-		case old.state == unsealed && want.epoch <= old.epoch:
+		case old.State == table.Unsealed && want.Epoch <= old.Epoch:
 			return fault.New(fault.Stale, "bucket %s was unsealed for epoch %d, so it cannot be sealed for epoch %d",
-				id, old.epoch, want.epoch)
-		case old.sealed():
-			next.state = old.state
-		case old.state != held:
-			if err := s.checkContent(tx, id, want.state == sealedForced); err != nil {
+				id, old.Epoch, want.Epoch)
+		case old.Sealed():
+			next.State = old.State
+		case old.State != table.Held:
+			if err := s.checkContent(tx, id, want.State == table.SealedForced); err != nil {
 				return err
 			}
 		}
@@ -50,11 +52,12 @@ func (s *Server) closeBucket(ctx context.Context, id cluster.BucketID, want seal
 			return nil
 		}
 		tx.Frees()
-		tx.Put(sealKey(id), next.encode())
-		if old.sealed() || !next.sealed() {
+		tx.Put(table.SealKey(id), next.Encode())
+		if old.Sealed() || !next.Sealed() {
 			return nil
 		}
-		s.enqueue(tx, 0, garbage{kind: garbageBucket, origin: originVersion, due: s.now(), bucket: id})
+		s.enqueue(tx, 0, table.Garbage{Kind: table.GarbageBucket, Origin: table.OriginVersion, Due: s.now(),
+			Bucket: id})
 		return s.dropUsage(tx, id)
 	})
 }
@@ -71,27 +74,27 @@ func (s *Server) checkContent(tx *store.Tx, bucket cluster.BucketID, force bool)
 	}
 	// A key with noncurrent versions has a current one (invariant 1 of check.go), so it is enough
 	// to look for heads.
-	for _, tag := range [...]byte{tagHead, tagUpload} {
-		if !moving && (force || tag == tagUpload) {
+	for _, tag := range [...]byte{table.TagHead, table.TagUpload} {
+		if !moving && (force || tag == table.TagUpload) {
 			return nil
 		}
-		prefix := appendBucketPrefix(nil, tag, bucket)
-		it := tx.Iter(prefix, successor(prefix))
+		prefix := table.AppendBucketPrefix(nil, tag, bucket)
+		it := tx.Iter(prefix, table.Successor(prefix))
 		defer it.Close()
 		for passed := 0; it.Next(); passed++ {
 			if st == nil {
 				return errNotEmpty(bucket)
 			}
-			_, key, _, ok := splitName(it.Key())
+			_, key, _, ok := table.SplitName(it.Key())
 			if !ok {
-				return errMalformed
+				return table.ErrMalformed
 			}
 			slot := st.slotOf(bucket, key)
 			switch {
 			case st.moving.Has(slot) || passed == passLimit:
 				return fault.New(fault.Busy,
 					"keys of bucket %s are moving to another name server: try again later", bucket)
-			case !st.closed.Has(slot) && !force && tag == tagHead:
+			case !st.closed.Has(slot) && !force && tag == table.TagHead:
 				return errNotEmpty(bucket)
 			}
 		}
@@ -108,7 +111,7 @@ func errNotEmpty(bucket cluster.BucketID) error {
 
 // isEmpty reports whether no store key has a prefix.
 func isEmpty(r reader, prefix []byte) (bool, error) {
-	it := r.Iter(prefix, successor(prefix))
+	it := r.Iter(prefix, table.Successor(prefix))
 	defer it.Close()
 	found := it.Next()
 	return !found, it.Err()
@@ -127,15 +130,15 @@ func (s *Server) UnsealBucket(ctx context.Context, id cluster.BucketID, epoch cl
 		if err != nil {
 			return at, false, err
 		}
-		if old.state != neverSealed && old.epoch > epoch {
+		if old.State != table.NeverSealed && old.Epoch > epoch {
 			return at, true, nil // a later seal stays
 		}
-		if old.sealed() {
+		if old.Sealed() {
 			if next, done, err := s.wipeBucket(tx, id, unsealWipes, at); err != nil || !done {
 				return next, false, err
 			}
 		}
-		tx.Put(sealKey(id), seal{unsealed, epoch}.encode())
+		tx.Put(table.SealKey(id), table.Seal{State: table.Unsealed, Epoch: epoch}.Encode())
 		return at, true, nil
 	})
 }
@@ -143,16 +146,16 @@ func (s *Server) UnsealBucket(ctx context.Context, id cluster.BucketID, epoch cl
 // checkNotSealed returns fault.NoBucket when the bucket is held or sealed in the state of r.
 func (s *Server) checkNotSealed(r reader, id cluster.BucketID) error {
 	v, err := s.sealOf(r, id)
-	if err == nil && (v.sealed() || v.state == held) {
+	if err == nil && (v.Sealed() || v.State == table.Held) {
 		err = fault.New(fault.NoBucket, "bucket %s is being deleted", id)
 	}
 	return err
 }
 
 // sealOf is getSeal, but reads nothing for most buckets.
-func (s *Server) sealOf(r reader, id cluster.BucketID) (seal, error) {
+func (s *Server) sealOf(r reader, id cluster.BucketID) (table.Seal, error) {
 	if !s.seals.mayHave(id) {
-		return seal{state: neverSealed}, nil
+		return table.Seal{State: table.NeverSealed}, nil
 	}
 	return getSeal(r, id)
 }
@@ -182,4 +185,17 @@ func (x *sealIndex) mayHave(id cluster.BucketID) bool {
 	defer x.mu.RUnlock()
 	_, ok := x.ids[id]
 	return ok
+}
+
+// getSeal returns the seal of a bucket. Its state is table.NeverSealed when there is none.
+func getSeal(r reader, id cluster.BucketID) (table.Seal, error) {
+	b, ok, err := r.Get(table.SealKey(id))
+	if err != nil || !ok {
+		return table.Seal{State: table.NeverSealed}, err
+	}
+	v, err := table.DecodeSeal(b)
+	if err != nil {
+		return v, fmt.Errorf("nameserver: bucket %s: %w", id, err)
+	}
+	return v, nil
 }

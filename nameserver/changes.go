@@ -12,9 +12,10 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
-// Table tagChange has the changes of names that somebody must hear of: see cluster.Changes. A
+// The table TagChange has the changes of names that somebody must hear of: see cluster.Changes. A
 // change is stored in the same batch as the change of the name itself. The entries of a key move to
 // another name server together with the key.
 //
@@ -26,10 +27,9 @@ import (
 const defaultMaxChanges = 1_000_000
 
 const (
-	changeRestBytes = 1 + 16  // of a store key after the object key: queue, id
-	takenBytes      = 1 << 20 // TakeChanges ends after the change that exceeds it
-	maxNotes        = 8
-	dropLogEvery    = time.Minute
+	takenBytes   = 1 << 20 // TakeChanges ends after the change that exceeds it
+	maxNotes     = 8
+	dropLogEvery = time.Minute
 )
 
 // changeLog is the part of a Server that gives changes to readers.
@@ -138,20 +138,20 @@ func (s *Server) note(tx *store.Tx, notes []cluster.Note, kind cluster.ChangeKin
 			s.dropChange(n, waiting)
 			continue
 		}
-		c := cluster.Change{Kind: kind, BucketName: n.Bucket, Time: fromMillis(s.now()), Note: n.Text,
+		c := cluster.Change{Kind: kind, BucketName: n.Bucket, Time: table.FromMillis(s.now()), Note: n.Text,
 			Version: e.Version, Null: e.Null, Size: e.Size, ETag: e.ETag, StorageClass: e.StorageClass}
-		tx.Put(changeKey(bucket, e.Key, n.Queue, s.nextVersion()), newChange(&c))
+		tx.Put(table.ChangeKey(bucket, e.Key, n.Queue, s.nextVersion()), newChange(&c))
 		putWaiting(tx, n.Queue, waiting+1)
 	}
 	return nil
 }
 
 // noteRaw is note for an encoded version.
-func (k *keyEditor) noteRaw(notes []cluster.Note, kind cluster.ChangeKind, raw rawEntry) error {
+func (k *keyEditor) noteRaw(notes []cluster.Note, kind cluster.ChangeKind, raw table.RawEntry) error {
 	if len(notes) == 0 {
 		return nil
 	}
-	e, err := decodeEntry(raw, k.key, detailListing)
+	e, err := table.DecodeEntry(raw, k.key, table.DetailListing)
 	if err != nil {
 		return err
 	}
@@ -187,26 +187,26 @@ func checkNotes(notes []cluster.Note) error {
 // waitingChanges returns how many changes are in a queue. The number is stored, because counting
 // them could take long.
 func waitingChanges(r getter, q cluster.Queue) (int, error) {
-	b, ok, err := r.Get(waitingKey(q))
+	b, ok, err := r.Get(table.WaitingKey(q))
 	if err != nil || !ok {
 		return 0, err
 	}
 	if len(b) != 8 {
-		return 0, errMalformed
+		return 0, table.ErrMalformed
 	}
 	return int(binary.LittleEndian.Uint64(b)), nil
 }
 
 func putWaiting(tx *store.Tx, q cluster.Queue, n int) {
-	tx.Put(waitingKey(q), binary.LittleEndian.AppendUint64(nil, uint64(max(n, 0)))) // Check finds a wrong number
+	tx.Put(table.WaitingKey(q), binary.LittleEndian.AppendUint64(nil, uint64(max(n, 0)))) // Check finds a wrong number
 }
 
-// countChange adds n to the number of changes in the queue of a store key of tagChange.
+// countChange adds n to the number of changes in the queue of a store key of table.TagChange.
 func countChange(tx *store.Tx, k []byte, n int) error {
-	if len(k) < changeRestBytes {
-		return errMalformed
+	if len(k) < table.ChangeRestBytes {
+		return table.ErrMalformed
 	}
-	q := cluster.Queue(k[len(k)-changeRestBytes])
+	q := cluster.Queue(k[len(k)-table.ChangeRestBytes])
 	waiting, err := waitingChanges(tx, q)
 	if err == nil {
 		putWaiting(tx, q, waiting+n)
@@ -275,8 +275,8 @@ func (s *Server) takeChanges(k takenKey) (changes []cluster.Change, err error) {
 }
 
 func (s *Server) oldestChanges(r reader, k takenKey) (changes []cluster.Change, err error) {
-	prefix := changePrefix(k.bucket, k.key, k.queue)
-	it := r.Iter(prefix, successor(prefix))
+	prefix := table.ChangePrefix(k.bucket, k.key, k.queue)
+	it := r.Iter(prefix, table.Successor(prefix))
 	defer it.Close()
 	for size := 0; it.Next(); {
 		if len(changes) == cluster.MaxTakenChanges || size > takenBytes {
@@ -314,7 +314,7 @@ func (s *Server) nextChanged(ctx context.Context, q cluster.Queue) (k takenKey, 
 		if takenAt(round.begun, now) {
 			return k, false, nil
 		}
-		round.begun, round.next = now, []byte{tagChange}
+		round.begun, round.next = now, []byte{table.TagChange}
 		s.changes.forget(now)
 	}
 	err = s.view(func(snap *store.Snapshot) error {
@@ -323,17 +323,17 @@ func (s *Server) nextChanged(ctx context.Context, q cluster.Queue) (k takenKey, 
 		if waiting, err := waitingChanges(snap, q); err != nil || waiting == 0 {
 			return err
 		}
-		it := snap.Iter(from, []byte{tagChange + 1})
+		it := snap.Iter(from, []byte{table.TagChange + 1})
 		defer it.Close()
 		for more := it.Next(); more; {
-			bucket, key, rest, valid := splitName(it.Key())
-			if !valid || len(rest) != changeRestBytes {
-				return errMalformed
+			bucket, key, rest, valid := table.SplitName(it.Key())
+			if !valid || len(rest) != table.ChangeRestBytes {
+				return table.ErrMalformed
 			}
-			end := successor(nameKey(tagChange, bucket, key, 0))
+			end := table.Successor(table.NameKey(table.TagChange, bucket, key, 0))
 			switch found := cluster.Queue(rest[0]); {
 			case found < q:
-				more = seekNext(it, changePrefix(bucket, key, q))
+				more = seekNext(it, table.ChangePrefix(bucket, key, q))
 			case found > q || s.isAway(bucket, key):
 				more = seekNext(it, end)
 			default:
@@ -391,7 +391,7 @@ func checkFinish(r *cluster.FinishChangesRequest) error {
 
 // finishChange removes a change or replaces its note, unless another reader has removed it.
 func finishChange(tx *store.Tx, r *cluster.FinishChangesRequest, f *cluster.FinishedChange) error {
-	k := changeKey(r.Bucket, r.Key, r.Queue, f.ID)
+	k := table.ChangeKey(r.Bucket, r.Key, r.Queue, f.ID)
 	v, ok, err := tx.Get(k)
 	if err != nil || !ok {
 		return err
@@ -415,34 +415,34 @@ func newChange(c *cluster.Change) []byte {
 	if c.Null {
 		null = 1
 	}
-	b = append(b, formatChange, byte(c.Kind), null, c.StorageClass)
-	b = binary.LittleEndian.AppendUint64(b, uint64(millis(c.Time)))
+	b = append(b, table.FormatChange, byte(c.Kind), null, c.StorageClass)
+	b = binary.LittleEndian.AppendUint64(b, uint64(table.Millis(c.Time)))
 	b = binary.LittleEndian.AppendUint64(b, c.Version.Generation)
 	b = binary.LittleEndian.AppendUint64(b, c.Version.Sequence)
 	b = binary.LittleEndian.AppendUint64(b, uint64(c.Size))
-	b = appendString(b, c.ETag)
-	b = appendString(b, c.BucketName)
+	b = table.AppendString(b, c.ETag)
+	b = table.AppendString(b, c.BucketName)
 	return append(b, c.Note...)
 }
 
-// decodeChange decodes an entry of tagChange.
+// decodeChange decodes an entry of table.TagChange.
 func decodeChange(k, v []byte) (c cluster.Change, err error) {
-	bucket, key, rest, ok := splitName(k)
-	d := decoder{b: v}
-	if !ok || len(rest) != changeRestBytes || d.u8() != formatChange {
-		return c, fault.Undecodable(fmt.Sprintf("change %x", k), v, formatChange)
+	bucket, key, rest, ok := table.SplitName(k)
+	d := table.NewDecoder(v)
+	if !ok || len(rest) != table.ChangeRestBytes || d.U8() != table.FormatChange {
+		return c, fault.Undecodable(fmt.Sprintf("change %x", k), v, table.FormatChange)
 	}
 	c.Bucket, c.Key = bucket, key
 	c.ID = cluster.VersionID{Generation: binary.BigEndian.Uint64(rest[1:]), Sequence: binary.BigEndian.Uint64(rest[9:])}
-	c.Kind = cluster.ChangeKind(d.u8())
-	null := d.u8()
-	c.Null, c.StorageClass = null == 1, d.u8()
-	c.Time = fromMillis(int64(d.u64()))
-	c.Version, c.Size = d.version(), int64(d.u64())
-	c.ETag, c.BucketName = d.string(), d.string()
-	if d.bad || null > 1 {
+	c.Kind = cluster.ChangeKind(d.U8())
+	null := d.U8()
+	c.Null, c.StorageClass = null == 1, d.U8()
+	c.Time = table.FromMillis(int64(d.U64()))
+	c.Version, c.Size = d.Version(), int64(d.U64())
+	c.ETag, c.BucketName = d.Text(), d.Text()
+	if d.Failed() || null > 1 {
 		return cluster.Change{}, fault.New(fault.Corrupt, "change %x is malformed", k)
 	}
-	c.Note = bytes.Clone(d.b[d.off:])
+	c.Note = bytes.Clone(d.Rest())
 	return c, nil
 }

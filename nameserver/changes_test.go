@@ -15,6 +15,7 @@ import (
 	"ostor/internal/invariant"
 	"ostor/internal/lifecycle"
 	"ostor/internal/testseed"
+	"ostor/nameserver/internal/table"
 )
 
 var testNotes = []cluster.Note{{Queue: cluster.QueueEvents, Bucket: "photos", Text: []byte("note")}}
@@ -23,7 +24,7 @@ var testNotes = []cluster.Note{{Queue: cluster.QueueEvents, Bucket: "photos", Te
 func allChanges(t testing.TB, s *Server) (all []cluster.Change) {
 	t.Helper()
 	err := s.view(func(snap *store.Snapshot) error {
-		return scan(snap, []byte{tagChange}, func(k, v []byte) error {
+		return scan(snap, []byte{table.TagChange}, func(k, v []byte) error {
 			c, err := decodeChange(k, v)
 			all = append(all, c)
 			return err

@@ -1,10 +1,8 @@
 package nameserver
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync"
@@ -14,6 +12,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/setsum"
+	"ostor/nameserver/internal/table"
 )
 
 // Invariants of the tables. Check verifies all of them.
@@ -52,10 +51,9 @@ func (s *Server) Check(ctx context.Context) error {
 	storeErr := make(chan error, 1)
 	go func() { storeErr <- s.store.Check(ctx) }()
 	err := s.view(func(snap *store.Snapshot) error {
-		c := newChecker(ctx, s, snap)
-		err := c.run()
+		err := newChecker(ctx, s, snap).run()
 		if errors.Is(err, fault.Corrupt) {
-			return cmp.Or(c.findNewer(), err)
+			return cmp.Or(findNewer(ctx, snap), err)
 		}
 		return err
 	})
@@ -78,7 +76,7 @@ type checker struct {
 
 	links     *setsum.Sums // references of versions, parts and the garbage queue; the link index
 	groups    *setsum.Sums // part tables, and ended uploads that have parts; those with a version or a queue entry
-	embedded  *setsum.Sums // versions with an embedded object; tagData
+	embedded  *setsum.Sums // versions with an embedded object; table.TagData
 	used      *setsum.Sums // what names use; the counters of buckets
 	indexed   bool         // the link index is complete
 	counted   bool         // the counters are
@@ -135,7 +133,7 @@ func (c *checker) run() error {
 		return err
 	}
 	c.counted = counters.complete()
-	if b, ok, err := c.snap.Get(slotsKey); err != nil {
+	if b, ok, err := c.snap.Get(table.SlotsKey); err != nil {
 		return err
 	} else if ok {
 		if c.slots, err = decodeSlotState(b); err != nil {
@@ -157,19 +155,6 @@ func (c *checker) run() error {
 		}
 	}
 	return c.compareCounters()
-}
-
-// findNewer returns the error about the first value of a newer ostor, or nil. Such a value seems to
-// break invariants, because this program cannot tell what it refers to.
-func (c *checker) findNewer() error {
-	it := c.snap.Iter([]byte{0}, []byte{0xff})
-	defer it.Close()
-	for c.ctx.Err() == nil && it.Next() {
-		if err := Verify(it.Key(), it.Value()); fault.IsNewer(err) {
-			return fmt.Errorf("nameserver: key %q: %w", it.Key(), err)
-		}
-	}
-	return nil
 }
 
 // comparing returns the steps that compare tables, in their order.
@@ -255,26 +240,6 @@ func (c *checker) isAway(k, v []byte) bool {
 	return err == nil && ok && c.slots.closed.Has(n.slot)
 }
 
-// hasOthersData reports whether tagData may have embedded objects of slots that are away. It does
-// not say which ones.
-func (c *checker) hasOthersData() bool {
-	return c.slots != nil && !(c.slots.entries.Empty() && c.slots.moving.Empty())
-}
-
-// chunkRestBytes is the length of the store key of a chunk after the object key: table, end, index.
-const chunkRestBytes = 16 + 8 + 4
-
-// partsPrefix returns the common prefix of the store keys of an upload's parts.
-func partsPrefix(bucket cluster.BucketID, key string, id [16]byte) []byte {
-	return append(nameKey(tagPart, bucket, key, 16), id[:]...)
-}
-
-// isFirst reports whether a store key is that of the first chunk of a part table, or that of a
-// part.
-func isFirst(k []byte) bool {
-	return k[0] == tagPart || binary.BigEndian.Uint32(k[len(k)-4:]) == 0
-}
-
 // isWiped reports whether the content of a bucket is being removed. seals checks that the removal
 // is queued.
 func (c *checker) isWiped(bucket cluster.BucketID) (bool, error) {
@@ -282,434 +247,5 @@ func (c *checker) isWiped(bucket cluster.BucketID) (bool, error) {
 		return false, nil
 	}
 	v, err := getSeal(c.snap, bucket)
-	return v.sealed(), err
-}
-
-// queue checks the garbage queue.
-func (c *checker) queue() error {
-	return c.each(tagGarbage, func(k, v []byte) error {
-		server, ok := serverOfGarbageKey(k)
-		g, err := decodeGarbage(v)
-		if !ok || err != nil || (server == 0) != (g.kind != garbageLink) {
-			return violated(10, "garbage entry %x", k)
-		}
-		switch g.kind {
-		case garbageLink:
-			c.queuedLink(cluster.Link{Server: server, Object: g.id}, g.origin)
-		case garbageTable:
-			return c.queuedGroup(g.bucket, tablePrefix(g.bucket, g.key, g.id))
-		case garbageUpload:
-			return c.queuedGroup(g.bucket, partsPrefix(g.bucket, g.key, g.id))
-		}
-		return nil
-	})
-}
-
-func (c *checker) queuedLink(l cluster.Link, origin garbageOrigin) {
-	switch {
-	case c.exact == nil:
-		c.links.Add(linkKey(l), 0)
-	case !c.examinesLink(l):
-	case origin == originGuard:
-		c.remove(l)
-	default:
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.queued[l] = true
-	}
-}
-
-// queuedGroup notes the queue entry of a part table, or of an ended upload.
-func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
-	if wiped, err := c.isWiped(bucket); err != nil || wiped {
-		return err
-	}
-	if c.exact == nil {
-		it := c.snap.Iter(prefix, successor(prefix))
-		defer it.Close()
-		if it.Next() && isFirst(it.Key()) {
-			c.groups.Remove(prefix, 0)
-		}
-		return it.Err()
-	}
-	if c.examinesGroup(prefix) {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.known[string(prefix)] = c.known[string(prefix)] || false
-	}
-	return nil
-}
-
-// heads checks the current versions together with their noncurrent ones.
-func (c *checker) heads() error {
-	return c.eachRange(tagHead, func(it *store.Iter, next func() bool) error {
-		versions := c.snap.Iter([]byte{tagVersion}, []byte{tagVersion + 1}) // moves on together with it
-		defer versions.Close()
-		more := true
-		for first := true; next(); first = false {
-			bucket, key, rest, ok := splitName(it.Key())
-			h, err := decodeHead(it.Value())
-			if !ok || len(rest) != 0 || err != nil {
-				return violated(10, "head %x", it.Key())
-			}
-			prefix := nameKey(tagVersion, bucket, key, 0)
-			if first || more && bytes.Compare(versions.Key(), prefix) < 0 {
-				more = seekNext(versions, prefix)
-			}
-			if err := c.head(bucket, key, h, func() (k, v []byte, ok bool) {
-				if !more || !bytes.HasPrefix(versions.Key(), prefix) {
-					return nil, nil, false
-				}
-				return versions.Key(), versions.Value(), true
-			}, func() { more = versions.Next() }); err != nil {
-				return err
-			}
-			if err := versions.Err(); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// head checks the current version of a key and its noncurrent ones. present returns the next
-// noncurrent version, and advance moves behind it.
-func (c *checker) head(bucket cluster.BucketID, key string, h head, present func() (k, v []byte, ok bool),
-	advance func()) error {
-	name := nameOf{bucket, key}
-	if h.entry.null() && !h.null.IsZero() {
-		return violated(2, "%s: both the current version and %s are the null version", name, h.null)
-	}
-	if err := c.version(name, h.entry); err != nil {
-		return err
-	}
-	if err := c.countVersion(bucket, key, h.entry, true); err != nil {
-		return err
-	}
-	last, foundNull := h.entry.version(), false
-	for k, v, ok := present(); ok; k, v, ok = present() {
-		e, err := rawEntryOf(v)
-		if err != nil || !bytes.Equal(k, versionKey(bucket, key, e.version())) {
-			return violated(10, "version %x", k)
-		}
-		if e.version().Compare(last) >= 0 {
-			return violated(1, "%s: version %s is not older than %s", name, e.version(), last)
-		}
-		last = e.version()
-		if e.null() {
-			if e.version() != h.null {
-				return violated(2, "%s: the head does not name the null version %s", name, e.version())
-			}
-			foundNull = true
-		}
-		if err := c.version(name, e); err != nil {
-			return err
-		}
-		if err := c.countVersion(bucket, key, e, false); err != nil {
-			return err
-		}
-		advance()
-	}
-	if h.null.IsZero() || foundNull {
-		return nil
-	}
-	wiped, err := c.isWiped(bucket)
-	if err == nil && !wiped {
-		err = violated(2, "%s: the head names the null version %s, which does not exist", name, h.null)
-	}
-	return err
-}
-
-// nameOf is an object key, for messages.
-type nameOf struct {
-	bucket cluster.BucketID
-	key    string
-}
-
-func (n nameOf) String() string { return fmt.Sprintf("%q of bucket %s", n.key, n.bucket) }
-
-// version checks a version with its part table.
-func (c *checker) version(name nameOf, raw rawEntry) error {
-	e, err := decodeEntry(raw, name.key, detailAll)
-	if err != nil {
-		return violated(10, "%s: %v", name, err)
-	}
-	if e.Version.Generation > c.s.versions.Load() || e.Version.IsZero() {
-		return violated(3, "%s: version %s in generation %d", name, e.Version, c.s.versions.Load())
-	}
-	if raw.embedded() {
-		return c.embeddedObject(name, raw)
-	}
-	if e.PartCount == 0 {
-		return c.hold(name.bucket, e.Content, name)
-	}
-	if wiped, err := c.isWiped(name.bucket); err != nil || wiped {
-		return err
-	}
-	parts, err := tableParts(c.snap, name.bucket, name.key, e.Table)
-	if err != nil {
-		return err
-	}
-	if len(parts) != int(e.PartCount) {
-		return violated(4, "%s has %d parts, its table has %d", name, e.PartCount, len(parts))
-	}
-	var size int64
-	for i := range parts {
-		p := &parts[i]
-		if p.Offset != size || i > 0 && p.Number <= parts[i-1].Number {
-			return violated(4, "%s: part %d at offset %d does not follow the part that ends at %d",
-				name, p.Number, p.Offset, size)
-		}
-		size += p.Size
-		if c.exact != nil { // otherwise partTables counts them
-			if err := c.holdPart(name.bucket, p, name); err != nil {
-				return err
-			}
-		}
-	}
-	if size != e.Size {
-		return violated(4, "%s has %d bytes, its parts have %d", name, e.Size, size)
-	}
-	prefix := tablePrefix(name.bucket, name.key, e.Table)
-	if c.exact == nil {
-		c.groups.Remove(prefix, 0)
-	} else if c.examinesGroup(prefix) {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if c.known[string(prefix)] {
-			return violated(6, "two versions of %s have the same part table", name)
-		}
-		c.known[string(prefix)] = true
-	}
-	return nil
-}
-
-// partOf is a part, for messages.
-type partOf struct {
-	number int32
-	of     fmt.Stringer
-}
-
-func (p partOf) String() string { return fmt.Sprintf("part %d of %s", p.number, p.of) }
-
-// embeddedObject notes that a version has an embedded object.
-func (c *checker) embeddedObject(name nameOf, raw rawEntry) error {
-	id := raw.content().Object
-	if c.exact == nil && c.hasOthersData() {
-		if _, err := embeddedData(c.snap, raw); err != nil {
-			return violated(12, "%s: %v", name, err)
-		}
-		return nil
-	}
-	if c.exact == nil {
-		c.embedded.Add(id[:], uint64(raw.storedSize()))
-		return nil
-	}
-	if !c.embeddedCells[c.embedded.Cell(id[:])] {
-		return nil
-	}
-	if _, err := embeddedData(c.snap, raw); err != nil {
-		return violated(12, "%s: %v", name, err)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.data[id] {
-		return violated(12, "%s and another version have the same embedded object %s", name, id)
-	}
-	c.data[id] = true
-	return nil
-}
-
-// embeddedObjects compares the table of embedded objects with the versions that have one.
-func (c *checker) embeddedObjects() error {
-	if c.hasOthersData() {
-		return nil
-	}
-	return c.each(tagData, func(k, v []byte) error {
-		if len(k) != 17 {
-			return violated(10, "embedded object %x", k)
-		}
-		id := cluster.ObjectID(k[1:])
-		if c.exact == nil {
-			c.embedded.Remove(id[:], uint64(len(v)))
-			return nil
-		}
-		if !c.embeddedCells[c.embedded.Cell(id[:])] {
-			return nil
-		}
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if !c.data[id] {
-			return violated(12, "no version has the embedded object %s", id)
-		}
-		return nil
-	})
-}
-
-func (c *checker) examinesLink(l cluster.Link) bool { return c.linkCells[c.links.Cell(linkKey(l))] }
-
-func (c *checker) examinesGroup(prefix []byte) bool { return c.groupCells[c.groups.Cell(prefix)] }
-
-// hold notes that a version, or a part of a running upload, refers to a link.
-func (c *checker) hold(bucket cluster.BucketID, l cluster.Link, holder fmt.Stringer) error {
-	if l.IsZero() {
-		return nil
-	}
-	if c.exact == nil {
-		c.links.Add(linkKey(l), 0)
-		return nil
-	}
-	if !c.examinesLink(l) {
-		return nil
-	}
-	wiped, err := c.isWiped(bucket)
-	if err != nil {
-		return err
-	}
-	if wiped {
-		c.remove(l)
-		return nil
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if other, ok := c.holders[l]; ok {
-		return violated(6, "%s and %s both refer to object %s", other, holder, l.Object)
-	}
-	if c.queued[l] {
-		return violated(6, "%s refers to object %s, which is in the garbage queue", holder, l.Object)
-	}
-	text := "another name"
-	if c.textBytes < exactTextBytes {
-		text = holder.String()
-		c.textBytes += len(text)
-	}
-	c.holders[l] = text
-	return nil
-}
-
-// remove notes a link that may have no holder and no queue entry.
-func (c *checker) remove(l cluster.Link) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if _, held := c.holders[l]; !held {
-		c.removing[l] = true
-	}
-}
-
-func (c *checker) versionsHaveHeads() error {
-	return c.each(tagVersion, func(k, _ []byte) error {
-		bucket, key, rest, ok := splitName(k)
-		if !ok || len(rest) != 16 {
-			return violated(10, "version %x", k)
-		}
-		_, ok, err := c.snap.Get(nameKey(tagHead, bucket, key, 0))
-		if err != nil || ok {
-			return err
-		}
-		wiped, err := c.isWiped(bucket)
-		if err == nil && !wiped {
-			err = violated(1, "version %x has no current version", k)
-		}
-		return err
-	})
-}
-
-// changes also counts those of slots that have moved, because the stored numbers do.
-func (c *checker) changes() error {
-	waiting := map[cluster.Queue]int{}
-	err := c.scan([]byte{tagChange}, func(k, v []byte) error {
-		if _, err := decodeChange(k, v); err != nil {
-			return violated(10, "%v", err)
-		}
-		waiting[cluster.Queue(k[len(k)-changeRestBytes])]++
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	err = c.scan([]byte{tagWaiting}, func(k, _ []byte) error {
-		if len(k) != 2 {
-			return violated(10, "number of changes %x", k)
-		}
-		q := cluster.Queue(k[1])
-		n, err := waitingChanges(c.snap, q)
-		if err == nil && n != waiting[q] {
-			err = violated(14, "queue %d has %d changes, and %d are stored as their number", q, waiting[q], n)
-		}
-		delete(waiting, q)
-		return err
-	})
-	for q, n := range waiting {
-		return cmp.Or(err, violated(14, "queue %d has %d changes, and no number is stored", q, n))
-	}
-	return err
-}
-
-// linkIndex compares the link index with the links that the earlier steps have found.
-func (c *checker) linkIndex() error {
-	if !c.indexed {
-		return nil
-	}
-	differs := func(format string, args ...any) error {
-		return fault.Wrap(fault.Corrupt, ErrLinkIndex, "nameserver: invariant 11: %s", fmt.Sprintf(format, args...))
-	}
-	err := c.each(tagLink, func(k, v []byte) error {
-		l, ok := linkOfKey(k)
-		n, err := decodeLinkName(v)
-		if !ok || err != nil {
-			return differs("malformed entry %x", k)
-		}
-		if c.exact == nil {
-			c.links.Remove(k, 0)
-			return nil
-		}
-		if !c.examinesLink(l) || c.found(l) {
-			return nil
-		}
-		_, guarded, err := c.snap.Get(guardKey(l))
-		if err == nil && !guarded {
-			err = differs("object %s does not belong to %q of bucket %s", l.Object, n.key, n.bucket)
-		}
-		return err
-	})
-	if err != nil || c.exact == nil {
-		return err
-	}
-	for l, holder := range c.holders {
-		return differs("object %s of %s has no entry", l.Object, holder)
-	}
-	for l := range c.queued {
-		return differs("object %s of the garbage queue has no entry", l.Object)
-	}
-	return nil
-}
-
-// found reports whether an earlier step has found a link. It removes the link from holders and
-// queued, so that those without an entry in the link index remain.
-func (c *checker) found(l cluster.Link) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	_, held := c.holders[l]
-	found := held || c.queued[l] || c.removing[l]
-	delete(c.holders, l)
-	delete(c.queued, l)
-	return found
-}
-
-// checkGuards compares the guards with the index of deadlines. It does so in a transaction, because
-// outside of one the two may differ for a moment.
-func (s *Server) checkGuards(ctx context.Context) error {
-	return s.store.Update(ctx, func(tx *store.Tx) error {
-		return scan(tx, []byte{tagGuard}, func(k, v []byte) error {
-			l, ok := linkOfKey(k)
-			g, err := decodeGuard(v)
-			if !ok || err != nil {
-				return violated(10, "guard %x", k)
-			}
-			if s.guards.get(l) == nil && !s.isAway(g.bucket, g.key) {
-				return violated(9, "guard of object %s is not in the index", l.Object)
-			}
-			return nil
-		})
-	})
+	return v.Sealed(), err
 }

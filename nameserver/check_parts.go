@@ -8,14 +8,15 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/nameserver/internal/table"
 )
 
 // partTables checks that each part table has a version, or is in the garbage queue.
 func (c *checker) partTables() error {
-	return c.each(tagTable, func(k, v []byte) error {
-		bucket, key, rest, ok := splitName(k)
-		parts, err := decodeChunk(v, nil)
-		if !ok || len(rest) != chunkRestBytes || err != nil {
+	return c.each(table.TagTable, func(k, v []byte) error {
+		bucket, key, rest, ok := table.SplitName(k)
+		parts, err := table.DecodeChunk(v, nil)
+		if !ok || len(rest) != table.ChunkRestBytes || err != nil {
 			return violated(10, "chunk %x", k)
 		}
 		for i := range parts {
@@ -27,9 +28,9 @@ func (c *checker) partTables() error {
 		if err != nil || wiped {
 			return err
 		}
-		prefix := k[:len(k)-chunkRestBytes+16]
+		prefix := k[:len(k)-table.ChunkRestBytes+16]
 		if c.exact == nil {
-			if isFirst(k) {
+			if table.IsFirstOfGroup(k) {
 				c.groups.Add(prefix, 0)
 			}
 			return nil
@@ -50,12 +51,12 @@ func (c *checker) isKnown(prefix []byte) bool {
 }
 
 func (c *checker) uploads() error {
-	return c.each(tagUpload, func(k, v []byte) error {
-		bucket, key, rest, ok := splitName(k)
+	return c.each(table.TagUpload, func(k, v []byte) error {
+		bucket, key, rest, ok := table.SplitName(k)
 		if !ok || len(rest) != 16 {
 			return violated(10, "upload %x", k)
 		}
-		u, err := decodeUpload(v, key, cluster.UploadID(rest), detailAll)
+		u, err := table.DecodeUpload(v, key, cluster.UploadID(rest), table.DetailAll)
 		if err != nil {
 			return err
 		}
@@ -65,12 +66,12 @@ func (c *checker) uploads() error {
 
 // parts checks that each part belongs to a running upload, or to an ended one in the garbage queue.
 func (c *checker) parts() error {
-	return c.eachRange(tagPart, func(it *store.Iter, next func() bool) error {
+	return c.eachRange(table.TagPart, func(it *store.Iter, next func() bool) error {
 		var u partsOf
 		for next() {
 			k := it.Key()
-			bucket, key, rest, ok := splitName(k)
-			p, err := decodePart(it.Value())
+			bucket, key, rest, ok := table.SplitName(k)
+			p, err := table.DecodePart(it.Value())
 			if !ok || len(rest) != 20 || err != nil || p.Number != int32(binary.BigEndian.Uint32(rest[16:])) {
 				return violated(10, "part %x", k)
 			}
@@ -102,7 +103,7 @@ func (u *partsOf) String() string { return fmt.Sprintf("upload %s of %s", u.id, 
 // found.
 func (c *checker) partsOf(bucket cluster.BucketID, key string, id cluster.UploadID, k []byte) (u partsOf, err error) {
 	u = partsOf{name: nameOf{bucket, key}, id: id, prefix: bytes.Clone(k[:len(k)-4])}
-	if _, u.running, err = c.snap.Get(uploadKey(bucket, key, id)); err != nil || u.running {
+	if _, u.running, err = c.snap.Get(table.UploadKey(bucket, key, id)); err != nil || u.running {
 		return u, err
 	}
 	wiped, err := c.isWiped(bucket)
@@ -155,7 +156,7 @@ func (c *checker) holdPart(bucket cluster.BucketID, p *cluster.Part, of fmt.Stri
 // hasRow notes that a part table, or the part of an ended upload, has a link.
 func (c *checker) hasRow(l cluster.Link) {
 	if c.exact == nil {
-		c.links.Add(linkKey(l), 0)
+		c.links.Add(table.LinkKey(l), 0)
 	} else if c.examinesLink(l) {
 		c.remove(l)
 	}

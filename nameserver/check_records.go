@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"ostor/internal/cluster"
+	"ostor/nameserver/internal/table"
 	"ostor/nameserver/replica"
 )
 
@@ -15,16 +16,16 @@ func (c *checker) buckets() error { return c.eachRecordSet(c.bucketsOf) }
 func (c *checker) eachRecordSet(fn func(prefix []byte) error) error {
 	ownComplete := true
 	var prefixes [][]byte
-	err := c.scan([]byte{tagReplica}, func(k, v []byte) error {
+	err := c.scan([]byte{table.TagReplica}, func(k, v []byte) error {
 		role, err := replica.DescribeState(v)
 		if err != nil {
 			return violated(10, "replica state %x", k)
 		}
 		complete := role != "none"
-		if len(k) == len(ownReplicaKey) {
+		if len(k) == len(table.OwnReplicaKey) {
 			ownComplete = complete
 		} else if complete {
-			prefixes = append(prefixes, append([]byte{tagCopy}, k[1:]...))
+			prefixes = append(prefixes, append([]byte{table.TagCopy}, k[1:]...))
 		}
 		return nil
 	})
@@ -45,14 +46,14 @@ func (c *checker) eachRecordSet(fn func(prefix []byte) error) error {
 func (c *checker) bucketsOf(prefix []byte) error {
 	withPrefix := func(k []byte) []byte { return append(bytes.Clone(prefix), k...) }
 	buckets, indexed := 0, 0
-	err := c.scan(withPrefix([]byte{tagBucket}), func(k, v []byte) error {
+	err := c.scan(withPrefix([]byte{table.TagBucket}), func(k, v []byte) error {
 		name := string(k[len(prefix)+1:])
-		b, err := decodeBucket(v, name)
+		b, err := table.DecodeBucket(v, name)
 		if err != nil {
 			return violated(10, "bucket %q", name)
 		}
 		buckets++
-		_, ok, err := c.snap.Get(withPrefix(ownerKey(b.Owner, b.Name)))
+		_, ok, err := c.snap.Get(withPrefix(table.OwnerKey(b.Owner, b.Name)))
 		if err == nil && !ok {
 			err = violated(7, "bucket %q is not in the index of its owner %s", b.Name, b.Owner)
 		}
@@ -61,7 +62,7 @@ func (c *checker) bucketsOf(prefix []byte) error {
 	if err != nil {
 		return err
 	}
-	err = c.scan(withPrefix([]byte{tagOwner}), func(_, _ []byte) error {
+	err = c.scan(withPrefix([]byte{table.TagOwner}), func(_, _ []byte) error {
 		indexed++
 		return nil
 	})
@@ -79,9 +80,9 @@ func (c *checker) seals() error {
 		if len(wiped) == 0 {
 			return nil
 		}
-		err := c.scan(garbagePrefix(0), func(_, v []byte) error {
-			if g, err := decodeGarbage(v); err == nil && g.kind == garbageBucket {
-				delete(wiped, g.bucket)
+		err := c.scan(table.GarbagePrefix(0), func(_, v []byte) error {
+			if g, err := table.DecodeGarbage(v); err == nil && g.Kind == table.GarbageBucket {
+				delete(wiped, g.Bucket)
 			}
 			return nil
 		})
@@ -91,19 +92,19 @@ func (c *checker) seals() error {
 		}
 		return err
 	}
-	err := c.scan([]byte{tagSeal}, func(k, value []byte) error {
-		id, rest, ok := splitBucketKey(k)
+	err := c.scan([]byte{table.TagSeal}, func(k, value []byte) error {
+		id, rest, ok := table.SplitBucketKey(k)
 		if !ok || len(rest) != 0 {
 			return violated(10, "seal %x", k)
 		}
-		if v, err := decodeSeal(value); err != nil || !v.sealed() {
+		if v, err := table.DecodeSeal(value); err != nil || !v.Sealed() {
 			return err
 		}
 		if !c.s.seals.mayHave(id) {
 			return violated(8, "sealed bucket %s is not in the index in memory", id)
 		}
-		for _, tag := range [...]byte{tagHead, tagVersion, tagUpload, tagUsage} {
-			empty, err := isEmpty(c.snap, appendBucketPrefix(nil, tag, id))
+		for _, tag := range [...]byte{table.TagHead, table.TagVersion, table.TagUpload, table.TagUsage} {
+			empty, err := isEmpty(c.snap, table.AppendBucketPrefix(nil, tag, id))
 			if err != nil {
 				return err
 			}
@@ -121,12 +122,44 @@ func (c *checker) seals() error {
 
 func (c *checker) serviceRecords() error {
 	return c.eachRecordSet(func(prefix []byte) error {
-		return c.scan(append(bytes.Clone(prefix), tagRecord), func(k, v []byte) error {
-			r, err := decodeRecord(v, string(k[len(prefix)+1:]))
+		return c.scan(append(bytes.Clone(prefix), table.TagRecord), func(k, v []byte) error {
+			r, err := table.DecodeRecord(v, string(k[len(prefix)+1:]))
 			if err == nil && r.Epoch == 0 {
 				err = violated(10, "record %q has no epoch", r.Name)
 			}
 			return err
 		})
 	})
+}
+
+// changes compares the waiting changes with their stored numbers. Both include slots that have
+// moved.
+func (c *checker) changes() error {
+	waiting := map[cluster.Queue]int{}
+	err := c.scan([]byte{table.TagChange}, func(k, v []byte) error {
+		if _, err := decodeChange(k, v); err != nil {
+			return violated(10, "%v", err)
+		}
+		waiting[cluster.Queue(k[len(k)-table.ChangeRestBytes])]++
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	err = c.scan([]byte{table.TagWaiting}, func(k, _ []byte) error {
+		if len(k) != 2 {
+			return violated(10, "number of changes %x", k)
+		}
+		q := cluster.Queue(k[1])
+		n, err := waitingChanges(c.snap, q)
+		if err == nil && n != waiting[q] {
+			err = violated(14, "queue %d has %d changes, and %d are stored as their number", q, waiting[q], n)
+		}
+		delete(waiting, q)
+		return err
+	})
+	for q, n := range waiting {
+		return cmp.Or(err, violated(14, "queue %d has %d changes, and no number is stored", q, n))
+	}
+	return err
 }

@@ -12,6 +12,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/setsum"
+	"ostor/nameserver/internal/table"
 )
 
 // TestCheckFindsDamage breaks each invariant, and expects that Check reports it.
@@ -24,63 +25,68 @@ func TestCheckFindsDamage(t *testing.T) {
 		damage func(tx *store.Tx, old, cur cluster.Entry)
 	}{
 		{"version without head", 1, func(tx *store.Tx, _, _ cluster.Entry) {
-			tx.Delete(nameKey(tagHead, 1, "k", 0))
+			tx.Delete(table.NameKey(table.TagHead, 1, "k", 0))
 		}},
 		{"two null versions", 2, func(tx *store.Tx, old, _ cluster.Entry) {
 			old.Null = true
-			tx.Put(versionKey(1, "k", old.Version), appendEntry(nil, &old))
+			tx.Put(table.VersionKey(1, "k", old.Version), table.AppendEntry(nil, &old))
 		}},
 		{"head names a missing null version", 2, func(tx *store.Tx, _, cur cluster.Entry) {
 			missing := cluster.VersionID{Generation: 1, Sequence: 999}
-			tx.Put(nameKey(tagHead, 1, "k", 0), headOf(appendEntry(nil, &cur), missing))
+			tx.Put(table.NameKey(table.TagHead, 1, "k", 0), table.HeadOf(table.AppendEntry(nil, &cur), missing))
 		}},
 		{"version of a later generation", 3, func(tx *store.Tx, _, cur cluster.Entry) {
 			cur.Version.Generation = 9
-			tx.Put(nameKey(tagHead, 1, "k", 0), headOf(appendEntry(nil, &cur), cluster.VersionID{}))
+			tx.Put(table.NameKey(table.TagHead, 1, "k", 0), table.HeadOf(table.AppendEntry(nil, &cur),
+				cluster.VersionID{}))
 		}},
 		{"object without its table", 4, func(tx *store.Tx, _, cur cluster.Entry) {
 			cur.Content, cur.PartCount, cur.Table = cluster.Link{}, 2, cluster.ObjectID{1}
-			tx.Put(nameKey(tagHead, 1, "k", 0), headOf(appendEntry(nil, &cur), cluster.VersionID{}))
+			tx.Put(table.NameKey(table.TagHead, 1, "k", 0), table.HeadOf(table.AppendEntry(nil, &cur),
+				cluster.VersionID{}))
 		}},
 		{"table without object", 4, func(tx *store.Tx, _, _ cluster.Entry) {
 			putTable(tx, 1, &cluster.Entry{Key: "k", Table: cluster.ObjectID{7}}, testParts())
 		}},
-		{"part without upload", 5, func(tx *store.Tx, _, _ cluster.Entry) { tx.Delete(uploadKey(1, "k", id)) }},
+		{"part without upload", 5, func(tx *store.Tx, _, _ cluster.Entry) { tx.Delete(table.UploadKey(1, "k", id)) }},
 		{"link used twice", 6, func(tx *store.Tx, old, _ cluster.Entry) {
-			tx.Put(nameKey(tagHead, 1, "other", 0), headOf(appendEntry(nil, &old), cluster.VersionID{}))
+			tx.Put(table.NameKey(table.TagHead, 1, "other", 0),
+				table.HeadOf(table.AppendEntry(nil, &old), cluster.VersionID{}))
 		}},
 		{"link used and queued", 6, func(tx *store.Tx, old, _ cluster.Entry) {
-			g := garbage{kind: garbageLink, origin: originVersion, bucket: 1, id: old.Content.Object, key: "k",
-				due: 1 << 50}
+			g := table.Garbage{Kind: table.GarbageLink, Origin: table.OriginVersion, Bucket: 1, ID: old.Content.Object,
+				Key: "k",
+				Due: 1 << 50}
 			seq := cluster.VersionID{Generation: 1, Sequence: 1 << 40}
-			tx.Put(garbageKey(old.Content.Server, seq), g.encode())
+			tx.Put(table.GarbageKey(old.Content.Server, seq), g.Encode())
 		}},
-		{"bucket not indexed", 7, func(tx *store.Tx, _, _ cluster.Entry) { tx.Delete(ownerKey(5, "photos")) }},
+		{"bucket not indexed", 7, func(tx *store.Tx, _, _ cluster.Entry) { tx.Delete(table.OwnerKey(5, "photos")) }},
 		{"index without bucket", 7, func(tx *store.Tx, _, _ cluster.Entry) {
-			tx.Put(ownerKey(5, "missing"), []byte{1})
+			tx.Put(table.OwnerKey(5, "missing"), []byte{1})
 		}},
 		{"sealed, but not queued", 8, func(tx *store.Tx, _, _ cluster.Entry) {
-			tx.Put(sealKey(1), seal{sealedEmpty, 1}.encode())
+			tx.Put(table.SealKey(1), table.Seal{State: table.SealedEmpty, Epoch: 1}.Encode())
 		}},
 		{"guard not indexed", 9, func(tx *store.Tx, _, _ cluster.Entry) {
 			l := cluster.Link{Server: 1, Object: cluster.ObjectID{5}}
-			tx.Put(guardKey(l), guard{deadline: 1 << 50, bucket: 1, key: "k"}.encode())
+			tx.Put(table.GuardKey(l), table.Guard{Deadline: 1 << 50, Bucket: 1, Key: "k"}.Encode())
 		}},
 		{"object without entry in the link index", 11, func(tx *store.Tx, old, _ cluster.Entry) {
-			tx.Delete(linkKey(old.Content))
+			tx.Delete(table.LinkKey(old.Content))
 		}},
 		{"entry in the link index without object", 11, func(tx *store.Tx, old, _ cluster.Entry) {
 			putLink(tx, cluster.Link{Server: old.Content.Server, Object: cluster.ObjectID{5}}, linkName{1, "k"})
 		}},
 		{"object in two keys, and one without an entry", 6, func(tx *store.Tx, old, cur cluster.Entry) {
-			tx.Delete(linkKey(cur.Content))
-			tx.Put(nameKey(tagHead, 1, "other", 0), headOf(appendEntry(nil, &old), cluster.VersionID{}))
+			tx.Delete(table.LinkKey(cur.Content))
+			tx.Put(table.NameKey(table.TagHead, 1, "other", 0),
+				table.HeadOf(table.AppendEntry(nil, &old), cluster.VersionID{}))
 		}},
 		{"embedded object of no version", 12, func(tx *store.Tx, _, _ cluster.Entry) {
-			tx.Put(dataKey(cluster.ObjectID{5}), []byte("x"))
+			tx.Put(table.DataKey(cluster.ObjectID{5}), []byte("x"))
 		}},
 		{"malformed head", 10, func(tx *store.Tx, _, _ cluster.Entry) {
-			tx.Put(nameKey(tagHead, 1, "k", 0), []byte("x"))
+			tx.Put(table.NameKey(table.TagHead, 1, "k", 0), []byte("x"))
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -163,21 +169,21 @@ func TestDescribe(t *testing.T) {
 		value string
 		want  string
 	}{
-		{stringKey(tagBucket, "photos"), "bucket", `bucket "photos"`},
-		{ownerKey(5, "photos"), "seal", `has bucket "photos"`},
-		{guardKey(link), "guard", "guard of object 01"},
-		{backupsKey, "backups", "can continue: 2"},
-		{linkKey(link), "link", `belongs to "a\x00b" of bucket 0000000000000003`},
-		{indexStateKey, "index-state", "link index of generation 4, continues at 6f6162"},
-		{garbageKey(0, cluster.VersionID{Generation: 1}), "garbage", "garbage: table"},
-		{stringKey(tagRecord, "/u/1"), "record", `record "/u/1" epoch 4`},
-		{sealKey(3), "seal", "seal of bucket 0000000000000003, epoch 0, forced"},
-		{sealKey(3), "seal-2", "bucket 0000000000000003 was unsealed, epoch 7"},
-		{nameKey(tagHead, 1, "k", 0), "head", `current "k"`},
-		{versionKey(1, "k", cluster.VersionID{}), "entry", `noncurrent "k"`},
-		{uploadKey(1, "k", cluster.UploadID{4}), "upload", "upload 04"},
-		{partKey(1, "k", cluster.UploadID{4}, 10000), "part", "part 10000"},
-		{chunkKey(1, "k", cluster.ObjectID{4}, 1, 0), "chunk", "parts 1 to 10000"},
+		{table.StringKey(table.TagBucket, "photos"), "bucket", `bucket "photos"`},
+		{table.OwnerKey(5, "photos"), "seal", `has bucket "photos"`},
+		{table.GuardKey(link), "guard", "guard of object 01"},
+		{table.BackupsKey, "backups", "can continue: 2"},
+		{table.LinkKey(link), "link", `belongs to "a\x00b" of bucket 0000000000000003`},
+		{table.IndexStateKey, "index-state", "link index of generation 4, continues at 6f6162"},
+		{table.GarbageKey(0, cluster.VersionID{Generation: 1}), "garbage", "garbage: table"},
+		{table.StringKey(table.TagRecord, "/u/1"), "record", `record "/u/1" epoch 4`},
+		{table.SealKey(3), "seal", "seal of bucket 0000000000000003, epoch 0, forced"},
+		{table.SealKey(3), "seal-2", "bucket 0000000000000003 was unsealed, epoch 7"},
+		{table.NameKey(table.TagHead, 1, "k", 0), "head", `current "k"`},
+		{table.VersionKey(1, "k", cluster.VersionID{}), "entry", `noncurrent "k"`},
+		{table.UploadKey(1, "k", cluster.UploadID{4}), "upload", "upload 04"},
+		{table.PartKey(1, "k", cluster.UploadID{4}, 10000), "part", "part 10000"},
+		{table.ChunkKey(1, "k", cluster.ObjectID{4}, 1, 0), "chunk", "parts 1 to 10000"},
 	} {
 		got, err := Describe(tc.key, f[tc.value].encoded)
 		if err != nil || !strings.Contains(got, tc.want) {
@@ -204,7 +210,7 @@ func TestOwnedBucketsAfterUpgrade(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := ownerKey(5, "photos")
+	key := table.OwnerKey(5, "photos")
 	if err := s.store.Update(ctxb, func(tx *store.Tx) error { tx.Put(key, []byte{1}); return nil }); err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // The checker compares the counters of buckets with their names by sums (package setsum): each name
@@ -14,7 +15,7 @@ import (
 // a cell differs, compareUsage counts its buckets again, one after the other.
 
 // countVersion adds a version to the sums.
-func (c *checker) countVersion(bucket cluster.BucketID, key string, e rawEntry, current bool) error {
+func (c *checker) countVersion(bucket cluster.BucketID, key string, e table.RawEntry, current bool) error {
 	var row usageRow
 	row.addVersion(e, current, 1)
 	return c.countUsage(bucket, c.s.usage.placement.SlotOf(bucket, key), &row, 1)
@@ -56,10 +57,10 @@ func (c *checker) counters() error {
 	if !c.counted {
 		return nil
 	}
-	return c.each(tagUsage, func(k, v []byte) error {
+	return c.each(table.TagUsage, func(k, v []byte) error {
 		var row usageRow
-		bucket, _, _ := splitBucketKey(k)
-		slot, ok := slotOfUsageKey(k)
+		bucket, _, _ := table.SplitBucketKey(k)
+		slot, ok := table.SlotOfUsageKey(k)
 		if err := row.decode(v); !ok || err != nil {
 			c.malformed.Store(fault.Wrap(fault.Corrupt, ErrUsage, "nameserver: invariant 13: malformed counters %x", k))
 			return nil //nolint:nilerr // compareCounters returns it
@@ -95,9 +96,9 @@ func (c *checker) compareCounters() error {
 func (c *checker) bucketFrom(id cluster.BucketID) (cluster.BucketID, error) {
 	first := cluster.BucketID(math.MaxUint64)
 	for _, tag := range countedTables {
-		it := c.snap.Iter(appendBucketPrefix(nil, tag, id), []byte{tag + 1})
+		it := c.snap.Iter(table.AppendBucketPrefix(nil, tag, id), []byte{tag + 1})
 		if it.Next() {
-			found, _, _ := splitBucketKey(it.Key())
+			found, _, _ := table.SplitBucketKey(it.Key())
 			first = min(first, found)
 		}
 		it.Close()
@@ -115,11 +116,11 @@ func (c *checker) compareUsage(id cluster.BucketID) error {
 	}
 	step := countStep{s: c.s, r: c.snap, rows: map[string]*usageRow{}}
 	for _, tag := range countedTables {
-		err := c.scan(appendBucketPrefix(nil, tag, id), func(k, v []byte) error {
+		err := c.scan(table.AppendBucketPrefix(nil, tag, id), func(k, v []byte) error {
 			if c.isAway(k, v) {
 				return nil
 			}
-			if tag == tagUsage {
+			if tag == table.TagUsage {
 				step.rows[string(k)] = &usageRow{}
 				return nil
 			}
@@ -137,7 +138,7 @@ func (c *checker) compareUsage(id cluster.BucketID) error {
 		}
 		for class := range got.classes {
 			if got, want := got.classes[class], want.classes[class]; got != want {
-				slot, _ := slotOfUsageKey([]byte(k))
+				slot, _ := table.SlotOfUsageKey([]byte(k))
 				return fault.Wrap(fault.Corrupt, ErrUsage, "nameserver: invariant 13: %s", fmt.Sprintf(
 					"class %d in slot %d of bucket %s: names use %+v, the counters say %+v",
 					class, slot, id, want, got))

@@ -32,20 +32,31 @@
 // other name servers. Two copies of the bucket and service records are kept by package replica,
 // which has jobs of its own. Close stops all of them and waits for them. Then it closes the store.
 //
+// A pass of the collector or of the lifecycle rules, and Check, start a bounded number of further
+// goroutines, and wait for them.
+//
 // # Locks
 //
 // slotTable.change, collector.pass, indexer.pass and changeLog.walking come first, and never
-// together. The store's write lock, which Update holds, comes second. The mutexes of guardIndex,
-// sealIndex, suspectedOrphans, collector and changeLog come last: they never nest, and no I/O
-// happens under them. The guard index, the seal index and the backoff of object servers are hints
-// in memory, and the store decides.
+// together. Only slotTable.sweeping comes before slotTable.change. The store's write lock, which
+// Update holds, comes second. The mutexes of guardIndex, sealIndex, refusedIndex, changedKeys,
+// suspectedOrphans, rateTable, collector and changeLog come last: they never nest, and no I/O
+// happens under them. The three indexes and the backoff of object servers are hints in memory, and
+// the store decides.
 //
 // # Where to start reading
 //
-// server.go opens and closes a server. key.go and values.go encode keys and values. object.go has
-// the requests for objects, and version.go the rules for their versions. guard.go, garbage.go,
-// garbage_collect.go and garbage_expand.go show how bytes are deleted. links_index.go finds the
-// name of an object. slots.go explains how names move to another name server, and slots_report.go
-// how backups and checks know where they are. changes.go keeps the changes for event notifications.
-// check.go lists the invariants of the tables.
+// A file's name begins with its topic, and the file with the bare topic explains it:
+//
+//   - server.go opens and closes a server.
+//   - object*.go, version*.go, list*.go, upload*.go and bucket*.go have the requests.
+//   - guard*.go and garbage*.go show how bytes are deleted.
+//   - links*.go find the name of an object, and replace its link.
+//   - slots*.go move names to another name server.
+//   - usage*.go count what buckets use, and lifecycle*.go apply their rules.
+//   - changes.go keeps the changes for event notifications and replication.
+//   - records*.go keep the bucket and service records, with package replica.
+//   - backup*.go write and restore backups, and check*.go verify the invariants of the tables.
+//
+// Package internal/table encodes keys and values, and internal/backupfile the files of backups.
 package nameserver

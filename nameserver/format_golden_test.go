@@ -6,17 +6,18 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/goldentest"
+	"ostor/nameserver/internal/table"
 )
 
 func TestGoldenVariants(t *testing.T) {
 	t.Parallel()
-	goldentest.Check(t, "owned", ownedValue(&cluster.Bucket{ID: 1, Created: when, Location: "eu-1"}))
-	chunk := newChunk(testParts())
-	setEncrypted(chunk)
+	goldentest.Check(t, "owned", table.EncodeOwned(&cluster.Bucket{ID: 1, Created: when, Location: "eu-1"}))
+	chunk := table.EncodeChunk(testParts())
+	table.SetEncrypted(chunk)
 	goldentest.Check(t, "chunk-2", chunk)
 	e := fullEntry()
 	e.Encrypted = true
-	goldentest.Check(t, "entry-encrypted", appendEntry(nil, &e))
+	goldentest.Check(t, "entry-encrypted", table.AppendEntry(nil, &e))
 }
 
 func TestGoldenKeys(t *testing.T) {
@@ -25,12 +26,17 @@ func TestGoldenKeys(t *testing.T) {
 	v, l := cluster.VersionID{Generation: 2, Sequence: 3}, cluster.Link{Server: 4, Object: cluster.ObjectID{5}}
 	var lines []byte
 	for _, key := range [][]byte{
-		usageKey(1, 6), usageStateKey, stringKey(tagBucket, "photos"), ownerKey(7, "photos"), {tagCopy}, {tagReplica},
-		dataKey(l.Object), lifecycleKey, guardKey(l), changeKey(1, name, cluster.QueueEvents, v),
-		waitingKey(cluster.QueueEvents), completenessKey, backupsKey, linkKey(l), indexStateKey, slotsKey,
-		nameKey(tagHead, 1, name, 0), partKey(1, name, cluster.UploadID{8}, 9), garbageKey(4, v),
-		stringKey(tagRecord, "/u/1"), {tagRestore}, sealKey(1), chunkKey(1, name, l.Object, 10, 11),
-		uploadKey(1, name, cluster.UploadID{8}), versionKey(1, name, v), refusedKey(4),
+		table.UsageKey(1, 6), table.UsageStateKey, table.StringKey(table.TagBucket, "photos"),
+		table.OwnerKey(7, "photos"), {table.TagCopy}, {table.TagReplica},
+		table.DataKey(l.Object), table.LifecycleKey, table.GuardKey(l),
+		table.ChangeKey(1, name, cluster.QueueEvents, v),
+		table.WaitingKey(cluster.QueueEvents), table.CompletenessKey, table.BackupsKey, table.LinkKey(l),
+		table.IndexStateKey, table.SlotsKey,
+		table.NameKey(table.TagHead, 1, name, 0), table.PartKey(1, name, cluster.UploadID{8}, 9),
+		table.GarbageKey(4, v),
+		table.StringKey(table.TagRecord, "/u/1"), {table.TagRestore}, table.SealKey(1),
+		table.ChunkKey(1, name, l.Object, 10, 11),
+		table.UploadKey(1, name, cluster.UploadID{8}), table.VersionKey(1, name, v), table.RefusedKey(4),
 	} {
 		lines = fmt.Appendf(lines, "%c %x\n", key[0], key[1:])
 	}

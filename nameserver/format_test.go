@@ -12,6 +12,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 var when = time.Date(2024, 2, 29, 12, 30, 15, 123e6, time.UTC)
@@ -62,20 +63,21 @@ func formats() map[string]struct {
 		decode  func([]byte) (any, error)
 	}
 	full, parts, marker, ps := fullEntry(), partsEntry(), markerEntry(), testParts()
-	entry := func(b []byte) (any, error) { return decodeEntry(b, "dir/key", detailAll) }
+	entry := func(b []byte) (any, error) { return table.DecodeEntry(b, "dir/key", table.DetailAll) }
 	bucket := cluster.Bucket{Name: "photos", ID: 1, Owner: 2, Created: when, Epoch: 3, Location: "eu-1",
 		Versioning: cluster.VersioningSuspended,
 		Attrs:      []cluster.Attribute{{ID: cluster.AttrPolicy, Value: []byte("{}")}}}
 	template := full
 	template.Key, template.Content, template.Size = "", cluster.Link{}, 0
 	upload := cluster.Upload{ID: cluster.UploadID{4}, Key: "dir/key", Initiated: when, Owner: 6, Template: template}
-	g := guard{deadline: millis(when), bucket: 3, key: "a\x00b"}
-	q := garbage{kind: garbageTable, origin: originVersion, due: millis(when), bucket: 1, id: [16]byte{5}, key: "k",
-		version: cluster.VersionID{Generation: 1, Sequence: 2}}
+	g := table.Guard{Deadline: table.Millis(when), Bucket: 3, Key: "a\x00b"}
+	q := table.Garbage{Kind: table.GarbageTable, Origin: table.OriginVersion, Due: table.Millis(when), Bucket: 1,
+		ID: [16]byte{5}, Key: "k",
+		Version: cluster.VersionID{Generation: 1, Sequence: 2}}
 	pieced := ps[1]
 	pieced.SetObjects([]cluster.Piece{{Size: 5, Content: cluster.Link{Server: 6, Object: cluster.ObjectID{7}}},
 		{Size: pieced.Size - 5, Content: pieced.Content}})
-	head := headOf(appendEntry(nil, &full), cluster.VersionID{Generation: 2, Sequence: 9})
+	head := table.HeadOf(table.AppendEntry(nil, &full), cluster.VersionID{Generation: 2, Sequence: 9})
 	small := full
 	small.Content = cluster.Link{Object: cluster.ObjectID{7}}
 	moving := slotState{placement: 64, versions: 3, out: outgoingMove{phase: moveClosed, to: 0x0800000000000001,
@@ -85,7 +87,7 @@ func formats() map[string]struct {
 	for i, set := range moving.sets() {
 		set.Add(i)
 	}
-	counters := usageRow{changed: millis(when), hour: hourUse{9, 300}, last: hourUse{1 << 40, 3600 << 40}}
+	counters := usageRow{changed: table.Millis(when), hour: hourUse{9, 300}, last: hourUse{1 << 40, 3600 << 40}}
 	counters.classes[0] = cluster.ClassUsage{Objects: 2, Bytes: 1 << 40, OldVersions: 3, OldBytes: 4, DeleteMarkers: 5,
 		Uploads: 6, UploadBytes: 7}
 	counters.classes[2] = cluster.ClassUsage{Objects: 1}
@@ -102,36 +104,41 @@ func formats() map[string]struct {
 		"backups": {encodeBackupNotes(notes), notes,
 			func(b []byte) (any, error) { return decodeBackupNotes(b) }},
 		"slots":          {moving.encode(), &moving, func(b []byte) (any, error) { return decodeSlotState(b) }},
-		"entry-embedded": {appendEntry(nil, &small), small, entry},
-		"entry":          {appendEntry(nil, &full), full, entry},
-		"entry-parts":    {appendEntry(nil, &parts), parts, entry},
-		"entry-marker":   {appendEntry(nil, &marker), marker, entry},
+		"entry-embedded": {table.AppendEntry(nil, &small), small, entry},
+		"entry":          {table.AppendEntry(nil, &full), full, entry},
+		"entry-parts":    {table.AppendEntry(nil, &parts), parts, entry},
+		"entry-marker":   {table.AppendEntry(nil, &marker), marker, entry},
 		"head": {head, head, func(b []byte) (any, error) {
-			h, err := decodeHead(b)
+			h, err := table.DecodeHead(b)
 			if err != nil {
 				return nil, err
 			}
-			return headOf(h.entry, h.null), nil
+			return table.HeadOf(h.Entry, h.Null), nil
 		}},
-		"part":        {newPart(&ps[1]), ps[1], func(b []byte) (any, error) { return decodePart(b) }},
-		"part-pieces": {newPart(&pieced), pieced, func(b []byte) (any, error) { return decodePart(b) }},
-		"chunk":       {newChunk(ps), ps, func(b []byte) (any, error) { return decodeChunk(b, nil) }},
-		"upload": {newUpload(&upload), upload, func(b []byte) (any, error) {
-			return decodeUpload(b, "dir/key", cluster.UploadID{4}, detailAll)
+		"part":        {table.EncodePart(&ps[1]), ps[1], func(b []byte) (any, error) { return table.DecodePart(b) }},
+		"part-pieces": {table.EncodePart(&pieced), pieced, func(b []byte) (any, error) { return table.DecodePart(b) }},
+		"chunk":       {table.EncodeChunk(ps), ps, func(b []byte) (any, error) { return table.DecodeChunk(b, nil) }},
+		"upload": {table.EncodeUpload(&upload), upload, func(b []byte) (any, error) {
+			return table.DecodeUpload(b, "dir/key", cluster.UploadID{4}, table.DetailAll)
 		}},
-		"bucket":  {newBucket(&bucket), bucket, func(b []byte) (any, error) { return decodeBucket(b, "photos") }},
-		"guard":   {g.encode(), g, func(b []byte) (any, error) { return decodeGuard(b) }},
-		"garbage": {q.encode(), q, func(b []byte) (any, error) { return decodeGarbage(b) }},
-		"record": {newRecord(4, []byte("value")), cluster.Record{Name: "/u/1", Value: []byte("value"), Epoch: 4},
-			func(b []byte) (any, error) { return decodeRecord(b, "/u/1") }},
-		"completeness": {completeness{namesUnconfirmed, millis(when)}.encode(),
-			completeness{namesUnconfirmed, millis(when)}, func(b []byte) (any, error) { return decodeCompleteness(b) }},
+		"bucket": {table.EncodeBucket(&bucket), bucket, func(b []byte) (any,
+			error) {
+			return table.DecodeBucket(b, "photos")
+		}},
+		"guard":   {g.Encode(), g, func(b []byte) (any, error) { return table.DecodeGuard(b) }},
+		"garbage": {q.Encode(), q, func(b []byte) (any, error) { return table.DecodeGarbage(b) }},
+		"record": {table.EncodeRecord(4, []byte("value")),
+			cluster.Record{Name: "/u/1", Value: []byte("value"), Epoch: 4},
+			func(b []byte) (any, error) { return table.DecodeRecord(b, "/u/1") }},
+		"completeness": {completeness{namesUnconfirmed, table.Millis(when)}.encode(),
+			completeness{namesUnconfirmed, table.Millis(when)},
+			func(b []byte) (any, error) { return decodeCompleteness(b) }},
 		"link": {linkName{3, "a\x00b"}.append(nil), linkName{3, "a\x00b"},
 			func(b []byte) (any, error) { return decodeLinkName(b) }},
 		"index-state": {indexState{4, 5, []byte("oab")}.encode(), indexState{4, 5, []byte("oab")},
 			func(b []byte) (any, error) { return decodeIndexState(b) }},
 		"change": {newChange(&changed), changed, func(b []byte) (any, error) {
-			return decodeChange(changeKey(changed.Bucket, changed.Key, cluster.QueueEvents, changed.ID), b)
+			return decodeChange(table.ChangeKey(changed.Bucket, changed.Key, cluster.QueueEvents, changed.ID), b)
 		}},
 		"order": {guardOrder{7, cluster.GuardsEnded}.encode(), guardOrder{7, cluster.GuardsEnded},
 			func(b []byte) (any, error) { return decodeGuardOrder(b) }},
@@ -144,14 +151,15 @@ func formats() map[string]struct {
 		"usage-state":     {counting.encode(), counting, func(b []byte) (any, error) { return decodeUsageState(b) }},
 		"seal": {
 			[]byte{1, 1},
-			seal{state: sealedForced},
-			func(b []byte) (any, error) { return decodeSeal(b) },
+			table.Seal{State: table.SealedForced},
+			func(b []byte) (any, error) { return table.DecodeSeal(b) },
 		},
-		"seal-3": {seal{held, 7}.encode(), seal{held, 7}, func(b []byte) (any, error) { return decodeSeal(b) }},
+		"seal-3": {table.Seal{State: table.Held, Epoch: 7}.Encode(), table.Seal{State: table.Held, Epoch: 7},
+			func(b []byte) (any, error) { return table.DecodeSeal(b) }},
 		"seal-2": {
-			seal{unsealed, 7}.encode(),
-			seal{unsealed, 7},
-			func(b []byte) (any, error) { return decodeSeal(b) },
+			table.Seal{State: table.Unsealed, Epoch: 7}.Encode(),
+			table.Seal{State: table.Unsealed, Epoch: 7},
+			func(b []byte) (any, error) { return table.DecodeSeal(b) },
 		},
 	}
 }
@@ -201,11 +209,11 @@ func TestGolden(t *testing.T) {
 func TestPiecesHaveThePart(t *testing.T) {
 	t.Parallel()
 	p := cluster.Part{Number: 1, Size: 100, Pieces: newPieces(3, 100)}
-	if _, err := decodePart(newPart(&p)); err != nil {
+	if _, err := table.DecodePart(table.EncodePart(&p)); err != nil {
 		t.Fatal(err)
 	}
 	p.Pieces[1].Size--
-	if _, err := decodePart(newPart(&p)); !errors.Is(err, fault.Corrupt) {
+	if _, err := table.DecodePart(table.EncodePart(&p)); !errors.Is(err, fault.Corrupt) {
 		t.Errorf("a part whose pieces have a byte less: %v", err)
 	}
 }
@@ -213,7 +221,7 @@ func TestPiecesHaveThePart(t *testing.T) {
 func TestListingDetail(t *testing.T) {
 	t.Parallel()
 	e := fullEntry()
-	got, err := decodeEntry(appendEntry(nil, &e), e.Key, detailListing)
+	got, err := table.DecodeEntry(table.AppendEntry(nil, &e), e.Key, table.DetailListing)
 	e.Headers, e.UserMeta, e.Attrs, e.Checksum.Value = nil, nil, e.Attrs[:1], nil
 	if err != nil || !reflect.DeepEqual(got, e) {
 		t.Fatalf("got %+v, %v\nwant %+v", got, err, e)
@@ -222,11 +230,11 @@ func TestListingDetail(t *testing.T) {
 
 func TestEntryBytesIsABound(t *testing.T) {
 	t.Parallel()
-	longest := cluster.Entry{ETag: strings.Repeat("x", maxETagBytes),
-		Checksum: cluster.Checksum{Algorithm: 1, Value: make([]byte, maxChecksumBytes)}}
+	longest := cluster.Entry{ETag: strings.Repeat("x", table.MaxETagBytes),
+		Checksum: cluster.Checksum{Algorithm: 1, Value: make([]byte, table.MaxChecksumBytes)}}
 	for _, e := range []cluster.Entry{fullEntry(), partsEntry(), markerEntry(), longest} {
-		if n := len(appendEntry(nil, &e)); n > entryBytes(&e) {
-			t.Errorf("entry of %d bytes, the bound is %d", n, entryBytes(&e))
+		if n := len(table.AppendEntry(nil, &e)); n > table.EntryBytes(&e) {
+			t.Errorf("entry of %d bytes, the bound is %d", n, table.EntryBytes(&e))
 		}
 	}
 }
@@ -241,26 +249,27 @@ func FuzzDecode(f *testing.F) {
 		for _, v := range formats() {
 			_, _ = v.decode(b)
 		}
-		if e, err := decodeEntry(b, "k", detailAll); err == nil {
-			again, err := decodeEntry(appendEntry(nil, &e), "k", detailAll)
+		if e, err := table.DecodeEntry(b, "k", table.DetailAll); err == nil {
+			again, err := table.DecodeEntry(table.AppendEntry(nil, &e), "k", table.DetailAll)
 			if err != nil || !reflect.DeepEqual(again, e) {
 				t.Fatalf("got %+v, %v\nwant %+v", again, err, e)
 			}
-			if _, err := decodeEntry(b, "k", detailListing); err != nil {
+			if _, err := table.DecodeEntry(b, "k", table.DetailListing); err != nil {
 				t.Fatalf("decodes in full, but not for a listing: %v", err)
 			}
 		}
-		if ps, err := decodeChunk(b, nil); err == nil && len(ps) > 0 {
-			if again, err := decodeChunk(newChunk(ps), nil); err != nil || !reflect.DeepEqual(again, ps) {
+		if ps, err := table.DecodeChunk(b, nil); err == nil && len(ps) > 0 {
+			if again, err := table.DecodeChunk(table.EncodeChunk(ps), nil); err != nil ||
+				!reflect.DeepEqual(again, ps) {
 				t.Fatalf("got %+v, %v\nwant %+v", again, err, ps)
 			}
 		}
-		if g, err := decodeGarbage(b); err == nil && !bytes.Equal(g.encode(), b) {
-			t.Fatalf("%x encodes as %x", b, g.encode())
+		if g, err := table.DecodeGarbage(b); err == nil && !bytes.Equal(g.Encode(), b) {
+			t.Fatalf("%x encodes as %x", b, g.Encode())
 		}
 		for _, tag := range "bBeghHlLopqrstuv" {
 			_, _ = Describe(append([]byte{byte(tag)}, b...), b)
-			_, _ = Describe(append(nameKey(byte(tag), 1, "k", 0), b...), b)
+			_, _ = Describe(append(table.NameKey(byte(tag), 1, "k", 0), b...), b)
 		}
 	})
 }

@@ -11,16 +11,17 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/worker"
+	"ostor/nameserver/internal/table"
 )
 
 // enqueue adds an entry to the garbage queue of an object server. Entries that stand for many links
 // go to server 0. The object stays in the link index until it is deleted. After a guard it is not
 // there yet.
-func (s *Server) enqueue(tx *store.Tx, server cluster.ServiceID, g garbage) {
-	if g.kind == garbageLink && (g.origin == originGuard || s.indexer.active.Load()) {
-		putLink(tx, cluster.Link{Server: server, Object: g.id}, linkName{g.bucket, g.key})
+func (s *Server) enqueue(tx *store.Tx, server cluster.ServiceID, g table.Garbage) {
+	if g.Kind == table.GarbageLink && (g.Origin == table.OriginGuard || s.indexer.active.Load()) {
+		putLink(tx, cluster.Link{Server: server, Object: g.ID}, linkName{g.Bucket, g.Key})
 	}
-	tx.Put(garbageKey(server, s.nextVersion()), g.encode())
+	tx.Put(table.GarbageKey(server, s.nextVersion()), g.Encode())
 	s.counters.queued.Add(1)
 }
 

@@ -14,6 +14,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/worker"
+	"ostor/nameserver/internal/table"
 )
 
 const (
@@ -105,15 +106,15 @@ func (s *Server) collectDue(ctx context.Context, ignoreBackoff bool) (int, error
 // each.
 func (s *Server) garbageServers() (ids []cluster.ServiceID, err error) {
 	err = s.view(func(snap *store.Snapshot) error {
-		it := snap.Iter(garbagePrefix(1), []byte{tagGarbage + 1})
+		it := snap.Iter(table.GarbagePrefix(1), []byte{table.TagGarbage + 1})
 		defer it.Close()
 		for ok := it.Next(); ok; {
-			id, valid := serverOfGarbageKey(it.Key())
+			id, valid := table.ServerOfGarbageKey(it.Key())
 			if !valid {
-				return errMalformed
+				return table.ErrMalformed
 			}
 			ids = append(ids, id)
-			ok = id != 1<<64-1 && seekNext(it, garbagePrefix(id+1))
+			ok = id != 1<<64-1 && seekNext(it, table.GarbagePrefix(id+1))
 		}
 		return it.Err()
 	})
@@ -123,22 +124,22 @@ func (s *Server) garbageServers() (ids []cluster.ServiceID, err error) {
 // queueEntry is an entry of the garbage queue.
 type queueEntry struct {
 	storeKey []byte
-	garbage
+	table.Garbage
 	inUse bool // something still refers to the object
 }
 
 func (q *queueEntry) link(server cluster.ServiceID) cluster.Link {
-	return cluster.Link{Server: server, Object: q.id}
+	return cluster.Link{Server: server, Object: q.ID}
 }
 
 // dueEntries returns up to limit entries of an object server that are due, the oldest first.
 func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int) (due []queueEntry, err error) {
 	now := s.now()
-	prefix := garbagePrefix(server)
-	it := r.Iter(prefix, successor(prefix))
+	prefix := table.GarbagePrefix(server)
+	it := r.Iter(prefix, table.Successor(prefix))
 	defer it.Close()
 	for len(due) < limit && it.Next() {
-		g, err := decodeGarbage(it.Value())
+		g, err := table.DecodeGarbage(it.Value())
 		if err != nil {
 			s.log.Error("skipped a garbage entry that cannot be read", logkey.Error, err)
 			continue
@@ -146,25 +147,25 @@ func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int) (due 
 		if s.staysQueued(&g) {
 			continue
 		}
-		if !s.isDue(g.due, now) {
+		if !s.isDue(g.Due, now) {
 			break // entries are almost sorted by time
 		}
-		due = append(due, queueEntry{storeKey: bytes.Clone(it.Key()), garbage: g})
+		due = append(due, queueEntry{storeKey: bytes.Clone(it.Key()), Garbage: g})
 	}
 	return due, it.Err()
 }
 
 // staysQueued reports whether an entry must not be processed because its key is at another name
 // server, or is moving there.
-func (s *Server) staysQueued(g *garbage) bool {
-	if g.kind != garbageBucket {
-		return s.isAway(g.bucket, g.key)
+func (s *Server) staysQueued(g *table.Garbage) bool {
+	if g.Kind != table.GarbageBucket {
+		return s.isAway(g.Bucket, g.Key)
 	}
 	st := s.slots.state.Load()
 	if st == nil || st.out.phase != moveClosed {
 		return false
 	}
-	all := st.placement.SlotsOf(g.bucket)
+	all := st.placement.SlotsOf(g.Bucket)
 	return all.Overlaps(&st.out.slots)
 }
 
@@ -198,12 +199,12 @@ func (s *Server) collectServer(ctx context.Context, server cluster.ServiceID) (n
 		err = s.store.Update(ctx, func(tx *store.Tx) error {
 			tx.Frees()
 			for i := range due {
-				if s.staysQueued(&due[i].garbage) {
+				if s.staysQueued(&due[i].Garbage) {
 					continue
 				}
 				tx.Delete(due[i].storeKey)
 				if !due[i].inUse {
-					tx.Delete(linkKey(due[i].link(server)))
+					tx.Delete(table.LinkKey(due[i].link(server)))
 				}
 			}
 			return nil
@@ -212,7 +213,7 @@ func (s *Server) collectServer(ctx context.Context, server cluster.ServiceID) (n
 			return n, err
 		}
 		for i := range due {
-			if due[i].origin == originGuard {
+			if due[i].Origin == table.OriginGuard {
 				s.gc.removeAbandoned(due[i].link(server))
 			}
 		}
@@ -229,11 +230,11 @@ func (s *Server) deleteObjects(ctx context.Context, server cluster.ServiceID, du
 	for i := range due {
 		if due[i].inUse {
 			s.counters.spared.Add(1)
-			s.log.Warn("kept a queued object that is in use", logkey.Object, cluster.ObjectID(due[i].id).String(),
-				logkey.Bucket, due[i].bucket.String())
+			s.log.Warn("kept a queued object that is in use", logkey.Object, cluster.ObjectID(due[i].ID).String(),
+				logkey.Bucket, due[i].Bucket.String())
 			continue
 		}
-		ids = append(ids, due[i].id)
+		ids = append(ids, due[i].ID)
 	}
 	if len(ids) == 0 {
 		return nil
@@ -263,11 +264,11 @@ func markInUse(r reader, server cluster.ServiceID, due []queueEntry) error {
 	byKey := make(map[objectKey]map[cluster.ObjectID][]*queueEntry)
 	for i := range due {
 		q := &due[i]
-		if q.kind != garbageLink {
-			return fault.New(fault.Corrupt, "garbage entry of kind %d in the queue of object server %s", q.kind, server)
+		if q.Kind != table.GarbageLink {
+			return fault.New(fault.Corrupt, "garbage entry of kind %d in the queue of object server %s", q.Kind, server)
 		}
 		l := q.link(server)
-		_, guarded, err := r.Get(guardKey(l))
+		_, guarded, err := r.Get(table.GuardKey(l))
 		if err != nil {
 			return err
 		}
@@ -275,18 +276,18 @@ func markInUse(r reader, server cluster.ServiceID, due []queueEntry) error {
 			q.inUse = true
 			continue
 		}
-		if q.origin == originVersion {
-			q.inUse, err = versionHas(r, &q.garbage, func(e rawEntry) bool { return e.content() == l })
+		if q.Origin == table.OriginVersion {
+			q.inUse, err = versionHas(r, &q.Garbage, func(e table.RawEntry) bool { return e.Content() == l })
 			if err != nil {
 				return err
 			}
 			continue
 		}
-		k := objectKey{q.bucket, q.key}
+		k := objectKey{q.Bucket, q.Key}
 		if byKey[k] == nil {
 			byKey[k] = make(map[cluster.ObjectID][]*queueEntry)
 		}
-		byKey[k][q.id] = append(byKey[k][q.id], q)
+		byKey[k][q.ID] = append(byKey[k][q.ID], q)
 	}
 	for k, byID := range byKey {
 		err := eachReferenceOfKey(r, k.bucket, k.key, func(ref reference) {
@@ -305,18 +306,18 @@ func markInUse(r reader, server cluster.ServiceID, due []queueEntry) error {
 
 // versionHas reports whether fn returns true for the version that g names, or for the current
 // version of the key.
-func versionHas(r reader, g *garbage, fn func(rawEntry) bool) (bool, error) {
-	h, err := getHead(r, nameKey(tagHead, g.bucket, g.key, 0))
-	if err != nil || h.entry == nil {
+func versionHas(r reader, g *table.Garbage, fn func(table.RawEntry) bool) (bool, error) {
+	h, err := getHead(r, table.NameKey(table.TagHead, g.Bucket, g.Key, 0))
+	if err != nil || h.Entry == nil {
 		return false, err
 	}
-	if fn(h.entry) {
+	if fn(h.Entry) {
 		return true, nil
 	}
-	b, ok, err := r.Get(versionKey(g.bucket, g.key, g.version))
+	b, ok, err := r.Get(table.VersionKey(g.Bucket, g.Key, g.Version))
 	if err != nil || !ok {
 		return false, err
 	}
-	e, err := rawEntryOf(b)
+	e, err := table.RawEntryOf(b)
 	return err == nil && fn(e), err
 }

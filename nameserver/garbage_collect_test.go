@@ -12,6 +12,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // delayed opens a server whose garbage waits for an hour. So only the test's clock decides when it
@@ -73,7 +74,7 @@ func TestToolsLeaveGarbage(t *testing.T) {
 func queueLength(t *testing.T, s *Server) (n int) {
 	t.Helper()
 	err := s.view(func(snap *store.Snapshot) error {
-		return scan(snap, []byte{tagGarbage}, func(_, _ []byte) error { n++; return nil })
+		return scan(snap, []byte{table.TagGarbage}, func(_, _ []byte) error { n++; return nil })
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -139,15 +140,15 @@ func TestCollectorRevalidates(t *testing.T) {
 	}
 	free := st.links.Make(1)
 	err := s.store.Update(ctxb, func(tx *store.Tx) error {
-		for _, g := range []garbage{
-			{origin: originVersion, id: old.Content.Object, version: old.Version},
-			{origin: originVersion, id: cur.Content.Object, version: cur.Version},
-			{origin: originVersion, id: guarded.Object},
-			{origin: originGuard, id: old.Content.Object},
-			{origin: originGuard, id: free.Object},
-			{origin: originPart, id: part.Object},
+		for _, g := range []table.Garbage{
+			{Origin: table.OriginVersion, ID: old.Content.Object, Version: old.Version},
+			{Origin: table.OriginVersion, ID: cur.Content.Object, Version: cur.Version},
+			{Origin: table.OriginVersion, ID: guarded.Object},
+			{Origin: table.OriginGuard, ID: old.Content.Object},
+			{Origin: table.OriginGuard, ID: free.Object},
+			{Origin: table.OriginPart, ID: part.Object},
 		} {
-			g.kind, g.bucket, g.key = garbageLink, 1, "k"
+			g.Kind, g.Bucket, g.Key = table.GarbageLink, 1, "k"
 			s.enqueue(tx, cur.Content.Server, g)
 		}
 		return nil
@@ -202,7 +203,7 @@ func TestRepeatedGuardDuringCreate(t *testing.T) {
 	var used *guardItem
 	err := s.store.Update(ctxb, func(tx *store.Tx) (err error) {
 		used, err = s.consumeGuard(tx, l, 1, "k")
-		tx.Delete(linkKey(l)) // because the object gets no name here
+		tx.Delete(table.LinkKey(l)) // because the object gets no name here
 		return err
 	})
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/nameserver/internal/table"
 )
 
 // completeness says whether names may be missing. An object without a name is garbage only if the
@@ -39,15 +40,14 @@ const clockSkew = 24 * time.Hour
 
 const completenessBytes = 10
 
-var completenessKey = []byte{tagCompleteness}
-
 func (c completeness) encode() []byte {
-	return binary.LittleEndian.AppendUint64([]byte{formatCompleteness, c.state}, uint64(c.sinceMs))
+	return binary.LittleEndian.AppendUint64([]byte{table.FormatCompleteness, c.state}, uint64(c.sinceMs))
 }
 
 func decodeCompleteness(b []byte) (c completeness, err error) {
-	if len(b) != completenessBytes || b[0] != formatCompleteness || b[1] < namesComplete || b[1] > namesUnconfirmed {
-		return c, fault.Undecodable("the completeness of the names", b, formatCompleteness)
+	if len(b) != completenessBytes || b[0] != table.FormatCompleteness || b[1] < namesComplete ||
+		b[1] > namesUnconfirmed {
+		return c, fault.Undecodable("the completeness of the names", b, table.FormatCompleteness)
 	}
 	return completeness{b[1], int64(binary.LittleEndian.Uint64(b[2:]))}, nil
 }
@@ -58,7 +58,7 @@ func (s *Server) loadCompleteness(ctx context.Context) error {
 	var c completeness
 	found := false
 	err := s.view(func(snap *store.Snapshot) error {
-		b, ok, err := snap.Get(completenessKey)
+		b, ok, err := snap.Get(table.CompletenessKey)
 		if err != nil || !ok {
 			return err
 		}
@@ -101,7 +101,7 @@ func (s *Server) isAdded() bool {
 func (s *Server) setCompleteness(ctx context.Context, c completeness) error {
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
 		tx.Frees() // so that a server can start when the file system is full
-		tx.Put(completenessKey, c.encode())
+		tx.Put(table.CompletenessKey, c.encode())
 		return nil
 	})
 	if err == nil {
@@ -119,7 +119,7 @@ func (s *Server) Unconfirmed() error {
 	}
 	return fault.New(fault.Precondition, "the names in %s are as of %s, and newer ones may be found again: "+
 		"nothing is freed until an administrator confirms the names with ostor-ctl confirm-names", s.opts.Dir,
-		fromMillis(c.sinceMs).Format(time.RFC3339))
+		table.FromMillis(c.sinceMs).Format(time.RFC3339))
 }
 
 // ConfirmNames is called when an administrator confirms that no more names will be found. From then
@@ -130,7 +130,7 @@ func (s *Server) ConfirmNames(ctx context.Context) error {
 	// The link index may have objects whose names were lost, or lack some whose names were found.
 	var uerr error
 	err := s.resetIndex(ctx, func(tx *store.Tx) {
-		tx.Put(completenessKey, c.encode())
+		tx.Put(table.CompletenessKey, c.encode())
 		uerr = s.resetUsage(tx)
 	})
 	if err = cmp.Or(err, uerr); err != nil {

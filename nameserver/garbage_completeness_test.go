@@ -9,6 +9,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // madeAt returns an object id with a given time.
@@ -100,7 +101,7 @@ func TestCompletenessDamaged(t *testing.T) {
 	st := newSite(memfs.New())
 	s := st.mustOpen(t, false)
 	put(t, st, s, 1, "k", cluster.Unversioned)
-	err := s.store.Update(ctxb, func(tx *store.Tx) error { tx.Put(completenessKey, []byte{0}); return nil })
+	err := s.store.Update(ctxb, func(tx *store.Tx) error { tx.Put(table.CompletenessKey, []byte{0}); return nil })
 	if err != nil {
 		t.Fatal(err)
 	}

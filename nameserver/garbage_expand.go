@@ -8,6 +8,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/nameserver/internal/table"
 )
 
 const (
@@ -33,15 +34,15 @@ func (s *Server) expandDue(ctx context.Context) (n int, err error) {
 		}
 		for i := range due {
 			q := &due[i]
-			switch q.kind {
-			case garbageTable:
+			switch q.Kind {
+			case table.GarbageTable:
 				err = s.expandTable(ctx, q)
-			case garbageUpload:
+			case table.GarbageUpload:
 				err = s.expandUpload(ctx, q)
-			case garbageBucket:
+			case table.GarbageBucket:
 				err = s.expandBucket(ctx, q)
 			default:
-				err = fault.New(fault.Corrupt, "garbage entry of kind %d in the queue of server 0", q.kind)
+				err = fault.New(fault.Corrupt, "garbage entry of kind %d in the queue of server 0", q.Kind)
 			}
 			if err != nil {
 				return n, err
@@ -72,12 +73,12 @@ func repeat[Place any](ctx context.Context, s *Server, at Place,
 
 // expandTable removes a part table and queues all its parts.
 func (s *Server) expandTable(ctx context.Context, q *queueEntry) error {
-	prefix := tablePrefix(q.bucket, q.key, q.id)
+	prefix := table.TablePrefix(q.Bucket, q.Key, q.ID)
 	return repeat(ctx, s, prefix, func(tx *store.Tx, at []byte) (next []byte, done bool, err error) {
-		if s.staysQueued(&q.garbage) {
+		if s.staysQueued(&q.Garbage) {
 			return nil, true, nil
 		}
-		inUse, err := versionHas(tx, &q.garbage, func(e rawEntry) bool { return e.table() == q.id })
+		inUse, err := versionHas(tx, &q.Garbage, func(e table.RawEntry) bool { return e.Table() == q.ID })
 		if err != nil {
 			return nil, false, err
 		}
@@ -85,7 +86,7 @@ func (s *Server) expandTable(ctx context.Context, q *queueEntry) error {
 			s.keepInUse(tx, q)
 			return nil, true, nil
 		}
-		next, done, err = s.removeRange(tx, tagTable, at, successor(prefix), expandChunks, nil)
+		next, done, err = s.removeRange(tx, table.TagTable, at, table.Successor(prefix), expandChunks, nil)
 		if done {
 			tx.Delete(q.storeKey)
 		}
@@ -96,13 +97,13 @@ func (s *Server) expandTable(ctx context.Context, q *queueEntry) error {
 // expandUpload removes the parts of an ended upload. It queues them, except those of the object
 // that the upload was completed to.
 func (s *Server) expandUpload(ctx context.Context, q *queueEntry) error {
-	id := cluster.UploadID(q.id)
-	first, end := partKey(q.bucket, q.key, id, 0), partKey(q.bucket, q.key, id, cluster.MaxParts+1)
+	id := cluster.UploadID(q.ID)
+	first, end := table.PartKey(q.Bucket, q.Key, id, 0), table.PartKey(q.Bucket, q.Key, id, cluster.MaxParts+1)
 	return repeat(ctx, s, first, func(tx *store.Tx, at []byte) (next []byte, done bool, err error) {
-		if s.staysQueued(&q.garbage) {
+		if s.staysQueued(&q.Garbage) {
 			return nil, true, nil
 		}
-		_, running, err := tx.Get(uploadKey(q.bucket, q.key, id))
+		_, running, err := tx.Get(table.UploadKey(q.Bucket, q.Key, id))
 		if err != nil {
 			return nil, false, err
 		}
@@ -111,7 +112,7 @@ func (s *Server) expandUpload(ctx context.Context, q *queueEntry) error {
 			return nil, true, nil
 		}
 		// Each step reads the table again, because ReplaceLink may have changed links since.
-		parts, err := tableParts(tx, q.bucket, q.key, q.id)
+		parts, err := tableParts(tx, q.Bucket, q.Key, q.ID)
 		if err != nil {
 			return nil, false, err
 		}
@@ -121,7 +122,7 @@ func (s *Server) expandUpload(ctx context.Context, q *queueEntry) error {
 				keep[l] = true
 			}
 		}
-		next, done, err = s.removeRange(tx, tagPart, at, end, expandBatch, keep)
+		next, done, err = s.removeRange(tx, table.TagPart, at, end, expandBatch, keep)
 		if done {
 			tx.Delete(q.storeKey)
 		}
@@ -132,23 +133,23 @@ func (s *Server) expandUpload(ctx context.Context, q *queueEntry) error {
 // keepInUse removes a queue entry because its table or upload is in use. This shows a bug.
 func (s *Server) keepInUse(tx *store.Tx, q *queueEntry) {
 	s.counters.spared.Add(1)
-	s.log.Error("kept a queued part table or upload that is in use", logkey.Bucket, q.bucket.String(),
-		logkey.Object, cluster.ObjectID(q.id).String())
+	s.log.Error("kept a queued part table or upload that is in use", logkey.Bucket, q.Bucket.String(),
+		logkey.Object, cluster.ObjectID(q.ID).String())
 	tx.Delete(q.storeKey)
 }
 
 // expandBucket removes the content of a sealed bucket and queues its links.
 func (s *Server) expandBucket(ctx context.Context, q *queueEntry) error {
 	return repeat(ctx, s, wipeProgress{}, func(tx *store.Tx, at wipeProgress) (wipeProgress, bool, error) {
-		if s.staysQueued(&q.garbage) {
+		if s.staysQueued(&q.Garbage) {
 			return at, true, nil
 		}
-		v, err := getSeal(tx, q.bucket)
+		v, err := getSeal(tx, q.Bucket)
 		if err != nil {
 			return at, false, err
 		}
-		if v.sealed() { // otherwise UnsealBucket has removed the content already
-			if next, done, err := s.wipeBucket(tx, q.bucket, len(wipeOrder), at); err != nil || !done {
+		if v.Sealed() { // otherwise UnsealBucket has removed the content already
+			if next, done, err := s.wipeBucket(tx, q.Bucket, len(wipeOrder), at); err != nil || !done {
 				return next, false, err
 			}
 		}
@@ -167,7 +168,8 @@ type wipeProgress struct {
 // wipeOrder is the order in which the tables are emptied. Uploads are first, so that no upload is
 // ever without its parts. Changes are last. An unsealed bucket keeps them, because somebody must
 // still hear of them.
-var wipeOrder = [...]byte{tagUpload, tagPart, tagTable, tagVersion, tagHead, tagChange}
+var wipeOrder = [...]byte{table.TagUpload, table.TagPart, table.TagTable, table.TagVersion, table.TagHead,
+	table.TagChange}
 
 const unsealWipes = len(wipeOrder) - 1
 
@@ -176,17 +178,17 @@ const unsealWipes = len(wipeOrder) - 1
 func (s *Server) wipeBucket(tx *store.Tx, bucket cluster.BucketID, tables int, p wipeProgress) (
 	next wipeProgress, done bool, err error) {
 	tag := wipeOrder[p.table]
-	prefix := appendBucketPrefix(nil, tag, bucket)
+	prefix := table.AppendBucketPrefix(nil, tag, bucket)
 	lo, limit := p.next, expandBatch
 	if lo == nil {
 		lo = prefix
 	}
-	if tag == tagTable {
+	if tag == table.TagTable {
 		limit = expandChunks
 	}
 	next = p
 	var empty bool
-	if next.next, empty, err = s.removeRange(tx, tag, lo, successor(prefix), limit, nil); empty {
+	if next.next, empty, err = s.removeRange(tx, tag, lo, table.Successor(prefix), limit, nil); empty {
 		next.table++
 	}
 	return next, next.table == tables, err
@@ -205,17 +207,17 @@ func (s *Server) removeRange(tx *store.Tx, tag byte, lo, hi []byte, limit int, k
 			next = bytes.Clone(it.Key())
 			break
 		}
-		bucket, key, _, ok := splitName(it.Key())
+		bucket, key, _, ok := table.SplitName(it.Key())
 		if !ok {
-			return nil, false, errMalformed
+			return nil, false, table.ErrMalformed
 		}
 		if s.isAway(bucket, key) {
 			passed++
 			continue
 		}
-		g := garbage{kind: garbageLink, origin: originPart, due: now, bucket: bucket, key: key}
-		if tag == tagHead || tag == tagVersion {
-			g.origin = originVersion
+		g := table.Garbage{Kind: table.GarbageLink, Origin: table.OriginPart, Due: now, Bucket: bucket, Key: key}
+		if tag == table.TagHead || tag == table.TagVersion {
+			g.Origin = table.OriginVersion
 		}
 		c, err := decodeContent(tag, it.Value())
 		if err != nil {
@@ -223,15 +225,15 @@ func (s *Server) removeRange(tx *store.Tx, tag byte, lo, hi []byte, limit int, k
 		}
 		c.eachReference(func(ref reference) {
 			if !keep[ref.link] {
-				g.id = ref.link.Object
+				g.ID = ref.link.Object
 				s.enqueue(tx, ref.link.Server, g)
 				queued++
 			}
 		})
-		if c.version != nil && c.version.embedded() {
-			keys = append(keys, dataKey(c.version.content().Object))
+		if c.version != nil && c.version.Embedded() {
+			keys = append(keys, table.DataKey(c.version.Content().Object))
 		}
-		if tag == tagChange {
+		if tag == table.TagChange {
 			if err := countChange(tx, it.Key(), -1); err != nil {
 				return nil, false, err
 			}

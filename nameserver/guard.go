@@ -13,6 +13,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/pause"
 	"ostor/internal/worker"
+	"ostor/nameserver/internal/table"
 )
 
 const (
@@ -36,8 +37,8 @@ func (s *Server) Guard(ctx context.Context, r cluster.Guard) error {
 	if s.guards.len() >= maxGuards {
 		return fault.New(fault.Unavailable, "too many running writes, the limit is %d: try again later", maxGuards)
 	}
-	g := guard{deadline: s.now() + max(1, r.Timeout.Milliseconds()), bucket: r.Bucket, key: r.Key}
-	key, value := guardKey(r.Content), g.encode()
+	g := table.Guard{Deadline: s.now() + max(1, r.Timeout.Milliseconds()), Bucket: r.Bucket, Key: r.Key}
+	key, value := table.GuardKey(r.Content), g.Encode()
 	err := s.store.UpdateLazy(ctx, func(tx *store.Tx) error {
 		if err := s.checkKey(tx, r.Bucket, r.Key); err != nil {
 			return err
@@ -51,7 +52,7 @@ func (s *Server) Guard(ctx context.Context, r cluster.Guard) error {
 		tx.Put(key, value)
 		// The index must have every guard of the store, so it is changed first. If the batch fails,
 		// an extra entry does no harm.
-		if s.guards.set(r.Content, g.deadline) {
+		if s.guards.set(r.Content, g.Deadline) {
 			s.wakeExpiry()
 		}
 		return nil
@@ -60,8 +61,8 @@ func (s *Server) Guard(ctx context.Context, r cluster.Guard) error {
 		return err
 	}
 	_ = s.view(func(snap *store.Snapshot) error { // CreateEntry reports errors
-		_, err := getHead(snap, nameKey(tagHead, r.Bucket, r.Key, 0))
-		_, uerr := getUsage(snap, usageKey(r.Bucket, s.usage.placement.SlotOf(r.Bucket, r.Key)))
+		_, err := getHead(snap, table.NameKey(table.TagHead, r.Bucket, r.Key, 0))
+		_, uerr := getUsage(snap, table.UsageKey(r.Bucket, s.usage.placement.SlotOf(r.Bucket, r.Key)))
 		return errors.Join(err, uerr)
 	})
 	return nil
@@ -89,17 +90,17 @@ func (s *Server) wakeExpiry() {
 // link index. It returns the guard's entry in the index of deadlines, which the caller removes
 // after the commit. It returns fault.GuardGone when the object has no guard for this key.
 func (s *Server) consumeGuard(tx *store.Tx, l cluster.Link, bucket cluster.BucketID, key string) (*guardItem, error) {
-	k := guardKey(l)
+	k := table.GuardKey(l)
 	v, ok, err := tx.Get(k)
 	if err != nil {
 		return nil, err
 	}
 	if ok {
-		g, err := decodeGuard(v)
+		g, err := table.DecodeGuard(v)
 		if err != nil {
 			return nil, err
 		}
-		ok = g.bucket == bucket && g.key == key
+		ok = g.Bucket == bucket && g.Key == key
 	}
 	if !ok {
 		return nil, fault.New(fault.GuardGone,
@@ -146,7 +147,7 @@ func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int
 		tx.Frees()
 		ended = ended[:0]
 		for _, l := range links {
-			k := guardKey(l)
+			k := table.GuardKey(l)
 			v, ok, err := tx.Get(k)
 			if err != nil {
 				return err
@@ -155,25 +156,26 @@ func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int
 				ended = append(ended, s.guards.get(l))
 				continue
 			}
-			g, err := decodeGuard(v)
+			g, err := table.DecodeGuard(v)
 			if err != nil {
 				return err
 			}
-			if s.isAway(g.bucket, g.key) {
+			if s.isAway(g.Bucket, g.Key) {
 				if latest == math.MaxInt64 { // DropGuard
 					return errElsewhere
 				}
 				ended = append(ended, s.guards.get(l)) // the guard is at the other name server
 				continue
 			}
-			if g.deadline > latest {
-				s.guards.set(l, g.deadline)
+			if g.Deadline > latest {
+				s.guards.set(l, g.Deadline)
 				continue
 			}
 			tx.Delete(k)
 			s.gc.addAbandoned(l)
-			s.enqueue(tx, l.Server, garbage{kind: garbageLink, origin: originGuard, due: s.now() + s.delayMs(),
-				bucket: g.bucket, id: l.Object, key: g.key})
+			s.enqueue(tx, l.Server, table.Garbage{Kind: table.GarbageLink, Origin: table.OriginGuard,
+				Due:    s.now() + s.delayMs(),
+				Bucket: g.Bucket, ID: l.Object, Key: g.Key})
 			ended = append(ended, s.guards.get(l))
 		}
 		return nil

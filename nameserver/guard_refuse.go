@@ -9,6 +9,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // RefuseGuards implements [cluster.NameServer].
@@ -46,9 +47,9 @@ func (s *Server) RefuseGuards(ctx context.Context, server cluster.ServiceID, epo
 			prefix []byte
 			use    cluster.ServerUse
 		}{
-			{linkPrefix(tagGuard, server), cluster.UsedByGuards},
-			{linkPrefix(tagLink, server), cluster.UsedByLinks},
-			{garbagePrefix(server), cluster.UsedByLinks},
+			{table.LinkPrefix(table.TagGuard, server), cluster.UsedByGuards},
+			{table.LinkPrefix(table.TagLink, server), cluster.UsedByLinks},
+			{table.GarbagePrefix(server), cluster.UsedByLinks},
 		} {
 			empty, err := isEmpty(snap, found.prefix)
 			if err != nil {
@@ -63,20 +64,14 @@ func (s *Server) RefuseGuards(ctx context.Context, server cluster.ServiceID, epo
 	return use, err
 }
 
-// linkPrefix returns the common prefix of the store keys of all links to an object server in
-// tagGuard or tagLink.
-func linkPrefix(tag byte, server cluster.ServiceID) []byte {
-	return binary.BigEndian.AppendUint64([]byte{tag}, uint64(server))
-}
-
 // endGuardsOf ends all guards for an object server.
 func (s *Server) endGuardsOf(ctx context.Context, server cluster.ServiceID) error {
 	var links []cluster.Link
 	err := s.view(func(snap *store.Snapshot) error {
-		return scan(snap, linkPrefix(tagGuard, server), func(k, _ []byte) error {
-			l, ok := linkOfKey(k)
+		return scan(snap, table.LinkPrefix(table.TagGuard, server), func(k, _ []byte) error {
+			l, ok := table.LinkOfKey(k)
 			if !ok {
-				return errMalformed
+				return table.ErrMalformed
 			}
 			links = append(links, l)
 			return nil
@@ -89,7 +84,7 @@ func (s *Server) endGuardsOf(ctx context.Context, server cluster.ServiceID) erro
 	return err
 }
 
-// guardOrder is the value of tagRefused.
+// guardOrder is the value of table.TagRefused.
 type guardOrder struct {
 	epoch cluster.Epoch
 	order cluster.GuardOrder
@@ -101,19 +96,19 @@ const (
 )
 
 func (o guardOrder) encode() []byte {
-	return binary.LittleEndian.AppendUint64([]byte{formatRefused, byte(o.order)}, uint64(o.epoch))
+	return binary.LittleEndian.AppendUint64([]byte{table.FormatRefused, byte(o.order)}, uint64(o.epoch))
 }
 
 func decodeGuardOrder(b []byte) (guardOrder, error) {
-	if len(b) != guardOrderBytes || b[0] != formatRefused || b[1] > byte(cluster.GuardsEnded) {
-		return guardOrder{}, fault.Undecodable("an order about guards", b, formatRefused)
+	if len(b) != guardOrderBytes || b[0] != table.FormatRefused || b[1] > byte(cluster.GuardsEnded) {
+		return guardOrder{}, fault.Undecodable("an order about guards", b, table.FormatRefused)
 	}
 	return guardOrder{cluster.Epoch(binary.LittleEndian.Uint64(b[2:])), cluster.GuardOrder(b[1])}, nil
 }
 
 // orderGuards stores an order about the guards for an object server.
 func (s *Server) orderGuards(ctx context.Context, server cluster.ServiceID, o guardOrder) error {
-	key := refusedKey(server)
+	key := table.RefusedKey(server)
 	return s.store.Update(ctx, func(tx *store.Tx) error {
 		v, ok, err := tx.Get(key)
 		if err != nil {
@@ -141,7 +136,7 @@ func (s *Server) checkRefused(r reader, server cluster.ServiceID) error {
 	if !s.refused.mayHave(server) {
 		return nil
 	}
-	v, ok, err := r.Get(refusedKey(server))
+	v, ok, err := r.Get(table.RefusedKey(server))
 	if err != nil || !ok {
 		return err
 	}
@@ -156,7 +151,7 @@ func errRemoved(server cluster.ServiceID) error {
 	return fault.New(fault.GuardGone, "object server %s is removed: write the object to another one", server)
 }
 
-// refusedIndex has the object servers that may have an order in tagRefused. A server is added
+// refusedIndex has the object servers that may have an order in table.TagRefused. A server is added
 // before its order is stored, and stays. So most guards need not read that table.
 type refusedIndex struct {
 	mu      sync.RWMutex
@@ -182,9 +177,9 @@ func (x *refusedIndex) mayHave(server cluster.ServiceID) bool {
 // loadRefused fills the index.
 func (s *Server) loadRefused() error {
 	return s.view(func(snap *store.Snapshot) error {
-		return scan(snap, []byte{tagRefused}, func(k, _ []byte) error {
+		return scan(snap, []byte{table.TagRefused}, func(k, _ []byte) error {
 			if len(k) != refusedKeyBytes {
-				return errMalformed
+				return table.ErrMalformed
 			}
 			s.refused.add(cluster.ServiceID(binary.BigEndian.Uint64(k[1:])))
 			return nil

@@ -17,6 +17,7 @@ import (
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
 	"ostor/internal/worker"
+	"ostor/nameserver/internal/table"
 )
 
 // Lifecycle rules delete objects, versions, delete markers and unfinished uploads, and move objects
@@ -65,21 +66,19 @@ const (
 	lifecycleSpread = 48
 )
 
-// lifecycleState is the value of tagLifecycle: the last pass, and how far it is.
+// lifecycleState is the value of table.TagLifecycle: the last pass, and how far it is.
 type lifecycleState struct {
 	day  int64  // its number since 1970
 	next []byte // store key with which the pass continues; empty: it has ended
 }
 
-var lifecycleKey = []byte{tagLifecycle}
-
 func (st *lifecycleState) encode() []byte {
-	return append(binary.LittleEndian.AppendUint64([]byte{formatLifecycle}, uint64(st.day)), st.next...)
+	return append(binary.LittleEndian.AppendUint64([]byte{table.FormatLifecycle}, uint64(st.day)), st.next...)
 }
 
 func decodeLifecycleState(b []byte) (st lifecycleState, err error) {
-	if len(b) < 9 || b[0] != formatLifecycle {
-		return st, fault.Undecodable("the state of the lifecycle pass", b, formatLifecycle)
+	if len(b) < 9 || b[0] != table.FormatLifecycle {
+		return st, fault.Undecodable("the state of the lifecycle pass", b, table.FormatLifecycle)
 	}
 	return lifecycleState{int64(binary.LittleEndian.Uint64(b[1:])), bytes.Clone(b[9:])}, nil
 }
@@ -98,7 +97,7 @@ func (s *Server) lifecycleJob() worker.Job {
 			if today == st.day {
 				return min(lifecyclePoll, day/10), nil
 			}
-			st = lifecycleState{day: today, next: []byte{tagHead}}
+			st = lifecycleState{day: today, next: []byte{table.TagHead}}
 		}
 		if err := s.lifecyclePass(ctx, &st); err != nil {
 			return min(lifecycleRetry, day/10), err
@@ -129,11 +128,11 @@ func (s *Server) lifecyclePass(ctx context.Context, st *lifecycleState) error {
 		clock.begun = time.Now()
 	}
 	for _, b := range buckets {
-		switch id, _, ok := splitBucketKey(st.next); {
+		switch id, _, ok := table.SplitBucketKey(st.next); {
 		case ok && b.ID < id:
 			continue // done before a restart
 		case !ok || b.ID > id:
-			st.next = appendBucketPrefix(nil, tagHead, b.ID)
+			st.next = table.AppendBucketPrefix(nil, table.TagHead, b.ID)
 		}
 		err := s.lifecycleBucket(ctx, b, clock, st)
 		if errors.Is(err, fault.Corrupt) || fault.IsNewer(err) {
@@ -156,7 +155,7 @@ func (c lifecycleClock) now() time.Time { return c.start.Add(time.Since(c.begun)
 
 func (s *Server) loadLifecycle() (st lifecycleState, err error) {
 	err = s.view(func(snap *store.Snapshot) error {
-		b, ok, err := snap.Get(lifecycleKey)
+		b, ok, err := snap.Get(table.LifecycleKey)
 		if ok && err == nil {
 			st, err = decodeLifecycleState(b)
 		}
@@ -168,7 +167,7 @@ func (s *Server) loadLifecycle() (st lifecycleState, err error) {
 func (s *Server) saveLifecycle(ctx context.Context, st *lifecycleState) error {
 	return s.store.Update(ctx, func(tx *store.Tx) error {
 		tx.Frees()
-		tx.Put(lifecycleKey, st.encode())
+		tx.Put(table.LifecycleKey, st.encode())
 		return nil
 	})
 }
@@ -202,7 +201,7 @@ func (s *Server) hasNames(id cluster.BucketID) (bool, error) {
 	here := false
 	err := s.view(func(snap *store.Snapshot) error {
 		for _, tag := range lifecycleTables {
-			empty, err := isEmpty(snap, appendBucketPrefix(nil, tag, id))
+			empty, err := isEmpty(snap, table.AppendBucketPrefix(nil, tag, id))
 			if err != nil {
 				return err
 			}

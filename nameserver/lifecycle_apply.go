@@ -5,13 +5,14 @@ import (
 	"context"
 	"math/rand/v2"
 
+	"golang.org/x/sync/errgroup"
+
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/relocate"
-
-	"golang.org/x/sync/errgroup"
+	"ostor/nameserver/internal/table"
 )
 
 const (
@@ -77,7 +78,7 @@ func (w *lifecycleWalk) remove(ctx context.Context, f *dueName) error {
 		}
 		tx.Frees()
 		k, err := w.s.editKey(tx, w.bucket.ID, f.key)
-		if err != nil || k.head.entry == nil {
+		if err != nil || k.head.Entry == nil {
 			return err
 		}
 		if f.kind == dueCurrent {
@@ -96,11 +97,11 @@ func (w *lifecycleWalk) remove(ctx context.Context, f *dueName) error {
 // expire deletes the current version of a key, as a DELETE of the bucket's owner would do it, or
 // removes its last delete marker.
 func (w *lifecycleWalk) expire(k *keyEditor, f *dueName) (removed int, err error) {
-	raw := k.head.entry
-	if raw.version() != f.version {
+	raw := k.head.Entry
+	if raw.Version() != f.version {
 		return 0, nil
 	}
-	e, err := decodeEntry(raw, f.key, detailAll)
+	e, err := table.DecodeEntry(raw, f.key, table.DetailAll)
 	if err != nil {
 		return 0, err
 	}
@@ -151,15 +152,15 @@ func (w *lifecycleWalk) expireNoncurrent(k *keyEditor, f *dueName) (removed int,
 			at.newer = append(at.newer, v)
 		}
 	}
-	var expired []rawEntry
-	it := k.tx.Iter(versionKey(k.bucket, k.key, f.first), append(versionKey(k.bucket, k.key, f.version), 0))
+	var expired []table.RawEntry
+	it := k.tx.Iter(table.VersionKey(k.bucket, k.key, f.first), append(table.VersionKey(k.bucket, k.key, f.version), 0))
 	defer it.Close()
 	for it.Next() {
-		raw, err := rawEntryOf(bytes.Clone(it.Value()))
+		raw, err := table.RawEntryOf(bytes.Clone(it.Value()))
 		if err != nil {
 			return 0, err
 		}
-		e, err := decodeEntry(raw, f.key, detailAll)
+		e, err := table.DecodeEntry(raw, f.key, table.DetailAll)
 		if err != nil {
 			return 0, err
 		}
@@ -252,12 +253,12 @@ func (s *Server) setClass(ctx context.Context, bucket cluster.BucketID, f *dueNa
 			return err
 		}
 		k.usage.version(e, current, -1)
-		e = e.withClass(f.class)
+		e = e.WithClass(f.class)
 		k.usage.version(e, current, 1)
 		if current {
-			tx.Put(k.headKey, headOf(e, k.head.null))
+			tx.Put(k.headKey, table.HeadOf(e, k.head.Null))
 		} else {
-			tx.Put(versionKey(bucket, f.key, f.version), e)
+			tx.Put(table.VersionKey(bucket, f.key, f.version), e)
 		}
 		if err := k.noteRaw(notes, cluster.ChangeMoved, e); err != nil {
 			return err

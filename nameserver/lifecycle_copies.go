@@ -2,6 +2,7 @@ package nameserver
 
 import (
 	"ostor/internal/cluster"
+	"ostor/nameserver/internal/table"
 )
 
 // Lifecycle rules leave a version alone until replication has copied it (S3 User Guide, "S3
@@ -32,7 +33,7 @@ func (w *lifecycleWalk) unsent(r reader, key string) unsentChanges {
 	if !w.replicates() {
 		return unsentChanges{}
 	}
-	return unsentChanges{from: r, prefix: changePrefix(w.bucket.ID, key, cluster.QueueReplication)}
+	return unsentChanges{from: r, prefix: table.ChangePrefix(w.bucket.ID, key, cluster.QueueReplication)}
 }
 
 func (u *unsentChanges) has(v cluster.VersionID) bool {
@@ -44,7 +45,7 @@ func (u *unsentChanges) has(v cluster.VersionID) bool {
 
 // read reports whether it has read all changes.
 func (u *unsentChanges) read() bool {
-	it := u.from.Iter(u.prefix, successor(u.prefix))
+	it := u.from.Iter(u.prefix, table.Successor(u.prefix))
 	defer it.Close()
 	u.of = map[cluster.VersionID]bool{}
 	for n := 0; it.Next(); n++ {

@@ -15,6 +15,7 @@ import (
 	"ostor/internal/lifecycle"
 	"ostor/internal/longtest"
 	"ostor/internal/testseed"
+	"ostor/nameserver/internal/table"
 )
 
 const day = 24 * time.Hour
@@ -92,7 +93,7 @@ func (l *lifecycleSite) put(t *testing.T, key, tag string, size int, attrs ...cl
 
 func (l *lifecycleSite) pass(t *testing.T) {
 	t.Helper()
-	if err := l.s.lifecyclePass(t.Context(), &lifecycleState{next: []byte{tagHead}}); err != nil {
+	if err := l.s.lifecyclePass(t.Context(), &lifecycleState{next: []byte{table.TagHead}}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -422,7 +423,7 @@ func TestLifecycleContinues(t *testing.T) {
 		l.put(t, fmt.Sprint("key", i), "", 1)
 	}
 	l.clock.Advance(3 * day)
-	half := lifecycleState{day: 5, next: nameKey(tagHead, l.bucket.ID, "key5", 0)}
+	half := lifecycleState{day: 5, next: table.NameKey(table.TagHead, l.bucket.ID, "key5", 0)}
 	if err := l.s.saveLifecycle(t.Context(), &half); err != nil {
 		t.Fatal(err)
 	}
@@ -458,7 +459,7 @@ func TestLifecycleOfManyBuckets(t *testing.T) {
 	}
 	l.put(t, "second", "", 1)
 	l.clock.Advance(3 * day)
-	st := lifecycleState{day: 5, next: nameKey(tagUpload, first.ID, "key", 0)}
+	st := lifecycleState{day: 5, next: table.NameKey(table.TagUpload, first.ID, "key", 0)}
 	if err := l.s.lifecyclePass(t.Context(), &st); err != nil {
 		t.Fatal(err)
 	}
@@ -494,7 +495,7 @@ func BenchmarkLifecycle(b *testing.B) {
 	}
 	st.clock.Advance(3 * day)
 	b.ResetTimer()
-	if err := s.lifecyclePass(context.Background(), &lifecycleState{next: []byte{tagHead}}); err != nil {
+	if err := s.lifecyclePass(context.Background(), &lifecycleState{next: []byte{table.TagHead}}); err != nil {
 		b.Fatal(err)
 	}
 	if n := s.Stats().Expired; n != uint64(b.N) {

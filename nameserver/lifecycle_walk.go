@@ -10,6 +10,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/lifecycle"
+	"ostor/nameserver/internal/table"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 
 // lifecycleTables are the tables that a pass reads, ascending. It reads the noncurrent versions of
 // a key together with the current one.
-var lifecycleTables = [...]byte{tagHead, tagUpload}
+var lifecycleTables = [...]byte{table.TagHead, table.TagUpload}
 
 // dueName is something to which a rule applies.
 type dueName struct {
@@ -113,8 +114,8 @@ func (w *lifecycleWalk) step() error {
 		at := w.next
 		for _, tag := range lifecycleTables {
 			for _, prefix := range w.prefixes {
-				lo := appendNamePrefix(nil, tag, w.bucket.ID, prefix)
-				hi := successor(lo)
+				lo := table.AppendNamePrefix(nil, tag, w.bucket.ID, prefix)
+				hi := table.Successor(lo)
 				if bytes.Compare(at, lo) > 0 {
 					lo = at
 				}
@@ -138,31 +139,31 @@ func (w *lifecycleWalk) full() bool { return w.rows >= lifecycleRows || len(w.fo
 func (w *lifecycleWalk) walk(snap *store.Snapshot, tag byte, lo, hi []byte) (next []byte, err error) {
 	it := snap.Iter(lo, hi)
 	defer it.Close()
-	versions := snap.Iter(tableKey(tagVersion, lo), tableKey(tagVersion, hi))
+	versions := snap.Iter(tableKey(table.TagVersion, lo), tableKey(table.TagVersion, hi))
 	defer versions.Close()
-	more := tag == tagHead && versions.Next()
+	more := tag == table.TagHead && versions.Next()
 	for it.Next() {
 		if w.full() {
 			return bytes.Clone(it.Key()), nil
 		}
 		w.rows++
-		bucket, key, rest, ok := splitName(it.Key())
+		bucket, key, rest, ok := table.SplitName(it.Key())
 		if !ok {
-			return nil, errMalformed
+			return nil, table.ErrMalformed
 		}
 		if w.s.isAway(bucket, key) {
 			continue
 		}
-		if tag == tagUpload {
+		if tag == table.TagUpload {
 			w.upload(key, rest, it.Value())
 			continue
 		}
-		name := tableKey(tagVersion, it.Key())
+		name := tableKey(table.TagVersion, it.Key())
 		if more && bytes.Compare(versions.Key(), name) < 0 { // the versions of a key that was left out
 			more = seekNext(versions, name)
 		}
-		if h, err := decodeHead(it.Value()); err == nil {
-			more = w.key(snap, key, h.entry, versions, name, more)
+		if h, err := table.DecodeHead(it.Value()); err == nil {
+			more = w.key(snap, key, h.Entry, versions, name, more)
 		}
 		if w.versions.key != "" {
 			return bytes.Clone(it.Key()), nil
@@ -186,7 +187,7 @@ func (w *lifecycleWalk) upload(key string, id, value []byte) {
 	if len(id) != len(cluster.UploadID{}) {
 		return
 	}
-	u, err := decodeUpload(value, key, cluster.UploadID(id), detailListing)
+	u, err := table.DecodeUpload(value, key, cluster.UploadID(id), table.DetailListing)
 	if err != nil {
 		return
 	}
@@ -199,9 +200,9 @@ func (w *lifecycleWalk) upload(key string, id, value []byte) {
 // and name is the prefix of their store keys. If the step gets full, w.versions is the position
 // with which the next step continues. key leaves out damaged versions, and those behind them.
 func (w *lifecycleWalk) key(
-	snap *store.Snapshot, key string, current rawEntry, versions *store.Iter, name []byte, more bool,
+	snap *store.Snapshot, key string, current table.RawEntry, versions *store.Iter, name []byte, more bool,
 ) (moreVersions bool) {
-	e, err := decodeEntry(current, key, detailAll)
+	e, err := table.DecodeEntry(current, key, table.DetailAll)
 	if err != nil {
 		return more
 	}
@@ -218,7 +219,7 @@ func (w *lifecycleWalk) key(
 			w.found = append(w.found, dueName{kind: dueClass, key: key, version: e.Version, class: class})
 		}
 	} else if more && !at.last.IsZero() {
-		more = seekNext(versions, append(versionKey(w.bucket.ID, key, at.last), 0))
+		more = seekNext(versions, append(table.VersionKey(w.bucket.ID, key, at.last), 0))
 	}
 	expiring := -1 // index of the dueNoncurrent in w.found
 	for ; has(); more = versions.Next() {
@@ -227,7 +228,7 @@ func (w *lifecycleWalk) key(
 			return more
 		}
 		w.rows++
-		e, err := decodeEntry(versions.Value(), key, detailAll)
+		e, err := table.DecodeEntry(versions.Value(), key, table.DetailAll)
 		if err != nil {
 			return more
 		}

@@ -8,6 +8,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // reference is one place in the tables that refers to an object of an object server.
@@ -19,7 +20,7 @@ type reference struct {
 }
 
 // referenceTables are the tags of the tables whose values eachReference decodes.
-var referenceTables = [...]byte{tagHead, tagVersion, tagTable, tagPart}
+var referenceTables = [...]byte{table.TagHead, table.TagVersion, table.TagTable, table.TagPart}
 
 // eachReference calls fn for every reference in one value of a table. Values of tables without
 // references have none.
@@ -33,33 +34,33 @@ func eachReference(tag byte, value []byte, fn func(reference)) error {
 
 // content says where the bytes are that one value of a table has: those of a version, or of parts.
 type content struct {
-	version   rawEntry // nil = none
+	version   table.RawEntry // nil = none
 	parts     []cluster.Part
 	encrypted bool // the parts
 }
 
 func decodeContent(tag byte, value []byte) (c content, err error) {
 	switch tag {
-	case tagHead:
-		var h head
-		h, err = decodeHead(value)
-		c.version = h.entry
-	case tagVersion:
-		c.version, err = rawEntryOf(value)
-	case tagTable:
-		c.parts, err = decodeChunk(value, nil)
-		c.encrypted = isEncrypted(value)
-	case tagPart:
+	case table.TagHead:
+		var h table.Head
+		h, err = table.DecodeHead(value)
+		c.version = h.Entry
+	case table.TagVersion:
+		c.version, err = table.RawEntryOf(value)
+	case table.TagTable:
+		c.parts, err = table.DecodeChunk(value, nil)
+		c.encrypted = table.IsEncrypted(value)
+	case table.TagPart:
 		c.parts = make([]cluster.Part, 1)
-		c.parts[0], err = decodePart(value)
+		c.parts[0], err = table.DecodePart(value)
 	}
 	return c, err
 }
 
 func (c *content) eachReference(fn func(reference)) {
 	if c.version != nil {
-		if l := c.version.content(); l.Server != 0 {
-			fn(reference{link: l, size: c.version.storedSize(), version: c.version.version()})
+		if l := c.version.Content(); l.Server != 0 {
+			fn(reference{link: l, size: c.version.StoredSize(), version: c.version.Version()})
 		}
 	}
 	for i := range c.parts {
@@ -77,7 +78,7 @@ func (c *content) eachReference(fn func(reference)) {
 // tables and the parts of its uploads.
 func eachReferenceOfKey(r reader, bucket cluster.BucketID, key string, fn func(reference)) error {
 	for _, tag := range referenceTables {
-		err := scan(r, nameKey(tag, bucket, key, 0), func(_, v []byte) error { return eachReference(tag, v, fn) })
+		err := scan(r, table.NameKey(tag, bucket, key, 0), func(_, v []byte) error { return eachReference(tag, v, fn) })
 		if err != nil {
 			return err
 		}
@@ -98,7 +99,7 @@ func (s *Server) FindLinks(_ context.Context, server cluster.ServiceID, ids []cl
 		// Each key is searched once.
 		wanted := make(map[linkName]map[cluster.ObjectID]bool)
 		for _, id := range ids {
-			v, ok, err := snap.Get(linkKey(cluster.Link{Server: server, Object: id}))
+			v, ok, err := snap.Get(table.LinkKey(cluster.Link{Server: server, Object: id}))
 			if err != nil {
 				return err
 			}
@@ -186,25 +187,25 @@ func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.It
 		if err := canceled.err(); err != nil {
 			return err
 		}
-		bucket, key, rest, ok := splitName(it.Key())
+		bucket, key, rest, ok := table.SplitName(it.Key())
 		if !ok {
 			continue
 		}
 		if s.seals.mayHave(bucket) {
 			if v, err := getSeal(snap, bucket); err != nil {
 				return err
-			} else if v.sealed() {
+			} else if v.Sealed() {
 				continue
 			}
 		}
-		if tag == tagPart && len(rest) == 20 {
-			k := uploadKey(bucket, key, cluster.UploadID(rest[:16]))
+		if tag == table.TagPart && len(rest) == 20 {
+			k := table.UploadKey(bucket, key, cluster.UploadID(rest[:16]))
 			if !bytes.Equal(k, upload) {
 				value, ok, err := snap.Get(k)
 				if err != nil {
 					return err
 				}
-				upload, running, encrypted = k, ok, ok && encryptsParts(value)
+				upload, running, encrypted = k, ok, ok && table.EncryptsParts(value)
 			}
 			if !running {
 				continue
@@ -212,7 +213,7 @@ func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.It
 		}
 		var fnErr error
 		_ = eachReference(tag, it.Value(), func(ref reference) {
-			if tag == tagPart && encrypted {
+			if tag == table.TagPart && encrypted {
 				ref.size = cluster.StoredBytes(ref.size)
 			}
 			if fnErr == nil {
@@ -231,13 +232,13 @@ func (s *Server) linksOf(ctx context.Context, snap *store.Snapshot, it *store.It
 func (s *Server) EachGuarded(ctx context.Context, fn func(cluster.Link) error) error {
 	canceled := cancelCheck{ctx: ctx}
 	return s.view(func(snap *store.Snapshot) error {
-		return scan(snap, []byte{tagGuard}, func(k, _ []byte) error {
+		return scan(snap, []byte{table.TagGuard}, func(k, _ []byte) error {
 			if err := canceled.err(); err != nil {
 				return err
 			}
-			l, ok := linkOfKey(k)
+			l, ok := table.LinkOfKey(k)
 			if !ok {
-				return errMalformed
+				return table.ErrMalformed
 			}
 			return fn(l)
 		})

@@ -14,12 +14,13 @@ import (
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
 	"ostor/internal/worker"
+	"ostor/nameserver/internal/table"
 )
 
-// The link index (tagLink) says which name an object has. Its keys are ordered by object server and
-// object id. So a search for orphans compares two sorted sequences, and FindLinks needs one lookup
-// for each object. Ids begin with a time, so new entries are added at the end. Invariants of a
-// complete index:
+// The link index (table.TagLink) says which name an object has. Its keys are ordered by object
+// server and object id. So a search for orphans compares two sorted sequences, and FindLinks needs
+// one lookup for each object. Ids begin with a time, so new entries are added at the end.
+// Invariants of a complete index:
 //
 //  1. Every object to which a version, a part table, a part or the garbage queue refers has an
 //     entry.
@@ -46,7 +47,7 @@ const (
 // ErrLinkIndex is the reason of errors of Check that RebuildLinks repairs.
 var ErrLinkIndex = errors.New("the link index does not fit the names")
 
-// linkName is the value of tagLink: the object key that an object belongs to.
+// linkName is the value of table.TagLink: the object key that an object belongs to.
 type linkName struct {
 	bucket cluster.BucketID
 	key    string
@@ -56,24 +57,24 @@ const linkNameFixedBytes = 1 + 8
 
 // putLink adds an object to the link index. Each PUT does this, so key and value share memory.
 func putLink(tx *store.Tx, l cluster.Link, n linkName) {
-	b := appendLinkKey(make([]byte, 0, linkKeyBytes+linkNameFixedBytes+len(n.key)), tagLink, l)
+	b := table.AppendLinkKey(make([]byte, 0, table.LinkKeyBytes+linkNameFixedBytes+len(n.key)), table.TagLink, l)
 	b = n.append(b)
-	tx.Put(b[:linkKeyBytes:linkKeyBytes], b[linkKeyBytes:])
+	tx.Put(b[:table.LinkKeyBytes:table.LinkKeyBytes], b[table.LinkKeyBytes:])
 }
 
 func (n linkName) append(b []byte) []byte {
-	b = binary.LittleEndian.AppendUint64(append(b, formatLink), uint64(n.bucket))
+	b = binary.LittleEndian.AppendUint64(append(b, table.FormatLink), uint64(n.bucket))
 	return append(b, n.key...)
 }
 
 func decodeLinkName(b []byte) (linkName, error) {
-	if len(b) < linkNameFixedBytes || b[0] != formatLink || len(b) > linkNameFixedBytes+cluster.MaxKeyBytes {
-		return linkName{}, fault.Undecodable("an entry of the link index", b, formatLink)
+	if len(b) < linkNameFixedBytes || b[0] != table.FormatLink || len(b) > linkNameFixedBytes+cluster.MaxKeyBytes {
+		return linkName{}, fault.Undecodable("an entry of the link index", b, table.FormatLink)
 	}
 	return linkName{cluster.BucketID(binary.LittleEndian.Uint64(b[1:])), string(b[linkNameFixedBytes:])}, nil
 }
 
-// indexState is the value of tagIndexState.
+// indexState is the value of table.TagIndexState.
 type indexState struct {
 	// generation is the newest owner that has kept the index up to date. If a later one has served,
 	// it was 0.1.0.
@@ -88,9 +89,8 @@ func (s *Server) newIndex() indexState {
 }
 
 var (
-	indexStateKey = []byte{tagIndexState}
-	indexStart    = []byte{tagLink}        // here buildLinks begins: it removes the old index first
-	indexEnd      = []byte{tagVersion + 1} // and here it ends
+	indexStart = []byte{table.TagLink}        // here buildLinks begins: it removes the old index first
+	indexEnd   = []byte{table.TagVersion + 1} // and here it ends
 )
 
 const indexStateFixedBytes = 1 + 8 + 8
@@ -98,13 +98,13 @@ const indexStateFixedBytes = 1 + 8 + 8
 func (st indexState) complete() bool { return len(st.next) == 0 }
 
 func (st indexState) encode() []byte {
-	b := binary.LittleEndian.AppendUint64([]byte{formatIndexState}, st.generation)
+	b := binary.LittleEndian.AppendUint64([]byte{table.FormatIndexState}, st.generation)
 	return append(binary.LittleEndian.AppendUint64(b, st.number), st.next...)
 }
 
 func decodeIndexState(b []byte) (st indexState, err error) {
-	if len(b) < indexStateFixedBytes || b[0] != formatIndexState {
-		return st, fault.Undecodable("the state of the link index", b, formatIndexState)
+	if len(b) < indexStateFixedBytes || b[0] != table.FormatIndexState {
+		return st, fault.Undecodable("the state of the link index", b, table.FormatIndexState)
 	}
 	st.generation, st.number = binary.LittleEndian.Uint64(b[1:]), binary.LittleEndian.Uint64(b[9:])
 	if len(b) > indexStateFixedBytes {
@@ -116,7 +116,7 @@ func decodeIndexState(b []byte) (st indexState, err error) {
 // getIndexState returns the state of the index. If there is none, or if it is malformed, the
 // index must be built from the beginning.
 func getIndexState(r getter) (indexState, error) {
-	b, ok, err := r.Get(indexStateKey)
+	b, ok, err := r.Get(table.IndexStateKey)
 	if err != nil {
 		return indexState{}, err
 	}
@@ -177,7 +177,7 @@ func (s *Server) openIndex(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		usage, _, err := tx.Get(usageStateKey)
+		usage, _, err := tx.Get(table.UsageStateKey)
 		if err != nil {
 			return err
 		}
@@ -186,11 +186,11 @@ func (s *Server) openIndex(ctx context.Context) error {
 			st = s.newIndex()
 		}
 		st.generation = s.generation
-		tx.Put(indexStateKey, st.encode())
+		tx.Put(table.IndexStateKey, st.encode())
 		if err := s.openUsage(tx); err != nil {
 			return err
 		}
-		now, _, err := tx.Get(usageStateKey)
+		now, _, err := tx.Get(table.UsageStateKey)
 		known = same && bytes.Equal(usage, now)
 		return err
 	})
@@ -213,7 +213,7 @@ func (s *Server) resetIndex(ctx context.Context, other func(*store.Tx)) error {
 	// The next step must see this change, so it must not become durable later.
 	err := s.store.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
 		tx.Frees()
-		tx.Put(indexStateKey, s.newIndex().encode())
+		tx.Put(table.IndexStateKey, s.newIndex().encode())
 		other(tx)
 		return nil
 	})
@@ -299,7 +299,7 @@ func (s *Server) buildLinks(ctx context.Context) (done bool, err error) {
 			putLink(tx, step.links[i], step.names[i])
 		}
 		st.next = step.next
-		tx.Put(indexStateKey, st.encode())
+		tx.Put(table.IndexStateKey, st.encode())
 		done = st.complete()
 		return nil
 	})
@@ -333,21 +333,21 @@ func readIndexStep(r reader, from []byte, limit int) (step indexStep, err error)
 			break
 		}
 		switch tag := k[0]; tag {
-		case tagLink:
+		case table.TagLink:
 			step.old = append(step.old, bytes.Clone(k))
-		case tagGarbage:
-			server, ok := serverOfGarbageKey(k)
-			g, err := decodeGarbage(v)
+		case table.TagGarbage:
+			server, ok := table.ServerOfGarbageKey(k)
+			g, err := table.DecodeGarbage(v)
 			if !ok || err != nil {
-				return step, errMalformed
+				return step, table.ErrMalformed
 			}
-			if g.kind == garbageLink {
-				step.add(cluster.Link{Server: server, Object: g.id}, linkName{g.bucket, g.key})
+			if g.Kind == table.GarbageLink {
+				step.add(cluster.Link{Server: server, Object: g.ID}, linkName{g.Bucket, g.Key})
 			}
-		case tagHead, tagVersion, tagTable, tagPart:
-			bucket, key, _, ok := splitName(k)
+		case table.TagHead, table.TagVersion, table.TagTable, table.TagPart:
+			bucket, key, _, ok := table.SplitName(k)
 			if !ok {
-				return step, errMalformed
+				return step, table.ErrMalformed
 			}
 			err := eachReference(tag, v, func(ref reference) { step.add(ref.link, linkName{bucket, key}) })
 			if err != nil {
@@ -382,13 +382,13 @@ func (s *Server) ListNamed(ctx context.Context, server cluster.ServiceID, after,
 		if p.Index, err = completeIndex(snap); err != nil || compareIDs(after, last) >= 0 {
 			return err
 		}
-		it := snap.Iter(append(linkKey(cluster.Link{Server: server, Object: after}), 0),
-			append(linkKey(cluster.Link{Server: server, Object: last}), 0))
+		it := snap.Iter(append(table.LinkKey(cluster.Link{Server: server, Object: after}), 0),
+			append(table.LinkKey(cluster.Link{Server: server, Object: last}), 0))
 		defer it.Close()
 		for len(p.Objects) < cluster.MaxListLinks && it.Next() {
-			l, ok := linkOfKey(it.Key())
+			l, ok := table.LinkOfKey(it.Key())
 			if !ok {
-				return errMalformed
+				return table.ErrMalformed
 			}
 			p.Objects = append(p.Objects, l.Object)
 			if err := canceled.err(); err != nil {
@@ -411,13 +411,13 @@ func unreferenced(ctx context.Context, snap *store.Snapshot, server cluster.Serv
 	}
 	const near = 16 // entries after which a seek is cheaper than the next step
 	canceled := cancelCheck{ctx: ctx}
-	it := snap.Iter(linkKey(cluster.Link{Server: server, Object: ids[0]}),
-		append(linkKey(cluster.Link{Server: server, Object: ids[len(ids)-1]}), 0))
+	it := snap.Iter(table.LinkKey(cluster.Link{Server: server, Object: ids[0]}),
+		append(table.LinkKey(cluster.Link{Server: server, Object: ids[len(ids)-1]}), 0))
 	defer it.Close()
 	more := it.Next()
 	for _, id := range ids {
 		l := cluster.Link{Server: server, Object: id}
-		key := linkKey(l)
+		key := table.LinkKey(l)
 		for steps := 0; more && bytes.Compare(it.Key(), key) < 0; steps++ {
 			if steps < near {
 				more = it.Next()
@@ -431,7 +431,7 @@ func unreferenced(ctx context.Context, snap *store.Snapshot, server cluster.Serv
 		if more && bytes.Equal(it.Key(), key) {
 			continue
 		}
-		_, guarded, err := snap.Get(guardKey(l))
+		_, guarded, err := snap.Get(table.GuardKey(l))
 		if err != nil {
 			return nil, err
 		}

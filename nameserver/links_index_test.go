@@ -17,6 +17,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/longtest"
 	"ostor/internal/testseed"
+	"ostor/nameserver/internal/table"
 )
 
 // stepIndex does the next step of building the link index, which reads some rows. If the index is
@@ -28,7 +29,7 @@ func stepIndex(s *Server, rows int) error {
 	var err error
 	if !s.indexer.active.Swap(true) {
 		err = s.store.Update(ctxb, func(tx *store.Tx) error {
-			tx.Put(indexStateKey, s.newIndex().encode())
+			tx.Put(table.IndexStateKey, s.newIndex().encode())
 			return nil
 		})
 	}
@@ -80,8 +81,8 @@ func TestIndexWhileNamesMove(t *testing.T) {
 func removeIndex(t testing.TB, s *Server) {
 	t.Helper()
 	err := s.store.Update(ctxb, func(tx *store.Tx) error {
-		tx.Delete(indexStateKey)
-		return scan(tx, []byte{tagLink}, func(k, _ []byte) error {
+		tx.Delete(table.IndexStateKey)
+		return scan(tx, []byte{table.TagLink}, func(k, _ []byte) error {
 			tx.Delete(slices.Clone(k))
 			return nil
 		})
@@ -117,8 +118,8 @@ func TestIndexAfterUpgrade(t *testing.T) {
 	// Generation 3 is of the earlier version: it removes an entry here instead of not adding it.
 	s = st.mustOpen(t, true)
 	err = s.store.Update(ctxb, func(tx *store.Tx) error {
-		tx.Delete(linkKey(links[1]))
-		tx.Put(indexStateKey, indexState{generation: 2, number: 1}.encode())
+		tx.Delete(table.LinkKey(links[1]))
+		tx.Put(table.IndexStateKey, indexState{generation: 2, number: 1}.encode())
 		return nil
 	})
 	if err := errors.Join(err, s.Close(ctxb)); err != nil {
@@ -147,7 +148,7 @@ func TestIndexDamagedName(t *testing.T) {
 	s := st.mustOpen(t, false)
 	e := put(t, st, s, 1, "k", cluster.Unversioned)
 	stray := st.links.Make(1)
-	key := nameKey(tagHead, 1, "k", 0)
+	key := table.NameKey(table.TagHead, 1, "k", 0)
 	var old []byte
 	set := func(v []byte) {
 		t.Helper()
@@ -160,7 +161,7 @@ func TestIndexDamagedName(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	set([]byte{formatHead, 1, 2, 3})
+	set([]byte{table.FormatHead, 1, 2, 3})
 	good := old
 	ids := []cluster.ObjectID{e.Content.Object, stray.Object}
 	found, err := s.FindLinks(ctxb, e.Content.Server, ids)
@@ -276,9 +277,9 @@ func BenchmarkBuildLinks(b *testing.B) {
 						e := cluster.Entry{Modified: when, Size: 4096, ETag: "5d41402abc4b2a76b9719d911017c592",
 							Content: cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 1)}}
 						binary.BigEndian.PutUint64(e.Content.Object[:], rand.Uint64())
-						h := newHead(&e)
-						rawEntry(h[headPrefixBytes:]).setVersion(s.nextVersion(), true)
-						tx.Put(nameKey(tagHead, 1, fmt.Sprintf("dir%03d/object-%08d", i/1000, i), 0), h)
+						h := table.EncodeHead(&e)
+						table.RawEntry(h[table.HeadPrefixBytes:]).SetVersion(s.nextVersion(), true)
+						tx.Put(table.NameKey(table.TagHead, 1, fmt.Sprintf("dir%03d/object-%08d", i/1000, i), 0), h)
 					}
 					return nil
 				})

@@ -7,6 +7,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // ReplaceLink implements [cluster.NameServer].
@@ -59,10 +60,11 @@ func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest,
 		for _, c := range l.changed {
 			tx.Put(c.key, c.value)
 		}
-		g := garbage{kind: garbageLink, origin: originPart, due: s.now() + s.delayMs(), bucket: r.Bucket,
-			id: r.Old.Object, version: r.Version, key: r.Key}
+		g := table.Garbage{Kind: table.GarbageLink, Origin: table.OriginPart, Due: s.now() + s.delayMs(),
+			Bucket: r.Bucket,
+			ID:     r.Old.Object, Version: r.Version, Key: r.Key}
 		if !r.Version.IsZero() {
-			g.origin = originVersion
+			g.Origin = table.OriginVersion
 		}
 		s.enqueue(tx, r.Old.Server, g)
 		return nil
@@ -80,8 +82,8 @@ func keysWithLink(r reader, q *cluster.ReplaceLinkRequest) (keys [][]byte, err e
 	if !q.Version.IsZero() {
 		return nil, nil
 	}
-	for _, tag := range [...]byte{tagTable, tagPart} {
-		err := scan(r, nameKey(tag, q.Bucket, q.Key, 0), func(k, v []byte) error {
+	for _, tag := range [...]byte{table.TagTable, table.TagPart} {
+		err := scan(r, table.NameKey(tag, q.Bucket, q.Key, 0), func(k, v []byte) error {
 			if bytes.Contains(v, q.Old.Object[:]) || bytes.Contains(v, q.New.Object[:]) {
 				keys = append(keys, bytes.Clone(k))
 			}
@@ -127,7 +129,7 @@ func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys []
 			if err == nil && ok {
 				err = l.part(k[0], k, v)
 			}
-			if err == nil && ok && k[0] == tagPart {
+			if err == nil && ok && k[0] == table.TagPart {
 				err = l.completed(tx, r, cluster.UploadID(k[len(k)-20:]))
 			}
 			if err != nil {
@@ -136,7 +138,7 @@ func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys []
 		}
 		return nil
 	}
-	headKey := nameKey(tagHead, r.Bucket, r.Key, 0)
+	headKey := table.NameKey(table.TagHead, r.Bucket, r.Key, 0)
 	h, err := getHead(tx, headKey)
 	if err != nil {
 		return err
@@ -145,12 +147,12 @@ func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys []
 	if err != nil || e == nil {
 		return err
 	}
-	switch l.done = e.content() == l.new; {
-	case e.content() != l.old:
+	switch l.done = e.Content() == l.new; {
+	case e.Content() != l.old:
 	case current:
-		l.changed = []changedValue{{headKey, headOf(e.withContent(l.new), h.null)}}
+		l.changed = []changedValue{{headKey, table.HeadOf(e.WithContent(l.new), h.Null)}}
 	default:
-		l.changed = []changedValue{{versionKey(r.Bucket, r.Key, r.Version), e.withContent(l.new)}}
+		l.changed = []changedValue{{table.VersionKey(r.Bucket, r.Key, r.Version), e.WithContent(l.new)}}
 	}
 	return nil
 }
@@ -158,14 +160,14 @@ func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys []
 // completed replaces the link in the part table of an upload that was completed. That can have
 // happened after the store keys were searched.
 func (l *linkReplacer) completed(tx *store.Tx, r *cluster.ReplaceLinkRequest, id cluster.UploadID) error {
-	if _, running, err := tx.Get(uploadKey(r.Bucket, r.Key, id)); running || err != nil {
+	if _, running, err := tx.Get(table.UploadKey(r.Bucket, r.Key, id)); running || err != nil {
 		return err
 	}
-	return scan(tx, tablePrefix(r.Bucket, r.Key, cluster.ObjectID(id)), func(k, v []byte) error {
+	return scan(tx, table.TablePrefix(r.Bucket, r.Key, cluster.ObjectID(id)), func(k, v []byte) error {
 		if !bytes.Contains(v, l.old.Object[:]) {
 			return nil
 		}
-		return l.part(tagTable, bytes.Clone(k), v)
+		return l.part(table.TagTable, bytes.Clone(k), v)
 	})
 }
 
@@ -194,12 +196,12 @@ func (l *linkReplacer) part(tag byte, k, v []byte) error {
 	if !found {
 		return nil
 	}
-	if tag == tagPart {
-		v = newPart(&c.parts[0])
+	if tag == table.TagPart {
+		v = table.EncodePart(&c.parts[0])
 	} else {
-		encrypted := isEncrypted(v)
-		if v = newChunk(c.parts); encrypted {
-			setEncrypted(v)
+		encrypted := table.IsEncrypted(v)
+		if v = table.EncodeChunk(c.parts); encrypted {
+			table.SetEncrypted(v)
 		}
 	}
 	l.changed = append(l.changed, changedValue{k, v})

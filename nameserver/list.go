@@ -7,6 +7,7 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/nameserver/internal/table"
 )
 
 // List implements [cluster.NameServer]. A page ends early, with More set, when its keys and ACLs
@@ -22,7 +23,7 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 		if err != nil {
 			return err
 		}
-		lo, hi := l.bounds(tagHead, r.After)
+		lo, hi := l.bounds(table.TagHead, r.After)
 		if bytes.Compare(lo, hi) >= 0 {
 			return nil
 		}
@@ -33,19 +34,19 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 			if err := canceled.err(); err != nil {
 				return err
 			}
-			h, err := decodeHead(it.Value())
+			h, err := table.DecodeHead(it.Value())
 			if err != nil {
 				return err
 			}
-			deleted := h.entry.deleteMarker()
+			deleted := h.Entry.DeleteMarker()
 			if deleted && l.skipped < maxSkipped-1 { // the usual case needs no key
 				l.skipped++
 				ok = it.Next()
 				continue
 			}
-			_, key, _, valid := splitName(it.Key())
+			_, key, _, valid := table.SplitName(it.Key())
 			if !valid {
-				return errMalformed
+				return table.ErrMalformed
 			}
 			if deleted || !here.shows(key) {
 				if l.skipped++; l.skipped >= maxSkipped {
@@ -63,10 +64,10 @@ func (s *Server) List(ctx context.Context, r cluster.ListRequest) (page cluster.
 				cp = strings.Clone(cp) // the key may be much longer
 				page.Prefixes, page.Next = append(page.Prefixes, cp), cp
 				l.count(len(cp))
-				ok = seekNext(it, l.afterPrefix(tagHead, cp))
+				ok = seekNext(it, l.afterPrefix(table.TagHead, cp))
 				continue
 			}
-			e, err := decodeEntry(h.entry, key, detailListing)
+			e, err := table.DecodeEntry(h.Entry, key, table.DetailListing)
 			if err != nil {
 				return err
 			}
@@ -122,8 +123,8 @@ func (l *listing) commonPrefix(key string) string {
 // begin with the prefix and come after the marker. If the marker is in a common prefix that is not
 // still open, the range begins after that prefix. The range is empty when lo >= hi.
 func (l *listing) bounds(tag byte, marker string) (lo, hi []byte) {
-	lo = appendNamePrefix(make([]byte, 0, bucketPrefixBytes+len(l.prefix)+8), tag, l.bucket, l.prefix)
-	hi = successor(lo)
+	lo = table.AppendNamePrefix(make([]byte, 0, table.BucketPrefixBytes+len(l.prefix)+8), tag, l.bucket, l.prefix)
+	hi = table.Successor(lo)
 	if marker == "" {
 		return lo, hi
 	}
@@ -150,12 +151,12 @@ func (l *listing) markerAt(key string) string {
 
 // afterName returns the first possible store key after all those of an object key.
 func (l *listing) afterName(tag byte, key string) []byte {
-	return successor(appendName(nil, tag, l.bucket, key))
+	return table.Successor(table.AppendName(nil, tag, l.bucket, key))
 }
 
 // afterPrefix returns the first possible store key after all object keys with a prefix.
 func (l *listing) afterPrefix(tag byte, prefix string) []byte {
-	return successor(appendNamePrefix(nil, tag, l.bucket, prefix))
+	return table.Successor(table.AppendNamePrefix(nil, tag, l.bucket, prefix))
 }
 
 // full reports whether the page has reached a limit.

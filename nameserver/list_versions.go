@@ -7,6 +7,7 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/nameserver/internal/table"
 )
 
 // ListVersions implements [cluster.NameServer]. List explains when a page ends early.
@@ -20,13 +21,13 @@ func (s *Server) ListVersions(ctx context.Context, r cluster.ListVersionsRequest
 		if err != nil {
 			return err
 		}
-		headLo, headHi := l.bounds(tagHead, r.KeyMarker)
-		oldLo, oldHi := l.bounds(tagVersion, r.KeyMarker)
+		headLo, headHi := l.bounds(table.TagHead, r.KeyMarker)
+		oldLo, oldHi := l.bounds(table.TagVersion, r.KeyMarker)
 		// The page may continue between two versions of a key.
 		insideKey := !r.VersionMarker.IsZero() && l.listsAlone(r.KeyMarker)
 		if insideKey {
-			headLo = appendName(nil, tagHead, r.Bucket, r.KeyMarker)
-			oldLo = append(versionKey(r.Bucket, r.KeyMarker, r.VersionMarker), 0)
+			headLo = table.AppendName(nil, table.TagHead, r.Bucket, r.KeyMarker)
+			oldLo = append(table.VersionKey(r.Bucket, r.KeyMarker, r.VersionMarker), 0)
 		}
 		if bytes.Compare(headLo, headHi) >= 0 {
 			return nil
@@ -40,9 +41,9 @@ func (s *Server) ListVersions(ctx context.Context, r cluster.ListVersionsRequest
 			if err := w.canceled.err(); err != nil {
 				return err
 			}
-			_, key, _, valid := splitName(w.heads.Key())
+			_, key, _, valid := table.SplitName(w.heads.Key())
 			if !valid {
-				return errMalformed
+				return table.ErrMalformed
 			}
 			if !here.shows(key) {
 				ok = w.heads.Next()
@@ -56,13 +57,13 @@ func (s *Server) ListVersions(ctx context.Context, r cluster.ListVersionsRequest
 				ok = w.addPrefix(cp)
 				continue
 			}
-			h, err := decodeHead(w.heads.Value())
+			h, err := table.DecodeHead(w.heads.Value())
 			if err != nil {
 				return err
 			}
-			listed := insideKey && key == r.KeyMarker && h.entry.version().Compare(r.VersionMarker) >= 0
+			listed := insideKey && key == r.KeyMarker && h.Entry.Version().Compare(r.VersionMarker) >= 0
 			if !listed {
-				if full, err := w.addVersion(h.entry, key, true); full || err != nil {
+				if full, err := w.addVersion(h.Entry, key, true); full || err != nil {
 					return err
 				}
 			}
@@ -100,19 +101,19 @@ func (w *versionWalk) addPrefix(prefix string) (ok bool) {
 	prefix = strings.Clone(prefix) // the key may be much longer
 	w.page.Prefixes, w.page.Next, w.page.NextVersion = append(w.page.Prefixes, prefix), prefix, cluster.VersionID{}
 	w.count(len(prefix))
-	if next := w.afterPrefix(tagVersion, prefix); w.oldOK && bytes.Compare(w.olds.Key(), next) < 0 {
+	if next := w.afterPrefix(table.TagVersion, prefix); w.oldOK && bytes.Compare(w.olds.Key(), next) < 0 {
 		w.oldOK = seekNext(w.olds, next)
 	}
-	return seekNext(w.heads, w.afterPrefix(tagHead, prefix))
+	return seekNext(w.heads, w.afterPrefix(table.TagHead, prefix))
 }
 
 // addVersion adds a version to the page, unless the page is full.
-func (w *versionWalk) addVersion(raw rawEntry, key string, current bool) (full bool, err error) {
+func (w *versionWalk) addVersion(raw table.RawEntry, key string, current bool) (full bool, err error) {
 	if w.full() {
 		w.page.More = true
 		return true, nil
 	}
-	e, err := decodeEntry(raw, key, detailListing)
+	e, err := table.DecodeEntry(raw, key, table.DetailListing)
 	if err != nil {
 		return false, err
 	}
@@ -137,7 +138,7 @@ func (w *versionWalk) addOldVersions(key string) (full bool, err error) {
 			w.oldOK = w.olds.Next()
 			continue
 		}
-		raw, err := rawEntryOf(w.olds.Value())
+		raw, err := table.RawEntryOf(w.olds.Value())
 		if err != nil {
 			return false, err
 		}

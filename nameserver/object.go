@@ -8,6 +8,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // CreateEntry implements [cluster.NameServer].
@@ -70,7 +71,7 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 	if parts != nil {
 		e.PartCount, e.Table = int32(len(parts)), cluster.NewObjectID()
 	}
-	encoded := newHead(&e)
+	encoded := table.EncodeHead(&e)
 	null := r.Versioning != cluster.VersioningEnabled
 	if err := s.raiseVersions(ctx, &e); err != nil {
 		return cluster.Entry{}, err
@@ -87,7 +88,7 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		}
 		switch {
 		case data != nil:
-			tx.Put(dataKey(e.Content.Object), data)
+			tx.Put(table.DataKey(e.Content.Object), data)
 		case parts != nil:
 			if usedByParts, err = s.consumeGuards(tx, parts, r.Bucket, e.Key); err != nil {
 				return err
@@ -98,13 +99,13 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 				return err
 			}
 		}
-		if err := checkConditions(&r.Condition, k.head.entry); err != nil {
+		if err := checkConditions(&r.Condition, k.head.Entry); err != nil {
 			return err
 		}
 		if err := k.put(&e, encoded, null); err != nil {
 			return err
 		}
-		return k.noteRaw(r.Notes, cluster.ChangeCreated, rawEntry(encoded[headPrefixBytes:]))
+		return k.noteRaw(r.Notes, cluster.ChangeCreated, table.RawEntry(encoded[table.HeadPrefixBytes:]))
 	})
 	if parts != nil && fault.KindOf(err) == fault.TooLarge { // the batch is
 		err = fault.Wrap(fault.NotSupported, err, "the parts of an object have too many pieces")
@@ -114,7 +115,7 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 	}
 	s.guards.remove(used)
 	s.guards.remove(usedByParts...)
-	e.Modified = fromMillis(millis(e.Modified))
+	e.Modified = table.FromMillis(table.Millis(e.Modified))
 	return e, nil
 }
 
@@ -162,7 +163,7 @@ func (s *Server) read(ctx context.Context, r *cluster.LookupRequest, withData bo
 		if err := s.checkKey(snap, r.Bucket, r.Key); err != nil {
 			return err
 		}
-		h, err := getHead(snap, nameKey(tagHead, r.Bucket, r.Key, 0))
+		h, err := getHead(snap, table.NameKey(table.TagHead, r.Bucket, r.Key, 0))
 		if err != nil {
 			return err
 		}
@@ -173,7 +174,7 @@ func (s *Server) read(ctx context.Context, r *cluster.LookupRequest, withData bo
 		if raw == nil {
 			return noObject(r.Key)
 		}
-		if e, err = decodeEntry(raw, r.Key, detailAll); err != nil {
+		if e, err = table.DecodeEntry(raw, r.Key, table.DetailAll); err != nil {
 			return err
 		}
 		e.Latest = current
@@ -189,12 +190,12 @@ func (s *Server) read(ctx context.Context, r *cluster.LookupRequest, withData bo
 }
 
 // embeddedData returns the bytes of an embedded object.
-func embeddedData(r reader, e rawEntry) ([]byte, error) {
-	id := e.content().Object
-	data, ok, err := r.Get(dataKey(id))
-	if err == nil && (!ok || int64(len(data)) != e.storedSize()) {
+func embeddedData(r reader, e table.RawEntry) ([]byte, error) {
+	id := e.Content().Object
+	data, ok, err := r.Get(table.DataKey(id))
+	if err == nil && (!ok || int64(len(data)) != e.StoredSize()) {
 		err = fault.New(fault.Corrupt, "embedded object %s has %d bytes, its name says %d", id, len(data),
-			e.storedSize())
+			e.StoredSize())
 	}
 	return data, err
 }
@@ -245,22 +246,22 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 				return err
 			}
 		}
-		if e, err = decodeEntry(raw, r.Key, detailAll); err != nil {
+		if e, err = table.DecodeEntry(raw, r.Key, table.DetailAll); err != nil {
 			return err
 		}
-		if err := cluster.CheckRetention(e.Attrs, set, fromMillis(s.now()), r.Bypass); err != nil {
+		if err := cluster.CheckRetention(e.Attrs, set, table.FromMillis(s.now()), r.Bypass); err != nil {
 			return err
 		}
 		e.Attrs, e.Latest = mergeAttrs(e.Attrs, set), current
 		if err := checkEntryBytes(&e); err != nil {
 			return err
 		}
-		encoded := newHead(&e)
+		encoded := table.EncodeHead(&e)
 		if current {
-			setHeadNull(encoded, k.head.null)
+			table.SetHeadNull(encoded, k.head.Null)
 			tx.Put(k.headKey, encoded)
 		} else {
-			tx.Put(versionKey(r.Bucket, r.Key, e.Version), encoded[headPrefixBytes:])
+			tx.Put(table.VersionKey(r.Bucket, r.Key, e.Version), encoded[table.HeadPrefixBytes:])
 		}
 		return s.note(tx, r.Notes, cluster.ChangeUpdated, r.Bucket, &e)
 	})
@@ -275,17 +276,17 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 
 // checkHasAttributes returns an error when raw, which a request asked for, is missing or is a
 // delete marker.
-func checkHasAttributes(raw rawEntry, r *cluster.LookupRequest) error {
+func checkHasAttributes(raw table.RawEntry, r *cluster.LookupRequest) error {
 	if raw == nil {
 		return noObject(r.Key)
 	}
-	if !raw.deleteMarker() {
+	if !raw.DeleteMarker() {
 		return nil
 	}
 	if r.Version.IsZero() && !r.Null {
 		return noObject(r.Key)
 	}
-	return fault.New(fault.MethodNotAllowed, "version %s of %q is a delete marker", raw.version(), r.Key)
+	return fault.New(fault.MethodNotAllowed, "version %s of %q is a delete marker", raw.Version(), r.Key)
 }
 
 // mergeAttrs returns old, changed by set. A nil value removes an attribute. Both lists are sorted,
@@ -341,7 +342,7 @@ func (s *Server) DeleteEntry(ctx context.Context, r cluster.DeleteEntryRequest) 
 		if err := k.checkRemoval(raw, r.Bypass); err != nil {
 			return err
 		}
-		d = cluster.Deleted{Found: true, DeleteMarker: raw.deleteMarker(), Version: raw.version(), Null: raw.null()}
+		d = cluster.Deleted{Found: true, DeleteMarker: raw.DeleteMarker(), Version: raw.Version(), Null: raw.Null()}
 		if err := k.remove(raw, current); err != nil {
 			return err
 		}
@@ -371,7 +372,7 @@ func checkDelete(r *cluster.DeleteEntryRequest) error {
 
 // addsDeleteMarker reports whether a deletion hides the object with a delete marker. Otherwise it
 // removes a version. found is the version that the request asks for, or nil.
-func addsDeleteMarker(r *cluster.DeleteEntryRequest, found rawEntry) bool {
+func addsDeleteMarker(r *cluster.DeleteEntryRequest, found table.RawEntry) bool {
 	if !r.Version.IsZero() || r.Null {
 		return false
 	}
@@ -380,19 +381,19 @@ func addsDeleteMarker(r *cluster.DeleteEntryRequest, found rawEntry) bool {
 	}
 	// Versioning was enabled when this version was written, so the caller's record of the bucket is
 	// old. The version must stay.
-	return found != nil && !found.null()
+	return found != nil && !found.Null()
 }
 
 // addDeleteMarker adds a delete marker. It is the null version unless versioning is enabled. kind
 // is that of the change.
 func (k *keyEditor) addDeleteMarker(r *cluster.DeleteEntryRequest, kind cluster.ChangeKind) (
 	d cluster.Deleted, err error) {
-	d.Found = k.head.entry != nil && !k.head.entry.deleteMarker()
+	d.Found = k.head.Entry != nil && !k.head.Entry.DeleteMarker()
 	d.DeleteMarker = true
 	d.Null = r.Versioning != cluster.VersioningEnabled
-	encoded := newHead(&cluster.Entry{DeleteMarker: true, Modified: r.Modified, Owner: r.Owner})
+	encoded := table.EncodeHead(&cluster.Entry{DeleteMarker: true, Modified: r.Modified, Owner: r.Owner})
 	if d.Version, err = k.add(encoded, d.Null); err != nil {
 		return d, err
 	}
-	return d, k.noteRaw(r.Notes, kind, rawEntry(encoded[headPrefixBytes:]))
+	return d, k.noteRaw(r.Notes, kind, table.RawEntry(encoded[table.HeadPrefixBytes:]))
 }

@@ -3,6 +3,7 @@ package nameserver
 import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // checkConditions checks the conditions of a write. cur is the version that the write would replace
@@ -11,18 +12,18 @@ import (
 // hold.
 //
 // Source: S3 User Guide, "Conditional requests"; RFC 9110, 13.1 (strong comparison).
-func checkConditions(c *cluster.Condition, cur rawEntry) error {
+func checkConditions(c *cluster.Condition, cur table.RawEntry) error {
 	needsObject := c.IfMatch != "" || c.IfModified != nil || c.IfSize != nil
 	if !needsObject && c.IfNoneMatch == "" {
 		return nil
 	}
-	if cur == nil || cur.deleteMarker() {
+	if cur == nil || cur.DeleteMarker() {
 		if needsObject {
 			return fault.New(fault.NotFound, "the request has a condition on an object that does not exist")
 		}
 		return nil
 	}
-	e, err := decodeEntry(cur, "", detailListing)
+	e, err := table.DecodeEntry(cur, "", table.DetailListing)
 	if err != nil {
 		return err
 	}

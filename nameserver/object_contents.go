@@ -6,6 +6,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/relocate"
+	"ostor/nameserver/internal/table"
 )
 
 // ContentsOf describes the bytes that object servers have for a key: those of its versions, of
@@ -16,7 +17,7 @@ func (s *Server) ContentsOf(bucket cluster.BucketID, key string) (all []relocate
 			return err
 		}
 		addVersion := func(raw []byte) error {
-			e, err := decodeEntry(raw, key, detailAll)
+			e, err := table.DecodeEntry(raw, key, table.DetailAll)
 			if err != nil || e.PartCount == 0 {
 				whole := cluster.Part{Size: e.Size, Content: e.Content, ETag: e.ETag, Checksum: e.Checksum}
 				if err == nil && e.Content.Server != 0 {
@@ -24,35 +25,37 @@ func (s *Server) ContentsOf(bucket cluster.BucketID, key string) (all []relocate
 				}
 				return err
 			}
-			return scan(snap, tablePrefix(bucket, key, e.Table), func(_, v []byte) error {
-				parts, err := decodeChunk(v, nil)
+			return scan(snap, table.TablePrefix(bucket, key, e.Table), func(_, v []byte) error {
+				parts, err := table.DecodeChunk(v, nil)
 				for i := range parts {
 					all = append(all, describeContent(&e, &parts[i]))
 				}
 				return err
 			})
 		}
-		h, err := getHead(snap, nameKey(tagHead, bucket, key, 0))
-		if err == nil && h.entry != nil {
-			err = addVersion(h.entry)
+		h, err := getHead(snap, table.NameKey(table.TagHead, bucket, key, 0))
+		if err == nil && h.Entry != nil {
+			err = addVersion(h.Entry)
 		}
 		if err == nil {
-			err = scan(snap, nameKey(tagVersion, bucket, key, 0), func(_, v []byte) error { return addVersion(v) })
+			err = scan(snap, table.NameKey(table.TagVersion, bucket, key, 0),
+				func(_, v []byte) error { return addVersion(v) })
 		}
 		if err != nil {
 			return err
 		}
-		return scan(snap, nameKey(tagUpload, bucket, key, 0), func(k, v []byte) error {
+		return scan(snap, table.NameKey(table.TagUpload, bucket, key, 0), func(k, v []byte) error {
 			id := cluster.UploadID(k[len(k)-len(cluster.UploadID{}):])
-			u, err := decodeUpload(v, key, id, detailAll)
+			u, err := table.DecodeUpload(v, key, id, table.DetailAll)
 			if err != nil {
 				return err
 			}
-			return scan(snap, append(nameKey(tagPart, bucket, key, len(id)), id[:]...), func(_, v []byte) error {
-				p, err := decodePart(v)
-				all = append(all, describeContent(&u.Template, &p))
-				return err
-			})
+			return scan(snap, append(table.NameKey(table.TagPart, bucket, key, len(id)), id[:]...),
+				func(_, v []byte) error {
+					p, err := table.DecodePart(v)
+					all = append(all, describeContent(&u.Template, &p))
+					return err
+				})
 		})
 	})
 	if err != nil {

@@ -2,12 +2,12 @@ package nameserver
 
 import (
 	"context"
-	"encoding/binary"
 	"time"
 
 	"ostor/discovery"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 	"ostor/nameserver/replica"
 )
 
@@ -38,20 +38,7 @@ func PartnersOf(t *discovery.Topology, id cluster.ServiceID) *Partners {
 }
 
 // recordTables are the tags of the tables with records, ascending.
-var recordTables = []byte{tagOwner, tagBucket, tagRecord}
-
-// ownReplicaKey is the store key of the replica state for the server's own records.
-var ownReplicaKey = []byte{tagReplica}
-
-// copyReplicaKey is the store key of the replica state for the copy of another server's records.
-func copyReplicaKey(home cluster.ServiceID) []byte {
-	return binary.BigEndian.AppendUint64([]byte{tagReplica}, uint64(home))
-}
-
-// copyPrefix is the prefix of all store keys in the copy of another server's records.
-func copyPrefix(home cluster.ServiceID) []byte {
-	return binary.BigEndian.AppendUint64([]byte{tagCopy}, uint64(home))
-}
+var recordTables = []byte{table.TagOwner, table.TagBucket, table.TagRecord}
 
 // openRecords opens the server's own records, and the copy of its partner's.
 func (s *Server) openRecords() (err error) {
@@ -62,12 +49,12 @@ func (s *Server) openRecords() (err error) {
 		return err
 	}
 	o.Self, o.Patience = p.Self, p.Patience
-	o.Home, o.State, o.Partner = p.Self, ownReplicaKey, p.sendTo(p.Next)
+	o.Home, o.State, o.Partner = p.Self, table.OwnReplicaKey, p.sendTo(p.Next)
 	if s.records, err = openMember(o); err != nil {
 		return err
 	}
-	o.Home, o.State, o.Partner = p.Previous, copyReplicaKey(p.Previous), p.sendTo(p.Previous)
-	o.Prefix = copyPrefix(p.Previous)
+	o.Home, o.State, o.Partner = p.Previous, table.CopyReplicaKey(p.Previous), p.sendTo(p.Previous)
+	o.Prefix = table.CopyPrefix(p.Previous)
 	if s.copy, err = openMember(o); err != nil {
 		s.records.member.Close()
 	}

@@ -5,6 +5,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 	"ostor/nameserver/replica"
 )
 
@@ -14,14 +15,14 @@ func (r *records) GetRecord(ctx context.Context, name string) (found cluster.Rec
 		return found, err
 	}
 	err = r.member.View(ctx, func(v replica.View) error {
-		value, ok, err := v.Get(stringKey(tagRecord, name))
+		value, ok, err := v.Get(table.StringKey(table.TagRecord, name))
 		if err != nil {
 			return err
 		}
 		if !ok {
 			return fault.New(fault.NotFound, "no record %q", name)
 		}
-		found, err = decodeRecord(value, name)
+		found, err = table.DecodeRecord(value, name)
 		return err
 	})
 	return found, err
@@ -43,10 +44,10 @@ func (r *records) ListRecords(ctx context.Context, prefix, after string, limit i
 	if err := checkNames(prefix, after); err != nil {
 		return nil, false, err
 	}
-	lo := stringKey(tagRecord, prefix)
-	hi := successor(lo)
+	lo := table.StringKey(table.TagRecord, prefix)
+	hi := table.Successor(lo)
 	if after >= prefix && after != "" {
-		lo = append(stringKey(tagRecord, after), 0)
+		lo = append(table.StringKey(table.TagRecord, after), 0)
 	}
 	if string(lo) >= string(hi) {
 		return nil, false, nil
@@ -62,7 +63,7 @@ func (r *records) ListRecords(ctx context.Context, prefix, after string, limit i
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			record, err := decodeRecord(it.Value(), string(it.Key()[1:]))
+			record, err := table.DecodeRecord(it.Value(), string(it.Key()[1:]))
 			if err != nil {
 				return err
 			}
@@ -127,14 +128,14 @@ func checkRecordChanges(changes []cluster.RecordChange) error {
 // applyRecord makes one change. It returns fault.Precondition when the record does not have the
 // expected epoch.
 func applyRecord(tx replica.Editor, c *cluster.RecordChange) error {
-	key := stringKey(tagRecord, c.Name)
+	key := table.StringKey(table.TagRecord, c.Name)
 	v, exists, err := tx.Get(key)
 	if err != nil {
 		return err
 	}
 	var epoch cluster.Epoch // 0: there is no record
 	if exists {
-		old, err := decodeRecord(v, c.Name)
+		old, err := table.DecodeRecord(v, c.Name)
 		if err != nil {
 			return err
 		}
@@ -144,7 +145,7 @@ func applyRecord(tx replica.Editor, c *cluster.RecordChange) error {
 		return fault.New(fault.Precondition, "record %q has epoch %d, not %d", c.Name, epoch, c.Expect)
 	}
 	if c.Value != nil {
-		tx.Put(key, newRecord(epoch+1, c.Value))
+		tx.Put(key, table.EncodeRecord(epoch+1, c.Value))
 	} else if exists {
 		tx.Delete(key)
 	}

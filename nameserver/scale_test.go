@@ -12,6 +12,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/invariant"
 	"ostor/internal/longtest"
+	"ostor/nameserver/internal/table"
 )
 
 // The tests in this file measure the cost of a request when there are very many names. They count
@@ -231,7 +232,7 @@ func TestVersionCost(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				v, err := k.add(newHead(&cluster.Entry{Modified: when, ETag: "x"}), false)
+				v, err := k.add(table.EncodeHead(&cluster.Entry{Modified: when, ETag: "x"}), false)
 				if err != nil {
 					return err
 				}
@@ -310,10 +311,10 @@ func TestDeletedCost(t *testing.T) {
 	put(t, c.st, c.Server, 1, "z", 0)
 	err := c.store.Update(ctxb, func(tx *store.Tx) error {
 		for i := range n {
-			tx.Delete(nameKey(tagHead, 1, name(i), 0))
-			b := newHead(&cluster.Entry{Modified: when, DeleteMarker: true})
-			rawEntry(b[headPrefixBytes:]).setVersion(c.nextVersion(), false)
-			tx.Put(nameKey(tagHead, 2, name(i), 0), b)
+			tx.Delete(table.NameKey(table.TagHead, 1, name(i), 0))
+			b := table.EncodeHead(&cluster.Entry{Modified: when, DeleteMarker: true})
+			table.RawEntry(b[table.HeadPrefixBytes:]).SetVersion(c.nextVersion(), false)
+			tx.Put(table.NameKey(table.TagHead, 2, name(i), 0), b)
 		}
 		return nil
 	})

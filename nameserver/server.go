@@ -17,6 +17,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/worker"
+	"ostor/nameserver/internal/table"
 )
 
 // Server is a name server. It is safe for concurrent use.
@@ -206,8 +207,8 @@ func (s *Server) loadIndexes() error {
 		return err
 	}
 	return s.view(func(snap *store.Snapshot) error {
-		return scan(snap, []byte{tagSeal}, func(k, _ []byte) error {
-			id, _, ok := splitBucketKey(k)
+		return scan(snap, []byte{table.TagSeal}, func(k, _ []byte) error {
+			id, _, ok := table.SplitBucketKey(k)
 			if !ok {
 				return fault.New(fault.Corrupt, "the seal table has a malformed entry")
 			}
@@ -223,13 +224,13 @@ func (s *Server) loadGuards() error {
 		if err := checkRestored(snap); err != nil {
 			return err
 		}
-		err := scan(snap, []byte{tagGuard}, func(k, v []byte) error {
-			l, ok := linkOfKey(k)
-			g, err := decodeGuard(v)
+		err := scan(snap, []byte{table.TagGuard}, func(k, v []byte) error {
+			l, ok := table.LinkOfKey(k)
+			g, err := table.DecodeGuard(v)
 			if !ok || err != nil {
 				return fault.New(fault.Corrupt, "the guard table has a malformed entry")
 			}
-			s.guards.set(l, g.deadline)
+			s.guards.set(l, g.Deadline)
 			return nil
 		})
 		if errors.Is(err, fault.Corrupt) {
@@ -334,7 +335,7 @@ func (s *Server) nextVersion() cluster.VersionID {
 	return cluster.VersionID{Generation: s.versions.Load(), Sequence: s.sequence}
 }
 
-func (s *Server) now() int64 { return millis(s.opts.Clock()) }
+func (s *Server) now() int64 { return table.Millis(s.opts.Clock()) }
 
 // getter reads single values. Transactions, snapshots and views of records implement it.
 type getter interface {
@@ -350,7 +351,7 @@ type reader interface {
 // scan calls fn for every entry whose key begins with prefix, in order. Key and value are valid
 // only during the call.
 func scan(r reader, prefix []byte, fn func(k, v []byte) error) error {
-	it := r.Iter(prefix, successor(prefix))
+	it := r.Iter(prefix, table.Successor(prefix))
 	defer it.Close()
 	for it.Next() {
 		if err := fn(it.Key(), it.Value()); err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/nameserver/internal/table"
 )
 
 var _ cluster.NameCounter = (*Server)(nil)
@@ -39,10 +40,10 @@ func (s *Server) sumNames(ctx context.Context, snap *store.Snapshot) (names int6
 		return 0, errCounting
 	}
 	slots, cancel := s.slots.state.Load(), cancelCheck{ctx: ctx}
-	err = scan(snap, []byte{tagUsage}, func(k, v []byte) error {
-		slot, ok := slotOfUsageKey(k)
+	err = scan(snap, []byte{table.TagUsage}, func(k, v []byte) error {
+		slot, ok := table.SlotOfUsageKey(k)
 		if !ok {
-			return errMalformed
+			return table.ErrMalformed
 		}
 		if slots != nil && slots.closed.Has(slot) {
 			return cancel.err()

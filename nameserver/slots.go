@@ -13,6 +13,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
+	"ostor/nameserver/internal/table"
 )
 
 // The keys of a slot can move to another name server while clients use them. The source is the name
@@ -46,8 +47,8 @@ import (
 //  6. No entry is removed while the slot table gives its slot to this server. So the name servers
 //     of a slot table have the names, also when the move is never published.
 
-// slotState is the value of tagSlots. There is none in a server whose slots never moved. A value in
-// use never changes: see changeSlots.
+// slotState is the value of table.TagSlots. There is none in a server whose slots never moved. A
+// value in use never changes: see changeSlots.
 type slotState struct {
 	placement discovery.KeyPlacement
 	versions  uint64 // is added to the owner's generation in new versions
@@ -125,8 +126,6 @@ type slotTable struct {
 func (t *slotTable) init() {
 	t.change, t.wake, t.sweep = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 }
-
-var slotsKey = []byte{tagSlots}
 
 // slotOf returns the slot of a key.
 func (st *slotState) slotOf(bucket cluster.BucketID, key string) int {
@@ -232,7 +231,7 @@ func (s *Server) changeSlots(ctx context.Context, fn func(tx *store.Tx, st *slot
 			return err
 		}
 		next.update()
-		tx.Put(slotsKey, next.encode())
+		tx.Put(table.SlotsKey, next.encode())
 		closed := *next
 		if before != nil {
 			closed.closed.AddAll(&before.closed)
@@ -274,7 +273,7 @@ func (s *Server) unlockSlots() { <-s.slots.change }
 // begins again.
 func (s *Server) loadSlots(ctx context.Context) error {
 	err := s.view(func(snap *store.Snapshot) error {
-		b, ok, err := snap.Get(slotsKey)
+		b, ok, err := snap.Get(table.SlotsKey)
 		if err != nil || !ok {
 			return err
 		}
@@ -373,44 +372,44 @@ func appendMove(b []byte, other cluster.ServiceID, id cluster.MoveID) []byte {
 }
 
 func decodeSlotState(b []byte) (*slotState, error) {
-	d, st := decoder{b: b}, &slotState{}
-	if d.u8() != formatSlots {
+	d, st := table.NewDecoder(b), &slotState{}
+	if d.U8() != formatSlots {
 		return nil, fault.Undecodable("the state of the slots", b, formatSlots)
 	}
-	restored := d.u8()
+	restored := d.U8()
 	st.restored = restored == 1
-	st.placement, st.versions = discovery.KeyPlacement(d.u16()), d.u64()
+	st.placement, st.versions = discovery.KeyPlacement(d.U16()), d.U64()
 	for _, set := range st.sets() {
-		d.slotSet(set)
+		readSlotSet(&d, set)
 	}
-	st.out.phase = movePhase(d.u8())
-	st.out.to, st.out.id = d.move()
-	d.slotSet(&st.out.slots)
-	n := int(d.u16())
+	st.out.phase = movePhase(d.U8())
+	st.out.to, st.out.id = readMove(&d)
+	readSlotSet(&d, &st.out.slots)
+	n := int(d.U16())
 	if restored > 1 || st.placement > cluster.Slots || st.out.phase > moveClosed || n > maxSlotSources {
-		d.bad = true
+		d.Fail()
 	}
-	for i := 0; i < n && !d.bad; i++ {
-		m := incomingMove{state: receiveState(d.u8())}
-		m.from, m.id = d.move()
+	for i := 0; i < n && !d.Failed(); i++ {
+		m := incomingMove{state: receiveState(d.U8())}
+		m.from, m.id = readMove(&d)
 		if m.state == receiving {
-			d.slotSet(&m.slots)
+			readSlotSet(&d, &m.slots)
 		}
 		if m.state < receiving || m.state > cancelled || i > 0 && st.in[i-1].from >= m.from {
-			d.bad = true
+			d.Fail()
 		}
 		st.in = append(st.in, m)
 	}
 	st.update()
-	return st, d.end()
+	return st, d.End()
 }
 
-func (d *decoder) slotSet(s *cluster.SlotSet) {
+func readSlotSet(d *table.Decoder, s *cluster.SlotSet) {
 	for i := range s {
-		s[i] = d.u64()
+		s[i] = d.U64()
 	}
 }
 
-func (d *decoder) move() (cluster.ServiceID, cluster.MoveID) {
-	return cluster.ServiceID(d.u64()), cluster.MoveID{Generation: d.u64(), Number: d.u64()}
+func readMove(d *table.Decoder) (cluster.ServiceID, cluster.MoveID) {
+	return cluster.ServiceID(d.U64()), cluster.MoveID{Generation: d.U64(), Number: d.U64()}
 }

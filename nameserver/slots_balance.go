@@ -10,6 +10,7 @@ import (
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
 	"ostor/internal/worker"
+	"ostor/nameserver/internal/table"
 )
 
 // A new bucket has all its keys on one or two name servers. When a name server has become large, it
@@ -100,10 +101,10 @@ func (s *Server) chooseSlots(ctx context.Context, share float64) (slots cluster.
 // countKeys returns the number of keys in each slot.
 func (s *Server) countKeys(ctx context.Context) (keys [cluster.Slots]int64, total int64, err error) {
 	placement := s.opts.Moves.Placement
-	for next := []byte{tagHead}; next != nil; {
+	for next := []byte{table.TagHead}; next != nil; {
 		begun := time.Now()
 		err := s.view(func(snap *store.Snapshot) error { // a snapshot keeps old pages, so it must not live long
-			it := snap.Iter(next, []byte{tagHead + 1})
+			it := snap.Iter(next, []byte{table.TagHead + 1})
 			defer it.Close()
 			next = nil
 			for rows := 0; it.Next(); rows++ {
@@ -111,9 +112,9 @@ func (s *Server) countKeys(ctx context.Context) (keys [cluster.Slots]int64, tota
 					next = append([]byte(nil), it.Key()...)
 					break
 				}
-				bucket, key, _, ok := splitName(it.Key())
+				bucket, key, _, ok := table.SplitName(it.Key())
 				if !ok {
-					return errMalformed
+					return table.ErrMalformed
 				}
 				keys[placement.SlotOf(bucket, key)]++
 				total++

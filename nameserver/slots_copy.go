@@ -16,6 +16,7 @@ import (
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
 	"ostor/internal/worker"
+	"ostor/nameserver/internal/table"
 )
 
 // slotCopier sends the entries of the slots of a move.
@@ -28,8 +29,8 @@ type slotCopier struct {
 	changed map[string]struct{} // store keys that have changed since they were read
 	rounds  int                 // pages that had only changes
 	seq     uint64              // of the last message
-	// counted says that the receiver gets the counters of tagUsage. If they are incomplete, it
-	// counts the names itself.
+	// counted says that the receiver gets the counters of table.TagUsage. If they are incomplete,
+	// it counts the names itself.
 	counted bool
 	resets  uint64    // of usageCounter when the counters were complete
 	busy    time.Time // since when the receiver refuses the page; zero: it does not
@@ -51,10 +52,10 @@ func (c *slotCopier) nearEnd() bool {
 // sendSeals sends the seals of buckets that have some of the slots (invariant 4 of slots.go).
 func (c *slotCopier) sendSeals(ctx context.Context) error {
 	placement := c.s.slots.state.Load().placement
-	for next := []byte{tagSeal}; next != nil; {
+	for next := []byte{table.TagSeal}; next != nil; {
 		var seals []cluster.ReplicaEntry
 		err := c.s.view(func(snap *store.Snapshot) error {
-			it := snap.Iter(next, []byte{tagSeal + 1})
+			it := snap.Iter(next, []byte{table.TagSeal + 1})
 			defer it.Close()
 			next = nil
 			for rows := 0; it.Next(); rows++ {
@@ -62,7 +63,7 @@ func (c *slotCopier) sendSeals(ctx context.Context) error {
 					next = bytes.Clone(it.Key())
 					break
 				}
-				id, _, ok := splitBucketKey(it.Key())
+				id, _, ok := table.SplitBucketKey(it.Key())
 				if all := placement.SlotsOf(id); ok && all.Overlaps(&c.m.slots) {
 					seals = append(seals,
 						cluster.ReplicaEntry{Key: bytes.Clone(it.Key()), Value: sentSeal(it.Value())})
@@ -80,11 +81,11 @@ func (c *slotCopier) sendSeals(ctx context.Context) error {
 	return nil
 }
 
-// sentSeal returns a value of tagSeal for the receiver. A hold becomes a seal, because 0.2.0 knows
-// no holds. The receiver takes it only if it has nothing that a seal would remove.
+// sentSeal returns a value of table.TagSeal for the receiver. A hold becomes a seal, because 0.2.0
+// knows no holds. The receiver takes it only if it has nothing that a seal would remove.
 func sentSeal(value []byte) []byte {
-	if v, err := decodeSeal(value); err == nil && v.state == held {
-		return seal{sealedEmpty, v.epoch}.encode()
+	if v, err := table.DecodeSeal(value); err == nil && v.State == table.Held {
+		return table.Seal{State: table.SealedEmpty, Epoch: v.Epoch}.Encode()
 	}
 	return bytes.Clone(value)
 }
@@ -128,9 +129,9 @@ func (c *slotCopier) removesBucket() (yes bool, err error) {
 }
 
 func removesBucket(r reader, placement discovery.KeyPlacement, slots *cluster.SlotSet) (yes bool, err error) {
-	err = scan(r, garbagePrefix(0), func(_, v []byte) error {
-		if g, err := decodeGarbage(v); err == nil && g.kind == garbageBucket {
-			all := placement.SlotsOf(g.bucket)
+	err = scan(r, table.GarbagePrefix(0), func(_, v []byte) error {
+		if g, err := table.DecodeGarbage(v); err == nil && g.Kind == table.GarbageBucket {
+			all := placement.SlotsOf(g.Bucket)
 			yes = yes || all.Overlaps(slots)
 		}
 		return nil
@@ -266,7 +267,7 @@ type slotPage struct {
 }
 
 func (p *slotPage) add(k, v []byte) {
-	if k[0] == tagUsage && !p.c.counted {
+	if k[0] == table.TagUsage && !p.c.counted {
 		return
 	}
 	p.entries = append(p.entries, cluster.ReplicaEntry{Key: k, Value: v})
@@ -293,14 +294,14 @@ func (p *slotPage) addEntry(k, v []byte) error {
 		return err
 	}
 	if id, ok := embeddedObject(k[0], v); ok {
-		data, ok, err := p.snap.Get(dataKey(id))
+		data, ok, err := p.snap.Get(table.DataKey(id))
 		if err != nil {
 			return err
 		}
 		if !ok {
 			return fault.New(fault.Corrupt, "embedded object %s of %q does not exist", id, n.key)
 		}
-		p.add(dataKey(id), data)
+		p.add(table.DataKey(id), data)
 	}
 	p.add(p.c.keyThere(k), bytes.Clone(v))
 	return nil
@@ -352,12 +353,12 @@ type bucketFilter struct {
 
 // skip returns the end of the bucket of a store key if the bucket has none of the slots, else nil.
 func (f *bucketFilter) skip(k []byte) (end []byte) {
-	id, _, ok := splitBucketKey(k)
-	if !ok || !hasBucketKeys(k[0]) && k[0] != tagUsage || id == f.bucket {
+	id, _, ok := table.SplitBucketKey(k)
+	if !ok || !hasBucketKeys(k[0]) && k[0] != table.TagUsage || id == f.bucket {
 		return nil
 	}
 	if all := f.placement.SlotsOf(id); !all.Overlaps(f.slots) {
-		return successor(k[:bucketPrefixBytes])
+		return table.Successor(k[:table.BucketPrefixBytes])
 	}
 	f.bucket = id
 	return nil
@@ -365,32 +366,33 @@ func (f *bucketFilter) skip(k []byte) (end []byte) {
 
 // hasBucketKeys reports whether the store keys of a table begin with a bucket id and an object key.
 func hasBucketKeys(tag byte) bool {
-	return tag == tagHead || tag == tagVersion || tag == tagTable || tag == tagUpload || tag == tagPart ||
-		tag == tagChange
+	return tag == table.TagHead || tag == table.TagVersion || tag == table.TagTable || tag == table.TagUpload ||
+		tag == table.TagPart ||
+		tag == table.TagChange
 }
 
 // keyThere returns the store key of an entry at the receiver. Entries of the garbage queue get the
 // id of this server at their end, because the receiver may have used the same numbers.
 func (c *slotCopier) keyThere(k []byte) []byte {
-	if k[0] == tagGarbage && len(k) == garbageKeyBytes {
-		return appendServiceID(bytes.Clone(k), c.s.opts.Moves.Self)
+	if k[0] == table.TagGarbage && len(k) == table.GarbageKeyBytes {
+		return table.AppendServiceID(bytes.Clone(k), c.s.opts.Moves.Self)
 	}
 	return k
 }
 
 // place is the slot that an entry belongs to, and the object key.
 type place struct {
-	linkName // without a key for tagUsage
+	linkName // without a key for table.TagUsage
 	slot     int
 }
 
 // placeOfEntry returns the place of an entry. ok is false for entries that stay when the slot
 // moves.
 func placeOfEntry(placement discovery.KeyPlacement, k, v []byte) (p place, ok bool, err error) {
-	if k[0] == tagUsage {
-		p.bucket, _, _ = splitBucketKey(k)
-		if p.slot, ok = slotOfUsageKey(k); !ok {
-			err = errMalformed
+	if k[0] == table.TagUsage {
+		p.bucket, _, _ = table.SplitBucketKey(k)
+		if p.slot, ok = table.SlotOfUsageKey(k); !ok {
+			err = table.ErrMalformed
 		}
 		return p, ok, err
 	}
@@ -405,33 +407,33 @@ func placeOfEntry(placement discovery.KeyPlacement, k, v []byte) (p place, ok bo
 func nameOfEntry(k, v []byte) (n linkName, ok bool, err error) {
 	switch tag := k[0]; {
 	case hasBucketKeys(tag):
-		if n.bucket, n.key, _, ok = splitName(k); !ok {
-			err = errMalformed
+		if n.bucket, n.key, _, ok = table.SplitName(k); !ok {
+			err = table.ErrMalformed
 		}
 		return n, ok, err
-	case tag == tagLink:
+	case tag == table.TagLink:
 		n, err = decodeLinkName(v)
 		return n, err == nil, err
-	case tag == tagGuard:
-		g, err := decodeGuard(v)
-		return linkName{g.bucket, g.key}, err == nil, err
-	case tag == tagGarbage:
-		g, err := decodeGarbage(v)
-		return linkName{g.bucket, g.key}, err == nil && g.kind != garbageBucket, err
+	case tag == table.TagGuard:
+		g, err := table.DecodeGuard(v)
+		return linkName{g.Bucket, g.Key}, err == nil, err
+	case tag == table.TagGarbage:
+		g, err := table.DecodeGarbage(v)
+		return linkName{g.Bucket, g.Key}, err == nil && g.Kind != table.GarbageBucket, err
 	}
 	return n, false, nil
 }
 
 // embeddedObject returns the id of the embedded object of a version, if it has one.
 func embeddedObject(tag byte, value []byte) (id cluster.ObjectID, ok bool) {
-	if tag != tagHead && tag != tagVersion {
+	if tag != table.TagHead && tag != table.TagVersion {
 		return id, false
 	}
 	c, err := decodeContent(tag, value)
-	if err != nil || !c.version.embedded() {
+	if err != nil || !c.version.Embedded() {
 		return id, false
 	}
-	return c.version.content().Object, true
+	return c.version.Content().Object, true
 }
 
 // changedKeys collects the store keys that change while their slots are copied.
@@ -468,7 +470,7 @@ func (c *changedKeys) note(k []byte) {
 	if c.slots == nil || len(c.keys) > maxChanges { // takeChanges reports that
 		return
 	}
-	if hasBucketKeys(tag) || tag == tagUsage {
+	if hasBucketKeys(tag) || tag == table.TagUsage {
 		if p, ok, _ := placeOfEntry(c.placement, k, nil); !ok || !c.slots.Has(p.slot) {
 			return
 		}

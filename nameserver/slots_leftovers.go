@@ -6,6 +6,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // Leftovers implements [cluster.SlotMover]. An offer of slots is refused while this server is being
@@ -38,11 +39,11 @@ func (s *Server) Leftovers(ctx context.Context) (l cluster.Leftovers, err error)
 				return err
 			}
 			switch tag {
-			case tagLink:
+			case table.TagLink:
 				l.Links += n
-			case tagGarbage:
+			case table.TagGarbage:
 				l.Garbage += n
-			case tagUsage: // goes together with the names
+			case table.TagUsage: // goes together with the names
 			default:
 				l.Entries = min(l.Entries+n, cluster.MaxLeftovers)
 			}

@@ -14,6 +14,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/pause"
 	"ostor/internal/worker"
+	"ostor/nameserver/internal/table"
 )
 
 // Moves connects a name server with the others of its volume, so that slots can move between them.
@@ -81,11 +82,12 @@ const (
 	lastPause     = 10 * time.Second
 )
 
-// sentTables are the tables whose entries move, in the order in which they are sent. tagData
+// sentTables are the tables whose entries move, in the order in which they are sent. table.TagData
 // follows the names of the embedded objects. The garbage queue is last, because the receiver has to
 // pass over its entries until it takes the slots.
-var sentTables = [...]byte{tagHead, tagVersion, tagTable, tagUpload, tagPart, tagChange, tagUsage, tagLink, tagGuard,
-	tagGarbage, tagData}
+var sentTables = [...]byte{table.TagHead, table.TagVersion, table.TagTable, table.TagUpload, table.TagPart,
+	table.TagChange, table.TagUsage, table.TagLink, table.TagGuard,
+	table.TagGarbage, table.TagData}
 
 const copiedTables = len(sentTables) - 1
 
@@ -205,7 +207,8 @@ func (s *Server) moveJob() worker.Job {
 				return worker.Idle, nil
 			}
 			wait := retry.Next()
-			// On a full disk each attempt to publish leaves an empty file, and clients use TakenSlots.
+			// On a full disk each attempt to publish leaves an empty file, and clients use
+			// TakenSlots.
 			if st := s.slots.state.Load(); st != nil &&
 				(st.out.phase == moveClosed || !st.unpublished.Empty() && !isFull(err)) {
 				wait = min(wait, closedWait) // clients are waiting

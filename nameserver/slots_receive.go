@@ -11,6 +11,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
+	"ostor/nameserver/internal/table"
 )
 
 var _ cluster.SlotReceiver = (*Server)(nil)
@@ -196,7 +197,7 @@ func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomi
 	var checked cluster.BucketID // the last bucket that is not sealed
 	for i := range m.Entries {
 		e := &m.Entries[i]
-		if len(e.Key) > 0 && e.Key[0] == tagSeal {
+		if len(e.Key) > 0 && e.Key[0] == table.TagSeal {
 			if err := s.takeSeal(tx, e); err != nil {
 				return err
 			}
@@ -205,7 +206,7 @@ func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomi
 		if len(e.Key) == 0 || !slices.Contains(sentTables[:], e.Key[0]) {
 			return fault.New(fault.Invalid, "an entry of a table that does not move")
 		}
-		if e.Key[0] == tagData {
+		if e.Key[0] == table.TagData {
 			if e.Value != nil { // old ones are removed with their version
 				tx.Put(e.Key, e.Value)
 			}
@@ -227,7 +228,7 @@ func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomi
 				replaced = append(replaced, r)
 			}
 		}
-		if e.Key[0] == tagChange {
+		if e.Key[0] == table.TagChange {
 			if err := countReceived(tx, e, exists); err != nil {
 				return err
 			}
@@ -262,18 +263,18 @@ func (s *Server) applyEntries(tx *store.Tx, m *cluster.SlotMessage, move *incomi
 // takeSeal stores the seal of a bucket, unless this server has one. If the bucket has content here,
 // its deletion still runs. Then the gateway asks this server too.
 func (s *Server) takeSeal(tx *store.Tx, e *cluster.ReplicaEntry) error {
-	id, rest, ok := splitBucketKey(e.Key)
+	id, rest, ok := table.SplitBucketKey(e.Key)
 	if !ok || len(rest) != 0 {
 		return fault.New(fault.Invalid, "a malformed seal")
 	}
-	if _, err := decodeSeal(e.Value); err != nil {
+	if _, err := table.DecodeSeal(e.Value); err != nil {
 		return fault.Wrap(fault.Invalid, err, "a malformed seal")
 	}
-	if own, err := getSeal(tx, id); err != nil || own.state != neverSealed {
+	if own, err := getSeal(tx, id); err != nil || own.State != table.NeverSealed {
 		return err
 	}
 	for _, tag := range wipeOrder {
-		if empty, err := isEmpty(tx, appendBucketPrefix(nil, tag, id)); err != nil || !empty {
+		if empty, err := isEmpty(tx, table.AppendBucketPrefix(nil, tag, id)); err != nil || !empty {
 			return err
 		}
 	}
@@ -290,14 +291,14 @@ type replacedVersion struct {
 }
 
 func replacedBy(n linkName, tag byte, old []byte) (r replacedVersion, ok bool) {
-	if tag != tagHead && tag != tagVersion {
+	if tag != table.TagHead && tag != table.TagVersion {
 		return r, false
 	}
 	c, err := decodeContent(tag, old)
-	if err != nil || !c.version.embedded() {
+	if err != nil || !c.version.Embedded() {
 		return r, false
 	}
-	return replacedVersion{n, c.version.version(), c.version.content().Object}, true
+	return replacedVersion{n, c.version.Version(), c.version.Content().Object}, true
 }
 
 // removeReplaced removes the embedded objects of versions that no longer exist. A version can also
@@ -305,19 +306,19 @@ func replacedBy(n linkName, tag byte, old []byte) (r replacedVersion, ok bool) {
 // with that.
 func removeReplaced(tx *store.Tx, replaced []replacedVersion) error {
 	for _, r := range replaced {
-		h, err := getHead(tx, nameKey(tagHead, r.bucket, r.key, 0))
+		h, err := getHead(tx, table.NameKey(table.TagHead, r.bucket, r.key, 0))
 		if err != nil {
 			return err
 		}
-		if h.entry != nil && h.entry.version() == r.version {
+		if h.Entry != nil && h.Entry.Version() == r.version {
 			continue
 		}
-		_, exists, err := tx.Get(versionKey(r.bucket, r.key, r.version))
+		_, exists, err := tx.Get(table.VersionKey(r.bucket, r.key, r.version))
 		if err != nil {
 			return err
 		}
 		if !exists {
-			tx.Delete(dataKey(r.data))
+			tx.Delete(table.DataKey(r.data))
 		}
 	}
 	return nil
@@ -334,7 +335,7 @@ func (s *Server) takeSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 		if err := s.applyEntries(tx, m, move); err != nil {
 			return err
 		}
-		tx.Put(completenessKey, names.encode())
+		tx.Put(table.CompletenessKey, names.encode())
 		st.away.RemoveAll(&move.slots)
 		st.received.AddAll(&move.slots)
 		st.unpublished.AddAll(&move.slots)

@@ -9,6 +9,8 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/pause"
+	"ostor/nameserver/internal/backupfile"
+	"ostor/nameserver/internal/table"
 )
 
 // The slot table of the volume and the name servers can disagree: during a move, and after a
@@ -92,9 +94,9 @@ func (s *Server) assignment(service cluster.ServiceID) *assignment {
 	return &assignment{v.BucketSlots, v.KeySlotsOf(service)}
 }
 
-// addSlots writes the slot state to a backup. stored is the value of tagSlots, or nil. In the
+// addSlots writes the slot state to a backup. stored is the value of table.TagSlots, or nil. In the
 // backup every slot is received or away, so that it does not depend on a slot table.
-func (a *assignment) addSlots(w *backupWriter, stored []byte) error {
+func (a *assignment) addSlots(w *backupfile.Writer, stored []byte) error {
 	st, err := &slotState{}, error(nil)
 	if stored != nil {
 		st, err = decodeSlotState(stored)
@@ -109,7 +111,7 @@ func (a *assignment) addSlots(w *backupWriter, stored []byte) error {
 	if stored == nil {
 		return nil
 	}
-	return w.add(slotsKey, stored)
+	return w.Add(table.SlotsKey, stored)
 }
 
 func allSlotsBut(slots *cluster.SlotSet) (others cluster.SlotSet) {
@@ -122,23 +124,23 @@ func allSlotsBut(slots *cluster.SlotSet) (others cluster.SlotSet) {
 // ReadBackupSlots returns which slots a backup has. It returns nil for a backup that continues
 // another one and says the same as that. It reads only a part of the backup.
 func ReadBackupSlots(r io.Reader) (*cluster.SlotReport, error) {
-	d, err := newBackupReader(r)
+	d, err := backupfile.NewReader(r)
 	if err != nil {
 		return nil, err
 	}
 	for {
-		more, err := d.next()
+		more, err := d.Next()
 		switch {
 		case err != nil:
 			return nil, err
-		case !more || bytes.Compare(d.key, slotsKey) > 0:
+		case !more || bytes.Compare(d.Key, table.SlotsKey) > 0:
 			return &cluster.SlotReport{}, nil
-		case bytes.Compare(d.last, slotsKey) < 0:
+		case bytes.Compare(d.Last, table.SlotsKey) < 0:
 			continue
-		case d.kept:
+		case d.Kept:
 			return nil, nil //nolint:nilnil // see above
 		}
-		st, err := decodeSlotState(d.value)
+		st, err := decodeSlotState(d.Value)
 		if err != nil {
 			return nil, err
 		}

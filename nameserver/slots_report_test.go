@@ -9,6 +9,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // TestUnpublishedMove ends a move whose receiver cannot write the slot table. The source must keep
@@ -30,7 +31,7 @@ func TestUnpublishedMove(t *testing.T) {
 	}
 	left := func() (n int64) {
 		err := a.view(func(snap *store.Snapshot) (err error) {
-			n, err = countEntries(snap, tagHead)
+			n, err = countEntries(snap, table.TagHead)
 			return err
 		})
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/nameserver/internal/table"
 )
 
 // MovedSlots are slots that a name server must have after a restore, and that its own backup lacks.
@@ -68,9 +69,9 @@ func isInSlots(p discovery.KeyPlacement, slots *cluster.SlotSet, k, v []byte) (p
 // dropEntry leaves an entry out of a restored store. What belongs to it comes earlier in a backup.
 func dropEntry(tx *store.Tx, k, v []byte) error {
 	if id, ok := embeddedObject(k[0], v); ok {
-		tx.Delete(dataKey(id))
+		tx.Delete(table.DataKey(id))
 	}
-	if k[0] == tagChange {
+	if k[0] == table.TagChange {
 		return countChange(tx, k, -1)
 	}
 	return nil
@@ -82,10 +83,10 @@ func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, fr
 	// 1. The content of deleted buckets stays behind, as in a move.
 	deleted, added := map[cluster.BucketID]bool{}, uint64(0)
 	h, err := openBackup(from.Open, func(k, v []byte) error {
-		if id, _, ok := splitBucketKey(k); ok && k[0] == tagSeal {
-			end, err := decodeSeal(v)
-			deleted[id] = err == nil && end.sealed()
-		} else if k[0] == tagSlots {
+		if id, _, ok := table.SplitBucketKey(k); ok && k[0] == table.TagSeal {
+			end, err := table.DecodeSeal(v)
+			deleted[id] = err == nil && end.Sealed()
+		} else if k[0] == table.TagSlots {
 			added = restoredSlots(v, &MovedSlots{}).versions
 		}
 		return ctx.Err()
@@ -99,17 +100,17 @@ func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, fr
 		if !ok || isDerived(k[0]) || deleted[n.bucket] {
 			return nil
 		}
-		if end, err := getSeal(tx, n.bucket); err != nil || end.sealed() {
+		if end, err := getSeal(tx, n.bucket); err != nil || end.Sealed() {
 			return err
 		}
 		if id, ok := embeddedObject(k[0], v); ok {
-			tx.Put(dataKey(id), []byte{})
+			tx.Put(table.DataKey(id), []byte{})
 		}
-		if k[0] == tagGarbage && len(k) == garbageKeyBytes { // see keyThere
-			k = appendServiceID(bytes.Clone(k), h.Service)
+		if k[0] == table.TagGarbage && len(k) == table.GarbageKeyBytes { // see keyThere
+			k = table.AppendServiceID(bytes.Clone(k), h.Service)
 		}
 		tx.Put(k, v)
-		if k[0] == tagChange {
+		if k[0] == table.TagChange {
 			return countChange(tx, k, 1)
 		}
 		return nil
@@ -119,7 +120,7 @@ func putSlots(ctx context.Context, st *store.Store, p discovery.KeyPlacement, fr
 	}
 	// 3. The embedded objects.
 	return h.Generation + added, applyBackup(ctx, st, from.Open, func(tx *store.Tx, k, v []byte) error {
-		if k[0] != tagData {
+		if k[0] != table.TagData {
 			return nil
 		}
 		_, needed, err := tx.Get(k)

@@ -9,6 +9,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/pause"
 	"ostor/internal/worker"
+	"ostor/nameserver/internal/table"
 )
 
 const (
@@ -88,7 +89,7 @@ func (s *Server) sweepEntries(ctx context.Context, resting time.Duration) error 
 	}
 	for _, tag := range sentTables[:copiedTables] {
 		remove := slots
-		if tag == tagLink {
+		if tag == table.TagLink {
 			remove.RemoveAll(&links)
 		}
 		if err := s.sweepTable(ctx, tag, &remove, resting); err != nil {
@@ -115,7 +116,7 @@ func (s *Server) sweepLinks(ctx context.Context, resting time.Duration) error {
 	st := s.slots.state.Load()
 	slots := st.links
 	slots.RemoveAll(&st.entries) // a move that has just ended: sweepEntries comes first
-	if err := s.sweepTable(ctx, tagLink, &slots, resting); err != nil {
+	if err := s.sweepTable(ctx, table.TagLink, &slots, resting); err != nil {
 		return err
 	}
 	if err := s.lockSlots(ctx); err != nil {
@@ -182,12 +183,12 @@ func (s *Server) sweepStep(tx *store.Tx, tag byte, at []byte, old *cluster.SlotS
 		}
 		if placed && slots.Has(n.slot) {
 			if id, ok := embeddedObject(tag, v); ok {
-				remove = append(remove, dataKey(id))
+				remove = append(remove, table.DataKey(id))
 			}
-			if l, ok := linkOfKey(k); ok && tag == tagGuard && st.links.Has(n.slot) {
+			if l, ok := table.LinkOfKey(k); ok && tag == table.TagGuard && st.links.Has(n.slot) {
 				putLink(tx, l, n.linkName) // the write may go on at the receiver (invariant 2)
 			}
-			if tag == tagChange {
+			if tag == table.TagChange {
 				if err := countChange(tx, k, -1); err != nil {
 					return nil, err
 				}

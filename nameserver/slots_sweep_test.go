@@ -9,6 +9,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/longtest"
+	"ostor/nameserver/internal/table"
 )
 
 // TestTwoSweeps removes moved slots with a tool, while the server that the tool has opened does the
@@ -48,7 +49,7 @@ func (v *slotVolume) changeState(t *testing.T, i int, change func(*store.Tx, *sl
 	t.Helper()
 	s := v.servers[i].Load()
 	err := s.store.Update(ctxb, func(tx *store.Tx) error {
-		b, _, err := tx.Get(slotsKey)
+		b, _, err := tx.Get(table.SlotsKey)
 		if err != nil {
 			return err
 		}
@@ -57,7 +58,7 @@ func (v *slotVolume) changeState(t *testing.T, i int, change func(*store.Tx, *sl
 			return err
 		}
 		change(tx, st)
-		tx.Put(slotsKey, st.encode())
+		tx.Put(table.SlotsKey, st.encode())
 		return nil
 	})
 	if err != nil {
@@ -91,7 +92,7 @@ func TestToolBeforeCount(t *testing.T) {
 	fill(t, v.servers[0].Load(), 7, 500, func(i int) string { return fmt.Sprintf("d%d/%d", i%100, i) })
 	v.move(t, 0, halfOf(everySlot, 1))
 	v.changeState(t, 0, func(tx *store.Tx, st *slotState) {
-		tx.Delete(usageStateKey)
+		tx.Delete(table.UsageStateKey)
 		st.entries = st.away
 	})
 	v.withTool(t, 0, func(s *Server) {
@@ -158,7 +159,7 @@ func TestStaleCountersOfMovedSlots(t *testing.T) {
 	fill(t, s, 7, 500, func(i int) string { return fmt.Sprintf("d%d/%d", i%100, i) })
 	rows := map[string][]byte{}
 	err := s.view(func(snap *store.Snapshot) error {
-		return scan(snap, []byte{tagUsage}, func(k, v []byte) error {
+		return scan(snap, []byte{table.TagUsage}, func(k, v []byte) error {
 			rows[string(k)] = bytes.Clone(v)
 			return nil
 		})
@@ -173,11 +174,11 @@ func TestStaleCountersOfMovedSlots(t *testing.T) {
 	}
 	v.changeState(t, 0, func(tx *store.Tx, _ *slotState) {
 		for k, row := range rows {
-			if slot, _ := slotOfUsageKey([]byte(k)); half.Has(slot) {
+			if slot, _ := table.SlotOfUsageKey([]byte(k)); half.Has(slot) {
 				tx.Put([]byte(k), row)
 			}
 		}
-		tx.Put(usageStateKey, (&usageState{generation: 1, placement: 64, next: countStart}).encode())
+		tx.Put(table.UsageStateKey, (&usageState{generation: 1, placement: 64, next: countStart}).encode())
 	})
 	v.open(t, 0, false)
 	other := v.servers[1].Load()

@@ -20,6 +20,7 @@ import (
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
 	"ostor/internal/testseed"
+	"ostor/nameserver/internal/table"
 )
 
 const nameA, nameB = cluster.ServiceID(0x0800000000000000), cluster.ServiceID(0x0800000000000001)
@@ -475,7 +476,7 @@ func TestLateMessage(t *testing.T) {
 	const bucket, key = 7, "dir/key"
 	entry := func() (e cluster.ReplicaEntry) {
 		put(t, v.sites[0], a, bucket, key, cluster.Unversioned)
-		e.Key = nameKey(tagHead, bucket, key, 0)
+		e.Key = table.NameKey(table.TagHead, bucket, key, 0)
 		err := a.view(func(snap *store.Snapshot) (err error) {
 			e.Value, _, err = snap.Get(e.Key)
 			return err
@@ -580,7 +581,7 @@ func TestCollectorLeavesClosedSlots(t *testing.T) {
 	<-closed
 	collectNow(t, a) // waits for the pass that has deleted the object
 	err := a.view(func(snap *store.Snapshot) error {
-		_, named, err := snap.Get(linkKey(link))
+		_, named, err := snap.Get(table.LinkKey(link))
 		if !named {
 			t.Error("the link index has changed")
 		}
@@ -750,7 +751,7 @@ func TestTwoSources(t *testing.T) {
 		put(t, v.sites[0], a, 7, key, cluster.Unversioned)
 		var slots cluster.SlotSet
 		slots.Add(v.placement.SlotOf(7, key))
-		e := cluster.ReplicaEntry{Key: nameKey(tagHead, 7, key, 0)}
+		e := cluster.ReplicaEntry{Key: table.NameKey(table.TagHead, 7, key, 0)}
 		err := a.view(func(snap *store.Snapshot) error {
 			value, _, err := snap.Get(e.Key)
 			e.Value = bytes.Clone(value)

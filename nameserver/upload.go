@@ -8,6 +8,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // CreateUpload implements [cluster.NameServer]. It returns fault.Exists when the id is in use, or
@@ -19,7 +20,7 @@ func (s *Server) CreateUpload(ctx context.Context, bucket cluster.BucketID, u cl
 	if err := s.raiseVersions(ctx, &u.Template); err != nil {
 		return err
 	}
-	key, value := uploadKey(bucket, u.Key, u.ID), newUpload(&u)
+	key, value := table.UploadKey(bucket, u.Key, u.ID), table.EncodeUpload(&u)
 	return s.store.Update(ctx, func(tx *store.Tx) error {
 		if err := s.checkKey(tx, bucket, u.Key); err != nil {
 			return err
@@ -33,8 +34,8 @@ func (s *Server) CreateUpload(ctx context.Context, bucket cluster.BucketID, u cl
 		}
 		// After an upload has ended, its parts or its part table stay for a while. A new upload
 		// with the same id would be mixed up with them.
-		for _, tag := range [...]byte{tagPart, tagTable} {
-			empty, err := isEmpty(tx, append(appendName(nil, tag, bucket, u.Key), u.ID[:]...))
+		for _, tag := range [...]byte{table.TagPart, table.TagTable} {
+			empty, err := isEmpty(tx, append(table.AppendName(nil, tag, bucket, u.Key), u.ID[:]...))
 			if err != nil {
 				return err
 			}
@@ -99,27 +100,27 @@ func checkUpload(bucket cluster.BucketID, key string, id cluster.UploadID) error
 func noUpload(id cluster.UploadID) error { return fault.New(fault.NoUpload, "no upload %s", id) }
 
 func getUpload(r reader, bucket cluster.BucketID, key string, id cluster.UploadID) (cluster.Upload, error) {
-	v, ok, err := r.Get(uploadKey(bucket, key, id))
+	v, ok, err := r.Get(table.UploadKey(bucket, key, id))
 	if err != nil {
 		return cluster.Upload{}, err
 	}
 	if !ok {
 		return cluster.Upload{}, noUpload(id)
 	}
-	return decodeUpload(v, key, id, detailAll)
+	return table.DecodeUpload(v, key, id, table.DetailAll)
 }
 
 // checkRunning returns the storage class of a running upload. It returns fault.NoUpload when the
 // upload has ended or never existed.
 func checkRunning(r reader, bucket cluster.BucketID, key string, id cluster.UploadID) (class uint8, err error) {
-	v, ok, err := r.Get(uploadKey(bucket, key, id))
+	v, ok, err := r.Get(table.UploadKey(bucket, key, id))
 	if err != nil {
 		return 0, err
 	}
 	if !ok {
 		return 0, noUpload(id)
 	}
-	return classOfUpload(v)
+	return table.ClassOfUpload(v)
 }
 
 // PutPart implements [cluster.NameServer].
@@ -132,7 +133,7 @@ func (s *Server) PutPart(ctx context.Context, bucket cluster.BucketID, key strin
 		return err
 	}
 	p.Offset = 0
-	pkey, value := partKey(bucket, key, id, p.Number), newPart(&p)
+	pkey, value := table.PartKey(bucket, key, id, p.Number), table.EncodePart(&p)
 	var used []*guardItem
 	err := s.store.Update(ctx, func(tx *store.Tx) (err error) {
 		if err := s.checkKey(tx, bucket, key); err != nil {
@@ -154,7 +155,7 @@ func (s *Server) PutPart(ctx context.Context, bucket cluster.BucketID, key strin
 			return err
 		}
 		if replaces {
-			old, err := decodePart(v)
+			old, err := table.DecodePart(v)
 			if err != nil {
 				return err
 			}
@@ -247,8 +248,9 @@ func checkContents(p *cluster.Part) error {
 // discardPart adds the bytes of a part to the garbage queue.
 func (s *Server) discardPart(tx *store.Tx, bucket cluster.BucketID, key string, p *cluster.Part) {
 	for l := range p.Objects {
-		s.enqueue(tx, l.Server, garbage{kind: garbageLink, origin: originPart, due: s.now() + s.delayMs(),
-			bucket: bucket, id: l.Object, key: key})
+		s.enqueue(tx, l.Server, table.Garbage{Kind: table.GarbageLink, Origin: table.OriginPart,
+			Due:    s.now() + s.delayMs(),
+			Bucket: bucket, ID: l.Object, Key: key})
 	}
 }
 
@@ -270,14 +272,14 @@ func (s *Server) ListParts(ctx context.Context, bucket cluster.BucketID, key str
 		if _, err := checkRunning(snap, bucket, key, id); err != nil {
 			return err
 		}
-		it := snap.Iter(partKey(bucket, key, id, after+1), partKey(bucket, key, id, cluster.MaxParts+1))
+		it := snap.Iter(table.PartKey(bucket, key, id, after+1), table.PartKey(bucket, key, id, cluster.MaxParts+1))
 		defer it.Close()
 		for it.Next() {
 			if len(parts) == limit || objects >= pageObjects {
 				more = true
 				return nil
 			}
-			p, err := decodePart(it.Value())
+			p, err := table.DecodePart(it.Value())
 			if err != nil {
 				return err
 			}
@@ -331,9 +333,9 @@ func (s *Server) endUpload(tx *store.Tx, usage *usageEditor, id cluster.UploadID
 		return err
 	}
 	usage.upload(id, class, -1, -size)
-	tx.Delete(uploadKey(usage.bucket, usage.key, id))
-	s.enqueue(tx, 0, garbage{kind: garbageUpload, origin: originPart, due: s.now() + s.delayMs(),
-		bucket: usage.bucket, id: id, key: usage.key})
+	tx.Delete(table.UploadKey(usage.bucket, usage.key, id))
+	s.enqueue(tx, 0, table.Garbage{Kind: table.GarbageUpload, Origin: table.OriginPart, Due: s.now() + s.delayMs(),
+		Bucket: usage.bucket, ID: id, Key: usage.key})
 	return nil
 }
 
@@ -349,9 +351,9 @@ func (s *Server) ListUploads(ctx context.Context, r cluster.ListUploadsRequest) 
 		if err != nil {
 			return err
 		}
-		lo, hi := l.bounds(tagUpload, r.KeyMarker)
+		lo, hi := l.bounds(table.TagUpload, r.KeyMarker)
 		if !r.UploadMarker.IsZero() && l.listsAlone(r.KeyMarker) {
-			lo = append(uploadKey(r.Bucket, r.KeyMarker, r.UploadMarker), 0)
+			lo = append(table.UploadKey(r.Bucket, r.KeyMarker, r.UploadMarker), 0)
 		}
 		if bytes.Compare(lo, hi) >= 0 {
 			return nil
@@ -363,9 +365,9 @@ func (s *Server) ListUploads(ctx context.Context, r cluster.ListUploadsRequest) 
 			if err := canceled.err(); err != nil {
 				return err
 			}
-			_, key, rest, valid := splitName(it.Key())
+			_, key, rest, valid := table.SplitName(it.Key())
 			if !valid || len(rest) != 16 {
-				return errMalformed
+				return table.ErrMalformed
 			}
 			if !here.shows(key) {
 				ok = it.Next()
@@ -379,11 +381,11 @@ func (s *Server) ListUploads(ctx context.Context, r cluster.ListUploadsRequest) 
 				cp = strings.Clone(cp) // the key may be much longer
 				page.Prefixes, page.NextKey, page.NextUpload = append(page.Prefixes, cp), cp, cluster.UploadID{}
 				l.count(len(cp))
-				ok = seekNext(it, l.afterPrefix(tagUpload, cp))
+				ok = seekNext(it, l.afterPrefix(table.TagUpload, cp))
 				continue
 			}
 			id := cluster.UploadID(rest)
-			u, err := decodeUpload(it.Value(), key, id, detailListing)
+			u, err := table.DecodeUpload(it.Value(), key, id, table.DetailListing)
 			if err != nil {
 				return err
 			}

@@ -7,6 +7,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // CompleteUpload implements [cluster.NameServer]. The part table gets the id of the upload, so that
@@ -36,11 +37,11 @@ func (s *Server) CompleteUpload(ctx context.Context, r cluster.CompleteUploadReq
 		if err != nil {
 			return err
 		}
-		if err := checkConditions(&r.Condition, k.head.entry); err != nil {
+		if err := checkConditions(&r.Condition, k.head.Entry); err != nil {
 			return err
 		}
 		e = u.Template
-		e.Key, e.Modified, e.ETag, e.Checksum = r.Key, fromMillis(millis(r.Modified)), r.ETag, r.Checksum
+		e.Key, e.Modified, e.ETag, e.Checksum = r.Key, table.FromMillis(table.Millis(r.Modified)), r.ETag, r.Checksum
 		last := parts[len(parts)-1]
 		e.Size, e.PartCount, e.Table = last.Offset+last.Size, int32(len(parts)), cluster.ObjectID(r.ID)
 		if err := checkEntryBytes(&e); err != nil {
@@ -50,7 +51,7 @@ func (s *Server) CompleteUpload(ctx context.Context, r cluster.CompleteUploadReq
 		if err := s.endUpload(tx, &k.usage, r.ID, u.Template.StorageClass); err != nil {
 			return err
 		}
-		if err := k.put(&e, newHead(&e), null); err != nil {
+		if err := k.put(&e, table.EncodeHead(&e), null); err != nil {
 			return err
 		}
 		return s.note(tx, r.Notes, cluster.ChangeCreated, r.Bucket, &e)
@@ -100,7 +101,7 @@ func checkComplete(r *cluster.CompleteUploadRequest) error {
 
 // chooseParts returns the uploaded parts that the request names, with their offsets in the object.
 func chooseParts(tx *store.Tx, r *cluster.CompleteUploadRequest) ([]cluster.Part, error) {
-	it := tx.Iter(partKey(r.Bucket, r.Key, r.ID, 0), partKey(r.Bucket, r.Key, r.ID, cluster.MaxParts+1))
+	it := tx.Iter(table.PartKey(r.Bucket, r.Key, r.ID, 0), table.PartKey(r.Bucket, r.Key, r.ID, cluster.MaxParts+1))
 	defer it.Close()
 	parts := make([]cluster.Part, 0, len(r.Parts))
 	for i := range r.Parts {
@@ -132,7 +133,7 @@ func chooseParts(tx *store.Tx, r *cluster.CompleteUploadRequest) ([]cluster.Part
 // findPart moves it forward to the part with a number, and returns that.
 func findPart(it *store.Iter, number int32) (p cluster.Part, err error) {
 	for p.Number < number && it.Next() {
-		if p, err = decodePart(it.Value()); err != nil {
+		if p, err = table.DecodePart(it.Value()); err != nil {
 			return p, err
 		}
 	}
@@ -157,13 +158,13 @@ func matches(want *cluster.CompletePart, p *cluster.Part) bool {
 
 func putTable(tx *store.Tx, bucket cluster.BucketID, e *cluster.Entry, parts []cluster.Part) {
 	for index := uint32(0); len(parts) > 0; index++ {
-		chunk := parts[:chunkLen(parts)]
+		chunk := parts[:table.ChunkLen(parts)]
 		last := &chunk[len(chunk)-1]
-		value := newChunk(chunk)
+		value := table.EncodeChunk(chunk)
 		if e.Encrypted {
-			setEncrypted(value)
+			table.SetEncrypted(value)
 		}
-		tx.Put(chunkKey(bucket, e.Key, e.Table, last.Offset+last.Size, index), value)
+		tx.Put(table.ChunkKey(bucket, e.Key, e.Table, last.Offset+last.Size, index), value)
 		parts = parts[len(chunk):]
 	}
 }
@@ -171,11 +172,11 @@ func putTable(tx *store.Tx, bucket cluster.BucketID, e *cluster.Entry, parts []c
 // completedBy handles a repeated request, for an upload that has ended. It returns the current
 // version if that was created by the same request, otherwise fault.NoUpload.
 func (k *keyEditor) completedBy(r *cluster.CompleteUploadRequest) (e cluster.Entry, err error) {
-	cur := k.head.entry
-	if cur == nil || cur.table() != cluster.ObjectID(r.ID) || int(cur.partCount()) != len(r.Parts) {
+	cur := k.head.Entry
+	if cur == nil || cur.Table() != cluster.ObjectID(r.ID) || int(cur.PartCount()) != len(r.Parts) {
 		return e, noUpload(r.ID)
 	}
-	parts, err := tableParts(k.tx, r.Bucket, r.Key, cur.table())
+	parts, err := tableParts(k.tx, r.Bucket, r.Key, cur.Table())
 	if err != nil {
 		return e, err
 	}
@@ -184,7 +185,7 @@ func (k *keyEditor) completedBy(r *cluster.CompleteUploadRequest) (e cluster.Ent
 			return e, noUpload(r.ID)
 		}
 	}
-	if e, err = decodeEntry(cur, r.Key, detailAll); err != nil {
+	if e, err = table.DecodeEntry(cur, r.Key, table.DetailAll); err != nil {
 		return e, err
 	}
 	e.Latest = true
@@ -192,23 +193,19 @@ func (k *keyEditor) completedBy(r *cluster.CompleteUploadRequest) (e cluster.Ent
 }
 
 // tableParts returns all parts of a table: at most MaxParts, about 1.5 MB.
-func tableParts(r reader, bucket cluster.BucketID, key string, table cluster.ObjectID) (
+func tableParts(r reader, bucket cluster.BucketID, key string, tableID cluster.ObjectID) (
 	parts []cluster.Part, err error) {
-	err = scan(r, tablePrefix(bucket, key, table), func(_, v []byte) error {
-		parts, err = decodeChunk(v, parts)
+	err = scan(r, table.TablePrefix(bucket, key, tableID), func(_, v []byte) error {
+		parts, err = table.DecodeChunk(v, parts)
 		return err
 	})
 	return parts, err
 }
 
-func tablePrefix(bucket cluster.BucketID, key string, table cluster.ObjectID) []byte {
-	return append(nameKey(tagTable, bucket, key, 16), table[:]...)
-}
-
 // Parts implements [cluster.NameServer]. It returns fault.NotFound when the table does not exist,
 // and no parts when offset is at or after the end. With offset 0 the first part is included, even
 // if it is empty.
-func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string, table cluster.ObjectID, offset int64,
+func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string, tableID cluster.ObjectID, offset int64,
 	limit int) (parts []cluster.Part, err error) {
 	if err := checkName(bucket, key); err != nil {
 		return nil, err
@@ -223,12 +220,12 @@ func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string,
 		if err := s.checkKey(snap, bucket, key); err != nil {
 			return err
 		}
-		if parts, err = partsFrom(snap, bucket, key, table, offset, limit); err != nil || len(parts) > 0 {
+		if parts, err = partsFrom(snap, bucket, key, tableID, offset, limit); err != nil || len(parts) > 0 {
 			return err
 		}
-		empty, err := isEmpty(snap, tablePrefix(bucket, key, table))
+		empty, err := isEmpty(snap, table.TablePrefix(bucket, key, tableID))
 		if err == nil && empty {
-			err = fault.New(fault.NotFound, "no part table %s of %q", table, key)
+			err = fault.New(fault.NotFound, "no part table %s of %q", tableID, key)
 		}
 		return err
 	})
@@ -239,18 +236,18 @@ func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string,
 }
 
 // partsFrom returns up to limit parts of a table, beginning with the one that contains offset.
-func partsFrom(r reader, bucket cluster.BucketID, key string, table cluster.ObjectID, offset int64, limit int) (
+func partsFrom(r reader, bucket cluster.BucketID, key string, tableID cluster.ObjectID, offset int64, limit int) (
 	parts []cluster.Part, err error) {
-	lo := tablePrefix(bucket, key, table)
-	hi := successor(lo)
+	lo := table.TablePrefix(bucket, key, tableID)
+	hi := table.Successor(lo)
 	if offset > 0 {
-		lo = chunkKey(bucket, key, table, offset+1, 0)
+		lo = table.ChunkKey(bucket, key, tableID, offset+1, 0)
 	}
 	it := r.Iter(lo, hi)
 	defer it.Close()
 	for objects := 0; len(parts) < limit && objects < pageObjects && it.Next(); {
 		before := len(parts)
-		if parts, err = decodeChunk(it.Value(), parts); err != nil {
+		if parts, err = table.DecodeChunk(it.Value(), parts); err != nil {
 			return nil, err
 		}
 		objects += numberOfObjects(parts[before:])

@@ -12,6 +12,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/longtest"
+	"ostor/nameserver/internal/table"
 )
 
 // TestLargestUpload completes, reads and deletes an object of 10,000 parts with the longest keys,
@@ -32,8 +33,9 @@ func TestLargestUpload(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := cluster.CompleteUploadRequest{Bucket: 1, Key: key, ID: id, Modified: when}
-	p := cluster.Part{Size: cluster.MinPartBytes, ETag: strings.Repeat("e", maxETagBytes), Modified: when,
-		Checksum: cluster.Checksum{Algorithm: cluster.ChecksumSHA256, Value: bytes.Repeat([]byte{1}, maxChecksumBytes)}}
+	p := cluster.Part{Size: cluster.MinPartBytes, ETag: strings.Repeat("e", table.MaxETagBytes), Modified: when,
+		Checksum: cluster.Checksum{Algorithm: cluster.ChecksumSHA256,
+			Value: bytes.Repeat([]byte{1}, table.MaxChecksumBytes)}}
 	for i := range n {
 		p.Number, p.Content = i+1, st.links.Make(uint64(1+i%3))
 		g := cluster.Guard{Bucket: 1, Key: key, Content: p.Content, Timeout: time.Hour}
@@ -105,19 +107,20 @@ func TestLargestPieces(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := cluster.CompleteUploadRequest{Bucket: 1, Key: key, ID: id, Modified: when}
-	p := cluster.Part{Size: cluster.MinPartBytes, ETag: strings.Repeat("e", maxETagBytes), Modified: when,
-		Checksum: cluster.Checksum{Algorithm: cluster.ChecksumSHA256, Value: bytes.Repeat([]byte{1}, maxChecksumBytes)}}
+	p := cluster.Part{Size: cluster.MinPartBytes, ETag: strings.Repeat("e", table.MaxETagBytes), Modified: when,
+		Checksum: cluster.Checksum{Algorithm: cluster.ChecksumSHA256,
+			Value: bytes.Repeat([]byte{1}, table.MaxChecksumBytes)}}
 	pieces, objects := 64, 0
 	for p.Number = 1; p.Number <= cluster.MaxParts; p.Number++ {
 		n := pieces
 		switch {
-		case p.Number < chunkParts: // the first chunk is the largest one
+		case p.Number < table.ChunkParts: // the first chunk is the largest one
 			n = fewPieces
-		case p.Number < chunkParts+5:
+		case p.Number < table.ChunkParts+5:
 			n = cluster.MaxPieces
 		}
 		p.SetObjects(newPieces(n, p.Size))
-		k, v := partKey(1, key, id, p.Number), newPart(&p)
+		k, v := table.PartKey(1, key, id, p.Number), table.EncodePart(&p)
 		err := s.store.Update(ctxb, func(tx *store.Tx) error {
 			tx.Put(k, v)
 			return checkPieces(tx, &p, k, v)

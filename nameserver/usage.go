@@ -13,11 +13,12 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/pause"
+	"ostor/nameserver/internal/table"
 )
 
-// Table tagUsage has counters of what each bucket uses: objects and bytes for each storage class.
-// So nobody has to walk over the names to know it. Every batch that changes names changes the
-// counters too. So both always fit, also after a crash.
+// The table TagUsage has counters of what each bucket uses: objects and bytes for each storage
+// class. So nobody has to walk over the names to know it. Every batch that changes names changes
+// the counters too. So both always fit, also after a crash.
 //
 // A bucket has a row for each of its slots that was ever used here. So the counters move to another
 // name server together with the names of a slot.
@@ -25,7 +26,7 @@ import (
 // When 0.1.0 has served, the counters are out of date. Then usage_count.go
 // counts all names again.
 
-// usageRow is the value of tagUsage: what the names in one slot of a bucket use.
+// usageRow is the value of table.TagUsage: what the names in one slot of a bucket use.
 type usageRow struct {
 	changed    int64   // milliseconds since 1970
 	hour, last hourUse // the hour of changed, and the one before it
@@ -95,7 +96,7 @@ func usageFieldsOf(c *cluster.ClassUsage) [usageFields]*int64 {
 }
 
 func (u *usageRow) encode() []byte {
-	b := append(make([]byte, 0, 64), formatUsage)
+	b := append(make([]byte, 0, 64), table.FormatUsage)
 	b = binary.AppendUvarint(b, uint64(u.changed))
 	for _, h := range [...]hourUse{u.hour, u.last} {
 		b = binary.AppendUvarint(b, h.peak)
@@ -118,44 +119,31 @@ func (u *usageRow) encode() []byte {
 var errCounters = fault.New(fault.Corrupt, "counters of a bucket are malformed")
 
 func (u *usageRow) decode(b []byte) error {
-	if err := fault.CheckValue("a row of counters", b, formatUsage); err != nil {
+	if err := fault.CheckValue("a row of counters", b, table.FormatUsage); err != nil {
 		return err
 	}
-	d := decoder{b: b}
-	if d.u8() != formatUsage {
-		d.bad = true
+	d := table.NewDecoder(b)
+	if d.U8() != table.FormatUsage {
+		d.Fail()
 	}
-	u.changed = int64(d.number())
-	u.hour = hourUse{d.number(), math.Float64frombits(d.u64())}
-	u.last = hourUse{d.number(), math.Float64frombits(d.u64())}
-	for next := 0; !d.bad && d.off < len(d.b); {
-		class := int(d.u8())
-		d.bad = d.bad || class < next
+	u.changed = int64(d.Number())
+	u.hour = hourUse{d.Number(), math.Float64frombits(d.U64())}
+	u.last = hourUse{d.Number(), math.Float64frombits(d.U64())}
+	for next := 0; !d.Failed() && len(d.Rest()) > 0; {
+		class := int(d.U8())
+		if class < next {
+			d.Fail()
+		}
 		next = class + 1
 		for _, n := range usageFieldsOf(u.class(uint8(class))) {
-			*n += int64(d.number())
+			*n += int64(d.Number())
 		}
 	}
-	if d.end() != nil || !(u.hour.area >= 0 && u.last.area >= 0) {
+	if d.End() != nil || !(u.hour.area >= 0 && u.last.area >= 0) {
 		*u = usageRow{}
 		return errCounters
 	}
 	return nil
-}
-
-const usageKeyBytes = bucketPrefixBytes + 2
-
-func usageKey(bucket cluster.BucketID, slot int) []byte {
-	b := appendBucketPrefix(make([]byte, 0, usageKeyBytes), tagUsage, bucket)
-	return binary.BigEndian.AppendUint16(b, uint16(slot))
-}
-
-func slotOfUsageKey(k []byte) (slot int, ok bool) {
-	if len(k) != usageKeyBytes {
-		return 0, false
-	}
-	slot = int(binary.BigEndian.Uint16(k[bucketPrefixBytes:]))
-	return slot, slot < cluster.Slots
 }
 
 // getUsage reads a row. If there is none, the result is empty.
@@ -200,7 +188,7 @@ func (u *usageEditor) open() {
 	if u.rowKey != nil || u.err != nil {
 		return
 	}
-	u.rowKey = usageKey(u.bucket, u.s.usage.placement.SlotOf(u.bucket, u.key))
+	u.rowKey = table.UsageKey(u.bucket, u.s.usage.placement.SlotOf(u.bucket, u.key))
 	if u.row, u.err = getUsage(u.tx, u.rowKey); errors.Is(u.err, errCounters) { // no reason to refuse a write
 		u.s.log.Error("counters of a bucket are damaged, counting all names again", "bucket", u.bucket)
 		u.err = u.s.resetUsage(u.tx)
@@ -213,12 +201,12 @@ func (u *usageEditor) open() {
 }
 
 // version counts a version n times: 1 adds it, -1 removes it.
-func (u *usageEditor) version(e rawEntry, current bool, n int64) {
+func (u *usageEditor) version(e table.RawEntry, current bool, n int64) {
 	u.open()
 	if !u.passed.complete() {
-		k := nameKey(tagHead, u.bucket, u.key, 0)
+		k := table.NameKey(table.TagHead, u.bucket, u.key, 0)
 		if !current {
-			k = versionKey(u.bucket, u.key, e.version())
+			k = table.VersionKey(u.bucket, u.key, e.Version())
 		}
 		if !u.passed.has(k) {
 			return
@@ -230,7 +218,7 @@ func (u *usageEditor) version(e rawEntry, current bool, n int64) {
 // upload counts a running upload, or only some bytes of it.
 func (u *usageEditor) upload(id cluster.UploadID, class uint8, uploads, bytes int64) {
 	u.open()
-	if u.passed.complete() || u.passed.has(uploadKey(u.bucket, u.key, id)) {
+	if u.passed.complete() || u.passed.has(table.UploadKey(u.bucket, u.key, id)) {
 		u.row.addUpload(class, uploads, bytes)
 	}
 }
@@ -249,17 +237,17 @@ func (u *usageRow) class(class uint8) *cluster.ClassUsage {
 	return &u.classes[min(class, cluster.MaxStorageClass)]
 }
 
-func (u *usageRow) addVersion(e rawEntry, current bool, n int64) {
-	c := u.class(e.class())
+func (u *usageRow) addVersion(e table.RawEntry, current bool, n int64) {
+	c := u.class(e.Class())
 	switch {
-	case e.deleteMarker():
+	case e.DeleteMarker():
 		c.DeleteMarkers += n
 	case current:
 		c.Objects += n
-		c.Bytes += n * e.size()
+		c.Bytes += n * e.Size()
 	default:
 		c.OldVersions += n
-		c.OldBytes += n * e.size()
+		c.OldBytes += n * e.Size()
 	}
 }
 
@@ -272,7 +260,7 @@ func (u *usageRow) addUpload(class uint8, uploads, bytes int64) {
 // dropUsage removes the counters of a bucket that is sealed in tx. They say nothing about content
 // that the collector will remove.
 func (s *Server) dropUsage(tx *store.Tx, bucket cluster.BucketID) error {
-	return scan(tx, appendBucketPrefix(nil, tagUsage, bucket), func(k, _ []byte) error {
+	return scan(tx, table.AppendBucketPrefix(nil, table.TagUsage, bucket), func(k, _ []byte) error {
 		tx.Delete(append([]byte(nil), k...))
 		return nil
 	})
@@ -304,7 +292,7 @@ func (s *Server) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.U
 			if err != nil {
 				return err
 			}
-			if end.sealed() {
+			if end.Sealed() {
 				continue
 			}
 			if st != nil && r.Slots == nil { // the caller does not know yet that slots have moved
@@ -313,10 +301,10 @@ func (s *Server) Usage(ctx context.Context, r cluster.UsageRequest) ([]cluster.U
 				}
 			}
 			all[i].Hour = now/hourMs - 1
-			err = scan(snap, appendBucketPrefix(nil, tagUsage, id), func(k, v []byte) error {
-				slot, ok := slotOfUsageKey(k)
+			err = scan(snap, table.AppendBucketPrefix(nil, table.TagUsage, id), func(k, v []byte) error {
+				slot, ok := table.SlotOfUsageKey(k)
 				if !ok {
-					return errMalformed
+					return table.ErrMalformed
 				}
 				if st != nil && st.closed.Has(slot) || r.Slots != nil && !r.Slots.Has(slot) {
 					return nil

@@ -14,13 +14,14 @@ import (
 	"ostor/internal/logkey"
 	"ostor/internal/pause"
 	"ostor/internal/worker"
+	"ostor/nameserver/internal/table"
 )
 
-// countNames makes the counters of tagUsage anew. It removes the old ones, and then walks over the
-// tables of names in small steps. A request counts its change only if countNames has passed the
-// entry that it changes. The other changes are counted when countNames reaches them.
+// countNames makes the counters of table.TagUsage anew. It removes the old ones, and then walks
+// over the tables of names in small steps. A request counts its change only if countNames has
+// passed the entry that it changes. The other changes are counted when countNames reaches them.
 
-// usageState is the value of tagUsageState.
+// usageState is the value of table.TagUsageState.
 type usageState struct {
 	// generation is the newest owner that has kept the counters up to date. If a later one has
 	// served, it was 0.1.0.
@@ -30,11 +31,10 @@ type usageState struct {
 }
 
 // countedTables are the tables that countNames walks over, ascending.
-var countedTables = [...]byte{tagUsage, tagHead, tagUpload, tagVersion}
+var countedTables = [...]byte{table.TagUsage, table.TagHead, table.TagUpload, table.TagVersion}
 
 var (
-	usageStateKey = []byte{tagUsageState}
-	countStart    = []byte{tagUsage}
+	countStart = []byte{table.TagUsage}
 )
 
 const usageStateFixedBytes = 1 + 8 + 2
@@ -45,13 +45,13 @@ func (st *usageState) complete() bool { return len(st.next) == 0 }
 func (st *usageState) has(k []byte) bool { return bytes.Compare(k, st.next) < 0 }
 
 func (st *usageState) encode() []byte {
-	b := binary.LittleEndian.AppendUint64([]byte{formatUsageState}, st.generation)
+	b := binary.LittleEndian.AppendUint64([]byte{table.FormatUsageState}, st.generation)
 	return append(binary.LittleEndian.AppendUint16(b, uint16(st.placement)), st.next...)
 }
 
 func decodeUsageState(b []byte) (st usageState, err error) {
-	if len(b) < usageStateFixedBytes || b[0] != formatUsageState {
-		return st, fault.Undecodable("the state of the counters", b, formatUsageState)
+	if len(b) < usageStateFixedBytes || b[0] != table.FormatUsageState {
+		return st, fault.Undecodable("the state of the counters", b, table.FormatUsageState)
 	}
 	st.generation = binary.LittleEndian.Uint64(b[1:])
 	st.placement = discovery.KeyPlacement(binary.LittleEndian.Uint16(b[9:]))
@@ -64,7 +64,7 @@ func decodeUsageState(b []byte) (st usageState, err error) {
 // getUsageState returns the state of the counters. If there is none, or if it is malformed,
 // all names must be counted.
 func getUsageState(r getter) (usageState, error) {
-	b, ok, err := r.Get(usageStateKey)
+	b, ok, err := r.Get(table.UsageStateKey)
 	if err != nil {
 		return usageState{}, err
 	}
@@ -96,7 +96,7 @@ func (s *Server) openUsage(tx *store.Tx) error {
 		st.placement = s.opts.Moves.Placement
 	}
 	st.generation, s.usage.placement = s.generation, st.placement
-	tx.Put(usageStateKey, st.encode())
+	tx.Put(table.UsageStateKey, st.encode())
 	return nil
 }
 
@@ -105,7 +105,7 @@ func (s *Server) resetUsage(tx *store.Tx) error {
 	s.usage.counting.Store(s.usage.resets.Add(1))
 	st, err := getUsageState(tx)
 	st.next = countStart
-	tx.Put(usageStateKey, st.encode())
+	tx.Put(table.UsageStateKey, st.encode())
 	return err
 }
 
@@ -214,7 +214,7 @@ func (s *Server) countSome(ctx context.Context, rows int) (done bool, err error)
 			row.addCounted(add, s.now())
 			tx.Put([]byte(k), row.encode())
 		}
-		tx.Put(usageStateKey, st.encode())
+		tx.Put(table.UsageStateKey, st.encode())
 		done = st.complete()
 		return nil
 	})
@@ -273,33 +273,33 @@ func (c *countStep) run(from []byte, limit int) (next []byte, err error) {
 // nil, the entries before it need not be counted.
 func (c *countStep) entry(k, v []byte) (skip []byte, parts int, err error) {
 	st := c.s.slots.state.Load()
-	if k[0] == tagUsage {
-		slot, ok := slotOfUsageKey(k)
+	if k[0] == table.TagUsage {
+		slot, ok := table.SlotOfUsageKey(k)
 		if !ok || st == nil || !st.away.Has(slot) || !st.moving.Has(slot) { // else it comes with a move
 			c.old = append(c.old, bytes.Clone(k))
 		}
 		return nil, 0, nil
 	}
-	bucket, key, rest, ok := splitName(k)
+	bucket, key, rest, ok := table.SplitName(k)
 	if !ok {
 		return nil, 0, nil
 	}
 	end, err := c.s.sealOf(c.r, bucket)
-	if err == nil && end.sealed() {
-		return successor(k[:bucketPrefixBytes]), 0, nil
+	if err == nil && end.Sealed() {
+		return table.Successor(k[:table.BucketPrefixBytes]), 0, nil
 	}
 	// The slots of a move that has not ended may stay here.
 	if err != nil || st != nil && st.away.Has(st.slotOf(bucket, key)) {
 		return nil, 0, err
 	}
 	row := c.row(bucket, key)
-	if k[0] != tagUpload {
+	if k[0] != table.TagUpload {
 		if e, err := rawVersion(k[0], v); err == nil {
-			row.addVersion(e, k[0] == tagHead, 1)
+			row.addVersion(e, k[0] == table.TagHead, 1)
 		}
 		return nil, 0, nil
 	}
-	class, err := classOfUpload(v)
+	class, err := table.ClassOfUpload(v)
 	if err != nil || len(rest) != 16 {
 		return nil, 0, nil //nolint:nilerr // damaged
 	}
@@ -309,27 +309,27 @@ func (c *countStep) entry(k, v []byte) (skip []byte, parts int, err error) {
 }
 
 func (c *countStep) row(bucket cluster.BucketID, key string) *usageRow {
-	k := string(usageKey(bucket, c.s.usage.placement.SlotOf(bucket, key)))
+	k := string(table.UsageKey(bucket, c.s.usage.placement.SlotOf(bucket, key)))
 	if c.rows[k] == nil {
 		c.rows[k] = &usageRow{}
 	}
 	return c.rows[k]
 }
 
-// rawVersion returns the version in an entry of tagHead or tagVersion.
-func rawVersion(tag byte, v []byte) (rawEntry, error) {
-	if tag == tagVersion {
-		return rawEntryOf(v)
+// rawVersion returns the version in an entry of table.TagHead or table.TagVersion.
+func rawVersion(tag byte, v []byte) (table.RawEntry, error) {
+	if tag == table.TagVersion {
+		return table.RawEntryOf(v)
 	}
-	h, err := decodeHead(v)
-	return h.entry, err
+	h, err := table.DecodeHead(v)
+	return h.Entry, err
 }
 
 // sizeOfParts returns the number and the size of all parts of a running upload. Damaged parts have
 // no size.
 func sizeOfParts(r reader, bucket cluster.BucketID, key string, id cluster.UploadID) (size int64, n int, err error) {
-	err = scan(r, partsPrefix(bucket, key, id), func(_, v []byte) error {
-		if bytes, err := sizeOfPart(v); err == nil {
+	err = scan(r, table.PartsPrefix(bucket, key, id), func(_, v []byte) error {
+		if bytes, err := table.SizeOfPart(v); err == nil {
 			size += bytes
 		}
 		n++

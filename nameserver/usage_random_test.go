@@ -10,6 +10,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/longtest"
 	"ostor/internal/testseed"
+	"ostor/nameserver/internal/table"
 )
 
 // TestRandomCounts moves slots to and fro while clients write. Meanwhile messages get lost, servers
@@ -75,7 +76,7 @@ func TestRandomCounts(t *testing.T) {
 				_ = old.store.Update(ctxb, func(tx *store.Tx) error {
 					u, err := getUsageState(tx)
 					u.generation = 1
-					tx.Put(usageStateKey, u.encode())
+					tx.Put(table.UsageStateKey, u.encode())
 					return err
 				})
 			}

@@ -13,6 +13,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/longtest"
 	"ostor/internal/testseed"
+	"ostor/nameserver/internal/table"
 )
 
 // usageOf returns what a bucket uses in the first storage class.
@@ -200,8 +201,8 @@ func TestUsageAfterUpgrade(t *testing.T) {
 	s := st.mustOpen(t, false)
 	put(t, st, s, 1, "a", cluster.Unversioned)
 	err := s.store.Update(ctxb, func(tx *store.Tx) error {
-		tx.Delete(usageStateKey)
-		return scan(tx, []byte{tagUsage}, func(k, _ []byte) error {
+		tx.Delete(table.UsageStateKey)
+		return scan(tx, []byte{table.TagUsage}, func(k, _ []byte) error {
 			tx.Delete(slices.Clone(k))
 			return nil
 		})
@@ -225,10 +226,10 @@ func TestUsageAfterUpgrade(t *testing.T) {
 	s = st.mustOpen(t, true)
 	err = s.store.Update(ctxb, func(tx *store.Tx) error {
 		state := usageState{generation: 2, placement: 0}
-		tx.Put(usageStateKey, state.encode())
+		tx.Put(table.UsageStateKey, state.encode())
 		var row usageRow
 		row.classes[0].Objects = 5
-		tx.Put(usageKey(1, s.usage.placement.SlotOf(1, "a")), row.encode())
+		tx.Put(table.UsageKey(1, s.usage.placement.SlotOf(1, "a")), row.encode())
 		return nil
 	})
 	if err != nil {

@@ -7,7 +7,12 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
+
+// MaxEntryBytes bounds an encoded entry, upload, bucket or record. S3 allows 2 KB of user metadata
+// for an object. The rest is for its ACL, tags and other attributes.
+const MaxEntryBytes = 60 << 10
 
 // Limits of requests, and of the pages that they return.
 const (
@@ -94,10 +99,10 @@ func checkContent(size int64, l cluster.Link, maxBytes int64) error {
 }
 
 func checkDigest(etag string, c cluster.Checksum) error {
-	if len(etag) > maxETagBytes {
+	if len(etag) > table.MaxETagBytes {
 		return fault.New(fault.Invalid, "ETag has %d bytes", len(etag))
 	}
-	if len(c.Value) > maxChecksumBytes || c.Algorithm == cluster.ChecksumNone && len(c.Value) > 0 {
+	if len(c.Value) > table.MaxChecksumBytes || c.Algorithm == cluster.ChecksumNone && len(c.Value) > 0 {
 		return fault.New(fault.Invalid, "checksum with algorithm %d has %d bytes", c.Algorithm, len(c.Value))
 	}
 	return nil
@@ -138,7 +143,7 @@ func checkMetadata(e *cluster.Entry) (err error) {
 }
 
 func checkEntryBytes(e *cluster.Entry) error {
-	if entryBytes(e) > MaxEntryBytes {
+	if table.EntryBytes(e) > MaxEntryBytes {
 		return fault.New(fault.TooLarge, "the metadata of the object exceeds %d bytes", MaxEntryBytes)
 	}
 	return nil

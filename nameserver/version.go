@@ -4,6 +4,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // keyEditor adds and removes versions of one key in a transaction. It makes one change: the head
@@ -13,29 +14,29 @@ type keyEditor struct {
 	tx      *store.Tx
 	bucket  cluster.BucketID
 	key     string
-	headKey []byte // store key of the head
-	head    head   // as it was before the change
+	headKey []byte     // store key of the head
+	head    table.Head // as it was before the change
 	usage   usageEditor
 }
 
 func (s *Server) editKey(tx *store.Tx, bucket cluster.BucketID, key string) (*keyEditor, error) {
-	headKey := nameKey(tagHead, bucket, key, 0)
+	headKey := table.NameKey(table.TagHead, bucket, key, 0)
 	h, err := getHead(tx, headKey)
 	return &keyEditor{s: s, tx: tx, bucket: bucket, key: key, headKey: headKey, head: h,
 		usage: s.editUsage(tx, bucket, key)}, err
 }
 
 // getHead returns the head under a store key. Its entry is nil when the key has no version.
-func getHead(r reader, headKey []byte) (head, error) {
+func getHead(r reader, headKey []byte) (table.Head, error) {
 	v, ok, err := r.Get(headKey)
 	if err != nil || !ok {
-		return head{}, err
+		return table.Head{}, err
 	}
-	return decodeHead(v)
+	return table.DecodeHead(v)
 }
 
-// add makes an entry, encoded by newHead, the current version, and returns its id. If null is set
-// the entry becomes the null version, and replaces the one that exists.
+// add makes an entry, encoded by table.EncodeHead, the current version, and returns its id. If null
+// is set the entry becomes the null version, and replaces the one that exists.
 func (k *keyEditor) add(encoded []byte, null bool) (cluster.VersionID, error) {
 	v := k.s.nextVersion()
 	return v, k.addCurrent(encoded, v, null)
@@ -43,14 +44,14 @@ func (k *keyEditor) add(encoded []byte, null bool) (cluster.VersionID, error) {
 
 // addCurrent is add for a version that has an id.
 func (k *keyEditor) addCurrent(encoded []byte, v cluster.VersionID, null bool) error {
-	rawEntry(encoded[headPrefixBytes:]).setVersion(v, null)
+	table.RawEntry(encoded[table.HeadPrefixBytes:]).SetVersion(v, null)
 	noncurrentNull, err := k.displaceCurrent(null)
 	if err != nil {
 		return err
 	}
-	setHeadNull(encoded, noncurrentNull)
+	table.SetHeadNull(encoded, noncurrentNull)
 	k.tx.Put(k.headKey, encoded)
-	k.usage.version(encoded[headPrefixBytes:], true, 1)
+	k.usage.version(encoded[table.HeadPrefixBytes:], true, 1)
 	return k.usage.store()
 }
 
@@ -58,40 +59,40 @@ func (k *keyEditor) addCurrent(encoded []byte, v cluster.VersionID, null bool) e
 // is the null version, the old null version is removed. It returns the noncurrent null version that
 // is left.
 func (k *keyEditor) displaceCurrent(newIsNull bool) (noncurrentNull cluster.VersionID, err error) {
-	cur := k.head.entry
+	cur := k.head.Entry
 	if cur == nil {
 		return cluster.VersionID{}, nil
 	}
 	k.usage.version(cur, true, -1)
-	if newIsNull && cur.null() {
+	if newIsNull && cur.Null() {
 		if err := k.checkRemoval(cur, false); err != nil {
 			return cluster.VersionID{}, err
 		}
 		k.discard(cur)
 		return cluster.VersionID{}, nil
 	}
-	k.tx.Put(versionKey(k.bucket, k.key, cur.version()), cur)
+	k.tx.Put(table.VersionKey(k.bucket, k.key, cur.Version()), cur)
 	k.usage.version(cur, false, 1)
 	switch {
 	case newIsNull:
 		return cluster.VersionID{}, k.removeNoncurrentNull()
-	case cur.null():
-		return cur.version(), nil
+	case cur.Null():
+		return cur.Version(), nil
 	}
-	return k.head.null, nil
+	return k.head.Null, nil
 }
 
 // removeNoncurrentNull removes the noncurrent null version if there is one.
 func (k *keyEditor) removeNoncurrentNull() error {
-	if k.head.null.IsZero() {
+	if k.head.Null.IsZero() {
 		return nil
 	}
-	old, _, err := k.find(k.head.null, false)
+	old, _, err := k.find(k.head.Null, false)
 	if err != nil {
 		return err
 	}
 	if old == nil {
-		return fault.New(fault.Corrupt, "key %q refers to version %s, which does not exist", k.key, k.head.null)
+		return fault.New(fault.Corrupt, "key %q refers to version %s, which does not exist", k.key, k.head.Null)
 	}
 	if err := k.checkRemoval(old, false); err != nil {
 		return err
@@ -101,50 +102,50 @@ func (k *keyEditor) removeNoncurrentNull() error {
 }
 
 // find is findVersion in the transaction.
-func (k *keyEditor) find(v cluster.VersionID, null bool) (e rawEntry, current bool, err error) {
+func (k *keyEditor) find(v cluster.VersionID, null bool) (e table.RawEntry, current bool, err error) {
 	return findVersion(k.tx, k.bucket, k.key, k.head, v, null)
 }
 
 // findVersion returns a version of a key, and whether it is the current one. It returns the null
 // version if null is set, otherwise version v, or the current version if v is zero. e is nil when
 // there is no such version.
-func findVersion(r reader, bucket cluster.BucketID, key string, h head, v cluster.VersionID, null bool) (
-	e rawEntry, current bool, err error) {
-	if h.entry == nil {
+func findVersion(r reader, bucket cluster.BucketID, key string, h table.Head, v cluster.VersionID, null bool) (
+	e table.RawEntry, current bool, err error) {
+	if h.Entry == nil {
 		return nil, false, nil
 	}
 	if null {
-		if h.entry.null() {
-			return h.entry, true, nil
+		if h.Entry.Null() {
+			return h.Entry, true, nil
 		}
-		if v = h.null; v.IsZero() {
+		if v = h.Null; v.IsZero() {
 			return nil, false, nil
 		}
 	}
-	if v.IsZero() || v == h.entry.version() {
-		return h.entry, true, nil
+	if v.IsZero() || v == h.Entry.Version() {
+		return h.Entry, true, nil
 	}
-	b, ok, err := r.Get(versionKey(bucket, key, v))
+	b, ok, err := r.Get(table.VersionKey(bucket, key, v))
 	if err != nil || !ok {
 		return nil, false, err
 	}
-	e, err = rawEntryOf(b)
+	e, err = table.RawEntryOf(b)
 	return e, false, err
 }
 
 // remove removes a version that find returned. After the current version was removed, the newest of
 // the others is the current one.
-func (k *keyEditor) remove(e rawEntry, current bool) error {
+func (k *keyEditor) remove(e table.RawEntry, current bool) error {
 	if !current {
 		k.removeNoncurrent(e)
-		if e.version() == k.head.null {
-			k.tx.Put(k.headKey, headOf(k.head.entry, cluster.VersionID{}))
+		if e.Version() == k.head.Null {
+			k.tx.Put(k.headKey, table.HeadOf(k.head.Entry, cluster.VersionID{}))
 		}
 		return k.usage.store()
 	}
 	k.discard(e)
 	k.usage.version(e, true, -1)
-	next, err := k.newestBefore(e.version())
+	next, err := k.newestBefore(e.Version())
 	if err != nil {
 		return err
 	}
@@ -152,15 +153,15 @@ func (k *keyEditor) remove(e rawEntry, current bool) error {
 		k.tx.Delete(k.headKey)
 		return k.usage.store()
 	}
-	noncurrentNull := k.head.null
-	if next.null() {
+	noncurrentNull := k.head.Null
+	if next.Null() {
 		noncurrentNull = cluster.VersionID{}
 	}
-	if l := next.content(); l.Server != 0 && k.s.indexer.active.Load() {
+	if l := next.Content(); l.Server != 0 && k.s.indexer.active.Load() {
 		putLink(k.tx, l, linkName{k.bucket, k.key})
 	}
-	k.tx.Delete(versionKey(k.bucket, k.key, next.version()))
-	k.tx.Put(k.headKey, headOf(next, noncurrentNull))
+	k.tx.Delete(table.VersionKey(k.bucket, k.key, next.Version()))
+	k.tx.Put(k.headKey, table.HeadOf(next, noncurrentNull))
 	k.usage.version(next, false, -1)
 	k.usage.version(next, true, 1)
 	return k.usage.store()
@@ -170,49 +171,49 @@ func (k *keyEditor) remove(e rawEntry, current bool) error {
 // not at the first version of the key. Some clients delete the versions of a key from the newest to
 // the oldest. Until the next checkpoint, each deleted version leaves an entry in the memtable, and
 // every further deletion would walk over all of them.
-func (k *keyEditor) newestBefore(v cluster.VersionID) (rawEntry, error) {
-	after := append(versionKey(k.bucket, k.key, v), 0)
-	it := k.tx.Iter(after, successor(nameKey(tagVersion, k.bucket, k.key, 0)))
+func (k *keyEditor) newestBefore(v cluster.VersionID) (table.RawEntry, error) {
+	after := append(table.VersionKey(k.bucket, k.key, v), 0)
+	it := k.tx.Iter(after, table.Successor(table.NameKey(table.TagVersion, k.bucket, k.key, 0)))
 	defer it.Close()
 	if !it.Next() {
 		return nil, it.Err()
 	}
-	return rawEntryOf(append([]byte(nil), it.Value()...))
+	return table.RawEntryOf(append([]byte(nil), it.Value()...))
 }
 
-func (k *keyEditor) removeNoncurrent(e rawEntry) {
+func (k *keyEditor) removeNoncurrent(e table.RawEntry) {
 	k.discard(e)
 	k.usage.version(e, false, -1)
-	k.tx.Delete(versionKey(k.bucket, k.key, e.version()))
+	k.tx.Delete(table.VersionKey(k.bucket, k.key, e.Version()))
 }
 
 // checkRemoval returns fault.Denied when object lock protects a version.
-func (k *keyEditor) checkRemoval(e rawEntry, bypass bool) error {
-	if e.deleteMarker() {
+func (k *keyEditor) checkRemoval(e table.RawEntry, bypass bool) error {
+	if e.DeleteMarker() {
 		return nil
 	}
-	full, err := decodeEntry(e, "", detailAll)
+	full, err := table.DecodeEntry(e, "", table.DetailAll)
 	if err != nil {
 		return err
 	}
-	return cluster.CheckRemoval(full.Attrs, fromMillis(k.s.now()), bypass)
+	return cluster.CheckRemoval(full.Attrs, table.FromMillis(k.s.now()), bypass)
 }
 
 // discard adds the bytes of a version to the garbage queue. It deletes embedded ones.
-func (k *keyEditor) discard(e rawEntry) {
-	g := garbage{origin: originVersion, due: k.s.now() + k.s.delayMs(), bucket: k.bucket, key: k.key,
-		version: e.version()}
-	if e.hasParts() {
-		g.kind, g.id = garbageTable, e.table()
+func (k *keyEditor) discard(e table.RawEntry) {
+	g := table.Garbage{Origin: table.OriginVersion, Due: k.s.now() + k.s.delayMs(), Bucket: k.bucket, Key: k.key,
+		Version: e.Version()}
+	if e.HasParts() {
+		g.Kind, g.ID = table.GarbageTable, e.Table()
 		k.s.enqueue(k.tx, 0, g)
 		return
 	}
-	if e.embedded() {
-		k.tx.Delete(dataKey(e.content().Object))
+	if e.Embedded() {
+		k.tx.Delete(table.DataKey(e.Content().Object))
 		return
 	}
-	if l := e.content(); !l.IsZero() {
-		g.kind, g.id = garbageLink, l.Object
+	if l := e.Content(); !l.IsZero() {
+		g.Kind, g.ID = table.GarbageLink, l.Object
 		k.s.enqueue(k.tx, l.Server, g)
 	}
 }

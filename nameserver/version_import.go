@@ -8,6 +8,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
 )
 
 // Imported versions come from another store, and keep the ids and times that they had there
@@ -39,18 +40,18 @@ func (k *keyEditor) put(e *cluster.Entry, encoded []byte, null bool) (err error)
 	if err != nil {
 		return err
 	}
-	if e.Version, err = k.importedVersion(millis(from.Order)); err != nil {
+	if e.Version, err = k.importedVersion(table.Millis(from.Order)); err != nil {
 		return err
 	}
-	if e.Latest = k.head.entry == nil || k.head.entry.version().Compare(e.Version) < 0; e.Latest {
+	if e.Latest = k.head.Entry == nil || k.head.Entry.Version().Compare(e.Version) < 0; e.Latest {
 		return k.addCurrent(encoded, e.Version, e.Null)
 	}
-	raw := rawEntry(encoded[headPrefixBytes:])
-	raw.setVersion(e.Version, e.Null)
-	k.tx.Put(versionKey(k.bucket, k.key, e.Version), raw)
+	raw := table.RawEntry(encoded[table.HeadPrefixBytes:])
+	raw.SetVersion(e.Version, e.Null)
+	k.tx.Put(table.VersionKey(k.bucket, k.key, e.Version), raw)
 	k.usage.version(raw, false, 1)
 	if e.Null {
-		k.tx.Put(k.headKey, headOf(k.head.entry, e.Version))
+		k.tx.Put(k.headKey, table.HeadOf(k.head.Entry, e.Version))
 	}
 	return k.usage.store()
 }
@@ -75,13 +76,13 @@ func (k *keyEditor) replaceImportedNull(e *cluster.Entry, order time.Time) error
 	if err != nil || old == nil {
 		return err
 	}
-	was, err := decodeEntry(old, k.key, detailListing)
+	was, err := table.DecodeEntry(old, k.key, table.DetailListing)
 	if err != nil {
 		return err
 	}
 	same := was.ETag == e.ETag && was.Size == e.Size && was.DeleteMarker == e.DeleteMarker
 	wasAt := int64(was.Version.Sequence >> importNumberBits)
-	if now := millis(order); was.Version.Generation != 0 || wasAt > now || wasAt == now && same {
+	if now := table.Millis(order); was.Version.Generation != 0 || wasAt > now || wasAt == now && same {
 		return fault.New(fault.Exists, "%q has a null version of %s", k.key, was.Modified)
 	}
 	if current { // addCurrent removes it, because the new one is newer
@@ -90,40 +91,41 @@ func (k *keyEditor) replaceImportedNull(e *cluster.Entry, order time.Time) error
 	if err := k.removeNoncurrentNull(); err != nil {
 		return err
 	}
-	k.head.null = cluster.VersionID{}
+	k.head.Null = cluster.VersionID{}
 	return nil
 }
 
 // importedVersion returns the id for the next imported version of a time.
 func (k *keyEditor) importedVersion(ms int64) (cluster.VersionID, error) {
 	if ms < 0 || ms >= 1<<(64-importNumberBits) {
-		return cluster.VersionID{}, fault.New(fault.Invalid, "an imported version cannot be of %s", fromMillis(ms))
+		return cluster.VersionID{}, fault.New(fault.Invalid, "an imported version cannot be of %s",
+			table.FromMillis(ms))
 	}
 	first := uint64(ms) << importNumberBits
 	last := cluster.VersionID{Sequence: first}
-	newest, err := k.head.entry, error(nil)
+	newest, err := k.head.Entry, error(nil)
 	if newest == nil {
 		return cluster.VersionID{Sequence: first + 1}, nil
 	}
 	end := cluster.VersionID{Sequence: first | importNumberMask}
-	if newest.version().Compare(end) > 0 {
+	if newest.Version().Compare(end) > 0 {
 		newest, err = k.newestBefore(cluster.VersionID{Sequence: end.Sequence})
 	}
 	if err != nil {
 		return last, err
 	}
-	if newest != nil && newest.version().Compare(last) > 0 {
-		last = newest.version()
+	if newest != nil && newest.Version().Compare(last) > 0 {
+		last = newest.Version()
 	}
 	if last.Sequence++; last.Sequence >= end.Sequence {
-		return last, fault.New(fault.TooLarge, "%q has too many versions of %s", k.key, fromMillis(ms))
+		return last, fault.New(fault.TooLarge, "%q has too many versions of %s", k.key, table.FromMillis(ms))
 	}
 	return last, nil
 }
 
 // findRequested returns the version that a request asks for, and whether it is the current one. It
 // is nil when there is no such version. Ids of other ostor clusters look like those of this one.
-func findRequested(r reader, q *cluster.LookupRequest, h head) (e rawEntry, current bool, err error) {
+func findRequested(r reader, q *cluster.LookupRequest, h table.Head) (e table.RawEntry, current bool, err error) {
 	id := q.Imported
 	if id == "" {
 		e, current, err = findVersion(r, q.Bucket, q.Key, h, q.Version, q.Null)
@@ -137,9 +139,9 @@ func findRequested(r reader, q *cluster.LookupRequest, h head) (e rawEntry, curr
 
 // findImported returns the version of a key that had this id in another store. It walks over all
 // imported versions of the key, but decodes only those that contain the id.
-func findImported(r reader, bucket cluster.BucketID, key string, h head, id string) (
-	e rawEntry, current bool, err error) {
-	if h.entry == nil {
+func findImported(r reader, bucket cluster.BucketID, key string, h table.Head, id string) (
+	e table.RawEntry, current bool, err error) {
+	if h.Entry == nil {
 		return nil, false, nil
 	}
 	text := []byte(id)
@@ -147,17 +149,17 @@ func findImported(r reader, bucket cluster.BucketID, key string, h head, id stri
 		if !bytes.Contains(b, text) {
 			return false, nil
 		}
-		e, err := decodeEntry(b, key, detailListing)
+		e, err := table.DecodeEntry(b, key, table.DetailListing)
 		from, _ := cluster.ImportOf(e.Attrs)
 		return from.ID == id, err
 	}
-	if h.entry.version().Generation == 0 {
-		if ok, err := matches(h.entry); ok || err != nil {
-			return h.entry, true, err
+	if h.Entry.Version().Generation == 0 {
+		if ok, err := matches(h.Entry); ok || err != nil {
+			return h.Entry, true, err
 		}
 	}
-	it := r.Iter(versionKey(bucket, key, cluster.VersionID{Sequence: 1<<64 - 1}),
-		successor(nameKey(tagVersion, bucket, key, 0)))
+	it := r.Iter(table.VersionKey(bucket, key, cluster.VersionID{Sequence: 1<<64 - 1}),
+		table.Successor(table.NameKey(table.TagVersion, bucket, key, 0)))
 	defer it.Close()
 	for it.Next() {
 		ok, err := matches(it.Value())
@@ -165,7 +167,7 @@ func findImported(r reader, bucket cluster.BucketID, key string, h head, id stri
 			return nil, false, err
 		}
 		if ok {
-			e, err := rawEntryOf(bytes.Clone(it.Value()))
+			e, err := table.RawEntryOf(bytes.Clone(it.Value()))
 			return e, false, err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/nameserver/internal/table"
 )
 
 var _ cluster.NameWorker = (*Server)(nil)
@@ -15,7 +16,7 @@ func (s *Server) NameWork(context.Context) (w cluster.NameWork, err error) {
 	w = cluster.NameWork{Events: int64(st.Waiting), Replications: int64(st.Replicating),
 		Expired: int64(st.Expired + st.Aborted), Transitioned: int64(st.Transitioned), Unconfirmed: st.Unconfirmed != 0}
 	err = s.view(func(snap *store.Snapshot) error {
-		w.Garbage, err = countEntries(snap, tagGarbage)
+		w.Garbage, err = countEntries(snap, table.TagGarbage)
 		return err
 	})
 	return w, err

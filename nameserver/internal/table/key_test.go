@@ -1,4 +1,4 @@
-package nameserver
+package table
 
 import (
 	"bytes"
@@ -25,25 +25,25 @@ func TestNameKeysKeepOrder(t *testing.T) {
 	r := testseed.Rand(t)
 	for range 20000 {
 		a, b := randomKey(r, 6), randomKey(r, 6)
-		ka, kb := nameKey(tagHead, 7, a, 0), nameKey(tagHead, 7, b, 0)
+		ka, kb := NameKey(TagHead, 7, a, 0), NameKey(TagHead, 7, b, 0)
 		if got, want := bytes.Compare(ka, kb), strings.Compare(a, b); got != want {
 			t.Fatalf("%q and %q compare as %d, their store keys as %d", a, b, want, got)
 		}
 		// The bytes after an object key in the store key do not change the order.
-		va := versionKey(7, a, cluster.VersionID{Generation: r.Uint64(), Sequence: r.Uint64()})
-		vb := versionKey(7, b, cluster.VersionID{Generation: r.Uint64()})
+		va := VersionKey(7, a, cluster.VersionID{Generation: r.Uint64(), Sequence: r.Uint64()})
+		vb := VersionKey(7, b, cluster.VersionID{Generation: r.Uint64()})
 		if got, want := bytes.Compare(va, vb), strings.Compare(a, b); want != 0 && got != want {
 			t.Fatalf("%q and %q compare as %d, their versions as %d", a, b, want, got)
 		}
-		prefix := appendNamePrefix(nil, tagHead, 7, b)
+		prefix := AppendNamePrefix(nil, TagHead, 7, b)
 		if got, want := bytes.HasPrefix(ka, prefix), strings.HasPrefix(a, b); got != want {
 			t.Fatalf("%q has prefix %q: %t, in the store %t", a, b, want, got)
 		}
-		in := bytes.Compare(ka, prefix) >= 0 && bytes.Compare(ka, successor(prefix)) < 0
+		in := bytes.Compare(ka, prefix) >= 0 && bytes.Compare(ka, Successor(prefix)) < 0
 		if in != strings.HasPrefix(a, b) {
 			t.Fatalf("%q is in the range of prefix %q: %t", a, b, in)
 		}
-		bucket, key, rest, ok := splitName(va)
+		bucket, key, rest, ok := SplitName(va)
 		if bucket != 7 || key != a || len(rest) != 16 || !ok {
 			t.Fatalf("%x does not split into %q", va, a)
 		}
@@ -56,7 +56,7 @@ func TestVersionKeysAreNewestFirst(t *testing.T) {
 	for range 1000 {
 		v := cluster.VersionID{Generation: r.Uint64N(3), Sequence: r.Uint64N(3)}
 		w := cluster.VersionID{Generation: r.Uint64N(3), Sequence: r.Uint64N(3)}
-		if got, want := bytes.Compare(versionKey(1, "k", v), versionKey(1, "k", w)), -v.Compare(w); got != want {
+		if got, want := bytes.Compare(VersionKey(1, "k", v), VersionKey(1, "k", w)), -v.Compare(w); got != want {
 			t.Fatalf("keys of %s and %s compare as %d, want %d", v, w, got, want)
 		}
 	}
@@ -66,9 +66,9 @@ func TestLongestKeysFit(t *testing.T) {
 	t.Parallel()
 	longest := string(make([]byte, cluster.MaxKeyBytes))
 	for _, k := range [][]byte{
-		versionKey(1, longest, cluster.VersionID{}),
-		chunkKey(1, longest, cluster.ObjectID{}, 0, 0),
-		partKey(1, longest, cluster.UploadID{}, 1),
+		VersionKey(1, longest, cluster.VersionID{}),
+		ChunkKey(1, longest, cluster.ObjectID{}, 0, 0),
+		PartKey(1, longest, cluster.UploadID{}, 1),
 	} {
 		if len(k) > store.MaxKeyBytes {
 			t.Errorf("key of %d bytes", len(k))
@@ -77,11 +77,11 @@ func TestLongestKeysFit(t *testing.T) {
 }
 
 func FuzzSplitName(f *testing.F) {
-	f.Add(nameKey(tagHead, 1, "a\x00b", 0))
-	f.Add(versionKey(1, "\xff", cluster.VersionID{Generation: 1}))
+	f.Add(NameKey(TagHead, 1, "a\x00b", 0))
+	f.Add(VersionKey(1, "\xff", cluster.VersionID{Generation: 1}))
 	f.Fuzz(func(t *testing.T, k []byte) {
-		bucket, key, rest, ok := splitName(k)
-		if ok && !bytes.Equal(append(nameKey(k[0], bucket, key, 0), rest...), k) {
+		bucket, key, rest, ok := SplitName(k)
+		if ok && !bytes.Equal(append(NameKey(k[0], bucket, key, 0), rest...), k) {
 			t.Fatalf("%x splits into %q and %x", k, key, rest)
 		}
 	})

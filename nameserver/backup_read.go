@@ -1,0 +1,84 @@
+package nameserver
+
+import (
+	"io"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/nameserver/internal/backupfile"
+)
+
+// BackupHeader says which name server a backup is from.
+type BackupHeader struct {
+	Service    cluster.ServiceID
+	Generation uint64   // of the owner that wrote it; no version in the backup has a later one
+	CreatedMs  int64    // Unix time, for people
+	ID         BackupID // zero: no backup can continue this one
+	Base       BackupID // the backup that this one continues; zero: it has everything
+}
+
+// BackupID is the random name of a backup that others can continue.
+type BackupID [16]byte
+
+// Created returns when the backup was created.
+func (h BackupHeader) Created() time.Time { return time.UnixMilli(h.CreatedMs).UTC() }
+
+// file and headerOf convert a header to and from its form in package backupfile.
+func (h BackupHeader) file() backupfile.Header {
+	return backupfile.Header{Service: h.Service, Generation: h.Generation, CreatedMs: h.CreatedMs, ID: h.ID,
+		Base: h.Base}
+}
+
+func headerOf(h backupfile.Header) BackupHeader {
+	return BackupHeader{Service: h.Service, Generation: h.Generation, CreatedMs: h.CreatedMs, ID: h.ID, Base: h.Base}
+}
+
+// ReadBackupHeader reads only the header of a backup.
+func ReadBackupHeader(r io.Reader) (BackupHeader, error) {
+	h, err := backupfile.ReadHeader(r)
+	return headerOf(h), err
+}
+
+// ReadBackup reads a backup, and calls fn for each entry in ascending order of keys. k and v are
+// valid only during the call. It stops at the first error of fn.
+//
+// It returns fault.Corrupt with the offset when the backup is damaged, torn, or has extra bytes at
+// the end. The entries before that offset were correct. But only after a nil error has fn seen all
+// entries. It returns fault.Invalid when the backup continues another one: see MergeBackups.
+func ReadBackup(r io.Reader, fn func(k, v []byte) error) (h BackupHeader, err error) {
+	d, err := backupfile.NewReader(r)
+	if err != nil {
+		return BackupHeader{}, err
+	}
+	h = headerOf(d.Header)
+	if h.Base != (BackupID{}) {
+		return h, fault.New(fault.Invalid, "the backup has only the changes since an earlier one: restore it "+
+			"from its directory, with --backup-dir")
+	}
+	for {
+		more, err := d.Next()
+		if err != nil || !more {
+			return h, err
+		}
+		if err := fn(d.Key, d.Value); err != nil {
+			return h, err
+		}
+	}
+}
+
+// HasBackupEnd reports whether the last bytes of a file of some size end a backup. A file that was
+// cut has other bytes there.
+func HasBackupEnd(r io.ReaderAt, size int64) bool { return backupfile.HasEnd(r, size) }
+
+// VerifyBackup reads a backup, also one that continues another one, and verifies it.
+func VerifyBackup(r io.Reader) (report BackupReport, err error) {
+	d, err := backupfile.NewReader(r)
+	for more := err == nil; more; {
+		more, err = d.Next()
+	}
+	if err != nil {
+		return report, err
+	}
+	return BackupReport{BackupHeader: headerOf(d.Header), Entries: int64(d.Entries), Bytes: int64(d.Bytes)}, nil
+}

@@ -1,0 +1,187 @@
+package nameserver
+
+import (
+	"context"
+	"fmt"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
+)
+
+// queue checks the garbage queue.
+func (c *checker) queue() error {
+	return c.each(table.TagGarbage, func(k, v []byte) error {
+		server, ok := table.ServerOfGarbageKey(k)
+		g, err := table.DecodeGarbage(v)
+		if !ok || err != nil || (server == 0) != (g.Kind != table.GarbageLink) {
+			return violated(10, "garbage entry %x", k)
+		}
+		switch g.Kind {
+		case table.GarbageLink:
+			c.queuedLink(cluster.Link{Server: server, Object: g.ID}, g.Origin)
+		case table.GarbageTable:
+			return c.queuedGroup(g.Bucket, table.TablePrefix(g.Bucket, g.Key, g.ID))
+		case table.GarbageUpload:
+			return c.queuedGroup(g.Bucket, table.PartsPrefix(g.Bucket, g.Key, g.ID))
+		}
+		return nil
+	})
+}
+
+func (c *checker) queuedLink(l cluster.Link, origin table.GarbageOrigin) {
+	switch {
+	case c.exact == nil:
+		c.links.Add(table.LinkKey(l), 0)
+	case !c.examinesLink(l):
+	case origin == table.OriginGuard:
+		c.remove(l)
+	default:
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.queued[l] = true
+	}
+}
+
+// queuedGroup notes the queue entry of a part table, or of an ended upload.
+func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
+	if wiped, err := c.isWiped(bucket); err != nil || wiped {
+		return err
+	}
+	if c.exact == nil {
+		it := c.snap.Iter(prefix, table.Successor(prefix))
+		defer it.Close()
+		if it.Next() && table.IsFirstOfGroup(it.Key()) {
+			c.groups.Remove(prefix, 0)
+		}
+		return it.Err()
+	}
+	if c.examinesGroup(prefix) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.known[string(prefix)] = c.known[string(prefix)] || false
+	}
+	return nil
+}
+
+// hold notes that a version, or a part of a running upload, refers to a link.
+func (c *checker) hold(bucket cluster.BucketID, l cluster.Link, holder fmt.Stringer) error {
+	if l.IsZero() {
+		return nil
+	}
+	if c.exact == nil {
+		c.links.Add(table.LinkKey(l), 0)
+		return nil
+	}
+	if !c.examinesLink(l) {
+		return nil
+	}
+	wiped, err := c.isWiped(bucket)
+	if err != nil {
+		return err
+	}
+	if wiped {
+		c.remove(l)
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if other, ok := c.holders[l]; ok {
+		return violated(6, "%s and %s both refer to object %s", other, holder, l.Object)
+	}
+	if c.queued[l] {
+		return violated(6, "%s refers to object %s, which is in the garbage queue", holder, l.Object)
+	}
+	text := "another name"
+	if c.textBytes < exactTextBytes {
+		text = holder.String()
+		c.textBytes += len(text)
+	}
+	c.holders[l] = text
+	return nil
+}
+
+// remove notes a link that may have no holder and no queue entry.
+func (c *checker) remove(l cluster.Link) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, held := c.holders[l]; !held {
+		c.removing[l] = true
+	}
+}
+
+// linkIndex compares the link index with the links that the earlier steps have found.
+func (c *checker) linkIndex() error {
+	if !c.indexed {
+		return nil
+	}
+	differs := func(format string, args ...any) error {
+		return fault.Wrap(fault.Corrupt, ErrLinkIndex, "nameserver: invariant 11: %s", fmt.Sprintf(format, args...))
+	}
+	err := c.each(table.TagLink, func(k, v []byte) error {
+		l, ok := table.LinkOfKey(k)
+		n, err := decodeLinkName(v)
+		if !ok || err != nil {
+			return differs("malformed entry %x", k)
+		}
+		if c.exact == nil {
+			c.links.Remove(k, 0)
+			return nil
+		}
+		if !c.examinesLink(l) || c.found(l) {
+			return nil
+		}
+		_, guarded, err := c.snap.Get(table.GuardKey(l))
+		if err == nil && !guarded {
+			err = differs("object %s does not belong to %q of bucket %s", l.Object, n.key, n.bucket)
+		}
+		return err
+	})
+	if err != nil || c.exact == nil {
+		return err
+	}
+	for l, holder := range c.holders {
+		return differs("object %s of %s has no entry", l.Object, holder)
+	}
+	for l := range c.queued {
+		return differs("object %s of the garbage queue has no entry", l.Object)
+	}
+	return nil
+}
+
+// found reports whether an earlier step has found a link. It removes the link from holders and
+// queued, so that those without an entry in the link index remain.
+func (c *checker) found(l cluster.Link) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, held := c.holders[l]
+	found := held || c.queued[l] || c.removing[l]
+	delete(c.holders, l)
+	delete(c.queued, l)
+	return found
+}
+
+func (c *checker) examinesLink(l cluster.Link) bool {
+	return c.linkCells[c.links.Cell(table.LinkKey(l))]
+}
+
+func (c *checker) examinesGroup(prefix []byte) bool { return c.groupCells[c.groups.Cell(prefix)] }
+
+// checkGuards compares the guards with the index of deadlines. It does so in a transaction, because
+// outside of one the two may differ for a moment.
+func (s *Server) checkGuards(ctx context.Context) error {
+	return s.store.Update(ctx, func(tx *store.Tx) error {
+		return scan(tx, []byte{table.TagGuard}, func(k, v []byte) error {
+			l, ok := table.LinkOfKey(k)
+			g, err := table.DecodeGuard(v)
+			if !ok || err != nil {
+				return violated(10, "guard %x", k)
+			}
+			if s.guards.get(l) == nil && !s.isAway(g.Bucket, g.Key) {
+				return violated(9, "guard of object %s is not in the index", l.Object)
+			}
+			return nil
+		})
+	})
+}

@@ -1,0 +1,22 @@
+package nameserver
+
+import (
+	"context"
+	"fmt"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/fault"
+)
+
+// findNewer returns the error about the first value of a newer ostor, or nil. Such a value seems to
+// break invariants, because this program cannot tell what it refers to.
+func findNewer(ctx context.Context, snap *store.Snapshot) error {
+	it := snap.Iter([]byte{0}, []byte{0xff})
+	defer it.Close()
+	for ctx.Err() == nil && it.Next() {
+		if err := Verify(it.Key(), it.Value()); fault.IsNewer(err) {
+			return fmt.Errorf("nameserver: key %q: %w", it.Key(), err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,240 @@
+package nameserver
+
+import (
+	"bytes"
+	"fmt"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/nameserver/internal/table"
+)
+
+// heads checks the current versions together with their noncurrent ones.
+func (c *checker) heads() error {
+	return c.eachRange(table.TagHead, func(it *store.Iter, next func() bool) error {
+		versions := c.snap.Iter([]byte{table.TagVersion}, []byte{table.TagVersion + 1}) // moves on together with it
+		defer versions.Close()
+		more := true
+		for first := true; next(); first = false {
+			bucket, key, rest, ok := table.SplitName(it.Key())
+			h, err := table.DecodeHead(it.Value())
+			if !ok || len(rest) != 0 || err != nil {
+				return violated(10, "head %x", it.Key())
+			}
+			prefix := table.NameKey(table.TagVersion, bucket, key, 0)
+			if first || more && bytes.Compare(versions.Key(), prefix) < 0 {
+				more = seekNext(versions, prefix)
+			}
+			if err := c.head(bucket, key, h, func() (k, v []byte, ok bool) {
+				if !more || !bytes.HasPrefix(versions.Key(), prefix) {
+					return nil, nil, false
+				}
+				return versions.Key(), versions.Value(), true
+			}, func() { more = versions.Next() }); err != nil {
+				return err
+			}
+			if err := versions.Err(); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// head checks the current version of a key and its noncurrent ones. present returns the next
+// noncurrent version, and advance moves behind it.
+func (c *checker) head(bucket cluster.BucketID, key string, h table.Head, present func() (k, v []byte, ok bool),
+	advance func()) error {
+	name := nameOf{bucket, key}
+	if h.Entry.Null() && !h.Null.IsZero() {
+		return violated(2, "%s: both the current version and %s are the null version", name, h.Null)
+	}
+	if err := c.version(name, h.Entry); err != nil {
+		return err
+	}
+	if err := c.countVersion(bucket, key, h.Entry, true); err != nil {
+		return err
+	}
+	last, foundNull := h.Entry.Version(), false
+	for k, v, ok := present(); ok; k, v, ok = present() {
+		e, err := table.RawEntryOf(v)
+		if err != nil || !bytes.Equal(k, table.VersionKey(bucket, key, e.Version())) {
+			return violated(10, "version %x", k)
+		}
+		if e.Version().Compare(last) >= 0 {
+			return violated(1, "%s: version %s is not older than %s", name, e.Version(), last)
+		}
+		last = e.Version()
+		if e.Null() {
+			if e.Version() != h.Null {
+				return violated(2, "%s: the head does not name the null version %s", name, e.Version())
+			}
+			foundNull = true
+		}
+		if err := c.version(name, e); err != nil {
+			return err
+		}
+		if err := c.countVersion(bucket, key, e, false); err != nil {
+			return err
+		}
+		advance()
+	}
+	if h.Null.IsZero() || foundNull {
+		return nil
+	}
+	wiped, err := c.isWiped(bucket)
+	if err == nil && !wiped {
+		err = violated(2, "%s: the head names the null version %s, which does not exist", name, h.Null)
+	}
+	return err
+}
+
+// nameOf is an object key, for messages.
+type nameOf struct {
+	bucket cluster.BucketID
+	key    string
+}
+
+func (n nameOf) String() string { return fmt.Sprintf("%q of bucket %s", n.key, n.bucket) }
+
+// version checks a version with its part table.
+func (c *checker) version(name nameOf, raw table.RawEntry) error {
+	e, err := table.DecodeEntry(raw, name.key, table.DetailAll)
+	if err != nil {
+		return violated(10, "%s: %v", name, err)
+	}
+	if e.Version.Generation > c.s.versions.Load() || e.Version.IsZero() {
+		return violated(3, "%s: version %s in generation %d", name, e.Version, c.s.versions.Load())
+	}
+	if raw.Embedded() {
+		return c.embeddedObject(name, raw)
+	}
+	if e.PartCount == 0 {
+		return c.hold(name.bucket, e.Content, name)
+	}
+	if wiped, err := c.isWiped(name.bucket); err != nil || wiped {
+		return err
+	}
+	parts, err := tableParts(c.snap, name.bucket, name.key, e.Table)
+	if err != nil {
+		return err
+	}
+	if len(parts) != int(e.PartCount) {
+		return violated(4, "%s has %d parts, its table has %d", name, e.PartCount, len(parts))
+	}
+	var size int64
+	for i := range parts {
+		p := &parts[i]
+		if p.Offset != size || i > 0 && p.Number <= parts[i-1].Number {
+			return violated(4, "%s: part %d at offset %d does not follow the part that ends at %d",
+				name, p.Number, p.Offset, size)
+		}
+		size += p.Size
+		if c.exact != nil { // otherwise partTables counts them
+			if err := c.holdPart(name.bucket, p, name); err != nil {
+				return err
+			}
+		}
+	}
+	if size != e.Size {
+		return violated(4, "%s has %d bytes, its parts have %d", name, e.Size, size)
+	}
+	prefix := table.TablePrefix(name.bucket, name.key, e.Table)
+	if c.exact == nil {
+		c.groups.Remove(prefix, 0)
+	} else if c.examinesGroup(prefix) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.known[string(prefix)] {
+			return violated(6, "two versions of %s have the same part table", name)
+		}
+		c.known[string(prefix)] = true
+	}
+	return nil
+}
+
+// partOf is a part, for messages.
+type partOf struct {
+	number int32
+	of     fmt.Stringer
+}
+
+func (p partOf) String() string { return fmt.Sprintf("part %d of %s", p.number, p.of) }
+
+func (c *checker) versionsHaveHeads() error {
+	return c.each(table.TagVersion, func(k, _ []byte) error {
+		bucket, key, rest, ok := table.SplitName(k)
+		if !ok || len(rest) != 16 {
+			return violated(10, "version %x", k)
+		}
+		_, ok, err := c.snap.Get(table.NameKey(table.TagHead, bucket, key, 0))
+		if err != nil || ok {
+			return err
+		}
+		wiped, err := c.isWiped(bucket)
+		if err == nil && !wiped {
+			err = violated(1, "version %x has no current version", k)
+		}
+		return err
+	})
+}
+
+// embeddedObject notes that a version has an embedded object.
+func (c *checker) embeddedObject(name nameOf, raw table.RawEntry) error {
+	id := raw.Content().Object
+	if c.exact == nil && c.hasOthersData() {
+		if _, err := embeddedData(c.snap, raw); err != nil {
+			return violated(12, "%s: %v", name, err)
+		}
+		return nil
+	}
+	if c.exact == nil {
+		c.embedded.Add(id[:], uint64(raw.StoredSize()))
+		return nil
+	}
+	if !c.embeddedCells[c.embedded.Cell(id[:])] {
+		return nil
+	}
+	if _, err := embeddedData(c.snap, raw); err != nil {
+		return violated(12, "%s: %v", name, err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.data[id] {
+		return violated(12, "%s and another version have the same embedded object %s", name, id)
+	}
+	c.data[id] = true
+	return nil
+}
+
+// embeddedObjects compares the table of embedded objects with the versions that have one.
+func (c *checker) embeddedObjects() error {
+	if c.hasOthersData() {
+		return nil
+	}
+	return c.each(table.TagData, func(k, v []byte) error {
+		if len(k) != 17 {
+			return violated(10, "embedded object %x", k)
+		}
+		id := cluster.ObjectID(k[1:])
+		if c.exact == nil {
+			c.embedded.Remove(id[:], uint64(len(v)))
+			return nil
+		}
+		if !c.embeddedCells[c.embedded.Cell(id[:])] {
+			return nil
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if !c.data[id] {
+			return violated(12, "no version has the embedded object %s", id)
+		}
+		return nil
+	})
+}
+
+// hasOthersData reports whether table.TagData may have embedded objects of slots that are away. It
+// does not say which ones.
+func (c *checker) hasOthersData() bool {
+	return c.slots != nil && !(c.slots.entries.Empty() && c.slots.moving.Empty())
+}

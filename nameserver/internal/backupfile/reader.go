@@ -1,0 +1,161 @@
+package backupfile
+
+import (
+	"encoding/binary"
+	"errors"
+	"io"
+
+	"ostor/internal/checksum"
+	"ostor/internal/fault"
+)
+
+// Reader reads a backup entry by entry.
+type Reader struct {
+	r     io.Reader
+	sum   uint32
+	at    int64 // offset of the frame
+	buf   []byte
+	frame []byte // entries of the frame that were not read yet
+	ended bool
+
+	Header Header
+
+	// The entry, valid until Next. When Kept is set, it stands for all entries of the base from Key
+	// to Last. Otherwise Last equals Key.
+	Key, Value []byte
+	Kept       bool
+	Last       []byte
+
+	Entries uint64 // entries and ranges so far
+	Bytes   uint64 // of their keys and values
+}
+
+// NewReader reads the header.
+func NewReader(r io.Reader) (*Reader, error) {
+	h, sum, length, err := readHeader(r)
+	if err != nil {
+		return nil, err
+	}
+	return &Reader{r: r, Header: h, sum: sum, at: length, buf: make([]byte, maxFrame)}, nil
+}
+
+// Next moves to the next entry. more is false after the last one, when the whole backup is valid.
+func (d *Reader) Next() (more bool, err error) {
+	for len(d.frame) == 0 {
+		if d.ended {
+			return false, nil
+		}
+		if err := d.readFrame(); err != nil {
+			return false, err
+		}
+	}
+	k, rest, ok := cutBytes(d.frame)
+	if ok && len(k) == 0 && d.Header.Base != (ID{}) {
+		return true, d.readKept(rest)
+	}
+	v, rest, ok2 := cutBytes(rest)
+	if !ok || !ok2 || len(k) == 0 || d.Entries > 0 && string(k) <= string(d.Last) {
+		return false, d.damaged("malformed entry")
+	}
+	d.frame, d.Key, d.Value, d.Kept = rest, k, v, false
+	d.Last = append(d.Last[:0], k...)
+	d.Entries++
+	d.Bytes += uint64(len(k) + len(v))
+	return true, nil
+}
+
+// readKept reads a range of keys that the base has.
+func (d *Reader) readKept(b []byte) error {
+	var keys [2][]byte
+	before := d.Last
+	for i := range keys {
+		shared, w := binary.Uvarint(b)
+		if w <= 0 || shared > uint64(len(before)) {
+			return d.damaged("malformed range")
+		}
+		k, rest, ok := cutBytes(b[w:])
+		if !ok {
+			return d.damaged("malformed range")
+		}
+		keys[i] = append(append(make([]byte, 0, int(shared)+len(k)), before[:shared]...), k...)
+		b, before = rest, keys[i]
+	}
+	if len(keys[0]) == 0 || d.Entries > 0 && string(keys[0]) <= string(d.Last) || string(keys[1]) < string(keys[0]) {
+		return d.damaged("malformed range")
+	}
+	d.frame, d.Key, d.Value, d.Kept, d.Last = b, keys[0], nil, true, keys[1]
+	d.Entries++
+	d.Bytes += uint64(len(keys[0]) + len(keys[1]))
+	return nil
+}
+
+// readFrame reads the next frame. The last one has no entries.
+func (d *Reader) readFrame() error {
+	head := d.buf[:frameHeadBytes]
+	if _, err := io.ReadFull(d.r, head); err != nil {
+		return torn(d.at, err)
+	}
+	n := binary.LittleEndian.Uint32(head)
+	want := binary.LittleEndian.Uint32(head[4:])
+	last := n&lastFrame != 0
+	sum := checksum.Update(d.sum, head[:4])
+	if n &^= lastFrame; n == 0 || n > maxFrame || last && n != endBytes {
+		return d.damaged("impossible length")
+	}
+	b := d.buf[:n]
+	if _, err := io.ReadFull(d.r, b); err != nil {
+		return torn(d.at, err)
+	}
+	if sum = checksum.Update(sum, b); sum != want {
+		return d.damaged("checksum does not match")
+	}
+	if last {
+		d.ended = true
+		return d.checkEnd(b)
+	}
+	d.sum, d.frame = sum, b
+	d.at += frameHeadBytes + int64(n)
+	return nil
+}
+
+// checkEnd compares the last frame with the entries before it, and makes sure that nothing follows
+// it.
+func (d *Reader) checkEnd(b []byte) error {
+	entries, bytes := binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])
+	if entries != d.Entries || bytes != d.Bytes || string(b[16:]) != endMark {
+		return d.damaged("the last frame does not match the entries before it")
+	}
+	if n, err := io.ReadFull(d.r, d.buf[:1]); n > 0 || !errors.Is(err, io.EOF) {
+		return d.damaged("there are bytes after the end")
+	}
+	return nil
+}
+
+func (d *Reader) damaged(what string) error {
+	return fault.New(fault.Corrupt, "the backup is damaged in the frame at byte %d: %s", d.at, what)
+}
+
+// torn returns the error for a read at an offset that has failed. At the end of the file the
+// backup is torn.
+func torn(at int64, err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return fault.New(fault.Corrupt, "the backup is incomplete: it ends at byte %d or soon after", at)
+	}
+	return err
+}
+
+// cutBytes reads a length and that many bytes.
+func cutBytes(b []byte) (p, rest []byte, ok bool) {
+	n, w := binary.Uvarint(b)
+	if w <= 0 || n > uint64(len(b)-w) {
+		return nil, nil, false
+	}
+	return b[w : w+int(n)], b[w+int(n):], true
+}
+
+// HasEnd reports whether the last bytes of a file of some size end a backup.
+func HasEnd(r io.ReaderAt, size int64) bool {
+	b := make([]byte, len(endMark))
+	_, err := r.ReadAt(b, size-int64(len(b)))
+	return err == nil && string(b) == endMark
+}

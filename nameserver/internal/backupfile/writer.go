@@ -1,0 +1,88 @@
+package backupfile
+
+import (
+	"encoding/binary"
+	"io"
+
+	"ostor/internal/checksum"
+)
+
+// Writer writes a backup. The checksum of each frame continues the previous checksum, so that a
+// reader notices when one is missing or out of order.
+type Writer struct {
+	w       io.Writer
+	frame   []byte // its head, then entries
+	sum     uint32
+	Entries uint64 // entries and ranges so far
+	Bytes   uint64 // of keys and values
+	last    []byte // the last key, for Keep
+}
+
+// NewWriter writes the header. The backup is complete after Close.
+func NewWriter(w io.Writer, h Header) (*Writer, error) {
+	b := h.encode()
+	if _, err := w.Write(b); err != nil {
+		return nil, err
+	}
+	return &Writer{w: w, frame: make([]byte, frameHeadBytes, maxFrame), sum: checksum.CRC32C(b)}, nil
+}
+
+// Add writes an entry. Its key must be greater than all keys so far.
+func (w *Writer) Add(k, v []byte) error {
+	w.frame = append(binary.AppendUvarint(w.frame, uint64(len(k))), k...)
+	w.frame = append(binary.AppendUvarint(w.frame, uint64(len(v))), v...)
+	w.last = append(w.last[:0], k...)
+	return w.added(len(k) + len(v))
+}
+
+// Keep writes that the base has the same entries from the key first to the key last.
+func (w *Writer) Keep(first, last []byte) error {
+	w.frame = append(w.frame, 0) // no entry has an empty key
+	for _, k := range [...][]byte{first, last} {
+		shared := 0
+		for shared < min(len(k), len(w.last)) && k[shared] == w.last[shared] {
+			shared++
+		}
+		w.frame = binary.AppendUvarint(w.frame, uint64(shared))
+		w.frame = append(binary.AppendUvarint(w.frame, uint64(len(k)-shared)), k[shared:]...)
+		w.last = append(w.last[:0], k...)
+	}
+	return w.added(len(first) + len(last))
+}
+
+func (w *Writer) added(bytes int) error {
+	w.Entries++
+	w.Bytes += uint64(bytes)
+	if len(w.frame) >= flushBytes {
+		return w.Flush()
+	}
+	return nil
+}
+
+// Flush ends the frame, unless it is empty.
+func (w *Writer) Flush() error { return w.flush(0) }
+
+// flush writes the frame unless it is empty. last is lastFrame for the last frame, otherwise 0.
+func (w *Writer) flush(last uint32) error {
+	n := len(w.frame) - frameHeadBytes
+	if n == 0 {
+		return nil
+	}
+	binary.LittleEndian.PutUint32(w.frame, uint32(n)|last)
+	w.sum = checksum.Update(checksum.Update(w.sum, w.frame[:4]), w.frame[frameHeadBytes:])
+	binary.LittleEndian.PutUint32(w.frame[4:], w.sum)
+	_, err := w.w.Write(w.frame)
+	w.frame = w.frame[:frameHeadBytes]
+	return err
+}
+
+// Close writes the remaining entries, and the last frame.
+func (w *Writer) Close() error {
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	w.frame = binary.LittleEndian.AppendUint64(w.frame, w.Entries)
+	w.frame = binary.LittleEndian.AppendUint64(w.frame, w.Bytes)
+	w.frame = append(w.frame, endMark...)
+	return w.flush(lastFrame)
+}

@@ -1,0 +1,103 @@
+package table
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// EncodeBucket returns the value of TagBucket.
+func EncodeBucket(b *cluster.Bucket) []byte {
+	out := append(make([]byte, 0, 64), formatBucket, byte(b.Versioning))
+	out = binary.LittleEndian.AppendUint64(out, uint64(b.ID))
+	out = binary.LittleEndian.AppendUint64(out, uint64(b.Owner))
+	out = binary.LittleEndian.AppendUint64(out, uint64(Millis(b.Created)))
+	out = binary.LittleEndian.AppendUint64(out, uint64(b.Epoch))
+	return appendAttrs(AppendString(out, b.Location), b.Attrs)
+}
+
+// DecodeBucket is the inverse of EncodeBucket.
+func DecodeBucket(b []byte, name string) (cluster.Bucket, error) {
+	d := Decoder{b: b}
+	if d.U8() != formatBucket {
+		d.bad = true
+	}
+	out := cluster.Bucket{Name: name}
+	out.Versioning = cluster.Versioning(d.U8())
+	out.ID = cluster.BucketID(d.U64())
+	out.Owner = cluster.UserID(d.U64())
+	out.Created = FromMillis(int64(d.U64()))
+	out.Epoch = cluster.Epoch(d.U64())
+	out.Location = d.Text()
+	out.Attrs = d.attrs(DetailAll)
+	if out.Versioning > cluster.VersioningSuspended || d.End() != nil {
+		return cluster.Bucket{}, fault.Undecodable(fmt.Sprintf("bucket %q", name), b, formatBucket)
+	}
+	return out, nil
+}
+
+// EncodeOwned returns the value of TagOwner for a bucket.
+func EncodeOwned(b *cluster.Bucket) []byte {
+	out := append(make([]byte, 0, 32), FormatOwned)
+	out = binary.LittleEndian.AppendUint64(out, uint64(b.ID))
+	out = binary.LittleEndian.AppendUint64(out, uint64(Millis(b.Created)))
+	return AppendString(out, b.Location)
+}
+
+// DecodeOwned is the inverse of EncodeOwned.
+func DecodeOwned(b []byte, name string) (cluster.OwnedBucket, error) {
+	d := Decoder{b: b}
+	if d.U8() != FormatOwned {
+		d.bad = true
+	}
+	out := cluster.OwnedBucket{Name: name, ID: cluster.BucketID(d.U64()), Created: FromMillis(int64(d.U64())),
+		Location: d.Text()}
+	if d.End() != nil {
+		return cluster.OwnedBucket{}, fault.Undecodable(fmt.Sprintf("the index entry of bucket %q", name), b,
+			FormatOwned)
+	}
+	return out, nil
+}
+
+// Seal is the value of TagSeal. It is the last seal of a bucket, or says that it was taken back.
+type Seal struct {
+	State SealState
+	// Epoch is that of the bucket's record that the seal is for. If the seal was taken back, seals
+	// for this epoch and earlier ones are refused.
+	Epoch cluster.Epoch
+}
+
+// SealState is stored: append only.
+type SealState uint8
+
+const (
+	SealedEmpty  SealState = 0 // the bucket was empty
+	SealedForced SealState = 1 // the content of the bucket is garbage
+	Unsealed     SealState = 2 // the seal was taken back
+	Held         SealState = 3 // closed until the deletion is decided; nothing is removed
+	NeverSealed  SealState = 255
+)
+
+// Sealed reports whether the content of the bucket is garbage.
+func (v Seal) Sealed() bool { return v.State <= SealedForced }
+
+func (v Seal) Encode() []byte {
+	format := byte(formatSeal)
+	if v.State == Held {
+		format = formatHold
+	}
+	return binary.LittleEndian.AppendUint64([]byte{format, byte(v.State)}, uint64(v.Epoch))
+}
+
+// DecodeSeal decodes a value of TagSeal, of any format.
+func DecodeSeal(b []byte) (Seal, error) {
+	switch {
+	case len(b) == 2 && b[0] == 1 && b[1] <= byte(SealedForced): // format 1 has no epoch, which counts as 0
+		return Seal{State: SealState(b[1])}, nil
+	case len(b) == 10 && (b[0] == formatSeal && b[1] <= byte(Unsealed) || b[0] == formatHold && b[1] == byte(Held)):
+		return Seal{SealState(b[1]), cluster.Epoch(binary.LittleEndian.Uint64(b[2:]))}, nil
+	}
+	return Seal{}, fault.Undecodable("the seal", b, formatHold)
+}

@@ -1,0 +1,101 @@
+package table
+
+import (
+	"encoding/binary"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Guard is the value of TagGuard.
+type Guard struct {
+	Deadline int64 // milliseconds since 1970, by the server's clock
+	Bucket   cluster.BucketID
+	Key      string
+}
+
+func (g Guard) Encode() []byte {
+	b := append(make([]byte, 0, 17+len(g.Key)), formatGuard)
+	b = binary.LittleEndian.AppendUint64(b, uint64(g.Deadline))
+	b = binary.LittleEndian.AppendUint64(b, uint64(g.Bucket))
+	return append(b, g.Key...)
+}
+
+// DecodeGuard decodes a value of TagGuard.
+func DecodeGuard(b []byte) (Guard, error) {
+	if len(b) < 18 || b[0] != formatGuard || len(b) > 17+cluster.MaxKeyBytes {
+		return Guard{}, fault.Undecodable("the guard", b, formatGuard)
+	}
+	return Guard{
+		Deadline: int64(binary.LittleEndian.Uint64(b[1:])),
+		Bucket:   cluster.BucketID(binary.LittleEndian.Uint64(b[9:])),
+		Key:      string(b[17:]),
+	}, nil
+}
+
+// GarbageKind is the kind of an entry in the garbage queue. The numbers are stored: append only.
+type GarbageKind uint8
+
+const (
+	GarbageLink   GarbageKind = 1 // one object of the server in the entry's key
+	GarbageTable  GarbageKind = 2 // all parts of a part table
+	GarbageUpload GarbageKind = 3 // all parts of an ended upload, except those of the object that it completed
+	GarbageBucket GarbageKind = 4 // all content of a sealed bucket
+)
+
+// GarbageOrigin is the place of the former reference to the link. The collector looks there for
+// references that still exist. The numbers are stored: append only.
+type GarbageOrigin uint8
+
+const (
+	OriginVersion GarbageOrigin = 1 // a version of the key
+	// OriginGuard is a guard. A guard may arrive again after the create that ended it. So any
+	// version or part of the key may refer to the link.
+	OriginGuard GarbageOrigin = 2
+	OriginPart  GarbageOrigin = 3 // a part of an upload of the key
+)
+
+// Garbage is the value of TagGarbage.
+type Garbage struct {
+	Kind    GarbageKind
+	Origin  GarbageOrigin
+	Due     int64             // milliseconds since 1970: the collector does not look at it earlier
+	Bucket  cluster.BucketID  // bucket that had it
+	ID      [16]byte          // object, table or upload
+	Version cluster.VersionID // version that had it; zero for other origins
+	Key     string            // key that had it; empty for GarbageBucket
+}
+
+const garbageFixedBytes = 51
+
+func (g *Garbage) Encode() []byte {
+	b := append(make([]byte, 0, garbageFixedBytes+len(g.Key)), formatGarbage, byte(g.Kind), byte(g.Origin))
+	b = binary.LittleEndian.AppendUint64(b, uint64(g.Due))
+	b = binary.LittleEndian.AppendUint64(b, uint64(g.Bucket))
+	b = append(b, g.ID[:]...)
+	b = binary.LittleEndian.AppendUint64(b, g.Version.Generation)
+	b = binary.LittleEndian.AppendUint64(b, g.Version.Sequence)
+	return append(b, g.Key...)
+}
+
+// DecodeGarbage decodes a value of TagGarbage.
+func DecodeGarbage(b []byte) (g Garbage, err error) {
+	d := Decoder{b: b}
+	if d.U8() != formatGarbage {
+		d.bad = true
+	}
+	g.Kind = GarbageKind(d.U8())
+	g.Origin = GarbageOrigin(d.U8())
+	g.Due = int64(d.U64())
+	g.Bucket = cluster.BucketID(d.U64())
+	g.ID = d.ID()
+	g.Version = d.Version()
+	if g.Kind < GarbageLink || g.Kind > GarbageBucket || g.Origin < OriginVersion || g.Origin > OriginPart {
+		d.bad = true
+	}
+	if d.bad || len(b) > garbageFixedBytes+cluster.MaxKeyBytes {
+		return Garbage{}, fault.Undecodable("the garbage entry", b, formatGarbage)
+	}
+	g.Key = string(b[d.off:])
+	return g, nil
+}

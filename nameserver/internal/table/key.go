@@ -1,0 +1,333 @@
+package table
+
+import (
+	"bytes"
+	"encoding/binary"
+	"strings"
+
+	"ostor/internal/cluster"
+)
+
+// The first byte of a store key names its table (FORMAT.md, "Tables").
+const (
+	TagUsage        = 'a' // bucket, slot -> what the names in this slot use
+	TagUsageState   = 'A' // nothing -> how much of TagUsage exists
+	TagBucket       = 'b' // name -> bucket
+	TagOwner        = 'B' // owner, name -> what listings of buckets show: index of TagBucket
+	TagCopy         = 'c' // home, key of TagBucket, TagOwner or TagRecord -> its value: copy of a partner's records
+	TagReplica      = 'C' // nothing, or home -> role for the own records, or for the copy of home; see package replica
+	TagData         = 'd' // object id -> bytes of an embedded object
+	TagGuard        = 'g' // link -> guard
+	TagBackups      = 'K' // nothing -> backups that others can continue
+	TagCompleteness = 'k' // nothing -> whether names may be missing
+	TagChange       = 'h' // bucket, key, queue, id -> change that somebody must hear of
+	TagWaiting      = 'H' // queue -> how many entries of TagChange it has
+	TagLink         = 'l' // link -> name: the link index
+	TagIndexState   = 'L' // nothing -> state of the link index
+	TagLifecycle    = 'e' // nothing -> how far the pass for lifecycle rules is
+	TagHead         = 'o' // bucket, key -> current version
+	TagSlots        = 'm' // nothing -> state of slots that have moved
+	TagPart         = 'p' // bucket, key, upload, number -> part of a running upload, or of an ended one that is queued
+	TagGarbage      = 'q' // server, generation, sequence -> garbage entry
+	TagRecord       = 'r' // name -> record of the service bucket
+	TagRestore      = 'R' // nothing -> mark of an unfinished restore by 0.1.0
+	TagSeal         = 's' // bucket -> seal
+	TagTable        = 't' // bucket, key, table, end, index -> chunk of the parts of a completed object
+	TagUpload       = 'u' // bucket, key, upload -> running upload
+	TagVersion      = 'v' // bucket, key, ^version -> noncurrent version, newest first
+	TagRefused      = 'x' // object server -> order about its guards
+)
+
+// Keys of the values that a name server has only once. They must not be modified.
+var (
+	BackupsKey      = []byte{TagBackups}
+	CompletenessKey = []byte{TagCompleteness}
+	IndexStateKey   = []byte{TagIndexState}
+	LifecycleKey    = []byte{TagLifecycle}
+	OwnReplicaKey   = []byte{TagReplica}
+	SlotsKey        = []byte{TagSlots}
+	UsageStateKey   = []byte{TagUsageState}
+)
+
+// Escaping keeps the byte order of object keys and marks where they end. 0x00 becomes 0x00 0xff,
+// and 0x00 0x01 is the end mark.
+const (
+	escapeByte = 0x00
+	escapedNul = 0xff
+	escapedEnd = 0x01
+)
+
+const BucketPrefixBytes = 1 + 8 // tag, bucket id
+
+// AppendBucketPrefix appends the common prefix of the store keys of a bucket in a table.
+func AppendBucketPrefix(b []byte, tag byte, bucket cluster.BucketID) []byte {
+	return binary.BigEndian.AppendUint64(append(b, tag), uint64(bucket))
+}
+
+func appendEscaped(b []byte, key string) []byte {
+	for {
+		i := strings.IndexByte(key, escapeByte)
+		if i < 0 {
+			return append(b, key...)
+		}
+		b = append(b, key[:i]...)
+		b = append(b, escapeByte, escapedNul)
+		key = key[i+1:]
+	}
+}
+
+// AppendNamePrefix appends the common prefix of all store keys in a table whose object keys begin
+// with prefix. No other store key begins with it.
+func AppendNamePrefix(b []byte, tag byte, bucket cluster.BucketID, prefix string) []byte {
+	return appendEscaped(AppendBucketPrefix(b, tag, bucket), prefix)
+}
+
+// AppendName appends the store key of an object key. For TagHead it is complete. In other tables
+// several store keys begin with it.
+func AppendName(b []byte, tag byte, bucket cluster.BucketID, key string) []byte {
+	return append(AppendNamePrefix(b, tag, bucket, key), escapeByte, escapedEnd)
+}
+
+// NameKey is AppendName to a new slice, which has room for extra bytes.
+func NameKey(tag byte, bucket cluster.BucketID, key string, extra int) []byte {
+	return AppendName(make([]byte, 0, BucketPrefixBytes+len(key)+2+extra), tag, bucket, key)
+}
+
+// VersionKey returns the store key of a noncurrent version. Newer versions sort first.
+func VersionKey(bucket cluster.BucketID, key string, v cluster.VersionID) []byte {
+	b := NameKey(TagVersion, bucket, key, 16)
+	b = binary.BigEndian.AppendUint64(b, ^v.Generation)
+	return binary.BigEndian.AppendUint64(b, ^v.Sequence)
+}
+
+// UploadKey returns the store key of a running upload.
+func UploadKey(bucket cluster.BucketID, key string, id cluster.UploadID) []byte {
+	return append(NameKey(TagUpload, bucket, key, 16), id[:]...)
+}
+
+// PartKey returns the store key of a part of an upload.
+func PartKey(bucket cluster.BucketID, key string, id cluster.UploadID, number int32) []byte {
+	b := append(NameKey(TagPart, bucket, key, 20), id[:]...)
+	return binary.BigEndian.AppendUint32(b, uint32(number))
+}
+
+// PartsPrefix returns the common prefix of the store keys of an upload's parts.
+func PartsPrefix(bucket cluster.BucketID, key string, id [16]byte) []byte {
+	return append(NameKey(TagPart, bucket, key, 16), id[:]...)
+}
+
+// ChunkKey returns the store key of a chunk of a part table. end is where the chunk ends in the
+// object, exclusive. So a forward seek to offset+1 finds the chunk that contains offset.
+func ChunkKey(bucket cluster.BucketID, key string, table cluster.ObjectID, end int64, index uint32) []byte {
+	b := append(NameKey(TagTable, bucket, key, 28), table[:]...)
+	b = binary.BigEndian.AppendUint64(b, uint64(end))
+	return binary.BigEndian.AppendUint32(b, index)
+}
+
+// ChunkRestBytes is the length of the store key of a chunk after the object key: table, end, index.
+const ChunkRestBytes = 16 + 8 + 4
+
+// TablePrefix returns the common prefix of the store keys of a part table's chunks.
+func TablePrefix(bucket cluster.BucketID, key string, table cluster.ObjectID) []byte {
+	return append(NameKey(TagTable, bucket, key, 16), table[:]...)
+}
+
+// IsFirstOfGroup reports whether a store key names the first chunk of a part table, or a part.
+func IsFirstOfGroup(k []byte) bool {
+	return k[0] == TagPart || binary.BigEndian.Uint32(k[len(k)-4:]) == 0
+}
+
+// ChangeRestBytes is the length of the store key of a change after the object key: queue, id.
+const ChangeRestBytes = 1 + 16
+
+// ChangePrefix returns the common prefix of the store keys of a key's changes in a queue.
+func ChangePrefix(bucket cluster.BucketID, key string, q cluster.Queue) []byte {
+	return append(NameKey(TagChange, bucket, key, ChangeRestBytes), byte(q))
+}
+
+// ChangeKey returns the store key of a change in a queue.
+func ChangeKey(bucket cluster.BucketID, key string, q cluster.Queue, id cluster.VersionID) []byte {
+	b := binary.BigEndian.AppendUint64(ChangePrefix(bucket, key, q), id.Generation)
+	return binary.BigEndian.AppendUint64(b, id.Sequence)
+}
+
+func WaitingKey(q cluster.Queue) []byte { return []byte{TagWaiting, byte(q)} }
+
+const LinkKeyBytes = 1 + 8 + 16 // length of the keys of TagGuard and TagLink
+
+// AppendLinkKey appends the key of a link in TagGuard or TagLink.
+func AppendLinkKey(b []byte, tag byte, l cluster.Link) []byte {
+	b = binary.BigEndian.AppendUint64(append(b, tag), uint64(l.Server))
+	return append(b, l.Object[:]...)
+}
+
+// LinkPrefix returns the common prefix of the store keys of all links to an object server in
+// TagGuard or TagLink.
+func LinkPrefix(tag byte, server cluster.ServiceID) []byte {
+	return binary.BigEndian.AppendUint64([]byte{tag}, uint64(server))
+}
+
+// DataKey returns the store key of the bytes of an embedded object.
+func DataKey(id cluster.ObjectID) []byte {
+	return append(append(make([]byte, 0, 17), TagData), id[:]...)
+}
+
+// GuardKey returns the store key of the guard of a link.
+func GuardKey(l cluster.Link) []byte {
+	return AppendLinkKey(make([]byte, 0, LinkKeyBytes), TagGuard, l)
+}
+
+// LinkKey returns the key of l in TagLink. It has room for one more byte.
+func LinkKey(l cluster.Link) []byte {
+	return AppendLinkKey(make([]byte, 0, LinkKeyBytes+1), TagLink, l)
+}
+
+// LinkOfKey returns the link of a store key of TagGuard or TagLink.
+func LinkOfKey(k []byte) (l cluster.Link, ok bool) {
+	if len(k) != LinkKeyBytes || k[0] != TagGuard && k[0] != TagLink {
+		return l, false
+	}
+	l.Server = cluster.ServiceID(binary.BigEndian.Uint64(k[1:]))
+	copy(l.Object[:], k[9:])
+	return l, true
+}
+
+// GarbageKey returns the store key of a garbage entry. The queue is ordered by server, so that one
+// seek skips all entries of a server that is down. Server 0 has the entries that stand for many
+// links.
+func GarbageKey(server cluster.ServiceID, seq cluster.VersionID) []byte {
+	b := make([]byte, 0, GarbageKeyBytes)
+	b = binary.BigEndian.AppendUint64(append(b, TagGarbage), uint64(server))
+	b = binary.BigEndian.AppendUint64(b, seq.Generation)
+	return binary.BigEndian.AppendUint64(b, seq.Sequence)
+}
+
+// GarbageKeyBytes is the length of a key of TagGarbage. Entries that came from another name server
+// also have its id at their end.
+const GarbageKeyBytes = 1 + 8 + 16
+
+// AppendServiceID appends the id of a service to a store key.
+func AppendServiceID(k []byte, id cluster.ServiceID) []byte {
+	return binary.BigEndian.AppendUint64(k, uint64(id))
+}
+
+// ServerOfGarbageKey returns the object server in a key of TagGarbage.
+func ServerOfGarbageKey(k []byte) (cluster.ServiceID, bool) {
+	if len(k) != GarbageKeyBytes && len(k) != GarbageKeyBytes+8 || k[0] != TagGarbage {
+		return 0, false
+	}
+	return cluster.ServiceID(binary.BigEndian.Uint64(k[1:])), true
+}
+
+// GarbagePrefix returns the common prefix of the garbage entries of an object server.
+func GarbagePrefix(server cluster.ServiceID) []byte {
+	return binary.BigEndian.AppendUint64([]byte{TagGarbage}, uint64(server))
+}
+
+func RefusedKey(server cluster.ServiceID) []byte {
+	return binary.BigEndian.AppendUint64([]byte{TagRefused}, uint64(server))
+}
+
+func SealKey(bucket cluster.BucketID) []byte {
+	return AppendBucketPrefix(make([]byte, 0, BucketPrefixBytes), TagSeal, bucket)
+}
+
+// StringKey returns the store key of a name in TagBucket or TagRecord.
+func StringKey(tag byte, name string) []byte {
+	return append(append(make([]byte, 0, 1+len(name)), tag), name...)
+}
+
+// OwnerPrefix returns the common prefix of a user's entries in TagOwner.
+func OwnerPrefix(owner cluster.UserID) []byte {
+	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 9), TagOwner), uint64(owner))
+}
+
+func OwnerKey(owner cluster.UserID, name string) []byte { return append(OwnerPrefix(owner), name...) }
+
+const usageKeyBytes = BucketPrefixBytes + 2
+
+// UsageKey returns the store key of the counters of a bucket in one slot.
+func UsageKey(bucket cluster.BucketID, slot int) []byte {
+	b := AppendBucketPrefix(make([]byte, 0, usageKeyBytes), TagUsage, bucket)
+	return binary.BigEndian.AppendUint16(b, uint16(slot))
+}
+
+// SlotOfUsageKey returns the slot in a key of TagUsage.
+func SlotOfUsageKey(k []byte) (slot int, ok bool) {
+	if len(k) != usageKeyBytes {
+		return 0, false
+	}
+	slot = int(binary.BigEndian.Uint16(k[BucketPrefixBytes:]))
+	return slot, slot < cluster.Slots
+}
+
+// CopyReplicaKey is the store key of the replica state for the copy of another server's records.
+func CopyReplicaKey(home cluster.ServiceID) []byte {
+	return binary.BigEndian.AppendUint64([]byte{TagReplica}, uint64(home))
+}
+
+// CopyPrefix is the prefix of all store keys in the copy of another server's records.
+func CopyPrefix(home cluster.ServiceID) []byte {
+	return binary.BigEndian.AppendUint64([]byte{TagCopy}, uint64(home))
+}
+
+// SplitBucketKey splits a store key after the bucket id.
+func SplitBucketKey(k []byte) (id cluster.BucketID, rest []byte, ok bool) {
+	if len(k) < BucketPrefixBytes {
+		return 0, nil, false
+	}
+	return cluster.BucketID(binary.BigEndian.Uint64(k[1:])), k[BucketPrefixBytes:], true
+}
+
+// SplitName splits a store key that begins with a bucket id and an object key. rest is the
+// remainder, which shares memory with k.
+func SplitName(k []byte) (bucket cluster.BucketID, key string, rest []byte, ok bool) {
+	bucket, rest, ok = SplitBucketKey(k)
+	if !ok {
+		return 0, "", nil, false
+	}
+	key, rest, ok = unescape(rest)
+	return bucket, key, rest, ok
+}
+
+// unescape decodes the escaped key at the beginning of b, and returns the bytes after its end mark.
+func unescape(b []byte) (key string, rest []byte, ok bool) {
+	i := bytes.IndexByte(b, escapeByte)
+	if i < 0 || i+1 >= len(b) {
+		return "", nil, false
+	}
+	if b[i+1] == escapedEnd { // most keys contain no zero byte
+		return string(b[:i]), b[i+2:], true
+	}
+	var out []byte
+	for {
+		i := bytes.IndexByte(b, escapeByte)
+		if i < 0 || i+1 >= len(b) {
+			return "", nil, false
+		}
+		out = append(out, b[:i]...)
+		switch b[i+1] {
+		case escapedEnd:
+			return string(out), b[i+2:], true
+		case escapedNul:
+			out = append(out, 0)
+		default:
+			return "", nil, false
+		}
+		b = b[i+2:]
+	}
+}
+
+// Successor returns the smallest string that is greater than all strings with prefix b. There
+// always is one, because every store key begins with a tag below 0xff.
+func Successor(b []byte) []byte {
+	n := len(b)
+	for n > 0 && b[n-1] == 0xff {
+		n--
+	}
+	out := append([]byte(nil), b[:n]...)
+	if n > 0 {
+		out[n-1]++
+	}
+	return out
+}
