@@ -178,7 +178,7 @@ components:
           format: int64
           type: integer
         usedBytes:
-          description: All files of the file system, also those of other programs.
+          description: All files of the file system, also files of other programs.
           format: int64
           type: integer
       required:
@@ -687,7 +687,7 @@ components:
           description: "An access key from another system. Missing: a new one."
           type: string
         account:
-          description: "The account that gets the key. Missing: the user himself."
+          description: "The account that gets the key. Missing: the user gets it."
           type: string
         expires:
           description: "When the key stops working. Missing: never."
@@ -830,7 +830,7 @@ components:
     ReplicationPage:
       properties:
         copied:
-          description: Those that gateways copy now.
+          description: Versions that gateways copy now.
           format: int64
           type: integer
         next:
@@ -871,11 +871,11 @@ components:
           description: "If there are more: the value of after for the next page."
           type: string
         noRule:
-          description: Those that stay FAILED, because no enabled rule matches them.
+          description: Versions that stay FAILED, because no enabled rule matches them.
           format: int64
           type: integer
         retried:
-          description: Those that are PENDING again, and that gateways copy now.
+          description: Versions that are PENDING again, and that gateways copy now.
           format: int64
           type: integer
         searched:
@@ -1221,7 +1221,7 @@ components:
         limits:
           $ref: "#/components/schemas/Limits"
         owner:
-          description: "Of a member: id of the user in whose buckets he works."
+          description: "Of a member: id of the user in whose buckets they work."
           type: string
         policy:
           description: The user's own policy, in the language of bucket policies.
@@ -3240,12 +3240,12 @@ paths:
     get:
       operationId: get-usage-history
       parameters:
-        - description: "Id of a user: all buckets that he owned, and his requests without a bucket."
+        - description: "Id of a user: every bucket they owned, and their requests without one."
           explode: false
           in: query
           name: user
           schema:
-            description: "Id of a user: all buckets that he owned, and his requests without a bucket."
+            description: "Id of a user: every bucket they owned, and their requests without one."
             type: string
         - description: "Name of a bucket. Without user and bucket: the whole volume."
           explode: false

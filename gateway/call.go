@@ -47,7 +47,7 @@ type call struct {
 	settings    *access.Settings       // of bkt
 	decision    access.Decision        // of authorize
 	policyWork  atomic.Int64           // that decide has done
-	fewBuckets  bool                   // ListBuckets shows only those that the caller may use
+	fewBuckets  bool                   // ListBuckets shows only the buckets that the caller may use
 	opened      *s3.Body               // of openBody
 	document    []byte                 // the body, once keepDocument has read it
 	small       []byte                 // a small body, verified and kept for a second attempt; a pooled buffer

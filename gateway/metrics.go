@@ -7,9 +7,9 @@ import (
 	"ostor/internal/fair"
 )
 
-// metrics are the counters of a gateway, besides those by bucket and user (request_record.go).
-// Labels are bounded: operation is a name of the S3 API, class is the first digit of the status
-// ("2xx").
+// metrics are the counters of a gateway, besides the counters by bucket and user
+// (request_record.go). Labels are bounded: operation is a name of the S3 API, class is the first
+// digit of the status ("2xx").
 //
 //	ostor_s3gw_req_total{operation,class}    requests answered
 //	ostor_s3gw_req_cancelled_total           requests whose client left before the reply ended

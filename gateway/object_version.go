@@ -49,8 +49,8 @@ type origin interface {
 	written() time.Time
 	// etag returns the ETag of a version. computed is the ETag of its content.
 	etag(computed string) string
-	// mark returns the attributes of a new version with those that its origin adds, and the notes
-	// that cause its replication.
+	// mark returns the attributes of a new version with the attributes that its origin adds, and
+	// the notes that cause its replication.
 	mark(c *call, e cluster.Entry) ([]cluster.Attribute, []cluster.Note)
 	// repeated is called when a version with this size (negative = any) and ETag could not be
 	// created. It returns err, or the version if an earlier request has created it.

@@ -197,7 +197,7 @@ func (c *call) namePart(
 	if e != s3.ErrInvalidPart && e != s3.ErrEntityTooSmall {
 		return refused
 	}
-	var page []cluster.Part // of those that were uploaded, in the order of their numbers, like asked
+	var page []cluster.Part // of the parts that were uploaded, in the order of their numbers, like asked
 	more := true
 	for i := range asked {
 		want, number := &asked[i], s3.Detail{Name: "PartNumber", Value: strconv.Itoa(int(asked[i].Number))}

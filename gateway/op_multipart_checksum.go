@@ -12,9 +12,9 @@ import (
 	"ostor/internal/cluster"
 )
 
-// completeChecksum computes the checksum of a multipart object from those stored with its parts. It
-// compares the result with the checksum, type and size that the client sent. When a part does not
-// exist, it returns no checksum and no error, because the name server decides about that.
+// completeChecksum computes the checksum of a multipart object from the checksums stored with its
+// parts. It compares the result with the checksum, type and size that the client sent. When a part
+// does not exist, it returns no checksum and no error, because the name server decides about that.
 func (c *call) completeChecksum(
 	ctx context.Context, ns cluster.Keys, u *cluster.Upload, parts []cluster.CompletePart, given s3.Checksum,
 ) (cluster.Checksum, error) {

@@ -78,7 +78,7 @@ func (c *call) openContent() (*s3.Body, error) {
 		return nil, err
 	}
 	if c.asksLock() && !body.Digested() {
-		// A locked object cannot be deleted, so its bytes must be those that the client meant.
+		// A locked object cannot be deleted, so its bytes must be the bytes that the client meant.
 		return nil, invalidRequest("Content-MD5 OR x-amz-checksum- HTTP header is required for " +
 			"Put Object requests with Object Lock parameters")
 	}

@@ -46,7 +46,7 @@ func (g *Gateway) listTagsForResource(c *call) error {
 	return c.replyXML(func(x *s3.XML) { s3.WriteResourceTags(x, tags) })
 }
 
-// tagResource answers TagResource. It adds tags, and replaces those with the same keys.
+// tagResource answers TagResource. It adds tags, and replaces tags with the same keys.
 func (g *Gateway) tagResource(c *call) error {
 	if err := c.admitControl(writeBucketTags); err != nil {
 		return err
@@ -78,7 +78,7 @@ func (g *Gateway) untagResource(c *call) error {
 	return g.changeBucketTags(c, keys, nil)
 }
 
-// changeBucketTags removes and adds tags in one step. Other tags stay, also those that another
+// changeBucketTags removes and adds tags in one step. Other tags stay, also tags that another
 // request sets at the same time.
 func (g *Gateway) changeBucketTags(c *call, remove []string, add []s3.Tag) error {
 	err := g.updateBucket(c, func(b *cluster.Bucket) error {

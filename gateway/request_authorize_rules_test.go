@@ -359,7 +359,7 @@ func TestAuthorizeTagCopy(t *testing.T) {
 	}
 }
 
-// TestTagsInBody: conditions on the tags of a request also hold for those in the body of
+// TestTagsInBody: conditions on the tags of a request also hold for the tags in the body of
 // PutObjectTagging.
 func TestTagsInBody(t *testing.T) {
 	t.Parallel()

@@ -117,9 +117,9 @@ func (m *metrics) observe(op *operation, status int, latency time.Duration, in, 
 }
 
 // usage counts requests and bytes by bucket and by user. Clients can create any number of both, so
-// it keeps at most maxUsage of each. When there are more, it drops those that were not used for the
-// longest time, and adds their counts to usageOther. So a sum over all labels never falls. Counting
-// a request takes two map lookups and no allocation.
+// it keeps at most maxUsage of each. When there are more, it drops the entries that were not used
+// for the longest time, and adds their counts to usageOther. So a sum over all labels never falls.
+// Counting a request takes two map lookups and no allocation.
 //
 // Only existing buckets and users with a valid signature are counted by name. Everything else is
 // counted as usageOther.
@@ -231,8 +231,8 @@ func (t *usageTable[K]) add(k K, kind class, in, out int64) {
 	c.add(kind, in, out)
 }
 
-// drop moves the counters of an eighth of the names to t.other. It chooses those that were not used
-// for the longest time. Dropping many at a time makes the search rare.
+// drop moves the counters of an eighth of the names to t.other. It chooses the entries that were
+// not used for the longest time. Dropping many at a time makes the search rare.
 func (t *usageTable[K]) drop() {
 	now := t.clock.Load()
 	// Ages are counted in insertions.

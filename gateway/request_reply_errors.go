@@ -129,7 +129,7 @@ func (c *call) fail(err error) {
 		c.failSTS(e)
 		return
 	}
-	// A client that still sends a large body learns from this header that it may stop. For those
+	// A client that still sends a large body learns from this header that it may stop. For clients
 	// that read the reply only after they sent everything, see package conn.
 	large := c.r.ContentLength > conn.ProgressBytes || c.form != nil && c.form.large != nil
 	if large && c.body.End.IsZero() {

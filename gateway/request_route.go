@@ -92,7 +92,7 @@ const ownPrefix = "/-/"
 //
 // The router neither cleans nor decodes paths, because keys are opaque bytes. Every S3 request
 // passes these matchers, so they are functions. From templates for hosts and paths, mux would make
-// regular expressions. Those are slower, and distinguish upper and lower case in host names.
+// regular expressions. They are slower, and distinguish upper and lower case in host names.
 func (g *Gateway) newRouter() *mux.Router {
 	r := mux.NewRouter().SkipClean(true).UseEncodedPath()
 
@@ -380,8 +380,8 @@ func (o *operation) isGiven(h http.Header, q query) bool {
 	return h[o.given] != nil
 }
 
-// subresource returns the operations on the one sub-resource that the query names, or those without
-// a sub-resource.
+// subresource returns the operations on the one sub-resource that the query names, or the
+// operations without a sub-resource.
 //
 // A sub-resource of another level is refused: if it counted as an ordinary option, then PUT
 // /bucket/key?policy would write an object. A parameter that is no sub-resource at all is an option

@@ -69,8 +69,8 @@ func readSteadily(r io.Reader, slowFor time.Duration) (n int64, err error) {
 }
 
 // TestReadersOfRealSockets has clients that need longer to wake a blocked writer than any client
-// may stall. They get everything. Those that read nothing are dropped, and those that leave are no
-// errors of the server.
+// may stall. They get everything. Clients that read nothing are dropped, and clients that leave are
+// no errors of the server.
 func TestReadersOfRealSockets(t *testing.T) {
 	t.Parallel()
 	const large = 12 << 20 // more than the kernel takes

@@ -43,8 +43,8 @@ const (
 // one, it writes everything. Other requests may run at the same time. The backup has everything
 // that was acknowledged before the call, and later ones can continue it.
 //
-// While the file system is full, there can be no checkpoint. Then the result is that of Backup,
-// which no backup can continue.
+// While the file system is full, there can be no checkpoint. Then the result is the same as for
+// Backup, which no backup can continue.
 func (s *Server) BackupSince(ctx context.Context, service cluster.ServiceID, base BackupID, w io.Writer) (
 	r BackupReport, err error) {
 	slots := s.assignment(service)

@@ -197,8 +197,8 @@ func (r *records) ListOwned(ctx context.Context, q cluster.ListBucketsRequest) (
 }
 
 // listBuckets returns a page of buckets, and whether there are more. It calls read with the entry
-// of each bucket: that of the index by owner when the request has an owner. read also returns how
-// many bytes the attributes of the bucket have.
+// of each bucket: the entry in the index by owner when the request has an owner. read also returns
+// how many bytes the attributes of the bucket have.
 func listBuckets[T any](ctx context.Context, r *records, q cluster.ListBucketsRequest,
 	read func(v replica.View, name string, value []byte) (b T, size int, err error)) (page []T, more bool, err error) {
 	limit, err := checkLimit(q.Limit)

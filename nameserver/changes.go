@@ -124,7 +124,7 @@ func (c *changeLog) forget(now int64) {
 	}
 }
 
-// note stores a change for those who read the queues of the notes. e is the version that was added,
+// note stores a change for the readers of the queues of the notes. e is the version that was added,
 // changed or removed.
 func (s *Server) note(tx *store.Tx, notes []cluster.Note, kind cluster.ChangeKind, bucket cluster.BucketID,
 	e *cluster.Entry) error {

@@ -289,8 +289,8 @@ func (h *hearing) take(v *slotVolume, bucket cluster.BucketID, key string) (chan
 }
 
 // TestEveryChangeIsHeard writes to few keys, while several readers report the changes, slots move
-// to and fro, and name servers are killed. Somebody must hear of each change, and of those of a key
-// in their order.
+// to and fro, and name servers are killed. Somebody must hear of each change, and of the changes of
+// a key in their order.
 func TestEveryChangeIsHeard(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)

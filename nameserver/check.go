@@ -39,10 +39,10 @@ import (
 //  13. The counters of each bucket, if they are complete, fit its names. Sealed buckets have none.
 //  14. The number of waiting changes is stored for each queue.
 
-// Check verifies all invariants of the tables in one durable state, and those of the store below.
-// It returns fault.Corrupt for the first violation, and fault.NotSupported if a value of a newer
-// ostor is in the way. Other calls may run at the same time. Its memory does not depend on the
-// number of names: see checker.
+// Check verifies all invariants of the tables in one durable state, and the invariants of the store
+// below. It returns fault.Corrupt for the first violation, and fault.NotSupported if a value of a
+// newer ostor is in the way. Other calls may run at the same time. Its memory does not depend on
+// the number of names: see checker.
 //
 // If there are very many names, it returns fault.Unavailable until the link index is complete.
 func (s *Server) Check(ctx context.Context) error {
@@ -75,7 +75,7 @@ type checker struct {
 	snap *store.Snapshot
 
 	links     *setsum.Sums // references of versions, parts and the garbage queue; the link index
-	groups    *setsum.Sums // part tables, and ended uploads that have parts; those with a version or a queue entry
+	groups    *setsum.Sums // part tables, and ended uploads that have parts; the groups with a version or a queue entry
 	embedded  *setsum.Sums // versions with an embedded object; table.TagData
 	used      *setsum.Sums // what names use; the counters of buckets
 	indexed   bool         // the link index is complete
@@ -106,11 +106,11 @@ type exact struct {
 	mu      sync.Mutex
 	known   map[string]bool           // groups by prefix that are queued or have a version; true = a version
 	data    map[cluster.ObjectID]bool // embedded objects that a version has
-	queued  map[cluster.Link]bool     // queued links, except those of guards
+	queued  map[cluster.Link]bool     // queued links, except the links of guards
 	holders map[cluster.Link]string   // link -> version or part that refers to it
 
-	// removing has links that may be in neither of the last two: those of ended guards, and those
-	// of queued part tables, uploads and buckets.
+	// removing has links that may be in neither of the last two: the links of ended guards, and the
+	// links of queued part tables, uploads and buckets.
 	removing map[cluster.Link]bool
 
 	textBytes int // in holders

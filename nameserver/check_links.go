@@ -151,7 +151,7 @@ func (c *checker) linkIndex() error {
 }
 
 // found reports whether an earlier step has found a link. It removes the link from holders and
-// queued, so that those without an entry in the link index remain.
+// queued, so that the links without an entry in the link index remain.
 func (c *checker) found(l cluster.Link) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 
 func (c *checker) buckets() error { return c.eachRecordSet(c.bucketsOf) }
 
-// eachRecordSet calls fn for the server's own records, and for the copy of its partner's. prefix is
-// that of their store keys. It skips records that may be incomplete.
+// eachRecordSet calls fn for the server's own records, and for the copy of its partner's. prefix
+// begins their store keys. It skips records that may be incomplete.
 func (c *checker) eachRecordSet(fn func(prefix []byte) error) error {
 	ownComplete := true
 	var prefixes [][]byte

@@ -22,7 +22,7 @@ import (
 //  1. An object that was created before sinceMs is never reported as an orphan. Its name may have
 //     been in a directory that was lost.
 //  2. In state namesUnconfirmed no object is reported as an orphan, and no queued garbage is
-//     deleted. The names come from a backup, or newer ones were given up, and those may be found
+//     deleted. The names come from a backup, or newer ones were given up, and they may be found
 //     again.
 type completeness struct {
 	state   byte
@@ -145,8 +145,8 @@ func (s *Server) ConfirmNames(ctx context.Context) error {
 	return nil
 }
 
-// covered returns those of ids that were created when the names were complete already. The result
-// reuses the memory of ids.
+// covered returns the elements of ids that were created when the names were complete already. The
+// result reuses the memory of ids.
 func (c *completeness) covered(ids []cluster.ObjectID) []cluster.ObjectID {
 	return slices.DeleteFunc(ids, func(id cluster.ObjectID) bool { return id.Made().UnixMilli() < c.sinceMs })
 }

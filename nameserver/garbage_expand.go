@@ -94,7 +94,7 @@ func (s *Server) expandTable(ctx context.Context, q *queueEntry) error {
 	})
 }
 
-// expandUpload removes the parts of an ended upload. It queues them, except those of the object
+// expandUpload removes the parts of an ended upload. It queues them, except the parts of the object
 // that the upload was completed to.
 func (s *Server) expandUpload(ctx context.Context, q *queueEntry) error {
 	id := cluster.UploadID(q.ID)
@@ -195,7 +195,7 @@ func (s *Server) wipeBucket(tx *store.Tx, bucket cluster.BucketID, tables int, p
 }
 
 // removeRange removes up to limit entries of a table in [lo, hi), and queues their links, except
-// those in keep. It returns the store key to continue with, and whether the range is empty now.
+// the links in keep. It returns the store key to continue with, and whether the range is empty now.
 func (s *Server) removeRange(tx *store.Tx, tag byte, lo, hi []byte, limit int, keep map[cluster.Link]bool) (
 	next []byte, empty bool, err error) {
 	it := tx.Iter(lo, hi)

@@ -40,8 +40,8 @@ func (s *Server) UnknownLinks(ctx context.Context, server cluster.ServiceID, ids
 	return orphans, nil
 }
 
-// Unnamed returns those of ids to which nothing refers, for reports. It ignores that names may be
-// missing, and it does not refuse guards. So its result must not be used to delete anything.
+// Unnamed returns the elements of ids to which nothing refers, for reports. It ignores that names
+// may be missing, and it does not refuse guards. So its result must not be used to delete anything.
 func (s *Server) Unnamed(ctx context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (
 	[]cluster.ObjectID, error) {
 	ids, err := sortedObjectsOf(server, ids)
@@ -65,7 +65,7 @@ func sortedObjectsOf(server cluster.ServiceID, ids []cluster.ObjectID) ([]cluste
 
 func compareIDs(a, b cluster.ObjectID) int { return bytes.Compare(a[:], b[:]) }
 
-// findOrphans returns those of ids, which are sorted, to which nothing refers.
+// findOrphans returns the elements of ids, which are sorted, to which nothing refers.
 func (s *Server) findOrphans(ctx context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (
 	orphans []cluster.ObjectID, err error) {
 	// Guard returns before its change is durable, but view shows only durable changes. This empty
@@ -88,8 +88,8 @@ func (s *Server) untilClose(ctx context.Context) (context.Context, context.Cance
 	return ctx, func() { stop(); cancel() }
 }
 
-// suspectedOrphans are the objects that UnknownLinks examines, and those that it has found to be
-// orphans a short time ago. Guards for them are refused. There is one batch per object server.
+// suspectedOrphans are the objects that UnknownLinks examines, and the objects that it has found to
+// be orphans a short time ago. Guards for them are refused. There is one batch per object server.
 //
 // Refusing guards makes sure that an orphan stays an orphan. A link enters the tables only as a
 // guard. From there it moves to a version or a part, and then to the garbage queue, each time in
@@ -110,9 +110,9 @@ type suspectedBatch struct {
 
 func (b *suspectedBatch) expired() bool { return !b.until.IsZero() && time.Now().After(b.until) }
 
-// start suspects ids, which are sorted. They replace those of an earlier call for the same server.
-// finish keeps the orphans that were found suspected for cluster.UnknownFor. It returns false if
-// another call for the server has replaced the batch meanwhile.
+// start suspects ids, which are sorted. They replace the suspects of an earlier call for the same
+// server. finish keeps the orphans that were found suspected for cluster.UnknownFor. It returns
+// false if another call for the server has replaced the batch meanwhile.
 func (x *suspectedOrphans) start(server cluster.ServiceID, ids []cluster.ObjectID) (
 	finish func(orphans []cluster.ObjectID) bool) {
 	b := &suspectedBatch{ids: ids}

@@ -245,8 +245,8 @@ type guardItem struct {
 
 func (x *guardIndex) init() { x.at = make(map[cluster.Link]*guardItem) }
 
-// set adds an entry, or replaces that of the same link. It reports whether the entry is now the
-// first to expire.
+// set adds an entry, or replaces the entry of the same link. It reports whether the entry is now
+// the first to expire.
 func (x *guardIndex) set(l cluster.Link, deadline int64) (first bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

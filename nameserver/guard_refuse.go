@@ -28,11 +28,12 @@ func (s *Server) RefuseGuards(ctx context.Context, server cluster.ServiceID, epo
 	if err := s.Unconfirmed(); err != nil {
 		return use, err
 	}
-	// 1. Refuse new guards. This batch comes after those of all guards that were accepted before.
+	// 1. Refuse new guards. This batch comes after the batches of all guards that were accepted
+	// before.
 	if err := s.orderGuards(ctx, server, guardOrder{epoch, order}); err != nil {
 		return use, err
 	}
-	// 2. End those that exist.
+	// 2. End the guards that exist.
 	if order == cluster.GuardsEnded {
 		if err := s.endGuardsOf(ctx, server); err != nil {
 			return use, err

@@ -23,7 +23,7 @@ const (
 	lifecycleCopies = 4
 )
 
-// apply removes or moves the names that a step has found. It leaves out those that have changed
+// apply removes or moves the names that a step has found. It leaves out the names that have changed
 // since then: the next pass finds them again.
 func (w *lifecycleWalk) apply(ctx context.Context) error {
 	var removals, copies errgroup.Group

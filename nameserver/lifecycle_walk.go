@@ -39,7 +39,7 @@ type dueKind uint8
 const (
 	dueUpload     dueKind = iota // abort it
 	dueCurrent                   // delete the current version
-	dueNoncurrent                // remove those noncurrent versions that have expired, in a range of one key
+	dueNoncurrent                // remove the noncurrent versions that have expired, in a range of one key
 	dueClass                     // move a version to another storage class
 )
 
@@ -66,7 +66,7 @@ type versionsWalk struct {
 	current cluster.VersionID   // the current version
 	last    cluster.VersionID   // the noncurrent version before this position; zero: there is none
 	since   time.Time           // when that was created, or the current version
-	newer   []cluster.VersionID // those before this position that stay; as many as the rules ask for
+	newer   []cluster.VersionID // the versions before this position that stay; as many as the rules ask for
 }
 
 // pass moves behind a version. stays is set unless the version has expired.
@@ -104,7 +104,7 @@ func (w *lifecycleWalk) readRules(ctx context.Context, b cluster.Bucket) error {
 	return err
 }
 
-// step reads some names, and finds those to which a rule applies.
+// step reads some names, and finds the names to which a rule applies.
 func (w *lifecycleWalk) step() error {
 	w.rows, w.found = 0, w.found[:0]
 	return w.s.view(func(snap *store.Snapshot) error {
@@ -198,7 +198,8 @@ func (w *lifecycleWalk) upload(key string, id, value []byte) {
 
 // key looks at all versions of a key. versions is at its first noncurrent version if there is one,
 // and name is the prefix of their store keys. If the step gets full, w.versions is the position
-// with which the next step continues. key leaves out damaged versions, and those behind them.
+// with which the next step continues. key leaves out damaged versions, and the versions behind
+// them.
 func (w *lifecycleWalk) key(
 	snap *store.Snapshot, key string, current table.RawEntry, versions *store.Iter, name []byte, more bool,
 ) (moreVersions bool) {

@@ -14,7 +14,7 @@ import (
 // reference is one place in the tables that refers to an object of an object server.
 type reference struct {
 	link    cluster.Link
-	size    int64             // of the object; for a part of an upload, that of its content
+	size    int64             // of the object; for a part of an upload, the size of its content
 	version cluster.VersionID // of the version that has the object; zero for a part
 	part    int32             // number of the part; zero for a version that is one object
 }
@@ -32,7 +32,8 @@ func eachReference(tag byte, value []byte, fn func(reference)) error {
 	return err
 }
 
-// content says where the bytes are that one value of a table has: those of a version, or of parts.
+// content says where the bytes are that one value of a table has: the bytes of a version, or of
+// parts.
 type content struct {
 	version   table.RawEntry // nil = none
 	parts     []cluster.Part
@@ -74,8 +75,8 @@ func (c *content) eachReference(fn func(reference)) {
 	}
 }
 
-// eachReferenceOfKey calls fn for every reference of an object key: those of its versions, its part
-// tables and the parts of its uploads.
+// eachReferenceOfKey calls fn for every reference of an object key: the references of its versions,
+// its part tables and the parts of its uploads.
 func eachReferenceOfKey(r reader, bucket cluster.BucketID, key string, fn func(reference)) error {
 	for _, tag := range referenceTables {
 		err := scan(r, table.NameKey(tag, bucket, key, 0), func(_, v []byte) error { return eachReference(tag, v, fn) })

@@ -403,7 +403,8 @@ func (s *Server) ListNamed(ctx context.Context, server cluster.ServiceID, after,
 	return p, nil
 }
 
-// unreferenced returns those of ids, which are sorted, to which nothing refers in a snapshot.
+// unreferenced returns the elements of ids, which are sorted, to which nothing refers in a
+// snapshot.
 func unreferenced(ctx context.Context, snap *store.Snapshot, server cluster.ServiceID, ids []cluster.ObjectID) (
 	orphans []cluster.ObjectID, err error) {
 	if _, err := completeIndex(snap); err != nil || len(ids) == 0 {

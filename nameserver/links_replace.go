@@ -76,7 +76,7 @@ func (s *Server) replaceLink(ctx context.Context, r *cluster.ReplaceLinkRequest,
 }
 
 // keysWithLink returns the store keys of parts, and of chunks of parts, that contain the old or the
-// new object. A part can be in two tables: in that of the object, and in the table of its ended
+// new object. A part can be in two tables: in the object's table, and in the table of its ended
 // upload until the collector removes it there. It returns none for a version.
 func keysWithLink(r reader, q *cluster.ReplaceLinkRequest) (keys [][]byte, err error) {
 	if !q.Version.IsZero() {
@@ -121,7 +121,7 @@ type linkReplacer struct {
 
 type changedValue struct{ key, value []byte }
 
-// find finds the values that have the link: a version, or those of keys.
+// find finds the values that have the link: a version, or the values under keys.
 func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys [][]byte) error {
 	if r.Version.IsZero() {
 		for _, k := range keys {

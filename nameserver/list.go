@@ -119,7 +119,7 @@ func (l *listing) commonPrefix(key string) string {
 	return cluster.CommonPrefix(key, l.prefix, l.delimiter)
 }
 
-// bounds returns the range [lo, hi) of store keys in a table that the page may show: those that
+// bounds returns the range [lo, hi) of store keys in a table that the page may show: the keys that
 // begin with the prefix and come after the marker. If the marker is in a common prefix that is not
 // still open, the range begins after that prefix. The range is empty when lo >= hi.
 func (l *listing) bounds(tag byte, marker string) (lo, hi []byte) {
@@ -149,7 +149,7 @@ func (l *listing) markerAt(key string) string {
 	return strings.Clone(key)
 }
 
-// afterName returns the first possible store key after all those of an object key.
+// afterName returns the first possible store key after all store keys of an object key.
 func (l *listing) afterName(tag byte, key string) []byte {
 	return table.Successor(table.AppendName(nil, tag, l.bucket, key))
 }
@@ -177,7 +177,7 @@ func (l *listing) grow(es []cluster.Entry) []cluster.Entry {
 	return append(make([]cluster.Entry, 0, min(l.limit, max(4*len(es), 128))), es...)
 }
 
-// seekNext moves it forward to the first entry at or after key. key is greater than that of the
+// seekNext moves it forward to the first entry at or after key. key is greater than the key of the
 // current entry.
 func seekNext(it *store.Iter, key []byte) bool {
 	it.Seek(key)

@@ -264,7 +264,7 @@ func modelEntries(m *clustertest.Names) []cluster.Entry {
 	return m.ListVersions(cluster.ListVersionsRequest{Limit: 10000}).Entries
 }
 
-// linksOf returns the links of all versions, including those in part tables.
+// linksOf returns the links of all versions, including the links in part tables.
 func linksOf(t testing.TB, s *Server, bucket cluster.BucketID, entries []cluster.Entry) (ls []cluster.Link) {
 	t.Helper()
 	for _, e := range entries {

@@ -385,7 +385,7 @@ func addsDeleteMarker(r *cluster.DeleteEntryRequest, found table.RawEntry) bool 
 }
 
 // addDeleteMarker adds a delete marker. It is the null version unless versioning is enabled. kind
-// is that of the change.
+// is the kind of the change.
 func (k *keyEditor) addDeleteMarker(r *cluster.DeleteEntryRequest, kind cluster.ChangeKind) (
 	d cluster.Deleted, err error) {
 	d.Found = k.head.Entry != nil && !k.head.Entry.DeleteMarker()

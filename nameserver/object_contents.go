@@ -9,7 +9,7 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// ContentsOf describes the bytes that object servers have for a key: those of its versions, of
+// ContentsOf describes the bytes that object servers have for a key: the bytes of its versions, of
 // their parts, and of the parts of its running uploads. It is for repairs.
 func (s *Server) ContentsOf(bucket cluster.BucketID, key string) (all []relocate.Content, err error) {
 	err = s.view(func(snap *store.Snapshot) error {

@@ -193,7 +193,7 @@ func TestOneDown(t *testing.T) {
 	v.compare(created)
 }
 
-// compare compares all buckets and users with those that were created.
+// compare compares all buckets and users with the ones that were created.
 func (v *volume) compare(created map[string]cluster.BucketID) {
 	v.t.Helper()
 	found := 0

@@ -30,7 +30,7 @@ type Server struct {
 	log   *slog.Logger
 
 	generation uint64        // of the owner
-	versions   atomic.Uint64 // generation of new versions; later than that of the owner after slots were received
+	versions   atomic.Uint64 // generation of new versions; later than the owner's generation after slots were received
 	sequence   uint64        // last one assigned in this generation; guarded by the store's write lock
 
 	guards       guardIndex
@@ -166,7 +166,7 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 	s.changes.init()
 	s.usage.wake = make(chan struct{}, 1)
 	s.versions.Store(s.generation)
-	s.sequence = uint64(store.Resumed(opts.Owner)) << 32 // above those of earlier processes of the generation
+	s.sequence = uint64(store.Resumed(opts.Owner)) << 32 // above the ids of earlier processes of the generation
 	if err := s.start(ctx); err != nil {
 		_ = st.Close(context.WithoutCancel(ctx)) // the first error is the cause
 		return nil, fmt.Errorf("nameserver: open %s: %w", opts.Dir, err)
@@ -283,7 +283,7 @@ type Stats struct {
 	RecordCopies  int    // name servers that have this server's bucket and service records now: 1 or 2
 }
 
-// counters are those of Stats.
+// counters are the sources of Stats.
 type counters struct {
 	expired, queued, collected, spared, refused atomic.Uint64
 	lifecycle, transitioned, aborted            atomic.Uint64

@@ -54,10 +54,10 @@ type slotState struct {
 	versions  uint64 // is added to the owner's generation in new versions
 
 	away        cluster.SlotSet // another name server has them, or they are being received
-	entries     cluster.SlotSet // those of away whose entries must be removed
-	links       cluster.SlotSet // those of away whose link index is kept for a while
+	entries     cluster.SlotSet // the slots of away whose entries must be removed
+	links       cluster.SlotSet // the slots of away whose link index is kept for a while
 	received    cluster.SlotSet // they came from another name server, and are here
-	unpublished cluster.SlotSet // those of received that the descriptor gives to another server
+	unpublished cluster.SlotSet // the slots of received that the descriptor gives to another server
 
 	out outgoingMove
 	in  []incomingMove // the last move of each source, ascending by source
@@ -68,8 +68,8 @@ type slotState struct {
 
 	// These are not stored.
 	closed cluster.SlotSet // requests for them are refused: away, and the slots of out when it is closed
-	moving cluster.SlotSet // those of closed that may open here again
-	gone   cluster.SlotSet // those of closed whose keys were here
+	moving cluster.SlotSet // the slots of closed that may open here again
+	gone   cluster.SlotSet // the slots of closed whose keys were here
 }
 
 // outgoingMove is the move of which this server is the source.
@@ -177,9 +177,9 @@ type keyFilter struct {
 	shown     bool
 }
 
-// listedKeys returns the filter for a listing of a bucket. slots are those that the caller expects
-// here: see cluster.Share. It returns fault.Elsewhere when one of them is not here, and
-// fault.NoBucket when the bucket is sealed in the state that r shows.
+// listedKeys returns the filter for a listing of a bucket. The caller expects slots here: see
+// cluster.Share. It returns fault.Elsewhere when one of them is not here, and fault.NoBucket when
+// the bucket is sealed in the state that r shows.
 func (s *Server) listedKeys(r reader, bucket cluster.BucketID, slots *cluster.SlotSet) (f keyFilter, err error) {
 	st := s.slots.state.Load()
 	if err := s.checkNotSealed(r, bucket); err != nil || st == nil {

@@ -403,7 +403,7 @@ func placeOfEntry(placement discovery.KeyPlacement, k, v []byte) (p place, ok bo
 }
 
 // nameOfEntry returns the object key that an entry belongs to. ok is false for entries without one,
-// and for those that stay when the slot of the key moves.
+// and for entries that stay when the slot of the key moves.
 func nameOfEntry(k, v []byte) (n linkName, ok bool, err error) {
 	switch tag := k[0]; {
 	case hasBucketKeys(tag):

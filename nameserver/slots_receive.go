@@ -355,7 +355,7 @@ func (s *Server) takeSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 		return err
 	}
 	s.completeness.Store(&names)
-	if err := s.loadGuards(); err != nil { // until a restart, those that are missing do not expire
+	if err := s.loadGuards(); err != nil { // until a restart, the guards that are missing do not expire
 		s.log.Error("cannot read the guards of received slots", logkey.Error, err)
 	}
 	s.log.Info("received slots", "from", m.From.String(), logkey.Count, move.slots.Len())

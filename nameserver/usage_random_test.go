@@ -15,7 +15,7 @@ import (
 
 // TestRandomCounts moves slots to and fro while clients write. Meanwhile messages get lost, servers
 // are killed and count again, tools open them, and 0.1.0 seems to have served. In the end the
-// counters must be those of a new count, and no name may be lost.
+// counters must equal a new count, and no name may be lost.
 func TestRandomCounts(t *testing.T) {
 	t.Parallel()
 	seed := testseed.New(t)

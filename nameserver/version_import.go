@@ -17,7 +17,7 @@ import (
 // versions of the same millisecond. So the versions of a key have this order, whenever they arrive:
 //
 //   - imported versions are older than all that were written here, and
-//   - among themselves they have the order of Imported.Order. Those of one millisecond have the
+//   - among themselves they have the order of Imported.Order. Versions of one millisecond have the
 //     order of their arrival.
 const (
 	importNumberBits = 20 // of the number in a sequence; the time has the others
@@ -124,7 +124,7 @@ func (k *keyEditor) importedVersion(ms int64) (cluster.VersionID, error) {
 }
 
 // findRequested returns the version that a request asks for, and whether it is the current one. It
-// is nil when there is no such version. Ids of other ostor clusters look like those of this one.
+// is nil when there is no such version. Ids of other ostor clusters look like the ids of this one.
 func findRequested(r reader, q *cluster.LookupRequest, h table.Head) (e table.RawEntry, current bool, err error) {
 	id := q.Imported
 	if id == "" {
@@ -138,7 +138,7 @@ func findRequested(r reader, q *cluster.LookupRequest, h table.Head) (e table.Ra
 }
 
 // findImported returns the version of a key that had this id in another store. It walks over all
-// imported versions of the key, but decodes only those that contain the id.
+// imported versions of the key, but decodes only the versions that contain the id.
 func findImported(r reader, bucket cluster.BucketID, key string, h table.Head, id string) (
 	e table.RawEntry, current bool, err error) {
 	if h.Entry == nil {
@@ -175,7 +175,7 @@ func findImported(r reader, bucket cluster.BucketID, key string, h table.Head, i
 }
 
 // raiseVersions keeps new versions from getting an id that an imported one has. Only ids of other
-// ostor clusters are in the range of those that this server makes. It makes no ids of earlier
+// ostor clusters are in the range of the ids that this server makes. It makes no ids of earlier
 // generations, so the next version gets a later one.
 func (s *Server) raiseVersions(ctx context.Context, e *cluster.Entry) error {
 	from, _ := cluster.ImportOf(e.Attrs)

@@ -37,12 +37,12 @@ const Inventories = "s3.amazonaws.com"
 
 // Caller is the user or service that sends a request.
 type Caller struct {
-	User      cluster.UserID // for a member, his owner: he works in the buckets of that user
+	User      cluster.UserID // for a member, the owner in whose buckets they work
 	Anonymous bool           // User is 0
 	Service   string         // such as LogDelivery; then User is 0. "" = a user
 
-	Member   cluster.UserID   // the member that sends the request; 0 = User himself
-	Identity *policy.Identity // his policies; nil = none, and he may do everything that the bucket allows
+	Member   cluster.UserID   // the member that sends the request; 0 = User sends it
+	Identity *policy.Identity // the caller's policies; nil = none, so only the bucket decides
 }
 
 // is reports whether the caller is the given user.
@@ -51,7 +51,7 @@ func (c Caller) is(user cluster.UserID) bool {
 }
 
 // PolicyIDs returns the id or name of the caller in policies, "" for an anonymous one, and for a
-// member the id of his owner.
+// member the id of their owner.
 func (c Caller) PolicyIDs() (user, owner string) {
 	switch {
 	case c.Anonymous:
@@ -165,9 +165,9 @@ func (r *Request) AskIdentity() (policy.Decision, policy.Reason) {
 	return r.Caller.Identity.Decide(&q)
 }
 
-// ConditionFor returns the condition values that the policy p of a bucket sees. They are those of
-// [Caller.BucketCondition], unless p has the whole address of the caller: then its author knows the
-// address already. That does not hold for members, whose owner can give them any free address.
+// ConditionFor returns the condition values that the policy p of a bucket sees. They are the values
+// of [Caller.BucketCondition], unless p has the whole address of the caller: then its author knows
+// the address already. That does not hold for members, whose owner can give them any free address.
 func (c Caller) ConditionFor(p *policy.Policy, owner cluster.UserID, values func(string) []string,
 ) func(string) []string {
 	if c.User != 0 && c.User != owner && c.Member == 0 && values != nil {
@@ -255,7 +255,7 @@ type Object struct {
 }
 
 // DecideObject finishes a decision with the effect AskObject. An owner can always read and write
-// the ACL, so that he cannot lock himself out.
+// the ACL, so that they cannot lock themselves out.
 func DecideObject(caller Caller, s *Settings, p acl.Permission, o *Object) Decision {
 	if caller.is(s.ObjectOwner(o.Owner, o.Written)) && (o.ACL == nil || p == acl.ReadACP || p == acl.WriteACP) {
 		return Decision{Allowed, ObjectOwner}

@@ -173,7 +173,8 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// TestMembers: a member needs his own policies, or a bucket policy of his owner that names him.
+// TestMembers: a member needs their own policies, or a bucket policy of their owner that names
+// them.
 func TestMembers(t *testing.T) {
 	t.Parallel()
 	const member cluster.UserID = 7
@@ -197,17 +198,17 @@ func TestMembers(t *testing.T) {
 		settings Settings
 		want     Decision
 	}{
-		{"his policies allow it", owner, all, getTags, Settings{}, Decision{Allowed, BucketOwner}},
+		{"the member's policies allow it", owner, all, getTags, Settings{}, Decision{Allowed, BucketOwner}},
 		{"they are silent", owner, read, getTags, Settings{}, Decision{Denied, IdentityDenies}},
-		{"the bucket names him", owner, read, getTags, Settings{Policy: names(member)}, Decision{Allowed,
+		{"the bucket names the member", owner, read, getTags, Settings{Policy: names(member)}, Decision{Allowed,
 			PolicyAllows}},
-		{"the bucket names his owner", owner, read, getTags, Settings{Policy: names(owner)},
+		{"the bucket names the member's owner", owner, read, getTags, Settings{Policy: names(owner)},
 			Decision{Denied, IdentityDenies}},
-		{"a bucket of others names him", friend, read, getTags, Settings{Policy: names(member)},
+		{"a bucket of others names the member", friend, read, getTags, Settings{Policy: names(member)},
 			Decision{Denied, IdentityDenies}},
-		{"a bucket of others names his owner", friend, all, getTags, Settings{Policy: names(friend)},
+		{"a bucket of others names the member's owner", friend, all, getTags, Settings{Policy: names(friend)},
 			Decision{Allowed, PolicyAllows}},
-		{"his policies deny it", owner, noTags, getTags, Settings{Policy: names(member)},
+		{"the member's policies deny it", owner, noTags, getTags, Settings{Policy: names(member)},
 			Decision{Denied, IdentityDenies}},
 		{"only the owner is never locked out", owner, all, putPolicy, Settings{Policy: statement(t, "Deny", "*")},
 			Decision{Denied, PolicyDenies}},
@@ -220,8 +221,8 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// TestFormerOwners: what a former owner wrote until he gave the bucket away belongs to the present
-// owner, also the grants to him.
+// TestFormerOwners: what a former owner wrote until they gave the bucket away belongs to the
+// present owner, also the grants to the former owner.
 func TestFormerOwners(t *testing.T) {
 	t.Parallel()
 	until := time.UnixMilli(1_700_000_000_000)

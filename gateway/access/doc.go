@@ -6,13 +6,14 @@
 //
 // # Order of the rules
 //
-// The first rule that applies decides. The order is that of the S3 User Guide ("How Amazon S3
+// The first rule that applies decides. The order follows the S3 User Guide ("How Amazon S3
 // authorizes a request"): an explicit Deny beats everything.
 //
-//  0. [IdentityDenies]: the policies of the caller and of his groups deny the action, or none of
-//     them allows it. In the buckets of his owner, a bucket policy that names a member is enough.
+//  0. [IdentityDenies]: the policies of the caller and of their groups deny the action, or none of
+//     them allows it. For a member in their owner's buckets, a bucket policy that names the member
+//     is enough.
 //  1. [OwnerManagesPolicy]: the owner of a bucket can always read, replace and delete its policy.
-//     This is not so for his members.
+//     This is not so for the owner's members.
 //  2. [PolicyDenies]: a statement of the bucket policy denies the action.
 //  3. [PolicyAllows]: a statement of the bucket policy allows it. RestrictPublicBuckets limits this
 //     rule to the owner while the policy is public.

@@ -13,7 +13,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// Settings has the access settings in the record of a bucket. The zero value is that of a new
+// Settings has the access settings in the record of a bucket. The zero value describes a new
 // bucket: only the owner has access. Settings are not modified after ParseSettings returned them.
 type Settings struct {
 	ACL           acl.ACL // nil: the private one, which grants everything to the owner
@@ -27,8 +27,8 @@ type Settings struct {
 	owner         cluster.UserID // of the bucket; set together with FormerOwners
 }
 
-// FormerOwner had the bucket until some time. The objects that he has written until then belong to
-// the present owner.
+// FormerOwner had the bucket until some time. The objects that they wrote until then belong to the
+// present owner.
 type FormerOwner struct {
 	User  cluster.UserID
 	Until time.Time
@@ -222,7 +222,7 @@ func (s *Settings) Public() bool {
 // emptyACL reports whether the bucket has an ACL without any grant.
 func (s *Settings) emptyACL() bool { return s.ACL != nil && len(s.ACL) == 0 }
 
-// aclCaller returns the caller as ACLs see him.
+// aclCaller returns the caller as ACLs see them.
 func (s *Settings) aclCaller(c Caller) acl.Caller {
 	return acl.Caller{
 		User: uint64(c.User), Authenticated: !c.Anonymous && c.Service == "", LogDelivery: c.Service == LogDelivery,

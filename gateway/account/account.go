@@ -22,15 +22,15 @@ type User struct {
 	Keys     []KeyPair // at most 2, in the order of creation
 	Accounts []Account // ascending by name
 	Limits   limits.Limits
-	Owner    cluster.UserID  // of a member: the user in whose buckets he works; 0 for others
+	Owner    cluster.UserID  // of a member: the user in whose buckets they work; 0 for others
 	Policy   json.RawMessage // nil = none
 	Groups   []string        // ascending
 	Trusts   []Trust         // who may get temporary keys of this user
 	Epoch    cluster.Epoch   // each change of the user adds one
 }
 
-// Account is a further holder of keys of a user, for example one of his applications. Without a
-// policy, its keys can do the same as those of the user.
+// Account is a further holder of keys of a user, for example one of their applications. Without a
+// policy, its keys can do the same as the user's keys.
 type Account struct {
 	Name     string
 	Disabled bool

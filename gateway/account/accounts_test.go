@@ -58,7 +58,7 @@ func TestNobodyTakesKeysOfOthers(t *testing.T) {
 		}
 	}
 	if _, err := a.FindEmail(ctx, "new@example.com"); !errors.Is(err, fault.NotFound) {
-		t.Errorf("a user was made without his key: %v", err)
+		t.Errorf("a user was made without their key: %v", err)
 	}
 	// A slash and its escaped form are different keys.
 	if _, err := a.AddKey(ctx, thief.ID, NewKey{AccessKey: "Backup%2FJob=1"}); err != nil {

@@ -19,7 +19,7 @@ import (
 type CreateOptions struct {
 	Email  string
 	System bool
-	Owner  cluster.UserID // makes a member of this user; 0 = a user with his own buckets
+	Owner  cluster.UserID // makes a member of this user; 0 = a user who owns buckets
 
 	Disabled bool
 	Policy   json.RawMessage // null = none
@@ -69,13 +69,13 @@ func (a *Accounts) Create(ctx context.Context, o CreateOptions) (User, error) {
 			if err != nil {
 				return User{}, err
 			}
-			// The owner is stored again, so that nobody can delete him meanwhile.
+			// The owner is stored again, so that nobody can delete the owner meanwhile.
 			changes = append(changes,
 				cluster.RecordChange{Name: userName(o.Owner), Value: owner.encode(), Expect: owner.epoch})
 		}
 		err = a.apply(ctx, changes)
 		if err == nil {
-			a.forget(u.ID) // his access keys were unknown until now
+			a.forget(u.ID) // the user's access keys were unknown until now
 			u.epoch = 1
 			return a.withSecrets(u)
 		}
@@ -103,10 +103,10 @@ func (a *Accounts) ownerFor(ctx context.Context, o *CreateOptions) (*userRecord,
 		return nil, err
 	case o.System:
 		return nil, fault.New(fault.Invalid, "a member cannot be a system user")
-	case owner.Disabled: // he may be about to be deleted
+	case owner.Disabled: // the owner may be about to be deleted
 		return nil, fault.New(fault.Invalid, "user %s is disabled", owner.ID)
 	case owner.Owner != 0:
-		return nil, fault.New(fault.Invalid, "user %s is a member himself, of user %s: name that user", owner.ID,
+		return nil, fault.New(fault.Invalid, "user %s is already a member of user %s: name that user", owner.ID,
 			owner.Owner)
 	}
 	return owner, nil
@@ -235,8 +235,8 @@ type Change struct {
 	Trusts   *[]Trust
 }
 
-// Change changes a user, and returns him without secrets. It returns fault.Precondition when the
-// user does not have the expected epoch (cluster.AnyEpoch: any).
+// Change changes a user, and returns the user without secrets. It returns fault.Precondition when
+// the user does not have the expected epoch (cluster.AnyEpoch: any).
 func (a *Accounts) Change(ctx context.Context, id cluster.UserID, expect cluster.Epoch, c Change) (User, error) {
 	u, err := a.change(ctx, id, expect, func(u *userRecord) (err error) {
 		if c.Disabled != nil {
@@ -289,9 +289,9 @@ func (a *Accounts) checkUnused(ctx context.Context, id cluster.UserID) error {
 	return nil
 }
 
-// change applies f to a user's record and stores it, with the records that index his keys, groups
-// and owner. It starts over when the record changed meanwhile, unless the caller expects an epoch.
-// An error of f ends the change.
+// change applies f to a user's record and stores it, with the records that index the user's keys,
+// groups and owner. It starts over when the record changed meanwhile, unless the caller expects an
+// epoch. An error of f ends the change.
 func (a *Accounts) change(ctx context.Context, id cluster.UserID, expect cluster.Epoch,
 	f func(*userRecord) error) (*userRecord, error) {
 	for range maxTries {

@@ -1,7 +1,7 @@
 // Package account stores the users of S3 and their access keys. They are records below "/u/" of the
 // service bucket, on one name server (FORMAT.md).
 //
-// A member is a user who works in the buckets of another one, his owner. Users can have a policy
+// A member is a user who works in the buckets of another user, their owner. Users can have a policy
 // and groups (rights.go), and temporary keys (session.go).
 //
 // A user has an id, a unique e-mail address, flags, and at most two access key pairs. An access key

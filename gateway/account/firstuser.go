@@ -15,7 +15,7 @@ import (
 // volume is. Reading the user writes nothing, so it works on a full storage and after a restore.
 // The next change of the user stores the result, and then the record decides.
 type firstUser struct {
-	// The user whose age was compared with that of all others, and the result.
+	// The user whose age was compared with the age of all others, and the result.
 	known atomic.Pointer[age]
 }
 

@@ -97,7 +97,7 @@ func (u *userRecord) version() int {
 	return 1
 }
 
-// holders returns the keys of the user and of his accounts.
+// holders returns the keys of the user and of their accounts.
 func (u *userRecord) holders() []*[]keyRecord {
 	all := []*[]keyRecord{&u.Keys}
 	for i := range u.Accounts {
@@ -113,7 +113,7 @@ func (u *userRecord) allKeys() (all []keyRecord) {
 	return all
 }
 
-// key returns an access key and the account that has it, nil for the user himself. k is nil when
+// key returns an access key and the account that has it, nil for the user's own keys. k is nil when
 // the user does not have the key.
 func (u *userRecord) key(accessKey string) (holder *accountRecord, k *keyRecord) {
 	find := func(keys []keyRecord) *keyRecord {
@@ -141,7 +141,7 @@ func (u *userRecord) account(name string) (at int, found bool) {
 	})
 }
 
-// keysOf returns the keys of an account, or those of the user himself for "".
+// keysOf returns the keys of an account, or the user's own keys for "".
 func (u *userRecord) keysOf(account string) (*[]keyRecord, error) {
 	if account == "" {
 		return &u.Keys, nil
@@ -154,7 +154,7 @@ func (u *userRecord) keysOf(account string) (*[]keyRecord, error) {
 }
 
 // indexNames returns the names of the records by which the user is found: by access keys that do
-// not begin with his id, by his groups, and by his owner.
+// not begin with the user's id, by their groups, and by their owner.
 func (u *userRecord) indexNames() (names []string) {
 	for _, k := range u.allKeys() {
 		if ownerOfKey(k.AccessKey) == 0 {
@@ -289,8 +289,8 @@ func mailName(email string) string {
 	return keyRecordName(mailPrefix, string(b))
 }
 
-// keyRecordName returns the name of a record about an access key. Other characters than those of
-// names are escaped as in a URL, because a slash would make a directory.
+// keyRecordName returns the name of a record about an access key. Characters that names cannot have
+// are escaped as in a URL, because a slash would make a directory.
 func keyRecordName(prefix, accessKey string) string {
 	const upperHex = "0123456789ABCDEF"
 	b := append(make([]byte, 0, len(prefix)+len(accessKey)), prefix...)

@@ -23,7 +23,7 @@ type NewKey struct {
 	AccessKey string // "" = the user id and 4 random characters
 	Secret    string // "" = random
 	Expires   time.Time
-	Account   string // "" = the user himself
+	Account   string // "" = the user's own key
 }
 
 // Limits of keys that people bring along from other systems.
@@ -43,7 +43,7 @@ func isAccessKey(s string) bool {
 		!strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' })
 }
 
-// IsGenerated reports whether an access key has the form of those that ostor makes.
+// IsGenerated reports whether an access key has the form of the keys that ostor makes.
 func IsGenerated(accessKey string) bool { return ownerOfKey(accessKey) != 0 }
 
 // Check returns fault.Invalid for a key that nobody can have.
@@ -106,8 +106,9 @@ func (a *Accounts) AddKey(ctx context.Context, id cluster.UserID, n NewKey) (Key
 	return made, nil
 }
 
-// SetChosenKey makes n the only key pair of a user that has a chosen access key. His generated keys
-// and the keys of his accounts stay. It returns fault.TooLarge when he has two generated ones.
+// SetChosenKey makes n the only key pair of a user that has a chosen access key. The user's
+// generated keys and the keys of their accounts stay. It returns fault.TooLarge when the user has
+// two generated ones.
 func (a *Accounts) SetChosenKey(ctx context.Context, id cluster.UserID, n NewKey) error {
 	if err := n.Check(a.now()); err != nil {
 		return err
@@ -153,7 +154,7 @@ func errKeys(id cluster.UserID) error {
 }
 
 // HasKey reports whether a user has an access key with this secret and expiry. It returns
-// fault.NotFound when he does not have the access key.
+// fault.NotFound when the user does not have the access key.
 func (a *Accounts) HasKey(ctx context.Context, id cluster.UserID, n NewKey) (bool, error) {
 	u, err := a.read(ctx, id)
 	if err != nil {
@@ -211,8 +212,8 @@ func (a *Accounts) GenerateKey(ctx context.Context, id cluster.UserID) (KeyPair,
 	return a.AddKey(ctx, id, NewKey{})
 }
 
-// RevokeKey removes a key pair of a user or of one of his accounts. It returns fault.NotFound when
-// the user does not have it.
+// RevokeKey removes a key pair of a user or of one of their accounts. It returns fault.NotFound
+// when the user does not have it.
 func (a *Accounts) RevokeKey(ctx context.Context, id cluster.UserID, accessKey string) error {
 	_, err := a.change(ctx, id, cluster.AnyEpoch, func(u *userRecord) error {
 		for _, keys := range u.holders() {

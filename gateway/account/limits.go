@@ -78,7 +78,7 @@ func (a *Accounts) ChangeDefaults(ctx context.Context, expect cluster.Epoch, use
 		"account: change default limits: gave up after %d conflicting changes: try again", maxTries)
 }
 
-// Effective are the limits that apply to a user, and the defaults of his buckets.
+// Effective are the limits that apply to a user, and the defaults of their buckets.
 type Effective struct {
 	User   limits.Values
 	Bucket limits.Limits
@@ -124,8 +124,8 @@ func (c *limitCache) put(id cluster.UserID, l cachedLimits, now time.Time) {
 	c.m[id] = l
 }
 
-// makeRoom removes entries from a full map before the entry k is added: first those that are out of
-// date, and then others.
+// makeRoom removes entries from a full map before the entry k is added: first the entries that are
+// out of date, and then others.
 func makeRoom[K comparable, V any](m map[K]V, k K, limit int, outdated func(V) bool) {
 	if _, known := m[k]; known || len(m) < limit {
 		return

@@ -32,7 +32,7 @@ func (a *Accounts) Lookup(ctx context.Context, accessKey string) (s3.Credential,
 	return a.ask(ctx, &a.cache, accessKey, a.fetch)
 }
 
-// Identity returns the credential of a user by id, without a secret. The errors are those of
+// Identity returns the credential of a user by id, without a secret. It returns the same errors as
 // Lookup.
 func (a *Accounts) Identity(ctx context.Context, id cluster.UserID) (s3.Credential, error) {
 	key := id.String()
@@ -167,8 +167,8 @@ func (a *Accounts) restrict(c *s3.Credential, u *userRecord, holder *accountReco
 	return nil
 }
 
-// credentialOf returns who a user is and what he may do. It returns s3.ErrInvalidAccessKeyID when
-// he or his owner is disabled.
+// credentialOf returns who a user is and what they may do. It returns s3.ErrInvalidAccessKeyID when
+// the user or their owner is disabled.
 func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (found, error) {
 	now := a.now()
 	f := found{read: now}
@@ -193,7 +193,7 @@ func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (found, erro
 	}
 	for _, u := range all {
 		if u.Owner == 0 && u.Policy == nil && len(u.Groups) == 0 {
-			continue // he may do everything in his buckets
+			continue // users may do everything in their own buckets
 		}
 		layer, read, err := a.layerOf(ctx, u, now)
 		if err != nil {
@@ -207,7 +207,7 @@ func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (found, erro
 	return f, nil
 }
 
-// indexed returns the user of an access key that does not begin with his id.
+// indexed returns the user of an access key that does not begin with the user's id.
 func (a *Accounts) indexed(ctx context.Context, key string) (cluster.UserID, error) {
 	name := keyRecordName(keyPrefix, key)
 	ns, err := a.topology.NameServerOfRecord(name)
@@ -291,8 +291,8 @@ func (c *lookupCache) put(change uint64, key string, e cached) {
 	(*table)[key] = e
 }
 
-// forget drops the answers about a user and his members, or about all users for 0, so that a change
-// made through these Accounts takes effect here immediately. Unknown keys may exist now.
+// forget drops the answers about a user and their members, or about all users for 0, so that a
+// change made through these Accounts takes effect here immediately. Unknown keys may exist now.
 func (c *lookupCache) forget(id cluster.UserID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -365,8 +365,8 @@ func (c *policyCache) parse(name string, doc []byte, read time.Time) (*policy.Po
 	return p.policy, nil
 }
 
-// layerOf returns the policies of a user and of his groups. read is when the oldest of them was
-// read.
+// layerOf returns the policies of a user and of their groups. read is when the oldest of these
+// policies was read.
 func (a *Accounts) layerOf(ctx context.Context, u *userRecord, now time.Time) (
 	l policy.Layer, read time.Time, err error) {
 	l = policy.Layer{Of: "user " + u.Email, Member: u.Owner != 0}
@@ -382,7 +382,7 @@ func (a *Accounts) layerOf(ctx context.Context, u *userRecord, now time.Time) (
 		known := a.policies.get(groupPrefix + name)
 		if known.policy == nil || now.Sub(known.read) >= MaxTTL/2 {
 			g, err := a.Group(ctx, name)
-			if errors.Is(err, fault.NotFound) { // the user has left it since his record was read
+			if errors.Is(err, fault.NotFound) { // the user has left it since their record was read
 				err = fault.Wrap(fault.Unavailable, err, "account: read the groups of user %s", u.ID)
 			}
 			if err != nil {

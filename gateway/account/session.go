@@ -68,7 +68,7 @@ const (
 	tokenVersion   = 1
 	saltBytes      = 16
 	temporaryBytes = 16 // of an access key, after its prefix
-	// TemporaryPrefix begins the access keys of temporary keys, as those of Amazon do.
+	// TemporaryPrefix begins the access keys of temporary keys, as at Amazon.
 	TemporaryPrefix = "ASIA"
 	// MaxSession is the longest time that a temporary key works.
 	MaxSession = 36 * time.Hour
@@ -77,7 +77,7 @@ const (
 )
 
 // tokenKeys is the record with the keys that encrypt tokens, the newest first. The newest one
-// encrypts. The others open the tokens that they have encrypted, until those have expired.
+// encrypts. The others open the tokens that they have encrypted, until these tokens have expired.
 type tokenKeys struct {
 	Keys []tokenKey `json:"keys"`
 }

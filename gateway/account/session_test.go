@@ -50,7 +50,7 @@ func TestAdoptNewestKey(t *testing.T) {
 		}
 		files.n.Store(2)
 		admin := openWith(t, f, files.read)
-		// The gateway read the user before, and stores him after the key was retired.
+		// The gateway read the user before, and stores the user after the key was retired.
 		f.users.set(func() {
 			f.users.before = func() {
 				if _, err := admin.AdoptNewestKey(t.Context(), false, func(int) {}); err != nil {

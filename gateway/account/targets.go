@@ -16,7 +16,7 @@ type Target struct {
 	Name   string
 	URL    string
 	Secret string           // password or token; "" = none
-	Users  []cluster.UserID // whose buckets may send events to it; none = those of all users
+	Users  []cluster.UserID // whose buckets may send events to it; none = the buckets of all users
 	Epoch  cluster.Epoch
 	Lost   error // why the secret cannot be decrypted; nil = it was
 }

@@ -266,11 +266,11 @@ func (m *Manager) changeBucket(ctx context.Context, name, expect string, c *Buck
 			return err
 		}
 		u, err := m.Accounts.Describe(ctx, owner)
-		if err == nil && u.Disabled { // maybe he is being deleted
-			err = fault.New(fault.Denied, "user %s is disabled, so he cannot get a bucket", owner)
+		if err == nil && u.Disabled { // maybe the user is being deleted
+			err = fault.New(fault.Denied, "user %s is disabled and cannot get a bucket", owner)
 		}
 		if err == nil && u.Owner != 0 {
-			err = fault.New(fault.Denied, "user %s is a member of user %s, so he cannot own a bucket", owner, u.Owner)
+			err = fault.New(fault.Denied, "user %s is a member of user %s and cannot own a bucket", owner, u.Owner)
 		}
 		if err != nil {
 			return err
@@ -335,8 +335,8 @@ func checkBucket(b *cluster.Bucket, expect string) error {
 const ownerMargin = 2 * time.Second
 
 // withOwner returns the attributes of a bucket for a new owner. The objects of the former one
-// belong to him: see access.Settings. ACL, policy and replication go, because they say whom the
-// former owner trusted.
+// belong to the new owner: see access.Settings. ACL, policy and replication go, because they say
+// whom the former owner trusted.
 func withOwner(b *cluster.Bucket, owner cluster.UserID) ([]cluster.Attribute, error) {
 	s, err := access.ParseSettings(b)
 	if err != nil {

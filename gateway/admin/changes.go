@@ -60,7 +60,7 @@ func (m *Manager) change(ctx context.Context, action, subject string, now look, 
 	return err
 }
 
-// lookUser returns a user as the audit log shows him.
+// lookUser returns a user as the audit log shows them.
 func (m *Manager) lookUser(id cluster.UserID) look {
 	return func(ctx context.Context) (any, error) {
 		u, err := m.Accounts.Describe(ctx, id)
@@ -71,7 +71,7 @@ func (m *Manager) lookUser(id cluster.UserID) look {
 	}
 }
 
-// CreateUser makes a user with a key, and returns him with the secret.
+// CreateUser makes a user with a key, and returns the user with the secret.
 func (m *Manager) CreateUser(ctx context.Context, n *NewUser) (u account.User, err error) {
 	now := func(ctx context.Context) (any, error) {
 		id, err := m.Accounts.FindEmailID(ctx, n.Email)

@@ -57,7 +57,7 @@ func Call[R any](ctx context.Context, send Sender, method, path, ifMatch string,
 
 // noEndpoint explains a reply that does not come from the management API.
 const noEndpoint = "this is no S3 endpoint of ostor, because it has no management API: check the host name and " +
-	"the port, and use the address of S3, not that of the console"
+	"the port, and use the address of S3, not the console's address"
 
 // problem returns the error in a reply.
 func problem(status int, text []byte) error {

@@ -41,8 +41,8 @@ type FailedCopyPage struct {
 // RetryPage says what happened to a page of versions.
 type RetryPage struct {
 	Searched int    `json:"searched" doc:"Versions in this page, with any status."`
-	Retried  int    `json:"retried" doc:"Those that are PENDING again, and that gateways copy now."`
-	NoRule   int    `json:"noRule" doc:"Those that stay FAILED, because no enabled rule matches them."`
+	Retried  int    `json:"retried" doc:"Versions that are PENDING again, and that gateways copy now."`
+	NoRule   int    `json:"noRule" doc:"Versions that stay FAILED, because no enabled rule matches them."`
 	Next     string `json:"next,omitempty" doc:"If there are more: the value of after for the next page."`
 }
 

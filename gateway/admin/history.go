@@ -68,7 +68,7 @@ func (h *UsageHistory) WriteCSV(w io.Writer, storage bool) error {
 
 // UsageQuery selects a history.
 type UsageQuery struct {
-	User   string    `query:"user" doc:"Id of a user: all buckets that he owned, and his requests without a bucket."`
+	User   string    `query:"user" doc:"Id of a user: every bucket they owned, and their requests without one."`
 	Bucket string    `query:"bucket" doc:"Name of a bucket. Without user and bucket: the whole volume."`
 	From   time.Time `query:"from" doc:"Such as 2026-12-31T00:00:00Z. The default is 30 days before to."`
 	To     time.Time `query:"to" doc:"The default is now."`
@@ -163,7 +163,8 @@ func (h UsageHistory) withStorage(storage []history.Sample) UsageHistory {
 	return h
 }
 
-// series returns the history that a query selects, and that of the storage for the whole volume.
+// series returns the history that a query selects, and the history of the storage for the whole
+// volume.
 func (m *Manager) series(ctx context.Context, q *UsageQuery) (s, storage history.Series, err error) {
 	r := history.Reader{Topology: m.Topology}
 	switch {

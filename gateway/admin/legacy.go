@@ -392,7 +392,7 @@ func (q *Legacy) getBuckets(ctx context.Context, w *bufio.Writer) error {
 	})
 }
 
-// limited is what limits are for: a user, a bucket, or everybody without limits of his own.
+// limited is what limits are for: a user, a bucket, or everybody without limits of their own.
 type limited struct {
 	kind   string // "user" or "bucket"
 	user   cluster.UserID

@@ -53,8 +53,8 @@ type Options struct {
 	// checks that server. ReplicateOld lets a page of objects be copied. Package gateway has them.
 	WithTarget   func(ctx context.Context, b *cluster.Bucket, t *ReplicationTarget) ([]byte, error)
 	ReplicateOld func(ctx context.Context, b *cluster.Bucket, after string) (ReplicationPage, error)
-	// FailedCopies searches a page of versions, and RetryCopies lets those that it has found be
-	// copied. Package gateway has them. nil = not supported
+	// FailedCopies searches a page of versions, and RetryCopies lets the versions that it has found
+	// be copied. Package gateway has them. nil = not supported
 	FailedCopies func(ctx context.Context, b *cluster.Bucket, q *CopyQuery) (FailedCopyPage, error)
 	RetryCopies  func(ctx context.Context, b *cluster.Bucket, found []FailedCopy) (RetryPage, error)
 

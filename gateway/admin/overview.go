@@ -33,7 +33,7 @@ type Problem struct {
 // Capacity is the size of the storage, as its file system reports it.
 type Capacity struct {
 	TotalBytes int64 `json:"totalBytes"`
-	UsedBytes  int64 `json:"usedBytes" doc:"All files of the file system, also those of other programs."`
+	UsedBytes  int64 `json:"usedBytes" doc:"All files of the file system, also files of other programs."`
 	FreeBytes  int64 `json:"freeBytes" doc:"What ostor can still use. Some file systems reserve a part."`
 
 	FullAt       time.Time `json:"fullAt,omitzero"`

@@ -22,7 +22,7 @@ type ReplicationTarget struct {
 // ReplicationPage says what happened to a page of objects.
 type ReplicationPage struct {
 	Objects int    `json:"objects" doc:"Versions in this page."`
-	Copied  int    `json:"copied" doc:"Those that gateways copy now."`
+	Copied  int    `json:"copied" doc:"Versions that gateways copy now."`
 	Next    string `json:"next,omitempty" doc:"If there are more: the value of after for the next page."`
 }
 

@@ -28,7 +28,7 @@ type User struct {
 	Accounts []Account     `json:"accounts" doc:"Further holders of keys, which can do the same as the user."`
 	Limits   limits.Limits `json:"limits"`
 
-	Owner  string          `json:"owner,omitempty" doc:"Of a member: id of the user in whose buckets he works."`
+	Owner  string          `json:"owner,omitempty" doc:"Of a member: id of the user in whose buckets they work."`
 	Groups []string        `json:"groups"`
 	Policy json.RawMessage `json:"policy,omitempty" doc:"The user's own policy, in the language of bucket policies."`
 	Trusts []account.Trust `json:"trusts" doc:"Who may get temporary keys of this user."`
@@ -109,7 +109,7 @@ type userReply struct {
 	Body User
 }
 
-// reply returns a reply with a user. made says that the request has made his keys.
+// reply returns a reply with a user. made says that the request has made the user's keys.
 func (m *Manager) reply(u *account.User, made bool) *userReply {
 	return &userReply{ETag: etag(u.Epoch), Body: userOf(u, made || m.Secrets())}
 }
@@ -213,7 +213,7 @@ type UserChange struct {
 
 // NewKey describes a key to make.
 type NewKey struct {
-	Account   string     `json:"account,omitempty" doc:"The account that gets the key. Missing: the user himself."`
+	Account   string     `json:"account,omitempty" doc:"The account that gets the key. Missing: the user gets it."`
 	AccessKey string     `json:"accessKey,omitempty" doc:"An access key from another system. Missing: a new one."`
 	SecretKey string     `json:"secretKey,omitempty" doc:"Its secret key. Missing: a random one."`
 	Expires   *time.Time `json:"expires,omitempty" doc:"When the key stops working. Missing: never."`

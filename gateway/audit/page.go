@@ -50,7 +50,7 @@ const (
 )
 
 // ReadPage returns entries from new to old. It does not verify the hashes: see [Read]. A change has
-// one entry, that of its end. It has the state Begun if its end is not in the log.
+// one entry, the entry of its end. It has the state Begun if its end is not in the log.
 func ReadPage(fsys fsbackend.FS, q Query) (p Page, err error) {
 	c, err := decodeCursor(q.Next)
 	if err != nil {
@@ -123,7 +123,7 @@ func (q *Query) matches(e *Entry, line []byte) bool {
 
 // cursor says where the next page begins.
 type cursor struct {
-	Hosts map[string]position `json:"h"` // those that have more
+	Hosts map[string]position `json:"h"` // the hosts that have more
 	// Ended has the ids of changes whose second line was read, but not yet the first one.
 	Ended []string `json:"e,omitempty"`
 }
@@ -202,7 +202,7 @@ func (l *backward) close() {
 }
 
 // begin finds the first line: at the position of a cursor, or the last one before q.To. A file has
-// no line of a later month than that of its name.
+// no line of a later month than the month in its name.
 func (l *backward) begin(q *Query, at map[string]position) error {
 	start, known := at[l.host]
 	if at != nil && !known {

@@ -1,4 +1,4 @@
-// Package bucketlog writes the access logs of buckets: those that PutBucketLogging turns on and
+// Package bucketlog writes the access logs of buckets: the logs that PutBucketLogging turns on and
 // that users read as objects. The access log of the gateway's own process is another one.
 //
 // [Record] writes a line in the format of Amazon S3 (S3 User Guide, "Amazon S3 server access log
@@ -7,9 +7,9 @@
 //
 // # What can be lost
 //
-// Lines are in memory until they are delivered. A process that is killed loses those since the last
-// delivery. A Log that is closed delivers everything first. When a batch cannot be delivered, the
-// Log keeps it and tries again, for a day. When it has maxBytes, it drops the oldest batches.
+// Lines are in memory until they are delivered. A process that is killed loses the lines since the
+// last delivery. A Log that is closed delivers everything first. When a batch cannot be delivered,
+// the Log keeps it and tries again, for a day. When it has maxBytes, it drops the oldest batches.
 //
 // # Goroutines and locks
 //

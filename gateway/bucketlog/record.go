@@ -123,7 +123,7 @@ func quoted(b []byte, s string) []byte {
 }
 
 // escape appends s. It writes quotes, control characters, bytes outside of ASCII and end as %XX.
-// Otherwise a client could write a line that looks like that of somebody else.
+// Otherwise a client could write a line that looks like somebody else's.
 func escape(b []byte, s string, end byte) []byte {
 	const digits = "0123456789ABCDEF"
 	for i := range len(s) {

@@ -27,7 +27,7 @@ const (
 	restAfterNothing = 50 * time.Millisecond
 )
 
-// Handler reports events to those who want to hear of them.
+// Handler reports events to whoever wants to hear of them.
 type Handler interface {
 	// Wants reports whether somebody may want to hear of an event of a key. The bucket has
 	// AttrNotification. It is called for each write in such a bucket, before the write.

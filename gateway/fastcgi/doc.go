@@ -1,6 +1,6 @@
 // Package fastcgi lets an HTTP server answer FastCGI requests on the same port.
 //
-// A [Listener] returns connections that translate. When the first byte of a connection is that of a
+// A [Listener] returns connections that translate. When the first byte of a connection begins a
 // FastCGI record, the server reads HTTP/1.1 requests that mean the same, and what it replies
 // becomes FastCGI records. All other connections stay as they are. So the limits, deadlines and
 // signatures of the server hold for both protocols, and an administrator needs one port.

@@ -10,7 +10,7 @@
 //
 // Every gateway has a [Recorder], but one at a time works. After each hour it reads the traffic of
 // that hour (package traffic), which names all buckets that clients have used. It asks for the
-// usage of these buckets only, and changes only their records and those of their owners. So the
+// usage of these buckets only, and changes only their records and their owners' records. So the
 // work depends on what has happened, and not on the number of buckets.
 //
 // Lifecycle rules change buckets without a request. Therefore the first pass of a day reads the

@@ -235,7 +235,7 @@ func TestRecorder(t *testing.T) {
 		t.Errorf("storage %+v", p)
 	}
 
-	// A user without buckets keeps his history for 400 days.
+	// A user without buckets keeps their history for 400 days.
 	for name, b := range buckets {
 		ns, err := s.NameServerOfBucket(name)
 		s.must(err)

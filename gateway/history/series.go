@@ -35,9 +35,9 @@ func (t *Traffic) Add(o Traffic) {
 }
 
 // Series is the history of a subject. Hours in which nothing has changed have no point: the sizes
-// were those of the point before, and there was no traffic.
+// were the same as at the point before, and there was no traffic.
 type Series struct {
-	// Bucket and Owner are those of a bucket. They are 0 for other subjects.
+	// Bucket and Owner identify a bucket and its owner. They are 0 for other subjects.
 	Bucket cluster.BucketID
 	Owner  cluster.UserID
 	Points []Point // ascending by Hour
@@ -136,7 +136,7 @@ func (s *Series) Samples(from, to time.Time, step time.Duration, until int64) (a
 
 const formatVersion = 1
 
-// fields returns the fields of a point that are stored as differences, and those that are not.
+// fields returns the fields of a point that are stored as differences, and the fields that are not.
 func (p *Point) fields() (sizes [2]*int64, counts [3]*int64) {
 	return [...]*int64{&p.Bytes, &p.Objects}, [...]*int64{&p.Requests, &p.In, &p.Out}
 }

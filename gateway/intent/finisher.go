@@ -72,7 +72,7 @@ func (f *Finisher) round(ctx context.Context) (time.Duration, error) {
 }
 
 // Pass reads all records once and finishes the operations whose records have not changed for
-// [Patience]. It returns how many are left: those that are too young, and those that failed.
+// [Patience]. It returns how many are left: they are too young, or have failed.
 func (f *Finisher) Pass(ctx context.Context) (left int, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -45,7 +45,7 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// TestDecodeRefuses checks that damaged and misplaced records are corrupt, and that those of a
+// TestDecodeRefuses checks that damaged and misplaced records are corrupt, and that records of a
 // newer gateway are not supported.
 func TestDecodeRefuses(t *testing.T) {
 	t.Parallel()

@@ -129,7 +129,7 @@ func TestSlowGateway(t *testing.T) {
 		return nil
 	}
 	if err := w.runner("slow", "Daily").pass(t.Context()); err != nil || !slices.Equal(w.written, []string{"a"}) {
-		t.Errorf("inventories of %v, %v, want only that of a", w.written, err)
+		t.Errorf("inventories of %v, %v, want only the inventory of a", w.written, err)
 	}
 }
 

@@ -35,7 +35,7 @@ type Options struct {
 	// Buckets returns a function that returns the next bucket after one each time, and nil at the
 	// end. nil = the buckets of Topology
 	Buckets func(after string) (next func(context.Context) (*cluster.Bucket, error), err error)
-	// Configurations returns those of a bucket.
+	// Configurations returns the configurations of a bucket.
 	Configurations func(*cluster.Bucket) ([]*Configuration, error)
 	Lister
 	Writer

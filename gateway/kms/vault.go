@@ -46,7 +46,7 @@ var vaultClient = &http.Client{
 	},
 }
 
-// vaultRequest has the fields of all requests, and vaultReply those of all replies.
+// vaultRequest has the fields of all requests, and vaultReply the fields of all replies.
 type vaultRequest struct {
 	Bits       int    `json:"bits,omitempty"`
 	Ciphertext string `json:"ciphertext,omitempty"`

@@ -1,8 +1,8 @@
 // Package limits says how much a user or a bucket may store, and how fast it may be used. An
 // administrator sets the limits.
 //
-// The package does no I/O. Package account stores the limits of users, and package access finds
-// those in the record of a bucket.
+// The package does no I/O. Package account stores the limits of users, and package access finds a
+// bucket's limits in its record.
 package limits
 
 import (
@@ -13,8 +13,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// Limits are those that a user or a bucket has. For a value that is nil, the default applies. 0 is
-// no limit.
+// Limits are the quota and the rates that a user or a bucket has. For a value that is nil, the
+// default applies. 0 is no limit.
 type Limits struct {
 	QuotaBytes   *int64   `json:"quotaBytes,omitempty" doc:"Bytes that may be stored."`
 	QuotaObjects *int64   `json:"quotaObjects,omitempty" doc:"Objects that may be stored."`
@@ -38,7 +38,8 @@ var (
 		"bytesIn": nil}
 )
 
-// Names are the names of limits in commands and in the older API, by kind, with those in Change.
+// Names are the names of limits in commands and in the older API, by kind, with their names in
+// Change.
 var Names = map[string]map[string]string{
 	"ops":       {"default": "requests", "get": "get", "put": "put", "list": "list", "delete": "delete"},
 	"bandwidth": {"out": "bytesOut", "in": "bytesIn"},

@@ -13,7 +13,7 @@ import (
 )
 
 // amqpConnection publishes persistent messages to an exchange. The broker confirms each one. It
-// returns those that no queue gets.
+// returns the messages that no queue gets.
 type amqpConnection struct {
 	*amqp.Connection
 	channel       *amqp.Channel

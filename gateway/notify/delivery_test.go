@@ -63,7 +63,7 @@ func TestHostsThatHang(t *testing.T) {
 }
 
 // TestMQTTVersion lets a broker answer the first CONNECT of MQTT 5 in several ways. It takes all
-// messages of MQTT 3, and denies those of MQTT 5.
+// messages of MQTT 3, and denies all messages of MQTT 5.
 func TestMQTTVersion(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -138,7 +138,8 @@ func (p *picky) send(ctx context.Context, m *message) error {
 	return p.working.send(ctx, m)
 }
 
-// TestTooLarge keeps an event that is too large, and sends those of other keys without a pause.
+// TestTooLarge keeps an event that is too large, and sends the events of other keys without a
+// pause.
 func TestTooLarge(t *testing.T) {
 	t.Parallel()
 	s, c := newSender(t, account.Target{Name: "t"}), new(picky)

@@ -33,7 +33,8 @@ type Change struct {
 	Done        []string     // ids of the targets that have the event, see DoneID
 }
 
-// Replication is what events about a copy in another bucket say. Its JSON is that of Amazon S3.
+// Replication is what events about a copy in another bucket say. Its JSON is the same as at Amazon
+// S3.
 type Replication struct {
 	Rule      string `json:"replicationRuleId"`
 	Bucket    string `json:"destinationBucket"` // ARN
@@ -93,7 +94,7 @@ type (
 // byService is who does what no client has asked for.
 const byService = "s3.amazonaws.com"
 
-// messageOf returns the message of a rule about a change. name is that of the event.
+// messageOf returns the message of a rule about a change. name is the event's name.
 func messageOf(b *cluster.Bucket, region string, r *Rule, name string, c *Change) []byte {
 	m := record{EventVersion: "2.1", EventSource: "aws:s3", Region: region, Name: name,
 		Time: s3.FormatTime(c.Time), Replication: c.Replication}

@@ -35,7 +35,7 @@ const (
 var errNoMQTT5 = errors.New("the broker does not accept MQTT 5")
 
 // openMQTT speaks MQTT 3 only to brokers that know nothing newer, because it has no way to refuse a
-// message: Mosquitto acknowledges those that it denies.
+// message: Mosquitto acknowledges the messages that it denies.
 func openMQTT(ctx context.Context, a *address) (connection, error) {
 	return a.anyHost(ctx, func(ctx context.Context, host string) (connection, error) {
 		c, err := openMQTT5(ctx, a, host)

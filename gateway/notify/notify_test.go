@@ -270,7 +270,7 @@ func TestDeliver(t *testing.T) {
 		t.Errorf("the working target got %q", got)
 	}
 	if n := testutil.ToFloat64(s.events.WithLabelValues("", "dropped")); n != 6 {
-		t.Errorf("%v events were dropped, want those of a target that is not allowed and of a missing one", n)
+		t.Errorf("%v events were dropped, want the events of a target that is not allowed and of a missing one", n)
 	}
 	// The pause has not ended, so nothing is sent.
 	bad.status.Store(0)
@@ -343,8 +343,8 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// hanging is a connection that never acknowledges anything. It ends when it is closed, like those
-// of libraries that do not look at the context.
+// hanging is a connection that never acknowledges anything. It ends when it is closed, like the
+// calls of libraries that do not look at the context.
 type hanging struct {
 	once   sync.Once
 	closed chan struct{}

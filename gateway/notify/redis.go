@@ -69,7 +69,7 @@ func (c *redisConnection) send(ctx context.Context, m *message) error {
 }
 
 // withoutArguments shortens the error of Redis for an unknown command. It repeats the arguments,
-// and those of AUTH are the password.
+// and the arguments of AUTH are the password.
 func withoutArguments(err error) error {
 	if e, ok := errors.AsType[redis.Error](err); ok {
 		text, _, _ := strings.Cut(string(e), ", with args beginning with")

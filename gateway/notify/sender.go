@@ -177,10 +177,10 @@ func (s *Sender) Deliver(ctx context.Context, b *cluster.Bucket, changes []Chang
 	return left, nil
 }
 
-// Validate checks the targets of new rules of a bucket. Those of topics and queues get an
-// s3:TestEvent, like those of Amazon S3. It returns an error for each rule: nil,
-// fault.NotFound when there is no such target, fault.Denied when the owner of the bucket may not
-// use it, or another one when the target does not take the message.
+// Validate checks the targets of new rules of a bucket. Topics and queues get an s3:TestEvent, as
+// at Amazon S3. It returns an error for each rule: nil, fault.NotFound when there is no such
+// target, fault.Denied when the owner of the bucket may not use it, or another one when the target
+// does not take the message.
 func (s *Sender) Validate(ctx context.Context, b *cluster.Bucket, rules []Rule, requestID, hostID string) (
 	errs []error, err error) {
 	outlets, err := s.current(ctx, 0)
@@ -274,8 +274,8 @@ func (s *Sender) current(ctx context.Context, maxAge time.Duration) (map[string]
 	return s.replace(outlets, targets, began)
 }
 
-// replace stores the outlets of targets. It keeps those of targets that did not change, and closes
-// the others. The caller holds reading.
+// replace stores the outlets of targets. It keeps the outlets of targets that did not change, and
+// closes the others. The caller holds reading.
 func (s *Sender) replace(old map[string]*outlet, targets []account.Target, read time.Time) (map[string]*outlet, error) {
 	outlets := make(map[string]*outlet, len(targets))
 	for _, t := range targets {

@@ -104,7 +104,7 @@ var actionOfOperation = map[string]string{
 	"s3:listparts": "s3:ListMultipartUploadParts", "s3:uploadpart": "s3:PutObject",
 }
 
-// isOtherService reports whether the prefix of an action or a key can be that of another service,
+// isOtherService reports whether the prefix of an action or a key can belong to another service,
 // and is no misspelling of s3.
 func isOtherService(prefix string) bool {
 	return prefix != "s3" && !misspells(prefix, "s3") && prefix != "" &&

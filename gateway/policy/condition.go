@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-// condition compares the values of one condition key with those of the policy.
+// condition compares the values of one condition key with the policy's values.
 type condition struct {
 	key      string // lower case
 	op       *operator

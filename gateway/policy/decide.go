@@ -10,7 +10,7 @@ import (
 // Request has the facts of one decision. Decide does not keep it.
 type Request struct {
 	User     string // id of the user, 16 lower-case hex digits; name of a service; "" for an anonymous caller
-	Owner    string // of a member: id of his owner, whose statements concern him too; "" for others
+	Owner    string // of a member: id of their owner, whose statements concern the member too; "" for others
 	Action   string // such as "s3:GetObject"; case does not matter
 	Resource string // bucket, or bucket/key: an ARN without arn:aws:s3:::
 
@@ -75,7 +75,7 @@ func (p *Policy) Decide(r *Request) Decision {
 var objectKeys = []string{"s3:existingobjecttag/", "s3:versionid", "s3:prefix", "s3:if-match"}
 
 // Narrow returns the part of the policy that can matter for the objects of one request. It
-// evaluates the principals and all conditions except those on [objectKeys]. So requests to the
+// evaluates the principals and all conditions except conditions on [objectKeys]. So requests to the
 // result may differ from r only in action, resource and the values of objectKeys.
 //
 // DeleteObjects needs it: it decides about up to a thousand keys, and conditions may compare long
@@ -106,7 +106,7 @@ func (p *Policy) Narrow(r *Request) *Policy {
 }
 
 // Grants reports whether the policy can allow a user an action on some resource, under some
-// conditions. User and owner are those of a [Request].
+// conditions. User and owner mean the same as in a [Request].
 func (p *Policy) Grants(user, owner, action string) bool {
 	return slices.ContainsFunc(p.statements, func(s statement) bool {
 		return !s.deny && s.concerns(user, owner) && s.hasAction(strings.ToLower(action), nil)
@@ -134,7 +134,7 @@ func (p *Policy) Which(r *Request, d Decision) string {
 }
 
 // concerns reports whether the statement is about a user. NotPrincipal excepts a member only if it
-// names him, and not his owner.
+// names the member, and not their owner.
 func (s *statement) concerns(user, owner string) bool {
 	if s.notPrincipal {
 		return !s.principals.match(user)

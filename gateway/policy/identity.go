@@ -12,8 +12,8 @@ type Identity struct{ Layers []Layer }
 type Layer struct {
 	Of       string // the source, for people: "user bob@example.com"
 	Policies []Named
-	// Member says that these are the policies of a member. In the buckets of his owner, a bucket
-	// policy that names him can allow a request in their place.
+	// Member says that these are the policies of a member. In the buckets of their owner, a bucket
+	// policy that names the member can allow a request in place of these policies.
 	Member bool
 }
 

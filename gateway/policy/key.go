@@ -61,7 +61,7 @@ func keyKnown(lower string) bool {
 
 // isClaim reports whether a key names a claim of a web identity, such as
 // token.actions.githubusercontent.com:sub (IAM User Guide, "Available keys for AWS OIDC
-// federation"). The keys with id and amr are those of Amazon's own providers.
+// federation"). The keys with id and amr belong to Amazon's own providers.
 func isClaim(lower string) bool {
 	i := strings.LastIndexByte(lower, ':')
 	if i < 0 {

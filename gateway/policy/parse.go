@@ -13,7 +13,7 @@ import (
 const (
 	MaxBytes = 20 << 10 // S3: 20 KB
 	maxAny   = 32       // question marks in the whole document: each can cost another pass over the value
-	maxDepth = 8        // of nested JSON values; those of a condition have depth 6
+	maxDepth = 8        // of nested JSON values; the values of a condition have depth 6
 )
 
 // The versions of the policy language. Only the newer one has variables.

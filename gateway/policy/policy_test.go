@@ -551,7 +551,7 @@ func TestParse(t *testing.T) {
 	}
 	// Nobody knows the value of a variable yet. So each action may apply to the resource.
 	mustParse(t, `{"Version":"2012-10-17","Statement":`+deny(both+`"arn:aws:s3:::box${aws:userid}*"`)+`}`)
-	// A role or user with the id of a member is that member, and not his owner.
+	// A role or user with the id of a member is that member, and not their owner.
 	for _, kind := range []string{"user", "role"} {
 		p := mustParse(t, `{"Statement":`+by("arn:aws:iam::"+bob+":"+kind+"/"+alice)+`}`)
 		if got := p.Principals(); !slices.Equal(got, []string{alice}) {

@@ -84,7 +84,7 @@ func onThisHost(peer, local netip.Addr) bool {
 	return peer.IsLoopback() || peer.IsValid() && peer == local
 }
 
-// trusts reports whether an address in a header is that of a trusted proxy. ThisHost does not
+// trusts reports whether an address in a header belongs to a trusted proxy. ThisHost does not
 // count: the proxy of this host is trusted, but not the programs that use it.
 func (t *Trusted) trusts(a netip.Addr) bool {
 	return slices.ContainsFunc(t.networks, func(n netip.Prefix) bool { return n.Contains(a) })

@@ -354,7 +354,7 @@ func encodeReplica(s Status, copies Copies) []byte {
 // origin is the place of the original in the Copies of a replica.
 const origin = ""
 
-// ReplicaOf returns the value of cluster.AttrReplica for a replica. of is that of
+// ReplicaOf returns the value of cluster.AttrReplica for a replica. of is the value of
 // s3.ReplicaOfHeader, "" if the request has none.
 func ReplicaOf(of string) []byte {
 	if of == "" || len(of) > maxOrigin {

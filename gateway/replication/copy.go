@@ -104,8 +104,8 @@ type version struct {
 	endsSoon bool        // its retention was sent, but may have passed by the clock of the destination
 }
 
-// grantHeaders returns the headers that give a new object an ACL. value is that of cluster.AttrACL.
-// Other clusters have other users, so this is for buckets of the same one.
+// grantHeaders returns the headers that give a new object an ACL. value is the value of
+// cluster.AttrACL. Other clusters have other users, so this is for buckets of the same one.
 func grantHeaders(value []byte) (http.Header, error) {
 	if value == nil {
 		return nil, nil
@@ -191,8 +191,8 @@ const (
 	untilHeader    = "X-Amz-Object-Lock-Retain-Until-Date"
 )
 
-// headers returns the headers of the request that creates the copy. given are those of the version.
-// It returns errNoEncryption if the destination would ignore those about encryption.
+// headers returns the headers of the request that creates the copy. given are the version's
+// headers. It returns errNoEncryption if the destination would ignore the headers about encryption.
 func (v *version) headers(ctx context.Context, rule *Rule, given http.Header) (http.Header, error) {
 	h := v.mark.Clone()
 	maps.Copy(h, v.grants)

@@ -12,8 +12,8 @@ const (
 	kmsKeyHeader = sseHeader + "-Aws-Kms-Key-Id"
 )
 
-// encrypt sets the headers that encrypt the copy of an encrypted version. method is that of the
-// original. SSE-KMS needs a key of the destination, which only the rule can name. Without one the
+// encrypt sets the headers that encrypt the copy of an encrypted version. method is the original's
+// method. SSE-KMS needs a key of the destination, which only the rule can name. Without one the
 // copy gets SSE-S3.
 func encrypt(h http.Header, method string, rule *Rule) {
 	switch {

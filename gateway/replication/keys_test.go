@@ -12,7 +12,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestKeysAsPaths copies to a server that cleans keys like paths, and makes folders of those that
+// TestKeysAsPaths copies to a server that cleans keys like paths, and makes folders of keys that
 // end with a slash, as SeaweedFS does.
 func TestKeysAsPaths(t *testing.T) {
 	t.Parallel()

@@ -24,7 +24,7 @@ type world struct {
 	entries  map[uint64]cluster.Entry // by the sequence of the version
 	latest   uint64                   // sequence of the current version
 	answer   map[string]int           // status of requests that change a bucket; 0: 200
-	requests []string                 // those that changed something
+	requests []string                 // the requests that changed something
 	now      time.Time
 	local    bool // local addresses are allowed
 	events   []string
@@ -213,8 +213,8 @@ func TestLate(t *testing.T) {
 	}
 }
 
-// TestHistory delivers old versions. Those that come after a newer one are left out, because they
-// would hide it.
+// TestHistory delivers old versions. Versions that come after a newer one are left out, because
+// they would hide it.
 func TestHistory(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t)

@@ -68,8 +68,8 @@ type Replicator struct {
 
 const (
 	dialTimeout = 10 * time.Second
-	// idleTimeout is shorter than that of servers. If a server closes a connection while a request
-	// begins, the request fails.
+	// idleTimeout is shorter than the idle timeout of servers. If a server closes a connection
+	// while a request begins, the request fails.
 	idleTimeout = 4 * time.Second
 )
 
@@ -88,7 +88,7 @@ func New(o Options) *Replicator {
 	return &Replicator{o: o, transport: t}
 }
 
-// sharedAddresses are those of providers behind their address translation (RFC 6598).
+// sharedAddresses are the addresses that providers use behind their address translation (RFC 6598).
 var sharedAddresses = netip.MustParsePrefix("100.64.0.0/10")
 
 // isPrivate reports whether an address belongs to this host or to a private network. Some services
@@ -442,7 +442,7 @@ func (d *delivery) tell(ctx context.Context, c *change) bool {
 }
 
 // copyOf returns the version id that a version has at the destination of a rule, "" if it is not
-// there. That of a replica can be its original.
+// there. The copy of a replica can be its original.
 func (d *delivery) copyOf(c *change, rule *Rule) string {
 	if c.status() != Replica {
 		return c.copies[d.conf.place(rule.To.BucketName())]

@@ -16,7 +16,7 @@ import (
 // the copies that it has.
 func Again(value []byte) []byte { return encodeReplica(Pending, copiesOf(value)) }
 
-// Lacking returns the destinations that have refused a version, sorted. value is that of
+// Lacking returns the destinations that have refused a version, sorted. value is the value of
 // cluster.AttrReplica. A bucket on another server has its URL.
 func Lacking(value []byte) (places []string) {
 	for at, id := range copiesOf(value) {

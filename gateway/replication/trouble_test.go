@@ -23,7 +23,8 @@ type transportFunc func(*http.Request) (*http.Response, error)
 
 func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// intercept lets f answer requests in the cluster. Those for which it returns nil go to the world.
+// intercept lets f answer requests in the cluster. Requests for which it returns nil go to the
+// world.
 func (w *world) intercept(r *Replicator, f func(*http.Request) *http.Response) {
 	r.o.Local = func(context.Context, cluster.UserID) (http.RoundTripper, error) {
 		return transportFunc(func(req *http.Request) (*http.Response, error) {

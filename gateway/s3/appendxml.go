@@ -149,7 +149,7 @@ func appendDigits(b []byte, v, n int) []byte {
 }
 
 // appendText appends s as character data. Control characters become character references, also
-// those that XML 1.0 does not allow. S3 does the same: clients with such keys ask for
+// characters that XML 1.0 does not allow. S3 does the same: clients with such keys ask for
 // encoding-type=url. Bytes that are not UTF-8 become U+FFFD.
 func appendText(b []byte, s string) []byte {
 	from := 0

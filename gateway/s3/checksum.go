@@ -18,7 +18,7 @@ import (
 )
 
 // ChecksumAlgorithm is the algorithm of a checksum that S3 keeps in addition to the ETag. The
-// numbers are those of cluster.ChecksumAlgorithm.
+// numbers are the same as in cluster.ChecksumAlgorithm.
 type ChecksumAlgorithm uint8
 
 // The algorithms (S3 User Guide, "Checking object integrity").
@@ -74,7 +74,8 @@ func (a ChecksumAlgorithm) Element() string { return checksums[a].element }
 // Size returns the length of a value in bytes.
 func (a ChecksumAlgorithm) Size() int { return checksums[a].size }
 
-// FullObject reports whether the checksum of an object can be computed from those of its parts.
+// FullObject reports whether the checksum of an object can be computed from the checksums of its
+// parts.
 func (a ChecksumAlgorithm) FullObject() bool {
 	return a == ChecksumCRC32 || a == ChecksumCRC32C || a == ChecksumCRC64NVME
 }
@@ -96,7 +97,7 @@ func ParseChecksumAlgorithm(s string) (ChecksumAlgorithm, error) {
 }
 
 // ChecksumOfHeader returns the algorithm of a header or trailer with the given name in lower case.
-// ok is false when the name is not that of a checksum.
+// ok is false when the name does not belong to a checksum.
 func ChecksumOfHeader(name string) (a ChecksumAlgorithm, ok bool) {
 	for a := ChecksumCRC32; int(a) < len(checksums); a++ {
 		if name == checksums[a].header {
@@ -212,9 +213,9 @@ type PartChecksum struct {
 	Size  int64  // of the part in bytes
 }
 
-// CombineChecksums returns the checksum of an object from those of its parts, which must be in
-// order. A composite checksum is the checksum of all values in a row. Otherwise the result is the
-// checksum of the whole content, which is possible only for CRCs. CombineChecksums returns
+// CombineChecksums returns the checksum of an object from the checksums of its parts, which must be
+// in order. A composite checksum is the checksum of all values in a row. Otherwise the result is
+// the checksum of the whole content, which is possible only for CRCs. CombineChecksums returns
 // ErrInvalidRequest when the algorithm does not support the type, or when a part has no checksum.
 func CombineChecksums(a ChecksumAlgorithm, composite bool, parts []PartChecksum) (Checksum, error) {
 	for i := range parts {

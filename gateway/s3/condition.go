@@ -97,8 +97,8 @@ func RangeHolds(h http.Header, etag string, modified time.Time) bool {
 	return TrimETag(v[0]) == etag
 }
 
-// matchETag reports whether etag is in a list such as that of If-Match. Weak ETags match when their
-// text is equal, because an ETag of this server always stands for the exact bytes.
+// matchETag reports whether etag is in a list such as the value of If-Match. Weak ETags match when
+// their text is equal, because an ETag of this server always stands for the exact bytes.
 func matchETag(list, etag string) bool {
 	for tag := range strings.SplitSeq(list, ",") {
 		if t := TrimETag(tag); t == "*" || t == etag {

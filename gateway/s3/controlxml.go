@@ -19,7 +19,8 @@ func WriteResourceTags(x *XML, tags []Tag) {
 	x.Close("ListTagsForResourceResult")
 }
 
-// WriteControl writes the document as S3 Control does. Its clients find no code in that of S3.
+// WriteControl writes the document as S3 Control does. Its clients find no code in the error
+// document of S3.
 func (e *ErrorReply) WriteControl(x *XML) {
 	x.BeginBare("ErrorResponse")
 	x.Open("Error")

@@ -117,7 +117,7 @@ func (c *CORSConfiguration) Match(origin, method string, headers []string) (rule
 	return nil, ""
 }
 
-// defaultPorts are those that browsers leave out of an origin, by scheme.
+// defaultPorts are the ports that browsers leave out of an origin, by scheme.
 var defaultPorts = map[string]string{"http": ":80", "https": ":443"}
 
 // matchOrigin reports whether the origin of a request matches a pattern. People copy patterns from

@@ -6,7 +6,7 @@ type Delete struct {
 	Objects []DeleteObject `xml:"Object"`
 }
 
-// DeleteObject names one object of a [Delete]. Its conditions are those of DeleteObject.
+// DeleteObject names one object of a [Delete]. Its conditions are the same as in DeleteObject.
 type DeleteObject struct {
 	Key              string  `xml:"Key"`
 	VersionID        string  `xml:"VersionId"`

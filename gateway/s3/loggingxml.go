@@ -22,7 +22,7 @@ const (
 
 const eventTime, deliveryTime = "EventTime", "DeliveryTime"
 
-// Write writes the document. A nil BucketLogging is that of a bucket without logs.
+// Write writes the document. A nil BucketLogging stands for a bucket without logs.
 func (l *BucketLogging) Write(x *XML) {
 	x.Begin("BucketLoggingStatus")
 	defer x.Close("BucketLoggingStatus")

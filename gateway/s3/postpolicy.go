@@ -128,7 +128,7 @@ var plainBase64 = strings.NewReplacer(" ", "", "\t", "", "=", "", "-", "+", "_",
 var policyToken = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"?|'(?:[^'\\]|\\.)*'?|[\[{,]?\s*,\s*[\]}]`)
 
 // policyEscapes has the escapes that policies have and JSON has not ("POST Policy", "Character
-// Escaping"), and those that must stay as they are.
+// Escaping"), and the escapes that must stay as they are.
 var policyEscapes = strings.NewReplacer(`\\`, `\\`, `\"`, `\"`, `\$`, `$`, `\v`, `\u000b`, `\'`, `'`, `"`, `\"`)
 
 // strictJSON returns a policy as JSON. Amazon also takes strings in single quotes, more escapes,
@@ -206,7 +206,7 @@ func (p *PostPolicy) addRange(from, to any) error {
 func policyNumber(v any) (int64, bool) {
 	switch n := v.(type) {
 	case float64:
-		n = min(n, 1<<62) // for those who mean "no limit"
+		n = min(n, 1<<62) // for clients that mean "no limit"
 		return int64(n), n >= 0 && n == float64(int64(n))
 	case string:
 		i, err := strconv.ParseInt(n, 10, 64)

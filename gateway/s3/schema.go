@@ -19,7 +19,7 @@ type element struct {
 
 	children []element // of a group; at most 64
 	choices  []choice  // of a group
-	values   []string  // of an enumeration; of a refused element, those that ask for nothing
+	values   []string  // of an enumeration; of a refused element, the values that ask for nothing
 	refusal  *Error    // of a refused element; its message is the reason
 	ifEmpty  *Error    // of a group without children; nil: that is no error in itself
 
@@ -87,7 +87,7 @@ func (e *element) isNamed(name string) bool {
 }
 
 // takesName reports whether a root may have a name. Libraries name roots after their own types, so
-// all names do but those of other documents: these were sent to the wrong address.
+// any name is accepted, except the names of other documents: these were sent to the wrong address.
 func (e *element) takesName(name string) bool {
 	if e.isNamed(name) {
 		return true

@@ -14,11 +14,11 @@ import (
 type Credential struct {
 	AccessKey string
 	Secret    string // never logged
-	UserID    uint64 // the user; for a member, his owner
+	UserID    uint64 // the user; for a member, their owner
 	Email     string // of UserID; the display name in replies to that user
 	System    bool   // may use the management API
 
-	Member      uint64 // the member that has the key; 0 = UserID himself
+	Member      uint64 // the member that has the key; 0 = UserID has it
 	MemberEmail string
 	Identity    *policy.Identity // the policies of the user or member; nil = none
 	Temporary   bool             // the key comes with a session token, and ends by itself

@@ -21,7 +21,7 @@ type WebsiteConfiguration struct {
 // RedirectAll redirects all requests to another host.
 type RedirectAll struct {
 	HostName *string
-	Protocol string `xml:",omitempty" json:",omitempty"` // "" = that of the request
+	Protocol string `xml:",omitempty" json:",omitempty"` // "" = the request's protocol
 }
 
 // IndexDocument is what a request for a folder gets.
@@ -161,8 +161,8 @@ func (r *Redirect) Code() int {
 	return n
 }
 
-// Rule returns the first rule for a key, or nil. status is that of the error that the request got,
-// or 0 before the object is looked up.
+// Rule returns the first rule for a key, or nil. status is the status of the error that the request
+// got, or 0 before the object is looked up.
 func (w *WebsiteConfiguration) Rule(key string, status int) *RoutingRule {
 	if w.RoutingRules == nil {
 		return nil

@@ -15,7 +15,7 @@ import (
 
 // VerifyForm verifies the signature of a form (POST Object). It covers only the policy of the form.
 // The caller must then check the form against this policy. Errors: s3.ErrInvalidAccessKeyID,
-// s3.ErrSignatureDoesNotMatch, and those of lookup.
+// s3.ErrSignatureDoesNotMatch, and the errors of lookup.
 func VerifyForm(ctx context.Context, form *s3.Form, now time.Time, lookup s3.Lookup) (*s3.Signature, error) {
 	accessKey := form.Get("awsaccesskeyid")
 	given, err := base64.StdEncoding.DecodeString(form.Get("signature"))

@@ -282,7 +282,7 @@ func (q *request) setSignature(text string) bool {
 }
 
 // amzHeaders returns the canonical lines "name:value\n" of the x-amz-* headers, sorted by name. For
-// a presigned request, it includes those that the signer put into the query. It returns
+// a presigned request, it includes the headers that the signer put into the query. It returns
 // s3.ErrInvalidArgument for a parameter that could look like other lines.
 func (q *request) amzHeaders(h http.Header, presigned bool) ([]string, error) {
 	var lines []string
@@ -387,9 +387,9 @@ func encodePath(s string) string {
 	return string(b)
 }
 
-// subresources has the query parameters that version 2 signs: those that select a subresource, and
-// those that override headers of the reply. It has all of S3 and of this server, so that an
-// attacker cannot add one to a signed request.
+// subresources has the query parameters that version 2 signs: parameters that select a subresource,
+// and parameters that override headers of the reply. It has all of S3 and of this server, so that
+// an attacker cannot add one to a signed request.
 var subresources = func() map[string]bool {
 	m := make(map[string]bool)
 	for name := range strings.FieldsSeq(`

@@ -23,7 +23,7 @@ const (
 	serviceSTS = "sts"
 )
 
-// authorization has the fields of a signature. The strings are those of the request.
+// authorization has the fields of a signature. The strings point into the request.
 type authorization struct {
 	accessKey string
 	date      string // of the scope: 8 digits

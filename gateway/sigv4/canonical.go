@@ -100,7 +100,7 @@ func (c *scratch) hoisted(header string) (value string, ok bool) {
 		return "", false
 	}
 	for i := range c.params {
-		// Equal lengths rule out letters that only Unicode takes for those of the header.
+		// Equal lengths rule out letters that only Unicode takes for the letters of the header.
 		if p := &c.params[i]; len(p.name) == len(header) && strings.EqualFold(p.name, header) {
 			return p.value, true
 		}

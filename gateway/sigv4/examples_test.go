@@ -156,7 +156,7 @@ var exampleTrailerChunks = []string{
 func send(t *testing.T, head, body string) ([]byte, error) {
 	t.Helper()
 	r := request(t, head, body)
-	// Content-Length is that of the example, but the body ends where the test ends it.
+	// Content-Length is the same as in the example, but the body ends where the test ends it.
 	r.Body = io.NopCloser(strings.NewReader(body))
 	sig, err := New(Options{}).Verify(r, exampleTime, exampleLookup)
 	if err != nil {

@@ -65,7 +65,7 @@ func (v *Verifier) Verify(r *http.Request, now time.Time, lookup s3.Lookup) (*s3
 }
 
 // VerifySTS verifies the signature of a request to the Security Token Service. It always covers the
-// body. The errors are those of [Verifier.Verify].
+// body. It returns the same errors as [Verifier.Verify].
 func (v *Verifier) VerifySTS(r *http.Request, body []byte, now time.Time, lookup s3.Lookup) (*s3.Signature, error) {
 	return v.verify(r, now, lookup, serviceSTS, body)
 }
@@ -159,7 +159,7 @@ func (c *scratch) findSpelling(r *http.Request, a *authorization, key *cachedKey
 	return spelling{}, false
 }
 
-// matches computes the signature and compares it with that of the request.
+// matches computes the signature and compares it with the request's signature.
 func (c *scratch) matches(r *http.Request, a *authorization, key *cachedKey, s spelling) bool {
 	c.canonical(r, a, s)
 	c.stringToSign(a)
@@ -263,7 +263,7 @@ func (v *Verifier) checkScope(a *authorization, sig *s3.Signature, service strin
 	}
 	switch {
 	case a.date != a.time[:8]:
-		return fail("the credential's date is not that of the request")
+		return fail("the credential's date is not the date of the request")
 	case a.service != service:
 		return fail("the credential's service is wrong; expecting '" + service + "'")
 	case service == serviceSTS && (a.region == DefaultRegion || a.region == ""):

@@ -226,7 +226,7 @@ func TestKeyCacheKeeps(t *testing.T) {
 		get(fmt.Sprint(len(c.young), "x"), "")
 	}
 	if got := get("a", "other"); got.key != signingKey("other", "20130524", "r", serviceS3) {
-		t.Error("the key is that of an old secret")
+		t.Error("the key belongs to an old secret")
 	}
 }
 

@@ -70,7 +70,7 @@ func (p *Period) file() string {
 }
 
 // List returns up to limit periods (0: all) whose names are greater than after, ascending, and
-// whether there are more. With over it leaves out those that still grow.
+// whether there are more. With over it leaves out the periods that still grow.
 func (s Periods) List(after string, limit int, over bool) (periods []Period, more bool, err error) {
 	gateways, err := list(s.FS, Dir)
 	if err != nil {

@@ -29,7 +29,7 @@ func (v *Verifier) fetch(ctx context.Context, issuerURL string) ([]crypto.Public
 		return nil, err
 	}
 	if !SameIssuer(configuration.Issuer, issuerURL) {
-		return nil, fmt.Errorf("its configuration is that of issuer %q", configuration.Issuer)
+		return nil, fmt.Errorf("its configuration belongs to issuer %q", configuration.Issuer)
 	}
 	// The keys must be as safe as the configuration.
 	if scheme, _, _ := strings.Cut(issuerURL, ":"); !strings.HasPrefix(strings.ToLower(configuration.Keys),

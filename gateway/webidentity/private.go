@@ -20,7 +20,7 @@ import (
 type Private struct {
 	Issuer    string // as in its tokens; "" = there is no such issuer
 	URL       string // where it answers; "" = Issuer
-	CAFile    string // PEM: the authority of its certificate; "" = those of the system
+	CAFile    string // PEM: the authority of its certificate; "" = the system's authorities
 	TokenFile string // has the bearer token that it wants; "" = none
 }
 

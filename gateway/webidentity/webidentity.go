@@ -73,8 +73,8 @@ func NewWith(now func() time.Time, log *slog.Logger, private Private) *Verifier 
 	return &Verifier{now: now, log: log, private: private, issuers: map[string]issuer{}, waiting: map[string]int{}}
 }
 
-// SameIssuer reports whether two names mean the same issuer. Those of Auth0, Authentik and Entra
-// end with a slash, which people leave out. Google may leave out the scheme.
+// SameIssuer reports whether two names mean the same issuer. The issuers of Auth0, Authentik and
+// Entra end with a slash, which people leave out. Google may leave out the scheme.
 func SameIssuer(a, b string) bool { return a != "" && canonical(a) == canonical(b) }
 
 func canonical(issuer string) string {

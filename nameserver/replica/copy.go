@@ -79,8 +79,8 @@ func (m *Member) setSendingCopy(id uint64) {
 	m.sendingCopy = id
 }
 
-// copyRange makes the partner's records from lo on equal to those here, up to about pageBytes. It
-// returns where it has stopped. No record changes meanwhile.
+// copyRange makes the partner's records from lo on equal to the records here, up to about
+// pageBytes. It returns where it has stopped. No record changes meanwhile.
 func (m *Member) copyRange(id uint64, lo, hi []byte) (end []byte, err error) {
 	m.busy <- struct{}{}
 	defer func() { <-m.busy }()

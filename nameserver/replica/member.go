@@ -56,7 +56,7 @@ type Partner func(ctx context.Context, m cluster.ReplicaMessage) (cluster.Replic
 
 // Options of Open.
 type Options struct {
-	// View and Update are those of the name server's store.
+	// View and Update are the methods of the name server's store.
 	View   func(fn func(*store.Snapshot) error) error
 	Update func(ctx context.Context, fn func(*store.Tx) error) error
 

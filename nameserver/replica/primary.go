@@ -188,7 +188,7 @@ func (m *Member) decide(term uint64) (won bool, err error) {
 	// Unless the files were replaced, there is at most one missing change. It was not acknowledged,
 	// because a primary stores each change first.
 	if missing > 1 {
-		m.log.Error("the bucket and user records here are an old copy, and those of the partner are not valid",
+		m.log.Error("the bucket and user records here are an old copy, and the partner's records are not valid",
 			"term", term, "missing", missing)
 	}
 	return missing == 1, nil

@@ -85,10 +85,10 @@ func (p *pageSize) add(bytes int) {
 func (p *pageSize) full() bool { return p.items >= p.limit || p.bytes > cluster.MaxListedBytes }
 
 // wanted returns how many items to ask a name server for. One server has all names of a directory.
-// So the names of a bucket with many directories are spread over all servers, and those of a bucket
-// without directories are on one. Each is asked for one of so many equal shares of what probably
-// fits, and for a few more items. When that was not enough, shares is 2. After a full page, one
-// item shows that there is more.
+// So the names of a bucket with many directories are spread over all servers, and the names of a
+// bucket without directories are on one. Each is asked for one of so many equal shares of what
+// probably fits, and for a few more items. When that was not enough, shares is 2. After a full
+// page, one item shows that there is more.
 func (p *pageSize) wanted(shares int) int {
 	if p.full() {
 		return 1

@@ -64,8 +64,8 @@ func DecodeOwned(b []byte, name string) (cluster.OwnedBucket, error) {
 // Seal is the value of TagSeal. It is the last seal of a bucket, or says that it was taken back.
 type Seal struct {
 	State SealState
-	// Epoch is that of the bucket's record that the seal is for. If the seal was taken back, seals
-	// for this epoch and earlier ones are refused.
+	// Epoch is the epoch of the bucket's record that the seal is for. If the seal was taken back,
+	// seals for this epoch and earlier ones are refused.
 	Epoch cluster.Epoch
 }
 

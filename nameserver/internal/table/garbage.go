@@ -39,7 +39,7 @@ type GarbageKind uint8
 const (
 	GarbageLink   GarbageKind = 1 // one object of the server in the entry's key
 	GarbageTable  GarbageKind = 2 // all parts of a part table
-	GarbageUpload GarbageKind = 3 // all parts of an ended upload, except those of the object that it completed
+	GarbageUpload GarbageKind = 3 // the parts of an ended upload that its completed object does not have
 	GarbageBucket GarbageKind = 4 // all content of a sealed bucket
 )
 

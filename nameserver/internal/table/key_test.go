@@ -11,7 +11,7 @@ import (
 	"ostor/internal/testseed"
 )
 
-// randomKey returns a key with many bytes that need escaping, or are next to those.
+// randomKey returns a key with many bytes that need escaping, or are next to such bytes.
 func randomKey(r *rand.Rand, maxBytes int) string {
 	b := make([]byte, r.IntN(maxBytes+1))
 	for i := range b {
