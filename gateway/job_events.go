@@ -32,11 +32,6 @@ func (j *eventJob) init(g *Gateway, o *Options) (err error) {
 	return nil
 }
 
-// wants reports whether a bucket may want a notification of an event.
-func (j *eventJob) wants(b *cluster.Bucket, event, key string) bool {
-	return attr(b.Attrs, cluster.AttrNotification) != nil && j.handler.Wants(b, event, key)
-}
-
 // deletionEvent returns the event that a deletion will probably cause. The name server decides.
 func deletionEvent(r *cluster.DeleteEntryRequest) string {
 	if r.Versioning == cluster.Unversioned || !r.Version.IsZero() || r.Null {

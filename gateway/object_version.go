@@ -132,6 +132,11 @@ func (c *call) noteVersion(event string, r *cluster.LookupRequest) (notes []clus
 	return append(notes, cluster.Note{Queue: cluster.QueueEvents, Bucket: c.bkt.Name, Text: n.Encode()})
 }
 
+// wants reports whether a bucket may want a notification of an event.
+func (j *eventJob) wants(b *cluster.Bucket, event, key string) bool {
+	return attr(b.Attrs, cluster.AttrNotification) != nil && j.handler.Wants(b, event, key)
+}
+
 // report hands a change to the jobs for which it has notes.
 func (g *Gateway) report(notes []cluster.Note, bucket cluster.BucketID, key string) {
 	for i := range notes {

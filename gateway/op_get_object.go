@@ -147,7 +147,10 @@ func (g *Gateway) sendBytes(
 		conn.BoundUnsent(c.r, g.admission.inFlight.Load())
 	}
 	out := bodyWriter{c.w, status}
-	from := content.Source{Bucket: c.bkt.ID, Entry: e, Cipher: key, Embedded: data}
+	from := content.Source{Bucket: c.bkt.ID, Entry: e, Cipher: key}
+	if data != nil {
+		return content.ReadEmbedded(from, data, rng.Offset, rng.Length, &out)
+	}
 	if err := g.content.Read(ctx, from, rng.Offset, rng.Length, &out); err != nil {
 		return fmt.Errorf("gateway: send %d bytes from %d of %d: %w", rng.Length, rng.Offset, e.Size, err)
 	}

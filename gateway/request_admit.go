@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/netip"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/throttle"
 	"ostor/gateway/limits"
+	"ostor/gateway/proxies"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fair"
@@ -32,7 +34,7 @@ type admission struct {
 // stranger only delays others at the same address. It returns s3.ErrSlowDown when too many requests
 // wait.
 func (c *call) enter() error {
-	if err := c.takeTurn(fair.Sender{Client: conn.NetworkOf(c.r.RemoteAddr)}, fair.Reads); err != nil {
+	if err := c.takeTurn(fair.Sender{Client: c.client()}, fair.Reads); err != nil {
 		return err
 	}
 	c.g.admission.inFlight.Add(1)
@@ -59,7 +61,7 @@ func (c *call) takeTurn(s fair.Sender, k fair.Kind) error {
 // sender says whose request it is. Anonymous requests count for the owner of the bucket, but not
 // together with the owner's requests.
 func (c *call) sender() fair.Sender {
-	s := fair.Sender{User: uint64(c.who.user), Member: uint64(c.who.member), Client: conn.NetworkOf(c.r.RemoteAddr)}
+	s := fair.Sender{User: uint64(c.who.user), Member: uint64(c.who.member), Client: c.client()}
 	if c.bkt != nil {
 		s.Bucket = uint64(c.bkt.ID)
 		if s.User == 0 {
@@ -68,6 +70,8 @@ func (c *call) sender() fair.Sender {
 	}
 	return s
 }
+
+func (c *call) client() netip.Addr { return fair.ClientOf(proxies.AddrOf(c.r.RemoteAddr)) }
 
 // Memory that a request needs beside its own share.
 const (

@@ -62,6 +62,17 @@ type Sender struct {
 	Bucket uint64
 }
 
+// ClientOf returns the Client of a [Sender] with the address a. An IPv6 client has at least a /64,
+// so the last half of its address does not count.
+func ClientOf(a netip.Addr) netip.Addr {
+	if !a.Is6() {
+		return a
+	}
+	b := a.As16()
+	clear(b[8:])
+	return netip.AddrFrom16(b)
+}
+
 // Kind says what a request does most of the time.
 type Kind int
 

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"ostor/gateway/proxies"
+	"ostor/internal/fair"
 	"ostor/internal/unsent"
 )
 
@@ -126,21 +127,9 @@ func (cs *connections) begin(c net.Conn, remote string) {
 	cs.stopWaiting(k)
 	if !k.from.IsValid() {
 		cs.leave(k.from)
-		k.from = NetworkOf(remote)
+		k.from = fair.ClientOf(proxies.AddrOf(remote))
 		cs.from[k.from]++
 	}
-}
-
-// NetworkOf returns the address of a client. An IPv6 client has at least a /64, so the last half
-// of its address does not count.
-func NetworkOf(remote string) netip.Addr {
-	a := proxies.AddrOf(remote)
-	if !a.Is6() {
-		return a
-	}
-	b := a.As16()
-	clear(b[8:])
-	return netip.AddrFrom16(b)
 }
 
 // connKey is the key of the connection in the context of a request.

@@ -12,10 +12,9 @@ import (
 
 // Source is a version whose content is read.
 type Source struct {
-	Bucket   cluster.BucketID
-	Entry    *cluster.Entry
-	Cipher   *sse.Key // of an encrypted entry, otherwise nil
-	Embedded []byte   // the stored bytes, if [Lookup] has returned them
+	Bucket cluster.BucketID
+	Entry  *cluster.Entry
+	Cipher *sse.Key // of an encrypted entry, otherwise nil
 }
 
 // Lookup returns an entry. With withData it also returns the bytes of an embedded object.
@@ -37,9 +36,6 @@ func Lookup(ctx context.Context, ns cluster.Keys, r *cluster.LookupRequest, with
 // bytes.
 func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w io.Writer) error {
 	bucket, e, key := from.Bucket, from.Entry, from.Cipher
-	if from.Embedded != nil {
-		return writeEmbedded(e, key, from.Embedded, offset, length, w)
-	}
 	if e.PartCount == 0 && !e.Content.Embedded() {
 		if key != nil {
 			offset, length, w = decrypt(sse.Content{Key: *key, Size: e.Size}, offset, length, w)
@@ -66,7 +62,7 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 		if err != nil {
 			return err
 		}
-		return writeEmbedded(e, key, data, offset, length, w)
+		return ReadEmbedded(from, data, offset, length, w)
 	}
 	for length > 0 {
 		parts, err := ns.Parts(ctx, bucket, e.Key, e.Table, offset, partsPage(length))
@@ -145,10 +141,11 @@ func decrypt(c sse.Content, offset, length int64, w io.Writer) (from, size int64
 	return from, size, c.Decrypt(w, offset, length)
 }
 
-// writeEmbedded writes a range of an embedded object, whose stored bytes are data.
-func writeEmbedded(e *cluster.Entry, key *sse.Key, data []byte, offset, length int64, w io.Writer) error {
-	if key != nil {
-		offset, length, w = decrypt(sse.Content{Key: *key, Size: e.Size}, offset, length, w)
+// ReadEmbedded is [Store.Read] for an embedded object whose stored bytes [Lookup] has returned as
+// data.
+func ReadEmbedded(from Source, data []byte, offset, length int64, w io.Writer) error {
+	if from.Cipher != nil {
+		offset, length, w = decrypt(sse.Content{Key: *from.Cipher, Size: from.Entry.Size}, offset, length, w)
 	}
 	_, err := w.Write(data[offset:][:length])
 	return err
