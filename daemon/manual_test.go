@@ -136,7 +136,7 @@ func metricsOf(t *testing.T, reg *prometheus.Registry) map[string]documented {
 		}
 		all[m[1]] = documented{help: help, labels: strings.Fields(strings.ReplaceAll(m[3], ",", " "))}
 	}
-	families, err := reg.Gather()
+	families, err := withoutJobDetails(reg).Gather()
 	if err != nil {
 		t.Fatal(err)
 	}

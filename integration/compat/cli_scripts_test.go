@@ -279,6 +279,7 @@ func cliManagement(s *cliSession) {
 		"AWS_ACCESS_KEY_ID="+other.field("AWSAccessKeyId"), "AWS_SECRET_ACCESS_KEY="+other.field("AWSSecretAccessKey"))
 	s.shape("ostor migrate $ENDPOINT --dry-run --bucket bucket")
 	s.shape("ostor-ctl top --interval 1s")
+	s.shape("ostor-ctl jobs")
 	s.shape("ostor-ctl slots move --service $NS --to $NS1 --count 1")
 	s.shape("ostor-ctl slots list")
 	s.shape("ostor-ctl slots balance")

@@ -71,7 +71,7 @@ var apiBodies = map[string]string{
 
 // timedReplies are parts of targets whose replies have more fields as time goes by. TestOpenAPI
 // compares their fields.
-var timedReplies = []string{"/cluster", "/audit", "/usage-history", "/traffic", "ostor-usage", "/openapi."}
+var timedReplies = []string{"/cluster", "/jobs", "/audit", "/usage-history", "/traffic", "ostor-usage", "/openapi."}
 
 // meantInReplies has differences from the replies of a release, each with its reason.
 var meantInReplies = map[string]string{}

@@ -182,7 +182,7 @@ func TestConsolePages(t *testing.T) {
 		object + "e.html": "<script>", object + "c.pdf": "Size", "/admin": "Object server", "/admin/audit": "Result",
 		"/admin/users": "admin@ostor.local", "/admin/groups": "No groups yet", "/admin/groups/readers": "Create group",
 		"/admin/events": "No targets yet", "/buckets/pages/uploads": "No unfinished uploads",
-		"/admin/usage": "Largest users", "/admin/settings": "ostor.encryption.enabled",
+		"/admin/usage": "Largest users", "/admin/settings": "ostor.encryption.enabled", "/admin/jobs": "garbage",
 	} {
 		if text := c.open(s.console + path); !strings.Contains(text, want) {
 			t.Errorf("%s has no %q:\n%s", path, want, text)
@@ -382,7 +382,7 @@ func TestConsoleOnPhone(t *testing.T) {
 	c.do("a small window", chromedp.EmulateViewport(360, 740))
 	for _, path := range []string{"/", "/buckets/phone", "/buckets/phone/object?key=" + strings.Repeat("x", 1000),
 		"/buckets/phone/settings", "/admin", "/admin/usage", "/admin/users", "/admin/settings", "/admin/audit",
-		"/no-such-page"} {
+		"/admin/jobs", "/no-such-page"} {
 		c.open(s.console + path)
 		if width := c.await("document.documentElement.scrollWidth"); width != 360.0 {
 			t.Errorf("%s has a width of %v", path, width)

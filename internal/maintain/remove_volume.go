@@ -3,7 +3,6 @@ package maintain
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 
 	"ostor/discovery"
@@ -91,18 +90,11 @@ func (c *Cluster) Buckets(ctx context.Context, v discovery.Volume) (names []stri
 	if err != nil {
 		return nil, err
 	}
-	for _, ns := range servers {
-		for after, more := "", true; more; {
-			page, err := ns.ListBuckets(ctx, cluster.ListBucketsRequest{After: after})
-			if err != nil {
-				return nil, err
-			}
-			for _, b := range page.Buckets {
-				names, after = append(names, b.Name), b.Name
-			}
-			more = page.More
+	for b, err := range cluster.WalkBucketsOf(servers, cluster.ListBucketsRequest{}, cluster.AllBuckets).All(ctx) {
+		if err != nil {
+			return nil, err
 		}
+		names = append(names, b.Name)
 	}
-	slices.Sort(names)
 	return names, nil
 }

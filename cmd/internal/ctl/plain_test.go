@@ -4,7 +4,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
+	"ostor/daemon"
 	"ostor/fsck"
 	"ostor/gateway/audit"
 	"ostor/internal/plain"
@@ -16,7 +18,13 @@ func TestForeignText(t *testing.T) {
 	const evil = "a\x1b[31m\nforged\u009b\u202e"
 	for name, print := range map[string]func(*strings.Builder){
 		"audit": func(b *strings.Builder) { printEntry(b, &audit.Entry{Subject: evil, Error: evil}) },
-		"fsck":  func(b *strings.Builder) { printer(b, false).problem(fsck.Problem{Err: errors.New(evil)}) },
+		"jobs": func(b *strings.Builder) {
+			var table strings.Builder
+			printJobs(&table, daemon.JobList{Jobs: []daemon.Job{{HostName: evil}}}, time.Now())
+			_, row, _ := strings.Cut(table.String(), "\n")
+			b.WriteString(row)
+		},
+		"fsck": func(b *strings.Builder) { printer(b, false).problem(fsck.Problem{Err: errors.New(evil)}) },
 	} {
 		var b strings.Builder
 		print(&b)

@@ -1,0 +1,151 @@
+//go:build linux
+
+package e2e
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"ostor/daemon"
+	"ostor/integration/internal/harness"
+	"ostor/internal/cluster"
+	"ostor/internal/worker"
+)
+
+// jobs runs ostor-ctl jobs, and returns its output and its exit code.
+func (s *site) jobs(flags ...string) (string, int) {
+	args := slices.Concat([]string{"jobs", s.dir}, s.common[:4], flags)
+	out, err := exec.Command(filepath.Join(s.procs.bin, "ostor-ctl"), args...).Output()
+	return string(out), harness.ExitCode(err)
+}
+
+// awaitJobs waits until ostor-ctl jobs ends with an exit code, and returns its list.
+func (s *site) awaitJobs(t *testing.T, code int, flags ...string) (list daemon.JobList) {
+	t.Helper()
+	harness.Within(patience).For(t, "the jobs", func() error {
+		out, got := s.jobs(append(flags, "--json")...)
+		if got != code {
+			return fmt.Errorf("exit code %d:\n%s", got, out)
+		}
+		return json.Unmarshal([]byte(out), &list)
+	})
+	return list
+}
+
+// mustSend returns the body of a successful reply.
+func mustSend(t *testing.T, q harness.Request) string {
+	t.Helper()
+	reply, err := q.Send(t.Context(), http.DefaultTransport)
+	if err != nil || reply.Status/100 != 2 {
+		t.Fatalf("%s %s: %v, %+v", q.Method, q.URL, err, reply)
+	}
+	return reply.Body
+}
+
+// TestFailingJob lets the webhook of the audit log fail and recover. ostor-ctl jobs, the management
+// API and the metrics of ostor serve tell the same, and none of them shows the secret in its URL.
+func TestFailingJob(t *testing.T) {
+	t.Parallel()
+	var works atomic.Bool
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if !works.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	t.Cleanup(hook.Close)
+	address := harness.FreeAddress(t)
+	s := serveAt(t, newProcs(t), t.TempDir(), t.TempDir(), "--audit-webhook", hook.URL+"/?key=hush", "--metrics", address)
+	s.awaitJobs(t, 0)
+
+	api := s.endpoint + "/-/admin/v1"
+	mustSend(t, harness.Request{Method: "POST", URL: api + "/users", Keys: s.keys(), SignBody: true,
+		Header: []string{"Content-Type: application/json"}, Body: `{"email":"ann@example.com"}`})
+	failing := s.awaitJobs(t, 1, "--failing").Jobs
+	if len(failing) != 1 || failing[0].Name != "audit-webhook" || failing[0].Service.Type() != cluster.TypeGateway {
+		t.Fatalf("failing jobs: %+v", failing)
+	}
+	table, _ := s.jobs()
+	for pattern, text := range map[string]string{
+		`audit-webhook +failing +0 entries .*answers 503`: table,
+		`"name":"audit-webhook","state":"failing"`: mustSend(t,
+			harness.Request{Method: "GET", URL: api + "/jobs", Keys: s.keys()}),
+		`ostor_job_failing{name="audit-webhook",.*} 1`: mustSend(t,
+			harness.Request{Method: "GET", URL: "http://" + address + "/metrics"}),
+	} {
+		if !regexp.MustCompile(pattern).MatchString(text) || strings.Contains(text, "hush") {
+			t.Errorf("want %s and no secret in\n%s", pattern, text)
+		}
+	}
+
+	works.Store(true)
+	all := s.awaitJobs(t, 0).Jobs
+	j := all[slices.IndexFunc(all, func(j daemon.Job) bool { return j.Name == "audit-webhook" })]
+	if j.State == worker.StateFailing || j.Failures == 0 || j.Progress.Done == 0 || !strings.Contains(j.LastError, "503") {
+		t.Errorf("after the recovery: %+v", j)
+	}
+}
+
+// TestFailingTargets takes away the targets of events and of replication. Their jobs do not end
+// with an error, because the changes wait, but they report the trouble.
+func TestFailingTargets(t *testing.T) {
+	t.Parallel()
+	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(hook.Close)
+	s := serveSite(t)
+	put := func(path, body string, header ...string) {
+		t.Helper()
+		mustSend(t, harness.Request{Method: "PUT", URL: s.endpoint + path, Keys: s.keys(), SignBody: true, Body: body,
+			Header: append(header, harness.ContentMD5(body))})
+	}
+	for _, bucket := range []string{"/source", "/copy"} {
+		put(bucket, "")
+		put(bucket+"?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	}
+	put("/-/admin/v1/targets/hook", `{"url":"`+hook.URL+`"}`, "Content-Type: application/json")
+	put("/source?notification", "<NotificationConfiguration><QueueConfiguration><Queue>arn:ostor:sqs:::hook</Queue>"+
+		"<Event>s3:ObjectCreated:*</Event></QueueConfiguration></NotificationConfiguration>")
+	put("/source?replication", "<ReplicationConfiguration><Role>role</Role><Rule><Status>Enabled</Status><Prefix/>"+
+		"<Destination><Bucket>arn:aws:s3:::copy</Bucket></Destination></Rule></ReplicationConfiguration>")
+	hook.Close()
+	mustSend(t, harness.Request{Method: "DELETE", URL: s.endpoint + "/copy", Keys: s.keys()})
+	put("/source/key", "text")
+	want := regexp.MustCompile(`(?s)events +failing .*event target hook: .*replication +failing .*NoSuchBucket`)
+	harness.Within(patience).For(t, "the failing jobs", func() error {
+		if table, code := s.jobs("--failing"); code != 1 || !want.MatchString(table) {
+			return fmt.Errorf("exit code %d:\n%s", code, table)
+		}
+		return nil
+	})
+}
+
+// TestJobsOfAgent finds the jobs of an agent, and of each process that it runs.
+func TestJobsOfAgent(t *testing.T) {
+	t.Parallel()
+	s, address, _ := agentSite(t)
+	harness.Within(patience).For(t, "the jobs of all processes", func() (err error) {
+		all := s.awaitJobs(t, 0).Jobs
+		for name, owner := range map[string]cluster.ServiceType{"garbage": cluster.TypeName,
+			"lifecycle": cluster.TypeName, "scrub": cluster.TypeObject, "growth": cluster.TypeObject,
+			"replication": cluster.TypeGateway, "inventory": cluster.TypeGateway, "configuration-relay": 0} {
+			if !slices.ContainsFunc(all, func(j daemon.Job) bool { return j.Name == name && j.Service.Type() == owner }) {
+				err = errors.Join(err, fmt.Errorf("no job %s", name))
+			}
+		}
+		return err
+	})
+	metrics := mustSend(t, harness.Request{Method: "GET", URL: "http://" + address + "/metrics?agent",
+		Header: []string{"Authorization: Bearer secret"}})
+	if !strings.Contains(metrics, `ostor_job_rounds_total{name="garbage"`) || strings.Contains(metrics, "job_details") {
+		t.Errorf("the metrics lack the jobs, or have their details:\n%s", metrics)
+	}
+}
