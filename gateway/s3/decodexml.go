@@ -35,7 +35,7 @@ type Document interface {
 // document, and ErrMalformedXML with the line and the cause for
 //
 //   - document types, processing instructions, and entities other than the five of XML
-//   - encodings other than UTF-8 and UTF-16, and declared ones with one byte for each character
+//   - encodings other than Unicode encodings, and declared ones with one byte for each character
 //   - more than 16 levels, 50,010 elements, 1,100 children of an element, or 64 KiB in one tag or
 //     text
 //   - anything but space and comments around the root element
