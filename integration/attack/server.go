@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"syscall"
 
 	"ostor/integration/internal/harness"
 )
@@ -63,7 +64,7 @@ func (s *server) run(ready, name string, args ...string) (string, error) {
 			args...)...)
 	}
 	cmd.Stderr = s.log
-	p, err := harness.Launch(cmd)
+	p, err := harness.Launch(harness.EndWithParent(cmd, syscall.SIGKILL))
 	if err != nil {
 		return "", err
 	}

@@ -188,7 +188,7 @@ func startPrometheus(t *testing.T, target, token string) *prometheus {
 	}
 	cmd = exec.Command("/usr/bin/prometheus", "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"),
 		"--web.listen-address=127.0.0.1:0")
-	server := harness.Start(t, cmd, syscall.SIGKILL)
+	server := harness.Start(t, harness.EndWithParent(cmd, syscall.SIGKILL), syscall.SIGKILL)
 	listening := regexp.MustCompile(`msg="Listening on" address=(\S+)\s`)
 	harness.Within(10*time.Minute).Until(t, "Prometheus", func() bool {
 		return !server.Running() || listening.MatchString(server.Log())

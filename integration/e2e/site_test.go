@@ -57,7 +57,8 @@ func newProcs(t *testing.T) *procs {
 // start starts a program, and does not wait for it.
 func (p *procs) start(name string, args ...string) *harness.Process {
 	p.t.Helper()
-	return harness.Start(p.t, exec.Command(filepath.Join(p.bin, name), args...), syscall.SIGTERM)
+	cmd := harness.EndWithParent(exec.Command(filepath.Join(p.bin, name), args...), syscall.SIGKILL)
+	return harness.Start(p.t, cmd, syscall.SIGTERM)
 }
 
 // service starts a service of ostor, and waits until it is ready. It returns the address that the

@@ -156,7 +156,8 @@ func (s *site) serve(host int, id string, more ...string) *harness.Process {
 // start starts a program, which gets SIGTERM at the end of the test.
 func (s *site) start(name string, args ...string) *harness.Process {
 	s.t.Helper()
-	return harness.Start(s.t, exec.Command(filepath.Join(s.bin, name), args...), syscall.SIGTERM)
+	cmd := harness.EndWithParent(exec.Command(filepath.Join(s.bin, name), args...), syscall.SIGKILL)
+	return harness.Start(s.t, cmd, syscall.SIGTERM)
 }
 
 // await waits until a process is ready, and returns its line.

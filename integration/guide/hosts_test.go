@@ -182,7 +182,6 @@ func (s *site) mount(hostCount int) {
 		}
 	}
 	cmd := exec.Command(filepath.Join(s.bin, "ostor-fuse"), args...)
-	harness.EndWithParent(cmd, syscall.SIGTERM)
 	harness.Start(s.t, cmd, syscall.SIGTERM).Ready(s.t, "ready", 10*time.Minute)
 }
 

@@ -95,7 +95,7 @@ func start(t testing.TB, dir string) (*server, time.Duration) {
 func command(dir string) *exec.Cmd {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), "OSTOR_KILL_DIR="+dir)
-	return cmd
+	return harness.EndWithParent(cmd, syscall.SIGKILL)
 }
 
 // worker owns some keys. Only it writes them, so it knows their values.

@@ -135,7 +135,7 @@ func networkOf(pid int) http.RoundTripper {
 				return nil, err
 			}
 			conn, err := new(net.Dialer).DialContext(ctx, network, address)
-			// Other goroutines get the thread next, so it must return.
+			// The thread must return and live on: its end would stop the machines that it started.
 			if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
 				return nil, errors.Join(err, back)
 			}

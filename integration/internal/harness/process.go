@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -57,13 +56,10 @@ func Start(t testing.TB, cmd *exec.Cmd, stop syscall.Signal) *Process {
 // Launch starts a command, and collects each output that the caller has not redirected. While it
 // collects the standard error, the process ends only with the last child that has inherited it.
 //
-// On Linux, a command without a SysProcAttr is killed when this program dies.
+// The calling thread starts the process, so the process gets the namespaces of that thread.
 func Launch(cmd *exec.Cmd) (*Process, error) {
 	p := &Process{Cmd: cmd, stdoutClosed: make(chan struct{}), ended: make(chan struct{})}
 	p.stdout.grown = make(chan struct{}, 1)
-	if cmd.SysProcAttr == nil {
-		EndWithParent(cmd, syscall.SIGKILL)
-	}
 	if cmd.Stderr == nil {
 		cmd.Stderr = &p.stderr
 	}
@@ -81,21 +77,13 @@ func Launch(cmd *exec.Cmd) (*Process, error) {
 		_, _ = io.Copy(&p.stdout, r) // an error ends the output too
 	}()
 
-	started := make(chan error)
-	go func() {
-		// The kernel sends the signal of EndWithParent when the starting thread ends. Tests that
-		// enter namespaces end threads, so nobody else may get this one.
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		defer close(p.ended)
-		err := cmd.Start()
-		if started <- err; err == nil {
-			p.exit = cmd.Wait()
-		}
-	}()
-	if err := <-started; err != nil {
+	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", p, err)
 	}
+	go func() {
+		defer close(p.ended)
+		p.exit = cmd.Wait()
+	}()
 	return p, nil
 }
 

@@ -7,5 +7,5 @@ import (
 	"syscall"
 )
 
-// EndWithParent does nothing: only Linux signals a process when its parent dies.
-func EndWithParent(*exec.Cmd, syscall.Signal) {}
+// EndWithParent only returns the command: Linux alone signals a process when its parent dies.
+func EndWithParent(cmd *exec.Cmd, _ syscall.Signal) *exec.Cmd { return cmd }
