@@ -176,7 +176,8 @@ func (d *Describer) Jobs(ctx context.Context) (admin.JobList, error) {
 	return all, err
 }
 
-// withOwnJobs adds the jobs of the gateway of this process, if no agent has reported a gateway here.
+// withOwnJobs adds the jobs of the gateway of this process, if no agent has reported a gateway
+// here.
 func (d *Describer) withOwnJobs(jobs []Job) []Job {
 	g := d.started.Load()
 	if g == nil {

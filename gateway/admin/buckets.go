@@ -113,7 +113,7 @@ func (m *Manager) ListBuckets(ctx context.Context, in *ListBucketsInput) (page B
 		}
 		page.Total = &n
 	}
-	walk, err := WalkBuckets(m.Topology, r, in.Limit)
+	walk, err := cluster.WalkBuckets(m.Topology, r, in.Limit)
 	if err != nil {
 		return page, err
 	}
@@ -157,7 +157,7 @@ func (m *Manager) readUsage(ctx context.Context, ids []cluster.BucketID) ([]clus
 
 func (m *Manager) countBuckets(ctx context.Context, r cluster.ListBucketsRequest) (n int64, err error) {
 	r.After = ""
-	walk, err := WalkBuckets(m.Topology, r, 1<<20)
+	walk, err := cluster.WalkBuckets(m.Topology, r, 1<<20)
 	for err == nil {
 		var b *cluster.Bucket
 		if b, err = walk.Next(ctx); b == nil {

@@ -41,7 +41,8 @@ type Options struct {
 	// Cluster describes the cluster. It may be slow, or hang with the mount. Package daemon has it.
 	// nil = not supported
 	Cluster func(ctx context.Context) (Cluster, error)
-	// Jobs lists the background jobs of the cluster, and may hang in the same way. nil = not supported
+	// Jobs lists the background jobs of the cluster, and may hang in the same way. nil = not
+	// supported
 	Jobs func(ctx context.Context) (JobList, error)
 	// DeleteBucket deletes a bucket with its content. Package intent has it.
 	DeleteBucket func(ctx context.Context, b cluster.Bucket, force bool) error

@@ -88,7 +88,8 @@ func New(o Options) *Log {
 
 // Start starts the deliveries. The caller must call Close.
 func (l *Log) Start() {
-	l.jobs.Start(l.ctx, worker.Job{Name: "bucket-logs", First: worker.Idle, Wake: l.wake, Run: l.round, Report: l.report})
+	l.jobs.Start(l.ctx, worker.Job{Name: "bucket-logs", First: worker.Idle, Wake: l.wake, Run: l.round,
+		Report: l.report})
 }
 
 // Jobs describes the background job.
@@ -163,8 +164,8 @@ func (l *Log) Add(source *cluster.Bucket, at time.Time, line []byte) {
 	}
 }
 
-// makeRoom drops the oldest batches until an eighth of the memory is free. Batches that could not be
-// delivered are first, so that a bucket with a bad target does not cost others their lines.
+// makeRoom drops the oldest batches until an eighth of the memory is free. Batches that could not
+// be delivered are first, so that a bucket with a bad target does not cost others their lines.
 // Batches that are being delivered stay: at most maxDeliveries of about largeBytes.
 func (l *Log) makeRoom() {
 	for _, failed := range [...]bool{true, false} {

@@ -117,7 +117,8 @@ func (w *Watch) Run(ctx context.Context) {
 // Jobs describes the background job.
 func (w *Watch) Jobs() []worker.Status { return w.jobs.Status() }
 
-// round makes a check when it is due, or sooner when a request has failed or the token was replaced.
+// round makes a check when it is due, or sooner when a request has failed or the token was
+// replaced.
 func (w *Watch) round(ctx context.Context) (time.Duration, error) {
 	if left := time.Until(w.earliest); left > 0 {
 		return left, nil

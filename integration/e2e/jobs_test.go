@@ -64,7 +64,8 @@ func TestFailingJob(t *testing.T) {
 	}))
 	t.Cleanup(hook.Close)
 	address := harness.FreeAddress(t)
-	s := serveAt(t, newProcs(t), t.TempDir(), t.TempDir(), "--audit-webhook", hook.URL+"/?key=hush", "--metrics", address)
+	s := serveAt(t, newProcs(t), t.TempDir(), t.TempDir(), "--audit-webhook", hook.URL+"/?key=hush",
+		"--metrics", address)
 	s.awaitJobs(t, 0)
 
 	api := s.endpoint + "/-/admin/v1"
@@ -76,7 +77,7 @@ func TestFailingJob(t *testing.T) {
 	}
 	table, _ := s.jobs()
 	for pattern, text := range map[string]string{
-		`audit-webhook +failing +0 entries .*answers 503`: table,
+		`audit-webhook +failing +entries: 0 .*answers 503`: table,
 		`"name":"audit-webhook","state":"failing"`: mustSend(t,
 			harness.Request{Method: "GET", URL: api + "/jobs", Keys: s.keys()}),
 		`ostor_job_failing{name="audit-webhook",.*} 1`: mustSend(t,
@@ -90,7 +91,8 @@ func TestFailingJob(t *testing.T) {
 	works.Store(true)
 	all := s.awaitJobs(t, 0).Jobs
 	j := all[slices.IndexFunc(all, func(j daemon.Job) bool { return j.Name == "audit-webhook" })]
-	if j.State == worker.StateFailing || j.Failures == 0 || j.Progress.Done == 0 || !strings.Contains(j.LastError, "503") {
+	if j.State == worker.StateFailing || j.Failures == 0 || j.Progress.Done == 0 ||
+		!strings.Contains(j.LastError, "503") {
 		t.Errorf("after the recovery: %+v", j)
 	}
 }
@@ -137,7 +139,8 @@ func TestJobsOfAgent(t *testing.T) {
 		for name, owner := range map[string]cluster.ServiceType{"garbage": cluster.TypeName,
 			"lifecycle": cluster.TypeName, "scrub": cluster.TypeObject, "growth": cluster.TypeObject,
 			"replication": cluster.TypeGateway, "inventory": cluster.TypeGateway, "configuration-relay": 0} {
-			if !slices.ContainsFunc(all, func(j daemon.Job) bool { return j.Name == name && j.Service.Type() == owner }) {
+			wanted := func(j daemon.Job) bool { return j.Name == name && j.Service.Type() == owner }
+			if !slices.ContainsFunc(all, wanted) {
 				err = errors.Join(err, fmt.Errorf("no job %s", name))
 			}
 		}

@@ -5,7 +5,8 @@
 // owns the work has a [Group], starts its jobs there, and stops the group before it closes:
 //
 //	s.jobs.Start(ctx, worker.Job{Name: "inventory", First: time.Minute,
-//		Run: worker.Every(time.Minute, s.pass), Log: log, Warning: "cannot make inventories, will retry"})
+//		Run: worker.Every(time.Minute, s.pass),
+//		Log: log, Warning: "cannot make inventories, will retry"})
 //	defer s.jobs.Stop()
 //
 // There is no global registry. Each server hands out [Group.Status], and package daemon publishes

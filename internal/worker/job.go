@@ -25,7 +25,8 @@ type Job struct {
 	// Report tells what the rounds do not. It is called concurrently with Run, and must not block.
 	Report func() Report
 
-	// Log gets Warning with the error of each failed round. A job without a Log does its own logging.
+	// Log gets Warning with the error of each failed round. A job without a Log does its own
+	// logging.
 	Log     *slog.Logger
 	Warning string
 }

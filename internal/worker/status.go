@@ -45,15 +45,15 @@ type Progress struct {
 	Unit  string `json:"unit"`            // in the plural, such as "objects"
 }
 
-// String returns a text such as "12 of 80 objects", or "" for a job that counts nothing.
+// String returns a text such as "objects: 12 of 80", or "" for a job that counts nothing.
 func (p Progress) String() string {
 	switch {
 	case p.Unit == "":
 		return ""
 	case p.Total > 0:
-		return fmt.Sprintf("%d of %d %s", p.Done, p.Total, p.Unit)
+		return fmt.Sprintf("%s: %d of %d", p.Unit, p.Done, p.Total)
 	}
-	return fmt.Sprintf("%d %s", p.Done, p.Unit)
+	return fmt.Sprintf("%s: %d", p.Unit, p.Done)
 }
 
 // describe returns the status of a job, with what the job reports itself.

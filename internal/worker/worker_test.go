@@ -127,7 +127,7 @@ func TestReport(t *testing.T) {
 	defer g.Stop()
 	report := Report{Progress: Progress{Done: 1, Total: 8, Unit: "objects"}, Busy: true}
 	g.Start(t.Context(), Job{Name: "test", First: Idle, Report: func() Report { return report }})
-	if s := g.Status()[0]; s.State != StateRunning || s.Progress.String() != "1 of 8 objects" {
+	if s := g.Status()[0]; s.State != StateRunning || s.Progress.String() != "objects: 1 of 8" {
 		t.Errorf("a busy job: %+v", s)
 	}
 	report.Trouble = errors.New("x" + strings.Repeat("ä", 1000))

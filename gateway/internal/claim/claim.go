@@ -2,8 +2,9 @@
 //
 // The work has a record on the name servers. A gateway claims the work by a conditional write of
 // that record, and writes it again from time to time to show that it is alive. When the record has
-// not changed for long enough, another gateway claims it in the same way. Each gateway measures that
-// time with its own clock, so the clocks need not agree. What the record holds is up to the caller.
+// not changed for long enough, another gateway claims it in the same way. Each gateway measures
+// that time with its own clock, so the clocks need not agree. What the record holds is up to the
+// caller.
 //
 // A claim avoids double work, and is no lease: two gateways may work at the same time for a moment,
 // for example when one was frozen. The next write of the slower one fails with fault.Precondition.
