@@ -47,7 +47,7 @@ type Env struct {
 	Restores bool
 
 	// AwaitSpace lets a service that starts wait while the storage is full. Without it the start
-	// fails, as that of a tool should.
+	// fails, which is right for a tool.
 	AwaitSpace bool
 
 	tracer  *trace.Tracer       // nil = nothing is traced: see Trace

@@ -78,9 +78,10 @@ type BalanceReport struct {
 	Longest      time.Duration // for which nobody answered for moved slots
 }
 
-// BalanceSlots moves slots until all name servers of a volume have about the same number, and those
-// that leave have none. With a list of name servers, it only gives these their share. It makes one
-// move after the other, while clients work. After an interruption, the next call continues.
+// BalanceSlots moves slots until all name servers of a volume have about the same number, and
+// servers that leave have none. With a list of name servers, it only gives these their share. It
+// makes one move after the other, while clients work. After an interruption, the next call
+// continues.
 func (e *Env) BalanceSlots(ctx context.Context, volume cluster.ServiceID, only []cluster.ServiceID,
 	progress func(string)) (BalanceReport, error) {
 	r, err := e.maintenance().BalanceSlots(ctx, volume, only, progress)

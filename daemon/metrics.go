@@ -188,7 +188,7 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// labels are those of the metrics of a service.
+// labels returns the labels of a service's metrics.
 func (s *Service) labels() prometheus.Labels {
 	return prometheus.Labels{serviceLabel: s.ID.String(), volumeLabel: s.past.Volume.String()}
 }

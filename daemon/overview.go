@@ -22,7 +22,7 @@ import (
 type Describer struct {
 	env      *Env
 	topology *discovery.Topology
-	gateway  *admin.Service          // that of this process; nil = none
+	gateway  *admin.Service          // the gateway of this process; nil = none
 	started  atomic.Pointer[Gateway] // the same gateway, once it serves
 	begun    time.Time
 	patience time.Duration // how long a host may take for its next heartbeat
@@ -126,8 +126,8 @@ func (d *Describer) service(r *agent.Row, leaving bool) admin.Service {
 	return s
 }
 
-// addManualHosts adds hosts without an agent that run services, such as that of ostor serve. Only
-// the name of this host is known.
+// addManualHosts adds hosts without an agent that run services, such as the host of ostor serve.
+// Only the name of this host is known.
 func (d *Describer) addManualHosts(c *admin.Cluster) {
 	for i := range c.Services {
 		s := &c.Services[i]
@@ -143,8 +143,8 @@ func (d *Describer) addManualHosts(c *admin.Cluster) {
 	}
 }
 
-// ask asks the services that work how much they have, and what moves. Those that don't answer are
-// left out.
+// ask asks the services that work how much they have, and what moves. Services that don't answer
+// are left out.
 func (d *Describer) ask(ctx context.Context, rows []agent.Row) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

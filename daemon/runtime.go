@@ -49,7 +49,7 @@ func (c *Config) tuneHeap() {
 	}
 }
 
-// memoryLimit returns the soft limit of the heap: GOMEMLIMIT, that of the settings, or a quarter of
+// memoryLimit returns the soft limit of the heap: GOMEMLIMIT, the setting memory, or a quarter of
 // what the machine or the control group of the process has.
 func (c *Config) memoryLimit() int64 {
 	if n := debug.SetMemoryLimit(-1); os.Getenv("GOMEMLIMIT") != "" && n != math.MaxInt64 {

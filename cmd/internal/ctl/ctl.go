@@ -24,9 +24,9 @@ first steps.
 Many commands work on the ostor directory of the cluster, for example /mnt/cluster/ostor. Without the
 argument DIR they use OSTOR_MOUNT, or the directory of the cluster to which this host was added.
 
-Exit codes: 0 done, and all is well; 1 failed, or something is wrong, the message says what; 2 wrong
+Exit codes: 0 done, no problem found; 1 failed, or found a problem, the message says what; 2 wrong
 usage. The help of some commands says more.`,
-		Example: `  ostor-ctl status                                   is all well? What should I do?
+		Example: `  ostor-ctl status                                   is the cluster healthy? What should I do?
   ostor-ctl top                                      what happens now, and who causes the load
   ostor-ctl jobs                                     background jobs, and which of them fail
   ostor-ctl agent-status                             show which host runs which service

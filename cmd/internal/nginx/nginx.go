@@ -65,8 +65,8 @@ func createCommand() *cobra.Command {
 		Long: `create writes /etc/nginx/conf.d/ostor-s3.conf. nginx then serves S3 on PORT, for DOMAIN and for the
 buckets at BUCKET.DOMAIN, and passes the requests to the S3 gateways of this host.
 
-The gateways notice it within a second: they use the domain too, and believe the programs of this
-host when these say which client a request comes from.
+The gateways notice it within a second: they use the domain too, and trust forwarding headers
+from the programs of this host.
 
 nginx talks HTTP to the gateways. With --fastcgi it talks FastCGI. That makes reads slower, and some
 clients cannot use metadata with "_" in its name then.
@@ -93,7 +93,7 @@ nginx reads it again after systemctl reload nginx.
 	cmd.Flags().StringVar(&s.Console, "console-domain", "", "`DOMAIN` of the web console")
 	cmd.Flags().Uint16VarP(&s.Port, "port", "p", 0, "`PORT` on which nginx listens")
 	cmd.Flags().BoolVar(&s.SSL, "ssl", false, "serve HTTPS")
-	cmd.Flags().StringVar(&s.Cert, "ssl-cert", "", "PEM `FILE` with the certificate, and those between it and its CA")
+	cmd.Flags().StringVar(&s.Cert, "ssl-cert", "", "PEM `FILE` with the certificate and its intermediate certificates")
 	cmd.Flags().StringVar(&s.Key, "ssl-key", "", "PEM `FILE` with the private key")
 	cmd.Flags().BoolVar(&s.FastCGI, "fastcgi", false, "talk FastCGI to the gateways")
 	for _, name := range []string{"domain", "port"} {
@@ -139,8 +139,8 @@ func removeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove",
 		Short: "remove the configuration of nginx, and the trust of the gateways in this host",
-		Long: `remove deletes /etc/nginx/conf.d/ostor-s3.conf. The gateways no longer use its domain, and no longer
-believe the programs of this host when these say which client a request comes from.
+		Long: `remove deletes /etc/nginx/conf.d/ostor-s3.conf. The gateways stop using its domain, and ignore
+forwarding headers from this host.
 
 Exit codes: 0 done, or there was nothing to remove; 1 failed, the message says why; 2 wrong usage.`,
 		Example: `  ostor-configure-nginx remove && systemctl reload nginx.service`,
