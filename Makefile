@@ -233,7 +233,7 @@ crash: ## power cuts at every sync point, I/O errors at every operation, kill -9
 
 sim: ## whole clusters and ownership under faults in simulated time, for SIM_TIME (10m); SEED=n replays
 	@seed=$${SEED:-$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')}; echo "make sim SEED=$$seed SIM_TIME=$(SIM_TIME)"; \
-	SEED=$$seed SIM_TIME=$(SIM_TIME) $(GO) test -count=1 -v -timeout 40m -run 'TestOwnership$$|TestCluster$$' ./integration/sim | grep -v '^=== \|^ *--- PASS'
+	SEED=$$seed SIM_TIME=$(SIM_TIME) $(GO) test -count=1 -v -timeout 0 -run 'TestOwnership$$|TestCluster$$' ./integration/sim | grep -v '^=== \|^ *--- PASS'
 
 soak: build ## all features at once for SOAK_ROUNDS (30, needs root), then every other random test, with fresh seeds for SOAK_TIME (3600) seconds
 	@end=$$(( $$(date +%s) + $(SOAK_TIME) )); while [ $$(date +%s) -lt $$end ]; do \
