@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	bigBuffer   = 1 << 20
+	bigBuffer   = 1 << 20 // writes of 512 or 256 KiB cost a large PUT more CPU time
 	smallBuffer = pools.ChunkBytes
 )
 

@@ -19,9 +19,9 @@ import (
 
 const (
 	readBufferBytes  = 16 << 10
-	writeBufferBytes = 32 << 10 // frames are collected up to this size and written together
-	dataBytes        = 256 << 10
-	keepBytes        = 64 << 10 // larger message buffers are not kept with an idle connection
+	writeBufferBytes = 32 << 10  // frames are collected up to this size and written together
+	dataBytes        = 256 << 10 // of a message of a stream. Smaller ones cost large GETs more CPU time
+	keepBytes        = 64 << 10  // larger message buffers are not kept with an idle connection
 	deadlineSlack    = 5 * time.Second
 )
 
