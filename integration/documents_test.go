@@ -6,6 +6,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -86,6 +87,22 @@ func TestPackagePicture(t *testing.T) {
 	for _, p := range picture {
 		if !used[p.pattern] {
 			t.Errorf("the picture in ARCHITECTURE.md shows %s, which does not exist", p.pattern)
+		}
+	}
+}
+
+// TestLibraries checks that ARCHITECTURE.md says what each direct dependency is for.
+func TestLibraries(t *testing.T) {
+	t.Parallel()
+	_, table, _ := strings.Cut(readDocument(t, "ARCHITECTURE.md"), "\n| for | modules |\n")
+	named := regexp.MustCompile(`[\w.-]+[./][\w./-]+|chromedp`).FindAllString(table, -1)
+	direct := regexp.MustCompile(`(?m)^\t(\S+) v\S+$`).FindAllStringSubmatch(readDocument(t, "go.mod"), -1)
+	if len(direct) == 0 {
+		t.Fatal("go.mod has no direct dependencies")
+	}
+	for _, module := range direct {
+		if !slices.ContainsFunc(named, func(n string) bool { return strings.Contains("/"+module[1]+"/", "/"+n+"/") }) {
+			t.Errorf("the table of libraries in ARCHITECTURE.md lacks %s", module[1])
 		}
 	}
 }
