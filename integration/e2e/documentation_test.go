@@ -24,7 +24,7 @@ import (
 var questions = map[string]string{
 	"how do I delete a user":         "administration.html",
 	"make an access key":             "management.html",
-	"disk is full":                   "operations.html",
+	"disk is full":                   "file-systems.html",
 	"share a file by a link":         "console.html",
 	"upload with the aws cli":        "clients/aws-cli.html",
 	"terraform state lock":           "clients/terraform.html",
@@ -32,7 +32,7 @@ var questions = map[string]string{
 	"quota for a user":               "administration.html",
 	"moving from minio":              "migration.html",
 	"when do lifecycle rules expire": "s3.html",
-	"https certificate":              "operations.html",
+	"https certificate":              "proxy.html",
 	"what does NoSuchBucket mean":    "s3.html",
 	"prometheus metrics":             "monitoring.html",
 	"how do I make a backup":         "recovery.html",
