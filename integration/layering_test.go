@@ -27,7 +27,7 @@ var arrows = map[string]string{
 	"internal/typed":               "internal/fault",                 // reads values as people type them
 	"internal/plain":               "",                               // makes other people's text safe to print
 	"internal/worker":              "internal/logkey internal/plain", // runs background jobs
-	"internal/control":             "base",                           // the format of control files; knows no kind of them
+	"internal/control":             "base",                           // the format of control files
 	"internal/control/controltest": "internal/control base",          // control files with wrong content, for tests
 	"internal/format1":             "internal/control base",          // reads the control files of 0.1.0
 	// Spans of requests. It is the only user of OpenTelemetry.
@@ -57,7 +57,7 @@ var arrows = map[string]string{
 		"gateway/sse internal/cluster base",
 	"daemon":                   "all", // starts the servers of one process
 	"":                         "daemon discovery fsbackend gateway/account internal/cluster base",
-	"backups":                  "internal/atomicfile nameserver discovery fsbackend internal/cluster base", // files of name servers
+	"backups":                  "nameserver discovery fsbackend internal/atomicfile internal/cluster base",
 	"fsbackend":                "base",
 	"fsbackend/fstest/memfs":   "fsbackend base",
 	"fsbackend/fstest/faultfs": "fsbackend base",
@@ -86,8 +86,8 @@ var arrows = map[string]string{
 	"discovery/configuration": "internal/control internal/cluster internal/passwordcost base",
 	"discovery/authority":     "discovery/configuration internal/role internal/passwordcost base", // certificates
 	// It keeps the configuration on disks of some hosts, without the mount.
-	"discovery/cfgd": "internal/atomicfile discovery/cfgd/raftlog discovery/authority discovery/configuration internal/control " +
-		"internal/role internal/guests internal/cluster internal/passwordcost base",
+	"discovery/cfgd": "discovery/cfgd/raftlog discovery/authority discovery/configuration internal/control " +
+		"internal/atomicfile internal/role internal/guests internal/cluster internal/passwordcost base",
 	"discovery/cfgd/raftlog": "base",
 	// It writes heartbeats to the mount, and probes it.
 	"discovery/agent": "discovery discovery/configuration fsbackend fsbackend/lease internal/loss " +
@@ -156,12 +156,13 @@ var arrows = map[string]string{
 	// It brings users from MinIO, with the management API.
 	"migrate/iam": "gateway/admin gateway/account gateway/policy base",
 	// It copies from other stores by requests of S3.
-	"migrate": "internal/atomicfile internal/cluster internal/progress gateway/policy gateway/s3 internal/s3client base",
+	"migrate": "gateway/policy gateway/s3 internal/s3client internal/atomicfile internal/progress " +
+		"internal/cluster base",
 	// The files of the cluster key.
 	"internal/clusterkey": "fsbackend gateway/account base",
 	// It changes a running cluster, and starts no server.
 	"internal/maintain": "discovery/... fsbackend nameserver/namerpc objserver/objrpc gateway/account gateway/audit " +
-		"internal/clusterkey internal/cluster base",
+		"fsbackend/lease internal/clusterkey internal/cluster base",
 	// The logic of the commands. None of these packages knows a flag.
 	"internal/inspect": "discovery/... fsbackend/... nameserver objserver pools gateway/audit gateway/traffic " +
 		"internal/format1 internal/cluster base",

@@ -20,20 +20,22 @@ func inRegion(follow bool) (*Client, *[]*http.Request) {
 			if strings.Contains(r.Header.Get("Authorization"), "/eu-1/s3/") {
 				return &http.Response{StatusCode: http.StatusOK, Body: r.Body}, nil
 			}
+			const doc = "<Error><Code>Wrong</Code><Message>a&#x1b;b</Message></Error>"
 			return &http.Response{StatusCode: http.StatusBadRequest, Header: http.Header{regionHeader: {"eu-1"}},
-				Body: io.NopCloser(strings.NewReader("<Error><Code>Wrong</Code><Message>a&#x1b;b</Message></Error>"))}, nil
+				Body: io.NopCloser(strings.NewReader(doc))}, nil
 		}}, &got
 }
 
 func TestRefusal(t *testing.T) {
 	t.Parallel()
 	c, got := inRegion(false)
-	_, err := c.Do(t.Context(), Request{Method: "GET", Bucket: "b", Key: "../k", Query: "acl="}) //nolint:bodyclose // nil
+	_, err := c.Do(t.Context(), Request{Method: "GET", Bucket: "b", Key: "../k", Query: "acl="})
 	e, ok := errors.AsType[*Refusal](err)
 	if !ok || e.Message != "a\x1bb" || e.Region != "eu-1" || len(*got) != 1 {
 		t.Fatalf("got %#v after %d requests", err, len(*got))
 	}
-	if text := err.Error(); !strings.HasPrefix(text, "GET /b/../k?acl=: 400 Wrong: a") || strings.Contains(text, "\x1b") {
+	text := err.Error()
+	if !strings.HasPrefix(text, "GET /b/../k?acl=: 400 Wrong: a") || strings.Contains(text, "\x1b") {
 		t.Errorf("the error says %q", text)
 	}
 	if !HasCode(err, "Other", "Wrong") || !HasStatus(err, 400) || HasStatus(err, 404) || Code(io.EOF) != "" {

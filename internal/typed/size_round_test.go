@@ -15,7 +15,8 @@ func TestRounding(t *testing.T) {
 		1536 << 30:    {"1.6 TB", "1.5 TiB", "1.5 TiB"},
 		math.MaxInt64: {"9.2 EB", "8.0 EiB", "8.0 EiB"},
 	} {
-		if got := [3]string{DecimalSize.Format(bytes), BinarySize.Format(bytes), ColumnSize.Format(bytes)}; got != want {
+		got := [3]string{DecimalSize.Format(bytes), BinarySize.Format(bytes), ColumnSize.Format(bytes)}
+		if got != want {
 			t.Errorf("%d: got %q, want %q", bytes, got, want)
 		}
 	}

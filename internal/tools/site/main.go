@@ -29,7 +29,7 @@ var static embed.FS
 func main() {
 	source := flag.String("source", ".", "directory of ostor's source")
 	to := flag.String("o", "", "directory for the site; its files are replaced")
-	search := flag.String("minisearch", "", "directory of npm's package minisearch; without it the search does not work")
+	search := flag.String("minisearch", "", "directory of npm's package minisearch, which the search needs")
 	flag.Parse()
 	if flag.NArg() != 0 || *to == "" {
 		flag.Usage()
