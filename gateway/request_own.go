@@ -48,8 +48,9 @@ func (s *service) newObject(c *call) (owner cluster.UserID, value []byte, err er
 	return logDeliveryUser, append(grants, s.grants...).Encode(), nil
 }
 
-// putAs stores an object for a service. The gateway sends itself a PutObject. So policies, quotas,
-// counts and logs are the same as for other writes.
+// putAs stores an object for a service. It calls the steps of a PutObject directly, without a
+// connection or a signature. The object is described as a request, because that is what policy
+// conditions, quotas, encryption, events and logs read.
 func (g *Gateway) putAs(ctx context.Context, s *service, bucket, key string, h http.Header, body []byte) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPut, "", bytes.NewReader(body))
 	if err != nil {
