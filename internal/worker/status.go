@@ -56,21 +56,25 @@ func (p Progress) String() string {
 	return fmt.Sprintf("%s: %d", p.Unit, p.Done)
 }
 
-// describe returns the status of a job, with what the job reports itself.
+// describe returns the status of a job, with what the job reports itself. Trouble that was shown
+// once stays as the last error, so that whoever follows an alert still finds its cause.
 func (r *runner) describe() Status {
 	var report Report
 	if r.Report != nil {
 		report = r.Report()
 	}
+	trouble := errorText(report.Trouble)
 	r.mu.Lock()
+	stopped := r.status.State == StateStopped
+	if report.Trouble != nil && !stopped {
+		r.status.LastError, r.status.LastErrorAt = trouble, time.Now()
+	}
 	s := r.status
 	r.mu.Unlock()
 	s.Progress = report.Progress
 	switch {
-	case s.State == StateStopped:
-	case report.Trouble != nil:
-		s.State, s.LastError, s.LastErrorAt = StateFailing, errorText(report.Trouble), time.Now()
-	case s.failed:
+	case stopped:
+	case report.Trouble != nil, s.failed:
 		s.State = StateFailing
 	case report.Busy:
 		s.State = StateRunning
@@ -85,10 +89,7 @@ func (r *runner) noteBegin() {
 }
 
 func (r *runner) noteEnd(err error, wait time.Duration) {
-	now, text := time.Now(), ""
-	if err != nil {
-		text = errorText(err)
-	}
+	now, text := time.Now(), errorText(err)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := &r.status
@@ -123,6 +124,9 @@ func (s *Status) await(now time.Time, wait time.Duration) {
 const maxErrorBytes = 500
 
 func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
 	text := plain.Line(strings.ReplaceAll(err.Error(), "\n", "; ")) // errors.Join has a line for each error
 	if len(text) > maxErrorBytes {
 		text = strings.ToValidUTF8(text[:maxErrorBytes], "") + "..."

@@ -135,4 +135,8 @@ func TestReport(t *testing.T) {
 		!utf8.ValidString(s.LastError) {
 		t.Errorf("a job in trouble: %+v", s)
 	}
+	report = Report{}
+	if s := g.Status()[0]; s.State != StateIdle || !strings.HasPrefix(s.LastError, "xä") || s.LastErrorAt.IsZero() {
+		t.Errorf("after the trouble: %+v", s)
+	}
 }
