@@ -18,6 +18,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/worker"
 )
 
 func read(t *testing.T, fsys fsbackend.FS) (entries []Entry, err error) {
@@ -257,6 +258,32 @@ func TestWebhook(t *testing.T) {
 	hook.Close()
 	if len(got) != 2 || !strings.Contains(got[0], `"begun"`) || !strings.Contains(got[1], `"done"`) {
 		t.Errorf("got %q", got)
+	}
+}
+
+// TestWebhookRefuses checks that the job does not look healthy while its entries are lost.
+func TestWebhookRefuses(t *testing.T) {
+	t.Parallel()
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if b, _ := io.ReadAll(r.Body); string(b) == "bad" {
+			w.WriteHeader(http.StatusBadRequest)
+		}
+	}))
+	defer s.Close()
+	hook := NewWebhook(s.URL, "", slog.New(slog.DiscardHandler))
+	defer hook.Close()
+	for _, step := range []struct {
+		line string
+		want worker.State
+	}{{"bad", worker.StateFailing}, {"good", worker.StateIdle}} {
+		hook.Send([]byte(step.line))
+		job := hook.Jobs()[0]
+		for ; job.State != step.want; job = hook.Jobs()[0] {
+			time.Sleep(time.Millisecond)
+		}
+		if !strings.Contains(job.LastError, "400") {
+			t.Errorf("after the line %q: %+v", step.line, job)
+		}
 	}
 }
 

@@ -24,7 +24,9 @@ type Webhook struct {
 	jobs   worker.Group
 	wake   chan struct{} // capacity 1: there is a line, or Close was called
 	next   []byte        // the line that the job tries to send; nil = none
-	sent   atomic.Int64
+
+	sent    atomic.Int64
+	refused atomic.Pointer[error] // why the URL has refused the last line for good; nil = it has not
 
 	mu     sync.Mutex
 	closed bool
@@ -45,9 +47,16 @@ func NewWebhook(url, token string, log *slog.Logger) *Webhook {
 		wake: make(chan struct{}, 1)}
 	w.jobs.Start(context.Background(), worker.Job{Name: "audit-webhook", First: worker.Idle, Wake: w.wake,
 		Run: w.sendNext, Retry: worker.Backoff{First: firstPause, Max: lastPause},
-		Log: log, Warning: "cannot send an entry of the audit log to the webhook, will retry",
-		Report: func() worker.Report { return worker.Count(w.sent.Load(), "entries") }})
+		Log: log, Warning: "cannot send an entry of the audit log to the webhook, will retry", Report: w.report})
 	return w
+}
+
+func (w *Webhook) report() worker.Report {
+	report := worker.Count(w.sent.Load(), "entries")
+	if err := w.refused.Load(); err != nil {
+		report.Trouble = *err
+	}
+	return report
 }
 
 // Jobs describes the background job.
@@ -100,9 +109,11 @@ func (w *Webhook) sendNext(ctx context.Context) (time.Duration, error) {
 	defer cancel()
 	switch err := w.client.Post(ctx, w.next); {
 	case err == nil:
+		w.refused.Store(nil)
 		w.sent.Add(1)
 	case errors.Is(err, fault.Invalid):
 		w.log.Error("the webhook refuses an entry of the audit log", logkey.Error, err)
+		w.refused.Store(&err)
 	default:
 		return 0, err
 	}
