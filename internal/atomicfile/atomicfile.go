@@ -8,6 +8,7 @@ package atomicfile
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -20,6 +21,10 @@ import (
 // directory. A large one is not hidden: somebody should notice it.
 const hidden = "."
 
+// maxStem is the number of characters of a name that its temporary file repeats. With 4 bytes for
+// each, the rest still fits into the 255 bytes of a file name.
+const maxStem = 56
+
 // Replace writes a file that may exist. Under root, the file gets the owner of its directory.
 func Replace(name string, data []byte, mode fs.FileMode) error {
 	return write(name, hidden, content(data, mode), os.Rename)
@@ -27,7 +32,9 @@ func Replace(name string, data []byte, mode fs.FileMode) error {
 
 // Create writes a new file that only its owner can read, and returns fs.ErrExist if the name is
 // taken. Under root, the file gets the owner of its directory.
-func Create(name string, data []byte) error { return write(name, hidden, content(data, 0o600), os.Link) }
+func Create(name string, data []byte) error {
+	return write(name, hidden, content(data, 0o600), os.Link)
+}
 
 // Stream is Create for content of any size, which fill writes. The file belongs to the caller.
 func Stream(name string, fill func(io.Writer) error) error {
@@ -47,7 +54,7 @@ func content(data []byte, mode fs.FileMode) func(*os.File) error {
 // write fills a temporary file, and gives it its name with publish.
 func write(name, prefix string, fill func(*os.File) error, publish func(from, to string) error) error {
 	dir := filepath.Dir(name)
-	f, err := os.CreateTemp(dir, prefix+filepath.Base(name)+".part-*")
+	f, err := os.CreateTemp(dir, fmt.Sprintf("%s%.*s.part-*", prefix, maxStem, filepath.Base(name)))
 	if err != nil {
 		return err
 	}

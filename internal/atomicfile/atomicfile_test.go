@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -39,6 +40,15 @@ func TestWholeOrNothing(t *testing.T) {
 		}
 		if info, err := os.Stat(name); err == nil && info.Mode() != step.mode {
 			t.Errorf("step %d: the mode is %v, want %v", i, info.Mode(), step.mode)
+		}
+	}
+}
+
+func TestLongestName(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{strings.Repeat("a", 255), strings.Repeat("\U0001F4E6", 63)} {
+		if err := Replace(filepath.Join(t.TempDir(), name), nil, 0o600); err != nil {
+			t.Error(err)
 		}
 	}
 }
