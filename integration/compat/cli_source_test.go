@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"cmp"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -33,6 +34,18 @@ type cliProgramSource struct {
 	fields         map[string][]string // kinds of the JSON fields that the program makes itself
 }
 
+// cliParts has the directories and files that hold the flags and the output of a program, besides
+// the directory of its main function.
+var cliParts = map[string]string{
+	"cmd/internal/ctl": "cmd/ostor-ctl", "internal/inspect": "cmd/ostor-ctl", "internal/top": "cmd/ostor-ctl",
+	"internal/status": "cmd/ostor-ctl", "internal/maintain/slots_plan.go": "cmd/ostor-ctl",
+	"cmd/internal/s3admin": "cmd/ostor-s3-admin", "cmd/internal/serve": "cmd/ostor",
+	"cmd/internal/nginx": "cmd/ostor-configure-nginx", "internal/nginxconf": "cmd/ostor-configure-nginx",
+	"cmd/internal/service/agent.go": "cmd/ostor-agentd", "cmd/internal/service/cfgd.go": "cmd/ostor-cfgd",
+	"cmd/internal/service/gateway.go": "cmd/ostor-s3gw", "cmd/internal/service/nameserver.go": "cmd/ostor-ns",
+	"cmd/internal/service/objectserver.go": "cmd/ostor-os",
+}
+
 // cliWorthParsing matches the files outside of programs that have something for a cliSource.
 var cliWorthParsing = []string{`json:"`, `mapstructure:"`, "os.Getenv(", "os.LookupEnv("}
 
@@ -47,7 +60,7 @@ func cliReadSource(t *testing.T, v *cliVersion) *cliSource {
 		if name == "internal/tools" || path.Base(name) == "testdata" || name == ".git" && d.IsDir() {
 			return fs.SkipDir
 		}
-		p := s.programs[path.Dir(name)]
+		p := s.programs[cmp.Or(cliParts[name], cliParts[path.Dir(name)], path.Dir(name))]
 		if err != nil || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") ||
 			p == nil && strings.HasPrefix(name, "integration/") {
 			return err

@@ -4,10 +4,10 @@
 // # Guarantees
 //
 //  1. A restore verifies every backup that it needs before it changes anything.
-//  2. While all name servers are restored, no service of the volume can start. After an interruption
-//     that stays so, until another restore succeeds or [GiveUp] is called.
-//  3. A restored name server is marked before any service can start, so that objects without a name
-//     are kept until repair.FindMoved or fsck has searched them.
+//  2. While all name servers are restored, no service of the volume can start. After an
+//     interruption that stays so, until another restore succeeds or [GiveUp] is called.
+//  3. A restored name server is marked before any service can start, so that objects without a
+//     name are kept until repair.FindMoved or fsck has searched them.
 //
 // # Goroutines
 //
