@@ -5,7 +5,7 @@
 // bucket (FORMAT.md), and changes the record from time to time. When the record has not changed for
 // a while, that gateway has died, and another one continues with the next bucket.
 //
-// A day begins at midnight UTC. Then all buckets are read once, and those with a configuration get
-// their inventories. So a new configuration takes effect on the next day, and a gateway that is
-// idle reads one record every few minutes.
+// A day begins at midnight UTC. Then all buckets are read once, and the buckets with a
+// configuration get their inventories. So a new configuration takes effect on the next day, and a
+// gateway that is idle reads one record every few minutes.
 package inventory
