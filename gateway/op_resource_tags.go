@@ -149,8 +149,8 @@ func (c *call) authorizeFirstTags() error {
 
 // resourceTags reads and checks the document of TagResource. It can be called again.
 func (c *call) resourceTags() ([]s3.Tag, error) {
-	if err := c.keepDocument(); err != nil {
-		return nil, err
+	if c.tagsParsed {
+		return c.givenTags, nil
 	}
 	var doc s3.TagResourceRequest
 	if err := c.readDocument(maxSmallXML, &doc); err != nil {
@@ -165,6 +165,7 @@ func (c *call) resourceTags() ([]s3.Tag, error) {
 	if err := bucketconf.CheckTags(doc.Tags); err != nil {
 		return nil, err
 	}
+	c.givenTags, c.tagsParsed = doc.Tags, true
 	return doc.Tags, nil
 }
 

@@ -269,3 +269,17 @@ func TestTagsOfNewBucket(t *testing.T) {
 		}
 	}
 }
+
+// TestTagsAreDecodedAsTheyArrive: a document of tags is refused at its first fault, before the
+// digest at its end is compared.
+func TestTagsAreDecodedAsTheyArrive(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1)
+	s.want(200, "", ask{method: "PUT", target: "/box"})
+	s.want(200, "", ask{method: "PUT", target: "/box/key"})
+	for _, a := range []ask{{method: "PUT", target: "/box/key?tagging"}, tagBox()} {
+		a.body = "<<" + strings.Repeat(" ", 32<<10)
+		a.header = append(a.header, "Content-Md5: AAAAAAAAAAAAAAAAAAAAAA==")
+		s.want(400, "MalformedXML", a)
+	}
+}

@@ -54,10 +54,15 @@ func (c *call) readTags(limit int) ([]s3.Tag, error) {
 
 // documentTags returns the tags in the document of PutObjectTagging. It can be called again.
 func (c *call) documentTags() ([]s3.Tag, error) {
-	if err := c.keepDocument(); err != nil {
+	if c.tagsParsed {
+		return c.givenTags, nil
+	}
+	tags, err := c.readTags(s3.MaxObjectTags)
+	if err != nil {
 		return nil, err
 	}
-	return c.readTags(s3.MaxObjectTags)
+	c.givenTags, c.tagsParsed = tags, true
+	return tags, nil
 }
 
 // versionRequest returns the request for the version in the URL, or for the current one.

@@ -66,14 +66,13 @@ func (c *call) decide(t *target, a access.Action) (access.Decision, error) {
 	if t.settings.Policy == nil && c.who.identity == nil { // the usual case costs no allocation
 		return access.Decide(&r), nil
 	}
-	given, err := c.readTagsFor(&r)
-	if err != nil {
+	if err := c.readTagsFor(&r); err != nil {
 		return access.Decision{}, err
 	}
 	if c.policyWork.Load() > maxPolicyWork {
 		return access.Decision{}, errPolicyWork
 	}
-	cond := &conditions{target: *t, c: c, writes: a == writeObject, given: given}
+	cond := &conditions{target: *t, c: c, writes: a == writeObject}
 	r.Condition, r.Work = cond.values, &c.policyWork
 	d := access.Decide(&r)
 	if cond.usedAddress && c.sentByPage(t) {
@@ -86,6 +85,7 @@ func (c *call) decide(t *target, a access.Action) (access.Decision, error) {
 		return access.Decision{}, cond.err
 	}
 	if d.Effect == access.Denied && cond.writes && cond.usedFirst {
+		var err error
 		if d, err = c.decideAsBegun(*t, d); err != nil {
 			return access.Decision{}, err
 		}
@@ -116,14 +116,15 @@ func (c *call) sentByPage(t *target) bool {
 
 // readTagsFor reads the tags in the body of PutObjectTagging when conditions of the policy ask
 // about them. It does not wait for the body of an anonymous caller that the policy allows nothing.
-func (c *call) readTagsFor(r *access.Request) ([]s3.Tag, error) {
+func (c *call) readTagsFor(r *access.Request) error {
 	if !c.op.hasTagsInBody() || !r.Settings.Policy.NeedsRequestTags() && !c.who.identity.NeedsRequestTags() {
-		return nil, nil
+		return nil
 	}
 	if r.Caller.Anonymous && !r.Settings.PolicyCanAllow(r.Caller, r.Action) {
-		return nil, nil
+		return nil
 	}
-	return c.documentTags()
+	_, err := c.documentTags()
+	return err
 }
 
 // authorizeTarget returns AccessDenied unless the caller may do an action. It is for actions that

@@ -34,7 +34,6 @@ type conditions struct {
 	lock      *objectLock
 	inventory *bucketconf.InventoryConfiguration
 	creation  *s3.CreateBucketConfiguration
-	given     []s3.Tag // in the document of PutObjectTagging or TagResource
 
 	usedFirst   bool // the policy asked for a header that only the first request of an upload has
 	usedAddress bool // the policy asked for the address of the client
@@ -375,7 +374,7 @@ func (f *conditions) lookup() *cluster.Entry {
 // requestTag returns the values of a key about the tags in the request: in x-amz-tagging, or
 // in the document of PutObjectTagging.
 func (f *conditions) requestTag(key string) []string {
-	tags, err := f.given, error(nil)
+	tags, err := f.c.givenTags, error(nil)
 	if !f.c.op.hasTagsInBody() {
 		tags, err = s3.ParseTagging(f.writeHeader("X-Amz-Tagging"))
 	}

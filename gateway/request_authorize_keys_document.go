@@ -120,10 +120,7 @@ func (f *conditions) resourceTag(key string) []string {
 			return c.control.tagKeys
 		}
 	case "TagResource":
-		if f.given == nil {
-			f.given, f.err = c.resourceTags()
-		}
-		tags = f.given
+		tags, f.err = c.resourceTags()
 	case "CreateBucket":
 		if conf := f.newBucket(); f.err == nil && conf.Tags != nil {
 			tags = conf.Tags.Tags

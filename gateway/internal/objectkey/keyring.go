@@ -61,6 +61,7 @@ type Default struct {
 	KMSKey     string     // "" = kms.DefaultKey
 	BucketKey  bool       // with SSE-KMS: objects share an outer key
 	NoCustomer bool       // SSE-C is refused
+	Unreadable error      // why the setting is unknown: New returns it unless the headers are wrong
 }
 
 // Key says how an object is encrypted. A nil Key means that it is not.
@@ -87,6 +88,9 @@ func (k *Keyring) New(ctx context.Context, r *Request, at sse.Place, bucket Defa
 	customer, err := r.customerKey(&ObjectHeaders)
 	if err != nil {
 		return nil, err
+	}
+	if bucket.Unreadable != nil {
+		return nil, bucket.Unreadable
 	}
 	if customer != nil {
 		if bucket.NoCustomer {

@@ -80,6 +80,8 @@ func TestNewRefuses(t *testing.T) {
 		{"SSE-C without TLS", insecure, Default{}, s3.ErrInvalidArgument},
 		{"SSE-C is blocked", withCustomerKey(1), Default{NoCustomer: true}, s3.ErrAccessDenied},
 		{"SSE-KMS without a service", &Request{SigV4: true}, Default{Method: sse.KMS}, errNoKMS},
+		{"the setting is damaged", withCustomerKey(1), Default{Unreadable: fault.Corrupt}, fault.Corrupt},
+		{"wrong headers come first", insecure, Default{Unreadable: fault.Corrupt}, s3.ErrInvalidArgument},
 	} {
 		if key, err := ring.New(t.Context(), tc.r, sse.Place{}, tc.bucket); key != nil || !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v and no key", tc.name, err, tc.want)
