@@ -133,7 +133,7 @@ cross: ## check that everything compiles for macOS, and for Linux on ARM
 # 0.1.0 had no documented Go API. Both sides are compiled like the packages, so that they have the same
 # standard library, and Go's cache has most of the work.
 api: export GOTOOLCHAIN := $(NEWEST_GO)
-api: ## compare the Go API with that of each release, and refuse new public packages
+api: ## compare the Go API with each release, and refuse new public packages
 	@mkdir -p $(BIN) && cd internal/tools && $(GO) test -vet=off ./apicheck && $(GO) build -o ../../$(BIN)/apicheck ./apicheck
 	@sources=; while read -r version commit; do sources+=" $$version=$$($(RELEASE) $$commit src)" || exit 1; \
 	  done < <(awk '/^[0-9]/ && $$1 != "0.1.0" {print $$1, $$2}' RELEASES); $(BIN)/apicheck $$sources
@@ -219,7 +219,7 @@ packages-test-dist:
 	@$(MAKE) --no-print-directory release ARCHES="$$($(GO) env GOHOSTARCH)" SIGNING_KEY=$(BIN)/test-key
 	@$(PREVIOUS_DIST) >/dev/null
 
-# With the toolchain of the packages, and the pods with that of "make chart": Go's cache has both.
+# The machines use the toolchain of the packages, and the pods the installed one: Go's cache has both.
 packages-test-machines: packages-test-dist $(DEBIAN)
 	@GOTOOLCHAIN=$(NEWEST_GO) $(PACKAGES_TEST) ./integration/packages $(REPORT) -v
 
@@ -305,7 +305,7 @@ recovery: ## how long a killed object server with a million objects and a full l
 
 ##@ Release
 
-# Builds for ARCHES. GO, BIN and VERSION are those of this file.
+# Builds for ARCHES. GO, BIN, WEB and VERSION come from this file.
 PACKAGE = GOTOOLCHAIN=$(NEWEST_GO) GO="$(GO)" BIN="$(BIN)" WEB="$(WEB)" VERSION="$(VERSION)" contrib/packages/build.sh
 
 packages: ## a deb, an rpm and a tarball into ./dist, for this machine or for ARCHES="amd64 arm64"

@@ -234,7 +234,7 @@ func (s *Server) indexJob() worker.Job {
 		done, err := s.buildLinks(ctx)
 		switch n := added() - before; {
 		case ctx.Err() != nil:
-			return worker.Done, nil
+			return worker.Done, ctx.Err()
 		case err != nil:
 			s.log.Error("cannot build the link index, will retry", logkey.Error, err)
 			return indexRetry, err

@@ -141,7 +141,7 @@ func (s *Server) usageJob() worker.Job {
 		}
 		switch {
 		case ctx.Err() != nil:
-			return worker.Done, nil
+			return worker.Done, ctx.Err()
 		case err != nil:
 			s.log.Error("cannot count what buckets use, will retry", logkey.Error, err)
 			return indexRetry, err

@@ -57,11 +57,11 @@ func (s *Server) janitorJob() worker.Job {
 		more, err := s.janitorRound(ctx, idleRounds)
 		switch {
 		case err == nil && more && s.store.Room() != nil:
-			return minRest, nil
+			return minRest, nil //nolint:nilerr // the round itself has succeeded
 		case err == nil && more:
 			return max(minRest, time.Since(begin)), nil
-		case err == nil, ctx.Err() != nil, fault.KindOf(err) == fault.Busy: // requests come first
-			return s.opts.JanitorEvery, nil
+		case err == nil, ctx.Err() != nil, fault.KindOf(err) == fault.Busy:
+			return s.opts.JanitorEvery, nil //nolint:nilerr // requests come first
 		case fault.KindOf(err) == fault.NoSpace:
 			s.log.Warn("janitor round failed because the file system is full", logkey.Error, err.Error())
 		case s.pools.Err() != nil || s.store.Err() != nil:

@@ -84,7 +84,7 @@ func TestMountComesBack(t *testing.T) {
 		t.Error("the gateway ended before there was a new mount")
 	default:
 	}
-	sim = mount()
+	mount()
 	begin := time.Now()
 	for _, p := range []*harness.Process{a.procs[0], gateway, serve} {
 		select {

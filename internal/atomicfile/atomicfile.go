@@ -3,7 +3,7 @@
 // on the mount go through fsbackend.FS instead.
 //
 // The content goes to a temporary file beside the target, with ".part-" in its name. Only a crash
-// leaves that file behind.
+// leaves that file behind, and the next Replace or Create removes it once it is a day old.
 package atomicfile
 
 import (
@@ -13,6 +13,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
+	"time"
 
 	"ostor/fsbackend"
 )
@@ -54,7 +56,11 @@ func content(data []byte, mode fs.FileMode) func(*os.File) error {
 // write fills a temporary file, and gives it its name with publish.
 func write(name, prefix string, fill func(*os.File) error, publish func(from, to string) error) error {
 	dir := filepath.Dir(name)
-	f, err := os.CreateTemp(dir, fmt.Sprintf("%s%.*s.part-*", prefix, maxStem, filepath.Base(name)))
+	stem := fmt.Sprintf("%s%.*s.part-", prefix, maxStem, filepath.Base(name))
+	if prefix == hidden {
+		removeAbandoned(dir, stem)
+	}
+	f, err := os.CreateTemp(dir, stem+"*")
 	if err != nil {
 		return err
 	}
@@ -69,4 +75,19 @@ func write(name, prefix string, fill func(*os.File) error, publish func(from, to
 		return err
 	}
 	return fsbackend.SyncHostDir(dir)
+}
+
+// removeAbandoned removes the temporary files that crashes have left, which can hold keys. A recent
+// one may belong to another writer.
+func removeAbandoned(dir, stem string) {
+	entries, _ := os.ReadDir(dir) // the write reports a directory that does not work
+	for _, e := range entries {
+		number, ok := strings.CutPrefix(e.Name(), stem)
+		if !ok || number == "" || strings.Trim(number, "0123456789") != "" {
+			continue
+		}
+		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > 24*time.Hour {
+			_ = os.Remove(filepath.Join(dir, e.Name()))
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestWholeOrNothing(t *testing.T) {
@@ -49,6 +50,31 @@ func TestLongestName(t *testing.T) {
 	for _, name := range []string{strings.Repeat("a", 255), strings.Repeat("\U0001F4E6", 63)} {
 		if err := Replace(filepath.Join(t.TempDir(), name), nil, 0o600); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+func TestAbandonedFiles(t *testing.T) {
+	t.Parallel()
+	dir, old := t.TempDir(), time.Now().Add(-25*time.Hour)
+	files := []struct {
+		name  string
+		time  time.Time
+		stays bool
+	}{{".key.part-1", old, false}, {".key.part-2", time.Now(), true}, {".key.part-mine", old, true},
+		{".other.part-1", old, true}}
+	for _, f := range files {
+		name := filepath.Join(dir, f.name)
+		if err := errors.Join(os.WriteFile(name, nil, 0o600), os.Chtimes(name, f.time, f.time)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := Replace(filepath.Join(dir, "key"), []byte("new"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range files {
+		if _, err := os.Stat(filepath.Join(dir, f.name)); (err == nil) != f.stays {
+			t.Errorf("%s: %v, want it to stay: %t", f.name, err, f.stays)
 		}
 	}
 }

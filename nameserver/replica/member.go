@@ -412,7 +412,7 @@ func (m *Member) report() (r worker.Report) {
 // no failure.
 func (m *Member) logFailure(err error) error {
 	if err == nil || m.run.Err() != nil || fault.KindOf(err) == fault.Elsewhere {
-		return nil
+		return nil //nolint:nilerr // neither a stop nor a change of roles is a failure
 	}
 	m.log.Debug("will try again", logkey.Error, err)
 	return err
