@@ -120,7 +120,7 @@ func TestGuide(t *testing.T) {
 	}
 	blocks := strings.Split(string(text), "\n```yaml\n")[1:]
 	if len(blocks) < 5 {
-		t.Fatalf("the guide has only %d blocks of YAML", len(blocks))
+		t.Fatalf("docs/kubernetes.md has only %d blocks of YAML", len(blocks))
 	}
 	decoder := kinds(t)
 	for _, block := range blocks {

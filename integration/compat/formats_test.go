@@ -56,33 +56,34 @@ var storedFormats = map[string]storedFormat{
 	"root, page":     {"fsbackend/btree:formatVersion", "fsbackend/btree/*"},
 	"pool file, block header, region record": {
 		"pools:formatVersion", "pools/*"},
-	"object record":         {"objserver:recordVersion", "objserver/small"},
-	"clone, clones record":  {"objserver:clonesVersion", "objserver/clone*"},
-	"trash record":          {"objserver:trashVersion", "objserver/trash"},
-	"search state":          {"objserver:searchVersion", "objserver/search"},
-	"entry":                 {"nameserver:formatEntry", "nameserver/entry"},
-	"head":                  {"nameserver:formatHead", "nameserver/head"},
-	"part":                  {"nameserver:formatPart", "nameserver/part"},
-	"upload":                {"nameserver:formatUpload", "nameserver/upload"},
-	"bucket":                {"nameserver:formatBucket", "nameserver/bucket"},
-	"guard":                 {"nameserver:formatGuard", "nameserver/guard"},
-	"garbage":               {"nameserver:formatGarbage", "nameserver/garbage"},
-	"record":                {"nameserver:formatRecord", "nameserver/record"},
-	"chunk":                 {"nameserver:formatChunk nameserver:formatEncryptedChunk", "nameserver/chunk*"},
-	"owned bucket":          {"nameserver:=tagOwner nameserver:formatOwned", "nameserver/owned"},
-	"seal":                  {"nameserver:formatSeal nameserver:formatHold", "nameserver/seal*"},
-	"link name":             {"nameserver:formatLink", "nameserver/link"},
-	"index state":           {"nameserver:formatIndexState", "nameserver/index-state"},
-	"completeness":          {"nameserver:formatCompleteness", "nameserver/completeness"},
-	"counters":              {"nameserver:formatUsage", "nameserver/usage"},
-	"counter state":         {"nameserver:formatUsageState", "nameserver/usage-state"},
-	"lifecycle state":       {"nameserver:formatLifecycle", "nameserver/lifecycle-state"},
-	"change":                {"nameserver:formatChange", "nameserver/change"},
-	"order":                 {"nameserver:formatRefused", "nameserver/order"},
-	"slot state":            {"nameserver:formatSlots", "nameserver/slots"},
-	"backup notes":          {"nameserver:formatBackups", "nameserver/backups"},
-	"replica state":         {"nameserver/replica:stateFormat", "nameserver/replica/states"},
-	"backup":                {"nameserver:backupVersion nameserver:partVersion", "nameserver/backup-changes"},
+	"object record":        {"objserver:recordVersion", "objserver/small"},
+	"clone, clones record": {"objserver:clonesVersion", "objserver/clone*"},
+	"trash record":         {"objserver:trashVersion", "objserver/trash"},
+	"search state":         {"objserver:searchVersion", "objserver/search"},
+	"entry":                {"nameserver:formatEntry", "nameserver/entry"},
+	"head":                 {"nameserver:formatHead", "nameserver/head"},
+	"part":                 {"nameserver:formatPart", "nameserver/part"},
+	"upload":               {"nameserver:formatUpload", "nameserver/upload"},
+	"bucket":               {"nameserver:formatBucket", "nameserver/bucket"},
+	"guard":                {"nameserver:formatGuard", "nameserver/guard"},
+	"garbage":              {"nameserver:formatGarbage", "nameserver/garbage"},
+	"record":               {"nameserver:formatRecord", "nameserver/record"},
+	"chunk":                {"nameserver:formatChunk nameserver:formatEncryptedChunk", "nameserver/chunk*"},
+	"owned bucket":         {"nameserver:=tagOwner nameserver:formatOwned", "nameserver/owned"},
+	"seal":                 {"nameserver:formatSeal nameserver:formatHold", "nameserver/seal*"},
+	"link name":            {"nameserver:formatLink", "nameserver/link"},
+	"index state":          {"nameserver:formatIndexState", "nameserver/index-state"},
+	"completeness":         {"nameserver:formatCompleteness", "nameserver/completeness"},
+	"counters":             {"nameserver:formatUsage", "nameserver/usage"},
+	"counter state":        {"nameserver:formatUsageState", "nameserver/usage-state"},
+	"lifecycle state":      {"nameserver:formatLifecycle", "nameserver/lifecycle-state"},
+	"change":               {"nameserver:formatChange", "nameserver/change"},
+	"order":                {"nameserver:formatRefused", "nameserver/order"},
+	"slot state":           {"nameserver:formatSlots", "nameserver/slots"},
+	"backup notes":         {"nameserver:formatBackups", "nameserver/backups"},
+	"replica state":        {"nameserver/replica:stateFormat", "nameserver/replica/states"},
+	"backup": {
+		"nameserver:backupVersion nameserver:wholeVersion nameserver:partVersion", "nameserver/backup-changes"},
 	"ACL":                   {"gateway/acl:formatVersion", "gateway/acl/*.hex"},
 	"policy":                {"internal/cluster:=AttrPolicy", "gateway/policy"},
 	"tags":                  {"gateway:formatTags internal/cluster:FormatTags", "gateway/tags"},
@@ -164,7 +165,10 @@ func readFormatSource(t *testing.T, root string) formatSource {
 	return s
 }
 
+// add reads a file. The internal packages of a package count as that package, and an exported name
+// there as the unexported one, so that a probe also fits the source of releases.
 func (s formatSource) add(pkg, code string) {
+	pkg, _, internal := strings.Cut(pkg, "/internal/")
 	s.code[pkg] = append(s.code[pkg], code)
 	for line := range strings.Lines(code) {
 		if !strings.Contains(line, "ersion") && !strings.Contains(line, "ormat") {
@@ -172,6 +176,9 @@ func (s formatSource) add(pkg, code string) {
 		}
 		for _, m := range append(versionConstant.FindAllStringSubmatch(line, 1),
 			controlKind.FindAllStringSubmatch(line, -1)...) {
+			if internal {
+				m[1] = strings.ToLower(m[1][:1]) + m[1][1:]
+			}
 			if !strings.HasSuffix(m[1], "OffVersion") { // the offset of the field
 				s.versions[pkg+":"+m[1]] = append(s.versions[pkg+":"+m[1]], m[2])
 			}
