@@ -73,7 +73,7 @@ func shownAs(name string, cmd *cobra.Command) *cobra.Command {
 
 // listOthers shows the other commands in the help and the completion of ostor.
 func listOthers(root *cobra.Command) *cobra.Command {
-	root.AddGroup(&cobra.Group{ID: "own", Title: "Commands:"},
+	root.AddGroup(&cobra.Group{ID: "own", Title: "Available Commands:"},
 		&cobra.Group{ID: "others", Title: "The other commands of this program, which also have names of their own:"})
 	for _, c := range root.Commands() {
 		c.GroupID = "own"

@@ -42,3 +42,13 @@ func TestEachFolderIsACommand(t *testing.T) {
 		}
 	}
 }
+
+func TestWordsAreTheirLinks(t *testing.T) {
+	for _, o := range others {
+		byWord, _ := Select([]string{"ostor", o.word})
+		byLink, _ := Select([]string{o.link})
+		if got := strings.ReplaceAll(byWord.UsageString(), "ostor "+o.word, o.link); got != byLink.UsageString() {
+			t.Errorf("ostor %s has the usage\n%s\nand %s has\n%s", o.word, got, o.link, byLink.UsageString())
+		}
+	}
+}
