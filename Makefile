@@ -206,8 +206,8 @@ $(DEBIAN):
 
 # It prints the directory with the deb and the image of the newest release, from which packages-test upgrades.
 PREVIOUS_DIST = $(RELEASE) $(shell awk '/^[0-9]/ {commit = $$2} END {print commit}' RELEASES) dist
-PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) OSTOR_PREVIOUS="$$($(PREVIOUS_DIST))" \
-  GO="$(GO)" BIN="$(BIN)" VERSION="$(VERSION)" $(TEST) -parallel 16 -timeout 20m
+PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) \
+  GO="$(GO)" BIN="$(BIN)" WEB="$(WEB)" VERSION="$(VERSION)" $(TEST) -parallel 16 -timeout 20m
 
 # Two jobs at a time, because each of them waits now and then.
 packages-test: ## packages under systemd and the image in Podman, with the commands of the documents (needs root and contrib/install-packages-deps.sh)
@@ -221,7 +221,7 @@ packages-test-dist:
 
 # The machines use the toolchain of the packages, and the pods the installed one: Go's cache has both.
 packages-test-machines: packages-test-dist $(DEBIAN)
-	@GOTOOLCHAIN=$(NEWEST_GO) $(PACKAGES_TEST) ./integration/packages $(REPORT) -v
+	@GOTOOLCHAIN=$(NEWEST_GO) OSTOR_PREVIOUS="$$($(PREVIOUS_DIST))" $(PACKAGES_TEST) ./integration/packages $(REPORT) -v
 
 packages-test-pods: packages-test-dist $(HELM)/helm
 	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(PACKAGES_TEST) -run Pod .) $(REPORT) -v
