@@ -140,7 +140,8 @@ func (v *cliVersion) readCommand(t *testing.T, name string) {
 					strings.HasPrefix(m[1], "ostor") {
 					break
 				}
-				// "ostor ctl" and its like are read under their own names. help and completion are cobra's.
+				// "ostor ctl" and its like are read under their own names. help and completion are
+				// cobra's.
 				if !strings.HasPrefix(title, "The other commands") && m[1] != "help" && m[1] != "completion" {
 					v.readCommand(t, name+" "+m[1])
 				}
