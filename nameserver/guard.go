@@ -1,17 +1,14 @@
 package nameserver
 
 import (
-	"container/heap"
 	"context"
 	"errors"
 	"math"
-	"sync"
 	"time"
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/pause"
 	"ostor/internal/worker"
 	"ostor/nameserver/internal/table"
 )
@@ -52,9 +49,7 @@ func (s *Server) Guard(ctx context.Context, r cluster.Guard) error {
 		tx.Put(key, value)
 		// The index must have every guard of the store, so it is changed first. If the batch fails,
 		// an extra entry does no harm.
-		if s.guards.set(r.Content, g.Deadline) {
-			s.wakeExpiry()
-		}
+		s.guards.set(r.Content, g.Deadline)
 		return nil
 	})
 	if err != nil {
@@ -80,10 +75,6 @@ func checkGuard(r *cluster.Guard) error {
 			r.Timeout, maxGuardTime)
 	}
 	return nil
-}
-
-func (s *Server) wakeExpiry() {
-	pause.Wake(s.wake)
 }
 
 // consumeGuard ends the guard of an object that gets its name in tx, and adds the object to the
@@ -189,23 +180,14 @@ func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int
 
 // guardJob moves expired guards to the garbage queue.
 func (s *Server) guardJob() worker.Job {
-	return worker.Job{Name: "guards", First: s.untilExpiry(), Wake: s.wake,
+	return worker.Job{Name: "guards", First: s.guards.plan(s.now()), Wake: s.guards.wake,
 		Retry: worker.Backoff{First: time.Second, Max: time.Second},
 		Log:   s.log, Warning: "cannot end expired guards, will retry",
 		Run: func(ctx context.Context) (time.Duration, error) {
 			err := s.expireNow(ctx)
-			return s.untilExpiry(), err
+			return s.guards.plan(s.now()), err
 		},
 		Report: func() worker.Report { return worker.Count(int64(s.counters.expired.Load()), "guards") }}
-}
-
-// untilExpiry returns the time until the first guard expires, but an hour at most.
-func (s *Server) untilExpiry() time.Duration {
-	deadline, ok := s.guards.first()
-	if !ok {
-		return time.Hour
-	}
-	return min(time.Hour, max(time.Millisecond, time.Duration(deadline-s.now())*time.Millisecond))
 }
 
 // expireNow ends all guards whose deadline has passed.
@@ -221,117 +203,4 @@ func (s *Server) expireNow(ctx context.Context) error {
 		}
 		s.counters.expired.Add(uint64(len(links)))
 	}
-}
-
-// guardIndex orders guards by deadline. Every guard in the store has an entry here:
-//
-//   - set is called in the transaction that stores the guard.
-//   - remove is called after the transaction that ended the guard. It takes the entry that this
-//     transaction saw. If a repeated Guard has set a new entry since, that one stays.
-//
-// An entry without a guard does no harm, because expireNow looks into the store.
-type guardIndex struct {
-	mu   sync.Mutex
-	heap guardHeap
-	at   map[cluster.Link]*guardItem
-}
-
-// guardItem is an entry of guardIndex. Its link and deadline never change.
-type guardItem struct {
-	link     cluster.Link
-	deadline int64 // milliseconds since 1970
-	index    int   // in the heap
-}
-
-func (x *guardIndex) init() { x.at = make(map[cluster.Link]*guardItem) }
-
-// set adds an entry, or replaces the entry of the same link. It reports whether the entry is now
-// the first to expire.
-func (x *guardIndex) set(l cluster.Link, deadline int64) (first bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	it := &guardItem{link: l, deadline: deadline}
-	if old := x.at[l]; old == nil {
-		heap.Push(&x.heap, it)
-	} else {
-		it.index = old.index
-		x.heap[it.index] = it
-		heap.Fix(&x.heap, it.index)
-	}
-	x.at[l] = it
-	return it.index == 0
-}
-
-// get returns the entry of a link, or nil.
-func (x *guardIndex) get(l cluster.Link) *guardItem {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.at[l]
-}
-
-// remove removes entries that get returned, unless they were replaced since. Items may be nil.
-func (x *guardIndex) remove(items ...*guardItem) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for _, it := range items {
-		if it != nil && x.at[it.link] == it {
-			heap.Remove(&x.heap, it.index)
-			delete(x.at, it.link)
-		}
-	}
-}
-
-func (x *guardIndex) len() int {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return len(x.heap)
-}
-
-// first returns the earliest deadline. ok is false when there are no guards.
-func (x *guardIndex) first() (deadline int64, ok bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if len(x.heap) == 0 {
-		return 0, false
-	}
-	return x.heap[0].deadline, true
-}
-
-// due returns up to limit links whose deadline is not after now, in no particular order. They stay
-// in the index.
-func (x *guardIndex) due(now int64, limit int) (ls []cluster.Link) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	var walk func(i int)
-	walk = func(i int) {
-		if i < len(x.heap) && len(ls) < limit && x.heap[i].deadline <= now {
-			ls = append(ls, x.heap[i].link)
-			walk(2*i + 1)
-			walk(2*i + 2)
-		}
-	}
-	walk(0)
-	return ls
-}
-
-// guardHeap implements heap.Interface. The earliest deadline is first.
-type guardHeap []*guardItem
-
-func (h guardHeap) Len() int           { return len(h) }
-func (h guardHeap) Less(i, j int) bool { return h[i].deadline < h[j].deadline }
-func (h guardHeap) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i, j
-}
-func (h *guardHeap) Push(x any) {
-	it := x.(*guardItem)
-	it.index = len(*h)
-	*h = append(*h, it)
-}
-func (h *guardHeap) Pop() any {
-	old := *h
-	it := old[len(old)-1]
-	old[len(old)-1] = nil
-	*h = old[:len(old)-1]
-	return it
 }

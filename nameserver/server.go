@@ -45,7 +45,6 @@ type Server struct {
 	changes      changeLog
 	completeness atomic.Pointer[completeness]
 
-	wake chan struct{}   // capacity 1: the earliest guard deadline may have changed
 	run  context.Context // ends when Close begins
 	stop context.CancelFunc
 	jobs worker.Group
@@ -157,8 +156,8 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 		return nil, fmt.Errorf("nameserver: open %s: %w", opts.Dir, err)
 	}
 	s := &Server{store: st, opts: opts, log: opts.Logger.With("component", "nameserver"),
-		generation: opts.Owner.Generation(), wake: make(chan struct{}, 1),
-		gc: collector{pass: make(chan struct{}, 1)}, readers: semaphore.NewWeighted(maxReaders)}
+		generation: opts.Owner.Generation(),
+		gc:         collector{pass: make(chan struct{}, 1)}, readers: semaphore.NewWeighted(maxReaders)}
 	s.guards.init()
 	s.gc.init()
 	s.indexer.init()

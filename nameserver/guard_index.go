@@ -1,0 +1,132 @@
+package nameserver
+
+import (
+	"container/heap"
+	"sync"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/pause"
+)
+
+// guardIndex orders guards by deadline. Every guard in the store has an entry here:
+//
+//   - set is called in the transaction that stores the guard.
+//   - remove is called after the transaction that ended the guard. It takes the entry that this
+//     transaction saw. If a repeated Guard has set a new entry since, that one stays.
+//
+// An entry without a guard does no harm, because expireNow looks into the store.
+type guardIndex struct {
+	wake chan struct{} // of the job that ends expired guards
+
+	mu      sync.Mutex
+	heap    guardHeap
+	at      map[cluster.Link]*guardItem
+	planned int64 // time of the job's next round, in milliseconds since 1970
+}
+
+// guardItem is an entry of guardIndex. Its link and deadline never change.
+type guardItem struct {
+	link     cluster.Link
+	deadline int64 // milliseconds since 1970
+	index    int   // in the heap
+}
+
+func (x *guardIndex) init() {
+	x.wake, x.at = make(chan struct{}, 1), make(map[cluster.Link]*guardItem)
+}
+
+// set adds an entry, or replaces the entry of the same link. It wakes the job only if its next
+// round would be too late, so that a series of uploads does not cost a round each.
+func (x *guardIndex) set(l cluster.Link, deadline int64) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	it := &guardItem{link: l, deadline: deadline}
+	if old := x.at[l]; old == nil {
+		heap.Push(&x.heap, it)
+	} else {
+		it.index = old.index
+		x.heap[it.index] = it
+		heap.Fix(&x.heap, it.index)
+	}
+	x.at[l] = it
+	if deadline < x.planned {
+		pause.Wake(x.wake)
+	}
+}
+
+// get returns the entry of a link, or nil.
+func (x *guardIndex) get(l cluster.Link) *guardItem {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.at[l]
+}
+
+// remove removes entries that get returned, unless they were replaced since. Items may be nil.
+func (x *guardIndex) remove(items ...*guardItem) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, it := range items {
+		if it != nil && x.at[it.link] == it {
+			heap.Remove(&x.heap, it.index)
+			delete(x.at, it.link)
+		}
+	}
+}
+
+func (x *guardIndex) len() int {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return len(x.heap)
+}
+
+// plan returns the time until the job's next round: until the first guard expires, but an hour at
+// most.
+func (x *guardIndex) plan(now int64) time.Duration {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.planned = now + time.Hour.Milliseconds()
+	if len(x.heap) > 0 {
+		x.planned = min(x.planned, x.heap[0].deadline)
+	}
+	return time.Duration(max(1, x.planned-now)) * time.Millisecond
+}
+
+// due returns up to limit links whose deadline is not after now, in no particular order. They stay
+// in the index.
+func (x *guardIndex) due(now int64, limit int) (ls []cluster.Link) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	var walk func(i int)
+	walk = func(i int) {
+		if i < len(x.heap) && len(ls) < limit && x.heap[i].deadline <= now {
+			ls = append(ls, x.heap[i].link)
+			walk(2*i + 1)
+			walk(2*i + 2)
+		}
+	}
+	walk(0)
+	return ls
+}
+
+// guardHeap implements heap.Interface. The earliest deadline is first.
+type guardHeap []*guardItem
+
+func (h guardHeap) Len() int           { return len(h) }
+func (h guardHeap) Less(i, j int) bool { return h[i].deadline < h[j].deadline }
+func (h guardHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index, h[j].index = i, j
+}
+func (h *guardHeap) Push(x any) {
+	it := x.(*guardItem)
+	it.index = len(*h)
+	*h = append(*h, it)
+}
+func (h *guardHeap) Pop() any {
+	old := *h
+	it := old[len(old)-1]
+	old[len(old)-1] = nil
+	*h = old[:len(old)-1]
+	return it
+}
