@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"text/tabwriter"
 	"time"
 
 	"ostor/daemon"
@@ -36,8 +35,7 @@ func runCheck(c config) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(parent)) }()
 	dir, host := filepath.Join(parent, "ostor"), filepath.Join(parent, "host")
-	out := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(out, "objects\tcommand\tseconds\tCPU s\tpeak MiB\t")
+	out := newTable(" objects\tcommand\tseconds\tCPU s\tpeak MiB")
 	have := 0
 	for _, text := range strings.Split(c.check, ",") {
 		n, err := strconv.Atoi(text)
@@ -64,7 +62,7 @@ func runCheck(c config) (err error) {
 }
 
 // measureCheck runs a command and prints what it has cost.
-func measureCheck(out *tabwriter.Writer, bin string, n int, args []string) error {
+func measureCheck(out table, bin string, n int, args []string) error {
 	cmd := exec.Command(bin, args...)
 	var text bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &text, os.Stderr
@@ -77,9 +75,9 @@ func measureCheck(out *tabwriter.Writer, bin string, n int, args []string) error
 	if u, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage); ok {
 		peak = u.Maxrss >> 10 // KiB on Linux
 	}
-	fmt.Fprintf(out, "%d\t%s\t%.1f\t%.1f\t%d\t\n", n, args[0], took.Seconds(),
+	out.row("%d\t%s\t%.1f\t%.1f\t%d", n, args[0], took.Seconds(),
 		(cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(), peak)
-	return out.Flush()
+	return nil
 }
 
 // fillVolume creates the objects from number from to number to, with their names, in a stopped

@@ -2,9 +2,7 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"strings"
-	"text/tabwriter"
 )
 
 // side is one of the two servers that a comparison measures.
@@ -43,8 +41,7 @@ func measureSides(c config, sides [2]side, columns string) error {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
-	tw := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintf(tw, "operation\tsize\tconns\t%s\tquartiles\twith client\twake-ups/op\t\trequests/s\t\t\n", columns)
+	out := newTable("operation\tsize\tconns\t" + columns + "\tquartiles\twith client\twake-ups/op\t\trequests/s\t")
 	for _, r := range rows(c.time) {
 		if !wanted(c.only, r.name()) {
 			continue
@@ -67,14 +64,11 @@ func measureSides(c config, sides [2]side, columns string) error {
 			ratios = append(ratios, costs[1][r.round]/costs[0][r.round])
 			totalRatios = append(totalRatios, totals[1][r.round]/totals[0][r.round])
 		}
-		fmt.Fprintf(tw, "%s\t%s\t%d\t%.1f\t%.1f\t%.3f\t%.2f-%.2f\t%.3f\t%.2f\t%.2f\t%.0f\t%.0f\t\n",
+		out.row("%s\t%s\t%d\t%.1f\t%.1f\t%.3f\t%.2f-%.2f\t%.3f\t%.2f\t%.2f\t%.0f\t%.0f",
 			r.op, bytesName(r.size), r.conns,
 			quantile(costs[0], .5), quantile(costs[1], .5), quantile(ratios, .5),
 			quantile(ratios, .25), quantile(ratios, .75), quantile(totalRatios, .5),
 			quantile(waits[0], .5), quantile(waits[1], .5), quantile(rates[0], .5), quantile(rates[1], .5))
-		if err := tw.Flush(); err != nil {
-			return err
-		}
 	}
 	return nil
 }

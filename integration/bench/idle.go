@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -38,8 +37,7 @@ const (
 func otherHost(n int) cluster.HostID { return cluster.HostID(0xfeed0000 + n) }
 
 func runIdle(c config) error {
-	tw := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(tw, "services\ton this host\tmount operations/s\tlistings/s\tsockets\tCPU ms/s\tmemory MiB\t")
+	out := newTable("services\ton this host\tmount operations/s\tlistings/s\tsockets\tCPU ms/s\tmemory MiB")
 	for text := range strings.SplitSeq(c.idle, ",") {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 2 || n%2 != 0 {
@@ -49,11 +47,8 @@ func runIdle(c config) error {
 		if err != nil {
 			return fmt.Errorf("%d services: %w", n, err)
 		}
-		fmt.Fprintf(tw, "%d\t%d\t%.1f\t%.1f\t%d\t%.1f\t%d\t\n", n, min(n, c.here), cost.operations, cost.lists,
+		out.row("%d\t%d\t%.1f\t%.1f\t%d\t%.1f\t%d", n, min(n, c.here), cost.operations, cost.lists,
 			cost.sockets, cost.cpu, cost.memory>>20)
-		if err := tw.Flush(); err != nil {
-			return err
-		}
 	}
 	return nil
 }

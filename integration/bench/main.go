@@ -30,7 +30,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"text/tabwriter"
 	"time"
 
 	"ostor/integration/internal/harness"
@@ -137,9 +136,8 @@ func run(c config) error {
 	if err := createBucket(cl); err != nil {
 		return err
 	}
-	tw := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(tw, "operation\tsize\tconns\tops\top/s\tp50 ms\tp99 ms\tCPU "+
-		"µs/op\tfdatasync/op\tpread/op\twritten/stored\tRSS MiB\t")
+	out := newTable("operation\tsize\tconns\tops\top/s\tp50 ms\tp99 ms\tCPU µs/op\tfdatasync/op\tpread/op\t" +
+		"written/stored\tRSS MiB\t")
 	for _, r := range rows(c.time) {
 		if !wanted(c.only, r.name()) {
 			continue
@@ -148,10 +146,7 @@ func run(c config) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.name(), err)
 		}
-		res.print(tw, r)
-		if err := tw.Flush(); err != nil {
-			return err
-		}
+		res.print(out, r)
 	}
 	return nil
 }
@@ -230,21 +225,20 @@ type result struct {
 	switches      int64
 }
 
-func (r *result) print(w io.Writer, row row) {
+func (r *result) print(out table, row row) {
 	at := func(q float64) float64 { return float64(quantile(r.latency, q).Microseconds()) / 1000 }
 	n := float64(max(r.ops, 1))
 	perStored := "-"
 	if r.stored > 0 {
 		perStored = fmt.Sprintf("%.2f", r.written/float64(r.stored))
 	}
-	fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%.0f\t%.2f\t%.2f\t%.0f\t%.3f\t%.2f\t%s\t%d\t", row.op, bytesName(row.size),
-		row.conns, r.ops,
-		n/r.elapsed.Seconds(), at(.5), at(.99), float64(r.cpu.Microseconds())/n, r.syncs/n, r.preads/n, perStored,
-		r.rss>>20)
+	remark := ""
 	if row.op == "LISTALL" {
-		fmt.Fprintf(w, " %.0f keys/s", float64(r.keys)/r.elapsed.Seconds())
+		remark = fmt.Sprintf("%.0f keys/s", float64(r.keys)/r.elapsed.Seconds())
 	}
-	fmt.Fprintln(w)
+	out.row("%s\t%s\t%d\t%d\t%.0f\t%.2f\t%.2f\t%.0f\t%.3f\t%.2f\t%s\t%d\t%s", row.op, bytesName(row.size),
+		row.conns, r.ops, n/r.elapsed.Seconds(), at(.5), at(.99), float64(r.cpu.Microseconds())/n, r.syncs/n,
+		r.preads/n, perStored, r.rss>>20, remark)
 }
 
 // quantile sorts v and returns the value below which the share q of the values lies. It returns 0

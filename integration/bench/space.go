@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
-	"text/tabwriter"
 	"time"
 )
 
@@ -22,8 +21,7 @@ const watchDisk = 20 * time.Second
 // Then it writes the deleted ones again. With "kill -9" the server is killed after the deletions,
 // and started again.
 func measureSpace(c config) error {
-	tw := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(tw, "ostor\tobjects\tkill -9\tdeleted MiB\tdisk before\t20 s later\tMiB/s\twritten again\t")
+	out := newTable("ostor\tobjects\tkill -9\tdeleted MiB\tdisk before\t20 s later\tMiB/s\twritten again")
 	c.extra += " --garbage-delay 1s"
 	for i, bin := range []string{c.against, c.bin} {
 		for _, size := range []int{4 << 10, 1 << 20} {
@@ -36,11 +34,8 @@ func measureSpace(c config) error {
 				if err != nil {
 					return fmt.Errorf("%s, %d bytes, kill %v: %w", bin, size, kill, err)
 				}
-				fmt.Fprintf(tw, "%s\t%s\t%v\t%d\t%d\t%d\t%.1f\t%d\t\n", []string{"old", "new"}[i],
+				out.row("%s\t%s\t%v\t%d\t%d\t%d\t%.1f\t%d", []string{"old", "new"}[i],
 					bytesName(size), kill, r.deleted>>20, r.full>>20, r.later>>20, r.rate/(1<<20), r.again>>20)
-				if err := tw.Flush(); err != nil {
-					return err
-				}
 			}
 		}
 	}
