@@ -331,6 +331,10 @@ func (o *ownNetwork) update(now, unit time.Duration, cutOff bool) {
 	o.times++
 }
 
+// answers reports whether a host that has published that it is cut off has its network again. It
+// either waits for its return, or has returned and not published that yet.
+func (o *ownNetwork) answers() bool { return o.since != 0 || !o.cutOff }
+
 // updateCutOff decides whether this host is cut off, and reads from the reports of all hosts which
 // ones are. It returns those for which this has changed.
 func (p *placement) updateCutOff(now time.Duration) (changed []cluster.HostID) {
@@ -386,7 +390,7 @@ func (p *placement) isAway() bool {
 func (p *placement) servicesToLeave(now time.Duration, services []serviceState,
 	held func(cluster.ServiceID) discovery.Condition,
 ) (leave []cluster.ServiceID) {
-	if !p.isAway() || now-p.hosts[p.self].cutOffAt < p.units(leaveAfter) || p.own.since != 0 {
+	if !p.isAway() || now-p.hosts[p.self].cutOffAt < p.units(leaveAfter) || p.own.answers() {
 		return nil
 	}
 	for _, one := range services {

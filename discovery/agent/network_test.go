@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ostor/discovery"
 	"ostor/internal/cluster"
 	"ostor/internal/longtest"
 )
@@ -240,6 +241,26 @@ func TestServicesReturn(t *testing.T) {
 	}
 }
 
+// TestReturningHostKeepsServices lets the network return before a host has stopped its services. It
+// keeps them, also while its report on the mount still says that it is cut off.
+func TestReturningHostKeepsServices(t *testing.T) {
+	t.Parallel()
+	b, all := newBench(), running{1: {ns0}, 2: nil, 3: nil}
+	service := serviceState{id: ns0, generation: 1, host: 1}
+	b.held[ns0] = discovery.Active
+	b.alive(1, all, service)
+	b.own = ownNetwork{cutOff: true, times: 1}
+	for i := range 2 * returnAfter {
+		b.hosts[1].reach = discovery.Unreachable{Host: 1, Seq: b.seq, CutOff: true}
+		if d := b.alive(1, all, service); len(d.leave) > 0 {
+			t.Fatalf("after %dN with a network, the host stops %v", i+1, d.leave)
+		}
+	}
+	if b.own.cutOff {
+		t.Error("the host is still cut off")
+	}
+}
+
 // TestDeadHostIsNotUnreachable checks that a host without new heartbeats is not reported.
 func TestDeadHostIsNotUnreachable(t *testing.T) {
 	t.Parallel()
@@ -437,27 +458,45 @@ func TestHostThatNeverAnswered(t *testing.T) {
 	})
 }
 
-// TestNetworkFlaps cuts a host off for 6N and connects it for 30N, again and again. Its services
-// must not follow each change.
+// TestNetworkFlaps cuts a host off and connects it for 30N, again and again. Its two services must
+// not follow each change: they leave three times and return twice. Then the host must answer for
+// more than 30N.
 func TestNetworkFlaps(t *testing.T) {
+	t.Parallel()
 	longtest.OrRace(t, "simulates many hosts for a long time")
-	inCluster(t, 3, 3, 3, func(s *simulation) {
-		s.await("begin", anywhere)
-		time.Sleep(10 * unit)
-		for range 20 {
-			s.setNetwork(s.hosts[2])
-			time.Sleep(6 * unit)
-			s.setNetwork()
-			time.Sleep(30 * unit)
-		}
-		var moves int64
-		for _, h := range s.hosts {
-			moves += h.agent.Load().Stats().Handovers
-		}
-		t.Logf("%d moves", moves)
-		if moves > 15 { // 6 to 10 in 40 runs
-			t.Errorf("services moved %d times in 20 short cuts", moves)
-		}
-		s.await("after the cuts", anywhere)
-	})
+	const most = 2 * (3 + 2)
+	for _, tc := range []struct {
+		name  string
+		cut   time.Duration
+		least int64
+	}{
+		{"cuts that end when the host notices them", 6 * unit, 0},
+		{"longer cuts", 12 * unit, most},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			inCluster(t, 3, 3, 3, func(s *simulation) {
+				handovers := func() (n int64) {
+					for _, h := range s.hosts {
+						n += h.agent.Load().Stats().Handovers
+					}
+					return n
+				}
+				s.await("begin", anywhere)
+				// The hosts balance first. The cuts begin and end between two calls of the agents:
+				// at the same instant, the scheduler would decide how many calls fail.
+				time.Sleep(3*balanceAfter*unit + unit/4)
+				before := handovers()
+				for range 20 {
+					s.setNetwork(s.hosts[2])
+					time.Sleep(tc.cut)
+					s.setNetwork()
+					time.Sleep(30 * unit)
+				}
+				if moves := handovers() - before; moves < tc.least || moves > most {
+					t.Errorf("services moved %d times in 20 cuts, want %d to %d", moves, tc.least, most)
+				}
+				s.await("after the cuts", anywhere)
+			})
+		})
+	}
 }
