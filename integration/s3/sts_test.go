@@ -1,10 +1,12 @@
 package s3
 
 import (
+	"crypto/rand"
+	"crypto/rsa"
+	"encoding/json"
 	"errors"
-	"log/slog"
+	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -17,8 +19,7 @@ import (
 	"github.com/aws/smithy-go"
 	"github.com/minio/minio-go/v7"
 	miniocredentials "github.com/minio/minio-go/v7/pkg/credentials"
-	"github.com/zitadel/oidc/v3/example/server/exampleop"
-	"github.com/zitadel/oidc/v3/example/server/storage"
+	"github.com/oauth2-proxy/mockoidc"
 
 	"ostor/gateway/account"
 	"ostor/gateway/admin"
@@ -241,61 +242,56 @@ func TestMinioSTS(t *testing.T) {
 	}
 }
 
-// provider runs an OpenID Connect provider, and returns its URL.
-func provider(t *testing.T) string {
-	t.Helper()
-	var handler http.Handler
-	server := httptest.NewServer(
-		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handler.ServeHTTP(w, r) }))
-	t.Cleanup(server.Close)
-	handler = exampleop.SetupServer(server.URL, storage.NewStorage(storage.NewUserStore(server.URL)),
-		slog.New(slog.DiscardHandler), false)
-	return server.URL
+// provider runs an OpenID Connect provider with its own key, for the client "web".
+func (s *site) provider() *mockoidc.MockOIDC {
+	s.t.Helper()
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	s.must(err)
+	p, err := mockoidc.NewServer(key)
+	s.must(err)
+	p.ClientID = "web"
+	l, err := new(net.ListenConfig).Listen(s.t.Context(), "tcp", "127.0.0.1:0")
+	s.must(err)
+	s.must(p.Start(l, nil))
+	s.t.Cleanup(func() { _ = p.Server.Close() })
+	return p
 }
 
-// login signs a user in at a provider, as a browser does, and returns their token.
-func login(t *testing.T, issuer, user string) string {
-	t.Helper()
-	const back = "http://localhost:9999/auth/callback"
-	client := &http.Client{CheckRedirect: func(r *http.Request, _ []*http.Request) error {
-		if strings.HasPrefix(r.URL.String(), back) {
-			return http.ErrUseLastResponse
-		}
-		return nil
-	}}
-	page, err := client.Get(issuer + "/auth?" + url.Values{"client_id": {"web"}, "redirect_uri": {back},
-		"scope": {"openid profile email"}, "response_type": {"id_token"}, "nonce": {"n"},
-		"state": {"s"}}.Encode()) //nolint:noctx // a test
-	if err != nil {
-		t.Fatal(err)
-	}
+// login signs a user in at a provider with the code flow, and returns their ID token.
+func (s *site) login(p *mockoidc.MockOIDC, subject string) string {
+	s.t.Helper()
+	p.QueueUser(&mockoidc.MockUser{Subject: subject})
+	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	page, err := client.PostForm(p.AuthorizationEndpoint(), url.Values{ //nolint:noctx // a test
+		"client_id": {p.ClientID}, "redirect_uri": {"http://localhost/callback"}, "scope": {"openid profile email"},
+		"response_type": {"code"}, "nonce": {"n"}, "state": {"s"}})
+	s.must(err)
 	_ = page.Body.Close()
-	done, err := client.PostForm(issuer+"/login/username", url.Values{ //nolint:noctx // a test
-		"id": {page.Request.URL.Query().Get("authRequestID")}, "username": {user}, "password": {"verysecure"}})
-	if err != nil {
-		t.Fatal(err)
+	back, err := page.Location()
+	s.must(err)
+	reply, err := client.PostForm(p.TokenEndpoint(), url.Values{ //nolint:noctx // a test
+		"client_id": {p.ClientID}, "client_secret": {p.ClientSecret}, "grant_type": {"authorization_code"},
+		"code": {back.Query().Get("code")}})
+	s.must(err)
+	defer func() { _ = reply.Body.Close() }()
+	var tokens struct {
+		ID string `json:"id_token"`
 	}
-	_ = done.Body.Close()
-	at, err := done.Location()
-	if err != nil {
-		t.Fatalf("the provider did not sign %s in: %v", user, err)
+	if err := json.NewDecoder(reply.Body).Decode(&tokens); err != nil || tokens.ID == "" {
+		s.t.Fatalf("no token for %s: %s, %v", subject, reply.Status, err)
 	}
-	values, err := url.ParseQuery(at.Fragment)
-	if err != nil || values.Get("id_token") == "" {
-		t.Fatalf("no token in %s: %v", at, err)
-	}
-	return values.Get("id_token")
+	return tokens.ID
 }
 
-// TestWebIdentity gets temporary keys with a token of a real OpenID Connect provider.
+// TestWebIdentity gets temporary keys with a token of an OpenID Connect provider for tests.
+// e2e.TestKubernetes has a real issuer.
 func TestWebIdentity(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	ctx := t.Context()
 	s.bucket("box")
-	storage.RegisterClients(storage.WebClient("web", "secret"))
-	issuer, foreign := provider(t), provider(t)
-	token := login(t, issuer, "test-user2")
+	trusted, foreign := s.provider(), s.provider()
+	issuer, token := trusted.Issuer(), s.login(trusted, "id2")
 	role := s.newUser("web@example.com", `,"owner":"`+s.alice.ID.String()+`"`)
 	path := "/users/" + role.ID.String()
 	s.allow(path, `"s3:*"`, "*")
@@ -348,7 +344,7 @@ func TestWebIdentity(t *testing.T) {
 
 	parts := strings.Split(token, ".")
 	for what, bad := range map[string]string{
-		"of another provider": login(t, foreign, "test-user2"),
+		"of another provider": s.login(foreign, "id2"),
 		"another signature":   parts[0] + "." + parts[1] + "." + strings.Repeat("A", len(parts[2])),
 	} {
 		code := "InvalidIdentityToken"
