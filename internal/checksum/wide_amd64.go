@@ -1,0 +1,41 @@
+package checksum
+
+import (
+	"hash/crc32"
+
+	"golang.org/x/sys/cpu"
+)
+
+const (
+	foldBytes = 256 // four registers
+	// minWideBytes keeps small requests away from the wide units, which take microseconds to wake.
+	minWideBytes = 16 << 10
+)
+
+var hasWide = cpu.X86.HasAVX512F && cpu.X86.HasAVX512VPCLMULQDQ && cpu.X86.HasSSE42
+
+// foldFactors move the two halves of 16 bytes forward by foldBytes without changing the CRC.
+var foldFactors = [2]uint64{powerOfX(8*foldBytes + 32), powerOfX(8*foldBytes - 32)}
+
+// updateWide continues crc over the start of b, and returns the bytes that it has left.
+func updateWide(crc uint32, b []byte) (_ uint32, rest []byte) {
+	if len(b) < minWideBytes || !hasWide {
+		return crc, b
+	}
+	n := len(b) &^ (foldBytes - 1)
+	return ^fold(^crc, b[:n], &foldFactors), b[n:]
+}
+
+// powerOfX returns x^n modulo the polynomial, in the bit order of a carry-less multiplication.
+func powerOfX(n int) uint64 {
+	r := uint32(1) << 31
+	for range n {
+		r = r>>1 ^ r&1*crc32.Castagnoli
+	}
+	return uint64(r) << 1
+}
+
+// fold continues a CRC register over b, which has at least twice foldBytes, and a multiple of it.
+//
+//go:noescape
+func fold(crc uint32, b []byte, factors *[2]uint64) uint32
