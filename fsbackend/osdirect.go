@@ -18,6 +18,19 @@ type directFile struct {
 	open     atomic.Pointer[os.File]
 	disabled atomic.Bool // closed, or not supported by the mount
 	visible  atomic.Bool // a buffered read has seen a direct write of this file
+
+	// Once a read has found the end of the file, the file is no longer than its writer has made it.
+	sawEnd atomic.Bool
+	end    atomic.Int64 // of the furthest write or other growth
+}
+
+// grow notes that the file may reach up to end. It returns what was noted before.
+func (d *directFile) grow(end int64) (before int64) {
+	for {
+		if before = d.end.Load(); before >= end || d.end.CompareAndSwap(before, end) {
+			return before
+		}
+	}
 }
 
 // WriteDirectAt implements [DirectWriter]. All later writes of the file are buffered in two cases:
@@ -33,7 +46,8 @@ func (f *osHandle) WriteDirectAt(p []byte, off int64) (int, error) {
 	if d == nil {
 		return f.WriteAt(p, off)
 	}
-	if !f.direct.visible.Load() {
+	appends := f.direct.grow(off+int64(len(p))) <= off && f.direct.sawEnd.Load()
+	if !appends && !f.direct.visible.Load() {
 		return f.writeDirectChecked(d, p, off)
 	}
 	return f.writeDirect(d, p, off)
@@ -53,10 +67,13 @@ func (f *osHandle) writeDirect(d *os.File, p []byte, off int64) (int, error) {
 // bytes, it writes p again through the cache.
 //
 // A write behind the end of the file, or of the same bytes, proves nothing. Then the next write is
-// checked too.
+// checked too, unless it is known to append: each check costs a round trip.
 func (f *osHandle) writeDirectChecked(d *os.File, p []byte, off int64) (int, error) {
 	var before, after [DirectAlign]byte
-	if n, err := f.f.ReadAt(before[:], off); n < len(before) || err != nil || bytes.Equal(before[:], p[:DirectAlign]) {
+	if _, err := f.f.ReadAt(before[:], off); err != nil || bytes.Equal(before[:], p[:DirectAlign]) {
+		if errors.Is(err, io.EOF) {
+			f.direct.sawEnd.Store(true)
+		}
 		return f.writeDirect(d, p, off)
 	}
 	n, err := f.writeDirect(d, p, off)

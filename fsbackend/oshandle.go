@@ -51,6 +51,7 @@ func (f *osHandle) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (f *osHandle) WriteAt(p []byte, off int64) (int, error) {
+	f.direct.grow(off + int64(len(p)))
 	n, err := f.f.WriteAt(p, off)
 	return n, pathError("write", f.name, err)
 }
@@ -64,10 +65,12 @@ func (f *osHandle) Size() (int64, error) {
 }
 
 func (f *osHandle) Truncate(size int64) error {
+	f.direct.grow(size)
 	return f.call("truncate", func(fd int) error { return unix.Ftruncate(fd, size) })
 }
 
 func (f *osHandle) Allocate(off, length int64) error {
+	f.direct.grow(off + length)
 	return f.call("allocate", func(fd int) error { return allocate(fd, off, length) })
 }
 
