@@ -36,8 +36,8 @@
 //
 // # Goroutines and locks
 //
-// All goroutines end before the call that started them returns. The exception is Writer.Flush,
-// whose caller waits for them.
+// All goroutines end before the call that started them returns. The exceptions are Writer.Flush and
+// Writer.StartBlock, whose callers wait for them.
 //
 // Lock order: pool.mu, then file.mu or filesMu. deferMu is never held together with another lock.
 // pool.mu is held while a new file of the pool is created, because all callers that wait for the

@@ -41,7 +41,7 @@ func (pl *pool) leastFilledRegion(skip func(RegionID) bool) (region RegionID, in
 		for r := uint32(0); r < f.geo.Regions && !f.retired; r++ {
 			n := f.busyIn(r)
 			id := RegionID{f.id, r}
-			sparse := n > 0 && 2*n < f.geo.BlocksPerRegion
+			sparse := n > 0 && 2*n < f.geo.BlocksPerRegion && r*f.geo.BlocksPerRegion+2*n < f.reached
 			if sparse && f.isQuiet(r) && n <= least && uint64(n) <= freeBefore && !skip(id) {
 				least, region, in = n, id, f
 			}

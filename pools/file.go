@@ -31,6 +31,7 @@ type file struct {
 	emptyPasses int            // calls of RetireEmpty in a row that found the file empty
 	draining    bitset         // blocks of the region that is being emptied: not to be reserved. nil if none.
 
+	reached   uint32 // no block from this one on was ever reserved: see markUnreached
 	allocated bitset // regions that may have space in the file system. For writable files only.
 	holes     bitset // free blocks without space in the file system. nil if not known yet.
 	changed   bitset // regions in which PunchEmpty or PunchOld may find something: blocks were freed there
@@ -38,6 +39,7 @@ type file struct {
 	clock     *atomic.Uint32 // Pools.clock
 	changedAt []uint32       // value of clock when a block of each region was last reserved or freed
 
+	load     atomic.Int32 // writes of StartBlock and syncs that have not ended
 	sync     groupSync
 	inFlight inFlightWrites
 	refusals atomic.Uint64 // how often a full file system refused a write or sync: see Writer.Sync
@@ -45,7 +47,7 @@ type file struct {
 
 func newFile(id FileID, name string, geo Geometry) *file {
 	n := geo.Blocks()
-	f := &file{id: id, name: name, geo: geo, busy: newBitset(n), free: n, allocated: newBitset(geo.Regions)}
+	f := &file{id: id, name: name, geo: geo, busy: newBitset(n), free: n, reached: n, allocated: newBitset(geo.Regions)}
 	f.changed, f.changedAt = newBitset(geo.Regions), make([]uint32, geo.Regions)
 	f.lookEverywhere()
 	if n%64 != 0 {
@@ -88,7 +90,7 @@ func (f *file) reserveBelow(limit uint32) (block uint32, ok bool) {
 		}
 		f.busy.set(block)
 		f.free--
-		f.emptyPasses = 0
+		f.emptyPasses, f.reached = 0, max(f.reached, block+1)
 		if f.holes != nil {
 			f.holes.clear(block)
 		}

@@ -82,47 +82,65 @@ func (p *Pools) Reserve(k Pool) (Addr, error) {
 				return Addr{f.id, b}, nil
 			}
 		}
-		f, err := p.create(k, pl)
-		if err != nil {
+		if _, err := p.create(k, pl, 1); err != nil {
 			return Addr{}, err
 		}
-		pl.files = append(pl.files, f)
 	}
 }
 
-// create creates the next file of a pool. File and name are durable when it returns. The caller
-// holds pl.mu.
-func (p *Pools) create(k Pool, pl *pool) (*file, error) {
-	for {
+// create adds up to n files to a pool, all at the same time. Files and names are durable when it
+// returns. After an error it adds none. The caller holds pl.mu.
+func (p *Pools) create(k Pool, pl *pool, n int) ([]*file, error) {
+	files := make([]*file, n)
+	for i := range files {
 		id := FileID{p.opts.Home, k, pl.next}
 		pl.next++
-		f := newFile(id, id.Name(p.opts.Dir), p.opts.Geometry(k))
-		f.clock = &p.clock
-		h, err := p.opts.FS.Create(f.name)
-		if errors.Is(err, fs.ErrExist) {
-			continue // another process created it after Open listed the files
+		files[i] = newFile(id, id.Name(p.opts.Dir), p.opts.Geometry(k))
+		files[i].clock, files[i].writable = &p.clock, true
+	}
+	err := together(files, p.createFile)
+	files = slices.DeleteFunc(files, func(f *file) bool { return f.h == nil })
+	if err == nil && len(files) > 0 {
+		if err = p.opts.FS.SyncDir(fsbackend.GenerationDir(p.opts.Dir, p.opts.Home)); err != nil {
+			err = p.writeFailed(err, "create "+files[0].name)
 		}
-		if err != nil {
-			return nil, p.writeFailed(err, "create "+f.name)
-		}
-		sys := System{p.opts.Service, id, f.geo, time.Now().UnixMilli()}
-		if _, err = h.WriteAt(sys.Encode(), 0); err == nil {
-			if err = h.Datasync(); err == nil {
-				err = p.opts.FS.SyncDir(fsbackend.GenerationDir(p.opts.Dir, id.Generation))
-			}
-		}
-		if err != nil {
-			h.Close()
+	}
+	if err != nil {
+		for _, f := range files {
 			// No block of the file was ever reserved. If the removal fails, the next Open finds the
 			// file.
+			_ = f.close()
 			_ = p.opts.FS.Remove(f.name)
-			return nil, p.writeFailed(err, "create "+f.name)
 		}
-		f.h, f.writable = h, true
-		p.n.filesMade.Add(1)
-		p.replaceFiles(func(m map[FileID]*file) { m[id] = f })
-		return f, nil
+		return nil, err
 	}
+	p.n.filesMade.Add(int64(len(files)))
+	p.replaceFiles(func(m map[FileID]*file) {
+		for _, f := range files {
+			m[f.id] = f
+		}
+	})
+	pl.files = append(pl.files, files...)
+	return files, nil
+}
+
+// createFile creates f with a durable system block. It sets f.h if it has made the name.
+func (p *Pools) createFile(f *file) error {
+	h, err := p.opts.FS.Create(f.name)
+	if errors.Is(err, fs.ErrExist) {
+		return nil // another process created it after Open listed the files
+	}
+	if err == nil {
+		f.h = h
+		sys := System{p.opts.Service, f.id, f.geo, time.Now().UnixMilli()}
+		if _, err = h.WriteAt(sys.Encode(), 0); err == nil {
+			err = h.Datasync()
+		}
+	}
+	if err != nil {
+		return p.writeFailed(err, "create "+f.name)
+	}
+	return nil
 }
 
 // replaceFiles applies a change to a copy of the map of files, which then replaces the old map.

@@ -38,6 +38,7 @@ type Writer struct {
 type writtenFile struct {
 	f       *file
 	refusal uint64 // value of file.refusals before the first write
+	flushed bool   // no write has begun since the last Flush
 }
 
 // NewWriter returns a Writer.
@@ -59,12 +60,29 @@ func (w *Writer) WriteBlock(a Addr, off int64, b []byte) error {
 // neighbouring blocks together. They are durable after Sync. It fails like WriteBlock.
 func (w *Writer) WriteHeaders(hs []BlockHeader) error {
 	slices.SortFunc(hs, func(x, y BlockHeader) int { return x.Addr.Compare(y.Addr) })
-	var b []byte
+	type ofFile struct {
+		f  *file
+		hs []BlockHeader
+	}
+	var files []ofFile
 	for len(hs) > 0 {
 		f, err := w.file(hs[0].Addr.FileID)
 		if err != nil {
 			return err
 		}
+		n := 1
+		for n < len(hs) && hs[n].Addr.FileID == f.id {
+			n++
+		}
+		files, hs = append(files, ofFile{f, hs[:n]}), hs[n:]
+	}
+	return together(files, func(o ofFile) error { return w.writeHeaders(o.f, o.hs) })
+}
+
+// writeHeaders writes the sorted headers of one file.
+func (w *Writer) writeHeaders(f *file, hs []BlockHeader) error {
+	var b []byte
+	for len(hs) > 0 {
 		n := f.contiguous(len(hs), func(i int) Addr { return hs[i].Addr })
 		b = slices.Grow(b[:0], n*headerBytes)[:n*headerBytes]
 		for i, h := range hs[:n] {
@@ -84,23 +102,32 @@ func (w *Writer) WriteHeaders(hs []BlockHeader) error {
 // It returns fault.NoSpace when the file system was full at any time since the first write. Then
 // some bytes may be lost, even if this sync succeeded. The caller must write everything again or
 // give up. After any other error nothing is written any more.
-func (w *Writer) Sync() error {
-	if len(w.files) == 1 {
-		return w.p.syncFile(w.files[0])
+func (w *Writer) Sync() error { return together(w.files, w.p.syncFile) }
+
+// together calls do for all items at the same time, and waits for the calls.
+func together[T any](items []T, do func(T) error) error {
+	if len(items) == 1 {
+		return do(items[0])
 	}
-	errs := make([]error, len(w.files))
+	errs := make([]error, len(items))
 	var wg sync.WaitGroup
-	for i, f := range w.files {
-		wg.Go(func() { errs[i] = w.p.syncFile(f) })
+	for i, item := range items {
+		wg.Go(func() { errs[i] = do(item) })
 	}
 	wg.Wait()
 	return errors.Join(errs...)
 }
 
-// Flush starts to sync the last files in the background, so that Sync has less to do. It closes
-// done when that has ended. Errors are ignored, because Sync returns them.
+// Flush starts to sync the files that were written since the last Flush in the background, so that
+// Sync has less to do. It closes done when that has ended. Errors are ignored, because Sync returns
+// them.
 func (w *Writer) Flush() (done <-chan struct{}) {
-	last := &Writer{p: w.p, files: slices.Clone(w.files[max(0, len(w.files)-2):])}
+	last := &Writer{p: w.p}
+	for i, f := range w.files {
+		if !f.flushed {
+			last.files, w.files[i].flushed = append(last.files, f), true
+		}
+	}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -112,10 +139,15 @@ func (w *Writer) Flush() (done <-chan struct{}) {
 // file returns a writable file and remembers it for Sync.
 func (w *Writer) file(id FileID) (*file, error) {
 	f, err := w.p.writableFile(id)
-	if err == nil && !slices.ContainsFunc(w.files, func(o writtenFile) bool { return o.f == f }) {
-		w.files = append(w.files, writtenFile{f, f.refusals.Load()})
+	if err != nil {
+		return nil, err
 	}
-	return f, err
+	if i := slices.IndexFunc(w.files, func(o writtenFile) bool { return o.f == f }); i >= 0 {
+		w.files[i].flushed = false
+	} else {
+		w.files = append(w.files, writtenFile{f: f, refusal: f.refusals.Load()})
+	}
+	return f, nil
 }
 
 // Sweep writes payloads and their headers with WritePayloads, and makes them durable.
@@ -236,6 +268,8 @@ func (p *Pools) syncFile(w writtenFile) error {
 	if err != nil {
 		return p.writeFailed(err, "open "+f.name)
 	}
+	f.load.Add(1)
+	defer f.load.Add(-1)
 	err = f.sync.do(func() error {
 		p.n.datasyncs.Add(1)
 		return f.countRefusal(h.Datasync())

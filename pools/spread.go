@@ -1,0 +1,82 @@
+package pools
+
+// A FUSE mount takes one write or sync of a file at a time, because the kernel holds the lock of
+// the inode until the answer comes. So writes can only overlap if their blocks are in different
+// files.
+
+// spreadFiles is how many files of a pool take new blocks side by side.
+const spreadFiles = 16
+
+// ReserveApart is Reserve for a mount whose writes are slow. It chooses the file with the fewest
+// writes under way, and creates more files when writes queue up at all of them.
+func (p *Pools) ReserveApart(k Pool) (Addr, error) {
+	if a, ok := p.reserveApart(k); ok {
+		return a, nil
+	}
+	return p.Reserve(k)
+}
+
+func (p *Pools) reserveApart(k Pool) (a Addr, ok bool) {
+	if p.Err() != nil {
+		return a, false
+	}
+	pl := &p.pools[k]
+	pl.mu <- struct{}{}
+	defer func() { <-pl.mu }()
+	f, open := pl.leastLoaded()
+	if f == nil {
+		return a, false
+	}
+	if f.load.Load() > 1 && open < spreadFiles {
+		// Without space for more files, f will do. Any other error fails the next write as well.
+		if added, err := p.create(k, pl, spreadFiles-open); err == nil && len(added) > 0 {
+			f = added[0]
+			for _, g := range added {
+				g.markUnreached()
+			}
+		}
+	}
+	block, ok := f.reserve()
+	return Addr{f.id, block}, ok
+}
+
+// leastLoaded looks at the first files with free blocks, at most spreadFiles, and returns their
+// number too. The caller holds pl.mu.
+func (pl *pool) leastLoaded() (least *file, open int) {
+	for _, f := range pl.files[min(pl.searchFrom, len(pl.files)):] {
+		if f.freeBlocks() == 0 {
+			continue
+		}
+		if least == nil || f.load.Load() < least.load.Load() {
+			least = f
+		}
+		if open++; open == spreadFiles {
+			break
+		}
+	}
+	return least, open
+}
+
+// markUnreached tells a new file that its blocks have no space yet. Otherwise its last region would
+// look sparse, and the janitor would move the end of each upload to the first file.
+func (f *file) markUnreached() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.reached = 0
+}
+
+// StartBlock is WriteBlock in another goroutine, which calls done with the result. The caller must
+// wait for that before it changes b, calls Sync, or frees the block.
+func (w *Writer) StartBlock(a Addr, off int64, b []byte, done func(error)) {
+	f, err := w.file(a.FileID)
+	if err != nil {
+		done(err)
+		return
+	}
+	f.load.Add(1)
+	go func() {
+		err := w.p.writeAt(f, b, f.geo.BlockOffset(a.Pool, a.Block)+off)
+		f.load.Add(-1)
+		done(err)
+	}()
+}
