@@ -43,9 +43,12 @@ var arrows = map[string]string{
 	"internal/fair":                "base", // a queue; knows no requests
 	"internal/unsent":              "",     // what the kernel keeps for slow readers
 	"internal/rpc":                 "internal/role internal/guests internal/unsent internal/fair base",
-	"internal/rpc/rpctest":         "internal/role", // certificates for tests
-	"internal/seccomptest":         "",              // runs tests without newer system calls
-	"internal/stall":               "",              // drops clients that do not read
+	"internal/rpc/rpctest":         "internal/role",   // certificates for tests
+	"internal/seccomptest":         "",                // runs tests without newer system calls
+	"internal/frozen":              "",                // memory that sockets send without a copy
+	"internal/md5lanes":            "base",            // the MD5 of several uploads at once
+	"internal/readahead":           "",                // how far downloads read ahead
+	"internal/stall":               "internal/frozen", // drops clients that do not read
 	"internal/command":             "base",
 	"internal/loss":                "fsbackend internal/cluster base", // marks of lost contents, on the mount
 	"internal/progress":            "base",                            // a line on a terminal
@@ -70,7 +73,7 @@ var arrows = map[string]string{
 	"fsbackend/btree":          "fsbackend base",
 	"fsbackend/store":          "fsbackend fsbackend/redolog fsbackend/btree fsbackend/lease base",
 	"pools":                    "fsbackend internal/cluster base",
-	"objserver":                "pools fsbackend fsbackend/store discovery internal/cluster base",
+	"objserver":                "pools fsbackend fsbackend/store discovery internal/frozen internal/cluster base",
 	"objserver/objrpc":         "internal/cluster internal/rpc internal/wire base",
 	"nameserver": "nameserver/internal/... nameserver/replica fsbackend fsbackend/store discovery " +
 		"internal/lifecycle internal/relocate internal/cluster base",
@@ -97,12 +100,12 @@ var arrows = map[string]string{
 	"gateway": "gateway/... discovery internal/lifecycle internal/fair " +
 		"internal/cluster base",
 	// It stores and reads the bytes of objects, and knows no request.
-	"gateway/internal/content": "gateway/s3 gateway/sse internal/cluster base",
+	"gateway/internal/content": "gateway/s3 gateway/sse internal/md5lanes internal/cluster base",
 	// It makes and opens the keys of encrypted objects, from the headers of a request.
 	"gateway/internal/objectkey": "gateway/account gateway/kms gateway/s3 gateway/sse internal/cluster base",
 	// It asks whether a name server and an object server answer.
 	"gateway/internal/readiness": "internal/cluster base",
-	"gateway/s3":                 "gateway/policy internal/typed", // a credential has the policies of its user
+	"gateway/s3":                 "gateway/policy base", // a credential has the policies of its user
 	"gateway/sigv4":              "gateway/s3",
 	"gateway/sigv2":              "gateway/s3",
 	"gateway/policy":             "internal/typed",        // pure functions
@@ -185,7 +188,7 @@ var arrows = map[string]string{
 
 const base = "internal/fault internal/invariant internal/checksum internal/logkey internal/pause " +
 	"internal/setsum internal/trace internal/typed internal/plain internal/version internal/encodedword " +
-	"internal/worker"
+	"internal/worker internal/readahead"
 
 func TestArrows(t *testing.T) {
 	t.Parallel()

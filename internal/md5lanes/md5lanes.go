@@ -1,0 +1,229 @@
+// Package md5lanes computes the MD5 of long streams beside the goroutines that receive them.
+//
+// MD5 is a chain of dependent steps, so nothing makes one stream faster than a processor that does
+// nothing else. But with AVX-512 that processor hashes 16 streams in about the same time. A
+// [Stream] therefore copies its bytes to a queue, and the workers of its [Group] take one buffer
+// from each of several queues. They begin when one queue is half full or at its end, so that the
+// others have filled meanwhile.
+//
+// # Guarantees
+//
+//   - A stream never waits for the bytes of another one.
+//   - The memory of a group is bounded. A stream that gets none hashes its bytes itself.
+//
+// # Goroutines and locks
+//
+// A group has at most one worker for each processor. Workers never wait, and end when no queue is
+// due. [Stream.Close] waits until none has bytes of the stream. The only lock is Group.mu.
+package md5lanes
+
+import (
+	"crypto/md5"
+	"encoding"
+	"hash"
+	"runtime"
+	"slices"
+	"sync"
+)
+
+const (
+	maxLanes    = 16
+	bufferBytes = 128 << 10
+	maxQueued   = 16 // buffers of one stream
+)
+
+type buffer [bufferBytes]byte
+
+var buffers = sync.Pool{New: func() any { return new(buffer) }}
+
+// Group hashes streams together. It is safe for concurrent use.
+type Group struct {
+	lanes, maxWorkers int
+
+	mu      sync.Mutex
+	room    int       // buffers that streams may still take
+	ready   []*Stream // have a queue and no worker, in order of arrival
+	due     int       // streams whose field due is set
+	workers int
+}
+
+// NewGroup returns a group whose queues hold at most memory bytes.
+func NewGroup(memory int64) *Group {
+	return &Group{lanes: lanes(), maxWorkers: runtime.GOMAXPROCS(0), room: int(memory / bufferBytes)}
+}
+
+// Stream is a hash.Hash for one goroutine.
+type Stream struct {
+	g      *Group
+	digest digest // belongs to the workers while there is a queue
+	state  []byte // scratch space of the worker
+
+	filling *buffer // follows the queue; nil = none
+	filled  int
+	size    int64 // of all writes
+
+	// Group.mu guards the rest.
+	queue   []*buffer
+	due     bool // workers run until the queue is empty
+	wakeAt  int  // the length of the queue that the writer waits for
+	shorter sync.Cond
+}
+
+type digest interface {
+	hash.Hash
+	encoding.BinaryAppender
+	encoding.BinaryUnmarshaler
+}
+
+// New returns an empty stream, which the caller must close.
+func (g *Group) New() *Stream {
+	s := &Stream{g: g, digest: md5.New().(digest)}
+	s.shorter.L = &g.mu
+	return s
+}
+
+// Write implements hash.Hash. It does not keep p.
+func (s *Stream) Write(p []byte) (int, error) {
+	for rest := p; len(rest) > 0; {
+		at := int(s.size % bufferBytes)
+		if at == 0 {
+			s.takeBuffer()
+		}
+		n := min(len(rest), bufferBytes-at)
+		if s.filling == nil {
+			s.digest.Write(rest[:n])
+		} else if s.filled += copy(s.filling[at:], rest); s.filled == bufferBytes {
+			s.enqueue()
+		}
+		rest, s.size = rest[n:], s.size+int64(n)
+	}
+	return len(p), nil
+}
+
+// takeBuffer sets filling. If the group has no room, it waits for the digest instead.
+func (s *Stream) takeBuffer() {
+	g := s.g
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.room == 0 {
+		s.waitLocked(0)
+	}
+	if g.room > 0 {
+		g.room--
+		s.filling = buffers.Get().(*buffer)
+	}
+}
+
+func (s *Stream) enqueue() {
+	g := s.g
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	s.queue = append(s.queue, s.filling)
+	s.filling, s.filled = nil, 0
+	switch len(s.queue) {
+	case 1:
+		g.ready = append(g.ready, s)
+	case maxQueued / 2:
+		s.hurryLocked()
+	case maxQueued:
+		s.waitLocked(maxQueued / 2)
+	}
+}
+
+// waitLocked waits until the queue has at most n buffers.
+func (s *Stream) waitLocked(n int) {
+	for s.wakeAt = n; len(s.queue) > n; s.shorter.Wait() {
+		s.hurryLocked()
+	}
+}
+
+// hurryLocked makes the queue due, which is not empty.
+func (s *Stream) hurryLocked() {
+	if s.due {
+		return
+	}
+	g := s.g
+	s.due = true
+	if g.due++; g.due > g.workers*g.lanes && g.workers < g.maxWorkers {
+		g.workers++
+		go g.work()
+	}
+}
+
+// Close hashes all bytes that wait, and gives their memory back. Sum still works after it.
+func (s *Stream) Close() {
+	g := s.g
+	g.mu.Lock()
+	s.waitLocked(0)
+	if s.filling != nil {
+		g.room++
+	}
+	g.mu.Unlock()
+	if s.filling != nil {
+		s.digest.Write(s.filling[:s.filled])
+		buffers.Put(s.filling)
+		s.filling, s.filled = nil, 0
+	}
+}
+
+// Sum implements hash.Hash.
+func (s *Stream) Sum(b []byte) []byte {
+	s.Close()
+	return s.digest.Sum(b)
+}
+
+// Reset implements hash.Hash.
+func (s *Stream) Reset() {
+	s.Close()
+	s.digest.Reset()
+	s.size = 0
+}
+
+// Size implements hash.Hash.
+func (s *Stream) Size() int { return md5.Size }
+
+// BlockSize implements hash.Hash.
+func (s *Stream) BlockSize() int { return md5.BlockSize }
+
+// lane is the first buffer of a queue, while a worker hashes it.
+type lane struct {
+	stream *Stream
+	data   *buffer
+}
+
+// work hashes buffers as long as the other workers have too few lanes for the queues that are due.
+func (g *Group) work() {
+	batch := make([]lane, 0, maxLanes)
+	runtime.Gosched() // a new goroutine runs next, but the writers that are ready should fill their lanes first
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for g.due > (g.workers-1)*g.lanes && len(g.ready) > 0 {
+		batch = batch[:0]
+		for _, s := range g.ready[:min(len(g.ready), g.lanes)] {
+			batch = append(batch, lane{s, s.queue[0]})
+		}
+		g.ready = slices.Delete(g.ready, 0, len(batch))
+		g.mu.Unlock()
+		hashTogether(batch)
+		g.mu.Lock()
+		for _, l := range batch {
+			l.stream.dequeueLocked()
+		}
+	}
+	g.workers--
+}
+
+func (s *Stream) dequeueLocked() {
+	g := s.g
+	buffers.Put(s.queue[0])
+	g.room++
+	if s.queue = slices.Delete(s.queue, 0, 1); len(s.queue) > 0 {
+		g.ready = append(g.ready, s)
+	} else if s.due {
+		s.due = false
+		g.due--
+	}
+	if len(s.queue) == s.wakeAt {
+		s.shorter.Signal()
+	}
+}
