@@ -19,7 +19,7 @@ const firstRefused = unix.SYS_PIDFD_SEND_SIGNAL
 
 // alsoRefused are older system calls that some sandboxes lack.
 var alsoRefused = []uint32{unix.SYS_STATX, unix.SYS_RENAMEAT2, unix.SYS_COPY_FILE_RANGE, unix.SYS_MEMBARRIER,
-	unix.SYS_FALLOCATE, unix.SYS_PRCTL}
+	unix.SYS_FALLOCATE, unix.SYS_PRCTL, unix.SYS_VMSPLICE}
 
 // Run runs the named tests of this test program again, in processes with the filter: once with
 // ENOSYS as its answer, and once with EPERM. All of them must pass.

@@ -17,6 +17,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"ostor/internal/frozen"
 )
 
 // Limits say how slowly a client may read.
@@ -59,7 +61,7 @@ type conn struct {
 
 func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.persist(func() (int64, error) {
-		n, err := c.Conn.Write(p)
+		n, err := frozen.Write(c.Conn, p)
 		p = p[n:]
 		return int64(n), err
 	})
