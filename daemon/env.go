@@ -54,7 +54,7 @@ type Env struct {
 	metrics prometheus.Gatherer // of this process, and of others for an agent; nil before ServeMetrics
 	jobs    *worker.Group       // see processJobs
 
-	reads *objserver.ReadCache               // of all object servers of this process
+	reads *objserver.ReadCache               // of all object servers and gateways of this process
 	owned map[cluster.ServiceID]*lease.Lease // by OwnAll, until Own returns them
 }
 

@@ -67,19 +67,19 @@ func (c *Config) memoryLimit() int64 {
 	return max(leastMemory, int64(all/4))
 }
 
-const (
-	leastMemory      = 200 << 20
-	defaultReadCache = 50 << 20
-)
+const leastMemory = 200 << 20
 
-// readCacheBytes returns the part of the heap that may keep large objects which were read. The rest
-// is enough for the other parts of a server, so that collections stay rare.
+// readCacheBytes returns how much memory may keep large objects that were read. The default is
+// smaller than with a setting, because each of the many processes of a host has the same limit.
 func (c *Config) readCacheBytes() int64 {
 	if c.Memory == 0 {
-		return defaultReadCache
+		return max(c.memoryLimit()/8, leastMemory/4)
 	}
 	return c.Memory << 20 / 4
 }
+
+// bufferBytes returns the memory of an object server for reads and writes that are under way.
+func (c *Config) bufferBytes() int64 { return min(max(c.memoryLimit()/32, 48<<20), 128<<20) }
 
 // How often a process looks at its reads. Even a timer costs an idle process something.
 const (

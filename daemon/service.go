@@ -124,7 +124,8 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 			ScrubRate: e.Config.Scrub << 20, ScrubReads: e.Config.Reads, ScrubEvery: scrubEvery,
 			ScrubFound: scrub.damaged, ScrubEnded: scrub.ended,
 			MemtableBytes: e.Config.Memtable << 20, CacheBytes: e.Config.Cache << 20, LogBytes: e.Config.LogBytes << 20,
-			ReadCache: e.reads, StallFor: stallFor, CheckWorkers: 1, Logger: s.log})
+			BufferBytes: e.Config.bufferBytes(), ReadCache: e.reads,
+			StallFor: stallFor, CheckWorkers: 1, Logger: s.log})
 		if err != nil {
 			return nil, err
 		}

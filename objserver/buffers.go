@@ -17,11 +17,12 @@ const (
 // after that. So no call waits for the buffer of another call, whose client may be slow.
 type buffers struct {
 	left       atomic.Int64 // rest of the budget, in big buffers
+	reserved   int64        // of these, for calls that have no buffer yet
 	big, small sync.Pool
 }
 
 func newBuffers(budget int64) *buffers {
-	b := &buffers{}
+	b := &buffers{reserved: budget / bigBuffer / 4}
 	b.left.Store(max(1, budget/bigBuffer))
 	b.big.New = func() any { p := fsbackend.AlignedBuffer(bigBuffer); return &p } // for fsbackend.WriteDirectAt
 	b.small.New = func() any { p := make([]byte, smallBuffer); return &p }
@@ -32,16 +33,19 @@ func newBuffers(budget int64) *buffers {
 // KiB).
 func (b *buffers) get(n int64) *[]byte {
 	if n > smallBuffer {
-		if p := b.tryBig(); p != nil {
+		if p := b.tryBig(0); p != nil {
 			return p
 		}
 	}
 	return b.small.Get().(*[]byte)
 }
 
-// tryBig returns a buffer of 1 MiB, or nil when the budget is used up.
-func (b *buffers) tryBig() *[]byte {
-	if b.left.Add(-1) < 0 {
+// trySpare returns a further buffer of 1 MiB for a call that has some already, or nil.
+func (b *buffers) trySpare() *[]byte { return b.tryBig(b.reserved) }
+
+// tryBig returns a buffer of 1 MiB, or nil when fewer than keep would be left.
+func (b *buffers) tryBig(keep int64) *[]byte {
+	if b.left.Add(-1) < keep {
 		b.left.Add(1)
 		return nil
 	}

@@ -11,14 +11,8 @@ import (
 	"ostor/internal/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/trace"
 	"ostor/pools"
 )
-
-// flushBytes is how much of a large object is written before a sync in the background. So the last
-// sync has little left to do, and the log of the store does not wait behind gigabytes of dirty
-// pages.
-const flushBytes = 32 << 20
 
 // CreateObject implements cluster.ObjectServer.
 func (s *Server) CreateObject(ctx context.Context, id cluster.ObjectID, size int64,
@@ -94,136 +88,6 @@ func (s *Server) buildSmall(data []byte, created time.Time) (*recordBuilder, err
 		}
 	}
 	return rec, nil
-}
-
-// createLarge writes the payload to blocks while it arrives, and commits the record after that.
-func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int64,
-	body io.Reader) (cluster.ObjectInfo, error) {
-	// commitNew decides whether there is room and whether the id is new. Check both here as well,
-	// so that the client does not send gigabytes in vain.
-	if err := s.store.Room(); err != nil {
-		return cluster.ObjectInfo{}, err
-	}
-	if err := s.checkNew(ctx, id); err != nil {
-		return cluster.ObjectInfo{}, err
-	}
-	split := pools.Split(nil, size)
-	rec := newRecordBuilder(size, false, time.Now(), len(split))
-	w := &largeWriter{s: s, rec: rec, out: s.pools.NewWriter(), id: id, io: trace.Of(ctx).IO("write pool files")}
-	err := w.write(ctx, split, size, body)
-	w.io.End()
-	if err == nil {
-		err = expectEnd(body)
-	}
-	_, sync := trace.Start(ctx, "sync pool files")
-	if e := w.finish(err == nil); err == nil {
-		err = e
-	}
-	sync.End(err)
-	if err == nil {
-		err = ctx.Err()
-	}
-	if err != nil {
-		s.pools.Free(rec.addrs...)
-		return cluster.ObjectInfo{}, err
-	}
-	return s.commitNew(ctx, id, rec, nil)
-}
-
-// largeWriter writes the payload of one large object to blocks.
-type largeWriter struct {
-	s       *Server
-	rec     *recordBuilder
-	out     *pools.Writer
-	id      cluster.ObjectID
-	headers []pools.BlockHeader
-	dirty   int64           // bytes since the last flush
-	flush   <-chan struct{} // closed when the last flush has ended. nil if there was none.
-	io      *trace.IO       // writes of blocks, for the trace of the request; nil = there is none
-}
-
-func (w *largeWriter) write(ctx context.Context, split []pools.Pool, size int64, body io.Reader) error {
-	buf := w.s.bufs.get(size)
-	defer w.s.bufs.put(buf)
-	var done int64
-	for i, k := range split {
-		a, err := w.s.pools.Reserve(k)
-		if err != nil {
-			return err
-		}
-		w.rec.addBlock(a)
-		length := min(size-done, k.BlockBytes())
-		crc, err := w.writeBlock(ctx, a, *buf, length, body)
-		if err != nil {
-			return err
-		}
-		w.headers = append(w.headers, pools.BlockHeader{Addr: a, Header: pools.Header{
-			Object: w.id, SizeBytes: size, Offset: done, Part: uint32(i), Length: uint32(length), CRC: crc}})
-		done += length
-	}
-	return nil
-}
-
-// writeBlock fills one block from body, and returns the checksum of the block's payload.
-func (w *largeWriter) writeBlock(ctx context.Context, a pools.Addr, buf []byte, length int64,
-	body io.Reader) (crc uint32, err error) {
-	for off := int64(0); off < length; {
-		if err := w.s.interrupted(ctx); err != nil {
-			return 0, err
-		}
-		b := buf[:min(int64(len(buf)), length-off)]
-		if err := readBody(body, b); err != nil {
-			return 0, err
-		}
-		for at := 0; at < len(b); at += pools.ChunkBytes {
-			c := b[at:min(at+pools.ChunkBytes, len(b))]
-			sum := checksum.CRC32C(c)
-			w.rec.addChecksum(sum)
-			crc = pools.AppendChunkCRC(crc, sum, c)
-			w.rec.head.CRC = pools.AppendChunkCRC(w.rec.head.CRC, sum, c)
-		}
-		begin := w.io.Now()
-		if err := w.out.WriteBlock(a, off, b); err != nil {
-			return 0, err
-		}
-		w.io.Add(begin, len(b))
-		off += int64(len(b))
-		w.flushIfDue(len(b))
-	}
-	return crc, nil
-}
-
-// flushIfDue counts n written bytes. It starts a sync in the background when there are enough of
-// them and the last flush has ended.
-func (w *largeWriter) flushIfDue(n int) {
-	w.dirty += int64(n)
-	if w.dirty < flushBytes {
-		return
-	}
-	if w.flush != nil {
-		select {
-		case <-w.flush:
-		default:
-			return
-		}
-	}
-	w.dirty = 0
-	w.flush = w.out.Flush()
-}
-
-// finish waits for the last flush. If ok is set, it writes the headers and makes everything
-// durable.
-func (w *largeWriter) finish(ok bool) error {
-	if w.flush != nil {
-		<-w.flush
-	}
-	if !ok {
-		return nil
-	}
-	if err := w.out.WriteHeaders(w.headers); err != nil {
-		return err
-	}
-	return w.out.Sync()
 }
 
 // interrupted returns an error when a long call should stop, because ctx has ended or the server is

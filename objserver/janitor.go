@@ -52,7 +52,6 @@ type janitor struct {
 // it. It rests only shortly while the file system is full.
 func (s *Server) janitorJob() worker.Job {
 	round := func(ctx context.Context) (time.Duration, error) {
-		s.opts.ReadCache.forget()
 		begin := time.Now()
 		more, err := s.janitorRound(ctx, idleRounds)
 		switch {

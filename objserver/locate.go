@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -22,13 +23,17 @@ import (
 // is deleted. It forgets the pins when it is restarted, and may then write other bytes to the
 // blocks of a deleted object. The checksums show that. After every failure, and when time is up,
 // the gateway lets the server send the rest.
+//
+// Server.Hold does the same for long ranges, whose pins the gateway renews while it reads, and for
+// the objects that Locate cannot describe.
 const (
 	pinFor      = 15 * time.Second // how long blocks stay after Locate
 	readWithin  = 10 * time.Second // how long a Neighbour reads them
+	renewAfter  = 2 * time.Second  // how often it renews a hold
 	patience    = 5 * time.Second  // how long it waits for the mount, as for an answer of the server
 	maxLocated  = 1 << 18          // ranges that are pinned at the same time
 	minNear     = 16<<10 + 1       // smaller ranges are sent together with others
-	maxNear     = 64 << 20         // most larger ones would not be read in time
+	maxNear     = 64 << 20         // larger ranges need Hold
 	nearBuffers = 48 << 20
 
 	// After a failure, the server sends everything for so long. This process may never be able to
@@ -38,6 +43,21 @@ const (
 
 // Locate implements cluster.Locator.
 func (s *Server) Locate(ctx context.Context, id cluster.ObjectID, offset, length int64) ([]byte, error) {
+	record := func(loc *location) []byte {
+		// A record says nothing about the offset of a clone in its origin.
+		if loc.head.continuations() > 0 || loc.offset != offset {
+			return nil
+		}
+		loc.head.Sharing = notShared // only the server needs to know
+		return append(loc.head.append(nil), loc.extents.b...)
+	}
+	return s.lend(ctx, id, offset, length, record, func(release func()) { time.AfterFunc(pinFor+s.pinLonger, release) })
+}
+
+// lend pins a range for another process, and returns what describe says about its blocks. Unless
+// that is nil, it passes the function that ends the pin to keep.
+func (s *Server) lend(ctx context.Context, id cluster.ObjectID, offset, length int64,
+	describe func(*location) []byte, keep func(release func())) ([]byte, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
@@ -52,10 +72,8 @@ func (s *Server) Locate(ctx context.Context, id cluster.ObjectID, offset, length
 		s.located.Add(-1)
 	}
 	var record []byte
-	// A record says nothing about the offset of a clone in its origin.
-	if err == nil && loc.pending == nil && loc.head.continuations() == 0 && loc.offset == offset {
-		loc.head.Sharing = notShared // only the server needs to know
-		record = append(loc.head.append(nil), loc.extents.b...)
+	if err == nil && loc.pending == nil {
+		record = describe(&loc)
 	}
 	if fault.KindOf(err) == fault.Corrupt {
 		s.n.corrupt.Add(1)
@@ -67,7 +85,7 @@ func (s *Server) Locate(ctx context.Context, id cluster.ObjectID, offset, length
 	}
 	s.n.reads.Add(1)
 	s.readBytes.Add(length)
-	time.AfterFunc(pinFor+s.pinLonger, release)
+	keep(release)
 	return record, nil
 }
 
@@ -81,12 +99,20 @@ type Remote interface {
 
 // Neighbours reads the files of object servers that run in other processes of this host.
 type Neighbours struct {
-	fs   fsbackend.FS
-	bufs *buffers
+	fs    fsbackend.FS
+	bufs  *buffers
+	cache *ReadCache
 }
 
 // NewNeighbours returns Neighbours that find the files in fs, the mount of the cluster.
-func NewNeighbours(fs fsbackend.FS) *Neighbours { return &Neighbours{fs, newBuffers(nearBuffers)} }
+func NewNeighbours(fs fsbackend.FS) *Neighbours {
+	return NewNeighboursWith(fs, nearBuffers, NewReadCache(0))
+}
+
+// NewNeighboursWith is NewNeighbours with the BufferBytes and the ReadCache of [Options].
+func NewNeighboursWith(fs fsbackend.FS, bufferBytes int64, cache *ReadCache) *Neighbours {
+	return &Neighbours{fs, newBuffers(bufferBytes), cache}
+}
 
 // Neighbour is an object server in another process of this host. It reads large objects itself, and
 // sends all other calls to its Remote.
@@ -102,8 +128,7 @@ type Neighbour struct {
 func (n *Neighbours) Connect(to Remote, dir string, id cluster.ServiceID) *Neighbour {
 	files := pools.NewReader(n.fs, dir, id)
 	return &Neighbour{Remote: to, files: files, within: readWithin,
-		reader: reader{blocks: files, bufs: n.bufs, cache: NewReadCache(0), interrupted: context.Cause,
-			patience: patience}}
+		reader: reader{blocks: files, bufs: n.bufs, cache: n.cache, patience: patience}}
 }
 
 // Close closes the files and the Remote.
@@ -115,32 +140,24 @@ func (n *Neighbour) Close() error {
 // ReadObject implements cluster.ObjectServer.
 func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
 	begin := time.Now()
-	if length < minNear || length > maxNear || begin.UnixNano()-n.failed.Load() < int64(tryAgainAfter) {
+	if length < minNear || begin.UnixNano()-n.failed.Load() < int64(tryAgainAfter) {
 		return n.Remote.ReadObject(ctx, id, offset, length, w)
 	}
-	record, err := n.Locate(ctx, id, offset, length)
-	loc := location{id: id, offset: offset}
-	if err == nil && record != nil {
-		loc.head, loc.extents.b, err = decodeHead(record)
-		loc.extents.size = loc.head.Size
+	l := loan{n: n, since: begin}
+	loc, err := l.begin(ctx, id, offset, length)
+	if err != nil && !errors.Is(err, fault.NotSupported) { // or the server has another version
+		return err
 	}
 	c := &cluster.ClientWriter{W: w}
-	switch {
-	case errors.Is(err, fault.NotSupported): // the server has another version
-		n.failed.Store(begin.UnixNano())
-	case err != nil:
-		return err
-	case record != nil:
-		r := n.reader.rangeReader(&loc, length)
+	if err == nil && loc != nil {
+		r := n.reader.rangeReader(loc, length)
 		r.trace(ctx)
 		defer r.io.End()
-		limited, cancel := context.WithDeadlineCause(ctx, begin.Add(n.within), errTooSlow)
-		defer cancel()
-		err := r.runAhead(limited, c) // not run, which would wait for the mount
+		err := r.run(ctx, c, l.check)
 		if err == nil || c.Err != nil || ctx.Err() != nil {
 			return err
 		}
-		if !errors.Is(err, errTooSlow) {
+		if !errors.Is(err, errLoanEnded) {
 			n.failed.Store(begin.UnixNano())
 		}
 		if errors.Is(err, errNoAnswer) {
@@ -150,4 +167,50 @@ func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset,
 	return n.Remote.ReadObject(ctx, id, offset+c.N, length-c.N, w)
 }
 
-var errTooSlow = errors.New("the client is too slow")
+// loan is the time in which a Neighbour may read the blocks of a range.
+type loan struct {
+	n      *Neighbour
+	since  time.Time      // before the server pinned them, or renewed that
+	holder cluster.Holder // nil = the loan cannot be renewed
+	hold   cluster.HoldID
+}
+
+// begin asks where a range is. Without a location and an error, only the server can read it.
+func (l *loan) begin(ctx context.Context, id cluster.ObjectID, offset, length int64) (*location, error) {
+	if length <= maxNear {
+		record, err := l.n.Locate(ctx, id, offset, length)
+		if err != nil {
+			return nil, err
+		}
+		if record != nil {
+			h, extents, err := decodeHead(record)
+			return &location{id: id, offset: offset, head: h, extents: extentIterator{size: h.Size, b: extents}}, err
+		}
+	}
+	if l.holder, _ = l.n.Remote.(cluster.Holder); l.holder == nil || length < bigBuffer {
+		return nil, nil
+	}
+	l.hold = cluster.HoldID(rand.Uint64())
+	b, err := l.holder.Hold(ctx, l.hold, id, offset, length)
+	if err != nil || b == nil {
+		return nil, err
+	}
+	return decodeLocation(b)
+}
+
+var errLoanEnded = errors.New("the blocks are not pinned any more")
+
+// check returns an error when the read must end. It renews the loan if it can.
+func (l *loan) check(ctx context.Context) error {
+	now := time.Now()
+	switch age := now.Sub(l.since); {
+	case l.holder != nil && age >= renewAfter:
+		if l.holder.RenewHold(ctx, l.hold) != nil {
+			return errLoanEnded
+		}
+		l.since = now
+	case age >= l.n.within:
+		return errLoanEnded
+	}
+	return context.Cause(ctx)
+}

@@ -3,10 +3,7 @@ package objserver
 import (
 	"context"
 	"encoding/binary"
-	"errors"
-	"fmt"
 	"io"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -16,21 +13,6 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/trace"
 	"ostor/pools"
-)
-
-const (
-	// pieceBytes is how many bytes are read, verified and written to the client at a time. They
-	// stay in the second-level cache of the processor between these steps. Smaller pieces, and
-	// pieces of 1 MiB that other goroutines read ahead, both cost more CPU time.
-	pieceBytes = 6 * pools.ChunkBytes
-
-	// A read that takes slowRead probably waited for a disk. After slowReadsInRow of them the rest
-	// of the range is read ahead. One alone may be due to a busy processor.
-	slowRead       = 2 * time.Millisecond
-	slowReadsInRow = 3
-
-	// readAhead is the number of buffers that are read at the same time.
-	readAhead = 3
 )
 
 // ReadObject implements cluster.ObjectServer.
@@ -62,7 +44,7 @@ func (s *Server) ReadObject(ctx context.Context, id cluster.ObjectID, offset, le
 	r := s.rangeReader(&loc, length)
 	r.trace(ctx)
 	defer r.io.End()
-	if err = r.run(ctx, w); fault.KindOf(err) == fault.Corrupt {
+	if err = r.run(ctx, w, s.interrupted); fault.KindOf(err) == fault.Corrupt {
 		s.n.corrupt.Add(1)
 	}
 	return err
@@ -290,9 +272,8 @@ type reader struct {
 	bufs   *buffers
 	cache  *ReadCache
 
-	interrupted func(context.Context) error // called between pieces; its error ends the read
-	patience    time.Duration               // how long runAhead waits for a piece; 0 = for ever
-	slowRead    time.Duration               // the constant slowRead. Tests change it.
+	patience time.Duration // how long a read waits for a piece; 0 = for ever
+	wasSlow  atomic.Bool   // the last large read has waited for the mount
 
 	readBytes, cachedBytes atomic.Int64
 }
@@ -319,39 +300,31 @@ type piece struct {
 	length     int
 	crcs       []byte
 	skip, take int // the requested bytes are the take bytes behind the first skip bytes
-
-	frame     int64 // where the frame of the piece begins, in the object
-	endsFrame bool
 }
-
-// inFrame returns where the piece begins in its frame.
-func (p *piece) inFrame() int { return int(p.off % frameBytes) }
 
 // rangeReader writes one range of an object to a client.
 type rangeReader struct {
-	*reader
-	id      cluster.ObjectID
+	source
 	head    head
 	extents extentIterator
 	current extent
-	at, end int64     // rest of the range, in the object
-	io      *trace.IO // reads of blocks, for the trace of the request; nil = there is none
+	at, end int64 // rest of the range, in the object
+}
+
+// source is the part of a rangeReader that its goroutines need.
+type source struct {
+	*reader
+	id cluster.ObjectID
+	io *trace.IO // reads of blocks, for the trace of the request; nil = there is none
 }
 
 // trace lets the trace of a request show the reads of blocks. The caller must end r.io.
 func (r *rangeReader) trace(ctx context.Context) { r.io = trace.Of(ctx).IO("read pool files") }
 
-// readPiece fills b with a piece.
-func (r *rangeReader) readPiece(p piece, b []byte) error {
-	begin := r.io.Now()
-	err := r.blocks.Read(p.addr, r.id, p.off, b, p.crcs)
-	r.io.Add(begin, len(b))
-	return err
-}
-
 func (r *reader) rangeReader(loc *location, length int64) rangeReader {
 	return rangeReader{
-		reader: r, id: loc.id, head: loc.head, extents: loc.extents, at: loc.offset, end: loc.offset + length,
+		source: source{reader: r, id: loc.id}, head: loc.head, extents: loc.extents,
+		at: loc.offset, end: loc.offset + length,
 	}
 }
 
@@ -388,201 +361,6 @@ func (r *rangeReader) next(limit int64) (p piece, err error) {
 	p.length = int(min(whole-p.off, limit))
 	p.crcs = r.current.CRCs[p.off/pools.ChunkBytes*4:]
 	p.skip, p.take = int(begin-p.off), int(min(stop, p.off+int64(p.length))-begin)
-	p.frame, p.endsFrame = r.current.Offset+frame, p.off+int64(p.length) == frameEnd
 	r.at += int64(p.take)
 	return p, nil
-}
-
-func (r *rangeReader) frameKey(offset int64) frameKey {
-	return frameKey{object: r.id, created: r.head.CreatedMs, size: r.head.Size, crc: r.head.CRC, offset: offset}
-}
-
-// wants reports whether the cache wants the frame of a piece.
-func (r *rangeReader) wants(p *piece) bool {
-	return r.head.Size >= minFrameBytes && r.cache.wants(r.frameKey(p.frame))
-}
-
-// writeCached writes the next bytes of the range if the cache has their frame.
-func (r *rangeReader) writeCached(w io.Writer) (written bool, err error) {
-	if r.head.Size < minFrameBytes {
-		return false, nil
-	}
-	if err := r.findExtent(); err != nil {
-		return false, err
-	}
-	begin := r.at - r.current.Offset
-	skip := begin % frameBytes
-	f := r.cache.get(r.frameKey(r.at - skip))
-	if f == nil {
-		return false, nil
-	}
-	defer r.cache.release(f)
-	b := (*f.buf)[:f.length]
-	// The janitor may have moved the object to blocks of other sizes since the frame was kept.
-	if skip >= int64(len(b)) {
-		return false, nil
-	}
-	b = b[skip:min(int64(len(b)), skip+r.end-r.at)]
-	r.at += int64(len(b))
-	r.cachedBytes.Add(int64(len(b)))
-	return true, r.write(w, b)
-}
-
-// run reads one piece after the other. That is fastest while the bytes come from the page cache,
-// because handing them to another goroutine would take longer. When a long read has to wait for the
-// disk, run continues with runAhead.
-//
-// If the cache wants a frame, run reads its pieces side by side into one buffer, which the cache
-// then keeps. Otherwise all pieces use the same bytes of the buffer, which stay in the cache of the
-// processor.
-func (r *rangeReader) run(ctx context.Context, w io.Writer) error {
-	var buf *[]byte
-	wanted := false // the cache wants the current frame, whose first filled bytes are in buf
-	filled := 0
-	slow := 0 // slow reads in a row
-	defer func() {
-		if buf != nil {
-			r.bufs.put(buf)
-		}
-	}()
-	for first := true; r.at < r.end; first = false {
-		if !first {
-			if err := r.interrupted(ctx); err != nil {
-				return err
-			}
-		}
-		if written, err := r.writeCached(w); err != nil {
-			return err
-		} else if written {
-			wanted = false
-			continue
-		}
-		if buf == nil {
-			buf = r.bufs.get(r.end - r.at&^(pools.ChunkBytes-1))
-		}
-		p, err := r.next(min(int64(len(*buf)), pieceBytes))
-		if err != nil {
-			return err
-		}
-		if p.inFrame() == 0 {
-			wanted, filled = len(*buf) == frameBytes && r.wants(&p), 0
-		}
-		b := (*buf)[:p.length]
-		if wanted {
-			b = (*buf)[filled:][:p.length]
-		}
-		begin := time.Now()
-		if err := r.readPiece(p, b); err != nil {
-			return fmt.Errorf("objserver: read: %w", err)
-		}
-		if slow++; time.Since(begin) < r.slowRead {
-			slow = 0
-		}
-		if err := r.write(w, b[p.skip:p.skip+p.take]); err != nil {
-			return err
-		}
-		if filled += p.length; wanted && p.endsFrame {
-			buf = r.cache.keep(r.frameKey(p.frame), buf, filled)
-			wanted = false
-		}
-		if slow >= slowReadsInRow && r.end-r.at > bigBuffer {
-			r.bufs.put(buf)
-			buf = nil
-			return r.runAhead(ctx, w)
-		}
-	}
-	return nil
-}
-
-// pendingRead is a piece that another goroutine reads.
-type pendingRead struct {
-	piece
-	buf  *[]byte
-	done chan error // capacity 1
-}
-
-// runAhead reads the next pieces while it writes one to the client. It always gets one buffer, and
-// more of them as long as the budget lasts.
-func (r *rangeReader) runAhead(ctx context.Context, w io.Writer) error {
-	var ring [readAhead]pendingRead
-	head, n := 0, 0 // index of the oldest pending read, and their number
-	giveBack := func() {
-		for ; n > 0; n-- {
-			f := &ring[head%readAhead]
-			<-f.done //nolint:errcheck // the result is not needed after an error
-			r.bufs.put(f.buf)
-			head++
-		}
-	}
-	defer func() {
-		if n > 0 && r.patience > 0 {
-			go giveBack() // ends when the mount answers
-		} else {
-			giveBack()
-		}
-	}()
-	for {
-		for n < readAhead && r.at < r.end {
-			var buf *[]byte
-			if n == 0 {
-				buf = r.bufs.get(bigBuffer)
-			} else if buf = r.bufs.tryBig(); buf == nil {
-				break
-			}
-			p, err := r.next(int64(len(*buf)))
-			if err != nil {
-				r.bufs.put(buf)
-				return err
-			}
-			f := &ring[(head+n)%readAhead]
-			if f.done == nil {
-				f.done = make(chan error, 1)
-			}
-			f.piece, f.buf = p, buf
-			n++
-			go func() { f.done <- r.readPiece(p, (*buf)[:p.length]) }()
-		}
-		if n == 0 {
-			return nil
-		}
-		f := &ring[head%readAhead]
-		err := r.await(f.done)
-		if errors.Is(err, errNoAnswer) {
-			return err
-		}
-		head, n = head+1, n-1
-		if err == nil {
-			err = r.interrupted(ctx)
-		} else {
-			err = fmt.Errorf("objserver: read: %w", err)
-		}
-		if err == nil {
-			err = r.write(w, (*f.buf)[f.skip:f.skip+f.take])
-		}
-		if err == nil && f.inFrame() == 0 && f.endsFrame && len(*f.buf) == frameBytes && r.wants(&f.piece) {
-			f.buf = r.cache.keep(r.frameKey(f.frame), f.buf, f.length)
-		}
-		r.bufs.put(f.buf)
-		if err != nil {
-			return err
-		}
-	}
-}
-
-// errNoAnswer says that the mount does not answer. A caller of the server knows it as a timeout.
-var errNoAnswer = fault.Wrap(fault.Unavailable, os.ErrDeadlineExceeded, "objserver: read: the mount does not answer")
-
-// await waits for the result of a read.
-func (r *rangeReader) await(done chan error) error {
-	if r.patience == 0 {
-		return <-done
-	}
-	late := time.NewTimer(r.patience)
-	defer late.Stop()
-	select {
-	case err := <-done:
-		return err
-	case <-late.C:
-		return errNoAnswer
-	}
 }

@@ -3,54 +3,96 @@ package objserver
 import (
 	"bytes"
 	"errors"
-	"math"
+	"io"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/internal/fault"
+	"ostor/internal/readahead"
 	"ostor/pools"
 )
 
-// TestReadAhead reads ranges with and without read-ahead. Both must return the same bytes. All
-// buffers must be returned, even if the client disconnects.
+const roundTrip = 5 * time.Millisecond
+
+// TestReadAhead reads ranges from a fast and a slow mount, with many buffers and with few. No chunk
+// outside of a range is read. All buffers must be returned, even if the client disconnects.
 func TestReadAhead(t *testing.T) {
 	t.Parallel()
-	opts := testOptions(newFS(t), &owner{generation: 1})
-	s := openChecked(t, opts)
 	data := content(1, 9<<20+12345)
-	id := create(t, s, data)
 	size := int64(len(data))
 	ranges := [][2]int64{{0, size}, {1, size - 1}, {pools.ChunkBytes - 1, 3 << 20}, {4<<20 + 77, 5 << 20},
 		{0, pieceBytes}, {pieceBytes - 1, pieceBytes + 2}, {size - 1, 1}}
-	for name, slow := range map[string]time.Duration{"pieces": math.MaxInt64, "ahead": 0} {
-		t.Run(name, func(t *testing.T) {
-			s.slowRead = slow
-			budget := s.bufs.left.Load()
-			for _, r := range ranges {
-				before := s.Stats().Pools.Preads
-				var got bytes.Buffer
-				if err := s.ReadObject(t.Context(), id, r[0], r[1], &got); err != nil {
-					t.Fatalf("read %v: %v", r, err)
-				}
-				if !bytes.Equal(got.Bytes(), data[r[0]:r[0]+r[1]]) {
-					t.Errorf("range %v: wrong bytes", r)
-				}
-				preads := s.Stats().Pools.Preads - before
-				if whole := r[1] == size; whole && slow == 0 && preads > 16 ||
-					whole && slow != 0 && preads < size/pieceBytes {
-					t.Errorf("range %v took %d preads", r, preads)
-				}
-			}
+	for _, c := range []struct {
+		delay          time.Duration
+		buffers, cache int64
+	}{{1, 48, 0}, {roundTrip, 48, 0}, {roundTrip, 2, 0}, {roundTrip, 48, 4}} {
+		synctest.Test(t, func(t *testing.T) {
+			disk := newFS(t)
+			opts := testOptions(faultfs.New(disk, 1, faultfs.Rule{Ops: faultfs.OpRead, Delay: c.delay}),
+				&owner{generation: 1})
+			opts.BufferBytes, opts.ReadCache = c.buffers*bigBuffer, NewReadCache(c.cache*frameBytes)
+			s := openChecked(t, opts)
+			id := create(t, s, data)
 			gone := errors.New("client is gone")
 			for _, after := range []int{0, 1, 100 << 10, 4 << 20} {
 				if err := s.ReadObject(t.Context(), id, 0, size, &failingWriter{after, gone}); !errors.Is(err, gone) {
-					t.Errorf("client that disconnects after %d bytes: %v", after, err)
+					t.Errorf("%v: client that disconnects after %d bytes: %v", c, after, err)
 				}
 			}
-			if left := s.bufs.left.Load(); left != budget {
-				t.Errorf("%d of %d buffers were returned", left, budget)
+			for _, r := range ranges {
+				before := s.Stats().Pools.ReadBytes
+				var got bytes.Buffer
+				err := s.ReadObject(t.Context(), id, r[0], r[1], &got)
+				if err != nil || !bytes.Equal(got.Bytes(), data[r[0]:][:r[1]]) {
+					t.Errorf("%v: range %v: %v, or wrong bytes", c, r, err)
+				}
+				if n := s.Stats().Pools.ReadBytes - before; n >= r[1]+2*pools.ChunkBytes {
+					t.Errorf("%v: range %v has read %d bytes", c, r, n)
+				}
+			}
+
+			const damagedAt = 7 << 20
+			flipBit(t, disk, s, id, damagedAt)
+			var got bytes.Buffer
+			err := s.ReadObject(t.Context(), id, 0, size, &got)
+			if !errors.Is(err, fault.Corrupt) || !bytes.Equal(got.Bytes(), data[:damagedAt]) {
+				t.Errorf("%v: got %d bytes and %v, want the bytes before the damage", c, got.Len(), err)
+			}
+			flipBit(t, disk, s, id, damagedAt)
+
+			time.Sleep(2 * forgetAfter)
+			synctest.Wait()
+			if left := s.bufs.left.Load(); left != c.buffers || s.cache.room != int(c.cache) {
+				t.Errorf("%v: %d buffers and %d frames were returned", c, left, s.cache.room)
 			}
 		})
 	}
+}
+
+// TestSlowReader reads from a slow mount for a client that is slower still.
+func TestSlowReader(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const size = 16 << 20
+		fs := faultfs.New(newFS(t), 1, faultfs.Rule{Ops: faultfs.OpRead, Delay: roundTrip})
+		s := openChecked(t, testOptions(fs, &owner{generation: 1}))
+		id := create(t, s, content(1, size))
+		if err := s.ReadObject(t.Context(), id, 0, size, io.Discard); err != nil {
+			t.Fatal(err)
+		}
+		c := &slowClient{}
+		c.before = func() {
+			time.Sleep(time.Second)
+			if read := s.Stats().Pools.ReadBytes - size; read > max(int64(readahead.Start), int64(c.Len())+pieceBytes) {
+				t.Errorf("%d bytes were read when the client had %d", read, c.Len())
+			}
+		}
+		if err := s.ReadObject(t.Context(), id, 0, size, c); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // failingWriter accepts some bytes and then fails.

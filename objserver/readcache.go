@@ -3,17 +3,18 @@ package objserver
 import (
 	"container/list"
 	"hash/maphash"
+	"slices"
 	"sync"
 	"time"
 
-	"ostor/fsbackend"
 	"ostor/internal/cluster"
+	"ostor/internal/frozen"
 )
 
 const (
 	// frameBytes is the size of a frame. Frames begin at multiples of it in their block, and end
 	// with the block.
-	frameBytes = bigBuffer
+	frameBytes = frozen.FrameBytes
 	// minFrameBytes is the length from which a frame is kept. Shorter ones would waste most of
 	// their buffer.
 	minFrameBytes = frameBytes / 2
@@ -27,7 +28,8 @@ const (
 )
 
 // ReadCache keeps frames: verified pieces of large objects. Reading one again costs neither a read
-// of the file nor a checksum. All object servers of a process can share one.
+// of the file nor a checksum, and a socket can send it without a copy (package frozen). All object
+// servers and gateways of a process can share one.
 //
 // The bytes are in memory of this process, and never change while the frame exists. The page cache
 // cannot do the same: the kernel may drop a verified page at any time, and read damaged bytes
@@ -41,11 +43,13 @@ type ReadCache struct {
 	seed maphash.Seed
 
 	mu sync.Mutex
-	// seen has hashes of frames that were read. Another part of the same hash is the index.
-	seen   [8192]uint32
-	room   int // number of frames that may be added
-	frames map[frameKey]*list.Element
-	order  list.List // of *frame; the one that was read last is in front
+	// seen has hashes of frames that were read. Another part of the same hash is the index. Each
+	// index has several, or two frames that are read in turns would keep each other out.
+	seen    [][4]uint32
+	room    int // number of frames that may be added
+	frames  map[frameKey]*list.Element
+	order   list.List // of *frame; the one that was read last is in front
+	forgets bool      // a timer will call forget
 }
 
 // frameKey names bytes that never change. The id alone would do so, but an id may be used again
@@ -60,16 +64,17 @@ type frameKey struct {
 
 type frame struct {
 	key     frameKey
-	buf     *[]byte
-	length  int
+	memory  *frozen.Frame
+	data    []byte    // in memory
 	read    time.Time // when it was added or read last
-	readers int       // the buffer may be used for other bytes only when there are none
+	readers int       // the memory may be freed only when there are none
+	kept    bool      // the frame is in the cache
 }
 
 // NewReadCache returns a cache that uses at most budget bytes of memory.
 func NewReadCache(budget int64) *ReadCache {
-	return &ReadCache{
-		seed: maphash.MakeSeed(), room: int(budget / frameBytes), frames: make(map[frameKey]*list.Element)}
+	room := int(budget / frameBytes)
+	return &ReadCache{seed: maphash.MakeSeed(), room: room, frames: make(map[frameKey]*list.Element)}
 }
 
 // get returns a frame, or nil. The caller passes it to release after it has used the bytes.
@@ -90,54 +95,72 @@ func (c *ReadCache) get(key frameKey) *frame {
 func (c *ReadCache) release(f *frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	f.readers--
+	if f.readers--; !f.kept {
+		c.free(f)
+	}
 }
 
-// wants is called before a frame is read from its file. It reports whether keep will store it.
-func (c *ReadCache) wants(key frameKey) bool {
+// admit is called before a frame is read from its file. If the cache wants the frame, admit returns
+// memory for it. The caller fills that, calls keep if the bytes are right, and then release.
+func (c *ReadCache) admit(key frameKey, length int) *frame {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.seenBefore(key) || c.room <= 0 && !c.remove(time.Now().Add(-replaceAfter)) {
+		return nil
+	}
+	memory := frozen.Alloc()
+	if memory == nil {
+		return nil
+	}
+	c.room--
+	return &frame{key: key, memory: memory, data: memory[:length], readers: 1}
+}
+
+// seenBefore reports whether a frame was read lately, and notes that it is read now.
+func (c *ReadCache) seenBefore(key frameKey) bool {
+	if c.seen == nil {
+		c.seen = make([][4]uint32, max(c.room, 256))
+	}
 	h := maphash.Comparable(c.seed, key)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if seen := &c.seen[h%uint64(len(c.seen))]; *seen != uint32(h>>32) {
-		*seen = uint32(h >> 32)
-		return false
+	last, mark := c.seen[h%uint64(len(c.seen))][:], uint32(h>>32)
+	if slices.Contains(last, mark) {
+		return true
 	}
-	return c.room > 0 || c.oldest(time.Now().Add(-replaceAfter)) != nil
+	copy(last[1:], last)
+	last[0] = mark
+	return false
 }
 
-// keep offers the first length bytes of buf to the cache. They were verified. It returns the buffer
-// with which the caller goes on: a different one if the cache has kept buf.
-func (c *ReadCache) keep(key frameKey, buf *[]byte, length int) *[]byte {
-	if length < minFrameBytes {
-		return buf
-	}
+// keep adds a frame from admit whose bytes were verified.
+func (c *ReadCache) keep(f *frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.frames[key] != nil {
-		return buf // another reader was faster
+	if c.frames[f.key] != nil {
+		return // another reader was faster
 	}
-	now := time.Now()
-	var other *[]byte
-	if c.room > 0 {
-		c.room--
-		b := fsbackend.AlignedBuffer(frameBytes) // as in buffers, to which it goes
-		other = &b
-	} else if other = c.remove(now.Add(-replaceAfter)); other == nil {
-		return buf
+	f.kept, f.read = true, time.Now()
+	c.frames[f.key] = c.order.PushFront(f)
+	if !c.forgets {
+		c.forgets = true
+		time.AfterFunc(forgetAfter, c.forget)
 	}
-	c.frames[key] = c.order.PushFront(&frame{key: key, buf: buf, length: length, read: now})
-	return other
 }
 
-// remove removes the oldest frame, and returns its buffer. It returns nil if there is none.
-func (c *ReadCache) remove(before time.Time) *[]byte {
+// remove frees the oldest frame. It returns false if there is none.
+func (c *ReadCache) remove(before time.Time) bool {
 	e := c.oldest(before)
 	if e == nil {
-		return nil
+		return false
 	}
 	f := c.order.Remove(e).(*frame)
 	delete(c.frames, f.key)
-	return f.buf
+	c.free(f)
+	return true
+}
+
+func (c *ReadCache) free(f *frame) {
+	frozen.Free(f.memory)
+	c.room++
 }
 
 // oldest returns the frame that was not read for the longest time, or nil if it was read after
@@ -155,12 +178,18 @@ func (c *ReadCache) oldest(before time.Time) *list.Element {
 	return nil
 }
 
-// forget removes the frames that nobody has read for forgetAfter.
+// forget removes the frames that nobody has read for forgetAfter. It runs until the cache is empty,
+// also after its servers were closed: the garbage collector does not free frames.
 func (c *ReadCache) forget() {
+	for before, more := time.Now().Add(-forgetAfter), true; more; {
+		c.mu.Lock() // for one frame at a time, because each takes a system call
+		more = c.remove(before)
+		c.mu.Unlock()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for before := time.Now().Add(-forgetAfter); c.remove(before) != nil; {
-		c.room++
+	if c.forgets = len(c.frames) > 0; c.forgets {
+		time.AfterFunc(replaceAfter, c.forget)
 	}
 }
 

@@ -125,7 +125,6 @@ func TestReadCacheBudget(t *testing.T) {
 			t.Errorf("the cache forgot frames that were just read: it has %d bytes", n)
 		}
 		time.Sleep(2 * forgetAfter)
-		s.opts.ReadCache.forget()
 		if n := s.opts.ReadCache.Bytes(); n != 0 {
 			t.Errorf("the cache still has %d bytes", n)
 		}
@@ -219,9 +218,7 @@ func TestReadCacheTogether(t *testing.T) {
 				}
 				if rng.IntN(5) == 0 { // as if the frames were old
 					s.opts.ReadCache.mu.Lock()
-					if s.opts.ReadCache.remove(time.Now()) != nil {
-						s.opts.ReadCache.room++
-					}
+					s.opts.ReadCache.remove(time.Now())
 					s.opts.ReadCache.mu.Unlock()
 				}
 			}

@@ -109,12 +109,13 @@ func (o *Options) Validate() error {
 
 // Server is an object server that was opened. It is safe for concurrent use.
 type Server struct {
-	opts  Options
-	log   *slog.Logger
-	home  uint64 // home generation
-	store *store.Store
-	pools *pools.Pools
-	pins  *pins
+	opts   Options
+	log    *slog.Logger
+	home   uint64 // home generation
+	store  *store.Store
+	pools  *pools.Pools
+	pins   *pins
+	writes writeGauge
 	reader
 
 	calls      *semaphore.Weighted // each call takes 1 of maxCalls, and Close takes all
@@ -134,7 +135,8 @@ type Server struct {
 	trashed        atomic.Int64  // objects in the trash. Never too small while a transaction runs.
 	trashedBytes   atomic.Int64
 
-	located            atomic.Int64  // ranges that Locate has pinned
+	located            atomic.Int64 // ranges that Locate and Hold have pinned
+	holds              holds
 	pinLonger          time.Duration // tests add this to pinFor
 	objects, liveBytes atomic.Int64  // sums over the region records
 	n                  counters
@@ -191,7 +193,7 @@ func newServer(ctx context.Context, opts Options) *Server {
 		opts:           opts,
 		log:            opts.Logger.With("component", "objserver", logkey.Service, opts.ID.String()),
 		pins:           newPins(),
-		reader:         reader{bufs: newBuffers(opts.BufferBytes), cache: opts.ReadCache, slowRead: slowRead},
+		reader:         reader{bufs: newBuffers(opts.BufferBytes), cache: opts.ReadCache},
 		calls:          semaphore.NewWeighted(maxCalls),
 		janitorMu:      make(chan struct{}, 1),
 		orphansMu:      make(chan struct{}, 1),
@@ -201,7 +203,6 @@ func newServer(ctx context.Context, opts Options) *Server {
 		outOfSpace:     make(chan struct{}, 1),
 		wakeOrphans:    make(chan struct{}, 1),
 	}
-	s.reader.interrupted = s.interrupted
 	s.closing, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	return s
 }

@@ -52,6 +52,17 @@ type Locator interface {
 	Locate(ctx context.Context, id ObjectID, offset, length int64) (record []byte, err error)
 }
 
+// Holder is a [Locator] for ranges of any length, in objects of any size.
+type Holder interface {
+	// Hold is like Locate, in another format of package objserver. hold is a random number.
+	Hold(ctx context.Context, hold HoldID, id ObjectID, offset, length int64) (location []byte, err error)
+	// RenewHold keeps the bytes some seconds longer. It returns fault.NotFound if it is too late.
+	RenewHold(ctx context.Context, hold HoldID) error
+}
+
+// HoldID names a call of [Holder.Hold].
+type HoldID uint64
+
 // Sizer is an object server that knows how full it is.
 type Sizer interface {
 	// UsedBytes returns the size of all objects.

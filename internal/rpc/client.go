@@ -302,6 +302,11 @@ func (c *Client) connect(ctx context.Context, flags uint8) (*clientConn, error) 
 	if err != nil {
 		return nil, fault.Wrap(fault.Unavailable, err, "rpc: connect to %s", c.opts.Address)
 	}
+	if local, ok := nc.(*net.UnixConn); ok {
+		// The default holds less than one message, so both processes would wake up for each. A
+		// system with a lower limit gives what it can.
+		_ = local.SetWriteBuffer(2 * dataBytes)
+	}
 	cc := &clientConn{conn: newConn(nc), abort: func() { _ = nc.Close() }}
 	stop := context.AfterFunc(ctx, cc.abort)
 	err = c.hello(cc, flags)

@@ -2,11 +2,13 @@ package wire
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/readahead"
 )
 
 // ObjectCaller is a Caller that can also send and receive the bytes of objects.
@@ -30,6 +32,7 @@ type ObjectServer struct{ To ObjectCaller }
 var (
 	_ cluster.ObjectServer = ObjectServer{}
 	_ cluster.Locator      = ObjectServer{}
+	_ cluster.Holder       = ObjectServer{}
 	_ cluster.Trash        = ObjectServer{}
 )
 
@@ -118,6 +121,21 @@ var readObject = newCall(4, "READ", idempotent,
 		return srv.ReadObject(ctx, r.ID, r.Offset, r.Length, srv.data)
 	}))
 
+type readAheadRequest struct {
+	Range  readObjectRequest
+	Window readahead.Window
+}
+
+var readAhead = newCall(78, "READ_AHEAD", idempotent,
+	func(c *codec, v *readAheadRequest) {
+		readObject.request(c, &v.Range)
+		u64(c, &v.Window)
+	},
+	empty,
+	noReply(func(srv objectServer, ctx context.Context, r readAheadRequest) error {
+		return srv.ReadObject(readahead.With(ctx, r.Window), r.Range.ID, r.Range.Offset, r.Range.Length, srv.data)
+	}))
+
 // ReadObject implements cluster.ObjectServer. It returns fault.Unavailable when the server sends
 // fewer or more bytes than requested.
 func (s ObjectServer) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
@@ -130,10 +148,17 @@ func (s ObjectServer) ReadSome(ctx context.Context, id cluster.ObjectID, offset,
 	int64, error) {
 	b := buffers.Get().(*buffer)
 	defer b.free()
-	b.request = encode(b.request[:0], &readObjectRequest{id, offset, length}, readObject.request)
+	r := readAheadRequest{readObjectRequest{id, offset, length}, readahead.Of(ctx)}
 	exact := &exactWriter{w: w, left: length}
 	var err error
-	b.reply, err = s.To.Download(ctx, readObject.code, b.request, exact, length, b.reply)
+	if r.Window > 0 {
+		b.request = encode(b.request[:0], &r, readAhead.request)
+		b.reply, err = s.To.Download(ctx, readAhead.code, b.request, exact, length, b.reply)
+	}
+	if r.Window == 0 || errors.Is(err, fault.NotSupported) && exact.left == length { // a server of 0.2.0
+		b.request = encode(b.request[:0], &r.Range, readObject.request)
+		b.reply, err = s.To.Download(ctx, readObject.code, b.request, exact, length, b.reply)
+	}
 	if err == nil && exact.left != 0 {
 		err = fault.New(fault.Unavailable, "the server sent %d bytes too few", exact.left)
 	}
@@ -170,6 +195,45 @@ var locate = newCall(53, "LOCATE", idempotent, readObject.request, (*codec).byte
 // Locate implements cluster.Locator.
 func (s ObjectServer) Locate(ctx context.Context, id cluster.ObjectID, offset, length int64) ([]byte, error) {
 	return locate.send(ctx, s.To, readObjectRequest{id, offset, length})
+}
+
+type holdRequest struct {
+	Hold  cluster.HoldID
+	Range readObjectRequest
+}
+
+var holdRange = newCall(76, "HOLD_RANGE", idempotent,
+	func(c *codec, v *holdRequest) {
+		u64(c, &v.Hold)
+		readObject.request(c, &v.Range)
+	},
+	(*codec).bytes,
+	func(srv objectServer, ctx context.Context, r holdRequest) ([]byte, error) {
+		h, ok := srv.ObjectServer.(cluster.Holder)
+		if !ok {
+			return nil, nil
+		}
+		return h.Hold(ctx, r.Hold, r.Range.ID, r.Range.Offset, r.Range.Length)
+	})
+
+// Hold implements cluster.Holder.
+func (s ObjectServer) Hold(ctx context.Context, hold cluster.HoldID, id cluster.ObjectID, offset, length int64) (
+	[]byte, error) {
+	return holdRange.send(ctx, s.To, holdRequest{hold, readObjectRequest{id, offset, length}})
+}
+
+var renewHold = newCall(77, "RENEW_HOLD", idempotent, u64[cluster.HoldID], empty,
+	noReply(func(srv objectServer, ctx context.Context, hold cluster.HoldID) error {
+		h, ok := srv.ObjectServer.(cluster.Holder)
+		if !ok {
+			return fault.New(fault.NotFound, "this object server holds no ranges")
+		}
+		return h.RenewHold(ctx, hold)
+	}))
+
+// RenewHold implements cluster.Holder.
+func (s ObjectServer) RenewHold(ctx context.Context, hold cluster.HoldID) error {
+	return renewHold.do(ctx, s.To, hold)
 }
 
 var usedBytes = newCall(59, "USED_BYTES", idempotent, empty, u64[int64],

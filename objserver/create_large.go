@@ -1,0 +1,231 @@
+package objserver
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"ostor/internal/checksum"
+	"ostor/internal/cluster"
+	"ostor/internal/trace"
+	"ostor/pools"
+)
+
+const (
+	// flushBytes is how much of a large object is written before a sync in the background. So the
+	// last sync has little left to do, and the log of the store does not wait behind gigabytes of
+	// dirty pages.
+	flushBytes = 32 << 20
+
+	// slowWrite is the time from which writes go on in other goroutines. The buffers before the
+	// server cover faster ones.
+	slowWrite = time.Millisecond
+
+	// An upload stops receiving while maxWrites are under way, or one has taken maxBacklog. Then
+	// the mount lacks bandwidth, and more writes would only delay the log and the reply.
+	maxWrites  = 96
+	maxBacklog = 250 * time.Millisecond
+)
+
+// createLarge writes the payload to blocks while it arrives, and commits the record after that.
+func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int64,
+	body io.Reader) (cluster.ObjectInfo, error) {
+	// commitNew decides whether there is room and whether the id is new. Check both here as well,
+	// so that the client does not send gigabytes in vain.
+	if err := s.store.Room(); err != nil {
+		return cluster.ObjectInfo{}, err
+	}
+	if err := s.checkNew(ctx, id); err != nil {
+		return cluster.ObjectInfo{}, err
+	}
+	split := pools.Split(nil, size)
+	rec := newRecordBuilder(size, false, time.Now(), len(split))
+	w := &largeWriter{s: s, rec: rec, out: s.pools.NewWriter(), id: id, io: trace.Of(ctx).IO("write pool files")}
+	err := w.write(ctx, split, body)
+	err = cmp.Or(err, w.waitAll()) // also after an error: no write may reach a block that is free again
+	w.io.End()
+	_, sync := trace.Start(ctx, "sync pool files")
+	if err == nil {
+		err = w.out.Sync()
+	}
+	if w.flush != nil {
+		<-w.flush
+	}
+	sync.End(err)
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		s.pools.Free(rec.addrs...)
+		return cluster.ObjectInfo{}, err
+	}
+	return s.commitNew(ctx, id, rec, nil)
+}
+
+// largeWriter writes the payload of one large object to blocks.
+type largeWriter struct {
+	s     *Server
+	rec   *recordBuilder
+	out   *pools.Writer
+	id    cluster.ObjectID
+	dirty int64           // bytes since the last flush
+	flush <-chan struct{} // closed when the last flush has ended. nil if there was none.
+	io    *trace.IO       // writes of blocks, for the trace of the request; nil = there is none
+
+	running []time.Time     // when the writes in other goroutines began, oldest first
+	ended   chan endedWrite // has room for all of them; nil before the first
+}
+
+type endedWrite struct {
+	begun time.Time
+	err   error
+}
+
+// write writes the body and the headers of its blocks. Some writes may still run when it returns.
+func (w *largeWriter) write(ctx context.Context, split []pools.Pool, body io.Reader) error {
+	headers := make([]pools.BlockHeader, len(split))
+	size, done := w.rec.head.Size, int64(0)
+	for i, k := range split {
+		reserve := w.s.pools.Reserve
+		if k.BlockBytes() >= bigBuffer && w.s.writes.slow() {
+			reserve = w.s.pools.ReserveApart
+		}
+		a, err := reserve(k)
+		if err != nil {
+			return err
+		}
+		w.rec.addBlock(a)
+		length := min(size-done, k.BlockBytes())
+		crc, err := w.writeBlock(ctx, a, length, body)
+		if err != nil {
+			return err
+		}
+		headers[i] = pools.BlockHeader{Addr: a, Header: pools.Header{
+			Object: w.id, SizeBytes: size, Offset: done, Part: uint32(i), Length: uint32(length), CRC: crc}}
+		done += length
+	}
+	if err := expectEnd(body); err != nil {
+		return err
+	}
+	return w.out.WriteHeaders(headers)
+}
+
+// writeBlock fills one block from body, and returns the checksum of the block's payload.
+func (w *largeWriter) writeBlock(ctx context.Context, a pools.Addr, length int64,
+	body io.Reader) (crc uint32, err error) {
+	for off := int64(0); off < length; {
+		if err := w.s.interrupted(ctx); err != nil {
+			return 0, err
+		}
+		buf, err := w.nextBuffer(length - off)
+		if err != nil {
+			return 0, err
+		}
+		b := (*buf)[:min(int64(len(*buf)), length-off)]
+		if err := readBody(body, b); err != nil {
+			w.s.bufs.put(buf)
+			return 0, err
+		}
+		for c := range slices.Chunk(b, pools.ChunkBytes) {
+			sum := checksum.CRC32C(c)
+			w.rec.addChecksum(sum)
+			crc = pools.AppendChunkCRC(crc, sum, c)
+			w.rec.head.CRC = pools.AppendChunkCRC(w.rec.head.CRC, sum, c)
+		}
+		if err := w.writePiece(a, off, buf, len(b)); err != nil {
+			return 0, err
+		}
+		off += int64(len(b))
+		w.flushIfDue(len(b))
+	}
+	return crc, nil
+}
+
+// nextBuffer returns a buffer for up to n bytes. It waits only for writes of this upload.
+func (w *largeWriter) nextBuffer(n int64) (*[]byte, error) {
+	for len(w.running) > 0 {
+		if len(w.ended) == 0 && len(w.running) < maxWrites && time.Since(w.running[0]) < maxBacklog {
+			if buf := w.s.bufs.trySpare(); buf != nil {
+				return buf, nil
+			}
+		}
+		if err := w.waitOne(); err != nil {
+			return nil, err
+		}
+	}
+	return w.s.bufs.get(n), nil
+}
+
+// writePiece writes the first n bytes of buf, and then gives buf back. On a slow mount it only
+// starts the write.
+func (w *largeWriter) writePiece(a pools.Addr, off int64, buf *[]byte, n int) error {
+	begun := time.Now()
+	written := func() {
+		w.io.Add(begun, n)
+		w.s.writes.observe(time.Since(begun))
+		w.s.bufs.put(buf)
+	}
+	if !w.s.writes.slow() {
+		defer written()
+		return w.out.WriteBlock(a, off, (*buf)[:n])
+	}
+	if w.ended == nil {
+		w.ended = make(chan endedWrite, maxWrites)
+	}
+	w.running = append(w.running, begun)
+	w.out.StartBlock(a, off, (*buf)[:n], func(err error) {
+		written()
+		w.ended <- endedWrite{begun, err}
+	})
+	return nil
+}
+
+func (w *largeWriter) waitOne() error {
+	e := <-w.ended
+	i := slices.IndexFunc(w.running, e.begun.Equal)
+	w.running = slices.Delete(w.running, i, i+1)
+	return e.err
+}
+
+func (w *largeWriter) waitAll() (first error) {
+	for len(w.running) > 0 {
+		first = cmp.Or(first, w.waitOne())
+	}
+	return first
+}
+
+// flushIfDue counts n written bytes. It starts a sync in the background when there are enough of
+// them and the last flush has ended.
+func (w *largeWriter) flushIfDue(n int) {
+	w.dirty += int64(n)
+	if w.dirty < flushBytes {
+		return
+	}
+	if w.flush != nil {
+		select {
+		case <-w.flush:
+		default:
+			return
+		}
+	}
+	w.dirty = 0
+	w.flush = w.out.Flush()
+}
+
+// writeGauge tells from the last writes of a server whether its mount is slow. One write that a
+// busy processor has delayed does not change the answer.
+type writeGauge struct {
+	level atomic.Int32 // 0 to twice slowLevel. A lost update does no harm.
+}
+
+const slowLevel = 2
+
+func (g *writeGauge) slow() bool { return g.level.Load() >= slowLevel }
+
+func (g *writeGauge) observe(took time.Duration) {
+	if took >= slowWrite {
+		g.level.Store(min(g.level.Load()+1, 2*slowLevel))
+	} else {
+		g.level.Store(max(g.level.Load()-1, 0))
+	}
+}

@@ -1,0 +1,120 @@
+package objserver
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/longtest"
+	"ostor/internal/testseed"
+)
+
+// unevenMount makes the writes of pool files end in another order than they began.
+func unevenMount(then func()) []faultfs.Rule {
+	const ops = faultfs.OpWrite | faultfs.OpDatasync
+	return []faultfs.Rule{
+		{Ops: ops, Name: "pool-*", Prob: 0.3, Delay: 10 * roundTrip, Then: then},
+		{Ops: ops, Delay: roundTrip, Then: then},
+	}
+}
+
+// TestOverlappingWritesFail fails each write and sync of an upload in turn, while others run. No
+// write may be left when the call returns, because its block is free by then.
+func TestOverlappingWritesFail(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t, "uploads 16 MiB for each fault")
+	seed, data := testseed.New(t), content(1, 16<<20)
+	for _, cause := range []error{syscall.ENOSPC, syscall.EIO} {
+		for n, fired := 0, true; fired; n++ {
+			fired = false
+			synctest.Test(t, func(t *testing.T) {
+				disk := newFS(t)
+				fs := faultfs.New(disk, seed)
+				s := open(t, testOptions(fs, &owner{generation: 1}))
+				defer func() { _ = s.Close(context.Background()) }()
+				fs.Add(faultfs.Rule{Ops: faultfs.OpWrite | faultfs.OpDatasync, Name: "pool-*", Skip: n, Count: 1,
+					Err: cause, Then: func() { fired = true }})
+				fs.Add(unevenMount(nil)...)
+				id, buffers := cluster.NewObjectID(), s.bufs.left.Load()
+				_, err := s.CreateObject(t.Context(), id, int64(len(data)), bytes.NewReader(data))
+				if left := s.bufs.left.Load(); left != buffers {
+					t.Errorf("%v at %d: %d writes still run", cause, n, buffers-left)
+				}
+				switch {
+				case err == nil: // further files are optional
+					after := openChecked(t, testOptions(disk.CrashClone(memfs.Nothing), &owner{generation: 2}))
+					wantBytes(t, after, id, data)
+				case errors.Is(cause, syscall.ENOSPC) != errors.Is(err, fault.NoSpace) || s.Stats().Allocated > 0:
+					t.Errorf("%v at %d: got %v, and %d bytes are allocated", cause, n, err, s.Stats().Allocated)
+				}
+			})
+		}
+	}
+}
+
+// TestOverlappingWritesPowerCut cuts the power after each write and sync of an upload. The object
+// is whole or missing, and whole once it was acknowledged.
+func TestOverlappingWritesPowerCut(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t, "recovers from each moment of an upload")
+	seed, data := testseed.New(t), content(1, 17<<20+5)
+	synctest.Test(t, func(t *testing.T) {
+		disk := newFS(t)
+		fs := faultfs.New(disk, seed)
+		s := openChecked(t, testOptions(fs, &owner{generation: 1}))
+		var mu sync.Mutex
+		var cuts []*memfs.FS
+		cut := func() {
+			mu.Lock()
+			defer mu.Unlock()
+			cuts = append(cuts, disk.CrashClone(memfs.Everything), disk.CrashClone(memfs.Nothing))
+		}
+		fs.Add(unevenMount(cut)...)
+		id := create(t, s, data)
+		acknowledged := disk.CrashClone(memfs.Nothing)
+		fs.Clear()
+		time.Sleep(time.Second)
+		synctest.Wait()
+		for _, cut := range append(cuts, acknowledged) {
+			after := open(t, testOptions(cut, &owner{generation: 2}))
+			if _, err := after.StatObject(t.Context(), id); cut == acknowledged || !errors.Is(err, fault.NotFound) {
+				wantBytes(t, after, id, data)
+			}
+			check(t, after)
+			if err := after.Close(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
+
+// TestSpreadBlocks uploads to a slow mount. A body that breaks off leaves nothing, and the janitor
+// does not take the files of a whole one for sparse.
+func TestSpreadBlocks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := openChecked(t, testOptions(faultfs.New(newFS(t), 1, unevenMount(nil)...), &owner{generation: 1}))
+		data := content(1, 24<<20)
+		id := create(t, s, data)
+		_, err := s.CreateObject(t.Context(), cluster.NewObjectID(), 4<<20, bytes.NewReader(data[:3<<20]))
+		if !errors.Is(err, fault.Truncated) || s.bufs.left.Load() != s.opts.BufferBytes/bigBuffer {
+			t.Errorf("a short body: %v, and %d buffers are free", err, s.bufs.left.Load())
+		}
+		if err := s.Collect(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if files, emptied := len(s.pools.Files()), s.n.emptied.Load(); files < 2 || files > 3 || emptied > 0 {
+			t.Errorf("3 blocks are in %d files, and %d regions were emptied", files, emptied)
+		}
+		wantBytes(t, s, id, data)
+	})
+}

@@ -1,0 +1,94 @@
+package objserver
+
+import (
+	"context"
+	"encoding/binary"
+	"sync"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Hold implements cluster.Holder.
+func (s *Server) Hold(ctx context.Context, hold cluster.HoldID, id cluster.ObjectID, offset, length int64) (
+	[]byte, error) {
+	return s.lend(ctx, id, offset, length, (*location).encode, func(release func()) {
+		s.holds.add(hold, pinFor+s.pinLonger, release)
+	})
+}
+
+// RenewHold implements cluster.Holder.
+func (s *Server) RenewHold(_ context.Context, hold cluster.HoldID) error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.leave()
+	if !s.holds.renew(hold, pinFor+s.pinLonger) {
+		return fault.New(fault.NotFound, "objserver: hold %x has ended", hold)
+	}
+	return nil
+}
+
+// holds has the timers that end the pins of Hold.
+type holds struct {
+	mu     sync.Mutex
+	timers map[cluster.HoldID]*time.Timer
+}
+
+func (h *holds) add(id cluster.HoldID, d time.Duration, release func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.timers == nil {
+		h.timers = make(map[cluster.HoldID]*time.Timer)
+	}
+	h.timers[id] = time.AfterFunc(d, func() {
+		h.mu.Lock()
+		delete(h.timers, id)
+		h.mu.Unlock()
+		release()
+	})
+}
+
+func (h *holds) renew(id cluster.HoldID, d time.Duration) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	t := h.timers[id]
+	if t == nil || !t.Stop() {
+		return false
+	}
+	t.Reset(d)
+	return true
+}
+
+// locationBytes is the size of an encoded location without its extents (internal/wire/WIRE.md).
+const locationBytes = 52
+
+// encode returns what another process needs to read the range from the blocks.
+func (l *location) encode() []byte {
+	le := binary.LittleEndian
+	b := append(make([]byte, 0, locationBytes+len(l.extents.b)), l.id[:]...)
+	for _, n := range []int64{l.offset, l.extents.offset, l.head.Size, l.head.CreatedMs} {
+		b = le.AppendUint64(b, uint64(n))
+	}
+	b = append(le.AppendUint32(b, l.head.CRC), l.extents.b...)
+	for _, continuation := range l.extents.more {
+		b = append(b, continuation...)
+	}
+	return b
+}
+
+func decodeLocation(b []byte) (*location, error) {
+	if len(b) < locationBytes {
+		return nil, fault.New(fault.Invalid, "objserver: a location of %d bytes", len(b))
+	}
+	le := binary.LittleEndian
+	number := func(at int) int64 { return int64(le.Uint64(b[at:])) }
+	l := &location{id: cluster.ObjectID(b), offset: number(16),
+		head: head{Size: number(32), CreatedMs: number(40), CRC: le.Uint32(b[48:])}}
+	l.extents = extentIterator{size: l.head.Size, offset: number(24), b: b[locationBytes:]}
+	if l.extents.offset < 0 || l.extents.offset > l.offset || l.offset >= l.head.Size {
+		return nil, fault.New(fault.Invalid, "objserver: a location outside of its object")
+	}
+	return l, nil
+}

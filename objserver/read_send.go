@@ -1,0 +1,215 @@
+package objserver
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"ostor/internal/fault"
+	"ostor/internal/readahead"
+	"ostor/pools"
+)
+
+// pieceBytes is how many bytes are read, verified and written to the client at a time while the
+// mount is fast. They stay in the second-level cache of the processor between these steps. Smaller
+// pieces, and pieces of 1 MiB that other goroutines read ahead, both cost more CPU time.
+const pieceBytes = 6 * pools.ChunkBytes
+
+// fetch is a part of the range on its way to the client.
+type fetch struct {
+	data []byte // for the client, once the read has succeeded
+
+	// data is in one of these.
+	buf   *[]byte
+	frame *frame
+
+	fills   bool            // the frame is new, and the read fills it
+	result  readResult      // zero for a frame that was cached
+	running chan readResult // has the result instead if another goroutine reads; capacity 1
+}
+
+type readResult struct {
+	took time.Duration
+	err  error
+}
+
+// run writes the range to w. While the bytes come from memory, it reads one piece after the other.
+// When the mount is slower than the client, other goroutines read the next pieces, as far as the
+// window and the spare buffers reach. It calls interrupted between pieces, whose error ends it.
+func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(context.Context) error) error {
+	var window readahead.Window
+	if r.end-r.at > smallBuffer {
+		if window = readahead.Of(ctx); r.wasSlow.Load() {
+			window = max(window, readahead.Start)
+		}
+	}
+	queue := make([]fetch, 0, 1)
+	defer func() { r.abandon(queue) }()
+	for sent, first := r.at, true; ; first = false {
+		for r.at < r.end && (len(queue) == 0 || r.at-sent < int64(window)) {
+			f, ok, err := r.begin(window >= pieceBytes, len(queue) > 0)
+			if err != nil {
+				return err
+			}
+			if !ok {
+				break
+			}
+			queue = append(queue, f)
+		}
+		f := &queue[0]
+		if err := r.await(f); err != nil {
+			return err
+		}
+		begin := time.Now()
+		if err := r.write(w, f.data); err != nil {
+			return err
+		}
+		if sent += int64(len(f.data)); sent == r.end {
+			return nil
+		}
+		if !first || window <= readahead.Start { // the first write of a later part waits for its turn
+			window.Observe(len(f.data), f.result.took, time.Since(begin))
+		}
+		r.release(f)
+		queue = slices.Delete(queue, 0, 1)
+		if err := interrupted(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// begin fetches the next bytes of the range. With overlap it does not wait for the mount. ahead
+// says that other fetches come first: then ok is false if there is no spare buffer.
+func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
+	if err := r.findExtent(); err != nil {
+		return f, false, err
+	}
+	if f = r.cached(); f.frame != nil {
+		return f, true, nil
+	}
+	if !ahead {
+		f.buf = r.bufs.get(r.end - r.at&^(pools.ChunkBytes-1))
+	} else if f.buf = r.bufs.trySpare(); f.buf == nil {
+		return f, false, nil
+	}
+	b, elsewhere := *f.buf, overlap || ahead || r.patience > 0
+	if f.frame = r.admit(); f.frame != nil {
+		r.bufs.put(f.buf)
+		b, f.buf, f.fills = f.frame.data, nil, true
+	} else if !elsewhere {
+		b = b[:min(len(b), pieceBytes)]
+	}
+	p, err := r.next(int64(len(b)))
+	if err != nil {
+		r.release(&f)
+		return f, false, err
+	}
+	f.data = b[p.skip:][:p.take]
+	if elsewhere {
+		f.running = make(chan readResult, 1)
+		go func(s source, b []byte, done chan<- readResult) { done <- s.readPiece(p, b) }(r.source, b, f.running)
+	} else {
+		f.result = r.readPiece(p, b)
+	}
+	return f, true, nil
+}
+
+// cached takes the next bytes of the range from the cache, if it has their frame.
+func (r *rangeReader) cached() fetch {
+	if r.head.Size < minFrameBytes {
+		return fetch{}
+	}
+	skip := (r.at - r.current.Offset) % frameBytes
+	f := r.cache.get(r.frameKey(r.at - skip))
+	if f == nil {
+		return fetch{}
+	}
+	// The janitor may have moved the object to blocks of other sizes since the frame was kept.
+	if skip >= int64(len(f.data)) {
+		r.cache.release(f)
+		return fetch{}
+	}
+	b := f.data[skip:min(int64(len(f.data)), skip+r.end-r.at)]
+	r.at += int64(len(b))
+	r.cachedBytes.Add(int64(len(b)))
+	return fetch{data: b, frame: f}
+}
+
+// admit returns a new frame if the range goes on with a whole one that the cache wants.
+func (r *rangeReader) admit() *frame {
+	begin := r.at - r.current.Offset
+	length := min(frameBytes, r.current.Length-begin)
+	if begin%frameBytes != 0 || length < minFrameBytes || length > r.end-r.at {
+		return nil
+	}
+	return r.cache.admit(r.frameKey(r.at), int(length))
+}
+
+func (r *rangeReader) frameKey(offset int64) frameKey {
+	return frameKey{object: r.id, created: r.head.CreatedMs, size: r.head.Size, crc: r.head.CRC, offset: offset}
+}
+
+// readPiece reads a piece into the start of b, and verifies it.
+func (s source) readPiece(p piece, b []byte) readResult {
+	begin := time.Now()
+	err := s.blocks.Read(p.addr, s.id, p.off, b[:p.length], p.crcs)
+	s.io.Add(begin, p.length)
+	took := time.Since(begin)
+	if p.length > smallBuffer {
+		s.wasSlow.Store(took >= readahead.Slow)
+	}
+	return readResult{took, err}
+}
+
+// errNoAnswer says that the mount does not answer. A caller of the server knows it as a timeout.
+var errNoAnswer = fault.Wrap(fault.Unavailable, os.ErrDeadlineExceeded, "objserver: read: the mount does not answer")
+
+// await waits until the bytes of a fetch are verified.
+func (r *reader) await(f *fetch) error {
+	if f.running != nil {
+		var late <-chan time.Time
+		if r.patience > 0 && len(f.running) == 0 {
+			timer := time.NewTimer(r.patience)
+			defer timer.Stop()
+			late = timer.C
+		}
+		select {
+		case f.result = <-f.running:
+			f.running = nil
+		case <-late:
+			return errNoAnswer
+		}
+	}
+	if f.result.err != nil {
+		return fmt.Errorf("objserver: read: %w", f.result.err)
+	}
+	if f.fills {
+		r.cache.keep(f.frame)
+	}
+	return nil
+}
+
+// release gives the memory of a fetch back when its read has ended.
+func (r *reader) release(f *fetch) {
+	if f.running != nil {
+		<-f.running
+	}
+	if f.frame != nil {
+		r.cache.release(f.frame)
+	} else {
+		r.bufs.put(f.buf)
+	}
+}
+
+func (r *reader) abandon(queue []fetch) {
+	for _, f := range queue {
+		if f.running != nil && r.patience > 0 {
+			go func(f fetch) { r.release(&f) }(f) // ends when the mount answers
+		} else {
+			r.release(&f)
+		}
+	}
+}
