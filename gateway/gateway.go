@@ -90,7 +90,7 @@ func New(o Options) (*Gateway, error) {
 	g.conns = conn.Options{Memory: memory, TLS: o.TLS, Logger: g.log}
 	g.throttle = throttle.New(g.topology, g.clock, slots)
 	g.content = content.New(content.Options{
-		Topology: g.topology, Clock: g.clock, Logger: g.log, EmbedBytes: o.EmbedBytes})
+		Topology: g.topology, Clock: g.clock, Logger: g.log, EmbedBytes: o.EmbedBytes, HashBytes: memory / 32})
 	g.keys = objectkey.NewKeyring(o.Accounts, o.KMS, g.region, g.log)
 	g.intents = intent.New(g.topology, g.log)
 	g.webIdentity = webidentity.NewWith(o.Clock, g.log, o.PrivateIssuer)

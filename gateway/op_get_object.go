@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/content"
@@ -15,6 +16,7 @@ import (
 	"ostor/gateway/sse"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/readahead"
 )
 
 // readTries bounds how often a read starts over because the object was replaced and freed after the
@@ -139,6 +141,10 @@ func (g *Gateway) sendBytes(
 		c.w.WriteHeader(status)
 		return nil
 	}
+	out := bodyWriter{c: c, status: status}
+	if rng.Length > int64(readahead.Start) {
+		out.asked = time.Now()
+	}
 	if rng.Length > conn.ProgressBytes {
 		if err := c.reserveMemory(streamBytes); err != nil {
 			return err
@@ -146,7 +152,6 @@ func (g *Gateway) sendBytes(
 		c.w.long = true
 		conn.BoundUnsent(c.r, g.admission.inFlight.Load())
 	}
-	out := bodyWriter{c.w, status}
 	from := content.Source{Bucket: c.bkt.ID, Entry: e, Cipher: key}
 	if data != nil {
 		return content.ReadEmbedded(from, data, rng.Offset, rng.Length, &out)
@@ -181,16 +186,32 @@ func (c *call) showsChecksum(e *cluster.Entry) bool {
 }
 
 // bodyWriter sends the status before the first bytes.
+//
+// The kernel takes megabytes at once, so every client looks fast at first, and servers would read
+// far ahead for it. If the first bytes were slow to come, the kernel therefore gets little until
+// the client has shown its speed.
 type bodyWriter struct {
-	w      *response
-	status int
+	c       *call
+	status  int
+	asked   time.Time // for the first bytes; zero for a short reply
+	onTrial bool
 }
 
+const trialBytes = 2 * int64(readahead.Start)
+
 func (b *bodyWriter) Write(p []byte) (int, error) {
-	if !b.w.begun() {
-		b.w.WriteHeader(b.status)
+	c := b.c
+	switch {
+	case !c.w.begun():
+		c.w.WriteHeader(b.status)
+		if b.onTrial = !b.asked.IsZero() && time.Since(b.asked) >= readahead.Slow; b.onTrial {
+			conn.BoundUnsent(c.r, conn.FewReplies+1)
+		}
+	case b.onTrial && c.w.bytes >= trialBytes:
+		b.onTrial = false
+		conn.BoundUnsent(c.r, c.g.admission.inFlight.Load())
 	}
-	return b.w.Write(p)
+	return c.w.Write(p)
 }
 
 // readConditions evaluates the conditions of a read. A 304 has the headers that caches refresh.

@@ -133,6 +133,7 @@ func (c *call) storeBody(to content.Target, body *s3.Body) (content.Stored, erro
 	ctx, store := c.r.Context(), c.g.content
 	c.size = body.Size()
 	if body.Size() > content.SmallBytes {
+		defer store.HashApart(body, body.Size())()
 		before := c.body.Bytes
 		return store.Stream(ctx, to, body.Size(), body, func() bool { return c.body.Bytes == before })
 	}

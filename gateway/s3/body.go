@@ -17,6 +17,8 @@ import (
 	"strings"
 
 	"github.com/minio/crc64nvme"
+
+	"ostor/internal/checksum"
 )
 
 // Body reads the body of a request and verifies it. It returns io.EOF only when exactly Size bytes
@@ -277,6 +279,14 @@ func (b *Body) RandomETag() {
 	}
 }
 
+// UseMD5 makes the Body compute its MD5 with h, a new hash. It changes nothing after the first
+// bytes, or when the Body needs no MD5.
+func (b *Body) UseMD5(h hash.Hash) {
+	if b.md5 != nil && b.left == b.size {
+		b.md5 = h
+	}
+}
+
 // hashStep is how many bytes pass through all hashes before the next bytes do. They stay in the
 // cache of the processor meanwhile.
 const hashStep = 32 << 10
@@ -340,7 +350,7 @@ func (b *Body) hash(p []byte) {
 		case ChecksumCRC32:
 			b.crc32 = crc32.Update(b.crc32, crc32.IEEETable, q)
 		case ChecksumCRC32C:
-			b.crc32 = crc32.Update(b.crc32, castagnoli, q)
+			b.crc32 = checksum.Update(b.crc32, q)
 		case ChecksumCRC64NVME:
 			b.crc64 = crc64nvme.Update(b.crc64, q)
 		default:

@@ -109,34 +109,9 @@ func joinSite(t testing.TB, dir string) *site {
 func newOwnedSite(t testing.TB, names, objects int, own func(s *site, dir string) store.Owner) *site {
 	t.Helper()
 	s := &site{t: t, fs: memfs.New(), metrics: prometheus.NewRegistry()}
-	ctx := t.Context()
 	log := slog.New(slog.NewTextHandler(testLog{}, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	v, err := discovery.CreateVolume(s.fs, discovery.VolumeSpec{Names: names, Objects: objects})
-	s.must(err)
-	s.topology, err = discovery.New(discovery.Options{FS: s.fs, Volume: v.ID})
-	s.must(err)
-	// This cleanup runs last, after the HTTP server has stopped.
-	t.Cleanup(s.close)
-	for _, id := range v.Objects() {
-		s.mkdirs(discovery.ServiceDir(id))
-		o, err := objserver.Open(ctx, objserver.Options{FS: s.fs, Dir: discovery.ServiceDir(id),
-			Owner: own(s, discovery.ServiceDir(id)), ID: id, Logger: log})
-		s.must(err)
-		s.objects = append(s.objects, o)
-		s.topology.SetLocalObject(id, o)
-	}
-	for _, id := range v.Names {
-		s.mkdirs(discovery.ServiceDir(id))
-		n, err := nameserver.Open(ctx, nameserver.Options{FS: s.fs, Dir: discovery.ServiceDir(id),
-			Owner: own(s, discovery.ServiceDir(id)), Objects: s.topology,
-			Moves: nameserver.MovesOf(s.topology, id), GarbageDelay: -1, Logger: log})
-		s.must(err)
-		s.names = append(s.names, n)
-		s.topology.SetLocalName(id, n)
-	}
-	s.accounts, err = account.New(account.Options{Topology: s.topology, Keys: clusterKey})
-	s.must(err)
-	s.createUsers()
+	v := s.startServers(discovery.VolumeSpec{Names: names, Objects: objects},
+		objserver.Options{FS: s.fs, Logger: log}, own)
 	s.traffic = traffic.Open(traffic.Options{FS: s.fs, Gateway: cluster.NewServiceID(cluster.TypeGateway, 1),
 		Period: time.Hour, On: func() bool { return true }, Keep: func() time.Duration { return time.Hour },
 		Logger: log})
@@ -158,6 +133,40 @@ func newOwnedSite(t testing.TB, names, objects int, own func(s *site, dir string
 	s.server = httptest.NewServer(gw)
 	t.Cleanup(s.server.Close)
 	return s
+}
+
+// startServers creates a volume with its users. Name servers take the FS and the Logger of opts.
+func (s *site) startServers(spec discovery.VolumeSpec, opts objserver.Options,
+	own func(s *site, dir string) store.Owner) discovery.Volume {
+	s.t.Helper()
+	ctx := s.t.Context()
+	v, err := discovery.CreateVolume(s.fs, spec)
+	s.must(err)
+	s.topology, err = discovery.New(discovery.Options{FS: s.fs, Volume: v.ID})
+	s.must(err)
+	// This cleanup runs last, after the HTTP server has stopped.
+	s.t.Cleanup(s.close)
+	for _, id := range v.Objects() {
+		s.mkdirs(discovery.ServiceDir(id))
+		opts.ID, opts.Dir, opts.Owner = id, discovery.ServiceDir(id), own(s, discovery.ServiceDir(id))
+		o, err := objserver.Open(ctx, opts)
+		s.must(err)
+		s.objects = append(s.objects, o)
+		s.topology.SetLocalObject(id, o)
+	}
+	for _, id := range v.Names {
+		s.mkdirs(discovery.ServiceDir(id))
+		n, err := nameserver.Open(ctx, nameserver.Options{FS: opts.FS, Dir: discovery.ServiceDir(id),
+			Owner: own(s, discovery.ServiceDir(id)), Objects: s.topology,
+			Moves: nameserver.MovesOf(s.topology, id), GarbageDelay: -1, Logger: opts.Logger})
+		s.must(err)
+		s.names = append(s.names, n)
+		s.topology.SetLocalName(id, n)
+	}
+	s.accounts, err = account.New(account.Options{Topology: s.topology, Keys: clusterKey})
+	s.must(err)
+	s.createUsers()
+	return v
 }
 
 func (s *site) createUsers() {

@@ -18,5 +18,6 @@
 // # Goroutines and locks
 //
 // A call starts goroutines to send a guard beside the bytes, to clone objects, and to read the
-// source of a copy. All of them end before the call returns. The package has no locks.
+// source of a copy or the next parts. All of them end before the call returns. The package has no
+// locks.
 package content

@@ -72,7 +72,8 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 		if len(parts) == 0 {
 			return fault.New(fault.Corrupt, "the parts of an object end at byte %d of %d", offset, e.Size)
 		}
-		for i := range parts {
+		stretches := make([]stretch, 0, len(parts))
+		for i := 0; i < len(parts) && length > 0; i++ {
 			p := &parts[i]
 			skip := offset - p.Offset
 			if skip < 0 || skip > p.Size {
@@ -83,20 +84,19 @@ func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w i
 			if n == 0 {
 				continue
 			}
-			at, size, out := skip, n, w
-			if key != nil {
-				at, size, out = decrypt(sse.Content{Key: *key, Part: p.Number, Size: p.Size}, skip, n, w)
-			}
-			err := s.readPart(ctx, p, at, size, out, func() ([]cluster.Part, error) {
-				return ns.Parts(ctx, bucket, e.Key, e.Table, offset, 1)
-			})
-			if err != nil {
-				return err
-			}
-			offset += n
-			if length -= n; length == 0 {
-				return nil
-			}
+			stretches = append(stretches, stretch{n, func(ctx context.Context, w io.Writer) error {
+				at, size := skip, n
+				if key != nil {
+					at, size, w = decrypt(sse.Content{Key: *key, Part: p.Number, Size: p.Size}, skip, n, w)
+				}
+				return s.readPart(ctx, p, at, size, w, func() ([]cluster.Part, error) {
+					return ns.Parts(ctx, bucket, e.Key, e.Table, p.Offset+skip, 1)
+				})
+			}})
+			offset, length = offset+n, length-n
+		}
+		if err := s.readStretches(ctx, stretches, w); err != nil {
+			return err
 		}
 	}
 	return nil

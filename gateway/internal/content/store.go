@@ -17,6 +17,7 @@ import (
 	"ostor/gateway/sse"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/md5lanes"
 )
 
 // Time limits for the steps of a write.
@@ -35,6 +36,8 @@ type Options struct {
 	// EmbedBytes is the size up to which name servers keep the bytes of new objects. 0 =
 	// cluster.MaxEmbeddedBytes, which is also the maximum; negative = none.
 	EmbedBytes int64
+	// HashBytes bounds the bytes of large bodies that wait for their MD5. 0 = none wait.
+	HashBytes int64
 }
 
 // Store stores and reads the content of one cluster. It is safe for concurrent use.
@@ -45,6 +48,8 @@ type Store struct {
 	embedBytes int64
 	seed       uint64       // makes gateways choose different servers for their small objects
 	storing    atomic.Int64 // bytes of small objects that are being stored
+	earlyReads atomic.Int32 // see maxEarlyReads
+	md5        *md5lanes.Group
 
 	// guardResults holds free channels of type chan error. Stores do not share them, because they
 	// may live in different bubbles of testing/synctest.
@@ -54,7 +59,8 @@ type Store struct {
 // New returns a Store.
 func New(o Options) *Store {
 	embed := min(cmp.Or(o.EmbedBytes, cluster.MaxEmbeddedBytes), cluster.MaxEmbeddedBytes)
-	return &Store{topology: o.Topology, clock: o.Clock, log: o.Logger, embedBytes: embed, seed: rand.Uint64()}
+	return &Store{topology: o.Topology, clock: o.Clock, log: o.Logger, embedBytes: embed, seed: rand.Uint64(),
+		md5: md5lanes.NewGroup(o.HashBytes)}
 }
 
 // Target says which object or part some bytes are for, and how they are stored.
@@ -105,6 +111,20 @@ func (r ETagRule) Of(body *s3.Body) string {
 		return s3.RandomETag() // also when the client sent a Content-MD5
 	}
 	return body.ETag()
+}
+
+// hashApartBytes is the size from which package md5lanes saves more than its copy costs.
+const hashApartBytes = 1 << 20
+
+// HashApart lets other goroutines compute the MD5 of a body of about size bytes, if that is faster.
+// Call it before the first read, and end after the last.
+func (s *Store) HashApart(body *s3.Body, size int64) (end func()) {
+	if size < hashApartBytes {
+		return func() {}
+	}
+	h := s.md5.New()
+	body.UseMD5(h)
+	return h.Close
 }
 
 // DefaultChecksum is stored with objects and parts when the client names no algorithm, as in S3.

@@ -41,6 +41,7 @@ type Unsized struct {
 
 // StreamUnsized stores a file durably.
 func (s *Store) StreamUnsized(ctx context.Context, to Target, f Unsized) (Stored, error) {
+	defer s.HashApart(f.Body, f.Likely)()
 	segments, err := s.storeSegments(ctx, to, f)
 	size := f.Body.Size()
 	if err == nil {

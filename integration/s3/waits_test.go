@@ -1,0 +1,157 @@
+package s3
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/fsbackend/store"
+	"ostor/gateway"
+	"ostor/internal/cluster/clustertest"
+	"ostor/internal/longtest"
+	"ostor/objserver"
+)
+
+// These tests count for how many operations of the mount a request waits in a row. They run in
+// simulated time, in which each read, write and sync takes mountDelay, and nothing else takes any.
+const mountDelay = 5 * time.Millisecond
+
+// waitCase has the most waits for an object. A durable step is two: a write and its sync.
+type waitCase struct {
+	size           int
+	put, putOnFUSE int
+	get            int
+}
+
+func TestWaits(t *testing.T) {
+	t.Parallel()
+	testWaits(t, []waitCase{
+		{0, 2, 2, 0}, {2 << 10, 2, 2, 0}, // the name
+		{16 << 10, 4, 4, 0}, {64 << 10, 4, 4, 0}, // the object's record before that
+		{100 << 10, 6, 7, 3}, {1 << 20, 6, 7, 1}, {3<<20 + 5, 6, 8, 1}, // its blocks before that
+	})
+}
+
+func TestWaitsOfLargeObjects(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t, "moves a gigabyte")
+	testWaits(t, []waitCase{{8 << 20, 6, 14, 2}, {64 << 20, 7, 17, 3}})
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlowSite(t, true)
+		part := string(clustertest.Content(1, 8<<20))
+		for _, header := range [][]string{nil, {"X-Amz-Server-Side-Encryption: AES256"}} {
+			created, _ := s.count("POST", "/slow/parts?uploads", "", header...)
+			upload, list := "/slow/parts?uploadId="+created.between("UploadId"), ""
+			for n := 1; n <= 8; n++ {
+				a, _ := s.count("PUT", fmt.Sprintf("%s&partNumber=%d", upload, n), part)
+				list += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", n, a.header["ETag"][0])
+			}
+			s.count("POST", upload, "<CompleteMultipartUpload>"+list+"</CompleteMultipartUpload>")
+			if a, n := s.count("GET", "/slow/parts", ""); n > 4 || a.body != strings.Repeat(part, 8) {
+				t.Errorf("GET of 8 parts with %v: %d waits, or wrong bytes", header, n)
+			}
+		}
+	})
+}
+
+func testWaits(t *testing.T, cases []waitCase) {
+	for _, fuse := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSlowSite(t, fuse)
+			for _, c := range cases {
+				body := string(clustertest.Content(1, c.size))
+				var put, get int
+				var got answer
+				for range 2 { // the first round creates pool files, and shows that the mount is slow
+					_, put = s.count("PUT", "/slow/object", body)
+					got, get = s.count("GET", "/slow/object", "")
+				}
+				if fuse {
+					c.put = c.putOnFUSE
+				}
+				t.Logf("%d bytes, FUSE %t: PUT waits %d times, and GET %d times", c.size, fuse, put, get)
+				if put > c.put || get > c.get || got.body != body {
+					t.Errorf("want at most %d and %d, and the same bytes", c.put, c.get)
+				}
+			}
+		})
+	}
+}
+
+// slowSite is a site without a network, and with the bucket "slow".
+type slowSite struct{ *site }
+
+func newSlowSite(t *testing.T, fuse bool) slowSite {
+	s := slowSite{&site{t: t, fs: memfs.New()}}
+	delays := faultfs.New(s.fs, 1)
+	options := objserver.Options{FS: delays, BufferBytes: 128 << 20, JanitorEvery: -1, ScrubEvery: -1}
+	if fuse {
+		options.FS = lockingFS{delays}
+	}
+	s.startServers(discovery.VolumeSpec{Names: 1, Objects: 1}, options,
+		func(*site, string) store.Owner { return owner{t} })
+	var err error
+	s.gateway, err = gateway.New(gateway.Options{Topology: s.topology, Accounts: s.accounts})
+	s.must(err)
+	s.count("PUT", "/slow", "")
+	delays.Add(faultfs.Rule{Ops: faultfs.OpRead | faultfs.OpWrite | faultfs.Syncs, Delay: mountDelay})
+	t.Cleanup(delays.Clear)
+	return s
+}
+
+// count sends a request that must succeed to an idle site, and returns the number of its waits.
+func (s slowSite) count(method, target, body string, header ...string) (answer, int) {
+	s.t.Helper()
+	time.Sleep(time.Minute + 333*time.Millisecond)
+	r := httptest.NewRequest(method, target, strings.NewReader(body))
+	r.Header.Set("Content-Length", fmt.Sprint(len(body)))
+	for _, h := range append(header, "X-Amz-Content-Sha256: UNSIGNED-PAYLOAD") {
+		name, value, _ := strings.Cut(h, ": ")
+		r.Header.Set(name, value)
+	}
+	key := aws.Credentials{AccessKeyID: s.alice.Keys[0].AccessKey, SecretAccessKey: s.alice.Keys[0].Secret}
+	begin := time.Now()
+	s.must(v4.NewSigner().SignHTTP(r.Context(), key, r, "UNSIGNED-PAYLOAD", "s3", "us-east-1", begin))
+	w := httptest.NewRecorder()
+	s.gateway.ServeHTTP(w, r)
+	if w.Code != http.StatusOK {
+		s.t.Fatalf("%s %s: %d %s", method, target, w.Code, w.Body)
+	}
+	return answer{w.Code, w.Header(), w.Body.String()}, int((time.Since(begin) + mountDelay - 1) / mountDelay)
+}
+
+// lockingFS lets each new file take one write or sync at a time, as Linux does for a FUSE mount.
+type lockingFS struct{ fsbackend.FS }
+
+type lockingFile struct {
+	fsbackend.File
+	inode chan struct{} // a lock for which simulated time goes on
+}
+
+func (fs lockingFS) Create(name string) (fsbackend.File, error) {
+	f, err := fs.FS.Create(name)
+	return lockingFile{f, make(chan struct{}, 1)}, err
+}
+
+func (f lockingFile) WriteAt(p []byte, off int64) (int, error) {
+	f.inode <- struct{}{}
+	defer func() { <-f.inode }()
+	return f.File.WriteAt(p, off)
+}
+
+func (f lockingFile) Datasync() error {
+	f.inode <- struct{}{}
+	defer func() { <-f.inode }()
+	return f.File.Datasync()
+}
