@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"sync"
 	"time"
 )
@@ -57,11 +58,20 @@ func (cl *client) do(ctx context.Context, method, path, query string, body []byt
 	if err != nil {
 		return 0, err
 	}
-	if query == "delete=" { // DeleteObjects needs a digest of its body
+	if query == "delete=" || query == "encryption=" { // these need a digest of their body
 		sum := md5.Sum(body)
 		req.Header.Set("Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
 	}
 	return cl.send(req, query, body, w)
+}
+
+// get copies an object to w, and checks its size.
+func (cl *client) get(ctx context.Context, path string, size int, w io.Writer) error {
+	got, err := cl.do(ctx, "GET", path, "", nil, w)
+	if err == nil && got != int64(size) {
+		return fmt.Errorf("GET %s gave %d bytes, want %d", path, got, size)
+	}
+	return err
 }
 
 // copyObject copies an object on the server.
@@ -75,21 +85,70 @@ func (cl *client) copyObject(ctx context.Context, from, to string) error {
 	return err
 }
 
+// putParts uploads an object in parts, one after the other.
+func (cl *client) putParts(ctx context.Context, path string, body []byte, partSize int) error {
+	var reply bytes.Buffer
+	if _, err := cl.do(ctx, "POST", path, "uploads=", nil, &reply); err != nil {
+		return err
+	}
+	ids := elements(reply.Bytes(), "UploadId")
+	if len(ids) != 1 {
+		return fmt.Errorf("no upload id in %s", &reply)
+	}
+	upload := "uploadId=" + url.QueryEscape(ids[0])
+	list := []byte("<CompleteMultipartUpload>")
+	for i, part := range slices.Collect(slices.Chunk(body, partSize)) {
+		query := fmt.Sprintf("partNumber=%d&%s", i+1, upload)
+		req, err := http.NewRequestWithContext(ctx, "PUT", cl.c.endpoint+path+"?"+query, bytes.NewReader(part))
+		if err != nil {
+			return err
+		}
+		resp, err := cl.open(req, query, part)
+		if err != nil {
+			return err
+		}
+		resp.Body.Close()
+		list = fmt.Appendf(list, "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1,
+			resp.Header.Get("ETag"))
+	}
+	reply.Reset()
+	_, err := cl.do(ctx, "POST", path, upload, append(list, "</CompleteMultipartUpload>"...), &reply)
+	if err == nil && bytes.Contains(reply.Bytes(), []byte("<Error>")) {
+		return fmt.Errorf("complete %s: %s", path, &reply)
+	}
+	return err
+}
+
 // send signs a request, sends it, and copies the body of the reply to w.
 func (cl *client) send(req *http.Request, query string, body []byte, w io.Writer) (int64, error) {
-	cl.sign(req, query, body)
-	resp, err := cl.http.Do(req)
+	resp, err := cl.open(req, query, body)
 	if err != nil {
 		return 0, err
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode >= 300 {
-		msg, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
-		return 0, fmt.Errorf("%s %s: %s: %s", req.Method, req.URL.Path, resp.Status, msg)
-	}
 	buf := copyBuffers.Get().(*[]byte)
 	defer copyBuffers.Put(buf)
 	return io.CopyBuffer(struct{ io.Writer }{w}, resp.Body, *buf)
+}
+
+// open signs a request and sends it. The caller closes the body of the reply.
+func (cl *client) open(req *http.Request, query string, body []byte) (*http.Response, error) {
+	select {
+	case <-cl.c.interrupted:
+		return nil, errInterrupted
+	default:
+	}
+	cl.sign(req, query, body)
+	resp, err := cl.http.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	if resp.StatusCode >= 300 {
+		defer resp.Body.Close()
+		msg, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
+		return nil, fmt.Errorf("%s %s: %s: %s", req.Method, req.URL.Path, resp.Status, msg)
+	}
+	return resp, nil
 }
 
 func (cl *client) sign(req *http.Request, query string, body []byte) {

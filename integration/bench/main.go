@@ -6,7 +6,8 @@
 // clock, and the counters are from its metrics. With -endpoint it measures a server that is already
 // running, and -pid gives its CPU time.
 //
-// With -space it measures how fast the space of deleted objects comes back.
+// With -space it measures how fast the space of deleted objects comes back. With -transfers it
+// measures uploads and downloads on one connection.
 //
 // With -against OLD it compares two versions of ostor. Both servers run, and each row measures them
 // in turns. So a machine that is faster for some seconds favours neither. OLD can also be the URL
@@ -25,6 +26,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"os/signal"
 	"slices"
 	"strings"
 	"sync"
@@ -56,6 +58,9 @@ type config struct {
 	// mounts
 	slow, fuse string
 	processes  bool // compare one process with separate processes
+	// print the table of transfers, with these delays of the mount, for these wirings
+	transfers, wirings string
+	interrupted        <-chan struct{} // once it is closed, all requests fail
 }
 
 func main() {
@@ -66,7 +71,8 @@ func main() {
 	pid := flag.Int("pid", 0, "server process for -endpoint: its CPU and memory are read")
 	flag.StringVar(&c.metrics, "metrics", "", "Prometheus `URL` for -endpoint")
 	flag.DurationVar(&c.time, "time", 2*time.Second, "duration of each row")
-	flag.StringVar(&c.only, "only", "", "only rows whose name contains one of these words, separated by commas")
+	flag.StringVar(&c.only, "only", "", "only rows whose name contains one of these words, separated by commas; "+
+		"$ stands for the end of the name")
 	flag.StringVar(&c.sign, "payload", "unsigned", "x-amz-content-sha256 of uploads: unsigned or signed")
 	flag.StringVar(&c.mount, "dir", "", "parent `DIR` of the server's directory (default the system's temporary "+
 		"directory)")
@@ -79,10 +85,13 @@ func main() {
 	flag.StringVar(&c.check, "check", "", "print the cost of fsck and inspect check with these `numbers` of objects")
 	flag.StringVar(&c.against, "against", "", "compare -bin with this older `command`, or with the server at this "+
 		"URL, for which -access and -pid are")
-	flag.IntVar(&c.rounds, "rounds", 11, "how often the two sides of -against and -processes take turns in each row")
+	flag.IntVar(&c.rounds, "rounds", 11, "how often the servers or delays of a comparison take turns in each row")
 	flag.StringVar(&c.slow, "slow", "", "print the table of slow mounts instead, with these `DELAYS` of each read "+
 		"(0s,5ms,20ms) and -names names")
-	flag.StringVar(&c.fuse, "fuse", "bin/ostor-fuse", "the ostor-fuse `command` for -slow")
+	flag.StringVar(&c.fuse, "fuse", "bin/ostor-fuse", "the ostor-fuse `command` for -slow and -transfers")
+	flag.StringVar(&c.transfers, "transfers", "", "print the table of transfers on one connection instead, with these "+
+		"`DELAYS` of each read, write and sync (0s,5ms,20ms); none runs directly in -dir")
+	flag.StringVar(&c.wirings, "wirings", "one,separate,remote", "the `wirings` for -transfers")
 	flag.BoolVar(&c.processes, "processes", false, "compare one process with separate processes on one host")
 	echo := flag.String("echo", "", "only send back what arrives on this unix socket `FILE`; for -processes")
 	flag.Parse()
@@ -104,6 +113,9 @@ func main() {
 }
 
 func run(c config) error {
+	if c.transfers != "" {
+		return interruptibly(c, runTransfers)
+	}
 	if c.space > 0 {
 		return measureSpace(c)
 	}
@@ -151,6 +163,21 @@ func run(c config) error {
 	return nil
 }
 
+// interruptibly turns signals into failed requests, so that f stops its servers and removes their
+// files.
+func interruptibly(c config, f func(config) error) error {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	c.interrupted = ctx.Done()
+	err := f(c)
+	if ctx.Err() != nil {
+		return errInterrupted
+	}
+	return err
+}
+
+var errInterrupted = harness.Final(errors.New("interrupted"))
+
 func createBucket(cl *client) error {
 	var conf []byte
 	if cl.c.randomETags {
@@ -167,7 +194,7 @@ func wanted(only, name string) bool {
 	if only == "" {
 		return true
 	}
-	return slices.ContainsFunc(strings.Split(only, ","), func(w string) bool { return strings.Contains(name, w) })
+	return slices.ContainsFunc(strings.Split(only, ","), func(w string) bool { return strings.Contains(name+"$", w) })
 }
 
 // row is one line of the table.
@@ -251,6 +278,18 @@ func quantile[T cmp.Ordered](v []T, q float64) (value T) {
 	return value
 }
 
+// median keeps the order of v.
+func median[T cmp.Ordered](v []T) T { return quantile(slices.Clone(v), .5) }
+
+// medianRatio returns the median of a[i]/b[i].
+func medianRatio(a, b []float64) float64 {
+	ratios := make([]float64, len(a))
+	for i := range a {
+		ratios[i] = a[i] / b[i]
+	}
+	return median(ratios)
+}
+
 // objectsOf returns the number of objects that a row needs before it reads.
 func objectsOf(r row) int {
 	switch r.op {
@@ -286,11 +325,7 @@ func measure(c config, cl *client, r row) (*result, error) {
 			_, err := cl.do(ctx, "PUT", fmt.Sprintf("%so%d-%09d", prefix, r.round, i), "", body, io.Discard)
 			return err
 		case "GET":
-			got, err := cl.do(ctx, "GET", key, "", nil, io.Discard)
-			if err == nil && got != int64(r.size) {
-				err = fmt.Errorf("GET %s gave %d bytes, want %d", key, got, r.size)
-			}
-			return err
+			return cl.get(ctx, key, r.size, io.Discard)
 		case "HEAD":
 			_, err := cl.do(ctx, "HEAD", key, "", nil, io.Discard)
 			return err
@@ -412,23 +447,6 @@ func prepare(cl *client, prefix string, body []byte, n int) error {
 	}
 }
 
-// start runs `ostor serve` on a new directory, which stop removes.
-func start(c *config) (stop func(), err error) {
-	dir, err := os.MkdirTemp(c.mount, "ostor-bench-")
-	if err != nil {
-		return nil, err
-	}
-	server, err := startIn(c, dir, dir)
-	if err != nil {
-		_ = os.RemoveAll(dir)
-		return nil, err
-	}
-	return func() {
-		end(server)
-		_ = os.RemoveAll(dir)
-	}, nil
-}
-
 // patience is how long a program may need to start or stop, also with millions of names.
 const patience = 30 * time.Minute
 
@@ -437,6 +455,8 @@ func launch(program string, args ...string) (*harness.Process, error) {
 	cmd := exec.Command(program, args...)
 	cmd.Stderr = os.Stderr
 	harness.EndWithParent(cmd, syscall.SIGTERM)
+	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
+	cmd.SysProcAttr.Setsid = true // Ctrl-C must not end a mount before its server
 	return harness.Launch(cmd)
 }
 

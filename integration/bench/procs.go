@@ -1,17 +1,12 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
-
-	"ostor/integration/internal/harness"
 )
 
 // This file compares one process with separate processes on one host. One side is `ostor serve`.
@@ -27,7 +22,7 @@ func compareProcesses(c config) error {
 		sides[0].name, sides[0].bin = c.against, c.against
 		first, columns = startSeparate, "old µs/op\tnew µs/op\tnew/old"
 	}
-	for i, start := range []func(*config) (func(), error){first, startSeparate} {
+	for i, start := range []starter{first, startSeparate} {
 		stop, err := start(&sides[i].config)
 		if err != nil {
 			return fmt.Errorf("start %s: %w", sides[i].name, err)
@@ -46,49 +41,6 @@ func compareProcesses(c config) error {
 			float64(cost.Nanoseconds())/1000)
 	}
 	return nil
-}
-
-// startSeparate runs an agent and its services on a new directory, which stop removes.
-func startSeparate(c *config) (stop func(), err error) {
-	dir, err := os.MkdirTemp(c.mount, "ostor-bench-")
-	if err != nil {
-		return nil, err
-	}
-	defer func() {
-		if err != nil {
-			_ = os.RemoveAll(dir)
-		}
-	}()
-	// This makes the volume and its first user.
-	server, err := startIn(c, dir, dir)
-	if err != nil {
-		return nil, err
-	}
-	end(server)
-
-	port, err := harness.FindPort()
-	if err != nil {
-		return nil, err
-	}
-	address := harness.Loopback(port)
-	agent, err := launch(filepath.Join(filepath.Dir(c.bin), "ostor-agentd"), append([]string{dir, "--gateway", address,
-		"--local-dir", dir + "/local", "--run-dir", dir + "/run", "--log", "error"}, strings.Fields(c.extra)...)...)
-	if err != nil {
-		return nil, err
-	}
-	c.endpoint, c.metrics = "http://"+address, ""
-	if err := harness.Within(time.Minute).Retry(context.Background(), func() error {
-		_, err := newClient(*c).do(context.Background(), "GET", "/", "", nil, io.Discard)
-		return err
-	}); err != nil {
-		end(agent)
-		return nil, fmt.Errorf("the separate processes do not serve: %w", err)
-	}
-	c.pids = family(agent.Pid())
-	return func() {
-		end(agent)
-		_ = os.RemoveAll(dir)
-	}, nil
 }
 
 // switches returns how often the threads of several processes have waited for something. Each of

@@ -77,7 +77,7 @@ func runSlow(c config) (err error) {
 			delay := delays[i%len(delays)]
 			d, err := time.ParseDuration(delay)
 			if err == nil {
-				err = fuse.delay(d)
+				err = fuse.delay("read", d)
 			}
 			if err == nil {
 				err = s.slowRow(op, &rows[i%len(delays)])
@@ -94,7 +94,7 @@ func runSlow(c config) (err error) {
 				n/r.took/base, at(.5), at(.99), at(1), r.refused/r.took, r.reads/n, r.syncs/n)
 		}
 	}
-	return fuse.delay(0)
+	return fuse.delay("read", 0)
 }
 
 // slowBucket starts a server, creates the bucket, and stops the server.
@@ -221,12 +221,12 @@ func (m *slowMount) unmount() {
 	end(m.process)
 }
 
-// delay sets the time that each read takes in addition.
-func (m *slowMount) delay(d time.Duration) error {
+// delay sets the time that each of the operations takes in addition. Commas separate them.
+func (m *slowMount) delay(ops string, d time.Duration) error {
 	if err := m.ctl("clear", "--host", "all"); err != nil || d == 0 {
 		return err
 	}
-	return m.ctl("fail", "--host", "all", "--ops", "read", "--delay-ms", strconv.Itoa(int(d.Milliseconds())))
+	return m.ctl("fail", "--host", "all", "--ops", ops, "--delay-ms", strconv.Itoa(int(d.Milliseconds())))
 }
 
 func (m *slowMount) ctl(args ...string) error {

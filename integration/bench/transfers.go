@@ -1,0 +1,293 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file prints the table of transfers: how long one connection needs for an object, when each
+// read, write and sync of the mount takes milliseconds. With one connection, no other request can
+// use the time in which the server waits.
+
+// transfer is one row of the table.
+type transfer struct {
+	op        string // PUT or GET
+	size      int
+	variant   string // ends the name
+	partSize  int    // 0: one request uploads the object
+	encrypted bool
+}
+
+const largeTransfer = 128 << 20
+
+// plainUpload is compared with MD5, which bounds its rate.
+var plainUpload = transfer{op: "PUT", size: largeTransfer}
+
+var transfers = []transfer{
+	plainUpload,
+	{op: "GET", size: largeTransfer},
+	{op: "PUT", size: largeTransfer, variant: "-multipart", partSize: 8 << 20},
+	{op: "PUT", size: largeTransfer, variant: "-multipart64", partSize: 64 << 20},
+	{op: "GET", size: largeTransfer, variant: "-multipart", partSize: 8 << 20},
+	{op: "PUT", size: largeTransfer, variant: "-sse", encrypted: true},
+	{op: "GET", size: largeTransfer, variant: "-sse", encrypted: true},
+	{op: "PUT", size: 1 << 20},
+	{op: "PUT", size: 16 << 10},
+}
+
+func (t transfer) name() string { return t.op + "-" + bytesName(t.size) + t.variant }
+
+// objects returns the number of objects in each turn.
+func (t transfer) objects() int {
+	if t.size < largeTransfer {
+		return 9
+	}
+	return 1
+}
+
+func runTransfers(c config) error {
+	delays, err := parseDelays(c.transfers)
+	if err != nil {
+		return err
+	}
+	names := strings.Split(c.wirings, ",")
+	for _, name := range names {
+		if wirings[name] == nil {
+			return fmt.Errorf("-wirings: %q is not one, separate or remote", name)
+		}
+	}
+	sides := []side{{"new", c}}
+	if c.against != "" {
+		sides = append(sides, side{"old", c})
+		sides[1].bin = c.against
+	}
+	body := make([]byte, largeTransfer)
+	_, _ = rand.NewChaCha8([32]byte{1}).Read(body)
+	titles := "  wiring\t            transfer\tostor\tms\tMiB/s"
+	for _, d := range delays[1:] {
+		titles += fmt.Sprintf("\tms at %v\tshare", d)
+	}
+	out := newTable(titles + "\t")
+	for _, wiring := range names {
+		for _, t := range transfers {
+			if !wanted(c.only, t.name()) {
+				continue
+			}
+			r := transferRun{transfer: t, c: c, wiring: wiring, sides: sides, delays: delays, body: body[:t.size],
+				seconds: map[transferTurn][]float64{}}
+			if err := r.measure(); err != nil {
+				return fmt.Errorf("%s, wiring %s: %w", t.name(), wiring, err)
+			}
+			r.print(out)
+		}
+	}
+	return nil
+}
+
+// noMount is the value of -transfers that runs without ostor-fuse.
+const noMount = "none"
+
+func parseDelays(list string) (delays []time.Duration, err error) {
+	if list == noMount {
+		return []time.Duration{0}, nil
+	}
+	for word := range strings.SplitSeq(list, ",") {
+		d, err := time.ParseDuration(word)
+		if err != nil || d < 0 || d%time.Millisecond != 0 {
+			return nil, fmt.Errorf("-transfers: %q is not whole milliseconds; write 0s,5ms,20ms or none", word)
+		}
+		delays = append(delays, d)
+	}
+	return delays, nil
+}
+
+// transferRun measures one row in one wiring.
+type transferRun struct {
+	transfer
+	c      config
+	wiring string
+	sides  []side
+	delays []time.Duration
+	body   []byte
+
+	mount   *slowMount // nil with noMount
+	uploads int
+	seconds map[transferTurn][]float64 // for one object, in each round
+	md5     []float64                  // seconds, in each round
+}
+
+// transferTurn has indexes of sides and delays.
+type transferTurn struct{ side, delay int }
+
+// transferSpace is how many bytes servers get before empty ones replace them. Deleting objects
+// instead would make the servers free space during the measurement.
+const transferSpace = 2 << 30
+
+func (r *transferRun) measure() error {
+	batch := max(1, transferSpace/(r.size*r.objects()*len(r.sides)*len(r.delays)))
+	for from := 0; from < r.c.rounds; from += batch {
+		if err := r.measureRounds(from, min(from+batch, r.c.rounds)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// measureRounds runs some rounds on new servers.
+func (r *transferRun) measureRounds(from, to int) (err error) {
+	parent, err := os.MkdirTemp(r.c.mount, "ostor-transfers-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(parent)) }()
+	dir := parent
+	if r.c.transfers != noMount {
+		if r.mount, err = mountSlow(r.c.fuse, parent); err != nil {
+			return err
+		}
+		defer r.mount.unmount()
+		dir = r.mount.mount
+	}
+	clients := make([]*client, len(r.sides))
+	for i, s := range r.sides {
+		s.mount = dir
+		stop, err := wirings[r.wiring](&s.config)
+		if err != nil {
+			return fmt.Errorf("start %s: %w", s.bin, err)
+		}
+		defer stop()
+		clients[i] = newClient(s.config)
+		if err := r.warmUp(clients[i]); err != nil {
+			return fmt.Errorf("%s: %w", s.bin, err)
+		}
+	}
+	turns := len(r.sides) * len(r.delays)
+	for round := from; round < to; round++ {
+		for i := range turns {
+			n := (i + round) % turns
+			turn := transferTurn{side: n % len(r.sides), delay: n / len(r.sides)}
+			took, err := r.measureTurn(clients[turn.side], r.delays[turn.delay])
+			if err != nil {
+				return fmt.Errorf("%s: %w", r.sides[turn.side].bin, err)
+			}
+			r.seconds[turn] = append(r.seconds[turn], took.Seconds())
+		}
+		if r.mount == nil && r.transfer == plainUpload {
+			begun := time.Now()
+			_ = md5.Sum(r.body)
+			r.md5 = append(r.md5, time.Since(begun).Seconds())
+		}
+	}
+	return nil
+}
+
+const defaultEncryption = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>" +
+	"<SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule>" +
+	"</ServerSideEncryptionConfiguration>"
+
+// warmUp creates the bucket, and checks that an object of the row comes back unchanged.
+func (r *transferRun) warmUp(cl *client) error {
+	ctx := context.Background()
+	if err := createBucket(cl); err != nil {
+		return err
+	}
+	if r.encrypted {
+		if _, err := cl.do(ctx, "PUT", "/bench", "encryption=", []byte(defaultEncryption), io.Discard); err != nil {
+			return err
+		}
+	}
+	path, err := r.uploadUncached(cl)
+	if err != nil {
+		return err
+	}
+	got := bytes.NewBuffer(make([]byte, 0, r.size))
+	if err := cl.get(ctx, path, r.size, got); err != nil {
+		return err
+	}
+	if !bytes.Equal(got.Bytes(), r.body) {
+		return fmt.Errorf("GET %s gave other bytes than were uploaded", path)
+	}
+	return nil
+}
+
+// measureTurn returns the median time for one object.
+func (r *transferRun) measureTurn(cl *client, delay time.Duration) (_ time.Duration, err error) {
+	paths := make([]string, r.objects())
+	if r.op == "GET" {
+		for i := range paths {
+			if paths[i], err = r.uploadUncached(cl); err != nil {
+				return 0, err
+			}
+		}
+	}
+	if r.mount != nil {
+		const ops = "read,write,syncs"
+		if err := r.mount.delay(ops, delay); err != nil {
+			return 0, err
+		}
+		defer func() { err = errors.Join(err, r.mount.delay(ops, 0)) }()
+	}
+	var took []time.Duration
+	for _, path := range paths {
+		begun := time.Now()
+		if r.op == "GET" {
+			err = cl.get(context.Background(), path, r.size, io.Discard)
+		} else {
+			_, err = r.upload(cl)
+		}
+		if err != nil {
+			return 0, err
+		}
+		took = append(took, time.Since(begun))
+	}
+	return median(took), nil
+}
+
+// upload creates an object with a new name.
+func (r *transferRun) upload(cl *client) (path string, err error) {
+	r.uploads++
+	path = fmt.Sprintf("/bench/o%d", r.uploads)
+	if r.partSize > 0 {
+		return path, cl.putParts(context.Background(), path, r.body, r.partSize)
+	}
+	_, err = cl.do(context.Background(), "PUT", path, "", r.body, io.Discard)
+	return path, err
+}
+
+func (r *transferRun) uploadUncached(cl *client) (path string, err error) {
+	if path, err = r.upload(cl); err != nil {
+		return "", err
+	}
+	return path, dropCachedPages(cl.c.dir)
+}
+
+func (r *transferRun) print(out table) {
+	cells := func(name, side string, seconds float64) string {
+		return fmt.Sprintf("%s\t%s\t%s\t%.2f\t%.1f", r.wiring, name, side, seconds*1000,
+			float64(r.size)/(1<<20)/seconds)
+	}
+	for i, s := range slices.Backward(r.sides) {
+		first := r.seconds[transferTurn{side: i}]
+		line := cells(r.name(), s.name, median(first))
+		for delay := 1; delay < len(r.delays); delay++ {
+			took := median(r.seconds[transferTurn{i, delay}])
+			line += fmt.Sprintf("\t%.2f\t%.2f", took*1000, median(first)/took)
+		}
+		if r.md5 != nil {
+			line += fmt.Sprintf("\t%.2f of the rate of MD5", medianRatio(r.md5, first))
+		}
+		out.row("%s", line)
+	}
+	if r.md5 != nil {
+		out.row("%s", cells("crypto/md5", "-", median(r.md5)))
+	}
+}

@@ -1,0 +1,156 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/integration/internal/harness"
+)
+
+// This file starts ostor in its wirings: as one process, or as several.
+
+// starter runs a server on a new directory in c.mount, and stores its address, keys and processes
+// in c. stop ends the server and removes the directory.
+type starter func(c *config) (stop func(), err error)
+
+var wirings = map[string]starter{"one": start, "separate": startSeparate, "remote": startRemote}
+
+// start runs `ostor serve`.
+func start(c *config) (stop func(), err error) { return deploy(c, (*deployment).serve) }
+
+// startSeparate runs an agent with a gateway, name servers and object servers.
+func startSeparate(c *config) (stop func(), err error) { return deploy(c, (*deployment).separate) }
+
+// startRemote runs an agent with its services, and a gateway that seems to be on another host. The
+// gateway gets all bytes over TCP with TLS, and reads no pool files.
+func startRemote(c *config) (stop func(), err error) { return deploy(c, (*deployment).remote) }
+
+// deployment is the directories and processes of one server.
+type deployment struct {
+	c       *config
+	dir     string // on the measured file system
+	host    string // for files that belong to this host
+	running []*harness.Process
+}
+
+func deploy(c *config, run func(*deployment) error) (stop func(), err error) {
+	d := &deployment{c: c}
+	defer func() {
+		if err != nil {
+			d.stop()
+		}
+	}()
+	if d.dir, err = os.MkdirTemp(c.mount, "ostor-bench-"); err != nil {
+		return nil, err
+	}
+	if d.host, err = os.MkdirTemp("", "ostor-host-"); err != nil {
+		return nil, err
+	}
+	if err := run(d); err != nil {
+		return nil, err
+	}
+	c.dir, c.pids = d.dir, nil
+	for _, p := range d.running {
+		c.pids = append(c.pids, family(p.Pid())...)
+	}
+	return d.stop, nil
+}
+
+func (d *deployment) stop() {
+	for _, p := range slices.Backward(d.running) {
+		end(p)
+	}
+	_ = os.RemoveAll(d.dir)
+	_ = os.RemoveAll(d.host)
+}
+
+func (d *deployment) serve() error {
+	server, err := startIn(d.c, d.dir, d.host)
+	if err == nil {
+		d.running = append(d.running, server)
+	}
+	return err
+}
+
+func (d *deployment) separate() error {
+	address, err := d.initVolume()
+	if err != nil {
+		return err
+	}
+	if err := d.launch("ostor-agentd", d.host, append(strings.Fields(d.c.extra), "--gateway", address)); err != nil {
+		return err
+	}
+	return d.awaitS3()
+}
+
+func (d *deployment) remote() error {
+	address, err := d.initVolume()
+	if err != nil {
+		return err
+	}
+	cert, key := d.host+"/cert.pem", d.host+"/key.pem"
+	if err := harness.SelfSigned(cert, key, "IP:127.0.0.1,URI:ostor:host"); err != nil {
+		return err
+	}
+	secure := []string{"--tls-cert", cert, "--tls-key", key, "--tls-ca", cert}
+	if err := d.launch("ostor-agentd", d.host,
+		slices.Concat(secure, []string{"--rpc", "127.0.0.1:0"}, strings.Fields(d.c.extra))); err != nil {
+		return err
+	}
+	if err := d.launch("ostor-s3gw", d.host+"/other", append(secure, "--listen", address)); err != nil {
+		return err
+	}
+	return d.awaitS3()
+}
+
+// initVolume makes the volume and its first user, and chooses the address of the gateway.
+func (d *deployment) initVolume() (address string, err error) {
+	server, err := startIn(d.c, d.dir, d.host)
+	if err != nil {
+		return "", err
+	}
+	end(server)
+	port, err := harness.FindPort()
+	address = harness.Loopback(port)
+	d.c.endpoint, d.c.metrics = "http://"+address, ""
+	return address, err
+}
+
+// launch starts a command of ostor on the host that has its files in the directory host.
+func (d *deployment) launch(command, host string, args []string) error {
+	p, err := launch(filepath.Join(filepath.Dir(d.c.bin), command),
+		append([]string{d.dir, "--local-dir", host + "/local", "--run-dir", host + "/run", "--log", "error"},
+			args...)...)
+	if err != nil {
+		return err
+	}
+	d.running = append(d.running, p)
+	_, err = p.WaitLine("ready", patience)
+	return err
+}
+
+// awaitS3 waits until the server stores an object, for which it needs all its processes.
+func (d *deployment) awaitS3() error {
+	ctx, cl := context.Background(), newClient(*d.c)
+	defer cl.http.CloseIdleConnections()
+	put := func(path string, body []byte) error {
+		return harness.Within(time.Minute).Retry(ctx, func() error {
+			_, err := cl.do(ctx, "PUT", path, "", body, io.Discard)
+			return err
+		})
+	}
+	err := put("/ready", nil)
+	if err == nil {
+		err = put("/ready/object", make([]byte, 64<<10))
+	}
+	if err != nil {
+		return fmt.Errorf("the server does not serve: %w", err)
+	}
+	return nil
+}
