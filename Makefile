@@ -20,6 +20,7 @@ FUZZCOUNT ?= 2000x
 BENCHTIME ?= 2s
 NAMES ?= 1000000
 DELAYS ?= 0s,5ms,20ms
+PEERS ?= ostor,separate,minio,seaweedfs,garage,nginx
 SERVICES ?= 2,40,400,2000
 SIM_TIME ?= 10m
 SOAK_TIME ?= 3600
@@ -49,7 +50,7 @@ VERSION ?= $(shell contrib/packages/version.sh)
 RELEASE = GO="$(GO)" integration/internal/releases/build.sh
 
 .DEFAULT_GOAL := help
-.PHONY: help run program build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-transfers bench-space bench-idle bench-check bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration docs site clients chart static seeded api
+.PHONY: help run program build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-transfers bench-peers bench-space bench-idle bench-check bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration docs site clients chart static seeded api
 
 help: ## this list
 	@awk -F':.*## ' '/^##@ / {print "\n" substr($$0, 5)} /^[a-z0-9-]+:.*##/ {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -274,6 +275,10 @@ cover: ## coverage of all packages into coverage.out
 bench: build ## the table of docs/benchmarks.md: rates, CPU, fdatasyncs, preads (BENCHTIME=2s); OLD=FILE compares with an older ostor
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor $(if $(OLD),-against $(OLD) -time 200ms,-time $(BENCHTIME))
 
+bench-peers: program $(if $(findstring minio,$(PEERS)),$(MINIO)/minio) $(if $(findstring garage,$(PEERS))$(findstring seaweedfs,$(PEERS)),$(STORES)/garage) ## ostor beside MinIO, SeaweedFS, Garage and nginx; PEERS=NAMES, ONLY=ROWS, OLD=FILE (needs 20 GB, nginx, and micromamba or MINIO=DIR STORES=DIR)
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor -peers $(PEERS) -minio $(MINIO) -stores $(STORES) -rounds 5 -time 300ms \
+	  -only '$(value ONLY)' $(if $(OLD),-against $(OLD))
+
 bench-fs: build-clusterfs ## the same on a real cluster file system, with 7 services, and transfers on one connection: FS=ceph|gluster|moosefs, OLD=FILE (needs root and contrib/install-clusterfs-deps.sh)
 	@$(GO) build -o $(BIN)/bench ./integration/bench
 	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs "$(FS)" -bin $(BIN) -command \
@@ -288,7 +293,7 @@ bench-slow: build ## requests on a mount whose reads take DELAYS (0s,5ms,20ms), 
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -fuse $(BIN)/ostor-fuse -names $(NAMES) -slow $(DELAYS) -time 10s
 
 bench-transfers: build ## PUT and GET on one connection, on a mount whose reads, writes and syncs take DELAYS (0s,5ms,20ms, or none); ONLY=ROWS, OLD=FILE
-	@$(GO) run ./integration/bench -bin $(BIN)/ostor -fuse $(BIN)/ostor-fuse -transfers $(DELAYS) -rounds 3 -only '$(ONLY)' $(if $(OLD),-against $(OLD))
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor -fuse $(BIN)/ostor-fuse -transfers $(DELAYS) -rounds 3 -only '$(value ONLY)' $(if $(OLD),-against $(OLD))
 
 bench-space: build ## how fast the space of deleted objects comes back, with and without kill -9; OLD=FILE adds an older ostor
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -space 256 $(if $(OLD),-against $(OLD))

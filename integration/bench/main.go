@@ -7,7 +7,8 @@
 // running, and -pid gives its CPU time.
 //
 // With -space it measures how fast the space of deleted objects comes back. With -transfers it
-// measures uploads and downloads on one connection.
+// measures uploads and downloads on one connection. With -peers it measures ostor beside MinIO,
+// SeaweedFS, Garage and nginx.
 //
 // With -against OLD it compares two versions of ostor. Both servers run, and each row measures them
 // in turns. So a machine that is faster for some seconds favours neither. OLD can also be the URL
@@ -22,7 +23,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
@@ -60,7 +60,9 @@ type config struct {
 	processes  bool // compare one process with separate processes
 	// print the table of transfers, with these delays of the mount, for these wirings
 	transfers, wirings string
-	interrupted        <-chan struct{} // once it is closed, all requests fail
+	// compare these servers; minio and stores are the directories of their programs
+	peers, minio, stores string
+	interrupted          <-chan struct{} // once it is closed, all requests fail
 }
 
 func main() {
@@ -93,6 +95,9 @@ func main() {
 		"`DELAYS` of each read, write and sync (0s,5ms,20ms); none runs directly in -dir")
 	flag.StringVar(&c.wirings, "wirings", "one,separate,remote", "the `wirings` for -transfers")
 	flag.BoolVar(&c.processes, "processes", false, "compare one process with separate processes on one host")
+	flag.StringVar(&c.peers, "peers", "", "compare these `servers`: ostor,separate,minio,seaweedfs,garage,nginx")
+	flag.StringVar(&c.minio, "minio", "bin/minio/bin", "the `DIR` with minio, for -peers")
+	flag.StringVar(&c.stores, "stores", "bin/stores/bin", "the `DIR` with garage and weed, for -peers")
 	echo := flag.String("echo", "", "only send back what arrives on this unix socket `FILE`; for -processes")
 	flag.Parse()
 	if *echo != "" {
@@ -113,6 +118,12 @@ func main() {
 }
 
 func run(c config) error {
+	if c.rounds < 1 {
+		return errors.New("-rounds must be at least 1")
+	}
+	if c.peers != "" {
+		return interruptibly(c, runPeers)
+	}
 	if c.transfers != "" {
 		return interruptibly(c, runTransfers)
 	}
@@ -204,9 +215,17 @@ type row struct {
 	conns int
 	time  time.Duration
 	round int // of a comparison
+
+	objects int   // to read or delete; 0: objectsOf chooses
+	uploads int64 // > 0: end early after this many PUTs
+	warm    bool  // the caller has uploaded the objects to read, and warms up the server
 }
 
 func (r row) name() string { return fmt.Sprintf("%s-%s-%d", r.op, bytesName(r.size), r.conns) }
+
+func (r row) prefix() string { return "/bench/" + r.name() + "/" }
+
+func objectPath(prefix string, i int64) string { return fmt.Sprintf("%so%07d", prefix, i) }
 
 func bytesName(n int) string {
 	if n >= 1<<20 {
@@ -292,6 +311,9 @@ func medianRatio(a, b []float64) float64 {
 
 // objectsOf returns the number of objects that a row needs before it reads.
 func objectsOf(r row) int {
+	if r.objects > 0 {
+		return r.objects
+	}
 	switch r.op {
 	case "LIST":
 		return 94
@@ -306,23 +328,29 @@ func objectsOf(r row) int {
 // measure runs a row. In its first round it uploads the objects that the row needs. Later rounds
 // use them again, unless the row deletes them.
 func measure(c config, cl *client, r row) (*result, error) {
-	prefix := "/bench/" + r.name() + "/"
-	body := make([]byte, r.size)
-	rng := rand.NewChaCha8([32]byte{1})
-	_, _ = rng.Read(body)
+	prefix := r.prefix()
+	bodies := make([][]byte, r.conns) // each connection changes its own
+	if r.op == "PUT" {
+		for i := range bodies {
+			bodies[i] = randomBytes(r.size)
+		}
+	}
 	n := objectsOf(r)
-	if r.op == "DELETE" || r.op != "PUT" && r.round == 0 {
-		if err := prepare(cl, prefix, body, n); err != nil {
+	if r.op == "DELETE" || r.op != "PUT" && r.round == 0 && !r.warm {
+		if err := prepare(cl, prefix, randomBytes(r.size), n); err != nil {
 			return nil, err
 		}
 	}
-	var next, bytesStored, keys atomic.Int64
-	one := func(ctx context.Context, i int64) error {
-		key := fmt.Sprintf("%so%07d", prefix, i%int64(n))
+	var next, uploads, bytesStored, keys atomic.Int64
+	one := func(ctx context.Context, i int64, body []byte) error {
+		key := objectPath(prefix, i%int64(n))
 		switch r.op {
 		case "PUT":
+			if r.uploads > 0 && uploads.Add(1) > r.uploads {
+				return errDone
+			}
 			bytesStored.Add(int64(r.size))
-			_, err := cl.do(ctx, "PUT", fmt.Sprintf("%so%d-%09d", prefix, r.round, i), "", body, io.Discard)
+			_, err := cl.do(ctx, "PUT", fmt.Sprintf("%so%d-%09d", prefix, r.round, i), "", makeUnique(body), io.Discard)
 			return err
 		case "GET":
 			return cl.get(ctx, key, r.size, io.Discard)
@@ -350,8 +378,8 @@ func measure(c config, cl *client, r row) (*result, error) {
 	}
 	// Warm up the connections and the server, then measure.
 	for i := range int64(min(r.conns, 8)) {
-		if r.op != "DELETE" {
-			if err := one(context.Background(), i); err != nil {
+		if r.op != "DELETE" && !r.warm {
+			if err := one(context.Background(), i, bodies[0]); err != nil {
 				return nil, err
 			}
 		}
@@ -375,13 +403,13 @@ func measure(c config, cl *client, r row) (*result, error) {
 	var wg sync.WaitGroup
 	var failed error
 	begin := time.Now()
-	for range r.conns {
+	for _, body := range bodies {
 		wg.Go(func() {
 			var lat []time.Duration
 			var ops int64
 			for time.Since(begin) < r.time || ops == 0 {
 				t := time.Now()
-				err := one(context.Background(), next.Add(1))
+				err := one(context.Background(), next.Add(1), body)
 				if errors.Is(err, errDone) {
 					break
 				}
@@ -427,10 +455,11 @@ func prepare(cl *client, prefix string, body []byte, n int) error {
 	var next atomic.Int64
 	var wg sync.WaitGroup
 	errs := make(chan error, 16)
-	for range 16 {
+	for range min(16, n) {
 		wg.Go(func() {
+			own := slices.Clone(body)
 			for i := next.Add(1) - 1; i < int64(n); i = next.Add(1) - 1 {
-				if _, err := cl.do(context.Background(), "PUT", fmt.Sprintf("%so%07d", prefix, i), "", body,
+				if _, err := cl.do(context.Background(), "PUT", objectPath(prefix, i), "", makeUnique(own),
 					io.Discard); err != nil {
 					errs <- err
 					return

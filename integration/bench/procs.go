@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 )
 
 // This file compares one process with separate processes on one host. One side is `ostor serve`.
@@ -53,7 +54,7 @@ func switches(pids []int) (sum int64, err error) {
 		}
 		for _, name := range threads {
 			b, err := os.ReadFile(name)
-			if errors.Is(err, os.ErrNotExist) {
+			if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
 				continue // the thread has ended
 			}
 			if err != nil {

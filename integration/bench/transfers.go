@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -70,8 +69,7 @@ func runTransfers(c config) error {
 		sides = append(sides, side{"old", c})
 		sides[1].bin = c.against
 	}
-	body := make([]byte, largeTransfer)
-	_, _ = rand.NewChaCha8([32]byte{1}).Read(body)
+	body := randomBytes(largeTransfer)
 	titles := "  wiring\t            transfer\tostor\tms\tMiB/s"
 	for _, d := range delays[1:] {
 		titles += fmt.Sprintf("\tms at %v\tshare", d)

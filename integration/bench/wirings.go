@@ -33,10 +33,11 @@ func startRemote(c *config) (stop func(), err error) { return deploy(c, (*deploy
 
 // deployment is the directories and processes of one server.
 type deployment struct {
-	c       *config
-	dir     string // on the measured file system
-	host    string // for files that belong to this host
-	running []*harness.Process
+	c        *config
+	dir      string // on the measured file system
+	host     string // for files that belong to this host
+	running  []*harness.Process
+	cleanups []func() // run in reverse order
 }
 
 func deploy(c *config, run func(*deployment) error) (stop func(), err error) {
@@ -62,9 +63,15 @@ func deploy(c *config, run func(*deployment) error) (stop func(), err error) {
 	return d.stop, nil
 }
 
+// add notes a process of the server, and how to end it.
+func (d *deployment) add(p *harness.Process, end func(*harness.Process)) {
+	d.running = append(d.running, p)
+	d.cleanups = append(d.cleanups, func() { end(p) })
+}
+
 func (d *deployment) stop() {
-	for _, p := range slices.Backward(d.running) {
-		end(p)
+	for _, clean := range slices.Backward(d.cleanups) {
+		clean()
 	}
 	_ = os.RemoveAll(d.dir)
 	_ = os.RemoveAll(d.host)
@@ -73,7 +80,7 @@ func (d *deployment) stop() {
 func (d *deployment) serve() error {
 	server, err := startIn(d.c, d.dir, d.host)
 	if err == nil {
-		d.running = append(d.running, server)
+		d.add(server, end)
 	}
 	return err
 }
@@ -130,7 +137,7 @@ func (d *deployment) launch(command, host string, args []string) error {
 	if err != nil {
 		return err
 	}
-	d.running = append(d.running, p)
+	d.add(p, end)
 	_, err = p.WaitLine("ready", patience)
 	return err
 }
@@ -140,7 +147,7 @@ func (d *deployment) awaitS3() error {
 	ctx, cl := context.Background(), newClient(*d.c)
 	defer cl.http.CloseIdleConnections()
 	put := func(path string, body []byte) error {
-		return harness.Within(time.Minute).Retry(ctx, func() error {
+		return d.await(func() error {
 			_, err := cl.do(ctx, "PUT", path, "", body, io.Discard)
 			return err
 		})
@@ -153,4 +160,16 @@ func (d *deployment) awaitS3() error {
 		return fmt.Errorf("the server does not serve: %w", err)
 	}
 	return nil
+}
+
+// await repeats try until it succeeds, or a process ends.
+func (d *deployment) await(try func() error) error {
+	return harness.Within(time.Minute).Retry(context.Background(), func() error {
+		for _, p := range d.running {
+			if !p.Running() {
+				return harness.Final(fmt.Errorf("%s has ended: %s", p, harness.Tail(p.Printed()+p.Log(), 2000)))
+			}
+		}
+		return try()
+	})
 }

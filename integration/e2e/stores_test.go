@@ -6,20 +6,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/stores"
 	"ostor/internal/s3client"
 )
 
@@ -44,17 +43,17 @@ func newOtherStore(t *testing.T) *otherStore {
 		endpoint: "http://" + harness.FreeAddress(t), access: "store-root", secret: "store-secret"}}
 }
 
-func (s *otherStore) command(env []string, program string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(s.t.Context(), program, args...)
-	cmd.Dir, cmd.Env = s.dir, append(env, "PATH=/usr/bin:/bin", "HOME="+s.dir, "TMPDIR="+s.dir)
-	harness.EndWithParent(cmd, syscall.SIGKILL)
-	return cmd
+func (s *otherStore) command(program string, args ...string) *exec.Cmd {
+	return s.place().Command(s.t.Context(), nil, program, args...)
+}
+
+func (s *otherStore) place() stores.Site {
+	return stores.Site{Dir: s.dir, Address: s.host(s.t), Keys: s.keys()}
 }
 
 // serve starts a server, which is killed at the end of the test.
-func (s *otherStore) serve(env []string, program string, args ...string) {
+func (s *otherStore) serve(cmd *exec.Cmd) *harness.Process {
 	s.t.Helper()
-	cmd := s.command(env, program, args...)
 	p := harness.Start(s.t, cmd, syscall.SIGKILL)
 	s.servers = append(s.servers, p)
 	s.t.Cleanup(func() {
@@ -64,12 +63,13 @@ func (s *otherStore) serve(env []string, program string, args ...string) {
 			s.t.Logf("the output of %s:\n%s", p, harness.Tail(p.Printed(), 2000))
 		}
 	})
+	return p
 }
 
 // run runs a program to its end, and returns its output.
 func (s *otherStore) run(program string, args ...string) string {
 	s.t.Helper()
-	return strings.TrimSpace(harness.Run(s.t, s.command(nil, program, args...)))
+	return strings.TrimSpace(harness.Run(s.t, s.command(program, args...)))
 }
 
 func (s *otherStore) write(name, text string) {
@@ -138,9 +138,9 @@ func (s *site) request(t *testing.T, region, method, path, query, body string, h
 }
 
 func (s *otherStore) startMinIO(bin string, flags ...string) {
-	s.serve([]string{"MINIO_ROOT_USER=" + s.access, "MINIO_ROOT_PASSWORD=" + s.secret, "MINIO_BROWSER=off",
-		"MINIO_UPDATE=off", "MINIO_CALLHOME_ENABLE=off", "MINIO_CI_CD=on"}, filepath.Join(bin, "minio"),
-		append(flags, "server", "--quiet", "--address", s.host(s.t), filepath.Join(s.dir, "data"))...)
+	cmd := s.place().MinIO(s.t.Context(), filepath.Join(bin, "minio"), flags...)
+	cmd.Env = append(cmd.Env, "MINIO_CI_CD=on")
+	s.serve(cmd)
 	s.await(func() error {
 		_, _, err := s.request(s.t, s.region, "GET", "minio/health/cluster", "", "")
 		return err
@@ -149,48 +149,21 @@ func (s *otherStore) startMinIO(bin string, flags ...string) {
 }
 
 func (s *otherStore) startGarage(bin string) {
-	s.region, s.access, s.secret = "garage", "GK"+strings.Repeat("1", 24), strings.Repeat("2", 64)
-	s.write("garage.toml", fmt.Sprintf(`metadata_dir = "meta"
-data_dir = "data"
-db_engine = "sqlite"
-replication_factor = 1
-rpc_bind_addr = %[1]q
-rpc_public_addr = %[1]q
-rpc_secret = %q
-[s3_api]
-s3_region = %q
-api_bind_addr = %q
-`, harness.FreeAddress(s.t), strings.Repeat("3", 64), s.region, s.host(s.t)))
-	program := filepath.Join(bin, "garage")
-	garage := func(args string) string { return s.run(program, strings.Fields("-c garage.toml "+args)...) }
-	s.serve([]string{"RUST_LOG=warn"}, program, "-c", "garage.toml", "server")
-	s.await(func() error { return s.command(nil, program, "-c", "garage.toml", "status").Run() })
-	node, _, _ := strings.Cut(garage("node id -q"), "@")
-	garage("layout assign -z here -c 1G " + node)
-	garage("layout apply --version 1")
-	garage("key import --yes -n root " + s.access + " " + s.secret)
-	garage("key allow --create-bucket root")
+	s.region, s.access, s.secret = "garage", stores.GarageKeys.AccessKey, stores.GarageKeys.SecretKey
+	cmd, err := s.place().Garage(s.t.Context(), filepath.Join(bin, "garage"), s.region, "sqlite")
+	harness.Must(s.t, err)
+	harness.Must(s.t, s.place().SetUpGarage(s.t.Context(), s.serve(cmd)))
 	s.awaitS3()
 }
 
 func (s *otherStore) startSeaweedFS(bin string) {
-	s.reader = &site{endpoint: s.endpoint, access: "reader", secret: "reader-secret"}
-	s.write("s3.json", fmt.Sprintf(`{"identities": [
-{"name": "root", "credentials": [{"accessKey": %q, "secretKey": %q}], "actions": ["Admin"]},
-{"name": "reader", "credentials": [{"accessKey": %q, "secretKey": %q}], "actions": ["Read:shared", "List:shared"]}]}`,
-		s.access, s.secret, s.reader.access, s.reader.secret))
-	_, port, _ := net.SplitHostPort(s.host(s.t))
-	args := strings.Fields("server -dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false -volume.max=100 " +
-		"-master.volumeSizeLimitMB=64 -volume.minFreeSpace=0 -filer.localSocket=filer.sock -s3 -s3.config=s3.json " +
-		"-s3.localSocket=s3.sock -s3.port.iceberg=0 -s3.port=" + port)
-	for _, part := range []string{"master", "volume", "filer", "s3"} {
-		grpc := strconv.Itoa(harness.FreePort(s.t))
-		if args = append(args, "-"+part+".port.grpc="+grpc); part != "s3" {
-			args = append(args, "-"+part+".port="+strconv.Itoa(harness.FreePort(s.t)))
-		}
-		s.t.Cleanup(func() { _ = os.Remove("/tmp/seaweedfs-" + part + "-grpc-" + grpc + ".sock") }) // it has no flag
-	}
-	s.serve([]string{"WEED_MASTER_VOLUME_GROWTH_COPY_1=1"}, filepath.Join(bin, "weed"), args...)
+	reader := stores.SeaweedFSReader
+	s.reader = &site{endpoint: s.endpoint, access: reader.AccessKey, secret: reader.SecretKey}
+	cmd, clean, err := s.place().SeaweedFS(s.t.Context(), filepath.Join(bin, "weed"), "-master.volumeSizeLimitMB=64")
+	harness.Must(s.t, err)
+	s.t.Cleanup(clean)
+	cmd.Env = append(cmd.Env, "WEED_MASTER_VOLUME_GROWTH_COPY_1=1")
+	s.serve(cmd)
 	s.awaitS3()
 }
 
@@ -240,14 +213,14 @@ debug rgw = 0
 	run("ceph-authtool --create-keyring keyring --gen-key -n mon.")
 	run("monmaptool --create --addv a " + monitor + " --fsid " + cluster + " monmap")
 	run("ceph-mon -c ceph.conf -i a --mkfs --monmap monmap --keyring keyring")
-	s.serve(nil, "/usr/bin/ceph-mon", "-c", "ceph.conf", "-i", "a", "-f")
+	s.serve(s.command("/usr/bin/ceph-mon", "-c", "ceph.conf", "-i", "a", "-f"))
 	run("ceph -c ceph.conf osd new " + osd) // it waits for the monitor
 	run("ceph-osd -c ceph.conf -i 0 --mkfs --osd-uuid " + osd)
-	s.serve(nil, "/usr/bin/ceph-osd", "-c", "ceph.conf", "-i", "0", "-f")
+	s.serve(s.command("/usr/bin/ceph-osd", "-c", "ceph.conf", "-i", "0", "-f"))
 	for _, u := range []*site{&s.site, s.reader} {
 		run(fmt.Sprintf("radosgw-admin -c ceph.conf user create --uid %s --display-name %[1]s --access-key %[1]s "+
 			"--secret %s", u.access, u.secret))
 	}
-	s.serve(nil, "/usr/bin/radosgw", "-c", "ceph.conf", "-n", "client.rgw", "-f")
+	s.serve(s.command("/usr/bin/radosgw", "-c", "ceph.conf", "-n", "client.rgw", "-f"))
 	s.awaitS3()
 }

@@ -21,13 +21,27 @@ func Children(parent int) (pids []int) {
 	return pids
 }
 
-// PeakMemory returns the most resident memory that the process has had, in bytes. It needs the
-// /proc of Linux.
+// PeakMemory is [PeakMemory] of the process.
 func (p *Process) PeakMemory() (int64, error) {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid())) // it goes with the process
+	peak, err := PeakMemory(p.Pid())
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", p, err)
+	}
+	return peak, nil
+}
+
+// ResetPeakMemory lowers the [PeakMemory] of a process to its current resident memory.
+func ResetPeakMemory(pid int) error {
+	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0o600)
+}
+
+// PeakMemory returns the most resident memory that a process has had, in bytes. It needs the
+// /proc of Linux.
+func PeakMemory(pid int) (int64, error) {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // it goes with the process
 	_, rest, ok := strings.Cut(string(status), "VmHWM:")
 	if !ok {
-		return 0, fmt.Errorf("%s has ended", p)
+		return 0, fmt.Errorf("process %d has ended", pid)
 	}
 	var kib int64
 	_, err := fmt.Sscan(rest, &kib)

@@ -1,0 +1,22 @@
+package main
+
+import (
+	"encoding/binary"
+	"math/rand/v2"
+)
+
+// randomBytes returns content that no server can compress.
+func randomBytes(size int) []byte {
+	b := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{1}).Read(b)
+	return b
+}
+
+// makeUnique changes the start of each MiB of b, and returns b. Garage stores equal blocks of that
+// size only once. New bytes throughout would cost the client as much as the upload costs a server.
+func makeUnique(b []byte) []byte {
+	for i := 0; i+8 <= len(b); i += 1 << 20 {
+		binary.LittleEndian.PutUint64(b[i:], rand.Uint64())
+	}
+	return b
+}

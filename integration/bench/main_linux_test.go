@@ -1,0 +1,42 @@
+package main
+
+import (
+	"crypto/sha256"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+)
+
+func TestUploadsAreBoundedAndUnique(t *testing.T) {
+	var mu sync.Mutex
+	blocks := map[[sha256.Size]byte]bool{}
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		mu.Lock()
+		defer mu.Unlock()
+		for block := range slices.Chunk(body, 1<<20) {
+			blocks[sha256.Sum256(block)] = true
+		}
+	}))
+	defer server.Close()
+	c := config{endpoint: server.URL}
+	res, err := measure(c, newClient(c), row{op: "PUT", size: 2 << 20, conns: 2, time: time.Minute, uploads: 5,
+		warm: true})
+	harness.Must(t, err)
+	if res.ops != 5 || len(blocks) != 10 {
+		t.Errorf("%d uploads with %d different blocks, want 5 with 10", res.ops, len(blocks))
+	}
+}
+
+func TestMedianRatioPairsRounds(t *testing.T) {
+	a, b := []float64{30, 2, 8}, []float64{10, 1, 16}
+	if m, ratio := median(a), medianRatio(a, b); m != 8 || ratio != 2 {
+		t.Errorf("median %v and ratio %v, want 8 and 2", m, ratio)
+	}
+}

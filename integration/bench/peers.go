@@ -1,0 +1,245 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"ostor/integration/internal/harness"
+)
+
+// This file measures ostor beside other servers. Each row gets new servers, so that it pays for
+// neither the memory nor the background work of another row.
+
+var peerRows = []row{
+	{op: "PUT", size: 4 << 10, conns: 1},
+	{op: "GET", size: 4 << 10, conns: 1, objects: 500},
+	{op: "PUT", size: 4 << 10, conns: 16},
+	{op: "GET", size: 4 << 10, conns: 16, objects: 500},
+	{op: "HEAD", size: 4 << 10, conns: 16, objects: 500},
+	{op: "DELETE", size: 4 << 10, conns: 16, objects: 1000},
+	{op: "LIST", size: 4 << 10, conns: 16},
+	{op: "PUT", size: 64 << 10, conns: 16},
+	{op: "GET", size: 64 << 10, conns: 16, objects: 500},
+	{op: "PUT", size: 1 << 20, conns: 8},
+	{op: "GET", size: 1 << 20, conns: 8, objects: 256},
+	{op: "PUT", size: 16 << 20, conns: 16},
+	{op: "GET", size: 16 << 20, conns: 4, objects: 16},
+	{op: "PUT", size: 256 << 20, conns: 1},
+	{op: "GET", size: 256 << 20, conns: 1, objects: 2},
+}
+
+const (
+	turnSpace  = 512 << 20 // bytes that one turn uploads at most
+	peersSpace = 16 << 30  // bytes that all servers get before empty ones replace them
+)
+
+func runPeers(c config) error {
+	peers, err := choosePeers(c)
+	if err != nil {
+		return err
+	}
+	report, err := newPeerReport(peers)
+	if err != nil {
+		return err
+	}
+	all := make([]*contestant, len(peers))
+	for i, p := range peers {
+		all[i] = &contestant{peer: p}
+		defer all[i].stopSpare()
+	}
+	for _, r := range peerRows {
+		if !wanted(c.only, r.name()) {
+			continue
+		}
+		r.time, r.warm = c.time, true
+		scores := make([]score, len(peers))
+		var servers []*contestant
+		for i, s := range all {
+			if !s.static || r.op == "GET" || r.op == "HEAD" {
+				s.score = &scores[i]
+				servers = append(servers, s)
+			}
+		}
+		if servers == nil {
+			continue
+		}
+		batch := c.rounds
+		if r.op == "PUT" {
+			r.uploads = int64(turnSpace / r.size)
+			batch = max(1, peersSpace/turnSpace/len(servers)-1) // one turn warms up
+		}
+		for from := 0; from < c.rounds; from += batch {
+			if err := measurePeers(c, servers, r, from, min(from+batch, c.rounds)); err != nil {
+				return fmt.Errorf("%s: %w", r.name(), err)
+			}
+		}
+		report.add(r, scores)
+	}
+	report.printMarkdown(os.Stdout)
+	return nil
+}
+
+// measurePeers starts the servers, and runs some rounds of a row.
+func measurePeers(c config, servers []*contestant, r row, from, to int) error {
+	stops := make([]func(), len(servers))
+	defer func() {
+		for _, stop := range stops {
+			if stop != nil {
+				stop()
+			}
+		}
+	}()
+	if err := parallel(len(servers), len(servers), func(i int) (err error) {
+		s := servers[i]
+		if stops[i], err = s.start(c); err != nil {
+			return fmt.Errorf("start %s: %w", s.name, err)
+		}
+		if err := s.fill(r); err != nil {
+			return fmt.Errorf("fill %s: %w", s.name, err)
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	for _, s := range servers {
+		if err := s.warmUp(r); err != nil {
+			return fmt.Errorf("warm up %s: %w", s.name, err)
+		}
+	}
+	for round := from; round < to; round++ {
+		r.round = round + 1 // the warm-up has used the names of round 0
+		for turn := range servers {
+			s := servers[(turn+round)%len(servers)]
+			if err := s.measureTurn(r); err != nil {
+				return fmt.Errorf("%s: %w", s.name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// contestant is a peer with the server and the score of the current row.
+type contestant struct {
+	peer
+	cl    *client
+	score *score
+	spare *instance // settles for the next row, which saves the wait
+}
+
+// instance is an empty server that runs.
+type instance struct {
+	config
+	stop    func()
+	settled time.Time
+}
+
+// start connects s.cl to an empty server.
+func (s *contestant) start(c config) (stop func(), err error) {
+	server := s.spare
+	if server == nil {
+		if server, err = s.newInstance(c); err != nil {
+			return nil, err
+		}
+	}
+	if s.settles > 0 {
+		if s.spare, err = s.newInstance(c); err != nil {
+			server.stop()
+			return nil, err
+		}
+	}
+	select {
+	case <-time.After(time.Until(server.settled)):
+	case <-c.interrupted: // the next request fails
+	}
+	s.cl = newClient(server.config)
+	return server.stop, nil
+}
+
+func (s *contestant) newInstance(c config) (*instance, error) {
+	c.bin = s.program
+	stop, err := deploy(&c, s.run)
+	if err != nil {
+		return nil, err
+	}
+	c.metrics = "" // only ostor would pay for them
+	return &instance{c, stop, time.Now().Add(s.settles)}, nil
+}
+
+func (s *contestant) stopSpare() {
+	if s.spare != nil {
+		s.spare.stop()
+	}
+}
+
+// fill creates the bucket, and the objects that a row reads.
+func (s *contestant) fill(r row) error {
+	if s.static {
+		return writeFiles(s.cl.c.dir, r)
+	}
+	if err := createBucket(s.cl); err != nil {
+		return err
+	}
+	if r.op == "PUT" || r.op == "DELETE" {
+		return nil
+	}
+	return prepare(s.cl, r.prefix(), randomBytes(r.size), objectsOf(r))
+}
+
+func writeFiles(dir string, r row) error {
+	if err := os.MkdirAll(filepath.Join(dir, r.prefix()), 0o700); err != nil {
+		return err
+	}
+	body := randomBytes(r.size)
+	for i := range int64(objectsOf(r)) {
+		if err := os.WriteFile(filepath.Join(dir, objectPath(r.prefix(), i)), makeUnique(body), 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// warmUp fills the caches, opens the connections, and resets the peak of memory.
+func (s *contestant) warmUp(r row) error {
+	if r.op == "GET" {
+		for range 2 {
+			if err := parallel(r.conns, objectsOf(r), func(i int) error {
+				return s.cl.get(context.Background(), objectPath(r.prefix(), int64(i)), r.size, io.Discard)
+			}); err != nil {
+				return err
+			}
+		}
+	}
+	r.time /= 2
+	if _, err := measure(s.cl.c, s.cl, r); err != nil {
+		return err
+	}
+	for _, pid := range s.cl.c.pids {
+		if err := harness.ResetPeakMemory(pid); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *contestant) measureTurn(r row) error {
+	syscall.Sync() // or this server would wait for the dirty pages of the previous one
+	res, err := measure(s.cl.c, s.cl, r)
+	if err != nil {
+		return err
+	}
+	var memory int64
+	for _, pid := range s.cl.c.pids {
+		peak, err := harness.PeakMemory(pid)
+		if err != nil {
+			return err
+		}
+		memory += peak
+	}
+	s.score.add(res, memory)
+	return nil
+}

@@ -1,0 +1,122 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// peerReport prints the results of -peers: each row at once, and all of them as Markdown.
+type peerReport struct {
+	peers  []peer
+	out    table
+	rows   []row
+	scores [][]score // by row and peer
+}
+
+// score is the result of a server in a row. It is empty if the server did not take part.
+type score struct {
+	rate        []float64 // requests per second, in each round
+	cpu, client []float64 // µs per request, in each round
+	latency     []time.Duration
+	memory      int64 // the sum of the peaks of its processes
+}
+
+func (s *score) add(res *result, memory int64) {
+	n := float64(max(res.ops, 1))
+	s.rate = append(s.rate, n/res.elapsed.Seconds())
+	s.cpu = append(s.cpu, res.cpu.Seconds()*1e6/n)
+	s.client = append(s.client, res.client.Seconds()*1e6/n)
+	s.latency = append(s.latency, res.latency...)
+	s.memory = max(s.memory, memory)
+}
+
+func (s *score) milliseconds(q float64) string {
+	return figure(quantile(s.latency, q).Seconds() * 1000)
+}
+
+// newPeerReport prints the versions and settings of the servers, and the titles.
+func newPeerReport(peers []peer) (*peerReport, error) {
+	for _, p := range peers {
+		version, err := p.version()
+		if err != nil {
+			return nil, err
+		}
+		fmt.Printf("- %s: %s\n  %s\n", p.name, version, p.settings)
+	}
+	fmt.Println()
+	return &peerReport{peers: peers, out: newTable("     request\t   server\top/s\tMiB/s\tp50 ms\tp99 ms\tCPU µs/op\t" +
+		"CPU/" + peers[0].name + "\tclient µs/op\tpeak MiB")}, nil
+}
+
+func (p *peerReport) add(r row, scores []score) {
+	p.rows, p.scores = append(p.rows, r), append(p.scores, scores)
+	for i, s := range scores {
+		if s.rate == nil {
+			continue
+		}
+		throughput, ratio := "-", "-"
+		if r.op == "PUT" || r.op == "GET" {
+			throughput = figure(median(s.rate) * float64(r.size) / (1 << 20))
+		}
+		if scores[0].cpu != nil {
+			ratio = figure(medianRatio(s.cpu, scores[0].cpu))
+		}
+		p.out.row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d", r.name(), p.peers[i].name, figure(median(s.rate)),
+			throughput, s.milliseconds(.5), s.milliseconds(.99), figure(median(s.cpu)), ratio,
+			figure(median(s.client)), s.memory>>20)
+	}
+}
+
+func (p *peerReport) printMarkdown(w io.Writer) {
+	p.markdown(w, "CPU µs per request", func(s score) string { return figure(median(s.cpu)) })
+	p.markdown(w, "requests per second", func(s score) string { return figure(median(s.rate)) })
+	p.markdown(w, "p99 ms", func(s score) string { return s.milliseconds(.99) })
+	p.markdown(w, "peak MiB", func(s score) string { return strconv.FormatInt(s.memory>>20, 10) })
+	line := "| all rows |"
+	for i := range p.peers {
+		var peak int64
+		for _, scores := range p.scores {
+			peak = max(peak, scores[i].memory)
+		}
+		if peak == 0 {
+			line += " - |"
+		} else {
+			line += fmt.Sprintf(" %d |", peak>>20)
+		}
+	}
+	fmt.Fprintln(w, line)
+}
+
+func (p *peerReport) markdown(w io.Writer, title string, cell func(score) string) {
+	fmt.Fprintf(w, "\n| %s |", title)
+	for _, server := range p.peers {
+		fmt.Fprintf(w, " %s |", server.name)
+	}
+	fmt.Fprintf(w, "\n|---|%s\n", strings.Repeat("--:|", len(p.peers)))
+	for i, r := range p.rows {
+		fmt.Fprintf(w, "| %s %s × %d |", r.op, strings.NewReplacer("K", " KiB", "M", " MiB").Replace(bytesName(r.size)),
+			r.conns)
+		for _, s := range p.scores[i] {
+			text := "-"
+			if s.rate != nil {
+				text = cell(s)
+			}
+			fmt.Fprintf(w, " %s |", text)
+		}
+		fmt.Fprintln(w)
+	}
+}
+
+// figure gives smaller numbers more decimals.
+func figure(v float64) string {
+	switch {
+	case v < 10:
+		return fmt.Sprintf("%.2f", v)
+	case v < 100:
+		return fmt.Sprintf("%.1f", v)
+	}
+	return fmt.Sprintf("%.0f", v)
+}

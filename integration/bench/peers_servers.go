@@ -1,0 +1,218 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/stores"
+)
+
+// This file finds and starts the servers that -peers compares.
+
+// peer is a server of the comparison.
+type peer struct {
+	name, program string
+	run           func(*deployment) error
+	versionArg    string
+	settings      string        // and what it syncs
+	missing       string        // what to do if there is no program
+	static        bool          // it serves files, and only GET and HEAD
+	settles       time.Duration // between its start and the first upload
+}
+
+// choosePeers returns the servers of c.peers and c.against. The ratios refer to the first one.
+func choosePeers(c config) (chosen []peer, err error) {
+	const syncs, build = "; syncs data and metadata before the reply", "run make build"
+	const conda = "make bench-peers installs it"
+	known := []peer{
+		{name: "ostor", program: c.bin, run: (*deployment).serve, versionArg: "--version", missing: build,
+			settings: "one process" + syncs},
+		{name: "separate", program: c.bin, run: (*deployment).separate, versionArg: "--version", missing: build,
+			settings: "agent, gateway, name server and object server" + syncs},
+		{name: "minio", program: filepath.Join(c.minio, "minio"), run: (*deployment).minIO, versionArg: "--version",
+			missing: conda, settings: "one drive; syncs files before the reply, but not their directories"},
+		{name: "seaweedfs", program: filepath.Join(c.stores, "weed"), run: (*deployment).seaweedFS,
+			versionArg: "version", missing: conda,
+			settles:  15 * time.Second, // until then its master fails concurrent uploads
+			settings: "weed server -s3; does not sync before the reply"},
+		{name: "garage", program: filepath.Join(c.stores, "garage"), run: (*deployment).garage,
+			versionArg: "--version", missing: conda,
+			settings: "one node, LMDB, data_fsync and metadata_fsync off by default; does not sync before the reply"},
+		{name: "nginx", program: findNginx(), run: (*deployment).nginx, versionArg: "-v", static: true,
+			missing:  "install it (apt install nginx-light)",
+			settings: "static files with sendfile, a worker for each processor; checks no signatures"},
+	}
+	for name := range strings.SplitSeq(c.peers, ",") {
+		i := slices.IndexFunc(known, func(p peer) bool { return p.name == name })
+		if i < 0 {
+			return nil, fmt.Errorf("-peers: %q is not ostor, separate, minio, seaweedfs, garage or nginx", name)
+		}
+		if name == "ostor" {
+			chosen = slices.Insert(chosen, 0, known[i])
+		} else {
+			chosen = append(chosen, known[i])
+		}
+	}
+	if c.against != "" {
+		old := known[0]
+		old.name, old.program, old.missing = "old", c.against, "correct -against"
+		chosen = append(chosen, old)
+	}
+	for i, p := range chosen {
+		path, err := exec.LookPath(p.program)
+		if err != nil {
+			return nil, fmt.Errorf("%s is missing: %s, or leave it out: %w", p.name, p.missing, err)
+		}
+		if chosen[i].program, err = filepath.Abs(path); err != nil {
+			return nil, err
+		}
+	}
+	return chosen, nil
+}
+
+func findNginx() string {
+	if path, err := exec.LookPath("nginx"); err == nil {
+		return path
+	}
+	return "/usr/sbin/nginx" // only the PATH of root has this directory
+}
+
+func (p peer) version() (string, error) {
+	// The Garage of conda-forge prints only a commit, so ask its package.
+	records, _ := filepath.Glob(filepath.Join(p.program, "../../conda-meta", p.name+"-[0-9]*.json"))
+	if records != nil {
+		return strings.TrimSuffix(filepath.Base(records[0]), ".json"), nil
+	}
+	out, err := exec.Command(p.program, p.versionArg).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("ask %s for its version: %w: %s", p.program, err, out)
+	}
+	line, _, _ := strings.Cut(string(out), "\n")
+	return line, nil
+}
+
+func (d *deployment) minIO() error {
+	site, err := d.site()
+	if err != nil {
+		return err
+	}
+	if _, err := d.launchStore(site.MinIO(context.Background(), d.c.bin)); err != nil {
+		return err
+	}
+	return d.awaitS3()
+}
+
+func (d *deployment) seaweedFS() error {
+	site, err := d.site()
+	if err != nil {
+		return err
+	}
+	cmd, clean, err := site.SeaweedFS(context.Background(), d.c.bin, "-master.peers=none") // no wait for an election
+	if err != nil {
+		return err
+	}
+	d.cleanups = append(d.cleanups, clean)
+	if _, err := d.launchStore(cmd); err != nil {
+		return err
+	}
+	cl := newClient(*d.c)
+	return d.await(func() error {
+		_, err := cl.do(context.Background(), "GET", "/", "", nil, io.Discard)
+		return err
+	})
+}
+
+func (d *deployment) garage() error {
+	site, err := d.site()
+	if err != nil {
+		return err
+	}
+	cmd, err := site.Garage(context.Background(), d.c.bin, "us-east-1", "lmdb")
+	if err != nil {
+		return err
+	}
+	server, err := d.launchStore(cmd)
+	if err != nil {
+		return err
+	}
+	if err := site.SetUpGarage(context.Background(), server); err != nil {
+		return err
+	}
+	return d.awaitS3()
+}
+
+const nginxConfig = `daemon off;
+pid nginx.pid;
+worker_processes %d;
+events {}
+http {
+	access_log off;
+	sendfile on;
+	tcp_nopush on;
+	keepalive_requests 1000000000;
+	client_body_temp_path temp;
+	proxy_temp_path temp;
+	fastcgi_temp_path temp;
+	uwsgi_temp_path temp;
+	scgi_temp_path temp;
+	server {
+		listen %s reuseport;
+		root %q;
+	}
+}
+`
+
+func (d *deployment) nginx() error {
+	site, err := d.site()
+	if err != nil {
+		return err
+	}
+	conf := fmt.Appendf(nil, nginxConfig, runtime.NumCPU(), site.Address, site.Dir)
+	if os.Geteuid() == 0 {
+		conf = append(conf, "user root;\n"...) // only its owner can read the directory
+	}
+	if err := os.WriteFile(d.host+"/nginx.conf", conf, 0o600); err != nil {
+		return err
+	}
+	master, err := launch(d.c.bin, "-p", d.host, "-c", "nginx.conf", "-e", "stderr")
+	if err != nil {
+		return err
+	}
+	d.add(master, end)
+	return d.await(func() error {
+		if n := len(harness.Children(master.Pid())); n < runtime.NumCPU() {
+			return fmt.Errorf("nginx has only %d workers", n)
+		}
+		return nil
+	})
+}
+
+// site chooses the address and the keys of another maker's server.
+func (d *deployment) site() (stores.Site, error) {
+	port, err := harness.FindPort()
+	if err != nil {
+		return stores.Site{}, err
+	}
+	s := stores.Site{Address: harness.Loopback(port), Keys: stores.GarageKeys} // the others accept any keys
+	d.c.endpoint, d.c.access, d.c.secret = "http://"+s.Address, s.Keys.AccessKey, s.Keys.SecretKey
+	s.Dir, err = filepath.Abs(d.dir)
+	return s, err
+}
+
+// launchStore starts a server that is killed at the end, because a clean stop can take long.
+func (d *deployment) launchStore(cmd *exec.Cmd) (*harness.Process, error) {
+	p, err := harness.Launch(cmd)
+	if err == nil {
+		d.add(p, (*harness.Process).Kill)
+	}
+	return p, err
+}
