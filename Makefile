@@ -293,7 +293,7 @@ bench-slow: build ## requests on a mount whose reads take DELAYS (0s,5ms,20ms), 
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -fuse $(BIN)/ostor-fuse -names $(NAMES) -slow $(DELAYS) -time 10s
 
 bench-transfers: build ## PUT and GET on one connection, on a mount whose reads, writes and syncs take DELAYS (0s,5ms,20ms, or none); ONLY=ROWS, OLD=FILE
-	@$(GO) run ./integration/bench -bin $(BIN)/ostor -fuse $(BIN)/ostor-fuse -transfers $(DELAYS) -rounds 3 -only '$(value ONLY)' $(if $(OLD),-against $(OLD))
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor -fuse $(BIN)/ostor-fuse -transfers $(DELAYS) -rounds 5 -only '$(value ONLY)' $(if $(OLD),-against $(OLD))
 
 bench-space: build ## how fast the space of deleted objects comes back, with and without kill -9; OLD=FILE adds an older ostor
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -space 256 $(if $(OLD),-against $(OLD))

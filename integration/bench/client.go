@@ -85,8 +85,8 @@ func (cl *client) copyObject(ctx context.Context, from, to string) error {
 	return err
 }
 
-// putParts uploads an object in parts, one after the other.
-func (cl *client) putParts(ctx context.Context, path string, body []byte, partSize int) error {
+// putParts uploads an object in parts, over so many connections.
+func (cl *client) putParts(ctx context.Context, path string, body []byte, partSize, conns int) error {
 	var reply bytes.Buffer
 	if _, err := cl.do(ctx, "POST", path, "uploads=", nil, &reply); err != nil {
 		return err
@@ -96,8 +96,10 @@ func (cl *client) putParts(ctx context.Context, path string, body []byte, partSi
 		return fmt.Errorf("no upload id in %s", &reply)
 	}
 	upload := "uploadId=" + url.QueryEscape(ids[0])
-	list := []byte("<CompleteMultipartUpload>")
-	for i, part := range slices.Collect(slices.Chunk(body, partSize)) {
+	parts := slices.Collect(slices.Chunk(body, partSize))
+	list := make([][]byte, len(parts))
+	err := parallel(conns, len(parts), func(i int) error {
+		part := parts[i]
 		query := fmt.Sprintf("partNumber=%d&%s", i+1, upload)
 		req, err := http.NewRequestWithContext(ctx, "PUT", cl.c.endpoint+path+"?"+query, bytes.NewReader(part))
 		if err != nil {
@@ -108,11 +110,16 @@ func (cl *client) putParts(ctx context.Context, path string, body []byte, partSi
 			return err
 		}
 		resp.Body.Close()
-		list = fmt.Appendf(list, "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1,
+		list[i] = fmt.Appendf(nil, "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1,
 			resp.Header.Get("ETag"))
+		return nil
+	})
+	if err != nil {
+		return err
 	}
+	document := fmt.Appendf(nil, "<CompleteMultipartUpload>%s</CompleteMultipartUpload>", slices.Concat(list...))
 	reply.Reset()
-	_, err := cl.do(ctx, "POST", path, upload, append(list, "</CompleteMultipartUpload>"...), &reply)
+	_, err = cl.do(ctx, "POST", path, upload, document, &reply)
 	if err == nil && bytes.Contains(reply.Bytes(), []byte("<Error>")) {
 		return fmt.Errorf("complete %s: %s", path, &reply)
 	}

@@ -23,6 +23,7 @@ type transfer struct {
 	size      int
 	variant   string // ends the name
 	partSize  int    // 0: one request uploads the object
+	atOnce    int    // parts; 0 = one
 	encrypted bool
 }
 
@@ -36,6 +37,7 @@ var transfers = []transfer{
 	{op: "GET", size: largeTransfer},
 	{op: "PUT", size: largeTransfer, variant: "-multipart", partSize: 8 << 20},
 	{op: "PUT", size: largeTransfer, variant: "-multipart64", partSize: 64 << 20},
+	{op: "PUT", size: largeTransfer, variant: "-10-at-once", partSize: 8 << 20, atOnce: 10}, // as the AWS CLI does
 	{op: "GET", size: largeTransfer, variant: "-multipart", partSize: 8 << 20},
 	{op: "PUT", size: largeTransfer, variant: "-sse", encrypted: true},
 	{op: "GET", size: largeTransfer, variant: "-sse", encrypted: true},
@@ -255,7 +257,7 @@ func (r *transferRun) upload(cl *client) (path string, err error) {
 	r.uploads++
 	path = fmt.Sprintf("/bench/o%d", r.uploads)
 	if r.partSize > 0 {
-		return path, cl.putParts(context.Background(), path, r.body, r.partSize)
+		return path, cl.putParts(context.Background(), path, r.body, r.partSize, max(r.atOnce, 1))
 	}
 	_, err = cl.do(context.Background(), "PUT", path, "", r.body, io.Discard)
 	return path, err
