@@ -19,13 +19,16 @@ import (
 // win when they are set.
 func (e *Env) TuneRuntime() (stop func()) {
 	e.Config.tuneHeap()
-	if os.Getenv("GOMAXPROCS") != "" {
-		return func() {}
-	}
+	limit, cached := e.Config.memoryLimit(), int64(0)
 	t, begun := threads{mount: e.Mount}, time.Now()
 	stopJob := e.processJobs().Start(context.Background(), worker.Job{Name: "thread-tuning", First: idleLook,
 		Run: func(context.Context) (time.Duration, error) {
-			busy := t.tune(time.Since(begun))
+			// The read cache counts against the limit, but is not part of the heap.
+			if n := e.reads.Bytes(); n != cached && os.Getenv("GOMEMLIMIT") == "" {
+				cached = n
+				debug.SetMemoryLimit(limit - cached)
+			}
+			busy := os.Getenv("GOMAXPROCS") == "" && t.tune(time.Since(begun))
 			if begun = time.Now(); busy {
 				return busyLook, nil
 			}
