@@ -43,7 +43,8 @@ func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int6
 	}
 	split := pools.Split(nil, size)
 	rec := newRecordBuilder(size, false, time.Now(), len(split))
-	w := &largeWriter{s: s, rec: rec, out: s.pools.NewWriter(), id: id, io: trace.Of(ctx).IO("write pool files")}
+	w := &largeWriter{s: s, rec: rec, out: s.pools.NewWriter(), id: id, left: size,
+		io: trace.Of(ctx).IO("write pool files")}
 	err := w.write(ctx, split, body)
 	err = cmp.Or(err, w.waitAll()) // also after an error: no write may reach a block that is free again
 	w.io.End()
@@ -68,6 +69,7 @@ type largeWriter struct {
 	rec   *recordBuilder
 	out   *pools.Writer
 	id    cluster.ObjectID
+	left  int64           // bytes whose write has not begun
 	dirty int64           // bytes since the last flush
 	flush <-chan struct{} // closed when the last flush has ended. nil if there was none.
 	io    *trace.IO       // writes of blocks, for the trace of the request; nil = there is none
@@ -86,17 +88,14 @@ func (w *largeWriter) write(ctx context.Context, split []pools.Pool, body io.Rea
 	headers := make([]pools.BlockHeader, len(split))
 	size, done := w.rec.head.Size, int64(0)
 	for i, k := range split {
-		reserve := w.s.pools.Reserve
-		if k.BlockBytes() >= bigBuffer && w.s.writes.slow() {
-			reserve = w.s.pools.ReserveApart
-		}
-		a, err := reserve(k)
+		a, started, err := w.reserve(k)
 		if err != nil {
 			return err
 		}
 		w.rec.addBlock(a)
 		length := min(size-done, k.BlockBytes())
 		crc, err := w.writeBlock(ctx, a, length, body)
+		started()
 		if err != nil {
 			return err
 		}
@@ -108,6 +107,14 @@ func (w *largeWriter) write(ctx context.Context, split []pools.Pool, body io.Rea
 		return err
 	}
 	return w.out.WriteHeaders(headers)
+}
+
+func (w *largeWriter) reserve(k pools.Pool) (a pools.Addr, started func(), err error) {
+	if k.BlockBytes() >= bigBuffer && w.s.writes.slow() {
+		return w.s.pools.ReserveApart(k)
+	}
+	a, err = w.s.pools.Reserve(k)
+	return a, func() {}, err
 }
 
 // writeBlock fills one block from body, and returns the checksum of the block's payload.
@@ -195,10 +202,10 @@ func (w *largeWriter) waitAll() (first error) {
 }
 
 // flushIfDue counts n written bytes. It starts a sync in the background when there are enough of
-// them and the last flush has ended.
+// them and the last flush has ended. In the last block it would only delay the last sync.
 func (w *largeWriter) flushIfDue(n int) {
-	w.dirty += int64(n)
-	if w.dirty < flushBytes {
+	w.dirty, w.left = w.dirty+int64(n), w.left-int64(n)
+	if w.dirty < flushBytes || w.left < pools.MaxBlockBytes {
 		return
 	}
 	if w.flush != nil {

@@ -39,7 +39,7 @@ type file struct {
 	clock     *atomic.Uint32 // Pools.clock
 	changedAt []uint32       // value of clock when a block of each region was last reserved or freed
 
-	load     atomic.Int32 // writes of StartBlock and syncs that have not ended
+	load     atomic.Int32 // writes and syncs that run or will come: see ReserveApart
 	sync     groupSync
 	inFlight inFlightWrites
 	refusals atomic.Uint64 // how often a full file system refused a write or sync: see Writer.Sync

@@ -589,3 +589,28 @@ func TestDamagedBesideUnlink(t *testing.T) {
 		}
 	}
 }
+
+// TestReserveApart keeps uploads in one file while they follow each other, and spreads uploads that
+// begin together over a bounded number of files.
+func TestReserveApart(t *testing.T) {
+	t.Parallel()
+	p := open(t, newFS(t, 1), 1)
+	for _, c := range []struct {
+		blocks, files int
+		together      bool
+	}{{3, 1, false}, {2 * spreadFiles, spreadFiles, true}} {
+		files := map[FileID]bool{}
+		for range c.blocks {
+			a, started, err := p.ReserveApart(PoolCount - 1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if files[a.FileID] = true; !c.together {
+				started()
+			}
+		}
+		if len(files) != c.files || len(p.Files()) != c.files {
+			t.Errorf("%+v: the blocks are in %d of %d files", c, len(files), len(p.Files()))
+		}
+	}
+}

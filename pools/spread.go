@@ -4,30 +4,33 @@ package pools
 // the inode until the answer comes. So writes can only overlap if their blocks are in different
 // files.
 
-// spreadFiles is how many files of a pool take new blocks side by side.
-const spreadFiles = 16
+const (
+	spreadFiles = 16 // of a pool take new blocks side by side
+	queueLoad   = 2  // from this load on, the writes of a file wait for each other
+)
 
 // ReserveApart is Reserve for a mount whose writes are slow. It chooses the file with the fewest
 // writes under way, and creates more files when writes queue up at all of them.
-func (p *Pools) ReserveApart(k Pool) (Addr, error) {
-	if a, ok := p.reserveApart(k); ok {
-		return a, nil
+//
+// Uploads that begin together have no writes under way yet. So the block itself counts as a queue,
+// until the caller has started all its writes and calls started.
+func (p *Pools) ReserveApart(k Pool) (a Addr, started func(), err error) {
+	if f, block := p.reserveApart(k); f != nil {
+		return Addr{f.id, block}, func() { f.load.Add(-queueLoad) }, nil
 	}
-	return p.Reserve(k)
+	a, err = p.Reserve(k)
+	return a, func() {}, err
 }
 
-func (p *Pools) reserveApart(k Pool) (a Addr, ok bool) {
-	if p.Err() != nil {
-		return a, false
-	}
+func (p *Pools) reserveApart(k Pool) (*file, uint32) {
 	pl := &p.pools[k]
 	pl.mu <- struct{}{}
 	defer func() { <-pl.mu }()
 	f, open := pl.leastLoaded()
-	if f == nil {
-		return a, false
+	if f == nil || p.Err() != nil {
+		return nil, 0
 	}
-	if f.load.Load() > 1 && open < spreadFiles {
+	if f.load.Load() >= queueLoad && open < spreadFiles {
 		// Without space for more files, f will do. Any other error fails the next write as well.
 		if added, err := p.create(k, pl, spreadFiles-open); err == nil && len(added) > 0 {
 			f = added[0]
@@ -37,7 +40,11 @@ func (p *Pools) reserveApart(k Pool) (a Addr, ok bool) {
 		}
 	}
 	block, ok := f.reserve()
-	return Addr{f.id, block}, ok
+	if !ok {
+		return nil, 0
+	}
+	f.load.Add(queueLoad)
+	return f, block
 }
 
 // leastLoaded looks at the first files with free blocks, at most spreadFiles, and returns their

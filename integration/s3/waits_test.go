@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"ostor/discovery"
@@ -39,7 +38,7 @@ func TestWaits(t *testing.T) {
 	testWaits(t, []waitCase{
 		{0, 2, 2, 0}, {2 << 10, 2, 2, 0}, // the name
 		{16 << 10, 4, 4, 0}, {64 << 10, 4, 4, 0}, // the object's record before that
-		{100 << 10, 6, 7, 3}, {1 << 20, 6, 7, 1}, {3<<20 + 5, 6, 8, 1}, // its blocks before that
+		{100 << 10, 6, 7, 2}, {1 << 20, 6, 7, 1}, {3<<20 + 5, 6, 8, 1}, // its blocks before that
 	})
 }
 
@@ -120,9 +119,8 @@ func (s slowSite) count(method, target, body string, header ...string) (answer, 
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Set(name, value)
 	}
-	key := aws.Credentials{AccessKeyID: s.alice.Keys[0].AccessKey, SecretAccessKey: s.alice.Keys[0].Secret}
 	begin := time.Now()
-	s.must(v4.NewSigner().SignHTTP(r.Context(), key, r, "UNSIGNED-PAYLOAD", "s3", "us-east-1", begin))
+	s.must(v4.NewSigner().SignHTTP(r.Context(), credentials(&s.alice), r, "UNSIGNED-PAYLOAD", "s3", "us-east-1", begin))
 	w := httptest.NewRecorder()
 	s.gateway.ServeHTTP(w, r)
 	if w.Code != http.StatusOK {
