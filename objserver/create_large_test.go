@@ -33,7 +33,7 @@ func TestOverlappingWritesFail(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "uploads 16 MiB for each fault")
 	seed, data := testseed.New(t), content(1, 16<<20)
-	for _, cause := range []error{syscall.ENOSPC, syscall.EIO} {
+	for cause, kind := range map[error]fault.Kind{syscall.ENOSPC: fault.NoSpace, syscall.EIO: fault.Unavailable} {
 		for n, fired := 0, true; fired; n++ {
 			fired = false
 			synctest.Test(t, func(t *testing.T) {
@@ -53,7 +53,7 @@ func TestOverlappingWritesFail(t *testing.T) {
 				case err == nil: // further files are optional
 					after := openChecked(t, testOptions(disk.CrashClone(memfs.Nothing), &owner{generation: 2}))
 					wantBytes(t, after, id, data)
-				case errors.Is(cause, syscall.ENOSPC) != errors.Is(err, fault.NoSpace) || s.Stats().Allocated > 0:
+				case fault.KindOf(err) != kind || s.Stats().Allocated > 0:
 					t.Errorf("%v at %d: got %v, and %d bytes are allocated", cause, n, err, s.Stats().Allocated)
 				}
 			})

@@ -1,8 +1,8 @@
 package pools
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 
@@ -104,7 +104,8 @@ func (w *Writer) writeHeaders(f *file, hs []BlockHeader) error {
 // give up. After any other error nothing is written any more.
 func (w *Writer) Sync() error { return together(w.files, w.p.syncFile) }
 
-// together calls do for all items at the same time, and waits for the calls.
+// together calls do for all items at the same time, and waits for the calls. It returns one error,
+// because joined errors have no kind, and prefers a lasting one to a lack of space.
 func together[T any](items []T, do func(T) error) error {
 	if len(items) == 1 {
 		return do(items[0])
@@ -115,7 +116,10 @@ func together[T any](items []T, do func(T) error) error {
 		wg.Go(func() { errs[i] = do(item) })
 	}
 	wg.Wait()
-	return errors.Join(errs...)
+	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil && !noSpace(err) }); i >= 0 {
+		return errs[i]
+	}
+	return cmp.Or(errs...)
 }
 
 // Flush starts to sync the files that were written since the last Flush in the background, so that
