@@ -82,6 +82,8 @@ type remote[S any] struct {
 
 	// Times of the last call and of the last answer, rounded down to a poll (Topology.polls).
 	used, answered atomic.Int64
+	// downloads counts the reads of objects that run. They can last longer than idleLimit.
+	downloads atomic.Int32
 
 	// The service was added to the volume a short time ago, and has never served. It gets no new
 	// objects until it serves.
@@ -412,7 +414,7 @@ func (r *remote[S]) poll(last int64, pings *int) (inUse, moving bool) {
 
 // unused reports whether there was no call for a while.
 func (r *remote[S]) unused(last int64) bool {
-	return !r.isNew.Load() && last-r.used.Load() >= idleLimit
+	return !r.isNew.Load() && r.downloads.Load() == 0 && last-r.used.Load() >= idleLimit
 }
 
 // disconnect closes the connection to an unused service. It returns false when somebody uses the

@@ -64,6 +64,8 @@ func (w *watchedReader) Read(p []byte) (int, error) {
 // ReadObject implements cluster.ObjectServer. After a failure it continues where it stopped,
 // because the bytes of an object never change.
 func (r *remoteObject) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
+	r.downloads.Add(1)
+	defer r.downloads.Add(-1)
 	c := &cluster.ClientWriter{W: w}
 	_, err := call(ctx, &r.remote, true, func(s cluster.ObjectServer) (struct{}, error) {
 		if c.N == length && length > 0 {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -144,6 +145,7 @@ func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset,
 		return n.Remote.ReadObject(ctx, id, offset, length, w)
 	}
 	l := loan{n: n, since: begin}
+	defer l.end()
 	loc, err := l.begin(ctx, id, offset, length)
 	if err != nil && !errors.Is(err, fault.NotSupported) { // or the server has another version
 		return err
@@ -158,7 +160,7 @@ func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset,
 			return err
 		}
 		if !errors.Is(err, errLoanEnded) {
-			n.failed.Store(begin.UnixNano())
+			n.failed.Store(time.Now().UnixNano())
 		}
 		if errors.Is(err, errNoAnswer) {
 			return err
@@ -169,10 +171,13 @@ func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset,
 
 // loan is the time in which a Neighbour may read the blocks of a range.
 type loan struct {
-	n      *Neighbour
-	since  time.Time      // before the server pinned them, or renewed that
-	holder cluster.Holder // nil = the loan cannot be renewed
-	hold   cluster.HoldID
+	n     *Neighbour
+	since time.Time // before the server pinned them
+
+	// These are only for a hold.
+	renewed  atomic.Int64 // when the last renewal began, as a time.Duration after since
+	renewing sync.WaitGroup
+	stop     context.CancelFunc
 }
 
 // begin asks where a range is. Without a location and an error, only the server can read it.
@@ -187,29 +192,47 @@ func (l *loan) begin(ctx context.Context, id cluster.ObjectID, offset, length in
 			return &location{id: id, offset: offset, head: h, extents: extentIterator{size: h.Size, b: extents}}, err
 		}
 	}
-	if l.holder, _ = l.n.Remote.(cluster.Holder); l.holder == nil || length < bigBuffer {
+	holder, ok := l.n.Remote.(cluster.Holder)
+	if !ok || length < bigBuffer {
 		return nil, nil
 	}
-	l.hold = cluster.HoldID(rand.Uint64())
-	b, err := l.holder.Hold(ctx, l.hold, id, offset, length)
+	hold := cluster.HoldID(rand.Uint64())
+	b, err := holder.Hold(ctx, hold, id, offset, length)
 	if err != nil || b == nil {
 		return nil, err
 	}
+	ctx, l.stop = context.WithCancel(ctx)
+	l.renewing.Go(func() { l.renew(ctx, holder, hold) })
 	return decodeLocation(b)
+}
+
+// renew keeps a hold until ctx ends, also while the client pauses. So a long download survives when
+// its object is replaced.
+func (l *loan) renew(ctx context.Context, holder cluster.Holder, hold cluster.HoldID) {
+	for tick := time.Tick(renewAfter); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		if at := time.Since(l.since); holder.RenewHold(ctx, hold) == nil {
+			l.renewed.Store(int64(at))
+		}
+	}
+}
+
+func (l *loan) end() {
+	if l.stop != nil {
+		l.stop()
+		l.renewing.Wait()
+	}
 }
 
 var errLoanEnded = errors.New("the blocks are not pinned any more")
 
-// check returns an error when the read must end. It renews the loan if it can.
+// check returns an error when the read must end.
 func (l *loan) check(ctx context.Context) error {
-	now := time.Now()
-	switch age := now.Sub(l.since); {
-	case l.holder != nil && age >= renewAfter:
-		if l.holder.RenewHold(ctx, l.hold) != nil {
-			return errLoanEnded
-		}
-		l.since = now
-	case age >= l.n.within:
+	if time.Since(l.since)-time.Duration(l.renewed.Load()) >= l.n.within {
 		return errLoanEnded
 	}
 	return context.Cause(ctx)

@@ -28,14 +28,16 @@ func TestHold(t *testing.T) {
 			}
 			return r.sent.Load()
 		}
+		s.pinLonger = time.Second - pinFor // the hold ends before its renewal, as after a restart
 		if n := read(func() { time.Sleep(2 * pinFor) }); n != 3<<20 {
 			t.Errorf("after the hold had ended, the server sent %d bytes", n)
 		}
+		s.pinLonger = 0
 		if n := read(func() {
 			if err := s.DeleteObjects(t.Context(), []cluster.ObjectID{id, origin}); err != nil {
 				t.Error(err)
 			}
-			time.Sleep(pinFor - time.Second)
+			time.Sleep(2 * pinFor)
 			create(t, s, content(2, len(whole))) // it would get the same blocks
 		}); n != 0 {
 			t.Errorf("the server sent %d bytes of a range that was held", n)

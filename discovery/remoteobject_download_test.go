@@ -1,0 +1,53 @@
+package discovery
+
+import (
+	"context"
+	"io"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+)
+
+// longDownload is a connection whose reads fail if it is closed meanwhile.
+type longDownload struct {
+	cluster.ObjectServer
+	closed atomic.Bool
+}
+
+func (d *longDownload) Close() error {
+	d.closed.Store(true)
+	return nil
+}
+
+func (d *longDownload) ReadObject(context.Context, cluster.ObjectID, int64, int64, io.Writer) error {
+	if time.Sleep(2 * idleLimit * time.Second); d.closed.Load() {
+		return net.ErrClosed
+	}
+	return nil
+}
+
+func TestDownloadKeepsConnection(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fsys := memfs.New()
+		v := mustCreate(t, fsys, 1, 1)
+		start(t, fsys, v.Objects()[0], 1, "a")
+		var d longDownload
+		o := new(peers).options(fsys, v.ID)
+		o.DialObject = func(context.Context, Owner, cluster.ServiceID) (cluster.ObjectServer, error) { return &d, nil }
+		tp := open(t, o)
+		defer tp.Close()
+		s, err := tp.ObjectServer(v.Objects()[0])
+		if err == nil {
+			err = s.ReadObject(t.Context(), cluster.NewObjectID(), 0, 1, io.Discard)
+		}
+		if time.Sleep(time.Minute); err != nil || !d.closed.Load() {
+			t.Errorf("the download: %v; closed after it: %t", err, d.closed.Load())
+		}
+	})
+}
