@@ -24,10 +24,7 @@ const (
 	// server cover faster ones.
 	slowWrite = time.Millisecond
 
-	// An upload stops receiving while maxWrites are under way, or one has taken maxBacklog. Then
-	// the mount lacks bandwidth, and more writes would only delay the log and the reply.
-	maxWrites  = 96
-	maxBacklog = 250 * time.Millisecond
+	maxWrites = 96 // of one upload at the same time
 )
 
 // createLarge writes the payload to blocks while it arrives, and commits the record after that.
@@ -74,13 +71,8 @@ type largeWriter struct {
 	flush <-chan struct{} // closed when the last flush has ended. nil if there was none.
 	io    *trace.IO       // writes of blocks, for the trace of the request; nil = there is none
 
-	running []time.Time     // when the writes in other goroutines began, oldest first
-	ended   chan endedWrite // has room for all of them; nil before the first
-}
-
-type endedWrite struct {
-	begun time.Time
-	err   error
+	running int        // writes in other goroutines
+	ended   chan error // has room for all of them; nil before the first
 }
 
 // write writes the body and the headers of its blocks. Some writes may still run when it returns.
@@ -150,8 +142,8 @@ func (w *largeWriter) writeBlock(ctx context.Context, a pools.Addr, length int64
 
 // nextBuffer returns a buffer for up to n bytes. It waits only for writes of this upload.
 func (w *largeWriter) nextBuffer(n int64) (*[]byte, error) {
-	for len(w.running) > 0 {
-		if len(w.ended) == 0 && len(w.running) < maxWrites && time.Since(w.running[0]) < maxBacklog {
+	for w.running > 0 {
+		if len(w.ended) == 0 && w.running < maxWrites && w.s.writing.hasRoom() {
 			if buf := w.s.bufs.trySpare(); buf != nil {
 				return buf, nil
 			}
@@ -177,25 +169,25 @@ func (w *largeWriter) writePiece(a pools.Addr, off int64, buf *[]byte, n int) er
 		return w.out.WriteBlock(a, off, (*buf)[:n])
 	}
 	if w.ended == nil {
-		w.ended = make(chan endedWrite, maxWrites)
+		w.ended = make(chan error, maxWrites)
 	}
-	w.running = append(w.running, begun)
+	w.running++
+	w.s.writing.begin(n)
 	w.out.StartBlock(a, off, (*buf)[:n], func(err error) {
 		written()
-		w.ended <- endedWrite{begun, err}
+		w.s.writing.end(n)
+		w.ended <- err
 	})
 	return nil
 }
 
 func (w *largeWriter) waitOne() error {
-	e := <-w.ended
-	i := slices.IndexFunc(w.running, e.begun.Equal)
-	w.running = slices.Delete(w.running, i, i+1)
-	return e.err
+	w.running--
+	return <-w.ended
 }
 
 func (w *largeWriter) waitAll() (first error) {
-	for len(w.running) > 0 {
+	for w.running > 0 {
 		first = cmp.Or(first, w.waitOne())
 	}
 	return first

@@ -30,8 +30,9 @@
 // # Memory
 //
 // Payloads pass through buffers of 1 MiB, whose total size is limited by Options.BufferBytes. When
-// that is used up, calls continue with buffers of 64 KiB. The store keeps one copy of each small
-// payload in its memtable until the next checkpoint, and limits the size of the memtable.
+// that is used up, calls continue with buffers of 64 KiB. On a slow mount a call takes several, but
+// leaves a quarter of them to calls that have none. The store keeps one copy of each small payload
+// in its memtable until the next checkpoint, and limits the size of the memtable.
 //
 // [ReadCache] keeps pieces of large objects that were read. Its size has a limit of its own. Pieces
 // that nobody reads for a minute leave it.
@@ -47,8 +48,8 @@
 //   - the scrub verifies all objects (scrubber.go)
 //   - the store has goroutines of its own. One of them calls Server.sweep.
 //
-// Reads of more than 1 MiB use up to three goroutines, and creates of more than 32 MiB use one.
-// They end before the call returns.
+// On a slow mount, reads and creates use one goroutine for each piece that is under way
+// (read_send.go, create_large.go, backlog.go). They end before the call returns.
 //
 // # Locks
 //

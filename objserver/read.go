@@ -274,6 +274,7 @@ type reader struct {
 
 	patience time.Duration // how long a read waits for a piece; 0 = for ever
 	wasSlow  atomic.Bool   // the last large read has waited for the mount
+	reading  backlog
 
 	readBytes, cachedBytes atomic.Int64
 }

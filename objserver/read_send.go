@@ -49,7 +49,7 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(con
 	queue := make([]fetch, 0, 1)
 	defer func() { r.abandon(queue) }()
 	for sent, first := r.at, true; ; first = false {
-		for r.at < r.end && (len(queue) == 0 || r.at-sent < int64(window)) {
+		for r.at < r.end && (len(queue) == 0 || r.at-sent < int64(window) && r.reading.hasRoom()) {
 			f, ok, err := r.begin(window >= pieceBytes, len(queue) > 0)
 			if err != nil {
 				return err
@@ -110,7 +110,8 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 	f.data = b[p.skip:][:p.take]
 	if elsewhere {
 		f.running = make(chan readResult, 1)
-		go func(s source, b []byte, done chan<- readResult) { done <- s.readPiece(p, b) }(r.source, b, f.running)
+		r.reading.begin(p.length)
+		go r.readElsewhere(p, b, f.running)
 	} else {
 		f.result = r.readPiece(p, b)
 	}
@@ -162,6 +163,12 @@ func (s source) readPiece(p piece, b []byte) readResult {
 		s.wasSlow.Store(took >= readahead.Slow)
 	}
 	return readResult{took, err}
+}
+
+func (s source) readElsewhere(p piece, b []byte, done chan<- readResult) {
+	result := s.readPiece(p, b)
+	s.reading.end(p.length)
+	done <- result
 }
 
 // errNoAnswer says that the mount does not answer. A caller of the server knows it as a timeout.

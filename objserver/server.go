@@ -109,13 +109,14 @@ func (o *Options) Validate() error {
 
 // Server is an object server that was opened. It is safe for concurrent use.
 type Server struct {
-	opts   Options
-	log    *slog.Logger
-	home   uint64 // home generation
-	store  *store.Store
-	pools  *pools.Pools
-	pins   *pins
-	writes writeGauge
+	opts    Options
+	log     *slog.Logger
+	home    uint64 // home generation
+	store   *store.Store
+	pools   *pools.Pools
+	pins    *pins
+	writes  writeGauge
+	writing backlog
 	reader
 
 	calls      *semaphore.Weighted // each call takes 1 of maxCalls, and Close takes all

@@ -45,7 +45,7 @@ func TestWaits(t *testing.T) {
 func TestWaitsOfLargeObjects(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "moves a gigabyte")
-	testWaits(t, []waitCase{{8 << 20, 6, 14, 2}, {64 << 20, 7, 17, 3}})
+	testWaits(t, []waitCase{{8 << 20, 6, 14, 2}, {64 << 20, 9, 20, 4}})
 	synctest.Test(t, func(t *testing.T) {
 		s := newSlowSite(t, true)
 		part := string(clustertest.Content(1, 8<<20))

@@ -1,0 +1,33 @@
+package objserver
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend/fstest/faultfs"
+)
+
+// TestNarrowMount moves an object over a mount with 10 MiB/s. No read or write may wait in its
+// queue for nearly as long as a gateway waits for a server.
+func TestNarrowMount(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		link, longest := make(chan struct{}, 1), time.Duration(0)
+		opts := testOptions(faultfs.New(newFS(t), 1, faultfs.Rule{
+			Ops: faultfs.OpRead | faultfs.OpWrite, Name: "pool-*", Delay: 1, Then: func() {
+				begin := time.Now()
+				link <- struct{}{}
+				time.Sleep(100 * time.Millisecond)
+				longest = max(longest, time.Since(begin))
+				<-link
+			}}), &owner{generation: 1})
+		opts.BufferBytes = 128 << 20
+		s := openChecked(t, opts)
+		data := content(1, 72<<20)
+		wantBytes(t, s, create(t, s, data), data)
+		if longest < time.Second || longest >= patience-time.Second/2 {
+			t.Errorf("the longest wait was %v", longest)
+		}
+	})
+}
