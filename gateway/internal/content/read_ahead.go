@@ -39,6 +39,7 @@ type relay struct {
 
 // leg is the read of one stretch, and the writer for it.
 type leg struct {
+	stretch
 	relay   *relay
 	begun   time.Time
 	latency time.Duration // until the first bytes came
@@ -65,13 +66,20 @@ func (s *Store) readStretches(ctx context.Context, stretches []stretch, w io.Wri
 
 func (r *relay) nextTurn() error {
 	if len(r.started) == 0 {
-		return r.take().read(readahead.With(r.ctx, r.window), &leg{relay: r, begun: time.Now()})
+		return r.readNow(r.take())
 	}
 	l := r.started[0]
 	r.started = r.started[1:]
 	r.early.Add(-1)
 	close(l.turn)
-	return <-l.done
+	if err := <-l.done; err == nil || l.writing {
+		return err
+	}
+	return r.readNow(l.stretch) // its server may have come back meanwhile
+}
+
+func (r *relay) readNow(s stretch) error {
+	return s.read(readahead.With(r.ctx, r.window), &leg{stretch: s, relay: r, begun: time.Now()})
 }
 
 func (r *relay) take() stretch {
@@ -88,7 +96,7 @@ func (r *relay) startEarly() {
 			return
 		}
 		next, ctx := r.take(), readahead.With(r.ctx, r.window)
-		l := &leg{relay: r, begun: time.Now(), turn: make(chan struct{}), done: make(chan error, 1)}
+		l := &leg{stretch: next, relay: r, begun: time.Now(), turn: make(chan struct{}), done: make(chan error, 1)}
 		r.started = append(r.started, l)
 		r.running.Go(func() { l.done <- next.read(ctx, l) })
 	}

@@ -33,7 +33,7 @@ func TestPartsAhead(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var running atomic.Int32
-			var overlap atomic.Bool
+			var overlap, wasAway atomic.Bool
 			var all []stretch
 			for i := range parts {
 				all = append(all, stretch{pieces << 20, func(_ context.Context, w io.Writer) (err error) {
@@ -41,6 +41,9 @@ func TestPartsAhead(t *testing.T) {
 					defer running.Add(-1)
 					if time.Sleep(c.server * time.Duration(3-i%3)); i == c.serverFails {
 						return broken
+					}
+					if c.overlap && i == 5 && !wasAway.Swap(true) {
+						return errors.New("the server is away before the turn of this part")
 					}
 					b := make([]byte, 1<<20)
 					b[0] = byte(i)
