@@ -13,7 +13,7 @@ const arenaBytes = 256 * FrameBytes
 
 var memory struct {
 	sync.RWMutex
-	arenas []uintptr // where each begins; they are never unmapped
+	arenas [][]byte // never unmapped
 	free   []*Frame
 }
 
@@ -27,7 +27,7 @@ func Alloc() *Frame {
 			return nil
 		}
 		_ = unix.Madvise(arena, unix.MADV_HUGEPAGE) // they are cheaper to fill and to send, but optional
-		memory.arenas = append(memory.arenas, address(arena))
+		memory.arenas = append(memory.arenas, arena)
 		for b := range slices.Chunk(arena, FrameBytes) {
 			memory.free = append(memory.free, (*Frame)(b))
 		}
@@ -46,12 +46,18 @@ func Free(f *Frame) {
 	memory.Lock()
 	defer memory.Unlock()
 	memory.free = append(memory.free, f)
+	if len(memory.free)*FrameBytes == len(memory.arenas)*arenaBytes {
+		// The kernel may have filled free frames again, to make a huge page for their neighbours.
+		for _, arena := range memory.arenas {
+			_ = unix.Madvise(arena, unix.MADV_DONTNEED)
+		}
+	}
 }
 
 func inFrame(p []byte) bool {
 	memory.RLock()
 	defer memory.RUnlock()
-	return slices.ContainsFunc(memory.arenas, func(arena uintptr) bool { return address(p)-arena < arenaBytes })
+	return slices.ContainsFunc(memory.arenas, func(a []byte) bool { return address(p)-address(a) < arenaBytes })
 }
 
 func address(p []byte) uintptr { return uintptr(unsafe.Pointer(unsafe.SliceData(p))) }
