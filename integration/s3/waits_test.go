@@ -54,7 +54,8 @@ func TestWaitsOfLargeObjects(t *testing.T) {
 			upload, list := "/slow/parts?uploadId="+created.between("UploadId"), ""
 			for n := 1; n <= 8; n++ {
 				a, _ := s.count("PUT", fmt.Sprintf("%s&partNumber=%d", upload, n), part)
-				list += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", n, a.header["ETag"][0])
+				etag := a.header["ETag"][0] //nolint:staticcheck // the gateway spells it as S3 does
+				list += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", n, etag)
 			}
 			s.count("POST", upload, "<CompleteMultipartUpload>"+list+"</CompleteMultipartUpload>")
 			if a, n := s.count("GET", "/slow/parts", ""); n > 4 || a.body != strings.Repeat(part, 8) {
