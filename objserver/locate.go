@@ -5,13 +5,13 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/pause"
 	"ostor/pools"
 )
 
@@ -175,9 +175,8 @@ type loan struct {
 	since time.Time // before the server pinned them
 
 	// These are only for a hold.
-	renewed  atomic.Int64 // when the last renewal began, as a time.Duration after since
-	renewing sync.WaitGroup
-	stop     context.CancelFunc
+	renewed atomic.Int64 // when the last renewal began, as a time.Duration after since
+	stop    func()       // ends the renewals, and waits for them
 }
 
 // begin asks where a range is. Without a location and an error, only the server can read it.
@@ -201,30 +200,28 @@ func (l *loan) begin(ctx context.Context, id cluster.ObjectID, offset, length in
 	if err != nil || b == nil {
 		return nil, err
 	}
-	ctx, l.stop = context.WithCancel(ctx)
-	l.renewing.Go(func() { l.renew(ctx, holder, hold) })
+	l.stop = l.renew(ctx, holder, hold)
 	return decodeLocation(b)
 }
 
-// renew keeps a hold until ctx ends, also while the client pauses. So a long download survives when
-// its object is replaced.
-func (l *loan) renew(ctx context.Context, holder cluster.Holder, hold cluster.HoldID) {
-	for tick := time.Tick(renewAfter); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-		}
-		if at := time.Since(l.since); holder.RenewHold(ctx, hold) == nil {
+// renew keeps a hold until stop is called, also while the client pauses. So a long download
+// survives when its object is replaced.
+func (l *loan) renew(ctx context.Context, holder cluster.Holder, hold cluster.HoldID) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	stopTimer := pause.Every(renewAfter, func() {
+		if at := time.Since(l.since); ctx.Err() == nil && holder.RenewHold(ctx, hold) == nil {
 			l.renewed.Store(int64(at))
 		}
+	})
+	return func() {
+		cancel() // a renewal may be waiting for the server
+		stopTimer()
 	}
 }
 
 func (l *loan) end() {
 	if l.stop != nil {
 		l.stop()
-		l.renewing.Wait()
 	}
 }
 
