@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"ostor/gateway/account"
 	"ostor/gateway/notify"
 	"ostor/integration/internal/harness"
@@ -55,14 +57,15 @@ func TestBrokers(t *testing.T) {
 					Sequencer: fmt.Sprintf("%04X", i), Principal: "me"})
 			}
 			sender, bucket := newSender(t, account.Target{Name: "t", URL: b.url, Secret: secret})
-			failures, stopped, restarted := 0, make(chan struct{}), make(chan error, 1)
-			for round := 0; len(pending) > 0; round++ {
+			failures, stopped := 0, make(chan struct{})
+			restart, ctx := errgroup.WithContext(t.Context())
+			for round := 0; len(pending) > 0 && ctx.Err() == nil; round++ {
 				if round == events/atOnce/2 {
-					go func() {
+					restart.Go(func() error {
 						b.stop()
 						close(stopped)
-						restarted <- b.start()
-					}()
+						return b.start()
+					})
 				}
 				if round == events/atOnce-1 {
 					<-stopped // a slow stop must not miss all events
@@ -82,7 +85,7 @@ func TestBrokers(t *testing.T) {
 					time.Sleep(100 * time.Millisecond) // as the reader of a change log would
 				}
 			}
-			harness.Must(t, <-restarted)
+			harness.Must(t, restart.Wait())
 			got := b.read(events)
 			check(t, got, events, keys)
 			t.Logf("%d messages for %d events; %d deliveries failed", len(got), events, failures)

@@ -45,12 +45,18 @@ func rabbitMQ(t *testing.T) *broker {
 		"RABBITMQ_CONF_ENV_FILE=/dev/null", "RABBITMQ_PID_FILE=" + p.dir + "/pid",
 		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=+S 1 -kernel inet_dist_use_interface {127,0,0,1} -setcookie " + cookie}
 	harness.Must(t, p.start())
+	// It listens before its boot ends. After a stop in between, the boot waits for ever, and
+	// rabbit:start answers ok and does nothing.
+	harness.Within(patience).For(t, "the end of the boot", func() error {
+		return p.call("undefined = whereis(rabbit_boot), ok")
+	})
 	_, err := p.channel("/").QueueDeclare("events", true, false, false, false, nil)
 	harness.Must(t, err)
 	// As rabbitmqctl's stop_app and start_app: Erlang would need seconds to load it all again.
 	return &broker{url: url("amqps", p.tls, "?key=events"), plain: url("amqp", p.port, "?key=events"),
-		start: func() error { return p.call("rabbit:start()") }, stop: func() { _ = p.call("rabbit:stop()") },
-		read: func(int) []stored { return p.drain("/", "events") }, more: p.test}
+		start: func() error { return p.call("ok = rabbit:start(), true = rabbit:is_running(), ok") },
+		stop:  func() { _ = p.call("rabbit:stop()") },
+		read:  func(int) []stored { return p.drain("/", "events") }, more: p.test}
 }
 
 // call evaluates an expression of Erlang in the broker. rabbitmqctl would need a second for each.
