@@ -25,16 +25,18 @@ type line struct{ test, text string }
 
 // progress turns events into lines for people.
 type progress struct {
-	out     io.Writer
-	verbose bool
-	output  map[string][]line // by package: what tests have printed that did not pass so far
-	failed  []string          // packages and tests
-	sampled map[string]bool   // tests that have tried only some of their cases
-	results []result
+	out      io.Writer
+	verbose  bool
+	output   map[string][]line // by package: what tests have printed that did not pass so far
+	failed   []string          // packages and tests
+	sampled  map[string]bool   // tests that have tried only some of their cases
+	timedOut map[string]bool   // packages
+	results  []result
 }
 
 func newProgress(out io.Writer, verbose bool) *progress {
-	return &progress{out: out, verbose: verbose, output: map[string][]line{}, sampled: map[string]bool{}}
+	return &progress{out: out, verbose: verbose, output: map[string][]line{}, sampled: map[string]bool{},
+		timedOut: map[string]bool{}}
 }
 
 // follow reads events to their end. It fails if a test failed, or if there was none.
@@ -78,6 +80,10 @@ func (p *progress) handle(e event) {
 	case "build-output":
 		fmt.Fprint(p.out, e.Output)
 	case "output":
+		// go test ascribes a time-out to the test that printed last, also if that test has passed.
+		if p.timedOut[e.Package] || strings.HasPrefix(e.Output, "panic: test timed out") {
+			p.timedOut[e.Package], e.Test = true, ""
+		}
 		if !strings.HasPrefix(e.Output, "=== ") {
 			p.output[e.Package] = append(p.output[e.Package], line{e.Test, e.Output})
 		}

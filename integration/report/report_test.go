@@ -72,6 +72,21 @@ func TestIncompleteRunsFail(t *testing.T) {
 	}
 }
 
+// The events are in the order in which go test prints them when one of two parallel tests hangs.
+func TestTimeOutShowsWhatHangs(t *testing.T) {
+	t.Parallel()
+	const events = `{"Action":"output","Package":"m","Test":"TestQuick","Output":"chatter\n"}
+		{"Action":"output","Package":"m","Test":"TestQuick","Output":"panic: test timed out after 1s\n"}
+		{"Action":"output","Package":"m","Test":"TestQuick","Output":"m.TestHangs()\n"}
+		{"Action":"pass","Package":"m","Test":"TestQuick"}
+		{"Action":"fail","Package":"m"}`
+	const want = "panic: test timed out after 1s\nm.TestHangs()\nFAIL  m 0.0s\n"
+	var out strings.Builder
+	if err := newProgress(&out, false).follow(strings.NewReader(events)); err == nil || out.String() != want {
+		t.Errorf("got %q, %v; want %q and an error", &out, err, want)
+	}
+}
+
 func TestSkips(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
