@@ -150,7 +150,7 @@ func (g *Gateway) sendBytes(
 			return err
 		}
 		c.w.long = true
-		conn.BoundUnsent(c.r, g.admission.inFlight.Load())
+		c.boundUnsentIfBusy()
 	}
 	from := content.Source{Bucket: c.bkt.ID, Entry: e, Cipher: key}
 	if data != nil {
@@ -185,6 +185,12 @@ func (c *call) showsChecksum(e *cluster.Entry) bool {
 	return e.Checksum.Algorithm != cluster.ChecksumNone && strings.EqualFold(c.header("X-Amz-Checksum-Mode"), "ENABLED")
 }
 
+// boundUnsentIfBusy bounds what the kernel takes of the reply if many requests are running. Some of
+// their clients may be slow.
+func (c *call) boundUnsentIfBusy() {
+	conn.BoundUnsent(c.r, c.g.admission.inFlight.Load() > conn.FewReplies)
+}
+
 // bodyWriter sends the status before the first bytes.
 //
 // The kernel takes megabytes at once, so every client looks fast at first, and servers would read
@@ -205,11 +211,11 @@ func (b *bodyWriter) Write(p []byte) (int, error) {
 	case !c.w.begun():
 		c.w.WriteHeader(b.status)
 		if b.onTrial = !b.asked.IsZero() && time.Since(b.asked) >= readahead.Slow; b.onTrial {
-			conn.BoundUnsent(c.r, conn.FewReplies+1)
+			conn.BoundUnsent(c.r, true)
 		}
 	case b.onTrial && c.w.bytes >= trialBytes:
 		b.onTrial = false
-		conn.BoundUnsent(c.r, c.g.admission.inFlight.Load())
+		c.boundUnsentIfBusy()
 	}
 	return c.w.Write(p)
 }

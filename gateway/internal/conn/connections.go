@@ -155,13 +155,12 @@ func (cs *connections) handler(next http.Handler) http.Handler {
 // at a time, which costs less.
 const FewReplies = 32
 
-// BoundUnsent bounds what the kernel takes of a large reply, if many requests are running. Some of
-// their clients may be slow.
-func BoundUnsent(r *http.Request, requests int64) {
+// BoundUnsent sets or lifts the bound on what the kernel takes of a large reply.
+func BoundUnsent(r *http.Request, bound bool) {
 	conn, ok := r.Context().Value(connKey{}).(net.Conn)
 	switch {
 	case !ok: // in tests
-	case requests > FewReplies:
+	case bound:
 		unsent.Bound(conn)
 	default:
 		unsent.Free(conn)
