@@ -111,6 +111,9 @@ func TestUpgrade(t *testing.T) {
 		m.run("rm " + debFile)
 		onHost(m.T, "cp", built(m.T, debFile), m.dir)
 		m.run(installDeb(m.T)[0])
+	}
+	expectUpgraded := func(m *machine) {
+		m.Helper()
 		m.expect("ostor", "SubState=running")
 		m.expect("ostor-agentd", "ActiveState=inactive")
 		m.run("cmp /usr/bin/ostor /proc/" + m.property("ostor", "MainPID") + "/exe")
@@ -125,6 +128,9 @@ func TestUpgrade(t *testing.T) {
 			m.run(install[0], install[1]+" --no-block")
 			m.awaitLog("ostor", "needs Linux 5.6")
 			upgrade(m)
+			// If the old program failed once more under the new unit, the service is in its pause.
+			m.awaitUnit("ostor", "SubState=running")
+			expectUpgraded(m)
 			m.firstObject(install[2]).put("after", "two")
 		})
 	}
@@ -138,6 +144,7 @@ func TestUpgrade(t *testing.T) {
 		}
 		u := m.firstObject(install[1:]...)
 		upgrade(m)
+		expectUpgraded(m)
 		u.check("first", "one")
 		u.put("after", "two")
 		m.run("systemctl revert ostor", "systemctl restart ostor")
