@@ -83,7 +83,8 @@
 //     mount, or its last successful look is more than 4N old. This host may be at fault, or the
 //     mount may be full for all hosts. Running services continue until they lose their leases.
 //     After such a gap, the hosts that lived before it have 4N to publish a heartbeat. On a
-//     full mount the agent starts the services whose newest claim is of its own host.
+//     full mount the agent starts the services whose newest claim is of its own host. Until 16N
+//     later it hands a service over only if its host is cut off.
 //  2. A service has at most one process of this agent. The next process starts after the last one
 //     has ended.
 //  3. The agent does no I/O on the mount while it holds its lock, nor in the loop that supervises

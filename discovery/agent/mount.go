@@ -67,7 +67,7 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 	begin := a.now()
 	err := discovery.PublishHeartbeat(a.opts.FS, h)
 	a.mu.Lock()
-	a.placement.full = errors.Is(err, fault.NoSpace)
+	a.placement.setFull(a.now(), errors.Is(err, fault.NoSpace))
 	a.mu.Unlock()
 	if err != nil {
 		if errors.Is(err, fault.Exists) { // another agent runs on this host

@@ -19,6 +19,7 @@ const (
 	firstWait         = 2  // a new agent waits so long before it takes services that nobody has
 	nextAfter         = 8  // a host has so long to take a free service before it is the next one's turn
 	balanceAfter      = 16 // hosts must be unchanged for so long before a handover
+	roomFor           = 16 // the storage must not have been full for so long before a handover
 	handoverPause     = 8  // between two handovers; doubles after each failed one
 	wishPause         = 1  // between two handovers that the administrator wants; doubles likewise
 	maxPauseDoublings = 6
@@ -54,7 +55,8 @@ type placement struct {
 	failedHandovers int           // in a row: the service did not stop cleanly, and this host started it again
 
 	suspicions uint64
-	full       bool // a full storage has refused the last heartbeat of this host
+	full       bool          // a full storage has refused the last heartbeat of this host
+	tightUntil time.Duration // no handovers before this, because the next start may find no room
 
 	plan     *configuration.State // what the administrator wants; nil = nothing special
 	returned map[cluster.ServiceID]returned
@@ -205,13 +207,21 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 		}
 	}
 	d.leave = p.servicesToLeave(now, services, held)
-	if len(open) == 0 && len(d.take) == 0 && !p.hosts[p.self].cutOff && !p.handingOver {
+	if len(open) == 0 && len(d.take) == 0 && !p.hosts[p.self].cutOff && !p.handingOver && now >= p.tightUntil {
 		if d.give = p.misplacedService(now, services, held); d.give == 0 && allRun {
 			d.give = p.serviceToHandOver(now, services, loads, held)
 		}
 		p.handingOver = d.give != 0
 	}
 	return d
+}
+
+// setFull notes whether a full storage has refused the last heartbeat. One that it accepts says
+// little, because services give up their reserves then.
+func (p *placement) setFull(now time.Duration, full bool) {
+	if p.full = full; full {
+		p.tightUntil = now + p.units(roomFor)
+	}
 }
 
 // ownOnFullStorage returns the services that this host starts without heartbeats: while the storage
