@@ -136,8 +136,9 @@ func (c *cluster) serves(h *host) error {
 }
 
 // victim waits until all servers are active. It returns the host with most of them, and the other
-// one.
-func (c *cluster) victim() (victim, other *host, err error) {
+// one. If f limits the time without reads, the hosts must also be balanced: a handover that the
+// last fault has caused would count against f.
+func (c *cluster) victim(f fault) (victim, other *host, err error) {
 	first := c.hosts[0].id
 	n, total := 0, 0
 	if err := c.await("the last fault", func(all []service) bool {
@@ -147,7 +148,7 @@ func (c *cluster) victim() (victim, other *host, err error) {
 				n++
 			}
 		}
-		return true
+		return f.reads == 0 || min(n, total-n) == total/2
 	}); err != nil {
 		return nil, nil, err
 	}
@@ -207,7 +208,7 @@ func (r *result) failed() bool {
 // errFileSystem if the file system failed, and other errors if the test cannot go on.
 func (c *cluster) try(ctx context.Context, f fault, seed, round uint64) (*result, error) {
 	r, l := &result{fault: f.name}, c.ledger
-	victim, other, err := c.victim()
+	victim, other, err := c.victim(f)
 	if err != nil {
 		return r, errors.Join(err, c.fs.healthy())
 	}
