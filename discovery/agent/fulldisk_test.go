@@ -2,11 +2,15 @@ package agent
 
 import (
 	"slices"
+	"syscall"
 	"testing"
+	"time"
 
 	"ostor/discovery"
 	"ostor/discovery/configuration"
+	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // TestOwnServicesOnFullStorage has an agent that starts and cannot write heartbeats. If the storage
@@ -49,5 +53,48 @@ func TestNoHandoverOnFullStorage(t *testing.T) {
 				t.Errorf("%s after %dN: hands over %t, want %t", reason, n+1, gives, want)
 			}
 		}
+	}
+}
+
+// TestRefusedHeartbeat lets the mount refuse a heartbeat of one host, as a full storage does until
+// services give up their reserves. The other hosts must not take its services.
+func TestRefusedHeartbeat(t *testing.T) {
+	inCluster(t, 3, 2, 1, func(s *simulation) {
+		s.await("begin", anywhere)
+		time.Sleep(10 * unit)
+		beats := discovery.HostsDir + "/" + cluster.HostID(1).String() + "/[0-9]*"
+		const rounds = 20 // each delay shifts the heartbeats against the looks of the other hosts
+		for n := range rounds {
+			cause := []error{fault.NoSpace, syscall.EIO}[n%2]
+			s.hosts[1].fs.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: beats, Count: 1, Delay: unit / 7, Err: cause})
+			time.Sleep(10 * unit)
+		}
+		if got := s.hosts[1].agent.Load().Stats().HeartbeatFailures; got != rounds {
+			t.Errorf("%d heartbeats failed, want %d", got, rounds)
+		}
+		for id, h := range s.hosts {
+			if st := h.agent.Load().Stats(); st.Suspicions != 0 || st.Takeovers != 0 {
+				t.Errorf("host %s: %d suspicions and %d takeovers, want none", id, st.Suspicions, st.Takeovers)
+			}
+		}
+	})
+}
+
+// TestBriefRoom has a full storage that takes every other heartbeat of this host, and none of host
+// 2. The silence of host 2 counts only when the room lasts.
+func TestBriefRoom(t *testing.T) {
+	t.Parallel()
+	b, s := newBench(), serviceState{id: ns0, generation: 4, host: 2}
+	b.alive(3, running{1: nil, 2: {ns0}}, s)
+	for range 10 {
+		b.setFull(b.now, true)
+		b.alive(1, nil, s)
+		b.setFull(b.now, false)
+		if d := b.alive(1, running{1: nil}, s); len(d.take) > 0 {
+			t.Fatalf("takes %v between two refused heartbeats", d.taken())
+		}
+	}
+	if d := b.alive(suspectAfter, running{1: nil}, s); len(d.take) != 1 {
+		t.Errorf("takes %v with lasting room, want the service of host 2", d.taken())
 	}
 }

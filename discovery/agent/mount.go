@@ -17,19 +17,30 @@ import (
 	"ostor/internal/pause"
 )
 
+// quickRetries is how often a failed heartbeat is repeated after N/2. After the usual 2N it would
+// arrive just when the other hosts suspect this one.
+const quickRetries = 3
+
 // publishHeartbeats publishes a heartbeat every 2N and soon after each change. The last one says
 // that the host leaves.
 func (a *Agent) publishHeartbeats(ctx context.Context) {
 	var seq uint64
+	failures := 0 // in a row
 	for leaving := false; ; {
-		if err := a.publish(&seq, leaving); err != nil {
+		wait := 2 * a.opts.Unit
+		if err := a.publish(&seq, leaving); err == nil {
+			failures = 0
+		} else {
+			if failures++; failures <= quickRetries {
+				wait = a.opts.Unit / 2
+			}
 			a.count(func(s *Stats) { s.HeartbeatFailures++ })
 			a.log.Warn("cannot publish a heartbeat", logkey.Error, err)
 		}
 		if leaving {
 			return
 		}
-		timer := time.NewTimer(2 * a.opts.Unit)
+		timer := time.NewTimer(wait)
 		select {
 		case <-ctx.Done():
 			leaving = true

@@ -217,8 +217,11 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 }
 
 // setFull notes whether a full storage has refused the last heartbeat. One that it accepts says
-// little, because services give up their reserves then.
+// little, because services give up their reserves then: other hosts may have missed that room.
 func (p *placement) setFull(now time.Duration, full bool) {
+	if p.full && !full {
+		p.resume(now)
+	}
 	if p.full = full; full {
 		p.tightUntil = now + p.units(roomFor)
 	}
