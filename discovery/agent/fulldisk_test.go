@@ -47,7 +47,11 @@ func TestNoHandoverOnFullStorage(t *testing.T) {
 		b.held[os0], b.held[os0+1] = discovery.Active, discovery.Active
 		const lastRefusal = 2 * balanceAfter
 		for n := range lastRefusal + roomFor {
-			b.setFull(b.now, n <= lastRefusal && n%2 == 0)
+			var err error
+			if n <= lastRefusal && n%2 == 0 {
+				err = fault.NoSpace
+			}
+			b.noteHeartbeat(b.now, err)
 			gives, want := b.alive(1, hosts, services...).give != 0, n+1 == lastRefusal+roomFor
 			if gives != want {
 				t.Errorf("%s after %dN: hands over %t, want %t", reason, n+1, gives, want)
@@ -87,9 +91,9 @@ func TestBriefRoom(t *testing.T) {
 	b, s := newBench(), serviceState{id: ns0, generation: 4, host: 2}
 	b.alive(3, running{1: nil, 2: {ns0}}, s)
 	for range 10 {
-		b.setFull(b.now, true)
+		b.noteHeartbeat(b.now, fault.NoSpace)
 		b.alive(1, nil, s)
-		b.setFull(b.now, false)
+		b.noteHeartbeat(b.now, nil)
 		if d := b.alive(1, running{1: nil}, s); len(d.take) > 0 {
 			t.Fatalf("takes %v between two refused heartbeats", d.taken())
 		}
@@ -97,4 +101,29 @@ func TestBriefRoom(t *testing.T) {
 	if d := b.alive(suspectAfter, running{1: nil}, s); len(d.take) != 1 {
 		t.Errorf("takes %v with lasting room, want the service of host 2", d.taken())
 	}
+}
+
+// TestShortOutage lets the mount refuse the heartbeats of all hosts for 2N to 5N. They return one
+// after another, and the first must not suspect the others.
+func TestShortOutage(t *testing.T) {
+	inCluster(t, 3, 2, 1, func(s *simulation) {
+		s.await("begin", anywhere)
+		for n := range time.Duration(120) {
+			for id, h := range s.hosts {
+				h.fs.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: discovery.HostsDir + "/*/[0-9]*", Err: syscall.EIO,
+					Delay: time.Duration(id) * unit / 50}) // shifts the heartbeats of the hosts against each other
+			}
+			time.Sleep(2*unit + (n%30+1)*unit/10)
+			for _, h := range s.hosts {
+				h.fs.Clear()
+			}
+			time.Sleep(10 * unit)
+		}
+		for id, h := range s.hosts {
+			if st := h.agent.Load().Stats(); st.HeartbeatFailures < 120 || st.Suspicions != 0 {
+				t.Errorf("host %s: %d suspicions after %d failed heartbeats, want none after at least 120",
+					id, st.Suspicions, st.HeartbeatFailures)
+			}
+		}
+	})
 }

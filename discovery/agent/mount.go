@@ -18,8 +18,8 @@ import (
 )
 
 // quickRetries is how often a failed heartbeat is repeated after N/2. After the usual 2N it would
-// arrive just when the other hosts suspect this one.
-const quickRetries = 3
+// arrive just when the other hosts suspect this one. The retries cover all of that time.
+const quickRetries = 4
 
 // publishHeartbeats publishes a heartbeat every 2N and soon after each change. The last one says
 // that the host leaves.
@@ -78,7 +78,7 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 	begin := a.now()
 	err := discovery.PublishHeartbeat(a.opts.FS, h)
 	a.mu.Lock()
-	a.placement.setFull(a.now(), errors.Is(err, fault.NoSpace))
+	a.placement.noteHeartbeat(a.now(), err)
 	a.mu.Unlock()
 	if err != nil {
 		if errors.Is(err, fault.Exists) { // another agent runs on this host

@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"ostor/discovery"
 	"ostor/discovery/configuration"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // Times in units of N.
@@ -55,7 +57,8 @@ type placement struct {
 	failedHandovers int           // in a row: the service did not stop cleanly, and this host started it again
 
 	suspicions uint64
-	full       bool          // a full storage has refused the last heartbeat of this host
+	failed     bool          // the last heartbeat of this host failed
+	full       bool          // a full storage has refused it
 	tightUntil time.Duration // no handovers before this, because the next start may find no room
 
 	plan     *configuration.State // what the administrator wants; nil = nothing special
@@ -216,13 +219,15 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 	return d
 }
 
-// setFull notes whether a full storage has refused the last heartbeat. One that it accepts says
-// little, because services give up their reserves then: other hosts may have missed that room.
-func (p *placement) setFull(now time.Duration, full bool) {
-	if p.full && !full {
+// noteHeartbeat notes the result of an own heartbeat. A success after a failure says little:
+// other hosts may not have tried again yet, and a full storage has room for a moment when services
+// give up their reserves.
+func (p *placement) noteHeartbeat(now time.Duration, err error) {
+	if p.failed && err == nil {
 		p.resume(now)
 	}
-	if p.full = full; full {
+	p.failed, p.full = err != nil, errors.Is(err, fault.NoSpace)
+	if p.full {
 		p.tightUntil = now + p.units(roomFor)
 	}
 }
