@@ -1,6 +1,7 @@
 package sse
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 
@@ -29,6 +30,7 @@ type Envelope struct {
 	Outer  KeyID  // with Managed: the key of the cluster
 	KMS    KMSKey // with KMS
 
+	origin Place                // for which the key was sealed, if a restore has moved the object
 	sealed [SealedKeyBytes]byte // the key of the object
 }
 
@@ -49,7 +51,10 @@ type Place struct {
 	Key    string
 }
 
-const envelopeVersion = 1
+const (
+	envelopeVersion = 1
+	movedVersion    = 2 // an origin, and then an envelope of version 1
+)
 
 // SealedKeyBytes is the size of an encrypted key: salt, key and tag.
 const SealedKeyBytes = saltBytes + keyBytes + tagBytes
@@ -105,13 +110,18 @@ func (e *Envelope) Seal(outer []byte, at Place) Key {
 
 // SealAgain encrypts the key that the object at a place already has.
 func (e *Envelope) SealAgain(key Key, outer []byte, at Place) {
+	e.origin = Place{}
 	e.sealed = SealKey(outer, objectKeyUse, key, e.bound(at))
 }
 
 // Open returns the key of the object. It returns false for another outer key or place.
 func (e *Envelope) Open(outer []byte, at Place) (Key, bool) {
-	return OpenKey(outer, objectKeyUse, e.sealed, e.bound(at))
+	return OpenKey(outer, objectKeyUse, e.sealed, e.bound(cmp.Or(e.origin, at)))
 }
+
+// MoveFrom lets the envelope of the object at a place open at other places. It is for restores,
+// which have neither the keys of customers nor those of a key management service.
+func (e *Envelope) MoveFrom(at Place) { e.origin = cmp.Or(e.origin, at) }
 
 // bound returns what an envelope is valid for. A changed field, or an envelope that was copied to
 // another object, does not open.
@@ -146,20 +156,26 @@ const MaxKMSText = 8 << 10
 
 // Encode returns the value of cluster.AttrSSE.
 func (e *Envelope) Encode() []byte {
-	return append(e.appendFields(make([]byte, 0, 128)), e.sealed[:]...)
+	b := make([]byte, 0, 128)
+	if e.origin != (Place{}) {
+		b = binary.LittleEndian.AppendUint64(append(b, movedVersion), uint64(e.origin.Bucket))
+		b = append(binary.LittleEndian.AppendUint16(b, uint16(len(e.origin.Key))), e.origin.Key...)
+	}
+	return append(e.appendFields(b), e.sealed[:]...)
 }
 
 var errEnvelope = fault.New(fault.Corrupt, "sse: how an object is encrypted is malformed")
 
 // DecodeEnvelope decodes the value of cluster.AttrSSE. It returns fault.Corrupt for other bytes.
 func DecodeEnvelope(b []byte) (*Envelope, error) {
-	if err := fault.CheckValue("sse: the envelope of the object", b, envelopeVersion); err != nil {
+	if err := fault.CheckValue("sse: the envelope of the object", b, movedVersion); err != nil {
 		return nil, err
 	}
+	origin, b := cutOrigin(b)
 	if len(b) < 2+SealedKeyBytes || b[0] != envelopeVersion {
 		return nil, errEnvelope
 	}
-	e := &Envelope{Method: Method(b[1])}
+	e := &Envelope{Method: Method(b[1]), origin: origin}
 	fields := b[2 : len(b)-SealedKeyBytes]
 	copy(e.sealed[:], b[len(b)-SealedKeyBytes:])
 	switch e.Method {
@@ -194,4 +210,17 @@ func DecodeEnvelope(b []byte) (*Envelope, error) {
 		return nil, errEnvelope
 	}
 	return e, nil
+}
+
+// cutOrigin removes what version 2 puts before an envelope. It leaves malformed bytes as they are.
+func cutOrigin(b []byte) (origin Place, rest []byte) {
+	const keyOffset = 1 + 8 + 2
+	if len(b) < keyOffset || b[0] != movedVersion {
+		return origin, b
+	}
+	end := keyOffset + int(binary.LittleEndian.Uint16(b[9:]))
+	if end == keyOffset || end > len(b) {
+		return origin, b
+	}
+	return Place{cluster.BucketID(binary.LittleEndian.Uint64(b[1:])), string(b[keyOffset:end])}, b[end:]
 }
