@@ -64,10 +64,14 @@ const stallFor = time.Second
 // partners, and the object servers whose garbage it collects.
 func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.Topology) (*Service, error) {
 	return e.start(ctx, id, cluster.TypeName, func(s *Service, dir string) (rpc.Handler, error) {
+		lifecycle := nameserver.LifecycleOf(t)
+		if e.Passive {
+			lifecycle = nil
+		}
 		srv, err := nameserver.Open(ctx, nameserver.Options{
 			FS: e.FS, Dir: dir, Owner: s.lease, Served: uint64(s.past.Generation),
 			Objects: t, HasObjects: t.HasObjects, Partners: nameserver.PartnersOf(t, id),
-			Moves: nameserver.MovesOf(t, id), Lifecycle: nameserver.LifecycleOf(t),
+			Moves: nameserver.MovesOf(t, id), Lifecycle: lifecycle, KeepGarbage: e.Passive,
 			MaxChanges:    func() int { return t.Settings().Number(discovery.SettingMaxEvents) },
 			GarbageDelay:  orNone(e.Config.Garbage),
 			MemtableBytes: e.Config.Memtable << 20, CacheBytes: e.Config.Cache << 20, LogBytes: e.Config.LogBytes << 20,
@@ -114,7 +118,7 @@ func lostChanges(n uint64) error {
 func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, error) {
 	return e.start(ctx, id, cluster.TypeObject, func(s *Service, dir string) (rpc.Handler, error) {
 		scrubEvery := time.Duration(0) // the server's default
-		if e.Config.Scrub == 0 {
+		if e.Config.Scrub == 0 || e.Passive {
 			scrubEvery = -1
 		}
 		scrub := &scrubMarks{marks: marksOf(e.FS, s.past.Volume), server: id, log: s.log}

@@ -42,7 +42,7 @@
 // Update holds, comes second. The mutexes of guardIndex, sealIndex, refusedIndex, changedKeys,
 // suspectedOrphans, rateTable, collector and changeLog come last: they never nest, and no I/O
 // happens under them. The three indexes and the backoff of object servers are hints in memory, and
-// the store decides.
+// the store decides. cut.mu comes before the write lock, and journal.mu and cutTable.mu last.
 //
 // # Where to start reading
 //
@@ -56,6 +56,7 @@
 //   - usage*.go count what buckets use, and lifecycle*.go apply their rules.
 //   - changes.go keeps the changes for event notifications and replication.
 //   - records*.go keep the bucket and service records, with package replica.
+//   - cut*.go and item*.go serve backups with contents.
 //   - backup*.go write and restore backups, and check*.go verify the invariants of the tables.
 //
 // Package internal/table encodes keys and values, and internal/backupfile the files of backups.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -63,7 +64,7 @@ func (s *Server) collectDue(ctx context.Context, ignoreBackoff bool) (int, error
 	if s.Unconfirmed() != nil {
 		return 0, nil // a lost name may be found again, and need an object in the queue
 	}
-	if s.opts.Tool {
+	if s.opts.Tool || s.opts.KeepGarbage {
 		return 0, nil // it may have a shorter GarbageDelay than the services: see isDue
 	}
 	s.gc.pass <- struct{}{}
@@ -134,7 +135,7 @@ func (q *queueEntry) link(server cluster.ServiceID) cluster.Link {
 
 // dueEntries returns up to limit entries of an object server that are due, the oldest first.
 func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int) (due []queueEntry, err error) {
-	now := s.now()
+	now, cuts := s.now(), s.cuts.all()
 	prefix := table.GarbagePrefix(server)
 	it := r.Iter(prefix, table.Successor(prefix))
 	defer it.Close()
@@ -147,7 +148,7 @@ func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int) (due 
 		if s.staysQueued(&g) {
 			continue
 		}
-		if !s.isDue(g.Due, now) {
+		if !s.isDue(g.Due, now) || slices.ContainsFunc(cuts, func(c *cut) bool { return c.holds(it.Key()) }) {
 			break // entries are almost sorted by time
 		}
 		due = append(due, queueEntry{storeKey: bytes.Clone(it.Key()), Garbage: g})

@@ -36,8 +36,17 @@ func (s *Server) CreateEmbedded(ctx context.Context, r cluster.CreateEntryReques
 // CreateFromParts implements [cluster.NameServer].
 func (s *Server) CreateFromParts(ctx context.Context, r cluster.CreateEntryRequest, parts []cluster.Part) (
 	cluster.Entry, error) {
-	if !r.Entry.Content.IsZero() || len(parts) == 0 || len(parts) > cluster.MaxParts {
-		return cluster.Entry{}, fault.New(fault.Invalid, "an object of %d parts: 1 to %d are allowed, and no other "+
+	parts, err := placeParts(&r.Entry, parts)
+	if err != nil {
+		return cluster.Entry{}, err
+	}
+	return s.create(ctx, &r, nil, parts)
+}
+
+// placeParts validates the parts of an object, and returns a copy with their offsets.
+func placeParts(e *cluster.Entry, parts []cluster.Part) ([]cluster.Part, error) {
+	if !e.Content.IsZero() || len(parts) == 0 || len(parts) > cluster.MaxParts {
+		return nil, fault.New(fault.Invalid, "an object of %d parts: 1 to %d are allowed, and no other "+
 			"content", len(parts), cluster.MaxParts)
 	}
 	parts = slices.Clone(parts)
@@ -45,19 +54,19 @@ func (s *Server) CreateFromParts(ctx context.Context, r cluster.CreateEntryReque
 	for i := range parts {
 		p := &parts[i]
 		if err := checkPart(p); err != nil {
-			return cluster.Entry{}, err
+			return nil, err
 		}
 		if p.Number <= number {
-			return cluster.Entry{}, fault.New(fault.PartOrder, "part %d comes after part %d", p.Number, number)
+			return nil, fault.New(fault.PartOrder, "part %d comes after part %d", p.Number, number)
 		}
 		p.Offset = offset
 		offset, number = offset+p.Size, p.Number
 	}
-	if offset != r.Entry.Size {
-		return cluster.Entry{}, fault.New(fault.Invalid, "the parts of an object have %d bytes, its entry says %d",
-			offset, r.Entry.Size)
+	if offset != e.Size {
+		return nil, fault.New(fault.Invalid, "the parts of an object have %d bytes, its entry says %d",
+			offset, e.Size)
 	}
-	return s.create(ctx, &r, nil, parts)
+	return parts, nil
 }
 
 // create is the common part of the calls above. data are the bytes of an embedded object, parts the
@@ -76,8 +85,7 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 	if err := s.raiseVersions(ctx, &e); err != nil {
 		return cluster.Entry{}, err
 	}
-	var used *guardItem
-	var usedByParts []*guardItem
+	var used []*guardItem
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
 		if err := s.checkKey(tx, r.Bucket, e.Key); err != nil {
 			return err
@@ -86,18 +94,8 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		if err != nil {
 			return err
 		}
-		switch {
-		case data != nil:
-			tx.Put(table.DataKey(e.Content.Object), data)
-		case parts != nil:
-			if usedByParts, err = s.consumeGuards(tx, parts, r.Bucket, e.Key); err != nil {
-				return err
-			}
-			putTable(tx, r.Bucket, &e, parts)
-		case !e.Content.IsZero():
-			if used, err = s.consumeGuard(tx, e.Content, r.Bucket, e.Key); err != nil {
-				return err
-			}
+		if used, err = s.putContent(tx, r.Bucket, &e, data, parts); err != nil {
+			return err
 		}
 		if err := checkConditions(&r.Condition, k.head.Entry); err != nil {
 			return err
@@ -113,10 +111,26 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 	if err != nil {
 		return cluster.Entry{}, err
 	}
-	s.guards.remove(used)
-	s.guards.remove(usedByParts...)
+	s.guards.remove(used...)
 	e.Modified = table.FromMillis(table.Millis(e.Modified))
 	return e, nil
+}
+
+// putContent stores the bytes of an embedded object, or ends the guards of a new version.
+func (s *Server) putContent(tx *store.Tx, bucket cluster.BucketID, e *cluster.Entry, data []byte,
+	parts []cluster.Part) (used []*guardItem, err error) {
+	switch {
+	case len(data) > 0:
+		tx.Put(table.DataKey(e.Content.Object), data)
+	case len(parts) > 0:
+		if used, err = s.consumeGuards(tx, parts, bucket, e.Key); err == nil {
+			putTable(tx, bucket, e, parts)
+		}
+	case !e.Content.IsZero():
+		used = make([]*guardItem, 1)
+		used[0], err = s.consumeGuard(tx, e.Content, bucket, e.Key)
+	}
+	return used, err
 }
 
 // checkCreate validates a request. It clears the fields of e that the server assigns, and sorts its

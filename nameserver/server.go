@@ -43,6 +43,8 @@ type Server struct {
 	rates        rateTable
 	slots        slotTable
 	changes      changeLog
+	cuts         cutTable
+	journal      journal
 	completeness atomic.Pointer[completeness]
 
 	run  context.Context // ends when Close begins
@@ -78,6 +80,8 @@ type Options struct {
 	// Tool says that a command opens the server. It does not know how the volume divides names, so
 	// it cannot count what buckets use if nobody has done so before. It leaves the garbage alone.
 	Tool bool
+	// KeepGarbage is for a server that a command runs for a while, without the settings of the store.
+	KeepGarbage bool
 	// NamesLost says that names from Dir may be missing, and that an administrator gave them up.
 	// Then nothing is freed until ConfirmNames is called.
 	NamesLost bool
@@ -251,6 +255,9 @@ func (s *Server) Close(ctx context.Context) error {
 	s.jobs.Stop()
 	_ = s.readers.Acquire(context.Background(), maxReaders) // never fails without a deadline
 	defer s.readers.Release(maxReaders)
+	for _, c := range s.cuts.all() {
+		c.end()
+	}
 	if err := s.store.Close(ctx); err != nil {
 		return fmt.Errorf("nameserver: close: %w", err)
 	}
@@ -287,7 +294,8 @@ type counters struct {
 	expired, queued, collected, spared, refused atomic.Uint64
 	lifecycle, transitioned, aborted            atomic.Uint64
 
-	sent atomic.Int64 // entries that went to other name servers
+	keyRequests atomic.Uint64 // a backup yields to them
+	sent        atomic.Int64  // entries that went to other name servers
 }
 
 // Stats returns counters and gauges.

@@ -158,6 +158,7 @@ func (s *Server) isAway(bucket cluster.BucketID, key string) bool {
 // checkKey returns fault.Elsewhere when another name server has a key, and fault.NoBucket when the
 // bucket is sealed in the state that r shows. In an Update its result holds for the whole batch.
 func (s *Server) checkKey(r reader, bucket cluster.BucketID, key string) error {
+	s.counters.keyRequests.Add(1)
 	if s.isAway(bucket, key) {
 		return errElsewhere
 	}
@@ -181,6 +182,7 @@ type keyFilter struct {
 // cluster.Share. It returns fault.Elsewhere when one of them is not here, and fault.NoBucket when
 // the bucket is sealed in the state that r shows.
 func (s *Server) listedKeys(r reader, bucket cluster.BucketID, slots *cluster.SlotSet) (f keyFilter, err error) {
+	s.counters.keyRequests.Add(1)
 	st := s.slots.state.Load()
 	if err := s.checkNotSealed(r, bucket); err != nil || st == nil {
 		return f, err

@@ -43,6 +43,11 @@ func (k *keyEditor) put(e *cluster.Entry, encoded []byte, null bool) (err error)
 	if e.Version, err = k.importedVersion(table.Millis(from.Order)); err != nil {
 		return err
 	}
+	return k.insert(e, encoded)
+}
+
+// insert adds an entry at the place of its Version. It sets Latest.
+func (k *keyEditor) insert(e *cluster.Entry, encoded []byte) error {
 	if e.Latest = k.head.Entry == nil || k.head.Entry.Version().Compare(e.Version) < 0; e.Latest {
 		return k.addCurrent(encoded, e.Version, e.Null)
 	}
@@ -187,6 +192,14 @@ func (s *Server) raiseVersions(ctx context.Context, e *cluster.Entry) error {
 		return fault.New(fault.Invalid, "the version id %s cannot be imported: it stands for no version", from.ID)
 	}
 	if v.Generation > cluster.MaxVersionGeneration {
+		return nil
+	}
+	return s.raiseAbove(ctx, v)
+}
+
+// raiseAbove gives new versions a later generation than v has.
+func (s *Server) raiseAbove(ctx context.Context, v cluster.VersionID) error {
+	if v.Generation < s.versions.Load() {
 		return nil
 	}
 	if err := s.lockSlots(ctx); err != nil {

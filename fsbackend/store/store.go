@@ -143,10 +143,11 @@ type Store struct {
 	failure  atomic.Pointer[error] // why the store has failed; nil = it has not
 	counters counters
 
-	writer chan struct{}    // a lock: holds a token while an Update runs; capacity 1
-	watch  func(key []byte) // see Watch; nil = nobody. Guarded by writer
-	tx     Tx               // of the running Update; guarded by writer
-	closed bool             // Close has begun; guarded by writer
+	writer chan struct{}                // a lock: holds a token while an Update runs; capacity 1
+	watch  func(key []byte)             // see Watch; nil = nobody. Guarded by writer
+	follow func(lsn uint64, key []byte) // see Follow
+	tx     Tx                           // of the running Update; guarded by writer
+	closed bool                         // Close has begun; guarded by writer
 
 	mu     sync.Mutex // also the log's lock
 	active *memtable  // changed only while writer is held, too

@@ -187,6 +187,9 @@ func (s *Store) runOnce(ctx context.Context, fn func(tx *Tx) error, lazy bool, r
 	// Step 3: change the active memtable.
 	for i := range entries {
 		s.active.set(&entries[i])
+		if s.follow != nil {
+			s.follow(lsn, entries[i].key)
+		}
 	}
 	s.active.last, s.stalledSince = lsn, time.Time{}
 	s.maybeFreezeLocked() // step 7, when it is due

@@ -74,3 +74,12 @@ func DescribeState(b []byte) (string, error) {
 
 // RestoredState returns the encoded state that a restore sets for a name server's own records.
 func RestoredState() []byte { return state{role: restored}.encode() }
+
+// AnsweredIn reports whether the member answered requests in a state of its store.
+func (m *Member) AnsweredIn(sn *store.Snapshot) (bool, error) {
+	if m.opts.Partner == nil {
+		return true, nil
+	}
+	s, _, err := readState(sn, m.opts.State)
+	return s.role.answers(), err
+}

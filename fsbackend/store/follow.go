@@ -1,0 +1,28 @@
+package store
+
+import "context"
+
+// Follow is like Watch, and independent of it. fn also gets the number of the batch's log record,
+// which can be compared with Snapshot.LSN. It hears of every record after last.
+func (s *Store) Follow(ctx context.Context, fn func(lsn uint64, key []byte)) (last uint64, err error) {
+	resume, err := s.Pause(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer resume()
+	s.follow = fn
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.redo.LastLocked(), nil
+}
+
+// Pause lets no update begin until resume is called, which must be soon. Reads go on, and earlier
+// updates still become durable.
+func (s *Store) Pause(ctx context.Context) (resume func(), err error) {
+	select {
+	case s.writer <- struct{}{}:
+		return func() { <-s.writer }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}

@@ -1,0 +1,198 @@
+package nameserver
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
+)
+
+// A cut is this server's part of a backup with contents (cluster.Cutter). It is only in memory.
+// Invariants:
+//
+//  1. Its snapshot is taken while updates are paused.
+//  2. The collector processes only those garbage entries that the snapshots of all cuts have. Every
+//     object that a snapshot refers to joins the queue later.
+//  3. A pause and a cut end by themselves, so a backup that dies holds nothing for long.
+type cut struct {
+	life *time.Timer
+
+	mu      sync.RWMutex // held for reading while the snapshot is used
+	ended   bool
+	resume  func() (inTime bool) // ends the pause; nil without one
+	snap    *store.Snapshot      // nil before the cut is taken
+	changed []string             // keys of items, ascending
+}
+
+// cutTable has the open cuts.
+type cutTable struct {
+	mu   sync.Mutex
+	open map[cluster.CutID]*cut
+}
+
+const maxCuts = 64
+
+var (
+	_ cluster.Cutter = (*Server)(nil)
+
+	errCutEnded = fault.New(fault.NotFound, "the name server has restarted, or has not heard from the backup for %v",
+		cluster.CutLife)
+	errCutLate = fault.New(fault.Busy, "the name servers could not be paused at the same moment")
+)
+
+// Cut implements [cluster.Cutter].
+func (s *Server) Cut(ctx context.Context, r cluster.CutRequest) (reply cluster.CutReply, err error) {
+	reply.Requests = s.counters.keyRequests.Load()
+	err = s.view(func(*store.Snapshot) error { // keeps Close away, and checks the lease
+		if r.Step == cluster.CutOpen {
+			if err := s.journal.start(ctx, s.store); err != nil {
+				return err
+			}
+			return s.cuts.add(r.ID)
+		}
+		c, err := s.cuts.use(r.ID)
+		if err != nil {
+			return err
+		}
+		switch r.Step {
+		case cluster.CutPause:
+			err = c.pause(ctx, s.store, min(r.Pause, cluster.MaxCutPause))
+		case cluster.CutTake:
+			reply.Taken, err = s.takeCut(c, r.Since)
+		case cluster.CutClose:
+			s.cuts.end(r.ID)
+		case cluster.CutRenew:
+		default:
+			err = fault.New(fault.Invalid, "a cut has no step %d", r.Step)
+		}
+		return err
+	})
+	return reply, err
+}
+
+func (c *cut) pause(ctx context.Context, st *store.Store, limit time.Duration) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ended || c.resume != nil || c.snap != nil {
+		return errCutEnded
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	resume, err := st.Pause(ctx)
+	if err != nil {
+		return errCutLate
+	}
+	timer := time.AfterFunc(limit, resume)
+	c.resume = func() bool {
+		inTime := timer.Stop()
+		if inTime {
+			resume()
+		}
+		return inTime
+	}
+	return nil
+}
+
+func (s *Server) takeCut(c *cut, since cluster.CutMark) (t *cluster.TakenCut, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ended || c.resume == nil || c.snap != nil {
+		return nil, errCutEnded
+	}
+	if c.snap = s.store.Snapshot(); !c.resume() {
+		return nil, errCutLate
+	}
+	t = &cluster.TakenCut{}
+	t.Mark, c.changed, t.Continues = s.journal.between(since, c.snap.LSN())
+	if t.OwnRecords, err = s.member.AnsweredIn(c.snap); err != nil {
+		return nil, err
+	}
+	if s.copy != nil {
+		if t.PartnerRecords, err = s.copy.member.AnsweredIn(c.snap); err != nil {
+			return nil, err
+		}
+	}
+	stored, found, err := c.snap.Get(table.SlotsKey)
+	if err != nil || !found {
+		return t, err
+	}
+	st, err := decodeSlotState(stored)
+	if err != nil {
+		return nil, err
+	}
+	t.Slots = *st.report()
+	return t, nil
+}
+
+func (t *cutTable) add(id cluster.CutID) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.open) >= maxCuts || t.open[id] != nil {
+		return fault.New(fault.Busy, "%d backups are running", len(t.open))
+	}
+	if t.open == nil {
+		t.open = map[cluster.CutID]*cut{}
+	}
+	t.open[id] = &cut{life: time.AfterFunc(cluster.CutLife, func() { t.end(id) })}
+	return nil
+}
+
+// use returns a cut, and prolongs its life.
+func (t *cutTable) use(id cluster.CutID) (*cut, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := t.open[id]
+	if c == nil || !c.life.Reset(cluster.CutLife) {
+		return nil, errCutEnded
+	}
+	return c, nil
+}
+
+func (t *cutTable) end(id cluster.CutID) {
+	t.mu.Lock()
+	c := t.open[id]
+	t.mu.Unlock()
+	if c == nil {
+		return
+	}
+	c.end() // while Close can still find it
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.open, id)
+}
+
+func (t *cutTable) all() []*cut {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Values(t.open))
+}
+
+func (c *cut) end() {
+	c.life.Stop()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.resume != nil {
+		c.resume()
+	}
+	if c.snap != nil {
+		c.snap.Close()
+	}
+	c.ended, c.snap, c.changed = true, nil, nil
+}
+
+// holds reports whether the cut may need the objects of a garbage entry (invariant 2).
+func (c *cut) holds(garbageKey []byte) bool {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if c.snap == nil {
+		return false
+	}
+	_, queued, err := c.snap.Get(garbageKey)
+	return err != nil || !queued
+}

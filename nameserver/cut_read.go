@@ -1,0 +1,170 @@
+package nameserver
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/nameserver/internal/table"
+)
+
+// A page of a cut ends after so many bytes, or so much time.
+const (
+	cutPageBytes = 256 << 10
+	cutPageTime  = time.Second
+)
+
+// ReadCut implements [cluster.Cutter].
+func (s *Server) ReadCut(_ context.Context, r cluster.ReadCutRequest) (cluster.CutPage, error) {
+	c, err := s.cuts.use(r.ID)
+	if err != nil {
+		return cluster.CutPage{}, err
+	}
+	p := cutPager{begun: time.Now(), filter: keyFilter{slots: &r.Slots, placement: s.newSlotState().placement}}
+	err = s.view(func(*store.Snapshot) error {
+		c.mu.RLock()
+		defer c.mu.RUnlock()
+		if p.snap = c.snap; p.snap == nil {
+			return errCutEnded
+		}
+		if r.Changes {
+			return p.addChanged(c.changed, r.After)
+		}
+		return p.addAll(r.After)
+	})
+	return p.page, err
+}
+
+// cutPager fills one page.
+type cutPager struct {
+	snap   *store.Snapshot
+	filter keyFilter
+	begun  time.Time
+	bytes  int
+	page   cluster.CutPage // it is full when Next is set
+}
+
+func (p *cutPager) addChanged(changed []string, after []byte) error {
+	first, _ := slices.BinarySearch(changed, string(after)+"\x00")
+	for _, text := range changed[first:] {
+		key := []byte(text)
+		k, err := storeKeyOf(key)
+		if err != nil {
+			return err
+		}
+		v, found, err := p.snap.Get(k)
+		if err != nil {
+			return err
+		}
+		if !found {
+			v = nil
+		}
+		if err := p.add(key, k, v); err != nil || p.page.Next != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// tableCursor is a position in one of the itemTables.
+type tableCursor struct {
+	*store.Iter
+	item []byte // its key; nil at the end
+}
+
+func (c *tableCursor) advance() (err error) {
+	if c.item = nil; !c.Next() {
+		return c.Err()
+	}
+	c.item, err = itemKeyOf(c.Key())
+	return err
+}
+
+// addAll merges the tables, so that the items of one key follow each other.
+func (p *cutPager) addAll(after []byte) error {
+	var cursors [len(itemTables)]tableCursor
+	for i, tag := range itemTables {
+		from, err := firstStoreKey(tag, after)
+		if err != nil {
+			return err
+		}
+		cursors[i].Iter = p.snap.Iter(from, []byte{tag + 1})
+		defer cursors[i].Close()
+		if err := cursors[i].advance(); err != nil {
+			return err
+		}
+	}
+	for p.page.Next == nil {
+		var least *tableCursor
+		for i := range cursors {
+			if c := &cursors[i]; c.item != nil && (least == nil || bytes.Compare(c.item, least.item) < 0) {
+				least = c
+			}
+		}
+		if least == nil {
+			break
+		}
+		if err := p.add(least.item, least.Key(), least.Value()); err != nil {
+			return err
+		}
+		if err := least.advance(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// add adds the item of a store entry, if its slot is wanted. v is nil for a removed entry.
+func (p *cutPager) add(itemKey, k, v []byte) (err error) {
+	defer func() {
+		if p.bytes >= cutPageBytes || time.Since(p.begun) >= cutPageTime {
+			p.page.Next = itemKey
+		}
+	}()
+	if itemKey[0] == sectionKeys {
+		bucket, key, _, _ := table.SplitName(k)
+		if bucket != p.filter.bucket {
+			p.filter.bucket, p.filter.known = bucket, false
+		}
+		if !p.filter.shows(key) {
+			return nil
+		}
+	}
+	item := cluster.CutItem{Key: itemKey}
+	if v != nil {
+		if item.Value, item.Data, err = readItem(p.snap, k, v); err != nil {
+			return err
+		}
+	}
+	p.page.Items = append(p.page.Items, item)
+	p.bytes += len(item.Key) + len(item.Value) + len(item.Data)
+	return nil
+}
+
+// readItem joins a store entry with its parts, or finds its embedded object.
+func readItem(r reader, k, v []byte) (value, data []byte, err error) {
+	var parts []cluster.Part
+	switch k[0] {
+	case table.TagHead, table.TagVersion:
+		var c content
+		if c, err = decodeContent(k[0], v); err != nil {
+			return nil, nil, err
+		}
+		if v = c.version; c.version.Embedded() {
+			data, err = embeddedData(r, c.version)
+		} else if c.version.HasParts() {
+			bucket, key, _, _ := table.SplitName(k)
+			parts, err = tableParts(r, bucket, key, c.version.Table())
+		}
+	case table.TagUpload:
+		err = scan(r, append([]byte{table.TagPart}, k[1:]...), func(_, v []byte) error {
+			part, err := table.DecodePart(v)
+			parts = append(parts, part)
+			return err
+		})
+	}
+	return encodeItem(v, parts), data, err
+}

@@ -1,0 +1,121 @@
+package nameserver
+
+import (
+	"bytes"
+	"context"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
+)
+
+var _ cluster.ItemRestorer = (*Server)(nil)
+
+// RestoreItem implements [cluster.ItemRestorer].
+func (s *Server) RestoreItem(ctx context.Context, item cluster.CutItem) error {
+	it, err := DecodeItem(item.Key, item.Value)
+	if err == nil {
+		it.Data = bytes.Clone(item.Data)
+		err = checkItem(it)
+	}
+	if err != nil {
+		return fault.Wrap(fault.Invalid, err, "restore an item")
+	}
+	if err := s.raiseAbove(ctx, it.Entry.Version); err != nil {
+		return err
+	}
+	if it.Kind == ItemChange {
+		return s.restoreChange(ctx, it, item)
+	}
+	if err := s.raiseVersions(ctx, &it.Entry); err != nil {
+		return err
+	}
+	e := &it.Entry
+	// New ids, because the garbage queue or the original of a copy can still have the old ones.
+	if e.Content.Embedded() {
+		e.Content.Object = cluster.NewObjectID()
+	} else if e.PartCount > 0 {
+		e.Table = cluster.NewObjectID()
+	}
+	encoded := table.EncodeHead(e)
+	var used []*guardItem
+	err = s.store.Update(ctx, func(tx *store.Tx) error {
+		if err := s.checkKey(tx, it.In, e.Key); err != nil {
+			return err
+		}
+		k, err := s.editKey(tx, it.In, e.Key)
+		if err != nil {
+			return err
+		}
+		if err := k.checkFree(e); err != nil {
+			return err
+		}
+		if used, err = s.putContent(tx, it.In, e, it.Data, it.Parts); err != nil {
+			return err
+		}
+		return k.insert(e, encoded)
+	})
+	if err == nil {
+		s.guards.remove(used...)
+	}
+	return err
+}
+
+func checkItem(it *Item) (err error) {
+	e := &it.Entry
+	if err := checkName(it.In, e.Key); err != nil {
+		return err
+	}
+	if e.Version.IsZero() || e.Version.Generation > 2*cluster.MaxVersionGeneration || it.Kind == ItemUpload {
+		return fault.New(fault.Invalid, "%q has no valid version id", e.Key)
+	}
+	switch n := int64(len(it.Data)); {
+	case it.Kind == ItemChange:
+		return nil
+	case int(e.PartCount) != len(it.Parts) || e.Content.Embedded() != (n > 0) || n > cluster.MaxEmbeddedBytes,
+		n > 0 && n != e.StoredSize():
+		err = fault.New(fault.Invalid, "the content of %q does not fit its entry", e.Key)
+	case e.PartCount > 0:
+		it.Parts, err = placeParts(e, it.Parts)
+	case n == 0:
+		err = checkContent(e.Size, e.Content, cluster.MaxPutBytes)
+	}
+	if err != nil {
+		return err
+	}
+	return checkMetadata(e)
+}
+
+// checkFree returns fault.Exists when the key has a version that clients know by the id of e.
+func (k *keyEditor) checkFree(e *cluster.Entry) error {
+	found, _, err := k.find(e.Version, false)
+	if err == nil && found == nil && e.Null {
+		found, _, err = k.find(cluster.VersionID{}, true)
+	}
+	if err == nil && found != nil {
+		return fault.New(fault.Exists, "%q has this version", k.key)
+	}
+	if from, _ := cluster.ImportOf(e.Attrs); err == nil && from.ID != "" {
+		return k.checkNewImport(from.ID)
+	}
+	return err
+}
+
+func (s *Server) restoreChange(ctx context.Context, it *Item, item cluster.CutItem) error {
+	k, err := storeKeyOf(item.Key)
+	if err != nil {
+		return err
+	}
+	v, _, _ := cutField(bytes.Clone(item.Value))
+	return s.store.Update(ctx, func(tx *store.Tx) error {
+		if err := s.checkKey(tx, it.In, it.Entry.Key); err != nil {
+			return err
+		}
+		if _, found, err := tx.Get(k); err != nil || found {
+			return err
+		}
+		tx.Put(k, v)
+		return countChange(tx, k, 1)
+	})
+}
