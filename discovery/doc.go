@@ -19,6 +19,7 @@
 //	control/hosts/<id>/<number>   heartbeats of a host's agent: Heartbeat
 //	control/alive/*               which hosts live, and which of them have news: Alive
 //	control/alarms/*              problems of gateways with keys and event targets: Alarm
+//	control/backups/*             the last whole-store backup, and damaged ones: Backups
 //	control/settings/<epoch>      settings of the cluster: Settings
 //	control/changes/*             what changed a short time ago: Changes
 //

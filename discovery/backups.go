@@ -1,0 +1,137 @@
+package discovery
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"strconv"
+	"strings"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// BackupsDir holds what a store knows about its whole-store backups (FORMAT.md).
+const BackupsDir = "control/backups"
+
+const (
+	goodBackupPrefix    = "good."
+	damagedBackupPrefix = "damaged."
+)
+
+// Backups is what a store knows about its whole-store backups.
+type Backups struct {
+	Last    time.Time     // the point in time of the newest good backup, in seconds; zero = none
+	Every   time.Duration // the interval, if a continuous backup made it
+	Damaged []string      // the places in which a verification has found damage, ascending
+}
+
+// MaxAge returns the age at which the last backup is overdue. Without an interval, one daily backup
+// may fail. The floor leaves time for a restart, and for a backup after many uploads.
+func (b Backups) MaxAge() time.Duration {
+	if b.Every == 0 {
+		return 48 * time.Hour
+	}
+	return max(3*b.Every, time.Hour)
+}
+
+// Overdue reports whether the last backup is too old. A store without backups is never overdue.
+func (b Backups) Overdue(now time.Time) bool { return !b.Last.IsZero() && now.Sub(b.Last) > b.MaxAge() }
+
+// ReadBackups returns what [RecordBackup] and [RecordBackupDamage] have recorded.
+func ReadBackups(fsys fsbackend.FS) (Backups, error) {
+	var b Backups
+	names, err := fsys.List(BackupsDir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return b, fmt.Errorf("discovery: list %s: %w", BackupsDir, err)
+	}
+	for _, name := range names {
+		if at, every, ok := parseGoodBackup(name); ok && at.After(b.Last) {
+			b.Last, b.Every = at, every
+		}
+		if place, ok := strings.CutPrefix(name, damagedBackupPrefix); ok && isPlaceID(place) {
+			b.Damaged = append(b.Damaged, place)
+		}
+	}
+	return b, nil
+}
+
+// RecordBackup durably records a good whole-store backup of the time at. every is the interval of a
+// continuous backup, or 0. It replaces older records, and records from the future: a clock that was
+// wrong once would otherwise hide that backups have stopped.
+func RecordBackup(fsys fsbackend.FS, at time.Time, every time.Duration) error {
+	own := goodBackupName(at, every)
+	// The listing comes first, so that two backups never remove each other's record.
+	names, err := fsys.List(BackupsDir)
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		err = createBackupRecord(fsys, own)
+	}
+	for _, name := range names {
+		other, _, ok := parseGoodBackup(name)
+		newer := other.After(at) && !other.After(time.Now())
+		if err == nil && ok && name != own && !newer {
+			err = removeIfExists(fsys, BackupsDir+"/"+name)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("discovery: record the backup: %w", withKind(err))
+	}
+	return nil
+}
+
+// RecordBackupDamage durably records whether the backups in a place are damaged. place is the id of
+// the place: 16 hex digits in lower case.
+func RecordBackupDamage(fsys fsbackend.FS, place string, damaged bool) error {
+	if !isPlaceID(place) {
+		return fault.New(fault.Invalid, "discovery: the id of a backup place has 16 hex digits, not %q", place)
+	}
+	change := removeBackupRecord
+	if damaged {
+		change = createBackupRecord
+	}
+	if err := change(fsys, damagedBackupPrefix+place); err != nil {
+		return fmt.Errorf("discovery: record the state of backup place %s: %w", place, withKind(err))
+	}
+	return nil
+}
+
+func createBackupRecord(fsys fsbackend.FS, name string) error {
+	if err := makeDir(fsys, BackupsDir); err != nil {
+		return err
+	}
+	err := createFile(fsys, BackupsDir+"/"+name, nil)
+	if errors.Is(err, fs.ErrExist) {
+		return fsys.SyncDir(BackupsDir) // its maker may have been interrupted before
+	}
+	return err
+}
+
+func removeBackupRecord(fsys fsbackend.FS, name string) error {
+	switch err := fsys.Remove(BackupsDir + "/" + name); {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	}
+	return fsys.SyncDir(BackupsDir)
+}
+
+// goodBackupName rounds the interval up, because 0 means that there is none.
+func goodBackupName(at time.Time, every time.Duration) string {
+	return fmt.Sprintf("%s%010d.%010d", goodBackupPrefix, at.Unix(), (every+time.Second-1)/time.Second)
+}
+
+func parseGoodBackup(name string) (at time.Time, every time.Duration, ok bool) {
+	first, second, _ := strings.Cut(strings.TrimPrefix(name, goodBackupPrefix), ".")
+	seconds, errTime := strconv.ParseUint(first, 10, 36)    // JSON has no years above 9999
+	interval, errEvery := strconv.ParseUint(second, 10, 31) // MaxAge must not overflow
+	at, every = time.Unix(int64(seconds), 0), time.Duration(interval)*time.Second
+	return at, every, errTime == nil && errEvery == nil && goodBackupName(at, every) == name
+}
+
+func isPlaceID(s string) bool {
+	id, err := cluster.ParseID(s)
+	return err == nil && cluster.ServiceID(id).String() == s
+}

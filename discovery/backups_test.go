@@ -1,0 +1,62 @@
+package discovery
+
+import (
+	"errors"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/fault"
+)
+
+func TestBackupRecords(t *testing.T) {
+	t.Parallel()
+	const place = "00000000000000ab"
+	fsys, at := memfs.New(), time.Unix(1700000000, 0)
+	check := func(step string, err error, want Backups) {
+		t.Helper()
+		got, errRead := ReadBackups(fsys)
+		if err := errors.Join(err, errRead); err != nil || !reflect.DeepEqual(got, want) {
+			t.Fatalf("%s: got %+v, %v; want %+v", step, got, err, want)
+		}
+	}
+	check("no records", RecordBackupDamage(fsys, place, false), Backups{})
+	foreign := []string{"damaged.x", "good.1.2", "store." + place}
+	for _, name := range foreign {
+		check(name, createBackupRecord(fsys, name), Backups{})
+	}
+	future := at.AddDate(200, 0, 0)
+	check("wrong clock", RecordBackup(fsys, future, 0), Backups{Last: future})
+	for range 2 {
+		check("right clock", RecordBackup(fsys, at, 0), Backups{Last: at})
+		check("damage", RecordBackupDamage(fsys, place, true), Backups{Last: at, Damaged: []string{place}})
+		check("healed", RecordBackupDamage(fsys, place, false), Backups{Last: at})
+	}
+	check("slow backup to another place", RecordBackup(fsys, at.Add(-time.Hour), 0), Backups{Last: at})
+	check("continuous", RecordBackup(fsys, at, time.Millisecond), Backups{Last: at, Every: time.Second})
+
+	want := slices.Insert(foreign, 2, "good.1700000000.0000000001")
+	if got, err := fsys.List(BackupsDir); err != nil || !slices.Equal(got, want) {
+		t.Errorf("files: got %q, %v; want %q", got, err, want)
+	}
+	if err := RecordBackupDamage(fsys, "/backup", true); !errors.Is(err, fault.Invalid) {
+		t.Errorf("a path as id: got %v", err)
+	}
+}
+
+func TestBackupOverdue(t *testing.T) {
+	t.Parallel()
+	at := time.Unix(1700000000, 0)
+	for every, limit := range map[time.Duration]time.Duration{
+		0: 48 * time.Hour, time.Minute: time.Hour, time.Hour: 3 * time.Hour,
+	} {
+		if b := (Backups{Last: at, Every: every}); b.Overdue(at.Add(limit)) || !b.Overdue(at.Add(limit+1)) {
+			t.Errorf("every %v: overdue after %v, want %v", every, b.MaxAge(), limit)
+		}
+	}
+	if (Backups{}).Overdue(at) {
+		t.Error("a store without backups is overdue")
+	}
+}
