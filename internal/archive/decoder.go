@@ -1,0 +1,43 @@
+package archive
+
+import "encoding/binary"
+
+// decoder reads varints and fields. After a failure it returns zeros.
+type decoder struct {
+	rest   []byte
+	failed bool
+}
+
+func (d *decoder) more() bool { return len(d.rest) > 0 }
+
+func (d *decoder) fail() { d.rest, d.failed = nil, true }
+
+func (d *decoder) number() uint64 {
+	n, width := binary.Uvarint(d.rest)
+	if width <= 0 {
+		d.fail()
+		return 0
+	}
+	d.rest = d.rest[width:]
+	return n
+}
+
+func (d *decoder) signed() int64 {
+	n := d.number()
+	return int64(n>>1) ^ -int64(n&1)
+}
+
+func (d *decoder) field() []byte {
+	n := d.number()
+	if n > uint64(len(d.rest)) {
+		d.fail()
+		return nil
+	}
+	b := d.rest[:n:n]
+	d.rest = d.rest[n:]
+	return b
+}
+
+func appendField(b, field []byte) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(field))), field...)
+}

@@ -1,0 +1,27 @@
+// Package archive keeps backups with contents in a [place.Place]. FORMAT.md describes the files.
+// The package does not know what it stores: package fullbackup does.
+//
+// A [Point] in time has trees. A [Tree] is a sorted map of entries, made of runs: the oldest has
+// everything, and later ones the changes. An [Entry] refers to blobs by their numbers. Blobs lie in
+// packs, whose names say which numbers they cover. So a blob can move to another pack, or be put
+// back after damage, and no point changes.
+//
+// # Guarantees
+//
+//  1. No file is changed, and no name is used twice.
+//  2. A point appears after all that it needs is durable.
+//  3. A pack is removed only when all kept points could be read, and other durable packs have what
+//     they need of it.
+//  4. Every byte is verified before it is used: with a passphrase by AES-GCM, otherwise by a hash.
+//  5. All but the contents and their index is stored twice, because the store cannot supply old
+//     names again.
+//
+// Only the holder of the [Lock] adds and removes files. Readers need no lock: they list the packs
+// again when one has gone.
+//
+// # Goroutines and locks
+//
+// A Lock renews itself until Release. A [Writer] writes some packs in the background until Flush.
+// Other goroutines end with the call that started them. The order of locks is packer.mu, index.mu,
+// Archive.mu.
+package archive

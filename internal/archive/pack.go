@@ -1,0 +1,201 @@
+package archive
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"slices"
+)
+
+// Ref is the number of a blob: its kind in the highest bit, a serial, and 16 bits that count. It
+// never changes. Zero stands for bytes that the store had lost.
+type Ref uint64
+
+const countBits = 16
+
+func (r Ref) kind() kind     { return kind(r >> 63) }
+func (r Ref) serial() uint64 { return uint64(r) << 1 >> (countBits + 1) }
+
+// kind separates the contents of objects from all else.
+type kind uint8
+
+const (
+	contents kind = iota
+	names
+	kinds
+)
+
+func (k kind) dir() string { return [...]string{"contents", "names"}[k] }
+func (k kind) copies() int { return [...]int{1, copies}[k] }
+
+// pack is a file with some of the blobs from first to last.
+type pack struct {
+	file
+	first, last Ref
+}
+
+// slot is a row of the table of a pack.
+type slot struct {
+	ref            Ref
+	offset, length uint32 // with the tag
+}
+
+// Origin identifies a content without reading it. Zero is unknown.
+type Origin [16]byte
+
+// label lets a later backup find a content again.
+type label struct {
+	ref    Ref
+	origin Origin
+	hash   [sha256.Size]byte
+}
+
+const (
+	packBytes     = 16 << 20 // a pack ends with the blob that reaches this size
+	packBlobs     = 1 << 14
+	labelBytes    = 8 + 16 + sha256.Size
+	labelsPerPage = 64
+	trailerBytes  = 8
+)
+
+// labelsBytes returns the size of n sealed labels.
+func labelsBytes(n int) int64 {
+	return int64(n*labelBytes + (n+labelsPerPage-1)/labelsPerPage*tagBytes)
+}
+
+// draft is a pack in memory.
+type draft struct {
+	data   []byte
+	slots  []slot
+	labels []label // only for contents
+}
+
+// add adds a blob with a higher number than those before.
+func (d *draft) add(l label, data []byte) {
+	d.slots = append(d.slots, slot{l.ref, uint32(len(d.data)), uint32(len(data) + tagBytes)})
+	d.data = appendUnsealed(d.data, data)
+	if l.ref.kind() == contents {
+		d.labels = append(d.labels, l)
+	}
+}
+
+func (d *draft) full() bool { return len(d.data) >= packBytes || len(d.slots) >= packBlobs }
+
+func (d *draft) reset() { d.data, d.slots, d.labels = d.data[:0], d.slots[:0], d.labels[:0] }
+
+// writePack writes all copies of a draft, and returns the last one. It overwrites d.data.
+func (a *Archive) writePack(ctx context.Context, d *draft) (p pack, err error) {
+	if len(d.slots) == 0 {
+		return p, nil
+	}
+	p.first, p.last = d.slots[0].ref, d.slots[len(d.slots)-1].ref
+	dir := fmt.Sprintf("%s/%02x", p.first.kind().dir(), byte(p.first.serial()>>20))
+	for left := p.first.kind().copies(); left > 0; left-- {
+		b := d.data
+		if left > 1 {
+			b = slices.Clone(b)
+		}
+		p.file = a.newFile(dir, fmt.Sprintf("%016x-%016x", p.first, p.last))
+		if err := a.write(ctx, &p.file, d.seal(b, a.key.sealerOf(p.file))); err != nil {
+			return p, err
+		}
+		a.addPack(p)
+	}
+	return p, nil
+}
+
+// seal makes the file from b, which has the bytes of d.data.
+func (d *draft) seal(b []byte, s sealer) []byte {
+	le := binary.LittleEndian
+	start, before := len(b), Ref(0)
+	for _, at := range d.slots {
+		s.seal(b[at.offset:][:at.length], pieceBlob, uint64(at.ref))
+		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(at.ref-before)), uint64(at.length))
+		before = at.ref
+	}
+	b = appendUnsealed(b, nil)
+	s.seal(b[start:], pieceTable, 0)
+	tableBytes, page := len(b)-start, uint64(0)
+	for labels := range slices.Chunk(d.labels, labelsPerPage) {
+		start = len(b)
+		for i := range labels {
+			b = append(append(le.AppendUint64(b, uint64(labels[i].ref)), labels[i].origin[:]...), labels[i].hash[:]...)
+		}
+		b = appendUnsealed(b, nil)
+		s.seal(b[start:], pieceLabels, page)
+		page++
+	}
+	return le.AppendUint32(le.AppendUint32(b, uint32(tableBytes)), uint32(len(d.labels)))
+}
+
+// table returns where the blobs of a pack are, ascending by number.
+func (a *Archive) table(ctx context.Context, p pack) ([]slot, error) {
+	return a.tables.get(p.name, func() ([]slot, error) {
+		var trailer [trailerBytes]byte
+		if err := a.readAt(ctx, p.file, trailer[:], p.size-trailerBytes); err != nil {
+			return nil, err
+		}
+		size, labels := binary.LittleEndian.Uint32(trailer[:]), binary.LittleEndian.Uint32(trailer[4:])
+		if size > packBlobs*2*binary.MaxVarintLen64 || labels > packBlobs {
+			return nil, damaged(p.file)
+		}
+		b, offset := make([]byte, size), p.size-trailerBytes-labelsBytes(int(labels))-int64(size)
+		if err := a.readAt(ctx, p.file, b, offset); err != nil {
+			return nil, err
+		}
+		b, err := a.key.sealerOf(p.file).open(b, pieceTable, 0)
+		if err != nil {
+			return nil, err
+		}
+		slots, ok := decodeTable(b, offset)
+		if !ok {
+			return nil, damaged(p.file)
+		}
+		return slots, nil
+	})
+}
+
+// decodeTable checks that the blobs fill exactly size bytes.
+func decodeTable(b []byte, size int64) (slots []slot, ok bool) {
+	d, ref, offset := decoder{rest: b}, Ref(0), int64(0)
+	for d.more() {
+		step, length := Ref(d.number()), d.number()
+		if ref += step; step == 0 || length > uint64(size-offset) || size >= 1<<32 {
+			return nil, false
+		}
+		slots = append(slots, slot{ref, uint32(offset), uint32(length)})
+		offset += int64(length)
+	}
+	return slots, !d.failed && offset == size && len(slots) > 0 && len(slots) <= packBlobs
+}
+
+// readLabels returns up to n labels of a pack that has total, from the beginning of a page.
+func (a *Archive) readLabels(ctx context.Context, f file, total, page, n int) (labels []label, err error) {
+	skipped := page * labelsPerPage
+	b := make([]byte, labelsBytes(min(n, total-skipped)))
+	if err := a.readAt(ctx, f, b, f.size-trailerBytes-labelsBytes(total)+labelsBytes(skipped)); err != nil {
+		return nil, err
+	}
+	s := a.key.sealerOf(f)
+	for sealed := range slices.Chunk(b, int(labelsBytes(labelsPerPage))) {
+		data, err := s.open(sealed, pieceLabels, uint64(page))
+		if err != nil {
+			return nil, err
+		}
+		for l := range slices.Chunk(data, labelBytes) {
+			labels = append(labels, label{Ref(binary.LittleEndian.Uint64(l)), Origin(l[8:]), [sha256.Size]byte(l[24:])})
+		}
+		page++
+	}
+	return labels, nil
+}
+
+// allLabels returns the labels of a pack. A pack of names has none.
+func (a *Archive) allLabels(ctx context.Context, p pack) ([]label, error) {
+	slots, err := a.table(ctx, p)
+	if err != nil || p.first.kind() != contents {
+		return nil, err
+	}
+	return a.readLabels(ctx, p.file, len(slots), 0, len(slots))
+}

@@ -1,0 +1,102 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+)
+
+// packList has the packs of one kind, ascending by their first blob. Their ranges can overlap.
+type packList []listedPack
+
+type listedPack struct {
+	pack
+	reach Ref // the highest last of this pack and all before
+}
+
+func (a *Archive) refreshPacks(ctx context.Context) error {
+	for k := range kinds {
+		files, err := a.list(ctx, k.dir())
+		if err != nil {
+			return err
+		}
+		var l packList
+		for _, f := range files {
+			if p, ok := parsePack(f); ok && p.first.kind() == k {
+				l = append(l, listedPack{pack: p})
+			}
+		}
+		slices.SortFunc(l, func(x, y listedPack) int { return cmp.Compare(x.first, y.first) })
+		l.update(0)
+		a.mu.Lock()
+		a.packs[k] = l
+		a.mu.Unlock()
+	}
+	return nil
+}
+
+func parsePack(f file) (p pack, ok bool) {
+	from, to, _ := strings.Cut(f.stem, "-")
+	first, err1 := strconv.ParseUint(from, 16, 64)
+	last, err2 := strconv.ParseUint(to, 16, 64)
+	return pack{f, Ref(first), Ref(last)}, err1 == nil && err2 == nil && first <= last
+}
+
+func (l packList) update(from int) {
+	for i := from; i < len(l); i++ {
+		if l[i].reach = l[i].last; i > 0 {
+			l[i].reach = max(l[i].last, l[i-1].reach)
+		}
+	}
+}
+
+// after returns the position of the first pack that begins after a blob.
+func (l packList) after(r Ref) int {
+	return sort.Search(len(l), func(i int) bool { return l[i].first > r })
+}
+
+func (a *Archive) addPack(p pack) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	l := &a.packs[p.first.kind()]
+	at := l.after(p.first)
+	*l = slices.Insert(*l, at, listedPack{pack: p})
+	l.update(at)
+}
+
+// covering returns the packs that may have a blob, the newest first.
+func (a *Archive) covering(r Ref) (packs []pack) {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	l := a.packs[r.kind()]
+	for i := l.after(r) - 1; i >= 0 && l[i].reach >= r; i-- {
+		if l[i].last >= r {
+			packs = append(packs, l[i].pack)
+		}
+	}
+	slices.SortFunc(packs, func(x, y pack) int { return cmp.Compare(y.serial, x.serial) })
+	return packs
+}
+
+// has reports whether a pack was in the last listing, with the same size.
+func (a *Archive) has(p pack) bool { return slices.Contains(a.covering(p.first), p) }
+
+// groups returns the packs of a kind in order. Packs whose ranges overlap are in one group.
+func (a *Archive) groups(k kind) (groups [][]pack) {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	for i, p := range a.packs[k] {
+		if i == 0 || a.packs[k][i-1].reach < p.first {
+			groups = append(groups, nil)
+		}
+		groups[len(groups)-1] = append(groups[len(groups)-1], p.pack)
+	}
+	return groups
+}
+
+func (a *Archive) allPacks() []pack {
+	return slices.Concat(append(a.groups(contents), a.groups(names)...)...)
+}

@@ -1,0 +1,141 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"ostor/internal/fault"
+)
+
+// Blobs of one pack are read together if they are at most maxGap apart.
+const (
+	maxGap  = 8 << 10
+	maxSpan = 8 << 20
+)
+
+// Read returns blobs. A blob of which no copy is intact is nil, and no error. The result is in
+// buffer as far as it fits. Each blob needs some more bytes than it has.
+func (a *Archive) Read(ctx context.Context, refs []Ref, buffer []byte) ([][]byte, error) {
+	r := reading{a: a, refs: slices.Compact(slices.Sorted(slices.Values(refs))), buffer: buffer}
+	r.blobs = make([][]byte, len(r.refs))
+	for choice, listings := 0, 0; ; choice++ {
+		spans, more, err := r.plan(ctx, choice)
+		if err == nil {
+			err = each(ctx, spans, r.readSpan)
+		}
+		if err == nil && r.gone.Swap(false) && listings < 3 { // the writer has moved its blobs
+			choice, more, listings = -1, true, listings+1
+			err = a.refreshPacks(ctx)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if !more {
+			break
+		}
+	}
+	blobs := make([][]byte, len(refs))
+	for i, ref := range refs {
+		blobs[i] = *r.blob(ref)
+	}
+	return blobs, nil
+}
+
+// reading is one call of Read.
+type reading struct {
+	a      *Archive
+	refs   []Ref // ascending
+	blobs  [][]byte
+	buffer []byte
+	gone   atomic.Bool // a pack of the listing does not exist
+}
+
+// span is one request to the place.
+type span struct {
+	pack  pack
+	slots []slot
+	data  []byte
+}
+
+func (s *span) end() uint32 { return s.slots[len(s.slots)-1].offset + s.slots[len(s.slots)-1].length }
+
+func (s *span) takes(p pack, at slot) bool {
+	return s.pack == p && at.offset-s.end() <= maxGap && at.offset-s.slots[0].offset < maxSpan
+}
+
+func (r *reading) blob(ref Ref) *[]byte {
+	i, _ := slices.BinarySearch(r.refs, ref)
+	return &r.blobs[i]
+}
+
+// plan looks for each missing blob in one of the packs that cover it. more says that there is
+// another choice.
+func (r *reading) plan(ctx context.Context, choice int) (spans []*span, more bool, err error) {
+	for i, ref := range r.refs {
+		packs := r.a.covering(ref)
+		if r.blobs[i] != nil || choice >= len(packs) {
+			continue
+		}
+		p := packs[choice]
+		more = more || choice+1 < len(packs)
+		slots, err := r.a.table(ctx, p)
+		if err := r.note(err); err != nil {
+			return nil, false, err
+		}
+		at, found := slices.BinarySearchFunc(slots, ref, func(s slot, ref Ref) int { return cmp.Compare(s.ref, ref) })
+		if !found {
+			continue
+		}
+		if len(spans) == 0 || !spans[len(spans)-1].takes(p, slots[at]) {
+			spans = append(spans, &span{pack: p})
+		}
+		s := spans[len(spans)-1]
+		s.slots = append(s.slots, slots[at])
+	}
+	for _, s := range spans {
+		if n := int(s.end() - s.slots[0].offset); n <= len(r.buffer) {
+			s.data, r.buffer = r.buffer[:n], r.buffer[n:]
+		} else {
+			s.data = make([]byte, n)
+		}
+	}
+	return spans, more, nil
+}
+
+func (r *reading) readSpan(ctx context.Context, s *span) error {
+	start := s.slots[0].offset
+	if err := r.a.readAt(ctx, s.pack.file, s.data, int64(start)); err != nil {
+		return r.note(err)
+	}
+	sealer := r.a.key.sealerOf(s.pack.file)
+	for _, at := range s.slots {
+		*r.blob(at.ref), _ = sealer.open(s.data[at.offset-start:][:at.length], pieceBlob, uint64(at.ref))
+	}
+	return nil
+}
+
+func (r *reading) note(err error) error {
+	if fault.KindOf(err) == fault.NotFound {
+		r.gone.Store(true)
+	}
+	return unlessDamage(err)
+}
+
+// each calls fn for all elements, several at a time, until one fails.
+func each[T any](ctx context.Context, all []T, fn func(context.Context, T) error) error {
+	if len(all) == 1 {
+		return fn(ctx, all[0])
+	}
+	g, running := errgroup.WithContext(ctx)
+	g.SetLimit(atOnce)
+	for _, v := range all {
+		if running.Err() == nil {
+			g.Go(func() error { return fn(running, v) })
+		}
+	}
+	return cmp.Or(g.Wait(), ctx.Err())
+}

@@ -1,0 +1,181 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"sort"
+	"sync"
+
+	"github.com/klauspost/compress/zstd"
+
+	"ostor/internal/fault"
+)
+
+// Entry is an element of a tree.
+type Entry struct {
+	Key   []byte
+	Value []byte // empty: the key was removed
+	Refs  []Ref  // of the blobs that it needs
+}
+
+// Cursor returns entries in the order of their keys, and then nil. They stay valid.
+type Cursor func() (*Entry, error)
+
+// Run is a sorted list of entries, in compressed blocks. Its pages are blocks too, with an entry
+// for each other block: its first key and its number.
+type Run struct {
+	Pages []Ref `json:"pages,omitempty"`
+	Bytes int64 `json:"bytes,omitempty"` // before compression
+}
+
+const (
+	blockBytes = 256 << 10
+	maxBlock   = 128 << 20 // one entry can be far larger than blockBytes
+)
+
+var (
+	compressor = sync.OnceValue(func() *zstd.Encoder {
+		return must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+			zstd.WithEncoderCRC(false)))
+	})
+	expander = sync.OnceValue(func() *zstd.Decoder { return must(zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxBlock))) })
+
+	// ErrNames says that a tree cannot be read.
+	ErrNames = fault.New(fault.Corrupt, "both copies of some names are damaged or missing")
+)
+
+// RunWriter writes one run.
+type RunWriter struct {
+	w             *Writer
+	run           Run
+	entries, page block
+}
+
+// block is being filled.
+type block struct {
+	data  []byte
+	first []byte // key
+	ref   Ref    // the last one
+}
+
+// NewRun begins a run.
+func (w *Writer) NewRun() *RunWriter { return &RunWriter{w: w} }
+
+// Add adds an entry with a greater key than those before.
+func (r *RunWriter) Add(e *Entry) error {
+	if r.entries.add(e); len(r.entries.data) < blockBytes {
+		return nil
+	}
+	return r.flush(blockBytes)
+}
+
+// Close ends the run. It can be read after the next Flush of its Writer.
+func (r *RunWriter) Close() (Run, error) {
+	err := r.flush(1)
+	return r.run, err
+}
+
+// flush writes the block, and the page if it has so many bytes.
+func (r *RunWriter) flush(pageBytes int) error {
+	if len(r.entries.data) > 0 {
+		ref, err := r.w.PutNames(r.entries.data)
+		if err != nil {
+			return err
+		}
+		r.run.Bytes += int64(len(r.entries.data))
+		r.page.add(&Entry{Key: r.entries.first, Refs: []Ref{ref}})
+		r.entries.data = r.entries.data[:0]
+	}
+	if len(r.page.data) < pageBytes {
+		return nil
+	}
+	ref, err := r.w.PutNames(r.page.data)
+	r.run.Pages, r.page.data = append(r.run.Pages, ref), r.page.data[:0]
+	return err
+}
+
+func (b *block) add(e *Entry) {
+	if len(b.data) == 0 {
+		b.first, b.ref = bytes.Clone(e.Key), 0
+	}
+	b.data = binary.AppendUvarint(appendField(appendField(b.data, e.Key), e.Value), uint64(len(e.Refs)))
+	for _, ref := range e.Refs {
+		b.data, b.ref = binary.AppendVarint(b.data, int64(ref-b.ref)), ref
+	}
+}
+
+func decodeBlock(b []byte) (entries []Entry, err error) {
+	d, ref := decoder{rest: b}, Ref(0)
+	for d.more() {
+		e := Entry{Key: d.field(), Value: d.field()}
+		for n := d.number(); n > 0 && !d.failed; n-- {
+			ref += Ref(d.signed())
+			e.Refs = append(e.Refs, ref)
+		}
+		entries = append(entries, e)
+	}
+	if d.failed {
+		return nil, ErrNames
+	}
+	return entries, nil
+}
+
+// ReadNames returns what was given to PutNames, or fault.Corrupt.
+func (a *Archive) ReadNames(ctx context.Context, ref Ref) ([]byte, error) {
+	blobs, err := a.Read(ctx, []Ref{ref}, nil)
+	if err != nil {
+		return nil, err
+	}
+	data, err := expander().DecodeAll(blobs[0], nil)
+	if err != nil || blobs[0] == nil {
+		return nil, ErrNames
+	}
+	return data, nil
+}
+
+func (a *Archive) readBlock(ctx context.Context, ref Ref) ([]Entry, error) {
+	data, err := a.ReadNames(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	return decodeBlock(data)
+}
+
+// blocksOf returns the entries of all pages of a run.
+func (a *Archive) blocksOf(ctx context.Context, r Run) (blocks []Entry, err error) {
+	for _, ref := range r.Pages {
+		page, err := a.readBlock(ctx, ref)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range page {
+			if blocks = append(blocks, e); len(e.Refs) != 1 {
+				return nil, ErrNames
+			}
+		}
+	}
+	return blocks, nil
+}
+
+// readRun returns the entries from a key on.
+func (a *Archive) readRun(ctx context.Context, r Run, from []byte) Cursor {
+	before := func(all []Entry) int {
+		return sort.Search(len(all), func(i int) bool { return bytes.Compare(all[i].Key, from) >= 0 })
+	}
+	blocks, err := a.blocksOf(ctx, r)
+	blocks = blocks[max(before(blocks)-1, 0):]
+	var entries []Entry
+	return func() (*Entry, error) {
+		for err == nil && len(entries) == 0 && len(blocks) > 0 {
+			entries, err = a.readBlock(ctx, blocks[0].Refs[0])
+			entries, blocks = entries[before(entries):], blocks[1:]
+		}
+		if len(entries) == 0 {
+			return nil, err
+		}
+		e := &entries[0]
+		entries = entries[1:]
+		return e, nil
+	}
+}

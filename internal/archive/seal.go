@@ -1,0 +1,135 @@
+package archive
+
+import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"encoding/binary"
+	"io"
+
+	"filippo.io/age"
+	"github.com/zeebo/xxh3"
+
+	"ostor/internal/fault"
+)
+
+// masterKey is random. It is nil in an archive without encryption.
+type masterKey []byte
+
+const (
+	keyBytes = 32
+	tagBytes = 16
+	// workFactor gives scrypt 128 MiB. The default of age would take half of a backup's memory.
+	workFactor    = 17
+	maxWorkFactor = 20
+)
+
+// newMasterKey also returns the key as a file of age. bound is the rest of the header.
+func newMasterKey(passphrase, bound string) (key masterKey, sealed []byte, err error) {
+	to, err := age.NewScryptRecipient(passphrase)
+	if err != nil {
+		return nil, nil, err
+	}
+	to.SetWorkFactor(workFactor)
+	key = random(keyBytes)
+	r, err := age.EncryptReader(bytes.NewReader(append([]byte(bound), key...)), to)
+	if err == nil {
+		sealed, err = io.ReadAll(r)
+	}
+	return key, sealed, err
+}
+
+func openMasterKey(passphrase, bound string, sealed []byte) (masterKey, error) {
+	identity, err := age.NewScryptIdentity(passphrase)
+	if err != nil {
+		return nil, err
+	}
+	identity.SetMaxWorkFactor(maxWorkFactor)
+	r, err := age.Decrypt(bytes.NewReader(sealed), identity)
+	if err != nil {
+		return nil, fault.New(fault.Denied, "wrong passphrase or key file")
+	}
+	b, err := io.ReadAll(r)
+	key, ok := bytes.CutPrefix(b, []byte(bound))
+	if err != nil || !ok || len(key) != keyBytes {
+		return nil, fault.New(fault.Corrupt, "somebody has changed their header")
+	}
+	return key, nil
+}
+
+// piece says what a sealed range of a file is. With its number it is unique in the file.
+type piece uint32
+
+const (
+	pieceBlob piece = iota
+	pieceTable
+	pieceLabels
+	pieceFile
+)
+
+// sealer protects the pieces of one file, and binds them to its name.
+type sealer struct {
+	file file
+	gcm  cipher.AEAD // nil: only checksums
+	seed uint64
+}
+
+func (k masterKey) sealerOf(f file) sealer {
+	if k == nil {
+		return sealer{file: f, seed: xxh3.HashString(f.name)}
+	}
+	key := must(hkdf.Expand(sha256.New, k, "ostor backup "+f.name, keyBytes))
+	return sealer{file: f, gcm: must(cipher.NewGCM(must(aes.NewCipher(key))))}
+}
+
+// must is for errors that only wrong constants can cause.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// appendUnsealed appends a piece with room for its tag.
+func appendUnsealed(b, data []byte) []byte {
+	return append(append(b, data...), make([]byte, tagBytes)...)
+}
+
+// seal works in place, on a piece with room for its tag.
+func (s sealer) seal(b []byte, what piece, number uint64) {
+	data := b[:len(b)-tagBytes]
+	if s.gcm != nil {
+		s.gcm.Seal(b[:0], nonce(what, number), data, nil)
+		return
+	}
+	sum := s.checksum(data, what, number)
+	copy(b[len(data):], sum[:])
+}
+
+// open is the inverse of seal.
+func (s sealer) open(b []byte, what piece, number uint64) (data []byte, err error) {
+	ok := len(b) >= tagBytes
+	if ok && s.gcm != nil {
+		data, err = s.gcm.Open(b[:0], nonce(what, number), b, nil)
+	} else if ok {
+		data = b[:len(b)-tagBytes]
+		ok = s.checksum(data, what, number) == [tagBytes]byte(b[len(data):])
+	}
+	if !ok || err != nil {
+		return nil, damaged(s.file)
+	}
+	return data, nil
+}
+
+func (s sealer) checksum(data []byte, what piece, number uint64) [tagBytes]byte {
+	sum := xxh3.Hash128(data)
+	sum.Hi ^= s.seed + uint64(what)
+	sum.Lo ^= number
+	return sum.Bytes()
+}
+
+func nonce(what piece, number uint64) []byte {
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint32(make([]byte, 0, 12), uint32(what)), number)
+}

@@ -1,0 +1,154 @@
+package archive
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+)
+
+// Tree is a sorted map of entries.
+type Tree struct {
+	Runs []Run `json:"runs"` // the oldest first; the newest entry of a key counts
+	// Added has the changes since the point before, also when they were merged into another run.
+	Added Run `json:"added"`
+}
+
+// Entries returns the map that some runs make, from a key on.
+func (a *Archive) Entries(ctx context.Context, runs []Run, from []byte) Cursor {
+	next := a.readRuns(ctx, runs, from)
+	return func() (*Entry, error) {
+		for {
+			if e, err := next(); e == nil || len(e.Value) > 0 {
+				return e, err
+			}
+		}
+	}
+}
+
+// Below returns the entries of a tree whose keys have a prefix.
+func (a *Archive) Below(ctx context.Context, t Tree, prefix []byte) Cursor {
+	next := a.Entries(ctx, t.Runs, prefix)
+	return func() (*Entry, error) {
+		e, err := next()
+		if e == nil || !bytes.HasPrefix(e.Key, prefix) {
+			return nil, err
+		}
+		return e, nil
+	}
+}
+
+func (a *Archive) readRuns(ctx context.Context, runs []Run, from []byte) Cursor {
+	cursors := make([]Cursor, len(runs))
+	for i, r := range runs {
+		cursors[i] = a.readRun(ctx, r, from)
+	}
+	return Merge(cursors...)
+}
+
+// Each calls fn for the remaining entries, until it fails.
+func (next Cursor) Each(fn func(*Entry) error) error {
+	for {
+		e, err := next()
+		if e == nil {
+			return err
+		}
+		if err := fn(e); err != nil {
+			return err
+		}
+	}
+}
+
+// Merge joins cursors. Of several entries with one key, it returns that of the last cursor.
+func Merge(cursors ...Cursor) Cursor {
+	switch len(cursors) {
+	case 0:
+		return func() (*Entry, error) { return nil, nil }
+	case 1:
+		return cursors[0]
+	}
+	next := Pairs(Merge(cursors[:len(cursors)/2]...), Merge(cursors[len(cursors)/2:]...))
+	return func() (*Entry, error) {
+		older, newer, err := next()
+		return cmp.Or(newer, older), err
+	}
+}
+
+// Pairs returns for each key the entries of both cursors, of which one can be nil. At the end both
+// are.
+func Pairs(left, right Cursor) func() (l, r *Entry, err error) {
+	var nextLeft, nextRight *Entry
+	order := 0 // of the last pair
+	return func() (l, r *Entry, err error) {
+		if order <= 0 {
+			nextLeft, err = left()
+		}
+		if order >= 0 && err == nil {
+			nextRight, err = right()
+		}
+		switch {
+		case err != nil:
+			return nil, nil, err
+		case nextLeft == nil:
+			order = 1
+		case nextRight == nil:
+			order = -1
+		default:
+			order = bytes.Compare(nextLeft.Key, nextRight.Key)
+		}
+		if order <= 0 {
+			l = nextLeft
+		}
+		if order >= 0 {
+			r = nextRight
+		}
+		return l, r, nil
+	}
+}
+
+// Extend returns a tree with the changes of some new runs.
+func (w *Writer) Extend(ctx context.Context, base Tree, changes ...Run) (t Tree, err error) {
+	changes = slices.DeleteFunc(slices.Clone(changes), func(r Run) bool { return r.Bytes == 0 })
+	if len(changes) == 0 {
+		return Tree{Runs: base.Runs}, nil
+	}
+	if t.Added, err = w.merge(ctx, changes, w.a.readRuns); err != nil {
+		return t, err
+	}
+	t.Runs = append(slices.Clone(base.Runs), t.Added)
+	first, read := firstToMerge(t.Runs), w.a.readRuns
+	if first == 0 {
+		read = w.a.Entries // no older run has the removed keys
+	}
+	merged, err := w.merge(ctx, t.Runs[first:], read)
+	t.Runs = append(t.Runs[:first], merged)
+	return t, err
+}
+
+// firstToMerge chooses the newest runs that become one. A run joins when those after it have three
+// times its size, so there are few runs and each entry is rewritten a few times. The oldest joins
+// at the same size, so a restore reads at most twice its names.
+func firstToMerge(runs []Run) (first int) {
+	first, newer := len(runs)-1, int64(0)
+	for i, r := range slices.Backward(runs) {
+		if newer >= 3*r.Bytes || i == 0 && newer >= r.Bytes {
+			first = i
+		}
+		newer += r.Bytes
+	}
+	return first
+}
+
+func (w *Writer) merge(ctx context.Context, runs []Run, read func(context.Context, []Run, []byte) Cursor) (Run, error) {
+	if len(runs) == 1 {
+		return runs[0], nil
+	}
+	if err := w.Flush(); err != nil {
+		return Run{}, err
+	}
+	merged := w.NewRun()
+	if err := read(ctx, runs, nil).Each(merged.Add); err != nil {
+		return Run{}, err
+	}
+	return merged.Close()
+}

@@ -1,0 +1,221 @@
+package archive
+
+import (
+	"context"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync"
+
+	"ostor/internal/fault"
+)
+
+// Findings are the result of Verify.
+type Findings struct {
+	Points  int
+	Damaged []string    // files
+	Broken  []PointName // points whose names cannot be read
+	Lost    RefSet      // blobs that a point needs, and of which no copy is intact
+	Single  bool        // a file or blob that should have two copies has one
+
+	live   *RefSet
+	intact [copies]RefSet // blobs with at least one copy, and with two
+}
+
+// Clean reports whether all points can be restored, and no file is damaged.
+func (f *Findings) Clean() bool { return len(f.Damaged) == 0 && len(f.Broken) == 0 && f.Lost.Empty() }
+
+func (f *Findings) singleNames() []Ref {
+	return slices.DeleteFunc(f.live.between(Ref(names)<<63, ^Ref(0)), func(r Ref) bool {
+		return !f.intact[0].Has(r) || f.intact[1].Has(r)
+	})
+}
+
+// Verify reads all names and the tables of all packs, so it knows whether each point has all its
+// blobs. Of the packs with contents it reads a random share, and those that were damaged before.
+// planned gets the number of bytes that Pace will hear of.
+func (a *Archive) Verify(ctx context.Context, share float64, planned func(bytes int64)) (*Findings, error) {
+	notes, err := a.readNotes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	v := verifier{a: a, found: &Findings{}, damaged: map[string]bool{}}
+	points, packs := a.Points(), a.allPacks()
+	whole := sample(packs, share, notes.damaged)
+	total := int64(0)
+	for p := range whole {
+		total += p.size
+	}
+	planned(total)
+	err = each(ctx, packs, func(ctx context.Context, p pack) error { return v.note(p.file, v.checkPack(ctx, p, whole[p])) })
+	if err == nil {
+		err = v.checkSmallFiles(ctx, points)
+	}
+	if err == nil {
+		err = v.checkPoints(ctx, points)
+	}
+	v.found.Damaged = slices.Sorted(maps.Keys(v.damaged))
+	return v.found, err
+}
+
+// sample returns the packs to read whole.
+func sample(packs []pack, share float64, damaged map[string]bool) map[pack]bool {
+	whole := map[pack]bool{}
+	var others []pack
+	for _, p := range packs {
+		if p.first.kind() == names || damaged[p.name] {
+			whole[p] = true
+		} else {
+			others = append(others, p)
+		}
+	}
+	for _, i := range rand.Perm(len(others))[:int(math.Ceil(share*float64(len(others))))] {
+		whole[others[i]] = true
+	}
+	return whole
+}
+
+type verifier struct {
+	a     *Archive
+	found *Findings
+
+	mu      sync.Mutex
+	damaged map[string]bool
+}
+
+// note ignores a file that has gone since the listing. checkPoints finds out whether it is missed.
+func (v *verifier) note(f file, err error) error {
+	if fault.KindOf(err) == fault.Corrupt {
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		v.damaged[f.name] = true
+	}
+	return unlessDamage(err)
+}
+
+func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage error) {
+	v.a.tables.drop(p.name)
+	slots, err := v.a.table(ctx, p)
+	if err != nil {
+		return err
+	}
+	var data []byte
+	if whole {
+		if err := v.a.Pace(ctx, int(p.size)); err != nil {
+			return err
+		}
+		data = make([]byte, (&span{slots: slots}).end())
+		if err := v.a.readAt(ctx, p.file, data, 0); err != nil {
+			return err
+		}
+		if _, damage = v.a.allLabels(ctx, p); unlessDamage(damage) != nil {
+			return damage
+		}
+	}
+	sealer := v.a.key.sealerOf(p.file)
+	for _, s := range slots {
+		if whole {
+			if _, err := sealer.open(data[s.offset:][:s.length], pieceBlob, uint64(s.ref)); err != nil {
+				damage = err
+				continue
+			}
+		}
+		if !v.found.intact[0].add(s.ref) {
+			v.found.intact[1].add(s.ref)
+		}
+	}
+	return damage
+}
+
+func (v *verifier) checkSmallFiles(ctx context.Context, points []PointName) error {
+	for _, f := range v.a.heads {
+		if _, err := v.a.readHeader(ctx, f); v.note(f, err) != nil {
+			return err
+		}
+	}
+	files, err := v.a.list(ctx, indexDir)
+	if err != nil {
+		return err
+	}
+	for _, p := range points {
+		files = append(files, p.files...)
+	}
+	return each(ctx, files, func(ctx context.Context, f file) error {
+		_, err := v.a.readSealed(ctx, f)
+		return v.note(f, err)
+	})
+}
+
+// checkPoints finds the blobs that points need and that were not seen intact. It begins again when
+// a backup has removed points meanwhile.
+func (v *verifier) checkPoints(ctx context.Context, points []PointName) error {
+	f := v.found
+	m, err := v.a.mark(ctx, points)
+	if err != nil {
+		return err
+	}
+	f.Points, f.Broken, f.live, f.Lost.words = len(points), m.broken, &m.live, nil
+	f.Single = len(v.a.heads) < copies ||
+		slices.ContainsFunc(points, func(p PointName) bool { return len(p.files) < copies }) || len(f.singleNames()) > 0
+	unseen := m.live.without(&f.intact[0])
+	if len(unseen) == 0 && len(m.broken) == 0 {
+		return nil
+	}
+	if err := v.findLost(ctx, unseen); err != nil {
+		return err
+	}
+	if err := v.a.Refresh(ctx); err != nil {
+		return err
+	}
+	if now := v.a.Points(); len(now) > 0 && now[0].ID > points[0].ID {
+		return v.checkPoints(ctx, slices.DeleteFunc(points, func(p PointName) bool { return p.ID < now[0].ID }))
+	}
+	return v.findBroken(ctx, points)
+}
+
+// findLost reads blobs that may have moved to packs that are newer than the listing.
+func (v *verifier) findLost(ctx context.Context, unseen []Ref) error {
+	if err := v.a.refreshPacks(ctx); err != nil {
+		return err
+	}
+	for refs := range slices.Chunk(unseen, 32) {
+		blobs, err := v.a.Read(ctx, refs, nil)
+		if err != nil {
+			return err
+		}
+		for i, ref := range refs {
+			if blobs[i] == nil {
+				v.found.Lost.add(ref)
+			}
+		}
+	}
+	return nil
+}
+
+// findBroken adds all points that have a run with a lost block.
+func (v *verifier) findBroken(ctx context.Context, points []PointName) error {
+	runs := cache[Ref, bool]{limit: 1 << 16}
+	lacks := func(r Run) (bool, error) {
+		refs, err := v.a.refsOf(ctx, r)
+		return err != nil || slices.ContainsFunc(refs, v.found.Lost.Has), unlessDamage(err)
+	}
+	broken := map[string]bool{}
+	for _, p := range v.found.Broken {
+		broken[p.ID] = true
+	}
+	err := v.a.EachPoint(ctx, points, func(_ int, p *Point) error {
+		for r := range p.runs {
+			lost, err := runs.get(r.Pages[0], func() (bool, error) { return lacks(r) })
+			if lost || err != nil {
+				v.mu.Lock()
+				defer v.mu.Unlock()
+				broken[p.Name.ID] = true
+				return err
+			}
+		}
+		return nil
+	})
+	v.found.Broken = slices.DeleteFunc(points, func(p PointName) bool { return !broken[p.ID] })
+	return err
+}

@@ -1,0 +1,145 @@
+package place
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"syscall"
+
+	"ostor/fsbackend"
+	"ostor/internal/fault"
+)
+
+// Dir is a directory of this host. Under root, new files get its owner.
+type Dir string
+
+func (d Dir) String() string { return string(d) }
+
+func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
+
+// Write implements Place. It needs no hard links, which some disks for backups lack.
+func (d Dir) Write(ctx context.Context, name string, data []byte) (err error) {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	defer func() { err = d.explain(err) }()
+	for _, dir := range [...]string{Unfinished, path.Dir(name)} {
+		if err := d.makeDir(dir); err != nil {
+			return err
+		}
+	}
+	f, err := os.CreateTemp(d.path(Unfinished), "*.part")
+	if err != nil {
+		return err
+	}
+	if err = fill(f, data); err == nil {
+		err = os.Rename(f.Name(), d.path(name))
+	}
+	if err != nil {
+		_ = os.Remove(f.Name())
+		return err
+	}
+	// All parents, because whoever has made them may not have synced them yet.
+	for dir := name; dir != "." && err == nil; {
+		dir = path.Dir(dir)
+		err = fsbackend.SyncHostDir(d.path(dir))
+	}
+	return err
+}
+
+func fill(f *os.File, data []byte) error {
+	_, err := f.Write(data)
+	if err == nil {
+		err = fsbackend.InheritOwner(f.Name())
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
+// makeDir never makes d itself, whose file system may be away.
+func (d Dir) makeDir(dir string) error {
+	if _, err := os.Stat(d.path(dir)); err == nil || dir == "." {
+		return err
+	}
+	if err := d.makeDir(path.Dir(dir)); err != nil {
+		return err
+	}
+	if err := os.Mkdir(d.path(dir), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return fsbackend.InheritOwner(d.path(dir))
+}
+
+// ReadAt implements Place.
+func (d Dir) ReadAt(ctx context.Context, name string, p []byte, offset int64) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	f, err := os.Open(d.path(name))
+	if err != nil {
+		return d.explain(err)
+	}
+	defer f.Close()
+	if _, err = f.ReadAt(p, offset); errors.Is(err, io.EOF) || errors.Is(err, syscall.EIO) {
+		return fault.Wrap(fault.Corrupt, err, "%s is too short or unreadable", f.Name())
+	}
+	return d.explain(err)
+}
+
+// List implements Place.
+func (d Dir) List(ctx context.Context, dir string) (files []File, err error) {
+	err = fs.WalkDir(os.DirFS(string(d)), dir, func(name string, e fs.DirEntry, err error) error {
+		if err == nil && !e.IsDir() {
+			var info fs.FileInfo
+			if info, err = e.Info(); err == nil {
+				files = append(files, File{name, info.Size(), info.ModTime()})
+			}
+		}
+		if err = d.explain(err); err == nil || fault.KindOf(err) == fault.NotFound {
+			return ctx.Err()
+		}
+		return err
+	})
+	return files, err
+}
+
+// Remove implements Place.
+func (d Dir) Remove(ctx context.Context, name string) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	err := os.Remove(d.path(name))
+	if err == nil {
+		err = fsbackend.SyncHostDir(d.path(path.Dir(name)))
+	}
+	if err = d.explain(err); fault.KindOf(err) == fault.NotFound {
+		return nil
+	}
+	return err
+}
+
+func (d Dir) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	info, statErr := os.Stat(string(d))
+	switch {
+	case errors.Is(statErr, fs.ErrNotExist):
+		return fault.New(fault.Unavailable, "the directory %s does not exist: mount its file system, or make it", d)
+	case statErr == nil && !info.IsDir():
+		return fault.New(fault.Invalid, "%s is not a directory", d)
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return fault.Wrap(fault.NoSpace, err, "%s is full", d)
+	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
+		return fault.Wrap(fault.Denied, err, "cannot use %s", d)
+	case errors.Is(err, fs.ErrNotExist):
+		return fault.Wrap(fault.NotFound, err, "a file of the backups is missing")
+	}
+	return fault.Wrap(fault.Unavailable, err, "cannot use %s", d)
+}

@@ -1,0 +1,60 @@
+// Package place stores the files of backups in a directory or in a bucket of an S3 server. A file
+// is written once, whole or not at all, and is never changed or renamed.
+//
+// Errors name the place and the cause. fault.NotFound and fault.Corrupt are about one file: a place
+// that is away gives fault.Unavailable, and a full one fault.NoSpace.
+//
+// The package runs no goroutines and has no locks.
+package place
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"ostor/internal/fault"
+)
+
+// Place is safe for concurrent use. Names are paths with slashes.
+type Place interface {
+	// Write returns when a new file is durable. It does not keep data.
+	Write(ctx context.Context, name string, data []byte) error
+	// ReadAt fills p. It returns fault.Corrupt when the file is too short.
+	ReadAt(ctx context.Context, name string, p []byte, offset int64) error
+	// List returns all files below a directory, in any order. The directory need not exist.
+	List(ctx context.Context, dir string) ([]File, error)
+	// Remove durably removes a file, if it exists.
+	Remove(ctx context.Context, name string) error
+	String() string
+}
+
+// File is an entry of a listing.
+type File struct {
+	Name     string
+	Size     int64
+	Modified time.Time // by the clock of the place
+}
+
+// Unfinished is the directory in which a killed Write can leave a file.
+const Unfinished = "partial"
+
+// IsURL reports whether a text names something else than a directory.
+func IsURL(text string) bool {
+	scheme, _, found := strings.Cut(text, "://")
+	return found && !strings.Contains(scheme, "/")
+}
+
+// Open returns a directory, which must exist, or s3://bucket/prefix. profile names the AWS profile
+// with the endpoint and the keys. Without it they are found as the AWS tools find them.
+func Open(ctx context.Context, text, profile string) (Place, error) {
+	if !IsURL(text) {
+		return Dir(text), nil
+	}
+	scheme, path, _ := strings.Cut(text, "://")
+	bucket, prefix, _ := strings.Cut(path, "/")
+	if !strings.EqualFold(scheme, "s3") || bucket == "" || strings.ContainsAny(bucket, ":@") {
+		return nil, fault.New(fault.Invalid, "the place of backups is a directory or s3://BUCKET/PREFIX; the server "+
+			"and its keys belong in an AWS profile, which --backup-profile names")
+	}
+	return openBucket(ctx, bucket, strings.Trim(prefix, "/"), profile)
+}
