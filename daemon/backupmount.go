@@ -11,24 +11,9 @@ import (
 func CheckBackupDir(c Config, dir string) error { return checkBackupDir(c.Local, dir, systemTables) }
 
 func checkBackupDir(local, dir string, t mountTables) error {
-	dir, mounted, err := t.locate(dir)
-	if err != nil {
-		return err
-	}
-	missing, err := servedMount(local, dir)
-	if err != nil {
-		return err
-	}
-	if slices.Contains(mounted, missing) {
-		return nil
-	}
-	for _, m := range t.expected() {
-		if missing == "" && within(dir, m.point) && !slices.Contains(mounted, m.point) {
-			missing = m.point
-		}
-	}
+	missing, err := missingMount(local, dir, t)
 	if missing == "" {
-		return nil
+		return err
 	}
 	return fault.New(fault.Unavailable, "%s has no backups, and the file system of %s is not mounted: mount it, or "+
 		"choose another directory", dir, missing)
@@ -36,3 +21,37 @@ func checkBackupDir(local, dir string, t mountTables) error {
 
 // RememberBackupDir notes on which file system the backups of this host are, for CheckBackupDir.
 func RememberBackupDir(c Config, dir string) error { return rememberStore(c.Local, dir, systemTables) }
+
+// CheckRestoreMount is CheckMount for a directory that is about to get a store back.
+func CheckRestoreMount(c Config, dir string) error {
+	if c.New {
+		return nil
+	}
+	missing, err := missingMount(c.Local, dir, systemTables)
+	if missing == "" {
+		return err
+	}
+	return fault.New(fault.Unavailable, "the file system of %s is not mounted: mount it; to restore into %s without "+
+		"it, add --new", missing, dir)
+}
+
+// missingMount returns the mount point that dir was or should be below, if nothing is mounted there.
+func missingMount(local, dir string, t mountTables) (string, error) {
+	dir, mounted, err := t.locate(dir)
+	if err != nil {
+		return "", err
+	}
+	missing, err := servedMount(local, dir)
+	if err != nil {
+		return "", err
+	}
+	if slices.Contains(mounted, missing) {
+		return "", nil
+	}
+	for _, m := range t.expected() {
+		if missing == "" && within(dir, m.point) && !slices.Contains(mounted, m.point) {
+			missing = m.point
+		}
+	}
+	return missing, nil
+}

@@ -62,9 +62,15 @@ type Config struct {
 	Reads    int64         `mapstructure:"scrub-reads"`   // reads a second to find damage
 	Trash    time.Duration `mapstructure:"trash-for"`     // how long orphans stay in the trash
 
-	// Backups of all name servers: package backups.
-	BackupDir  string `mapstructure:"backup-dir"`  // directory of the backups
+	// Backups: packages backups and fullbackup.
+	BackupDir  string `mapstructure:"backup-dir"`  // directory of the backups, or s3://bucket/prefix
 	BackupKeep string `mapstructure:"backup-keep"` // how old they become; "" = they stay
+
+	BackupContents   bool   `mapstructure:"backup-contents"`   // backup --all saves the whole store
+	BackupProfile    string `mapstructure:"backup-profile"`    // AWS profile for an S3 server
+	BackupRate       string `mapstructure:"backup-rate"`       // bytes a second, or "unlimited"; "" = yield to clients
+	BackupKeyFile    string `mapstructure:"backup-key-file"`   // has the passphrase
+	BackupPassphrase string `mapstructure:"backup-passphrase"` // a secret, so there is no flag for it
 
 	// S3 gateways.
 	Listen    string   `mapstructure:"listen"`        // host:port

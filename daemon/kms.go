@@ -2,6 +2,8 @@ package daemon
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 
@@ -12,6 +14,21 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/worker"
 )
+
+// RestoredKMSFile is where a restore puts the file of --kms. It is used unless --kms is set.
+const RestoredKMSFile = "control/kms.keys"
+
+// KMS returns the URL or the file of the key management service, "" for none.
+func (e *Env) KMS() string {
+	if e.Config.KMS != "" || e.Path == "" {
+		return e.Config.KMS
+	}
+	restored := filepath.Join(e.Path, RestoredKMSFile)
+	if _, err := os.Stat(restored); err != nil {
+		return ""
+	}
+	return restored
+}
 
 // kms returns the key management service, nil for none.
 func (c *Config) kms() (kms.Service, error) {
@@ -41,7 +58,9 @@ type kmsMonitor struct {
 
 func newKMSMonitor(e *Env) (*kmsMonitor, error) {
 	m := &kmsMonitor{away: discovery.VaultAway, cancel: func() {}}
-	service, err := e.Config.kms()
+	c := e.Config
+	c.KMS = e.KMS()
+	service, err := c.kms()
 	if _, ok := service.(kms.File); ok {
 		m.away = discovery.KeyFileUnusable
 	}

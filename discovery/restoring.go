@@ -19,6 +19,10 @@ import (
 // now.
 const restoringPrefix = "restoring."
 
+// UnfinishedRestore is a file in a directory into which a whole store is being restored. It is
+// there before any volume, and no service starts until it is gone.
+const UnfinishedRestore = "unfinished-restore"
+
 const restoringLayout = "2006-01-02T15-04-05Z" // some file systems allow no colons
 
 // BeginRestore durably records that all name servers of a volume return to a time. Call it before
@@ -78,6 +82,12 @@ func CheckRestoredOf(fsys fsbackend.FS, service cluster.ServiceID) error {
 // CheckRestored returns fault.Precondition while a restore of all name servers of a volume is not
 // finished. The error says how to finish it.
 func CheckRestored(fsys fsbackend.FS, volume cluster.ServiceID) error {
+	if _, err := fsys.Stat(UnfinishedRestore); err == nil {
+		return fault.New(fault.Unavailable, "the restore of this store from a backup is not finished. If it does not "+
+			"run any more, repeat ostor-ctl restore --all, which continues it")
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("discovery: %w", withKind(err))
+	}
 	names, err := restoring(fsys, volume)
 	if err != nil || len(names) == 0 {
 		return err

@@ -34,6 +34,9 @@ type Settings struct {
 	values map[string]string // also settings that only a newer program knows
 }
 
+// File returns the name of the file with these settings.
+func (s Settings) File() string { return settingsDir + "/" + epochName(s.Epoch) }
+
 // Setting is one of the settings.
 type Setting struct{ Key, Value string }
 

@@ -11,6 +11,7 @@ package clusterkey
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path"
@@ -79,6 +80,16 @@ func (s Store) Files() (map[string][]byte, error) {
 		}
 	}
 	return files, err
+}
+
+// FilesOf returns the files that a mount needs to have some keys, the oldest first.
+func FilesOf(keys [][]byte) map[string][]byte {
+	files := map[string][]byte{FirstFile: keys[0]}
+	for i, key := range keys[1:] {
+		name := fmt.Sprintf("%s-%d", FirstFile, i+2)
+		files[name], files[name+readySuffix] = key, nil
+	}
+	return files
 }
 
 // Init makes the cluster key when there is none. shared says that other hosts may do so

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,7 +34,8 @@ type BackupOptions struct {
 // BackupAll adds a point in time to a directory of backups. Name servers that could not be backed
 // up are in the report, and are no error.
 func BackupAll(ctx context.Context, e *daemon.Env, o BackupOptions) (r backups.Report, err error) {
-	if err := checkDir(e, o.Dir); err != nil {
+	empty, err := backups.IsEmpty(o.Dir)
+	if err := cmp.Or(CheckDir(e, o.Dir, empty && err == nil), err); err != nil {
 		return r, err
 	}
 	v, err := daemon.FindVolume(e.FS, e.Config.Volume)
@@ -61,21 +63,25 @@ func BackupAll(ctx context.Context, e *daemon.Env, o BackupOptions) (r backups.R
 	if err != nil {
 		return r, err
 	}
-	if err := daemon.RememberBackupDir(e.Config, o.Dir); err != nil {
-		e.Log.Warn("cannot note the directory of the backups; a missing mount will go unnoticed", logkey.Error, err)
-	}
+	RememberDir(e, o.Dir)
 	return r, nil
 }
 
-// checkDir refuses a directory in the store, and one whose file system seems not to be mounted.
-func checkDir(e *daemon.Env, dir string) error {
+// RememberDir lets CheckDir notice when the file system of a directory of backups is missing.
+func RememberDir(e *daemon.Env, dir string) {
+	if err := daemon.RememberBackupDir(e.Config, dir); err != nil {
+		e.Log.Warn("cannot note the directory of the backups; a missing mount will go unnoticed", logkey.Error, err)
+	}
+}
+
+// CheckDir refuses a directory in the store, and an empty one whose file system seems to be missing.
+func CheckDir(e *daemon.Env, dir string, empty bool) error {
 	if isBelow(dir, e.Path) {
 		return fault.New(fault.Invalid, "%s is in the ostor directory: use another file system, so that an accident "+
 			"does not take both", dir)
 	}
-	empty, err := backups.IsEmpty(dir)
-	if err != nil || !empty {
-		return err
+	if !empty {
+		return nil
 	}
 	return daemon.CheckBackupDir(e.Config, dir)
 }

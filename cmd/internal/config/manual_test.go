@@ -21,6 +21,8 @@ const manualPage = "../../../docs/configuration.md"
 // withoutFlag describes the settings that help lacks. They are secrets, which the list of processes
 // would show, or come from the environment of a container.
 var withoutFlag = map[string]string{
+	"backup-contents":    "ostor-ctl backup --all always acts as with --contents",
+	"backup-passphrase":  "passphrase of backups with contents, instead of --backup-key-file",
 	"audit-token":        "bearer token for --audit-webhook",
 	"default-buckets":    "buckets that ostor serve creates when it starts",
 	"root-user":          "access key of the first user of ostor serve (default random)",

@@ -25,6 +25,8 @@ var textKinds = map[string]textKind{
 	"run-dir":            {typed.Path, "/run/ostor", false},
 	"cluster-key":        {typed.Path, "/etc/ostor/cluster.key", false},
 	"backup-dir":         {typed.Path, "/backup/ostor", false},
+	"backup-key-file":    {typed.Path, "/etc/ostor/backup.key", false},
+	"backup-rate":        {rate, "50MiB", false},
 	"root-user-file":     {typed.Path, "/etc/ostor/root-user", false},
 	"root-password-file": {typed.Path, "/etc/ostor/root-password", false},
 	"metrics-token":      {typed.Path, "/etc/ostor/metrics-token", false},
@@ -117,6 +119,27 @@ func age(text string) (string, error) {
 	}
 	_, err := typed.Past(text, time.Now())
 	return text, err
+}
+
+func rate(text string) (string, error) {
+	_, err := ParseRate(text)
+	return typed.Trim(text), err
+}
+
+// ParseRate returns backup-rate in bytes a second, 0 for auto, and -1 for no limit. A bare number is
+// in MiB, as for scrub-rate.
+func ParseRate(text string) (int64, error) {
+	switch word := strings.ToLower(typed.Trim(text)); {
+	case word == "" || word == "auto":
+		return 0, nil
+	case word == "unlimited" || word == "0" || isOff(word):
+		return -1, nil
+	}
+	bytes, err := typed.Size(strings.TrimSuffix(typed.Trim(text), "/s"), typed.MiB)
+	if err == nil && bytes == 0 {
+		return -1, nil
+	}
+	return bytes, err
 }
 
 // list reads a setting that has several values. A single text has commas between them.

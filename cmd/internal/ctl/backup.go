@@ -1,6 +1,10 @@
 package ctl
 
 import (
+	"cmp"
+	"slices"
+	"time"
+
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
@@ -11,47 +15,70 @@ import (
 	"ostor/internal/restore"
 )
 
+const backupHelp = `backup --all --contents saves everything in the ostor directory DIR (or OSTOR_MOUNT) as of one
+moment, while clients work: objects with their versions, uploads, buckets, users, keys, settings,
+usage and the audit log. PLACE is an existing directory, or s3://BUCKET/PREFIX. The next backups
+cost what has changed, and an interrupted one continues. --backup-key-file or the variable
+OSTOR_BACKUP_PASSPHRASE encrypts them. --backup-keep removes old ones. --list shows what there is.
+
+--verify reads PLACE, and names the objects that damage affects. The next backup heals them.
+
+Without --contents, --all writes only names, metadata, buckets, users, the keys of the cluster and
+objects up to 2 KiB to a directory. The contents of larger objects are NOT in it: it repairs name
+servers, but does not bring a lost store back. If a name server cannot be backed up, the others
+still are, and the exit code is 1. --service and --output write one name server to a single file.
+
+Services are also found on other hosts, if this host was added to the cluster, or with --tls-cert,
+--tls-key and --tls-ca. If all are stopped, backup reads their files, and they cannot start until it
+has ended. A schedule should not do that: use --running.`
+
 func backupCommand() *cobra.Command {
-	var output string
-	var all, list, running bool
+	var output, sample string
+	var all, contents, list, verify, running bool
+	var every time.Duration
 	cmd := &cobra.Command{
-		Use:   "backup [DIR] --all --backup-dir DIR",
-		Short: "back up the names and metadata of all name servers",
-		Long: `backup --all writes what the name servers of the ostor directory DIR (or OSTOR_MOUNT) store to the
-directory --backup-dir: names, metadata, buckets, users, and the bytes of objects up to 2 KiB. The
-contents of larger objects are NOT in it: if the store is lost, a backup does not bring them back. The
-keys of the cluster are copied, too.
-
-Run it on a schedule: the first backup has all names, the next ones only what has changed. About
-once a week there is one with all names again. Each backup is a point in time to which
-ostor-ctl restore --all can return. --backup-keep removes old ones. --list shows what there is.
-
-With --service and --output it writes a single file with the names and metadata of one name server.
-
-Name servers may run meanwhile. They are also found on other hosts, if this host was added to the
-cluster, or with --tls-cert, --tls-key and --tls-ca. If all are stopped, backup reads their files,
-and they cannot start until it has ended. A schedule should not do that: use --running.
-
-Every backup has checksums. It appears when it is complete, verified and durable. If a name server
-cannot be backed up, the others still are, and the exit code is 1.
-
-` + exitCodes,
-		Example: `  ostor-ctl backup /mnt/cluster/ostor --all --backup-dir /backup/ostor --backup-keep 30d
+		Use:   "backup [DIR] --all --contents --backup-dir PLACE",
+		Short: "back up the whole store while it runs, or only its names",
+		Long:  backupHelp + "\n\n" + exitCodes,
+		Example: `  ostor-ctl backup /mnt/cluster/ostor --all --contents --backup-dir /backup/ostor --backup-keep 30d
+  ostor-ctl backup --all --contents --every 1m --backup-dir s3://vault/ostor --backup-profile vault
+  ostor-ctl backup --verify --sample 2% --backup-dir /backup/ostor --backup-key-file /etc/ostor/backup.key
   ostor-ctl backup --list --backup-dir /backup/ostor
+  ostor-ctl backup /mnt/cluster/ostor --all --backup-dir /backup/ostor --backup-keep 30d
   ostor-ctl backup /mnt/cluster/ostor --service 0800000000000000 --output /backup/ns-2026-11-23.bak`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	settings := config.Add(cmd, append([]string{"backup-dir", "backup-keep"}, allFlags...)...)
-	out := addResult(cmd)
-	cmd.Flags().BoolVar(&all, "all", false, "back up all name servers to --backup-dir")
-	cmd.Flags().BoolVar(&list, "list", false, "list the backups in --backup-dir")
-	cmd.Flags().BoolVar(&running, "running", false, "with --all: only ask running name servers")
-	cmd.Flags().StringVarP(&output, "output", "o", "", "write the backup of --service to `FILE`")
-	cmd.MarkFlagsMutuallyExclusive("all", "list", "output")
+	settings := config.Add(cmd, slices.Concat(placeFlags, []string{"backup-keep", "backup-rate", "cluster-key", "kms"},
+		allFlags)...)
+	out, flags := addResult(cmd), cmd.Flags()
+	flags.BoolVar(&all, "all", false, "back up all name servers to --backup-dir")
+	flags.BoolVar(&contents, "contents", false, "with --all: back up everything (default: the setting backup-contents)")
+	flags.DurationVar(&every, "every", 0, "with --contents: go on, and begin a backup in each `INTERVAL`, such as 1m")
+	flags.BoolVar(&list, "list", false, "list the backups in --backup-dir")
+	flags.BoolVar(&verify, "verify", false, "check that each backup with contents in --backup-dir can be restored")
+	flags.StringVar(&sample, "sample", "100%", "with --verify: read only this `SHARE` of the contents, such as 2%")
+	flags.BoolVar(&running, "running", false, "with --all: only ask running name servers")
+	flags.StringVarP(&output, "output", "o", "", "write the backup of --service to `FILE`")
+	cmd.MarkFlagsMutuallyExclusive("verify", "all", "list", "output")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		c, err := settings()
+		whole := all && (contents || c.BackupContents && !flags.Changed("contents"))
+		err = cmp.Or(err, needs(cmd, "--all", all || list || verify, "contents"), needs(cmd, "--verify", verify, "sample"),
+			needs(cmd, "--all --contents", whole, "every"), needs(cmd, "an interval of 1s or more", every >= time.Second, "every"),
+			needs(cmd, "--contents", whole || list || verify, "backup-key-file", "backup-profile", "backup-rate"))
 		switch {
+		case err != nil:
+			return err
 		case list:
-			return listBackups(settings, out)
+			return listBackups(c, out)
+		case verify:
+			return verifyBackups(args, c, out, sample)
+		case whole:
+			e, err := openEnv(cmd, args, settings)
+			if err != nil {
+				return err
+			}
+			return backupWhole(e, out, running, every)
 		case all:
 			return backupAll(cmd, args, settings, out, running)
 		}

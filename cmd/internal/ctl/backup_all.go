@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,9 +13,11 @@ import (
 
 	"ostor/backups"
 	"ostor/daemon"
+	"ostor/internal/archive"
 	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/place"
 	"ostor/internal/restore"
 	"ostor/internal/typed"
 	"ostor/nameserver"
@@ -39,6 +42,12 @@ func backupAll(cmd *cobra.Command, args []string, settings func() (daemon.Config
 	dir, err := backupDir(e.Config)
 	if err != nil {
 		return err
+	}
+	if place.IsURL(dir) {
+		return command.Usage(fault.New(fault.Invalid, "only backups with --contents can go to an S3 server"))
+	}
+	if e.Config.BackupKeyFile != "" || e.Config.BackupPassphrase != "" {
+		progressOf(out)("warning: only backups with --contents are encrypted")
 	}
 	keepSince, err := command.ParseTime("backup-keep", e.Config.BackupKeep, time.Now())
 	if err != nil {
@@ -78,8 +87,10 @@ func printRun(out result, dir string, r *backups.Report) error {
 // pointInfo is a point in time as the commands show it.
 type pointInfo struct {
 	Time     string     `json:"time"`
-	Complete bool       `json:"complete"`        // restore --all can use it
-	Newer    bool       `json:"newer,omitempty"` // a newer ostor wrote it
+	Complete bool       `json:"complete"`           // restore --all can use it
+	Newer    bool       `json:"newer,omitempty"`    // a newer ostor wrote it
+	Contents bool       `json:"contents,omitempty"` // of the whole store
+	Lost     int64      `json:"lost,omitempty"`     // objects whose contents the store had lost
 	Bytes    int64      `json:"bytes"`
 	Files    []fileInfo `json:"name_servers"`
 }
@@ -106,8 +117,15 @@ func newPointInfo(p *backups.Point) pointInfo {
 
 // what describes the files of a point in time.
 func (p *pointInfo) what() string {
-	if p.Newer {
+	switch {
+	case p.Newer:
 		return fault.ErrNewer.Error()
+	case p.Contents && !p.Complete:
+		return "the whole store, DAMAGED"
+	case p.Lost > 0:
+		return "the whole store, without the contents of " + plural(int(p.Lost), "object")
+	case p.Contents:
+		return "the whole store, with contents"
 	}
 	everything, damaged := 0, 0
 	for _, f := range p.Files {
@@ -138,28 +156,51 @@ func (p *pointInfo) what() string {
 	return text
 }
 
-func listBackups(settings func() (daemon.Config, error), out result) error {
-	c, err := settings()
-	if err != nil {
-		return err
-	}
+func listBackups(c daemon.Config, out result) error {
 	dir, err := backupDir(c)
 	if err != nil {
 		return err
 	}
-	d, err := backups.Open(dir)
-	if err != nil {
-		return err
-	}
 	points := []pointInfo{}
+	if !place.IsURL(dir) {
+		d, err := backups.Open(dir)
+		if err != nil {
+			return err
+		}
+		for i := range d.Points() {
+			points = append(points, newPointInfo(&d.Points()[i]))
+		}
+	}
+	if mayHaveContents(out.cmd, dir) {
+		whole, err := listWhole(out.cmd, c)
+		if err != nil && !errors.Is(err, archive.ErrNone) {
+			return err
+		}
+		points = append(points, whole...)
+	}
 	var text bytes.Buffer
 	t := tabwriter.NewWriter(&text, 0, 8, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "TIME\tSIZE\tCONTENT")
-	for i := range d.Points() {
-		p := newPointInfo(&d.Points()[i])
-		points = append(points, p)
+	for _, p := range points {
 		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\n", p.Time, typed.ColumnSize.Format(p.Bytes), p.what())
 	}
 	_ = t.Flush()
 	return out.print(fields{"backups": points}, "%s", text.String())
+}
+
+// listWhole returns the backups with contents. Their size is what each has added.
+func listWhole(cmd *cobra.Command, c daemon.Config) ([]pointInfo, error) {
+	a, err := openArchive(cmd, c)
+	if err != nil {
+		return nil, err
+	}
+	names := a.Points()
+	points := make([]pointInfo, len(names))
+	return points, a.EachPoint(cmd.Context(), names, func(i int, p *archive.Point) error {
+		points[i] = pointInfo{Time: names[i].String(), Contents: true, Complete: p != nil, Files: []fileInfo{}}
+		if p != nil {
+			points[i].Bytes, points[i].Lost = p.Written, p.Lost
+		}
+		return nil
+	})
 }

@@ -32,7 +32,7 @@ usage. The help of some commands says more.`,
   ostor-ctl agent-status                             show which host runs which service
   ostor-ctl inspect check /mnt/cluster/ostor         verify every file, while services run or not
   ostor-ctl fsck /mnt/cluster/ostor                  verify the services of a stopped volume together
-  ostor-ctl backup /mnt/cluster/ostor --all --backup-dir /backup/ostor`,
+  ostor-ctl backup /mnt/cluster/ostor --all --contents --backup-dir /backup/ostor`,
 	}
 	cmd.AddCommand(
 		statusCommand(),

@@ -3,6 +3,7 @@ package ctl
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"os/signal"
 	"runtime/debug"
@@ -16,6 +17,7 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
+	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/maintain"
 )
@@ -44,10 +46,7 @@ func openEnv(cmd *cobra.Command, args []string, settings func() (daemon.Config, 
 	if err := daemon.IsStore(dir); err != nil {
 		return nil, err
 	}
-	if !cmd.Flags().Changed("log") {
-		c.Log = "error"
-	}
-	log, err := c.Logger(cmd.ErrOrStderr())
+	log, err := quietLog(cmd, &c)
 	if err != nil {
 		return nil, err
 	}
@@ -57,6 +56,23 @@ func openEnv(cmd *cobra.Command, args []string, settings func() (daemon.Config, 
 	}
 	e.OnLost = daemon.ExitOnLoss
 	return e, nil
+}
+
+func quietLog(cmd *cobra.Command, c *daemon.Config) (*slog.Logger, error) {
+	if !cmd.Flags().Changed("log") {
+		c.Log = "error"
+	}
+	return c.Logger(cmd.ErrOrStderr())
+}
+
+// needs refuses flags that would have no effect, because something else is not given.
+func needs(cmd *cobra.Command, what string, given bool, flags ...string) error {
+	for _, name := range flags {
+		if !given && cmd.Flags().Changed(name) {
+			return command.Usage(fault.New(fault.Invalid, "--%s needs %s", name, what))
+		}
+	}
+	return nil
 }
 
 // openCluster opens the ostor directory of the arguments.

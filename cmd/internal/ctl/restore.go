@@ -3,6 +3,7 @@ package ctl
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,13 +20,20 @@ import (
 	"ostor/internal/restore"
 )
 
-func restoreCommand() *cobra.Command {
-	var input, at string
-	var all bool
-	cmd := &cobra.Command{
-		Use:   "restore [DIR] --all --backup-dir DIR [--at TIME]",
-		Short: "return stopped name servers to an earlier point in time",
-		Long: `restore replaces everything that name servers store by a backup that ostor-ctl backup made of them.
+const restoreHelp = `From a backup that was made with --contents:
+
+--all brings the whole store back into DIR, which must be empty or new. It needs only PLACE and the
+passphrase. The store gets as many servers as it had, unless you name --ns or --os.
+
+--bucket brings one bucket or prefix back into the running store, with --as under another name.
+Deleted objects and versions return, and overwritten objects become current again: without
+versioning, that REPLACES the newer ones. Keys that the backup lacks stay. Try --dry-run first.
+
+Both use the newest backup, or the newest up to --at. If one is interrupted, run it again.
+
+From a backup without contents:
+
+restore replaces everything that name servers store by a backup that ostor-ctl backup made of them.
 Stop all services first. restore verifies the backup before it changes anything, and the result
 afterwards. If it is interrupted, run it again. After an interrupted --all, no service starts before
 that. If the directory of a name server was lost, restore makes a new one.
@@ -35,7 +43,7 @@ newest one up to that time. With --service it restores one name server, from --b
 file --input. If names have moved to it since, it takes them from the other files in --backup-dir.
 If it does not find them, the exit code is 1.
 
-A backup has no contents of objects larger than 2 KiB, so the object servers must still have them.
+It has no contents of objects larger than 2 KiB, so the object servers must still have them.
 restore compares the names with the objects. It finds the objects that have moved since the backup,
 for example to another storage class, and says how many names have no bytes.
 
@@ -48,20 +56,37 @@ restore could not open all services.
 After a restore, ostor frees no bytes that a newer copy of the names might need. When there will be
 no newer copy, run ostor-ctl confirm-names. Until then the volume grows.
 
-` + exitCodes,
+`
+
+func restoreCommand() *cobra.Command {
+	var input, at string
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "restore [DIR] --all --backup-dir PLACE [--at TIME]",
+		Short: "bring back a store, a bucket or name servers from a backup",
+		Long:  restoreHelp + exitCodes,
 		Example: `  ostor-ctl restore /mnt/cluster/ostor --all --backup-dir /backup/ostor --at 2026-12-22T10:00:00Z
+  ostor-ctl restore /mnt/new/ostor --all --backup-dir s3://vault/ostor --backup-key-file backup.key
+  ostor-ctl restore --bucket photos/2026/ --backup-dir /backup/ostor --at 2h --dry-run
+  ostor-ctl restore --bucket photos --as photos-monday --backup-dir /backup/ostor --at 2026-12-22
   ostor-ctl restore /mnt/cluster/ostor --service 0800000000000000 --backup-dir /backup/ostor
   ostor-ctl restore /mnt/cluster/ostor --service 0800000000000000 --input /backup/ns-2026-11-23.bak`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	settings, out := config.Add(cmd, append([]string{"backup-dir"}, allFlags...)...), addResult(cmd)
-	cmd.Flags().BoolVar(&all, "all", false, "restore all name servers from --backup-dir")
+	settings := config.Add(cmd, slices.Concat(placeFlags, []string{"ns", "os", "new", "cluster-key"}, allFlags)...)
+	out := addResult(cmd)
+	cmd.Flags().BoolVar(&all, "all", false, "restore the whole store, or all name servers, from --backup-dir")
 	cmd.Flags().StringVar(&at, "at", "", "return to `TIME`: 2026-12-22T10:00:00Z, 2026-12-22, or how long ago, "+
 		"such as 12h or 3d (default: the newest backup)")
 	cmd.Flags().StringVarP(&input, "input", "i", "", "read the backup of --service from `FILE`")
 	cmd.MarkFlagsMutuallyExclusive("all", "input")
 	cmd.MarkFlagsMutuallyExclusive("at", "input")
+	var contents contentFlags
+	contents.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if done, err := contents.run(args, settings, out, all, at); done {
+			return err
+		}
 		if input == "" {
 			return restoreAll(cmd, args, settings, out, all, at)
 		}
@@ -93,7 +118,8 @@ func restoreAll(cmd *cobra.Command, args []string, settings func() (daemon.Confi
 		return err
 	}
 	if !all && e.Config.Service == "" {
-		return command.Usage(fault.New(fault.Invalid, "restore all name servers with --all, or one with --service"))
+		return command.Usage(fault.New(fault.Invalid, "restore all name servers with --all, or one with --service; "+
+			"--bucket restores a bucket"))
 	}
 	dir, err := backupDir(e.Config)
 	if err != nil {

@@ -1,0 +1,116 @@
+package ctl
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+	"golang.org/x/text/unicode/norm"
+
+	"ostor/daemon"
+	"ostor/internal/archive"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+	"ostor/internal/place"
+	"ostor/internal/typed"
+)
+
+// placeFlags are the settings that open backups.
+var placeFlags = []string{"backup-dir", "backup-key-file", "backup-profile"}
+
+// openPlace returns --backup-dir, and its passphrase.
+func openPlace(cmd *cobra.Command, c daemon.Config) (p place.Place, passphrase string, err error) {
+	if os.Getenv("GOGC") == "" { // most of the heap is the index and buffers, which cost the collector little
+		debug.SetGCPercent(40)
+	}
+	text, err := backupDir(c)
+	if err == nil && !place.IsURL(text) {
+		text, err = filepath.Abs(text)
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	if passphrase, err = passphraseOf(c); err == nil {
+		p, err = place.Open(cmd.Context(), text, c.BackupProfile)
+	}
+	return p, passphrase, command.Usage(err)
+}
+
+// openArchive opens the backups with contents. On a terminal it asks for a missing passphrase.
+func openArchive(cmd *cobra.Command, c daemon.Config) (*archive.Archive, error) {
+	p, passphrase, err := openPlace(cmd, c)
+	if err != nil {
+		return nil, err
+	}
+	a, err := archive.Open(cmd.Context(), p, passphrase)
+	in, ok := cmd.InOrStdin().(*os.File)
+	if !errors.Is(err, archive.ErrEncrypted) || !ok || !term.IsTerminal(int(in.Fd())) {
+		return a, err
+	}
+	_, _ = fmt.Fprint(cmd.ErrOrStderr(), "Passphrase of the backups: ")
+	b, err := term.ReadPassword(int(in.Fd()))
+	if _, _ = fmt.Fprintln(cmd.ErrOrStderr()); err != nil {
+		return nil, err
+	}
+	return archive.Open(cmd.Context(), p, passphraseIn(b))
+}
+
+// mayHaveContents is false for a directory that has at most backups of names.
+func mayHaveContents(cmd *cobra.Command, dir string) bool {
+	return place.IsURL(dir) || dir != "" && archive.Exists(cmd.Context(), place.Dir(dir))
+}
+
+const maxKeyFile = 64 << 10
+
+func passphraseOf(c daemon.Config) (string, error) {
+	b, source := []byte(c.BackupPassphrase), "OSTOR_BACKUP_PASSPHRASE"
+	value, set := os.LookupEnv(source)
+	switch {
+	case c.BackupKeyFile == "" && len(b) == 0 && (!set || value != ""):
+		return "", nil
+	case c.BackupKeyFile != "" && len(b) > 0:
+		return "", fault.New(fault.Invalid, "both backup-key-file and backup-passphrase are set: remove one")
+	case c.BackupKeyFile != "":
+		f, err := os.Open(c.BackupKeyFile)
+		if err == nil {
+			defer f.Close()
+			b, err = io.ReadAll(io.LimitReader(f, maxKeyFile+1))
+		}
+		if source = c.BackupKeyFile; err != nil {
+			return "", fault.Wrap(fault.Invalid, err, "--backup-key-file")
+		}
+	}
+	passphrase := passphraseIn(b)
+	if len(b) > maxKeyFile {
+		return "", fault.New(fault.Invalid, "%s is larger than 64 KiB, so it is no passphrase or key", source)
+	} else if passphrase == "" { // a script whose secret is missing must not write plain backups
+		return "", fault.New(fault.Invalid, "%s is empty: give it the passphrase, or leave it out", source)
+	}
+	return passphrase, nil
+}
+
+// passphraseIn gives the same result however an editor or a keyboard has written a text. It must
+// never change: internal/archive/FORMAT.md.
+func passphraseIn(b []byte) string {
+	text := typed.Secret(b)
+	if !utf8.ValidString(text) {
+		return hex.EncodeToString(b)
+	}
+	var lines []string
+	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\r' || r == '\n' }) {
+		if line = typed.Trim(line); strings.HasPrefix(line, "AGE-SECRET-KEY-") {
+			return line // without the comments of age-keygen
+		} else if line != "" {
+			lines = append(lines, line)
+		}
+	}
+	return norm.NFC.String(strings.Join(lines, "\n"))
+}

@@ -1,0 +1,95 @@
+package ctl
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/internal/archive"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+	"ostor/internal/fullbackup"
+	"ostor/internal/plain"
+	"ostor/internal/progress"
+	"ostor/internal/typed"
+)
+
+// parseSample wants the percent sign, because 1 could mean all or a hundredth.
+func parseSample(text string) (share float64, err error) {
+	number, ok := strings.CutSuffix(typed.Trim(text), "%")
+	if share, err = typed.Decimal(number); err != nil || !ok || share < 0 || share > 100 {
+		return 0, command.Usage(fault.New(fault.Invalid, "--sample %q: write a share from 0%% to 100%%, such as 2%%", text))
+	}
+	return share / 100, nil
+}
+
+// verifyBackups needs no store. If it finds the store of the backups, it tells its status.
+func verifyBackups(args []string, c daemon.Config, out result, sample string) error {
+	ctx := out.cmd.Context()
+	share, err := parseSample(sample)
+	if err != nil {
+		return err
+	}
+	a, err := openArchive(out.cmd, c)
+	if err != nil {
+		return err
+	}
+	if len(a.Points()) == 0 {
+		return fault.New(fault.NotFound, "%s has no finished backup", a)
+	}
+	bar := progress.Start(out.cmd.ErrOrStderr(), "verifying", progress.Bytes)
+	out.cmd.SetOut(bar.Above(out.cmd.OutOrStdout()))
+	affected := 0
+	v := fullbackup.Verification{Share: share, Rate: rateOf(c), Bar: bar,
+		Affected: func(o fullbackup.Object, since archive.PointName) {
+			affected++
+			_ = out.print(fields{"damaged": o, "since": since.String()}, "damaged: %s, saved at %s", o, since)
+		}}
+	found, err := v.Run(ctx, a)
+	if bar.Finish(); err != nil {
+		return err
+	}
+	if fsys, err := openCluster(args); err == nil && (!found.Clean() || share == 1) && fullbackup.CheckStore(fsys, a) == nil {
+		if err := discovery.RecordBackupDamage(fsys, a.ID(), !found.Clean()); err != nil {
+			progressOf(out)(plain.Sprintf("ostor-ctl status will not know of this result: %v", err))
+		}
+	}
+	if err = printFindings(out, a, found, share, affected); found.Clean() {
+		return err
+	}
+	next := "the next backup heals what the store still has"
+	if err := a.Note(ctx, found); err != nil {
+		next = fmt.Sprintf("verify again with the right to write there, so that the next backup heals them (%v)", err)
+	}
+	return cmp.Or(err, fault.New(fault.Corrupt, "the backups in %s are damaged: %s", a, next))
+}
+
+func printFindings(out result, a *archive.Archive, f *archive.Findings, share float64, affected int) error {
+	var lines []string
+	broken := []string{}
+	for _, name := range f.Damaged {
+		lines = append(lines, plain.Sprintf("damaged file: %s", name))
+	}
+	for _, p := range f.Broken {
+		broken = append(broken, p.String())
+		lines = append(lines, fmt.Sprintf("the backup of %s cannot be restored: its names are damaged", p))
+	}
+	if f.Single {
+		lines = append(lines, "some files lack their second copy, which the next backup writes again")
+	}
+	verdict := "each can be restored"
+	switch {
+	case affected > 0 || len(broken) > 0:
+		verdict = fmt.Sprintf("%s damaged, %s unreadable", plural(affected, "object"), plural(len(broken), "backup"))
+	case share < 1:
+		verdict = fmt.Sprintf("nothing is missing, and a sample of %.3g%% of the contents is intact", 100*share)
+	}
+	read, _ := a.Traffic()
+	lines = append(lines, plain.Sprintf("%s in %s, %s read: %s", plural(f.Points, "backup"), a,
+		typed.ColumnSize.Format(read), verdict))
+	return out.print(fields{"backups": f.Points, "sample": share, "read_bytes": read, "intact": f.Clean(),
+		"damaged_objects": affected, "damaged_files": append([]string{}, f.Damaged...), "unreadable_backups": broken},
+		"%s", strings.Join(lines, "\n"))
+}

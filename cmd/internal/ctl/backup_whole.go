@@ -1,0 +1,126 @@
+package ctl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/internal/archive"
+	"ostor/internal/command"
+	"ostor/internal/fault"
+	"ostor/internal/fullbackup"
+	"ostor/internal/pause"
+	"ostor/internal/place"
+	"ostor/internal/plain"
+	"ostor/internal/restore"
+	"ostor/internal/typed"
+)
+
+// backupWhole makes one backup with contents, or one in each interval.
+func backupWhole(e *daemon.Env, out result, onlyRunning bool, every time.Duration) (err error) {
+	ctx := out.cmd.Context()
+	b := &fullbackup.Backup{Env: e, OnlyRunning: onlyRunning || every > 0, Every: every, Rate: rateOf(e.Config),
+		Terminal: out.cmd.ErrOrStderr()}
+	if b.Place, b.Passphrase, err = openPlace(out.cmd, e.Config); err != nil {
+		return err
+	}
+	if every > 0 {
+		return backupEvery(ctx, b, out)
+	}
+	keepSince, err := command.ParseTime("backup-keep", e.Config.BackupKeep, time.Now())
+	if err == nil {
+		_, err = backupOnce(ctx, b, out, keepSince)
+	}
+	if err != nil && ctx.Err() != nil {
+		return fault.New(fault.Unavailable, "stopped: start the same command again to continue")
+	}
+	return err
+}
+
+func rateOf(c daemon.Config) fullbackup.Rate {
+	rate, _ := config.ParseRate(c.BackupRate) // the settings are checked
+	return fullbackup.Rate(rate)
+}
+
+// backupEvery goes on after failures, unless the first backup shows that the settings are wrong.
+func backupEvery(ctx context.Context, b *fullbackup.Backup, out result) error {
+	var pruned time.Time
+	for worked := false; ; {
+		begun, wait := time.Now(), b.Every
+		keepSince, err := command.ParseTime("backup-keep", b.Env.Config.BackupKeep, begun)
+		if err != nil {
+			return err
+		}
+		if begun.Sub(pruned) < min(begun.Sub(keepSince)/10, 24*time.Hour) { // removing reads all names
+			keepSince = time.Time{}
+		}
+		saved, err := backupOnce(ctx, b, out, keepSince)
+		if worked = worked || saved; saved && !keepSince.IsZero() {
+			pruned = begun
+		}
+		switch kind := fault.KindOf(err); {
+		case err == nil || ctx.Err() != nil:
+		case !worked && (kind == fault.Denied || kind == fault.Exists || kind == fault.Invalid || kind == fault.NoBucket ||
+			errors.Is(err, archive.ErrEncrypted)):
+			return err
+		default:
+			progressOf(out)(plain.Sprintf("backup failed, will retry: %v", err))
+		}
+		if !saved {
+			wait = min(wait, time.Minute)
+		}
+		if pause.For(ctx, wait-time.Since(begun)) != nil || ctx.Err() != nil {
+			return nil //nolint:nilerr // a signal is the way to end it
+		}
+	}
+}
+
+func backupOnce(ctx context.Context, b *fullbackup.Backup, out result, keepSince time.Time) (saved bool, err error) {
+	dir, isDir := b.Place.(place.Dir)
+	if isDir {
+		if err := restore.CheckDir(b.Env, string(dir), !archive.Exists(ctx, dir)); err != nil {
+			return false, err
+		}
+	}
+	r, err := b.Run(ctx, keepSince)
+	for _, note := range r.Notes {
+		progressOf(out)(plain.Line(note))
+	}
+	if r.Point == nil {
+		return false, err
+	}
+	if isDir {
+		restore.RememberDir(b.Env, string(dir))
+	}
+	return true, cmp.Or(printBackup(out, b, &r), err)
+}
+
+func printBackup(out result, b *fullbackup.Backup, r *fullbackup.Report) error {
+	p := r.Point
+	text := plain.Sprintf("backup of %s in %s, with contents: %s, %s read, %s written", p.Name, b.Place,
+		plural(int(p.Changed), "change"), typed.ColumnSize.Format(r.Read), typed.ColumnSize.Format(r.Written))
+	if r.Healed > 0 {
+		text += fmt.Sprintf(", %s healed", plural(r.Healed, "object"))
+	}
+	if r.Removed > 0 {
+		text += fmt.Sprintf(", %s removed", plural(r.Removed, "old backup"))
+	}
+	if b.Passphrase == "" && p.Parent == "" {
+		text += "\nit is not encrypted, and has the keys of all users: protect it, or see --backup-key-file"
+	}
+	for _, o := range r.Lost {
+		text += "\nlost in the store: " + o.String()
+	}
+	err := out.print(fields{"time": p.Name.String(), "contents": true, "encrypted": b.Passphrase != "",
+		"changed": p.Changed, "read_bytes": r.Read, "written_bytes": r.Written, "removed": r.Removed,
+		"healed": r.Healed, "lost": p.Lost, "lost_objects": append([]fullbackup.Object{}, r.Lost...)}, "%s", text)
+	if err == nil && p.Lost > 0 {
+		err = fault.New(fault.Corrupt, "the backup has everything but the contents of %s, which the store cannot read: "+
+			"upload them again, or delete them", plural(int(p.Lost), "object"))
+	}
+	return err
+}

@@ -1,0 +1,201 @@
+package fullbackup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/internal/archive"
+	"ostor/internal/clusterkey"
+	"ostor/internal/fault"
+	"ostor/internal/place"
+)
+
+// The entry of a file has its name in the store as the key. The value is a stamp of size and time,
+// and the hash of each piece, so that a log that has grown costs its end.
+const (
+	pieceBytes = 256 << 10
+	stampBytes = 16
+)
+
+// logDirs are copied as they are. Their readers expect a torn last line.
+var logDirs = []string{"audit", "usage"}
+
+// saveFiles saves what is in no name server. It lists again if a gateway replaces a file meanwhile.
+func (r *run) saveFiles(ctx context.Context, base archive.Tree) (t archive.Tree, err error) {
+	for range maxPasses {
+		if t, err = r.tryFiles(ctx, base); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	return t, err
+}
+
+func (r *run) tryFiles(ctx context.Context, base archive.Tree) (t archive.Tree, err error) {
+	control, err := controlFiles(r.Env)
+	if err != nil {
+		return t, err
+	}
+	names := slices.Collect(maps.Keys(control))
+	for _, dir := range logDirs {
+		files, err := place.Dir(r.Env.Path).List(ctx, dir)
+		if err != nil {
+			return t, err
+		}
+		for _, f := range files {
+			names = append(names, f.Name)
+		}
+	}
+	slices.Sort(names)
+	next := archive.Pairs(r.archive.Entries(ctx, base.Runs, nil), func() (e *archive.Entry, _ error) {
+		if len(names) > 0 {
+			e, names = &archive.Entry{Key: []byte(names[0])}, names[1:]
+		}
+		return e, nil
+	})
+	out := r.writer.NewRun()
+	for err == nil {
+		var old, now *archive.Entry
+		switch old, now, err = next(); {
+		case now != nil:
+			err = r.saveFile(out, old, now, control)
+		case old != nil:
+			err = out.Add(&archive.Entry{Key: old.Key})
+		case err == nil:
+			added, err := out.Close()
+			if err != nil {
+				return t, err
+			}
+			return r.writer.Extend(ctx, base, added)
+		}
+	}
+	return t, err
+}
+
+// controlFiles returns the keys and settings, by the names that they get in a restored store.
+func controlFiles(e *daemon.Env) (map[string][]byte, error) {
+	keys, err := daemon.ClusterKeys(e.FS, e.Config)
+	if err != nil {
+		return nil, err
+	}
+	files := clusterkey.FilesOf(keys)
+	if name := e.KMS(); name != "" && !place.IsURL(name) {
+		if files[daemon.RestoredKMSFile], err = os.ReadFile(name); err != nil {
+			return nil, fmt.Errorf("read the keys of --kms: %w", err)
+		}
+	}
+	ids, err := identities(e.FS)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range ids {
+		files[identityFile(id)] = nil
+	}
+	settings, err := discovery.LoadSettings(e.FS)
+	if err == nil && settings.Epoch > 0 {
+		files[settings.File()] = settings.Append(nil)
+	}
+	return files, err
+}
+
+func (r *run) saveFile(out *archive.RunWriter, old, now *archive.Entry, control map[string][]byte) error {
+	if old == nil || !r.intact(old) {
+		old = &archive.Entry{}
+	}
+	data, inMemory := control[string(now.Key)]
+	content := io.Reader(bytes.NewReader(data))
+	if now.Value = make([]byte, stampBytes); !inMemory {
+		f, err := os.Open(filepath.Join(r.Env.Path, string(now.Key))) // refreshes the size on NFS
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		info, err := f.Stat()
+		if err != nil {
+			return err
+		}
+		binary.LittleEndian.PutUint64(now.Value, uint64(info.Size()))
+		binary.LittleEndian.PutUint64(now.Value[8:], uint64(info.ModTime().UnixNano()))
+		if content = f; bytes.HasPrefix(old.Value, now.Value) {
+			return nil
+		}
+	}
+	if err := r.savePieces(old, now, content); err != nil || bytes.Equal(old.Value, now.Value) {
+		return err
+	}
+	return out.Add(now)
+}
+
+func (r *run) savePieces(old, now *archive.Entry, content io.Reader) error {
+	for i := 0; ; i++ {
+		piece, err := io.ReadAll(io.LimitReader(content, pieceBytes))
+		if r.read.Add(int64(len(piece))); err != nil || len(piece) == 0 {
+			return err
+		}
+		sum, ref := sha256.Sum256(piece), archive.Ref(0)
+		if i < len(old.Refs) && bytes.HasPrefix(old.Value[min(len(now.Value), len(old.Value)):], sum[:]) {
+			ref = old.Refs[i]
+		} else if ref, err = r.writer.PutNames(piece); err != nil {
+			return err
+		}
+		now.Value, now.Refs = append(now.Value, sum[:]...), append(now.Refs, ref)
+	}
+}
+
+func restoreFile(ctx context.Context, a *archive.Archive, fsys fsbackend.FS, e *archive.Entry) error {
+	name := string(e.Key)
+	if top, _, _ := strings.Cut(name, "/"); !fs.ValidPath(name) || top != "control" && !slices.Contains(logDirs, top) {
+		return fault.New(fault.Corrupt, "the backup has the file %q, which no store has", name)
+	}
+	err := createFile(fsys, name, func(w io.Writer) error {
+		for _, ref := range e.Refs {
+			piece, err := a.ReadNames(ctx, ref)
+			if err == nil {
+				_, err = w.Write(piece)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return fault.Wrap(fault.KindOf(err), err, "restore %q", name)
+}
+
+// createFile makes a durable file with its directories. fill may be nil.
+func createFile(fsys fsbackend.FS, name string, fill func(io.Writer) error) error {
+	if err := fsys.MkdirAll(path.Dir(name)); err != nil {
+		return err
+	}
+	f, err := fsys.Create(name)
+	if err != nil {
+		return err
+	}
+	if fill != nil {
+		err = fill(io.NewOffsetWriter(f, 0))
+	}
+	return cmp.Or(err, f.Sync(), f.Close(), syncParents(fsys, name))
+}
+
+func syncParents(fsys fsbackend.FS, name string) (err error) {
+	for name != "" && err == nil {
+		name = name[:max(strings.LastIndexByte(name, '/'), 0)]
+		err = fsys.SyncDir(name)
+	}
+	return err
+}

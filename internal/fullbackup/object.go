@@ -1,0 +1,58 @@
+package fullbackup
+
+import (
+	"cmp"
+
+	"ostor/internal/cluster"
+	"ostor/internal/plain"
+	"ostor/nameserver"
+)
+
+// Object names a version or an upload for people. Without a bucket it is a file of the store.
+type Object struct {
+	Volume  cluster.ServiceID `json:"volume,omitempty"`
+	Bucket  string            `json:"bucket,omitempty"`
+	Key     string            `json:"key"`
+	Version string            `json:"version,omitempty"` // "" for the null version
+	Upload  string            `json:"upload,omitempty"`
+	Size    int64             `json:"size"`
+}
+
+func (o Object) String() string {
+	switch {
+	case o.Bucket == "":
+		return plain.Sprintf("the file %s", o.Key)
+	case o.Upload != "":
+		return plain.Sprintf("%s/%s (upload %s)", o.Bucket, o.Key, o.Upload)
+	case o.Version != "":
+		return plain.Sprintf("%s/%s (version %s)", o.Bucket, o.Key, o.Version)
+	}
+	return plain.Sprintf("%s/%s", o.Bucket, o.Key)
+}
+
+// namer knows the buckets of the items that it has seen. They come before all objects.
+type namer struct {
+	volume  cluster.ServiceID
+	buckets map[cluster.BucketID]string
+}
+
+func (n *namer) see(it *nameserver.Item) {
+	if it.Bucket == nil {
+		return
+	}
+	if n.buckets == nil {
+		n.buckets = map[cluster.BucketID]string{}
+	}
+	n.buckets[it.Bucket.ID] = it.Bucket.Name
+}
+
+func (n *namer) name(it *nameserver.Item) Object {
+	o := Object{Volume: n.volume, Bucket: cmp.Or(n.buckets[it.In], "(deleted bucket)"), Key: it.Entry.Key,
+		Size: it.Entry.Size}
+	if from, _ := cluster.ImportOf(it.Entry.Attrs); it.Upload != nil {
+		o.Upload = it.Upload.ID.String()
+	} else if !it.Entry.Null {
+		o.Version = cmp.Or(from.ID, it.Entry.Version.String())
+	}
+	return o
+}

@@ -1,0 +1,264 @@
+package fullbackup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/gateway/s3"
+	"ostor/gateway/sse"
+	"ostor/internal/archive"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/loss"
+	"ostor/nameserver"
+)
+
+// Path is the keys of a bucket that begin with a prefix.
+type Path struct{ Bucket, Prefix string }
+
+// ParsePath reads BUCKET or BUCKET/PREFIX, also after s3://.
+func ParsePath(text string) (p Path) {
+	p.Bucket, p.Prefix, _ = strings.Cut(strings.TrimPrefix(text, "s3://"), "/")
+	return p
+}
+
+func (p Path) String() string {
+	if p.Prefix == "" {
+		return p.Bucket
+	}
+	return p.Bucket + "/" + p.Prefix
+}
+
+// Part says what comes back into a running store.
+type Part struct {
+	From      Path
+	As        Path // zero = From. Without a prefix, the keys stay as they are
+	DryRun    bool
+	KeepNewer bool // only bring back what was deleted
+}
+
+// partRestore is one call of Bucket.
+type partRestore struct {
+	Part
+	volume   *volume
+	from, to *cluster.Bucket
+	isNew    bool // to must be made
+}
+
+// Bucket restores a bucket or a prefix. It removes nothing that the backup lacks, and verifies all
+// that it needs before it changes anything.
+func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Result, err error) {
+	desc, err := daemon.FindVolume(e.FS, e.Config.Volume)
+	if err = cmp.Or(err, CheckStore(e.FS, r.Archive)); err != nil {
+		return nil, err
+	}
+	p := &partRestore{Part: part}
+	point, err := r.findBucket(ctx, desc.ID, p)
+	if err != nil {
+		return nil, explainDamage(err)
+	}
+	entries := func() archive.Cursor {
+		return r.Archive.Below(ctx, point.Volume(desc.ID).Tree, nameserver.ItemsBelow(p.from.ID, p.From.Prefix))
+	}
+	if p.volume, err = openVolume(ctx, e, desc.ID, false); err != nil {
+		return nil, err
+	}
+	defer func() { err = cmp.Or(err, p.volume.close(ctx)) }()
+	if err := p.findTarget(ctx, e); err != nil {
+		return nil, err
+	}
+	if first, err := entries()(); err == nil && first == nil && (p.From.Prefix != "" || !p.isNew) {
+		return nil, fault.New(fault.NotFound, "the backup of %s has no objects in %q: check the name, or choose a time "+
+			"before the accident with --at", point.Name, p.From)
+	}
+	one, err := p.newRestorer(r, e)
+	if err != nil {
+		return nil, err
+	}
+	if one.result.Point = point.Name; p.DryRun {
+		return one.result, one.run(ctx, entries())
+	}
+	r.Bar.Title("verifying the backup")
+	one.mode = checking
+	if err := one.run(ctx, entries()); err != nil {
+		return nil, explainDamage(err)
+	}
+	r.Bar.Title("restoring")
+	one.mode = writing
+	return one.result, p.write(ctx, e, one, entries())
+}
+
+// findBucket sets p.from, and returns its point. Without At it goes back to before a deletion.
+func (r *Restore) findBucket(ctx context.Context, volume cluster.ServiceID, p *partRestore) (*archive.Point, error) {
+	points, err := r.points()
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range points {
+		point, err := r.Archive.Point(ctx, name)
+		if err == nil && point.Volume(volume) != nil {
+			p.from, err = r.bucketIn(ctx, point.Volume(volume).Tree, p.From.Bucket)
+		}
+		if err != nil || p.from != nil {
+			return point, err
+		}
+		if !r.At.IsZero() {
+			return nil, fault.New(fault.NotFound, "the backup of %s has no bucket %q", name, p.From.Bucket)
+		}
+	}
+	return nil, fault.New(fault.NotFound, "no backup in %s has a bucket %q", r.Archive, p.From.Bucket)
+}
+
+// bucketIn returns nil if a tree has no such bucket, or one that is being deleted.
+func (r *Restore) bucketIn(ctx context.Context, t archive.Tree, name string) (*cluster.Bucket, error) {
+	key := nameserver.BucketItem(name)
+	e, err := r.Archive.Below(ctx, t, key)()
+	if e == nil || !bytes.Equal(e.Key, key) {
+		return nil, err
+	}
+	it, err := nameserver.DecodeItem(e.Key, e.Value)
+	if err != nil {
+		return nil, err
+	}
+	// gateway/intent/FORMAT.md
+	if deletion, err := r.Archive.Below(ctx, t, nameserver.RecordItem("/tmp/bucket-"+it.Bucket.ID.String()))(); deletion != nil || err != nil {
+		return nil, err
+	}
+	return it.Bucket, nil
+}
+
+// notCopied are the settings that a bucket under another name does not get: they name the original,
+// send data elsewhere, or would delete what was just restored.
+var notCopied = []uint16{cluster.AttrPolicy, cluster.AttrLifecycle, cluster.AttrWebsite, cluster.AttrLogging,
+	cluster.AttrNotification, cluster.AttrReplication, cluster.AttrInventory, cluster.AttrAnalytics}
+
+// findTarget sets p.to.
+func (p *partRestore) findTarget(ctx context.Context, e *daemon.Env) error {
+	name := cmp.Or(p.As.Bucket, p.From.Bucket)
+	if name != p.From.Bucket && s3.CheckBucketName(name) != nil {
+		return fault.New(fault.Invalid, "%q is no valid name of a bucket", name)
+	}
+	server, err := p.volume.NameServerOfBucket(name)
+	if err != nil {
+		return err
+	}
+	to, err := server.GetBucket(ctx, name)
+	if p.to, p.isNew = &to, fault.KindOf(err) == fault.NoBucket; !p.isNew {
+		return cmp.Or(err, p.checkTarget())
+	}
+	to = *p.from
+	if to.Name, to.ID = name, cluster.BucketID(cluster.RandomID()); name != p.From.Bucket { // the old id is sealed
+		to.Created = time.Now()
+		to.Attrs = slices.DeleteFunc(slices.Clone(to.Attrs), func(a cluster.Attribute) bool {
+			return slices.Contains(notCopied, a.ID)
+		})
+	}
+	accounts, err := daemon.OpenAccounts(e.FS, e.Config, p.volume)
+	if err != nil {
+		return err
+	}
+	if _, err = accounts.Get(ctx, to.Owner); fault.KindOf(err) == fault.NotFound {
+		return fault.New(fault.Precondition, "the owner of %q, user %s, was deleted: let another user make the bucket, "+
+			"and name it with --as", p.From.Bucket, to.Owner)
+	}
+	return err
+}
+
+// checkTarget refuses a bucket that exists, and would expose the objects or cannot hold them.
+func (p *partRestore) checkTarget() error {
+	locks := func(b *cluster.Bucket) bool { return cluster.GetAttribute(b.Attrs, cluster.AttrLock) != nil }
+	switch {
+	case p.changesOwner() && p.As.Bucket == "":
+		return fault.New(fault.Precondition, "the bucket %q belongs to another user now: choose another name with --as, "+
+			"or give the objects to that user with --as %s", p.to.Name, p.to.Name)
+	case p.from.Versioning != cluster.Unversioned && p.to.Versioning == cluster.Unversioned:
+		return fault.New(fault.Precondition, "the backup has versions, but the bucket %q has no versioning: enable it, "+
+			"or choose a new name with --as", p.to.Name)
+	case locks(p.from) && !locks(p.to):
+		return fault.New(fault.Precondition, "the backup has object lock, but the bucket %q has not: enable it, or "+
+			"choose a new name with --as", p.to.Name)
+	}
+	return nil
+}
+
+// changesOwner is false for a bucket that was given to another user, which knows its former owners.
+func (p *partRestore) changesOwner() bool { return p.to.ID != p.from.ID && p.to.Owner != p.from.Owner }
+
+func (p *partRestore) newRestorer(r *Restore, e *daemon.Env) (*restorer, error) {
+	id := p.volume.Volume().ID
+	one := &restorer{Restore: r, volume: p.volume, adapt: p.adapt, keepNewer: p.KeepNewer, versioning: p.to.Versioning,
+		newID:  func(cluster.ObjectID) cluster.ObjectID { return cluster.NewObjectID() },
+		marked: map[cluster.Link]bool{}, namer: namer{id, map[cluster.BucketID]string{p.to.ID: p.to.Name}},
+		result: &Result{Objects: map[Action]int64{}}}
+	if p.isNew {
+		one.result.Buckets = 1
+	}
+	all, err := loss.In(e.FS, discovery.VolumeDir(id)).List()
+	for _, m := range all {
+		one.marked[cluster.Link{Server: m.Service, Object: m.Object}] = true
+	}
+	return one, err
+}
+
+// adapt moves an item to its new bucket and key.
+func (p *partRestore) adapt(it *nameserver.Item) (bool, error) {
+	// In the bucket itself, an upload that is gone was completed or aborted.
+	if it.Kind == nameserver.ItemChange || it.Kind == nameserver.ItemUpload && p.to.ID == p.from.ID {
+		return false, nil
+	}
+	e, was := &it.Entry, sse.Place{Bucket: it.In, Key: it.Entry.Key}
+	if it.In = p.to.ID; p.As.Prefix != "" {
+		if e.Key = p.As.Prefix + strings.TrimPrefix(e.Key, p.From.Prefix); len(e.Key) > cluster.MaxKeyBytes {
+			return false, fault.New(fault.Invalid, "with the new prefix, the key %q would be too long", was.Key)
+		}
+	}
+	if p.changesOwner() {
+		e.Owner, e.Attrs = p.to.Owner, cluster.SetAttribute(e.Attrs, cluster.AttrACL, nil)
+	}
+	if cluster.CopyPending(e.Attrs) || p.to.Name != p.from.Name || e.Key != was.Key {
+		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica, nil)
+	}
+	if !p.volume.HasClass(e.StorageClass) {
+		e.StorageClass = cluster.StandardClass
+	}
+	sealed := cluster.GetAttribute(e.Attrs, cluster.AttrSSE)
+	if sealed == nil || was == (sse.Place{Bucket: it.In, Key: e.Key}) {
+		return true, nil
+	}
+	envelope, err := sse.DecodeEnvelope(sealed)
+	if err != nil {
+		return false, err
+	}
+	envelope.MoveFrom(was)
+	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrSSE, envelope.Encode())
+	return true, nil
+}
+
+// write changes the store, and says so in its audit log.
+func (p *partRestore) write(ctx context.Context, e *daemon.Env, one *restorer, entries archive.Cursor) (err error) {
+	log, done := e.Config.CommandAudit(e.FS)
+	defer done()
+	caller := daemon.Commander()
+	caller.Action, caller.Subject = "restore-bucket", Path{p.to.Name, cmp.Or(p.As.Prefix, p.From.Prefix)}.String()
+	end, err := log.Begin(ctx, caller)
+	if err != nil {
+		return err
+	}
+	defer func() { end(nil, map[string]string{"from": p.From.String(), "backup": one.result.Point.String()}, err) }()
+	if p.isNew {
+		if err := p.volume.createBucket(ctx, p.to); err != nil {
+			return err
+		}
+	}
+	if err := one.run(ctx, entries); err != nil {
+		return fmt.Errorf("%w. The restore is not finished: run it again with --at %s to continue", err, one.result.Point)
+	}
+	return nil
+}

@@ -1,0 +1,122 @@
+package fullbackup
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/internal/fault"
+)
+
+// target is the directory into which a whole store is restored. Its marker is made first and
+// removed last, and keeps services from starting. So all that a directory with a marker has of a
+// store is from a restore, and may be removed.
+type target struct {
+	dir       string
+	marker    *os.File // locked
+	plan      string   // is in the marker once the volumes exist
+	continues bool
+	made      bool // the directory did not exist
+}
+
+var storeDirs = append([]string{"volumes", "services", "control"}, logDirs...)
+
+// CheckTarget returns fault.Exists unless a directory is empty, missing or an unfinished restore.
+// The directories of the host may lie in it.
+func CheckTarget(dir string, c daemon.Config) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	var allowed []string
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == discovery.UnfinishedRestore }) {
+		allowed = append([]string{discovery.UnfinishedRestore}, storeDirs...)
+	}
+	for _, path := range [...]string{c.Local, c.Run} {
+		name, below := daemon.NameBelow(dir, path)
+		if first, _, _ := strings.Cut(name, "/"); below && !slices.Contains(storeDirs, first) {
+			allowed = append(allowed, first)
+		}
+	}
+	for _, e := range entries {
+		if !slices.Contains(allowed, e.Name()) && !fsbackend.IsClutter(e.Name()) {
+			return fault.New(fault.Exists, "%s is not empty: it has %q. Restore the whole store into an empty or new "+
+				"directory, or one bucket into the running store with --bucket", dir, e.Name())
+		}
+	}
+	return nil
+}
+
+func claimTarget(dir string, c daemon.Config, plan string) (_ *target, err error) {
+	if err := cmp.Or(CheckTarget(dir, c), daemon.CheckRestoreMount(c, dir)); err != nil {
+		return nil, err
+	}
+	_, err = os.Stat(dir)
+	t := &target{dir: dir, plan: plan, made: errors.Is(err, fs.ErrNotExist)}
+	if err := daemon.MakeDir(dir); err != nil {
+		return nil, err
+	}
+	name := filepath.Join(dir, discovery.UnfinishedRestore)
+	if t.marker, err = os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600); err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			t.close()
+		}
+	}()
+	if errors.Is(syscall.Flock(int(t.marker.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+		return nil, fault.New(fault.Busy, "another restore into %s is running", dir)
+	}
+	before, err := io.ReadAll(t.marker)
+	if err = cmp.Or(err, fsbackend.InheritOwner(name), fsbackend.SyncHostDir(dir)); err != nil {
+		return nil, err
+	}
+	if t.continues = string(before) == plan; t.continues {
+		return t, nil
+	}
+	return t, t.clear()
+}
+
+func (t *target) clear() error {
+	err := cmp.Or(t.marker.Truncate(0), t.marker.Sync())
+	for _, name := range storeDirs {
+		if err == nil {
+			err = os.RemoveAll(filepath.Join(t.dir, name))
+		}
+	}
+	return cmp.Or(err, fsbackend.SyncHostDir(t.dir))
+}
+
+// laidOut lets the next restore with the same plan continue.
+func (t *target) laidOut() error {
+	_, err := t.marker.WriteAt([]byte(t.plan), 0)
+	return cmp.Or(err, t.marker.Sync())
+}
+
+func (t *target) finish() error {
+	return cmp.Or(os.Remove(t.marker.Name()), fsbackend.SyncHostDir(t.dir))
+}
+
+// abandon leaves the directory as it was before the restore.
+func (t *target) abandon() error {
+	if err := t.clear(); err != nil {
+		return err
+	}
+	err := t.finish()
+	if t.made {
+		_ = os.Remove(t.dir) // unless the directories of the host are in it
+	}
+	return err
+}
+
+func (t *target) close() { _ = t.marker.Close() }
