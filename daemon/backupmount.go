@@ -35,7 +35,8 @@ func CheckRestoreMount(c Config, dir string) error {
 		"it, add --new", missing, dir)
 }
 
-// missingMount returns the mount point that dir was or should be below, if nothing is mounted there.
+// missingMount returns the mount point that dir was or should be below, if nothing is mounted
+// there.
 func missingMount(local, dir string, t mountTables) (string, error) {
 	dir, mounted, err := t.locate(dir)
 	if err != nil {

@@ -46,8 +46,8 @@ type Env struct {
 	// them before the restore is finished (discovery.CheckRestored).
 	Restores bool
 
-	// Passive is set by a command that starts the services of a stopped store for its own work. They
-	// apply no lifecycle rules, collect no garbage and do not scrub.
+	// Passive is set by a command that starts the services of a stopped store for its own work.
+	// They apply no lifecycle rules, collect no garbage and do not scrub.
 	Passive bool
 
 	// AwaitSpace lets a service that starts wait while the storage is full. Without it the start

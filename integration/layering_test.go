@@ -177,6 +177,11 @@ var arrows = map[string]string{
 		"internal/cluster base",
 	"internal/restore": "daemon backups discovery fsbackend/... nameserver nameserver/namerpc internal/repair " +
 		"internal/atomicfile internal/progress internal/cluster base",
+	"internal/fullbackup": "daemon discovery fsbackend nameserver gateway/s3 gateway/sse internal/archive " +
+		"internal/place internal/clusterkey internal/loss internal/relocate internal/repair internal/progress " +
+		"internal/cluster base",
+	"internal/archive":    "fsbackend internal/place internal/cluster base",
+	"internal/place":      "fsbackend base",
 	"internal/nginxconf":  "daemon gateway/proxies base",
 	"internal/localadmin": "daemon discovery gateway gateway/admin gateway/traffic base",
 	"internal/usermove":   "migrate migrate/iam gateway/account gateway/admin base",

@@ -47,7 +47,8 @@ func (j *journal) start(ctx context.Context, st *store.Store) error {
 	j.mu.Lock()
 	j.id, j.after = cluster.RandomID(), max(j.after, last)
 	j.mu.Unlock()
-	// Wait until snapshots have that record. A failure only makes the next backup compare all names.
+	// Wait until snapshots have that record. A failure only makes the next backup compare all
+	// names.
 	_ = st.Update(ctx, func(*store.Tx) error { return nil })
 	return nil
 }

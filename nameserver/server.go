@@ -80,7 +80,8 @@ type Options struct {
 	// Tool says that a command opens the server. It does not know how the volume divides names, so
 	// it cannot count what buckets use if nobody has done so before. It leaves the garbage alone.
 	Tool bool
-	// KeepGarbage is for a server that a command runs for a while, without the settings of the store.
+	// KeepGarbage is for a server that a command runs for a while, without the settings of the
+	// store.
 	KeepGarbage bool
 	// NamesLost says that names from Dir may be missing, and that an administrator gave them up.
 	// Then nothing is freed until ConfirmNames is called.

@@ -186,7 +186,7 @@ func (s *Server) raiseVersions(ctx context.Context, e *cluster.Entry) error {
 	from, _ := cluster.ImportOf(e.Attrs)
 	v, err := cluster.ParseVersionID(from.ID)
 	if err != nil || v.Generation < s.versions.Load() {
-		return nil
+		return nil //nolint:nilerr // an id of another kind of store
 	}
 	if v == cluster.NoVersion {
 		return fault.New(fault.Invalid, "the version id %s cannot be imported: it stands for no version", from.ID)

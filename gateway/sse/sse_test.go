@@ -16,6 +16,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/goldentest"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files again")
@@ -293,5 +294,34 @@ func BenchmarkEnvelope(b *testing.B) {
 		read, _ := DecodeEnvelope(stored)
 		c.Key, _ = read.Open(outer, at)
 		_, _ = c.Decrypt(io.Discard, 0, c.Size).Write(sealed)
+	}
+}
+
+func TestMovedEnvelope(t *testing.T) {
+	t.Parallel()
+	outer, key := text(32), Key(text(33))
+	first, second, third := Place{7, "a/b"}, Place{8, "c"}, Place{9, "d"}
+	stored := goldentest.Read(t, "moved.envelope", func() []byte {
+		e := Envelope{Method: Customer}
+		e.SealAgain(key, outer, first)
+		e.MoveFrom(first)
+		return e.Encode()
+	})
+	e, err := DecodeEnvelope(stored)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.MoveFrom(second)
+	if got, ok := e.Open(outer, third); !ok || got != key || !bytes.Equal(e.Encode(), stored) {
+		t.Error("an envelope that has moved twice does not open, or has changed")
+	}
+	e.SealAgain(key, outer, third)
+	if _, ok := e.Open(outer, first); ok || e.Encode()[0] != envelopeVersion {
+		t.Error("an envelope that was sealed again is not bound to its place")
+	}
+	for n := range len(stored) {
+		if _, err := DecodeEnvelope(stored[:n]); fault.KindOf(err) != fault.Corrupt {
+			t.Errorf("the first %d bytes: %v", n, err)
+		}
 	}
 }

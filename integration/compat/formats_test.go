@@ -106,9 +106,10 @@ var storedFormats = map[string]storedFormat{
 	"replication, replica": {"gateway/replication:format", "gateway/replica*"},
 	"imported":             {"internal/cluster:formatImported", "gateway/imported"},
 	"envelope, encrypted content": {
-		"gateway/sse:envelopeVersion", "gateway/sse/*.envelope"},
-	"note of a change": {"gateway/changes:=Note", "gateway/note-*"},
-	"session token":    {"gateway/account:tokenVersion", "gateway/account/token"},
+		"gateway/sse:envelopeVersion gateway/sse:movedVersion", "gateway/sse/*.envelope"},
+	"backup with contents": {"internal/archive:formatVersion", "internal/fullbackup/*.zip"},
+	"note of a change":     {"gateway/changes:=Note", "gateway/note-*"},
+	"session token":        {"gateway/account:tokenVersion", "gateway/account/token"},
 	"file of KMS keys, outer key": {
 		"gateway/kms:=fileKeyUse", "gateway/kms/outer-key"},
 	"history of usage":      {"gateway/history:formatVersion", "gateway/history/bucket"},

@@ -39,14 +39,58 @@ var accidents = map[string]func(s *store, commands []string){
 	wholeStore: func(s *store, commands []string) {
 		s.up()
 		s.put("a", objects)
+		for range 2 { // the key must stay
+			s.run(commands[0]+commands[1], 0)
+		}
+		if said := s.run(`ostor-ctl backup --list --backup-dir "$BACKUP"`, 1); !strings.Contains(said, "encrypted") {
+			s.Errorf("without the key: %s", said)
+		}
+	},
+
+	"The whole store is gone": func(s *store, commands []string) {
+		s.up()
+		s.put("a", objects)
+		s.run(s.block(wholeStore, 0)+s.block(wholeStore, 1), 0)
+		s.down()
+		s.no(os.RemoveAll(s.dir))
+		s.run(s.block(wholeStore, 0)+commands[0], 0)
+		s.up()
+		s.all(objects)
+	},
+
+	"Bring back a bucket or prefix": func(s *store, commands []string) {
+		s.up()
+		s.put("a", objects)
+		s.run(s.block(wholeStore, 0)+s.block(wholeStore, 1), 0)
+		asTyped := strings.NewReplacer("photos", bucket, "2026-12-22T10:00:00Z", time.Now().Format(time.RFC3339Nano))
+		s.remove(key("a", 1))
+		s.overwrite(key("a", 2))
+		s.put("newer", 3)
+		s.run(s.block(wholeStore, 0)+s.block(wholeStore, 1)+asTyped.Replace(commands[0]), 0)
+		s.all(objects + 3)
+	},
+
+	"Copy a stopped store": func(s *store, commands []string) {
+		s.up()
+		s.put("a", objects)
 		s.down()
 		s.run(commands[0], 0)
 		s.no(os.RemoveAll(s.dir))
+		lost := s.dir
 		s.host, s.dir = 1, filepath.Join(s.backup, "store")
 		s.up()
 		s.all(objects)
 		if said := s.down(); strings.Contains(said, copyWarning) {
 			s.Errorf("a copy of the stopped store is suspected:\n%s", said)
+		}
+		s.dir = lost
+		s.no(os.Mkdir(s.dir, 0o700))
+		s.host = 2
+		s.run(commands[1], 0)
+		s.up()
+		s.all(objects)
+		if said := s.down(); strings.Contains(said, copyWarning) {
+			s.Errorf("a store that was checked is suspected:\n%s", said)
 		}
 	},
 
@@ -244,22 +288,6 @@ var accidents = map[string]func(s *store, commands []string){
 			s.up()
 			s.all(objects)
 			s.down()
-		}
-	},
-
-	"The whole store is gone": func(s *store, commands []string) {
-		s.up()
-		s.put("a", objects)
-		s.down()
-		s.run(s.block(wholeStore, 0), 0)
-		s.no(os.RemoveAll(s.dir))
-		s.no(os.Mkdir(s.dir, 0o700))
-		s.host = 1
-		s.run(commands[0], 0)
-		s.up()
-		s.all(objects)
-		if said := s.down(); strings.Contains(said, copyWarning) {
-			s.Errorf("a store that was checked is suspected:\n%s", said)
 		}
 	},
 

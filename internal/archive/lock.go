@@ -43,7 +43,8 @@ const (
 // TakeLock returns fault.Busy while another backup has the lock. localDir belongs to the host.
 func TakeLock(ctx context.Context, p place.Place, host cluster.HostID, localDir string) (*Lock, error) {
 	sum := sha256.Sum256([]byte(host.String() + p.String()))
-	local, err := os.OpenFile(filepath.Join(localDir, fmt.Sprintf("backup-%x.lock", sum[:8])), os.O_RDWR|os.O_CREATE, 0o600)
+	name := filepath.Join(localDir, fmt.Sprintf("backup-%x.lock", sum[:8]))
+	local, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +109,8 @@ func (l *Lock) renew(ctx context.Context) error {
 // check uses both clocks, because the monotonic one stands still while a machine sleeps.
 func (l *Lock) check() error {
 	if t := *l.renewed.Load(); time.Since(t) > validFor || time.Since(t.Round(0)) > validFor {
-		return fault.New(fault.Stale, "the backup could not renew its lock in %s for %v: run it again", l.place, validFor)
+		return fault.New(fault.Stale, "the backup could not renew its lock in %s for %v: run it again", l.place,
+			validFor)
 	}
 	return nil
 }

@@ -9,7 +9,8 @@ import (
 	"ostor/internal/cluster"
 )
 
-// Supply reads the bytes of e.Refs[i] from the store. It returns none if the store has them no more.
+// Supply reads the bytes of e.Refs[i] from the store. It returns none if the store has them no
+// more.
 type Supply func(volume cluster.ServiceID, e *Entry, i int) (Origin, []byte, error)
 
 // Repaired is the result of Repair.

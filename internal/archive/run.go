@@ -39,7 +39,9 @@ var (
 		return must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 			zstd.WithEncoderCRC(false)))
 	})
-	expander = sync.OnceValue(func() *zstd.Decoder { return must(zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxBlock))) })
+	expander = sync.OnceValue(func() *zstd.Decoder {
+		return must(zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxBlock)))
+	})
 
 	// ErrNames says that a tree cannot be read.
 	ErrNames = fault.New(fault.Corrupt, "both copies of some names are damaged or missing")

@@ -48,7 +48,9 @@ func (a *Archive) Verify(ctx context.Context, share float64, planned func(bytes 
 		total += p.size
 	}
 	planned(total)
-	err = each(ctx, packs, func(ctx context.Context, p pack) error { return v.note(p.file, v.checkPack(ctx, p, whole[p])) })
+	err = each(ctx, packs, func(ctx context.Context, p pack) error {
+		return v.note(p.file, v.checkPack(ctx, p, whole[p]))
+	})
 	if err == nil {
 		err = v.checkSmallFiles(ctx, points)
 	}

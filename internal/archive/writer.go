@@ -118,7 +118,8 @@ func (w *Writer) add(k kind, l label, data []byte) (Ref, error) {
 	}
 	p.next++
 	p.open.add(l, data)
-	if p.open.full() || k == names && len(p.open.data) >= packBytes/4 || k == contents && time.Since(p.since) > draftAge {
+	if p.open.full() || k == names && len(p.open.data) >= packBytes/4 || k == contents &&
+		time.Since(p.since) > draftAge {
 		w.send(p)
 	}
 	return l.ref, w.err()

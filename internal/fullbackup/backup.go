@@ -205,7 +205,7 @@ func (r *run) save(ctx context.Context) error {
 
 // repair heals the archive, and returns the point to continue. That is empty if there is none.
 func (r *run) repair(ctx context.Context) (*archive.Point, error) {
-	found, err := r.writer.Repair(ctx, func(id cluster.ServiceID, e *archive.Entry, i int) (archive.Origin, []byte, error) {
+	supply := func(id cluster.ServiceID, e *archive.Entry, i int) (archive.Origin, []byte, error) {
 		r.bar.Title("healing earlier backups")
 		if r.volumes[id] == nil {
 			return archive.Origin{}, nil, nil
@@ -213,7 +213,8 @@ func (r *run) repair(ctx context.Context) (*archive.Point, error) {
 		origin, data, err := r.volumes[id].supply(ctx, e, i)
 		r.read.Add(int64(len(data)))
 		return origin, data, cmp.Or(err, r.pace.wait(ctx, len(data)))
-	})
+	}
+	found, err := r.writer.Repair(ctx, supply)
 	if err != nil {
 		return nil, err
 	}

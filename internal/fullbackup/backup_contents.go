@@ -50,7 +50,8 @@ const (
 )
 
 func startCopier(ctx context.Context, r *run, v *volume, done func(*archive.Entry, *nameserver.Item) error) *copier {
-	c := &copier{run: r, volume: v, done: done, small: make(chan task, 4*smallReaders), large: make(chan task, largeReaders)}
+	c := &copier{run: r, volume: v, done: done, small: make(chan task, 4*smallReaders),
+		large: make(chan task, largeReaders)}
 	c.ctx, c.fail = context.WithCancelCause(ctx)
 	for range smallReaders {
 		c.workers.Go(func() { c.work(c.small) })

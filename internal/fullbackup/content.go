@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// chunkBytes is the size of all blobs of an object but the last. Clients copy parts at multiples
-	// of it, so their copies have the same blobs.
+	// chunkBytes is the size of all blobs of an object but the last. Clients copy parts at
+	// multiples of it, so their copies have the same blobs.
 	chunkBytes = 1 << 20
 	// rangeChunks are read together.
 	rangeChunks = 4
@@ -69,7 +69,8 @@ func (v *volume) read(ctx context.Context, l cluster.Link, chunk int, buffer []b
 		if err != nil {
 			return err
 		}
-		return server.ReadObject(ctx, l.Object, int64(chunk)*chunkBytes, int64(len(buffer)), bytes.NewBuffer(buffer[:0]))
+		return server.ReadObject(ctx, l.Object, int64(chunk)*chunkBytes, int64(len(buffer)),
+			bytes.NewBuffer(buffer[:0]))
 	})
 	if kind := fault.KindOf(err); kind == fault.NotFound || kind == fault.Corrupt || kind == fault.Invalid {
 		return false, nil

@@ -113,7 +113,8 @@ func (c *cut) checkComplete() error {
 		reports[m.id] = &m.taken.Slots
 	}
 	if c.owners = c.desc.Owners(reports); !c.owners.Incomplete.Empty() {
-		return fault.New(fault.Unavailable, "no name server has the names of %d slots: stop ostor and run ostor-ctl fsck",
+		return fault.New(fault.Unavailable, "no name server has the names of %d slots: stop ostor and run ostor-ctl "+
+			"fsck",
 			c.owners.Incomplete.Len())
 	}
 	return nil
@@ -140,7 +141,8 @@ func (m *member) explain(err error) error {
 	case err == nil:
 		return nil
 	case fault.KindOf(err) == fault.NotSupported:
-		return fault.Wrap(fault.NotSupported, err, "name server %s cannot back up contents: update ostor on all hosts", m.id)
+		return fault.Wrap(fault.NotSupported, err, "name server %s cannot back up contents: update ostor on all hosts",
+			m.id)
 	case fault.KindOf(err) == fault.NotFound:
 		return cutError{fault.New(fault.Unavailable, "name server %s: %v", m.id, err)}
 	}

@@ -118,20 +118,20 @@ func (r *run) saveFile(out *archive.RunWriter, old, now *archive.Entry, control 
 		old = &archive.Entry{}
 	}
 	data, inMemory := control[string(now.Key)]
-	content := io.Reader(bytes.NewReader(data))
+	content := io.ReaderAt(bytes.NewReader(data))
 	if now.Value = make([]byte, stampBytes); !inMemory {
-		f, err := os.Open(filepath.Join(r.Env.Path, string(now.Key))) // refreshes the size on NFS
+		f, err := r.Env.FS.OpenRead(string(now.Key)) // refreshes the size on NFS
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		info, err := f.Stat()
+		info, err := os.Stat(filepath.Join(r.Env.Path, string(now.Key)))
 		if err != nil {
 			return err
 		}
 		binary.LittleEndian.PutUint64(now.Value, uint64(info.Size()))
 		binary.LittleEndian.PutUint64(now.Value[8:], uint64(info.ModTime().UnixNano()))
-		if content = f; bytes.HasPrefix(old.Value, now.Value) {
+		if content = (uncached{f}); bytes.HasPrefix(old.Value, now.Value) {
 			return nil
 		}
 	}
@@ -141,13 +141,24 @@ func (r *run) saveFile(out *archive.RunWriter, old, now *archive.Entry, control 
 	return out.Add(now)
 }
 
-func (r *run) savePieces(old, now *archive.Entry, content io.Reader) error {
-	for i := 0; ; i++ {
-		piece, err := io.ReadAll(io.LimitReader(content, pieceBytes))
-		if r.read.Add(int64(len(piece))); err != nil || len(piece) == 0 {
+// uncached reads a file that other hosts write.
+type uncached struct{ fsbackend.File }
+
+func (f uncached) ReadAt(p []byte, offset int64) (int, error) { return f.ReadUncachedAt(p, offset) }
+
+func (r *run) savePieces(old, now *archive.Entry, content io.ReaderAt) error {
+	piece := make([]byte, pieceBytes)
+	for i := 0; len(piece) == pieceBytes; i++ {
+		n, err := content.ReadAt(piece, int64(i)*pieceBytes)
+		if err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
-		sum, ref := sha256.Sum256(piece), archive.Ref(0)
+		if piece = piece[:n]; n == 0 {
+			break
+		}
+		r.read.Add(int64(n))
+		var ref archive.Ref
+		sum := sha256.Sum256(piece)
 		if i < len(old.Refs) && bytes.HasPrefix(old.Value[min(len(now.Value), len(old.Value)):], sum[:]) {
 			ref = old.Refs[i]
 		} else if ref, err = r.writer.PutNames(piece); err != nil {
@@ -155,6 +166,7 @@ func (r *run) savePieces(old, now *archive.Entry, content io.Reader) error {
 		}
 		now.Value, now.Refs = append(now.Value, sum[:]...), append(now.Refs, ref)
 	}
+	return nil
 }
 
 func restoreFile(ctx context.Context, a *archive.Archive, fsys fsbackend.FS, e *archive.Entry) error {

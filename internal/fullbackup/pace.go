@@ -62,7 +62,8 @@ func (p *pacer) wait(ctx context.Context, bytes int) error {
 			return err
 		}
 	}
-	if now := time.Since(p.begun); p.rate == Auto && int64(now) < p.busyUntil.Load() && int64(now%period) > p.share.Load() {
+	now := time.Since(p.begun)
+	if p.rate == Auto && int64(now) < p.busyUntil.Load() && int64(now%period) > p.share.Load() {
 		return pause.For(ctx, period-now%period)
 	}
 	return ctx.Err()

@@ -75,7 +75,8 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 		return nil, err
 	}
 	if first, err := entries()(); err == nil && first == nil && (p.From.Prefix != "" || !p.isNew) {
-		return nil, fault.New(fault.NotFound, "the backup of %s has no objects in %q: check the name, or choose a time "+
+		return nil, fault.New(fault.NotFound, "the backup of %s has no objects in %q: check the name, or choose a "+
+			"time "+
 			"before the accident with --at", point.Name, p.From)
 	}
 	one, err := p.newRestorer(r, e)
@@ -127,8 +128,8 @@ func (r *Restore) bucketIn(ctx context.Context, t archive.Tree, name string) (*c
 	if err != nil {
 		return nil, err
 	}
-	// gateway/intent/FORMAT.md
-	if deletion, err := r.Archive.Below(ctx, t, nameserver.RecordItem("/tmp/bucket-"+it.Bucket.ID.String()))(); deletion != nil || err != nil {
+	intent := nameserver.RecordItem("/tmp/bucket-" + it.Bucket.ID.String()) // gateway/intent/FORMAT.md
+	if deletion, err := r.Archive.Below(ctx, t, intent)(); deletion != nil || err != nil {
 		return nil, err
 	}
 	return it.Bucket, nil
@@ -165,7 +166,8 @@ func (p *partRestore) findTarget(ctx context.Context, e *daemon.Env) error {
 		return err
 	}
 	if _, err = accounts.Get(ctx, to.Owner); fault.KindOf(err) == fault.NotFound {
-		return fault.New(fault.Precondition, "the owner of %q, user %s, was deleted: let another user make the bucket, "+
+		return fault.New(fault.Precondition, "the owner of %q, user %s, was deleted: let another user make the "+
+			"bucket, "+
 			"and name it with --as", p.From.Bucket, to.Owner)
 	}
 	return err
@@ -176,10 +178,12 @@ func (p *partRestore) checkTarget() error {
 	locks := func(b *cluster.Bucket) bool { return cluster.GetAttribute(b.Attrs, cluster.AttrLock) != nil }
 	switch {
 	case p.changesOwner() && p.As.Bucket == "":
-		return fault.New(fault.Precondition, "the bucket %q belongs to another user now: choose another name with --as, "+
+		return fault.New(fault.Precondition, "the bucket %q belongs to another user now: choose another name with "+
+			"--as, "+
 			"or give the objects to that user with --as %s", p.to.Name, p.to.Name)
 	case p.from.Versioning != cluster.Unversioned && p.to.Versioning == cluster.Unversioned:
-		return fault.New(fault.Precondition, "the backup has versions, but the bucket %q has no versioning: enable it, "+
+		return fault.New(fault.Precondition, "the backup has versions, but the bucket %q has no versioning: enable "+
+			"it, "+
 			"or choose a new name with --as", p.to.Name)
 	case locks(p.from) && !locks(p.to):
 		return fault.New(fault.Precondition, "the backup has object lock, but the bucket %q has not: enable it, or "+
@@ -258,7 +262,8 @@ func (p *partRestore) write(ctx context.Context, e *daemon.Env, one *restorer, e
 		}
 	}
 	if err := one.run(ctx, entries); err != nil {
-		return fmt.Errorf("%w. The restore is not finished: run it again with --at %s to continue", err, one.result.Point)
+		return fmt.Errorf("%w. The restore is not finished: run it again with --at %s to continue", err,
+			one.result.Point)
 	}
 	return nil
 }

@@ -91,7 +91,8 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, p *archiv
 func (r *Restore) layOut(ctx context.Context, e *daemon.Env, to *NewStore, p *archive.Point) error {
 	err := r.Archive.Below(ctx, p.Files, nil).Each(func(file *archive.Entry) error {
 		err := restoreFile(ctx, r.Archive, e.FS, file)
-		if name := string(file.Key); r.SkipDamaged && fault.KindOf(err) == fault.Corrupt && !strings.HasPrefix(name, "control/") {
+		name := string(file.Key)
+		if r.SkipDamaged && fault.KindOf(err) == fault.Corrupt && !strings.HasPrefix(name, "control/") {
 			r.Changed(Damaged, Object{Key: name})
 			return nil
 		}
@@ -111,7 +112,8 @@ func makeVolume(e *daemon.Env, to *NewStore, saved *archive.Volume) error {
 		lower = append(lower, id)
 	}
 	c := e.Config
-	c.Names, c.Objects = cmp.Or(to.Names, len(saved.Marks)), cmp.Or(to.Objects, saved.ObjectServers[cluster.StandardClass])
+	c.Names = cmp.Or(to.Names, len(saved.Marks))
+	c.Objects = cmp.Or(to.Objects, saved.ObjectServers[cluster.StandardClass])
 	v, err := daemon.InitVolume(e.FS, c, lower...)
 	for _, class := range slices.Sorted(maps.Keys(saved.ObjectServers)) {
 		if err == nil && class != cluster.StandardClass {

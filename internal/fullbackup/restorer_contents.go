@@ -68,7 +68,8 @@ func (r *restorer) put(ctx context.Context, keys cluster.Keys, w *work, o *objec
 			return err
 		})
 	}
-	create := func(id cluster.ServiceID, fill func(cluster.ObjectServer, cluster.ObjectID) (cluster.ObjectInfo, error)) error {
+	type filler func(cluster.ObjectServer, cluster.ObjectID) (cluster.ObjectInfo, error)
+	create := func(id cluster.ServiceID, fill filler) error {
 		*o.link = cluster.Link{Server: id, Object: r.newID(o.link.Object)}
 		*guarded = *o.link
 		server, err := r.volume.ObjectServer(id)
@@ -151,7 +152,8 @@ func (b *body) readAhead() {
 
 func (b *body) advance() {
 	b.reading.Wait()
-	if b.blobs, b.err = b.ahead, b.aheadErr; slices.ContainsFunc(b.blobs, func(blob []byte) bool { return blob == nil }) {
+	b.blobs, b.err = b.ahead, b.aheadErr
+	if slices.ContainsFunc(b.blobs, func(blob []byte) bool { return blob == nil }) {
 		b.err = errDamaged
 	}
 	b.readAhead()

@@ -74,7 +74,8 @@ func RememberDir(e *daemon.Env, dir string) {
 	}
 }
 
-// CheckDir refuses a directory in the store, and an empty one whose file system seems to be missing.
+// CheckDir refuses a directory in the store, and an empty one whose file system seems to be
+// missing.
 func CheckDir(e *daemon.Env, dir string, empty bool) error {
 	if isBelow(dir, e.Path) {
 		return fault.New(fault.Invalid, "%s is in the ostor directory: use another file system, so that an accident "+

@@ -126,8 +126,8 @@ func rate(text string) (string, error) {
 	return typed.Trim(text), err
 }
 
-// ParseRate returns backup-rate in bytes a second, 0 for auto, and -1 for no limit. A bare number is
-// in MiB, as for scrub-rate.
+// ParseRate returns backup-rate in bytes a second, 0 for auto, and -1 for no limit. A bare number
+// is in MiB, as for scrub-rate.
 func ParseRate(text string) (int64, error) {
 	switch word := strings.ToLower(typed.Trim(text)); {
 	case word == "" || word == "auto":

@@ -63,8 +63,10 @@ func backupCommand() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := settings()
 		whole := all && (contents || c.BackupContents && !flags.Changed("contents"))
-		err = cmp.Or(err, needs(cmd, "--all", all || list || verify, "contents"), needs(cmd, "--verify", verify, "sample"),
-			needs(cmd, "--all --contents", whole, "every"), needs(cmd, "an interval of 1s or more", every >= time.Second, "every"),
+		err = cmp.Or(err, needs(cmd, "--all", all || list || verify, "contents"),
+			needs(cmd, "--verify", verify, "sample"),
+			needs(cmd, "--all --contents", whole, "every"),
+			needs(cmd, "an interval of 1s or more", every >= time.Second, "every"),
 			needs(cmd, "--contents", whole || list || verify, "backup-key-file", "backup-profile", "backup-rate"))
 		switch {
 		case err != nil:

@@ -20,7 +20,8 @@ import (
 func parseSample(text string) (share float64, err error) {
 	number, ok := strings.CutSuffix(typed.Trim(text), "%")
 	if share, err = typed.Decimal(number); err != nil || !ok || share < 0 || share > 100 {
-		return 0, command.Usage(fault.New(fault.Invalid, "--sample %q: write a share from 0%% to 100%%, such as 2%%", text))
+		return 0, command.Usage(fault.New(fault.Invalid, "--sample %q: write a share from 0%% to 100%%, such as 2%%",
+			text))
 	}
 	return share / 100, nil
 }
@@ -51,7 +52,8 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 	if bar.Finish(); err != nil {
 		return err
 	}
-	if fsys, err := openCluster(args); err == nil && (!found.Clean() || share == 1) && fullbackup.CheckStore(fsys, a) == nil {
+	fsys, err := openCluster(args)
+	if err == nil && (!found.Clean() || share == 1) && fullbackup.CheckStore(fsys, a) == nil {
 		if err := discovery.RecordBackupDamage(fsys, a.ID(), !found.Clean()); err != nil {
 			progressOf(out)(plain.Sprintf("ostor-ctl status will not know of this result: %v", err))
 		}

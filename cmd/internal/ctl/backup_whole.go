@@ -64,7 +64,8 @@ func backupEvery(ctx context.Context, b *fullbackup.Backup, out result) error {
 		}
 		switch kind := fault.KindOf(err); {
 		case err == nil || ctx.Err() != nil:
-		case !worked && (kind == fault.Denied || kind == fault.Exists || kind == fault.Invalid || kind == fault.NoBucket ||
+		case !worked && (kind == fault.Denied || kind == fault.Exists || kind == fault.Invalid ||
+			kind == fault.NoBucket ||
 			errors.Is(err, archive.ErrEncrypted)):
 			return err
 		default:
@@ -119,7 +120,8 @@ func printBackup(out result, b *fullbackup.Backup, r *fullbackup.Report) error {
 		"changed": p.Changed, "read_bytes": r.Read, "written_bytes": r.Written, "removed": r.Removed,
 		"healed": r.Healed, "lost": p.Lost, "lost_objects": append([]fullbackup.Object{}, r.Lost...)}, "%s", text)
 	if err == nil && p.Lost > 0 {
-		err = fault.New(fault.Corrupt, "the backup has everything but the contents of %s, which the store cannot read: "+
+		err = fault.New(fault.Corrupt, "the backup has everything but the contents of %s, which the store cannot "+
+			"read: "+
 			"upload them again, or delete them", plural(int(p.Lost), "object"))
 	}
 	return err

@@ -32,7 +32,8 @@ func (f *contentFlags) add(cmd *cobra.Command) {
 	set.StringVar(&f.bucket, "bucket", "", "bring `BUCKET[/PREFIX]` back into the running store")
 	set.StringVar(&f.as, "as", "", "with --bucket: restore it as `BUCKET[/PREFIX]`")
 	set.BoolVar(&f.dryRun, "dry-run", false, "with --bucket: change nothing, and list what would change")
-	set.BoolVar(&f.keepNewer, "keep-newer", false, "with --bucket: bring back deleted objects, but not overwritten ones")
+	set.BoolVar(&f.keepNewer, "keep-newer", false,
+		"with --bucket: bring back deleted objects, but not overwritten ones")
 	set.BoolVar(&f.skipDamaged, "skip-damaged", false, "restore the rest if contents in the backup are damaged")
 	cmd.MarkFlagsMutuallyExclusive("bucket", "all")
 	cmd.MarkFlagsMutuallyExclusive("bucket", "input")
@@ -157,7 +158,8 @@ func (f *contentFlags) run(args []string, settings func() (daemon.Config, error)
 		return true, err
 	}
 	limit, err := command.ParseTime("at", at, time.Now())
-	if err = cmp.Or(err, needs(cmd, "--bucket", cmd.Flags().Changed("bucket"), "as", "dry-run", "keep-newer")); err != nil {
+	err = cmp.Or(err, needs(cmd, "--bucket", cmd.Flags().Changed("bucket"), "as", "dry-run", "keep-newer"))
+	if err != nil {
 		return true, err
 	}
 	if cmd.Flags().Changed("bucket") {

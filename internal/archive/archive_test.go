@@ -1,0 +1,285 @@
+package archive
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/internal/fault"
+)
+
+// TestKilledAtEachStep ends a backup that also prunes after each of its changes to the place.
+func TestKilledAtEachStep(t *testing.T) {
+	bothKinds(t, func(base *site) {
+		for range 10 {
+			base.churn(20, 40)
+			base.no(base.backup(-1))
+		}
+		base.churn(20, 40)
+		for step, done := 0, false; !done; step++ {
+			s := base.clone()
+			s.place.changes = step
+			err := s.backup(2)
+			if done = err == nil; !done && !errors.Is(err, errKilled) {
+				s.Fatal(err)
+			}
+			s.place.changes = -1
+			s.whole(fmt.Sprint("killed after step ", step))
+			maps.Copy(s.now, s.states[0]) // contents that were about to be removed are needed again
+			s.no(s.backup(0))
+			s.whole(fmt.Sprint("continued after step ", step))
+			if _, size := s.below("contents/"); size > len(s.now)*1250 {
+				s.Fatalf("after step %d, %d contents of 1000 bytes take %d", step, len(s.now), size)
+			}
+		}
+	})
+}
+
+func TestManyPointsNeedFewFiles(t *testing.T) {
+	s := newSite(t)
+	s.churn(300, 300)
+	for i := range 120 {
+		s.churn(3, 300)
+		s.no(s.backup([]int{-1, 5}[i%40/39]))
+	}
+	s.whole("at the end")
+	a := s.open()
+	p, err := a.Point(t.Context(), a.Points()[5])
+	s.no(err)
+	if files, _ := s.below(""); len(files) > 45 || len(p.Files.Runs) > 12 {
+		t.Errorf("%d runs, files %q", len(p.Files.Runs), files)
+	}
+}
+
+func TestEachFileIsHealed(t *testing.T) {
+	bothKinds(t, func(base *site) {
+		for i := range 150 {
+			if base.now[fmt.Sprint(i)] = fmt.Sprint("content", i); i%70 == 9 {
+				base.no(base.backup(-1))
+			}
+		}
+		files, _ := base.below("")
+		for _, name := range files {
+			size := len(base.place.files[name])
+			if size == 0 {
+				continue
+			}
+			for _, at := range []int{0, size / 3, size / 2, size - 9, size - 8, size - 4, base.rand.IntN(size)} {
+				s := base.clone()
+				s.flip(name, at)
+				f, a := s.verify(1), s.open()
+				if !slices.Equal(f.Damaged, []string{name}) || f.Lost.Empty() != s.restores(a, a.Points()) {
+					s.Fatalf("byte %d of %s: verify finds %q", at, name, f.Damaged)
+				}
+				s.no(a.Note(s.Context(), f))
+				s.heals(name)
+			}
+			// These need no Verify.
+			short, gone := base.clone(), base.clone()
+			short.place.files[name] = short.place.files[name][:size-1]
+			delete(gone.place.files, name)
+			if strings.HasPrefix(name, "contents/") && gone.verify(0).Lost.Empty() {
+				gone.Errorf("a sample does not miss %s", name)
+			}
+			short.heals(name)
+			gone.heals(name)
+		}
+	})
+}
+
+func (s *site) heals(name string) {
+	s.Helper()
+	s.now["copy"] = s.now["0"]
+	s.no(s.backup(-1))
+	s.whole("after damage to " + name)
+	if notes, _ := s.below(damageDir); s.verify(0).Single || len(notes) > 0 {
+		s.Fatalf("after damage to %s, a second copy is missing or %q is left", name, notes)
+	}
+}
+
+func TestDamageThatStays(t *testing.T) {
+	s := newSite(t)
+	s.now = state{"a": "deleted later", "b": "stays"}
+	s.no(s.backup(-1))
+	packs, _ := s.below("contents/")
+	s.flip(packs[0], 0)
+	s.no(s.open().Note(t.Context(), s.verify(1)))
+	delete(s.now, "a")
+	s.no(s.backup(-1))
+	if s.verify(0).Lost.Empty() {
+		t.Error("a sample forgets known damage")
+	}
+	s.now["c"] = "deleted later"
+	s.no(s.backup(-1))
+	if a := s.open(); !s.restores(a, a.Points()[1:]) {
+		t.Error("a new point refers to the damaged blob")
+	}
+	s.no(s.backup(2))
+	s.whole("without the damaged point")
+}
+
+func TestBrokenPointKeepsAllPacks(t *testing.T) {
+	s := newSite(t)
+	for i := range 3 {
+		s.now[fmt.Sprint(i)] = fmt.Sprint("content", i)
+		s.no(s.backup(-1))
+	}
+	for _, f := range s.open().Points()[1].files {
+		s.flip(f.name, 0)
+	}
+	before, _ := s.below("contents/")
+	err := s.backup(2)
+	if after, _ := s.below("contents/"); fault.KindOf(err) != fault.Corrupt || !slices.Equal(before, after) {
+		t.Errorf("%v, packs %q, before %q", err, after, before)
+	}
+	s.no(s.backup(2))
+	s.whole("without the broken point")
+}
+
+func TestReadersSurviveAPrune(t *testing.T) {
+	s := newSite(t)
+	for range 6 {
+		s.churn(30, 40)
+		s.no(s.backup(-1))
+	}
+	restorer, verifier := s.open(), s.open()
+	s.no(s.backup(1))
+	if !s.restores(restorer, restorer.Points()[5:]) {
+		t.Error("a restore does not find the blobs that have moved")
+	}
+	if f, err := verifier.Verify(t.Context(), 1, func(int64) {}); err != nil || !f.Clean() || f.Points != 1 {
+		t.Errorf("%v, %+v", err, f)
+	}
+}
+
+func TestContentsAreStoredOnce(t *testing.T) {
+	s := newSite(t)
+	for i := range packBlobs + 4000 { // several packs and blocks
+		s.now[fmt.Sprint("a", i)] = fmt.Sprint("content", i)
+	}
+	s.no(s.backup(-1))
+	before, _ := s.below("contents/")
+	for _, prefix := range []string{"with the index", "without it"} {
+		for i := 0; i < packBlobs+4000; i += 37 {
+			s.now[fmt.Sprint(prefix, i)] = fmt.Sprint("content", i)
+		}
+		s.no(s.backup(-1))
+		if after, _ := s.below("contents/"); len(before) != 2 || !slices.Equal(before, after) {
+			t.Errorf("%s: packs %q, before %q", prefix, after, before)
+		}
+		maps.DeleteFunc(s.place.files, func(name string, _ []byte) bool { return strings.HasPrefix(name, indexDir) })
+	}
+	a := s.open()
+	p, err := a.Point(t.Context(), a.Points()[2])
+	s.no(err)
+	n := 0
+	s.no(a.Below(t.Context(), p.Files, []byte("a1")).Each(func(*Entry) error { n++; return nil }))
+	if n != 11111 || !s.restores(a, a.Points()[2:]) {
+		t.Errorf("%d keys begin with a1, or the point differs", n)
+	}
+}
+
+func TestPassphrase(t *testing.T) {
+	s := newSite(t)
+	ctx := t.Context()
+	l, err := TakeLock(ctx, s.place, 1, s.local)
+	s.no(err)
+	defer l.Release(ctx)
+	a, err := Create(ctx, l, testStore, "right")
+	s.no(err)
+	w, err := a.NewWriter(ctx, l)
+	s.no(err)
+	s.now["a secret name"] = "a secret content"
+	s.no(s.addPoint(w))
+	for name, b := range s.place.files {
+		if bytes.Contains(b, []byte("secret")) || bytes.Contains(b, a.key) {
+			t.Errorf("%s shows a secret", name)
+		}
+	}
+	if a, err := Open(ctx, s.place, "right"); err != nil || !s.restores(a, a.Points()) {
+		t.Errorf("the point differs: %v", err)
+	}
+	heads, _ := s.below(headerDir)
+	line, _, _ := bytes.Cut(s.place.files[heads[0]], []byte("\n"))
+	for _, c := range [][4]string{{"", "", "", "are encrypted"}, {"wrong", "", "", "wrong passphrase"},
+		{"right", `"key"`, `"x"`, "not encrypted"}, {"right", testStore, "1123456789abcdef", "changed their header"},
+		{"right", `backup":1`, `backup":2`, "newer ostor"}} {
+		s.place.files[heads[0]] = withSum(bytes.Replace(line, []byte(c[1]), []byte(c[2]), 1))
+		if _, err := Open(ctx, s.place, c[0]); err == nil || !strings.Contains(err.Error(), c[3]) {
+			t.Errorf("%q: %v", c, err)
+		}
+	}
+}
+
+func TestLock(t *testing.T) {
+	s := newSite(t)
+	other, err := TakeLock(t.Context(), s.place, 2, s.local)
+	s.no(err)
+	defer other.Release(t.Context())
+	if _, err := TakeLock(t.Context(), s.place, 2, s.local); fault.KindOf(err) != fault.Busy {
+		t.Errorf("on the same host: %v", err)
+	}
+	if err := s.backup(-1); fault.KindOf(err) != fault.Busy || len(s.place.files) != 1 {
+		t.Errorf("on another host: %v, %d files", err, len(s.place.files))
+	}
+	long := time.Now().Add(-staleAfter)
+	s.place.times[other.name] = long
+	other.renewed.Store(&long)
+	s.no(s.backup(-1))
+	s.no(other.renew(t.Context()))
+	w, err := s.open().NewWriter(t.Context(), other)
+	s.no(err)
+	if err := s.addPoint(w); fault.KindOf(err) != fault.Stale {
+		t.Errorf("a backup that wakes up after its lock has run out: %v", err)
+	}
+}
+
+func TestExpired(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	for name, c := range map[string]struct {
+		days []int // ago
+		want int
+	}{
+		"daily":                   {[]int{9, 8, 6, 0}, 2},
+		"the newest stays":        {[]int{9, 8}, 1},
+		"the clock has jumped":    {[]int{420, 402, 401, 1, 0}, 1},
+		"a period after the jump": {[]int{402, 401, 8, 6, 0}, 3},
+		"one is of the future":    {[]int{-400, 8, 6, 0}, 2},
+		"one is of the past":      {[]int{3, 400, 1, 0}, 0},
+	} {
+		var points []PointName
+		for _, d := range c.days {
+			points = append(points, PointName{Time: now.AddDate(0, 0, -d)})
+		}
+		if got := len(expired(points, now.AddDate(0, 0, -7), now)); got != c.want {
+			t.Errorf("%s: %d points are removed, want %d", name, got, c.want)
+		}
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	var seed block
+	seed.add(&Entry{[]byte("key"), []byte("value"), []Ref{1 << 63, 5}})
+	f.Add(seed.data)
+	f.Add([]byte{1, 60, 1, 40})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		entries, _ := decodeBlock(b)
+		var again block
+		for i := range entries {
+			again.add(&entries[i])
+		}
+		if same, err := decodeBlock(again.data); err != nil || fmt.Sprint(same) != fmt.Sprint(entries) {
+			t.Errorf("%v becomes %v, %v", entries, same, err)
+		}
+		if slots, ok := decodeTable(b, 100); ok && (&span{slots: slots}).end() != 100 {
+			t.Errorf("%v do not fill the pack", slots)
+		}
+		decodeIndex(b)
+	})
+}

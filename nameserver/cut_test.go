@@ -1,0 +1,146 @@
+package nameserver
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
+)
+
+func cutSteps(t *testing.T, s *Server, r cluster.CutRequest, steps ...cluster.CutStep) *cluster.TakenCut {
+	t.Helper()
+	var reply cluster.CutReply
+	for _, r.Step = range steps {
+		var err error
+		if reply, err = s.Cut(ctxb, r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return reply.Taken
+}
+
+func newCut(t *testing.T, s *Server, id cluster.CutID, since cluster.CutMark) *cluster.TakenCut {
+	t.Helper()
+	return cutSteps(t, s, cluster.CutRequest{ID: id, Since: since, Pause: time.Hour}, cluster.CutOpen, cluster.CutPause,
+		cluster.CutTake)
+}
+
+func cutItems(t *testing.T, s *Server, r cluster.ReadCutRequest) (items []cluster.CutItem) {
+	t.Helper()
+	r.Slots = allSlotsBut(&cluster.SlotSet{})
+	for {
+		page, err := s.ReadCut(ctxb, r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if items, r.After = append(items, page.Items...), page.Next; page.Next == nil {
+			return items
+		}
+	}
+}
+
+func TestCutOfADeadBackupEnds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		st, s := delayed(t)
+		before := put(t, st, s, 1, "k", cluster.Unversioned)
+		needed := put(t, st, s, 1, "k", cluster.Unversioned)
+		newCut(t, s, 1, cluster.CutMark{})
+		cutSteps(t, s, cluster.CutRequest{ID: 2, Pause: time.Hour}, cluster.CutOpen, cluster.CutPause)
+		begun := time.Now()
+		put(t, st, s, 1, "k", cluster.Unversioned)
+		_, err := s.Cut(ctxb, cluster.CutRequest{ID: 2, Step: cluster.CutTake})
+		if waited := time.Since(begun).Round(time.Second); waited != cluster.MaxCutPause ||
+			fault.KindOf(err) != fault.Busy {
+			t.Errorf("a write has waited for %v, and the late cut gets %v", waited, err)
+		}
+		st.clock.Advance(time.Hour)
+		for range 4 {
+			time.Sleep(cluster.CutLife / 2)
+			cutSteps(t, s, cluster.CutRequest{ID: 1}, cluster.CutRenew)
+		}
+		if collectNow(t, s); st.links.Has(before.Content) || !st.links.Has(needed.Content) {
+			t.Error("the cut does not hold exactly what it needs")
+		}
+		time.Sleep(cluster.CutLife + time.Second)
+		if collectNow(t, s); st.links.Has(needed.Content) {
+			t.Error("a cut that nobody renews holds garbage")
+		}
+	})
+}
+
+func TestCutGoesOnAfterEachItem(t *testing.T) {
+	t.Parallel()
+	st, s := delayed(t)
+	first := newCut(t, s, 1, cluster.CutMark{})
+	for _, key := range []string{"a", "a\x00", "a\x00\x01o", "a/", "ao", "b"} {
+		for range 3 {
+			put(t, st, s, 1, key, cluster.VersioningEnabled)
+		}
+		err := s.CreateUpload(ctxb, 1, cluster.Upload{ID: cluster.NewUploadID(), Key: key, Initiated: time.Now()})
+		if err == nil {
+			err = s.ApplyRecords(ctxb, []cluster.RecordChange{{Name: fmt.Sprintf("/u/%x", key), Value: []byte{1}}})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if first.Continues || !newCut(t, s, 2, first.Mark).Continues {
+		t.Error("only the second cut can know the changes")
+	}
+	put(t, st, s, 1, "too late", cluster.Unversioned)
+	all := cutItems(t, s, cluster.ReadCutRequest{ID: 2})
+	if len(all) != 30 || !slices.IsSortedFunc(all,
+		func(a, b cluster.CutItem) int { return bytes.Compare(a.Key, b.Key) }) {
+		t.Fatalf("items %q", all)
+	}
+	for i, item := range all[:len(all)-1] {
+		for _, changes := range []bool{false, true} {
+			rest := cutItems(t, s, cluster.ReadCutRequest{ID: 2, After: item.Key, Changes: changes})
+			if !reflect.DeepEqual(rest, all[i+1:]) {
+				t.Errorf("after %q: %q", item.Key, rest)
+			}
+		}
+	}
+}
+
+func TestJournalForgets(t *testing.T) {
+	t.Parallel()
+	j := journal{id: 1}
+	const last = journalSegments * journalSegmentBytes / 1000
+	for lsn := range uint64(last) {
+		j.note(lsn+1, table.NameKey(table.TagHead, 1, strings.Repeat("k", 1000), 0))
+	}
+	knows := func(journal, since uint64) bool {
+		_, _, known := j.between(cluster.CutMark{Journal: journal, LSN: since}, last+1)
+		return known
+	}
+	if knows(1, 0) || knows(2, last) || !knows(1, last-10) || len(j.segments) != journalSegments {
+		t.Error("a full journal must know its own last changes, and no others")
+	}
+	if j.note(last+1, table.SlotsKey); knows(1, last) || !knows(1, last+1) {
+		t.Error("the journal goes on across a move of slots")
+	}
+}
+
+func FuzzItem(f *testing.F) {
+	seed := (&Item{In: 1, Entry: cluster.Entry{Key: "k", PartCount: 1, Table: cluster.NewObjectID()},
+		Parts: []cluster.Part{{Number: 1}}}).Version()
+	f.Add(seed.Key, seed.Value)
+	f.Fuzz(func(t *testing.T, key, value []byte) {
+		_, _ = firstStoreKey(table.TagUpload, key)
+		if it, err := DecodeItem(key, value); err == nil && it.Kind == ItemCurrent && checkItem(it) == nil {
+			if _, err := DecodeItem(it.Version().Key, it.Version().Value); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
