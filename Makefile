@@ -50,7 +50,7 @@ VERSION ?= $(shell contrib/packages/version.sh)
 RELEASE = GO="$(GO)" integration/internal/releases/build.sh
 
 .DEFAULT_GOAL := help
-.PHONY: help run program build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-transfers bench-peers bench-space bench-idle bench-check bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration docs site clients chart static seeded api
+.PHONY: help run program build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-transfers bench-peers bench-space bench-idle bench-check bench-backup bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration docs site clients chart static seeded api
 
 help: ## this list
 	@awk -F':.*## ' '/^##@ / {print "\n" substr($$0, 5)} /^[a-z0-9-]+:.*##/ {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -303,6 +303,9 @@ bench-idle: build ## what the processes of an idle host cost in clusters of 2 to
 
 bench-check: build ## time, CPU and memory of fsck and inspect check with NAMES (1000000) objects, or several numbers: 1000000,3000000
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -check $(NAMES)
+
+bench-backup: program ## backups with contents beside cp -a and rclone; ONLY=large,small,changes,memory,clients, FLAGS="-backup-mib 512 ..." (needs 45 GB and rclone)
+	@$(GO) run ./integration/bench -bin $(BIN)/ostor -backup $(or $(ONLY),all) -rounds 3 -time 4s $(FLAGS)
 
 bench-procs: build ## separate processes on one host beside one process: CPU and wake-ups for each request; OLD=FILE compares with an older ostor
 	@$(GO) run ./integration/bench -bin $(BIN)/ostor -processes -time 200ms $(if $(OLD),-against $(OLD))

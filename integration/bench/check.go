@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/md5"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -28,6 +29,8 @@ import (
 // checkedBytes is the size of each object. All bytes are zero, so that quickFS can leave them out.
 const checkedBytes = 100
 
+func checkedContent(int) []byte { return zeroes[:checkedBytes] }
+
 func runCheck(c config) (err error) {
 	parent, err := os.MkdirTemp(c.mount, "ostor-check-")
 	if err != nil {
@@ -42,7 +45,7 @@ func runCheck(c config) (err error) {
 		if err != nil || n < have {
 			return fmt.Errorf("-check wants ascending numbers of objects, not %q", c.check)
 		}
-		if err := fillVolume(dir, host, have, n); err != nil {
+		if err := fillVolume(dir, host, cluster.Bucket{ID: 1}, have, n, checkedContent); err != nil {
 			return fmt.Errorf("make %d objects: %w", n, err)
 		}
 		have = n
@@ -81,8 +84,10 @@ func measureCheck(out table, bin string, n int, args []string) error {
 }
 
 // fillVolume creates the objects from number from to number to, with their names, in a stopped
-// volume of one name server and one object server. If from is 0, it makes the volume first.
-func fillVolume(dir, host string, from, to int) error {
+// volume of one name server and one object server. If dir is missing, it makes the volume first.
+func fillVolume(dir, host string, b cluster.Bucket, from, to int, content func(i int) []byte) error {
+	_, err := os.Stat(dir)
+	isNew := errors.Is(err, os.ErrNotExist)
 	o := daemon.Defaults()
 	o.Local, o.Run, o.Names, o.Objects = host+"/local", host+"/run", 1, 1
 	if err := errors.Join(o.Complete(true), os.MkdirAll(dir, 0o700)); err != nil {
@@ -93,7 +98,7 @@ func fillVolume(dir, host string, from, to int) error {
 		return err
 	}
 	env.FS = quickFS{env.FS}
-	if from == 0 {
+	if isNew {
 		if _, err := daemon.InitVolume(env.FS, o); err != nil {
 			return err
 		}
@@ -107,7 +112,7 @@ func fillVolume(dir, host string, from, to int) error {
 	err = env.WithName(ctx, v.Names[0], func(ns *nameserver.Server) error {
 		return env.WithObject(ctx, v.Objects()[0], func(os *objserver.Server) error {
 			return parallel(256, to-from, func(i int) error {
-				return createDirectly(ctx, ns, os, v.Objects()[0], fmt.Sprintf("photos/img-%09d.jpg", from+i))
+				return createDirectly(ctx, ns, os, v.Objects()[0], b, filledKey(from+i), content(from+i))
 			})
 		})
 	})
@@ -115,19 +120,22 @@ func fillVolume(dir, host string, from, to int) error {
 	return err
 }
 
+func filledKey(i int) string { return fmt.Sprintf("photos/img-%09d.jpg", i) }
+
 // createDirectly makes an object and its name by calls to the servers, in the order of a PUT.
 func createDirectly(ctx context.Context, ns *nameserver.Server, os *objserver.Server, id cluster.ServiceID,
-	key string) error {
-	const bucket = 1
+	b cluster.Bucket, key string, body []byte) error {
+	size := int64(len(body))
 	l := cluster.Link{Server: id, Object: cluster.NewObjectID()}
-	if err := ns.Guard(ctx, cluster.Guard{Bucket: bucket, Key: key, Content: l, Timeout: time.Hour}); err != nil {
+	if err := ns.Guard(ctx, cluster.Guard{Bucket: b.ID, Key: key, Content: l, Timeout: time.Hour}); err != nil {
 		return err
 	}
-	if _, err := os.CreateObject(ctx, l.Object, checkedBytes, bytes.NewReader(zeroes[:checkedBytes])); err != nil {
+	if _, err := os.CreateObject(ctx, l.Object, size, bytes.NewReader(body)); err != nil {
 		return err
 	}
-	_, err := ns.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: bucket, Entry: cluster.Entry{
-		Key: key, Modified: time.Now(), Size: checkedBytes, ETag: "d41d8cd98f00b204e9800998ecf8427e", Content: l}})
+	_, err := ns.CreateEntry(ctx, cluster.CreateEntryRequest{Bucket: b.ID, Entry: cluster.Entry{
+		Key: key, Modified: time.Now(), Owner: b.Owner, Size: size, ETag: fmt.Sprintf("%x", md5.Sum(body)),
+		Content: l}})
 	return err
 }
 

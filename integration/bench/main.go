@@ -8,7 +8,7 @@
 //
 // With -space it measures how fast the space of deleted objects comes back. With -transfers it
 // measures uploads and downloads on one connection. With -peers it measures ostor beside MinIO,
-// SeaweedFS, Garage and nginx.
+// SeaweedFS, Garage and nginx. With -backup it measures backups with contents.
 //
 // With -against OLD it compares two versions of ostor. Both servers run, and each row measures them
 // in turns. So a machine that is faster for some seconds favours neither. OLD can also be the URL
@@ -63,6 +63,7 @@ type config struct {
 	// compare these servers; minio and stores are the directories of their programs
 	peers, minio, stores string
 	interrupted          <-chan struct{} // once it is closed, all requests fail
+	backup               backupConfig
 }
 
 func main() {
@@ -98,6 +99,7 @@ func main() {
 	flag.StringVar(&c.peers, "peers", "", "compare these `servers`: ostor,separate,minio,seaweedfs,garage,nginx")
 	flag.StringVar(&c.minio, "minio", "bin/minio/bin", "the `DIR` with minio, for -peers")
 	flag.StringVar(&c.stores, "stores", "bin/stores/bin", "the `DIR` with garage and weed, for -peers")
+	c.backup.addFlags()
 	echo := flag.String("echo", "", "only send back what arrives on this unix socket `FILE`; for -processes")
 	flag.Parse()
 	if *echo != "" {
@@ -123,6 +125,9 @@ func run(c config) error {
 	}
 	if c.peers != "" {
 		return interruptibly(c, runPeers)
+	}
+	if c.backup.parts != "" {
+		return interruptibly(c, runBackup)
 	}
 	if c.transfers != "" {
 		return interruptibly(c, runTransfers)

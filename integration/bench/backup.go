@@ -1,0 +1,325 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"ostor/integration/internal/harness"
+)
+
+// This file prints the tables of backups with contents. Each table has its own running store. The
+// store, its backups and its copies are on one file system.
+
+// backupConfig has the flags of these tables.
+type backupConfig struct {
+	parts, memory                          string
+	mib, small, objects, changed, distinct int
+	warm                                   bool
+}
+
+const (
+	largeObject = 16 << 20
+	smallObject = 4 << 10
+	backupParts = "large,small,changes,memory,clients"
+)
+
+func (b *backupConfig) addFlags() {
+	flag.StringVar(&b.parts, "backup", "", "print these `tables` of backups instead: all, or some of "+backupParts)
+	flag.IntVar(&b.mib, "backup-mib", 4096, "`MIB` in objects of 16 MiB, for the tables large and clients")
+	flag.IntVar(&b.small, "backup-small", 100_000, "objects of 4 KiB, for the tables small and clients")
+	flag.IntVar(&b.objects, "backup-objects", 1_000_000, "objects of 4 KiB, for the table changes")
+	flag.IntVar(&b.changed, "backup-changed", 1000, "objects that are overwritten before a later backup")
+	flag.StringVar(&b.memory, "backup-memory", "1000000,10000000", "`numbers` of objects, for the table memory")
+	flag.IntVar(&b.distinct, "backup-distinct", 8_000_000, "in the table memory, only this many objects differ in "+
+		"their bytes; each of them takes 4 KiB of the disk")
+	flag.BoolVar(&b.warm, "backup-warm", false, "keep the page cache before each measured command")
+}
+
+func runBackup(c config) error {
+	large, small := c.backup.mib<<20/largeObject, c.backup.small
+	type measurement = func(*backupSite) error
+	parts := map[string][]measurement{
+		"large":   {func(s *backupSite) error { return s.rates(large, largeObject) }},
+		"small":   {func(s *backupSite) error { return s.rates(small, smallObject) }},
+		"changes": {(*backupSite).changes},
+		"memory":  {(*backupSite).memory},
+		"clients": {func(s *backupSite) error { return s.clients(large, largeObject) },
+			func(s *backupSite) error { return s.clients(small, smallObject) }},
+	}
+	if c.backup.parts == "all" {
+		c.backup.parts = backupParts
+	}
+	names := strings.Split(c.backup.parts, ",")
+	if i := slices.IndexFunc(names, func(name string) bool { return parts[name] == nil }); i >= 0 {
+		return fmt.Errorf("-backup has no table %q: choose from %s", names[i], slices.Sorted(maps.Keys(parts)))
+	}
+	for _, name := range names {
+		for _, m := range parts[name] {
+			if err := withBackupSite(c, m); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+			fmt.Println()
+		}
+	}
+	return nil
+}
+
+// rates compares first backups and restores with cp -a and rclone, which take turns.
+func (s *backupSite) rates(n, size int) error {
+	if err := prepare(s.cl, "/bench/", randomBytes(size), n); err != nil {
+		return err
+	}
+	const cp, download, upload = "cp -a", "rclone sync from S3", "rclone sync to S3"
+	steps := []struct {
+		name, rclone string // rclone is the step in the same direction
+		run          func() (cost, error)
+	}{
+		{cp, download, s.copyStore},
+		{download, download, s.download},
+		{upload, upload, s.upload},
+		{"backup", download, func() (cost, error) { return s.firstBackup(unencrypted) }},
+		{"restore", upload, func() (cost, error) { return s.restore(unencrypted, n) }},
+		{"backup, encrypted", download, func() (cost, error) { return s.firstBackup(encrypted) }},
+		{"restore, encrypted", upload, func() (cost, error) { return s.restore(encrypted, n) }},
+	}
+	seconds, cpu := map[string][]float64{}, map[string][]float64{}
+	for range s.c.rounds {
+		for _, step := range steps {
+			c, err := step.run()
+			if err != nil {
+				return fmt.Errorf("%s: %w", step.name, err)
+			}
+			seconds[step.name] = append(seconds[step.name], c.took.Seconds())
+			cpu[step.name] = append(cpu[step.name], c.cpu.Seconds())
+		}
+	}
+	out := newTable(fmt.Sprintf("%8d objects of %s\tseconds\tleast\tmost\tCPU s\tMiB/s\tobjects/s\trate/cp\t"+
+		"rate/rclone", n, bytesName(size)))
+	for _, step := range steps {
+		own := seconds[step.name]
+		rate := float64(n) / median(own)
+		out.row("%s\t%.2f\t%.2f\t%.2f\t%.2f\t%.0f\t%.0f\t%.2f\t%.2f", step.name, median(own), slices.Min(own),
+			slices.Max(own), median(cpu[step.name]), rate*mib(int64(size)), rate, medianRatio(seconds[cp], own),
+			medianRatio(seconds[step.rclone], own))
+	}
+	return nil
+}
+
+func mib(n int64) float64 { return float64(n) / (1 << 20) }
+
+// copyStore stops the server, as an administrator must for such a copy.
+func (s *backupSite) copyStore() (cost, error) {
+	end(s.server)
+	c, err := s.measure(exec.Command("cp", "-a", "--reflink=never", s.path("store"), s.path("copy")), nil)
+	return c, errors.Join(err, os.RemoveAll(s.path("copy")), s.start())
+}
+
+func (s *backupSite) download() (cost, error) {
+	return s.measure(s.rclone(s.c, "store:bench", s.path("files")), s.c.pids)
+}
+
+// upload copies the files of download into a new store.
+func (s *backupSite) upload() (cost, error) {
+	target := s.c
+	stop, err := start(&target)
+	if err != nil {
+		return cost{}, err
+	}
+	defer stop()
+	c, err := s.measure(s.rclone(target, s.path("files"), "store:bench"), target.pids)
+	return c, errors.Join(err, os.RemoveAll(s.path("files")))
+}
+
+// changes compares the I/O of later backups with the first one. A restart moves the changes from
+// the memory of the name server into its tree.
+func (s *backupSite) changes() error {
+	n := s.c.backup.objects
+	if err := s.fill(0, n, func(i int) []byte { return distinctBytes(i, smallObject) }); err != nil {
+		return err
+	}
+	fmt.Println("MiB in system calls of the command and the server, also on sockets, and MiB of both on the disk")
+	out := newTable(fmt.Sprintf("%10d objects of 4K\tseconds\tcommand reads\twrites\tserver reads\twrites\t"+
+		"%% read\t%% written\tdisk reads\twrites\t%% read\t%% written", n))
+	first, err := s.firstBackup(encrypted)
+	if err != nil {
+		return err
+	}
+	show := func(name string, c cost) {
+		all, base := c.command.plus(c.server), first.command.plus(first.server)
+		percent := func(k ioKind) float64 { return 100 * float64(all[k]) / float64(max(base[k], 1)) }
+		out.row("%s"+strings.Repeat("\t%.2f", 11), name, c.took.Seconds(), mib(c.command[callReads]),
+			mib(c.command[callWrites]), mib(c.server[callReads]), mib(c.server[callWrites]), percent(callReads),
+			percent(callWrites), mib(all[diskReads]), mib(all[diskWrites]), percent(diskReads), percent(diskWrites))
+	}
+	show("first backup", first)
+	changed := fmt.Sprint(s.c.backup.changed, " changed")
+	for _, step := range []struct {
+		name   string
+		before func() error
+	}{
+		{changed, func() error { return s.overwrite(n) }},
+		{changed + ", restart", func() error { return errors.Join(s.overwrite(n), s.restart()) }},
+		{"nothing changed", func() error { return nil }},
+	} {
+		if err := step.before(); err != nil {
+			return err
+		}
+		c, err := s.measure(s.backup(encrypted), s.c.pids)
+		if err != nil {
+			return err
+		}
+		show(step.name, c)
+	}
+	return nil
+}
+
+// overwrite changes random ones of the n objects of fill.
+func (s *backupSite) overwrite(n int) error {
+	chosen := s.rng.Perm(n)[:min(n, s.c.backup.changed)]
+	return parallel(16, len(chosen), func(i int) error {
+		_, err := s.cl.do(context.Background(), "PUT", "/bench/"+filledKey(chosen[i]), "",
+			distinctBytes(rand.Int(), smallObject), io.Discard)
+		return err
+	})
+}
+
+// memory prints the peak memory with very many objects. They are tiny, but each has a content on
+// the object server. It restores only a store for which -backup-distinct has room twice.
+func (s *backupSite) memory() error {
+	out := newTable(" objects\t             command\tseconds\tCPU s\tpeak MiB\tserver's peak MiB\tdisk GB")
+	have := 0
+	show := func(name string, run func() (cost, error)) error {
+		c, err := run()
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		used, err := diskUse(s.home)
+		out.row("%d\t%s\t%.1f\t%.1f\t%d\t%d\t%.2f", have, name, c.took.Seconds(), c.cpu.Seconds(), c.peak>>20,
+			c.serverPeak>>20, float64(used)/1e9)
+		return err
+	}
+	later := func(flags ...string) (cost, error) {
+		if err := s.overwrite(have); err != nil {
+			return cost{}, err
+		}
+		return s.measure(s.backup(encrypted, flags...), s.c.pids)
+	}
+	for text := range strings.SplitSeq(s.c.backup.memory, ",") {
+		n, err := strconv.Atoi(text)
+		if err != nil || n <= have {
+			return fmt.Errorf("-backup-memory wants ascending numbers of objects, not %q", s.c.backup.memory)
+		}
+		if err := s.fill(have, n, s.tinyContent); err != nil {
+			return err
+		}
+		have = n
+		if err := errors.Join(
+			show("first backup", func() (cost, error) { return s.firstBackup(encrypted) }),
+			show("later backup", func() (cost, error) { return later() }),
+			show("backup that prunes", func() (cost, error) { return later("--backup-keep", "1s") }),
+			show("verify", func() (cost, error) {
+				return s.measure(s.ctl(encrypted, "host", "backup", "--verify"), nil)
+			}),
+		); err != nil {
+			return err
+		}
+		if 2*n <= s.c.backup.distinct {
+			if err := show("restore", func() (cost, error) { return s.restore(encrypted, n) }); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *backupSite) tinyContent(i int) []byte {
+	if i >= s.c.backup.distinct {
+		return checkedContent(i)
+	}
+	return distinctBytes(i, checkedBytes)
+}
+
+// clients compares the rate of requests with and without a backup, in turns.
+func (s *backupSite) clients(n, size int) error {
+	if err := prepare(s.cl, "/bench/A/", randomBytes(size), n); err != nil { // a backup comes to these keys first
+		return err
+	}
+	out := newTable(fmt.Sprintf("backup of %d objects of %s\talone op/s\tbeside op/s\tratio\tbackup MiB/s", n,
+		bytesName(size)))
+	for _, r := range []row{
+		{op: "GET", size: smallObject, conns: 1}, {op: "GET", size: smallObject, conns: 16},
+		{op: "GET", size: largeObject, conns: 4}, {op: "PUT", size: smallObject, conns: 1},
+		{op: "PUT", size: smallObject, conns: 16}, {op: "PUT", size: largeObject, conns: 4},
+	} {
+		if !wanted(s.c.only, r.name()) {
+			continue
+		}
+		r.time = s.c.time
+		var alone, beside, copied []float64
+		load := func(rates *[]float64) error {
+			res, err := measure(s.c, s.cl, r)
+			if r.round++; err == nil {
+				*rates = append(*rates, float64(res.ops)/res.elapsed.Seconds())
+			}
+			return err
+		}
+		for range s.c.rounds {
+			if err := load(&alone); err != nil {
+				return err
+			}
+			written, err := s.duringBackups(func() error { return load(&beside) })
+			if err != nil {
+				return err
+			}
+			copied = append(copied, mib(written)/r.time.Seconds())
+		}
+		out.row("%s\t%.0f\t%.0f\t%.2f\t%.1f", r.name(), median(alone), median(beside), medianRatio(beside, alone),
+			median(copied))
+	}
+	return nil
+}
+
+// duringBackups makes one first backup after the other while f runs. It returns the bytes that they
+// have stored.
+func (s *backupSite) duringBackups(f func() error) (written int64, err error) {
+	if err := s.emptyPlace(); err != nil {
+		return 0, err
+	}
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	for working := true; working; {
+		p, err := harness.Launch(s.backup(unencrypted))
+		if err != nil {
+			return 0, errors.Join(err, <-done)
+		}
+		select {
+		case <-p.Ended():
+			if err := p.Wait(); err != nil {
+				return 0, errors.Join(fmt.Errorf("backup: %w: %s", err, p.Log()), <-done)
+			}
+		case err = <-done:
+			working = false
+			_ = p.Stop(syscall.SIGINT, patience) // it reports the interruption
+		}
+		used, usedErr := diskUse(s.path("place"))
+		if err = errors.Join(err, usedErr, s.emptyPlace()); err != nil {
+			if working {
+				<-done
+			}
+			return 0, err
+		}
+		written += used
+	}
+	return written, s.sync()
+}
