@@ -15,3 +15,10 @@ func TestClusterPageHasVersion(t *testing.T) {
 		t.Errorf("got %d\n%s", status, page)
 	}
 }
+
+func TestClusterPageWithoutBackup(t *testing.T) {
+	t.Parallel()
+	if _, page := asAdmin(t).get("/admin"); !strings.Contains(page, "No backup of the whole store") {
+		t.Errorf("got\n%s", page)
+	}
+}

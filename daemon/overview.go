@@ -68,6 +68,9 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	for _, p := range o.Problems {
 		c.Problems = append(c.Problems, admin.Problem(p))
 	}
+	if b := o.Backup; b != nil {
+		c.Backup = &admin.Backup{Time: b.Time, Overdue: b.Overdue, Damaged: b.Damaged}
+	}
 	if size > 0 {
 		c.Capacity = &admin.Capacity{TotalBytes: int64(size), UsedBytes: int64(size - min(free, size)),
 			FreeBytes: int64(free)}

@@ -21,6 +21,12 @@ const (
 	damagedBackupPrefix = "damaged."
 )
 
+// GoodBackupFiles is a shell pattern for the files of [RecordBackup].
+const GoodBackupFiles = BackupsDir + "/" + goodBackupPrefix + "*"
+
+// DamagedBackupFile returns the file that [RecordBackupDamage] makes for a place.
+func DamagedBackupFile(place string) string { return BackupsDir + "/" + damagedBackupPrefix + place }
+
 // Backups is what a store knows about its whole-store backups.
 type Backups struct {
 	Last    time.Time     // the point in time of the newest good backup, in seconds; zero = none

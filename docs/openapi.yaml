@@ -88,6 +88,21 @@ components:
       required:
         - entries
       type: object
+    Backup:
+      properties:
+        damaged:
+          description: A verification has found damage that is not healed.
+          type: boolean
+        overdue:
+          type: boolean
+        time:
+          description: Of the last good backup of the whole store. Missing without one.
+          format: date-time
+          type: string
+      required:
+        - overdue
+        - damaged
+      type: object
     Bucket:
       properties:
         acl:
@@ -222,6 +237,9 @@ components:
       type: object
     Cluster:
       properties:
+        backup:
+          $ref: "#/components/schemas/Backup"
+          description: Missing if the state of the backups can't be read.
         capacity:
           $ref: "#/components/schemas/Capacity"
           description: Missing if the file system does not say its size.

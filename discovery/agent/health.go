@@ -43,7 +43,8 @@ type Health struct {
 	// connections.
 	Unmanaged int                 `json:"unmanaged"`
 	Volumes   []cluster.ServiceID `json:"volumes"`
-	Problems  []Problem           `json:"problems"` // the worst first
+	Problems  []Problem           `json:"problems"`         // the worst first
+	Backup    *Backup             `json:"backup,omitempty"` // nil = not known
 }
 
 // maxChecked is how many services without a host ReadHealth looks at, and how many that don't
@@ -131,6 +132,7 @@ func readHealth(ctx context.Context, fsys fsbackend.FS, now time.Time, wait time
 	for _, id := range h.Volumes {
 		h.checkLosses(fsys, id)
 	}
+	h.checkBackups(fsys, now)
 	h.sortProblems()
 	return h, c, nil
 }

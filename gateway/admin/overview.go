@@ -21,6 +21,14 @@ type Cluster struct {
 	Services []Service `json:"services"`
 	Work     Work      `json:"work"`
 	Version  string    `json:"version,omitempty" doc:"The version of ostor that the answering gateway runs."`
+	Backup   *Backup   `json:"backup,omitempty" doc:"Missing if the state of the backups can't be read."`
+}
+
+// Backup is the state of the whole-store backups.
+type Backup struct {
+	Time    time.Time `json:"time,omitzero" doc:"Of the last good backup of the whole store. Missing without one."`
+	Overdue bool      `json:"overdue"`
+	Damaged bool      `json:"damaged" doc:"A verification has found damage that is not healed."`
 }
 
 // Problem is something that an administrator should do.

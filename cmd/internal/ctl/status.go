@@ -54,6 +54,9 @@ while the configuration service is down, and takes about as long for 2,000 servi
 It also reports contents that a read, the scrub, a restore or fsck has found lost or damaged, until
 they are recovered, uploaded again or deleted. It does not search for such objects: ostor-ctl fsck does.
 
+It shows the age of the last good backup of the whole store. An overdue or damaged backup makes the
+cluster degraded. A store that never had such a backup is healthy.
+
 What it prints can be some seconds old. ostor-ctl agent-status shows each service.
 
 Exit codes: 0 healthy; 1 degraded: clients can use all data, but something is wrong; 2 wrong
@@ -142,6 +145,7 @@ func printReport(w io.Writer, s *status.Report) error {
 		line("free space", fmt.Sprintf("%s of %s (%d %%)", typed.ColumnSize.Format(int64(s.Free)),
 			typed.ColumnSize.Format(int64(s.Size)), agent.PercentFree(s.Free, s.Size)))
 	}
+	line("last backup", s.Backup.String())
 	line("directory", s.Dir)
 	line("version", s.Version+" (on this host)")
 	for i, p := range s.Problems {

@@ -1,0 +1,41 @@
+package agent
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend/fstest/memfs"
+)
+
+func TestBackups(t *testing.T) {
+	t.Parallel()
+	now := time.Unix(1700000000, 0)
+	for name, tc := range map[string]struct {
+		age, every          time.Duration // age 0 = no backup
+		damaged             bool
+		state, line, advice string
+	}{
+		"never":       {0, 0, false, Well, "none of the whole store", ""},
+		"daily":       {30*time.Hour + time.Minute, 0, false, Well, "30h ago", ""},
+		"other clock": {-time.Second, 0, false, Well, "0s ago", ""},
+		"overdue":     {49 * time.Hour, 0, false, Degraded, "2d ago", "control/backups/good.*"},
+		"continuous":  {2 * time.Hour, time.Minute, false, Degraded, "OVERDUE", "control/backups/good.*"},
+		"damaged":     {time.Hour, 0, true, Degraded, "DAMAGED", "control/backups/damaged.00000000000000ab"},
+	} {
+		fsys := memfs.New()
+		err := discovery.RecordBackupDamage(fsys, "00000000000000ab", tc.damaged)
+		if err == nil && tc.age != 0 {
+			err = discovery.RecordBackup(fsys, now.Add(-tc.age), tc.every)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		h, err := ReadHealth(t.Context(), fsys, now, 0)
+		if err != nil || h.State() != tc.state || !strings.Contains(h.Backup.String(), tc.line) ||
+			tc.advice != "" && !strings.Contains(h.Problems[0].Advice, tc.advice) {
+			t.Errorf("%s: got %v, %+v, %v; want %+v", name, h.Backup, h.Problems, err, tc)
+		}
+	}
+}
