@@ -6,9 +6,6 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"ostor/discovery"
 	"ostor/fsbackend"
@@ -124,62 +121,11 @@ func (s *scrubMarks) logError(err error) {
 	}
 }
 
-// lossesEvery is how long the metric of lost objects is used before the mount is read again.
-const lossesEvery = 5 * time.Second
-
-// lossCollector exports how many objects of a gateway's volume are known to be lost. As in
-// spaceCollector, one goroutine at a time reads the mount, and requests for metrics wait only for a
-// moment.
-type lossCollector struct {
-	marks   loss.Marks
-	servers loss.Servers
-
-	mu    sync.Mutex
-	done  chan struct{} // closed when the last reading has ended; nil before the first
-	ended time.Time     // of the last reading; zero while one runs
-	lost  int
-	known bool // lost is set
-}
-
-func newLossCollector(e *Env, t *discovery.Topology) *lossCollector {
-	return &lossCollector{marks: marksOf(e.FS, t.Volume().ID), servers: t}
-}
-
-// Describe implements prometheus.Collector. It describes nothing, like Metrics.Describe.
-func (*lossCollector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (c *lossCollector) Collect(ch chan<- prometheus.Metric) {
-	select {
-	case <-c.ask():
-	case <-time.After(spaceWait):
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.known {
-		collect(ch, []sample{{name: "ostor_lost_objects", kind: gauge, value: number(c.lost),
-			help: "at least so many objects of the volume have lost or damaged contents: see ostor-ctl status"}})
-	}
-}
-
-// ask lets a goroutine count the marks, unless one does or has just done. The channel is closed
-// when the count is there.
-func (c *lossCollector) ask() <-chan struct{} {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.done != nil && (c.ended.IsZero() || time.Since(c.ended) < lossesEvery) {
-		return c.done
-	}
-	done := make(chan struct{})
-	c.done, c.ended = done, time.Time{}
-	go func() {
-		marks, err := c.marks.Recheck(context.Background(), c.servers)
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if c.ended = time.Now(); err == nil {
-			c.lost, c.known = loss.Count(marks), true
-		}
-		close(done)
-	}()
-	return done
+// newLossCollector exports how many objects of a gateway's volume are known to be lost.
+func newLossCollector(marks loss.Marks, servers loss.Servers) *slowCollector {
+	return &slowCollector{read: func() ([]sample, error) {
+		lost, err := marks.Recheck(context.Background(), servers)
+		return []sample{{name: "ostor_lost_objects", kind: gauge, value: number(loss.Count(lost)),
+			help: "at least so many objects of the volume have lost or damaged contents: see ostor-ctl status"}}, err
+	}}
 }

@@ -57,9 +57,9 @@ func TestDamageIsCounted(t *testing.T) {
 	scrub := &scrubMarks{marks: marksOf(e.FS, v.ID), server: v.Objects()[0], log: e.Log}
 	want := func(when string, n int) {
 		t.Helper()
-		c := &lossCollector{marks: scrub.marks, servers: silentServers{}}
-		if <-c.ask(); !c.known || c.lost != n {
-			t.Errorf("%s: %d objects are lost, want %d", when, c.lost, n)
+		c := newLossCollector(scrub.marks, silentServers{})
+		if <-c.ask(); len(c.last) != 1 || int(c.last[0].value) != n {
+			t.Errorf("%s: %v objects are lost, want %d", when, c.last, n)
 		}
 	}
 	scrub.damaged(objserver.Damage{Object: cluster.NewObjectID()})

@@ -365,6 +365,7 @@ groups:
         expr: >-
           sum by (service) (increase(ostor_ns_backups_total[2d])) == 0 and sum by (service)
           (ostor_ns_backups_total offset 2d) >= 0
+          unless on () max_over_time(ostor_backup_time_seconds[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: 'Name server {{ $labels.service }} had no backup for two days'
@@ -372,6 +373,27 @@ groups:
             journalctl -u ostor-backup says why. If nobody makes backups, start ostor-backup.timer.
             Remove this alert if you copy the whole store in another way.
           runbook: docs/recovery.md#back-up-metadata-and-keys
+      - alert: OstorBackupOverdue
+        expr: >-
+          max(time() - (ostor_backup_time_seconds > 0) > ostor_backup_max_age_seconds)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The last good backup of the whole store is {{ $value | humanizeDuration }} old'
+          description: >-
+            journalctl -u 'ostor-backup*', or the log of the backup's container, says why. If you
+            have given up these backups, remove control/backups/good.* in the ostor directory.
+          runbook: docs/monitoring.md#backups
+      - alert: OstorBackupDamaged
+        expr: 'max(ostor_backup_damaged_places) > 0'
+        labels: {severity: warning}
+        annotations:
+          summary: 'A backup of the whole store is damaged'
+          description: >-
+            ostor-ctl backup --verify names the objects, and the next backup heals those that the
+            store still has. Check the disks of the backups. If you have given up that backup,
+            ostor-ctl status names the file to remove.
+          runbook: docs/monitoring.md#backups
 
   # Space, damage, and the mount.
   - name: ostor-storage

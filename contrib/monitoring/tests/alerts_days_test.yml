@@ -21,11 +21,76 @@ tests:
         values: 1x3000
       - series: 'ostor_ns_backups_total{instance="h1", service="0800000000000000", volume="v1"}'
         values: 0x10 1x2990
+      - series: 'ostor_backup_time_seconds{instance="h1", service="8000000000000000", volume="v1"}'
+        values: 0x3000
+      - series: 'ostor_backup_max_age_seconds{instance="h1", service="8000000000000000", volume="v1"}'
+        values: 172800x3000
+      - series: 'ostor_backup_damaged_places{instance="h1", service="8000000000000000", volume="v1"}'
+        values: 0x3000
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 3000m
         exp_samples:
           - {labels: '{alertname="OstorNoBackup"}', value: 1}
+  - name: only backups of the whole store, which then stop
+    interval: 1m
+    input_series:
+      - series: 'up{job="ostor", instance="h1"}'
+        values: 1x3120
+      - series: 'ostor_ns_backups_total{instance="h1", service="0800000000000000", volume="v1"}'
+        values: 0x3120
+      - series: 'ostor_backup_time_seconds{instance="h1", service="8000000000000000", volume="v1"}'
+        values: 9000x3120
+      - series: 'ostor_backup_max_age_seconds{instance="h1", service="8000000000000000", volume="v1"}'
+        values: 172800x3120
+      - series: 'ostor_backup_damaged_places{instance="h1", service="8000000000000000", volume="v1"}'
+        values: 0x3120
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3000m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3120m
+        exp_samples:
+          - {labels: '{alertname="OstorBackupOverdue"}', value: 1}
+  - name: a continuous backup stops
+    interval: 1m
+    input_series:
+      - series: 'up{job="ostor", instance="h1"}'
+        values: 1x120
+      - series: 'ostor_backup_time_seconds{instance="h1", service="8000000000000000", volume="v1"}'
+        values: 60x120
+      - series: 'ostor_backup_max_age_seconds{instance="h1", service="8000000000000000", volume="v1"}'
+        values: 3600x120
+      - series: 'ostor_backup_damaged_places{instance="h1", service="8000000000000000", volume="v1"}'
+        values: 0x120
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 120m
+        exp_samples:
+          - {labels: '{alertname="OstorBackupOverdue"}', value: 1}
+  - name: a backup is damaged and healed
+    interval: 1m
+    input_series:
+      - series: 'up{job="ostor", instance="h1"}'
+        values: 1x60
+      - series: 'ostor_backup_time_seconds{instance="h1", service="8000000000000000", volume="v1"}'
+        values: 60x60
+      - series: 'ostor_backup_max_age_seconds{instance="h1", service="8000000000000000", volume="v1"}'
+        values: 172800x60
+      - series: 'ostor_backup_damaged_places{instance="h1", service="8000000000000000", volume="v1"}'
+        values: 1x40 0x20
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="OstorBackupDamaged"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: []
   - name: a cluster that is well
     interval: 1m
     input_series:

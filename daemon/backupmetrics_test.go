@@ -1,0 +1,50 @@
+package daemon
+
+import (
+	"errors"
+	"maps"
+	"testing"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/memfs"
+)
+
+// hangingLists is a mount whose listings wait until answer is closed.
+type hangingLists struct {
+	fsbackend.FS
+	answer chan struct{}
+}
+
+func (h hangingLists) List(dir string) ([]string, error) {
+	<-h.answer
+	return h.FS.List(dir)
+}
+
+func TestBackupMetrics(t *testing.T) {
+	t.Parallel()
+	check := func(c *slowCollector, at, maxAge, damaged float64) {
+		t.Helper()
+		<-c.ask()
+		want := map[string]float64{"ostor_backup_time_seconds": at, "ostor_backup_max_age_seconds": maxAge,
+			"ostor_backup_damaged_places": damaged}
+		if got := valuesOf(t, c); !maps.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+	fsys := memfs.New()
+	check(newBackupCollector(fsys), 0, 172800, 0)
+
+	if err := errors.Join(discovery.RecordBackup(fsys, time.Unix(1700000000, 0), time.Minute),
+		discovery.RecordBackupDamage(fsys, "00000000000000ab", true)); err != nil {
+		t.Fatal(err)
+	}
+	mount := hangingLists{fsys, make(chan struct{})}
+	c := newBackupCollector(mount)
+	if got := valuesOf(t, c); len(got) != 0 {
+		t.Errorf("while the mount hangs: %v", got)
+	}
+	close(mount.answer)
+	check(c, 1700000000, 3600, 1)
+}
