@@ -15,11 +15,11 @@ func TestUnits(t *testing.T) {
 		t.Skip("needs systemd-analyze: contrib/install-e2e-deps.sh installs it")
 	}
 	units, err := filepath.Glob("../contrib/*.service")
-	if err != nil || len(units) != 4 {
+	if err != nil || len(units) != 6 {
 		t.Fatalf("got %v, %v", units, err)
 	}
 	program := regexp.MustCompile(
-		`(?m)^ExecStart=/usr/local/bin/ostor(-\w+| serve /var/lib/ostor/data|-ctl backup --all --running)$`)
+		`(?m)^ExecStart=/usr/local/bin/ostor(-\w+| serve /var/lib/ostor/data|-ctl backup --(all|verify) .*)$`)
 	for _, name := range units {
 		unit, err := os.ReadFile(name)
 		if err != nil {

@@ -1,0 +1,75 @@
+//go:build linux
+
+package packages
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+)
+
+// TestWholeBackup runs the units of the whole-store backup against a second ostor, and restores a
+// lost store from there.
+func TestWholeBackup(t *testing.T) {
+	begin(t)
+	const (
+		continuous = "ostor-backup-continuous"
+		variables  = "/etc/ostor/backup.env"
+		profiles   = "/var/lib/ostor/.aws/config"
+	)
+	m := newMachine(t, built(t, debFile))
+	u := m.firstObject(installDeb(t)...)
+	m.run("systemd-run --unit ostor-safe --service-type notify -E OSTOR_ROOT_USER=safe " +
+		"-E OSTOR_ROOT_PASSWORD=safe-secret -E OSTOR_DEFAULT_BUCKETS=backups ostor serve /srv/safe " +
+		"--listen 127.0.0.1:9100 --console 127.0.0.1:9101 --local-dir /srv/local --run-dir /run/safe")
+	m.add(settings, "backup-dir: s3://backups/ostor", "backup-contents: true", "backup-profile: safe")
+	m.add(profiles, "[profile safe]", "endpoint_url = http://127.0.0.1:9100", "aws_access_key_id = safe",
+		"aws_secret_access_key = safe-secret")
+	m.add(variables, "OSTOR_BACKUP_PASSPHRASE='four words are enough'", "BACKUP_EVERY=2s",
+		"AWS_EC2_METADATA_DISABLED=true")
+	m.run("chmod 600 " + variables)
+	status := func() string { return m.run("ostor-ctl status || true") } // the disk may be nearly full
+	contains(t, status(), "none of the whole store")
+
+	m.run("systemctl start ostor-backup", "systemctl start ostor-backup-verify")
+	contains(t, status(), "s ago (")
+
+	// The continuous backup replaces the timer, and outlasts a store that is stopped.
+	m.override(continuous+".service", "[Service]", "RestartSec=1")
+	m.run("systemctl enable --now ostor-backup.timer ostor-backup-verify.timer", "systemctl stop ostor",
+		"systemctl enable --now "+continuous)
+	m.expect("ostor-backup.timer", "ActiveState=inactive")
+	m.awaitLog(continuous, "ostor-ctl[")
+	m.run("systemctl start ostor")
+	m.awaitBackup()
+	m.run("systemctl restart ostor")
+	u.put("first", "two")
+	m.awaitBackup()
+	m.run("systemctl start ostor-backup-verify", "systemctl stop "+continuous)
+	m.expect(continuous, "Result=success", "ExecMainStatus=0")
+
+	m.run("systemctl stop ostor", "rm -r /var/lib/ostor/*",
+		"set -a; . "+variables+"; AWS_CONFIG_FILE="+profiles+" ostor-ctl restore /var/lib/ostor/data --all",
+		"systemctl start ostor "+continuous)
+	u.check("first", "one")
+	u.check("first", "two")
+	m.awaitBackup()
+
+	m.run("apt purge --yes ostor")
+	m.expect(continuous, "ActiveState=inactive")
+	m.expect("ostor-backup-verify.timer", "ActiveState=inactive")
+	if left := m.run("find /etc/systemd -type l -name 'ostor*'"); left != "" {
+		t.Errorf("the purge has left:\n%s", left)
+	}
+}
+
+// awaitBackup waits for a whole-store backup that begins after the call.
+func (m *machine) awaitBackup() {
+	m.Helper()
+	called := time.Now()
+	await(m.T, "a new backup", func() (string, bool) {
+		out, _ := m.try("ostor-ctl status --json 2>/dev/null")
+		var status struct{ Backup struct{ Time time.Time } }
+		return out, json.Unmarshal([]byte(out), &status) == nil && status.Backup.Time.After(called)
+	})
+}
