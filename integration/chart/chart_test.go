@@ -15,6 +15,7 @@ import (
 
 	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -30,7 +31,7 @@ const chartDir = "../../contrib/helm/ostor"
 // Prometheus operator.
 func kinds(t *testing.T) runtime.Decoder {
 	t.Helper()
-	all, groups := runtime.NewScheme(), runtime.NewSchemeBuilder(monitoringv1.AddToScheme,
+	all, groups := runtime.NewScheme(), runtime.NewSchemeBuilder(monitoringv1.AddToScheme, batchv1.AddToScheme,
 		appsv1.AddToScheme, corev1.AddToScheme, networkingv1.AddToScheme, policyv1.AddToScheme, storagev1.AddToScheme)
 	if err := groups.AddToScheme(all); err != nil {
 		t.Fatal(err)
@@ -75,6 +76,20 @@ func render(t *testing.T, values string) string {
 		t.Fatal(err)
 	}
 	return out
+}
+
+// decode returns the objects of manifests.
+func decode(t *testing.T, text string) (all []runtime.Object) {
+	t.Helper()
+	decoder := kinds(t)
+	for _, m := range manifests(text) {
+		o, _, err := decoder.Decode([]byte(m), nil, nil)
+		if err != nil {
+			t.Fatalf("%v\n%s", err, m)
+		}
+		all = append(all, o)
+	}
+	return all
 }
 
 func read(t *testing.T, name string) string {

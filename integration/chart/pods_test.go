@@ -57,21 +57,20 @@ func newNode(t *testing.T, values map[string]any) *node {
 			t.Error(err)
 		}
 	})
-	decoder := kinds(t)
+	n.objects = objectsOf(t, values)
+	n.ip(n.network, "link add pods type bridge", "link set pods up", "address add 10.244.7.254/24 dev pods")
+	n.podman("", "load -i "+image[0])
+	return n
+}
+
+// objectsOf returns the objects of the chart.
+func objectsOf(t *testing.T, values map[string]any) []runtime.Object {
+	t.Helper()
 	text, err := yaml.Marshal(values)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range manifests(render(t, string(text))) {
-		o, _, err := decoder.Decode([]byte(m), nil, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		n.objects = append(n.objects, o)
-	}
-	n.ip(n.network, "link add pods type bridge", "link set pods up", "address add 10.244.7.254/24 dev pods")
-	n.podman("", "load -i "+image[0])
-	return n
+	return decode(t, render(t, string(text)))
 }
 
 func (n *node) run(command ...string) string {
@@ -168,7 +167,8 @@ func (n *node) mount(p *pod, v *corev1.Volume, group int64) string {
 	case v.EmptyDir == nil:
 		n.Fatalf("the test knows no volume like %s", v.Name)
 	}
-	if _, err := os.Stat(dir); err == nil && *n.statefulSet().Spec.Replicas > 1 {
+	shared := *n.statefulSet().Spec.Replicas > 1 || p.name != "ostor-0"
+	if info, err := os.Stat(dir); err == nil && shared && info.Mode()&os.ModeSetgid != 0 {
 		return dir // other pods use it, and OnRootMismatch leaves it alone
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -189,10 +189,14 @@ func (n *node) mount(p *pod, v *corev1.Volume, group int64) string {
 func (n *node) start(number, address int) *pod {
 	n.Helper()
 	set := n.statefulSet()
-	spec := &set.Spec.Template.Spec
+	return n.startPod(fmt.Sprintf("%s-%d", set.Name, number), &set.Spec.Template.Spec, address)
+}
+
+// startPod starts a pod at a new address. It waits for the pod of a job, which must succeed.
+func (n *node) startPod(name string, spec *corev1.PodSpec, address int) *pod {
+	n.Helper()
 	network := fmt.Sprintf("%s-%d", n.network, address)
-	p := &pod{name: fmt.Sprintf("%s-%d", set.Name, number), address: fmt.Sprintf("10.244.7.%d", address),
-		network: network}
+	p := &pod{name: name, address: fmt.Sprintf("10.244.7.%d", address), network: network}
 	n.run("ip", "netns", "add", network)
 	n.Cleanup(func() { n.run("ip", "netns", "delete", network) })
 	link := fmt.Sprintf("pod%d", address)
@@ -217,13 +221,26 @@ func (n *node) start(number, address int) *pod {
 			}
 			options += fmt.Sprintf(" --env '%s=%s'", e.Name, strings.ReplaceAll(e.Value, "$(POD_IP)", p.address))
 		}
+		for _, from := range c.EnvFrom {
+			for key, value := range n.files("", from.SecretRef.Name) {
+				options += fmt.Sprintf(" --env '%s=%s'", key, value)
+			}
+		}
 		for _, m := range c.VolumeMounts {
 			options += fmt.Sprintf(" --volume %s:%s", volumes[m.Name], m.MountPath)
 			if m.ReadOnly {
 				options += ":ro"
 			}
 		}
-		if i == len(spec.InitContainers) {
+		if len(spec.Containers) > 1 { // the containers of a pod share /dev/shm
+			shm := filepath.Join(n.dir, "volumes", p.name, "shm")
+			n.run("install", "-d", "-m", "1777", shm)
+			options += " --volume " + shm + ":/dev/shm"
+		}
+		if i > len(spec.InitContainers) {
+			options += fmt.Sprintf(" --name %s-%s --restart on-failure", p.name, c.Name)
+		}
+		if i >= len(spec.InitContainers) && spec.RestartPolicy != corev1.RestartPolicyNever {
 			options += " --detach"
 		}
 		command := strings.ReplaceAll(strings.Join(c.Command[1:], " "), "$(POD_IP)", p.address)

@@ -66,6 +66,29 @@ metrics:
   alerts: false # the alerts of docs/monitoring.md, for the Prometheus operator
   labels: {} # of both, if your Prometheus selects by labels
 
+# Backups of the whole store, either to S3 or to a volume.
+backup:
+  enabled: false
+  s3: "" # s3://BUCKET/PREFIX
+  existingClaim: "" # a PersistentVolumeClaim
+  # A secret with variables: OSTOR_BACKUP_PASSPHRASE to encrypt, and for S3 AWS_ACCESS_KEY_ID,
+  # AWS_SECRET_ACCESS_KEY, AWS_ENDPOINT_URL and AWS_REGION.
+  existingSecret: ""
+  every: 1m
+  schedule: "" # such as "0 0 * * *", instead of every; only in a cluster
+  keep: "" # such as 30d; "" = for ever
+  verify:
+    schedule: "0 21 * * *" # "" = never
+    sample: 2%
+  resources:
+    requests: {cpu: 100m, memory: 512Mi}
+    limits: {memory: 1Gi}
+
+# Stops ostor, and restores the backup into the volume, which must be empty.
+restore:
+  enabled: false
+  args: [] # of "ostor-ctl restore --all", such as [--at, "2026-12-22T10:00:00Z"]
+
 resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 4Gi}

@@ -1,19 +1,6 @@
 {{- $name := include "ostor.name" . }}
-{{- $image := printf "%s:%s" .Values.image.repository (.Values.image.tag | default "latest") }}
-{{- define "ostor.container" -}}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
-env:
-  - name: POD_IP
-    valueFrom: {fieldRef: {fieldPath: status.podIP}}
-  - {name: OSTOR_LOCAL_DIR, value: /host/local}
-  - {name: OSTOR_RUN_DIR, value: /dev/shm/ostor} # in no volume, where fsGroup would open the sockets to the group
-  {{- if .Values.cluster.enabled }}
-  - {name: OSTOR_RPC, value: "[$(POD_IP)]:2530"}
-  {{- end }}
-{{- end }}
+{{- $image := include "ostor.image" . }}
+{{- $sidecar := eq (include "ostor.backup.mode" .) "sidecar" }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -21,7 +8,11 @@ metadata:
   labels: {{- include "ostor.labels" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}-hosts
+  {{- if (.Values.restore).enabled }}
+  replicas: 0 # a pod would make a new store on the empty volume
+  {{- else }}
   replicas: {{ ternary .Values.cluster.hosts 1 .Values.cluster.enabled }}
+  {{- end }}
   podManagementPolicy: Parallel
   {{- if .Values.cluster.enabled }}
   minReadySeconds: 30 # an update goes on when a pod has services again
@@ -35,24 +26,11 @@ spec:
         checksum/config: {{ include "ostor.config" . | sha256sum }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false # their variables, such as OSTOR_PORT, look like settings
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "ostor.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ ternary 180 60 .Values.cluster.enabled }}
       {{- if .Values.cluster.enabled }}
       initContainers:
-        # The address of a pod changes, so each pod makes its certificate itself.
-        - name: certificate
-          image: {{ $image }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          command: [ostor-ctl, make-certificate, --authority, /secrets/authority, -a, $(POD_IP), /host/tls]
-          {{- include "ostor.container" . | nindent 10 }}
-          volumeMounts:
-            - {name: host, mountPath: /host}
-            - {name: authority, mountPath: /secrets/authority, readOnly: true}
+        {{- include "ostor.certificate" . | nindent 8 }}
         - name: volume
           image: {{ $image }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -112,19 +90,16 @@ spec:
             - {name: kubernetes, mountPath: /secrets/kubernetes, readOnly: true}
             {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+        {{- if $sidecar }}
+        {{- include "ostor.backup.container" (dict "Values" .Values "Release" .Release "task" "backup") | nindent 8 }}
+        {{- end }}
       volumes:
-        - name: data
-          persistentVolumeClaim: {claimName: {{ .Values.storage.existingClaim | default $name }}}
-        # The identity of a host, and locks that prove that its processes have ended. It must not
-        # move to another node, so it is no PersistentVolume.
-        - name: host
-          emptyDir: {}
-        - name: config
-          configMap: {name: {{ $name }}}
-        {{- if .Values.cluster.enabled }}
-        - name: authority
-          secret: {secretName: {{ include "ostor.authority" . }}, defaultMode: 0440}
-        {{- else }}
+        {{- include "ostor.volumes" . | nindent 8 }}
+        {{- if and $sidecar .Values.backup.existingClaim }}
+        - name: ostor-backup
+          persistentVolumeClaim: {claimName: {{ .Values.backup.existingClaim }}}
+        {{- end }}
+        {{- if not .Values.cluster.enabled }}
         - name: root-user
           secret: {secretName: {{ include "ostor.rootSecret" . }}, defaultMode: 0440}
         {{- end }}
@@ -144,13 +119,6 @@ spec:
               - serviceAccountToken: {path: token}
               - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
         {{- end }}
-        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
       {{- if .Values.affinity }}
       affinity: {{- toYaml .Values.affinity | nindent 8 }}
       {{- else if .Values.cluster.enabled }}

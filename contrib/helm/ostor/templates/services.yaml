@@ -9,6 +9,9 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
+  {{- if eq (include "ostor.backup.mode" .) "sidecar" }}
+  publishNotReadyAddresses: true # a backup that cannot start must not take the only pod out of service
+  {{- end }}
   selector: {{- include "ostor.selector" . | nindent 4 }}
   ports:
     - {name: s3, port: 9000, targetPort: s3}
