@@ -40,6 +40,28 @@ func TestKilledAtEachStep(t *testing.T) {
 	})
 }
 
+// TestEachReadFails lets one read of a backup fail that heals and prunes.
+func TestEachReadFails(t *testing.T) {
+	base := newSite(t)
+	for range 4 {
+		base.churn(20, 40)
+		base.no(base.backup(-1))
+	}
+	packs, _ := base.below("contents/")
+	base.flip(packs[3], 0)
+	base.no(base.open().Note(t.Context(), base.verify(1)))
+	for read, done := 1, false; !done; read++ {
+		s := base.clone()
+		s.place.reads = read
+		if err := s.backup(1); (err == nil) != (s.place.reads > 0) {
+			t.Fatalf("read %d has failed, and the backup returns %v", read, err)
+		}
+		done, s.place.reads = s.place.reads > 0, 0
+		s.no(s.backup(2))
+		s.whole(fmt.Sprint("after read ", read))
+	}
+}
+
 func TestManyPointsNeedFewFiles(t *testing.T) {
 	s := newSite(t)
 	s.churn(300, 300)

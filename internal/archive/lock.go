@@ -67,6 +67,9 @@ func TakeLock(ctx context.Context, p place.Place, host cluster.HostID, localDir 
 	return l, nil
 }
 
+// Prefix returns what the names of the files of this lock begin with.
+func (l *Lock) Prefix() string { return l.prefix }
+
 // giveWay looks at the files of others. It comes after the own file, so of two that begin together
 // at least one sees the other.
 func (l *Lock) giveWay(ctx context.Context) error {

@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -109,8 +110,9 @@ func (a *Archive) walkPoint(ctx context.Context, p *Point, before []PointName, v
 
 // marks has the blobs that some points need. It is not complete if a point is broken.
 type marks struct {
-	live   RefSet
-	broken []PointName
+	live    RefSet
+	broken  []PointName
+	lacking atomic.Bool // see Findings.Lacking
 }
 
 func (a *Archive) mark(ctx context.Context, names []PointName) (*marks, error) {
@@ -118,6 +120,7 @@ func (a *Archive) mark(ctx context.Context, names []PointName) (*marks, error) {
 	broken := make([]bool, len(names))
 	err := a.EachPoint(ctx, names, func(i int, p *Point) (err error) {
 		if p != nil {
+			m.lacking.CompareAndSwap(false, p.Lost > 0)
 			err = a.markPoint(ctx, p, names[:i], &m.live)
 		}
 		broken[i] = p == nil || err != nil

@@ -157,6 +157,8 @@ func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) boo
 		slots, err := w.a.table(ctx, p)
 		if isDamage(err) {
 			refs = append(refs, live.between(p.first, p.last)...)
+		} else if err != nil {
+			return err
 		}
 		labels, err := w.a.allLabels(ctx, p)
 		if unlessDamage(err) != nil {

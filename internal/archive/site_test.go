@@ -26,6 +26,7 @@ type memory struct {
 	mu      sync.Mutex
 	files   map[string][]byte
 	times   map[string]time.Time // also of removed files
+	reads   int                  // until one fails; 0 = none does
 	changes int                  // until it stops; negative = never
 }
 
@@ -60,6 +61,9 @@ func (m *memory) Remove(_ context.Context, name string) error {
 func (m *memory) ReadAt(_ context.Context, name string, p []byte, offset int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.reads--; m.reads == 0 {
+		return errKilled
+	}
 	b, ok := m.files[name]
 	if !ok {
 		return fault.New(fault.NotFound, "no %s", name)
@@ -161,12 +165,14 @@ func (s *site) backup(keep int) error {
 		return err
 	}
 	defer l.Release(ctx)
-	if _, err := Open(ctx, s.place, ""); errors.Is(err, ErrNone) {
-		if _, err := Create(ctx, l, testStore, ""); err != nil {
-			return err
-		}
+	a, err := Open(ctx, s.place, "")
+	if errors.Is(err, ErrNone) {
+		a, err = Create(ctx, l, testStore, "")
 	}
-	a := s.open()
+	if err != nil {
+		return err
+	}
+	a.key, a.tables.limit = s.key, 1 // as if there were many packs
 	w, err := a.NewWriter(ctx, l)
 	if err != nil {
 		return err

@@ -17,14 +17,18 @@ type Findings struct {
 	Damaged []string    // files
 	Broken  []PointName // points whose names cannot be read
 	Lost    RefSet      // blobs that a point needs, and of which no copy is intact
+	Lacking bool        // a point has entries whose contents the store had lost
 	Single  bool        // a file or blob that should have two copies has one
 
 	live   *RefSet
 	intact [copies]RefSet // blobs with at least one copy, and with two
 }
 
+// Restorable reports whether all points have all that was saved.
+func (f *Findings) Restorable() bool { return len(f.Broken) == 0 && f.Lost.Empty() }
+
 // Clean reports whether all points can be restored, and no file is damaged.
-func (f *Findings) Clean() bool { return len(f.Damaged) == 0 && len(f.Broken) == 0 && f.Lost.Empty() }
+func (f *Findings) Clean() bool { return len(f.Damaged) == 0 && f.Restorable() }
 
 func (f *Findings) singleNames() []Ref {
 	return slices.DeleteFunc(f.live.between(Ref(names)<<63, ^Ref(0)), func(r Ref) bool {
@@ -158,6 +162,7 @@ func (v *verifier) checkPoints(ctx context.Context, points []PointName) error {
 		return err
 	}
 	f.Points, f.Broken, f.live, f.Lost.words = len(points), m.broken, &m.live, nil
+	f.Lacking = m.lacking.Load()
 	f.Single = len(v.a.heads) < copies ||
 		slices.ContainsFunc(points, func(p PointName) bool { return len(p.files) < copies }) || len(f.singleNames()) > 0
 	unseen := m.live.without(&f.intact[0])
