@@ -32,11 +32,8 @@ func (s *Server) RestoreItem(ctx context.Context, item cluster.CutItem) error {
 		return err
 	}
 	e := &it.Entry
-	// New ids, because the garbage queue or the original of a copy can still have the old ones.
-	if e.Content.Embedded() {
+	if e.Content.Embedded() { // the original of a copy can have the old id
 		e.Content.Object = cluster.NewObjectID()
-	} else if e.PartCount > 0 {
-		e.Table = cluster.NewObjectID()
 	}
 	encoded := table.EncodeHead(e)
 	var used []*guardItem
@@ -95,6 +92,12 @@ func (k *keyEditor) checkFree(e *cluster.Entry) error {
 	}
 	if err == nil && found != nil {
 		return fault.New(fault.Exists, "%q has this version", k.key)
+	}
+	if err == nil && e.PartCount > 0 {
+		var free bool
+		if free, err = isEmpty(k.tx, table.TablePrefix(k.bucket, k.key, e.Table)); err == nil && !free {
+			return fault.New(fault.Exists, "%q has a table of parts with this id", k.key)
+		}
 	}
 	if from, _ := cluster.ImportOf(e.Attrs); err == nil && from.ID != "" {
 		return k.checkNewImport(from.ID)

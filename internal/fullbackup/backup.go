@@ -53,10 +53,10 @@ type run struct {
 	pace    *pacer
 	bar     *progress.Bar
 
-	damaged *archive.RefSet // blobs that the new point must not need
-	read    atomic.Int64    // from the store
-	sawKMS  bool
-	report  Report
+	found  *archive.Findings // after the repair
+	read   atomic.Int64      // from the store
+	sawKMS bool
+	report Report
 }
 
 // flushTime is how long an interrupted backup tries to save what it has read.
@@ -85,6 +85,9 @@ func (b *Backup) Run(ctx context.Context, keepSince time.Time) (_ Report, err er
 		return Report{}, err
 	}
 	defer lock.Release(ctx)
+	if err := r.checkElsewhere(ctx, lock); err != nil {
+		return Report{}, err
+	}
 	if err := b.create(ctx, lock); err != nil {
 		return Report{}, err
 	}
@@ -151,6 +154,10 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 		if keepSince.IsZero() {
 			return nil
 		}
+		if p := r.report.Point; p != nil && p.Lost > 0 {
+			r.note("old backups stay, because they may have what the store has lost")
+			return nil
+		}
 		r.bar.Title("removing old backups")
 		n, err := r.writer.Prune(ctx, keepSince)
 		r.report.Removed += n
@@ -175,7 +182,10 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 // record tells ostor-ctl status about the new point.
 func (r *run) record() {
 	p := r.report.Point
-	err := discovery.RecordBackupDamage(r.Env.FS, r.archive.ID(), false)
+	var err error
+	if r.found.Points > 0 { // otherwise there was no repair
+		err = discovery.RecordBackupDamage(r.Env.FS, r.archive.ID(), !r.found.Restorable())
+	}
 	if p.Lost == 0 {
 		err = cmp.Or(err, discovery.RecordBackup(r.Env.FS, p.Name.Time, r.Every))
 	}
@@ -183,7 +193,7 @@ func (r *run) record() {
 		r.note("ostor-ctl status will not know of this backup: %v", err)
 	}
 	if r.sawKMS && r.Env.KMS() == "" {
-		r.note("objects use SSE-KMS, and the backup does not have its keys: if they are in a file, name it with --kms")
+		r.note("objects use SSE-KMS, and this backup has not read its keys: if they are in a file, name it with --kms")
 	}
 }
 
@@ -218,8 +228,8 @@ func (r *run) repair(ctx context.Context) (*archive.Point, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.damaged, r.report.Healed = &found.Lost, r.report.Healed+found.Entries
-	if !found.Lost.Empty() || len(found.Broken) > 0 {
+	r.found, r.report.Healed = found.Findings, r.report.Healed+found.Entries
+	if !found.Restorable() {
 		r.note("earlier backups have damage that the store cannot heal: ostor-ctl backup --verify lists it")
 	} else if found.Entries > 0 || len(found.Damaged) > 0 || found.Single {
 		r.note("files in %s were damaged or missing, and are healed", r.archive)
@@ -250,13 +260,16 @@ func (r *run) savePoint(ctx context.Context, parent *archive.Point) (err error) 
 	for i := range p.Volumes {
 		v := &p.Volumes[i]
 		if before := parent.Volume(v.ID); before != nil {
-			if v.Tree = before.Tree; parent.Lost == 0 && r.damaged.Empty() {
+			if v.Tree = before.Tree; parent.Lost == 0 && r.found.Lost.Empty() {
 				v.Marks = before.Marks
 			}
 		}
 		if at, err = r.saveVolume(ctx, p, v); err != nil {
 			return err
 		}
+	}
+	if err := r.checkKeys(ctx); err != nil {
+		return err
 	}
 	if p.Files, err = r.saveFiles(ctx, parent.Files); err == nil {
 		err = r.writer.Flush()

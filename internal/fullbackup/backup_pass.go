@@ -109,7 +109,9 @@ func (p *pass) saveCut(ctx context.Context, c *cut) error {
 		saved = p.archive.Entries(ctx, p.base, append(slices.Clone(p.after), 0))
 	}
 	next := archive.Pairs(saved, c.entries(ctx, p.after))
-	contents := startCopier(ctx, p.run, p.volume, p.write)
+	contents := startCopier(ctx, p.run, p.volume, func(e *archive.Entry, it *nameserver.Item) error {
+		return p.write(ctx, e, it)
+	})
 	for {
 		old, now, err := next()
 		if old != nil || now != nil {
@@ -149,15 +151,50 @@ func (p *pass) compare(ctx context.Context, contents *copier, old, now *archive.
 
 // intact reports whether a new point can keep an entry.
 func (r *run) intact(e *archive.Entry) bool {
-	return !slices.Contains(e.Refs, 0) && !slices.ContainsFunc(e.Refs, r.damaged.Has)
+	return !slices.Contains(e.Refs, 0) && !slices.ContainsFunc(e.Refs, r.found.Lost.Has)
 }
 
 // write gets the entries in order, when their contents are stored.
-func (p *pass) write(e *archive.Entry, it *nameserver.Item) error {
+func (p *pass) write(ctx context.Context, e *archive.Entry, it *nameserver.Item) error {
+	if slices.Contains(e.Refs, 0) && p.lostCount < maxLost {
+		if err := p.rescue(ctx, e, it); err != nil {
+			return err
+		}
+	}
 	if p.changed++; slices.Contains(e.Refs, 0) {
 		if p.lostCount++; len(p.lost) < maxLost {
 			p.lost = append(p.lost, p.namer.name(it))
 		}
 	}
 	return p.out.Add(e)
+}
+
+// rescue looks for lost contents among the saved versions of the same key. The index does not know
+// the origin of a copy, which has the blobs of its original.
+func (p *pass) rescue(ctx context.Context, e *archive.Entry, it *nameserver.Item) error {
+	objects, err := objectsOf(it, e.Refs)
+	if err != nil {
+		return err
+	}
+	wanted := map[archive.Origin][]archive.Ref{}
+	for _, o := range objects {
+		wanted[o.origin(0)] = o.refs
+	}
+	next := p.archive.Below(ctx, archive.Tree{Runs: p.base}, nameserver.ItemsBelow(it.In, it.Entry.Key))
+	for {
+		old, err := next()
+		if old == nil {
+			return err
+		}
+		saved, err := nameserver.DecodeItem(old.Key, old.Value)
+		if err != nil || saved.Entry.Key != it.Entry.Key {
+			return err
+		}
+		objects, _ = objectsOf(saved, old.Refs)
+		for _, o := range objects {
+			if p.intact(&archive.Entry{Refs: o.refs}) {
+				copy(wanted[o.origin(0)], o.refs)
+			}
+		}
+	}
 }

@@ -74,6 +74,7 @@ func (r *run) tryFiles(ctx context.Context, base archive.Tree) (t archive.Tree, 
 		switch old, now, err = next(); {
 		case now != nil:
 			err = r.saveFile(out, old, now, control)
+		case old != nil && string(old.Key) == daemon.RestoredKMSFile && r.intact(old): // a run without --kms keeps it
 		case old != nil:
 			err = out.Add(&archive.Entry{Key: old.Key})
 		case err == nil:

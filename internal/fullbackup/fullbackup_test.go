@@ -115,6 +115,8 @@ func restored(t *testing.T, r *Restore) *store {
 	return serve(t, to.Dir)
 }
 
+const versioned = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+
 func padded(n int) string { return fmt.Sprintf("%3000d", n) }
 
 // TestOneMoment writes a counter to buckets on all name servers in turn. A point has a row of
@@ -213,8 +215,11 @@ func TestContentsThatTheStoreHasLost(t *testing.T) {
 	s.do("PUT bucket/saved", padded(1))
 	s.do(s.upload("bucket/parts", padded(2)))
 	s.backup()
+	s.do("PUT bucket/copy", padded(1))
+	s.backup()
+	s.do("PUT bucket/copy?acl", "", "X-Amz-Acl", "public-read")
 	s.do("PUT bucket/new", padded(3))
-	for _, key := range []string{"saved", "parts", "new"} {
+	for _, key := range []string{"saved", "parts", "copy", "new"} {
 		s.lose("bucket", key)
 	}
 	for range 2 {
@@ -223,7 +228,7 @@ func TestContentsThatTheStoreHasLost(t *testing.T) {
 		}
 	}
 	r := must(restoreOf(t, s.Place, "").Bucket(t.Context(), s.Env, Part{From: Path{Bucket: "bucket"}}))
-	if !maps.Equal(r.Objects, map[Action]int64{Refilled: 2, Damaged: 1}) {
+	if !maps.Equal(r.Objects, map[Action]int64{Refilled: 3, Damaged: 1}) {
 		t.Error(r.Objects)
 	}
 	s.has(map[string]string{"bucket/saved": padded(1), "bucket/parts": padded(2), "bucket/new": "ContentLost"})
@@ -276,7 +281,7 @@ func goldenBackup(t *testing.T, passphrase string, objects map[string]string) []
 	s.do("PUT bucket/hidden", "old")
 	s.backup()
 	s.do("DELETE bucket/gone", "")
-	s.do("PUT bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	s.do("PUT bucket?versioning", versioned)
 	s.do("DELETE bucket/hidden", "")
 	s.backup()
 	var b bytes.Buffer

@@ -44,6 +44,21 @@ type Part struct {
 	KeepNewer bool // only bring back what was deleted
 }
 
+// Check returns fault.Invalid for names that cannot be meant.
+func (p *Part) Check() error {
+	isFolder := func(prefix string) bool { return prefix == "" || strings.HasSuffix(prefix, "/") }
+	switch {
+	case p.From.Bucket == "":
+		return fault.New(fault.Invalid, "--bucket needs a name, such as photos or photos/2026/")
+	case p.As != Path{} && p.As.Bucket != p.From.Bucket && s3.CheckBucketName(p.As.Bucket) != nil:
+		return fault.New(fault.Invalid, "%q is no valid name of a bucket", p.As.Bucket)
+	case p.As.Prefix != "" && isFolder(p.From.Prefix) != isFolder(p.As.Prefix):
+		return fault.New(fault.Invalid, "%q would replace %q in each key: end both with a slash, or neither",
+			p.As.Prefix, p.From.Prefix)
+	}
+	return nil
+}
+
 // partRestore is one call of Bucket.
 type partRestore struct {
 	Part
@@ -143,14 +158,7 @@ var notCopied = []uint16{cluster.AttrPolicy, cluster.AttrLifecycle, cluster.Attr
 // findTarget sets p.to.
 func (p *partRestore) findTarget(ctx context.Context, e *daemon.Env) error {
 	name := cmp.Or(p.As.Bucket, p.From.Bucket)
-	if name != p.From.Bucket && s3.CheckBucketName(name) != nil {
-		return fault.New(fault.Invalid, "%q is no valid name of a bucket", name)
-	}
-	server, err := p.volume.NameServerOfBucket(name)
-	if err != nil {
-		return err
-	}
-	to, err := server.GetBucket(ctx, name)
+	to, err := p.volume.getBucket(ctx, name)
 	if p.to, p.isNew = &to, fault.KindOf(err) == fault.NoBucket; !p.isNew {
 		return cmp.Or(err, p.checkTarget())
 	}
@@ -160,6 +168,9 @@ func (p *partRestore) findTarget(ctx context.Context, e *daemon.Env) error {
 		to.Attrs = slices.DeleteFunc(slices.Clone(to.Attrs), func(a cluster.Attribute) bool {
 			return slices.Contains(notCopied, a.ID)
 		})
+		if !p.restoresACLs() {
+			to.Attrs = cluster.SetAttribute(to.Attrs, cluster.AttrACL, nil)
+		}
 	}
 	accounts, err := daemon.OpenAccounts(e.FS, e.Config, p.volume)
 	if err != nil {
@@ -195,12 +206,32 @@ func (p *partRestore) checkTarget() error {
 // changesOwner is false for a bucket that was given to another user, which knows its former owners.
 func (p *partRestore) changesOwner() bool { return p.to.ID != p.from.ID && p.to.Owner != p.from.Owner }
 
+// givesObjects also holds for a new bucket of the same user, which does not know the former owners.
+func (p *partRestore) givesObjects() bool {
+	return p.changesOwner() || p.to.ID != p.from.ID && !p.same(cluster.AttrOwners)
+}
+
+// restoresACLs is false where a saved grant could allow more than it did, or than the bucket does.
+func (p *partRestore) restoresACLs() bool {
+	switch {
+	case p.givesObjects(), !p.same(cluster.AttrPublic), !p.same(cluster.AttrOwnership):
+		return false
+	case cluster.GetAttribute(p.from.Attrs, cluster.AttrPolicy) == nil: // nothing has denied what they grant
+		return true
+	}
+	return cmp.Or(p.As.Prefix, p.From.Prefix) == p.From.Prefix && (p.to.ID == p.from.ID || p.same(cluster.AttrPolicy))
+}
+
+func (p *partRestore) same(setting uint16) bool {
+	return bytes.Equal(cluster.GetAttribute(p.from.Attrs, setting), cluster.GetAttribute(p.to.Attrs, setting))
+}
+
 func (p *partRestore) newRestorer(r *Restore, e *daemon.Env) (*restorer, error) {
 	id := p.volume.Volume().ID
 	one := &restorer{Restore: r, volume: p.volume, adapt: p.adapt, keepNewer: p.KeepNewer, versioning: p.to.Versioning,
 		newID:  func(cluster.ObjectID) cluster.ObjectID { return cluster.NewObjectID() },
 		marked: map[cluster.Link]bool{}, namer: namer{id, map[cluster.BucketID]string{p.to.ID: p.to.Name}},
-		result: &Result{Objects: map[Action]int64{}}}
+		keepACLs: !p.restoresACLs(), result: &Result{Objects: map[Action]int64{}}}
 	if p.isNew {
 		one.result.Buckets = 1
 	}
@@ -223,8 +254,14 @@ func (p *partRestore) adapt(it *nameserver.Item) (bool, error) {
 			return false, fault.New(fault.Invalid, "with the new prefix, the key %q would be too long", was.Key)
 		}
 	}
-	if p.changesOwner() {
-		e.Owner, e.Attrs = p.to.Owner, cluster.SetAttribute(e.Attrs, cluster.AttrACL, nil)
+	if e.PartCount > 0 { // the garbage queue can still have the old table
+		e.Table = cluster.NewObjectID()
+	}
+	if p.givesObjects() {
+		e.Owner = p.to.Owner
+	}
+	if !p.restoresACLs() {
+		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrACL, nil)
 	}
 	if cluster.CopyPending(e.Attrs) || p.to.Name != p.from.Name || e.Key != was.Key {
 		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica, nil)

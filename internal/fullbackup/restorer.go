@@ -34,6 +34,7 @@ const (
 	Added     Action = "add"     // a missing version or upload
 	Replaced  Action = "replace" // a newer object, which is gone then
 	Covered   Action = "revert"  // a newer version or delete marker, which stays as an old version
+	Hidden    Action = "hide"    // an older version, by a delete marker that was removed since
 	Refilled  Action = "repair"  // its content was lost in the store
 	Retagged  Action = "update"  // only its tags or its ACL differ
 	Kept      Action = "keep"    // the store has a newer object in its place
@@ -83,6 +84,7 @@ type restorer struct {
 	newID      func(old cluster.ObjectID) cluster.ObjectID
 	empty      bool                  // the store has none of the items
 	keepNewer  bool                  // never replace or hide what the store has
+	keepACLs   bool                  // of the objects that the store has
 	versioning cluster.Versioning    // of the bucket in which objects are replaced
 	marked     map[cluster.Link]bool // objects that are known to be damaged in the store
 	namer      namer
@@ -104,6 +106,7 @@ type work struct {
 
 	// Old versions wait for the current one, so that clients never take one of them for it.
 	current *work
+	added   bool // also if that is only planned
 	done    sync.WaitGroup
 }
 

@@ -32,14 +32,6 @@ func (r *restorer) restoreRecord(ctx context.Context, w *work) error {
 	return r.volume.RestoreItem(ctx, w.In, w.Entry.Key, cluster.CutItem{Key: w.entry.Key, Value: w.entry.Value})
 }
 
-func (v *volume) createBucket(ctx context.Context, b *cluster.Bucket) error {
-	server, err := v.NameServerOfBucket(b.Name)
-	if err == nil {
-		_, err = server.CreateBucket(ctx, *b)
-	}
-	return err
-}
-
 func unlessExists(err error) error {
 	if fault.KindOf(err) == fault.Exists {
 		return nil
@@ -63,7 +55,9 @@ func (r *restorer) restoreVersion(ctx context.Context, w *work) (Action, error) 
 	}
 	action := Kept
 	if twin == nil {
-		action, err = r.add(ctx, w)
+		if action, err = r.addBeside(ctx, w); action != Added {
+			return action, err
+		}
 	} else if isSame(e, &twin.Entry) {
 		action, err = r.refresh(ctx, w, twin)
 	}
@@ -98,6 +92,43 @@ func (r *restorer) add(ctx context.Context, w *work) (Action, error) {
 	return Added, err
 }
 
+// addBeside is add for a key that may have other versions. Their ids need not say which is newer,
+// because they can be from another name server.
+func (r *restorer) addBeside(ctx context.Context, w *work) (Action, error) {
+	e, action := &w.Entry, Added
+	if w.current == nil || !w.current.added {
+		now, err := r.volume.lookup(ctx, cluster.LookupRequest{Bucket: w.In, Key: e.Key})
+		if err != nil {
+			return "", err
+		}
+		if now != nil && !now.Entry.DeleteMarker && now.Entry.Version.Compare(e.Version) < 0 {
+			action = r.inFrontOf(&now.Entry, w)
+		}
+	}
+	if w.added = action != Kept; !w.added {
+		return Kept, nil
+	}
+	if done, err := r.add(ctx, w); done != Added || err != nil {
+		w.added = false
+		return done, err
+	}
+	return action, nil
+}
+
+// inFrontOf decides about a saved version that would displace the current object.
+func (r *restorer) inFrontOf(now *cluster.Entry, w *work) Action {
+	newer, marker := now.Modified.After(w.Entry.Modified), w.Entry.DeleteMarker
+	switch {
+	case !newer && !marker:
+		return Added
+	case r.keepNewer, w.Kind != nameserver.ItemCurrent, newer && marker:
+		return Kept
+	case marker:
+		return Hidden
+	}
+	return Covered
+}
+
 // makeCurrent writes the object again if another version is in front of it. done is what has
 // happened to its own version.
 func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Action, error) {
@@ -123,7 +154,8 @@ func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Actio
 		q := cluster.CreateEntryRequest{Bucket: w.In, Versioning: versioning, Entry: w.Entry}
 		e := &q.Entry
 		e.PartCount, e.Table, e.Attrs = 0, cluster.ObjectID{}, cluster.SetAttribute(e.Attrs, cluster.AttrImported, nil)
-		if action == Covered { // lifecycle rules count the age of the covered version from this time
+		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica, nil) // this version has no copies
+		if action == Covered {                                            // lifecycle rules count the age of the covered version from this time
 			e.Modified = time.Now()
 		}
 		switch {
@@ -144,7 +176,7 @@ func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (
 	action, err := r.refill(ctx, w, now)
 	var set []cluster.Attribute
 	for _, id := range [...]uint16{cluster.AttrACL, cluster.AttrTags} {
-		if !sameAttribute(&w.Entry, &now.Entry, id) {
+		if !sameAttribute(&w.Entry, &now.Entry, id) && (id != cluster.AttrACL || !r.keepACLs) {
 			set = append(set, cluster.Attribute{ID: id, Value: cluster.GetAttribute(w.Entry.Attrs, id)})
 		}
 	}

@@ -79,6 +79,22 @@ func (v *volume) close(ctx context.Context) error {
 	return cmp.Or(v.Close(), daemon.StopAll(context.WithoutCancel(ctx), v.started))
 }
 
+func (v *volume) createBucket(ctx context.Context, b *cluster.Bucket) error {
+	server, err := v.NameServerOfBucket(b.Name)
+	if err == nil {
+		_, err = server.CreateBucket(ctx, *b)
+	}
+	return err
+}
+
+func (v *volume) getBucket(ctx context.Context, name string) (cluster.Bucket, error) {
+	server, err := v.NameServerOfBucket(name)
+	if err != nil {
+		return cluster.Bucket{}, err
+	}
+	return server.GetBucket(ctx, name)
+}
+
 // patience is how long a command waits for a service, which may be moving to another host.
 const patience = 75 * time.Second
 

@@ -17,6 +17,8 @@ type Verification struct {
 	Bar   *progress.Bar
 	// Affected gets each object whose content is damaged, with the first point that has it.
 	Affected func(o Object, since archive.PointName)
+	// Lacking is the same for contents that the store had lost before they could be saved.
+	Lacking func(o Object, since archive.PointName)
 }
 
 // Run changes nothing.
@@ -27,7 +29,7 @@ func (v *Verification) Run(ctx context.Context, a *archive.Archive) (*archive.Fi
 		return pace.wait(ctx, bytes)
 	}
 	found, err := a.Verify(ctx, v.Share, func(bytes int64) { v.Bar.SetTotal(bytes, true) })
-	if err != nil || found.Lost.Empty() {
+	if err != nil || found.Lost.Empty() && !found.Lacking {
 		return found, err
 	}
 	v.Bar.Title("finding the affected objects")
@@ -46,6 +48,8 @@ func (v *Verification) Run(ctx context.Context, a *archive.Archive) (*archive.Fi
 		}
 		if n.see(it); lost {
 			v.Affected(n.name(it), p.Name)
+		} else if slices.Contains(e.Refs, 0) {
+			v.Lacking(n.name(it), p.Name)
 		}
 		return nil
 	})

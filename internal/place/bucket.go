@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"path"
 	"strings"
 	"time"
@@ -47,19 +48,35 @@ func openBucket(ctx context.Context, name, prefix, profile string) (Place, error
 			t.MaxIdleConnsPerHost, t.ResponseHeaderTimeout = 64, 2*patience
 		})))
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "read the AWS profile of the backups")
+		return nil, fault.Wrap(fault.Invalid, err, "read the AWS profile of the backups from %s",
+			cmp.Or(os.Getenv("AWS_CONFIG_FILE"), config.DefaultSharedConfigFilename()))
 	}
 	if _, err := c.Credentials.Retrieve(ctx); err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "find the keys for s3://%s: name a profile with --backup-profile, "+
-			"or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", name)
+		return nil, fault.Wrap(fault.Invalid, err, "find the keys for s3://%s: put them into the profile of "+
+			"--backup-profile, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", name)
 	}
 	client := s3.NewFromConfig(c, func(o *s3.Options) {
+		if endpoint := endpointOf(ctx, c, profile); endpoint != "" {
+			o.BaseEndpoint = &endpoint
+		}
 		o.Region, o.UsePathStyle = cmp.Or(o.Region, "us-east-1"), o.BaseEndpoint != nil
 		o.Retryer = aws.NopRetryer{} // try also repeats a body that breaks off
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 	})
 	return &bucket{client, name, prefix}, nil
+}
+
+// endpointOf returns the endpoint of a named profile. It comes before AWS_ENDPOINT_URL, which in an
+// administrator's shell is often the store itself.
+func endpointOf(ctx context.Context, c aws.Config, profile string) string {
+	for _, source := range c.ConfigSources {
+		if shared, ok := source.(config.SharedConfig); ok && profile != "" {
+			ofS3, _, _ := shared.GetServiceBaseEndpoint(ctx, s3.ServiceID)
+			return cmp.Or(ofS3, shared.BaseEndpoint)
+		}
+	}
+	return ""
 }
 
 func (b *bucket) String() string { return "s3://" + path.Join(b.name, b.prefix) }

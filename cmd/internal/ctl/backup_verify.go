@@ -47,13 +47,16 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 		Affected: func(o fullbackup.Object, since archive.PointName) {
 			affected++
 			_ = out.print(fields{"damaged": o, "since": since.String()}, "damaged: %s, saved at %s", o, since)
+		},
+		Lacking: func(o fullbackup.Object, since archive.PointName) {
+			_ = out.print(fields{"lost": o, "since": since.String()}, "lost in the store at %s: %s", since, o)
 		}}
 	found, err := v.Run(ctx, a)
 	if bar.Finish(); err != nil {
 		return err
 	}
 	fsys, err := openCluster(args)
-	if err == nil && (!found.Clean() || share == 1) && fullbackup.CheckStore(fsys, a) == nil {
+	if err == nil && fullbackup.CheckStore(fsys, a) == nil {
 		if err := discovery.RecordBackupDamage(fsys, a.ID(), !found.Clean()); err != nil {
 			progressOf(out)(plain.Sprintf("ostor-ctl status will not know of this result: %v", err))
 		}
@@ -85,6 +88,8 @@ func printFindings(out result, a *archive.Archive, f *archive.Findings, share fl
 	switch {
 	case affected > 0 || len(broken) > 0:
 		verdict = fmt.Sprintf("%s damaged, %s unreadable", plural(affected, "object"), plural(len(broken), "backup"))
+	case f.Lacking:
+		verdict = "no damage found, but they lack the contents that the store had lost"
 	case share < 1:
 		verdict = fmt.Sprintf("nothing is missing, and a sample of %.3g%% of the contents is intact", 100*share)
 	}

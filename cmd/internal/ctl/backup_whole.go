@@ -122,7 +122,7 @@ func printBackup(out result, b *fullbackup.Backup, r *fullbackup.Report) error {
 	if err == nil && p.Lost > 0 {
 		err = fault.New(fault.Corrupt, "the backup has everything but the contents of %s, which the store cannot "+
 			"read: "+
-			"upload them again, or delete them", plural(int(p.Lost), "object"))
+			"restore them from an older backup, upload them again, or delete them", plural(int(p.Lost), "object"))
 	}
 	return err
 }

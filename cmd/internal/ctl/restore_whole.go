@@ -3,6 +3,7 @@ package ctl
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -102,8 +103,8 @@ func (f *contentFlags) restoreStore(dir string, c daemon.Config, out result, at 
 func (f *contentFlags) restoreBucket(e *daemon.Env, out result, at time.Time) error {
 	part := fullbackup.Part{From: fullbackup.ParsePath(f.bucket), As: fullbackup.ParsePath(f.as), DryRun: f.dryRun,
 		KeepNewer: f.keepNewer}
-	if part.From.Bucket == "" || out.cmd.Flags().Changed("as") && part.As.Bucket == "" {
-		return command.Usage(fault.New(fault.Invalid, "--bucket and --as need a name, such as photos or photos/2026/"))
+	if err := cmp.Or(part.Check(), needs(out.cmd, "a name", part.As.Bucket != "", "as")); err != nil {
+		return command.Usage(err)
 	}
 	r, err := f.begin(e.Config, out, at)
 	if err != nil {
@@ -136,7 +137,7 @@ var actionTexts = []struct {
 }{
 	{fullbackup.Added, "added"}, {fullbackup.Replaced, "replaced"}, {fullbackup.Covered, "reverted"},
 	{fullbackup.Refilled, "repaired"}, {fullbackup.Retagged, "updated"}, {fullbackup.Kept, "newer kept"},
-	{fullbackup.Unchanged, "unchanged"},
+	{fullbackup.Hidden, "hidden"}, {fullbackup.Unchanged, "unchanged"},
 }
 
 func (f *contentFlags) print(out result, r *fullbackup.Result, text string) error {
@@ -176,7 +177,8 @@ func (f *contentFlags) run(args []string, settings func() (daemon.Config, error)
 	case all && wantsContents(cmd, c, dir, limit):
 		return true, f.restoreStore(dir, c, out, limit)
 	case all && c.BackupDir != "" && fault.KindOf(daemon.IsStore(dir)) == fault.NotFound:
-		_, err := backups.Open(c.BackupDir)
+		_, err := os.ReadDir(c.BackupDir)
+		err = fault.Wrap(fault.NotFound, err, "the place of the backups does not exist or cannot be read")
 		return true, cmp.Or(err, fmt.Errorf("%w Only a backup that was made with --contents brings a lost store back, "+
 			"and %s has none", daemon.IsStore(dir), c.BackupDir))
 	}

@@ -1,0 +1,76 @@
+package fullbackup
+
+import (
+	"context"
+	"strings"
+
+	"ostor/daemon"
+	"ostor/internal/archive"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/place"
+)
+
+// The checks here refuse backups that would look good, and bring nothing back.
+
+// checkElsewhere refuses a bucket of the store itself. It knows one by the file of the lock.
+func (r *run) checkElsewhere(ctx context.Context, lock *archive.Lock) error {
+	if !place.IsURL(r.Place.String()) {
+		return nil
+	}
+	for _, v := range r.volumes {
+		if v.lists(ctx, ParsePath(r.Place.String()+"/"+lock.Prefix())) {
+			return fault.New(fault.Invalid, "%s is in the store itself: name another server with --backup-profile",
+				r.Place)
+		}
+	}
+	return nil
+}
+
+// lists reports whether the volume is seen to have an object with a prefix.
+func (v *volume) lists(ctx context.Context, p Path) bool {
+	b, err := v.getBucket(ctx, p.Bucket)
+	if err != nil {
+		return false
+	}
+	shares, _ := v.Shares(b.ID)
+	for _, s := range shares {
+		page, _ := s.List(ctx, cluster.ListRequest{Bucket: b.ID, Prefix: p.Prefix, Limit: 1, Slots: s.Slots})
+		if len(page.Entries) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// checkKeys makes sure that the cluster keys of this command open the secrets of some users.
+func (r *run) checkKeys(ctx context.Context) error {
+	for _, v := range r.volumes {
+		if err := patiently(ctx, func() error { return v.openUsers(ctx, r.Env) }); err != nil {
+			return fault.Wrap(fault.KindOf(err), err, "check that the backup has the store's cluster-key")
+		}
+	}
+	return nil
+}
+
+func (v *volume) openUsers(ctx context.Context, e *daemon.Env) error {
+	const users = "/u/id-" // gateway/account/FORMAT.md
+	accounts, err := daemon.OpenAccounts(e.FS, e.Config, v)
+	if err != nil {
+		return err
+	}
+	server, err := v.NameServerOfRecord(users)
+	if err != nil {
+		return err
+	}
+	records, _, failure := server.ListRecords(ctx, users, "", 16)
+	for _, record := range records {
+		id, _ := cluster.ParseID(strings.TrimPrefix(record.Name, users))
+		if u, err := accounts.Get(ctx, cluster.UserID(id)); err == nil && len(u.Keys) > 0 {
+			return nil
+		} else if err != nil && fault.KindOf(err) != fault.NotFound {
+			failure = err
+		}
+	}
+	return failure
+}
