@@ -250,17 +250,18 @@ func (s *backupSite) tinyContent(i int) []byte {
 	return distinctBytes(i, checkedBytes)
 }
 
-// clients compares the rate of requests with and without a backup, in turns.
+// clients compares the rate of requests with and without a backup, in turns. The objects of each
+// row stay in the store.
 func (s *backupSite) clients(n, size int) error {
-	if err := prepare(s.cl, "/bench/A/", randomBytes(size), n); err != nil { // a backup comes to these keys first
+	if err := prepare(s.cl, "/bench/", randomBytes(size), n); err != nil {
 		return err
 	}
 	out := newTable(fmt.Sprintf("backup of %d objects of %s\talone op/s\tbeside op/s\tratio\tbackup MiB/s", n,
 		bytesName(size)))
 	for _, r := range []row{
 		{op: "GET", size: smallObject, conns: 1}, {op: "GET", size: smallObject, conns: 16},
-		{op: "GET", size: largeObject, conns: 4}, {op: "PUT", size: smallObject, conns: 1},
-		{op: "PUT", size: smallObject, conns: 16}, {op: "PUT", size: largeObject, conns: 4},
+		{op: "PUT", size: smallObject, conns: 1}, {op: "PUT", size: smallObject, conns: 16},
+		{op: "GET", size: largeObject, conns: 4}, {op: "PUT", size: largeObject, conns: 4},
 	} {
 		if !wanted(s.c.only, r.name()) {
 			continue
@@ -315,7 +316,7 @@ func (s *backupSite) duringBackups(f func() error) (written int64, err error) {
 		used, usedErr := diskUse(s.path("place"))
 		if err = errors.Join(err, usedErr, s.emptyPlace()); err != nil {
 			if working {
-				<-done
+				err = errors.Join(err, <-done)
 			}
 			return 0, err
 		}
