@@ -171,9 +171,9 @@ kubernetes: build $(KUBERNETES)/kube-apiserver ## temporary keys for service acc
 minio: build $(MINIO)/minio ## moves the buckets and users of a real MinIO to ostor (needs micromamba, or MINIO=DIR with minio and mc)
 	@OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestMinIO' ./integration/e2e $(REPORT) -v
 
-migration: build $(MINIO)/minio $(STORES)/garage ## make minio, and moves Garage, SeaweedFS and Ceph too (needs contrib/install-e2e-deps.sh, and micromamba or STORES=DIR with garage and weed)
+migration: build $(MINIO)/minio $(STORES)/garage ## make minio, moves Garage, SeaweedFS and Ceph too, and backs up to MinIO and Garage (needs contrib/install-e2e-deps.sh, and micromamba or STORES=DIR with garage and weed)
 	@OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_STORES=$(abspath $(STORES)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) \
-	  $(TEST) -parallel 5 -timeout 30m -run '^Test(MinIO|MigrationFrom)' ./integration/e2e $(REPORT) -v
+	  $(TEST) -parallel 5 -timeout 30m -run '^Test(MinIO|MigrationFrom|BackupToOtherStores)' ./integration/{e2e,backup} $(REPORT) -v
 
 ##@ Test hosts, file systems and packages (as root)
 

@@ -1,0 +1,231 @@
+//go:build linux
+
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/xml"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+)
+
+// client sends S3 requests. A target is a path without its first slash, and may have a query.
+type client struct {
+	*testing.T
+	endpoint, region string
+	keys             harness.Keys
+}
+
+var transport = &http.Transport{}
+
+func (c client) try(status int, method, target, body string, header ...string) (harness.Reply, error) {
+	header = slices.Clone(header)
+	if body != "" {
+		header = append(header, harness.ContentMD5(body))
+	}
+	if strings.Contains(target, "/sse-c") {
+		header = append(header, customerKey()...)
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), patience)
+	defer cancel()
+	r, err := harness.Request{Method: method, URL: c.endpoint + "/" + target, Body: body, Header: header, Keys: c.keys,
+		Region: c.region}.Send(ctx, transport)
+	if err == nil && r.Status != status {
+		err = fmt.Errorf("%s %s: status %d, want %d: %.300q", method, target, r.Status, status, r.Body)
+	}
+	return r, err
+}
+
+const sse = "X-Amz-Server-Side-Encryption"
+
+// customerKey returns the headers for objects with the name sse-c, from a proxy that has ended TLS.
+func customerKey() []string {
+	key := content("customer", 32)
+	return []string{sse + "-Customer-Algorithm: AES256", "X-Forwarded-For: 127.0.0.1", "X-Forwarded-Proto: https",
+		sse + "-Customer-Key: " + base64.StdEncoding.EncodeToString([]byte(key)),
+		sse + "-Customer-Key" + strings.TrimPrefix(harness.ContentMD5(key), "Content")}
+}
+
+func (c client) do(status int, method, target, body string, header ...string) harness.Reply {
+	c.Helper()
+	r, err := c.try(status, method, target, body, header...)
+	harness.Must(c.T, err)
+	return r
+}
+
+// await repeats a request without a body until it has a status.
+func (c client) await(status int, method, target string) {
+	c.Helper()
+	wait.For(c.T, "an answer", func() error {
+		_, err := c.try(status, method, target, "")
+		return err
+	})
+}
+
+func (c client) put(target, body string, header ...string) (version string) {
+	c.Helper()
+	return c.do(200, "PUT", target, body, header...).Header.Get("X-Amz-Version-Id")
+}
+
+func (c client) delete(target string) {
+	c.Helper()
+	c.do(204, "DELETE", target, "")
+}
+
+func (c client) holds(target, want string) {
+	c.Helper()
+	if got := c.do(200, "GET", target, "").Body; got != want {
+		c.Errorf("%s has %d bytes %.20q, want %d bytes %.20q", target, len(got), got, len(want), want)
+	}
+}
+
+// putMany writes n objects, whose contents follow from their names.
+func (c client) putMany(prefix string, n, size int) {
+	c.Helper()
+	for i := range n {
+		c.put(fmt.Sprint(prefix, i), content(fmt.Sprint(prefix, i), size))
+	}
+}
+
+// upload begins an upload with one part, and returns how a client completes it.
+func (c client) upload(target, body string, header ...string) (complete func(client)) {
+	c.Helper()
+	var begun struct {
+		ID string `xml:"UploadId"`
+	}
+	harness.Must(c.T, xml.Unmarshal([]byte(c.do(200, "POST", target+"?uploads", "", header...).Body), &begun))
+	running := target + "?uploadId=" + begun.ID
+	etag := c.do(200, "PUT", running+"&partNumber=1", body).Header.Get("ETag")
+	return func(c client) {
+		c.Helper()
+		c.do(200, "POST", running, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+
+			"</ETag></Part></CompleteMultipartUpload>")
+		c.holds(target, body)
+	}
+}
+
+// fill makes the bucket "photos" with each way to store bytes, and "ledger" with locked versions.
+func (c client) fill() {
+	c.Helper()
+	c.put("photos", "")
+	c.put("ledger", "", "X-Amz-Bucket-Object-Lock-Enabled: true")
+	for name, size := range map[string]int{"empty": 0, "tiny": 100, "small": 5000, "large": 1500_000} {
+		c.put("photos/holiday/"+name, content(name, size), "X-Amz-Meta-Kind: "+name, "X-Amz-Tagging: a=b")
+	}
+	c.put("photos/copy", "", "X-Amz-Copy-Source: photos/holiday/large")
+	c.put("photos/holiday/a%20%2B%C3%BC", content("escaped", 3000))
+	for name, header := range map[string][]string{"s3": {sse + ": AES256"}, "kms": {sse + ": aws:kms"}, "c": nil} {
+		c.put("photos/holiday/sse-"+name, content(name, 150_000), header...)
+		c.put("photos/holiday/sse-"+name+"-tiny", name, header...)
+		c.upload("photos/holiday/sse-"+name+"-parts", content(name, 70_000), header...)(c)
+	}
+	c.put("ledger/year", content("old", 9000))
+	c.put("ledger/year", content("new", 9000), "X-Amz-Object-Lock-Legal-Hold: ON", "X-Amz-Object-Lock-Mode: COMPLIANCE",
+		"X-Amz-Object-Lock-Retain-Until-Date: "+time.Now().AddDate(1, 0, 0).UTC().Format(time.RFC3339))
+	c.put("ledger/hidden", content("hidden", 9000))
+	c.delete("ledger/hidden")
+}
+
+// content returns random bytes that depend only on the seed.
+func content(seed string, size int) string {
+	b := make([]byte, size)
+	rand.NewChaCha8(sha256.Sum256([]byte(seed))).Read(b)
+	return string(b)
+}
+
+// facts describe objects or files, by their names.
+type facts map[string]string
+
+// view returns all versions, markers and uploads in all buckets, with headers and checksums.
+func (c client) view() facts {
+	c.Helper()
+	sdk, seen := harness.SDK(c.endpoint, c.keys), facts{}
+	all, err := sdk.ListBuckets(c.Context(), nil)
+	harness.Must(c.T, err)
+	for _, b := range all.Buckets {
+		seen[*b.Name] = b.CreationDate.String()
+		c.await(200, "HEAD", *b.Name) // the gateway may have cached that it is missing
+		listing, err := harness.ListAll(c.Context(), sdk, *b.Name, 1000)
+		harness.Must(c.T, err)
+		for key, e := range listing {
+			target := *b.Name + "/" + strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape(key))
+			for _, v := range e.Versions {
+				version := target + "?versionId=" + *v.VersionId
+				r := c.do(200, "GET", version, "")
+				for _, name := range []string{"Date", "X-Amz-Request-Id", "X-Amz-Id-2", "X-Amz-Req-Time-Micros"} {
+					r.Header.Del(name)
+				}
+				seen[version] = fmt.Sprint(*v.IsLatest, v.LastModified, crc32.ChecksumIEEE([]byte(r.Body)), r.Header)
+			}
+			for _, m := range e.Markers {
+				seen[target+"?marker="+*m.VersionId] = fmt.Sprint(*m.IsLatest, m.LastModified)
+			}
+			for _, up := range e.Uploads {
+				seen[target+"?uploadId="+up.ID] = fmt.Sprint(len(up.Parts), " parts")
+			}
+		}
+	}
+	return seen
+}
+
+// shows compares the view of the client.
+func (c client) shows(want facts) {
+	c.Helper()
+	same(c.T, c.view(), want)
+}
+
+// below returns the facts with a prefix, and removes it from their names.
+func (f facts) below(prefix string) facts {
+	some := facts{}
+	for name, value := range f {
+		if rest, ok := strings.CutPrefix(name, prefix); ok {
+			some[rest] = value
+		}
+	}
+	return some
+}
+
+func (f facts) without(prefix string) facts {
+	f = maps.Clone(f)
+	maps.DeleteFunc(f, func(name, _ string) bool { return strings.HasPrefix(name, prefix) })
+	return f
+}
+
+func (f facts) bytes() (n int) {
+	for _, value := range f {
+		n += len(value)
+	}
+	return n
+}
+
+func same(t *testing.T, got, want facts) {
+	t.Helper()
+	var wrong []string
+	for name, value := range got {
+		if wanted, ok := want[name]; !ok {
+			wrong = append(wrong, name+" is new")
+		} else if value != wanted {
+			wrong = append(wrong, fmt.Sprintf("%s is\n  %.700q, want\n  %.700q", name, value, wanted))
+		}
+	}
+	for name := range want {
+		if _, ok := got[name]; !ok {
+			wrong = append(wrong, name+" is missing")
+		}
+	}
+	if slices.Sort(wrong); len(wrong) > 0 {
+		t.Errorf("%d differences, such as:\n%s", len(wrong), strings.Join(wrong[:min(4, len(wrong))], "\n"))
+	}
+}

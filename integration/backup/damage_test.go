@@ -1,0 +1,103 @@
+//go:build linux
+
+package backup
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/integration/internal/harness"
+)
+
+// flip changes one bit of a file.
+func flip(t *testing.T, name string, at int) {
+	b, err := os.ReadFile(name)
+	harness.Must(t, err)
+	b[at] ^= 1
+	harness.Must(t, os.Remove(name)) // it may be read-only
+	writeFile(t, name, string(b))
+}
+
+func TestDamagedContentHeals(t *testing.T) {
+	h, p, want := backedUp(t)
+	first := h.points(p)[0]
+	h.run(h.verifyCommand(p, "--sample", "2%"))
+	for name, text := range filesOf(t, p.name+"/contents") {
+		if at := strings.Index(text, content("large", 32)); at >= 0 {
+			flip(t, name, at)
+		}
+	}
+	report := h.exits(1, "photos/holiday/large", h.verifyCommand(p))
+	if !strings.Contains(report, "photos/copy") || strings.Contains(report, "holiday/small") {
+		t.Error("the report must name the object and its copy, and no other")
+	}
+
+	partial := newHost(t)
+	partial.exits(1, "(?s)damaged.*--skip-damaged", partial.restoreCommand(p))
+	out, _ := partial.restoreCommand(p, "--skip-damaged").CombinedOutput()
+	if !strings.Contains(string(out), "photos/copy") {
+		t.Errorf("the restore does not name what it skips: %s", out)
+	}
+	partial.serve()
+	for _, target := range []string{"photos/holiday/large", "photos/copy"} {
+		if r, _ := partial.try(404, "GET", target, ""); r.Status != 404 && r.Status != 410 {
+			t.Errorf("the damaged object %s has the status %d", target, r.Status)
+		}
+		partial.delete(target)
+	}
+	partial.shows(want.without("photos/holiday/large").without("photos/copy"))
+
+	h.put("photos/copy", "newer")
+	h.exits(1, "damaged", h.bucketCommand(p, "photos/copy"))
+	h.holds("photos/copy", "newer")
+
+	if made := h.backUp(p); made.Healed == 0 || made.Lost != 0 {
+		t.Errorf("the next backup heals nothing: %+v", made)
+	}
+	h.run(h.verifyCommand(p))
+	h.restored(p, "--at", first).shows(want)
+}
+
+// TestAnyFileHeals damages the largest file of each kind, in each way.
+func TestAnyFileHeals(t *testing.T) {
+	h, original, want := backedUp(t)
+	first := h.points(original)[0]
+	for _, kind := range []string{"contents", "names", "points", "header"} {
+		for way, damage := range map[string]func(name, text string){
+			"flipped": func(name, text string) { flip(t, name, len(text)/3) },
+			"removed": func(name, _ string) { harness.Must(t, os.Remove(name)) },
+			"cut": func(name, text string) {
+				harness.Must(t, os.Remove(name))
+				writeFile(t, name, text[:len(text)/2])
+			},
+		} {
+			t.Logf("a file of %s is %s", kind, way)
+			p := newDirectory(t)
+			harness.Must(t, os.CopyFS(p.name, os.DirFS(original.name)))
+			files := filesOf(t, filepath.Join(p.name, kind))
+			name := slices.MaxFunc(slices.Sorted(maps.Keys(files)),
+				func(a, b string) int { return len(files[a]) - len(files[b]) })
+			damage(name, files[name])
+			if kind != "contents" && way == "flipped" { // the second copy is enough
+				h.restored(p).shows(want)
+			}
+			const incomplete = "lack their second copy"
+			if kind != "contents" && way == "removed" { // a killed backup can leave this too
+				h.exits(0, incomplete, h.verifyCommand(p))
+			} else {
+				h.exits(1, "damaged", h.verifyCommand(p))
+			}
+			h.backUp(p)
+			if report := harness.RunCombined(t, h.verifyCommand(p)); strings.Contains(report, incomplete) {
+				t.Errorf("after the next backup: %s", report)
+			}
+			if kind == "contents" {
+				h.restored(p, "--at", first).shows(want)
+			}
+		}
+	}
+}

@@ -1,0 +1,139 @@
+//go:build linux
+
+package backup
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"sync"
+	"syscall"
+	"testing"
+
+	"ostor/integration/internal/harness"
+)
+
+// refusedEverywhere requires that each command names the cause, and restores nothing.
+func (h *host) refusedEverywhere(p place, cause string) {
+	h.Helper()
+	next := newHost(h.T)
+	var running sync.WaitGroup // a command tries for a while to reach a server
+	for _, cmd := range []*exec.Cmd{h.backupCommand(p), h.verifyCommand(p),
+		h.bucketCommand(p, "photos", "--as", "other"), next.restoreCommand(p)} {
+		running.Go(func() { h.exits(1, cause, cmd) })
+	}
+	running.Wait()
+	same(h.T, filesOf(h.T, next.dir), nil)
+}
+
+func TestWrongPassphrase(t *testing.T) {
+	h, plain, want := backedUp(t)
+	p := newDirectory(t)
+	h.backUp(p.withPassphrase(passphrase))
+	before := filesOf(t, p.name)
+	h.refusedEverywhere(p.withPassphrase("another horse, another staple"), "wrong passphrase")
+	h.refusedEverywhere(p, "are encrypted")
+	h.refusedEverywhere(plain.withPassphrase(passphrase), "not encrypted")
+	same(t, filesOf(t, p.name), before)
+	h.shows(want)
+
+	unused := newDirectory(t).withFlags("--backup-key-file", h.path("key"))
+	h.exits(2, h.path("key"), h.backupCommand(unused))
+	writeFile(t, h.path("key"), "\n")
+	h.exits(2, "empty", h.backupCommand(unused))
+	same(t, filesOf(t, unused.name), nil)
+}
+
+func TestUnusableDirectory(t *testing.T) {
+	h, p, want := backedUp(t)
+	missing := place{name: h.path("unmounted/backups")}
+	h.refusedEverywhere(missing, "does not exist|no directory")
+	same(t, filesOf(t, missing.name), nil)
+	h.refusedEverywhere(place{name: h.path("kms")}, "not a directory")
+
+	before := filesOf(t, p.name)
+	other := newHost(t).serve()
+	other.exits(1, "another (store|cluster)", other.backupCommand(p, "--backup-keep", now()))
+	same(t, filesOf(t, p.name), before)
+
+	for name := range filesOf(t, p.name+"/header") {
+		flip(t, name, 10)
+	}
+	before = filesOf(t, p.name)
+	h.refusedEverywhere(p, "damaged")
+	same(t, filesOf(t, p.name), before)
+	h.shows(want)
+}
+
+func TestFullDirectory(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root to mount a small file system")
+	}
+	begin(t)
+	p := newDirectory(t)
+	harness.Must(t, syscall.Mount("none", p.name, "tmpfs", 0, "size=4m"))
+	t.Cleanup(func() { syscall.Unmount(p.name, syscall.MNT_DETACH) })
+	outgrow(t, p, func() { harness.Must(t, syscall.Mount("none", p.name, "tmpfs", syscall.MS_REMOUNT, "size=32m")) })
+}
+
+// outgrow makes backups to a place of 4 MiB, which is full until it is enlarged.
+func outgrow(t *testing.T, p place, enlarge func()) *host {
+	h := newHost(t).serve()
+	h.fill()
+	h.backUp(p)
+	want := h.view()
+	h.put("photos/film", content("film", 6<<20))
+	h.exits(1, "is full", h.backupCommand(p, "--backup-keep", now()))
+	h.run(h.verifyCommand(p))
+	h.restored(p).shows(want)
+	enlarge()
+	h.backUp(p)
+	h.restored(p).shows(h.view())
+	return h
+}
+
+func TestUnusableBucket(t *testing.T) {
+	begin(t)
+	vault := newHost(t).serve("--listen", harness.FreeAddress(t))
+	vault.put("vault", "")
+	quota := func(bytes int) {
+		vault.do(200, "PATCH", "-/admin/v1/buckets/vault", fmt.Sprintf(`{"limits":{"quotaBytes":%d}}`, bytes),
+			"Content-Type: application/json")
+	}
+	quota(4 << 20)
+	p := vault.byVariables("s3://vault/site")
+	h := outgrow(t, p, func() { quota(32 << 20) })
+
+	before := vault.view()
+	h.refusedEverywhere(vault.byVariables("s3://missing/site"), "does not exist")
+	h.refusedEverywhere(p.withEnv("AWS_SECRET_ACCESS_KEY=wrong"), "keys")
+	h.exits(2, "profile", h.backupCommand(p, "--backup-profile", "unknown"))
+	vault.shows(before)
+	vault.stop()
+	h.refusedEverywhere(p, "cannot reach")
+}
+
+func TestBadTargetsAndFlags(t *testing.T) {
+	h, p, want := backedUp(t)
+	before := filesOf(t, p.name)
+	next := newHost(t)
+	next.exits(1, "no .*backup", next.restoreCommand(p, "--at", "2001-01-01T00:00:00Z"))
+	same(t, filesOf(t, next.dir), nil)
+	harness.Must(t, os.MkdirAll(next.dir, 0o700))
+	writeFile(t, next.dir+"/thesis", "the only copy")
+	next.exits(1, "not empty", next.restoreCommand(p))
+	same(t, filesOf(t, next.dir), facts{next.dir + "/thesis": "the only copy"})
+
+	h.exits(1, "not empty", h.restoreCommand(p))
+	h.exits(1, "fotos", h.bucketCommand(p, "fotos"))
+	h.exits(1, "holliday", h.bucketCommand(p, "photos/holliday/"))
+	h.exits(2, "Not A Name", h.bucketCommand(p, "photos", "--as", "Not A Name"))
+	h.exits(2, "backup-rate", h.backupCommand(p, "--backup-rate", "fast"))
+	h.exits(2, "backup-keep", h.backupCommand(p, "--backup-keep", "30"))
+	h.exits(2, "every", h.backupCommand(p, "--every", "-1m"))
+	h.exits(2, "sample", h.verifyCommand(p, "--sample", "200%"))
+	h.stop()
+	h.exits(1, "not empty", h.restoreCommand(p))
+	same(t, filesOf(t, p.name), before)
+	h.serve().shows(want)
+}

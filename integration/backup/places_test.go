@@ -1,0 +1,150 @@
+//go:build linux
+
+package backup
+
+import (
+	"cmp"
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/stores"
+)
+
+// roundTrip makes two points, loses the host, and restores both. Then it backs up the new store
+// to the same place, and prunes. It returns the host that has restored this last point.
+func roundTrip(t *testing.T, p place) *host {
+	h := newHost(t).serve("--ns", "2", "--os", "2")
+	h.fill()
+	complete := h.upload("photos/unfinished", content("part", 300_000))
+	first, atFirst := h.backUp(p), h.view()
+	h.delete("photos/holiday/small")
+	h.put("photos/holiday/tiny", content("grown", 20_000))
+	h.put("ledger/hidden", "visible")
+	h.backUp(p)
+	atSecond := h.view()
+	h.put("photos/too-late", "x")
+	h.lose()
+
+	h.restored(p, "--at", first.Time, "--ns", "1", "--os", "3").shows(atFirst)
+	h = h.restored(p, "--ns", "3", "--os", "1")
+	h.shows(atSecond)
+	if servers, _ := filepath.Glob(h.dir + "/services/08*"); len(servers) != 3 {
+		t.Errorf("the restored store has the name servers %v, want 3", servers)
+	}
+	complete(h.client)
+	h.run(h.bucketCommand(p, "photos/holiday/small", "--at", first.Time))
+	h.holds("photos/holiday/small", content("small", 5000))
+
+	if third := h.backUp(p); third.Written > first.Written/4 {
+		t.Errorf("the backup of the restored store writes its contents again: %+v after %+v", third, first)
+	}
+	if pruning := h.backUp(p, "--backup-keep", now()); pruning.Removed < 2 || slices.Contains(h.points(p), first.Time) {
+		t.Errorf("after %+v the points are %v", pruning, h.points(p))
+	}
+	h.run(h.verifyCommand(p))
+	last := h.restored(p)
+	last.shows(h.view())
+	return last
+}
+
+func now() string { return time.Now().UTC().Format(time.RFC3339Nano) }
+
+func TestBackupToEncryptedDirectory(t *testing.T) {
+	begin(t)
+	p, keyFile := newDirectory(t), filepath.Join(t.TempDir(), "key")
+	writeFile(t, keyFile, passphrase+"\n")
+	h := roundTrip(t, p.withFlags("--backup-key-file", keyFile))
+	h.run(h.verifyCommand(p.withPassphrase(passphrase)))
+
+	clusterKey, err := os.ReadFile(h.dir + "/control/cluster.key")
+	harness.Must(t, err)
+	for name, text := range filesOf(t, p.name) {
+		for _, secret := range []string{"photos", "holiday", content("large", 32), h.keys.AccessKey, h.keys.SecretKey,
+			string(clusterKey), base64.StdEncoding.EncodeToString(clusterKey), passphrase} {
+			if strings.Contains(name+text, secret) {
+				t.Errorf("%s reveals %q", name, secret)
+			}
+		}
+	}
+}
+
+const passphrase = "correct horse battery staple"
+
+// TestBackupToLockedBucket uses a second ostor, whose versions show that no file is written twice.
+func TestBackupToLockedBucket(t *testing.T) {
+	begin(t)
+	vault := newHost(t).serve()
+	vault.put("vault", "", "X-Amz-Bucket-Object-Lock-Enabled: true")
+	vault.put("vault?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"+
+		"<DefaultRetention><Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule></ObjectLockConfiguration>")
+	roundTrip(t, vault.byProfile("s3://vault/site one"))
+
+	listing, err := harness.ListAll(t.Context(), harness.SDK(vault.endpoint, vault.keys), "vault", 1000)
+	harness.Must(t, err)
+	for key, e := range listing {
+		if len(e.Versions) > 1 || len(e.Uploads) > 0 || !strings.HasPrefix(key, "site one/") {
+			t.Errorf("the bucket has %s with %d versions and %d uploads", key, len(e.Versions), len(e.Uploads))
+		}
+	}
+}
+
+func TestBackupToOtherStores(t *testing.T) {
+	minio, others := os.Getenv("OSTOR_MINIO"), os.Getenv("OSTOR_STORES")
+	if minio == "" || others == "" {
+		t.Skip("needs MinIO and Garage: run `make migration`")
+	}
+	newSite := func(t *testing.T, region string) (stores.Site, client) {
+		s := stores.Site{Dir: t.TempDir(), Address: harness.FreeAddress(t), Keys: stores.GarageKeys}
+		return s, client{t, "http://" + s.Address, region, s.Keys}
+	}
+	t.Run("minio", func(t *testing.T) {
+		t.Parallel()
+		s, c := newSite(t, "")
+		cmd := s.MinIO(t.Context(), filepath.Join(minio, "minio"))
+		cmd.Env = append(cmd.Env, "MINIO_CI_CD=on")
+		harness.Start(t, cmd, syscall.SIGKILL)
+		c.await(200, "GET", "minio/health/cluster")
+		c.await(200, "GET", "")
+		c.put("vault", "", "X-Amz-Bucket-Object-Lock-Enabled: true")
+		roundTrip(t, c.byVariables("s3://vault"))
+	})
+	t.Run("garage", func(t *testing.T) {
+		t.Parallel()
+		s, c := newSite(t, "garage")
+		cmd, err := s.Garage(t.Context(), filepath.Join(others, "garage"), c.region, "sqlite")
+		harness.Must(t, err)
+		harness.Must(t, s.SetUpGarage(t.Context(), harness.Start(t, cmd, syscall.SIGKILL)))
+		c.await(200, "PUT", "vault")
+		roundTrip(t, c.byProfile("s3://vault/ostor/site/").withPassphrase(passphrase))
+	})
+}
+
+// byProfile returns a place on the server of the client, with its keys in a profile.
+func (c client) byProfile(name string) place {
+	file := filepath.Join(c.TempDir(), "config")
+	writeFile(c.T, file, fmt.Sprintf("[profile vault]\nendpoint_url = %s\nregion = %s\naws_access_key_id = %s\n"+
+		"aws_secret_access_key = %s\n", c.endpoint, cmp.Or(c.region, "us-east-1"), c.keys.AccessKey, c.keys.SecretKey))
+	return c.place(name).withFlags("--backup-profile", "vault").withEnv("AWS_CONFIG_FILE=" + file)
+}
+
+func (c client) byVariables(name string) place {
+	return c.place(name).withEnv("AWS_ENDPOINT_URL="+c.endpoint, "AWS_ACCESS_KEY_ID="+c.keys.AccessKey,
+		"AWS_SECRET_ACCESS_KEY="+c.keys.SecretKey)
+}
+
+// place has a proxy that refuses all, so a command that ignores the endpoint cannot reach AWS.
+func (c client) place(name string) place {
+	proxy := httptest.NewServer(http.NotFoundHandler())
+	c.Cleanup(proxy.Close)
+	return place{name: name, env: []string{"HTTPS_PROXY=" + proxy.URL}}
+}

@@ -1,0 +1,259 @@
+//go:build linux
+
+package backup
+
+import (
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+)
+
+func TestLaterBackupsCostTheChanges(t *testing.T) {
+	begin(t)
+	h, p := newHost(t).serve("--ns", "2", "--os", "2"), newDirectory(t)
+	const size, little = 4 << 20, 200 << 10
+	h.put("photos", "")
+	h.put("photos/large", content("large", size))
+	h.put("photos/copy", "", "X-Amz-Copy-Source: photos/large")
+	h.put("photos/single", content("single", 1<<20))
+	h.putMany("photos/small/", 256, 4096)
+	h.backUp(p)
+	before := filesOf(t, p.name)
+	if len(before) > 30 || before.bytes() > size+2<<20+little {
+		t.Errorf("the first backup has %d bytes in %d files", before.bytes(), len(before))
+	}
+	for _, step := range []struct {
+		name   string
+		change func()
+		reads  bool // the backup may read contents to recognise them
+	}{
+		{"no change", func() {}, false},
+		{"an overwrite", func() { h.put("photos/small/7", content("new", 4096)) }, false},
+		{"new tags", func() { h.put("photos/single?tagging", tagging) }, false},
+		{"a copy", func() { h.put("photos/second", "", "X-Amz-Copy-Source: photos/large") }, true},
+		{"a kill", func() { h.delete("photos/small/8"); h.server.Kill(); h.serve() }, false},
+		{"a slot move", h.moveSlots, false},
+		{"a stop", func() { h.delete("photos/small/9"); h.stop() }, false},
+	} {
+		step.change()
+		made, after := h.backUp(p), filesOf(t, p.name)
+		grown := after.bytes() - before.bytes()
+		if max(grown, made.Written) > little || !step.reads && made.Read > little {
+			t.Errorf("after %s the place grows by %d bytes: %+v", step.name, grown, made)
+		}
+		for name, text := range after {
+			if old, ok := before[name]; ok && old != text {
+				t.Errorf("after %s the file %s has changed", step.name, name)
+			}
+		}
+		before = after
+	}
+	h.restored(p).shows(h.serve().view())
+
+	for _, key := range []string{"large", "copy", "second"} {
+		h.delete("photos/" + key)
+	}
+	h.backUp(p)
+	h.backUp(p, "--backup-keep", now())
+	if left := filesOf(t, p.name).bytes(); left > size {
+		t.Errorf("%d bytes are left, although no point needs the large object", left)
+	}
+	h.restored(p).shows(h.view())
+}
+
+const tagging = "<Tagging><TagSet><Tag><Key>new</Key><Value>tag</Value></Tag></TagSet></Tagging>"
+
+// moveSlots moves most slots of the first name server to the second.
+func (h *host) moveSlots() {
+	h.ctl("slots move", "--service", "0800000000000000", "--to", "0800000000000001", "--count", "1500")
+}
+
+// startSlowBackup returns when a first backup has stored some of its contents.
+func (h *host) startSlowBackup(p place) *harness.Process {
+	h.Helper()
+	backup := harness.Start(h.T, h.backupCommand(p, "--backup-rate", "8MiB"), syscall.SIGKILL)
+	wait.Every(10*time.Millisecond).Until(h.T, "the first contents", func() bool {
+		return len(packsOf(h.T, p)) > 0 || !backup.Running()
+	})
+	if !backup.Running() {
+		h.Fatalf("the backup has ended too early: %v", backup.Wait())
+	}
+	return backup
+}
+
+// packsOf returns the finished files with contents.
+func packsOf(t *testing.T, p place) []string {
+	names, err := filepath.Glob(p.name + "/contents/*/*")
+	harness.Must(t, err)
+	return names
+}
+
+// fillForSlowBackup writes enough for several packs, in buckets on all name servers.
+func (h *host) fillForSlowBackup() (bytes int) {
+	for i := range 8 {
+		h.put(fmt.Sprint("bucket", i), "")
+		h.putMany(fmt.Sprint("bucket", i, "/"), 7, 1<<20)
+	}
+	return 56 << 20
+}
+
+// TestBackupDuringMaintenance takes contents and names away from under a backup.
+func TestBackupDuringMaintenance(t *testing.T) {
+	begin(t)
+	for _, chore := range []string{"move-slots", "remove-service"} { // after a move, a removal waits for 20 minutes
+		t.Run(chore, func(t *testing.T) {
+			t.Parallel()
+			h, p := newHost(t).serve("--ns", "2", "--os", "2"), newDirectory(t)
+			h.fillForSlowBackup()
+			want := h.view()
+			backup := h.startSlowBackup(p)
+			if chore == "move-slots" {
+				h.moveSlots()
+			}
+			for i := range 8 {
+				h.delete(fmt.Sprint("bucket", i, "/6"))
+				h.put(fmt.Sprint("bucket", i, "/5"), "overwritten")
+			}
+			if chore == "remove-service" {
+				h.ctl("remove-service", "1000000000000001")
+			}
+			harness.Must(t, backup.Wait())
+			h.restored(p).shows(want)
+			if next := h.backUp(p); next.Written > 512<<10 {
+				t.Errorf("moved contents are stored again: %+v", next)
+			}
+			h.restored(p).shows(h.view())
+		})
+	}
+}
+
+func TestKilledCommandsContinue(t *testing.T) {
+	begin(t)
+	h, p := newHost(t).serve(), newDirectory(t)
+	size := h.fillForSlowBackup()
+	h.startSlowBackup(p).Kill()
+	next := newHost(t)
+	next.exits(1, "no .*backup", next.restoreCommand(p))
+	if made := h.backUp(p); made.Written >= size {
+		t.Errorf("the backup has begun anew: %+v", made)
+	}
+
+	restore := harness.Start(t, next.restoreCommand(p), syscall.SIGKILL)
+	wait.Every(time.Millisecond).Until(t, "restored contents", func() bool {
+		return poolBytes(next.dir) > 1<<20 || !restore.Running()
+	})
+	if restore.Kill(); restore.Wait() != nil { // on a busy machine the kill can be too late
+		server := harness.Start(t, next.serveCommand(), syscall.SIGKILL)
+		if _, err := server.WaitServed(patience); err == nil || !strings.Contains(server.Log(), "restore") {
+			t.Fatalf("serve after a killed restore: %v", err)
+		}
+		next.run(next.restoreCommand(p))
+	}
+	next.ctl("fsck", "--payloads", "--orphan-age", "1ms")
+	next.serve().shows(h.view())
+}
+
+func TestKilledBackupReleasesGarbage(t *testing.T) {
+	begin(t)
+	h, p := newHost(t).serve(), newDirectory(t)
+	size := h.fillForSlowBackup()
+	full := poolBytes(h.dir)
+	h.startSlowBackup(p).Kill()
+	for version := range h.view() {
+		if strings.Contains(version, "/") {
+			h.delete(version)
+		}
+	}
+	wait.Until(t, "free space", func() bool { return poolBytes(h.dir) < full-int64(size)/4 })
+}
+
+// poolBytes returns the space that the contents of a store take.
+func poolBytes(dir string) (n int64) {
+	filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil && strings.HasPrefix(info.Name(), "pool-") {
+			n += info.Sys().(*syscall.Stat_t).Blocks * 512
+		}
+		return nil // files come and go
+	})
+	return n
+}
+
+// TestEvery writes rising numbers to keys on several name servers, in turns. So each real state has
+// consecutive numbers.
+func TestEvery(t *testing.T) {
+	begin(t)
+	h, p := newHost(t).serve("--ns", "3"), newDirectory(t)
+	const keys = 12
+	written := 0
+	write := func() {
+		h.put(fmt.Sprint("bucket", written%keys, "/key"), fmt.Sprintf("%5000d", written))
+		written++
+	}
+	for i := range keys {
+		h.put(fmt.Sprint("bucket", i), "")
+		write()
+	}
+	backup := harness.Start(t, h.backupCommand(p, "--every", "1s", "--running"), syscall.SIGKILL)
+	printed := func() int { return strings.Count(backup.Printed(), "\n") }
+	least := map[int]int{} // writes that were acknowledged before a point began
+	writeForPoints := func(n int) {
+		n += printed()
+		wait.Every(time.Millisecond).Until(t, "more points", func() bool {
+			write()
+			least[printed()+2] = written // one point may be in the pipe, and the next may have begun
+			return printed() >= n || !backup.Running()
+		})
+	}
+	writeForPoints(2)
+	h.server.Kill()
+	h.serve()
+	writeForPoints(2)
+	if err := backup.Stop(syscall.SIGTERM, patience); err != nil || printed() < 4 {
+		t.Fatalf("the backup ends with %v after %d points", err, printed())
+	}
+	for i, line := range slices.Collect(strings.Lines(backup.Printed())) {
+		then, numbers := h.restored(p, "--at", decode[point](t, line).Time), make([]int, keys)
+		for k := range numbers {
+			numbers[k] = decode[int](t, then.do(200, "GET", fmt.Sprint("bucket", k, "/key"), "").Body)
+		}
+		if newest := slices.Max(numbers); newest-slices.Min(numbers) != keys-1 || newest+1 < least[i] {
+			t.Errorf("point %d has the writes %v, and began after %d writes", i, numbers, least[i])
+		}
+		then.lose()
+	}
+}
+
+// TestTwoVolumes backs up a stopped volume and a running one, which have buckets of the same name.
+func TestTwoVolumes(t *testing.T) {
+	begin(t)
+	h, next, p := newHost(t), newHost(t), newDirectory(t)
+	keys, views := map[string]harness.Keys{}, map[string]facts{}
+	for i, flag := range []string{"--ns=2", "--add"} {
+		id := harness.VolumeIn(t, h.run(h.command("ostor", "init", h.dir, "--json", flag))).ID
+		h.keys = harness.Keys{}
+		h.serve("--volume", id).fill()
+		h.put("photos/"+id, content(id, 9000))
+		if keys[id], views[id] = h.keys, h.view(); i == 0 {
+			h.stop()
+		}
+	}
+	h.backUp(p)
+	h.lose()
+	next.run(next.restoreCommand(p, "--ns", "3", "--os", "2"))
+	for id, want := range views {
+		next.ctl("fsck", "--payloads", "--volume", id)
+		next.keys = keys[id]
+		next.serve("--volume", id).shows(want)
+		next.delete("photos/" + id)
+		next.run(next.bucketCommand(p, "photos", "--volume", id))
+		next.shows(want)
+		next.stop()
+	}
+}
