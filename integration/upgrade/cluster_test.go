@@ -19,8 +19,7 @@ func TestCluster(t *testing.T) {
 		t.Skip("needs root, because init-storage wants a mount point")
 	}
 	eachStop(t, func(s *store, stop syscall.Signal) {
-		// The configuration has the addresses, so each cluster has a loopback address of its own.
-		s.host = &cluster{ip: fmt.Sprintf("127.%d.%d.%d", 100+clusters.Add(1)%100, os.Getpid()>>8&255, os.Getpid()&255)}
+		s.host = newCluster()
 		s.fill(clusterFeatures, stop)
 		s.upgrade(stop)
 	})
@@ -42,6 +41,11 @@ type cluster struct {
 	// first runs the first round. An agent is slow to start, and with it lifecycle rules wait for
 	// the clocks of other hosts.
 	first serve
+}
+
+// newCluster gives each cluster its own loopback address, because the configuration has addresses.
+func newCluster() *cluster {
+	return &cluster{ip: fmt.Sprintf("127.%d.%d.%d", 100+clusters.Add(1)%100, os.Getpid()>>8&255, os.Getpid()&255)}
 }
 
 func (h *cluster) create(s *store) {

@@ -40,6 +40,11 @@ var building sync.Mutex
 // buildHistory builds testdata/history with the source of the release, and keeps it beside the
 // programs of the release.
 func buildHistory(c client) string {
+	if c.store.release == unreleased {
+		program := c.store.path("history")
+		harness.Run(c.T, exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "./testdata/history"))
+		return program
+	}
 	building.Lock()
 	defer building.Unlock()
 	file, err := filepath.Abs("testdata/history/main.go")

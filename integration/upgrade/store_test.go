@@ -60,8 +60,11 @@ type host interface {
 }
 
 func newStore(t *testing.T, release releases.Release, today string) *store {
-	s := &store{T: t, release: release, today: today, bin: release.Bin(t), place: "original",
+	s := &store{T: t, release: release, today: today, bin: today, place: "original",
 		excused: map[difference]bool{}}
+	if release != unreleased {
+		s.bin = release.Bin(t)
+	}
 	s.home = harness.ShortDir(t)
 	t.Cleanup(func() {
 		if log, _ := os.ReadFile(s.path("log")); t.Failed() {

@@ -1,0 +1,134 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/releases"
+	"ostor/internal/longtest"
+	"ostor/internal/version"
+)
+
+// unreleased stands for today's programs.
+var unreleased = releases.Release{Version: version.Number}
+
+// TestWholeBackup loses a store with all features. The restored store has other numbers of servers.
+// It must give the same answers, and go on with each feature.
+func TestWholeBackup(t *testing.T) {
+	s := startToday(t, &serve{})
+	s.fillAndBackUp(serveFeatures)
+	s.loseAndRestore("--ns", "3", "--os", "1")
+	s.receivers.open.Store(true)
+	s.goOn()
+
+	s.backUpWhole()
+	s.recordAgain()
+	s.loseAndRestore("--ns", "1", "--os", "3")
+}
+
+// TestWholeBackupOfCluster brings a cluster with storage classes back as one process.
+func TestWholeBackupOfCluster(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root, because init-storage wants a mount point")
+	}
+	s := startToday(t, newCluster())
+	s.fillAndBackUp(slices.DeleteFunc(slices.Clone(clusterFeatures),
+		func(f feature) bool { return f.name == "configuration" }))
+	s.loseAndRestore()
+	s.goOn()
+}
+
+// TestDeletedBucketsReturn restores buckets with their settings into the running store.
+func TestDeletedBucketsReturn(t *testing.T) {
+	s := startToday(t, &serve{})
+	names := strings.Fields("acls policies ownership cors sizes metadata tags checksums versions copies " +
+		"newer-checksums encryption websites configurations new-owner")
+	s.fillRound(slices.DeleteFunc(slices.Clone(serveFeatures),
+		func(f feature) bool { return !slices.Contains(names, f.name) }), inLog)
+	s.backUpWhole()
+	s.record()
+
+	c := s.client("accident").manager()
+	var list struct{ Buckets []struct{ Name string } }
+	c.decode(c.do(200, "GET "+api+"/buckets", "").body, &list)
+	if len(list.Buckets) < len(names) {
+		t.Fatalf("the store lists only the buckets %v", list.Buckets)
+	}
+	for _, b := range list.Buckets {
+		c.manage("delete-bucket", "-b", b.Name)
+	}
+	for _, b := range list.Buckets {
+		s.run("ostor-ctl", "restore", s.mount(), "--bucket", b.Name, "--backup-dir", s.path("backups"))
+	}
+	for _, q := range s.questions {
+		q.settles = true // the gateway caches buckets
+	}
+	s.compare("after a restore of each bucket")
+	s.host.stop(s, syscall.SIGTERM)
+	s.fsck()
+}
+
+func startToday(t *testing.T, h host) *store {
+	longtest.Only(t, "runs the programs")
+	t.Parallel()
+	today, err := buildToday()
+	harness.Must(t, err)
+	s := newStore(t, unreleased, today)
+	s.host = h
+	h.create(s)
+	s.putSettings()
+	h.start(s)
+	return s
+}
+
+// fillAndBackUp uses each feature before the first backup, and again before the second one.
+func (s *store) fillAndBackUp(features []feature) {
+	s.fillRound(features, inTree)
+	s.backUpWhole()
+	s.host.stop(s, syscall.SIGTERM)
+	s.host.start(s)
+	s.fillRound(features, inLog)
+	s.backUpWhole()
+	s.record()
+}
+
+func (s *store) backUpWhole() {
+	s.run("ostor-ctl", "backup", s.mount(), "--all", "--contents", "--running", "--backup-dir", s.path("backups"),
+		"--backup-rate", "unlimited")
+}
+
+// loseAndRestore leaves nothing but the backups and the keys of the KMS.
+func (s *store) loseAndRestore(flags ...string) {
+	s.host.stop(s, syscall.SIGKILL)
+	for _, dir := range []string{s.place, "run", "configuration"} {
+		harness.Must(s.T, os.RemoveAll(s.path(dir)))
+	}
+	s.place += "-new"
+	s.host, s.launcher = &restored{}, nil
+	harness.Must(s.T, os.MkdirAll(s.mount(), 0o700))
+	s.run("ostor-ctl", with([]string{"restore", s.mount(), "--all", "--backup-dir", s.path("backups")}, flags...)...)
+	s.fsck()
+	s.inspect()
+	s.host.start(s)
+	for _, q := range s.questions {
+		if strings.Contains(q.name, api) {
+			delete(q.answer, "Etag") // the revisions of users, groups and buckets begin anew
+		}
+	}
+	s.compare(fmt.Sprint("after a restore with contents ", flags))
+}
+
+// restored is serve with the servers that a restore has chosen.
+type restored struct{ serve }
+
+func (h *restored) start(s *store) {
+	h.process = s.spawn("ostor", "serve", s.mount(), "--json", "--listen", "127.0.0.1:0")
+	s.setURL(h.process.Served(s, patience).Endpoint)
+}
