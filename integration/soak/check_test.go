@@ -22,6 +22,12 @@ import (
 // meanwhile. A key that is wrong is reported once, and then forgotten.
 func (u *run) check(t *testing.T) {
 	t.Helper()
+	u.checkBuckets(t)
+	u.checkReplicas(t)
+}
+
+func (u *run) checkBuckets(t *testing.T) {
+	t.Helper()
 	buckets := []*bucket{plain, versioned, mirrored, archived}
 	for _, c := range u.clients {
 		buckets = append(buckets, c.drafts)
@@ -54,7 +60,6 @@ func (u *run) check(t *testing.T) {
 		u.checkSummaries(t, b.name)
 	}
 	u.checkSummaries(t, mirrored.copies)
-	u.checkReplicas(t)
 	t.Logf("checked %d keys", keys)
 }
 

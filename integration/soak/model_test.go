@@ -21,6 +21,8 @@ func (c *clock) now() tick { return tick(c.last.Add(1)) }
 
 type period struct{ from, until tick }
 
+func (p period) overlaps(q period) bool { return p.from <= q.until && p.until >= q.from }
+
 // key is what a client remembers of one key.
 type key struct {
 	bucket *bucket
@@ -130,12 +132,22 @@ func (k *key) returnTo(backup period, which extent) {
 		k.touched = k.touched || s.until != forEver && s.until > backup.from
 	}
 	k.past = slices.DeleteFunc(k.past, func(s spell) bool {
-		inBackup := s.from <= backup.until && s.until >= backup.from
-		return !inBackup && (which == allKeys || s.until != forEver)
+		return !s.overlaps(backup) && (which == allKeys || s.until != forEver)
 	})
 	for i := range k.past {
 		k.past[i].until = forEver
 	}
+}
+
+// during returns a key that may be in each state that k has had in a period, with all its bytes.
+func (k *key) during(p period) *key {
+	then := &key{bucket: k.bucket, name: k.name, cipher: k.cipher, only: k.only}
+	for _, s := range k.past {
+		if s.overlaps(p) {
+			then.mayBecome(s.state, 0)
+		}
+	}
+	return then
 }
 
 func (s state) current() (version, bool) {

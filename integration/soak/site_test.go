@@ -40,6 +40,7 @@ type site struct {
 	volume      cluster.ServiceID
 	s3, archive *awss3.Client
 	archiveURL  string
+	keys        harness.Keys                           // of the clients
 	slotsOnce   map[cluster.ServiceID]*cluster.SlotSet // that each name server has had
 }
 
@@ -79,6 +80,7 @@ func newSite(t *testing.T) *site {
 		user, err = harness.ParseUser(out)
 		return err
 	})
+	s.keys = user.Keys
 	s.s3 = dial("http://"+host+":9000", user.Keys)
 	s.archive = dial(s.archiveURL, harness.Keys{AccessKey: archiveUser, SecretKey: archivePassword})
 	s.interleaveSlots(t)

@@ -79,7 +79,8 @@ type run struct {
 	r       *rand.Rand
 	clients []*client
 	clock   clock
-	backup  period // of the last backup
+	backup  period // of the last backup of names
+	whole   *wholeBackups
 
 	backupFailed bool
 	forgotten    map[string]bool // keys and version ids that were reported as wrong
@@ -96,6 +97,7 @@ func TestEverything(t *testing.T) {
 	for i := range 3 {
 		u.clients = append(u.clients, newClient(t, u, i, rand.New(rand.NewPCG(seed, uint64(1+i)))))
 	}
+	u.whole = newWholeBackups(t, u, rand.New(rand.NewPCG(seed, 100)))
 	for _, r := range plan(t, u.r) {
 		interrupted := false
 		t.Run(r.String(), func(t *testing.T) {
@@ -115,6 +117,7 @@ func TestEverything(t *testing.T) {
 		u.findPlainText(t)
 		u.mustCtl(t, "fsck", "--payloads")
 	})
+	t.Run("disaster", u.whole.restoreEach)
 }
 
 func (u *run) play(t *testing.T, r round) {
@@ -132,6 +135,7 @@ func (u *run) play(t *testing.T, r round) {
 		r.trouble.cause(u, t, func() {
 			steps := r.chore.steps(u)
 			working.Go(func() { u.work(t, steps) })
+			working.Go(func() { u.whole.takeUnderKills(t) })
 		}, func() {
 			if r.backup == inTrouble {
 				u.tryBackup(t)
@@ -146,5 +150,6 @@ func (u *run) play(t *testing.T, r round) {
 		u.awaitWrites(t, 30)
 	})
 	u.check(t)
+	u.whole.remember()
 	r.accident.happen(u, t)
 }

@@ -1,0 +1,168 @@
+//go:build linux
+
+package soak
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+)
+
+// wholeBackups makes the backups with contents, and remembers what each of them may hold. They are
+// not encrypted, so that the search for plain text covers them.
+type wholeBackups struct {
+	u      *run
+	r      *rand.Rand
+	points []*point // that are listed, the oldest first
+	rounds int
+	pruned int
+}
+
+// point is a backup that is complete, even if its command has failed afterwards.
+type point struct {
+	time    time.Time
+	command period
+	keys    [][]*key // of each client; nil until remember
+}
+
+// newWholeBackups begins with two points, so that the short run prunes none of a round.
+func newWholeBackups(t *testing.T, u *run, r *rand.Rand) *wholeBackups {
+	w := &wholeBackups{u: u, r: r}
+	harness.Must(t, os.Mkdir(u.path("whole"), 0o700))
+	u.underLoad(t, func() {
+		for range 2 {
+			u.awaitWrites(t, 40)
+			harness.Must(t, w.take(t.Context(), patience, time.Time{}, "--running"))
+		}
+	})
+	w.remember()
+	return w
+}
+
+// takeUnderKills kills two backups at random moments, and then repeats one until it succeeds. It
+// spares the first round: a killed backup holds garbage for so long that its removal would give up.
+func (w *wholeBackups) takeUnderKills(t *testing.T) {
+	var keep time.Time
+	if w.rounds++; w.rounds%2 == 0 && len(w.points) > 1 {
+		keep = w.points[1].time.Add(-time.Millisecond)
+	}
+	attempts := 0
+	if err := wait.Retry(t.Context(), func() error {
+		life := patience
+		if attempts++; attempts <= 2 && w.rounds > 1 {
+			life = time.Duration(w.r.IntN(attempts*500)) * time.Millisecond
+		}
+		// The limit makes a backup last long enough to meet the trouble.
+		return w.take(t.Context(), life, keep, "--running", "--backup-rate", "8MiB")
+	}); err != nil {
+		t.Errorf("no backup with contents: %v", err)
+	}
+	t.Logf("a backup with contents after %d attempts", attempts)
+}
+
+// take runs a backup that is killed after its life. It may remove the points before keep.
+func (w *wholeBackups) take(ctx context.Context, life time.Duration, keep time.Time, flags ...string) error {
+	args := append([]string{"backup", "--all", "--contents", "--backup-dir", w.u.path("whole")}, flags...)
+	if !keep.IsZero() {
+		args = append(args, "--backup-keep", keep.Format(time.RFC3339Nano))
+	}
+	short, cancel := context.WithTimeout(ctx, life)
+	defer cancel()
+	from := w.u.clock.now()
+	failure := w.u.ctl(short, args...)
+	added, err := w.update(ctx, period{from, w.u.clock.now()}, keep)
+	switch {
+	case err != nil:
+		return harness.Final(err)
+	case added > 1 || added == 0 && failure == nil:
+		return harness.Final(fmt.Errorf("one backup has added %d points", added))
+	}
+	return failure
+}
+
+// update lists the points after a command.
+func (w *wholeBackups) update(ctx context.Context, command period, keep time.Time) (added int, err error) {
+	out, err := w.u.output(ctx, "ostor-ctl", "backup", "--list", "--json", "--backup-dir", w.u.path("whole"))
+	if err != nil {
+		return 0, err
+	}
+	var list struct{ Backups []struct{ Time time.Time } }
+	if err := json.Unmarshal([]byte(out), &list); err != nil {
+		return 0, err
+	}
+	var listed []*point
+	for _, b := range list.Backups {
+		if i := slices.IndexFunc(w.points, func(p *point) bool { return p.time.Equal(b.Time) }); i >= 0 {
+			listed = append(listed, w.points[i])
+		} else {
+			listed = append(listed, &point{time: b.Time, command: command})
+			added++
+		}
+	}
+	for _, p := range w.points {
+		if !slices.Contains(listed, p) {
+			if w.pruned++; !p.time.Before(keep) {
+				return 0, fmt.Errorf("the point of %v is gone", p.time)
+			}
+		}
+	}
+	slices.SortFunc(listed, func(a, b *point) int { return a.time.Compare(b.time) })
+	w.points = listed
+	return added, nil
+}
+
+// remember notes the keys of new points, before an accident rewrites their past. No client works.
+func (w *wholeBackups) remember() {
+	for _, p := range w.points {
+		if p.keys != nil {
+			continue
+		}
+		p.keys = make([][]*key, len(w.u.clients))
+		for i, c := range w.u.clients {
+			for _, k := range c.keys {
+				p.keys[i] = append(p.keys[i], k.during(p.command))
+			}
+		}
+	}
+}
+
+// restoreEach adds a point of the stopped store, and then restores all points.
+func (w *wholeBackups) restoreEach(t *testing.T) {
+	w.u.stopAll()
+	harness.Must(t, w.take(t.Context(), patience, time.Time{}))
+	w.remember()
+	if w.rounds >= 4 && w.pruned == 0 {
+		t.Error("--backup-keep has removed no point")
+	}
+	w.u.mustCtl(t, "backup", "--verify", "--backup-dir", w.u.path("whole"))
+	for i, p := range w.points {
+		t.Run(fmt.Sprint("point-", i), func(t *testing.T) { w.restore(t, p) })
+	}
+}
+
+func (w *wholeBackups) restore(t *testing.T, p *point) {
+	u := w.u
+	for _, dir := range []string{u.mount, u.path("local"), u.path("run"), u.path("backups"), u.path(".cache")} {
+		harness.Must(t, os.RemoveAll(dir))
+	}
+	u.mustCtl(t, "restore", u.mount, "--all", "--backup-dir", u.path("whole"), "--at", p.time.Format(time.RFC3339Nano),
+		"--ns", fmt.Sprint(1+w.r.IntN(3)), "--os", fmt.Sprint(1+w.r.IntN(3)))
+	u.mustCtl(t, "fsck", "--payloads")
+	server := harness.Start(t, u.command(context.Background(), "ostor", "serve", u.mount, "--json", "--listen",
+		"127.0.0.1:0", "--console", "none", "--trusted-proxy", "127.0.0.0/8"), syscall.SIGKILL)
+	u.s3 = dial(server.Served(t, patience).Endpoint, u.keys)
+	for i, c := range u.clients {
+		c.s3, c.keys = u.s3, p.keys[i]
+	}
+	u.checkBuckets(t)
+	u.completeUploads(t)
+	u.checkBuckets(t)
+}
