@@ -84,6 +84,13 @@ func (r *remoteObject) ReadObject(ctx context.Context, id cluster.ObjectID, offs
 	return err
 }
 
+// ReadObjects implements cluster.BatchReader.
+func (r *remoteObject) ReadObjects(ctx context.Context, objects []cluster.SizedObject) ([][]byte, error) {
+	return call(ctx, &r.remote, true, func(s cluster.ObjectServer) ([][]byte, error) {
+		return cluster.ReadObjects(ctx, s, objects)
+	})
+}
+
 // StatObject implements cluster.ObjectServer.
 func (r *remoteObject) StatObject(ctx context.Context, id cluster.ObjectID) (cluster.ObjectInfo, error) {
 	return call(ctx, &r.remote, true, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {

@@ -169,6 +169,11 @@ func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset,
 	return n.Remote.ReadObject(ctx, id, offset+c.N, length-c.N, w)
 }
 
+// ReadObjects implements cluster.BatchReader.
+func (n *Neighbour) ReadObjects(ctx context.Context, objects []cluster.SizedObject) ([][]byte, error) {
+	return cluster.ReadObjects(ctx, n.Remote, objects)
+}
+
 // loan is the time in which a Neighbour may read the blocks of a range.
 type loan struct {
 	n     *Neighbour

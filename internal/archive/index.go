@@ -2,7 +2,6 @@ package archive
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/binary"
 	"slices"
 	"sync"
@@ -28,7 +27,7 @@ type index struct {
 }
 
 // indexKey is a hash, or an origin and zeros.
-type indexKey [sha256.Size]byte
+type indexKey [hashBytes]byte
 
 func originKey(o Origin) (key indexKey) {
 	copy(key[:], o[:])

@@ -2,10 +2,11 @@ package archive
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	"lukechampine.com/blake3"
 )
 
 // Ref is the number of a blob: its kind in the highest bit, a serial, and 16 bits that count. It
@@ -48,13 +49,18 @@ type Origin [16]byte
 type label struct {
 	ref    Ref
 	origin Origin
-	hash   [sha256.Size]byte
+	hash   [hashBytes]byte
 }
 
+// hashOf resists collisions, because users choose the contents. SHA-256 would take almost half of a
+// backup's CPU time.
+func hashOf(data []byte) [hashBytes]byte { return blake3.Sum256(data) }
+
 const (
+	hashBytes     = 32
 	packBytes     = 16 << 20 // a pack ends with the blob that reaches this size
 	packBlobs     = 1 << 14
-	labelBytes    = 8 + 16 + sha256.Size
+	labelBytes    = 8 + 16 + hashBytes
 	labelsPerPage = 64
 	trailerBytes  = 8
 )
@@ -184,7 +190,7 @@ func (a *Archive) readLabels(ctx context.Context, f file, total, page, n int) (l
 			return nil, err
 		}
 		for l := range slices.Chunk(data, labelBytes) {
-			labels = append(labels, label{Ref(binary.LittleEndian.Uint64(l)), Origin(l[8:]), [sha256.Size]byte(l[24:])})
+			labels = append(labels, label{Ref(binary.LittleEndian.Uint64(l)), Origin(l[8:]), [hashBytes]byte(l[24:])})
 		}
 		page++
 	}

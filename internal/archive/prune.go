@@ -3,7 +3,6 @@ package archive
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"slices"
 	"time"
 )
@@ -207,7 +206,7 @@ type Blob struct {
 func (a *Archive) writeBlobs(ctx context.Context, blobs []Blob) error {
 	var d draft
 	for i, b := range blobs {
-		if d.add(label{b.Ref, b.Origin, sha256.Sum256(b.Data)}, b.Data); !d.full() && i < len(blobs)-1 {
+		if d.add(label{b.Ref, b.Origin, hashOf(b.Data)}, b.Data); !d.full() && i < len(blobs)-1 {
 			continue
 		}
 		if _, err := a.writePack(ctx, &d); err != nil {

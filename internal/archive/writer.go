@@ -3,7 +3,6 @@ package archive
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -84,7 +83,7 @@ func (w *Writer) find(key indexKey) (Ref, error) {
 
 // Put stores a content, unless a blob has the same bytes.
 func (w *Writer) Put(origin Origin, data []byte) (Ref, error) {
-	l := label{origin: origin, hash: sha256.Sum256(data)}
+	l := label{origin: origin, hash: hashOf(data)}
 	if ref, err := w.find(l.hash); ref != 0 || err != nil {
 		return ref, err
 	}

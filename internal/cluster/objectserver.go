@@ -63,6 +63,30 @@ type Holder interface {
 // HoldID names a call of [Holder.Hold].
 type HoldID uint64
 
+// BatchReader is an object server in another process that sends many small objects in one reply.
+type BatchReader interface {
+	// ReadObjects returns whole objects, up to MaxBatchBytes. It stops early, without an error, at
+	// one that it cannot read, and when the mount is slow.
+	ReadObjects(ctx context.Context, objects []SizedObject) ([][]byte, error)
+}
+
+// ReadObjects returns no objects if the server is no BatchReader.
+func ReadObjects(ctx context.Context, s ObjectServer, objects []SizedObject) ([][]byte, error) {
+	if b, ok := s.(BatchReader); ok {
+		return b.ReadObjects(ctx, objects)
+	}
+	return nil, nil
+}
+
+// SizedObject is an object with its size.
+type SizedObject struct {
+	ID   ObjectID
+	Size int64
+}
+
+// MaxBatchBytes is the limit of [BatchReader.ReadObjects].
+const MaxBatchBytes = 512 << 10
+
 // Sizer is an object server that knows how full it is.
 type Sizer interface {
 	// UsedBytes returns the size of all objects.

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"ostor/internal/archive"
+	"ostor/internal/cluster"
 	"ostor/nameserver"
 )
 
@@ -17,7 +18,8 @@ type copier struct {
 
 	ctx          context.Context
 	fail         context.CancelCauseFunc
-	small, large chan task
+	small, large chan []task
+	batches      map[cluster.ServiceID][]task // of tiny objects, not yet queued
 	workers      sync.WaitGroup
 
 	waiting      []*job // the oldest first
@@ -44,14 +46,16 @@ type task struct {
 
 const (
 	smallBytes   = 256 << 10
-	smallReaders = 64
+	batchTasks   = 32
+	tinyBytes    = cluster.MaxBatchBytes / batchTasks
+	smallReaders = 32
 	largeReaders = 4
 	maxWaiting   = 4 << 20
 )
 
 func startCopier(ctx context.Context, r *run, v *volume, done func(*archive.Entry, *nameserver.Item) error) *copier {
-	c := &copier{run: r, volume: v, done: done, small: make(chan task, 4*smallReaders),
-		large: make(chan task, largeReaders)}
+	c := &copier{run: r, volume: v, done: done, small: make(chan []task, smallReaders),
+		large: make(chan []task, largeReaders), batches: map[cluster.ServiceID][]task{}}
 	c.ctx, c.fail = context.WithCancelCause(ctx)
 	for range smallReaders {
 		c.workers.Go(func() { c.work(c.small) })
@@ -75,17 +79,38 @@ func (c *copier) add(e *archive.Entry, it *nameserver.Item) error {
 	}
 	j := &job{entry: e, item: it}
 	for _, o := range objects {
-		queue := c.large
-		if o.size <= smallBytes {
-			queue = c.small
-		}
 		for first := 0; first < len(o.refs); first += rangeChunks {
 			j.tasks.Add(1)
-			queue <- task{j, o, first, min(first+rangeChunks, len(o.refs))}
+			c.queue(task{j, o, first, min(first+rangeChunks, len(o.refs))})
 		}
 	}
 	c.waiting, c.waitingBytes = append(c.waiting, j), c.waitingBytes+j.bytes()
-	return c.passOn(maxWaiting)
+	if c.waitingBytes <= maxWaiting {
+		return context.Cause(c.ctx)
+	}
+	c.queueBatches()
+	return c.passOn(maxWaiting / 2)
+}
+
+func (c *copier) queue(t task) {
+	switch batch := c.batches[t.link.Server]; {
+	case t.size > smallBytes:
+		c.large <- []task{t}
+	case t.size > tinyBytes:
+		c.small <- []task{t}
+	case len(batch) == batchTasks-1:
+		c.small <- append(batch, t)
+		delete(c.batches, t.link.Server)
+	default:
+		c.batches[t.link.Server] = append(batch, t)
+	}
+}
+
+func (c *copier) queueBatches() {
+	for _, batch := range c.batches {
+		c.small <- batch
+	}
+	clear(c.batches)
 }
 
 func (c *copier) passOn(leave int) error {
@@ -105,48 +130,91 @@ func (c *copier) passOn(leave int) error {
 // finish waits for all entries.
 func (c *copier) finish() error {
 	defer c.fail(nil)
+	c.queueBatches()
 	close(c.small)
 	close(c.large)
 	c.workers.Wait()
 	return c.passOn(0)
 }
 
-func (c *copier) work(tasks <-chan task) {
+func (c *copier) work(batches <-chan []task) {
 	var buffer []byte
-	for t := range tasks {
-		size := t.bytesOf(t.first, t.end)
-		if buffer = slices.Grow(buffer, size); c.ctx.Err() == nil {
-			if err := c.copy(t, buffer); err != nil {
+	for batch := range batches {
+		if c.ctx.Err() == nil {
+			if err := c.copy(batch, &buffer); err != nil {
 				c.fail(err)
 			}
 		}
-		c.bar.Add(int64(size))
-		t.job.tasks.Done()
+		for _, t := range batch {
+			c.bar.Add(int64(t.bytesOf(t.first, t.end)))
+			t.job.tasks.Done()
+		}
 	}
 }
 
-func (c *copier) copy(t task, buffer []byte) (err error) {
-	for ; t.first < t.end; t.first++ {
-		if t.refs[t.first], err = c.writer.Find(t.origin(t.first)); t.refs[t.first] == 0 {
-			break
+// copy stores what the archive lacks of some tasks of one server.
+func (c *copier) copy(batch []task, buffer *[]byte) error {
+	batch, size, err := c.missing(batch)
+	if err != nil || len(batch) == 0 {
+		return err
+	}
+	if err := c.pace.wait(c.ctx, size); err != nil {
+		return err
+	}
+	together := c.readTogether(batch)
+	for i, t := range batch {
+		data, size, ok := t.job.item.Data, t.bytesOf(t.first, t.end), true
+		if !t.link.Embedded() {
+			if c.read.Add(int64(size)); i < len(together) && len(together[i]) == size {
+				data = together[i]
+			} else {
+				*buffer = slices.Grow(*buffer, size)
+				data = (*buffer)[:size]
+				ok, err = c.volume.read(c.ctx, *t.link, t.first, data)
+			}
 		}
-	}
-	if err != nil || t.first == t.end {
-		return err
-	}
-	buffer = buffer[:t.bytesOf(t.first, t.end)]
-	if err := c.pace.wait(c.ctx, len(buffer)); err != nil {
-		return err
-	}
-	if t.link.Embedded() {
-		buffer = t.job.item.Data
-	} else {
-		if ok, err := c.volume.read(c.ctx, *t.link, t.first, buffer); !ok {
+		if ok {
+			err = c.store(t, data)
+		}
+		if err != nil {
 			return err
 		}
-		c.read.Add(int64(len(buffer)))
 	}
-	for chunk := range slices.Chunk(buffer, chunkBytes) {
+	return nil
+}
+
+// missing fills in the blobs that exist, and returns the remaining tasks with their size.
+func (c *copier) missing(batch []task) (rest []task, size int, err error) {
+	for _, t := range batch {
+		for ; t.first < t.end && err == nil; t.first++ {
+			if t.refs[t.first], err = c.writer.Find(t.origin(t.first)); t.refs[t.first] == 0 {
+				rest, size = append(rest, t), size+t.bytesOf(t.first, t.end)
+				break
+			}
+		}
+	}
+	return rest, size, err
+}
+
+// readTogether returns the first objects of a batch. Reading the others one by one shows any error.
+func (c *copier) readTogether(batch []task) [][]byte {
+	if len(batch) == 1 || batch[0].link.Embedded() {
+		return nil
+	}
+	server, err := c.volume.ObjectServer(batch[0].link.Server)
+	if err != nil {
+		return nil
+	}
+	objects := make([]cluster.SizedObject, len(batch))
+	for i, t := range batch {
+		objects[i] = cluster.SizedObject{ID: t.link.Object, Size: t.size}
+	}
+	read, _ := cluster.ReadObjects(c.ctx, server, objects)
+	return read
+}
+
+func (c *copier) store(t task, data []byte) (err error) {
+	for chunk := range slices.Chunk(data, chunkBytes) {
 		if t.refs[t.first], err = c.writer.Put(t.origin(t.first), chunk); err != nil {
 			return err
 		}

@@ -154,8 +154,8 @@ func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Actio
 		q := cluster.CreateEntryRequest{Bucket: w.In, Versioning: versioning, Entry: w.Entry}
 		e := &q.Entry
 		e.PartCount, e.Table, e.Attrs = 0, cluster.ObjectID{}, cluster.SetAttribute(e.Attrs, cluster.AttrImported, nil)
-		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica, nil) // this version has no copies
-		if action == Covered {                                            // lifecycle rules count the age of the covered version from this time
+		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica, nil)
+		if action == Covered { // lifecycle rules count the age of the covered version from this time
 			e.Modified = time.Now()
 		}
 		switch {
