@@ -85,9 +85,9 @@ func (r *remoteObject) ReadObject(ctx context.Context, id cluster.ObjectID, offs
 }
 
 // ReadObjects implements cluster.BatchReader.
-func (r *remoteObject) ReadObjects(ctx context.Context, objects []cluster.SizedObject) ([][]byte, error) {
-	return call(ctx, &r.remote, true, func(s cluster.ObjectServer) ([][]byte, error) {
-		return cluster.ReadObjects(ctx, s, objects)
+func (r *remoteObject) ReadObjects(ctx context.Context, objects []cluster.SizedObject, p []byte) (int, error) {
+	return call(ctx, &r.remote, true, func(s cluster.ObjectServer) (int, error) {
+		return cluster.ReadObjects(ctx, s, objects, p)
 	})
 }
 

@@ -170,8 +170,8 @@ func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset,
 }
 
 // ReadObjects implements cluster.BatchReader.
-func (n *Neighbour) ReadObjects(ctx context.Context, objects []cluster.SizedObject) ([][]byte, error) {
-	return cluster.ReadObjects(ctx, n.Remote, objects)
+func (n *Neighbour) ReadObjects(ctx context.Context, objects []cluster.SizedObject, p []byte) (int, error) {
+	return cluster.ReadObjects(ctx, n.Remote, objects, p)
 }
 
 // loan is the time in which a Neighbour may read the blocks of a range.

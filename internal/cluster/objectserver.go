@@ -65,17 +65,17 @@ type HoldID uint64
 
 // BatchReader is an object server in another process that sends many small objects in one reply.
 type BatchReader interface {
-	// ReadObjects returns whole objects, up to MaxBatchBytes. It stops early, without an error, at
-	// one that it cannot read, and when the mount is slow.
-	ReadObjects(ctx context.Context, objects []SizedObject) ([][]byte, error)
+	// ReadObjects fills p with whole objects, up to MaxBatchBytes, and returns their length. It
+	// stops early, without an error, at one that it cannot read, and when the mount is slow.
+	ReadObjects(ctx context.Context, objects []SizedObject, p []byte) (int, error)
 }
 
-// ReadObjects returns no objects if the server is no BatchReader.
-func ReadObjects(ctx context.Context, s ObjectServer, objects []SizedObject) ([][]byte, error) {
+// ReadObjects reads nothing if the server is no BatchReader.
+func ReadObjects(ctx context.Context, s ObjectServer, objects []SizedObject, p []byte) (int, error) {
 	if b, ok := s.(BatchReader); ok {
-		return b.ReadObjects(ctx, objects)
+		return b.ReadObjects(ctx, objects, p)
 	}
-	return nil, nil
+	return 0, nil
 }
 
 // SizedObject is an object with its size.

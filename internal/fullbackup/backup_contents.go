@@ -161,17 +161,15 @@ func (c *copier) copy(batch []task, buffer *[]byte) error {
 	if err := c.pace.wait(c.ctx, size); err != nil {
 		return err
 	}
-	together := c.readTogether(batch)
-	for i, t := range batch {
-		data, size, ok := t.job.item.Data, t.bytesOf(t.first, t.end), true
-		if !t.link.Embedded() {
-			if c.read.Add(int64(size)); i < len(together) && len(together[i]) == size {
-				data = together[i]
-			} else {
-				*buffer = slices.Grow(*buffer, size)
-				data = (*buffer)[:size]
-				ok, err = c.volume.read(c.ctx, *t.link, t.first, data)
-			}
+	*buffer = slices.Grow(*buffer, size)
+	rest := (*buffer)[:size]
+	filled := c.readTogether(batch, rest)
+	for _, t := range batch {
+		data, ok := rest[:t.bytesOf(t.first, t.end)], true
+		if rest, filled = rest[len(data):], filled-len(data); t.link.Embedded() {
+			data = t.job.item.Data
+		} else if c.read.Add(int64(len(data))); filled < 0 {
+			ok, err = c.volume.read(c.ctx, *t.link, t.first, data)
 		}
 		if ok {
 			err = c.store(t, data)
@@ -196,20 +194,20 @@ func (c *copier) missing(batch []task) (rest []task, size int, err error) {
 	return rest, size, err
 }
 
-// readTogether returns the first objects of a batch. Reading the others one by one shows any error.
-func (c *copier) readTogether(batch []task) [][]byte {
+// readTogether returns how much of p it has filled. Reading the rest one by one shows any error.
+func (c *copier) readTogether(batch []task, p []byte) int {
 	if len(batch) == 1 || batch[0].link.Embedded() {
-		return nil
+		return 0
 	}
 	server, err := c.volume.ObjectServer(batch[0].link.Server)
 	if err != nil {
-		return nil
+		return 0
 	}
 	objects := make([]cluster.SizedObject, len(batch))
 	for i, t := range batch {
 		objects[i] = cluster.SizedObject{ID: t.link.Object, Size: t.size}
 	}
-	read, _ := cluster.ReadObjects(c.ctx, server, objects)
+	read, _ := cluster.ReadObjects(c.ctx, server, objects, p)
 	return read
 }
 

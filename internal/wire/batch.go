@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"context"
+	"sync"
 	"time"
 
 	"ostor/internal/cluster"
@@ -18,21 +19,30 @@ var readObjects = newCall(82, "READ_OBJECTS", idempotent,
 			u64(c, &o.Size)
 		})
 	},
-	func(c *codec, v *[][]byte) { list(c, v, (*codec).bytes) },
-	func(srv objectServer, ctx context.Context, objects []cluster.SizedObject) (read [][]byte, _ error) {
-		left, begun := int64(cluster.MaxBatchBytes), time.Now()
+	empty,
+	noReply(func(srv objectServer, ctx context.Context, objects []cluster.SizedObject) error {
+		room := batches.Get().(*[cluster.MaxBatchBytes]byte)
+		defer batches.Put(room)
+		n, begun := int64(0), time.Now()
 		for _, o := range objects {
-			var b bytes.Buffer
-			if o.Size < 1 || o.Size > left || time.Since(begun) > batchTime ||
-				srv.ReadObject(ctx, o.ID, 0, o.Size, &b) != nil {
+			if o.Size < 1 || o.Size > cluster.MaxBatchBytes-n || time.Since(begun) > batchTime ||
+				srv.ReadObject(ctx, o.ID, 0, o.Size, bytes.NewBuffer(room[n:n])) != nil {
 				break
 			}
-			read, left = append(read, b.Bytes()), left-o.Size
+			n += o.Size
 		}
-		return read, ctx.Err()
-	})
+		_, err := srv.data.Write(room[:n])
+		return err
+	}))
+
+var batches = sync.Pool{New: func() any { return new([cluster.MaxBatchBytes]byte) }}
 
 // ReadObjects implements cluster.BatchReader.
-func (s ObjectServer) ReadObjects(ctx context.Context, objects []cluster.SizedObject) ([][]byte, error) {
-	return readObjects.send(ctx, s.To, objects)
+func (s ObjectServer) ReadObjects(ctx context.Context, objects []cluster.SizedObject, p []byte) (int, error) {
+	w := &exactWriter{w: bytes.NewBuffer(p[:0]), left: int64(len(p))}
+	request := encode(nil, &objects, readObjects.request)
+	if _, err := s.To.Download(ctx, readObjects.code, request, w, w.left, nil); err != nil {
+		return 0, err
+	}
+	return len(p) - int(w.left), nil
 }
