@@ -35,8 +35,7 @@ var differences = []difference{
 // volatile matches the facts that change without an upgrade: facts of the request itself and of the
 // clock. The length of a document changes with each addition, and messages are for people.
 var volatile = regexp.MustCompile(`^(Date|X-Amz-Request-Id|X-Amz-Id-2|X-Amz-Req-Time-Micros)$|` +
-	`^/Error/(RequestId|HostId|Message|CanonicalRequest|StringToSign|SignatureProvided)|` +
-	`\.(lastHour|lastUsed)\b|^\.detail$`)
+	`^/Error/(RequestId|HostId|Message|CanonicalRequest|StringToSign|SignatureProvided)|\.(lastHour|lastUsed)\b`)
 
 // items are the XML elements of which a list has one for each stored thing. Unlike other elements,
 // they must not appear where the release has shown none.

@@ -121,6 +121,9 @@ func (s *store) loseAndRestore(flags ...string) {
 		if strings.Contains(q.name, api) {
 			delete(q.answer, "Etag") // the revisions of users, groups and buckets begin anew
 		}
+		if strings.Contains(q.name, "usage-history") {
+			delete(q.answer, ".detail") // this error names its call only if there are several name servers
+		}
 	}
 	s.compare(fmt.Sprint("after a restore with contents ", flags))
 }
