@@ -8,6 +8,7 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
+	"ostor/nameserver/internal/backupfile"
 	"ostor/nameserver/internal/table"
 )
 
@@ -89,7 +90,7 @@ func (j *journal) between(since cluster.CutMark, lsn uint64) (mark cluster.CutMa
 		for b := s.changes; s.last > since.LSN && len(b) > 0; {
 			at, n := binary.Uvarint(b)
 			var key []byte
-			if key, b, _ = cutField(b[n:]); at <= since.LSN || at > lsn {
+			if key, b, _ = backupfile.CutBytes(b[n:]); at <= since.LSN || at > lsn {
 				continue
 			}
 			item, err := itemKeyOf(key)

@@ -6,6 +6,7 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/backupfile"
 	"ostor/nameserver/internal/table"
 )
 
@@ -83,10 +84,10 @@ func DecodeItem(key, value []byte) (*Item, error) {
 
 // decodeParts sets Parts and Data, and returns the value of the store entry.
 func (it *Item) decodeParts(b []byte) (v []byte, err error) {
-	v, b, ok := cutField(b)
+	v, b, ok := backupfile.CutBytes(b)
 	for ok {
 		var part []byte
-		if part, b, ok = cutField(b); ok && len(part) == 0 {
+		if part, b, ok = backupfile.CutBytes(b); ok && len(part) == 0 {
 			it.Data = b
 			return v, nil
 		}
@@ -157,14 +158,6 @@ func encodeItem(v []byte, parts []cluster.Part) []byte {
 
 func appendField(b, field []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(field))), field...)
-}
-
-func cutField(b []byte) (field, rest []byte, ok bool) {
-	n, w := binary.Uvarint(b)
-	if w <= 0 || n > uint64(len(b)-w) {
-		return nil, nil, false
-	}
-	return b[w:][:n], b[w:][n:], true
 }
 
 // itemKeyOf returns the key of the item that has a store entry.

@@ -7,6 +7,7 @@ import (
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/nameserver/internal/backupfile"
 	"ostor/nameserver/internal/table"
 )
 
@@ -110,7 +111,7 @@ func (s *Server) restoreChange(ctx context.Context, it *Item, item cluster.CutIt
 	if err != nil {
 		return err
 	}
-	v, _, _ := cutField(bytes.Clone(item.Value))
+	v, _, _ := backupfile.CutBytes(bytes.Clone(item.Value))
 	return s.store.Update(ctx, func(tx *store.Tx) error {
 		if err := s.checkKey(tx, it.In, it.Entry.Key); err != nil {
 			return err

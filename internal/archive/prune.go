@@ -181,10 +181,10 @@ func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) boo
 	if err != nil {
 		return err
 	}
-	var blobs []Blob
+	var blobs []blob
 	for i, ref := range refs {
 		if data[i] != nil {
-			blobs = append(blobs, Blob{ref, origins[ref], data[i]})
+			blobs = append(blobs, blob{ref, origins[ref], data[i]})
 		} else if live.Has(ref) {
 			return nil
 		}
@@ -195,15 +195,15 @@ func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) boo
 	return w.removePacks(ctx, packs)
 }
 
-// Blob is a blob that has its number already.
-type Blob struct {
+// blob has its number already.
+type blob struct {
 	Ref    Ref
 	Origin Origin
 	Data   []byte
 }
 
 // writeBlobs writes blobs of one kind, which ascend.
-func (a *Archive) writeBlobs(ctx context.Context, blobs []Blob) error {
+func (a *Archive) writeBlobs(ctx context.Context, blobs []blob) error {
 	var d draft
 	for i, b := range blobs {
 		if d.add(label{b.Ref, b.Origin, hashOf(b.Data)}, b.Data); !d.full() && i < len(blobs)-1 {

@@ -55,11 +55,11 @@ func (f *Findings) isDamaged(of file) bool {
 
 func (w *Writer) refill(ctx context.Context, r *Repaired, supply Supply) error {
 	// A pack has blobs of one serial, so that it overlaps few others.
-	waiting, size := map[uint64][]Blob{}, 0
+	waiting, size := map[uint64][]blob{}, 0
 	var failure error // Walk would pass over one that looks like damage
 	write := func() error {
 		for serial, blobs := range waiting {
-			slices.SortFunc(blobs, func(x, y Blob) int { return cmp.Compare(x.Ref, y.Ref) })
+			slices.SortFunc(blobs, func(x, y blob) int { return cmp.Compare(x.Ref, y.Ref) })
 			failure = cmp.Or(failure, w.a.writeBlobs(ctx, blobs))
 			delete(waiting, serial)
 		}
@@ -75,7 +75,7 @@ func (w *Writer) refill(ctx context.Context, r *Repaired, supply Supply) error {
 			origin, data, err := supply(volume, e, i)
 			if len(data) > 0 {
 				r.Lost.remove(ref)
-				waiting[ref.serial()] = append(waiting[ref.serial()], Blob{ref, origin, data})
+				waiting[ref.serial()] = append(waiting[ref.serial()], blob{ref, origin, data})
 				size, supplied = size+len(data), 1
 			}
 			if err != nil || size >= 2*packBytes && write() != nil {

@@ -114,15 +114,13 @@ func (p *pass) saveCut(ctx context.Context, c *cut) error {
 	})
 	for {
 		old, now, err := next()
-		if old != nil || now != nil {
-			if p.after, err = cmp.Or(old, now).Key, p.compare(ctx, contents, old, now); err == nil {
-				if time.Since(c.time) < p.cutAge {
-					continue
-				}
-				err = errCutOld
-			}
+		if old == nil && now == nil {
+			return cmp.Or(contents.finish(), err)
 		}
-		return cmp.Or(contents.finish(), err)
+		p.after = cmp.Or(old, now).Key
+		if err := p.compare(ctx, contents, old, now); err != nil || time.Since(c.time) >= p.cutAge {
+			return cmp.Or[error](contents.finish(), err, errCutOld)
+		}
 	}
 }
 

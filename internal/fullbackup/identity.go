@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/internal/archive"
 	"ostor/internal/cluster"
@@ -15,10 +16,7 @@ import (
 
 // A store gets a random id with its first backup, because the ids of volumes are the same in all
 // stores. It is the name of an empty file, and a restored store has it too.
-const (
-	identityDir    = "control/backups"
-	identityPrefix = "store."
-)
+const identityPrefix = "store."
 
 // CheckStore returns fault.Exists for the archive of another store.
 func CheckStore(fsys fsbackend.FS, a *archive.Archive) error {
@@ -32,7 +30,7 @@ func CheckStore(fsys fsbackend.FS, a *archive.Archive) error {
 
 // identities returns several ids if two first backups began together.
 func identities(fsys fsbackend.FS) (ids []string, err error) {
-	names, err := fsys.List(identityDir)
+	names, err := fsys.List(discovery.BackupsDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -57,4 +55,4 @@ func identify(fsys fsbackend.FS) (string, error) {
 	return id, createFile(fsys, identityFile(id), nil)
 }
 
-func identityFile(id string) string { return identityDir + "/" + identityPrefix + id }
+func identityFile(id string) string { return discovery.BackupsDir + "/" + identityPrefix + id }

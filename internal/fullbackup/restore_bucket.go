@@ -91,8 +91,7 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 	}
 	if first, err := entries()(); err == nil && first == nil && (p.From.Prefix != "" || !p.isNew) {
 		return nil, fault.New(fault.NotFound, "the backup of %s has no objects in %q: check the name, or choose a "+
-			"time "+
-			"before the accident with --at", point.Name, p.From)
+			"time before the accident with --at", point.Name, p.From)
 	}
 	one, err := p.newRestorer(r, e)
 	if err != nil {
@@ -178,8 +177,7 @@ func (p *partRestore) findTarget(ctx context.Context, e *daemon.Env) error {
 	}
 	if _, err = accounts.Get(ctx, to.Owner); fault.KindOf(err) == fault.NotFound {
 		return fault.New(fault.Precondition, "the owner of %q, user %s, was deleted: let another user make the "+
-			"bucket, "+
-			"and name it with --as", p.From.Bucket, to.Owner)
+			"bucket, and name it with --as", p.From.Bucket, to.Owner)
 	}
 	return err
 }
@@ -190,12 +188,10 @@ func (p *partRestore) checkTarget() error {
 	switch {
 	case p.changesOwner() && p.As.Bucket == "":
 		return fault.New(fault.Precondition, "the bucket %q belongs to another user now: choose another name with "+
-			"--as, "+
-			"or give the objects to that user with --as %s", p.to.Name, p.to.Name)
+			"--as, or give the objects to that user with --as %s", p.to.Name, p.to.Name)
 	case p.from.Versioning != cluster.Unversioned && p.to.Versioning == cluster.Unversioned:
 		return fault.New(fault.Precondition, "the backup has versions, but the bucket %q has no versioning: enable "+
-			"it, "+
-			"or choose a new name with --as", p.to.Name)
+			"it, or choose a new name with --as", p.to.Name)
 	case locks(p.from) && !locks(p.to):
 		return fault.New(fault.Precondition, "the backup has object lock, but the bucket %q has not: enable it, or "+
 			"choose a new name with --as", p.to.Name)
@@ -223,7 +219,7 @@ func (p *partRestore) restoresACLs() bool {
 }
 
 func (p *partRestore) same(setting uint16) bool {
-	return bytes.Equal(cluster.GetAttribute(p.from.Attrs, setting), cluster.GetAttribute(p.to.Attrs, setting))
+	return sameAttribute(p.from.Attrs, p.to.Attrs, setting)
 }
 
 func (p *partRestore) newRestorer(r *Restore, e *daemon.Env) (*restorer, error) {

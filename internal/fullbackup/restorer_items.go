@@ -75,11 +75,11 @@ func isSame(saved, now *cluster.Entry) bool {
 	}
 	return saved.Version == now.Version && saved.Modified.Equal(now.Modified) ||
 		slices.Equal(saved.Headers, now.Headers) && slices.Equal(saved.UserMeta, now.UserMeta) &&
-			sameAttribute(saved, now, cluster.AttrSSE)
+			sameAttribute(saved.Attrs, now.Attrs, cluster.AttrSSE)
 }
 
-func sameAttribute(a, b *cluster.Entry, id uint16) bool {
-	return bytes.Equal(cluster.GetAttribute(a.Attrs, id), cluster.GetAttribute(b.Attrs, id))
+func sameAttribute(a, b []cluster.Attribute, id uint16) bool {
+	return bytes.Equal(cluster.GetAttribute(a, id), cluster.GetAttribute(b, id))
 }
 
 func (r *restorer) add(ctx context.Context, w *work) (Action, error) {
@@ -176,7 +176,7 @@ func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (
 	action, err := r.refill(ctx, w, now)
 	var set []cluster.Attribute
 	for _, id := range [...]uint16{cluster.AttrACL, cluster.AttrTags} {
-		if !sameAttribute(&w.Entry, &now.Entry, id) && (id != cluster.AttrACL || !r.keepACLs) {
+		if !sameAttribute(w.Entry.Attrs, now.Entry.Attrs, id) && (id != cluster.AttrACL || !r.keepACLs) {
 			set = append(set, cluster.Attribute{ID: id, Value: cluster.GetAttribute(w.Entry.Attrs, id)})
 		}
 	}

@@ -3,7 +3,6 @@ package ctl
 import (
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -55,12 +54,10 @@ func openArchive(cmd *cobra.Command, c daemon.Config) (*archive.Archive, error) 
 	if !errors.Is(err, archive.ErrEncrypted) || !ok || !term.IsTerminal(int(in.Fd())) {
 		return a, err
 	}
-	_, _ = fmt.Fprint(cmd.ErrOrStderr(), "Passphrase of the backups: ")
-	b, err := term.ReadPassword(int(in.Fd()))
-	if _, _ = fmt.Fprintln(cmd.ErrOrStderr()); err != nil {
+	if passphrase, err = readPassword(cmd, "Passphrase of the backups: "); err != nil {
 		return nil, err
 	}
-	return archive.Open(cmd.Context(), p, passphraseIn(b))
+	return archive.Open(cmd.Context(), p, passphraseIn([]byte(passphrase)))
 }
 
 // mayHaveContents is false for a directory that has at most backups of names.

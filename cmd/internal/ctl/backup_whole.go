@@ -121,8 +121,7 @@ func printBackup(out result, b *fullbackup.Backup, r *fullbackup.Report) error {
 		"healed": r.Healed, "lost": p.Lost, "lost_objects": append([]fullbackup.Object{}, r.Lost...)}, "%s", text)
 	if err == nil && p.Lost > 0 {
 		err = fault.New(fault.Corrupt, "the backup has everything but the contents of %s, which the store cannot "+
-			"read: "+
-			"restore them from an older backup, upload them again, or delete them", plural(int(p.Lost), "object"))
+			"read: restore them from an older backup, upload them again, or delete them", plural(int(p.Lost), "object"))
 	}
 	return err
 }

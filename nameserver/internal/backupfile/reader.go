@@ -49,11 +49,11 @@ func (d *Reader) Next() (more bool, err error) {
 			return false, err
 		}
 	}
-	k, rest, ok := cutBytes(d.frame)
+	k, rest, ok := CutBytes(d.frame)
 	if ok && len(k) == 0 && d.Header.Base != (ID{}) {
 		return true, d.readKept(rest)
 	}
-	v, rest, ok2 := cutBytes(rest)
+	v, rest, ok2 := CutBytes(rest)
 	if !ok || !ok2 || len(k) == 0 || d.Entries > 0 && string(k) <= string(d.Last) {
 		return false, d.damaged("malformed entry")
 	}
@@ -73,7 +73,7 @@ func (d *Reader) readKept(b []byte) error {
 		if w <= 0 || shared > uint64(len(before)) {
 			return d.damaged("malformed range")
 		}
-		k, rest, ok := cutBytes(b[w:])
+		k, rest, ok := CutBytes(b[w:])
 		if !ok {
 			return d.damaged("malformed range")
 		}
@@ -144,8 +144,8 @@ func torn(at int64, err error) error {
 	return err
 }
 
-// cutBytes reads a length and that many bytes.
-func cutBytes(b []byte) (p, rest []byte, ok bool) {
+// CutBytes reads a length and that many bytes.
+func CutBytes(b []byte) (p, rest []byte, ok bool) {
 	n, w := binary.Uvarint(b)
 	if w <= 0 || n > uint64(len(b)-w) {
 		return nil, nil, false
