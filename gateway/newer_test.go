@@ -17,7 +17,11 @@ func TestNewerAttributes(t *testing.T) {
 		if a.decode == nil {
 			continue
 		}
-		err := a.decode([]byte{a.value[0] + 1})
+		next := a.value[0] + 1
+		if name == "envelope" { // restored objects have the version after that of the example
+			next++
+		}
+		err := a.decode([]byte{next})
 		if !fault.IsNewer(err) || errors.Is(err, fault.Corrupt) {
 			t.Errorf("%s: %v", name, err)
 		} else if e := errorFor(err); e.Status != http.StatusServiceUnavailable ||
