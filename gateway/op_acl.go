@@ -58,7 +58,7 @@ func (g *Gateway) getObjectACL(c *call) error {
 	if err != nil {
 		return err
 	}
-	owner := c.settings.ObjectOwner(e.Owner, begunAt(&e))
+	owner := c.settings.ObjectOwner(e.Owner, e.Begun())
 	grants, err := objectACL(&e)
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (g *Gateway) getObjectACL(c *call) error {
 		owner, grants = c.bkt.Owner, nil
 	}
 	c.versionHeader(&e)
-	return c.replyACL(owner, c.settings.ObjectGrants(grants, begunAt(&e)))
+	return c.replyACL(owner, c.settings.ObjectGrants(grants, e.Begun()))
 }
 
 // putObjectACL answers PutObjectAcl. It changes the version that was found and checked, also when
@@ -80,7 +80,7 @@ func (g *Gateway) putObjectACL(c *call) error {
 	if err := c.requireFresh(); err != nil {
 		return err
 	}
-	owner := c.settings.ObjectOwner(e.Owner, begunAt(&e))
+	owner := c.settings.ObjectOwner(e.Owner, e.Begun())
 	grants, err := c.givenACL(owner, func(name string) (acl.ACL, error) {
 		return acl.CannedObject(name, uint64(owner), uint64(c.bkt.Owner))
 	})

@@ -82,7 +82,7 @@ func (g *Gateway) listObjects(c *call) error {
 			}
 			if withOwner {
 				if o.Owner = &owner; owner.ID == "" || ownerID != e.Owner {
-					ownerID, owner = e.Owner, c.shownUser(c.settings.ObjectOwner(e.Owner, begunAt(e)))
+					ownerID, owner = e.Owner, c.shownUser(c.settings.ObjectOwner(e.Owner, e.Begun()))
 				}
 			}
 			x.Object(&o, head.URLEncode)

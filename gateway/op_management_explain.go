@@ -80,7 +80,7 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 			return admin.Explanation{}, err
 		}
 		d = access.DecideObject(r.Caller, c.settings, action.ObjectACL,
-			&access.Object{Owner: e.Owner, ACL: list, Written: begunAt(e)})
+			&access.Object{Owner: e.Owner, ACL: list, Written: e.Begun()})
 	}
 	return admin.Explanation{Allowed: d.Effect == access.Allowed, Rule: string(d.Rule), Reason: reasonFor(&r, d)}, nil
 }

@@ -97,7 +97,7 @@ func (g *Gateway) listObjectVersions(c *call) error {
 		var ownerID cluster.UserID
 		for _, e := range page.Entries {
 			if owner.ID == "" || ownerID != e.Owner {
-				ownerID, owner = e.Owner, c.shownUser(c.settings.ObjectOwner(e.Owner, begunAt(e)))
+				ownerID, owner = e.Owner, c.shownUser(c.settings.ObjectOwner(e.Owner, e.Begun()))
 			}
 			v := s3.ListedVersion{
 				ListedObject: s3.ListedObject{

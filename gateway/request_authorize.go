@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
-	"time"
 
 	"ostor/gateway/access"
 	"ostor/gateway/acl"
@@ -454,7 +453,7 @@ func (c *call) checkObject(d access.Decision, s *access.Settings, p acl.Permissi
 	}
 	list, err := objectACL(e)
 	d = access.DecideObject(c.who.caller(), s, p, &access.Object{Owner: e.Owner, ACL: list,
-		Written: begunAt(e)})
+		Written: e.Begun()})
 	switch {
 	case d.Effect == access.Allowed: // also an owner that replaces a damaged ACL
 		return nil
@@ -515,18 +514,6 @@ func (c *call) hideMissing(t *target, err error) error {
 		return errHidden
 	}
 	return err
-}
-
-// begunAt returns when the upload of a version began. A long one can end under another owner.
-func begunAt(e *cluster.Entry) time.Time {
-	id := e.Table
-	if id.IsZero() && !e.Content.Embedded() {
-		id = e.Content.Object
-	}
-	if made := id.Made(); !id.IsZero() && made.Before(e.Modified) {
-		return made
-	}
-	return e.Modified
 }
 
 // grantHeaders are the headers with explicit grants. An ACL made of them is shown in this order.

@@ -547,7 +547,7 @@ func TestBegunAt(t *testing.T) {
 		{"parts", cluster.Entry{Table: made(10), Content: stored(15)}, 10},
 	} {
 		tc.entry.Modified = time.UnixMilli(20)
-		if got := begunAt(&tc.entry).UnixMilli(); got != tc.want {
+		if got := tc.entry.Begun().UnixMilli(); got != tc.want {
 			t.Errorf("%s: got %d, want %d", tc.name, got, tc.want)
 		}
 	}

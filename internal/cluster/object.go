@@ -51,6 +51,18 @@ func (e *Entry) StoredSize() int64 {
 	return e.Size
 }
 
+// Begun returns when the upload of a version began. A long one can end under another owner.
+func (e *Entry) Begun() time.Time {
+	id := e.Table
+	if id.IsZero() && !e.Content.Embedded() {
+		id = e.Content.Object
+	}
+	if made := id.Made(); !id.IsZero() && made.Before(e.Modified) {
+		return made
+	}
+	return e.Modified
+}
+
 // Header is the name and the value of an HTTP header. The name is in lower case.
 type Header struct {
 	Name  string

@@ -54,6 +54,7 @@ type run struct {
 	bar     *progress.Bar
 
 	found  *archive.Findings // after the repair
+	newest *archive.Point    // nil before the repair
 	read   atomic.Int64      // from the store
 	sawKMS bool
 	report Report
@@ -154,7 +155,7 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 		if keepSince.IsZero() {
 			return nil
 		}
-		if p := r.report.Point; p != nil && p.Lost > 0 {
+		if r.newest != nil && r.newest.Lost > 0 {
 			r.note("old backups stay, because they may have what the store has lost")
 			return nil
 		}
@@ -206,6 +207,7 @@ func (r *run) save(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.newest = parent
 	if err = r.savePoint(ctx, parent); errors.Is(err, archive.ErrNames) {
 		r.note("earlier backups are damaged, and this one does not depend on them: run ostor-ctl backup --verify")
 		err = r.savePoint(ctx, &archive.Point{})
@@ -282,7 +284,7 @@ func (r *run) savePoint(ctx context.Context, parent *archive.Point) (err error) 
 	if err := r.writer.Commit(ctx, p, at); err != nil {
 		return err
 	}
-	r.report.Point = p
+	r.newest, r.report.Point = p, p
 	return nil
 }
 

@@ -2,6 +2,7 @@ package fullbackup
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -10,7 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"ostor/gateway/access"
+	"ostor/gateway/acl"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 	"ostor/internal/place"
 )
 
@@ -98,6 +102,60 @@ func TestWhereACLsReturn(t *testing.T) {
 			to: &cluster.Bucket{ID: cmp.Or(c.id, 1), Attrs: c.now}}
 		if p.restoresACLs() != c.want {
 			t.Errorf("%s: want %v", name, c.want)
+		}
+	}
+}
+
+// TestRevertAfterAChangeOfOwner checks a copy with a new time, to which the bucket's list of former
+// owners does not apply.
+func TestRevertAfterAChangeOfOwner(t *testing.T) {
+	t.Parallel()
+	ctx, s := t.Context(), serve(t, t.TempDir())
+	s.do("PUT bucket", "")
+	s.do("PUT bucket?versioning", versioned)
+	s.do("PUT bucket/hidden", padded(1), "X-Amz-Acl", "public-read")
+	s.do("PUT bucket/stays", padded(2), "X-Amz-Acl", "public-read")
+	saved := s.backup().Point.Name.Time
+	s.do("DELETE bucket/hidden", "")
+	v := must(openVolume(ctx, s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
+	defer func() { must(0, v.close(ctx)) }()
+	b := must(v.getBucket(ctx, "bucket"))
+	former := access.FormerOwner{User: b.Owner, Until: saved}
+	b.Owner++
+	b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrOwners, access.EncodeOwners([]access.FormerOwner{former}))
+	must(must(v.NameServerOfBucket(b.Name)).UpdateBucket(ctx, b))
+
+	r := must(restoreOf(t, s.Place, "").Bucket(ctx, s.Env, Part{From: Path{Bucket: b.Name}}))
+	e := must(v.lookup(ctx, cluster.LookupRequest{Bucket: b.ID, Key: "hidden"})).Entry
+	grants := must(acl.Decode(cluster.GetAttribute(e.Attrs, cluster.AttrACL)))
+	if e.Owner != b.Owner || grants[0].Grantee.User != uint64(b.Owner) ||
+		!maps.Equal(r.Objects, map[Action]int64{Covered: 1, Unchanged: 1}) {
+		t.Errorf("%v: owner %s, grants %v; the former owner is %s", r.Objects, e.Owner, grants, former.User)
+	}
+}
+
+// fullPlace takes only empty files.
+type fullPlace struct{ place.Place }
+
+func (p fullPlace) Write(ctx context.Context, name string, data []byte) error {
+	if len(data) > 0 {
+		return fault.New(fault.NoSpace, "full")
+	}
+	return p.Place.Write(ctx, name, data)
+}
+
+func TestOldPointsStayWhileContentsAreLost(t *testing.T) {
+	t.Parallel()
+	s := serve(t, t.TempDir())
+	s.do("PUT bucket", "")
+	s.do("PUT bucket/a", padded(1))
+	s.backup()
+	s.do("PUT bucket/a", padded(2))
+	s.lose("bucket", "a")
+	for _, p := range []place.Place{s.Place, fullPlace{s.Place}} {
+		s.Place, s.archive = p, nil
+		if r, _ := s.Backup.Run(t.Context(), time.Now()); r.Removed > 0 || len(s.archive.Points()) != 2 {
+			t.Errorf("%T: %d points were removed, %v are left", p, r.Removed, s.archive.Points())
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"ostor/daemon"
 	"ostor/discovery"
+	"ostor/gateway/access"
 	"ostor/gateway/s3"
 	"ostor/gateway/sse"
 	"ostor/internal/archive"
@@ -234,6 +235,9 @@ func (p *partRestore) newRestorer(r *Restore, e *daemon.Env) (*restorer, error) 
 	all, err := loss.In(e.FS, discovery.VolumeDir(id)).List()
 	for _, m := range all {
 		one.marked[cluster.Link{Server: m.Service, Object: m.Object}] = true
+	}
+	if err == nil && cluster.GetAttribute(p.to.Attrs, cluster.AttrOwners) != nil {
+		one.owners, err = access.ParseSettings(p.to)
 	}
 	return one, err
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"ostor/gateway/access"
+	"ostor/gateway/acl"
 	"ostor/internal/archive"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -84,6 +86,7 @@ type restorer struct {
 	newID      func(old cluster.ObjectID) cluster.ObjectID
 	empty      bool                  // the store has none of the items
 	keepNewer  bool                  // never replace or hide what the store has
+	owners     *access.Settings      // of the bucket, if it has former owners
 	keepACLs   bool                  // of the objects that the store has
 	versioning cluster.Versioning    // of the bucket in which objects are replaced
 	marked     map[cluster.Link]bool // objects that are known to be damaged in the store
@@ -195,10 +198,33 @@ func (r *restorer) prepare(e *archive.Entry) (w *work, err error) {
 		return nil, err
 	}
 	r.namer.see(w.Item)
+	if w.Upload == nil { // an upload keeps its time
+		if err := r.settleOwner(&w.Entry); err != nil {
+			return nil, err
+		}
+	}
 	if wanted, err := r.adapt(w.Item); !wanted || err != nil {
 		return nil, err
 	}
 	return w, nil
+}
+
+// settleOwner writes the present owner of the bucket into a version that a former one has written.
+// Gateways tell that by its ids and its time, which a restore can change.
+func (r *restorer) settleOwner(e *cluster.Entry) error {
+	if r.owners == nil {
+		return nil
+	}
+	e.Owner = r.owners.ObjectOwner(e.Owner, e.Begun())
+	stored := cluster.GetAttribute(e.Attrs, cluster.AttrACL)
+	if stored == nil {
+		return nil
+	}
+	grants, err := acl.Decode(stored)
+	if err == nil {
+		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrACL, r.owners.ObjectGrants(grants, e.Begun()).Encode())
+	}
+	return err
 }
 
 func (r *restorer) restore(ctx context.Context, w *work) (err error) {

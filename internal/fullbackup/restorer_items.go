@@ -173,6 +173,9 @@ func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Actio
 
 // refresh gives a version that the store has its lost contents, its tags and its ACL back.
 func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (Action, error) {
+	if err := r.settleOwner(&now.Entry); err != nil { // as in the saved version
+		return "", err
+	}
 	action, err := r.refill(ctx, w, now)
 	var set []cluster.Attribute
 	for _, id := range [...]uint16{cluster.AttrACL, cluster.AttrTags} {
