@@ -201,10 +201,22 @@ func (m *move) fill() {
 	}
 	m.must("PUT", "settings", "", "",
 		fmt.Sprint("X-Amz-Bucket-Object-Lock-Enabled: ", strings.Contains(m.settings, "object-lock")))
-	for _, s := range bucketSettings {
-		if strings.Contains(m.settings, s.name) {
-			m.must("PUT", "settings", s.name, strings.Replace(s.doc, ">", xmlns, 1))
+	// SeaweedFS now and then loses a setting when the next one follows at once.
+	kept := harness.Within(time.Minute).Every(200 * time.Millisecond).Reached(func() bool {
+		all := true
+		for _, s := range bucketSettings {
+			if !strings.Contains(m.settings, s.name) {
+				continue
+			}
+			if _, text, err := m.insist("GET", "settings", s.name, ""); err != nil || !strings.Contains(text, s.want) {
+				m.must("PUT", "settings", s.name, strings.Replace(s.doc, ">", xmlns, 1))
+				all = false
+			}
 		}
+		return all
+	})
+	if !kept {
+		m.t.Fatal("the source does not keep the settings of its bucket")
 	}
 }
 
