@@ -35,7 +35,7 @@ var (
 	replyTimeout     = 10 * time.Second // after this time a client tries the other gateway
 	// rest is the longest pause of a writer after a request, which leaves CPU time to the servers.
 	// Readers and looks at the status have pauses in proportion.
-	rest = 600 * time.Millisecond
+	rest = 200 * time.Millisecond
 )
 
 // lightenLoad fits the load to emulated processors, which need many seconds for one large upload.

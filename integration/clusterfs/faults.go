@@ -166,7 +166,7 @@ func (c *cluster) victim(f fault) (victim, other *host, err error) {
 // time, because the client wants to drop a page that the read has locked. Kill such a reader after
 // 5 s.
 func (c *cluster) startReaders() error {
-	next := "sleep 20"
+	next := "sleep 1"
 	if c.fs.virtual() {
 		next = "break" // the reader would take most of an emulated processor
 	}

@@ -29,7 +29,7 @@ const largest = 1 << 30
 
 const (
 	listed    = 10000 // keys that every client lists
-	treeFiles = 1100  // small files that are synced: more than a page of a listing
+	treeFiles = 2000  // small files that are synced: more than a page of a listing
 )
 
 func TestClientsOnServe(t *testing.T) { clients(t, serveSite) }

@@ -177,7 +177,7 @@ func (r *reader) work(ctx context.Context, s3 *awss3.Client, keys []string, rng 
 		if ctx.Err() == nil {
 			r.longest = max(r.longest, time.Since(begin))
 		}
-		time.Sleep(40 * time.Millisecond)
+		time.Sleep(20 * time.Millisecond)
 	}
 }
 

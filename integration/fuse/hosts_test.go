@@ -102,7 +102,7 @@ func (c *client) work(ctx context.Context) {
 		case err == nil:
 			c.values[key] = [][]byte{value}
 			c.acks = append(c.acks, time.Now())
-			time.Sleep(50 * time.Millisecond) // leave CPU time to the servers
+			time.Sleep(20 * time.Millisecond) // leave CPU time to the servers
 			continue
 		case code == http.StatusServiceUnavailable:
 			c.busy++
@@ -116,7 +116,7 @@ func (c *client) work(ctx context.Context) {
 			c.values[key] = [][]byte{nil}
 		}
 		c.values[key] = append(c.values[key], value)
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(50 * time.Millisecond)
 	}
 }
 

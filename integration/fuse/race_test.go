@@ -173,9 +173,9 @@ func (r *race) work(ctx context.Context, id int, s3 *awss3.Client, rng *rand.Ran
 		before := r.refused()
 		r.one(rctx, id, s3, rng, key, known)
 		cancel()
-		pause := 5 + rng.IntN(60) // leave CPU time to the servers
+		pause := 5 + rng.IntN(20) // leave CPU time to the servers
 		if r.refused() > before {
-			pause *= 10
+			pause *= 20
 		}
 		time.Sleep(time.Duration(pause) * time.Millisecond)
 	}

@@ -54,7 +54,7 @@ func (s *site) load(user string) *load {
 		l.done.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				l.step(ctx, i, n)
-				time.Sleep(rand.N(2 * time.Second)) // leave processor time to the servers and other tests
+				time.Sleep(500 * time.Millisecond) // leave processor time to the servers and other tests
 			}
 		})
 	}
@@ -115,7 +115,7 @@ func (l *load) step(ctx context.Context, client, n int) {
 	l.mu.Unlock()
 }
 
-// work waits until each client has done three more steps.
+// work waits until each client has done five more steps.
 func (l *load) work() {
 	l.mu.Lock()
 	before := l.steps
@@ -124,7 +124,7 @@ func (l *load) work() {
 		harness.Within(hang).Until(l.t, "three steps of a client", func() bool {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			return l.steps[i] >= before[i]+3 || l.t.Failed()
+			return l.steps[i] >= before[i]+5 || l.t.Failed()
 		})
 	}
 }

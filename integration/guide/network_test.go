@@ -70,7 +70,7 @@ func TestHostWithoutNetwork(t *testing.T) {
 				failed++
 				last = time.Since(begin)
 			}
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(50 * time.Millisecond)
 		}
 		t.Logf("%s: %d of %d requests failed, the last one after %v", cut.name, failed, written-before,
 			last.Round(time.Second/10))
