@@ -83,7 +83,7 @@ func askWhere(t *testing.T, s cluster.NameServer) string {
 // connections must be the same, for a process that is idle and for one that uses three servers.
 func TestPollCost(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "runs many cases")
+	longtest.OrRace(t, "runs many cases")
 	type cost struct {
 		idle, idleMinute, used, usedMinute int64 // operations on the mount
 		connections                        int

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"ostor/internal/cluster"
-	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -13,7 +12,6 @@ import (
 // about the same number of slots, and no slot has moved that could stay.
 func TestPlanSlots(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "computes in one goroutine")
 	r := testseed.Rand(t)
 	for range 500 {
 		v := randomVolume(r, 1+r.IntN(30))

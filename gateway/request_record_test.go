@@ -10,7 +10,6 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fair"
-	"ostor/internal/longtest"
 )
 
 // usageOf returns the samples of a metric by their labels, such as "a,b".
@@ -84,8 +83,7 @@ func TestUsageIsBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const workers = 4
-	many := longtest.Rounds(100_000)
+	const many, workers = 100_000, 4
 	request := func(bucket string, user cluster.UserID) {
 		c := &call{
 			op: operationNamed(t, "GetObject"), bkt: &cluster.Bucket{Name: bucket},
@@ -125,7 +123,7 @@ func TestUsageIsBounded(t *testing.T) {
 			t.Errorf("%s: %d and %d series, %v requests, %v bytes; want %v", name, len(got), len(bytes), sum, out, want)
 		}
 		busy := got["busy,get"] + got["get,0000000000000001"]
-		if busy != float64(many/100) {
+		if busy != many/100 {
 			t.Errorf("%s: the busy one has %v requests, want %d", name, busy, many/100)
 		}
 	}

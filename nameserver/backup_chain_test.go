@@ -14,7 +14,6 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 	"ostor/nameserver/internal/backupfile"
 	"ostor/nameserver/internal/table"
@@ -98,7 +97,6 @@ func changeNames(t testing.TB, st *site, s *Server, rng *rand.Rand) {
 // the files. Each backup must give back the state of its moment, whatever it continues.
 func TestBackupChain(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "TestBackup makes backups under the detector")
 	rng := testseed.Rand(t)
 	st := newSite(memfs.New())
 	st.opts.GarbageDelay = 1 << 50

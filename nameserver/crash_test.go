@@ -143,7 +143,7 @@ func TestCrashAtEverySync(t *testing.T) {
 	}
 	mem.BeforeSync(nil)
 	mem.OnSync(nil)
-	for _, p := range longtest.Each(points) {
+	for _, p := range points {
 		recoverAndCompare(t, p, d, models)
 	}
 	t.Logf("%d crash points", len(points))

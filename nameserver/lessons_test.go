@@ -16,7 +16,6 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -223,7 +222,7 @@ func TestListingMatchesLookups(t *testing.T) {
 			t.Fatalf("%s: prefixes %q and %d entries, want %q; %v", what, page.Prefixes, len(page.Entries), want, err)
 		}
 	}
-	for n := range longtest.Rounds(1500) {
+	for n := range 1500 {
 		key := fmt.Sprintf("d%d/k%d", rng.IntN(5), rng.IntN(4))
 		what := fmt.Sprintf("step %d", n)
 		switch k := rng.IntN(100); {

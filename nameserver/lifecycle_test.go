@@ -13,7 +13,6 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/lifecycle"
-	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 	"ostor/nameserver/internal/table"
 )
@@ -133,7 +132,6 @@ type version struct {
 // were made on random days.
 func TestLifecycleRandom(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "has one caller of the server")
 	r := testseed.Rand(t)
 	for _, versioning := range []cluster.Versioning{
 		cluster.Unversioned, cluster.VersioningEnabled, cluster.VersioningSuspended,

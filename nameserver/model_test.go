@@ -13,7 +13,6 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
-	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -296,7 +295,7 @@ func TestModel(t *testing.T) {
 	d := &driver{st: st, r: r, bucket: 77}
 	model := &clustertest.Names{}
 	s := st.mustOpen(t, false)
-	for i := range longtest.Rounds(1500) {
+	for i := range 1500 {
 		next := d.next(model)
 		v, err := next.do(s)
 		if err != nil {

@@ -8,7 +8,6 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
-	"ostor/internal/longtest"
 	"ostor/nameserver/internal/table"
 )
 
@@ -18,9 +17,8 @@ func TestTwoSweeps(t *testing.T) {
 	t.Parallel()
 	v := newSlotVolume(t, 64)
 	s := v.servers[0].Load()
-	batches := max(3, longtest.Rounds(10)) // the race detector makes a sweep long enough
 	names := func(suffix string) {
-		for i := range batches {
+		for i := range 10 {
 			fill(t, s, 7, 2000, func(n int) string { return fmt.Sprintf("d%d/%d-%d%s", n%100, i, n, suffix) })
 		}
 	}

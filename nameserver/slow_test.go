@@ -11,7 +11,6 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
-	"ostor/internal/longtest"
 )
 
 // TestSlowReads checks that 64 clients write at least 90 % as many objects when each read of the
@@ -19,7 +18,6 @@ import (
 // processor works. So only the waits of a PUT count.
 func TestSlowReads(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "compares rates in simulated time")
 	synctest.Test(t, func(t *testing.T) {
 		const (
 			names, clients = 60_000, 64

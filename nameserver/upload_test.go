@@ -164,7 +164,6 @@ func newPieces(n int, size int64) []cluster.Piece {
 // that one batch cannot end their guards. Then the gateway copies the bytes.
 func TestCreateFromTooManyPieces(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "one goroutine guards 9,000 pieces")
 	st := newSite(memfs.New())
 	st.opts.SegmentBytes, st.opts.LogBytes = 0, 0
 	s := st.mustOpen(t, false)

@@ -8,7 +8,6 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
-	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 	"ostor/nameserver/internal/table"
 )
@@ -59,7 +58,7 @@ func TestRandomCounts(t *testing.T) {
 			}
 		}
 	})
-	for round := range longtest.Rounds(6) {
+	for round := range 6 {
 		from := round % 2
 		here := v.sites[from].opts.Moves.Assigned()
 		moving := halfOf(here, intn(2))

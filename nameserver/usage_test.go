@@ -11,7 +11,6 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
-	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 	"ostor/nameserver/internal/table"
 )
@@ -163,7 +162,6 @@ func resetUsage(s *Server) error {
 // counters with the names at the end.
 func TestCountWhileNamesChange(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "one goroutine counts and changes in turn")
 	r := testseed.Rand(t)
 	for range 60 {
 		st := newSite(memfs.New())

@@ -218,7 +218,7 @@ func TestCrashEverywhere(t *testing.T) {
 	if err := s.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for i, c := range longtest.Each(crashes) {
+	for i, c := range crashes {
 		s := open(t, crashOptions(stalefs.Old(c.fs, c.earlier), &owner{generation: 2}))
 		verify(t, s, c.objects, c.what)
 		if i%4 > 0 {

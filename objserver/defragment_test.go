@@ -10,7 +10,6 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 	"ostor/pools"
 )
@@ -107,7 +106,7 @@ func TestDefragmentCrash(t *testing.T) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	for i, c := range longtest.Each(crashes) {
+	for i, c := range crashes {
 		s := open(t, defragOptions(c, 2))
 		for id, n := range left {
 			wantBytes(t, s, id, content(n, 60_000))

@@ -7,7 +7,6 @@ import (
 
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
-	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -27,7 +26,7 @@ func TestRandom(t *testing.T) {
 		}
 		return cluster.ObjectID{}, past{}, false
 	}
-	for i := range longtest.Rounds(1200) {
+	for i := range 1200 {
 		switch n := rng.IntN(100); {
 		case n < 30:
 			o := past{seed: i, size: 1 + rng.IntN(1<<(1+rng.IntN(21)))}

@@ -219,7 +219,6 @@ func TestRebuildWithoutLog(t *testing.T) {
 // TestRebuildCrash simulates a power cut at every sync of a rebuild, and repeats the rebuild.
 func TestRebuildCrash(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "TestRebuild rebuilds under the detector")
 	seed := testseed.New(t)
 	fs := newFS(t)
 	h, next := usedServer(t, fs, seed, 20, 200_000)

@@ -303,7 +303,7 @@ func TestSpaceAfterKillCrash(t *testing.T) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	for i, c := range longtest.Each(crashes) {
+	for i, c := range crashes {
 		if !longtest.On(t) && i%4 > 0 {
 			continue
 		}

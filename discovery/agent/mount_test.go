@@ -82,7 +82,7 @@ func TestLostMountIsLogged(t *testing.T) {
 // read the state of every service before the agent takes one.
 func TestLookCost(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "simulates many hosts for a long time")
+	longtest.OrRace(t, "simulates many hosts for a long time")
 	looks := func(hosts, services int) (cost int64) {
 		synctest.Test(t, func(t *testing.T) {
 			counted, c := fsbackend.Count(memfs.New())

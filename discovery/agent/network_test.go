@@ -345,7 +345,7 @@ func TestWholeNetworkIsLost(t *testing.T) {
 // because of the network, and none without a network may get one while another host serves.
 func TestFaultsInARow(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "simulates many hosts for a long time")
+	longtest.OrRace(t, "simulates many hosts for a long time")
 	off := func(ids ...cluster.HostID) func(*simulation) {
 		return func(s *simulation) {
 			var hosts []*simHost

@@ -337,7 +337,7 @@ func TestBalance(t *testing.T) {
 // its type.
 func TestBalanceEnds(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "simulates many hosts for a long time")
+	longtest.OrRace(t, "simulates many hosts for a long time")
 	random := testseed.Rand(t)
 	for range 50 {
 		hosts := map[cluster.HostID]*bench{}

@@ -326,7 +326,7 @@ func (s *simulation) follow(plan *configuration.State) {
 // TestBoundHostFails binds a service to a host that can never run it. The number of interruptions
 // must grow with the logarithm of the time.
 func TestBoundHostFails(t *testing.T) {
-	longtest.Only(t, "simulates many hosts for a long time")
+	longtest.OrRace(t, "simulates many hosts for a long time")
 	inCluster(t, 2, 2, 1, func(s *simulation) {
 		s.await("begin", anywhere)
 		time.Sleep(10 * unit)

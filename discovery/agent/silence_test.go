@@ -18,7 +18,7 @@ import (
 // nobody needs, and hears their hosts again when they come back.
 func TestForgetHosts(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "simulates many hosts for a long time")
+	longtest.OrRace(t, "simulates many hosts for a long time")
 	const (
 		self = cluster.HostID(iota + 1)
 		left

@@ -9,14 +9,12 @@ import (
 
 	"ostor/discovery/configuration"
 	"ostor/internal/fault"
-	"ostor/internal/longtest"
 	"ostor/internal/role"
 )
 
 // TestIssue makes a certificate with a key that was sealed.
 func TestIssue(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "computes in one goroutine")
 	now := time.Now()
 	a, _, err := New("correct horse", now)
 	if err != nil {
@@ -57,7 +55,6 @@ func TestIssue(t *testing.T) {
 // TestSealedWithMark opens a key that was sealed with the byte order mark of a password file.
 func TestSealedWithMark(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "computes in one goroutine")
 	sealed, err := seal("\ufeffcorrect horse", "key")
 	if err != nil {
 		t.Fatal(err)

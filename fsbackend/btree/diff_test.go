@@ -7,7 +7,6 @@ import (
 	"slices"
 	"testing"
 
-	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -62,7 +61,6 @@ func (m model) patch(t testing.TB, s *Snapshot, since TxID, rng *rand.Rand) mode
 // opened by another generation.
 func TestDiff(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "has one caller of the tree")
 	rng := testseed.Rand(t)
 	fs := newFS(t)
 	home := uint64(1)
@@ -101,7 +99,6 @@ func TestDiff(t *testing.T) {
 // rest.
 func TestDiffReadsLittle(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "has one caller of the tree")
 	tr := openTree(t, newFS(t), func(o *Options) { o.CacheBytes = 1 })
 	edits, value, m := map[string]*string{}, string(make([]byte, 500)), model{}
 	for i := range 40_000 {

@@ -11,7 +11,6 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/fault"
-	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -150,7 +149,6 @@ func TestOrphans(t *testing.T) {
 // about twice the size of the tree.
 func TestSpaceIsReused(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "has one caller of the tree")
 	rng := testseed.Rand(t)
 	fsys := newFS(t)
 	tr := openTree(t, fsys, nil)

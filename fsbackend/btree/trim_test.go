@@ -111,7 +111,7 @@ func TestTrimAfterRestart(t *testing.T) {
 // cannot punch holes is asked only once.
 func TestTrimNothing(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "builds large trees")
+	longtest.OrRace(t, "builds large trees")
 	rng := testseed.Rand(t)
 	fs := faultfs.New(newFS(t), 1)
 	tr := openTree(t, fs, func(o *Options) { o.FileBytes = 64 << 20 })
@@ -150,7 +150,7 @@ func TestTrimNothing(t *testing.T) {
 // and others are not.
 func TestCrashAfterTrim(t *testing.T) {
 	t.Parallel()
-	longtest.Only(t, "builds large trees")
+	longtest.OrRace(t, "builds large trees")
 	rng := testseed.Rand(t)
 	batches, after := thinOut(t, 8, 1500)
 	mem := newFS(t)

@@ -20,7 +20,6 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/fstest/stalefs"
-	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -273,7 +272,7 @@ func TestCrashAtEverySync(t *testing.T) {
 	mustClose(t, s)
 	fsys.OnSync(nil)
 	t.Logf("%d updates, %d sync points, %d crashes", updates, points, len(crashes))
-	for i, c := range longtest.Each(crashes) {
+	for i, c := range crashes {
 		next := &owner{generation: own.generation + 1}
 		s, n := verifyRecovered(t, c.fsys, c.earlier, next, h, c.acked, c.what)
 		if s.SealedHome() != next.generation {

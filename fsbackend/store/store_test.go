@@ -19,7 +19,6 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/fault"
-	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -264,7 +263,7 @@ func TestModel(t *testing.T) {
 	own := &owner{generation: 1}
 	s := mustOpen(t, smallOptions(fsys, own))
 	model := map[string]string{}
-	for step := range longtest.Rounds(3000) {
+	for step := range 3000 {
 		switch n := r.IntN(1000); {
 		case n < 900:
 			changes := map[string]string{}

@@ -12,14 +12,12 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/longtest"
 )
 
 // TestPages reads the logs of three hosts and three months in pages, with several filters. Together
 // the pages must have the same entries as the whole log, from new to old.
 func TestPages(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "computes in one goroutine")
 	fsys := memfs.New()
 	begin := time.Date(2026, 10, 30, 0, 0, 0, 0, time.UTC)
 	now := begin
@@ -106,7 +104,6 @@ func TestPages(t *testing.T) {
 // megabytes only, and together they read everything once.
 func TestPageIsBounded(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "computes in one goroutine")
 	fsys := memfs.New()
 	l := New(fsys, 1, nil, slog.New(slog.DiscardHandler))
 	for range 50 {

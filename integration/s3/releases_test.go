@@ -55,7 +55,6 @@ var changedReplies = []changedReply{
 func TestConformanceOfReleases(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "builds and runs the table of each release")
-	longtest.NoRace(t, "has the goroutines of TestConformanceTable")
 	for _, r := range releases.All(t) {
 		t.Run(r.Version, func(t *testing.T) {
 			t.Parallel()

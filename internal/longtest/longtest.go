@@ -7,7 +7,6 @@
 package longtest
 
 import (
-	"iter"
 	"os"
 	"testing"
 )
@@ -37,40 +36,6 @@ func OrRace(t testing.TB, reason string) {
 	t.Helper()
 	skipUnless(t, wanted(), reason)
 }
-
-// NoRace skips a quick test under `make race`, where it would be slow and could find no race that
-// other tests do not find.
-func NoRace(t testing.TB, reason string) {
-	t.Helper()
-	if race() {
-		t.Skipf("%s: run it without -short", reason)
-	}
-}
-
-// raceShare has no factor in common with the 2, 3 or 4 variants that tests take in turn.
-const raceShare = 5
-
-// Rounds returns n, and a fifth of it under `make race`. It is for a test that repeats the same
-// work with other values: each round has the same goroutines, and costs ten times as much there.
-func Rounds(n int) int {
-	if race() {
-		return (n + raceShare - 1) / raceShare
-	}
-	return n
-}
-
-// Each is [Rounds] for a list of cases. It returns them with their indexes.
-func Each[T any](cases []T) iter.Seq2[int, T] {
-	return func(yield func(int, T) bool) {
-		for i, c := range cases {
-			if (!race() || i%raceShare == 0) && !yield(i, c) {
-				return
-			}
-		}
-	}
-}
-
-func race() bool { return wanted() && testing.Short() }
 
 func wanted() bool { return os.Getenv("OSTOR_LONG") != "" || os.Getenv("OSTOR_CRASH") == "long" }
 

@@ -21,7 +21,6 @@ import (
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/longtest"
 	"ostor/internal/testseed"
 )
 
@@ -137,7 +136,6 @@ func fill(r *rand.Rand, v reflect.Value, full, withMore bool) {
 
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "computes in one goroutine")
 	s := testseed.New(t)
 	for _, m := range messages() {
 		t.Run(m.name, func(t *testing.T) {

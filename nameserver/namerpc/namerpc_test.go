@@ -19,7 +19,6 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
-	"ostor/internal/longtest"
 	"ostor/internal/rpc"
 	"ostor/internal/wire"
 	"ostor/nameserver"
@@ -90,7 +89,6 @@ func (c *clock) Advance(d time.Duration) {
 // TestConformance runs the contract's suite through a socket.
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	longtest.NoRace(t, "package discovery runs the contract through these sockets")
 	clustertest.NameServer(t, func(t *testing.T) clustertest.NameServerSetup {
 		fsys, links, ck := memfs.New(), clustertest.NewLinks(), &clock{now: time.Date(2025, 1, 2, 3, 4, 5, 0, time.UTC)}
 		dir := "services/" + id.String()

@@ -108,9 +108,6 @@ func TestConformance(t *testing.T) {
 	longtest.OrRace(t, "runs the contract on each kind of socket")
 	for _, network := range []string{"unix", "tcp"} {
 		t.Run(network, func(t *testing.T) {
-			if network == "unix" {
-				longtest.NoRace(t, "has the same goroutines as with tcp")
-			}
 			clustertest.RunObjectServer(t,
 				func(t *testing.T) cluster.ObjectServer { return serve(t, newServer(t), network) })
 		})
