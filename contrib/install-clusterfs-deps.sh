@@ -2,9 +2,9 @@
 # Installs the cluster file systems that `make clusterfs` starts, from Debian's packages. Run as root.
 # Without an argument: CephFS, GlusterFS and MooseFS. With the argument nfs: NFS, on amd64.
 set -euo pipefail
-export DEBIAN_FRONTEND=noninteractive
+contrib=$(cd "$(dirname "$0")" && pwd)
 
-install() { apt-get update -qq && apt-get install -y -qq --no-install-recommends iproute2 procps "$@" >/dev/null; }
+install() { "$contrib/install-debs.sh" iproute2 procps "$@"; }
 
 case ${1:-} in
 "")
@@ -18,7 +18,9 @@ nfs)
   mkdir -p /var/cache/ostor-clusterfs
   cd /var/cache/ostor-clusterfs
   rm -rf kernel linux-image-*.deb
-  apt-get download -qq "$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends: linux-image/ {print $2}')"
+  "$contrib/retry.sh" apt-get update -qq
+  "$contrib/retry.sh" apt-get download -qq \
+    "$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends: linux-image/ {print $2}')"
   dpkg-deb -x linux-image-*.deb kernel
   rm linux-image-*.deb
   ;;

@@ -2,13 +2,6 @@
 # Installs the S3 clients, the browser and Prometheus for `make e2e`, and nginx and getfattr for other
 # tests, from Debian's packages. It also installs message brokers for `make brokers` and Ceph for
 # `make migration`, and does not start them. Run as root.
-set -euo pipefail
-export DEBIAN_FRONTEND=noninteractive
-apt-get update -qq
-policy=/usr/sbin/policy-rc.d
-if [ ! -e $policy ]; then
-  trap 'rm -f $policy' EXIT
-  printf '#!/bin/sh\nexit 101\n' >$policy
-  chmod +x $policy
-fi
-apt-get install -y -qq --no-install-recommends ca-certificates curl make git awscli s3cmd rclone python3-boto3 restic s3fs fuse3 e2fsprogs xfsprogs nginx attr chromium prometheus rabbitmq-server mosquitto redis-server nats-server systemd radosgw ceph-mon ceph-osd >/dev/null
+exec "$(dirname "$0")/install-debs.sh" ca-certificates curl make git awscli s3cmd rclone python3-boto3 restic s3fs \
+  fuse3 e2fsprogs xfsprogs nginx attr chromium prometheus rabbitmq-server mosquitto redis-server nats-server systemd \
+  radosgw ceph-mon ceph-osd
