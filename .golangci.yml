@@ -1,7 +1,7 @@
 # golangci-lint v2, built from internal/tools: `make lint`.
 version: "2"
 run:
-  timeout: 30m # CI runs it with the lowest priority
+  timeout: 30m # with an empty cache, beside the compilers of CI
   go: "1.26" # not the toolchain of go.mod, which may be newer than the Go that built the linter
 linters:
   default: none

@@ -48,9 +48,13 @@ CACHE   := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ostor
 VERSION ?= $(shell contrib/packages/version.sh)
 # "$(RELEASE) COMMIT PART" prints the directory with the source, programs or packages of a release.
 RELEASE = GO="$(GO)" integration/internal/releases/build.sh
+RELEASED = $(shell awk '/^[0-9]/ {print $$2}' RELEASES)
+# "$(RETRY) COMMAND" repeats a download that fails or stalls.
+RETRY = contrib/retry.sh
 
 .DEFAULT_GOAL := help
 .PHONY: help run program build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-transfers bench-peers bench-space bench-idle bench-check bench-backup bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration docs site clients chart static seeded api
+.PHONY: download compile workflows stores one-client debian deb-test
 
 help: ## this list
 	@awk -F':.*## ' '/^##@ / {print "\n" substr($$0, 5)} /^[a-z0-9-]+:.*##/ {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -92,14 +96,15 @@ test: ## the quick tests of all packages, in less than three minutes; SEED=n rep
 	@echo "Building and running the tests with SEED=$(TEST_SEED). Each package prints a line when it is done."
 	@$(TEST) -p 4 -parallel 8 ./... $(REPORT)
 
-check: static seeded ## what CI runs first: both of the next two
+check: static seeded ## both of the next two
 
-static: ## formatting, linters, other platforms, the Go API, and the Helm chart
+static: ## formatting, linters, other platforms, the Go API, the Helm chart and the workflows
 	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:" $$files >&2; exit 1; }
 	@$(MAKE) --no-print-directory lint
 	@$(MAKE) --no-print-directory cross
 	@$(MAKE) --no-print-directory api
 	@$(MAKE) --no-print-directory chart
+	@$(MAKE) --no-print-directory workflows
 
 seeded: test test-long race ## the quick tests, the long ones, and the race detector
 
@@ -113,15 +118,22 @@ test-long: ## the packages with long tests, with all their cases (some need root
 	@OSTOR_LONG=1 $(TEST) -parallel 4 -timeout 30m \
 	  $(if $(TEST_NOTES),-skip "$$($(GO) run ./integration/report -record $(TEST_NOTES) -complete)") $(LONG) $(REPORT)
 
-RACE ?= ./fsbackend/... ./pools/... ./objserver/... ./nameserver/... ./gateway/... ./internal/... ./discovery/...
+RACE ?= ./...
 
 # By default the detector maps new pages for each large buffer, which takes a third of the time, and sleeps at each exit.
-race: ## the concurrent packages under the race detector; RACE=./... for all
+race: ## the quick tests, and long ones of concurrent code, under the race detector; RACE=./pools/... for some
 	@CGO_ENABLED=1 GORACE="clear_shadow_mmap_threshold=1000000000 atexit_sleep_ms=0" OSTOR_LONG=1 \
 	  $(TEST) -race -short -timeout 45m $(RACE) $(REPORT)
 
 lint: $(LINT) ## golangci-lint, built from internal/tools
 	@$(LINT) run ./...
+
+workflows: $(BIN)/actionlint/bin/actionlint ## check .github/workflows with actionlint, and the scripts of CI with shellcheck (needs micromamba)
+	@PATH=$(abspath $(<D)):$$PATH && actionlint .github/workflows/* && \
+	  shellcheck --external-sources .ci/{run,full} contrib/{retry,install-*}.sh
+
+stores: build ## open the stores that each release writes (needs root and the git history)
+	@OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestServe$$' ./integration/upgrade $(REPORT) -v
 
 fmt: ## gofmt all files
 	@gofmt -w $$(git ls-files '*.go')
@@ -153,6 +165,9 @@ skips: ## fail if a test was skipped in all runs with TEST_NOTES=DIR, unless .ci
 
 e2e: build site $(WEB) $(BIN)/oidc/node_modules ## real S3 clients against real processes, on a FUSE mount and on ostor serve (needs contrib/install-e2e-deps.sh)
 	@OSTOR_WEB=$(WEB) OSTOR_PROVIDER=$(abspath $(BIN))/oidc OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -parallel 3 -timeout 60m ./integration/e2e/... $(REPORT) -v
+
+one-client: build ## the page of the AWS CLI in docs/clients, with the real one (needs awscli)
+	@OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestClientPages$$/^aws-cli$$' ./integration/e2e $(REPORT) -v
 
 # With TEST_NOTES it leaves out the pages that make e2e runs.
 clients: build $(TOFU)/tofu $(ARROW)/python3 $(BIN)/npm/package-lock.json ## the pages of docs/clients, also Terraform's AWS provider, uploads from Chromium and Delta Lake (needs npm, and micromamba or TOFU=DIR ARROW=DIR)
@@ -199,32 +214,39 @@ build-clusterfs: build
 
 # A small Debian with systemd for packages-test. It is built once.
 DEBIAN = $(CACHE)/debian-12-systemd.tar
+debian: $(DEBIAN)
 $(DEBIAN):
 	@mkdir -p $(CACHE)
-	@mmdebstrap --variant=apt --include=systemd,systemd-sysv,rpm --dpkgopt=force-unsafe-io --quiet \
+	@$(RETRY) mmdebstrap --variant=apt --include=systemd,systemd-sysv,rpm --dpkgopt=force-unsafe-io --quiet \
 	  --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/doc/*' --format=tar bookworm $@.part
 	@mv $@.part $@
 
 # It prints the directory with the deb and the image of the newest release, from which packages-test upgrades.
-PREVIOUS_DIST = $(RELEASE) $(shell awk '/^[0-9]/ {commit = $$2} END {print commit}' RELEASES) dist
+PREVIOUS_DIST = $(RELEASE) $(lastword $(RELEASED)) dist
 PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) \
   GO="$(GO)" BIN="$(BIN)" WEB="$(WEB)" VERSION="$(VERSION)" $(TEST) -parallel 16 -timeout 20m
 
-# Two jobs at a time, because each of them waits now and then.
-packages-test: ## packages under systemd and the image in Podman, with the commands of the documents (needs root and contrib/install-packages-deps.sh)
-	@$(MAKE) --no-print-directory -j2 --output-sync=target $(DEBIAN) packages-test-machines packages-test-pods
+deb-test: packages $(DEBIAN) ## the deb under systemd, from its installation to its removal (needs root and contrib/install-packages-deps.sh)
+	@$(PACKAGES_TEST) -run '^TestDeb$$' ./integration/packages $(REPORT) -v
 
-.PHONY: packages-test-dist packages-test-machines packages-test-pods
+packages-test: ## packages under systemd and the image in Podman, with the commands of the documents (needs root and contrib/install-packages-deps.sh)
+	@$(MAKE) --no-print-directory packages-test-dist packages-test-run
+
+# Two jobs at a time, because each of them waits now and then.
+packages-test-run:
+	@$(MAKE) --no-print-directory -j2 --output-sync=target packages-test-machines packages-test-pods
+
+.PHONY: packages-test-dist packages-test-run packages-test-machines packages-test-pods
 packages-test-dist:
 	@mkdir -p $(BIN) && rm -f $(BIN)/test-key* && ssh-keygen -q -t ed25519 -N "" -C ostor -f $(BIN)/test-key
 	@$(MAKE) --no-print-directory release ARCHES="$$($(GO) env GOHOSTARCH)" SIGNING_KEY=$(BIN)/test-key
 	@$(PREVIOUS_DIST) >/dev/null
 
 # The machines use the toolchain of the packages, and the pods the installed one: Go's cache has both.
-packages-test-machines: packages-test-dist $(DEBIAN)
+packages-test-machines: $(DEBIAN)
 	@GOTOOLCHAIN=$(NEWEST_GO) OSTOR_PREVIOUS="$$($(PREVIOUS_DIST))" $(PACKAGES_TEST) ./integration/packages $(REPORT) -v
 
-packages-test-pods: packages-test-dist $(HELM)/helm
+packages-test-pods: $(HELM)/helm
 	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(PACKAGES_TEST) -run Pod .) $(REPORT) -v
 
 ##@ Search for faults
@@ -335,6 +357,18 @@ site: $(WEB) ## the documentation as a website into ./dist/site (needs npm)
 	@cd internal/tools && $(GO) test ./site && $(GO) run ./site -source ../.. -minisearch $(WEB)/minisearch -o ../../dist/site
 	@echo "The documentation is in dist/site/index.html"
 
+# For CI: with these two, no later step waits for a download or competes with a compiler.
+
+download: ## the toolchain of the packages, and the modules of ostor, its tools and its releases
+	@GOTOOLCHAIN=$(NEWEST_GO) $(RETRY) $(GO) version
+	@for dir in . internal/tools integration/chart; do $(RETRY) $(GO) -C $$dir mod download || exit 1; done
+	@for commit in $(RELEASED); do source=$$($(RELEASE) $$commit src) && \
+	  GOTOOLCHAIN=$(NEWEST_GO) $(RETRY) $(GO) -C $$source mod download || exit 1; done
+
+compile: ## the programs of each release, and all tests without running them
+	@for commit in $(RELEASED); do $(RELEASE) $$commit bin >/dev/null || exit 1; done
+	@$(GO) list -export -test -deps ./... >/dev/null
+
 # Tools, which the targets above install when they need them.
 
 # Programs for tests that Debian does not have. MinIO and Garage are under the AGPL: ostor contains nothing of them.
@@ -345,12 +379,13 @@ $(BIN)/kubernetes/bin/kube-apiserver: CONDA = kubernetes-server=1.34.3 etcd=3.4.
 $(BIN)/tofu/bin/tofu: CONDA = opentofu=1.11.5 terraform-provider-aws=6.46.0
 $(BIN)/arrow/bin/python3: CONDA = python=3.12 pyarrow=25.0.0 deltalake=1.5.0
 $(BIN)/helm/bin/helm: CONDA = kubernetes-helm=4.2.0
-$(BIN)/helm/bin/helm $(BIN)/minio/bin/minio $(BIN)/stores/bin/garage $(BIN)/vault/bin/vault $(BIN)/kubernetes/bin/kube-apiserver $(BIN)/tofu/bin/tofu $(BIN)/arrow/bin/python3:
+$(BIN)/actionlint/bin/actionlint: CONDA = actionlint=1.7.12 shellcheck
+$(BIN)/actionlint/bin/actionlint $(BIN)/helm/bin/helm $(BIN)/minio/bin/minio $(BIN)/stores/bin/garage $(BIN)/vault/bin/vault $(BIN)/kubernetes/bin/kube-apiserver $(BIN)/tofu/bin/tofu $(BIN)/arrow/bin/python3:
 	@command -v micromamba >/dev/null || { echo "$(@F) is missing: install micromamba, or say where it is (make help)" >&2; exit 1; }
-	@micromamba create -y -q -p $(abspath $(@D)/..) --override-channels -c conda-forge $(CONDA)
+	@$(RETRY) micromamba create -y -q -p $(abspath $(@D)/..) --override-channels -c conda-forge $(CONDA)
 
 NPM = command -v npm >/dev/null || { echo "install npm: this target needs some of its packages" >&2; exit 1; }; \
-  npm install --silent --prefix $(@D) --save-exact --ignore-scripts --no-audit --no-update-notifier
+  $(RETRY) npm install --silent --prefix $(@D) --save-exact --ignore-scripts --no-audit --no-update-notifier
 
 $(WEB):
 	@$(NPM) axe-core@4.14.1 minisearch@7.2.0
@@ -365,4 +400,5 @@ $(BIN)/npm/package-lock.json:
 
 $(LINT): internal/tools/go.mod
 	@mkdir -p $(BIN)
+	@$(RETRY) $(GO) -C internal/tools mod download
 	@cd internal/tools && $(GO) build -o ../../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint

@@ -1,0 +1,52 @@
+# shellcheck shell=bash
+# What .ci/run and .ci/full share. They source it at the top of the repository.
+
+[ "$(id -u)" = 0 ] || exec sudo --preserve-env PATH="$PATH" ".ci/${0##*/}" "$@"
+command -v micromamba >/dev/null || { echo "install micromamba: tests need programs of conda-forge" >&2; exit 1; }
+contrib/install-debs.sh ca-certificates git make
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir "$work/logs"
+export CI=true
+
+# step NAME COMMAND... prints the output of a command in one piece when it has ended. A failure is
+# noted, and the other steps go on.
+step() {
+  local name=$1 begin=$SECONDS result=ok TIMEFORMAT='processors: %0U s user, %0S s system'
+  local log=$work/$name.log
+  shift
+  echo "-- $name begins at $begin s"
+  (time "$@") >"$log" 2>&1 </dev/null || { result=FAILED; echo "$name" >>"$work/failed"; }
+  { printf '\n== %s: %s, from %d s to %d s\n' "$name" $result $begin $SECONDS; cat "$log"; } >"$log.all"
+  flock "$work" cat "$log.all"
+}
+
+# settle waits for the steps in the background, and ends the script if any step has failed.
+settle() {
+  wait
+  [ -e "$work/failed" ] || return 0
+  echo
+  sed 's/^/FAILED: /' "$work/failed"
+  exit 1
+}
+
+# finish is the last line of a script.
+finish() {
+  settle
+  printf '\nAll steps passed in %d s.\n' $SECONDS
+}
+
+# programs builds the programs under test, with the toolchain of the packages. The tests themselves
+# are built with the installed Go.
+programs() { GOTOOLCHAIN=$(sed -n 's/^toolchain //p' go.mod) make build-clusterfs; }
+
+# run TARGET... is make for targets that use these programs.
+run() { make --no-print-directory -o program -o build -o build-clusterfs "$@"; }
+
+# faults FS NAMES runs two hosts on a cluster file system, and shows their log after a failure.
+faults() {
+  run "clusterfs-$1" FAULTS="$2" FS_LOGS="$work/logs" && return
+  grep -v level=INFO "$work/logs/$1" | tail -n 200 | cut -c1-250
+  return 1
+}

@@ -1,0 +1,50 @@
+# The machine that .ci/run and .ci/full expect: root on Debian 12, with Go and micromamba.
+name: debian
+
+on:
+  workflow_call:
+    inputs:
+      script:
+        type: string
+        required: true
+      arguments:
+        type: string
+        default: ""
+      minutes:
+        type: number
+        required: true
+
+permissions:
+  contents: read
+
+jobs:
+  script:
+    name: ${{ inputs.script }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: ${{ inputs.minutes }}
+    container:
+      image: golang:1.26-bookworm
+      # Tests mount FUSE, make namespaces and boot systemd. Their files must not be on an overlay.
+      options: --privileged --init --shm-size 4g --volume /tmp --volume /var/lib/containers
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # tests build each release
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache
+            /go/pkg/mod
+          key: ${{ inputs.script }}-${{ hashFiles('**/go.sum', 'RELEASES') }}-${{ github.sha }}
+          restore-keys: ${{ inputs.script }}-${{ hashFiles('**/go.sum', 'RELEASES') }}-
+      - name: Run ${{ inputs.script }}
+        shell: bash
+        env:
+          SCRIPT: ${{ inputs.script }}
+          ARGUMENTS: ${{ inputs.arguments }}
+        run: |
+          read -ra arguments <<<"$ARGUMENTS"
+          "$SCRIPT" "${arguments[@]}"

@@ -1,0 +1,100 @@
+//go:build linux
+
+package integration
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// script runs a script of the repository, and returns its output and its exit code.
+func script(t *testing.T, env []string, name string, args ...string) (string, int) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), filepath.Join("..", name), args...)
+	cmd.Env = append(os.Environ(), env...)
+	out, err := cmd.CombinedOutput()
+	if exit := new(exec.ExitError); err != nil && !errors.As(err, &exit) {
+		t.Fatal(err)
+	}
+	return string(out), cmd.ProcessState.ExitCode()
+}
+
+// TestDownloadIsTriedAgain lets the real go command ask a module proxy that stalls or fails.
+func TestDownloadIsTriedAgain(t *testing.T) {
+	t.Parallel()
+	stall := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+	fail := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGatewayTimeout) }
+	for _, c := range []struct {
+		name   string
+		fault  http.HandlerFunc
+		faults int32
+		limit  string // of a try, in seconds
+		want   string
+		exit   int
+	}{
+		{"stalls once", stall, 1, "5", "go timed out in try 1 of 4", 0},
+		{"fails three times", fail, 3, "300", "go failed in try 3 of 4", 0},
+		{"always fails", fail, 1000, "300", "go failed in try 4 of 4", 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			var asked atomic.Int32
+			proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if asked.Add(1) <= c.faults {
+					c.fault(w, r)
+					return
+				}
+				w.Write([]byte(`{"Version": "v1.2.3"}`))
+			}))
+			defer proxy.Close()
+			env := []string{"RETRY_PAUSE=0", "RETRY_LIMIT=" + c.limit, "GOPROXY=" + proxy.URL, "GONOPROXY=none",
+				"GOSUMDB=off", "GOMODCACHE=" + t.TempDir(), "GOFLAGS=-modcacherw", "GOTOOLCHAIN=local"}
+			out, exit := script(t, env, "contrib/retry.sh", "go", "-C", t.TempDir(), "list", "-m", "-f",
+				"found {{.Version}}", "example.com/tool@v1.2.3")
+			if exit != c.exit || !strings.Contains(out, c.want) || strings.Contains(out, "found v1.2.3") != (exit == 0) {
+				t.Errorf("exit code %d, want %d and %q:\n%s", exit, c.exit, c.want, out)
+			}
+		})
+	}
+}
+
+// TestStepsOfFullRun checks that a run of .ci/full cannot pass without doing what was asked.
+func TestStepsOfFullRun(t *testing.T) {
+	t.Parallel()
+	help, exit := script(t, nil, ".ci/full", "--help")
+	listed := regexp.MustCompile(`(?m)^Steps: (.+)$`).FindStringSubmatch(help)
+	if exit != 0 || listed == nil {
+		t.Fatalf("exit code %d:\n%s", exit, help)
+	}
+	var suites []string
+	calls := regexp.MustCompile(`\bsuite ([a-z0-9]+) (?:make|run|faults) `)
+	for _, call := range calls.FindAllStringSubmatch(readDocument(t, ".ci/full"), -1) {
+		suites = append(suites, call[1])
+	}
+	steps := strings.Fields(listed[1])
+	slices.Sort(steps)
+	slices.Sort(suites)
+	if !slices.Equal(steps, suites) {
+		t.Errorf("--help lists %q, and the script runs %q", steps, suites)
+	}
+	page := readDocument(t, "docs/testing.md")
+	for _, step := range steps {
+		if !strings.Contains(page, "`"+step+"`") {
+			t.Errorf("docs/testing.md lacks the step %s", step)
+		}
+	}
+	for _, name := range []string{"rac", "", "cross chart", "*"} {
+		if out, exit := script(t, nil, ".ci/full", "race", name); exit != 2 || !strings.Contains(out, "no step") {
+			t.Errorf("the step %q: exit code %d, want 2:\n%s", name, exit, out)
+		}
+	}
+}
