@@ -60,7 +60,8 @@ func TestDownloadIsTriedAgain(t *testing.T) {
 				"GOSUMDB=off", "GOMODCACHE=" + t.TempDir(), "GOFLAGS=-modcacherw", "GOTOOLCHAIN=local"}
 			out, exit := script(t, env, "contrib/retry.sh", "go", "-C", t.TempDir(), "list", "-m", "-f",
 				"found {{.Version}}", "example.com/tool@v1.2.3")
-			if exit != c.exit || !strings.Contains(out, c.want) || strings.Contains(out, "found v1.2.3") != (exit == 0) {
+			found := strings.Contains(out, "found v1.2.3")
+			if exit != c.exit || !strings.Contains(out, c.want) || found != (c.exit == 0) {
 				t.Errorf("exit code %d, want %d and %q:\n%s", exit, c.exit, c.want, out)
 			}
 		})
