@@ -21,6 +21,7 @@ import (
 	"ostor/discovery/agent"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/loglevel"
 	"ostor/internal/rpc"
 )
 
@@ -37,12 +38,13 @@ type runner struct {
 	env      *Env
 	programs map[cluster.ServiceType]string // paths
 	metrics  *childMetrics
+	level    *loglevel.Level // of the agent, which a reload changes; nil = it is fixed
 }
 
 var _ agent.Runner = (*runner)(nil)
 
 func newRunner(e *Env) (*runner, error) {
-	r := &runner{env: e, programs: map[cluster.ServiceType]string{},
+	r := &runner{env: e, level: loglevel.Of(e.Log), programs: map[cluster.ServiceType]string{},
 		metrics: &childMetrics{dir: e.Host.Run, children: map[cluster.ServiceID]string{}}}
 	self, err := os.Executable()
 	if err != nil {
@@ -71,8 +73,12 @@ func nameCommand(cmd *exec.Cmd, t cluster.ServiceType) {
 // args returns the arguments of a service's command: the agent's settings as flags.
 func (r *runner) args(s agent.Start) ([]string, error) {
 	c := &r.env.Config
+	level := c.Log
+	if r.level != nil {
+		level = strings.ToLower(r.level.Level().String())
+	}
 	args := []string{r.env.Path, "--local-dir", c.Local, "--run-dir", c.Run, "--profile", c.Profile,
-		"--log", c.Log, "--log-json=" + strconv.FormatBool(c.LogJSON), "--memory", fmt.Sprint(c.Memory),
+		"--log", level, "--log-json=" + strconv.FormatBool(c.LogJSON), "--memory", fmt.Sprint(c.Memory),
 		"--tls-cert", c.TLSCert, "--tls-key", c.TLSKey, "--tls-ca", c.TLSCA, "--traces", c.Traces}
 	if s.Service.Type() == cluster.TypeGateway {
 		volume := c.Volume
@@ -136,14 +142,24 @@ func (r *runner) Start(s agent.Start) (agent.Process, error) {
 	c.cmd.Stderr = os.Stderr
 	c.cmd.Env = append(os.Environ(), r.variables()...)
 	c.cmd.SysProcAttr = childAttributes(syscall.SIGTERM)
+	release := func() {}
+	if r.level != nil {
+		if release, err = r.level.Share(c.cmd); err != nil {
+			return nil, err
+		}
+	}
 	out, err := c.cmd.StdoutPipe()
+	if err == nil {
+		err = startChild(c.cmd)
+	}
 	if err != nil {
+		release()
 		return nil, err
 	}
-	if err := startChild(c.cmd); err != nil {
-		return nil, err
-	}
-	go c.follow(out)
+	go func() {
+		defer release()
+		c.follow(out)
+	}()
 	return c, nil
 }
 
@@ -155,6 +171,7 @@ func (r *runner) Try(ctx context.Context, id cluster.ServiceID) error {
 	}
 	cmd := exec.CommandContext(ctx, r.programs[id.Type()], append(args, "--metrics", "", "--dry-run")...)
 	nameCommand(cmd, id.Type())
+	cmd.Env = append(os.Environ(), loglevel.ChildEnv) // it must treat the configuration files as in Start
 	cmd.SysProcAttr = childAttributes(syscall.SIGKILL)
 	cmd.WaitDelay = time.Second
 	out, err := cmd.CombinedOutput()

@@ -28,6 +28,7 @@ var arrows = map[string]string{
 	"internal/typed":               "internal/fault",                 // reads values as people type them
 	"internal/plain":               "",                               // makes other people's text safe to print
 	"internal/worker":              "internal/logkey internal/plain", // runs background jobs
+	"internal/loglevel":            "",                               // of a process and its children
 	"internal/control":             "base",                           // the format of control files
 	"internal/control/controltest": "internal/control base",          // control files with wrong content, for tests
 	"internal/format1":             "internal/control base",          // reads the control files of 0.1.0
