@@ -1,10 +1,12 @@
 package integration
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -27,6 +29,10 @@ func TestUnits(t *testing.T) {
 		}
 		if !program.Match(unit) {
 			t.Errorf("%s starts another program", name)
+		}
+		// SIGHUP would end a backup.
+		if reloads := bytes.Contains(unit, []byte("\nExecReload=")); reloads == strings.Contains(name, "backup") {
+			t.Errorf("%s has ExecReload: %t", name, reloads)
 		}
 		// systemd-analyze wants a program that exists.
 		file := filepath.Join(t.TempDir(), filepath.Base(name))

@@ -35,6 +35,8 @@ contents:
   - src: contrib/ostor.yaml
     dst: /etc/ostor/ostor.yaml
     type: config|noreplace
+  - dst: /etc/ostor/conf.d
+    type: dir
   - src: ${STAGE}/copyright
     dst: /usr/share/doc/ostor/copyright
     expand: true

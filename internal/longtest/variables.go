@@ -5,6 +5,10 @@ import (
 	"strings"
 )
 
+// The commands that a test runs must not read the developer's settings in ~/.config/ostor. Another
+// XDG_CONFIG_HOME would also hide the settings of the go tool.
+func init() { _ = os.Setenv("_OSTOR_NO_USER_SETTINGS", "1") } // the name is valid
+
 // The variables that choose tests, such as OSTOR_LONG, have the prefix of ostor's settings. The
 // programs that a test starts inherit them, and would warn of them.
 func init() {

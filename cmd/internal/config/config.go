@@ -1,19 +1,24 @@
 // Package config reads the settings of ostor's programs. Flags win over the environment (OSTOR_ and
-// the name in capitals, with "_" for "-"), the environment wins over the configuration file, and
-// that over the defaults.
+// the name in capitals, with "_" for "-"), the environment wins over the configuration files, and
+// those over the defaults (layers.go).
 //
 // Each source gives the text that its author wrote. Only the setting decides what the text means,
 // so a value is the same in a flag, a variable and a file of any format.
+//
+// A [Service] has a goroutine that reads the settings again at SIGHUP (reload.go). It shares only
+// the log level with the rest of the process.
 package config
 
 import (
-	"errors"
-	"io/fs"
+	"fmt"
+	"log/slog"
 	"maps"
+	"reflect"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"ostor/daemon"
 	"ostor/internal/command"
@@ -21,24 +26,16 @@ import (
 	"ostor/internal/logkey"
 )
 
-// defaultFile is read when it exists and no other file is named.
-const defaultFile = "/etc/ostor/ostor.yaml"
-
 // Other marks a flag that has the name of a setting and another meaning.
 const Other = "ostor_other"
 
 // Add adds the named settings as flags, and --config, to a command. It returns the function that
 // reads the settings when the command runs. Its errors are wrong usage.
 func Add(cmd *cobra.Command, names ...string) func() (daemon.Config, error) {
-	for _, name := range names {
-		addFlag(cmd.Flags(), name)
-	}
-	file := cmd.Flags().String("config", "",
-		"configuration `FILE` in YAML, TOML or JSON (default "+defaultFile+" if it exists)")
+	r := newReader(cmd, names)
 	warned := false
 	return func() (daemon.Config, error) {
-		l := loader{config: daemon.Defaults(), flags: cmd.Flags(), own: names}
-		err := l.load(*file)
+		l, err := r.read()
 		if err == nil && !warned {
 			warned = true
 			err = l.warn(cmd)
@@ -47,69 +44,138 @@ func Add(cmd *cobra.Command, names ...string) func() (daemon.Config, error) {
 	}
 }
 
-// value is what somebody wrote for a setting.
+// reader reads the settings of one command, as often as it is asked.
+type reader struct {
+	cmd  *cobra.Command
+	own  []string // the settings that the command has as flags
+	file string   // of --config
+}
+
+func newReader(cmd *cobra.Command, names []string) *reader {
+	r := &reader{cmd: cmd, own: names}
+	for _, name := range names {
+		addFlag(cmd.Flags(), name)
+	}
+	cmd.Flags().StringVar(&r.file, "config", "", "read only this configuration `FILE`, in YAML, TOML or JSON "+
+		"(default "+mainFile+" and "+dropInDir+"/*.yaml in /etc/ostor and, unless root, in ~/.config/ostor)")
+	return r
+}
+
+// read reads all settings. It returns a loader also with an error.
+func (r *reader) read() (*loader, error) {
+	if r.file != "" {
+		return r.readFrom(nil, r.file)
+	}
+	return r.readFrom(searchDirs())
+}
+
+// readFrom is read with the files in some directories, and further files.
+func (r *reader) readFrom(dirs []string, files ...string) (*loader, error) {
+	l := &loader{own: r.own, sources: map[string]source{}}
+	layers, err := newLayers(r.cmd.Flags())
+	if err != nil {
+		return l, err
+	}
+	for _, dir := range dirs {
+		if err := layers.mergeDir(dir); err != nil {
+			return l, err
+		}
+	}
+	for _, file := range files {
+		if err := layers.mergeFile(file); err != nil {
+			return l, err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		v := layers.get(name)
+		l.sources[name] = v.source
+		if err := l.set(name, v); err != nil {
+			return l, fault.Wrap(fault.Invalid, err, "%s", v.where(name))
+		}
+	}
+	return l, l.locate(l.config.Complete(r.cmd.Flags().Lookup("local-dir") != nil))
+}
+
+// value is what somebody wrote for a setting, or its default.
 type value struct {
-	where  string   // its name and place, for messages
+	source
 	text   string   // unless it is a list
 	items  []string // if it is a list
 	isList bool
 	// isNumber is true for a number without quotes in a file.
 	isNumber bool
+	preset   reflect.Value // valid only for a default, which needs no parsing
 }
 
-// loader reads the settings of one command.
+// source is where a value comes from.
+type source struct {
+	Kind     string `json:"source"`
+	Variable string `json:"variable,omitempty"`
+	File     string `json:"file,omitempty"`
+	Line     int    `json:"line,omitempty"` // 0 = unknown
+}
+
+// The kinds of sources.
+const (
+	fromFlag     = "flag"
+	fromVariable = "variable"
+	fromFile     = "file"
+	fromDefault  = "default"
+)
+
+// place names the source for people.
+func (s source) place() string {
+	switch {
+	case s.Kind == fromVariable:
+		return s.Variable
+	case s.Kind == fromFile && s.Line > 0:
+		return fmt.Sprintf("%s, line %d", s.File, s.Line)
+	case s.Kind == fromFile:
+		return s.File
+	}
+	return s.Kind
+}
+
+// where names a setting at this source, for messages.
+func (s source) where(name string) string {
+	switch s.Kind {
+	case fromFlag:
+		return "--" + name
+	case fromFile:
+		return name + " in " + s.place()
+	}
+	return s.place()
+}
+
+// loader parses the values of one reading, and has its result.
 type loader struct {
 	config   daemon.Config
-	flags    *pflag.FlagSet
-	own      []string // the settings that the command uses
+	sources  map[string]source // of all settings
+	own      []string          // the settings that the command uses
 	warnings []warning
 }
 
 // warning is about a value that works, but perhaps not as its author thinks.
 type warning struct{ message, where, advice string }
 
-// load reads all settings. An empty name stands for the default file.
-func (l *loader) load(file string) error {
-	explicit := file != ""
-	if !explicit {
-		file = defaultFile
+var flagName = regexp.MustCompile(`--[a-z0-9-]+`)
+
+// locate adds files and variables to an error of Config.Complete, which calls each setting a flag.
+func (l *loader) locate(err error) error {
+	if err == nil {
+		return nil
 	}
-	values, err := readFile(file)
-	if err != nil && (explicit || !errors.Is(err, fs.ErrNotExist)) {
+	var places []string
+	for _, flag := range flagName.FindAllString(err.Error(), -1) {
+		name := strings.TrimPrefix(flag, "--")
+		if s := l.sources[name]; s.Kind == fromFile || s.Kind == fromVariable {
+			places = append(places, s.where(name))
+		}
+	}
+	if len(places) == 0 {
 		return err
 	}
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		v, ok := l.flag(name)
-		if !ok {
-			v, ok = variable(name)
-		}
-		if !ok {
-			v, ok = values[name]
-		}
-		if !ok {
-			continue
-		}
-		if err := l.set(name, v); err != nil {
-			return fault.Wrap(fault.Invalid, err, "%s", v.where)
-		}
-	}
-	return l.config.Complete(l.flags.Lookup("local-dir") != nil)
-}
-
-// flag returns the value of a setting on the command line. The command may have defined the flag
-// by itself.
-func (l *loader) flag(name string) (value, bool) {
-	f := l.flags.Lookup(name)
-	if f == nil || !f.Changed {
-		return value{}, false
-	}
-	if _, other := f.Annotations[Other]; other {
-		return value{}, false
-	}
-	if list, ok := f.Value.(pflag.SliceValue); ok {
-		return value{where: "--" + name, items: list.GetSlice(), isList: true}, true
-	}
-	return value{where: "--" + name, text: f.Value.String()}, true
+	return fmt.Errorf("%w (%s)", err, strings.Join(places, "; "))
 }
 
 // warn logs the warnings about values and variables. It logs no values, which may be secrets.
@@ -119,13 +185,17 @@ func (l *loader) warn(cmd *cobra.Command) error {
 		return err
 	}
 	process := nameOf(cmd, &l.config)
-	for _, w := range l.warnings {
-		log.Warn(w.message, logkey.Process, process, "setting", w.where, "advice", w.advice)
-	}
+	l.warnOfValues(log.With(logkey.Process, process))
 	if ctx := cmd.Context(); ctx != nil {
 		if unknown, ok := ctx.Value(unknownKey{}).(*unknownVariables); ok {
 			unknown.report(l.config, process)
 		}
 	}
 	return nil
+}
+
+func (l *loader) warnOfValues(log *slog.Logger) {
+	for _, w := range l.warnings {
+		log.Warn(w.message, "setting", w.where, "advice", w.advice)
+	}
 }

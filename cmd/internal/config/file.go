@@ -22,13 +22,10 @@ type entry struct {
 	isSection bool // the value has keys, or lists, of its own
 }
 
-// readFile returns the settings in a configuration file, by their names. A file may have settings
-// of other commands, but none that no command knows.
-func readFile(file string) (map[string]value, error) {
-	text, err := typed.TextFile(file)
-	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "read the configuration file")
-	}
+// decodeFile returns the settings in the content of a configuration file, by their names. A file
+// may have settings of other commands, but none that no command knows.
+func decodeFile(file string, content []byte) (map[string]value, error) {
+	text := typed.Text(content)
 	entries, err := parseFile(filepath.Ext(file), text)
 	if err != nil {
 		if at := bytes.IndexRune(text, '\u00a0'); at >= 0 { // from a web page, and invisible in an editor
@@ -38,12 +35,8 @@ func readFile(file string) (map[string]value, error) {
 	}
 	values := map[string]value{}
 	for _, e := range entries {
-		place := file
-		if e.line > 0 {
-			place = fmt.Sprintf("%s, line %d", file, e.line)
-		}
-		name := settingName(typed.Trim(e.key))
-		e.where = name + " in " + place
+		e.source = source{Kind: fromFile, File: file, Line: e.line}
+		name, place := settingName(typed.Trim(e.key)), e.place()
 		_, known := settings[name]
 		former, twice := values[name]
 		switch {
@@ -51,7 +44,7 @@ func readFile(file string) (map[string]value, error) {
 			return nil, fault.New(fault.Invalid, "%s: unknown key %.60q; %s", place, e.key, adviceForKey(name))
 		case e.isSection:
 			return nil, fault.New(fault.Invalid, "%s: settings are not nested; write the value right after the key",
-				e.where)
+				e.where(name))
 		case !e.isNull && !e.isList && e.text == "" && (name == "sigv2" || name == "default-cors"):
 			e.text = "false" // as 0.1.0 read it: the default would allow more
 		case e.isNull, !e.isList && e.text == "" && !takesText(name): // as in a template that is not filled in
@@ -60,7 +53,8 @@ func readFile(file string) (map[string]value, error) {
 			return nil, fault.New(fault.Invalid, "%s: everybody may be able to read this file: write root-password "+
 				"into a file of its own, and name that in root-password-file", place)
 		case twice && (former.text != e.text || !slices.Equal(former.items, e.items)):
-			return nil, fault.New(fault.Invalid, "%s is set again, after %s; remove one of them", e.where, former.where)
+			return nil, fault.New(fault.Invalid, "%s is set again, after %s; remove one of them", e.where(name),
+				former.where(name))
 		}
 		values[name] = e.value
 	}

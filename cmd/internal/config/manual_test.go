@@ -31,10 +31,7 @@ var withoutFlag = map[string]string{
 	"root-password-file": "file with root-password",
 }
 
-var (
-	describedDefault = regexp.MustCompile(` \(default:? (.*)\)$`)
-	flagName         = regexp.MustCompile(`--[a-z-]+`)
-)
+var describedDefault = regexp.MustCompile(` \(default:? (.*)\)$`)
 
 // TestManualHostSettings checks the table of all fields of daemon.Config.
 func TestManualHostSettings(t *testing.T) {

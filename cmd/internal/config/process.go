@@ -2,7 +2,7 @@ package config
 
 import (
 	"context"
-	"os"
+	"log/slog"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -24,22 +24,14 @@ var processSettings = []string{"local-dir", "run-dir", "profile", "metrics", "me
 func Process(cmd *cobra.Command, settings []string,
 	run func(ctx context.Context, p *daemon.Process) error) *cobra.Command {
 	cmd.Args = cobra.MaximumNArgs(1)
-	read := Add(cmd, append(settings, processSettings...)...)
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		c, err := read()
-		if err != nil {
-			return err
-		}
-		dir, err := DirArg(args)
-		if err != nil {
-			return err
-		}
-		log, err := c.Logger(os.Stderr)
-		if err != nil {
-			return err
-		}
-		return daemon.Run(cmd.Context(), c, dir, log.With(logkey.Process, nameOf(cmd, &c)), run)
-	}
+	Service{Flags: append(settings, processSettings...),
+		Run: func(args []string, c daemon.Config, log *slog.Logger) error {
+			dir, err := DirArg(args)
+			if err != nil {
+				return err
+			}
+			return daemon.Run(cmd.Context(), c, dir, log.With(logkey.Process, nameOf(cmd, &c)), run)
+		}}.Attach(cmd)
 	return cmd
 }
 
@@ -47,7 +39,7 @@ func Process(cmd *cobra.Command, settings []string,
 func nameOf(cmd *cobra.Command, c *daemon.Config) string {
 	name := strings.TrimPrefix(cmd.Name(), "ostor-")
 	for setting, value := range map[string]string{"service": c.Service, "listen": c.Listen} {
-		if cmd.Flags().Lookup(setting) != nil {
+		if cmd.Flags().Lookup(setting) != nil && value != "" {
 			name += "/" + value
 		}
 	}

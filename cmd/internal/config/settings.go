@@ -68,6 +68,10 @@ func (f *textFlag) Set(text string) error {
 // set reads a value into the field of its setting.
 func (l *loader) set(name string, v value) (err error) {
 	to := field(&l.config, name)
+	if v.Kind == fromDefault {
+		reflect.ValueOf(to).Elem().Set(v.preset)
+		return nil
+	}
 	if _, wantsList := to.(*[]string); v.isList && !wantsList {
 		return fault.New(fault.Invalid, "this is a list; write one value, without brackets or a dash")
 	}
@@ -95,6 +99,23 @@ func (l *loader) set(name string, v value) (err error) {
 	return err
 }
 
+// spell returns the value of a setting as one would write it.
+func spell(c *daemon.Config, name string) string {
+	switch v := field(c, name).(type) {
+	case *[]string:
+		return strings.Join(*v, ",")
+	case **bool:
+		return fmt.Sprint(*v == nil || **v)
+	case *time.Duration:
+		return typed.FormatDuration(*v)
+	case *int64:
+		if *v != 0 && slices.Contains(inMiB, name) {
+			return fmt.Sprintf("%dMiB", *v)
+		}
+	}
+	return fmt.Sprint(reflect.ValueOf(field(c, name)).Elem())
+}
+
 // uses reports whether the command has a setting as its own. The file is shared, so a command does
 // not judge what the settings of other commands say.
 func (l *loader) uses(name string) bool { return slices.Contains(l.own, name) }
@@ -102,7 +123,7 @@ func (l *loader) uses(name string) bool { return slices.Contains(l.own, name) }
 // note adds a warning about a setting that the command uses.
 func (l *loader) note(name string, v value, message, advice string) {
 	if l.uses(name) {
-		l.warnings = append(l.warnings, warning{message, v.where, advice})
+		l.warnings = append(l.warnings, warning{message, v.where(name), advice})
 	}
 }
 

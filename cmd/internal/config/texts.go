@@ -54,7 +54,7 @@ var inQuotes = regexp.MustCompile(`^["'“„‘].*["'”“’]$`)
 func (l *loader) text(name string, v value) (string, error) {
 	text := typed.Line(v.text)
 	if inQuotes.MatchString(text) {
-		l.warnings = append(l.warnings, warning{"quotes are a part of the value", v.where,
+		l.warnings = append(l.warnings, warning{"quotes are a part of the value", v.where(name),
 			"remove them, unless you mean that; docker --env-file keeps quotes, and YAML knows only straight ones"})
 	}
 	kind, special := textKinds[name]

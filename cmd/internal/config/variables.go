@@ -16,18 +16,18 @@ var underscores = strings.NewReplacer("-", "_", ".", "_")
 // capitals returns the name of a setting as variables spell it.
 func capitals(name string) string { return strings.ToUpper(underscores.Replace(name)) }
 
-// variable returns the value of a setting in the environment. An empty variable is not set.
-func variable(name string) (value, bool) {
+// variableOf returns the variable that has a value for a setting. A blank variable has none.
+func variableOf(name string) (variable string, ok bool) {
 	names := []string{prefix + capitals(name)}
 	if slices.Contains(fromMinIO, name) {
 		names = append(names, minioPrefix+capitals(name))
 	}
 	for _, n := range names {
-		if text := os.Getenv(n); typed.Line(text) != "" {
-			return value{where: n, text: text}, true
+		if typed.Line(os.Getenv(n)) != "" {
+			return n, true
 		}
 	}
-	return value{}, false
+	return "", false
 }
 
 // settingName returns a key or the end of a variable as settings are spelled.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ostor/daemon"
+	_ "ostor/internal/longtest" // hides the developer's own settings
 )
 
 // TestHelp checks that the help of each command has exit codes and examples.

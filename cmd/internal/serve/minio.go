@@ -2,6 +2,7 @@ package serve
 
 import (
 	"cmp"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -42,14 +43,10 @@ Each empty directory in it becomes a bucket. The data of a MinIO is refused: see
 The settings of serve come from the environment or from --config. In the container image, a new store
 without MINIO_ROOT_USER gets MinIO's well-known keys.
 
-` + command.ExitCodes,
+` + config.ReloadHelp + command.ExitCodes,
 		Example: `  ostor server /data --address :9000 --console-address :9001`,
 	}
-	settings := config.Add(cmd, serveSettings...)
 	flags := cmd.Flags()
-	for _, name := range serveSettings {
-		flags.Lookup(name).Hidden = true
-	}
 	var f minioFlags
 	flags.StringVar(&f.address, "address", "", "serve S3 on `ADDR` (default MINIO_ADDRESS, or as serve)")
 	flags.StringVar(&f.console, "console-address", "",
@@ -65,18 +62,20 @@ without MINIO_ROOT_USER gets MinIO's well-known keys.
 			flags.StringP(idle.name, idle.short, "", "has no effect")
 		}
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		s := start{asJSON: f.json, quiet: f.quiet, noSecret: f.json}
-		if s.config, err = settings(); err != nil {
-			return err
-		}
+	adjust := func(c *daemon.Config) error { return f.apply(c, new(config.MinIOVariables)) }
+	run := func(args []string, c daemon.Config, log *slog.Logger) error {
+		s := start{config: c, log: log, asJSON: f.json, quiet: f.quiet, noSecret: f.json}
 		if err := s.takeDrive(args); err != nil {
 			return err
 		}
-		if err := f.apply(&s); err != nil {
+		if err := f.apply(&s.config, &s.minio); err != nil { // again, to note which variables have an effect
 			return command.Usage(err)
 		}
 		return s.runAsMinIO(cmd)
+	}
+	config.Service{Flags: serveSettings, Others: firstSteps, Adjust: adjust, Run: run}.Attach(cmd)
+	for _, name := range serveSettings {
+		flags.Lookup(name).Hidden = true
 	}
 	return cmd
 }
@@ -103,11 +102,10 @@ func (s *start) takeDrive(args []string) (err error) {
 }
 
 // apply turns MinIO's flags, and the variables that stand for them, into settings.
-func (f *minioFlags) apply(s *start) error {
-	c := &s.config
-	c.Listen = cmp.Or(f.address, s.minio.Get("ADDRESS"), c.Listen)
-	c.Console = cmp.Or(f.console, s.minio.Get("CONSOLE_ADDRESS"), c.Console)
-	if on, err := typed.Bool(cmp.Or(s.minio.Get("BROWSER"), "on")); err != nil {
+func (f *minioFlags) apply(c *daemon.Config, variables *config.MinIOVariables) error {
+	c.Listen = cmp.Or(f.address, variables.Get("ADDRESS"), c.Listen)
+	c.Console = cmp.Or(f.console, variables.Get("CONSOLE_ADDRESS"), c.Console)
+	if on, err := typed.Bool(cmp.Or(variables.Get("BROWSER"), "on")); err != nil {
 		return fault.New(fault.Invalid, "MINIO_BROWSER must be on or off")
 	} else if !on {
 		c.Console = daemon.NoConsole

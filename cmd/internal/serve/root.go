@@ -23,6 +23,6 @@ cluster file system.
   ostor admin query-users -a --mount ~/s3       the same as ostor-s3-admin query-users ...
   ostor ctl status ~/s3                         the same as ostor-ctl status ...`,
 	}
-	root.AddCommand(serveCommand(), serverCommand(), initCommand(), migrateCommand(), healthCommand())
+	root.AddCommand(serveCommand(), serverCommand(), initCommand(), config.Command(), migrateCommand(), healthCommand())
 	return config.WarnOfVariables(root)
 }

@@ -29,6 +29,9 @@ var serveSettings = []string{"listen", "domain", "website-domain", "region", "ac
 	"garbage-delay", "cache", "memtable", "log-size", "scrub-rate", "scrub-reads", "trash-for", "sigv2",
 	"default-cors", "old-metric-names", "sign-on"}
 
+// firstSteps are the settings of serve that have no flag.
+var firstSteps = []string{"root-user", "root-user-file", "root-password", "root-password-file", "default-buckets"}
+
 func serveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve [DIR]",
@@ -56,20 +59,16 @@ mount that is missing. --new makes it all the same.
 It stops cleanly on SIGINT and SIGTERM. After kill -9 or a power cut, start it again: everything that
 was acknowledged is there.
 
-` + command.ExitCodes,
+` + config.ReloadHelp + command.ExitCodes,
 		Example: `  ostor serve ~/s3
   ostor serve /mnt/cluster/ostor --listen 0.0.0.0:9000 --domain s3.example.com
   ostor serve --json          print one line of JSON for scripts`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	settings := config.Add(cmd, serveSettings...)
 	asJSON := cmd.Flags().Bool("json", false,
 		`print {"endpoint": ..., "console": ..., "accessKey": ..., "secretKey": ...}`)
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		s := start{asJSON: *asJSON}
-		if s.config, err = settings(); err != nil {
-			return err
-		}
+	run := func(args []string, c daemon.Config, log *slog.Logger) (err error) {
+		s := start{config: c, log: log, asJSON: *asJSON}
 		if s.dir, err = command.DirArg(args); errors.Is(err, command.ErrNoDir) {
 			s.dir = "ostor-data"
 		} else if err != nil {
@@ -80,12 +79,14 @@ was acknowledged is there.
 		}
 		return s.run(cmd)
 	}
+	config.Service{Flags: serveSettings, Others: firstSteps, Run: run}.Attach(cmd)
 	return cmd
 }
 
 // start is what serve and server make of their command lines.
 type start struct {
 	config     daemon.Config
+	log        *slog.Logger
 	dir        string
 	minio      config.MinIOVariables
 	bucketDirs []string // in dir; they are removed when their buckets exist
@@ -97,10 +98,6 @@ type start struct {
 // run serves until the command's context ends.
 func (s *start) run(cmd *cobra.Command) error {
 	c := &s.config
-	log, err := c.Logger(os.Stderr)
-	if err != nil {
-		return err
-	}
 	warnings, err := s.warnings()
 	if err != nil {
 		return err
@@ -115,7 +112,7 @@ func (s *start) run(cmd *cobra.Command) error {
 		return command.Usage(err)
 	}
 	s.noSecret = s.noSecret || root.Secret != ""
-	s3, err := ostor.Start(cmd.Context(), ostor.Options{Dir: s.dir, Listen: c.Listen, Log: log,
+	s3, err := ostor.Start(cmd.Context(), ostor.Options{Dir: s.dir, Listen: c.Listen, Log: s.log,
 		OnLost: daemon.ExitOnLoss, Config: c, TuneRuntime: true,
 		Announce: func(s3 *ostor.Server) error { return s.announce(cmd.OutOrStdout(), warnings, s3) }})
 	if err != nil {

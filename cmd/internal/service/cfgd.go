@@ -2,7 +2,7 @@ package service
 
 import (
 	"fmt"
-	"os"
+	"log/slog"
 
 	"github.com/spf13/cobra"
 
@@ -25,21 +25,12 @@ go on while it is down. Run three replicas, so that one of them can be away.
 
 It prints "ready ADDRESS" once it knows the configuration.
 
-` + command.ExitCodes,
+` + config.ReloadHelp + command.ExitCodes,
 		Example: `  ostor-cfgd
   ostor-cfgd /var/lib/ostor/configuration --log debug`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	settings := config.Add(cmd, "log", "log-json")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := settings()
-		if err != nil {
-			return err
-		}
-		log, err := c.Logger(os.Stderr)
-		if err != nil {
-			return err
-		}
+	run := func(args []string, _ daemon.Config, log *slog.Logger) error {
 		dir := daemon.ConfigurationDir
 		if len(args) == 1 {
 			dir = args[0]
@@ -50,5 +41,6 @@ It prints "ready ADDRESS" once it knows the configuration.
 				command.NotifyReady()
 			}})
 	}
+	config.Service{Flags: []string{"log", "log-json"}, Run: run}.Attach(cmd)
 	return config.WarnOfVariables(cmd)
 }

@@ -1,0 +1,130 @@
+package config
+
+import (
+	"errors"
+	"path/filepath"
+	"reflect"
+
+	"github.com/sagikazarmark/locafero"
+	"github.com/spf13/pflag"
+	"github.com/spf13/viper"
+
+	"ostor/daemon"
+	"ostor/internal/fault"
+)
+
+// layers has the flags, variables, files and defaults of one reading. viper decides which of them
+// wins. It converts nothing: its own decoders and getters would read 012345 as 5349, and a duration
+// of 3600 as nanoseconds.
+//
+// Only this file knows viper. A Viper has no lock, so each reading makes its own.
+type layers struct {
+	viper  *viper.Viper
+	finder locafero.Finder
+	// texts has the source of each flag and variable, because viper returns only their text.
+	texts map[string]source
+}
+
+// newLayers returns the layers without any file.
+func newLayers(flags *pflag.FlagSet) (*layers, error) {
+	// viper's own search would prefer a stray ostor.json, and skip a directory that it cannot read.
+	l := &layers{finder: locafero.Finder{Names: []string{mainFile}}, texts: map[string]source{}}
+	l.viper = viper.NewWithOptions(viper.WithFinder(&l.finder), viper.WithDecoderRegistry(l))
+	l.viper.SetConfigType("yaml") // viper refuses extensions that it does not know; Decode looks at the real one
+	defaults := daemon.Defaults()
+	for name := range settings {
+		preset := reflect.ValueOf(field(&defaults, name)).Elem()
+		l.viper.SetDefault(name, value{source: source{Kind: fromDefault}, preset: preset})
+		if variable, ok := variableOf(name); ok {
+			if err := l.viper.BindEnv(name, variable); err != nil {
+				return nil, err
+			}
+			l.texts[name] = source{Kind: fromVariable, Variable: variable}
+		}
+		// The command may have defined the flag by itself.
+		if f := flags.Lookup(name); f != nil && f.Changed {
+			if _, other := f.Annotations[Other]; other {
+				continue
+			}
+			if err := l.viper.BindFlagValue(name, typedFlag{f}); err != nil {
+				return nil, err
+			}
+			l.texts[name] = source{Kind: fromFlag}
+		}
+	}
+	return l, nil
+}
+
+// mergeDir adds the files of a directory of settings: ostor.yaml, and then the files in conf.d.
+func (l *layers) mergeDir(dir string) error {
+	l.finder.Paths = []string{dir}
+	l.viper.SetConfigName(mainFile) // viper forgets the last file, and asks the finder
+	err := l.viper.MergeInConfig()
+	if _, absent := errors.AsType[viper.ConfigFileNotFoundError](err); err != nil && !absent {
+		return fileError(err)
+	}
+	files, err := dropIns(filepath.Join(dir, dropInDir))
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		if err := l.mergeFile(file); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mergeFile adds a file, which wins over all earlier ones.
+func (l *layers) mergeFile(file string) error {
+	l.viper.SetConfigFile(file)
+	return fileError(l.viper.MergeInConfig())
+}
+
+// fileError takes viper's words off the error of Decode.
+func fileError(err error) error {
+	if parsing, ok := errors.AsType[viper.ConfigParseError](err); ok {
+		return parsing.Unwrap()
+	}
+	return fault.Wrap(fault.Invalid, err, "read the configuration file")
+}
+
+// Decoder implements viper.DecoderRegistry.
+func (l *layers) Decoder(string) (viper.Decoder, error) { return l, nil }
+
+// Decode implements viper.Decoder. A value is a struct, so viper replaces it as a whole, and it
+// keeps its file and line.
+func (l *layers) Decode(content []byte, to map[string]any) error {
+	values, err := decodeFile(l.viper.ConfigFileUsed(), content)
+	for name, v := range values {
+		to[name] = v
+	}
+	return err
+}
+
+// get returns the value that wins.
+func (l *layers) get(name string) value {
+	switch v := l.viper.Get(name).(type) {
+	case string:
+		return value{source: l.texts[name], text: v}
+	case []string:
+		return value{source: l.texts[name], items: v, isList: true}
+	default:
+		return v.(value)
+	}
+}
+
+// typedFlag is a flag as it was typed. It implements viper.FlagValue, and hides the types that
+// viper would convert.
+type typedFlag struct{ flag *pflag.Flag }
+
+func (f typedFlag) Name() string        { return f.flag.Name }
+func (f typedFlag) HasChanged() bool    { return f.flag.Changed }
+func (f typedFlag) ValueString() string { return f.flag.Value.String() }
+
+func (f typedFlag) ValueType() string {
+	if _, isList := f.flag.Value.(pflag.SliceValue); isList {
+		return "stringSlice"
+	}
+	return "string"
+}

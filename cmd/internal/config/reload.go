@@ -1,0 +1,211 @@
+package config
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"os"
+	"os/signal"
+	"regexp"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"ostor/daemon"
+	"ostor/internal/command"
+	"ostor/internal/logkey"
+	"ostor/internal/loglevel"
+)
+
+// ReloadHelp is the paragraph about SIGHUP in the help of a [Service].
+const ReloadHelp = `SIGHUP reads the configuration files again. A new log level applies at once, and the log names each
+changed setting that needs a restart. A file with a mistake changes nothing.
+
+`
+
+// Service describes a command that runs until it is stopped, and reloads its settings at SIGHUP.
+type Service struct {
+	Flags  []string // the settings that it has as flags
+	Others []string // the settings without a flag that it uses
+	// Adjust, if not nil, lets the command's own flags change the settings after each reading.
+	Adjust func(*daemon.Config) error
+	// Run serves until the context of the command ends. log follows the setting log.
+	Run func(args []string, c daemon.Config, log *slog.Logger) error
+}
+
+// Attach gives cmd the flags of the service and its RunE.
+func (s Service) Attach(cmd *cobra.Command) {
+	r := &reloader{Service: s, reader: newReader(cmd, s.Flags)}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		// A SIGHUP waits here until the settings are read. It is caught until the process ends, so
+		// that it cannot cut a clean stop short either.
+		terminal, hangups := outputTerminal(), make(chan os.Signal, 1)
+		signal.Notify(hangups, syscall.SIGHUP)
+		log, err := r.start()
+		if err != nil {
+			return command.Usage(err)
+		}
+		ctx, stop := context.WithCancel(cmd.Context())
+		defer stop()
+		cmd.SetContext(ctx)
+		// Nothing waits for these goroutines, because their reads can hang.
+		if loglevel.IsChild() {
+			go r.level.Follow(os.Stdin) // the agent reloads for its children
+		} else {
+			go r.watch(ctx, hangups, terminal, stop)
+		}
+		return s.Run(args, r.running, log)
+	}
+}
+
+// reloader has the state of a running Service. After start, only level changes.
+type reloader struct {
+	Service
+	*reader
+	running daemon.Config // as at the start
+	level   loglevel.Level
+	log     *slog.Logger // for the result of a reload, which shows at every level
+}
+
+// start reads the settings for the first time, and returns the logger of the service.
+func (r *reloader) start() (*slog.Logger, error) {
+	l, err := r.read()
+	var mistake error
+	if err != nil && loglevel.IsChild() {
+		// The agent passes on the settings with which it runs. A mistake that was made in a file
+		// since then must not prevent a restart or a takeover.
+		mistake = err
+		l, err = r.readFrom(nil)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := l.warn(r.cmd); err != nil {
+		return nil, err
+	}
+	if err := r.adjust(&l.config); err != nil {
+		return nil, err
+	}
+	r.running = l.config
+	if err := r.level.Set(r.running.Log); err != nil {
+		return nil, err
+	}
+	l.config.Log = "info"
+	log, err := l.config.Logger(r.cmd.ErrOrStderr())
+	if err != nil {
+		return nil, err
+	}
+	r.log = log.With(logkey.Process, nameOf(r.cmd, &r.running))
+	if mistake != nil {
+		r.log.Warn("starting with the agent's settings alone", logkey.Error, withoutValues(mistake))
+	}
+	return r.level.Filter(log), nil
+}
+
+func (r *reloader) adjust(c *daemon.Config) error {
+	if r.Adjust == nil {
+		return nil
+	}
+	return r.Adjust(c)
+}
+
+// watch reloads at each SIGHUP until ctx ends. A terminal that closes sends the same signal. If the
+// output of the process went to that terminal, watch calls stop: nobody can see or stop it there.
+func (r *reloader) watch(ctx context.Context, hangups <-chan os.Signal, terminal *os.File, stop func()) {
+	var lookAgain <-chan time.Time
+	for {
+		signalled := false
+		select {
+		case <-ctx.Done():
+			return
+		case <-hangups:
+			signalled = true
+		case <-lookAgain:
+		}
+		if terminal != nil && !isTerminal(terminal) {
+			r.log.Info("stopping because the terminal has closed")
+			stop()
+			return
+		}
+		if signalled {
+			r.reload()
+			lookAgain = time.After(time.Second) // a shell can pass the signal on before its terminal closes
+		}
+	}
+}
+
+// outputTerminal returns the output of the process that is a terminal. It returns nil if there is
+// none, or if the process was told to outlive its terminal, as by nohup.
+func outputTerminal() *os.File {
+	for _, f := range []*os.File{os.Stderr, os.Stdout} {
+		if isTerminal(f) && !signal.Ignored(syscall.SIGHUP) {
+			return f
+		}
+	}
+	return nil
+}
+
+// isTerminal is false for a terminal that has hung up.
+func isTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
+
+// reload applies the log level, and names the other settings that differ from those in force.
+func (r *reloader) reload() {
+	l, err := r.readAgain()
+	if err == nil {
+		err = r.level.Set(l.config.Log)
+	}
+	if err != nil {
+		r.log.Error("cannot reload the settings; nothing has changed", logkey.Error, withoutValues(err))
+		return
+	}
+	l.warnOfValues(r.log)
+	waiting := 0
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		if name != "log" && r.uses(name) && spell(&l.config, name) != spell(&r.running, name) {
+			r.log.Warn("a changed setting needs a restart", "setting", name, "source", l.sources[name].place())
+			waiting++
+		}
+	}
+	r.log.Info("reloaded the settings", "need_restart", waiting)
+}
+
+func (r *reloader) readAgain() (*loader, error) {
+	// A pipe would now be empty, which means all defaults, or its open would block.
+	if info, err := os.Stat(r.file); err == nil && !info.Mode().IsRegular() {
+		return nil, errors.New("--config names a pipe or a device, which cannot be read again")
+	}
+	l, err := r.read()
+	if err != nil {
+		return nil, err
+	}
+	return l, r.adjust(&l.config)
+}
+
+// uses reports whether a setting has an effect on the service.
+func (r *reloader) uses(name string) bool {
+	if name == "audit-token" {
+		name = "audit-webhook"
+	}
+	return slices.Contains(r.Flags, name) || slices.Contains(r.Others, name)
+}
+
+// quoted matches a value in an error, and the start of a YAML value that looks like an alias. An
+// unknown key is matched too, so that its quotes pair up.
+var quoted = regexp.MustCompile(`(unknown key )?"(\\.|[^"\\])*"|anchor '[^']*'`)
+
+// withoutValues returns the text of an error for the log. A wrong value may be a misplaced secret.
+func withoutValues(err error) string {
+	return quoted.ReplaceAllStringFunc(err.Error(), func(match string) string {
+		switch match[0] {
+		case '"':
+			return hidden
+		case 'a':
+			return "anchor " + hidden
+		}
+		return match
+	})
+}

@@ -1,0 +1,106 @@
+package config
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"ostor/daemon"
+)
+
+// startService reads the settings of a service for the first time, and returns its log.
+func startService(t *testing.T, s Service, args ...string) (*reloader, *strings.Builder) {
+	t.Helper()
+	cmd, log := &cobra.Command{Use: "ostor-x"}, new(strings.Builder)
+	cmd.SetErr(log)
+	r := &reloader{Service: s, reader: newReader(cmd, s.Flags)}
+	if err := cmd.ParseFlags(args); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.start(); err != nil {
+		t.Fatal(err)
+	}
+	return r, log
+}
+
+func TestReload(t *testing.T) {
+	file := filepath.Join(asSystemDir(t, map[string]string{mainFile: "log: error\nregion: eu"}), mainFile)
+	r, log := startService(t, Service{Flags: []string{"log", "region", "cache", "sigv2", "audit-webhook", "profile"},
+		Others: []string{"root-user"}}, "--profile=safe")
+	for _, step := range []struct {
+		text  string
+		level slog.Level
+		want  []string // in the log, in this order
+	}{
+		{"log: error\nregion: eu", slog.LevelError, []string{"need_restart=0"}},
+		// The same values in other words, a setting of others, and one that a flag has chosen.
+		{"log: debug\nregion: 'eu'\ncache: 32MiB\nsigv2: yes\nns: 3\nprofile: fast", slog.LevelDebug,
+			[]string{"need_restart=0"}},
+		{"log: error\naudit-token: hush\nroot-user: hush", slog.LevelError, []string{"setting=audit-token",
+			file + ", line 2", "setting=region source=default", "setting=root-user", "need_restart=3"}},
+		{"log: warn\nregion: hush", slog.LevelWarn, []string{"setting=region", "need_restart=1"}},
+		{"log: warn\nregion: hush", slog.LevelWarn, []string{"setting=region", "need_restart=1"}},
+		{"log: debug\ncache: hush", slog.LevelWarn, []string{"nothing has changed", file + ", line 2"}},
+		{"\nlog: hush", slog.LevelWarn, []string{"nothing has changed", file + ", line 2"}},
+		{"log: debug\naudit-token: *hush", slog.LevelWarn, []string{"nothing has changed", file}},
+		{"log: debug\nregoin: hush", slog.LevelWarn, []string{"nothing has changed", "line 2", "regoin"}},
+		{"region: eu", slog.LevelInfo, []string{"need_restart=0"}},
+	} {
+		if err := os.WriteFile(file, []byte(step.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		log.Reset()
+		r.reload()
+		rest, ok := log.String(), !strings.Contains(log.String(), "hush")
+		for _, want := range step.want {
+			var found bool
+			_, rest, found = strings.Cut(rest, want)
+			ok = ok && found
+		}
+		if !ok || r.level.Level() != step.level {
+			t.Errorf("%q: got level %v and the log\n%swant %v and %q", step.text, r.level.Level(), log, step.level,
+				step.want)
+		}
+	}
+}
+
+func TestReloadKeepsLevel(t *testing.T) {
+	t.Parallel()
+	quiet := func(c *daemon.Config) error { c.Log = "warn"; return nil }
+	gone := writeFile(t, "c.yaml", "log: warn")
+	for _, tc := range []struct {
+		adjust func(*daemon.Config) error
+		args   []string
+		want   string
+	}{
+		{nil, []string{"--config", pipeWith(t, "log: warn")}, "cannot be read again"},
+		{nil, []string{"--config", gone}, "no such file"},
+		{nil, []string{"--config", writeFile(t, "c.yaml", "log: debug"), "--log=warn"}, "reloaded"},
+		{quiet, []string{"--config", writeFile(t, "c.yaml", "log: debug")}, "reloaded"},
+	} {
+		r, log := startService(t, Service{Flags: []string{"log"}, Adjust: tc.adjust}, tc.args...)
+		if r.file == gone {
+			if err := os.Remove(gone); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r.reload()
+		if r.level.Level() != slog.LevelWarn || !strings.Contains(log.String(), tc.want) {
+			t.Errorf("%q: got level %v and the log %q, want %q", tc.args, r.level.Level(), log, tc.want)
+		}
+	}
+}
+
+// TestChildDespiteMistake checks that a mistake in a file does not stop the services of an agent.
+func TestChildDespiteMistake(t *testing.T) {
+	asSystemDir(t, map[string]string{"conf.d/a.yaml": "lissten: x"})
+	t.Setenv("_OSTOR_CHILD", "1")
+	r, log := startService(t, Service{Flags: []string{"region"}}, "--region=eu")
+	if r.running.Region != "eu" || !strings.Contains(log.String(), "conf.d/a.yaml, line 1") {
+		t.Errorf("got the region %q and the log %q", r.running.Region, log)
+	}
+}

@@ -1,0 +1,68 @@
+package config
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"ostor/internal/fault"
+)
+
+// What a directory of settings has.
+const (
+	mainFile  = "ostor.yaml"
+	dropInDir = "conf.d"
+)
+
+// systemDir has the settings of the host. Only tests change it.
+var systemDir = "/etc/ostor"
+
+// noUserDir is a variable that keeps a developer's own settings out of tests. Package longtest sets
+// it.
+const noUserDir = "_OSTOR_NO_USER_SETTINGS"
+
+// searchDirs returns the directories that are read without --config. A later one wins.
+func searchDirs() []string {
+	if dir, ok := userDir(os.Geteuid()); ok {
+		return []string{systemDir, dir}
+	}
+	return []string{systemDir}
+}
+
+// userDir returns a user's own directory of settings. It must belong to the user: after su or sudo,
+// HOME can be somebody else's. A service may have no home, or a sandbox that hides it.
+func userDir(uid int) (dir string, ok bool) {
+	base, err := os.UserConfigDir()
+	if uid == 0 || err != nil || os.Getenv(noUserDir) != "" {
+		return "", false
+	}
+	dir = filepath.Join(base, "ostor")
+	info, err := os.Stat(dir)
+	if err != nil || !info.IsDir() {
+		return "", false
+	}
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	return dir, ok && int(stat.Uid) == uid
+}
+
+// dropIns returns the YAML files of a directory, sorted by name. What editors and package managers
+// leave there is hidden or has another extension.
+func dropIns(dir string) (files []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fault.Wrap(fault.Invalid, err, "read the configuration files")
+	}
+	for _, e := range entries {
+		extension := strings.ToLower(filepath.Ext(e.Name()))
+		if (extension == ".yaml" || extension == ".yml") && !strings.HasPrefix(e.Name(), ".") {
+			files = append(files, filepath.Join(dir, e.Name()))
+		}
+	}
+	return files, nil
+}

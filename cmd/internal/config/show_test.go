@@ -1,0 +1,94 @@
+package config
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/internal/command"
+)
+
+func show(args ...string) (string, error) {
+	var out strings.Builder
+	cmd := Command()
+	cmd.SetOut(&out)
+	cmd.SetErr(io.Discard)
+	cmd.SetArgs(args)
+	err := cmd.Execute()
+	return out.String(), err
+}
+
+func TestShow(t *testing.T) {
+	file := writeFile(t, "c.yaml", "trash-for: 48h\naudit-token: hush\nregion: \"a\\e[31m\\n\\tb\"")
+	t.Setenv("MINIO_ROOT_PASSWORD", "hush")
+	args := []string{"--config", file, "--memory=2G", "--local-dir=/local"}
+	table, err := show(args...)
+	if err != nil || strings.Count(table, "\n") != 1+len(settings) || strings.ContainsAny(table, "\x1b\t") {
+		t.Errorf("got %v\n%s", err, table)
+	}
+	for _, row := range []string{"trash-for +2d +" + regexp.QuoteMeta(file) + ", line 1", "memory +2048MiB +flag",
+		`root-password +\(hidden\) +MINIO_ROOT_PASSWORD`, "sigv2 +true +default", "backup-passphrase +default"} {
+		if !regexp.MustCompile("(?m)^" + row + "$").MatchString(table) {
+			t.Errorf("no row %s in\n%s", row, table)
+		}
+	}
+
+	text, err := show(append(args, "--json")...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got struct{ Settings []shownSetting }
+	if err := json.Unmarshal([]byte(text), &got); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []shownSetting{
+		{"audit-token", hidden, source{Kind: "file", File: file, Line: 2}},
+		{"root-password", hidden, source{Kind: "variable", Variable: "MINIO_ROOT_PASSWORD"}},
+		{"listen", "127.0.0.1:9000", source{Kind: "default"}},
+	} {
+		if !slices.Contains(got.Settings, want) {
+			t.Errorf("no %+v in %s", want, text)
+		}
+	}
+	if strings.Contains(table+text, "hush") {
+		t.Errorf("a secret shows:\n%s%s", table, text)
+	}
+
+	var coded interface{ ExitCode() int }
+	if _, err := show("--ns=0"); !errors.As(err, &coded) || coded.ExitCode() != command.ExitUsage {
+		t.Errorf("with a mistake: %v", err)
+	}
+}
+
+func TestWithoutSecret(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ name, text, want string }{
+		{"backup-passphrase", "/hush", "(hidden)"},
+		{"kms-token", "/etc/ostor/vault-token", "/etc/ostor/vault-token"},
+		{"kms-token", "hvs.hush", "(hidden)"},
+		{"kms", "/etc/keys@2", "/etc/keys@2"},
+		{"kms", "https://vault:8200/v1/transit", "https://vault:8200/v1/transit"},
+		{"kms", "https://hush@vault/v1/transit?token=hush", "https://(hidden)@vault/v1/transit?(hidden)"},
+		{"kms", "https://me:12/hush@vault/v1", "https://(hidden)"},
+		{"oidc-url", "me:hush@issuer#hush", "(hidden)@issuer#(hidden)"},
+		{"audit-webhook", "https://me:hu@sh@logs/hush", "https://(hidden)@logs/(hidden)"},
+		{"audit-webhook", "https://logs/a@hush/hush", "https://(hidden)"},
+		{"traces", "http://collector:4318/", "http://collector:4318/"},
+		{"backup-dir", "s3://key:hush@bucket/prefix", "s3://(hidden)@bucket/prefix"},
+		{"root-user", "me@example.com", "me@example.com"},
+	} {
+		if got := withoutSecret(tc.name, tc.text); got != tc.want {
+			t.Errorf("%s %s: got %s, want %s", tc.name, tc.text, got, tc.want)
+		}
+	}
+	// A new setting with such a name must say what it is.
+	for name := range settings {
+		if regexp.MustCompile(`token|pass|secret|key`).MatchString(name) && withoutSecret(name, "hush") != hidden {
+			t.Errorf("%s is neither in secrets nor in secretFiles", name)
+		}
+	}
+}
