@@ -1,0 +1,50 @@
+package integration
+
+import (
+	"go/parser"
+	"go/token"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"ostor/integration/internal/harness"
+)
+
+const viperModule = "github.com/spf13/viper"
+
+// TestPrescribedModules checks that the libraries which ostor is required to use are in use: go.mod
+// requires each directly, and our code in the program or the simulator imports it for its names.
+func TestPrescribedModules(t *testing.T) {
+	t.Parallel()
+	list := exec.Command("go", "list", "-deps", "-f",
+		`{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{end}}`,
+		"./cmd/ostor", "./integration/ostor-fuse")
+	list.Dir = ".."
+	users := map[string][]string{"github.com/hanwen/go-fuse/v2": nil, "github.com/dgraph-io/badger/v4": nil,
+		"github.com/gorilla/mux": nil, "github.com/prometheus/client_golang": nil, viperModule: nil}
+	for line := range strings.Lines(harness.Run(t, list)) {
+		name := strings.TrimSuffix(line, "\n")
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ImportsOnly)
+		harness.Must(t, err)
+		for _, imp := range file.Imports {
+			for module := range users {
+				if strings.HasPrefix(strings.Trim(imp.Path.Value, `"`)+"/", module+"/") && imp.Name.String() != "_" {
+					users[module] = append(users[module], name)
+				}
+			}
+		}
+	}
+	goMod := readDocument(t, "go.mod")
+	for module, files := range users {
+		if len(files) == 0 {
+			t.Errorf("neither the program nor the simulator uses %s", module)
+		}
+		if !regexp.MustCompile(`(?m)^\t` + regexp.QuoteMeta(module) + ` v\S+$`).MatchString(goMod) {
+			t.Errorf("go.mod does not require %s directly", module)
+		}
+	}
+	if files := users[viperModule]; len(files) > 1 {
+		t.Errorf("only one file may know viper, but these do: %q", files)
+	}
+}
