@@ -6,9 +6,11 @@ package releases
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -43,6 +45,18 @@ func All(t testing.TB) []Release {
 	return all
 }
 
+// Since returns a release and all later ones, oldest first. A test of something that the first
+// releases lack uses it, so that a new release adds to what the test covers.
+func Since(t testing.TB, version string) []Release {
+	t.Helper()
+	all := All(t)
+	first := slices.IndexFunc(all, func(r Release) bool { return r.Version == version })
+	if first < 0 {
+		t.Fatalf("RELEASES has no line for %s", version)
+	}
+	return all[first:]
+}
+
 // Newest returns the last release.
 func Newest(t testing.TB) Release {
 	t.Helper()
@@ -66,6 +80,20 @@ func Root(t testing.TB) string {
 	return ""
 }
 
+// AtLeast reports whether the release is that version or a later one. A suffix such as -dev does
+// not count.
+func (r Release) AtLeast(t testing.TB, version string) bool {
+	t.Helper()
+	numbers := func(version string) []int {
+		n := make([]int, 3)
+		if _, err := fmt.Sscanf(version, "%d.%d.%d", &n[0], &n[1], &n[2]); err != nil {
+			t.Fatalf("%q is no version: %v", version, err)
+		}
+		return n
+	}
+	return slices.Compare(numbers(r.Version), numbers(version)) >= 0
+}
+
 // Source returns a directory with the source of the release. Callers must not change it.
 func (r Release) Source(t testing.TB) string {
 	t.Helper()
@@ -76,6 +104,12 @@ func (r Release) Source(t testing.TB) string {
 func (r Release) Bin(t testing.TB) string {
 	t.Helper()
 	return r.part(t, "bin")
+}
+
+// Dist returns a directory with the deb and the image of the release. 0.1.0 has neither.
+func (r Release) Dist(t testing.TB) string {
+	t.Helper()
+	return r.part(t, "dist")
 }
 
 func (r Release) part(t testing.TB, name string) string {
