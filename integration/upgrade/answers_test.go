@@ -35,12 +35,13 @@ var differences = []difference{
 // volatile matches the facts that change without an upgrade: facts of the request itself and of the
 // clock. The length of a document changes with each addition, and messages are for people.
 var volatile = regexp.MustCompile(`^(Date|X-Amz-Request-Id|X-Amz-Id-2|X-Amz-Req-Time-Micros)$|` +
-	`^/Error/(RequestId|HostId|Message|CanonicalRequest|StringToSign|SignatureProvided)|\.(lastHour|lastUsed)\b`)
+	`^/Error/(RequestId|HostId|Message|CanonicalRequest|StringToSign|SignatureProvided)|\.(lastHour|lastUsed)\b|` +
+	`^/\w+Response/(ResponseMetadata/RequestId|RequestId|Error/Message)$|^X-Amzn-Requestid$`)
 
 // items are the XML elements of which a list has one for each stored thing. Unlike other elements,
 // they must not appear where the release has shown none.
 var items = []string{"Bucket", "CommonPrefixes", "Contents", "DeleteMarker", "Grant", "Part", "Tag", "Upload",
-	"Version"}
+	"Version", "member"}
 
 // question is a request or a command that changes nothing.
 type question struct {

@@ -5,7 +5,8 @@
 // Today's programs must find no damage, give the same answers, go on with each feature, and restore
 // the backups of the release.
 //
-// The same features and questions test that a backup with contents brings everything back.
+// The same features and questions test that a backup with contents brings everything back: one
+// that today's programs have made, and those of each release, plain and encrypted.
 //
 // A feature that stores something needs a row in features_test.go, with the first version that has
 // it. An answer that changes on purpose needs a row in answers_test.go.

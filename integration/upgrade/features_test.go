@@ -58,6 +58,15 @@ var serveFeatures = []feature{
 	{name: "cluster-key", since: "0.2.0", fill: rotatedKey, alone: true},
 
 	{name: "self-service", since: "0.3.0", fill: selfService},
+	{name: "iam-users", since: "0.3.0", fill: iamUsers},
+	{name: "iam-policies", since: "0.3.0", fill: iamPolicies},
+	{name: "iam-roles", since: "0.3.0", fill: iamRoles},
+	{name: "iam-providers", since: "0.3.0", fill: iamProviders},
+	{name: "principals", since: "0.3.0", fill: principals},
+	{name: "minio-admin", since: "0.3.0", fill: minioAdmin},
+	{name: "sign-on", since: "0.3.0", fill: signOn},
+	{name: "sign-outs", since: "0.3.0", fill: signOuts},
+	{name: "restored-as", since: "0.3.0", fill: restoredAs, alone: true},
 }
 
 // clusterFeatures need the configuration service, or reach each kind of service.
@@ -67,6 +76,7 @@ var clusterFeatures = []feature{
 	{name: "copies", since: "0.1.0", fill: copies},
 	{name: "classes", since: "0.2.0", fill: classes},
 	{name: "configuration", since: "0.2.0", fill: configuration, alone: true},
+	{name: "iam-roles", since: "0.3.0", fill: iamRoles},
 }
 
 // round says where the data of a part is when the release ends.

@@ -19,6 +19,9 @@ func (s *store) putSettings() {
 		args = append(args, "ostor.lifecycle.day_seconds=1", "ostor.bucket_logs.seconds=1",
 			"ostor.local_replication.enabled=1")
 	}
+	if s.has("0.3.0") {
+		args = append(args, "ostor.local_issuers.enabled=1")
+	}
 	s.run("ostor-ctl", args...)
 }
 

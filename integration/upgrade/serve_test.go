@@ -26,13 +26,22 @@ func (h *serve) create(s *store) {
 
 func (h *serve) start(s *store) {
 	s.Helper()
-	h.process = s.spawn("ostor", "serve", s.mount(), "--json", "--listen", "127.0.0.1:0",
-		"--ns", fmt.Sprint(nameServers), "--os", "2")
-	h.printed = h.process.Served(s, patience)
+	h.startWith(s, "--ns", fmt.Sprint(nameServers), "--os", "2")
 	if s.admin.accessKey != "" && h.printed.AccessKey != s.admin.accessKey {
 		s.Errorf("serve prints the access key %q, but the first user has %q", h.printed.AccessKey, s.admin.accessKey)
 	}
-	s.setURL(h.printed.Endpoint)
+}
+
+func (h *serve) startWith(s *store, flags ...string) {
+	s.Helper()
+	if s.has("0.3.0") {
+		flags = with(flags, "--console", "127.0.0.1:0", "--sign-on", s.path(signOnFile))
+	}
+	h.process = s.spawn("ostor", with([]string{"serve", s.mount(), "--json", "--listen", "127.0.0.1:0"}, flags...)...)
+	h.printed = h.process.Served(s, patience)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.endpoint, s.console = h.printed.Endpoint, h.printed.Console
 }
 
 func (h *serve) stop(s *store, signal syscall.Signal) { s.end(h.process, signal) }

@@ -5,7 +5,6 @@ package upgrade
 import (
 	"context"
 	"encoding/base64"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -40,6 +39,7 @@ type store struct {
 	launcher []string // the command that starts each program, if any
 
 	receivers    *receivers
+	provider     *provider
 	parts        []*part
 	acknowledged acknowledged
 	recordedBy   string // the programs that gave the answers
@@ -47,6 +47,7 @@ type store struct {
 
 	mu        sync.Mutex
 	endpoint  string
+	console   string
 	questions []*question
 }
 
@@ -76,19 +77,12 @@ func newStore(t *testing.T, release releases.Release, today string) *store {
 	harness.Must(t, os.MkdirAll(s.path(s.place, "disk"), 0o700))
 	harness.Must(t, os.Mkdir(s.path("backups"), 0o700))
 	s.receivers = newReceivers(s)
+	s.provider = newProvider(s)
 	return s
 }
 
 // has reports whether the release is that version or a later one.
-func (s *store) has(version string) bool {
-	numbers := func(version string) []int {
-		n := make([]int, 3)
-		_, err := fmt.Sscanf(version, "%d.%d.%d", &n[0], &n[1], &n[2])
-		harness.Must(s.T, err)
-		return n
-	}
-	return slices.Compare(numbers(s.release.Version), numbers(version)) >= 0
-}
+func (s *store) has(version string) bool { return s.release.AtLeast(s.T, version) }
 
 func (s *store) path(names ...string) string { return filepath.Join(s.home, filepath.Join(names...)) }
 func (s *store) mount() string               { return s.path(s.place, "disk", "ostor") }

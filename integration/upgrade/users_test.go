@@ -150,9 +150,7 @@ func selfService(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", "x")
 	c.iam(200, "CreateUser&UserName=app")
-	r := c.iam(200, "CreateAccessKey&UserName=app")
-	return readThroughGroup(c, c.as(user{accessKey: r.element("AccessKeyId"), secretKey: r.element("SecretAccessKey")}),
-		"app")
+	return readThroughGroup(c, c.keyOf("app"), "app")
 }
 
 // readThroughGroup lets a member read, with the IAM API. What it returns checks that, and ends it.
@@ -168,33 +166,21 @@ func readThroughGroup(owner, member client, name string) func() {
 	}
 }
 
-const iamForm = "Version=2010-05-08&Action="
-
-func (c client) iam(status int, action string) reply {
-	return c.do(status, "POST /", iamForm+action, "Content-Type: application/x-www-form-urlencoded")
-}
-
 func temporaryKeys(c client) func() {
 	c = c.as(c.newUser("owner")).create()
 	guest := c.as(c.newUser("guest"))
-	session := func(of client, form string) client {
-		r := of.do(200, "POST /", form+"&Version=2011-06-15&DurationSeconds=43200",
-			"Content-Type: application/x-www-form-urlencoded")
-		return c.as(user{accessKey: r.element("AccessKeyId"), secretKey: r.element("SecretAccessKey"),
-			token: r.element("SessionToken")})
-	}
 	c.manage("add-trust", "-e", c.user.email, "--issuer", "https://127.0.0.1:1", "--audience", "ostor",
 		"--claim", "sub=a")
 	_, role, _ := strings.Cut(c.manage("add-trust", "-e", c.user.email, "--user", guest.user.email), "RoleArn: ")
 	assume := "Action=AssumeRole&RoleSessionName=test&RoleArn=" + url.QueryEscape(strings.TrimSpace(role))
-	own, reader := session(c, "Action=GetSessionToken"), session(guest, assume+"&Policy="+url.QueryEscape(readOnly))
+	own, reader := c.session("Action=GetSessionToken"), guest.session(assume+"&Policy="+url.QueryEscape(readOnly))
 	own.askAll("")
 	reader.askAll("")
 	c.manager().askAll(api + "/users/" + c.user.id)
 	return func() {
 		own.put("key", "x")
 		reader.do(403, "PUT key", "x")
-		session(guest, assume).put("key", "y")
+		guest.session(assume).put("key", "y")
 		c.manage("revoke-access-key", "-e", c.user.email, "-k", c.user.accessKey)
 		own.await(403, "GET ", "")
 	}

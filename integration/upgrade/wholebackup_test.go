@@ -99,10 +99,7 @@ func (s *store) fillAndBackUp(features []feature) {
 	s.record()
 }
 
-func (s *store) backUpWhole() {
-	s.run("ostor-ctl", "backup", s.mount(), "--all", "--contents", "--running", "--backup-dir", s.path("backups"),
-		"--backup-rate", "unlimited")
-}
+func (s *store) backUpWhole() { archive{store: s, name: "backups"}.backUp() }
 
 // loseAndRestore leaves nothing but the backups and the keys of the KMS.
 func (s *store) loseAndRestore(flags ...string) {
@@ -110,10 +107,15 @@ func (s *store) loseAndRestore(flags ...string) {
 	for _, dir := range []string{s.place, "run", "configuration"} {
 		harness.Must(s.T, os.RemoveAll(s.path(dir)))
 	}
+	s.restoreWhole(archive{store: s, name: "backups"}, flags...)
+}
+
+// restoreWhole restores the store into a new directory, starts it there, and asks all questions.
+func (s *store) restoreWhole(a archive, flags ...string) {
 	s.place += "-new"
 	s.host, s.launcher = &restored{}, nil
 	harness.Must(s.T, os.MkdirAll(s.mount(), 0o700))
-	s.run("ostor-ctl", with([]string{"restore", s.mount(), "--all", "--backup-dir", s.path("backups")}, flags...)...)
+	a.run(with([]string{"restore", s.mount(), "--all"}, flags...)...)
 	s.fsck()
 	s.inspect()
 	s.host.start(s)
@@ -125,13 +127,10 @@ func (s *store) loseAndRestore(flags ...string) {
 			delete(q.answer, ".detail") // this error names its call only if there are several name servers
 		}
 	}
-	s.compare(fmt.Sprint("after a restore with contents ", flags))
+	s.compare(fmt.Sprint("after a restore with contents from ", a.name, " ", flags))
 }
 
 // restored is serve with the servers that a restore has chosen.
 type restored struct{ serve }
 
-func (h *restored) start(s *store) {
-	h.process = s.spawn("ostor", "serve", s.mount(), "--json", "--listen", "127.0.0.1:0")
-	s.setURL(h.process.Served(s, patience).Endpoint)
-}
+func (h *restored) start(s *store) { h.startWith(s) }

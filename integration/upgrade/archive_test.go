@@ -1,0 +1,184 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"slices"
+	"syscall"
+	"testing"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/releases"
+	"ostor/internal/longtest"
+)
+
+// TestBackupsOfReleases lets each release make backups with contents of a store with all features:
+// plain, with a passphrase, and with a key file. Today's programs must list, verify, restore and
+// continue them.
+func TestBackupsOfReleases(t *testing.T) {
+	longtest.Only(t, "builds the programs of the releases")
+	t.Parallel()
+	today, err := buildToday()
+	harness.Must(t, err)
+	for _, release := range releases.Since(t, "0.3.0") {
+		t.Run(release.Version, func(t *testing.T) {
+			t.Parallel()
+			backupsOfRelease(newStore(t, release, today))
+		})
+	}
+}
+
+func backupsOfRelease(s *store) {
+	harness.Must(s.T, os.WriteFile(s.path("backup.key"), []byte(content("a key that is no text", 32)), 0o600))
+	archives := []archive{
+		{store: s, name: "plain"},
+		{store: s, name: "passphrase", secret: "OSTOR_BACKUP_PASSPHRASE=ein grünes Pferd"},
+		{store: s, name: "key-file", secret: "OSTOR_BACKUP_KEY_FILE=" + s.path("backup.key")},
+	}
+	s.host = &serve{}
+	s.host.create(s)
+	s.putSettings()
+	s.host.start(s)
+	// No question is about this object, which differs in each backup.
+	c := s.client("changing").manager()
+	c = c.as(c.newUser("owner")).create()
+	version := func(name string) string { return content(name, 70_000) }
+
+	// The release makes two backups in each place.
+	saved := map[string][]backup{}
+	for _, r := range []round{inTree, inLog} {
+		s.fillRound(serveFeatures, r)
+		c.put("key", version(string(r)))
+		for _, a := range archives {
+			saved[a.name] = append(saved[a.name], a.backUp())
+		}
+	}
+	s.record()
+	s.host.stop(s, syscall.SIGKILL)
+	s.bin = s.today
+
+	// Today's programs bring the store back from them.
+	for _, a := range archives {
+		a.check(saved[a.name])
+		s.restoreWhole(a)
+		c.holds("key", version(string(inLog)))
+		s.host.stop(s, syscall.SIGTERM)
+		harness.Must(s.T, os.RemoveAll(s.path(s.place)))
+	}
+
+	// They take over the original store, and continue its backups.
+	s.place, s.host = "original", &serve{}
+	s.host.start(s)
+	c.put("key", version("today"))
+	for _, a := range archives {
+		first, next := saved[a.name][0], a.backUp()
+		if next.Written > first.Written/4 {
+			s.Errorf("%s: today's backup writes %d bytes and the first one %d: it does not use the contents that "+
+				"are there", a.name, next.Written, first.Written)
+		}
+		a.check(append(saved[a.name], next))
+		a.run("restore", s.mount(), "--bucket", c.bucket, "--at", first.Time, "--as", c.in(a.name).bucket)
+		c.in(a.name).await(200, "HEAD key", "")
+		c.in(a.name).holds("key", version(string(inTree)))
+	}
+
+	// The newest backup has files of both versions.
+	s.host.stop(s, syscall.SIGKILL)
+	s.restoreWhole(archives[len(archives)-1])
+	c.holds("key", version("today"))
+	s.receivers.open.Store(true)
+	s.goOn()
+}
+
+// restoredAs has encrypted objects that a restore has brought into another bucket. Their envelopes
+// name the first bucket.
+func restoredAs(c client) func() {
+	body := content("restored", 100_000)
+	c = c.as(c.newUser("owner")).create()
+	c.put("key", body, "X-Amz-Server-Side-Encryption: AES256")
+	a, restored := archive{store: c.store, name: c.name()}, c.in("copy")
+	a.backUp()
+	a.run("restore", c.store.mount(), "--bucket", c.bucket, "--as", restored.bucket)
+	harness.Must(c.T, os.RemoveAll(c.store.path(a.name)))
+	restored.await(200, "HEAD key", "AES256")
+	restored.askAll("key")
+	return func() {
+		restored.put("again", "", restored.source("key"))
+		restored.holds("again", body)
+	}
+}
+
+// archive is a directory for backups with contents.
+type archive struct {
+	store  *store
+	name   string
+	secret string // the variable that opens it; "" = it is not encrypted
+}
+
+// backup is what the commands print about a backup.
+type backup struct {
+	Time                          string
+	Complete, Contents, Encrypted bool
+	Written                       int64 `json:"written_bytes"`
+}
+
+func (a archive) backUp() (b backup) {
+	a.store.Helper()
+	harness.Must(a.store.T, os.MkdirAll(a.store.path(a.name), 0o700))
+	a.decode(&b, "backup", a.store.mount(), "--all", "--contents", "--running", "--backup-rate", "unlimited")
+	if b.Encrypted != (a.secret != "") {
+		a.store.Errorf("%s: the backup says encrypted = %v", a.name, b.Encrypted)
+	}
+	return b
+}
+
+// check lists and verifies the archive, which must have exactly some backups.
+func (a archive) check(want []backup) {
+	a.store.Helper()
+	var list struct{ Backups []backup }
+	a.decode(&list, "backup", "--list")
+	if !slices.EqualFunc(list.Backups, want, func(got, want backup) bool {
+		return got.Time == want.Time && got.Complete && got.Contents
+	}) {
+		a.store.Errorf("%s lists the backups %+v, want %+v, complete", a.name, list.Backups, want)
+	}
+	var verified struct {
+		Backups int
+		Intact  bool
+	}
+	if a.decode(&verified, "backup", "--verify"); verified.Backups != len(want) || !verified.Intact {
+		a.store.Errorf("%s: --verify finds %+v, want %d intact backups", a.name, verified, len(want))
+	}
+	if a.secret == "" {
+		return
+	}
+	if _, err := (archive{store: a.store, name: a.name}).output("backup", "--verify"); err == nil {
+		a.store.Errorf("%s opens without its secret", a.name)
+	}
+}
+
+func (a archive) decode(into any, args ...string) {
+	a.store.Helper()
+	harness.Must(a.store.T, json.Unmarshal([]byte(a.run(with(args, "--json")...)), into))
+}
+
+// run runs ostor-ctl on the archive. The command must succeed.
+func (a archive) run(args ...string) string {
+	a.store.Helper()
+	out, err := a.output(args...)
+	harness.Must(a.store.T, err)
+	return out
+}
+
+func (a archive) output(args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	cmd := a.store.command(ctx, "ostor-ctl", with(args, "--backup-dir", a.store.path(a.name))...)
+	if a.secret != "" {
+		cmd.Env = append(cmd.Env, a.secret)
+	}
+	return harness.Output(cmd)
+}

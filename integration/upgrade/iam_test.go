@@ -1,0 +1,253 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+)
+
+const (
+	iamForm  = "Version=2010-05-08&Action="
+	formType = "Content-Type: application/x-www-form-urlencoded"
+)
+
+// iamUsers has a user with all that a user can have, and a user who was deleted.
+func iamUsers(c client) func() {
+	const app = "&UserName=app"
+	c = c.as(c.newUser("owner")).create()
+	c.put("key", "x")
+	boundary := c.iam(200, "CreatePolicy&PolicyName=objects&PolicyDocument="+allow("s3:*Object", "*")).element("Arn")
+	c.iam(200, "CreateUser&UserName=old&Tags.member.1.Key=team&Tags.member.1.Value=blue&PermissionsBoundary="+boundary)
+	c.iam(200, "UpdateUser&UserName=old&NewUserName=app&NewPath=/staff/")
+	c.iam(200, "PutUserPolicy"+app+"&PolicyName=inbox&PolicyDocument="+allow("s3:PutObject", c.arn("/inbox/*")))
+	c.iam(200, "CreateGroup&GroupName=readers&Path=/teams/")
+	c.iam(200, "PutGroupPolicy&GroupName=readers&PolicyName=read&PolicyDocument="+url.QueryEscape(readOnly))
+	c.iam(200, "AddUserToGroup&GroupName=readers"+app)
+	active, inactive := c.keyOf("app"), c.keyOf("app")
+	setStatus := "UpdateAccessKey" + app + "&AccessKeyId=" + inactive.user.accessKey + "&Status="
+	c.iam(200, setStatus+"Inactive")
+	c.iam(200, "CreateUser&UserName=gone")
+	c.iam(200, "DeleteUser&UserName=gone")
+
+	active.await(200, "PUT inbox/old", "")
+	active.askAll("key")
+	active.ask(403, "GET ") // the group allows it, and the boundary does not
+	inactive.ask(403, "GET key")
+	c.askIAM("ListUsers", "GetUser"+app, "ListUserTags"+app, "ListAccessKeys"+app, "ListGroupsForUser"+app,
+		"ListUserPolicies"+app, "GetUserPolicy&PolicyName=inbox"+app, "ListGroups", "GetGroup&GroupName=readers",
+		"GetGroupPolicy&GroupName=readers&PolicyName=read")
+	return func() {
+		active.put("inbox/new", "x")
+		active.do(403, "PUT key", "y")
+		c.iam(409, "CreateUser&UserName=APP")
+		c.iam(200, "CreateUser&UserName=gone")
+		c.iam(200, setStatus+"Active")
+		c.iam(200, "DeleteUserPermissionsBoundary"+app)
+		inactive.await(200, "GET ", "")
+		c.iam(200, "DeleteAccessKey"+app+"&AccessKeyId="+active.user.accessKey)
+		active.await(403, "GET key", "")
+	}
+}
+
+// iamPolicies has a managed policy whose default is not its newest version, and a built-in one.
+func iamPolicies(c client) func() {
+	c = c.as(c.newUser("owner")).create()
+	document := func(key string) string { return "&PolicyDocument=" + allow("s3:GetObject", c.arn("/"+key)) }
+	arn := "&PolicyArn=" + c.iam(200, "CreatePolicy&PolicyName=p&Path=/apps/&Description=one+key"+
+		"&Tags.member.1.Key=team&Tags.member.1.Value=blue"+document("v1")).element("Arn")
+	for _, version := range []string{"v2", "v3", "v4"} {
+		c.put(version, "x")
+		c.iam(200, "CreatePolicyVersion"+arn+document(version))
+	}
+	c.iam(200, "SetDefaultPolicyVersion&VersionId=v2"+arn)
+	c.iam(200, "DeletePolicyVersion&VersionId=v4"+arn)
+	c.iam(200, "CreateUser&UserName=app")
+	c.iam(200, "AttachUserPolicy&UserName=app"+arn)
+	c.iam(200, "CreateUser&UserName=reader")
+	c.iam(200, "AttachUserPolicy&UserName=reader&PolicyArn=arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess")
+	app, reader := c.keyOf("app"), c.keyOf("reader")
+
+	app.askAll("v2")
+	app.ask(403, "GET v3")
+	reader.askAll("v3")
+	c.askIAM("ListPolicies&Scope=Local", "GetPolicy"+arn, "ListPolicyVersions"+arn, "ListPolicyTags"+arn,
+		"GetPolicyVersion&VersionId=v3"+arn, "ListEntitiesForPolicy"+arn, "ListAttachedUserPolicies&UserName=reader")
+	return func() {
+		reader.do(403, "PUT new", "x")
+		c.iam(409, "DeletePolicy"+arn)
+		if id := c.iam(200, "CreatePolicyVersion"+arn+document("v4")).element("VersionId"); id != "v5" {
+			c.Errorf("the version after the deleted v4 is %s, want v5", id)
+		}
+		c.iam(200, "SetDefaultPolicyVersion&VersionId=v3"+arn)
+		app.await(200, "GET v3", "")
+		app.await(403, "GET v2", "")
+	}
+}
+
+// iamRoles has a role that trusts a user, and temporary keys of that role.
+func iamRoles(c client) func() {
+	const role = "&RoleName=auditor"
+	c = c.as(c.newUser("owner")).create()
+	c.put("key", "x")
+	trusted := c.iam(200, "CreateUser&UserName=trusted").element("Arn")
+	c.iam(200, "CreateUser&UserName=other")
+	arn := c.iam(200, "CreateRole"+role+"&Description=reads&MaxSessionDuration=43200&Tags.member.1.Key=team"+
+		"&AssumeRolePolicyDocument="+trust("sts:AssumeRole", "AWS", trusted, "")).element("Arn")
+	c.iam(200, "AttachRolePolicy"+role+"&PolicyArn=arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess")
+	c.iam(200, "PutRolePolicy"+role+"&PolicyName=notes&PolicyDocument="+allow("s3:PutObject", c.arn("/notes/*")))
+	member, other := c.keyOf("trusted"), c.keyOf("other")
+	assume := "Action=AssumeRole&RoleSessionName=review&RoleArn=" + arn
+	session := member.session(assume)
+
+	session.askAll("key")
+	member.ask(403, "GET key")
+	c.askIAM("ListRoles", "GetRole"+role, "ListRoleTags"+role, "ListAttachedRolePolicies"+role,
+		"GetRolePolicy&PolicyName=notes"+role)
+	return func() {
+		session.put("notes/old", "x")
+		session.do(403, "PUT key", "y")
+		member.session(assume).put("notes/new", "x")
+		other.do(403, "POST /", assume, formType)
+		c.iam(200, "DeleteRolePolicy&PolicyName=notes"+role)
+		session.await(403, "PUT notes/last", "")
+	}
+}
+
+// iamProviders has an OpenID provider, a role that trusts it, and temporary keys for a token.
+func iamProviders(c client) func() {
+	c = c.as(c.newUser("owner")).create()
+	p := c.store.provider
+	arn := c.iam(200, "CreateOpenIDConnectProvider&Url="+p.URL+"&ClientIDList.member.1=app&Tags.member.1.Key=team"+
+		"&ThumbprintList.member.1="+strings.Repeat("ab", 20)).element("OpenIDConnectProviderArn")
+	subject := strings.TrimPrefix(p.URL, "http://") + ":sub"
+	condition := fmt.Sprintf(`,"Condition":{"StringLike":{%q:"shop*"}}`, subject)
+	role := c.iam(200, "CreateRole&RoleName=shop&MaxSessionDuration=43200&AssumeRolePolicyDocument="+
+		trust("sts:AssumeRoleWithWebIdentity", "Federated", arn, condition)).element("Arn")
+	c.iam(200, "PutRolePolicy&RoleName=shop&PolicyName=own&PolicyDocument="+allow("s3:*", c.arn("/${"+subject+"}/*")))
+	assume := func(sub string) string {
+		token, err := p.token(claims{"sub": sub, "aud": "app"})
+		if err != nil {
+			c.Fatal(err)
+		}
+		return "Action=AssumeRoleWithWebIdentity&RoleSessionName=web&RoleArn=" + role + "&WebIdentityToken=" + token
+	}
+	session := c.anonymous().session(assume("shop1"))
+	session.put("shop1/key", "x")
+
+	session.askAll("shop1/key") // the temporary key has the subject of the token
+	session.ask(403, "GET shop2/key")
+	c.askIAM("ListOpenIDConnectProviders", "GetOpenIDConnectProvider&OpenIDConnectProviderArn="+arn,
+		"GetRole&RoleName=shop")
+	return func() {
+		c.anonymous().session(assume("shop2")).put("shop2/key", "x")
+		c.anonymous().do(403, "POST /", assume("stranger"), formType)
+		c.iam(200, "DeleteOpenIDConnectProvider&OpenIDConnectProviderArn="+arn)
+		c.anonymous().do(403, "POST /", assume("shop2"), formType)
+	}
+}
+
+// principals has a bucket policy that names a user. It follows that user to a new name, and does
+// not serve the next user with the old name.
+func principals(c client) func() {
+	c = c.as(c.newUser("owner")).create()
+	c.put("key", "x")
+	arn := c.iam(200, "CreateUser&UserName=app").element("Arn")
+	c.setPolicy(`{"Effect":"Allow","Principal":{"AWS":"` + arn + `"},"Action":"s3:GetObject","Resource":"BUCKET/*"}`)
+	c.iam(200, "UpdateUser&UserName=app&NewUserName=renamed")
+	c.iam(200, "CreateUser&UserName=app")
+	named, namesake := c.keyOf("renamed"), c.keyOf("app")
+	named.await(200, "GET key", "")
+	named.askAll("key")
+	namesake.ask(403, "GET key")
+	c.askAll("?policy")
+	return func() {
+		c.delete("?policy")
+		named.await(403, "GET key", "")
+	}
+}
+
+// minioAdmin has what only mc admin stores: the original of a translated policy, and a user and a
+// group that are switched off.
+func minioAdmin(c client) func() {
+	const mc, agent = "/minio/admin/v3/", "User-Agent: MinIO (linux; amd64) madmin-go/3.0.70"
+	c = c.as(c.newUser("owner")).create()
+	c.put("key", "x")
+	c.put(mc+"add-canned-policy?name=read", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",`+
+		`"Action":["s3:GetObject","s3:ListBucket"],"Resource":["`+c.arn("/*")+`"]}]}`, agent)
+	c.iam(200, "CreateUser&UserName=off")
+	c.iam(200, "CreateUser&UserName=grouped")
+	off, grouped := c.keyOf("off"), c.keyOf("grouped")
+	c.put(mc+"update-group-members", `{"group":"team","members":["grouped"]}`, agent)
+	c.put(mc+"set-user-or-group-policy?policyName=read&userOrGroup=off&isGroup=false", "", agent)
+	c.put(mc+"set-user-or-group-policy?policyName=read&userOrGroup=team&isGroup=true", "", agent)
+	setStatus := func(status string) {
+		c.put(mc+"set-user-status?accessKey=off&status="+status, "", agent)
+		c.put(mc+"set-group-status?group=team&status="+status, "", agent)
+	}
+	setStatus("disabled")
+	for _, call := range []string{"info-canned-policy?name=read", "user-info?accessKey=off", "group?group=team"} {
+		c.ask(200, "GET "+mc+call, agent)
+	}
+	off.ask(403, "GET key")
+	grouped.ask(403, "GET key")
+	return func() {
+		setStatus("enabled")
+		off.await(200, "GET key", "")
+		grouped.await(200, "GET ", "") // as in MinIO, BUCKET/* includes the bucket
+	}
+}
+
+// iam sends an action with its parameters, such as "GetUser&UserName=app".
+func (c client) iam(status int, action string) reply {
+	c.Helper()
+	return c.do(status, "POST /", iamForm+action, formType)
+}
+
+// askIAM adds actions to the questions.
+func (c client) askIAM(actions ...string) {
+	for _, action := range actions {
+		c.store.add(&question{name: fmt.Sprintf("%s by %q", action, c.user.email), status: 200,
+			send: func() (reply, error) {
+				r, err := c.send("POST /", iamForm+action, formType)
+				if !strings.HasPrefix(r.body, "<?xml") { // so that factsOf takes it apart
+					r.body = `<?xml version="1.0"?>` + r.body
+				}
+				return r, err
+			}})
+	}
+}
+
+// keyOf makes a key for a user in the client's account, and returns a client with it.
+func (c client) keyOf(name string) client {
+	c.Helper()
+	return c.withKeysIn(c.iam(200, "CreateAccessKey&UserName="+name), name)
+}
+
+// session returns a client with temporary keys that last 12 hours. The form is a request to STS.
+func (c client) session(form string) client {
+	c.Helper()
+	return c.withKeysIn(c.do(200, "POST /", form+"&Version=2011-06-15&DurationSeconds=43200", formType), "a session")
+}
+
+func (c client) withKeysIn(r reply, name string) client {
+	return c.as(user{email: name, accessKey: r.element("AccessKeyId"), secretKey: r.element("SecretAccessKey"),
+		token: r.element("SessionToken")})
+}
+
+// arn returns the ARN of the client's bucket, followed by a path.
+func (c client) arn(path string) string { return "arn:aws:s3:::" + c.bucket + path }
+
+// allow returns a policy as the value of a form.
+func allow(action, resource string) string {
+	return url.QueryEscape(fmt.Sprintf(
+		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":%q,"Resource":%q}]}`, action, resource))
+}
+
+// trust returns a trust policy as the value of a form. more has further fields of its statement.
+func trust(action, kind, principal, more string) string {
+	return url.QueryEscape(fmt.Sprintf(
+		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":%q,"Principal":{%q:%q}%s}]}`,
+		action, kind, principal, more))
+}

@@ -1,0 +1,217 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"context"
+	"crypto/ed25519"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+
+	"ostor/integration/internal/harness"
+)
+
+// signOn has members that single sign-on has made, with their sessions. Carol has lost her access
+// at a later sign-in.
+func signOn(c client) func() {
+	c = c.as(c.newUser("owner")).create()
+	c.put("key", "x")
+	c.iam(200, "CreateGroup&GroupName=staff")
+	c.iam(200, "PutGroupPolicy&GroupName=staff&PolicyName=write&PolicyDocument="+allow("s3:PutObject", "*"))
+	person := func(subject, name, team string) claims {
+		return claims{"sub": subject + " of " + c.name(), "preferred_username": name, "team": team}
+	}
+	alice, left := c.signOn(200, person("1", "alice", c.name())), c.signOn(200, person("1", "alice", c.name()))
+	left.do(303, "POST /logout", "")
+	carol := c.signOn(200, person("2", "carol", c.name()))
+	keyOfAlice, keyOfCarol := c.keyOf("alice"), c.keyOf("carol")
+	c.signOn(403, person("2", "carol", "none"))
+	keyOfCarol.await(403, "GET key", "")
+
+	alice.ask("alice", 200, "/buckets/"+c.bucket)
+	alice.ask("alice", 200, "/account/keys")
+	left.ask("alice, signed out", 303, "/")
+	carol.ask("carol", 303, "/")
+	keyOfAlice.askAll("key")
+	keyOfCarol.ask(403, "GET key")
+	c.askIAM("ListUsers", "GetGroup&GroupName=staff", "ListAttachedUserPolicies&UserName=alice",
+		"ListAttachedUserPolicies&UserName=carol", "ListAccessKeys&UserName=carol")
+	return func() {
+		keyOfAlice.put("new", "x")
+		// The subject leads to the member, whatever the name is. Another subject never does.
+		again := c.signOn(200, person("1", "renamed", c.name()))
+		c.signOn(200, person("3", "alice", c.name()))
+		names := c.iam(200, "ListUsers").elements("UserName")
+		if len(names) != 3 || names[0] != "alice" || !strings.HasPrefix(names[1], "alice-") || names[2] != "carol" {
+			c.Errorf("the members are %q, want alice, her namesake and carol", names)
+		}
+		alice.do(303, "POST /logout", "")
+		alice.await(303, "/")
+		again.do(200, "GET /buckets/"+c.bucket, "")
+	}
+}
+
+// signOuts has sessions of the console that began with keys. One has ended, and the other not.
+func signOuts(c client) func() {
+	c = c.as(c.newUser("owner")).create()
+	logIn := func() *browser {
+		b := c.browser()
+		form := url.Values{"access-key": {c.user.accessKey}, "secret-key": {c.user.secretKey}}
+		b.do(303, "POST /login", form.Encode())
+		b.do(200, "GET /", "")
+		return b
+	}
+	ended, open := logIn(), logIn()
+	ended.do(303, "POST /logout", "")
+	ended.ask("the session that has ended", 303, "/")
+	open.ask("the open session", 200, "/buckets/"+c.bucket)
+	return func() {
+		open.do(303, "POST /logout", "")
+		open.await(303, "/")
+		logIn()
+		ended.do(303, "GET /", "")
+	}
+}
+
+// consoleHost is the console's name in the browser. Cookies have the port in their names, and the
+// real port changes with each start.
+const consoleHost = "console.test"
+
+// browser visits the console. It keeps a cookie that the console removes, as a copy would, so only
+// the store can tell that a session has ended.
+type browser struct {
+	*part
+	cookies map[string]string // "NAME=VALUE", by name
+}
+
+func (c client) browser() *browser { return &browser{c.part, map[string]string{}} }
+
+// signOn returns the browser of a person whose sign-in has ended with a status.
+func (c client) signOn(status int, person claims) *browser {
+	c.Helper()
+	b := c.browser()
+	to, err := url.Parse(b.do(303, "GET /sign-on", "").header.Get("Location"))
+	harness.Must(c.T, err)
+	state := to.Query().Get("state")
+	person["aud"], person["nonce"] = "ostor", to.Query().Get("nonce")
+	c.store.provider.codes.Store(state, person)
+	b.do(status, "GET /callback?"+url.Values{"code": {state}, "state": {state}}.Encode(), "")
+	return b
+}
+
+// do sends a request that must get a status, and keeps the cookies of the reply.
+func (b *browser) do(status int, request, form string) reply {
+	b.Helper()
+	r, err := b.send(request, form)
+	harness.Must(b.T, err)
+	if r.status != status {
+		b.Fatalf("%s at the console: status %d, want %d: %.2000s", request, r.status, status, r.body)
+	}
+	for _, cookie := range (&http.Response{Header: r.header}).Cookies() {
+		if cookie.Value != "" {
+			b.cookies[cookie.Name] = cookie.Name + "=" + cookie.Value
+		}
+	}
+	return r
+}
+
+func (b *browser) await(status int, page string) {
+	b.Helper()
+	wait.For(b.T, "an answer", func() error {
+		r, err := b.send("GET "+page, "")
+		if err == nil && r.status != status {
+			err = fmt.Errorf("%s at the console: status %d, want %d", page, r.status, status)
+		}
+		return err
+	})
+}
+
+// ask adds the status of a page to the questions. Its text is for people, and may change.
+func (b *browser) ask(who string, status int, page string) {
+	b.store.add(&question{name: fmt.Sprintf("the console's page %s in %s by %s", page, b.name(), who), status: status,
+		send: func() (reply, error) {
+			r, err := b.send("GET "+page, "")
+			return reply{status: r.status}, err
+		}})
+}
+
+func (b *browser) send(request, form string) (reply, error) {
+	method, target, _ := strings.Cut(request, " ")
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	b.store.mu.Lock()
+	console := b.store.console
+	b.store.mu.Unlock()
+	got, err := harness.Request{Method: method, URL: console + target, Body: form, Header: []string{formType,
+		"Host: " + consoleHost, "Cookie: " + strings.Join(slices.Collect(maps.Values(b.cookies)), "; ")},
+	}.Send(ctx, transport)
+	return reply{got.Status, got.Header, got.Body}, err
+}
+
+type claims = map[string]any
+
+// provider is an OpenID provider, for single sign-on and for the roles of customers.
+type provider struct {
+	*httptest.Server
+	signer jose.Signer
+	codes  sync.Map // the claims that each code stands for
+}
+
+const signOnFile = "sign-on.yaml"
+
+// newProvider starts a provider, and writes signOnFile with a rule for each round of signOn.
+func newProvider(s *store) *provider {
+	public, private, err := ed25519.GenerateKey(nil)
+	harness.Must(s.T, err)
+	p := &provider{}
+	p.signer, err = jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: private}, nil)
+	harness.Must(s.T, err)
+	p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var answer any
+		switch issuer := "http://" + r.Host; r.URL.Path {
+		case "/.well-known/openid-configuration":
+			answer = claims{"issuer": issuer, "authorization_endpoint": issuer + "/auth", "jwks_uri": issuer + "/keys",
+				"token_endpoint": issuer + "/token"}
+		case "/keys":
+			answer = jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: public}}}
+		case "/token":
+			person, known := p.codes.LoadAndDelete(r.PostFormValue("code"))
+			if !known {
+				http.Error(w, "invalid_grant", http.StatusBadRequest)
+				return
+			}
+			token, _ := p.token(person) // without a token, the sign-in fails
+			answer = claims{"access_token": "unused", "token_type": "Bearer", "id_token": token}
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(answer)
+	}))
+	s.Cleanup(p.Close)
+
+	config := fmt.Sprintf("issuer: %s\nclient-id: ostor\nconsole-url: http://%s\ncreate-users: true\nrules:\n",
+		p.URL, consoleHost)
+	for _, r := range []round{inTree, inLog} {
+		config += fmt.Sprintf("  - {when: {team: sign-on-%s}, account: owner@sign-on-%[1]s.example.com, "+
+			"groups: [staff], policies: [AmazonS3ReadOnlyAccess], own-keys: true}\n", r)
+	}
+	harness.Must(s.T, os.WriteFile(s.path(signOnFile), []byte(config), 0o600))
+	return p
+}
+
+// token returns an ID token with some claims.
+func (p *provider) token(person any) (string, error) {
+	return jwt.Signed(p.signer).Claims(claims{"iss": p.URL, "exp": time.Now().Add(time.Hour).Unix()}).Claims(person).
+		Serialize()
+}
