@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -187,5 +189,57 @@ func (s *site) administer(a, b *host) {
 		writer.run("ostor-s3-admin create-user -e " + email)
 		reader.run("ostor-ctl get-config && ostor-s3-admin query-user-info -e " + email)
 		reader.await("ostor-ctl get-settings /mnt/cluster/ostor | grep " + setting)
+	}
+}
+
+// manageMembers uses the IAM API of both gateways in turn. Each must see what the other one has
+// stored, and change it.
+func (l *load) manageMembers() {
+	l.t.Helper()
+	policy := url.QueryEscape(`{"Statement":[{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}]}`)
+	for i, maker := range l.gateways {
+		other, member := l.gateways[1-i], fmt.Sprint("&UserName=member", i)
+		l.iam(maker, "CreateUser"+member, "<Arn>")
+		l.iam(other, "PutUserPolicy"+member+"&PolicyName=read&PolicyDocument="+policy, "")
+		l.iam(maker, "GetUserPolicy"+member+"&PolicyName=read", "GetObject")
+		l.iam(maker, "CreateAccessKey"+member, "<SecretAccessKey>")
+		l.iam(other, "ListAccessKeys"+member, ">Active<")
+		l.iam(other, "ListUserPolicies"+member, ">read<")
+	}
+}
+
+// iam sends an action to a gateway, with the keys of its client. The reply must have a text.
+func (l *load) iam(gateway *awss3.Client, action, text string) {
+	l.t.Helper()
+	o := gateway.Options()
+	keys, err := o.Credentials.Retrieve(l.t.Context())
+	harness.Must(l.t, err)
+	r, err := harness.Request{Method: http.MethodPost, URL: *o.BaseEndpoint + "/",
+		Header: []string{"Content-Type: application/x-www-form-urlencoded"}, Body: "Action=" + action,
+		Keys: harness.Keys{AccessKey: keys.AccessKeyID, SecretKey: keys.SecretAccessKey},
+	}.SignedFor(l.t.Context(), "iam")
+	harness.Must(l.t, err)
+	reply, err := harness.Exchange(roundTripper(o.HTTPClient.Do), r)
+	harness.Must(l.t, err)
+	if reply.Status != http.StatusOK || !strings.Contains(reply.Body, text) {
+		l.t.Fatalf("%s at %s: status %d, want 200 and %q: %s", action, *o.BaseEndpoint, reply.Status, text, reply.Body)
+	}
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// backUpTogether makes a backup with contents with the command of each of two hosts. It has to
+// hold servers of both versions at one moment.
+func (s *site) backUpTogether(a, b *host) {
+	s.t.Helper()
+	const place = " --backup-dir /run/backups"
+	for _, h := range []*host{a, b} {
+		h.run("mkdir /run/backups")
+		h.run("ostor-ctl backup --all --contents --backup-rate unlimited" + place)
+		h.run("ostor-ctl backup --verify" + place)
+		h.run("ostor-ctl restore --bucket " + bucket + " --as trial --dry-run" + place + " | grep directory0/object0")
+		h.run("rm -r /run/backups")
 	}
 }

@@ -12,13 +12,22 @@ import (
 	"ostor/integration/internal/releases"
 )
 
-// TestUpgrade begins with three hosts that run the newest release. It installs the present programs
-// on one host after the other, while clients store and read objects. In between, both versions
-// delete buckets, move slots and change the configuration together (mixed_test.go).
+// TestUpgrade begins with three hosts that run a release. It installs the present programs on one
+// host after the other, while clients store and read objects. In between, both versions delete
+// buckets, move slots, change the configuration, manage users and make backups together
+// (mixed_test.go).
 func TestUpgrade(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	r := releases.Newest(t)
+	for _, r := range releases.Since(t, "0.2.0") { // 0.1.0 cannot run beside a later version
+		t.Run(r.Version, func(t *testing.T) {
+			t.Parallel()
+			upgradeHosts(t, r)
+		})
+	}
+}
+
+func upgradeHosts(t *testing.T, r releases.Release) {
 	s := newSite(t, 3)
 	s.install(r)
 	l := s.load(s.follow())
@@ -46,6 +55,10 @@ func TestUpgrade(t *testing.T) {
 		switch h.number {
 		case 1: // one gateway and one name server are new
 			l.deleteBuckets("one")
+			if r.AtLeast(t, "0.3.0") {
+				l.manageMembers()
+				s.backUpTogether(h, s.hosts[2])
+			}
 			s.moveUnpublished(l, names[1], names[0])
 		case 2: // one name server is old
 			l.deleteBuckets("two")
