@@ -1,0 +1,42 @@
+package iam
+
+import (
+	"path/filepath"
+	"testing"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/releases"
+	"ostor/internal/longtest"
+)
+
+// TestScriptsOfReleases runs the scripts of each release, and its list of all actions, on today's
+// gateway. So a change of an answer cannot pass by changing today's script with it.
+func TestScriptsOfReleases(t *testing.T) {
+	longtest.Only(t, "needs the source of each release")
+	t.Parallel()
+	for _, r := range releases.Since(t, "0.3.0") {
+		dir := filepath.Join(r.Source(t), "integration/iam")
+		files, err := filepath.Glob(filepath.Join(dir, "testdata/*.txt"))
+		harness.Must(t, err)
+		if len(files) == 0 {
+			t.Fatalf("release %s has no scripts", r.Version)
+		}
+		for _, file := range files {
+			t.Run(r.Version+"/"+filepath.Base(file), func(t *testing.T) {
+				t.Parallel()
+				newStore(t).run(linesOf(t, file)...)
+			})
+		}
+		t.Run(r.Version+"/actions", func(t *testing.T) {
+			t.Parallel()
+			s := newStore(t)
+			s.values["owner"] = s.values["alice"]
+			s.run("alice CreateUser UserName=clerk") // the list expects this user
+			for _, line := range linesOf(t, filepath.Join(dir, actions)) {
+				if line[0] != '[' {
+					s.run("alice " + line)
+				}
+			}
+		})
+	}
+}
