@@ -77,8 +77,8 @@ func TestConformanceOfReleases(t *testing.T) {
 	}
 }
 
-// tableRunner is the test that runTableOf adds to the package conform of a release. It compares
-// replies without display names, which each release shows in its own way.
+// tableRunner is the test that runTableOf adds to the package conform of a release. Its
+// replyContains ignores display names, which 0.1.0 and 0.2.0 each show in their own way.
 const tableRunner = `package conform
 
 import ("encoding/json"; "os"; "regexp"; "strings"; "testing")
@@ -98,10 +98,15 @@ func TestRelease(t *testing.T) {
 }
 `
 
-// tableEdits let a table use replyContains, and go on after a failure: a change that is meant must
-// not hide the later steps of its case.
-var tableEdits = strings.NewReplacer("strings.Contains(got.body, part)", "replyContains(got.body, part)",
-	"if t.Failed() {", "if false {")
+// tableEdits let the table of a release go on after a failure: a change that is meant must not hide
+// the later steps of its case. The tables before 0.3.0 also use replyContains.
+func tableEdits(t *testing.T, r releases.Release) *strings.Replacer {
+	edits := []string{"if t.Failed() {", "if false {"}
+	if !r.AtLeast(t, "0.3.0") {
+		edits = append(edits, "strings.Contains(got.body, part)", "replyContains(got.body, part)")
+	}
+	return strings.NewReplacer(edits...)
+}
 
 // runTableOf returns what the table of a release reports about a new site.
 func runTableOf(t *testing.T, r releases.Release) (failures []string) {
@@ -117,7 +122,7 @@ func runTableOf(t *testing.T, r releases.Release) (failures []string) {
 	for _, path := range sources {
 		text, err := os.ReadFile(path)
 		s.must(err)
-		add(filepath.Base(path), tableEdits.Replace(string(text)))
+		add(filepath.Base(path), tableEdits(t, r).Replace(string(text)))
 	}
 	site, err := json.Marshal(s.conformSite(t))
 	s.must(err)
