@@ -31,6 +31,7 @@ var cliScripts = []struct {
 	{"management", "ostor-s3-admin create-account", cliManagement},
 	{"cluster", "ostor-ctl create", cliCluster},
 	{"declared", "ostor-s3-admin apply", cliDeclared},
+	{"contents", "ostor-s3-admin apply", cliContents}, // that command came with backup --contents
 }
 
 // cliScriptsMeant has the differences of TestScripts that are meant.
@@ -133,6 +134,7 @@ func cliUsers(s *cliSession) {
 	s.fails("ostor-ctl get-settings $TMP/nothing")
 	s.fails("ostor-ctl fsck")
 	s.fails("ostor serve --config $TMP/nothing.yaml")
+	s.shape("ostor config")
 	stop()
 	s.serve("")
 }
@@ -148,6 +150,26 @@ func cliDeclared(s *cliSession) {
 	s.exact(apply)
 	s.exact(apply)
 	s.fails("ostor-s3-admin apply -f nothing.yaml")
+}
+
+// cliContents makes encrypted backups with contents, and restores a bucket and the whole store.
+func cliContents(s *cliSession) {
+	stop := s.serve("")
+	s.put("/bucket", "")
+	s.put("/bucket/large", strings.Repeat("contents", 40_000))
+	s.write("key", "a passphrase\n")
+	harness.Must(s.t, os.Mkdir(s.expand("$TMP/backups"), 0o700))
+	const place = " --backup-dir $TMP/backups --backup-key-file key"
+	s.shape("ostor-ctl backup --all --contents --backup-rate unlimited --backup-keep 30d"+place,
+		"contents", "encrypted", "lost")
+	s.shape("ostor-ctl backup --list"+place, "complete", "contents")
+	s.shape("ostor-ctl backup --verify --sample 50%"+place, "backups", "intact", "sample")
+	s.fails("ostor-ctl backup --verify --backup-dir $TMP/backups")
+	s.put("/bucket/large", "overwritten")
+	s.shape("ostor-ctl restore --bucket bucket --dry-run"+place, "action", "bucket", "key", "size", "dry_run")
+	s.shape("ostor-ctl restore --bucket bucket --as copy --keep-newer"+place, "buckets", "bytes", "dry_run")
+	stop()
+	s.shape("ostor-ctl restore $TMP/new --all --ns 2 --skip-damaged"+place, "buckets", "bytes", "contents")
 }
 
 // cliRepair restores names that are older than some objects, repairs the store, and damages it.

@@ -23,11 +23,8 @@ func TestChartValues(t *testing.T) {
 	t.Parallel()
 	const chart = "/contrib/helm/ostor/"
 	breaks := map[string][]string{}
-	for _, r := range releases.All(t) {
+	for _, r := range releases.Since(t, "0.2.0") { // the first with a chart
 		old, now := r.Source(t)+chart, releases.Root(t)+chart
-		if _, err := os.Stat(old); os.IsNotExist(err) && r != releases.Newest(t) {
-			continue
-		}
 		was := readDocument[*jsonSchema](t, old+"values.schema.json")
 		is := readDocument[*jsonSchema](t, now+"values.schema.json")
 		c := schemaComparison{old: was.Definitions, now: is.Definitions}

@@ -52,7 +52,7 @@ var metricExcuses = []metricExcuse{
 // unsteadyMetrics have values that depend on the time, the machine or the layout of files. For the
 // old names among them, TestOldMetricValues in package daemon checks the values.
 var unsteadyMetrics = regexp.MustCompile(`^(go|process)_|^ostor_(mount|(ns|os)_store|os_pools?)_|` +
-	`^ostor_(commit|ns_req|os_req)_latency|^ostor_s3gw_bucket_cache|^ostor_agent_heartbeats|` +
+	`^ostor_(commit|ns_req|os_req)_latency|^ostor_s3gw_bucket_cache|^ostor_agent_heartbeats|^ostor_job_|` +
 	`^ostor_os_(scrubs|scrub_passes|scrubbed|swept|pinned|cached|punched|orphan_(passes|searches)|orphans_examined)`)
 
 // TestMetrics gives the programs of each release and today's the same work. After each step, each

@@ -62,12 +62,12 @@ func TestOpenAPI(t *testing.T) {
 		t.Fatalf("the server has no document: %v\n%s", err, reply.body)
 	}
 	served := decodeDocument[openAPI](t, reply.body)
-	if len(openAPIOf(t, releases.Newest(t).Source(t)).Paths) == 0 {
-		t.Fatal("the newest release has no docs/openapi.yaml")
-	}
 	breaks := map[string][]string{}
-	for _, r := range releases.All(t) {
+	for _, r := range releases.Since(t, "0.2.0") { // the first with this API
 		old := openAPIOf(t, r.Source(t))
+		if len(old.Paths) == 0 {
+			t.Fatalf("release %s has no docs/openapi.yaml", r.Version)
+		}
 		breaks[r.Version] = append(openAPIBreaks(old, written), openAPIBreaks(old, served)...)
 	}
 	reportBreaks(t, breaks, meantInOpenAPI)

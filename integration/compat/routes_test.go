@@ -32,6 +32,10 @@ var otherRoutes = []apiCall{
 	{"GET", "/metrics", ""},
 	{"GET", "/-/healthy", ""},
 	{"GET", "/-/ready", ""},
+	{"GET", "/minio/health/live", ""},
+	{"GET", "/minio/health/ready", ""},
+	{"GET", "/minio/health/cluster", ""},
+	{"GET", "/minio/health/cluster/read", ""},
 	{"HEAD", "/", ""},
 	{"OPTIONS", "/", ""},
 	{"GET", apiPrefix + "/openapi.json", ""},
@@ -198,12 +202,13 @@ type apiServer struct {
 	user    string // id of the one that create-user has made
 }
 
-func startAPIServer(t *testing.T, bin string) *apiServer {
+func startAPIServer(t *testing.T, bin string, flags ...string) *apiServer {
 	t.Helper()
 	dir := harness.ShortDir(t)
 	s := &apiServer{t: t, metrics: dir + "/metrics"}
 	cmd := exec.Command(filepath.Join(bin, "ostor"), "serve", dir+"/data", "--json", "--listen", "127.0.0.1:0",
 		"--profile", "safe", "--local-dir", dir+"/local", "--run-dir", dir+"/run", "--metrics", "unix:"+s.metrics)
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Env = []string{"HOME=" + dir}
 	s.Served = harness.Start(t, cmd, syscall.SIGKILL).Served(t, 10*time.Minute)
 	return s
@@ -235,7 +240,8 @@ func (s *apiServer) send(call apiCall) (reply apiReply, err error) {
 	switch call.target {
 	case "/metrics":
 		transport = harness.UnixTransport(s.metrics)
-	case "/", "/-/healthy", "/-/ready":
+	case "/", "/-/healthy", "/-/ready", "/minio/health/live", "/minio/health/ready", "/minio/health/cluster",
+		"/minio/health/cluster/read":
 	default:
 		if err := sigv4.Sign(r, s.AccessKey, s.SecretKey, "us-east-1", time.Now()); err != nil {
 			return reply, err
