@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"ostor/integration/internal/releases"
 )
 
 // TestImage runs the commands of docs/install.md, and then starts the image on its volume after
@@ -56,12 +58,16 @@ func TestImageWithAnyUser(t *testing.T) {
 	u.check("pictures", "one")
 }
 
-// TestImageUpgrade starts the image on the volume of the previous one. That was killed, so its
-// sockets are still on the volume.
+// TestImageUpgrade starts the image on the volume of each release's image. That was killed, and
+// 0.2.0 then leaves its sockets on the volume.
 func TestImageUpgrade(t *testing.T) {
 	begin(t)
+	fromEachRelease(t, upgradeImage)
+}
+
+func upgradeImage(t *testing.T, r releases.Release) {
 	e := newEngine(t)
-	e.install(previous(t, imageFile), "").put("pictures", "one")
+	e.install(released(t, r, imageFile), "").put("pictures", "one")
 	e.run("docker kill ostor")
 	e.remove()
 	onHost(t, "chmod", "-R", "g+rwX", e.volume())

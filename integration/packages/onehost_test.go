@@ -102,9 +102,13 @@ func TestFailingStart(t *testing.T) {
 	m.awaitUnit("ostor", "SubState=running")
 }
 
-// TestUpgrade begins with the package of the newest release.
+// TestUpgrade begins with the package of each release.
 func TestUpgrade(t *testing.T) {
 	begin(t)
+	fromEachRelease(t, upgradePackage)
+}
+
+func upgradePackage(t *testing.T, r releases.Release) {
 	upgrade := func(m *machine) {
 		m.Helper()
 		m.add(settings, "default-buckets: [after]")
@@ -119,11 +123,11 @@ func TestUpgrade(t *testing.T) {
 		m.run("cmp /usr/bin/ostor /proc/" + m.property("ostor", "MainPID") + "/exe")
 	}
 	// The unit of 0.2.0 forbids a system call that its program needs.
-	broken := releases.Newest(t).Version == "0.2.0"
+	broken := r.Version == "0.2.0"
 	if broken {
 		t.Run("of a service that fails", func(t *testing.T) {
 			t.Parallel()
-			m := newMachine(t, previous(t, debFile))
+			m := newMachine(t, released(t, r, debFile))
 			install := installDeb(t)
 			m.run(install[0], install[1]+" --no-block")
 			m.awaitLog("ostor", "needs Linux 5.6")
@@ -136,7 +140,7 @@ func TestUpgrade(t *testing.T) {
 	}
 	t.Run("of a service with data", func(t *testing.T) {
 		t.Parallel()
-		m := newMachine(t, previous(t, debFile))
+		m := newMachine(t, released(t, r, debFile))
 		install := installDeb(t)
 		m.run(install[0])
 		if broken {

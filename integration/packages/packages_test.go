@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/releases"
 )
 
 // patience is how long a test waits for anything. All tests share a machine that may be busy.
@@ -44,10 +45,21 @@ func built(t *testing.T, pattern string) string {
 	return onlyFile(t, "../../dist", pattern)
 }
 
-// previous returns a file of the version from which users upgrade.
-func previous(t *testing.T, pattern string) string {
+// fromEachRelease runs a test for each release that has packages.
+func fromEachRelease(t *testing.T, test func(*testing.T, releases.Release)) {
 	t.Helper()
-	return onlyFile(t, os.Getenv("OSTOR_PREVIOUS"), pattern)
+	for _, r := range releases.Since(t, "0.2.0") {
+		t.Run("from "+r.Version, func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
+		})
+	}
+}
+
+// released returns a file of a release.
+func released(t *testing.T, r releases.Release, pattern string) string {
+	t.Helper()
+	return onlyFile(t, r.Dist(t), pattern)
 }
 
 func onlyFile(t *testing.T, dir, pattern string) string {

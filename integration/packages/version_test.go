@@ -32,7 +32,11 @@ func TestVersions(t *testing.T) {
 	packaged := strings.Replace(want, "-", "~", 1)
 	contains(t, m.run("dpkg-query --show ostor"), packaged)
 	contains(t, m.run("rpm --query --package "+rpmFile), "ostor-"+packaged+"-")
-	order := []string{releases.Newest(t).Version, packaged}
+	var order []string
+	for _, r := range releases.All(t) {
+		order = append(order, r.Version)
+	}
+	order = append(order, packaged)
 	if between {
 		order = append(order, next)
 	}
