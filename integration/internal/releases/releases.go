@@ -57,13 +57,6 @@ func Since(t testing.TB, version string) []Release {
 	return all[first:]
 }
 
-// Newest returns the last release.
-func Newest(t testing.TB) Release {
-	t.Helper()
-	all := All(t)
-	return all[len(all)-1]
-}
-
 // Root returns the top of the repository.
 func Root(t testing.TB) string {
 	t.Helper()
