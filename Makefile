@@ -49,6 +49,8 @@ VERSION ?= $(shell contrib/packages/version.sh)
 # "$(RELEASE) COMMIT PART" prints the directory with the source, programs or packages of a release.
 RELEASE = GO="$(GO)" integration/internal/releases/build.sh
 RELEASED = $(shell awk '/^[0-9]/ {print $$2}' RELEASES)
+# The releases that have packages, from which packages-test upgrades.
+PACKAGED = $(shell awk '/^[0-9]/ && $$1 != "0.1.0" {print $$2}' RELEASES)
 # "$(RETRY) COMMAND" repeats a download that fails or stalls.
 RETRY = contrib/retry.sh
 
@@ -140,14 +142,14 @@ fmt: ## gofmt all files
 
 # It checks types and compiles nothing, which costs a small part of two builds.
 cross: ## check that everything compiles for macOS, and for Linux on ARM
-	@mkdir -p $(BIN) && cd internal/tools && $(GO) build -o ../../$(BIN)/typecheck ./typecheck
+	@mkdir -p $(BIN) && cd internal/tools && $(GO) build -o $(abspath $(BIN))/typecheck ./typecheck
 	@$(BIN)/typecheck darwin/arm64 linux/arm64 -- ./...
 
 # 0.1.0 had no documented Go API. Both sides are compiled like the packages, so that they have the same
 # standard library, and Go's cache has most of the work.
 api: export GOTOOLCHAIN := $(NEWEST_GO)
 api: ## compare the Go API with each release, and refuse new public packages
-	@mkdir -p $(BIN) && cd internal/tools && $(GO) test -vet=off ./apicheck && $(GO) build -o ../../$(BIN)/apicheck ./apicheck
+	@mkdir -p $(BIN) && cd internal/tools && $(GO) test -vet=off ./apicheck && $(GO) build -o $(abspath $(BIN))/apicheck ./apicheck
 	@sources=; while read -r version commit; do sources+=" $$version=$$($(RELEASE) $$commit src)" || exit 1; \
 	  done < <(awk '/^[0-9]/ && $$1 != "0.1.0" {print $$1, $$2}' RELEASES); $(BIN)/apicheck $$sources
 
@@ -221,8 +223,6 @@ $(DEBIAN):
 	  --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/doc/*' --format=tar bookworm $@.part
 	@mv $@.part $@
 
-# It prints the directory with the deb and the image of the newest release, from which packages-test upgrades.
-PREVIOUS_DIST = $(RELEASE) $(lastword $(RELEASED)) dist
 PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) \
   GO="$(GO)" BIN="$(BIN)" WEB="$(WEB)" VERSION="$(VERSION)" $(TEST) -parallel 16 -timeout 20m
 
@@ -240,11 +240,11 @@ packages-test-run:
 packages-test-dist:
 	@mkdir -p $(BIN) && rm -f $(BIN)/test-key* && ssh-keygen -q -t ed25519 -N "" -C ostor -f $(BIN)/test-key
 	@$(MAKE) --no-print-directory release ARCHES="$$($(GO) env GOHOSTARCH)" SIGNING_KEY=$(BIN)/test-key
-	@$(PREVIOUS_DIST) >/dev/null
+	@for commit in $(PACKAGED); do $(RELEASE) $$commit dist >/dev/null || exit 1; done
 
 # The machines use the toolchain of the packages, and the pods the installed one: Go's cache has both.
 packages-test-machines: $(DEBIAN)
-	@GOTOOLCHAIN=$(NEWEST_GO) OSTOR_PREVIOUS="$$($(PREVIOUS_DIST))" $(PACKAGES_TEST) ./integration/packages $(REPORT) -v
+	@GOTOOLCHAIN=$(NEWEST_GO) $(PACKAGES_TEST) ./integration/packages $(REPORT) -v
 
 packages-test-pods: $(HELM)/helm
 	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(PACKAGES_TEST) -run Pod .) $(REPORT) -v
@@ -401,4 +401,4 @@ $(BIN)/npm/package-lock.json:
 $(LINT): internal/tools/go.mod
 	@mkdir -p $(BIN)
 	@$(RETRY) $(GO) -C internal/tools mod download
-	@cd internal/tools && $(GO) build -o ../../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	@cd internal/tools && $(GO) build -o $(abspath $(LINT)) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
