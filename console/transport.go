@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 )
 
@@ -87,11 +88,12 @@ type reply struct {
 func (w *reply) Header() http.Header { return w.header }
 
 // canonicalHeader returns the headers as a client reads them. The gateway writes some names in its
-// own way.
+// own way. The values are copies: the gateway shares some among all its replies, and the SDK writes
+// to them.
 func (w *reply) canonicalHeader() http.Header {
 	h := http.Header{}
 	for name, values := range w.header {
-		h[http.CanonicalHeaderKey(name)] = values
+		h[http.CanonicalHeaderKey(name)] = slices.Clone(values)
 	}
 	return h
 }
