@@ -62,6 +62,8 @@ func TestOneHost(t *testing.T) {
 	h.run("ostor-ns /mnt/cluster/ostor --dry-run --metrics off --service 0800000000000000")
 	h.run(`ask() { curl -s -o /dev/null -w '%{http_code}\n' -H "Authorization: Bearer $1" http://10.0.0.1:9100/metrics; }
 		[ $(ask wrong) = 401 ] && [ $(ask $(cat /etc/ostor/metrics-token)) = 200 ]`)
+	run("Files")
+	h.run("ostor config | grep -E '^log +debug +/etc/ostor/conf.d/50-debug.yaml, line 1$'")
 }
 
 var settingRow = regexp.MustCompile("(?m)^\\| `(\\w+\\.[\\w.]+)` \\| (\\d+) \\|")
