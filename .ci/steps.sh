@@ -37,6 +37,12 @@ finish() {
   printf '\nAll steps passed in %d s.\n' $SECONDS
 }
 
+# install takes the tools of the tests from Debian, and builds the small Debian that they boot.
+install() {
+  for what in e2e packages clusterfs; do "contrib/install-$what-deps.sh" || return; done
+  make debian
+}
+
 # programs builds the programs under test, with the toolchain of the packages. The tests themselves
 # are built with the installed Go.
 programs() { GOTOOLCHAIN=$(sed -n 's/^toolchain //p' go.mod) make build-clusterfs; }
