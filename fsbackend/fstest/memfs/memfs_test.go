@@ -380,3 +380,21 @@ func BenchmarkWriteSync(b *testing.B) {
 		_ = h.Datasync()
 	}
 }
+
+// TestZeroesShareOnePage checks that zeroes count as used space, and take no memory.
+func TestZeroesShareOnePage(t *testing.T) {
+	t.Parallel()
+	v, want := newView(), make([]byte, 3*pageBytes)
+	v.write(want, 0)
+	v.write([]byte("abc"), pageBytes)
+	v.write([]byte{0}, pageBytes+1)
+	copy(want[pageBytes:], "a\x00c")
+	got := make([]byte, len(want))
+	v.read(got, 0)
+	if !bytes.Equal(got, want) || v.pages != 3 || v.size != 3*pageBytes {
+		t.Errorf("%d pages, %d bytes, and the second page begins with %q", v.pages, v.size, got[pageBytes:][:3])
+	}
+	if v.at(0) != &zeroPage || v.at(2) != &zeroPage || zeroPage != (page{}) {
+		t.Error("the first and the last page are not the page of zeroes")
+	}
+}

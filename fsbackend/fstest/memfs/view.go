@@ -1,6 +1,9 @@
 package memfs
 
-import "maps"
+import (
+	"bytes"
+	"maps"
+)
 
 const (
 	pageBytes  = 4096
@@ -10,8 +13,8 @@ const (
 
 type page [pageBytes]byte
 
-// zeroPage is used for reserved space that was never written. No view owns it, so a write copies
-// it.
+// zeroPage stands for all space that was reserved or filled with zeroes. No view owns it, so a
+// write of other bytes copies it.
 var zeroPage page
 
 // token identifies the view that may change a page or chunk in place.
@@ -89,18 +92,24 @@ func (v *view) write(p []byte, off int64) {
 		in := off % pageBytes
 		n := min(len(p), int(pageBytes-in))
 		s := v.slot(off / pageBytes)
-		switch {
-		case s.p == nil:
-			s.p, s.owner = new(page), v.own
+		if s.p == nil {
+			*s = slot{p: &zeroPage}
 			v.pages++
-		case s.owner != v.own:
+		}
+		switch {
+		case s.p == &zeroPage && bytes.Equal(p[:n], zeroPage[:n]):
+			// Each server fills megabytes of log with zeroes. Package testing keeps the cleanups of
+			// parallel tests, and so their files, until all tests have ended.
+		case s.owner == v.own:
+			copy(s.p[in:], p[:n])
+		default:
 			old := s.p
 			s.p, s.owner = new(page), v.own
 			if n < pageBytes {
 				*s.p = *old
 			}
+			copy(s.p[in:], p[:n])
 		}
-		copy(s.p[in:], p[:n])
 		p, off = p[n:], off+int64(n)
 		v.size = max(v.size, off)
 	}
