@@ -118,6 +118,9 @@ func (s *site) addStatic(source string, out map[string][]byte) error {
 
 // address returns where a file of the source is on the site.
 func address(source string) string {
+	if source == "SECURITY.md" { // docs/security.md has its name
+		return "vulnerabilities.html"
+	}
 	name := strings.TrimPrefix(source, "docs/")
 	if path.Ext(name) != ".md" {
 		return name

@@ -86,6 +86,11 @@ func (s *site) add(source string) error {
 		return err
 	}
 	p := &page{source: source, out: address(source), text: text, Title: source}
+	for _, other := range s.pages {
+		if other.out == p.out {
+			return fmt.Errorf("%s and %s would both become %s: rename one", other.source, source, p.out)
+		}
+	}
 	s.pages[source] = p
 	parse(p)
 	if h, ok := p.root.FirstChild().(*ast.Heading); ok {
