@@ -111,7 +111,17 @@ func (c client) try(status int, request, body string, header ...string) (reply, 
 
 var transport = &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 32}
 
-func (c client) send(request, body string, header ...string) (reply, error) {
+// send repeats a request that gets SlowDown for a limit, as clients do. A gateway lets few changes
+// of policies wait for the audit log, and all parts make theirs at once.
+func (c client) send(request, body string, header ...string) (r reply, err error) {
+	wait.Reached(func() bool {
+		r, err = c.sendOnce(request, body, header...)
+		return r.status != http.StatusServiceUnavailable || !strings.Contains(r.body, "The limit of this user")
+	})
+	return r, err
+}
+
+func (c client) sendOnce(request, body string, header ...string) (reply, error) {
 	method, target, _ := strings.Cut(request, " ")
 	if !strings.HasPrefix(target, "/") {
 		target = "/" + c.bucket + "/" + target
