@@ -100,8 +100,7 @@ test: ## the quick tests of all packages, in less than three minutes; SEED=n rep
 
 check: static seeded ## both of the next two
 
-static: ## formatting, linters, other platforms, the Go API, the Helm chart and the workflows
-	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:" $$files >&2; exit 1; }
+static: ## linters, other platforms, the Go API, the Helm chart and the workflows
 	@$(MAKE) --no-print-directory lint
 	@$(MAKE) --no-print-directory cross
 	@$(MAKE) --no-print-directory api
@@ -127,7 +126,8 @@ race: ## the quick tests, and long ones of concurrent code, under the race detec
 	@CGO_ENABLED=1 GORACE="clear_shadow_mmap_threshold=1000000000 atexit_sleep_ms=0" OSTOR_LONG=1 \
 	  $(TEST) -race -short -timeout 45m $(RACE) $(REPORT)
 
-lint: $(LINT) ## golangci-lint, built from internal/tools
+lint: $(LINT) ## gofmt, and golangci-lint, built from internal/tools
+	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:" $$files >&2; exit 1; }
 	@$(LINT) run ./...
 
 workflows: $(BIN)/actionlint/bin/actionlint ## check .github/workflows with actionlint, and the scripts of CI with shellcheck (needs micromamba)
