@@ -191,7 +191,10 @@ func (m *Member) currentState() state {
 
 // Copies returns how many name servers have the records now, as far as this one knows: 1 or 2.
 func (m *Member) Copies() int {
-	if s := m.currentState(); s.role == primary || s.role == backup {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	// While a term is starting, the partner may not use its copy yet.
+	if m.state.role == primary && !m.startingTerm || m.state.role == backup {
 		return 2
 	}
 	return 1

@@ -427,6 +427,29 @@ func TestOneDown(t *testing.T) {
 	}
 }
 
+// TestCopyCountsOnceItIsValid looks at the home between its own start of a term and its partner's.
+// The partner could not take over then.
+func TestCopyCountsOnceItIsValid(t *testing.T) {
+	inBubble(t, func(t *testing.T, p *pair) {
+		p.settle()
+		p.sides[1].kill()
+		p.add()
+		home := p.sides[0].process.Load()
+		var copies atomic.Int64
+		p.fs.(*memfs.FS).OnSync(func(_, name string) {
+			if name == home.terms.dir && home.currentState().role == primary {
+				copies.Store(int64(home.Copies()))
+			}
+		})
+		p.sides[1].start()
+		p.settle()
+		time.Sleep(patience)
+		if copies.Load() != 1 || home.Copies() != 2 {
+			t.Errorf("%d copies while the term began and %d after it, want 1 and 2", copies.Load(), home.Copies())
+		}
+	})
+}
+
 // TestHomeBecomesPrimaryAgain checks that the home becomes the primary some time after it has come
 // back, and that no change is lost.
 func TestHomeBecomesPrimaryAgain(t *testing.T) {
