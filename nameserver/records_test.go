@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ostor/discovery"
@@ -118,6 +119,16 @@ func (v *volume) settle() {
 	v.t.Fatal("the records are not on two name servers")
 }
 
+// rest is settle for a test in simulated time that goes on to kill a server. A server that has just
+// started believes in its stored role until it has heard from its partner. And in real time a busy
+// machine can end a term between the last look and the kill.
+func (v *volume) rest() {
+	v.t.Helper()
+	time.Sleep(2 * testPatience)
+	v.settle()
+	synctest.Wait()
+}
+
 // home returns the i-th name server as clients use it: its partner answers when it is down.
 func (v *volume) home(i int) cluster.NameServer {
 	all, err := v.topology.NameServers()
@@ -155,6 +166,10 @@ func TestConformanceReplicated(t *testing.T) {
 // restored.
 func TestOneDown(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, oneDown)
+}
+
+func oneDown(t *testing.T) {
 	ctx := t.Context()
 	v := newVolume(t, 3)
 	v.settle()
@@ -163,7 +178,7 @@ func TestOneDown(t *testing.T) {
 	v.must(err)
 	created := map[string]cluster.BucketID{}
 	for i, id := range v.ids {
-		v.settle()
+		v.rest()
 		v.kill(id)
 		for n := range 12 {
 			name := fmt.Sprintf("bucket-%d-%d", i, n)
@@ -245,6 +260,10 @@ func (v *volume) restore(id cluster.ServiceID, backup []byte) {
 // 0.1.0 did. All records must be there, and must be copied to a partner.
 func TestUpgradeWithoutPartners(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, upgradeWithoutPartners)
+}
+
+func upgradeWithoutPartners(t *testing.T) {
 	ctx := t.Context()
 	v := newVolume(t, 3)
 	for _, id := range v.ids { // create new data without partners
@@ -263,8 +282,8 @@ func TestUpgradeWithoutPartners(t *testing.T) {
 	for _, id := range v.ids {
 		v.start(id)
 	}
-	v.settle()
 	for i, id := range v.ids {
+		v.rest()
 		v.kill(id)
 		b, err := v.home(i).GetBucket(ctx, id.String())
 		if err != nil || b.Owner != 7 {
