@@ -148,7 +148,8 @@ func random(n int) []byte {
 func (a *Archive) write(ctx context.Context, f *file, data []byte) error {
 	f.size = int64(len(data))
 	a.written.Add(f.size)
-	return a.place.Write(ctx, f.name, data)
+	_, err := a.place.Write(ctx, f.name, data)
+	return err
 }
 
 func (a *Archive) readAt(ctx context.Context, f file, p []byte, offset int64) error {

@@ -97,7 +97,7 @@ func (l *Lock) giveWay(ctx context.Context) error {
 // renew replaces the file. A lock that has run out stays lost, because another may have come.
 func (l *Lock) renew(ctx context.Context) error {
 	old, name, now := l.name, fmt.Sprintf("%s%x", l.prefix, random(8)), time.Now()
-	if err := l.place.Write(ctx, name, nil); err != nil {
+	if _, err := l.place.Write(ctx, name, nil); err != nil {
 		return err
 	}
 	if l.name = name; old == "" || l.check() == nil {

@@ -45,8 +45,8 @@ func (m *memory) change(do func()) error {
 	return nil
 }
 
-func (m *memory) Write(_ context.Context, name string, data []byte) error {
-	return m.change(func() {
+func (m *memory) Write(_ context.Context, name string, data []byte) (place.Stamp, error) {
+	return "", m.change(func() {
 		if _, used := m.times[name]; used {
 			panic(name + " is written twice")
 		}

@@ -137,9 +137,9 @@ func TestRevertAfterAChangeOfOwner(t *testing.T) {
 // fullPlace takes only empty files.
 type fullPlace struct{ place.Place }
 
-func (p fullPlace) Write(ctx context.Context, name string, data []byte) error {
+func (p fullPlace) Write(ctx context.Context, name string, data []byte) (place.Stamp, error) {
 	if len(data) > 0 {
-		return fault.New(fault.NoSpace, "full")
+		return "", fault.New(fault.NoSpace, "full")
 	}
 	return p.Place.Write(ctx, name, data)
 }

@@ -84,14 +84,18 @@ func (b *bucket) String() string { return "s3://" + path.Join(b.name, b.prefix) 
 func (b *bucket) key(name string) *string { return new(strings.TrimPrefix(b.prefix+"/"+name, "/")) }
 
 // Write sends an MD5, which buckets with object lock demand.
-func (b *bucket) Write(ctx context.Context, name string, data []byte) error {
+func (b *bucket) Write(ctx context.Context, name string, data []byte) (stamp Stamp, err error) {
 	sum := md5.Sum(data)
-	return b.try(ctx, len(data), func(ctx context.Context) error {
-		_, err := b.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &b.name, Key: b.key(name),
+	err = b.try(ctx, len(data), func(ctx context.Context) error {
+		out, err := b.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &b.name, Key: b.key(name),
 			Body: bytes.NewReader(data), ContentMD5: new(base64.StdEncoding.EncodeToString(sum[:]))},
 			s3.WithAPIOptions(v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware))
+		if err == nil {
+			stamp = Stamp(strings.Trim(aws.ToString(out.ETag), `"`))
+		}
 		return err
 	})
+	return stamp, err
 }
 
 func (b *bucket) ReadAt(ctx context.Context, name string, p []byte, offset int64) error {
@@ -123,7 +127,8 @@ func (b *bucket) List(ctx context.Context, dir string) (files []File, err error)
 			}
 			for _, o := range page.Contents {
 				files = append(files, File{strings.TrimPrefix(aws.ToString(o.Key), *b.key("")), aws.ToInt64(o.Size),
-					aws.ToTime(o.LastModified)})
+					aws.ToTime(o.LastModified), Stamp(strings.Trim(aws.ToString(o.ETag), `"`)),
+					o.StorageClass == "GLACIER" || o.StorageClass == "DEEP_ARCHIVE"})
 			}
 			return nil
 		})
@@ -176,6 +181,8 @@ func (b *bucket) explain(err error) error {
 		return fault.New(fault.NotFound, "a file of the backups in %s is missing", b)
 	case code == "NoSuchBucket":
 		return fault.New(fault.NoBucket, "the bucket of %s does not exist: make it first", b)
+	case code == "InvalidObjectState":
+		return fault.Wrap(fault.Precondition, ErrArchived, "a file of the backups in %s is archived", b)
 	case code == "InvalidRange", status == http.StatusGone:
 		return fault.New(fault.Corrupt, "a file of the backups in %s is damaged: %s", b, text)
 	case status == http.StatusInsufficientStorage, strings.Contains(strings.ToLower(text), "quota"):

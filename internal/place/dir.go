@@ -3,12 +3,16 @@ package place
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
 	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"ostor/fsbackend"
 	"ostor/internal/fault"
@@ -22,11 +26,18 @@ func (d Dir) String() string { return string(d) }
 func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
 
 // Write implements Place. It needs no hard links, which some disks for backups lack.
-func (d Dir) Write(ctx context.Context, name string, data []byte) (err error) {
+func (d Dir) Write(ctx context.Context, name string, data []byte) (Stamp, error) {
 	if err := ctx.Err(); err != nil {
-		return err
+		return "", err
 	}
-	defer func() { err = d.explain(err) }()
+	if err := d.write(name, data); err != nil {
+		return "", d.explain(err)
+	}
+	f, err := d.stat(name) // the rename has changed the ctime
+	return f.Stamp, d.explain(err)
+}
+
+func (d Dir) write(name string, data []byte) error {
 	for _, dir := range [...]string{Unfinished, path.Dir(name)} {
 		if err := d.makeDir(dir); err != nil {
 			return err
@@ -96,9 +107,9 @@ func (d Dir) ReadAt(ctx context.Context, name string, p []byte, offset int64) er
 func (d Dir) List(ctx context.Context, dir string) (files []File, err error) {
 	err = fs.WalkDir(os.DirFS(string(d)), dir, func(name string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
-			var info fs.FileInfo
-			if info, err = e.Info(); err == nil {
-				files = append(files, File{name, info.Size(), info.ModTime()})
+			var f File
+			if f, err = d.stat(name); err == nil {
+				files = append(files, f)
 			}
 		}
 		if err = d.explain(err); err == nil || fault.KindOf(err) == fault.NotFound {
@@ -107,6 +118,20 @@ func (d Dir) List(ctx context.Context, dir string) (files []File, err error) {
 		return err
 	})
 	return files, err
+}
+
+// stat leaves the inode number out of the stamp, because some file systems change it at each mount.
+func (d Dir) stat(name string) (File, error) {
+	var st unix.Stat_t
+	err := unix.Lstat(d.path(name), &st)
+	for errors.Is(err, unix.EINTR) { // on FUSE and CIFS
+		err = unix.Lstat(d.path(name), &st)
+	}
+	if err != nil {
+		return File{}, &fs.PathError{Op: "lstat", Path: d.path(name), Err: err}
+	}
+	return File{Name: name, Size: st.Size, Modified: time.Unix(st.Mtim.Unix()),
+		Stamp: Stamp(fmt.Sprintf("%d-%d", st.Mtim.Nano(), st.Ctim.Nano()))}, nil
 }
 
 // Remove implements Place.

@@ -17,9 +17,11 @@ import (
 
 // Place is safe for concurrent use. Names are paths with slashes.
 type Place interface {
-	// Write returns when a new file is durable. It does not keep data.
-	Write(ctx context.Context, name string, data []byte) error
-	// ReadAt fills p. It returns fault.Corrupt when the file is too short.
+	// Write returns when a new file is durable. It does not keep data. List shows the returned
+	// stamp for as long as nobody touches the file.
+	Write(ctx context.Context, name string, data []byte) (Stamp, error)
+	// ReadAt fills p. It returns fault.Corrupt when the file is too short, and ErrArchived for an
+	// archived file.
 	ReadAt(ctx context.Context, name string, p []byte, offset int64) error
 	// List returns all files below a directory, in any order. The directory need not exist.
 	List(ctx context.Context, dir string) ([]File, error)
@@ -33,7 +35,17 @@ type File struct {
 	Name     string
 	Size     int64
 	Modified time.Time // by the clock of the place
+	Stamp    Stamp
+	Archived bool // its storage class cannot be read without a restore
 }
+
+// Stamp changes when the bytes of a file may have changed. "" means unknown.
+type Stamp string
+
+// ErrArchived is the cause of an error about a file that must be restored from an archive storage
+// class before it can be read. Its kind is fault.Precondition.
+var ErrArchived = fault.New(fault.Precondition, "restore the archived objects at the provider, and exclude the "+
+	"backups from lifecycle rules that move objects to GLACIER or DEEP_ARCHIVE")
 
 // Unfinished is the directory in which a killed Write can leave a file.
 const Unfinished = "partial"
