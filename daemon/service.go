@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,7 +91,10 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 				help: "finished backups (ostor-ctl backup)", value: number(s.backups.Load())})
 		}
 		handler := rpc.WithCheck(namerpc.Handler(names), wire.OpCheck, func(ctx context.Context) error {
-			return cmp.Or(srv.Check(ctx), lostChanges(srv.Stats().Dropped))
+			if err := srv.Check(ctx); err != nil {
+				return err
+			}
+			return lostChanges(srv.Stats().Dropped)
 		})
 		backup := srv.AnswerBackup(id)
 		return namerpc.WithBackup(handler, func(ctx context.Context, base *[16]byte, w io.Writer) error {

@@ -1,7 +1,6 @@
 package discovery
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -176,8 +175,12 @@ func CreateVolume(fsys fsbackend.FS, spec VolumeSpec) (Volume, error) {
 // fault.NotFound when that volume was removed.
 func volumeMade(fsys fsbackend.FS, n uint64) (Volume, error) {
 	id := cluster.NewServiceID(cluster.TypeVolume, n)
-	if removed, err := IsRemoved(fsys, id); err != nil || removed {
-		return Volume{}, cmp.Or(err, fault.New(fault.NotFound, "volume %s was removed", id))
+	removed, err := IsRemoved(fsys, id)
+	if err != nil {
+		return Volume{}, err
+	}
+	if removed {
+		return Volume{}, fault.New(fault.NotFound, "volume %s was removed", id)
 	}
 	v, err := LoadVolume(fsys, id)
 	if errors.Is(err, fault.NotFound) {

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -91,7 +90,9 @@ func (g *Gateway) namedPrincipals(c *call, p *policy.Policy, doc []byte) ([]byte
 		return nil, nil
 	}
 	ids, err := g.tenants().Principals(c.r.Context(), p, c.settings.Policy)
-	err = cmp.Or(err, tenant.CheckNumber(c.bkt.Owner, string(doc)))
+	if err == nil {
+		err = tenant.CheckNumber(c.bkt.Owner, string(doc))
+	}
 	if errors.Is(err, tenant.ErrPrincipal) {
 		return nil, s3.ErrMalformedPolicy.With(sentence(err))
 	}

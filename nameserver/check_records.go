@@ -2,7 +2,6 @@ package nameserver
 
 import (
 	"bytes"
-	"cmp"
 
 	"ostor/internal/cluster"
 	"ostor/nameserver/internal/table"
@@ -86,11 +85,13 @@ func (c *checker) seals() error {
 			}
 			return nil
 		})
-		for id, tag := range wiped {
-			return cmp.Or(err, violated(8,
-				"sealed bucket %s has entries in table %c and is not in the garbage queue", id, tag))
+		if err != nil {
+			return err
 		}
-		return err
+		for id, tag := range wiped {
+			return violated(8, "sealed bucket %s has entries in table %c and is not in the garbage queue", id, tag)
+		}
+		return nil
 	}
 	err := c.scan([]byte{table.TagSeal}, func(k, value []byte) error {
 		id, rest, ok := table.SplitBucketKey(k)
@@ -117,7 +118,10 @@ func (c *checker) seals() error {
 		}
 		return compare()
 	})
-	return cmp.Or(err, compare())
+	if err != nil {
+		return err
+	}
+	return compare()
 }
 
 func (c *checker) serviceRecords() error {
@@ -158,8 +162,11 @@ func (c *checker) changes() error {
 		delete(waiting, q)
 		return err
 	})
-	for q, n := range waiting {
-		return cmp.Or(err, violated(14, "queue %d has %d changes, and no number is stored", q, n))
+	if err != nil {
+		return err
 	}
-	return err
+	for q, n := range waiting {
+		return violated(14, "queue %d has %d changes, and no number is stored", q, n)
+	}
+	return nil
 }

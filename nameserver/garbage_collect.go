@@ -2,7 +2,6 @@ package nameserver
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +41,10 @@ func (s *Server) garbageJob() worker.Job {
 		},
 		Report: func() worker.Report {
 			report := worker.Count(int64(s.counters.collected.Load()), "objects")
-			report.Trouble = cmp.Or(s.Unconfirmed(), s.gc.trouble(time.Now()))
+			report.Trouble = s.Unconfirmed()
+			if report.Trouble == nil {
+				report.Trouble = s.gc.trouble(time.Now())
+			}
 			return report
 		}}
 }

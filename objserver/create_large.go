@@ -43,7 +43,8 @@ func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int6
 	w := &largeWriter{s: s, rec: rec, out: s.pools.NewWriter(), id: id, left: size,
 		io: trace.Of(ctx).IO("write pool files")}
 	err := w.write(ctx, split, body)
-	err = cmp.Or(err, w.waitAll()) // also after an error: no write may reach a block that is free again
+	waitErr := w.waitAll() // also after an error: no write may reach a block that is free again
+	err = cmp.Or(err, waitErr)
 	w.io.End()
 	_, sync := trace.Start(ctx, "sync pool files")
 	if err == nil {
@@ -53,7 +54,10 @@ func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int6
 		<-w.flush
 	}
 	sync.End(err)
-	if err = cmp.Or(err, ctx.Err()); err != nil {
+	if err == nil {
+		err = ctx.Err()
+	}
+	if err != nil {
 		s.pools.Free(rec.addrs...)
 		return cluster.ObjectInfo{}, err
 	}
@@ -188,7 +192,9 @@ func (w *largeWriter) waitOne() error {
 
 func (w *largeWriter) waitAll() (first error) {
 	for w.running > 0 {
-		first = cmp.Or(first, w.waitOne())
+		if err := w.waitOne(); first == nil {
+			first = err
+		}
 	}
 	return first
 }

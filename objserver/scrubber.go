@@ -262,7 +262,8 @@ func (p *scrubber) scrubTogether(ctx context.Context, blocks []scrubbedBlock, er
 	var which []scrubbedBlock // of stored and addrs
 	for _, b := range blocks {
 		if b.Length > int64(len(*buf)) { // only if many calls use buffers
-			errs[b.object] = cmp.Or(errs[b.object], p.scrubBlock(ctx, b.record, b.i, b.extent))
+			err := p.scrubBlock(ctx, b.record, b.i, b.extent)
+			errs[b.object] = cmp.Or(errs[b.object], err)
 			continue
 		}
 		stored = append(stored, pools.Stored{Addr: b.Addr, Object: b.record.id, Length: b.Length, CRCs: b.CRCs})

@@ -61,8 +61,12 @@ func (t *Tenancy) AddKey(ctx context.Context, user *entity.Entity, k entity.Key)
 		return k, err
 	}
 	if k.AccessKey != "" {
-		if id, err := t.indexed(ctx, keyRecordName(keyPrefix, k.AccessKey)); err != nil || id != 0 {
-			return k, cmp.Or(err, errTaken(k.AccessKey))
+		id, err := t.indexed(ctx, keyRecordName(keyPrefix, k.AccessKey))
+		if err != nil {
+			return k, err
+		}
+		if id != 0 {
+			return k, errTaken(k.AccessKey)
 		}
 	}
 	u := t.held[user.ID].user

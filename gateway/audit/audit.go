@@ -2,7 +2,6 @@ package audit
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -100,7 +99,8 @@ func (l *Log) Begin(ctx context.Context, e Entry) (end func(before, after any, f
 		var berr, aerr error
 		e.Before, berr = content(before)
 		e.After, aerr = content(after)
-		if err := cmp.Or(berr, aerr, l.write(context.WithoutCancel(ctx), e)); err != nil {
+		// A line without its content is better than no line.
+		if err := errors.Join(berr, aerr, l.write(context.WithoutCancel(ctx), e)); err != nil {
 			l.failed(&e, err) // the change was made, so its caller must get the result
 		}
 	}, nil

@@ -38,9 +38,12 @@ func openAMQP(ctx context.Context, a *address) (connection, error) {
 		}
 		inTime := context.AfterFunc(ctx, func() { _ = socket.Close() })
 		c, err := startAMQP(socket, a)
-		if !inTime() || err != nil {
+		if !inTime() && err == nil {
+			err = ctx.Err()
+		}
+		if err != nil {
 			_ = socket.Close()
-			return nil, cmp.Or(err, ctx.Err())
+			return nil, err
 		}
 		return c, nil
 	})
@@ -89,8 +92,10 @@ func (c *amqpConnection) send(ctx context.Context, m *message) error {
 		return c.closed
 	case ctx.Err() != nil:
 		return errNoAnswer
+	case err != nil:
+		return err
 	}
-	return cmp.Or(err, errors.New("the broker did not accept the message; is a queue full?"))
+	return errors.New("the broker did not accept the message; is a queue full?")
 }
 
 // readNotices takes what the broker has said besides confirmations. The caller holds mu.

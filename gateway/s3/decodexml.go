@@ -2,7 +2,6 @@ package s3
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/xml"
 	"errors"
 	"io"
@@ -49,7 +48,10 @@ func DecodeXML(r io.Reader, maxBytes int64, v any) error {
 	src := &xmlSource{r: r, left: maxBytes}
 	text, err := xmlText(src)
 	if err != nil {
-		return cmp.Or(src.err, malformedAt(1, "%s", err))
+		if src.err != nil {
+			return src.err
+		}
+		return malformedAt(1, "%s", err)
 	}
 	guard := &xmlGuard{src: tokenLimit{r: text}, rootChildren: maxXMLChildren}
 	guard.in = xml.NewDecoder(&guard.src)

@@ -40,13 +40,17 @@ func (c *checker) account(a *Account) {
 	if a.Email != "" && address == format1.FirstEmail {
 		err = invalid("the first user is no customer: move their entries to the top level")
 	}
-	c.note(a.wrap("owner", a.owner(),
-		cmp.Or(err, c.once(a.Position, scopedName{nil, "owner", address}), checkQuota(a.Quota))))
+	repeated := c.once(a.Position, scopedName{nil, "owner", address})
+	badQuota := checkQuota(a.Quota)
+	c.note(a.wrap("owner", a.owner(), cmp.Or(err, repeated, badQuota)))
 	c.keys(a.OwnerKeys, a.Email == "")
 	for _, b := range a.Buckets {
 		c.note(b.wrap("buckets", "", checkBucket(b.Name)))
-		c.note(b.wrap("bucket", b.Name,
-			cmp.Or(c.once(b.Position, scopedName{nil, "bucket", b.Name}), checkQuota(b.Quota))))
+		err := c.once(b.Position, scopedName{nil, "bucket", b.Name})
+		if err == nil {
+			err = checkQuota(b.Quota)
+		}
+		c.note(b.wrap("bucket", b.Name, err))
 	}
 	for _, p := range a.Policies {
 		_, err := document(p.Policy)
@@ -59,7 +63,10 @@ func (c *checker) account(a *Account) {
 		c.entry(a, entity.Group, g.Entry, g.Rights.check())
 	}
 	for _, u := range a.Users {
-		err := cmp.Or(u.Rights.check(), checkNames(entity.Group, u.Groups, tenant.MaxGroupsOfUser))
+		err := u.Rights.check()
+		if err == nil {
+			err = checkNames(entity.Group, u.Groups, tenant.MaxGroupsOfUser)
+		}
 		if entity.Fold(u.Name) == address {
 			err = invalid("this is the owner of the account: give them ownerKeys")
 		}
@@ -77,8 +84,9 @@ func (c *checker) entry(a *Account, k entity.Kind, e Entry, content error) {
 	if e.Delete {
 		content = nil
 	}
-	c.note(e.wrap(string(k), e.Name, cmp.Or(tenant.CheckName(k, e.Name),
-		c.once(e.Position, scopedName{a, string(k), entity.Fold(e.Name)}), content)))
+	badName := tenant.CheckName(k, e.Name)
+	repeated := c.once(e.Position, scopedName{a, string(k), entity.Fold(e.Name)})
+	c.note(e.wrap(string(k), e.Name, cmp.Or(badName, repeated, content)))
 }
 
 // maxKeys keeps the keys of a holder within the size of a user's record.
@@ -91,7 +99,9 @@ func (c *checker) keys(keys []Key, ofFirstUser bool) {
 			own++
 		}
 		n := account.NewKey{AccessKey: k.Name, Secret: k.SecretKey}
-		err := cmp.Or(n.Check(time.Time{}), c.once(k.Position, scopedName{nil, "key", k.Name}))
+		badKey := n.Check(time.Time{})
+		repeated := c.once(k.Position, scopedName{nil, "key", k.Name})
+		err := cmp.Or(badKey, repeated)
 		switch {
 		case k.Name == "":
 			err = invalid("it needs accessKey or accessKeyFile")
@@ -110,6 +120,8 @@ func (c *checker) keys(keys []Key, ofFirstUser bool) {
 	}
 }
 
+// once records a name and refuses a repeated one. Call it also for an entry with another mistake,
+// so that one run reports both.
 func (c *checker) once(at Position, n scopedName) error {
 	if other, ok := c.seen[n]; ok {
 		return invalid("it is also in line %d", other.Line)

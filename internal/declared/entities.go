@@ -1,7 +1,6 @@
 package declared
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -268,16 +267,21 @@ func (p *pass) setInline(e *entity.Entity, d *diff, want *Rights) error {
 		}
 		*d = append(*d, Field{strings.TrimPrefix(next.Name, inlinePrefix), summary(old), summary(next)})
 		if old.Text != "" {
-			err = cmp.Or(err, p.tx.DeleteInline(holder, old.Name))
+			if err := p.tx.DeleteInline(holder, old.Name); err != nil {
+				return err
+			}
 		}
 		if next.Text != "" {
 			put = append(put, next)
 		}
 	}
 	for _, next := range put {
-		err = cmp.Or(err, p.inStore(func() error { return p.tx.PutInline(holder, next.Name, next.Document) }))
+		err := p.inStore(func() error { return p.tx.PutInline(holder, next.Name, next.Document) })
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // links are the groups of a user, or the attached policies of a user or group.
@@ -300,7 +304,9 @@ func (p *pass) setLinks(d *diff, l links) (err error) {
 	}
 	var have []*entity.Entity
 	if len(l.have) > 0 {
-		have, err = p.tx.Resolve(l.have...)
+		if have, err = p.tx.Resolve(l.have...); err != nil {
+			return err
+		}
 	}
 	var names []string
 	for _, e := range have {
@@ -308,17 +314,19 @@ func (p *pass) setLinks(d *diff, l links) (err error) {
 		r.Name, names = entity.Fold(r.Name), append(names, r.Name)
 		if at := slices.Index(missing, r); at >= 0 {
 			missing = slices.Delete(missing, at, at+1)
-		} else {
-			err = cmp.Or(err, l.remove(r))
+		} else if err := l.remove(r); err != nil {
+			return err
 		}
 	}
 	for _, r := range missing {
-		err = cmp.Or(err, p.inStore(func() error { return l.add(r) }))
+		if err := p.inStore(func() error { return l.add(r) }); err != nil {
+			return err
+		}
 	}
 	if len(missing) > 0 || len(have) != len(l.want) {
 		*d = append(*d, Field{l.field, strings.Join(names, " "), strings.Join(l.want, " ")})
 	}
-	return err
+	return nil
 }
 
 // resolve finds a group or policy by its folded name. Built-in policies come before those that only

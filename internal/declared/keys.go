@@ -84,7 +84,10 @@ func (p *pass) checkFree(accessKey string) error {
 	if errors.Is(err, fault.NotFound) || p.revoked[accessKey] {
 		return nil
 	}
-	return cmp.Or(err, conflict("it belongs to another user: see query-user-info -i %s", id))
+	if err != nil {
+		return err
+	}
+	return conflict("it belongs to another user: see query-user-info -i %s", id)
 }
 
 func (p *pass) createKey(user string, want *Key) (diff, error) {

@@ -1,7 +1,6 @@
 package declared
 
 import (
-	"cmp"
 	"encoding/json"
 	"reflect"
 	"slices"
@@ -58,7 +57,10 @@ func (r *Rights) check() error {
 		return invalid("read, readWrite and policy need %d bytes together, at most %d are allowed: move some to a "+
 			"group", size, tenant.MaxPolicyBytes)
 	}
-	return cmp.Or(err, checkNames(entity.Policy, r.Policies, tenant.MaxAttached))
+	if err != nil {
+		return err
+	}
+	return checkNames(entity.Policy, r.Policies, tenant.MaxAttached)
 }
 
 const bucketARN = "arn:aws:s3:::"

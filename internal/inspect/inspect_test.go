@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -27,7 +26,10 @@ func run(t *testing.T, o Options, paths ...string) (string, error) {
 	t.Helper()
 	var out strings.Builder
 	s, err := Run(t.Context(), &out, paths, o)
-	return out.String(), cmp.Or(err, s.Err())
+	if err != nil {
+		return out.String(), err
+	}
+	return out.String(), s.Err()
 }
 
 func TestCleanDirectoryPasses(t *testing.T) {

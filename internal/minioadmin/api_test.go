@@ -3,8 +3,8 @@ package minioadmin_test
 import (
 	"archive/zip"
 	"bytes"
-	"cmp"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -120,7 +120,8 @@ func (c client) iam(form string, status int) string {
 	reply, err := http.DefaultTransport.RoundTrip(r)
 	must(c.t, err)
 	body, err := io.ReadAll(reply.Body)
-	if must(c.t, cmp.Or(err, reply.Body.Close())); reply.StatusCode != status {
+	must(c.t, errors.Join(err, reply.Body.Close()))
+	if reply.StatusCode != status {
 		c.t.Errorf("%s: got %d, want %d", form, reply.StatusCode, status)
 	}
 	return string(body)
@@ -153,7 +154,8 @@ func importUsers(root client, owner string) {
 	root.t.Helper()
 	var b bytes.Buffer
 	z := zip.NewWriter(&b)
-	must(root.t, cmp.Or(z.AddFS(os.DirFS("../../migrate/iam/testdata/2025")), z.Close()))
+	must(root.t, z.AddFS(os.DirFS("../../migrate/iam/testdata/2025")))
+	must(root.t, z.Close())
 	export, err := iam.Read(bytes.NewReader(b.Bytes()), int64(b.Len()))
 	must(root.t, err)
 	_, err = iam.Import(root.t.Context(), root.s3().send, export,

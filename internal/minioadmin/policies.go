@@ -44,10 +44,18 @@ func replaceBuiltIn(t *tenant.Tx, old entity.Ref) error {
 		return err
 	}
 	holders, err := t.Resolve(ids...)
-	for i := 0; i < len(holders) && err == nil; i++ {
-		err = cmp.Or(t.Detach(holders[i].Ref(), old), t.Attach(holders[i].Ref(), entity.Policy.Named(old.Name)))
+	if err != nil {
+		return err
 	}
-	return err
+	for _, h := range holders {
+		if err := t.Detach(h.Ref(), old); err != nil {
+			return err
+		}
+		if err := t.Attach(h.Ref(), entity.Policy.Named(old.Name)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // translate returns the document for a policy in MinIO's language.

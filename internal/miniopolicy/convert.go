@@ -1,7 +1,6 @@
 package miniopolicy
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -119,7 +118,10 @@ func parse(doc json.RawMessage) (list []Statement, elements []map[string]json.Ra
 		if in.Statement[0] == '{' {
 			in.Statement = slices.Concat([]byte("["), in.Statement, []byte("]"))
 		}
-		err = cmp.Or(json.Unmarshal(in.Statement, &list), json.Unmarshal(in.Statement, &elements))
+		err = json.Unmarshal(in.Statement, &list)
+		if err == nil {
+			err = json.Unmarshal(in.Statement, &elements)
+		}
 	}
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		err = errors.New("the field " + e.Field + " has a wrong type")

@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"strings"
 	"sync/atomic"
@@ -51,7 +50,8 @@ func WithCheck(h Handler, op uint16, check func(ctx context.Context) error) Hand
 				}
 				if err != nil {
 					cancel()
-					return cmp.Or(err, <-done) // after the check has ended
+					<-done // the check has ended
+					return err
 				}
 			}
 		}

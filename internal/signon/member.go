@@ -50,11 +50,16 @@ func (s *Service) admit(ctx context.Context, who person) (entity.ID, error) {
 		link := s.config.linkOf(who)
 		if member.Link != link {
 			if member.Link != "" && !vacated {
-				return cmp.Or(setRights(t, member, grant), errOccupied) // a wrong rule locks nobody out
+				if err := setRights(t, member, grant); err != nil {
+					return err // a wrong rule locks nobody out
+				}
+				return errOccupied
 			}
-			err = t.SetLink(member.Name, link)
+			if err := t.SetLink(member.Name, link); err != nil {
+				return err
+			}
 		}
-		return cmp.Or(err, setRights(t, member, grant))
+		return setRights(t, member, grant)
 	}
 	// The former person is locked out first, so that the next sign-in repeats it after a failure.
 	if err = s.change(ctx, owner, enter); errors.Is(err, errOccupied) {
@@ -125,22 +130,28 @@ func setRights(t *tenant.Tx, member *entity.Entity, g Grant) error {
 	}
 	for _, e := range without(held, wanted) { // first, because their number has a limit
 		if e.Kind == entity.Group {
-			err = cmp.Or(err, t.Leave(member.Name, e.Name))
+			err = t.Leave(member.Name, e.Name)
 		} else {
-			err = cmp.Or(err, t.Detach(member.Ref(), e.Ref()))
+			err = t.Detach(member.Ref(), e.Ref())
+		}
+		if err != nil {
+			return err
 		}
 	}
 	for _, e := range without(wanted, held) {
 		if e.Kind == entity.Group {
-			err = cmp.Or(err, t.Join(member.Name, e.Name))
+			err = t.Join(member.Name, e.Name)
 		} else {
-			err = cmp.Or(err, t.Attach(member.Ref(), e.Ref()))
+			err = t.Attach(member.Ref(), e.Ref())
+		}
+		if err != nil {
+			return err
 		}
 	}
 	if member.OwnKeys != g.OwnKeys {
-		err = cmp.Or(err, t.SetOwnKeys(member.Name, g.OwnKeys))
+		return t.SetOwnKeys(member.Name, g.OwnKeys)
 	}
-	return err
+	return nil
 }
 
 // entities returns the groups and policies of a grant. All must exist: one may deny something.
@@ -208,8 +219,9 @@ func (s *Service) withdraw(ctx context.Context, who person, owner entity.ID) err
 // lockOut ends the sessions of a member, and deactivates the keys. They would otherwise keep what
 // inline and bucket policies allow, without the denials of the rules, or get a successor's rights.
 func (s *Service) lockOut(ctx context.Context, member *entity.Entity) error {
-	err := s.accounts.SignOutAll(ctx, member.ID)
-	return cmp.Or(err, s.change(ctx, member.Owner, func(t *tenant.Tx) error {
+	sessionsErr := s.accounts.SignOutAll(ctx, member.ID)
+	// The keys must stop working even if the sessions could not be ended.
+	keysErr := s.change(ctx, member.Owner, func(t *tenant.Tx) error {
 		current, err := t.Linked(member.Link)
 		switch {
 		case errors.Is(err, fault.NotFound): // deleted, or another sign-in has passed the member on
@@ -218,5 +230,6 @@ func (s *Service) lockOut(ctx context.Context, member *entity.Entity) error {
 			return err
 		}
 		return t.DeactivateKeys(current.Name)
-	}))
+	})
+	return cmp.Or(sessionsErr, keysErr)
 }

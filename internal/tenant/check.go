@@ -2,7 +2,6 @@ package tenant
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"regexp"
 	"slices"
@@ -70,10 +69,15 @@ func checkDetails(d *entity.Details) error {
 		return fault.New(fault.Invalid, "the longest session of a role is from %d to %d seconds", minSession,
 			maxSession)
 	}
-	err := cmp.Or(checkText("description", d.Description, maxDescription), checkTags(d.Tags))
-	switch {
-	case err != nil || d.Provided:
+	if err := checkText("description", d.Description, maxDescription); err != nil {
 		return err
+	}
+	if err := checkTags(d.Tags); err != nil {
+		return err
+	}
+	switch {
+	case d.Provided:
+		return nil
 	case d.Kind == entity.Provider:
 		return checkIssuer(&d.Issuer)
 	}

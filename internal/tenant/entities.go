@@ -47,9 +47,13 @@ func (t *Tx) Create(n New) (_ *entity.Entity, err error) {
 	if err := t.checkFree(n.Kind.Named(d.Name)); err != nil {
 		return nil, err
 	}
-	if count, limit, err := t.Usage(n.Kind); err != nil || count >= limit {
-		return nil, cmp.Or(err, fault.New(fault.TooLarge,
-			"the account has reached its limit of %d for the kind %s: delete one, or ask the provider", limit, n.Kind))
+	count, limit, err := t.Usage(n.Kind)
+	if err != nil {
+		return nil, err
+	}
+	if count >= limit {
+		return nil, fault.New(fault.TooLarge,
+			"the account has reached its limit of %d for the kind %s: delete one, or ask the provider", limit, n.Kind)
 	}
 	switch n.Kind {
 	case entity.Role:
@@ -120,7 +124,10 @@ func (t *Tx) Rename(r entity.Ref, name, path string) error {
 	}
 	next := *e
 	next.Name, next.Path = cmp.Or(name, e.Name), cmp.Or(path, e.Path)
-	if err := cmp.Or(checkDetails(&next.Details), t.authorize(q, &next)); err != nil {
+	if err := checkDetails(&next.Details); err != nil {
+		return err
+	}
+	if err := t.authorize(q, &next); err != nil {
 		return err
 	}
 	if !strings.EqualFold(next.Name, e.Name) {
@@ -159,8 +166,12 @@ func (t *Tx) SetLink(user, link string) error {
 	if !t.isProvider() {
 		return refuse("iam:UpdateUser", e.ARN(), "only the provider links users to single sign-on")
 	}
-	if other, err := t.store.ByLink(t.ctx, link); err != nil || other != nil && other != e {
-		return cmp.Or(err, fault.New(fault.Exists, "another user has this identity"))
+	other, err := t.store.ByLink(t.ctx, link)
+	if err != nil {
+		return err
+	}
+	if other != nil && other != e {
+		return fault.New(fault.Exists, "another user has this identity")
 	}
 	e.Link = link
 	return nil

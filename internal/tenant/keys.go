@@ -1,7 +1,6 @@
 package tenant
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -60,9 +59,14 @@ func checkKey(k *entity.Key) (err error) {
 		return fault.New(fault.Invalid, "only an application key has a label, a description or a policy")
 	}
 	if k.Policy != (entity.Document{}) {
-		k.Policy.Text, _, err = parse(k.Policy.Text, policy.ParseIdentity)
+		if k.Policy.Text, _, err = parse(k.Policy.Text, policy.ParseIdentity); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(err, checkText("label", k.Label, 128), checkText("description", k.Description, maxDescription))
+	if err := checkText("label", k.Label, 128); err != nil {
+		return err
+	}
+	return checkText("description", k.Description, maxDescription)
 }
 
 // openKey returns a key to which the caller may do an action.

@@ -14,8 +14,11 @@ import (
 func (t *Tx) managed(r entity.Ref) (*entity.Entity, error) {
 	r.Kind = entity.Policy
 	e, err := t.find(r)
+	if err != nil {
+		return t.imagined(r), err
+	}
 	if e == nil {
-		return t.imagined(r), cmp.Or(err, errMissing(r))
+		return t.imagined(r), errMissing(r)
 	}
 	return e, nil
 }
@@ -80,7 +83,10 @@ func (t *Tx) DeleteBoundary(of entity.Ref) error {
 // PutInline adds or replaces an inline policy of a user, role or group.
 func (t *Tx) PutInline(of entity.Ref, name string, d entity.Document) error {
 	e, err := t.edit(question{action: "Put" + of.Kind.Noun() + "Policy"}, of, holders...)
-	if err = cmp.Or(err, CheckName(entity.Policy, name)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := CheckName(entity.Policy, name); err != nil {
 		return err
 	}
 	if d, err = CheckDocument(d); err != nil {
@@ -147,8 +153,11 @@ func (t *Tx) userAndGroup(action, user, group string) (u, g *entity.Entity, err 
 	if g, err = t.edit(question{action: action}, entity.Group.Named(group), entity.Group); err != nil {
 		return nil, nil, err
 	}
-	if u, err = t.find(entity.User.Named(user)); u == nil || user == "" {
-		return nil, nil, cmp.Or(err, errMissing(entity.User.Named(user)))
+	if u, err = t.find(entity.User.Named(user)); err != nil {
+		return nil, nil, err
+	}
+	if u == nil || user == "" {
+		return nil, nil, errMissing(entity.User.Named(user))
 	}
 	return u, g, nil
 }

@@ -137,8 +137,11 @@ func (t *Tx) Usage(k entity.Kind) (count, limit int, err error) {
 // Linked returns the user with a link, or fault.NotFound.
 func (t *Tx) Linked(link string) (*entity.Entity, error) {
 	e, err := t.store.ByLink(t.ctx, link)
+	if err != nil {
+		return nil, err
+	}
 	if e == nil {
-		return nil, cmp.Or(err, fault.New(fault.NotFound, "no user has this identity"))
+		return nil, fault.New(fault.NotFound, "no user has this identity")
 	}
 	return t.Get("GetUser", e.Ref())
 }

@@ -2,7 +2,6 @@ package ctl
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -131,8 +130,11 @@ func newerRecord(service string, table byte) newerChange {
 			}
 			err := it.Err()
 			it.Close()
+			if err != nil {
+				return err
+			}
 			if !found {
-				return cmp.Or(err, errors.New("the table is empty"))
+				return errors.New("the table is empty")
 			}
 			tx.Put(key, append([]byte{9}, value[1:]...))
 			return nil
