@@ -138,8 +138,15 @@ func (e *Env) AcceptLoss(ctx context.Context, id cluster.ServiceID) error {
 		return err
 	}
 	err := e.withLease(ctx, id, func(l *lease.Lease, served uint64) error {
-		if kept, err := store.KeepsOld(e.FS, dir); kept || err != nil {
-			return errors.Join(err, store.AcceptLoss(e.FS, dir), e.open(ctx, id, l, served, false))
+		kept, err := store.KeepsOld(e.FS, dir)
+		if err != nil {
+			return err
+		}
+		if kept {
+			if err := store.AcceptLoss(e.FS, dir); err != nil {
+				return err
+			}
+			return e.open(ctx, id, l, served, false)
 		}
 		if err := e.open(ctx, id, l, served, false); err != nil {
 			return err

@@ -1,0 +1,47 @@
+package daemon
+
+import (
+	"errors"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/store"
+)
+
+// TestFailedAcceptLossKeepsMarks fails the first question of AcceptLoss. The high-water mark must
+// stay: nothing else stops a service with a short log from starting.
+func TestFailedAcceptLossKeepsMarks(t *testing.T) {
+	t.Parallel()
+	e := testHost(t, t.TempDir(), filepath.Join(t.TempDir(), "local"))
+	e.Config.Memtable, e.Config.LogBytes = 1, 16
+	v, err := InitVolume(e.FS, e.Config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := v.Objects()[0]
+	s, err := StartObject(t.Context(), e, id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Stop(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	mark := fsbackend.GenerationDir(discovery.ServiceDir(id), 1) + "/durable-00000000000000001000"
+	f, err := e.FS.Create(mark)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.Close()
+
+	e.FS = faultfs.New(e.FS, 1, faultfs.Rule{Ops: faultfs.OpStat, Name: store.KeepName, Count: 1})
+	if err := e.AcceptLoss(t.Context(), id); !errors.Is(err, syscall.EIO) {
+		t.Errorf("got %v, want %v", err, syscall.EIO)
+	}
+	if _, err := e.FS.Stat(mark); err != nil {
+		t.Errorf("the high-water mark: %v", err)
+	}
+}
