@@ -61,16 +61,22 @@ func ReplaceOwner(fsys fsbackend.FS, dir string, o Owner) error {
 	if err := o.validate(); err != nil {
 		return err
 	}
-	content := o.Append(nil)
-	f, err := fsys.Open(name)
-	if err == nil {
-		err = errors.Join(f.Truncate(int64(len(content))), writeNewFile(fsys, f, gen, content))
-	}
-	if err != nil {
+	if err := overwriteOwner(fsys, gen, o.Append(nil)); err != nil {
 		return fmt.Errorf("discovery: replace owner: %w", err)
 	}
 	announce(fsys, change{o.Service, uint64(o.Generation)})
 	return nil
+}
+
+func overwriteOwner(fsys fsbackend.FS, gen string, content []byte) error {
+	f, err := fsys.Open(gen + "/" + fsbackend.OwnerName)
+	if err != nil {
+		return err
+	}
+	if err := f.Truncate(int64(len(content))); err != nil {
+		return errors.Join(err, f.Close())
+	}
+	return writeNewFile(fsys, f, gen, content)
 }
 
 // ReadOwner returns the owner of the service in dir, which is the one of the highest claim. It

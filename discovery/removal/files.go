@@ -120,7 +120,10 @@ func removeAll(ctx context.Context, fsys fsbackend.FS, name string) error {
 			return ignoreMissing(err)
 		}
 		for _, n := range names {
-			if err := errors.Join(ctx.Err(), removeAll(ctx, fsys, name+"/"+n)); err != nil {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			if err := removeAll(ctx, fsys, name+"/"+n); err != nil {
 				return err
 			}
 		}

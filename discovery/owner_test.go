@@ -1,0 +1,30 @@
+package discovery
+
+import (
+	"errors"
+	"syscall"
+	"testing"
+
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+)
+
+// TestReplaceOwnerAfterFailedTruncate checks that nothing is written then. A shorter owner would
+// leave the end of the old one in the file, and nobody could read either.
+func TestReplaceOwnerAfterFailedTruncate(t *testing.T) {
+	t.Parallel()
+	o := Owner{Service: cluster.NewServiceID(cluster.TypeObject, 1), Generation: 1, Addresses: []string{"unix:/long"}}
+	under, dir := memfs.New(), ServiceDir(o.Service)
+	if err := PublishOwner(under, dir, o); err != nil {
+		t.Fatal(err)
+	}
+	fsys := faultfs.New(under, 1, faultfs.Rule{Ops: faultfs.OpTruncate})
+	o.Addresses = []string{"unix:/s"}
+	if err := ReplaceOwner(fsys, dir, o); !errors.Is(err, syscall.EIO) {
+		t.Errorf("got %v, want %v", err, syscall.EIO)
+	}
+	if n := fsys.Seen(faultfs.OpWrite); n != 0 {
+		t.Errorf("%d writes after the failure", n)
+	}
+}
