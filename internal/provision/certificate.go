@@ -3,7 +3,6 @@ package provision
 import (
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
 	"path/filepath"
 	"time"
 
@@ -49,10 +48,13 @@ func MakeCertificate(from string, addresses []string, to string) error {
 	if err := daemon.MakeDir(to); err != nil {
 		return err
 	}
-	return errors.Join(
-		daemon.ReplaceFile(filepath.Join(to, privateKeyFile), []byte(key), 0o600),
-		daemon.ReplaceFile(filepath.Join(to, certificateFile), []byte(certificate), 0o644),
-		daemon.ReplaceFile(filepath.Join(to, authorityFile), issuer, 0o644))
+	if err := daemon.ReplaceFile(filepath.Join(to, privateKeyFile), []byte(key), 0o600); err != nil {
+		return err
+	}
+	if err := daemon.ReplaceFile(filepath.Join(to, certificateFile), []byte(certificate), 0o644); err != nil {
+		return err
+	}
+	return daemon.ReplaceFile(filepath.Join(to, authorityFile), issuer, 0o644)
 }
 
 // checkCertificate returns an error if other hosts would refuse the certificate.
