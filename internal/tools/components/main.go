@@ -15,7 +15,6 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -87,7 +86,13 @@ func write(program, version, sbom, licences string) error {
 	bom.Components = &list
 	var doc bytes.Buffer
 	err = cyclonedx.NewBOMEncoder(&doc, cyclonedx.BOMFileFormatJSON).SetPretty(true).Encode(bom)
-	return errors.Join(err, os.WriteFile(sbom, doc.Bytes(), 0o644), os.WriteFile(licences, text.Bytes(), 0o644))
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(sbom, doc.Bytes(), 0o644); err != nil {
+		return err
+	}
+	return os.WriteFile(licences, text.Bytes(), 0o644)
 }
 
 func named(licences ...string) *cyclonedx.Licenses {
