@@ -5,8 +5,15 @@ run:
   go: "1.26" # not the toolchain of go.mod, which may be newer than the Go that built the linter
 linters:
   default: none
-  enable: [errcheck, govet, ineffassign, staticcheck, unused, misspell, bodyclose, errorlint, nilerr, unconvert, wastedassign]
+  enable: [errcheck, govet, ineffassign, staticcheck, unused, misspell, bodyclose, errorlint, nilerr, unconvert, wastedassign, gocritic]
   settings:
+    gocritic:
+      disable-all: true
+      enabled-checks: [ruleguard]
+      settings:
+        ruleguard:
+          rules: ${base-path}/integration/lint_rules.go
+          failOn: all # a rule that does not load would find nothing
     misspell:
       ignore-rules: [mosquitto] # a program
     errcheck:
