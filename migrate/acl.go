@@ -53,7 +53,7 @@ func aclOf(ctx context.Context, from *Store, o *object, note func(Finding)) (str
 	switch {
 	case s3client.HasStatus(err, http.StatusNotImplemented): // the store has no ACLs
 		return "", nil
-	case isForbidden(err):
+	case s3client.IsForbidden(err):
 		note(Finding{Bucket: o.bucket, Key: o.key, Version: o.ID, What: "ACL",
 			Reason: "the key of the source may not read it, so the copy is private"})
 		return "", nil
@@ -74,11 +74,11 @@ func (m *Migration) prepareACL(ctx context.Context, bucket string) error {
 	if err == nil { // ACLs that the source ignores must not count while the objects are copied
 		err = m.To.putFirst(ctx, bucket, blockName, forExisting(block))
 	}
-	if err != nil && !isForbidden(err) {
+	if err != nil && !s3client.IsForbidden(err) {
 		return err
 	}
 	doc, err := m.From.get(ctx, bucket, "ownershipControls")
-	if err != nil && !isForbidden(err) {
+	if err != nil && !s3client.IsForbidden(err) {
 		return err
 	}
 	if doc == nil { // the bucket is older than this configuration

@@ -5,6 +5,7 @@ import (
 	"encoding/xml"
 
 	"ostor/gateway/policy"
+	"ostor/internal/s3client"
 )
 
 const blockName = "publicAccessBlock"
@@ -40,7 +41,7 @@ func forExisting(doc []byte) []byte {
 // to more people than the source, also not for a moment.
 func (m *Migration) configureAccess(ctx context.Context, bucket string) error {
 	block, blockErr := m.From.get(ctx, bucket, blockName)
-	unknown := isForbidden(blockErr) // examine reports it
+	unknown := s3client.IsForbidden(blockErr) // examine reports it
 	if blockErr == nil {
 		blockErr = m.To.putFirst(ctx, bucket, blockName, forExisting(block))
 	}
@@ -59,7 +60,7 @@ func (m *Migration) configureAccess(ctx context.Context, bucket string) error {
 // it.
 func (m *Migration) copyPolicy(ctx context.Context, bucket string, hasBlock bool) error {
 	doc, err := m.From.get(ctx, bucket, "policy")
-	if isForbidden(err) {
+	if s3client.IsForbidden(err) {
 		return nil // examine reports it
 	}
 	if err != nil {

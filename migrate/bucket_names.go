@@ -20,7 +20,7 @@ import (
 func (m *Migration) BucketNames(ctx context.Context) ([]string, error) {
 	listed, err := m.From.buckets(ctx)
 	switch {
-	case isForbidden(err) && len(m.Buckets) == 0:
+	case s3client.IsForbidden(err) && len(m.Buckets) == 0:
 		return nil, fmt.Errorf("list the buckets of %s: %w; a key that may not list them needs --bucket NAME",
 			m.From, err)
 	case err != nil && (len(m.Buckets) == 0 || codeOf(err) == ""):
@@ -47,7 +47,7 @@ func (s *Store) checkReadable(ctx context.Context, bucket string) error {
 	}
 	q := request{method: http.MethodGet, bucket: bucket, query: url.Values{"max-keys": {"1"}}}
 	_, _, err := s.send(ctx, q, nil, nil)
-	if isForbidden(err) {
+	if s3client.IsForbidden(err) {
 		q.query.Set("versions", "")
 		if _, _, other := s.send(ctx, q, nil, nil); other == nil {
 			return nil
@@ -94,8 +94,8 @@ func (s *Store) buckets(ctx context.Context) ([]string, error) {
 			return nil, err
 		}
 		if !strings.HasPrefix(page.XMLName.Local, "ListAllMyBuckets") {
-			return nil, fault.Wrap(fault.Invalid, errOtherReply, "%s answers with %q: is it an S3 endpoint?", s,
-				page.XMLName.Local)
+			return nil, fault.Wrap(fault.Invalid, s3client.ErrOtherReply, "%s answers with %q: is it an S3 endpoint?",
+				s, page.XMLName.Local)
 		}
 		all = append(all, page.Names...)
 		token := cmp.Or(page.NextContinuationToken, page.ContinuationToken)

@@ -85,12 +85,6 @@ func saysNone(err error) bool {
 		http.StatusNotImplemented)
 }
 
-// isForbidden reports whether a store knows the key, and does not let it do this.
-func isForbidden(err error) bool {
-	return s3client.HasStatus(err, http.StatusForbidden) && !slices.Contains([]string{"InvalidAccessKeyId",
-		"SignatureDoesNotMatch", "RequestTimeTooSkewed"}, codeOf(err))
-}
-
 func (s *Store) put(ctx context.Context, bucket, name string, doc []byte) error {
 	h := http.Header{}
 	if name == "policy" {
@@ -154,7 +148,7 @@ func (s *Store) versioningOf(ctx context.Context, bucket string) (string, error)
 // the listing tells: versions with ids need versioning.
 func (m *Migration) versioningFor(ctx context.Context, bucket string) (string, error) {
 	status, err := m.From.versioningOf(ctx, bucket)
-	if !isForbidden(err) {
+	if !s3client.IsForbidden(err) {
 		return status, err
 	}
 	listing, stop := context.WithCancel(ctx)
@@ -176,7 +170,7 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 	m.preparing.Lock()
 	defer m.preparing.Unlock()
 	lock, err := m.From.get(ctx, bucket, "object-lock")
-	if err != nil && !isForbidden(err) { // examine reports what is forbidden
+	if err != nil && !s3client.IsForbidden(err) { // examine reports what is forbidden
 		return err
 	}
 	want, err := m.versioningFor(ctx, bucket)
@@ -256,7 +250,7 @@ func (m *Migration) configure(ctx context.Context, bucket string) error {
 	}
 	for _, name := range configurations {
 		doc, err := m.From.get(ctx, bucket, name)
-		if isForbidden(err) {
+		if s3client.IsForbidden(err) {
 			continue // examine reports it
 		}
 		if err == nil {
@@ -298,7 +292,7 @@ func (m *Migration) examine(ctx context.Context, bucket string, all bool) error 
 		[]string{"replication", "logging", "inventory"}) {
 		var err error
 		switch docs[name], err = m.From.get(ctx, bucket, name); {
-		case isForbidden(err):
+		case s3client.IsForbidden(err):
 			forbidden = append(forbidden, name)
 		case err != nil && codeOf(err) == "":
 			return err

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"ostor/internal/fault"
-	"ostor/internal/pause"
 	"ostor/internal/s3client"
 	"ostor/internal/worker"
 )
@@ -29,10 +28,7 @@ type Store struct {
 	keys   func(context.Context) (Keys, error)
 }
 
-const (
-	maxDocument = 16 << 20        // a page of a listing has about 1 MB
-	idleTimeout = 2 * time.Minute // without a byte of an object
-)
+const idleTimeout = 2 * time.Minute // without a byte of an object
 
 // NewStore returns the store at an endpoint such as http://minio:9000. keys is called for each
 // request, because temporary keys change.
@@ -81,14 +77,7 @@ func isFinal(err error) bool {
 	if !ok {
 		return false
 	}
-	switch e.Status {
-	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests:
-		return false
-	case http.StatusNotImplemented, http.StatusInsufficientStorage:
-		return true
-	}
-	return e.Status < 500 && e.Code != "RequestTimeout" && e.Code != "OperationAborted" && e.Code != "BadDigest" &&
-		e.Code != "IncompleteBody" && e.Code != "NoSuchUpload"
+	return !e.Cause().Passes() && e.Code != "BadDigest" && e.Code != "NoSuchUpload"
 }
 
 // request is one request to a store. A body can only be sent once.
@@ -120,7 +109,7 @@ func (s *Store) send(ctx context.Context, q request, body []byte, doc any) (h ht
 		}
 		defer reply.Body.Close()
 		h = reply.Header
-		if text, err = io.ReadAll(io.LimitReader(reply.Body, maxDocument)); err != nil || doc == nil {
+		if text, err = s3client.ReadText(reply); err != nil || doc == nil {
 			return err
 		}
 		reflect.ValueOf(doc).Elem().SetZero() // an earlier try may have filled a part of it
@@ -140,7 +129,7 @@ func (e triedError) Unwrap() error { return e.error }
 
 // retry calls fn until it succeeds, or until another call would not help.
 func retry(ctx context.Context, fn func() error) error {
-	pauses := worker.Backoff{First: 250 * time.Millisecond, Max: time.Minute}
+	pauses := s3client.Retry{Pauses: worker.Backoff{First: 250 * time.Millisecond, Max: time.Minute}}
 	for try := 1; ; try++ {
 		err := fn()
 		damaged := fault.KindOf(err) == fault.Corrupt || codeOf(err) == "BadDigest"
@@ -150,8 +139,8 @@ func retry(ctx context.Context, fn func() error) error {
 		if try == maxTries || damaged && try == 3 {
 			return triedError{err}
 		}
-		if err := pause.For(ctx, pauses.Next()); err != nil {
-			return err
+		if err := pauses.Wait(ctx, err); err != nil {
+			return triedError{err}
 		}
 	}
 }

@@ -57,7 +57,7 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 	case s3client.HasStatus(err, http.StatusNotImplemented, http.StatusMethodNotAllowed):
 		c.note(o.finding("tags", "the copy has none, because the source does not send them: "+err.Error()))
 		return out, nil
-	case isForbidden(err): // no later run would add them to a copy, and policies may depend on them
+	case s3client.IsForbidden(err): // no later run would add them to a copy, and policies may depend on them
 		return nil, fmt.Errorf("it has tags, so the key of the source needs s3:GetObjectTagging and "+
 			"s3:GetObjectVersionTagging: %w", err)
 	case err != nil:

@@ -2,7 +2,6 @@ package migrate
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/md5"
 	"hash"
@@ -109,7 +108,10 @@ func (t *transfer) run(ctx context.Context, id string) error {
 		select {
 		case t.copier.parts <- struct{}{}:
 		case <-ctx.Done():
-			return cmp.Or(all.Wait(), ctx.Err())
+			if err := all.Wait(); err != nil {
+				return err
+			}
+			return ctx.Err()
 		}
 		all.Go(func() error {
 			defer func() { <-t.copier.parts }()

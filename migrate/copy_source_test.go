@@ -40,18 +40,3 @@ func TestSilentSource(t *testing.T) {
 		}
 	})
 }
-
-func TestListedTime(t *testing.T) {
-	const usual = 1580702706
-	for text, want := range map[string]int64{
-		"2020-02-03T04:05:06.000Z": usual, "2020-02-03T05:05:06+0100": usual, " 2020-02-03T04:05:06 ": usual,
-		"Mon, 03 Feb 2020 04:05:06 GMT": usual, "": 0, "0001-01-01T00:00:00Z": 0,
-	} {
-		if got, err := listedTime(text); err != nil || got.Unix() != want {
-			t.Errorf("%q: %v, %v", text, got, err)
-		}
-	}
-	if _, err := listedTime("yesterday"); err == nil {
-		t.Error("a text that is no time is accepted")
-	}
-}

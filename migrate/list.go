@@ -2,9 +2,12 @@ package migrate
 
 import (
 	"context"
+	"net/http"
 	"net/url"
 	"strconv"
 	"time"
+
+	"ostor/internal/s3client"
 )
 
 // version is a version of a key in a listing.
@@ -67,14 +70,31 @@ func (s *Store) list(ctx context.Context, bucket, after string, page int) *listi
 	return newListing(ctx, s.pager(bucket, ofVersions.query(after, page)), after)
 }
 
-func newListing(ctx context.Context, from *pager, after string) *listing {
+func (s *Store) pager(bucket string, query url.Values) *s3client.Pager {
+	return s3client.NewPager(s.String(), query, func(ctx context.Context, query url.Values, doc any) error {
+		_, _, err := s.send(ctx, request{method: http.MethodGet, bucket: bucket, query: query}, nil, doc)
+		return err
+	})
+}
+
+func nextPage(ctx context.Context, p *s3client.Pager) ([]entry, error) {
+	page, err := p.Next(ctx)
+	all := make([]entry, len(page))
+	for i, e := range page {
+		all[i] = entry{e.Key, version{ID: e.ID, Marker: e.Marker, Modified: e.Modified, ETag: e.ETag, Size: e.Size,
+			Class: e.Class, Current: e.Current}}
+	}
+	return all, err
+}
+
+func newListing(ctx context.Context, from *s3client.Pager, after string) *listing {
 	ctx, stop := context.WithCancel(ctx)
 	l := &listing{ctx: ctx, pages: make(chan versionsPage, 2), stop: stop, after: after}
 	go func() {
 		defer close(l.pages)
 		for p := (versionsPage{}); !p.last && p.err == nil; p.number++ {
-			p.entries, p.err = from.next(ctx)
-			p.last = from.done
+			p.entries, p.err = nextPage(ctx, from)
+			p.last = from.Done
 			select {
 			case l.pages <- p:
 			case <-ctx.Done():
@@ -140,8 +160,8 @@ func (s *Store) lookup(ctx context.Context, bucket, key string, versioned bool) 
 		q.Set("max-keys", "10")
 	}
 	k := &listedKey{name: key}
-	for p := s.pager(bucket, q); !p.done; p.query.Set("max-keys", strconv.Itoa(copyPage)) {
-		all, err := p.next(ctx)
+	for p := s.pager(bucket, q); !p.Done; p.Query.Set("max-keys", strconv.Itoa(copyPage)) {
+		all, err := nextPage(ctx, p)
 		if err != nil {
 			return nil, err
 		}
@@ -160,4 +180,4 @@ func (s *Store) lookup(ctx context.Context, bucket, key string, versioned bool) 
 	return k, nil
 }
 
-const nullID = "null"
+const nullID = s3client.NullID

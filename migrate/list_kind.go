@@ -89,19 +89,14 @@ var errNoVersions = errors.New("its listing of versions is empty, but the bucket
 // lacksListing reports whether an error says that the store does not have a listing, or does not
 // allow it.
 func lacksListing(err error) bool {
-	if s3client.HasStatus(err, http.StatusNotFound) { // a router that does not know the request
-		return codeOf(err) != "NoSuchBucket"
-	}
-	return errors.Is(err, errOtherReply) || errors.Is(err, errNoVersions) ||
-		s3client.HasStatus(err, http.StatusBadRequest, http.StatusForbidden, http.StatusMethodNotAllowed,
-			http.StatusNotImplemented)
+	return errors.Is(err, errNoVersions) || s3client.LacksListing(err)
 }
 
 // firstKey returns the first key of a listing, "" if it is empty.
 func (s *Store) firstKey(ctx context.Context, bucket string, kind listingKind) (string, error) {
 	// MinIO treats a page of one key as a question for its prefix.
-	for p := s.pager(bucket, kind.query("", 2)); !p.done; p.query.Set("max-keys", strconv.Itoa(copyPage)) {
-		all, err := p.next(ctx)
+	for p := s.pager(bucket, kind.query("", 2)); !p.Done; p.Query.Set("max-keys", strconv.Itoa(copyPage)) {
+		all, err := nextPage(ctx, p)
 		if err != nil {
 			return "", err
 		}
@@ -117,13 +112,13 @@ func (s *Store) firstKey(ctx context.Context, bucket string, kind listingKind) (
 // bucket has versioning.
 func (m *Migration) checkHidden(ctx context.Context, bucket, key string, why error) (bool, error) {
 	status, err := m.From.versioningOf(ctx, bucket)
-	unknown, versioned := isForbidden(err), status == "Enabled" || status == "Suspended"
+	unknown, versioned := s3client.IsForbidden(err), status == "Enabled" || status == "Suspended"
 	if err != nil && !unknown {
 		return false, err
 	}
 	id := nullID
 	if unknown && key != "" {
-		if id, err = m.From.currentID(ctx, bucket, key); err != nil && !s3client.HasStatus(err, http.StatusForbidden) {
+		if id, err = m.From.currentID(ctx, bucket, key); err != nil && !s3client.IsForbidden(err) {
 			return false, err
 		}
 	}
@@ -157,7 +152,7 @@ func (how bucketListing) identify(ctx context.Context, s *Store, bucket string, 
 		return k, nil
 	}
 	id, err := s.currentID(ctx, bucket, k.name)
-	if id == "" || err != nil && !s3client.HasStatus(err, http.StatusBadRequest, http.StatusForbidden) {
+	if id == "" || err != nil && !s3client.HasStatus(err, http.StatusBadRequest) && !s3client.IsForbidden(err) {
 		return nil, err
 	}
 	k.versions[0].ID = id // after a refusal it is null, and the copy reports the refusal

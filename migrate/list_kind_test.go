@@ -15,7 +15,7 @@ import (
 // TestLossyKeys lists stores whose texts do not say which key they mean.
 func TestLossyKeys(t *testing.T) {
 	t.Parallel()
-	asSeaweed := strings.NewReplacer("\x01", replacement, "\x1b", replacement).Replace
+	asSeaweed := strings.NewReplacer("\x01", "\uFFFD", "\x1b", "\uFFFD").Replace
 	for name, l := range map[string]*lister{
 		"SeaweedFS": {keys: []string{"a\x01b\x1b", "a\x1bc", "ab", "a\uFFFDd"}, key: asSeaweed, marker: asSeaweed,
 			silent: true},
@@ -53,7 +53,7 @@ func TestOtherDocuments(t *testing.T) {
 	} {
 		s := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, doc) }))
 		_, err := keysOf(newListing(t.Context(), s.pager("b", ofObjectsV2.query("", copyPage)), ""))
-		if err == nil || !errors.Is(err, errOtherReply) && !strings.Contains(err.Error(), "no marker") {
+		if err == nil || !errors.Is(err, s3client.ErrOtherReply) && !strings.Contains(err.Error(), "no marker") {
 			t.Errorf("%s: %v", doc, err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"ostor/internal/fault"
+	"ostor/internal/s3client"
 )
 
 // A comparison uses other page boundaries than a copy. So what gets lost between two
@@ -134,7 +135,7 @@ func (l *sourceListing) askFor(ctx context.Context, o *listedKey) (*listedKey, e
 // key does not explain. The second listing has only current objects, so it cannot make up for all
 // that the first one skips.
 func (m *Migration) checkSkipped(ctx context.Context, bucket, key string, page int) error {
-	if status, err := m.From.versioningOf(ctx, bucket); status == "" && !isForbidden(err) {
+	if status, err := m.From.versioningOf(ctx, bucket); status == "" && !s3client.IsForbidden(err) {
 		return err
 	}
 	l := m.From.list(ctx, bucket, "", page)

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"ostor/internal/s3client"
 )
 
 var oddKeys = slices.Sorted(slices.Values([]string{" lead", "a\x01b", "a\rb", "a\x1b[2J", "a b", "a!", "a%", "a%20b",
@@ -36,7 +38,7 @@ func asCeph(s string) string {
 func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	root, element := "ListVersionsResult", "Version"
-	after, _, _ := strings.Cut(q.Get("key-marker"), minioCache)
+	after, _, _ := strings.Cut(q.Get("key-marker"), "[minio_cache:")
 	switch {
 	case r.Method == http.MethodHead:
 		return
@@ -103,7 +105,7 @@ func keysOf(l *listing) (keys []string, err error) {
 // TestMarkers lists stores that encode keys and markers in different ways.
 func TestMarkers(t *testing.T) {
 	t.Parallel()
-	withCache := func(s string) string { return url.QueryEscape(s + minioCache + "v2,return:]") }
+	withCache := func(s string) string { return url.QueryEscape(s + "[minio_cache:v2,return:]") }
 	for name, l := range map[string]*lister{
 		"Amazon":                {key: url.QueryEscape, marker: url.QueryEscape},
 		"Ceph 16":               {key: url.QueryEscape, marker: asCeph},
@@ -134,10 +136,10 @@ func TestMarkersThatLeadNowhere(t *testing.T) {
 		}
 	}
 	page := storeOf(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html/>") }))
-	if _, err := keysOf(page.list(t.Context(), "b", "", copyPage)); !errors.Is(err, errOtherReply) {
+	if _, err := keysOf(page.list(t.Context(), "b", "", copyPage)); !errors.Is(err, s3client.ErrOtherReply) {
 		t.Errorf("a web page is an empty bucket: %v", err)
 	}
-	if _, err := page.buckets(t.Context()); !errors.Is(err, errOtherReply) {
+	if _, err := page.buckets(t.Context()); !errors.Is(err, s3client.ErrOtherReply) {
 		t.Errorf("a web page is an empty store: %v", err)
 	}
 }

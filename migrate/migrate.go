@@ -423,8 +423,8 @@ func (m *Migration) deleteCopy(ctx context.Context, bucket string, j *job, v *ve
 		return err
 	case e.Status == http.StatusMethodNotAllowed, e.DeleteMarker && v.Marker: // a delete marker that exists
 		return nil
-	case isForbidden(err) && j.from != nil && j.from.versions[0].Current: // the key may not see old versions
-		return nil
+	case s3client.IsForbidden(err) && j.from != nil && j.from.versions[0].Current:
+		return nil // the key may not see old versions
 	case e.Status != http.StatusNotFound:
 		return err
 	}

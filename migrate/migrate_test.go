@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"encoding/xml"
 	"errors"
 	"net/http"
 	"path/filepath"
@@ -53,32 +52,6 @@ func TestSameVersion(t *testing.T) {
 		v := version{Modified: at(5).Add(tc.a)}
 		if got := v.same(version{Modified: at(5).Add(tc.b)}); got != tc.want {
 			t.Errorf("versions %s and %s after a second are the same: %t", tc.a, tc.b, got)
-		}
-	}
-}
-
-// TestListingDocuments decodes pages of stores that list delete markers between the versions, or
-// after all of them.
-func TestListingDocuments(t *testing.T) {
-	t.Parallel()
-	const (
-		head = `<ListVersionsResult><Name>b</Name><MaxKeys>1000</MaxKeys><IsTruncated>false</IsTruncated>`
-		a1   = `<Version><Key>a%2Fb+c</Key><VersionId>1</VersionId><LastModified>2020-01-01T00:00:01Z</LastModified>` +
-			`<ETag>&quot;e&quot;</ETag><Size>3</Size></Version>`
-		a2 = `<DeleteMarker><Key>a%2Fb+c</Key><VersionId>2</VersionId>` +
-			`<LastModified>2020-01-01T00:00:02.5Z</LastModified></DeleteMarker>`
-		b    = `<Version><Key>b</Key><LastModified>2020-01-01T00:00:01Z</LastModified><Size>0</Size></Version>`
-		tail = `<CommonPrefixes><Prefix>x</Prefix></CommonPrefixes></ListVersionsResult>`
-	)
-	for _, text := range []string{head + a2 + a1 + b + tail, head + a1 + b + a2 + tail} {
-		var doc versionsDocument
-		if err := xml.Unmarshal([]byte(text), &doc); err != nil {
-			t.Fatal(err)
-		}
-		all, err := doc.entries()
-		if err != nil || len(all) != 3 || all[0].ID != "2" || !all[0].Marker || all[1].key != "a/b c" ||
-			all[1].ETag != "e" || all[1].Size != 3 || all[2].ID != nullID {
-			t.Errorf("got %+v, %v", all, err)
 		}
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"time"
 	"unicode"
 
-	"ostor/internal/fault"
 	"ostor/internal/s3client"
 )
 
@@ -138,25 +137,14 @@ func (b *bucket) send(ctx context.Context, method, key, query string, h http.Hea
 		return nil, err
 	}
 	defer reply.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(reply.Body, 1<<20))
+	err = s3client.ReadDocument(&s3client.Request{Method: method, Bucket: b.name, Key: key}, reply, doc)
+	if e, refused := errors.AsType[*s3client.Refusal](err); refused {
+		err = refusal{e}
+	}
 	if err != nil {
 		return nil, err
 	}
-	switch path := "/" + b.name + "/" + key; strings.ToLower(s3client.RootOf(text)) {
-	case "error": // S3 may begin its reply before it knows the result. Amazon's SDKs take that for a 500
-		var e struct{ Code, Message string }
-		if _ = s3client.Unmarshal(text, &e); e.Code != "" || doc != nil {
-			return nil, refusal{&s3client.Refusal{Method: method, Path: path, Status: http.StatusInternalServerError,
-				Code: e.Code, Message: s3client.Undisguised(e.Message)}}
-		}
-	case "html":
-		return nil, fault.New(fault.Unavailable, "%s %s: got a web page, not a reply of S3: check the endpoint "+
-			"and its proxy", method, path)
-	}
-	if doc != nil {
-		err = s3client.Unmarshal(text, doc)
-	}
-	return reply.Header, err
+	return reply.Header, nil
 }
 
 // headerOf returns a header that the gateway may spell as S3 does.

@@ -22,8 +22,12 @@ import (
 type refusal struct{ *s3client.Refusal }
 
 func (e refusal) Error() string {
-	return strings.TrimSpace(fmt.Sprintf("%s %s: got %d %s %.200s", e.Method, e.Path, e.Status, e.Code,
+	text := strings.TrimSpace(fmt.Sprintf("%s %s: got %d %s %.200s", e.Method, e.Path, e.Status, e.Code,
 		strings.Map(dropControl, e.Message)))
+	if advice := e.Advice(); advice != "" {
+		text += fmt.Sprintf(" (%.200s)", strings.Map(dropControl, advice))
+	}
+	return text
 }
 
 func dropControl(r rune) rune {
@@ -116,26 +120,15 @@ func patienceWithOriginal(err error) time.Duration {
 // rules.
 func (e refusal) passes() bool {
 	switch e.Status {
-	case http.StatusTemporaryRedirect, http.StatusRequestTimeout, http.StatusConflict, http.StatusLocked,
-		http.StatusTooEarly, http.StatusTooManyRequests:
+	case http.StatusTemporaryRedirect, http.StatusConflict, http.StatusLocked:
 		return true
-	case http.StatusNotImplemented:
-		return false
 	case http.StatusBadRequest, http.StatusNotFound:
 		if e.Code == "" { // a proxy answers while the S3 server is away
 			return true
 		}
 	}
-	return e.Status >= http.StatusInternalServerError || passingCodes[e.Code]
-}
-
-// passingCodes are the codes with a status of 4xx for trouble that passes.
-var passingCodes = map[string]bool{
-	"RequestTimeout": true, "RequestTimeTooSkewed": true, "IncompleteBody": true, "ClientDisconnected": true,
-	"SlowDown": true, "Throttling": true, "ThrottlingException": true, "RequestLimitExceeded": true,
-	"QuotaExceeded": true, "XMinioAdminBucketQuotaExceeded": true, "XMinioStorageFull": true,
-	"KMS.ThrottlingException": true, "KMS.KMSInternalException": true, "KMS.DependencyTimeoutException": true,
-	"KMS.KeyUnavailableException": true,
+	cause := e.Cause()
+	return cause.Passes() || cause == s3client.Full || cause == s3client.Capped || cause == s3client.WrongClock
 }
 
 // doubtfulCodes say that bytes or an upload got lost on the way. The next attempt mostly succeeds.
@@ -166,10 +159,16 @@ func reasonOf(err error) string {
 const restTime = 30 * time.Second
 
 // rest lets a key wait after a copy has failed. The other keys wait only if the destination does
-// not answer a simple question either.
+// not answer a simple question either, or if another server asks for a pause.
 func (d *delivery) rest(ctx context.Context, rule *Rule, key string, err error) {
 	at := d.conf.place(rule.To.BucketName())
 	d.waits[at] = true
+	if e, ok := errors.AsType[refusal](err); ok && e.RetryAfter > 0 && !isUnreadable(err) && d.conf.isOutside(rule) {
+		d.r.resting.add(at, d.r.o.Clock(), min(e.RetryAfter, s3client.MaxWait))
+		if e.RetryAfter >= restTime {
+			return
+		}
+	}
 	if isUnreadable(err) || d.answers(ctx, rule) {
 		d.r.restingKeys.add(at+"/"+key, d.r.o.Clock(), restTime)
 	} else {
@@ -214,7 +213,9 @@ func (s *expiringSet) add(name string, now time.Time, d time.Duration) {
 	if s.until == nil || len(s.until) >= maxExpiring {
 		s.until = map[string]time.Time{}
 	}
-	s.until[name] = now.Add(d)
+	if until := now.Add(d); until.After(s.until[name]) {
+		s.until[name] = until
+	}
 }
 
 func (s *expiringSet) has(name string, now time.Time) bool {

@@ -402,3 +402,42 @@ func TestLikeCeph(t *testing.T) {
 		t.Errorf("the status is %v after the requests %q", w.status(1), got)
 	}
 }
+
+// TestRetryAfter lets another server ask for a pause. No key is sent during it.
+func TestRetryAfter(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]time.Duration{"300": 5 * time.Minute, "9999999": s3client.MaxWait} {
+		w, r := newWorld(t)
+		refused := false
+		r.transport = transportFunc(func(*http.Request) (*http.Response, error) {
+			reply := replyOf(http.StatusOK, "")
+			if !refused {
+				reply, refused = replyOf(http.StatusServiceUnavailable, "SlowDown"), true
+				reply.Header.Set("Retry-After", text)
+			}
+			return reply, nil
+		})
+		begun := w.now
+		for c := w.add(1, false); !w.deliverOutside(r, "http://s3.test", c) && w.now.Sub(begun) < long; {
+			w.now, c.Key = w.now.Add(time.Minute), c.Key+"x"
+		}
+		if waited := w.now.Sub(begun); waited != want {
+			t.Errorf("Retry-After: %s has caused a pause of %v", text, waited)
+		}
+	}
+}
+
+// TestCaps checks that copies wait for limits that only a message names, and what users are told.
+func TestCaps(t *testing.T) {
+	t.Parallel()
+	for message, advice := range map[string]string{
+		"Cannot upload files, storage cap exceeded.": "raise the quota",
+		"Forbidden: Object quota is reached":         "raise the quota",
+		"Transaction cap exceeded.":                  "raise the cap",
+	} {
+		err := refusal{&s3client.Refusal{Method: http.MethodPut, Status: 403, Code: "AccessDenied", Message: message}}
+		if patience(err) != forever || !strings.Contains(err.Error(), advice) {
+			t.Errorf("%v is tried for %v", err, patience(err))
+		}
+	}
+}

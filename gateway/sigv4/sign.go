@@ -10,8 +10,9 @@ import (
 	"ostor/gateway/s3"
 )
 
-// Sign signs a request to an S3 server in its header. The signature covers the URL and all x-amz-*
-// headers, but not the body. The path is signed as it is, also with "." or ".." as an element.
+// Sign signs a request to an S3 server in its header. The signature covers the URL, Content-MD5
+// and all x-amz-* headers, but not the body. The path is signed as it is, also with "." or ".." as
+// an element.
 func Sign(r *http.Request, accessKey, secret, region string, now time.Time) error {
 	c := getScratch()
 	defer c.release()
@@ -26,7 +27,7 @@ func Sign(r *http.Request, accessKey, secret, region string, now time.Time) erro
 		signed: []string{"host"}}
 	a.date = a.time[:len("20060102")]
 	for name := range r.Header {
-		if isCovered(name) {
+		if isCovered(name) || name == "Content-Md5" && r.Header.Get(name) != "" {
 			a.signed = append(a.signed, strings.ToLower(name))
 		}
 	}

@@ -1,5 +1,7 @@
 // Package s3client sends signed requests to an S3 server, and turns its refusals into errors.
-// Migration, replication, the console and the commands all reach servers through it.
+// Backups, migration, replication, the console and the commands all reach servers through it. It
+// knows what the refusals of different servers mean ([Cause]), how long to pause after one
+// ([Retry]), and when a listing is complete ([Pager]).
 //
 // It runs no goroutines, and repeats a request only to sign it for another region. Callers decide
 // what is worth another try, because they can wait for very different times.
@@ -34,6 +36,8 @@ type Client struct {
 	FollowRegion bool
 	// Unsigned selects headers that Do leaves out of the signature. It may be nil.
 	Unsigned func(name, value string) bool
+	// Locate returns the URL of a bucket. Nil: its name is the first segment of a path at Endpoint.
+	Locate func(ctx context.Context, bucket, region string) (url.URL, error)
 
 	mu      sync.Mutex
 	regions map[string]string // that refusals have named, by bucket; "" is the server itself
@@ -46,6 +50,7 @@ type Request struct {
 	Header              http.Header
 	Body                io.Reader // it is sent once
 	Size                int64
+	Data                []byte // instead of Body and Size. It can be sent again, and is not kept
 }
 
 // Path returns the path of the request, not escaped.
@@ -65,8 +70,8 @@ func (c *Client) Do(ctx context.Context, q Request) (*http.Response, error) {
 		if err != nil || reply.StatusCode/100 == 2 {
 			return reply, err
 		}
-		refusal := readRefusal(&q, reply)
-		if !again || refusal.Region == "" || refusal.Region == region {
+		refusal := c.readRefusal(&q, reply, region)
+		if !again || refusal.Cause() != WrongRegion || refusal.Region == "" || refusal.Region == region {
 			return nil, refusal
 		}
 		c.setRegion(q.Bucket, refusal.Region)
@@ -83,8 +88,21 @@ func (c *Client) send(ctx context.Context, q *Request, region string) (*http.Res
 	if region != c.ownRegion() && strings.HasSuffix(r.URL.Host, ".amazonaws.com") {
 		r.URL.Host = "s3." + region + ".amazonaws.com"
 	}
+	if c.Locate != nil {
+		u, err := c.Locate(ctx, q.Bucket, region)
+		if err != nil {
+			return nil, err
+		}
+		r.URL.Scheme, r.URL.Host = u.Scheme, u.Host
+		r.URL.Path = cmp.Or(strings.TrimSuffix(u.Path, "/")+strings.TrimPrefix(q.Path(), "/"+q.Bucket), "/")
+	}
 	if r.ContentLength = q.Size; q.Size == 0 {
 		r.Body = http.NoBody
+	}
+	if len(q.Data) > 0 {
+		body := &lent{data: q.Data}
+		defer body.Close()
+		r.Body, r.ContentLength = body, int64(len(q.Data))
 	}
 	maps.Copy(r.Header, q.Header)
 	if c.Keys != nil {
@@ -93,6 +111,31 @@ func (c *Client) send(ctx context.Context, q *Request, region string) (*http.Res
 		}
 	}
 	return c.Send(r)
+}
+
+// lent is a body that its owner takes back with Close. A transport can still read after it has
+// returned an early reply.
+type lent struct {
+	mu   sync.Mutex
+	data []byte
+}
+
+func (l *lent) Read(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.data) == 0 {
+		return 0, io.EOF
+	}
+	n := copy(p, l.data)
+	l.data = l.data[n:]
+	return n, nil
+}
+
+func (l *lent) Close() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.data = nil
+	return nil
 }
 
 // Forward sends a request that has only a path and a query, and a body that fits in memory. The

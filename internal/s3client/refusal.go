@@ -3,17 +3,14 @@ package s3client
 import (
 	"cmp"
 	"errors"
-	"io"
 	"net/http"
 	"slices"
+	"time"
 
 	"ostor/internal/plain"
 )
 
-const (
-	regionHeader = "X-Amz-Bucket-Region"
-	maxRefusal   = 1 << 20 // bytes of an error document
-)
+const regionHeader = "X-Amz-Bucket-Region"
 
 // Refusal is a reply that is not 2xx.
 type Refusal struct {
@@ -24,17 +21,21 @@ type Refusal struct {
 	Region        string // in which the server expects the request, if it names one
 	DeleteMarker  bool   // the request has met a delete marker
 	ReadError     error  // why the reply broke off, if it did
+
+	RetryAfter time.Duration // the pause that the server asks for
+	signedFor  string        // the region
 }
 
 // readRefusal reads and closes a reply.
-func readRefusal(q *Request, reply *http.Response) *Refusal {
+func (c *Client) readRefusal(q *Request, reply *http.Response, region string) *Refusal {
 	defer reply.Body.Close()
 	var doc struct{ Code, Message, Region string }
-	text, err := io.ReadAll(io.LimitReader(reply.Body, maxRefusal))
+	text, err := ReadText(reply)
 	_ = Unmarshal(text, &doc) // without a document the status says enough
 	return &Refusal{Method: q.Method, Path: q.Path(), Query: q.Query, Status: reply.StatusCode, Code: doc.Code,
 		Message: Undisguised(doc.Message), Region: cmp.Or(reply.Header.Get(regionHeader), doc.Region),
-		DeleteMarker: reply.Header.Get("X-Amz-Delete-Marker") == "true", ReadError: err}
+		DeleteMarker: reply.Header.Get("X-Amz-Delete-Marker") == "true", ReadError: err,
+		RetryAfter: parseRetryAfter(reply.Header, c.now()), signedFor: region}
 }
 
 func (e *Refusal) Error() string {
@@ -44,6 +45,9 @@ func (e *Refusal) Error() string {
 	}
 	if e.Message != "" {
 		text += ": " + e.Message
+	}
+	if advice := e.Advice(); advice != "" {
+		text += " (" + advice + ")"
 	}
 	return plain.Sprintf("%s %s: %d %s", e.Method, target, e.Status, text)
 }

@@ -27,7 +27,7 @@ func Static(k Keys) func(context.Context) (Keys, error) {
 	return func(context.Context) (Keys, error) { return k, nil }
 }
 
-// signHeaders signs the URL and the x-amz-* headers. Proxies may change other headers.
+// signHeaders signs the URL, Content-MD5 and the x-amz-* headers. Proxies may change other headers.
 func (c *Client) signHeaders(r *http.Request, region string) error {
 	keys, err := c.Keys(r.Context())
 	if err != nil {
@@ -71,9 +71,14 @@ func (c *Client) now() time.Time {
 	return c.Clock()
 }
 
-// Sign signs all headers of a request, and its path as it is escaped, with the signer of Amazon's
-// SDK. payload is the value of x-amz-content-sha256.
+// Sign signs the headers of a request, and its path as it is escaped, with the signer of Amazon's
+// SDK. payload is the value of x-amz-content-sha256. Accept-Encoding stays unsigned, because Google
+// Cloud Storage and Cloudflare change it before they check the signature.
 func Sign(r *http.Request, k Keys, payload, region string, now time.Time) error {
+	if accepted, ok := r.Header["Accept-Encoding"]; ok {
+		delete(r.Header, "Accept-Encoding")
+		defer func() { r.Header["Accept-Encoding"] = accepted }()
+	}
 	r.Header.Set("X-Amz-Content-Sha256", payload)
 	r.Header.Del("Authorization")
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }) // S3 escapes once

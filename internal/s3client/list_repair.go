@@ -1,14 +1,11 @@
-package migrate
+package s3client
 
 import (
 	"context"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
-
-	"ostor/internal/s3client"
 )
 
 // replacement is what SeaweedFS writes for a character that XML cannot have. Its listings of
@@ -22,15 +19,15 @@ const replaced = replacement + "\x00\x01\x02\x03\x04\x05\x06\x07\x08\x0b\x0c\x0e
 
 // repairKeys gives the entries of a page, and its marker, the keys that the store really has. A key
 // that cannot be found stays as it is listed, and the comparison reports it.
-func (p *pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
+func (p *Pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 	marker := doc.NextKeyMarker
 	for i := 0; doc.rawKeys && i < len(doc.All); i++ {
 		e := &doc.All[i]
-		text := s3client.Undisguised(e.Key)
+		text := Undisguised(e.Key)
 		if !strings.Contains(text, replacement) {
 			continue
 		}
-		known := p.query.Get("prefix")
+		known := p.Query.Get("prefix")
 		rest := []rune(text)
 		key, err := p.findKey(ctx, e, known, string(rest[min(utf8.RuneCountInString(known), len(rest)):]))
 		if err != nil {
@@ -39,8 +36,8 @@ func (p *pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 		if key == "" {
 			continue
 		}
-		key = strings.ReplaceAll(key, string(s3client.Disguise),
-			string(s3client.Disguised([]byte(string(s3client.Disguise)))))
+		key = strings.ReplaceAll(key, string(Disguise),
+			string(Disguised([]byte(string(Disguise)))))
 		if e.Key == marker {
 			doc.NextKeyMarker = key
 		}
@@ -51,19 +48,19 @@ func (p *pager) repairKeys(ctx context.Context, doc *versionsDocument) error {
 
 // findKey returns the key of an entry, or "". The key begins with known, and the listing shows its
 // end as rest. It tries each character for each replacement, as a prefix of a listing.
-func (p *pager) findKey(ctx context.Context, e *listed, known, rest string) (string, error) {
+func (p *Pager) findKey(ctx context.Context, e *listed, known, rest string) (string, error) {
 	plain, rest, more := strings.Cut(rest, replacement)
 	known += plain
 	q := url.Values{"prefix": {known}, "max-keys": {"2"}}
 	if !more {
-		q.Set("max-keys", strconv.Itoa(copyPage))
+		q.Set("max-keys", "1000")
 	}
-	if p.query.Has("versions") {
+	if p.Query.Has("versions") {
 		q.Set("versions", "")
 	}
 	doc, err := p.request(ctx, q)
 	switch {
-	case lacksListing(err): // it refuses the character
+	case LacksListing(err): // it refuses the character
 		return "", nil
 	case err != nil || !slices.ContainsFunc(doc.All, func(f listed) bool { return f == *e || more && f.Key != "" }):
 		return "", err

@@ -1,4 +1,4 @@
-package migrate
+package s3client
 
 import (
 	"context"
@@ -12,16 +12,16 @@ import (
 	"strings"
 
 	"ostor/internal/fault"
-	"ostor/internal/s3client"
 )
 
-// pager requests the pages of one listing of a bucket. A listing ends only with a page that is not
+// Pager requests the pages of one listing of a bucket. A listing ends only with a page that is not
 // truncated. Every other page must lead further, or the listing fails.
-type pager struct {
-	store  *Store
-	bucket string
-	query  url.Values // for the next page
-	done   bool
+type Pager struct {
+	Query url.Values // for the next page
+	Done  bool
+
+	server string // for errors
+	get    Getter
 
 	reached string          // the key up to which the bucket is listed
 	tried   map[string]bool // version markers that were sent since reached has changed
@@ -30,23 +30,41 @@ type pager struct {
 	plusKnown, plusStays bool // see keepsPlus
 }
 
-// errOtherReply says that a store answers a request for a listing with another document.
-var errOtherReply = errors.New("the reply is not the listing that was requested")
+// ErrOtherReply says that a store answers a request for a listing with another document.
+var ErrOtherReply = errors.New("the reply is not the listing that was requested")
 
-func (s *Store) pager(bucket string, query url.Values) *pager {
-	query.Set("encoding-type", "url")
-	return &pager{store: s, bucket: bucket, query: query, tried: map[string]bool{}}
+// LacksListing reports whether an error says that the store does not have a listing, or does not
+// allow it.
+func LacksListing(err error) bool {
+	if CauseOf(err) != Other || HasCode(err, "ExpiredToken", "InvalidToken") {
+		return false
+	}
+	if HasStatus(err, http.StatusNotFound) { // a router that does not know the request
+		return Code(err) != "NoSuchBucket"
+	}
+	return errors.Is(err, ErrOtherReply) || IsForbidden(err) ||
+		HasStatus(err, http.StatusBadRequest, http.StatusMethodNotAllowed, http.StatusNotImplemented)
 }
 
-// next returns the entries of the next page. Versions are sorted by key, objects stay in the order
-// of the store. It must not be called when done is set.
-func (p *pager) next(ctx context.Context) ([]entry, error) {
-	doc, err := p.request(ctx, p.query)
-	if s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) && p.query.Has("encoding-type") {
-		without := maps.Clone(p.query)
+// Getter sends a GET request for a bucket, and decodes the reply into doc with [Unmarshal]. If it
+// repeats the request, it must zero doc first.
+type Getter func(ctx context.Context, query url.Values, doc any) error
+
+// NewPager returns the pager for the query of a first page of objects or versions.
+func NewPager(server string, query url.Values, get Getter) *Pager {
+	query.Set("encoding-type", "url")
+	return &Pager{Query: query, server: server, get: get, tried: map[string]bool{}}
+}
+
+// Next returns the entries of the next page. Versions are sorted by key, objects stay in the order
+// of the store. It must not be called when Done is set.
+func (p *Pager) Next(ctx context.Context) ([]Entry, error) {
+	doc, err := p.request(ctx, p.Query)
+	if HasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) && p.Query.Has("encoding-type") {
+		without := maps.Clone(p.Query)
 		without.Del("encoding-type")
 		if other, otherErr := p.request(ctx, without); otherErr == nil {
-			doc, err, p.query = other, nil, without
+			doc, err, p.Query = other, nil, without
 		}
 	}
 	if err != nil {
@@ -65,38 +83,37 @@ func (p *pager) next(ctx context.Context) ([]entry, error) {
 	}
 	all, err := doc.entries()
 	if err != nil {
-		return nil, fault.Wrap(fault.Corrupt, err, "read a key that %s lists", p.store)
+		return nil, fault.Wrap(fault.Corrupt, err, "read a key that %s lists", p.server)
 	}
-	if p.done = !doc.goesOn(); p.done {
+	if p.Done = !doc.goesOn(); p.Done {
 		return all, nil
 	}
 	last, advance := p.reached, p.advanceObjects
 	if len(all) > 0 {
-		last = all[len(all)-1].key
+		last = all[len(all)-1].Key
 	}
-	if p.query.Has("versions") {
+	if p.Query.Has("versions") {
 		advance = p.advanceVersions
 	}
 	if !advance(doc, last) {
 		return nil, fault.New(fault.Corrupt, "%s says that its listing goes on after the key %q, but gives no marker "+
-			"that leads further: check the store, and any proxy in front of it", p.store, last)
+			"that leads further: check the store, and any proxy in front of it", p.server, last)
 	}
 	return all, nil
 }
 
-// request returns a page. Any other document is errOtherReply, because it would look like an empty
+// request returns a page. Any other document is ErrOtherReply, because it would look like an empty
 // page.
-func (p *pager) request(ctx context.Context, query url.Values) (*versionsDocument, error) {
+func (p *Pager) request(ctx context.Context, query url.Values) (*versionsDocument, error) {
 	var doc versionsDocument
-	_, _, err := p.store.send(ctx, request{method: http.MethodGet, bucket: p.bucket, query: query}, nil, &doc)
-	if err != nil {
+	if err := p.get(ctx, query, &doc); err != nil {
 		return nil, err
 	}
 	switch root := doc.XMLName.Local; {
 	case !listingRoot.MatchString(root), query.Has("versions") != doc.hasVersions():
-		return nil, fault.Wrap(fault.Corrupt, errOtherReply, "%s answers with %q", p.store, root)
+		return nil, fault.Wrap(fault.Corrupt, ErrOtherReply, "%s answers with %q", p.server, root)
 	case doc.has("CommonPrefixes"):
-		return nil, fault.Wrap(fault.Corrupt, errOtherReply, "%s lists folders instead of their keys", p.store)
+		return nil, fault.Wrap(fault.Corrupt, ErrOtherReply, "%s lists folders instead of their keys", p.server)
 	}
 	return &doc, nil
 }
@@ -106,25 +123,25 @@ var listingRoot = regexp.MustCompile(`^List(Bucket|Objects?)?(Versions|V2)?(Resu
 
 // hasRawKeys reports whether a page without EncodingType has its keys as they are. It asks for a
 // key that decoding would change. Only a store that does not encode answers with the same text.
-func (p *pager) hasRawKeys(ctx context.Context, doc *versionsDocument) (bool, error) {
+func (p *Pager) hasRawKeys(ctx context.Context, doc *versionsDocument) (bool, error) {
 	i := slices.IndexFunc(doc.All, func(e listed) bool { return strings.ContainsAny(e.Key, "%+") })
-	if i < 0 || !p.query.Has("encoding-type") ||
+	if i < 0 || !p.Query.Has("encoding-type") ||
 		slices.ContainsFunc(doc.All, func(e listed) bool { return strings.Contains(e.Key, " ") }) {
 		return true, nil
 	}
-	return p.listsAs(ctx, s3client.Undisguised(doc.All[i].Key), doc.All[i].Key)
+	return p.listsAs(ctx, Undisguised(doc.All[i].Key), doc.All[i].Key)
 }
 
 // keepsPlus reports whether a "+" in an encoded key is itself. At Amazon S3 it is a space, but some
 // stores encode keys as paths. It asks for the first such key.
-func (p *pager) keepsPlus(ctx context.Context, doc *versionsDocument) (bool, error) {
+func (p *Pager) keepsPlus(ctx context.Context, doc *versionsDocument) (bool, error) {
 	i := slices.IndexFunc(doc.All, func(e listed) bool { return strings.Contains(e.Key, "+") })
 	if i < 0 || doc.rawKeys || p.plusKnown {
 		return p.plusStays, nil
 	}
-	key, err := url.PathUnescape(s3client.Undisguised(doc.All[i].Key))
+	key, err := url.PathUnescape(Undisguised(doc.All[i].Key))
 	if err != nil {
-		return false, fault.Wrap(fault.Corrupt, err, "read a key that %s lists", p.store)
+		return false, fault.Wrap(fault.Corrupt, err, "read a key that %s lists", p.server)
 	}
 	p.plusKnown = true
 	p.plusStays, err = p.listsAs(ctx, key, doc.All[i].Key)
@@ -132,11 +149,11 @@ func (p *pager) keepsPlus(ctx context.Context, doc *versionsDocument) (bool, err
 }
 
 // listsAs reports whether the store has a key, and writes it as text in its listings.
-func (p *pager) listsAs(ctx context.Context, key, text string) (bool, error) {
+func (p *Pager) listsAs(ctx context.Context, key, text string) (bool, error) {
 	q := url.Values{"prefix": {key}, "max-keys": {"1"}}
 	for _, name := range []string{"versions", "list-type", "encoding-type"} {
-		if p.query.Has(name) {
-			q[name] = p.query[name]
+		if p.Query.Has(name) {
+			q[name] = p.Query[name]
 		}
 	}
 	probe, err := p.request(ctx, q)
@@ -146,23 +163,23 @@ func (p *pager) listsAs(ctx context.Context, key, text string) (bool, error) {
 	return slices.ContainsFunc(probe.All, func(e listed) bool { return e.Key == text }), nil
 }
 
-// advanceObjects makes query ask for the page of objects after doc, whose last key is last. It
+// advanceObjects makes Query ask for the page of objects after doc, whose last key is last. It
 // returns false if that does not lead further.
-func (p *pager) advanceObjects(doc *versionsDocument, last string) bool {
-	token, empty := s3client.Undisguised(doc.NextContinuationToken), !doc.has("Contents")
+func (p *Pager) advanceObjects(doc *versionsDocument, last string) bool {
+	token, empty := Undisguised(doc.NextContinuationToken), !doc.has("Contents")
 	if empty && token == "" {
 		last, _ = doc.decode(doc.NextMarker) // "" does not lead further
 	}
 	switch {
 	case token != "":
-		p.query.Set("continuation-token", token)
+		p.Query.Set("continuation-token", token)
 	case last == "":
 		return false
-	case p.query.Has("list-type") && doc.KeyCount != nil:
-		p.query.Del("continuation-token")
-		p.query.Set("start-after", last)
+	case p.Query.Has("list-type") && doc.KeyCount != nil:
+		p.Query.Del("continuation-token")
+		p.Query.Set("start-after", last)
 	default: // the first version of ListObjects, also from stores that ignore list-type
-		p.query.Set("marker", last)
+		p.Query.Set("marker", last)
 	}
 	if p.reached = last; empty && token != "" {
 		return !p.ends.repeats("token " + token)
@@ -188,18 +205,18 @@ func (f *loopFinder) repeats(at string) bool {
 }
 
 // advanceVersions is advanceObjects for a page of versions.
-func (p *pager) advanceVersions(doc *versionsDocument, last string) bool {
-	if token := s3client.Undisguised(doc.NextContinuationToken); token != "" {
-		p.query.Set("continuation-token", token)
+func (p *Pager) advanceVersions(doc *versionsDocument, last string) bool {
+	if token := Undisguised(doc.NextContinuationToken); token != "" {
+		p.Query.Set("continuation-token", token)
 		return p.reach(last, token)
 	}
 	for _, marker := range doc.keyMarkers() {
 		// MinIO adds the name of its cached listing to the key.
 		key, _, _ := strings.Cut(marker, minioCache)
 		if (key >= last || key != marker) && p.reach(key, doc.NextVersionIDMarker) {
-			p.query.Set("key-marker", marker)
-			if p.query.Del("version-id-marker"); doc.NextVersionIDMarker != "" {
-				p.query.Set("version-id-marker", doc.NextVersionIDMarker)
+			p.Query.Set("key-marker", marker)
+			if p.Query.Del("version-id-marker"); doc.NextVersionIDMarker != "" {
+				p.Query.Set("version-id-marker", doc.NextVersionIDMarker)
 			}
 			return true
 		}
@@ -211,7 +228,7 @@ const minioCache = "[minio_cache:"
 
 // reach notes a position in the listing. It returns false if the listing has been there, or
 // further.
-func (p *pager) reach(key, within string) bool {
+func (p *Pager) reach(key, within string) bool {
 	if key < p.reached || key == p.reached && p.tried[within] {
 		return false
 	}

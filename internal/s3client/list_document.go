@@ -1,4 +1,4 @@
-package migrate
+package s3client
 
 import (
 	"cmp"
@@ -10,8 +10,26 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/fault"
-	"ostor/internal/s3client"
 )
+
+// Entry is an object, a version or a delete marker in a listing.
+type Entry struct {
+	Key      string
+	ID       string // of the version
+	Marker   bool   // it is a delete marker
+	Modified time.Time
+	ETag     string // without quotes
+	Size     int64
+	Class    string
+	Current  bool // a listing of objects has shown it, so it is requested without its id
+	Latest   bool // a listing of versions calls it the current one
+}
+
+// NullID is the id of a version that was written without versioning.
+const NullID = "null"
+
+// Archived reports whether the storage class cannot be read without a restore.
+func (e *Entry) Archived() bool { return e.Class == "GLACIER" || e.Class == "DEEP_ARCHIVE" }
 
 // versionsDocument is the reply to ListObjectVersions, ListObjects or ListObjectsV2.
 type versionsDocument struct {
@@ -50,7 +68,7 @@ func (d *versionsDocument) goesOn() bool {
 
 // decode returns the key that a text of the document stands for.
 func (d *versionsDocument) decode(text string) (string, error) {
-	switch text = s3client.Undisguised(text); {
+	switch text = Undisguised(text); {
 	case d.rawKeys:
 		return text, nil
 	case d.plusStays:
@@ -68,13 +86,14 @@ type listed struct {
 	ETag         string
 	Size         int64
 	StorageClass string
+	IsLatest     string
 }
 
 // keyMarkers returns what NextKeyMarker can mean. Amazon S3 encodes it like the keys, Ceph 16 does
 // not, and the reply does not tell. The smaller meaning is first: if it is the wrong one, the next
 // page begins too early, but skips no key.
 func (d *versionsDocument) keyMarkers() []string {
-	raw := s3client.Undisguised(d.NextKeyMarker)
+	raw := Undisguised(d.NextKeyMarker)
 	decoded, err := url.QueryUnescape(raw)
 	if d.plusStays {
 		decoded, err = url.PathUnescape(raw)
@@ -92,8 +111,8 @@ func (d *versionsDocument) keyMarkers() []string {
 
 // entries returns the versions and the delete markers, sorted by key and then from new to old. A
 // listing of objects keeps its order, because only that says where it continues.
-func (d *versionsDocument) entries() ([]entry, error) {
-	all := make([]entry, 0, len(d.All))
+func (d *versionsDocument) entries() ([]Entry, error) {
+	all := make([]Entry, 0, len(d.All))
 	for i := range d.All {
 		e := &d.All[i]
 		if !slices.Contains([]string{"Version", "DeleteMarker", "Contents"}, e.XMLName.Local) {
@@ -110,15 +129,15 @@ func (d *versionsDocument) entries() ([]entry, error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, entry{key, version{
-			ID:     cmp.Or(e.VersionID, nullID), // some stores leave it out in buckets without versioning
+		all = append(all, Entry{Key: key,
+			ID:     cmp.Or(e.VersionID, NullID), // some stores leave it out in buckets without versioning
 			Marker: e.XMLName.Local == "DeleteMarker", Modified: modified, ETag: s3.TrimETag(e.ETag),
-			Size: e.Size, Class: e.StorageClass, Current: e.XMLName.Local == "Contents"}})
+			Size: e.Size, Class: e.StorageClass, Current: e.XMLName.Local == "Contents", Latest: e.IsLatest == "true"})
 	}
-	byKey := func(a, b entry) int { return cmp.Compare(a.key, b.key) }
+	byKey := func(a, b Entry) int { return cmp.Compare(a.Key, b.Key) }
 	// Some stores list all delete markers after the versions.
 	if !d.has("Contents") && !slices.IsSortedFunc(all, byKey) {
-		slices.SortStableFunc(all, func(a, b entry) int {
+		slices.SortStableFunc(all, func(a, b Entry) int {
 			return cmp.Or(byKey(a, b), b.Modified.Compare(a.Modified))
 		})
 	}

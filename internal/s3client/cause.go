@@ -1,0 +1,117 @@
+package s3client
+
+import (
+	"errors"
+	"net/http"
+	"regexp"
+	"strings"
+)
+
+// Cause is what a refusal means, whichever server has worded it.
+type Cause int
+
+// The causes.
+const (
+	Other       Cause = iota // only the code says more
+	Failing                  // the server, or the way to it, has trouble that passes
+	Throttled                // the server wants fewer requests
+	Conflict                 // another operation on the bucket or the key is in progress
+	Full                     // a quota, a storage cap or a disk
+	Capped                   // a cap on downloads or requests; removing objects does not help
+	Archived                 // the object must be restored before it can be read
+	WrongRegion              // the request is signed for another region
+	WrongClock               // the clocks of client and server differ too much
+)
+
+var causes = map[string]Cause{
+	"RequestTimeout": Failing, "IncompleteBody": Failing, "ClientDisconnected": Failing,
+	"KMS.KMSInternalException": Failing, "KMS.DependencyTimeoutException": Failing,
+	"KMS.KeyUnavailableException": Failing, "ConnectionClosed": Failing, // Wasabi, with 410
+
+	"SlowDown": Throttled, "Throttling": Throttled, "ThrottlingException": Throttled,
+	"RequestLimitExceeded": Throttled, "KMS.ThrottlingException": Throttled,
+	"RequestRateLimitExceeded": Throttled, // Wasabi, with 403
+
+	"OperationAborted": Conflict, "ConditionalRequestConflict": Conflict,
+	"InvalidObjectState": Archived, "RequestTimeTooSkewed": WrongClock,
+	"PermanentRedirect": WrongRegion, "IllegalLocationConstraintException": WrongRegion,
+}
+
+// Backblaze B2 and Garage answer AccessDenied, and name their limits only in the message. A message
+// can also quote a bucket or a key, so a single word such as "quota" proves nothing there.
+var (
+	fullCode    = regexp.MustCompile(`(?i)quota|storage_?(full|limit|cap)`)
+	fullMessage = regexp.MustCompile(`(?i)storage (cap|limit) exceeded|quota (is |has been )?(reached|exceeded)|` +
+		`(exceed|surpass)\w* (\w+ ){0,3}(quota|storage limit)`)
+	otherCap = regexp.MustCompile(`(?i)cap[ _]exceeded|bandwidth ?limit`)
+)
+
+// Cause returns what the refusal means.
+func (e *Refusal) Cause() Cause {
+	if known, ok := causes[e.Code]; ok {
+		return known
+	}
+	full := fullCode.MatchString(e.Code) || fullMessage.MatchString(e.Message)
+	reads := e.Method == http.MethodGet || e.Method == http.MethodHead
+	switch {
+	case e.Status == http.StatusTooManyRequests:
+		return Throttled
+	case e.Status == http.StatusInsufficientStorage, full && !reads:
+		return Full
+	case full, otherCap.MatchString(e.Code + " " + e.Message):
+		return Capped
+	case e.Status == http.StatusServiceUnavailable:
+		return Throttled
+	case e.Status == http.StatusNotImplemented:
+		return Other
+	case e.Status >= http.StatusInternalServerError, e.Status == http.StatusRequestTimeout,
+		e.Status == http.StatusTooEarly:
+		return Failing
+	case e.Region != "" && e.Region != e.signedFor && e.Status <= http.StatusForbidden,
+		e.Code == "AuthorizationHeaderMalformed" && strings.Contains(e.Message, "region"):
+		return WrongRegion
+	}
+	return Other
+}
+
+// CauseOf returns the cause of a refusal, and Other for other errors.
+func CauseOf(err error) Cause {
+	if e, ok := errors.AsType[*Refusal](err); ok {
+		return e.Cause()
+	}
+	return Other
+}
+
+// IsForbidden reports whether a server knows the keys, and does not let them do this.
+func IsForbidden(err error) bool {
+	return HasStatus(err, http.StatusForbidden) && CauseOf(err) == Other &&
+		!HasCode(err, "InvalidAccessKeyId", "SignatureDoesNotMatch")
+}
+
+// Passes reports whether the same request can succeed soon, although nobody changes anything.
+func (c Cause) Passes() bool { return c == Failing || c == Throttled || c == Conflict }
+
+// Advice says what the user can do about the refusal. It is empty if there is nothing to add.
+func (e *Refusal) Advice() string {
+	if e.RetryAfter > MaxWait {
+		return "the server asks for a pause of more than " + maxWaitText + ": ask its operator why"
+	}
+	switch e.Cause() {
+	case Conflict:
+		return "another operation on the bucket or the key is in progress: try again later"
+	case Full:
+		return "raise the quota or the storage cap at that server, or free space there"
+	case Capped:
+		return "raise the cap on downloads or requests at the provider, or wait until it is reset"
+	case Archived:
+		return "the object is archived: restore it at the provider first, as with aws s3api restore-object"
+	case WrongRegion:
+		if e.Region != "" {
+			return "set the region to " + e.Region
+		}
+		return "set the region and the endpoint of the bucket"
+	case WrongClock:
+		return "the clocks of this host and of the server differ: synchronise them"
+	}
+	return ""
+}

@@ -1,0 +1,64 @@
+package s3client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"ostor/internal/fault"
+	"ostor/internal/pause"
+	"ostor/internal/worker"
+)
+
+// MaxWait bounds the pauses for one request, whatever a server asks for.
+const (
+	MaxWait     = 15 * time.Minute
+	maxWaitText = "15 minutes"
+)
+
+// Retry paces the tries of one request.
+type Retry struct {
+	Pauses worker.Backoff
+	Waited time.Duration // in all
+}
+
+// Wait pauses after a try has failed with err: for the next of Pauses, or as long as the server
+// asks. If the pauses would exceed MaxWait, it returns a fault.Unavailable that wraps err at once.
+func (r *Retry) Wait(ctx context.Context, err error) error {
+	d := max(r.Pauses.Next(), RetryAfter(err))
+	if d > MaxWait-r.Waited {
+		return fault.Wrap(fault.Unavailable, err, "gave up, because Retry-After means a wait of more than %s in all",
+			maxWaitText)
+	}
+	r.Waited += d
+	return pause.For(ctx, d)
+}
+
+// RetryAfter returns the pause that a refusal asks for, and 0 for other errors.
+func RetryAfter(err error) time.Duration {
+	if e, ok := errors.AsType[*Refusal](err); ok {
+		return e.RetryAfter
+	}
+	return 0
+}
+
+// parseRetryAfter reads seconds or a date. A date is compared with the server's clock, if the reply
+// shows it.
+func parseRetryAfter(h http.Header, now time.Time) time.Duration {
+	text := strings.TrimSpace(h.Get("Retry-After"))
+	if seconds, _ := strconv.ParseFloat(text, 64); seconds > 0 { // +Inf after an overflow
+		const year = 365 * 24 * 60 * 60
+		return time.Duration(min(seconds, year) * float64(time.Second))
+	}
+	until, err := http.ParseTime(text)
+	if err != nil {
+		return 0
+	}
+	if date, err := http.ParseTime(h.Get("Date")); err == nil {
+		now = date
+	}
+	return max(until.Sub(now), 0)
+}
