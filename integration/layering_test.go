@@ -57,6 +57,8 @@ var arrows = map[string]string{
 	"internal/atomicfile":          "fsbackend",                       // files of a host, whole or not at all
 	// Signed requests to S3 servers, and their errors.
 	"internal/s3client": "gateway/s3 gateway/sigv4 base",
+	// It reads the profiles of the AWS tools. Servers need neither it nor the SDK's sources of keys.
+	"internal/s3client/profile": "internal/s3client base",
 	// It verifies checksums and opens encrypted objects, to identify those that have moved.
 	"fsck": "nameserver objserver discovery fsbackend fsbackend/store internal/loss internal/relocate gateway/s3 " +
 		"gateway/sse internal/cluster base",
@@ -210,7 +212,7 @@ var arrows = map[string]string{
 		"internal/place internal/clusterkey internal/loss internal/relocate internal/repair internal/progress " +
 		"internal/cluster base",
 	"internal/archive":    "fsbackend internal/place internal/cluster base",
-	"internal/place":      "fsbackend base",
+	"internal/place":      "fsbackend gateway/s3 internal/s3client/... base",
 	"internal/nginxconf":  "daemon gateway/proxies base",
 	"internal/localadmin": "internal/tenant daemon discovery gateway gateway/admin gateway/traffic base",
 	"internal/usermove":   "migrate migrate/iam gateway/account gateway/admin base",

@@ -1,8 +1,6 @@
 package place
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
@@ -10,185 +8,268 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
+	"net/url"
 	"path"
+	"reflect"
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
-	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
-	"github.com/aws/aws-sdk-go-v2/config"
-	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/smithy-go"
-	"github.com/aws/smithy-go/logging"
-
+	"ostor/gateway/s3"
 	"ostor/internal/fault"
-	"ostor/internal/pause"
-	"ostor/internal/plain"
+	"ostor/internal/s3client"
+	"ostor/internal/s3client/profile"
+	"ostor/internal/worker"
 )
 
 // bucket is a prefix in a bucket of an S3 server.
 type bucket struct {
-	client       *s3.Client
+	client       *s3client.Client
+	profile      *profile.Profile
 	name, prefix string
 }
 
-// A request may take patience, and a second for each slowestRate bytes.
 const (
+	// A request may take patience, and a second for each slowestRate bytes.
 	patience    = 30 * time.Second
 	slowestRate = 16 << 10
-	attempts    = 6
-	firstPause  = 200 * time.Millisecond
+
+	// A request is sent attempts times. If the server asks for patience, it is repeated until the
+	// pauses have reached throttledWait, which is how long a backup waits for its own services.
+	attempts      = 6
+	throttledWait = 75 * time.Second
+
+	expectBytes = 2 << 20 // above this size the server is asked first whether it accepts a body
 )
 
-func openBucket(ctx context.Context, name, prefix, profile string) (Place, error) {
-	c, err := config.LoadDefaultConfig(ctx, config.WithSharedConfigProfile(profile), config.WithLogger(logging.Nop{}),
-		config.WithHTTPClient(awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
-			t.MaxIdleConnsPerHost, t.ResponseHeaderTimeout = 64, 2*patience
-		})))
+func openBucket(ctx context.Context, name, prefix, profileName string) (Place, error) {
+	p, err := profile.Load(ctx, profileName)
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "read the AWS profile of the backups from %s",
-			cmp.Or(os.Getenv("AWS_CONFIG_FILE"), config.DefaultSharedConfigFilename()))
+		return nil, err
 	}
-	if _, err := c.Credentials.Retrieve(ctx); err != nil {
+	client, err := p.Client(ctx, func(t *http.Transport) {
+		t.MaxIdleConnsPerHost, t.ResponseHeaderTimeout = 64, 2*patience
+	})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := p.Keys(ctx); err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "find the keys for s3://%s: put them into the profile of "+
 			"--backup-profile, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", name)
 	}
-	client := s3.NewFromConfig(c, func(o *s3.Options) {
-		if endpoint := endpointOf(ctx, c, profile); endpoint != "" {
-			o.BaseEndpoint = &endpoint
-		}
-		o.Region, o.UsePathStyle = cmp.Or(o.Region, "us-east-1"), o.BaseEndpoint != nil
-		o.Retryer = aws.NopRetryer{} // try also repeats a body that breaks off
-		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
-		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
-	})
-	return &bucket{client, name, prefix}, nil
-}
-
-// endpointOf returns the endpoint of a named profile. It comes before AWS_ENDPOINT_URL, which in an
-// administrator's shell is often the store itself.
-func endpointOf(ctx context.Context, c aws.Config, profile string) string {
-	for _, source := range c.ConfigSources {
-		if shared, ok := source.(config.SharedConfig); ok && profile != "" {
-			ofS3, _, _ := shared.GetServiceBaseEndpoint(ctx, s3.ServiceID)
-			return cmp.Or(ofS3, shared.BaseEndpoint)
-		}
-	}
-	return ""
+	return &bucket{client, p, name, prefix}, nil
 }
 
 func (b *bucket) String() string { return "s3://" + path.Join(b.name, b.prefix) }
 
-func (b *bucket) key(name string) *string { return new(strings.TrimPrefix(b.prefix+"/"+name, "/")) }
+func (b *bucket) key(name string) string { return strings.TrimPrefix(b.prefix+"/"+name, "/") }
+
+func (b *bucket) request(method, key string, query url.Values) *s3client.Request {
+	return &s3client.Request{Method: method, Bucket: b.name, Key: key, Query: query.Encode(),
+		Header: http.Header{"Accept-Encoding": {"identity"}}}
+}
 
 // Write sends an MD5, which buckets with object lock demand.
 func (b *bucket) Write(ctx context.Context, name string, data []byte) (stamp Stamp, err error) {
-	sum := md5.Sum(data)
-	err = b.try(ctx, len(data), func(ctx context.Context) error {
-		out, err := b.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &b.name, Key: b.key(name),
-			Body: bytes.NewReader(data), ContentMD5: new(base64.StdEncoding.EncodeToString(sum[:]))},
-			s3.WithAPIOptions(v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware))
-		if err == nil {
-			stamp = Stamp(strings.Trim(aws.ToString(out.ETag), `"`))
+	q, sum := b.request(http.MethodPut, b.key(name), nil), md5.Sum(data)
+	q.Data = data
+	q.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
+	q.Header.Set("Content-Type", "application/octet-stream")
+	if len(data) > expectBytes {
+		q.Header.Set("Expect", "100-continue")
+	}
+	err = b.try(ctx, q, len(data), func(reply *http.Response) error {
+		if err := s3client.ReadDocument(q, reply, nil); err != nil {
+			return err
 		}
-		return err
+		stamp = Stamp(s3.TrimETag(reply.Header.Get("ETag")))
+		return nil
 	})
-	return stamp, err
+	return stamp, b.explain(err)
 }
 
 func (b *bucket) ReadAt(ctx context.Context, name string, p []byte, offset int64) error {
+	return b.explain(b.read(ctx, &s3client.Entry{Key: b.key(name), Current: true}, p, offset))
+}
+
+func (b *bucket) read(ctx context.Context, e *s3client.Entry, p []byte, offset int64) error {
 	if len(p) == 0 {
 		return nil
 	}
-	return b.try(ctx, len(p), func(ctx context.Context) error {
-		out, err := b.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &b.name, Key: b.key(name),
-			Range: new(fmt.Sprintf("bytes=%d-%d", offset, offset+int64(len(p))-1))})
-		if err != nil {
-			return err
+	q := b.request(http.MethodGet, e.Key, nil)
+	if !e.Current {
+		q.Query = url.Values{"versionId": {e.ID}}.Encode()
+	}
+	q.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+int64(len(p))-1))
+	return b.try(ctx, q, len(p), func(reply *http.Response) error {
+		id, etag := reply.Header.Get("X-Amz-Version-Id"), s3.TrimETag(reply.Header.Get("ETag"))
+		if !e.Current && id != e.ID && !strings.EqualFold(etag, e.ETag) {
+			return fault.New(fault.NotSupported, "the server of %s sends another version than the requested one", b)
 		}
-		defer out.Body.Close()
-		if out.ContentLength != nil && *out.ContentLength < int64(len(p)) {
-			return &smithy.GenericAPIError{Code: "InvalidRange", Message: name + " is too short"}
-		}
-		_, err = io.ReadFull(out.Body, p)
-		return err
+		return readRange(reply, p, offset)
 	})
 }
 
-func (b *bucket) List(ctx context.Context, dir string) (files []File, err error) {
-	pages := s3.NewListObjectsV2Paginator(b.client, &s3.ListObjectsV2Input{Bucket: &b.name, Prefix: b.key(dir + "/")})
-	for err == nil && pages.HasMorePages() {
-		err = b.try(ctx, 0, func(ctx context.Context) error {
-			page, err := pages.NextPage(ctx)
-			if err != nil {
-				return err
-			}
-			for _, o := range page.Contents {
-				files = append(files, File{strings.TrimPrefix(aws.ToString(o.Key), *b.key("")), aws.ToInt64(o.Size),
-					aws.ToTime(o.LastModified), Stamp(strings.Trim(aws.ToString(o.ETag), `"`)),
-					o.StorageClass == "GLACIER" || o.StorageClass == "DEEP_ARCHIVE"})
-			}
-			return nil
-		})
+var errTooShort = errors.New("it is too short")
+
+// readRange fills p from the reply to a request for a range. It returns errTooShort only if the
+// server states the size of the file. Any other odd reply says nothing about the file.
+func readRange(reply *http.Response, p []byte, offset int64) error {
+	body, err := s3client.Unpacked(reply)
+	if err != nil {
+		return err
 	}
-	return files, err
+	end, first, size := offset+int64(len(p)), int64(0), reply.ContentLength
+	switch text := reply.Header.Get("Content-Range"); {
+	case text != "" || reply.StatusCode != http.StatusOK:
+		var last int64
+		size = -1
+		if n, _ := fmt.Sscanf(text, "bytes %d-%d/%d", &first, &last, &size); n < 2 || first > offset {
+			return fmt.Errorf("the reply has the range %q instead of the bytes from %d", text, offset)
+		}
+	case reply.Header.Get("ETag") == "":
+		return errors.New("the reply is not an object: check the endpoint and its proxy")
+	case offset > 0 && size == int64(len(p)):
+		return errors.New("the reply does not say which range it has")
+	}
+	if packed := body != reply.Body; !packed && size >= 0 && size < end {
+		return errTooShort
+	}
+	if _, err := io.CopyN(io.Discard, body, offset-first); err != nil { // the server has ignored the range
+		return fmt.Errorf("the reply breaks off: %w", err)
+	}
+	if _, err := io.ReadFull(body, p); err != nil {
+		return fmt.Errorf("the reply breaks off: %w", err)
+	}
+	return nil
+}
+
+func (b *bucket) List(ctx context.Context, dir string) ([]File, error) {
+	all, err := b.list(ctx, url.Values{"list-type": {"2"}}, b.key(dir+"/"))
+	if err != nil {
+		return nil, b.explainListing(err)
+	}
+	return b.files(newest(all, nil), false), nil
+}
+
+// list returns a whole listing of the keys with a prefix.
+func (b *bucket) list(ctx context.Context, query url.Values, prefix string) (all []s3client.Entry, _ error) {
+	query.Set("prefix", prefix)
+	pages := s3client.NewPager("the server", query, func(ctx context.Context, query url.Values, doc any) error {
+		q := b.request(http.MethodGet, "", query)
+		return b.try(ctx, q, 0, func(reply *http.Response) error {
+			reflect.ValueOf(doc).Elem().SetZero()
+			return s3client.ReadDocument(q, reply, doc)
+		})
+	})
+	for !pages.Done {
+		page, err := pages.Next(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range page {
+			if !strings.HasPrefix(e.Key, prefix) {
+				return nil, fault.New(fault.Corrupt, "the server lists %q, which does not begin with %q", e.Key, prefix)
+			}
+		}
+		all = append(all, page...)
+	}
+	return all, nil
+}
+
+// files returns either the delete markers or the objects.
+func (b *bucket) files(entries []s3client.Entry, markers bool) (files []File) {
+	for _, e := range entries {
+		if e.Marker == markers {
+			files = append(files, File{Name: strings.TrimPrefix(e.Key, b.key("")), Size: e.Size, Modified: e.Modified,
+				Stamp: Stamp(e.ETag), Archived: e.Archived()})
+		}
+	}
+	return files
 }
 
 func (b *bucket) Remove(ctx context.Context, name string) error {
-	err := b.try(ctx, 0, func(ctx context.Context) error {
-		_, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: b.key(name)})
-		return err
-	})
-	if fault.KindOf(err) == fault.NotFound {
+	q := b.request(http.MethodDelete, b.key(name), nil)
+	err := b.try(ctx, q, 0, func(reply *http.Response) error { return s3client.ReadDocument(q, reply, nil) })
+	if s3client.HasCode(err, "NoSuchKey") {
 		return nil
+	}
+	return b.explain(err)
+}
+
+// try repeats a request of some size while its error can pass, also if read finds the error.
+func (b *bucket) try(ctx context.Context, q *s3client.Request, size int, read func(*http.Response) error) error {
+	retry := s3client.Retry{Pauses: worker.Backoff{First: 200 * time.Millisecond, Max: 10 * time.Second}}
+	for attempt := 1; ; attempt++ {
+		err := b.tryOnce(ctx, q, size, read)
+		if err == nil || ctx.Err() != nil {
+			return ctx.Err()
+		}
+		cause := s3client.CauseOf(err)
+		asked := cause == s3client.Throttled || cause == s3client.Conflict || s3client.RetryAfter(err) > 0
+		if fault.KindOf(b.explain(err)) != fault.Unavailable ||
+			attempt >= attempts && (!asked || retry.Waited >= throttledWait) {
+			return err
+		}
+		if err := retry.Wait(ctx, err); err != nil {
+			return err
+		}
+	}
+}
+
+// tryOnce never returns an error of a context, because such errors mean that the caller has ended.
+func (b *bucket) tryOnce(ctx context.Context, q *s3client.Request, size int, read func(*http.Response) error) error {
+	ctx, cancel := context.WithTimeout(ctx, patience+time.Duration(size/slowestRate)*time.Second)
+	defer cancel()
+	reply, err := b.client.Do(ctx, *q)
+	if err == nil {
+		defer reply.Body.Close()
+		err = read(reply)
+	}
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		return errors.New("the server does not answer in time")
 	}
 	return err
 }
 
-// try repeats a request of some size while its error can pass.
-func (b *bucket) try(ctx context.Context, size int, request func(context.Context) error) error {
-	for attempt := 0; ; attempt++ {
-		limited, cancel := context.WithTimeout(ctx, patience+time.Duration(size/slowestRate)*time.Second)
-		err := request(limited)
-		cancel()
-		if err == nil || ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if err = b.explain(err); fault.KindOf(err) != fault.Unavailable || attempt == attempts-1 {
-			return err
-		}
-		if err := pause.For(ctx, firstPause<<attempt); err != nil {
-			return err
-		}
+// explain gives an error of a request its kind.
+func (b *bucket) explain(err error) error {
+	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return err
 	}
+	e, refused := errors.AsType[*s3client.Refusal](err)
+	switch kind := fault.KindOf(err); {
+	case errors.Is(err, errTooShort), s3client.HasCode(err, "InvalidRange", s3.ErrContentLost.Code),
+		s3client.HasStatus(err, http.StatusRequestedRangeNotSatisfiable):
+		return fault.Wrap(fault.Corrupt, err, "a file of the backups in %s is damaged", b)
+	case kind == fault.Invalid, kind == fault.NotSupported:
+		return err
+	case !refused:
+		return fault.New(fault.Unavailable, "cannot reach %s: %v", b, err)
+	case e.Code == "NoSuchKey", e.Code == "NoSuchVersion":
+		return fault.New(fault.NotFound, "a file of the backups in %s is missing", b)
+	case e.Code == "NoSuchBucket":
+		return fault.New(fault.NoBucket, "the bucket of %s does not exist: make it first", b)
+	}
+	switch cause := e.Cause(); {
+	case cause == s3client.Archived:
+		return fault.Wrap(fault.Precondition, ErrArchived, "a file of the backups in %s is archived", b)
+	case cause == s3client.Full:
+		return fault.Wrap(fault.NoSpace, err, "%s is full", b)
+	case cause.Passes(), e.Code == "BadDigest":
+		return fault.Wrap(fault.Unavailable, err, "%s fails", b)
+	case cause != s3client.Other:
+		return fault.Wrap(fault.Denied, err, "%s refuses the request", b)
+	}
+	return fault.Wrap(fault.Denied, b.profile.Explain(err), "%s refuses the request; check the keys, their rights "+
+		"and the region", b)
 }
 
-func (b *bucket) explain(err error) error {
-	status := 0
-	if reply, ok := errors.AsType[*awshttp.ResponseError](err); ok {
-		status, err = reply.HTTPStatusCode(), reply.Err
+// explainListing is explain for a listing, whose errors are never about one file.
+func (b *bucket) explainListing(err error) error {
+	explained := b.explain(err)
+	if kind := fault.KindOf(explained); kind == fault.NotFound || kind == fault.Corrupt ||
+		fault.KindOf(err) == fault.Corrupt {
+		return fault.New(fault.Unavailable, "cannot list %s: %v", b, err)
 	}
-	refusal, ok := errors.AsType[smithy.APIError](err)
-	if !ok {
-		return fault.New(fault.Unavailable, "cannot reach %s: %v", b, err)
-	}
-	code := refusal.ErrorCode()
-	text := plain.Line(code + ": " + refusal.ErrorMessage())
-	switch {
-	case code == "NoSuchKey":
-		return fault.New(fault.NotFound, "a file of the backups in %s is missing", b)
-	case code == "NoSuchBucket":
-		return fault.New(fault.NoBucket, "the bucket of %s does not exist: make it first", b)
-	case code == "InvalidObjectState":
-		return fault.Wrap(fault.Precondition, ErrArchived, "a file of the backups in %s is archived", b)
-	case code == "InvalidRange", status == http.StatusGone:
-		return fault.New(fault.Corrupt, "a file of the backups in %s is damaged: %s", b, text)
-	case status == http.StatusInsufficientStorage, strings.Contains(strings.ToLower(text), "quota"):
-		return fault.New(fault.NoSpace, "%s is full: %s", b, text)
-	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests, code == "RequestTimeout":
-		return fault.New(fault.Unavailable, "%s fails: %s", b, text)
-	}
-	return fault.New(fault.Denied, "%s refuses the request; check the keys, their rights and the region: %s", b, text)
+	return explained
 }

@@ -4,7 +4,7 @@
 // Errors name the place and the cause. fault.NotFound and fault.Corrupt are about one file: a place
 // that is away gives fault.Unavailable, and a full one fault.NoSpace.
 //
-// The package runs no goroutines and has no locks.
+// The package runs no goroutines, and holds no lock during a request.
 package place
 
 import (

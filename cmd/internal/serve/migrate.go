@@ -15,8 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
@@ -24,6 +22,7 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/plain"
 	"ostor/internal/progress"
+	"ostor/internal/s3client/profile"
 	"ostor/internal/typed"
 	"ostor/migrate"
 )
@@ -84,7 +83,11 @@ Exit codes: 0 everything is copied; 1 an object or a user is missing or differen
 		"\"mc admin cluster iam export\" has written")
 	f.BoolVar(&o.json, "json", false, "print each finding and the report as one line of JSON")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return runMigrate(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), args[0], &o)
+		err := runMigrate(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), args[0], &o)
+		for _, p := range o.loaded {
+			err = p.Explain(err)
+		}
+		return err
 	}
 	return cmd
 }
@@ -97,6 +100,8 @@ type migrateOptions struct {
 	every                                           time.Duration
 	dryRun, compare, readBack, acls, follow, json   bool
 	anyETag                                         bool
+
+	loaded []*profile.Profile
 }
 
 func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *migrateOptions) error {
@@ -254,11 +259,15 @@ func describeReport(r *migrate.Report, dryRun bool) string {
 // of processes and in the history of the shell.
 func openSource(ctx context.Context, endpoint string, o *migrateOptions, prompt io.Writer) (*migrate.Store, error) {
 	if o.sourceProfile != "" {
-		c, err := awsconfig.LoadDefaultConfig(ctx, awsconfig.WithSharedConfigProfile(o.sourceProfile))
+		p, err := profile.Load(ctx, o.sourceProfile)
 		if err != nil {
-			return nil, fault.Wrap(fault.Invalid, err, "read the profile of the source")
+			return nil, fault.Wrap(fault.Invalid, err, "--source-profile")
 		}
-		return migrate.NewStore(endpoint, cmp.Or(o.sourceRegion, c.Region), keysOf(c))
+		if _, err := p.Keys(ctx); err != nil {
+			return nil, fault.Wrap(fault.Invalid, err, "find the keys in the profile of the source")
+		}
+		o.loaded = append(o.loaded, p)
+		return migrate.NewStore(endpoint, cmp.Or(o.sourceRegion, p.Region), keysOf(p))
 	}
 	k := migrate.Keys{AccessKey: typed.Line(os.Getenv("SOURCE_ACCESS_KEY_ID")),
 		SecretKey:    typed.Line(os.Getenv("SOURCE_SECRET_ACCESS_KEY")),
@@ -285,31 +294,33 @@ func openSource(ctx context.Context, endpoint string, o *migrateOptions, prompt 
 
 // openTarget returns ostor, with the keys that ostor-s3-admin uses too.
 func openTarget(ctx context.Context, o *migrateOptions) (*migrate.Store, error) {
-	var options []func(*awsconfig.LoadOptions) error
-	if o.profile != "" {
-		options = append(options, awsconfig.WithSharedConfigProfile(o.profile))
-	}
-	c, err := awsconfig.LoadDefaultConfig(ctx, options...)
+	p, err := profile.Load(ctx, o.profile)
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "read the profile")
+		return nil, err
 	}
-	endpoint := cmp.Or(o.to, os.Getenv("AWS_ENDPOINT_URL_S3"), aws.ToString(c.BaseEndpoint))
+	o.loaded = append(o.loaded, p)
+	endpoint := o.to
+	if endpoint == "" {
+		if endpoint, err = p.Endpoint(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if endpoint == "" {
 		return nil, fault.New(fault.Invalid, "where is ostor? Name its endpoint with --to, for example "+
 			"--to http://127.0.0.1:9000")
 	}
-	if _, err := c.Credentials.Retrieve(ctx); err != nil {
+	if _, err := p.Keys(ctx); err != nil {
 		return nil, fault.Wrap(fault.Invalid, err,
 			"find the keys of a system user of ostor: set AWS_ACCESS_KEY_ID "+
 				"and AWS_SECRET_ACCESS_KEY, or name a profile with --profile")
 	}
-	return migrate.NewStore(endpoint, c.Region, keysOf(c))
+	return migrate.NewStore(endpoint, p.Region, keysOf(p))
 }
 
-func keysOf(c aws.Config) func(context.Context) (migrate.Keys, error) {
+func keysOf(p *profile.Profile) func(context.Context) (migrate.Keys, error) {
 	return func(ctx context.Context) (migrate.Keys, error) {
-		k, err := c.Credentials.Retrieve(ctx) // from a cache
-		return migrate.Keys{AccessKey: k.AccessKeyID, SecretKey: k.SecretAccessKey, SessionToken: k.SessionToken}, err
+		k, err := p.Keys(ctx)
+		return migrate.Keys(k), err
 	}
 }
 

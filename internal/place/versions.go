@@ -1,0 +1,137 @@
+package place
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"ostor/internal/fault"
+	"ostor/internal/s3client"
+)
+
+// AsOf returns a bucket as it was at a time, by the clock of its server. Many servers cut their
+// times to seconds: then the view has all changes of the second in which t lies. Write and Remove
+// return fault.Denied.
+//
+// AsOf returns fault.NotSupported for a directory. It sends no request, so List and ReadAt are the
+// ones that return fault.NotSupported for a server without versions, and fault.Denied for keys that
+// may not read them.
+func AsOf(p Place, t time.Time) (Place, error) {
+	switch p := p.(type) {
+	case *bucket:
+		return &past{bucket: p, at: t}, nil
+	case *past:
+		return &past{bucket: p.bucket, at: t}, nil
+	}
+	return nil, fault.New(fault.NotSupported, "%s is a directory, which keeps no earlier state: that needs a bucket "+
+		"with versioning. If its file system has snapshots, use the directory in a snapshot", p)
+}
+
+// Hidden returns the files below dir whose current version is a delete marker. Modified is the time
+// of the marker. It returns nothing for a directory, a view of AsOf, and a server or keys that
+// cannot list versions.
+func Hidden(ctx context.Context, p Place, dir string) ([]File, error) {
+	b, ok := p.(*bucket)
+	if !ok {
+		return nil, nil
+	}
+	all, err := b.list(ctx, url.Values{"versions": {""}}, b.key(dir+"/"))
+	if s3client.LacksListing(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, b.explainListing(err)
+	}
+	return b.files(newest(all, nil), true), nil
+}
+
+// past is a bucket as it was at a time.
+type past struct {
+	bucket *bucket
+	at     time.Time
+	known  sync.Map // the s3client.Entry of each key that a listing has shown
+}
+
+func (v *past) String() string { return v.bucket.String() }
+
+func (v *past) Write(context.Context, string, []byte) (Stamp, error) { return "", v.readOnly() }
+
+func (v *past) Remove(context.Context, string) error { return v.readOnly() }
+
+func (v *past) readOnly() error {
+	return fault.New(fault.Denied, "an earlier state of %s cannot be changed", v)
+}
+
+func (v *past) List(ctx context.Context, dir string) ([]File, error) {
+	entries, err := v.list(ctx, v.bucket.key(dir+"/"))
+	return v.bucket.files(entries, false), err
+}
+
+func (v *past) ReadAt(ctx context.Context, name string, p []byte, offset int64) error {
+	key := v.bucket.key(name)
+	if _, ok := v.known.Load(key); !ok {
+		if _, err := v.list(ctx, key); err != nil {
+			return err
+		}
+	}
+	found, _ := v.known.Load(key)
+	e, ok := found.(s3client.Entry)
+	if !ok || e.Marker {
+		return fault.New(fault.NotFound, "a file of the backups was not in %s at %s", v, v.at.Format(time.RFC3339))
+	}
+	err := v.bucket.read(ctx, &e, p, offset)
+	if s3client.IsForbidden(err) {
+		return fault.Wrap(fault.Denied, err, "the keys need s3:GetObjectVersion to read an earlier state of %s", v)
+	}
+	return v.bucket.explain(err)
+}
+
+// list returns the version or the delete marker that each key with a prefix had.
+func (v *past) list(ctx context.Context, prefix string) ([]s3client.Entry, error) {
+	all, err := v.bucket.list(ctx, url.Values{"versions": {""}}, prefix)
+	if otherReply := errors.Is(err, s3client.ErrOtherReply); otherReply || err == nil && len(all) == 0 {
+		// Some servers list no versions in a bucket without versioning, and Google's empty listing
+		// of versions looks like one of objects.
+		objects, objectsErr := v.bucket.list(ctx, url.Values{"list-type": {"2"}}, prefix)
+		if !otherReply || len(objects) == 0 {
+			all, err = objects, objectsErr
+		}
+	}
+	switch {
+	case s3client.IsForbidden(err):
+		return nil, fault.Wrap(fault.Denied, err, "the keys need s3:ListBucketVersions and s3:ListBucket to read an "+
+			"earlier state of %s", v)
+	case s3client.LacksListing(err):
+		return nil, fault.New(fault.NotSupported, "the server of %s does not list versions, so it cannot show an "+
+			"earlier state: %v", v, err)
+	case err != nil:
+		return nil, v.bucket.explainListing(err)
+	}
+	all = newest(all, &v.at)
+	for _, e := range all {
+		v.known.Store(e.Key, e)
+	}
+	return all, nil
+}
+
+// newest returns the newest entry of each key, up to a time unless that is nil. Of entries with the
+// same time the first is the newest, because servers list from new to old.
+func newest(all []s3client.Entry, upTo *time.Time) (entries []s3client.Entry) {
+	if upTo != nil {
+		all = slices.DeleteFunc(all, func(e s3client.Entry) bool { return e.Modified.After(*upTo) })
+	}
+	index := map[string]int{}
+	for _, e := range all {
+		i, seen := index[e.Key]
+		switch {
+		case !seen:
+			index[e.Key], entries = len(entries), append(entries, e)
+		case e.Latest, !entries[i].Latest && e.Modified.After(entries[i].Modified):
+			entries[i] = e // some servers list the delete markers after the versions
+		}
+	}
+	return entries
+}

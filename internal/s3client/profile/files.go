@@ -1,0 +1,133 @@
+package profile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+
+	"github.com/aws/aws-sdk-go-v2/config"
+
+	"ostor/internal/fault"
+	"ostor/internal/typed"
+)
+
+// files are the configuration and the credentials of the AWS tools. The SDK parses them, but skips
+// without a word what it cannot read or understand. So they are read and checked here first.
+type files struct {
+	profile string
+	names   []string // of the configuration, and of the credentials
+	forSDK  []string // from which the SDK reads them
+
+	endpoint string // a line of the profile that names an endpoint, as FILE:LINE
+	comment  string // a line of the profile that has a comment after the secret key
+	unread   string // the end of a message that names the files that could not be read
+
+	configErr error // why the configuration could not be read, which may have an endpoint
+
+	pipes   []*os.File
+	writers sync.WaitGroup
+}
+
+func readFiles(named string) (*files, error) {
+	f := &files{profile: cmp.Or(named, os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")}
+	needless := named == "" && os.Getenv("AWS_ACCESS_KEY_ID") != ""
+	err := f.read("AWS_CONFIG_FILE", config.DefaultSharedConfigFilename(), needless)
+	if err == nil {
+		err = f.read("AWS_SHARED_CREDENTIALS_FILE", config.DefaultSharedCredentialsFilename(), needless)
+	}
+	if err != nil {
+		f.close()
+		return nil, fault.Wrap(fault.Invalid, err, "read the AWS profile %q", f.profile)
+	}
+	return f, nil
+}
+
+// read adds a file. needless says that the variables have the keys.
+func (f *files) read(variable, usual string, needless bool) error {
+	name, err := typed.Path(cmp.Or(os.Getenv(variable), usual))
+	if err != nil {
+		return err
+	}
+	f.names = append(f.names, name)
+	info, statErr := os.Stat(name)
+	raw, err := os.ReadFile(name)
+	if err != nil {
+		f.forSDK = append(f.forSDK, os.DevNull)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			return nil
+		case statErr != nil && name == usual: // as under sudo, with the home of another user
+		case !needless:
+			return err
+		case len(f.names) == 1:
+			f.configErr = err
+		}
+		f.unread += "; " + err.Error()
+		return nil
+	}
+	text := f.examine(name, string(typed.Text(raw)))
+	if text == string(raw) && statErr == nil && (info.Mode().IsRegular() || text == "") {
+		f.forSDK = append(f.forSDK, name)
+		return nil
+	}
+	// The SDK only takes names of files, and a temporary file would put secrets on a disk.
+	r, w, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	f.writers.Go(func() {
+		_, _ = w.WriteString(text) // it fails only if nobody reads
+		_ = w.Close()
+	})
+	pipe := fmt.Sprintf("/dev/fd/%d", r.Fd())
+	f.pipes, f.forSDK = append(f.pipes, r), append(f.forSDK, pipe)
+	_, err = os.Stat(pipe)
+	return fault.Wrap(fault.Invalid, err, "save %s as UTF-8 without a byte order mark", name)
+}
+
+func (f *files) close() {
+	for _, r := range f.pipes {
+		_ = r.Close()
+	}
+	f.writers.Wait()
+}
+
+var (
+	sectionLine  = regexp.MustCompile(`^\s*\[\s*(?:profile\s+)?(.*?)\s*\]`)
+	endpointLine = regexp.MustCompile(`(?i)^\s*(?:aws_|s3_)*endpoint(?:[-_ ]?url)?\s*[=:]\s*[^\s#;]`)
+	secretLine   = regexp.MustCompile(`(?i)^(\s*aws_secret_access_key\s*[=:])\s*(.*)`)
+	comment      = regexp.MustCompile(`\s[#;]`)
+)
+
+// examine notes the lines of the profile that may not mean what their author thinks. It returns the
+// text for the SDK.
+func (f *files) examine(name, text string) string {
+	// Joined files have a byte order mark inside, and web pages have spaces that do not break.
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\uFEFF", "", "\u00A0", " ").Replace(text)
+	lines, inProfile := strings.Split(text, "\n"), false
+	for i, line := range lines {
+		where := fmt.Sprintf("%s:%d", name, i+1)
+		if m := sectionLine.FindStringSubmatch(line); m != nil {
+			inProfile = m[1] == f.profile
+		}
+		if inProfile && endpointLine.MatchString(line) {
+			f.endpoint = where
+		}
+		m := secretLine.FindStringSubmatch(line)
+		if m == nil {
+			continue
+		}
+		if strings.IndexAny(m[2], "#;") == 0 { // after a space the SDK takes the whole key for a comment
+			lines[i] = m[1] + m[2]
+		}
+		if inProfile && comment.MatchString(m[2]) {
+			f.comment = where
+		}
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,161 @@
+// Package profile finds an S3 server, its region and its keys as the AWS tools do: in their files,
+// their variables, and all other sources of Amazon's SDK.
+//
+// One rule differs. The endpoint and the region of a profile that the caller names come before the
+// variables, which in an administrator's shell often describe another server.
+//
+// No error contains a secret. The goroutines of the package end before Load returns.
+package profile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	"github.com/aws/aws-sdk-go-v2/config"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go/logging"
+
+	"ostor/internal/fault"
+	"ostor/internal/s3client"
+	"ostor/internal/typed"
+)
+
+// Profile is a loaded profile.
+type Profile struct {
+	Region string // "" if nothing names one
+
+	config  aws.Config
+	options awss3.Options
+	shared  config.SharedConfig
+	named   bool
+	files   *files
+}
+
+// Load reads a profile. Without a name, the variables come first, and then the profile in
+// AWS_PROFILE or the default one.
+func Load(ctx context.Context, name string) (*Profile, error) {
+	f, err := readFiles(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.close()
+	c, err := config.LoadDefaultConfig(ctx, config.WithSharedConfigProfile(name), config.WithLogger(logging.Nop{}),
+		config.WithSharedConfigFiles(f.forSDK[:1]), config.WithSharedCredentialsFiles(f.forSDK[1:]),
+		config.WithHTTPClient(awshttp.NewBuildableClient()))
+	if _, missing := errors.AsType[config.SharedConfigProfileNotExistError](err); missing {
+		return nil, fault.New(fault.Invalid, "the AWS profile %q does not exist: %s has no [profile %[1]s], and %[3]s "+
+			"has no [%[1]s]%s", f.profile, f.names[0], f.names[1], f.unread)
+	}
+	if err != nil {
+		return nil, fault.Wrap(fault.Invalid, err, "read the AWS profile %q from %s", f.profile, f.names[0])
+	}
+	p := &Profile{Region: c.Region, config: c, options: awss3.NewFromConfig(c).Options(), named: name != "", files: f}
+	for _, source := range c.ConfigSources {
+		if shared, ok := source.(config.SharedConfig); ok {
+			p.shared = shared
+		}
+	}
+	if p.named {
+		p.Region = cmp.Or(p.shared.Region, p.Region)
+	}
+	if p.Region = typed.Trim(p.Region); p.Region == "aws-global" {
+		p.Region = "us-east-1"
+	}
+	if strings.ContainsFunc(p.Region, func(r rune) bool { return r <= ' ' || r > '~' || r == '/' }) {
+		return nil, fault.New(fault.Invalid, "the region of the AWS profile %q must be one word, such as us-east-1",
+			f.profile)
+	}
+	return p, nil
+}
+
+// Endpoint returns the URL of the server, and "" for Amazon S3. An endpoint that is written where
+// it has no effect is an error, because the keys and the data would go to Amazon instead.
+func (p *Profile) Endpoint(ctx context.Context) (string, error) {
+	text := aws.ToString(p.options.BaseEndpoint)
+	if p.named {
+		ofS3, _, _ := p.shared.GetServiceBaseEndpoint(ctx, awss3.ServiceID)
+		text = cmp.Or(ofS3, p.shared.BaseEndpoint, text)
+	}
+	ignored, _, _ := config.GetIgnoreConfiguredEndpoints(ctx, p.config.ConfigSources)
+	switch services := p.shared.ServicesSectionName; {
+	case text != "":
+	case ignored:
+		return "", nil
+	case p.files.configErr != nil:
+		return "", fault.Wrap(fault.Invalid, p.files.configErr, "find the endpoint")
+	case p.files.endpoint != "":
+		return "", fault.New(fault.Invalid, "the endpoint in %s has no effect: write endpoint_url = URL, without "+
+			"indentation, into the section [profile %s] of %s", p.files.endpoint, p.files.profile, p.files.names[0])
+	case services != "" && len(p.shared.Services.ServiceValues) == 0:
+		return "", fault.New(fault.Invalid, "the section [services %s] in %s is missing or empty: it needs a line "+
+			"s3 = and below it an indented endpoint_url", services, p.files.names[0])
+	default:
+		return "", nil
+	}
+	u, err := url.Parse(typed.Trim(text))
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery+u.Fragment != "" {
+		// The text is not quoted: it may have a password, or the next line of the file.
+		return "", fault.New(fault.Invalid, "endpoint_url of the AWS profile %q, or AWS_ENDPOINT_URL, must be a URL "+
+			"like https://s3.example.com, with nothing after it", p.files.profile)
+	}
+	u.User = nil
+	return u.String(), nil
+}
+
+// Keys returns the keys. It renews temporary ones when they expire.
+func (p *Profile) Keys(ctx context.Context) (s3client.Keys, error) {
+	k, err := p.config.Credentials.Retrieve(ctx)
+	if err != nil {
+		text := err.Error()
+		if before, _, quotes := strings.Cut(text, "parse failed of process output"); quotes {
+			text = before + "credential_process did not print the JSON that the AWS tools expect"
+		}
+		return s3client.Keys{}, errors.New(text + p.files.unread)
+	}
+	return s3client.Keys{AccessKey: typed.Line(k.AccessKeyID), SecretKey: typed.Line(k.SecretAccessKey),
+		SessionToken: typed.Line(k.SessionToken)}, nil
+}
+
+// Explain adds to a refused signature that a comment may have cut the secret key.
+func (p *Profile) Explain(err error) error {
+	if !s3client.HasCode(err, "SignatureDoesNotMatch") || p.files.comment == "" {
+		return err
+	}
+	return fmt.Errorf("%w; the secret key in %s ends before its # or ;, which begins a comment after a space: if "+
+		"the rest belongs to the key, use a key without a space", err, p.files.comment)
+}
+
+// Client returns a client of the server. It uses the CA bundle of the profile, and the proxy of the
+// environment. Amazon S3 gets the name of a bucket in the host, other servers in the path.
+func (p *Profile) Client(ctx context.Context, tune func(*http.Transport)) (*s3client.Client, error) {
+	endpoint, err := p.Endpoint(ctx)
+	if err != nil {
+		return nil, err
+	}
+	t := p.config.HTTPClient.(*awshttp.BuildableClient).GetTransport()
+	t.DisableCompression = true
+	tune(t)
+	base := awss3.EndpointParameters{
+		UseFIPS:      new(p.options.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled),
+		UseDualStack: new(p.options.EndpointOptions.UseDualStackEndpoint == aws.DualStackEndpointStateEnabled)}
+	region := p.Region
+	if endpoint != "" {
+		base.Endpoint, base.ForcePathStyle = &endpoint, new(true)
+	} else if strings.Contains(region, "fips") { // fips-us-east-1 and us-east-1-fips
+		base.UseFIPS, region = new(true), strings.NewReplacer("fips-", "", "-fips", "").Replace(region)
+	}
+	return &s3client.Client{Send: t.RoundTrip, Keys: p.Keys, Region: region, FollowRegion: true,
+		Locate: func(ctx context.Context, bucket, region string) (url.URL, error) {
+			wanted := base
+			wanted.Bucket, wanted.Region = &bucket, &region
+			found, err := p.options.EndpointResolverV2.ResolveEndpoint(ctx, wanted)
+			return found.URI, fault.Wrap(fault.Invalid, err, "find the address of the bucket %s", bucket)
+		}}, nil
+}

@@ -1,0 +1,178 @@
+package profile
+
+import (
+	"encoding/binary"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"unicode/utf16"
+
+	"ostor/internal/s3client"
+)
+
+const (
+	head   = "[profile vault]\n"
+	server = "endpoint_url = http://127.0.0.1:1\n"
+	keys   = "aws_access_key_id = id\naws_secret_access_key = hush\n"
+	usual  = head + server + "region = eu-1\n" + keys
+)
+
+// setUp writes both files, and sets only the given variables.
+func setUp(t *testing.T, config, credentials string, variables ...string) {
+	t.Helper()
+	for _, v := range os.Environ() {
+		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+			os.Unsetenv(name)
+		}
+	}
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	for variable, text := range map[string]string{"AWS_CONFIG_FILE": config, "AWS_SHARED_CREDENTIALS_FILE": credentials} {
+		name := filepath.Join(t.TempDir(), "file")
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv(variable, name)
+	}
+	for _, v := range variables {
+		name, value, _ := strings.Cut(v, "=")
+		t.Setenv(name, value)
+	}
+}
+
+// describe returns the URL of the bucket "files", the region and the keys, or an error.
+func describe(t *testing.T, name string) string {
+	t.Helper()
+	p, err := Load(t.Context(), name)
+	if err != nil {
+		return err.Error()
+	}
+	c, err := p.Client(t.Context(), func(*http.Transport) {})
+	if err != nil {
+		return err.Error()
+	}
+	c.Send = func(r *http.Request) (*http.Response, error) {
+		k, _ := p.Keys(t.Context())
+		return nil, fmt.Errorf("%s %s %s %s.", r.URL, c.Region, k.AccessKey, k.SecretKey) //nolint:staticcheck // an end
+	}
+	_, err = c.Do(t.Context(), s3client.Request{Method: "GET", Bucket: "files", Key: "k"}) //nolint:bodyclose // none
+	return err.Error()
+}
+
+func TestFilesAsPeopleSaveThem(t *testing.T) {
+	const want = "http://127.0.0.1:1/files/k eu-1 id hush."
+	with := func(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(usual) }
+	wide, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\uFEFF"+with("\n", "\r\n"))))
+	for name, tc := range map[string]struct{ config, credentials, want string }{
+		"usual":           {usual, "", want},
+		"byte order mark": {"\uFEFF" + usual, "", want},
+		"two files":       {with(keys, ""), "\uFEFF[vault]\n" + keys, want},
+		"joined files":    {"[default]\n\uFEFF" + usual, "", want},
+		"UTF-16":          {string(wide), "", want},
+		"CRLF":            {with("\n", "\r\n"), "", want},
+		"comments":        {with("\n", " # why\n"), "", want},
+		"quotes":          {with("= ", `= "`, "]\n", "]\n", "\n", "\"\n"), "", want},
+		"indented":        {with("\n", "\n  "), "", want},
+		"settings of s3":  {with(server, "s3 =\n  max_concurrent_requests = 2\n"+server), "", want},
+		"services":        {with(server, "services = s\n") + "[services s]\ns3 =\n  " + server, "", want},
+		"slash":           {with(":1", ":1/"), "", want},
+		"path":            {with(":1", ":1/s3/"), "", ":1/s3/files/k "},
+		"# in a secret":   {with("hush", "a#b;c$d"), "", " a#b;c$d."},
+		"# first":         {with("hush", "#a;b"), "", " #a;b."},
+		"Amazon":          {with(server, ""), "", "https://files.s3.eu-1.amazonaws.com/k "},
+		"China":           {with(server, "", "eu-1", "cn-north-1"), "", "//files.s3.cn-north-1.amazonaws.com.cn/k "},
+		"FIPS, dual stack": {with(server, "use_fips_endpoint = true\nuse_dualstack_endpoint = true\n"), "",
+			"https://files.s3-fips.dualstack.eu-1.amazonaws.com/k "},
+		"process": {with(keys, `credential_process = echo '{"Version":1,"AccessKeyId":"id","SecretAccessKey":"hush"}'`),
+			"", want},
+
+		"no scheme":         {with("http://", ""), "", "must be a URL"},
+		"joined lines":      {with("region = eu-1", " hush"), "", "must be a URL"},
+		"nested endpoint":   {with(server, "s3 =\n  "+server), "", "file:3 has no effect"},
+		"misspelt endpoint": {with("endpoint_url", "endpoint-url"), "", "file:2 has no effect"},
+		"without 'profile'": {"[vault]\n" + server, "[vault]\n" + keys, "file:2 has no effect"},
+		"missing services":  {with(server, "services = s\n"), "", "[services s]"},
+		"missing profile":   {with("vault", "other"), "[default]\n" + keys, `"vault" does not exist`},
+		"missing CA bundle": {usual + "ca_bundle = /nowhere.pem\n", "", "/nowhere.pem"},
+		"odd process":       {with(keys, "credential_process = echo hush"), "", "did not print the JSON"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			setUp(t, tc.config, tc.credentials)
+			got := describe(t, "vault")
+			if !strings.Contains(got, tc.want) || !strings.HasPrefix(got, "http") && strings.Contains(got, "hush") {
+				t.Errorf("got %q, want %q", got, tc.want)
+			}
+		})
+	}
+}
+
+func TestNamedProfileComesFirst(t *testing.T) {
+	for _, region := range []string{"AWS_DEFAULT_REGION", "AWS_REGION"} {
+		setUp(t, usual, "", region+"=us-2", "AWS_ENDPOINT_URL=http://127.0.0.1:2", "AWS_ACCESS_KEY_ID=a",
+			"AWS_SECRET_ACCESS_KEY=b\r")
+		for name, want := range map[string]string{"vault": "http://127.0.0.1:1/files/k eu-1 id hush.",
+			"": "http://127.0.0.1:2/files/k us-2 a b."} {
+			if got := describe(t, name); got != want {
+				t.Errorf("profile %q: got %q, want %q", name, got, want)
+			}
+		}
+	}
+}
+
+func TestUnreadableFile(t *testing.T) {
+	setUp(t, "", "[vault]\n"+keys, "AWS_CONFIG_FILE="+t.TempDir(), "AWS_ACCESS_KEY_ID=a", "AWS_SECRET_ACCESS_KEY=b")
+	for _, name := range []string{"vault", ""} {
+		if got := describe(t, name); !strings.Contains(got, "is a directory") {
+			t.Errorf("profile %q: got %q", name, got)
+		}
+	}
+	t.Setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:2")
+	if got := describe(t, ""); !strings.HasPrefix(got, "http://127.0.0.1:2/") {
+		t.Errorf("the variables say everything, but got %q", got)
+	}
+}
+
+func TestCutSecretIsExplained(t *testing.T) {
+	setUp(t, strings.Replace(usual, "hush", "hush #hush", 1), "")
+	p, err := Load(t.Context(), "vault")
+	if err != nil {
+		t.Fatal(err)
+	}
+	refusal := &s3client.Refusal{Code: "SignatureDoesNotMatch"}
+	if err := p.Explain(refusal); !errors.Is(err, refusal) || !strings.Contains(err.Error(), "file:5 ends before") ||
+		strings.Contains(err.Error(), "hush") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestCABundle(t *testing.T) {
+	s := httptest.NewTLSServer(http.NotFoundHandler())
+	defer s.Close()
+	bundle := filepath.Join(t.TempDir(), "ca.pem")
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
+	if err := os.WriteFile(bundle, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	config := head + keys + "endpoint_url = " + s.URL + "\n"
+	for line, variables := range map[string][]string{"ca_bundle = " + bundle: nil, "": {"AWS_CA_BUNDLE=" + bundle}} {
+		setUp(t, config+line, "", variables...)
+		p, err := Load(t.Context(), "vault")
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := p.Client(t.Context(), func(*http.Transport) {})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = c.Do(t.Context(), s3client.Request{Method: "GET", Bucket: "b"}) //nolint:bodyclose // refused
+		if !s3client.HasStatus(err, http.StatusNotFound) {
+			t.Errorf("%q: %v", line, err)
+		}
+	}
+}
