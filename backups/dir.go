@@ -2,6 +2,7 @@ package backups
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -59,6 +60,7 @@ type File struct {
 	Err   error // why it cannot be read
 
 	time time.Time // of its point
+	read bool      // readChains has checked all its bytes
 }
 
 // Dir is a directory of backups.
@@ -298,43 +300,32 @@ func lock(path string, how int) (unlock func(), err error) {
 // prune removes the points in time before a limit that no other one needs. To go back to the limit,
 // one needs the newest backup before it. So that stays, too. period is the time since the
 // limit.
-func (d *Dir) prune(limit time.Time, period time.Duration) (removed int, err error) {
+func (d *Dir) prune(ctx context.Context, limit time.Time, period time.Duration) (removed int, err error) {
 	// When there was no backup for very long, the clock is probably wrong. Then all history would
 	// be lost. So it stays until the later backups cover the whole time.
 	at, _ := slices.BinarySearchFunc(d.points, limit, func(p Point, t time.Time) int { return p.Time.Compare(t) })
 	if at > 0 && at < len(d.points) && d.points[at].Time.Sub(d.points[at-1].Time) >= 2*period {
 		return 0, nil
 	}
-	needed := make(map[string]bool) // directories
-	keep := func(f *File) {
-		files, err := d.chain(f)
-		if err != nil {
-			files = []*File{f}
+	var needed map[string]bool
+	obsolete := func(p Point) bool { return p.Time.Before(limit) && !needed[p.dir] }
+	for damaged := true; damaged; { // each round but the last one marks a file
+		var fallbacks []*File
+		if needed, fallbacks = d.needed(limit); !slices.ContainsFunc(d.points, obsolete) {
+			return 0, nil
 		}
-		for _, f := range files {
-			needed[filepath.Dir(f.Path)] = true
-		}
+		damaged = d.readChains(ctx, fallbacks) != nil
 	}
-	complete := false                        // a complete point before the limit was seen
-	seen := make(map[cluster.ServiceID]bool) // name servers with a usable backup before the limit
-	for i := range slices.Backward(d.points) {
-		p := &d.points[i]
-		old := p.Time.Before(limit)
-		whole := p.Volume != nil && d.usable(p) == nil
-		for j := range p.Files {
-			f := &p.Files[j]
-			_, err := d.chain(f)
-			if !old || whole && !complete || err == nil && !seen[f.Service] {
-				keep(f)
-			}
-			seen[f.Service] = seen[f.Service] || old && err == nil
-		}
-		complete = complete || old && whole
+	if err := ctx.Err(); err != nil {
+		return 0, err
+	}
+	gone := filepath.Join(d.path, unfinished)
+	if err := os.RemoveAll(gone); err != nil {
+		return 0, fmt.Errorf("backups: %w", err)
 	}
 	for _, p := range d.points {
-		if p.Time.Before(limit) && !needed[p.dir] {
+		if obsolete(p) {
 			// After an interruption, the rest must not look like a point in time.
-			gone := filepath.Join(d.path, unfinished)
 			err := os.Rename(p.dir, gone)
 			if err == nil {
 				err = os.RemoveAll(gone)
@@ -345,7 +336,37 @@ func (d *Dir) prune(limit time.Time, period time.Duration) (removed int, err err
 			removed++
 		}
 	}
-	d.points = slices.DeleteFunc(d.points, func(p Point) bool { return p.Time.Before(limit) && !needed[p.dir] })
+	d.points = slices.DeleteFunc(d.points, obsolete)
 	d.index()
 	return removed, fsbackend.SyncHostDir(d.path)
+}
+
+// needed returns the directories that must stay. fallbacks are the newest usable backups before the
+// limit, which take the place of all older ones.
+func (d *Dir) needed(limit time.Time) (needed map[string]bool, fallbacks []*File) {
+	needed = make(map[string]bool)
+	complete := false                        // a complete point before the limit was seen
+	seen := make(map[cluster.ServiceID]bool) // name servers with a usable backup before the limit
+	for i := range slices.Backward(d.points) {
+		p := &d.points[i]
+		old := p.Time.Before(limit)
+		whole := p.Volume != nil && d.usable(p) == nil
+		for j := range p.Files {
+			f := &p.Files[j]
+			chain, err := d.chain(f)
+			isFallback := old && (whole && !complete || err == nil && !seen[f.Service])
+			if isFallback {
+				fallbacks, seen[f.Service] = append(fallbacks, f), true
+			}
+			// Without a complete fallback, a file that is unreadable today may be the last good one.
+			needed[p.dir] = needed[p.dir] || err != nil && !complete
+			if !old || isFallback {
+				for _, part := range chain {
+					needed[filepath.Dir(part.Path)] = true
+				}
+			}
+		}
+		complete = complete || old && whole
+	}
+	return needed, fallbacks
 }

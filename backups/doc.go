@@ -17,17 +17,19 @@
 //
 // # Guarantees
 //
-//  1. A point in time appears when all its files are complete, verified and durable.
+//  1. A point in time appears when all its files are complete, verified and durable. The run has
+//     then read them, and all files that they continue.
 //  2. Its time is not before the state of any of its files. So the state at a time never has later
 //     changes.
-//  3. A file is removed only when no point in time that is kept needs it.
+//  3. A file is removed only when no point in time that is kept needs it, and after the newest
+//     backup before the limit was read and found intact.
 //  4. The file volume gives each slot to a name server whose file has all its names, also when a
 //     move was not published yet.
 //
 // # When a run backs up everything
 //
 // A name server sends only what has changed since its last backup, if it still knows that one, and
-// if all files before it are there. A run asks for everything when the last such backup is a week
+// if all files before it are intact. A run asks for everything when the last such backup is a week
 // old, or when the changes since then have together as many bytes. So a restore reads at most twice
 // as much as the name server had, and a damaged file costs at most one week.
 package backups

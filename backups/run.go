@@ -79,11 +79,14 @@ func Run(ctx context.Context, path string, src Source, keepSince time.Time, prog
 	clock := d.checkClock(src.Now())
 	r, full, err := d.addStable(ctx, src, progress)
 	if keep := src.Now().Sub(keepSince); !keepSince.IsZero() && (err == nil || full) {
-		removed, perr := d.prune(keepSince, keep)
+		removed, perr := d.prune(ctx, keepSince, keep)
 		if full && removed > 0 && perr == nil { // there is space now
 			r, _, err = d.addStable(ctx, src, progress)
 		}
 		r.Removed, err = removed, cmp.Or(err, perr)
+	}
+	if err == nil {
+		err = checkPresent(path, &r.Point, src.Keys)
 	}
 	r.Clock = clock
 	return r, err
@@ -97,6 +100,9 @@ func (d *Dir) addStable(ctx context.Context, src Source, progress func(int)) (r 
 	}
 	for try := range mostMoves {
 		r, err = d.add(ctx, src, try == mostMoves-1, progress)
+		if errors.Is(err, errUnreadable) { // the damaged files are marked, so this attempt does without them
+			r, err = d.add(ctx, src, try == mostMoves-1, progress)
+		}
 		if err != nil || r.Point.Volume != nil || len(r.Failed) > 0 {
 			break
 		}
@@ -108,6 +114,8 @@ func (d *Dir) addStable(ctx context.Context, src Source, progress func(int)) (r 
 	}
 	return r, full, err
 }
+
+var errUnreadable = errors.New("the new backup cannot be read back")
 
 // add makes one point in time. last says that there will be no other attempt.
 func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)) (r Report, err error) {
@@ -151,6 +159,13 @@ func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)
 		return r, fault.Wrap(fault.KindOf(r.Failed[before.Names[0]]), r.Failed[before.Names[0]],
 			"no name server could be backed up")
 	}
+	damage := d.readUnfinished(ctx, dir, len(before.Names)-len(r.Failed))
+	if err := ctx.Err(); err != nil {
+		return r, err
+	}
+	if damage != nil {
+		return r, fmt.Errorf("%w: %w", errUnreadable, damage)
+	}
 	after, err := src.Volume()
 	if err == nil && len(r.Failed) == 0 && len(after.Names) == len(before.Names) && after.SameSlots(&before) {
 		var lacking map[cluster.ServiceID]error
@@ -168,7 +183,7 @@ func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)
 // has its names. If there is a slot that no file has, it returns an error for its name server
 // instead. That happens when a move ends between the backups of its two name servers.
 func (d *Dir) addVolume(dir string, v discovery.Volume) (lacking map[cluster.ServiceID]error, err error) {
-	p, err := readPoint(dir, time.Unix(1<<40, 0)) // later than the files that it continues
+	p, err := readPoint(dir, afterAll)
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +34,10 @@ type BackupOptions struct {
 // up are in the report, and are no error.
 func BackupAll(ctx context.Context, e *daemon.Env, o BackupOptions) (r backups.Report, err error) {
 	empty, err := backups.IsEmpty(o.Dir)
-	if err := cmp.Or(CheckDir(e, o.Dir, empty && err == nil), err); err != nil {
+	if err != nil {
+		return r, err
+	}
+	if err := CheckDir(e, o.Dir, empty); err != nil {
 		return r, err
 	}
 	v, err := daemon.FindVolume(e.FS, e.Config.Volume)

@@ -1,0 +1,127 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/nameserver"
+)
+
+func flip(name string) error {
+	b, err := os.ReadFile(name)
+	if err != nil {
+		return err
+	}
+	b[len(b)/2] ^= 1
+	return os.WriteFile(name, b, 0o600)
+}
+
+var harms = map[string]func(string) error{"flipped": flip, "removed": os.Remove,
+	"truncated": func(name string) error { return os.Truncate(name, 1000) }}
+
+// runAfter calls step in each attempt of a run, once the base is chosen.
+func (v *volume) runAfter(keep time.Duration, step func() error) (Report, error) {
+	return Run(v.Context(), v.path, Source{
+		Volume: func() (discovery.Volume, error) { return v.desc, nil },
+		Keys:   v.keys,
+		Now:    func() time.Time { return v.now },
+		Backup: func(ctx context.Context, id cluster.ServiceID, base nameserver.BackupID, w io.Writer) error {
+			if err := step(); err != nil {
+				return err
+			}
+			_, err := v.servers[id].BackupSince(ctx, id, base, w)
+			return err
+		},
+	}, v.now.Add(-keep), func(int) {})
+}
+
+// TestSuccessCanBeRestored harms the file that a run continues.
+func TestSuccessCanBeRestored(t *testing.T) {
+	t.Parallel()
+	for what, harm := range harms {
+		v := newVolume(t, 1)
+		id, first := v.desc.Names[0], v.mustRun().Point.Files[0].Path
+		v.now = v.now.Add(time.Hour)
+		v.mustRun()
+		v.change(id, 5, 5)
+		v.now = v.now.Add(time.Hour)
+		harmed := false
+		r, err := v.runAfter(day, func() error {
+			if harmed {
+				return nil
+			}
+			harmed = true
+			return harm(first)
+		})
+		if err != nil || r.Point.Files[0].Base != (nameserver.BackupID{}) {
+			t.Fatalf("%s: the run does not back up all names: %v", what, err)
+		}
+		if _, states, err := v.open().All(v.now.Add(day)); err != nil || v.restored(states[0]) != v.state(id) {
+			t.Errorf("%s: %v", what, err)
+		}
+		if p := v.open().Survey(); p[0].Files[0].Err == nil || p[1].Files[0].Err == nil || p[2].Files[0].Err != nil {
+			t.Errorf("%s: the survey is %+v", what, p)
+		}
+	}
+}
+
+func TestFilesVanishDuringRun(t *testing.T) {
+	t.Parallel()
+	for _, pattern := range []string{"*", "cluster.key", unfinished + "/*"} {
+		v := newVolume(t, 1)
+		v.mustRun()
+		_, err := v.runAfter(day, func() error {
+			names, err := filepath.Glob(filepath.Join(v.path, pattern))
+			for _, name := range names {
+				err = errors.Join(err, os.RemoveAll(name))
+			}
+			return err
+		})
+		if err == nil {
+			t.Errorf("the run succeeds without %s", pattern)
+		}
+	}
+}
+
+// TestLastGoodBackupStays fills the disk while only the oldest backup is intact.
+func TestLastGoodBackupStays(t *testing.T) {
+	t.Parallel()
+	for what, harm := range harms {
+		v := newVolume(t, 1)
+		want := v.state(v.desc.Names[0])
+		first := v.mustRun().Point
+		for range 2 {
+			v.now = v.now.Add(8 * day) // each backup has everything
+			if err := harm(v.mustRun().Point.Files[0].Path); err != nil {
+				t.Fatal(err)
+			}
+		}
+		v.now = v.now.Add(8 * day)
+		_, err := v.runAfter(day, func() error { return &fs.PathError{Op: "write", Path: "x", Err: syscall.ENOSPC} })
+		if !errors.Is(err, fault.NoSpace) {
+			t.Errorf("%s: %v", what, err)
+		}
+		if _, states, err := v.open().All(first.Time); err != nil || v.restored(states[0]) != want {
+			t.Errorf("%s: %v", what, err)
+		}
+		for range 2 {
+			v.now = v.now.Add(day)
+			if _, err := v.run(t.Context(), 20*time.Hour); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if n := len(v.open().Points()); n != 2 {
+			t.Errorf("%s: %d backups are left after two good ones", what, n)
+		}
+	}
+}
