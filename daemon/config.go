@@ -72,6 +72,8 @@ type Config struct {
 	BackupKeyFile    string `mapstructure:"backup-key-file"`   // has the passphrase
 	BackupPassphrase string `mapstructure:"backup-passphrase"` // a secret, so there is no flag for it
 
+	UnclearPassphrase *Unclear `mapstructure:"-"` // no setting; nil unless a file leaves BackupPassphrase in doubt
+
 	// S3 gateways.
 	Listen    string   `mapstructure:"listen"`        // host:port
 	Gateways  []string `mapstructure:"gateway"`       // addresses of the gateways that an agent runs
@@ -116,6 +118,12 @@ type Config struct {
 	// port of Listen.
 	PublicURL string `mapstructure:"public-url"`
 	SignOn    string `mapstructure:"sign-on"` // file that describes single sign-on to the console; "" = none
+}
+
+// Unclear is a value in a configuration file that programs read in different ways.
+type Unclear struct {
+	Where    string   // the setting and its file
+	Readings []string // what its author may have meant, the literal text first
 }
 
 // allows reports whether a switch of Config leaves a feature on.

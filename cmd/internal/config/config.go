@@ -92,6 +92,7 @@ func (r *reader) readFrom(dirs []string, files ...string) (*loader, error) {
 		if err := l.set(name, v); err != nil {
 			return l, fault.Wrap(fault.Invalid, err, "%s", v.where(name))
 		}
+		l.noteWritten(name, v)
 	}
 	return l, l.locate(l.config.Complete(r.cmd.Flags().Lookup("local-dir") != nil))
 }
@@ -99,12 +100,13 @@ func (r *reader) readFrom(dirs []string, files ...string) (*loader, error) {
 // value is what somebody wrote for a setting, or its default.
 type value struct {
 	source
+	written
 	text   string   // unless it is a list
 	items  []string // if it is a list
 	isList bool
 	// isNumber is true for a number without quotes in a file.
 	isNumber bool
-	preset   reflect.Value // valid only for a default, which needs no parsing
+	preset   reflect.Value // valid only if the default applies, which needs no parsing
 }
 
 // source is where a value comes from.

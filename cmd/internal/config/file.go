@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -47,12 +48,14 @@ func decodeFile(file string, content []byte) (map[string]value, error) {
 				e.where(name))
 		case !e.isNull && !e.isList && e.text == "" && (name == "sigv2" || name == "default-cors"):
 			e.text = "false" // as 0.1.0 read it: the default would allow more
+		case e.isNull && e.readings != nil && !twice: // it has no effect, but its author may think so
+			e.preset = reflect.ValueOf(field(new(daemon.Defaults()), name)).Elem()
 		case e.isNull, !e.isList && e.text == "" && !takesText(name): // as in a template that is not filled in
 			continue
 		case name == "root-password":
 			return nil, fault.New(fault.Invalid, "%s: everybody may be able to read this file: write root-password "+
 				"into a file of its own, and name that in root-password-file", place)
-		case twice && (former.text != e.text || !slices.Equal(former.items, e.items)):
+		case twice && !former.preset.IsValid() && (former.text != e.text || !slices.Equal(former.items, e.items)):
 			return nil, fault.New(fault.Invalid, "%s is set again, after %s; remove one of them", e.where(name),
 				former.where(name))
 		}

@@ -52,6 +52,9 @@ func parseYAML(text []byte) (entries []entry, err error) {
 				return nil, fault.Wrap(fault.Invalid, err, "%.60q in line %d", key, n.Line)
 			}
 			e.key, e.line = key, n.Line
+			if slices.Contains(secrets, settingName(key)) {
+				e.written = writtenYAML(text, &n)
+			}
 			entries = append(entries, e)
 		}
 		slices.SortStableFunc(entries, func(a, b entry) int { return a.line - b.line })
@@ -160,6 +163,12 @@ func parseTOML(text []byte) (entries []entry, err error) {
 		e := entry{isSection: true}
 		if n.Kind == unstable.KeyValue {
 			e = tomlEntry(n.Value())
+			if v := n.Value(); e.isNumber { // a word such as 2026#winter is a number and a comment
+				line, _, _ := bytes.Cut(text[v.Raw.Offset:], []byte("\n"))
+				if bytes.HasPrefix(line, []byte(e.text+"#")) {
+					e.readings = []string{string(bytes.TrimSpace(line))}
+				}
+			}
 		}
 		var words []string
 		for key := n.Key(); key.Next(); {
@@ -202,8 +211,8 @@ func parseVariables(text []byte) (entries []entry, err error) {
 			"OSTOR_REGION=eu")
 	}
 	for _, key := range slices.Sorted(maps.Keys(variables)) {
-		entries = append(entries, entry{key: strings.TrimPrefix(key, prefix), value: value{text: variables[key]},
-			isNull: variables[key] == ""})
+		entries = append(entries, entry{key: strings.TrimPrefix(key, prefix), isNull: variables[key] == "",
+			value: value{text: variables[key], written: writtenVariable(text, key, variables)}})
 	}
 	return entries, nil
 }

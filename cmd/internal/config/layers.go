@@ -97,7 +97,9 @@ func (l *layers) Decoder(string) (viper.Decoder, error) { return l, nil }
 func (l *layers) Decode(content []byte, to map[string]any) error {
 	values, err := decodeFile(l.viper.ConfigFileUsed(), content)
 	for name, v := range values {
-		to[name] = v
+		if !v.preset.IsValid() || !l.viper.InConfig(name) { // a key without a value replaces none
+			to[name] = v
+		}
 	}
 	return err
 }

@@ -18,7 +18,9 @@ import (
 var settings = func() map[string]int {
 	all := map[string]int{}
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[daemon.Config]()) {
-		all[f.Tag.Get("mapstructure")] = f.Index[0]
+		if name := f.Tag.Get("mapstructure"); name != "-" {
+			all[name] = f.Index[0]
+		}
 	}
 	return all
 }()
@@ -68,7 +70,7 @@ func (f *textFlag) Set(text string) error {
 // set reads a value into the field of its setting.
 func (l *loader) set(name string, v value) (err error) {
 	to := field(&l.config, name)
-	if v.Kind == fromDefault {
+	if v.preset.IsValid() {
 		reflect.ValueOf(to).Elem().Set(v.preset)
 		return nil
 	}
