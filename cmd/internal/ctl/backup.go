@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"cmp"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -27,6 +28,7 @@ Without --contents, --all writes only names, metadata, buckets, users, the keys 
 objects up to 2 KiB to a directory. The contents of larger objects are NOT in it: it repairs name
 servers, but does not bring a lost store back. If a name server cannot be backed up, the others
 still are, and the exit code is 1. --service and --output write one name server to a single file.
+Such backups are not encrypted, so they are refused if a key is set or the directory has encrypted ones.
 
 Services are also found on other hosts, if this host was added to the cluster, or with --tls-cert,
 --tls-key and --tls-ca. If all are stopped, backup reads their files, and they cannot start until it
@@ -62,12 +64,15 @@ func backupCommand() *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("verify", "all", "list", "output")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := settings()
+		if err != nil {
+			return err
+		}
 		whole := all && (contents || c.BackupContents && !flags.Changed("contents"))
-		err = cmp.Or(err, needs(cmd, "--all", all || list || verify, "contents"),
+		err = cmp.Or(needs(cmd, "--all", all || list || verify, "contents"),
 			needs(cmd, "--verify", verify, "sample"),
 			needs(cmd, "--all --contents", whole, "every"),
 			needs(cmd, "an interval of 1s or more", every >= time.Second, "every"),
-			needs(cmd, "--contents", whole || list || verify, "backup-key-file", "backup-profile", "backup-rate"))
+			needs(cmd, "--contents", whole || list || verify, "backup-profile", "backup-rate"))
 		switch {
 		case err != nil:
 			return err
@@ -87,6 +92,9 @@ func backupCommand() *cobra.Command {
 		e, id, err := nameServerOf(cmd, args, settings, output, "back up all name servers with --all, or name the "+
 			"file for one of them with --output")
 		if err != nil {
+			return err
+		}
+		if err := refusePlainNames(cmd.Context(), e.Config, filepath.Dir(output)); err != nil {
 			return err
 		}
 		r, wasRunning, err := restore.BackupOne(cmd.Context(), e, id, output)

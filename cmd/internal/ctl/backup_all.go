@@ -18,6 +18,7 @@ import (
 	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/place"
+	"ostor/internal/plain"
 	"ostor/internal/restore"
 	"ostor/internal/typed"
 	"ostor/nameserver"
@@ -46,8 +47,8 @@ func backupAll(cmd *cobra.Command, args []string, settings func() (daemon.Config
 	if place.IsURL(dir) {
 		return command.Usage(fault.New(fault.Invalid, "only backups with --contents can go to an S3 server"))
 	}
-	if e.Config.BackupKeyFile != "" || e.Config.BackupPassphrase != "" {
-		progressOf(out)("warning: only backups with --contents are encrypted")
+	if err := refusePlainNames(cmd.Context(), e.Config, dir); err != nil {
+		return err
 	}
 	keepSince, err := command.ParseTime("backup-keep", e.Config.BackupKeep, time.Now())
 	if err != nil {
@@ -74,7 +75,8 @@ func printRun(out result, dir string, r *backups.Report) error {
 	}
 	p := newPointInfo(&r.Point)
 	err := out.print(fields{"backup": p, "failed": failed, "removed": r.Removed, "contents": false},
-		"backup of %s in %s: %s, %s\n%s", p.Time, dir, p.what(), typed.ColumnSize.Format(p.Bytes), onlyNames)
+		"backup of %s in %s: %s, %s\n%s", p.Time, dir, p.files("everything"), typed.ColumnSize.Format(p.Bytes),
+		onlyNames+"\nit is not encrypted, and has the cluster key: protect the directory")
 	if err == nil && len(problems) > 0 {
 		err = fault.New(fault.Unavailable, "the backup is not complete: %s", strings.Join(problems, "; "))
 	}
@@ -109,13 +111,14 @@ func newPointInfo(p *backups.Point) pointInfo {
 		i := fileInfo{Service: f.Service, Bytes: f.Bytes, Everything: f.Base == nameserver.BackupID{}}
 		if f.Err != nil {
 			i.Error, i.Everything = f.Err.Error(), false
+			info.Complete = false
 		}
 		info.Files = append(info.Files, i)
 	}
 	return info
 }
 
-// what describes the files of a point in time.
+// what describes a point in time in a list.
 func (p *pointInfo) what() string {
 	switch {
 	case p.Newer:
@@ -127,6 +130,11 @@ func (p *pointInfo) what() string {
 	case p.Contents:
 		return "the whole store, with contents"
 	}
+	return "only names, no contents: " + p.files("all names")
+}
+
+// files describes the files of a backup of names. full is the word for one that continues no other.
+func (p *pointInfo) files(full string) string {
 	everything, damaged := 0, 0
 	for _, f := range p.Files {
 		if f.Everything {
@@ -144,9 +152,9 @@ func (p *pointInfo) what() string {
 	case 0:
 		text += ", changes"
 	case len(p.Files):
-		text += ", everything"
+		text += ", " + full
 	default:
-		text += fmt.Sprintf(", everything of %d, changes of the others", everything)
+		text += fmt.Sprintf(", %s of %d, changes of the others", full, everything)
 	}
 	if damaged > 0 {
 		text += fmt.Sprintf(", %d DAMAGED", damaged)
@@ -167,8 +175,8 @@ func listBackups(c daemon.Config, out result) error {
 		if err != nil {
 			return err
 		}
-		for i := range d.Points() {
-			points = append(points, newPointInfo(&d.Points()[i]))
+		for _, p := range d.Survey() {
+			points = append(points, newPointInfo(&p))
 		}
 	}
 	if mayHaveContents(out.cmd, dir) {
@@ -177,6 +185,13 @@ func listBackups(c daemon.Config, out result) error {
 			return err
 		}
 		points = append(points, whole...)
+	}
+	if len(points) == 0 {
+		unused, cause := whyNoBackups(out.cmd.Context(), c)
+		if !unused || !*out.asJSON {
+			return cause
+		}
+		progressOf(out)(plain.Sprintf("warning: %v", cause)) // scripts ask before the first backup
 	}
 	var text bytes.Buffer
 	t := tabwriter.NewWriter(&text, 0, 8, 2, ' ', 0)

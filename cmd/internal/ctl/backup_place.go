@@ -25,8 +25,22 @@ import (
 // placeFlags are the settings that open backups.
 var placeFlags = []string{"backup-dir", "backup-key-file", "backup-profile"}
 
-// openPlace returns --backup-dir, and its passphrase.
+// openPlace returns --backup-dir, and the passphrase with which a backup writes to it.
 func openPlace(cmd *cobra.Command, c daemon.Config) (p place.Place, passphrase string, err error) {
+	p, key, err := findPlace(cmd, c)
+	if err != nil {
+		return nil, "", err
+	}
+	warn := progressOf(result{cmd: cmd})
+	passphrase, err = key.forBackup(cmd.Context(), p, c, warn)
+	if dir, isDir := p.(place.Dir); isDir && passphrase != "" {
+		warnOfPlainNames(string(dir), warn)
+	}
+	return p, passphrase, err
+}
+
+// findPlace returns --backup-dir, and its key.
+func findPlace(cmd *cobra.Command, c daemon.Config) (p place.Place, key backupKey, err error) {
 	if os.Getenv("GOGC") == "" { // most of the heap is the index and buffers, which cost the collector little
 		debug.SetGCPercent(40)
 	}
@@ -35,29 +49,32 @@ func openPlace(cmd *cobra.Command, c daemon.Config) (p place.Place, passphrase s
 		text, err = filepath.Abs(text)
 	}
 	if err != nil {
-		return nil, "", err
+		return nil, key, err
 	}
-	if passphrase, err = passphraseOf(c); err == nil {
+	if key, err = keyOf(c); err == nil {
 		p, err = place.Open(cmd.Context(), text, c.BackupProfile)
 	}
-	return p, passphrase, command.Usage(err)
+	return p, key, command.Usage(err)
 }
 
 // openArchive opens the backups with contents. On a terminal it asks for a missing passphrase.
 func openArchive(cmd *cobra.Command, c daemon.Config) (*archive.Archive, error) {
-	p, passphrase, err := openPlace(cmd, c)
+	p, key, err := findPlace(cmd, c)
 	if err != nil {
 		return nil, err
 	}
-	a, err := archive.Open(cmd.Context(), p, passphrase)
+	warn := progressOf(result{cmd: cmd})
+	a, _, err := key.open(cmd.Context(), p, warn)
 	in, ok := cmd.InOrStdin().(*os.File)
 	if !errors.Is(err, archive.ErrEncrypted) || !ok || !term.IsTerminal(int(in.Fd())) {
 		return a, err
 	}
-	if passphrase, err = readPassword(cmd, "Passphrase of the backups: "); err != nil {
+	passphrase, err := readPassword(cmd, "Passphrase of the backups: ")
+	if err != nil {
 		return nil, err
 	}
-	return archive.Open(cmd.Context(), p, passphraseIn([]byte(passphrase)))
+	a, _, err = newBackupKey([]byte(passphrase), "the passphrase", daemon.Config{}).open(cmd.Context(), p, warn)
+	return a, err
 }
 
 // mayHaveContents is false for a directory that has at most backups of names.
@@ -67,14 +84,16 @@ func mayHaveContents(cmd *cobra.Command, dir string) bool {
 
 const maxKeyFile = 64 << 10
 
-func passphraseOf(c daemon.Config) (string, error) {
+func keyOf(c daemon.Config) (none backupKey, err error) {
 	b, source := []byte(c.BackupPassphrase), "OSTOR_BACKUP_PASSPHRASE"
 	value, set := os.LookupEnv(source)
 	switch {
 	case c.BackupKeyFile == "" && len(b) == 0 && (!set || value != ""):
-		return "", nil
+		return newBackupKey(nil, source, c), nil
 	case c.BackupKeyFile != "" && len(b) > 0:
-		return "", fault.New(fault.Invalid, "both backup-key-file and backup-passphrase are set: remove one")
+		return none, fault.New(fault.Invalid, "both backup-key-file and backup-passphrase are set: remove one")
+	case c.BackupKeyFile == "" && !set:
+		source = "backup-passphrase"
 	case c.BackupKeyFile != "":
 		f, err := os.Open(c.BackupKeyFile)
 		if err == nil {
@@ -82,16 +101,16 @@ func passphraseOf(c daemon.Config) (string, error) {
 			b, err = io.ReadAll(io.LimitReader(f, maxKeyFile+1))
 		}
 		if source = c.BackupKeyFile; err != nil {
-			return "", fault.Wrap(fault.Invalid, err, "--backup-key-file")
+			return none, fault.Wrap(fault.Invalid, err, "--backup-key-file")
 		}
 	}
 	passphrase := passphraseIn(b)
 	if len(b) > maxKeyFile {
-		return "", fault.New(fault.Invalid, "%s is larger than 64 KiB, so it is no passphrase or key", source)
+		return none, fault.New(fault.Invalid, "%s is larger than 64 KiB, so it is no passphrase or key", source)
 	} else if passphrase == "" { // a script whose secret is missing must not write plain backups
-		return "", fault.New(fault.Invalid, "%s is empty: give it the passphrase, or leave it out", source)
+		return none, fault.New(fault.Invalid, "%s is empty: give it the passphrase, or leave it out", source)
 	}
-	return passphrase, nil
+	return newBackupKey(b, source, c), nil
 }
 
 // passphraseIn gives the same result however an editor or a keyboard has written a text. It must

@@ -1,7 +1,7 @@
 package ctl
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -102,7 +102,7 @@ func restoreCommand() *cobra.Command {
 		next := findMoved(cmd, e, id, facts)
 		err = out.print(facts, "name server %s is as of %s: %d entries, %d bytes\n%s\n%s", id,
 			r.Time.Format(time.RFC3339), r.Entries, r.Bytes, next, unconfirmed(e, id))
-		return cmp.Or(err, r.CheckSlots(e))
+		return errors.Join(err, r.CheckSlots(e))
 	}
 	return cmd
 }
@@ -154,7 +154,7 @@ func restoreAll(cmd *cobra.Command, args []string, settings func() (daemon.Confi
 	next := findMoved(cmd, e, r.Services[0], facts)
 	err = out.print(facts, "%s as of %s: %d entries, %d bytes\n%s\n%s", which, r.Time.Format(time.RFC3339),
 		r.Entries, r.Bytes, next, confirm)
-	return cmp.Or(err, r.CheckSlots(e))
+	return errors.Join(err, r.CheckSlots(e))
 }
 
 // movedSince returns a line about the n slots that a restore has taken from other name servers.

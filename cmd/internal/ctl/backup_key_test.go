@@ -1,0 +1,143 @@
+package ctl
+
+import (
+	"crypto/ed25519"
+	"crypto/x509"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"ostor/daemon"
+	"ostor/internal/fault"
+	"ostor/internal/storetest"
+)
+
+const ageRecipient = "age1k0y4hfla44s3j9ygtjragw5rmqcmsqckantzrms3ufsnr9dn234qhw3zdt"
+
+func TestFlawsOfKeyFiles(t *testing.T) {
+	t.Parallel()
+	der, err := x509.MarshalPKIXPublicKey(ed25519.PublicKey(make([]byte, ed25519.PublicKeySize)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tc := range [][2]string{
+		{"four words are enough\n", ""},
+		{"monkey=banana", ""},
+		{"0vGJ3l9mXq2H8nS1dK4pZ7tY6wB5cR0eF9aU3iO2key=\n", ""},
+		{"# public key: " + ageRecipient + "\r\nAGE-SECRET-KEY-1A\r\n", ""},
+		{"-----BEGIN CERTIFICATE-----\n-----BEGIN PRIVATE KEY-----\n", ""},
+		{ageRecipient, "public"},
+		{"Public key: " + ageRecipient + "\n", "public"},
+		{"\ufeff# ours\r\n" + ageRecipient + "\r\n" + ageRecipient, "public"},
+		{"\xff\xfe" + strings.Join(strings.Split(ageRecipient, ""), "\x00") + "\x00", "public"},
+		{"age1pq1" + strings.Repeat("q", 1900), "public"},
+		{"age1yubikey1" + strings.Repeat("q", 59), "public"},
+		{"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5 j\xf6rg@host", "public"},
+		{"ecdsa-sha2-nistp256 AAAAE2VjZHNh", "public"},
+		{"---- BEGIN SSH2 PUBLIC KEY ----\n", "public"},
+		{"-----BEGIN RSA PUBLIC KEY-----\n", "public"},
+		{"-----BEGIN CERTIFICATE-----\n", "public"},
+		{"-----BEGIN PGP PUBLIC KEY BLOCK-----\n", "public"},
+		{"\x98\x33\x04" + strings.Repeat("k", 0x32) + "\xb4" + strings.Repeat("u", 100), "public"},
+		{string(der), "public"},
+		{"AGE-SECRET-KEY-1A\nAGE-SECRET-KEY-1B\n", "several"},
+		{"age-encryption.org/v1\n-> scrypt \xff", "cannot unlock"},
+		{"-----BEGIN AGE ENCRYPTED FILE-----\n", "cannot unlock"},
+		{"AGE-PLUGIN-YUBIKEY-1QQ", "cannot unlock"},
+		{"# ours\nexport OSTOR_BACKUP_PASSPHRASE='a b'\n", "NAME=value"},
+		{"backup-passphrase: a b", "NAME=value"},
+		{"${PASSPHRASE}", "nothing has replaced"},
+	} {
+		k := newBackupKey([]byte(tc[0]), "the file", daemon.Config{BackupKeyFile: "the file"})
+		if !strings.Contains(k.flaw, tc[1]) || tc[1] == "" && k.flaw != "" {
+			t.Errorf("%.80q has the flaw %q, want %q", tc[0], k.flaw, tc[1])
+		}
+	}
+}
+
+func saved(t *testing.T, name, text string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+func isEmpty(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	return err == nil && len(entries) == 0
+}
+
+func TestNewPlaceRefusesFlawedKey(t *testing.T) {
+	t.Parallel()
+	dir, to, h := storetest.Copy(t), t.TempDir(), host(t)
+	for _, tc := range [][3]string{
+		{"--backup-key-file", saved(t, "key", ageRecipient), "public key"},
+		{"--backup-key-file", t.TempDir(), "is a directory"},
+		{"--config", saved(t, "c.env", "OSTOR_BACKUP_PASSPHRASE=a#b"), "single quotes"},
+		{"--config", saved(t, "c.yaml", "backup-passphrase: #b"), "single quotes"},
+		{"--config", saved(t, "c.yaml", "backup-passphrase: ${SECRET}"), "nothing has replaced"},
+		{"--config", saved(t, "c.yaml", "backup-passphrase: "+saved(t, "key", "a")), "name of a file"},
+	} {
+		h.refused(fault.Invalid, tc[2], "backup", dir, "--all", "--contents", "--backup-dir", to, tc[0], tc[1])
+	}
+	if !isEmpty(to) {
+		t.Error("a refused backup has written files")
+	}
+}
+
+func TestNamesAreNotRevealed(t *testing.T) {
+	t.Parallel()
+	dir, to, h := storetest.Copy(t), t.TempDir(), host(t)
+	key := "--backup-key-file=" + saved(t, "key", "winter")
+	cut := "--config=" + saved(t, "c.env", "OSTOR_BACKUP_PASSPHRASE=winter#2026")
+	all := []string{"backup", dir, "--all", "--backup-dir", to}
+	one := []string{"backup", dir, "--service", nsID, "--output", to + "/one"}
+	for _, flag := range []string{key, cut, "--config=" + saved(t, "c.yaml", "backup-passphrase: #winter")} {
+		h.refused(fault.Invalid, "is set", append(all, flag)...)
+		h.refused(fault.Invalid, "is set", append(one, flag)...)
+	}
+	if !isEmpty(to) {
+		t.Error("a refused backup has written files")
+	}
+	h.must("not encrypted", append(all, "--backup-key-file=")...)
+	h.must("NOT encrypted", append(all, "--contents", key)...)
+	h.refused(fault.Invalid, "has encrypted backups", all...)
+	h.refused(fault.Invalid, "has encrypted backups", one...)
+	h.must("is cut or changed", append(all, "--contents", cut)...)
+}
+
+func TestListOfWrongPlace(t *testing.T) {
+	t.Parallel()
+	dir, top, h := storetest.Copy(t), t.TempDir(), host(t)
+	to := filepath.Join(top, "site", "ostor")
+	if err := os.MkdirAll(to, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	h.refused(fault.NotFound, "has no backups", "backup", "--list", "--backup-dir", to)
+	h.must(`{"backups":[]}`, "backup", "--list", "--json", "--backup-dir", to)
+	h.refused(fault.NotFound, "has other files", "backup", "--list", "--json", "--backup-dir", top)
+	for range 2 {
+		h.must("1 name server", "backup", dir, "--all", "--backup-dir", to)
+	}
+	h.must("only names, no contents: 1 name server, all names", "backup", "--list", "--backup-dir", to)
+	full, err := filepath.Glob(to + "/*/*.all")
+	if err != nil || len(full) != 1 {
+		t.Fatal(full, err)
+	}
+	for _, wrong := range []string{top, filepath.Dir(to), filepath.Dir(full[0])} {
+		h.refused(fault.NotFound, "but "+to+" has", "backup", "--list", "--json", "--backup-dir", wrong)
+	}
+	if err := os.Remove(full[0]); err != nil {
+		t.Fatal(err)
+	}
+	if out := h.must("DAMAGED", "backup", "--list", "--backup-dir", to); strings.Count(out, "DAMAGED") != 2 {
+		t.Errorf("changes without their base count as intact:\n%s", out)
+	}
+	if out := h.must("complete", "backup", "--list", "--json", "--backup-dir", to); strings.Contains(out,
+		`"complete":true`) {
+		t.Errorf("a damaged backup counts as complete:\n%s", out)
+	}
+}

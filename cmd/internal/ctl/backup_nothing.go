@@ -1,0 +1,86 @@
+package ctl
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ostor/backups"
+	"ostor/daemon"
+	"ostor/fsbackend"
+	"ostor/internal/archive"
+	"ostor/internal/fault"
+	"ostor/internal/place"
+)
+
+// whyNoBackups explains an empty list. unused is true if nothing suggests a wrong place: it is an
+// empty directory, or its first backup has not ended.
+func whyNoBackups(ctx context.Context, c daemon.Config) (unused bool, cause error) {
+	dir := c.BackupDir
+	if hasBackups(ctx, c, dir) {
+		return true, fault.New(fault.NotFound, "%s has no finished backup", dir)
+	}
+	if near := findBackups(ctx, c); near != "" {
+		return false, fault.New(fault.NotFound, "%s has no backups, but %s has: name that with --backup-dir", dir, near)
+	}
+	if place.IsURL(dir) {
+		return false, fault.New(fault.NotFound, "%s has no backups: check the bucket and the whole prefix, in which "+
+			"case matters", dir)
+	}
+	if err := daemon.CheckBackupDir(c, dir); fault.KindOf(err) == fault.Unavailable {
+		return false, err
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return false, err
+	}
+	if slices.ContainsFunc(entries, isForeign) {
+		return false, fault.New(fault.NotFound, "%s has other files, but no backups: check --backup-dir", dir)
+	}
+	return true, fault.New(fault.NotFound, "%s has no backups: is it the right directory, and is its file system "+
+		"mounted?", dir)
+}
+
+// isForeign is false for what a file system or an interrupted first backup leaves in a directory.
+func isForeign(e fs.DirEntry) bool {
+	return !backups.IsOwn(e) && !fsbackend.IsClutter(e.Name()) &&
+		!slices.Contains([]string{"lost+found", "lock", "locks", "header", place.Unfinished}, e.Name())
+}
+
+// findBackups returns a place with backups above --backup-dir, or up to two directories below it.
+func findBackups(ctx context.Context, c daemon.Config) string {
+	var near []string
+	if place.IsURL(c.BackupDir) {
+		scheme, prefix, _ := strings.Cut(strings.TrimRight(c.BackupDir, "/"), "://")
+		for strings.Contains(prefix, "/") {
+			prefix = path.Dir(prefix)
+			near = append(near, scheme+"://"+prefix)
+		}
+	} else {
+		for _, pattern := range []string{"*/header", "*/cluster.key", "*/*/header", "*/*/cluster.key"} {
+			found, _ := fs.Glob(os.DirFS(c.BackupDir), pattern) // the patterns are valid
+			for _, name := range found {
+				near = append(near, filepath.Join(c.BackupDir, path.Dir(name)))
+			}
+		}
+		near = append(near, filepath.Join(c.BackupDir, ".."))
+	}
+	if at := slices.IndexFunc(near, func(text string) bool { return hasBackups(ctx, c, text) }); at >= 0 {
+		return near[at]
+	}
+	return ""
+}
+
+func hasBackups(ctx context.Context, c daemon.Config, text string) bool {
+	if !place.IsURL(text) {
+		if empty, err := backups.IsEmpty(text); err == nil && !empty {
+			return true
+		}
+	}
+	p, err := place.Open(ctx, text, c.BackupProfile)
+	return err == nil && archive.Exists(ctx, p)
+}
