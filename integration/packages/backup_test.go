@@ -34,6 +34,16 @@ func TestWholeBackup(t *testing.T) {
 	m.run("systemctl start ostor-backup", "systemctl start ostor-backup-verify")
 	contains(t, status(), "s ago (")
 
+	m.run("cp -p "+variables+" /root/saved.env", "sed -i 's/^OSTOR_/export &/' "+variables,
+		"! systemctl start ostor-backup")
+	m.awaitLog("ostor-backup", "systemd ignores or changes the passphrase")
+	m.run("systemctl stop ostor-backup", "mv /root/saved.env "+variables)
+
+	// systemd removes the run directory of a store that is stopped.
+	m.run("systemctl stop ostor", "! systemctl start ostor-backup")
+	m.awaitLog("ostor-backup", "is ostor running?")
+	m.run("systemctl stop ostor-backup", "systemctl start ostor-backup-verify ostor", "systemctl start ostor-backup")
+
 	// The continuous backup replaces the timer, and outlasts a store that is stopped.
 	m.override(continuous+".service", "[Service]", "RestartSec=1")
 	m.run("systemctl enable --now ostor-backup.timer ostor-backup-verify.timer", "systemctl stop ostor",
