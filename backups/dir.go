@@ -341,8 +341,8 @@ func (d *Dir) prune(ctx context.Context, limit time.Time, period time.Duration) 
 	return removed, fsbackend.SyncHostDir(d.path)
 }
 
-// needed returns the directories that must stay. fallbacks are the newest usable backups before the
-// limit, which take the place of all older ones.
+// needed returns the directories that must stay. fallbacks are the newest usable backups before
+// the limit, which take the place of all older ones.
 func (d *Dir) needed(limit time.Time) (needed map[string]bool, fallbacks []*File) {
 	needed = make(map[string]bool)
 	complete := false                        // a complete point before the limit was seen
@@ -358,7 +358,7 @@ func (d *Dir) needed(limit time.Time) (needed map[string]bool, fallbacks []*File
 			if isFallback {
 				fallbacks, seen[f.Service] = append(fallbacks, f), true
 			}
-			// Without a complete fallback, a file that is unreadable today may be the last good one.
+			// Until a complete fallback is seen, an unreadable file may be the last good one.
 			needed[p.dir] = needed[p.dir] || err != nil && !complete
 			if !old || isFallback {
 				for _, part := range chain {

@@ -35,7 +35,8 @@ func TestUnfitKeysOfRelease(t *testing.T) {
 			run := func(bin, program string, args ...string) string {
 				t.Helper()
 				cmd := exec.CommandContext(t.Context(), filepath.Join(bin, program), args...)
-				cmd.Dir, cmd.Env = home, []string{"OSTOR_LOCAL_DIR=" + home + "/local", "OSTOR_RUN_DIR=" + home + "/run"}
+				cmd.Dir = home
+				cmd.Env = []string{"OSTOR_LOCAL_DIR=" + home + "/local", "OSTOR_RUN_DIR=" + home + "/run"}
 				out, err := cmd.CombinedOutput()
 				if err != nil {
 					t.Fatalf("%s: %v\n%s", cmd, err, out)

@@ -40,6 +40,9 @@ func newBackupKey(b []byte, source string, c daemon.Config) backupKey {
 		}
 		k.flaw = u.Where + " is unclear: programs differ about #, $, \\, &, ~ and quotes in such a line"
 		k.remedy = "put the passphrase in single quotes and nothing after them, or use backup-key-file"
+		if k.others[0] == "" { // null
+			k.remedy += "; for no encryption, remove the line"
+		}
 		k.unclear = true
 		return k
 	}
@@ -209,8 +212,8 @@ func refusePlainNames(ctx context.Context, c daemon.Config, dir string) error {
 func warnOfPlainNames(dir string, warn func(string)) {
 	entries, _ := os.ReadDir(dir) // the backup reports a directory that it cannot read
 	if at := slices.IndexFunc(entries, backups.IsOwn); at >= 0 {
-		warn(plain.Sprintf("warning: %s also has backups of names or the cluster key, which are NOT encrypted, such as "+
-			"%s. After this backup, move cluster.key*, replaced-keys and the directories with a date to a safe "+
-			"place, or delete them", dir, entries[at].Name()))
+		warn(plain.Sprintf("warning: %s also has backups of names or the cluster key, which are NOT encrypted, "+
+			"such as %s. After this backup, move cluster.key*, replaced-keys and the directories with a date to a "+
+			"safe place, or delete them", dir, entries[at].Name()))
 	}
 }
