@@ -148,6 +148,9 @@ func (p *pointInfo) files(full string) string {
 	if len(p.Files) == 1 {
 		text = "1 name server"
 	}
+	if damaged > 0 {
+		return text + fmt.Sprintf(", %d DAMAGED", damaged)
+	}
 	switch everything {
 	case 0:
 		text += ", changes"
@@ -156,9 +159,7 @@ func (p *pointInfo) files(full string) string {
 	default:
 		text += fmt.Sprintf(", %s of %d, changes of the others", full, everything)
 	}
-	if damaged > 0 {
-		text += fmt.Sprintf(", %d DAMAGED", damaged)
-	} else if !p.Complete {
+	if !p.Complete {
 		text += ", some are missing"
 	}
 	return text
