@@ -77,12 +77,11 @@ func (s *Store) get(ctx context.Context, bucket, name string) ([]byte, error) {
 // not have such configurations.
 func saysNone(err error) bool {
 	switch codeOf(err) {
-	case "NoSuchBucket", "ExpiredToken", "InvalidToken", "TokenRefreshRequired", "AuthorizationHeaderMalformed",
-		"RequestTimeout", "IllegalLocationConstraintException":
+	case "NoSuchBucket", "ExpiredToken", "InvalidToken", "TokenRefreshRequired", "AuthorizationHeaderMalformed":
 		return false // these are about the request, whatever it asks for
 	}
-	return s3client.HasStatus(err, http.StatusNotFound, http.StatusBadRequest, http.StatusMethodNotAllowed,
-		http.StatusNotImplemented)
+	return s3client.CauseOf(err) == s3client.Other && s3client.HasStatus(err, http.StatusNotFound,
+		http.StatusBadRequest, http.StatusMethodNotAllowed, http.StatusNotImplemented)
 }
 
 func (s *Store) put(ctx context.Context, bucket, name string, doc []byte) error {
