@@ -57,7 +57,7 @@ var arrows = map[string]string{
 	"internal/atomicfile":          "fsbackend",                       // files of a host, whole or not at all
 	// Signed requests to S3 servers, and their errors.
 	"internal/s3client": "gateway/s3 gateway/sigv4 base",
-	// It reads the profiles of the AWS tools. Servers need neither it nor the SDK's sources of keys.
+	// It reads the profiles of the AWS tools. It stands apart, because servers do not need it.
 	"internal/s3client/profile": "internal/s3client base",
 	// It verifies checksums and opens encrypted objects, to identify those that have moved.
 	"fsck": "nameserver objserver discovery fsbackend fsbackend/store internal/loss internal/relocate gateway/s3 " +

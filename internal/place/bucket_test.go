@@ -274,7 +274,8 @@ func TestAsOf(t *testing.T) {
 		if !errors.Is(err, tc.kind) || !strings.Contains(err.Error(), tc.text) {
 			t.Errorf("%+v: %v", tc, err)
 		}
-		if hidden, err := Hidden(t.Context(), s.bucket, "d"); err != nil || hidden != nil && tc.parameter == "versions" {
+		hidden, err := Hidden(t.Context(), s.bucket, "d")
+		if err != nil || hidden != nil && tc.parameter == "versions" {
 			t.Errorf("%+v: hidden are %v, %v", tc, hidden, err)
 		}
 	}

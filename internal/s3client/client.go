@@ -101,7 +101,7 @@ func (c *Client) send(ctx context.Context, q *Request, region string) (*http.Res
 	}
 	if len(q.Data) > 0 {
 		body := &lent{data: q.Data}
-		defer body.Close()
+		defer func() { _ = body.Close() }()
 		r.Body, r.ContentLength = body, int64(len(q.Data))
 	}
 	maps.Copy(r.Header, q.Header)

@@ -1,6 +1,7 @@
 package profile
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ type files struct {
 
 	endpoint string // a line of the profile that names an endpoint, as FILE:LINE
 	comment  string // a line of the profile that has a comment after the secret key
+	bundle   string // its ca_bundle
 	unread   string // the end of a message that names the files that could not be read
 
 	configErr error // why the configuration could not be read, which may have an endpoint
@@ -90,6 +92,21 @@ func (f *files) read(variable, usual string, needless bool) error {
 	return fault.Wrap(fault.Invalid, err, "save %s as UTF-8 without a byte order mark", name)
 }
 
+// withBundle gives the SDK the CA bundle, in whichever encoding it is saved.
+func (f *files) withBundle(o *config.LoadOptions) error {
+	text := cmp.Or(os.Getenv("AWS_CA_BUNDLE"), f.bundle)
+	if text == "" {
+		return nil
+	}
+	name, err := typed.Path(text)
+	if err != nil {
+		return err
+	}
+	certificates, err := typed.PEMFile(name)
+	o.CustomCABundle = bytes.NewReader(certificates)
+	return fault.Wrap(fault.Invalid, err, "read the CA bundle")
+}
+
 func (f *files) close() {
 	for _, r := range f.pipes {
 		_ = r.Close()
@@ -101,6 +118,7 @@ var (
 	sectionLine  = regexp.MustCompile(`^\s*\[\s*(?:profile\s+)?(.*?)\s*\]`)
 	endpointLine = regexp.MustCompile(`(?i)^\s*(?:aws_|s3_)*endpoint(?:[-_ ]?url)?\s*[=:]\s*[^\s#;]`)
 	secretLine   = regexp.MustCompile(`(?i)^(\s*aws_secret_access_key\s*[=:])\s*(.*)`)
+	bundleLine   = regexp.MustCompile(`(?i)^\s*ca_bundle\s*[=:]\s*(.*)`)
 	comment      = regexp.MustCompile(`\s[#;]`)
 )
 
@@ -114,6 +132,9 @@ func (f *files) examine(name, text string) string {
 		where := fmt.Sprintf("%s:%d", name, i+1)
 		if m := sectionLine.FindStringSubmatch(line); m != nil {
 			inProfile = m[1] == f.profile
+		}
+		if m := bundleLine.FindStringSubmatch(line); inProfile && m != nil {
+			f.bundle = strings.Trim(comment.Split(m[1], 2)[0], " \t\"'")
 		}
 		if inProfile && endpointLine.MatchString(line) {
 			f.endpoint = where

@@ -48,10 +48,14 @@ func Load(ctx context.Context, name string) (*Profile, error) {
 	defer f.close()
 	c, err := config.LoadDefaultConfig(ctx, config.WithSharedConfigProfile(name), config.WithLogger(logging.Nop{}),
 		config.WithSharedConfigFiles(f.forSDK[:1]), config.WithSharedCredentialsFiles(f.forSDK[1:]),
-		config.WithHTTPClient(awshttp.NewBuildableClient()))
+		config.WithHTTPClient(awshttp.NewBuildableClient()), f.withBundle)
 	if _, missing := errors.AsType[config.SharedConfigProfileNotExistError](err); missing {
 		return nil, fault.New(fault.Invalid, "the AWS profile %q does not exist: %s has no [profile %[1]s], and %[3]s "+
 			"has no [%[1]s]%s", f.profile, f.names[0], f.names[1], f.unread)
+	}
+	if err != nil && strings.Contains(err.Error(), "partial credentials") {
+		return nil, fault.New(fault.Invalid, "a profile in %s or %s has only one of aws_access_key_id and "+
+			"aws_secret_access_key: %v", f.names[0], f.names[1], err)
 	}
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "read the AWS profile %q from %s", f.profile, f.names[0])

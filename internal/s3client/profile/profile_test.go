@@ -33,7 +33,8 @@ func setUp(t *testing.T, config, credentials string, variables ...string) {
 		}
 	}
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	for variable, text := range map[string]string{"AWS_CONFIG_FILE": config, "AWS_SHARED_CREDENTIALS_FILE": credentials} {
+	texts := map[string]string{"AWS_CONFIG_FILE": config, "AWS_SHARED_CREDENTIALS_FILE": credentials}
+	for variable, text := range texts {
 		name := filepath.Join(t.TempDir(), "file")
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -99,6 +100,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"without 'profile'": {"[vault]\n" + server, "[vault]\n" + keys, "file:2 has no effect"},
 		"missing services":  {with(server, "services = s\n"), "", "[services s]"},
 		"missing profile":   {with("vault", "other"), "[default]\n" + keys, `"vault" does not exist`},
+		"half a key":        {with("aws_access_key_id = id\n", ""), "", "only one of"},
 		"missing CA bundle": {usual + "ca_bundle = /nowhere.pem\n", "", "/nowhere.pem"},
 		"odd process":       {with(keys, "credential_process = echo hush"), "", "did not print the JSON"},
 	} {
@@ -156,7 +158,7 @@ func TestCABundle(t *testing.T) {
 	defer s.Close()
 	bundle := filepath.Join(t.TempDir(), "ca.pem")
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
-	if err := os.WriteFile(bundle, text, 0o600); err != nil {
+	if err := os.WriteFile(bundle, append([]byte("\uFEFF"), text...), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	config := head + keys + "endpoint_url = " + s.URL + "\n"
