@@ -26,12 +26,34 @@ func (c *call) createVersion(
 	r.Entry.ETag = c.origin.etag(e.ETag)
 	r.Entry.Attrs, copies = c.origin.mark(c, e)
 	r.Notes = append(r.Notes, copies...)
+	if err := c.followOwner(&r.Entry); err != nil {
+		return cluster.Entry{}, err
+	}
 	created, err := c.g.content.Create(ctx, to, r, kept)
 	if err != nil {
 		return c.origin.repeated(ctx, c, to.Names, e.Size, r.Entry.ETag, err)
 	}
 	c.g.report(r.Notes, r.Bucket, c.key)
 	return created, nil
+}
+
+// followOwner gives a version to the new owner of a bucket that was given away during the upload.
+// Otherwise only the time in the id of its content would show that, and a move changes the id.
+func (c *call) followOwner(e *cluster.Entry) error {
+	b, err := c.g.bucket(c.r.Context(), c.bucket)
+	if err != nil || b.ID != c.bkt.ID || b.Owner == c.bkt.Owner {
+		return nil //nolint:nilerr // the name server of the key decides whether the bucket is still there
+	}
+	s, err := c.g.settingsOf(b)
+	if err != nil {
+		return err
+	}
+	for _, f := range s.FormerOwners {
+		if f.User == c.bkt.Owner {
+			return s.Settle(e, f.Until)
+		}
+	}
+	return nil
 }
 
 // writeCondition returns the condition under which the request creates a version.

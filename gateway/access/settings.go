@@ -58,6 +58,22 @@ func (s *Settings) ObjectGrants(list acl.ACL, written time.Time) acl.ACL {
 	return list
 }
 
+// Settle writes the owner and the ACL of an object into its entry as they count. Then they no
+// longer depend on when it was written.
+func (s *Settings) Settle(e *cluster.Entry, written time.Time) error {
+	e.Owner = s.ObjectOwner(e.Owner, written)
+	stored := cluster.GetAttribute(e.Attrs, cluster.AttrACL)
+	if stored == nil {
+		return nil
+	}
+	grants, err := acl.Decode(stored)
+	if err != nil {
+		return err
+	}
+	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrACL, s.ObjectGrants(grants, written).Encode())
+	return nil
+}
+
 // Ownership selects the owner of an object that another user than the bucket's owner writes (S3
 // User Guide, "Controlling ownership of objects"). The numbers are stored: only append.
 type Ownership uint8

@@ -1,0 +1,30 @@
+package gateway
+
+import (
+	"testing"
+	"time"
+
+	"ostor/gateway/access"
+	"ostor/internal/cluster"
+)
+
+// TestUploadFollowsTheOwner: an upload during which its bucket is given away is stored as the new
+// owner's. Nothing that moves its content later can return it to the former one.
+func TestUploadFollowsTheOwner(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1)
+	s.want(200, "", ask{method: "PUT", target: "/box"})
+	b := s.cluster.buckets["box"]
+	former := access.FormerOwner{User: b.Owner, Until: time.Now()}
+	b.Owner, b.Epoch = 0xb0b, b.Epoch+1
+	b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrOwners, access.EncodeOwners([]access.FormerOwner{former}))
+	s.cluster.onGuard = func() error {
+		s.gateway.buckets.put(&b, s.gateway.clock())
+		return nil
+	}
+	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "x"})
+	e, err := s.cluster.names[0].Lookup(t.Context(), cluster.LookupRequest{Bucket: b.ID, Key: "key"})
+	if err != nil || e.Owner != b.Owner {
+		t.Errorf("the object belongs to %s, want %s: %v", e.Owner, b.Owner, err)
+	}
+}
