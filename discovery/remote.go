@@ -126,10 +126,18 @@ func call[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S
 		}
 		v, until, err := try(ctx, r, idempotent, f)
 		end()
-		if err == nil || until.IsZero() || !sleep(ctx, pause, until) {
+		if err == nil || until.IsZero() || ctx.Value(onceKey{}) != nil || !sleep(ctx, pause, until) {
 			return v, err
 		}
 	}
+}
+
+type onceKey struct{}
+
+// WithoutRetries returns a context whose calls to services return their first failure. It is for a
+// caller that makes very many calls, and decides itself which ones are worth a wait.
+func WithoutRetries(ctx context.Context) context.Context {
+	return context.WithValue(ctx, onceKey{}, true)
 }
 
 // try runs f once. After an error, until says how long it makes sense to try again; zero means that

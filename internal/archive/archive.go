@@ -20,14 +20,20 @@ import (
 type Archive struct {
 	// Pace is called before packs are verified or rewritten, with their size. It may wait.
 	Pace func(ctx context.Context, bytes int) error
+	// Judge returns the wrong ones among the blobs of an entry that are [Blob.Doubtful]. Only the
+	// owner of the entries knows what else they say about their contents.
+	Judge func(ctx context.Context, e *Entry) ([]Ref, error)
 
-	place  place.Place
-	header header
-	key    masterKey
-	tables cache[string, []slot]
-	index  *index // stays loaded from one backup to the next; nil before
+	place   place.Place
+	headers []header    // that the passphrase opens; several in a place that was begun twice
+	keys    []masterKey // of these; the first one seals new files
+	foreign bool        // another header needs another passphrase
+	ids     []string    // in the names of all headers
+	tables  cache[string, []slot]
+	index   *index // stays loaded from one backup to the next; nil before
 
 	read, written atomic.Int64
+	expected      atomic.Uint64 // the sum of the files, if only this process has changed them
 
 	mu     sync.RWMutex
 	serial uint64 // the highest one in use
@@ -51,28 +57,26 @@ const atOnce = 8
 
 func newArchive(p place.Place) *Archive {
 	return &Archive{place: p, tables: cache[string, []slot]{limit: 128},
-		Pace: func(context.Context, int) error { return nil }}
+		Pace:  func(context.Context, int) error { return nil },
+		Judge: func(context.Context, *Entry) ([]Ref, error) { return nil, nil }}
 }
 
 func (a *Archive) String() string { return a.place.String() }
 
 // ID returns 16 hex digits that tell this archive from others.
-func (a *Archive) ID() string { return a.header.ID }
+func (a *Archive) ID() string { return a.headers[0].ID }
 
 // Store returns the id that was given to Create.
-func (a *Archive) Store() string { return a.header.Store }
+func (a *Archive) Store() string { return a.headers[0].Store }
 
 // Traffic returns how many bytes were read from the place, and written to it.
 func (a *Archive) Traffic() (read, written int64) { return a.read.Load(), a.written.Load() }
 
 // Refresh lists the files again.
 func (a *Archive) Refresh(ctx context.Context) error {
-	heads, err := a.list(ctx, headerDir)
+	heads, err := a.listHeaders(ctx)
 	if err != nil {
 		return err
-	}
-	if !slices.ContainsFunc(heads, func(f file) bool { return f.stem == a.header.ID }) {
-		return fault.New(fault.Unavailable, "the backups in %s are gone: is its file system mounted?", a)
 	}
 	points, err := a.list(ctx, pointsDir) // before the packs that they need
 	if err != nil {
@@ -92,6 +96,11 @@ type file struct {
 	name, stem string
 	serial     uint64
 	size       int64
+
+	// These show whether somebody has changed the file.
+	stamp    place.Stamp
+	touched  int64 // in ns, by the clock of the place; only known from a listing
+	archived bool
 }
 
 const (
@@ -104,15 +113,20 @@ const (
 // list returns the files below a directory, sorted by name. It ignores files of others.
 func (a *Archive) list(ctx context.Context, dir string) (files []file, err error) {
 	all, err := a.place.List(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, found := range all {
 		if f, ok := parseFile(found.Name, found.Size); ok {
+			f.stamp, f.archived = found.Stamp, found.Archived
+			f.touched = cmp.Or(found.Touched, found.Modified).UnixNano()
 			files, a.serial = append(files, f), max(a.serial, f.serial)
 		}
 	}
 	slices.SortFunc(files, func(x, y file) int { return cmp.Compare(x.name, y.name) })
-	return files, err
+	return files, nil
 }
 
 func parseFile(name string, size int64) (f file, ok bool) {
@@ -122,7 +136,7 @@ func parseFile(name string, size int64) (f file, ok bool) {
 		return f, false
 	}
 	serial, err := strconv.ParseUint(base[dot+1:][:serialDigits], 16, serialBits)
-	return file{name, base[:dot], serial, size}, err == nil
+	return file{name: name, stem: base[:dot], serial: serial, size: size}, err == nil
 }
 
 // nextSerial returns a number that is higher than all before. It follows the clock, so that the
@@ -145,11 +159,14 @@ func random(n int) []byte {
 	return b
 }
 
-func (a *Archive) write(ctx context.Context, f *file, data []byte) error {
+func (a *Archive) write(ctx context.Context, f *file, data []byte) (err error) {
 	f.size = int64(len(data))
 	a.written.Add(f.size)
-	_, err := a.place.Write(ctx, f.name, data)
-	return err
+	if f.stamp, err = a.place.Write(ctx, f.name, data); err != nil {
+		return err
+	}
+	a.expected.Add(f.term())
+	return nil
 }
 
 func (a *Archive) readAt(ctx context.Context, f file, p []byte, offset int64) error {
@@ -161,17 +178,20 @@ func (a *Archive) readAt(ctx context.Context, f file, p []byte, offset int64) er
 }
 
 func (a *Archive) readWhole(ctx context.Context, f file) ([]byte, error) {
-	if f.size > maxSmallFile {
+	if f.size == 0 || f.size > maxSmallFile {
 		return nil, damaged(f)
 	}
 	b := make([]byte, f.size)
-	return b, a.readAt(ctx, f, b, 0)
+	if err := a.readAt(ctx, f, b, 0); err != nil {
+		return nil, err
+	}
+	return b, nil
 }
 
 // writeSealed writes a file that is one sealed piece.
 func (a *Archive) writeSealed(ctx context.Context, dir, stem string, data []byte) (file, error) {
 	f, b := a.newFile(dir, stem), appendUnsealed(nil, data)
-	a.key.sealerOf(f).seal(b, pieceFile, 0)
+	a.sealerOf(f).seal(b, pieceFile, 0)
 	err := a.write(ctx, &f, b)
 	return f, err
 }
@@ -181,7 +201,7 @@ func (a *Archive) readSealed(ctx context.Context, f file) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.key.sealerOf(f).open(b, pieceFile, 0)
+	return a.sealerOf(f).open(b, pieceFile, 0)
 }
 
 func damaged(f file) error { return fault.New(fault.Corrupt, "the file %s is damaged", f.name) }

@@ -88,7 +88,7 @@ func TestEachFileIsHealed(t *testing.T) {
 		files, _ := base.below("")
 		for _, name := range files {
 			size := len(base.place.files[name])
-			if size == 0 {
+			if strings.HasPrefix(name, inventoryDir) { // without it the next backup reads all files
 				continue
 			}
 			for _, at := range []int{0, size / 3, size / 2, size - 9, size - 8, size - 4, base.rand.IntN(size)} {
@@ -102,7 +102,10 @@ func TestEachFileIsHealed(t *testing.T) {
 				s.heals(name)
 			}
 			// These need no Verify.
-			short, gone := base.clone(), base.clone()
+			short, gone, touched := base.clone(), base.clone(), base.clone()
+			if touched.touch(name, size/2); !strings.HasPrefix(name, indexDir) {
+				touched.heals(name)
+			}
 			short.place.files[name] = short.place.files[name][:size-1]
 			delete(gone.place.files, name)
 			if strings.HasPrefix(name, "contents/") && gone.verify(0).Lost.Empty() {
@@ -163,6 +166,50 @@ func TestBrokenPointKeepsAllPacks(t *testing.T) {
 	s.whole("without the broken point")
 }
 
+// TestBlobsOfABrokenPoint loses a content that only the broken point before the newest one has
+// added.
+func TestBlobsOfABrokenPoint(t *testing.T) {
+	s := newSite(t)
+	for i := range 3 {
+		s.now[fmt.Sprint(i)] = fmt.Sprint("content", i)
+		s.no(s.backup(-1))
+	}
+	for _, f := range s.open().Points()[1].files {
+		s.touch(f.name, 0)
+	}
+	packs, _ := s.below("contents/")
+	delete(s.place.files, packs[1])
+	if s.verify(0).Lost.Empty() {
+		t.Error("verify does not miss the content")
+	}
+	s.no(s.backup(-1))
+	if a := s.open(); !s.restores(a, a.Points()[2:]) {
+		t.Error("the next backup builds on the lost content")
+	}
+}
+
+// TestUnreadableDiskKeepsItsFiles heals a place whose reads fail for a while, as with EIO.
+func TestUnreadableDiskKeepsItsFiles(t *testing.T) {
+	s := newSite(t)
+	s.churn(20, 40)
+	s.no(s.backup(-1))
+	files := maps.Clone(s.place.files)
+	for name, b := range files {
+		if !strings.HasPrefix(name, headerDir) {
+			s.place.files[name] = make([]byte, len(b))
+		}
+	}
+	if err := s.backup(-1); fault.KindOf(err) != fault.Corrupt {
+		t.Errorf("the backup on an unreadable parent returns %v", err)
+	}
+	for name := range s.place.files {
+		if b, ok := files[name]; ok {
+			s.place.files[name] = b
+		}
+	}
+	s.whole("when the disk reads again")
+}
+
 func TestReadersSurviveAPrune(t *testing.T) {
 	s := newSite(t)
 	for range 6 {
@@ -219,7 +266,7 @@ func TestPassphrase(t *testing.T) {
 	s.now["a secret name"] = "a secret content"
 	s.no(s.addPoint(w))
 	for name, b := range s.place.files {
-		if bytes.Contains(b, []byte("secret")) || bytes.Contains(b, a.key) {
+		if bytes.Contains(b, []byte("secret")) || bytes.Contains(b, a.keys[0]) {
 			t.Errorf("%s shows a secret", name)
 		}
 	}
@@ -230,11 +277,57 @@ func TestPassphrase(t *testing.T) {
 	line, _, _ := bytes.Cut(s.place.files[heads[0]], []byte("\n"))
 	for _, c := range [][4]string{{"", "", "", "are encrypted"}, {"wrong", "", "", "wrong passphrase"},
 		{"right", `"key"`, `"x"`, "not encrypted"}, {"right", testStore, "1123456789abcdef", "changed their header"},
-		{"right", `backup":1`, `backup":2`, "newer ostor"}} {
-		s.place.files[heads[0]] = withSum(bytes.Replace(line, []byte(c[1]), []byte(c[2]), 1))
+		{"right", `backup":2`, `backup":3`, "newer ostor"}} {
+		for _, name := range heads {
+			s.place.files[name] = withSum(bytes.Replace(line, []byte(c[1]), []byte(c[2]), 1))
+		}
 		if _, err := Open(ctx, s.place, c[0]); err == nil || !strings.Contains(err.Error(), c[3]) {
 			t.Errorf("%q: %v", c, err)
 		}
+	}
+}
+
+// TestMixedFiles joins two archives of one store, as when a place was begun again while its files
+// were away.
+func TestMixedFiles(t *testing.T) {
+	t.Parallel()
+	for name, passphrases := range map[string][2]string{"plain": {}, "encrypted": {"a", "a"}, "different": {"a", ""}} {
+		t.Run(name, func(t *testing.T) {
+			s, ctx := newSite(t), t.Context()
+			l, err := TakeLock(ctx, s.place, 1, s.local)
+			s.no(err)
+			defer l.Release(ctx)
+			all := map[string][]byte{}
+			for i, passphrase := range passphrases {
+				time.Sleep(5 * time.Millisecond) // serials follow the clock
+				a, err := Create(ctx, l, testStore, passphrase)
+				s.no(err)
+				w, err := a.NewWriter(ctx, l)
+				s.no(err)
+				s.now = state{"key": fmt.Sprint("content", i)}
+				s.no(s.addPoint(w))
+				maps.Copy(all, s.place.files)
+				clear(s.place.files)
+			}
+			s.place.files = all
+			a, err := Open(ctx, s.place, passphrases[0])
+			s.no(err)
+			w, err := a.NewWriter(ctx, l)
+			if name == "different" {
+				_, other := a.Point(ctx, a.Points()[1])
+				if fault.KindOf(err) != fault.Denied || other == nil || !s.restores(a, a.Points()[:1]) {
+					t.Errorf("a backup: %v; the point of the other passphrase: %v", err, other)
+				}
+				return
+			}
+			s.no(err)
+			s.now["new"] = "content0"
+			s.no(s.addPoint(w))
+			if f, err := a.Verify(ctx, 1, func(int64) {}); err != nil || !f.Clean() || f.Points != 3 ||
+				!s.restores(a, a.Points()) {
+				t.Errorf("%v, %+v", err, f)
+			}
+		})
 	}
 }
 
@@ -287,7 +380,7 @@ func TestExpired(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	var seed block
-	seed.add(&Entry{[]byte("key"), []byte("value"), []Ref{1 << 63, 5}})
+	seed.add(&Entry{[]byte("key"), []byte("value"), []Blob{{Ref: 1 << 63}, {5, 6}}})
 	f.Add(seed.data)
 	f.Add([]byte{1, 60, 1, 40})
 	f.Fuzz(func(t *testing.T, b []byte) {

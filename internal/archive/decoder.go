@@ -27,6 +27,16 @@ func (d *decoder) signed() int64 {
 	return int64(n>>1) ^ -int64(n&1)
 }
 
+func (d *decoder) sum() uint32 {
+	if len(d.rest) < 4 {
+		d.fail()
+		return 0
+	}
+	sum := binary.LittleEndian.Uint32(d.rest)
+	d.rest = d.rest[4:]
+	return sum
+}
+
 func (d *decoder) field() []byte {
 	n := d.number()
 	if n > uint64(len(d.rest)) {

@@ -10,11 +10,13 @@
 //
 //  1. No file is changed, and no name is used twice.
 //  2. A point appears after all that it needs is durable.
-//  3. A pack is removed only when all kept points could be read, and other durable packs have what
-//     they need of it.
+//  3. A pack is removed only when other durable packs have what the points may need of it, and a
+//     point only when a later one can be restored.
 //  4. Every byte is verified before it is used: with a passphrase by AES-GCM, otherwise by a hash.
+//     A content must also have the sum in its entry, when it is read and when it is healed.
 //  5. All but the contents and their index is stored twice, because the store cannot supply old
 //     names again.
+//  6. A [Writer] reads each file that has changed since it was written, before it relies on it.
 //
 // Only the holder of the [Lock] adds and removes files. Readers need no lock: they list the packs
 // again when one has gone.

@@ -1,109 +1,204 @@
 package archive
 
 import (
-	"cmp"
 	"context"
-	"fmt"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/zeebo/xxh3"
+
+	"ostor/internal/cluster"
 )
 
-// health is what a backup knows about damage without reading the packs.
+// A backup builds on files that it does not read. So it keeps an inventory of them, and reads those
+// that somebody has touched since.
+
+// inventory is the content of its file. When it was written, the newest point could be restored.
+type inventory struct {
+	Sum     uint64   `json:"sum,string"`   // of the terms of all files
+	Since   int64    `json:"since,string"` // any later change gives a file this time, or a later one
+	Damaged []string `json:"damaged,omitempty"`
+}
+
+// health is what a backup knows about the files.
 type health struct {
-	notes
-	inventories []file
-	changed     bool // files of the last inventory are gone, or have another size
-}
-
-// notes list damaged files. Verify leaves them for the next backup.
-type notes struct {
-	files   []file
+	sum     uint64
+	since   int64           // 0: no file is known to be intact
 	damaged map[string]bool // no new point refers to their blobs
-	untried bool            // by Repair
-}
 
-// The stems of notes.
-const (
-	noteFound = "found"
-	noteKept  = "kept" // Repair could not replace these files
-)
+	inventories []file
+	notes       []file
+	noted       bool // a note is newer than found
+
+	found    *Findings // of the last check that saw a change
+	doubtful RefSet    // of all checks: see Blob.Doubtful
+	changed  bool      // there was such a check
+	repaired *Findings // the last ones that Repair has left
+}
 
 // Note asks the next backup for a repair. It needs no lock.
 func (a *Archive) Note(ctx context.Context, f *Findings) error {
-	_, err := a.writeSealed(ctx, damageDir, noteFound, []byte(strings.Join(f.Damaged, "\n")))
+	_, err := a.writeSealed(ctx, damageDir, "found", []byte(strings.Join(f.Damaged, "\n")))
 	return err
 }
 
-func (a *Archive) readNotes(ctx context.Context) (n notes, err error) {
-	n.damaged = map[string]bool{}
-	if n.files, err = a.list(ctx, damageDir); err != nil {
-		return n, err
+func (a *Archive) readHealth(ctx context.Context) (h *health, err error) {
+	h = &health{damaged: map[string]bool{}, found: &Findings{}}
+	h.repaired = h.found
+	if h.inventories, err = a.list(ctx, inventoryDir); err != nil {
+		return nil, err
 	}
-	for _, f := range n.files {
+	var last file
+	for _, f := range h.inventories {
+		if f.serial > last.serial {
+			last = f
+		}
+	}
+	text, err := a.readSealed(ctx, last) // those of version 1 are empty
+	if unlessDamage(err) != nil {
+		return nil, err
+	}
+	if inv := (inventory{}); err == nil && json.Unmarshal(text, &inv) == nil {
+		h.sum, h.since = inv.Sum, inv.Since
+		for _, name := range inv.Damaged {
+			h.damaged[name] = true
+		}
+	}
+	return h, nil
+}
+
+// readNotes reads those that are new.
+func (h *health) readNotes(ctx context.Context, a *Archive) error {
+	files, err := a.list(ctx, damageDir)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		if slices.Contains(h.notes, f) {
+			continue
+		}
 		text, err := a.readSealed(ctx, f)
-		if unlessDamage(err) != nil {
-			return n, err
+		if isDamage(err) {
+			h.since = 0 // it can be about any file
+		} else if err != nil {
+			return err
 		}
 		for name := range strings.FieldsSeq(string(text)) {
-			n.damaged[name] = true
+			h.damaged[name] = true
 		}
-		n.untried = n.untried || f.stem != noteKept
+		h.notes, h.noted = append(h.notes, f), true
 	}
-	return n, nil
+	return nil
 }
 
-func (w *Writer) readHealth(ctx context.Context) (err error) {
-	h := &w.health
-	if h.notes, err = w.a.readNotes(ctx); err != nil {
-		return err
+// check lists the files again. If they are not as this Writer expects them, or if Verify has left a
+// note, it reads all names and the packs that were touched, and reports true.
+func (w *Writer) check(ctx context.Context) (changed bool, err error) {
+	a, h := w.a, w.health
+	if err := a.Refresh(ctx); err != nil {
+		return false, err
 	}
-	if h.inventories, err = w.a.list(ctx, inventoryDir); len(h.inventories) == 0 {
-		h.changed = len(w.a.Points()) > 0
-		return err
+	if err := h.readNotes(ctx, a); err != nil {
+		return false, err
 	}
-	last := slices.MaxFunc(h.inventories, func(x, y file) int { return cmp.Compare(x.serial, y.serial) })
-	// A later point is of a backup that was killed before its end.
-	later := slices.ContainsFunc(w.a.Points(), func(p PointName) bool { return p.files[0].serial > last.serial })
-	h.changed = later || last.stem != w.a.inventory(last.serial)
-	return err
-}
-
-// inventory returns a hash of the names and sizes of the files before a serial that points need.
-func (a *Archive) inventory(before uint64) string {
-	sum := uint64(0)
-	add := func(files ...file) {
-		for _, f := range files {
-			if f.serial < before {
-				sum += xxh3.HashStringSeed(f.name, uint64(f.size))
-			}
+	var newest file // was written before the listing
+	sum, archived := uint64(0), false
+	for f := range a.neededFiles {
+		if sum, archived = sum+f.term(), archived || f.archived; f.serial > newest.serial {
+			newest = f
 		}
 	}
-	add(a.heads...)
+	if changed = sum != a.expected.Load() || archived || h.noted; changed {
+		found, err := a.verify(ctx, func(p pack) bool { return p.touched >= h.since || h.damaged[p.name] },
+			&h.doubtful, func(int64) {})
+		if err != nil {
+			return false, err
+		}
+		h.found, h.changed, h.noted = found, true, false
+		clear(h.damaged)
+		for _, name := range found.Damaged {
+			h.damaged[name] = true
+		}
+		a.expected.Store(sum)
+	}
+	h.sum, h.since = sum, newest.touched
+	return changed, nil
+}
+
+// neededFiles yields the headers, points and packs of the last listing.
+func (a *Archive) neededFiles(yield func(file) bool) {
+	small := slices.Clone(a.heads)
 	for _, p := range a.Points() {
-		add(p.files...)
+		small = append(small, p.files...)
+	}
+	for _, f := range small {
+		if !yield(f) {
+			return
+		}
 	}
 	for _, p := range a.allPacks() {
-		add(p.file)
+		if !yield(p.file) {
+			return
+		}
 	}
-	return fmt.Sprintf("%016x", sum)
 }
 
-func (w *Writer) writeHealth(ctx context.Context) error {
-	a, h := w.a, &w.health
-	obsolete := h.inventories
-	if h.untried || h.changed {
-		if kept := slices.Sorted(maps.Keys(h.damaged)); len(kept) > 0 {
-			if _, err := a.writeSealed(ctx, damageDir, noteKept, []byte(strings.Join(kept, "\n"))); err != nil {
-				return err
-			}
-		}
-		obsolete = slices.Concat(obsolete, h.files)
+// term is the share of a file in the sum of an inventory. It is zero for those that no point needs.
+func (f *file) term() uint64 {
+	switch dir, _, _ := strings.Cut(f.name, "/"); dir {
+	case headerDir, pointsDir, contents.dir(), names.dir():
+		return xxh3.HashStringSeed(f.name+"\n"+string(f.stamp), uint64(f.size))
 	}
-	if err := a.write(ctx, new(a.newFile(inventoryDir, a.inventory(1<<serialBits))), nil); err != nil {
+	return 0
+}
+
+// writeInventory replaces the old inventories and the notes by the result of the last check.
+func (w *Writer) writeInventory(ctx context.Context) error {
+	h := w.health
+	text, err := json.Marshal(inventory{h.sum, h.since, slices.Sorted(maps.Keys(h.damaged))})
+	if err != nil {
 		return err
 	}
+	f, err := w.a.writeSealed(ctx, inventoryDir, inventoryDir, text)
+	if err != nil {
+		return err
+	}
+	obsolete := slices.Concat(h.inventories, h.notes)
+	h.inventories = []file{f}
 	return w.tidy(ctx, obsolete...)
+}
+
+// CanKeep reports whether a new point can have an entry of an earlier one.
+func (w *Writer) CanKeep(e *Entry) bool {
+	doubtful := func(b Blob) bool { return b.Sum == 0 && w.health.doubtful.Has(b.Ref) }
+	return !e.Lacks() && !w.health.found.Harms(e) && !slices.ContainsFunc(e.Blobs, doubtful)
+}
+
+// CanKeepAll reports whether CanKeep holds for all entries of the newest point that lack nothing.
+func (w *Writer) CanKeepAll() bool { return w.health.found.Restorable() && w.health.doubtful.Empty() }
+
+// IsBroken reports whether the last Repair has found that the names of a point cannot be read.
+func (w *Writer) IsBroken(name PointName) bool {
+	return slices.ContainsFunc(w.health.found.Broken, name.is)
+}
+
+// CanRestore reports whether the last Repair has found all that a point has saved. For other points
+// than the newest, it only knows that after a change.
+func (w *Writer) CanRestore(ctx context.Context, p *Point) (bool, error) {
+	f := w.health.found
+	if !slices.ContainsFunc(w.a.Points(), p.Name.is) || w.IsBroken(p.Name) {
+		return false, nil
+	}
+	if !f.harmsEntries() {
+		return true, nil
+	}
+	err := w.a.walkPoint(ctx, p, "", func(_ *Point, _ cluster.ServiceID, e *Entry) error {
+		if f.Harms(e) {
+			return damaged(p.Name.files[0])
+		}
+		return nil
+	})
+	return err == nil, unlessDamage(err)
 }

@@ -62,9 +62,9 @@ func newIndex(a *Archive) *index {
 		pending: map[indexKey]Ref{}}
 }
 
-// find returns zero if no intact pack has the key.
-func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool) (Ref, error) {
-	ref, pages, packs := x.candidates(key)
+// find returns a zero Blob if no intact pack has the key.
+func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool) (Blob, error) {
+	pending, pages, packs := x.candidates(key)
 	for _, page := range slices.Backward(pages) {
 		p := packs[page>>8]
 		if damaged[p.name] || !x.a.has(p.pack) {
@@ -74,15 +74,15 @@ func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool)
 			return x.a.readLabels(ctx, p.file, p.labels, int(uint8(page)), labelsPerPage)
 		})
 		if unlessDamage(err) != nil {
-			return 0, err
+			return Blob{}, err
 		}
 		for i := range labels {
 			if l := &labels[i]; l.hash == key || originKey(l.origin) == key {
-				return l.ref, nil
+				return l.blob(), nil
 			}
 		}
 	}
-	return ref, nil
+	return Blob{Ref: pending}, nil
 }
 
 func (x *index) candidates(key indexKey) (pending Ref, pages []labelPage, packs []indexedPack) {

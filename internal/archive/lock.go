@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -49,22 +48,27 @@ func TakeLock(ctx context.Context, p place.Place, host cluster.HostID, localDir 
 		return nil, err
 	}
 	l := &Lock{place: p, local: local, prefix: fmt.Sprintf("%s/%x-", locksDir, sum[:8]), stop: func() {}}
-	err = cmp.Or(fsbackend.InheritOwner(local.Name()), syscall.Flock(int(local.Fd()), syscall.LOCK_EX|syscall.LOCK_NB))
-	if errors.Is(err, syscall.EWOULDBLOCK) {
-		err = fault.New(fault.Busy, "another backup to %s is running on this host", p)
-	}
-	if err == nil {
-		err = l.renew(ctx)
-	}
-	if err == nil {
-		err = l.giveWay(ctx)
-	}
-	if err != nil {
+	if err := l.take(ctx); err != nil {
 		l.Release(ctx)
 		return nil, err
 	}
 	l.stop = pause.Every(renewEvery, func() { _ = l.renew(ctx) }) // check notices a failure
 	return l, nil
+}
+
+func (l *Lock) take(ctx context.Context) error {
+	if err := fsbackend.InheritOwner(l.local.Name()); err != nil {
+		return err
+	}
+	if err := syscall.Flock(int(l.local.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+		return fault.New(fault.Busy, "another backup to %s is running on this host", l.place)
+	} else if err != nil {
+		return err
+	}
+	if err := l.renew(ctx); err != nil {
+		return err
+	}
+	return l.giveWay(ctx)
 }
 
 // Prefix returns what the names of the files of this lock begin with.

@@ -30,14 +30,6 @@ func (s *RefSet) add(r Ref) bool {
 	return before&(1<<(r%64)) == 0
 }
 
-func (s *RefSet) remove(r Ref) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.words[r/64] &^= 1 << (r % 64); s.words[r/64] == 0 {
-		delete(s.words, r/64)
-	}
-}
-
 // Has reports whether a blob is in the set.
 func (s *RefSet) Has(r Ref) bool {
 	s.mu.Lock()
@@ -81,24 +73,31 @@ type Visit func(p *Point, volume cluster.ServiceID, e *Entry) error
 
 // Walk visits the entries of all points, except those that cannot be read.
 func (a *Archive) Walk(ctx context.Context, visit Visit) error {
-	names := a.Points()
-	for i, name := range names {
+	walked := "" // the point before, if all its entries were visited
+	for _, name := range a.Points() {
+		var refusal error // of visit, which may look like damage
 		p, err := a.Point(ctx, name)
 		if err == nil {
-			err = a.walkPoint(ctx, p, names[:i], visit)
+			err = a.walkPoint(ctx, p, walked, func(p *Point, volume cluster.ServiceID, e *Entry) error {
+				refusal = visit(p, volume, e)
+				return refusal
+			})
 		}
-		if unlessDamage(err) != nil {
+		if refusal != nil || unlessDamage(err) != nil {
 			return err
+		}
+		if walked = name.ID; err != nil {
+			walked = ""
 		}
 	}
 	return nil
 }
 
-// walkPoint visits the entries that may not be in the points before.
-func (a *Archive) walkPoint(ctx context.Context, p *Point, before []PointName, visit Visit) error {
+// walkPoint visits the entries that may not be in the point with the id known.
+func (a *Archive) walkPoint(ctx context.Context, p *Point, known string, visit Visit) error {
 	for volume, tree := range p.trees {
 		runs := tree.Runs
-		if len(before) > 0 && before[len(before)-1].ID == p.Parent {
+		if known != "" && known == p.Parent {
 			runs = []Run{tree.Added}
 		}
 		if err := a.Entries(ctx, runs, nil).Each(func(e *Entry) error { return visit(p, volume, e) }); err != nil {
@@ -115,26 +114,42 @@ type marks struct {
 	lacking atomic.Bool // see Findings.Lacking
 }
 
-func (a *Archive) mark(ctx context.Context, names []PointName) (*marks, error) {
+// mark also passes the entries to see, several at a time.
+func (a *Archive) mark(ctx context.Context, names []PointName, see func(*Entry) error) (*marks, error) {
 	m := &marks{}
 	broken := make([]bool, len(names))
-	err := a.EachPoint(ctx, names, func(i int, p *Point) (err error) {
-		if p != nil {
+	markOne := func(i int, known string) error {
+		p, err := a.Point(ctx, names[i])
+		if err == nil {
 			m.lacking.CompareAndSwap(false, p.Lost > 0)
-			err = a.markPoint(ctx, p, names[:i], &m.live)
+			err = a.markPoint(ctx, p, known, &m.live, see)
 		}
-		broken[i] = p == nil || err != nil
+		broken[i] = err != nil
 		return unlessDamage(err)
+	}
+	err := each(ctx, positions(len(names)), func(_ context.Context, i int) error {
+		if i == 0 {
+			return markOne(i, "")
+		}
+		return markOne(i, names[i-1].ID)
 	})
+	if err != nil {
+		return nil, err
+	}
 	for i, name := range names {
+		if i > 0 && broken[i-1] && !broken[i] { // it also needs what its parent has added
+			if err := markOne(i, ""); err != nil {
+				return nil, err
+			}
+		}
 		if broken[i] {
 			m.broken = append(m.broken, name)
 		}
 	}
-	return m, err
+	return m, nil
 }
 
-func (a *Archive) markPoint(ctx context.Context, p *Point, before []PointName, live *RefSet) error {
+func (a *Archive) markPoint(ctx context.Context, p *Point, known string, live *RefSet, see func(*Entry) error) error {
 	for r := range p.runs {
 		if !live.add(r.Pages[0]) { // most runs are in many points
 			continue
@@ -147,25 +162,31 @@ func (a *Archive) markPoint(ctx context.Context, p *Point, before []PointName, l
 			live.add(ref)
 		}
 	}
-	return a.walkPoint(ctx, p, before, func(_ *Point, _ cluster.ServiceID, e *Entry) error {
-		for _, ref := range e.Refs {
-			if ref != 0 {
-				live.add(ref)
+	return a.walkPoint(ctx, p, known, func(_ *Point, _ cluster.ServiceID, e *Entry) error {
+		for _, b := range e.Blobs {
+			if b.Ref != 0 {
+				live.add(b.Ref)
 			}
 		}
-		return nil
+		return see(e)
 	})
 }
 
 // refsOf returns the pages and blocks of a run.
 func (a *Archive) refsOf(ctx context.Context, r Run) ([]Ref, error) {
 	blocks, err := a.blocksOf(ctx, r)
+	if err != nil {
+		return nil, err
+	}
 	refs := slices.Clone(r.Pages)
 	for _, b := range blocks {
-		refs = append(refs, b.Refs[0])
+		refs = append(refs, b.Blobs[0].Ref)
 	}
-	return refs, err
+	return refs, nil
 }
+
+// mayNeed reports whether a point is known to need a blob, or nobody can tell.
+func (m *marks) mayNeed(r Ref) bool { return len(m.broken) > 0 || m.live.Has(r) }
 
 func (m *marks) complete() error {
 	if len(m.broken) == 0 {

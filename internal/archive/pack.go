@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"lukechampine.com/blake3"
+
+	"ostor/internal/checksum"
 )
 
 // Ref is the number of a blob: its kind in the highest bit, a serial, and 16 bits that count. It
@@ -52,13 +54,22 @@ type label struct {
 	hash   [hashBytes]byte
 }
 
-// hashOf resists collisions, because users choose the contents. SHA-256 would take almost half of a
-// backup's CPU time.
-func hashOf(data []byte) [hashBytes]byte { return blake3.Sum256(data) }
+// blob returns nonsense as the sum of a label of version 1, whose hash is all BLAKE3.
+func (l *label) blob() Blob { return Blob{l.ref, binary.LittleEndian.Uint32(l.hash[blakeBytes:])} }
+
+// hashOf returns the hashes of both versions. They resist collisions, because users choose the
+// contents. SHA-256 would take almost half of a backup's CPU time.
+func hashOf(data []byte) (hash, v1 [hashBytes]byte) {
+	v1 = blake3.Sum256(data)
+	hash = v1
+	binary.LittleEndian.PutUint32(hash[blakeBytes:], checksum.CRC32C(data))
+	return hash, v1
+}
 
 const (
 	hashBytes     = 32
-	packBytes     = 16 << 20 // a pack ends with the blob that reaches this size
+	blakeBytes    = hashBytes - 4 // the rest is the sum of the blob
+	packBytes     = 16 << 20      // a pack ends with the blob that reaches this size
 	packBlobs     = 1 << 14
 	labelBytes    = 8 + 16 + hashBytes
 	labelsPerPage = 64
@@ -103,7 +114,7 @@ func (a *Archive) writePack(ctx context.Context, d *draft) (p pack, err error) {
 			b = slices.Clone(b)
 		}
 		p.file = a.newFile(dir, fmt.Sprintf("%016x-%016x", p.first, p.last))
-		if err := a.write(ctx, &p.file, d.seal(b, a.key.sealerOf(p.file))); err != nil {
+		if err := a.write(ctx, &p.file, d.seal(b, a.sealerOf(p.file))); err != nil {
 			return p, err
 		}
 		a.addPack(p)
@@ -150,7 +161,7 @@ func (a *Archive) table(ctx context.Context, p pack) ([]slot, error) {
 		if err := a.readAt(ctx, p.file, b, offset); err != nil {
 			return nil, err
 		}
-		b, err := a.key.sealerOf(p.file).open(b, pieceTable, 0)
+		b, err := a.sealerOf(p.file).open(b, pieceTable, 0)
 		if err != nil {
 			return nil, err
 		}
@@ -183,7 +194,7 @@ func (a *Archive) readLabels(ctx context.Context, f file, total, page, n int) (l
 	if err := a.readAt(ctx, f, b, f.size-trailerBytes-labelsBytes(total)+labelsBytes(skipped)); err != nil {
 		return nil, err
 	}
-	s := a.key.sealerOf(f)
+	s := a.sealerOf(f)
 	for sealed := range slices.Chunk(b, int(labelsBytes(labelsPerPage))) {
 		data, err := s.open(sealed, pieceLabels, uint64(page))
 		if err != nil {

@@ -82,7 +82,9 @@ func (a *Archive) covering(r Ref) (packs []pack) {
 }
 
 // has reports whether a pack was in the last listing, with the same size.
-func (a *Archive) has(p pack) bool { return slices.Contains(a.covering(p.first), p) }
+func (a *Archive) has(p pack) bool {
+	return slices.ContainsFunc(a.covering(p.first), func(q pack) bool { return q.name == p.name && q.size == p.size })
+}
 
 // groups returns the packs of a kind in order. Packs whose ranges overlap are in one group.
 func (a *Archive) groups(k kind) (groups [][]pack) {

@@ -81,6 +81,8 @@ const timeLayout = "2006-01-02T15-04-05.000Z" // some file systems allow no colo
 // String returns the time as --at takes it.
 func (n PointName) String() string { return n.Time.Format("2006-01-02T15:04:05.000Z") }
 
+func (n PointName) is(other PointName) bool { return n.ID == other.ID }
+
 func pointNames(files []file) (points []PointName) {
 	for _, f := range files {
 		_, text, _ := strings.Cut(f.stem, "-")
@@ -115,6 +117,9 @@ func (a *Archive) Point(ctx context.Context, name PointName) (*Point, error) {
 			return &p, nil
 		}
 	}
+	if a.foreign {
+		return nil, fault.New(fault.Corrupt, "the backup of %s is damaged, or needs another passphrase", name)
+	}
 	return nil, fault.New(fault.Corrupt, "the backup of %s is damaged: no copy of %s/%s is intact", name, pointsDir,
 		name.ID)
 }
@@ -122,11 +127,7 @@ func (a *Archive) Point(ctx context.Context, name PointName) (*Point, error) {
 // EachPoint reads all points, several at a time. i is the position in names. p is nil for a damaged
 // point.
 func (a *Archive) EachPoint(ctx context.Context, names []PointName, fn func(i int, p *Point) error) error {
-	positions := make([]int, len(names))
-	for i := range positions {
-		positions[i] = i
-	}
-	return each(ctx, positions, func(ctx context.Context, i int) error {
+	return each(ctx, positions(len(names)), func(ctx context.Context, i int) error {
 		p, err := a.Point(ctx, names[i])
 		if unlessDamage(err) != nil {
 			return err
@@ -135,10 +136,26 @@ func (a *Archive) EachPoint(ctx context.Context, names []PointName, fn func(i in
 	})
 }
 
-// HasPointBetween reports whether a place may have a point after one time, and up to another. It
-// needs no passphrase.
+func positions(n int) []int {
+	all := make([]int, n)
+	for i := range all {
+		all[i] = i
+	}
+	return all
+}
+
+// HasPointBetween reports whether a place may have a point after one time, and up to another, also
+// behind a delete marker. It needs no passphrase.
 func HasPointBetween(ctx context.Context, p place.Place, after, upTo time.Time) bool {
 	files, err := newArchive(p).list(ctx, pointsDir)
+	if err != nil {
+		return true
+	}
+	hidden, err := place.Hidden(ctx, p, pointsDir)
+	for _, h := range hidden {
+		f, _ := parseFile(h.Name, h.Size)
+		files = append(files, f)
+	}
 	return err != nil || slices.ContainsFunc(pointNames(files), func(n PointName) bool {
 		return n.Time.After(after) && !n.Time.After(upTo)
 	})

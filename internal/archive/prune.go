@@ -1,9 +1,9 @@
 package archive
 
 import (
-	"cmp"
 	"context"
-	"slices"
+	"errors"
+	"sync"
 	"time"
 )
 
@@ -33,12 +33,21 @@ func expired(points []PointName, limit, now time.Time) []PointName {
 	return points[:max(min(n, len(points)-1), 0)]
 }
 
+// ErrLacking is the error of a Prune that has removed nothing.
+var ErrLacking = errors.New("old backups stay, because they may have what the store has lost")
+
 // Prune removes the points before a limit, and then the blobs that only they needed. It returns the
-// number of these points.
+// number of these points. It never removes the last point that can be restored.
 func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err error) {
+	if _, err := w.check(ctx); err != nil {
+		return 0, err
+	}
 	a := w.a
 	points := a.Points()
-	old := expired(points, limit, time.Now())
+	old, err := w.spare(ctx, points, len(expired(points, limit, time.Now())))
+	if err != nil {
+		return 0, err
+	}
 	if len(points) == 0 || len(old) == 0 && !w.health.changed { // otherwise an earlier Prune may have been killed
 		return 0, nil
 	}
@@ -52,11 +61,40 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	unsaved, stale := a.index.unsaved, a.index.stale
 	a.index = newIndex(a)
 	a.index.unsaved, a.index.stale = unsaved, stale
-	m, err := a.mark(ctx, points[len(old):])
-	if err = cmp.Or(err, m.complete()); err == nil {
-		err = w.sweep(ctx, &m.live, points[len(points)-1].files[0].serial)
+	w.loadIndex = sync.OnceValue(func() error { return a.index.load(w.ctx) })
+	m, err := a.mark(ctx, points[len(old):], func(*Entry) error { return nil })
+	if err != nil {
+		return removed, err
 	}
-	return removed, cmp.Or(err, a.Refresh(ctx))
+	if err := m.complete(); err != nil {
+		return removed, err
+	}
+	return removed, w.sweep(ctx, m, points[len(points)-1].files[0].serial)
+}
+
+// spare returns those of the first n points that a later point makes needless, because it is whole.
+// Each try can read all names of a point, so it only tries the newest, and some from n downwards.
+func (w *Writer) spare(ctx context.Context, points []PointName, n int) ([]PointName, error) {
+	const tries = 8
+	for try, i := 0, len(points)-1; try < tries && i >= 0; try, i = try+1, min(i-1, n) {
+		p, err := w.a.Point(ctx, points[i])
+		if isDamage(err) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		if p.Lost > 0 {
+			return nil, ErrLacking
+		}
+		whole, err := w.CanRestore(ctx, p)
+		if err != nil {
+			return nil, err
+		}
+		if whole {
+			return points[:min(i, n)], nil
+		}
+	}
+	return nil, nil
 }
 
 // group is packs whose ranges overlap, or that are joined.
@@ -71,7 +109,7 @@ type group struct {
 func (g *group) wasteful() bool { return g.needed < g.bytes-g.bytes/10 }
 
 // sweep leaves the packs after the serial of the newest point, which the next backup can use.
-func (w *Writer) sweep(ctx context.Context, live *RefSet, newest uint64) error {
+func (w *Writer) sweep(ctx context.Context, m *marks, newest uint64) error {
 	var rewrites []*group
 	for k := range kinds {
 		var groups []*group
@@ -82,7 +120,7 @@ func (w *Writer) sweep(ctx context.Context, live *RefSet, newest uint64) error {
 		}
 		// What nobody needs goes first, because that takes no space.
 		err := each(ctx, groups, func(ctx context.Context, g *group) error {
-			if err := w.a.measure(ctx, g, live); err != nil || g.needed > 0 || g.unreadable {
+			if err := w.a.measure(ctx, g, &m.live); err != nil || g.needed > 0 || g.unreadable {
 				return err
 			}
 			return w.removePacks(ctx, g.packs)
@@ -96,7 +134,7 @@ func (w *Writer) sweep(ctx context.Context, live *RefSet, newest uint64) error {
 		return err
 	}
 	for _, g := range rewrites {
-		if err := w.rewrite(ctx, g.packs, live.Has, live); err != nil {
+		if err := w.rewrite(ctx, g.packs, m.live.Has, m); err != nil {
 			return err
 		}
 	}
@@ -145,76 +183,6 @@ func planRewrites(groups []*group) (rewrites []*group) {
 	}
 	end()
 	return rewrites
-}
-
-// rewrite replaces packs by new ones with the wanted blobs. It does nothing if it cannot read one
-// of the live blobs: somebody may still rescue it.
-func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) bool, live *RefSet) error {
-	var refs []Ref
-	origins, size := map[Ref]Origin{}, 0
-	for _, p := range packs {
-		slots, err := w.a.table(ctx, p)
-		if isDamage(err) {
-			refs = append(refs, live.between(p.first, p.last)...)
-		} else if err != nil {
-			return err
-		}
-		labels, err := w.a.allLabels(ctx, p)
-		if unlessDamage(err) != nil {
-			return err
-		}
-		for _, l := range labels {
-			origins[l.ref] = l.origin
-		}
-		for _, s := range slots {
-			if wanted(s.ref) {
-				refs, size = append(refs, s.ref), size+int(s.length)
-			}
-		}
-	}
-	slices.Sort(refs)
-	refs = slices.Compact(refs)
-	if err := w.a.Pace(ctx, size); err != nil {
-		return err
-	}
-	data, err := w.a.Read(ctx, refs, nil)
-	if err != nil {
-		return err
-	}
-	var blobs []blob
-	for i, ref := range refs {
-		if data[i] != nil {
-			blobs = append(blobs, blob{ref, origins[ref], data[i]})
-		} else if live.Has(ref) {
-			return nil
-		}
-	}
-	if err := w.a.writeBlobs(ctx, blobs); err != nil {
-		return err
-	}
-	return w.removePacks(ctx, packs)
-}
-
-// blob has its number already.
-type blob struct {
-	Ref    Ref
-	Origin Origin
-	Data   []byte
-}
-
-// writeBlobs writes blobs of one kind, which ascend.
-func (a *Archive) writeBlobs(ctx context.Context, blobs []blob) error {
-	var d draft
-	for i, b := range blobs {
-		if d.add(label{b.Ref, b.Origin, hashOf(b.Data)}, b.Data); !d.full() && i < len(blobs)-1 {
-			continue
-		}
-		if _, err := a.writePack(ctx, &d); err != nil {
-			return err
-		}
-		d.reset()
-	}
-	return nil
 }
 
 func (w *Writer) removePacks(ctx context.Context, packs []pack) error {

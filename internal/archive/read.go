@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"ostor/internal/checksum"
 	"ostor/internal/fault"
 )
 
@@ -17,9 +18,27 @@ const (
 	maxSpan = 8 << 20
 )
 
-// Read returns blobs. A blob of which no copy is intact is nil, and no error. The result is in
-// buffer as far as it fits. Each blob needs some more bytes than it has.
-func (a *Archive) Read(ctx context.Context, refs []Ref, buffer []byte) ([][]byte, error) {
+// Read returns the bytes of blobs. One that no intact copy has, or that does not have its sum, is
+// nil, and no error. The result is in buffer as far as it fits. Each blob needs some more bytes
+// than it has.
+func (a *Archive) Read(ctx context.Context, blobs []Blob, buffer []byte) ([][]byte, error) {
+	refs := make([]Ref, len(blobs))
+	for i, b := range blobs {
+		refs[i] = b.Ref
+	}
+	data, err := a.readRefs(ctx, refs, buffer)
+	if err != nil {
+		return nil, err
+	}
+	for i, b := range blobs {
+		if b.Sum != 0 && b.Sum != checksum.CRC32C(data[i]) {
+			data[i] = nil
+		}
+	}
+	return data, nil
+}
+
+func (a *Archive) readRefs(ctx context.Context, refs []Ref, buffer []byte) ([][]byte, error) {
 	r := reading{a: a, refs: slices.Compact(slices.Sorted(slices.Values(refs))), buffer: buffer}
 	r.blobs = make([][]byte, len(r.refs))
 	for choice, listings := 0, 0; ; choice++ {
@@ -111,7 +130,7 @@ func (r *reading) readSpan(ctx context.Context, s *span) error {
 	if err := r.a.readAt(ctx, s.pack.file, s.data, int64(start)); err != nil {
 		return r.note(err)
 	}
-	sealer := r.a.key.sealerOf(s.pack.file)
+	sealer := r.a.sealerOf(s.pack.file)
 	for _, at := range s.slots {
 		*r.blob(at.ref), _ = sealer.open(s.data[at.offset-start:][:at.length], pieceBlob, uint64(at.ref))
 	}
@@ -137,5 +156,8 @@ func each[T any](ctx context.Context, all []T, fn func(context.Context, T) error
 			g.Go(func() error { return fn(running, v) })
 		}
 	}
-	return cmp.Or(g.Wait(), ctx.Err())
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return ctx.Err()
 }

@@ -6,44 +6,45 @@ import (
 	"slices"
 	"strings"
 
+	"ostor/internal/checksum"
 	"ostor/internal/cluster"
 )
 
-// Supply reads the bytes of e.Refs[i] from the store. It returns none if the store has them no
-// more.
-type Supply func(volume cluster.ServiceID, e *Entry, i int) (Origin, []byte, error)
+// Supply reads the bytes of e.Blobs[i] from the store. It returns none if the store has them no
+// more. If the blob has no sum, it must have checked them in another way.
+type Supply func(ctx context.Context, volume cluster.ServiceID, e *Entry, i int) (Origin, []byte, error)
 
 // Repaired is the result of Repair.
 type Repaired struct {
-	*Findings     // Lost has what is still lost. The new point must not refer to it
-	Entries   int // whose contents were put back
+	Before, After *Findings // nil if no file has changed
+	Entries       int       // whose contents were put back
 }
 
-// Repair heals the archive, if Verify has left a note or files have gone since the last backup.
-// Lost contents come from the store and get their old numbers, so all points have them again.
-// The rest comes from its second copy.
-func (w *Writer) Repair(ctx context.Context, supply Supply) (*Repaired, error) {
-	if !w.health.untried && !w.health.changed {
-		return &Repaired{Findings: &Findings{}}, nil
+// Repair finds out what others have done to the files since the last backup or the last Repair, and
+// heals it. Lost contents come from the store and get their old numbers, so all points have them
+// again. The rest comes from its second copy.
+func (w *Writer) Repair(ctx context.Context, supply Supply) (r Repaired, err error) {
+	h := w.health
+	if _, err := w.check(ctx); err != nil || h.found == h.repaired {
+		return r, err
 	}
-	found, err := w.a.Verify(ctx, 0, func(int64) {})
-	if err != nil {
-		return nil, err
-	}
-	r := &Repaired{Findings: found}
-	if !found.Lost.Empty() {
-		if err := w.refill(ctx, r, supply); err != nil {
-			return nil, err
+	if r.Before = h.found; !h.found.Clean() || h.found.Single {
+		if r.Entries, err = w.refill(ctx, supply); err != nil {
+			return r, err
+		}
+		if err := w.repairPacks(ctx, h.found); err != nil {
+			return r, err
+		}
+		if err := w.repairSmallFiles(ctx, h.found); err != nil {
+			return r, err
+		}
+		h.noted = true // so the new files are read back
+		if _, err := w.check(ctx); err != nil {
+			return r, err
 		}
 	}
-	if err := cmp.Or(w.repairPacks(ctx, found), w.repairSmallFiles(ctx, found), w.a.Refresh(ctx)); err != nil {
-		return nil, err
-	}
-	clear(w.health.damaged)
-	for _, p := range w.a.allPacks() {
-		if found.isDamaged(p.file) {
-			w.health.damaged[p.name] = true
-		}
+	if r.After, h.repaired = h.found, h.found; w.CanKeepAll() { // an interrupted backup need not read them again
+		return r, w.writeInventory(ctx)
 	}
 	return r, nil
 }
@@ -53,52 +54,68 @@ func (f *Findings) isDamaged(of file) bool {
 	return found
 }
 
-func (w *Writer) refill(ctx context.Context, r *Repaired, supply Supply) error {
+// refill returns the number of entries for which it has got contents.
+func (w *Writer) refill(ctx context.Context, supply Supply) (entries int, err error) {
+	lost := &w.health.found.Lost
+	if lost.Empty() {
+		return 0, nil
+	}
 	// A pack has blobs of one serial, so that it overlaps few others.
-	waiting, size := map[uint64][]blob{}, 0
-	var failure error // Walk would pass over one that looks like damage
+	waiting, size := map[uint64][]labelled{}, 0
 	write := func() error {
 		for serial, blobs := range waiting {
-			slices.SortFunc(blobs, func(x, y blob) int { return cmp.Compare(x.Ref, y.Ref) })
-			failure = cmp.Or(failure, w.a.writeBlobs(ctx, blobs))
+			slices.SortFunc(blobs, func(x, y labelled) int { return cmp.Compare(x.ref, y.ref) })
+			if err := w.a.writeBlobs(ctx, blobs); err != nil {
+				return err
+			}
 			delete(waiting, serial)
 		}
 		size = 0
-		return failure
+		return nil
 	}
-	err := w.a.Walk(ctx, func(_ *Point, volume cluster.ServiceID, e *Entry) error {
-		supplied := 0
-		for i, ref := range e.Refs {
-			if ref.kind() != contents || !r.Lost.Has(ref) {
+	var supplied RefSet
+	err = w.a.Walk(ctx, func(_ *Point, volume cluster.ServiceID, e *Entry) error {
+		healed := 0
+		for i, b := range e.Blobs {
+			if b.Ref.kind() != contents || !lost.Has(b.Ref) || supplied.Has(b.Ref) {
 				continue
 			}
-			origin, data, err := supply(volume, e, i)
-			if len(data) > 0 {
-				r.Lost.remove(ref)
-				waiting[ref.serial()] = append(waiting[ref.serial()], blob{ref, origin, data})
-				size, supplied = size+len(data), 1
+			origin, data, err := supply(ctx, volume, e, i)
+			if err != nil {
+				return err
 			}
-			if err != nil || size >= 2*packBytes && write() != nil {
-				return cmp.Or(err, failure)
+			if len(data) == 0 || b.Sum != 0 && b.Sum != checksum.CRC32C(data) {
+				continue
+			}
+			supplied.add(b.Ref)
+			waiting[b.Ref.serial()] = append(waiting[b.Ref.serial()], labelOf(b.Ref, origin, data))
+			if size, healed = size+len(data), 1; size < 2*packBytes {
+				continue
+			}
+			if err := write(); err != nil {
+				return err
 			}
 		}
-		r.Entries += supplied
+		entries += healed
 		return nil
 	})
-	return cmp.Or(err, write())
+	if err != nil {
+		return 0, err
+	}
+	return entries, write()
 }
 
 // repairPacks rewrites damaged packs, and names that have only one copy.
 func (w *Writer) repairPacks(ctx context.Context, f *Findings) error {
-	weak := map[pack]bool{}
+	weak := map[string]bool{}
 	for _, ref := range f.singleNames() {
 		if packs := w.a.covering(ref); len(packs) > 0 {
-			weak[packs[0]] = true
+			weak[packs[0].name] = true
 		}
 	}
 	for _, packs := range append(w.a.groups(contents), w.a.groups(names)...) {
-		if slices.ContainsFunc(packs, func(p pack) bool { return weak[p] || f.isDamaged(p.file) }) {
-			if err := w.rewrite(ctx, packs, func(Ref) bool { return true }, f.live); err != nil {
+		if slices.ContainsFunc(packs, func(p pack) bool { return weak[p.name] || f.isDamaged(p.file) }) {
+			if err := w.rewrite(ctx, packs, func(Ref) bool { return true }, f.marks); err != nil {
 				return err
 			}
 		}
@@ -108,22 +125,32 @@ func (w *Writer) repairPacks(ctx context.Context, f *Findings) error {
 
 func (w *Writer) repairSmallFiles(ctx context.Context, f *Findings) error {
 	a := w.a
-	err := w.complete(ctx, f, a.heads, func(file) error { return a.writeHeader(ctx) })
-	for _, p := range a.Points() {
-		err = cmp.Or(err, w.complete(ctx, f, p.files, func(intact file) error {
-			text, err := a.readSealed(ctx, intact)
-			if err == nil {
-				_, err = a.writeSealed(ctx, pointsDir, p.ID, text)
-			}
+	for _, h := range a.headers {
+		err := w.complete(ctx, f, h.files(a.heads), func(file) error { return a.writeHeader(ctx, h, 1) })
+		if err != nil {
 			return err
-		}))
-	}
-	for _, name := range f.Damaged {
-		if strings.HasPrefix(name, indexDir+"/") {
-			err = cmp.Or(err, w.tidy(ctx, file{name: name}))
 		}
 	}
-	return err
+	for _, p := range a.Points() {
+		err := w.complete(ctx, f, p.files, func(intact file) error {
+			text, err := a.readSealed(ctx, intact)
+			if err != nil {
+				return err
+			}
+			_, err = a.writeSealed(ctx, pointsDir, p.ID, text)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	var index []file
+	for _, name := range f.Damaged {
+		if strings.HasPrefix(name, indexDir+"/") {
+			index = append(index, file{name: name})
+		}
+	}
+	return w.tidy(ctx, index...)
 }
 
 // complete gives a file its second copy again, and then removes the damaged one.

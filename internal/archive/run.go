@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"slices"
 	"sort"
 	"sync"
 
@@ -16,7 +17,29 @@ import (
 type Entry struct {
 	Key   []byte
 	Value []byte // empty: the key was removed
-	Refs  []Ref  // of the blobs that it needs
+	Blobs []Blob // that it needs
+}
+
+// Lacks reports whether the store had lost some of the entry's contents.
+func (e *Entry) Lacks() bool {
+	return slices.ContainsFunc(e.Blobs, func(b Blob) bool { return b.Ref == 0 })
+}
+
+// Blob is what an entry knows of a blob.
+type Blob struct {
+	Ref Ref
+	// Sum is the CRC32C of a content. It outlives the pack, so it can check what replaces a lost
+	// blob. Zero is unknown, as in all entries of version 1.
+	Sum uint32
+}
+
+// Doubtful reports whether only [Archive.Judge] can say that some bytes are those of the blob. The
+// healing of 0.3.0 could write a buffer that it had not filled, and nothing but its end shows that.
+func (b Blob) Doubtful(data []byte) bool { return b.Sum == 0 && endsInZeros(data) }
+
+func endsInZeros(data []byte) bool {
+	var zeros [16]byte
+	return len(data) > 0 && bytes.HasSuffix(zeros[:], data[max(len(data)-len(zeros), 0):])
 }
 
 // Cursor returns entries in the order of their keys, and then nil. They stay valid.
@@ -32,6 +55,9 @@ type Run struct {
 const (
 	blockBytes = 256 << 10
 	maxBlock   = 128 << 20 // one entry can be far larger than blockBytes
+	// blockV2 begins a block with sums. Version 1 reads it as the length of a key that no block
+	// has.
+	blockV2 = "\xff\xff\xff\xff\x7f\x02"
 )
 
 var (
@@ -86,34 +112,44 @@ func (r *RunWriter) flush(pageBytes int) error {
 			return err
 		}
 		r.run.Bytes += int64(len(r.entries.data))
-		r.page.add(&Entry{Key: r.entries.first, Refs: []Ref{ref}})
+		r.page.add(&Entry{Key: r.entries.first, Blobs: []Blob{{Ref: ref}}})
 		r.entries.data = r.entries.data[:0]
 	}
 	if len(r.page.data) < pageBytes {
 		return nil
 	}
 	ref, err := r.w.PutNames(r.page.data)
+	if err != nil {
+		return err
+	}
 	r.run.Pages, r.page.data = append(r.run.Pages, ref), r.page.data[:0]
-	return err
+	return nil
 }
 
 func (b *block) add(e *Entry) {
 	if len(b.data) == 0 {
-		b.first, b.ref = bytes.Clone(e.Key), 0
+		b.data, b.first, b.ref = append(b.data, blockV2...), bytes.Clone(e.Key), 0
 	}
-	b.data = binary.AppendUvarint(appendField(appendField(b.data, e.Key), e.Value), uint64(len(e.Refs)))
-	for _, ref := range e.Refs {
-		b.data, b.ref = binary.AppendVarint(b.data, int64(ref-b.ref)), ref
+	b.data = binary.AppendUvarint(appendField(appendField(b.data, e.Key), e.Value), uint64(len(e.Blobs)))
+	for _, blob := range e.Blobs {
+		if b.data, b.ref = binary.AppendVarint(b.data, int64(blob.Ref-b.ref)), blob.Ref; b.ref.kind() == contents {
+			b.data = binary.LittleEndian.AppendUint32(b.data, blob.Sum)
+		}
 	}
 }
 
 func decodeBlock(b []byte) (entries []Entry, err error) {
+	b, hasSums := bytes.CutPrefix(b, []byte(blockV2))
 	d, ref := decoder{rest: b}, Ref(0)
 	for d.more() {
 		e := Entry{Key: d.field(), Value: d.field()}
 		for n := d.number(); n > 0 && !d.failed; n-- {
 			ref += Ref(d.signed())
-			e.Refs = append(e.Refs, ref)
+			blob := Blob{Ref: ref}
+			if hasSums && ref.kind() == contents {
+				blob.Sum = d.sum()
+			}
+			e.Blobs = append(e.Blobs, blob)
 		}
 		entries = append(entries, e)
 	}
@@ -125,7 +161,7 @@ func decodeBlock(b []byte) (entries []Entry, err error) {
 
 // ReadNames returns what was given to PutNames, or fault.Corrupt.
 func (a *Archive) ReadNames(ctx context.Context, ref Ref) ([]byte, error) {
-	blobs, err := a.Read(ctx, []Ref{ref}, nil)
+	blobs, err := a.readRefs(ctx, []Ref{ref}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +188,7 @@ func (a *Archive) blocksOf(ctx context.Context, r Run) (blocks []Entry, err erro
 			return nil, err
 		}
 		for _, e := range page {
-			if blocks = append(blocks, e); len(e.Refs) != 1 {
+			if blocks = append(blocks, e); len(e.Blobs) != 1 {
 				return nil, ErrNames
 			}
 		}
@@ -170,7 +206,7 @@ func (a *Archive) readRun(ctx context.Context, r Run, from []byte) Cursor {
 	var entries []Entry
 	return func() (*Entry, error) {
 		for err == nil && len(entries) == 0 && len(blocks) > 0 {
-			entries, err = a.readBlock(ctx, blocks[0].Refs[0])
+			entries, err = a.readBlock(ctx, blocks[0].Blobs[0].Ref)
 			entries, blocks = entries[before(entries):], blocks[1:]
 		}
 		if len(entries) == 0 {

@@ -72,16 +72,20 @@ const (
 // sealer protects the pieces of one file, and binds them to its name.
 type sealer struct {
 	file file
-	gcm  cipher.AEAD // nil: only checksums
+	gcms []cipher.AEAD // one for each master key; none: only checksums
 	seed uint64
 }
 
-func (k masterKey) sealerOf(f file) sealer {
-	if k == nil {
+func (a *Archive) sealerOf(f file) sealer {
+	if a.keys[0] == nil {
 		return sealer{file: f, seed: xxh3.HashString(f.name)}
 	}
-	key := must(hkdf.Expand(sha256.New, k, "ostor backup "+f.name, keyBytes))
-	return sealer{file: f, gcm: must(cipher.NewGCM(must(aes.NewCipher(key))))}
+	s := sealer{file: f}
+	for _, k := range a.keys {
+		key := must(hkdf.Expand(sha256.New, k, "ostor backup "+f.name, keyBytes))
+		s.gcms = append(s.gcms, must(cipher.NewGCM(must(aes.NewCipher(key)))))
+	}
+	return s
 }
 
 // must is for errors that only wrong constants can cause.
@@ -100,8 +104,8 @@ func appendUnsealed(b, data []byte) []byte {
 // seal works in place, on a piece with room for its tag.
 func (s sealer) seal(b []byte, what piece, number uint64) {
 	data := b[:len(b)-tagBytes]
-	if s.gcm != nil {
-		s.gcm.Seal(b[:0], nonce(what, number), data, nil)
+	if s.gcms != nil {
+		s.gcms[0].Seal(b[:0], nonce(what, number), data, nil)
 		return
 	}
 	sum := s.checksum(data, what, number)
@@ -109,18 +113,21 @@ func (s sealer) seal(b []byte, what piece, number uint64) {
 }
 
 // open is the inverse of seal.
-func (s sealer) open(b []byte, what piece, number uint64) (data []byte, err error) {
-	ok := len(b) >= tagBytes
-	if ok && s.gcm != nil {
-		data, err = s.gcm.Open(b[:0], nonce(what, number), b, nil)
-	} else if ok {
-		data = b[:len(b)-tagBytes]
-		ok = s.checksum(data, what, number) == [tagBytes]byte(b[len(data):])
+func (s sealer) open(b []byte, what piece, number uint64) ([]byte, error) {
+	size := len(b) - tagBytes
+	if size >= 0 && s.gcms == nil && s.checksum(b[:size], what, number) == [tagBytes]byte(b[size:]) {
+		return b[:size], nil
 	}
-	if !ok || err != nil {
-		return nil, damaged(s.file)
+	for i, gcm := range s.gcms {
+		into := b[:0]
+		if i < len(s.gcms)-1 { // a failure overwrites it
+			into = nil
+		}
+		if data, err := gcm.Open(into, nonce(what, number), b, nil); err == nil {
+			return data, nil
+		}
 	}
-	return data, nil
+	return nil, damaged(s.file)
 }
 
 func (s sealer) checksum(data []byte, what piece, number uint64) [tagBytes]byte {

@@ -2,7 +2,6 @@ package archive
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -26,6 +25,7 @@ type memory struct {
 	mu      sync.Mutex
 	files   map[string][]byte
 	times   map[string]time.Time // also of removed files
+	stamps  map[string]int       // how often each file was touched
 	reads   int                  // until one fails; 0 = none does
 	changes int                  // until it stops; negative = never
 }
@@ -46,7 +46,7 @@ func (m *memory) change(do func()) error {
 }
 
 func (m *memory) Write(_ context.Context, name string, data []byte) (place.Stamp, error) {
-	return "", m.change(func() {
+	return "0", m.change(func() {
 		if _, used := m.times[name]; used {
 			panic(name + " is written twice")
 		}
@@ -79,7 +79,8 @@ func (m *memory) List(_ context.Context, dir string) (files []place.File, _ erro
 	defer m.mu.Unlock()
 	for name, b := range m.files {
 		if strings.HasPrefix(name, dir+"/") {
-			files = append(files, place.File{Name: name, Size: int64(len(b)), Modified: m.times[name]})
+			files = append(files, place.File{Name: name, Size: int64(len(b)), Modified: m.times[name],
+				Stamp: place.Stamp(fmt.Sprint(m.stamps[name]))})
 		}
 	}
 	return files, nil
@@ -103,7 +104,8 @@ const testStore = "0123456789abcdef"
 
 func newSite(t *testing.T) *site {
 	t.Parallel()
-	s := &site{T: t, place: &memory{files: map[string][]byte{}, times: map[string]time.Time{}, changes: -1},
+	s := &site{T: t, place: &memory{files: map[string][]byte{}, times: map[string]time.Time{},
+		stamps: map[string]int{}, changes: -1},
 		local: t.TempDir(), rand: testseed.Rand(t), now: state{}}
 	return s
 }
@@ -128,7 +130,8 @@ func (s *site) no(err error) {
 
 func (s *site) clone() *site {
 	c := *s
-	c.place = &memory{files: maps.Clone(s.place.files), times: maps.Clone(s.place.times), changes: -1}
+	c.place = &memory{files: maps.Clone(s.place.files), times: maps.Clone(s.place.times),
+		stamps: maps.Clone(s.place.stamps), changes: -1}
 	c.now, c.states = maps.Clone(s.now), slices.Clone(s.states)
 	return &c
 }
@@ -137,7 +140,7 @@ func (s *site) open() *Archive {
 	s.Helper()
 	a, err := Open(s.Context(), s.place, "")
 	s.no(err)
-	a.key = s.key
+	a.keys[0] = s.key
 	return a
 }
 
@@ -172,12 +175,13 @@ func (s *site) backup(keep int) error {
 	if err != nil {
 		return err
 	}
-	a.key, a.tables.limit = s.key, 1 // as if there were many packs
+	a.keys[0], a.tables.limit = s.key, 1 // as if there were many packs
 	w, err := a.NewWriter(ctx, l)
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(s.addPoint(w), w.Flush()); err != nil {
+	defer func() { _ = w.Flush() }()
+	if err := s.addPoint(w); err != nil {
 		return err
 	}
 	if points := a.Points(); keep >= 0 {
@@ -185,19 +189,24 @@ func (s *site) backup(keep int) error {
 			return err
 		}
 	}
+	if _, err := w.Repair(ctx, s.supply); err != nil {
+		return err
+	}
 	return w.Finish(ctx)
 }
 
 var firstTime = time.Now().Add(-time.Hour)
 
+func (s *site) supply(_ context.Context, _ cluster.ServiceID, e *Entry, _ int) (Origin, []byte, error) {
+	if content := s.now[string(e.Key)]; originOf(content) == Origin(e.Value) {
+		return originOf(content), []byte(content), nil
+	}
+	return Origin{}, nil, nil
+}
+
 func (s *site) addPoint(w *Writer) error {
 	ctx := s.Context()
-	_, err := w.Repair(ctx, func(_ cluster.ServiceID, e *Entry, _ int) (Origin, []byte, error) {
-		if content := s.now[string(e.Key)]; originOf(content) == Origin(e.Value) {
-			return originOf(content), []byte(content), nil
-		}
-		return Origin{}, nil, nil
-	})
+	_, err := w.Repair(ctx, s.supply)
 	parent, before := &Point{}, state{}
 	if points := w.a.Points(); len(points) > 0 && err == nil {
 		if parent, err = w.a.Point(ctx, points[len(points)-1]); err == nil {
@@ -228,10 +237,12 @@ func (s *site) writeChanges(w *Writer, before state) (_ Run, err error) {
 			continue
 		}
 		if origin := originOf(content); content != "" {
-			e.Value, e.Refs = origin[:], []Ref{0}
-			e.Refs[0], err = w.Put(origin, []byte(content))
+			e.Value, e.Blobs = origin[:], []Blob{{}}
+			if e.Blobs[0], err = w.Put(origin, []byte(content)); err != nil {
+				return Run{}, err
+			}
 		}
-		if err = cmp.Or(err, out.Add(e)); err != nil {
+		if err := out.Add(e); err != nil {
 			return Run{}, err
 		}
 	}
@@ -246,7 +257,7 @@ func (s *site) restores(a *Archive, points []PointName) bool {
 		s.no(err)
 		got, want := state{}, s.states[p.Changed]
 		s.no(a.Below(s.Context(), p.Files, nil).Each(func(e *Entry) error {
-			blobs, err := a.Read(s.Context(), e.Refs, nil)
+			blobs, err := a.Read(s.Context(), e.Blobs, nil)
 			if got[string(e.Key)] = string(blobs[0]); blobs[0] != nil && string(blobs[0]) != want[string(e.Key)] {
 				s.Fatalf("%s has a wrong content in %s", e.Key, name)
 			}
@@ -287,4 +298,11 @@ func (s *site) flip(name string, at int) {
 	b := bytes.Clone(s.place.files[name])
 	b[at] ^= 1 << s.rand.IntN(8)
 	s.place.files[name] = b
+}
+
+// touch is flip by a program, which the listing shows.
+func (s *site) touch(name string, at int) {
+	s.flip(name, at)
+	s.place.stamps[name]++
+	s.place.times[name] = time.Now()
 }

@@ -20,18 +20,27 @@ type Findings struct {
 	Lacking bool        // a point has entries whose contents the store had lost
 	Single  bool        // a file or blob that should have two copies has one
 
-	live   *RefSet
-	intact [copies]RefSet // blobs with at least one copy, and with two
+	marks  *marks
+	intact [copies]RefSet  // blobs with at least one copy, and with two
+	wrong  map[string]bool // entries with a blob that has other bytes than they say
 }
 
+// Harms reports whether a content of an entry is lost or wrong.
+func (f *Findings) Harms(e *Entry) bool {
+	return slices.ContainsFunc(e.Blobs, func(b Blob) bool { return f.Lost.Has(b.Ref) }) ||
+		len(f.wrong) > 0 && f.wrong[idOf(e)]
+}
+
+func (f *Findings) harmsEntries() bool { return !f.Lost.Empty() || len(f.wrong) > 0 }
+
 // Restorable reports whether all points have all that was saved.
-func (f *Findings) Restorable() bool { return len(f.Broken) == 0 && f.Lost.Empty() }
+func (f *Findings) Restorable() bool { return len(f.Broken) == 0 && !f.harmsEntries() }
 
 // Clean reports whether all points can be restored, and no file is damaged.
 func (f *Findings) Clean() bool { return len(f.Damaged) == 0 && f.Restorable() }
 
 func (f *Findings) singleNames() []Ref {
-	return slices.DeleteFunc(f.live.between(Ref(names)<<63, ^Ref(0)), func(r Ref) bool {
+	return slices.DeleteFunc(f.marks.live.between(Ref(names)<<63, ^Ref(0)), func(r Ref) bool {
 		return !f.intact[0].Has(r) || f.intact[1].Has(r)
 	})
 }
@@ -40,51 +49,62 @@ func (f *Findings) singleNames() []Ref {
 // blobs. Of the packs with contents it reads a random share, and those that were damaged before.
 // planned gets the number of bytes that Pace will hear of.
 func (a *Archive) Verify(ctx context.Context, share float64, planned func(bytes int64)) (*Findings, error) {
-	notes, err := a.readNotes(ctx)
+	h, err := a.readHealth(ctx)
 	if err != nil {
 		return nil, err
 	}
-	v := verifier{a: a, found: &Findings{}, damaged: map[string]bool{}}
-	points, packs := a.Points(), a.allPacks()
-	whole := sample(packs, share, notes.damaged)
-	total := int64(0)
-	for p := range whole {
-		total += p.size
+	if err := h.readNotes(ctx, a); err != nil {
+		return nil, err
 	}
-	planned(total)
-	err = each(ctx, packs, func(ctx context.Context, p pack) error {
-		return v.note(p.file, v.checkPack(ctx, p, whole[p]))
-	})
-	if err == nil {
-		err = v.checkSmallFiles(ctx, points)
+	whole := h.damaged
+	others := slices.DeleteFunc(slices.Concat(a.groups(contents)...), func(p pack) bool { return whole[p.name] })
+	for _, i := range rand.Perm(len(others))[:int(math.Ceil(share*float64(len(others))))] {
+		whole[others[i].name] = true
 	}
-	if err == nil {
-		err = v.checkPoints(ctx, points)
-	}
-	v.found.Damaged = slices.Sorted(maps.Keys(v.damaged))
-	return v.found, err
+	return a.verify(ctx, func(p pack) bool { return whole[p.name] }, &h.doubtful, planned)
 }
 
-// sample returns the packs to read whole.
-func sample(packs []pack, share float64, damaged map[string]bool) map[pack]bool {
-	whole := map[pack]bool{}
-	var others []pack
+// verify reads the chosen packs of contents. It adds the doubtful blobs in them to a set.
+func (a *Archive) verify(ctx context.Context, chosen func(pack) bool, doubtful *RefSet, planned func(int64)) (
+	*Findings, error) {
+	v := verifier{a: a, found: &Findings{}, damaged: map[string]bool{},
+		sums: sumCheck{a: a, doubtful: doubtful, sums: map[uint64][]uint32{}, entries: map[string]bool{}}}
+	whole := func(p pack) bool { return p.first.kind() == names || chosen(p) }
+	points, packs, total := a.Points(), a.allPacks(), int64(0)
 	for _, p := range packs {
-		if p.first.kind() == names || damaged[p.name] {
-			whole[p] = true
-		} else {
-			others = append(others, p)
+		if whole(p) {
+			total += p.size
 		}
 	}
-	for _, i := range rand.Perm(len(others))[:int(math.Ceil(share*float64(len(others))))] {
-		whole[others[i]] = true
+	planned(total)
+	err := each(ctx, packs, func(ctx context.Context, p pack) error {
+		return v.note(p.file, v.checkPack(ctx, p, whole(p)))
+	})
+	if err != nil {
+		return nil, err
 	}
-	return whole
+	if err := v.checkSmallFiles(ctx, points); err != nil {
+		return nil, err
+	}
+	if err := v.checkPoints(ctx, points); err != nil {
+		return nil, err
+	}
+	for _, ref := range v.sums.wrong.without(&RefSet{}) {
+		if !v.sums.right.Has(ref) { // so it may get other bytes
+			v.found.Lost.add(ref)
+		}
+		for _, p := range a.covering(ref) {
+			v.damaged[p.name] = true
+		}
+	}
+	v.found.Damaged, v.found.wrong = slices.Sorted(maps.Keys(v.damaged)), v.sums.entries
+	return v.found, nil
 }
 
 type verifier struct {
 	a     *Archive
 	found *Findings
+	sums  sumCheck
 
 	mu      sync.Mutex
 	damaged map[string]bool
@@ -119,12 +139,16 @@ func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage er
 			return damage
 		}
 	}
-	sealer := v.a.key.sealerOf(p.file)
+	sealer := v.a.sealerOf(p.file)
 	for _, s := range slots {
 		if whole {
-			if _, err := sealer.open(data[s.offset:][:s.length], pieceBlob, uint64(s.ref)); err != nil {
+			blob, err := sealer.open(data[s.offset:][:s.length], pieceBlob, uint64(s.ref))
+			if err != nil {
 				damage = err
 				continue
+			}
+			if s.ref.kind() == contents {
+				v.sums.saw(s.ref, blob)
 			}
 		}
 		if !v.found.intact[0].add(s.ref) {
@@ -157,13 +181,13 @@ func (v *verifier) checkSmallFiles(ctx context.Context, points []PointName) erro
 // a backup has removed points meanwhile.
 func (v *verifier) checkPoints(ctx context.Context, points []PointName) error {
 	f := v.found
-	m, err := v.a.mark(ctx, points)
+	m, err := v.a.mark(ctx, points, func(e *Entry) error { return v.sums.check(ctx, e) })
 	if err != nil {
 		return err
 	}
-	f.Points, f.Broken, f.live, f.Lost.words = len(points), m.broken, &m.live, nil
+	f.Points, f.Broken, f.marks, f.Lost.words = len(points), m.broken, m, nil
 	f.Lacking = m.lacking.Load()
-	f.Single = len(v.a.heads) < copies ||
+	f.Single = slices.ContainsFunc(v.a.headers, func(h header) bool { return len(h.files(v.a.heads)) < copies }) ||
 		slices.ContainsFunc(points, func(p PointName) bool { return len(p.files) < copies }) || len(f.singleNames()) > 0
 	unseen := m.live.without(&f.intact[0])
 	if len(unseen) == 0 && len(m.broken) == 0 {
@@ -187,7 +211,7 @@ func (v *verifier) findLost(ctx context.Context, unseen []Ref) error {
 		return err
 	}
 	for refs := range slices.Chunk(unseen, 32) {
-		blobs, err := v.a.Read(ctx, refs, nil)
+		blobs, err := v.a.readRefs(ctx, refs, nil)
 		if err != nil {
 			return err
 		}

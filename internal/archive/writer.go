@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,9 +13,9 @@ import (
 	"ostor/internal/place"
 )
 
-// Writer makes one backup: Repair, then blobs and runs, Commit, Prune and Finish. Find, Put and
-// PutNames are safe for concurrent use. The caller must Flush it, also after an error, so that the
-// next backup finds the contents.
+// Writer makes one backup: Repair, then blobs and runs, Commit, Repair again, Prune and Finish.
+// Find, Put and PutNames are safe for concurrent use. The caller must Flush it, also after an
+// error, so that the next backup finds the contents.
 type Writer struct {
 	a    *Archive
 	lock *Lock
@@ -25,7 +24,7 @@ type Writer struct {
 	packers   [kinds]packer
 	loadIndex func() error
 	failure   atomic.Pointer[error]
-	health    health
+	health    *health
 }
 
 // packer fills the packs of one kind.
@@ -47,6 +46,10 @@ const (
 
 // NewWriter begins a backup. Its packs are written until ctx ends.
 func (a *Archive) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
+	if a.foreign {
+		return nil, fault.New(fault.Denied, "%s also has backups that need another passphrase, or none: they can "+
+			"be restored, but new backups need another place", a)
+	}
 	w := &Writer{a: a, lock: l, ctx: ctx}
 	for k, n := range [kinds]int{contents: contentDrafts, names: 1} {
 		w.packers[k].free = make(chan *draft, n)
@@ -59,35 +62,55 @@ func (a *Archive) NewWriter(ctx context.Context, l *Lock) (*Writer, error) {
 	}
 	clear(a.index.pending)
 	w.loadIndex = sync.OnceValue(func() error { return a.index.load(ctx) })
-	if err := a.Refresh(ctx); err != nil {
+	left, err := a.place.List(ctx, place.Unfinished)
+	if err != nil {
 		return nil, err
 	}
-	left, err := a.place.List(ctx, place.Unfinished)
 	for _, f := range left {
-		if strings.HasSuffix(f.Name, ".part") {
-			err = cmp.Or(err, w.tidy(ctx, file{name: f.Name}))
+		if !strings.HasSuffix(f.Name, ".part") {
+			continue
+		}
+		if err := w.tidy(ctx, file{name: f.Name}); err != nil {
+			return nil, err
 		}
 	}
-	return w, cmp.Or(err, w.readHealth(ctx))
+	if w.health, err = a.readHealth(ctx); err != nil {
+		return nil, err
+	}
+	a.expected.Store(w.health.sum)
+	return w, nil
 }
 
-// Find returns the blob with a content, or zero.
-func (w *Writer) Find(origin Origin) (Ref, error) { return w.find(originKey(origin)) }
+// Find returns the blob that a backup has stored with an origin, or zero. The caller must check its
+// Sum: that backup may have read wrong bytes, or was of version 1.
+func (w *Writer) Find(origin Origin) (Blob, error) { return w.find(originKey(origin)) }
 
-func (w *Writer) find(key indexKey) (Ref, error) {
+func (w *Writer) find(key indexKey) (Blob, error) {
 	if err := w.loadIndex(); err != nil {
-		return 0, err
+		return Blob{}, err
 	}
 	return w.a.index.find(w.ctx, key, w.health.damaged)
 }
 
 // Put stores a content, unless a blob has the same bytes.
-func (w *Writer) Put(origin Origin, data []byte) (Ref, error) {
-	l := label{origin: origin, hash: hashOf(data)}
-	if ref, err := w.find(l.hash); ref != 0 || err != nil {
-		return ref, err
+func (w *Writer) Put(origin Origin, data []byte) (Blob, error) {
+	hash, v1 := hashOf(data)
+	l := label{origin: origin, hash: hash}
+	for _, key := range [...]indexKey{hash, v1} {
+		found, err := w.find(key)
+		if err != nil {
+			return Blob{}, err
+		}
+		if l.ref = found.Ref; l.ref != 0 {
+			return l.blob(), nil
+		}
 	}
-	return w.add(contents, l, data)
+	ref, err := w.add(contents, l, data)
+	if err != nil {
+		return Blob{}, err
+	}
+	l.ref = ref
+	return l.blob(), nil
 }
 
 // PutNames stores bytes that are no content: compressed, and twice.
@@ -165,7 +188,20 @@ func (w *Writer) Flush() error {
 // Commit makes a point of a time, and sets its Name.
 func (w *Writer) Commit(ctx context.Context, p *Point, at time.Time) error {
 	text, err := json.Marshal(p)
-	if err = cmp.Or(err, w.Flush(), w.lock.check()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	if err := w.lock.check(); err != nil {
+		return err
+	}
+	heads, err := w.a.listHeaders(ctx)
+	if err != nil {
+		return err
+	}
+	if err := w.upgradeHeaders(ctx, heads); err != nil {
 		return err
 	}
 	at = at.UTC().Add(time.Millisecond - 1).Truncate(time.Millisecond)
@@ -183,13 +219,16 @@ func (w *Writer) Commit(ctx context.Context, p *Point, at time.Time) error {
 	return nil
 }
 
-// Finish notes what the next backup should know.
+// Finish notes what the next backup should know. The newest point must have passed CanRestore.
 func (w *Writer) Finish(ctx context.Context) error {
 	obsolete, err := w.a.index.save(ctx)
 	if err != nil {
 		return err
 	}
-	return cmp.Or(w.tidy(ctx, obsolete...), w.writeHealth(ctx))
+	if err := w.tidy(ctx, obsolete...); err != nil {
+		return err
+	}
+	return w.writeInventory(ctx)
 }
 
 func (w *Writer) remove(ctx context.Context, files ...file) error {
@@ -197,7 +236,11 @@ func (w *Writer) remove(ctx context.Context, files ...file) error {
 		if err := w.lock.check(); err != nil {
 			return err
 		}
-		return w.a.place.Remove(ctx, f.name)
+		if err := w.a.place.Remove(ctx, f.name); err != nil {
+			return err
+		}
+		w.a.expected.Add(-f.term())
+		return nil
 	})
 }
 

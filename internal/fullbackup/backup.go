@@ -26,17 +26,19 @@ type Backup struct {
 	Place       place.Place
 	Passphrase  string // "" = not encrypted
 	Rate        Rate
+	NewPlace    bool          // begin afresh once, also in a place that was used before
 	OnlyRunning bool          // do not start the servers of a stopped store
 	Every       time.Duration // how often Run is called; 0 = not known
 	Terminal    io.Writer     // gets a progress bar, if it is a terminal
 
 	archive *archive.Archive
 	cutAge  time.Duration // 0 = firstCutAge
+	opened  func(*volume) // for tests
 }
 
 // Report says what a Run has done.
 type Report struct {
-	Point   *archive.Point // nil if there is no new one
+	Point   *archive.Point // nil if there is no new one that can be restored
 	Read    int64          // bytes, from the store and the place
 	Written int64
 	Removed int      // old points
@@ -53,8 +55,7 @@ type run struct {
 	pace    *pacer
 	bar     *progress.Bar
 
-	found  *archive.Findings // after the repair
-	newest *archive.Point    // nil before the repair
+	found  *archive.Findings // after the last repair; nil if there was none
 	read   atomic.Int64      // from the store
 	sawKMS bool
 	report Report
@@ -69,7 +70,12 @@ func (b *Backup) Run(ctx context.Context, keepSince time.Time) (_ Report, err er
 	r := &run{Backup: b, pace: newPacer(b.Rate), volumes: map[cluster.ServiceID]*volume{}}
 	defer func() {
 		for _, v := range r.volumes {
-			err = cmp.Or(err, v.close(ctx))
+			if closing := v.close(ctx); err == nil {
+				err = closing
+			}
+		}
+		if errors.Is(err, archive.ErrGone) {
+			b.archive = nil
 		}
 	}()
 	if err := b.open(ctx); err != nil {
@@ -92,9 +98,13 @@ func (b *Backup) Run(ctx context.Context, keepSince time.Time) (_ Report, err er
 	if err := b.create(ctx, lock); err != nil {
 		return Report{}, err
 	}
+	if err := rememberPlace(b.Env.FS, b.Place); err != nil {
+		r.note("later backups will not notice if %s is emptied: %v", b.Place, err)
+	}
 	r.bar = progress.Start(b.Terminal, "backing up", progress.Bytes)
 	defer r.bar.Finish()
-	b.archive.Pace = r.pace.wait
+	b.NewPlace, b.archive.Pace = false, r.pace.wait
+	setJudge(b.archive)
 	read, written := b.archive.Traffic()
 	err = r.saveAndPrune(ctx, keepSince, func() (err error) {
 		r.writer, err = b.archive.NewWriter(writes, lock)
@@ -121,10 +131,16 @@ func (b *Backup) create(ctx context.Context, lock *archive.Lock) error {
 	if err := b.open(ctx); err != nil || b.archive != nil { // another backup may have had the lock
 		return err
 	}
-	id, err := identify(b.Env.FS)
-	if err == nil {
-		b.archive, err = archive.Create(ctx, lock, id, b.Passphrase)
+	if !b.NewPlace {
+		if err := b.checkUnused(ctx); err != nil {
+			return err
+		}
 	}
+	id, err := identify(b.Env.FS)
+	if err != nil {
+		return err
+	}
+	b.archive, err = archive.Create(ctx, lock, id, b.Passphrase)
 	return err
 }
 
@@ -138,60 +154,73 @@ func (r *run) openVolumes(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("volume %s: %w", id, err)
 		}
-		r.volumes[id] = v
+		if r.volumes[id] = v; r.opened != nil {
+			r.opened(v)
+		}
 	}
 	return err
 }
 
 // saveAndPrune removes old points first only if the place is full. begin makes a new writer.
 func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func() error) error {
-	save := func() error {
+	if err := begin(); err != nil {
+		return err
+	}
+	p, err := r.save(ctx)
+	if fault.KindOf(err) == fault.NoSpace {
+		if _ = r.prune(ctx, keepSince); r.report.Removed == 0 { // it may have freed enough before it failed
+			return err
+		}
 		if err := begin(); err != nil {
 			return err
 		}
-		return cmp.Or(r.save(ctx), r.writer.Flush())
-	}
-	prune := func() error {
-		if keepSince.IsZero() {
-			return nil
-		}
-		if r.newest != nil && r.newest.Lost > 0 {
-			r.note("old backups stay, because they may have what the store has lost")
-			return nil
-		}
-		r.bar.Title("removing old backups")
-		n, err := r.writer.Prune(ctx, keepSince)
-		r.report.Removed += n
-		return fault.Wrap(fault.KindOf(err), err, "remove old backups")
-	}
-	err := save()
-	if fault.KindOf(err) == fault.NoSpace && r.writer != nil {
-		if _ = prune(); r.report.Removed > 0 { // it may have freed enough before it failed
-			err = save()
-		}
+		p, err = r.save(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	r.record()
-	if err = prune(); err != nil && fault.KindOf(err) != fault.Corrupt {
-		return err // without Finish, the next backup knows that work is left
+	pruning := r.prune(ctx, keepSince)
+	if !keepSince.IsZero() && ctx.Err() == nil { // it can take long
+		if err := r.confirm(ctx, p); errors.Is(err, errSpoiled) || pruning == nil && err != nil {
+			return err
+		}
 	}
-	return cmp.Or(err, r.writer.Finish(ctx))
+	r.report.Point = p
+	r.record()
+	if pruning != nil && fault.KindOf(pruning) != fault.Corrupt {
+		return pruning // without Finish, the next backup knows that work is left
+	}
+	if err := r.writer.Finish(ctx); err != nil {
+		return err
+	}
+	return pruning
+}
+
+func (r *run) prune(ctx context.Context, keepSince time.Time) error {
+	if keepSince.IsZero() {
+		return nil
+	}
+	r.bar.Title("removing old backups")
+	n, err := r.writer.Prune(ctx, keepSince)
+	if r.report.Removed += n; errors.Is(err, archive.ErrLacking) {
+		r.note("%v", err)
+		return nil
+	}
+	return fault.Wrap(fault.KindOf(err), err, "remove old backups")
 }
 
 // record tells ostor-ctl status about the new point.
 func (r *run) record() {
-	p := r.report.Point
-	var err error
-	if r.found.Points > 0 { // otherwise there was no repair
-		err = discovery.RecordBackupDamage(r.Env.FS, r.archive.ID(), !r.found.Restorable())
+	const unknown = "ostor-ctl status will not know of this backup: %v"
+	if r.found != nil {
+		if err := discovery.RecordBackupDamage(r.Env.FS, r.archive.ID(), !r.found.Restorable()); err != nil {
+			r.note(unknown, err)
+		}
 	}
-	if p.Lost == 0 {
-		err = cmp.Or(err, discovery.RecordBackup(r.Env.FS, p.Name.Time, r.Every))
-	}
-	if err != nil {
-		r.note("ostor-ctl status will not know of this backup: %v", err)
+	if p := r.report.Point; p.Lost == 0 {
+		if err := discovery.RecordBackup(r.Env.FS, p.Name.Time, r.Every); err != nil {
+			r.note(unknown, err)
+		}
 	}
 	if r.sawKMS && r.Env.KMS() == "" {
 		r.note("objects use SSE-KMS, and this backup has not read its keys: if they are in a file, name it with --kms")
@@ -199,47 +228,86 @@ func (r *run) record() {
 }
 
 func (r *run) note(format string, args ...any) {
-	r.report.Notes = append(r.report.Notes, fmt.Sprintf(format, args...))
+	if text := fmt.Sprintf(format, args...); !slices.Contains(r.report.Notes, text) {
+		r.report.Notes = append(r.report.Notes, text)
+	}
 }
 
-func (r *run) save(ctx context.Context) error {
-	parent, err := r.repair(ctx)
-	if err != nil {
-		return err
+// took counts bytes of the store, and keeps the backup to its rate.
+func (r *run) took(ctx context.Context, bytes int) error {
+	r.read.Add(int64(bytes))
+	return r.pace.wait(ctx, bytes)
+}
+
+var errSpoiled = fault.New(fault.Corrupt, "files of the new backup were damaged or removed while it was made: find "+
+	"out what else uses the place, and check its disk")
+
+// maxRounds is how often a backup deals with files that change under its hands.
+const maxRounds = 3
+
+// save returns a new point that can be restored.
+func (r *run) save(ctx context.Context) (p *archive.Point, err error) {
+	defer func() { _ = r.writer.Flush() }() // it has only work left after an error
+	if _, err := r.repair(ctx); err != nil {
+		return nil, err
 	}
-	r.newest = parent
-	if err = r.savePoint(ctx, parent); errors.Is(err, archive.ErrNames) {
-		r.note("earlier backups are damaged, and this one does not depend on them: run ostor-ctl backup --verify")
-		err = r.savePoint(ctx, &archive.Point{})
+	for range maxRounds {
+		parent, err := r.parent(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if p, err = r.savePoint(ctx, parent); errors.Is(err, archive.ErrNames) {
+			r.note("earlier backups are damaged, and this one does not depend on them: run ostor-ctl backup --verify")
+			p, err = r.savePoint(ctx, &archive.Point{})
+		}
+		if err != nil {
+			return nil, err
+		}
+		if err := r.confirm(ctx, p); !errors.Is(err, errSpoiled) {
+			return p, err
+		}
+	}
+	return nil, errSpoiled
+}
+
+// confirm makes sure that the place has all that a point needs, as it was written.
+func (r *run) confirm(ctx context.Context, p *archive.Point) error {
+	for round, healed := 0, true; healed; round++ { // healing takes time too
+		if round == maxRounds {
+			return errSpoiled
+		}
+		var err error
+		if healed, err = r.repair(ctx); err != nil {
+			return err
+		}
+	}
+	whole, err := r.writer.CanRestore(ctx, p)
+	if err == nil && !whole {
+		return errSpoiled
 	}
 	return err
 }
 
-// repair heals the archive, and returns the point to continue. That is empty if there is none.
-func (r *run) repair(ctx context.Context) (*archive.Point, error) {
-	supply := func(id cluster.ServiceID, e *archive.Entry, i int) (archive.Origin, []byte, error) {
-		r.bar.Title("healing earlier backups")
-		if r.volumes[id] == nil {
-			return archive.Origin{}, nil, nil
-		}
-		origin, data, err := r.volumes[id].supply(ctx, e, i)
-		r.read.Add(int64(len(data)))
-		return origin, data, cmp.Or(err, r.pace.wait(ctx, len(data)))
+// repair heals the archive, and reports whether that has needed the store.
+func (r *run) repair(ctx context.Context) (healed bool, err error) {
+	r.bar.Title("checking the backups")
+	done, err := r.writer.Repair(ctx, (&healer{run: r}).supply)
+	if err != nil || done.After == nil {
+		return false, err
 	}
-	found, err := r.writer.Repair(ctx, supply)
-	if err != nil {
-		return nil, err
-	}
-	r.found, r.report.Healed = found.Findings, r.report.Healed+found.Entries
-	if !found.Restorable() {
+	r.found, r.report.Healed = done.After, r.report.Healed+done.Entries
+	if !done.After.Restorable() {
 		r.note("earlier backups have damage that the store cannot heal: ostor-ctl backup --verify lists it")
-	} else if found.Entries > 0 || len(found.Damaged) > 0 || found.Single {
+	} else if !done.Before.Clean() || done.Before.Single {
 		r.note("files in %s were damaged or missing, and are healed", r.archive)
 	}
+	return done.Entries > 0, nil
+}
+
+// parent returns the point to continue. That is empty if there is none.
+func (r *run) parent(ctx context.Context) (*archive.Point, error) {
 	points := r.archive.Points()
-	if len(points) == 0 || slices.ContainsFunc(found.Broken, func(p archive.PointName) bool {
-		return p.ID == points[len(points)-1].ID
-	}) {
+	if len(points) == 0 || r.writer.IsBroken(points[len(points)-1]) {
 		return &archive.Point{}, nil
 	}
 	parent, err := r.archive.Point(ctx, points[len(points)-1])
@@ -250,10 +318,10 @@ func (r *run) repair(ctx context.Context) (*archive.Point, error) {
 	return parent, err
 }
 
-func (r *run) savePoint(ctx context.Context, parent *archive.Point) (err error) {
+func (r *run) savePoint(ctx context.Context, parent *archive.Point) (p *archive.Point, err error) {
 	r.bar.Title("backing up")
 	_, written := r.archive.Traffic()
-	p := &archive.Point{Parent: parent.Name.ID, Volumes: r.describeVolumes(ctx)}
+	p = &archive.Point{Parent: parent.Name.ID, Volumes: r.describeVolumes(ctx)}
 	if len(parent.Volumes) == 0 {
 		r.bar.SetTotal(bytesOf(p), true)
 	}
@@ -262,30 +330,29 @@ func (r *run) savePoint(ctx context.Context, parent *archive.Point) (err error) 
 	for i := range p.Volumes {
 		v := &p.Volumes[i]
 		if before := parent.Volume(v.ID); before != nil {
-			if v.Tree = before.Tree; parent.Lost == 0 && r.found.Lost.Empty() {
+			if v.Tree = before.Tree; parent.Lost == 0 && r.writer.CanKeepAll() {
 				v.Marks = before.Marks
 			}
 		}
 		if at, err = r.saveVolume(ctx, p, v); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	if err := r.checkKeys(ctx); err != nil {
-		return err
+		return nil, err
 	}
-	if p.Files, err = r.saveFiles(ctx, parent.Files); err == nil {
-		err = r.writer.Flush()
+	if p.Files, err = r.saveFiles(ctx, parent.Files); err != nil {
+		return nil, err
 	}
-	if err != nil {
-		return err
+	if err := r.writer.Flush(); err != nil {
+		return nil, err
 	}
 	_, p.Written = r.archive.Traffic()
 	p.Written -= written
 	if err := r.writer.Commit(ctx, p, at); err != nil {
-		return err
+		return nil, err
 	}
-	r.newest, r.report.Point = p, p
-	return nil
+	return p, nil
 }
 
 func (r *run) describeVolumes(ctx context.Context) (all []archive.Volume) {

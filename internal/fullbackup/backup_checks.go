@@ -13,6 +13,34 @@ import (
 
 // The checks here refuse backups that would look good, and bring nothing back.
 
+// checkUnused refuses to begin afresh where backups were. They may only be away, or hidden by an
+// attacker, and a backup that goes on would keep everybody from noticing.
+func (b *Backup) checkUnused(ctx context.Context) error {
+	refuse := func(why, advice string) error {
+		return fault.New(fault.Precondition, "%s has no backups, but %s: %s. To begin afresh there, add --new-place",
+			b.Place, why, advice)
+	}
+	hidden, err := archive.IsHidden(ctx, b.Place)
+	if err != nil {
+		return err
+	}
+	if hidden {
+		return refuse("some are behind delete markers", "remove the markers, or restore with --place-at")
+	}
+	remains, err := archive.HasRemains(ctx, b.Place)
+	if err != nil {
+		return err
+	}
+	used, err := usesPlace(b.Env.FS, b.Place)
+	if err != nil {
+		return err
+	}
+	if remains || used {
+		return refuse("it had some before", "mount its file system, or put the files back")
+	}
+	return nil
+}
+
 // checkElsewhere refuses a bucket of the store itself. It knows one by the file of the lock.
 func (r *run) checkElsewhere(ctx context.Context, lock *archive.Lock) error {
 	if !place.IsURL(r.Place.String()) {
@@ -46,7 +74,7 @@ func (v *volume) lists(ctx context.Context, p Path) bool {
 // checkKeys makes sure that the cluster keys of this command open the secrets of some users.
 func (r *run) checkKeys(ctx context.Context) error {
 	for _, v := range r.volumes {
-		if err := patiently(ctx, func() error { return v.openUsers(ctx, r.Env) }); err != nil {
+		if err := v.patiently(ctx, func() error { return v.openUsers(ctx, r.Env) }); err != nil {
 			return fault.Wrap(fault.KindOf(err), err, "check that the backup has the store's cluster-key")
 		}
 	}

@@ -2,8 +2,10 @@ package fullbackup
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"ostor/internal/archive"
 	"ostor/internal/cluster"
@@ -34,14 +36,21 @@ type job struct {
 
 // bytes is about the memory of a job.
 func (j *job) bytes() int {
-	return 1024 + 4*len(j.entry.Value) + len(j.item.Data) + 8*len(j.entry.Refs)
+	return 1024 + 4*len(j.entry.Value) + len(j.item.Data) + 16*len(j.entry.Blobs)
 }
 
 // task is the chunks of an object from first to end-1.
 type task struct {
 	job *job
-	object
+	*transfer
 	first, end int
+}
+
+// transfer is an object on its way into the archive. The last of its tasks checks it.
+type transfer struct {
+	object
+	tasks   atomic.Int32
+	checked bool // by the checksum in its name
 }
 
 const (
@@ -66,22 +75,24 @@ func startCopier(ctx context.Context, r *run, v *volume, done func(*archive.Entr
 	return c
 }
 
-// add fills in the Refs of an entry. Those of lost bytes stay zero.
+// add fills in the Blobs of an entry. Those of lost bytes stay zero.
 func (c *copier) add(e *archive.Entry, it *nameserver.Item) error {
 	if len(it.Data) == 0 || len(it.Data) > inlineBytes {
 		for _, size := range it.Objects {
-			e.Refs = append(e.Refs, make([]archive.Ref, chunksOf(size))...)
+			e.Blobs = append(e.Blobs, make([]archive.Blob, chunksOf(size))...)
 		}
 	}
-	objects, err := objectsOf(it, e.Refs)
+	objects, err := objectsOf(it, e.Blobs)
 	if err != nil {
 		return err
 	}
 	j := &job{entry: e, item: it}
 	for _, o := range objects {
-		for first := 0; first < len(o.refs); first += rangeChunks {
+		t := &transfer{object: o}
+		t.tasks.Store(int32((len(o.blobs) + rangeChunks - 1) / rangeChunks))
+		for first := 0; first < len(o.blobs); first += rangeChunks {
 			j.tasks.Add(1)
-			c.queue(task{j, o, first, min(first+rangeChunks, len(o.refs))})
+			c.queue(task{j, t, first, min(first+rangeChunks, len(o.blobs))})
 		}
 	}
 	c.waiting, c.waitingBytes = append(c.waiting, j), c.waitingBytes+j.bytes()
@@ -127,14 +138,17 @@ func (c *copier) passOn(leave int) error {
 	return context.Cause(c.ctx)
 }
 
-// finish waits for all entries.
-func (c *copier) finish() error {
+// finish waits for all entries. It returns cause unless one of them has failed.
+func (c *copier) finish(cause error) error {
 	defer c.fail(nil)
 	c.queueBatches()
 	close(c.small)
 	close(c.large)
 	c.workers.Wait()
-	return c.passOn(0)
+	if err := c.passOn(0); err != nil {
+		return err
+	}
+	return cause
 }
 
 func (c *copier) work(batches <-chan []task) {
@@ -154,8 +168,8 @@ func (c *copier) work(batches <-chan []task) {
 
 // copy stores what the archive lacks of some tasks of one server.
 func (c *copier) copy(batch []task, buffer *[]byte) error {
-	batch, size, err := c.missing(batch)
-	if err != nil || len(batch) == 0 {
+	missing, size, err := c.missing(batch)
+	if err != nil {
 		return err
 	}
 	if err := c.pace.wait(c.ctx, size); err != nil {
@@ -163,18 +177,21 @@ func (c *copier) copy(batch []task, buffer *[]byte) error {
 	}
 	*buffer = slices.Grow(*buffer, size)
 	rest := (*buffer)[:size]
-	filled := c.readTogether(batch, rest)
+	filled := c.readTogether(missing, rest)
+	for _, t := range missing {
+		data := rest[:t.bytesOf(t.first, t.end)]
+		rest, filled = rest[len(data):], filled-len(data)
+		if err := c.store(t, data, filled >= 0); err != nil && !errors.Is(err, errLost) {
+			return err
+		}
+	}
 	for _, t := range batch {
-		data, ok := rest[:t.bytesOf(t.first, t.end)], true
-		if rest, filled = rest[len(data):], filled-len(data); t.link.Embedded() {
-			data = t.job.item.Data
-		} else if c.read.Add(int64(len(data))); filled < 0 {
-			ok, err = c.volume.read(c.ctx, *t.link, t.first, data)
+		if t.tasks.Add(-1) > 0 || t.checked {
+			continue
 		}
-		if ok {
-			err = c.store(t, data)
-		}
-		if err != nil {
+		if err := c.check(&t.object, buffer); errors.Is(err, errLost) {
+			clear(t.blobs)
+		} else if err != nil {
 			return err
 		}
 	}
@@ -184,22 +201,26 @@ func (c *copier) copy(batch []task, buffer *[]byte) error {
 // missing fills in the blobs that exist, and returns the remaining tasks with their size.
 func (c *copier) missing(batch []task) (rest []task, size int, err error) {
 	for _, t := range batch {
-		for ; t.first < t.end && err == nil; t.first++ {
-			if t.refs[t.first], err = c.writer.Find(t.origin(t.first)); t.refs[t.first] == 0 {
-				rest, size = append(rest, t), size+t.bytesOf(t.first, t.end)
+		for ; t.first < t.end && !t.link.Embedded(); t.first++ {
+			if t.blobs[t.first], err = c.writer.Find(t.origin(t.first)); err != nil {
+				return nil, 0, err
+			} else if t.blobs[t.first].Ref == 0 {
 				break
 			}
 		}
+		if t.first < t.end {
+			rest, size = append(rest, t), size+t.bytesOf(t.first, t.end)
+		}
 	}
-	return rest, size, err
+	return rest, size, nil
 }
 
 // readTogether returns how much of p it has filled. Reading the rest one by one shows any error.
 func (c *copier) readTogether(batch []task, p []byte) int {
-	if len(batch) == 1 || batch[0].link.Embedded() {
+	if len(batch) <= 1 || batch[0].link.Embedded() {
 		return 0
 	}
-	server, err := c.volume.ObjectServer(batch[0].link.Server)
+	server, err := c.volume.objects.ObjectServer(batch[0].link.Server)
 	if err != nil {
 		return 0
 	}
@@ -207,16 +228,55 @@ func (c *copier) readTogether(batch []task, p []byte) int {
 	for i, t := range batch {
 		objects[i] = cluster.SizedObject{ID: t.link.Object, Size: t.size}
 	}
-	read, _ := cluster.ReadObjects(c.ctx, server, objects, p)
+	read, err := cluster.ReadObjects(c.ctx, server, objects, p)
+	if err != nil {
+		return 0
+	}
 	return read
 }
 
-func (c *copier) store(t task, data []byte) (err error) {
+// store reads the chunks of a task into data, unless that is filled, and saves them.
+func (c *copier) store(t task, data []byte, filled bool) (err error) {
+	named := checksumOf(t.job.item)
+	if t.link.Embedded() {
+		if data, t.checked = t.job.item.Data, true; !named.allows(data) {
+			return errLost
+		}
+	} else {
+		if c.read.Add(int64(len(data))); !filled {
+			if err := c.volume.read(c.ctx, *t.link, t.first, data); err != nil {
+				return err
+			}
+		}
+		if t.size <= smallBytes { // this is cheaper than a question to the server
+			t.checked = named.confirms(data)
+		}
+	}
 	for chunk := range slices.Chunk(data, chunkBytes) {
-		if t.refs[t.first], err = c.writer.Put(t.origin(t.first), chunk); err != nil {
+		if t.blobs[t.first], err = c.writer.Put(t.origin(t.first), chunk); err != nil {
 			return err
 		}
 		t.first++
 	}
 	return nil
+}
+
+// check compares the blobs of an object with the sum that its server has kept since the upload. If
+// they differ, it trusts no label and no earlier read, and saves the object once more.
+func (c *copier) check(o *object, buffer *[]byte) error {
+	if o.lacks() {
+		return errLost
+	}
+	want, err := c.volume.sumOf(c.ctx, *o.link)
+	if err != nil || o.sum() == want {
+		return err
+	}
+	size := o.bytesOf(0, rangeChunks)
+	*buffer = slices.Grow(*buffer, size)
+	return c.volume.readAll(c.ctx, o, (*buffer)[:size], func(i int, data []byte) (err error) {
+		if o.blobs[i], err = c.writer.Put(o.origin(i), data); err != nil {
+			return err
+		}
+		return c.took(c.ctx, len(data))
+	})
 }

@@ -115,11 +115,14 @@ func (p *pass) saveCut(ctx context.Context, c *cut) error {
 	for {
 		old, now, err := next()
 		if old == nil && now == nil {
-			return cmp.Or(contents.finish(), err)
+			return contents.finish(err)
 		}
 		p.after = cmp.Or(old, now).Key
-		if err := p.compare(ctx, contents, old, now); err != nil || time.Since(c.time) >= p.cutAge {
-			return cmp.Or[error](contents.finish(), err, errCutOld)
+		if err := p.compare(ctx, contents, old, now); err != nil {
+			return contents.finish(err)
+		}
+		if time.Since(c.time) >= p.cutAge {
+			return contents.finish(errCutOld)
 		}
 	}
 }
@@ -131,7 +134,10 @@ func (p *pass) compare(ctx context.Context, contents *copier, old, now *archive.
 	}
 	p.read.Add(int64(len(now.Key) + len(now.Value)))
 	it, err := nameserver.DecodeItem(now.Key, now.Value)
-	if err = cmp.Or(err, p.pace.wait(ctx, 0)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := p.pace.wait(ctx, 0); err != nil {
 		return err
 	}
 	if p.namer.see(it); it.Entry.Encrypted && !p.sawKMS {
@@ -141,25 +147,20 @@ func (p *pass) compare(ctx context.Context, contents *copier, old, now *archive.
 	if len(it.Data) > inlineBytes {
 		now.Value = now.Value[:len(now.Value)-len(it.Data)]
 	}
-	if old != nil && bytes.Equal(old.Value, now.Value) && p.intact(old) {
+	if old != nil && bytes.Equal(old.Value, now.Value) && p.writer.CanKeep(old) {
 		return nil
 	}
 	return contents.add(now, it)
 }
 
-// intact reports whether a new point can keep an entry.
-func (r *run) intact(e *archive.Entry) bool {
-	return !slices.Contains(e.Refs, 0) && !slices.ContainsFunc(e.Refs, r.found.Lost.Has)
-}
-
 // write gets the entries in order, when their contents are stored.
 func (p *pass) write(ctx context.Context, e *archive.Entry, it *nameserver.Item) error {
-	if slices.Contains(e.Refs, 0) && p.lostCount < maxLost {
+	if e.Lacks() && p.lostCount < maxLost {
 		if err := p.rescue(ctx, e, it); err != nil {
 			return err
 		}
 	}
-	if p.changed++; slices.Contains(e.Refs, 0) {
+	if p.changed++; e.Lacks() {
 		if p.lostCount++; len(p.lost) < maxLost {
 			p.lost = append(p.lost, p.namer.name(it))
 		}
@@ -167,32 +168,23 @@ func (p *pass) write(ctx context.Context, e *archive.Entry, it *nameserver.Item)
 	return p.out.Add(e)
 }
 
-// rescue looks for lost contents among the saved versions of the same key. The index does not know
-// the origin of a copy, which has the blobs of its original.
+// rescue looks for lost contents among the saved versions of the same key.
 func (p *pass) rescue(ctx context.Context, e *archive.Entry, it *nameserver.Item) error {
-	objects, err := objectsOf(it, e.Refs)
+	objects, err := objectsOf(it, e.Blobs)
 	if err != nil {
 		return err
 	}
-	wanted := map[archive.Origin][]archive.Ref{}
+	wanted := map[archive.Origin][]archive.Blob{}
 	for _, o := range objects {
-		wanted[o.origin(0)] = o.refs
+		if o.lacks() {
+			wanted[o.origin(0)] = o.blobs
+		}
 	}
-	next := p.archive.Below(ctx, archive.Tree{Runs: p.base}, nameserver.ItemsBelow(it.In, it.Entry.Key))
-	for {
-		old, err := next()
-		if old == nil {
-			return err
-		}
-		saved, err := nameserver.DecodeItem(old.Key, old.Value)
-		if err != nil || saved.Entry.Key != it.Entry.Key {
-			return err
-		}
-		objects, _ = objectsOf(saved, old.Refs)
+	return eachOfKey(ctx, p.archive, archive.Tree{Runs: p.base}, it, func(_ *nameserver.Item, objects []object) {
 		for _, o := range objects {
-			if p.intact(&archive.Entry{Refs: o.refs}) {
-				copy(wanted[o.origin(0)], o.refs)
+			if p.writer.CanKeep(&archive.Entry{Blobs: o.blobs}) {
+				copy(wanted[o.origin(0)], o.blobs)
 			}
 		}
-	}
+	})
 }

@@ -1,11 +1,8 @@
 package fullbackup
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/binary"
-	"slices"
 
 	"ostor/internal/archive"
 	"ostor/internal/cluster"
@@ -27,24 +24,24 @@ const (
 
 // object is the bytes of a version, a part or a piece, as they are stored.
 type object struct {
-	link *cluster.Link // in its item
-	size int64
-	refs []archive.Ref // in its entry
+	link  *cluster.Link // in its item
+	size  int64
+	blobs []archive.Blob // in its entry
 }
 
 func chunksOf(size int64) int { return int((size + chunkBytes - 1) / chunkBytes) }
 
 // objectsOf divides the blobs of an entry among the objects of its item.
-func objectsOf(it *nameserver.Item, refs []archive.Ref) (all []object, err error) {
-	if len(refs) == 0 && len(it.Data) > 0 {
+func objectsOf(it *nameserver.Item, blobs []archive.Blob) (all []object, err error) {
+	if len(blobs) == 0 && len(it.Data) > 0 {
 		return nil, nil
 	}
 	for link, size := range it.Objects {
 		n := chunksOf(size)
-		if size <= 0 || n > len(refs) {
+		if size <= 0 || n > len(blobs) {
 			return nil, fault.New(fault.Corrupt, "the backup of %q has too few contents", it.Entry.Key)
 		}
-		all, refs = append(all, object{link, size, refs[:n]}), refs[n:]
+		all, blobs = append(all, object{link, size, blobs[:n]}), blobs[n:]
 	}
 	return all, nil
 }
@@ -62,21 +59,8 @@ func (o *object) bytesOf(first, end int) int {
 	return int(min(int64(end)*chunkBytes, o.size) - int64(first)*chunkBytes)
 }
 
-// read fills buffer with the bytes from a chunk on. It reports false if they are lost.
-func (v *volume) read(ctx context.Context, l cluster.Link, chunk int, buffer []byte) (ok bool, err error) {
-	err = patiently(ctx, func() error {
-		server, err := v.ObjectServer(l.Server)
-		if err != nil {
-			return err
-		}
-		return server.ReadObject(ctx, l.Object, int64(chunk)*chunkBytes, int64(len(buffer)),
-			bytes.NewBuffer(buffer[:0]))
-	})
-	if kind := fault.KindOf(err); kind == fault.NotFound || kind == fault.Corrupt || kind == fault.Invalid {
-		return false, nil
-	}
-	return err == nil, err
-}
+// lacks reports whether the store had lost some of the object.
+func (o *object) lacks() bool { return (&archive.Entry{Blobs: o.blobs}).Lacks() }
 
 // lookup returns a version as the store has it now, or nil.
 func (v *volume) lookup(ctx context.Context, q cluster.LookupRequest) (it *nameserver.Item, err error) {
@@ -85,7 +69,7 @@ func (v *volume) lookup(ctx context.Context, q cluster.LookupRequest) (it *names
 		return nil, err
 	}
 	it = &nameserver.Item{In: q.Bucket}
-	err = patiently(ctx, func() (err error) {
+	err = v.patiently(ctx, func() (err error) {
 		it.Entry, it.Data, err = keys.ReadEntry(ctx, q)
 		return err
 	})
@@ -100,39 +84,4 @@ func (v *volume) lookup(ctx context.Context, q cluster.LookupRequest) (it *names
 		return nil, nil
 	}
 	return it, err
-}
-
-// supply implements archive.Supply. Only an object of the same lineage has the same bytes.
-func (v *volume) supply(ctx context.Context, e *archive.Entry, i int) (origin archive.Origin, data []byte, err error) {
-	it, err := nameserver.DecodeItem(e.Key, e.Value)
-	if err != nil {
-		return origin, nil, err
-	}
-	objects, err := objectsOf(it, e.Refs)
-	for len(objects) > 0 && i >= len(objects[0].refs) {
-		objects, i = objects[1:], i-len(objects[0].refs)
-	}
-	if len(objects) == 0 {
-		return origin, nil, err
-	}
-	o := &objects[0]
-	origin, data = o.origin(i), make([]byte, o.bytesOf(i, i+1))
-	if desc := v.Volume(); slices.Contains(desc.Objects(), o.link.Server) {
-		if ok, err := v.read(ctx, *o.link, i, data); ok || err != nil {
-			return origin, data, err
-		}
-	}
-	now, err := v.lookup(ctx, cluster.LookupRequest{Bucket: it.In, Key: it.Entry.Key, Version: it.Entry.Version})
-	for link, size := range cmp.Or(now, &nameserver.Item{}).Objects {
-		if err != nil || (&object{link: link, size: size}).origin(i) != origin {
-			continue
-		}
-		if link.Embedded() {
-			return origin, now.Data, nil
-		}
-		if ok, err := v.read(ctx, *link, i, data); ok || err != nil {
-			return origin, data, err
-		}
-	}
-	return origin, nil, err
 }

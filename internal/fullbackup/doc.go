@@ -10,6 +10,10 @@
 //  3. A restore writes through the servers, as a gateway does: guard, bytes, name. So it can be
 //     killed and repeated at any time.
 //  4. No service starts from a directory whose restore is not finished.
+//  5. What is saved, healed or restored is compared with a digest from before the copy (digest.go).
+//  6. A point is reported only after a listing of the place has shown that it can be restored.
+//  7. A restore puts no version in front of one that the backup lacks, except a copy with the
+//     present time (restorer_history.go).
 //
 // # Where to start reading
 //

@@ -74,7 +74,8 @@ func (r *run) tryFiles(ctx context.Context, base archive.Tree) (t archive.Tree, 
 		switch old, now, err = next(); {
 		case now != nil:
 			err = r.saveFile(out, old, now, control)
-		case old != nil && string(old.Key) == daemon.RestoredKMSFile && r.intact(old): // a run without --kms keeps it
+		case old != nil && string(old.Key) == daemon.RestoredKMSFile && r.writer.CanKeep(old):
+			// a run without --kms keeps it
 		case old != nil:
 			err = out.Add(&archive.Entry{Key: old.Key})
 		case err == nil:
@@ -115,7 +116,7 @@ func controlFiles(e *daemon.Env) (map[string][]byte, error) {
 }
 
 func (r *run) saveFile(out *archive.RunWriter, old, now *archive.Entry, control map[string][]byte) error {
-	if old == nil || !r.intact(old) {
+	if old == nil || !r.writer.CanKeep(old) {
 		old = &archive.Entry{}
 	}
 	data, inMemory := control[string(now.Key)]
@@ -160,12 +161,12 @@ func (r *run) savePieces(old, now *archive.Entry, content io.ReaderAt) error {
 		r.read.Add(int64(n))
 		var ref archive.Ref
 		sum := sha256.Sum256(piece)
-		if i < len(old.Refs) && bytes.HasPrefix(old.Value[min(len(now.Value), len(old.Value)):], sum[:]) {
-			ref = old.Refs[i]
+		if i < len(old.Blobs) && bytes.HasPrefix(old.Value[min(len(now.Value), len(old.Value)):], sum[:]) {
+			ref = old.Blobs[i].Ref
 		} else if ref, err = r.writer.PutNames(piece); err != nil {
 			return err
 		}
-		now.Value, now.Refs = append(now.Value, sum[:]...), append(now.Refs, ref)
+		now.Value, now.Blobs = append(now.Value, sum[:]...), append(now.Blobs, archive.Blob{Ref: ref})
 	}
 	return nil
 }
@@ -176,12 +177,16 @@ func restoreFile(ctx context.Context, a *archive.Archive, fsys fsbackend.FS, e *
 		return fault.New(fault.Corrupt, "the backup has the file %q, which no store has", name)
 	}
 	err := createFile(fsys, name, func(w io.Writer) error {
-		for _, ref := range e.Refs {
-			piece, err := a.ReadNames(ctx, ref)
-			if err == nil {
-				_, err = w.Write(piece)
-			}
+		for i, b := range e.Blobs {
+			piece, err := a.ReadNames(ctx, b.Ref)
 			if err != nil {
+				return err
+			}
+			sum := sha256.Sum256(piece)
+			if !bytes.HasPrefix(e.Value[min(stampBytes+i*len(sum), len(e.Value)):], sum[:]) {
+				return fault.New(fault.Corrupt, "its bytes are not those that were saved")
+			}
+			if _, err := w.Write(piece); err != nil {
 				return err
 			}
 		}
@@ -202,7 +207,14 @@ func createFile(fsys fsbackend.FS, name string, fill func(io.Writer) error) erro
 	if fill != nil {
 		err = fill(io.NewOffsetWriter(f, 0))
 	}
-	return cmp.Or(err, f.Sync(), f.Close(), syncParents(fsys, name))
+	if err == nil {
+		err = f.Sync()
+	}
+	closing := f.Close()
+	if err := cmp.Or(err, closing); err != nil {
+		return err
+	}
+	return syncParents(fsys, name)
 }
 
 func syncParents(fsys fsbackend.FS, name string) (err error) {

@@ -237,16 +237,15 @@ func TestContentsThatTheStoreHasLost(t *testing.T) {
 	}
 }
 
-// TestGolden restores the files of format 1, without and with a passphrase.
+// TestGolden restores the files of each version, without and with a passphrase.
 func TestGolden(t *testing.T) {
 	t.Parallel()
-	for passphrase, large := range map[string]string{"": strings.Repeat("large", 500_000), "gold": padded(0)} {
+	for name, passphrase := range map[string]string{"backup": "", "backupgold": "gold", "backup-v2": "",
+		"backupgold-v2": "gold"} {
+		large := map[string]string{"": strings.Repeat("large", 500_000), "gold": padded(0)}[passphrase]
 		want := map[string]string{"bucket/empty": "", "bucket/inline": "small", "bucket/embedded": padded(1)[2000:],
 			"bucket/large": large}
-		file := goldentest.Read(t, "backup"+passphrase+".zip",
-			func() []byte { return goldenBackup(t, passphrase, want) })
-		dir := t.TempDir()
-		must(0, os.CopyFS(dir, must(zip.NewReader(bytes.NewReader(file), int64(len(file))))))
+		dir := unzip(t, goldentest.Read(t, name+".zip", func() []byte { return goldenBackup(t, passphrase, want) }))
 		r := restoreOf(t, place.Dir(dir), passphrase)
 		if f := must(r.Archive.Verify(t.Context(), 1, func(int64) {})); !f.Clean() || f.Points != 2 {
 			t.Errorf("%d points, damaged: %q", f.Points, f.Damaged)
@@ -265,6 +264,12 @@ func TestGolden(t *testing.T) {
 			t.Error("a backup of the restored store saves contents again")
 		}
 	}
+}
+
+func unzip(t *testing.T, file []byte) string {
+	dir := t.TempDir()
+	must(0, os.CopyFS(dir, must(zip.NewReader(bytes.NewReader(file), int64(len(file))))))
+	return dir
 }
 
 func goldenBackup(t *testing.T, passphrase string, objects map[string]string) []byte {

@@ -1,9 +1,11 @@
 package fullbackup
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"slices"
 	"strings"
 
@@ -53,6 +55,27 @@ func identify(fsys fsbackend.FS) (string, error) {
 	}
 	id := fmt.Sprintf("%016x", cluster.RandomID())
 	return id, createFile(fsys, identityFile(id), nil)
+}
+
+// placeFile says that the store has, or had, backups in a place.
+func placeFile(place string) string {
+	sum := sha256.Sum256([]byte(place))
+	return fmt.Sprintf("%s/place.%x", discovery.BackupsDir, sum[:8])
+}
+
+func usesPlace(fsys fsbackend.FS, place fmt.Stringer) (bool, error) {
+	names, err := fsys.List(discovery.BackupsDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return slices.Contains(names, path.Base(placeFile(place.String()))), err
+}
+
+func rememberPlace(fsys fsbackend.FS, place fmt.Stringer) error {
+	if known, err := usesPlace(fsys, place); known || err != nil {
+		return err
+	}
+	return createFile(fsys, placeFile(place.String()), nil)
 }
 
 func identityFile(id string) string { return discovery.BackupsDir + "/" + identityPrefix + id }

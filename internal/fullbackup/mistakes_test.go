@@ -67,9 +67,9 @@ func TestNewerObjectsWithLowerIDs(t *testing.T) {
 	s.do("PUT bucket/b", "newer")
 	part := Part{From: Path{Bucket: "bucket"}}
 	for _, part.KeepNewer = range []bool{true, false} {
-		want, a := map[Action]int64{Kept: 4}, "newer"
+		want, a := map[Action]int64{Added: 3, Kept: 1}, "newer"
 		if !part.KeepNewer {
-			want, a = map[Action]int64{Covered: 1, Added: 1, Kept: 2}, ""
+			want, a = map[Action]int64{Covered: 1, Unchanged: 3}, ""
 		}
 		for _, part.DryRun = range []bool{true, false} {
 			if r := must(restoreOf(t, old.Place, "").Bucket(t.Context(), s.Env, part)); !maps.Equal(r.Objects, want) {

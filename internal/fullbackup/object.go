@@ -49,10 +49,10 @@ func (n *namer) see(it *nameserver.Item) {
 func (n *namer) name(it *nameserver.Item) Object {
 	o := Object{Volume: n.volume, Bucket: cmp.Or(n.buckets[it.In], "(deleted bucket)"), Key: it.Entry.Key,
 		Size: it.Entry.Size}
-	if from, _ := cluster.ImportOf(it.Entry.Attrs); it.Upload != nil {
+	if it.Upload != nil {
 		o.Upload = it.Upload.ID.String()
-	} else if !it.Entry.Null {
-		o.Version = cmp.Or(from.ID, it.Entry.Version.String())
+	} else {
+		o.Version = idOf(&it.Entry)
 	}
 	return o
 }

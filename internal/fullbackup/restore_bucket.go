@@ -11,7 +11,7 @@ import (
 
 	"ostor/daemon"
 	"ostor/discovery"
-	"ostor/gateway/access"
+	"ostor/gateway/account"
 	"ostor/gateway/s3"
 	"ostor/gateway/sse"
 	"ostor/internal/archive"
@@ -66,13 +66,18 @@ type partRestore struct {
 	volume   *volume
 	from, to *cluster.Bucket
 	isNew    bool // to must be made
+	given    bool // from has got another owner after the backup, and has that one here
+	accounts *account.Accounts
 }
 
 // Bucket restores a bucket or a prefix. It removes nothing that the backup lacks, and verifies all
 // that it needs before it changes anything.
 func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Result, err error) {
 	desc, err := daemon.FindVolume(e.FS, e.Config.Volume)
-	if err = cmp.Or(err, CheckStore(e.FS, r.Archive)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := CheckStore(e.FS, r.Archive); err != nil {
 		return nil, err
 	}
 	p := &partRestore{Part: part}
@@ -80,28 +85,39 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 	if err != nil {
 		return nil, explainDamage(err)
 	}
+	tree := point.Volume(desc.ID).Tree
 	entries := func() archive.Cursor {
-		return r.Archive.Below(ctx, point.Volume(desc.ID).Tree, nameserver.ItemsBelow(p.from.ID, p.From.Prefix))
+		return r.Archive.Below(ctx, tree, nameserver.ItemsBelow(p.from.ID, p.From.Prefix))
 	}
 	if p.volume, err = openVolume(ctx, e, desc.ID, false); err != nil {
 		return nil, err
 	}
-	defer func() { err = cmp.Or(err, p.volume.close(ctx)) }()
-	if err := p.findTarget(ctx, e); err != nil {
+	defer func() {
+		if closing := p.volume.close(ctx); err == nil {
+			err = closing
+		}
+	}()
+	if p.accounts, err = daemon.OpenAccounts(e.FS, e.Config, p.volume); err != nil {
+		return nil, err
+	}
+	if err := r.followOwner(ctx, p, point); err != nil {
+		return nil, err
+	}
+	if err := p.findTarget(ctx); err != nil {
 		return nil, err
 	}
 	if first, err := entries()(); err == nil && first == nil && (p.From.Prefix != "" || !p.isNew) {
 		return nil, fault.New(fault.NotFound, "the backup of %s has no objects in %q: check the name, or choose a "+
 			"time before the accident with --at", point.Name, p.From)
 	}
-	one, err := p.newRestorer(r, e)
-	if err != nil {
+	one := r.newRestorer(p.volume, tree, &Result{Point: point.Name, Objects: map[Action]int64{}})
+	if err := p.setUp(ctx, one, e); err != nil {
 		return nil, err
 	}
-	if one.result.Point = point.Name; p.DryRun {
+	if p.DryRun {
 		return one.result, one.run(ctx, entries())
 	}
-	r.Bar.Title("verifying the backup")
+	r.Bar.Title("verifying the backup and the bucket")
 	one.mode = checking
 	if err := one.run(ctx, entries()); err != nil {
 		return nil, explainDamage(err)
@@ -150,6 +166,43 @@ func (r *Restore) bucketIn(ctx context.Context, t archive.Tree, name string) (*c
 	return it.Bucket, nil
 }
 
+// ofTheOwner are the settings that change when a bucket is given to another user.
+var ofTheOwner = []uint16{cluster.AttrOwners, cluster.AttrACL, cluster.AttrPolicy, cluster.AttrPrincipals,
+	cluster.AttrReplication}
+
+// followOwner gives p.from the owner that it has now, or had in the last backup before its
+// deletion. So a copy of it does not return the objects to a former owner.
+func (r *Restore) followOwner(ctx context.Context, p *partRestore, chosen *archive.Point) error {
+	now, err := p.volume.getBucket(ctx, p.from.Name)
+	if err != nil && fault.KindOf(err) != fault.NoBucket {
+		return err
+	}
+	last, volume := &now, p.volume.Volume().ID
+	if now.ID == p.from.ID && cmp.Or(p.As.Bucket, now.Name) == now.Name {
+		return nil
+	}
+	for _, name := range slices.Backward(r.Archive.Points()) {
+		if last != nil && last.ID == p.from.ID || name.ID == chosen.Name.ID {
+			break
+		}
+		point, err := r.Archive.Point(ctx, name)
+		if err == nil && point.Volume(volume) != nil {
+			last, err = r.bucketIn(ctx, point.Volume(volume).Tree, p.from.Name)
+		}
+		if err != nil && fault.KindOf(err) != fault.Corrupt {
+			return err
+		}
+	}
+	if last == nil || last.ID != p.from.ID || last.Owner == p.from.Owner {
+		return nil
+	}
+	p.from.Owner, p.given = last.Owner, true
+	for _, id := range ofTheOwner {
+		p.from.Attrs = cluster.SetAttribute(p.from.Attrs, id, cluster.GetAttribute(last.Attrs, id))
+	}
+	return nil
+}
+
 // notCopied are the settings that a bucket under another name does not get: they name the original,
 // send data elsewhere, or would delete what was just restored.
 var notCopied = []uint16{cluster.AttrPolicy, cluster.AttrLifecycle, cluster.AttrWebsite, cluster.AttrLogging,
@@ -157,11 +210,13 @@ var notCopied = []uint16{cluster.AttrPolicy, cluster.AttrLifecycle, cluster.Attr
 	cluster.AttrPrincipals}
 
 // findTarget sets p.to.
-func (p *partRestore) findTarget(ctx context.Context, e *daemon.Env) error {
+func (p *partRestore) findTarget(ctx context.Context) error {
 	name := cmp.Or(p.As.Bucket, p.From.Bucket)
 	to, err := p.volume.getBucket(ctx, name)
-	if p.to, p.isNew = &to, fault.KindOf(err) == fault.NoBucket; !p.isNew {
-		return cmp.Or(err, p.checkTarget())
+	if p.to, p.isNew = &to, fault.KindOf(err) == fault.NoBucket; err == nil {
+		return p.checkTarget()
+	} else if !p.isNew {
+		return err
 	}
 	to = *p.from
 	if to.Name, to.ID = name, cluster.BucketID(cluster.RandomID()); name != p.From.Bucket { // the old id is sealed
@@ -173,11 +228,7 @@ func (p *partRestore) findTarget(ctx context.Context, e *daemon.Env) error {
 			to.Attrs = cluster.SetAttribute(to.Attrs, cluster.AttrACL, nil)
 		}
 	}
-	accounts, err := daemon.OpenAccounts(e.FS, e.Config, p.volume)
-	if err != nil {
-		return err
-	}
-	if _, err = accounts.Get(ctx, to.Owner); fault.KindOf(err) == fault.NotFound {
+	if _, err = p.accounts.Get(ctx, to.Owner); fault.KindOf(err) == fault.NotFound {
 		return fault.New(fault.Precondition, "the owner of %q, user %s, was deleted: let another user make the "+
 			"bucket, and name it with --as", p.From.Bucket, to.Owner)
 	}
@@ -212,7 +263,7 @@ func (p *partRestore) givesObjects() bool {
 // restoresACLs is false where a saved grant could allow more than it did, or than the bucket does.
 func (p *partRestore) restoresACLs() bool {
 	switch {
-	case p.givesObjects(), !p.same(cluster.AttrPublic), !p.same(cluster.AttrOwnership):
+	case p.given && p.to.ID != p.from.ID, p.givesObjects(), !p.same(cluster.AttrPublic), !p.same(cluster.AttrOwnership):
 		return false
 	case cluster.GetAttribute(p.from.Attrs, cluster.AttrPolicy) == nil: // nothing has denied what they grant
 		return true
@@ -225,27 +276,25 @@ func (p *partRestore) same(setting uint16) bool {
 	return sameAttribute(p.from.Attrs, p.to.Attrs, setting)
 }
 
-func (p *partRestore) newRestorer(r *Restore, e *daemon.Env) (*restorer, error) {
-	id := p.volume.Volume().ID
-	one := &restorer{Restore: r, volume: p.volume, adapt: p.adapt, keepNewer: p.KeepNewer, versioning: p.to.Versioning,
-		newID:  func(cluster.ObjectID) cluster.ObjectID { return cluster.NewObjectID() },
-		marked: map[cluster.Link]bool{}, namer: namer{id, map[cluster.BucketID]string{p.to.ID: p.to.Name}},
-		keepACLs: !p.restoresACLs(), result: &Result{Objects: map[Action]int64{}}}
-	if p.isNew {
+func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) error {
+	one.adapt = func(it *nameserver.Item) (bool, error) { return p.adapt(ctx, it) }
+	one.newID = func(cluster.ObjectID) cluster.ObjectID { return cluster.NewObjectID() }
+	one.keepNewer, one.keepACLs, one.versioning = p.KeepNewer, !p.restoresACLs(), p.to.Versioning
+	if one.namer.buckets[p.to.ID] = p.to.Name; p.isNew {
 		one.result.Buckets = 1
 	}
-	all, err := loss.In(e.FS, discovery.VolumeDir(id)).List()
+	all, err := loss.In(e.FS, discovery.VolumeDir(p.volume.Volume().ID)).List()
+	if err != nil {
+		return err
+	}
 	for _, m := range all {
 		one.marked[cluster.Link{Server: m.Service, Object: m.Object}] = true
 	}
-	if err == nil && cluster.GetAttribute(p.to.Attrs, cluster.AttrOwners) != nil {
-		one.owners, err = access.ParseSettings(p.to)
-	}
-	return one, err
+	return one.learnOwners(p.from.ID, p.to)
 }
 
 // adapt moves an item to its new bucket and key.
-func (p *partRestore) adapt(it *nameserver.Item) (bool, error) {
+func (p *partRestore) adapt(ctx context.Context, it *nameserver.Item) (bool, error) {
 	// In the bucket itself, an upload that is gone was completed or aborted.
 	if it.Kind == nameserver.ItemChange || it.Kind == nameserver.ItemUpload && p.to.ID == p.from.ID {
 		return false, nil
@@ -272,15 +321,22 @@ func (p *partRestore) adapt(it *nameserver.Item) (bool, error) {
 		e.StorageClass = cluster.StandardClass
 	}
 	sealed := cluster.GetAttribute(e.Attrs, cluster.AttrSSE)
-	if sealed == nil || was == (sse.Place{Bucket: it.In, Key: e.Key}) {
+	if sealed == nil {
 		return true, nil
 	}
 	envelope, err := sse.DecodeEnvelope(sealed)
 	if err != nil {
 		return false, err
 	}
-	envelope.MoveFrom(was)
-	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrSSE, envelope.Encode())
+	if envelope.Method == sse.Managed { // a store that was restored to an earlier time lacks later keys
+		if _, err := p.accounts.ObjectKeyOf(ctx, account.ObjectKeyID(envelope.Outer)); err != nil {
+			return false, fault.Wrap(fault.Precondition, err, "the store could not decrypt %q", was.Key)
+		}
+	}
+	if was != (sse.Place{Bucket: it.In, Key: e.Key}) {
+		envelope.MoveFrom(was)
+		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrSSE, envelope.Encode())
+	}
 	return true, nil
 }
 

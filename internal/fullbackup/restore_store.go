@@ -46,7 +46,10 @@ func (r *Restore) Store(ctx context.Context, to NewStore) (*Result, error) {
 	result := &Result{Point: p.Name, Objects: map[Action]int64{}}
 	switch err := r.fill(ctx, dir, &to, p, result); {
 	case fault.KindOf(err) == fault.Corrupt:
-		return nil, cmp.Or(dir.abandon(), explainDamage(err))
+		if err := dir.abandon(); err != nil {
+			return nil, err
+		}
+		return nil, explainDamage(err)
 	case err != nil:
 		return nil, fmt.Errorf("%w. The restore is not finished: run it again with --at %s to continue", err, p.Name)
 	}
@@ -74,15 +77,20 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, p *archiv
 			return err
 		}
 		// Objects keep their lineage, so the next backup need not read them.
-		all := &restorer{Restore: r, volume: v, mode: writing, newID: relocate.Successor, empty: !dir.continues,
-			namer: namer{volume: saved.ID}, result: result}
+		all := r.newRestorer(v, saved.Tree, result)
+		all.mode, all.newID, all.empty = writing, relocate.Successor, !dir.continues
 		all.adapt = func(it *nameserver.Item) (bool, error) { // deleted buckets keep names for a while
 			return it.In == 0 || all.namer.buckets[it.In] != "", nil
 		}
-		if err := cmp.Or(all.run(ctx, r.Archive.Below(ctx, saved.Tree, nil)), v.close(ctx)); err != nil {
+		err = all.run(ctx, r.Archive.Below(ctx, saved.Tree, nil))
+		closing := v.close(ctx)
+		if err := cmp.Or(err, closing); err != nil {
 			return err
 		}
 		result.Buckets += len(all.namer.buckets)
+	}
+	if err := rememberPlace(e.FS, r.Archive); err != nil {
+		return err
 	}
 	return discovery.RecordBackup(e.FS, p.Name.Time, 0)
 }

@@ -1,7 +1,6 @@
 package fullbackup
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -57,7 +56,10 @@ func CheckTarget(dir string, c daemon.Config) error {
 }
 
 func claimTarget(dir string, c daemon.Config, plan string) (_ *target, err error) {
-	if err := cmp.Or(CheckTarget(dir, c), daemon.CheckRestoreMount(c, dir)); err != nil {
+	if err := CheckTarget(dir, c); err != nil {
+		return nil, err
+	}
+	if err := daemon.CheckRestoreMount(c, dir); err != nil {
 		return nil, err
 	}
 	_, err = os.Stat(dir)
@@ -78,7 +80,13 @@ func claimTarget(dir string, c daemon.Config, plan string) (_ *target, err error
 		return nil, fault.New(fault.Busy, "another restore into %s is running", dir)
 	}
 	before, err := io.ReadAll(t.marker)
-	if err = cmp.Or(err, fsbackend.InheritOwner(name), fsbackend.SyncHostDir(dir)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := fsbackend.InheritOwner(name); err != nil {
+		return nil, err
+	}
+	if err := fsbackend.SyncHostDir(dir); err != nil {
 		return nil, err
 	}
 	if t.continues = string(before) == plan; t.continues {
@@ -88,23 +96,33 @@ func claimTarget(dir string, c daemon.Config, plan string) (_ *target, err error
 }
 
 func (t *target) clear() error {
-	err := cmp.Or(t.marker.Truncate(0), t.marker.Sync())
+	if err := t.marker.Truncate(0); err != nil {
+		return err
+	}
+	if err := t.marker.Sync(); err != nil {
+		return err
+	}
 	for _, name := range storeDirs {
-		if err == nil {
-			err = os.RemoveAll(filepath.Join(t.dir, name))
+		if err := os.RemoveAll(filepath.Join(t.dir, name)); err != nil {
+			return err
 		}
 	}
-	return cmp.Or(err, fsbackend.SyncHostDir(t.dir))
+	return fsbackend.SyncHostDir(t.dir)
 }
 
 // laidOut lets the next restore with the same plan continue.
 func (t *target) laidOut() error {
-	_, err := t.marker.WriteAt([]byte(t.plan), 0)
-	return cmp.Or(err, t.marker.Sync())
+	if _, err := t.marker.WriteAt([]byte(t.plan), 0); err != nil {
+		return err
+	}
+	return t.marker.Sync()
 }
 
 func (t *target) finish() error {
-	return cmp.Or(os.Remove(t.marker.Name()), fsbackend.SyncHostDir(t.dir))
+	if err := os.Remove(t.marker.Name()); err != nil {
+		return err
+	}
+	return fsbackend.SyncHostDir(t.dir)
 }
 
 // abandon leaves the directory as it was before the restore.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"ostor/gateway/access"
-	"ostor/gateway/acl"
 	"ostor/internal/archive"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -25,6 +24,8 @@ type Restore struct {
 	Bar         *progress.Bar
 	// Changed hears of each object for which something is done, one at a time.
 	Changed func(Action, Object)
+
+	opened func(*volume) // for tests
 }
 
 // Action is what a restore does about an object.
@@ -51,16 +52,19 @@ type Result struct {
 	Bytes   int64 // of the changed objects
 }
 
+// ErrNoPoint says that there is no backup to restore.
+var ErrNoPoint = fault.New(fault.NotFound, "has no finished backup")
+
 // points returns the points up to At, the newest first.
 func (r *Restore) points() ([]archive.PointName, error) {
 	all := r.Archive.Points()
 	if len(all) == 0 {
-		return nil, fault.New(fault.NotFound, "%s has no finished backup", r.Archive)
+		return nil, fmt.Errorf("%s %w", r.Archive, ErrNoPoint)
 	}
 	oldest := all[0]
 	all = slices.DeleteFunc(all, func(p archive.PointName) bool { return !r.At.IsZero() && p.Time.After(r.At) })
 	if slices.Reverse(all); len(all) == 0 {
-		return nil, fault.New(fault.NotFound, "%s has no backup up to %s: the oldest is of %s", r.Archive,
+		return nil, fmt.Errorf("%s %w up to %s: the oldest is of %s", r.Archive, ErrNoPoint,
 			r.At.Format(time.RFC3339Nano), oldest)
 	}
 	return all, nil
@@ -79,24 +83,34 @@ const (
 type restorer struct {
 	*Restore
 	volume *volume
+	tree   archive.Tree // has the items
 	mode   mode
 	// adapt changes an item for its place in the store. It reports false to leave the item out.
 	adapt func(*nameserver.Item) (bool, error)
 	// newID returns the id for the copy of an object.
 	newID      func(old cluster.ObjectID) cluster.ObjectID
-	empty      bool                  // the store has none of the items
-	keepNewer  bool                  // never replace or hide what the store has
-	owners     *access.Settings      // of the bucket, if it has former owners
-	keepACLs   bool                  // of the objects that the store has
-	versioning cluster.Versioning    // of the bucket in which objects are replaced
-	marked     map[cluster.Link]bool // objects that are known to be damaged in the store
+	empty      bool                                  // the store has none of the items
+	keepNewer  bool                                  // never replace or hide what the store has
+	owners     map[cluster.BucketID]*access.Settings // of the targets with former owners, by the saved bucket
+	keepACLs   bool                                  // of the objects that the store has
+	versioning cluster.Versioning                    // of the bucket in which objects are replaced
 	namer      namer
 
 	buffers chan *[2][]byte // one for each large object that is being written
 	copies  sharedCopies
 
 	mu     sync.Mutex
+	marked map[cluster.Link]bool // objects that are known to be damaged in the store
 	result *Result
+}
+
+func (r *Restore) newRestorer(v *volume, tree archive.Tree, result *Result) *restorer {
+	if r.opened != nil {
+		r.opened(v)
+	}
+	return &restorer{Restore: r, volume: v, tree: tree, result: result, marked: map[cluster.Link]bool{},
+		owners: map[cluster.BucketID]*access.Settings{},
+		namer:  namer{v.Volume().ID, map[cluster.BucketID]string{}}}
 }
 
 // work is an item on its way into the store.
@@ -106,9 +120,12 @@ type work struct {
 	objects []object
 	small   func() ([][]byte, error) // returns the only blob of a small object at position
 	at      int
+	owners  *access.Settings // nil without former owners
+	newID   func(old cluster.ObjectID) cluster.ObjectID
+	wrong   func() ([]archive.Ref, error) // see judge
 
 	// Old versions wait for the current one, so that clients never take one of them for it.
-	current *work
+	history *history
 	added   bool // also if that is only planned
 	done    sync.WaitGroup
 }
@@ -153,14 +170,14 @@ func (r *restorer) run(ctx context.Context, next archive.Cursor) error {
 // feed queues the items in batches, whose small contents are read together.
 func (r *restorer) feed(ctx context.Context, next archive.Cursor, queue chan<- *work) error {
 	var batch []*work
-	var current *work
+	var last *history
 	size := int64(0)
 	send := func() {
-		var refs []archive.Ref
-		read := sync.OnceValues(func() ([][]byte, error) { return r.Archive.Read(ctx, refs, nil) })
+		var blobs []archive.Blob
+		read := sync.OnceValues(func() ([][]byte, error) { return r.Archive.Read(ctx, blobs, nil) })
 		for _, w := range batch {
 			if len(w.objects) == 1 && w.objects[0].size <= smallBytes {
-				w.small, w.at, refs = read, len(refs), append(refs, w.objects[0].refs[0])
+				w.small, w.at, blobs = read, len(blobs), append(blobs, w.objects[0].blobs[0])
 			}
 		}
 		for _, w := range batch {
@@ -171,15 +188,14 @@ func (r *restorer) feed(ctx context.Context, next archive.Cursor, queue chan<- *
 	}
 	defer send()
 	return next.Each(func(e *archive.Entry) error {
-		w, err := r.prepare(e)
+		w, err := r.prepare(ctx, e)
 		if w == nil {
 			return err
 		}
 		if w.Kind == nameserver.ItemCurrent {
-			current = w
-		} else if w.Kind == nameserver.ItemNoncurrent && !r.empty {
-			w.current = current
+			last = &history{current: w, version: w.Entry.Version, modified: w.Entry.Modified}
 		}
+		w.history = last
 		batch, size = append(batch, w), size+min(w.Entry.Size, smallBytes)+int64(len(e.Value))
 		if len(batch) == batchItems || size >= batchBytes {
 			send()
@@ -189,17 +205,21 @@ func (r *restorer) feed(ctx context.Context, next archive.Cursor, queue chan<- *
 }
 
 // prepare returns nil for an item that is left out.
-func (r *restorer) prepare(e *archive.Entry) (w *work, err error) {
-	w = &work{entry: e}
-	if w.Item, err = nameserver.DecodeItem(e.Key, e.Value); err != nil {
+func (r *restorer) prepare(ctx context.Context, e *archive.Entry) (w *work, err error) {
+	w = &work{entry: e, newID: r.newID}
+	if w.Item, w.objects, err = decode(e); err != nil {
 		return nil, err
 	}
-	if w.objects, err = objectsOf(w.Item, e.Refs); err != nil {
-		return nil, err
+	if slices.ContainsFunc(e.Blobs, hasNoSum) {
+		w.wrong = sync.OnceValues(func() ([]archive.Ref, error) { return judge(ctx, r.Archive, e) })
 	}
-	r.namer.see(w.Item)
-	if w.Upload == nil { // an upload keeps its time
-		if err := r.settleOwner(&w.Entry); err != nil {
+	if r.namer.see(w.Item); w.Bucket != nil {
+		if err := r.learnOwners(w.Bucket.ID, w.Bucket); err != nil {
+			return nil, err
+		}
+	}
+	if w.owners = r.owners[w.In]; w.Upload == nil { // an upload keeps its time
+		if err := w.settleOwner(&w.Entry); err != nil {
 			return nil, err
 		}
 	}
@@ -209,27 +229,29 @@ func (r *restorer) prepare(e *archive.Entry) (w *work, err error) {
 	return w, nil
 }
 
-// settleOwner writes the present owner of the bucket into a version that a former one has written.
-// Gateways tell that by its ids and its time, which a restore can change.
-func (r *restorer) settleOwner(e *cluster.Entry) error {
-	if r.owners == nil {
-		return nil
-	}
-	e.Owner = r.owners.ObjectOwner(e.Owner, e.Begun())
-	stored := cluster.GetAttribute(e.Attrs, cluster.AttrACL)
-	if stored == nil {
-		return nil
-	}
-	grants, err := acl.Decode(stored)
-	if err == nil {
-		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrACL, r.owners.ObjectGrants(grants, e.Begun()).Encode())
+func hasNoSum(b archive.Blob) bool { return b.Sum == 0 }
+
+// learnOwners gets the bucket into which the objects of a saved one go.
+func (r *restorer) learnOwners(saved cluster.BucketID, to *cluster.Bucket) (err error) {
+	if former := cluster.GetAttribute(to.Attrs, cluster.AttrOwners); former != nil {
+		r.owners[saved], err = access.ParseSettings(&cluster.Bucket{Name: to.Name, Owner: to.Owner,
+			Attrs: []cluster.Attribute{{ID: cluster.AttrOwners, Value: former}}})
 	}
 	return err
 }
 
+// settleOwner writes the present owner of the bucket into a version that a former one has written.
+// Gateways tell that by its ids and its time, which a restore can change.
+func (w *work) settleOwner(e *cluster.Entry) error {
+	if w.owners == nil {
+		return nil
+	}
+	return w.owners.Settle(e, e.Begun())
+}
+
 func (r *restorer) restore(ctx context.Context, w *work) (err error) {
-	if w.current != nil {
-		w.current.done.Wait()
+	if w.Kind == nameserver.ItemNoncurrent && !r.empty {
+		w.history.current.done.Wait()
 	}
 	if err := ctx.Err(); err != nil {
 		return err
@@ -241,17 +263,17 @@ func (r *restorer) restore(ctx context.Context, w *work) (err error) {
 	case nameserver.ItemCurrent, nameserver.ItemNoncurrent:
 		step = r.restoreVersion
 	default:
-		return patiently(ctx, func() error { return r.restoreRecord(ctx, w) })
+		return r.volume.patiently(ctx, func() error { return r.restoreRecord(ctx, w) })
 	}
 	var action Action
-	err = patiently(ctx, func() (err error) {
+	err = r.volume.patiently(ctx, func() (err error) {
 		if action, err = step(ctx, w); fault.KindOf(err) == fault.GuardGone { // a server has restarted
 			return fault.New(fault.Unavailable, "%v", err)
 		}
 		return err
 	})
 	switch damaged := errors.Is(err, errDamaged); {
-	case damaged && (r.SkipDamaged || slices.Contains(w.entry.Refs, 0)): // the store had lost that already
+	case damaged && (r.SkipDamaged || w.entry.Lacks()): // the store had lost that already
 		action = Damaged
 	case damaged:
 		return fault.Wrap(fault.Corrupt, err, "%s", r.namer.name(w.Item))

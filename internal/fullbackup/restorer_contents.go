@@ -16,6 +16,7 @@ import (
 
 	"ostor/internal/archive"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // guardTime is enough for the largest object at 10 MB a second.
@@ -23,8 +24,9 @@ func guardTime(size int64) time.Duration { return 12*time.Hour + time.Duration(s
 
 // withContents stores some objects of an item, gives the item their links, and calls commit. It
 // does only as much of that as the mode allows.
-func (r *restorer) withContents(ctx context.Context, w *work, objects []object, commit func(cluster.Keys) error) error {
-	if slices.ContainsFunc(objects, func(o object) bool { return slices.Contains(o.refs, 0) }) {
+func (r *restorer) withContents(ctx context.Context, w *work, objects []object, commit func(cluster.Keys) error) (
+	err error) {
+	if slices.ContainsFunc(objects, func(o object) bool { return o.lacks() }) {
 		return errDamaged
 	}
 	keys, err := r.volume.KeysFor(w.In, w.Entry.Key)
@@ -32,6 +34,13 @@ func (r *restorer) withContents(ctx context.Context, w *work, objects []object, 
 		return err
 	}
 	guarded := make([]cluster.Link, len(objects))
+	defer func() {
+		if guarded = slices.DeleteFunc(guarded, cluster.Link.IsZero); err != nil && len(guarded) > 0 {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+			defer cancel()
+			_ = keys.DropGuard(ctx, guarded) // otherwise they expire
+		}
+	}()
 	put := func(i int) error { return r.put(ctx, keys, w, &objects[i], &guarded[i]) }
 	if len(objects) == 1 {
 		err = put(0)
@@ -41,21 +50,33 @@ func (r *restorer) withContents(ctx context.Context, w *work, objects []object, 
 		for i := 0; i < len(objects) && running.Err() == nil; i++ {
 			g.Go(func() error { return put(i) })
 		}
-		err = cmp.Or(g.Wait(), ctx.Err())
+		err = g.Wait()
 	}
-	if err == nil && r.mode == writing {
-		err = commit(keys)
+	if err != nil {
+		return err
 	}
-	if guarded = slices.DeleteFunc(guarded, cluster.Link.IsZero); err != nil && len(guarded) > 0 {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-		defer cancel()
-		_ = keys.DropGuard(ctx, guarded) // otherwise they expire
+	if ctx.Err() != nil || r.mode != writing {
+		return ctx.Err()
+	}
+	return commit(keys)
+}
+
+// put stores one object, and checks it.
+func (r *restorer) put(ctx context.Context, keys cluster.Keys, w *work, o *object, guarded *cluster.Link) error {
+	doubtful, err := r.putBytes(ctx, keys, w, o, guarded)
+	if err != nil || !doubtful {
+		return err
+	}
+	wrong, err := w.wrong()
+	if slices.ContainsFunc(o.blobs, func(b archive.Blob) bool { return slices.Contains(wrong, b.Ref) }) {
+		return errDamaged
 	}
 	return err
 }
 
-// put stores one object.
-func (r *restorer) put(ctx context.Context, keys cluster.Keys, w *work, o *object, guarded *cluster.Link) (err error) {
+// putBytes reports whether a blob is [archive.Blob.Doubtful].
+func (r *restorer) putBytes(ctx context.Context, keys cluster.Keys, w *work, o *object, guarded *cluster.Link) (
+	doubtful bool, err error) {
 	switch {
 	case o.link.Embedded():
 		return r.readContent(ctx, w, o, func(body io.Reader) (err error) {
@@ -70,26 +91,33 @@ func (r *restorer) put(ctx context.Context, keys cluster.Keys, w *work, o *objec
 	}
 	type filler func(cluster.ObjectServer, cluster.ObjectID) (cluster.ObjectInfo, error)
 	create := func(id cluster.ServiceID, fill filler) error {
-		*o.link = cluster.Link{Server: id, Object: r.newID(o.link.Object)}
+		*o.link = cluster.Link{Server: id, Object: w.newID(o.link.Object)}
 		*guarded = *o.link
-		server, err := r.volume.ObjectServer(id)
-		if err == nil {
-			err = keys.Guard(ctx, cluster.Guard{Bucket: w.In, Key: w.Entry.Key, Content: *o.link,
-				Timeout: guardTime(w.Entry.Size)})
+		server, err := r.volume.objects.ObjectServer(id)
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			_, err = fill(server, o.link.Object)
+		guard := cluster.Guard{Bucket: w.In, Key: w.Entry.Key, Content: *o.link, Timeout: guardTime(w.Entry.Size)}
+		if err := keys.Guard(ctx, guard); err != nil {
+			return err
 		}
-		return err
+		got, err := fill(server, o.link.Object)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(o.blobs, hasNoSum) && got.CRC32C != o.sum() {
+			return fault.New(fault.Unavailable, "object server %s has got other bytes than the backup has", id)
+		}
+		return nil
 	}
-	original, stored := r.copies.find(o, w.Entry.StorageClass)
-	defer func() { stored(*o.link, err) }()
-	if !original.IsZero() {
-		err := create(original.Server, func(s cluster.ObjectServer, id cluster.ObjectID) (cluster.ObjectInfo, error) {
-			return s.CloneObject(ctx, id, original.Object, 0, o.size)
+	first, stored := r.copies.find(o, w.Entry.StorageClass)
+	defer func() { stored(original{*o.link, doubtful}, err) }()
+	if !first.link.IsZero() {
+		err := create(first.link.Server, func(s cluster.ObjectServer, id cluster.ObjectID) (cluster.ObjectInfo, error) {
+			return s.CloneObject(ctx, id, first.link.Object, 0, o.size)
 		})
 		if err == nil { // otherwise a client may have deleted the original
-			return nil
+			return first.doubtful, nil
 		}
 	}
 	return r.readContent(ctx, w, o, func(body io.Reader) error {
@@ -104,57 +132,63 @@ func (r *restorer) put(ctx context.Context, keys cluster.Keys, w *work, o *objec
 }
 
 // readContent calls use with the bytes of an object. An error of the backup comes first.
-func (r *restorer) readContent(ctx context.Context, w *work, o *object, use func(io.Reader) error) error {
+func (r *restorer) readContent(ctx context.Context, w *work, o *object, use func(io.Reader) error) (
+	doubtful bool, err error) {
 	if w.small != nil {
 		if blobs, err := w.small(); err == nil && int64(len(blobs[w.at])) == o.size {
 			r.Bar.Add(o.size)
-			return use(bytes.NewReader(blobs[w.at]))
+			return o.blobs[0].Doubtful(blobs[w.at]), use(bytes.NewReader(blobs[w.at]))
 		}
 	}
-	b := &body{ctx: ctx, r: r, rest: o.refs, buffers: <-r.buffers}
+	b := &body{ctx: ctx, r: r, rest: o.blobs, buffers: <-r.buffers}
 	defer func() {
 		b.reading.Wait()
 		r.buffers <- b.buffers
 	}()
 	b.readAhead()
 	if b.advance(); b.err != nil { // before a server waits for the bytes
-		return b.err
+		return false, b.err
 	}
-	err := use(b)
-	return cmp.Or(b.err, err)
+	err = use(b)
+	return b.doubtful, cmp.Or(b.err, err)
 }
 
 // body reads the next range of an object while the server takes the one before.
 type body struct {
 	ctx     context.Context
 	r       *restorer
-	rest    []archive.Ref
+	rest    []archive.Blob
 	buffers *[2][]byte
 	blobs   [][]byte
 	err     error
 
+	doubtful bool
+
+	asked    []archive.Blob
 	reading  sync.WaitGroup // sets the next two
 	ahead    [][]byte
 	aheadErr error
 }
 
 func (b *body) readAhead() {
-	refs := b.rest[:min(len(b.rest), rangeChunks)]
-	if b.rest, b.ahead = b.rest[len(refs):], nil; len(refs) == 0 {
+	b.asked = b.rest[:min(len(b.rest), rangeChunks)]
+	if b.rest, b.ahead = b.rest[len(b.asked):], nil; len(b.asked) == 0 {
 		return
 	}
 	b.buffers[0], b.buffers[1] = b.buffers[1], b.buffers[0]
 	if b.buffers[0] == nil {
 		b.buffers[0] = make([]byte, rangeChunks*chunkBytes+64<<10)
 	}
-	b.reading.Go(func() { b.ahead, b.aheadErr = b.r.Archive.Read(b.ctx, refs, b.buffers[0]) })
+	b.reading.Go(func() { b.ahead, b.aheadErr = b.r.Archive.Read(b.ctx, b.asked, b.buffers[0]) })
 }
 
 func (b *body) advance() {
 	b.reading.Wait()
 	b.blobs, b.err = b.ahead, b.aheadErr
-	if slices.ContainsFunc(b.blobs, func(blob []byte) bool { return blob == nil }) {
-		b.err = errDamaged
+	for i, data := range b.blobs {
+		if b.doubtful = b.doubtful || b.asked[i].Doubtful(data); data == nil {
+			b.err = errDamaged
+		}
 	}
 	b.readAhead()
 }
@@ -178,45 +212,50 @@ func (b *body) Read(p []byte) (int, error) {
 // remembers the first maxOriginals large objects.
 type sharedCopies struct {
 	mu        sync.Mutex
-	originals map[[sha256.Size]byte]*original
+	originals map[[sha256.Size]byte]*awaited
 }
 
 type original struct {
+	link     cluster.Link // zero after a failure
+	doubtful bool
+}
+
+type awaited struct {
+	original
 	storing sync.WaitGroup
-	link    cluster.Link // zero after a failure
 }
 
 const maxOriginals = 400_000
 
 // find waits for an earlier object with the same blobs, if there is one. The caller must call
 // stored with its own result.
-func (c *sharedCopies) find(o *object, class uint8) (l cluster.Link, stored func(cluster.Link, error)) {
-	stored = func(cluster.Link, error) {}
+func (c *sharedCopies) find(o *object, class uint8) (_ original, stored func(original, error)) {
+	stored = func(original, error) {}
 	if o.size <= smallBytes {
-		return l, stored
+		return original{}, stored
 	}
 	b := []byte{class}
-	for _, ref := range o.refs {
-		b = binary.LittleEndian.AppendUint64(b, uint64(ref))
+	for _, blob := range o.blobs {
+		b = binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(b, uint64(blob.Ref)), blob.Sum)
 	}
 	key := sha256.Sum256(b)
 	c.mu.Lock()
 	if first := c.originals[key]; first != nil {
 		c.mu.Unlock()
 		first.storing.Wait()
-		return first.link, stored
+		return first.original, stored
 	}
 	defer c.mu.Unlock()
 	if c.originals == nil {
-		c.originals = map[[sha256.Size]byte]*original{}
+		c.originals = map[[sha256.Size]byte]*awaited{}
 	}
-	first := &original{}
+	first := &awaited{}
 	if first.storing.Add(1); len(c.originals) < maxOriginals {
 		c.originals[key] = first
 	}
-	return l, func(l cluster.Link, err error) {
+	return original{}, func(own original, err error) {
 		if err == nil {
-			first.link = l
+			first.original = own
 		}
 		first.storing.Done()
 	}

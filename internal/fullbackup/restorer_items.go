@@ -40,151 +40,178 @@ func unlessExists(err error) error {
 }
 
 func (r *restorer) restoreVersion(ctx context.Context, w *work) (Action, error) {
+	e, id := &w.Entry, idOf(&w.Entry)
 	if r.empty {
-		return r.add(ctx, w)
+		if err := r.add(ctx, w, func(*cluster.Entry) {}); fault.KindOf(err) != fault.Exists { // or a reply was lost
+			return Added, err
+		}
 	}
-	e := &w.Entry
-	// twin is what clients get for the id of this version.
-	byID := cluster.LookupRequest{Bucket: w.In, Key: e.Key, Null: e.Null}
-	if !e.Null {
-		byID.Version = e.Version
-	}
-	twin, err := r.volume.lookup(ctx, byID)
+	isCurrent := w.Kind == nameserver.ItemCurrent
+	twin, err := r.volume.lookup(ctx, byID(w, id))
 	if err != nil {
 		return "", err
 	}
-	action := Kept
-	if twin == nil {
-		if action, err = r.addBeside(ctx, w); action != Added {
-			return action, err
-		}
-	} else if isSame(e, &twin.Entry) {
-		action, err = r.refresh(ctx, w, twin)
+	taken := twin != nil && fingerprintOf(e) != fingerprintOf(&twin.Entry)
+	if taken && e.Null && isCurrent { // it was overwritten
+		return r.makeCurrent(ctx, w, Kept)
 	}
-	isCurrent := twin != nil && twin.Entry.Latest && action != Kept
-	if err != nil || isCurrent || w.Kind != nameserver.ItemCurrent || e.DeleteMarker {
+	if taken {
+		id = spareID(e)
+		if twin, err = r.volume.lookup(ctx, byID(w, id)); err != nil {
+			return "", err
+		}
+	}
+	var action Action
+	var inFront bool
+	if twin == nil {
+		action, inFront, err = r.addBeside(ctx, w, id)
+	} else {
+		action, err = r.refresh(ctx, w, twin)
+		inFront = twin.Entry.Latest
+	}
+	if err != nil || inFront || !isCurrent {
 		return action, err
 	}
 	return r.makeCurrent(ctx, w, action)
 }
 
-// isSame reports whether the store has a version of the backup, or an exact copy of it.
-func isSame(saved, now *cluster.Entry) bool {
-	if saved.DeleteMarker != now.DeleteMarker || saved.ETag != now.ETag || saved.Size != now.Size {
-		return false
+// isCopy reports whether a version of the store is an exact copy of a saved one.
+func isCopy(saved, now *nameserver.Item) bool {
+	a, b := &saved.Entry, &now.Entry
+	return !b.DeleteMarker && a.ETag == b.ETag && a.Size == b.Size && a.Owner == b.Owner &&
+		slices.Equal(a.Headers, b.Headers) && slices.Equal(a.UserMeta, b.UserMeta) &&
+		sameAttribute(a.Attrs, b.Attrs, cluster.AttrSSE) && slices.Equal(layoutOf(saved), layoutOf(now))
+}
+
+// layoutOf returns the sizes of the objects that object servers have of an item.
+func layoutOf(it *nameserver.Item) (sizes []int64) {
+	for link, size := range it.Objects {
+		if !link.Embedded() {
+			sizes = append(sizes, size)
+		}
 	}
-	return saved.Version == now.Version && saved.Modified.Equal(now.Modified) ||
-		slices.Equal(saved.Headers, now.Headers) && slices.Equal(saved.UserMeta, now.UserMeta) &&
-			sameAttribute(saved.Attrs, now.Attrs, cluster.AttrSSE)
+	return sizes
 }
 
 func sameAttribute(a, b []cluster.Attribute, id uint16) bool {
 	return bytes.Equal(cluster.GetAttribute(a, id), cluster.GetAttribute(b, id))
 }
 
-func (r *restorer) add(ctx context.Context, w *work) (Action, error) {
-	err := r.withContents(ctx, w, w.objects, func(cluster.Keys) error {
-		return r.volume.RestoreItem(ctx, w.In, w.Entry.Key, w.Version())
+// add adds a version. place can change a copy of its entry.
+func (r *restorer) add(ctx context.Context, w *work, place func(*cluster.Entry)) error {
+	return r.withContents(ctx, w, w.objects, func(cluster.Keys) error {
+		it := *w.Item
+		place(&it.Entry)
+		return r.volume.RestoreItem(ctx, w.In, w.Entry.Key, it.Version())
 	})
-	if fault.KindOf(err) == fault.Exists {
-		return Kept, nil
-	}
-	return Added, err
 }
 
-// addBeside is add for a key that may have other versions. Their ids need not say which is newer,
-// because they can be from another name server.
-func (r *restorer) addBeside(ctx context.Context, w *work) (Action, error) {
-	e, action := &w.Entry, Added
-	if w.current == nil || !w.current.added {
-		now, err := r.volume.lookup(ctx, cluster.LookupRequest{Bucket: w.In, Key: e.Key})
-		if err != nil {
-			return "", err
+// addBeside is add for a key that may have other versions. id is the one that clients will see.
+func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Action, inFront bool, err error) {
+	behind, err := r.goesBehind(ctx, w)
+	if err != nil {
+		return "", false, err
+	}
+	now, err := r.volume.lookup(ctx, cluster.LookupRequest{Bucket: w.In, Key: w.Entry.Key})
+	if err != nil {
+		return "", false, err
+	}
+	behind = behind || id != idOf(&w.Entry)
+	action, inFront = Added, now == nil || !behind && now.Entry.Version.Compare(w.Entry.Version) < 0
+	if inFront && w.Entry.DeleteMarker && now != nil && !now.Entry.DeleteMarker && !w.history.current.added {
+		if action = Hidden; r.keepNewer || w.Kind != nameserver.ItemCurrent {
+			return Kept, true, nil
 		}
-		if now != nil && !now.Entry.DeleteMarker && now.Entry.Version.Compare(e.Version) < 0 {
-			action = r.inFrontOf(&now.Entry, w)
+	}
+	err = r.add(ctx, w, func(e *cluster.Entry) {
+		if behind {
+			*e = behindAll(*e, id)
 		}
+	})
+	if fault.KindOf(err) == fault.Exists { // so the next try looks again
+		return "", false, fault.New(fault.Unavailable, "another version is in its place: %v", err)
 	}
-	if w.added = action != Kept; !w.added {
-		return Kept, nil
-	}
-	if done, err := r.add(ctx, w); done != Added || err != nil {
-		w.added = false
-		return done, err
-	}
-	return action, nil
-}
-
-// inFrontOf decides about a saved version that would displace the current object.
-func (r *restorer) inFrontOf(now *cluster.Entry, w *work) Action {
-	newer, marker := now.Modified.After(w.Entry.Modified), w.Entry.DeleteMarker
-	switch {
-	case !newer && !marker:
-		return Added
-	case r.keepNewer, w.Kind != nameserver.ItemCurrent, newer && marker:
-		return Kept
-	case marker:
-		return Hidden
-	}
-	return Covered
+	w.added = err == nil && inFront
+	return action, inFront, err
 }
 
 // makeCurrent writes the object again if another version is in front of it. done is what has
 // happened to its own version.
 func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Action, error) {
+	if w.Entry.DeleteMarker { // what is in front of it is newer
+		return done, nil
+	}
 	now, err := r.volume.lookup(ctx, cluster.LookupRequest{Bucket: w.In, Key: w.Entry.Key})
-	switch {
-	case err != nil || now == nil || done == Added && now.Entry.Version.Compare(w.Entry.Version) <= 0:
-		return done, err
-	case isSame(&w.Entry, &now.Entry):
-		action, err := r.refresh(ctx, w, now)
-		if action == Unchanged && done != Kept {
-			action = done
+	if err != nil {
+		return "", err
+	}
+	if now != nil {
+		if err := w.settleOwner(&now.Entry); err != nil {
+			return "", err
 		}
-		return action, err
-	case r.keepNewer && !now.Entry.DeleteMarker:
-		return Kept, nil
+		if isCopy(w.Item, now) {
+			action, err := r.refresh(ctx, w, now)
+			if action == Unchanged && done != Kept {
+				action = done
+			}
+			return action, err
+		}
+		if r.keepNewer && !now.Entry.DeleteMarker {
+			return Kept, nil
+		}
 	}
 	// With suspended versioning, the copy must not push out a null version either.
-	action, versioning := Replaced, cluster.Unversioned
+	action, q := Replaced, cluster.CreateEntryRequest{Bucket: w.In}
 	if r.versioning != cluster.Unversioned {
-		action, versioning = Covered, cluster.VersioningEnabled
+		action, q.Versioning = Covered, cluster.VersioningEnabled
 	}
-	return action, r.withContents(ctx, w, w.objects, func(keys cluster.Keys) (err error) {
-		q := cluster.CreateEntryRequest{Bucket: w.In, Versioning: versioning, Entry: w.Entry}
-		e := &q.Entry
-		e.PartCount, e.Table, e.Attrs = 0, cluster.ObjectID{}, cluster.SetAttribute(e.Attrs, cluster.AttrImported, nil)
-		e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica, nil)
-		if action == Covered { // lifecycle rules count the age of the covered version from this time
-			e.Modified = time.Now()
-		}
-		switch {
-		case e.Content.Embedded():
-			e.Content = cluster.Link{}
-			_, err = keys.CreateEmbedded(ctx, q, w.Data)
-		case len(w.Parts) > 0:
-			_, err = keys.CreateFromParts(ctx, q, w.Parts)
-		default:
-			_, err = keys.CreateEntry(ctx, q)
-		}
-		return err
-	})
+	if r.keepNewer { // a client may write meanwhile
+		q.Condition.IfNoneMatch = "*"
+	}
+	err = r.withContents(ctx, w, w.objects, func(keys cluster.Keys) error { return writeCopy(ctx, keys, w, q) })
+	if fault.KindOf(err) == fault.Precondition && r.keepNewer {
+		return Kept, nil
+	}
+	return action, err
+}
+
+func writeCopy(ctx context.Context, keys cluster.Keys, w *work, q cluster.CreateEntryRequest) (err error) {
+	q.Entry = w.Entry
+	e := &q.Entry
+	e.PartCount, e.Table, e.Attrs = 0, cluster.ObjectID{}, cluster.SetAttribute(e.Attrs, cluster.AttrImported, nil)
+	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica, nil)
+	if q.Versioning != cluster.Unversioned { // lifecycle rules count the age of the covered version from this time
+		e.Modified = time.Now()
+	}
+	switch {
+	case e.Content.Embedded():
+		e.Content = cluster.Link{}
+		_, err = keys.CreateEmbedded(ctx, q, w.Data)
+	case len(w.Parts) > 0:
+		_, err = keys.CreateFromParts(ctx, q, w.Parts)
+	default:
+		_, err = keys.CreateEntry(ctx, q)
+	}
+	return err
 }
 
 // refresh gives a version that the store has its lost contents, its tags and its ACL back.
 func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (Action, error) {
-	if err := r.settleOwner(&now.Entry); err != nil { // as in the saved version
+	if err := w.settleOwner(&now.Entry); err != nil { // as in the saved version
 		return "", err
 	}
 	action, err := r.refill(ctx, w, now)
+	if err != nil {
+		return "", err
+	}
 	var set []cluster.Attribute
 	for _, id := range [...]uint16{cluster.AttrACL, cluster.AttrTags} {
 		if !sameAttribute(w.Entry.Attrs, now.Entry.Attrs, id) && (id != cluster.AttrACL || !r.keepACLs) {
 			set = append(set, cluster.Attribute{ID: id, Value: cluster.GetAttribute(w.Entry.Attrs, id)})
 		}
 	}
-	if err != nil || len(set) == 0 || r.keepNewer {
-		return cmp.Or(action, Unchanged), err
+	if len(set) == 0 || r.keepNewer {
+		return cmp.Or(action, Unchanged), nil
 	}
 	return cmp.Or(action, Retagged), r.withContents(ctx, w, nil, func(keys cluster.Keys) error {
 		_, err := keys.UpdateEntry(ctx, cluster.UpdateEntryRequest{Set: set,
@@ -193,33 +220,84 @@ func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (
 	})
 }
 
-// refill returns no action if the store has all contents of a version.
+// refill returns no action if the store can read all contents of a version, or of an upload.
 func (r *restorer) refill(ctx context.Context, w *work, now *nameserver.Item) (action Action, err error) {
-	stored, _ := objectsOf(now, w.entry.Refs)
-	if !slices.EqualFunc(stored, w.objects, func(a, b object) bool { return a.size == b.size && !a.link.Embedded() }) {
-		return "", nil
-	}
-	target := &work{Item: now} // it may have another storage class by now
-	for i, o := range stored {
-		q := cluster.ReplaceLinkRequest{Bucket: w.In, Key: w.Entry.Key, Old: *o.link}
+	fits := slices.Equal(layoutOf(w.Item), layoutOf(now)) &&
+		sameAttribute(w.Entry.Attrs, now.Entry.Attrs, cluster.AttrSSE)
+	target := &work{Item: now, newID: withSameTime, wrong: w.wrong} // it may have another storage class by now
+	i := -1
+	for link, size := range now.Objects {
+		if i++; link.Embedded() {
+			continue
+		}
+		o := object{link: link, size: size}
+		lost, err := r.isLost(ctx, &o)
+		switch {
+		case err != nil:
+			return "", err
+		case !lost:
+			continue
+		case !fits:
+			return "", fault.Wrap(fault.Corrupt, errLost, "the backup has it in another form: delete it first")
+		}
+		o.blobs = w.objects[i].blobs
+		q := cluster.ReplaceLinkRequest{Bucket: w.In, Key: w.Entry.Key, Old: *link}
 		if len(now.Parts) == 0 {
 			q.Version = now.Entry.Version
 		}
-		_, err := relocate.Stat(ctx, r.volume, q.Old)
-		if _, lost := errors.AsType[*relocate.LossError](err); lost || r.marked[q.Old] {
-			action, err = Refilled, r.withContents(ctx, target, stored[i:i+1], func(keys cluster.Keys) error {
-				q.New = *o.link
-				return keys.ReplaceLink(ctx, q)
-			})
-		}
+		err = r.withContents(ctx, target, []object{o}, func(keys cluster.Keys) error {
+			q.New = *link
+			return keys.ReplaceLink(ctx, q)
+		})
 		if err != nil {
-			return action, err
+			return "", err
 		}
+		action = Refilled
 	}
 	return action, nil
 }
 
-// restoreUpload adds the upload, and the parts that it lacks.
+// withSameTime returns a new id with the time of an old one, which can decide who owns the object.
+func withSameTime(old cluster.ObjectID) cluster.ObjectID {
+	lineage := relocate.LineageOf(cluster.NewObjectID())
+	copy(old[len(old)-len(lineage):], lineage[:])
+	return old
+}
+
+// isLost reads an object of the store, but not again in the pass that writes.
+func (r *restorer) isLost(ctx context.Context, o *object) (bool, error) {
+	r.mu.Lock()
+	marked := r.marked[*o.link]
+	r.mu.Unlock()
+	if marked {
+		return true, nil
+	}
+	err := r.probe(ctx, o)
+	if !errors.Is(err, errLost) {
+		return false, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.marked[*o.link] = true
+	return true, nil
+}
+
+func (r *restorer) probe(ctx context.Context, o *object) error {
+	if r.mode == writing {
+		_, err := r.volume.sumOf(ctx, *o.link)
+		return err
+	}
+	if o.size > smallBytes { // this bounds the memory
+		buffers := <-r.buffers
+		defer func() { r.buffers <- buffers }()
+	}
+	return r.volume.readAll(ctx, o, make([]byte, o.bytesOf(0, 1)), func(_ int, data []byte) error {
+		r.Bar.Add(int64(len(data)))
+		return nil
+	})
+}
+
+// restoreUpload adds the upload, and the parts that it lacks or cannot read.
 func (r *restorer) restoreUpload(ctx context.Context, w *work) (action Action, err error) {
 	u := *w.Upload
 	u.Key, u.Template, action = w.Entry.Key, w.Entry, Unchanged
@@ -237,25 +315,42 @@ func (r *restorer) restoreUpload(ctx context.Context, w *work) (action Action, e
 		for range p.Objects {
 			n++
 		}
-		if !has[p.Number] && err == nil {
-			action, err = Added, r.withContents(ctx, w, objects[:n], func(keys cluster.Keys) error {
+		var done Action
+		if now, ok := has[p.Number]; !ok {
+			done, err = Added, r.withContents(ctx, w, objects[:n], func(keys cluster.Keys) error {
 				return keys.PutPart(ctx, w.In, u.Key, u.ID, *p)
 			})
+		} else if now.ETag == p.ETag {
+			saved := &work{Item: withPart(w.Item, *p), objects: objects[:n], wrong: w.wrong}
+			done, err = r.refill(ctx, saved, withPart(w.Item, now))
 		}
-		objects = objects[n:]
+		if err != nil {
+			return "", err
+		}
+		action, objects = cmp.Or(done, action), objects[n:]
 	}
-	return action, err
+	return action, nil
 }
 
-func (v *volume) partsOf(ctx context.Context, bucket cluster.BucketID, u *cluster.Upload) (map[int32]bool, error) {
+func withPart(upload *nameserver.Item, p cluster.Part) *nameserver.Item {
+	return &nameserver.Item{In: upload.In, Entry: upload.Entry, Parts: []cluster.Part{p}}
+}
+
+func (v *volume) partsOf(ctx context.Context, bucket cluster.BucketID, u *cluster.Upload) (
+	map[int32]cluster.Part, error) {
 	keys, err := v.KeysFor(bucket, u.Key)
-	numbers := map[int32]bool{}
-	for after, more := int32(0), true; more && err == nil; {
+	if err != nil {
+		return nil, err
+	}
+	all := map[int32]cluster.Part{}
+	for after, more := int32(0), true; more; {
 		var parts []cluster.Part
-		parts, more, err = keys.ListParts(ctx, bucket, u.Key, u.ID, after, 0)
-		for i := range parts {
-			after, numbers[parts[i].Number] = parts[i].Number, true
+		if parts, more, err = keys.ListParts(ctx, bucket, u.Key, u.ID, after, 0); err != nil {
+			return nil, err
+		}
+		for _, p := range parts {
+			after, all[p.Number] = p.Number, p
 		}
 	}
-	return numbers, err
+	return all, nil
 }

@@ -1,9 +1,10 @@
 package fullbackup
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"sync"
 	"time"
 
 	"ostor/daemon"
@@ -19,6 +20,13 @@ import (
 type volume struct {
 	*discovery.Topology
 	started []*daemon.Service
+
+	// Tests change these three.
+	objects  cluster.ObjectServers
+	patience time.Duration // how long it waits for a service, which may be moving to another host
+	grace    time.Duration // how long it waits for a file that an object server cannot read
+
+	troubles sync.Map // a *trouble for each object server
 }
 
 var errStopped = fault.New(fault.Unavailable, "no name server answers: is ostor running?")
@@ -33,12 +41,19 @@ func openVolume(ctx context.Context, e *daemon.Env, id cluster.ServiceID, maySta
 		return nil, err
 	}
 	running, err := anyRunning(ctx, e, desc.Names)
-	if err != nil || !running && !mayStart {
-		return nil, cmp.Or(err, errStopped)
+	if err != nil {
+		return nil, err
 	}
-	v := &volume{}
-	if v.Topology, err = e.Topology(desc); err != nil || running {
-		return v, err
+	if !running && !mayStart {
+		return nil, errStopped
+	}
+	t, err := e.Topology(desc)
+	if err != nil {
+		return nil, err
+	}
+	v := &volume{Topology: t, objects: t, patience: 75 * time.Second, grace: 5 * time.Second}
+	if running {
+		return v, nil
 	}
 	if err := v.start(ctx, *e, desc); err != nil {
 		return nil, errors.Join(err, v.close(ctx))
@@ -76,7 +91,13 @@ func (v *volume) start(ctx context.Context, e daemon.Env, desc discovery.Volume)
 }
 
 func (v *volume) close(ctx context.Context) error {
-	return cmp.Or(v.Close(), daemon.StopAll(context.WithoutCancel(ctx), v.started))
+	return errors.Join(v.Close(), daemon.StopAll(context.WithoutCancel(ctx), v.started))
+}
+
+// hasServer is false for an object server that a store had before it was restored.
+func (v *volume) hasServer(id cluster.ServiceID) bool {
+	desc := v.Volume()
+	return slices.Contains(desc.Objects(), id)
 }
 
 func (v *volume) createBucket(ctx context.Context, b *cluster.Bucket) error {
@@ -95,9 +116,6 @@ func (v *volume) getBucket(ctx context.Context, name string) (cluster.Bucket, er
 	return server.GetBucket(ctx, name)
 }
 
-// patience is how long a command waits for a service, which may be moving to another host.
-const patience = 75 * time.Second
-
 // passes reports whether an error of a service may end by itself.
 func passes(err error) bool {
 	kind := fault.KindOf(err)
@@ -105,13 +123,13 @@ func passes(err error) bool {
 }
 
 // patiently repeats a call to services while they are down or busy.
-func patiently(ctx context.Context, call func() error) error {
+func (v *volume) patiently(ctx context.Context, call func() error) error {
 	err := call()
 	if !passes(err) {
 		return err
 	}
 	retry := worker.Backoff{First: 20 * time.Millisecond, Max: time.Second}
-	for begun := time.Now(); passes(err) && time.Since(begun) < patience; err = call() {
+	for begun := time.Now(); passes(err) && time.Since(begun) < v.patience; err = call() {
 		if err := pause.For(ctx, retry.Next()); err != nil {
 			return err
 		}

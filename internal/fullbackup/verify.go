@@ -2,7 +2,6 @@ package fullbackup
 
 import (
 	"context"
-	"slices"
 
 	"ostor/internal/archive"
 	"ostor/internal/cluster"
@@ -28,14 +27,15 @@ func (v *Verification) Run(ctx context.Context, a *archive.Archive) (*archive.Fi
 		defer v.Bar.Add(int64(bytes))
 		return pace.wait(ctx, bytes)
 	}
+	setJudge(a)
 	found, err := a.Verify(ctx, v.Share, func(bytes int64) { v.Bar.SetTotal(bytes, true) })
-	if err != nil || found.Lost.Empty() && !found.Lacking {
+	if err != nil || found.Restorable() && !found.Lacking {
 		return found, err
 	}
 	v.Bar.Title("finding the affected objects")
 	var n namer
 	return found, a.Walk(ctx, func(p *archive.Point, volume cluster.ServiceID, e *archive.Entry) error {
-		lost := slices.ContainsFunc(e.Refs, found.Lost.Has)
+		lost := found.Harms(e)
 		if n.volume = volume; volume == 0 {
 			if lost {
 				v.Affected(Object{Key: string(e.Key)}, p.Name)
@@ -48,7 +48,7 @@ func (v *Verification) Run(ctx context.Context, a *archive.Archive) (*archive.Fi
 		}
 		if n.see(it); lost {
 			v.Affected(n.name(it), p.Name)
-		} else if slices.Contains(e.Refs, 0) {
+		} else if e.Lacks() {
 			v.Lacking(n.name(it), p.Name)
 		}
 		return nil

@@ -130,7 +130,7 @@ func (d Dir) stat(name string) (File, error) {
 	if err != nil {
 		return File{}, &fs.PathError{Op: "lstat", Path: d.path(name), Err: err}
 	}
-	return File{Name: name, Size: st.Size, Modified: time.Unix(st.Mtim.Unix()),
+	return File{Name: name, Size: st.Size, Modified: time.Unix(st.Mtim.Unix()), Touched: time.Unix(st.Ctim.Unix()),
 		Stamp: Stamp(fmt.Sprintf("%d-%d", st.Mtim.Nano(), st.Ctim.Nano()))}, nil
 }
 

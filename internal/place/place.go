@@ -37,6 +37,8 @@ type File struct {
 	Modified time.Time // by the clock of the place
 	Stamp    Stamp
 	Archived bool // its storage class cannot be read without a restore
+	// Touched is like Modified, but nobody can set it back. It is zero if only Modified is known.
+	Touched time.Time
 }
 
 // Stamp changes when the bytes of a file may have changed. "" means unknown.

@@ -1,7 +1,6 @@
 package ctl
 
 import (
-	"cmp"
 	"path/filepath"
 	"slices"
 	"time"
@@ -13,6 +12,8 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/fullbackup"
+	"ostor/internal/place"
 	"ostor/internal/restore"
 )
 
@@ -22,13 +23,15 @@ usage and the audit log. PLACE is an existing directory, or s3://BUCKET/PREFIX. 
 cost what has changed, and an interrupted one continues. --backup-key-file or the variable
 OSTOR_BACKUP_PASSPHRASE encrypts them. --backup-keep removes old ones. --list shows what there is.
 
+A PLACE that had backups and is empty now is refused, unless you add --new-place.
+
 --verify reads PLACE, and names the objects that damage affects. The next backup heals them.
 
 Without --contents, --all writes only names, metadata, buckets, users, the keys of the cluster and
 objects up to 2 KiB to a directory. The contents of larger objects are NOT in it: it repairs name
 servers, but does not bring a lost store back. If a name server cannot be backed up, the others
 still are, and the exit code is 1. --service and --output write one name server to a single file.
-Such backups are not encrypted, so they are refused if a key is set or the directory has encrypted ones.
+Such backups are not encrypted, so they are refused if a key is set or PLACE has encrypted ones.
 
 Services are also found on other hosts, if this host was added to the cluster, or with --tls-cert,
 --tls-key and --tls-ca. If all are stopped, backup reads their files, and they cannot start until it
@@ -36,7 +39,7 @@ has ended. A schedule should not do that: use --running.`
 
 func backupCommand() *cobra.Command {
 	var output, sample string
-	var all, contents, list, verify, running bool
+	var all, contents, list, verify, running, newPlace bool
 	var every time.Duration
 	cmd := &cobra.Command{
 		Use:   "backup [DIR] --all --contents --backup-dir PLACE",
@@ -60,6 +63,8 @@ func backupCommand() *cobra.Command {
 	flags.BoolVar(&verify, "verify", false, "check that each backup with contents in --backup-dir can be restored")
 	flags.StringVar(&sample, "sample", "100%", "with --verify: read only this `SHARE` of the contents, such as 2%")
 	flags.BoolVar(&running, "running", false, "with --all: only ask running name servers")
+	flags.BoolVar(&newPlace, "new-place", false, "with --contents: begin afresh in a place whose backups are gone")
+	addPlaceAt(cmd)
 	flags.StringVarP(&output, "output", "o", "", "write the backup of --service to `FILE`")
 	cmd.MarkFlagsMutuallyExclusive("verify", "all", "list", "output")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -68,24 +73,28 @@ func backupCommand() *cobra.Command {
 			return err
 		}
 		whole := all && (contents || c.BackupContents && !flags.Changed("contents"))
-		err = cmp.Or(needs(cmd, "--all", all || list || verify, "contents"),
+		for _, err := range []error{needs(cmd, "--all", all || list || verify, "contents"),
 			needs(cmd, "--verify", verify, "sample"),
-			needs(cmd, "--all --contents", whole, "every"),
+			needs(cmd, "--list or --verify, and an s3:// place", (list || verify) && place.IsURL(c.BackupDir), placeAt),
+			needs(cmd, "--all --contents", whole, "every", "new-place"),
 			needs(cmd, "an interval of 1s or more", every >= time.Second, "every"),
-			needs(cmd, "--contents", whole || list || verify, "backup-profile", "backup-rate"))
+			needs(cmd, "--contents", whole || list || verify, "backup-profile", "backup-rate")} {
+			if err != nil {
+				return err
+			}
+		}
 		switch {
-		case err != nil:
-			return err
 		case list:
-			return listBackups(c, out)
+			return advisePlaceAt(cmd, c, listBackups(c, out))
 		case verify:
-			return verifyBackups(args, c, out, sample)
+			return advisePlaceAt(cmd, c, verifyBackups(args, c, out, sample))
 		case whole:
 			e, err := openEnv(cmd, args, settings)
 			if err != nil {
 				return err
 			}
-			return backupWhole(e, out, running, every)
+			return backupWhole(out, &fullbackup.Backup{Env: e, OnlyRunning: running || every > 0, Every: every,
+				NewPlace: newPlace})
 		case all:
 			return backupAll(cmd, args, settings, out, running)
 		}

@@ -3,11 +3,13 @@ package ctl
 import (
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"runtime/debug"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -18,6 +20,7 @@ import (
 	"ostor/internal/archive"
 	"ostor/internal/command"
 	"ostor/internal/fault"
+	"ostor/internal/fullbackup"
 	"ostor/internal/place"
 	"ostor/internal/typed"
 )
@@ -57,12 +60,46 @@ func findPlace(cmd *cobra.Command, c daemon.Config) (p place.Place, key backupKe
 	return p, key, command.Usage(err)
 }
 
-// openArchive opens the backups with contents. On a terminal it asks for a missing passphrase.
+const placeAt = "place-at"
+
+func addPlaceAt(cmd *cobra.Command) {
+	cmd.Flags().String(placeAt, "", "read a bucket with versioning as it was at `TIME`, before its files were "+
+		"overwritten or deleted")
+}
+
+// openArchive opens the backups with contents, as of --place-at.
 func openArchive(cmd *cobra.Command, c daemon.Config) (*archive.Archive, error) {
+	at, err := command.ParseTime(placeAt, cmd.Flag(placeAt).Value.String(), time.Now())
+	if err != nil {
+		return nil, err
+	}
 	p, key, err := findPlace(cmd, c)
 	if err != nil {
 		return nil, err
 	}
+	if !at.IsZero() {
+		if p, err = place.AsOf(p, at); err != nil {
+			return nil, command.Usage(err)
+		}
+	}
+	return unlock(cmd, p, key)
+}
+
+// advisePlaceAt is for an error that an attack on the place can cause.
+func advisePlaceAt(cmd *cobra.Command, c daemon.Config, err error) error {
+	if !looksAttacked(err) || !place.IsURL(c.BackupDir) || cmd.Flags().Changed(placeAt) {
+		return err
+	}
+	return fmt.Errorf("%w. If the bucket has versioning, --place-at TIME reads it as it was before", err)
+}
+
+func looksAttacked(err error) bool {
+	return fault.KindOf(err) == fault.Corrupt || errors.Is(err, archive.ErrNone) ||
+		errors.Is(err, fullbackup.ErrNoPoint)
+}
+
+// unlock asks for a missing passphrase on a terminal.
+func unlock(cmd *cobra.Command, p place.Place, key backupKey) (*archive.Archive, error) {
 	warn := progressOf(result{cmd: cmd})
 	a, _, err := key.open(cmd.Context(), p, warn)
 	in, ok := cmd.InOrStdin().(*os.File)

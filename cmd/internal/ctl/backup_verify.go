@@ -1,7 +1,7 @@
 package ctl
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -11,6 +11,7 @@ import (
 	"ostor/internal/command"
 	"ostor/internal/fault"
 	"ostor/internal/fullbackup"
+	"ostor/internal/place"
 	"ostor/internal/plain"
 	"ostor/internal/progress"
 	"ostor/internal/typed"
@@ -26,7 +27,7 @@ func parseSample(text string) (share float64, err error) {
 	return share / 100, nil
 }
 
-// verifyBackups needs no store. If it finds the store of the backups, it tells its status.
+// verifyBackups needs no store.
 func verifyBackups(args []string, c daemon.Config, out result, sample string) error {
 	ctx := out.cmd.Context()
 	share, err := parseSample(sample)
@@ -52,23 +53,36 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 			_ = out.print(fields{"lost": o, "since": since.String()}, "lost in the store at %s: %s", since, o)
 		}}
 	found, err := v.Run(ctx, a)
-	if bar.Finish(); err != nil {
+	bar.Finish()
+	isPast := out.cmd.Flags().Changed(placeAt)
+	if !isPast && (err == nil || errors.Is(err, place.ErrArchived)) {
+		tellStore(args, out, a, err != nil || !found.Clean())
+	}
+	if err != nil {
 		return err
 	}
-	fsys, err := openCluster(args)
-	if err == nil && fullbackup.CheckStore(fsys, a) == nil {
-		if err := discovery.RecordBackupDamage(fsys, a.ID(), !found.Clean()); err != nil {
-			progressOf(out)(plain.Sprintf("ostor-ctl status will not know of this result: %v", err))
-		}
-	}
-	if err = printFindings(out, a, found, share, affected); found.Clean() {
-		return err
+	printing := printFindings(out, a, found, share, affected)
+	if found.Clean() {
+		return printing
 	}
 	next := "the next backup heals what the store still has"
-	if err := a.Note(ctx, found); err != nil {
+	if isPast {
+		next = "try an earlier --place-at"
+	} else if err := a.Note(ctx, found); err != nil {
 		next = fmt.Sprintf("verify again with the right to write there, so that the next backup heals them (%v)", err)
 	}
-	return cmp.Or(err, fault.New(fault.Corrupt, "the backups in %s are damaged: %s", a, next))
+	return fault.New(fault.Corrupt, "the backups in %s are damaged: %s", a, next)
+}
+
+// tellStore records the result for ostor-ctl status, if it finds the store of the backups.
+func tellStore(args []string, out result, a *archive.Archive, damaged bool) {
+	fsys, err := openCluster(args)
+	if err != nil || fullbackup.CheckStore(fsys, a) != nil {
+		return
+	}
+	if err := discovery.RecordBackupDamage(fsys, a.ID(), damaged); err != nil {
+		progressOf(out)(plain.Sprintf("ostor-ctl status will not know of this result: %v", err))
+	}
 }
 
 func printFindings(out result, a *archive.Archive, f *archive.Findings, share float64, affected int) error {
@@ -86,8 +100,10 @@ func printFindings(out result, a *archive.Archive, f *archive.Findings, share fl
 	}
 	verdict := "each can be restored"
 	switch {
-	case affected > 0 || len(broken) > 0:
+	case !f.Restorable():
 		verdict = fmt.Sprintf("%s damaged, %s unreadable", plural(affected, "object"), plural(len(broken), "backup"))
+	case !f.Clean():
+		verdict = fmt.Sprintf("%s damaged, but other copies have what they need", plural(len(f.Damaged), "file"))
 	case f.Lacking:
 		verdict = "no damage found, but they lack the contents that the store had lost"
 	case share < 1:

@@ -21,14 +21,13 @@ import (
 )
 
 // backupWhole makes one backup with contents, or one in each interval.
-func backupWhole(e *daemon.Env, out result, onlyRunning bool, every time.Duration) (err error) {
-	ctx := out.cmd.Context()
-	b := &fullbackup.Backup{Env: e, OnlyRunning: onlyRunning || every > 0, Every: every, Rate: rateOf(e.Config),
-		Terminal: out.cmd.ErrOrStderr()}
+func backupWhole(out result, b *fullbackup.Backup) (err error) {
+	ctx, e := out.cmd.Context(), b.Env
+	b.Rate, b.Terminal = rateOf(e.Config), out.cmd.ErrOrStderr()
 	if b.Place, b.Passphrase, err = openPlace(out.cmd, e.Config); err != nil {
 		return err
 	}
-	if every > 0 {
+	if b.Every > 0 {
 		return backupEvery(ctx, b, out)
 	}
 	keepSince, err := command.ParseTime("backup-keep", e.Config.BackupKeep, time.Now())
@@ -97,7 +96,8 @@ func backupOnce(ctx context.Context, b *fullbackup.Backup, out result, keepSince
 	if isDir {
 		restore.RememberDir(b.Env, string(dir))
 	}
-	return true, cmp.Or(printBackup(out, b, &r), err)
+	printing := printBackup(out, b, &r)
+	return true, cmp.Or(printing, err)
 }
 
 func printBackup(out result, b *fullbackup.Backup, r *fullbackup.Report) error {

@@ -36,6 +36,7 @@ func (f *contentFlags) add(cmd *cobra.Command) {
 	set.BoolVar(&f.keepNewer, "keep-newer", false,
 		"with --bucket: bring back deleted objects, but not overwritten ones")
 	set.BoolVar(&f.skipDamaged, "skip-damaged", false, "restore the rest if contents in the backup are damaged")
+	addPlaceAt(cmd)
 	cmd.MarkFlagsMutuallyExclusive("bucket", "all")
 	cmd.MarkFlagsMutuallyExclusive("bucket", "input")
 	cmd.MarkFlagsMutuallyExclusive("bucket", "service")
@@ -56,20 +57,61 @@ func wantsContents(cmd *cobra.Command, c daemon.Config, dir string, at time.Time
 	return err != nil || archive.HasPointBetween(cmd.Context(), place.Dir(c.BackupDir), newest.Time, limit)
 }
 
-// begin opens the backups. The caller finishes the bar.
-func (f *contentFlags) begin(c daemon.Config, out result, at time.Time) (*fullbackup.Restore, error) {
-	a, err := openArchive(out.cmd, c)
-	if err != nil {
-		return nil, err
+type restoreFunc func(*fullbackup.Restore) (*fullbackup.Result, error)
+
+// restore opens the backups, and runs a restore. If damage stops that, and the place has versions,
+// the same backup may be intact in the place as it was at the time of --at.
+func (f *contentFlags) restore(c daemon.Config, out result, at time.Time, run restoreFunc) (
+	done *fullbackup.Result, err error) {
+	cmd := out.cmd
+	a, err := openArchive(cmd, c)
+	if err == nil {
+		done, err = f.restoreFrom(a, out, at, run)
 	}
-	bar := progress.Start(out.cmd.ErrOrStderr(), "restoring", progress.Bytes)
-	out.cmd.SetOut(bar.Above(out.cmd.OutOrStdout()))
-	return &fullbackup.Restore{Archive: a, At: at, SkipDamaged: f.skipDamaged, Bar: bar,
+	if !looksAttacked(err) || at.IsZero() || cmd.Flags().Changed(placeAt) {
+		return done, advisePlaceAt(cmd, c, err)
+	}
+	if a = sameInThePast(cmd, c, at); a == nil {
+		return nil, advisePlaceAt(cmd, c, err)
+	}
+	progressOf(out)(plain.Sprintf("%v\nreading %s as it was at %s", err, a, at.Format(time.RFC3339)))
+	return f.restoreFrom(a, out, at, run)
+}
+
+// sameInThePast returns the backups as they were at a time. It returns nil if that view lacks the
+// newest one up to then, which was still being written.
+func sameInThePast(cmd *cobra.Command, c daemon.Config, at time.Time) *archive.Archive {
+	now, key, err := findPlace(cmd, c)
+	if err != nil {
+		return nil
+	}
+	past, err := place.AsOf(now, at)
+	if err != nil {
+		return nil
+	}
+	a, err := unlock(cmd, past, key)
+	if err != nil {
+		return nil
+	}
+	points := a.Points()
+	if len(points) == 0 || archive.HasPointBetween(cmd.Context(), now, points[len(points)-1].Time, at) {
+		return nil
+	}
+	return a
+}
+
+func (f *contentFlags) restoreFrom(a *archive.Archive, out result, at time.Time, run restoreFunc) (
+	*fullbackup.Result, error) {
+	bar, stdout := progress.Start(out.cmd.ErrOrStderr(), "restoring", progress.Bytes), out.cmd.OutOrStdout()
+	defer bar.Finish()
+	defer out.cmd.SetOut(stdout)
+	out.cmd.SetOut(bar.Above(stdout))
+	return run(&fullbackup.Restore{Archive: a, At: at, SkipDamaged: f.skipDamaged, Bar: bar,
 		Changed: func(action fullbackup.Action, o fullbackup.Object) {
 			if f.dryRun || action == fullbackup.Damaged {
 				_ = out.print(fields{"action": action, "object": o}, "%-7s  %s", action, o)
 			}
-		}}, nil
+		}})
 }
 
 func (f *contentFlags) restoreStore(dir string, c daemon.Config, out result, at time.Time) (err error) {
@@ -83,12 +125,10 @@ func (f *contentFlags) restoreStore(dir string, c daemon.Config, out result, at 
 	if to.Log, err = quietLog(out.cmd, &to.Config); err != nil {
 		return err
 	}
-	r, err := f.begin(c, out, at)
+	done, err := f.restore(c, out, at, func(r *fullbackup.Restore) (*fullbackup.Result, error) {
+		return r.Store(out.cmd.Context(), to)
+	})
 	if err != nil {
-		return err
-	}
-	done, err := r.Store(out.cmd.Context(), to)
-	if r.Bar.Finish(); err != nil {
 		return err
 	}
 	text := plain.Sprintf("%s is the store as of %s: %s, %s", dir, done.Point, plural(done.Buckets, "bucket"),
@@ -103,15 +143,16 @@ func (f *contentFlags) restoreStore(dir string, c daemon.Config, out result, at 
 func (f *contentFlags) restoreBucket(e *daemon.Env, out result, at time.Time) error {
 	part := fullbackup.Part{From: fullbackup.ParsePath(f.bucket), As: fullbackup.ParsePath(f.as), DryRun: f.dryRun,
 		KeepNewer: f.keepNewer}
-	if err := cmp.Or(part.Check(), needs(out.cmd, "a name", part.As.Bucket != "", "as")); err != nil {
+	if err := part.Check(); err != nil {
 		return command.Usage(err)
 	}
-	r, err := f.begin(e.Config, out, at)
-	if err != nil {
+	if err := needs(out.cmd, "a name", part.As.Bucket != "", "as"); err != nil {
 		return err
 	}
-	done, err := r.Bucket(out.cmd.Context(), e, part)
-	if r.Bar.Finish(); err != nil {
+	done, err := f.restore(e.Config, out, at, func(r *fullbackup.Restore) (*fullbackup.Result, error) {
+		return r.Bucket(out.cmd.Context(), e, part)
+	})
+	if err != nil {
 		return err
 	}
 	var counts []string
@@ -159,8 +200,10 @@ func (f *contentFlags) run(args []string, settings func() (daemon.Config, error)
 		return true, err
 	}
 	limit, err := command.ParseTime("at", at, time.Now())
-	err = cmp.Or(err, needs(cmd, "--bucket", cmd.Flags().Changed("bucket"), "as", "dry-run", "keep-newer"))
 	if err != nil {
+		return true, err
+	}
+	if err := needs(cmd, "--bucket", cmd.Flags().Changed("bucket"), "as", "dry-run", "keep-newer"); err != nil {
 		return true, err
 	}
 	if cmd.Flags().Changed("bucket") {
@@ -177,11 +220,12 @@ func (f *contentFlags) run(args []string, settings func() (daemon.Config, error)
 	case all && wantsContents(cmd, c, dir, limit):
 		return true, f.restoreStore(dir, c, out, limit)
 	case all && c.BackupDir != "" && fault.KindOf(daemon.IsStore(dir)) == fault.NotFound:
-		_, err := os.ReadDir(c.BackupDir)
-		err = fault.Wrap(fault.NotFound, err, "the place of the backups does not exist or cannot be read")
-		return true, cmp.Or(err, fmt.Errorf("%w Only a backup that was made with --contents brings a lost store back, "+
-			"and %s has none", daemon.IsStore(dir), c.BackupDir))
+		if _, err := os.ReadDir(c.BackupDir); err != nil {
+			return true, fault.Wrap(fault.NotFound, err, "the place of the backups does not exist or cannot be read")
+		}
+		return true, fmt.Errorf("%w Only a backup that was made with --contents brings a lost store back, and %s "+
+			"has none", daemon.IsStore(dir), c.BackupDir)
 	}
-	err = needs(cmd, "--all and a backup with contents", false, "ns", "os", "skip-damaged")
+	err = needs(cmd, "--all and a backup with contents", false, "ns", "os", "skip-damaged", placeAt)
 	return err != nil, err
 }

@@ -1,0 +1,85 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"slices"
+)
+
+// rewrite replaces packs by new ones with the wanted blobs. It does nothing if it cannot read a
+// blob that a point may need: the disk may recover, or somebody may still rescue it.
+func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) bool, m *marks) error {
+	var refs []Ref
+	labels, size := map[Ref]label{}, 0
+	slices.SortFunc(packs, func(x, y pack) int { return cmp.Compare(x.serial, y.serial) }) // the newest copy counts
+	for _, p := range packs {
+		slots, err := w.a.table(ctx, p)
+		if isDamage(err) && len(m.broken) == 0 {
+			refs = append(refs, m.live.between(p.first, p.last)...)
+			continue
+		} else if err != nil {
+			return unlessDamage(err)
+		}
+		for _, s := range slots {
+			if delete(labels, s.ref); wanted(s.ref) {
+				refs, size = append(refs, s.ref), size+int(s.length)
+			}
+		}
+		found, err := w.a.allLabels(ctx, p)
+		if unlessDamage(err) != nil {
+			return err
+		}
+		for _, l := range found {
+			labels[l.ref] = l
+		}
+	}
+	slices.Sort(refs)
+	refs = slices.Compact(refs)
+	if err := w.a.Pace(ctx, size); err != nil {
+		return err
+	}
+	data, err := w.a.readRefs(ctx, refs, nil)
+	if err != nil {
+		return err
+	}
+	var blobs []labelled
+	for i, ref := range refs {
+		old, known := labels[ref]
+		b := labelOf(ref, old.origin, data[i])
+		if data[i] != nil && (!known || [blakeBytes]byte(old.hash[:]) == [blakeBytes]byte(b.hash[:])) {
+			blobs = append(blobs, b)
+		} else if m.mayNeed(ref) {
+			return nil
+		}
+	}
+	if err := w.a.writeBlobs(ctx, blobs); err != nil {
+		return err
+	}
+	return w.removePacks(ctx, packs)
+}
+
+// labelled is a blob that has its number already.
+type labelled struct {
+	label
+	data []byte
+}
+
+func labelOf(ref Ref, origin Origin, data []byte) labelled {
+	hash, _ := hashOf(data)
+	return labelled{label{ref, origin, hash}, data}
+}
+
+// writeBlobs writes blobs of one kind, which ascend.
+func (a *Archive) writeBlobs(ctx context.Context, blobs []labelled) error {
+	var d draft
+	for i, b := range blobs {
+		if d.add(b.label, b.data); !d.full() && i < len(blobs)-1 {
+			continue
+		}
+		if _, err := a.writePack(ctx, &d); err != nil {
+			return err
+		}
+		d.reset()
+	}
+	return nil
+}

@@ -1,0 +1,158 @@
+package fullbackup
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+func modelOf(t *testing.T) (*model, *store) {
+	t.Parallel()
+	m := newModel(serve(t, t.TempDir()), rand.New(rand.NewPCG(1, 1)))
+	alice := m.as(m.users[0].ID)
+	alice.do("PUT one", "")
+	return m, alice
+}
+
+func (m *model) restore(part Part, at time.Time) (*Result, error) {
+	r := restoreOf(m.T, m.Place, "")
+	r.At = at
+	return r.Bucket(m.Context(), m.Env, part)
+}
+
+var bucketOne = Part{From: Path{Bucket: "one"}}
+
+// TestTakenIDs restores versions whose ids and null version newer ones have, as in a bucket that
+// was made again on another name server.
+func TestTakenIDs(t *testing.T) {
+	m, alice := modelOf(t)
+	alice.do("PUT one/a", m.newBody(3000))
+	alice.do("PUT one?versioning", versioned)
+	for _, size := range []int{100, 3001, 3002} {
+		alice.do("PUT one/a", m.newBody(size))
+	}
+	saved := m.look()["one"].keys["a"]
+	m.backup()
+	m.deleteBucket("one")
+	alice.do("PUT one", "")
+	alice.do("PUT one/a", m.newBody(101))
+	alice.do("PUT one?versioning", versioned)
+	b := m.look()["one"]
+	for _, v := range saved[:2] {
+		w := &work{Item: must(m.volume.lookup(t.Context(), cluster.LookupRequest{Bucket: b.ID, Key: "a", Null: true}))}
+		w.Entry.Version, w.Entry.Null, w.Entry.Modified = must(cluster.ParseVersionID(v.id)), false, time.Now()
+		must(0, m.volume.RestoreItem(t.Context(), b.ID, "a", w.Version()))
+	}
+	newer := m.look()["one"].keys["a"]
+	time.Sleep(2 * time.Millisecond)
+
+	for _, want := range []map[Action]int64{{Added: 3, Covered: 1}, {Unchanged: 4}} {
+		if r := must(m.restore(bucketOne, time.Time{})); !maps.Equal(r.Objects, want) {
+			t.Errorf("%v, want %v", r.Objects, want)
+		}
+	}
+	has := m.look()["one"].keys["a"]
+	if len(has) != 8 || has[0].etag != saved[0].etag || has[0].modified <= newer[0].modified ||
+		!slices.Equal(has[1:4], newer) {
+		t.Fatalf("the key has %v,\nwant a new copy, %v,\nand %v", has, newer, saved)
+	}
+	for i, v := range has[4:] {
+		if v.fingerprint != saved[i].fingerprint || !m.reads(b, "a", v) ||
+			i < 3 && !strings.HasPrefix(v.id, saved[i].id) {
+			t.Errorf("%v is not %v, or cannot be read", v, saved[i])
+		}
+	}
+	alice.do("DELETE one/a?versionId="+has[4].id, "")
+}
+
+// TestOlderObjectOfAnotherBucket must not get a successor of long ago either.
+func TestOlderObjectOfAnotherBucket(t *testing.T) {
+	m, alice := modelOf(t)
+	alice.do("PUT two", "")
+	alice.do("PUT two?versioning", versioned)
+	alice.do("PUT two/a", m.newBody(100))
+	time.Sleep(2 * time.Millisecond)
+	alice.do("PUT one/a", m.newBody(101))
+	time.Sleep(time.Until(m.backup().Point.Name.Time))
+	begun := time.Now()
+	must(m.restore(Part{From: Path{Bucket: "one"}, As: Path{Bucket: "two"}}, time.Time{}))
+	has := m.look()["two"].keys["a"]
+	if has[0].size != 101 || has[0].modified < begun.UnixMilli() || has[1].size != 100 {
+		t.Errorf("the key has %v", has)
+	}
+}
+
+func TestObjectsStayWithTheNewOwner(t *testing.T) {
+	m, alice := modelOf(t)
+	alice.do("PUT one/b", m.newBody(3000))
+	early := m.backup().Point.Name.Time
+	time.Sleep(time.Until(early))
+	m.giveAway(m.look()["one"].Bucket, "a")
+	owner := m.look()["one"].Owner
+	check := func(after string, b bucketState) {
+		t.Helper()
+		for key, all := range b.keys {
+			if b.Owner != owner || all[0].owner != owner || alice.do("GET "+b.Name+"/"+key, "") != "AccessDenied" {
+				t.Errorf("after %s, the former owner has %s/%s", after, b.Name, key)
+			}
+		}
+	}
+	m.backup()
+	m.lose("one", "a")
+	if r := must(m.restore(bucketOne, time.Time{})); r.Objects[Refilled] != 1 {
+		t.Error(r.Objects)
+	}
+	check("a repair", m.look()["one"])
+	must(m.restore(Part{From: Path{Bucket: "one"}, As: Path{Bucket: "copy"}}, early))
+	check("a copy of an earlier backup", m.look()["copy"])
+	m.deleteBucket("one")
+	must(m.restore(bucketOne, early))
+	check("a deletion", m.look()["one"])
+	m.deleteBucket("one")
+	alice.do("PUT one", "")
+	if _, err := m.restore(bucketOne, early); fault.KindOf(err) != fault.Precondition {
+		t.Errorf("a restore into a new bucket of the former owner returns %v", err)
+	}
+	m.use(restored(t, restoreOf(t, m.Place, "")))
+	alice = m.as(m.users[0].ID)
+	check("a restore of the store", m.look()["one"])
+}
+
+// TestFlippedBitIsRepaired damages the pool file of an object that nobody has read since.
+func TestFlippedBitIsRepaired(t *testing.T) {
+	t.Parallel()
+	s := serve(t, t.TempDir())
+	want := map[string]string{"one/a": "flip here" + strings.Repeat("a", 300_000), "one/b": padded(2)}
+	s.do("PUT one", "")
+	for path, content := range want {
+		s.do("PUT "+path, content)
+	}
+	s.backup()
+	must(0, s.server.Close())
+	for _, name := range must(filepath.Glob(s.Env.Path + "/services/*/*/*/pool-*")) {
+		f, b := must(os.OpenFile(name, os.O_RDWR, 0)), make([]byte, 32<<20)
+		if n, _ := f.Read(b); bytes.Contains(b[:n], []byte("flip here")) {
+			must(f.WriteAt([]byte("g"), int64(bytes.Index(b, []byte("flip here")))))
+		}
+		must(0, f.Close())
+	}
+	s.start()
+	part := bucketOne
+	for _, part.DryRun = range []bool{true, false} {
+		if r := must(restoreOf(t, s.Place, "").Bucket(t.Context(), s.Env, part)); fmt.Sprint(r.Objects) !=
+			"map[repair:1 unchanged:1]" {
+			t.Errorf("%+v: %v", part, r.Objects)
+		}
+	}
+	s.has(want)
+}
