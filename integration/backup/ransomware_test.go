@@ -1,0 +1,113 @@
+//go:build linux
+
+package backup
+
+import (
+	"net/url"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+)
+
+// recipe returns the blocks of commands in the manual's section against ransomware.
+func recipe(t *testing.T) []string {
+	page, err := os.ReadFile("../../docs/backup.md")
+	harness.Must(t, err)
+	_, section, _ := strings.Cut(string(page), "## Against ransomware\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	return regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, -1)
+}
+
+// TestRansomware plays the accident with the manual's commands. The attacker destroys the store,
+// and does all to the place that its keys allow under a COMPLIANCE retention.
+func TestRansomware(t *testing.T) {
+	begin(t)
+	if _, err := os.Stat("/usr/bin/aws"); err != nil {
+		t.Skip("needs the AWS CLI: run contrib/install-e2e-deps.sh")
+	}
+	blocks := recipe(t)
+	if len(blocks) != 4 {
+		t.Fatalf("the section has %d blocks of commands, and this test knows 4", len(blocks))
+	}
+	setUp, backUp, restore, goOn := blocks[0], blocks[1], blocks[2], blocks[3]
+	vault := newHost(t).serve()
+	p := vault.byProfile("s3://vault/ostor").withPassphrase(passphrase)
+	shell := func(h *host, commands string) *exec.Cmd {
+		cmd := exec.CommandContext(t.Context(), "/bin/bash", "-e", "-c", commands)
+		cmd.Env = append(append(h.command("ostor-ctl").Env, p.env...), "PATH="+h.bin+":/usr/bin:/bin",
+			"OSTOR_MOUNT="+h.dir, "VAULT="+vault.endpoint, "NO_PROXY=127.0.0.1")
+		return harness.EndWithParent(cmd, syscall.SIGKILL)
+	}
+	h := newHost(t).serve()
+	h.fill()
+	h.run(shell(h, setUp+backUp))
+	h.put("photos/later", content("later", 20_000))
+	h.run(shell(h, backUp))
+	want := h.view()
+	before := time.Now().Add(time.Second).UTC().Truncate(time.Second)
+	time.Sleep(time.Until(before) + time.Second) // some servers keep only seconds
+
+	h.put("photos/later", "pay")
+	h.backUp(p) // the schedule saves the damage too
+	h.lose()
+	listing, err := harness.ListAll(t.Context(), harness.SDK(vault.endpoint, vault.keys), "vault", 1000)
+	harness.Must(t, err)
+	n := 0
+	for key, e := range listing {
+		target := "vault/" + (&url.URL{Path: key}).EscapedPath()
+		vault.do(403, "DELETE", target+"?versionId="+*e.Versions[0].VersionId, "")
+		vault.do(403, "DELETE", target+"?versionId="+vault.put(target, "encrypted"), "")
+		if n++; n%2 == 0 {
+			vault.delete(target)
+		}
+	}
+	vault.put("vault/ostor/header/0123456789abcdef.7fffffffffff0123456789abcdef", "pay")
+
+	next := newHost(t)
+	next.keys = h.keys
+	next.exits(1, "--place-at", next.restoreCommand(p))
+	exports, _, _ := strings.Cut(backUp, "\n")
+	restore = regexp.MustCompile(`before=\S+`).ReplaceAllString(restore, "before="+before.Format(time.RFC3339))
+	next.run(shell(next, exports+"\n"+restore))
+	next.serve().shows(want)
+	next.exits(1, "damaged", next.backupCommand(p))
+	next.run(shell(next, exports+"\n"+goOn))
+	next.run(next.verifyCommand(vault.byProfile("s3://vault/ostor-2").withPassphrase(passphrase)))
+
+	// --at finds the earlier state by itself.
+	next.restored(p, "--at", before.Format(time.RFC3339)).shows(want)
+}
+
+// TestPlaceBehindDeleteMarkers is for a store that has no record of its place, as after an upgrade.
+func TestPlaceBehindDeleteMarkers(t *testing.T) {
+	begin(t)
+	vault, h := newHost(t).serve(), newHost(t).serve()
+	vault.put("vault", "", "X-Amz-Bucket-Object-Lock-Enabled: true")
+	p := vault.byProfile("s3://vault")
+	h.put("photos", "")
+	h.put("photos/a", "saved")
+	h.backUp(p)
+	h.put("photos/a", "saved later")
+	newest := h.backUp(p)
+	listing, err := harness.ListAll(t.Context(), harness.SDK(vault.endpoint, vault.keys), "vault", 1000)
+	harness.Must(t, err)
+	for key := range listing {
+		vault.delete("vault/" + key)
+	}
+	for name := range filesOf(t, h.dir+"/control/backups") {
+		if strings.Contains(name, "/place.") {
+			harness.Must(t, os.Remove(name))
+		}
+	}
+	h.exits(1, "(?s)behind delete markers.*--new-place", h.backupCommand(p))
+	// At its own time that backup was not complete, and the one before is not what was asked for.
+	h.exits(1, "--place-at", h.bucketCommand(p, "photos", "--at", newest.Time))
+	h.backUp(p, "--new-place")
+	h.run(h.verifyCommand(p))
+}
