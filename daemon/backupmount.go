@@ -22,6 +22,16 @@ func checkBackupDir(local, dir string, t mountTables) error {
 // RememberBackupDir notes on which file system the backups of this host are, for CheckBackupDir.
 func RememberBackupDir(c Config, dir string) error { return rememberStore(c.Local, dir, systemTables) }
 
+// KnowsBackupDir reports whether RememberBackupDir was called for dir on this host.
+func KnowsBackupDir(c Config, dir string) (bool, error) {
+	dir, _, err := systemTables.locate(dir)
+	if err != nil {
+		return false, err
+	}
+	mount, err := servedMount(c.Local, dir)
+	return mount != "", err
+}
+
 // CheckRestoreMount is CheckMount for a directory that is about to get a store back.
 func CheckRestoreMount(c Config, dir string) error {
 	if c.New {

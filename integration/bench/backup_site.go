@@ -91,15 +91,14 @@ func distinctBytes(i, size int) []byte {
 	return b
 }
 
-// emptyPlace also lets the store forget the place, so that older programs need no other flags.
+// emptyPlace also lets the store forget its backups, so that older programs need no other flags.
 func (s *backupSite) emptyPlace() error {
-	records, _ := filepath.Glob(s.path("store") + "/control/backups/place.*") // the pattern is valid
-	for _, name := range records {
-		if err := os.Remove(name); err != nil {
+	for _, dir := range []string{"store/control/backups", "place"} {
+		if err := os.RemoveAll(s.path(dir)); err != nil {
 			return err
 		}
 	}
-	return errors.Join(os.RemoveAll(s.path("place")), os.Mkdir(s.path("place"), 0o700))
+	return os.Mkdir(s.path("place"), 0o700)
 }
 
 func (s *backupSite) firstBackup(p passphrase) (cost, error) {

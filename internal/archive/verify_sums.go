@@ -83,4 +83,4 @@ func (c *sumCheck) check(ctx context.Context, e *Entry) error {
 	return nil
 }
 
-func idOf(e *Entry) string { return fmt.Sprint(e.Key, e.Blobs) }
+func idOf(e *Entry) string { return fmt.Sprintf("%q %v", e.Key, e.Blobs) }

@@ -166,6 +166,7 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 	if err := begin(); err != nil {
 		return err
 	}
+	defer r.recordDamage()
 	p, err := r.save(ctx)
 	if fault.KindOf(err) == fault.NoSpace {
 		if _ = r.prune(ctx, keepSince); r.report.Removed == 0 { // it may have freed enough before it failed
@@ -179,14 +180,17 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 	if err != nil {
 		return err
 	}
+	r.report.Point = p
+	r.record(p)
 	pruning := r.prune(ctx, keepSince)
-	if !keepSince.IsZero() && ctx.Err() == nil { // it can take long
-		if err := r.confirm(ctx, p); errors.Is(err, errSpoiled) || pruning == nil && err != nil {
+	if !keepSince.IsZero() { // that can take long
+		if err := r.confirm(ctx, p); errors.Is(err, errSpoiled) {
+			r.report.Point = nil
 			return err
+		} else if err != nil {
+			return cmp.Or(pruning, err)
 		}
 	}
-	r.report.Point = p
-	r.record()
 	if pruning != nil && fault.KindOf(pruning) != fault.Corrupt {
 		return pruning // without Finish, the next backup knows that work is left
 	}
@@ -209,17 +213,23 @@ func (r *run) prune(ctx context.Context, keepSince time.Time) error {
 	return fault.Wrap(fault.KindOf(err), err, "remove old backups")
 }
 
-// record tells ostor-ctl status about the new point.
-func (r *run) record() {
-	const unknown = "ostor-ctl status will not know of this backup: %v"
-	if r.found != nil {
-		if err := discovery.RecordBackupDamage(r.Env.FS, r.archive.ID(), !r.found.Restorable()); err != nil {
-			r.note(unknown, err)
-		}
+const notRecorded = "ostor-ctl status will not know of this backup: %v"
+
+// recordDamage tells ostor-ctl status what the last repair has left.
+func (r *run) recordDamage() {
+	if r.found == nil {
+		return
 	}
-	if p := r.report.Point; p.Lost == 0 {
+	if err := discovery.RecordBackupDamage(r.Env.FS, r.archive.ID(), !r.found.Restorable()); err != nil {
+		r.note(notRecorded, err)
+	}
+}
+
+// record tells ostor-ctl status about the new point.
+func (r *run) record(p *archive.Point) {
+	if p.Lost == 0 {
 		if err := discovery.RecordBackup(r.Env.FS, p.Name.Time, r.Every); err != nil {
-			r.note(unknown, err)
+			r.note(notRecorded, err)
 		}
 	}
 	if r.sawKMS && r.Env.KMS() == "" {

@@ -2,8 +2,10 @@ package fullbackup
 
 import (
 	"context"
+	"slices"
 	"strings"
 
+	"ostor/backups"
 	"ostor/daemon"
 	"ostor/internal/archive"
 	"ostor/internal/cluster"
@@ -31,7 +33,7 @@ func (b *Backup) checkUnused(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	used, err := usesPlace(b.Env.FS, b.Place)
+	used, err := b.hasUsedPlace()
 	if err != nil {
 		return err
 	}
@@ -39,6 +41,22 @@ func (b *Backup) checkUnused(ctx context.Context) error {
 		return refuse("it had some before", "mount its file system, or put the files back")
 	}
 	return nil
+}
+
+// hasUsedPlace also asks the host, if only 0.3.0 has made backups with contents of the store. That
+// has recorded no places in the store, but its directories on the host.
+func (b *Backup) hasUsedPlace() (bool, error) {
+	places, err := records(b.Env.FS, placePrefix)
+	if err != nil || len(places) > 0 || place.IsURL(b.Place.String()) {
+		return slices.Contains(places, placeID(b.Place)), err
+	}
+	if ids, err := identities(b.Env.FS); err != nil || len(ids) == 0 {
+		return false, err
+	}
+	if empty, err := backups.IsEmpty(b.Place.String()); err != nil || !empty { // it was for backups of names
+		return false, err
+	}
+	return daemon.KnowsBackupDir(b.Env.Config, b.Place.String())
 }
 
 // checkElsewhere refuses a bucket of the store itself. It knows one by the file of the lock.

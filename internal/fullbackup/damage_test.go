@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"ostor/daemon"
 	"ostor/internal/archive"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -170,7 +171,7 @@ func TestEmptiedPlace(t *testing.T) {
 	s.refuses("--new-place")
 
 	// Only the remains tell a store that has no record of the place.
-	must(0, s.Env.FS.Remove(placeFile(w.String())))
+	must(0, s.Env.FS.Remove(placeFile(w)))
 	w.files = files
 	w.remove("header/")
 	w.remove("points/")
@@ -181,6 +182,17 @@ func TestEmptiedPlace(t *testing.T) {
 	clear(w.files)
 	s.archive = nil
 	s.refuses("--new-place")
+}
+
+// TestEmptiedDirectoryOfEarlierRelease has only the record that 0.3.0 has left on the host.
+func TestEmptiedDirectoryOfEarlierRelease(t *testing.T) {
+	t.Parallel()
+	s := serve(t, t.TempDir())
+	must(identify(s.Env.FS))
+	must(0, daemon.RememberBackupDir(s.Env.Config, s.Place.String()))
+	s.refuses("--new-place")
+	s.Place = place.Dir(t.TempDir())
+	s.backup()
 }
 
 func TestFullPlaceKeepsTheLastWholeBackup(t *testing.T) {

@@ -281,7 +281,7 @@ func (s faultyServer) ReadObject(ctx context.Context, id cluster.ObjectID, offse
 func (s faultyServer) ReadObjects(ctx context.Context, objects []cluster.SizedObject, p []byte) (n int, _ error) {
 	for _, o := range objects {
 		if s.ReadObject(ctx, o.ID, 0, o.Size, bytes.NewBuffer(p[n:n])) != nil {
-			break
+			return n, nil //nolint:nilerr // as cluster.BatchReader says
 		}
 		n += int(o.Size)
 	}

@@ -2,10 +2,10 @@ package fullbackup
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 	"slices"
 	"strings"
 
@@ -20,6 +20,9 @@ import (
 // stores. It is the name of an empty file, and a restored store has it too.
 const identityPrefix = "store."
 
+// Such a file says that the store has, or had, backups in a place.
+const placePrefix = "place."
+
 // CheckStore returns fault.Exists for the archive of another store.
 func CheckStore(fsys fsbackend.FS, a *archive.Archive) error {
 	ids, err := identities(fsys)
@@ -31,13 +34,16 @@ func CheckStore(fsys fsbackend.FS, a *archive.Archive) error {
 }
 
 // identities returns several ids if two first backups began together.
-func identities(fsys fsbackend.FS) (ids []string, err error) {
+func identities(fsys fsbackend.FS) ([]string, error) { return records(fsys, identityPrefix) }
+
+// records returns the ids in the names of the files with a prefix.
+func records(fsys fsbackend.FS, prefix string) (ids []string, err error) {
 	names, err := fsys.List(discovery.BackupsDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	for _, name := range names {
-		if id, ok := strings.CutPrefix(name, identityPrefix); ok && len(id) == 16 {
+		if id, ok := strings.CutPrefix(name, prefix); ok && len(id) == 16 {
 			ids = append(ids, id)
 		}
 	}
@@ -57,25 +63,20 @@ func identify(fsys fsbackend.FS) (string, error) {
 	return id, createFile(fsys, identityFile(id), nil)
 }
 
-// placeFile says that the store has, or had, backups in a place.
-func placeFile(place string) string {
-	sum := sha256.Sum256([]byte(place))
-	return fmt.Sprintf("%s/place.%x", discovery.BackupsDir, sum[:8])
+func placeID(place fmt.Stringer) string {
+	sum := sha256.Sum256([]byte(place.String()))
+	return hex.EncodeToString(sum[:8])
 }
 
-func usesPlace(fsys fsbackend.FS, place fmt.Stringer) (bool, error) {
-	names, err := fsys.List(discovery.BackupsDir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return slices.Contains(names, path.Base(placeFile(place.String()))), err
+func placeFile(place fmt.Stringer) string {
+	return discovery.BackupsDir + "/" + placePrefix + placeID(place)
 }
 
 func rememberPlace(fsys fsbackend.FS, place fmt.Stringer) error {
-	if known, err := usesPlace(fsys, place); known || err != nil {
+	if places, err := records(fsys, placePrefix); err != nil || slices.Contains(places, placeID(place)) {
 		return err
 	}
-	return createFile(fsys, placeFile(place.String()), nil)
+	return createFile(fsys, placeFile(place), nil)
 }
 
 func identityFile(id string) string { return discovery.BackupsDir + "/" + identityPrefix + id }

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"strings"
 	"sync/atomic"
@@ -50,8 +51,8 @@ func WithCheck(h Handler, op uint16, check func(ctx context.Context) error) Hand
 				}
 				if err != nil {
 					cancel()
-					<-done // the check has ended
-					return err
+					ended := <-done
+					return cmp.Or(err, ended)
 				}
 			}
 		}
