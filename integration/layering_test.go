@@ -208,7 +208,7 @@ var arrows = map[string]string{
 	"internal/restore": "daemon backups discovery fsbackend/... nameserver nameserver/namerpc internal/repair " +
 		"internal/atomicfile internal/progress internal/cluster base",
 	"internal/fullbackup": "daemon discovery fsbackend nameserver gateway/s3 gateway/sse internal/archive " +
-		"backups gateway/access gateway/account internal/checksum " +
+		"backups gateway/access gateway/account internal/checksum internal/lifecycle " +
 		"internal/place internal/clusterkey internal/loss internal/relocate internal/repair internal/progress " +
 		"internal/cluster base",
 	"internal/archive":    "fsbackend internal/place internal/checksum internal/cluster base",

@@ -92,14 +92,25 @@ func TestPlaceBehindDeleteMarkers(t *testing.T) {
 	p := vault.byProfile("s3://vault")
 	h.put("photos", "")
 	h.put("photos/a", "saved")
-	h.backUp(p)
+	first := h.backUp(p)
 	h.put("photos/a", "saved later")
 	newest := h.backUp(p)
 	listing, err := harness.ListAll(t.Context(), harness.SDK(vault.endpoint, vault.keys), "vault", 1000)
 	harness.Must(t, err)
-	for key := range listing {
-		vault.delete("vault/" + key)
+	hide := func(part string) {
+		for key := range listing {
+			if strings.Contains(key, part) {
+				vault.delete("vault/" + key)
+			}
+		}
 	}
+	hide(strings.ReplaceAll(newest.Time, ":", "-"))
+	h.exits(1, "behind a delete marker", h.verifyCommand(p))
+	h.exits(1, "behind a delete marker", h.bucketCommand(p, "photos"))
+	h.run(h.bucketCommand(p, "photos", "--at", first.Time))
+	hide("points/")
+	h.exits(1, "(?s)behind delete markers.*--new-place", h.backupCommand(p))
+	hide("")
 	for name := range filesOf(t, h.dir+"/control/backups") {
 		if strings.Contains(name, "/place.") {
 			harness.Must(t, os.Remove(name))

@@ -2,12 +2,14 @@ package archive
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ostor/internal/fault"
@@ -256,7 +258,7 @@ func TestContentsAreStoredOnce(t *testing.T) {
 func TestPassphrase(t *testing.T) {
 	s := newSite(t)
 	ctx := t.Context()
-	l, err := TakeLock(ctx, s.place, 1, s.local)
+	l, err := TakeLock(ctx, s.place, 1, s.local, func(error) {})
 	s.no(err)
 	defer l.Release(ctx)
 	a, err := Create(ctx, l, testStore, "right")
@@ -294,7 +296,7 @@ func TestMixedFiles(t *testing.T) {
 	for name, passphrases := range map[string][2]string{"plain": {}, "encrypted": {"a", "a"}, "different": {"a", ""}} {
 		t.Run(name, func(t *testing.T) {
 			s, ctx := newSite(t), t.Context()
-			l, err := TakeLock(ctx, s.place, 1, s.local)
+			l, err := TakeLock(ctx, s.place, 1, s.local, func(error) {})
 			s.no(err)
 			defer l.Release(ctx)
 			all := map[string][]byte{}
@@ -333,10 +335,10 @@ func TestMixedFiles(t *testing.T) {
 
 func TestLock(t *testing.T) {
 	s := newSite(t)
-	other, err := TakeLock(t.Context(), s.place, 2, s.local)
+	other, err := TakeLock(t.Context(), s.place, 2, s.local, func(error) {})
 	s.no(err)
 	defer other.Release(t.Context())
-	if _, err := TakeLock(t.Context(), s.place, 2, s.local); fault.KindOf(err) != fault.Busy {
+	if _, err := TakeLock(t.Context(), s.place, 2, s.local, func(error) {}); fault.KindOf(err) != fault.Busy {
 		t.Errorf("on the same host: %v", err)
 	}
 	if err := s.backup(-1); fault.KindOf(err) != fault.Busy || len(s.place.files) != 1 {
@@ -352,6 +354,23 @@ func TestLock(t *testing.T) {
 	if err := s.addPoint(w); fault.KindOf(err) != fault.Stale {
 		t.Errorf("a backup that wakes up after its lock has run out: %v", err)
 	}
+}
+
+func TestLockThatRunsOutEndsTheBackup(t *testing.T) {
+	s := newSite(t)
+	synctest.Test(t, func(t *testing.T) {
+		ctx, lose := context.WithCancelCause(t.Context())
+		l, err := TakeLock(ctx, s.place, 1, s.local, lose)
+		s.no(err)
+		defer l.Release(ctx)
+		if time.Sleep(time.Hour + time.Second); ctx.Err() != nil {
+			t.Fatal("a lock that is renewed has run out")
+		}
+		s.no(s.place.change(func() { s.place.changes = 0 }))
+		if time.Sleep(validFor); fault.KindOf(context.Cause(ctx)) != fault.Stale {
+			t.Errorf("after %v without a renewal: %v", validFor, context.Cause(ctx))
+		}
+	})
 }
 
 func TestExpired(t *testing.T) {

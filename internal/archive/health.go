@@ -93,6 +93,9 @@ func (h *health) readNotes(ctx context.Context, a *Archive) error {
 	return nil
 }
 
+// Distrust lets the next Repair or Prune read all files.
+func (w *Writer) Distrust() { w.health.since, w.health.noted = 0, true }
+
 // check lists the files again. If they are not as this Writer expects them, or if Verify has left a
 // note, it reads all names and the packs that were touched, and reports true.
 func (w *Writer) check(ctx context.Context) (changed bool, err error) {

@@ -29,6 +29,7 @@ type Lock struct {
 	prefix string // of the files of all holders of that local lock
 	name   string
 	stop   func()
+	expiry *time.Timer // nil until the lock is taken
 
 	renewed atomic.Pointer[time.Time] // before the last file was written
 }
@@ -39,8 +40,10 @@ const (
 	staleAfter = 5 * time.Minute // for others
 )
 
-// TakeLock returns fault.Busy while another backup has the lock. localDir belongs to the host.
-func TakeLock(ctx context.Context, p place.Place, host cluster.HostID, localDir string) (*Lock, error) {
+// TakeLock returns fault.Busy while another backup has the lock. localDir belongs to the host. lost
+// is called if the lock runs out, as when the place hangs.
+func TakeLock(ctx context.Context, p place.Place, host cluster.HostID, localDir string, lost func(error)) (
+	*Lock, error) {
 	sum := sha256.Sum256([]byte(host.String() + p.String()))
 	name := filepath.Join(localDir, fmt.Sprintf("backup-%x.lock", sum[:8]))
 	local, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
@@ -52,7 +55,12 @@ func TakeLock(ctx context.Context, p place.Place, host cluster.HostID, localDir 
 		l.Release(ctx)
 		return nil, err
 	}
-	l.stop = pause.Every(renewEvery, func() { _ = l.renew(ctx) }) // check notices a failure
+	l.expiry = time.AfterFunc(validFor, func() { lost(l.stale()) })
+	l.stop = pause.Every(renewEvery, func() {
+		if _ = l.renew(ctx); l.check() == nil {
+			l.expiry.Reset(validFor - time.Since(*l.renewed.Load()))
+		}
+	})
 	return l, nil
 }
 
@@ -116,15 +124,20 @@ func (l *Lock) renew(ctx context.Context) error {
 // check uses both clocks, because the monotonic one stands still while a machine sleeps.
 func (l *Lock) check() error {
 	if t := *l.renewed.Load(); time.Since(t) > validFor || time.Since(t.Round(0)) > validFor {
-		return fault.New(fault.Stale, "the backup could not renew its lock in %s for %v: run it again", l.place,
-			validFor)
+		return l.stale()
 	}
 	return nil
 }
 
+func (l *Lock) stale() error {
+	return fault.New(fault.Stale, "the backup could not renew its lock in %s for %v: run it again", l.place, validFor)
+}
+
 // Release ends the lock, also when ctx has ended.
 func (l *Lock) Release(ctx context.Context) {
-	l.stop()
+	if l.stop(); l.expiry != nil {
+		l.expiry.Stop()
+	}
 	if l.name != "" {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()

@@ -147,16 +147,34 @@ func positions(n int) []int {
 // HasPointBetween reports whether a place may have a point after one time, and up to another, also
 // behind a delete marker. It needs no passphrase.
 func HasPointBetween(ctx context.Context, p place.Place, after, upTo time.Time) bool {
-	files, err := newArchive(p).list(ctx, pointsDir)
-	if err != nil {
-		return true
-	}
-	hidden, err := place.Hidden(ctx, p, pointsDir)
-	for _, h := range hidden {
-		f, _ := parseFile(h.Name, h.Size)
-		files = append(files, f)
-	}
-	return err != nil || slices.ContainsFunc(pointNames(files), func(n PointName) bool {
+	a := newArchive(p)
+	files, err := a.list(ctx, pointsDir)
+	return err != nil || slices.ContainsFunc(append(pointNames(files), a.hiddenPoints(ctx)...), func(n PointName) bool {
 		return n.Time.After(after) && !n.Time.After(upTo)
 	})
+}
+
+// CheckHidden returns fault.Corrupt if a delete marker hides a point that is newer than one, and
+// not after a time. A Prune only hides older ones. Zero values are no limits.
+func (a *Archive) CheckHidden(ctx context.Context, after PointName, upTo time.Time) error {
+	points := a.Points()
+	for _, n := range slices.Backward(a.hiddenPoints(ctx)) {
+		if n.ID > after.ID && (upTo.IsZero() || !n.Time.After(upTo)) && !slices.ContainsFunc(points, n.is) {
+			return fault.New(fault.Corrupt, "the backup of %s in %s is behind a delete marker", n, a)
+		}
+	}
+	return nil
+}
+
+// hiddenPoints returns none if the server cannot tell, which must not stop a restore.
+func (a *Archive) hiddenPoints(ctx context.Context) []PointName {
+	hidden, _ := place.Hidden(ctx, a.place, pointsDir)
+	var files []file
+	for _, h := range hidden {
+		if f, ok := parseFile(h.Name, h.Size); ok {
+			files = append(files, f)
+		}
+	}
+	slices.SortFunc(files, func(x, y file) int { return strings.Compare(x.name, y.name) })
+	return pointNames(files)
 }

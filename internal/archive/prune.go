@@ -39,12 +39,12 @@ var ErrLacking = errors.New("old backups stay, because they may have what the st
 // Prune removes the points before a limit, and then the blobs that only they needed. It returns the
 // number of these points. It never removes the last point that can be restored.
 func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err error) {
-	if _, err := w.check(ctx); err != nil {
-		return 0, err
-	}
 	a := w.a
-	points := a.Points()
-	old, err := w.spare(ctx, points, len(expired(points, limit, time.Now())))
+	points, old, err := w.needless(ctx, limit)
+	if err == nil && len(old) > 0 && !w.committed { // no new point has the contents of the store
+		w.Distrust()
+		points, old, err = w.needless(ctx, limit)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -70,6 +70,16 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 		return removed, err
 	}
 	return removed, w.sweep(ctx, m, points[len(points)-1].files[0].serial)
+}
+
+// needless returns all points, and those that may go.
+func (w *Writer) needless(ctx context.Context, limit time.Time) (points, old []PointName, err error) {
+	if _, err := w.check(ctx); err != nil {
+		return nil, nil, err
+	}
+	points = w.a.Points()
+	old, err = w.spare(ctx, points, len(expired(points, limit, time.Now())))
+	return points, old, err
 }
 
 // spare returns those of the first n points that a later point makes needless, because it is whole.

@@ -163,7 +163,7 @@ func originOf(content string) Origin {
 // backup works like a new process. It keeps so many earlier points, or all if that is negative.
 func (s *site) backup(keep int) error {
 	ctx := s.Context()
-	l, err := TakeLock(ctx, s.place, 1, s.local)
+	l, err := TakeLock(ctx, s.place, 1, s.local, func(error) {})
 	if err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ type Writer struct {
 	loadIndex func() error
 	failure   atomic.Pointer[error]
 	health    *health
+	committed bool
 }
 
 // packer fills the packs of one kind.
@@ -215,7 +216,7 @@ func (w *Writer) Commit(ctx context.Context, p *Point, at time.Time) error {
 	}
 	w.a.mu.Lock()
 	defer w.a.mu.Unlock()
-	p.Name, w.a.points = name, append(w.a.points, name)
+	p.Name, w.a.points, w.committed = name, append(w.a.points, name), true
 	return nil
 }
 

@@ -57,6 +57,7 @@ type run struct {
 
 	found  *archive.Findings // after the last repair; nil if there was none
 	read   atomic.Int64      // from the store
+	asked  bool              // by AskToRead
 	sawKMS bool
 	report Report
 }
@@ -84,10 +85,12 @@ func (b *Backup) Run(ctx context.Context, keepSince time.Time) (_ Report, err er
 	if err := r.openVolumes(ctx); err != nil {
 		return Report{}, err
 	}
+	ctx, lose := context.WithCancelCause(ctx)
+	defer lose(nil)
 	writes, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(flushTime, cancel) })()
-	lock, err := archive.TakeLock(writes, b.Place, b.Env.Host.ID, b.Env.Config.Local)
+	lock, err := archive.TakeLock(writes, b.Place, b.Env.Host.ID, b.Env.Config.Local, lose)
 	if err != nil {
 		return Report{}, err
 	}
@@ -98,18 +101,18 @@ func (b *Backup) Run(ctx context.Context, keepSince time.Time) (_ Report, err er
 	if err := b.create(ctx, lock); err != nil {
 		return Report{}, err
 	}
-	if err := rememberPlace(b.Env.FS, b.Place); err != nil {
+	if err := record(b.Env.FS, placePrefix, placeID(b.Place)); err != nil {
 		r.note("later backups will not notice if %s is emptied: %v", b.Place, err)
 	}
 	r.bar = progress.Start(b.Terminal, "backing up", progress.Bytes)
 	defer r.bar.Finish()
-	b.NewPlace, b.archive.Pace = false, r.pace.wait
+	b.archive.Pace = r.pace.wait
 	setJudge(b.archive)
 	read, written := b.archive.Traffic()
-	err = r.saveAndPrune(ctx, keepSince, func() (err error) {
-		r.writer, err = b.archive.NewWriter(writes, lock)
-		return err
-	})
+	err = r.saveAndPrune(ctx, keepSince, func() error { return r.begin(writes, lock) })
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
 	readNow, writtenNow := b.archive.Traffic()
 	r.report.Read, r.report.Written = r.read.Load()+readNow-read, writtenNow-written
 	return r.report, err
@@ -161,7 +164,19 @@ func (r *run) openVolumes(ctx context.Context) error {
 	return err
 }
 
-// saveAndPrune removes old points first only if the place is full. begin makes a new writer.
+// begin makes a new writer.
+func (r *run) begin(ctx context.Context, lock *archive.Lock) (err error) {
+	if r.writer, err = r.archive.NewWriter(ctx, lock); err != nil {
+		return err
+	}
+	unread, err := records(r.Env.FS, unreadPrefix)
+	if r.asked = slices.Contains(unread, r.archive.ID()); r.asked {
+		r.writer.Distrust()
+	}
+	return err
+}
+
+// saveAndPrune removes old points first only if the place is full.
 func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func() error) error {
 	if err := begin(); err != nil {
 		return err
@@ -180,8 +195,8 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 	if err != nil {
 		return err
 	}
-	r.report.Point = p
-	r.record(p)
+	r.report.Point, r.NewPlace = p, false
+	r.recordPoint(p)
 	pruning := r.prune(ctx, keepSince)
 	if !keepSince.IsZero() { // that can take long
 		if err := r.confirm(ctx, p); errors.Is(err, errSpoiled) {
@@ -196,6 +211,11 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 	}
 	if err := r.writer.Finish(ctx); err != nil {
 		return err
+	}
+	if r.asked {
+		if err := r.Env.FS.Remove(recordFile(unreadPrefix, r.archive.ID())); err != nil {
+			r.note("the next backup will read all of %s again: %v", r.archive, err)
+		}
 	}
 	return pruning
 }
@@ -225,8 +245,8 @@ func (r *run) recordDamage() {
 	}
 }
 
-// record tells ostor-ctl status about the new point.
-func (r *run) record(p *archive.Point) {
+// recordPoint tells ostor-ctl status about the new point.
+func (r *run) recordPoint(p *archive.Point) {
 	if p.Lost == 0 {
 		if err := discovery.RecordBackup(r.Env.FS, p.Name.Time, r.Every); err != nil {
 			r.note(notRecorded, err)
@@ -259,6 +279,9 @@ const maxRounds = 3
 func (r *run) save(ctx context.Context) (p *archive.Point, err error) {
 	defer func() { _ = r.writer.Flush() }() // it has only work left after an error
 	if _, err := r.repair(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.checkNotHidden(ctx); err != nil {
 		return nil, err
 	}
 	for range maxRounds {

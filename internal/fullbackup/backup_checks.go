@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"ostor/backups"
 	"ostor/daemon"
@@ -18,16 +19,12 @@ import (
 // checkUnused refuses to begin afresh where backups were. They may only be away, or hidden by an
 // attacker, and a backup that goes on would keep everybody from noticing.
 func (b *Backup) checkUnused(ctx context.Context) error {
-	refuse := func(why, advice string) error {
-		return fault.New(fault.Precondition, "%s has no backups, but %s: %s. To begin afresh there, add --new-place",
-			b.Place, why, advice)
-	}
 	hidden, err := archive.IsHidden(ctx, b.Place)
 	if err != nil {
 		return err
 	}
 	if hidden {
-		return refuse("some are behind delete markers", "remove the markers, or restore with --place-at")
+		return b.errUsed(behindMarkers)
 	}
 	remains, err := archive.HasRemains(ctx, b.Place)
 	if err != nil {
@@ -38,17 +35,35 @@ func (b *Backup) checkUnused(ctx context.Context) error {
 		return err
 	}
 	if remains || used {
-		return refuse("it had some before", "mount its file system, or put the files back")
+		return b.errUsed("it had some before: mount its file system, or put the files back")
 	}
 	return nil
 }
 
-// hasUsedPlace also asks the host, if only 0.3.0 has made backups with contents of the store. That
-// has recorded no places in the store, but its directories on the host.
+// checkNotHidden is checkUnused for a place that still shows its header.
+func (b *Backup) checkNotHidden(ctx context.Context) error {
+	if b.NewPlace || len(b.archive.Points()) > 0 {
+		return nil
+	}
+	if b.archive.CheckHidden(ctx, archive.PointName{}, time.Time{}) != nil {
+		return b.errUsed(behindMarkers)
+	}
+	return nil
+}
+
+const behindMarkers = "some are behind delete markers: remove the markers, or restore with --place-at"
+
+func (b *Backup) errUsed(why string) error {
+	return fault.New(fault.Precondition, "%s has no backups, but %s. To begin afresh there, add --new-place",
+		b.Place, why)
+}
+
+// hasUsedPlace also asks the host, because 0.3.0 has recorded its directories only there.
 func (b *Backup) hasUsedPlace() (bool, error) {
 	places, err := records(b.Env.FS, placePrefix)
-	if err != nil || len(places) > 0 || place.IsURL(b.Place.String()) {
-		return slices.Contains(places, placeID(b.Place)), err
+	used := slices.Contains(places, placeID(b.Place))
+	if _, isDir := b.Place.(place.Dir); err != nil || used || !isDir {
+		return used, err
 	}
 	if ids, err := identities(b.Env.FS); err != nil || len(ids) == 0 {
 		return false, err

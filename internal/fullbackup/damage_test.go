@@ -78,7 +78,7 @@ func healWithZeros(t *testing.T, dir string) {
 	ctx := t.Context()
 	intact := must(archive.Open(ctx, place.Dir(version1(t)), ""))
 	must(0, os.RemoveAll(filepath.Join(dir, "contents")))
-	lock := must(archive.TakeLock(ctx, place.Dir(dir), 1, t.TempDir()))
+	lock := must(archive.TakeLock(ctx, place.Dir(dir), 1, t.TempDir(), func(error) {}))
 	defer lock.Release(ctx)
 	w := must(must(archive.Open(ctx, place.Dir(dir), "")).NewWriter(ctx, lock))
 	must(w.Repair(ctx, func(ctx context.Context, _ cluster.ServiceID, e *archive.Entry, i int) (
@@ -171,7 +171,7 @@ func TestEmptiedPlace(t *testing.T) {
 	s.refuses("--new-place")
 
 	// Only the remains tell a store that has no record of the place.
-	must(0, s.Env.FS.Remove(placeFile(w)))
+	must(0, s.Env.FS.Remove(recordFile(placePrefix, placeID(w))))
 	w.files = files
 	w.remove("header/")
 	w.remove("points/")
@@ -184,15 +184,24 @@ func TestEmptiedPlace(t *testing.T) {
 	s.refuses("--new-place")
 }
 
-// TestEmptiedDirectoryOfEarlierRelease has only the record that 0.3.0 has left on the host.
-func TestEmptiedDirectoryOfEarlierRelease(t *testing.T) {
+// TestEmptiedDirectory begins with only the record that 0.3.0 has left on the host.
+func TestEmptiedDirectory(t *testing.T) {
 	t.Parallel()
 	s := serve(t, t.TempDir())
 	must(identify(s.Env.FS))
 	must(0, daemon.RememberBackupDir(s.Env.Config, s.Place.String()))
 	s.refuses("--new-place")
-	s.Place = place.Dir(t.TempDir())
+	dir, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
+	s.Place = place.Dir(dir)
 	s.backup()
+
+	// From then on the store knows its places, also after a restore, and by any path.
+	s.Place, s.archive = place.Dir(t.TempDir()), nil
+	s.backup()
+	s = restored(t, restoreOf(t, s.Place, ""))
+	must(0, errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700), os.Symlink(dir, link)))
+	s.Place = place.Dir(link)
+	s.refuses("--new-place")
 }
 
 func TestFullPlaceKeepsTheLastWholeBackup(t *testing.T) {
@@ -219,6 +228,23 @@ func TestFullPlaceKeepsTheLastWholeBackup(t *testing.T) {
 			}
 			restored(t, r).has(map[string]string{"bucket/a": padded(2)})
 		})
+	}
+}
+
+// TestRotOnAFullPlace flips a bit that no listing shows. A verification cannot leave its note.
+func TestRotOnAFullPlace(t *testing.T) {
+	s, w := inWorld(t)
+	s.do("PUT bucket/a", padded(1))
+	s.backup()
+	s.do("PUT bucket/a", padded(2))
+	s.backup()
+	w.files[w.below("contents")[1]].data[0] ^= 1
+	if r, err := s.backupWith(w, faults{room: 1}, time.Now()); r.Removed > 0 || fault.KindOf(err) != fault.NoSpace {
+		t.Errorf("%d backups are removed: %v", r.Removed, err)
+	}
+	must(0, AskToRead(s.Env.FS, s.archive))
+	if r := s.backup(); r.Healed != 1 || len(must(records(s.Env.FS, unreadPrefix))) > 0 {
+		t.Errorf("the next backup: %+v", r)
 	}
 }
 

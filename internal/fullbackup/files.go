@@ -101,12 +101,14 @@ func controlFiles(e *daemon.Env) (map[string][]byte, error) {
 			return nil, fmt.Errorf("read the keys of --kms: %w", err)
 		}
 	}
-	ids, err := identities(e.FS)
-	if err != nil {
-		return nil, err
-	}
-	for _, id := range ids {
-		files[identityFile(id)] = nil
+	for _, prefix := range [...]string{identityPrefix, placePrefix} {
+		ids, err := records(e.FS, prefix)
+		if err != nil {
+			return nil, err
+		}
+		for _, id := range ids {
+			files[recordFile(prefix, id)] = nil
+		}
 	}
 	settings, err := discovery.LoadSettings(e.FS)
 	if err == nil && settings.Epoch > 0 {

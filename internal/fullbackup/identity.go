@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -20,8 +21,17 @@ import (
 // stores. It is the name of an empty file, and a restored store has it too.
 const identityPrefix = "store."
 
-// Such a file says that the store has, or had, backups in a place.
-const placePrefix = "place."
+// More empty files of the store, with an id after the prefix.
+const (
+	placePrefix  = "place."  // the store has, or had, backups in this place
+	unreadPrefix = "unread." // see AskToRead
+)
+
+// AskToRead lets the next backup read all files of an archive. It is for a verification that has
+// found damage, and cannot leave its note in the place.
+func AskToRead(fsys fsbackend.FS, a *archive.Archive) error {
+	return record(fsys, unreadPrefix, a.ID())
+}
 
 // CheckStore returns fault.Exists for the archive of another store.
 func CheckStore(fsys fsbackend.FS, a *archive.Archive) error {
@@ -57,26 +67,27 @@ func identify(fsys fsbackend.FS) (string, error) {
 		return "", err
 	}
 	if len(ids) > 0 {
-		return ids[0], syncParents(fsys, identityFile(ids[0]))
+		return ids[0], syncParents(fsys, recordFile(identityPrefix, ids[0]))
 	}
 	id := fmt.Sprintf("%016x", cluster.RandomID())
-	return id, createFile(fsys, identityFile(id), nil)
+	return id, createFile(fsys, recordFile(identityPrefix, id), nil)
 }
 
-func placeID(place fmt.Stringer) string {
-	sum := sha256.Sum256([]byte(place.String()))
+// placeID is the same for all paths to a directory.
+func placeID(p fmt.Stringer) string {
+	name := p.String()
+	if resolved, err := filepath.EvalSymlinks(name); err == nil {
+		name = resolved
+	}
+	sum := sha256.Sum256([]byte(name))
 	return hex.EncodeToString(sum[:8])
 }
 
-func placeFile(place fmt.Stringer) string {
-	return discovery.BackupsDir + "/" + placePrefix + placeID(place)
-}
-
-func rememberPlace(fsys fsbackend.FS, place fmt.Stringer) error {
-	if places, err := records(fsys, placePrefix); err != nil || slices.Contains(places, placeID(place)) {
+func record(fsys fsbackend.FS, prefix, id string) error {
+	if ids, err := records(fsys, prefix); err != nil || slices.Contains(ids, id) {
 		return err
 	}
-	return createFile(fsys, placeFile(place), nil)
+	return createFile(fsys, recordFile(prefix, id), nil)
 }
 
-func identityFile(id string) string { return discovery.BackupsDir + "/" + identityPrefix + id }
+func recordFile(prefix, id string) string { return discovery.BackupsDir + "/" + prefix + id }

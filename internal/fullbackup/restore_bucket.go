@@ -17,6 +17,7 @@ import (
 	"ostor/internal/archive"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/lifecycle"
 	"ostor/internal/loss"
 	"ostor/nameserver"
 )
@@ -129,7 +130,7 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 
 // findBucket sets p.from, and returns its point. Without At it goes back to before a deletion.
 func (r *Restore) findBucket(ctx context.Context, volume cluster.ServiceID, p *partRestore) (*archive.Point, error) {
-	points, err := r.points()
+	points, err := r.points(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +183,7 @@ func (r *Restore) followOwner(ctx context.Context, p *partRestore, chosen *archi
 		return nil
 	}
 	for _, name := range slices.Backward(r.Archive.Points()) {
-		if last != nil && last.ID == p.from.ID || name.ID == chosen.Name.ID {
+		if p.continues(last) || name.ID == chosen.Name.ID {
 			break
 		}
 		point, err := r.Archive.Point(ctx, name)
@@ -193,7 +194,7 @@ func (r *Restore) followOwner(ctx context.Context, p *partRestore, chosen *archi
 			return err
 		}
 	}
-	if last == nil || last.ID != p.from.ID || last.Owner == p.from.Owner {
+	if !p.continues(last) || last.Owner == p.from.Owner {
 		return nil
 	}
 	p.from.Owner, p.given = last.Owner, true
@@ -201,6 +202,11 @@ func (r *Restore) followOwner(ctx context.Context, p *partRestore, chosen *archi
 		p.from.Attrs = cluster.SetAttribute(p.from.Attrs, id, cluster.GetAttribute(last.Attrs, id))
 	}
 	return nil
+}
+
+// continues reports whether a bucket is the saved one, also if a restore has given it another id.
+func (p *partRestore) continues(b *cluster.Bucket) bool {
+	return b != nil && b.Name == p.from.Name && (b.ID == p.from.ID || b.Created.Equal(p.from.Created))
 }
 
 // notCopied are the settings that a bucket under another name does not get: they name the original,
@@ -276,12 +282,17 @@ func (p *partRestore) same(setting uint16) bool {
 	return sameAttribute(p.from.Attrs, p.to.Attrs, setting)
 }
 
-func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) error {
+func (p *partRestore) setUp(ctx context.Context, one *restorer, e *daemon.Env) (err error) {
 	one.adapt = func(it *nameserver.Item) (bool, error) { return p.adapt(ctx, it) }
 	one.newID = func(cluster.ObjectID) cluster.ObjectID { return cluster.NewObjectID() }
 	one.keepNewer, one.keepACLs, one.versioning = p.KeepNewer, !p.restoresACLs(), p.to.Versioning
 	if one.namer.buckets[p.to.ID] = p.to.Name; p.isNew {
 		one.result.Buckets = 1
+	}
+	if rules := cluster.GetAttribute(p.to.Attrs, cluster.AttrLifecycle); rules != nil {
+		if one.rules, err = lifecycle.Parse(rules); err != nil {
+			return err
+		}
 	}
 	all, err := loss.In(e.FS, discovery.VolumeDir(p.volume.Volume().ID)).List()
 	if err != nil {

@@ -30,7 +30,7 @@ type NewStore struct {
 // Store restores everything into an empty directory. It continues a restore of the same point that
 // was interrupted. After damage in the backup the directory is empty again.
 func (r *Restore) Store(ctx context.Context, to NewStore) (*Result, error) {
-	points, err := r.points()
+	points, err := r.points(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, p *archiv
 		}
 		result.Buckets += len(all.namer.buckets)
 	}
-	if err := rememberPlace(e.FS, r.Archive); err != nil {
+	if err := record(e.FS, placePrefix, placeID(r.Archive)); err != nil {
 		return err
 	}
 	return discovery.RecordBackup(e.FS, p.Name.Time, 0)

@@ -119,6 +119,7 @@ func TestObjectsStayWithTheNewOwner(t *testing.T) {
 	must(m.restore(bucketOne, early))
 	check("a deletion", m.look()["one"])
 	m.deleteBucket("one")
+	time.Sleep(2 * time.Millisecond)
 	alice.do("PUT one", "")
 	if _, err := m.restore(bucketOne, early); fault.KindOf(err) != fault.Precondition {
 		t.Errorf("a restore into a new bucket of the former owner returns %v", err)
@@ -126,6 +127,69 @@ func TestObjectsStayWithTheNewOwner(t *testing.T) {
 	m.use(restored(t, restoreOf(t, m.Place, "")))
 	alice = m.as(m.users[0].ID)
 	check("a restore of the store", m.look()["one"])
+}
+
+// TestOwnerOfARestoredBucket gives a bucket away that has got another id from a restore.
+func TestOwnerOfARestoredBucket(t *testing.T) {
+	m, alice := modelOf(t)
+	alice.do("PUT one/b", m.newBody(3000))
+	m.backup()
+	m.deleteBucket("one")
+	must(m.restore(bucketOne, time.Time{}))
+	m.giveAway(m.look()["one"].Bucket, "a")
+	must(m.restore(Part{From: Path{Bucket: "one"}, As: Path{Bucket: "copy"}}, time.Time{}))
+	if now := m.look(); now["copy"].Owner != now["one"].Owner || now["copy"].keys["b"][0].owner != now["one"].Owner {
+		t.Errorf("the copy belongs to the former owner: %v", now)
+	}
+}
+
+func TestNewerVersionKeepsItsACL(t *testing.T) {
+	m, alice := modelOf(t)
+	alice.do("PUT one?versioning", versioned)
+	alice.do("PUT one/a", padded(1), "X-Amz-Acl", "public-read")
+	m.backup()
+	alice.do("PUT one/a", padded(1), "X-Amz-Tagging", "state=signed")
+	newer := "&versionId=" + m.look()["one"].keys["a"][0].id
+	for _, want := range []Action{Covered, Unchanged} {
+		if r := must(m.restore(bucketOne, time.Time{})); r.Objects[want] != 1 {
+			t.Errorf("%v, want %s", r.Objects, want)
+		}
+	}
+	if strings.Contains(alice.do("GET one/a?acl"+newer, ""), "AllUsers") ||
+		!strings.Contains(alice.do("GET one/a?tagging"+newer, ""), "signed") {
+		t.Error("the newer version is public, or has lost its tags")
+	}
+}
+
+func TestLifecycleRulesAfterARestore(t *testing.T) {
+	m, alice := modelOf(t)
+	alice.do("PUT two", "")
+	alice.do("PUT one?versioning", versioned)
+	alice.do("PUT one/a", "saved")
+	alice.do("PUT two/a", "saved")
+	time.Sleep(time.Until(m.backup().Point.Name.Time))
+	alice.do("PUT two/a", "newer")
+	b := m.look()["one"]
+	for _, days := range []int{-9, -8} { // only their number protects the first one
+		must(must(m.volume.KeysFor(b.ID, "a")).CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: b.ID,
+			Versioning: b.Versioning, Entry: cluster.Entry{Key: "a", Modified: time.Now().AddDate(0, 0, days),
+				Owner: b.Owner, ETag: etagOf("")}}))
+	}
+	for keep, want := range []fault.Kind{fault.Precondition, fault.Other} {
+		alice.do("PUT one?lifecycle", strings.Replace(fmt.Sprintf(expireOldVersions, 1), "</NoncurrentDays>",
+			fmt.Sprint("</NoncurrentDays><NewerNoncurrentVersions>", keep+1, "</NewerNoncurrentVersions>"), 1))
+		if _, err := m.restore(bucketOne, time.Time{}); fault.KindOf(err) != want || (err == nil) != (keep == 1) {
+			t.Errorf("with %d newer versions: %v", keep+1, err)
+		}
+	}
+
+	// An object that replaces a newer one must not expire at once.
+	alice.do("PUT two?lifecycle", fmt.Sprintf(expireOldVersions, 1))
+	begun := time.Now()
+	must(m.restore(Part{From: Path{Bucket: "two"}}, time.Time{}))
+	if v := m.look()["two"].keys["a"][0]; v.etag != etagOf("saved") || v.modified < begun.UnixMilli() {
+		t.Errorf("the object is %v", v)
+	}
 }
 
 // TestFlippedBitIsRepaired damages the pool file of an object that nobody has read since.

@@ -12,6 +12,7 @@ import (
 	"ostor/internal/archive"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/lifecycle"
 	"ostor/internal/progress"
 	"ostor/nameserver"
 )
@@ -56,7 +57,7 @@ type Result struct {
 var ErrNoPoint = fault.New(fault.NotFound, "has no finished backup")
 
 // points returns the points up to At, the newest first.
-func (r *Restore) points() ([]archive.PointName, error) {
+func (r *Restore) points(ctx context.Context) ([]archive.PointName, error) {
 	all := r.Archive.Points()
 	if len(all) == 0 {
 		return nil, fmt.Errorf("%s %w", r.Archive, ErrNoPoint)
@@ -66,6 +67,9 @@ func (r *Restore) points() ([]archive.PointName, error) {
 	if slices.Reverse(all); len(all) == 0 {
 		return nil, fmt.Errorf("%s %w up to %s: the oldest is of %s", r.Archive, ErrNoPoint,
 			r.At.Format(time.RFC3339Nano), oldest)
+	}
+	if err := r.Archive.CheckHidden(ctx, all[0], r.At); err != nil {
+		return nil, fmt.Errorf("%w, and the one before is of %s", err, all[0])
 	}
 	return all, nil
 }
@@ -93,6 +97,7 @@ type restorer struct {
 	keepNewer  bool                                  // never replace or hide what the store has
 	owners     map[cluster.BucketID]*access.Settings // of the targets with former owners, by the saved bucket
 	keepACLs   bool                                  // of the objects that the store has
+	rules      *lifecycle.Configuration              // of the bucket, or nil
 	versioning cluster.Versioning                    // of the bucket in which objects are replaced
 	namer      namer
 

@@ -4,11 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
+	"slices"
 	"sync"
 	"time"
 
 	"ostor/internal/archive"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/lifecycle"
 	"ostor/nameserver"
 )
 
@@ -63,19 +67,65 @@ func (r *restorer) meetsUnsaved(ctx context.Context, w *work) (bool, error) {
 	if err != nil || len(others) == 0 {
 		return false, err
 	}
-	saved := map[fingerprint]bool{}
-	err = eachOfKey(ctx, r.Archive, r.tree, original, func(it *nameserver.Item, _ []object) {
-		saved[fingerprintOf(&it.Entry)] = true
-	})
+	saved, err := r.savedVersions(ctx, w)
 	if err != nil {
 		return false, err
 	}
-	for _, f := range others {
-		if !saved[f] {
-			return true, nil
+	return slices.ContainsFunc(others, func(f fingerprint) bool { return !saved[f] }), nil
+}
+
+// savedVersions returns all that the backup has of a key.
+func (r *restorer) savedVersions(ctx context.Context, w *work) (map[fingerprint]bool, error) {
+	original, _, err := decode(w.entry)
+	if err != nil {
+		return nil, err
+	}
+	saved := map[fingerprint]bool{}
+	return saved, eachOfKey(ctx, r.Archive, r.tree, original, func(it *nameserver.Item, _ []object) {
+		saved[fingerprintOf(&it.Entry)] = true
+	})
+}
+
+// checkNewer refuses a copy on top of a key if a lifecycle rule would then delete a version that
+// the backup lacks, because it is no longer among the newest noncurrent ones.
+func (r *restorer) checkNewer(ctx context.Context, w *work) error {
+	if r.rules == nil || r.rules.MaxNewer() == 0 {
+		return nil
+	}
+	var newest []cluster.Entry // the current version, and those that a rule may keep by their number
+	all := cluster.VersionID{Generation: math.MaxUint64}
+	err := r.volume.eachVersion(ctx, w.In, w.Entry.Key, all, func(e *cluster.Entry) {
+		if len(newest) <= r.rules.MaxNewer() {
+			newest = append(newest, *e)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	saved, err := r.savedVersions(ctx, w)
+	if err != nil {
+		return err
+	}
+	for i := 1; i < len(newest); i++ {
+		it, err := r.volume.lookup(ctx, byID(w, idOf(&newest[i]))) // listings have no tags
+		if err != nil {
+			return err
+		}
+		if it == nil || it.Entry.DeleteMarker || saved[fingerprintOf(&it.Entry)] {
+			continue
+		}
+		removes := func(newer int) bool {
+			return r.rules.RemovesNoncurrent(&lifecycle.Version{Key: w.Entry.Key, Size: it.Entry.Size, Newer: newer,
+				Since: newest[i-1].Modified, Tags: cluster.GetAttribute(it.Entry.Attrs, cluster.AttrTags)},
+				time.Now(), r.volume.Settings().LifecycleDay())
+		}
+		if removes(i) && !removes(i-1) {
+			return fault.New(fault.Precondition, "a lifecycle rule with NewerNoncurrentVersions would then delete "+
+				"version %s, which the backup lacks: raise that number, or restore with --as",
+				cmp.Or(idOf(&it.Entry), "null"))
 		}
 	}
-	return false, nil
+	return nil
 }
 
 // fingerprint tells versions apart, whichever ids they have.

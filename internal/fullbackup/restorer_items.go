@@ -149,7 +149,8 @@ func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Actio
 		if err := w.settleOwner(&now.Entry); err != nil {
 			return "", err
 		}
-		if isCopy(w.Item, now) {
+		// A newer version keeps its own tags and its ACL.
+		if isCopy(w.Item, now) && (r.versioning == cluster.Unversioned || r.keepNewer || r.changes(w, now) == nil) {
 			action, err := r.refresh(ctx, w, now)
 			if action == Unchanged && done != Kept {
 				action = done
@@ -164,23 +165,28 @@ func (r *restorer) makeCurrent(ctx context.Context, w *work, done Action) (Actio
 	action, q := Replaced, cluster.CreateEntryRequest{Bucket: w.In}
 	if r.versioning != cluster.Unversioned {
 		action, q.Versioning = Covered, cluster.VersioningEnabled
+		if err := r.checkNewer(ctx, w); err != nil {
+			return "", err
+		}
 	}
 	if r.keepNewer { // a client may write meanwhile
 		q.Condition.IfNoneMatch = "*"
 	}
-	err = r.withContents(ctx, w, w.objects, func(keys cluster.Keys) error { return writeCopy(ctx, keys, w, q) })
+	err = r.withContents(ctx, w, w.objects, func(keys cluster.Keys) error { return r.writeCopy(ctx, keys, w, q) })
 	if fault.KindOf(err) == fault.Precondition && r.keepNewer {
 		return Kept, nil
 	}
 	return action, err
 }
 
-func writeCopy(ctx context.Context, keys cluster.Keys, w *work, q cluster.CreateEntryRequest) (err error) {
+func (r *restorer) writeCopy(ctx context.Context, keys cluster.Keys, w *work, q cluster.CreateEntryRequest) (
+	err error) {
 	q.Entry = w.Entry
 	e := &q.Entry
 	e.PartCount, e.Table, e.Attrs = 0, cluster.ObjectID{}, cluster.SetAttribute(e.Attrs, cluster.AttrImported, nil)
 	e.Attrs = cluster.SetAttribute(e.Attrs, cluster.AttrReplica, nil)
-	if q.Versioning != cluster.Unversioned { // lifecycle rules count the age of the covered version from this time
+	// Lifecycle rules count from this time: the age of the covered version, and that of the copy.
+	if q.Versioning != cluster.Unversioned || r.rules != nil {
 		e.Modified = time.Now()
 	}
 	switch {
@@ -204,12 +210,7 @@ func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (
 	if err != nil {
 		return "", err
 	}
-	var set []cluster.Attribute
-	for _, id := range [...]uint16{cluster.AttrACL, cluster.AttrTags} {
-		if !sameAttribute(w.Entry.Attrs, now.Entry.Attrs, id) && (id != cluster.AttrACL || !r.keepACLs) {
-			set = append(set, cluster.Attribute{ID: id, Value: cluster.GetAttribute(w.Entry.Attrs, id)})
-		}
-	}
+	set := r.changes(w, now)
 	if len(set) == 0 || r.keepNewer {
 		return cmp.Or(action, Unchanged), nil
 	}
@@ -218,6 +219,16 @@ func (r *restorer) refresh(ctx context.Context, w *work, now *nameserver.Item) (
 			LookupRequest: cluster.LookupRequest{Bucket: w.In, Key: w.Entry.Key, Version: now.Entry.Version}})
 		return err
 	})
+}
+
+// changes returns the saved tags and ACL, as far as a version of the store has others.
+func (r *restorer) changes(w *work, now *nameserver.Item) (set []cluster.Attribute) {
+	for _, id := range [...]uint16{cluster.AttrACL, cluster.AttrTags} {
+		if !sameAttribute(w.Entry.Attrs, now.Entry.Attrs, id) && (id != cluster.AttrACL || !r.keepACLs) {
+			set = append(set, cluster.Attribute{ID: id, Value: cluster.GetAttribute(w.Entry.Attrs, id)})
+		}
+	}
+	return set
 }
 
 // refill returns no action if the store can read all contents of a version, or of an upload.

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"ostor/daemon"
 	"ostor/discovery"
+	"ostor/fsbackend"
 	"ostor/internal/archive"
 	"ostor/internal/command"
 	"ostor/internal/fault"
@@ -38,8 +40,12 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 	if err != nil {
 		return err
 	}
-	if len(a.Points()) == 0 {
-		return fault.New(fault.NotFound, "%s has no finished backup", a)
+	points := a.Points()
+	if len(points) == 0 {
+		return fmt.Errorf("%s %w", a, fullbackup.ErrNoPoint)
+	}
+	if err := a.CheckHidden(ctx, points[len(points)-1], time.Time{}); err != nil {
+		return err
 	}
 	bar := progress.Start(out.cmd.ErrOrStderr(), "verifying", progress.Bytes)
 	out.cmd.SetOut(bar.Above(out.cmd.OutOrStdout()))
@@ -55,34 +61,34 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 	found, err := v.Run(ctx, a)
 	bar.Finish()
 	isPast := out.cmd.Flags().Changed(placeAt)
-	if !isPast && (err == nil || errors.Is(err, place.ErrArchived)) {
-		tellStore(args, out, a, err != nil || !found.Clean())
+	store := storeOf(args, a)
+	if store != nil && !isPast && (err == nil || errors.Is(err, place.ErrArchived)) {
+		if err := discovery.RecordBackupDamage(store, a.ID(), err != nil || !found.Clean()); err != nil {
+			progressOf(out)(plain.Sprintf("ostor-ctl status will not know of this result: %v", err))
+		}
 	}
 	if err != nil {
 		return err
 	}
-	printing := printFindings(out, a, found, share, affected)
-	if found.Clean() {
-		return printing
+	if err := printFindings(out, a, found, share, affected); found.Clean() {
+		return err
 	}
 	next := "the next backup heals what the store still has"
 	if isPast {
 		next = "try an earlier --place-at"
-	} else if err := a.Note(ctx, found); err != nil {
+	} else if err := a.Note(ctx, found); err != nil && (store == nil || fullbackup.AskToRead(store, a) != nil) {
 		next = fmt.Sprintf("verify again with the right to write there, so that the next backup heals them (%v)", err)
 	}
 	return fault.New(fault.Corrupt, "the backups in %s are damaged: %s", a, next)
 }
 
-// tellStore records the result for ostor-ctl status, if it finds the store of the backups.
-func tellStore(args []string, out result, a *archive.Archive, damaged bool) {
+// storeOf returns nil unless the arguments name the store of the backups.
+func storeOf(args []string, a *archive.Archive) fsbackend.FS {
 	fsys, err := openCluster(args)
 	if err != nil || fullbackup.CheckStore(fsys, a) != nil {
-		return
+		return nil
 	}
-	if err := discovery.RecordBackupDamage(fsys, a.ID(), damaged); err != nil {
-		progressOf(out)(plain.Sprintf("ostor-ctl status will not know of this result: %v", err))
-	}
+	return fsys
 }
 
 func printFindings(out result, a *archive.Archive, f *archive.Findings, share float64, affected int) error {
