@@ -3,7 +3,6 @@ package archive
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 )
 
@@ -61,7 +60,6 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	unsaved, stale := a.index.unsaved, a.index.stale
 	a.index = newIndex(a)
 	a.index.unsaved, a.index.stale = unsaved, stale
-	w.loadIndex = sync.OnceValue(func() error { return a.index.load(w.ctx) })
 	m, err := a.mark(ctx, points[len(old):], func(*Entry) error { return nil })
 	if err != nil {
 		return removed, err
