@@ -38,9 +38,9 @@ type files struct {
 func readFiles(named string) (*files, error) {
 	f := &files{profile: cmp.Or(named, os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")}
 	needless := named == "" && os.Getenv("AWS_ACCESS_KEY_ID") != ""
-	err := f.read("AWS_CONFIG_FILE", config.DefaultSharedConfigFilename(), needless)
+	err := f.read(os.Getenv("AWS_CONFIG_FILE"), config.DefaultSharedConfigFilename(), needless)
 	if err == nil {
-		err = f.read("AWS_SHARED_CREDENTIALS_FILE", config.DefaultSharedCredentialsFilename(), needless)
+		err = f.read(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), config.DefaultSharedCredentialsFilename(), needless)
 	}
 	if err != nil {
 		f.close()
@@ -50,8 +50,8 @@ func readFiles(named string) (*files, error) {
 }
 
 // read adds a file. needless says that the variables have the keys.
-func (f *files) read(variable, usual string, needless bool) error {
-	name, err := typed.Path(cmp.Or(os.Getenv(variable), usual))
+func (f *files) read(chosen, usual string, needless bool) error {
+	name, err := typed.Path(cmp.Or(chosen, usual))
 	if err != nil {
 		return err
 	}
