@@ -313,8 +313,9 @@ func TestConsoleLargeFolder(t *testing.T) {
 
 	c.open(s.console + "/buckets/many")
 	c.await("document.addEventListener('hx:abort', () => { window.stopped = true }) || true")
-	c.do("delete it", chromedp.Click(css("#rows input")), chromedp.Click(css(".bulk button")),
-		chromedp.WaitVisible(css("[data-work]")), chromedp.Click(css(".side nav a")))
+	c.do("delete it", chromedp.Click(css("#rows input")), chromedp.Click(css(".bulk button")))
+	// Each batch replaces the page, so one script must find the link and click it.
+	c.await("document.querySelector('[data-work]') && (document.querySelector('.side nav a').click() || true)")
 	c.await("document.querySelector('h1').textContent == 'Buckets' && window.stopped")
 	if text := c.open(s.console + "/buckets/many"); !strings.Contains(text, "logs") {
 		t.Errorf("the deletion went on after its page was left:\n%s", text)
