@@ -33,26 +33,22 @@ type history struct {
 }
 
 // goesBehind reports whether the saved versions of a key cannot have their places.
-func (r *restorer) goesBehind(ctx context.Context, w *work) (behind bool, err error) {
+func (r *restorer) goesBehind(ctx context.Context, w *work, keyExists bool) (behind bool, err error) {
 	h := w.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.decided {
+	if !h.decided && keyExists {
 		if h.behind, err = r.meetsUnsaved(ctx, w); err != nil {
 			return false, err
 		}
-		h.decided = true
 	}
+	h.decided = true
 	return h.behind, nil
 }
 
 // meetsUnsaved reports whether the store has a version that the backup lacks, at or behind the
 // place of the newest saved one.
 func (r *restorer) meetsUnsaved(ctx context.Context, w *work) (bool, error) {
-	now, err := r.volume.lookup(ctx, cluster.LookupRequest{Bucket: w.In, Key: w.Entry.Key})
-	if err != nil || now == nil {
-		return false, err
-	}
 	original, _, err := decode(w.entry)
 	if err != nil {
 		return false, err

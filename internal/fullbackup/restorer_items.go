@@ -106,11 +106,11 @@ func (r *restorer) add(ctx context.Context, w *work, place func(*cluster.Entry))
 
 // addBeside is add for a key that may have other versions. id is the one that clients will see.
 func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Action, inFront bool, err error) {
-	behind, err := r.goesBehind(ctx, w)
+	now, err := r.volume.lookup(ctx, cluster.LookupRequest{Bucket: w.In, Key: w.Entry.Key})
 	if err != nil {
 		return "", false, err
 	}
-	now, err := r.volume.lookup(ctx, cluster.LookupRequest{Bucket: w.In, Key: w.Entry.Key})
+	behind, err := r.goesBehind(ctx, w, now != nil)
 	if err != nil {
 		return "", false, err
 	}

@@ -1,6 +1,7 @@
 package fullbackup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -91,7 +92,9 @@ func (v *volume) start(ctx context.Context, e daemon.Env, desc discovery.Volume)
 }
 
 func (v *volume) close(ctx context.Context) error {
-	return errors.Join(v.Close(), daemon.StopAll(context.WithoutCancel(ctx), v.started))
+	closing := v.Close()
+	stopping := daemon.StopAll(context.WithoutCancel(ctx), v.started)
+	return cmp.Or(closing, stopping) // a joined error would have no kind
 }
 
 // hasServer is false for an object server that a store had before it was restored.
