@@ -261,7 +261,9 @@ func TestUnreadablePoolFile(t *testing.T) {
 	must(0, s.server.Close())
 	s.start()
 	for _, name := range must(filepath.Glob(s.Env.Path + "/services/*/*/*/pool-*")) {
-		must(0, os.Rename(name, name+".away"))
+		// The janitor may have opened the file since the start, and that outlives its name.
+		must(0, os.Truncate(name, 0))
+		must(0, os.Remove(name))
 	}
 	if r := s.backup(); r.Point.Lost != 40 {
 		t.Errorf("%d objects are lost, want 40", r.Point.Lost)
