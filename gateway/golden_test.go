@@ -54,6 +54,9 @@ func storedAttributes(t *testing.T) map[string]storedAttribute {
 	encryption := bucketconf.Encryption{Method: sse.KMS, BucketKey: true, Blocked: true, KeyID: "key"}
 	logging := bucketconf.LogTarget{Bucket: "logs", Prefix: "prefix/", Format: s3.LogKeyByDeliveryTime, Grants: grants}
 	lock := s3.DefaultRetention{Mode: s3.Compliance, Years: new(int64(3))}
+	moved := cluster.Entry{Content: cluster.Link{Server: 1 << 60, Object: cluster.ObjectID{1, 2, 3, 4, 5, 6, 7}},
+		Modified: time.UnixMilli(1 << 41)}
+	moved.MoveTo(cluster.Link{})
 	return map[string]storedAttribute{
 		"acl": setting(cluster.AttrACL, grants.Encode()),
 		"tags": {cluster.AttrTags, bucketconf.EncodeTags([]s3.Tag{{Key: "k", Value: "v"}}),
@@ -94,6 +97,7 @@ func storedAttributes(t *testing.T) map[string]storedAttribute {
 			errorOf(replication.Decode)},
 		"replica":  {cluster.AttrReplica, replication.ReplicaOf("bucket/version"), nil},
 		"imported": {cluster.AttrImported, goldentest.Full[cluster.Imported]().Attribute().Value, nil},
+		"begun":    {cluster.AttrBegun, moved.Attrs[0].Value, nil},
 	}
 }
 

@@ -38,7 +38,7 @@ func (c *call) createVersion(
 }
 
 // followOwner gives a version to the new owner of a bucket that was given away during the upload.
-// Otherwise only the time in the id of its content would show that, and a move changes the id.
+// Otherwise only the time in the id of its content would show that, which a move by 0.3.0 changes.
 func (c *call) followOwner(e *cluster.Entry) error {
 	b, err := c.g.bucket(c.r.Context(), c.bucket)
 	if err != nil || b.ID != c.bkt.ID || b.Owner == c.bkt.Owner {

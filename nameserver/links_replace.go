@@ -147,12 +147,16 @@ func (l *linkReplacer) find(tx *store.Tx, r *cluster.ReplaceLinkRequest, keys []
 	if err != nil || e == nil {
 		return err
 	}
-	switch l.done = e.Content() == l.new; {
-	case e.Content() != l.old:
-	case current:
-		l.changed = []changedValue{{headKey, table.HeadOf(e.WithContent(l.new), h.Null)}}
-	default:
-		l.changed = []changedValue{{table.VersionKey(r.Bucket, r.Key, r.Version), e.WithContent(l.new)}}
+	if l.done = e.Content() == l.new; e.Content() != l.old {
+		return nil
+	}
+	if e, err = e.WithContent(l.new); err != nil {
+		return err
+	}
+	if current {
+		l.changed = []changedValue{{headKey, table.HeadOf(e, h.Null)}}
+	} else {
+		l.changed = []changedValue{{table.VersionKey(r.Bucket, r.Key, r.Version), e}}
 	}
 	return nil
 }

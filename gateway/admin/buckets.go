@@ -331,8 +331,9 @@ func checkBucket(b *cluster.Bucket, expect string) error {
 	return fault.New(fault.Precondition, "bucket %s was changed meanwhile: read it again", b.Name)
 }
 
-// ownerMargin is longer than gateways use the old record of a bucket.
-const ownerMargin = 2 * time.Second
+// ownerMargin is the second for which gateways use the old record of a bucket, and the time in
+// which the short uploads end that began with it.
+const ownerMargin = time.Second + cluster.LongUpload
 
 // withOwner returns the attributes of a bucket for a new owner. The objects of the former one
 // belong to the new owner: see access.Settings. ACL, policy and replication go, because they say

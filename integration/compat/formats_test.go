@@ -108,6 +108,7 @@ var storedFormats = map[string]storedFormat{
 	"notification":         {"gateway/notify:formatConfiguration", "gateway/notification"},
 	"replication, replica": {"gateway/replication:format", "gateway/replica*"},
 	"imported":             {"internal/cluster:formatImported", "gateway/imported"},
+	"begun":                {"internal/cluster:formatBegun", "gateway/begun"},
 	"envelope, encrypted content": {
 		"gateway/sse:envelopeVersion gateway/sse:movedVersion", "gateway/sse/*.envelope"},
 	"backup with contents": {"internal/archive:formatVersion", "internal/fullbackup/*.zip"},

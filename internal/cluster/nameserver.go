@@ -143,7 +143,8 @@ type Keys interface {
 	DeleteEntry(ctx context.Context, r DeleteEntryRequest) (Deleted, error)
 	// ReplaceLink gives a version or a part another copy of its bytes. In one atomic change r.New
 	// replaces r.Old, the guard of r.New ends, and r.Old becomes garbage. Everything else stays as
-	// it is, also the version, the ETag and the time. The caller has verified the copy.
+	// it is, also the version, the ETag, the time and Entry.Begun. The caller has verified the
+	// copy.
 	//
 	// It may be repeated. It does nothing when the key refers to r.New already. It returns
 	// fault.NotFound when the key refers to neither of them, because the object was replaced or

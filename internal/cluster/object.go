@@ -53,6 +53,9 @@ func (e *Entry) StoredSize() int64 {
 
 // Begun returns when the upload of a version began. A long one can end under another owner.
 func (e *Entry) Begun() time.Time {
+	if v := GetAttribute(e.Attrs, AttrBegun); len(v) == begunBytes && v[0] == formatBegun {
+		return time.UnixMilli(int64(binary.LittleEndian.Uint64(v[1:])))
+	}
 	id := e.Table
 	if id.IsZero() && !e.Content.Embedded() {
 		id = e.Content.Object
@@ -61,6 +64,25 @@ func (e *Entry) Begun() time.Time {
 		return made
 	}
 	return e.Modified
+}
+
+const (
+	formatBegun = 1
+	begunBytes  = 1 + 8 // format, milliseconds since 1970
+
+	// LongUpload is how long an upload must take to begin under a bucket's former owner, and to end
+	// after the time until which that owner's writes count as those of the next one.
+	LongUpload = time.Second
+)
+
+// MoveTo gives a version another copy of its bytes. The id of the copy is newer than the upload, so
+// the beginning of a long one is kept in AttrBegun.
+func (e *Entry) MoveTo(content Link) {
+	if begun := e.Begun(); e.Modified.Sub(begun) >= LongUpload {
+		e.Attrs = SetAttribute(e.Attrs, AttrBegun,
+			binary.LittleEndian.AppendUint64([]byte{formatBegun}, uint64(begun.UnixMilli())))
+	}
+	e.Content = content
 }
 
 // Header is the name and the value of an HTTP header. The name is in lower case.
@@ -93,8 +115,8 @@ const (
 )
 
 // Attribute is a value that the gateway stores with an entry or a bucket, in its own encoding. Name
-// servers understand only AttrTags, AttrRetention, AttrLegalHold, AttrLifecycle and AttrImported.
-// Of AttrNotification they only see whether a bucket has one.
+// servers understand only AttrTags, AttrRetention, AttrLegalHold, AttrLifecycle, AttrImported and
+// AttrBegun. Of AttrNotification they only see whether a bucket has one.
 type Attribute struct {
 	ID    uint16
 	Value []byte
@@ -132,12 +154,13 @@ const (
 	AttrReplica      uint16 = 26 // of an entry or upload: whether its copies exist, or it is one
 	AttrImported     uint16 = 27 // of an entry or upload: see Imported
 	AttrPrincipals   uint16 = 28 // of a bucket: the members that names in its policy mean
+	AttrBegun        uint16 = 29 // of an entry: see Entry.MoveTo
 )
 
 // IsListed reports whether listings have an attribute of an entry.
 func IsListed(id uint16) bool {
 	return id == AttrACL || id == AttrRetention || id == AttrLegalHold || id == AttrSSE || id == AttrReplica ||
-		id == AttrImported
+		id == AttrImported || id == AttrBegun
 }
 
 // GetAttribute returns the value of an attribute, nil when it is not set.

@@ -38,6 +38,20 @@ func testReplaceLink(s *suite) {
 	for _, e := range []cluster.Entry{cur, old, null} {
 		check(e)
 	}
+	// The beginning of a long upload decides about its owner, and outlives the first id.
+	long := s.entry("long")
+	begun := long.Content.Object.Made()
+	long.Modified = begun.Add(cluster.LongUpload).UTC()
+	long, err := s.ns.CreateEntry(s.ctx, cluster.CreateEntryRequest{Bucket: s.bucket, Entry: long})
+	s.no(err)
+	for range 2 {
+		time.Sleep(2 * time.Millisecond) // the next id has another time
+		long.MoveTo(replace("long", long.Version, long.Content))
+		check(long)
+		if shown := listed(long); !shown.Begun().Equal(begun) {
+			s.Errorf("after a move the upload began at %v, want %v", shown.Begun(), begun)
+		}
+	}
 	// 2. A part of a running upload, which is then completed, and the part of the object.
 	id := cluster.NewUploadID()
 	s.no(s.ns.CreateUpload(s.ctx, s.bucket, cluster.Upload{ID: id, Key: "mp", Initiated: day}))

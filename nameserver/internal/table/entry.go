@@ -160,12 +160,14 @@ func (r RawEntry) Content() (l cluster.Link) {
 	return l
 }
 
-// WithContent returns a copy of the entry with another link.
-func (r RawEntry) WithContent(l cluster.Link) RawEntry {
-	r = bytes.Clone(r)
-	binary.LittleEndian.PutUint64(r[entryServerOffset:], uint64(l.Server))
-	copy(r[entryObjectOffset:], l.Object[:])
-	return r
+// WithContent returns a copy of the entry with another link: see [cluster.Entry.MoveTo].
+func (r RawEntry) WithContent(l cluster.Link) (RawEntry, error) {
+	e, err := DecodeEntry(r, "", DetailAll)
+	if err != nil {
+		return nil, err
+	}
+	e.MoveTo(l)
+	return AppendEntry(make([]byte, 0, EntryBytes(&e)), &e), nil
 }
 
 // WithClass returns a copy of the entry with another storage class.
