@@ -16,6 +16,9 @@ func newRemoteObject(t *Topology, id cluster.ServiceID) *remoteObject {
 	return &remoteObject{remote[cluster.ObjectServer]{t: t, id: id, dial: t.opts.DialObject, closed: t.closed}}
 }
 
+// IsRemote implements cluster.Remote.
+func (*remoteObject) IsRemote() {}
+
 // CreateObject implements cluster.ObjectServer. It tries again only as long as nothing was read
 // from body.
 func (r *remoteObject) CreateObject(ctx context.Context, id cluster.ObjectID, size int64, body io.Reader) (

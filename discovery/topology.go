@@ -86,6 +86,7 @@ type Topology struct {
 	set     atomic.Pointer[Settings]
 	removed atomic.Bool // the volume was removed
 	marking atomic.Bool // RecordLoss writes a mark
+	lookout lookout
 
 	mu           sync.Mutex
 	closed       bool

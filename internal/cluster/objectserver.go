@@ -43,6 +43,9 @@ type ObjectServer interface {
 	DeleteObjects(ctx context.Context, ids []ObjectID) error
 }
 
+// Remote is an object server in another process. So it can end while its caller goes on.
+type Remote interface{ IsRemote() }
+
 // Locator is an object server whose files other processes of its host can read.
 type Locator interface {
 	// Locate returns the record of an object, which says where its bytes are. Package objserver
