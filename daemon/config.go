@@ -11,9 +11,11 @@ import (
 
 	"ostor/fsbackend/lease"
 	"ostor/gateway/proxies"
+	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/trace"
+	"ostor/internal/text/parse"
 )
 
 // Config has the settings of ostor's programs. Begin with [Defaults]. The commands fill it from
@@ -83,6 +85,8 @@ type Config struct {
 	AuditHook string   `mapstructure:"audit-webhook"` // URL that gets the lines of the audit log; "" = none
 	// AuditToken is sent to the webhook. It is a secret, so there is no flag for it.
 	AuditToken string `mapstructure:"audit-token"`
+	// HoldFor is how long a request waits for a service that moves or pauses. 0 = none is held.
+	HoldFor time.Duration `mapstructure:"hold-for"`
 	// Websites are the base domains of websites.
 	Websites []string `mapstructure:"website-domain"`
 
@@ -134,7 +138,7 @@ func Defaults() Config {
 	return Config{
 		Profile: "default", Log: "info", Names: 1, Objects: 1, RPC: "unix",
 		Garbage: time.Minute, Cache: 32, Memtable: 24, LogBytes: 64, Scrub: 8, Reads: 100, Trash: 7 * 24 * time.Hour,
-		Listen: "127.0.0.1:9000", ProxyHeader: string(proxies.XForwardedFor),
+		Listen: "127.0.0.1:9000", ProxyHeader: string(proxies.XForwardedFor), HoldFor: 50 * time.Second,
 	}
 }
 
@@ -184,6 +188,10 @@ func (c *Config) Complete(local bool) (err error) {
 	}
 	if c.Garbage < 0 || c.Trash < 0 {
 		return fault.New(fault.Invalid, "--garbage-delay or --trash-for is negative")
+	}
+	if c.HoldFor < 0 || c.HoldFor > hold.MaxLimit {
+		return fault.New(fault.Invalid, "--hold-for is %s: want 0 to %s", parse.FormatDuration(c.HoldFor),
+			parse.FormatDuration(hold.MaxLimit))
 	}
 	if c.Volume != "" {
 		if _, err := cluster.ParseID(c.Volume); err != nil {

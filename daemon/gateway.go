@@ -110,6 +110,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		Traffic:   counted,
 		MountLost: func() bool { return t.MountSilence() > mountLostAfter(profile) },
 		ServiceID: id,
+		HoldFor:   e.Config.HoldFor,
 		Limits:    gateway.Limits{Memory: e.Config.memoryLimit() / 2}})
 	if err != nil {
 		counted.Close()

@@ -10,6 +10,7 @@ import (
 	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/controlplane"
+	"ostor/gateway/internal/held"
 	"ostor/gateway/internal/throttle"
 	"ostor/gateway/s3"
 	"ostor/internal/base/fair"
@@ -38,6 +39,7 @@ type call struct {
 	origin      origin                 // of the versions that the request writes
 	inside      bool                   // the gateway itself sends the request, see serveOwn
 	place       fair.Place             // in the queue of the gateway: enter
+	held        held.Request           // lets the calls of a client's request wait for a service
 	counted     bool                   // in admission.inFlight
 	asksForSSE  bool                   // a header about encryption was sent: checkRequest
 	limited     bool                   // refused because of a limit of the user or the bucket

@@ -51,6 +51,7 @@
 //   - throttle counts for quotas and rate limits.
 //   - bucketconf checks and encodes the settings of buckets.
 //   - conn has the connections and their deadlines, and slowreader drops clients that do not read.
+//   - held keeps the requests that wait for a service.
 //   - readiness is the health check.
 //   - pages has the HTML for browsers.
 //   - claim is the record with which a gateway claims a job, for turn and intent.

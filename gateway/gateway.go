@@ -15,6 +15,7 @@ import (
 	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/controlplane"
+	"ostor/gateway/internal/held"
 	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/internal/readiness"
 	"ostor/gateway/internal/throttle"
@@ -22,6 +23,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/gateway/webidentity"
 	"ostor/internal/base/fair"
+	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam"
@@ -70,11 +72,15 @@ type Gateway struct {
 
 var _ http.Handler = (*Gateway)(nil)
 
-// New returns a Gateway. It returns fault.Invalid when a required option is missing or a domain is
-// not a host name. It returns the error of the registerer when the metrics are already registered.
+// New returns a Gateway. It returns fault.Invalid when a required option is missing, a domain is not
+// a host name, or HoldFor is out of range. It returns the error of the registerer when the metrics
+// are already registered.
 func New(o Options) (*Gateway, error) {
 	if o.Topology == nil || o.Accounts == nil {
 		return nil, fault.New(fault.Invalid, "gateway: Topology and Accounts are required")
+	}
+	if o.HoldFor < 0 || o.HoldFor > hold.MaxLimit {
+		return nil, fault.New(fault.Invalid, "gateway: HoldFor is %s: want 0 to %s", o.HoldFor, hold.MaxLimit)
 	}
 	live, err := newSettings(&o)
 	if err != nil {
@@ -92,7 +98,9 @@ func New(o Options) (*Gateway, error) {
 	if g.clock == nil {
 		g.clock = time.Now
 	}
-	g.conns = conn.Options{Memory: memory, TLS: o.TLS, Logger: g.log}
+	g.admission.held = held.NewRoom(held.Options{Limit: o.HoldFor, Queue: g.admission.queue, Memory: memory,
+		Most: conn.MostHeld(memory), HungUp: conn.HungUp})
+	g.conns = conn.Options{Memory: memory, TLS: o.TLS, Logger: g.log, Held: g.admission.held.Len}
 	g.throttle = throttle.New(g.topology, g.clock, slots)
 	g.content = content.New(content.Options{
 		Topology: g.topology, Clock: g.clock, Logger: g.log, EmbedBytes: o.EmbedBytes, HashBytes: memory / 32})
@@ -101,7 +109,7 @@ func New(o Options) (*Gateway, error) {
 	g.plane = controlplane.APIs{Region: g.region, STS: sts.Service{Accounts: o.Accounts, Log: g.log,
 		Verifier:        webidentity.NewWith(o.Clock, g.log, o.PrivateIssuer),
 		GuardedVerifier: webidentity.NewGuarded(o.Clock, g.log, o.PrivateIssuer, orAlways(o.LocalIssuers, false))}}
-	if g.metrics, err = newMetrics(o.Metrics, g.admission.queue); err != nil {
+	if g.metrics, err = newMetrics(o.Metrics, g.admission.queue, g.admission.held); err != nil {
 		return nil, err
 	}
 	g.buckets.counts = &g.metrics.buckets
@@ -123,6 +131,9 @@ func New(o Options) (*Gateway, error) {
 	return g, nil
 }
 
+// Held returns how many requests wait for each service that moves or pauses.
+func (g *Gateway) Held() map[cluster.ServiceID]int { return g.admission.held.Waiting() }
+
 // serveS3 answers one S3 request. hosted is the bucket in its Host header, "" in path style.
 func (g *Gateway) serveS3(w http.ResponseWriter, r *http.Request, hosted string) {
 	g.answer(w, r, hosted, (*Gateway).serve)
@@ -134,10 +145,11 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 	start := time.Now()
 	number, id := g.ids.next()
 	ctx, span := g.recorder.tracer.Request(logkey.WithRequestID(r.Context(), number), r.Header)
-	c := &call{g: g, req: *r.WithContext(ctx), id: id, size: -1, span: span, origin: fromClient{}}
+	c := &call{g: g, id: id, size: -1, span: span, origin: fromClient{}}
+	c.req = *r.WithContext(g.admission.held.Admit(ctx, &c.held, &c.place, r.TLS != nil))
 	c.r = &c.req
-	c.w = &response{ResponseWriter: w, now: time.Now, place: &c.place}
-	c.body = conn.NewBody(r, &c.place)
+	c.w = &response{ResponseWriter: w, now: time.Now, place: &c.place, held: &c.held}
+	c.body = conn.NewBody(r, &c.place, &c.held)
 	c.req.Body = &c.body
 	c.hosted = hosted
 	if r.ContentLength == 0 && r.Header.Get("Expect") == "100-continue" {
@@ -172,7 +184,11 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 		}
 	}()
 	defer c.recoverPanic()
-	if err := serve(g, c); err != nil {
+	err := serve(g, c)
+	if c.held.KeptWaiting() {
+		c.body.Excuse() // net/http reads the rest of a small body before it replies
+	}
+	if err != nil {
 		c.fail(err)
 	}
 }
@@ -207,6 +223,7 @@ func (g *Gateway) serveSigned(c *call) error {
 	if err := c.authenticate(); err != nil {
 		return err
 	}
+	c.held.For(uint64(c.who.user))
 	if err := c.checkHost(); err != nil {
 		return err
 	}

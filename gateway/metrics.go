@@ -8,8 +8,8 @@ import (
 )
 
 // metrics are the counters of a gateway, besides the counters by bucket and user
-// (request_record.go). Labels are bounded: operation is a name of the S3 API, class is the first
-// digit of the status ("2xx").
+// (request_record.go) and those of package held. Labels are bounded: operation is a name of the S3
+// API, class is the first digit of the status ("2xx").
 //
 //	ostor_s3gw_req_total{operation,class}    requests answered
 //	ostor_s3gw_req_cancelled_total           requests whose client left before the reply ended
@@ -53,7 +53,7 @@ var latencyBuckets = []float64{
 	0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 60000,
 }
 
-func newMetrics(reg prometheus.Registerer, queue *fair.Queue) (*metrics, error) {
+func newMetrics(reg prometheus.Registerer, queue *fair.Queue, more ...prometheus.Collector) (*metrics, error) {
 	requests := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "ostor_s3gw_req_total",
 		Help: "S3 requests answered, by operation and class of status."}, []string{"operation", "class"})
 	failures := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "ostor_req_server_err_total",
@@ -96,10 +96,10 @@ func newMetrics(reg prometheus.Registerer, queue *fair.Queue) (*metrics, error) 
 	if reg != nil {
 		waiting := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "ostor_s3gw_waiting",
 			Help: "Requests that wait until a processor is free."}, func() float64 { return float64(queue.Waiting()) })
-		for _, c := range []prometheus.Collector{
+		for _, c := range append(more,
 			cache, waiting, requests, failures, latency, get, m.cancelled, m.in, m.out, m.inFlight, m.panics, m.shed,
 			m.logDropped, m.replicated, m.copied, m.refused, m.delay, &m.usage,
-		} {
+		) {
 			if err := reg.Register(c); err != nil {
 				return nil, err
 			}

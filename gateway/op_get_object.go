@@ -186,7 +186,8 @@ func (c *call) showsChecksum(e *cluster.Entry) bool {
 // boundUnsentIfBusy bounds what the kernel takes of the reply if many requests are running. Some of
 // their clients may be slow.
 func (c *call) boundUnsentIfBusy() {
-	conn.BoundUnsent(c.r, c.g.admission.inFlight.Load() > conn.FewReplies)
+	a := &c.g.admission
+	conn.BoundUnsent(c.r, a.inFlight.Load()-a.held.Asleep() > conn.FewReplies)
 }
 
 // bodyWriter sends the status before the first bytes.

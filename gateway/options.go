@@ -40,6 +40,10 @@ type Options struct {
 	// cluster.MaxEmbeddedBytes, which is also the maximum; negative = none.
 	EmbedBytes int64
 
+	// HoldFor is how long the request of a client waits for a service that moves or pauses, before
+	// it gets 503. It is at most ten minutes. 0 = no request is held.
+	HoldFor time.Duration
+
 	TLS *tls.Config // nil = HTTP without TLS. NextProtos must not have HTTP/2
 
 	// Front returns the current domains and proxies. nil = always Domains, Websites and Proxies. It
@@ -97,7 +101,8 @@ type Limits struct {
 	Requests int
 	// Memory is what all requests together may need, in bytes. A user, or the anonymous readers of
 	// their buckets, get at most half. More requests get 503 SlowDown. Half as much is for
-	// connections without a request. 0 means 1 GiB.
+	// connections without a request. Held requests (Options.HoldFor) may need as much again, and
+	// both kinds together one and a half times as much. 0 means 1 GiB.
 	Memory int64
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/http"
 	"net/netip"
 	"strconv"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"ostor/gateway/access"
 	"ostor/gateway/account"
 	"ostor/gateway/internal/conn"
+	"ostor/gateway/internal/held"
 	"ostor/gateway/internal/throttle"
 	"ostor/gateway/limits"
 	"ostor/gateway/proxies"
@@ -26,6 +28,7 @@ import (
 // admission decides when a request runs.
 type admission struct {
 	queue    *fair.Queue
+	held     *held.Room   // requests that wait for a service
 	inFlight atomic.Int64 // requests that have had a turn in queue
 	forms    conn.Forms   // forms whose sender is not known yet
 }
@@ -34,7 +37,9 @@ type admission struct {
 // stranger only delays others at the same address. It returns s3.ErrSlowDown when too many requests
 // wait.
 func (c *call) enter() error {
-	if err := c.takeTurn(fair.Sender{Client: c.client()}, fair.Reads); err != nil {
+	client := c.client()
+	c.held.From(client)
+	if err := c.takeTurn(fair.Sender{Client: client}, fair.Reads); err != nil {
 		return err
 	}
 	c.g.admission.inFlight.Add(1)
@@ -50,6 +55,7 @@ func (c *call) enterAsUser() error {
 		kind = fair.Writes
 	}
 	s := c.sender()
+	c.held.For(s.Number())
 	c.req = *c.r.WithContext(fair.WithUser(c.r.Context(), s.Number())) // for the name servers
 	return c.takeTurn(s, kind)
 }
@@ -81,7 +87,16 @@ const (
 
 // reserveMemory counts memory that the request needs. It returns s3.ErrSlowDown when there is not
 // enough for this user.
-func (c *call) reserveMemory(bytes int64) error { return c.slowWhenBusy(c.place.Reserve(bytes)) }
+func (c *call) reserveMemory(bytes int64) error {
+	if bytes > 0 && c.held.IsAside() {
+		return c.slowWhenBusy(c.held.Await(bytes))
+	}
+	return c.slowWhenBusy(c.place.Reserve(bytes))
+}
+
+// keepMemory counts memory that needs no reservation, because the number of running requests bounds
+// it. It matters when the request is held, or has woken.
+func (c *call) keepMemory(bytes int64) error { return c.slowWhenBusy(c.held.Keep(bytes)) }
 
 func (c *call) slowWhenBusy(err error) error {
 	if errors.Is(err, fair.ErrBusy) {
@@ -93,6 +108,8 @@ func (c *call) slowWhenBusy(err error) error {
 
 // leave gives the place in the queue back.
 func (c *call) leave() {
+	const unavailable = http.StatusServiceUnavailable
+	c.held.Finish(c.w.status == unavailable || c.outcome == unavailable, c.clientLeft())
 	c.place.Leave()
 	if c.counted {
 		c.counted = false

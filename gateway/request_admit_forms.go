@@ -43,6 +43,9 @@ func (c *call) queueForm(read func() error) error {
 	}
 	if err == nil {
 		c.body.Progress.Begin(c.w.ResponseWriter) // the rest of the body gets its own time
+		if !c.body.End.IsZero() {
+			c.body.Progress.Received() // a deadline would end the request while it is held
+		}
 	}
 	return err
 }

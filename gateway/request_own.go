@@ -11,6 +11,7 @@ import (
 	"ostor/gateway/access"
 	"ostor/gateway/acl"
 	"ostor/gateway/s3"
+	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -78,6 +79,7 @@ func (g *Gateway) putAs(ctx context.Context, s *service, bucket, key string, h h
 // serveOwn answers a request that the gateway sends itself. The caller has set c.who.
 func (g *Gateway) serveOwn(c *call) error {
 	c.inside = true
+	c.req = *c.r.WithContext(hold.Without(c.r.Context())) // its job tries again later
 	if err := c.findOperation(); err != nil {
 		return err
 	}

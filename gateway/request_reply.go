@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ostor/gateway/internal/held"
 	"ostor/gateway/internal/throttle"
 	"ostor/gateway/s3"
 	"ostor/internal/base/fair"
@@ -28,6 +29,7 @@ type response struct {
 	first   time.Time      // when the reply began
 	paces   throttle.Paces // limits of bandwidth
 	place   *fair.Place
+	held    *held.Request
 }
 
 // WriteHeader begins the reply. Only the first call counts.
@@ -47,6 +49,7 @@ func (w *response) Write(p []byte) (int, error) {
 	if w.long || len(w.paces) > 0 { // a short reply fits into the buffer of the connection
 		w.place.Pause()
 		defer w.place.Resume()
+		defer w.held.Moved()
 	}
 	var n int
 	var err error
@@ -119,7 +122,7 @@ func (c *call) crossOrigin() error {
 }
 
 // clientLeft reports whether the client has closed its connection, or was dropped.
-func (c *call) clientLeft() bool { return c.w.refused || c.r.Context().Err() != nil }
+func (c *call) clientLeft() bool { return c.w.refused || c.r.Context().Err() != nil || c.held.Left() }
 
 // requestIDs makes the ids that replies, logs and events have.
 type requestIDs struct {

@@ -18,6 +18,9 @@ type Server struct {
 	jobs    startedJobs
 }
 
+// refuseTimeout is how long Shutdown waits for the replies to held requests.
+const refuseTimeout = time.Second
+
 // cutTimeout is how long Shutdown waits for requests whose connections it has closed.
 const cutTimeout = 2 * time.Second
 
@@ -41,16 +44,21 @@ func (s *Server) Also(l net.Listener, h http.Handler) {
 	s.conns.Serve(s.gateway.settings.front().proxies.Listen(l), h)
 }
 
-// Shutdown closes the listeners and waits for running requests until ctx ends. Then it closes their
-// connections. At last it delivers the access logs of buckets. It returns the error of ctx or of
-// a listener.
+// Shutdown closes the listeners and waits for running requests until ctx ends. Then it answers held
+// requests with 503, and closes the connections of the others. At last it delivers the access logs
+// of buckets. It returns the error of ctx or of a listener.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.gateway.watchers.Close() // their requests never end by themselves
 	err := s.conns.Shutdown(ctx)
 	if err != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), cutTimeout+logTimeout)
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), refuseTimeout+cutTimeout+logTimeout)
 		defer cancel()
+		if s.gateway.admission.held.Close() {
+			refusing, cancel := context.WithTimeout(ctx, refuseTimeout)
+			defer cancel()
+			_ = s.conns.Shutdown(refusing) // err says already that the time has ended
+		}
 		err = errors.Join(err, s.conns.Close())
 		// Their requests end now, and are counted.
 		for end := time.Now().Add(cutTimeout); s.gateway.admission.inFlight.Load() > 0 && time.Now().Before(end); {

@@ -24,6 +24,8 @@ var help = map[string]string{
 	"listen":      "serve S3 on `ADDR`",
 	"domain":      "base `DOMAIN` for virtual-hosted buckets; may be repeated",
 	"region":      "the only S3 region that clients may sign with; without it, all are accepted",
+	"hold-for": "how long a request waits for a service that moves or pauses, before it gets 503; at most 10m; " +
+		"0 holds none",
 	"website-domain": "serve the websites of buckets at BUCKET.`DOMAIN`; may be repeated " +
 		"(default no websites)",
 	"trusted-proxy": "`ADDRESS` or network whose forwarding headers are trusted; this-host is every local program; " +

@@ -27,7 +27,7 @@ var serveSettings = []string{"listen", "domain", "website-domain", "region", "ac
 	"oidc-ca", "oidc-token", "console", "public-url", "ns", "os", "volume", "metrics", "metrics-token", "traces",
 	"log", "log-json", "local-dir", "run-dir", "profile", "new", "takeover", "memory", "cluster-key",
 	"garbage-delay", "cache", "memtable", "log-size", "scrub-rate", "scrub-reads", "trash-for", "sigv2",
-	"default-cors", "old-metric-names", "sign-on"}
+	"default-cors", "old-metric-names", "sign-on", "hold-for"}
 
 // firstSteps are the settings of serve that have no flag.
 var firstSteps = []string{"root-user", "root-user-file", "root-password", "root-password-file", "default-buckets"}

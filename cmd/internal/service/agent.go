@@ -39,5 +39,6 @@ On the only host of a cluster. Other hosts can't reach its services:
 	}, []string{"gateway", "rpc", "cache", "memtable", "log-size", "garbage-delay", "scrub-rate", "scrub-reads",
 		"trash-for", "domain", "website-domain", "region", "trusted-proxy", "proxy-header", "https-cert", "https-key",
 		"access-log", "audit-webhook", "kms", "kms-token", "oidc-issuer", "oidc-url", "oidc-ca", "oidc-token",
-		"console", "public-url", "sign-on", "volume", "cluster-key", "sigv2", "default-cors"}, daemon.RunAgent))
+		"console", "public-url", "sign-on", "volume", "cluster-key", "sigv2", "default-cors", "hold-for"},
+		daemon.RunAgent))
 }

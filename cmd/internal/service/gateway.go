@@ -28,8 +28,8 @@ name servers and object servers through that directory, also when they move or r
   ostor s3gw /mnt/cluster/ostor --listen 127.0.0.1:9001 --volume 0100000000000001 --domain s3.example.com`,
 	}, []string{"listen", "domain", "website-domain", "region", "access-log", "audit-webhook", "trusted-proxy",
 		"proxy-header", "https-cert", "https-key", "kms", "kms-token", "oidc-issuer", "oidc-url", "oidc-ca",
-		"oidc-token", "console", "public-url", "sign-on", "volume", "cluster-key", "sigv2", "default-cors"},
-		runGateway))
+		"oidc-token", "console", "public-url", "sign-on", "volume", "cluster-key", "sigv2", "default-cors",
+		"hold-for"}, runGateway))
 }
 
 func runGateway(ctx context.Context, p *daemon.Process) (err error) {

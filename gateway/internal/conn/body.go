@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"ostor/gateway/internal/held"
 	"ostor/gateway/internal/slowreader"
 	"ostor/gateway/internal/throttle"
 	"ostor/internal/base/fair"
@@ -89,17 +90,21 @@ type Body struct {
 	End      time.Time      // when the body ended or broke off; zero before
 
 	place   *fair.Place
+	held    *held.Request
 	chunked bool // net/http returns from a read only when the buffer is full or a chunk ends
 }
 
 // NewBody returns the body of a request that has a place in the queue.
-func NewBody(r *http.Request, place *fair.Place) Body {
-	return Body{ReadCloser: r.Body, place: place, chunked: len(r.TransferEncoding) > 0}
+func NewBody(r *http.Request, place *fair.Place, h *held.Request) Body {
+	return Body{ReadCloser: r.Body, place: place, held: h, chunked: len(r.TransferEncoding) > 0}
 }
 
 func (b *Body) Read(p []byte) (int, error) {
 	b.place.Pause()
 	defer b.place.Resume()
+	if b.held.KeptWaiting() {
+		b.Excuse()
+	}
 	if len(b.Paces) > 0 {
 		p = p[:min(len(p), b.Paces.Piece())]
 	}
@@ -109,6 +114,9 @@ func (b *Body) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if len(b.Paces) > 0 {
 		b.Paces.Moved(n)
+	}
+	if n > 0 {
+		b.held.Moved()
 	}
 	b.Bytes += int64(n)
 	b.Progress.Add(n)
@@ -123,7 +131,8 @@ func (b *Body) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Excuse implements [throttle.Client].
+// Excuse gives the client its time anew, because the gateway has kept it waiting. It implements
+// [throttle.Client].
 func (b *Body) Excuse() {
 	if b.Progress.rc != nil && b.End.IsZero() {
 		b.Progress.extend(time.Now())

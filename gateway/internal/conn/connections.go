@@ -27,7 +27,8 @@ const (
 // among the oldest, one of the address that holds most connections. A client opens a new one when
 // needed. The gateway's queue bounds the connections with requests.
 type connections struct {
-	most int
+	most int        // besides those of held requests
+	held func() int // Options.Held
 
 	mu      sync.Mutex
 	all     map[net.Conn]*connection
@@ -46,12 +47,23 @@ type connection struct {
 // newConnections returns the bounds for a gateway whose requests may need so many bytes: half as
 // much for connections, and half of the files that the process may open.
 func newConnections(bytes int64) *connections {
-	most := bytes / 2 / idleBytes
+	return &connections{most: mostConnections(bytes), all: map[net.Conn]*connection{}, from: map[netip.Addr]int{}}
+}
+
+func mostConnections(bytes int64) int { return int(max(min(bytes/2/idleBytes, openFiles()/2), 16)) }
+
+// MostHeld returns how many more connections such a gateway can have for held requests. An eighth
+// of the files stays for the mount and for calls.
+func MostHeld(bytes int64) int { return max(int(openFiles()/8*7)-mostConnections(bytes), 16) }
+
+// openFiles returns how many files the process may open.
+func openFiles() int64 {
+	const plenty = 1 << 30
 	var files syscall.Rlimit
-	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
-		most = min(most, int64(min(files.Cur, 1<<40)/2))
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
+		return plenty
 	}
-	return &connections{most: int(max(most, 16)), all: map[net.Conn]*connection{}, from: map[netip.Addr]int{}}
+	return int64(min(files.Cur, plenty))
 }
 
 // noteState is the ConnState hook of the server.
@@ -64,7 +76,7 @@ func (cs *connections) noteState(c net.Conn, state http.ConnState) {
 		cs.all[c] = k
 		cs.from[k.from]++
 		k.waiting = cs.waiting.PushBack(k)
-		if len(cs.all) > cs.most {
+		if over := len(cs.all) - cs.most; over > 0 && (cs.held == nil || over > cs.held()) {
 			cs.closeOne()
 		}
 	case http.StateIdle:

@@ -22,6 +22,7 @@ type Options struct {
 	TLS     *tls.Config       // nil = plain HTTP and FastCGI
 	Readers slowreader.Limits // how slowly a client may read a reply; zero = readerLimits
 	Logger  *slog.Logger      // required
+	Held    func() int        // how many requests are held; they have a bound of their own. nil = none
 }
 
 // Server answers HTTP requests on several listeners, which share one bound on connections.
@@ -40,7 +41,11 @@ const (
 )
 
 // NewServer returns a server without listeners.
-func NewServer(o Options) *Server { return &Server{opts: o, connections: newConnections(o.Memory)} }
+func NewServer(o Options) *Server {
+	s := &Server{opts: o, connections: newConnections(o.Memory)}
+	s.connections.held = o.Held
+	return s
+}
 
 // Serve starts to answer the requests on l with h, and returns. The server closes l. Serve must not
 // be called after Shutdown.

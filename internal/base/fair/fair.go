@@ -14,7 +14,7 @@
 //	192.0.2.1  ───               1 runs. Nobody knows yet who sent it
 //
 // A request counts as running only while the gateway works on it, and not while it waits for its
-// client: see [Place.Pause].
+// client or for a server that is away: see [Place.Pause] and [Queue.SetAside].
 package fair
 
 import (
@@ -104,6 +104,7 @@ type Queue struct {
 
 	mu      sync.Mutex
 	all     share
+	aside   asides
 	running [kinds]int
 	tenants map[Sender]*share
 	parts   map[Sender]*share
@@ -150,16 +151,26 @@ type Place struct {
 	kind   Kind
 	bytes  int64
 	paused bool
+
+	// Under Queue.mu, because SetAside changes them:
+	runs  bool   // it counts as running
+	aside *aside // nil = it is not set aside
 }
 
 // Enter waits until it is the turn of the request. It returns ErrBusy, or the error of ctx. When
 // the request has a place already, it gives that back first: now more is known about its sender.
+// A request that is set aside stays so, and does not wait.
 func (p *Place) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	q.mu.Lock()
+	if p.aside != nil {
+		p.part.places--
+		p.part, p.kind = q.find(&s), k
+		q.aside.remove(p.aside)
+		q.aside.add(p.aside, s.tenant())
+		q.mu.Unlock()
+		return nil
+	}
 	if p.part != nil {
-		if !p.paused {
-			q.end(p.part, p.kind)
-		}
 		q.forget(p)
 	}
 	part := q.find(&s)
@@ -171,10 +182,11 @@ func (p *Place) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	p.queue, p.part, p.kind, p.bytes = q, part, k, requestBytes
 	if tenant := part.above; (q.all.waiting == 0 || tenant.running < q.all.line[0].running) && q.free(tenant, k) {
 		q.begin(part, k)
+		p.runs = true
 		q.mu.Unlock()
 		return nil
 	}
-	if q.most == 0 || q.busy != nil && part.first != nil && time.Since(part.first.since) > patience {
+	if q.most == 0 || q.busy != nil && part.first != nil && q.overdue(part.first, time.Now()) {
 		q.forget(p)
 		q.mu.Unlock()
 		return ErrBusy
@@ -185,12 +197,13 @@ func (p *Place) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	begin := span.Now()
 	itsTurn := await(q, w, ctx.Done())
 	span.Past("wait for a turn", begin).End(nil)
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	if itsTurn {
+		q.take(p)
 		return nil
 	}
-	q.mu.Lock()
 	q.forget(p)
-	q.mu.Unlock()
 	return cmp.Or(ctx.Err(), ErrBusy)
 }
 
@@ -204,7 +217,9 @@ func (p *Place) Reserve(bytes int64) error {
 	q := p.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.reserve(p.part, bytes) {
+	if p.aside != nil { // since the caller has looked; see Await
+		q.aside.grow(p.aside, bytes)
+	} else if !q.reserve(p.part, bytes) {
 		return ErrBusy
 	}
 	p.bytes += bytes
@@ -219,12 +234,13 @@ func (p *Place) Pause() {
 	p.paused = true
 	q := p.queue
 	q.mu.Lock()
-	q.end(p.part, p.kind)
+	q.stop(p)
 	q.admit()
 	q.mu.Unlock()
 }
 
-// Resume ends a pause. It waits for its turn, but not long.
+// Resume ends a pause. It waits for its turn, but not long. A request that is set aside does not
+// wait, and joins the others again if there is ample room.
 func (p *Place) Resume() {
 	if !p.paused {
 		return
@@ -233,16 +249,21 @@ func (p *Place) Resume() {
 	q := p.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if p.aside != nil && (q.all.waiting > 0 || q.all.running >= q.most/2 || !q.bringBack(p, 0)) {
+		return
+	}
 	if q.all.waiting > 0 && q.running[p.kind] >= q.least[p.kind] {
 		w := q.join(p.part, p.kind)
 		q.mu.Unlock()
 		itsTurn := await(q, w, time.After(polite))
 		q.mu.Lock()
 		if itsTurn {
+			q.take(p)
 			return
 		}
 	}
 	q.begin(p.part, p.kind)
+	q.take(p)
 }
 
 // Leave gives the place back. It does nothing when there is none.
@@ -252,9 +273,6 @@ func (p *Place) Leave() {
 	}
 	q := p.queue
 	q.mu.Lock()
-	if !p.paused {
-		q.end(p.part, p.kind)
-	}
 	q.forget(p)
 	q.admit()
 	q.mu.Unlock()
@@ -267,22 +285,47 @@ func (q *Queue) Waiting() int {
 	return q.all.waiting
 }
 
-// reserve counts memory of a tenant, and of all.
+// reserve counts memory if the tenant may have it.
 func (q *Queue) reserve(part *share, bytes int64) bool {
-	tenant := part.above
-	if tenant.bytes+bytes > q.bytes-q.all.bytes-bytes {
+	if part.above.bytes+bytes > q.bytes-q.all.bytes-bytes || !q.fitsBoth(bytes) {
 		return false
 	}
-	tenant.bytes += bytes
-	q.all.bytes += bytes
+	q.count(part, bytes)
 	return true
 }
 
-// forget ends the place of a request that does not run or wait.
+// count counts memory of a tenant, and of all.
+func (q *Queue) count(part *share, bytes int64) {
+	part.above.bytes += bytes
+	q.all.bytes += bytes
+}
+
+// take gives a request the turn that was begun for it. It passes the turn on if the request was set
+// aside meanwhile.
+func (q *Queue) take(p *Place) {
+	if p.runs = true; p.aside != nil {
+		q.stop(p)
+		q.admit()
+	}
+}
+
+// stop ends the turn of a request, if it has one.
+func (q *Queue) stop(p *Place) {
+	if p.runs {
+		p.runs = false
+		q.end(p.part, p.kind)
+	}
+}
+
+// forget ends the place of a request that does not wait for a turn.
 func (q *Queue) forget(p *Place) {
+	q.stop(p)
 	p.part.places--
-	p.part.above.bytes -= p.bytes
-	q.all.bytes -= p.bytes
+	if p.aside != nil {
+		q.aside.remove(p.aside)
+	} else {
+		q.count(p.part, -p.bytes)
+	}
 	*p = Place{}
 }
 
@@ -383,7 +426,7 @@ func (q *Queue) tick() {
 // expire refuses the requests that have waited for longest.
 func (q *Queue) expire(now time.Time) {
 	for _, part := range q.parts {
-		for part.first != nil && now.Sub(part.first.since) > patience {
+		for part.first != nil && q.overdue(part.first, now) {
 			w := part.first
 			q.unlink(w)
 			w.turn <- false

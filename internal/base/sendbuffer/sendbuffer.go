@@ -22,7 +22,7 @@ func Bound(c net.Conn) { set(c, most) }
 func Free(c net.Conn) { set(c, 0) }
 
 func set(c net.Conn, bytes int) {
-	socket := below(c)
+	socket := Socket(c)
 	if socket == nil {
 		return
 	}
@@ -33,8 +33,8 @@ func set(c net.Conn, bytes int) {
 	}
 }
 
-// below returns the socket of a connection, or nil.
-func below(c net.Conn) syscall.Conn {
+// Socket returns the socket of a connection, or nil.
+func Socket(c net.Conn) syscall.Conn {
 	for {
 		switch t := c.(type) {
 		case syscall.Conn:

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package conn
+
+import "golang.org/x/sys/unix"
+
+const pollPeerClosed = unix.POLLHUP
