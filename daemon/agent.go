@@ -29,6 +29,7 @@ const (
 	opHeartbeat     = 1 // the reply is the agent's last heartbeat
 	opOverwrite     = 2 // the request is the id of the caller's host and a number (agent.Agent.Overwrite)
 	opReach         = 3 // no request and no reply
+	opOffer         = 4 // the request is the id of a service (agent.Agent.Accept)
 	agentGeneration = 1 // agents have one generation
 )
 
@@ -73,7 +74,7 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 		FS: p.FS, Host: p.Host.ID, Boot: p.Boot, Unit: profile.N, Runner: runner, Gateways: gateways,
 		Hostname: printableName(hostname), Addresses: []string{addr},
 		Ping: p.pingAgent, Reach: p.reachAgent, NoLink: func() bool { return noLink(addr) },
-		Overwrite: p.askOverwrite, Logger: p.Log})
+		Overwrite: p.askOverwrite, Offer: p.offerService, Logger: p.Log})
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
@@ -142,7 +143,7 @@ func (e *Env) Probe(ctx context.Context) error {
 }
 
 func answerAgents(a *agent.Agent) rpc.Handler {
-	return func(_ context.Context, c *rpc.Call) error {
+	return func(ctx context.Context, c *rpc.Call) error {
 		switch {
 		case c.Op == opHeartbeat:
 			h, err := a.Answer()
@@ -155,6 +156,8 @@ func answerAgents(a *agent.Agent) rpc.Handler {
 		case c.Op == opOverwrite && len(c.Request) == 16:
 			reader := cluster.HostID(binary.LittleEndian.Uint64(c.Request))
 			return a.Overwrite(reader, binary.LittleEndian.Uint64(c.Request[8:]))
+		case c.Op == opOffer && len(c.Request) == 8:
+			return a.Accept(ctx, cluster.ServiceID(binary.LittleEndian.Uint64(c.Request)))
 		}
 		return fault.New(fault.NotSupported, "agents have no call %d with %d bytes", c.Op, len(c.Request))
 	}
@@ -214,6 +217,12 @@ func noLink(addr string) bool {
 func (p *Process) askOverwrite(ctx context.Context, last discovery.Heartbeat, n uint64) error {
 	q := binary.LittleEndian.AppendUint64(nil, uint64(p.Host.ID))
 	_, err := p.callAgent(ctx, last, opOverwrite, binary.LittleEndian.AppendUint64(q, n))
+	return err
+}
+
+// offerService implements agent.Options.Offer.
+func (p *Process) offerService(ctx context.Context, last discovery.Heartbeat, id cluster.ServiceID) error {
+	_, err := p.callAgent(ctx, last, opOffer, binary.LittleEndian.AppendUint64(nil, uint64(id)))
 	return err
 }
 

@@ -41,7 +41,10 @@ type Options struct {
 	// Overwrite calls Agent.Overwrite of another host's agent, with this host as the reader. When
 	// it is nil, the mount is not tried with other hosts.
 	Overwrite func(ctx context.Context, last discovery.Heartbeat, n uint64) error
-	Logger    *slog.Logger // default: none
+	// Offer calls Agent.Accept of another host's agent. When it is nil, other hosts find a service
+	// that was handed over at their next look.
+	Offer  func(ctx context.Context, last discovery.Heartbeat, id cluster.ServiceID) error
+	Logger *slog.Logger // default: none
 }
 
 // Stats are counters since New, and the present state.
@@ -71,17 +74,21 @@ type Stats struct {
 
 // Agent runs the services of a host. Make it with New, then call Run once.
 type Agent struct {
-	opts  Options
-	log   *slog.Logger
-	epoch time.Time
-	wake  chan struct{} // capacity 1: run step now
-	beat  chan struct{} // capacity 1: publish a heartbeat now
-	work  sync.WaitGroup
+	opts    Options
+	log     *slog.Logger
+	epoch   time.Time
+	wake    chan struct{} // capacity 1: run step now
+	beat    chan struct{} // capacity 1: publish a heartbeat soon
+	beatNow chan struct{} // capacity 1: publish a heartbeat now
+	work    sync.WaitGroup
 
 	mu        sync.Mutex
 	placement *placement
 	jobs      map[cluster.ServiceID]*job
 	ended     map[cluster.ServiceID]time.Duration // when the last process ended
+	accepted  map[cluster.ServiceID]serviceState  // offers of other hosts, for the next step
+	stepAt    time.Duration                       // when the last step began
+	leaving   bool                                // Run stops all processes
 	last      discovery.Heartbeat                 // the newest durable heartbeat
 	lastAt    time.Duration                       // when its writing began
 	services  []serviceState                      // as the last look found them; nil = no look yet
@@ -108,13 +115,15 @@ func New(o Options) (*Agent, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	a := &Agent{
-		opts:  o,
-		log:   o.Logger.With("component", "agent"),
-		epoch: time.Now(),
-		wake:  make(chan struct{}, 1),
-		beat:  make(chan struct{}, 1),
-		jobs:  map[cluster.ServiceID]*job{},
-		ended: map[cluster.ServiceID]time.Duration{},
+		opts:     o,
+		log:      o.Logger.With("component", "agent"),
+		epoch:    time.Now(),
+		wake:     make(chan struct{}, 1),
+		beat:     make(chan struct{}, 1),
+		beatNow:  make(chan struct{}, 1),
+		accepted: map[cluster.ServiceID]serviceState{},
+		jobs:     map[cluster.ServiceID]*job{},
+		ended:    map[cluster.ServiceID]time.Duration{},
 	}
 	a.placement = newPlacement(o.Host, o.Unit, a.now())
 	a.network = network{unit: o.Unit, peers: map[cluster.HostID]*peer{}}
@@ -262,6 +271,19 @@ func (a *Agent) step() {
 	var begin []launch
 	a.mu.Lock()
 	now := a.now()
+	a.placement.notePause(now, now-a.stepAt-a.opts.Unit/2)
+	a.stepAt = now
+	take := func(s serviceState) {
+		j := &job{id: s.id, retry: forever}
+		a.jobs[s.id] = j
+		begin = append(begin, launch{j, a.startLocked(j, s)})
+	}
+	for id, s := range a.accepted {
+		if a.jobs[id] == nil {
+			take(s)
+		}
+	}
+	clear(a.accepted)
 	if a.services != nil {
 		a.logMountLocked(now)
 		d := a.placement.decide(now, a.lookAt, a.services, a.heldLocked)
@@ -281,10 +303,7 @@ func (a *Agent) step() {
 			if a.trials.cause != "" { // the start would fail
 				continue
 			}
-			j := &job{id: s.id}
-			a.jobs[s.id] = j
-			begin = append(begin, launch{j, a.startLocked(j, s)})
-			j.retry = forever
+			take(s)
 			if a.placement.keeps(now, s.id) {
 				a.log.Warn("another host could not run this service, so it stays here for a while", logkey.Service,
 					s.id.String(), logkey.Duration, a.placement.returned[s.id].until-now)
@@ -308,6 +327,9 @@ func (a *Agent) step() {
 	}
 	if a.placement.own.cutOff != a.placement.published() {
 		pause.Wake(a.beat)
+	}
+	if a.placement.needsHeartbeat(now) {
+		pause.Wake(a.beatNow)
 	}
 	for _, j := range a.jobs {
 		a.forgetGivenUpLocked(now, j)
@@ -388,9 +410,8 @@ func (a *Agent) restartLocked(now time.Duration, j *job) (Start, bool) {
 	if a.lookAt <= a.ended[j.id] { // only a later look shows the owner after the end
 		return Start{}, false
 	}
-	at, found := slices.BinarySearchFunc(a.services, j.id,
-		func(s serviceState, id cluster.ServiceID) int { return cmp.Compare(s.id, id) })
-	if !found || a.services[at].host != a.opts.Host && a.services[at].generation != j.after {
+	s, found := a.serviceLocked(j.id)
+	if !found || s.host != a.opts.Host && s.generation != j.after {
 		a.log.Info("service moved to another host", logkey.Service, j.id.String())
 		a.stats.Yields++
 		delete(a.jobs, j.id)
@@ -398,30 +419,44 @@ func (a *Agent) restartLocked(now time.Duration, j *job) (Start, bool) {
 	}
 	j.restarts++
 	a.stats.Restarts++
-	return a.startLocked(j, a.services[at]), true
+	return a.startLocked(j, s), true
+}
+
+// serviceLocked returns the state of a service as the last look found it.
+func (a *Agent) serviceLocked(id cluster.ServiceID) (_ serviceState, found bool) {
+	at, found := slices.BinarySearchFunc(a.services, id,
+		func(s serviceState, id cluster.ServiceID) int { return cmp.Compare(s.id, id) })
+	if !found {
+		return serviceState{}, false
+	}
+	return a.services[at], true
 }
 
 // stopAll stops every process. Gateways come first, because they need the other services to finish
-// their requests.
+// their requests. Those stop together, so that no request waits for several of them in a row.
 func (a *Agent) stopAll() (err error) {
-	before := a.Stats().Kills
+	a.mu.Lock()
+	before := a.stats.Kills
+	a.leaving = true
+	a.mu.Unlock()
+	a.actSoon()
 	for _, gateways := range []bool{true, false} {
-		var wait []Process
+		var stopping []*job
 		a.mu.Lock()
 		for id, j := range a.jobs {
 			switch {
 			case (j.gateway != nil) != gateways:
 			case j.proc == nil:
 				delete(a.jobs, id)
-			case j.killed: // it can't end while the mount hangs, and can do no harm
-				a.stopLocked(j)
 			default:
 				a.stopLocked(j)
-				wait = append(wait, j.proc)
+				stopping = append(stopping, j)
 			}
 		}
 		a.mu.Unlock()
-		a.awaitEnds(wait)
+		for a.anyRuns(stopping) { // supervise kills those that hang
+			<-a.wake
+		}
 	}
 	ended := make(chan struct{})
 	go func() { defer close(ended); a.work.Wait() }()
@@ -432,16 +467,12 @@ func (a *Agent) stopAll() (err error) {
 	return err
 }
 
-// awaitEnds waits until processes that were asked to stop have ended. Meanwhile supervise kills
-// those that hang. It gives up on a process that has not ended some time after that.
-func (a *Agent) awaitEnds(list []Process) {
-	late, cancel := context.WithTimeout(context.Background(), (stopLimit+suspectAfter)*a.opts.Unit)
-	defer cancel()
-	for _, p := range list {
-		select {
-		case <-p.Ended():
-		case <-late.Done():
-			return
-		}
-	}
+// anyRuns reports whether one of the jobs has a process that was not killed. A killed one can't end
+// while the mount hangs, and can do no harm. It also brings the living hosts up to date, which step
+// does not do any more: they get the services.
+func (a *Agent) anyRuns(jobs []*job) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.placement.updateHosts(a.lookAt)
+	return slices.ContainsFunc(jobs, func(j *job) bool { return j.proc != nil && !j.killed })
 }

@@ -13,7 +13,8 @@
 // heartbeat. An agent that cannot write to the mount does not answer, so it becomes suspected
 // although it runs. A host is suspected when no new heartbeat arrived for 4N, neither from the
 // mount nor by a ping. A host that says in its last heartbeat that it leaves counts as gone at
-// once.
+// once. When the agent's own mount has stalled, or its host has paused, the others get more time
+// (stall.go).
 //
 // Agents ping each host at least once. When the mount does not show the heartbeat of the answer
 // yet, they log an error: ownership depends on new names that all hosts see at once.
@@ -38,6 +39,10 @@
 // doubles each time a service does not stop cleanly, because such a service has no release and
 // returns to the same host.
 //
+// An agent that has stopped a service offers it to the chosen host, which starts it without waiting
+// for a look (handover.go). An agent that stops says so in its heartbeat, and gets no services from
+// then on. It stops its gateways, and then all servers together.
+//
 // # The configuration of the cluster
 //
 // The administrator can drain or remove a host, or bind a service to a host. Then the agents hand
@@ -55,8 +60,9 @@
 //
 // The agent pings each process every N, and kills it after four failed pings in a row. A process
 // that was asked to stop gets no pings, because its listener is closed and its last checkpoint may
-// be slow. After 30 s the process gives up the checkpoint and keeps the log. It ends at once when
-// it loses its lease. The agent kills it when it has not ended after 48N.
+// be slow. After 30 s the process gives up the checkpoint and keeps the log. The agent kills it
+// when it has not ended after 48N, without the time in which the mount stalls. An agent that stops
+// waits only 4N for a server whose mount has stalled for 4N.
 //
 // A host that cannot start services gets none. Its agent finds that out by dry runs, and reports it
 // in its heartbeat (trial.go).
@@ -81,14 +87,14 @@
 //
 //  1. The agent takes no service and suspects no host while its own heartbeats do not reach the
 //     mount, or its last successful look is more than 4N old. This host may be at fault, or the
-//     mount may be full for all hosts. Running services continue until they lose their leases.
-//     After such a gap, the hosts that lived before it have 4N to publish a heartbeat. On a
-//     full mount the agent starts the services whose newest claim is of its own host. Until 16N
-//     later it hands a service over only if its host is cut off.
+//     mount may be full or stalled for all hosts. Running services pause when their leases lapse,
+//     and answer pings meanwhile. After such a gap, the hosts that lived before it have 4N to 8N to
+//     publish a heartbeat. On a full mount the agent starts the services whose newest claim is of
+//     its own host. Until 16N later it hands a service over only if its host is cut off.
 //  2. A service has at most one process of this agent. The next process starts after the last one
 //     has ended.
 //  3. The agent does no I/O on the mount while it holds its lock, nor in the loop that supervises
-//     processes. When the mount hangs, only heartbeats, looks and trials stop.
+//     processes. When the mount hangs, only heartbeats, looks, trials and Accept stop.
 //
 // # Goroutines
 //

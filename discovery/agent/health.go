@@ -336,6 +336,9 @@ func (h *Health) checkHosts(hosts []*hostHealth, plan *configuration.State) {
 				host.Wall.Local().Format(time.DateTime)),
 				"is it running, and does it mount the storage? See there: systemctl status ostor-agentd. If it is "+
 					"gone for good: ostor ctl remove-host. Without a configuration service it is forgotten in 7 days")
+		case host.Trouble == stoppingTrouble:
+			h.add(false, fmt.Sprintf("the agent of host %s is stopping", host.name()),
+				"wait until it has handed its services over")
 		case host.Trouble != "":
 			h.add(false, fmt.Sprintf("host %s can't start services: %s", host.name(), host.Trouble),
 				"repair that. Other hosts run its services meanwhile")

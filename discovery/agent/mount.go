@@ -27,9 +27,12 @@ func (a *Agent) publishHeartbeats(ctx context.Context) {
 	var seq uint64
 	failures := 0 // in a row
 	for leaving := false; ; {
-		wait := 2 * a.opts.Unit
+		wait, begin := 2*a.opts.Unit, a.now()
 		if err := a.publish(&seq, leaving); err == nil {
 			failures = 0
+			if a.now()-begin >= longGap*a.opts.Unit { // what it says is old
+				wait = 0
+			}
 		} else {
 			if failures++; failures <= quickRetries {
 				wait = a.opts.Unit / 2
@@ -45,6 +48,7 @@ func (a *Agent) publishHeartbeats(ctx context.Context) {
 		case <-ctx.Done():
 			leaving = true
 		case <-timer.C:
+		case <-a.beatNow:
 		case <-a.beat:
 			if pause.For(ctx, a.opts.Unit/4) != nil { // collect changes that follow each other
 				leaving = true
@@ -79,6 +83,7 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 	err := discovery.PublishHeartbeat(a.opts.FS, h)
 	a.mu.Lock()
 	a.placement.noteHeartbeat(a.now(), err)
+	a.placement.noteSlowHeartbeat(a.now(), a.now()-begin)
 	a.mu.Unlock()
 	if err != nil {
 		if errors.Is(err, fault.Exists) { // another agent runs on this host
@@ -88,6 +93,9 @@ func (a *Agent) publish(seq *uint64, leaving bool) error {
 	}
 	a.mu.Lock()
 	a.stats.Heartbeats++
+	if a.last.Seq == 0 || a.placement.needsHeartbeat(begin) { // decisions wait for this one
+		pause.Wake(a.wake)
+	}
 	a.last, a.lastAt = h, begin
 	a.placement.hear(begin, h)
 	a.mu.Unlock()
@@ -137,8 +145,8 @@ func (a *Agent) lookOften(ctx context.Context) {
 		}
 		ask := a.placement.hostsToPing(a.now())
 		a.mu.Unlock()
-		a.ping(ctx, ask)
 		pause.Wake(a.wake)
+		a.ping(ctx, ask)
 		if pause.For(ctx, a.opts.Unit/2) != nil {
 			return
 		}

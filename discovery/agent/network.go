@@ -411,9 +411,12 @@ func (a *Agent) callOthers(ctx context.Context) {
 				ids = append(ids, h)
 			}
 		}
+		due := slices.Concat(a.network.toCall(ids), a.placement.awaited(a.now()))
 		var hosts []discovery.Heartbeat
-		for _, h := range a.network.toCall(ids) {
-			hosts = append(hosts, a.placement.hosts[h].beat)
+		for _, h := range ids {
+			if slices.Contains(due, h) {
+				hosts = append(hosts, a.placement.hosts[h].beat)
+			}
 		}
 		a.mu.Unlock()
 		a.callHosts(ctx, hosts)
@@ -440,7 +443,7 @@ func (a *Agent) callHosts(ctx context.Context, hosts []discovery.Heartbeat) {
 			limited, cancel := context.WithTimeout(ctx, a.opts.Unit)
 			defer cancel()
 			err := a.opts.Reach(limited, h)
-			if ctx.Err() != nil {
+			if ctx.Err() != nil || err != nil && a.pausedDuring(begin) {
 				return
 			}
 			mute := errors.Is(err, ErrNotCalled)
@@ -453,6 +456,7 @@ func (a *Agent) callHosts(ctx context.Context, hosts []discovery.Heartbeat) {
 				return
 			}
 			a.stats.Calls++
+			a.placement.hosts[h.Host].answers = err == nil
 			before := a.network.isUnreachable(h.Host)
 			a.network.note(begin, a.placement.hosts[h.Host].heard, h.Host, err == nil)
 			switch after := a.network.isUnreachable(h.Host); {

@@ -56,6 +56,8 @@ type placement struct {
 	handedOverAt    time.Duration // when the last handover ended
 	failedHandovers int           // in a row: the service did not stop cleanly, and this host started it again
 
+	offers map[cluster.ServiceID]offer // the last one of each service
+
 	suspicions uint64
 	failed     bool          // the last heartbeat of this host failed
 	full       bool          // a full storage has refused it
@@ -69,10 +71,14 @@ type placement struct {
 // hostState is the state of a host as this host knows it.
 type hostState struct {
 	beat   discovery.Heartbeat // the newest heartbeat
-	heard  time.Duration       // when it arrived; resume may set it later
+	heard  time.Duration       // when it arrived
+	back   time.Duration       // when the last silence of 4N ended
 	live   bool                // it counted as living at the last decision
 	unable bool                // it was living and could not start services
 	asked  bool                // it has answered a ping
+
+	excuse  excuse
+	answers bool // its agent answered the last call
 
 	reach    discovery.Unreachable // its report of unreachable hosts
 	cutOff   bool                  // it hands its services over, because others can't use them (network.go)
@@ -95,6 +101,7 @@ func newPlacement(self cluster.HostID, unit, now time.Duration) *placement {
 		unchangedSince: now,
 		hosts:          map[cluster.HostID]*hostState{},
 		free:           map[cluster.ServiceID]*vacancy{},
+		offers:         map[cluster.ServiceID]offer{},
 		returned:       map[cluster.ServiceID]returned{},
 	}
 }
@@ -111,21 +118,13 @@ func (p *placement) hear(now time.Duration, b discovery.Heartbeat) {
 	if b.Seq <= s.beat.Seq {
 		return
 	}
-	if b.Host == p.self && now-s.heard >= p.units(suspectAfter) {
-		p.resume(now)
-	}
-	s.beat, s.heard = b, now
-}
-
-// resume is called for the first heartbeat of this host after a gap. Hosts that lived before the
-// gap, and services that no host listed, get the full time again.
-func (p *placement) resume(now time.Duration) {
-	for _, s := range p.hosts {
-		if s.live {
-			s.heard = max(s.heard, now)
+	if now-s.heard >= p.units(suspectAfter) {
+		s.back = now
+		if b.Host == p.self {
+			p.resume(now)
 		}
 	}
-	clear(p.free)
+	s.beat, s.heard = b, now
 }
 
 // due returns when the next heartbeat of a host should have arrived.
@@ -146,7 +145,7 @@ func (p *placement) hostsToPing(now time.Duration) (list []discovery.Heartbeat) 
 		if id == p.self || s.beat.Leaving || len(s.beat.Addresses) == 0 {
 			continue
 		}
-		if (!s.asked || now > p.due(s)) && now-s.heard < p.units(2*suspectAfter) {
+		if (!s.asked || now > p.due(s)) && now < p.deadline(s)+p.units(suspectAfter) {
 			list = append(list, s.beat)
 		}
 	}
@@ -210,7 +209,8 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 		}
 	}
 	d.leave = p.servicesToLeave(now, services, held)
-	if len(open) == 0 && len(d.take) == 0 && !p.hosts[p.self].cutOff && !p.handingOver && now >= p.tightUntil {
+	if len(open) == 0 && len(d.take) == 0 && !p.hosts[p.self].cutOff && !p.handingOver && now >= p.tightUntil &&
+		len(p.awaited(now)) == 0 {
 		if d.give = p.misplacedService(now, services, held); d.give == 0 && allRun {
 			d.give = p.serviceToHandOver(now, services, loads, held)
 		}
@@ -247,8 +247,7 @@ func (p *placement) ownOnFullStorage(services []serviceState, held func(cluster.
 
 // isLiving reports whether a host counts as living. Its silence counts only
 //   - up to the last look, because no later heartbeat could be seen, and
-//   - when a heartbeat of this host reached the mount after the other host's next one was due,
-//     because this shows that the mount accepts heartbeats.
+//   - up to the last heartbeat of this host, because that shows that the mount accepts heartbeats.
 func (p *placement) isLiving(id cluster.HostID, looked time.Duration) bool {
 	s, own := p.hosts[id], p.hosts[p.self]
 	switch {
@@ -256,16 +255,20 @@ func (p *placement) isLiving(id cluster.HostID, looked time.Duration) bool {
 		return true
 	case s.beat.Leaving || id == p.self:
 		return false
-	case own == nil || own.heard < p.due(s): // the mount may be at fault: keep the last result
+	case own == nil || min(looked, own.heard) < p.deadline(s): // this host may be at fault: keep the last result
 		return s.live
 	}
 	return false
 }
 
-// runsElsewhere reports whether another host h lives and lists a service.
+// runsElsewhere reports whether another host h lives and lists a service. It reports false a little
+// before the suspicion, so that the takeover needs no further look.
 func (p *placement) runsElsewhere(looked time.Duration, h cluster.HostID, id cluster.ServiceID) bool {
-	s := p.hosts[h]
-	return s != nil && h != p.self && p.isLiving(h, looked) && s.beat.Lists(id)
+	s, own := p.hosts[h], p.hosts[p.self]
+	if s == nil || h == p.self || !p.isLiving(h, looked) || !s.beat.Lists(id) {
+		return false
+	}
+	return looked < p.deadline(s) || p.failed || !own.alive(looked, p.units(suspectAfter))
 }
 
 // updateHosts updates which hosts live and which of them can start services. It returns the
@@ -305,8 +308,10 @@ func (p *placement) living() (hosts []cluster.HostID) {
 // usable returns the hosts that get services: those that live, can start services, should have some
 // according to the configuration, and are not cut off. A failed start on another host would make a
 // service unavailable for a while. A condition that no host meets is left out.
-func (p *placement) usable() []cluster.HostID {
-	hosts := p.living()
+func (p *placement) usable() []cluster.HostID { return p.fittest(p.living()) }
+
+// fittest is usable for some of the living hosts.
+func (p *placement) fittest(hosts []cluster.HostID) []cluster.HostID {
 	for _, unfit := range []func(cluster.HostID) bool{
 		func(h cluster.HostID) bool { return p.hosts[h].unable },
 		func(h cluster.HostID) bool { return !p.isWanted(h) },
@@ -371,16 +376,19 @@ func (p *placement) isFree(now time.Duration, s serviceState) bool {
 		v = &vacancy{generation: s.generation, since: now}
 		p.free[s.id] = v
 	}
-	var wait time.Duration
+	var from time.Duration
 	switch {
+	case s.released && s.host == p.self: // on the only host, requests wait for it
 	case s.generation == 0 || s.released:
-		if now < p.began+p.units(firstWait) {
-			return false
-		}
-	case h == nil || h.live: // an unknown host, or a living one that does not list the service
-		wait = p.units(suspectAfter)
+		from = p.began + p.units(firstWait)
+	case h == nil:
+		from = v.since + p.units(suspectAfter)
+	case h.live && h.heard < v.since+p.unit: // it has had no chance to list the service
+		return false
+	case h.live: // its first heartbeat after a stall may be older than its claim
+		from = max(v.since, h.back) + p.units(suspectAfter)
 	}
-	if now-v.since < wait {
+	if now < from {
 		return false
 	}
 	if v.open == 0 {
@@ -461,21 +469,26 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 			candidates = others
 		}
 	}
-	byRank := func(a, b cluster.HostID) int { return cmp.Compare(hostRank(s.id, b), hostRank(s.id, a)) }
 	if len(candidates) == 0 || turn > 0 { // the chosen host did not take it: any host may
-		slices.SortFunc(all, byRank)
+		slices.SortFunc(all, func(a, b cluster.HostID) int { return cmp.Compare(hostRank(s.id, b), hostRank(s.id, a)) })
 		return all[turn%len(all)]
 	}
 	// The number of all services decides only for a new service, and for one that was handed over
 	// to balance the hosts. All agents must agree when a host stops or is lost, also agents of the
 	// newest release, or else the service waits for 8N.
 	balance := s.generation == 0 || s.released && p.isFit(s.host)
-	return slices.MinFunc(candidates, func(a, b cluster.HostID) int {
-		t := s.id.Type()
+	return l.best(s.id, candidates, balance)
+}
+
+// best returns the host with the fewest services of the type of id. Of equal hosts it returns the
+// one with the fewest services in all if balance is set, and then the one with the highest rank.
+func (l loads) best(id cluster.ServiceID, hosts []cluster.HostID, balance bool) cluster.HostID {
+	return slices.MinFunc(hosts, func(a, b cluster.HostID) int {
+		t, byRank := id.Type(), cmp.Compare(hostRank(id, b), hostRank(id, a))
 		if balance {
-			return cmp.Or(l.compare(t, a, b), byRank(a, b))
+			return cmp.Or(l.compare(t, a, b), byRank)
 		}
-		return cmp.Or(cmp.Compare(l[hostType{a, t}], l[hostType{b, t}]), byRank(a, b))
+		return cmp.Or(cmp.Compare(l[hostType{a, t}], l[hostType{b, t}]), byRank)
 	})
 }
 

@@ -54,7 +54,7 @@ func Status(fsys fsbackend.FS, now time.Time) ([]Row, error) {
 		beats[h.Host] = b
 		trouble := b.Trouble
 		switch {
-		case h.silent:
+		case h.silent, trouble == stoppingTrouble:
 			trouble = ""
 		case h.cutOff:
 			trouble = "other hosts can't reach it"

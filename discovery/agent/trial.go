@@ -47,7 +47,10 @@ type startTrials struct {
 
 // troubleLocked returns why agents should choose other hosts than this one, "" when they need not.
 func (a *Agent) troubleLocked() string {
-	if a.trials.cause == "" && a.now() < a.trials.avoidUntil {
+	switch {
+	case a.leaving:
+		return stoppingTrouble
+	case a.trials.cause == "" && a.now() < a.trials.avoidUntil:
 		return a.trials.avoidReason
 	}
 	return a.trials.cause
@@ -140,6 +143,10 @@ func (a *Agent) forgetGivenUpLocked(now time.Duration, j *job) {
 
 // logAbility logs that another host cannot start services, or that it can again.
 func (a *Agent) logAbility(h discovery.Heartbeat) {
+	if h.Trouble == stoppingTrouble {
+		a.log.Info("another host is stopping", logkey.Host, h.Host.String(), "hostname", h.Hostname)
+		return
+	}
 	if h.Trouble != "" {
 		a.log.Warn("another host cannot start services and gets none", logkey.Host, h.Host.String(),
 			"hostname", h.Hostname, logkey.Error, h.Trouble)

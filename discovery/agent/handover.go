@@ -1,0 +1,119 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend/lease"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/observe/logkey"
+)
+
+// Requests wait from the stop of a service until its successor serves. Heartbeats and looks would
+// need up to N to show that the service is free. So the agent that has stopped it offers it to the
+// successor by a call, and that one starts it at once.
+//
+// An offer is a hint. When it is lost or refused, or the other agent does not know the call, the
+// service is free like any other that was released.
+
+const (
+	offerShare = 4 // an offer may take N/4
+	maxOffers  = 3 // hosts to which a service is offered, one after the other
+)
+
+// stoppingTrouble is the trouble in the heartbeats of an agent that stops its processes. So agents
+// of all releases choose other hosts. Heartbeat.Leaving would make them take the services over.
+const stoppingTrouble = "its agent is stopping"
+
+// offer is a service that this host has offered to another one.
+type offer struct {
+	to cluster.HostID
+	at time.Duration
+}
+
+// Accept starts a service that another host has released. Agents of other hosts call it over RPC.
+// It does not wait for the start. It returns fault.Unavailable when this host takes no services
+// now, and fault.Precondition when the service is not released.
+func (a *Agent) Accept(ctx context.Context, id cluster.ServiceID) error {
+	s, err := lease.ReadStatus(a.opts.FS, discovery.ServiceDir(id), lease.Status{})
+	if err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil { // the caller has asked another host
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch _, known := a.serviceLocked(id); {
+	case !s.Released:
+		return fault.New(fault.Precondition, "agent: service %s is not released", id)
+	case !known, a.heldLocked(id) == discovery.Failed, a.leaving, a.trials.cause != "", a.placement.own.cutOff,
+		a.isStalledLocked():
+		return fault.New(fault.Unavailable, "agent: this host cannot start service %s now", id)
+	}
+	a.accepted[id] = serviceState{
+		id: id, generation: cluster.Generation(s.Generation), host: cluster.HostID(s.Host), released: true}
+	a.actSoon()
+	return nil
+}
+
+// offerService offers a service that has stopped cleanly to its successor. A host that gives up all
+// its services goes on to the next best host. Others do not, because a service that misses its
+// place would be handed over again and again.
+func (a *Agent) offerService(id cluster.ServiceID) {
+	var refused []cluster.HostID
+	for a.opts.Offer != nil && len(refused) < maxOffers {
+		a.mu.Lock()
+		to, found := a.placement.successor(a.now(), id, a.services, a.heldLocked, refused)
+		anyHost := a.leaving || !a.placement.isWanted(a.opts.Host)
+		a.mu.Unlock()
+		if !found {
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), a.opts.Unit/offerShare)
+		err := a.opts.Offer(ctx, to, id)
+		cancel()
+		if err == nil || errors.Is(err, fault.Precondition) { // the latter: another host has claimed it
+			return
+		}
+		a.log.Debug("another host did not accept a service", logkey.Service, id.String(),
+			logkey.Host, to.Host.String(), logkey.Error, err)
+		if !anyHost {
+			return
+		}
+		refused = append(refused, to.Host)
+	}
+}
+
+// successor chooses the host for a service that this host has released, by the rule for free
+// services. It returns the last heartbeat of that host. Earlier offers count, although no heartbeat
+// shows them yet.
+func (p *placement) successor(now time.Duration, id cluster.ServiceID, services []serviceState,
+	held func(cluster.ServiceID) discovery.Condition, refused []cluster.HostID,
+) (_ discovery.Heartbeat, found bool) {
+	delete(p.offers, id)
+	others := slices.DeleteFunc(p.living(), func(h cluster.HostID) bool { return h == p.self })
+	hosts := slices.DeleteFunc(p.fittest(others), func(h cluster.HostID) bool {
+		b := &p.hosts[h].beat
+		return slices.Contains(refused, h) || len(b.Addresses) == 0 || b.Condition(id) == discovery.Failed
+	})
+	if len(hosts) == 0 || p.own.cutOff {
+		return discovery.Heartbeat{}, false
+	}
+	l := p.countServices(services, held)
+	for _, s := range services {
+		if o, offered := p.offers[s.id]; offered && now-o.at < p.units(suspectAfter) && p.hostOf(s, held) == 0 {
+			l.add(o.to, s.id.Type(), 1)
+		}
+	}
+	to := p.boundTo(id)
+	if !slices.Contains(hosts, to) {
+		to = l.best(id, hosts, p.isFit(p.self))
+	}
+	p.offers[id] = offer{to, now}
+	return p.hosts[to].beat, true
+}
