@@ -188,7 +188,7 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 	if err != nil {
 		return nil, explainDamage(id, err)
 	}
-	handler = e.withMetrics(handler)
+	handler = e.withMetrics(e.withMountProbe(handler))
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close(context.WithoutCancel(ctx)))

@@ -53,9 +53,13 @@
 // New objects are not placed on object servers that failed a short time ago. So writes continue
 // when one of several object servers is down.
 //
+// A gateway also keeps a lookout (outlook.go). When a poll or a call fails, it asks servers on other
+// hosts, to tell its own loss of the mount or the network from a fault that all gateways have.
+//
 // # Goroutines
 //
 // Topology.pollUntilClose is one goroutine. Each remote server has at most one goroutine that finds
 // the owner and connects, and one that pings. Close waits for all of them, unless the mount hangs.
+// The lookout is one more, with one that reads the mount and one for each server that it asks.
 // The lock order is Topology.mu, then remote.mu. No I/O is done under either.
 package discovery

@@ -500,8 +500,7 @@ func (t *Topology) pollUntilClose() {
 		case <-timer.C:
 		}
 		last := t.polls.Add(pause) - pause
-		p.readMount()
-		moving := t.pollServers(last)
+		moving := p.poll(last)
 		if pause = 1; t.opts.Relaxed && !moving {
 			pause = relaxedPause
 		}
@@ -522,17 +521,38 @@ type poller struct {
 	volume, settings, services bool // what must be read; stays true after an error
 }
 
-// readMount reads the list of changes, and what has changed.
-func (p *poller) readMount() {
+// poll reads the mount and polls the servers, as pollServers does. It wakes the watch when either
+// does not answer.
+func (p *poller) poll(last int64) (moving bool) {
+	t, w := p.t, p.t.lookout.watch.Load()
+	if w == nil {
+		p.readMount(new(witnesses))
+		return t.pollServers(last)
+	}
+	hangs := time.AfterFunc(lookEvery, func() { w.note(&w.pollFails, true) })
+	ok := p.readMount(&w.witnesses)
+	if ok {
+		w.witnesses.update(t.opts.FS, t.view.Load(), w.opts.Host)
+	}
+	hangs.Stop()
+	w.note(&w.pollFails, !ok)
+	moving = t.pollServers(last)
+	w.note(&w.callsFail, moving)
+	return moving
+}
+
+// readMount reads the list of changes, and what has changed. It reports whether it got the list.
+func (p *poller) readMount(known *witnesses) bool {
 	t := p.t
 	list, missed, err := p.changes.next()
 	if err != nil {
 		t.log.Warn("cannot read the list of changes; the known servers stay in use", logkey.Error, err)
-		return
+		return false
 	}
 	t.read.Store(t.age())
 	if p.reads++; missed || p.reads%sweepPolls == 0 {
 		p.volume, p.settings, p.services = true, true, true
+		known.sweep(missed)
 	}
 	for _, c := range list {
 		switch c.id {
@@ -542,6 +562,7 @@ func (p *poller) readMount() {
 			p.settings = true
 		default:
 			t.ownerChanged(c.id, cluster.Generation(c.number))
+			known.changed(c.id)
 		}
 	}
 	if p.volume {
@@ -562,6 +583,7 @@ func (p *poller) readMount() {
 		}
 		p.services = err != nil
 	}
+	return true
 }
 
 // ownerChanged tells a server in use that it has a new owner.

@@ -253,6 +253,8 @@ func (in *inspector) dispatch(f *file) error {
 		return nil
 	case filepath.Base(up) == "alive" && strings.HasSuffix(suffix, ".unreachable"):
 		return in.unreachable(f)
+	case filepath.Base(up) == "alive" && f.name == "probe":
+		return nil // of a process that found out whether the mount answers
 	case filepath.Base(up) == "alive" && idOf(note) != 0:
 		number, since, _ := strings.Cut(suffix, ".")
 		in.line(f.abs, 0, "alive", field{"host", note}, field{"heartbeat", generationOf(number)},

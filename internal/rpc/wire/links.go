@@ -136,3 +136,8 @@ func init() { register(OpCheck, operation{name: "CHECK"}) }
 const OpMetrics = 72
 
 func init() { register(OpMetrics, operation{name: "METRICS"}) }
+
+// OpMount is the operation that asks a server whether its mount works. Package daemon answers it.
+const OpMount = 90
+
+func init() { register(OpMount, operation{name: "MOUNT"}) }

@@ -1,0 +1,69 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"syscall"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"ostor/discovery"
+	"ostor/internal/rpc"
+	"ostor/internal/rpc/wire"
+)
+
+// keepLookout lets the topology of a gateway find its outlook, and exports it.
+func (e *Env) keepLookout(t *discovery.Topology, reg prometheus.Registerer) error {
+	security, err := e.Config.TLS()
+	if err != nil {
+		return err
+	}
+	t.KeepLookout(discovery.LookoutOptions{Host: e.Host.ID, NoRoute: noRoute,
+		Dial: func(ctx context.Context, o discovery.Owner) (discovery.Witness, error) {
+			return rpc.Dial(ctx, rpc.ClientOptions{Address: o.Addresses[0], Service: uint64(o.Service),
+				Generation: uint64(o.Generation), TLS: security})
+		}})
+	for _, o := range []discovery.Outlook{discovery.Connected, discovery.Stalled, discovery.CutOff} {
+		gauge := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: OutlookMetric,
+			Help:        "1 for the gateway's state: connected, stalled (the file system, on all hosts) or cut_off",
+			ConstLabels: prometheus.Labels{"state": o.String()}},
+			func() float64 {
+				if t.Outlook() == o {
+					return 1
+				}
+				return 0
+			})
+		if err := reg.Register(gauge); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// OutlookMetric is the gauge with the discovery.Outlook of a gateway, in the label state.
+const OutlookMetric = "ostor_s3gw_outlook"
+
+// noRoute implements discovery.LookoutOptions.NoRoute. A UDP socket finds its route without sending
+// anything.
+func noRoute(address string) bool {
+	var d net.Dialer
+	c, err := d.DialContext(context.Background(), "udp", strings.TrimPrefix(address, "tcp:"))
+	if err != nil {
+		return errors.Is(err, syscall.ENETUNREACH)
+	}
+	defer func() { _ = c.Close() }()
+	return !c.LocalAddr().(*net.UDPAddr).IP.IsLoopback() && noLink(c.LocalAddr().String())
+}
+
+// withMountProbe returns a handler that answers MOUNT, and passes all other calls to h.
+func (e *Env) withMountProbe(h rpc.Handler) rpc.Handler {
+	mount := &discovery.MountProbe{FS: e.FS}
+	return func(ctx context.Context, c *rpc.Call) error {
+		if c.Op != wire.OpMount {
+			return h(ctx, c)
+		}
+		return mount.Probe(ctx)
+	}
+}

@@ -1,0 +1,71 @@
+package discovery
+
+import (
+	"context"
+	"sync"
+
+	"ostor/fsbackend"
+	"ostor/internal/fault"
+)
+
+// probeFile exists for a moment while a process probes the mount. Readers of its directory ignore
+// it.
+const probeFile = aliveDir + "/probe"
+
+// probeMount returns when the mount has answered. It also makes and removes a file, because CephFS
+// answers listings from its cache while the metadata server is away. All hosts use one directory,
+// so that a dead host's hold on it delays all alike. A write that fails has been answered too: the
+// disk may be full.
+func probeMount(fsys fsbackend.FS) error {
+	if _, err := listIfExists(fsys, changesDir); err != nil {
+		return err
+	}
+	if f, err := fsys.Create(probeFile); err == nil {
+		_ = f.Close()
+	}
+	_ = fsys.Remove(probeFile)
+	return nil
+}
+
+// MountProbe tells gateways on other hosts whether the mount works here (wire.OpMount). It is safe
+// for concurrent use.
+type MountProbe struct {
+	FS fsbackend.FS
+
+	mu      sync.Mutex
+	running *probing // nil = none
+}
+
+// probing is a run of probeMount. err is set before done is closed.
+type probing struct {
+	done chan struct{}
+	err  error
+}
+
+// Probe returns fault.Unavailable if the mount fails, or does not answer before ctx ends. Calls
+// share one goroutine, which ends when the mount answers.
+func (m *MountProbe) Probe(ctx context.Context) error {
+	m.mu.Lock()
+	p := m.running
+	if p == nil {
+		p = &probing{done: make(chan struct{})}
+		m.running = p
+		go func() {
+			p.err = probeMount(m.FS)
+			m.mu.Lock()
+			m.running = nil
+			m.mu.Unlock()
+			close(p.done)
+		}()
+	}
+	m.mu.Unlock()
+	select {
+	case <-p.done:
+		if p.err != nil {
+			return fault.Wrap(fault.Unavailable, p.err, "the mount fails")
+		}
+		return nil
+	case <-ctx.Done():
+		return fault.New(fault.Unavailable, "the mount does not answer")
+	}
+}
