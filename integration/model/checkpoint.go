@@ -52,17 +52,15 @@ func (p *Process) checkpoint() {
 			p.io(func(torn bool) {
 				tree.write(p, int(root.number%rootSlots), &Record{root: root, writer: p}, torn, false)
 			}, func() {
-				sync(func() { p.endCheckpoint(root, unused) })
+				sync(func() {
+					p.checked(p.w.rules.checkBeforeReuse, func() { p.endCheckpoint(root, unused) })
+				})
 			})
 		})
 	})
 }
 
 func (p *Process) endCheckpoint(root *Root, unused []Address) {
-	if p.w.rules.checkBeforeReuse && !p.valid() {
-		p.exit("deadline passed before recycling")
-		return
-	}
 	p.w.count[countCheckpoints]++
 	first := !p.ownRoot
 	p.checkpointing, p.ownRoot = false, true

@@ -9,7 +9,7 @@
 //
 //	go run ./integration/model                    1000 runs of the corrected rules
 //	go run ./integration/model -v all             every mutant, until it is caught
-//	go run ./integration/model -v F4 -trace 18    the events of one run
+//	go run ./integration/model -v F4 -trace 6     the events of one run
 //
 // # The model
 //
@@ -24,6 +24,9 @@
 //     the other hosts.
 //   - A process (process.go) claims a service and waits (ownership.go), recovers and seals the
 //     files of the last owner (recovery.go), and serves (serving.go, checkpoint.go).
+//   - Past its deadline an owner waits for a renewal (lapse.go), or ends as in 0.3.0. Processes
+//     pause, hosts sleep and the mount stalls, for any length of time. The directory of a paused
+//     owner may be replaced.
 //   - The checkers look for a history that is not linearizable (history.go), a write that lands on
 //     a block in use, damage that a valid owner meets, and a service without exactly one owner long
 //     after the last fault.

@@ -13,13 +13,15 @@ const (
 	faultHeartbeats
 	faultPower
 	faultCache
+	faultPause
+	faultRestore
 	faultsEndBit
 	allFaults = faultsEndBit - 1
 )
 
 var faultNames = []string{
 	"freeze", "slow-io", "stuck-io", "crash", "kill", "clean-stop", "ping-cut", "mount-cut", "stale-heartbeats",
-	"storage-power", "stale-cache",
+	"storage-power", "stale-cache", "pause", "replaced-directory",
 }
 
 // mayFail reports whether faults of a class are possible now.
@@ -73,6 +75,8 @@ func (h *Host) scheduleFaults() {
 		}
 	})
 	w.every(faultCache, 15*N, h.backup)
+	w.every(faultPause, 90*N, h.pause)
+	w.every(faultPause, 150*N, h.sleep)
 }
 
 // anyProcess returns the process of a random service, or nil when the host has none.
@@ -83,7 +87,7 @@ func (h *Host) freeze() {
 	w := h.w
 	d := w.faultTime(30 * N)
 	if p := h.anyProcess(); p != nil && w.chance(0.4) {
-		p.frozenUntil = w.now + d
+		p.frozenUntil = max(p.frozenUntil, w.now+d)
 		w.logf("%s frozen for %d ms", p.name(), d)
 		return
 	}

@@ -9,6 +9,8 @@ type Host struct {
 	clockRate float64 // local ms per true ms
 	stolen    int64   // local ms that the clock has missed; see Rules.clockStops
 
+	endsAtDeadline bool // it runs 0.3.0, whose leases do not lapse
+
 	up          bool
 	boot        int
 	frozenUntil int64
@@ -30,6 +32,7 @@ func newHost(w *World, id int) *Host {
 	if w.chance(0.5) { // the extremes find most errors
 		h.clockRate = 1 + w.rules.clockDrift*float64(1-2*w.random(2))
 	}
+	h.endsAtDeadline = w.chance(0.2)
 	w.after(w.random(500), func() { h.agent(1) })
 	return h
 }

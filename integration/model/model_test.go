@@ -34,9 +34,10 @@ func TestCorrectedRules(t *testing.T) {
 // TestMutants runs each mutant with a seed that shows why its rule is needed.
 func TestMutants(t *testing.T) {
 	seeds := map[string]int64{
-		"aswritten": 1, "a": 16, "b": 1, "c": 1, "d": 3, "e": 157, "f": 221, "g": 1, "h": 1, "i": 179,
-		"j": 23, "k": 8, "l": 2, "m": 18, "F1": 14, "F2": 1, "F3": 20, "F4": 22, "F6": 668,
-		"C1": 1, "C2": 1, "C3": 1, "C4": 1, "C5": 42, "C6": 10, "C7": 3,
+		"aswritten": 2, "a": 5, "b": 1, "c": 1, "d": 3, "e": 11, "f": 55, "g": 5, "h": 3, "i": 123,
+		"j": 137, "k": 29, "l": 71, "m": 31, "P1": 3, "P2": 517, "P3": 4, "P4": 50, "P5": 9,
+		"F1": 2, "F2": 5, "F3": 59, "F4": 6, "F6": 147,
+		"C1": 1, "C2": 1, "C3": 1, "C4": 1, "C5": 18, "C6": 41, "C7": 1,
 	}
 	for _, v := range variants[1:] {
 		id, _, _ := strings.Cut(v.name, ":")

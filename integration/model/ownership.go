@@ -12,7 +12,7 @@ func (p *Process) claim() {
 		if s.claims[p.generation] != nil {
 			return
 		}
-		c = &Claim{host: p.host.id, boot: p.boot, at: w.now}
+		c = &Claim{host: p.host.id, boot: p.boot, at: w.now, nonce: w.rand.Int63()}
 		s.claims[p.generation] = c
 		s.newest = max(s.newest, p.generation)
 		w.cutOffOwner(s)
@@ -121,19 +121,32 @@ func (p *Process) proofOfDeath() string {
 }
 
 // renew sets the deadline to 8N after the start of the renewal, unless there is a newer claim. It
-// runs again after 2N.
+// runs again after 2N. One renewal runs at a time. then follows the first one.
 func (p *Process) renew(then func()) {
-	w, s := p.w, p.service
+	if p.renewing {
+		return
+	}
+	p.renewing = true
 	begin := p.host.clock()
+	if then == nil && !p.valid() && !p.host.endsAtDeadline {
+		p.confirmClaim(func() { p.list(begin, nil) })
+		return
+	}
+	p.list(begin, then)
+}
+
+// list is the listing of a renewal that started at begin.
+func (p *Process) list(begin int64, then func()) {
+	w := p.w
 	slow := int64(0)
 	if w.mayFail(faultSlow) && w.chance(0.05) {
 		slow = w.random(4 * N)
 	}
-	// The lookup shows every claim that existed when it began. It may also show newer ones.
-	superseded := w.rules.lookUp && s.claimedAbove(p.generation)
-	p.io(func(bool) {
-		if w.rules.lookUp && w.chance(0.5) {
-			superseded = superseded || s.claimedAbove(p.generation)
+	// The listing shows every claim that existed when it began. It may also show newer ones.
+	superseded := p.seesHigherClaim() && (w.rules.listAfterLapse || p.valid() || then != nil)
+	p.ioByName(func(bool) {
+		if w.chance(0.5) && (w.rules.listAfterLapse || p.valid()) {
+			superseded = superseded || p.seesHigherClaim()
 		}
 	}, func() {
 		p.after(slow, func() {
@@ -141,11 +154,20 @@ func (p *Process) renew(then func()) {
 				p.exit("newer claim seen")
 				return
 			}
+			if then == nil && !p.valid() && p.host.endsAtDeadline {
+				p.exit("deadline passed")
+				return
+			}
 			if !w.rules.deadlineFromBegin {
 				begin = p.host.clock()
 			}
-			p.deadline = max(p.deadline, begin+8*N)
-			p.after(max(begin+2*N-p.host.clock(), 50), func() { p.renew(nil) })
+			p.deadline, p.renewing = max(p.deadline, begin+8*N), false
+			p.after(max(begin+2*N-p.host.clock(), 50), func() {
+				if p.deadline == begin+8*N { // otherwise a later renewal has set its own timer
+					p.renew(nil)
+				}
+			})
+			p.unblock()
 			if then != nil {
 				then()
 			}
@@ -153,14 +175,10 @@ func (p *Process) renew(then func()) {
 	})
 }
 
-// watchDeadline ends an idle process after its deadline. It checks rarely, because safety depends
-// on the checks before each step.
+// watchDeadline notices that the deadline of an idle process has passed. It checks rarely, because
+// safety depends on the checks before each step.
 func (p *Process) watchDeadline() {
-	if !p.valid() {
-		p.exit("deadline passed")
-		return
-	}
-	p.after(4*N, p.watchDeadline)
+	p.whenValid(func() { p.after(4*N, p.watchDeadline) })
 }
 
 // stop ends the owner cleanly. It accepts no new work, waits for all I/O, and then writes the
@@ -172,13 +190,15 @@ func (p *Process) stop() {
 	p.stopping = true
 	var release func()
 	release = func() {
-		if p.w.rules.drainBeforeRelease && (p.inFlight > 0 || len(p.queue) > 0) {
+		if p.w.rules.drainBeforeRelease && (p.inFlight > 0 || len(p.queue) > 0 || len(p.blocked)+p.unblocked > 0) {
 			p.after(50, release)
 			return
 		}
 		p.serving = false
 		p.publishHighWater(func() {
-			p.io(func(bool) { p.service.releases[p.generation] = p.claimed }, func() { p.exit("clean stop") })
+			p.whenValid(func() {
+				p.io(func(bool) { p.service.releases[p.generation] = p.claimed }, func() { p.exit("clean stop") })
+			})
 		})
 	}
 	p.after(1, release)

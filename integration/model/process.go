@@ -22,6 +22,14 @@ type Process struct {
 	proof       string // why the process could stop waiting early
 	shortReads  int    // how often the old log was shorter than its high-water mark
 
+	// Lapses.
+	renewing     bool
+	blocked      []func() // steps that wait for a renewal
+	unblocked    int      // steps that a renewal has woken, and that have not run yet
+	detached     bool     // its open files have been replaced by others
+	cachedUntil  int64    // true time until which listings come from a cache
+	cachedHigher bool     // the cached listing has a higher claim
+
 	// State.
 	manifest *Manifest
 	state    [keyCount]entry // up to durableLSN
@@ -85,6 +93,15 @@ func (p *Process) after(d int64, do func()) {
 // process is dead by then. torn means that only a part arrives. It calls returned in the process
 // when the operation has succeeded.
 func (p *Process) io(land func(torn bool), returned func()) {
+	p.ioByName(func(torn bool) {
+		if !p.detached {
+			land(torn)
+		}
+	}, returned)
+}
+
+// ioByName is io for an operation that uses no open file, and so finds a replaced directory.
+func (p *Process) ioByName(land func(torn bool), returned func()) {
 	o := &operationIO{p: p, boot: p.host.boot, land: land, returned: returned, waiting: true}
 	p.inFlight++
 	latency := p.w.latency()

@@ -183,7 +183,7 @@ func (p *Process) readLog(log *File, from, limit int64) Segment {
 // damaged ends a process that cannot read the data it needs. That is a violation, unless a newer
 // owner may have removed the data.
 func (p *Process) damaged(format string, args ...any) {
-	if p.valid() && !p.service.claimedAbove(p.generation) {
+	if p.mayGoOn() && !p.service.claimedAbove(p.generation) {
 		p.w.violation("%s (%s): %s", p.name(), p.proof, fmt.Sprintf(format, args...))
 	}
 	p.exit("damage")
@@ -361,12 +361,10 @@ func (p *Process) writeManifest() {
 	p.io(create, func() {
 		p.io(write, func() {
 			sync(func() {
-				if !p.valid() {
-					p.exit("deadline passed in recovery")
-					return
-				}
-				s.began[p.generation] = p.manifest.log.generation == p.generation
-				p.serve()
+				p.whenValid(func() {
+					s.began[p.generation] = p.manifest.log.generation == p.generation
+					p.serve()
+				})
 			})
 		})
 	})

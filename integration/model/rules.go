@@ -16,6 +16,13 @@ type Rules struct {
 	clockDrift         float64 // clocks run up to this share too fast or too slow
 	clockStops         bool    // the clock stops while a host is frozen, as in a paused virtual machine
 
+	// Lapses: what an owner does to go on after its deadline.
+	listAfterLapse      bool // it looks for higher claims
+	checkAfterLapse     bool // a step that has waited for a renewal checks the new deadline
+	sameNonce           bool // the claim with its number has its nonce
+	sameFile            bool // and is the file that it has open
+	changeBeforeListing bool // it changes the directory first, so that the listing is not from a cache
+
 	// Files.
 	ownFiles       bool // each generation writes its own files
 	inheritTimeout bool // inherit the old files after a timeout
@@ -41,6 +48,7 @@ func corrected() Rules {
 	return Rules{
 		checkBeforeReply: true, checkBeforeReuse: true, wait: true, waitFromClaim: true, lookUp: true, lookUpAll: true,
 		deadlineFromBegin: true, bootOrdered: true, proofOfAll: true, drainBeforeRelease: true, clockDrift: 0.02,
+		listAfterLapse: true, checkAfterLapse: true, sameNonce: true, sameFile: true, changeBeforeListing: true,
 		ownFiles: true, syncBeforeSeal: true, manifestFirst: true,
 		readPastCache: true, dropCache: true, secondView: true, secondLook: true, highWater: true,
 	}
@@ -78,6 +86,11 @@ var variants = []variant{
 	{"k:clock-stops-while-frozen", func(r *Rules) { r.clockStops = true }},
 	{"l:release-without-drain", func(r *Rules) { r.drainBeforeRelease = false }},
 	{"m:serve-before-manifest", func(r *Rules) { r.manifestFirst = false }},
+	{"P1:go-on-without-listing", func(r *Rules) { r.listAfterLapse = false }},
+	{"P2:renewal-from-before-the-pause-ends-the-lapse", func(r *Rules) { r.checkAfterLapse = false }},
+	{"P3:go-on-by-the-name-of-the-claim", func(r *Rules) { r.sameNonce, r.sameFile = false, false }},
+	{"P4:go-on-by-the-nonce", func(r *Rules) { r.sameFile = false }},
+	{"P5:go-on-by-a-cached-listing", func(r *Rules) { r.changeBeforeListing = false }},
 	{"F1:inherit-after-seen-exit", func(r *Rules) { r.inheritExit = true }},
 	{"F2:boot-differs-is-proof", func(r *Rules) { r.bootOrdered = false }},
 	{"F3:proof-of-last-claim-only", func(r *Rules) { r.proofOfAll = false }},

@@ -32,6 +32,7 @@ func newService(w *World, id int) *Service {
 type Claim struct {
 	host, boot int
 	at         int64
+	nonce      int64
 	durable    bool
 
 	readable  bool            // its content has landed

@@ -22,32 +22,30 @@ func (p *Process) serve() {
 
 // client makes one request after a while. The end of the request calls client again.
 func (p *Process) client() {
-	p.after(20+p.w.random(160), func() {
-		if p.stopping {
-			return
-		}
-		if !p.valid() {
-			p.exit("deadline passed")
-			return
-		}
-		w := p.w
-		key := int(w.random(keyCount))
-		kind := w.rand.Float64()
-		if kind < 0.58 && w.chance(0.95) { // each generation writes some keys more often; reads are even
-			key = int((p.generation*2 + w.random(2)) % keyCount)
-		}
-		switch {
-		case kind < 0.45:
-			p.put(key)
-		case kind < 0.58:
-			version := w.beginWrite(p.service, key)
-			p.submit(&Record{operation: opDelete, key: key, version: version, block: nowhere}, func() {
-				p.acknowledge(version)
-			})
-		default:
-			p.get(key)
-		}
-	})
+	p.after(20+p.w.random(160), func() { p.whenValid(p.beginRequest) })
+}
+
+func (p *Process) beginRequest() {
+	if p.stopping {
+		return
+	}
+	w := p.w
+	key := int(w.random(keyCount))
+	kind := w.rand.Float64()
+	if kind < 0.58 && w.chance(0.95) { // each generation writes some keys more often; reads are even
+		key = int((p.generation*2 + w.random(2)) % keyCount)
+	}
+	switch {
+	case kind < 0.45:
+		p.put(key)
+	case kind < 0.58:
+		version := w.beginWrite(p.service, key)
+		p.submit(&Record{operation: opDelete, key: key, version: version, block: nowhere}, func() {
+			p.acknowledge(version)
+		})
+	default:
+		p.get(key)
+	}
 }
 
 // put writes a block, then the log record that names it.
@@ -64,18 +62,16 @@ func (p *Process) put(key int) {
 }
 
 func (p *Process) acknowledge(version int64) {
-	if p.w.rules.checkBeforeReply && !p.valid() {
-		p.exit("deadline passed before a reply")
-		return
-	}
-	o := &p.w.history[version]
-	o.firstSeen = min(o.firstSeen, p.w.now)
-	p.w.count[countAcknowledged]++
-	if p.w.tracing { // there are many
-		p.w.logf("%s acks write ver %d of key %d (deadline in %d local ms, LSN durable %d)",
-			p.name(), version, o.key, p.deadline-p.host.clock(), p.durableLSN)
-	}
-	p.client()
+	p.checked(p.w.rules.checkBeforeReply, func() {
+		o := &p.w.history[version]
+		o.firstSeen = min(o.firstSeen, p.w.now)
+		p.w.count[countAcknowledged]++
+		if p.w.tracing { // there are many
+			p.w.logf("%s acks write ver %d of key %d (deadline in %d local ms, LSN durable %d)",
+				p.name(), version, o.key, p.deadline-p.host.clock(), p.durableLSN)
+		}
+		p.client()
+	})
 }
 
 // get replies with the durable state, either from memory or after reading the block of the object.
@@ -84,20 +80,18 @@ func (p *Process) get(key int) {
 	begin := w.now
 	e := p.state[key]
 	reply := func() {
-		if w.rules.checkBeforeReply && !p.valid() {
-			p.exit("deadline passed before a reply")
-			return
-		}
-		w.endRead(p.service, key, e.version, begin)
-		w.count[countReads]++
-		p.client()
+		p.checked(w.rules.checkBeforeReply, func() {
+			w.endRead(p.service, key, e.version, begin)
+			w.count[countReads]++
+			p.client()
+		})
 	}
 	if !e.has || e.block == nowhere || w.chance(0.5) { // works without the mount, until the deadline
 		p.after(w.random(5), reply)
 		return
 	}
 	p.pins[e.block]++
-	ok := false
+	ok := true // a file that has been replaced keeps its content
 	p.io(func(bool) { ok = p.readBlock(e) }, func() {
 		if !ok {
 			p.damaged("read of key %d ver %d: block %v holds something else", key, e.version, e.block)
@@ -186,10 +180,11 @@ func (p *Process) writeBlock(block Address, key int, version int64, then func())
 	})
 }
 
-// checkNotInUse is a checker. No write may land on a block that the valid owner uses.
+// checkNotInUse is a checker. No write may land on a block that the owner uses or will use
+// after a lapse.
 func (p *Process) checkNotInUse(block Address) {
 	owner := p.service.owner
-	if owner == nil || !owner.alive || !owner.valid() {
+	if owner == nil || !owner.mayGoOn() {
 		return
 	}
 	for key, e := range owner.state {
@@ -253,7 +248,10 @@ func (p *Process) commit() {
 		issued := p.w.now
 		p.io(func(bool) { log.sync(p, issued) }, func() {
 			p.committing = false
-			p.durableLSN, log.synced = last, last
+			p.durableLSN = last
+			if !p.detached {
+				log.synced = last
+			}
 			p.finish(batch)
 		})
 	})
@@ -277,14 +275,14 @@ func (p *Process) finish(batch []request) {
 		}
 		r.done()
 	}
-	if p.w.rules.checkBeforeReuse && !p.valid() {
-		p.exit("deadline passed before reuse")
-		return
+	p.checked(p.w.rules.checkBeforeReuse, func() {
+		for _, a := range unused {
+			p.free(a)
+		}
+	})
+	if p.alive {
+		p.commit()
 	}
-	for _, a := range unused {
-		p.free(a)
-	}
-	p.commit()
 }
 
 // reuseAtOnce is a mutant: a write that waited for space takes the blocks before the deadline is

@@ -49,6 +49,9 @@ type World struct {
 func run(seed int64, rules Rules, faults int, tracing bool) *World {
 	w := &World{rand: rand.New(rand.NewSource(seed)), rules: rules, faults: faults, tracing: tracing}
 	w.intensity = []float64{0.5, 1, 2, 4}[w.random(4)]
+	if w.chance(0.25) { // with all faults, few owners live through a long pause
+		w.faults &= faultPause | faultRestore | faultPower | faultCache | faultSlow | faultStuck
+	}
 	w.chooseMount()
 	for i := range 1 + int(w.random(maxServices)) {
 		w.services = append(w.services, newService(w, i))
@@ -59,6 +62,7 @@ func run(seed int64, rules Rules, faults int, tracing bool) *World {
 		w.hosts[i].scheduleFaults()
 	}
 	w.every(faultPower, 40*N, w.powerCut)
+	w.every(faultPause, 200*N, w.stall)
 	for len(w.events) > 0 && len(w.violations) < 3 {
 		e := heap.Pop(&w.events).(event)
 		if e.at > runEnd {
@@ -156,10 +160,12 @@ const (
 	countShortViews  // takeovers that first saw less of the log than was synced
 	countWarned      // the cases whose high-water mark showed it
 	countRefusals    // takeovers that gave up because of that, or because of an unreadable manifest
+	countLapses      // after which the owner went on
+	countReplaced    // directories of paused owners
 	counterCount
 )
 
 var counterNames = [counterCount]string{
 	"failovers", "acked", "reads", "late_io", "inherits", "proofs", "unlinks", "checkpoints", "moves",
-	"reuses", "powercuts", "stale_reads", "second_looks", "short_views", "warned", "refusals",
+	"reuses", "powercuts", "stale_reads", "second_looks", "short_views", "warned", "refusals", "lapses", "replaced",
 }

@@ -1,0 +1,145 @@
+package main
+
+// Past its deadline a lease has lapsed. The owner waits with every reply and every destructive step
+// until a renewal decides. On a host that runs 0.3.0 it ends instead.
+
+// whenValid calls step when the lease is valid: at once, after a renewal, or never.
+func (p *Process) whenValid(step func()) {
+	switch {
+	case !p.alive:
+	case p.valid():
+		step()
+	case p.host.endsAtDeadline:
+		p.exit("deadline passed")
+	default:
+		p.blocked = append(p.blocked, step)
+		p.renew(nil)
+	}
+}
+
+// mayGoOn reports whether the lease is valid, or can become valid again. It is for the checkers.
+func (p *Process) mayGoOn() bool {
+	return p.alive && (p.valid() || !p.host.endsAtDeadline && !p.detached && !p.service.claimedAbove(p.generation))
+}
+
+// checked is whenValid for a step whose check a mutant leaves out.
+func (p *Process) checked(rule bool, step func()) {
+	if rule {
+		p.whenValid(step)
+		return
+	}
+	step()
+}
+
+// unblock continues the steps that waited for a renewal. The process can pause again before each.
+func (p *Process) unblock() {
+	steps := p.blocked
+	p.blocked = nil
+	if len(steps) > 0 && p.valid() {
+		p.w.count[countLapses]++
+		p.w.logf("%s goes on", p.name())
+	}
+	for _, step := range steps {
+		p.unblocked++
+		p.after(0, func() {
+			p.unblocked--
+			p.checked(p.w.rules.checkAfterLapse, step)
+		})
+	}
+}
+
+// confirmClaim precedes the listing of a renewal that begins past the deadline. It reads the own
+// claim, and makes a durable change of the directory, after which no cached listing is used.
+func (p *Process) confirmClaim(then func()) {
+	rules := &p.w.rules
+	var found *Claim
+	p.ioByName(func(bool) { found = p.service.claims[p.generation] }, func() {
+		switch {
+		case found == nil:
+			p.exit("claim is gone")
+		case rules.sameNonce && found.nonce != p.claimed.nonce:
+			p.exit("claim of another process")
+		case rules.sameFile && found != p.claimed:
+			p.exit("claim is a copy")
+		case rules.changeBeforeListing:
+			p.ioByName(func(bool) { p.cachedUntil = 0 }, then)
+		default:
+			then()
+		}
+	})
+}
+
+// seesHigherClaim is the result of a listing now.
+func (p *Process) seesHigherClaim() bool {
+	if p.w.now < p.cachedUntil {
+		return p.cachedHigher
+	}
+	return p.w.rules.lookUp && p.service.claimedAbove(p.generation)
+}
+
+// ---- Faults
+
+// pauseTime returns the length of a pause: shorter than a renewal, about the validity of a lease,
+// about the time of a takeover, or much longer.
+func (w *World) pauseTime() int64 {
+	limits := []int64{0, 2 * N, 6 * N, 9 * N, 16 * N, 70 * N}
+	i := w.random(int64(len(limits) - 1))
+	return min(limits[i]+w.random(limits[i+1]-limits[i]), faultsEnd-w.now) + 1
+}
+
+// pause stops a process, as SIGSTOP does. Its host goes on, so mostly nobody takes over. Meanwhile
+// the storage may lose power, or an operator may take the service for stopped.
+func (h *Host) pause() {
+	w, p := h.w, h.anyProcess()
+	if p == nil {
+		return
+	}
+	d := w.pauseTime()
+	p.frozenUntil = max(p.frozenUntil, w.now+d)
+	w.logf("%s pauses for %d ms", p.name(), d)
+	if w.mayFail(faultPower) && w.chance(0.3) {
+		w.after(w.random(d), w.powerCut)
+	}
+	if d > 10*N && w.mayFail(faultRestore) && w.chance(0.5) {
+		w.after(9*N+w.random(d-9*N), p.replaceDirectory)
+	}
+}
+
+// sleep suspends a host. The clock of the lease goes on, but the timers of the mount's client stand
+// still. So what the client has cached just before a long sleep is still fresh after it.
+func (h *Host) sleep() {
+	w := h.w
+	d := w.pauseTime()
+	h.frozenUntil = max(h.frozenUntil, w.now+d)
+	w.logf("host%d sleeps for %d ms", h.id, d)
+	for _, p := range h.processes {
+		if p != nil && p.serving && d > 9*N {
+			p.cachedHigher, p.cachedUntil = p.seesHigherClaim(), h.frozenUntil+N/2
+		}
+	}
+}
+
+// stall makes the mount stand still on all hosts.
+func (w *World) stall() {
+	d := w.pauseTime()
+	w.logf("the mount stalls for %d ms", d)
+	for _, h := range w.hosts {
+		h.noMount = max(h.noMount, w.now+d)
+	}
+}
+
+// replaceDirectory puts other files with the same names and data in place of those that a paused
+// owner has open. They are a copy, or a tool has made them anew, up to the same generation.
+func (p *Process) replaceDirectory() {
+	s, w := p.service, p.w
+	if !p.alive || !p.serving || p.stopping || s.lastClaim() != p.generation {
+		return
+	}
+	c := *p.claimed
+	if w.chance(0.5) {
+		c.nonce = w.rand.Int63()
+	}
+	s.claims[p.generation], p.detached = &c, true
+	w.count[countReplaced]++
+	w.logf("the directory of %s is replaced (a copy: %t)", p.name(), c.nonce == p.claimed.nonce)
+}
