@@ -76,6 +76,9 @@ type countFile struct {
 	c *Counters
 }
 
+// Unwrap returns the file whose operations are counted.
+func (f *countFile) Unwrap() File { return f.File }
+
 func (f *countFile) ReadAt(p []byte, off int64) (int, error) {
 	begun := time.Now()
 	n, err := f.File.ReadAt(p, off)

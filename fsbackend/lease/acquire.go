@@ -37,7 +37,7 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
-	l := &Lease{opts: o, done: make(chan struct{})}
+	l := &Lease{opts: o, renewNow: make(chan struct{}, 1), done: make(chan struct{})}
 	defer func() {
 		if err != nil {
 			_ = closeFiles(l.files)
@@ -62,7 +62,7 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 		if err := l.resume(ctx); err != nil {
 			return nil, err
 		}
-		return l.handOut()
+		return l.handOut(ctx)
 	}
 	s, claimed, err := l.claimNext(ctx)
 	if err != nil {
@@ -90,14 +90,16 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 		l.inherits = manifest && next && o.wasReleased(prior) && prior.claim.host == o.Host
 	}
 	o.removeOldLocks(s)
-	return l.handOut()
+	return l.handOut(ctx)
 }
 
 // handOut is the last step of Acquire. It closes a lease that has ended meanwhile.
-func (l *Lease) handOut() (*Lease, error) {
-	_ = l.Check() // ends the lease if its deadline has passed
+func (l *Lease) handOut(ctx context.Context) (*Lease, error) {
+	err := l.await(ctx)
 	l.mu.Lock()
-	err := l.ended
+	if l.ended != nil {
+		err = l.ended
+	}
 	if err == nil {
 		l.onLost = l.opts.OnLost
 	}
@@ -221,7 +223,7 @@ func (l *Lease) createClaim(g uint64) (time.Duration, error) {
 		}
 		return 0, err
 	}
-	l.files = append(l.files, h)
+	l.files, l.claimFile = append(l.files, h), h
 	// Ownership does not depend on this lock. On many mounts it works on this host only, and the
 	// lock of a dead host may stay for a while.
 	if err := h.Lock(); err != nil && !errors.Is(err, fault.NotSupported) {
@@ -267,7 +269,7 @@ func (l *Lease) waitForFormerOwners(ctx context.Context, s generations, claimed 
 			}
 		}
 		alive = rest
-		if err := l.Check(); err != nil {
+		if err := l.await(ctx); err != nil {
 			return err
 		}
 		left := until - o.Clock.Now()

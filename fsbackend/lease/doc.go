@@ -9,11 +9,12 @@
 // # Rules
 //
 // In these rules, g is the generation of an owner, and N is the unit of all times ([Profile]). The
-// randomised model in integration/model checks rules 1 to 7. It also breaks each of them on purpose
-// and shows what goes wrong.
+// randomised model in integration/model checks rules 1 to 7, 9 and 10. It also breaks each of them
+// on purpose and shows what goes wrong.
 //
 //  1. Every 2N, an owner renews its lease: it notes the time t0 and lists gen/. If there is any
-//     claim above g, its ownership ends. Otherwise its deadline becomes t0 + 8N.
+//     claim above g, its ownership ends. Otherwise its deadline becomes t0 + 8N. A passed deadline
+//     ends the ownership too, unless [Options.MayLapse] is set. Then rules 9 to 11 apply.
 //
 //     Why from t0: a listing can take long. Suppose that a new claim appears just after the names
 //     were read, and that the listing returns 6N later. A deadline that counted from its end would
@@ -91,6 +92,34 @@
 //     Why in this order: a claimer looks for proofs after it has made its claim. So either it finds
 //     none and waits, or the renewal finds its claim.
 //
+//  9. Past its deadline a lease has lapsed. Check waits, so the owner replies to nothing and
+//     destroys nothing. It renews at once. It goes on when a renewal has given it a deadline that
+//     has not passed, and ends when one finds a higher claim.
+//
+//     Why that is safe after any time: a listing shows every claim that was durable at t0. The
+//     owner of a claim that becomes durable later waits beyond t0 + 8N, and seals nothing before
+//     that. No proof shortens its wait, because this process runs. So the files are as this owner
+//     left them, and its writes that were under way are as good as any others.
+//
+//     Why not after every renewal: one that began before a pause has seen the claims of that time.
+//
+//  10. A renewal that begins during a lapse does two things before it lists. It reads its claim
+//     past the cache: the content must be what it wrote, and the file the one that it has open.
+//     Then it creates and removes a name in gen/, and syncs the directory.
+//
+//     Why the claim: during a pause of days an operator may take the service for stopped, and put
+//     a new directory or a copy in its place. The listing can look the same, but the owner would
+//     acknowledge writes to files that nobody opens again.
+//
+//     Why the name: while a machine sleeps, the timers of its mount stand still. Afterwards the
+//     mount would answer from a cache that seems a moment old.
+//
+//  11. A lease that has lapsed ends when its renewals have returned errors for 6N, or 2N after
+//     [Lease.Hurry].
+//
+//     Why: a mount that hangs may come back, but one that answers with errors has usually lost its
+//     client. Only a new process gets the new mount. And a process that is told to stop must end.
+//
 // # Clocks
 //
 // A process measures time with a local clock that continues while the machine sleeps
@@ -107,7 +136,8 @@
 //
 // # Goroutines
 //
-// Each lease has a goroutine that renews it. Close waits for it. A timer ends the lease when its
-// deadline passes and nobody calls Check. OnLost is called in a goroutine of its own. Lease.mu is
-// the only lock. It is not held during I/O.
+// Each lease has a goroutine that renews it. Close waits for it. A timer notices a passed deadline
+// when nobody calls Check. OnLost is called in a goroutine of its own. Lease.mu is the only lock. It
+// is not held during I/O, or while Check waits. A renewal needs nothing from the callers of Check,
+// so they may hold their own locks while they wait.
 package lease

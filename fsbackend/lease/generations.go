@@ -19,6 +19,7 @@ import (
 const (
 	claimSuffix   = ".claim"
 	releaseSuffix = ".release"
+	awakeSuffix   = ".awake"
 
 	maxRemovedLocks = 64 // per call of removeOldLocks
 )

@@ -74,12 +74,17 @@ type Options struct {
 	// 0 if there is none. May be nil.
 	Resume func() uint64
 
+	// MayLapse makes a passed deadline a pause instead of the end (rule 9): Check waits until a
+	// renewal decides. That takes as long as the mount hangs, so call [Lease.Hurry] when the process
+	// begins to stop.
+	MayLapse bool
+
 	Info   string       // describes the owner in messages: command, pid, host name; at most 1024 bytes
 	Logger *slog.Logger // default: none
 
 	// OnLost is called once, in a goroutine of its own, when the ownership ends without Release or
-	// Close: because of a higher claim, a passed deadline, or a call of Fail. The process should
-	// then exit and write nothing more. May be nil.
+	// Close: because of a higher claim, a passed deadline (but see MayLapse), or a call of Fail.
+	// The process should then exit and write nothing more. May be nil.
 	OnLost func(error)
 }
 
@@ -124,9 +129,10 @@ func (o *Options) releaseName(g uint64) string {
 
 // Lease is the ownership of a service by one generation. It is safe for concurrent use.
 type Lease struct {
-	opts     Options
-	claim    record
-	inherits bool
+	opts      Options
+	claim     record
+	claimFile fsbackend.File // one of files
+	inherits  bool
 	// resumedFrom is the generation whose files this owner continues under rule 8; 0 = it has made
 	// its claim itself.
 	resumedFrom uint64
@@ -134,14 +140,17 @@ type Lease struct {
 	deadline atomic.Int64 // on Clock; the lease is valid before it. endedAt once ownership has ended
 
 	mu       sync.Mutex
-	ended    error       // why ownership ended, nil while it lasts
-	watchdog *time.Timer // ends the lease after its deadline even if nobody calls Check
+	ended    error  // why ownership ended, nil while it lasts
+	lapse    *lapse // nil while the lease is valid, and after its end
+	hurried  bool
+	watchdog *time.Timer // calls watchDeadline
 	onLost   func(error) // nil until Acquire succeeds
 	files    []fsbackend.File
 	closed   bool
 
-	cancel context.CancelFunc
-	done   chan struct{} // closed when the renewal goroutine has returned
+	renewNow chan struct{} // cuts the wait of the renewal goroutine short
+	cancel   context.CancelFunc
+	done     chan struct{} // closed when the renewal goroutine has returned
 }
 
 const endedAt = math.MinInt64
@@ -172,15 +181,17 @@ func (l *Lease) Inherits() (prior uint64, ok bool) {
 // and will never return nil again. Call it directly before each reply, after the data that the
 // reply reflects is durable. Do not store its result: the deadline may pass at any moment. Check is
 // cheap. It usually makes no system call (see bootClock).
+//
+// With Options.MayLapse, Check waits while the lease has lapsed.
 func (l *Lease) Check() error {
 	if int64(l.latestTime()) < l.deadline.Load() {
 		return nil
 	}
-	return l.checkSlow()
+	return l.await(context.Background())
 }
 
 // latestTime returns the time, or a cheaper upper bound of it. So Check notices every passed
-// deadline. If only the bound has passed the deadline, checkSlow reads the exact time.
+// deadline. If only the bound has passed the deadline, await reads the exact time.
 func (l *Lease) latestTime() time.Duration {
 	if c, ok := l.opts.Clock.(upperBounder); ok {
 		return c.UpperBound()
@@ -188,34 +199,28 @@ func (l *Lease) latestTime() time.Duration {
 	return l.opts.Clock.Now()
 }
 
-// checkSlow is the part of Check for an ended lease or a passed deadline.
-func (l *Lease) checkSlow() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.ended == nil {
-		// The deadline may have moved since Check read it, because of a renewal that was just in
-		// time.
-		if int64(l.opts.Clock.Now()) < l.deadline.Load() {
-			return nil
-		}
-		l.endLocked(l.errExpired(), true)
-	}
-	return l.ended
-}
-
 func (l *Lease) errExpired() error {
 	return fault.New(fault.Stale, "lease: generation %d of %s was not renewed in time: its deadline has passed",
+		l.claim.generation, l.opts.Dir)
+}
+
+func (l *Lease) errClaimGone() error {
+	return fault.New(fault.Stale, "lease: the claim of generation %d of %s is no longer on the mount",
 		l.claim.generation, l.opts.Dir)
 }
 
 // Fail ends the ownership at once because of an I/O error. Nobody knows then what the files
 // contain, so there will be no release, and the next owner reads them and does not continue them.
 func (l *Lease) Fail(err error) {
+	l.lose(fault.Wrap(fault.Stale, err, "lease: generation %d of %s has failed", l.claim.generation, l.opts.Dir))
+}
+
+// lose ends the ownership for a reason, unless it has ended.
+func (l *Lease) lose(reason error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ended == nil {
-		l.endLocked(fault.Wrap(fault.Stale, err, "lease: generation %d of %s has failed",
-			l.claim.generation, l.opts.Dir), true)
+		l.endLocked(reason, true)
 	}
 }
 
@@ -225,6 +230,7 @@ func (l *Lease) endLocked(err error, notify bool) {
 	invariant.Assert(err != nil && l.ended == nil, "lease ended twice or without a reason")
 	l.deadline.Store(endedAt)
 	l.ended = err
+	l.endLapseLocked()
 	if l.watchdog != nil {
 		l.watchdog.Stop()
 	}
@@ -237,12 +243,58 @@ func (l *Lease) endLocked(err error, notify bool) {
 }
 
 // renew renews the lease once (rule 1). It returns fault.Stale if the ownership has ended. After
-// any other error gen/ could not be read, and the lease remains valid until its deadline.
+// any other error gen/ could not be read, and the deadline stays as it is.
 func (l *Lease) renew() error {
 	t0 := l.opts.Clock.Now()
-	names, err := l.opts.FS.List(l.opts.gen())
+	l.mu.Lock()
+	l.noticeDeadlineLocked()
+	lapsed, err := l.lapse != nil, l.ended
+	l.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	err = l.lookForSuccessor(lapsed)
+	if errors.Is(err, fault.Stale) {
+		l.lose(err)
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.noticeDeadlineLocked()
+	if l.ended != nil {
+		return l.ended
+	}
 	if err != nil {
 		return fmt.Errorf("lease: renew generation %d of %s: %w", l.claim.generation, l.opts.Dir, err)
+	}
+	now, deadline := l.opts.Clock.Now(), t0+l.opts.Profile.Validity()
+	if now >= deadline {
+		return nil // the listing is too old to prove anything, and the next renewal is due
+	}
+	lapsedFor := now - time.Duration(l.deadline.Swap(int64(deadline)))
+	l.watchdog.Reset(deadline - now)
+	if l.lapse != nil {
+		l.endLapseLocked()
+		l.opts.Logger.Info("lease goes on, nobody took the service over", logkey.Generation, l.claim.generation,
+			logkey.Duration, lapsedFor.Round(time.Millisecond).String())
+	}
+	return nil
+}
+
+// lookForSuccessor is the I/O of a renewal. It returns fault.Stale if the service is not this
+// owner's any more.
+func (l *Lease) lookForSuccessor(lapsed bool) error {
+	if lapsed {
+		if err := l.confirmClaim(); err != nil {
+			return err
+		}
+		if err := l.refreshListing(); err != nil {
+			return err
+		}
+	}
+	names, err := l.opts.FS.List(l.opts.gen())
+	if err != nil {
+		return err
 	}
 	highest, own := uint64(0), false
 	for _, name := range names {
@@ -251,59 +303,51 @@ func (l *Lease) renew() error {
 			own = own || g == l.claim.generation
 		}
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	switch {
-	case l.ended != nil:
 	case highest > l.claim.generation:
-		l.endLocked(fault.New(fault.Stale, "lease: generation %d of %s was superseded by generation %d",
-			l.claim.generation, l.opts.Dir, highest), true)
+		return fault.New(fault.Stale, "lease: generation %d of %s was superseded by generation %d",
+			l.claim.generation, l.opts.Dir, highest)
 	case !own:
-		l.endLocked(fault.New(fault.Stale, "lease: the claim of generation %d of %s is no longer on the mount",
-			l.claim.generation, l.opts.Dir), true)
-	case int64(l.opts.Clock.Now()) >= l.deadline.Load():
-		l.endLocked(l.errExpired(), true)
-	default:
-		l.deadline.Store(int64(t0 + l.opts.Profile.Validity()))
-		l.watchdog.Reset(l.opts.Profile.Validity())
-		return nil
+		return l.errClaimGone()
 	}
-	return l.ended
+	return nil
 }
 
 // renewUntilEnd renews the lease until it ends or ctx is cancelled.
 func (l *Lease) renewUntilEnd(ctx context.Context) {
 	defer close(l.done)
-	next := l.opts.Profile.Renewal()
+	p := l.opts.Profile
+	next := p.Renewal()
+	failing, failingSince := false, time.Duration(0)
 	for {
 		timer := time.NewTimer(next)
 		select {
 		case <-ctx.Done():
 			timer.Stop()
 			return
+		case <-l.renewNow:
+			timer.Stop()
 		case <-timer.C:
 		}
 		begin := l.opts.Clock.Now()
-		next = l.opts.Profile.Renewal()
-		if err := l.renew(); errors.Is(err, fault.Stale) {
+		err := l.renew()
+		now := l.opts.Clock.Now()
+		if !failing {
+			failingSince = now
+		}
+		failing, next = err != nil, p.Renewal()
+		switch {
+		case errors.Is(err, fault.Stale):
 			return
-		} else if err != nil {
+		case failing && now-failingSince >= p.Validity()-p.Renewal() && int64(now) >= l.deadline.Load(): // rule 11
+			l.lose(fault.Wrap(fault.Stale, err, "lease: the deadline has passed, and renewals keep failing"))
+			return
+		case failing:
 			l.opts.Logger.Warn("renewal failed, will try again",
 				logkey.Generation, l.claim.generation, logkey.Error, err)
-			next = l.opts.Profile.N / 2
+			next = p.N / 2
 		}
-		next = max(next-(l.opts.Clock.Now()-begin), 0)
-	}
-}
-
-// watchDeadline runs when the watchdog fires. Check ends the lease if its deadline has passed.
-func (l *Lease) watchDeadline() {
-	if l.Check() == nil {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if l.ended == nil {
-			l.watchdog.Reset(max(time.Duration(l.deadline.Load())-l.opts.Clock.Now(), time.Millisecond))
-		}
+		next = max(next-(now-begin), 0)
 	}
 }
 
@@ -312,12 +356,15 @@ func (l *Lease) watchDeadline() {
 // without error, and all replies must have been sent (rule 6). If the ownership has already ended,
 // Release returns fault.Stale and writes nothing. Call it at most once, and Close after it.
 //
+// If the lease has lapsed, Release waits for a renewal as long as [Lease.Hurry] permits.
+//
 // A full storage is no error. Then there is no release, as after a kill.
 func (l *Lease) Release(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := l.Check(); err != nil {
+	l.Hurry()
+	if err := l.await(ctx); err != nil {
 		return err
 	}
 	l.mu.Lock()

@@ -398,6 +398,7 @@ func TestCloseWhileMountHangs(t *testing.T) {
 		l := w.acquire(o)
 		freeze()
 		time.Sleep(Default.Renewal())
+		synctest.Wait()
 		begin := time.Now()
 		if err := l.Close(); !errors.Is(err, fault.Unavailable) || time.Since(begin) != Default.Validity() {
 			t.Errorf("got %v after %v, want fault.Unavailable after %v", err, time.Since(begin), Default.Validity())

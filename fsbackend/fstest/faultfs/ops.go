@@ -83,6 +83,9 @@ type file struct {
 
 func (f *file) Name() string { return f.under.Name() }
 
+// Unwrap returns the file that does the operations.
+func (f *file) Unwrap() fsbackend.File { return f.under }
+
 func (f *file) Datasync() error {
 	return f.fs.do(OpDatasync, "datasync", f.Name(), f.under.Datasync)
 }

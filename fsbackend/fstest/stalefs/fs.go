@@ -40,6 +40,9 @@ type file struct {
 	cache *Cache
 }
 
+// Unwrap returns the file behind the cache.
+func (f *file) Unwrap() fsbackend.File { return f.File }
+
 func (f *file) ReadAt(p []byte, off int64) (int, error) { return f.cache.ReadAt(f.id, f.File, p, off) }
 
 func (f *file) ReadUncachedAt(p []byte, off int64) (int, error) {

@@ -1,0 +1,381 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/internal/fault"
+)
+
+// pauses are shorter than a renewal, around the deadline, around a successor's wait, and very long.
+var pauses = []time.Duration{time.Second, 20*time.Second - 1, 20 * time.Second, wait - 1, wait, wait + time.Second,
+	time.Minute, 3 * time.Hour}
+
+// sleeper is an owner on host 1 whose lease may lapse, and whose machine can sleep.
+type sleeper struct {
+	*Lease
+	fs    *faultfs.FS
+	clock *oddClock
+	lost  chan error
+}
+
+func (w *world) newSleeper() *sleeper {
+	s := &sleeper{fs: faultfs.New(w.fs, 1), clock: &oddClock{start: time.Now().Add(-time.Hour)},
+		lost: make(chan error, 2)}
+	o := w.options(1)
+	o.FS, o.Clock, o.MayLapse, o.OnLost = s.fs, s.clock, true, func(err error) { s.lost <- err }
+	s.Lease = w.acquire(o)
+	w.writeManifest(s.Lease)
+	return s
+}
+
+// sleep lets time pass that no timer notices.
+func (s *sleeper) sleep(d time.Duration) { s.clock.suspended.Add(int64(d)) }
+
+// stall makes the mount hang until end is called.
+func (s *sleeper) stall() (end func()) {
+	stuck := &faultfs.Stuck{Hang: true}
+	s.fs.Add(faultfs.Rule{Stuck: stuck})
+	return func() { s.fs.Clear(); stuck.Release() }
+}
+
+// beginCheck calls Check in the background, and returns when it has returned or waits.
+func (s *sleeper) beginCheck() <-chan error {
+	result := make(chan error, 1)
+	go func() { result <- s.Check() }()
+	synctest.Wait()
+	return result
+}
+
+func (s *sleeper) wantLost(t *testing.T, why string) {
+	t.Helper()
+	check(t, s.Lease, fault.Stale)
+	synctest.Wait()
+	if len(s.lost) != 1 {
+		t.Fatalf("OnLost was called %d times, want 1", len(s.lost))
+	}
+	if err := <-s.lost; !strings.Contains(err.Error(), why) {
+		t.Errorf("OnLost got %q, want %q", err, why)
+	}
+}
+
+func eachPause(t *testing.T, run func(t *testing.T, w *world, pause time.Duration)) {
+	for _, pause := range pauses {
+		t.Run(pause.String(), func(t *testing.T) { inWorld(t, func(t *testing.T, w *world) { run(t, w, pause) }) })
+	}
+}
+
+func TestSleepIsAPause(t *testing.T) {
+	eachPause(t, func(t *testing.T, w *world, pause time.Duration) {
+		s := w.newSleeper()
+		for range 3 {
+			s.sleep(pause)
+			begin := time.Now()
+			check(t, s.Lease, nil)
+			if waited := time.Since(begin); waited != 0 {
+				t.Errorf("Check waited %v for a timer", waited)
+			}
+			time.Sleep(time.Minute)
+		}
+		if err := s.Release(t.Context()); err != nil || len(s.lost) > 0 {
+			t.Errorf("Release: %v; OnLost was called %d times", err, len(s.lost))
+		}
+		if w.exists(dir + "/gen/0000000001.awake") {
+			t.Error("a renewal has left its file")
+		}
+	})
+}
+
+func TestStallIsAPause(t *testing.T) {
+	eachPause(t, func(t *testing.T, w *world, pause time.Duration) {
+		s := w.newSleeper()
+		end := s.stall()
+		time.Sleep(pause)
+		result := s.beginCheck()
+		if waits, want := len(result) == 0, pause >= Default.Validity(); waits != want {
+			t.Errorf("Check waits: %t, want %t", waits, want)
+		}
+		end()
+		if err := <-result; err != nil || len(s.lost) > 0 {
+			t.Errorf("Check: %v; OnLost was called %d times", err, len(s.lost))
+		}
+	})
+}
+
+// TestSuccessorDuringAStall: the stall holds up a renewal that has read its names before the claim.
+func TestSuccessorDuringAStall(t *testing.T) {
+	eachPause(t, func(t *testing.T, w *world, pause time.Duration) {
+		mount := &slowAnswers{FS: w.fs, delay: make(chan time.Duration, 1)}
+		o := w.options(1)
+		o.FS, o.MayLapse = mount, true
+		l := w.acquire(o)
+		mount.delay <- pause
+		time.Sleep(Default.Renewal() + 1)
+		o = w.options(2)
+		o.Takeover = true
+		successor := w.acquire(o)
+		check(t, l, fault.Stale)
+		check(t, successor, nil)
+	})
+}
+
+// slowAnswers holds back the result of a listing for a delay that it finds.
+type slowAnswers struct {
+	fsbackend.FS
+	delay chan time.Duration
+}
+
+func (f *slowAnswers) List(dir string) ([]string, error) {
+	names, err := f.FS.List(dir)
+	select {
+	case d := <-f.delay:
+		time.Sleep(d)
+	default:
+	}
+	return names, err
+}
+
+// cachedListings repeats the last listing until this mount changes a name.
+type cachedListings struct {
+	fsbackend.FS
+	names []string
+}
+
+func (f *cachedListings) List(dir string) (_ []string, err error) {
+	if f.names == nil {
+		f.names, err = f.FS.List(dir)
+	}
+	return f.names, err
+}
+
+func (f *cachedListings) Create(name string) (fsbackend.File, error) {
+	f.names = nil
+	return f.FS.Create(name)
+}
+
+func TestCachedListingAfterASleep(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		clock := &oddClock{start: time.Now()}
+		o := w.options(1)
+		o.FS, o.Clock, o.MayLapse = &cachedListings{FS: w.fs}, clock, true
+		l := w.acquire(o)
+		w.put(dir+"/gen/0000000002.claim", nil)
+		clock.suspended.Add(int64(time.Hour))
+		check(t, l, fault.Stale)
+	})
+}
+
+// put replaces a file by a new one.
+func (w *world) put(name string, content []byte) {
+	w.t.Helper()
+	_ = w.fs.Remove(name)
+	h, err := w.fs.Create(name)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	defer h.Close()
+	if _, err := h.WriteAt(content, 0); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func TestDirectoryChangesDuringASleep(t *testing.T) {
+	const claim = dir + "/gen/0000000001.claim"
+	overwrite := func(change func(*record)) func(*world, record) {
+		return func(w *world, c record) {
+			change(&c)
+			h, err := w.fs.Open(claim)
+			if err != nil {
+				w.t.Fatal(err)
+			}
+			defer h.Close()
+			if _, err := h.WriteAt(c.encode(), 0); err != nil {
+				w.t.Fatal(err)
+			}
+		}
+	}
+	for name, test := range map[string]struct {
+		change func(w *world, own record)
+		want   string
+	}{
+		"a successor died while it claimed": {func(w *world, _ record) { w.put(dir+"/gen/0000000002.claim", nil) },
+			"superseded by generation 2"},
+		"a generation was skipped": {func(w *world, _ record) { w.put(dir+"/gen/0000000007.claim", nil) },
+			"superseded by generation 7"},
+		"removed":     {func(w *world, _ record) { _ = w.fs.Remove(claim) }, "no longer on the mount"},
+		"a copy":      {func(w *world, c record) { w.put(claim, c.encode()) }, "replaced by a copy"},
+		"empty":       {func(w *world, _ record) { w.put(claim, nil) }, "replaced by another"},
+		"other nonce": {overwrite(func(c *record) { c.nonce[0]++ }), "replaced by another"},
+		"resumed":     {overwrite(func(c *record) { c.wall = c.wall.Add(time.Second) }), "replaced by another"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				s := w.newSleeper()
+				test.change(w, s.claim)
+				s.sleep(72 * time.Hour)
+				s.wantLost(t, test.want)
+			})
+		})
+	}
+}
+
+// TestPausedOwnerStillRuns: its host neither claims nor resumes the service.
+func TestPausedOwnerStillRuns(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		s := w.newSleeper()
+		end := s.stall()
+		time.Sleep(time.Hour)
+		for _, resume := range []func() uint64{nil, func() uint64 { return 1 }} {
+			o := w.options(1)
+			o.Takeover, o.Resume = true, resume
+			if _, err := Acquire(t.Context(), o); !errors.Is(err, fault.Exists) {
+				t.Errorf("got %v, want fault.Exists", err)
+			}
+		}
+		end()
+		check(t, s.Lease, nil)
+	})
+}
+
+func TestErrorsAreNoPause(t *testing.T) {
+	for _, errno := range []error{syscall.ENOTCONN, syscall.ESTALE, syscall.EIO, syscall.ENOENT} {
+		t.Run(errno.Error(), func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				s := w.newSleeper()
+				s.fs.Add(faultfs.Rule{Err: errno})
+				time.Sleep(Default.Validity() - 1)
+				check(t, s.Lease, nil)
+				time.Sleep(1)
+				synctest.Wait()
+				if len(s.lost) != 1 {
+					t.Errorf("OnLost was called %d times at the deadline, want 1", len(s.lost))
+				}
+			})
+		})
+	}
+}
+
+// TestErrorsAfterASleep fails each operation of the first renewal. The network of a laptop needs a
+// moment too. Only a failed sync is final.
+func TestErrorsAfterASleep(t *testing.T) {
+	for _, op := range []faultfs.Op{faultfs.OpOpen, faultfs.OpSize, faultfs.OpRead, faultfs.OpCreate, faultfs.OpRemove,
+		faultfs.OpSyncDir, faultfs.OpList} {
+		for _, count := range []int{3, 0} {
+			t.Run(fmt.Sprint(op, count), func(t *testing.T) {
+				inWorld(t, func(t *testing.T, w *world) {
+					s := w.newSleeper()
+					s.fs.Add(faultfs.Rule{Ops: op, Count: count})
+					s.sleep(time.Hour)
+					switch {
+					case op == faultfs.OpSyncDir:
+						s.wantLost(t, "has failed")
+					case count == 0:
+						s.wantLost(t, "renewals keep failing")
+					default:
+						check(t, s.Lease, nil)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestSleepOnAFullDisk(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		s := w.newSleeper()
+		s.fs.Add(faultfs.Rule{Ops: faultfs.OpCreate | faultfs.OpSyncDir,
+			Err: fault.Wrap(fault.NoSpace, syscall.ENOSPC, "")})
+		s.sleep(time.Hour)
+		check(t, s.Lease, nil)
+	})
+}
+
+// TestStopDuringAStall: whatever stops a service, nobody waits for ever.
+func TestStopDuringAStall(t *testing.T) {
+	for name, test := range map[string]struct {
+		after time.Duration // from the begin of the stall
+		stop  func(*Lease)
+		want  time.Duration // from the stop until the lease ends
+	}{
+		"Hurry before the deadline": {time.Second, (*Lease).Hurry, 24 * time.Second},
+		"Hurry":                     {time.Hour, (*Lease).Hurry, 5 * time.Second},
+		"Release":                   {time.Hour, func(l *Lease) { _ = l.Release(context.Background()) }, 5 * time.Second},
+		"Close":                     {time.Hour, func(l *Lease) { _ = l.Close() }, 0},
+		"Fail":                      {time.Hour, func(l *Lease) { l.Fail(syscall.EIO) }, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				s := w.newSleeper()
+				defer s.stall()()
+				time.Sleep(test.after)
+				begin := time.Now()
+				go test.stop(s.Lease)
+				for s.Check() == nil {
+					time.Sleep(time.Second)
+				}
+				if took := time.Since(begin); took != test.want {
+					t.Errorf("the lease ended after %v, want %v", took, test.want)
+				}
+				if w.exists(dir + "/gen/0000000001.release") {
+					t.Error("there is a release")
+				}
+			})
+		})
+	}
+}
+
+// TestStopAfterASleep: a process that is told to stop while it pauses stops cleanly.
+func TestStopAfterASleep(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		s := w.newSleeper()
+		s.Hurry()
+		s.sleep(time.Hour)
+		if err := s.Release(t.Context()); err != nil || !w.exists(dir+"/gen/0000000001.release") {
+			t.Errorf("no release: %v", err)
+		}
+	})
+}
+
+// TestStallWhileAcquiring lets the lease of a successor lapse while it waits for the former owner.
+func TestStallWhileAcquiring(t *testing.T) {
+	for _, cancelled := range []bool{false, true} {
+		t.Run(fmt.Sprint("cancelled=", cancelled), func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				first := w.acquire(w.options(1))
+				stuck := &faultfs.Stuck{Hang: true}
+				defer stuck.Release()
+				f := faultfs.New(w.fs, 1)
+				o := w.options(2)
+				o.FS, o.Takeover, o.MayLapse = f, true, true
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				time.AfterFunc(time.Second, func() { f.Add(faultfs.Rule{Ops: faultfs.OpList, Name: "gen", Stuck: stuck}) })
+				time.AfterFunc(time.Minute, func() {
+					if cancelled {
+						cancel()
+						return
+					}
+					f.Clear()
+					stuck.Release()
+				})
+				l, err := Acquire(ctx, o)
+				if !errors.Is(err, ctx.Err()) {
+					t.Fatalf("got %v, want %v", err, ctx.Err())
+				}
+				check(t, first, fault.Stale)
+				if err == nil {
+					check(t, l, nil)
+					_ = l.Close()
+				}
+			})
+		})
+	}
+}
