@@ -49,7 +49,8 @@ type Options struct {
 	// Log gets messages. Nil: none.
 	Log *slog.Logger
 	// OnLost is called when a service lost its ownership or its storage. Requests that need it then
-	// fail. Nothing acknowledged is lost: close the server and start it again. May be nil.
+	// fail. Nothing acknowledged is lost: close the server and start it again. A pause of the process
+	// or its storage is no loss, unless another process has taken over. May be nil.
 	OnLost func(error)
 	// Config has all other settings. Nil: daemon.Defaults().
 	Config *daemon.Config
@@ -82,7 +83,8 @@ type Server struct {
 	untune   func() // ends TuneRuntime
 	untrace  func() // sends the last traces
 
-	running   context.Context // ends when Shutdown begins
+	hurry     context.CancelFunc // from then on, nothing waits long for a mount that hangs
+	running   context.Context    // ends when Shutdown has stopped the gateway
 	stop      context.CancelFunc
 	mu        sync.Mutex     // guards services after Start
 	followers sync.WaitGroup // they stop services that are removed from the volume
@@ -120,6 +122,10 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	}
 	s = &Server{env: env, untune: func() {}, untrace: func() {}}
 	s.running, s.stop = context.WithCancel(context.WithoutCancel(ctx))
+	patient, hurry := context.WithCancel(s.running)
+	s.hurry = hurry
+	env.SurvivePauses(patient)
+	defer context.AfterFunc(ctx, hurry)()
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.Shutdown(context.WithoutCancel(ctx)))
@@ -351,6 +357,7 @@ func (s *Server) Close() error {
 
 // Shutdown is Close with another limit of time.
 func (s *Server) Shutdown(ctx context.Context) (err error) {
+	s.hurry()
 	if s.gateway != nil {
 		err = s.gateway.Shutdown(ctx)
 	}

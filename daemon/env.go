@@ -59,6 +59,8 @@ type Env struct {
 	jobs    *worker.Group       // see processJobs
 	files   *gatewayFiles       // nil before ReadGatewayFiles
 
+	pausesUntil context.Context // nil before SurvivePauses
+
 	reads *objserver.ReadCache               // of all object servers and gateways of this process
 	owned map[cluster.ServiceID]*lease.Lease // by OwnAll, until Own returns them
 }
@@ -91,6 +93,11 @@ func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 	e.closeSecrets()
 	return e, nil
 }
+
+// SurvivePauses makes the leases that this process acquires from now on outlast their deadlines
+// (lease.Options.MayLapse). ctx must end when the process begins to stop. Then a mount that hangs
+// leads to OnLost.
+func (e *Env) SurvivePauses(ctx context.Context) { e.pausesUntil = ctx }
 
 // Trace starts to send traces if the settings or the environment name a collector. program and
 // instance say there who sends them. Call it before the servers start, and stop after they have
@@ -234,11 +241,14 @@ func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discover
 	l, err := lease.Acquire(ctx, lease.Options{
 		FS: e.FS, Dir: discovery.ServiceDir(id), After: uint64(past.Generation),
 		Host: uint64(e.Host.ID), Boot: e.Boot, Local: e.Host.Local, Profile: profile,
-		Takeover: e.Config.Takeover, Over: e.Config.Over, Resume: resume,
+		Takeover: e.Config.Takeover, Over: e.Config.Over, Resume: resume, MayLapse: e.pausesUntil != nil,
 		Info:   fmt.Sprintf("%s pid %d on %s", filepath.Base(os.Args[0]), os.Getpid(), hostname),
 		Logger: log, OnLost: func(err error) { e.lost(id, err) }})
 	if err != nil {
 		return nil, fmt.Errorf("service %s: %w", id, err)
+	}
+	if e.pausesUntil != nil {
+		context.AfterFunc(e.pausesUntil, l.Hurry)
 	}
 	if !e.Restores { // a restore can have begun while this process waited for the lease
 		if err := discovery.CheckRestored(e.FS, past.Volume); err != nil {

@@ -68,6 +68,7 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	defer func() { err = errors.Join(err, p.Metrics.Close()) }()
 	ctx, cancel := mount.watch(ctx, env.processJobs(), env.FS, profile.N)
 	defer cancel()
+	env.SurvivePauses(ctx)
 	err = run(ctx, p)
 	var lost lostError
 	if errors.As(context.Cause(ctx), &lost) {

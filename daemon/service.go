@@ -265,6 +265,7 @@ func (s *Service) endReplies(ctx context.Context) error {
 // A checkpoint that ctx cuts off has not failed: the log has everything. Then the lease is released
 // too, and the next owner need not wait.
 func (s *Service) Stop(ctx context.Context) error {
+	s.lease.Hurry()
 	drain, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	err := s.endReplies(drain)
