@@ -266,6 +266,9 @@ func (c *child) Ping(ctx context.Context) error {
 		}
 	}
 	err := client.Ping(ctx)
+	if errors.Is(err, rpc.ErrFull) {
+		return nil
+	}
 	if errors.Is(err, fault.Stale) {
 		_, err = c.connect(client.Highest())
 	}

@@ -345,7 +345,11 @@ func (c *Client) hello(cc *clientConn, flags uint8) error {
 		if err != nil {
 			return err
 		}
-		return c.remoteError(h, b)
+		err = c.remoteError(h, b)
+		if fault.KindOf(err) == fault.Unavailable {
+			return fullError{err}
+		}
+		return err
 	case h.kind != typeWelcome || h.length != 0:
 		return frameError("type %d of %d bytes instead of a welcome", h.kind, h.length)
 	case h.request&featureUsers == 0:

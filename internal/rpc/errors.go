@@ -29,6 +29,17 @@ func (r refusal) Unwrap() error { return r.error }
 // NotExecuted says that the call had no effect and may be sent to another server.
 func (refusal) NotExecuted() bool { return true }
 
+// ErrFull is in the error of a call whose server has answered that it has too many connections. So
+// the server is alive. Calls that wait for a stalled mount keep their places, also after their
+// clients have left.
+var ErrFull = errors.New("rpc: the server is full")
+
+// fullError adds ErrFull to the refusal of a hello.
+type fullError struct{ error }
+
+func (e fullError) Unwrap() error      { return e.error }
+func (fullError) Is(target error) bool { return target == ErrFull }
+
 // newerError is the text of a server that has met data of a newer ostor.
 type newerError string
 

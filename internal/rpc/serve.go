@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -75,8 +76,8 @@ func (c *Call) Flush() error {
 	return nil
 }
 
-// serverConn is a connection at the server. Only its own goroutine uses it, except for retire and
-// watch.
+// serverConn is a connection at the server. Only its own goroutine uses it, except for retire,
+// cut and watch.
 type serverConn struct {
 	*conn
 	s       *Server
@@ -89,6 +90,7 @@ type serverConn struct {
 	// It is 0 while the call does not wait.
 	starved atomic.Int64
 	user    atomic.Uint64 // of a call that has a body
+	upload  atomic.Int64  // number of that call at the server; 0: none runs
 	call    Call
 	body    body
 	watch   watch
@@ -114,6 +116,16 @@ func (c *serverConn) retire() {
 	if c.state.Swap(stateRetired) == stateIdle {
 		_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // not Close, so that a request that was just read can be refused
 	}
+}
+
+// cut closes the connection at once. TLS would first wait until the client has room for its last
+// message.
+func (c *serverConn) cut() {
+	nc := c.nc
+	if t, ok := nc.(*tls.Conn); ok {
+		nc = t.NetConn()
+	}
+	_ = nc.Close()
 }
 
 // serve answers calls until the connection ends.
@@ -313,7 +325,10 @@ func (c *serverConn) serveFrame(ctx context.Context, h header, sum uint32) error
 
 // handle runs the handler and sends its result.
 func (c *serverConn) handle(ctx context.Context, h header, p *prefix, request []byte) error {
-	c.s.calls.Add(1)
+	if number := c.s.calls.Add(1); h.flags&flagBody != 0 {
+		c.upload.Store(number)
+		defer c.upload.Store(0)
+	}
 	ctx = logkey.WithRequestID(ctx, h.request)
 	if p.limit > 0 {
 		var cancel context.CancelFunc

@@ -326,8 +326,36 @@ func (s *Server) Stats() ServerStats {
 	return ServerStats{Conns: len(s.conns), Calls: s.calls.Load(), Refused: s.refused.Load()}
 }
 
-// Close stops accepting connections and waits for running calls until ctx ends. Then it ends their
-// contexts and closes their connections. It returns when all goroutines of the server have ended,
+// longUpload is how long AwaitUploads watches an upload. Shorter ones are like other calls.
+const longUpload = 100 * time.Millisecond
+
+// AwaitUploads returns when no long upload runs, or when ctx ends. The server goes on as usual, and
+// uploads that begin meanwhile count too.
+func (s *Server) AwaitUploads(ctx context.Context) {
+	for before := s.uploads(); len(before) > 0 && pause.For(ctx, longUpload) == nil; {
+		now := s.uploads()
+		if !slices.ContainsFunc(now, func(call int64) bool { return slices.Contains(before, call) }) {
+			return
+		}
+		before = now
+	}
+}
+
+// uploads returns the numbers of the running calls that have a body and a connection of their own.
+func (s *Server) uploads() (calls []int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		if call := c.upload.Load(); call != 0 {
+			calls = append(calls, call)
+		}
+	}
+	return calls
+}
+
+// Close stops accepting connections and waits for running calls until ctx ends. Then it closes
+// their connections and ends their contexts. So their clients see a broken connection, and not what
+// a handler makes of the interruption. Close returns when all goroutines of the server have ended,
 // with the error of ctx if calls were interrupted.
 func (s *Server) Close(ctx context.Context) error {
 	s.mu.Lock()
@@ -351,12 +379,12 @@ func (s *Server) Close(ctx context.Context) error {
 	case <-done:
 	case <-ctx.Done():
 		err = context.Cause(ctx)
-		s.cancel()
 		s.mu.Lock()
 		for c := range s.conns {
-			_ = c.nc.Close()
+			c.cut()
 		}
 		s.mu.Unlock()
+		s.cancel()
 		<-done
 	}
 	s.cancel()
