@@ -2,6 +2,7 @@ package nameserver
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"ostor/discovery"
@@ -74,6 +75,18 @@ func (p *Partners) sendTo(id cluster.ServiceID) replica.Partner {
 	return func(ctx context.Context, m cluster.ReplicaMessage) (cluster.ReplicaReply, error) {
 		return p.Replicate(ctx, id, m)
 	}
+}
+
+// AnnounceClose tells the partners that this server is about to stop answering: see
+// [replica.Member.Leave].
+func (s *Server) AnnounceClose(ctx context.Context) {
+	if s.copy == nil {
+		return
+	}
+	var both sync.WaitGroup
+	both.Go(func() { s.records.member.Leave(ctx) })
+	both.Go(func() { s.copy.member.Leave(ctx) })
+	both.Wait()
 }
 
 func (s *Server) closeRecords() {

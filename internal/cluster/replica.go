@@ -18,15 +18,16 @@ type ReplicaKind uint8
 
 // The kinds. The numbers are sent to other versions of ostor: only append new ones.
 const (
-	ReplicaFollow  ReplicaKind = 1 // are you still my backup in Term?
-	ReplicaResume  ReplicaKind = 2 // the same question, from a primary that has just started
-	ReplicaChange  ReplicaKind = 3 // make these Entries durable
-	ReplicaCopy    ReplicaKind = 4 // delete your copy, because I begin to send a new one
-	ReplicaCompare ReplicaKind = 5 // do your entries in [From, To) have this Digest?
-	ReplicaFill    ReplicaKind = 6 // replace your entries in [From, To) by these
-	ReplicaBegin   ReplicaKind = 7 // the copy is complete: become my backup in Term
-	ReplicaAsk     ReplicaKind = 8 // what is your role?
-	ReplicaLead    ReplicaKind = 9 // you are the primary in Term, and I am your backup
+	ReplicaFollow  ReplicaKind = 1  // are you still my backup in Term?
+	ReplicaResume  ReplicaKind = 2  // the same question, from a primary that has just started
+	ReplicaChange  ReplicaKind = 3  // make these Entries durable
+	ReplicaCopy    ReplicaKind = 4  // delete your copy, because I begin to send a new one
+	ReplicaCompare ReplicaKind = 5  // do your entries in [From, To) have this Digest?
+	ReplicaFill    ReplicaKind = 6  // replace your entries in [From, To) by these
+	ReplicaBegin   ReplicaKind = 7  // the copy is complete: become my backup in Term
+	ReplicaAsk     ReplicaKind = 8  // what is your role?
+	ReplicaLead    ReplicaKind = 9  // you are the primary in Term, and I am your backup
+	ReplicaLeave   ReplicaKind = 10 // I am about to stop, so do not wait for me in Term
 )
 
 // ReplicaMessage is a message between partners.

@@ -23,6 +23,8 @@ func (m *Member) Handle(ctx context.Context, msg cluster.ReplicaMessage) (r clus
 			return nil
 		})
 		return r, err
+	case cluster.ReplicaLeave:
+		return m.notePartnerLeaves(&msg), nil
 	}
 	// Refuse without busy: the partner may wait for this member too.
 	if m.currentState().role.answers() && msg.Kind != cluster.ReplicaCopy {

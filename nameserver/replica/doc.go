@@ -19,6 +19,10 @@
 // Both members may try to end a term at the same time. A file on the mount decides which of them
 // has ended it, because a name can be created only once (terms.go).
 //
+// A member that stops on purpose tells its partner. The partner then ends the term for the first
+// request, without a timeout. If no request comes before the member is back, the term goes on. So a
+// cluster that stops as a whole keeps both copies (leave.go).
+//
 // A process that has lost its name server to another one can still end a term for it, but it cannot
 // store that. So members look for the file of their term after a start, and now and then. If the
 // backup has a change that the primary misses after a start, the primary ends the term for the

@@ -38,6 +38,7 @@ type Member struct {
 	sendingCopy   uint64    // id of the copy that is being sent, so changes go to the partner too; 0 = none
 	receivingCopy uint64    // id of the copy that is being received; 0 = none
 	lastContact   time.Time // a backup: last message from the primary; a primary: last agreement of the backup
+	partnerLeft   time.Time // when the partner said that it stops; zero = it has not, in this role and term
 	roleSince     time.Time
 	demotions     uint64    // how often this member has stopped answering requests
 	confirmed     bool      // a primary: the backup has agreed since this process has this role
@@ -179,7 +180,7 @@ func (m *Member) setState(s state) error {
 		m.log.Log(m.run, level, "role changed", "role", s.role.String(), "before", m.state.role.String(),
 			"term", s.term)
 	}
-	m.state, m.lastContact, m.missing, m.ending = s, time.Now(), 0, false
+	m.state, m.lastContact, m.partnerLeft, m.missing, m.ending = s, time.Now(), time.Time{}, 0, false
 	return nil
 }
 
@@ -208,6 +209,7 @@ func (m *Member) errElsewhere() error {
 // View calls fn with the records as they are at some moment during the call, and returns its error.
 // It returns fault.Elsewhere when the partner answers requests.
 func (m *Member) View(ctx context.Context, fn func(View) error) error {
+	m.continueAlone()
 	before, answers := m.demotionCount()
 	if !answers {
 		return m.errElsewhere()
@@ -243,6 +245,7 @@ func (m *Member) Update(ctx context.Context, fn func(Editor) error) error {
 	if m.opts.Partner == nil {
 		return m.opts.Update(ctx, func(tx *store.Tx) error { return fn(tx) })
 	}
+	m.continueAlone()
 	c := &change{fn: fn}
 	m.mu.Lock()
 	m.waiting = append(m.waiting, c)
@@ -433,7 +436,7 @@ func untilMultiple(now time.Time, step time.Duration) time.Duration {
 func (m *Member) maintainOnce(c *copier, now time.Time) error {
 	m.mu.Lock()
 	s, silence, confirmed, ending := m.state, now.Sub(m.lastContact), m.confirmed, m.ending
-	steady := now.Sub(m.roleSince) > steadyFor*m.opts.Patience
+	steady := now.Sub(m.roleSince) > steadyFor*m.opts.Patience && !m.partnerIsAwayLocked()
 	m.mu.Unlock()
 	switch {
 	case s.role == alone:
