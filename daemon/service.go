@@ -28,7 +28,7 @@ import (
 )
 
 // drainTimeout is how long running requests may go on when their service stops. It leaves time for
-// the last checkpoint, which begins after them.
+// the last checkpoint, which follows them.
 const drainTimeout = 10 * time.Second
 
 // Service is a running name server or object server.
@@ -44,6 +44,8 @@ type Service struct {
 	latencies prometheus.Collector        // of requests
 	backups   atomic.Uint64               // finished backups of a name server
 	close     func(context.Context) error // drains, then makes a checkpoint
+	prepare   func(context.Context) error // makes that checkpoint early
+	announce  func(context.Context)       // tells the partners of a name server that it stops; else nil
 	rpc       *rpc.Server
 	served    chan struct{} // closed when rpc no longer accepts connections
 	log       *slog.Logger
@@ -85,6 +87,7 @@ func StartName(ctx context.Context, e *Env, id cluster.ServiceID, t *discovery.T
 		}
 		names := newTimedNames(srv, s)
 		s.Name, s.close, s.serverJobs = names, srv.Close, srv.Jobs
+		s.prepare, s.announce = srv.PrepareClose, srv.AnnounceClose
 		s.metrics = func() []sample {
 			all := nameMetrics(srv.Stats(), allows(e.Config.OldMetricNames))
 			return append(all, sample{name: "ostor_ns_backups_total", kind: counter,
@@ -136,7 +139,7 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 			return nil, err
 		}
 		objects := newTimedObjects(srv, s)
-		s.Bytes, s.close, s.serverJobs = objects, srv.Close, srv.Jobs
+		s.Bytes, s.close, s.prepare, s.serverJobs = objects, srv.Close, srv.PrepareClose, srv.Jobs
 		s.metrics = func() []sample { return objectMetrics(srv.Stats(), allows(e.Config.OldMetricNames)) }
 		return rpc.WithCheck(objrpc.Handler(objects), wire.OpCheck, srv.Check), nil
 	})
@@ -268,12 +271,17 @@ func (s *Service) Stop(ctx context.Context) error {
 	s.lease.Hurry()
 	drain, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	err := s.endReplies(drain)
-	if cerr := s.close(ctx); cerr != nil {
-		s.lease.Fail(cerr)
-		err = errors.Join(err, cerr)
+	return errors.Join(s.endReplies(drain), s.closeAndRelease(ctx))
+}
+
+// closeAndRelease ends a service that has stopped replying. It leaves a release only if all I/O has
+// ended well (rule 6 of package lease).
+func (s *Service) closeAndRelease(ctx context.Context) error {
+	err := s.close(ctx)
+	if err != nil {
+		s.lease.Fail(err)
 	} else {
-		err = errors.Join(err, s.lease.Release(context.WithoutCancel(ctx)))
+		err = s.lease.Release(context.WithoutCancel(ctx))
 	}
 	return errors.Join(err, s.lease.Close())
 }

@@ -266,6 +266,9 @@ func (s *Server) Close(ctx context.Context) error {
 	return nil
 }
 
+// PrepareClose does the slow part of Close while requests go on: see store.PrepareClose.
+func (s *Server) PrepareClose(ctx context.Context) error { return s.store.PrepareClose(ctx) }
+
 // Flush writes a checkpoint, so that a restart has no log to replay.
 func (s *Server) Flush(ctx context.Context) error { return s.store.Checkpoint(ctx) }
 

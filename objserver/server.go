@@ -353,6 +353,13 @@ func (s *Server) Close(ctx context.Context) error {
 	return errors.Join(failed, s.pools.Close())
 }
 
+// PrepareClose does the slow part of Close while requests go on. It ends the background jobs, and
+// makes the last checkpoint: see store.PrepareClose.
+func (s *Server) PrepareClose(ctx context.Context) error {
+	s.jobs.Stop()
+	return s.store.PrepareClose(ctx)
+}
+
 // Checkpoint writes all pending payloads to their blocks, and all records to the tree.
 func (s *Server) Checkpoint(ctx context.Context) error {
 	if err := s.enter(); err != nil {

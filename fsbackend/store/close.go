@@ -7,10 +7,10 @@ import (
 )
 
 // Close refuses new updates, waits for those in progress, makes a last checkpoint unless the file
-// system is full, and ends the store. After Close without error all I/O has ended well, and the
-// owner may leave a clean release. Snapshots must be closed before. When ctx ends first, Close
-// gives up the checkpoint but still writes the log, so the next recovery reads more. A second call
-// returns the store's error.
+// system is full or PrepareClose was called, and ends the store. After Close without error all I/O
+// has ended well, and the owner may leave a clean release. Snapshots must be closed before. When
+// ctx ends first, Close gives up the checkpoint but still writes the log, so the next recovery
+// reads more. A second call returns the store's error.
 func (s *Store) Close(ctx context.Context) error {
 	s.writer <- struct{}{}
 	again := s.closed
@@ -20,7 +20,7 @@ func (s *Store) Close(ctx context.Context) error {
 		return s.Err()
 	}
 	s.redo.StopWaiting()
-	if s.Err() == nil && s.redo.Full() == nil {
+	if s.Err() == nil && s.redo.Full() == nil && !s.prepared.Load() {
 		if err := s.Checkpoint(ctx); err != nil && s.Err() == nil {
 			s.log.Info("store closes without a checkpoint", logkey.Error, err)
 		}
@@ -41,4 +41,15 @@ func (s *Store) Close(ctx context.Context) error {
 		s.fail(err)
 	}
 	return s.Err()
+}
+
+// PrepareClose makes the last checkpoint early, while updates go on. Close then leaves later
+// updates in the log, because the next owner reads a few records sooner than a checkpoint writes
+// them. PrepareClose may be called again. After an error the log has everything too.
+func (s *Store) PrepareClose(ctx context.Context) error {
+	s.prepared.Store(true)
+	if err := s.redo.Full(); err != nil {
+		return err
+	}
+	return s.Checkpoint(ctx)
 }

@@ -141,6 +141,7 @@ type Store struct {
 	manifest uint64
 
 	failure  atomic.Pointer[error] // why the store has failed; nil = it has not
+	prepared atomic.Bool           // PrepareClose was called
 	counters counters
 
 	writer chan struct{}                // a lock: holds a token while an Update runs; capacity 1

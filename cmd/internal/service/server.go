@@ -53,5 +53,5 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 	if kind == cluster.TypeObject {
 		go p.GrowClass(ctx, topology, s) // it ends with the process
 	}
-	return cli.WaitAndStop(ctx, s.Stop)
+	return cli.WaitAndStop(ctx, s.HandOver)
 }

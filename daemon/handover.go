@@ -1,0 +1,63 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"ostor/internal/observe/logkey"
+)
+
+const (
+	// prepareTimeout bounds the part of a handover in which the service still answers. It includes
+	// drainTimeout for uploads.
+	prepareTimeout = 20 * time.Second
+	// After a checkpoint that is so quick, another one would leave no shorter log.
+	quickCheckpoint = 100 * time.Millisecond
+	// cutAfter is how long running calls may go on while the service takes no new ones.
+	cutAfter = 200 * time.Millisecond
+)
+
+// HandOver is Stop for a service whose clients are other processes, which go on with its next
+// owner. It keeps the time short in which nobody answers:
+//
+//  1. The service answers as usual while long uploads finish, and while it makes its last
+//     checkpoint.
+//  2. A name server tells its partners that it stops.
+//  3. The service takes no new calls. After a moment it closes the connections of those that still
+//     run, such as downloads and backups. That is no error.
+//  4. It writes the rest of its log, and releases the lease.
+func (s *Service) HandOver(ctx context.Context) error {
+	s.prepareHandOver(ctx)
+	if s.announce != nil {
+		s.announce(ctx)
+	}
+	began := time.Now()
+	grace, cancel := context.WithTimeout(ctx, cutAfter)
+	defer cancel()
+	cut := s.endReplies(grace) != nil
+	err := s.closeAndRelease(ctx)
+	s.log.Debug("stopped", "calls_cut", cut, logkey.Duration, time.Since(began))
+	return err
+}
+
+// prepareHandOver is step 1. Changes go on during a checkpoint, so it makes further ones while they
+// get quicker.
+func (s *Service) prepareHandOver(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
+	defer cancel()
+	uploads, cancelUploads := context.WithTimeout(ctx, drainTimeout)
+	defer cancelUploads()
+	for last := prepareTimeout; ; {
+		s.rpc.AwaitUploads(uploads)
+		began := time.Now()
+		if err := s.prepare(ctx); err != nil {
+			s.log.Info("the service stops without a checkpoint", logkey.Error, err)
+			return
+		}
+		took := time.Since(began)
+		if took <= quickCheckpoint || took > last*3/4 {
+			return
+		}
+		last = took
+	}
+}
