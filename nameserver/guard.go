@@ -130,8 +130,8 @@ func (s *Server) DropGuard(ctx context.Context, links []cluster.Link) error {
 	return nil
 }
 
-// endGuards ends the guards of links and adds the links to the garbage queue. It leaves guards
-// alone whose deadline is after latest.
+// endGuards ends the guards of links, and adds the links without a name to the garbage queue. It
+// leaves guards alone whose deadline is after latest.
 func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int64) error {
 	var ended []*guardItem
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
@@ -162,12 +162,19 @@ func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int
 				s.guards.set(l, g.Deadline)
 				continue
 			}
+			named, err := isNamed(tx, l, g.Bucket, g.Key)
+			if err != nil {
+				return err
+			}
 			tx.Delete(k)
+			ended = append(ended, s.guards.get(l))
+			if named {
+				continue
+			}
 			s.gc.addAbandoned(l)
 			s.enqueue(tx, l.Server, table.Garbage{Kind: table.GarbageLink, Origin: table.OriginGuard,
 				Due:    s.now() + s.delayMs(),
 				Bucket: g.Bucket, ID: l.Object, Key: g.Key})
-			ended = append(ended, s.guards.get(l))
 		}
 		return nil
 	})
@@ -176,6 +183,17 @@ func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int
 	}
 	s.guards.remove(ended...)
 	return nil
+}
+
+// isNamed reports whether a version or a part of a key refers to l. Then its guard is a stray: a
+// call that was repeated has arrived after the name. The collector would keep such an object. But
+// if it lost its name while it was queued, it would be deleted before its own delay has passed.
+func isNamed(r reader, l cluster.Link, bucket cluster.BucketID, key string) (named bool, err error) {
+	if _, indexed, err := r.Get(table.LinkKey(l)); err != nil || !indexed {
+		return false, err
+	}
+	err = eachReferenceOfKey(r, bucket, key, func(ref reference) { named = named || ref.link == l })
+	return named, err
 }
 
 // guardJob moves expired guards to the garbage queue.
