@@ -108,6 +108,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 			Traffic: traffic.Periods{FS: e.FS}, Mount: e.FS, Audit: log, Cluster: describer.Describe,
 			Jobs: describer.Jobs},
 		Traffic:   counted,
+		SpoolDir:  e.Config.localDir(),
 		MountLost: func() bool { return t.MountSilence() > mountLostAfter(profile) },
 		ServiceID: id,
 		HoldFor:   e.Config.HoldFor,

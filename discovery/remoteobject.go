@@ -64,6 +64,14 @@ func (w *watchedReader) Read(p []byte) (int, error) {
 	return w.r.Read(p)
 }
 
+// AvailableBuffer implements cluster.BufferedBody.
+func (w *watchedReader) AvailableBuffer() []byte {
+	if b, ok := w.r.(cluster.BufferedBody); ok {
+		return b.AvailableBuffer()
+	}
+	return nil
+}
+
 // ReadObject implements cluster.ObjectServer. After a failure it continues where it stopped,
 // because the bytes of an object never change.
 func (r *remoteObject) ReadObject(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {

@@ -18,6 +18,7 @@ import (
 	"ostor/gateway/internal/held"
 	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/internal/readiness"
+	"ostor/gateway/internal/spool"
 	"ostor/gateway/internal/throttle"
 	"ostor/gateway/internal/watch"
 	"ostor/gateway/s3"
@@ -102,8 +103,6 @@ func New(o Options) (*Gateway, error) {
 		Most: conn.MostHeld(memory), HungUp: conn.HungUp})
 	g.conns = conn.Options{Memory: memory, TLS: o.TLS, Logger: g.log, Held: g.admission.held.Len}
 	g.throttle = throttle.New(g.topology, g.clock, slots)
-	g.content = content.New(content.Options{
-		Topology: g.topology, Clock: g.clock, Logger: g.log, EmbedBytes: o.EmbedBytes, HashBytes: memory / 32})
 	g.keys = objectkey.NewKeyring(o.Accounts, o.KMS, g.region, g.log)
 	g.intents = intent.New(g.topology, g.log)
 	g.plane = controlplane.APIs{Region: g.region, STS: sts.Service{Accounts: o.Accounts, Log: g.log,
@@ -112,6 +111,10 @@ func New(o Options) (*Gateway, error) {
 	if g.metrics, err = newMetrics(o.Metrics, g.admission.queue, g.admission.held); err != nil {
 		return nil, err
 	}
+	g.content = content.New(content.Options{
+		Topology: g.topology, Clock: g.clock, Logger: g.log, EmbedBytes: o.EmbedBytes, HashBytes: memory / 32,
+		Spool: spool.New(spool.Options{Memory: memory / 4, Dir: o.SpoolDir, Logger: g.log,
+			Lost: g.metrics.unspooled.Inc})})
 	g.buckets.counts = &g.metrics.buckets
 	if err := g.jobs.init(g, &o); err != nil {
 		return nil, err

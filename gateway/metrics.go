@@ -22,6 +22,7 @@ import (
 //	ostor_s3gw_shed_total                    requests refused because too many were in flight
 //	ostor_s3gw_bucket_cache_total{event}     bucket records: hit, same, read, evicted
 //	ostor_s3gw_bucket_log_dropped_total      lines of buckets' access logs that were not delivered
+//	ostor_s3gw_unprotected_uploads_total     uploads of which no copy could be kept
 type metrics struct {
 	operations []operationMetrics // by operation.number
 	cancelled  prometheus.Counter
@@ -30,6 +31,7 @@ type metrics struct {
 	panics     prometheus.Counter
 	shed       prometheus.Counter
 	logDropped prometheus.Counter
+	unspooled  prometheus.Counter
 	replicated prometheus.Counter // versions
 	copied     prometheus.Counter // bytes of these
 	refused    prometheus.Counter // versions
@@ -81,6 +83,8 @@ func newMetrics(reg prometheus.Registerer, queue *fair.Queue, more ...prometheus
 		shed:   counter("ostor_s3gw_shed_total", "Requests refused with SlowDown, because too many waited."),
 		logDropped: counter("ostor_s3gw_bucket_log_dropped_total",
 			"Lines of the access logs of buckets that could not be delivered."),
+		unspooled: counter("ostor_s3gw_unprotected_uploads_total",
+			"Uploads of which no copy could be kept, so that they fail if their object server does."),
 		replicated: counter("ostor_s3gw_replicated_total", "Changes of objects that were replicated."),
 		copied:     counter("ostor_s3gw_replicated_bytes_total", "Bytes of replicated objects."),
 		refused: counter("ostor_s3gw_replication_failed_total",
@@ -98,7 +102,7 @@ func newMetrics(reg prometheus.Registerer, queue *fair.Queue, more ...prometheus
 			Help: "Requests that wait until a processor is free."}, func() float64 { return float64(queue.Waiting()) })
 		for _, c := range append(more,
 			cache, waiting, requests, failures, latency, get, m.cancelled, m.in, m.out, m.inFlight, m.panics, m.shed,
-			m.logDropped, m.replicated, m.copied, m.refused, m.delay, &m.usage,
+			m.logDropped, m.unspooled, m.replicated, m.copied, m.refused, m.delay, &m.usage,
 		) {
 			if err := reg.Register(c); err != nil {
 				return nil, err

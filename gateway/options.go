@@ -39,6 +39,9 @@ type Options struct {
 	// EmbedBytes is the size up to which name servers keep the bytes of new objects. 0 =
 	// cluster.MaxEmbeddedBytes, which is also the maximum; negative = none.
 	EmbedBytes int64
+	// SpoolDir is a directory on a local disk for the copies of large uploads, which are sent again
+	// when an object server fails. "" = only uploads that fit into a quarter of Limits.Memory are.
+	SpoolDir string
 
 	// HoldFor is how long the request of a client waits for a service that moves or pauses, before
 	// it gets 503. It is at most ten minutes. 0 = no request is held.

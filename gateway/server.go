@@ -67,5 +67,6 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	failed := s.conns.Wait()
 	s.jobs.stop(ctx)
+	s.gateway.content.Wait(ctx)
 	return errors.Join(err, failed)
 }

@@ -46,6 +46,15 @@ type ObjectServer interface {
 // Remote is an object server in another process. So it can end while its caller goes on.
 type Remote interface{ IsRemote() }
 
+// BufferedBody is a body for CreateObject that keeps what is read from it. A reader that uses the
+// body's buffer saves it a copy.
+type BufferedBody interface {
+	// AvailableBuffer returns the room for the next bytes, or nil if the reader needs its own. The
+	// reader fills it in order with calls of Read, and may use the bytes until it calls
+	// AvailableBuffer again.
+	AvailableBuffer() []byte
+}
+
 // Locator is an object server whose files other processes of its host can read.
 type Locator interface {
 	// Locate returns the record of an object, which says where its bytes are. Package objserver

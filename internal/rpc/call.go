@@ -278,22 +278,40 @@ var (
 	largeBuffers = sync.Pool{New: func() any { return new([dataBytes]byte) }}
 )
 
+// bufferedBody is cluster.BufferedBody: a body that has a buffer for its next bytes.
+type bufferedBody interface{ AvailableBuffer() []byte }
+
 // sendBody sends body until it ends or the server has answered. After an error, the connection
 // cannot be used again.
 func (x *exchange) sendBody(body io.Reader, size int64) error {
-	var buf []byte
+	var own []byte
+	lender, _ := body.(bufferedBody)
 	if size >= 0 && size < writeBufferBytes/2 { // with room for one more byte, to see the end
 		b := smallBuffers.Get().(*[writeBufferBytes / 2]byte)
 		defer smallBuffers.Put(b)
-		buf = b[:]
-	} else {
-		b := largeBuffers.Get().(*[dataBytes]byte)
-		defer largeBuffers.Put(b)
-		buf = b[:]
+		own = b[:]
 	}
+	var large *[dataBytes]byte
+	defer func() {
+		if large != nil {
+			largeBuffers.Put(large)
+		}
+	}()
 	h := header{kind: typeData, request: logkey.RequestIDOf(x.ctx), generation: x.c.opts.Generation}
 	for {
 		x.await(uploads)
+		var buf []byte
+		if lender != nil {
+			buf = lender.AvailableBuffer()
+		}
+		if len(buf) == 0 {
+			if own == nil {
+				large = largeBuffers.Get().(*[dataBytes]byte)
+				own = large[:]
+			}
+			buf = own
+		}
+		buf = buf[:min(len(buf), dataBytes)]
 		n, end, err := fill(body, buf)
 		x.arrived()
 		if err != nil {

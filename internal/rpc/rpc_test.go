@@ -269,6 +269,40 @@ func TestUploadDownload(t *testing.T) {
 	})
 }
 
+// lendingBody offers a buffer for each second message.
+type lendingBody struct {
+	io.Reader
+	buf         []byte
+	calls, used int
+}
+
+func (b *lendingBody) AvailableBuffer() []byte {
+	if b.calls++; b.calls%2 == 0 {
+		return nil
+	}
+	return b.buf
+}
+
+func (b *lendingBody) Read(p []byte) (int, error) {
+	if &p[0] == &b.buf[0] {
+		b.used++
+	}
+	return b.Reader.Read(p)
+}
+
+func TestUploadFromBufferOfBody(t *testing.T) {
+	t.Parallel()
+	c := newFixture(t, "tcp", ServerOptions{}).client(t)
+	data := bytes.Repeat([]byte("0123456789a"), 1<<18)
+	for _, size := range []int{1000, dataBytes, 2 * MaxFrameBytes} {
+		body := &lendingBody{Reader: bytes.NewReader(data), buf: make([]byte, size)}
+		got, err := c.Upload(t.Context(), opSum, nil, body, int64(len(data)), nil)
+		if err != nil || string(got) != fmt.Sprintf("%d %x", len(data), sha256.Sum256(data)) || body.used == 0 {
+			t.Errorf("a buffer of %d bytes was used %d times: got %q, %v", size, body.used, got, err)
+		}
+	}
+}
+
 // iotestOneByte reads pieces of odd sizes, as from a network. Large bodies are read as a whole, to
 // save time.
 func iotestOneByte(r io.Reader, n int) io.Reader { return &oddReader{r: r, max: n/7 + 1} }

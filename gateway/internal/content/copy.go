@@ -125,14 +125,14 @@ func (s *Store) findOriginal(ctx context.Context, bucket cluster.BucketID, e *cl
 }
 
 // copyBytes stores a range of an entry's content as a new object. When wrap is not nil, the bytes
-// pass through the reader that it returns, which is read until io.EOF.
+// pass through the reader that it returns, which is read until io.EOF. Each attempt calls wrap.
 func (s *Store) copyBytes(
 	ctx context.Context, c Copy, r s3.Range, from original, wrap func(io.Reader) io.Reader,
 ) (Stored, error) {
 	to := c.To
 	mustRead := wrap != nil
 	if !mustRead {
-		wrap = func(r io.Reader) io.Reader { return r }
+		wrap = unwrapped
 	}
 	if r.Length == 0 {
 		_, err := io.Copy(io.Discard, wrap(strings.NewReader("")))
@@ -162,16 +162,18 @@ func (s *Store) copyBytes(
 	if cloned && !mustRead {
 		return kept, nil
 	}
-	err := s.pipe(ctx, c, r, func(ctx context.Context, body io.Reader) (err error) {
-		if cloned {
-			return drain(wrap(body))
-		}
-		kept.link, err = s.storeStream(ctx, to, r.Length, wrap(body))
-		return err
-	})
+	read := func(ctx context.Context, w io.Writer) error { return s.Read(ctx, c.From, r.Offset, r.Length, w) }
+	watch := func(body io.Reader) io.Reader { return wrap(&progressReader{body, c.Progress}) }
+	c.Progress.Begin()
+	defer c.Progress.End()
+	var err error
+	if cloned {
+		err = pipe(ctx, read, func(_ context.Context, body io.Reader) error { return drain(watch(body)) })
+	} else {
+		kept.link, err = s.storePiped(ctx, to, r.Length, canHold(ctx), read, watch)
+	}
 	if err != nil {
-		s.dropGuard(ctx, to, kept.link)
-		s.dropPieces(ctx, to, kept.pieces)
+		s.dropGuard(ctx, to, kept.links()...)
 		return Stored{}, err
 	}
 	return kept, nil
@@ -182,34 +184,6 @@ func drain(body io.Reader) error {
 	buf, release := Buffer(SmallBytes)
 	defer release()
 	_, err := io.CopyBuffer(struct{ io.Writer }{io.Discard}, body, buf) // io.Discard itself reads 8 KiB at a time
-	return err
-}
-
-// pipe calls use with a reader of a range of an entry's content.
-func (s *Store) pipe(ctx context.Context, c Copy, r s3.Range, use func(context.Context, io.Reader) error) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	pr, pw := io.Pipe()
-	readErr := make(chan error, 1)
-	go func() {
-		err := s.Read(ctx, c.From, r.Offset, r.Length, pw)
-		readErr <- err             // before the pipe is closed, so that the reader of the pipe finds the reason
-		_ = pw.CloseWithError(err) // always nil
-	}()
-	c.Progress.Begin()
-	err := use(ctx, &progressReader{pr, c.Progress})
-	select {
-	// The error of the reading side is the cause. The writing side only saw a body that ended
-	// early, and would blame the client.
-	case rerr := <-readErr:
-		if err != nil && rerr != nil {
-			err = rerr
-		}
-	default:
-		_ = pr.CloseWithError(io.ErrClosedPipe) // always nil; ends a read that is not needed any more
-		<-readErr                               //nolint:errcheck // err has the reason
-	}
-	c.Progress.End()
 	return err
 }
 

@@ -13,11 +13,15 @@
 //     left. A method that fails drops the guards that it made or was given.
 //   - Bytes are encrypted before they leave the process when the [Target] has a cipher key.
 //   - A read follows bytes that move to another object server meanwhile.
-//   - The memory of a call does not depend on the size of the object.
+//   - A write whose request can be held (package hold) survives the loss of its object server
+//     (resend.go) and of its guards (reguard.go).
+//   - The memory of a call does not depend on the size of the object, apart from the copy of a
+//     body, which package spool bounds.
 //
 // # Goroutines and locks
 //
 // A call starts goroutines to send a guard beside the bytes, to clone objects, and to read the
-// source of a copy or the next parts. All of them end before the call returns. The package has no
-// locks.
+// source of a copy or the next parts. All of them end before the call returns. Only those that
+// clean up after a request that can be held may go on, and [Store.Wait] waits for them. The only
+// lock is cleanup.mu.
 package content

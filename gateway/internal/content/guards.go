@@ -2,14 +2,40 @@ package content
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
+	"time"
 
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 )
+
+// guardOutcome is the result of a call of Guard.
+type guardOutcome struct {
+	err  error
+	slow bool // it took longer than slowGuard
+}
+
+// slowGuard is the time after which a call of Guard may have been repeated.
+const slowGuard = time.Second
+
+// checkNotCollected returns fault.GuardGone if an object that was stored is gone. It is for a guard
+// that was repeated: the first one may have been ended meanwhile, by the removal of a server that
+// was then called off, and the name server forgets that once it has deleted the object.
+func checkNotCollected(ctx context.Context, os cluster.ObjectServer, id cluster.ObjectID) error {
+	_, err := os.StatObject(ctx, id)
+	if fault.KindOf(err) == fault.NotFound {
+		return fault.New(fault.GuardGone, "it was deleted while its guard was held")
+	}
+	return err
+}
+
+// guardError is the error of a call of Guard.
+type guardError struct{ error }
+
+func (e guardError) Error() string { return "gateway: guard: " + e.error.Error() }
+func (e guardError) Unwrap() error { return e.error }
 
 // dropGuard tells the name server that links will not be named. This only frees the space sooner: a
 // guard that is not dropped expires.
@@ -18,12 +44,13 @@ func (s *Store) dropGuard(ctx context.Context, to Target, links ...cluster.Link)
 	if len(links) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropTimeout)
-	defer cancel()
-	if err := to.Names.DropGuard(ctx, links); err != nil {
-		s.log.Warn("cannot drop a guard; it will expire",
-			slog.String(logkey.Object, links[0].Object.String()), slog.Any(logkey.Error, err))
-	}
+	names := to.Names
+	s.cleanup.run(ctx, func(ctx context.Context) {
+		if err := names.DropGuard(ctx, links); err != nil {
+			s.log.Warn("cannot drop a guard; it will expire",
+				slog.String(logkey.Object, links[0].Object.String()), slog.Any(logkey.Error, err))
+		}
+	})
 }
 
 func (s *Store) dropPieces(ctx context.Context, to Target, pieces []cluster.Piece) {
@@ -35,31 +62,22 @@ func (s *Store) dropPieces(ctx context.Context, to Target, pieces []cluster.Piec
 func (s *Store) discard(ctx context.Context, to Target, links ...cluster.Link) {
 	links = slices.DeleteFunc(links, cluster.Link.IsZero)
 	s.dropGuard(ctx, to, links...)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropTimeout)
-	defer cancel()
 	objects := make(map[cluster.ServiceID][]cluster.ObjectID)
 	for _, l := range links {
 		objects[l.Server] = append(objects[l.Server], l.Object)
 	}
 	for server, ids := range objects {
-		os, err := s.topology.ObjectServer(server)
-		if err == nil {
-			err = os.DeleteObjects(ctx, ids)
-		}
-		if err != nil {
-			s.log.Warn("orphaned object left for garbage collection",
-				slog.String(logkey.Object, ids[0].String()), slog.Any(logkey.Error, err))
-		}
+		s.cleanup.run(ctx, func(ctx context.Context) {
+			os, err := s.topology.ObjectServer(server)
+			if err == nil {
+				err = os.DeleteObjects(ctx, ids)
+			}
+			if err != nil {
+				s.log.Warn("orphaned object left for garbage collection",
+					slog.String(logkey.Object, ids[0].String()), slog.Any(logkey.Error, err))
+			}
+		})
 	}
-}
-
-// abandon gives up bytes that could not be named because of err.
-func (s *Store) abandon(ctx context.Context, to Target, err error, links ...cluster.Link) {
-	if errors.Is(err, fault.GuardGone) {
-		s.discard(ctx, to, links...)
-		return
-	}
-	s.dropGuard(ctx, to, links...)
 }
 
 // linksOf returns the objects of parts.

@@ -132,7 +132,7 @@ func TestDiscardsTogether(t *testing.T) {
 	for i := range p.Pieces {
 		p.Pieces[i].Content = cluster.Link{Server: cluster.ServiceID(1 + i%2), Object: cluster.NewObjectID()}
 	}
-	store.abandon(t.Context(), Target{Names: c.names()}, fault.GuardGone, linksOf(p)...)
+	store.discard(t.Context(), Target{Names: c.names()}, linksOf(p)...)
 	if c.asked[1] != 1 || c.asked[2] != 1 {
 		t.Errorf("the object servers were asked this often: %v", c.asked)
 	}

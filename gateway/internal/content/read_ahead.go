@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ostor/internal/base/hold"
 	"ostor/internal/base/readahead"
 )
 
@@ -46,6 +47,23 @@ type leg struct {
 	writing bool
 	turn    chan struct{} // closed when the turn of an early read has come; nil for others
 	done    chan error    // of an early read; capacity 1
+	early   earlyRequest  // of an early read whose request can be held
+}
+
+// earlyRequest keeps a read from being held before its turn, because the client still gets the
+// bytes of others. The read fails instead, and is repeated in its turn.
+type earlyRequest struct {
+	hold.Request
+	turn <-chan struct{}
+}
+
+func (r *earlyRequest) Begin(service uint64) bool {
+	select {
+	case <-r.turn:
+		return r.Request.Begin(service)
+	default:
+		return false
+	}
 }
 
 func (s *Store) readStretches(ctx context.Context, stretches []stretch, w io.Writer) error {
@@ -98,6 +116,10 @@ func (r *relay) startEarly() {
 		next, ctx := r.take(), readahead.With(r.ctx, r.window)
 		l := &leg{stretch: next, relay: r, begun: time.Now(), turn: make(chan struct{}), done: make(chan error, 1)}
 		r.started = append(r.started, l)
+		if request := hold.Of(ctx); request != nil {
+			l.early = earlyRequest{request, l.turn}
+			ctx = hold.With(ctx, &l.early)
+		}
 		r.running.Go(func() { l.done <- next.read(ctx, l) })
 	}
 }

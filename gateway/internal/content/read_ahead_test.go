@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ostor/internal/base/hold"
 )
 
 type writerFunc func([]byte) (int, error)
@@ -72,4 +74,36 @@ func TestPartsAhead(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestEarlyReadIsNotHeld reads parts, of which one is at a server that is away.
+func TestEarlyReadIsNotHeld(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const parts, away = 10, 7
+		var written, refused atomic.Int32
+		var all []stretch
+		for i := range parts {
+			all = append(all, stretch{1 << 20, func(ctx context.Context, w io.Writer) error {
+				if i == away && !hold.Of(ctx).Begin(1) {
+					refused.Add(1)
+					return errors.New("the server is away")
+				}
+				if i == away && written.Load() != away {
+					t.Errorf("held after %d parts", written.Load())
+				}
+				time.Sleep(20 * time.Millisecond)
+				_, err := w.Write(make([]byte, 1<<20))
+				return err
+			}})
+		}
+		err := newStore(nil).readStretches(held(t), all, writerFunc(func(p []byte) (int, error) {
+			time.Sleep(time.Millisecond)
+			written.Add(1)
+			return len(p), nil
+		}))
+		if err != nil || written.Load() != parts || refused.Load() != 1 {
+			t.Errorf("%d parts were written, %d reads were refused, %v", written.Load(), refused.Load(), err)
+		}
+	})
 }

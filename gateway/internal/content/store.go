@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -14,18 +13,17 @@ import (
 	"time"
 
 	"ostor/gateway/internal/md5lanes"
+	"ostor/gateway/internal/spool"
 	"ostor/gateway/s3"
 	"ostor/gateway/sse"
+	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
-	"ostor/internal/fault"
 )
 
 // Time limits for the steps of a write.
 const (
 	GuardTimeout  = 24 * time.Hour   // enough for 5 GiB at 60 KiB a second; a slower client must start over
 	CommitTimeout = 60 * time.Second // for naming an object whose bytes are durable, also when the client left
-	dropTimeout   = 10 * time.Second // for dropping a guard; one that is not dropped expires
-	placeTries    = 3                // attempts to find an object server for a body that can be sent again
 )
 
 // Options configure a [Store].
@@ -38,6 +36,8 @@ type Options struct {
 	EmbedBytes int64
 	// HashBytes bounds the bytes of large bodies that wait for their MD5. 0 = none wait.
 	HashBytes int64
+	// Spool keeps the streamed bodies of requests that can be held. It is required for these.
+	Spool *spool.Spool
 }
 
 // Store stores and reads the content of one cluster. It is safe for concurrent use.
@@ -50,9 +50,11 @@ type Store struct {
 	storing    atomic.Int64 // bytes of small objects that are being stored
 	earlyReads atomic.Int32 // see maxEarlyReads
 	md5        *md5lanes.Group
+	spool      *spool.Spool
+	cleanup    cleanup
 
-	// guardResults holds free channels of type chan error. Stores do not share them, because they
-	// may live in different bubbles of testing/synctest.
+	// guardResults holds free channels of type chan guardOutcome. Stores do not share them, because
+	// they may live in different bubbles of testing/synctest.
 	guardResults sync.Pool
 }
 
@@ -60,7 +62,7 @@ type Store struct {
 func New(o Options) *Store {
 	embed := min(cmp.Or(o.EmbedBytes, cluster.MaxEmbeddedBytes), cluster.MaxEmbeddedBytes)
 	return &Store{topology: o.Topology, clock: o.Clock, log: o.Logger, embedBytes: embed, seed: rand.Uint64(),
-		md5: md5lanes.NewGroup(o.HashBytes)}
+		md5: md5lanes.NewGroup(o.HashBytes), spool: o.Spool}
 }
 
 // Target says which object or part some bytes are for, and how they are stored.
@@ -86,6 +88,14 @@ func (to Target) storedSize(size int64) int64 {
 // format says how size bytes are encrypted.
 func (to Target) format(size int64) sse.Content {
 	return sse.Content{Key: *to.Cipher, Part: to.Part, Size: size}
+}
+
+// encrypt returns a reader of the stored form of body, which has size bytes.
+func (to Target) encrypt(size int64, body io.Reader) io.Reader {
+	if to.Cipher == nil {
+		return body
+	}
+	return to.format(size).Encrypt(body)
 }
 
 // ETagRule says how new content gets its ETag.
@@ -169,11 +179,10 @@ func (s *Store) Put(ctx context.Context, to Target, b []byte) (Stored, error) {
 
 // Stream stores size bytes of body durably. size must be at least 1. The object server creates no
 // object unless body ends with io.EOF, so body can refuse its own content at the end. Stream tries
-// another object server as long as unread reports that nothing of body was read.
+// another object server if it has a copy of body, or as long as unread reports that nothing of body
+// was read.
 func (s *Store) Stream(ctx context.Context, to Target, size int64, body io.Reader, unread func() bool) (Stored, error) {
-	link, err := s.retryOnOtherServer(ctx, unread, func() (cluster.Link, error) {
-		return s.storeStream(ctx, to, size, body)
-	})
+	link, err := s.storeOnce(ctx, to, size, body, unread)
 	return Stored{link: link}, err
 }
 
@@ -181,29 +190,24 @@ func (s *Store) Stream(ctx context.Context, to Target, size int64, body io.Reade
 func (s *Store) Create(
 	ctx context.Context, to Target, r cluster.CreateEntryRequest, kept Stored,
 ) (e cluster.Entry, err error) {
-	if err := ctx.Err(); err != nil { // the client left before the point of no return
-		s.dropGuard(ctx, to, kept.link)
-		s.dropGuard(ctx, to, linksOf(kept.parts...)...)
-		return cluster.Entry{}, err
+	if kept.embed != nil && to.Cipher != nil {
+		kept.embed = to.format(r.Entry.Size).Seal(kept.embed)
 	}
-	commit, cancel := Committing(ctx)
-	defer cancel()
-	switch {
-	case kept.embed != nil:
-		if to.Cipher != nil {
-			kept.embed = to.format(r.Entry.Size).Seal(kept.embed)
+	r.Entry.Content = kept.link
+	err = s.name(ctx, to, kept, func(ctx context.Context, kept Stored) (err error) {
+		switch {
+		case kept.embed != nil:
+			e, err = to.Names.CreateEmbedded(ctx, r, kept.embed)
+		case kept.parts != nil:
+			e, err = to.Names.CreateFromParts(ctx, r, kept.parts)
+		default:
+			if r.Entry.Content != kept.link {
+				r.Entry.MoveTo(kept.link)
+			}
+			e, err = to.Names.CreateEntry(ctx, r)
 		}
-		e, err = to.Names.CreateEmbedded(commit, r, kept.embed)
-	case kept.parts != nil:
-		if e, err = to.Names.CreateFromParts(commit, r, kept.parts); err != nil {
-			s.abandon(ctx, to, err, linksOf(kept.parts...)...)
-		}
-	default:
-		r.Entry.Content = kept.link
-		if e, err = to.Names.CreateEntry(commit, r); err != nil {
-			s.abandon(ctx, to, err, kept.link)
-		}
-	}
+		return err
+	})
 	if err != nil {
 		return cluster.Entry{}, err
 	}
@@ -212,23 +216,32 @@ func (s *Store) Create(
 
 // PutPart names kept as the part p of an upload. When it fails, it drops the guards of its bytes.
 func (s *Store) PutPart(ctx context.Context, to Target, id cluster.UploadID, p cluster.Part, kept Stored) error {
-	p.Content, p.Pieces = kept.link, kept.pieces
-	err := ctx.Err()
-	if err == nil {
-		commit, cancel := Committing(ctx)
-		defer cancel()
-		err = to.Names.PutPart(commit, to.Bucket, to.Key, id, p)
-	}
-	if err != nil {
-		s.abandon(ctx, to, err, linksOf(p)...)
-	}
-	return err
+	return s.name(ctx, to, kept, func(ctx context.Context, kept Stored) error {
+		p.Content, p.Pieces = kept.link, kept.pieces
+		return to.Names.PutPart(ctx, to.Bucket, to.Key, id, p)
+	})
 }
 
-// Committing returns the context for the point of no return of a change. It does not end when the
-// client leaves, so that the outcome does not stay open.
+// Committing returns the context for the point of no return of a change. It lasts for
+// [CommitTimeout] even if the client leaves, so that the outcome does not stay open. If the request
+// can be held, it also lasts as long as the client waits.
 func Committing(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.WithoutCancel(ctx), CommitTimeout)
+	request := hold.Of(ctx)
+	if request == nil {
+		return context.WithTimeout(context.WithoutCancel(ctx), CommitTimeout)
+	}
+	commit, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	timer := time.AfterFunc(CommitTimeout, func() {
+		select {
+		case <-request.Gone():
+			cancel(context.DeadlineExceeded)
+		case <-commit.Done():
+		}
+	})
+	return commit, func() {
+		timer.Stop()
+		cancel(nil)
+	}
 }
 
 // embeds reports whether the name server keeps content of this size. It keeps none of a storage
@@ -237,38 +250,24 @@ func (s *Store) embeds(to Target, size int64) bool {
 	return to.Part == 0 && to.Class == cluster.StandardClass && size > 0 && to.storedSize(size) <= s.embedBytes
 }
 
-// retryOnOtherServer calls store up to placeTries times while its object server is unavailable or
-// leaving the volume, and canResend returns true. store chooses a server each time.
-func (s *Store) retryOnOtherServer(
-	ctx context.Context, canResend func() bool, store func() (cluster.Link, error),
-) (link cluster.Link, err error) {
-	for try := range placeTries {
-		link, err = store()
-		if err == nil || ctx.Err() != nil || !canResend() {
-			break
-		}
-		if errors.Is(err, fault.GuardGone) {
-			// The server may be leaving the volume. With the newest descriptor store chooses
-			// another one.
-			if !s.topology.RetryMoved(ctx, try, fault.Elsewhere) {
-				break
-			}
-		} else if !errors.Is(err, fault.Unavailable) {
-			break
-		}
-	}
-	return link, err
-}
-
 // storeStream stores size bytes of body under a guard, and returns their link when they are
 // durable. size must be at least 1. It sends the guard and the bytes at the same time.
 //
 // After an error the guard is dropped, and garbage collection frees the stored bytes. body is not
 // read after the return.
 func (s *Store) storeStream(ctx context.Context, to Target, size int64, body io.Reader) (cluster.Link, error) {
-	if to.Cipher != nil {
-		body, size = to.format(size).Encrypt(body), to.storedSize(size)
-	}
+	body, size = to.encrypt(size, body), to.storedSize(size)
+	return s.place(ctx, to, size, func(ctx context.Context, os cluster.ObjectServer, id cluster.ObjectID) error {
+		_, err := os.CreateObject(ctx, id, size, body)
+		return err
+	})
+}
+
+// maker makes the object id on a server.
+type maker func(ctx context.Context, os cluster.ObjectServer, id cluster.ObjectID) error
+
+// place is storeOn for the server that it chooses for size stored bytes.
+func (s *Store) place(ctx context.Context, to Target, size int64, store maker) (cluster.Link, error) {
 	seed := rand.Uint64()
 	if size <= SmallBytes {
 		seed = s.together(s.storing.Add(size) - size)
@@ -278,16 +277,11 @@ func (s *Store) storeStream(ctx context.Context, to Target, size int64, body io.
 	if err != nil {
 		return cluster.Link{}, fmt.Errorf("gateway: place object: %w", err)
 	}
-	return s.storeOn(ctx, to, server, func(ctx context.Context, os cluster.ObjectServer, id cluster.ObjectID) error {
-		_, err := os.CreateObject(ctx, id, size, body)
-		return err
-	})
+	return s.storeOn(ctx, to, server, store)
 }
 
-// storeOn calls store, which makes a new object on a server, under a guard. It fails like
-// storeStream.
-func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID,
-	store func(context.Context, cluster.ObjectServer, cluster.ObjectID) error) (cluster.Link, error) {
+// storeOn calls store under a guard. It fails like storeStream.
+func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID, store maker) (cluster.Link, error) {
 	os, err := s.topology.ObjectServer(server)
 	if err != nil {
 		return cluster.Link{}, fmt.Errorf("gateway: object server %s: %w", server, err)
@@ -298,24 +292,35 @@ func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID
 	defer cancel()
 	guarded := s.guardResult()
 	go func() {
+		began := time.Now()
 		err := to.Names.Guard(ctx, cluster.Guard{Bucket: to.Bucket, Key: to.Key, Content: link, Timeout: GuardTimeout})
 		if err != nil {
 			cancel() // stop sending bytes that cannot be named
 		}
-		guarded <- err
+		guarded <- guardOutcome{err: err, slow: time.Since(began) > slowGuard}
 	}()
 	err = store(ctx, os, link.Object)
-	guardErr := <-guarded
+	failedFirst := err != nil && ctx.Err() == nil
+	if failedFirst && canHold(ctx) {
+		defer time.AfterFunc(cleanupWait, cancel).Stop() // a guard that is held has nothing to protect
+	}
+	guard := <-guarded
 	s.guardResults.Put(guarded)
+	if guard.err == nil && err == nil && guard.slow && canHold(ctx) {
+		err = checkNotCollected(ctx, os, link.Object)
+	}
 	switch {
-	case guardErr != nil:
+	case guard.err != nil:
 		s.discard(ctx, to, link)
-		return cluster.Link{}, fmt.Errorf("gateway: guard: %w", guardErr)
+		if !failedFirst || !canHold(ctx) {
+			return cluster.Link{}, guardError{guard.err}
+		}
 	case err != nil:
 		s.dropGuard(ctx, to, link)
-		return cluster.Link{}, fmt.Errorf("gateway: store object %s on %s: %w", link.Object, server, err)
+	default:
+		return link, nil
 	}
-	return link, nil
+	return cluster.Link{}, fmt.Errorf("gateway: store object %s on %s: %w", link.Object, server, err)
 }
 
 // togetherBytes is how many bytes of small objects go to one object server at the same time.
@@ -329,11 +334,11 @@ func (s *Store) together(before int64) uint64 {
 }
 
 // guardResult returns an empty channel with a buffer of one.
-func (s *Store) guardResult() chan error {
-	if c, ok := s.guardResults.Get().(chan error); ok {
+func (s *Store) guardResult() chan guardOutcome {
+	if c, ok := s.guardResults.Get().(chan guardOutcome); ok {
 		return c
 	}
-	return make(chan error, 1)
+	return make(chan guardOutcome, 1)
 }
 
 // Buffers for small bodies. They are read and verified as a whole before they are stored.

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"io"
-	"sync"
 
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
@@ -86,9 +85,7 @@ func (s *Store) storeSegments(ctx context.Context, to Target, f Unsized) ([]segm
 			return segments, err
 		}
 		unread := func() bool { return body.Size() == before }
-		link, err := s.retryOnOtherServer(ctx, unread, func() (cluster.Link, error) {
-			return s.storeStream(ctx, to, size, io.LimitReader(io.MultiReader(file, padding{}), size))
-		})
+		link, err := s.storeOnce(ctx, to, size, io.LimitReader(io.MultiReader(file, padding{}), size), unread)
 		if err != nil {
 			return segments, err
 		}
@@ -112,14 +109,8 @@ func (s *Store) joinSegments(ctx context.Context, to Target, segments []segment,
 			return link, err
 		}
 	}
-	return s.retryOnOtherServer(ctx, func() bool { return true }, func() (cluster.Link, error) {
-		r, w := io.Pipe()
-		var reading sync.WaitGroup
-		defer reading.Wait()
-		defer func() { _ = r.Close() }()
-		reading.Go(func() { _ = w.CloseWithError(s.readSegments(ctx, to, segments, w)) }) // always nil
-		return s.storeStream(ctx, to, size, r)
-	})
+	read := func(ctx context.Context, w io.Writer) error { return s.readSegments(ctx, to, segments, w) }
+	return s.storePiped(ctx, to, size, true, read, unwrapped)
 }
 
 // readSegments writes the file that the segments have to w.

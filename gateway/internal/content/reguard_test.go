@@ -1,0 +1,138 @@
+package content
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/internal/base/hold"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// TestLostGuardOfParts loses one guard of content that is in several objects.
+func TestLostGuardOfParts(t *testing.T) {
+	t.Parallel()
+	data := randomBytes(30)
+	for _, asPart := range []bool{false, true} {
+		f := newFaulty(t)
+		f.forget = 1
+		to := Target{Names: f}
+		var pieces []cluster.Piece
+		for i := 0; i < len(data); i += 10 {
+			kept, err := f.store.Put(held(t), to, data[i:i+10])
+			if err != nil {
+				t.Fatal(err)
+			}
+			pieces = append(pieces, cluster.Piece{Content: kept.link, Size: 10})
+		}
+		var err error
+		if asPart {
+			err = f.store.PutPart(held(t), to, cluster.UploadID{}, cluster.Part{}, Stored{pieces: pieces})
+		} else {
+			parts := []cluster.Part{{Pieces: pieces[:2]}, {}, {Content: pieces[2].Content}}
+			_, err = f.store.Create(held(t), to, cluster.CreateEntryRequest{}, Stored{parts: parts})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.expectOnly(t, to, data)
+	}
+}
+
+// TestEndedGuard lets the collector delete the bytes of a guard that has ended, at each moment of
+// the repair. The write may fail, but a name must have its bytes.
+func TestEndedGuard(t *testing.T) {
+	t.Parallel()
+	for deleteAt, succeeds := range map[string]bool{"StatObject": false, "CloneObject": false, "DropGuard": true} {
+		f, data := newFaulty(t), randomBytes(100)
+		to := Target{Names: f}
+		kept, err := f.store.Put(held(t), to, data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.forget = 1
+		f.on = func(ctx context.Context, call string) error {
+			if call != deleteAt {
+				return nil
+			}
+			return f.DeleteObjects(ctx, []cluster.ObjectID{kept.link.Object})
+		}
+		_, err = f.store.Create(held(t), to, cluster.CreateEntryRequest{}, kept)
+		if succeeds && err != nil || !succeeds && !errors.Is(err, fault.GuardGone) {
+			t.Errorf("deleted at %s: %v", deleteAt, err)
+		}
+		if !succeeds {
+			data = nil
+		}
+		f.expectOnly(t, to, data)
+	}
+}
+
+func TestGuardIsNotReplaced(t *testing.T) {
+	t.Parallel()
+	for lost, ctx := range map[int]context.Context{1: t.Context(), nameTries: held(t)} {
+		f := newFaulty(t)
+		f.forget = lost
+		to := Target{Names: f}
+		kept, err := f.store.Put(ctx, to, randomBytes(100))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := f.store.Create(ctx, to, cluster.CreateEntryRequest{}, kept); !errors.Is(err, fault.GuardGone) {
+			t.Errorf("%d guards were lost: %v", lost, err)
+		}
+		f.expectOnly(t, to, nil)
+	}
+}
+
+// TestNewGuardKeepsBeginning checks the time that decides who owns an object of a bucket that was
+// given away.
+func TestNewGuardKeepsBeginning(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, began := newFaulty(t), time.Now()
+		f.forget = 1
+		to := Target{Names: f}
+		kept, err := f.store.Stream(held(t), to, 1, bytes.NewReader([]byte{1}), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		e, err := f.store.Create(held(t), to, cluster.CreateEntryRequest{Entry: cluster.Entry{Modified: time.Now()}}, kept)
+		if err != nil || !e.Begun().Equal(began) {
+			t.Errorf("it began at %s, not at %s; %v", e.Begun(), began, err)
+		}
+	})
+}
+
+func TestCommitting(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		canHold     bool
+		leaves, end time.Duration
+	}{
+		"not held":      {false, time.Hour, CommitTimeout},
+		"client leaves": {true, time.Second, CommitTimeout},
+		"client waits":  {true, 24 * time.Hour, 24 * time.Hour},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began, gone := time.Now(), make(chan struct{})
+			ctx, leave := context.WithCancel(t.Context())
+			defer leave()
+			if c.canHold {
+				ctx = hold.With(ctx, client{gone: gone})
+			}
+			defer time.AfterFunc(c.leaves, func() { leave(); close(gone) }).Stop()
+			commit, cancel := Committing(ctx)
+			defer cancel()
+			<-commit.Done()
+			if time.Since(began) != c.end || !errors.Is(context.Cause(commit), context.DeadlineExceeded) {
+				t.Errorf("%s: ended after %s: %v", name, time.Since(began), context.Cause(commit))
+			}
+		})
+	}
+}

@@ -1,0 +1,294 @@
+package content
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/gateway/internal/spool"
+	"ostor/gateway/s3"
+	"ostor/gateway/sse"
+	"ostor/internal/base/hold"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+type noProgress struct{}
+
+func (noProgress) Begin()  {}
+func (noProgress) Add(int) {}
+func (noProgress) End()    {}
+
+// write stores data in one of the ways that requests do, and returns its ETag.
+type write func(ctx context.Context, f *faulty, to Target, data []byte) (Stored, string, error)
+
+func streamed(ctx context.Context, f *faulty, to Target, data []byte) (Stored, string, error) {
+	src := bytes.NewReader(data)
+	body := s3.NewBody(src, s3.BodyOptions{Size: src.Size()})
+	kept, err := f.store.Stream(ctx, to, src.Size(), body, func() bool { return src.Len() == len(data) })
+	return kept, body.ETag(), err
+}
+
+func form(likely func(size int) int) write {
+	return func(ctx context.Context, f *faulty, to Target, data []byte) (Stored, string, error) {
+		body := s3.NewBody(strings.NewReader(""), s3.BodyOptions{})
+		kept, err := f.store.StreamUnsized(ctx, to, Unsized{File: bufio.NewReaderSize(bytes.NewReader(data), 64<<10),
+			Body: body, Likely: int64(likely(len(data))), Admit: func(int64, bool) error { return nil }})
+		return kept, body.ETag(), err
+	}
+}
+
+// copied copies from another storage class, so that the bytes pass through the gateway.
+func copied(ctx context.Context, f *faulty, to Target, data []byte) (Stored, string, error) {
+	e := cluster.Entry{Size: int64(len(data)), StorageClass: 1,
+		Content: cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 1), Object: cluster.NewObjectID()}}
+	f.objects[e.Content.Object] = data
+	done, err := f.store.Copy(ctx, Copy{From: Source{Entry: &e}, To: to, Progress: noProgress{}},
+		s3.Range{Length: e.Size}, s3.ChecksumNone)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.objects, e.Content.Object)
+	return done.Stored, done.ETag, err
+}
+
+func etagOf(data []byte) string {
+	sum := md5.Sum(data)
+	return hex.EncodeToString(sum[:])
+}
+
+var writes = map[string]write{
+	"small": func(ctx context.Context, f *faulty, to Target, data []byte) (Stored, string, error) {
+		kept, err := f.store.Put(ctx, to, data)
+		return kept, etagOf(data), err
+	},
+	"stream":               streamed,
+	"copy":                 copied,
+	"form":                 form(func(size int) int { return size }),
+	"form that is shorter": form(func(size int) int { return size + 100 }),
+	"form without a size":  form(func(int) int { return -1 }),
+}
+
+// TestServersFail lets the object server fail at each moment of each kind of write, and then the
+// name server lose the guard.
+func TestServersFail(t *testing.T) {
+	t.Parallel()
+	const size, durable = 600_000, 1 << 40
+	data := randomBytes(size)
+	for name, write := range writes {
+		for _, key := range []*sse.Key{nil, {1}} {
+			for _, breaks := range [][]int64{{0}, {1}, {size / 2}, {size}, {durable}, {size, 9, durable, 0, size / 2}} {
+				t.Run(fmt.Sprint(name, key != nil, breaks), func(t *testing.T) {
+					t.Parallel()
+					f := newFaulty(t)
+					f.breaks, f.forget, f.noClones = breaks, len(breaks)/2, breaks[0] == size
+					to := Target{Names: f, Cipher: key}
+					kept, etag, err := write(held(t), f, to, data)
+					if err != nil || etag != etagOf(data) {
+						t.Fatalf("ETag %s, %v", etag, err)
+					}
+					if _, err := f.store.Create(held(t), to, cluster.CreateEntryRequest{}, kept); err != nil {
+						t.Fatal(err)
+					}
+					f.expectOnly(t, to, data)
+				})
+			}
+		}
+	}
+}
+
+func TestJoinIsRepeated(t *testing.T) {
+	t.Parallel()
+	f, data := newFaulty(t), randomBytes(600_000)
+	f.on = func(_ context.Context, call string) error {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if call == "CreateObject" && len(f.bodies) == 2 { // the segments are stored
+			f.breaks = []int64{550_000}
+		}
+		return nil
+	}
+	to := Target{Names: f}
+	kept, _, err := writes["form without a size"](held(t), f, to, data)
+	if err = errors.Join(err, f.store.PutPart(held(t), to, cluster.UploadID{}, cluster.Part{}, kept)); err != nil {
+		t.Fatal(err)
+	}
+	if f.expectOnly(t, to, data); len(f.bodies) != 4 {
+		t.Errorf("%d uploads, want two segments and two tries of the object", len(f.bodies))
+	}
+}
+
+// local is a cluster whose object server is in this process.
+type local struct{ *faulty }
+
+func (l local) ObjectServer(cluster.ServiceID) (cluster.ObjectServer, error) {
+	return struct{ cluster.ObjectServer }{l.faulty}, nil
+}
+
+func TestCopyOnlyWhereItHelps(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		ctx   context.Context
+		write write
+		local bool
+	}{
+		"not held":     {t.Context(), streamed, false},
+		"local server": {held(t), streamed, true},
+		"copy":         {held(t), copied, false},
+	} {
+		f := newFaulty(t)
+		if c.local {
+			f.store.topology = local{f}
+		}
+		if _, _, err := c.write(c.ctx, f, Target{Names: f}, randomBytes(100)); err != nil {
+			t.Fatal(err)
+		}
+		if _, kept := f.bodies[0].(*spool.Body); kept {
+			t.Errorf("%s: a copy was kept", name)
+		}
+	}
+}
+
+func TestUploadsThatFail(t *testing.T) {
+	t.Parallel()
+	const size = 5 << 20
+	data := randomBytes(size)
+	for name, c := range map[string]struct {
+		breaks []int64
+		sent   int
+		md5    []byte
+		noFile bool
+		want   error
+	}{
+		"bad digest at the second server": {[]int64{9}, size, make([]byte, md5.Size), false, s3.ErrBadDigest},
+		"bad digest as the server fails":  {[]int64{2 * size}, size, make([]byte, md5.Size), false, s3.ErrBadDigest},
+		"client leaves":                   {[]int64{9}, size / 2, nil, false, s3.ErrIncompleteBody},
+		"no room for the copy":            {[]int64{size}, size, nil, true, fault.Unavailable},
+	} {
+		f := newFaulty(t)
+		if f.breaks = c.breaks; c.noFile {
+			f.store.spool = spool.New(spool.Options{Logger: f.store.log, Lost: func() {}})
+		}
+		body := s3.NewBody(bytes.NewReader(data[:c.sent]), s3.BodyOptions{Size: size, MD5: c.md5})
+		_, err := f.store.Stream(held(t), Target{Names: f}, size, body, func() bool { return false })
+		if !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		}
+		f.expectOnly(t, Target{}, nil)
+	}
+}
+
+// hang blocks a call until its context ends.
+func hang(ctx context.Context) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// TestFailedWriteDoesNotWait fails an attempt while its other calls hang.
+func TestFailedWriteDoesNotWait(t *testing.T) {
+	t.Parallel()
+	for _, hangs := range [][]string{{"DropGuard"}, {"Guard", "DropGuard", "DeleteObjects"}, {"ReadObject"}} {
+		synctest.Test(t, func(t *testing.T) {
+			f, began := newFaulty(t), time.Now()
+			f.breaks = []int64{0}
+			var first atomic.Bool // the first attempt has ended
+			f.on = func(ctx context.Context, call string) error {
+				cleans := call == "DropGuard" || call == "DeleteObjects"
+				if cleans && hold.Of(ctx) != nil {
+					t.Errorf("%s can be held", call)
+				}
+				if slices.Contains(hangs, call) && (cleans || first.CompareAndSwap(false, true)) {
+					return hang(ctx)
+				}
+				return nil
+			}
+			write := streamed
+			if hangs[0] == "ReadObject" {
+				write = copied
+				f.on = sleepsFirst("CreateObject", time.Millisecond, f.on)
+			}
+			_, _, err := write(held(t), f, Target{Names: f}, randomBytes(100))
+			if err != nil || time.Since(began) > time.Second/2 {
+				t.Errorf("%v hang: %v after %s", hangs, err, time.Since(began))
+			}
+			f.store.Wait(t.Context())
+		})
+	}
+}
+
+func sleepsFirst(in string, d time.Duration, next func(context.Context, string) error) func(
+	context.Context, string) error {
+	return func(ctx context.Context, call string) error {
+		if call == in {
+			time.Sleep(d)
+		}
+		return next(ctx, call)
+	}
+}
+
+// TestOneCallIsHeld holds either the guard or the bytes, while the other call has finished.
+func TestOneCallIsHeld(t *testing.T) {
+	t.Parallel()
+	for _, call := range []string{"Guard", "CreateObject"} {
+		synctest.Test(t, func(t *testing.T) {
+			f, data := newFaulty(t), randomBytes(600_000)
+			f.on = sleepsFirst(call, 50*time.Second, f.on)
+			to := Target{Names: f}
+			kept, _, err := streamed(held(t), f, to, data)
+			if err = errors.Join(err, f.store.PutPart(held(t), to, cluster.UploadID{}, cluster.Part{}, kept)); err != nil {
+				t.Fatal(err)
+			}
+			f.expectOnly(t, to, data)
+		})
+	}
+}
+
+// TestGuardWaitsInVain must neither wait nor store the bytes a second time.
+func TestGuardWaitsInVain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFaulty(t)
+		f.on = sleepsFirst("Guard", 50*time.Second, func(_ context.Context, call string) error {
+			if call == "Guard" {
+				return fault.Unavailable
+			}
+			return nil
+		})
+		_, err := f.store.Put(held(t), Target{Names: f}, randomBytes(100))
+		if !errors.Is(err, fault.Unavailable) || len(f.bodies) != 1 {
+			t.Errorf("%v after %d uploads", err, len(f.bodies))
+		}
+		f.expectOnly(t, Target{}, nil)
+	})
+}
+
+// TestCollectedWhileGuardIsHeld deletes the bytes between two tries of their guard.
+func TestCollectedWhileGuardIsHeld(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, data := newFaulty(t), randomBytes(100)
+		var once atomic.Bool
+		f.on = func(ctx context.Context, call string) error {
+			if call != "Guard" || once.Swap(true) {
+				return nil
+			}
+			time.Sleep(2 * time.Minute)
+			return f.do(ctx, "collect", func() error { clear(f.objects); return nil })
+		}
+		to := Target{Names: f}
+		kept, err := f.store.Put(held(t), to, data)
+		if err = errors.Join(err, f.store.PutPart(held(t), to, cluster.UploadID{}, cluster.Part{}, kept)); err != nil {
+			t.Fatal(err)
+		}
+		f.expectOnly(t, to, data)
+	})
+}

@@ -1,0 +1,140 @@
+package spool
+
+import (
+	"errors"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"ostor/internal/base/checksum"
+	"ostor/internal/fault"
+)
+
+const (
+	// maxFileBytes bounds all files together. They also leave at least as much space free as they
+	// take, because the disk is the host's.
+	maxFileBytes = 64 << 30
+	// lookEvery is after how many bytes a file looks at the free space again.
+	lookEvery = 32 << 20
+	// patience is how long a body waits for its file in any case. After that it gives up a file
+	// that takes more time than all else, because the disk is slower than the network.
+	patience = 2 * time.Second
+)
+
+// file is a temporary file that is written in order, and read in order from its beginning. It is
+// never synced, so a short-lived one does not reach the disk.
+type file struct {
+	spool   *Spool
+	f       *os.File
+	size    int64
+	limit   int64  // for Spool.inFiles, from the last look at the disk
+	written uint32 // CRC32C of all bytes
+	checked uint32 // CRC32C of the bytes that were read again
+
+	created time.Time
+	waited  time.Duration // for writes
+}
+
+// newFile creates a file that is going to have size bytes.
+func (s *Spool) newFile(size int64) (*file, error) {
+	if s.opts.Dir == "" {
+		return nil, errors.New("the host has no local directory")
+	}
+	limit, err := s.fileLimit()
+	if err != nil {
+		return nil, err
+	}
+	if s.inFiles.Load()+size > limit {
+		return nil, errNoRoom
+	}
+	f, err := createUnnamed(s.opts.Dir)
+	if err != nil {
+		return nil, err
+	}
+	return &file{spool: s, f: f, limit: limit, created: time.Now()}, nil
+}
+
+var errNoRoom = errors.New("the local directory has too little free space")
+
+// fileLimit returns how many bytes all files may have.
+func (s *Spool) fileLimit() (int64, error) {
+	d, err := s.disk()
+	if err != nil {
+		return 0, err
+	}
+	if d.isMemory {
+		return 0, errors.New("the local directory is in memory, not on a disk")
+	}
+	return min(maxFileBytes, (d.free+s.inFiles.Load())/2), nil
+}
+
+// disk describes a file system.
+type disk struct {
+	free     int64
+	isMemory bool
+}
+
+func diskOf(dir string) (disk, error) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(dir, &st); err != nil {
+		return disk{}, &os.PathError{Op: "statfs", Path: dir, Err: err}
+	}
+	return disk{free: int64(st.Bavail * uint64(st.Bsize)), isMemory: isMemory(&st)}, nil
+}
+
+// createUnlinked creates a file and removes its name.
+func createUnlinked(dir string) (*os.File, error) {
+	f, err := os.CreateTemp(dir, "upload-")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Remove(f.Name()); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// append writes p. After an error the file can only be closed.
+func (f *file) append(p []byte) (err error) {
+	if f.waited > max(patience, time.Since(f.created)/2) {
+		return errors.New("the disk of the local directory is slower than the upload")
+	}
+	if f.size > 0 && f.size%lookEvery == 0 {
+		if f.limit, err = f.spool.fileLimit(); err != nil {
+			return err
+		}
+	}
+	if !take(&f.spool.inFiles, int64(len(p)), f.limit) {
+		return errNoRoom
+	}
+	f.size += int64(len(p))
+	f.written = checksum.Update(f.written, p)
+	began := time.Now()
+	_, err = f.f.Write(p)
+	f.waited += time.Since(began)
+	return err
+}
+
+// readAt reads the bytes at offset, which is 0 or the end of the last read. It returns the last
+// bytes only if all were right. Its errors are fault.Unavailable: the client can send them again.
+func (f *file) readAt(p []byte, offset int64) (int, error) {
+	if offset == 0 {
+		f.checked = 0
+	}
+	p = p[:min(int64(len(p)), f.size-offset)]
+	if _, err := f.f.ReadAt(p, offset); err != nil {
+		// Not wrapped, because it can be io.EOF.
+		return 0, fault.New(fault.Unavailable, "spool: read the copy of an upload: %v", err)
+	}
+	f.checked = checksum.Update(f.checked, p)
+	if offset+int64(len(p)) == f.size && f.checked != f.written {
+		return 0, fault.New(fault.Unavailable, "spool: the copy of an upload in %s is damaged", f.spool.opts.Dir)
+	}
+	return len(p), nil
+}
+
+func (f *file) close() {
+	_ = f.f.Close() // nobody needs the bytes
+	f.spool.inFiles.Add(-f.size)
+}

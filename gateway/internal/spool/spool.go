@@ -1,0 +1,234 @@
+// Package spool keeps a copy of the bodies that a gateway sends to object servers, so that it can
+// send them again when a server fails. The client sends them only once.
+//
+// A copy is in memory, in a file without a name, or begins in memory and continues in a file.
+//
+// # Guarantees
+//
+//   - Memory and disk space are bounded. A body for which there is no room, or whose file fails or
+//     is too slow, is read as usual. It only cannot be read again.
+//   - A body whose file was damaged never ends with io.EOF.
+//   - No file outlasts its process.
+//
+// # Goroutines and locks
+//
+// The package has none.
+package spool
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ostor/internal/observe/logkey"
+)
+
+const (
+	// chunkBytes is the size of a data message of package rpc.
+	chunkBytes = 256 << 10
+	// maxMemoryBody is the size up to which a body is kept in memory, if it could have a file. It
+	// covers the usual parts. Larger bodies would take the memory from many of these.
+	maxMemoryBody = 32 << 20
+	// warnEvery is the least time between two warnings about lost copies.
+	warnEvery = time.Hour
+)
+
+type chunk [chunkBytes]byte
+
+var chunks = sync.Pool{New: func() any { return new(chunk) }}
+
+// Options configure a [Spool].
+type Options struct {
+	// Memory bounds the copies in memory, in bytes. Each body has 256 KiB more, in place of the
+	// buffer of its reader.
+	Memory int64
+	Dir    string       // for files; "" = there are none
+	Logger *slog.Logger // required
+	Lost   func()       // is called for each body that loses its copy; required
+}
+
+// Spool has the room for copies. It is safe for concurrent use.
+type Spool struct {
+	opts     Options
+	disk     func() (disk, error) // of Dir
+	inMemory atomic.Int64         // bytes
+	inFiles  atomic.Int64         // bytes
+	warned   atomic.Int64         // time of the last warning, in seconds since 1970
+}
+
+// New returns a Spool. It does not look at the directory yet.
+func New(o Options) *Spool {
+	return &Spool{opts: o, disk: func() (disk, error) { return diskOf(o.Dir) }}
+}
+
+// Body reads a source and keeps what it has read. It is not safe for concurrent use.
+type Body struct {
+	spool *Spool
+	src   io.Reader
+	size  int64 // that src is expected to have
+	err   error // with which src has ended, also io.EOF; or why the copy cannot be read
+	read  int64 // bytes that src has returned
+	at    int64 // bytes that Read has returned since the last Rewind
+
+	// The copy consists of these three, in this order.
+	full []*chunk
+	file *file  // nil = none
+	last *chunk // nil before the first byte
+	used int    // bytes of last
+
+	noFile error // why the body cannot have a file; nil = it can, or has not tried
+	lost   bool  // there is no copy
+}
+
+// Keep returns a reader of src, which has size bytes. The caller must close it.
+func (s *Spool) Keep(src io.Reader, size int64) *Body {
+	return &Body{spool: s, src: src, size: size}
+}
+
+// Read implements io.Reader.
+func (b *Body) Read(p []byte) (int, error) {
+	if err := b.Err(); err != nil {
+		return 0, err
+	}
+	if b.at < b.read {
+		n, err := b.readCopy(p)
+		if err != nil {
+			b.err = err
+			b.lose(err)
+			return 0, err
+		}
+		b.at += int64(n)
+		return n, nil
+	}
+	if b.err != nil {
+		return 0, b.err
+	}
+	room := b.AvailableBuffer()
+	n, err := b.src.Read(p[:min(len(p), len(room))])
+	b.used += copy(room, p[:n]) // costs nothing if p is room
+	b.read += int64(n)
+	b.at, b.err = b.read, err
+	return n, err
+}
+
+// AvailableBuffer implements cluster.BufferedBody.
+func (b *Body) AvailableBuffer() []byte {
+	if b.at < b.read || b.err != nil {
+		return nil
+	}
+	if b.used == chunkBytes {
+		b.putAside()
+	}
+	if b.last == nil {
+		b.last = chunks.Get().(*chunk)
+	}
+	return b.last[b.used:]
+}
+
+// putAside empties last, which is full.
+func (b *Body) putAside() {
+	b.used = 0
+	if b.lost {
+		return
+	}
+	if b.size > maxMemoryBody {
+		b.openFile()
+	}
+	if b.file == nil && take(&b.spool.inMemory, chunkBytes, b.spool.opts.Memory) {
+		b.full, b.last = append(b.full, b.last), nil
+		return
+	}
+	if b.openFile(); b.file == nil {
+		b.lose(fmt.Errorf("no memory and no file: %w", b.noFile))
+	} else if err := b.file.append(b.last[:]); err != nil {
+		b.lose(err)
+	}
+}
+
+// openFile sets file or noFile, unless one of them is set.
+func (b *Body) openFile() {
+	if b.file == nil && b.noFile == nil {
+		b.file, b.noFile = b.spool.newFile(b.size - int64(len(b.full))*chunkBytes)
+	}
+}
+
+// take adds n to used, unless that would exceed limit.
+func take(used *atomic.Int64, n, limit int64) bool {
+	if used.Add(n) > limit {
+		used.Add(-n)
+		return false
+	}
+	return true
+}
+
+// lose gives up the copy.
+func (b *Body) lose(why error) {
+	b.free()
+	s := b.spool
+	s.opts.Lost()
+	now, last := time.Now().Unix(), s.warned.Load()
+	if now-last >= int64(warnEvery/time.Second) && s.warned.CompareAndSwap(last, now) {
+		s.opts.Logger.Warn("cannot keep a copy of an upload, so it fails if its object server does",
+			slog.String("directory", s.opts.Dir), slog.Any(logkey.Error, why))
+	}
+}
+
+// free gives back the room of the copy. last stays, because the reader may be using it.
+func (b *Body) free() {
+	for _, c := range b.full {
+		chunks.Put(c)
+	}
+	b.spool.inMemory.Add(-int64(len(b.full)) * chunkBytes)
+	if b.file != nil {
+		b.file.close()
+	}
+	b.full, b.file, b.lost = nil, nil, true
+}
+
+// readCopy reads the bytes of the copy at b.at.
+func (b *Body) readCopy(p []byte) (int, error) {
+	inMemory, beforeLast := int64(len(b.full))*chunkBytes, b.read-int64(b.used)
+	switch {
+	case b.at < inMemory:
+		return copy(p, b.full[b.at/chunkBytes][b.at%chunkBytes:]), nil
+	case b.at < beforeLast:
+		return b.file.readAt(p, b.at-inMemory)
+	}
+	return copy(p, b.last[b.at-beforeLast:b.used]), nil
+}
+
+// Rewind makes Read begin again at the first byte. It returns false if that is not possible, or if
+// the body has failed.
+func (b *Body) Rewind() bool {
+	if b.lost || b.Err() != nil {
+		return false
+	}
+	b.at = 0
+	return true
+}
+
+// Err returns the error with which the body has failed, or nil.
+func (b *Body) Err() error {
+	if b.err == io.EOF {
+		return nil
+	}
+	return b.err
+}
+
+// HasFile reports whether the copy has a file. Then [Body.Close] can take some time.
+func (b *Body) HasFile() bool { return b.file != nil }
+
+var errClosed = errors.New("spool: the body is closed")
+
+// Close frees the copy. It does not close the source.
+func (b *Body) Close() {
+	b.free()
+	if b.last != nil {
+		chunks.Put(b.last)
+	}
+	b.last, b.err = nil, errClosed
+}

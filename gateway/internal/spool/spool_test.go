@@ -1,0 +1,185 @@
+package spool
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"ostor/internal/fault"
+)
+
+// fixture is a spool on a disk with 1 TiB free.
+type fixture struct {
+	*Spool
+	free     int64
+	isMemory bool
+	lost     int
+	log      strings.Builder
+}
+
+func newFixture(t *testing.T, memory int64) *fixture {
+	f, dir := &fixture{free: 1 << 40}, t.TempDir()
+	f.Spool = New(Options{Memory: memory, Dir: dir, Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
+		Lost: func() { f.lost++ }})
+	f.disk = func() (disk, error) { return disk{free: f.free - f.inFiles.Load(), isMemory: f.isMemory}, nil }
+	t.Cleanup(func() {
+		if f.inMemory.Load() != 0 || f.inFiles.Load() != 0 {
+			t.Errorf("%d bytes in memory and %d in files are left", f.inMemory.Load(), f.inFiles.Load())
+		}
+	})
+	return f
+}
+
+func random(size int) []byte {
+	b := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // never fails
+	return b
+}
+
+// send reads up to limit bytes like package rpc. Without lend it uses a buffer of its own.
+func send(b *Body, limit int, lend bool) (sent []byte, err error) {
+	own := make([]byte, 100_000)
+	for len(sent) < limit && err == nil {
+		buf := own
+		if room := b.AvailableBuffer(); lend && room != nil {
+			buf = room
+		}
+		buf = buf[:min(len(buf), limit-len(sent))]
+		n := 0
+		for k := 0; n < len(buf) && err == nil; n += k {
+			k, err = b.Read(buf[n:])
+		}
+		sent = append(sent, buf[:n]...)
+	}
+	return sent, err
+}
+
+// TestSendAgain interrupts a body twice, at each kind of place.
+func TestSendAgain(t *testing.T) {
+	t.Parallel()
+	data := random(4*chunkBytes + 1)
+	for _, size := range []int{1, chunkBytes, 4 * chunkBytes, len(data)} {
+		stops := []int{0, 1, chunkBytes, 2*chunkBytes + 7, size, size + 1}
+		for _, memory := range []int64{0, 2 * chunkBytes, 1 << 30} {
+			f := newFixture(t, memory)
+			for i := range len(stops) * len(stops) {
+				b := f.Keep(iotest.HalfReader(bytes.NewReader(data[:size])), int64(size))
+				for _, stop := range []int{stops[i%len(stops)], stops[i/len(stops)], size + 1} {
+					got, err := send(b, stop, (i+stop)%2 == 0)
+					if !bytes.Equal(got, data[:min(stop, size)]) || (stop > size) != errors.Is(err, io.EOF) {
+						t.Fatalf("%d of %d bytes, memory %d: got %d bytes, %v", stop, size, memory, len(got), err)
+					}
+					if !b.Rewind() || f.inMemory.Load() > memory {
+						t.Fatalf("%d of %d bytes: no copy, or %d bytes in memory", stop, size, f.inMemory.Load())
+					}
+				}
+				if names, err := os.ReadDir(f.opts.Dir); err != nil || len(names) > 0 {
+					t.Fatalf("the directory has %v, %v", names, err)
+				}
+				b.Close()
+			}
+		}
+	}
+}
+
+func TestLargeBodyLeavesTheMemory(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 1<<30)
+	for _, f.isMemory = range []bool{false, true} {
+		b := f.Keep(bytes.NewReader(random(3*chunkBytes)), maxMemoryBody+1)
+		_, err := send(b, 3*chunkBytes, true)
+		if err != nil || !b.Rewind() || (f.inMemory.Load() > 0) != f.isMemory || b.HasFile() == f.isMemory {
+			t.Errorf("directory in memory: %t: %d bytes in memory, %v", f.isMemory, f.inMemory.Load(), err)
+		}
+		b.Close()
+	}
+}
+
+// TestWithoutCopy reads bodies that cannot be kept. They must lose nothing but their copy.
+func TestWithoutCopy(t *testing.T) {
+	t.Parallel()
+	data := random(8 * chunkBytes)
+	for name, c := range map[string]struct {
+		before func(*fixture)
+		midway func(*fixture, *Body)
+	}{
+		"no directory":      {before: func(f *fixture) { f.opts.Dir = "" }},
+		"missing directory": {before: func(f *fixture) { f.opts.Dir = filepath.Join(f.opts.Dir, "missing") }},
+		"tmpfs":             {before: func(f *fixture) { f.isMemory = true }},
+		"little space":      {before: func(f *fixture) { f.free = int64(len(data)) }},
+		"space runs out":    {midway: func(_ *fixture, b *Body) { b.file.limit = b.file.size }},
+		"write fails":       {midway: func(_ *fixture, b *Body) { _ = b.file.f.Close() }},
+		"slow disk":         {midway: func(_ *fixture, b *Body) { b.file.waited = time.Hour }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, chunkBytes)
+			if c.before != nil {
+				c.before(f)
+			}
+			for range 2 {
+				b := f.Keep(bytes.NewReader(data), int64(len(data)))
+				first, _ := send(b, 4*chunkBytes, true)
+				if c.midway != nil {
+					c.midway(f, b)
+				}
+				rest, err := send(b, len(data), true)
+				if !bytes.Equal(append(first, rest...), data) || !errors.Is(err, io.EOF) || b.Rewind() {
+					t.Errorf("got %d bytes and %v, or there is a copy", len(first)+len(rest), err)
+				}
+				if f.inMemory.Load()+f.inFiles.Load() != 0 {
+					t.Error("a copy that is useless takes room")
+				}
+				b.Close()
+			}
+			if f.lost != 2 || strings.Count(f.log.String(), "\n") != 1 {
+				t.Errorf("counted %d, and logged %q", f.lost, f.log.String())
+			}
+		})
+	}
+}
+
+func TestDamagedFile(t *testing.T) {
+	t.Parallel()
+	data := random(4 * chunkBytes)
+	for name, damage := range map[string]func(*os.File) error{
+		"flipped":   func(f *os.File) error { _, err := f.WriteAt([]byte{^data[9]}, 9); return err },
+		"truncated": func(f *os.File) error { return f.Truncate(chunkBytes) },
+	} {
+		b := newFixture(t, 0).Keep(bytes.NewReader(data), int64(len(data)))
+		if _, err := send(b, len(data)+1, true); !errors.Is(err, io.EOF) {
+			t.Fatal(err)
+		}
+		if err := damage(b.file.f); err != nil || !b.Rewind() {
+			t.Fatal(err)
+		}
+		got, err := send(b, len(data)+1, true)
+		if _, again := b.Read(make([]byte, 1)); len(got) == len(data) || errors.Is(err, io.EOF) ||
+			!errors.Is(err, fault.Unavailable) || !errors.Is(again, err) || b.Rewind() {
+			t.Errorf("%s: got %d bytes and %v, then %v", name, len(got), err, again)
+		}
+		b.Close()
+	}
+}
+
+func TestUnlinked(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	f, err := createUnlinked(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if names, _ := os.ReadDir(dir); err != nil || len(names) > 0 || info.Mode().Perm() != 0o600 {
+		t.Errorf("the directory has %v; %v, %v", names, info, err)
+	}
+}
