@@ -29,6 +29,7 @@ var jobTitles = map[string]string{
 	"bucket-logs":          "Write access logs of buckets",
 	"configuration-relay":  "Pass on the cluster's configuration",
 	"events":               "Send event notifications",
+	"receipts":             "Forget old receipts of changes",
 	"garbage":              "Delete unused object contents",
 	"growth":               "Add object servers when needed",
 	"guards":               "Clean up after interrupted writes",

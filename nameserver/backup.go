@@ -73,10 +73,10 @@ func addTables(ctx context.Context, w *backupfile.Writer, it *store.Iter) error 
 	return it.Err()
 }
 
-// derivedTables follow from the others, or are made anew. They ascend, and come before
-// table.TagSlots.
+// derivedTables follow from the others, are made anew, or matter only for a while. They ascend, and
+// come before table.TagSlots.
 var derivedTables = [...]byte{table.TagUsageState, table.TagBackups, table.TagIndexState, table.TagUsage,
-	table.TagLifecycle, table.TagLink}
+	table.TagLifecycle, table.TagReceipt, table.TagLink}
 
 func isDerived(tag byte) bool { return bytes.IndexByte(derivedTables[:], tag) >= 0 }
 

@@ -17,7 +17,7 @@ func (r *records) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.B
 	}
 	b.Epoch, b.Created = 1, table.FromMillis(table.Millis(b.Created)) // as it is read later
 	var existing cluster.Bucket
-	err := r.member.Update(ctx, func(tx replica.Editor) error {
+	err := r.change(ctx, func(tx replica.Editor) error {
 		old, err := getBucket(tx, b.Name)
 		if err == nil {
 			existing = old
@@ -112,7 +112,7 @@ func (r *records) UpdateBucket(ctx context.Context, b cluster.Bucket) (out clust
 	if err := checkBucket(&b); err != nil {
 		return out, err
 	}
-	err = r.member.Update(ctx, func(tx replica.Editor) error {
+	err = r.change(ctx, func(tx replica.Editor) error {
 		old, err := getBucket(tx, b.Name)
 		switch {
 		case err != nil:
@@ -145,7 +145,7 @@ func (r *records) DeleteBucket(ctx context.Context, name string, id cluster.Buck
 	if len(name) == 0 || len(name) > maxBucketName {
 		return fault.New(fault.NoBucket, "no such bucket")
 	}
-	return r.member.Update(ctx, func(tx replica.Editor) error {
+	return r.change(ctx, func(tx replica.Editor) error {
 		old, err := getBucket(tx, name)
 		if err != nil {
 			return err

@@ -124,6 +124,9 @@ func (p *cutPager) add(itemKey, k, v []byte) (err error) {
 			p.page.Next = itemKey
 		}
 	}()
+	if bytes.HasPrefix(k, table.ReceiptRecords) {
+		return nil
+	}
 	if itemKey[0] == sectionKeys {
 		bucket, key, _, _ := table.SplitName(k)
 		if bucket != p.filter.bucket {

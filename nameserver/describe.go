@@ -118,6 +118,9 @@ func Describe(key, value []byte) (string, error) {
 	case table.TagRecord:
 		r, err := table.DecodeRecord(value, string(key[1:]))
 		return fmt.Sprintf("record %q epoch %d, %d bytes", r.Name, r.Epoch, len(r.Value)), err
+	case table.TagReceipt:
+		number, r, err := table.DecodeReceipt(value)
+		return fmt.Sprintf("receipt for ticket %d of book %x: executed %t", number, key[1:], r.Executed), err
 	case table.TagSeal:
 		id, _, ok := table.SplitBucketKey(key)
 		if !ok {

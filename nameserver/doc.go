@@ -57,6 +57,7 @@
 //   - usage*.go count what buckets use, and lifecycle*.go apply their rules.
 //   - changes.go keeps the changes for event notifications and replication.
 //   - records*.go keep the bucket and service records, with package replica.
+//   - receipts.go lets a gateway find out what became of a change.
 //   - cut*.go and item*.go serve backups of the whole store.
 //   - backup*.go write and restore backups, and check*.go verify the invariants of the tables.
 //

@@ -8,7 +8,7 @@ import (
 
 // startJobs starts the background work. Each job stands in the file of its topic.
 func (s *Server) startJobs() {
-	jobs := []worker.Job{s.garbageJob(), s.guardJob(), s.indexJob(), s.usageJob()}
+	jobs := []worker.Job{s.garbageJob(), s.guardJob(), s.indexJob(), s.usageJob(), s.receiptJob()}
 	if s.opts.Lifecycle != nil {
 		jobs = append(jobs, s.lifecycleJob())
 	}

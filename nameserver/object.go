@@ -86,7 +86,7 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		return cluster.Entry{}, err
 	}
 	var used []*guardItem
-	err := s.store.Update(ctx, func(tx *store.Tx) error {
+	err := s.change(ctx, func(tx *store.Tx) error {
 		k, err := s.editKey(tx, r.Bucket, e.Key)
 		if err != nil {
 			return err
@@ -102,6 +102,8 @@ func (s *Server) create(ctx context.Context, r *cluster.CreateEntryRequest, data
 		}
 		s.publish(tx, cluster.FeedCreated, r.Bucket, &e)
 		return k.noteRaw(r.Notes, cluster.ChangeCreated, table.RawEntry(encoded[table.HeadPrefixBytes:]))
+	}, func() cluster.Receipt {
+		return cluster.Receipt{Deleted: cluster.Deleted{Found: e.Latest, Version: e.Version, Null: e.Null}}
 	})
 	if parts != nil && fault.KindOf(err) == fault.TooLarge { // the batch is
 		err = fault.Wrap(fault.NotSupported, err, "the parts of an object have too many pieces")
@@ -241,7 +243,7 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 	if err != nil {
 		return e, err
 	}
-	err = s.store.Update(ctx, func(tx *store.Tx) error {
+	err = s.change(ctx, func(tx *store.Tx) error {
 		k, err := s.editKey(tx, r.Bucket, r.Key)
 		if err != nil {
 			return err
@@ -274,7 +276,7 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 		}
 		s.publishAttributes(tx, set, r.Bucket, &e)
 		return s.note(tx, r.Notes, cluster.ChangeUpdated, r.Bucket, &e)
-	})
+	}, func() cluster.Receipt { return receiptWith(&e) })
 	if err != nil {
 		return cluster.Entry{}, err
 	}
@@ -326,7 +328,7 @@ func (s *Server) DeleteEntry(ctx context.Context, r cluster.DeleteEntryRequest) 
 	if err := checkDelete(&r); err != nil {
 		return d, err
 	}
-	err = s.store.Update(ctx, func(tx *store.Tx) error {
+	err = s.change(ctx, func(tx *store.Tx) error {
 		k, err := s.editKey(tx, r.Bucket, r.Key)
 		if err != nil {
 			return err
@@ -357,7 +359,7 @@ func (s *Server) DeleteEntry(ctx context.Context, r cluster.DeleteEntryRequest) 
 			return err
 		}
 		return k.noteRaw(r.Notes, cluster.ChangeRemoved, raw)
-	})
+	}, func() cluster.Receipt { return cluster.Receipt{Deleted: d} })
 	if err != nil {
 		return cluster.Deleted{}, err
 	}

@@ -89,7 +89,7 @@ func (r *records) ApplyRecords(ctx context.Context, changes []cluster.RecordChan
 	if err := checkRecordChanges(changes); err != nil {
 		return err
 	}
-	return r.member.Update(ctx, func(tx replica.Editor) error {
+	return r.change(ctx, func(tx replica.Editor) error {
 		for i := range changes {
 			if err := applyRecord(tx, &changes[i]); err != nil {
 				return err

@@ -21,7 +21,7 @@ func (s *Server) CreateUpload(ctx context.Context, bucket cluster.BucketID, u cl
 		return err
 	}
 	key, value := table.UploadKey(bucket, u.Key, u.ID), table.EncodeUpload(&u)
-	return s.store.Update(ctx, func(tx *store.Tx) error {
+	return s.change(ctx, func(tx *store.Tx) error {
 		if err := s.checkKey(tx, bucket, u.Key); err != nil {
 			return err
 		}
@@ -47,7 +47,7 @@ func (s *Server) CreateUpload(ctx context.Context, bucket cluster.BucketID, u cl
 		usage := s.editUsage(tx, bucket, u.Key)
 		usage.upload(u.ID, u.Template.StorageClass, 1, 0)
 		return usage.store()
-	})
+	}, nil)
 }
 
 // checkCreateUpload validates an upload, and clears the fields of its template that are set when
@@ -135,7 +135,7 @@ func (s *Server) PutPart(ctx context.Context, bucket cluster.BucketID, key strin
 	p.Offset = 0
 	pkey, value := table.PartKey(bucket, key, id, p.Number), table.EncodePart(&p)
 	var used []*guardItem
-	err := s.store.Update(ctx, func(tx *store.Tx) (err error) {
+	err := s.change(ctx, func(tx *store.Tx) (err error) {
 		if err := s.checkKey(tx, bucket, key); err != nil {
 			return err
 		}
@@ -166,7 +166,7 @@ func (s *Server) PutPart(ctx context.Context, bucket cluster.BucketID, key strin
 		usage := s.editUsage(tx, bucket, key)
 		usage.upload(id, class, 0, added)
 		return usage.store()
-	})
+	}, nil)
 	if err == nil {
 		s.guards.remove(used...)
 	}
@@ -305,7 +305,7 @@ func (s *Server) abortUpload(ctx context.Context, bucket cluster.BucketID, key s
 	if err := checkUpload(bucket, key, id); err != nil {
 		return err
 	}
-	return s.store.Update(ctx, func(tx *store.Tx) error {
+	return s.change(ctx, func(tx *store.Tx) error {
 		if err := s.checkKey(tx, bucket, key); err != nil {
 			return err
 		}
@@ -322,7 +322,7 @@ func (s *Server) abortUpload(ctx context.Context, bucket cluster.BucketID, key s
 			return err
 		}
 		return usage.store()
-	})
+	}, nil)
 }
 
 // endUpload removes an upload. There may be 10,000 parts, so the collector removes them later. It

@@ -17,7 +17,7 @@ func (s *Server) CompleteUpload(ctx context.Context, r cluster.CompleteUploadReq
 		return e, err
 	}
 	null := r.Versioning != cluster.VersioningEnabled
-	err = s.store.Update(ctx, func(tx *store.Tx) error {
+	err = s.change(ctx, func(tx *store.Tx) error {
 		k, err := s.editKey(tx, r.Bucket, r.Key)
 		if err != nil {
 			return err
@@ -53,7 +53,7 @@ func (s *Server) CompleteUpload(ctx context.Context, r cluster.CompleteUploadReq
 		}
 		s.publish(tx, cluster.FeedCreated, r.Bucket, &e)
 		return s.note(tx, r.Notes, cluster.ChangeCreated, r.Bucket, &e)
-	})
+	}, func() cluster.Receipt { return receiptWith(&e) })
 	if err != nil {
 		return cluster.Entry{}, err
 	}

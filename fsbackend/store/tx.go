@@ -91,6 +91,9 @@ func (tx *Tx) Delete(key []byte) {
 // batch without any Put is treated like that in any case.
 func (tx *Tx) Frees() { tx.frees = true }
 
+// Changes reports whether Put or Delete was called.
+func (tx *Tx) Changes() bool { return len(tx.ops) > 0 }
+
 // OnAppend lets the store call fn if the batch of this run gets into the log. The batch is durable
 // once Snapshot.LSN has reached lsn. fn must be fast, and must not call the store.
 func (tx *Tx) OnAppend(fn func(lsn uint64)) { tx.appended = append(tx.appended, fn) }

@@ -26,24 +26,32 @@ type call[S, Q, R any] struct {
 	request func(*codec, *Q)
 	reply   func(*codec, *R)
 	method  func(S, context.Context, Q) (R, error)
+	settled func(*Q, *cluster.Receipt) R // see newChange
 }
 
-// How a client continues when it does not know whether a call was executed.
+// repetition says how a client continues when it does not know whether a call was executed.
+type repetition uint8
+
 const (
-	// idempotent: send the call again. It changes nothing, or doing it twice has the effect of
-	// doing it once.
-	idempotent = true
 	// atMostOnce: return the error. For example, a repeated conditional write could fail because of
 	// its own first effect.
-	atMostOnce = false
+	atMostOnce repetition = iota
+	// idempotent: send the call again. It changes nothing, or doing it twice has the effect of
+	// doing it once.
+	idempotent
+	// repeatable: a request that is held sends the call again. It does no harm twice, but it is a
+	// write, and fault.Stale is one of its answers.
+	repeatable
+	// ticketed: a request that is held sends the call with a ticket, and asks for its receipt.
+	ticketed
 )
 
 // newCall describes an operation and enters it into the table of operations.
-func newCall[S, Q, R any](code uint16, name string, idempotent bool,
+func newCall[S, Q, R any](code uint16, name string, again repetition,
 	request func(*codec, *Q), reply func(*codec, *R), method func(S, context.Context, Q) (R, error),
 ) *call[S, Q, R] {
-	c := &call[S, Q, R]{code, request, reply, method}
-	register(code, operation{name: name, idempotent: idempotent, server: c})
+	c := &call[S, Q, R]{code: code, request: request, reply: reply, method: method}
+	register(code, operation{name: name, repetition: again, server: c})
 	return c
 }
 
@@ -54,8 +62,11 @@ func (c *call[S, Q, R]) send(ctx context.Context, to Caller, request Q) (R, erro
 	b.request = encode(b.request[:0], &request, c.request)
 	var err error
 	if b.reply, err = to.Call(ctx, c.code, b.request, b.reply); err != nil {
-		var none R
-		return none, fmt.Errorf("%s: %w", OpName(c.code), err)
+		reply, executed := c.fromReceipt(&request, err)
+		if executed {
+			return reply, nil
+		}
+		return reply, fmt.Errorf("%s: %w", OpName(c.code), err)
 	}
 	return decodeReply(b.reply, c.reply)
 }
@@ -118,7 +129,7 @@ func (b *buffer) free() {
 // operation is a row of the table of operations.
 type operation struct {
 	name       string
-	idempotent bool
+	repetition repetition
 	server     any // a server of the contract that the operation belongs to; nil: package rpc streams it
 }
 
@@ -139,7 +150,7 @@ func register(code uint16, o operation) {
 
 // OpName returns the name of an operation for logs and errors, and "UNKNOWN" for an unknown code.
 func OpName(op uint16) string {
-	if o, ok := operations[op]; ok {
+	if o, ok := operations[op&^ticketBit]; ok {
 		return o.name
 	}
 	return "UNKNOWN"
@@ -151,11 +162,25 @@ func Idempotent(op uint16, request []byte) bool {
 	if op == opRecordsOf && len(request) >= 10 {
 		op = binary.LittleEndian.Uint16(request[8:]) // the operation inside
 	}
-	return operations[op].idempotent
+	return operations[op].repetition == idempotent
 }
+
+// Repeatable reports whether a request that is not [Idempotent] does no harm when it is sent again.
+func Repeatable(op uint16) bool { return operations[op].repetition == repeatable }
+
+// CanWait reports whether an operation is worth holding a request for. Requests can do without
+// shares of rate limits.
+func CanWait(op uint16) bool { return op != takeRates.code }
 
 // ServeName answers a request with srv and appends the reply to reply.
 func ServeName(ctx context.Context, srv cluster.NameServer, op uint16, request, reply []byte) ([]byte, error) {
+	if op&ticketBit != 0 {
+		var err error
+		_, keeps := srv.(cluster.Settler)
+		if ctx, op, request, err = takeTicket(ctx, keeps, op, request); err != nil {
+			return reply, err
+		}
+	}
 	switch s := operations[op].server.(type) {
 	case server[cluster.NameServer]:
 		return s.serve(ctx, srv, request, reply)

@@ -28,7 +28,7 @@ func sealFields(c *codec, v *sealRequest) {
 	c.bool(&v.Force)
 }
 
-var sealBucket = newCall(56, "SEAL_BUCKET_EVERYWHERE", atMostOnce, sealFields, empty,
+var sealBucket = newCall(56, "SEAL_BUCKET_EVERYWHERE", repeatable, sealFields, empty,
 	noReply(func(srv cluster.NameServer, ctx context.Context, r sealRequest) error {
 		return srv.SealBucket(ctx, r.ID, r.Epoch, r.Force)
 	}))
@@ -38,7 +38,7 @@ func (s NameServer) SealBucket(ctx context.Context, id cluster.BucketID, epoch c
 	return sealBucket.do(ctx, s.To, sealRequest{id, epoch, force})
 }
 
-var holdBucket = newCall(74, "HOLD_BUCKET", atMostOnce, sealFields, empty,
+var holdBucket = newCall(74, "HOLD_BUCKET", repeatable, sealFields, empty,
 	noReply(func(srv cluster.NameServer, ctx context.Context, r sealRequest) error {
 		return srv.HoldBucket(ctx, r.ID, r.Epoch)
 	}))
@@ -52,7 +52,7 @@ func (s NameServer) HoldBucket(ctx context.Context, id cluster.BucketID, epoch c
 	return err
 }
 
-var unsealBucket = newCall(37, "UNSEAL_BUCKET", atMostOnce, sealFields, empty,
+var unsealBucket = newCall(37, "UNSEAL_BUCKET", repeatable, sealFields, empty,
 	noReply(func(srv cluster.NameServer, ctx context.Context, r sealRequest) error {
 		return srv.UnsealBucket(ctx, r.ID, r.Epoch)
 	}))
@@ -62,7 +62,7 @@ func (s NameServer) UnsealBucket(ctx context.Context, id cluster.BucketID, epoch
 	return unsealBucket.do(ctx, s.To, sealRequest{ID: id, Epoch: epoch})
 }
 
-var guard = newCall(2, "GUARD", atMostOnce,
+var guard = newCall(2, "GUARD", repeatable,
 	func(c *codec, v *cluster.Guard) {
 		u64(c, &v.Bucket)
 		u64(c, &v.Timeout)
@@ -74,7 +74,7 @@ var guard = newCall(2, "GUARD", atMostOnce,
 // Guard implements cluster.NameServer.
 func (s NameServer) Guard(ctx context.Context, g cluster.Guard) error { return guard.do(ctx, s.To, g) }
 
-var dropGuard = newCall(9, "DROP_GUARD", atMostOnce,
+var dropGuard = newCall(9, "DROP_GUARD", repeatable,
 	func(c *codec, v *[]cluster.Link) { list(c, v, link) },
 	empty, noReply(cluster.NameServer.DropGuard))
 
@@ -83,8 +83,7 @@ func (s NameServer) DropGuard(ctx context.Context, links []cluster.Link) error {
 	return dropGuard.do(ctx, s.To, links)
 }
 
-var createEntry = newCall(3, "CREATE", atMostOnce,
-	createFields, entry, cluster.NameServer.CreateEntry)
+var createEntry = newChange(3, "CREATE", createFields, entry, cluster.NameServer.CreateEntry, created)
 
 // CreateEntry implements cluster.NameServer.
 func (s NameServer) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
@@ -109,14 +108,15 @@ func createFields(c *codec, v *cluster.CreateEntryRequest) {
 	condition(c, &v.Condition, &v.Notes)
 }
 
-var createEmbedded = newCall(45, "CREATE_EMBEDDED", atMostOnce,
+var createEmbedded = newChange(45, "CREATE_EMBEDDED",
 	func(c *codec, v *createEmbeddedRequest) {
 		createFields(c, &v.Request)
 		c.bytes(&v.Data)
 	},
 	entry, func(srv cluster.NameServer, ctx context.Context, r createEmbeddedRequest) (cluster.Entry, error) {
 		return srv.CreateEmbedded(ctx, r.Request, r.Data)
-	})
+	},
+	func(r *createEmbeddedRequest, done *cluster.Receipt) cluster.Entry { return created(&r.Request, done) })
 
 // CreateEmbedded implements cluster.NameServer.
 func (s NameServer) CreateEmbedded(ctx context.Context, r cluster.CreateEntryRequest, data []byte) (
@@ -139,9 +139,17 @@ func serveCreateFromParts(srv cluster.NameServer, ctx context.Context, r createF
 	return srv.CreateFromParts(ctx, r.Request, r.Parts)
 }
 
+func createdFromParts(r *createFromPartsRequest, done *cluster.Receipt) cluster.Entry {
+	e := created(&r.Request, done)
+	e.PartCount = int32(len(r.Parts))
+	return e
+}
+
 var (
-	createFromParts  = newCall(65, "CREATE_FROM_PARTS", atMostOnce, createFromPartsFields, entry, serveCreateFromParts)
-	createFromPieces = newCall(67, "CREATE_FROM_PIECES", atMostOnce, createFromPartsFields, entry, serveCreateFromParts)
+	createFromParts = newChange(65, "CREATE_FROM_PARTS", createFromPartsFields, entry, serveCreateFromParts,
+		createdFromParts)
+	createFromPieces = newChange(67, "CREATE_FROM_PIECES", createFromPartsFields, entry, serveCreateFromParts,
+		createdFromParts)
 )
 
 // CreateFromParts implements cluster.NameServer.
@@ -197,7 +205,7 @@ func (s NameServer) Lookup(ctx context.Context, r cluster.LookupRequest) (cluste
 	return lookup.send(ctx, s.To, r)
 }
 
-var updateEntry = newCall(5, "UPDATE", atMostOnce,
+var updateEntry = newChange(5, "UPDATE",
 	func(c *codec, v *cluster.UpdateEntryRequest) {
 		noted := len(v.Notes) > 0
 		lookupWith(c, &v.LookupRequest, &noted)
@@ -206,7 +214,8 @@ var updateEntry = newCall(5, "UPDATE", atMostOnce,
 			notes(c, &v.Notes)
 		}
 	},
-	entry, cluster.NameServer.UpdateEntry)
+	entry, cluster.NameServer.UpdateEntry,
+	func(r *cluster.UpdateEntryRequest, done *cluster.Receipt) cluster.Entry { return entryOf(r.Key, done) })
 
 // UpdateEntry implements cluster.NameServer.
 func (s NameServer) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) (cluster.Entry, error) {
@@ -228,7 +237,14 @@ func (s NameServer) ReplaceLink(ctx context.Context, r cluster.ReplaceLinkReques
 	return replaceLink.do(ctx, s.To, r)
 }
 
-var deleteEntry = newCall(6, "DELETE", atMostOnce,
+func deleted(c *codec, v *cluster.Deleted) {
+	c.bool(&v.Found)
+	c.bool(&v.DeleteMarker)
+	version(c, &v.Version)
+	c.bool(&v.Null)
+}
+
+var deleteEntry = newChange(6, "DELETE",
 	func(c *codec, v *cluster.DeleteEntryRequest) {
 		lookupFields(c, &v.LookupRequest)
 		u8(c, &v.Versioning)
@@ -236,13 +252,8 @@ var deleteEntry = newCall(6, "DELETE", atMostOnce,
 		c.time(&v.Modified)
 		condition(c, &v.Condition, &v.Notes)
 	},
-	func(c *codec, v *cluster.Deleted) {
-		c.bool(&v.Found)
-		c.bool(&v.DeleteMarker)
-		version(c, &v.Version)
-		c.bool(&v.Null)
-	},
-	cluster.NameServer.DeleteEntry)
+	deleted, cluster.NameServer.DeleteEntry,
+	func(_ *cluster.DeleteEntryRequest, done *cluster.Receipt) cluster.Deleted { return done.Deleted })
 
 // DeleteEntry implements cluster.NameServer.
 func (s NameServer) DeleteEntry(ctx context.Context, r cluster.DeleteEntryRequest) (cluster.Deleted, error) {

@@ -21,7 +21,7 @@ type bucketCreated struct {
 	Bucket cluster.Bucket
 }
 
-var createBucket = newCall(11, "CREATE_BUCKET", atMostOnce, bucket,
+var createBucket = newChange(11, "CREATE_BUCKET", bucket,
 	func(c *codec, v *bucketCreated) {
 		c.bool(&v.Exists)
 		c.string(&v.Text)
@@ -33,7 +33,19 @@ var createBucket = newCall(11, "CREATE_BUCKET", atMostOnce, bucket,
 			return bucketCreated{Exists: true, Text: err.Error(), Bucket: b}, nil
 		}
 		return bucketCreated{Bucket: b}, err
+	},
+	func(b *cluster.Bucket, _ *cluster.Receipt) bucketCreated {
+		made := bucketCreated{Bucket: storedAs(b, 1)}
+		made.Bucket.Created = inMillis(b.Created)
+		return made
 	})
+
+// storedAs returns a bucket as a name server has stored it.
+func storedAs(b *cluster.Bucket, epoch cluster.Epoch) cluster.Bucket {
+	stored := *b
+	stored.Epoch, stored.Attrs = epoch, sortedAttrs(b.Attrs)
+	return stored
+}
 
 // CreateBucket implements cluster.Records.
 func (s Records) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.Bucket, error) {
@@ -87,14 +99,15 @@ func (s Records) GetBucketSince(ctx context.Context, name string, id cluster.Buc
 	return *r.Changed, false, nil
 }
 
-var updateBucket = newCall(13, "UPDATE_BUCKET", atMostOnce, bucket, bucket, cluster.Records.UpdateBucket)
+var updateBucket = newChange(13, "UPDATE_BUCKET", bucket, bucket, cluster.Records.UpdateBucket,
+	func(b *cluster.Bucket, _ *cluster.Receipt) cluster.Bucket { return storedAs(b, b.Epoch+1) })
 
 // UpdateBucket implements cluster.Records.
 func (s Records) UpdateBucket(ctx context.Context, b cluster.Bucket) (cluster.Bucket, error) {
 	return updateBucket.send(ctx, s.To, b)
 }
 
-var deleteBucket = newCall(35, "DELETE_BUCKET", atMostOnce, bucketStateFields, empty,
+var deleteBucket = newCall(35, "DELETE_BUCKET", ticketed, bucketStateFields, empty,
 	noReply(func(srv cluster.Records, ctx context.Context, r bucketState) error {
 		return srv.DeleteBucket(ctx, r.Name, r.ID, r.Epoch)
 	}))
@@ -181,7 +194,7 @@ func (s Records) ListRecords(ctx context.Context, prefix, after string, limit in
 	return p.Records, p.More, err
 }
 
-var applyRecords = newCall(27, "APPLY_RECORDS", atMostOnce,
+var applyRecords = newCall(27, "APPLY_RECORDS", ticketed,
 	func(c *codec, v *[]cluster.RecordChange) {
 		list(c, v, func(c *codec, v *cluster.RecordChange) {
 			c.string(&v.Name)

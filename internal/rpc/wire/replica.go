@@ -93,7 +93,7 @@ func (serveRecordsOf) serve(ctx context.Context, srv cluster.NameServer, request
 	if err != nil {
 		return reply, err
 	}
-	inner, ok := operations[q.Op].server.(server[cluster.Records])
+	inner, ok := operations[q.Op&^ticketBit].server.(server[cluster.Records])
 	if !ok {
 		return reply, fault.New(fault.Invalid, "%s is not about records", OpName(q.Op))
 	}
@@ -104,6 +104,12 @@ func (serveRecordsOf) serve(ctx context.Context, srv cluster.NameServer, request
 	records, err := r.RecordsOf(q.Home)
 	if err != nil {
 		return reply, err
+	}
+	if q.Op&ticketBit != 0 {
+		_, keeps := records.(cluster.RecordSettler)
+		if ctx, _, q.Request, err = takeTicket(ctx, keeps, q.Op, q.Request); err != nil {
+			return reply, err
+		}
 	}
 	return inner.serve(ctx, records, q.Request, reply)
 }

@@ -53,7 +53,7 @@ type createUploadRequest struct {
 	Upload cluster.Upload
 }
 
-var createUpload = newCall(18, "CREATE_UPLOAD", atMostOnce,
+var createUpload = newCall(18, "CREATE_UPLOAD", ticketed,
 	func(c *codec, v *createUploadRequest) {
 		u64(c, &v.Bucket)
 		upload(c, &v.Upload)
@@ -107,8 +107,8 @@ func servePutPart(srv cluster.NameServer, ctx context.Context, r putPartRequest)
 }
 
 var (
-	putPart   = newCall(20, "PUT_PART", atMostOnce, putPartFields, empty, servePutPart)
-	putPieces = newCall(66, "PUT_PIECES", atMostOnce, putPartFields, empty, servePutPart)
+	putPart   = newCall(20, "PUT_PART", ticketed, putPartFields, empty, servePutPart)
+	putPieces = newCall(66, "PUT_PIECES", ticketed, putPartFields, empty, servePutPart)
 )
 
 // PutPart implements cluster.NameServer.
@@ -176,7 +176,7 @@ func (s NameServer) ListUploads(ctx context.Context, r cluster.ListUploadsReques
 	return listUploads.send(ctx, s.To, r)
 }
 
-var completeUpload = newCall(23, "COMPLETE_UPLOAD", atMostOnce,
+var completeUpload = newChange(23, "COMPLETE_UPLOAD",
 	func(c *codec, v *cluster.CompleteUploadRequest) {
 		u64(c, &v.Bucket)
 		u8(c, &v.Versioning)
@@ -192,14 +192,17 @@ var completeUpload = newCall(23, "COMPLETE_UPLOAD", atMostOnce,
 			checksum(c, &v.Checksum)
 		})
 	},
-	entry, cluster.NameServer.CompleteUpload)
+	entry, cluster.NameServer.CompleteUpload,
+	func(r *cluster.CompleteUploadRequest, done *cluster.Receipt) cluster.Entry {
+		return entryOf(r.Key, done)
+	})
 
 // CompleteUpload implements cluster.NameServer.
 func (s NameServer) CompleteUpload(ctx context.Context, r cluster.CompleteUploadRequest) (cluster.Entry, error) {
 	return completeUpload.send(ctx, s.To, r)
 }
 
-var abortUpload = newCall(24, "ABORT_UPLOAD", atMostOnce, uploadRefFields, empty,
+var abortUpload = newCall(24, "ABORT_UPLOAD", ticketed, uploadRefFields, empty,
 	noReply(func(srv cluster.NameServer, ctx context.Context, r uploadRef) error {
 		return srv.AbortUpload(ctx, r.Bucket, r.Key, r.ID)
 	}))

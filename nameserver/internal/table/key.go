@@ -22,6 +22,7 @@ const (
 	TagCompleteness = 'k' // nothing -> whether names may be missing
 	TagChange       = 'h' // bucket, key, queue, id -> change that somebody must hear of
 	TagWaiting      = 'H' // queue -> how many entries of TagChange it has
+	TagReceipt      = 'j' // book -> receipt of its last ticket
 	TagLink         = 'l' // link -> name: the link index
 	TagIndexState   = 'L' // nothing -> state of the link index
 	TagLifecycle    = 'e' // nothing -> how far the pass for lifecycle rules is

@@ -32,6 +32,7 @@ const (
 	formatHold         = 3 // a seal in state held
 	formatGarbage      = 1
 	formatRecord       = 1
+	formatReceipt      = 1
 	FormatCompleteness = 1
 	FormatLink         = 1
 	FormatIndexState   = 1

@@ -1,0 +1,144 @@
+package wire
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// A change of a name server can have a ticket. If its caller gets no answer, it asks for the
+// receipt, and makes the reply from that.
+
+const (
+	ticketBit   = 0x8000 // in the code of a request that ends with a ticket
+	ticketBytes = 16
+)
+
+// newChange describes a ticketed operation whose reply is not empty. settled returns the reply of a
+// request that was executed.
+func newChange[S, Q, R any](code uint16, name string, request func(*codec, *Q), reply func(*codec, *R),
+	method func(S, context.Context, Q) (R, error), settled func(*Q, *cluster.Receipt) R,
+) *call[S, Q, R] {
+	c := newCall(code, name, ticketed, request, reply, method)
+	c.settled = settled
+	return c
+}
+
+// Ticketed reports whether a request can have a ticket.
+func Ticketed(op uint16) bool { return operations[op].repetition == ticketed }
+
+// WithTicket appends a ticket to a request, and returns the code to send it with. A name server of
+// 0.3.0 does not know that code: see [RefusesTicket].
+func WithTicket(op uint16, request []byte, t cluster.Ticket) (uint16, []byte) {
+	return op | ticketBit, binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(request, t.Book), t.Number)
+}
+
+// RefusesTicket reports whether err, the result of a request with a ticket, can be due to the
+// ticket. The request has changed nothing, and may succeed without it.
+func RefusesTicket(err error) bool {
+	switch fault.KindOf(err) {
+	case fault.NotSupported, fault.Invalid: // from 0.3.0; the second one for the records of its partner
+		return true
+	case fault.NoSpace: // a change that only removes records needs none, but its receipt does
+		return true
+	}
+	return false
+}
+
+// takeTicket moves the ticket of a request to its context. keeps says whether the server keeps
+// receipts.
+func takeTicket(ctx context.Context, keeps bool, op uint16, request []byte) (context.Context, uint16, []byte, error) {
+	op &^= ticketBit
+	if !keeps || !Ticketed(op) {
+		return nil, 0, nil, fault.New(fault.NotSupported, "operation %d (%s) can have no ticket here", op, OpName(op))
+	}
+	end := len(request) - ticketBytes
+	if end < 0 {
+		return nil, 0, nil, fault.New(fault.Invalid, "wire: malformed message: too short for a ticket")
+	}
+	t := cluster.Ticket{
+		Book: binary.LittleEndian.Uint64(request[end:]), Number: binary.LittleEndian.Uint64(request[end+8:])}
+	return cluster.WithTicket(ctx, t), op, request[:end], nil
+}
+
+// Executed is what a [Caller] returns in place of a reply, when it has only the receipt of a
+// change. The methods of [NameServer] return their usual results then, except that an entry that
+// they create lacks its table, and the link to embedded bytes.
+type Executed struct{ cluster.Receipt }
+
+func (Executed) Error() string { return "the change was executed, but its reply was lost" }
+
+// fromReceipt returns the reply of a request, if err is Executed.
+func (c *call[S, Q, R]) fromReceipt(request *Q, err error) (reply R, ok bool) {
+	done, ok := errors.AsType[Executed](err)
+	if ok && c.settled != nil {
+		reply = c.settled(request, &done.Receipt)
+	}
+	return reply, ok
+}
+
+// created returns the version that a request has created.
+func created(r *cluster.CreateEntryRequest, done *cluster.Receipt) cluster.Entry {
+	e := r.Entry
+	e.Version, e.Null, e.Latest, e.Modified = done.Version, done.Null, done.Found, inMillis(e.Modified)
+	e.Attrs = sortedAttrs(e.Attrs)
+	return e
+}
+
+func inMillis(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli()).UTC() }
+
+func sortedAttrs(attrs []cluster.Attribute) []cluster.Attribute {
+	return slices.SortedFunc(slices.Values(attrs), func(a, b cluster.Attribute) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+// entryOf returns the entry in a receipt.
+func entryOf(key string, done *cluster.Receipt) (e cluster.Entry) {
+	if done.Entry != nil {
+		e = *done.Entry
+	}
+	e.Key, e.Latest = key, done.Found
+	return e
+}
+
+func ticket(c *codec, v *cluster.Ticket) {
+	u64(c, &v.Book)
+	u64(c, &v.Number)
+}
+
+func receipt(c *codec, v *cluster.Receipt) {
+	c.bool(&v.Executed)
+	deleted(c, &v.Deleted)
+	optional(c, &v.Entry, entry)
+}
+
+var errNoReceipts = fault.New(fault.NotSupported, "this name server keeps no receipts")
+
+var settle = newCall(91, "SETTLE", idempotent, ticket, receipt,
+	func(srv cluster.NameServer, ctx context.Context, t cluster.Ticket) (cluster.Receipt, error) {
+		if s, ok := srv.(cluster.Settler); ok {
+			return s.Settle(ctx, t)
+		}
+		return cluster.Receipt{}, errNoReceipts
+	})
+
+var settleRecords = newCall(92, "SETTLE_RECORDS", idempotent, ticket, receipt,
+	func(srv cluster.Records, ctx context.Context, t cluster.Ticket) (cluster.Receipt, error) {
+		if s, ok := srv.(cluster.RecordSettler); ok {
+			return s.SettleRecords(ctx, t)
+		}
+		return cluster.Receipt{}, errNoReceipts
+	})
+
+// Settle returns the receipt of a ticket that was sent with operation op.
+func Settle(ctx context.Context, to Caller, op uint16, t cluster.Ticket) (cluster.Receipt, error) {
+	if _, ok := operations[op].server.(server[cluster.Records]); ok {
+		return settleRecords.send(ctx, to, t)
+	}
+	return settle.send(ctx, to, t)
+}

@@ -1,0 +1,75 @@
+package table
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// receiptBytes is the length of a receipt without an entry.
+const receiptBytes = 26
+
+// The flags of a receipt.
+const (
+	receiptExecuted = 1 << iota
+	receiptFound
+	receiptDeleteMarker
+	receiptNull
+)
+
+// ReceiptKey returns the key of a book's receipt.
+func ReceiptKey(book uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 9), TagReceipt), book)
+}
+
+// ReceiptRecords is what the keys of the records that are receipts begin with.
+var ReceiptRecords = StringKey(TagRecord, "/receipts/")
+
+// ReceiptRecordKey returns the key of the record with a book's receipt.
+func ReceiptRecordKey(book uint64) []byte {
+	return fmt.Appendf(bytes.Clone(ReceiptRecords), "%016x", book)
+}
+
+// EncodeReceipt encodes the receipt of a ticket with a number.
+func EncodeReceipt(number uint64, r *cluster.Receipt) []byte {
+	var flags byte
+	for i, set := range [...]bool{r.Executed, r.Found, r.DeleteMarker, r.Null} {
+		if set {
+			flags |= 1 << i
+		}
+	}
+	b := append(make([]byte, 0, receiptBytes), formatReceipt, flags)
+	b = binary.LittleEndian.AppendUint64(b, number)
+	b = binary.LittleEndian.AppendUint64(b, r.Version.Generation)
+	b = binary.LittleEndian.AppendUint64(b, r.Version.Sequence)
+	if r.Entry != nil {
+		b = AppendEntry(b, r.Entry)
+	}
+	return b
+}
+
+// NumberOfReceipt returns the number of the ticket that an encoded receipt is for.
+func NumberOfReceipt(b []byte) (uint64, error) {
+	if len(b) < receiptBytes || b[0] != formatReceipt || b[1] >= receiptNull<<1 {
+		return 0, fault.Undecodable("a receipt", b, formatReceipt)
+	}
+	return binary.LittleEndian.Uint64(b[2:]), nil
+}
+
+// DecodeReceipt decodes a receipt. The result shares no memory with b.
+func DecodeReceipt(b []byte) (number uint64, r cluster.Receipt, err error) {
+	if number, err = NumberOfReceipt(b); err != nil {
+		return 0, r, err
+	}
+	r.Executed, r.Found = b[1]&receiptExecuted != 0, b[1]&receiptFound != 0
+	r.DeleteMarker, r.Null = b[1]&receiptDeleteMarker != 0, b[1]&receiptNull != 0
+	r.Version.Generation, r.Version.Sequence = binary.LittleEndian.Uint64(b[10:]), binary.LittleEndian.Uint64(b[18:])
+	if len(b) > receiptBytes {
+		r.Entry = new(cluster.Entry)
+		*r.Entry, err = DecodeEntry(b[receiptBytes:], "", DetailAll)
+	}
+	return number, r, err
+}

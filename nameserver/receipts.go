@@ -1,0 +1,254 @@
+package nameserver
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/base/worker"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
+	"ostor/nameserver/replica"
+)
+
+// A gateway that gets no answer to a change asks the next owner what became of it. The key cannot
+// tell: somebody may have changed it again. So a change with a ticket (cluster.Ticket) stores a
+// receipt in its own batch. Invariants:
+//
+//  1. A try that has changed something has a receipt, until its book is used again or
+//     cluster.ReceiptsLast has passed.
+//  2. A try is refused once its book has a receipt with its number or a higher one. Settle stores
+//     one if there is none. So a try that was only delayed cannot happen after its repetition.
+//
+// Receipts of bucket and service records are records themselves, so that the partner has them too.
+
+var (
+	_ cluster.Settler       = (*Server)(nil)
+	_ cluster.RecordSettler = (*records)(nil)
+)
+
+var errSettled = fault.New(fault.Unavailable, "nameserver: the caller has given up this try")
+
+// change is store.Update for a request that may have a ticket. If fn changes something, result
+// returns what the caller could not find out otherwise. result may be nil.
+func (s *Server) change(ctx context.Context, fn func(*store.Tx) error, result func() cluster.Receipt) error {
+	t := cluster.TicketOf(ctx)
+	if t == nil {
+		return s.store.Update(ctx, fn)
+	}
+	key := table.ReceiptKey(t.Book)
+	var refused error
+	err := s.store.Update(ctx, func(tx *store.Tx) error {
+		if refused = admit(tx, key, t); refused != nil {
+			return refused
+		}
+		if refused = fn(tx); refused != nil || !tx.Changes() {
+			return refused
+		}
+		var r cluster.Receipt
+		if result != nil {
+			r = result()
+		}
+		r.Executed = true
+		tx.Put(key, table.EncodeReceipt(t.Number, &r))
+		return nil
+	})
+	return leftOpen(err, refused)
+}
+
+// receiptWith returns a receipt that has a whole entry.
+func receiptWith(e *cluster.Entry) cluster.Receipt {
+	entry := *e
+	return cluster.Receipt{Deleted: cluster.Deleted{Found: e.Latest}, Entry: &entry}
+}
+
+// change is Member.Update for a request that may have a ticket.
+func (r *records) change(ctx context.Context, fn func(replica.Editor) error) error {
+	t := cluster.TicketOf(ctx)
+	if t == nil {
+		return r.member.Update(ctx, fn)
+	}
+	key := table.ReceiptRecordKey(t.Book)
+	var refused error
+	err := r.member.Update(ctx, func(tx replica.Editor) error {
+		receipts := receiptRecords{tx}
+		if refused = admit(receipts, key, t); refused != nil {
+			return refused
+		}
+		if refused = fn(tx); refused == nil {
+			receipts.Put(key, table.EncodeReceipt(t.Number, &cluster.Receipt{Executed: true}))
+		}
+		return refused
+	})
+	return leftOpen(err, refused)
+}
+
+// admit returns errSettled for a try that comes too late (invariant 2).
+func admit(receipts getter, key []byte, t *cluster.Ticket) error {
+	v, ok, err := receipts.Get(key)
+	if err != nil || !ok {
+		return err
+	}
+	last, err := table.NumberOfReceipt(v)
+	if err == nil && last >= t.Number {
+		return errSettled
+	}
+	return err
+}
+
+// leftOpen returns the error of a change with a ticket. refused is what the change itself has
+// returned. Any other fault.Stale says that the server has lost its service, and leaves the outcome
+// open. The caller must be able to tell the two apart.
+func leftOpen(err, refused error) error {
+	if fault.KindOf(err) == fault.Stale && !errors.Is(err, refused) {
+		return fault.Wrap(fault.Unavailable, err, "")
+	}
+	return err
+}
+
+// receiptRecords keeps receipts as the values of records.
+type receiptRecords struct{ replica.Editor }
+
+func (r receiptRecords) Get(key []byte) (value []byte, ok bool, err error) {
+	if value, ok, err = r.Editor.Get(key); err != nil || !ok {
+		return nil, false, err
+	}
+	record, err := table.DecodeRecord(value, string(key[1:]))
+	return record.Value, true, err
+}
+
+func (r receiptRecords) Put(key, value []byte) { r.Editor.Put(key, table.EncodeRecord(1, value)) }
+
+// Settle implements [cluster.Settler].
+func (s *Server) Settle(ctx context.Context, t cluster.Ticket) (receipt cluster.Receipt, err error) {
+	err = s.store.Update(ctx, func(tx *store.Tx) (err error) {
+		tx.Frees() // deletions go on while the disk is full
+		receipt, err = settle(tx, table.ReceiptKey(t.Book), t.Number)
+		return err
+	})
+	return receipt, err
+}
+
+// SettleRecords implements [cluster.RecordSettler].
+func (r *records) SettleRecords(ctx context.Context, t cluster.Ticket) (receipt cluster.Receipt, err error) {
+	err = r.member.Update(ctx, func(tx replica.Editor) (err error) {
+		receipt, err = settle(receiptRecords{tx}, table.ReceiptRecordKey(t.Book), t.Number)
+		return err
+	})
+	return receipt, err
+}
+
+// settle returns the receipt of a ticket. If there is none, it stores that the try was not
+// executed.
+func settle(receipts replica.Editor, key []byte, number uint64) (cluster.Receipt, error) {
+	v, ok, err := receipts.Get(key)
+	if err != nil {
+		return cluster.Receipt{}, err
+	}
+	if ok {
+		switch last, r, err := table.DecodeReceipt(v); {
+		case err != nil || last == number:
+			return r, err
+		case last > number:
+			return cluster.Receipt{}, fault.New(fault.Invalid, "ticket %d is not the last one of its book", number)
+		}
+	}
+	receipts.Put(key, table.EncodeReceipt(number, &cluster.Receipt{}))
+	return cluster.Receipt{}, nil
+}
+
+// receiptJob removes the receipts that have not changed since its last round. So the time of day
+// does not matter.
+func (s *Server) receiptJob() worker.Job {
+	shelves := []*receiptShelf{s.ownReceipts(), s.records.receipts()}
+	if s.copy != nil {
+		shelves = append(shelves, s.copy.receipts())
+	}
+	return worker.Job{Name: "receipts", First: time.Minute, Log: s.log, Warning: "cannot remove old receipts",
+		Run: worker.Every(cluster.ReceiptsLast, func(ctx context.Context) (err error) {
+			for _, shelf := range shelves {
+				if e := shelf.sweep(ctx); fault.KindOf(e) != fault.Elsewhere { // else the partner does it
+					err = errors.Join(err, e)
+				}
+			}
+			return err
+		})}
+}
+
+// receiptShelf is a range of keys with receipts.
+type receiptShelf struct {
+	each   func(ctx context.Context, fn func(key, value []byte) error) error
+	update func(ctx context.Context, fn func(replica.Editor) error) error
+	seen   map[string][]byte // in the last round
+}
+
+func (s *Server) ownReceipts() *receiptShelf {
+	return &receiptShelf{
+		each: func(_ context.Context, fn func(key, value []byte) error) error {
+			return s.view(func(snap *store.Snapshot) error { return scan(snap, []byte{table.TagReceipt}, fn) })
+		},
+		update: func(ctx context.Context, fn func(replica.Editor) error) error {
+			return s.store.Update(ctx, func(tx *store.Tx) error { return fn(tx) })
+		}}
+}
+
+func (r *records) receipts() *receiptShelf {
+	return &receiptShelf{update: r.member.Update,
+		each: func(ctx context.Context, fn func(key, value []byte) error) error {
+			return r.member.View(ctx, func(v replica.View) error {
+				it := v.Iter(table.ReceiptRecords, table.Successor(table.ReceiptRecords))
+				defer it.Close()
+				for it.Next() {
+					if err := fn(it.Key(), it.Value()); err != nil {
+						return err
+					}
+				}
+				return it.Err()
+			})
+		}}
+}
+
+const (
+	receiptBatch = 500 // that one batch removes
+	// receiptHead is enough of a stored receipt, also of one in a record, to have its number.
+	receiptHead = 32
+)
+
+func (r *receiptShelf) sweep(ctx context.Context) error {
+	before, now := r.seen, map[string][]byte{}
+	unchanged := func(key string, value []byte) bool { return before[key] != nil && bytes.HasPrefix(value, before[key]) }
+	var old []string
+	err := r.each(ctx, func(k, v []byte) error {
+		if unchanged(string(k), v) {
+			old = append(old, string(k))
+		}
+		now[string(k)] = bytes.Clone(v[:min(len(v), receiptHead)])
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	r.seen = now
+	for keys := range slices.Chunk(old, receiptBatch) {
+		err := r.update(ctx, func(tx replica.Editor) error {
+			for _, k := range keys {
+				v, _, err := tx.Get([]byte(k))
+				if err != nil {
+					return err
+				}
+				if unchanged(k, v) {
+					tx.Delete([]byte(k))
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
