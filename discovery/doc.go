@@ -39,6 +39,10 @@
 // owner file again. It repeats the call only when the call reads, or was certainly not executed
 // ([NotExecuted]).
 //
+// The calls of a request that can be held (package hold) wait much longer, behind a gate for each
+// destination (gate.go). Their changes have tickets, with which they ask the next owner for an
+// unknown outcome (heldcall.go).
+//
 // A service can move while its old owner is frozen and does not refuse calls. So the Topology polls
 // the mount, because inotify does not report changes by other hosts. Whoever publishes a new owner,
 // volume or settings file adds an entry to the list of changes. A poll reads only this list, and
@@ -60,6 +64,7 @@
 //
 // Topology.pollUntilClose is one goroutine. Each remote server has at most one goroutine that finds
 // the owner and connects, and one that pings. Close waits for all of them, unless the mount hangs.
-// The lookout is one more, with one that reads the mount and one for each server that it asks.
-// The lock order is Topology.mu, then remote.mu. No I/O is done under either.
+// The lookout is one more, with one that reads the mount and one for each server that it asks. A
+// gate has one that probes while calls wait. The lock order is Topology.mu, then remote.mu. gate.mu
+// is held with neither. No I/O is done under any of them.
 package discovery

@@ -66,13 +66,14 @@ func (t *Topology) withPartnersLocked(v Volume, names []cluster.NameServer) []cl
 			continue
 		}
 		if t.primaries[id] == nil {
-			t.primaries[id] = &primary{}
+			t.primaries[id] = newPrimary(t, id)
 		}
 		to := primaryCaller{
 			home:     id,
 			assigned: t.callerLocked(id),
 			partner:  wire.CopyOf(id, t.callerLocked(next)),
 			primary:  t.primaries[id],
+			local:    t.localNames[id] != nil && t.localNames[next] != nil,
 		}
 		all[i] = replicatedName{wire.Records{To: to}, itself{names[i]}}
 	}
@@ -91,7 +92,19 @@ func (t *Topology) callerLocked(id cluster.ServiceID) wire.Caller {
 type primary struct {
 	isPartner atomic.Bool  // which server answered last: the partner or the assigned server
 	failing   atomic.Int64 // since when neither answers, in nanoseconds since 1970; 0: one of them does
+
+	gate  gate // for the calls of held requests
+	books ticketBooks
 }
+
+func newPrimary(t *Topology, home cluster.ServiceID) *primary {
+	p := new(primary)
+	p.gate.t, p.gate.service, p.gate.to = t, home, p
+	return p
+}
+
+// probe implements destination. Only a call finds out whether one of the servers is the primary.
+func (*primary) probe() (trial bool) { return true }
 
 // primaryCaller sends calls about the records of name server home to their primary.
 type primaryCaller struct {
@@ -99,6 +112,7 @@ type primaryCaller struct {
 	assigned wire.Caller
 	partner  wire.Caller
 	primary  *primary
+	local    bool // both servers are in this process, so neither can move
 }
 
 // answer is the result of a call to one of the two servers.
@@ -114,7 +128,7 @@ func (a *answer) final(idempotent bool) bool {
 	switch fault.KindOf(a.err) {
 	case fault.Elsewhere:
 		return false
-	case fault.Unavailable:
+	case fault.Unavailable, fault.Stale: // a server that has lost its service can say either
 		return !idempotent && !NotExecuted(a.err)
 	}
 	return true
@@ -122,31 +136,46 @@ func (a *answer) final(idempotent bool) bool {
 
 // Call implements wire.Caller. It waits while the primary changes.
 func (c primaryCaller) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
-	idempotent := wire.Idempotent(op, request)
-	ask := c.askInTurn
-	if idempotent {
-		ask = c.askBoth
-		request = slices.Clone(request) // the slower of two servers may still read it when Call has returned
+	if held := heldRequest(ctx); held != nil && !c.local {
+		h := c.primary.gate.begin(WithoutRetries(ctx), held) // neither server is worth a wait by itself
+		defer h.end()
+		return h.callOnce(c, &c.primary.books, op, request, reply)
 	}
 	retry := worker.Backoff{First: firstBackoff, Max: maxBackoff}
 	for {
-		a := ask(ctx, op, request)
-		if a.final(idempotent) {
-			if fault.KindOf(a.err) != fault.Unavailable {
-				c.primary.failing.Store(0)
-				c.primary.isPartner.Store(a.fromPartner)
-			}
-			return append(reply[:0], a.reply...), a.err
-		}
-		c.primary.failing.CompareAndSwap(0, time.Now().UnixNano())
-		until := time.Unix(0, c.primary.failing.Load()).Add(changeOver)
-		if !sleep(ctx, retry.Next(), until) {
-			if errors.Is(a.err, fault.Elsewhere) {
-				a.err = fault.Wrap(fault.Unavailable, a.err, "no name server answers for the records of %s", c.home)
-			}
-			return reply[:0], a.err
+		reply, again, err := c.send(ctx, op, request, reply)
+		if !again || !sleep(ctx, retry.Next(), time.Unix(0, c.primary.failing.Load()).Add(changeOver)) {
+			return reply, err
 		}
 	}
+}
+
+// send implements route.
+func (c primaryCaller) send(ctx context.Context, op uint16, request, reply []byte) (_ []byte, again bool, _ error) {
+	idempotent := wire.Idempotent(op, request)
+	var a answer
+	if idempotent {
+		// The slower of two servers may still read the request when send has returned.
+		a = c.askBoth(ctx, op, slices.Clone(request))
+	} else {
+		a = c.askInTurn(ctx, op, request)
+	}
+	if a.final(idempotent) {
+		if fault.KindOf(a.err) != fault.Unavailable {
+			c.primary.failing.Store(0)
+			c.primary.isPartner.Store(a.fromPartner)
+			c.primary.gate.open()
+		}
+		return append(reply[:0], a.reply...), false, a.err
+	}
+	c.primary.failing.CompareAndSwap(0, time.Now().UnixNano())
+	if ctx.Err() == nil {
+		c.primary.gate.shut()
+	}
+	if errors.Is(a.err, fault.Elsewhere) {
+		a.err = notSent{fault.Wrap(fault.Unavailable, a.err, "no name server answers for the records of %s", c.home)}
+	}
+	return reply[:0], !fault.IsNewer(a.err), a.err
 }
 
 // ask sends a call to one of the two servers.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ostor/internal/base/hold"
 	"ostor/internal/base/pause"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
@@ -19,6 +20,8 @@ import (
 const (
 	resolveTimeout = 10 * time.Second // for reading the owner record and connecting
 	pingTimeout    = 2 * time.Second
+	// If a ping takes longer, and no call is answered meanwhile, requests are held.
+	pingPatience = 500 * time.Millisecond
 
 	// Pauses between two attempts of one call.
 	firstBackoff = 10 * time.Millisecond
@@ -93,12 +96,23 @@ type remote[S any] struct {
 	current  atomic.Pointer[session[S]] // nil: not connected. Written under mu
 	outdated atomic.Bool                // current leads to an owner that was replaced
 	pinging  atomic.Bool
+	deaf     atomic.Bool // the last ping has failed
+
+	gate      gate         // for the calls of held requests
+	lastTrial atomic.Int64 // when one of them was asked to try
 
 	mu        sync.Mutex
 	highest   cluster.Generation // the newest generation that we were connected to
 	backwards int64              // since when the mount shows an older owner; 0: it does not
 	pending   *attempt[S]        // nil: nobody is looking for the owner
 	closed    bool
+}
+
+// init must be called first. mu of t is held.
+func (r *remote[S]) init(t *Topology, id cluster.ServiceID,
+	dial func(context.Context, Owner, cluster.ServiceID) (S, error)) {
+	r.t, r.id, r.dial, r.closed = t, id, dial, t.closed
+	r.gate.t, r.gate.service, r.gate.to = t, id, r
 }
 
 // session is a connection to one generation of the service.
@@ -115,9 +129,31 @@ type attempt[S any] struct {
 }
 
 // call runs f with a connection to the owner of the service. After a failure it runs f again, until
-// ctx ends or the service has not answered for Options.RetryFor. If the call is not idempotent, it
-// runs f again only when the first call was certainly not executed.
+// ctx ends or the service has not answered for Options.RetryFor, or for as long as the request of
+// ctx is held. If the call is not idempotent, it runs f again only when the first call was
+// certainly not executed.
 func call[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S) (T, error)) (T, error) {
+	if request := heldRequest(ctx); request != nil {
+		return callHeld(ctx, r, request, idempotent, f)
+	}
+	return callBriefly(ctx, r, idempotent, f)
+}
+
+func callHeld[S, T any](ctx context.Context, r *remote[S], request hold.Request, idempotent bool,
+	f func(S) (T, error)) (v T, err error) {
+	h := r.gate.begin(ctx, request)
+	defer h.end()
+	if why := h.repeat(func() bool {
+		var until time.Time
+		v, until, err = try(ctx, r, idempotent, f)
+		return !until.IsZero() && !fault.IsNewer(err)
+	}); why != nil {
+		return v, gaveUp(why, err)
+	}
+	return v, err
+}
+
+func callBriefly[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S) (T, error)) (T, error) {
 	var zero T
 	retry := worker.Backoff{First: firstBackoff, Max: maxBackoff}
 	for delay := time.Duration(0); ; delay = retry.Next() {
@@ -312,6 +348,7 @@ func (r *remote[S]) resolve() (*attempt[S], error) {
 			r.t.log.Debug("service found", logkey.Service, r.id.String(), logkey.Generation,
 				uint64(a.session.generation))
 			closeSession(old)
+			r.gate.open()
 		}
 	})
 	return a, nil
@@ -447,18 +484,47 @@ func (r *remote[S]) ping(s *session[S]) {
 		defer r.pinging.Store(false)
 		ctx, cancel := context.WithTimeout(r.t.ctx, pingTimeout)
 		defer cancel()
-		switch err := p.Ping(ctx); {
+		poll := r.t.polls.Load()
+		late := time.AfterFunc(pingPatience, func() {
+			if r.answered.Load() < poll && r.current.Load() == s {
+				r.gate.shut()
+			}
+		})
+		err := p.Ping(ctx)
+		late.Stop()
+		switch {
+		case r.current.Load() != s: // it says nothing about the successor
 		case err == nil:
-			if !r.silent.Load() { // a server answers pings also while its storage hangs
+			// A server answers pings also while its storage hangs, but not while it is frozen.
+			if thawed := r.deaf.Swap(false); thawed || !r.silent.Load() {
 				r.succeeded()
 			}
 		case r.t.ctx.Err() == nil:
+			r.deaf.Store(true)
 			r.failed()
 			if NotExecuted(err) {
 				r.drop(s)
 			}
 		}
 	})
+}
+
+// probe implements destination.
+func (r *remote[S]) probe() (trial bool) {
+	s := r.current.Load()
+	if s == nil || r.outdated.Load() {
+		_, _ = r.resolve()
+	}
+	if s == nil {
+		return false
+	}
+	r.ping(s)
+	now := r.t.age()
+	if now-r.lastTrial.Load() < int64(trialPause) {
+		return false
+	}
+	r.lastTrial.Store(now)
+	return true
 }
 
 // failed records that the service did not answer. It returns until when calls should try again.
@@ -468,6 +534,7 @@ func (r *remote[S]) failed() time.Time {
 	if r.failingSince.CompareAndSwap(0, now) {
 		r.t.log.Warn("service does not answer", logkey.Service, r.id.String())
 	}
+	r.gate.shut()
 	return r.t.began.Add(time.Duration(r.failingSince.Load()) + r.t.opts.RetryFor)
 }
 
@@ -476,7 +543,11 @@ func (r *remote[S]) succeeded() {
 	if r.failingSince.Load() != 0 {
 		r.failingSince.Store(0)
 		r.t.log.Info("service answers again", logkey.Service, r.id.String())
+		if r.id.Type() == cluster.TypeObject {
+			r.t.wakeUploads()
+		}
 	}
+	r.gate.open()
 }
 
 // healthy reports whether new objects may be placed on the service: it has served, and it answered

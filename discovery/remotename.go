@@ -4,22 +4,42 @@ import (
 	"context"
 
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 	"ostor/internal/rpc/wire"
 )
 
 // remoteName sends calls to a name server in another process. It does not know their meaning:
 // package wire encodes them, and says which ones may be sent again after a failure.
-type remoteName struct{ remote[wire.Caller] }
+type remoteName struct {
+	remote[wire.Caller]
+	books ticketBooks
+}
 
 func newRemoteName(t *Topology, id cluster.ServiceID) *remoteName {
-	return &remoteName{remote[wire.Caller]{t: t, id: id, dial: t.opts.DialName, closed: t.closed}}
+	r := new(remoteName)
+	r.init(t, id, t.opts.DialName)
+	return r
 }
 
 // Call implements wire.Caller.
 func (r *remoteName) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
-	return call(ctx, &r.remote, wire.Idempotent(op, request), func(s wire.Caller) ([]byte, error) {
+	if held := heldRequest(ctx); held != nil && wire.CanWait(op) {
+		h := r.gate.begin(ctx, held)
+		defer h.end()
+		return h.callOnce(r, &r.books, op, request, reply)
+	}
+	return callBriefly(ctx, &r.remote, wire.Idempotent(op, request), func(s wire.Caller) ([]byte, error) {
 		return s.Call(ctx, op, request, reply)
 	})
+}
+
+// send implements route.
+func (r *remoteName) send(ctx context.Context, op uint16, request, reply []byte) ([]byte, bool, error) {
+	reply, until, err := try(ctx, &r.remote, wire.Idempotent(op, request), func(s wire.Caller) ([]byte, error) {
+		return s.Call(ctx, op, request, reply)
+	})
+	again := !until.IsZero() || wire.Repeatable(op) && fault.KindOf(err) == fault.Unavailable
+	return reply, again && !fault.IsNewer(err), err
 }
 
 // localName sends calls to a name server of this process.

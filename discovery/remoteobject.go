@@ -1,10 +1,16 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"io"
+	"slices"
+	"time"
 
+	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // remoteObject is an object server in another process.
@@ -13,19 +19,24 @@ type remoteObject struct{ remote[cluster.ObjectServer] }
 var _ cluster.ObjectServer = (*remoteObject)(nil)
 
 func newRemoteObject(t *Topology, id cluster.ServiceID) *remoteObject {
-	return &remoteObject{remote[cluster.ObjectServer]{t: t, id: id, dial: t.opts.DialObject, closed: t.closed}}
+	r := new(remoteObject)
+	r.init(t, id, t.opts.DialObject)
+	return r
 }
 
 // IsRemote implements cluster.Remote.
 func (*remoteObject) IsRemote() {}
 
 // CreateObject implements cluster.ObjectServer. It tries again only as long as nothing was read
-// from body.
+// from body. If the request is held, it leaves that to its caller: see hold.ErrAgain.
 func (r *remoteObject) CreateObject(ctx context.Context, id cluster.ObjectID, size int64, body io.Reader) (
 	cluster.ObjectInfo, error) {
+	if request := heldRequest(ctx); request != nil {
+		return r.createHeld(ctx, request, id, size, body)
+	}
 	b := &watchedReader{r: body}
 	var last error
-	info, err := call(ctx, &r.remote, false, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
+	info, err := callBriefly(ctx, &r.remote, false, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
 		info, err := s.CreateObject(ctx, id, size, b)
 		if err != nil && b.used {
 			last, err = err, bodyUsed{err}
@@ -38,11 +49,78 @@ func (r *remoteObject) CreateObject(ctx context.Context, id cluster.ObjectID, si
 	return info, err
 }
 
-// CloneObject implements cluster.ObjectServer.
+// createHeld tries once to create an object. It waits for its server only if no other one can take
+// the bytes.
+func (r *remoteObject) createHeld(ctx context.Context, request hold.Request, id cluster.ObjectID, size int64,
+	body io.Reader) (info cluster.ObjectInfo, err error) {
+	h := r.gate.begin(ctx, request)
+	defer h.end()
+	if r.gate.isShut.Load() && !r.t.hasAlternative(r.id) {
+		if err := h.await(); err != nil {
+			return info, notSent{err}
+		}
+	}
+	if r.gate.isShut.Load() && r.t.hasAlternative(r.id) {
+		r.failed() // so that PlaceObject goes on avoiding it
+		err = notSent{fault.New(fault.Unavailable, "service %s does not answer", r.id)}
+	} else {
+		var bodyErr error
+		var until time.Time
+		b := &watchedReader{r: body}
+		info, until, err = try(ctx, &r.remote, true, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
+			info, err := s.CreateObject(ctx, id, size, b)
+			if b.failed { // which says nothing about the server
+				bodyErr, err = err, nil
+			}
+			return info, err
+		})
+		if until.IsZero() || fault.IsNewer(err) {
+			return info, cmp.Or(bodyErr, err)
+		}
+	}
+	if why := h.sleep(time.After(uploadPause), nil, nil); why != nil {
+		return info, gaveUp(why, err)
+	}
+	return info, fault.Wrap(fault.Unavailable, fmt.Errorf("%w; %w", err, hold.ErrAgain), "")
+}
+
+// uploadPause is the time between two tries of an upload.
+const uploadPause = 20 * time.Millisecond
+
+// hasAlternative reports whether another server of the storage class of an object server answers.
+func (t *Topology) hasAlternative(id cluster.ServiceID) bool {
+	v := t.view.Load()
+	for _, class := range v.volume.Classes {
+		if slices.Contains(class.Servers, id) {
+			return slices.ContainsFunc(v.place[class.Class], func(c candidate) bool {
+				return c.id != id && (c.remote == nil || c.remote.healthy() && !c.remote.gate.isShut.Load())
+			})
+		}
+	}
+	return false
+}
+
+// wakeUploads is called when an object server is back. Uploads that wait for others can go there.
+func (t *Topology) wakeUploads() {
+	for _, s := range t.view.Load().objects {
+		if r, ok := s.(*remoteObject); ok {
+			r.gate.wake()
+		}
+	}
+}
+
+// CloneObject implements cluster.ObjectServer. A request that is held repeats it: only its own
+// earlier try can have taken the id.
 func (r *remoteObject) CloneObject(ctx context.Context, id, from cluster.ObjectID, offset, length int64) (
 	cluster.ObjectInfo, error) {
-	return call(ctx, &r.remote, false, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
-		return s.CloneObject(ctx, id, from, offset, length)
+	tried := false
+	return call(ctx, &r.remote, heldRequest(ctx) != nil, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
+		info, err := s.CloneObject(ctx, id, from, offset, length)
+		if kind := fault.KindOf(err); tried && (kind == fault.Exists || kind == fault.NotFound) {
+			return s.StatObject(ctx, id)
+		}
+		tried = tried || !NotExecuted(err)
+		return info, err
 	})
 }
 
@@ -53,15 +131,16 @@ type bodyUsed struct{ error }
 func (e bodyUsed) Unwrap() error     { return e.error }
 func (e bodyUsed) NotExecuted() bool { return false }
 
-// watchedReader records whether it was read.
+// watchedReader records whether it was read, and whether that has failed.
 type watchedReader struct {
-	r    io.Reader
-	used bool
+	r            io.Reader
+	used, failed bool
 }
 
 func (w *watchedReader) Read(p []byte) (int, error) {
-	w.used = true
-	return w.r.Read(p)
+	n, err := w.r.Read(p)
+	w.used, w.failed = true, err != nil && err != io.EOF
+	return n, err
 }
 
 // AvailableBuffer implements cluster.BufferedBody.

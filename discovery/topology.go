@@ -87,6 +87,7 @@ type Topology struct {
 	removed atomic.Bool // the volume was removed
 	marking atomic.Bool // RecordLoss writes a mark
 	lookout lookout
+	stalled atomic.Int64 // when a held call last found the outlook Stalled: see age
 
 	mu           sync.Mutex
 	closed       bool

@@ -151,6 +151,10 @@ func (c *Client) Close() error {
 	return nil
 }
 
+func (c *Client) errClosed() error {
+	return fault.New(fault.Unavailable, "rpc: the client of %s is closed", c.opts.Address)
+}
+
 // Highest returns the highest generation of the service that any server has reported. If it is
 // higher than ClientOptions.Generation, the client refuses all calls with fault.Stale.
 func (c *Client) Highest() uint64 { return c.highest.Load() }
@@ -198,7 +202,7 @@ func (c *Client) take(ctx context.Context) (*clientConn, error) {
 		c.mu.Lock()
 		if c.closed {
 			c.mu.Unlock()
-			return nil, fault.New(fault.Unavailable, "rpc: the client of %s is closed", c.opts.Address)
+			return nil, c.errClosed()
 		}
 		n := len(c.idle)
 		if n == 0 {

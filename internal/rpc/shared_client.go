@@ -201,6 +201,12 @@ func (c *Client) connectShared(ctx context.Context) (*sharedConn, error) {
 	if sc := c.shared.Load(); sc != nil {
 		return sc, nil
 	}
+	c.mu.Lock()
+	closed := c.closed
+	c.mu.Unlock()
+	if closed { // or the calls that wait here would each try a frozen server, one after the other
+		return nil, refusal{c.errClosed()}
+	}
 	cc, err := c.connect(ctx, flagShared)
 	if err != nil {
 		return nil, refusal{err}
@@ -212,7 +218,7 @@ func (c *Client) connectShared(ctx context.Context) (*sharedConn, error) {
 	defer c.mu.Unlock()
 	if c.closed {
 		sc.close()
-		return nil, refusal{fault.New(fault.Unavailable, "rpc: the client of %s is closed", c.opts.Address)}
+		return nil, refusal{c.errClosed()}
 	}
 	c.shared.Store(sc)
 	go func() { // ends when the connection is closed: by retire, or by the server

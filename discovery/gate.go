@@ -1,0 +1,202 @@
+package discovery
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ostor/internal/base/hold"
+	"ostor/internal/base/pause"
+	"ostor/internal/cluster"
+)
+
+// Pauses between two probes of a service for which calls wait. A handover ends within quickFor.
+const (
+	quickProbe = 50 * time.Millisecond
+	slowProbe  = 250 * time.Millisecond
+	quickFor   = 3 * time.Second
+)
+
+// destination is what the calls behind a gate go to: a server, or the two that keep some records.
+type destination interface {
+	// probe starts to look whether the destination is back, which opens the gate. It reports
+	// whether one of the waiting calls should try, too.
+	probe() (trial bool)
+}
+
+// gate is where the calls of held requests wait for a destination. They sleep, and one goroutine
+// probes for all of them. So their number costs nothing but memory.
+type gate struct {
+	t       *Topology
+	service cluster.ServiceID
+	to      destination
+
+	// isShut says that the destination does not answer. New calls wait, and those that are under
+	// way count as held, too. Written under mu.
+	isShut atomic.Bool
+
+	mu       sync.Mutex
+	calls    []gateCall    // that are under way or sleep
+	free     []int         // indexes of calls without a request
+	sleepers int           // calls that sleep
+	probing  bool          // the goroutine runs
+	opened   chan struct{} // closed when the sleepers should look again; nil = there are none
+	trial    chan struct{} // wakes one sleeper
+}
+
+// gateCall is a call of a request that can be held.
+type gateCall struct {
+	request hold.Request
+	held    bool // between its Begin and End
+}
+
+// enter adds a call, and returns its index for the other methods.
+func (g *gate) enter(r hold.Request) (n int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if last := len(g.free) - 1; last >= 0 {
+		n, g.free = g.free[last], g.free[:last]
+	} else {
+		n, g.calls = len(g.calls), append(g.calls, gateCall{})
+	}
+	if g.calls[n].request = r; g.isShut.Load() {
+		g.holdLocked(n)
+	}
+	return n
+}
+
+func (g *gate) leave(n int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.releaseLocked(n)
+	g.calls[n].request, g.free = nil, append(g.free, n)
+}
+
+// holdLocked reports whether a call may wait.
+func (g *gate) holdLocked(n int) bool {
+	c := &g.calls[n]
+	c.held = c.held || c.request.Begin(uint64(g.service))
+	return c.held
+}
+
+func (g *gate) releaseLocked(n int) {
+	if c := &g.calls[n]; c.held {
+		c.held = false
+		c.request.End(uint64(g.service))
+	}
+}
+
+// shut is called when the destination has not answered. All calls give up their places at the
+// gateway. Otherwise those to a frozen server would keep them until they time out.
+func (g *gate) shut() {
+	if g.isShut.Load() {
+		return
+	}
+	g.mu.Lock()
+	g.isShut.Store(true)
+	for n := range g.calls {
+		if g.calls[n].request != nil {
+			g.holdLocked(n)
+		}
+	}
+	inUse := len(g.calls) > len(g.free)
+	g.mu.Unlock()
+	if inUse { // so that a call that fails for a reason of its own hardly delays the others
+		g.to.probe()
+	}
+}
+
+// open is called when the destination has answered. Calls of name servers count as held until they
+// end, so that thousands of them do not crowd others out. Transfers can take too long for that.
+func (g *gate) open() {
+	if !g.isShut.Load() {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.isShut.Store(false)
+	if g.service.Type() == cluster.TypeObject {
+		for n := range g.calls {
+			g.releaseLocked(n)
+		}
+	}
+	g.wakeLocked()
+}
+
+// wake lets all sleepers look again.
+func (g *gate) wake() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.wakeLocked()
+}
+
+func (g *gate) wakeLocked() {
+	if g.opened != nil {
+		close(g.opened)
+		g.opened = nil
+	}
+}
+
+// lieDown makes a call a sleeper until it calls getUp. It returns false if the call must not wait.
+func (g *gate) lieDown(n int) (opened, trial <-chan struct{}, ok bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.holdLocked(n) {
+		return nil, nil, false
+	}
+	if g.opened == nil {
+		g.opened = make(chan struct{})
+	}
+	if g.trial == nil {
+		g.trial = make(chan struct{})
+	}
+	if g.sleepers++; !g.probing {
+		g.probing = true
+		go g.probeForSleepers() // ends with the last sleeper, or with Close
+	}
+	return g.opened, g.trial, true
+}
+
+func (g *gate) getUp() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.sleepers--
+}
+
+// probeForSleepers probes the destination, and wakes the sleepers when the outlook changes.
+func (g *gate) probeForSleepers() {
+	begin, before := time.Now(), Connected
+	for g.keepProbing() {
+		now := g.t.noteOutlook()
+		if now == CutOff || before == Stalled && now != Stalled {
+			g.wake()
+		}
+		if before = now; g.to.probe() {
+			select {
+			case g.trial <- struct{}{}:
+			default:
+			}
+		}
+		next := quickProbe
+		if time.Since(begin) > quickFor {
+			next = slowProbe
+		}
+		_ = pause.For(g.t.ctx, next)
+	}
+}
+
+func (g *gate) keepProbing() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.probing = g.sleepers > 0 && g.t.ctx.Err() == nil
+	return g.probing
+}
+
+// noteOutlook returns the outlook, and remembers the last stall.
+func (t *Topology) noteOutlook() Outlook {
+	o := t.Outlook()
+	if o == Stalled {
+		t.stalled.Store(t.age())
+	}
+	return o
+}
