@@ -1,0 +1,314 @@
+package discovery
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/rpc/wire"
+)
+
+// lookedAt is a host with its view of the mount.
+type lookedAt struct {
+	fsbackend.FS
+	probe MountProbe
+	ops   atomic.Int64
+
+	hangs, writesHang, fails atomic.Bool // its mount
+	dead, unplugged, frozen  atomic.Bool // the host; its network; its servers
+	old, killed              atomic.Bool // its servers are of 0.3.0; have ended
+}
+
+func (h *lookedAt) wait(write bool) error {
+	h.ops.Add(1)
+	for h.hangs.Load() || write && h.writesHang.Load() {
+		time.Sleep(10 * time.Millisecond)
+	}
+	if h.fails.Load() {
+		return syscall.ENOTCONN
+	}
+	return nil
+}
+
+func (h *lookedAt) List(dir string) ([]string, error) {
+	if err := h.wait(false); err != nil {
+		return nil, err
+	}
+	return h.FS.List(dir)
+}
+
+func (h *lookedAt) Create(name string) (fsbackend.File, error) {
+	if err := h.wait(true); err != nil {
+		return nil, err
+	}
+	return h.FS.Create(name)
+}
+
+func (h *lookedAt) Call(ctx context.Context, op uint16, _, _ []byte) ([]byte, error) {
+	if op != wire.OpMount || h.old.Load() {
+		return nil, fault.NotSupported
+	}
+	return nil, h.probe.Probe(ctx)
+}
+
+func (h *lookedAt) Close() error { return nil }
+
+// outlooks is a cluster with a gateway on host 1, and a name server on each host.
+type outlooks struct {
+	t       *testing.T
+	fs      fsbackend.FS
+	volume  Volume
+	hosts   []*lookedAt // by id; 0 is not used
+	gateway *Topology
+	dials   atomic.Int64
+	noRoute atomic.Bool
+}
+
+func newOutlooks(t *testing.T, hosts int, agents bool) *outlooks {
+	c := &outlooks{t: t, fs: memfs.New(), hosts: make([]*lookedAt, hosts+1)}
+	c.volume = mustCreate(t, c.fs, hosts, 1)
+	ctx, cancel := context.WithCancel(t.Context())
+	var beats sync.WaitGroup
+	for id := 1; id <= hosts; id++ {
+		h := &lookedAt{FS: c.fs}
+		h.probe.FS, c.hosts[id] = h, h
+		c.move(c.volume.Names[id-1], 1, id)
+		beats.Go(func() {
+			for seq := uint64(1); agents && ctx.Err() == nil; seq++ {
+				if !h.dead.Load() {
+					publishSign(c.fs, Heartbeat{Host: cluster.HostID(id), Seq: seq})
+				}
+				time.Sleep(5 * time.Second)
+			}
+		})
+	}
+	c.gateway = open(t, Options{FS: c.hosts[1], Volume: c.volume.ID})
+	c.gateway.KeepLookout(LookoutOptions{Host: 1, Dial: c.dial, NoRoute: func(string) bool { return c.noRoute.Load() }})
+	t.Cleanup(func() {
+		c.all(func(h *lookedAt) { h.hangs.Store(false); h.writesHang.Store(false) })
+		cancel()
+		beats.Wait()
+		time.Sleep(time.Second)
+	})
+	time.Sleep(7500 * time.Millisecond)
+	return c
+}
+
+func (c *outlooks) move(id cluster.ServiceID, g uint64, host int) {
+	claim(c.t, c.fs, id, g)
+	o := Owner{Service: id, Host: cluster.HostID(host), Generation: cluster.Generation(g), Addresses: []string{"a"}}
+	if err := PublishOwner(c.fs, ServiceDir(id), o); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *outlooks) all(f func(*lookedAt)) {
+	for _, h := range c.hosts[1:] {
+		f(h)
+	}
+}
+
+func (c *outlooks) dial(ctx context.Context, o Owner) (Witness, error) {
+	c.dials.Add(1)
+	switch h := c.hosts[o.Host]; {
+	case c.noRoute.Load():
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ENETUNREACH}
+	case h.dead.Load() || h.unplugged.Load() || c.hosts[1].unplugged.Load():
+		<-ctx.Done()
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: os.ErrDeadlineExceeded}
+	case h.killed.Load():
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+	case h.frozen.Load():
+		<-ctx.Done()
+		return nil, ctx.Err()
+	default:
+		return h, nil
+	}
+}
+
+// failCall makes a call that fails. The gateway has no way to reach servers.
+func (c *outlooks) failCall() {
+	ctx := WithoutRetries(c.t.Context())
+	if _, err := c.gateway.view.Load().names[0].GetBucket(ctx, "b"); !errors.Is(err, fault.Unavailable) {
+		c.t.Fatalf("got %v", err)
+	}
+}
+
+// becomes checks that the outlook goes straight to want within some time, and stays so for another.
+func (c *outlooks) becomes(want Outlook, within, stays time.Duration) {
+	c.t.Helper()
+	begin, last := time.Now(), c.gateway.Outlook()
+	for time.Since(begin) < within+stays {
+		time.Sleep(50 * time.Millisecond)
+		got := c.gateway.Outlook()
+		if got != want && (got != last || time.Since(begin) > within) {
+			c.t.Fatalf("%s after %s, want %s within %s", got, time.Since(begin), want, within)
+		}
+		last = got
+	}
+}
+
+func TestOutlook(t *testing.T) {
+	t.Parallel()
+	stall := func(h *lookedAt) { h.hangs.Store(true) }
+	for _, tc := range []struct {
+		name     string
+		hosts    int
+		noAgents bool
+		idle     bool // the gateway makes no call
+		fault    func(c *outlooks)
+		want     Outlook
+		seconds  time.Duration
+	}{
+		{name: "own mount hangs", hosts: 3, idle: true, want: CutOff, seconds: 5,
+			fault: func(c *outlooks) { stall(c.hosts[1]) }},
+		{name: "two of three mounts hang", hosts: 3, want: CutOff, seconds: 6,
+			fault: func(c *outlooks) { stall(c.hosts[1]); stall(c.hosts[2]) }},
+		{name: "own mount fails", hosts: 1, idle: true, want: CutOff, seconds: 3,
+			fault: func(c *outlooks) { c.hosts[1].fails.Store(true) }},
+		{name: "own mount and network are lost", hosts: 2, idle: true, want: CutOff, seconds: 6,
+			fault: func(c *outlooks) { stall(c.hosts[1]); c.hosts[1].unplugged.Store(true) }},
+		{name: "all mounts hang", hosts: 3, idle: true, want: Stalled, seconds: 5,
+			fault: func(c *outlooks) { c.all(stall) }},
+		{name: "all mounts hang, and a host is dead", hosts: 3, want: Stalled, seconds: 6,
+			fault: func(c *outlooks) { c.all(stall); c.hosts[3].dead.Store(true) }},
+		{name: "all mounts answer only from their caches", hosts: 3, want: Stalled, seconds: 5,
+			fault: func(c *outlooks) { c.all(func(h *lookedAt) { h.writesHang.Store(true) }) }},
+		{name: "writes wait for the other host, which is dead", hosts: 2, want: Stalled, seconds: 5,
+			fault: func(c *outlooks) { c.hosts[1].writesHang.Store(true); c.hosts[2].dead.Store(true) }},
+		{name: "the mount of the only host hangs", hosts: 1, idle: true, want: Stalled, seconds: 5,
+			fault: func(c *outlooks) { c.all(stall) }},
+		{name: "all mounts hang, and the servers are old", hosts: 3, want: Connected,
+			fault: func(c *outlooks) { c.all(func(h *lookedAt) { stall(h); h.old.Store(true) }) }},
+		{name: "all servers are killed", hosts: 3, want: Connected,
+			fault: func(c *outlooks) { c.all(func(h *lookedAt) { h.killed.Store(true) }) }},
+		{name: "all servers are frozen", hosts: 3, want: Connected,
+			fault: func(c *outlooks) { c.all(func(h *lookedAt) { h.frozen.Store(true) }) }},
+		{name: "the other host is dead", hosts: 2, want: Connected,
+			fault: func(c *outlooks) { c.hosts[2].dead.Store(true) }},
+		{name: "all other hosts are dead", hosts: 3, want: Connected,
+			fault: func(c *outlooks) { c.hosts[2].dead.Store(true); c.hosts[3].dead.Store(true) }},
+		{name: "another host has no network", hosts: 3, want: Connected,
+			fault: func(c *outlooks) { c.hosts[2].unplugged.Store(true) }},
+		{name: "own network drops packets", hosts: 3, want: CutOff, seconds: 9,
+			fault: func(c *outlooks) { c.hosts[1].unplugged.Store(true) }},
+		{name: "own network drops packets, without agents", hosts: 3, noAgents: true, want: CutOff, seconds: 4,
+			fault: func(c *outlooks) { c.hosts[1].unplugged.Store(true) }},
+		{name: "own route is gone", hosts: 2, want: CutOff, seconds: 1,
+			fault: func(c *outlooks) { c.noRoute.Store(true) }},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				c := newOutlooks(t, tc.hosts, !tc.noAgents)
+				tc.fault(c)
+				if !tc.idle {
+					c.failCall()
+				}
+				c.becomes(tc.want, tc.seconds*time.Second, time.Minute)
+				c.noRoute.Store(false)
+				c.all(func(h *lookedAt) {
+					for _, b := range []*atomic.Bool{&h.hangs, &h.writesHang, &h.fails, &h.unplugged} {
+						b.Store(false)
+					}
+				})
+				c.becomes(Connected, 5*time.Second, 10*time.Second)
+				if _, err := c.fs.Stat(probeFile); err == nil {
+					t.Error("the probe has left its file")
+				}
+			})
+		})
+	}
+}
+
+func TestOutlookAtTheEndOfAStall(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newOutlooks(t, 3, true)
+		c.all(func(h *lookedAt) { h.hangs.Store(true) })
+		c.becomes(Stalled, 5*time.Second, 30*time.Second)
+		c.hosts[2].hangs.Store(false)
+		c.becomes(Stalled, 0, 13*time.Second)
+		c.becomes(CutOff, 4*time.Second, 10*time.Second)
+	})
+}
+
+// With a broken link between two hosts, a gateway follows its agent. The agent waits long before it
+// takes services again, but the gateway can serve at once.
+func TestOutlookFollowsTheAgent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newOutlooks(t, 2, true)
+		c.hosts[1].unplugged.Store(true)
+		c.failCall()
+		c.becomes(Connected, 0, 30*time.Second)
+		u := Unreachable{Host: 1, Seq: 7, Hosts: []cluster.HostID{2}, CutOff: true}
+		if err := PublishUnreachable(c.fs, u); err != nil {
+			t.Fatal(err)
+		}
+		c.becomes(CutOff, 4*time.Second, 30*time.Second)
+		c.hosts[1].unplugged.Store(false)
+		c.becomes(Connected, 3*time.Second, 10*time.Second)
+	})
+}
+
+// A mount that is slow but answers is not lost, whatever other hosts say.
+func TestOutlookWithShortHangs(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newOutlooks(t, 3, true)
+		c.failCall()
+		for range 20 {
+			c.hosts[1].hangs.Store(true)
+			c.becomes(Connected, 0, 2500*time.Millisecond)
+			c.hosts[1].hangs.Store(false)
+			c.becomes(Connected, 0, 50*time.Millisecond)
+		}
+	})
+}
+
+func TestWitnessesFollowMoves(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newOutlooks(t, 3, true)
+		c.move(c.volume.Names[1], 2, 1)
+		c.move(c.volume.Names[2], 2, 1)
+		c.move(c.volume.Objects()[0], 1, 3)
+		time.Sleep(time.Second)
+		synctest.Wait()
+		if got := c.gateway.lookout.watch.Load().witnesses.choose(1); len(got) != 1 || got[0].Host != 3 {
+			t.Errorf("got %v, want the object server", got)
+		}
+	})
+}
+
+func TestLookoutIsFreeWhileAllIsWell(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newOutlooks(t, 20, true)
+		c.move(c.volume.Objects()[0], 1, 2)
+		plain := &lookedAt{FS: c.fs}
+		open(t, Options{FS: plain, Volume: c.volume.ID})
+		time.Sleep(2250 * time.Millisecond)
+		with, without := c.hosts[1].ops.Load(), plain.ops.Load()
+		time.Sleep(5 * time.Minute)
+		with, without = c.hosts[1].ops.Load()-with, plain.ops.Load()-without
+		if with != without || c.dials.Load() != 0 {
+			t.Errorf("%d listings and %d calls, want %d and none", with, c.dials.Load(), without)
+		}
+		if got := c.gateway.lookout.watch.Load().witnesses.choose(1); len(got) > witnessHosts*witnessesOfHost {
+			t.Errorf("%d witnesses", len(got))
+		}
+	})
+}
