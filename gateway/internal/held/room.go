@@ -143,7 +143,7 @@ func (m *Room) now() time.Duration { return time.Since(m.began) }
 var (
 	heldRequests = prometheus.NewDesc("ostor_s3gw_held_requests",
 		"Requests that wait for a service that moves or pauses. A service without any has no series.",
-		[]string{"service"}, nil)
+		[]string{"waits_for"}, nil)
 	heldBytes = prometheus.NewDesc("ostor_s3gw_held_bytes", "Memory that is counted for held requests.", nil, nil)
 )
 
