@@ -94,7 +94,7 @@ func New(o Options) (*Gateway, error) {
 		ids: newRequestIDs(o.ServiceID), regions: newRegions(o.Region), lookup: o.Accounts.Lookup,
 		admission:   admission{queue: fair.New(slots, memory), forms: conn.Forms{Limit: slots}},
 		recorder:    recorder{accessLog: o.AccessLog, tracer: o.Tracer, traffic: o.Traffic},
-		bucketLocks: newBucketLocks(), policyLog: newPolicyLog(), readiness: readiness.New(o.Topology, o.MountLost),
+		bucketLocks: newBucketLocks(), policyLog: newPolicyLog(), readiness: newReadiness(&o),
 	}
 	if g.clock == nil {
 		g.clock = time.Now

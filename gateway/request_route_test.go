@@ -78,8 +78,8 @@ func TestHealth(t *testing.T) {
 		{method: "OPTIONS", target: "/", key: "-"},
 	}
 	asks := &countedServers{Topology: s.cluster}
-	lost := false
-	s.gateway.readiness = readiness.New(asks, func() bool { return lost })
+	var lost atomic.Bool
+	s.gateway.readiness = readiness.New(readiness.Options{Topology: asks, MountLost: lost.Load})
 	begin := time.Now()
 	for range 20 {
 		for _, a := range checks {
@@ -95,9 +95,9 @@ func TestHealth(t *testing.T) {
 	for _, key := range []string{"/-/ready", "/-/healthy"} {
 		s.want(404, "NoSuchKey", ask{method: "GET", target: key, host: s.bucketHost("box")}) // a customer's
 	}
-	lost = true
+	lost.Store(true)
 	s.want(503, "", checks[0])
-	lost = false
+	lost.Store(false)
 	s.want(200, "", checks[0])
 	// One type of servers is away. Another server of a type is enough.
 	for _, tc := range []struct {
@@ -108,7 +108,7 @@ func TestHealth(t *testing.T) {
 		{&countedServers{Topology: s.cluster, silentNames: 1000}, 503},
 		{&countedServers{Topology: s.cluster, noObjects: true}, 503},
 	} {
-		s.gateway.readiness = readiness.New(tc.servers, nil)
+		s.gateway.readiness = readiness.New(readiness.Options{Topology: tc.servers})
 		s.want(tc.ready, "", checks[0])
 		s.want(200, "", ask{method: "GET", target: "/-/healthy", key: "-"})
 	}

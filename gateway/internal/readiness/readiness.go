@@ -1,7 +1,7 @@
 // Package readiness answers the health check of load balancers: can this gateway reach the cluster?
 //
-// Its cost does not depend on how often it is asked. A check asks servers on goroutines that end
-// before it returns. Its one lock is held meanwhile, so that only one check runs at a time.
+// Its cost does not depend on how often it is asked. One check runs at a time, on a goroutine that
+// ends when the servers that it has asked return. Nobody waits for a server under the one lock.
 package readiness
 
 import (
@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -24,41 +25,105 @@ const (
 	readyServers = 8                      // servers of each type that a check asks at most
 )
 
-// Checker finds out whether a gateway can serve, and remembers it. It is safe for concurrent use.
-type Checker struct {
-	topology  cluster.Topology
-	mountLost func() bool
-
-	mu      sync.Mutex // held during a check: one at a time
-	checked time.Time
-	ok      bool
-	names   uint64 // leads to the name server that answered last
-	objects uint64 // leads to the object server that answered last
+// Options configure a [Checker].
+type Options struct {
+	Topology  cluster.Topology
+	MountLost func() bool   // reports that this host can't read the mount; nil = never
+	HoldFor   time.Duration // how long the gateway holds requests; 0 = it holds none
+	// CutOff reports that this host has lost the mount or the network, and Stalled that the file
+	// system stands still on all hosts. They count only with HoldFor; nil = never.
+	CutOff, Stalled func() bool
 }
 
-// New returns a Checker. mountLost reports that this host can't read the mount; nil = never.
-func New(topology cluster.Topology, mountLost func() bool) *Checker {
-	return &Checker{topology: topology, mountLost: mountLost}
+// Checker finds out whether a gateway can serve, and remembers it. It is safe for concurrent use.
+type Checker struct {
+	opts Options
+	// Only the running check uses these. They lead to the servers that answered last.
+	names, objects uint64
+
+	mu       sync.Mutex
+	last     *check    // nil before the first
+	wasReady bool      // at any time
+	doubted  time.Time // since when no check has succeeded; zero if the last one has
+	stalled  bool      // the file system has stood still since then
+}
+
+// check is a round of calls to servers.
+type check struct {
+	ctx   context.Context // ends with the check, at the latest after readyTimeout
+	ok    bool            // under Checker.mu, like ended
+	ended time.Time       // zero while it runs
+}
+
+// New returns a Checker.
+func New(o Options) *Checker {
+	for _, f := range []*func() bool{&o.MountLost, &o.CutOff, &o.Stalled} {
+		if *f == nil {
+			*f = func() bool { return false }
+		}
+	}
+	return &Checker{opts: o}
 }
 
 // Ready reports whether a name server and an object server answer this gateway. When only some
 // are down, they are down for all gateways, and a load balancer would stop using all of them. But
 // when this host has lost the mount, other gateways can find services that this one can't.
+//
+// A gateway that has been ready stays so for as long as it holds requests, unless it is cut off. A
+// load balancer would drop all gateways, and the held requests with them. Such an answer waits for
+// no server, because a load balancer takes a slow answer for a bad one.
 func (c *Checker) Ready() bool {
-	if c.mountLost != nil && c.mountLost() {
+	if c.opts.HoldFor > 0 && c.opts.CutOff() {
 		return false
 	}
+	k, excused := c.begin()
+	if excused {
+		return true
+	}
+	if c.opts.MountLost() {
+		return false
+	}
+	<-k.ctx.Done()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.checked.IsZero() && time.Since(c.checked) < readyFor {
-		return c.ok
+	return k.ok
+}
+
+// begin starts a check, unless one runs or has just ended. It returns that check, and whether the
+// gateway is ready whatever its result is.
+func (c *Checker) begin() (k *check, excused bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if k = c.last; k == nil || !k.ended.IsZero() && time.Since(k.ended) >= readyFor {
+		// Not the context of a request: its client could leave, and others wait for the result.
+		ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
+		k = &check{ctx: ctx}
+		c.last = k
+		if c.doubted.IsZero() {
+			c.doubted = time.Now()
+		}
+		go func() {
+			defer cancel()
+			c.run(k)
+		}()
 	}
-	// Not the context of a request: its client could leave, and others wait for the result.
-	ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
-	defer cancel()
-	c.ok = oneAnswers(ctx, &c.names, c.askNames) && oneAnswers(ctx, &c.objects, c.askObjects)
-	c.checked = time.Now()
-	return c.ok
+	limit := c.opts.HoldFor
+	if c.stalled = c.stalled || c.opts.Stalled(); c.stalled {
+		limit *= hold.StallFactor
+	}
+	return k, c.wasReady && limit > 0 && (c.doubted.IsZero() || time.Since(c.doubted) < limit)
+}
+
+// run can outlast the context of its check: a server in this process may wait for the mount.
+func (c *Checker) run(k *check) {
+	ok := oneAnswers(k.ctx, &c.names, c.askNames) && oneAnswers(k.ctx, &c.objects, c.askObjects)
+	lost := c.opts.MountLost()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	k.ok, k.ended = ok, time.Now()
+	if ok && !lost {
+		c.wasReady, c.doubted, c.stalled = true, time.Time{}, false
+	}
 }
 
 // oneAnswers asks servers until one answers. seed leads to the first one, and then to the one that
@@ -99,7 +164,7 @@ func oneAnswers(ctx context.Context, seed *uint64, ask func(context.Context, uin
 // askNames reads the record of a bucket that does not exist.
 func (c *Checker) askNames(ctx context.Context, seed uint64) error {
 	name := "-" + strconv.FormatUint(seed, 36)
-	ns, err := c.topology.NameServerOfBucket(name)
+	ns, err := c.opts.Topology.NameServerOfBucket(name)
 	if err == nil {
 		_, err = ns.GetBucket(ctx, name)
 	}
@@ -111,11 +176,11 @@ func (c *Checker) askNames(ctx context.Context, seed uint64) error {
 
 // askObjects looks for an object that does not exist.
 func (c *Checker) askObjects(ctx context.Context, seed uint64) error {
-	id, err := c.topology.PlaceObject(cluster.StandardClass, seed)
+	id, err := c.opts.Topology.PlaceObject(cluster.StandardClass, seed)
 	if err != nil {
 		return err
 	}
-	server, err := c.topology.ObjectServer(id)
+	server, err := c.opts.Topology.ObjectServer(id)
 	if err == nil {
 		_, err = server.StatObject(ctx, cluster.NewObjectID())
 	}

@@ -1,6 +1,7 @@
 package readiness
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -27,7 +28,7 @@ func TestCostIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		servers := new(away)
-		c := New(servers, nil)
+		c := New(Options{Topology: servers})
 		for checks := int64(1); checks <= 2; checks++ {
 			for range 100 {
 				if c.Ready() {
@@ -38,6 +39,91 @@ func TestCostIsBounded(t *testing.T) {
 				t.Errorf("%d checks asked %d servers, want %d each", checks, got, readyServers)
 			}
 			time.Sleep(readyFor)
+		}
+	})
+}
+
+// stuck is a cluster whose servers answer, unless they are stuck. Then they ignore deadlines, as a
+// server does that waits for the mount.
+type stuck struct {
+	cluster.Topology
+	hangs, mountLost, cutOff, stalled atomic.Bool
+}
+
+func (s *stuck) checker(holdFor time.Duration) *Checker {
+	return New(Options{Topology: s, HoldFor: holdFor, MountLost: s.mountLost.Load, CutOff: s.cutOff.Load,
+		Stalled: s.stalled.Load})
+}
+
+func (s *stuck) NameServerOfBucket(string) (cluster.NameServer, error) { return noBuckets{}, nil }
+
+func (s *stuck) PlaceObject(uint8, uint64) (cluster.ServiceID, error) { return 1, nil }
+
+func (s *stuck) ObjectServer(cluster.ServiceID) (cluster.ObjectServer, error) {
+	for s.hangs.Load() {
+		time.Sleep(100 * time.Millisecond)
+	}
+	return nil, fault.NotFound
+}
+
+type noBuckets struct{ cluster.NameServer }
+
+func (noBuckets) GetBucket(context.Context, string) (cluster.Bucket, error) {
+	return cluster.Bucket{}, fault.NoBucket
+}
+
+func TestReadyWhileRequestsAreHeld(t *testing.T) {
+	t.Parallel()
+	const holdFor = 50 * time.Second
+	for _, tc := range []struct {
+		name     string
+		holdFor  time.Duration
+		fault    func(*stuck)
+		readyFor time.Duration
+	}{
+		{"servers hang", holdFor, func(s *stuck) { s.hangs.Store(true) }, holdFor},
+		{"mount is lost", holdFor, func(s *stuck) { s.mountLost.Store(true) }, holdFor},
+		{"stall", holdFor, func(s *stuck) { s.hangs.Store(true); s.stalled.Store(true) }, 3 * holdFor},
+		{"cut off", holdFor, func(s *stuck) { s.cutOff.Store(true) }, 0},
+		{"servers hang, none is held", 0, func(s *stuck) { s.hangs.Store(true); s.stalled.Store(true) }, 0},
+		{"mount is lost, none is held", 0, func(s *stuck) { s.mountLost.Store(true) }, 0},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				s := new(stuck)
+				c := s.checker(tc.holdFor)
+				for range 2 { // each fault has the whole time
+					if !c.Ready() {
+						t.Fatal("not ready without a fault")
+					}
+					time.Sleep(time.Hour)
+					tc.fault(s)
+					begin := time.Now()
+					for asked := begin; c.Ready(); asked = time.Now() {
+						if time.Since(asked) > 0 || time.Since(begin) > time.Hour {
+							t.Fatalf("ready after %s, which took %s", time.Since(begin), time.Since(asked))
+						}
+						time.Sleep(time.Second)
+					}
+					if got := time.Since(begin); got < tc.readyFor || got > tc.readyFor+readyTimeout {
+						t.Errorf("ready for %s, want %s", got, tc.readyFor)
+					}
+					for _, b := range []*atomic.Bool{&s.hangs, &s.mountLost, &s.cutOff, &s.stalled} {
+						b.Store(false)
+					}
+					time.Sleep(2 * readyFor)
+				}
+			})
+		})
+	}
+}
+
+func TestNotReadyBeforeItHasServed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		if New(Options{Topology: new(away), HoldFor: time.Minute}).Ready() {
+			t.Error("ready without a name server")
 		}
 	})
 }
