@@ -60,9 +60,8 @@
 //
 // The agent pings each process every N, and kills it after four failed pings in a row. A process
 // that was asked to stop gets no pings, because its listener is closed and its last checkpoint may
-// be slow. After 30 s the process gives up the checkpoint and keeps the log. The agent kills it
-// when it has not ended after 48N, without the time in which the mount stalls. An agent that stops
-// waits only 4N for a server whose mount has stalled for 4N.
+// be slow. After 30 s the process gives up the checkpoint and keeps the log. It also ends when its
+// lease stays lapsed. The agent kills it when it has not ended after 48N.
 //
 // A host that cannot start services gets none. Its agent finds that out by dry runs, and reports it
 // in its heartbeat (trial.go).

@@ -52,7 +52,7 @@ func (a *Agent) Accept(ctx context.Context, id cluster.ServiceID) error {
 	case !s.Released:
 		return fault.New(fault.Precondition, "agent: service %s is not released", id)
 	case !known, a.heldLocked(id) == discovery.Failed, a.leaving, a.trials.cause != "", a.placement.own.cutOff,
-		a.isStalledLocked():
+		!a.placement.hosts[a.opts.Host].alive(a.now(), suspectAfter*a.opts.Unit):
 		return fault.New(fault.Unavailable, "agent: this host cannot start service %s now", id)
 	}
 	a.accepted[id] = serviceState{

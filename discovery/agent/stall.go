@@ -112,16 +112,6 @@ func (p *placement) awaited(now time.Duration) (hosts []cluster.HostID) {
 	return hosts
 }
 
-// isStalledLocked reports whether the looks or the heartbeats of this host have not succeeded for
-// 4N. A full storage is no stall.
-func (a *Agent) isStalledLocked() bool {
-	since := a.lookAt
-	if !a.placement.full {
-		since = min(since, a.lastAt)
-	}
-	return a.now()-since >= suspectAfter*a.opts.Unit
-}
-
 // pausedDuring reports whether a call with a limit of N has returned so late that this host must
 // have paused. Its failure says nothing about the other side then.
 func (a *Agent) pausedDuring(begin time.Duration) bool {

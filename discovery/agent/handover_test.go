@@ -1,0 +1,162 @@
+package agent
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// wantGaps checks how many services have started after a release, and the longest time between
+// the two. No host may have started one in vain.
+func (s *simulation) wantGaps(n int, atMost time.Duration) {
+	s.t.Helper()
+	for id, h := range s.hosts {
+		if st := h.agent.Load().Stats(); st.FailedStarts != 0 {
+			s.t.Errorf("host %s: %d failed starts", id, st.FailedStarts)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.gaps) != n {
+		s.t.Errorf("%d services have moved, want %d", len(s.gaps), n)
+	}
+	for _, gap := range s.gaps {
+		if gap > atMost {
+			s.t.Errorf("a service was away for %v after its release, want at most %v", gap, atMost)
+		}
+	}
+	s.gaps = nil
+}
+
+// TestHandoverAtOnce checks each kind of planned stop. The successor starts at the release.
+func TestHandoverAtOnce(t *testing.T) {
+	inCluster(t, 3, 6, 6, func(s *simulation) {
+		s.await("begin", anywhere)
+		time.Sleep(10 * unit)
+		h := s.hosts[2]
+		h.down()
+		s.await("stop", notOn(h))
+		s.wantGaps(4, 0)
+		if n := s.spread(); n[1] != 6 || n[3] != 6 {
+			t.Errorf("the services are at %v, want 6 on each host", n)
+		}
+		h.up()
+		time.Sleep(60 * unit)
+		s.wantGaps(4, 0) // for balance
+
+		plan := planOf(1, 2, 3)
+		plan.Hosts[0].Drained = true
+		s.follow(plan)
+		s.await("drain", notOn(s.hosts[1]))
+		s.wantGaps(4, 0)
+	})
+}
+
+// TestRollingRestart restarts each agent as soon as the last one has published a heartbeat.
+func TestRollingRestart(t *testing.T) {
+	inCluster(t, 2, 2, 2, func(s *simulation) {
+		s.await("begin", anywhere)
+		time.Sleep(10 * unit)
+		for n := range cluster.HostID(10) {
+			h := s.hosts[n%2+1]
+			moving := s.spread()[h.id]
+			h.down()
+			s.await("stop", notOn(h))
+			s.wantGaps(moving, 0)
+			h.up()
+			time.Sleep(unit * time.Duration(n+1) / 20)
+		}
+	})
+}
+
+// TestOfferIsRefused has hosts that do not accept the services of a host that stops.
+func TestOfferIsRefused(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		refuse func(s *simulation)
+		gap    time.Duration
+	}{
+		"one does not know offers": {func(s *simulation) { s.hosts[1].old.Store(true) }, 0},
+		"the mount of one hangs":   {func(s *simulation) { s.hosts[1].freeze() }, unit / offerShare},
+		"none knows offers": {func(s *simulation) {
+			s.hosts[1].old.Store(true)
+			s.hosts[3].old.Store(true)
+		}, unit / 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, 3, 6, 6, func(s *simulation) {
+				s.await("begin", anywhere)
+				time.Sleep(10 * unit)
+				tc.refuse(s)
+				s.hosts[2].down()
+				time.Sleep(unit)
+				s.wantGaps(4, tc.gap)
+			})
+		})
+	}
+}
+
+// TestBalanceWithoutOffers adds a host that does not know offers. It gets its share all the same.
+func TestBalanceWithoutOffers(t *testing.T) {
+	inCluster(t, 2, 3, 3, func(s *simulation) {
+		s.await("begin", anywhere)
+		added := s.addHost()
+		added.old.Store(true)
+		added.up()
+		time.Sleep(100 * unit)
+		s.wantGaps(2, unit)
+	})
+}
+
+// TestStoppingHost has a host that stops slowly. It gets no services meanwhile.
+func TestStoppingHost(t *testing.T) {
+	inCluster(t, 3, 3, 3, func(s *simulation) {
+		s.await("begin", anywhere)
+		time.Sleep(10 * unit)
+		slow := s.hosts[1]
+		slow.drain.Store(int64(10 * unit))
+		slow.cancel()
+		time.Sleep(unit)
+		health, err := ReadHealth(t.Context(), s.fs, time.Now(), 0)
+		if err != nil || !strings.Contains(health.Problems[len(health.Problems)-1].What, "is stopping") {
+			t.Errorf("got %+v, %v", health.Problems, err)
+		}
+		s.hosts[3].old.Store(true) // so the looks decide
+		s.hosts[2].down()
+		time.Sleep(unit)
+		s.wantGaps(2, unit/2)
+	})
+}
+
+// TestRestartOfOnlyHost checks that a new agent does not wait before it starts the services that
+// its host has released.
+func TestRestartOfOnlyHost(t *testing.T) {
+	inCluster(t, 1, 1, 1, func(s *simulation) {
+		s.await("begin", anywhere)
+		s.hosts[1].down()
+		s.hosts[1].up()
+		s.await("restart", anywhere)
+		s.wantGaps(2, 0)
+	})
+}
+
+// TestAcceptRefuses offers services that have an owner or do not exist.
+func TestAcceptRefuses(t *testing.T) {
+	inCluster(t, 2, 1, 1, func(s *simulation) {
+		s.await("begin", anywhere)
+		before := s.owners()
+		for _, h := range s.hosts {
+			for id, want := range map[cluster.ServiceID]error{s.ids[0]: fault.Precondition, os0 + 7: fault.NotFound} {
+				if err := h.agent.Load().Accept(t.Context(), id); !errors.Is(err, want) {
+					t.Errorf("service %s: got %v, want %v", id, err, want)
+				}
+			}
+		}
+		time.Sleep(20 * unit)
+		s.wantUnchanged("after the offers", before)
+	})
+}

@@ -1,0 +1,266 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/internal/cluster"
+)
+
+// stall lets some operations of a host hang until heal.
+func (h *simHost) stall(ops faultfs.Op) {
+	h.stuck = &faultfs.Stuck{Hang: true}
+	h.fs.Add(faultfs.Rule{Ops: ops, Stuck: h.stuck})
+}
+
+// pause lets a host neither use the mount, nor call or answer others.
+func (h *simHost) pause() {
+	h.freeze()
+	h.gone.Store(true)
+	h.mute.Store(true)
+}
+
+// wake ends a pause that began at a time. Its agent finds that it has made no step since.
+func (h *simHost) wake(paused time.Time) {
+	a := h.agent.Load()
+	a.mu.Lock()
+	a.stepAt = paused.Sub(a.epoch)
+	a.mu.Unlock()
+	h.gone.Store(false)
+	h.mute.Store(false)
+	h.heal()
+}
+
+// owners returns the process of each service.
+func (s *simulation) owners() map[cluster.ServiceID]*simProcess {
+	all := map[cluster.ServiceID]*simProcess{}
+	for _, id := range s.ids {
+		all[id] = s.owner(id)
+	}
+	return all
+}
+
+// wantUnchanged checks that the services have the same processes as before, and that no agent has
+// acted against another one.
+func (s *simulation) wantUnchanged(when string, before map[cluster.ServiceID]*simProcess) {
+	s.t.Helper()
+	for id, h := range s.hosts {
+		st := h.agent.Load().Stats()
+		if st.Suspicions+st.Takeovers+st.Handovers+st.Kills+st.Restarts+st.Unreachable+st.Unable+st.LateNames != 0 {
+			s.t.Fatalf("%s: host %s: %+v", when, id, st)
+		}
+	}
+	if !maps.Equal(before, s.owners()) {
+		s.t.Fatalf("%s: a service has ended", when)
+	}
+}
+
+// TestStall lets the mount stall on all hosts. They stop up to 1.8N apart, and return up to 6N
+// apart, at all moments between two heartbeats. No service ends or moves.
+func TestStall(t *testing.T) {
+	t.Parallel()
+	for name, ops := range map[string]faultfs.Op{
+		"all": faultfs.All, "changes": faultfs.Changes, "syncs": faultfs.Syncs, "removals": faultfs.OpRemove,
+	} {
+		for _, length := range []time.Duration{4, 10, 24, 240} {
+			t.Run(fmt.Sprintf("%s for %dN", name, length), func(t *testing.T) {
+				inCluster(t, 3, 3, 3, func(s *simulation) {
+					s.await("begin", anywhere)
+					time.Sleep(10 * unit)
+					before := s.owners()
+					for round := range min(24, 1000/length) {
+						for n := range time.Duration(3) {
+							time.Sleep(round % 4 * unit * 3 / 10)
+							s.hosts[cluster.HostID((n+round)%3+1)].stall(ops)
+						}
+						time.Sleep(length * unit)
+						for n := range time.Duration(3) {
+							s.hosts[cluster.HostID((n+round/3)%3+1)].heal()
+							time.Sleep([]time.Duration{3, 0, 1}[round%3] * unit)
+						}
+						time.Sleep(20*unit + round*unit/7)
+						s.wantUnchanged(fmt.Sprint("round ", int(round)), before)
+					}
+				})
+			})
+		}
+	}
+}
+
+// TestHostIsLostInStall has a host that does not return from a stall. The others wait for it only
+// if its agent answers.
+func TestHostIsLostInStall(t *testing.T) {
+	t.Parallel()
+	for answers, wait := range map[bool]float64{false: suspectAfter, true: skewFor} {
+		t.Run(fmt.Sprint("its agent answers: ", answers), func(t *testing.T) {
+			inCluster(t, 3, 3, 3, func(s *simulation) {
+				s.await("begin", anywhere)
+				time.Sleep(10 * unit)
+				for _, h := range s.hosts {
+					h.freeze()
+				}
+				lost := s.hosts[3]
+				lost.gone.Store(!answers)
+				time.Sleep(24 * unit)
+				s.hosts[1].heal()
+				s.hosts[2].heal()
+				took := float64(s.await("takeover", notOn(lost))) / float64(unit)
+				if want := wait + 9.4; took < want || took > want+1 {
+					t.Errorf("taken over after %.1fN, want %.1f to %.1f", took, want, want+1)
+				}
+			})
+		})
+	}
+}
+
+// TestHostStallsAlone checks that the processes of a host wait for its mount, end when it returns,
+// and are not started again.
+func TestHostStallsAlone(t *testing.T) {
+	inCluster(t, 3, 3, 3, func(s *simulation) {
+		s.await("begin", anywhere)
+		time.Sleep(10 * unit)
+		h := s.hosts[2]
+		h.freeze()
+		time.Sleep(100 * unit)
+		s.await("takeover", notOn(h))
+		if n := len(h.all()); n != 2 {
+			t.Errorf("%d processes wait for the mount, want 2", n)
+		}
+		before := s.owners()
+		h.heal()
+		time.Sleep(4 * unit)
+		st := h.agent.Load().Stats()
+		if b, err := h.agent.Load().Answer(); err != nil || len(b.Running) != 0 || st.Losses != 2 ||
+			st.Restarts+st.Kills+st.Suspicions != 0 || !maps.Equal(before, s.owners()) {
+			t.Errorf("it lists %v, %v: %+v", b.Running, err, st)
+		}
+	})
+}
+
+// TestTakeoverOnSlowMount has a mount on which every heartbeat is a short gap.
+func TestTakeoverOnSlowMount(t *testing.T) {
+	inCluster(t, 2, 1, 1, func(s *simulation) {
+		s.await("begin", anywhere)
+		s.hosts[1].fs.Add(faultfs.Rule{Ops: faultfs.OpCreate, Name: discovery.HostsDir + "/*/*", Delay: unit * 6 / 5})
+		time.Sleep(10 * unit)
+		s.hosts[2].freeze()
+		if took := s.await("takeover", notOn(s.hosts[2])); took > 24*unit {
+			t.Errorf("taken over after %v", took)
+		}
+	})
+}
+
+// TestClaimBeforeStall has a host that has claimed a service, and stalls before it lists it. Its
+// first heartbeat afterwards is from before the claim.
+func TestClaimBeforeStall(t *testing.T) {
+	t.Parallel()
+	b, s := newBench(), serviceState{id: ranked(ns0, true, 2), generation: 4, host: 2}
+	b.alive(3, running{1: nil, 2: nil}, s)
+	b.hosts[2].answers = true
+	b.alive(24, nil, s)
+	for n, hosts := range []running{{1: nil}, {1: nil}, {1: nil}, {1: nil}, {1: nil}, {1: nil}, {1: nil, 2: nil},
+		{1: nil, 2: {s.id}}} {
+		if d := b.alive(1, hosts, s); len(d.take) > 0 {
+			t.Fatalf("takes the service %dN after the stall", n)
+		}
+	}
+}
+
+// TestNoHandoverToAwaitedHost drains a host while the other one has not returned from a stall.
+func TestNoHandoverToAwaitedHost(t *testing.T) {
+	t.Parallel()
+	b, s := newBench(), serviceState{id: ns0, generation: 4, host: 1}
+	b.held[ns0] = discovery.Active
+	b.alive(3, running{1: {ns0}, 2: nil}, s)
+	b.alive(24, nil, s)
+	b.plan = planOf(1, 2)
+	b.plan.Hosts[0].Drained = true
+	if d := b.alive(1, running{1: {ns0}}, s); d.give != 0 {
+		t.Error("hands over before the other host has returned")
+	}
+	if d := b.alive(1, running{1: {ns0}, 2: nil}, s); d.give != ns0 {
+		t.Error("does not hand over afterwards")
+	}
+}
+
+// TestPause pauses all hosts, and wakes them 3N apart. A paused host answers no calls.
+func TestPause(t *testing.T) {
+	t.Parallel()
+	for _, length := range []time.Duration{2, 4, 10, 24, 240} {
+		t.Run(fmt.Sprintf("%dN", length), func(t *testing.T) {
+			inCluster(t, 3, 3, 3, func(s *simulation) {
+				s.await("begin", anywhere)
+				time.Sleep(10 * unit)
+				before, paused := s.owners(), time.Now()
+				for _, h := range s.hosts {
+					h.pause()
+				}
+				time.Sleep(length * unit)
+				for id := range cluster.HostID(3) {
+					s.hosts[id+1].wake(paused)
+					for range 3 {
+						time.Sleep(unit)
+						if n := s.hosts[1].agent.Load().Stats().Unreachable; n != 0 {
+							t.Errorf("%d paused hosts count as unreachable", n)
+						}
+					}
+				}
+				time.Sleep(30 * unit)
+				s.wantUnchanged("after the pause", before)
+			})
+		})
+	}
+}
+
+// latePing is a process whose pings time out, because its host pauses during each of them.
+type latePing struct{ stuckProcess }
+
+func (*latePing) Ping(ctx context.Context) error {
+	time.Sleep(10 * unit)
+	return ctx.Err()
+}
+
+func TestPingsDuringPauses(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a, _ := newLogged(t)
+		j, misses := &job{proc: &latePing{}}, suspectAfter-1
+		for range 2 * suspectAfter {
+			misses = a.pingService(j, j.proc, misses)
+		}
+		if j.killed {
+			t.Error("the process was killed")
+		}
+	})
+}
+
+// TestStallDuringHandover lets the mount stall while a service stops. It cannot release its lease,
+// so it starts again on its host, and moves later.
+func TestStallDuringHandover(t *testing.T) {
+	inCluster(t, 1, 1, 1, func(s *simulation) {
+		s.await("begin", anywhere)
+		from, to := s.hosts[1], s.addHost()
+		to.up()
+		for s.moves() == 0 {
+			time.Sleep(unit / 10)
+		}
+		from.freeze()
+		to.freeze()
+		time.Sleep(24 * unit)
+		from.heal()
+		to.heal()
+		if took := s.await("after the stall", anywhere); took > 2*unit {
+			t.Errorf("all serve %v after the stall", took)
+		}
+		time.Sleep(40 * unit)
+		if s.spread()[to.id] != 1 {
+			t.Errorf("the services are at %v", s.spread())
+		}
+	})
+}
