@@ -40,7 +40,7 @@ const (
 
 // excuse is the time that a silent host gets because of gaps of this host.
 type excuse struct {
-	given     time.Duration // when it was last extended
+	gap       time.Duration // the end of the last one that counted
 	until     time.Duration
 	answering time.Duration // replaces until while the host's agent answers calls
 }
@@ -73,8 +73,12 @@ func (p *placement) resume(now time.Duration) {
 // calls.
 func (p *placement) excuseHosts(now, mute time.Duration, long bool) {
 	for _, s := range p.hosts {
-		if e := s.excuse; s.live && (long || s.heard > e.given) {
-			s.excuse = excuse{given: now, until: max(e.until, now+mute), answering: now + p.units(skewFor)}
+		e := &s.excuse
+		if long || s.heard > e.gap {
+			e.gap = now
+		}
+		if s.live && now-e.gap < p.units(shortGap) { // a heartbeat and a step may both report one gap
+			e.until, e.answering = max(e.until, now+mute), now+p.units(skewFor)
 		}
 	}
 }
