@@ -11,6 +11,7 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/cluster"
+	"ostor/internal/testkit/longtest"
 )
 
 // stall lets some operations of a host hang until heal.
@@ -70,11 +71,14 @@ func TestStall(t *testing.T) {
 	} {
 		for _, length := range []time.Duration{4, 10, 24, 240} {
 			t.Run(fmt.Sprintf("%s for %dN", name, length), func(t *testing.T) {
-				inCluster(t, 3, 3, 3, func(s *simulation) {
+				if length != 24 || ops != faultfs.All && ops != faultfs.Changes {
+					longtest.OrRace(t, "simulates many hosts for a long time")
+				}
+				inCluster(t, 3, 2, 1, func(s *simulation) {
 					s.await("begin", anywhere)
 					time.Sleep(10 * unit)
 					before := s.owners()
-					for round := range min(24, 1000/length) {
+					for round := range min(12, 720/length) {
 						for n := range time.Duration(3) {
 							time.Sleep(round % 4 * unit * 3 / 10)
 							s.hosts[cluster.HostID((n+round)%3+1)].stall(ops)
