@@ -21,6 +21,8 @@
 // Requests of IAM, STS, MinIO's admin API and the management API pass the same steps. Then
 // op_controlplane.go hands them to package controlplane.
 //
+// In every step, a call may wait for a service that moves or pauses: request_hold.go.
+//
 // The files object_*.go have what several operations on objects share: metadata, conditions,
 // encryption, and the creation of a version, which may be a replica or an import. createObject in
 // op_put_object.go shows how they fit together. The files job*.go connect the background jobs.
@@ -93,6 +95,6 @@
 //
 // Three things are held while a request calls servers. It takes them in this order: its place in
 // the fair queue, one of the places for audited changes of policies (policyLog), and the lock of a
-// bucket record (bucketLocks). The wait for each is bounded. The packages below describe their own
-// locks.
+// bucket record (bucketLocks). The wait for each is bounded. A request that waits for a service
+// gives all three back. The packages below describe their own locks.
 package gateway

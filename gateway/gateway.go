@@ -100,7 +100,7 @@ func New(o Options) (*Gateway, error) {
 		g.clock = time.Now
 	}
 	g.admission.held = held.NewRoom(held.Options{Limit: o.HoldFor, Queue: g.admission.queue, Memory: memory,
-		Most: conn.MostHeld(memory), HungUp: conn.HungUp})
+		Most: conn.MostHeld(memory), HungUp: conn.HungUp, Outlook: outlookOf(o.Topology)})
 	g.conns = conn.Options{Memory: memory, TLS: o.TLS, Logger: g.log, Held: g.admission.held.Len}
 	g.throttle = throttle.New(g.topology, g.clock, slots)
 	g.keys = objectkey.NewKeyring(o.Accounts, o.KMS, g.region, g.log)
@@ -134,7 +134,8 @@ func New(o Options) (*Gateway, error) {
 	return g, nil
 }
 
-// Held returns how many requests wait for each service that moves or pauses.
+// Held returns how many requests wait for each service that moves or pauses. The id 0 stands
+// for the mount.
 func (g *Gateway) Held() map[cluster.ServiceID]int { return g.admission.held.Waiting() }
 
 // serveS3 answers one S3 request. hosted is the bucket in its Host header, "" in path style.
@@ -223,6 +224,7 @@ func (g *Gateway) serveSigned(c *call) error {
 	if c.op.auth == openToAll {
 		return c.op.handle(g, c)
 	}
+	c.chooseWaits()
 	if err := c.authenticate(); err != nil {
 		return err
 	}

@@ -106,7 +106,7 @@ func (g *Gateway) getUsage(c *call) error {
 			Uploads: u.Uploads, UploadBytes: u.UploadBytes})
 	}
 	if !c.fewBuckets && len(used) == len(all) { // otherwise it says more than the caller may know
-		l, err := c.limitsOf(c.who.user)
+		l, err := c.limitsOf(c.r.Context(), c.who.user)
 		if err != nil {
 			return err
 		}

@@ -19,8 +19,8 @@ var errSettingsTooLarge = s3.ErrEntityTooLarge.With("All settings of a bucket to
 
 // bucketLocks serialises the changes of one bucket record in this gateway. Without it, many clients
 // that set an ACL at the same time would make each other start over until some fail. Buckets with
-// ids that are equal modulo 64 share a lock. A lock is held during the calls to the name server,
-// for at most content.CommitTimeout.
+// ids that are equal modulo 64 share a lock. A request has the lock during its calls to the name
+// server, for at most content.CommitTimeout. It loses the lock when it is held.
 type bucketLocks [64]chan struct{}
 
 func newBucketLocks() (l bucketLocks) {
@@ -58,11 +58,19 @@ func (g *Gateway) updateBucket(c *call, change func(b *cluster.Bucket) error) er
 	if err != nil {
 		return err
 	}
-	unlock, err := g.bucketLocks.lock(c.r.Context(), c.bkt.ID)
-	if err != nil {
+	unlock := func() {}
+	defer func() { unlock() }()
+	lock := func() error {
+		unlock()
+		giveBack, err := g.bucketLocks.lock(c.r.Context(), c.bkt.ID)
+		if err == nil {
+			unlock = c.held.Lend(giveBack)
+		}
 		return err
 	}
-	defer unlock()
+	if err := lock(); err != nil {
+		return err
+	}
 	ctx, cancel := content.Committing(c.r.Context())
 	defer cancel()
 	b := *c.bkt
@@ -85,6 +93,11 @@ func (g *Gateway) updateBucket(c *call, change func(b *cluster.Bucket) error) er
 		}
 		if try == updateTries {
 			return fault.Wrap(fault.Exists, err, "bucket %s is being changed by others", c.bucket) // OperationAborted
+		}
+		if c.held.IsAside() {
+			if err := lock(); err != nil {
+				return err
+			}
 		}
 		if b, err = g.sameBucket(ctx, ns, c); err != nil {
 			return err

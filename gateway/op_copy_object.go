@@ -92,6 +92,9 @@ func (g *Gateway) copyToObject(c *call) error {
 		if err := c.reserve(e.Size, 1); err != nil {
 			return err
 		}
+		if err := c.keepMemory(min(e.Size, streamBytes)); err != nil {
+			return err
+		}
 		if !retag && attr(e.Attrs, cluster.AttrTags) != nil {
 			if err := c.authorizeTagCopy(src, e); err != nil {
 				return err
@@ -303,6 +306,9 @@ func (g *Gateway) copyToPart(c *call) error {
 			return s3.TooLarge(rng.Length, cluster.MaxPutBytes)
 		}
 		if err := c.reserve(rng.Length, 0); err != nil {
+			return err
+		}
+		if err := c.keepMemory(min(rng.Length, streamBytes)); err != nil {
 			return err
 		}
 		c.size = rng.Length

@@ -109,7 +109,7 @@ func (c *call) crossOriginOfRefusal(e *s3.Error) {
 	var b *cluster.Bucket
 	if e.Status < http.StatusInternalServerError || e.Status == http.StatusNotImplemented {
 		if c.counted || c.enter() == nil {
-			b, _ = c.g.bucket(c.r.Context(), c.bucket) // the client needs the first error
+			b, _ = c.g.bucket(c.optional(), c.bucket) // the client needs the first error
 		}
 	}
 	if b == nil {

@@ -38,6 +38,9 @@ func (g *Gateway) deleteObjects(c *call) error {
 	if slices.ContainsFunc(doc.Objects, func(o s3.DeleteObject) bool { return o.Key == "" }) {
 		return s3.ErrUserKeyMustBeSpecified
 	}
+	if err := c.keepMemory(int64(min(len(doc.Objects), deleteConcurrent)) * stackBytes); err != nil {
+		return err
+	}
 	done := make([]s3.DeletedObject, len(doc.Objects))
 	var next atomic.Int64
 	var workers sync.WaitGroup

@@ -43,6 +43,9 @@ func (c *call) detailsOfPage(entries []*cluster.Entry) (listedDetails, error) {
 	if c.sig != nil && c.sig.Presigned && c.sig.Version == 2 { // the holder of the URL may have added it
 		return nil, invalidRequest("Signature version 2 does not sign the parameter metadata. Use version 4.")
 	}
+	if err := c.keepMemory(int64(min(len(entries), detailsAtOnce)) * stackBytes); err != nil {
+		return nil, err
+	}
 	all := make(listedDetails, len(entries))
 	for from := 0; from < len(entries); from += detailsAtOnce {
 		to := min(from+detailsAtOnce, len(entries))

@@ -52,6 +52,9 @@ func (g *Gateway) listObjects(c *call) error {
 		after = head.Marker
 	}
 
+	if err := c.keepPage(head.MaxKeys); err != nil {
+		return err
+	}
 	var page listing.Page
 	if head.MaxKeys > 0 {
 		page, err = listing.Objects(c.r.Context(), g.topology, cluster.ListRequest{
@@ -136,6 +139,9 @@ func (g *Gateway) listPage(c *call) (err error) {
 		return err
 	}
 	if r.Limit > 0 {
+		if err := c.keepPage(r.Limit); err != nil {
+			return err
+		}
 		if page.Found, err = listing.Objects(c.r.Context(), g.topology, *r); err != nil {
 			return err
 		}

@@ -32,6 +32,9 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 	if result.MaxUploads == 0 {
 		return c.replyXML(result.Write)
 	}
+	if err := c.keepPage(r.Limit); err != nil {
+		return err
+	}
 	page, err := listing.Uploads(c.r.Context(), g.topology, r)
 	if err != nil {
 		return err

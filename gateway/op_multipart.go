@@ -330,6 +330,9 @@ func (g *Gateway) listParts(c *call) error {
 	result.Algorithm = algorithmName(u.Template.Checksum.Algorithm)
 	result.ChecksumType = checksumType(u.Template.Checksum)
 	if result.MaxParts > 0 {
+		if err := c.keepPage(result.MaxParts); err != nil {
+			return err
+		}
 		parts, more, err := ns.ListParts(ctx, c.bkt.ID, c.key, id, result.Marker, result.MaxParts)
 		if err != nil {
 			return err

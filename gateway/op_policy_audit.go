@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ostor/gateway/s3"
+	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 )
 
@@ -31,7 +32,8 @@ const (
 	policyBurst   = 5000 // changes that a user can make at once
 	policyRate    = 1    // changes a second after that
 	policyWait    = time.Second
-	maxPolicy     = 2 << 10 // bytes of a policy; of longer ones the log has the hash
+	noticeWait    = 3 * time.Second // instead, if a change that hangs will be held and lose its place
+	maxPolicy     = 2 << 10         // bytes of a policy; of longer ones the log has the hash
 	maxAllowances = 100_000
 )
 
@@ -71,11 +73,17 @@ func (l *policyLog) admit(c *call) (done func(), err error) {
 	if wait := l.take(c.who.user, c.g.clock()); wait > 0 {
 		return nil, c.retryAfter(wait, errManyChanges)
 	}
-	timer := time.NewTimer(policyWait)
+	wait := policyWait
+	if r := hold.Of(c.r.Context()); c.held.IsAside() && r != nil { // all that have woken come at once
+		wait = max(r.Limit(), noticeWait)
+	} else if r != nil {
+		wait = noticeWait
+	}
+	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
 	case l.places <- struct{}{}:
-		return func() { <-l.places }, nil
+		return c.held.Lend(func() { <-l.places }), nil
 	case <-timer.C:
 		return nil, c.retryAfter(policyWait, errAuditBusy)
 	case <-c.r.Context().Done():

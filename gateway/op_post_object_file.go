@@ -18,6 +18,9 @@ func (c *call) openFile() error {
 	form, most := c.form, int64(content.SmallBytes)
 	if form.Size < 0 && c.r.ContentLength >= 0 {
 		most = min(most, c.r.ContentLength)
+		if err := c.keepMemory(most); err != nil {
+			return err
+		}
 	} else if err := c.reserveMemory(streamBytes + content.SmallBytes); err != nil {
 		return err
 	}

@@ -138,6 +138,9 @@ func (c *call) storeBody(to content.Target, body *s3.Body) (content.Stored, erro
 		return store.Stream(ctx, to, body.Size(), body, func() bool { return c.body.Bytes == before })
 	}
 	if c.release == nil {
+		if err := c.keepMemory(content.BufferBytes(body.Size())); err != nil {
+			return content.Stored{}, err
+		}
 		buf, release := content.Buffer(body.Size())
 		c.release = release
 		var err error

@@ -79,6 +79,9 @@ func (g *Gateway) listObjectVersions(c *call) error {
 			return err
 		}
 	}
+	if err := c.keepPage(head.MaxKeys); err != nil {
+		return err
+	}
 	var page listing.Page
 	if r.Limit = head.MaxKeys; r.Limit > 0 {
 		if page, err = listing.Versions(c.r.Context(), g.topology, r); err != nil {

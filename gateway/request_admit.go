@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -38,7 +39,7 @@ type admission struct {
 // wait.
 func (c *call) enter() error {
 	client := c.client()
-	c.held.From(client)
+	c.held.From(client, int64(headerBytes*len(c.r.Header)+len(c.r.RequestURI)))
 	if err := c.takeTurn(fair.Sender{Client: client}, fair.Reads); err != nil {
 		return err
 	}
@@ -94,10 +95,6 @@ func (c *call) reserveMemory(bytes int64) error {
 	return c.slowWhenBusy(c.place.Reserve(bytes))
 }
 
-// keepMemory counts memory that needs no reservation, because the number of running requests bounds
-// it. It matters when the request is held, or has woken.
-func (c *call) keepMemory(bytes int64) error { return c.slowWhenBusy(c.held.Keep(bytes)) }
-
 func (c *call) slowWhenBusy(err error) error {
 	if errors.Is(err, fair.ErrBusy) {
 		c.g.metrics.shed.Inc()
@@ -131,7 +128,7 @@ func (c *call) limitRates() error {
 		return nil
 	}
 	if !c.who.anonymous {
-		if l, err := c.limitsOf(c.who.user); err == nil {
+		if l, err := c.limitsOf(c.optional(), c.who.user); err == nil {
 			if err := c.limitTo(&l.User, throttle.Subject{User: c.who.user}); err != nil {
 				return err
 			}
@@ -148,7 +145,7 @@ func (c *call) limitRates() error {
 func (c *call) limitBucket() error {
 	c.bucketLimit.once.Do(func() {
 		var defaults limits.Limits
-		if l, err := c.limitsOf(c.bkt.Owner); err == nil {
+		if l, err := c.limitsOf(c.optional(), c.bkt.Owner); err == nil {
 			defaults = l.Bucket
 		}
 		own := c.settings.Limits.Values(&defaults)
@@ -158,11 +155,11 @@ func (c *call) limitBucket() error {
 }
 
 // limitsOf returns the limits of a user. It remembers the last answer.
-func (c *call) limitsOf(user cluster.UserID) (account.Effective, error) {
+func (c *call) limitsOf(ctx context.Context, user cluster.UserID) (account.Effective, error) {
 	if c.limitsUser == user && user != 0 {
 		return c.userLimits, nil
 	}
-	l, err := c.g.accounts.Limits(c.r.Context(), user)
+	l, err := c.g.accounts.Limits(ctx, user)
 	if err == nil {
 		c.limitsUser, c.userLimits = user, l
 	}
@@ -236,7 +233,7 @@ func (c *call) reserve(bytes, objects int64) error {
 	if len(c.reserved) > 0 {
 		return nil
 	}
-	effective, err := c.limitsOf(c.bkt.Owner)
+	effective, err := c.limitsOf(c.r.Context(), c.bkt.Owner)
 	if err != nil {
 		return err
 	}

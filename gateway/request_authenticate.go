@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ostor/gateway/access"
+	"ostor/gateway/account"
 	"ostor/gateway/internal/controlplane"
 	"ostor/gateway/policy"
 	"ostor/gateway/s3"
@@ -113,6 +114,9 @@ func (c *call) authenticateSTS() (err error) {
 	verify := c.g.verifier.VerifySTS
 	if c.sts.IAM {
 		c.op, verify = iamRequest, c.g.verifier.VerifyIAM
+	}
+	if c.sts.NeedsFreshKey() {
+		c.req = *c.r.WithContext(account.WithoutStale(c.r.Context()))
 	}
 	if len(c.r.Header["Authorization"]) == 0 {
 		c.who.anonymous = true

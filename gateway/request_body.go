@@ -53,6 +53,9 @@ func (c *call) gatherUnsized() error {
 	if len(c.r.TransferEncoding) == 0 || awsChunked {
 		return nil
 	}
+	if err := c.keepMemory(maxUnsizedBody); err != nil {
+		return err
+	}
 	b, err := io.ReadAll(io.LimitReader(c.r.Body, maxUnsizedBody+1))
 	switch {
 	case err != nil:

@@ -37,7 +37,8 @@
 // # Concurrency
 //
 // [Accounts] is safe for concurrent use. Lookups of the same key that miss the cache share one
-// read. It runs in a goroutine that ends after lookupTimeout at the latest. A read of the cluster
-// keys runs in another one, which ends when the mount answers. Each cache has its own lock. No two
-// are held together, and none during I/O.
+// read. It runs in a goroutine that ends after lookupTimeout at the latest. A request that is held
+// for the name server reads for itself. A read of the cluster keys runs in another goroutine, which
+// ends when the mount answers. Each cache has its own lock. No two are held together, and none
+// during I/O.
 package account

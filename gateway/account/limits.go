@@ -162,14 +162,25 @@ func (a *Accounts) Limits(ctx context.Context, id cluster.UserID) (Effective, er
 	return Effective{own.User.Values(&defaults.User), defaults.Bucket}, err
 }
 
-// readLimits reads the limits of a user, unless the old ones are still valid.
+// readLimits reads the limits of a user, unless the old ones are still valid. Without any, a
+// request that can be held waits for them.
 func (a *Accounts) readLimits(ctx context.Context, id cluster.UserID, old *cachedLimits, now time.Time,
+	read func(context.Context) (limits.Defaults, error)) (limits.Defaults, error) {
+	d, err := a.sharedLimits(ctx, id, old, now, read)
+	if isWorthWaiting(ctx, err) {
+		return read(ctx)
+	}
+	return d, err
+}
+
+// sharedLimits is readLimits with one read for all requests.
+func (a *Accounts) sharedLimits(ctx context.Context, id cluster.UserID, old *cachedLimits, now time.Time,
 	read func(context.Context) (limits.Defaults, error)) (limits.Defaults, error) {
 	if now.Before(old.until) {
 		return old.Defaults, old.err
 	}
 	v, err, _ := a.limits.flight.Do(id.String(), func() (any, error) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), staleTimeout)
+		ctx, cancel := shared(ctx, staleTimeout)
 		defer cancel()
 		next := cachedLimits{until: now.Add(MaxTTL), last: now.Add(MaxTTL + MaxStale)}
 		next.Defaults, next.err = read(ctx)

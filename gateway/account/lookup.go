@@ -14,6 +14,7 @@ import (
 
 	"ostor/gateway/policy"
 	"ostor/gateway/s3"
+	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -25,7 +26,7 @@ import (
 // client cannot tell these cases apart. Any other error means that the user could not be read.
 func (a *Accounts) Lookup(ctx context.Context, accessKey string) (s3.Credential, error) {
 	c, ok, err := a.cache.get(accessKey, a.now())
-	if !ok {
+	if !ok || isTooOld(ctx, &c) {
 		if !isAccessKey(accessKey) {
 			return s3.Credential{}, s3.ErrInvalidAccessKeyID
 		}
@@ -42,7 +43,7 @@ func (a *Accounts) Lookup(ctx context.Context, accessKey string) (s3.Credential,
 func (a *Accounts) Identity(ctx context.Context, id cluster.UserID) (s3.Credential, error) {
 	key := id.String()
 	c, ok, err := a.users.get(key, a.now())
-	if !ok {
+	if !ok || isTooOld(ctx, &c) {
 		c, err = a.ask(ctx, &a.users, key, func(ctx context.Context, _ string) (found, error) {
 			u, err := a.read(ctx, id)
 			if errors.Is(err, fault.NotFound) {
@@ -60,6 +61,23 @@ func (a *Accounts) Identity(ctx context.Context, id cluster.UserID) (s3.Credenti
 	return c, err
 }
 
+type withoutStaleKey struct{}
+
+// WithoutStale returns a context for a request that has no use for stale credentials. If the gateway
+// can hold that request, its lookups wait for the name server instead.
+func WithoutStale(ctx context.Context) context.Context {
+	if hold.Of(ctx) == nil {
+		return ctx
+	}
+	return context.WithValue(ctx, withoutStaleKey{}, true)
+}
+
+func wantsFresh(ctx context.Context) bool {
+	return ctx.Value(withoutStaleKey{}) != nil && hold.Of(ctx) != nil
+}
+
+func isTooOld(ctx context.Context, c *s3.Credential) bool { return c.Stale && wantsFresh(ctx) }
+
 // found is what the name server says about a key.
 type found struct {
 	credential s3.Credential
@@ -71,32 +89,52 @@ type fetcher func(ctx context.Context, key string) (found, error)
 
 // ask fetches the credential of a key, and stores it in the cache. Other callers wait for the same
 // read, so it goes on when the client of the first one disconnects.
+//
+// That read is never held, because it belongs to no single request. A request that can be held, and
+// has no use for an older answer, reads for itself when the shared read is slow or fails.
 func (a *Accounts) ask(ctx context.Context, cache *lookupCache, accessKey string, fetch fetcher) (
 	s3.Credential, error) {
 	key := strings.Clone(accessKey)
 	change := cache.lastChange()
 	done := cache.flight.DoChan(key+"/"+strconv.FormatUint(change, 36), func() (any, error) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
+		ctx, cancel := shared(ctx, lookupTimeout)
 		defer cancel()
 		return a.lookup(ctx, cache, key, change, fetch)
 	})
+	var slow <-chan time.Time
+	if _, known := cache.stale(key, a.now()); hold.Of(ctx) != nil && (!known || wantsFresh(ctx)) {
+		slow = time.After(sharedWait)
+	}
 	select {
 	case r := <-done:
-		c, _ := r.Val.(s3.Credential)
-		return c, r.Err
+		if c, _ := r.Val.(s3.Credential); !isWorthWaiting(ctx, r.Err) && !isTooOld(ctx, &c) {
+			return c, r.Err
+		}
+	case <-slow:
 	case <-ctx.Done():
 		return s3.Credential{}, fault.Wrap(fault.Unavailable, ctx.Err(), "account: look up access key")
 	}
+	return a.lookup(ctx, cache, key, change, fetch)
 }
 
-// lookupTimeout is the longest that a lookup may take.
-const lookupTimeout = 10 * time.Second
+const (
+	lookupTimeout = 10 * time.Second       // the longest that a shared read may take
+	sharedWait    = 100 * time.Millisecond // after which it counts as slow
+)
+
+// shared returns the context for a read for which several requests wait.
+func shared(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(hold.Without(ctx)), timeout)
+}
+
+// isWorthWaiting reports whether a request should repeat a shared read that has failed with err.
+func isWorthWaiting(ctx context.Context, err error) bool { return isAway(err) && hold.Of(ctx) != nil }
 
 func (a *Accounts) lookup(ctx context.Context, cache *lookupCache, key string, change uint64, fetch fetcher) (
 	s3.Credential, error) {
 	now := a.now() // before the read, because a change may follow at any moment
 	old, known := cache.stale(key, now)
-	if known {
+	if known = known && !wantsFresh(ctx); known {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, staleTimeout)
 		defer cancel()

@@ -398,7 +398,7 @@ func (a *Accounts) knownTokenKeys(ctx context.Context) ([][]byte, error) {
 		return keys, nil
 	}
 	v, err, _ := a.sessions.flight.Do("", func() (any, error) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), staleTimeout)
+		ctx, cancel := shared(ctx, staleTimeout)
 		defer cancel()
 		return a.fetchTokenKeys(ctx)
 	})
@@ -407,6 +407,9 @@ func (a *Accounts) knownTokenKeys(ctx context.Context) ([][]byte, error) {
 		defer a.sessions.mu.Unlock()
 		a.sessions.failed = a.now()
 		return keys, nil
+	}
+	if isWorthWaiting(ctx, err) {
+		return a.fetchTokenKeys(ctx)
 	}
 	keys, _ = v.([][]byte)
 	return keys, err

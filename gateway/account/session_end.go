@@ -139,7 +139,7 @@ func (a *Accounts) readMark(ctx context.Context, who *s3.Credential) (latest int
 func (a *Accounts) checkMark(ctx context.Context, s *session, who *s3.Credential) error {
 	key := senderOf(who).String() + " " + who.AccessKey
 	known, ok, err := a.users.get(key, a.now())
-	if !ok {
+	if !ok || isTooOld(ctx, &known) {
 		c := s3.Credential{UserID: who.UserID, Member: who.Member, AccessKey: who.AccessKey}
 		known, err = a.ask(ctx, &a.users, key, func(ctx context.Context, _ string) (found, error) {
 			f := found{credential: c, read: a.now()}

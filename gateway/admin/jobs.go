@@ -7,6 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"ostor/internal/base/hold"
 	"ostor/internal/fault"
 )
 
@@ -43,7 +44,7 @@ func (m *Manager) registerJobs(api huma.API) {
 			if m.Jobs == nil {
 				return nil, fault.New(fault.NotSupported, "this program can't list the jobs of the cluster")
 			}
-			list, err := readMount(ctx, m, func() (JobList, error) { return m.Jobs(ctx) })
+			list, err := readMount(ctx, m, func() (JobList, error) { return m.Jobs(hold.Without(ctx)) })
 			return &struct{ Body JobList }{list}, err
 		})
 }

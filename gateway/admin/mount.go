@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"ostor/internal/base/hold"
 	"ostor/internal/fault"
 )
 
@@ -33,7 +34,7 @@ func (l *latest[T]) get(ctx context.Context, read func(context.Context) (T, erro
 	}
 	if l.running == nil {
 		l.begun, l.running = time.Now(), make(chan struct{})
-		go l.read(context.WithoutCancel(ctx), read)
+		go l.read(context.WithoutCancel(hold.Without(ctx)), read)
 	}
 	wait := clusterWait
 	if l.at.IsZero() || time.Since(l.at) >= clusterUnknown {

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"ostor/fsbackend"
+	"ostor/gateway/internal/held"
+	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
@@ -100,11 +102,15 @@ func (l *Log) Begin(ctx context.Context, e Entry) (end func(before, after any, f
 		e.Before, berr = content(before)
 		e.After, aerr = content(after)
 		// A line without its content is better than no line.
-		if err := errors.Join(berr, aerr, l.write(context.WithoutCancel(ctx), e)); err != nil {
+		if err := errors.Join(berr, aerr, l.write(afterwards(ctx), e)); err != nil {
 			l.failed(&e, err) // the change was made, so its caller must get the result
 		}
 	}, nil
 }
+
+// afterwards returns the context for a line that does not decide about its request. It is written
+// also when the client has left, and the request is not held for it.
+func afterwards(ctx context.Context) context.Context { return context.WithoutCancel(hold.Without(ctx)) }
 
 func (l *Log) failed(e *Entry, err error) {
 	l.log.Error("the audit log lacks a line about a change", "action", e.Action, "subject", e.Subject,
@@ -151,7 +157,7 @@ func (l *Log) Refuse(ctx context.Context, e Entry) {
 	e.Skipped, l.skipped = l.skipped, 0
 	l.mu.Unlock()
 	e.ID, e.State = cluster.NewObjectID().String(), Refused
-	if err := l.write(context.WithoutCancel(ctx), e); err != nil { // also when the client has left
+	if err := l.write(afterwards(ctx), e); err != nil {
 		l.mu.Lock()
 		l.skipped += e.Skipped + 1
 		l.mu.Unlock()
@@ -171,13 +177,17 @@ const (
 
 var errHangs = fault.New(fault.Unavailable, "the audit log cannot be written, because its file system does not answer")
 
-// write adds a line, with the hash of the line before. It waits for a short time only. The line may
-// still be written after an error.
+// write adds a line, with the hash of the line before. It waits for a short time only, unless its
+// request is held. The line may still be written after an error.
 func (l *Log) write(ctx context.Context, e Entry) error {
+	wait := writeTimeout
 	if begun := l.begun.Load(); begun != 0 && time.Since(time.Unix(0, begun)) > writeTimeout {
-		return errHangs
+		if hold.Of(ctx) == nil {
+			return errHangs
+		}
+		wait = 0
 	}
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	ctx, cancel := held.ForMount(ctx, wait)
 	defer cancel()
 	select {
 	case l.turn <- struct{}{}:

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -16,6 +17,8 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/gateway/internal/held"
+	"ostor/internal/base/fair"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -173,6 +176,36 @@ func TestHangingMount(t *testing.T) {
 		if _, err := l.Begin(t.Context(), Entry{Action: "x"}); err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+// TestHeldForTheMount: changes whose requests can be held outlast a stall, also those that come
+// when the log is known to hang.
+func TestHeldForTheMount(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fsys := &hanging{FS: memfs.New(), until: make(chan struct{})}
+		l, queue := New(fsys, 1, nil, slog.New(slog.DiscardHandler)), fair.New(1, 1<<30)
+		room := held.NewRoom(held.Options{Limit: 50 * time.Second, Queue: queue, Memory: 1 << 30, Most: 100,
+			HungUp: func(context.Context) bool { return false }, Outlook: func() (_, _ bool) { return true, false }})
+		var all sync.WaitGroup
+		for range 2 {
+			all.Go(func() {
+				var r held.Request
+				var place fair.Place
+				ctx := room.Admit(t.Context(), &r, &place, false)
+				if err := place.Enter(ctx, queue, fair.Sender{}, fair.Reads); err != nil {
+					t.Error(err)
+				}
+				if _, err := l.Begin(ctx, Entry{Action: "x"}); err != nil {
+					t.Error(err)
+				}
+				r.Finish(false, false)
+			})
+			time.Sleep(40 * time.Second)
+		}
+		close(fsys.until)
+		all.Wait()
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
@@ -19,20 +20,44 @@ import (
 // deleted, even when another one has its name now. After any other error, the bucket is unchanged
 // or a [Finisher] opens it again, with all its uploads. A forced deletion is finished instead, and
 // the error is fault.Unavailable.
+//
+// A request that is held for longer than [AttemptTimeout] makes another attempt.
 func (j *Journal) DeleteBucket(ctx context.Context, b cluster.Bucket, force bool) error {
-	ctx, cancel := context.WithTimeout(ctx, AttemptTimeout)
-	defer cancel()
-	if !force {
-		if err := j.checkEmpty(ctx, &b); err != nil {
+	request := hold.Of(ctx)
+	if request == nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, AttemptTimeout)
+		defer cancel()
+	}
+	for first, again := time.Now(), false; ; again = true {
+		if !force {
+			if err := j.checkEmpty(ctx, &b); err != nil {
+				return err
+			}
+		}
+		limited, cancel := context.WithTimeout(ctx, AttemptTimeout)
+		err := j.attempt(ctx, limited, b, force)
+		late := request != nil && limited.Err() != nil && ctx.Err() == nil
+		cancel()
+		switch kind := fault.KindOf(err); {
+		case again && force && kind == fault.NoBucket: // the last attempt has succeeded, or a Finisher
+			return nil
+		case !late || kind != fault.Unavailable && !errors.Is(err, context.DeadlineExceeded),
+			time.Since(first) > hold.StallFactor*request.Limit():
 			return err
 		}
 	}
-	r, err := j.begin(ctx, record{Operation: deleteBucket, Forced: force, Bucket: b.ID, Name: b.Name,
+}
+
+// attempt tries to delete a bucket. Its steps forward end with limited, before a Finisher may take
+// its record away (invariant 1). Those back are safe at any time.
+func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force bool) error {
+	r, err := j.begin(limited, record{Operation: deleteBucket, Forced: force, Bucket: b.ID, Name: b.Name,
 		Begun: time.Now().UTC().Truncate(time.Millisecond)})
 	if err != nil {
 		return err
 	}
-	err = j.remove(ctx, b, force)
+	err = j.remove(limited, b, force)
 	deleted := err == nil || fault.KindOf(err) == fault.NoBucket
 	if !deleted {
 		if force { // not a refusal, whatever the cause is
@@ -45,14 +70,16 @@ func (j *Journal) DeleteBucket(ctx context.Context, b cluster.Bucket, force bool
 			j.log.Warn("bucket stays closed until its interrupted deletion is undone",
 				slog.String(logkey.Bucket, b.Name), slog.Any(logkey.Error, uerr))
 			return err
-		case deleted && fault.KindOf(err) == fault.Unavailable:
+		case deleted && (fault.KindOf(err) == fault.Unavailable || errors.Is(err, context.DeadlineExceeded)):
 			err = nil // the removal succeeded, and only its answer was lost
 		case deleted:
 			err = fault.New(fault.NoBucket, "bucket %s was deleted by another request", b.Name)
 		}
 	}
+	ctx, cancel := context.WithTimeout(hold.Without(ctx), AttemptTimeout) // a Finisher can do the rest
+	defer cancel()
 	if deleted && !force {
-		if serr := j.sealDeleted(ctx, b.ID); serr != nil { // a Finisher does it
+		if serr := j.sealDeleted(ctx, b.ID); serr != nil {
 			j.log.Warn("cannot abort the uploads of a deleted bucket yet",
 				slog.String(logkey.Bucket, b.Name), slog.Any(logkey.Error, serr))
 			return err

@@ -352,6 +352,14 @@ var (
 	smallBodies = sync.Pool{New: func() any { return new([SmallBytes]byte) }}
 )
 
+// BufferBytes returns the memory of a [Buffer].
+func BufferBytes(size int64) int64 {
+	if size <= tinyBytes {
+		return tinyBytes
+	}
+	return SmallBytes
+}
+
 // Buffer returns a pooled buffer with length size, at most SmallBytes, and the function
 // that returns it to the pool.
 func Buffer(size int64) (b []byte, release func()) {

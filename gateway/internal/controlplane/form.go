@@ -59,6 +59,9 @@ func (f *Form) Parse(q iter.Seq2[string, string], authorization string) (err err
 // HasToken reports whether the form needs no signature.
 func (f *Form) HasToken() bool { return sts.HasToken(f.Get("Action")) }
 
+// NeedsFreshKey reports whether the form is refused with a key that may have been revoked.
+func (f *Form) NeedsFreshKey() bool { return f.IAM || sts.MakesKeys(f.Get("Action")) }
+
 // AnswerSTS answers a form for the Security Token Service. arn names its signer.
 func (a *APIs) AnswerSTS(r *Request, f *Form, arn string) error {
 	if sts.MakesKeys(f.Get("Action")) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,7 +27,10 @@ type Request struct {
 	kept   atomic.Int64  // bytes that the place does not count
 	moved  atomic.Int64  // Room.now when bytes last went to the client or came from it
 	state  atomic.Int32
-	wait   *wait // nil until a call has failed; under Room.mu
+
+	// Under Room.mu:
+	wait *wait    // nil until a call has failed
+	lent []func() // see Lend
 }
 
 var _ hold.Request = (*Request)(nil)
@@ -76,8 +80,21 @@ func (r *Request) Value(key any) any {
 	return r.Context.Value(key)
 }
 
-// From says at which address the client is. Call it before the request enters the queue.
-func (r *Request) From(client netip.Addr) { r.client = client }
+// Without is hold.Without for the context of the request, with no allocation. It also drops the
+// values that were added since Admit.
+func (r *Request) Without(ctx context.Context) context.Context {
+	if r.room == nil {
+		return ctx
+	}
+	return r.Context
+}
+
+// From says at which address the client is, and how much memory its headers take. Call it before
+// the request enters the queue.
+func (r *Request) From(client netip.Addr, headers int64) {
+	r.client = client
+	r.kept.Add(headers)
+}
 
 // For says whose request it is: a fair.Sender.Number.
 func (r *Request) For(user uint64) { r.user.Store(user) }
@@ -104,6 +121,10 @@ func (r *Request) Begin(service uint64) bool {
 		w.held, w.since = true, m.now()
 		m.asleep.Add(1)
 		m.watch(r)
+		for _, giveBack := range r.lent {
+			giveBack()
+		}
+		r.lent = nil
 	}
 	if !slices.Contains(w.calls, service) {
 		m.services[service]++
@@ -204,6 +225,19 @@ func (r *Request) Await(bytes int64) error {
 	ctx, cancel := context.WithTimeout(r.Context, r.Limit())
 	defer cancel()
 	return r.place.Await(ctx, bytes, r.Gone())
+}
+
+// Lend notes something for which other requests wait, such as a lock. The request loses it when it
+// is held. giveBack must not block, and is called once: then, or by the returned function.
+func (r *Request) Lend(giveBack func()) func() {
+	if r.room == nil {
+		return giveBack
+	}
+	once := sync.OnceFunc(giveBack)
+	r.room.mu.Lock()
+	defer r.room.mu.Unlock()
+	r.lent = append(r.lent, once)
+	return once
 }
 
 // Left reports whether the client was seen to leave while the request was held.

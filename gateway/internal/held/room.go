@@ -16,7 +16,7 @@ import (
 
 const (
 	// requestBytes is the memory of a held request with its connection, headers and stacks, and
-	// tlsBytes what TLS adds. BenchmarkBoundHeld in integration/serve shows the real figures.
+	// tlsBytes what TLS adds. BenchmarkBoundHeld in integration/held shows the real figures.
 	requestBytes = 40 << 10
 	tlsBytes     = 16 << 10
 
@@ -32,6 +32,8 @@ type Options struct {
 	Most   int           // requests, because each needs an open file; at least 1
 	// HungUp reports whether the client of the request with this context has closed its connection.
 	HungUp func(context.Context) bool
+	// Outlook reports whether the mount stands still on all hosts, and whether this host is cut off.
+	Outlook func() (stalled, cutOff bool)
 }
 
 // Room has the held requests of a gateway. It is a prometheus.Collector.
@@ -142,7 +144,7 @@ func (m *Room) now() time.Duration { return time.Since(m.began) }
 
 var (
 	heldRequests = prometheus.NewDesc("ostor_s3gw_held_requests",
-		"Requests that wait for a service that moves or pauses. A service without any has no series.",
+		"Requests that wait for a service that moves or pauses; 16 zeros: for the mount. No series without any.",
 		[]string{"waits_for"}, nil)
 	heldBytes = prometheus.NewDesc("ostor_s3gw_held_bytes", "Memory that is counted for held requests.", nil, nil)
 )

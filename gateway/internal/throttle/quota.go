@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"ostor/gateway/limits"
+	"ostor/internal/base/hold"
 	"ostor/internal/base/pause"
 	"ostor/internal/cluster"
 )
@@ -140,7 +141,7 @@ func (q *quotas) refresh(ctx context.Context, of Subject, u *quotaUse) {
 		q.mu.Lock()
 		early := max(usageMinAge, 4*u.took) - q.clock().Sub(u.at)
 		q.mu.Unlock()
-		ctx := context.WithoutCancel(ctx)
+		ctx := context.WithoutCancel(hold.Without(ctx))
 		if early > 0 {
 			_ = pause.For(ctx, min(early, usageMaxPause))
 		}

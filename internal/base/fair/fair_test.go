@@ -358,6 +358,9 @@ func checkEmpty(t *testing.T, q *Queue) {
 		t.Errorf("left: %d running, %d bytes, %d waiting, %d in line, %d parts of %d tenants",
 			all.running, all.bytes, all.waiting, len(all.line), len(q.parts), len(q.tenants))
 	}
+	if a := &q.aside; a.places != 0 || a.bytes != 0 || len(a.tenants) != 0 {
+		t.Errorf("left aside: %d requests of %d tenants, %d bytes", a.places, len(a.tenants), a.bytes)
+	}
 }
 
 // TestNetwork: the runtime looks at the network soon, also when there is always something to run.

@@ -1,0 +1,224 @@
+package held
+
+import (
+	"context"
+	"maps"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"ostor/internal/base/fair"
+	"ostor/internal/base/hold"
+	"ostor/internal/cluster"
+)
+
+const limit = 50 * time.Second
+
+// site is a room, and what it is told about clients and the mount.
+type site struct {
+	*Room
+	t                       *testing.T
+	hungUp, stalled, cutOff atomic.Bool
+}
+
+func run(t *testing.T, most int, test func(*site)) {
+	synctest.Test(t, func(t *testing.T) {
+		const memory = 1 << 30
+		s := &site{t: t}
+		s.Room = NewRoom(Options{Limit: limit, Queue: fair.New(1024, memory), Memory: memory, Most: most,
+			HungUp:  func(context.Context) bool { return s.hungUp.Load() },
+			Outlook: func() (bool, bool) { return s.stalled.Load(), s.cutOff.Load() }})
+		test(s)
+	})
+}
+
+func (s *site) request(user uint64) *Request {
+	s.t.Helper()
+	r, place := new(Request), new(fair.Place)
+	ctx := s.Admit(context.Background(), r, place, false)
+	if err := place.Enter(ctx, s.opts.Queue, fair.Sender{User: user}, fair.Reads); err != nil || hold.Of(ctx) != r {
+		s.t.Fatalf("the context has %v: %v", hold.Of(ctx), err)
+	}
+	r.For(user)
+	return r
+}
+
+// wantCounted checks the outcomes that are not 0, and the sum of the waits.
+func (s *site) wantCounted(outcomes map[string]float64, waited time.Duration) {
+	s.t.Helper()
+	reg := prometheus.NewPedanticRegistry()
+	reg.MustRegister(s.Room)
+	families, err := reg.Gather()
+	got, sum := map[string]float64{}, 0.0
+	for _, f := range families {
+		for _, m := range f.GetMetric() {
+			if n := m.GetCounter().GetValue(); n > 0 {
+				got[m.GetLabel()[0].GetValue()] = n
+			}
+			sum += m.GetHistogram().GetSampleSum()
+		}
+	}
+	if err != nil || !maps.Equal(got, outcomes) || sum != waited.Seconds() {
+		s.t.Errorf("counted %v in %v s, want %v in %v: %v", got, sum, outcomes, waited, err)
+	}
+}
+
+func isGone(r *Request) bool {
+	select {
+	case <-r.Gone():
+		return true
+	default:
+		return false
+	}
+}
+
+// TestCounts: a request counts once for each service, however many of its calls wait.
+func TestCounts(t *testing.T) {
+	t.Parallel()
+	run(t, 100, func(s *site) {
+		want := func(counts map[cluster.ServiceID]int, asleep int64) {
+			t.Helper()
+			if got := s.Waiting(); !maps.Equal(got, counts) || s.Asleep() != asleep {
+				t.Errorf("%d requests wait for %v, want %d for %v", s.Asleep(), got, asleep, counts)
+			}
+		}
+		a, b := s.request(1), s.request(1)
+		if !a.Begin(7) || !a.Begin(7) || !a.Begin(8) || !b.Begin(7) {
+			t.Fatal("refused")
+		}
+		want(map[cluster.ServiceID]int{7: 2, 8: 1}, 2)
+		time.Sleep(3 * time.Second)
+		a.End(7)
+		a.End(8)
+		b.End(7)
+		want(map[cluster.ServiceID]int{7: 1}, 1)
+		b.Finish(false, false)
+		a.Finish(true, false)
+		a.End(7) // of a goroutine that outlasts it
+		want(nil, 0)
+		if a.Begin(7) || !isGone(a) {
+			t.Error("a request can wait after its end")
+		}
+		s.wantCounted(map[string]float64{served: 1, timedOut: 1}, 6*time.Second)
+	})
+}
+
+func TestBoundInNumber(t *testing.T) {
+	t.Parallel()
+	run(t, 64, func(s *site) {
+		var counts [2]int
+		for user := range counts {
+			r := s.request(uint64(user) + 1)
+			for ; r.Begin(7); r = s.request(uint64(user) + 1) {
+				counts[user]++
+			}
+			r.Finish(true, false)
+		}
+		if counts != [2]int{56, 7} {
+			t.Errorf("the tenants have %v of 64 places", counts)
+		}
+		s.wantCounted(map[string]float64{refused: 2}, 0)
+		if !s.Close() || s.request(3).Begin(7) {
+			t.Error("Close has ended no wait, or lets one begin")
+		}
+		s.hungUp.Store(true)
+		time.Sleep(time.Second)
+	})
+}
+
+func TestWaited(t *testing.T) {
+	t.Parallel()
+	run(t, 100, func(s *site) {
+		r := s.request(1)
+		want := func(since time.Time, d time.Duration) {
+			t.Helper()
+			if got := r.Waited(since); got != d {
+				t.Errorf("it has waited for %v, want %v", got, d)
+			}
+		}
+		time.Sleep(time.Minute) // without a failure
+		first := time.Now()
+		time.Sleep(20 * time.Second)
+		want(first, 20*time.Second)
+		second := time.Now()
+		time.Sleep(5 * time.Second)
+		want(second, 25*time.Second)
+		r.Moved()
+		time.Sleep(time.Second)
+		want(second, time.Second)
+		r.Moved()
+		time.Sleep(time.Hour)
+		want(time.Now(), 0)
+	})
+}
+
+func TestClientLeaves(t *testing.T) {
+	t.Parallel()
+	run(t, 100, func(s *site) {
+		r := s.request(1)
+		r.Begin(7)
+		time.Sleep(time.Minute)
+		if isGone(r) || r.Left() {
+			t.Error("the client is still there")
+		}
+		s.hungUp.Store(true)
+		time.Sleep(time.Second)
+		if !isGone(r) || !r.Left() || r.Begin(8) {
+			t.Error("the request still waits")
+		}
+		r.Finish(true, r.Left())
+		s.wantCounted(map[string]float64{clientLeft: 1}, 61*time.Second)
+	})
+}
+
+func TestLend(t *testing.T) {
+	t.Parallel()
+	run(t, 100, func(s *site) {
+		r, returned := s.request(1), 0
+		giveBack := r.Lend(func() { returned++ })
+		if r.Begin(7); returned != 1 {
+			t.Error("a held request keeps what others wait for")
+		}
+		if giveBack(); returned != 1 {
+			t.Error("it was given back twice")
+		}
+		r.Finish(false, false)
+	})
+}
+
+func TestForMount(t *testing.T) {
+	t.Parallel()
+	const usual = 5 * time.Second
+	for name, c := range map[string]struct {
+		stalled, cutOff, without bool
+		want                     time.Duration
+	}{
+		"slow":     {want: limit},
+		"stalled":  {stalled: true, want: hold.StallFactor * limit},
+		"cut off":  {cutOff: true, want: usual},
+		"optional": {without: true, want: usual},
+	} {
+		run(t, 100, func(s *site) {
+			s.stalled.Store(c.stalled)
+			s.cutOff.Store(c.cutOff)
+			r, begun := s.request(1), time.Now()
+			var ctx context.Context = r
+			if c.without {
+				ctx = r.Without(ctx)
+			}
+			ctx, cancel := ForMount(ctx, usual)
+			defer cancel()
+			time.Sleep(usual - time.Second)
+			if held := s.Waiting()[Mount] == 1; held != (c.want > usual) {
+				t.Errorf("%s: held is %t", name, held)
+			}
+			if <-ctx.Done(); time.Since(begun) != c.want {
+				t.Errorf("%s: ended after %v, want %v", name, time.Since(begun), c.want)
+			}
+			r.Finish(true, false)
+		})
+	}
+}

@@ -1,0 +1,311 @@
+package gateway
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/gateway/proxies"
+	"ostor/internal/base/hold"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// outage is a cluster in which one kind of call waits, as it does in package discovery.
+type outage struct {
+	*fakeCluster
+	call atomic.Value  // string: the method that waits
+	over chan struct{} // closed at the end
+}
+
+const awayService = 0x0800000000000007
+
+func (o *outage) wait(ctx context.Context, call string) error {
+	select {
+	case <-o.over:
+		return nil
+	default:
+	}
+	if o.call.Load() != call {
+		return nil
+	}
+	r := hold.Of(ctx)
+	if r == nil || !r.Begin(awayService) {
+		return fault.Unavailable
+	}
+	defer r.End(awayService)
+	select {
+	case <-o.over:
+		return nil
+	case <-time.After(r.Limit() - r.Waited(time.Now())):
+	case <-r.Gone():
+	case <-ctx.Done():
+	}
+	return fault.Unavailable
+}
+
+func (o *outage) server() awayNames { return awayNames{o.names[0], o} }
+
+func (o *outage) NameServerOfBucket(string) (cluster.NameServer, error)  { return o.server(), nil }
+func (o *outage) KeysFor(cluster.BucketID, string) (cluster.Keys, error) { return o.server(), nil }
+func (o *outage) EachNameServer(f func(cluster.NameServer) error) error  { return f(o.server()) }
+
+type awayNames struct {
+	*fakeNames
+	*outage
+}
+
+func (n awayNames) GetBucket(ctx context.Context, name string) (cluster.Bucket, error) {
+	if err := n.wait(ctx, "GetBucket"); err != nil {
+		return cluster.Bucket{}, err
+	}
+	return n.fakeNames.GetBucket(ctx, name)
+}
+
+func (n awayNames) UpdateBucket(ctx context.Context, b cluster.Bucket) (cluster.Bucket, error) {
+	if err := n.wait(ctx, "UpdateBucket"); err != nil {
+		return b, err
+	}
+	time.Sleep(time.Millisecond) // so that changes overlap
+	return n.fakeNames.UpdateBucket(ctx, b)
+}
+
+func (n awayNames) HoldBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
+	if err := n.wait(ctx, "HoldBucket"); err != nil {
+		return err
+	}
+	return n.fakeNames.HoldBucket(ctx, id, epoch)
+}
+
+func (n awayNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
+	if err := n.wait(ctx, "CreateEntry"); err != nil {
+		return cluster.Entry{}, err
+	}
+	return n.fakeNames.CreateEntry(ctx, r)
+}
+
+// holding returns a gateway with the bucket "box", whose calls of one kind wait.
+func holding(t *testing.T, call string, o Options) (*Gateway, *outage) {
+	t.Helper()
+	away := &outage{fakeCluster: newFake(1), over: make(chan struct{})}
+	away.call.Store(call)
+	away.buckets["box"] = cluster.Bucket{Name: "box", ID: 7, Owner: 1, Epoch: 1}
+	o.Topology, o.EmbedBytes = away, -1
+	o.Accounts = fakeAccounts{alice: {AccessKey: alice, Secret: "alice's secret", UserID: 1}}
+	g, err := New(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return g, away
+}
+
+// signedBytes returns a request of alice as it is sent.
+func signedBytes(g *Gateway, method, target, body string) []byte {
+	r := httptest.NewRequest(method, "http://h"+target, strings.NewReader(body))
+	cred, _ := g.lookup(context.Background(), alice)
+	sign(r, r.URL.Path, r.URL.RawQuery, alice, cred, body)
+	var b bytes.Buffer
+	_ = r.Write(&b) // to memory
+	return b.Bytes()
+}
+
+// overPipe sends a request, and returns the status of its reply, or 0.
+func overPipe(l *pipes, request []byte) int {
+	conn, _ := l.dial()
+	defer func() { _ = conn.Close() }()
+	go func() { _, _ = conn.Write(request) }() // the reply tells the outcome
+	reply, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		return 0
+	}
+	_, _ = io.Copy(io.Discard, reply.Body)
+	_ = reply.Body.Close()
+	return reply.StatusCode
+}
+
+func servePipes(g *Gateway) (*pipes, *Server) {
+	l := &pipes{conns: make(chan net.Conn, 1), done: make(chan struct{})}
+	return l, Serve(l, g)
+}
+
+// TestHeldRequests lets a service be away for longer than all deadlines of connections, bodies and
+// commits. The gateway has places for two running requests.
+func TestHeldRequests(t *testing.T) {
+	t.Parallel()
+	const versioning = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+	const away = 140 * time.Second
+	for _, c := range []struct {
+		name, call, method, target, body string
+		requests                         int
+		limit                            time.Duration
+		want                             int
+	}{
+		{"unread small body", "GetBucket", "PUT", "/box/key", strings.Repeat("x", 50<<10), 20, hold.MaxLimit, 200},
+		{"unread large body", "GetBucket", "PUT", "/box/key", strings.Repeat("x", 200<<10), 20, hold.MaxLimit, 200},
+		{"commit", "CreateEntry", "PUT", "/box/key", "x", 20, hold.MaxLimit, 200},
+		{"changes of a bucket", "UpdateBucket", "PUT", "/box?versioning", versioning, 50, hold.MaxLimit, 200},
+		{"deletion of a bucket", "HoldBucket", "DELETE", "/box", "", 1, hold.MaxLimit, 204},
+		{"deletion that times out", "HoldBucket", "DELETE", "/box", "", 1, 50 * time.Second, 503},
+		{"timeout", "GetBucket", "PUT", "/box/key", strings.Repeat("x", 50<<10), 20, 100 * time.Second, 503},
+		{"switched off", "GetBucket", "GET", "/box/key", "", 1, 0, 503},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g, outage := holding(t, c.call, Options{HoldFor: c.limit, Limits: Limits{Requests: 2}})
+				l, server := servePipes(g)
+				var clients sync.WaitGroup
+				begun := time.Now()
+				for range c.requests {
+					clients.Go(func() {
+						status := overPipe(l, signedBytes(g, c.method, c.target, c.body))
+						if late := time.Since(begun) - min(c.limit, away); status != c.want || late.Abs() > time.Second {
+							t.Errorf("got %d after %v, want %d", status, time.Since(begun), c.want)
+						}
+					})
+				}
+				time.Sleep(10 * time.Second)
+				if n := g.Held()[awayService]; c.limit > 0 && n != c.requests {
+					t.Errorf("%d requests are held, want %d", n, c.requests)
+				}
+				if status := overPipe(l, signedBytes(g, "GET", "/", "")); status != 200 {
+					t.Errorf("a request that needs no wait got %d", status)
+				}
+				time.Sleep(away - time.Since(begun))
+				close(outage.over)
+				clients.Wait()
+				if err := server.Shutdown(context.Background()); err != nil || g.admission.held.Len() != 0 {
+					t.Errorf("%d requests are left: %v", g.admission.held.Len(), err)
+				}
+			})
+		})
+	}
+}
+
+// TestShutdownWithHeldRequests: they get the time of the others, and then a reply.
+func TestShutdownWithHeldRequests(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const grace = 20 * time.Second
+		g, _ := holding(t, "CreateEntry", Options{HoldFor: time.Minute})
+		l, server := servePipes(g)
+		var stopping sync.WaitGroup
+		stopping.Go(func() {
+			time.Sleep(time.Second)
+			ctx, cancel := context.WithTimeout(context.Background(), grace)
+			defer cancel()
+			if server.Shutdown(ctx) == nil {
+				t.Error("Shutdown does not say that its time has ended")
+			}
+		})
+		begun := time.Now()
+		if status := overPipe(l, signedBytes(g, "PUT", "/box/key", "x")); status != 503 || time.Since(begun) < grace {
+			t.Errorf("got %d after %v", status, time.Since(begun))
+		}
+		stopping.Wait()
+	})
+}
+
+// TestHeldClientLeaves closes connections of each kind while net/http does not read them, and
+// during a commit.
+func TestHeldClientLeaves(t *testing.T) {
+	t.Parallel()
+	certificates := httptest.NewTLSServer(nil)
+	certificates.Close()
+	trusted, err := proxies.Parse([]string{"127.0.0.1"}, string(proxies.ProxyProtocol))
+	if err != nil {
+		t.Fatal(err)
+	}
+	body := strings.Repeat("x", 10<<10)
+	for _, kind := range []string{"plain", "TLS", "PROXY", "FastCGI", "commit"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			o, call := Options{HoldFor: hold.MaxLimit}, "GetBucket"
+			switch kind {
+			case "TLS":
+				o.TLS = &tls.Config{Certificates: certificates.TLS.Certificates}
+			case "PROXY":
+				o.Proxies = trusted
+			case "commit":
+				call = "CreateEntry"
+			}
+			g, _ := holding(t, call, o)
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			server := Serve(l, g)
+			conn, err := net.Dial("tcp", l.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			request := signedBytes(g, "PUT", "/box/key", body)
+			switch kind {
+			case "TLS":
+				conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true})
+			case "PROXY":
+				request = append([]byte("PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\n"), request...)
+			case "FastCGI":
+				request = fastCGIPut("/box/key", body)
+			}
+			if _, err := conn.Write(request); err != nil {
+				t.Fatal(err)
+			}
+			for _, want := range []int{1, 0} {
+				for end := time.Now().Add(30 * time.Second); g.Held()[awayService] != want; {
+					if time.Sleep(10 * time.Millisecond); time.Now().After(end) {
+						t.Fatalf("held are %v, want %d", g.Held(), want)
+					}
+				}
+				_ = conn.Close()
+			}
+			if err := server.Shutdown(context.Background()); err != nil || valueOf(t, g.metrics.cancelled) != 1 {
+				t.Errorf("%v requests count as cancelled: %v", valueOf(t, g.metrics.cancelled), err)
+			}
+		})
+	}
+}
+
+// fastCGIPut returns the records of an anonymous PUT.
+func fastCGIPut(path, body string) (b []byte) {
+	record := func(kind byte, content string) {
+		b = append(append(b, 1, kind, 0, 1, byte(len(content)>>8), byte(len(content)), 0, 0), content...)
+	}
+	const begin, params, stdin = 1, 4, 5
+	record(begin, "\x00\x01\x00\x00\x00\x00\x00\x00")
+	for name, value := range map[string]string{"REQUEST_METHOD": "PUT", "REQUEST_URI": path, "HTTP_HOST": "h",
+		"CONTENT_LENGTH": fmt.Sprint(len(body))} {
+		record(params, string([]byte{byte(len(name)), byte(len(value))})+name+value)
+	}
+	record(params, "")
+	record(stdin, body)
+	record(stdin, "")
+	return b
+}
+
+// TestHoldingIsFree: a request without a fault allocates no more because it could be held.
+func TestHoldingIsFree(t *testing.T) {
+	var allocations [2]float64
+	for i, limit := range []time.Duration{0, time.Minute} {
+		g, _ := holding(t, "none", Options{HoldFor: limit})
+		r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(signedBytes(g, "HEAD", "/box/key", ""))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		allocations[i] = testing.AllocsPerRun(200, func() { g.ServeHTTP(httptest.NewRecorder(), r) })
+	}
+	if allocations[1] > allocations[0] {
+		t.Errorf("%v allocations, and %v without holding", allocations[1], allocations[0])
+	}
+}

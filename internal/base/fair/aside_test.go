@@ -1,0 +1,160 @@
+package fair
+
+import (
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/internal/testkit/testseed"
+)
+
+const asleepBytes = 40 << 10
+
+// fill sets requests of a user aside until one is refused.
+func fill(t *testing.T, q *Queue, user uint64) (all []*Place) {
+	t.Helper()
+	for {
+		p, s := new(Place), Sender{User: user}
+		if err := p.Enter(t.Context(), q, s, Reads); err != nil {
+			t.Fatalf("beside %d that are aside: %v", len(all), err)
+		}
+		if !q.SetAside(p, s, asleepBytes) {
+			p.Leave()
+			return all
+		}
+		all = append(all, p)
+	}
+}
+
+// TestAsideTakesNothing: a tenant gets most of the room aside, the next one gets some, and neither
+// loses a turn or memory for it.
+func TestAsideTakesNothing(t *testing.T) {
+	t.Parallel()
+	const memory = 256 << 20
+	q := New(4, memory)
+	first, second := fill(t, q, 1), fill(t, q, 2)
+	if len(first) < 5000 || len(second) < 500 {
+		t.Errorf("the tenants have %d and %d aside, want 5000 and 500", len(first), len(second))
+	}
+	if n, bytes := q.Aside(); n != len(first)+len(second) || bytes != int64(n)*asleepBytes || bytes > memory {
+		t.Errorf("%d are aside, with %d bytes", n, bytes)
+	}
+	var own, other Place
+	if err := errors.Join(own.Enter(t.Context(), q, Sender{User: 1}, Reads), own.Reserve(memory/2-requestBytes),
+		other.Enter(t.Context(), q, Sender{User: 3}, Reads)); err != nil {
+		t.Error(err)
+	}
+	if other.Reserve(memory/8) == nil {
+		t.Error("both allowances together are above one and a half")
+	}
+	for _, p := range append(append(first, second...), &own, &other) {
+		p.Leave()
+	}
+	checkEmpty(t, q)
+}
+
+// TestWakeTogether wakes all that fit aside. Each needs much more memory then, and takes a while.
+// Nobody is refused, and the memory stays bounded.
+func TestWakeTogether(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const memory, stream = 16 << 20, 256 << 10
+		q, s := New(100, memory), Sender{User: 1}
+		var all sync.WaitGroup
+		var streaming atomic.Int64
+		for _, p := range fill(t, q, 1) {
+			all.Go(func() {
+				defer p.Leave()
+				q.Wake(p)
+				if err := errors.Join(p.Enter(t.Context(), q, s, Reads), p.Await(t.Context(), stream, nil)); err != nil {
+					t.Errorf("one that has woken: %v", err)
+				}
+				if n := streaming.Add(stream); n > memory {
+					t.Errorf("%d bytes are in use", n)
+				}
+				time.Sleep(time.Second)
+				streaming.Add(-stream)
+			})
+		}
+		for range 100 {
+			var p Place
+			if err := errors.Join(p.Enter(t.Context(), q, s, Reads), p.Reserve(memory/8)); err != nil {
+				t.Errorf("a new one: %v", err)
+			}
+			time.Sleep(100 * time.Millisecond)
+			p.Leave()
+		}
+		all.Wait()
+		checkEmpty(t, q)
+	})
+}
+
+// TestPatienceDuringSurge: a request keeps its place in the queue while those that have woken use
+// the processors.
+func TestPatienceDuringSurge(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		q, s := New(1, 1<<20), Sender{User: 1}
+		woken := fill(t, q, 1)
+		var runs, waits Place
+		if err := runs.Enter(t.Context(), q, s, Reads); err != nil {
+			t.Fatal(err)
+		}
+		go func() {
+			for _, p := range woken {
+				time.Sleep(patience / 3)
+				p.Leave()
+			}
+			runs.Leave()
+		}()
+		begun := time.Now()
+		if err := waits.Enter(t.Context(), q, s, Reads); err != nil || time.Since(begun) < 2*patience {
+			t.Errorf("after %v: %v", time.Since(begun), err)
+		}
+		waits.Leave()
+	})
+}
+
+// TestAsideFromAnotherGoroutine sets requests aside at random moments, also while they wait for a
+// turn. At the end nothing is left.
+func TestAsideFromAnotherGoroutine(t *testing.T) {
+	t.Parallel()
+	seed := testseed.New(t)
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(3)
+		var all sync.WaitGroup
+		for i := range uint64(40) {
+			rng := rand.New(rand.NewPCG(seed, i))
+			moment := func() time.Duration { return time.Duration(rng.IntN(8)) * time.Millisecond }
+			all.Go(func() {
+				for range 50 {
+					var p Place
+					s, before, asleep := Sender{User: rng.Uint64N(3)}, 3*moment(), moment()
+					all.Go(func() {
+						if time.Sleep(before); q.SetAside(&p, s, asleepBytes) {
+							time.Sleep(asleep)
+							q.Wake(&p)
+						}
+					})
+					for range 2 {
+						if p.Enter(t.Context(), q, Sender{User: rng.Uint64N(3)}, Reads) != nil {
+							break
+						}
+						_ = p.Reserve(rng.Int64N(1 << 20))
+						p.Pause()
+						time.Sleep(moment())
+						p.Resume()
+						time.Sleep(moment())
+					}
+					p.Leave()
+				}
+			})
+		}
+		all.Wait()
+		checkEmpty(t, q)
+	})
+}
