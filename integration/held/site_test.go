@@ -1,0 +1,147 @@
+//go:build linux
+
+// Package held kills and freezes a name server under a gateway, each in a process of its own.
+// Clients that never retry must get their replies, and others must not feel that thousands wait.
+package held
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/daemon"
+	"ostor/integration/internal/harness"
+	"ostor/integration/programs"
+	"ostor/internal/cluster"
+)
+
+func TestMain(m *testing.M) { programs.Main(m) }
+
+const patience = 3 * time.Minute
+
+// site is a volume with a gateway, one object server, and a user with the bucket "box".
+type site struct {
+	t         testing.TB
+	bin, dir  string
+	volume    harness.Volume
+	names     []*harness.Process
+	gateway   *harness.Process
+	endpoint  string
+	keys      harness.Keys
+	transport *http.Transport
+}
+
+func newSite(t testing.TB, names int, gatewayArgs ...string) *site {
+	t.Helper()
+	bin, err := programs.Build("ostor/cmd/...")
+	harness.Must(t, err)
+	s := &site{t: t, bin: bin, dir: harness.ShortDir(t), transport: &http.Transport{MaxIdleConnsPerHost: 64}}
+	t.Cleanup(s.transport.CloseIdleConnections)
+	harness.Must(t, os.Mkdir(s.path("mount"), 0o700))
+	s.volume = harness.VolumeIn(t,
+		harness.Run(t, s.command("ostor", "init", s.path("mount"), "--ns", fmt.Sprint(names), "--json")))
+	s.start("ostor-os", "--service", s.volume.ObjectServers[0])
+	for _, id := range s.volume.NameServers {
+		s.names = append(s.names, s.start("ostor-ns", "--service", id))
+	}
+	s.gateway = s.start("ostor-s3gw", append(gatewayArgs, "--listen", "127.0.0.1:0", "--hold-for", "10m",
+		"--metrics", "unix:"+s.path("metrics"))...)
+	s.endpoint = s.gateway.Ready(t, `ready (http\S+)`, patience)[1]
+	s.keys = s.user("a@example.com")
+	s.want(http.StatusOK, harness.Request{Method: "PUT", URL: "/box"})
+	return s
+}
+
+func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
+
+func (s *site) command(program string, args ...string) *exec.Cmd {
+	cmd := exec.Command(filepath.Join(s.bin, program), args...)
+	cmd.Env = append(os.Environ(), "OSTOR_MOUNT="+s.path("mount"), "OSTOR_LOCAL_DIR="+s.path("local"),
+		"OSTOR_RUN_DIR="+s.path("run"), "OSTOR_PROFILE=safe")
+	return harness.EndWithParent(cmd, syscall.SIGKILL)
+}
+
+func (s *site) start(program string, args ...string) *harness.Process {
+	s.t.Helper()
+	p := harness.Start(s.t, s.command(program, args...), syscall.SIGKILL)
+	p.Ready(s.t, "ready", patience)
+	return p
+}
+
+func (s *site) user(email string) harness.Keys {
+	s.t.Helper()
+	return harness.UserIn(s.t, harness.Run(s.t, s.command("ostor-s3-admin", "create-user", "-e", email, "--json"))).Keys
+}
+
+// faults take the first name server away. They return what brings it back.
+var faults = map[string]func(*site) (back func()){
+	"killed": func(s *site) func() {
+		s.names[0].Kill()
+		return func() { s.names[0] = s.start("ostor-ns", "--service", s.volume.NameServers[0]) }
+	},
+	"frozen": func(s *site) func() {
+		s.names[0].Signal(syscall.SIGSTOP)
+		return func() { s.names[0].Signal(syscall.SIGCONT) }
+	},
+}
+
+// send sends a request once. Its URL is a path, and without keys it is of the site's user.
+func (s *site) send(q harness.Request) (harness.Reply, error) {
+	if q.URL = s.endpoint + q.URL; q.Keys == (harness.Keys{}) {
+		q.Keys = s.keys
+	}
+	return q.Send(s.t.Context(), s.transport)
+}
+
+func (s *site) want(status int, q harness.Request) harness.Reply {
+	s.t.Helper()
+	reply, err := s.send(q)
+	if err != nil || reply.Status != status {
+		s.t.Errorf("%s %s: got %d, want %d: %v %.300s", q.Method, q.URL, reply.Status, status, err, reply.Body)
+	}
+	return reply
+}
+
+// metric returns the sum of the series of one of the gateway's metrics.
+func (s *site) metric(name string) (sum float64) {
+	s.t.Helper()
+	text, err := harness.Metrics(s.path("metrics"))
+	harness.Must(s.t, err)
+	for _, m := range regexp.MustCompile(`(?m)^`+name+`(?:\{.*\})? (\S+)$`).FindAllStringSubmatch(text, -1) {
+		v, err := strconv.ParseFloat(m[1], 64)
+		harness.Must(s.t, err)
+		sum += v
+	}
+	return sum
+}
+
+func (s *site) held() int { return int(s.metric("ostor_s3gw_held_requests")) }
+
+// directoryOn returns a directory of the bucket whose keys are on a name server.
+func (s *site) directoryOn(server int) string {
+	s.t.Helper()
+	c := daemon.Defaults()
+	c.Run, c.Log = s.path("run"), "error"
+	running, err := daemon.FindRunning(c, s.path("mount"))
+	harness.Must(s.t, err)
+	defer func() { harness.Must(s.t, running.Close()) }()
+	ns, err := running.NameServerOfBucket("box")
+	harness.Must(s.t, err)
+	b, err := ns.GetBucket(s.t.Context(), "box")
+	harness.Must(s.t, err)
+	id, err := cluster.ParseID(s.volume.NameServers[server])
+	harness.Must(s.t, err)
+	v := running.Volume()
+	for i, slots := 0, v.KeySlotsOf(cluster.ServiceID(id)); ; i++ {
+		if dir := fmt.Sprint(i, "/"); slots.Has(v.BucketSlots.SlotOf(b.ID, dir)) {
+			return "/box/" + dir
+		}
+	}
+}
