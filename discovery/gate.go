@@ -32,7 +32,7 @@ type gate struct {
 	to      destination
 
 	// isShut says that the destination does not answer. New calls wait, and those that are under
-	// way count as held, too. Written under mu.
+	// way count as held, too.
 	isShut atomic.Bool
 
 	mu       sync.Mutex
@@ -92,17 +92,40 @@ func (g *gate) shut() {
 	if g.isShut.Load() {
 		return
 	}
-	g.mu.Lock()
 	g.isShut.Store(true)
+	if g.holdAll() { // so that a call that fails for a reason of its own hardly delays the others
+		g.to.probe()
+	}
+}
+
+// holdAll reports whether there are any calls.
+func (g *gate) holdAll() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	for n := range g.calls {
 		if g.calls[n].request != nil {
 			g.holdLocked(n)
 		}
 	}
-	inUse := len(g.calls) > len(g.free)
-	g.mu.Unlock()
-	if inUse { // so that a call that fails for a reason of its own hardly delays the others
-		g.to.probe()
+	return len(g.calls) > len(g.free)
+}
+
+// holdCalls is called while the mount hangs. Servers answer pings then, but perhaps no calls.
+func (t *Topology) holdCalls() {
+	var gates []*gate
+	t.mu.Lock()
+	for _, r := range t.names {
+		gates = append(gates, &r.gate)
+	}
+	for _, r := range t.objects {
+		gates = append(gates, &r.gate)
+	}
+	for _, p := range t.primaries {
+		gates = append(gates, &p.gate)
+	}
+	t.mu.Unlock()
+	for _, g := range gates {
+		g.holdAll()
 	}
 }
 

@@ -175,6 +175,7 @@ func (w *watch) look(ctx context.Context) {
 			}
 			return
 		case <-rounds.C:
+			w.t.holdCalls()
 			if f := w.judgeHang(ctx); len(seen) == 0 {
 				w.adopt(f)
 			}

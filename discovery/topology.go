@@ -530,7 +530,10 @@ func (p *poller) poll(last int64) (moving bool) {
 		p.readMount(new(witnesses))
 		return t.pollServers(last)
 	}
-	hangs := time.AfterFunc(lookEvery, func() { w.note(&w.pollFails, true) })
+	hangs := time.AfterFunc(lookEvery, func() {
+		w.note(&w.pollFails, true)
+		t.holdCalls()
+	})
 	ok := p.readMount(&w.witnesses)
 	if ok {
 		w.witnesses.update(t.opts.FS, t.view.Load(), w.opts.Host)

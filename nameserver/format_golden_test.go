@@ -18,6 +18,8 @@ func TestGoldenVariants(t *testing.T) {
 	e := fullEntry()
 	e.Encrypted = true
 	goldentest.Check(t, "entry-encrypted", table.AppendEntry(nil, &e))
+	goldentest.Check(t, "receipt", table.EncodeReceipt(3, &cluster.Receipt{Executed: true, Entry: new(fullEntry()),
+		Deleted: cluster.Deleted{Found: true, Version: cluster.VersionID{Generation: 1, Sequence: 2}}}))
 }
 
 func TestGoldenKeys(t *testing.T) {
@@ -37,6 +39,7 @@ func TestGoldenKeys(t *testing.T) {
 		table.StringKey(table.TagRecord, "/u/1"), {table.TagRestore}, table.SealKey(1),
 		table.ChunkKey(1, name, l.Object, 10, 11),
 		table.UploadKey(1, name, cluster.UploadID{8}), table.VersionKey(1, name, v), table.RefusedKey(4),
+		table.ReceiptKey(12), table.ReceiptRecordKey(12),
 	} {
 		lines = fmt.Appendf(lines, "%c %x\n", key[0], key[1:])
 	}

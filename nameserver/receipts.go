@@ -220,7 +220,9 @@ const (
 
 func (r *receiptShelf) sweep(ctx context.Context) error {
 	before, now := r.seen, map[string][]byte{}
-	unchanged := func(key string, value []byte) bool { return before[key] != nil && bytes.HasPrefix(value, before[key]) }
+	unchanged := func(key string, value []byte) bool {
+		return before[key] != nil && bytes.HasPrefix(value, before[key])
+	}
 	var old []string
 	err := r.each(ctx, func(k, v []byte) error {
 		if unchanged(string(k), v) {

@@ -84,6 +84,7 @@ var storedFormats = map[string]storedFormat{
 	"lifecycle state":      {"nameserver:formatLifecycle", "nameserver/lifecycle-state"},
 	"change":               {"nameserver:formatChange", "nameserver/change"},
 	"order":                {"nameserver:formatRefused", "nameserver/order"},
+	"receipt":              {"nameserver:formatReceipt", "nameserver/receipt"},
 	"slot state":           {"nameserver:formatSlots", "nameserver/slots"},
 	"backup notes":         {"nameserver:formatBackups", "nameserver/backups"},
 	"replica state":        {"nameserver/replica:stateFormat", "nameserver/replica/states"},

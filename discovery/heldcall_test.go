@@ -1,0 +1,314 @@
+package discovery
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/base/hold"
+	"ostor/internal/base/hold/holdtest"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/rpc/wire"
+)
+
+const holdFor = 50 * time.Second
+
+var errGone = refused{fault.New(fault.Unavailable, "connection refused")}
+
+// heldWorld is a volume with a name server and some object servers, which all answer at first.
+type heldWorld struct {
+	*network
+	t       *testing.T
+	fs      fsbackend.FS
+	volume  Volume
+	tp      *Topology
+	name    *fakeName
+	ns      cluster.NameServer
+	request *holdtest.Request
+	ctx     context.Context
+}
+
+func newHeldWorld(t *testing.T, objects int) *heldWorld {
+	w := &heldWorld{t: t, fs: memfs.New(), name: &fakeName{name: "first"},
+		request: &holdtest.Request{For: holdFor, Left: make(chan struct{})}}
+	w.ctx, w.volume = hold.With(t.Context(), w.request), mustCreate(t, w.fs, 1, objects)
+	w.network = &network{names: map[string]*fakeName{"first": w.name}, objs: map[string]*fakeObject{}}
+	start(t, w.fs, w.volume.Names[0], 1, "first")
+	for _, id := range w.volume.Objects() {
+		w.objs[id.String()] = &fakeObject{readBody: true, sendAtMax: 3}
+		start(t, w.fs, id, 1, id.String())
+	}
+	w.tp = open(t, w.options(w.fs))
+	w.ns, _ = w.tp.NameServerOfBucket("b")
+	if _, err := w.ns.GetBucket(w.ctx, "b"); err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
+func (w *heldWorld) killName() {
+	fail(&w.name.err, errGone)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.names, "first")
+}
+
+func (w *heldWorld) startName() {
+	w.mu.Lock()
+	w.names["second"] = &fakeName{name: "second"}
+	w.mu.Unlock()
+	start(w.t, w.fs, w.volume.Names[0], 2, "second")
+}
+
+func (w *heldWorld) object(i int) (cluster.ObjectServer, *fakeObject) {
+	id := w.volume.Objects()[i]
+	s, _ := w.tp.ObjectServer(id)
+	return s, w.objs[id.String()]
+}
+
+// TestHeldUntilSuccessor lets many calls wait. They must cost no more than one, and go on at once.
+func TestHeldUntilSuccessor(t *testing.T) {
+	t.Parallel()
+	for _, away := range []time.Duration{time.Second, 34 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			const calls = 500
+			w := newHeldWorld(t, 1)
+			w.killName()
+			var all sync.WaitGroup
+			for range calls {
+				all.Go(func() {
+					if b, err := w.ns.GetBucket(w.ctx, "b"); err != nil || b.Location != "second" {
+						t.Errorf("got %+v, %v", b, err)
+					}
+				})
+			}
+			time.Sleep(time.Second / 2)
+			before := w.dials.Load()
+			time.Sleep(away - time.Second/2)
+			if held, dials := w.request.Calls.Load(), w.dials.Load()-before; held != calls || dials > 250 {
+				t.Errorf("%d calls are held, and have dialled %d times", held, dials)
+			}
+			w.startName()
+			back := time.Now()
+			all.Wait()
+			if late := time.Since(back); late > slowProbe || away < quickFor && late > quickProbe {
+				t.Errorf("after %v the calls ended %v after the successor's start", away, late)
+			}
+			if n := w.request.Calls.Load(); n != 0 {
+				t.Errorf("%d calls are still held", n)
+			}
+		})
+	}
+}
+
+func TestHoldEnds(t *testing.T) {
+	t.Parallel()
+	outlook := func(w *heldWorld, at time.Duration, o Outlook) {
+		time.AfterFunc(at, func() { w.tp.lookout.now.Store(uint32(o)) })
+	}
+	for name, c := range map[string]struct {
+		arrange func(*heldWorld)
+		after   time.Duration
+		says    string
+	}{
+		"limit":      {func(*heldWorld) {}, holdFor, "has waited for 50s"},
+		"too many":   {func(w *heldWorld) { w.request.Full = true }, 0, "too many"},
+		"cut off":    {func(w *heldWorld) { outlook(w, 5*time.Second, CutOff) }, 5 * time.Second, "cut off"},
+		"not held":   {func(w *heldWorld) { w.ctx = hold.Without(w.ctx) }, 3 * time.Second, "refused"},
+		"no retries": {func(w *heldWorld) { w.ctx = WithoutRetries(w.ctx) }, 0, "refused"},
+		"newer ostor": {func(w *heldWorld) {
+			fail(&w.name.err, fault.Wrap(fault.Unavailable, fault.ErrNewer, ""))
+		}, 0, "newer"},
+		"client left": {func(w *heldWorld) {
+			time.AfterFunc(7*time.Second, func() { close(w.request.Left) })
+		}, 7 * time.Second, "nobody waits"},
+		"stall": {func(w *heldWorld) {
+			outlook(w, 4*time.Second, Stalled)
+			outlook(w, 40*time.Second, Connected)
+		}, hold.StallFactor * holdFor, "has waited for 2m30s"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newHeldWorld(t, 1)
+			w.killName()
+			c.arrange(w)
+			begin := time.Now()
+			_, err := w.ns.GetBucket(w.ctx, "b")
+			if !errors.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), c.says) {
+				t.Errorf("%s: got %v, want fault.Unavailable with %q", name, err, c.says)
+			}
+			if took := time.Since(begin); (took-c.after).Abs() > slowProbe || w.request.Calls.Load() != 0 {
+				t.Errorf("%s: it took %v, want %v; %d calls are held", name, took, c.after, w.request.Calls.Load())
+			}
+		})
+	}
+}
+
+// sleepyName is a name server that can freeze, or whose storage can hang. Then calls time out.
+type sleepyName struct {
+	frozen, stalled atomic.Bool
+	calls           atomic.Int64
+}
+
+func (s *sleepyName) await(ctx context.Context, asleep func() bool) error {
+	for end := time.Now().Add(5 * time.Second); asleep(); time.Sleep(10 * time.Millisecond) {
+		if ctx.Err() != nil || time.Now().After(end) {
+			return fault.Wrap(fault.Unavailable, os.ErrDeadlineExceeded, "call")
+		}
+	}
+	return nil
+}
+
+func (s *sleepyName) Ping(ctx context.Context) error { return s.await(ctx, s.frozen.Load) }
+
+func (s *sleepyName) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
+	s.calls.Add(1)
+	if err := s.await(ctx, func() bool { return s.frozen.Load() || s.stalled.Load() }); err != nil {
+		return nil, err
+	}
+	return (&fakeName{}).Call(ctx, op, request, reply)
+}
+
+// TestHeldWhileSilent has a server that says nothing for 40 s, and then goes on.
+func TestHeldWhileSilent(t *testing.T) {
+	t.Parallel()
+	for _, frozen := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			const calls = 300
+			w, server := newHeldWorld(t, 1), new(sleepyName)
+			o := w.options(w.fs)
+			o.DialName = func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) { return server, nil }
+			ns, _ := open(t, o).NameServerOfBucket("b")
+			get := func() {
+				if _, err := ns.GetBucket(w.ctx, "b"); err != nil {
+					t.Errorf("frozen %t: %v", frozen, err)
+				}
+			}
+			get()
+			server.frozen.Store(frozen)
+			server.stalled.Store(!frozen)
+			var all sync.WaitGroup
+			for range calls {
+				all.Go(get)
+			}
+			if time.Sleep(2 * time.Second); frozen && w.request.Calls.Load() != calls {
+				t.Errorf("%d calls to a frozen server have given up their places", w.request.Calls.Load())
+			}
+			time.Sleep(38 * time.Second)
+			if held, sent := w.request.Calls.Load(), server.calls.Load(); held != calls || sent > calls+100 {
+				t.Errorf("frozen %t: %d calls are held, and %d were sent", frozen, held, sent)
+			}
+			server.frozen.Store(false)
+			server.stalled.Store(false)
+			back := time.Now()
+			if all.Wait(); time.Since(back) > slowProbe {
+				t.Errorf("frozen %t: the calls ended %v after the server went on", frozen, time.Since(back))
+			}
+		})
+	}
+}
+
+func TestHeldDownloadContinues(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newHeldWorld(t, 1)
+		s, fake := w.object(0)
+		fail(&fake.err, fault.New(fault.Unavailable, "the connection broke"))
+		time.AfterFunc(30*time.Second, func() { fake.err.Store(nil) })
+		want := make([]byte, 250)
+		for i := range want {
+			want[i] = byte(i)
+		}
+		var got bytes.Buffer
+		if err := s.ReadObject(w.ctx, cluster.ObjectID{1}, 0, 250, &got); err != nil || !bytes.Equal(got.Bytes(), want) {
+			t.Errorf("got %v, %v", got.Bytes(), err)
+		}
+	})
+}
+
+type brokenBody struct{}
+
+func (brokenBody) Read([]byte) (int, error) {
+	return 0, fault.Wrap(fault.Unavailable, io.ErrClosedPipe, "client")
+}
+
+// TestHeldUpload checks that an upload waits only while no object server answers.
+func TestHeldUpload(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newHeldWorld(t, 2)
+		a, fakeA := w.object(0)
+		b, fakeB := w.object(1)
+		upload := func(s cluster.ObjectServer, body io.Reader) (time.Duration, error) {
+			begin := time.Now()
+			_, err := s.CreateObject(w.ctx, cluster.ObjectID{1}, 1, body)
+			return time.Since(begin).Round(time.Second), err
+		}
+		if _, err := upload(a, brokenBody{}); err == nil || errors.Is(err, hold.ErrAgain) || !w.tp.hasAlternative(os0+1) {
+			t.Errorf("a client that fails: got %v, or its server is blamed", err)
+		}
+		fail(&fakeA.err, fault.New(fault.Unavailable, "the connection broke"))
+		fail(&fakeB.err, fault.New(fault.Unavailable, "the connection broke"))
+		for _, s := range []cluster.ObjectServer{a, a, b} {
+			if took, err := upload(s, strings.NewReader("x")); !errors.Is(err, hold.ErrAgain) || took != 0 {
+				t.Fatalf("got %v after %v, want hold.ErrAgain at once", err, took)
+			}
+		}
+		time.AfterFunc(10*time.Second, func() { fakeB.err.Store(nil) })
+		begin := time.Now()
+		for !w.tp.hasAlternative(w.volume.Objects()[0]) {
+			if _, err := upload(a, strings.NewReader("x")); !errors.Is(err, hold.ErrAgain) {
+				t.Fatalf("got %v, want hold.ErrAgain", err)
+			}
+		}
+		if _, err := upload(b, strings.NewReader("x")); err != nil || time.Since(begin) > 12*time.Second {
+			t.Errorf("got %v after %v, want the other server used when it is back", err, time.Since(begin))
+		}
+	})
+}
+
+// lostClone is an object server whose first reply to a clone is lost.
+type lostClone struct {
+	cluster.ObjectServer
+	made int
+}
+
+func (l *lostClone) CloneObject(context.Context, cluster.ObjectID, cluster.ObjectID, int64, int64) (
+	cluster.ObjectInfo, error) {
+	if l.made++; l.made == 1 {
+		return cluster.ObjectInfo{}, fault.Unavailable
+	}
+	return cluster.ObjectInfo{}, fault.Exists
+}
+
+func (*lostClone) Ping(context.Context) error { return nil }
+
+func (*lostClone) StatObject(context.Context, cluster.ObjectID) (cluster.ObjectInfo, error) {
+	return cluster.ObjectInfo{Size: 5}, nil
+}
+
+func TestHeldCloneFindsItself(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w, server := newHeldWorld(t, 1), new(lostClone)
+		o := w.options(w.fs)
+		o.DialObject = func(context.Context, Owner, cluster.ServiceID) (cluster.ObjectServer, error) { return server, nil }
+		s, _ := open(t, o).ObjectServer(w.volume.Objects()[0])
+		if info, err := s.CloneObject(w.ctx, cluster.ObjectID{1}, cluster.ObjectID{2}, 0, 5); err != nil || info.Size != 5 {
+			t.Errorf("got %+v, %v", info, err)
+		}
+		if _, err := s.CloneObject(w.ctx, cluster.ObjectID{1}, cluster.ObjectID{2}, 0, 5); !errors.Is(err, fault.Exists) {
+			t.Errorf("an id that was taken before: got %v", err)
+		}
+	})
+}

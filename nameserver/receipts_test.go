@@ -1,0 +1,370 @@
+package nameserver
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/fsbackend/store"
+	"ostor/internal/base/hold"
+	"ostor/internal/base/hold/holdtest"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/rpc/wire"
+	"ostor/nameserver/internal/table"
+)
+
+// farVolume is a volume as a gateway in another process sees it.
+type farVolume struct {
+	*volume
+	gateway *discovery.Topology
+	ctx     context.Context // of a request that is held
+	// accident happens to the next change. send delivers it.
+	accident func(send func() error)
+	old      bool // the name servers know no tickets
+}
+
+// line is a connection to one process of a name server.
+type line struct {
+	v     *farVolume
+	to    *Server
+	owner *testOwner
+}
+
+type notExecuted struct{ error }
+
+func (e notExecuted) Unwrap() error   { return e.error }
+func (notExecuted) NotExecuted() bool { return true }
+
+func (l line) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
+	if l.owner.lost.Load() {
+		return nil, notExecuted{fault.Unavailable}
+	}
+	if l.v.old && (op > 0x8000 || wire.OpName(op) == "SETTLE") {
+		return nil, fault.NotSupported
+	}
+	if accident := l.v.accident; accident != nil && !wire.Idempotent(op, request) {
+		l.v.accident, request = nil, slices.Clone(request)
+		accident(func() error {
+			_, err := wire.ServeName(ctxb, l.to, op, request, nil)
+			return err
+		})
+		return nil, fault.New(fault.Unavailable, "the connection broke")
+	}
+	return wire.ServeName(hold.Without(ctx), l.to, op, request, reply[:0])
+}
+
+func newFarVolume(t *testing.T, names int) *farVolume {
+	v := &farVolume{volume: newVolume(t, names), ctx: hold.With(ctxb, &holdtest.Request{For: time.Minute})}
+	for _, id := range v.ids {
+		v.publish(id)
+	}
+	var err error
+	v.gateway, err = discovery.New(discovery.Options{FS: v.fs, Volume: v.topology.Volume().ID,
+		DialName: func(_ context.Context, _ discovery.Owner, id cluster.ServiceID) (wire.Caller, error) {
+			if v.servers[id] == nil {
+				return nil, fault.Unavailable
+			}
+			return line{v, v.servers[id], v.owners[id]}, nil
+		}})
+	v.must(err)
+	t.Cleanup(func() { _ = v.gateway.Close() })
+	return v
+}
+
+func (v *farVolume) publish(id cluster.ServiceID) {
+	dir, g := discovery.ServiceDir(id), v.owners[id].generation
+	claim, err := v.fs.Create(dir + "/gen/" + fsbackend.GenerationName(g) + ".claim")
+	v.must(err)
+	v.must(claim.Close())
+	v.must(discovery.PublishOwner(v.fs, dir,
+		discovery.Owner{Service: id, Host: 1, Generation: cluster.Generation(g), Addresses: []string{"line"}}))
+}
+
+func (v *farVolume) replace(id cluster.ServiceID) {
+	v.kill(id)
+	v.start(id)
+	v.publish(id)
+}
+
+// dumpOf returns the entries of a server that changes of clients make.
+func dumpOf(t *testing.T, s *Server) (all []string) {
+	t.Helper()
+	for k, value := range contents(t, s) {
+		if bytes.IndexByte([]byte("boruv"), k[0]) >= 0 && !bytes.HasPrefix([]byte(k), table.ReceiptRecords) {
+			all = append(all, fmt.Sprintf("%q %x", k, value))
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// changeCase is a change that must happen once. undo is what another client does after it, so that
+// the key does not tell whether it has happened.
+type changeCase struct {
+	do   func(ctx context.Context, ns cluster.NameServer) (any, error)
+	undo func(ns cluster.NameServer) error
+}
+
+// changeCases prepares all changes that can have a ticket.
+func changeCases(v *farVolume) map[string]changeCase {
+	const bucket, key = 7, "k"
+	s, now := v.servers[v.ids[0]], v.clock.Now()
+	guarded := func() cluster.Link {
+		l := cluster.Link{Server: v.links.Make(1).Server, Object: cluster.ObjectID{byte(s.guards.len() + 1), 1}}
+		v.must(s.Guard(ctxb, cluster.Guard{Bucket: bucket, Key: key, Content: l, Timeout: time.Hour}))
+		return l
+	}
+	create := cluster.CreateEntryRequest{Bucket: bucket, Versioning: cluster.VersioningEnabled,
+		Entry: cluster.Entry{Key: key, Modified: now, ETag: "first"}, Condition: cluster.Condition{IfMatch: "first"}}
+	_, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: bucket, Entry: create.Entry})
+	v.must(err)
+	create.Entry.ETag, create.Entry.Size = "second", 1
+	whole := create
+	whole.Entry.Content = guarded()
+	parts := []cluster.Part{{Number: 1, Size: 1, ETag: "p", Modified: now, Content: guarded()}}
+	uploaded := cluster.Part{Number: 1, Size: 1, ETag: "p", Modified: now, Content: guarded()}
+	next := cluster.Part{Number: 2, Size: 1, ETag: "q", Modified: now, Content: guarded()}
+	upload := cluster.Upload{ID: cluster.UploadID{1}, Key: key, Initiated: now, Template: cluster.Entry{Modified: now}}
+	v.must(s.CreateUpload(ctxb, bucket, upload))
+	v.must(s.PutPart(ctxb, bucket, key, upload.ID, uploaded))
+	upload.ID = cluster.UploadID{2}
+	b, err := s.CreateBucket(ctxb, cluster.Bucket{Name: "old", ID: 8, Owner: 1, Created: now})
+	v.must(err)
+	b.Versioning = cluster.VersioningEnabled
+
+	name := cluster.LookupRequest{Bucket: bucket, Key: key}
+	overwrite := func(ns cluster.NameServer) error {
+		_, err := ns.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: bucket, Versioning: create.Versioning,
+			Entry: cluster.Entry{Key: key, Modified: now, ETag: "first"}})
+		return err
+	}
+	abort := func(id cluster.UploadID) func(cluster.NameServer) error {
+		return func(ns cluster.NameServer) error { return ns.AbortUpload(ctxb, bucket, key, id) }
+	}
+	named := func(e cluster.Entry, err error) (any, error) {
+		if e.Table = (cluster.ObjectID{}); e.Content.Embedded() { // a receipt does not have these
+			e.Content = cluster.Link{}
+		}
+		return e, err
+	}
+	type server = cluster.NameServer
+	return map[string]changeCase{
+		"create": {func(ctx context.Context, ns server) (any, error) { return ns.CreateEntry(ctx, whole) }, overwrite},
+		"embed": {func(ctx context.Context, ns server) (any, error) {
+			return named(ns.CreateEmbedded(ctx, create, []byte("x")))
+		}, overwrite},
+		"parts": {func(ctx context.Context, ns server) (any, error) {
+			return named(ns.CreateFromParts(ctx, create, parts))
+		}, overwrite},
+		"update": {func(ctx context.Context, ns server) (any, error) {
+			return ns.UpdateEntry(ctx, cluster.UpdateEntryRequest{LookupRequest: name,
+				Set: []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte("a")}}})
+		}, overwrite},
+		"delete": {func(ctx context.Context, ns server) (any, error) {
+			return ns.DeleteEntry(ctx,
+				cluster.DeleteEntryRequest{LookupRequest: name, Versioning: create.Versioning, Modified: now})
+		}, overwrite},
+		"begin upload": {func(ctx context.Context, ns server) (any, error) {
+			return 0, ns.CreateUpload(ctx, bucket, upload)
+		}, abort(upload.ID)},
+		"part": {func(ctx context.Context, ns server) (any, error) {
+			return 0, ns.PutPart(ctx, bucket, key, cluster.UploadID{1}, next)
+		}, abort(cluster.UploadID{1})},
+		"complete": {func(ctx context.Context, ns server) (any, error) {
+			return ns.CompleteUpload(ctx, cluster.CompleteUploadRequest{Bucket: bucket, Key: key, Modified: now,
+				Versioning: create.Versioning, ID: cluster.UploadID{1}, ETag: "e-1",
+				Parts: []cluster.CompletePart{{Number: 1, ETag: "p"}}})
+		}, overwrite},
+		"abort": {func(ctx context.Context, ns server) (any, error) {
+			return 0, ns.AbortUpload(ctx, bucket, key, cluster.UploadID{1})
+		}, overwrite},
+		"create bucket": {func(ctx context.Context, ns server) (any, error) {
+			return ns.CreateBucket(ctx, cluster.Bucket{Name: "new", ID: 9, Owner: 1, Created: now})
+		}, func(ns server) error { return ns.DeleteBucket(ctxb, "new", 9, 1) }},
+		"update bucket": {func(ctx context.Context, ns server) (any, error) { return ns.UpdateBucket(ctx, b) },
+			func(ns server) error { return ns.DeleteBucket(ctxb, "old", 8, 2) }},
+		"delete bucket": {func(ctx context.Context, ns server) (any, error) {
+			return 0, ns.DeleteBucket(ctx, "old", 8, 1)
+		}, func(ns server) error { _, err := ns.CreateBucket(ctxb, b); return err }},
+		"records": {func(ctx context.Context, ns server) (any, error) {
+			return 0, ns.ApplyRecords(ctx, []cluster.RecordChange{{Name: "/u/a", Value: []byte("x")}})
+		}, func(ns server) error { return ns.ApplyRecords(ctxb, []cluster.RecordChange{{Name: "/u/a", Expect: 1}}) }},
+	}
+}
+
+// TestChangesHappenOnce loses the reply to each kind of change, or delays the request. Its caller
+// must get the usual result, and the change must not happen again after another client has undone
+// it.
+func TestChangesHappenOnce(t *testing.T) {
+	t.Parallel()
+	var names []string
+	usual := map[string]any{}
+	run := func(name string, f func(*testing.T, *farVolume, changeCase, cluster.NameServer)) {
+		synctest.Test(t, func(t *testing.T) {
+			v := newFarVolume(t, 1)
+			cases := changeCases(v)
+			ns, err := v.gateway.NameServerOfBucket("any")
+			v.must(err)
+			for n := range cases {
+				if !slices.Contains(names, n) {
+					names = append(names, n)
+				}
+			}
+			f(t, v, cases[name], ns)
+		})
+	}
+	run("", func(*testing.T, *farVolume, changeCase, cluster.NameServer) {})
+	for _, name := range names {
+		run(name, func(_ *testing.T, v *farVolume, c changeCase, ns cluster.NameServer) {
+			var err error
+			usual[name], err = c.do(v.ctx, ns)
+			v.must(err)
+		})
+		run(name, func(t *testing.T, v *farVolume, c changeCase, ns cluster.NameServer) {
+			var want []string
+			v.accident = func(send func() error) {
+				v.must(send())
+				v.must(v.servers[v.ids[0]].Flush(ctxb))
+				v.replace(v.ids[0])
+				v.must(c.undo(v.servers[v.ids[0]]))
+				want = dumpOf(t, v.servers[v.ids[0]])
+			}
+			got, err := c.do(v.ctx, ns)
+			if err != nil || !reflect.DeepEqual(got, usual[name]) {
+				t.Errorf("%s without a reply: got %+v, %v\nwant %+v", name, got, err, usual[name])
+			}
+			if got := dumpOf(t, v.servers[v.ids[0]]); !slices.Equal(got, want) {
+				t.Errorf("%s happened again:\n%q\nwant\n%q", name, got, want)
+			}
+		})
+		run(name, func(t *testing.T, v *farVolume, c changeCase, ns cluster.NameServer) {
+			var late func() error
+			v.accident = func(send func() error) { late = send }
+			got, err := c.do(v.ctx, ns)
+			if err != nil || !reflect.DeepEqual(got, usual[name]) {
+				t.Errorf("%s whose first try is late: got %+v, %v\nwant %+v", name, got, err, usual[name])
+			}
+			v.must(c.undo(v.servers[v.ids[0]]))
+			if err := late(); !errors.Is(err, errSettled) {
+				t.Errorf("the late first try of %s: got %v, want it refused", name, err)
+			}
+		})
+	}
+}
+
+// TestLateTryAfterRefusal delays a conditional write whose repetition is refused. The client was
+// told that it has not happened, so it must not happen when its condition holds later.
+func TestLateTryAfterRefusal(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		v := newFarVolume(t, 1)
+		ns, _ := v.gateway.KeysFor(7, "k")
+		r := cluster.CreateEntryRequest{Bucket: 7, Entry: cluster.Entry{Key: "k", Modified: v.clock.Now()},
+			Condition: cluster.Condition{IfNoneMatch: "*"}}
+		_, err := ns.CreateEntry(v.ctx, r)
+		v.must(err)
+		var late func() error
+		v.accident = func(send func() error) { late = send }
+		if _, err := ns.CreateEntry(v.ctx, r); !errors.Is(err, fault.Precondition) {
+			t.Fatalf("got %v, want fault.Precondition", err)
+		}
+		remove(t, v.servers[v.ids[0]], 7, "k")
+		if err := late(); !errors.Is(err, errSettled) {
+			t.Errorf("got %v, want the late try refused", err)
+		}
+	})
+}
+
+// TestPartnerSettles kills the primary of some records for good, before or after a change.
+func TestPartnerSettles(t *testing.T) {
+	t.Parallel()
+	for _, arrives := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			v := newFarVolume(t, 2)
+			v.rest()
+			all, err := v.gateway.RecordServers()
+			v.must(err)
+			v.accident = func(send func() error) {
+				if arrives {
+					v.must(send())
+				}
+				v.kill(v.ids[0])
+			}
+			v.must(all[0].ApplyRecords(v.ctx, []cluster.RecordChange{{Name: "/u/a", Value: []byte("x")}}))
+			if r, err := all[0].GetRecord(v.ctx, "/u/a"); err != nil || r.Epoch != 1 {
+				t.Errorf("arrives %t: got %+v, %v, want one change", arrives, r, err)
+			}
+		})
+	}
+}
+
+// TestOlderServerGetsNoTickets changes names at a name server of 0.3.0. If a reply is lost, the
+// outcome stays unknown.
+func TestOlderServerGetsNoTickets(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		v := newFarVolume(t, 1)
+		v.old = true
+		ns, _ := v.gateway.KeysFor(7, "k")
+		r := cluster.CreateEntryRequest{Bucket: 7, Versioning: cluster.VersioningEnabled,
+			Entry: cluster.Entry{Key: "k", Modified: v.clock.Now()}}
+		_, err := ns.CreateEntry(v.ctx, r)
+		v.must(err)
+		v.accident = func(send func() error) { v.must(send()) }
+		if _, err := ns.CreateEntry(v.ctx, r); !errors.Is(err, fault.Unavailable) || discovery.NotExecuted(err) {
+			t.Errorf("got %v, want an unknown outcome", err)
+		}
+		if n := len(read(t, v.servers[v.ids[0]], 7)); n != 2 {
+			t.Errorf("two writes have made %d versions", n)
+		}
+	})
+}
+
+// TestReceiptsGoAway checks that receipts are few, stay long enough, and are not backed up.
+func TestReceiptsGoAway(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		v := newFarVolume(t, 1)
+		s := v.servers[v.ids[0]]
+		ns, _ := v.gateway.NameServerOfBucket("any")
+		records, _ := v.topology.NameServerOfRecord("/u/")
+		count := func() (n int) {
+			v.must(s.view(func(snap *store.Snapshot) error {
+				each := func(_, _ []byte) error { n++; return nil }
+				return errors.Join(scan(snap, []byte{table.TagReceipt}, each), scan(snap, table.ReceiptRecords, each))
+			}))
+			return n
+		}
+		for i := range 20 {
+			_, err := ns.CreateEntry(v.ctx,
+				cluster.CreateEntryRequest{Bucket: 7, Entry: cluster.Entry{Key: fmt.Sprint(i), Modified: v.clock.Now()}})
+			v.must(err)
+			v.must(ns.ApplyRecords(v.ctx, []cluster.RecordChange{{Name: fmt.Sprint("/u/", i), Value: []byte("x")}}))
+		}
+		if n := count(); n != 2 {
+			t.Errorf("changes one after the other have left %d receipts, want one for keys and one for records", n)
+		}
+		newCut(t, s, 1, cluster.CutMark{})
+		if n := len(cutItems(t, s, cluster.ReadCutRequest{ID: 1, Slots: everySlot})); n != 40 {
+			t.Errorf("a snapshot has %d items, want 40", n)
+		}
+		if time.Sleep(cluster.ReceiptsLast); count() != 2 {
+			t.Error("receipts were removed early")
+		}
+		if time.Sleep(cluster.ReceiptsLast); count() != 0 {
+			t.Error("receipts stay")
+		}
+		if list, _, err := records.ListRecords(ctxb, "/", "", 0); err != nil || len(list) != 20 {
+			t.Errorf("got %d records, %v", len(list), err)
+		}
+	})
+}
