@@ -38,6 +38,15 @@ const (
 	trashFor     = 2 * unit // from finding an orphan to its deletion
 )
 
+// holdFor is how long requests wait in the runs that hold them. It outlasts all faults.
+const holdFor = (clusterUnits + 50) * unit
+
+// holds reports whether the gateways of a run hold requests. Then a gateway that lives must answer
+// each request without a 5xx, whatever happens to the servers.
+func (s *settings) holds() bool {
+	return s.mutant == receiptForgotten || s.mutant == "" && s.seed%2 == 1
+}
+
 // volume is the volume of a cluster, and the user of its clients.
 type volume struct {
 	volume  discovery.Volume
@@ -103,8 +112,12 @@ func newClusterWorld(s settings) *world {
 func (p *process) topology() (*discovery.Topology, error) {
 	dial := p.w.net.dialer(p)
 	options := func(o discovery.Owner, id cluster.ServiceID) rpc.ClientOptions {
-		return rpc.ClientOptions{Address: o.Addresses[0], Service: uint64(id), Generation: uint64(o.Generation),
+		c := rpc.ClientOptions{Address: o.Addresses[0], Service: uint64(id), Generation: uint64(o.Generation),
 			Dial: dial}
+		if p.w.holds() { // as in package daemon
+			c.DialTimeout, c.ReplyTimeout, c.IOTimeout, c.StreamTimeout = 2*unit, 5*unit, 5*unit, 5*unit
+		}
+		return c
 	}
 	return discovery.New(discovery.Options{FS: p.fs, Volume: p.w.site.volume.ID,
 		DialName: func(ctx context.Context, o discovery.Owner, id cluster.ServiceID) (wire.Caller, error) {
@@ -211,8 +224,12 @@ func (h *host) runGateway(p *process, at *atomic.Pointer[door]) {
 	if err != nil {
 		panic(err)
 	}
-	g, err := gateway.New(gateway.Options{Topology: topo, Accounts: accounts, Logger: p.logger(),
-		ServiceID: cluster.NewServiceID(cluster.TypeGateway, h.id), Events: hearer{p}})
+	options := gateway.Options{Topology: topo, Accounts: accounts, Logger: p.logger(),
+		ServiceID: cluster.NewServiceID(cluster.TypeGateway, h.id), Events: hearer{p}}
+	if w.holds() {
+		options.HoldFor = holdFor
+	}
+	g, err := gateway.New(options)
 	if err != nil {
 		panic(err)
 	}

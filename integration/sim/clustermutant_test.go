@@ -28,6 +28,7 @@ const (
 	takenIsFinished      = "z:a change is forgotten when a gateway takes it, before somebody has heard of it"
 	cloneIsAlias         = "x:a clone has its bytes only as long as the original exists"
 	backupNotAsked       = "u:a primary of bucket and service records replies without asking its backup"
+	receiptForgotten     = "R:a change whose reply was lost is repeated, although it has happened"
 )
 
 // mutantNames is a name server that breaks one rule.
@@ -41,8 +42,18 @@ func (p *process) mutateNameServer(ns cluster.NameServer) cluster.NameServer {
 	switch p.w.mutant {
 	case dropWithoutLooking, guardMadeAgain, abortFreesFirst, deleteFreesFirst, conditionChecked, takenIsFinished:
 		return &mutantNames{ns, p}
+	case receiptForgotten:
+		return forgetful{p.names}
 	}
 	return ns
+}
+
+// forgetful is a name server that denies all changes that it is asked about.
+type forgetful struct{ *nameserver.Server }
+
+func (f forgetful) Settle(ctx context.Context, t cluster.Ticket) (cluster.Receipt, error) {
+	_, err := f.Server.Settle(ctx, t)
+	return cluster.Receipt{}, err
 }
 
 // mutantObjects is an object server that breaks one rule.
@@ -195,6 +206,7 @@ var clusterMutants = []struct {
 	{takenIsFinished, hintWrites, 1, 10, false},
 	{openedUnasked, hintMoves, 1, 60, false},
 	{lastLost, hintMoves, 1, 20, false},
+	{receiptForgotten, hintBreaks, 1, 20, false},
 	{clockOfOneHost, hintNone, 1, 10, false},
 }
 

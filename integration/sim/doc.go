@@ -21,7 +21,8 @@
 //     where a page of a listing is a read of every key that it covers. So no write may be lost, no
 //     deleted object may return, and listings must be correct. All bytes are verified. After the
 //     last fault each service must have one owner, requests must get 2xx or 4xx, all garbage must
-//     be deleted, and fsck must find nothing.
+//     be deleted, and fsck must find nothing. In every second run the gateways hold requests. Then
+//     no request may fail during the faults either, unless its gateway dies or the disk is full.
 //
 // Each mutant (mutant_test.go, clustermutant_test.go) breaks one rule, and the runs must notice it.
 // Mutants change the clock, the mount, the Owner or the NameServer that the real code gets. So the

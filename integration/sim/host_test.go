@@ -359,6 +359,16 @@ func (w *world) inject() {
 			mean = 2 * unit
 		}
 		every(mean, func() { w.moveSome(context.Background()) })
+		every(80*unit, func() { // the mount stands still on all hosts, and comes back to one after the other
+			d := w.fault(35 * unit)
+			w.logf("the mount stands still for %v", d)
+			for _, h := range w.hosts {
+				until := time.Now().Add(d - w.duration(d/4+1))
+				h.mu.Lock()
+				h.cut = until
+				h.mu.Unlock()
+			}
+		})
 	}
 	if w.hint == hintWrites {
 		every(8*unit, func() {

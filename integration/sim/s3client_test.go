@@ -68,6 +68,15 @@ func (r reply) ok() bool { return r.status/100 == 2 }
 // unknown reports whether a write with this reply may have happened.
 func (r reply) unknown() bool { return r.status == 0 || r.status/100 == 5 }
 
+// failed reports whether a client would have to try again. Only a full disk is a reason for that.
+func (r reply) failed() bool {
+	if r.ok() { // a copy and DeleteObjects can report errors in their documents
+		return bytes.Contains(r.body, []byte("<Code>ServiceUnavailable<")) ||
+			bytes.Contains(r.body, []byte("<Code>InternalError<"))
+	}
+	return r.unknown() && r.status != http.StatusInsufficientStorage
+}
+
 func (r reply) String() string { return fmt.Sprintf("%d %.300s", r.status, r.body) }
 
 // patience is how long a client waits for a reply.
@@ -114,10 +123,19 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	})
 	timer := time.NewTimer(patience)
 	defer timer.Stop()
+	if w.holds() {
+		timer.Reset(2 * holdFor)
+	}
 	select {
 	case r = <-done:
+		if w.holds() && r.failed() && !d.p.isDead() {
+			w.violation("%s %s was held in vain by host %d: %v", method, target, d.p.h.id, r)
+		}
 		return r
 	case <-timer.C:
+		if w.holds() {
+			w.violation("%s %s got no reply from host %d", method, target, d.p.h.id)
+		}
 	case <-d.p.dead:
 	}
 	return reply{}

@@ -119,6 +119,8 @@ type lateNames struct {
 	cluster.Replicator
 	cluster.SlotReceiver
 	cluster.SlotMover
+	cluster.Settler
+	cluster.RecordSettler
 	p *process
 }
 
@@ -128,7 +130,7 @@ const shortGuard = 2 * unit
 // delayNames returns the name server for the calls of gateways in runs with hintLate.
 func (p *process) delayNames(ns cluster.NameServer) cluster.NameServer {
 	if p.w.hint == hintLate {
-		return &lateNames{ns, p.names, p.names, p.names, p}
+		return &lateNames{ns, p.names, p.names, p.names, p.names, p.names, p}
 	}
 	return ns
 }
