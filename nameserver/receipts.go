@@ -41,13 +41,12 @@ func (s *Server) change(ctx context.Context, fn func(*store.Tx) error, result fu
 		return s.store.Update(ctx, fn)
 	}
 	key := table.ReceiptKey(t.Book)
-	var refused error
-	err := s.store.Update(ctx, func(tx *store.Tx) error {
-		if refused = admit(tx, key, t); refused != nil {
-			return refused
+	return s.store.Update(ctx, func(tx *store.Tx) error {
+		if err := admit(tx, key, t); err != nil {
+			return err
 		}
-		if refused = fn(tx); refused != nil || !tx.Changes() {
-			return refused
+		if err := fn(tx); err != nil || !tx.Changes() {
+			return err
 		}
 		var r cluster.Receipt
 		if result != nil {
@@ -57,7 +56,6 @@ func (s *Server) change(ctx context.Context, fn func(*store.Tx) error, result fu
 		tx.Put(key, table.EncodeReceipt(t.Number, &r))
 		return nil
 	})
-	return leftOpen(err, refused)
 }
 
 // receiptWith returns a receipt that has a whole entry.
@@ -73,18 +71,17 @@ func (r *records) change(ctx context.Context, fn func(replica.Editor) error) err
 		return r.member.Update(ctx, fn)
 	}
 	key := table.ReceiptRecordKey(t.Book)
-	var refused error
-	err := r.member.Update(ctx, func(tx replica.Editor) error {
+	return r.member.Update(ctx, func(tx replica.Editor) error {
 		receipts := receiptRecords{tx}
-		if refused = admit(receipts, key, t); refused != nil {
-			return refused
+		if err := admit(receipts, key, t); err != nil {
+			return err
 		}
-		if refused = fn(tx); refused == nil {
-			receipts.Put(key, table.EncodeReceipt(t.Number, &cluster.Receipt{Executed: true}))
+		if err := fn(tx); err != nil {
+			return err
 		}
-		return refused
+		receipts.Put(key, table.EncodeReceipt(t.Number, &cluster.Receipt{Executed: true}))
+		return nil
 	})
-	return leftOpen(err, refused)
 }
 
 // admit returns errSettled for a try that comes too late (invariant 2).
@@ -100,15 +97,8 @@ func admit(receipts getter, key []byte, t *cluster.Ticket) error {
 	return err
 }
 
-// leftOpen returns the error of a change with a ticket. refused is what the change itself has
-// returned. Any other fault.Stale says that the server has lost its service, and leaves the outcome
-// open. The caller must be able to tell the two apart.
-func leftOpen(err, refused error) error {
-	if fault.KindOf(err) == fault.Stale && !errors.Is(err, refused) {
-		return fault.Wrap(fault.Unavailable, err, "")
-	}
-	return err
-}
+// Lost implements [cluster.Settler].
+func (s *Server) Lost() bool { return s.store.Err() != nil || s.opts.Owner.Check() != nil }
 
 // receiptRecords keeps receipts as the values of records.
 type receiptRecords struct{ replica.Editor }

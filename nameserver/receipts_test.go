@@ -284,6 +284,28 @@ func TestLateTryAfterRefusal(t *testing.T) {
 	})
 }
 
+// TestSupersededServer sends changes to a name server that learns of its successor only then. Its
+// fault.Stale must not pass for an answer.
+func TestSupersededServer(t *testing.T) {
+	t.Parallel()
+	v := newVolume(t, 1)
+	id := v.ids[0]
+	ns := wire.NewNameServer(olderServer{v.servers[id]})
+	b, err := ns.CreateBucket(ctxb, cluster.Bucket{Name: "b", ID: 7, Owner: 1, Created: v.clock.Now()})
+	v.must(err)
+	if err := ns.DeleteBucket(ctxb, "b", 7, 5); fault.KindOf(err) != fault.Stale {
+		t.Errorf("a wrong epoch: got %v", err)
+	}
+	v.owners[id].lost.Store(true)
+	_, updated := ns.UpdateBucket(ctxb, b)
+	for _, err := range []error{updated, ns.SealBucket(ctxb, 7, 1, false), ns.DropGuard(ctxb, []cluster.Link{{}})} {
+		if fault.KindOf(err) != fault.Unavailable {
+			t.Errorf("got %v, want fault.Unavailable", err)
+		}
+	}
+	v.kill(id)
+}
+
 // TestPartnerSettles kills the primary of some records for good, before or after a change.
 func TestPartnerSettles(t *testing.T) {
 	t.Parallel()

@@ -34,6 +34,9 @@ type Settler interface {
 	// Settle returns the receipt of a ticket, which must be the last one of its book. It may be
 	// repeated.
 	Settle(ctx context.Context, t Ticket) (Receipt, error)
+	// Lost reports whether the server has lost its service. Then fault.Stale is no answer to a
+	// change, but leaves its outcome open.
+	Lost() bool
 }
 
 // RecordSettler is a [Settler] for the changes of [Records]. Both of their name servers have the

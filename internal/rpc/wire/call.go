@@ -174,6 +174,16 @@ func CanWait(op uint16) bool { return op != takeRates.code }
 
 // ServeName answers a request with srv and appends the reply to reply.
 func ServeName(ctx context.Context, srv cluster.NameServer, op uint16, request, reply []byte) ([]byte, error) {
+	reply, err := serveName(ctx, srv, op, request, reply)
+	if fault.KindOf(err) == fault.Stale && !Idempotent(op, request) {
+		if s, ok := srv.(cluster.Settler); ok && s.Lost() {
+			err = fault.Wrap(fault.Unavailable, err, "")
+		}
+	}
+	return reply, err
+}
+
+func serveName(ctx context.Context, srv cluster.NameServer, op uint16, request, reply []byte) ([]byte, error) {
 	if op&ticketBit != 0 {
 		var err error
 		_, keeps := srv.(cluster.Settler)
