@@ -1,12 +1,15 @@
 package redolog
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"ostor/fsbackend"
 	"ostor/internal/base/checksum"
@@ -38,15 +41,12 @@ func List(fsys fsbackend.FS, dir string, home uint64) ([]Segment, error) {
 	}
 	var segs []Segment
 	for _, name := range names {
-		n, ok := ParseSegmentName(name)
-		if !ok {
-			continue
+		if n, ok := ParseSegmentName(name); ok {
+			segs = append(segs, Segment{Dir: dir, Number: n})
 		}
-		s := Segment{Dir: dir, Number: n}
-		if err := s.readHeader(fsys, home); err != nil {
-			return nil, err
-		}
-		segs = append(segs, s)
+	}
+	if err := forEach(segs, headersAtOnce, func(s *Segment) error { return s.readHeader(fsys, home) }); err != nil {
+		return nil, err
 	}
 	slices.SortFunc(segs, func(a, b Segment) int {
 		switch {
@@ -76,6 +76,29 @@ func List(fsys fsbackend.FS, dir string, home uint64) ([]Segment, error) {
 		}
 	}
 	return segs, nil
+}
+
+// How many segments a recovery reads at the same time. Requests wait for it, and each operation is
+// a round trip on a cluster mount.
+const (
+	headersAtOnce = 16
+	wholeAtOnce   = readySegments
+)
+
+// forEach calls fn for several segments at a time, and returns the error of the first segment that
+// has one.
+func forEach(segs []Segment, atOnce int, fn func(*Segment) error) error {
+	errs := make([]error, len(segs))
+	var all errgroup.Group
+	all.SetLimit(atOnce)
+	for i := range segs {
+		all.Go(func() error {
+			errs[i] = fn(&segs[i])
+			return nil
+		})
+	}
+	_ = all.Wait() // the errors are in errs
+	return cmp.Or(errs...)
 }
 
 func (s *Segment) readHeader(fsys fsbackend.FS, home uint64) error {
@@ -170,28 +193,22 @@ func Relevant(segs []Segment, after LSN) ([]Segment, error) {
 // CheckUnused returns fault.Corrupt.
 func CheckUnused(fsys fsbackend.FS, segs []Segment, home uint64, last LSN) error {
 	var newest uint64
-	for i := range segs {
-		s := &segs[i]
-		if s.Valid {
-			newest = s.Header.Sequence
-			continue
-		}
+	for ; len(segs) > 0 && segs[0].Valid; segs = segs[1:] {
+		newest = segs[0].Header.Sequence
+	}
+	return forEach(segs, wholeAtOnce, func(s *Segment) error {
 		b, free, err := readAll(fsys, s.Name(), s.SizeBytes)
 		if err != nil {
 			return err
 		}
-		if len(b) > HeaderBytes {
-			h := SegmentHeader{Home: home, Number: s.Number, Sequence: newest + 1}
-			if off, r, found := findDurable(b, HeaderBytes, h.seed(), last+1); found {
-				err = &fault.Corruption{File: s.Name(), What: "segment header", Want: "a valid header",
-					Got: fmt.Sprintf("none, but a record of LSN %d at %d", r.LSN, off)}
-			}
+		defer free()
+		h := SegmentHeader{Home: home, Number: s.Number, Sequence: newest + 1}
+		if off, r, found := findDurable(b, HeaderBytes, h.seed(), last+1); found {
+			return &fault.Corruption{File: s.Name(), What: "segment header", Want: "a valid header",
+				Got: fmt.Sprintf("none, but a record of LSN %d at %d", r.LSN, off)}
 		}
-		if free(); err != nil {
-			return err
-		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // findDurable looks in b[from:] for a valid record that was written when LSN expect was durable.
@@ -207,7 +224,7 @@ func findDurable(b []byte, from int, seed uint32, expect LSN) (off int, r Record
 	return 0, Record{}, false
 }
 
-// buffers has buffers for whole segments. A recovery reads one segment after the other.
+// buffers has buffers for whole segments. A recovery reads at most wholeAtOnce at a time.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // readAll reads a file from the storage, not from this host's cache. free releases the buffer.
@@ -284,14 +301,15 @@ var ErrChanged = fault.New(fault.Unavailable, "redolog: the files changed while 
 // valid record after the end shows that: it says how far the log was durable. Records up to
 // obsolete may be damaged, because the segment may have been about to be reused.
 func (s *Segment) Read(fsys fsbackend.FS, limit int64, obsolete LSN, fn func(*Record) error) error {
-	b, free, err := readAll(fsys, s.Name(), s.SizeBytes)
+	size := s.SizeBytes
+	if limit > 0 {
+		size = min(size, limit)
+	}
+	b, free, err := readAll(fsys, s.Name(), size)
 	if err != nil {
 		return err
 	}
 	defer free()
-	if limit > 0 {
-		b = b[:min(limit, int64(len(b)))]
-	}
 	if h, err := DecodeSegmentHeader(b); err != nil || h != s.Header { // List found the header through the cache
 		other, freeOther, err := readAllBy(fsbackend.File.ReadAt, fsys, s.Name(), int64(len(b)))
 		if err != nil {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"ostor/fsbackend"
 	"ostor/fsbackend/btree"
 	"ostor/fsbackend/redolog"
@@ -425,6 +427,9 @@ func (s *Store) trySeal(ctx context.Context, prior *Manifest, r *found) error {
 	return nil
 }
 
+// syncsAtOnce is how many files syncOld syncs at the same time. Requests wait for it.
+const syncsAtOnce = 16
+
 // syncOld syncs every file in a home that its owner has written, so that the bytes that were read
 // stay there.
 func (s *Store) syncOld(home uint64) error {
@@ -433,24 +438,25 @@ func (s *Store) syncOld(home uint64) error {
 	if err != nil {
 		return err
 	}
+	var all errgroup.Group
+	all.SetLimit(syncsAtOnce)
 	for _, name := range names {
 		if !writtenAfterManifest(name) || strings.HasPrefix(name, "pool-") { // package pools seals its files itself
 			continue
 		}
-		f, err := s.opts.FS.OpenRead(path.Join(dir, name))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		err = f.Sync()
-		f.Close()
-		if err != nil {
-			return err
-		}
+		all.Go(func() error {
+			f, err := s.opts.FS.OpenRead(path.Join(dir, name))
+			if errors.Is(err, fs.ErrNotExist) {
+				return nil
+			}
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			return f.Sync()
+		})
 	}
-	return nil
+	return all.Wait()
 }
 
 // readHome reads the root and the log of m's home into r: root, last, the segments above the root
