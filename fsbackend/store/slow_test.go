@@ -7,10 +7,12 @@ import (
 	"iter"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/fault"
 )
@@ -167,4 +169,88 @@ func TestBusy(t *testing.T) {
 		mustUpdate(t, s, put("after", "it"))
 		mustClose(t, s)
 	})
+}
+
+// stalledFS is a mount whose listings wait until moves is closed.
+type stalledFS struct {
+	fsbackend.FS
+	moves *atomic.Pointer[chan struct{}] // nil: they do not wait
+}
+
+func (f stalledFS) List(dir string) ([]string, error) {
+	if moves := f.moves.Load(); moves != nil {
+		<-*moves
+	}
+	return f.FS.List(dir)
+}
+
+// TestStallIsNotBusy stops the mount for a minute while both memtables are full. No update is
+// refused for that, whether it waits through the stall, or gives up and comes again.
+func TestStallIsNotBusy(t *testing.T) {
+	t.Parallel()
+	for _, patience := range []time.Duration{time.Hour, 5 * time.Second, 100 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			fsys := stalledFS{newFS(t), new(atomic.Pointer[chan struct{}])}
+			o := smallOptions(fsys, &owner{generation: 1})
+			o.StallFor = time.Second
+			checkpoints := holdCheckpoints(&o)
+			s := mustOpen(t, o)
+			mustUpdate(t, s, put("a", "1"))
+			beginCheckpoint(t, s)
+			fill(t, s, o.MemtableBytes)
+			moves := make(chan struct{})
+			fsys.moves.Store(&moves)
+			var writers sync.WaitGroup
+			for w := range 3 {
+				writers.Go(func() {
+					for ; ; time.Sleep(2 * time.Second) {
+						ctx, cancel := context.WithTimeout(t.Context(), patience)
+						err := s.Update(ctx, put(fmt.Sprint(w), "v"))
+						cancel()
+						if errors.Is(err, context.DeadlineExceeded) {
+							continue
+						}
+						if err != nil {
+							t.Errorf("a writer that waits for %s at a time: %v", patience, err)
+						}
+						return
+					}
+				})
+			}
+			time.Sleep(time.Minute)
+			close(moves)
+			time.Sleep(o.StallFor / 2) // the rest of the checkpoint
+			close(checkpoints)
+			writers.Wait()
+			mustClose(t, s)
+		})
+	}
+}
+
+// TestPrepareClose checks that the last checkpoint is made early and only then, and that later
+// updates reach the next owner.
+func TestPrepareClose(t *testing.T) {
+	t.Parallel()
+	o := smallOptions(newFS(t), &owner{generation: 1})
+	s := mustOpen(t, o)
+	mustUpdate(t, s, put("early", "1"))
+	if err := s.PrepareClose(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	early := s.Stats().Checkpoints
+	mustUpdate(t, s, put("late", "2"))
+	mustClose(t, s)
+	if all := s.counters.checkpoints.Load(); early != 1 || all != 1 {
+		t.Errorf("%d checkpoints before Close and %d after it, want 1", early, all)
+	}
+	o.Owner = &owner{generation: 2}
+	s = mustOpen(t, o)
+	defer mustClose(t, s)
+	sn := s.Snapshot()
+	defer sn.Close()
+	for _, key := range []string{"early", "late"} {
+		if _, ok, err := sn.Get([]byte(key)); err != nil || !ok {
+			t.Errorf("%s: found %t, %v", key, ok, err)
+		}
+	}
 }

@@ -45,7 +45,8 @@ type Options struct {
 	CacheBytes    int64 // of tree pages; 0 = 64 MiB
 
 	// StallFor is how long updates wait for a checkpoint. After that they return fault.Busy, until
-	// there is room again. 0 = they wait as long as their contexts allow.
+	// there is room again. Time in which the mount stands still does not count. 0 = they wait as
+	// long as their contexts allow.
 	StallFor time.Duration
 
 	// Volatile reports whether a key exists in the log and in memory only, and is never written to
@@ -162,6 +163,9 @@ type Store struct {
 	// stalledSince is when writers began to wait for room. It is zero when one of them has found
 	// some since.
 	stalledSince time.Time
+	stalledLast  time.Time // when a writer last found no room
+	probing      bool      // a writer waits for the mount: see probeMountLocked
+	probed       time.Time // when the mount has answered it
 
 	pub       sync.Mutex
 	published state // the state for readers

@@ -306,17 +306,24 @@ func (s *Store) paceLocked() time.Duration {
 
 // stallLocked waits until a checkpoint or a new log segment may have made room. mu is released
 // during the wait. Once writers have waited for Options.StallFor without any room, all of them get
-// fault.Busy at once, until there is some.
+// fault.Busy at once, until there is some. Time in which the mount or this process stands still
+// does not count: then no checkpoint is too slow.
 func (s *Store) stallLocked(ctx context.Context, room <-chan struct{}) error {
 	s.counters.stalls.Add(1)
-	if s.stalledSince.IsZero() {
-		s.stalledSince = time.Now()
+	now := time.Now()
+	if s.stalledSince.IsZero() || now.Sub(s.stalledLast) > s.opts.StallFor { // or nobody has watched
+		s.stalledSince = now
 	}
+	s.stalledLast = now
 	var limit <-chan time.Time
-	if s.opts.StallFor > 0 {
-		left := s.opts.StallFor - longestPace - time.Since(s.stalledSince)
-		if left <= 0 {
+	if s.opts.StallFor > 0 && !s.probing {
+		left := s.opts.StallFor - longestPace - now.Sub(s.stalledSince)
+		if left <= 0 && now.Sub(s.probed) < longestPace {
 			return errStalled
+		}
+		if left <= 0 {
+			s.probeMountLocked()
+			return nil
 		}
 		timer := time.NewTimer(left)
 		defer timer.Stop()
@@ -333,6 +340,20 @@ func (s *Store) stallLocked(ctx context.Context, room <-chan struct{}) error {
 		return ctx.Err()
 	}
 	return nil
+}
+
+// probeMountLocked returns when the mount answers. If that takes long, the writers' wait begins
+// anew. mu is released meanwhile.
+func (s *Store) probeMountLocked() {
+	s.probing = true
+	s.mu.Unlock()
+	began := time.Now()
+	_, _ = generations(s.opts.FS, s.opts.Dir) // no host caches this listing; an error is an answer too
+	s.mu.Lock()
+	if s.probing, s.probed = false, time.Now(); s.probed.Sub(began) > longestPace {
+		s.stalledSince = time.Time{}
+	}
+	s.signalLocked()
 }
 
 var errStalled = fault.New(fault.Busy,
