@@ -30,6 +30,15 @@ func (e *Env) publishServed(s *Service) error {
 	return nil
 }
 
+// publishHost notes which host runs a service. The file is only for people, so requests do not wait
+// for it, and a full storage may leave it as it is.
+func (e *Env) publishHost(s *Service) error {
+	if err := discovery.PublishHost(e.FS, discovery.ServiceDir(s.ID), e.Host.ID); !errors.Is(err, fault.NoSpace) {
+		return err
+	}
+	return nil
+}
+
 // publishAddress tells other processes where a service answers. If the storage has no room for
 // that, the service starts all the same, because the gateway of this process needs no address.
 // Then a job tries again until the service is closed.
@@ -37,9 +46,6 @@ func (e *Env) publishAddress(s *Service) error {
 	dir := discovery.ServiceDir(s.ID)
 	owner := discovery.Owner{Service: s.ID, Host: e.Host.ID, Generation: cluster.Generation(s.lease.Generation()),
 		Addresses: []string{s.Addr}}
-	if err := discovery.PublishHost(e.FS, dir, e.Host.ID); err != nil && !errors.Is(err, fault.NoSpace) {
-		return err // the file is only for people, so a full storage may leave it as it is
-	}
 	publish := func() error { return discovery.ReplaceOwner(e.FS, dir, owner) }
 	err := e.withRoom(dir, publish)
 	if !errors.Is(err, fault.NoSpace) {

@@ -167,8 +167,8 @@ func (e *Env) countOrphans(s *Service) func(context.Context, cluster.OrphanCount
 	}
 }
 
-// start is the common part of StartName and StartObject. The address is published last: until then
-// no other process asks this one.
+// start is the common part of StartName and StartObject. No other process asks this one until its
+// address is published.
 func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.ServiceType,
 	open func(*Service, string) (rpc.Handler, error)) (_ *Service, err error) {
 	if id.Type() != want {
@@ -209,6 +209,9 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 		}
 	}()
 	if err := e.publishAddress(s); err != nil {
+		return nil, err
+	}
+	if err := e.publishHost(s); err != nil {
 		return nil, err
 	}
 	e.rememberStore()

@@ -23,11 +23,7 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 	if err != nil && !errors.Is(err, fault.Precondition) { // the start returns this one: a dry run is about the host
 		return err
 	}
-	v, err := discovery.LoadVolume(p.FS, past.Volume)
-	if err != nil {
-		return err
-	}
-	topology, err := p.ServerTopology(v)
+	topology, err := p.ServerTopology(discovery.Volume{ID: past.Volume}) // it loads the volume
 	if err != nil {
 		return err
 	}
