@@ -1,12 +1,21 @@
 package daemon
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"io"
+	"net/http"
 	"os"
-	"ostor/internal/cluster"
 	"path/filepath"
+	"sync"
 	"testing"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/rpc"
+	"ostor/objserver/objrpc"
 )
 
 // TestCutOffStopReleases stops a name server without time for its last checkpoint. Another host can
@@ -53,4 +62,80 @@ func TestCutOffStopReleases(t *testing.T) {
 	if err := s.Stop(context.Background()); err != nil {
 		t.Error(err)
 	}
+}
+
+// gate is a body or a reader that waits at its first use until open is closed.
+type gate struct {
+	reached, open chan struct{}
+	once          sync.Once
+}
+
+func newGate() *gate { return &gate{reached: make(chan struct{}), open: make(chan struct{})} }
+
+func (g *gate) pass() {
+	g.once.Do(func() { close(g.reached) })
+	<-g.open
+}
+
+func (g *gate) Read([]byte) (int, error)    { g.pass(); return 0, io.EOF }
+func (g *gate) Write(p []byte) (int, error) { g.pass(); return len(p), nil }
+
+// TestHandOver stops an object server during a download that never ends, and a slow upload. The
+// server answers while it waits for the upload. It cuts the download, which is no error, and
+// another host continues without a takeover.
+func TestHandOver(t *testing.T) {
+	t.Parallel()
+	tmp, ctx := t.TempDir(), t.Context()
+	dir := filepath.Join(tmp, "s3")
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(os.Mkdir(dir, 0o700))
+	first, second := testHost(t, dir, filepath.Join(tmp, "one")), testHost(t, dir, filepath.Join(tmp, "two"))
+	v, err := InitVolume(first.FS, first.Config)
+	must(err)
+	id := v.Objects()[0]
+	s, err := StartObject(ctx, first, id)
+	must(err)
+	c, err := objrpc.Dial(ctx, rpc.ClientOptions{Address: s.Addr, Service: uint64(id), Generation: 1})
+	must(err)
+	defer c.Close()
+	content := bytes.Repeat([]byte("large"), 1<<20)
+	create := func(object cluster.ObjectID, size int, end io.Reader) error {
+		_, err := c.CreateObject(ctx, object, int64(size), io.MultiReader(bytes.NewReader(content[:size]), end))
+		return err
+	}
+	old, slow, late := cluster.NewObjectID(), cluster.NewObjectID(), cluster.NewObjectID()
+	must(create(old, len(content), http.NoBody))
+
+	reader, body := newGate(), newGate()
+	downloaded, uploaded, stopped := make(chan error), make(chan error), make(chan error)
+	go func() { downloaded <- c.ReadObject(ctx, old, 0, int64(len(content)), reader) }()
+	go func() { uploaded <- create(slow, len(content), body) }()
+	<-reader.reached
+	<-body.reached
+	go func() { stopped <- s.HandOver(ctx) }()
+	time.Sleep(2 * cutAfter) // to show that nothing is cut or refused
+	must(create(late, 100, http.NoBody))
+	close(body.open)
+	must(<-uploaded)
+	must(<-stopped)
+	close(reader.open)
+	if err := <-downloaded; fault.KindOf(err) != fault.Unavailable {
+		t.Errorf("the download ends with %v", err)
+	}
+
+	s, err = StartObject(ctx, second, id)
+	must(err)
+	for object, size := range map[cluster.ObjectID]int{old: len(content), slow: len(content), late: 100} {
+		var got bytes.Buffer
+		must(s.Bytes.ReadObject(ctx, object, 0, int64(size), &got))
+		if !bytes.Equal(got.Bytes(), content[:size]) {
+			t.Errorf("an object of %d bytes has changed", size)
+		}
+	}
+	must(s.HandOver(ctx))
 }

@@ -770,6 +770,9 @@ func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 		s := p.sides[random(2)]
 		q := s.process.Load()
 		pause := time.Duration(random(int(6 * patience)))
+		if random(3) == 0 { // the message must do no harm, whatever follows it
+			q.Leave(context.Background())
+		}
 		switch random(6) {
 		case 0:
 			s.kill()

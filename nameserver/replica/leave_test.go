@@ -1,0 +1,126 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+)
+
+// leave ends the process of a side like a planned stop.
+func (s *side) leave() {
+	s.process.Load().Leave(context.Background())
+	s.kill()
+}
+
+// atOnce checks that a request returns want, and waits for no timeout.
+func (p *pair) atOnce(q *process, request func(*process, context.Context) (uint64, error), want uint64) {
+	p.t.Helper()
+	began := time.Now()
+	if n, err := request(q, p.t.Context()); err != nil || n != want || time.Since(began) > patience/20 {
+		p.t.Errorf("got %d, %v after %s; want %d at once", n, err, time.Since(began), want)
+	}
+}
+
+// TestLeave stops each member in turn. The first request at its partner does not wait, whenever it
+// comes.
+func TestLeave(t *testing.T) {
+	for _, leaves := range []int{0, 1} {
+		for _, after := range []time.Duration{0, patience / 3, patience} {
+			for _, reads := range []bool{true, false} {
+				t.Run(fmt.Sprintf("side %d, after %s, reads %t", leaves, after, reads), func(t *testing.T) {
+					inBubble(t, func(t *testing.T, p *pair) {
+						p.add()
+						p.settle()
+						p.sides[leaves].leave()
+						time.Sleep(after)
+						stays := p.sides[1-leaves].process.Load()
+						if reads {
+							p.atOnce(stays, (*process).get, 1)
+						}
+						p.atOnce(stays, (*process).add, 2)
+						p.sides[leaves].start()
+						p.compare()
+					})
+				})
+			}
+		}
+	}
+}
+
+// TestReturnDelaysNobody sends changes while a member that has left gets its copy, and while the
+// home becomes the primary again.
+func TestReturnDelaysNobody(t *testing.T) {
+	inBubble(t, func(t *testing.T, p *pair) {
+		p.settle()
+		p.sides[0].leave()
+		want := p.add()
+		home := p.sides[0].start()
+		for end := time.Now().Add(3 * steadyFor * patience); time.Now().Before(end); time.Sleep(patience / 50) {
+			began := time.Now()
+			if want++; p.add() != want || time.Since(began) > patience/5 {
+				t.Fatalf("change %d is wrong, or took %s", want, time.Since(began))
+			}
+		}
+		if s := home.currentState(); s.role != primary {
+			t.Errorf("the home is %s", s.role)
+		}
+	})
+}
+
+// TestLeaveKeepsTerm stops members while no request comes. Both copies stay valid.
+func TestLeaveKeepsTerm(t *testing.T) {
+	for _, order := range [][]int{{0}, {1}, {0, 1}, {1, 0}} {
+		t.Run(fmt.Sprint(order), func(t *testing.T) {
+			inBubble(t, func(t *testing.T, p *pair) {
+				p.add()
+				p.settle()
+				term := p.sides[0].process.Load().currentState().term
+				for _, i := range order {
+					p.sides[i].leave()
+				}
+				for _, i := range order {
+					p.sides[i].start()
+				}
+				time.Sleep(patience)
+				p.atOnce(p.sides[0].process.Load(), (*process).add, 2)
+				if _, err := p.sides[1].process.Load().get(t.Context()); err == nil {
+					t.Error("the backup has taken over")
+				}
+				if now := p.sides[0].process.Load().currentState().term; now != term {
+					t.Errorf("the term is %d, want %d", now, term)
+				}
+			})
+		})
+	}
+}
+
+// TestLeaveToOldFiles tells a member whose files are an old copy that its partner stops. It must
+// not take that for a reason to answer with its records.
+func TestLeaveToOldFiles(t *testing.T) {
+	for _, stays := range []int{0, 1} {
+		inBubble(t, func(t *testing.T, p *pair) {
+			p.add()
+			p.settle()
+			s := p.sides[stays]
+			old := p.fs.(*memfs.FS).CrashClone(memfs.Everything)
+			p.add()
+			s.kill()
+			s.removeFiles()
+			copyTree(t, old, p.fs, s.dir())
+			q := s.start()
+			other := s.other().process.Load().currentState()
+			r, err := q.Handle(t.Context(),
+				cluster.ReplicaMessage{Kind: cluster.ReplicaLeave, Term: other.term, Seq: other.seq})
+			if err != nil || r.OK {
+				t.Errorf("side %d answers %+v, %v", stays, r, err)
+			}
+			if n := p.get(); n != 2 {
+				t.Errorf("the counter is %d, want 2", n)
+			}
+		})
+	}
+}
