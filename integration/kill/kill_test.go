@@ -2,11 +2,12 @@
 
 // Package kill ends `ostor serve` with SIGKILL under load, again and again. All that was
 // acknowledged must be there, deleted objects must stay deleted, a restart must serve within two
-// seconds, and fsck must find no problem.
+// seconds, and fsck must find no problem. It also pauses the server with SIGSTOP.
 package kill
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/json"
@@ -56,6 +57,10 @@ func config(dir string) daemon.Config {
 
 func serve(dir string) {
 	c := config(dir)
+	c.Profile = cmp.Or(os.Getenv("OSTOR_KILL_PROFILE"), c.Profile)
+	if host := os.Getenv("OSTOR_KILL_HOST"); host != "" {
+		c.Local, c.Run, c.Takeover = c.Local+host, c.Run+host, true
+	}
 	log, err := c.Logger(os.Stderr)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
