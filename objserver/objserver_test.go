@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
@@ -32,12 +33,14 @@ type owner struct {
 	generation, prior uint64 // generation to inherit from; 0 = none
 	lost              atomic.Bool
 	failed            atomic.Pointer[error]
+	lapse             atomic.Int64 // how long the next Check waits
 }
 
 func (o *owner) Generation() uint64       { return o.generation }
 func (o *owner) Inherits() (uint64, bool) { return o.prior, o.prior != 0 }
 func (o *owner) Fail(err error)           { o.failed.CompareAndSwap(nil, &err) }
 func (o *owner) Check() error {
+	time.Sleep(time.Duration(o.lapse.Swap(0)))
 	if o.lost.Load() || o.failed.Load() != nil {
 		return fault.New(fault.Stale, "lease lost")
 	}

@@ -316,11 +316,7 @@ func (s *Server) deleteTrashed(ctx context.Context, enough int64, due func(clust
 			return err
 		}
 		for chunk := range slices.Chunk(list, trashChunk) {
-			if time.Since(begun) > answerMaxAge {
-				return fault.New(fault.Unavailable,
-					"objserver: the answers of the name servers about orphans are too old")
-			}
-			if err := s.deleteOrphans(ctx, chunk, r); err != nil {
+			if err := s.deleteOrphans(ctx, chunk, begun, r); err != nil {
 				return err
 			}
 			if enough > 0 && r.FreedBytes >= enough {
@@ -333,13 +329,23 @@ func (s *Server) deleteTrashed(ctx context.Context, enough int64, due func(clust
 	}
 }
 
-func (s *Server) deleteOrphans(ctx context.Context, chunk []cluster.TrashedObject, r *OrphanReport) error {
+// deleteOrphans deletes objects about which the name servers were asked at a time.
+func (s *Server) deleteOrphans(ctx context.Context, chunk []cluster.TrashedObject, asked time.Time,
+	r *OrphanReport) error {
 	ids := make([]cluster.ObjectID, len(chunk))
 	for i, t := range chunk {
 		ids[i] = t.Object
 	}
-	// An administrator may have restored some of them meanwhile.
-	return s.deleteObjects(ctx, ids, isDeletable, func(o deletedObject) {
+	// The transaction looks at the age, because it may have waited for the lease for any time. It
+	// uses both clocks, because the monotonic one stands still while a machine sleeps.
+	mayDelete := func(tx *store.Tx, id cluster.ObjectID) (bool, error) {
+		if max(time.Since(asked), time.Since(asked.Round(0))) > answerMaxAge {
+			return false, fault.New(fault.Unavailable,
+				"objserver: the answers of the name servers about orphans are too old")
+		}
+		return isDeletable(tx, id) // an administrator may have restored it meanwhile
+	}
+	return s.deleteObjects(ctx, ids, mayDelete, func(o deletedObject) {
 		s.log.Info("deleted orphan", logkey.Object, o.id.String(), logkey.Bytes, o.size)
 		r.Freed++
 		r.FreedBytes += o.size

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ostor/fsbackend/fstest/memfs"
@@ -292,4 +293,25 @@ func TestTrashMakesRoom(t *testing.T) {
 	if exists(t, s, id) {
 		t.Error("the write succeeded, but not because of the trash")
 	}
+}
+
+// TestTrashAfterALapse lets a deletion wait for the lease until the name servers have forgotten
+// their answers. They accept a guard for the orphan again, so it must stay.
+func TestTrashAfterALapse(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		st, id := trashSite(t)
+		time.Sleep(time.Second)
+		st.free()
+		st.names = []cluster.NameServer{&restorer{st.names[0], func() {
+			st.s.opts.Owner.(*owner).lapse.Store(int64(cluster.UnknownFor))
+		}}}
+		st.s.orphansMu <- struct{}{}
+		defer func() { <-st.s.orphansMu }()
+		all := func(cluster.TrashedObject) bool { return true }
+		err := st.s.deleteTrashed(t.Context(), 0, all, &OrphanReport{})
+		if !errors.Is(err, fault.Unavailable) || !exists(t, st.s, id) {
+			t.Errorf("got %v, and the orphan exists: %t", err, exists(t, st.s, id))
+		}
+	})
 }
