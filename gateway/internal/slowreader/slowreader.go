@@ -6,7 +6,8 @@
 // that the kernel takes. It lies below TLS, which cannot continue after a timeout.
 //
 // A client's kernel also reports progress in steps, of 100 KiB or more. So a client can save up
-// time. Only the time in which a write waits is taken from it.
+// time. Only the time in which a write waits is taken from it. Nor does a pause of this process
+// use up a client's time for sending.
 //
 // The package runs no goroutines.
 package slowreader
@@ -44,12 +45,13 @@ func (l Listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{Conn: c, limits: l.Limits, left: l.Limits.Time}, nil
+	return &conn{Conn: c, limits: l.Limits, left: l.Limits.Time, accepted: time.Now()}, nil
 }
 
 type conn struct {
 	net.Conn
-	limits Limits
+	limits   Limits
+	accepted time.Time
 
 	writing sync.Mutex    // held during a write; before mu
 	left    time.Duration // that writes may still wait
@@ -57,6 +59,7 @@ type conn struct {
 	mu       sync.Mutex
 	deadline time.Time // of the user; zero = none
 	nextTry  time.Time // when a blocked write wakes up
+	readBy   time.Time // the user's deadline for reading; zero = none, or it has been extended
 }
 
 func (c *conn) Write(p []byte) (int, error) {

@@ -157,9 +157,11 @@ func (q *Queue) fitsBoth(bytes int64) bool {
 	return q.all.bytes+q.aside.bytes+bytes-q.bytes <= q.bytes/2
 }
 
-// overdue reports whether a request has waited in the queue for too long.
+// overdue reports whether a request has waited in the queue for too long. The time before
+// the end of a pause of the process does not count.
 func (q *Queue) overdue(w *waiter, now time.Time) bool {
-	waited := now.Sub(w.since)
+	q.notePause(now)
+	waited := min(now.Sub(w.since), now.Sub(q.resumed))
 	return waited > surgePatience || waited > patience && now.Sub(q.aside.surge) > patience
 }
 

@@ -115,6 +115,8 @@ type Queue struct {
 	looking bool      // nothing starts until the runtime has looked at the network
 	seen    time.Time // when it did
 	expired time.Time // when expire was last called
+	awake   time.Time // when the process last ran while requests waited
+	resumed time.Time // when its last pause ended
 }
 
 // New returns a queue that lets at most most requests run at the same time. Together, all requests
@@ -381,7 +383,7 @@ func (q *Queue) join(part *share, k Kind) *waiter {
 	}
 	q.admit()
 	if q.all.waiting > 0 && !q.ticking && q.busy != nil {
-		q.ticking = true
+		q.ticking, q.awake = true, w.since
 		if q.timer == nil {
 			q.timer = time.AfterFunc(tickEvery, q.tick)
 		} else {
@@ -413,7 +415,9 @@ func await[T any](q *Queue, w *waiter, stop <-chan T) bool {
 func (q *Queue) tick() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if now := time.Now(); now.Sub(q.expired) > time.Second {
+	now := time.Now()
+	q.notePause(now)
+	if now.Sub(q.expired) > time.Second {
 		q.expired = now
 		q.expire(now)
 	}
@@ -421,6 +425,14 @@ func (q *Queue) tick() {
 	if q.ticking = q.all.waiting > 0; q.ticking {
 		q.timer.Reset(tickEvery)
 	}
+}
+
+// notePause notices that the process has paused, because the ticks have stopped for a second.
+func (q *Queue) notePause(now time.Time) {
+	if now.Sub(q.awake) > time.Second {
+		q.resumed = now
+	}
+	q.awake = now
 }
 
 // expire refuses the requests that have waited for longest.

@@ -151,6 +151,29 @@ func TestNewAddresses(t *testing.T) {
 	})
 }
 
+// TestPatienceAfterPause: a pause of the process refuses nobody. The wait begins anew after it.
+func TestPatienceAfterPause(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		q, s := New(1, 1<<20), Sender{User: 1}
+		if err := new(Place).Enter(t.Context(), q, s, Reads); err != nil {
+			t.Fatal(err)
+		}
+		refused := make(chan error, 1)
+		go func() { refused <- new(Place).Enter(t.Context(), q, s, Reads) }()
+		synctest.Wait()
+		q.timer.Reset(time.Minute) // no tick comes during a pause
+		time.Sleep(time.Minute + patience)
+		synctest.Wait()
+		if len(refused) > 0 {
+			t.Fatalf("after the pause: %v", <-refused)
+		}
+		if err := <-refused; !errors.Is(err, ErrBusy) {
+			t.Errorf("got %v, want ErrBusy", err)
+		}
+	})
+}
+
 // TestPatience: a request is refused when it has waited for long, and until then, those behind it.
 func TestPatience(t *testing.T) {
 	t.Parallel()

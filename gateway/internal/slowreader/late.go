@@ -1,0 +1,40 @@
+package slowreader
+
+import (
+	"errors"
+	"os"
+	"time"
+)
+
+// lateAfter is by how much a read must miss its deadline for the delay to be this process's own.
+const lateAfter = 100 * time.Millisecond
+
+// Read gives the client a little more time, once, if the deadline passed while nobody was reading:
+// the process was paused, or the handler waited for the mount. Go would otherwise fail the read
+// although the client's bytes have long been in the kernel.
+func (c *conn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && c.excuse() {
+		return c.Conn.Read(p)
+	}
+	return n, err
+}
+
+// excuse extends a deadline for reading that was noticed late, and reports whether it has. A
+// deadline from before the connection only serves to end a read.
+func (c *conn) excuse() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.readBy.After(c.accepted) || time.Since(c.readBy) < lateAfter {
+		return false
+	}
+	c.readBy = time.Time{}
+	return c.Conn.SetReadDeadline(time.Now().Add(c.limits.Time/triesPerTime)) == nil
+}
+
+func (c *conn) SetReadDeadline(t time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.readBy = t
+	return c.Conn.SetReadDeadline(t)
+}
