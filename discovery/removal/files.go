@@ -21,7 +21,8 @@ import (
 type Stopping struct {
 	// Answers reports whether the server still answers. nil = it does not.
 	Answers func(context.Context) bool
-	// Dead is how long a server must not answer until its lease has certainly ended.
+	// Dead is how long a server must not answer until its lease has certainly run out. If the
+	// server only pauses, it ends when it finds that its claim is gone.
 	Dead time.Duration
 }
 

@@ -21,9 +21,10 @@ import (
 	"ostor/internal/testkit/testseed"
 )
 
-// TestCrashAtEverySync cuts the power before and after each sync of three owners. Of the data that
-// was not synced, random parts remain. The next owner on the host must always succeed. Its
-// generation must be higher than any that has served, and it may inherit only after a release.
+// TestCrashAtEverySync cuts the power before and after each sync of three owners, who sleep for
+// every length of time. Of the data that was not synced, random parts remain. The next owner on the
+// host must always succeed. Its generation must be higher than any that has served, and it may
+// inherit only after a release.
 func TestCrashAtEverySync(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -65,13 +66,19 @@ func TestCrashAtEverySync(t *testing.T) {
 		fsys.OnSync(at)
 		for range 3 {
 			releasing = served > 0 // the former owner ended cleanly
-			l, err := Acquire(t.Context(), opts)
+			o, clock := opts, &oddClock{start: time.Now()}
+			o.Clock, o.MayLapse = clock, true
+			l, err := Acquire(t.Context(), o)
 			if err != nil {
 				t.Fatal(err)
 			}
 			served, releasing = l.Generation(), false
 			w := &world{t: t, fs: fsys}
 			w.writeManifest(l)
+			for _, pause := range pauses {
+				clock.suspended.Add(int64(pause))
+				check(t, l, nil)
+			}
 			releasing = true
 			if err := errors.Join(l.Release(t.Context()), l.Close()); err != nil {
 				t.Fatal(err)
@@ -148,8 +155,8 @@ func hasRelease(f *memfs.FS) bool {
 	return err == nil
 }
 
-// TestNeverTwoOwners lets hosts claim, freeze, wake up, exit and come back at random. There must
-// never be two valid owners, and in the end a single claim must succeed.
+// TestNeverTwoOwners lets hosts claim, freeze, wake up, exit and come back at random. Most leases
+// may lapse. There must never be two valid owners, and in the end a single claim must succeed.
 func TestNeverTwoOwners(t *testing.T) {
 	t.Parallel()
 	base := testseed.New(t)
@@ -180,7 +187,7 @@ func neverTwoOwners(t *testing.T, seed uint64) {
 	}
 	valid := func() (n int) {
 		for _, h := range hosts {
-			if h.lease != nil && h.lease.Check() == nil {
+			if h.lease != nil && !h.lease.Lapsed() && h.lease.Check() == nil {
 				n++
 			}
 		}
@@ -212,7 +219,8 @@ func neverTwoOwners(t *testing.T, seed uint64) {
 			h.busy = true
 			ctx, cancel := context.WithCancel(t.Context())
 			h.stop = cancel
-			o := Options{FS: h.f, Dir: dir, Host: uint64(i + 1), Boot: 1, Local: h.local, Clock: clock, Takeover: true}
+			o := Options{FS: h.f, Dir: dir, Host: uint64(i + 1), Boot: 1, Local: h.local, Clock: clock, Takeover: true,
+				MayLapse: r.IntN(4) > 0}
 			go func() {
 				l, err := Acquire(ctx, o)
 				if err != nil && !errors.Is(err, fault.Stale) && !errors.Is(err, fault.Unavailable) &&

@@ -36,6 +36,14 @@ func (l *Lease) await(ctx context.Context) error {
 	}
 }
 
+// Lapsed reports whether Check would wait now. It does not wait itself, and permits no reply.
+func (l *Lease) Lapsed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.noticeDeadlineLocked()
+	return l.lapse != nil
+}
+
 // Hurry says that the process wants to stop. From then on a lapse that lasts for longer than
 // [Profile.Renewal] ends the ownership, so that a mount that never answers cannot keep the process
 // from ending. A lease that is renewed stays valid. Hurry does not wait.

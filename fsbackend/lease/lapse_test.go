@@ -100,7 +100,7 @@ func TestStallIsAPause(t *testing.T) {
 		end := s.stall()
 		time.Sleep(pause)
 		result := s.beginCheck()
-		if waits, want := len(result) == 0, pause >= Default.Validity(); waits != want {
+		if waits, want := len(result) == 0, pause >= Default.Validity(); waits != want || s.Lapsed() != want {
 			t.Errorf("Check waits: %t, want %t", waits, want)
 		}
 		end()

@@ -3,10 +3,13 @@ package store
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/lease"
 	"ostor/internal/fault"
@@ -78,4 +81,83 @@ func TestWithLease(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = l.Close()
+}
+
+// TestLapsedLease stalls the renewals of a lease, while the store's own I/O goes on. Past the
+// deadline calls wait. Without a successor all of them then succeed, and with one none does.
+func TestLapsedLease(t *testing.T) {
+	t.Parallel()
+	p := lease.Default
+	for _, stall := range []time.Duration{p.N, p.Validity() - 1, p.Validity(), p.Wait(), time.Hour} {
+		for _, successor := range []bool{false, true} {
+			t.Run(fmt.Sprint(stall, " successor=", successor), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { testLapsedLease(t, stall, successor) })
+			})
+		}
+	}
+}
+
+type bubbleClock struct{ start time.Time }
+
+func (c bubbleClock) Now() time.Duration { return time.Since(c.start) }
+
+func testLapsedLease(t *testing.T, stall time.Duration, successor bool) {
+	fsys := newFS(t)
+	acquire := func(mount fsbackend.FS, host uint64) *lease.Lease {
+		l, err := lease.Acquire(t.Context(), lease.Options{FS: mount, Dir: testDir, Host: host, Boot: 1,
+			Local: memfs.New(), Clock: bubbleClock{time.Now()}, Takeover: true, MayLapse: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = l.Close() })
+		return l
+	}
+	renewals, stuck := faultfs.New(fsys, 1), &faultfs.Stuck{Hang: true}
+	s := mustOpen(t, smallOptions(fsys, acquire(renewals, 1)))
+	defer s.abandon()
+	want := map[string]string{"before": "x"}
+	mustUpdate(t, s, put("before", "x"))
+	renewals.Add(faultfs.Rule{Stuck: stuck})
+	time.Sleep(stall)
+	if successor {
+		next := mustOpen(t, smallOptions(fsys, acquire(fsys, 2)))
+		mustUpdate(t, next, put("before", "replaced"))
+		want["before"] = "replaced"
+		mustClose(t, next)
+	}
+
+	calls := []func() error{
+		func() error { return s.Update(t.Context(), put("after", "x")) },
+		func() error { return s.View(func(*Snapshot) error { return nil }) },
+		func() error { return s.Checkpoint(t.Context()) },
+	}
+	results := make(chan error, len(calls))
+	for _, call := range calls {
+		go func() { results <- call() }()
+	}
+	synctest.Wait()
+	lapsed := successor || stall >= lease.Default.Validity()
+	if lapsed && !successor && len(results) > 0 { // a successor removes files, which fails the store
+		t.Errorf("%d calls have returned during the lapse", len(results))
+	}
+	cut := fsys.CrashClone(memfs.Nothing)
+	wantAfterCut := maps.Clone(want)
+	if !lapsed {
+		wantAfterCut["after"] = "x"
+	}
+	renewals.Clear()
+	stuck.Release()
+	for range calls {
+		if err := <-results; (err != nil) != successor {
+			t.Errorf("a call has returned %v", err)
+		}
+	}
+	if !successor {
+		want["after"] = "x"
+	}
+	for mount, want := range map[*memfs.FS]map[string]string{cut: wantAfterCut, fsys.CrashClone(memfs.Nothing): want} {
+		recovered := mustOpen(t, smallOptions(mount, acquire(mount, 3)))
+		wantContents(t, recovered, want)
+		mustClose(t, recovered)
+	}
 }

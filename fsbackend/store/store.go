@@ -29,7 +29,7 @@ const (
 type Owner interface {
 	Generation() uint64
 	Inherits() (prior uint64, ok bool) // ok: this owner may continue the files of generation prior
-	Check() error                      // nil while the right lasts; cheap, because it is called before each reply
+	Check() error                      // nil while the right lasts; cheap, but it may wait while that is in doubt
 	Fail(err error)                    // after an I/O error: ends the right, without a release
 }
 

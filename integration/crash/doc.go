@@ -1,5 +1,5 @@
-// Package crash tests a whole cluster with power cuts and I/O errors. Object servers, name servers
-// and a gateway run in one process on files in memory, and get signed S3 requests.
+// Package crash tests a whole cluster with power cuts, pauses and I/O errors. Object servers, name
+// servers and a gateway run in one process on files in memory, and get signed S3 requests.
 //
 // A history records the replies of the clients. After each crash the cluster recovers. Through a
 // new gateway it must show everything that was acknowledged. An unanswered request may have

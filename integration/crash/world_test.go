@@ -46,6 +46,9 @@ type worldOptions struct {
 	clock func() time.Time // clock of the name servers; nil = time.Now
 	unit  time.Duration    // of the leases
 	lazy  bool             // no background janitors: tests call collect
+
+	leaseClock lease.Clock // with one, leases may lapse
+	otherHost  bool        // takes the services over from the usual host
 }
 
 // world is a running cluster.
@@ -97,8 +100,12 @@ func start(ctx context.Context, m machine, o worldOptions) (w *world, err error)
 		return w, err
 	}
 	own := func(id cluster.ServiceID) (*lease.Lease, error) {
-		l, err := lease.Acquire(ctx, lease.Options{FS: m.mount, Dir: discovery.ServiceDir(id), Host: uint64(hostID),
-			Boot: m.boot, Local: m.local,
+		host := uint64(hostID)
+		if o.otherHost {
+			host++
+		}
+		l, err := lease.Acquire(ctx, lease.Options{FS: m.mount, Dir: discovery.ServiceDir(id), Host: host,
+			Boot: m.boot, Local: m.local, Takeover: o.otherHost, Clock: o.leaseClock, MayLapse: o.leaseClock != nil,
 			Profile: lease.Profile{N: o.unit}, Logger: logger})
 		if err == nil {
 			w.leases = append(w.leases, l)

@@ -1,0 +1,174 @@
+package crash
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/fsbackend/lease"
+	"ostor/internal/testkit/testseed"
+)
+
+// sleepyClock is the clock of the leases of a machine that can sleep.
+type sleepyClock struct {
+	start time.Time
+	slept atomic.Int64
+}
+
+func (c *sleepyClock) Now() time.Duration { return time.Since(c.start) + time.Duration(c.slept.Load()) }
+
+// pausedRun is a cluster under load whose machine and mount can stand still.
+type pausedRun struct {
+	*world
+	fs      *memfs.FS
+	local   *memfs.FS
+	mount   *faultfs.FS
+	clock   *sleepyClock
+	told    *history
+	steps   atomic.Int64
+	ending  atomic.Bool
+	running sync.WaitGroup
+}
+
+// startPausedRun starts a cluster and three clients. faulty says whether their requests may fail.
+func startPausedRun(t *testing.T, seed uint64, faulty bool) *pausedRun {
+	m, fs := newMachine(t)
+	r := &pausedRun{fs: fs, local: m.local.(*memfs.FS), mount: faultfs.New(fs, seed),
+		clock: &sleepyClock{start: time.Now()}, told: newHistory()}
+	m.mount = r.mount
+	var err error
+	if r.world, err = start(t.Context(), m, worldOptions{unit: pauseProfile.N, leaseClock: r.clock}); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.endLoad(); _ = r.kill() })
+	u, err := r.user(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.told.setUser(u)
+	c := &client{r.gateway, u}
+	if err := newWorker(c, r.told, seed, 100).setUp(); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 3 {
+		k := newWorker(c, r.told, seed, i)
+		k.faulty = faulty
+		r.running.Go(func() {
+			for !r.ending.Load() && k.failed == 0 {
+				if err := k.step(); err != nil {
+					t.Errorf("worker %d: %v", i, err)
+					return
+				}
+				r.steps.Add(1)
+			}
+		})
+	}
+	r.work(t)
+	return r
+}
+
+// work waits until the clients have made some more requests.
+func (r *pausedRun) work(t *testing.T) {
+	for want := r.steps.Load() + 15; r.steps.Load() < want && !t.Failed(); {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+func (r *pausedRun) endLoad() {
+	r.ending.Store(true)
+	r.running.Wait()
+}
+
+// pause holds back the results of all operations of the mount until end is called, and lets a time
+// pass for the leases.
+func (r *pausedRun) pause(d time.Duration) (end func()) {
+	thaw := make(chan struct{})
+	r.mount.Add(faultfs.Rule{Delay: 1, Then: func() { <-thaw }})
+	r.clock.slept.Add(int64(d))
+	return sync.OnceFunc(func() { r.mount.Clear(); close(thaw) })
+}
+
+// cut returns what a power cut would leave now.
+func (r *pausedRun) cut(seed uint64) (p point) {
+	r.told.frozen(func(told *history) {
+		p = point{fs: r.fs.CrashClone(memfs.Some(seed)), local: r.local.CrashClone(memfs.Everything), boot: 2,
+			told: told, seed: seed}
+	})
+	return p
+}
+
+var pauseProfile = lease.Test
+
+// pauses are shorter than a renewal, around the deadline, around a successor's wait, and very long.
+var pauses = []time.Duration{pauseProfile.N, pauseProfile.Validity() - pauseProfile.N, pauseProfile.Validity(),
+	pauseProfile.Wait(), 2 * pauseProfile.Wait(), 72 * time.Hour}
+
+// TestPauses pauses a cluster again and again. No request fails, and a power cut during a pause or
+// just after it loses nothing.
+func TestPauses(t *testing.T) {
+	t.Parallel()
+	seed := testseed.New(t)
+	r := startPausedRun(t, seed, false)
+	var points []point
+	for i, d := range pauses {
+		end := r.pause(d)
+		if i%2 == 1 {
+			end()
+		}
+		points = append(points, r.cut(seed+uint64(i)))
+		end()
+		r.work(t)
+	}
+	r.endLoad()
+	if _, err := r.verify(t.Context(), r.told); err != nil {
+		t.Errorf("after the pauses: %v", err)
+	}
+	for i, p := range points {
+		if _, err := p.recover(t.Context()); err != nil {
+			t.Errorf("power cut at the pause of %v: %v", pauses[i], err)
+		}
+	}
+}
+
+// TestSuccessorDuringAPause lets another host take the services over. It has all that the first
+// host has acknowledged before and after its pause, and so has a recovery from a power cut.
+func TestSuccessorDuringAPause(t *testing.T) {
+	t.Parallel()
+	seed := testseed.New(t)
+	for i, d := range pauses {
+		t.Run(fmt.Sprint(d), func(t *testing.T) {
+			t.Parallel()
+			ctx, seed := t.Context(), seed+uint64(i)
+			r := startPausedRun(t, seed, true)
+			end := r.pause(d)
+			defer end()
+			m := machine{r.fs, memfs.New(), 1}
+			next, err := start(ctx, m, worldOptions{unit: pauseProfile.N, leaseClock: &sleepyClock{start: time.Now()},
+				otherHost: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = next.kill() }()
+			end()
+			r.running.Wait() // until each client has got an error
+			for _, l := range r.leases {
+				if l.Check() == nil {
+					t.Errorf("generation %d goes on", l.Generation())
+				}
+			}
+			told, err := next.verify(ctx, r.told)
+			if err := errors.Join(err, next.end(true)); err != nil {
+				t.Fatalf("the successor: %v", err)
+			}
+			p := point{fs: r.fs.CrashClone(memfs.Some(seed)), boot: 2, told: told, seed: seed, loose: true}
+			if _, err := p.recover(ctx); err != nil {
+				t.Errorf("after a power cut: %v", err)
+			}
+		})
+	}
+}
