@@ -56,7 +56,7 @@ func TestHandoverAtOnce(t *testing.T) {
 	})
 }
 
-// TestRollingRestart restarts each agent as soon as the last one has published a heartbeat.
+// TestRollingRestart restarts each agent a moment after the last one has started.
 func TestRollingRestart(t *testing.T) {
 	inCluster(t, 2, 2, 2, func(s *simulation) {
 		s.await("begin", anywhere)

@@ -470,7 +470,7 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 		}
 	}
 	if len(candidates) == 0 || turn > 0 { // the chosen host did not take it: any host may
-		slices.SortFunc(all, func(a, b cluster.HostID) int { return cmp.Compare(hostRank(s.id, b), hostRank(s.id, a)) })
+		slices.SortFunc(all, byRank(s.id))
 		return all[turn%len(all)]
 	}
 	// The number of all services decides only for a new service, and for one that was handed over
@@ -484,12 +484,17 @@ func (p *placement) chooseHost(now time.Duration, s serviceState, l loads,
 // one with the fewest services in all if balance is set, and then the one with the highest rank.
 func (l loads) best(id cluster.ServiceID, hosts []cluster.HostID, balance bool) cluster.HostID {
 	return slices.MinFunc(hosts, func(a, b cluster.HostID) int {
-		t, byRank := id.Type(), cmp.Compare(hostRank(id, b), hostRank(id, a))
+		t, rank := id.Type(), byRank(id)(a, b)
 		if balance {
-			return cmp.Or(l.compare(t, a, b), byRank)
+			return cmp.Or(l.compare(t, a, b), rank)
 		}
-		return cmp.Or(cmp.Compare(l[hostType{a, t}], l[hostType{b, t}]), byRank)
+		return cmp.Or(cmp.Compare(l[hostType{a, t}], l[hostType{b, t}]), rank)
 	})
+}
+
+// byRank orders hosts for a service, the highest rank first.
+func byRank(id cluster.ServiceID) func(a, b cluster.HostID) int {
+	return func(a, b cluster.HostID) int { return cmp.Compare(hostRank(id, b), hostRank(id, a)) }
 }
 
 // hostRank returns the rendezvous hash of a service and a host: XXH64 of both ids, little endian.

@@ -7,7 +7,7 @@ import (
 )
 
 // When the file system stalls on all hosts, or all hosts pause, each agent finds the others silent.
-// The hosts do not stop and return at the same moment. These rules keep the services where they are:
+// The hosts do not stop and return at the same moment. These rules keep the services in place:
 //
 //  1. An agent suspects a host only after a heartbeat of its own that began when the host's time
 //     was over. It publishes one for this purpose.
@@ -55,7 +55,7 @@ func (p *placement) noteSlowHeartbeat(now, took time.Duration) {
 	}
 }
 
-// notePause is called when the agent runs later than it should have.
+// notePause is called at each step of the agent, with the time by which that is late.
 func (p *placement) notePause(now, late time.Duration) {
 	if late >= p.units(shortGap) {
 		p.excuseHosts(now, p.units(skewFor), late >= p.units(longGap))
