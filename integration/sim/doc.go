@@ -6,7 +6,8 @@
 // land after its process has died, and a power cut loses it unless it was synced. The disk can be
 // full. Hosts see overwrites by others late, but new names immediately. Hosts freeze, crash, and
 // lose the mount or each other. Their clocks have different rates. Connections break before or
-// after the last message has arrived.
+// after the last message has arrived. All hosts pause at once, for any length of time. Most leases
+// lapse then, and some end as in 0.3.0.
 //
 // There are two kinds of runs:
 //

@@ -19,6 +19,8 @@ type host struct {
 	base  time.Duration // of its clock at the start of the run
 	local *memfs.FS
 
+	endsAtDeadline bool // it runs 0.3.0, whose leases do not lapse
+
 	cache stalefs.Cache // of its mount
 
 	mu     sync.Mutex // guards the following fields
@@ -262,6 +264,24 @@ func (h *host) start(ctx context.Context, s *service, silent time.Duration) {
 	h.w.spawn(p.live)
 }
 
+// pauseAll freezes all hosts, or stalls the mount on all of them, so that nobody takes over. The
+// pause is shorter than a renewal, about as long as a lease or a successor's wait, or much longer.
+func (w *world) pauseAll() {
+	limits := [...]time.Duration{0, 2 * unit, 6 * unit, 9 * unit, 12 * unit, 50 * unit}
+	i, stall := w.below(len(limits)-1), w.chance(0.5)
+	d := min(limits[i]+w.duration(limits[i+1]-limits[i]), time.Until(w.end()))
+	w.logf("all hosts pause for %v (only their mounts: %t)", d, stall)
+	for _, h := range w.hosts {
+		if !stall {
+			h.freeze(d)
+			continue
+		}
+		h.mu.Lock()
+		h.cut = time.Now().Add(d)
+		h.mu.Unlock()
+	}
+}
+
 // inject causes random faults until the end of the faulty time.
 func (w *world) inject() {
 	every := func(mean time.Duration, f func()) {
@@ -349,6 +369,9 @@ func (w *world) inject() {
 			h.slow = time.Now().Add(d)
 			h.mu.Unlock()
 		})
+	}
+	if w.pauses {
+		every(time.Duration(w.wild*float64(25*unit)), w.pauseAll)
 	}
 	if w.hint == hintSleeps {
 		w.spawn(w.sleeper)

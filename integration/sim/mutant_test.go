@@ -26,6 +26,8 @@ const (
 	clockStops          = "k:the clock stands still while frozen"
 	releaseWithoutDrain = "l:release without draining the I/O"
 	serveBeforeManifest = "m:serve before the manifest is durable"
+	lapseWithoutLookUp  = "P1:a renewal after a lapse without a look-up"
+	lapseWithoutWait    = "P2:replies go on during a lapse"
 	inheritExit         = "F1:inherit after a seen exit"
 	bootDiffers         = "F2:a boot that differs is proof"
 	proofOfLastOnly     = "F3:proof asked for the last claim only"
@@ -79,7 +81,16 @@ func (o owner) stillOwner() error {
 		}
 		return fault.New(fault.Stale, "the deadline has passed")
 	}
+	if o.p.w.is(lapseWithoutWait) && o.Lapsed() {
+		return nil
+	}
 	return o.Lease.Check()
+}
+
+// waits reports whether stillOwner would wait.
+func (o owner) waits() bool {
+	w := o.p.w
+	return o.Lapsed() && !w.is(lapseWithoutWait) && (!w.is(deadlineFromEnd) || !o.p.renewed.Load())
 }
 
 func (o owner) Check() error {
@@ -137,8 +148,8 @@ func (p *process) mutateNames(dir string, names []string) []string {
 		p.renewed.Store(true)
 	}
 	switch p.w.mutant {
-	case noLookUp, lookAtNextOnly:
-		if !gens || !p.acquired.Load() {
+	case noLookUp, lookAtNextOnly, lapseWithoutLookUp:
+		if !gens || !p.acquired.Load() || p.w.is(lapseWithoutLookUp) && !p.lease.Lapsed() {
 			return names
 		}
 		own := fsbackend.GenerationName(p.gen.Load())

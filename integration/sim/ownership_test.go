@@ -218,6 +218,8 @@ var mutants = []struct {
 	{clockStops, hintNone, 150, true},
 	{releaseWithoutDrain, hintReleases, 200, false},
 	{serveBeforeManifest, hintNone, 100, true},
+	{lapseWithoutLookUp, hintFreezes, 100, true},
+	{lapseWithoutWait, hintFreezes, 100, true},
 	{inheritExit, hintKills, 200, false},
 	{bootDiffers, hintFreezes, 100, true},
 	{proofOfLastOnly, hintFreezes, 100, true},

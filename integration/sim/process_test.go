@@ -122,7 +122,7 @@ func (p *process) valid() bool {
 	p.mu.Lock()
 	l := p.lease
 	p.mu.Unlock()
-	return l != nil && !p.isDead() && !p.released.Load() && owner{l, p}.stillOwner() == nil
+	return l != nil && !p.isDead() && !p.released.Load() && !owner{l, p}.waits() && owner{l, p}.stillOwner() == nil
 }
 
 // live runs the process from start to end.
@@ -135,7 +135,7 @@ func (p *process) live() {
 	}
 	began := time.Now()
 	l, err := lease.Acquire(p.ctx, lease.Options{FS: p.fs, Dir: p.s.dir, Host: p.h.id, Boot: p.boot, Local: p.h.local,
-		Profile: lease.Profile{N: unit}, Clock: clock{p},
+		Profile: lease.Profile{N: unit}, Clock: clock{p}, MayLapse: !p.h.endsAtDeadline,
 		Takeover: true, Logger: p.logger(), OnLost: p.lost})
 	if err != nil {
 		p.kill("acquire: " + err.Error())
@@ -286,6 +286,7 @@ func (p *process) leave() { <-p.turn }
 // cleanStop lets running requests end and closes the store. It writes a release if that succeeds.
 func (p *process) cleanStop() {
 	p.w.logf("%v: stops", p)
+	p.lease.Hurry()
 	if p.w.is(releaseWithoutDrain) {
 		p.release()
 		p.kill("stopped")

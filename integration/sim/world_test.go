@@ -117,6 +117,7 @@ type world struct {
 	hosts   []*host
 	svcs    []*service
 	wild    float64                   // how frequent faults are in this run
+	pauses  bool                      // all hosts pause now and then
 	endAt   atomic.Pointer[time.Time] // see end
 	start   time.Time
 	hist    history
@@ -258,6 +259,9 @@ func simulate(t *testing.T, s settings) *world {
 	var w *world
 	synctest.Test(t, func(t *testing.T) {
 		w = newWorld(s)
+		if w.pauses = s.hint == hintNone && s.seed%4 == 1; w.pauses {
+			w.wild /= 8 // owners must live through the pauses
+		}
 		w.run(t.Context())
 	})
 	if len(w.bad) == 0 || s.mutant == "" {
@@ -299,6 +303,7 @@ func newWorld(s settings) *world {
 			}
 			h.rate += d * float64(1-2*w.below(2)) // the extremes find most errors
 		}
+		h.endsAtDeadline = w.chance(0.2)
 		h.base = time.Duration(w.below(1000)) * time.Hour
 		w.hosts = append(w.hosts, h)
 		dirs = append(dirs, h.dir())
