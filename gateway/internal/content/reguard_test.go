@@ -102,7 +102,8 @@ func TestNewGuardKeepsBeginning(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		e, err := f.store.Create(held(t), to, cluster.CreateEntryRequest{Entry: cluster.Entry{Modified: time.Now()}}, kept)
+		r := cluster.CreateEntryRequest{Entry: cluster.Entry{Modified: time.Now()}}
+		e, err := f.store.Create(held(t), to, r, kept)
 		if err != nil || !e.Begun().Equal(began) {
 			t.Errorf("it began at %s, not at %s; %v", e.Begun(), began, err)
 		}

@@ -92,7 +92,9 @@ func (s *Store) storeOnce(
 		}
 		return err
 	}
-	return s.retryOnOtherServer(ctx, canResend, func() (cluster.Link, error) { return s.place(ctx, to, stored, create) })
+	return s.retryOnOtherServer(ctx, canResend, func() (cluster.Link, error) {
+		return s.place(ctx, to, stored, create)
+	})
 }
 
 // closeCopy frees a copy. The kernel needs some time for the pages of a large file, which the

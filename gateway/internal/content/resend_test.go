@@ -244,7 +244,8 @@ func TestOneCallIsHeld(t *testing.T) {
 			f.on = sleepsFirst(call, 50*time.Second, f.on)
 			to := Target{Names: f}
 			kept, _, err := streamed(held(t), f, to, data)
-			if err = errors.Join(err, f.store.PutPart(held(t), to, cluster.UploadID{}, cluster.Part{}, kept)); err != nil {
+			err = errors.Join(err, f.store.PutPart(held(t), to, cluster.UploadID{}, cluster.Part{}, kept))
+			if err != nil {
 				t.Fatal(err)
 			}
 			f.expectOnly(t, to, data)
