@@ -11,6 +11,7 @@ import (
 	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/s3"
 	"ostor/gateway/sse"
+	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -268,9 +269,22 @@ func (c *call) copyOf(src *copySource, e *cluster.Entry, to content.Target) cont
 // client sends nothing meanwhile.
 type copyProgress struct{ c *call }
 
-func (p copyProgress) Begin()    { p.c.body.Progress.Begin(p.c.w.ResponseWriter) }
-func (p copyProgress) Add(n int) { p.c.body.Progress.Add(n) }
-func (p copyProgress) End()      { p.c.body.Progress.Received() }
+// Begin sets no deadline for a request that can be held, because that could end its wait.
+func (p copyProgress) Begin() {
+	if hold.Of(p.c.r.Context()) == nil {
+		p.c.body.Progress.Begin(p.c.w.ResponseWriter)
+	}
+}
+
+// Add keeps the time in which a long copy has advanced from counting as a wait.
+func (p copyProgress) Add(n int, again bool) {
+	p.c.body.Progress.Add(n)
+	if !again {
+		p.c.held.Moved()
+	}
+}
+
+func (p copyProgress) End() { p.c.body.Progress.Received() }
 
 // uploadPartCopy answers UploadPartCopy.
 func (g *Gateway) uploadPartCopy(c *call) error { return g.copyAnyReading(c, (*Gateway).copyToPart) }

@@ -20,7 +20,8 @@ type Copy struct {
 // Progress is told while the bytes of a copy pass through this process, which can take long.
 type Progress interface {
 	Begin()
-	Add(bytes int)
+	// Add counts bytes. again says that an attempt that has failed got as far.
+	Add(bytes int, again bool)
 	End()
 }
 
@@ -163,7 +164,11 @@ func (s *Store) copyBytes(
 		return kept, nil
 	}
 	read := func(ctx context.Context, w io.Writer) error { return s.Read(ctx, c.From, r.Offset, r.Length, w) }
-	watch := func(body io.Reader) io.Reader { return wrap(&progressReader{body, c.Progress}) }
+	watched := &progressReader{progress: c.Progress}
+	watch := func(body io.Reader) io.Reader {
+		watched.Reader, watched.read = body, 0
+		return wrap(watched)
+	}
 	c.Progress.Begin()
 	defer c.Progress.End()
 	var err error
@@ -191,10 +196,14 @@ func drain(body io.Reader) error {
 type progressReader struct {
 	io.Reader
 	progress Progress
+	read     int64 // in this attempt
+	furthest int64 // of all attempts
 }
 
 func (r *progressReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
-	r.progress.Add(n)
+	r.read += int64(n)
+	r.progress.Add(n, r.read <= r.furthest)
+	r.furthest = max(r.furthest, r.read)
 	return n, err
 }

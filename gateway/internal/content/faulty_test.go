@@ -34,7 +34,8 @@ var errAgain = fault.Wrap(fault.Unavailable, hold.ErrAgain, "the server has ende
 type faulty struct {
 	cluster.Topology // methods that the tests do not use panic
 	cluster.Keys
-	store *Store
+	store   *Store
+	advance advance
 
 	// These are set before the first call. on is called at the beginning of a call, without mu.
 	on       func(ctx context.Context, call string) error

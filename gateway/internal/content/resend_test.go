@@ -23,11 +23,17 @@ import (
 	"ostor/internal/fault"
 )
 
-type noProgress struct{}
+// advance counts the bytes of a copy that no earlier attempt has passed on.
+type advance int
 
-func (noProgress) Begin()  {}
-func (noProgress) Add(int) {}
-func (noProgress) End()    {}
+func (*advance) Begin() {}
+func (*advance) End()   {}
+
+func (a *advance) Add(n int, again bool) {
+	if !again {
+		*a += advance(n)
+	}
+}
 
 // write stores data in one of the ways that requests do, and returns its ETag.
 type write func(ctx context.Context, f *faulty, to Target, data []byte) (Stored, string, error)
@@ -53,7 +59,7 @@ func copied(ctx context.Context, f *faulty, to Target, data []byte) (Stored, str
 	e := cluster.Entry{Size: int64(len(data)), StorageClass: 1,
 		Content: cluster.Link{Server: cluster.NewServiceID(cluster.TypeObject, 1), Object: cluster.NewObjectID()}}
 	f.objects[e.Content.Object] = data
-	done, err := f.store.Copy(ctx, Copy{From: Source{Entry: &e}, To: to, Progress: noProgress{}},
+	done, err := f.store.Copy(ctx, Copy{From: Source{Entry: &e}, To: to, Progress: &f.advance},
 		s3.Range{Length: e.Size}, s3.ChecksumNone)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -103,6 +109,17 @@ func TestServersFail(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+// TestRepeatedCopyDoesNotAdvance keeps a server that always fails from holding a copy for ever.
+func TestRepeatedCopyDoesNotAdvance(t *testing.T) {
+	t.Parallel()
+	f := newFaulty(t)
+	f.breaks = []int64{50, 50, 100, 100}
+	if _, _, err := copied(held(t), f, Target{Names: f}, randomBytes(100)); err != nil || f.advance > 150 ||
+		f.advance < 100 {
+		t.Errorf("advanced by %d bytes, %v", f.advance, err)
 	}
 }
 
