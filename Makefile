@@ -204,12 +204,12 @@ guide: build-clusterfs ## the commands of docs/cluster.md and docs/file-systems.
 	  SEED=$(TEST_SEED) OSTOR_LONG=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "Test(Guide|FourServers)$$"' | \
 	  $(GO) tool test2json -t -p ostor/integration/guide $(REPORT) -v
 
-clusterfs: clusterfs-$(FS) ## two hosts on a real cluster file system, with faults: FS=ceph|gluster|moosefs|nfs|nfs3, FAULTS=kill,freeze,... (needs root and contrib/install-clusterfs-deps.sh)
+clusterfs: clusterfs-$(FS) ## two hosts on a real cluster file system, with faults: FS=ceph|gluster|moosefs|nfs|nfs3, FAULTS=kill,freeze,..., PROFILE=default (needs root and contrib/install-clusterfs-deps.sh)
 
 # A run has its own processes, mounts and network, and mostly waits. So make -j can run several file systems at once.
 # With FS_LOGS=DIR, what ostor's programs log is in DIR/ceph and so on.
 clusterfs-%: build-clusterfs
-	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
+	@$$([ "$$(id -u)" = 0 ] || echo sudo --preserve-env=NFS_OPTIONS,NFS_ACCEL) $(BIN)/test-clusterfs -fs "$*" -faults "$(FAULTS)" -profile "$(or $(PROFILE),fast)" -seed "$(TEST_SEED)" -bin $(BIN) -log "$(if $(FS_LOGS),$(FS_LOGS)/$*,/dev/null)"
 
 # Static, because it also runs in the virtual machines that mount NFS.
 build-clusterfs: build

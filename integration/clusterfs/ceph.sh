@@ -71,6 +71,7 @@ E
 
 # Each client has a pid file of its own, because one that was killed may still hold the lock of its file.
 mount_host() { ceph-fuse $c --id admin --pid-file="$BASE/run/client$$.pid" "$1"; }
+signal_metadata() { kill -"$1" "$(cat "$BASE/run/mds.m.pid")"; }
 lose_storage() { kill -9 "$(cat "$BASE/run/osd.1.pid")"; }
 return_storage() { ceph-osd $c -i 1; }
 used() { getfattr --only-values -n ceph.dir.rbytes "$1"; }

@@ -1,16 +1,20 @@
 //go:build linux
 
 // Command clusterfs runs ostor on two hosts over a real cluster file system, breaks things under
-// load, and checks that nothing acknowledged is lost. `make clusterfs FS=ceph` starts it. It needs
-// root and the packages of contrib/install-clusterfs-deps.sh.
+// load, and checks that nothing acknowledged is lost and that no request fails. `make clusterfs
+// FS=ceph` starts it. It needs root and the packages of contrib/install-clusterfs-deps.sh.
 //
 // # The run
 //
 // It starts CephFS, GlusterFS or MooseFS with all its servers on this machine, and mounts it twice.
-// Each mount is a host: an agent runs there, with servers and a gateway. Clients write, overwrite,
-// delete, read and list objects of 5 bytes to 6 MiB through both gateways. They repeat a request
-// that fails at the other gateway. Meanwhile one fault after the other happens, in this order:
+// Each mount is a host: an agent runs there, with servers and a gateway. The clients of package
+// workload use both gateways, and repeat no request. Leases have the profile fast, unless PROFILE
+// names another. One fault after the other happens, in this order:
 //
+//	stall    Stop the metadata server of CephFS or MooseFS for 60 s. Afterwards all processes must
+//	         have the same pids, and all services the same claims.
+//	service  Kill the name servers and object servers of a host. Its agent starts them again.
+//	upgrade  Stop and start the agent of one host after the other.
 //	kill     Kill all processes of a host with kill -9. The other host takes over. Then kill
 //	         these processes too, and start them again.
 //	reader   Each host reads all files of all services until the end of the run. Then
@@ -23,9 +27,8 @@
 //	quota    Fill the quota of ostor's directory, then delete objects. After that set the limit to
 //	         1 byte for 30 s: some file systems then refuse every write. Reads must go on.
 //
-// The clients remember every result that was acknowledged. After each fault they read every key and
-// list the bucket through the gateway of each host. A read must show the last acknowledged write,
-// or a later one that had no answer.
+// After each fault the clients list the buckets through the gateway of each host, and read every
+// key. The history of each key must be linearizable.
 //
 // # NFS
 //
@@ -40,19 +43,16 @@
 //
 // # The table
 //
-// The run ends with a line for each fault:
+// The run ends with a line for each step of a fault: the requests to gateways that the step has
+// spared, how many of them failed, and the longest time until a reply.
 //
-//	lost                acknowledged objects that are missing, unreadable, or too old
-//	resurrected         deleted objects that are back
-//	wrong bytes         objects with bytes that were never written to them
-//	s without writes    longest time until a write was acknowledged, with all repetitions
-//	s without reads     the same for reads and listings
-//	writes              acknowledged writes
+// The exit code is 1 if a history is wrong, if a host did not serve everything within 3 minutes
+// after the fault, or if such a request failed. Requests may fail on NFS, and during storage and
+// quota.
 //
-// The exit code is 1 if something was lost, resurrected or wrong, or if a host did not serve
-// everything within 3 minutes after the fault. If a daemon of the file system ends by itself, or a
-// plain write outside of ostor's directory hangs, the result does not count: the run says so and
-// starts again. If that happens twice, it says NOT TESTED and exits with 0.
+// If a daemon of the file system ends by itself, or a plain write outside of ostor's directory
+// hangs, the result does not count: the run says so and starts again. If that happens twice, it
+// says NOT TESTED and exits with 0.
 //
 // # How it cleans up
 //
@@ -67,6 +67,7 @@
 //
 //	up                      start all servers
 //	mount_host DIR          mount the file system
+//	signal_metadata SIGNAL  send a signal to the metadata server, if there is one
 //	lose_storage            kill a storage server
 //	return_storage          start it again
 //	used DIR                print the lowest quota that would not be full now

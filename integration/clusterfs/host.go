@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -12,9 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/workload"
 )
 
 // hosts is the number of hosts.
@@ -71,10 +71,8 @@ func (h *host) start() {
 	}()
 }
 
-// signal sends a signal to all processes of the host. It stops the agent first, so that the agent
-// starts nothing.
-func (h *host) signal(sig syscall.Signal) {
-	var agents, services []int
+// processes returns the pids of the host's agent, and of the processes that it has started.
+func (h *host) processes() (agents, services []int) {
 	for pid, args := range h.machine.processes() {
 		if strings.Contains(args, "ostor-agentd "+h.dir+" ") {
 			agents = append(agents, pid)
@@ -82,6 +80,13 @@ func (h *host) signal(sig syscall.Signal) {
 			services = append(services, pid)
 		}
 	}
+	return agents, services
+}
+
+// signal sends a signal to all processes of the host. It stops the agent first, so that the agent
+// starts nothing.
+func (h *host) signal(sig syscall.Signal) {
+	agents, services := h.processes()
 	if sig != syscall.SIGCONT {
 		h.machine.send(agents, syscall.SIGSTOP)
 	}
@@ -93,6 +98,21 @@ func (h *host) signal(sig syscall.Signal) {
 func (h *host) down() error {
 	close(h.off)
 	h.signal(syscall.SIGKILL)
+	return h.awaitEnd()
+}
+
+// stop is like down, but asks the agent to stop, as systemd does.
+func (h *host) stop() error {
+	close(h.off)
+	agents, _ := h.processes()
+	h.machine.send(agents, syscall.SIGTERM)
+	if h.awaitEnd() != nil {
+		return fmt.Errorf("the agent of host %d does not stop within %v", h.number+1, hang)
+	}
+	return nil
+}
+
+func (h *host) awaitEnd() error {
 	select {
 	case <-h.ended:
 		return nil
@@ -104,18 +124,18 @@ func (h *host) down() error {
 
 // cluster is ostor on all hosts.
 type cluster struct {
-	fs       *filesystem
-	hosts    [hosts]*host
-	gateways []*awss3.Client
-	ledger   *ledger
+	fs     *filesystem
+	hosts  [hosts]*host
+	load   *workload.Workload // its gateways have the numbers of the hosts
+	result *result            // of the present fault
 }
 
-// startCluster makes a volume with a user and a bucket, and starts the agents.
-func startCluster(fs *filesystem, bin string, log *os.File) (*cluster, error) {
-	c := &cluster{fs: fs, ledger: newLedger()}
+// startCluster makes a volume with a user and buckets, and starts the agents.
+func startCluster(fs *filesystem, cfg *config, log *os.File) (*cluster, error) {
+	c := &cluster{fs: fs}
 	for n := range c.hosts {
-		c.hosts[n] = &host{number: n, machine: fs.machine(n), profile: "fast", dir: fs.mount(n) + "/ostor",
-			local: fmt.Sprintf("%s/local%d", fs.base, n+1), bin: bin, log: log}
+		c.hosts[n] = &host{number: n, machine: fs.machine(n), profile: cfg.profile, dir: fs.mount(n) + "/ostor",
+			local: fmt.Sprintf("%s/local%d", fs.base, n+1), bin: cfg.bin, log: log}
 		if fs.virtual() {
 			c.hosts[n].profile = "default" // emulated processors are too slow for short leases
 		}
@@ -145,13 +165,27 @@ func startCluster(fs *filesystem, bin string, log *os.File) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	load := workload.Options{Keys: user.Keys, Seed: cfg.seed, Sharers: 5, Transfers: 2, Rest: c.rest()}
+	if fs.virtual() { // emulated processors need many seconds for one large upload
+		load.Sharers, load.Transfers = 1, 0
+	}
 	for _, h := range c.hosts {
 		if h.id, err = h.machine.run(time.Minute, "cat", h.local+"/host-id"); err != nil {
 			return nil, err
 		}
-		c.gateways = append(c.gateways, newS3("http://"+h.address(), user.Keys))
+		load.Endpoints = append(load.Endpoints, "http://"+h.address())
 	}
-	return c, nil
+	c.load, err = workload.New(context.Background(), load)
+	return c, err
+}
+
+// rest returns the longest pause of a client, which leaves CPU time to the servers. Looks at the
+// status have pauses in proportion.
+func (c *cluster) rest() time.Duration {
+	if c.fs.virtual() {
+		return 2 * time.Second
+	}
+	return 200 * time.Millisecond
 }
 
 // service is a line of ostor-ctl agent-status --json.
@@ -179,7 +213,7 @@ func (c *cluster) await(what string, ok func([]service) bool) error {
 	var all []service
 	var err error
 	inactive := func(s service) bool { return s.Status != "ACTIVE" }
-	if harness.Within(patience).Every(2 * rest).Reached(func() bool {
+	if harness.Within(patience).Every(2 * c.rest()).Reached(func() bool {
 		for _, h := range c.hosts {
 			if all, err = c.services(h); err == nil {
 				break

@@ -42,6 +42,7 @@ E
 }
 
 mount_host() { mfsmount -H "$IP" -P 9421 "$1"; }
+signal_metadata() { kill -"$1" "$(pgrep -f "$BASE/mfsmaster.cfg")"; }
 lose_storage() { kill -9 "$(pgrep -f mfschunkserver2.cfg)"; }
 return_storage() { mfschunkserver -c "$BASE/mfschunkserver2.cfg" start; }
 used() { mfsdirinfo -n -s "$1" | awk '{print $1 + 64 * 2^20}'; } # it refuses writes unless a whole chunk is free

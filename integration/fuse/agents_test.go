@@ -3,21 +3,15 @@
 package fuse
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
-
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/fsbackend/fstest/fusesim"
 	"ostor/integration/internal/harness"
@@ -43,7 +37,7 @@ type agents struct {
 	gateways []string           // by host: endpoint
 }
 
-func newAgents(t *testing.T, mount ...string) *agents {
+func newAgents(t testing.TB, mount ...string) *agents {
 	t.Helper()
 	a := &agents{site: newMounts(t, mount...), procs: make([]*harness.Process, 3), ids: make([]string, 3),
 		gateways: make([]string, 3)}
@@ -53,10 +47,6 @@ func newAgents(t *testing.T, mount ...string) *agents {
 	}
 	a.settle("begin", func(rows []statusRow) bool { return len(rows) == 7 })
 	a.user(made.ID, 0)
-	a.s3 = a.client(a.gateways[0])
-	if _, err := a.s3.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}); err != nil {
-		t.Fatal(err)
-	}
 	return a
 }
 
@@ -147,40 +137,6 @@ var faults = []struct {
 	{"clean stop", func(a *agents, h int) { a.stop(a.procs[h]) }, again},
 }
 
-// reader reads acknowledged keys until ctx ends. It repeats each read until it succeeds, and notes
-// the longest time.
-type reader struct {
-	longest time.Duration
-	reads   int
-	odd     []string
-}
-
-func (r *reader) work(ctx context.Context, s3 *awss3.Client, keys []string, rng *rand.Rand) {
-	for ctx.Err() == nil {
-		key, begin := keys[rng.IntN(len(keys))], time.Now()
-		for ctx.Err() == nil {
-			rctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), hang)
-			out, err := s3.GetObject(rctx, &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
-			if err == nil {
-				_ = out.Body.Close()
-			}
-			cancel()
-			if err == nil {
-				r.reads++
-				break
-			}
-			if harness.Status(err) != http.StatusServiceUnavailable {
-				r.odd = append(r.odd, fmt.Sprintf("get %s: %v", key, err))
-			}
-			time.Sleep(50 * time.Millisecond)
-		}
-		if ctx.Err() == nil {
-			r.longest = max(r.longest, time.Since(begin))
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-}
-
 // worstMount gives the mount all known weaknesses at the same time. A new owner must see overwrites
 // of the old one before the wait of 9.4N ends. With one minute instead of 5 s, a takeover from a
 // frozen host with open files lost users and objects.
@@ -188,9 +144,9 @@ var worstMount = []string{"--stale-overwrite", "5s", "--stale-rename", "5s", "--
 	"--no-fallocate", "--no-punch-hole"}
 
 // TestAgents loses one of three hosts under load. The other agents must notice it and take its
-// services over. By default one fault hits the host of the name server, and the seed chooses the
-// fault and a good or weak mount. OSTOR_CRASH=long tries all faults, also on hosts without the name
-// server.
+// services over, and the clients of their gateways get no error. By default one fault hits the host
+// of the name server, and the seed chooses the fault and a good or weak mount. OSTOR_CRASH=long
+// tries all faults, also on hosts without the name server.
 func TestAgents(t *testing.T) {
 	longtest.Only(t, "waits for leases")
 	long := os.Getenv("OSTOR_CRASH") == "long"
@@ -215,80 +171,41 @@ func TestAgents(t *testing.T) {
 					if !names {
 						victim = (victim + 1) % 3
 					}
-					a.loseHost(victim, func() { f.lose(a, victim) }, func() { f.heal(a, victim) })
+					a.loseHost(f.name, victim, func() { f.lose(a, victim) }, func() { f.heal(a, victim) })
 				})
 		}
 	}
 }
 
-func (a *agents) loseHost(victim int, lose, heal func()) {
-	t := a.t
-	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
-	defer cancel()
-	healthy := []int{(victim + 1) % 3, (victim + 2) % 3}
-	a.s3 = a.client(a.gateways[healthy[0]])
-	load, stop := context.WithCancel(ctx)
-	defer stop()
-	var wg sync.WaitGroup
-	var clients []*client
-	for i := range 4 { // at the gateways of the other hosts
-		c := newClient(i, a.client(a.gateways[healthy[i%2]]))
-		clients = append(clients, c)
-		wg.Go(func() { c.work(load) })
-	}
-	var keys []string
-	for i := range 24 { // for the reader, on all object servers
-		key := fmt.Sprintf("read/%d", i)
-		if _, err := a.s3.PutObject(ctx, &awss3.PutObjectInput{Bucket: &bucket, Key: &key,
-			Body: strings.NewReader(key)}); err != nil {
-			t.Fatal(err)
+// BenchmarkBoundHandover fails if the clean stop of an agent delays a request by more than 2 s.
+func BenchmarkBoundHandover(b *testing.B) {
+	seed = testseed.New(b)
+	for b.Loop() {
+		a := newAgents(b)
+		victim := slices.Index(a.ids, a.status(0)[6].Host)
+		longest := a.loseHost("clean stop", victim, func() { a.stop(a.procs[victim]) }, func() { a.up(victim) })
+		b.ReportMetric(longest.Seconds(), "s/longest")
+		if longest > 2*time.Second {
+			b.Errorf("a client waited %v for a reply", longest)
 		}
-		keys = append(keys, key)
 	}
-	r := &reader{}
-	wg.Go(func() { r.work(load, a.client(a.gateways[healthy[1]]), keys, rand.New(rand.NewPCG(seed, 99))) })
-	racers := newRace()
-	for i := range 4 {
-		wg.Go(func() {
-			racers.work(load, i, a.client(a.gateways[healthy[i%2]]), rand.New(rand.NewPCG(seed, 200+uint64(i))))
-		})
-	}
+}
 
-	begin := time.Now()
-	lose()
-	a.settleElsewhere(victim, healthy[0])
-	taken := time.Since(begin)
-	time.Sleep(2 * time.Second) // some load after
-	stop()
-	wg.Wait()
-	outage, acks := longestGap(clients, begin)
-	busy := 0
-	for _, c := range clients {
-		busy += c.busy
-		if c.silent > 0 || len(c.odd) > 0 {
-			t.Errorf("client %d had %d requests without a reply, and saw %q: want 2xx or 503", c.id, c.silent, c.odd)
-		}
-		c.check(ctx, t, a.site, "after the takeover")
-	}
-	if len(r.odd) > 0 {
-		t.Errorf("the reader saw %q", r.odd)
-	}
-	heal()
-	all := func(rows []statusRow) bool { return len(rows) == 7 }
-	a.settle("after the host came back", all)
-	racers.settle(ctx, t, a.s3)
-	racers.check(t)
-	for _, c := range clients {
-		if n := c.check(ctx, t, a.site, "after the host came back"); n == 0 {
-			t.Errorf("client %d wrote nothing: the test tried nothing", c.id)
-		}
-	}
-	t.Logf("no write for %.1fN, a read took up to %.1fN; all services elsewhere after at most %.1fN; %d acknowledged "+
-		"writes, %d after the longest gap, %d reads; %d replies 503",
-		units(outage), units(r.longest), units(taken), total(clients), acks, r.reads, busy)
-	if acks == 0 { // agent.TestHostIsLost checks how long it takes, in simulated time
-		t.Errorf("no write after a gap of %v", outage)
-	}
+// loseHost returns the longest time that a client of another host waited for a reply.
+func (a *agents) loseHost(fault string, victim int, lose, heal func()) (longest time.Duration) {
+	healthy := []int{(victim + 1) % 3, (victim + 2) % 3}
+	w := a.workload(2, a.gateways...)
+	longest = a.under(w, fault, func() {
+		lose()
+		a.settleElsewhere(victim, healthy[0])
+	}, victim)
+	harness.Must(a.t, w.Check(a.t.Context(), healthy...))
+	a.under(w, fault+": the host is back", func() {
+		heal()
+		a.settle("after the host came back", func(rows []statusRow) bool { return len(rows) == 7 })
+	}, victim)
+	harness.Must(a.t, w.Check(a.t.Context(), healthy...))
+	return longest
 }
 
 // settleElsewhere waits until every server is active on a host that was not lost.

@@ -55,7 +55,7 @@ func BenchmarkBoundFrozen(b *testing.B) {
 }
 
 // newProcesses starts a name server, two object servers and a gateway on a plain directory, without
-// agents.
+// agents. The gateway holds no requests.
 func newProcesses(t testing.TB) (s *timedSite, objects []*harness.Process) {
 	t.Helper()
 	s = &timedSite{site: bare(t)}
@@ -79,7 +79,7 @@ func newProcesses(t testing.TB) (s *timedSite, objects []*harness.Process) {
 		s.await(p, time.Minute)
 	}
 	s.user(made.ID, 0)
-	gw := begin("ostor-s3gw", "--listen", "127.0.0.1:0")
+	gw := begin("ostor-s3gw", "--listen", "127.0.0.1:0", "--hold-for", "0")
 	s.s3 = s.client(strings.TrimPrefix(s.await(gw, time.Minute), "ready "))
 	if _, err := s.s3.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &bucket}); err != nil {
 		t.Fatal(err)

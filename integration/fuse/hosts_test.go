@@ -3,23 +3,15 @@
 package fuse
 
 import (
-	"bytes"
-	"context"
 	"fmt"
-	"math/rand/v2"
-	"net/http"
 	"os"
-	"slices"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
-
 	"ostor/fsbackend/fstest/fusesim"
 	"ostor/integration/internal/harness"
-	"ostor/internal/cluster"
+	"ostor/integration/internal/workload"
 	"ostor/internal/testkit/testseed"
 )
 
@@ -60,94 +52,6 @@ func endings() []ending {
 	}
 }
 
-// client writes its own keys, and knows their values.
-type client struct {
-	id      int
-	s3      *awss3.Client
-	rng     *rand.Rand
-	next    int
-	values  map[string][][]byte // possible values by key. The first is the last acknowledged one, nil for no object
-	open    map[string]bool     // keys with an unanswered request, which are not written again
-	acks    []time.Time
-	odd     []string      // errors that a client must not see
-	busy    int           // replies 503
-	silent  int           // no reply in time
-	longest time.Duration // wait for a reply
-}
-
-func newClient(id int, s3 *awss3.Client) *client {
-	return &client{id: id, s3: s3, rng: rand.New(rand.NewPCG(seed, uint64(id))),
-		values: map[string][][]byte{}, open: map[string]bool{}}
-}
-
-// work writes until ctx ends, and finishes its last request.
-func (c *client) work(ctx context.Context) {
-	for ctx.Err() == nil {
-		key := fmt.Sprintf("c%d/k%d", c.id, c.next/3) // each key is overwritten twice
-		c.next++
-		if c.open[key] {
-			continue
-		}
-		// Name servers keep smaller objects, which therefore need no object server.
-		value := make([]byte, cluster.MaxEmbeddedBytes+1+c.rng.IntN(30<<10))
-		for i := range value {
-			value[i] = byte(c.rng.Uint32())
-		}
-		rctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), hang)
-		begin := time.Now()
-		_, err := c.s3.PutObject(rctx, &awss3.PutObjectInput{Bucket: &bucket, Key: &key, Body: bytes.NewReader(value)})
-		cancel()
-		c.longest = max(c.longest, time.Since(begin))
-		switch code := harness.Status(err); {
-		case err == nil:
-			c.values[key] = [][]byte{value}
-			c.acks = append(c.acks, time.Now())
-			time.Sleep(20 * time.Millisecond) // leave CPU time to the servers
-			continue
-		case code == http.StatusServiceUnavailable:
-			c.busy++
-		case code == 0:
-			c.silent++
-		default:
-			c.odd = append(c.odd, err.Error())
-		}
-		c.open[key] = true
-		if len(c.values[key]) == 0 {
-			c.values[key] = [][]byte{nil}
-		}
-		c.values[key] = append(c.values[key], value)
-		time.Sleep(50 * time.Millisecond)
-	}
-}
-
-// check reads every key back. Services may still move then, for balance, so replies of 503 are
-// repeated for a while.
-func (c *client) check(ctx context.Context, t testing.TB, s *site, when string) (checked int) {
-	t.Helper()
-	end := time.Now().Add(30 * time.Second)
-	for key, allowed := range c.values {
-		var got []byte
-		var err error
-		harness.Within(time.Until(end)).Reached(func() bool {
-			got, err = s.get(ctx, key)
-			return harness.Status(err) != http.StatusServiceUnavailable
-		})
-		if err != nil {
-			t.Errorf("%s: get %s: %v", when, key, err)
-			continue
-		}
-		checked++
-		if !slices.ContainsFunc(allowed, func(v []byte) bool {
-			return (v == nil) == (got == nil) &&
-				bytes.Equal(v, got)
-		}) {
-			t.Errorf("%s: %s holds %d bytes, which is neither what was acknowledged (%d bytes) nor one of %d "+
-				"requests without an answer", when, key, len(got), len(allowed[0]), len(allowed)-1)
-		}
-	}
-	return checked
-}
-
 // TestLossOfAHost loses the host of the name server or of the object server under load, in each
 // possible way.
 func TestLossOfAHost(t *testing.T) {
@@ -167,13 +71,12 @@ func TestLossOfAHost(t *testing.T) {
 	}
 }
 
-// BenchmarkBoundLossOfAHost fails if a client waits much longer for a reply than the gateway's
-// timeout of 5 s.
+// BenchmarkBoundLossOfAHost fails if a client waits much longer than the 9.4N of the successor.
 func BenchmarkBoundLossOfAHost(b *testing.B) {
 	seed = testseed.New(b)
 	for b.Loop() {
 		for i, e := range endings() {
-			if longest := loseHost(b, e, i%2); longest > 12*time.Second {
+			if longest := loseHost(b, e, i%2); longest > 15*leaseUnit {
 				b.Errorf("%s: a client waited %v for a reply", e.name, longest)
 			}
 		}
@@ -184,89 +87,45 @@ func BenchmarkBoundLossOfAHost(b *testing.B) {
 func loseHost(t testing.TB, e ending, victim int) (longest time.Duration) {
 	s := newSite(t)
 	id := []string{s.name, s.object}[victim]
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
-	load, stop := context.WithCancel(ctx)
-	defer stop()
-	var clients []*client
-	var wg sync.WaitGroup
-	for i := range 3 {
-		c := newClient(i, s.s3)
-		clients = append(clients, c)
-		wg.Go(func() { c.work(load) })
-	}
-	time.Sleep(500 * time.Millisecond) // some load before
-
-	old, begin := s.services[id], time.Now()
-	e.fault(s, victim, old)
-	heir := s.serve(2, id, "--takeover")
-	s.await(heir, 2*time.Minute)
-	taken := time.Since(begin)
-	time.Sleep(time.Second) // some load after
-	stop()
-	wg.Wait()
-
-	outage, acks := longestGap(clients, begin)
-	busy, silent, keys := 0, 0, 0
-	for _, c := range clients {
-		busy, silent, keys = busy+c.busy, silent+c.silent, keys+len(c.values)
-		longest = max(longest, c.longest)
-		for _, odd := range c.odd {
-			t.Errorf("a client saw %s", odd)
-		}
-		c.check(ctx, t, s, "after the takeover")
-	}
+	w, old := s.workload(1, *s.s3.Options().BaseEndpoint), s.services[id]
+	longest = s.under(w, e.name, func() {
+		e.fault(s, victim, old)
+		s.await(s.serve(2, id, "--takeover"), 2*time.Minute)
+	})
+	harness.Must(t, w.Check(t.Context(), 0))
 	e.heal(s, victim)
 	waitEnd(t, e, old)
-	for _, c := range clients {
-		if n := c.check(ctx, t, s, "after the heal"); n == 0 {
-			t.Errorf("client %d wrote nothing: the test tried nothing", c.id)
-		}
-	}
-	t.Logf("taken over after %.1fN; no write for %.1fN; %d acknowledged writes of %d keys, %d of them after the "+
-		"fault; %d replies 503, %d requests without a reply",
-		units(taken), units(outage), total(clients), keys, acks, busy, silent)
-	if silent > 0 {
-		t.Errorf("%d requests had no reply: want 503", silent)
-	}
-	if acks == 0 { // sim.TestTakeoverTime checks how long it takes, in simulated time
-		t.Errorf("no write after a gap of %v", outage)
-	}
-	if outage < 4*leaseUnit {
-		t.Errorf("no write for %v only: the old owner cannot have been waited for", outage)
+	harness.Must(t, w.Check(t.Context(), 0))
+	if longest < 4*leaseUnit {
+		t.Errorf("clients waited for %v only: the old owner cannot have been waited for", longest)
 	}
 	return longest
 }
 
+// workload prepares clients for some gateways.
+func (s *site) workload(transfers int, endpoints ...string) *workload.Workload {
+	s.t.Helper()
+	w, err := workload.New(s.t.Context(), workload.Options{Endpoints: endpoints, Keys: s.keys, Seed: seed,
+		Sharers: 3, Transfers: transfers, Rest: 100 * time.Millisecond})
+	harness.Must(s.t, err)
+	return w
+}
+
+// under causes a fault under load, and returns the longest wait. Only the clients of doomed
+// gateways may get errors.
+func (s *site) under(w *workload.Workload, fault string, cause func(), doomed ...int) time.Duration {
+	s.t.Helper()
+	run := w.Start(s.t.Context(), fault, doomed...)
+	cause()
+	report := run.Stop()
+	s.t.Logf("\n%s\n%s", workload.Header, report)
+	if err := report.Err(); err != nil {
+		s.t.Error(err)
+	}
+	return report.Longest
+}
+
 func units(d time.Duration) float64 { return float64(d) / float64(leaseUnit) }
-
-func total(clients []*client) (n int) {
-	for _, c := range clients {
-		n += len(c.acks)
-	}
-	return n
-}
-
-// longestGap returns the longest time without an acknowledgement after the fault, and the number of
-// acknowledgements after it.
-func longestGap(clients []*client, begin time.Time) (gap time.Duration, after int) {
-	var acks []time.Time
-	for _, c := range clients {
-		acks = append(acks, c.acks...)
-	}
-	slices.SortFunc(acks, time.Time.Compare)
-	last := begin
-	for i, at := range acks {
-		if at.Before(begin) {
-			continue
-		}
-		if d := at.Sub(last); d > gap {
-			gap, after = d, len(acks)-i
-		}
-		last = at
-	}
-	return gap, after
-}
 
 // waitEnd waits for the end of the old owner and checks its exit code.
 func waitEnd(t testing.TB, e ending, old *harness.Process) {

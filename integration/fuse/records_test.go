@@ -105,7 +105,7 @@ func newOneAway(t *testing.T) *oneAway {
 		a.name(id.String())
 	}
 	a.user(made.ID, 0)
-	gw := a.start("ostor-s3gw", a.on(0, "--listen", "127.0.0.1:0")...)
+	gw := a.start("ostor-s3gw", a.on(0, "--listen", "127.0.0.1:0", "--hold-for", "0")...)
 	a.s3 = a.client(strings.TrimPrefix(a.await(gw, time.Minute), "ready "))
 	return a
 }

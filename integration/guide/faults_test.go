@@ -4,183 +4,113 @@ package guide
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/workload"
+	"ostor/internal/testkit/testseed"
 )
 
-// load is a number of clients on the last host that store objects and read them again, each in a
-// directory of its own. Every answer is checked.
-type load struct {
-	t        *testing.T
-	gateways []*awss3.Client
-	stop     context.CancelFunc
-	done     sync.WaitGroup
-
-	mu      sync.Mutex
-	stored  []string
-	steps   [clientCount]int
-	longest time.Duration // the longest time that an operation needed since the last fault
+// trial is a site whose two gateways have the clients of package workload. They run on the last
+// host.
+type trial struct {
+	*site
+	user  string
+	load  *workload.Workload
+	table []string
 }
 
-const (
-	bucket       = "faults"
-	clientCount  = 16
-	answerWithin = 2 * time.Second  // after that a client asks another gateway
-	hang         = 20 * time.Minute // limits waits whose length is not the subject of a test
-)
-
-func (s *site) load(user string) *load {
-	s.t.Helper()
-	ctx, stop := context.WithCancel(s.t.Context())
-	l := &load{t: s.t, stop: stop, gateways: []*awss3.Client{s.client(user, 1), s.client(user, 2)}}
-	name := bucket
-	_, err := l.gateways[0].CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &name})
-	s.must(err)
-	for i := range clientCount {
-		l.done.Go(func() {
-			for n := 0; ctx.Err() == nil; n++ {
-				l.step(ctx, i, n)
-				time.Sleep(500 * time.Millisecond) // leave processor time to the servers and other tests
-			}
-		})
-	}
-	s.t.Cleanup(l.end)
-	return l
+// newTrial makes a cluster as the manual says. The test ends with a table of its faults.
+func newTrial(t *testing.T, hostCount int) *trial {
+	t.Helper()
+	tr := &trial{site: newSite(t, hostCount), table: []string{workload.Header}}
+	tr.user = tr.follow()
+	t.Cleanup(func() { t.Log("\n" + strings.Join(tr.table, "\n")) })
+	var err error
+	tr.load, err = workload.New(t.Context(), workload.Options{
+		Endpoints: []string{"http://10.0.0.1:9000", "http://10.0.0.2:9000"},
+		Keys:      harness.UserIn(t, tr.user).Keys, Dial: tr.hosts[hostCount-1].dial, Seed: testseed.New(t),
+		Sharers: 5, Transfers: 3, Rest: 400 * time.Millisecond})
+	tr.must(err)
+	return tr
 }
 
-func (l *load) end() {
-	l.stop()
-	l.done.Wait()
-}
-
-// check ends the load, reads all objects, and compares what the bucket uses with a count.
-func (l *load) check(h *host) {
-	l.t.Helper()
-	l.end()
-	for _, key := range l.stored {
-		l.read(l.t.Context(), key)
+// under causes a fault under load. Only the gateway of the victim, which may be nil, may fail
+// requests.
+func (tr *trial) under(fault string, victim *host, cause func()) {
+	tr.t.Helper()
+	var doomed []int
+	if victim != nil {
+		fault, doomed = fmt.Sprintf("host %d %s", victim.number, fault), []int{victim.number - 1}
 	}
-	type usage struct{ Objects, TotalBytes int64 }
-	var shown struct{ Usage usage }
-	name := bucket
-	if err := json.Unmarshal([]byte(h.run("ostor-s3-admin query-bucket-info --json -b "+name)), &shown); err != nil {
-		l.t.Fatal(err)
-	}
-	var counted usage
-	listed, err := harness.Objects(l.t.Context(), l.gateways[0], &awss3.ListObjectsV2Input{Bucket: &name})
-	harness.Must(l.t, err)
-	for _, o := range listed {
-		counted.Objects++
-		counted.TotalBytes += *o.Size
-	}
-	if shown.Usage != counted {
-		l.t.Errorf("ostor-s3-admin says that the bucket uses %+v, and it has %+v", shown.Usage, counted)
-	}
-	l.t.Logf("all %d objects are there", len(l.stored))
-}
-
-// step stores an object, and reads one that was stored before.
-func (l *load) step(ctx context.Context, client, n int) {
-	key := fmt.Sprintf("directory%d/object%d", client, n)
-	stored := l.try(ctx, "PUT "+key, func(ctx context.Context, s3 *awss3.Client) error {
-		name := bucket
-		_, err := s3.PutObject(ctx,
-			&awss3.PutObjectInput{Bucket: &name, Key: &key, Body: strings.NewReader(content(key))})
-		return err
-	})
-	if !stored {
-		return
-	}
-	l.mu.Lock()
-	l.stored = append(l.stored, key)
-	key = l.stored[rand.IntN(len(l.stored))]
-	l.mu.Unlock()
-	l.read(ctx, key)
-	l.mu.Lock()
-	l.steps[client]++
-	l.mu.Unlock()
-}
-
-// work waits until each client has done five more steps.
-func (l *load) work() {
-	l.mu.Lock()
-	before := l.steps
-	l.mu.Unlock()
-	for i := range before {
-		harness.Within(hang).Until(l.t, "three steps of a client", func() bool {
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			return l.steps[i] >= before[i]+5 || l.t.Failed()
-		})
+	run := tr.load.Start(tr.t.Context(), fault, doomed...)
+	cause()
+	report := run.Stop()
+	tr.t.Log(report)
+	tr.table = append(tr.table, report.String())
+	if err := report.Err(); err != nil {
+		tr.t.Error(err)
 	}
 }
 
-// content returns what the object of a key has. Name servers keep small objects themselves.
-func content(key string) string { return strings.Repeat(key, 1+len(key)%2*1000) }
-
-func (l *load) read(ctx context.Context, key string) {
-	l.try(ctx, "GET "+key, func(ctx context.Context, s3 *awss3.Client) error {
-		name := bucket
-		got, err := s3.GetObject(ctx, &awss3.GetObjectInput{Bucket: &name, Key: &key})
-		if err != nil {
-			return err
+// lose causes a fault under load that costs a host its services.
+func (tr *trial) lose(fault string, h *host, cause func()) {
+	tr.t.Helper()
+	other := tr.hosts[h.number%3]
+	tr.under(fault, h, func() {
+		if h.services(other) == 0 {
+			tr.t.Errorf("host %d has no services to lose", h.number)
 		}
-		defer got.Body.Close()
-		b, err := io.ReadAll(got.Body)
-		if err == nil && string(b) != content(key) {
-			l.t.Errorf("GET %s: got %d bytes, %.50q", key, len(b), b)
-		}
-		return err
+		cause()
+		harness.Within(hang).Every(time.Second).Until(tr.t, "the takeover",
+			func() bool { return h.services(other) == 0 })
+		tr.awaitServices(other, 9, "OS", "NS")
 	})
 }
 
-// try repeats an operation, with the other gateway each time, until it succeeds.
-func (l *load) try(ctx context.Context, what string, operation func(context.Context, *awss3.Client) error) bool {
+// regain repairs a host under load.
+func (tr *trial) regain(h *host, repair func()) {
+	tr.t.Helper()
+	tr.under("is back", h, func() {
+		repair()
+		tr.awaitServices(h, 11, "OS", "NS", "S3GW")
+	})
+}
+
+// awaitBalance waits until each of three hosts has its share, so that no service moves.
+func (tr *trial) awaitBalance() {
+	tr.t.Helper()
+	harness.Within(hang).Every(time.Second).Until(tr.t, "three services on each host", func() bool {
+		return !slices.ContainsFunc(tr.hosts[:3], func(h *host) bool { return h.services(h) != 3 })
+	})
+	tr.awaitServices(tr.hosts[0], 11, "OS", "NS", "S3GW")
+}
+
+// checkCutOff checks that the gateway of a host sends load balancers and clients elsewhere. It must
+// not hold a request that needs the name servers of the other hosts.
+func (tr *trial) checkCutOff(h *host) {
+	tr.t.Helper()
+	h.awaitReady(http.StatusServiceUnavailable)
+	ctx, cancel := context.WithTimeout(tr.t.Context(), 45*time.Second) // a hold lasts for 50 s
+	defer cancel()
 	begin := time.Now()
-	for i := rand.IntN(2); ctx.Err() == nil; i++ {
-		attempt, cancel := context.WithTimeout(ctx, answerWithin)
-		err := operation(attempt, l.gateways[i%2])
-		cancel()
-		took := time.Since(begin)
-		switch {
-		case err == nil:
-			l.mu.Lock()
-			l.longest = max(l.longest, took)
-			l.mu.Unlock()
-			return true
-		case strings.Contains(err.Error(), "NoSuchKey"):
-			l.t.Errorf("%s: an acknowledged object is lost: %v", what, err)
-			return false
-		case took > 2*time.Minute:
-			l.t.Errorf("%s: not possible since %v: %v", what, took, err)
-			return false
-		}
-		time.Sleep(100 * time.Millisecond)
+	_, err := tr.client(tr.user, h.number).ListObjectsV2(ctx,
+		&awss3.ListObjectsV2Input{Bucket: new(workload.Bucket)},
+		harness.NoRetries, harness.Over(&http.Transport{DialContext: h.dial, DisableKeepAlives: true}, 0))
+	if harness.Status(err) != http.StatusServiceUnavailable {
+		tr.t.Errorf("the gateway of host %d is cut off: got %v, want 503", h.number, err)
 	}
-	return false
-}
-
-// reset returns the longest time that an operation needed since the last call.
-func (l *load) reset() time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	longest := l.longest
-	l.longest = 0
-	return longest
+	tr.t.Logf("the gateway of host %d is cut off, and answers after %.1f s", h.number, time.Since(begin).Seconds())
 }
 
 // ctl causes a fault in the simulated file system.
@@ -201,6 +131,17 @@ func (h *host) boot() {
 	h.site.ctl(fmt.Sprintf("boot --host %d", h.number-1))
 	h.site.must(h.site.command(h.site.bridge, fmt.Sprintf("ip link set h%d up", h.number)))
 	h.run("systemctl start ostor-cfgd.service; systemctl start ostor-agentd.service")
+}
+
+// freeze stops the processes of a host and its mount.
+func (h *host) freeze() {
+	h.run("kill -STOP -1")
+	h.site.ctl(fmt.Sprintf("freeze --host %d --drop-locks", h.number-1))
+}
+
+func (h *host) thaw() {
+	h.site.ctl(fmt.Sprintf("heal --host %d", h.number-1))
+	h.run("kill -CONT -1")
 }
 
 // awaitReady waits until the gateway of the host gives a load balancer this answer.
@@ -233,49 +174,72 @@ func slow(t *testing.T) {
 	}
 }
 
-// TestFaults stops hosts, a mount, and replicas of the configuration one after the other, and adds
-// a host, while clients store and read objects.
+// TestFaults kills services, stalls the file system, loses a mount and hosts, upgrades all hosts,
+// stops replicas of the configuration, and adds and drains a host. Clients that repeat no request
+// get no error from a gateway that survives.
 func TestFaults(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	s := newSite(t, 4)
-	l := s.load(s.follow())
-	fault := func(name string, h *host, cause, repair func()) {
-		t.Helper()
-		had := h.services(h)
-		if had == 0 {
-			t.Errorf("host %d has no services to lose", h.number)
-		}
-		l.work()
-		l.reset()
-		cause()
-		other := s.hosts[h.number%3]
-		harness.Within(hang).Every(time.Second).Until(t, "the takeover", func() bool { return h.services(other) == 0 })
-		s.awaitServices(other, 9, "OS", "NS")
-		l.work()
-		t.Logf("host %d with %d services %-16s longest wait %4.1f s", h.number, had, name, l.reset().Seconds())
-		repair()
-		s.awaitServices(h, 11, "OS", "NS", "S3GW")
-	}
-	for _, h := range s.hosts[:3] {
-		fault("loses its power", h, h.cut, h.boot)
-	}
-	stopped := s.hosts[1] // TestUpgrade stops all of them
-	fault("stops cleanly", stopped, func() { stopped.run("systemctl stop ostor-agentd.service") },
-		func() { stopped.run("systemctl start ostor-agentd.service") })
-	hung := s.hosts[0]
-	fault("has a hung mount", hung, func() { s.ctl("freeze --host 0") }, func() {
-		hung.awaitReady(http.StatusServiceUnavailable)
-		s.ctl("heal --host 0")
-		hung.awaitReady(http.StatusOK)
+	tr := newTrial(t, 4)
+	one, two, three := tr.hosts[0], tr.hosts[1], tr.hosts[2]
+	tr.awaitBalance()
+	tr.under("three services are killed", nil, func() {
+		one.run("kill -9 $(pgrep '^ostor-(ns|os)$')")
+		one.await("[ $(pgrep -c -r D,R,S '^ostor-(ns|os)$') = 3 ]")
+		tr.awaitServices(one, 11, "OS", "NS", "S3GW")
 	})
-	for _, h := range s.hosts[:3] {
-		h.run("systemctl stop ostor-cfgd.service")
-		s.hosts[h.number%3].run("ostor-ctl drain-host host1 && ostor-ctl undrain-host host1")
-		h.run("systemctl start ostor-cfgd.service")
+	tr.stall()
+
+	tr.lose("has a hung mount", one, func() { tr.ctl("freeze --host 0") })
+	tr.checkCutOff(one)
+	tr.regain(one, func() { tr.ctl("heal --host 0") })
+	one.awaitReady(http.StatusOK)
+	tr.lose("loses its power", two, two.cut)
+	tr.regain(two, two.boot)
+	tr.lose("is frozen", three, three.freeze)
+	tr.regain(three, three.thaw)
+	tr.lose("loses its power", one, one.cut)
+	tr.regain(one, one.boot)
+
+	for _, h := range []*host{two, three, one} { // the first host has no services yet
+		tr.under("restarts for an upgrade", h, func() {
+			h.run("for u in ostor-cfgd ostor-agentd; do systemctl stop $u.service; systemctl start $u.service; done")
+			tr.awaitServices(h, 11, "OS", "NS", "S3GW")
+			h.await("ostor-ctl status")
+		})
 	}
-	s.addHost(l)
-	l.check(s.hosts[0])
+	tr.under("each configuration replica stops", nil, func() {
+		for _, h := range tr.hosts[:3] {
+			h.run("systemctl stop ostor-cfgd.service")
+			tr.hosts[h.number%3].run("ostor-ctl drain-host host1 && ostor-ctl undrain-host host1")
+			h.run("systemctl start ostor-cfgd.service")
+		}
+	})
+	tr.addHost()
+	tr.must(tr.load.Check(t.Context(), 0, 1))
+	one.checkUsage(tr.load.Gateway(0), workload.Bucket)
+}
+
+// stall stops the mounts of all hosts for 60 s. No process may end, and no service may be claimed.
+func (tr *trial) stall() {
+	tr.t.Helper()
+	state := func() (all []string) {
+		for _, h := range tr.hosts[:3] {
+			all = append(all, h.run("pgrep -l -r D,R,S '^ostor-(ns|os|s3gw|agentd)$'"))
+		}
+		return append(all, tr.hosts[0].run(
+			"for d in /mnt/cluster/ostor/services/*/gen; do ls $d/*.claim | tail -n 1; done"))
+	}
+	before := state()
+	tr.under("all mounts stall for 60 s", nil, func() {
+		tr.ctl("freeze --host all")
+		time.Sleep(time.Minute)
+		tr.ctl("heal --host all")
+		time.Sleep(12 * time.Second) // agents suspect a host after 10 s
+	})
+	if after := state(); !slices.Equal(before, after) {
+		tr.t.Errorf("the processes and claims were\n%s\nand are after the stall\n%s", before, after)
+	}
 }
 
 // services returns how many name servers and object servers run on the host, as another one sees
@@ -291,24 +255,25 @@ func (h *host) services(seenBy *host) (n int) {
 	return n
 }
 
-// addHost adds the fourth host, which gets its share of the services. Then it drains the first
-// host.
-func (s *site) addHost(l *load) {
-	s.t.Helper()
-	h, first := s.hosts[3], s.hosts[0]
+// addHost adds the fourth host, which gets its share of the services. Then it drains the second
+// host, whose gateway goes on.
+func (tr *trial) addHost() {
+	tr.t.Helper()
+	added, drained := tr.hosts[3], tr.hosts[1]
 	await := func(what string, done func() bool) {
-		s.t.Helper()
-		l.reset()
-		begin := time.Now()
+		tr.t.Helper()
 		if !harness.Within(3 * time.Minute).Every(time.Second).Reached(done) {
-			s.t.Fatalf("not within 3 minutes: %s\n%s", what, h.run("ostor-ctl agent-status"))
+			tr.t.Fatalf("not within 3 minutes: %s\n%s", what, added.run("ostor-ctl agent-status"))
 		}
-		l.work()
-		s.t.Logf("%s after %.0f s, longest wait %.1f s", what, time.Since(begin).Seconds(), l.reset().Seconds())
 	}
-	h.run("ostor-ctl add-host --hostname host4 --roles OBJ")
-	h.run("systemctl start ostor-agentd.service")
-	await("the new host has 2 of 9 services", func() bool { return h.services(first) >= 2 })
-	h.run("ostor-ctl drain-host host1")
-	await("the drained host has none", func() bool { return first.services(h) == 0 })
+	tr.under("a host is added", nil, func() {
+		added.run("ostor-ctl add-host --hostname host4 --roles OBJ")
+		added.run("systemctl start ostor-agentd.service")
+		await("the new host has 2 of 9 services", func() bool { return added.services(drained) >= 2 })
+	})
+	tr.under("a host is drained", nil, func() {
+		await("the host has services to give away", func() bool { return drained.services(added) > 0 })
+		added.run("ostor-ctl drain-host host2")
+		await("the drained host has none", func() bool { return drained.services(added) == 0 })
+	})
 }

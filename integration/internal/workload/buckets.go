@@ -1,0 +1,68 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go"
+)
+
+// bucketSteps returns the step of a client that takes one bucket after the other through its life.
+// It keeps to one gateway, because the others may cache a bucket. After an error it begins anew.
+func (r *Run) bucketSteps(ctx context.Context, gateway int) func(*client) error {
+	made, next := 0, 0
+	return func(c *client) error {
+		name := fmt.Sprintf("%s%d-%d", r.prefix, gateway, made)
+		life := c.bucketLife(ctx, name)
+		err := c.send("the bucket "+name, life[next])
+		if next++; err != nil || next == len(life) {
+			made, next = made+1, 0
+		}
+		return err
+	}
+}
+
+// bucketLife returns the requests from the creation of a bucket to its deletion.
+func (c *client) bucketLife(ctx context.Context, name string) []func() error {
+	listed := func(want bool) error {
+		out, err := c.s3.ListBuckets(ctx, &awss3.ListBucketsInput{})
+		if err == nil && slices.ContainsFunc(out.Buckets, func(b types.Bucket) bool { return *b.Name == name }) != want {
+			c.history.reject("the bucket %s is listed: %t, want %t", name, !want, want)
+		}
+		return err
+	}
+	return []func() error{
+		func() error {
+			_, err := c.s3.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &name})
+			return err
+		},
+		func() error {
+			_, err := c.s3.PutBucketTagging(ctx, &awss3.PutBucketTaggingInput{Bucket: &name,
+				Tagging: &types.Tagging{TagSet: []types.Tag{{Key: new("name"), Value: &name}}}})
+			return err
+		},
+		func() error {
+			out, err := c.s3.GetBucketTagging(ctx, &awss3.GetBucketTaggingInput{Bucket: &name})
+			if err == nil && (len(out.TagSet) != 1 || *out.TagSet[0].Value != name) {
+				c.history.reject("the bucket %s has other tags than were written", name)
+			}
+			return err
+		},
+		func() error { return listed(true) },
+		func() error {
+			_, err := c.s3.DeleteBucket(ctx, &awss3.DeleteBucketInput{Bucket: &name})
+			return err
+		},
+		func() error { return listed(false) },
+	}
+}
+
+// hasCode reports whether err is a reply with this error code of S3.
+func hasCode(err error, code string) bool {
+	reply, ok := errors.AsType[smithy.APIError](err)
+	return ok && reply.ErrorCode() == code
+}

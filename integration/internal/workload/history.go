@@ -1,0 +1,216 @@
+package workload
+
+import (
+	"cmp"
+	"crypto/md5"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+	"github.com/aws/aws-sdk-go-v2/aws"
+
+	"ostor/integration/internal/harness"
+)
+
+// history has the requests for each key, with their times and answers.
+type history struct {
+	begin time.Time
+
+	mu    sync.Mutex
+	keys  map[object]*register
+	wrong []error // answers that no order of requests explains
+}
+
+type object struct{ bucket, key string }
+
+func (o object) String() string { return o.bucket + "/" + o.key }
+
+// register is the history of one key. Its value is an ETag, or "" for no object.
+type register struct {
+	operations []porcupine.Operation
+	sums       map[string][md5.Size]byte // of all bytes, for each value that a client has tried to write
+	versions   []string                  // that acknowledged changes have made
+	unknown    int                       // changes without an answer
+}
+
+// step is a request for a key. A deletion writes the value "".
+type step struct {
+	kind  kind
+	value string // that was read, or is written
+	want  string // the value that putIf expects
+}
+
+type kind string
+
+const (
+	read  kind = "read"
+	put   kind = "put"
+	putIf kind = "put if"
+)
+
+// conditions returns the headers If-Match and If-None-Match.
+func (s step) conditions() (match, noneMatch *string) {
+	switch {
+	case s.kind != putIf:
+		return nil, nil
+	case s.want == "":
+		return nil, new("*")
+	}
+	return &s.want, nil
+}
+
+type outcome string
+
+const (
+	done    outcome = "done"
+	refused outcome = "refused" // the condition was false
+	unknown outcome = "unknown" // it happens at any later time, or never
+)
+
+var model = porcupine.Model{
+	Init: func() any { return "" },
+	Step: func(state, input, output any) (bool, any) {
+		s := input.(step)
+		switch {
+		case s.kind == read:
+			return s.value == state, state
+		case s.kind == putIf && s.want != state:
+			return output != done, state
+		}
+		return output != refused, s.value
+	},
+}
+
+func newHistory() *history { return &history{begin: time.Now(), keys: map[object]*register{}} }
+
+func (h *history) now() int64 { return int64(time.Since(h.begin)) }
+
+// of returns the register of a key. The caller holds the lock.
+func (h *history) of(o object) *register {
+	if h.keys[o] == nil {
+		h.keys[o] = &register{sums: map[string][md5.Size]byte{}}
+	}
+	return h.keys[o]
+}
+
+// offer notes a value before the request that writes it.
+func (h *history) offer(o object, value string, sum [md5.Size]byte) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.of(o).sums[value] = sum
+}
+
+// wrote reports whether a value was offered.
+func (h *history) wrote(o object, value string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	_, ok := h.of(o).sums[value]
+	return ok
+}
+
+// compare checks the bytes of a download.
+func (h *history) compare(o object, value string, sum [md5.Size]byte) {
+	h.mu.Lock()
+	want := h.of(o).sums[value]
+	h.mu.Unlock()
+	if sum != want {
+		h.reject("%s with the ETag %s has bytes that nobody wrote", o, value)
+	}
+}
+
+func (h *history) reject(format string, args ...any) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.wrong = append(h.wrong, fmt.Errorf(format, args...))
+}
+
+// saw adds a read that began at call, and has just ended.
+func (h *history) saw(o object, call int64, value string) {
+	h.changed(o, call, step{kind: read, value: value}, done, nil)
+}
+
+// changed adds a request that began at call, and has just ended.
+func (h *history) changed(o object, call int64, s step, out outcome, version *string) {
+	end := h.now()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r := h.of(o)
+	switch {
+	case out == unknown:
+		r.unknown++
+		end = math.MaxInt64
+	case out == done && s.kind != read:
+		r.versions = append(r.versions, aws.ToString(version))
+	}
+	r.operations = append(r.operations, porcupine.Operation{Input: s, Call: call, Output: out, Return: end})
+}
+
+// worn reports whether clients should leave a key alone.
+func (h *history) worn(o object) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r := h.of(o)
+	return len(r.operations) >= keyLength || r.unknown >= keyUnknown
+}
+
+func (h *history) objects() []object {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Collect(maps.Keys(h.keys))
+}
+
+// judge returns what is wrong with the history, given all that the versioned bucket has.
+func (h *history) judge(versions harness.Listing) []error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	wrong := slices.Clone(h.wrong)
+	for o, r := range h.keys {
+		if !porcupine.CheckOperations(model, r.operations) {
+			wrong = append(wrong, fmt.Errorf("the history of %s is not linearizable:%s", o, h.describe(r)))
+		} else if o.bucket == versionedBucket && !r.explains(versions.Of(o.key)) {
+			e := versions.Of(o.key)
+			wrong = append(wrong, fmt.Errorf("%s has %d versions and %d delete markers, want one for each change:%s",
+				o, len(e.Versions), len(e.Markers), h.describe(r)))
+		}
+	}
+	return wrong[:min(len(wrong), 10)]
+}
+
+// explains reports whether each acknowledged change has made one version, and others at most one.
+func (r *register) explains(e *harness.Entry) bool {
+	ids, values := map[string]bool{}, map[string]bool{}
+	for _, v := range e.Versions {
+		ids[*v.VersionId], values[*v.ETag] = true, true
+	}
+	for _, m := range e.Markers {
+		ids[*m.VersionId] = true
+	}
+	for _, id := range r.versions {
+		if !ids[id] {
+			return false
+		}
+		delete(ids, id)
+	}
+	return len(ids) <= r.unknown && len(values) == len(e.Versions)
+}
+
+func (h *history) describe(r *register) string {
+	clock := func(t int64) string {
+		if t == math.MaxInt64 {
+			return "never"
+		}
+		return h.begin.Add(time.Duration(t)).Format("15:04:05.000")
+	}
+	var text strings.Builder
+	for _, o := range slices.SortedFunc(slices.Values(r.operations), func(a, b porcupine.Operation) int {
+		return cmp.Compare(a.Call, b.Call)
+	}) {
+		fmt.Fprintf(&text, "\n\t%s to %s %+v: %s", clock(o.Call), clock(o.Return), o.Input, o.Output)
+	}
+	return text.String()
+}

@@ -1,0 +1,185 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ostor/internal/base/pause"
+)
+
+const (
+	sharedSlots = 6  // keys that clients share at a time
+	keyLength   = 30 // requests for a key. Its last value then stays, for all later checks
+	keyUnknown  = 2  // changes of a key without an answer. Each doubles the work of the checker
+	proofSteps  = 5  // of each client, before the fault and after it
+)
+
+// Run is the clients at work during one fault.
+type Run struct {
+	workload *Workload
+	prefix   string // of its keys
+	abandon  context.CancelFunc
+	stopping chan struct{}
+	working  sync.WaitGroup
+	doomed   sync.WaitGroup // the clients of doomed gateways
+
+	mu     sync.Mutex
+	slots  map[int]object // the keys in use
+	made   int            // keys
+	report Report
+}
+
+// Start starts the clients, and returns when all are at work. The fault will hit the doomed
+// gateways. Their clients take part in the history, but not in the report.
+func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run {
+	w.runs++
+	r := &Run{workload: w, prefix: fmt.Sprintf("run%d-", w.runs), stopping: make(chan struct{}),
+		slots: map[int]object{}, report: Report{Fault: fault}}
+	doomedCtx, abandon := context.WithCancel(ctx)
+	r.abandon = abandon
+	var begun sync.WaitGroup
+	clients := uint64(0)
+	newClient := func(gateway int) *client {
+		clients++
+		c := w.client(gateway, uint64(w.runs)<<16|clients)
+		if !slices.Contains(doomed, gateway) {
+			c.run = r
+		}
+		return c
+	}
+	var survivors []int
+	for g := range w.gateways {
+		ctx, group := ctx, &r.working
+		if slices.Contains(doomed, g) {
+			ctx, group = doomedCtx, &r.doomed
+		}
+		begin := func(step func(c *client) error) {
+			c := newClient(g)
+			begun.Add(1)
+			group.Go(func() { r.work(ctx, c, step, begun.Done) })
+		}
+		for range w.options.Sharers {
+			begin(func(c *client) error { return c.useKey(ctx, r, c.rng.IntN(sharedSlots)) })
+		}
+		begin(func(c *client) error { return c.useKey(ctx, r, sharedSlots+2*g+c.rng.IntN(2)) })
+		if !slices.Contains(doomed, g) {
+			survivors = append(survivors, g)
+			begin(r.bucketSteps(ctx, g))
+		}
+	}
+	for i := range w.options.Transfers {
+		up, down := newClient(survivors[i%len(survivors)]), newClient(survivors[(i+1)%len(survivors)])
+		run := w.runs
+		begun.Add(2)
+		r.working.Go(func() { up.uploadSlowly(ctx, largeKey(i, run), i%2 == 1, begun.Done) })
+		r.working.Go(func() { down.downloadSlowly(ctx, largeKey(i, run-1), begun.Done) })
+	}
+	begun.Wait()
+	return r
+}
+
+// work takes steps until the run stops, and then some more.
+func (r *Run) work(ctx context.Context, c *client, step func(*client) error, begun func()) {
+	begun = sync.OnceFunc(begun)
+	defer begun()
+	for done, left := 1, proofSteps; left > 0; done++ {
+		rest := time.Duration(c.rng.Int64N(int64(r.workload.options.Rest)))
+		err := step(c)
+		if err != nil {
+			rest = time.Second
+		}
+		if done == proofSteps {
+			begun()
+		}
+		select {
+		case <-r.stopping:
+			if left--; err != nil {
+				return
+			}
+		default:
+		}
+		if pause.For(ctx, rest) != nil {
+			return
+		}
+	}
+}
+
+// Stop waits until the surviving gateways have answered all requests, and some new ones.
+func (r *Run) Stop() Report {
+	close(r.stopping)
+	r.working.Wait()
+	r.abandon()
+	r.doomed.Wait()
+	return r.report
+}
+
+// key returns the key in a slot. Each slot has its own directory, so they are on all name servers.
+func (r *Run) key(slot int) object {
+	r.mu.Lock()
+	o, ok := r.slots[slot]
+	r.mu.Unlock()
+	if ok && !r.workload.history.worn(o) {
+		return o
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.slots[slot] == o {
+		r.made++
+		r.slots[slot] = object{[]string{Bucket, versionedBucket}[slot%2],
+			fmt.Sprintf("%s%d/%d", r.prefix, slot, r.made)}
+	}
+	return r.slots[slot]
+}
+
+// keys returns the keys in all slots.
+func (r *Run) keys() (all []object) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, o := range r.slots {
+		all = append(all, o)
+	}
+	return all
+}
+
+// count adds a request of a surviving gateway to the report.
+func (r *Run) count(waited time.Duration, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.report.Requests++
+	r.report.Longest = max(r.report.Longest, waited)
+	if err != nil {
+		r.report.Errors = append(r.report.Errors, fmt.Errorf("%s, after %.1f s: %w",
+			time.Now().Format(time.TimeOnly), waited.Seconds(), err))
+	}
+}
+
+// Report is what the clients of surviving gateways saw during a fault.
+type Report struct {
+	Fault    string
+	Requests int
+	Errors   []error
+	Longest  time.Duration // of a request that is not slow on purpose
+}
+
+// Header is the line above the [Report.String] of some reports.
+var Header = fmt.Sprintf("%-40s %8s %6s %12s", "fault", "requests", "errors", "longest wait")
+
+func (r Report) String() string {
+	return fmt.Sprintf("%-40s %8d %6d %10.1f s", r.Fault, r.Requests, len(r.Errors), r.Longest.Seconds())
+}
+
+// Err returns the first errors, or nil.
+func (r Report) Err() error {
+	if len(r.Errors) == 0 {
+		return nil
+	}
+	var first strings.Builder
+	for _, err := range r.Errors[:min(len(r.Errors), 10)] {
+		fmt.Fprint(&first, "\n\t", err)
+	}
+	return fmt.Errorf("%s: %d of %d requests failed:%s", r.Fault, len(r.Errors), r.Requests, &first)
+}

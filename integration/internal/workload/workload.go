@@ -1,0 +1,159 @@
+// Package workload sends S3 requests through several gateways while a test causes a fault. It
+// counts the errors, and checks that all answers fit one history.
+//
+// Each request is sent once. Every gateway has these clients:
+//
+//   - Some share keys with the clients of all other gateways, in a plain and a versioned bucket.
+//     They read, list, delete and write, also with conditions and in parts.
+//   - One does the same with keys of its own, so that nobody else can explain a 412.
+//   - One creates, changes and deletes buckets.
+//
+// Large uploads and downloads are under way when [Workload.Start] returns, and slow until
+// [Run.Stop].
+//
+// [Workload.Check] proves that the history of each key is linearizable, and that each acknowledged
+// change in the versioned bucket has made exactly one version.
+//
+// # Goroutines
+//
+// A [Run] has one for each client and each transfer. Stop waits for them. No lock is taken while
+// another is held.
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/integration/internal/harness"
+)
+
+// The buckets of the keys.
+const (
+	Bucket          = "workload"
+	versionedBucket = "workload-versions"
+)
+
+// patience is the time after which a request counts as never answered. It is longer than any hold.
+const patience = 5 * time.Minute
+
+// Options say where the requests go, and how many.
+type Options struct {
+	Endpoints []string // of the gateways, whose numbers are the indexes
+	Keys      harness.Keys
+	Dial      func(ctx context.Context, network, address string) (net.Conn, error) // nil = the usual way
+	Seed      uint64
+
+	Sharers   int           // clients of each gateway that use shared keys
+	Transfers int           // slow uploads, and as many slow downloads
+	Rest      time.Duration // longest pause between two requests, which leaves CPU time to the servers
+}
+
+// Workload is the buckets and their history. It has one [Run] at a time.
+type Workload struct {
+	options  Options
+	gateways []*awss3.Client
+	history  *history
+	runs     int
+}
+
+// New makes the buckets and the first large objects. Gateways may still be starting.
+func New(ctx context.Context, o Options) (*Workload, error) {
+	w := &Workload{options: o, history: newHistory()}
+	// Go's transport repeats some requests that fail on a connection that it has used before.
+	transport := &http.Transport{DialContext: o.Dial, DisableKeepAlives: true}
+	for _, endpoint := range o.Endpoints {
+		w.gateways = append(w.gateways, harness.SDK(endpoint, o.Keys, harness.NoRetries,
+			harness.Over(transport, patience), func(o *awss3.Options) {
+				o.DisableLogOutputChecksumValidationSkipped = true
+			}))
+	}
+	for _, s3 := range w.gateways {
+		if err := harness.Within(patience).Retry(ctx, func() error { return makeBuckets(ctx, s3) }); err != nil {
+			return nil, fmt.Errorf("make the buckets: %w", err)
+		}
+	}
+	for i := range o.Transfers {
+		if err := w.Put(ctx, 0, largeKey(i, 0), largeBytes); err != nil {
+			return nil, err
+		}
+	}
+	return w, nil
+}
+
+// makeBuckets can be repeated. Afterwards the gateway has no older settings in its cache.
+func makeBuckets(ctx context.Context, s3 *awss3.Client) error {
+	for _, name := range []string{Bucket, versionedBucket} {
+		if _, err := s3.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &name}); err != nil {
+			return err
+		}
+	}
+	_, err := s3.PutBucketVersioning(ctx, &awss3.PutBucketVersioningInput{Bucket: new(versionedBucket),
+		VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
+	return err
+}
+
+// Gateway returns a client for requests that change no key of the workload.
+func (w *Workload) Gateway(number int) *awss3.Client { return w.gateways[number] }
+
+// Put stores random bytes in [Bucket] with one request. It joins the history, but no [Report].
+func (w *Workload) Put(ctx context.Context, gateway int, key string, size int) error {
+	c := w.client(gateway, rand.Uint64())
+	return c.put(ctx, object{Bucket, key}, c.random(size), step{kind: put})
+}
+
+// Get is like [Workload.Put] for a read.
+func (w *Workload) Get(ctx context.Context, gateway int, key string) error {
+	return w.client(gateway, 0).get(ctx, object{Bucket, key})
+}
+
+// Delete is like [Workload.Put] for a deletion.
+func (w *Workload) Delete(ctx context.Context, gateway int, key string) error {
+	return w.client(gateway, 0).delete(ctx, object{Bucket, key})
+}
+
+// Check lists the buckets through each of some gateways, reads every key that any run has used, and
+// judges the history. It repeats requests that fail, because a gateway may just have come back.
+func (w *Workload) Check(ctx context.Context, gateways ...int) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	insist := harness.Within(patience).Every(time.Second)
+	all := w.history.objects()
+	var versions harness.Listing
+	for _, g := range gateways {
+		c := w.client(g, 0)
+		if err := insist.Retry(ctx, func() (err error) {
+			for _, bucket := range []string{Bucket, versionedBucket} {
+				if err := c.list(ctx, bucket, "", all); err != nil {
+					return err
+				}
+			}
+			versions, err = harness.ListAll(ctx, c.s3, versionedBucket, 1000)
+			return err
+		}); err != nil {
+			return fmt.Errorf("list through gateway %d: %w", g, err)
+		}
+	}
+	const readers = 8
+	failed := make([]error, readers)
+	var reading sync.WaitGroup
+	for r := range readers {
+		c := w.client(gateways[r%len(gateways)], 0)
+		reading.Go(func() {
+			for i := r; i < len(all) && failed[r] == nil; i += readers {
+				failed[r] = insist.Retry(ctx, func() error { return c.get(ctx, all[i]) })
+			}
+		})
+	}
+	reading.Wait()
+	return errors.Join(slices.Concat(failed, w.history.judge(versions))...)
+}
