@@ -28,6 +28,7 @@ type host struct {
 	id      string   // in the table of services
 	profile string   // of leases
 	tls     []string // flags with its certificate, if the other host is another machine
+	holdFor []string // flags, if the file system makes takeovers longer than the default hold
 	dir     string   // of ostor on the mount
 	local   string   // host-local directory; an argument of all its processes
 	bin     string
@@ -54,6 +55,7 @@ func (h *host) start() {
 	off, ended := make(chan struct{}), make(chan struct{})
 	h.off, h.ended = off, ended
 	args := h.on("--gateway", h.address(), "--garbage-delay", "1s", "--log", "info")
+	args = append(args, h.holdFor...)
 	if h.tls != nil {
 		args = slices.Concat(args, h.tls, []string{"--rpc", h.machine.ip() + ":2530"})
 	}
@@ -138,6 +140,9 @@ func startCluster(fs *filesystem, cfg *config, log *os.File) (*cluster, error) {
 			local: fmt.Sprintf("%s/local%d", fs.base, n+1), bin: cfg.bin, log: log}
 		if fs.virtual() {
 			c.hosts[n].profile = "default" // emulated processors are too slow for short leases
+		}
+		if fs.name == "moosefs" { // it locks the chunks that a lost client was writing for 120 s
+			c.hosts[n].holdFor = []string{"--hold-for", "3m"}
 		}
 	}
 	if fs.virtual() {
