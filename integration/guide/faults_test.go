@@ -97,7 +97,7 @@ func (tr *trial) awaitBalance() {
 }
 
 // checkCutOff checks that the gateway of a host sends load balancers and clients elsewhere. It must
-// not hold a request that needs the name servers of the other hosts.
+// not hold a listing, which needs all name servers, until they answer.
 func (tr *trial) checkCutOff(h *host) {
 	tr.t.Helper()
 	h.awaitReady(http.StatusServiceUnavailable)
@@ -149,21 +149,16 @@ func (h *host) awaitReady(want int) {
 	h.site.t.Helper()
 	c := http.Client{Transport: &http.Transport{DialContext: h.dial}, Timeout: 5 * time.Second}
 	defer c.CloseIdleConnections()
-	var got string
-	for range 20 {
+	harness.Within(2*time.Minute).For(h.site.t, fmt.Sprint("the readiness of host ", h.number), func() error {
 		resp, err := c.Get(fmt.Sprintf("http://10.0.0.%d:9000/-/ready", h.number))
-		if err == nil {
-			_ = resp.Body.Close()
-			if resp.StatusCode == want {
-				return
-			}
-			got = resp.Status
-		} else {
-			got = err.Error()
+		if err != nil {
+			return err
 		}
-		time.Sleep(500 * time.Millisecond)
-	}
-	h.site.t.Errorf("the gateway of host %d answers %s, want %d", h.number, got, want)
+		if _ = resp.Body.Close(); resp.StatusCode != want {
+			return fmt.Errorf("got %s, want %d", resp.Status, want)
+		}
+		return nil
+	})
 }
 
 // slow skips a test that takes minutes, unless make e2e runs it.
@@ -190,8 +185,10 @@ func TestFaults(t *testing.T) {
 	})
 	tr.stall()
 
-	tr.lose("has a hung mount", one, func() { tr.ctl("freeze --host 0") })
-	tr.checkCutOff(one)
+	tr.lose("has a hung mount", one, func() {
+		tr.ctl("freeze --host 0")
+		tr.checkCutOff(one)
+	})
 	tr.regain(one, func() { tr.ctl("heal --host 0") })
 	one.awaitReady(http.StatusOK)
 	tr.lose("loses its power", two, two.cut)

@@ -10,8 +10,8 @@ import (
 )
 
 // TestHostWithoutNetwork takes the network of one host away, but not its mount: of host 2 with its
-// link, and of host 1 behind a switch, so that the host still has a link. The clients of another host's
-// gateway get no error, and the gateway of the host itself holds no request.
+// link, and of host 1 behind a switch, so that the host still has a link. The clients of another
+// host's gateway get no error, and the gateway of the host itself holds no request.
 func TestHostWithoutNetwork(t *testing.T) {
 	slow(t)
 	t.Parallel()
@@ -39,8 +39,10 @@ func TestHostWithoutNetwork(t *testing.T) {
 		if i > 0 {
 			time.Sleep(40 * time.Second) // until the host of the first cut counts as reachable, after 8N
 		}
-		tr.lose(cut.name, cut.host, func() { tr.must(tr.command(tr.bridge, cut.off)) })
-		tr.checkCutOff(cut.host)
+		tr.lose(cut.name, cut.host, func() {
+			tr.must(tr.command(tr.bridge, cut.off))
+			tr.checkCutOff(cut.host)
+		})
 		tr.awaitServices(tr.hosts[0], 11, "OS", "NS", "S3GW")
 		if out := tr.hosts[0].run("ostor-ctl status || true"); !strings.Contains(out, "is cut off from the network") {
 			t.Errorf("%s: the status does not say what is wrong:\n%s", cut.name, out)

@@ -30,7 +30,8 @@ func (r *Run) bucketSteps(ctx context.Context, gateway int) func(*client) error 
 func (c *client) bucketLife(ctx context.Context, name string) []func() error {
 	listed := func(want bool) error {
 		out, err := c.s3.ListBuckets(ctx, &awss3.ListBucketsInput{})
-		if err == nil && slices.ContainsFunc(out.Buckets, func(b types.Bucket) bool { return *b.Name == name }) != want {
+		named := func(b types.Bucket) bool { return *b.Name == name }
+		if err == nil && slices.ContainsFunc(out.Buckets, named) != want {
 			c.history.reject("the bucket %s is listed: %t, want %t", name, !want, want)
 		}
 		return err
