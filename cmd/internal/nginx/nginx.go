@@ -48,7 +48,7 @@ type flags struct {
 
 func addFlags(cmd *cobra.Command) *flags {
 	return &flags{
-		settings: config.Add(cmd, "local-dir", "run-dir", "gateway", "console"),
+		settings: config.Add(cmd, "local-dir", "run-dir", "gateway", "console", "hold-for"),
 		file:     cmd.Flags().String("file", defaultFile, "`FILE` to write"),
 		volume: cmd.Flags().StringP("volume", "V", "",
 			"`ID` of the volume whose gateways to use, when this host has gateways of several volumes"),
@@ -107,7 +107,7 @@ nginx reads it again after systemctl reload nginx.
 			return err
 		}
 		r, err := nginxconf.Create(f.host(c), s)
-		return f.report(cmd.OutOrStdout(), r, err)
+		return f.report(cmd, r, err)
 	}
 	return cmd
 }
@@ -116,8 +116,9 @@ func updateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update",
 		Short: "write the current gateways of this host into the configuration of nginx",
-		Long: `update adds and removes gateways in /etc/nginx/conf.d/ostor-s3.conf. Everything else in the file
-stays as it is, also what you have changed. Run it after ostor ctl add-s3gw and remove-s3gw.
+		Long: `update adds and removes gateways in /etc/nginx/conf.d/ostor-s3.conf, and raises its own timeouts
+if the setting hold-for needs it. Everything else in the file stays as it is, also what you have
+changed. Run it after ostor ctl add-s3gw and remove-s3gw, a change of hold-for, and an upgrade.
 
 ` + exitCodes,
 		Example: `  ostor configure-nginx update && systemctl reload nginx.service`,
@@ -130,7 +131,7 @@ stays as it is, also what you have changed. Run it after ostor ctl add-s3gw and 
 			return err
 		}
 		r, err := nginxconf.Update(f.host(c))
-		return f.report(cmd.OutOrStdout(), r, err)
+		return f.report(cmd, r, err)
 	}
 	return cmd
 }
@@ -176,7 +177,11 @@ func (f *flags) host(c daemon.Config) nginxconf.Host {
 }
 
 // report says what was done, and what to do next. It returns err if that is not nil.
-func (f *flags) report(w io.Writer, r nginxconf.Result, err error) error {
+func (f *flags) report(cmd *cobra.Command, r nginxconf.Result, err error) error {
+	for _, warning := range r.Warnings {
+		cmd.PrintErrln("warning:", warning)
+	}
+	w := cmd.OutOrStdout()
 	switch {
 	case errors.As(err, &nginxconf.ValueError{}):
 		return cli.Usage(err)

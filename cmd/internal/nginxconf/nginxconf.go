@@ -10,6 +10,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 
 	"ostor/daemon"
@@ -31,6 +32,7 @@ type Result struct {
 	Changed  bool     `json:"changed"`
 	Tested   bool     `json:"tested"` // nginx accepts the file
 	Gateways []string `json:"gateways"`
+	Warnings []string `json:"-"` // about limits of nginx that only the administrator may change
 }
 
 // ValueError says that the caller has given a value that nginx or its clients could not use.
@@ -57,7 +59,7 @@ func Create(h Host, s Site) (_ Result, err error) {
 	if s.Gateways, err = h.gateways(); err != nil {
 		return Result{}, err
 	}
-	s.IPv6 = hasIPv6()
+	s.IPv6, s.Timeout = hasIPv6(), timeoutFor(h.Config.HoldFor)
 	text, err := s.render()
 	if err != nil {
 		return Result{}, err
@@ -70,10 +72,12 @@ func Create(h Host, s Site) (_ Result, err error) {
 		URL: s.url()}); err != nil {
 		return Result{}, errors.Join(err, restore())
 	}
-	return Result{File: h.File, Changed: true, Tested: tested, Gateways: s.Gateways}, nil
+	return Result{File: h.File, Changed: true, Tested: tested, Gateways: s.Gateways,
+		Warnings: checkConnections(h.Config.HoldFor)}, nil
 }
 
-// Update writes the present gateways into the configuration, and leaves the rest as it is.
+// Update writes the present gateways into the configuration, and the timeouts that they need. It
+// leaves the rest as it is.
 func Update(h Host) (Result, error) {
 	old, err := parse.ReadFile(h.File, parse.NginxLimit)
 	if errors.Is(err, os.ErrNotExist) {
@@ -89,14 +93,15 @@ func Update(h Host) (Result, error) {
 	if err != nil {
 		return Result{}, fault.Wrap(fault.Invalid, err, "%s", h.File)
 	}
-	if text == string(old) {
-		return Result{File: h.File, Gateways: gateways}, nil
+	text, warnings := allowForHolding(text, h.Config.HoldFor)
+	r := Result{File: h.File, Changed: text != string(old), Gateways: gateways}
+	if r.Changed {
+		if r.Tested, _, err = install(h.File, text); err != nil {
+			return Result{}, err
+		}
 	}
-	tested, _, err := install(h.File, text)
-	if err != nil {
-		return Result{}, err
-	}
-	return Result{File: h.File, Changed: true, Tested: tested, Gateways: gateways}, nil
+	r.Warnings = slices.Concat(warnings, checkConnections(h.Config.HoldFor))
+	return r, nil
 }
 
 // Remove deletes the configuration, and ends the trust of the gateways. It reports whether there

@@ -25,6 +25,7 @@ type Site struct {
 	FastCGI   bool
 	IPv6      bool     // listen there too; set by Create
 	Gateways  []string // host:port; set by Create
+	Timeout   string   // for gateways, which may hold a request without reading its body; set by Create
 
 	Console        string // domain of the web console; "" = nginx doesn't serve it
 	ConsoleAddress string // host:port; set by Create
