@@ -94,7 +94,9 @@ func New(o Options) (*Gateway, error) {
 		ids: newRequestIDs(o.ServiceID), regions: newRegions(o.Region), lookup: o.Accounts.Lookup,
 		admission:   admission{queue: fair.New(slots, memory), forms: conn.Forms{Limit: slots}},
 		recorder:    recorder{accessLog: o.AccessLog, tracer: o.Tracer, traffic: o.Traffic},
-		bucketLocks: newBucketLocks(), policyLog: newPolicyLog(), readiness: newReadiness(&o),
+		bucketLocks: newBucketLocks(), policyLog: newPolicyLog(),
+		readiness: readiness.New(readiness.Options{Topology: o.Topology, MountLost: o.MountLost, HoldFor: o.HoldFor,
+			Outlook: outlookOf(o.Topology)}),
 	}
 	if g.clock == nil {
 		g.clock = time.Now

@@ -4,19 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-
-	"ostor/discovery"
-	"ostor/gateway/internal/readiness"
 )
-
-func newReadiness(o *Options) *readiness.Checker {
-	r := readiness.Options{Topology: o.Topology, MountLost: o.MountLost, HoldFor: o.HoldFor}
-	if t, ok := o.Topology.(interface{ Outlook() discovery.Outlook }); ok {
-		r.CutOff = func() bool { return t.Outlook() == discovery.CutOff }
-		r.Stalled = func() bool { return t.Outlook() == discovery.Stalled }
-	}
-	return readiness.New(r)
-}
 
 // serveHealthy answers while the process runs. A supervisor restarts a process that does not
 // answer.

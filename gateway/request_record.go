@@ -55,6 +55,9 @@ func (g *Gateway) finish(c *call, start time.Time) {
 	g.metrics.observe(c.op, observed, turnAround, c.body.Bytes, w.bytes)
 	g.metrics.usage.add(c, c.body.Bytes, w.bytes)
 	g.countTraffic(c, status)
+	if status < http.StatusMultipleChoices {
+		g.readiness.NoteServed()
+	}
 	if c.sig != nil {
 		key := c.sig.Credential.AccessKey
 		if c.sig.Credential.Temporary {

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ostor/internal/base/hold"
@@ -30,9 +31,9 @@ type Options struct {
 	Topology  cluster.Topology
 	MountLost func() bool   // reports that this host can't read the mount; nil = never
 	HoldFor   time.Duration // how long the gateway holds requests; 0 = it holds none
-	// CutOff reports that this host has lost the mount or the network, and Stalled that the file
-	// system stands still on all hosts. They count only with HoldFor; nil = never.
-	CutOff, Stalled func() bool
+	// Outlook reports whether the file system stands still on all hosts, and whether this host has
+	// lost the mount or the network. It counts only with HoldFor; nil = neither.
+	Outlook func() (stalled, cutOff bool)
 }
 
 // Checker finds out whether a gateway can serve, and remembers it. It is safe for concurrent use.
@@ -40,12 +41,12 @@ type Checker struct {
 	opts Options
 	// Only the running check uses these. They lead to the servers that answered last.
 	names, objects uint64
+	served         atomic.Bool // a check or a request has succeeded, at any time
 
-	mu       sync.Mutex
-	last     *check    // nil before the first
-	wasReady bool      // at any time
-	doubted  time.Time // since when no check has succeeded; zero if the last one has
-	stalled  bool      // the file system has stood still since then
+	mu      sync.Mutex
+	last    *check    // nil before the first
+	doubted time.Time // since when no check has succeeded; zero if the last one has
+	stalled bool      // the file system has stood still since then
 }
 
 // check is a round of calls to servers.
@@ -57,10 +58,11 @@ type check struct {
 
 // New returns a Checker.
 func New(o Options) *Checker {
-	for _, f := range []*func() bool{&o.MountLost, &o.CutOff, &o.Stalled} {
-		if *f == nil {
-			*f = func() bool { return false }
-		}
+	if o.MountLost == nil {
+		o.MountLost = func() bool { return false }
+	}
+	if o.Outlook == nil || o.HoldFor == 0 {
+		o.Outlook = func() (bool, bool) { return false, false }
 	}
 	return &Checker{opts: o}
 }
@@ -69,14 +71,15 @@ func New(o Options) *Checker {
 // are down, they are down for all gateways, and a load balancer would stop using all of them. But
 // when this host has lost the mount, other gateways can find services that this one can't.
 //
-// A gateway that has been ready stays so for as long as it holds requests, unless it is cut off. A
+// A gateway that has served stays ready for as long as it holds requests, unless it is cut off. A
 // load balancer would drop all gateways, and the held requests with them. Such an answer waits for
 // no server, because a load balancer takes a slow answer for a bad one.
 func (c *Checker) Ready() bool {
-	if c.opts.HoldFor > 0 && c.opts.CutOff() {
+	stalled, cutOff := c.opts.Outlook()
+	if cutOff {
 		return false
 	}
-	k, excused := c.begin()
+	k, excused := c.begin(stalled)
 	if excused {
 		return true
 	}
@@ -89,9 +92,16 @@ func (c *Checker) Ready() bool {
 	return k.ok
 }
 
+// NoteServed says that a request has succeeded. It is cheap.
+func (c *Checker) NoteServed() {
+	if !c.served.Load() {
+		c.served.Store(true)
+	}
+}
+
 // begin starts a check, unless one runs or has just ended. It returns that check, and whether the
 // gateway is ready whatever its result is.
-func (c *Checker) begin() (k *check, excused bool) {
+func (c *Checker) begin(stalled bool) (k *check, excused bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if k = c.last; k == nil || !k.ended.IsZero() && time.Since(k.ended) >= readyFor {
@@ -108,10 +118,10 @@ func (c *Checker) begin() (k *check, excused bool) {
 		}()
 	}
 	limit := c.opts.HoldFor
-	if c.stalled = c.stalled || c.opts.Stalled(); c.stalled {
+	if c.stalled = c.stalled || stalled; c.stalled {
 		limit *= hold.StallFactor
 	}
-	return k, c.wasReady && limit > 0 && (c.doubted.IsZero() || time.Since(c.doubted) < limit)
+	return k, c.served.Load() && limit > 0 && (c.doubted.IsZero() || time.Since(c.doubted) < limit)
 }
 
 // run can outlast the context of its check: a server in this process may wait for the mount.
@@ -122,7 +132,8 @@ func (c *Checker) run(k *check) {
 	defer c.mu.Unlock()
 	k.ok, k.ended = ok, time.Now()
 	if ok && !lost {
-		c.wasReady, c.doubted, c.stalled = true, time.Time{}, false
+		c.NoteServed()
+		c.doubted, c.stalled = time.Time{}, false
 	}
 }
 

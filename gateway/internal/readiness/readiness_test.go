@@ -51,8 +51,8 @@ type stuck struct {
 }
 
 func (s *stuck) checker(holdFor time.Duration) *Checker {
-	return New(Options{Topology: s, HoldFor: holdFor, MountLost: s.mountLost.Load, CutOff: s.cutOff.Load,
-		Stalled: s.stalled.Load})
+	return New(Options{Topology: s, HoldFor: holdFor, MountLost: s.mountLost.Load,
+		Outlook: func() (bool, bool) { return s.stalled.Load(), s.cutOff.Load() }})
 }
 
 func (s *stuck) NameServerOfBucket(string) (cluster.NameServer, error) { return noBuckets{}, nil }
@@ -122,8 +122,12 @@ func TestReadyWhileRequestsAreHeld(t *testing.T) {
 func TestNotReadyBeforeItHasServed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		if New(Options{Topology: new(away), HoldFor: time.Minute}).Ready() {
+		c := New(Options{Topology: new(away), HoldFor: time.Minute})
+		if c.Ready() {
 			t.Error("ready without a name server")
+		}
+		if c.NoteServed(); !c.Ready() {
+			t.Error("not ready after a request was served")
 		}
 	})
 }
