@@ -41,6 +41,7 @@ declared: {}
 # Other settings of ostor, as in /etc/ostor/ostor.yaml: docs/configuration.md#settings-of-a-host
 settings: {}
 #  region: eu-central-1
+#  hold-for: 50s
 #  trusted-proxy: [10.244.0.0/16]
 
 # HTTPS at the pods: a secret with tls.crt and tls.key.
@@ -66,7 +67,7 @@ ingress:
     host: "" # such as s3.example.com; "" = no ingress
     buckets: false # also BUCKET.s3.example.com
     className: ""
-    annotations: {}
+    annotations: {} # the chart adds timeouts for ingress-nginx; other controllers need 3 times hold-for
     tlsSecret: "" # for HTTPS
   console:
     host: ""

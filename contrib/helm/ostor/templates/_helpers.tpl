@@ -36,6 +36,15 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- toYaml $c }}
 {{- end }}
 
+{{- /* ingress-nginx gives up after 60 s, but a stall holds requests for three times hold-for. */ -}}
+{{- define "ostor.timeouts" -}}
+{{- $zero := toDate "2006-01-02" "2000-01-01" }}
+{{- $holdFor := sub (unixEpoch (dateModify (get (.Values.settings | default dict) "hold-for" | toString) $zero)) (unixEpoch $zero) }}
+{{- $seconds := max 300 (add 30 (mul 3 $holdFor)) | quote }}
+nginx.ingress.kubernetes.io/proxy-read-timeout: {{ $seconds }}
+nginx.ingress.kubernetes.io/proxy-send-timeout: {{ $seconds }}
+{{- end }}
+
 {{- /* The configuration file. Settings of the user win. */ -}}
 {{- define "ostor.config" -}}
 {{- $c := dict "console" "0.0.0.0:9001" }}

@@ -42,9 +42,7 @@ kind: Ingress
 metadata:
   name: {{ $name }}-{{ $port }}
   labels: {{- include "ostor.labels" $ | nindent 4 }}
-  {{- with $i.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
+  annotations: {{- toYaml (merge (deepCopy ($i.annotations | default dict)) (include "ostor.timeouts" $ | fromYaml)) | nindent 4 }}
 spec:
   {{- with $i.className }}
   ingressClassName: {{ . }}

@@ -1,0 +1,30 @@
+package chart
+
+import (
+	"testing"
+
+	networkingv1 "k8s.io/api/networking/v1"
+)
+
+// TestIngressAllowsForHeldRequests: the timeouts follow hold-for, unless the user has set them.
+func TestIngressAllowsForHeldRequests(t *testing.T) {
+	t.Parallel()
+	const prefix = "nginx.ingress.kubernetes.io/proxy-"
+	for _, tc := range []struct{ settings, annotations, read, send string }{
+		{"", "", "300", "300"},
+		{"hold-for: 0", "", "300", "300"},
+		{"hold-for: 5m", "", "930", "930"},
+		{"", prefix + `read-timeout: "77"`, "77", "300"},
+	} {
+		values := "settings: {" + tc.settings + "}\ningress: {s3: {host: a.example, annotations: {" + tc.annotations + "}}}"
+		var got map[string]string
+		for _, o := range decode(t, render(t, values)) {
+			if i, ok := o.(*networkingv1.Ingress); ok {
+				got = i.Annotations
+			}
+		}
+		if got[prefix+"read-timeout"] != tc.read || got[prefix+"send-timeout"] != tc.send {
+			t.Errorf("%+v: got %v", tc, got)
+		}
+	}
+}
