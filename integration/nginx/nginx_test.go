@@ -386,4 +386,12 @@ func TestUpdate(t *testing.T) {
 	if got := read(); got != want || !strings.Contains(out, "nginx accepts the file") {
 		t.Errorf("%s\ngot %s\nwant %s", out, got, want)
 	}
+	// A file of 0.3.0 has no timeout for sending. Distributions give nginx few connections.
+	old := strings.Replace(want, "    proxy_send_timeout 300s;\n", "", 1)
+	s.must(os.WriteFile(s.path("ostor-s3.conf"), []byte(old), 0o600))
+	out = s.configure([]string{"update", "--hold-for", "2m"}, "127.0.0.1:9")
+	want = strings.ReplaceAll(want, "_timeout 300s;", "_timeout 600s;")
+	if got := read(); got != want || !strings.Contains(out, "warning: nginx has 768 connections") {
+		t.Errorf("%s\ngot %s\nwant %s", out, got, want)
+	}
 }
