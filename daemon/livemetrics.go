@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -65,9 +66,14 @@ type HostMetrics struct {
 
 // LiveMetrics asks the agents of all hosts for some metrics, and the services that have no agent.
 // It needs no configuration of metrics. A gateway without an agent is not found, unless it runs in
-// one process with the servers.
+// one process with the servers. Processes that do not answer delay it only once, however many they
+// are.
 func (e *Env) LiveMetrics(ctx context.Context, names []string) ([]HostMetrics, error) {
 	beats, err := agent.Living(e.FS, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	owners, err := e.ownersWithoutAgent(beats)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +85,20 @@ func (e *Env) LiveMetrics(ctx context.Context, names []string) ([]HostMetrics, e
 			all[i].ask(ctx, e, b.Addresses[0], uint64(b.Host), agentGeneration, names)
 		})
 	}
+	others := e.askOwners(ctx, owners, names)
 	wg.Wait()
+	return append(all, others...), nil
+}
+
+// ownersWithoutAgent returns the owners of services on hosts that are not among the living ones.
+func (e *Env) ownersWithoutAgent(living []discovery.Heartbeat) (owners []discovery.Owner, err error) {
+	hosts, managed := map[cluster.HostID]bool{}, map[cluster.ServiceID]bool{}
+	for _, b := range living {
+		hosts[b.Host] = true
+		for _, r := range b.Running {
+			managed[r.Service] = managed[r.Service] || r.Condition == discovery.Active
+		}
+	}
 	volumes, err := discovery.Volumes(e.FS)
 	if err != nil {
 		return nil, err
@@ -90,23 +109,71 @@ func (e *Env) LiveMetrics(ctx context.Context, names []string) ([]HostMetrics, e
 			return nil, err
 		}
 		for _, s := range append(v.Objects(), v.Names...) {
-			if slices.ContainsFunc(all, func(m HostMetrics) bool { return m.has(s) }) {
+			if managed[s] {
 				continue
 			}
-			o, err := discovery.ReadOwner(e.FS, discovery.ServiceDir(s))
-			if err != nil || slices.ContainsFunc(beats, func(b discovery.Heartbeat) bool { return b.Host == o.Host }) {
-				continue // it does not run, or its agent has just started it
-			}
-			m := HostMetrics{Host: o.Host}
-			if o.Host == e.Host.ID {
-				m.Name, _ = os.Hostname()
-			}
-			if m.ask(ctx, e, o.Addresses[0], uint64(s), uint64(o.Generation), names); m.Err == nil {
-				all = append(all, m)
+			// Otherwise it does not run, or its agent has just started it.
+			if o, err := discovery.ReadOwner(e.FS, discovery.ServiceDir(s)); err == nil && !hosts[o.Host] {
+				owners = append(owners, o)
 			}
 		}
 	}
-	return all, nil
+	return owners, nil
+}
+
+// askOwners returns the metrics of each process that answers for one of the owners.
+func (e *Env) askOwners(ctx context.Context, owners []discovery.Owner, names []string) (all []HostMetrics) {
+	security, err := e.Config.TLS()
+	if err != nil {
+		return nil
+	}
+	answers := make([]bool, len(owners))
+	var wg sync.WaitGroup
+	for i, o := range owners {
+		wg.Go(func() {
+			c, err := rpc.Dial(ctx, rpc.ClientOptions{Address: o.Addresses[0], Service: uint64(o.Service),
+				Generation: uint64(o.Generation), TLS: security, DialTimeout: dialTimeout, ReplyTimeout: dialTimeout})
+			if answers[i] = err == nil; answers[i] {
+				_ = c.Close()
+			}
+		})
+	}
+	wg.Wait()
+	for i, o := range owners {
+		if !answers[i] || slices.ContainsFunc(all, func(m HostMetrics) bool { return m.has(o.Service) }) {
+			continue
+		}
+		m := HostMetrics{Host: o.Host}
+		if e.Host != nil && o.Host == e.Host.ID {
+			m.Name, _ = os.Hostname()
+		}
+		if m.ask(ctx, e, o.Addresses[0], uint64(o.Service), uint64(o.Generation), names); m.Err == nil {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// LocalMetrics asks the gateways of this host for some metrics, without the mount. It finds those
+// of the agent and of ostor serve, whatever their store is, by their sockets in the run directory.
+func LocalMetrics(ctx context.Context, c Config, names []string) (all []HostMetrics) {
+	sockets, _ := os.ReadDir(c.Run) // without it, nothing runs here
+	asked := map[int]bool{}         // by process
+	for _, s := range sockets {
+		var id, generation uint64
+		var pid int
+		path := filepath.Join(c.Run, s.Name())
+		if _, err := fmt.Sscanf(s.Name(), "metrics-%x.sock", &id); err == nil {
+			if cluster.ServiceID(id).Type() == cluster.TypeGateway {
+				all = append(all, HostMetrics{Families: scrape(ctx, path)})
+			}
+		} else if _, err := fmt.Sscanf(s.Name(), "%x-%d-%d.sock", &id, &generation, &pid); err == nil && !asked[pid] {
+			var m HostMetrics
+			m.ask(ctx, &Env{}, "unix:"+path, id, generation, names)
+			all, asked[pid] = append(all, m), true
+		}
+	}
+	return all
 }
 
 // ask fills m with the reply of a process.

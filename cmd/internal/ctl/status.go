@@ -3,6 +3,7 @@ package ctl
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"ostor/daemon"
 	"ostor/discovery/agent"
 	"ostor/internal/cli"
+	"ostor/internal/fault"
 	"ostor/internal/text/escape"
 	"ostor/internal/text/parse"
 )
@@ -57,6 +59,8 @@ they are recovered, uploaded again or deleted. It does not search for such objec
 It shows the age of the last good backup of the whole store. An overdue or damaged backup makes the
 cluster degraded. A store that never had such a backup is healthy.
 
+It shows how many requests wait, and for what. It asks the gateways of agents and of ostor serve.
+
 What it prints can be some seconds old. ostor ctl agent-status shows each service.
 
 Exit codes: 0 healthy; 1 degraded: clients can use all data, but something is wrong; 2 wrong
@@ -71,7 +75,7 @@ example because the mount hangs.`,
 				return readStatus(ctx, args, settings)
 			})
 			if err != nil {
-				return exitError{err, exitUnknown}
+				return exitError{withHeldHere(cmd.Context(), err, settings), exitUnknown}
 			}
 			for i := range s.Problems {
 				s.Problems[i].Advice = strings.Replace(cli.Hint(s.Problems[i].Advice), " serve DIR",
@@ -117,6 +121,26 @@ func readStatus(ctx context.Context, args []string, settings func() (daemon.Conf
 	return status.Read(ctx, o)
 }
 
+// withHeldHere adds to the error of a mount that hangs what the gateways of this host hold. Only the
+// mount knows the other hosts.
+func withHeldHere(ctx context.Context, err error, settings func() (daemon.Config, error)) error {
+	if !errors.Is(err, fault.Unavailable) {
+		return err
+	}
+	// The local directory can be on the mount too.
+	held, _ := awaitMount(ctx, status.AskFor, func(ctx context.Context) (status.Held, error) {
+		c, err := settings()
+		if err != nil {
+			return nil, err
+		}
+		return status.HeldIn(daemon.LocalMetrics(ctx, c, status.HeldMetrics)), nil
+	})
+	if len(held) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w Held requests on this host: %s", err, held)
+}
+
 // heartbeatLimit is how long a host may take for its next heartbeat. Tests replace it.
 var heartbeatLimit = 7 * time.Second
 
@@ -150,6 +174,9 @@ func printReport(w io.Writer, s *status.Report) error {
 	} else {
 		line("free space", fmt.Sprintf("%s of %s (%d %%)", parse.ColumnSize.Format(int64(s.Free)),
 			parse.ColumnSize.Format(int64(s.Size)), agent.PercentFree(s.Free, s.Size)))
+	}
+	if len(s.Held) > 0 {
+		line("held requests", s.Held)
 	}
 	line("last backup", cli.Hint(s.Backup.String()))
 	line("directory", s.Dir)

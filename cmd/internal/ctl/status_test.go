@@ -71,7 +71,7 @@ func TestStatus(t *testing.T) {
 		seq++
 		for i := range 3 {
 			b := discovery.Heartbeat{Host: cluster.HostID(i + 1), Boot: 1, Seq: seq, Wall: time.Now(),
-				Hostname: fmt.Sprint("host", i+1), Addresses: []string{fmt.Sprintf("tcp:10.0.0.%d:2530", i+1)}}
+				Hostname: fmt.Sprint("host", i+1), Addresses: []string{fmt.Sprintf("tcp:127.0.0.%d:0", i+1)}}
 			gateway := 0x8000000000000000 + cluster.ServiceID(i)
 			for _, id := range []cluster.ServiceID{v.Names[i], v.Objects()[i], gateway} {
 				b.Running = append(b.Running, discovery.Running{Service: id, Condition: discovery.Active})

@@ -24,6 +24,7 @@ func topCommand() *cobra.Command {
 		Short: "show what happens now, the busiest first",
 		Long: `top shows requests, bytes, latencies and errors per second, by service, host, bucket and user. It asks
 all hosts of the ostor directory DIR (or OSTOR_MOUNT), and needs no configuration of metrics.
+While requests wait for a service or for the file system, a line says how many, and for what.
 
 Keys: s services, h hosts, b buckets, u users; r i o l e p sort by a column; q ends.
 
@@ -50,14 +51,17 @@ and ends.
 			return cli.Usage(fault.New(fault.Invalid,
 				"--sort needs the name of a column, and --interval at least 100ms"))
 		}
-		e, err := openEnv(cmd, args, settings)
+		e, err := awaitMount(cmd.Context(), statusLimit, func(context.Context) (*daemon.Env, error) {
+			return openEnv(cmd, args, settings)
+		})
 		if err != nil {
-			return err
+			return withHeldHere(cmd.Context(), err, settings)
 		}
 		look := func(ctx context.Context) ([]daemon.HostMetrics, error) {
-			return awaitMount(ctx, statusLimit, func(ctx context.Context) ([]daemon.HostMetrics, error) {
+			hosts, err := awaitMount(ctx, statusLimit, func(ctx context.Context) ([]daemon.HostMetrics, error) {
 				return e.LiveMetrics(ctx, top.Metrics)
 			})
+			return hosts, withHeldHere(ctx, err, settings)
 		}
 		o := top.Options{Look: look, Dir: e.Path, Every: every, Sort: by}
 		in, out := int(os.Stdin.Fd()), int(os.Stdout.Fd())

@@ -15,13 +15,13 @@ import (
 )
 
 // Metrics are the metrics that top asks for.
-var Metrics = []string{
+var Metrics = append([]string{
 	"ostor_s3gw_req_total", "ostor_req_server_err_total", "ostor_s3gw_in_bytes_total", "ostor_s3gw_out_bytes_total",
 	"ostor_s3gw_req_latency_ms", "ostor_ns_req_latency_ms", "ostor_os_req_latency_ms", "ostor_os_creates_total",
 	"ostor_os_reads_total", "ostor_os_deletes_total", "ostor_os_created_bytes_total", "ostor_os_read_bytes_total",
 	"ostor_s3gw_bucket_req_total", "ostor_s3gw_bucket_bytes_total", "ostor_s3gw_user_req_total",
 	"ostor_s3gw_user_bytes_total", "process_cpu_seconds_total",
-}
+}, status.HeldMetrics...)
 
 // Load is what a service, a host, a bucket or a user does, in one second.
 type Load struct {
@@ -83,6 +83,8 @@ type Report struct {
 	Buckets  []Load   `json:"buckets"`
 	Users    []Load   `json:"users"`
 	Silent   []string `json:"silent"` // hosts that did not answer, and why
+
+	Held status.Held `json:"held"` // at the second look
 }
 
 // series is one metric of a host, with the labels that top uses.
@@ -122,7 +124,8 @@ func ratesBetween(before, after []daemon.HostMetrics) *Report {
 			}
 		}
 	}
-	c := &Report{Services: []Load{}, Hosts: []Load{}, Buckets: []Load{}, Users: []Load{}, Silent: []string{}}
+	c := &Report{Services: []Load{}, Hosts: []Load{}, Buckets: []Load{}, Users: []Load{}, Silent: []string{},
+		Held: status.HeldIn(after)}
 	services, hosts := map[string]*Load{}, map[string]*Load{}
 	buckets, users := map[string]*Load{}, map[string]*Load{}
 	for _, h := range after {

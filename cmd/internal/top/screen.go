@@ -114,7 +114,7 @@ func (v *view) draw(width, height int, now time.Time) string {
 	case v.load == nil:
 		lines = append(lines, "looking at the cluster ...")
 	default:
-		lines = append(lines, v.load.summary())
+		lines = append(lines, v.load.summary()...)
 		for _, s := range v.load.Silent {
 			lines = append(lines, "no answer from "+s)
 		}

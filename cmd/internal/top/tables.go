@@ -53,7 +53,7 @@ const shownRows = 10
 // WriteTables prints all tables, sorted by a column.
 func (c *Report) WriteTables(w io.Writer, by string) error {
 	var b strings.Builder
-	fmt.Fprintln(&b, c.summary())
+	fmt.Fprintln(&b, strings.Join(c.summary(), "\n"))
 	for _, s := range c.Silent {
 		escape.Printf(&b, "no answer from %s\n", s)
 	}
@@ -69,10 +69,14 @@ func (c *Report) WriteTables(w io.Writer, by string) error {
 }
 
 // summary describes the load of the whole cluster.
-func (c *Report) summary() string {
+func (c *Report) summary() []string {
 	t := &c.Total
-	return fmt.Sprintf("%s requests/s, %s errors/s, in %s/s, out %s/s, 95 %% of the requests take up to %s",
-		rateText(t.Requests), rateText(t.Errors), sizeText(t.In), sizeText(t.Out), latencyText(t.Slow))
+	lines := []string{fmt.Sprintf("%s requests/s, %s errors/s, in %s/s, out %s/s, 95 %% of the requests take up to %s",
+		rateText(t.Requests), rateText(t.Errors), sizeText(t.In), sizeText(t.Out), latencyText(t.Slow))}
+	if len(c.Held) > 0 {
+		lines = append(lines, "held requests: "+c.Held.String())
+	}
+	return lines
 }
 
 // tableLines returns a table with its heads, sorted by a column.

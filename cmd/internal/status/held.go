@@ -1,0 +1,103 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	dto "github.com/prometheus/client_model/go"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/internal/cluster"
+)
+
+const (
+	heldMetric     = "ostor_s3gw_held_requests"
+	inFlightMetric = "ostor_s3gw_in_flight"
+)
+
+// HeldMetrics are the metrics that HeldIn reads.
+var HeldMetrics = []string{heldMetric, inFlightMetric, daemon.OutlookMetric}
+
+// Wait is a number of requests that wait for the same thing.
+type Wait struct {
+	For      string `json:"for"` // the id of a service, or "file system"
+	Requests int    `json:"requests"`
+}
+
+const fileSystem = "file system"
+
+// Held are the requests that gateways hold, the most first. A request can wait for several services.
+type Held []Wait
+
+// HeldIn returns what the gateways in some metrics hold. In a stall all requests of a gateway wait
+// for the file system, also those that are inside a server of its own process.
+func HeldIn(hosts []daemon.HostMetrics) Held {
+	waits := map[string]int{}
+	for _, h := range hosts {
+		stalled := map[string]bool{} // by gateway
+		for _, m := range h.Families[daemon.OutlookMetric].GetMetric() {
+			if label(m, "state") == discovery.Stalled.String() {
+				stalled[label(m, "service")] = m.GetGauge().GetValue() == 1
+			}
+		}
+		for _, m := range h.Families[inFlightMetric].GetMetric() {
+			if stalled[label(m, "service")] {
+				waits[fileSystem] += int(m.GetGauge().GetValue())
+			}
+		}
+		for _, m := range h.Families[heldMetric].GetMetric() {
+			if !stalled[label(m, "service")] {
+				waits[awaited(m)] += int(m.GetGauge().GetValue())
+			}
+		}
+	}
+	all := Held{}
+	for what, n := range waits {
+		if n > 0 {
+			all = append(all, Wait{what, n})
+		}
+	}
+	slices.SortFunc(all, func(a, b Wait) int { return cmp.Or(b.Requests-a.Requests, cmp.Compare(a.For, b.For)) })
+	return all
+}
+
+// awaited returns Wait.For of a series. A gateway that writes to the mount itself names no service.
+func awaited(m *dto.Metric) string {
+	what := label(m, "waits_for")
+	if id, err := cluster.ParseID(what); err != nil || id == 0 {
+		return fileSystem
+	}
+	return what
+}
+
+func label(m *dto.Metric, name string) string {
+	for _, l := range m.Label {
+		if l.GetName() == name {
+			return l.GetValue()
+		}
+	}
+	return ""
+}
+
+// shownWaits is how many waits fit into a line.
+const shownWaits = 3
+
+// String returns a line such as "12 for NS 0800000000000001, 1 for the file system".
+func (h Held) String() string {
+	var parts []string
+	for i, w := range h {
+		if i == shownWaits {
+			parts = append(parts, "more in --json")
+			break
+		}
+		what := "the " + fileSystem
+		if id, err := cluster.ParseID(w.For); err == nil {
+			what = TypeName(cluster.ServiceID(id)) + " " + w.For
+		}
+		parts = append(parts, fmt.Sprintf("%d for %s", w.Requests, what))
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,42 @@
+package ostor
+
+import (
+	"log/slog"
+	"path/filepath"
+	"testing"
+
+	"ostor/daemon"
+	"ostor/fsbackend"
+	"ostor/internal/rpc/wire"
+)
+
+// TestAskedInAFault makes the calls that only a fault of the mount leads to: a gateway asks a server
+// about its mount, and ostor status asks the gateways of its host without the mount.
+func TestAskedInAFault(t *testing.T) {
+	t.Parallel()
+	dir, c := t.TempDir(), daemon.Defaults()
+	c.Local, c.Run, c.Profile = filepath.Join(dir, "l"), filepath.Join(dir, "r"), "safe"
+	dir = filepath.Join(dir, "s3")
+	s, err := Start(t.Context(), Options{Dir: dir, Config: &c})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close() }()
+	got := daemon.LocalMetrics(t.Context(), c, []string{daemon.OutlookMetric})
+	if len(got) != 1 || len(got[0].Families[daemon.OutlookMetric].GetMetric()) != 3 {
+		t.Errorf("got %v, want the three outlooks of one process", got)
+	}
+	fsys, err := fsbackend.NewOS(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := &daemon.Env{Config: c, FS: fsys, Log: slog.New(slog.DiscardHandler)}
+	server, err := e.DialName(t.Context(), s.topology.Volume().Names[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = server.Close() }()
+	if _, err := server.Call(t.Context(), wire.OpMount, nil, nil); err != nil {
+		t.Error(err)
+	}
+}
