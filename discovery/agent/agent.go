@@ -88,6 +88,7 @@ type Agent struct {
 	ended     map[cluster.ServiceID]time.Duration // when the last process ended
 	accepted  map[cluster.ServiceID]serviceState  // offers of other hosts, for the next step
 	stepAt    time.Duration                       // when the last step began
+	wokeAt    time.Duration                       // when the last pause of the agent ended
 	leaving   bool                                // Run stops all processes
 	last      discovery.Heartbeat                 // the newest durable heartbeat
 	lastAt    time.Duration                       // when its writing began
@@ -271,7 +272,11 @@ func (a *Agent) step() {
 	var begin []launch
 	a.mu.Lock()
 	now := a.now()
-	a.placement.notePause(now, now-a.stepAt-a.opts.Unit/2)
+	if late := now - a.stepAt - a.opts.Unit/2; late >= shortGap*a.opts.Unit {
+		a.log.Warn("this agent has paused, or got no CPU time", logkey.Duration, late)
+		a.placement.notePause(now, late)
+		a.wokeAt = now
+	}
 	a.stepAt = now
 	take := func(s serviceState) {
 		j := &job{id: s.id, retry: forever}
@@ -349,7 +354,11 @@ func (a *Agent) step() {
 
 // logMountLocked logs when this host has lost the mount, and when it can read it again.
 func (a *Agent) logMountLocked(now time.Duration) {
-	blind := now-a.lookAt >= suspectAfter*a.opts.Unit
+	since := a.lookAt
+	if !a.blind { // a pause is no fault of the mount
+		since = max(since, a.wokeAt)
+	}
+	blind := now-since >= suspectAfter*a.opts.Unit
 	switch {
 	case blind && !a.blind:
 		a.log.Error("the mount does not answer: no services can run on this host", logkey.Duration, now-a.lookAt)

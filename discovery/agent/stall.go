@@ -55,11 +55,9 @@ func (p *placement) noteSlowHeartbeat(now, took time.Duration) {
 	}
 }
 
-// notePause is called at each step of the agent, with the time by which that is late.
+// notePause is called when the agent runs late by a short gap or more.
 func (p *placement) notePause(now, late time.Duration) {
-	if late >= p.units(shortGap) {
-		p.excuseHosts(now, p.units(skewFor), late >= p.units(longGap))
-	}
+	p.excuseHosts(now, p.units(skewFor), late >= p.units(longGap))
 }
 
 // resume is called when heartbeats of this host reach the mount after a long gap. Hosts that lived

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -220,6 +221,20 @@ func TestPause(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestPauseIsLogged checks that an agent does not blame the mount for its own pause.
+func TestPauseIsLogged(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a, log := newLogged(t)
+		a.services = []serviceState{}
+		time.Sleep(24 * unit)
+		a.step()
+		if !strings.Contains(log.String(), "has paused") || strings.Contains(log.String(), "mount") {
+			t.Errorf("the log has:\n%s", log)
+		}
+	})
 }
 
 // latePing is a process whose pings time out, because its host pauses during each of them.
