@@ -117,3 +117,19 @@ func (p *placement) successor(now time.Duration, id cluster.ServiceID, services 
 	p.offers[id] = offer{to, now}
 	return p.hosts[to].beat, true
 }
+
+// awaitsSuccessor reports whether a service that this host has offered does not serve yet. The next
+// handover waits for that, but for at most 8N. Otherwise a request could wait for both services,
+// and both name servers of a record could be away.
+func (p *placement) awaitsSuccessor(now time.Duration) bool {
+	for id, o := range p.offers {
+		if now-o.at >= p.units(nextAfter) {
+			delete(p.offers, id)
+		} else if !slices.ContainsFunc(p.living(), func(h cluster.HostID) bool {
+			return h != p.self && p.hosts[h].beat.Condition(id) == discovery.Active
+		}) {
+			return true
+		}
+	}
+	return false
+}

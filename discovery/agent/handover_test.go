@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -53,6 +55,25 @@ func TestHandoverAtOnce(t *testing.T) {
 		s.follow(plan)
 		s.await("drain", notOn(s.hosts[1]))
 		s.wantGaps(4, 0)
+	})
+}
+
+// TestDrainWithSlowStarts checks that a drained host has one service away at a time.
+func TestDrainWithSlowStarts(t *testing.T) {
+	inCluster(t, 2, 3, 3, func(s *simulation) {
+		s.await("begin", anywhere)
+		s.hosts[2].fs.Add(faultfs.Rule{Ops: faultfs.OpCreate, Name: fsbackend.ManifestName, Delay: 4 * unit})
+		plan := planOf(1, 2)
+		plan.Hosts[0].Drained = true
+		s.follow(plan)
+		for range 4 * 24 {
+			time.Sleep(unit / 4)
+			if n := s.spread(); n[1]+n[2] < 5 {
+				t.Errorf("only these services serve: %v", n)
+				return
+			}
+		}
+		s.wantGaps(3, 4*unit)
 	})
 }
 

@@ -210,7 +210,7 @@ func (p *placement) decide(now, looked time.Duration, services []serviceState,
 	}
 	d.leave = p.servicesToLeave(now, services, held)
 	if len(open) == 0 && len(d.take) == 0 && !p.hosts[p.self].cutOff && !p.handingOver && now >= p.tightUntil &&
-		len(p.awaited(now)) == 0 {
+		len(p.awaited(now)) == 0 && !p.awaitsSuccessor(now) {
 		if d.give = p.misplacedService(now, services, held); d.give == 0 && allRun {
 			d.give = p.serviceToHandOver(now, services, loads, held)
 		}
