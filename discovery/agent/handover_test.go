@@ -62,6 +62,7 @@ func TestHandoverAtOnce(t *testing.T) {
 func TestDrainWithSlowStarts(t *testing.T) {
 	inCluster(t, 2, 3, 3, func(s *simulation) {
 		s.await("begin", anywhere)
+		time.Sleep(10 * unit)
 		s.hosts[2].fs.Add(faultfs.Rule{Ops: faultfs.OpCreate, Name: fsbackend.ManifestName, Delay: 4 * unit})
 		plan := planOf(1, 2)
 		plan.Hosts[0].Drained = true
