@@ -10,8 +10,8 @@ import (
 	"ostor/internal/rpc/wire"
 )
 
-// TestAskedInAFault makes the calls that only a fault of the mount leads to: a gateway asks a server
-// about its mount, and ostor status asks the gateways of its host without the mount.
+// TestAskedInAFault makes the calls that only a fault of the mount leads to: a gateway asks a
+// server about its mount, and ostor status asks the gateways of its host without the mount.
 func TestAskedInAFault(t *testing.T) {
 	t.Parallel()
 	dir, c := t.TempDir(), daemon.Defaults()

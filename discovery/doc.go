@@ -57,8 +57,8 @@
 // New objects are not placed on object servers that failed a short time ago. So writes continue
 // when one of several object servers is down.
 //
-// A gateway also keeps a lookout (outlook.go). When a poll or a call fails, it asks servers on other
-// hosts, to tell its own loss of the mount or the network from a fault that all gateways have.
+// A gateway also keeps a lookout (outlook.go). When a poll or a call fails, it asks servers on
+// other hosts, to tell its own loss of the mount or the network from a fault of all gateways.
 //
 // # Goroutines
 //

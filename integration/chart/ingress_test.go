@@ -16,7 +16,8 @@ func TestIngressAllowsForHeldRequests(t *testing.T) {
 		{"hold-for: 5m", "", "930", "930"},
 		{"", prefix + `read-timeout: "77"`, "77", "300"},
 	} {
-		values := "settings: {" + tc.settings + "}\ningress: {s3: {host: a.example, annotations: {" + tc.annotations + "}}}"
+		values := "settings: {" + tc.settings + "}\n" +
+			"ingress: {s3: {host: a.example, annotations: {" + tc.annotations + "}}}"
 		var got map[string]string
 		for _, o := range decode(t, render(t, values)) {
 			if i, ok := o.(*networkingv1.Ingress); ok {

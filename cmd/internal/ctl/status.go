@@ -138,7 +138,7 @@ func withHeldHere(ctx context.Context, err error, settings func() (daemon.Config
 	if len(held) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w Held requests on this host: %s", err, held)
+	return fmt.Errorf("%w (held requests on this host: %s)", err, held)
 }
 
 // heartbeatLimit is how long a host may take for its next heartbeat. Tests replace it.

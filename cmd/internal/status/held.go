@@ -29,7 +29,7 @@ type Wait struct {
 
 const fileSystem = "file system"
 
-// Held are the requests that gateways hold, the most first. A request can wait for several services.
+// Held are the requests that gateways hold, the most first. One can wait for several services.
 type Held []Wait
 
 // HeldIn returns what the gateways in some metrics hold. In a stall all requests of a gateway wait

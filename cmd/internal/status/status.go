@@ -61,7 +61,8 @@ func Read(ctx context.Context, o Options) (*Report, error) {
 	return r, nil
 }
 
-// AskFor is how long gateways may take to say what they hold. An agent waits 2 s for a frozen server.
+// AskFor is how long gateways may take to say what they hold. An agent waits 2 s for a frozen
+// server.
 const AskFor = 4 * time.Second
 
 func readHeld(ctx context.Context, o Options) Held {
@@ -75,7 +76,7 @@ func readHeld(ctx context.Context, o Options) Held {
 	return HeldIn(hosts)
 }
 
-// serviceMetrics show LiveMetrics which servers share a process, so that it asks that one only once.
+// serviceMetrics show LiveMetrics which servers share a process, so that it asks it only once.
 var serviceMetrics = []string{"ostor_ns_guards", "ostor_os_objects"}
 
 // judge adds problems of the free space, and sets the status.
