@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -188,10 +189,14 @@ func (g *gate) getUp() {
 
 // probeForSleepers probes the destination, and wakes the sleepers when the outlook changes.
 func (g *gate) probeForSleepers() {
-	begin, before := time.Now(), Connected
+	begin, before, left := time.Now(), Connected, false
 	for g.keepProbing() {
 		now := g.t.noteOutlook()
 		if now == CutOff || before == Stalled && now != Stalled {
+			g.wake()
+		}
+		if !left && g.hasLeft() {
+			left = true
 			g.wake()
 		}
 		if before = now; g.to.probe() {
@@ -206,6 +211,12 @@ func (g *gate) probeForSleepers() {
 		}
 		_ = pause.For(g.t.ctx, next)
 	}
+}
+
+// hasLeft reports whether the volume has the service no more. Then nobody starts it again.
+func (g *gate) hasLeft() bool {
+	v := g.t.view.Load()
+	return v.objects[g.service] == nil && !slices.Contains(v.volume.Names, g.service)
 }
 
 func (g *gate) keepProbing() bool {

@@ -115,6 +115,9 @@ func (h *heldCall) timeLeft() (time.Duration, error) {
 	if stalled := t.stalled.Load(); stalled != 0 && t.age()-stalled <= int64(waited) {
 		limit *= hold.StallFactor
 	}
+	if h.gate.hasLeft() {
+		limit = min(limit, t.opts.RetryFor)
+	}
 	if waited >= limit {
 		return 0, h.refusal(fmt.Sprintf("the request has waited for %v", waited.Round(time.Second)))
 	}

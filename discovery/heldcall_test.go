@@ -112,6 +112,33 @@ func TestHeldUntilSuccessor(t *testing.T) {
 	}
 }
 
+// TestRemovedServiceIsNotAwaited: a reader must soon look where the bytes have moved.
+func TestRemovedServiceIsNotAwaited(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const removedAfter = 10 * time.Second
+		w := newHeldWorld(t, 2)
+		server, _ := w.object(1)
+		id := w.volume.Objects()[1]
+		w.mu.Lock()
+		delete(w.objs, id.String())
+		w.mu.Unlock()
+		time.AfterFunc(removedAfter, func() {
+			w.volume.DropObjects(id)
+			w.volume.Epoch++
+			if err := PublishVolume(w.fs, w.volume); err != nil {
+				t.Error(err)
+			}
+		})
+		begin := time.Now()
+		err := server.ReadObject(w.ctx, cluster.NewObjectID(), 0, 1, io.Discard)
+		took := time.Since(begin)
+		if !errors.Is(err, fault.Unavailable) || took < removedAfter || took > 2*removedAfter {
+			t.Errorf("after %v: %v", took, err)
+		}
+	})
+}
+
 func TestHoldEnds(t *testing.T) {
 	t.Parallel()
 	outlook := func(w *heldWorld, at time.Duration, o Outlook) {
