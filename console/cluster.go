@@ -2,9 +2,11 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"ostor/gateway/admin"
 	"ostor/internal/text/parse"
@@ -22,6 +24,9 @@ type clusterPage struct {
 
 // shownServices is how many services the page shows, unless the visitor wants all.
 const shownServices = 100
+
+// historyTime is how long the page waits for its chart. It is needed most when a server is away.
+const historyTime = 3 * time.Second
 
 func (v *visit) showCluster() error {
 	p := &clusterPage{}
@@ -55,8 +60,9 @@ func (v *visit) showCluster() error {
 	} {
 		p.Work = append(p.Work, field{w.name, w.write(w.value)})
 	}
-	var h admin.UsageHistory
-	if v.manage("GET", "/usage-history", nil, &h) == nil { // the rest of the page is useful without it
+	ctx, cancel := context.WithTimeout(v.r.Context(), historyTime)
+	defer cancel()
+	if h, _, err := admin.Call[admin.UsageHistory](ctx, v.send, "GET", "/usage-history", "", nil); err == nil {
 		used := func(u *admin.UsagePoint) int64 { return u.StorageUsed }
 		p.Storage = newChart("Storage", &h, parse.DecimalSize.Format, curve{"", used})
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"ostor/internal/cluster"
 )
@@ -22,7 +23,7 @@ func (w *nullWriter) Write(p []byte) (int, error) { return len(p), nil }
 func benchmark(b *testing.B, method, target, body string, ofBucket ...cluster.Attribute) {
 	s := &site{t: &testing.T{}, cluster: newFake(1)}
 	users := fakeAccounts{alice: {AccessKey: alice, Secret: "alice's secret", UserID: 1}}
-	g, err := New(Options{EmbedBytes: -1, Topology: s.cluster, Accounts: users})
+	g, err := New(Options{EmbedBytes: -1, Topology: s.cluster, Accounts: users, HoldFor: time.Minute})
 	if err != nil {
 		b.Fatal(err)
 	}

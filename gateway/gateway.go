@@ -73,9 +73,9 @@ type Gateway struct {
 
 var _ http.Handler = (*Gateway)(nil)
 
-// New returns a Gateway. It returns fault.Invalid when a required option is missing, a domain is not
-// a host name, or HoldFor is out of range. It returns the error of the registerer when the metrics
-// are already registered.
+// New returns a Gateway. It returns fault.Invalid when a required option is missing, a domain is
+// not a host name, or HoldFor is out of range. It returns the error of the registerer when the
+// metrics are already registered.
 func New(o Options) (*Gateway, error) {
 	if o.Topology == nil || o.Accounts == nil {
 		return nil, fault.New(fault.Invalid, "gateway: Topology and Accounts are required")

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"net/http"
+	"path"
 
 	"ostor/discovery"
 	"ostor/gateway/account"
@@ -34,7 +35,8 @@ func (c *call) optional() context.Context { return c.held.Without(c.r.Context())
 // chooseWaits decides before the authentication what is worth a wait.
 func (c *call) chooseWaits() {
 	switch ctx := c.r.Context(); {
-	case c.op == management && c.r.URL.Path == admin.Prefix+"/cluster": // it must show a fault at once
+	case c.op == management && c.r.URL.Path == admin.Prefix+"/cluster",
+		c.op == minioAdmin && path.Base(c.r.URL.Path) == "info": // these must show a fault at once
 		c.req = *c.r.WithContext(hold.Without(ctx))
 	case c.needsFreshKey():
 		c.req = *c.r.WithContext(account.WithoutStale(ctx))

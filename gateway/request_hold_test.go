@@ -170,7 +170,8 @@ func TestHeldRequests(t *testing.T) {
 				for range c.requests {
 					clients.Go(func() {
 						status := overPipe(l, signedBytes(g, c.method, c.target, c.body))
-						if late := time.Since(begun) - min(c.limit, away); status != c.want || late.Abs() > time.Second {
+						late := time.Since(begun) - min(c.limit, away)
+						if status != c.want || late.Abs() > time.Second {
 							t.Errorf("got %d after %v, want %d", status, time.Since(begun), c.want)
 						}
 					})

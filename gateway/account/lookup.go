@@ -63,8 +63,8 @@ func (a *Accounts) Identity(ctx context.Context, id cluster.UserID) (s3.Credenti
 
 type withoutStaleKey struct{}
 
-// WithoutStale returns a context for a request that has no use for stale credentials. If the gateway
-// can hold that request, its lookups wait for the name server instead.
+// WithoutStale returns a context for a request that has no use for stale credentials. If the
+// gateway can hold that request, its lookups wait for the name server instead.
 func WithoutStale(ctx context.Context) context.Context {
 	if hold.Of(ctx) == nil {
 		return ctx

@@ -91,7 +91,7 @@ func everyKind(s *site) (all []kind) {
 	add(200, "PUT", "/box/large?acl", "", "X-Amz-Acl: bucket-owner-full-control")
 	add(204, "DELETE", "/box/old", "")
 	const keys = "<Delete><Object><Key>a</Key></Object><Object><Key>b</Key></Object></Delete>"
-	add(200, "POST", "/box?delete", keys, "Content-Md5: "+harness.ContentMD5(keys))
+	add(200, "POST", "/box?delete", keys, harness.ContentMD5(keys))
 	add(200, "POST", upload, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+
 		"</ETag></Part></CompleteMultipartUpload>")
 	const form = "Content-Type: application/x-www-form-urlencoded"
@@ -104,53 +104,67 @@ func everyKind(s *site) (all []kind) {
 	return all
 }
 
-// BenchmarkBoundHeld holds 5,000 requests of one user in a gateway with 512 MiB, half of them
-// writes. It fails if one of them or of the others fails, if requests to a healthy server lose more
-// than a tenth of their rate, or if the gateway has needed more memory.
+// BenchmarkBoundHeld holds 5,000 requests of one user in a gateway, half of them writes. It fails
+// if any request fails, if those to a healthy server lose more than a tenth of their rate, or if
+// the gateway exceeds its memory. A second gateway, which holds nothing, gives the usual rate.
 func BenchmarkBoundHeld(b *testing.B) {
-	const crowd, mib = 5000, 512
 	for _, name := range []string{"killed", "frozen"} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				s := newSite(b, 2, "--memory", fmt.Sprint(mib, "MiB"))
-				away, healthy := s.directoryOn(0), s.directoryOn(1)
-				for _, dir := range []string{away, healthy} {
-					s.want(http.StatusOK, harness.Request{Method: "PUT", URL: dir + "key", Body: "x"})
-				}
-				back := faults[name](s)
-				s.rate(healthy+"key", 2*account.MaxTTL) // the partner takes the records over
-				alone, idle := s.rate(healthy+"key", 5*time.Second), s.metric("go_memstats_stack_inuse_bytes")
-
-				var clients sync.WaitGroup
-				for i := range crowd {
-					q := harness.Request{Method: "GET", URL: away + "key"}
-					if i%2 == 1 {
-						q = harness.Request{Method: "PUT", URL: fmt.Sprint(away, i), Body: strings.Repeat("x", 1000)}
-					}
-					clients.Go(func() { s.want(http.StatusOK, q) })
-					if sent := i + 1; sent%1000 == 0 { // more at once are too many for a healthy server too
-						harness.Within(patience).Until(b, "all are held", func() bool { return b.Failed() || s.held() == sent })
-					}
-				}
-				beside := s.rate(healthy+"key", 5*time.Second)
-				b.ReportMetric(s.metric("ostor_s3gw_held_bytes")/crowd/1024, "KiB-counted/request")
-				b.ReportMetric((s.metric("go_memstats_stack_inuse_bytes")-idle)/crowd/1024, "KiB-stack/request")
-
-				clients.Go(func() { s.rate(healthy+"key", 3*time.Second) })
-				back()
-				begun := time.Now()
-				clients.Wait()
-				peak, err := s.gateway.PeakMemory()
-				harness.Must(b, err)
-				b.ReportMetric(time.Since(begun).Seconds(), "s/wake")
-				b.ReportMetric(alone, "requests/s")
-				b.ReportMetric(beside/alone, "of-the-rate")
-				b.ReportMetric(float64(peak>>20), "MiB")
-				if beside < 0.9*alone || peak > mib<<20 {
-					b.Errorf("%.0f requests a second instead of %.0f, with %d MiB", beside, alone, peak>>20)
-				}
+				holdThousands(b, faults[name])
 			}
 		})
+	}
+}
+
+func holdThousands(b *testing.B, fault func(*site) func()) {
+	const crowd, atOnce = 5000, 1000 // more at once are too many for a healthy server too
+	s := newSite(b, 2)
+	other, away, healthy := s.withGateway(), s.bucketOn(0), s.bucketOn(1)+"key"
+	for _, path := range []string{away + "key", healthy} {
+		s.want(http.StatusOK, harness.Request{Method: "PUT", URL: path, Body: "x"})
+	}
+	back := fault(s)
+	for range 3 { // the partner takes the records over
+		s.rate(healthy, time.Second)
+		other.rate(healthy, time.Second)
+	}
+
+	var clients sync.WaitGroup
+	for sent := 1; sent <= crowd; sent++ {
+		q := harness.Request{Method: "GET", URL: away + "key"}
+		if sent%2 == 0 {
+			q = harness.Request{Method: "PUT", URL: fmt.Sprint(away, sent), Body: strings.Repeat("x", 1000)}
+		}
+		clients.Go(func() { s.want(http.StatusOK, q) })
+		if sent%atOnce == 0 {
+			harness.Within(patience).Until(b, "all are held", func() bool { return b.Failed() || s.held() == sent })
+		}
+	}
+	var beside, alone float64
+	const rounds = 30
+	for range rounds {
+		beside += s.rate(healthy, 250*time.Millisecond) / rounds
+		alone += other.rate(healthy, 250*time.Millisecond) / rounds
+	}
+	perRequest := func(metric string) float64 { return (s.metric(metric) - other.metric(metric)) / crowd / 1024 }
+	b.ReportMetric(perRequest("ostor_s3gw_held_bytes"), "KiB-counted/request")
+	b.ReportMetric(perRequest("go_memstats_stack_inuse_bytes"), "KiB-stack/request")
+
+	var others sync.WaitGroup
+	others.Go(func() { s.rate(healthy, 5*time.Second) })
+	back()
+	begun := time.Now()
+	clients.Wait()
+	b.ReportMetric(time.Since(begun).Seconds(), "s/wake")
+	others.Wait()
+	peak, err := s.gateway.PeakMemory()
+	harness.Must(b, err)
+	b.ReportMetric(alone, "requests/s")
+	b.ReportMetric(beside/alone, "of-the-rate")
+	b.ReportMetric(float64(peak>>20), "MiB")
+	if beside < 0.9*alone || peak > memory<<20 {
+		b.Errorf("%.0f requests a second instead of %.0f, with %d MiB", beside, alone, peak>>20)
 	}
 }
 

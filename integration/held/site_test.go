@@ -19,7 +19,6 @@ import (
 	"ostor/daemon"
 	"ostor/integration/internal/harness"
 	"ostor/integration/programs"
-	"ostor/internal/cluster"
 )
 
 func TestMain(m *testing.M) { programs.Main(m) }
@@ -34,11 +33,12 @@ type site struct {
 	names     []*harness.Process
 	gateway   *harness.Process
 	endpoint  string
+	metrics   string // its socket
 	keys      harness.Keys
 	transport *http.Transport
 }
 
-func newSite(t testing.TB, names int, gatewayArgs ...string) *site {
+func newSite(t testing.TB, names int) *site {
 	t.Helper()
 	bin, err := programs.Build("ostor/cmd/...")
 	harness.Must(t, err)
@@ -51,12 +51,24 @@ func newSite(t testing.TB, names int, gatewayArgs ...string) *site {
 	for _, id := range s.volume.NameServers {
 		s.names = append(s.names, s.start("ostor-ns", "--service", id))
 	}
-	s.gateway = s.start("ostor-s3gw", append(gatewayArgs, "--listen", "127.0.0.1:0", "--hold-for", "10m",
-		"--metrics", "unix:"+s.path("metrics"))...)
-	s.endpoint = s.gateway.Ready(t, `ready (http\S+)`, patience)[1]
 	s.keys = s.user("a@example.com")
+	s = s.withGateway()
 	s.want(http.StatusOK, harness.Request{Method: "PUT", URL: "/box"})
 	return s
+}
+
+// memory is what a gateway may use, in MiB.
+const memory = 512
+
+// withGateway returns the site as the clients of one more gateway see it.
+func (s *site) withGateway() *site {
+	s.t.Helper()
+	seen := *s
+	seen.metrics = filepath.Join(harness.ShortDir(s.t), "metrics")
+	seen.gateway = s.start("ostor-s3gw", "--listen", "127.0.0.1:0", "--hold-for", "10m",
+		"--memory", fmt.Sprint(memory, "MiB"), "--metrics", "unix:"+seen.metrics)
+	seen.endpoint = seen.gateway.Ready(s.t, `ready (http\S+)`, patience)[1]
+	return &seen
 }
 
 func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
@@ -112,7 +124,7 @@ func (s *site) want(status int, q harness.Request) harness.Reply {
 // metric returns the sum of the series of one of the gateway's metrics.
 func (s *site) metric(name string) (sum float64) {
 	s.t.Helper()
-	text, err := harness.Metrics(s.path("metrics"))
+	text, err := harness.Metrics(s.metrics)
 	harness.Must(s.t, err)
 	for _, m := range regexp.MustCompile(`(?m)^`+name+`(?:\{.*\})? (\S+)$`).FindAllStringSubmatch(text, -1) {
 		v, err := strconv.ParseFloat(m[1], 64)
@@ -124,24 +136,27 @@ func (s *site) metric(name string) (sum float64) {
 
 func (s *site) held() int { return int(s.metric("ostor_s3gw_held_requests")) }
 
-// directoryOn returns a directory of the bucket whose keys are on a name server.
-func (s *site) directoryOn(server int) string {
+// bucketOn makes a bucket whose keys without a slash are on a name server, and returns its path.
+func (s *site) bucketOn(server int) string {
 	s.t.Helper()
 	c := daemon.Defaults()
 	c.Run, c.Log = s.path("run"), "error"
 	running, err := daemon.FindRunning(c, s.path("mount"))
 	harness.Must(s.t, err)
 	defer func() { harness.Must(s.t, running.Close()) }()
-	ns, err := running.NameServerOfBucket("box")
-	harness.Must(s.t, err)
-	b, err := ns.GetBucket(s.t.Context(), "box")
-	harness.Must(s.t, err)
-	id, err := cluster.ParseID(s.volume.NameServers[server])
-	harness.Must(s.t, err)
 	v := running.Volume()
-	for i, slots := 0, v.KeySlotsOf(cluster.ServiceID(id)); ; i++ {
-		if dir := fmt.Sprint(i, "/"); slots.Has(v.BucketSlots.SlotOf(b.ID, dir)) {
-			return "/box/" + dir
+	slots := v.KeySlotsOf(v.Names[server])
+	for i := range 100 {
+		name := fmt.Sprint("box-", server, "-", i)
+		s.want(http.StatusOK, harness.Request{Method: "PUT", URL: "/" + name})
+		ns, err := running.NameServerOfBucket(name)
+		harness.Must(s.t, err)
+		b, err := ns.GetBucket(s.t.Context(), name)
+		harness.Must(s.t, err)
+		if slots.Has(v.BucketSlots.SlotOf(b.ID, "")) {
+			return "/" + name + "/"
 		}
 	}
+	s.t.Fatal("no bucket has its keys on this name server")
+	return ""
 }

@@ -345,16 +345,21 @@ func (s *Store) guardResult() chan guardOutcome {
 const (
 	SmallBytes = 128 << 10 // larger bodies are streamed
 	tinyBytes  = 16 << 10
+	pageBytes  = 4 << 10 // thousands of held requests may keep one
 )
 
 var (
+	pageBodies  = sync.Pool{New: func() any { return new([pageBytes]byte) }}
 	tinyBodies  = sync.Pool{New: func() any { return new([tinyBytes]byte) }}
 	smallBodies = sync.Pool{New: func() any { return new([SmallBytes]byte) }}
 )
 
 // BufferBytes returns the memory of a [Buffer].
 func BufferBytes(size int64) int64 {
-	if size <= tinyBytes {
+	switch {
+	case size <= pageBytes:
+		return pageBytes
+	case size <= tinyBytes:
 		return tinyBytes
 	}
 	return SmallBytes
@@ -363,6 +368,10 @@ func BufferBytes(size int64) int64 {
 // Buffer returns a pooled buffer with length size, at most SmallBytes, and the function
 // that returns it to the pool.
 func Buffer(size int64) (b []byte, release func()) {
+	if size <= pageBytes {
+		t := pageBodies.Get().(*[pageBytes]byte)
+		return t[:size], func() { pageBodies.Put(t) }
+	}
 	if size <= tinyBytes {
 		t := tinyBodies.Get().(*[tinyBytes]byte)
 		return t[:size], func() { tinyBodies.Put(t) }

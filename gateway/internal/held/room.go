@@ -16,8 +16,8 @@ import (
 
 const (
 	// requestBytes is the memory of a held request with its connection, headers and stacks, and
-	// tlsBytes what TLS adds. BenchmarkBoundHeld in integration/held shows the real figures.
-	requestBytes = 40 << 10
+	// tlsBytes what TLS adds. BenchmarkBoundHeld in integration/held compares it with the process.
+	requestBytes = 32 << 10
 	tlsBytes     = 16 << 10
 
 	// lookEvery is the time between two looks at the clients of held requests.
@@ -32,7 +32,7 @@ type Options struct {
 	Most   int           // requests, because each needs an open file; at least 1
 	// HungUp reports whether the client of the request with this context has closed its connection.
 	HungUp func(context.Context) bool
-	// Outlook reports whether the mount stands still on all hosts, and whether this host is cut off.
+	// Outlook reports whether the mount stalls on all hosts, and whether this host is cut off.
 	Outlook func() (stalled, cutOff bool)
 }
 
@@ -63,7 +63,7 @@ const (
 func NewRoom(o Options) *Room {
 	m := &Room{opts: o, began: time.Now(), requests: map[*Request]struct{}{}, services: map[uint64]int{},
 		outcomes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "ostor_s3gw_held_total",
-			Help: "Requests that had to wait for a service: served, timed_out, refused (too many waited), client_left."},
+			Help: "Held requests that have ended: served, timed_out, client_left; and refused, as too many waited."},
 			[]string{"outcome"}),
 		waits: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "ostor_s3gw_held_seconds",
 			Help:    "Time for which a request was held.",

@@ -90,7 +90,7 @@ func (q *Queue) Aside() (places int, bytes int64) {
 }
 
 // Await is [Place.Reserve] for a place that is set aside. It waits for the memory, because all
-// that have woken ask for it at the same moment. It returns ErrBusy when ctx ends or stop is closed.
+// that have woken ask for it at the same moment. It returns ErrBusy when ctx ends or stop closes.
 func (p *Place) Await(ctx context.Context, bytes int64, stop <-chan struct{}) error {
 	q := p.queue
 	q.mu.Lock()

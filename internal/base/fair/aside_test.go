@@ -70,7 +70,8 @@ func TestWakeTogether(t *testing.T) {
 			all.Go(func() {
 				defer p.Leave()
 				q.Wake(p)
-				if err := errors.Join(p.Enter(t.Context(), q, s, Reads), p.Await(t.Context(), stream, nil)); err != nil {
+				err := errors.Join(p.Enter(t.Context(), q, s, Reads), p.Await(t.Context(), stream, nil))
+				if err != nil {
 					t.Errorf("one that has woken: %v", err)
 				}
 				if n := streaming.Add(stream); n > memory {
