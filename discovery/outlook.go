@@ -175,6 +175,9 @@ func (w *watch) look(ctx context.Context) {
 			}
 			return
 		case <-rounds.C:
+			if len(seen) > 0 { // the mount has answered during the last round
+				continue
+			}
 			w.t.holdCalls()
 			if f := w.judgeHang(ctx); len(seen) == 0 {
 				w.adopt(f)

@@ -223,7 +223,7 @@ func TestOutlook(t *testing.T) {
 						b.Store(false)
 					}
 				})
-				c.becomes(Connected, 5*time.Second, 10*time.Second)
+				c.becomes(Connected, 4*time.Second, 10*time.Second)
 				if _, err := c.fs.Stat(probeFile); err == nil {
 					t.Error("the probe has left its file")
 				}

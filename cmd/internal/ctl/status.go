@@ -121,8 +121,8 @@ func readStatus(ctx context.Context, args []string, settings func() (daemon.Conf
 	return status.Read(ctx, o)
 }
 
-// withHeldHere adds to the error of a mount that hangs what the gateways of this host hold. Only the
-// mount knows the other hosts.
+// withHeldHere adds to the error of a mount that hangs what the gateways of this host hold. Only
+// the mount knows the other hosts.
 func withHeldHere(ctx context.Context, err error, settings func() (daemon.Config, error)) error {
 	if !errors.Is(err, fault.Unavailable) {
 		return err
