@@ -124,6 +124,10 @@ func errExists(id cluster.ObjectID) error {
 func (s *Server) commitNew(ctx context.Context, id cluster.ObjectID, rec *recordBuilder,
 	data []byte) (cluster.ObjectInfo, error) {
 	err := s.commitBlocks(ctx, rec.addrs, func(tx *store.Tx) error {
+		// After a stall of the mount, thousands of calls can be here whose clients have left.
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		_, _, ok, err := loadHead(tx, id)
 		if err != nil {
 			return err

@@ -1,0 +1,36 @@
+package objserver
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// TestAbandonedCreate lets a client give up while its call waits for the store. The call must not
+// take time from those that come later.
+func TestAbandonedCreate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := openChecked(t, testOptions(newFS(t), &owner{generation: 1}))
+		moves := make(chan struct{})
+		time.AfterFunc(time.Minute, func() { close(moves) })
+		go func() { _ = s.store.Update(t.Context(), func(*store.Tx) error { <-moves; return nil }) }()
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		id, data := cluster.NewObjectID(), content(1, 100)
+		if _, err := s.CreateObject(ctx, id, 100, bytes.NewReader(data)); fault.KindOf(err) != fault.Unavailable {
+			t.Errorf("the call ends with %v", err)
+		}
+		if _, err := s.StatObject(t.Context(), id); !errors.Is(err, fault.NotFound) || s.Stats().Allocated > 0 {
+			t.Errorf("got %v, and %d bytes are allocated", err, s.Stats().Allocated)
+		}
+	})
+}
