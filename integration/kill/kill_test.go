@@ -52,7 +52,8 @@ func TestMain(m *testing.M) {
 func config(dir string) daemon.Config {
 	return daemon.Config{Local: dir + ".local", Run: dir + ".run", Profile: "safe", Reads: 100, Listen: "127.0.0.1:0",
 		Region: "us-east-1", Names: 2, Objects: 2, RPC: "unix",
-		Garbage: 50 * time.Millisecond, Cache: 4, Memtable: 2, LogBytes: 16, Log: "warn"}
+		Garbage: 50 * time.Millisecond, Cache: 4, Memtable: 2, LogBytes: 16, Log: "warn",
+		HoldFor: daemon.Defaults().HoldFor}
 }
 
 func serve(dir string) {

@@ -5,9 +5,9 @@ package kill
 import (
 	"context"
 	"errors"
-	"flag"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -25,8 +25,6 @@ import (
 	"ostor/internal/testkit/longtest"
 	"ostor/internal/testkit/testseed"
 )
-
-var pauseFlag = flag.Duration("pause", 0, "the length of one more pause in TestPausesUnderLoad")
 
 // startBrief starts a server whose leases have the profile lease.Test. Its client waits for ever.
 func startBrief(t *testing.T, cmd *exec.Cmd) *server {
@@ -105,10 +103,7 @@ func TestPausesUnderLoad(t *testing.T) {
 	p := lease.Test
 	pauses := []time.Duration{p.N, p.Validity() - p.N, p.Validity(), p.Wait(), 3 * p.Wait()}
 	if longtest.On(t) {
-		pauses = append(pauses, 70*time.Second) // beyond the timeouts of requests
-	}
-	if *pauseFlag > 0 {
-		pauses = append(pauses, *pauseFlag)
+		pauses = append(pauses, 70*time.Second) // longer than a client may stall
 	}
 	dir := filepath.Join(t.TempDir(), "s3")
 	srv := startBrief(t, command(dir))
@@ -161,4 +156,27 @@ func TestTakeoverDuringAPause(t *testing.T) {
 		}
 	}
 	verify(t, 0, second, l.workers)
+}
+
+// TestCopyDuringAPause puts a copy of the services in their place. The paused server must not go on
+// with files that have lost their names.
+func TestCopyDuringAPause(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "s3")
+	srv := startBrief(t, command(dir))
+	srv.Signal(syscall.SIGSTOP)
+	time.Sleep(lease.Test.Wait())
+	services, old := filepath.Join(dir, "services"), dir+".old"
+	harness.Must(t, os.Rename(services, old))
+	out, err := exec.Command("cp", "-a", old, services).CombinedOutput() // keeps the holes
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	srv.Signal(syscall.SIGCONT)
+	if _, err := srv.s3.CreateBucket(t.Context(), &awss3.CreateBucketInput{Bucket: &buckets[0]}); err == nil {
+		t.Fatal("the server has acknowledged a write")
+	}
+	if err := srv.Wait(); harness.ExitCode(err) != daemon.ExitLost {
+		t.Errorf("the server ended with %v, want exit code %d", err, daemon.ExitLost)
+	}
 }
