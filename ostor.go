@@ -49,8 +49,8 @@ type Options struct {
 	// Log gets messages. Nil: none.
 	Log *slog.Logger
 	// OnLost is called when a service lost its ownership or its storage. Requests that need it then
-	// fail. Nothing acknowledged is lost: close the server and start it again. A pause of the process
-	// or its storage is no loss, unless another process has taken over. May be nil.
+	// fail. Nothing acknowledged is lost: close the server and start it again. A pause of the
+	// process or its storage is no loss, unless another process has taken over. May be nil.
 	OnLost func(error)
 	// Config has all other settings. Nil: daemon.Defaults().
 	Config *daemon.Config

@@ -300,6 +300,7 @@ func TestSleepOnAFullDisk(t *testing.T) {
 
 // TestStopDuringAStall: whatever stops a service, nobody waits for ever.
 func TestStopDuringAStall(t *testing.T) {
+	release := func(l *Lease) { _ = l.Release(context.Background()) }
 	for name, test := range map[string]struct {
 		after time.Duration // from the begin of the stall
 		stop  func(*Lease)
@@ -307,7 +308,7 @@ func TestStopDuringAStall(t *testing.T) {
 	}{
 		"Hurry before the deadline": {time.Second, (*Lease).Hurry, 24 * time.Second},
 		"Hurry":                     {time.Hour, (*Lease).Hurry, 5 * time.Second},
-		"Release":                   {time.Hour, func(l *Lease) { _ = l.Release(context.Background()) }, 5 * time.Second},
+		"Release":                   {time.Hour, release, 5 * time.Second},
 		"Close":                     {time.Hour, func(l *Lease) { _ = l.Close() }, 0},
 		"Fail":                      {time.Hour, func(l *Lease) { l.Fail(syscall.EIO) }, 0},
 	} {
@@ -357,7 +358,8 @@ func TestStallWhileAcquiring(t *testing.T) {
 				o.FS, o.Takeover, o.MayLapse = f, true, true
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				time.AfterFunc(time.Second, func() { f.Add(faultfs.Rule{Ops: faultfs.OpList, Name: "gen", Stuck: stuck}) })
+				stall := faultfs.Rule{Ops: faultfs.OpList, Name: "gen", Stuck: stuck}
+				time.AfterFunc(time.Second, func() { f.Add(stall) })
 				time.AfterFunc(time.Minute, func() {
 					if cancelled {
 						cancel()

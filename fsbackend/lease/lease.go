@@ -75,8 +75,8 @@ type Options struct {
 	Resume func() uint64
 
 	// MayLapse makes a passed deadline a pause instead of the end (rule 9): Check waits until a
-	// renewal decides. That takes as long as the mount hangs, so call [Lease.Hurry] when the process
-	// begins to stop.
+	// renewal decides. That takes as long as the mount hangs, so call [Lease.Hurry] when the
+	// process begins to stop.
 	MayLapse bool
 
 	Info   string       // describes the owner in messages: command, pid, host name; at most 1024 bytes
