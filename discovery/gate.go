@@ -226,10 +226,13 @@ func (g *gate) keepProbing() bool {
 	return g.probing
 }
 
-// noteOutlook returns the outlook, and remembers the last stall.
+// stallPolls is how many polls must have been missed for a stall, or for a pause of this process.
+const stallPolls = 10
+
+// noteOutlook returns the outlook, and remembers the last stall or pause.
 func (t *Topology) noteOutlook() Outlook {
 	o := t.Outlook()
-	if o == Stalled {
+	if o == Stalled || t.MountSilence() > stallPolls*t.opts.PollEvery {
 		t.stalled.Store(t.age())
 	}
 	return o

@@ -160,6 +160,9 @@ func TestHoldEnds(t *testing.T) {
 		"client left": {func(w *heldWorld) {
 			time.AfterFunc(7*time.Second, func() { close(w.request.Left) })
 		}, 7 * time.Second, "nobody waits"},
+		"pause": {func(w *heldWorld) { // after it, the last poll is long ago
+			time.AfterFunc(20500*time.Millisecond, func() { w.tp.read.Store(1) })
+		}, hold.StallFactor * holdFor, "has waited for 2m30s"},
 		"stall": {func(w *heldWorld) {
 			outlook(w, 4*time.Second, Stalled)
 			outlook(w, 40*time.Second, Connected)

@@ -87,7 +87,7 @@ type Topology struct {
 	removed atomic.Bool // the volume was removed
 	marking atomic.Bool // RecordLoss writes a mark
 	lookout lookout
-	stalled atomic.Int64 // when a held call last found the outlook Stalled: see age
+	stalled atomic.Int64 // when a stall or pause was last noted: see age
 
 	mu           sync.Mutex
 	closed       bool
@@ -553,6 +553,7 @@ func (p *poller) readMount(known *witnesses) bool {
 		t.log.Warn("cannot read the list of changes; the known servers stay in use", logkey.Error, err)
 		return false
 	}
+	t.noteOutlook() // before the silence is forgotten
 	t.read.Store(t.age())
 	if p.reads++; missed || p.reads%sweepPolls == 0 {
 		p.volume, p.settings, p.services = true, true, true

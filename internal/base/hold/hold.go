@@ -33,7 +33,7 @@ type Request interface {
 }
 
 // StallFactor is by how much a request may exceed its limit when the file system stands still on
-// all hosts. Nobody could serve it sooner.
+// all hosts, or the gateway pauses. Nobody could serve it sooner.
 const StallFactor = 3
 
 // MaxLimit is the highest [Request.Limit]. Name servers do not remember a change for ever.
