@@ -213,7 +213,7 @@ func (w *watch) judgeHang(ctx context.Context) finding {
 		return mountHangs
 	case v.best == mountStalls || v.hosts == 0:
 		return standsStill
-	case v.best == reached: // servers that have ended, are frozen, or don't know the call
+	case v.best == reached: // servers that have ended, or don't know the call
 		return finding{}
 	case v.noRoute:
 		return noRoute
@@ -303,7 +303,7 @@ type testimony uint8
 const (
 	unreached   testimony = iota // no packet came back from its host
 	reached                      // nothing is known about its mount
-	mountStalls                  // its mount hangs or fails
+	mountStalls                  // its mount hangs or fails, or it is frozen
 	mountWorks
 )
 
@@ -345,6 +345,9 @@ func (w *watch) ask(ctx context.Context, o Owner, askMount bool) testimony {
 	c, err := w.opts.Dial(dialing, o)
 	if isUnreached(err) {
 		return unreached
+	}
+	if err != nil && dialing.Err() != nil { // it is frozen, and CephFS makes the others wait for its host
+		return mountStalls
 	}
 	if err != nil {
 		return reached

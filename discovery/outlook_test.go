@@ -187,6 +187,8 @@ func TestOutlook(t *testing.T) {
 			fault: func(c *outlooks) { c.all(func(h *lookedAt) { h.writesHang.Store(true) }) }},
 		{name: "writes wait for the other host, which is dead", hosts: 2, want: Stalled, seconds: 5,
 			fault: func(c *outlooks) { c.hosts[1].writesHang.Store(true); c.hosts[2].dead.Store(true) }},
+		{name: "the mount waits for the other host, which is frozen", hosts: 2, want: Stalled, seconds: 6,
+			fault: func(c *outlooks) { stall(c.hosts[1]); c.hosts[2].frozen.Store(true) }},
 		{name: "the mount of the only host hangs", hosts: 1, idle: true, want: Stalled, seconds: 5,
 			fault: func(c *outlooks) { c.all(stall) }},
 		{name: "all mounts hang, and the servers are old", hosts: 3, want: Connected,
