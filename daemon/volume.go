@@ -93,8 +93,7 @@ func GatewayVolume(fs fsbackend.FS, id string) (discovery.Volume, error) {
 	return FindVolume(fs, id)
 }
 
-// A service that stays silent this long counts as unavailable, so that S3 clients see 503 and no
-// silence.
+// A service that stays silent this long counts as unavailable. Then requests are held, or get 503.
 const (
 	dialTimeout    = 2 * time.Second
 	serviceTimeout = 5 * time.Second // for the first byte of a reply, and between two pieces of data

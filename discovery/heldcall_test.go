@@ -260,7 +260,8 @@ func TestHeldDownloadContinues(t *testing.T) {
 			want[i] = byte(i)
 		}
 		var got bytes.Buffer
-		if err := s.ReadObject(w.ctx, cluster.ObjectID{1}, 0, 250, &got); err != nil || !bytes.Equal(got.Bytes(), want) {
+		err := s.ReadObject(w.ctx, cluster.ObjectID{1}, 0, 250, &got)
+		if err != nil || !bytes.Equal(got.Bytes(), want) {
 			t.Errorf("got %v, %v", got.Bytes(), err)
 		}
 	})
@@ -284,7 +285,8 @@ func TestHeldUpload(t *testing.T) {
 			_, err := s.CreateObject(w.ctx, cluster.ObjectID{1}, 1, body)
 			return time.Since(begin).Round(time.Second), err
 		}
-		if _, err := upload(a, brokenBody{}); err == nil || errors.Is(err, hold.ErrAgain) || !w.tp.hasAlternative(os0+1) {
+		_, err := upload(a, brokenBody{})
+		if err == nil || errors.Is(err, hold.ErrAgain) || !w.tp.hasAlternative(os0+1) {
 			t.Errorf("a client that fails: got %v, or its server is blamed", err)
 		}
 		fail(&fakeA.err, fault.New(fault.Unavailable, "the connection broke"))
@@ -332,12 +334,15 @@ func TestHeldCloneFindsItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, server := newHeldWorld(t, 1), new(lostClone)
 		o := w.options(w.fs)
-		o.DialObject = func(context.Context, Owner, cluster.ServiceID) (cluster.ObjectServer, error) { return server, nil }
+		o.DialObject = func(context.Context, Owner, cluster.ServiceID) (cluster.ObjectServer, error) {
+			return server, nil
+		}
 		s, _ := open(t, o).ObjectServer(w.volume.Objects()[0])
-		if info, err := s.CloneObject(w.ctx, cluster.ObjectID{1}, cluster.ObjectID{2}, 0, 5); err != nil || info.Size != 5 {
+		id, from := cluster.ObjectID{1}, cluster.ObjectID{2}
+		if info, err := s.CloneObject(w.ctx, id, from, 0, 5); err != nil || info.Size != 5 {
 			t.Errorf("got %+v, %v", info, err)
 		}
-		if _, err := s.CloneObject(w.ctx, cluster.ObjectID{1}, cluster.ObjectID{2}, 0, 5); !errors.Is(err, fault.Exists) {
+		if _, err := s.CloneObject(w.ctx, id, from, 0, 5); !errors.Is(err, fault.Exists) {
 			t.Errorf("an id that was taken before: got %v", err)
 		}
 	})

@@ -367,8 +367,8 @@ func TestReceiptsGoAway(t *testing.T) {
 			return n
 		}
 		for i := range 20 {
-			_, err := ns.CreateEntry(v.ctx,
-				cluster.CreateEntryRequest{Bucket: 7, Entry: cluster.Entry{Key: fmt.Sprint(i), Modified: v.clock.Now()}})
+			e := cluster.Entry{Key: fmt.Sprint(i), Modified: v.clock.Now()}
+			_, err := ns.CreateEntry(v.ctx, cluster.CreateEntryRequest{Bucket: 7, Entry: e})
 			v.must(err)
 			v.must(ns.ApplyRecords(v.ctx, []cluster.RecordChange{{Name: fmt.Sprint("/u/", i), Value: []byte("x")}}))
 		}

@@ -32,7 +32,7 @@ groups:
         annotations:
           summary: '{{ $value }} name servers or object servers run on no host'
           description: >-
-            Clients get 503 for a part of their data. ostor ctl status says why, and what to do.
+            Requests for some data wait, then get 503. ostor ctl status says why, and what to do.
           runbook: docs/recovery.md#a-service-does-not-start
       - alert: OstorGatewayDown
         expr: 'ostor_agent_gateways_down > 0'
