@@ -442,7 +442,7 @@ func (h *Health) checkServices(ctx context.Context, fsys fsbackend.FS, hosts []*
 			"agents start it within seconds, ostor serve when it is started again")
 	}
 	if ids := away[cluster.TypeName]; len(ids) > 0 {
-		h.add(true, fmt.Sprintf("%s away: requests for their objects wait, and then get 503", plural(ids, "name server")), advice)
+		h.add(true, fmt.Sprintf("%s away: requests for their objects wait or fail", plural(ids, "name server")), advice)
 	}
 	if ids := away[cluster.TypeObject]; len(ids) > 0 {
 		h.add(true, fmt.Sprintf("%s away: their objects can't be read, and new ones go to others",
