@@ -6,12 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
-
-	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/internal/harness"
 	"ostor/integration/internal/workload"
@@ -231,12 +230,17 @@ func (c *cluster) takeover(from *host) error {
 	})
 }
 
-// serves waits until the gateway of a host answers.
+// serves waits until the gateway of a host is ready. A gateway with a dead mount is not, although
+// it can answer some requests.
 func (c *cluster) serves(h *host) error {
 	if err := harness.Within(patience).Every(200*time.Millisecond).Retry(context.Background(), func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
-		_, err := c.load.Gateway(h.number).HeadBucket(ctx, &awss3.HeadBucketInput{Bucket: new(workload.Bucket)})
+		reply, err := harness.Request{Method: http.MethodGet, URL: "http://" + h.address() + "/-/ready"}.
+			Send(ctx, &http.Transport{DisableKeepAlives: true})
+		if err == nil && reply.Status != http.StatusOK {
+			return fmt.Errorf("its gateway is not ready: %s", reply.Body)
+		}
 		return err
 	}); err != nil {
 		return fmt.Errorf("host %d does not serve again within %v: %w", h.number+1, patience, err)

@@ -83,8 +83,17 @@ func (tr *trial) regain(h *host, repair func()) {
 	tr.t.Helper()
 	tr.under("is back", h, func() {
 		repair()
-		tr.awaitServices(h, 11, "OS", "NS", "S3GW")
+		tr.awaitHost(h)
 	})
+}
+
+// awaitHost waits until all services are active, and the gateway of a host is ready.
+func (tr *trial) awaitHost(h *host) {
+	tr.t.Helper()
+	tr.awaitServices(h, 11, "OS", "NS", "S3GW")
+	if h.number <= 2 {
+		h.awaitReady(http.StatusOK)
+	}
 }
 
 // awaitBalance waits until each of three hosts has its share, so that no service moves.
@@ -190,7 +199,6 @@ func TestFaults(t *testing.T) {
 		tr.checkCutOff(one)
 	})
 	tr.regain(one, func() { tr.ctl("heal --host 0") })
-	one.awaitReady(http.StatusOK)
 	tr.lose("loses its power", two, two.cut)
 	tr.regain(two, two.boot)
 	tr.lose("is frozen", three, three.freeze)
@@ -201,8 +209,7 @@ func TestFaults(t *testing.T) {
 	for _, h := range []*host{two, three, one} { // the first host has no services yet
 		tr.under("restarts for an upgrade", h, func() {
 			h.run("for u in ostor-cfgd ostor-agentd; do systemctl stop $u.service; systemctl start $u.service; done")
-			tr.awaitServices(h, 11, "OS", "NS", "S3GW")
-			h.await("ostor-ctl status")
+			tr.awaitHost(h)
 		})
 	}
 	tr.under("each configuration replica stops", nil, func() {

@@ -164,16 +164,16 @@ func (h *history) objects() []object {
 	return slices.Collect(maps.Keys(h.keys))
 }
 
-// judge returns what is wrong with the history, given all that the versioned bucket has.
-func (h *history) judge(versions harness.Listing) []error {
+// judge returns what is wrong with the history, given all that the versioned buckets have.
+func (h *history) judge(versions map[string]harness.Listing) []error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	wrong := slices.Clone(h.wrong)
 	for o, r := range h.keys {
 		if !porcupine.CheckOperations(model, r.operations) {
 			wrong = append(wrong, fmt.Errorf("the history of %s is not linearizable:%s", o, h.describe(r)))
-		} else if o.bucket == versionedBucket && !r.explains(versions.Of(o.key)) {
-			e := versions.Of(o.key)
+		} else if isVersioned(o.bucket) && !r.explains(versions[o.bucket].Of(o.key)) {
+			e := versions[o.bucket].Of(o.key)
 			wrong = append(wrong, fmt.Errorf("%s has %d versions and %d delete markers, want one for each change:%s",
 				o, len(e.Versions), len(e.Markers), h.describe(r)))
 		}

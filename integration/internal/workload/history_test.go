@@ -64,7 +64,7 @@ func TestVersions(t *testing.T) {
 		"no answer, one version": {map[string]string{"1": "a", "3": "b"}, []string{"2"}, true, true},
 		"the same bytes twice":   {map[string]string{"1": "a", "3": "a"}, []string{"2"}, true, false},
 	} {
-		h, o, listing := newHistory(), object{versionedBucket, "key"}, harness.Listing{}
+		h, o, listing := newHistory(), object{"versions", "key"}, harness.Listing{}
 		h.changed(o, h.now(), step{put, "a", ""}, done, new("1"))
 		h.changed(o, h.now(), step{put, "", ""}, done, new("2"))
 		if tc.unanswered {
@@ -77,7 +77,7 @@ func TestVersions(t *testing.T) {
 		for _, id := range tc.markers {
 			e.Markers = append(e.Markers, types.DeleteMarkerEntry{VersionId: &id})
 		}
-		if wrong := h.judge(listing); (len(wrong) == 0) != tc.want {
+		if wrong := h.judge(map[string]harness.Listing{o.bucket: listing}); (len(wrong) == 0) != tc.want {
 			t.Errorf("%s: got %v", name, wrong)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	sharedSlots = 6  // keys that clients share at a time
+	sharedSlots = 8  // keys that clients share at a time
 	keyLength   = 30 // requests for a key. Its last value then stays, for all later checks
 	keyUnknown  = 2  // changes of a key without an answer. Each doubles the work of the checker
 	proofSteps  = 5  // of each client, before the fault and after it
@@ -117,7 +117,7 @@ func (r *Run) Stop() Report {
 	return r.report
 }
 
-// key returns the key in a slot. Each slot has its own directory, so they are on all name servers.
+// key returns the key in a slot. The slots go through all buckets.
 func (r *Run) key(slot int) object {
 	r.mu.Lock()
 	o, ok := r.slots[slot]
@@ -129,8 +129,7 @@ func (r *Run) key(slot int) object {
 	defer r.mu.Unlock()
 	if r.slots[slot] == o {
 		r.made++
-		r.slots[slot] = object{[]string{Bucket, versionedBucket}[slot%2],
-			fmt.Sprintf("%s%d/%d", r.prefix, slot, r.made)}
+		r.slots[slot] = object{buckets[slot%len(buckets)], fmt.Sprintf("%s%d/%d", r.prefix, slot, r.made)}
 	}
 	return r.slots[slot]
 }

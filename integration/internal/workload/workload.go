@@ -3,7 +3,7 @@
 //
 // Each request is sent once. Every gateway has these clients:
 //
-//   - Some share keys with the clients of all other gateways, in a plain and a versioned bucket.
+//   - Some share keys with the clients of all other gateways, in plain and versioned buckets.
 //     They read, list, delete and write, also with conditions and in parts.
 //   - One does the same with keys of its own, so that nobody else can explain a 412.
 //   - One creates, changes and deletes buckets.
@@ -12,7 +12,7 @@
 // [Run.Stop].
 //
 // [Workload.Check] proves that the history of each key is linearizable, and that each acknowledged
-// change in the versioned bucket has made exactly one version.
+// change in a versioned bucket has made exactly one version.
 //
 // # Goroutines
 //
@@ -28,6 +28,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -37,11 +38,15 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// The buckets of the keys.
-const (
-	Bucket          = "workload"
-	versionedBucket = "workload-versions"
-)
+// Bucket is the first of the buckets. It has the large objects too.
+const Bucket = "workload"
+
+// buckets has so many that each name server is likely to have some, because the keys of a small
+// bucket are mostly on one.
+var buckets = []string{Bucket, "versions", "workload-2", "versions-2", "workload-3", "versions-3",
+	"workload-4", "versions-4"}
+
+func isVersioned(bucket string) bool { return strings.HasPrefix(bucket, "versions") }
 
 // patience is the time after which a request counts as never answered. It is longer than any hold.
 const patience = 5 * time.Minute
@@ -92,14 +97,20 @@ func New(ctx context.Context, o Options) (*Workload, error) {
 
 // makeBuckets can be repeated. Afterwards the gateway has no older settings in its cache.
 func makeBuckets(ctx context.Context, s3 *awss3.Client) error {
-	for _, name := range []string{Bucket, versionedBucket} {
+	for _, name := range buckets {
 		if _, err := s3.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &name}); err != nil {
 			return err
 		}
+		if !isVersioned(name) {
+			continue
+		}
+		enabled := &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}
+		if _, err := s3.PutBucketVersioning(ctx,
+			&awss3.PutBucketVersioningInput{Bucket: &name, VersioningConfiguration: enabled}); err != nil {
+			return err
+		}
 	}
-	_, err := s3.PutBucketVersioning(ctx, &awss3.PutBucketVersioningInput{Bucket: new(versionedBucket),
-		VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
-	return err
+	return nil
 }
 
 // Gateway returns a client for requests that change no key of the workload.
@@ -128,17 +139,22 @@ func (w *Workload) Check(ctx context.Context, gateways ...int) error {
 	defer cancel()
 	insist := harness.Within(patience).Every(time.Second)
 	all := w.history.objects()
-	var versions harness.Listing
+	versions := map[string]harness.Listing{}
 	for _, g := range gateways {
 		c := w.client(g, 0)
 		if err := insist.Retry(ctx, func() (err error) {
-			for _, bucket := range []string{Bucket, versionedBucket} {
+			for _, bucket := range buckets {
 				if err := c.list(ctx, bucket, "", all); err != nil {
 					return err
 				}
+				if !isVersioned(bucket) {
+					continue
+				}
+				if versions[bucket], err = harness.ListAll(ctx, c.s3, bucket, 1000); err != nil {
+					return err
+				}
 			}
-			versions, err = harness.ListAll(ctx, c.s3, versionedBucket, 1000)
-			return err
+			return nil
 		}); err != nil {
 			return fmt.Errorf("list through gateway %d: %w", g, err)
 		}
