@@ -252,7 +252,7 @@ func (h *host) services(seenBy *host) (n int) {
 	h.site.t.Helper()
 	id := strings.Fields(h.run("cat /var/lib/ostor/local/host-id"))[0]
 	for line := range strings.Lines(seenBy.run("ostor-ctl agent-status")) {
-		if strings.Contains(line, id) && !strings.HasPrefix(line, "S3GW") {
+		if strings.Contains(line, id) && (strings.HasPrefix(line, "NS") || strings.HasPrefix(line, "OS")) {
 			n++
 		}
 	}
