@@ -292,6 +292,10 @@ func (p *process) cleanStop() {
 		p.kill("stopped")
 		return
 	}
+	handover := p.rpc != nil && p.w.chance(0.5) // as daemon.Service.HandOver
+	if handover {
+		p.prepareHandover()
+	}
 	p.serving.Store(false) // no new requests
 	if !p.settle(4 * unit) {
 		p.kill("stop takes too long")
@@ -299,7 +303,12 @@ func (p *process) cleanStop() {
 	}
 	ctx, cancel := context.WithTimeout(p.ctx, 8*unit)
 	defer cancel()
-	p.silence(ctx)
+	grace := ctx
+	if handover {
+		grace, cancel = context.WithTimeout(ctx, unit/5)
+		defer cancel()
+	}
+	p.silence(grace)
 	err := p.engine.Close(ctx)
 	p.leave()
 	if err != nil {
@@ -309,6 +318,22 @@ func (p *process) cleanStop() {
 	}
 	p.release()
 	p.kill("stopped")
+}
+
+// prepareHandover makes the last checkpoint, and tells the partners, while the process serves.
+func (p *process) prepareHandover() {
+	ctx, cancel := context.WithTimeout(p.ctx, 8*unit)
+	defer cancel()
+	if !p.enter() {
+		return
+	}
+	defer p.leave()
+	if p.names == nil {
+		p.met(p.objects.PrepareClose(ctx), "the last checkpoint")
+		return
+	}
+	p.met(p.names.PrepareClose(ctx), "the last checkpoint")
+	p.names.AnnounceClose(ctx)
 }
 
 func (p *process) release() {
