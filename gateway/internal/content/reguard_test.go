@@ -114,11 +114,13 @@ func TestCommitting(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		canHold     bool
+		watched     bool // the request is held, so the gateway sees that its client leaves
 		leaves, end time.Duration
 	}{
-		"not held":      {false, time.Hour, CommitTimeout},
-		"client leaves": {true, time.Second, CommitTimeout},
-		"client waits":  {true, 24 * time.Hour, 24 * time.Hour},
+		"not held":      {false, false, time.Hour, CommitTimeout},
+		"client leaves": {true, true, time.Second, CommitTimeout},
+		"local server":  {true, false, time.Hour, time.Hour},
+		"client waits":  {true, true, 24 * time.Hour, 24 * time.Hour},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began, gone := time.Now(), make(chan struct{})
@@ -127,7 +129,10 @@ func TestCommitting(t *testing.T) {
 			if c.canHold {
 				ctx = hold.With(ctx, client{gone: gone})
 			}
-			defer time.AfterFunc(c.leaves, func() { leave(); close(gone) }).Stop()
+			if c.watched {
+				leave = func() { close(gone) }
+			}
+			defer time.AfterFunc(c.leaves, leave).Stop()
 			commit, cancel := Committing(ctx)
 			defer cancel()
 			<-commit.Done()

@@ -234,9 +234,10 @@ func Committing(ctx context.Context) (context.Context, context.CancelFunc) {
 	timer := time.AfterFunc(CommitTimeout, func() {
 		select {
 		case <-request.Gone():
-			cancel(context.DeadlineExceeded)
+		case <-ctx.Done(): // nobody looks after the client of a request that waits for a local server
 		case <-commit.Done():
 		}
+		cancel(context.DeadlineExceeded)
 	})
 	return commit, func() {
 		timer.Stop()
