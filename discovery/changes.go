@@ -21,6 +21,9 @@ import (
 //
 // The list is a hint. An entry is missing when its writer was interrupted. So the readers also
 // look at the files themselves from time to time.
+//
+// One watcher for each host would need a protocol and a fallback. Modification times of directories
+// are cached, and sequence numbers for the changes would make writers retry.
 const changesDir = "control/changes"
 
 const (

@@ -27,6 +27,10 @@ import (
 //
 // Every N, an agent calls 3 other hosts in turn, whatever the size of the cluster. It calls those
 // that failed again. When two fail at the same time, this host may be at fault, and it calls all.
+//
+// Other rules would fail. Deciding for other hosts needs agreement. Giving up only when nobody
+// answers misses a split into two groups. Two hosts have no majority, and many internal networks no
+// router to ping.
 
 // Limits of the calls between agents. Times are in units of N.
 const (

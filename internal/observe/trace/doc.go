@@ -15,6 +15,13 @@
 // Spans wait in a bounded queue until they are sent. When it is full, new ones are dropped. So a
 // collector that is slow or away never delays a request.
 //
+// # Reasons
+//
+// The gateway samples requests with its own random number, so a client cannot suppress tracing.
+// Spans omit keys and URLs, which can hold personal data and signatures. Libraries that instrument
+// HTTP record URLs and trust every client. Without the OpenTelemetry SDK we would write queue and
+// encoding ourselves. Tracing only slow requests needs spans for all, and collectors can do it.
+//
 // # Goroutines
 //
 // A Tracer has one goroutine, which sends the spans. [Tracer.Close] waits for it.
