@@ -35,7 +35,8 @@ func (s *Server) Guard(ctx context.Context, r cluster.Guard) error {
 		return fault.New(fault.Unavailable, "too many running writes, the limit is %d: try again later", maxGuards)
 	}
 	g := table.Guard{Deadline: s.now() + max(1, r.Timeout.Milliseconds()), Bucket: r.Bucket, Key: r.Key}
-	key, value := table.GuardKey(r.Content), g.Encode()
+	keys := table.AppendLinkKey(make([]byte, 0, 2*table.LinkKeyBytes), table.TagLink, r.Content) // one allocation
+	linkKey, key, value := keys, table.AppendLinkKey(keys[len(keys):], table.TagGuard, r.Content), g.Encode()
 	err := s.store.UpdateLazy(ctx, func(tx *store.Tx) error {
 		if err := s.checkKey(tx, r.Bucket, r.Key); err != nil {
 			return err
@@ -43,8 +44,8 @@ func (s *Server) Guard(ctx context.Context, r cluster.Guard) error {
 		if err := s.checkRefused(tx, r.Content.Server); err != nil {
 			return err
 		}
-		if s.gc.isAbandoned(r.Content) || s.suspects.has(r.Content) {
-			return fault.New(fault.GuardGone, "object %s is being deleted", r.Content.Object)
+		if err := s.checkNotGarbage(tx, &r, linkKey); err != nil {
+			return err
 		}
 		tx.Put(key, value)
 		// The index must have every guard of the store, so it is changed first. If the batch fails,
@@ -73,6 +74,30 @@ func checkGuard(r *cluster.Guard) error {
 	if r.Timeout <= 0 || r.Timeout > maxGuardTime {
 		return fault.New(fault.Invalid, "timeout of a guard is %s, must be above 0 and at most %s",
 			r.Timeout, maxGuardTime)
+	}
+	return nil
+}
+
+// checkNotGarbage returns fault.GuardGone if the object of a guard is to be deleted. A guard that
+// is repeated or late must not revive it: this owner or a former one may have sent the deletion.
+//
+// The link index has an object until its deletion is confirmed, also after a restart or a move of
+// its slot. So an object that is in the index and has no name is garbage. The id of a new object
+// belongs at the end of the index, whose pages are in the cache.
+func (s *Server) checkNotGarbage(tx *store.Tx, g *cluster.Guard, linkKey []byte) error {
+	_, garbage, err := tx.Get(linkKey)
+	if err != nil {
+		return err
+	}
+	if garbage {
+		named, err := isNamed(tx, g.Content, g.Bucket, g.Key)
+		if err != nil {
+			return err
+		}
+		garbage = !named
+	}
+	if garbage || s.gc.isAbandoned(g.Content) || s.suspects.has(g.Content) {
+		return fault.New(fault.GuardGone, "object %s is being deleted", g.Content.Object)
 	}
 	return nil
 }

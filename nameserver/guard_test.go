@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // TestStrayGuards executes the first try of a guard after its object has got a name. When the guard
@@ -88,5 +89,61 @@ func TestStrayGuards(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// TestQueuedObjectGetsNoGuard repeats a guard at the successor of the server that has queued its
+// object. A deletion by either of them may be under way, so the object must not get a name.
+func TestQueuedObjectGetsNoGuard(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*site, *Server, cluster.Link) error{
+		"dropped": func(_ *site, s *Server, l cluster.Link) error { return s.DropGuard(ctxb, []cluster.Link{l}) },
+		"expired": func(st *site, s *Server, _ cluster.Link) error {
+			st.clock.Advance(2 * time.Minute)
+			return s.expireNow(ctxb)
+		},
+		"removal called off": func(_ *site, s *Server, l cluster.Link) error {
+			if _, err := s.RefuseGuards(ctxb, l.Server, 1, cluster.GuardsEnded); err != nil {
+				return err
+			}
+			_, err := s.RefuseGuards(ctxb, l.Server, 2, cluster.GuardsAllowed)
+			return err
+		},
+		"named and deleted": func(_ *site, s *Server, l cluster.Link) error {
+			if _, err := s.CreateEntry(ctxb, cluster.CreateEntryRequest{Bucket: 1,
+				Entry: cluster.Entry{Key: "k", Size: 1, Content: l, Modified: when}}); err != nil {
+				return err
+			}
+			_, err := s.DeleteEntry(ctxb,
+				cluster.DeleteEntryRequest{LookupRequest: cluster.LookupRequest{Bucket: 1, Key: "k"}})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			st, s := delayed(t)
+			g := cluster.Guard{Bucket: 1, Key: "k", Content: st.links.Make(1), Timeout: time.Minute}
+			if err := s.Guard(ctxb, g); err != nil {
+				t.Fatal(err)
+			}
+			if err := end(st, s, g.Content); err != nil {
+				t.Fatal(err)
+			}
+			st.links.Fail(1, true) // the deletion is sent, and gets no answer
+			st.clock.Advance(time.Hour)
+			if err := s.CollectNow(ctxb); !errors.Is(err, fault.Unavailable) {
+				t.Fatalf("the collector: got %v, want %v", err, fault.Unavailable)
+			}
+			st.kill(s)
+			s = st.mustOpen(t, false)
+			if err := s.Guard(ctxb, g); !errors.Is(err, fault.GuardGone) {
+				t.Errorf("got %v, want %v", err, fault.GuardGone)
+			}
+			st.links.Fail(1, false)
+			collectNow(t, s)
+			if st.links.Has(g.Content) || queueLength(t, s) != 0 {
+				t.Error("the object is not collected")
+			}
+		})
 	}
 }
