@@ -50,7 +50,8 @@ type Options struct {
 	Log *slog.Logger
 	// OnLost is called when a service lost its ownership or its storage. Requests that need it then
 	// fail. Nothing acknowledged is lost: close the server and start it again. A pause of the
-	// process or its storage is no loss, unless another process has taken over. May be nil.
+	// process or its storage is no loss, unless another process has taken over. It is also called
+	// when the file system of Dir was mounted again. May be nil.
 	OnLost func(error)
 	// Config has all other settings. Nil: daemon.Defaults().
 	Config *daemon.Config
@@ -277,6 +278,9 @@ func (s *Server) startServices(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := e.WatchMount(s.running, s.loseMount); err != nil {
+		return err
+	}
 	s.Volume, s.unannounced = v.ID.String(), discovery.UnannouncedUser{FS: e.FS, Volume: v.ID}
 	if s.topology, err = e.Topology(v); err != nil {
 		return err
@@ -296,6 +300,15 @@ func (s *Server) startServices(ctx context.Context) error {
 	names, err := e.StartNames(ctx, v, s.topology)
 	s.services = append(s.services, names...)
 	return err
+}
+
+// loseMount gives up on a mount that was replaced: requests do not wait for it for ever.
+func (s *Server) loseMount(err error) {
+	s.env.Log.Error("the mount was replaced", logkey.Error, err)
+	s.hurry()
+	if s.env.OnLost != nil {
+		s.env.OnLost(err)
+	}
 }
 
 // startGateway serves S3 on l.

@@ -39,7 +39,8 @@ type Process struct {
 }
 
 // Run opens the ostor directory dir and its metrics for run, which starts servers and stops them
-// when its context ends. The context also ends when the mount is replaced.
+// when its context ends. The context also ends when the mount is replaced. If the old mount hangs,
+// nothing can stop cleanly, and the process exits with ExitLost.
 func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 	run func(context.Context, *Process) error) (err error) {
 	defer func() { err = ExplainOwner(err, c, dir) }()
@@ -66,8 +67,14 @@ func Run(ctx context.Context, c Config, dir string, log *slog.Logger,
 		return err
 	}
 	defer func() { err = errors.Join(err, p.Metrics.Close()) }()
-	ctx, cancel := mount.watch(ctx, env.processJobs(), env.FS, profile.N)
-	defer cancel()
+	running, ended := context.WithCancel(context.WithoutCancel(ctx))
+	defer ended()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	mount.watch(running, env.processJobs(), env.FS, profile.N, func(err error) {
+		stop(err)
+		whenHung(running, env.FS, 2*profile.N, func() { env.OnLost(err) })
+	})
 	env.SurvivePauses(ctx)
 	err = run(ctx, p)
 	var lost lostError

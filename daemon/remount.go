@@ -3,13 +3,16 @@ package daemon
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
 	"ostor/fsbackend"
+	"ostor/internal/base/pause"
 	"ostor/internal/base/worker"
 	"ostor/internal/fault"
 )
@@ -18,6 +21,7 @@ import (
 // and starts again, the path leads to a new mount, but the open directory belongs to the old one
 // and never works again. Then the process ends, and its supervisor starts it on the new mount. It
 // also ends when the old mount still works: otherwise the old mount could never go away.
+// A lease that has lapsed waits for ever, so nothing else ends a process whose old mount hangs.
 
 // remountChecks is how many checks in a row, one every N, must see a new mount before a process
 // ends.
@@ -26,20 +30,29 @@ const remountChecks = 4
 // mountPoint is the mount that a process found when it started.
 type mountPoint struct {
 	volumes string // path of the directory volumes, which every cluster has
+	real    string // the same without links
 	device  uint64 // of the mount
+	table   string // file with the current mounts
 }
 
 // findMount returns the mount of the ostor directory at path. It refuses a directory without
 // volumes: that is most likely an empty mount point, and a later mount would hide the files written
 // there.
 func findMount(path string) (mountPoint, error) {
-	m := mountPoint{volumes: filepath.Join(path, "volumes")}
-	device, err := deviceOf(m.volumes)
+	volumes, err := filepath.Abs(filepath.Join(path, "volumes")) // the working directory stays on its mount
+	if err != nil {
+		return mountPoint{}, err
+	}
+	m := mountPoint{volumes: volumes, table: systemTables.mounted}
+	m.device, err = deviceOf(m.volumes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return m, fault.Wrap(fault.NotFound, err,
 			"%s has no volume: is its file system mounted? ostor init makes a volume", path)
 	}
-	m.device = device
+	if err != nil {
+		return m, err
+	}
+	m.real, err = filepath.EvalSymlinks(m.volumes)
 	return m, err
 }
 
@@ -65,21 +78,79 @@ func (m mountPoint) replaced(opened fsbackend.FS) bool {
 	return err != nil
 }
 
-// watch returns a context that ends with parent, or when the mount is replaced. Its cause is then
-// an error for the user. The job ends with the context, but it can hang with the mount.
-func (m mountPoint) watch(parent context.Context, jobs *worker.Group, opened fsbackend.FS, every time.Duration) (
-	context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(parent)
-	seen := 0
-	jobs.Start(ctx, worker.Job{Name: "mount-watch", First: every, Run: worker.Every(every, func(context.Context) error {
-		if seen++; !m.replaced(opened) {
-			seen = 0
+// mounts returns the lines of the mount table that are about the path or a directory above it. It
+// does not touch these mounts. It returns "" on a system without the table.
+func (m mountPoint) mounts() string {
+	table, _ := os.ReadFile(m.table)
+	var found strings.Builder
+	for line := range strings.Lines(string(table)) {
+		if f := strings.Fields(line); len(f) > 4 && within(m.real, unescape(f[4])) {
+			found.WriteString(line)
 		}
-		if seen == remountChecks {
-			cancel(lostError{fault.New(fault.Unavailable, "%s was mounted again: start this process again, so that "+
-				"it uses the new mount", filepath.Dir(m.volumes))})
+	}
+	return found.String()
+}
+
+// look is replaced for a mount that may hang for ever. While it waits, it reads the mount table, and
+// starts again if the mounts of the path have changed. So a mount that hangs keeps at most two
+// goroutines, and does not hide its successor. mounts is what the table said last.
+func (m mountPoint) look(ctx context.Context, opened fsbackend.FS, every time.Duration, mounts *string) bool {
+	for {
+		answer := make(chan bool, 1)
+		go func() { answer <- m.replaced(opened) }()
+		for before := *mounts; *mounts == before; *mounts = m.mounts() {
+			select {
+			case replaced := <-answer:
+				return replaced
+			case <-ctx.Done():
+				return false
+			case <-time.After(every):
+			}
 		}
-		return nil
-	})})
-	return ctx, func() { cancel(nil) }
+	}
+}
+
+// watch calls onReplaced once when the mount is replaced, with an error for the user. The job ends
+// then, or with ctx.
+func (m mountPoint) watch(ctx context.Context, jobs *worker.Group, opened fsbackend.FS, every time.Duration,
+	onReplaced func(error)) {
+	mounts, seen := m.mounts(), 0
+	jobs.Start(ctx, worker.Job{Name: "mount-watch", First: every,
+		Run: func(ctx context.Context) (time.Duration, error) {
+			if seen++; !m.look(ctx, opened, every, &mounts) {
+				seen = 0
+			}
+			if seen < remountChecks {
+				return every, nil
+			}
+			onReplaced(lostError{fault.New(fault.Unavailable, "%s was mounted again: start this process again, so "+
+				"that it uses the new mount", filepath.Dir(m.volumes))})
+			return worker.Done, nil
+		}})
+}
+
+// WatchMount calls onReplaced once when the ostor directory is mounted again before ctx ends. The
+// directory must have a volume. Links in its path may change meanwhile.
+func (e *Env) WatchMount(ctx context.Context, onReplaced func(error)) error {
+	profile, err := e.Config.LeaseProfile()
+	if err != nil {
+		return err
+	}
+	m, err := findMount(e.Path)
+	if err != nil {
+		return err
+	}
+	m.volumes = m.real
+	m.watch(ctx, e.processJobs(), e.FS, profile.N, onReplaced)
+	return nil
+}
+
+// whenHung calls hung as soon as opened takes longer than patience to answer. It returns when ctx
+// has ended, unless the mount hangs.
+func whenHung(ctx context.Context, opened fsbackend.FS, patience time.Duration, hung func()) {
+	for pause.For(ctx, patience/4) == nil {
+		timer := time.AfterFunc(patience, hung)
+		_, _ = opened.Stat(fmt.Sprintf("absent-%d", time.Now().UnixNano())) // no cache has this name
+		timer.Stop()
+	}
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -88,11 +90,9 @@ func TestMountWatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		same, cancel := m.watch(t.Context(), new(worker.Group), opened, time.Second)
-		defer cancel()
+		same := watched(t, m, opened)
 		m.device++
-		ctx, cancel := m.watch(t.Context(), new(worker.Group), opened, time.Second)
-		defer cancel()
+		ctx := watched(t, m, opened)
 		time.Sleep(3500 * time.Millisecond)
 		synctest.Wait()
 		if ctx.Err() != nil {
@@ -106,6 +106,111 @@ func TestMountWatch(t *testing.T) {
 		}
 		if same.Err() != nil {
 			t.Error("a mount that stays ended the context")
+		}
+	})
+}
+
+// watched returns a context that ends when a watch finds the mount replaced.
+func watched(t *testing.T, m mountPoint, opened fsbackend.FS) context.Context {
+	ctx, cancel := context.WithCancelCause(t.Context())
+	m.watch(ctx, new(worker.Group), opened, time.Second, cancel)
+	return ctx
+}
+
+// hungFS is a mount on which Stat waits until over is closed.
+type hungFS struct {
+	fsbackend.FS
+	over    <-chan struct{}
+	waiting atomic.Int32
+}
+
+func (h *hungFS) Stat(name string) (fsbackend.Info, error) {
+	h.waiting.Add(1)
+	<-h.over
+	return h.FS.Stat(name)
+}
+
+// TestHungMountReplaced has a mount that never answers. Only a working mount in its place ends the
+// process.
+func TestHungMountReplaced(t *testing.T) {
+	t.Parallel()
+	tmp := t.TempDir()
+	path := filepath.Join(tmp, "link")
+	err := errors.Join(os.MkdirAll(filepath.Join(tmp, "m t", "volumes"), 0o700), os.Symlink("m t", path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := findMount(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	opened, err := fsbackend.NewOS(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.volumes = path // so that the link can lead to any directory
+	m.table = filepath.Join(tmp, "mountinfo")
+	point := strings.ReplaceAll(filepath.Dir(m.real), " ", `\040`)
+	synctest.Test(t, func(t *testing.T) {
+		mount := func(lines string) {
+			t.Helper()
+			if err := os.WriteFile(m.table, []byte("1 1 8:1 / / rw - ext4 disk rw\n"+lines), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		old := "2 1 0:50 / " + point + " rw - fuse fs rw\n"
+		mount(old)
+		hung := &hungFS{FS: opened, over: t.Context().Done()}
+		ctx := watched(t, m, hung)
+		time.Sleep(time.Minute)
+		mount(old + "3 1 0:51 / " + point + "2 rw - tmpfs none rw\n")
+		time.Sleep(time.Minute)
+		if n := hung.waiting.Load(); ctx.Err() != nil || n != 1 {
+			t.Fatalf("a stall and an unrelated mount: %v, and %d looks hang", context.Cause(ctx), n)
+		}
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+		mount("")
+		time.Sleep(time.Minute)
+		if ctx.Err() != nil {
+			t.Fatal("ended while nothing is mounted")
+		}
+		if err := os.Symlink("m t", path); err != nil {
+			t.Fatal(err)
+		}
+		mount("4 1 0:52 / " + point + " rw - fuse fs rw\n")
+		time.Sleep(time.Minute)
+		if n := hung.waiting.Load(); ctx.Err() != nil || n < 2 || n > 3 {
+			t.Fatalf("a second mount that hangs: %v, and %d looks hang", context.Cause(ctx), n)
+		}
+		if err := errors.Join(os.Remove(path), os.Symlink("/dev", path)); err != nil { // another device
+			t.Fatal(err)
+		}
+		mount("5 1 0:53 / " + point + " rw - fuse fs rw\n")
+		time.Sleep(7 * time.Second)
+		var lost lostError
+		if !errors.As(context.Cause(ctx), &lost) {
+			t.Errorf("a new mount: %v", context.Cause(ctx))
+		}
+	})
+}
+
+// TestWhenHung lets a process stop in its own time only if its old mount answers.
+func TestWhenHung(t *testing.T) {
+	t.Parallel()
+	opened, err := fsbackend.NewOS(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		var works, hangs atomic.Bool
+		go whenHung(t.Context(), opened, time.Second, func() { works.Store(true) })
+		go whenHung(t.Context(), &hungFS{FS: opened, over: t.Context().Done()}, time.Second,
+			func() { hangs.Store(true) })
+		time.Sleep(time.Minute)
+		if works.Load() || !hangs.Load() {
+			t.Errorf("taken for hung: a mount that works %t, one that hangs %t", works.Load(), hangs.Load())
 		}
 	})
 }
