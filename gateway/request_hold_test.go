@@ -28,6 +28,7 @@ type outage struct {
 	*fakeCluster
 	call atomic.Value  // string: the method that waits
 	over chan struct{} // closed at the end
+	sent bool          // the call is under way to a silent server, so only its context ends it
 }
 
 const awayService = 0x0800000000000007
@@ -46,11 +47,15 @@ func (o *outage) wait(ctx context.Context, call string) error {
 		return fault.Unavailable
 	}
 	defer r.End(awayService)
+	gone := r.Gone()
+	if o.sent {
+		gone = nil
+	}
 	select {
 	case <-o.over:
 		return nil
 	case <-time.After(r.Limit() - r.Waited(time.Now())):
-	case <-r.Gone():
+	case <-gone:
 	case <-ctx.Done():
 	}
 	return fault.Unavailable
@@ -229,7 +234,7 @@ func TestHeldClientLeaves(t *testing.T) {
 		t.Fatal(err)
 	}
 	body := strings.Repeat("x", 10<<10)
-	for _, kind := range []string{"plain", "TLS", "PROXY", "FastCGI", "commit"} {
+	for _, kind := range []string{"plain", "TLS", "PROXY", "FastCGI", "commit", "under way"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			o, call := Options{HoldFor: hold.MaxLimit}, "GetBucket"
@@ -241,7 +246,8 @@ func TestHeldClientLeaves(t *testing.T) {
 			case "commit":
 				call = "CreateEntry"
 			}
-			g, _ := holding(t, call, o)
+			g, away := holding(t, call, o)
+			away.sent = kind == "under way"
 			l, err := net.Listen("tcp", "127.0.0.1:0")
 			if err != nil {
 				t.Fatal(err)

@@ -147,9 +147,13 @@ func (cs *connections) begin(c net.Conn, remote string) {
 // connKey is the key of the connection in the context of a request.
 type connKey struct{}
 
+// cancelKey is the key of the function that ends the contexts of a connection's requests.
+type cancelKey struct{}
+
 // connContext is the ConnContext hook of the server.
 func connContext(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{}, c)
+	ctx, cancel := context.WithCancel(ctx) // its parent never ends, and so keeps nothing of it
+	return context.WithValue(context.WithValue(ctx, cancelKey{}, cancel), connKey{}, c)
 }
 
 // handler calls begin before next, and linger after it.
