@@ -3,6 +3,7 @@ package spool
 import (
 	"errors"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -20,13 +21,16 @@ const (
 	// patience is how long a body waits for its file in any case. After that it gives up a file
 	// that takes more time than all else, because the disk is slower than the network.
 	patience = 2 * time.Second
+	// reuseFor is how long after its creation a file serves further bodies. To overwrite its pages
+	// costs a third of what new ones do. But Linux writes pages to the disk after 30 s.
+	reuseFor = 20 * time.Second
 )
 
 // file is a temporary file that is written in order, and read in order from its beginning. It is
 // never synced, so a short-lived one does not reach the disk.
 type file struct {
+	*space
 	spool   *Spool
-	f       *os.File
 	size    int64
 	limit   int64  // for Spool.inFiles, from the last look at the disk
 	written uint32 // CRC32C of all bytes
@@ -36,7 +40,14 @@ type file struct {
 	waited  time.Duration // for writes
 }
 
-// newFile creates a file that is going to have size bytes.
+// space is a file of the disk, which serves one body after the other.
+type space struct {
+	f     *os.File
+	bytes int64     // that it has, and that count in Spool.inFiles
+	until time.Time // it is not used again after that
+}
+
+// newFile returns a file that is going to have size bytes.
 func (s *Spool) newFile(size int64) (*file, error) {
 	if s.opts.Dir == "" {
 		return nil, errors.New("the host has no local directory")
@@ -46,13 +57,61 @@ func (s *Spool) newFile(size int64) (*file, error) {
 		return nil, err
 	}
 	if s.inFiles.Load()+size > limit {
+		s.dropSpares(func(*space) bool { return true })
+	}
+	if s.inFiles.Load()+size > limit {
 		return nil, errNoRoom
 	}
-	f, err := createUnnamed(s.opts.Dir)
-	if err != nil {
-		return nil, err
+	sp := s.takeSpare()
+	if sp == nil {
+		f, err := createUnnamed(s.opts.Dir)
+		if err != nil {
+			return nil, err
+		}
+		sp = &space{f: f, until: time.Now().Add(reuseFor)}
+		time.AfterFunc(reuseFor, func() { s.dropSpares(func(other *space) bool { return other == sp }) })
 	}
-	return &file{spool: s, f: f, limit: limit, created: time.Now()}, nil
+	return &file{space: sp, spool: s, limit: limit, created: time.Now()}, nil
+}
+
+func (s *Spool) takeSpare() (sp *space) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if last := len(s.spares) - 1; last >= 0 {
+		sp, s.spares = s.spares[last], s.spares[:last]
+	}
+	return sp
+}
+
+// keepSpare reports whether a file is young enough for another body.
+func (s *Spool) keepSpare(sp *space) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	young := time.Now().Before(sp.until)
+	if young {
+		s.spares = append(s.spares, sp)
+	}
+	return young
+}
+
+func (s *Spool) dropSpares(which func(*space) bool) {
+	var dropped []*space
+	s.mu.Lock()
+	s.spares = slices.DeleteFunc(s.spares, func(sp *space) bool {
+		if which(sp) {
+			dropped = append(dropped, sp)
+		}
+		return which(sp)
+	})
+	s.mu.Unlock()
+	for _, sp := range dropped {
+		s.drop(sp)
+	}
+}
+
+func (s *Spool) drop(sp *space) {
+	_ = sp.f.Close() // nobody needs the bytes
+	s.inFiles.Add(-sp.bytes)
 }
 
 var errNoRoom = errors.New("the local directory has too little free space")
@@ -105,13 +164,16 @@ func (f *file) append(p []byte) (err error) {
 			return err
 		}
 	}
-	if !take(&f.spool.inFiles, int64(len(p)), f.limit) {
-		return errNoRoom
+	if more := f.size + int64(len(p)) - f.bytes; more > 0 {
+		if !take(&f.spool.inFiles, more, f.limit) {
+			return errNoRoom
+		}
+		f.bytes += more
 	}
-	f.size += int64(len(p))
 	f.written = checksum.Update(f.written, p)
 	began := time.Now()
-	_, err = f.f.Write(p)
+	_, err = f.f.WriteAt(p, f.size)
+	f.size += int64(len(p))
 	f.waited += time.Since(began)
 	return err
 }
@@ -134,7 +196,9 @@ func (f *file) readAt(p []byte, offset int64) (int, error) {
 	return len(p), nil
 }
 
-func (f *file) close() {
-	_ = f.f.Close() // nobody needs the bytes
-	f.spool.inFiles.Add(-f.size)
+// close ends the use of a file. sound says that it has not failed.
+func (f *file) close(sound bool) {
+	if !sound || !f.spool.keepSpare(f.space) {
+		f.spool.drop(f.space)
+	}
 }

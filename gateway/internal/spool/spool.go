@@ -12,7 +12,7 @@
 //
 // # Goroutines and locks
 //
-// The package has none.
+// Each file has a timer, which closes it if no body uses it then. Spool.mu is not held during I/O.
 package spool
 
 import (
@@ -58,6 +58,9 @@ type Spool struct {
 	inMemory atomic.Int64         // bytes
 	inFiles  atomic.Int64         // bytes
 	warned   atomic.Int64         // time of the last warning, in seconds since 1970
+
+	mu     sync.Mutex
+	spares []*space // files between two bodies
 }
 
 // New returns a Spool. It does not look at the directory yet.
@@ -167,7 +170,7 @@ func take(used *atomic.Int64, n, limit int64) bool {
 
 // lose gives up the copy.
 func (b *Body) lose(why error) {
-	b.free()
+	b.free(false)
 	s := b.spool
 	s.opts.Lost()
 	now, last := time.Now().Unix(), s.warned.Load()
@@ -177,14 +180,15 @@ func (b *Body) lose(why error) {
 	}
 }
 
-// free gives back the room of the copy. last stays, because the reader may be using it.
-func (b *Body) free() {
+// free gives back the room of the copy. last stays, because the reader may be using it. sound says
+// that nothing has failed.
+func (b *Body) free(sound bool) {
 	for _, c := range b.full {
 		chunks.Put(c)
 	}
 	b.spool.inMemory.Add(-int64(len(b.full)) * chunkBytes)
 	if b.file != nil {
-		b.file.close()
+		b.file.close(sound)
 	}
 	b.full, b.file, b.lost = nil, nil, true
 }
@@ -226,7 +230,7 @@ var errClosed = errors.New("spool: the body is closed")
 
 // Close frees the copy. It does not close the source.
 func (b *Body) Close() {
-	b.free()
+	b.free(true)
 	if b.last != nil {
 		chunks.Put(b.last)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 	"time"
 
 	"ostor/internal/fault"
@@ -31,6 +32,7 @@ func newFixture(t *testing.T, memory int64) *fixture {
 		Lost: func() { f.lost++ }})
 	f.disk = func() (disk, error) { return disk{free: f.free - f.inFiles.Load(), isMemory: f.isMemory}, nil }
 	t.Cleanup(func() {
+		f.dropSpares(func(*space) bool { return true })
 		if f.inMemory.Load() != 0 || f.inFiles.Load() != 0 {
 			t.Errorf("%d bytes in memory and %d in files are left", f.inMemory.Load(), f.inFiles.Load())
 		}
@@ -88,6 +90,30 @@ func TestSendAgain(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestFileServesSeveralBodies checks that a body finds nothing of the one before it, and that the
+// file goes away.
+func TestFileServesSeveralBodies(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, data := newFixture(t, 0), random(6*chunkBytes)
+		for _, want := range [][]byte{data, data[chunkBytes+5 : 4*chunkBytes]} {
+			b := f.Keep(bytes.NewReader(want), int64(len(want)))
+			for range 2 {
+				if got, _ := send(b, len(data)+1, true); !bytes.Equal(got, want) || !b.Rewind() {
+					t.Fatalf("got %d bytes, want %d others", len(got), len(want))
+				}
+			}
+			if b.Close(); f.inFiles.Load() != int64(len(data)) {
+				t.Errorf("files have %d bytes, want those of the first body", f.inFiles.Load())
+			}
+		}
+		time.Sleep(reuseFor)
+		if synctest.Wait(); f.inFiles.Load() != 0 {
+			t.Errorf("%d bytes stay in files", f.inFiles.Load())
+		}
+	})
 }
 
 func TestLargeBodyLeavesTheMemory(t *testing.T) {
