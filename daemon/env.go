@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
@@ -84,13 +85,14 @@ func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 	if err := makeDirs(counted, "control", discovery.HostsDir, hosts); err != nil {
 		return nil, err
 	}
-	boot, err := registerBoot(counted, hosts, c.Local, path, log)
-	if err != nil {
+	e := &Env{Config: c, Path: path, FS: counted, Mount: counters, Host: host, Log: log,
+		reads: objserver.NewReadCache(c.readCacheBytes())}
+	var secrets sync.WaitGroup
+	secrets.Go(e.closeSecrets)
+	defer secrets.Wait()
+	if e.Boot, err = registerBoot(counted, hosts, c.Local, path, log); err != nil {
 		return nil, err
 	}
-	e := &Env{Config: c, Path: path, FS: counted, Mount: counters, Host: host, Boot: boot, Log: log,
-		reads: objserver.NewReadCache(c.readCacheBytes())}
-	e.closeSecrets()
 	return e, nil
 }
 

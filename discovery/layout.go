@@ -177,11 +177,11 @@ func numbersOf(names []string, id cluster.ServiceID) (list []uint64, highest uin
 // readFile returns the content of a small file. It returns fault.NotFound when the file does not
 // exist, and fault.Denied when the file or a directory above it is a symbolic link.
 func readFile(fsys fsbackend.FS, name string) ([]byte, error) {
-	if err := refuseLinks(fsys, name); err != nil {
-		return nil, err
-	}
 	b, err := fsbackend.ReadFile(fsys, name, control.MaxBytes)
 	if err != nil {
+		if err := refuseLinks(fsys, name); err != nil { // an FS follows no link, but does not say why
+			return nil, err
+		}
 		return nil, withKind(err)
 	}
 	return b, nil
@@ -248,14 +248,16 @@ func makeDir(fsys fsbackend.FS, dir string) error {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return err
 	}
-	for d := path.Dir(dir); ; d = path.Dir(d) {
-		if d == "." {
-			return fsys.SyncDir("")
-		}
-		if err := fsys.SyncDir(d); err != nil {
-			return err
-		}
+	return syncAbove(fsys, dir)
+}
+
+// syncAbove makes the names of a directory and of those above it durable.
+func syncAbove(fsys fsbackend.FS, dir string) error {
+	above := []string{""}
+	for d := path.Dir(dir); d != "."; d = path.Dir(d) {
+		above = append(above, d)
 	}
+	return fsbackend.SyncDirs(fsys, above...)
 }
 
 // withKind gives fs.ErrNotExist and fs.ErrExist their fault kinds.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ostor/fsbackend"
+	"ostor/internal/base/together"
 	"ostor/internal/cluster"
 	"ostor/internal/control"
 	"ostor/internal/control/format1"
@@ -39,10 +40,12 @@ func PublishOwner(fsys fsbackend.FS, dir string, o Owner) error {
 		return err
 	}
 	gen := fsbackend.GenerationDir(dir, uint64(o.Generation))
-	if err := makeDir(fsys, gen); err != nil {
+	if err := fsys.MkdirAll(gen); err != nil {
 		return fmt.Errorf("discovery: publish owner: %w", err)
 	}
-	if err := createFile(fsys, gen+"/"+fsbackend.OwnerName, o.Append(nil)); err != nil {
+	err := together.Do(func() error { return syncAbove(fsys, gen) },
+		func() error { return createFile(fsys, gen+"/"+fsbackend.OwnerName, o.Append(nil)) })
+	if err != nil {
 		return fmt.Errorf("discovery: publish owner: %w", withKind(err))
 	}
 	announce(fsys, change{o.Service, uint64(o.Generation)})

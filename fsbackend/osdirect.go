@@ -115,12 +115,12 @@ func (f *osHandle) ReadUncachedAt(p []byte, off int64) (n int, err error) {
 		skip := int(at % DirectAlign)
 		want := min(len(p)-n, uncachedBufferBytes-skip)
 		b := (*buf)[:(skip+want+DirectAlign-1)/DirectAlign*DirectAlign]
-		got, err := d.ReadAt(b, at-int64(skip))
+		got, err := readAtLeast(d, b, at-int64(skip), skip+want)
 		if errors.Is(err, unix.EINVAL) {
 			f.direct.disabled.Store(true)
 			return f.ReadAt(p, off)
 		}
-		if err != nil && !errors.Is(err, io.EOF) {
+		if err != nil {
 			return n, pathError("read uncached", f.name, err)
 		}
 		n += copy(p[n:n+want], b[min(skip, got):got])
@@ -129,6 +129,29 @@ func (f *osHandle) ReadUncachedAt(p []byte, off int64) (n int, err error) {
 		}
 	}
 	return n, nil
+}
+
+// readAtLeast reads into b until it has want bytes or the file ends. os.File.ReadAt would try to
+// fill b, which costs another round trip for every small file.
+func readAtLeast(f *os.File, b []byte, off int64, want int) (n int, err error) {
+	raw, err := f.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	closed := raw.Control(func(fd uintptr) {
+		for n < want {
+			var got int
+			got, err = retryInterrupted(func() (int, error) { return unix.Pread(int(fd), b[n:], off+int64(n)) })
+			if err != nil || got == 0 {
+				return
+			}
+			n += got
+		}
+	})
+	if closed != nil {
+		return 0, os.ErrClosed
+	}
+	return n, err
 }
 
 // get returns the descriptor for direct I/O, or nil when there is none.

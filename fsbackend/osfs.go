@@ -202,21 +202,16 @@ func (o *osFS) MkdirAll(name string) error {
 	if !ValidName(name) {
 		return pathError("mkdir", name, unix.EINVAL)
 	}
-	for i := 0; i <= len(name); i++ {
-		if name == "" || i < len(name) && name[i] != '/' {
-			continue
-		}
-		err := o.inParent(name[:i], func(dir int, base string) error {
-			err := unix.Mkdirat(dir, base, 0o700)
-			if err == nil {
-				o.inheritOwner(func(user, group int) error {
-					return unix.Fchownat(dir, base, user, group, unix.AT_SYMLINK_NOFOLLOW)
-				})
+	if name != "" {
+		err := o.mkdir(name)
+		if parent := path.Dir(name); err != nil && parent != "." {
+			if err := o.MkdirAll(parent); err != nil {
+				return err
 			}
-			return err
-		})
-		if err != nil && err != unix.EEXIST {
-			return pathError("mkdir", name[:i], err)
+			err = o.mkdir(name)
+		}
+		if err != nil {
+			return pathError("mkdir", name, err)
 		}
 	}
 	fd, err := o.openat(name, openDirFlags, 0) // fails if the name that exists is a file
@@ -225,6 +220,22 @@ func (o *osFS) MkdirAll(name string) error {
 	}
 	_ = unix.Close(fd)
 	return nil
+}
+
+// mkdir makes one directory, unless the name exists.
+func (o *osFS) mkdir(name string) error {
+	return o.inParent(name, func(dir int, base string) error {
+		err := unix.Mkdirat(dir, base, 0o700)
+		if err == unix.EEXIST {
+			return nil
+		}
+		if err == nil {
+			o.inheritOwner(func(user, group int) error {
+				return unix.Fchownat(dir, base, user, group, unix.AT_SYMLINK_NOFOLLOW)
+			})
+		}
+		return err
+	})
 }
 
 func (o *osFS) List(dir string) ([]string, error) {

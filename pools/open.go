@@ -7,12 +7,14 @@ import (
 	"io/fs"
 	"iter"
 	"log/slog"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
 
 	"ostor/fsbackend"
+	"ostor/internal/base/together"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 )
@@ -84,36 +86,41 @@ func (p *Pools) list() (found []FileID, err error) {
 	if err != nil {
 		return nil, err
 	}
+	var gens []uint64
 	for _, name := range names {
-		g, err := strconv.ParseUint(name, 10, 64)
-		if err != nil || fsbackend.GenerationName(g) != name {
-			continue
-		}
-		files, err := p.opts.FS.List(root + "/" + name)
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
-			continue
-		} else if err != nil {
-			return nil, err
-		}
-		for _, base := range files {
-			if id, ok := parseFileName(g, base); ok {
-				found = append(found, id)
-			}
+		if g, err := strconv.ParseUint(name, 10, 64); err == nil && fsbackend.GenerationName(g) == name {
+			gens = append(gens, g)
 		}
 	}
-	return found, nil
+	ids := make([][]FileID, len(gens))
+	err = together.Each(len(gens), openAtOnce, func(i int) error {
+		files, err := p.opts.FS.List(fsbackend.GenerationDir(p.opts.Dir, gens[i]))
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+			return nil
+		}
+		for _, base := range files {
+			if id, ok := parseFileName(gens[i], base); ok {
+				ids[i] = append(ids[i], id)
+			}
+		}
+		return err
+	})
+	return slices.Concat(ids...), err
 }
 
-// openAll opens several files at a time, because each one is a round trip on a cluster mount.
+// openAtOnce is how many directories or files Open reads at the same time. Each costs round trips
+// on a cluster mount, and every owner on another host adds a directory with files.
+const openAtOnce = 64
+
+// openAll opens several files at a time.
 func (p *Pools) openAll(ctx context.Context, found []FileID) (map[FileID]*file, error) {
-	const parallel = 8
 	files := make([]*file, len(found))
 	var (
 		wg     sync.WaitGroup
 		next   atomic.Int64
 		failed atomic.Pointer[error]
 	)
-	for range min(parallel, len(found)) {
+	for range min(openAtOnce, len(found)) {
 		wg.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(found)) && failed.Load() == nil; i = next.Add(1) - 1 {
 				f, err := p.openFile(ctx, found[i])

@@ -98,7 +98,7 @@ func (p *Pools) create(k Pool, pl *pool, n int) ([]*file, error) {
 		files[i] = newFile(id, id.Name(p.opts.Dir), p.opts.Geometry(k))
 		files[i].clock, files[i].writable = &p.clock, true
 	}
-	err := together(files, p.createFile)
+	err := doAll(files, p.createFile)
 	files = slices.DeleteFunc(files, func(f *file) bool { return f.h == nil })
 	if err == nil && len(files) > 0 {
 		if err = p.opts.FS.SyncDir(fsbackend.GenerationDir(p.opts.Dir, p.opts.Home)); err != nil {

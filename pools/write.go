@@ -76,7 +76,7 @@ func (w *Writer) WriteHeaders(hs []BlockHeader) error {
 		}
 		files, hs = append(files, ofFile{f, hs[:n]}), hs[n:]
 	}
-	return together(files, func(o ofFile) error { return w.writeHeaders(o.f, o.hs) })
+	return doAll(files, func(o ofFile) error { return w.writeHeaders(o.f, o.hs) })
 }
 
 // writeHeaders writes the sorted headers of one file.
@@ -102,11 +102,11 @@ func (w *Writer) writeHeaders(f *file, hs []BlockHeader) error {
 // It returns fault.NoSpace when the file system was full at any time since the first write. Then
 // some bytes may be lost, even if this sync succeeded. The caller must write everything again or
 // give up. After any other error nothing is written any more.
-func (w *Writer) Sync() error { return together(w.files, w.p.syncFile) }
+func (w *Writer) Sync() error { return doAll(w.files, w.p.syncFile) }
 
-// together calls do for all items at the same time, and waits for the calls. It returns one error,
+// doAll calls do for all items at the same time, and waits for the calls. It returns one error,
 // because joined errors have no kind, and prefers a lasting one to a lack of space.
-func together[T any](items []T, do func(T) error) error {
+func doAll[T any](items []T, do func(T) error) error {
 	if len(items) == 1 {
 		return do(items[0])
 	}

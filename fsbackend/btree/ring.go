@@ -132,18 +132,19 @@ func encodeSlot(r Root) []byte {
 }
 
 // openRing opens the ring of roots of the home generation and creates it when it is missing. Then
-// the file is durable and has its full length, so that writing a slot never needs space.
-func openRing(fsys fsbackend.FS, dir string, home uint64) (fsbackend.File, error) {
+// the file is durable and has its full length, so that writing a slot never needs space. created
+// says that the ring has no root.
+func openRing(fsys fsbackend.FS, dir string, home uint64) (f fsbackend.File, created bool, err error) {
 	gen, name := fsbackend.GenerationDir(dir, home), ringName(dir, home)
 	if err := fsys.MkdirAll(gen); err != nil {
-		return nil, fmt.Errorf("btree: make %s: %w", gen, err)
+		return nil, false, fmt.Errorf("btree: make %s: %w", gen, err)
 	}
-	f, err := fsys.Open(name)
-	if errors.Is(err, fs.ErrNotExist) {
+	f, err = fsys.Open(name)
+	if created = errors.Is(err, fs.ErrNotExist); created {
 		f, err = fsys.Create(name)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("btree: open ring of roots: %w", err)
+		return nil, false, fmt.Errorf("btree: open ring of roots: %w", err)
 	}
 	size, err := f.Size()
 	if err == nil && size < RingSlots*RingSlotBytes {
@@ -152,16 +153,14 @@ func openRing(fsys fsbackend.FS, dir string, home uint64) (fsbackend.File, error
 	if err == nil {
 		err = f.Sync() // a killed owner may have written a root without a sync; from now on it counts
 	}
-	for _, d := range []string{gen, dir + "/" + fsbackend.GenDir, dir} {
-		if err == nil {
-			err = fsys.SyncDir(d)
-		}
+	if err == nil {
+		err = fsbackend.SyncDirs(fsys, gen, dir+"/"+fsbackend.GenDir, dir)
 	}
 	if err != nil {
 		_ = f.Close()
-		return nil, fmt.Errorf("btree: prepare %s: %w", name, err)
+		return nil, false, fmt.Errorf("btree: prepare %s: %w", name, err)
 	}
-	return f, nil
+	return f, created, nil
 }
 
 func zeroes(b []byte) bool {

@@ -110,7 +110,7 @@ func Open(ctx context.Context, opts Options) (*Tree, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	ring, err := openRing(opts.FS, opts.Dir, opts.Home)
+	ring, created, err := openRing(opts.FS, opts.Dir, opts.Home)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func Open(ctx context.Context, opts Options) (*Tree, error) {
 		cleaned:  opts.Keep,
 		pins:     make(map[TxID]int),
 	}
-	if err := t.load(ctx); err != nil {
+	if err := t.load(ctx, created); err != nil {
 		_ = ring.Close()
 		_ = t.pager.close()
 		return nil, err
@@ -133,10 +133,12 @@ func Open(ctx context.Context, opts Options) (*Tree, error) {
 }
 
 // load finds the root to start from and reads its directory and maps.
-func (t *Tree) load(ctx context.Context) error {
-	slots, err := ReadRing(t.opts.FS, t.opts.Dir, t.opts.Home)
-	if err != nil {
-		return err
+func (t *Tree) load(ctx context.Context, newRing bool) (err error) {
+	var slots []Slot
+	if !newRing {
+		if slots, err = ReadRing(t.opts.FS, t.opts.Dir, t.opts.Home); err != nil {
+			return err
+		}
 	}
 	root := t.opts.Base
 	for _, s := range slots {

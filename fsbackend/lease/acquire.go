@@ -81,17 +81,26 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 	}
 	if last := len(s.old) - 1; last >= 0 {
 		prior := s.old[last]
-		manifest, err := o.syncManifest(prior.generation)
-		if err != nil {
-			return nil, err
+		manifest := s.manifest == prior.generation
+		if !manifest || !l.FollowsRelease(prior.generation) { // it may have written its manifest meanwhile
+			if manifest, err = o.syncManifest(prior.generation); err != nil {
+				return nil, err
+			}
 		}
-		next := prior.generation+1 == l.claim.generation // false if After skipped some numbers
 		// Rule 5.
-		l.inherits = manifest && next && o.wasReleased(prior) && prior.claim.host == o.Host
+		l.inherits = manifest && l.FollowsRelease(prior.generation) && prior.claim.host == o.Host
 	}
-	o.removeOldLocks(s)
+	l.tidied = make(chan struct{})
+	go func() { // it reads many claims, and no request needs it
+		defer close(l.tidied)
+		l.opts.removeOldLocks(s)
+	}()
 	return l.handOut(ctx)
 }
+
+// FollowsRelease reports whether g is the generation just before this one, and has left a release.
+// Then nobody writes its files any more (rule 6).
+func (l *Lease) FollowsRelease(g uint64) bool { return l.afterRelease && g+1 == l.claim.generation }
 
 // handOut is the last step of Acquire. It closes a lease that has ended meanwhile.
 func (l *Lease) handOut(ctx context.Context) (*Lease, error) {
@@ -166,11 +175,14 @@ func (l *Lease) claimNext(ctx context.Context) (generations, time.Duration, erro
 // before it served. The new claim waits for them again.
 func (o *Options) checkPermitted(s generations, takeover bool) error {
 	for _, f := range slices.Backward(s.old) {
+		takeover = takeover || f.readable && f.claim.host == o.Host
+		if f.hadRelease {
+			continue
+		}
 		p, err := o.findProof(f)
 		if err != nil {
 			return err
 		}
-		takeover = takeover || f.readable && f.claim.host == o.Host
 		switch {
 		case p == stillRunning:
 			return fault.New(fault.Exists, "lease: %s is owned by %s: stop it first", o.Dir, f.describe())
@@ -261,6 +273,9 @@ func (l *Lease) waitForFormerOwners(ctx context.Context, s generations, claimed 
 			p, err := o.findProof(f)
 			if err != nil {
 				return err
+			}
+			if p == released && f.generation+1 == l.claim.generation { // Options.After may skip numbers
+				l.afterRelease = true
 			}
 			if p == unproven || p == stillRunning {
 				rest = append(rest, f)

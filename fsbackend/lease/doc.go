@@ -136,8 +136,9 @@
 //
 // # Goroutines
 //
-// Each lease has a goroutine that renews it. Close waits for it. A timer notices a passed deadline
-// when nobody calls Check. OnLost is called in a goroutine of its own. Lease.mu is the only lock.
-// It is not held during I/O, or while Check waits. A renewal needs nothing from the callers of
-// Check, so they may hold their own locks while they wait.
+// Each lease has a goroutine that renews it, and at first one that removes old host-local files.
+// Close waits for them. A timer notices a passed deadline when nobody calls Check. OnLost is called
+// in a goroutine of its own. Lease.mu is the only lock. It is not held during I/O, or while Check
+// waits. A renewal needs nothing from the callers of Check, so they may hold their own locks while
+// they wait.
 package lease

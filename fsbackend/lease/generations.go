@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"ostor/fsbackend"
+	"ostor/internal/base/together"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 )
@@ -37,6 +38,9 @@ type formerOwner struct {
 	generation uint64
 	claim      record
 	readable   bool // if false, claim is empty
+	// It had a release when gen/ was read. That permits a claim, but is no proof: the generation
+	// can be resumed until the claim exists (rule 8).
+	hadRelease bool
 }
 
 // generations is the content of gen/ at one time.
@@ -53,54 +57,64 @@ func (o *Options) readGenerationsOnce() (generations, error) {
 		return generations{}, err
 	}
 	var s generations
-	var taken []uint64
+	taken := make(map[uint64]bool)
 	for _, name := range names {
 		if g, ok := generationOf(name); ok {
-			taken = append(taken, g)
+			taken[g] = true
 			s.highest = max(s.highest, g)
 		}
 	}
-	slices.Sort(taken)
-	for _, g := range slices.Backward(slices.Compact(taken)) {
-		ok, err := o.syncManifest(g)
+	for g := s.highest; g > 0 && s.manifest == 0; g-- {
+		var f formerOwner
+		var manifest bool
+		err := together.Do(func() (err error) {
+			if taken[g] {
+				manifest, err = o.syncManifest(g)
+			}
+			return err
+		}, func() (err error) {
+			f, err = o.readFormerOwner(names, g)
+			return err
+		})
 		if err != nil {
 			return generations{}, err
 		}
-		if ok {
+		if manifest {
 			s.manifest = g
-			break
-		}
-	}
-	for g := max(s.manifest, 1); g <= s.highest; g++ {
-		f := formerOwner{generation: g}
-		f.claim, err = readRecord(o.FS, o.claimName(g), kindClaim, serviceID(o.Dir), g)
-		switch {
-		case err == nil:
-			f.readable = true
-			if err := o.newerRelease(names, g); err != nil {
-				return generations{}, err
-			}
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fault.Corrupt):
-			o.Logger.Warn("claim is missing or unreadable, its generation counts as taken",
-				logkey.Generation, g, logkey.Error, err)
-		default:
-			return generations{}, err
 		}
 		s.old = append(s.old, f)
 	}
+	slices.Reverse(s.old)
 	return s, nil
 }
 
-// newerRelease returns fault.ErrNewer if generation g has a release of a later version. names are
-// the files of gen/.
-func (o *Options) newerRelease(names []string, g uint64) error {
-	if !slices.Contains(names, path.Base(o.releaseName(g))) {
-		return nil
-	}
-	if _, err := readRecord(o.FS, o.releaseName(g), kindRelease, serviceID(o.Dir), g); fault.IsNewer(err) {
+// readFormerOwner reads the claim and the release of generation g. names are the files of gen/. It
+// returns fault.ErrNewer if one of them is of a later version.
+func (o *Options) readFormerOwner(names []string, g uint64) (formerOwner, error) {
+	f := formerOwner{generation: g}
+	var release record
+	releaseErr := fs.ErrNotExist
+	err := together.Do(func() (err error) {
+		f.claim, err = readRecord(o.FS, o.claimName(g), kindClaim, serviceID(o.Dir), g)
 		return err
+	}, func() error {
+		if slices.Contains(names, path.Base(o.releaseName(g))) {
+			release, releaseErr = readRecord(o.FS, o.releaseName(g), kindRelease, serviceID(o.Dir), g)
+		}
+		return nil
+	})
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fault.Corrupt):
+		o.Logger.Warn("claim is missing or unreadable, its generation counts as taken",
+			logkey.Generation, g, logkey.Error, err)
+		return f, nil
+	case err != nil:
+		return f, err
+	case fault.IsNewer(releaseErr):
+		return f, releaseErr
 	}
-	return nil
+	f.readable, f.hadRelease = true, releaseErr == nil && release.nonce == f.claim.nonce
+	return f, nil
 }
 
 // syncManifest reports whether generation g has a manifest, and makes it durable. A manifest shows
@@ -115,7 +129,7 @@ func (o *Options) syncManifest(g uint64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	err = errors.Join(h.Sync(), h.Close(), o.FS.SyncDir(dir), o.FS.SyncDir(o.gen()))
+	err = errors.Join(together.Do(h.Sync, func() error { return fsbackend.SyncDirs(o.FS, dir, o.gen()) }), h.Close())
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESTALE) { // ESTALE is how NFS says it
 		return false, nil // a later owner has just removed the generation
 	}

@@ -133,6 +133,8 @@ type Lease struct {
 	claim     record
 	claimFile fsbackend.File // one of files
 	inherits  bool
+	// afterRelease says that the generation before this one has left a release.
+	afterRelease bool
 	// resumedFrom is the generation whose files this owner continues under rule 8; 0 = it has made
 	// its claim itself.
 	resumedFrom uint64
@@ -151,6 +153,7 @@ type Lease struct {
 	renewNow chan struct{} // cuts the wait of the renewal goroutine short
 	cancel   context.CancelFunc
 	done     chan struct{} // closed when the renewal goroutine has returned
+	tidied   chan struct{} // closed when removeOldLocks has returned; nil if it was not started
 }
 
 const endedAt = math.MinInt64
@@ -413,10 +416,17 @@ func (l *Lease) Close() error {
 
 	l.cancel()
 	var err error
+	limit := time.After(l.opts.Profile.Validity())
 	select {
 	case <-l.done:
-	case <-time.After(l.opts.Profile.Validity()):
+	case <-limit:
 		err = fault.New(fault.Unavailable, "lease: a renewal of %s still waits for the mount", l.opts.Dir)
+	}
+	if err == nil && l.tidied != nil {
+		select {
+		case <-l.tidied:
+		case <-limit: // it only reads the mount
+		}
 	}
 	return errors.Join(err, closeFiles(files))
 }

@@ -1,7 +1,6 @@
 package redolog
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,10 +8,9 @@ import (
 	"slices"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"ostor/fsbackend"
 	"ostor/internal/base/checksum"
+	"ostor/internal/base/together"
 	"ostor/internal/fault"
 )
 
@@ -45,7 +43,8 @@ func List(fsys fsbackend.FS, dir string, home uint64) ([]Segment, error) {
 			segs = append(segs, Segment{Dir: dir, Number: n})
 		}
 	}
-	if err := forEach(segs, headersAtOnce, func(s *Segment) error { return s.readHeader(fsys, home) }); err != nil {
+	err = together.Each(len(segs), headersAtOnce, func(i int) error { return segs[i].readHeader(fsys, home) })
+	if err != nil {
 		return nil, err
 	}
 	slices.SortFunc(segs, func(a, b Segment) int {
@@ -84,22 +83,6 @@ const (
 	headersAtOnce = 16
 	wholeAtOnce   = readySegments
 )
-
-// forEach calls fn for several segments at a time, and returns the error of the first segment that
-// has one.
-func forEach(segs []Segment, atOnce int, fn func(*Segment) error) error {
-	errs := make([]error, len(segs))
-	var all errgroup.Group
-	all.SetLimit(atOnce)
-	for i := range segs {
-		all.Go(func() error {
-			errs[i] = fn(&segs[i])
-			return nil
-		})
-	}
-	_ = all.Wait() // the errors are in errs
-	return cmp.Or(errs...)
-}
 
 func (s *Segment) readHeader(fsys fsbackend.FS, home uint64) error {
 	f, err := fsys.OpenRead(s.Name())
@@ -192,23 +175,41 @@ func Relevant(segs []Segment, after LSN) ([]Segment, error) {
 // records after last were already durable. Then its header is damaged, not just incomplete, and
 // CheckUnused returns fault.Corrupt.
 func CheckUnused(fsys fsbackend.FS, segs []Segment, home uint64, last LSN) error {
+	return CheckUnusedDuring(fsys, segs, home, func() (LSN, error) { return last, nil })
+}
+
+// CheckUnusedDuring is CheckUnused for a caller that has yet to read the log. It calls readLog,
+// which returns the newest record, and reads the unused segments at the same time.
+func CheckUnusedDuring(fsys fsbackend.FS, segs []Segment, home uint64, readLog func() (LSN, error)) error {
 	var newest uint64
 	for ; len(segs) > 0 && segs[0].Valid; segs = segs[1:] {
 		newest = segs[0].Header.Sequence
 	}
-	return forEach(segs, wholeAtOnce, func(s *Segment) error {
+	var last LSN
+	var logErr error
+	logRead := make(chan struct{}) // closed when they are set
+	check := func(i int) error {
+		s := &segs[i]
 		b, free, err := readAll(fsys, s.Name(), s.SizeBytes)
 		if err != nil {
 			return err
 		}
 		defer free()
+		if <-logRead; logErr != nil {
+			return logErr
+		}
 		h := SegmentHeader{Home: home, Number: s.Number, Sequence: newest + 1}
 		if off, r, found := findDurable(b, HeaderBytes, h.seed(), last+1); found {
 			return &fault.Corruption{File: s.Name(), What: "segment header", Want: "a valid header",
 				Got: fmt.Sprintf("none, but a record of LSN %d at %d", r.LSN, off)}
 		}
 		return nil
-	})
+	}
+	return together.Do(func() error {
+		defer close(logRead)
+		last, logErr = readLog()
+		return logErr
+	}, func() error { return together.Each(len(segs), wholeAtOnce, check) })
 }
 
 // findDurable looks in b[from:] for a valid record that was written when LSN expect was durable.
@@ -224,7 +225,8 @@ func findDurable(b []byte, from int, seed uint32, expect LSN) (off int, r Record
 	return 0, Record{}, false
 }
 
-// buffers has buffers for whole segments. A recovery reads at most wholeAtOnce at a time.
+// buffers has buffers for whole segments. A recovery reads wholeAtOnce unused ones at a time,
+// beside one in use.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // readAll reads a file from the storage, not from this host's cache. free releases the buffer.
@@ -249,12 +251,31 @@ func readAllBy(
 		*buf = make([]byte, size)
 	}
 	b := (*buf)[:size]
-	n, err := readAt(f, b, 0)
-	if err != nil && !errors.Is(err, io.EOF) {
+	n, err := readPieces(readAt, f, b)
+	if err != nil {
 		free()
 		return nil, nil, fault.Wrap(fault.Unavailable, err, "redolog: read %s", name)
 	}
 	return b[:n], free, nil
+}
+
+// readPieces fills b from the start of f, and returns how many bytes the file has for it.
+func readPieces(readAt fsbackend.ReadFunc, f fsbackend.File, b []byte) (n int, err error) {
+	const pieceBytes, piecesAtOnce = 1 << 20, 8
+	got := make([]int, (len(b)+pieceBytes-1)/pieceBytes)
+	err = together.Each(len(got), piecesAtOnce, func(i int) (err error) {
+		off := i * pieceBytes
+		if got[i], err = readAt(f, b[off:min(off+pieceBytes, len(b))], int64(off)); errors.Is(err, io.EOF) {
+			return nil
+		}
+		return err
+	})
+	for _, bytes := range got {
+		if n += bytes; bytes < pieceBytes {
+			break
+		}
+	}
+	return n, err
 }
 
 // secondView reads the part of a segment from off again, now through this host's cache. On some

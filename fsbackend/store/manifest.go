@@ -193,12 +193,7 @@ func (m *Manifest) makeDir(fsys fsbackend.FS, dir string) error {
 	if err := fsys.MkdirAll(fsbackend.GenerationDir(dir, m.Generation)); err != nil {
 		return err
 	}
-	for _, d := range [...]string{dir, path.Join(dir, fsbackend.GenDir)} {
-		if err := fsys.SyncDir(d); err != nil {
-			return err
-		}
-	}
-	return nil
+	return fsbackend.SyncDirs(fsys, dir, path.Join(dir, fsbackend.GenDir))
 }
 
 // write writes the manifest and its directory, durably.

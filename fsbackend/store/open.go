@@ -15,6 +15,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/btree"
 	"ostor/fsbackend/redolog"
+	"ostor/internal/base/together"
 	"ostor/internal/base/worker"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
@@ -104,13 +105,20 @@ func openKind(err error) fault.Kind {
 	return fault.Unavailable
 }
 
+// handoverSegmentBytes bounds the first log segment after a release on another host. Requests wait
+// while it is filled with zeroes. The next segments are made in the background.
+const handoverSegmentBytes = 1 << 20
+
 // start opens the tree and the log, and starts the goroutines.
 func (s *Store) start(ctx context.Context, r *found) (err error) {
 	o := &s.opts
 	// Remove the reserves of older generations, so that there is room for the first files on a full
 	// file system.
-	for i := range r.manifest.Sealed {
-		if err := s.removeReserve(r.manifest.Sealed[i].Header.Home); err != nil {
+	for i, seg := range r.manifest.Sealed {
+		if i > 0 && seg.Header.Home == r.manifest.Sealed[i-1].Header.Home {
+			continue
+		}
+		if err := s.removeReserve(seg.Header.Home); err != nil {
 			return err
 		}
 	}
@@ -156,6 +164,9 @@ func (s *Store) start(ctx context.Context, r *found) (err error) {
 		Next: r.last + 1, Existing: r.existing, Obsolete: r.root.LSN, Resume: r.resumed,
 		Mu: &s.mu, OnGroupEnd: s.groupEnds, OnDurable: s.groupDurable, OnFail: s.fail, OnFull: s.onFull,
 		Check: s.check, Logger: o.Logger, MaxDelay: o.MaxDelay, LazyDelay: o.LazyDelay,
+	}
+	if own := o.Owner.Generation(); s.home == own && s.followsRelease(own-1) {
+		logOptions.FirstBytes = min(o.SegmentBytes&^4095, handoverSegmentBytes)
 	}
 	err = s.withRoom(func() (err error) {
 		s.redo, err = redolog.Open(ctx, logOptions)
@@ -286,17 +297,21 @@ func (s *Store) recover(ctx context.Context) (*found, error) {
 	if err != nil {
 		return r, err
 	}
-	if err := o.checkServed(prior); err != nil || prior == nil {
-		return r, err
+	if prior == nil {
+		return r, o.checkServed(prior)
 	}
-	if g, ok := o.Owner.Inherits(); ok && g == prior.Generation {
-		return s.inherit(ctx, prior, r)
-	}
-	if err := s.seal(ctx, prior, r); err != nil {
-		return nil, err
-	}
-	r.manifest.Base, r.manifest.First = r.root, r.last+1
-	return r, nil
+	// A missing file explains the errors of the second step, so its error comes first.
+	return r, together.Do(func() error { return o.checkServed(prior) }, func() error {
+		if g, ok := o.Owner.Inherits(); ok && g == prior.Generation {
+			_, err := s.inherit(ctx, prior, r)
+			return err
+		}
+		if err := s.seal(ctx, prior, r); err != nil {
+			return err
+		}
+		r.manifest.Base, r.manifest.First = r.root, r.last+1
+		return nil
+	})
 }
 
 // inherit reads the home of the manifest prior, whose files this generation continues to write.
@@ -388,8 +403,24 @@ func (s *Store) newestRoot(m *Manifest) (btree.Root, error) {
 // sealTries is how often seal tries to read a home that does not change meanwhile.
 const sealTries = 16
 
-// seal calls trySeal until the files of the former owner stay as they are.
+// followsRelease reports whether the owner knows that generation g is the one before its own, and
+// has left a release (lease.Lease.FollowsRelease). Then all writes of g are durable, and no more
+// will come.
+func (s *Store) followsRelease(g uint64) bool {
+	o, ok := s.opts.Owner.(interface{ FollowsRelease(uint64) bool })
+	return ok && o.FollowsRelease(g)
+}
+
+// seal calls trySeal until the files of the former owner stay as they are. After a release it reads
+// them only once.
 func (s *Store) seal(ctx context.Context, prior *Manifest, r *found) error {
+	if s.followsRelease(prior.Generation) {
+		err := together.Do(func() error { return s.readHome(ctx, prior, nil, r) },
+			func() error { return s.syncOld(prior.Home) })
+		if !errors.Is(err, redolog.ErrChanged) {
+			return err
+		}
+	}
 	for range sealTries {
 		if err := s.trySeal(ctx, prior, r); !errors.Is(err, redolog.ErrChanged) {
 			return err
@@ -463,7 +494,19 @@ func (s *Store) syncOld(home uint64) error {
 // (into r.manifest.Sealed) and, unless r.mem is nil, their records. limits bounds the bytes that
 // are read of the home's own segments, by file number; nil = no bounds.
 func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int64, r *found) (err error) {
-	_, highWater, err := highWaterMarks(s.opts.FS, s.opts.Dir, m.Home) // read before the log, which may still grow
+	dir := fsbackend.GenerationDir(s.opts.Dir, m.Home)
+	var highWater uint64
+	var all []redolog.Segment
+	err = s.inOrderUnlessReleased(m, func() (err error) { // before the log, which may still grow
+		_, highWater, err = highWaterMarks(s.opts.FS, s.opts.Dir, m.Home)
+		return err
+	}, func() (err error) {
+		r.root, err = s.newestRoot(m)
+		return err
+	}, func() (err error) {
+		all, err = redolog.List(s.opts.FS, dir, m.Home)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -472,9 +515,6 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 			err = &ShortLog{m.Home, r.last, highWater}
 		}
 	}()
-	if r.root, err = s.newestRoot(m); err != nil {
-		return err
-	}
 	r.last, r.manifest.Sealed = r.root.LSN, nil
 	apply := func(*redolog.Record) error { return nil }
 	if r.mem != nil {
@@ -497,11 +537,6 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 		r.last = max(r.last, seg.Last)
 		r.manifest.Sealed = append(r.manifest.Sealed, seg)
 	}
-	dir := fsbackend.GenerationDir(s.opts.Dir, m.Home)
-	all, err := redolog.List(s.opts.FS, dir, m.Home)
-	if err != nil {
-		return err
-	}
 	if len(all) == 0 && r.root.Generation != m.Home {
 		if err := logLost(s.opts.FS, dir); err != nil {
 			return err
@@ -519,26 +554,42 @@ func (s *Store) readHome(ctx context.Context, m *Manifest, limits map[uint64]int
 			break
 		}
 	}
-	for i := range segs {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		seg := &segs[i]
-		if err := seg.Read(s.opts.FS, limits[seg.Number], r.root.LSN, apply); err != nil {
-			return err
-		}
-		if i+1 < len(segs) && seg.Last+1 != segs[i+1].Header.First {
-			return endsEarly(seg, segs[i+1].Header.First-1)
-		}
-		if seg.Last > r.root.LSN {
-			r.manifest.Sealed = append(r.manifest.Sealed, *seg)
-			r.last = max(r.last, seg.Last)
-		}
-	}
 	if limits != nil {
-		return nil // the first look has checked the unused segments
+		all = nil // the first look has checked the unused segments
 	}
-	return redolog.CheckUnused(s.opts.FS, all, m.Home, r.last)
+	return redolog.CheckUnusedDuring(s.opts.FS, all, m.Home, func() (redolog.LSN, error) {
+		for i := range segs {
+			if err := ctx.Err(); err != nil {
+				return 0, err
+			}
+			seg := &segs[i]
+			if err := seg.Read(s.opts.FS, limits[seg.Number], r.root.LSN, apply); err != nil {
+				return 0, err
+			}
+			if i+1 < len(segs) && seg.Last+1 != segs[i+1].Header.First {
+				return 0, endsEarly(seg, segs[i+1].Header.First-1)
+			}
+			if seg.Last > r.root.LSN {
+				r.manifest.Sealed = append(r.manifest.Sealed, *seg)
+				r.last = max(r.last, seg.Last)
+			}
+		}
+		return r.last, nil
+	})
+}
+
+// inOrderUnlessReleased calls functions that read the home of m. While its owner may still write,
+// their order matters. After its release they run at the same time.
+func (s *Store) inOrderUnlessReleased(m *Manifest, reads ...func() error) error {
+	if s.followsRelease(m.Generation) {
+		return together.Do(reads...)
+	}
+	for _, read := range reads {
+		if err := read(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // endsEarly returns the error for a segment that ends before the record that its successor follows.

@@ -1,8 +1,8 @@
 // Package base groups small parts that know nothing of S3, servers or stores. A package belongs
 // here if several parts of ostor use it, and it would be as useful in another program.
 //
-//   - Work: worker runs background jobs, pause waits and repeats, fair orders requests, and hold
-//     lets them wait for a service.
+//   - Work: worker runs background jobs, pause waits and repeats, together runs steps at the same
+//     time, fair orders requests, and hold lets them wait for a service.
 //   - Transfers: readahead sizes reads, frozen has memory that sockets send without a copy, and
 //     sendbuffer bounds what the kernel keeps for a slow reader.
 //   - Integrity: checksum, setsum (compares large sets), invariant, and atomicfile, which writes a

@@ -19,11 +19,16 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 	if err != nil {
 		return err
 	}
-	past, err := discovery.CheckService(p.FS, id)
-	if err != nil && !errors.Is(err, fault.Precondition) { // the start returns this one: a dry run is about the host
-		return err
+	volume, err := discovery.VolumeOf(p.FS, id)
+	if err != nil || p.Config.DryRun { // otherwise the start checks the service
+		past, err := discovery.CheckService(p.FS, id)
+		// The start returns fault.Precondition: a dry run is about the host.
+		if err != nil && !errors.Is(err, fault.Precondition) {
+			return err
+		}
+		volume = past.Volume
 	}
-	topology, err := p.ServerTopology(discovery.Volume{ID: past.Volume}) // it loads the volume
+	topology, err := p.ServerTopology(discovery.Volume{ID: volume}) // it loads the volume
 	if err != nil {
 		return err
 	}
