@@ -203,17 +203,17 @@ func (s *Server) restBetweenBatches(ctx context.Context, d time.Duration) error 
 		case <-s.closing.Done():
 			return fault.New(fault.Unavailable, "objserver: closing")
 		case <-s.emptyRequested:
-			s.logTrashError(s.emptyTrash(ctx))
+			s.logTrashError(ctx, s.emptyTrash(ctx))
 		case <-full:
-			s.logTrashError(s.makeRoom(ctx))
+			s.logTrashError(ctx, s.makeRoom(ctx))
 			full = nil // at most once per rest, because it asks the name servers
 		}
 	}
 }
 
 // logTrashError logs why orphans could not be deleted from the trash.
-func (s *Server) logTrashError(err error) {
-	if err != nil && s.closing.Err() == nil {
+func (s *Server) logTrashError(ctx context.Context, err error) {
+	if err != nil && ctx.Err() == nil && s.closing.Err() == nil {
 		s.log.Warn("could not delete orphans from the trash", logkey.Error, err.Error())
 	}
 }
@@ -417,7 +417,7 @@ func (s *Server) orphanJob() worker.Job {
 	round := func(ctx context.Context) (time.Duration, error) {
 		err := s.serveTrash(ctx)
 		if !time.Now().Before(due) {
-			next, searchErr := s.searchAndLog()
+			next, searchErr := s.searchAndLog(ctx)
 			due, err = time.Now().Add(next), errors.Join(err, searchErr)
 			failed.Store(&searchErr)
 		}
@@ -447,13 +447,13 @@ func (s *Server) serveTrash(ctx context.Context) (err error) {
 		s.orphansMu <- struct{}{}
 		err = s.emptyTrash(ctx)
 		<-s.orphansMu
-		s.logTrashError(err)
+		s.logTrashError(ctx, err)
 	case <-s.outOfSpace:
 		begun := time.Now()
 		s.orphansMu <- struct{}{}
 		err = s.makeRoom(ctx)
 		<-s.orphansMu
-		s.logTrashError(err)
+		s.logTrashError(ctx, err)
 		_ = s.sleep(ctx, max(roomEvery, min(restFactor*time.Since(begun), maxRest)))
 	default:
 		return nil
@@ -463,11 +463,11 @@ func (s *Server) serveTrash(ctx context.Context) (err error) {
 }
 
 // searchAndLog does a regular search, and returns the time until the next one.
-func (s *Server) searchAndLog() (next time.Duration, err error) {
+func (s *Server) searchAndLog(ctx context.Context) (next time.Duration, err error) {
 	begun := time.Now()
-	r, err := s.freeOrphans(s.closing, false)
+	r, err := s.freeOrphans(ctx, false)
 	switch {
-	case s.closing.Err() != nil:
+	case ctx.Err() != nil:
 	case fault.KindOf(err) == fault.Precondition:
 		s.log.Error("too many orphans, none was put into the trash", logkey.Count, r.Kept, logkey.Error, err.Error())
 	case err != nil:

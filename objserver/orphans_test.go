@@ -9,10 +9,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/base/pause"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/testkit/testseed"
@@ -332,4 +335,54 @@ func TestOrphansEmptyNameServer(t *testing.T) {
 			t.Fatalf("object %d is lost", i)
 		}
 	}
+}
+
+// TestPrepareCloseDuringSearch checks that a handover does not wait for a search, which may take
+// days. The regular search ends. One of a caller goes on, and the job may be waiting behind it.
+func TestPrepareCloseDuringSearch(t *testing.T) {
+	for name, byCaller := range map[string]bool{"regular": false, "behind a call": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ns := &slowNames{NameServer: openNames(t, memfs.New(), 1, onlyServer{})}
+				opts := orphanOptions(newFS(t), 1)
+				opts.OrphanEvery = time.Minute
+				opts.Names = func() ([]cluster.NameServer, error) { return []cluster.NameServer{ns}, nil }
+				s := open(t, opts)
+				create(t, s, content(1, 5000))
+				call, cut := context.WithCancel(t.Context())
+				defer cut()
+				if byCaller {
+					go func() { _, _ = s.FreeOrphans(call) }()
+				}
+				time.Sleep(opts.OrphanEvery + time.Second)
+				if n := ns.waiting.Load(); n != 1 {
+					t.Fatalf("%d searches run, want 1", n)
+				}
+				began := time.Now()
+				if err := s.PrepareClose(t.Context()); err != nil || time.Since(began) > jobsEndWithin {
+					t.Errorf("PrepareClose returned %v after %v", err, time.Since(began))
+				}
+				if runs := ns.waiting.Load() == 1; runs != byCaller {
+					t.Errorf("a search runs: %v, want %v", runs, byCaller)
+				}
+				cut()
+				if err := s.Close(t.Context()); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
+
+// slowNames is a name server that takes an hour for UnknownLinks.
+type slowNames struct {
+	cluster.NameServer
+	waiting atomic.Int32
+}
+
+func (n *slowNames) UnknownLinks(ctx context.Context, _ cluster.ServiceID,
+	_ []cluster.ObjectID) ([]cluster.ObjectID, error) {
+	n.waiting.Add(1)
+	defer n.waiting.Add(-1)
+	return nil, pause.For(ctx, time.Hour)
 }

@@ -353,10 +353,16 @@ func (s *Server) Close(ctx context.Context) error {
 	return errors.Join(failed, s.pools.Close())
 }
 
+// jobsEndWithin is how long PrepareClose waits for the background jobs. A job may wait for a call
+// that goes on, or for room on a full disk. Only Close ends that.
+const jobsEndWithin = time.Second
+
 // PrepareClose does the slow part of Close while requests go on. It ends the background jobs, and
 // makes the last checkpoint: see store.PrepareClose.
 func (s *Server) PrepareClose(ctx context.Context) error {
-	s.jobs.Stop()
+	ending, ended := context.WithTimeout(ctx, jobsEndWithin)
+	go func() { defer ended(); s.jobs.Stop() }() // Close waits for the jobs too
+	<-ending.Done()
 	return s.store.PrepareClose(ctx)
 }
 
