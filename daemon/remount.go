@@ -91,8 +91,8 @@ func (m mountPoint) mounts() string {
 	return found.String()
 }
 
-// look is replaced for a mount that may hang for ever. While it waits, it reads the mount table, and
-// starts again if the mounts of the path have changed. So a mount that hangs keeps at most two
+// look is replaced for a mount that may hang for ever. While it waits, it reads the mount table,
+// and starts again if the mounts of the path have changed. So a mount that hangs keeps at most two
 // goroutines, and does not hide its successor. mounts is what the table said last.
 func (m mountPoint) look(ctx context.Context, opened fsbackend.FS, every time.Duration, mounts *string) bool {
 	for {
