@@ -3,6 +3,7 @@ package discovery
 import (
 	"context"
 	"sync"
+	"time"
 
 	"ostor/fsbackend"
 	"ostor/internal/fault"
@@ -36,14 +37,15 @@ type MountProbe struct {
 	running *probing // nil = none
 }
 
-// probing is a run of probeMount. err is set before done is closed.
+// probing is a run of probeMount. err and slow are set before done is closed.
 type probing struct {
 	done chan struct{}
 	err  error
+	slow bool // a caller that joins near its end must not take the mount for quicker than its own
 }
 
-// Probe returns fault.Unavailable if the mount fails, or does not answer before ctx ends. Calls
-// share one goroutine, which ends when the mount answers.
+// Probe returns fault.Unavailable if the mount fails, is slow, or does not answer before ctx ends.
+// Calls share one goroutine, which ends when the mount answers.
 func (m *MountProbe) Probe(ctx context.Context) error {
 	m.mu.Lock()
 	p := m.running
@@ -51,7 +53,9 @@ func (m *MountProbe) Probe(ctx context.Context) error {
 		p = &probing{done: make(chan struct{})}
 		m.running = p
 		go func() {
+			began := time.Now()
 			p.err = probeMount(m.FS)
+			p.slow = time.Since(began) > lookEvery
 			m.mu.Lock()
 			m.running = nil
 			m.mu.Unlock()
@@ -63,6 +67,9 @@ func (m *MountProbe) Probe(ctx context.Context) error {
 	case <-p.done:
 		if p.err != nil {
 			return fault.Wrap(fault.Unavailable, p.err, "the mount fails")
+		}
+		if p.slow {
+			return fault.New(fault.Unavailable, "the mount is slow")
 		}
 		return nil
 	case <-ctx.Done():

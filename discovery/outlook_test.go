@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -24,6 +25,7 @@ type lookedAt struct {
 	fsbackend.FS
 	probe MountProbe
 	ops   atomic.Int64
+	delay atomic.Int64 // of each operation
 
 	hangs, writesHang, fails atomic.Bool // its mount
 	dead, unplugged, frozen  atomic.Bool // the host; its network; its servers
@@ -32,6 +34,7 @@ type lookedAt struct {
 
 func (h *lookedAt) wait(write bool) error {
 	h.ops.Add(1)
+	time.Sleep(time.Duration(h.delay.Load()))
 	for h.hangs.Load() || write && h.writesHang.Load() {
 		time.Sleep(10 * time.Millisecond)
 	}
@@ -278,6 +281,67 @@ func TestOutlookWithShortHangs(t *testing.T) {
 			c.becomes(Connected, 0, 50*time.Millisecond)
 		}
 	})
+}
+
+// When the mount is equally slow on all hosts, no gateway can do better than another one.
+func TestOutlookOnASlowMount(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newOutlooks(t, 4, true)
+		c.all(func(h *lookedAt) { h.delay.Store(int64(1500 * time.Millisecond)) })
+		ctx, cancel := context.WithCancel(t.Context())
+		c.all(func(h *lookedAt) { // other gateways ask too, each at its own time
+			go func() {
+				for ctx.Err() == nil {
+					_ = h.probe.Probe(ctx)
+				}
+			}()
+			time.Sleep(time.Second)
+		})
+		cutOff := 0
+		for range 1200 {
+			if time.Sleep(100 * time.Millisecond); c.gateway.Outlook() == CutOff {
+				cutOff++
+			}
+		}
+		if cutOff > 0 {
+			t.Errorf("the gateway was cut off in %d of 1200 looks", cutOff)
+		}
+		cancel()
+		c.all(func(h *lookedAt) { h.delay.Store(0) })
+		time.Sleep(5 * time.Second)
+		c.becomes(Connected, 0, 10*time.Second)
+	})
+}
+
+// The list of changes is only a hint. A gateway must not stay cut off from a host that has no
+// services any more.
+func TestOutlookAfterAMoveWithoutHint(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newOutlooks(t, 2, true)
+		c.hosts[2].dead.Store(true)
+		c.noRoute.Store(true) // the two hosts share a cable
+		c.failCall()
+		c.becomes(CutOff, time.Second, 10*time.Second)
+		id := c.volume.Names[1]
+		claim(t, c.fs, id, 2)
+		o := Owner{Service: id, Host: 1, Generation: 2, Addresses: []string{"a"}}
+		if err := PublishOwner(withoutHints{c.fs}, ServiceDir(id), o); err != nil {
+			t.Fatal(err)
+		}
+		c.becomes(Connected, (sweepPolls+2)*time.Second, 10*time.Second)
+	})
+}
+
+// withoutHints is a mount that has no room for the list of changes.
+type withoutHints struct{ fsbackend.FS }
+
+func (f withoutHints) Create(name string) (fsbackend.File, error) {
+	if strings.HasPrefix(name, changesDir+"/") {
+		return nil, fault.NoSpace
+	}
+	return f.FS.Create(name)
 }
 
 func TestWitnessesFollowMoves(t *testing.T) {

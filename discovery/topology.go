@@ -557,7 +557,7 @@ func (p *poller) readMount(known *witnesses) bool {
 	t.read.Store(t.age())
 	if p.reads++; missed || p.reads%sweepPolls == 0 {
 		p.volume, p.settings, p.services = true, true, true
-		known.sweep(missed)
+		known.sweep(missed || t.Outlook() == CutOff) // a lost hint must not keep it so
 	}
 	for _, c := range list {
 		switch c.id {
