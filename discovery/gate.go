@@ -130,19 +130,40 @@ func (t *Topology) holdCalls() {
 	}
 }
 
+// releaseTransfers is called when the mount answers again, for the reason that open gives.
+func (t *Topology) releaseTransfers() {
+	for _, s := range t.view.Load().objects {
+		if r, ok := s.(*remoteObject); ok {
+			r.gate.mu.Lock()
+			if !r.gate.isShut.Load() {
+				r.gate.releaseAllLocked()
+			}
+			r.gate.mu.Unlock()
+		}
+	}
+}
+
+func (g *gate) releaseAllLocked() {
+	for n := range g.calls {
+		g.releaseLocked(n)
+	}
+}
+
 // open is called when the destination has answered. Calls of name servers count as held until they
 // end, so that thousands of them do not crowd others out. Transfers can take too long for that.
 func (g *gate) open() {
 	if !g.isShut.Load() {
 		return
 	}
+	transfers := g.service.Type() == cluster.TypeObject
+	if transfers {
+		defer g.t.wakeUploads() // without mu
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.isShut.Store(false)
-	if g.service.Type() == cluster.TypeObject {
-		for n := range g.calls {
-			g.releaseLocked(n)
-		}
+	if transfers {
+		g.releaseAllLocked()
 	}
 	g.wakeLocked()
 }

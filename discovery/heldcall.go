@@ -23,6 +23,7 @@ type heldCall struct {
 	since   time.Time
 	retry   worker.Backoff
 	failed  bool // a try has failed
+	upload  bool // any server of the storage class will do
 }
 
 // heldRequest returns the request of ctx if its calls wait, otherwise nil.
@@ -74,7 +75,7 @@ func (h *heldCall) await() error {
 			return err
 		}
 	}
-	if !g.isShut.Load() {
+	if !g.isShut.Load() || h.upload && g.t.hasAlternative(g.service) {
 		return nil
 	}
 	return h.sleep(nil, opened, trial)

@@ -347,3 +347,109 @@ func TestHeldCloneFindsItself(t *testing.T) {
 		}
 	})
 }
+
+// busyObject is an object server whose pings are late while it is busy.
+type busyObject struct {
+	fakeObject
+	busy  atomic.Bool
+	pings atomic.Int64
+}
+
+func (b *busyObject) Ping(context.Context) error {
+	if b.pings.Add(1); b.busy.Load() {
+		time.Sleep(pingTimeout - pingPatience)
+	}
+	return nil
+}
+
+// withBusyObject opens another topology, whose last object server is the returned one.
+func (w *heldWorld) withBusyObject(fsys fsbackend.FS) (*remoteObject, *busyObject) {
+	o, server, last := w.options(fsys), new(busyObject), len(w.volume.Objects())-1
+	dial := o.DialObject
+	o.DialObject = func(ctx context.Context, o Owner, id cluster.ServiceID) (cluster.ObjectServer, error) {
+		if id == w.volume.Objects()[last] {
+			return server, nil
+		}
+		return dial(ctx, o, id)
+	}
+	w.tp = open(w.t, o)
+	s, _ := w.object(last)
+	if err := s.ReadObject(w.ctx, cluster.ObjectID{1}, 0, 1, io.Discard); err != nil {
+		w.t.Fatal(err)
+	}
+	return s.(*remoteObject), server
+}
+
+// slowRequest is a request whose goroutine is delayed just before it lies down.
+type slowRequest struct {
+	*holdtest.Request
+	once  sync.Once
+	delay time.Duration
+}
+
+func (r *slowRequest) Waited(since time.Time) time.Duration {
+	r.once.Do(func() { time.Sleep(r.delay) })
+	return r.Request.Waited(since)
+}
+
+// TestUploadLeavesDeadServer has an upload that meets a dead server while the other one is late.
+func TestUploadLeavesDeadServer(t *testing.T) {
+	t.Parallel()
+	for _, delay := range []time.Duration{0, pingTimeout} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newHeldWorld(t, 2)
+			other, server := w.withBusyObject(w.fs)
+			dead, _ := w.object(0)
+			w.mu.Lock()
+			delete(w.objs, w.volume.Objects()[0].String())
+			w.mu.Unlock()
+			_, err := dead.CreateObject(w.ctx, cluster.ObjectID{1}, 1, brokenBody{})
+			if !errors.Is(err, hold.ErrAgain) {
+				t.Fatal(err)
+			}
+			for server.busy.Store(true); !other.gate.isShut.Load(); {
+				time.Sleep(quickProbe)
+			}
+			server.busy.Store(false)
+			ctx, begin := hold.With(t.Context(), &slowRequest{Request: w.request, delay: delay}), time.Now()
+			_, err = dead.CreateObject(ctx, cluster.ObjectID{1}, 1, brokenBody{})
+			if took := time.Since(begin); !errors.Is(err, hold.ErrAgain) || took > pingTimeout+slowProbe {
+				t.Errorf("delay %v: got %v after %v, want hold.ErrAgain when the other answers", delay, err, took)
+			}
+		})
+	}
+}
+
+// TestTransferIsNotHeldAfterMountAnswers has a download that outlasts a short hang of the mount.
+func TestTransferIsNotHeldAfterMountAnswers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newHeldWorld(t, 1)
+		mount := &lookedAt{FS: w.fs}
+		s, _ := w.withBusyObject(mount)
+		w.tp.KeepLookout(LookoutOptions{Host: 1, NoRoute: func(string) bool { return false }})
+		client, to := io.Pipe()
+		defer client.Close()
+		go func() { _ = s.ReadObject(w.ctx, cluster.ObjectID{1}, 0, 1, to) }()
+		for _, want := range []int64{1, 0} {
+			mount.hangs.Store(want == 1)
+			if time.Sleep(2500 * time.Millisecond); w.request.Calls.Load() != want {
+				t.Errorf("%d calls are held, want %d", w.request.Calls.Load(), want)
+			}
+		}
+	})
+}
+
+// TestNoProbeAfterClose: Close must not meet a new goroutine while it waits for the last one.
+func TestNoProbeAfterClose(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newHeldWorld(t, 1)
+		s, server := w.withBusyObject(w.fs)
+		s.stop()
+		s.probe()
+		if synctest.Wait(); server.pings.Load() != 0 {
+			t.Errorf("%d pings", server.pings.Load())
+		}
+	})
+}

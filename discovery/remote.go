@@ -480,6 +480,11 @@ func (r *remote[S]) ping(s *session[S]) {
 	if !ok || !r.pinging.CompareAndSwap(false, true) {
 		return
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed { // Topology.Close may be waiting for work
+		return
+	}
 	r.t.work.Go(func() {
 		defer r.pinging.Store(false)
 		ctx, cancel := context.WithTimeout(r.t.ctx, pingTimeout)
@@ -543,7 +548,7 @@ func (r *remote[S]) succeeded() {
 	if r.failingSince.Load() != 0 {
 		r.failingSince.Store(0)
 		r.t.log.Info("service answers again", logkey.Service, r.id.String())
-		if r.id.Type() == cluster.TypeObject {
+		if r.id.Type() == cluster.TypeObject && !r.gate.isShut.Load() { // otherwise open does that
 			r.t.wakeUploads()
 		}
 	}

@@ -55,7 +55,7 @@ func (r *remoteObject) createHeld(ctx context.Context, request hold.Request, id 
 	body io.Reader) (info cluster.ObjectInfo, err error) {
 	h := r.gate.begin(ctx, request)
 	defer h.end()
-	if r.gate.isShut.Load() && !r.t.hasAlternative(r.id) {
+	if h.upload = true; r.gate.isShut.Load() && !r.t.hasAlternative(r.id) {
 		if err := h.await(); err != nil {
 			return info, notSent{err}
 		}

@@ -538,7 +538,9 @@ func (p *poller) poll(last int64) (moving bool) {
 	if ok {
 		w.witnesses.update(t.opts.FS, t.view.Load(), w.opts.Host)
 	}
-	hangs.Stop()
+	if !hangs.Stop() {
+		t.releaseTransfers()
+	}
 	w.note(&w.pollFails, !ok)
 	moving = t.pollServers(last)
 	w.note(&w.callsFail, moving)
