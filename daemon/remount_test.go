@@ -162,6 +162,7 @@ func TestHungMountReplaced(t *testing.T) {
 		mount(old)
 		hung := &hungFS{FS: opened, over: t.Context().Done()}
 		ctx := watched(t, m, hung)
+		time.Sleep(time.Second / 2) // so that the table changes between two looks
 		time.Sleep(time.Minute)
 		mount(old + "3 1 0:51 / " + point + "2 rw - tmpfs none rw\n")
 		time.Sleep(time.Minute)
