@@ -74,8 +74,8 @@ func (m mountPoint) replaced(opened fsbackend.FS) bool {
 	if device != m.device { // don't look at the old mount, which may hang
 		return true
 	}
-	_, err = opened.Stat("volumes")
-	return err != nil
+	_, err = opened.Stat("volumes") // it needs a free descriptor
+	return err != nil && !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE)
 }
 
 // mounts returns the lines of the mount table that are about the path or a directory above it. It

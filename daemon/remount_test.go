@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +16,16 @@ import (
 	"ostor/internal/base/worker"
 	"ostor/internal/fault"
 )
+
+// failingStat is a mount whose Stat fails.
+type failingStat struct {
+	fsbackend.FS
+	err error
+}
+
+func (f failingStat) Stat(name string) (fsbackend.Info, error) {
+	return fsbackend.Info{}, &os.PathError{Op: "stat", Path: name, Err: f.err}
+}
 
 // TestMountReplaced has a path that leads to one directory, to none, and to another one, as when a
 // file system is unmounted and mounted again.
@@ -52,6 +63,11 @@ func TestMountReplaced(t *testing.T) {
 	}
 	if m.replaced(opened) {
 		t.Error("replaced, and nothing has happened")
+	}
+	for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE} {
+		if m.replaced(failingStat{opened, errno}) {
+			t.Errorf("replaced, because of %q", errno)
+		}
 	}
 	if err := os.RemoveAll(filepath.Join(tmp, "old")); err != nil { // the old descriptor is dead
 		t.Fatal(err)
