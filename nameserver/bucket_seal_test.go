@@ -48,7 +48,7 @@ func (s olderServer) Call(ctx context.Context, op uint16, request, reply []byte)
 	if wire.OpName(op) == "HOLD_BUCKET" {
 		return nil, fault.New(fault.NotSupported, "operation %d", op)
 	}
-	return wire.ServeName(ctx, s.to, op, request, reply)
+	return wire.ServeName(ctx, s.to, op, request, reply[:0])
 }
 
 // TestHoldOnOlderServer holds a bucket during a rolling upgrade. It must be closed all the same.
