@@ -184,6 +184,22 @@ func TestHoldEnds(t *testing.T) {
 	}
 }
 
+// TestHeldWhileSlotsMove has slots that no name server answers for.
+func TestHeldWhileSlotsMove(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newHeldWorld(t, 1)
+		for ctx, want := range map[context.Context]time.Duration{t.Context(): moveTime, w.ctx: holdFor} {
+			begin := time.Now()
+			for attempt := 0; w.tp.RetryMoved(ctx, attempt, fault.Elsewhere); attempt++ {
+			}
+			if took := time.Since(begin); (took-want).Abs() > time.Second || w.request.Calls.Load() != 0 {
+				t.Errorf("it gave up after %v, want %v; %d calls are held", took, want, w.request.Calls.Load())
+			}
+		}
+	})
+}
+
 // sleepyName is a name server that can freeze, or whose storage can hang. Then calls time out.
 type sleepyName struct {
 	frozen, stalled atomic.Bool
@@ -217,6 +233,9 @@ func TestHeldWhileSilent(t *testing.T) {
 			const calls = 300
 			w, server := newHeldWorld(t, 1), new(sleepyName)
 			o := w.options(w.fs)
+			if !frozen {
+				o.PollEvery = time.Hour // polls stand still with the mount
+			}
 			o.DialName = func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) { return server, nil }
 			ns, _ := open(t, o).NameServerOfBucket("b")
 			get := func() {
@@ -289,6 +308,12 @@ func TestHeldUpload(t *testing.T) {
 		if err == nil || errors.Is(err, hold.ErrAgain) || !w.tp.hasAlternative(os0+1) {
 			t.Errorf("a client that fails: got %v, or its server is blamed", err)
 		}
+		first := w.tp.objects[w.volume.Objects()[0]]
+		first.silent.Store(true)
+		if _, _ = upload(a, brokenBody{}); !first.silent.Load() {
+			t.Error("a client that fails passes for an answer of the server")
+		}
+		first.silent.Store(false)
 		fail(&fakeA.err, fault.New(fault.Unavailable, "the connection broke"))
 		fail(&fakeB.err, fault.New(fault.Unavailable, "the connection broke"))
 		for _, s := range []cluster.ObjectServer{a, a, b} {

@@ -49,13 +49,25 @@ func (t *Topology) Shares(bucket cluster.BucketID) (shares []cluster.Share, err 
 const (
 	firstMovePause = 5 * time.Millisecond
 	lastMovePause  = 200 * time.Millisecond
-	moveAttempts   = 40 // about 7 s
+	moveAttempts   = 40
+	moveTime       = 7 * time.Second // that they take
 )
 
 // RetryMoved implements cluster.Topology.
 func (t *Topology) RetryMoved(ctx context.Context, attempt int, err error) bool {
-	if fault.KindOf(err) != fault.Elsewhere || attempt >= moveAttempts {
+	if fault.KindOf(err) != fault.Elsewhere {
 		return false
+	}
+	if attempt >= moveAttempts { // a name server has failed in the middle of the move
+		request := heldRequest(ctx)
+		if request == nil || t.Outlook() == CutOff || !request.Begin(uint64(t.opts.Volume)) {
+			return false
+		}
+		defer request.End(uint64(t.opts.Volume))
+		more := time.Duration(attempt-moveAttempts) * lastMovePause
+		if request.Waited(time.Now().Add(-moveTime-more)) >= request.Limit() {
+			return false
+		}
 	}
 	if attempt >= askAtAttempt {
 		t.askForTakers()

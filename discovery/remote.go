@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -30,6 +31,8 @@ const (
 	// A call that timed out earlier than this says nothing about the server: its caller had set a
 	// short deadline.
 	minSilence = time.Second
+	// How exactly the time of the last answer is known.
+	answerStep = 100 * time.Millisecond
 	// The pause between two trials of a silent server.
 	trialPause = 500 * time.Millisecond
 	// How long other calls wait for the result of a trial.
@@ -84,8 +87,10 @@ type remote[S any] struct {
 	silent atomic.Bool
 	trial  atomic.Pointer[chan struct{}] // closed when that call has ended; nil: none runs
 
-	// Times of the last call and of the last answer, rounded down to a poll (Topology.polls).
-	used, answered atomic.Int64
+	used atomic.Int64 // time of the last call, rounded down to a poll (Topology.polls)
+	// answered is the time of the last answer: see Topology.age. It is up to answerStep too early.
+	// Polls cannot measure it, because they stand still with the mount.
+	answered atomic.Int64
 	// downloads counts the reads of objects that run. They can last longer than idleLimit.
 	downloads atomic.Int32
 
@@ -192,11 +197,14 @@ func try[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S)
 	} else {
 		v, err = f(s.server)
 		if err == nil {
-			if now := r.t.polls.Load(); r.answered.Load() != now {
+			if now := r.t.age(); now-r.answered.Load() > int64(answerStep) { // most calls need not write
 				r.answered.Store(now)
 			}
 			r.succeeded()
 			return v, until, nil
+		}
+		if own, ok := errors.AsType[callerFailed](err); ok {
+			return v, until, own.error
 		}
 		refused := NotExecuted(err)
 		again = idempotent || refused
@@ -219,13 +227,24 @@ func try[S, T any](ctx context.Context, r *remote[S], idempotent bool, f func(S)
 		return v, until, err
 	}
 	// While others get answers, the server is only busy, perhaps with many calls of the same user.
-	if timedOut(err, time.Since(begin)) && r.t.polls.Load() > r.answered.Load()+1 {
+	if timedOut(err, time.Since(begin)) && r.quietFor() > minSilence {
 		r.silent.Store(true)
 	}
 	if end := r.failed(); again {
 		until = end
 	}
 	return v, until, err
+}
+
+// callerFailed marks an error of the caller's own, which says nothing about the server.
+type callerFailed struct{ error }
+
+// quietFor returns for how long no call was answered, at least.
+func (r *remote[S]) quietFor() time.Duration {
+	if last := r.answered.Load(); last != 0 {
+		return time.Duration(r.t.age()-last) - answerStep
+	}
+	return math.MaxInt64
 }
 
 // isAnswer reports whether err is the result of an executed call, and not a failure to reach the
@@ -489,9 +508,8 @@ func (r *remote[S]) ping(s *session[S]) {
 		defer r.pinging.Store(false)
 		ctx, cancel := context.WithTimeout(r.t.ctx, pingTimeout)
 		defer cancel()
-		poll := r.t.polls.Load()
 		late := time.AfterFunc(pingPatience, func() {
-			if r.answered.Load() < poll && r.current.Load() == s {
+			if r.quietFor() > pingPatience-answerStep && r.current.Load() == s {
 				r.gate.shut()
 			}
 		})

@@ -1,7 +1,6 @@
 package discovery
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -64,18 +63,17 @@ func (r *remoteObject) createHeld(ctx context.Context, request hold.Request, id 
 		r.failed() // so that PlaceObject goes on avoiding it
 		err = notSent{fault.New(fault.Unavailable, "service %s does not answer", r.id)}
 	} else {
-		var bodyErr error
 		var until time.Time
 		b := &watchedReader{r: body}
 		info, until, err = try(ctx, &r.remote, true, func(s cluster.ObjectServer) (cluster.ObjectInfo, error) {
 			info, err := s.CreateObject(ctx, id, size, b)
-			if b.failed { // which says nothing about the server
-				bodyErr, err = err, nil
+			if err != nil && b.failed {
+				err = callerFailed{err}
 			}
 			return info, err
 		})
 		if until.IsZero() || fault.IsNewer(err) {
-			return info, cmp.Or(bodyErr, err)
+			return info, err
 		}
 	}
 	if why := h.sleep(time.After(uploadPause), nil, nil); why != nil {

@@ -253,7 +253,7 @@ func TestErrorsAreNoPause(t *testing.T) {
 				s.fs.Add(faultfs.Rule{Err: errno})
 				time.Sleep(Default.Validity() - 1)
 				check(t, s.Lease, nil)
-				time.Sleep(1)
+				time.Sleep(time.Nanosecond)
 				synctest.Wait()
 				if len(s.lost) != 1 {
 					t.Errorf("OnLost was called %d times at the deadline, want 1", len(s.lost))

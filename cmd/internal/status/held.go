@@ -94,7 +94,9 @@ func (h Held) String() string {
 			break
 		}
 		what := "the " + fileSystem
-		if id, err := cluster.ParseID(w.For); err == nil {
+		if id, err := cluster.ParseID(w.For); err == nil && cluster.ServiceID(id).Type() == cluster.TypeVolume {
+			what = "slots that move"
+		} else if err == nil {
 			what = TypeName(cluster.ServiceID(id)) + " " + w.For
 		}
 		parts = append(parts, fmt.Sprintf("%d for %s", w.Requests, what))

@@ -86,7 +86,7 @@ func TestCounts(t *testing.T) {
 			}
 		}
 		a, b := s.request(1), s.request(1)
-		if !a.Begin(7) || !a.Begin(7) || !a.Begin(8) || !b.Begin(7) {
+		if first := a.Begin(7); !first || !a.Begin(7) || !a.Begin(8) || !b.Begin(7) {
 			t.Fatal("refused")
 		}
 		want(map[cluster.ServiceID]int{7: 2, 8: 1}, 2)

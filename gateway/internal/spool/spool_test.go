@@ -56,8 +56,10 @@ func send(b *Body, limit int, lend bool) (sent []byte, err error) {
 		}
 		buf = buf[:min(len(buf), limit-len(sent))]
 		n := 0
-		for k := 0; n < len(buf) && err == nil; n += k {
+		for n < len(buf) && err == nil {
+			var k int
 			k, err = b.Read(buf[n:])
+			n += k
 		}
 		sent = append(sent, buf[:n]...)
 	}
