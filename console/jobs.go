@@ -38,6 +38,7 @@ var jobTitles = map[string]string{
 	"kms":                  "Check the KMS keys",
 	"lifecycle":            "Apply lifecycle rules",
 	"link-index":           "Index which names use which contents",
+	"lease-watch":          "Watch the lease",
 	"mount-watch":          "Watch the mount",
 	"orphans":              "Find contents without a name",
 	"partner-records-sync": "Keep a copy of the partner's records",

@@ -54,5 +54,8 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 	if kind == cluster.TypeObject {
 		go p.GrowClass(ctx, topology, s) // it ends with the process
 	}
+	if err := p.WatchLapse(ctx, s); err != nil {
+		return errors.Join(err, s.Stop(context.WithoutCancel(ctx)))
+	}
 	return cli.WaitAndStop(ctx, s.HandOver)
 }

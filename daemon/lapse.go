@@ -1,0 +1,42 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/fsbackend/lease"
+	"ostor/internal/base/worker"
+	"ostor/internal/fault"
+)
+
+// stuckRenewals is for how many renewals a lease may stay lapsed on a mount that works.
+const stuckRenewals = 6
+
+// WatchLapse ends a service whose lease stays lapsed although the rest of the mount works: only its
+// own directory hangs. Its agent lives, so nobody would take it over. The watch ends with ctx.
+func (e *Env) WatchLapse(ctx context.Context, s *Service) error {
+	profile, err := e.Config.LeaseProfile()
+	if err != nil {
+		return err
+	}
+	e.processJobs().Start(ctx, lapseJob(s.lease, e.FS, profile))
+	return nil
+}
+
+func lapseJob(l *lease.Lease, fsys fsbackend.FS, p lease.Profile) worker.Job {
+	mount, stuck := &discovery.MountProbe{FS: fsys}, 0
+	return worker.Job{Name: "lease-watch", First: p.Renewal(), Run: func(ctx context.Context) (time.Duration, error) {
+		ctx, cancel := context.WithTimeout(ctx, p.Renewal())
+		defer cancel()
+		if stuck++; !l.Lapsed() || mount.Probe(ctx) != nil {
+			stuck = 0
+		}
+		if stuck < stuckRenewals {
+			return p.Renewal(), nil
+		}
+		l.Fail(fault.New(fault.Unavailable, "the directory of the service hangs, although the mount works"))
+		return worker.Done, nil
+	}}
+}

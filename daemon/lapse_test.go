@@ -1,0 +1,53 @@
+package daemon
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/fsbackend/lease"
+	"ostor/internal/base/worker"
+)
+
+// TestLapseWatch lets listings hang for ten minutes: all of them, or only those of the service.
+func TestLapseWatch(t *testing.T) {
+	t.Parallel()
+	const dir, hang = "services/0800000000000000", 10 * time.Minute
+	for names, wantLost := range map[string]bool{"": false, dir + "/gen": true} {
+		synctest.Test(t, func(t *testing.T) {
+			fsys := faultfs.New(memfs.New(), 1)
+			if err := fsys.MkdirAll(dir); err != nil {
+				t.Fatal(err)
+			}
+			var lost atomic.Bool
+			l, err := lease.Acquire(t.Context(), lease.Options{FS: fsys, Dir: dir, Host: 1, Boot: 1, Local: memfs.New(),
+				Clock: bubbleClock{time.Now()}, MayLapse: true, OnLost: func(error) { lost.Store(true) }})
+			if err != nil {
+				t.Fatal(err)
+			}
+			var jobs worker.Group
+			jobs.Start(context.Background(), lapseJob(l, fsys, lease.Default))
+			fsys.Add(faultfs.Rule{Ops: faultfs.OpList, Name: names, Delay: hang})
+			if time.Sleep(time.Minute); lost.Load() != wantLost {
+				t.Errorf("listings of %q hang: the service has ended: %t", names, lost.Load())
+			}
+			fsys.Clear()
+			if time.Sleep(2 * hang); (l.Check() != nil) != wantLost {
+				t.Errorf("listings of %q hung: got %v", names, l.Check())
+			}
+			jobs.Stop()
+			if err := l.Close(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// bubbleClock is the simulated time.
+type bubbleClock struct{ began time.Time }
+
+func (c bubbleClock) Now() time.Duration { return time.Since(c.began) }
