@@ -25,10 +25,11 @@ func (c *conn) Read(p []byte) (int, error) {
 func (c *conn) excuse() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.readBy.After(c.accepted) || time.Since(c.readBy) < lateAfter {
+	missed := c.readBy
+	c.readBy = time.Time{} // a client that has missed it gets no more time from the next read either
+	if !missed.After(c.accepted) || time.Since(missed) < lateAfter {
 		return false
 	}
-	c.readBy = time.Time{}
 	return c.Conn.SetReadDeadline(time.Now().Add(c.limits.Time/triesPerTime)) == nil
 }
 

@@ -59,7 +59,7 @@ type conn struct {
 	mu       sync.Mutex
 	deadline time.Time // of the user; zero = none
 	nextTry  time.Time // when a blocked write wakes up
-	readBy   time.Time // the user's deadline for reading; zero = none, or it has been extended
+	readBy   time.Time // the user's deadline for reading; zero = none, or it has passed
 }
 
 func (c *conn) Write(p []byte) (int, error) {
