@@ -248,6 +248,8 @@ func (g *Gateway) createBucket(c *call) error {
 	existing, err := ns.CreateBucket(ctx, b)
 	if fault.KindOf(err) == fault.Exists {
 		err = g.createAgain(&b, &existing)
+	} else if err == nil && c.held.KeptWaiting() {
+		err = g.checkOwner(ctx, existing)
 	}
 	if err != nil {
 		return err
@@ -256,6 +258,19 @@ func (g *Gateway) createBucket(c *call) error {
 	c.set("Location", "/"+c.bucket)
 	c.showBucketARN()
 	return c.replyEmpty(http.StatusOK)
+}
+
+// checkOwner takes a new bucket back if its account was disabled while the request was held. The
+// deletion of an account waits only seconds for running requests, and must leave no bucket.
+func (g *Gateway) checkOwner(ctx context.Context, b cluster.Bucket) error {
+	owner, err := g.accounts.Describe(ctx, b.Owner)
+	if fault.KindOf(err) != fault.NotFound && !owner.Disabled {
+		return err
+	}
+	if err := g.intents.DeleteBucket(ctx, b, false); err != nil {
+		return err
+	}
+	return s3.ErrInvalidAccessKeyID
 }
 
 // asksLockedBucket reports whether a CreateBucket enables object lock.

@@ -87,6 +87,13 @@ func (n awayNames) UpdateBucket(ctx context.Context, b cluster.Bucket) (cluster.
 	return n.fakeNames.UpdateBucket(ctx, b)
 }
 
+func (n awayNames) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.Bucket, error) {
+	if err := n.wait(ctx, "CreateBucket"); err != nil {
+		return b, err
+	}
+	return n.fakeNames.CreateBucket(ctx, b)
+}
+
 func (n awayNames) HoldBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch) error {
 	if err := n.wait(ctx, "HoldBucket"); err != nil {
 		return err
@@ -143,6 +150,31 @@ func overPipe(l *pipes, request []byte) int {
 func servePipes(g *Gateway) (*pipes, *Server) {
 	l := &pipes{conns: make(chan net.Conn, 1), done: make(chan struct{})}
 	return l, Serve(l, g)
+}
+
+// TestHeldBucketOfDeletedAccount deletes an account while its CreateBucket is held.
+func TestHeldBucketOfDeletedAccount(t *testing.T) {
+	t.Parallel()
+	for deleted, want := range map[bool]int{false: 200, true: 403} {
+		synctest.Test(t, func(t *testing.T) {
+			g, outage := holding(t, "CreateBucket", Options{HoldFor: time.Minute})
+			l, server := servePipes(g)
+			status := make(chan int)
+			request := signedBytes(g, "PUT", "/new", "")
+			go func() { status <- overPipe(l, request) }()
+			if time.Sleep(30 * time.Second); deleted {
+				clear(g.accounts.(fakeAccounts))
+			}
+			close(outage.over)
+			got := <-status
+			if err := server.Shutdown(context.Background()); err != nil {
+				t.Error(err)
+			}
+			if _, exists := outage.buckets["new"]; got != want || exists == deleted {
+				t.Errorf("account deleted: %t: got %d, and the bucket exists: %t", deleted, got, exists)
+			}
+		})
+	}
 }
 
 // TestHeldRequests lets a service be away for longer than all deadlines of connections, bodies and
