@@ -141,7 +141,9 @@ func startCluster(fs *filesystem, cfg *config, log *os.File) (*cluster, error) {
 		if fs.virtual() {
 			c.hosts[n].profile = "default" // emulated processors are too slow for short leases
 		}
-		if fs.name == "moosefs" { // it locks the chunks that a lost client was writing for 120 s
+		// MooseFS locks the chunks that a lost client was writing for 120 s. CephFS blocks the
+		// claim of a successor for 30 s.
+		if fs.name == "moosefs" || fs.name == "ceph" {
 			c.hosts[n].holdFor = []string{"--hold-for", "3m"}
 		}
 	}
