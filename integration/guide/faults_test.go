@@ -30,10 +30,17 @@ type trial struct {
 	table []string
 }
 
+// trialHold is the setting hold-for. On a busy machine a takeover can outlast the default, so only
+// the table says whether that was enough.
+const trialHold = 3 * time.Minute
+
 // newTrial makes a cluster as the manual says. The test ends with a table of its faults.
 func newTrial(t *testing.T, hostCount int) *trial {
 	t.Helper()
 	tr := &trial{site: newSite(t, hostCount), table: []string{workload.Header}}
+	for _, h := range tr.hosts {
+		h.run(fmt.Sprintf("mkdir /etc/ostor/conf.d && echo 'hold-for: %v' >/etc/ostor/conf.d/hold.yaml", trialHold))
+	}
 	tr.user = tr.follow()
 	t.Cleanup(func() { t.Log("\n" + strings.Join(tr.table, "\n")) })
 	var err error
@@ -105,21 +112,27 @@ func (tr *trial) awaitBalance() {
 	tr.awaitServices(tr.hosts[0], 11, "OS", "NS", "S3GW")
 }
 
-// checkCutOff checks that the gateway of a host sends load balancers and clients elsewhere. It must
-// not hold a listing, which needs all name servers, until they answer.
+// checkCutOff checks that the gateway of a host sends load balancers and clients elsewhere. A
+// listing needs all name servers. It may succeed for some time, but must not be held.
 func (tr *trial) checkCutOff(h *host) {
 	tr.t.Helper()
 	h.awaitReady(http.StatusServiceUnavailable)
-	ctx, cancel := context.WithTimeout(tr.t.Context(), 45*time.Second) // a hold lasts for 50 s
-	defer cancel()
-	begin := time.Now()
-	_, err := tr.client(tr.user, h.number).ListObjectsV2(ctx,
-		&awss3.ListObjectsV2Input{Bucket: new(workload.Bucket)},
-		harness.NoRetries, harness.Over(&http.Transport{DialContext: h.dial, DisableKeepAlives: true}, 0))
-	if harness.Status(err) != http.StatusServiceUnavailable {
-		tr.t.Errorf("the gateway of host %d is cut off: got %v, want 503", h.number, err)
-	}
-	tr.t.Logf("the gateway of host %d is cut off, and answers after %.1f s", h.number, time.Since(begin).Seconds())
+	harness.Within(hang).Every(time.Second).Until(tr.t, "a 503 from the gateway that is cut off", func() bool {
+		ctx, cancel := context.WithTimeout(tr.t.Context(), trialHold/2)
+		defer cancel()
+		begin := time.Now()
+		_, err := tr.client(tr.user, h.number).ListObjectsV2(ctx,
+			&awss3.ListObjectsV2Input{Bucket: new(workload.Bucket)},
+			harness.NoRetries, harness.Over(&http.Transport{DialContext: h.dial, DisableKeepAlives: true}, 0))
+		if err == nil {
+			return false
+		}
+		if harness.Status(err) != http.StatusServiceUnavailable {
+			tr.t.Errorf("the gateway of host %d is cut off: got %v, want 503", h.number, err)
+		}
+		tr.t.Logf("the gateway of host %d is cut off, and answers after %.1f s", h.number, time.Since(begin).Seconds())
+		return true
+	})
 }
 
 // ctl causes a fault in the simulated file system.

@@ -58,9 +58,12 @@ func (w *Workload) Start(ctx context.Context, fault string, doomed ...int) *Run 
 			ctx, group = doomedCtx, &r.doomed
 		}
 		begin := func(step func(c *client) error) {
-			c := newClient(g)
-			begun.Add(1)
-			group.Go(func() { r.work(ctx, c, step, begun.Done) })
+			c, hasBegun := newClient(g), func() {} // a doomed gateway may be frozen already
+			if group == &r.working {
+				begun.Add(1)
+				hasBegun = begun.Done
+			}
+			group.Go(func() { r.work(ctx, c, step, hasBegun) })
 		}
 		for range w.options.Sharers {
 			begin(func(c *client) error { return c.useKey(ctx, r, c.rng.IntN(sharedSlots)) })
