@@ -39,9 +39,9 @@ func TestGoldenKeys(t *testing.T) {
 		table.StringKey(table.TagRecord, "/u/1"), {table.TagRestore}, table.SealKey(1),
 		table.ChunkKey(1, name, l.Object, 10, 11),
 		table.UploadKey(1, name, cluster.UploadID{8}), table.VersionKey(1, name, v), table.RefusedKey(4),
-		table.ReceiptKey(12), table.ReceiptRecordKey(12),
 	} {
 		lines = fmt.Appendf(lines, "%c %x\n", key[0], key[1:])
 	}
 	goldentest.Check(t, "keys", lines)
+	goldentest.Check(t, "keys-receipt", fmt.Appendf(nil, "%x\n%s\n", table.ReceiptKey(12), table.ReceiptRecordKey(12)))
 }
