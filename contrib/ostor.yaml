@@ -36,8 +36,5 @@
 #backup-dir: /backup/ostor
 #backup-keep: 30d
 
-# How long a request waits for a service that moves or pauses. Keep it below the clients' timeouts.
-#hold-for: 50s
-
 # Proxies and load balancers that may say who their client is.
 #trusted-proxy: [10.0.0.5]
