@@ -119,7 +119,10 @@ func TestFenceWithPowerCuts(t *testing.T) {
 	t.Parallel()
 	fsys := volumeOfFormat1(t)
 	var cuts []*memfs.FS
+	var mu sync.Mutex // directories are synced at the same time
 	cut := func(string, string) {
+		mu.Lock()
+		defer mu.Unlock()
 		cuts = append(cuts, fsys.CrashClone(memfs.Nothing), fsys.CrashClone(memfs.Everything))
 		for seed := range uint64(3) {
 			cuts = append(cuts, fsys.CrashClone(memfs.Some(seed)))
