@@ -163,6 +163,7 @@ func TestHeldBucketOfDeletedAccount(t *testing.T) {
 			request := signedBytes(g, "PUT", "/new", "")
 			go func() { status <- overPipe(l, request) }()
 			if time.Sleep(30 * time.Second); deleted {
+				synctest.Wait()
 				clear(g.accounts.(fakeAccounts))
 			}
 			close(outage.over)

@@ -13,11 +13,11 @@ import (
 )
 
 // wantGaps checks how many services have started after a release, and the longest time between
-// the two. No host may have started one in vain.
+// the two. No host may have started one in vain, unless it knows no offers.
 func (s *simulation) wantGaps(n int, atMost time.Duration) {
 	s.t.Helper()
 	for id, h := range s.hosts {
-		if st := h.agent.Load().Stats(); st.FailedStarts != 0 {
+		if st := h.agent.Load().Stats(); st.FailedStarts != 0 && !h.old.Load() {
 			s.t.Errorf("host %s: %d failed starts", id, st.FailedStarts)
 		}
 	}

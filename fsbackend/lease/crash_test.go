@@ -36,7 +36,10 @@ func TestCrashAtEverySync(t *testing.T) {
 			Clock: fakeClock{time.Now().Add(-time.Hour)}}
 		served, releasing := uint64(0), false
 		points := 0
+		turn := make(chan struct{}, 1) // directories are synced at the same time
 		at := func(string, string) {
+			turn <- struct{}{}
+			defer func() { <-turn }()
 			points++
 			for seed := range uint64(6) {
 				keep := memfs.Some(seed)

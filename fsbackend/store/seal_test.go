@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -29,20 +30,18 @@ func TestSealWhileOwnerGoesOn(t *testing.T) {
 	s.abandon()
 	for i := 0; i+3 < len(states); i++ {
 		at, later := states[i].CrashClone(memfs.Everything), logsOf(t, states[i+3])
-		once := false
+		var once atomic.Bool
 		at.BeforeSync(func(_, name string) { // of the first log file: the first read is over
-			if once || !strings.Contains(name, "/log-") {
-				return
+			if strings.Contains(name, "/log-") && !once.Swap(true) {
+				replaceLogs(at, later)
 			}
-			once = true
-			replaceLogs(at, later)
 		})
 		o := smallOptions(at, &owner{generation: 2})
 		next, err := Open(context.Background(), o)
 		if err != nil {
 			t.Fatalf("after update %d: %v", i, err)
 		}
-		if wantUpdates(t, next, i+1, fmt.Sprint("after update ", i)); !once {
+		if wantUpdates(t, next, i+1, fmt.Sprint("after update ", i)); !once.Load() {
 			t.Errorf("after update %d: the former owner did not continue", i)
 		}
 		next.abandon()
@@ -120,7 +119,7 @@ func TestPowerCutDuringSeal(t *testing.T) {
 			cut = false
 			at.BeforeSync(func(_, _ string) { durable.Store(true) })
 			o := smallOptions(at, &owner{generation: 2})
-			o.FS = openHook{at, func() {
+			o.FS = openHook{at, inTurn(func() {
 				if durable.Load() {
 					return
 				}
@@ -129,7 +128,7 @@ func TestPowerCutDuringSeal(t *testing.T) {
 					cut = true
 					cuts++
 				}
-			}}
+			})}
 			next, err := Open(context.Background(), o)
 			if err != nil {
 				t.Fatalf("after update %d, power cut at step %d: %v", i, step, err)
@@ -175,7 +174,7 @@ func TestOwnerGoesOnDuringSecondRead(t *testing.T) {
 			})
 			done = true
 			o := openOptions(at, &owner{generation: 2})
-			o.FS = openHook{at, func() {
+			o.FS = openHook{at, inTurn(func() {
 				if !second.Load() {
 					return
 				}
@@ -184,7 +183,7 @@ func TestOwnerGoesOnDuringSecondRead(t *testing.T) {
 					done = false
 					steps++
 				}
-			}}
+			})}
 			when := fmt.Sprintf("after update %d, step %d", i, step)
 			next, err := Open(t.Context(), o)
 			if err != nil {
@@ -233,4 +232,14 @@ func TestNewSegmentDuringSeal(t *testing.T) {
 	s = mustOpen(t, openOptions(at.CrashClone(memfs.Nothing), &owner{generation: 4}))
 	wantUpdates(t, s, n, "after a power cut")
 	s.abandon()
+}
+
+// inTurn returns f for files that are opened at the same time.
+func inTurn(f func()) func() {
+	var mu sync.Mutex
+	return func() {
+		mu.Lock()
+		defer mu.Unlock()
+		f()
+	}
 }
