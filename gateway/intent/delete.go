@@ -29,39 +29,41 @@ func (j *Journal) DeleteBucket(ctx context.Context, b cluster.Bucket, force bool
 		ctx, cancel = context.WithTimeout(ctx, AttemptTimeout)
 		defer cancel()
 	}
-	for first, again := time.Now(), false; ; again = true {
+	for first, doubt := time.Now(), false; ; {
 		if !force {
 			if err := j.checkEmpty(ctx, &b); err != nil {
 				return err
 			}
 		}
 		limited, cancel := context.WithTimeout(ctx, AttemptTimeout)
-		err := j.attempt(ctx, limited, b, force)
+		unknown, err := j.attempt(ctx, limited, b, force)
 		late := request != nil && limited.Err() != nil && ctx.Err() == nil
 		cancel()
 		switch kind := fault.KindOf(err); {
-		case again && force && kind == fault.NoBucket: // the last attempt has succeeded, or a Finisher
+		case doubt && kind == fault.NoBucket: // an earlier attempt has succeeded, or its Finisher
 			return nil
 		case !late || kind != fault.Unavailable && !errors.Is(err, context.DeadlineExceeded),
 			time.Since(first) > hold.StallFactor*request.Limit():
 			return err
 		}
+		doubt = doubt || unknown
 	}
 }
 
 // attempt tries to delete a bucket. Its steps forward end with limited, before a Finisher may take
-// its record away (invariant 1). Those back are safe at any time.
-func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force bool) error {
+// its record away (invariant 1). Those back are safe at any time. unknown says that the bucket may
+// be deleted in spite of the error.
+func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force bool) (unknown bool, err error) {
 	r, err := j.begin(limited, record{Operation: deleteBucket, Forced: force, Bucket: b.ID, Name: b.Name,
 		Begun: time.Now().UTC().Truncate(time.Millisecond)})
 	if err != nil {
-		return err
+		return false, err
 	}
 	err = j.remove(limited, b, force)
 	deleted := err == nil || fault.KindOf(err) == fault.NoBucket
 	if !deleted {
 		if force { // not a refusal, whatever the cause is
-			return fault.Wrap(fault.Unavailable, err, "the deletion of bucket %s is not finished", b.Name)
+			return true, fault.Wrap(fault.Unavailable, err, "the deletion of bucket %s is not finished", b.Name)
 		}
 		var uerr error
 		deleted, uerr = j.reopen(ctx, b.Name, b.ID)
@@ -69,7 +71,7 @@ func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force 
 		case uerr != nil:
 			j.log.Warn("bucket stays closed until its interrupted deletion is undone",
 				slog.String(logkey.Bucket, b.Name), slog.Any(logkey.Error, uerr))
-			return err
+			return true, err
 		case deleted && (fault.KindOf(err) == fault.Unavailable || errors.Is(err, context.DeadlineExceeded)):
 			err = nil // the removal succeeded, and only its answer was lost
 		case deleted:
@@ -82,11 +84,11 @@ func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force 
 		if serr := j.sealDeleted(ctx, b.ID); serr != nil {
 			j.log.Warn("cannot abort the uploads of a deleted bucket yet",
 				slog.String(logkey.Bucket, b.Name), slog.Any(logkey.Error, serr))
-			return err
+			return false, err
 		}
 	}
 	j.end(ctx, r)
-	return err
+	return false, err
 }
 
 // checkEmpty returns fault.NotEmpty when it finds a version in the bucket. It only reads, so the
