@@ -28,7 +28,7 @@ and the passphrase. The store gets as many servers as it had, unless you name --
 
 --bucket brings one bucket or prefix back into the running store, with --as under another name.
 Deleted objects and versions return, and overwritten objects become current again: without
-versioning, that REREPOSITORYS the newer ones. Keys that the snapshot lacks stay. Try --dry-run first.
+versioning, that REPLACES the newer ones. Keys that the snapshot lacks stay. Try --dry-run first.
 
 Both use the newest snapshot, or the newest up to --at. If one is interrupted, run it again.
 After an attack on a repository in a bucket with versioning, --place-at reads it as it was before.
