@@ -133,3 +133,39 @@ func (p *placement) awaitsSuccessor(now time.Duration) bool {
 	}
 	return false
 }
+
+// An agent can stop and start between two looks of the others. Its host has no services then, but
+// must wait for its share like any host that returns. The next two functions notice that, before
+// and after the first heartbeat of the new agent.
+
+// isOutdated reports whether the heartbeat of a living host lists a service that another one runs.
+func (p *placement) isOutdated(held func(cluster.ServiceID) discovery.Condition) bool {
+	seen := map[cluster.ServiceID]bool{}
+	for id, s := range p.hosts {
+		if id == p.self || !s.live {
+			continue
+		}
+		for _, server := range activeServers(&s.beat) {
+			if seen[server] || held(server) == discovery.Active {
+				return true
+			}
+			seen[server] = true
+		}
+	}
+	return false
+}
+
+// hasRestarted reports whether a host has given up all its servers between two heartbeats.
+func hasRestarted(before, after *discovery.Heartbeat) bool {
+	had := activeServers(before)
+	return len(had) > 0 && !slices.ContainsFunc(had, after.Lists)
+}
+
+func activeServers(b *discovery.Heartbeat) (ids []cluster.ServiceID) {
+	for _, r := range b.Running {
+		if r.Condition == discovery.Active && r.Service.Type() != cluster.TypeGateway {
+			ids = append(ids, r.Service)
+		}
+	}
+	return ids
+}

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -93,6 +94,28 @@ func TestRollingRestart(t *testing.T) {
 			time.Sleep(unit * time.Duration(n+1) / 20)
 		}
 	})
+}
+
+// TestQuickRestart restarts an agent between two looks of the others. It gets no services back at
+// once: an offer could go to the former agent, and requests would wait for two moves.
+func TestQuickRestart(t *testing.T) {
+	t.Parallel()
+	for _, hosts := range []int{2, 3} {
+		for n := range 10 {
+			t.Run(fmt.Sprintf("%d hosts, %d", hosts, n), func(t *testing.T) {
+				inCluster(t, hosts, 6, 6, func(s *simulation) {
+					s.await("begin", anywhere)
+					time.Sleep(30*unit + unit*time.Duration(n)/5)
+					s.hosts[1].down()
+					s.hosts[1].up()
+					time.Sleep((balanceAfter - 1) * unit)
+					s.wantGaps(12/hosts, 0)
+					time.Sleep(60 * unit)
+					s.wantGaps(12/hosts, 0) // for balance
+				})
+			})
+		}
+	}
 }
 
 // TestOfferIsRefused has hosts that do not accept the services of a host that stops.

@@ -124,6 +124,9 @@ func (p *placement) hear(now time.Duration, b discovery.Heartbeat) {
 			p.resume(now)
 		}
 	}
+	if hasRestarted(&s.beat, &b) {
+		p.unchangedSince = now
+	}
 	s.beat, s.heard = b, now
 }
 
@@ -555,6 +558,9 @@ func (p *placement) serviceToHandOver(now time.Duration, services []serviceState
 		case 0:
 			return 0
 		case p.self:
+			if p.isOutdated(held) {
+				return 0
+			}
 			return own[t]
 		}
 		for _, counts := range []loads{l, movable} {
