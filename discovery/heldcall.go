@@ -186,7 +186,7 @@ func (h *heldCall) callOnce(to route, books *ticketBooks, op uint16, request, re
 			}
 			return reply, err
 		}
-		if fault.KindOf(err) != fault.Unavailable || NotExecuted(err) || fault.IsNewer(err) {
+		if !isUnknown(err) {
 			return reply, err
 		}
 		receipt, why := settle(*h, to, op, ticket)
@@ -198,6 +198,11 @@ func (h *heldCall) callOnce(to route, books *ticketBooks, op uint16, request, re
 		}
 		h.failed = true
 	}
+}
+
+// isUnknown reports whether the call that returned err may have been executed or not.
+func isUnknown(err error) bool {
+	return fault.KindOf(err) == fault.Unavailable && !NotExecuted(err) && !fault.IsNewer(err)
 }
 
 // settle returns the receipt of a try without an answer. It has a copy of the call, so that the

@@ -267,6 +267,31 @@ func TestHeldWhileSilent(t *testing.T) {
 	}
 }
 
+// TestGuardIsSentOnce: a second guard could revive bytes that are being deleted. A guard that was
+// certainly not executed waits like any call.
+func TestGuardIsSentOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w, server := newHeldWorld(t, 1), new(sleepyName)
+		o := w.options(w.fs)
+		o.DialName = func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) { return server, nil }
+		ns, _ := open(t, o).NameServerOfBucket("b")
+		server.stalled.Store(true)
+		if err := ns.Guard(w.ctx, cluster.Guard{}); err != nil || server.calls.Load() != 1 {
+			t.Errorf("without an answer: %v after %d calls", err, server.calls.Load())
+		}
+		if err := ns.Guard(t.Context(), cluster.Guard{}); !errors.Is(err, fault.Unavailable) {
+			t.Errorf("not held: got %v, want %v", err, fault.Unavailable)
+		}
+		w.killName()
+		begin := time.Now()
+		err := w.ns.Guard(w.ctx, cluster.Guard{})
+		if !errors.Is(err, fault.Unavailable) || time.Since(begin) < holdFor {
+			t.Errorf("not sent: got %v after %v", err, time.Since(begin))
+		}
+	})
+}
+
 func TestHeldDownloadContinues(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

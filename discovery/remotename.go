@@ -26,7 +26,11 @@ func (r *remoteName) Call(ctx context.Context, op uint16, request, reply []byte)
 	if held := heldRequest(ctx); held != nil && wire.CanWait(op) {
 		h := r.gate.begin(ctx, held)
 		defer h.end()
-		return h.callOnce(r, &r.books, op, request, reply)
+		reply, err := h.callOnce(r, &r.books, op, request, reply)
+		if err != nil && wire.Losable(op) && isUnknown(err) && ctx.Err() == nil {
+			return reply[:0], nil
+		}
+		return reply, err
 	}
 	return callBriefly(ctx, &r.remote, wire.Idempotent(op, request), func(s wire.Caller) ([]byte, error) {
 		return s.Call(ctx, op, request, reply)

@@ -80,6 +80,11 @@ func (f *fakeName) CreateBucket(ctx context.Context, b cluster.Bucket) (cluster.
 	return f.GetBucket(ctx, b.Name)
 }
 
+func (f *fakeName) Guard(ctx context.Context, _ cluster.Guard) error {
+	_, err := f.GetBucket(ctx, "")
+	return err
+}
+
 // fakeObject is an object server that stores nothing. It reads bodies, and sends bytes until it
 // fails.
 type fakeObject struct {

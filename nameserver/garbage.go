@@ -41,7 +41,7 @@ type collector struct {
 
 	mu sync.Mutex
 	// abandoned has the links whose guards have ended in this generation without a name, until
-	// their objects are deleted. checkNotGarbage needs it while the link index is made anew.
+	// their objects are deleted. A guard that arrives late must not revive them.
 	abandoned map[cluster.Link]struct{}
 	failing   map[cluster.ServiceID]*failure // of object servers that failed
 }

@@ -35,8 +35,7 @@ func (s *Server) Guard(ctx context.Context, r cluster.Guard) error {
 		return fault.New(fault.Unavailable, "too many running writes, the limit is %d: try again later", maxGuards)
 	}
 	g := table.Guard{Deadline: s.now() + max(1, r.Timeout.Milliseconds()), Bucket: r.Bucket, Key: r.Key}
-	keys := table.AppendLinkKey(make([]byte, 0, 2*table.LinkKeyBytes), table.TagLink, r.Content) // one allocation
-	linkKey, key, value := keys, table.AppendLinkKey(keys[len(keys):], table.TagGuard, r.Content), g.Encode()
+	key, value := table.GuardKey(r.Content), g.Encode()
 	err := s.store.UpdateLazy(ctx, func(tx *store.Tx) error {
 		if err := s.checkKey(tx, r.Bucket, r.Key); err != nil {
 			return err
@@ -44,8 +43,8 @@ func (s *Server) Guard(ctx context.Context, r cluster.Guard) error {
 		if err := s.checkRefused(tx, r.Content.Server); err != nil {
 			return err
 		}
-		if err := s.checkNotGarbage(tx, &r, linkKey); err != nil {
-			return err
+		if s.gc.isAbandoned(r.Content) || s.suspects.has(r.Content) {
+			return fault.New(fault.GuardGone, "object %s is being deleted", r.Content.Object)
 		}
 		tx.Put(key, value)
 		// The index must have every guard of the store, so it is changed first. If the batch fails,
@@ -74,30 +73,6 @@ func checkGuard(r *cluster.Guard) error {
 	if r.Timeout <= 0 || r.Timeout > maxGuardTime {
 		return fault.New(fault.Invalid, "timeout of a guard is %s, must be above 0 and at most %s",
 			r.Timeout, maxGuardTime)
-	}
-	return nil
-}
-
-// checkNotGarbage returns fault.GuardGone if the object of a guard is to be deleted. A guard that
-// is repeated or late must not revive it: this owner or a former one may have sent the deletion.
-//
-// The link index has an object until its deletion is confirmed, also after a restart or a move of
-// its slot. So an object that is in the index and has no name is garbage. The id of a new object
-// belongs at the end of the index, whose pages are in the cache.
-func (s *Server) checkNotGarbage(tx *store.Tx, g *cluster.Guard, linkKey []byte) error {
-	_, garbage, err := tx.Get(linkKey)
-	if err != nil {
-		return err
-	}
-	if garbage {
-		named, err := isNamed(tx, g.Content, g.Bucket, g.Key)
-		if err != nil {
-			return err
-		}
-		garbage = !named
-	}
-	if garbage || s.gc.isAbandoned(g.Content) || s.suspects.has(g.Content) {
-		return fault.New(fault.GuardGone, "object %s is being deleted", g.Content.Object)
 	}
 	return nil
 }
@@ -155,8 +130,8 @@ func (s *Server) DropGuard(ctx context.Context, links []cluster.Link) error {
 	return nil
 }
 
-// endGuards ends the guards of links, and adds the links without a name to the garbage queue. It
-// leaves guards alone whose deadline is after latest.
+// endGuards ends the guards of links and adds the links to the garbage queue. It leaves guards
+// alone whose deadline is after latest.
 func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int64) error {
 	var ended []*guardItem
 	err := s.store.Update(ctx, func(tx *store.Tx) error {
@@ -187,19 +162,12 @@ func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int
 				s.guards.set(l, g.Deadline)
 				continue
 			}
-			named, err := isNamed(tx, l, g.Bucket, g.Key)
-			if err != nil {
-				return err
-			}
 			tx.Delete(k)
-			ended = append(ended, s.guards.get(l))
-			if named {
-				continue
-			}
 			s.gc.addAbandoned(l)
 			s.enqueue(tx, l.Server, table.Garbage{Kind: table.GarbageLink, Origin: table.OriginGuard,
 				Due:    s.now() + s.delayMs(),
 				Bucket: g.Bucket, ID: l.Object, Key: g.Key})
+			ended = append(ended, s.guards.get(l))
 		}
 		return nil
 	})
@@ -208,17 +176,6 @@ func (s *Server) endGuards(ctx context.Context, links []cluster.Link, latest int
 	}
 	s.guards.remove(ended...)
 	return nil
-}
-
-// isNamed reports whether a version or a part of a key refers to l. Then its guard is a stray: a
-// call that was repeated has arrived after the name. The collector would keep such an object. But
-// if it lost its name while it was queued, it would be deleted before its own delay has passed.
-func isNamed(r reader, l cluster.Link, bucket cluster.BucketID, key string) (named bool, err error) {
-	if _, indexed, err := r.Get(table.LinkKey(l)); err != nil || !indexed {
-		return false, err
-	}
-	err = eachReferenceOfKey(r, bucket, key, func(ref reference) { named = named || ref.link == l })
-	return named, err
 }
 
 // guardJob moves expired guards to the garbage queue.

@@ -4,32 +4,10 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"time"
 
 	"ostor/internal/cluster"
-	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 )
-
-// guardOutcome is the result of a call of Guard.
-type guardOutcome struct {
-	err  error
-	slow bool // it took longer than slowGuard
-}
-
-// slowGuard is the time after which a call of Guard may have been repeated.
-const slowGuard = time.Second
-
-// checkNotCollected returns fault.GuardGone if an object that was stored is gone. It is for a guard
-// that was repeated: the first one may have been ended meanwhile, by the removal of a server that
-// was then called off, and the name server forgets that once it has deleted the object.
-func checkNotCollected(ctx context.Context, os cluster.ObjectServer, id cluster.ObjectID) error {
-	_, err := os.StatObject(ctx, id)
-	if fault.KindOf(err) == fault.NotFound {
-		return fault.New(fault.GuardGone, "it was deleted while its guard was held")
-	}
-	return err
-}
 
 // guardError is the error of a call of Guard.
 type guardError struct{ error }

@@ -13,8 +13,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// A guard is not durable at once, so the successor of a name server may not have it. It then
-// refuses to name the bytes with fault.GuardGone, and a request that can be held gets new guards.
+// A guard is not durable at once, and is not sent again if it gets no answer. So the name server
+// may not have it. It then refuses to name the bytes with fault.GuardGone, and a request that can
+// be held gets new guards.
 //
 // The old objects are never guarded again. The gateway cannot tell a guard that was lost from one
 // that has ended, and then a deletion may be under way which neither a later guard stops nor a look

@@ -288,25 +288,3 @@ func TestGuardWaitsInVain(t *testing.T) {
 		f.expectOnly(t, Target{}, nil)
 	})
 }
-
-// TestCollectedWhileGuardIsHeld deletes the bytes between two tries of their guard.
-func TestCollectedWhileGuardIsHeld(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f, data := newFaulty(t), randomBytes(100)
-		var once atomic.Bool
-		f.on = func(ctx context.Context, call string) error {
-			if call != "Guard" || once.Swap(true) {
-				return nil
-			}
-			time.Sleep(2 * time.Minute)
-			return f.do(ctx, "collect", func() error { clear(f.objects); return nil })
-		}
-		to := Target{Names: f}
-		kept, err := f.store.Put(held(t), to, data)
-		if err = errors.Join(err, f.store.PutPart(held(t), to, cluster.UploadID{}, cluster.Part{}, kept)); err != nil {
-			t.Fatal(err)
-		}
-		f.expectOnly(t, to, data)
-	})
-}

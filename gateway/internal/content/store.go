@@ -53,7 +53,7 @@ type Store struct {
 	spool      *spool.Spool
 	cleanup    cleanup
 
-	// guardResults holds free channels of type chan guardOutcome. Stores do not share them, because
+	// guardResults holds free channels of type chan error. Stores do not share them, because
 	// they may live in different bubbles of testing/synctest.
 	guardResults sync.Pool
 }
@@ -293,28 +293,24 @@ func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID
 	defer cancel()
 	guarded := s.guardResult()
 	go func() {
-		began := time.Now()
 		err := to.Names.Guard(ctx, cluster.Guard{Bucket: to.Bucket, Key: to.Key, Content: link, Timeout: GuardTimeout})
 		if err != nil {
 			cancel() // stop sending bytes that cannot be named
 		}
-		guarded <- guardOutcome{err: err, slow: time.Since(began) > slowGuard}
+		guarded <- err
 	}()
 	err = store(ctx, os, link.Object)
 	failedFirst := err != nil && ctx.Err() == nil
 	if failedFirst && canHold(ctx) {
 		defer time.AfterFunc(cleanupWait, cancel).Stop() // a guard that is held has nothing to protect
 	}
-	guard := <-guarded
+	guardErr := <-guarded
 	s.guardResults.Put(guarded)
-	if guard.err == nil && err == nil && guard.slow && canHold(ctx) {
-		err = checkNotCollected(ctx, os, link.Object)
-	}
 	switch {
-	case guard.err != nil:
+	case guardErr != nil:
 		s.discard(ctx, to, link)
 		if !failedFirst || !canHold(ctx) {
-			return cluster.Link{}, guardError{guard.err}
+			return cluster.Link{}, guardError{guardErr}
 		}
 	case err != nil:
 		s.dropGuard(ctx, to, link)
@@ -335,11 +331,11 @@ func (s *Store) together(before int64) uint64 {
 }
 
 // guardResult returns an empty channel with a buffer of one.
-func (s *Store) guardResult() chan guardOutcome {
-	if c, ok := s.guardResults.Get().(chan guardOutcome); ok {
+func (s *Store) guardResult() chan error {
+	if c, ok := s.guardResults.Get().(chan error); ok {
 		return c
 	}
-	return make(chan guardOutcome, 1)
+	return make(chan error, 1)
 }
 
 // Buffers for small bodies. They are read and verified as a whole before they are stored.

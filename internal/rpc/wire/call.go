@@ -42,6 +42,9 @@ const (
 	// repeatable: a request that is held sends the call again. It does no harm twice, but it is a
 	// write, and fault.Stale is one of its answers.
 	repeatable
+	// losable: a request that is held goes on as if the call was executed. A later call tells it
+	// if that was wrong.
+	losable
 	// ticketed: a request that is held sends the call with a ticket, and asks for its receipt.
 	ticketed
 )
@@ -167,6 +170,9 @@ func Idempotent(op uint16, request []byte) bool {
 
 // Repeatable reports whether a request that is not [Idempotent] does no harm when it is sent again.
 func Repeatable(op uint16) bool { return operations[op].repetition == repeatable }
+
+// Losable reports whether a caller can take an unknown outcome for success.
+func Losable(op uint16) bool { return operations[op].repetition == losable }
 
 // CanWait reports whether an operation is worth holding a request for. Requests can do without
 // shares of rate limits.

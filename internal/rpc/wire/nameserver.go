@@ -62,7 +62,8 @@ func (s NameServer) UnsealBucket(ctx context.Context, id cluster.BucketID, epoch
 	return unsealBucket.do(ctx, s.To, sealRequest{ID: id, Epoch: epoch})
 }
 
-var guard = newCall(2, "GUARD", repeatable,
+// An object gets one guard at most. A second one could revive it while its deletion is under way.
+var guard = newCall(2, "GUARD", losable,
 	func(c *codec, v *cluster.Guard) {
 		u64(c, &v.Bucket)
 		u64(c, &v.Timeout)
