@@ -128,7 +128,8 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	}
 	select {
 	case r = <-done:
-		if w.holds() && r.failed() && !d.p.isDead() {
+		// With hintLate, guards expire. Then the bytes are gone, and the write must fail.
+		if w.holds() && w.hint != hintLate && r.failed() && !d.p.isDead() {
 			w.violation("%s %s was held in vain by host %d: %v", method, target, d.p.h.id, r)
 		}
 		return r
