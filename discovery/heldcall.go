@@ -210,6 +210,9 @@ func isUnknown(err error) bool {
 func settle(h heldCall, to route, op uint16, t cluster.Ticket) (cluster.Receipt, error) {
 	h.failed = true
 	receipt, err := wire.Settle(h.ctx, heldCaller{&h, to}, op, t)
+	for fault.KindOf(err) == fault.NoSpace { // the try waits for room. Each call pauses first
+		receipt, err = wire.Settle(h.ctx, heldCaller{&h, to}, op, t)
+	}
 	// This is by the time of day, because the other clock stands still while a machine sleeps.
 	if err == nil && !receipt.Executed && time.Since(h.since.Round(0)) > cluster.ReceiptsLast/2 {
 		err = h.refusal("it may have forgotten the change")

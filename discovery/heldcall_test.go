@@ -292,6 +292,48 @@ func TestGuardIsSentOnce(t *testing.T) {
 	})
 }
 
+// fullName loses the answer to a change. Its storage is full until a time.
+type fullName struct {
+	fakeName
+	until time.Time
+}
+
+func (f *fullName) Call(ctx context.Context, op uint16, request, reply []byte) ([]byte, error) {
+	return wire.ServeName(ctx, f, op, request, reply[:0])
+}
+
+func (*fullName) AbortUpload(context.Context, cluster.BucketID, string, cluster.UploadID) error {
+	return fault.Unavailable
+}
+
+func (*fullName) Lost() bool { return false }
+
+func (f *fullName) Settle(context.Context, cluster.Ticket) (cluster.Receipt, error) {
+	if time.Now().Before(f.until) {
+		return cluster.Receipt{}, fault.NoSpace
+	}
+	return cluster.Receipt{Executed: true}, nil
+}
+
+// TestSettleOnFullStorage must not report fault.NoSpace, which says that nothing has changed.
+func TestSettleOnFullStorage(t *testing.T) {
+	t.Parallel()
+	for full, want := range map[time.Duration]error{10 * time.Second: nil, time.Hour: fault.Unavailable} {
+		synctest.Test(t, func(t *testing.T) {
+			w, begin := newHeldWorld(t, 1), time.Now()
+			o := w.options(w.fs)
+			o.DialName = func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) {
+				return &fullName{until: begin.Add(full)}, nil
+			}
+			ns, _ := open(t, o).NameServerOfBucket("b")
+			err := ns.AbortUpload(w.ctx, 1, "k", cluster.UploadID{})
+			if took := time.Since(begin); !errors.Is(err, want) || took.Truncate(time.Second) != min(full, holdFor) {
+				t.Errorf("full for %v: got %v after %v, want %v", full, err, took, want)
+			}
+		})
+	}
+}
+
 func TestHeldDownloadContinues(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
