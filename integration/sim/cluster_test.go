@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -224,7 +225,7 @@ func (h *host) runGateway(p *process, at *atomic.Pointer[door]) {
 	if err != nil {
 		panic(err)
 	}
-	options := gateway.Options{Topology: topo, Accounts: accounts, Logger: p.logger(),
+	options := gateway.Options{Topology: topo, Accounts: accounts, Logger: slog.New(causes{p.logger().Handler()}),
 		ServiceID: cluster.NewServiceID(cluster.TypeGateway, h.id), Events: hearer{p}}
 	if w.holds() {
 		options.HoldFor = holdFor

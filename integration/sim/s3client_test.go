@@ -111,7 +111,8 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 		return reply{status: -1}
 	}
 	w.n.ops.Add(1)
-	ctx, cancel := context.WithCancel(d.p.ctx)
+	var cause error
+	ctx, cancel := context.WithCancel(context.WithValue(d.p.ctx, causeKey{}, &cause))
 	defer cancel()
 	done := make(chan reply, 1)
 	q := c.sign(ctx, method, target, body, headers)
@@ -128,9 +129,12 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	}
 	select {
 	case r = <-done:
-		// With hintLate, guards expire. Then the bytes are gone, and the write must fail.
-		if w.holds() && w.hint != hintLate && r.failed() && !d.p.isDead() {
-			w.violation("%s %s was held in vain by host %d: %v", method, target, d.p.h.id, r)
+		// No wait brings collected bytes back: those of an object that was replaced during its
+		// download, or whose guard has expired.
+		collected := r.status == 0 && errors.Is(cause, fault.NotFound) ||
+			w.hint == hintLate && errors.Is(cause, fault.GuardGone)
+		if w.holds() && r.failed() && !collected && !d.p.isDead() {
+			w.violation("%s %s was held in vain by host %d: %d, %v", method, target, d.p.h.id, r.status, cause)
 		}
 		return r
 	case <-timer.C:
