@@ -14,11 +14,16 @@ import (
 )
 
 // wantGaps checks how many services have started after a release, and the longest time between
-// the two. No host may have started one in vain, unless it knows no offers.
+// the two. No host may have started one in vain. But one that knows no offers may take a service
+// that another has just accepted.
 func (s *simulation) wantGaps(n int, atMost time.Duration) {
 	s.t.Helper()
+	mixed := false
+	for _, h := range s.hosts {
+		mixed = mixed || h.old.Load()
+	}
 	for id, h := range s.hosts {
-		if st := h.agent.Load().Stats(); st.FailedStarts != 0 && !h.old.Load() {
+		if st := h.agent.Load().Stats(); st.FailedStarts != 0 && !mixed {
 			s.t.Errorf("host %s: %d failed starts", id, st.FailedStarts)
 		}
 	}
