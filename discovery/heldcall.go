@@ -179,7 +179,7 @@ func (h *heldCall) callOnce(to route, books *ticketBooks, op uint16, request, re
 		var err error
 		ticketedOp, ticketed := wire.WithTicket(op, request, ticket)
 		reply, err = h.call(to, ticketedOp, ticketed, reply)
-		if wire.RefusesTicket(err) {
+		if wire.RefusesTicket(op, err) {
 			refusal := fault.KindOf(err)
 			if reply, err = h.call(to, op, request, reply); err == nil && refusal != fault.NoSpace {
 				books.unusedUntil.Store(h.gate.t.age() + int64(withoutTickets))

@@ -306,6 +306,13 @@ func (*fullName) AbortUpload(context.Context, cluster.BucketID, string, cluster.
 	return fault.Unavailable
 }
 
+func (*fullName) CreateUpload(ctx context.Context, _ cluster.BucketID, _ cluster.Upload) error {
+	if cluster.TicketOf(ctx) == nil {
+		return fault.New(fault.Internal, "the outcome of a change without a ticket cannot be settled")
+	}
+	return fault.NoSpace
+}
+
 func (*fullName) Lost() bool { return false }
 
 func (f *fullName) Settle(context.Context, cluster.Ticket) (cluster.Receipt, error) {
@@ -315,7 +322,7 @@ func (f *fullName) Settle(context.Context, cluster.Ticket) (cluster.Receipt, err
 	return cluster.Receipt{Executed: true}, nil
 }
 
-// TestSettleOnFullStorage must not report fault.NoSpace, which says that nothing has changed.
+// TestSettleOnFullStorage must report fault.NoSpace only if nothing has changed.
 func TestSettleOnFullStorage(t *testing.T) {
 	t.Parallel()
 	for full, want := range map[time.Duration]error{10 * time.Second: nil, time.Hour: fault.Unavailable} {
@@ -329,6 +336,9 @@ func TestSettleOnFullStorage(t *testing.T) {
 			err := ns.AbortUpload(w.ctx, 1, "k", cluster.UploadID{})
 			if took := time.Since(begin); !errors.Is(err, want) || took.Truncate(time.Second) != min(full, holdFor) {
 				t.Errorf("full for %v: got %v after %v, want %v", full, err, took, want)
+			}
+			if err := ns.CreateUpload(w.ctx, 1, cluster.Upload{}); !errors.Is(err, fault.NoSpace) {
+				t.Errorf("a refused change: got %v, want %v", err, fault.NoSpace)
 			}
 		})
 	}

@@ -41,12 +41,12 @@ func WithTicket(op uint16, request []byte, t cluster.Ticket) (uint16, []byte) {
 
 // RefusesTicket reports whether err, the result of a request with a ticket, can be due to the
 // ticket. The request has changed nothing, and may succeed without it.
-func RefusesTicket(err error) bool {
+func RefusesTicket(op uint16, err error) bool {
 	switch fault.KindOf(err) {
 	case fault.NotSupported, fault.Invalid: // from 0.3.0; the second one for the records of its partner
 		return true
 	case fault.NoSpace: // a change that only removes records needs none, but its receipt does
-		return true
+		return op == applyRecords.code || op == deleteBucket.code
 	}
 	return false
 }
