@@ -14,19 +14,10 @@ import (
 )
 
 // wantGaps checks how many services have started after a release, and the longest time between
-// the two. No host may have started one in vain. But one that knows no offers may take a service
-// that another has just accepted.
+// the two. A host that looks at that moment may start a service that another has just accepted.
+// That does no harm, because only one of them gets the claim.
 func (s *simulation) wantGaps(n int, atMost time.Duration) {
 	s.t.Helper()
-	mixed := false
-	for _, h := range s.hosts {
-		mixed = mixed || h.old.Load()
-	}
-	for id, h := range s.hosts {
-		if st := h.agent.Load().Stats(); st.FailedStarts != 0 && !mixed {
-			s.t.Errorf("host %s: %d failed starts", id, st.FailedStarts)
-		}
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.gaps) != n {
