@@ -224,11 +224,21 @@ type row struct {
 	objects int   // to read or delete; 0: objectsOf chooses
 	uploads int64 // > 0: end early after this many PUTs
 	warm    bool  // the caller has uploaded the objects to read, and warms up the server
+	pass    int   // > 0: each object is read once, for the first, second or third time
+	rests   bool  // the memory is also measured when the load has ended
 }
 
-func (r row) name() string { return fmt.Sprintf("%s-%s-%d", r.op, bytesName(r.size), r.conns) }
+func (r row) name() string {
+	if r.pass > 0 {
+		return fmt.Sprintf("%s-%s-%d-pass%d", r.op, bytesName(r.size), r.conns, r.pass)
+	}
+	return fmt.Sprintf("%s-%s-%d", r.op, bytesName(r.size), r.conns)
+}
 
-func (r row) prefix() string { return "/bench/" + r.name() + "/" }
+func (r row) prefix() string {
+	r.pass = 0
+	return "/bench/" + r.name() + "/"
+}
 
 func objectPath(prefix string, i int64) string { return fmt.Sprintf("%so%07d", prefix, i) }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -27,15 +28,19 @@ var peerRows = []row{
 	{op: "GET", size: 64 << 10, conns: 16, objects: 500},
 	{op: "PUT", size: 1 << 20, conns: 8},
 	{op: "GET", size: 1 << 20, conns: 8, objects: 256},
-	{op: "PUT", size: 16 << 20, conns: 16},
-	{op: "GET", size: 16 << 20, conns: 4, objects: 16},
+	{op: "PUT", size: 16 << 20, conns: 16, rests: true},
+	{op: "GET", size: 16 << 20, conns: 4, objects: 16, rests: true},
 	{op: "PUT", size: 256 << 20, conns: 1},
 	{op: "GET", size: 256 << 20, conns: 1, objects: 2},
+	{op: "GET", size: 1 << 20, conns: 8, pass: 1},
+	{op: "GET", size: 16 << 20, conns: 4, pass: 1},
+	{op: "GET", size: 256 << 20, conns: 1, pass: 1},
 }
 
 const (
 	turnSpace  = 512 << 20 // bytes that one turn uploads at most
 	peersSpace = 16 << 30  // bytes that all servers get before empty ones replace them
+	restTime   = 20 * time.Second
 )
 
 func runPeers(c config) error {
@@ -68,6 +73,15 @@ func runPeers(c config) error {
 		if servers == nil {
 			continue
 		}
+		if r.pass > 0 {
+			if err := measurePasses(c, servers, r, func(r row) {
+				report.add(r, slices.Clone(scores))
+				clear(scores)
+			}); err != nil {
+				return fmt.Errorf("%s: %w", r.name(), err)
+			}
+			continue
+		}
 		batch := c.rounds
 		if r.op == "PUT" {
 			r.uploads = int64(turnSpace / r.size)
@@ -86,24 +100,9 @@ func runPeers(c config) error {
 
 // measurePeers starts the servers, and runs some rounds of a row.
 func measurePeers(c config, servers []*contestant, r row, from, to int) error {
-	stops := make([]func(), len(servers))
-	defer func() {
-		for _, stop := range stops {
-			if stop != nil {
-				stop()
-			}
-		}
-	}()
-	if err := parallel(len(servers), len(servers), func(i int) (err error) {
-		s := servers[i]
-		if stops[i], err = s.start(c); err != nil {
-			return fmt.Errorf("start %s: %w", s.name, err)
-		}
-		if err := s.fill(r); err != nil {
-			return fmt.Errorf("fill %s: %w", s.name, err)
-		}
-		return nil
-	}); err != nil {
+	stop, err := startFilled(c, servers, r)
+	defer stop()
+	if err != nil {
 		return err
 	}
 	for _, s := range servers {
@@ -119,6 +118,48 @@ func measurePeers(c config, servers []*contestant, r row, from, to int) error {
 				return fmt.Errorf("%s: %w", s.name, err)
 			}
 		}
+	}
+	if r.rests && to == c.rounds {
+		return measureRest(c, servers)
+	}
+	return nil
+}
+
+// startFilled starts the servers with the objects of a row. Call stop also after an error.
+func startFilled(c config, servers []*contestant, r row) (stop func(), err error) {
+	stops := make([]func(), len(servers))
+	stop = func() {
+		for _, stop := range stops {
+			if stop != nil {
+				stop()
+			}
+		}
+	}
+	return stop, parallel(len(servers), len(servers), func(i int) (err error) {
+		s := servers[i]
+		if stops[i], err = s.start(c); err != nil {
+			return fmt.Errorf("start %s: %w", s.name, err)
+		}
+		if err := s.fill(r); err != nil {
+			return fmt.Errorf("fill %s: %w", s.name, err)
+		}
+		return nil
+	})
+}
+
+// measureRest notes how much memory the servers keep without requests.
+func measureRest(c config, servers []*contestant) error {
+	select {
+	case <-time.After(restTime):
+	case <-c.interrupted:
+		return errInterrupted
+	}
+	for _, s := range servers {
+		now, err := sample(s.cl.c)
+		if err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
+		s.score.rested = now.rss
 	}
 	return nil
 }
@@ -218,6 +259,10 @@ func (s *contestant) warmUp(r row) error {
 	if _, err := measure(s.cl.c, s.cl, r); err != nil {
 		return err
 	}
+	return s.resetPeak()
+}
+
+func (s *contestant) resetPeak() error {
 	for _, pid := range s.cl.c.pids {
 		if err := harness.ResetPeakMemory(pid); err != nil {
 			return err
@@ -232,6 +277,11 @@ func (s *contestant) measureTurn(r row) error {
 	if err != nil {
 		return err
 	}
+	return s.record(res)
+}
+
+// record adds a result to the score, with the peak of memory so far.
+func (s *contestant) record(res *result) error {
 	var memory int64
 	for _, pid := range s.cl.c.pids {
 		peak, err := harness.PeakMemory(pid)

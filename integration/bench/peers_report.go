@@ -22,6 +22,7 @@ type score struct {
 	cpu, client []float64 // µs per request, in each round
 	latency     []time.Duration
 	memory      int64 // the sum of the peaks of its processes
+	rested      int64 // their memory restTime after the load; 0 = not measured
 }
 
 func (s *score) add(res *result, memory int64) {
@@ -47,8 +48,8 @@ func newPeerReport(peers []peer) (*peerReport, error) {
 		fmt.Printf("- %s: %s\n  %s\n", p.name, version, p.settings)
 	}
 	fmt.Println()
-	return &peerReport{peers: peers, out: newTable("     request\t   server\top/s\tMiB/s\tp50 ms\tp99 ms\tCPU µs/op\t" +
-		"CPU/" + peers[0].name + "\tclient µs/op\tpeak MiB")}, nil
+	return &peerReport{peers: peers, out: newTable("         request\t   server\top/s\tMiB/s\tp50 ms\tp99 ms\tCPU µs/op\t" +
+		"CPU/" + peers[0].name + "\tclient µs/op\tpeak MiB\tat rest")}, nil
 }
 
 func (p *peerReport) add(r row, scores []score) {
@@ -64,9 +65,9 @@ func (p *peerReport) add(r row, scores []score) {
 		if scores[0].cpu != nil {
 			ratio = figure(medianRatio(s.cpu, scores[0].cpu))
 		}
-		p.out.row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d", r.name(), p.peers[i].name, figure(median(s.rate)),
+		p.out.row("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s", r.name(), p.peers[i].name, figure(median(s.rate)),
 			throughput, s.milliseconds(.5), s.milliseconds(.99), figure(median(s.cpu)), ratio,
-			figure(median(s.client)), s.memory>>20)
+			figure(median(s.client)), s.memory>>20, mebibytes(s.rested))
 	}
 }
 
@@ -74,20 +75,22 @@ func (p *peerReport) printMarkdown(w io.Writer) {
 	p.markdown(w, "CPU µs per request", func(s score) string { return figure(median(s.cpu)) })
 	p.markdown(w, "requests per second", func(s score) string { return figure(median(s.rate)) })
 	p.markdown(w, "p99 ms", func(s score) string { return s.milliseconds(.99) })
-	p.markdown(w, "peak MiB", func(s score) string { return strconv.FormatInt(s.memory>>20, 10) })
-	line := "| all rows |"
+	p.markdown(w, "peak MiB", func(s score) string { return mebibytes(s.memory) })
+	p.most(w, "all rows", func(s score) int64 { return s.memory })
+	p.most(w, fmt.Sprintf("%.0f s after the load", restTime.Seconds()), func(s score) int64 { return s.rested })
+}
+
+// most adds a line with the most memory that each server had in any row.
+func (p *peerReport) most(w io.Writer, title string, memory func(score) int64) {
+	fmt.Fprintf(w, "| %s |", title)
 	for i := range p.peers {
-		var peak int64
+		var most int64
 		for _, scores := range p.scores {
-			peak = max(peak, scores[i].memory)
+			most = max(most, memory(scores[i]))
 		}
-		if peak == 0 {
-			line += " - |"
-		} else {
-			line += fmt.Sprintf(" %d |", peak>>20)
-		}
+		fmt.Fprintf(w, " %s |", mebibytes(most))
 	}
-	fmt.Fprintln(w, line)
+	fmt.Fprintln(w)
 }
 
 func (p *peerReport) markdown(w io.Writer, title string, cell func(score) string) {
@@ -97,8 +100,8 @@ func (p *peerReport) markdown(w io.Writer, title string, cell func(score) string
 	}
 	fmt.Fprintf(w, "\n|---|%s\n", strings.Repeat("--:|", len(p.peers)))
 	for i, r := range p.rows {
-		fmt.Fprintf(w, "| %s %s × %d |", r.op, strings.NewReplacer("K", " KiB", "M", " MiB").Replace(bytesName(r.size)),
-			r.conns)
+		size := strings.NewReplacer("K", " KiB", "M", " MiB").Replace(bytesName(r.size))
+		fmt.Fprintf(w, "| %s %s × %d%s |", r.op, size, r.conns, passNames[r.pass])
 		for _, s := range p.scores[i] {
 			text := "-"
 			if s.rate != nil {
@@ -108,6 +111,13 @@ func (p *peerReport) markdown(w io.Writer, title string, cell func(score) string
 		}
 		fmt.Fprintln(w)
 	}
+}
+
+func mebibytes(n int64) string {
+	if n == 0 {
+		return "-"
+	}
+	return strconv.FormatInt(n>>20, 10)
 }
 
 // figure gives smaller numbers more decimals.
