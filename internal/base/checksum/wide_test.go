@@ -1,8 +1,11 @@
 package checksum
 
 import (
+	"bytes"
+	"encoding/binary"
 	"hash/crc32"
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -19,6 +22,41 @@ func TestLongInputs(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestChunks(t *testing.T) {
+	data := make([]byte, 10*ChunkBytes)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
+	for chunks := range 10 {
+		for _, more := range []int{0, 1, ChunkBytes - 3} {
+			b, want := data[chunks%4:][:chunks*ChunkBytes+more], []byte{7}
+			for c := range slices.Chunk(b, ChunkBytes) {
+				want = binary.LittleEndian.AppendUint32(want, crc32.Checksum(c, castagnoli))
+			}
+			if got := AppendChunks([]byte{7}, b); !bytes.Equal(got, want) {
+				t.Errorf("%d bytes: got %x, want %x", len(b), got, want)
+			}
+		}
+	}
+}
+
+// BenchmarkChunks reads more than the caches of a processor hold.
+func BenchmarkChunks(b *testing.B) {
+	data, sums := bytes.Repeat([]byte{1}, 256<<20), []byte(nil)
+	b.Run("together", func(b *testing.B) {
+		b.SetBytes(int64(len(data)))
+		for b.Loop() {
+			sums = AppendChunks(sums[:0], data)
+		}
+	})
+	b.Run("in turn", func(b *testing.B) {
+		b.SetBytes(int64(len(data)))
+		for b.Loop() {
+			for c := range slices.Chunk(data, ChunkBytes) {
+				CRC32C(c)
+			}
+		}
+	})
 }
 
 func BenchmarkCRC32C(b *testing.B) {
