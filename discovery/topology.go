@@ -229,6 +229,13 @@ func (t *Topology) SetLocalName(id cluster.ServiceID, s cluster.NameServer) {
 	t.replaceLocked(t.view.Load().volume)
 }
 
+// HasLocalNames reports whether a name server runs in this process.
+func (t *Topology) HasLocalNames() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.localNames) > 0
+}
+
 // SetLocalObject makes s, a server in this process, the object server of id. With nil, id is a
 // remote server again.
 func (t *Topology) SetLocalObject(id cluster.ServiceID, s cluster.ObjectServer) {

@@ -98,6 +98,9 @@ func New(o Options) (*Gateway, error) {
 		readiness: readiness.New(readiness.Options{Topology: o.Topology, MountLost: o.MountLost, HoldFor: o.HoldFor,
 			Outlook: outlookOf(o.Topology)}),
 	}
+	if t, ok := o.Topology.(interface{ HasLocalNames() bool }); ok && !t.HasLocalNames() {
+		g.admission.queue.WaitsForServers()
+	}
 	if g.clock == nil {
 		g.clock = time.Now
 	}
@@ -115,8 +118,8 @@ func New(o Options) (*Gateway, error) {
 	}
 	g.content = content.New(content.Options{
 		Topology: g.topology, Clock: g.clock, Logger: g.log, EmbedBytes: o.EmbedBytes, HashBytes: memory / 32,
-		Spool: spool.New(spool.Options{Memory: memory / 4, Dir: o.SpoolDir, Logger: g.log,
-			Lost: g.metrics.unspooled.Inc})})
+		Spool: spool.New(spool.Options{Memory: cmp.Or(o.SpoolMemory, memory/4), Dir: o.SpoolDir,
+			Logger: g.log, Lost: g.metrics.unspooled.Inc})})
 	g.buckets.counts = &g.metrics.buckets
 	if err := g.jobs.init(g, &o); err != nil {
 		return nil, err

@@ -40,8 +40,10 @@ type Options struct {
 	// cluster.MaxEmbeddedBytes, which is also the maximum; negative = none.
 	EmbedBytes int64
 	// SpoolDir is a directory on a local disk for the copies of large uploads, which are sent again
-	// when an object server fails. "" = only uploads that fit into a quarter of Limits.Memory are.
+	// when an object server fails. "" = only uploads that fit into SpoolMemory are.
 	SpoolDir string
+	// SpoolMemory bounds the copies in memory, in bytes. 0 = a quarter of Limits.Memory.
+	SpoolMemory int64
 
 	// HoldFor is how long the request of a client waits for a service that moves or pauses, before
 	// it gets 503. It is at most ten minutes. 0 = no request is held.

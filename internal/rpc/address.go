@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"ostor/internal/base/socket"
 	"ostor/internal/fault"
 	"ostor/internal/rpc/role"
 )
@@ -107,7 +108,7 @@ func dial(ctx context.Context, addr string, cfg *tls.Config) (net.Conn, error) {
 	if cfg.ServerName == "" {
 		cfg.ServerName, _, _ = net.SplitHostPort(rest)
 	}
-	t := tls.Client(nc, cfg)
+	t := tls.Client(socket.Wrap(nc), cfg)
 	if err := t.HandshakeContext(ctx); err != nil {
 		_ = nc.Close()
 		return nil, err

@@ -68,6 +68,7 @@ type Client struct {
 	slots   *fair.Queue   // places of connections in use, except the shared one
 	small   *fair.Queue   // places of calls on the shared connection
 	active  atomic.Int64  // places that are taken in both
+	company atomic.Int64  // so many more calls share although they run alone
 	highest atomic.Uint64 // the highest generation that a server has reported
 
 	shared  atomic.Pointer[sharedConn] // nil: there is none

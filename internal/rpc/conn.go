@@ -15,6 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ostor/internal/base/checksum"
+	"ostor/internal/base/sendbuffer"
+	"ostor/internal/base/socket"
 )
 
 const (
@@ -28,6 +30,7 @@ const (
 // conn reads and writes the frames of one connection. One goroutine uses it at a time.
 type conn struct {
 	nc     net.Conn
+	rw     net.Conn // nc, for reading and for writing single buffers
 	tls    bool
 	plain  bool            // payloads need no checksum, because this is a unix socket or TLS
 	raw    syscall.RawConn // nil: we cannot ask whether there is something to read
@@ -50,15 +53,15 @@ type pender interface{ Pending() bool }
 var writeBuffers = sync.Pool{New: func() any { return new([writeBufferBytes]byte) }}
 
 func newConn(nc net.Conn) *conn {
-	c := &conn{nc: nc, br: bufio.NewReaderSize(nc, readBufferBytes), poll: make([]unix.PollFd, 1)}
-	inner := nc
-	if t, ok := nc.(*tls.Conn); ok {
-		c.tls, c.plain, inner = true, true, t.NetConn()
+	c := &conn{nc: nc, rw: nc, poll: make([]unix.PollFd, 1)}
+	switch nc.(type) {
+	case *tls.Conn:
+		c.tls, c.plain = true, true
+	case *net.UnixConn:
+		c.rw, c.plain = socket.Wrap(nc), true
 	}
-	if _, ok := nc.(*net.UnixConn); ok {
-		c.plain = true
-	}
-	if s, ok := inner.(syscall.Conn); ok {
+	c.br = bufio.NewReaderSize(c.rw, readBufferBytes)
+	if s := sendbuffer.Socket(nc); s != nil {
 		if raw, err := s.SyscallConn(); err == nil {
 			c.raw = raw
 		}
@@ -154,7 +157,7 @@ func (c *conn) writeOut(payload []byte) (err error) {
 	}
 	switch {
 	case len(payload) == 0:
-		_, err = c.nc.Write(c.wbuf[:c.wlen])
+		_, err = c.rw.Write(c.wbuf[:c.wlen])
 	case c.tls:
 		if _, err = c.nc.Write(c.wbuf[:c.wlen]); err == nil {
 			_, err = c.nc.Write(payload)

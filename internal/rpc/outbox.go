@@ -13,6 +13,9 @@ import (
 // maxWaitingBytes is the size from which new frames wait until the others are written.
 const maxWaitingBytes = 1 << 20
 
+// maxYields is how often a write lets other goroutines run first.
+const maxYields = 4
+
 // outbox sends the frames of many calls on one connection. While one goroutine writes, the others
 // add their frames. One of them writes all these frames next, with one system call.
 type outbox struct {
@@ -30,7 +33,7 @@ type outbox struct {
 }
 
 func newOutbox(c *conn, within time.Duration) outbox {
-	return outbox{nc: c.nc, plain: c.plain, within: within, write: make(chan struct{}, 1)}
+	return outbox{nc: c.rw, plain: c.plain, within: within, write: make(chan struct{}, 1)}
 }
 
 // begin lets the caller add frames, until end. No other goroutine can add frames meanwhile. So all
@@ -81,8 +84,14 @@ func (o *outbox) end(first bool) error {
 		o.mu.Unlock()
 		return err
 	}
+	// Goroutines that are ready can add their frames, as long as some do.
+	for i, had := 0, 0; i < maxYields && had < len(o.buf); i++ {
+		had = len(o.buf)
+		o.mu.Unlock()
+		runtime.Gosched()
+		o.mu.Lock()
+	}
 	o.mu.Unlock()
-	runtime.Gosched() // so that goroutines that are ready can add their frames
 	o.write <- struct{}{}
 	defer func() { <-o.write }()
 	o.mu.Lock()
@@ -100,7 +109,7 @@ func (o *outbox) end(first bool) error {
 	defer o.mu.Unlock()
 	if o.failed = err; err != nil {
 		_ = o.nc.Close() // so that the reader ends all calls
-	} else if cap(b) <= keepBytes {
+	} else if cap(b) <= 4*keepBytes {
 		o.spare = b
 	}
 	return err

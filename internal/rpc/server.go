@@ -15,6 +15,7 @@ import (
 
 	"ostor/internal/base/pause"
 	"ostor/internal/base/sendbuffer"
+	"ostor/internal/base/socket"
 	"ostor/internal/base/worker"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
@@ -221,7 +222,7 @@ func (s *Server) greet(nc net.Conn) {
 	}
 	leave := s.unauthenticated.Enter(nc)
 	s.work.Go(func() {
-		t := tls.Server(nc, s.opts.TLS)
+		t := tls.Server(socket.Wrap(nc), s.opts.TLS)
 		err := t.HandshakeContext(s.ctx)
 		leave()
 		if err == nil {

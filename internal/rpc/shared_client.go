@@ -24,6 +24,8 @@ const (
 	// silentAfter is how long a server may answer no call at all before new calls use another
 	// connection.
 	silentAfter = time.Second
+	// expectCompany is how many calls in a row must run alone before they stop sharing.
+	expectCompany = 16
 )
 
 // sharedConn is a connection on which a client sends many small calls at the same time. One
@@ -78,10 +80,18 @@ func (c *Client) freeCall(s *sharedCall) {
 }
 
 // shares reports whether a call should use the shared connection. size is the largest of its
-// request, its body, and the expected data; it is negative when it is not known. While no other
-// call runs, a connection of its own is cheaper, because the caller itself reads the answer.
+// request, its body, and the expected data; it is negative when it is not known. For calls that
+// run one after the other, a connection of their own is cheaper, because the caller itself reads
+// the answer. But one that is only the first of several would be missing from their common write.
 func (c *Client) shares(size int64) bool {
-	return size >= 0 && size <= sharedBytes && c.active.Load() > 0
+	if size < 0 || size > sharedBytes {
+		return false
+	}
+	if c.active.Load() > 0 {
+		c.company.Store(expectCompany)
+		return true
+	}
+	return c.company.Add(-1) >= 0
 }
 
 // callShared does a call on the shared connection. body and w may be nil.
@@ -212,7 +222,7 @@ func (c *Client) connectShared(ctx context.Context) (*sharedConn, error) {
 		return nil, refusal{err}
 	}
 	_ = cc.nc.SetDeadline(time.Time{}) // each call has a timeout of its own
-	cc.br = bufio.NewReaderSize(cc.nc, sharedBuffer)
+	cc.br = bufio.NewReaderSize(cc.rw, sharedBuffer)
 	sc := &sharedConn{clientConn: cc, c: c, out: newOutbox(cc.conn, c.opts.IOTimeout), calls: map[uint64]*sharedCall{}}
 	c.mu.Lock()
 	defer c.mu.Unlock()

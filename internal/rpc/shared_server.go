@@ -66,7 +66,7 @@ func (c *serverConn) serveShared(ctx context.Context) error {
 	defer s.work.Wait()
 	defer cancel()
 	defer close(s.next)
-	c.br = bufio.NewReaderSize(c.nc, sharedBuffer)
+	c.br = bufio.NewReaderSize(c.rw, sharedBuffer)
 	closing := false
 	for {
 		if !closing && c.state.Load() == stateRetired {

@@ -134,6 +134,11 @@ func New(most int, bytes int64) *Queue {
 	}
 }
 
+// WaitsForServers tells the queue that reads spend most of their time in other processes. Then more
+// of them run on busy processors, because the more calls are sent together, the less each costs.
+// Call it before the first request.
+func (q *Queue) WaitsForServers() { q.least[Reads] *= 4 }
+
 // NewPlaces returns a queue for something of which there are n, such as connections. Requests wait
 // for as long as their contexts allow.
 func NewPlaces(n int) *Queue {

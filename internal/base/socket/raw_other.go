@@ -1,0 +1,23 @@
+//go:build !linux || race
+
+package socket
+
+import (
+	"errors"
+	"syscall"
+)
+
+// These are ordinary calls. The race detector learns from them that a read follows a write.
+
+func receive(fd uintptr, p []byte) (int, syscall.Errno) { return ordinary(syscall.Read, fd, p) }
+
+func send(fd uintptr, p []byte, _ bool) (int, syscall.Errno) { return ordinary(syscall.Write, fd, p) }
+
+func ordinary(call func(int, []byte) (int, error), fd uintptr, p []byte) (int, syscall.Errno) {
+	for {
+		n, err := call(int(fd), p)
+		if errno, _ := errors.AsType[syscall.Errno](err); errno != syscall.EINTR {
+			return max(n, 0), errno
+		}
+	}
+}
