@@ -8,7 +8,7 @@ import (
 // Counters count the operations of an FS that [Count] returned, for metrics and tests. Read them
 // with Load at any time.
 type Counters struct {
-	Reads        atomic.Int64 // calls of ReadAt and ReadUncachedAt
+	Reads        atomic.Int64 // calls of ReadAt, ReadDirectAt and ReadUncachedAt
 	ReadNanos    atomic.Int64 // time that these calls took together
 	Writes       atomic.Int64 // calls of WriteAt and WriteDirectAt
 	Datasyncs    atomic.Int64 // calls of Datasync
@@ -89,6 +89,14 @@ func (f *countFile) ReadAt(p []byte, off int64) (int, error) {
 func (f *countFile) ReadUncachedAt(p []byte, off int64) (int, error) {
 	begun := time.Now()
 	n, err := f.File.ReadUncachedAt(p, off)
+	f.c.countRead(n, begun)
+	return n, err
+}
+
+// ReadDirectAt implements [DirectReader].
+func (f *countFile) ReadDirectAt(p []byte, off int64) (int, error) {
+	begun := time.Now()
+	n, err := ReadDirectAt(f.File, p, off)
 	f.c.countRead(n, begun)
 	return n, err
 }

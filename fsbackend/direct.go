@@ -1,6 +1,10 @@
 package fsbackend
 
-import "unsafe"
+import (
+	"slices"
+	"strings"
+	"unsafe"
+)
 
 // DirectAlign is the alignment in bytes that direct I/O needs for memory, offset and length. It is
 // enough for every file system we tested.
@@ -27,18 +31,58 @@ func WriteDirectAt(f File, p []byte, off int64) (n int, err error) {
 	return f.WriteAt(p, off)
 }
 
+// DirectReader is a file that supports direct reads, which bypass the page cache. Use
+// [ReadDirectAt], which works for all files.
+type DirectReader interface {
+	// ReadDirectAt is like ReadAt. Bytes that are not aligned go through the page cache.
+	ReadDirectAt(p []byte, off int64) (n int, err error)
+}
+
+// ReadDirectAt is f.ReadAt for large pieces that will not be read again soon. It promises the
+// same. When the file and the mount support it, the bytes neither come from the page cache nor
+// stay there, which saves a copy and fresh pages. p should come from [AlignedBuffer].
+func ReadDirectAt(f File, p []byte, off int64) (n int, err error) {
+	if d, ok := f.(DirectReader); ok {
+		return d.ReadDirectAt(p, off)
+	}
+	return f.ReadAt(p, off)
+}
+
+// OnLocalDisk reports whether fsys is known to be on a block device of this host.
+func OnLocalDisk(fsys FS) bool {
+	o := osOf(fsys)
+	return o != nil && slices.Contains([]string{"ext4", "xfs", "btrfs", "f2fs", "overlay"}, o.kind)
+}
+
+// QueuesWrites reports whether a file of fsys takes only one write or sync at a time. Linux does
+// that for FUSE: it holds the lock of the inode until the answer comes. Another FS can tell with a
+// method of this name.
+func QueuesWrites(fsys FS) bool {
+	if f, ok := fsys.(interface{ QueuesWrites() bool }); ok {
+		return f.QueuesWrites()
+	}
+	o := osOf(fsys)
+	return o != nil && strings.HasPrefix(o.kind, "fuse")
+}
+
 // CacheHidesDirectWrites reports whether a buffered read on this mount returned old bytes after a
 // direct write of the same host. Since then, all writes are buffered. The first direct write of a
 // file checks this, so call CacheHidesDirectWrites after one.
 func CacheHidesDirectWrites(fsys FS) bool {
+	o := osOf(fsys)
+	return o != nil && o.staleAfterDirect.Load()
+}
+
+// osOf returns the FS of the operating system that fsys is or wraps, or nil.
+func osOf(fsys FS) *osFS {
 	for {
 		switch f := fsys.(type) {
 		case *osFS:
-			return f.staleAfterDirect.Load()
+			return f
 		case interface{ Unwrap() FS }:
 			fsys = f.Unwrap()
 		default:
-			return false
+			return nil
 		}
 	}
 }

@@ -77,3 +77,5 @@ func openDirect(f *osHandle, fd int) (int, error) {
 
 // TypeOf returns "": the type of the file system is unknown.
 func TypeOf(string) string { return "" }
+
+func fileSystemType(int) string { return "" }

@@ -88,6 +88,26 @@ func (f *osHandle) writeDirectChecked(d *os.File, p []byte, off int64) (int, err
 	return f.WriteAt(p, off)
 }
 
+// ReadDirectAt implements [DirectReader].
+func (f *osHandle) ReadDirectAt(p []byte, off int64) (int, error) {
+	if !isAligned(p, off) {
+		return f.ReadAt(p, off)
+	}
+	d := f.direct.get(f)
+	if d == nil {
+		return f.ReadAt(p, off)
+	}
+	n, err := readAtLeast(d, p, off, len(p))
+	switch {
+	case errors.Is(err, unix.EINVAL) || errors.Is(err, os.ErrClosed):
+		f.direct.disabled.Store(true)
+		return f.ReadAt(p, off)
+	case err == nil && n < len(p):
+		return n, io.EOF
+	}
+	return n, pathError("read", f.name, err)
+}
+
 // uncachedBufferBytes is the size of the aligned buffers of ReadUncachedAt.
 const uncachedBufferBytes = 1 << 20
 
@@ -145,7 +165,9 @@ func readAtLeast(f *os.File, b []byte, off int64, want int) (n int, err error) {
 			if err != nil || got == 0 {
 				return
 			}
-			n += got
+			if n += got; n%DirectAlign != 0 {
+				return // the end of the file, from where no direct read can go on
+			}
 		}
 	})
 	if closed != nil {

@@ -48,6 +48,13 @@ func (f *osFile) ReadUncachedAt(p []byte, off int64) (int, error) {
 	return f.h.ReadUncachedAt(p, off)
 }
 
+// ReadDirectAt implements [DirectReader].
+func (f *osFile) ReadDirectAt(p []byte, off int64) (int, error) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.h.ReadDirectAt(p, off)
+}
+
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 	return f.write(p, off, (*osHandle).WriteAt)
 }

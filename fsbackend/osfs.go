@@ -20,6 +20,7 @@ import (
 type osFS struct {
 	root *os.File // keeps the directory, even if its path is renamed or another mount covers it
 	path string
+	kind string // see TypeOf
 
 	openBeneath opener
 	writeFlags  int // open flags for writing; see checkMount
@@ -48,7 +49,7 @@ func NewOS(root string) (FS, error) {
 	if err != nil {
 		return nil, pathError("open", root, err)
 	}
-	o := &osFS{root: os.NewFile(uintptr(fd), root), path: root, openBeneath: chooseOpener(fd)}
+	o := &osFS{root: os.NewFile(uintptr(fd), root), path: root, openBeneath: chooseOpener(fd), kind: fileSystemType(fd)}
 	syncFlags, err := checkMount(fd)
 	if err != nil {
 		return nil, pathError("use", root, err)

@@ -47,7 +47,12 @@ type ReadFunc func(f File, p []byte, off int64) (n int, err error)
 // damage, it returns the first error. If the second call fails in another way, there may or may not
 // be damage, and ReadVerified returns the second error.
 func ReadVerified[T any](read func(ReadFunc) (T, error)) (T, error) {
-	v, err := read(File.ReadAt)
+	return ReadVerifiedBy(File.ReadAt, read)
+}
+
+// ReadVerifiedBy is ReadVerified with another function for the first call.
+func ReadVerifiedBy[T any](first ReadFunc, read func(ReadFunc) (T, error)) (T, error) {
+	v, err := read(first)
 	if err == nil || !errors.Is(err, fault.Corrupt) {
 		return v, err
 	}

@@ -4,27 +4,26 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"ostor/fsbackend"
+	"ostor/internal/base/frames"
 	"ostor/pools"
 )
 
 const (
-	bigBuffer   = 1 << 20 // writes of 512 or 256 KiB cost a large PUT more CPU time
+	bigBuffer   = frames.Size // writes of 512 or 256 KiB cost a large PUT more CPU time
 	smallBuffer = pools.ChunkBytes
 )
 
 // buffers provides buffers for payloads. They have 1 MiB until the budget is used up, and 64 KiB
 // after that. So no call waits for the buffer of another call, whose client may be slow.
 type buffers struct {
-	left       atomic.Int64 // rest of the budget, in big buffers
-	reserved   int64        // of these, for calls that have no buffer yet
-	big, small sync.Pool
+	left     atomic.Int64 // rest of the budget, in big buffers
+	reserved int64        // of these, for calls that have no buffer yet
+	small    sync.Pool
 }
 
 func newBuffers(budget int64) *buffers {
 	b := &buffers{reserved: budget / bigBuffer / 4}
 	b.left.Store(max(1, budget/bigBuffer))
-	b.big.New = func() any { p := fsbackend.AlignedBuffer(bigBuffer); return &p } // for fsbackend.WriteDirectAt
 	b.small.New = func() any { p := make([]byte, smallBuffer); return &p }
 	return b
 }
@@ -45,11 +44,19 @@ func (b *buffers) trySpare() *[]byte { return b.tryBig(b.reserved) }
 
 // tryBig returns a buffer of 1 MiB, or nil when fewer than keep would be left.
 func (b *buffers) tryBig(keep int64) *[]byte {
-	if b.left.Add(-1) < keep {
-		b.left.Add(1)
-		return nil
+	if b.left.Add(-1) >= keep {
+		if f := frames.Alloc(); f != nil {
+			return new(f[:])
+		}
 	}
-	return b.big.Get().(*[]byte)
+	b.left.Add(1)
+	return nil
+}
+
+// detach takes a buffer of 1 MiB out of the budget. The caller frees it.
+func (b *buffers) detach(p *[]byte) *frames.Frame {
+	b.left.Add(1)
+	return (*frames.Frame)(*p)
 }
 
 func (b *buffers) put(p *[]byte) {
@@ -57,6 +64,6 @@ func (b *buffers) put(p *[]byte) {
 		b.small.Put(p)
 		return
 	}
-	b.big.Put(p)
+	frames.Free((*frames.Frame)(*p))
 	b.left.Add(1)
 }

@@ -217,7 +217,7 @@ func (c *checker) checkObject(id cluster.ObjectID, value []byte, hasPending bool
 			return err
 		}
 	}
-	split := pools.Split(nil, o.head.Size)
+	split := o.head.split()
 	for i, e := range list {
 		if i >= len(split) || split[i] != e.Addr.Pool {
 			c.reportf(fault.Corrupt, "block %d of object %v with %d bytes is in %v", i, id, o.head.Size, e.Addr.Pool)
@@ -261,7 +261,7 @@ func (c *checker) checkSharing(o *objectRecord, list []extent) error {
 			err = fault.New(fault.Corrupt, "object %v is not a clone of object %v", id, o.id)
 		}
 		if err == nil {
-			first, end := h.Origin.blocks(o.head.Size)
+			first, end := h.Origin.blocks(o.head)
 			err = want.add(first, end, 1)
 		}
 		failed = err
@@ -389,9 +389,11 @@ func (c *checker) examineSuspects(ctx context.Context) error {
 				if e.isFreed() || err != nil || !suspected[id] || c.regions.regions[id].isPending(bit) {
 					continue
 				}
-				c.checkHeader(o.id, o.head, i, e)
+				if !o.head.Early {
+					c.checkHeader(o.id, o.head, i, e)
+				}
 				if c.payloads {
-					if err := c.checkPayload(ctx, o.id, e); err != nil {
+					if err := c.checkPayload(ctx, &o, e); err != nil {
 						return err
 					}
 				}
@@ -422,10 +424,10 @@ func (c *checker) checkHeader(id cluster.ObjectID, o head, i int, e extent) {
 	}
 }
 
-func (c *checker) checkPayload(ctx context.Context, id cluster.ObjectID, e extent) error {
+func (c *checker) checkPayload(ctx context.Context, o *objectRecord, e extent) error {
 	buf := c.s.bufs.get(bigBuffer)
 	defer c.s.bufs.put(buf)
-	crc := uint32(0)
+	id, crc := o.id, uint32(0)
 	for off := int64(0); off < e.Length; {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -438,7 +440,7 @@ func (c *checker) checkPayload(ctx context.Context, id cluster.ObjectID, e exten
 		crc = checksum.Update(crc, b)
 		off += int64(len(b))
 	}
-	expected := func(h pools.Header) bool { return h.CRC == crc }
+	expected := func(h pools.Header) bool { return h.CRC == crc || o.head.Early }
 	if h, ok, err := c.s.pools.Header(e.Addr, expected); err == nil && ok && !expected(h) {
 		c.reportf(fault.Corrupt, "block %v of object %v has crc %08x, but its header says %08x", e.Addr, id, crc, h.CRC)
 	}

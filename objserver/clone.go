@@ -82,11 +82,11 @@ func decodeOrigin(b []byte) (o origin, rest []byte, err error) {
 	return o, b[originBytes:], nil
 }
 
-// blocks returns the blocks of the origin that the clone needs: from first to end-1. size is the
-// origin's size.
-func (o origin) blocks(size int64) (first, end int) {
+// blocks returns the blocks of the origin that the clone needs: from first to end-1. h is the
+// origin's head.
+func (o origin) blocks(h head) (first, end int) {
 	at := int64(0)
-	for i, k := range pools.Split(nil, size) {
+	for i, k := range h.split() {
 		if at < o.Offset+o.Size {
 			end = i + 1
 		}
@@ -256,7 +256,7 @@ func addClone(tx putter, id cluster.ObjectID, o origin) error {
 	if err != nil {
 		return err
 	}
-	first, end := o.blocks(h.Size)
+	first, end := o.blocks(h)
 	if h.Sharing == isDeleted && slices.Contains(c.needs[first:end], 0) {
 		return errNotFound(o.Object)
 	}
@@ -286,7 +286,7 @@ func removeClone(tx putter, batch *regionBatch, id cluster.ObjectID, o origin) (
 	if err != nil {
 		return freed, err
 	}
-	first, end := o.blocks(h.Size)
+	first, end := o.blocks(h)
 	if err := c.add(first, end, -1); err != nil {
 		return freed, err
 	}

@@ -123,7 +123,8 @@ func errExists(id cluster.ObjectID) error {
 // After an error the blocks are free again, unless the store has failed and the object may exist.
 func (s *Server) commitNew(ctx context.Context, id cluster.ObjectID, rec *recordBuilder,
 	data []byte) (cluster.ObjectInfo, error) {
-	err := s.commitBlocks(ctx, rec.addrs, func(tx *store.Tx) error {
+	free := func() { s.pins.afterReaders(id, func() { s.pools.Free(rec.addrs...) }) } // see commitEarly
+	err := s.commitBlocks(ctx, free, func(tx *store.Tx) error {
 		// After a stall of the mount, thousands of calls can be here whose clients have left.
 		if err := ctx.Err(); err != nil {
 			return err
@@ -165,8 +166,8 @@ func (s *Server) commitNew(ctx context.Context, id cluster.ObjectID, rec *record
 }
 
 // commitBlocks commits a batch in which records refer to reserved blocks for the first time. After
-// an error it frees the blocks, unless the batch may be in the log. Then they must stay busy.
-func (s *Server) commitBlocks(ctx context.Context, addrs []pools.Addr, fn func(*store.Tx) error) error {
+// an error it calls free, unless the batch may be in the log. Then they must stay busy.
+func (s *Server) commitBlocks(ctx context.Context, free func(), fn func(*store.Tx) error) error {
 	mayBeLogged := false
 	wait, err := s.store.Submit(func(tx *store.Tx) error {
 		err := fn(tx)
@@ -179,7 +180,7 @@ func (s *Server) commitBlocks(ctx context.Context, addrs []pools.Addr, fn func(*
 		mayBeLogged = s.store.Err() != nil // if the store still works, it has refused the batch
 	}
 	if err != nil && !mayBeLogged {
-		s.pools.Free(addrs...)
+		free()
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package objserver
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 
 	"ostor/internal/base/checksum"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 	"ostor/internal/observe/trace"
 	"ostor/pools"
 )
@@ -38,11 +40,16 @@ func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int6
 	if err := s.checkNew(ctx, id); err != nil {
 		return cluster.ObjectInfo{}, err
 	}
-	split := pools.Split(nil, size)
+	shape := head{Size: size, Striped: size >= minStriped && s.stripes.pay()}
+	split := shape.split()
 	rec := newRecordBuilder(size, false, time.Now(), len(split))
+	rec.head.Striped = shape.Striped
 	w := &largeWriter{s: s, rec: rec, out: s.pools.NewWriter(), id: id, left: size,
 		io: trace.Of(ctx).IO("write pool files")}
-	err := w.write(ctx, split, body)
+	headers, err := w.write(ctx, split, body)
+	if err == nil && !shape.Striped {
+		err = w.out.WriteHeaders(headers)
+	}
 	waitErr := w.waitAll() // also after an error: no write may reach a block that is free again
 	err = cmp.Or(err, waitErr)
 	w.io.End()
@@ -59,7 +66,16 @@ func (s *Server) createLarge(ctx context.Context, id cluster.ObjectID, size int6
 	}
 	if err != nil {
 		s.pools.Free(rec.addrs...)
+		if size >= minStriped && errors.Is(err, fault.NoSpace) {
+			s.stripes.foundNoRoom(shape.Striped)
+		}
 		return cluster.ObjectInfo{}, err
+	}
+	if s.stripes.observe(time.Duration(w.fastest.Load())) {
+		s.pools.Spread(pools.StripePool)
+	}
+	if shape.Striped {
+		return s.commitEarly(ctx, w, headers)
 	}
 	return s.commitNew(ctx, id, rec, nil)
 }
@@ -75,34 +91,33 @@ type largeWriter struct {
 	flush <-chan struct{} // closed when the last flush has ended. nil if there was none.
 	io    *trace.IO       // writes of blocks, for the trace of the request; nil = there is none
 
+	fastest atomic.Int64 // time of the fastest write of a whole buffer; 0 = there was none
+
 	running int        // writes in other goroutines
 	ended   chan error // has room for all of them; nil before the first
 }
 
-// write writes the body and the headers of its blocks. Some writes may still run when it returns.
-func (w *largeWriter) write(ctx context.Context, split []pools.Pool, body io.Reader) error {
+// write writes the body, and returns the headers of its blocks. Some writes may still run.
+func (w *largeWriter) write(ctx context.Context, split []pools.Pool, body io.Reader) ([]pools.BlockHeader, error) {
 	headers := make([]pools.BlockHeader, len(split))
 	size, done := w.rec.head.Size, int64(0)
 	for i, k := range split {
 		a, started, err := w.reserve(k)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		w.rec.addBlock(a)
 		length := min(size-done, k.BlockBytes())
 		crc, err := w.writeBlock(ctx, a, length, body)
 		started()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		headers[i] = pools.BlockHeader{Addr: a, Header: pools.Header{
 			Object: w.id, SizeBytes: size, Offset: done, Part: uint32(i), Length: uint32(length), CRC: crc}}
 		done += length
 	}
-	if err := expectEnd(body); err != nil {
-		return err
-	}
-	return w.out.WriteHeaders(headers)
+	return headers, expectEnd(body)
 }
 
 func (w *largeWriter) reserve(k pools.Pool) (a pools.Addr, started func(), err error) {
@@ -165,7 +180,11 @@ func (w *largeWriter) writePiece(a pools.Addr, off int64, buf *[]byte, n int) er
 	begun := time.Now()
 	written := func() {
 		w.io.Add(begun, n)
-		w.s.writes.observe(time.Since(begun))
+		took := time.Since(begun)
+		w.s.writes.observe(took)
+		if least := w.fastest.Load(); n == bigBuffer && (least == 0 || int64(took) < least) {
+			w.fastest.Store(max(int64(took), 1)) // a lost update does no harm
+		}
 		w.s.bufs.put(buf)
 	}
 	if !w.s.writes.slow() {

@@ -118,6 +118,12 @@ func (d *Decoder) object(key, value []byte) (r Record, err error) {
 	if !d.NoText {
 		text = fmt.Sprintf("object %v: %d bytes, crc32c %08x, created %s, small %t, %d extents",
 			d.id, h.Size, h.CRC, time.UnixMilli(h.CreatedMs).UTC().Format(time.RFC3339), h.Small, h.Extents)
+		if h.Striped {
+			text += ", striped"
+		}
+		if h.Early {
+			text += ", headers may be missing"
+		}
 		switch h.Sharing {
 		case isClone:
 			text += fmt.Sprintf(", clone with the bytes %d+%d of object %v",

@@ -35,7 +35,7 @@
 // in its memtable until the next checkpoint, and limits the size of the memtable.
 //
 // [ReadCache] keeps pieces of large objects that were read. Its size has a limit of its own. Pieces
-// that nobody reads for a minute leave it.
+// that nobody reads leave it, after 10 s or more.
 //
 // # Goroutines
 //
@@ -49,7 +49,8 @@
 //   - the store has goroutines of its own. One of them calls Server.sweep.
 //
 // On a slow mount, reads and creates use one goroutine for each piece that is under way
-// (read_send.go, create_large.go, backlog.go). They end before the call returns.
+// (read_send.go, create_large.go, backlog.go). A striped object has one more for its headers
+// (create_striped.go). They end before the call returns.
 //
 // # Locks
 //

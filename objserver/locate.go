@@ -49,7 +49,8 @@ func (s *Server) Locate(ctx context.Context, id cluster.ObjectID, offset, length
 		if loc.head.continuations() > 0 || loc.offset != offset {
 			return nil
 		}
-		loc.head.Sharing = notShared // only the server needs to know
+		// Only the server needs to know these, and a gateway of 0.3.0 does not know stripes.
+		loc.head.Sharing, loc.head.Striped, loc.head.Early = notShared, false, false
 		return append(loc.head.append(nil), loc.extents.b...)
 	}
 	return s.lend(ctx, id, offset, length, record, func(release func()) { time.AfterFunc(pinFor+s.pinLonger, release) })
@@ -103,6 +104,7 @@ type Neighbours struct {
 	fs    fsbackend.FS
 	bufs  *buffers
 	cache *ReadCache
+	mount *mountSpeed
 }
 
 // NewNeighbours returns Neighbours that find the files in fs, the mount of the cluster.
@@ -112,7 +114,7 @@ func NewNeighbours(fs fsbackend.FS) *Neighbours {
 
 // NewNeighboursWith is NewNeighbours with the BufferBytes and the ReadCache of [Options].
 func NewNeighboursWith(fs fsbackend.FS, bufferBytes int64, cache *ReadCache) *Neighbours {
-	return &Neighbours{fs, newBuffers(bufferBytes), cache}
+	return &Neighbours{fs, newBuffers(bufferBytes), cache, speedOf(fs)}
 }
 
 // Neighbour is an object server in another process of this host. It reads large objects itself, and
@@ -129,7 +131,7 @@ type Neighbour struct {
 func (n *Neighbours) Connect(to Remote, dir string, id cluster.ServiceID) *Neighbour {
 	files := pools.NewReader(n.fs, dir, id)
 	return &Neighbour{Remote: to, files: files, within: readWithin,
-		reader: reader{blocks: files, bufs: n.bufs, cache: n.cache, patience: patience}}
+		reader: reader{blocks: files, bufs: n.bufs, cache: n.cache, mount: n.mount, patience: patience}}
 }
 
 // Close closes the files and the Remote.

@@ -50,6 +50,7 @@ func TestHold(t *testing.T) {
 // TestLocationOfHugeObject passes a range on that begins in one continuation and ends in the next.
 func TestLocationOfHugeObject(t *testing.T) {
 	t.Parallel()
+	const continuationBytes = continuationExtents * pools.MaxBlockBytes
 	const size, offset = 3 * continuationBytes, 2*continuationBytes - 1
 	from := location{id: cluster.NewObjectID(), offset: offset, head: head{Size: size, CRC: 7, CreatedMs: 9},
 		extents: extentIterator{size: size, offset: continuationBytes, more: make([][]byte, 2)}}

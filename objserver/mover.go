@@ -252,7 +252,7 @@ func (s *Server) copyLarge(ctx context.Context, b movedBlock, buf []byte, out *p
 // log.
 func (s *Server) commitMoves(ctx context.Context, objects []*movedObject, reserved []pools.Addr) error {
 	copied := slices.DeleteFunc(slices.Clone(objects), func(o *movedObject) bool { return o.skip || !o.moves() })
-	return s.commitBlocks(ctx, reserved, func(tx *store.Tx) error {
+	return s.commitBlocks(ctx, func() { s.pools.Free(reserved...) }, func(tx *store.Tx) error {
 		tx.Frees() // the old blocks, which is more space than the batch needs
 		batch := newRegionBatch(s.pools, tx)
 		for _, o := range copied {

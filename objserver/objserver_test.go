@@ -160,8 +160,8 @@ func neededBlocks(t testing.TB, s *Server) map[cluster.ObjectID]map[int]neededBl
 		if needed[id] == nil {
 			needed[id] = make(map[int]neededBlock)
 		}
-		at := int64(0)
-		for i, k := range pools.Split(nil, heads[id].Size) {
+		at, h := int64(0), heads[id]
+		for i, k := range h.split() {
 			next := min(at+k.BlockBytes(), heads[id].Size)
 			if from < next && at < to {
 				needed[id][i] = neededBlock{k, next - at}

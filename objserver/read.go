@@ -199,14 +199,10 @@ func (l *location) findBlocks(
 ) (err error) {
 	l.id, l.offset, l.head, l.extents = id, offset, h, extentIterator{size: h.Size, b: inline}
 	if n := h.continuations(); n > 0 {
-		first, last := offset/continuationBytes, int((offset+length-1)/continuationBytes)
-		if last == n-2 {
-			// The small blocks at the end of the object may begin in this continuation. Then the
-			// last one begins before n-1 times continuationBytes.
-			last = n - 1
-		}
-		l.extents.offset = first * continuationBytes
-		l.extents.more, err = loadContinuations(g, id, int(first), min(last, n-1))
+		var first int
+		first, l.extents.offset = h.continuationOf(offset)
+		last, _ := h.continuationOf(offset + length - 1)
+		l.extents.more, err = loadContinuations(g, id, first, min(last, n-1))
 		return err
 	}
 	if h.Small {
@@ -271,6 +267,7 @@ type reader struct {
 	blocks blockReader
 	bufs   *buffers
 	cache  *ReadCache
+	mount  *mountSpeed
 
 	patience time.Duration // how long a read waits for a piece; 0 = for ever
 	wasSlow  atomic.Bool   // the last large read has waited for the mount
@@ -282,6 +279,7 @@ type reader struct {
 // blockReader is a *pools.Pools or a *pools.Reader.
 type blockReader interface {
 	Read(a pools.Addr, o cluster.ObjectID, off int64, b, crcs []byte) error
+	ReadDirect(a pools.Addr, o cluster.ObjectID, off int64, b, crcs []byte) error
 }
 
 // write writes b to a client.
@@ -300,7 +298,8 @@ type piece struct {
 	off        int64 // in the block, a multiple of ChunkBytes
 	length     int
 	crcs       []byte
-	skip, take int // the requested bytes are the take bytes behind the first skip bytes
+	skip, take int  // the requested bytes are the take bytes behind the first skip bytes
+	direct     bool // it is read past the page cache
 }
 
 // rangeReader writes one range of an object to a client.

@@ -13,9 +13,12 @@ import (
 	"ostor/pools"
 )
 
-// pieceBytes is how many bytes are read, verified and written to the client at a time while the
-// mount is fast. They stay in the second-level cache of the processor between these steps. Smaller
-// pieces, and pieces of 1 MiB that other goroutines read ahead, both cost more CPU time.
+// Pieces of minFrameBytes or more are read past the page cache, which saves one copy of two. Only
+// those that were read before go through it, unless the mount is a fast disk (mountSpeed).
+
+// pieceBytes is how many bytes are read from the page cache, verified and written at a time while
+// the mount is fast. They stay in the second-level cache of the processor between these steps.
+// Smaller pieces, and pieces of 1 MiB that other goroutines read ahead, both cost more CPU time.
 const pieceBytes = 6 * pools.ChunkBytes
 
 // fetch is a part of the range on its way to the client.
@@ -42,6 +45,8 @@ type readResult struct {
 func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(context.Context) error) error {
 	var window readahead.Window
 	if r.end-r.at > smallBuffer {
+		r.mount.transfers.Add(1)
+		defer r.mount.transfers.Add(-1)
 		if window = readahead.Of(ctx); r.wasSlow.Load() {
 			window = max(window, readahead.Start)
 		}
@@ -96,10 +101,18 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 		return f, false, nil
 	}
 	b, elsewhere := *f.buf, overlap || ahead || r.patience > 0
-	if f.frame = r.admit(); f.frame != nil {
-		r.bufs.put(f.buf)
-		b, f.buf, f.fills = f.frame.data, nil, true
-	} else if !elsewhere {
+	direct := false
+	if skip, length := r.restOfFrame(); len(b) == frameBytes && min(length, r.end-r.at) >= minFrameBytes {
+		key := r.frameKey(r.at - skip)
+		again := r.cache.seenBefore(key)
+		direct = !again || r.mount.isFast()
+		if skip == 0 && length <= r.end-r.at {
+			f.frame = r.cache.admit(key, int(length), again)
+		}
+	}
+	if f.frame != nil {
+		f.frame.memory, f.buf, f.fills = r.bufs.detach(f.buf), nil, true
+	} else if !direct && !elsewhere {
 		b = b[:min(len(b), pieceBytes)]
 	}
 	p, err := r.next(int64(len(b)))
@@ -107,7 +120,7 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 		r.release(&f)
 		return f, false, err
 	}
-	f.data = b[p.skip:][:p.take]
+	f.data, p.direct = b[p.skip:][:p.take], direct
 	if elsewhere {
 		f.running = make(chan readResult, 1)
 		r.reading.begin(p.length)
@@ -123,30 +136,28 @@ func (r *rangeReader) cached() fetch {
 	if r.head.Size < minFrameBytes {
 		return fetch{}
 	}
-	skip := (r.at - r.current.Offset) % frameBytes
+	skip, _ := r.restOfFrame()
 	f := r.cache.get(r.frameKey(r.at - skip))
 	if f == nil {
 		return fetch{}
 	}
 	// The janitor may have moved the object to blocks of other sizes since the frame was kept.
-	if skip >= int64(len(f.data)) {
+	if skip >= int64(f.length) {
 		r.cache.release(f)
 		return fetch{}
 	}
-	b := f.data[skip:min(int64(len(f.data)), skip+r.end-r.at)]
+	b := f.memory[skip:min(int64(f.length), skip+r.end-r.at)]
 	r.at += int64(len(b))
 	r.cachedBytes.Add(int64(len(b)))
 	return fetch{data: b, frame: f}
 }
 
-// admit returns a new frame if the range goes on with a whole one that the cache wants.
-func (r *rangeReader) admit() *frame {
-	begin := r.at - r.current.Offset
-	length := min(frameBytes, r.current.Length-begin)
-	if begin%frameBytes != 0 || length < minFrameBytes || length > r.end-r.at {
-		return nil
-	}
-	return r.cache.admit(r.frameKey(r.at), int(length))
+// restOfFrame returns how many bytes of the current frame come before the next byte, and how many
+// are left.
+func (r *rangeReader) restOfFrame() (before, left int64) {
+	at := r.at - r.current.Offset
+	before = at % frameBytes
+	return before, min(frameBytes-before, r.current.Length-at)
 }
 
 func (r *rangeReader) frameKey(offset int64) frameKey {
@@ -156,9 +167,16 @@ func (r *rangeReader) frameKey(offset int64) frameKey {
 // readPiece reads a piece into the start of b, and verifies it.
 func (s source) readPiece(p piece, b []byte) readResult {
 	begin := time.Now()
-	err := s.blocks.Read(p.addr, s.id, p.off, b[:p.length], p.crcs)
+	var err error
+	if p.direct {
+		s.mount.begin(begin)
+		err = s.blocks.ReadDirect(p.addr, s.id, p.off, b[:p.length], p.crcs)
+		s.mount.end(p.length)
+	} else {
+		err = s.blocks.Read(p.addr, s.id, p.off, b[:p.length], p.crcs)
+	}
 	s.io.Add(begin, p.length)
-	took := time.Since(begin)
+	took := s.mount.latency(time.Since(begin))
 	if p.length > smallBuffer {
 		s.wasSlow.Store(took >= readahead.Slow)
 	}

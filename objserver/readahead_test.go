@@ -62,7 +62,7 @@ func TestReadAhead(t *testing.T) {
 			}
 			flipBit(t, disk, s, id, damagedAt)
 
-			time.Sleep(2 * forgetAfter)
+			time.Sleep(2 * s.cache.forgetAfter)
 			synctest.Wait()
 			if left := s.bufs.left.Load(); left != c.buffers || s.cache.room != int(c.cache) {
 				t.Errorf("%v: %d buffers and %d frames were returned", c, left, s.cache.room)

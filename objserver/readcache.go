@@ -7,14 +7,14 @@ import (
 	"sync"
 	"time"
 
-	"ostor/internal/base/frozen"
+	"ostor/internal/base/frames"
 	"ostor/internal/cluster"
 )
 
 const (
 	// frameBytes is the size of a frame. Frames begin at multiples of it in their block, and end
 	// with the block.
-	frameBytes = frozen.FrameBytes
+	frameBytes = frames.Size
 	// minFrameBytes is the length from which a frame is kept. Shorter ones would waste most of
 	// their buffer.
 	minFrameBytes = frameBytes / 2
@@ -23,12 +23,17 @@ const (
 	// more than the cache can hold, over and over, it keeps one part of it instead of replacing
 	// everything before it is read again.
 	replaceAfter = 10 * time.Second
-	// A frame that nobody reads for forgetAfter gives its memory back.
-	forgetAfter = time.Minute
+	// A frame that nobody reads gives its memory back after replaceAfter, or after this time for
+	// each frame of a larger cache: 40 s for a GiB. A large cache takes longer to fill again.
+	keepPerFrame = 40 * time.Millisecond
+	forgetEvery  = 2 * time.Second
+
+	// seenSets is the size of ReadCache.seen, which covers about 64 GiB.
+	seenSets = 1 << 14
 )
 
 // ReadCache keeps frames: verified pieces of large objects. Reading one again costs neither a read
-// of the file nor a checksum, and a socket can send it without a copy (package frozen). All object
+// of the file nor a checksum, and a socket can send it without a copy (package frames). All object
 // servers and gateways of a process can share one.
 //
 // The bytes are in memory of this process, and never change while the frame exists. The page cache
@@ -37,10 +42,11 @@ const (
 //
 // Readers look up the record of an object first. So they do not find frames of deleted objects.
 //
-// A frame enters the cache when it is read for the second time. New memory for a frame can cost
-// more than reading it: 256 page faults. Data that is read once should not pay for that.
+// The cache takes the buffer into which a frame was read, so filling it costs no copy. A frame
+// takes the place of another one only when it is read for the second time.
 type ReadCache struct {
-	seed maphash.Seed
+	seed        maphash.Seed
+	forgetAfter time.Duration
 
 	mu sync.Mutex
 	// seen has hashes of frames that were read. Another part of the same hash is the index. Each
@@ -64,8 +70,8 @@ type frameKey struct {
 
 type frame struct {
 	key     frameKey
-	memory  *frozen.Frame
-	data    []byte    // in memory
+	memory  *frames.Frame
+	length  int       // of the bytes in memory
 	read    time.Time // when it was added or read last
 	readers int       // the memory may be freed only when there are none
 	kept    bool      // the frame is in the cache
@@ -74,7 +80,8 @@ type frame struct {
 // NewReadCache returns a cache that uses at most budget bytes of memory.
 func NewReadCache(budget int64) *ReadCache {
 	room := int(budget / frameBytes)
-	return &ReadCache{seed: maphash.MakeSeed(), room: room, frames: make(map[frameKey]*list.Element)}
+	return &ReadCache{seed: maphash.MakeSeed(), forgetAfter: max(replaceAfter, time.Duration(room)*keepPerFrame),
+		room: room, frames: make(map[frameKey]*list.Element)}
 }
 
 // get returns a frame, or nil. The caller passes it to release after it has used the bytes.
@@ -100,26 +107,25 @@ func (c *ReadCache) release(f *frame) {
 	}
 }
 
-// admit is called before a frame is read from its file. If the cache wants the frame, admit returns
-// memory for it. The caller fills that, calls keep if the bytes are right, and then release.
-func (c *ReadCache) admit(key frameKey, length int) *frame {
+// admit is called before a frame is read from its file. again is the result of seenBefore. If the
+// cache wants the frame, the caller gives it memory, fills that, calls keep if the bytes are right,
+// and then release.
+func (c *ReadCache) admit(key frameKey, length int, again bool) *frame {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.seenBefore(key) || c.room <= 0 && !c.remove(time.Now().Add(-replaceAfter)) {
-		return nil
-	}
-	memory := frozen.Alloc()
-	if memory == nil {
+	if c.room <= 0 && (!again || !c.remove(time.Now().Add(-replaceAfter))) {
 		return nil
 	}
 	c.room--
-	return &frame{key: key, memory: memory, data: memory[:length], readers: 1}
+	return &frame{key: key, length: length, readers: 1}
 }
 
 // seenBefore reports whether a frame was read lately, and notes that it is read now.
 func (c *ReadCache) seenBefore(key frameKey) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if c.seen == nil {
-		c.seen = make([][4]uint32, max(c.room, 256))
+		c.seen = make([][4]uint32, seenSets)
 	}
 	h := maphash.Comparable(c.seed, key)
 	last, mark := c.seen[h%uint64(len(c.seen))][:], uint32(h>>32)
@@ -133,6 +139,7 @@ func (c *ReadCache) seenBefore(key frameKey) bool {
 
 // keep adds a frame from admit whose bytes were verified.
 func (c *ReadCache) keep(f *frame) {
+	frames.Freeze(f.memory)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.frames[f.key] != nil {
@@ -142,7 +149,7 @@ func (c *ReadCache) keep(f *frame) {
 	c.frames[f.key] = c.order.PushFront(f)
 	if !c.forgets {
 		c.forgets = true
-		time.AfterFunc(forgetAfter, c.forget)
+		time.AfterFunc(c.forgetAfter, c.forget)
 	}
 }
 
@@ -159,7 +166,7 @@ func (c *ReadCache) remove(before time.Time) bool {
 }
 
 func (c *ReadCache) free(f *frame) {
-	frozen.Free(f.memory)
+	frames.Free(f.memory)
 	c.room++
 }
 
@@ -181,7 +188,7 @@ func (c *ReadCache) oldest(before time.Time) *list.Element {
 // forget removes the frames that nobody has read for forgetAfter. It runs until the cache is empty,
 // also after its servers were closed: the garbage collector does not free frames.
 func (c *ReadCache) forget() {
-	for before, more := time.Now().Add(-forgetAfter), true; more; {
+	for before, more := time.Now().Add(-c.forgetAfter), true; more; {
 		c.mu.Lock() // for one frame at a time, because each takes a system call
 		more = c.remove(before)
 		c.mu.Unlock()
@@ -189,7 +196,7 @@ func (c *ReadCache) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.forgets = len(c.frames) > 0; c.forgets {
-		time.AfterFunc(replaceAfter, c.forget)
+		time.AfterFunc(forgetEvery, c.forget)
 	}
 }
 

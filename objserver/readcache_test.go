@@ -46,12 +46,7 @@ func TestReadCache(t *testing.T) {
 	withReadCache(t, 16, func(t *testing.T, _ *memfs.FS, s *Server) {
 		for i, size := range []int{3 << 20, 9<<20 + 12345, 700 << 10} {
 			data := content(i, size)
-			used := s.opts.ReadCache.Bytes()
 			id := create(t, s, data)
-			wantBytes(t, s, id, data)
-			if s.opts.ReadCache.Bytes() != used {
-				t.Error("bytes that were read once are in the cache")
-			}
 			wantBytes(t, s, id, data)
 			before := s.Stats()
 			wantBytes(t, s, id, data)
@@ -117,16 +112,33 @@ func TestReadCacheBudget(t *testing.T) {
 				}
 			}
 		}
-		if got, want := s.Stats().CachedBytes, int64((rounds-2)*4*frameBytes); got != want {
+		if got, want := s.Stats().CachedBytes, int64((rounds-1)*4*frameBytes); got != want {
 			t.Errorf("%d bytes came from the cache, want %d", got, want)
 		}
 		s.opts.ReadCache.forget()
 		if n := s.opts.ReadCache.Bytes(); n != 4*frameBytes {
 			t.Errorf("the cache forgot frames that were just read: it has %d bytes", n)
 		}
-		time.Sleep(2 * forgetAfter)
+		time.Sleep(2 * s.cache.forgetAfter)
 		if n := s.opts.ReadCache.Bytes(); n != 0 {
 			t.Errorf("the cache still has %d bytes", n)
+		}
+	})
+}
+
+// TestReadCacheScan reads many objects once, while the cache is full of one that rests for a while.
+func TestReadCacheScan(t *testing.T) {
+	withReadCache(t, 4, func(t *testing.T, _ *memfs.FS, s *Server) {
+		s.cache.forgetAfter = time.Hour
+		data := content(1, 4<<20)
+		id := create(t, s, data)
+		wantBytes(t, s, id, data)
+		time.Sleep(2 * replaceAfter)
+		other := content(2, 4<<20)
+		wantBytes(t, s, create(t, s, other), other)
+		wantBytes(t, s, id, data)
+		if got := s.Stats().CachedBytes; got != int64(len(data)) {
+			t.Errorf("%d bytes came from the cache, want %d", got, len(data))
 		}
 	})
 }
@@ -167,12 +179,16 @@ func TestReadCacheSlowClient(t *testing.T) {
 		id := create(t, s, data)
 		readTwice(t, s, id, data)
 		var slow slowWriter
+		before := s.Stats().Pools.ReadBytes
 		var wg sync.WaitGroup
 		wg.Go(func() {
 			if err := s.ReadObject(t.Context(), id, 0, int64(len(data)), &slow); err != nil {
 				t.Error(err)
 			}
 		})
+		if synctest.Wait(); s.Stats().Pools.ReadBytes != before {
+			t.Error("the slow client does not read from the cache")
+		}
 		for i := range 4 {
 			time.Sleep(replaceAfter + time.Second)
 			other := content(i+1, 1<<20)
@@ -181,9 +197,6 @@ func TestReadCacheSlowClient(t *testing.T) {
 		wg.Wait()
 		if !bytes.Equal(slow.Bytes(), data) {
 			t.Error("the slow client got bytes of another object")
-		}
-		if s.Stats().CachedBytes != int64(len(data)) {
-			t.Error("the slow client did not read from the cache")
 		}
 	})
 }

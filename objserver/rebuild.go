@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -298,28 +299,71 @@ func (r *rebuild) assemble(id cluster.ObjectID, size int64, found []candidate, p
 	if size < 1 || size > cluster.MaxStoredBytes {
 		return nil, fault.New(fault.Corrupt, "none of its blocks was found")
 	}
-	split := pools.Split(nil, size)
-	rec := newRecordBuilder(size, false, createdAt(id), len(split))
-	offset := int64(0)
-	for part, k := range split {
-		length := min(size-offset, k.BlockBytes())
-		var fitting []candidate
-		for ; len(found) > 0 && int(found[0].header.Part) <= part; found = found[1:] {
-			c := found[0]
-			if c.addr.Pool == k && int(c.header.Part) == part && c.header.SizeBytes == size &&
-				c.header.Offset == offset && int64(c.header.Length) == length {
-				fitting = append(fitting, c)
-			}
+	// Both splits have headers only if an id was used again after its first object had failed.
+	splits := []head{{Size: size}, {Size: size, Striped: true}}
+	if coveredBytes(splits[1], found) > coveredBytes(splits[0], found) {
+		slices.Reverse(splits)
+	}
+	rec, err := r.assembleAs(id, splits[0], found, partial)
+	if fault.KindOf(err) == fault.Corrupt && coveredBytes(splits[1], found) == size {
+		if other, err := r.assembleAs(id, splits[1], found, partial); fault.KindOf(err) != fault.Corrupt {
+			return other, err
 		}
-		err := r.chooseBlock(rec, fitting)
+	}
+	return rec, err
+}
+
+// coveredBytes returns how many bytes of an object have a candidate if its blocks follow h.
+func coveredBytes(h head, found []candidate) (n int64) {
+	for b := range wantedBlocks(h, found) {
+		if len(b.fitting) > 0 {
+			n += b.length
+		}
+	}
+	return n
+}
+
+// wantedBlock is a block that an object needs, with the candidates that claim to be it.
+type wantedBlock struct {
+	pool           pools.Pool
+	offset, length int64
+	fitting        []candidate
+}
+
+// wantedBlocks yields the blocks of an object in order. found is in the order of the parts.
+func wantedBlocks(h head, found []candidate) iter.Seq[wantedBlock] {
+	return func(yield func(wantedBlock) bool) {
+		offset, found := int64(0), found
+		for part, k := range h.split() {
+			b := wantedBlock{pool: k, offset: offset, length: min(h.Size-offset, k.BlockBytes())}
+			for ; len(found) > 0 && int(found[0].header.Part) <= part; found = found[1:] {
+				c := found[0]
+				if c.addr.Pool == k && int(c.header.Part) == part && c.header.SizeBytes == h.Size &&
+					c.header.Offset == offset && int64(c.header.Length) == b.length {
+					b.fitting = append(b.fitting, c)
+				}
+			}
+			if !yield(b) {
+				return
+			}
+			offset += b.length
+		}
+	}
+}
+
+// assembleAs is assemble for the size and the split of h.
+func (r *rebuild) assembleAs(id cluster.ObjectID, h head, found []candidate, partial bool) (*recordBuilder, error) {
+	rec := newRecordBuilder(h.Size, false, createdAt(id), len(h.split()))
+	rec.head.Striped = h.Striped
+	for b := range wantedBlocks(h, found) {
+		err := r.chooseBlock(rec, b.fitting)
 		if partial && fault.KindOf(err) == fault.Corrupt {
-			rec.addBlock(pools.Addr{FileID: pools.FileID{Pool: k}})
-			rec.extents = append(rec.extents, make([]byte, 4*pools.Chunks(length))...)
+			rec.addBlock(pools.Addr{FileID: pools.FileID{Pool: b.pool}})
+			rec.extents = append(rec.extents, make([]byte, 4*pools.Chunks(b.length))...)
 		} else if err != nil {
 			return nil, fault.Wrap(fault.KindOf(err), err, "block %d of %d, bytes %d to %d",
-				part+1, len(split), offset, offset+length)
+				len(rec.addrs)+1, rec.head.Extents, b.offset, b.offset+b.length)
 		}
-		offset += length
 	}
 	return rec, nil
 }

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	recordVersion = 1
+	recordVersion  = 1
+	stripedVersion = 2 // of a record whose blocks follow pools.SplitStriped
 
 	headBytes   = 32
 	extentBytes = 20 // and 4 for each chunk
@@ -23,13 +24,11 @@ const (
 	// blocks of 8 MiB take 31,920 bytes. That fits a value of the store, and a read of a huge
 	// object only needs some of its continuations.
 	continuationExtents = 60
-	// continuationBytes is how much of an object one continuation describes. It is exact for all
-	// but the last ones, because only the end of an object has smaller blocks.
-	continuationBytes = continuationExtents * pools.MaxBlockBytes
 
 	maxExtents = cluster.MaxStoredBytes/pools.MaxBlockBytes + 3
 
 	flagSmall = 1 // the payload was committed with the record, and may still be pending
+	flagEarly = 2 // only in stripedVersion: see head.Early
 )
 
 // Offsets in a head.
@@ -61,6 +60,11 @@ type head struct {
 	CreatedMs int64 // Unix time
 	Extents   int
 
+	Striped bool // the object ends in stripes
+	// Early says that the record was committed while the headers of the blocks were written. So
+	// they may be missing if the object was never acknowledged.
+	Early bool
+
 	Sharing sharing
 	Origin  origin // only of clones
 }
@@ -74,6 +78,29 @@ func (h *head) info() cluster.ObjectInfo {
 	return cluster.ObjectInfo{Size: h.Size, CRC32C: h.CRC}
 }
 
+// split returns the pools of the blocks.
+func (h *head) split() []pools.Pool {
+	if h.Striped {
+		return pools.SplitStriped(nil, h.Size)
+	}
+	return pools.Split(nil, h.Size)
+}
+
+// continuationOf returns the continuation that has the byte at offset, and where that continuation
+// begins in the object.
+func (h *head) continuationOf(offset int64) (n int, begin int64) {
+	at := int64(0)
+	for i, k := range h.split() {
+		if i%continuationExtents == 0 {
+			n, begin = i/continuationExtents, at
+		}
+		if at += k.BlockBytes(); at > offset {
+			break
+		}
+	}
+	return n, begin
+}
+
 // continuations returns the number of continuations. If it is 0, the extents follow the head.
 func (h head) continuations() int {
 	if h.Extents <= continuationExtents {
@@ -83,12 +110,18 @@ func (h head) continuations() int {
 }
 
 func (h head) append(b []byte) []byte {
-	var flags byte
+	version, flags := byte(recordVersion), byte(0)
+	if h.Striped {
+		version = stripedVersion
+	}
 	if h.Small {
 		flags = flagSmall
 	}
+	if h.Early {
+		flags = flagEarly
+	}
 	le := binary.LittleEndian
-	b = append(b, recordVersion, flags, byte(h.Sharing), 0)
+	b = append(b, version, flags, byte(h.Sharing), 0)
 	b = le.AppendUint32(b, h.CRC)
 	b = le.AppendUint64(b, uint64(h.Size))
 	b = le.AppendUint64(b, uint64(h.CreatedMs))
@@ -103,11 +136,15 @@ func (h head) append(b []byte) []byte {
 // decodeHead decodes the head of an object record. rest is the remainder of b, without the origin
 // of a clone.
 func decodeHead(b []byte) (h head, rest []byte, err error) {
-	if len(b) < headBytes || b[headOffVersion] != recordVersion {
-		return h, nil, fault.Undecodable("the object record", b, recordVersion)
+	if len(b) < headBytes || b[headOffVersion] != recordVersion && b[headOffVersion] != stripedVersion {
+		return h, nil, fault.Undecodable("the object record", b, stripedVersion)
 	}
 	le := binary.LittleEndian
-	if b[headOffFlags]&^flagSmall != 0 {
+	striped, knownFlags, most := b[headOffVersion] == stripedVersion, byte(flagSmall), int(maxExtents)
+	if striped {
+		knownFlags, most = flagEarly, most+pools.MaxStripes
+	}
+	if b[headOffFlags]&^knownFlags != 0 {
 		return h, nil, fault.Wrap(fault.NotSupported, fault.ErrNewer, "the object record has the flags %#x",
 			b[headOffFlags])
 	}
@@ -117,6 +154,8 @@ func decodeHead(b []byte) (h head, rest []byte, err error) {
 		Size:      int64(le.Uint64(b[headOffSize:])),
 		CreatedMs: int64(le.Uint64(b[headOffCreated:])),
 		Extents:   int(le.Uint32(b[headOffExtents:])),
+		Striped:   striped,
+		Early:     b[headOffFlags]&flagEarly != 0,
 		Sharing:   sharing(b[headOffSharing]),
 	}
 	rest = b[headBytes:]
@@ -126,7 +165,7 @@ func decodeHead(b []byte) (h head, rest []byte, err error) {
 		}
 	}
 	zeros := h.Sharing <= isDeleted && b[headOffZero] == 0 && le.Uint32(b[headOffZero2:]) == 0
-	sizeOK := 1 <= h.Size && h.Size <= cluster.MaxStoredBytes && 1 <= h.Extents && h.Extents <= maxExtents
+	sizeOK := 1 <= h.Size && h.Size <= cluster.MaxStoredBytes && 1 <= h.Extents && h.Extents <= most
 	extentsFollow := len(rest) > 0
 	if !zeros || !sizeOK || extentsFollow != (h.continuations() == 0) {
 		return h, nil, fault.New(fault.Corrupt,

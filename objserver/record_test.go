@@ -30,10 +30,13 @@ func (m mapTx) Put(key, value []byte) { m[string(key)] = value }
 func (m mapTx) Delete(key []byte)     { delete(m, string(key)) }
 
 // recordOf returns the record of an object with invented blocks and checksums.
-func recordOf(size int64) *recordBuilder {
-	split := pools.Split(nil, size)
+func recordOf(size int64) *recordBuilder { return recordLike(head{Size: size}) }
+
+// recordLike is recordOf for the size and the split of h.
+func recordLike(h head) *recordBuilder {
+	size, split := h.Size, h.split()
 	d := newRecordBuilder(size, size <= MaxSmallBytes, time.UnixMilli(1_700_000_000_123), len(split))
-	d.head.CRC = 0xcafef00d
+	d.head.CRC, d.head.Striped, d.head.Early = 0xcafef00d, h.Striped, h.Early
 	left := size
 	for i, k := range split {
 		d.addBlock(pools.Addr{FileID: pools.FileID{Generation: 42, Pool: k, Number: uint32(i/100 + 1)},
@@ -54,7 +57,12 @@ func goldenID() cluster.ObjectID {
 
 func golden(t *testing.T, name string, got []byte) {
 	t.Helper()
-	path := filepath.Join("testdata", "golden", "v1", name)
+	goldenOf(t, "v1", name, got)
+}
+
+func goldenOf(t *testing.T, version, name string, got []byte) {
+	t.Helper()
+	path := filepath.Join("testdata", "golden", version, name)
 	if *rewrite {
 		if err := os.WriteFile(path, got, 0o644); err != nil {
 			t.Fatal(err)

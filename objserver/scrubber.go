@@ -383,6 +383,9 @@ func (p *scrubber) scrubBlock(ctx context.Context, o *objectRecord, i int, e ext
 
 // verifyHeader returns fault.Corrupt if a block does not have the header want.
 func (s *Server) verifyHeader(o *objectRecord, e extent, want pools.Header) error {
+	if o.head.Early {
+		return nil
+	}
 	h, ok, err := s.pools.Header(e.Addr, func(h pools.Header) bool { return h == want })
 	if err != nil {
 		return err

@@ -117,6 +117,7 @@ type Server struct {
 	pins    *pins
 	writes  writeGauge
 	writing backlog
+	stripes stripeGauge
 	reader
 
 	calls      *semaphore.Weighted // each call takes 1 of maxCalls, and Close takes all
@@ -194,7 +195,8 @@ func newServer(ctx context.Context, opts Options) *Server {
 		opts:           opts,
 		log:            opts.Logger.With("component", "objserver", logkey.Service, opts.ID.String()),
 		pins:           newPins(),
-		reader:         reader{bufs: newBuffers(opts.BufferBytes), cache: opts.ReadCache},
+		stripes:        stripeGauge{queues: fsbackend.QueuesWrites(opts.FS)},
+		reader:         reader{bufs: newBuffers(opts.BufferBytes), cache: opts.ReadCache, mount: speedOf(opts.FS)},
 		calls:          semaphore.NewWeighted(maxCalls),
 		janitorMu:      make(chan struct{}, 1),
 		orphansMu:      make(chan struct{}, 1),

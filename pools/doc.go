@@ -15,7 +15,8 @@
 //
 //  1. Reserve marks a free block as busy, in memory only. After a crash the block is free again.
 //  2. A Writer writes the payload and the header of the block, and syncs the file. Sweep does the
-//     same for many small payloads together.
+//     same for many small payloads together. The headers of a striped object are written beside
+//     step 3.
 //  3. The object server sets the block's bit in the region record. Now it belongs to the object.
 //  4. A later batch clears the bit. The object server calls Free when that batch is durable, when
 //     its lease was checked after that, and when no reader can know the address of the block. Then

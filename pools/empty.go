@@ -36,7 +36,7 @@ func (f *file) retireIfEmpty(calls int) bool {
 		f.emptyPasses = 0
 		return false
 	}
-	if f.retired {
+	if f.retired || f.id.Pool == StripePool && f.reached == 0 { // see Spread
 		return false
 	}
 	f.emptyPasses++

@@ -24,6 +24,8 @@ const (
 	// counted from the start of a block. The last chunk of a payload may be shorter.
 	ChunkBytes = 64 << 10
 
+	_ = uint(ChunkBytes-checksum.ChunkBytes) + uint(checksum.ChunkBytes-ChunkBytes) // they are equal
+
 	// SystemBytes is the size of the system block at the start of a file.
 	SystemBytes = 4096
 

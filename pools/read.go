@@ -22,31 +22,59 @@ import (
 // Read returns a *fault.Corruption when bytes are missing or do not match their checksum. Then the
 // content of b is undefined.
 func (p *Pools) Read(a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
+	return p.openAndRead(fsbackend.File.ReadAt, a, o, off, b, crcs)
+}
+
+// ReadDirect is Read past the page cache: see fsbackend.ReadDirectAt. It may change the bytes
+// behind b, up to the next multiple of fsbackend.DirectAlign within the capacity of b.
+func (p *Pools) ReadDirect(a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
+	return p.openAndRead(readWholePages, a, o, off, b, crcs)
+}
+
+func readWholePages(f fsbackend.File, b []byte, off int64) (int, error) {
+	pages := b[:min(cap(b), len(b)+-len(b)&(fsbackend.DirectAlign-1))]
+	n, err := fsbackend.ReadDirectAt(f, pages, off)
+	return min(n, len(b)), err
+}
+
+func (p *Pools) openAndRead(readAt fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
 	f, h, err := p.openForRead(a.FileID)
 	if err != nil {
 		return err
 	}
-	return p.read(f, h, a, o, off, b, crcs)
+	return p.read(f, h, readAt, a, o, off, b, crcs)
 }
 
-func (p *Pools) read(f *file, h fsbackend.File, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
+// read uses first, and reads from the storage itself if that gives the wrong bytes.
+func (p *Pools) read(f *file, h fsbackend.File, first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64,
+	b, crcs []byte) error {
 	at := f.geo.BlockOffset(a.Pool, a.Block) + off
 	if a.Block >= f.geo.Blocks() {
 		return f.corrupt(a, o, at, "a block of the file", "number "+strconv.Itoa(int(a.Block)))
 	}
-	_, err := fsbackend.ReadVerified(func(readAt fsbackend.ReadFunc) (struct{}, error) {
+	_, err := fsbackend.ReadVerifiedBy(first, func(readAt fsbackend.ReadFunc) (struct{}, error) {
 		if err := p.readPayload(f, h, readAt, a, o, at, b); err != nil {
 			return struct{}{}, err
 		}
-		for i := 0; i < len(b); i += ChunkBytes {
-			want := binary.LittleEndian.Uint32(crcs[i/ChunkBytes*4:])
-			if got := checksum.CRC32C(b[i:min(i+ChunkBytes, len(b))]); got != want {
-				return struct{}{}, f.wrongChecksum(a, o, at+int64(i), want, got)
-			}
+		if i, got := firstWrongChunk(b, crcs); i >= 0 {
+			want := binary.LittleEndian.Uint32(crcs[4*i:])
+			return struct{}{}, f.wrongChecksum(a, o, at+int64(i)*ChunkBytes, want, got)
 		}
 		return struct{}{}, nil
 	})
 	return err
+}
+
+// firstWrongChunk returns the number and the checksum of the first chunk of b that does not match
+// its 4 bytes in crcs, or -1.
+func firstWrongChunk(b, crcs []byte) (chunk int, got uint32) {
+	var room [64]byte // enough for 1 MiB
+	for i, sums := 0, checksum.AppendChunks(room[:0], b); 4*i < len(sums); i++ {
+		if got := binary.LittleEndian.Uint32(sums[4*i:]); got != binary.LittleEndian.Uint32(crcs[4*i:]) {
+			return i, got
+		}
+	}
+	return -1, 0
 }
 
 // ReadSums reads and verifies the whole payload that header h describes. It appends the checksums

@@ -32,6 +32,15 @@ func NewReader(fs fsbackend.FS, dir string, service cluster.ServiceID) *Reader {
 
 // Read is Pools.Read. A block that another object has got meanwhile has the wrong checksum.
 func (r *Reader) Read(a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
+	return r.read(fsbackend.File.ReadAt, a, o, off, b, crcs)
+}
+
+// ReadDirect is Pools.ReadDirect.
+func (r *Reader) ReadDirect(a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
+	return r.read(readWholePages, a, o, off, b, crcs)
+}
+
+func (r *Reader) read(readAt fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
 	r.mu.Lock()
 	f := r.files[a.FileID]
 	r.mu.Unlock()
@@ -41,7 +50,7 @@ func (r *Reader) Read(a Addr, o cluster.ObjectID, off int64, b, crcs []byte) err
 			return fault.Wrap(fault.Unavailable, err, "pools: open %s", a.FileID)
 		}
 	}
-	return r.pools.read(f, f.h, a, o, off, b, crcs)
+	return r.pools.read(f, f.h, readAt, a, o, off, b, crcs)
 }
 
 func (r *Reader) open(id FileID) (*file, error) {

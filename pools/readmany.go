@@ -1,10 +1,7 @@
 package pools
 
 import (
-	"encoding/binary"
-
 	"ostor/fsbackend"
-	"ostor/internal/base/checksum"
 	"ostor/internal/cluster"
 )
 
@@ -79,12 +76,8 @@ func (p *Pools) readRun(blocks []Stored, run []Loaded, b []byte, off int64) {
 
 // matches reports whether b has the given checksums, 4 bytes for each chunk.
 func matches(b, crcs []byte) bool {
-	for i := 0; i < len(b); i += ChunkBytes {
-		if checksum.CRC32C(b[i:min(i+ChunkBytes, len(b))]) != binary.LittleEndian.Uint32(crcs[i/ChunkBytes*4:]) {
-			return false
-		}
-	}
-	return true
+	wrong, _ := firstWrongChunk(b, crcs)
+	return wrong < 0
 }
 
 // payloadOffset returns where a block is in its file, or 0 if there is no such file.

@@ -23,6 +23,28 @@ func Split(dst []Pool, size int64) []Pool {
 	return dst
 }
 
+// StripePool is the pool of stripes, blocks of 1 MiB. FUSE writes at most so much at a time.
+const StripePool Pool = 8
+
+// maxStripedBytes is how much of an object is in stripes at most. The writes of the large blocks
+// before them end while these bytes arrive.
+const maxStripedBytes = 24 << 20
+
+// MaxStripes is the largest number of stripes of an object.
+const MaxStripes = maxStripedBytes >> 20
+
+// SplitStriped is Split for an object that ends in stripes. It begins with as few blocks of 8 MiB
+// as leave at most 24 MiB. Then come as many stripes as fit, and at most three blocks as in Split.
+func SplitStriped(dst []Pool, size int64) []Pool {
+	for ; size > maxStripedBytes; size -= MaxBlockBytes {
+		dst = append(dst, PoolCount-1)
+	}
+	for ; size >= StripePool.BlockBytes(); size -= StripePool.BlockBytes() {
+		dst = append(dst, StripePool)
+	}
+	return Split(dst, size)
+}
+
 // tailUnits returns the number of units of 4 KiB for the rest of an object, which is smaller than 8
 // MiB. It rounds up until at most maxTailBlocks bits are set. Each bit stands for one block.
 func tailUnits(size int64) uint64 {

@@ -5,7 +5,8 @@ package pools
 // files.
 
 const (
-	spreadFiles = 16 // of a pool take new blocks side by side
+	spreadFiles = 16 // of a pool take new blocks side by side, and so many are created at a time
+	stripeFiles = 64 // the same for StripePool, of which each upload needs several
 	queueLoad   = 2  // from this load on, the writes of a file wait for each other
 )
 
@@ -26,17 +27,15 @@ func (p *Pools) reserveApart(k Pool) (*file, uint32) {
 	pl := &p.pools[k]
 	pl.mu <- struct{}{}
 	defer func() { <-pl.mu }()
-	f, open := pl.leastLoaded()
+	f, open := pl.leastLoaded(mostOpen(k))
 	if f == nil || p.Err() != nil {
 		return nil, 0
 	}
-	if f.load.Load() >= queueLoad && open < spreadFiles {
-		// Without space for more files, f will do. Any other error fails the next write as well.
-		if added, err := p.create(k, pl, spreadFiles-open); err == nil && len(added) > 0 {
+	// The stripes of one upload must not even wait for each other once.
+	load := f.load.Load()
+	if load >= queueLoad && open < mostOpen(k) || k == StripePool && load > 0 && open < spreadFiles {
+		if added := p.addApart(k, pl, spreadFiles-open%spreadFiles); len(added) > 0 {
 			f = added[0]
-			for _, g := range added {
-				g.markUnreached()
-			}
 		}
 	}
 	block, ok := f.reserve()
@@ -47,9 +46,37 @@ func (p *Pools) reserveApart(k Pool) (*file, uint32) {
 	return f, block
 }
 
-// leastLoaded looks at the first files with free blocks, at most spreadFiles, and returns their
-// number too. The caller holds pl.mu.
-func (pl *pool) leastLoaded() (least *file, open int) {
+// Spread creates the files for ReserveApart before they are needed. Until then they have no blocks,
+// and RetireEmpty leaves them.
+func (p *Pools) Spread(k Pool) {
+	pl := &p.pools[k]
+	pl.mu <- struct{}{}
+	defer func() { <-pl.mu }()
+	if _, open := pl.leastLoaded(spreadFiles); open < spreadFiles && p.Err() == nil {
+		p.addApart(k, pl, spreadFiles-open)
+	}
+}
+
+// addApart creates n files, or none. Without space for more files, the others will do. Any other
+// error fails the next write as well. The caller holds pl.mu.
+func (p *Pools) addApart(k Pool, pl *pool, n int) []*file {
+	added, _ := p.create(k, pl, n)
+	for _, f := range added {
+		f.markUnreached()
+	}
+	return added
+}
+
+func mostOpen(k Pool) int {
+	if k == StripePool {
+		return stripeFiles
+	}
+	return spreadFiles
+}
+
+// leastLoaded looks at the first files with free blocks, at most limit, and returns their number
+// too. The caller holds pl.mu.
+func (pl *pool) leastLoaded(limit int) (least *file, open int) {
 	for _, f := range pl.files[min(pl.searchFrom, len(pl.files)):] {
 		if f.freeBlocks() == 0 {
 			continue
@@ -57,7 +84,7 @@ func (pl *pool) leastLoaded() (least *file, open int) {
 		if least == nil || f.load.Load() < least.load.Load() {
 			least = f
 		}
-		if open++; open == spreadFiles {
+		if open++; open == limit {
 			break
 		}
 	}

@@ -61,7 +61,7 @@ var storedFormats = map[string]storedFormat{
 	"root, page":     {"fsbackend/btree:formatVersion", "fsbackend/btree/*"},
 	"pool file, block header, region record": {
 		"pools:formatVersion", "pools/*"},
-	"object record":        {"objserver:recordVersion", "objserver/small"},
+	"object record":        {"objserver:recordVersion objserver:stripedVersion", "objserver/s[mt]*"},
 	"clone, clones record": {"objserver:clonesVersion", "objserver/clone*"},
 	"trash record":         {"objserver:trashVersion", "objserver/trash"},
 	"search state":         {"objserver:searchVersion", "objserver/search"},

@@ -38,14 +38,14 @@ func TestWaits(t *testing.T) {
 	testWaits(t, []waitCase{
 		{0, 2, 2, 0}, {2 << 10, 2, 2, 0}, // the name
 		{16 << 10, 4, 4, 0}, {64 << 10, 4, 4, 0}, // the object's record before that
-		{100 << 10, 6, 7, 2}, {1 << 20, 6, 7, 1}, {3<<20 + 5, 6, 8, 1}, // its blocks before that
+		{100 << 10, 6, 7, 2}, {1 << 20, 6, 7, 1}, {3<<20 + 5, 6, 6, 1}, // its blocks before that
 	})
 }
 
 func TestWaitsOfLargeObjects(t *testing.T) {
 	t.Parallel()
 	longtest.Only(t, "moves a gigabyte")
-	testWaits(t, []waitCase{{8 << 20, 6, 14, 2}, {64 << 20, 9, 20, 4}})
+	testWaits(t, []waitCase{{8 << 20, 6, 6, 2}, {64 << 20, 9, 16, 4}})
 	synctest.Test(t, func(t *testing.T) {
 		s := newSlowSite(t, true)
 		part := string(clustertest.Content(1, 8<<20))
@@ -53,7 +53,10 @@ func TestWaitsOfLargeObjects(t *testing.T) {
 			created, _ := s.count("POST", "/slow/parts?uploads", "", header...)
 			upload, list := "/slow/parts?uploadId="+created.between("UploadId"), ""
 			for n := 1; n <= 8; n++ {
-				a, _ := s.count("PUT", fmt.Sprintf("%s&partNumber=%d", upload, n), part)
+				a, waits := s.count("PUT", fmt.Sprintf("%s&partNumber=%d", upload, n), part)
+				if n > 1 && waits > 6 { // the first one creates pool files
+					t.Errorf("part %d with %v: %d waits", n, header, waits)
+				}
 				etag := a.header["ETag"][0] //nolint:staticcheck // the gateway spells it as S3 does
 				list += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", n, etag)
 			}
@@ -137,6 +140,8 @@ type lockingFile struct {
 	fsbackend.File
 	inode chan struct{} // a lock for which simulated time goes on
 }
+
+func (lockingFS) QueuesWrites() bool { return true }
 
 func (fs lockingFS) Create(name string) (fsbackend.File, error) {
 	f, err := fs.FS.Create(name)

@@ -13,9 +13,9 @@ const lateAfter = 100 * time.Millisecond
 // the process was paused, or the handler waited for the mount. Go would otherwise fail the read
 // although the client's bytes have long been in the kernel.
 func (c *conn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
+	n, err := c.small.Read(p)
 	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && c.excuse() {
-		return c.Conn.Read(p)
+		return c.small.Read(p)
 	}
 	return n, err
 }

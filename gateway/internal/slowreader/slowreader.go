@@ -19,7 +19,8 @@ import (
 	"sync"
 	"time"
 
-	"ostor/internal/base/frozen"
+	"ostor/internal/base/frames"
+	"ostor/internal/base/socket"
 )
 
 // Limits say how slowly a client may read.
@@ -45,11 +46,12 @@ func (l Listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{Conn: c, limits: l.Limits, left: l.Limits.Time, accepted: time.Now()}, nil
+	return &conn{Conn: c, small: socket.Wrap(c), limits: l.Limits, left: l.Limits.Time, accepted: time.Now()}, nil
 }
 
 type conn struct {
 	net.Conn
+	small    *socket.Conn // the same connection
 	limits   Limits
 	accepted time.Time
 
@@ -64,11 +66,25 @@ type conn struct {
 
 func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.persist(func() (int64, error) {
-		n, err := frozen.Write(c.Conn, p)
+		n, err := c.writeOnce(p)
 		p = p[n:]
 		return int64(n), err
 	})
 	return int(n), err
+}
+
+// httpBuffer is the size of the buffer of net/http. A reply that overflows it begins with a write
+// of this size.
+const httpBuffer = 4096
+
+func (c *conn) writeOnce(p []byte) (int, error) {
+	switch {
+	case len(p) == httpBuffer:
+		return c.small.WriteMore(p)
+	case len(p) < frames.MinLent:
+		return c.small.Write(p)
+	}
+	return frames.Write(c.Conn, p)
 }
 
 // WriteBuffers is Write for several buffers, with one system call.

@@ -1,4 +1,4 @@
-package frozen
+package frames
 
 import (
 	"cmp"
@@ -13,7 +13,6 @@ import (
 )
 
 const (
-	minSpliceBytes = 128 << 10 // less is cheaper to copy
 	// maxPipes bounds the writes without a copy that run at once. Linux gives all pipes of a user
 	// 64 MiB (fs.pipe-user-pages-soft).
 	maxPipes = 16
@@ -22,11 +21,11 @@ const (
 // refused is set when the system does not allow splicing, as with the seccomp filter of Podman.
 var refused atomic.Bool
 
-// Write is c.Write. If p lies in a frame and c is a plain TCP connection, it passes the pages to
-// the kernel instead of copying them.
+// Write is c.Write. If p lies in a frozen frame and c is a plain TCP connection, it passes the
+// pages to the kernel instead of copying them.
 func Write(c net.Conn, p []byte) (int, error) {
 	tcp, ok := c.(*net.TCPConn)
-	if !ok || len(p) < minSpliceBytes || refused.Load() || !inFrame(p) {
+	if !ok || len(p) < MinLent || refused.Load() || !lend(p) {
 		return c.Write(p)
 	}
 	socket, err := tcp.SyscallConn()
@@ -67,7 +66,7 @@ func takePipe() (p pipe, ok bool) {
 		return p, false
 	}
 	p = pipe{ends[0], ends[1]}
-	if _, err := unix.FcntlInt(uintptr(p.in), unix.F_SETPIPE_SZ, FrameBytes); err != nil {
+	if _, err := unix.FcntlInt(uintptr(p.in), unix.F_SETPIPE_SZ, Size); err != nil {
 		p.close()
 		return p, false
 	}

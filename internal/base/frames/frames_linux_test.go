@@ -1,4 +1,4 @@
-package frozen
+package frames
 
 import (
 	"bytes"
@@ -40,6 +40,7 @@ func TestFreeWhileSending(t *testing.T) {
 		for full := false; !full; {
 			f := Alloc()
 			_, _ = source.Read(f[:])
+			Freeze(f)
 			_ = server.SetWriteDeadline(time.Now().Add(50 * time.Millisecond))
 			n, err := Write(server, f[4001:])
 			if full = errors.Is(err, os.ErrDeadlineExceeded); err != nil && !full {
@@ -57,11 +58,14 @@ func TestFreeWhileSending(t *testing.T) {
 
 func TestWithoutSplice(t *testing.T) { seccomptest.Run(t, "TestFreeWhileSending") }
 
-// TestOnlyFramesAreLent breaks the rule, and changes memory after it was written.
-func TestOnlyFramesAreLent(t *testing.T) {
-	f := Alloc()
+// TestOnlyFrozenFramesAreLent breaks the rule, and changes memory after it was written.
+func TestOnlyFrozenFramesAreLent(t *testing.T) {
+	f, changing := Alloc(), Alloc()
 	defer Free(f)
-	for lent, b := range map[bool][]byte{true: f[:minSpliceBytes], false: make([]byte, minSpliceBytes)} {
+	defer Free(changing)
+	Freeze(f)
+	for i, b := range [][]byte{f[:MinLent], changing[:MinLent], make([]byte, MinLent)} {
+		lent := i == 0
 		server, client := connect(t)
 		b[0] = 1
 		if _, err := Write(server, b); err != nil {
@@ -70,14 +74,55 @@ func TestOnlyFramesAreLent(t *testing.T) {
 		b[0] = 2
 		var got [1]byte
 		if _, err := client.Read(got[:]); err != nil || (got[0] == 2) != (lent && !refused.Load()) {
-			t.Errorf("frame %t: got %d, %v", lent, got, err)
+			t.Errorf("memory %d: got %d, %v", i, got, err)
 		}
+	}
+}
+
+// TestMemoryGoesBack frees every second frame first, so that pages lose their frames one by one.
+func TestMemoryGoesBack(t *testing.T) {
+	sweepAll := func() {
+		for range 3 { // the timer may be in the middle of one
+			sweep()
+		}
+	}
+	awaitBytes := func(want int64) {
+		t.Helper()
+		for begin := time.Now(); Bytes() != want; sweepAll() {
+			if time.Since(begin) > time.Minute {
+				t.Fatalf("frames have %d bytes, want %d", Bytes(), want)
+			}
+		}
+	}
+	for round := range byte(3) {
+		awaitBytes(0)
+		all := make([]*Frame, arenaFrames+2)
+		for i := range all {
+			if all[i] = Alloc(); all[i][Size-1] != 0 || address(all[i][:])%4096 != 0 {
+				t.Fatalf("round %d: frame %d has kept its memory, or is not aligned", round, i)
+			}
+			all[i][Size-1] = round + 1
+		}
+		for i := 0; i < len(all); i += 2 {
+			Free(all[i])
+		}
+		awaitBytes(int64(len(all)) / 2 * Size)
+		for i := 1; i < len(all); i += 2 {
+			if all[i][Size-1] != round+1 {
+				t.Fatalf("frame %d lost its bytes with its neighbour", i)
+			}
+			Free(all[i])
+		}
+	}
+	if len(pool.arenas) > 2 {
+		t.Errorf("%d arenas: addresses are not used again", len(pool.arenas))
 	}
 }
 
 func TestClientLeaves(t *testing.T) {
 	f := Alloc()
 	defer Free(f)
+	Freeze(f)
 	server, client := connect(t)
 	_ = client.Close()
 	for failures := 0; failures < 2*maxPipes; {

@@ -1,0 +1,25 @@
+//go:build !linux
+
+package frames
+
+import (
+	"net"
+	"sync"
+)
+
+var free = sync.Pool{New: func() any { return new(Frame) }}
+
+// Alloc returns a frame.
+func Alloc() *Frame { return free.Get().(*Frame) }
+
+// Freeze does nothing.
+func Freeze(*Frame) {}
+
+// Free ends the use of a frame.
+func Free(f *Frame) { free.Put(f) }
+
+// Bytes returns 0, because all frames are in the heap.
+func Bytes() int64 { return 0 }
+
+// Write is c.Write.
+func Write(c net.Conn, p []byte) (int, error) { return c.Write(p) }

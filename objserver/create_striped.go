@@ -1,0 +1,98 @@
+package objserver
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/pools"
+)
+
+// A file on FUSE takes one write of at most 1 MiB at a time. So a block of 8 MiB waits eight times
+// for the mount, and its header once more. Where these waits are long, an object is striped:
+//
+//  1. Its last bytes go to stripes in different files (pools.SplitStriped), all at the same time.
+//  2. When they are durable, the record is committed, and beside that the headers are written and
+//     synced.
+//  3. The object is acknowledged when both are durable.
+//
+// A crash in step 2 can leave an object without headers. Nobody has heard of it, so it is garbage,
+// and no rebuild needs it. head.Early tells that from damage.
+
+const (
+	minStriped = 2 << 20
+	// stripeWait is the time of a write from which stripes save more than their syncs cost.
+	stripeWait = 2 * time.Millisecond
+)
+
+// stripeGauge tells whether to stripe new objects.
+type stripeGauge struct {
+	queues     bool // the files of the mount take one write at a time
+	slow       atomic.Bool
+	avoidUntil atomic.Int64 // in ns since 1970
+}
+
+func (g *stripeGauge) pay() bool {
+	return g.slow.Load() && time.Now().UnixNano() >= g.avoidUntil.Load()
+}
+
+// foundNoRoom lets the next uploads try the other kind of blocks. On a full file system, only the
+// blocks of deleted objects are free.
+func (g *stripeGauge) foundNoRoom(striped bool) {
+	if striped {
+		g.avoidUntil.Store(time.Now().Add(time.Minute).UnixNano())
+	} else {
+		g.avoidUntil.Store(0)
+	}
+}
+
+// observe takes the time of the fastest large write of an upload, or 0. The others may have waited
+// for each other, or for a processor. It reports whether stripes have begun to pay.
+func (g *stripeGauge) observe(fastest time.Duration) (begun bool) {
+	if !g.queues || fastest == 0 {
+		return false
+	}
+	slow := fastest >= stripeWait
+	return !g.slow.Swap(slow) && slow
+}
+
+// commitEarly is commitNew for a striped object whose payload is durable. It also makes the headers
+// durable.
+func (s *Server) commitEarly(ctx context.Context, w *largeWriter, headers []pools.BlockHeader) (
+	cluster.ObjectInfo, error) {
+	pin := s.pins.acquire(w.id) // no header may reach a block that is free again
+	written := make(chan error, 1)
+	go func() {
+		err := w.out.WriteHeaders(headers)
+		if err == nil {
+			err = w.out.Sync()
+		}
+		written <- err
+	}()
+	w.rec.head.Early = true
+	info, err := s.commitNew(ctx, w.id, w.rec, nil)
+	headerErr := <-written
+	s.pins.release(w.id, pin)
+	if err != nil {
+		return cluster.ObjectInfo{}, err
+	}
+	ctx = context.WithoutCancel(ctx)
+	if headerErr != nil {
+		// If this fails too, the garbage collector deletes the object.
+		_ = s.DeleteObjects(ctx, []cluster.ObjectID{w.id})
+		return cluster.ObjectInfo{}, headerErr
+	}
+	// Without this change, checks only would not notice damage to the headers.
+	_ = s.store.UpdateLazy(ctx, func(tx *store.Tx) error {
+		h, inline, ok, err := loadHead(tx, w.id)
+		if err != nil || !ok || h.CreatedMs != w.rec.head.CreatedMs || h.CRC != w.rec.head.CRC {
+			return err
+		}
+		h.Early = false
+		(&objectRecord{w.id, h, [][]byte{inline}}).putHead(tx)
+		return nil
+	})
+	return info, nil
+}

@@ -1,0 +1,271 @@
+package objserver
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/pools"
+)
+
+// stripedSite is a server on a mount that has shown that its writes are slow.
+type stripedSite struct {
+	*Server
+	disk   *memfs.FS
+	faults *faultfs.FS
+}
+
+type likeFUSE struct{ fsbackend.FS }
+
+func (likeFUSE) QueuesWrites() bool { return true }
+
+var slowWrites = faultfs.Rule{Ops: faultfs.OpWrite | faultfs.Syncs, Delay: roundTrip}
+
+// inject puts a rule before the one that makes all writes slow.
+func (s stripedSite) inject(r faultfs.Rule) {
+	s.faults.Clear()
+	s.faults.Add(r)
+	s.faults.Add(slowWrites)
+}
+
+func withStripes(t *testing.T, test func(t *testing.T, s stripedSite)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		disk := newFS(t)
+		faults := faultfs.New(disk, 1, slowWrites)
+		s := stripedSite{openChecked(t, testOptions(likeFUSE{faults}, &owner{generation: 1})), disk, faults}
+		first := create(t, s.Server, content(0, minStriped))
+		if s.headOf(t, first).Striped {
+			t.Error("an object is striped before any write was slow")
+		}
+		if err := s.DeleteObjects(t.Context(), []cluster.ObjectID{first}); err != nil {
+			t.Fatal(err)
+		}
+		test(t, s)
+	})
+}
+
+func (s stripedSite) headOf(t *testing.T, id cluster.ObjectID) (h head) {
+	t.Helper()
+	time.Sleep(time.Second) // for lazy changes
+	if err := s.store.View(func(sn *store.Snapshot) (err error) {
+		h, _, _, err = loadHead(sn, id)
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	return h
+}
+
+// TestStripes stores objects in stripes, and rebuilds them from what was durable at each reply.
+func TestStripes(t *testing.T) {
+	withStripes(t, func(t *testing.T, s stripedSite) {
+		for i, size := range []int{minStriped, 3<<20 - 1, 8 << 20, 25<<20 + 4097} {
+			data := content(i, size)
+			id := create(t, s.Server, data)
+			crashed := s.disk.CrashClone(memfs.Nothing)
+			if h := s.headOf(t, id); !h.Striped || h.Early {
+				t.Errorf("%d bytes: the head is %+v", size, h)
+			}
+			wantBytes(t, s.Server, id, data)
+
+			destroy(t, crashed, "tree", "log", "manifest")
+			if r := rebuildOf(t, crashed, 2, map[cluster.ObjectID]int64{id: int64(size)}); len(r.Lost) > 0 {
+				t.Fatalf("%d bytes: %v", size, r.Lost)
+			}
+			wantBytes(t, openChecked(t, testOptions(crashed, &owner{generation: 3})), id, data)
+			if err := s.DeleteObjects(t.Context(), []cluster.ObjectID{id}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s.faults.Clear()
+		create(t, s.Server, content(8, minStriped))
+		if s.headOf(t, create(t, s.Server, content(9, minStriped))).Striped {
+			t.Error("objects are striped although the mount is fast again")
+		}
+	})
+}
+
+// TestWaitsOfStripes: the janitor leaves the files that the first slow upload has created.
+func TestWaitsOfStripes(t *testing.T) {
+	withStripes(t, func(t *testing.T, s stripedSite) {
+		for range 3 {
+			if err := s.Collect(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Second)
+		begin := time.Now()
+		create(t, s.Server, content(1, 8<<20))
+		if waits := time.Since(begin) / roundTrip; waits != 4 {
+			t.Errorf("%d waits, want two for the stripes and two for the record", waits)
+		}
+	})
+}
+
+// TestCloneOfStripes keeps the middle of a deleted object, while other objects get its free blocks.
+func TestCloneOfStripes(t *testing.T) {
+	withStripes(t, func(t *testing.T, s stripedSite) {
+		const from, to = 3<<20 - 5, 5<<20 + 5
+		data := content(1, 8<<20)
+		origin := create(t, s.Server, data)
+		id := clone(t, s.Server, origin, from, data[from:to])
+		if err := s.DeleteObjects(t.Context(), []cluster.ObjectID{origin}); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.Stats().LiveBytes; got != 4<<20+originBytes {
+			t.Errorf("%d bytes are left, want four stripes and the clone", got)
+		}
+		create(t, s.Server, content(2, 16<<20))
+		wantBytes(t, s.Server, id, data[from:to])
+
+		if err := s.Checkpoint(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		crashed := s.disk.CrashClone(memfs.Nothing)
+		destroy(t, crashed, "tree", "log", "manifest")
+		rebuildOf(t, crashed, 2, map[cluster.ObjectID]int64{id: to - from})
+		next := openChecked(t, testOptions(crashed, &owner{generation: 3}))
+		if err := next.Collect(t.Context()); err != nil { // moves the stripes out of their sparse files
+			t.Fatal(err)
+		}
+		wantBytes(t, next, id, data[from:to])
+	})
+}
+
+// TestCrashInStripes cuts the power during each wait of an upload whose headers are slower than
+// its record. The object is whole or missing, and no check finds damage.
+func TestCrashInStripes(t *testing.T) {
+	withStripes(t, func(t *testing.T, s stripedSite) {
+		s.inject(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Delay: 3 * roundTrip})
+		data, id := content(1, 3<<20), cluster.NewObjectID()
+		var upload sync.WaitGroup
+		upload.Go(func() {
+			if _, err := s.CreateObject(t.Context(), id, int64(len(data)), bytes.NewReader(data)); err != nil {
+				t.Error(err)
+			}
+		})
+		var crashes []*memfs.FS
+		time.Sleep(roundTrip / 2)
+		for i := range uint64(11) {
+			crashes = append(crashes, s.disk.CrashClone(memfs.Nothing), s.disk.CrashClone(memfs.Some(i)))
+			time.Sleep(roundTrip)
+		}
+		upload.Wait()
+		withoutHeaders := 0
+		for _, crashed := range crashes {
+			next := openChecked(t, testOptions(crashed, &owner{generation: 2}))
+			if _, err := next.StatObject(t.Context(), id); errors.Is(err, fault.NotFound) {
+				continue
+			}
+			wantBytes(t, next, id, data)
+			if h, _, _ := next.pools.Header(blocksOf(t, next, id)[0], nil); h.Object != id {
+				withoutHeaders++
+			}
+			if r, err := next.ScrubObjects(t.Context(), cluster.ObjectID{}, ScrubPace{}, func(Damage) {}); err != nil ||
+				r.Damaged > 0 {
+				t.Errorf("scrub: %+v, %v", r, err)
+			}
+		}
+		if withoutHeaders == 0 {
+			t.Error("no crash came between the record and the headers")
+		}
+	})
+}
+
+// TestDamagedStripeHeader shows that only objects that were never acknowledged may lack headers.
+func TestDamagedStripeHeader(t *testing.T) {
+	withStripes(t, func(t *testing.T, s stripedSite) {
+		id := create(t, s.Server, content(1, 3<<20))
+		s.headOf(t, id)
+		a := blocksOf(t, s.Server, id)[1]
+		flip(t, s.disk, a.Name(testDir), s.pools.HeaderOffset(a)+9)
+		if err := s.Check(t.Context()); err == nil || !strings.Contains(err.Error(), "header") {
+			t.Errorf("check: %v", err)
+		}
+		flip(t, s.disk, a.Name(testDir), s.pools.HeaderOffset(a)+9)
+	})
+}
+
+// TestStripesWithoutRoom refuses the headers. Then there is no object.
+func TestStripesWithoutRoom(t *testing.T) {
+	withStripes(t, func(t *testing.T, s stripedSite) {
+		s.inject(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Skip: 3, Count: 1, Err: syscall.ENOSPC})
+		id := cluster.NewObjectID()
+		_, err := s.CreateObject(t.Context(), id, 3<<20, bytes.NewReader(content(1, 3<<20)))
+		if _, after := s.StatObject(t.Context(), id); !errors.Is(err, fault.NoSpace) ||
+			!errors.Is(after, fault.NotFound) {
+			t.Errorf("got %v, and then %v", err, after)
+		}
+	})
+}
+
+// TestStripesOnFullDisk has no room but the block of a deleted object that was not striped.
+func TestStripesOnFullDisk(t *testing.T) {
+	withStripes(t, func(t *testing.T, s stripedSite) {
+		s.inject(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-08.*", Err: syscall.ENOSPC})
+		data := content(1, minStriped)
+		_, err := s.CreateObject(t.Context(), cluster.NewObjectID(), minStriped, bytes.NewReader(data))
+		if !errors.Is(err, fault.NoSpace) {
+			t.Fatal(err)
+		}
+		wantBytes(t, s.Server, create(t, s.Server, data), data)
+		s.inject(slowWrites)
+		time.Sleep(time.Minute)
+		if !s.headOf(t, create(t, s.Server, data)).Striped {
+			t.Error("no stripes although there is room again")
+		}
+	})
+}
+
+// TestStripesInContinuations finds ranges of objects whose stripes begin in one continuation and
+// end in the next.
+func TestStripesInContinuations(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int64{400 << 20, 490<<20 + 77, 504 << 20, 965 << 20, cluster.MaxStoredBytes} {
+		rec, tx := recordLike(head{Size: size, Striped: true}), mapTx{}
+		rec.put(tx, goldenID())
+		offset := int64(0)
+		for _, a := range rec.addrs {
+			var loc location
+			if err := loc.find(tx, goldenID(), offset, size-offset); err != nil {
+				t.Fatal(err)
+			}
+			r := new(reader).rangeReader(&loc, size-offset)
+			first, err := r.next(bigBuffer)
+			r.at = size - 1
+			last, lastErr := r.next(bigBuffer)
+			if err != nil || lastErr != nil || first.addr != a || first.off != 0 ||
+				last.addr != rec.addrs[len(rec.addrs)-1] {
+				t.Fatalf("%d bytes from %d: got %v to %v, %v, %v", size, offset, first.addr, last.addr, err, lastErr)
+			}
+			offset += a.Pool.BlockBytes()
+		}
+	}
+}
+
+func TestGoldenStripes(t *testing.T) {
+	t.Parallel()
+	rec, tx := recordLike(head{Size: 26<<20 + 129<<10, Striped: true, Early: true}), mapTx{}
+	rec.put(tx, goldenID())
+	goldenOf(t, "v2", "striped", tx[string(appendObjectKey(nil, goldenID()))])
+	if got, ok, err := loadRecord(tx, goldenID()); err != nil || !ok || got.head != rec.head {
+		t.Errorf("got %+v, %v, %v", got.head, ok, err)
+	}
+	want := slices.Concat([]pools.Pool{11}, slices.Repeat([]pools.Pool{pools.StripePool}, 18), []pools.Pool{5, 0})
+	if got := rec.head.split(); !slices.Equal(got, want) {
+		t.Errorf("the blocks are in the pools %v, want %v", got, want)
+	}
+}
