@@ -53,6 +53,7 @@ var jobTitles = map[string]string{
 	"slot-move":            "Move names to another name server",
 	"slot-sweep":           "Remove names that have moved",
 	"thread-tuning":        "Adjust threads to the load",
+	"memory-trim":          "Return unused memory",
 	"traffic":              "Record traffic statistics",
 	"usage-count":          "Count the usage of buckets",
 	"usage-history":        "Record usage for the charts",

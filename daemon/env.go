@@ -62,6 +62,8 @@ type Env struct {
 
 	pausesUntil context.Context // nil before SurvivePauses
 
+	started chan struct{} // capacity 1: a service has started; for TuneRuntime
+
 	reads *objserver.ReadCache               // of all object servers and gateways of this process
 	owned map[cluster.ServiceID]*lease.Lease // by OwnAll, until Own returns them
 }
@@ -86,7 +88,7 @@ func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 		return nil, err
 	}
 	e := &Env{Config: c, Path: path, FS: counted, Mount: counters, Host: host, Log: log,
-		reads: objserver.NewReadCache(c.readCacheBytes())}
+		reads: objserver.NewReadCache(c.readCacheBytes()), started: make(chan struct{}, 1)}
 	var secrets sync.WaitGroup
 	secrets.Go(e.closeSecrets)
 	defer secrets.Wait()

@@ -107,12 +107,13 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		Manage: &admin.Options{Volume: t.Volume().ID, Accounts: accounts, Settings: ClusterSettings{e.FS},
 			Traffic: traffic.Periods{FS: e.FS}, Mount: e.FS, Audit: log, Cluster: describer.Describe,
 			Jobs: describer.Jobs},
-		Traffic:   counted,
-		SpoolDir:  e.Config.localDir(),
-		MountLost: func() bool { return t.MountSilence() > mountLostAfter(profile) },
-		ServiceID: id,
-		HoldFor:   e.Config.HoldFor,
-		Limits:    gateway.Limits{Memory: e.Config.memoryLimit() / 2}})
+		Traffic:     counted,
+		SpoolDir:    e.Config.localDir(),
+		SpoolMemory: e.Config.spoolBytes(),
+		MountLost:   func() bool { return t.MountSilence() > mountLostAfter(profile) },
+		ServiceID:   id,
+		HoldFor:     e.Config.HoldFor,
+		Limits:      gateway.Limits{Memory: e.Config.memoryLimit() / 2}})
 	if err != nil {
 		counted.Close()
 		closeAudit(log, hook)

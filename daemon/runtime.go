@@ -11,6 +11,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"ostor/fsbackend"
+	"ostor/internal/base/frames"
 	"ostor/internal/base/worker"
 )
 
@@ -23,8 +24,8 @@ func (e *Env) TuneRuntime() (stop func()) {
 	t, begun := threads{mount: e.Mount}, time.Now()
 	stopJob := e.processJobs().Start(context.Background(), worker.Job{Name: "thread-tuning", First: idleLook,
 		Run: func(context.Context) (time.Duration, error) {
-			// The read cache counts against the limit, but is not part of the heap.
-			if n := e.reads.Bytes(); n != cached && os.Getenv("GOMEMLIMIT") == "" {
+			// Frames count against the limit, but are not part of the heap.
+			if n := frames.Bytes(); n != cached && os.Getenv("GOMEMLIMIT") == "" {
 				cached = n
 				debug.SetMemoryLimit(limit - cached)
 			}
@@ -34,7 +35,9 @@ func (e *Env) TuneRuntime() (stop func()) {
 			}
 			return idleLook, nil
 		}})
+	stopTrims := e.processJobs().Start(context.Background(), e.trimJob())
 	return func() {
+		stopTrims()
 		stopJob()
 		t.normal()
 	}
@@ -73,16 +76,31 @@ func (c *Config) memoryLimit() int64 {
 const leastMemory = 200 << 20
 
 // readCacheBytes returns how much memory may keep large objects that were read. The default is
-// smaller than with a setting, because each of the many processes of a host has the same limit.
+// small, because each of the many processes of a host has a cache.
 func (c *Config) readCacheBytes() int64 {
 	if c.Memory == 0 {
-		return max(c.memoryLimit()/8, leastMemory/4)
+		return min(max(c.memoryLimit()/8, leastMemory/4), 256<<20)
 	}
 	return c.Memory << 20 / 4
 }
 
-// bufferBytes returns the memory of an object server for reads and writes that are under way.
-func (c *Config) bufferBytes() int64 { return min(max(c.memoryLimit()/32, 48<<20), 128<<20) }
+// spoolBytes returns how much memory a gateway has for the copies of uploads, or 0 for its own
+// default. The default is enough for the AWS CLI's parts, twice.
+func (c *Config) spoolBytes() int64 {
+	if c.Memory == 0 {
+		return min(c.memoryLimit()/8, 160<<20)
+	}
+	return 0
+}
+
+// bufferBytes returns the memory of an object server for reads and writes that are under way. A
+// network has longer waits to cover than a disk.
+func (e *Env) bufferBytes() int64 {
+	if fsbackend.OnLocalDisk(e.FS) && e.Config.Memory == 0 {
+		return 48 << 20
+	}
+	return min(max(e.Config.memoryLimit()/32, 48<<20), 128<<20)
+}
 
 // How often a process looks at its reads. Even a timer costs an idle process something.
 const (

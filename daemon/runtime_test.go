@@ -60,3 +60,40 @@ func TestMemoryLimit(t *testing.T) { // not parallel: it changes the environment
 		t.Errorf("GOMEMLIMIT=700MiB gives %d bytes", got)
 	}
 }
+
+// TestDefaultMemory: without a setting, buffers and caches stay small on a large machine.
+func TestDefaultMemory(t *testing.T) { // not parallel: it changes the environment
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(64 << 30))
+	t.Setenv("GOMEMLIMIT", "64GiB")
+	if c := (&Config{}); c.readCacheBytes() != 256<<20 || c.spoolBytes() != 160<<20 {
+		t.Errorf("%d bytes for the read cache, and %d for uploads", c.readCacheBytes(), c.spoolBytes())
+	}
+	if c := (&Config{Memory: 16 << 10}); c.readCacheBytes() != 4<<30 || c.spoolBytes() != 0 {
+		t.Errorf("--memory 16G: %d bytes for the read cache, and %d for uploads", c.readCacheBytes(), c.spoolBytes())
+	}
+}
+
+func TestTrimmer(t *testing.T) {
+	t.Parallel()
+	now, used := time.Now(), time.Duration(0)
+	trim := trimmer{kept: 20 << 20}
+	for _, step := range []struct {
+		what           string
+		after, working time.Duration
+		heap           uint64
+		want           bool
+	}{
+		{"the start", idleLook, idleLook, 60 << 20, true},
+		{"a load", idleLook, idleLook / 2, 200 << 20, false},
+		{"its end", idleLook, 0, 200 << 20, true},
+		{"rest", idleLook, 0, 21 << 20, false},
+		{"a load that needs no more", idleLook, idleLook / 2, 21 << 20, false},
+		{"its end", idleLook, 0, 21 << 20, true},
+		{"a service has started", time.Second, time.Second, 60 << 20, true},
+	} {
+		now, used = now.Add(step.after), used+step.working
+		if got := trim.isDue(now, used, step.heap); got != step.want {
+			t.Errorf("%s: trims: %t", step.what, got)
+		}
+	}
+}

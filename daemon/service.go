@@ -14,6 +14,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/fsbackend/lease"
+	"ostor/internal/base/pause"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -133,7 +134,7 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 			ScrubRate: e.Config.Scrub << 20, ScrubReads: e.Config.Reads, ScrubEvery: scrubEvery,
 			ScrubFound: scrub.damaged, ScrubEnded: scrub.ended,
 			MemtableBytes: e.Config.Memtable << 20, CacheBytes: e.Config.Cache << 20, LogBytes: e.Config.LogBytes << 20,
-			BufferBytes: e.Config.bufferBytes(), ReadCache: e.reads,
+			BufferBytes: e.bufferBytes(), ReadCache: e.reads,
 			StallFor: stallFor, CheckWorkers: 1, Logger: s.log})
 		if err != nil {
 			return nil, err
@@ -215,6 +216,7 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 		return nil, err
 	}
 	e.rememberStore()
+	pause.Wake(e.started)
 	s.log.Debug("serving", logkey.Generation, s.lease.Generation(), logkey.Addr, s.Addr)
 	return s, nil
 }

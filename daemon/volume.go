@@ -120,7 +120,7 @@ func (e *Env) topology(v discovery.Volume, relaxed bool) (*discovery.Topology, e
 			DialTimeout: dialTimeout, ReplyTimeout: serviceTimeout, IOTimeout: serviceTimeout,
 			StreamTimeout: serviceTimeout, OpName: wire.OpName}
 	}
-	near := objserver.NewNeighboursWith(e.FS, e.Config.bufferBytes(), e.reads)
+	near := objserver.NewNeighboursWith(e.FS, e.bufferBytes(), e.reads)
 	return discovery.New(discovery.Options{FS: e.FS, Volume: v.ID, Logger: e.Log, Relaxed: relaxed,
 		DialName: func(ctx context.Context, o discovery.Owner, id cluster.ServiceID) (wire.Caller, error) {
 			return namerpc.Dial(ctx, options(o, id))

@@ -24,6 +24,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ostor/internal/base/frames"
 	"ostor/internal/observe/logkey"
 )
 
@@ -37,9 +38,16 @@ const (
 	warnEvery = time.Hour
 )
 
-type chunk [chunkBytes]byte
+var chunks = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
 
-var chunks = sync.Pool{New: func() any { return new(chunk) }}
+// freeBuffer frees a chunk or a frame.
+func freeBuffer(b []byte) {
+	if len(b) == chunkBytes {
+		chunks.Put((*[chunkBytes]byte)(b))
+	} else {
+		frames.Free((*frames.Frame)(b))
+	}
+}
 
 // Options configure a [Spool].
 type Options struct {
@@ -78,10 +86,12 @@ type Body struct {
 	at    int64 // bytes that Read has returned since the last Rewind
 
 	// The copy consists of these three, in this order.
-	full []*chunk
-	file *file  // nil = none
-	last *chunk // nil before the first byte
-	used int    // bytes of last
+	full [][]byte // one chunk, and then frames
+	file *file    // nil = none
+	last []byte   // a chunk or a frame; nil before the first byte
+	used int      // bytes of last
+
+	charged int64 // in Spool.inMemory: all buffers but the first
 
 	noFile error // why the body cannot have a file; nil = it can, or has not tried
 	lost   bool  // there is no copy
@@ -123,11 +133,11 @@ func (b *Body) AvailableBuffer() []byte {
 	if b.at < b.read || b.err != nil {
 		return nil
 	}
-	if b.used == chunkBytes {
+	if b.last != nil && b.used == len(b.last) {
 		b.putAside()
 	}
 	if b.last == nil {
-		b.last = chunks.Get().(*chunk)
+		b.last = chunks.Get().(*[chunkBytes]byte)[:]
 	}
 	return b.last[b.used:]
 }
@@ -141,13 +151,16 @@ func (b *Body) putAside() {
 	if b.size > maxMemoryBody {
 		b.openFile()
 	}
-	if b.file == nil && take(&b.spool.inMemory, chunkBytes, b.spool.opts.Memory) {
-		b.full, b.last = append(b.full, b.last), nil
-		return
+	if b.file == nil && take(&b.spool.inMemory, frames.Size, b.spool.opts.Memory) {
+		b.charged += frames.Size
+		if next := frames.Alloc(); next != nil {
+			b.full, b.last = append(b.full, b.last), next[:]
+			return
+		}
 	}
 	if b.openFile(); b.file == nil {
 		b.lose(fmt.Errorf("no memory and no file: %w", b.noFile))
-	} else if err := b.file.append(b.last[:]); err != nil {
+	} else if err := b.file.append(b.last); err != nil {
 		b.lose(err)
 	}
 }
@@ -155,8 +168,16 @@ func (b *Body) putAside() {
 // openFile sets file or noFile, unless one of them is set.
 func (b *Body) openFile() {
 	if b.file == nil && b.noFile == nil {
-		b.file, b.noFile = b.spool.newFile(b.size - int64(len(b.full))*chunkBytes)
+		b.file, b.noFile = b.spool.newFile(b.size - b.fullBytes())
 	}
+}
+
+// fullBytes returns the bytes of the copy that come before the file.
+func (b *Body) fullBytes() int64 {
+	if len(b.full) == 0 {
+		return 0
+	}
+	return chunkBytes + int64(len(b.full)-1)*frames.Size
 }
 
 // take adds n to used, unless that would exceed limit.
@@ -184,9 +205,11 @@ func (b *Body) lose(why error) {
 // that nothing has failed.
 func (b *Body) free(sound bool) {
 	for _, c := range b.full {
-		chunks.Put(c)
+		freeBuffer(c)
 	}
-	b.spool.inMemory.Add(-int64(len(b.full)) * chunkBytes)
+	stays := min(b.charged, frames.Size)
+	b.spool.inMemory.Add(stays - b.charged)
+	b.charged = stays
 	if b.file != nil {
 		b.file.close(sound)
 	}
@@ -195,10 +218,12 @@ func (b *Body) free(sound bool) {
 
 // readCopy reads the bytes of the copy at b.at.
 func (b *Body) readCopy(p []byte) (int, error) {
-	inMemory, beforeLast := int64(len(b.full))*chunkBytes, b.read-int64(b.used)
-	switch {
+	inMemory, beforeLast := b.fullBytes(), b.read-int64(b.used)
+	switch inFrames := b.at - chunkBytes; {
+	case b.at < inMemory && inFrames < 0:
+		return copy(p, b.full[0][b.at:]), nil
 	case b.at < inMemory:
-		return copy(p, b.full[b.at/chunkBytes][b.at%chunkBytes:]), nil
+		return copy(p, b.full[1+inFrames/frames.Size][inFrames%frames.Size:]), nil
 	case b.at < beforeLast:
 		return b.file.readAt(p, b.at-inMemory)
 	}
@@ -232,7 +257,8 @@ var errClosed = errors.New("spool: the body is closed")
 func (b *Body) Close() {
 	b.free(true)
 	if b.last != nil {
-		chunks.Put(b.last)
+		freeBuffer(b.last)
 	}
-	b.last, b.err = nil, errClosed
+	b.spool.inMemory.Add(-b.charged)
+	b.last, b.charged, b.err = nil, 0, errClosed
 }

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ostor/internal/base/frames"
 	"ostor/internal/fault"
 )
 
@@ -69,10 +70,10 @@ func send(b *Body, limit int, lend bool) (sent []byte, err error) {
 // TestSendAgain interrupts a body twice, at each kind of place.
 func TestSendAgain(t *testing.T) {
 	t.Parallel()
-	data := random(4*chunkBytes + 1)
-	for _, size := range []int{1, chunkBytes, 4 * chunkBytes, len(data)} {
-		stops := []int{0, 1, chunkBytes, 2*chunkBytes + 7, size, size + 1}
-		for _, memory := range []int64{0, 2 * chunkBytes, 1 << 30} {
+	data := random(chunkBytes + 2*frames.Size + 1)
+	for _, size := range []int{1, chunkBytes, chunkBytes + 2*frames.Size, len(data)} {
+		stops := []int{0, 1, chunkBytes, chunkBytes + frames.Size + 7, size, size + 1}
+		for _, memory := range []int64{0, frames.Size, 1 << 30} {
 			f := newFixture(t, memory)
 			for i := range len(stops) * len(stops) {
 				b := f.Keep(iotest.HalfReader(bytes.NewReader(data[:size])), int64(size))
