@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -216,7 +217,13 @@ func measureHost(agent int, metrics string, d time.Duration) (cost hostCost, err
 }
 
 // family returns a process and its children.
-func family(parent int) []int { return append(harness.Children(parent), parent) }
+func family(parent int) []int {
+	children := slices.DeleteFunc(harness.Children(parent), func(pid int) bool {
+		args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))       // empty if it has ended
+		return len(args) == 0 || bytes.Contains(args, []byte("--dry-run")) // an agent's trial ends soon
+	})
+	return append(children, parent)
+}
 
 // cpuOf returns the CPU time of several processes.
 func cpuOf(pids []int) (sum time.Duration, err error) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -155,11 +156,10 @@ func measureRest(c config, servers []*contestant) error {
 		return errInterrupted
 	}
 	for _, s := range servers {
-		now, err := sample(s.cl.c)
-		if err != nil {
+		var err error
+		if s.score.rested, err = memoryOf(s.cl.c.pids, "VmRSS"); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
-		s.score.rested = now.rss
 	}
 	return nil
 }
@@ -282,14 +282,31 @@ func (s *contestant) measureTurn(r row) error {
 
 // record adds a result to the score, with the peak of memory so far.
 func (s *contestant) record(res *result) error {
-	var memory int64
-	for _, pid := range s.cl.c.pids {
-		peak, err := harness.PeakMemory(pid)
-		if err != nil {
-			return err
-		}
-		memory += peak
+	memory, err := memoryOf(s.cl.c.pids, "VmHWM")
+	if err != nil {
+		return err
 	}
 	s.score.add(res, memory)
 	return nil
+}
+
+// memoryOf returns the sum of a field of /proc/PID/status, in bytes. The processes run one program,
+// so its pages count once.
+func memoryOf(pids []int, field string) (int64, error) {
+	var own, program int64
+	for _, pid := range pids {
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+		if err != nil {
+			return 0, err
+		}
+		var kib [2]int64
+		for i, name := range []string{field, "RssFile"} {
+			_, rest, _ := strings.Cut(string(status), name+":")
+			if _, err := fmt.Sscan(rest, &kib[i]); err != nil {
+				return 0, fmt.Errorf("%s of process %d: %w", name, pid, err)
+			}
+		}
+		own, program = own+kib[0]-kib[1], max(program, kib[1])
+	}
+	return (own + program) << 10, nil
 }

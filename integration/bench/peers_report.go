@@ -48,8 +48,8 @@ func newPeerReport(peers []peer) (*peerReport, error) {
 		fmt.Printf("- %s: %s\n  %s\n", p.name, version, p.settings)
 	}
 	fmt.Println()
-	return &peerReport{peers: peers, out: newTable("         request\t   server\top/s\tMiB/s\tp50 ms\tp99 ms\tCPU µs/op\t" +
-		"CPU/" + peers[0].name + "\tclient µs/op\tpeak MiB\tat rest")}, nil
+	return &peerReport{peers: peers, out: newTable("         request\t   server\top/s\tMiB/s\tp50 ms\tp99 ms\t" +
+		"CPU µs/op\tCPU/" + peers[0].name + "\tclient µs/op\tpeak MiB\tat rest")}, nil
 }
 
 func (p *peerReport) add(r row, scores []score) {
