@@ -27,7 +27,7 @@ func (e *Env) TuneRuntime() (stop func()) {
 			// Frames count against the limit, but are not part of the heap.
 			if n := frames.Bytes(); n != cached && os.Getenv("GOMEMLIMIT") == "" {
 				cached = n
-				debug.SetMemoryLimit(limit - cached)
+				debug.SetMemoryLimit(max(limit-cached, limit/4))
 			}
 			busy := os.Getenv("GOMAXPROCS") == "" && t.tune(time.Since(begun))
 			if begun = time.Now(); busy {
