@@ -42,10 +42,11 @@ const (
 //
 // Readers look up the record of an object first. So they do not find frames of deleted objects.
 //
-// The cache takes the buffer into which a frame was read, so filling it costs no copy. A frame
-// takes the place of another one only when it is read for the second time.
+// The cache takes the buffer into which a frame was read, so filling it costs no copy. A frame that
+// is read for the first time needs free room, and an object that the cache could hold.
 type ReadCache struct {
 	seed        maphash.Seed
+	budget      int64
 	forgetAfter time.Duration
 
 	mu sync.Mutex
@@ -80,8 +81,8 @@ type frame struct {
 // NewReadCache returns a cache that uses at most budget bytes of memory.
 func NewReadCache(budget int64) *ReadCache {
 	room := int(budget / frameBytes)
-	return &ReadCache{seed: maphash.MakeSeed(), forgetAfter: max(replaceAfter, time.Duration(room)*keepPerFrame),
-		room: room, frames: make(map[frameKey]*list.Element)}
+	return &ReadCache{seed: maphash.MakeSeed(), budget: budget, room: room, frames: make(map[frameKey]*list.Element),
+		forgetAfter: max(replaceAfter, time.Duration(room)*keepPerFrame)}
 }
 
 // get returns a frame, or nil. The caller passes it to release after it has used the bytes.
@@ -113,7 +114,10 @@ func (c *ReadCache) release(f *frame) {
 func (c *ReadCache) admit(key frameKey, length int, again bool) *frame {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.room <= 0 && (!again || !c.remove(time.Now().Add(-replaceAfter))) {
+	if !again && (c.room <= 0 || key.size > c.budget) {
+		return nil
+	}
+	if c.room <= 0 && !c.remove(time.Now().Add(-replaceAfter)) {
 		return nil
 	}
 	c.room--

@@ -143,6 +143,19 @@ func TestReadCacheScan(t *testing.T) {
 	})
 }
 
+// TestReadCacheLargeObject: one download of more than the cache can hold takes no memory.
+func TestReadCacheLargeObject(t *testing.T) {
+	withReadCache(t, 4, func(t *testing.T, _ *memfs.FS, s *Server) {
+		data := content(1, 5<<20)
+		id := create(t, s, data)
+		for read, want := range []int64{0, 4 * frameBytes} {
+			if wantBytes(t, s, id, data); s.cache.Bytes() != want {
+				t.Errorf("after read %d the cache has %d bytes, want %d", read+1, s.cache.Bytes(), want)
+			}
+		}
+	})
+}
+
 // TestReadCacheNewObject deletes an object, and creates another one with the same id.
 func TestReadCacheNewObject(t *testing.T) {
 	withReadCache(t, 4, func(t *testing.T, _ *memfs.FS, s *Server) {
