@@ -18,7 +18,7 @@ func chooseOpener(int) opener {
 
 // checkMount refuses network file systems. Their caches cannot be bypassed on macOS, so
 // ReadUncachedAt could return old bytes of a file that another host has written.
-func checkMount(root int) (writeFlags int, err error) {
+func checkMount(root int, _ string) (writeFlags int, err error) {
 	var st unix.Statfs_t
 	if err := retry(func() error { return unix.Fstatfs(root, &st) }); err != nil {
 		return 0, err

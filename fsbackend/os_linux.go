@@ -19,8 +19,8 @@ const openDirFlags = unix.O_PATH | unix.O_DIRECTORY
 // the same file at that moment, that program gets the error. The writer's fdatasync then returns
 // success although the bytes are lost. This happened for 2 of 25 writes with four readers. With
 // O_DSYNC the write itself waits for the servers.
-func checkMount(root int) (writeFlags int, err error) {
-	if fileSystemType(root) == "fuse.glusterfs" {
+func checkMount(_ int, kind string) (writeFlags int, err error) {
+	if kind == "fuse.glusterfs" {
 		return unix.O_DSYNC, nil
 	}
 	return 0, nil

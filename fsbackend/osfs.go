@@ -50,7 +50,7 @@ func NewOS(root string) (FS, error) {
 		return nil, pathError("open", root, err)
 	}
 	o := &osFS{root: os.NewFile(uintptr(fd), root), path: root, openBeneath: chooseOpener(fd), kind: fileSystemType(fd)}
-	syncFlags, err := checkMount(fd)
+	syncFlags, err := checkMount(fd, o.kind)
 	if err != nil {
 		return nil, pathError("use", root, err)
 	}

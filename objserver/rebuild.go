@@ -299,6 +299,9 @@ func (r *rebuild) assemble(id cluster.ObjectID, size int64, found []candidate, p
 	if size < 1 || size > cluster.MaxStoredBytes {
 		return nil, fault.New(fault.Corrupt, "none of its blocks was found")
 	}
+	if size < minStriped {
+		return r.assembleAs(id, head{Size: size}, found, partial)
+	}
 	// Both splits have headers only if an id was used again after its first object had failed.
 	splits := []head{{Size: size}, {Size: size, Striped: true}}
 	if coveredBytes(splits[1], found) > coveredBytes(splits[0], found) {
