@@ -32,7 +32,8 @@
 //  2. A block that is in use according to the tree is busy from Open to Close.
 //  3. A file is unlinked only when none of its blocks is busy. Before that it was retired, so that
 //     no block can become busy, and the lease was checked.
-//  4. After a failed write or sync nothing is written any more, unless the error was a lack of
+//  4. No block is reserved in a file that is known to be missing or damaged (lost.go).
+//  5. After a failed write or sync nothing is written any more, unless the error was a lack of
 //     space.
 //
 // # Goroutines and locks

@@ -83,7 +83,7 @@ func (p *Pools) ReserveBefore(id RegionID) (a Addr, ok bool) {
 		if c == 0 {
 			limit = id.Region * f.geo.BlocksPerRegion
 		}
-		if b, ok := f.reserveBelow(limit); ok {
+		if b, ok := p.reserveIn(f, limit); ok {
 			return Addr{f.id, b}, true
 		}
 	}

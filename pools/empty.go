@@ -92,7 +92,7 @@ func (p *Pools) Unlink(id FileID) error {
 // longer owned. It does nothing on a mount that does not support holes.
 func (p *Pools) PunchEmpty(ctx context.Context, limit int, checkOwner func() error) (n int, err error) {
 	for _, f := range *p.files.Load() {
-		if !f.writable {
+		if !f.writable || f.damage() != nil {
 			continue
 		}
 		punched, err := p.punchRegions(ctx, f, limit-n, checkOwner)

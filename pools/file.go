@@ -28,6 +28,8 @@ type file struct {
 	free        uint32         // number of blocks that are not busy
 	searchFrom  int            // no word of busy before this one has a free block
 	retired     bool           // no block can be reserved any more, because the file will be unlinked
+	missing     error          // not nil if the file has disappeared since Open: see lost.go
+	spoiled     error          // not nil if its system block was damaged since Open
 	emptyPasses int            // calls of RetireEmpty in a row that found the file empty
 	draining    bitset         // blocks of the region that is being emptied: not to be reserved. nil if none.
 
@@ -64,16 +66,17 @@ func (f *file) lookEverywhere() {
 }
 
 // damage returns the error that affects the whole file, or nil.
-func (f *file) damage() error { return cmp.Or(f.unreadable, f.systemErr) }
+func (f *file) damage() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return cmp.Or(f.unreadable, f.systemErr, f.missing, f.spoiled)
+}
 
-// reserve marks the lowest free block as busy. ok is false when there is none.
-func (f *file) reserve() (block uint32, ok bool) { return f.reserveBelow(f.geo.Blocks()) }
-
-// reserveBelow is reserve for blocks with numbers below limit.
+// reserveBelow marks the lowest free block as busy. ok is false when there is none below limit.
 func (f *file) reserveBelow(limit uint32) (block uint32, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.free == 0 || f.retired {
+	if f.free == 0 || f.retired || f.missing != nil || f.spoiled != nil {
 		return 0, false
 	}
 	for ; f.searchFrom < len(f.busy); f.searchFrom++ {
@@ -170,7 +173,7 @@ func (f *file) handle(fs fsbackend.FS) (fsbackend.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.h = h
+	f.h, f.missing = h, nil // it is back, if it was missing
 	return h, nil
 }
 

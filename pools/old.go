@@ -30,7 +30,7 @@ func (p *Pools) PunchOld(ctx context.Context, limit int, checkOwner func() error
 		if n >= limit || p.punchUnsupported.Load() {
 			break
 		}
-		if f.busyBlocks() == 0 || f.systemErr != nil { // it will be unlinked, or its geometry is a guess
+		if f.busyBlocks() == 0 || f.damage() != nil { // it will be unlinked, or its geometry is a guess
 			continue
 		}
 		holes, err := p.punchOldFile(f, limit-n, owned)

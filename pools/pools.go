@@ -78,7 +78,7 @@ func (p *Pools) Reserve(k Pool) (Addr, error) {
 	for {
 		for ; pl.searchFrom < len(pl.files); pl.searchFrom++ {
 			f := pl.files[pl.searchFrom]
-			if b, ok := f.reserve(); ok {
+			if b, ok := p.reserveIn(f, f.geo.Blocks()); ok {
 				return Addr{f.id, b}, nil
 			}
 		}

@@ -205,7 +205,7 @@ func (p *Pools) openForRead(id FileID) (*file, fsbackend.File, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	h, err := f.handle(p.opts.FS)
+	h, err := p.handle(f)
 	switch {
 	case err == nil:
 		return f, h, nil

@@ -38,7 +38,7 @@ func (p *Pools) reserveApart(k Pool) (*file, uint32) {
 			f = added[0]
 		}
 	}
-	block, ok := f.reserve()
+	block, ok := p.reserveIn(f, f.geo.Blocks())
 	if !ok {
 		return nil, 0
 	}
@@ -78,7 +78,7 @@ func mostOpen(k Pool) int {
 // too. The caller holds pl.mu.
 func (pl *pool) leastLoaded(limit int) (least *file, open int) {
 	for _, f := range pl.files[min(pl.searchFrom, len(pl.files)):] {
-		if f.freeBlocks() == 0 {
+		if f.freeBlocks() == 0 || f.damage() != nil {
 			continue
 		}
 		if least == nil || f.load.Load() < least.load.Load() {
