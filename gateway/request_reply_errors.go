@@ -45,6 +45,7 @@ var errorOfKind = map[fault.Kind]*s3.Error{
 	fault.MethodNotAllowed: s3.ErrMethodNotAllowed,
 	fault.Busy:             s3.ErrSlowDown,
 	fault.Elsewhere:        s3.ErrServiceUnavailable, // the key is moving to another name server
+	fault.Repairing:        s3.ErrServiceUnavailable,
 }
 
 // errorFor returns the S3 error for err. An *s3.Error anywhere in the chain of err wins, because

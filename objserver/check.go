@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"runtime"
 	"slices"
 	"strings"
@@ -34,12 +35,29 @@ const maxProblems = 100
 //
 // It does not read payloads. Other calls may run at the same time, but freed blocks are not reused
 // until Check returns. It returns all problems joined, up to 100.
-func (s *Server) Check(ctx context.Context) error { return s.check(ctx, false) }
+func (s *Server) Check(ctx context.Context) error { return s.check(ctx, false, nil) }
 
 // Scrub is a Check that also reads and verifies every payload.
-func (s *Server) Scrub(ctx context.Context) error { return s.check(ctx, true) }
+func (s *Server) Scrub(ctx context.Context) error { return s.check(ctx, true, nil) }
 
-func (s *Server) check(ctx context.Context, payloads bool) error {
+// FindDamage is Check, or Scrub with payloads. It also returns all objects that need a Repair.
+func (s *Server) FindDamage(ctx context.Context, payloads bool) (damaged []cluster.ObjectID, problems error) {
+	found := map[cluster.ObjectID]bool{}
+	problems = s.check(ctx, payloads, found)
+	files := s.pools.DamagedFiles()
+	for after, more := (cluster.ObjectID{}), len(files) > 0; more; more = !after.IsZero() {
+		var err error
+		if damaged, after, err = s.objectsIn(ctx, files, after); err != nil {
+			return nil, errors.Join(problems, err)
+		}
+		for _, id := range damaged {
+			found[id] = true
+		}
+	}
+	return slices.SortedFunc(maps.Keys(found), compareIDs), problems
+}
+
+func (s *Server) check(ctx context.Context, payloads bool, damaged map[cluster.ObjectID]bool) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
@@ -52,7 +70,7 @@ func (s *Server) check(ctx context.Context, payloads bool) error {
 	return s.store.View(func(sn *store.Snapshot) error {
 		storeErr := make(chan error, 1)
 		go func() { storeErr <- s.store.Check(ctx) }()
-		c := &checker{s: s, sn: sn, blocks: true, payloads: payloads, regions: newRegionSums(s.pools)}
+		c := &checker{s: s, sn: sn, blocks: true, payloads: payloads, regions: newRegionSums(s.pools), damaged: damaged}
 		err := c.run(ctx)
 		if err := <-storeErr; err != nil {
 			return fmt.Errorf("objserver: store: %w", err)
@@ -88,6 +106,8 @@ type checker struct {
 	problems []error
 	newer    error            // about data of a newer ostor: then the problems may be none
 	suspects []pools.RegionID // with a header or payload that does not fit the objects
+	// damaged gets the objects with such a block. Unless it is nil, all suspects are examined.
+	damaged map[cluster.ObjectID]bool
 }
 
 const (
@@ -102,6 +122,16 @@ func (c *checker) report(err error) {
 		c.newer = err
 	} else if len(c.problems) < maxProblems {
 		c.problems = append(c.problems, err)
+	}
+}
+
+// reportBlock reports the damage of a block of an object.
+func (c *checker) reportBlock(id cluster.ObjectID, err error) {
+	c.report(err)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.damaged != nil {
+		c.damaged[id] = true
 	}
 }
 
@@ -369,7 +399,7 @@ func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regio
 // known.
 func (c *checker) examineSuspects(ctx context.Context) error {
 	for some := range slices.Chunk(c.suspects, maxSuspects) {
-		if len(c.problems) >= maxProblems {
+		if len(c.problems) >= maxProblems && c.damaged == nil {
 			break
 		}
 		suspected := make(map[pools.RegionID]bool, len(some))
@@ -415,13 +445,15 @@ func (c *checker) checkHeader(id cluster.ObjectID, o head, i int, e extent) {
 	h, ok, err := c.s.pools.Header(e.Addr, expected)
 	switch {
 	case err != nil:
-		c.report(err)
 	case !ok:
-		c.reportf(fault.Corrupt, "block %v of object %v has no header", e.Addr, id)
+		err = fault.New(fault.Corrupt, "objserver: check: block %v of object %v has no header", e.Addr, id)
 	case !expected(h):
-		c.reportf(fault.Corrupt, "block %v of object %v has the header of %d bytes at %d of object %v",
-			e.Addr, id, h.Length, h.Offset, h.Object)
+		err = fault.New(fault.Corrupt, "objserver: check: block %v of object %v has the header of %d bytes at %d of "+
+			"object %v", e.Addr, id, h.Length, h.Offset, h.Object)
+	default:
+		return
 	}
+	c.reportBlock(id, err)
 }
 
 func (c *checker) checkPayload(ctx context.Context, o *objectRecord, e extent) error {
@@ -434,7 +466,7 @@ func (c *checker) checkPayload(ctx context.Context, o *objectRecord, e extent) e
 		}
 		b := (*buf)[:min(int64(len(*buf)), e.Length-off)]
 		if err := c.s.pools.Read(e.Addr, id, off, b, e.CRCs[off/pools.ChunkBytes*4:]); err != nil {
-			c.report(err)
+			c.reportBlock(id, err)
 			return nil
 		}
 		crc = checksum.Update(crc, b)
@@ -442,7 +474,8 @@ func (c *checker) checkPayload(ctx context.Context, o *objectRecord, e extent) e
 	}
 	expected := func(h pools.Header) bool { return h.CRC == crc || o.head.Early }
 	if h, ok, err := c.s.pools.Header(e.Addr, expected); err == nil && ok && !expected(h) {
-		c.reportf(fault.Corrupt, "block %v of object %v has crc %08x, but its header says %08x", e.Addr, id, crc, h.CRC)
+		c.reportBlock(id, fault.New(fault.Corrupt, "objserver: check: block %v of object %v has crc %08x, but its "+
+			"header says %08x", e.Addr, id, crc, h.CRC))
 	}
 	return nil
 }

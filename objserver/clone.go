@@ -28,6 +28,8 @@ import (
 //  5. Whoever reads a clone pins its origin, and looks up the clone again after that.
 //  6. A clone has one small block of its own, which says where its bytes are. Only a rebuild reads
 //     it.
+//  7. The source of a clone exists when the clone is committed. So bytes of a deleted origin that
+//     no clone has are never needed again, and a repair may change them.
 //
 // A clone refers to a range of bytes, so it need not copy the blocks that it covers only in part.
 
@@ -198,22 +200,35 @@ func (s *Server) CloneObject(ctx context.Context, id, from cluster.ObjectID, off
 	}
 
 	// 3. Create the clone.
-	info, err := s.commitClone(ctx, id, o, time.Now())
+	info, err := s.commitClone(ctx, id, from, o, time.Now())
 	if err == nil {
 		s.n.clones.Add(1)
 	}
 	return info, err
 }
 
-func (s *Server) commitClone(ctx context.Context, id cluster.ObjectID, o origin, created time.Time) (
+// commitClone fails unless the object from exists, or is zero.
+func (s *Server) commitClone(ctx context.Context, id, from cluster.ObjectID, o origin, created time.Time) (
 	cluster.ObjectInfo, error) {
 	data := o.append(nil)
 	rec, err := s.buildSmall(data, created)
 	if err != nil {
 		return cluster.ObjectInfo{}, err
 	}
-	rec.head.Sharing, rec.head.Origin = isClone, o
+	rec.head.Sharing, rec.head.Origin, rec.source = isClone, o, from
 	return s.commitNew(ctx, id, rec, data)
+}
+
+// checkSource keeps invariant 7.
+func checkSource(g getter, from cluster.ObjectID) error {
+	if from.IsZero() {
+		return nil
+	}
+	_, _, ok, err := loadExisting(g, from)
+	if err == nil && !ok {
+		return errNotFound(from)
+	}
+	return err
 }
 
 // rangeCRC returns the CRC32C of length bytes that are in blocks. It reads only the first and the

@@ -26,6 +26,8 @@
 //     move objects to files of the home generation. It unlinks the files that are empty.
 //  8. A payload that was pending at a crash is in the old log until the janitor has written it to
 //     blocks, even if the tree has it. So a rebuild finds it when the tree is lost.
+//  9. With Options.Repairs, damaged blocks move to new ones, with the right bytes from a backup. A
+//     read gets these bytes at once (repair.go).
 //
 // # Memory
 //
@@ -46,6 +48,8 @@
 //   - the orphan search looks for objects without a name, if the name servers are known
 //     (orphans.go)
 //   - the scrub verifies all objects (scrubber.go)
+//   - the repair job moves what reads have found damaged, and empties damaged files (repair_job.go).
+//     Up to 8 goroutines fetch bytes for reads, with 1 MiB each (repair_read.go)
 //   - the store has goroutines of its own. One of them calls Server.sweep.
 //
 // On a slow mount, reads and creates use one goroutine for each piece that is under way

@@ -10,6 +10,9 @@ func (s *Server) startJobs() {
 	if s.opts.ScrubEvery > 0 {
 		s.jobs.Start(s.closing, s.scrubJob())
 	}
+	if s.repairs.isOn() {
+		s.jobs.Start(s.closing, s.repairs.job())
+	}
 	if s.opts.Names != nil && s.opts.OrphanEvery > 0 {
 		s.jobs.Start(s.closing, s.orphanJob())
 	}

@@ -161,7 +161,7 @@ func (n *Neighbour) ReadObject(ctx context.Context, id cluster.ObjectID, offset,
 		if err == nil || c.Err != nil || ctx.Err() != nil {
 			return err
 		}
-		if !errors.Is(err, errLoanEnded) {
+		if !errors.Is(err, errLoanEnded) && fault.KindOf(err) != fault.Corrupt { // damage is about one block
 			n.failed.Store(time.Now().UnixNano())
 		}
 		if errors.Is(err, errNoAnswer) {

@@ -24,19 +24,27 @@ func (s *Server) ReadObject(ctx context.Context, id cluster.ObjectID, offset, le
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	err := s.readStored(ctx, id, offset, length, w)
+	if err != nil && s.repairs.isOn() {
+		err = s.repairs.readOn(ctx, id, offset, length, w, err)
+	}
+	if fault.KindOf(err) == fault.Corrupt {
+		s.n.corrupt.Add(1)
+	}
+	return err
+}
+
+// readStored is ReadObject without repairs.
+func (s *Server) readStored(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer) error {
 	var loc location
 	pin, err := s.locate(ctx, &loc, id, offset, length)
 	defer s.unpin(pin)
 	if err != nil {
-		if fault.KindOf(err) == fault.Corrupt {
-			s.n.corrupt.Add(1)
-		}
 		return err
 	}
 	s.n.reads.Add(1)
 	if loc.pending != nil {
 		if err := verifyPayload(loc.pending, id, loc.head); err != nil {
-			s.n.corrupt.Add(1)
 			return err
 		}
 		return s.write(w, loc.pending[offset:offset+length])
@@ -44,8 +52,8 @@ func (s *Server) ReadObject(ctx context.Context, id cluster.ObjectID, offset, le
 	r := s.rangeReader(&loc, length)
 	r.trace(ctx)
 	defer r.io.End()
-	if err = r.run(ctx, w, s.interrupted); fault.KindOf(err) == fault.Corrupt {
-		s.n.corrupt.Add(1)
+	if err = r.run(ctx, w, s.interrupted); r.failed {
+		return s.unreadable(&loc, r.sent, err)
 	}
 	return err
 }
@@ -309,6 +317,8 @@ type rangeReader struct {
 	extents extentIterator
 	current extent
 	at, end int64 // rest of the range, in the object
+	sent    int64 // run has written the bytes before this one
+	failed  bool  // run could not read the next ones
 }
 
 // source is the part of a rangeReader that its goroutines need.

@@ -53,8 +53,9 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(con
 	}
 	queue := make([]fetch, 0, 1)
 	defer func() { r.abandon(queue) }()
-	for sent, first := r.at, true; ; first = false {
-		for r.at < r.end && (len(queue) == 0 || r.at-sent < int64(window) && r.reading.hasRoom()) {
+	r.sent = r.at
+	for first := true; ; first = false {
+		for r.at < r.end && (len(queue) == 0 || r.at-r.sent < int64(window) && r.reading.hasRoom()) {
 			f, ok, err := r.begin(window >= pieceBytes, len(queue) > 0)
 			if err != nil {
 				return err
@@ -66,13 +67,14 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(con
 		}
 		f := &queue[0]
 		if err := r.await(f); err != nil {
+			r.failed = true
 			return err
 		}
 		begin := time.Now()
 		if err := r.write(w, f.data); err != nil {
 			return err
 		}
-		if sent += int64(len(f.data)); sent == r.end {
+		if r.sent += int64(len(f.data)); r.sent == r.end {
 			return nil
 		}
 		if !first || window <= readahead.Start { // the first write of a later part waits for its turn

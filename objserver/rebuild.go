@@ -584,7 +584,7 @@ func (r *rebuild) restoreClone(ctx context.Context, id cluster.ObjectID, o origi
 	if err != nil {
 		return err
 	}
-	_, err = r.s.commitClone(ctx, id, o, createdAt(id))
+	_, err = r.s.commitClone(ctx, id, cluster.ObjectID{}, o, createdAt(id))
 	return err
 }
 

@@ -334,6 +334,8 @@ type recordBuilder struct {
 	addrs   []pools.Addr // blocks, in the order of the object
 	extents []byte       // encoded extents
 	starts  []int        // where in extents each one begins
+
+	source cluster.ObjectID // of a clone: the object that must still exist; may be zero
 }
 
 func newRecordBuilder(size int64, small bool, now time.Time, extents int) *recordBuilder {

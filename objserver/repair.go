@@ -3,90 +3,304 @@ package objserver
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
+	"errors"
 	"slices"
+	"syscall"
+	"time"
 
-	"ostor/fsbackend/store"
+	"ostor/fsbackend"
+	"ostor/internal/base/checksum"
+	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/observe/logkey"
 	"ostor/pools"
 )
 
-// repairBatch is the number of region records that are written in one batch.
-const repairBatch = 256
+// A repair is a move (mover.go) that takes the chunks that it cannot read from a backup.
+//
+//  1. Only the addresses of blocks change. The object keeps its id, and no name server is told.
+//
+//     Why: so no client can see a repair, and it causes no event. The clones are repaired with it.
+//
+//  2. The bytes go to a new block, and the record changes only if it is still the same.
+//
+//     Why: a kill leaves the old state or the new one, and a deleted object cannot return.
+//
+//  3. A chunk from a backup must have the checksum in the record. repair_copies.go has the one
+//     exception.
+//
+//     Why: a backup can be wrong too.
+//
+//  4. A block with a damaged header, or in a damaged or deleted file, moves too.
+//
+//     Why: its payload may be intact and need no backup, but a rebuild or a restart would lose it.
 
-// RepairRegions corrects the region records that do not match the object records, and returns their
-// number. Blocks that belong to no object become free, and blocks that belong to one are in use.
-//
-// No other call may run at the same time. The caller must then close the server and open it again,
-// because the busy set in memory may be wrong.
-//
-// When an object record cannot be decoded, its blocks are not known. Then RepairRegions changes
-// nothing and returns fault.Corrupt, or fault.NotSupported for a record of a newer ostor.
-func (s *Server) RepairRegions(ctx context.Context) (n int, err error) {
-	if err := s.enter(); err != nil {
-		return 0, err
-	}
-	defer s.leave()
-	s.janitorMu <- struct{}{} // the janitor must not unlink files with blocks in use
-	defer func() { <-s.janitorMu }()
-	changes, err := s.wrongRegions(ctx)
-	if err != nil {
-		return 0, err
-	}
-	for some := range slices.Chunk(changes, repairBatch) {
-		err := s.store.Update(ctx, func(tx *store.Tx) error {
-			for _, c := range some {
-				if key := appendRegionKey(nil, c.id); c.want != nil {
-					tx.Put(key, c.want.Append(nil))
-				} else {
-					tx.Delete(key)
-				}
-			}
-			return nil
-		})
-		if err != nil {
-			return n, err
-		}
-		n += len(some)
-		s.log.Warn("repaired region records", logkey.Count, len(some))
-	}
-	return n, nil
+// RepairOptions say how a server repairs damage.
+type RepairOptions struct {
+	Backups cluster.Backups // nil = there are none
+	Log     RepairLog       // required
+	// Manual is for a tool. Only Repair repairs then, at full speed.
+	Manual bool
 }
 
-// regionChange is the correction of a region record. If want is nil, the record is to be deleted.
-type regionChange struct {
-	id   pools.RegionID
-	want *pools.RegionRecord
+// RepairLog records repairs. Its calls can overlap.
+type RepairLog interface {
+	// Begin is called before the records of some objects change.
+	Begin(ctx context.Context, repairs []*Repair)
+	// End gets the same repairs with their outcome, and those that have failed earlier.
+	End(ctx context.Context, repairs []*Repair)
+	// Damaged returns the objects that are known to be damaged. They are examined after a start.
+	Damaged() []cluster.ObjectID
 }
 
-// wrongRegions returns the corrections of all region records that do not match the object records.
-func (s *Server) wrongRegions(ctx context.Context) (changes []regionChange, err error) {
-	err = s.store.View(func(sn *store.Snapshot) error {
-		c := &checker{s: s, sn: sn, regions: newRegionSums(s.pools)}
-		if err := c.checkObjects(ctx); err != nil || c.newer != nil {
-			return cmp.Or(c.newer, err)
+// Repair is what was done about one object.
+type Repair struct {
+	// Damage is the first one that remains, or else the first one. Its Err is nil if the object
+	// was intact.
+	Damage
+	Files    []string             // that had damage
+	Readable []cluster.ObjectID   // the objects that have its bytes: itself unless it is a clone, and its clones
+	Names    []cluster.ObjectName // of the object and its clones
+	Bytes    int64                // from the backup
+
+	Failure error // why damage remains
+	Again   bool  // it has failed in the same way before
+
+	unnamed bool // all name servers have answered, and none has a name
+}
+
+const (
+	repairRate = 64 << 20    // bytes a second that are read to examine damaged objects
+	repairTime = time.Second // after this time a batch takes no more objects
+)
+
+// ErrOvertaken is the Failure of a repair whose object was moved or deleted meanwhile.
+var ErrOvertaken = fault.New(fault.Stale, "the object was moved or deleted meanwhile")
+
+// Repair examines objects, and repairs what it can. Options.Repairs must be set, and its Log gets
+// the outcomes. An error is about the server or its file system, and not about an object.
+//
+// For each object that stays damaged, and of which no name server knows a name, it returns the ids
+// of the object and its clones.
+func (s *Server) Repair(ctx context.Context, ids []cluster.ObjectID) (unnamed [][]cluster.ObjectID, _ error) {
+	err := s.repairs.repair(ctx, s.withOrigins(ids), func(r *Repair) {
+		if r.Failure != nil && r.unnamed {
+			unnamed = append(unnamed, r.Readable)
 		}
-		for _, err := range c.problems {
-			if fault.KindOf(err) == fault.Corrupt {
-				return fault.Wrap(fault.Corrupt, err, "objserver: repair")
-			}
-		}
-		missing := c.regions.regions
-		var failed error
-		for id, got := range regionRecords(sn, &failed) {
-			var want *pools.RegionRecord
-			if sum := missing[id]; sum != nil {
-				want = &sum.record
-			}
-			delete(missing, id)
-			if want == nil || !equalRecords(got, *want) {
-				changes = append(changes, regionChange{id, want})
-			}
-		}
-		for id, sum := range missing {
-			changes = append(changes, regionChange{id, &sum.record})
-		}
-		return failed
 	})
-	return changes, err
+	return unnamed, err
+}
+
+// withOrigins adds the objects that have the bytes of clones.
+func (s *Server) withOrigins(ids []cluster.ObjectID) []cluster.ObjectID {
+	all := slices.Clone(ids)
+	sn := s.store.Snapshot()
+	defer sn.Close()
+	for _, id := range ids {
+		if h, _, ok, _ := loadHead(sn, id); ok && h.Sharing == isClone { // Check reports a damaged record
+			all = append(all, h.Origin.Object)
+		}
+	}
+	slices.SortFunc(all, compareIDs)
+	return slices.Compact(all)
+}
+
+// repair calls done for each object that it has examined.
+func (r *repairer) repair(ctx context.Context, ids []cluster.ObjectID, done func(*Repair)) error {
+	if err := r.s.enter(); err != nil {
+		return err
+	}
+	defer r.s.leave()
+	run := &repairRun{repairer: r, since: time.Now(), pacer: scrubber{s: r.s}}
+	if !r.Manual {
+		run.pacer.pace.Bytes = repairRate
+	}
+	for len(ids) > 0 {
+		repairs, n, err := run.batch(ctx, ids)
+		if err != nil {
+			return err
+		}
+		for _, repair := range repairs {
+			done(repair)
+		}
+		ids = ids[n:]
+	}
+	return nil
+}
+
+// repairRun is one call of repair.
+type repairRun struct {
+	*repairer
+	since time.Time
+	pacer scrubber
+	block []byte // buffer
+
+	out      *pools.Writer  // of the batch
+	reserved []pools.Addr   // by the batch
+	moved    []*movedObject // by the batch
+}
+
+// batch repairs the first n objects, with one sync for each file and one transaction.
+func (r *repairRun) batch(ctx context.Context, ids []cluster.ObjectID) (repairs []*Repair, n int, err error) {
+	s := r.s
+	r.out, r.reserved, r.moved = s.pools.NewWriter(), nil, nil
+	var begun []*Repair // of r.moved
+	for start := time.Now(); n < min(len(ids), moveObjects) && time.Since(start) < repairTime; n++ {
+		pin := s.pins.acquire(ids[n])
+		defer s.pins.release(ids[n], pin)
+		o, repair, err := r.copyObject(ctx, ids[n])
+		if err != nil {
+			s.pools.Free(r.reserved...)
+			return nil, 0, err
+		}
+		if o == nil {
+			r.forget(ids[n])
+			continue
+		}
+		if repairs = append(repairs, repair); o.moves() {
+			r.moved, begun = append(r.moved, o), append(begun, repair)
+		}
+	}
+	r.nameBuckets(ctx, repairs)
+	if len(begun) > 0 {
+		if err := r.commit(ctx, begun); err != nil {
+			return nil, 0, err
+		}
+	}
+	r.Log.End(ctx, r.settle(repairs, begun))
+	return repairs, n, nil
+}
+
+// commit makes the new blocks durable, and then changes the records.
+func (r *repairRun) commit(ctx context.Context, begun []*Repair) error {
+	if err := r.out.Sync(); err != nil {
+		r.s.pools.Free(r.reserved...)
+		return err
+	}
+	r.Log.Begin(ctx, begun)
+	if err := r.s.commitMoves(ctx, r.moved, r.reserved); err != nil {
+		for _, repair := range begun {
+			repair.Failure = fault.Wrap(fault.Stale, err, "commit")
+		}
+		r.Log.End(ctx, begun)
+		return err
+	}
+	for i, o := range r.moved {
+		if o.release(r.s); o.skip {
+			begun[i].Failure = ErrOvertaken
+		}
+	}
+	return nil
+}
+
+// copyObject writes the damaged blocks of a pinned object to new ones. The object is nil if it has
+// no intact record.
+func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*movedObject, *Repair, error) {
+	loaded, _, err := r.s.loadObjects([]cluster.ObjectID{id}, true)
+	if err != nil || len(loaded) == 0 {
+		return nil, nil, err
+	}
+	o := loaded[0]
+	c := &copies{repairer: r.repairer, record: &o.objectRecord, since: r.since}
+	repair := &Repair{Damage: Damage{Object: id}}
+	var doomed error // a pending payload moves with all its blocks, or with none
+	if o.pending != nil {
+		if verifyPayload(o.pending, id, o.head) != nil {
+			return nil, nil, nil //nolint:nilerr // the payload is a part of the record
+		}
+		for _, e := range o.list {
+			doomed = cmp.Or(doomed, r.s.pools.FileDamage(e.Addr.FileID))
+		}
+	}
+	for i, e := range o.list {
+		if e.isFreed() {
+			continue
+		}
+		data, damage, failure := []byte(nil), doomed, error(nil)
+		if o.pending != nil {
+			data = o.pending[e.Offset:][:e.Length]
+		} else {
+			data, damage, failure = r.examine(ctx, c, movedBlock{o, i})
+		}
+		if err := r.s.interrupted(ctx); err != nil {
+			return nil, nil, err
+		}
+		if damage = cmp.Or(damage, failure); damage == nil {
+			continue
+		}
+		repair.add(e.Addr.Name(r.s.opts.Dir), damage, failure)
+		if failure != nil {
+			continue
+		}
+		if err := r.write(movedBlock{o, i}, data); err != nil {
+			return nil, nil, err
+		}
+	}
+	if err := c.describe(ctx, repair); err != nil {
+		return nil, nil, err
+	}
+	return o, repair, nil
+}
+
+// add notes the damage of a block in a file.
+func (r *Repair) add(file string, damage, failure error) {
+	if c, ok := errors.AsType[*fault.Corruption](damage); ok {
+		file = c.File
+	}
+	if !slices.Contains(r.Files, file) {
+		r.Files = append(r.Files, file)
+	}
+	if r.Err == nil || failure != nil && r.Failure == nil {
+		r.Damage, r.Failure = newDamage(r.Object, damage), failure
+		r.File = file
+	}
+}
+
+// examine returns the right payload of a block, and why the block must move.
+func (r *repairRun) examine(ctx context.Context, c *copies, b movedBlock) (data []byte, damage, failure error) {
+	s, e := r.s, b.from()
+	if err := r.pacer.throttle(ctx, int(e.Length)); err != nil {
+		return nil, nil, err
+	}
+	if int64(cap(r.block)) < e.Addr.Pool.BlockBytes() {
+		r.block = fsbackend.AlignedBuffer(int(e.Addr.Pool.BlockBytes()))
+	}
+	data = r.block[:e.Length]
+	if damage, failure = c.read(ctx, e, 0, data); damage != nil || failure != nil {
+		return data, damage, failure
+	}
+	if damage := s.pools.FileDamage(e.Addr.FileID); damage != nil {
+		return data, damage, nil
+	}
+	err := s.verifyHeader(&b.objectRecord, e, b.header(pools.BlockCRC(e.CRCs, e.Length)).Header)
+	if err != nil && !isDamage(err) {
+		return nil, nil, err
+	}
+	return data, err, nil
+}
+
+// write gives a block a new address, and the checksums of its new payload.
+func (r *repairRun) write(b movedBlock, data []byte) error {
+	a, err := r.s.pools.Reserve(b.from().Addr.Pool)
+	if err != nil {
+		return err
+	}
+	r.reserved = append(r.reserved, a)
+	b.to[b.i], b.list[b.i].CRCs = a, nil
+	for chunk := range slices.Chunk(data, pools.ChunkBytes) {
+		b.list[b.i].CRCs = binary.LittleEndian.AppendUint32(b.list[b.i].CRCs, checksum.CRC32C(chunk))
+	}
+	if err := r.out.WriteBlock(a, 0, data); err != nil {
+		return err
+	}
+	return r.out.WriteHeaders([]pools.BlockHeader{b.header(pools.BlockCRC(b.list[b.i].CRCs, int64(len(data))))})
+}
+
+// isDamage reports whether the error of a read is about the bytes, and not about the mount. A bad
+// sector gives EIO, and so does a wrong checksum of ZFS or Btrfs. A file that another host has
+// removed can give ESTALE or ENOENT.
+func isDamage(err error) bool {
+	errno, _ := errors.AsType[syscall.Errno](err)
+	return fault.KindOf(err) == fault.Corrupt ||
+		slices.Contains([]syscall.Errno{syscall.EIO, syscall.EBADMSG, syscall.ESTALE, syscall.ENOENT}, errno)
 }

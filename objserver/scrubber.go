@@ -56,8 +56,8 @@ type ScrubPace struct {
 // begins with the objects whose ids are greater than from, and continues with the others.
 //
 // It keeps to the limits of pace. It reads small objects whose blocks are side by side together,
-// and pins objects only while it reads 64 MiB of them. For each damaged object it looks up the
-// names, and calls report.
+// and pins objects only while it reads 64 MiB of them. For each damaged object that it cannot
+// repair it looks up the names, and calls report.
 //
 // It continues after damage. It fails when ctx ends, or when reads keep failing for another reason.
 func (s *Server) ScrubObjects(ctx context.Context, from cluster.ObjectID, pace ScrubPace,
@@ -131,7 +131,7 @@ func (p *scrubber) scrubRange(ctx context.Context, after, last cluster.ObjectID)
 			p.r.Objects++
 			p.s.n.scrubbedObjects.Add(1)
 		}
-		p.reportDamaged(ctx, damaged)
+		p.reportDamaged(ctx, p.s.repairs.afterScrub(ctx, damaged))
 	}
 }
 
@@ -436,6 +436,7 @@ func (s *Server) scrubJob() worker.Job {
 		begin := time.Now()
 		before.Store(s.n.scrubbedObjects.Load())
 		total.Store(s.objects.Load())
+		s.repairs.beforeScrub(ctx)
 		r, err := s.ScrubObjects(ctx, s.randomStart(), ScrubPace{s.opts.ScrubRate, s.opts.ScrubReads}, s.foundDamage)
 		if s.opts.ScrubEnded != nil {
 			s.opts.ScrubEnded(err == nil)
@@ -448,6 +449,7 @@ func (s *Server) scrubJob() worker.Job {
 			total.Store(r.Objects)
 			s.n.scrubPasses.Add(1)
 			s.n.damagedNow.Store(r.Damaged)
+			s.repairs.scrubbed(begin)
 			s.log.Info("scrub finished", logkey.Count, r.Objects, logkey.Bytes, r.Bytes,
 				logkey.Duration, time.Since(begin), "damaged", r.Damaged)
 		}

@@ -71,6 +71,8 @@ type Options struct {
 	ScrubFound func(Damage)
 	ScrubEnded func(whole bool)
 
+	Repairs *RepairOptions // nil = damage is only reported
+
 	CheckWorkers int // goroutines of Check; 0 = one for each processor
 
 	// Geometry returns the layout of new pool files. nil = pools.DefaultGeometry. Tests use smaller
@@ -118,6 +120,7 @@ type Server struct {
 	writes  writeGauge
 	writing backlog
 	stripes stripeGauge
+	repairs *repairer // nil without Options.Repairs
 	reader
 
 	calls      *semaphore.Weighted // each call takes 1 of maxCalls, and Close takes all
@@ -206,6 +209,7 @@ func newServer(ctx context.Context, opts Options) *Server {
 		outOfSpace:     make(chan struct{}, 1),
 		wakeOrphans:    make(chan struct{}, 1),
 	}
+	s.repairs = newRepairer(s, opts.Repairs)
 	s.closing, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	return s
 }

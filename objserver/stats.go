@@ -37,7 +37,8 @@ type Stats struct {
 	SweptBlocks             int64 // blocks that sweeps wrote
 	Moved                   int64 // objects that the janitor moved to other blocks
 	EmptiedRegions          int64 // regions that the janitor emptied
-	Corrupt                 int64 // reads that found damage
+	Corrupt                 int64 // reads that failed because of damage
+	Repaired                int64 // objects
 
 	OrphanPasses    int64 // completed searches for orphans
 	OrphansExamined int64 // objects that the name servers were asked about
@@ -53,7 +54,7 @@ type Stats struct {
 	ScrubbedObjects int64
 	ScrubbedBytes   int64 // payload in blocks
 	ScrubDamaged    int64 // damaged objects found. Each scrub counts them again.
-	DamagedObjects  int64 // damaged objects found by the last completed scrub
+	DamagedObjects  int64 // damaged objects found by the last completed scrub, and not repaired
 
 	Pools pools.Stats
 	Store store.Stats
@@ -102,6 +103,7 @@ func (s *Server) Stats() Stats {
 		Pools: s.pools.Stats(),
 		Store: s.store.Stats(),
 	}
+	s.repairs.count(&st)
 	st.Allocated = st.Pools.BusyBytes()
 	return st
 }

@@ -32,7 +32,8 @@ type ObjectServer interface {
 	//
 	// It returns fault.NotFound when there is no such object, fault.Invalid when the range is empty
 	// or not inside the object, and fault.Corrupt when the bytes are damaged. Then it may have
-	// written the pieces before the damage. When w fails, it stops and returns the error of w.
+	// written the pieces before the damage. The same holds for fault.Repairing, after which a later
+	// call may get the rest. When w fails, it stops and returns the error of w.
 	ReadObject(ctx context.Context, id ObjectID, offset, length int64, w io.Writer) error
 
 	// StatObject returns the size and the checksum of an object, or fault.NotFound.

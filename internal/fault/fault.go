@@ -35,6 +35,7 @@ const (
 	MethodNotAllowed      // for example a read of a delete marker by its version
 	Elsewhere             // another server is responsible now, and this one did nothing
 	Busy                  // too much to do: nothing was done, and a later retry may succeed
+	Repairing             // the bytes are damaged, and are being fetched from a backup: ask again soon
 	kindCount
 )
 
@@ -63,6 +64,7 @@ var names = [...]string{
 	MethodNotAllowed: "method not allowed",
 	Elsewhere:        "elsewhere",
 	Busy:             "busy",
+	Repairing:        "repairing",
 }
 
 // The compiler checks that every kind has a name.

@@ -164,10 +164,13 @@ func (s *Store) readLink(
 	ctx context.Context, l cluster.Link, offset, length int64, w io.Writer, newest func() (cluster.Link, error),
 ) error {
 	out := cluster.ClientWriter{W: w}
-	for {
+	for repair := (repairWaiter{}); ; {
 		err := s.readFrom(ctx, l, offset+out.N, length-out.N, &out)
 		if err == nil || out.Err != nil || ctx.Err() != nil {
 			return err
+		}
+		if repair.wait(ctx, l.Server, out.N, err) {
+			continue
 		}
 		now, nerr := newest()
 		if nerr == nil && now == l {

@@ -1,0 +1,421 @@
+package objserver
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/base/checksum"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/pools"
+)
+
+// clinic is a server with backups, a name server that has a name for each object, and a log.
+type clinic struct {
+	cluster.NameServer // nil
+	*testing.T
+	s    *Server
+	fs   *memfs.FS
+	disk *faultfs.FS
+	gen  uint64
+
+	saved    sync.Map // by id: the bytes
+	unnamed  sync.Map
+	finding  atomic.Pointer[func(context.Context) error]
+	mu       sync.Mutex
+	outcomes []Repair
+}
+
+// inClinic runs a test in simulated time.
+func inClinic(t *testing.T, test func(*clinic)) {
+	t.Helper()
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := &clinic{T: t, fs: newFS(t)}
+		c.start(0)
+		defer func() { _ = c.s.Close(context.Background()) }()
+		test(c)
+	})
+}
+
+func (c *clinic) start(inherit uint64) {
+	c.gen++
+	c.disk = faultfs.New(c.fs, 1)
+	opts := testOptions(c.disk, &owner{generation: c.gen, prior: inherit})
+	opts.Repairs, opts.OrphanEvery = &RepairOptions{Backups: c, Log: c}, -1
+	opts.Names = func() ([]cluster.NameServer, error) { return []cluster.NameServer{c}, nil }
+	c.s = open(c.T, opts)
+}
+
+func (c *clinic) must(err error) {
+	if c.Helper(); err != nil {
+		c.Fatal(err)
+	}
+}
+
+func (c *clinic) restart() {
+	c.must(c.s.Close(c.Context()))
+	c.start(c.gen)
+}
+
+// put makes an object that the backups have.
+func (c *clinic) put(data []byte) cluster.ObjectID {
+	id := create(c.T, c.s, data)
+	c.saved.Store(id, data)
+	c.must(c.s.Checkpoint(c.Context()))
+	return id
+}
+
+func (c *clinic) flip(id cluster.ObjectID, at ...int64) (file string) {
+	for _, at := range at {
+		file = flipBit(c.T, c.fs, c.s, id, at)
+	}
+	return file
+}
+
+func (c *clinic) firstBlock(id cluster.ObjectID) pools.Addr {
+	loaded, _, err := c.s.loadObjects([]cluster.ObjectID{id}, true)
+	c.must(err)
+	return loaded[0].list[0].Addr
+}
+
+// isWhole waits for the repairs, and checks that the disk has no damage left.
+func (c *clinic) isWhole(repaired int64) {
+	c.Helper()
+	time.Sleep(time.Minute)
+	if check(c.T, c.s); c.s.Stats().Repaired != repaired {
+		c.Errorf("%d objects were repaired, want %d", c.s.Stats().Repaired, repaired)
+	}
+}
+
+func (c *clinic) lastOutcome() Repair {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.outcomes[len(c.outcomes)-1]
+}
+
+func (c *clinic) FindLinks(_ context.Context, _ cluster.ServiceID, ids []cluster.ObjectID) (
+	found []cluster.LinkHolder, _ error) {
+	for _, id := range ids {
+		if _, unnamed := c.unnamed.Load(id); !unnamed {
+			found = append(found, cluster.LinkHolder{Object: id, Key: id.String()})
+		}
+	}
+	return found, nil
+}
+
+func (c *clinic) ListBuckets(context.Context, cluster.ListBucketsRequest) (page cluster.BucketPage, _ error) {
+	return page, nil
+}
+
+func (c *clinic) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObject, error) {
+	if f := c.finding.Load(); f != nil {
+		if err := (*f)(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if data, ok := c.saved.Load(s.ID); ok {
+		return savedBytes(data.([]byte)), nil
+	}
+	return nil, fault.New(fault.NotFound, "not saved")
+}
+
+func (c *clinic) onFind(f func(context.Context) error) { c.finding.Store(&f) }
+
+type savedBytes []byte
+
+func (b savedBytes) CRC32C() (uint32, bool) { return checksum.CRC32C(b), true }
+
+func (b savedBytes) ReadAt(_ context.Context, p []byte, offset int64) error {
+	copy(p, b[offset:][:len(p)])
+	return nil
+}
+
+func (c *clinic) Damaged() []cluster.ObjectID      { return nil }
+func (c *clinic) Begin(context.Context, []*Repair) {}
+
+func (c *clinic) End(_ context.Context, repairs []*Repair) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range repairs {
+		c.outcomes = append(c.outcomes, *r)
+	}
+}
+
+func (c *clinic) fails(id cluster.ObjectID, size int, kind fault.Kind) {
+	c.Helper()
+	if err := c.s.ReadObject(c.Context(), id, 0, int64(size), io.Discard); fault.KindOf(err) != kind {
+		c.Errorf("the read returns %v, want %v", err, kind)
+	}
+}
+
+func TestReadRepairs(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		for i, tc := range []struct {
+			size, from, length int
+			flips              []int64
+		}{
+			{1, 0, 1, []int64{0}},
+			{5000, 4999, 1, []int64{7}},
+			{200_000, 0, 200_000, []int64{0, 199_999}},
+			{3<<20 + 9, 1<<20 - 1, 2, []int64{1<<20 - 5, 1 << 20}},
+			{17<<20 + 3, 70_000, 17<<20 - 69_997, []int64{70_001, 8<<20 - 1, 8 << 20, 17<<20 + 2}},
+		} {
+			data := content(i, tc.size)
+			id := c.put(data)
+			file := c.flip(id, tc.flips...)
+			var got bytes.Buffer
+			c.must(c.s.ReadObject(c.Context(), id, int64(tc.from), int64(tc.length), &got))
+			if !bytes.Equal(got.Bytes(), data[tc.from:][:tc.length]) {
+				c.Errorf("%+v: other bytes", tc)
+			}
+			c.isWhole(int64(i + 1))
+			if r := c.lastOutcome(); r.Failure != nil || !slices.Contains(r.Files, file) || r.Names[0].Object != id {
+				c.Errorf("%+v: the log has %+v", tc, r)
+			}
+		}
+		if n := c.s.Stats().Corrupt; n != 0 {
+			c.Errorf("%d reads count as failed", n)
+		}
+	})
+}
+
+func TestWrongBackupRepairsNothing(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		id := c.put(content(1, 300_000))
+		c.saved.Store(id, content(2, 300_000))
+		file, before := c.flip(id, 100_000), c.firstBlock(id)
+		c.fails(id, 300_000, fault.Corrupt)
+		time.Sleep(time.Hour)
+		if r := c.lastOutcome(); r.Failure == nil || r.File != file || c.firstBlock(id) != before || len(c.outcomes) != 1 {
+			c.Errorf("the log has %+v", c.outcomes)
+		}
+		c.saved.Store(id, content(1, 300_000))
+		wantBytes(c.T, c.s, id, content(1, 300_000))
+		c.isWhole(1)
+	})
+}
+
+// TestRepairOfClones loses the file of a deleted object whose clone begins and ends inside chunks.
+func TestRepairOfClones(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		data := content(1, 1<<20)
+		origin := c.put(data)
+		part := data[100_000:700_000]
+		id := clone(c.T, c.s, origin, 100_000, part)
+		c.must(c.s.Checkpoint(c.Context()))
+		c.flip(origin, 200_000)
+		c.flip(id, 3) // its own block
+		wantBytes(c.T, c.s, id, part)
+		_, err := c.s.ScrubObjects(c.Context(), cluster.ObjectID{}, ScrubPace{}, func(d Damage) { c.Error(d) })
+		c.must(err)
+		c.isWhole(2)
+
+		unsaved := clone(c.T, c.s, id, 1000, part[1000:300_000])
+		file := c.firstBlock(origin).Name(testDir)
+		c.must(c.s.DeleteObjects(c.Context(), []cluster.ObjectID{origin}))
+		c.saved.Delete(origin)
+		c.saved.Store(id, content(2, len(part)))
+		c.must(c.fs.Remove(file))
+		c.restart()
+		c.fails(id, len(part), fault.Corrupt)
+		c.saved.Store(id, part)
+		wantBytes(c.T, c.s, unsaved, part[1000:300_000])
+		c.isWhole(1)
+		c.saved.Clear()
+		wantBytes(c.T, c.s, id, part)
+		wantBytes(c.T, c.s, clone(c.T, c.s, id, 5, part[5:]), part[5:])
+	})
+}
+
+// TestSlowBackup: a read does not stay in the server, and finds its bytes when it comes back.
+func TestSlowBackup(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		intact := c.put(content(0, 9000))
+		var ids []cluster.ObjectID
+		for i := range 3 * maxWaiting {
+			ids = append(ids, c.put(content(i, 9000)))
+			c.flip(ids[i], 5)
+		}
+		var running, most atomic.Int32
+		c.onFind(func(context.Context) error {
+			most.Store(max(most.Load(), running.Add(1)))
+			defer running.Add(-1)
+			time.Sleep(20 * time.Second)
+			return nil
+		})
+		var readers sync.WaitGroup
+		for i, id := range ids {
+			readers.Go(func() {
+				for ; ; time.Sleep(250 * time.Millisecond) {
+					var got bytes.Buffer
+					begun := time.Now()
+					err := c.s.ReadObject(c.Context(), id, 0, 9000, &got)
+					if time.Since(begun) > 2*patchWait || err == nil && !bytes.Equal(got.Bytes(), content(i, 9000)) {
+						c.Errorf("a read took %v, or has other bytes", time.Since(begun))
+					}
+					if !errors.Is(err, fault.Repairing) {
+						if err != nil {
+							c.Error(err)
+						}
+						return
+					}
+				}
+			})
+		}
+		begun := time.Now()
+		if wantBytes(c.T, c.s, intact, content(0, 9000)); time.Since(begun) > 0 {
+			c.Error("an intact object has waited")
+		}
+		readers.Wait()
+		if time.Sleep(time.Hour); most.Load() > maxPatches+1 {
+			c.Errorf("%d fetches ran together", most.Load())
+		}
+		c.isWhole(int64(len(ids)))
+	})
+}
+
+func TestRepairWhenTheBackupIsBack(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		id := c.put(content(1, 9000))
+		c.flip(id, 5)
+		c.onFind(func(context.Context) error { return fault.New(fault.Unavailable, "away") })
+		c.fails(id, 9000, fault.Corrupt)
+		time.Sleep(10 * time.Second)
+		if st := c.s.Jobs()[0]; st.Name != "repair" || st.LastError != "away" || !c.lastOutcome().Again {
+			c.Errorf("the job is %+v, and the log has %+v", st, c.lastOutcome())
+		}
+		c.finding.Store(nil)
+		c.isWhole(1)
+	})
+}
+
+func TestRepairBringsNothingBack(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		id := c.put(content(1, 300_000))
+		c.flip(id, 5)
+		c.onFind(func(ctx context.Context) error { return c.s.DeleteObjects(ctx, []cluster.ObjectID{id}) })
+		_, err := c.s.Repair(c.Context(), []cluster.ObjectID{id})
+		if c.must(err); !errors.Is(c.lastOutcome().Failure, ErrOvertaken) {
+			c.Errorf("the log has %+v", c.lastOutcome())
+		}
+		c.fails(id, 1, fault.NotFound)
+		c.isWhole(0)
+	})
+}
+
+func TestReadOnAFullDiskOrBadSector(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		id := c.put(content(1, 300_000))
+		c.flip(id, 5)
+		c.disk.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Err: syscall.ENOSPC})
+		wantBytes(c.T, c.s, id, content(1, 300_000))
+		if time.Sleep(30 * time.Second); c.s.Stats().Repaired != 0 {
+			c.Error("a repair has needed no space")
+		}
+		c.disk.Clear()
+		c.isWhole(1)
+
+		c.disk.Add(faultfs.Rule{Ops: faultfs.OpRead, Name: c.firstBlock(id).Name(testDir)})
+		wantBytes(c.T, c.s, id, content(1, 300_000))
+		c.disk.Clear()
+		c.isWhole(2)
+	})
+}
+
+func TestLostPoolFile(t *testing.T) {
+	for name, lose := range map[string]func(c *clinic, file string){
+		"while stopped": func(c *clinic, file string) {
+			c.must(c.fs.Remove(file))
+			c.restart()
+		},
+		"before it is opened": func(c *clinic, file string) {
+			c.restart()
+			c.must(c.fs.Remove(file))
+		},
+		"while it is open": func(c *clinic, file string) {
+			c.saved.Clear() // its bytes can still be read
+			c.must(c.fs.Remove(file))
+		},
+		"its system block": func(c *clinic, file string) {
+			c.saved.Clear()
+			c.must(c.fs.Flip(file, 100, 1))
+			c.s.repairs.beforeScrub(c.Context())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inClinic(t, func(c *clinic) {
+				var ids []cluster.ObjectID
+				for i := range 10 {
+					ids = append(ids, c.put(content(i, 4000)))
+				}
+				lose(c, c.firstBlock(ids[0]).Name(testDir))
+				ids = append(ids, create(c.T, c.s, content(10, 4000))) // it stays pending
+				time.Sleep(time.Minute)
+				c.must(c.s.Checkpoint(c.Context()))
+				c.saved.Clear()
+				c.restart()
+				c.isWhole(0)
+				for i, id := range ids {
+					wantBytes(c.T, c.s, id, content(i, 4000))
+				}
+			})
+		})
+	}
+}
+
+func TestScrubRepairsAHeader(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		id := c.put(content(1, 9<<20))
+		a := c.firstBlock(id)
+		c.saved.Clear()
+		c.must(c.fs.Flip(a.Name(testDir), tiny(0).HeaderOffset(a.Pool, a.Block)+20, 1))
+		_, err := c.s.ScrubObjects(c.Context(), cluster.ObjectID{}, ScrubPace{}, func(d Damage) { c.Error(d) })
+		c.must(err)
+		c.isWhole(1)
+	})
+}
+
+// TestPowerCutDuringARepair: after a cut at any sync, the object is whole or damaged as before.
+func TestPowerCutDuringARepair(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		data := content(1, 1<<20+5000)
+		id := c.put(data)
+		c.flip(id, 5, 1<<20+7)
+		var cuts []*memfs.FS
+		var mu sync.Mutex
+		cut := func(string, string) {
+			mu.Lock()
+			defer mu.Unlock()
+			cuts = append(cuts, c.fs.CrashClone(memfs.Everything), c.fs.CrashClone(memfs.Some(uint64(len(cuts)))))
+		}
+		c.fs.BeforeSync(cut)
+		c.fs.OnSync(cut)
+		wantBytes(c.T, c.s, id, data)
+		c.isWhole(1)
+		c.fs.BeforeSync(nil)
+		c.fs.OnSync(nil)
+		if len(cuts) < 8 {
+			c.Fatalf("only %d cuts", len(cuts))
+		}
+		for _, fs := range cuts {
+			c.must(c.s.Close(c.Context()))
+			c.fs, c.gen = fs, 1
+			c.start(0)
+			wantBytes(c.T, c.s, id, data)
+			time.Sleep(time.Minute)
+			check(c.T, c.s)
+		}
+	})
+}
