@@ -30,6 +30,8 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/gateway/account"
+	"ostor/internal/backup"
+	"ostor/internal/backup/schedule"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 )
@@ -84,6 +86,8 @@ type Server struct {
 	untune   func() // ends TuneRuntime
 	untrace  func() // sends the last traces
 
+	unschedule func() // ends the backups
+
 	hurry     context.CancelFunc // from then on, nothing waits long for a mount that hangs
 	running   context.Context    // ends when Shutdown has stopped the gateway
 	stop      context.CancelFunc
@@ -107,6 +111,9 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	defer func() { err = daemon.ExplainOwner(err, c, o.Dir) }()
+	if err := schedule.Check(c, o.Dir); err != nil {
+		return nil, err
+	}
 	if err := prepareDir(c, o.Dir); err != nil {
 		return nil, err
 	}
@@ -121,7 +128,7 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if err := env.Probe(ctx); err != nil {
 		return nil, err
 	}
-	s = &Server{env: env, untune: func() {}, untrace: func() {}}
+	s = &Server{env: env, untune: func() {}, untrace: func() {}, unschedule: func() {}}
 	s.running, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	patient, hurry := context.WithCancel(s.running)
 	s.hurry = hurry
@@ -161,6 +168,7 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if err = s.announce(o.Announce); err != nil {
 		return s, err
 	}
+	s.unschedule = schedule.Start(s.running, env)
 	for _, service := range slices.Clone(s.services) {
 		s.followers.Go(func() { s.stopWhenRemoved(service) })
 	}
@@ -285,7 +293,7 @@ func (s *Server) startServices(ctx context.Context) error {
 	if s.topology, err = e.Topology(v); err != nil {
 		return err
 	}
-	e.Names = s.topology.NameServers
+	e.Names, e.Backups = s.topology.NameServers, backup.NewFinder(e)
 	if err := e.OwnAll(ctx, append(v.Objects(), v.Names...)); err != nil {
 		return err
 	}
@@ -371,6 +379,7 @@ func (s *Server) Close() error {
 // Shutdown is Close with another limit of time.
 func (s *Server) Shutdown(ctx context.Context) (err error) {
 	s.hurry()
+	s.unschedule()
 	if s.gateway != nil {
 		err = s.gateway.Shutdown(ctx)
 	}

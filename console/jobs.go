@@ -25,6 +25,9 @@ type jobRow struct {
 var jobTitles = map[string]string{
 	"alarms":               "Report the gateway's problems",
 	"audit-webhook":        "Send the audit log to its webhook",
+	"backup":               "Back up the store",
+	"backup-prune":         "Remove old backups",
+	"backup-verify":        "Verify a sample of the backups",
 	"bucket-deletions":     "Finish deleting buckets",
 	"bucket-logs":          "Write access logs of buckets",
 	"configuration-relay":  "Pass on the cluster's configuration",
@@ -46,6 +49,7 @@ var jobTitles = map[string]string{
 	"publish-address":      "Publish the service's address",
 	"records-sync":         "Copy bucket and account records",
 	"records-term":         "Confirm the copy of the records",
+	"repair":               "Repair damaged objects",
 	"replication":          "Replicate objects",
 	"scrub":                "Verify stored objects",
 	"sign-on":              "Withdraw access after single sign-on",

@@ -73,7 +73,10 @@ type Config struct {
 	BackupRate       string `mapstructure:"backup-rate"`       // bytes a second, or "unlimited"; "" = yield to clients
 	BackupKeyFile    string `mapstructure:"backup-key-file"`   // has the passphrase
 	BackupPassphrase string `mapstructure:"backup-passphrase"` // a secret, so there is no flag for it
+	// BackupEvery is how often ostor serve or an agent makes a backup. 0 = it makes none.
+	BackupEvery time.Duration `mapstructure:"backup-every"`
 
+	KeepAllBackups    bool     `mapstructure:"-"` // no setting; backup-keep says never, and is not just unset
 	UnclearPassphrase *Unclear `mapstructure:"-"` // no setting; nil unless a file leaves BackupPassphrase in doubt
 
 	// S3 gateways.
@@ -192,6 +195,10 @@ func (c *Config) Complete(local bool) (err error) {
 	if c.HoldFor < 0 || c.HoldFor > hold.MaxLimit {
 		return fault.New(fault.Invalid, "--hold-for is %s: want 0 to %s", parse.FormatDuration(c.HoldFor),
 			parse.FormatDuration(hold.MaxLimit))
+	}
+	if c.BackupEvery < 0 || c.BackupEvery > 0 && c.BackupEvery < time.Second {
+		return fault.New(fault.Invalid, "--backup-every is %s: want 1s or more, or 0 for no backups",
+			parse.FormatDuration(c.BackupEvery))
 	}
 	if c.Volume != "" {
 		if _, err := cluster.ParseID(c.Volume); err != nil {

@@ -39,6 +39,10 @@ type Env struct {
 	// it before StartObject; nil = they do not look.
 	Names func() ([]cluster.NameServer, error)
 
+	// Backups is where object servers find the right bytes of damaged objects. Set it before
+	// StartObject; nil = there are none.
+	Backups cluster.Backups
+
 	// OnLost is called once when a service may no longer reply: it lost its ownership, or I/O
 	// failed. The process should end without writing anything more.
 	OnLost func(error)

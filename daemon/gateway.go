@@ -71,7 +71,8 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	reg = volumeRegisterer(reg, t.Volume().ID)
 	if err := errors.Join(reg.Register(settingsCollector{t.Settings}), reg.Register(keys),
 		reg.Register(newLossCollector(marksOf(e.FS, t.Volume().ID), t)),
-		reg.Register(newBackupCollector(e.FS)), e.keepLookout(t, reg)); err != nil {
+		reg.Register(newBackupCollector(e.FS)), reg.Register(newRepairCollector(e.FS, t.Volume().ID)),
+		e.keepLookout(t, reg)); err != nil {
 		return nil, errors.Join(err, closer.Close())
 	}
 	id := cluster.NewServiceID(cluster.TypeGateway, uint64(e.Host.ID)>>8)

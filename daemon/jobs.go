@@ -31,6 +31,11 @@ func (e *Env) processJobs() *worker.Group {
 	return e.jobs
 }
 
+// StartJob starts a job of the whole process, which ostor ctl jobs shows. It is worker.Group.Start.
+func (e *Env) StartJob(ctx context.Context, j worker.Job) (stop func()) {
+	return e.processJobs().Start(ctx, j)
+}
+
 // jobTable has the metrics of a job: ostor_job_<name>, with the label name.
 var jobTable = []metric[worker.Status]{
 	{"failing", gauge, "1 while the last round of a background job failed, or the job reports trouble: " +

@@ -12,9 +12,7 @@ import (
 	"ostor/gateway/account"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/observe/logkey"
 	"ostor/internal/ops/loss"
-	"ostor/objserver"
 )
 
 func marksOf(fsys fsbackend.FS, volume cluster.ServiceID) loss.Marks {
@@ -84,41 +82,6 @@ func (e *Env) checkSearched(volume cluster.ServiceID) error {
 			"may have their bytes: stop ostor and run ostor ctl fsck --rebuild", marks[i].Service)
 	}
 	return err
-}
-
-// scrubMarks records what the scrub of one object server finds. Only its goroutine uses it.
-type scrubMarks struct {
-	marks  loss.Marks
-	server cluster.ServiceID
-	log    *slog.Logger
-	found  []loss.Mark // by the running scrub
-}
-
-func (s *scrubMarks) damaged(d objserver.Damage) {
-	if len(s.found) >= loss.MaxObjects {
-		return
-	}
-	before := len(s.found)
-	s.found = append(s.found, loss.Mark{Kind: loss.Damaged, Service: s.server, Object: d.Object})
-	for _, h := range d.Holders { // also of its clones
-		s.found = append(s.found, loss.Mark{Kind: loss.Damaged, Service: s.server, Object: h.Object})
-	}
-	s.logError(s.marks.Add(s.found[before:]...))
-}
-
-// ended removes the marks of objects that a whole scrub has found intact.
-func (s *scrubMarks) ended(whole bool) {
-	if whole {
-		ours := func(m loss.Mark) bool { return m.Kind == loss.Damaged && m.Service == s.server }
-		s.logError(s.marks.Replace(ours, s.found))
-	}
-	s.found = nil
-}
-
-func (s *scrubMarks) logError(err error) {
-	if err != nil {
-		s.log.Warn("cannot record damaged objects for ostor status", logkey.Error, err)
-	}
 }
 
 // newLossCollector exports how many objects of a gateway's volume are known to be lost.

@@ -54,7 +54,7 @@ func (silentServers) EachNameServer(func(cluster.NameServer) error) error { retu
 func TestDamageIsCounted(t *testing.T) {
 	t.Parallel()
 	e, v := volumeInMemory(t)
-	scrub := &scrubMarks{marks: marksOf(e.FS, v.ID), server: v.Objects()[0], log: e.Log}
+	scrub := e.NewDamageLog(v.ID, v.Objects()[0])
 	want := func(when string, n int) {
 		t.Helper()
 		c := newLossCollector(scrub.marks, silentServers{})
@@ -62,12 +62,12 @@ func TestDamageIsCounted(t *testing.T) {
 			t.Errorf("%s: %v objects are lost, want %d", when, c.last, n)
 		}
 	}
-	scrub.damaged(objserver.Damage{Object: cluster.NewObjectID()})
+	scrub.scrubFound(objserver.Damage{Object: cluster.NewObjectID()})
 	want("during the scrub", 1)
-	scrub.ended(true)
+	scrub.scrubEnded(true)
 	want("after the scrub", 1)
-	scrub.ended(false)
+	scrub.scrubEnded(false)
 	want("after a scrub that failed", 1)
-	scrub.ended(true)
+	scrub.scrubEnded(true)
 	want("after a scrub without damage", 0)
 }

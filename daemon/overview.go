@@ -71,6 +71,9 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	if b := o.Backup; b != nil {
 		c.Backup = &admin.Backup{Time: b.Time, Overdue: b.Overdue, Damaged: b.Damaged}
 	}
+	if o.Repairs != nil {
+		c.Repairs = describeRepairs(o.Repairs)
+	}
 	if size > 0 {
 		c.Capacity = &admin.Capacity{TotalBytes: int64(size), UsedBytes: int64(size - min(free, size)),
 			FreeBytes: int64(free)}
@@ -95,6 +98,19 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	}
 	d.addManualHosts(&c)
 	return c, nil
+}
+
+func describeRepairs(r *discovery.Repairs) *admin.Repairs {
+	all := &admin.Repairs{Repaired: r.Repaired, Files: []admin.RepairedFile{}, Unrepairable: []admin.UnrepairableObject{}}
+	for _, f := range r.Files {
+		all.Files = append(all.Files, admin.RepairedFile{File: f.File, HostName: f.HostName(), Time: f.Time,
+			Objects: f.Objects, Last: f.Last})
+	}
+	for _, o := range r.Unrepaired {
+		all.Unrepairable = append(all.Unrepairable, admin.UnrepairableObject{File: o.File, HostName: o.HostName(),
+			Time: o.Time, Name: o.Name, Reason: o.Reason})
+	}
+	return all
 }
 
 // recheckLosses ends the marks of objects that were repaired. Others stay, and count as problems.

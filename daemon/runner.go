@@ -123,11 +123,22 @@ func (r *runner) args(s agent.Start) ([]string, error) {
 // secrets, and settings for which some releases have no flag.
 func (r *runner) variables() []string {
 	c := &r.env.Config
-	return []string{"OSTOR_AUDIT_WEBHOOK=" + c.AuditHook, "OSTOR_AUDIT_TOKEN=" + c.AuditToken,
+	all := []string{"OSTOR_AUDIT_WEBHOOK=" + c.AuditHook, "OSTOR_AUDIT_TOKEN=" + c.AuditToken,
 		"OSTOR_HOLD_FOR=" + c.HoldFor.String(),
 		"OSTOR_SIGV2=" + strconv.FormatBool(allows(c.SigV2)),
 		"OSTOR_DEFAULT_CORS=" + strconv.FormatBool(allows(c.DefaultCORS)),
 		"OSTOR_OLD_METRIC_NAMES=" + strconv.FormatBool(allows(c.OldMetricNames))}
+	backups := map[string]string{"DIR": c.BackupDir, "KEY_FILE": c.BackupKeyFile, "PROFILE": c.BackupProfile,
+		"RATE": c.BackupRate}
+	if c.UnclearPassphrase == nil { // otherwise the service needs the line as it stands in the file
+		backups["PASSPHRASE"] = c.BackupPassphrase
+	}
+	for name, value := range backups {
+		if value != "" {
+			all = append(all, "OSTOR_BACKUP_"+name+"="+value)
+		}
+	}
+	return all
 }
 
 // Start implements agent.Runner.

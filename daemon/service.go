@@ -127,12 +127,16 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 		if e.Config.Scrub == 0 || e.Passive {
 			scrubEvery = -1
 		}
-		scrub := &scrubMarks{marks: marksOf(e.FS, s.past.Volume), server: id, log: s.log}
+		damage := e.NewDamageLog(s.past.Volume, id)
+		var repairs *objserver.RepairOptions
+		if !e.Passive {
+			repairs = &objserver.RepairOptions{Backups: e.Backups, Log: damage}
+		}
 		srv, err := objserver.Open(ctx, objserver.Options{
 			FS: e.FS, Dir: dir, Owner: s.lease, ID: id, Served: uint64(s.past.Generation),
 			Names: e.Names, Tally: e.countOrphans(s), TrashFor: e.Config.Trash,
 			ScrubRate: e.Config.Scrub << 20, ScrubReads: e.Config.Reads, ScrubEvery: scrubEvery,
-			ScrubFound: scrub.damaged, ScrubEnded: scrub.ended,
+			ScrubFound: damage.scrubFound, ScrubEnded: damage.scrubEnded, Repairs: repairs,
 			MemtableBytes: e.Config.Memtable << 20, CacheBytes: e.Config.Cache << 20, LogBytes: e.Config.LogBytes << 20,
 			BufferBytes: e.bufferBytes(), ReadCache: e.reads,
 			StallFor: stallFor, CheckWorkers: 1, Logger: s.log})
@@ -140,7 +144,11 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 			return nil, err
 		}
 		objects := newTimedObjects(srv, s)
-		s.Bytes, s.close, s.prepare, s.serverJobs = objects, srv.Close, srv.PrepareClose, srv.Jobs
+		s.Bytes, s.prepare, s.serverJobs = objects, srv.PrepareClose, srv.Jobs
+		s.close = func(ctx context.Context) error {
+			defer damage.Close()
+			return srv.Close(ctx)
+		}
 		s.metrics = func() []sample { return objectMetrics(srv.Stats(), allows(e.Config.OldMetricNames)) }
 		return rpc.WithCheck(objrpc.Handler(objects), wire.OpCheck, srv.Check), nil
 	})

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"maps"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -29,12 +30,18 @@ type sample struct {
 	name, help string
 	kind       prometheus.ValueType
 	value      float64
-	commits    *redolog.Stats // nil, or a histogram of the times of these commits takes the place of value
-	old        bool           // a name of oldMetrics
+	commits    *redolog.Stats    // nil, or a histogram of the times of these commits takes the place of value
+	old        bool              // a name of oldMetrics
+	labels     prometheus.Labels // its own; nil = none
 }
 
 // metric returns the sample with some labels.
 func (x *sample) metric(labels prometheus.Labels) prometheus.Metric {
+	if x.labels != nil {
+		others := labels
+		labels = maps.Clone(x.labels)
+		maps.Copy(labels, others)
+	}
 	desc := prometheus.NewDesc(x.name, x.help, nil, labels)
 	if x.commits == nil {
 		return prometheus.MustNewConstMetric(desc, x.kind, x.value)
@@ -148,7 +155,7 @@ var objectTable = []metric[objserver.Stats]{
 		func(s *objserver.Stats) float64 { return number(s.CachedBytes) }},
 	{"swept_blocks_total", counter, "blocks of small objects written by checkpoints",
 		func(s *objserver.Stats) float64 { return number(s.SweptBlocks) }},
-	{"corrupt_reads_total", counter, "reads that found damage",
+	{"corrupt_reads_total", counter, "reads that failed because of damage",
 		func(s *objserver.Stats) float64 { return number(s.Corrupt) }},
 
 	{"moved_objects_total", counter, "objects moved to other blocks",
@@ -185,8 +192,10 @@ var objectTable = []metric[objserver.Stats]{
 		func(s *objserver.Stats) float64 { return number(s.ScrubbedBytes) }},
 	{"scrub_damaged_total", counter, "damaged objects found, once in each scrub",
 		func(s *objserver.Stats) float64 { return number(s.ScrubDamaged) }},
-	{"damaged_objects", gauge, "damaged objects found by the last finished scrub",
+	{"damaged_objects", gauge, "damaged objects found by the last finished scrub, and not repaired",
 		func(s *objserver.Stats) float64 { return number(s.DamagedObjects) }},
+	{"repaired_objects_total", counter, "damaged objects that were repaired",
+		func(s *objserver.Stats) float64 { return number(s.Repaired) }},
 }
 
 // storeTable has the metrics of a server's store: ostor_ns_store_<name> and ostor_os_store_<name>.

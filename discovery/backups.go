@@ -19,6 +19,7 @@ const BackupsDir = "control/backups"
 const (
 	goodBackupPrefix    = "good."
 	damagedBackupPrefix = "damaged."
+	verifiedPrefix      = "verified."
 )
 
 // GoodBackupFiles is a shell pattern for the files of [RecordBackup].
@@ -29,9 +30,10 @@ func DamagedBackupFile(repo string) string { return BackupsDir + "/" + damagedBa
 
 // Backups is what a store knows about its backups, apart from name backups.
 type Backups struct {
-	Last    time.Time     // the time of the newest good snapshot, in seconds; zero = none
-	Every   time.Duration // the interval, if a continuous backup made it
-	Damaged []string      // the ids of the repositories in which a verification has found damage, ascending
+	Last     time.Time     // the time of the newest good snapshot, in seconds; zero = none
+	Every    time.Duration // the interval, if a continuous backup made it
+	Damaged  []string      // the ids of the repositories in which a verification has found damage, ascending
+	Verified time.Time     // when a server has last verified a sample; zero = never
 }
 
 // MaxAge returns the age at which the last backup is overdue. Without an interval, one daily backup
@@ -59,6 +61,9 @@ func ReadBackups(fsys fsbackend.FS) (Backups, error) {
 		}
 		if repo, ok := strings.CutPrefix(name, damagedBackupPrefix); ok && isRepositoryID(repo) {
 			b.Damaged = append(b.Damaged, repo)
+		}
+		if at, ok := parseVerified(name); ok && at.After(b.Verified) {
+			b.Verified = at
 		}
 	}
 	return b, nil
@@ -101,6 +106,30 @@ func RecordBackupDamage(fsys fsbackend.FS, repo string, damaged bool) error {
 		return fmt.Errorf("discovery: record the state of repository %s: %w", repo, withKind(err))
 	}
 	return nil
+}
+
+// RecordVerification records that a server has verified a sample of its backups.
+func RecordVerification(fsys fsbackend.FS, at time.Time) error {
+	own := verifiedPrefix + strconv.FormatInt(at.Unix(), 10)
+	names, err := listIfExists(fsys, BackupsDir)
+	if err == nil {
+		err = createBackupRecord(fsys, own)
+	}
+	for _, name := range names {
+		if _, ok := parseVerified(name); err == nil && ok && name != own {
+			err = removeIfExists(fsys, BackupsDir+"/"+name)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("discovery: record the verification: %w", withKind(err))
+	}
+	return nil
+}
+
+func parseVerified(name string) (at time.Time, ok bool) {
+	text, ok := strings.CutPrefix(name, verifiedPrefix)
+	seconds, err := strconv.ParseUint(text, 10, 36)
+	return time.Unix(int64(seconds), 0), ok && err == nil
 }
 
 func createBackupRecord(fsys fsbackend.FS, name string) error {

@@ -51,6 +51,10 @@ type Options struct {
 	// Repair writes wrong region records again, from the object tree. It moves objects without a
 	// name to the trash, unless there are too many in the volume (package objserver).
 	Repair bool
+	// RepairLog returns the log for the repairs of an object server's objects. With it, Repair also
+	// repairs damaged and lost objects, from Backups if that is not nil (repair.go).
+	RepairLog func(cluster.ServiceID) objserver.RepairLog
+	Backups   cluster.Backups
 	// BelieveOrphans moves objects without a name to the trash even if there are many.
 	BelieveOrphans bool
 	OrphanAge      time.Duration // objects younger than this may be without a name; 0 = 48 h
@@ -110,7 +114,7 @@ func Run(ctx context.Context, o Options, report func(Problem)) (s Summary, err e
 		s = r.sum
 	}()
 	steps := []func(context.Context) error{r.openNames, r.checkSlots, r.openObjects, r.repairMoved, r.rebuildMissing,
-		r.rebuildMoved, r.checkServers, r.checkNames, r.recordLosses, r.checkOrphans}
+		r.rebuildMoved, r.checkServers, r.refillMissing, r.checkNames, r.recordLosses, r.checkOrphans}
 	for _, step := range steps {
 		if err := step(ctx); r.newer != nil || err != nil {
 			return r.sum, cmp.Or(r.newer, err)
@@ -281,6 +285,7 @@ func (r *run) objectOptions(id cluster.ServiceID, past discovery.Past, owner Own
 	opts.CacheBytes, opts.MemtableBytes, opts.BufferBytes = r.share(cacheBytes, 1<<20), r.share(memtableBytes, 4<<20),
 		r.share(bufferBytes, 1<<20)
 	opts.Served, opts.Names, opts.BelieveOrphans = uint64(past.Generation), r.allNames, r.o.BelieveOrphans
+	opts.Repairs = r.repairOptions(id)
 	opts.Tally = func(context.Context, cluster.OrphanCount) (cluster.OrphanCount, error) { return r.unnamed, nil }
 	return opts
 }
@@ -381,7 +386,7 @@ func (r *run) checkServers(ctx context.Context) error {
 	}
 	for id, s := range r.openedObjects {
 		r.begin("check object server %s", id)
-		err := r.checkObject(ctx, s)
+		err := r.repairObjects(ctx, id, s)
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -411,7 +416,7 @@ func (r *run) checkServers(ctx context.Context) error {
 		}
 		again := fault.New(fault.Unavailable, "cannot be opened after the repair")
 		if s = r.objects[id]; s != nil {
-			again = r.checkObject(ctx, s)
+			again = r.repairObjects(ctx, id, s)
 		}
 		r.problems(id, again == nil, err)
 	}

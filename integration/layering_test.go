@@ -82,7 +82,7 @@ var arrows = map[string]string{
 	"internal/iam/entity":      "internal/cluster",
 	"internal/iam/miniopolicy": "gateway/policy base",
 	"internal/backup/...": "internal/backup/... internal/ops/... daemon backups discovery nameserver/... " +
-		"fsbackend/... gateway/*/... internal/cli/progress internal/cluster/... base",
+		"fsbackend/... gateway/*/... internal/cli/... internal/cluster/... base",
 	// A repository does not know what it stores, and a backend not what its files mean.
 	"internal/backup/repository": "internal/backup/backend fsbackend internal/cluster base",
 	"internal/backup/backend":    "fsbackend gateway/s3 internal/s3client/... base",
@@ -100,7 +100,7 @@ var arrows = map[string]string{
 	"migrate/...": "gateway/*/... internal/iam/miniopolicy internal/s3client internal/cli/progress " +
 		"internal/cluster base",
 
-	"":                           "daemon discovery fsbackend gateway/account internal/cluster base",
+	"":                           "daemon discovery fsbackend gateway/account internal/backup/... internal/cluster base",
 	"daemon":                     "all", // starts the servers of one process
 	"cmd/...":                    "all",
 	"integration/...":            "all",

@@ -488,6 +488,20 @@ groups:
             Its log names them. Upload them again from another copy, or delete them. Replace a
             failing disk first.
           runbook: docs/recovery.md#objects-are-damaged
+      - alert: OstorDamageRepaired
+        expr: 'time() - max by (host, file) (ostor_repair_time_seconds) < 86400'
+        labels: {severity: warning}
+        annotations:
+          summary: 'Damage in {{ $labels.file }} on host {{ $labels.host }} was repaired'
+          description: 'Nothing is lost. Check the disk below that file, and replace it if it fails.'
+          runbook: docs/backup.md#repairs
+      - alert: OstorDamageUnrepairable
+        expr: 'max by (host, file) (ostor_unrepairable_objects) > 0'
+        labels: {severity: warning}
+        annotations:
+          summary: 'Damage in {{ $labels.file }} on host {{ $labels.host }} cannot be repaired'
+          description: 'ostor ctl status names the objects, and says why. Check the disk too.'
+          runbook: docs/recovery.md#objects-are-damaged
       - alert: OstorDamagedReads
         expr: 'sum by (service) (increase(ostor_os_corrupt_reads_total[1h])) > 0'
         labels: {severity: critical}

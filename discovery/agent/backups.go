@@ -49,8 +49,8 @@ func (h *Health) checkBackups(fsys fsbackend.FS, now time.Time) {
 	}
 	if h.Backup.Overdue {
 		h.add(false, "the last good backup of the whole store is older than "+parse.FormatDuration(b.MaxAge()),
-			"the log of the backup has the cause: journalctl -u 'ostor-backup*'. If you have given up these "+
-				"backups, remove "+discovery.GoodBackupFiles+" in the ostor directory")
+			"the log of the backup has the cause: journalctl -u 'ostor-backup*', or ostor ctl jobs. If you have "+
+				"given up these backups, remove "+discovery.GoodBackupFiles+" in the ostor directory")
 	}
 	for _, repo := range b.Damaged {
 		h.add(false, "a backup of the whole store is damaged",

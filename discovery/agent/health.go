@@ -43,8 +43,9 @@ type Health struct {
 	// connections.
 	Unmanaged int                 `json:"unmanaged"`
 	Volumes   []cluster.ServiceID `json:"volumes"`
-	Problems  []Problem           `json:"problems"`         // the worst first
-	Backup    *Backup             `json:"backup,omitempty"` // nil = not known
+	Problems  []Problem           `json:"problems"`          // the worst first
+	Backup    *Backup             `json:"backup,omitempty"`  // nil = not known
+	Repairs   *discovery.Repairs  `json:"repairs,omitempty"` // nil = there are none
 }
 
 // maxChecked is how many services without a host ReadHealth looks at, and how many that don't
@@ -133,6 +134,7 @@ func readHealth(ctx context.Context, fsys fsbackend.FS, now time.Time, wait time
 		h.checkLosses(fsys, id)
 	}
 	h.checkBackups(fsys, now)
+	h.checkRepairs(fsys, now)
 	h.sortProblems()
 	return h, c, nil
 }

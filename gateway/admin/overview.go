@@ -22,6 +22,32 @@ type Cluster struct {
 	Work     Work      `json:"work"`
 	Version  string    `json:"version,omitempty" doc:"The version of ostor that the answering gateway runs."`
 	Backup   *Backup   `json:"backup,omitempty" doc:"Missing if the state of the backups can't be read."`
+	Repairs  *Repairs  `json:"repairs,omitempty" doc:"Missing if no damage is known."`
+}
+
+// Repairs says where damage was found. A disk that damages data should be replaced.
+type Repairs struct {
+	Repaired     int64                `json:"repaired" doc:"Objects, in about the last 30 days."`
+	Files        []RepairedFile       `json:"files" doc:"The newest 100, the newest first."`
+	Unrepairable []UnrepairableObject `json:"unrepairable" doc:"The newest 100, the newest first."`
+}
+
+// RepairedFile is a file out of which damaged objects were repaired.
+type RepairedFile struct {
+	File     string    `json:"file" doc:"In the store's directory."`
+	HostName string    `json:"hostName" doc:"Where the object server ran."`
+	Time     time.Time `json:"time" doc:"Of the last repair."`
+	Objects  int64     `json:"objects"`
+	Last     string    `json:"last,omitempty" doc:"Bucket and key of the last object."`
+}
+
+// UnrepairableObject is a damaged object whose repair has failed.
+type UnrepairableObject struct {
+	File     string    `json:"file" doc:"In the store's directory."`
+	HostName string    `json:"hostName" doc:"Where the object server ran."`
+	Time     time.Time `json:"time" doc:"Of the last attempt."`
+	Name     string    `json:"name" doc:"Bucket and key."`
+	Reason   string    `json:"reason"`
 }
 
 // Backup is the state of the whole-store backups.

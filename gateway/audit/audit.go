@@ -33,7 +33,7 @@ type Entry struct {
 	Time    time.Time       `json:"time"`
 	ID      string          `json:"id"` // the two lines of a change have the same id
 	State   State           `json:"state"`
-	Via     string          `json:"via"`               // "api", "s3", or "command" for one that uses the mount
+	Via     string          `json:"via"`               // "api", "s3", "repair", or "command" for one that uses the mount
 	Address string          `json:"address,omitempty"` // of the client
 	User    string          `json:"user,omitempty"`    // id of the user that sent the request
 	Action  string          `json:"action"`            // such as change-user
@@ -108,6 +108,14 @@ func (l *Log) Begin(ctx context.Context, e Entry) (end func(before, after any, f
 	}, nil
 }
 
+// Add stores lines about ostor's own changes, with one sync. The caller sets their ID and State.
+func (l *Log) Add(ctx context.Context, entries ...Entry) error {
+	if len(entries) == 0 {
+		return nil
+	}
+	return l.write(afterwards(ctx), entries...)
+}
+
 // afterwards returns the context for a line that does not decide about its request. It is written
 // also when the client has left, and the request is not held for it.
 func afterwards(ctx context.Context) context.Context { return context.WithoutCancel(hold.Without(ctx)) }
@@ -177,9 +185,9 @@ const (
 
 var errHangs = fault.New(fault.Unavailable, "the audit log cannot be written, because its file system does not answer")
 
-// write adds a line, with the hash of the line before. It waits for a short time only, unless its
-// request is held. The line may still be written after an error.
-func (l *Log) write(ctx context.Context, e Entry) error {
+// write adds lines, each with the hash of the line before. It waits for a short time only, unless
+// its request is held. The lines may still be written after an error.
+func (l *Log) write(ctx context.Context, entries ...Entry) error {
 	wait := writeTimeout
 	if begun := l.begun.Load(); begun != 0 && time.Since(time.Unix(0, begun)) > writeTimeout {
 		if hold.Of(ctx) == nil {
@@ -197,9 +205,9 @@ func (l *Log) write(ctx context.Context, e Entry) error {
 	l.begun.Store(time.Now().UnixNano())
 	done := make(chan error, 1)
 	go func() { // ends when the file system answers; there is one at most
-		line, err := l.append(e)
-		if err == nil && l.send != nil {
-			l.send(line)
+		lines, err := l.append(entries)
+		for i := 0; err == nil && l.send != nil && i < len(lines); i++ {
+			l.send(lines[i])
 		}
 		l.begun.Store(0)
 		<-l.turn
@@ -238,35 +246,40 @@ func (t *tail) close() error {
 	return f.Close()
 }
 
-// append adds a line while it holds the lock of the host. All lines go to the newest file, also
+// append adds lines while it holds the lock of the host. All lines go to the newest file, also
 // when the clock was set back.
-func (l *Log) append(e Entry) (line []byte, err error) {
+func (l *Log) append(entries []Entry) (lines [][]byte, err error) {
 	lock, err := l.lock()
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	e.Time = l.now().UTC().Truncate(time.Millisecond)
-	if err := l.findTail(e.Time.Format(monthForm) + extension); err != nil {
+	now := l.now().UTC().Truncate(time.Millisecond)
+	if err := l.findTail(now.Format(monthForm) + extension); err != nil {
 		return nil, errors.Join(err, l.tail.close())
 	}
-	e.Previous = l.tail.previous
-	if line, err = encode(e); err != nil {
-		return nil, err
+	var all []byte
+	previous := l.tail.previous
+	for _, e := range entries {
+		e.Time, e.Previous = now, previous
+		line, err := encode(e)
+		if err != nil {
+			return nil, err
+		}
+		if len(line) >= maxLine {
+			return nil, fault.New(fault.TooLarge, "an entry of %d bytes", len(line))
+		}
+		lines, all, previous = append(lines, line), append(append(all, line...), '\n'), hash(line)
 	}
-	if len(line) >= maxLine {
-		return nil, fault.New(fault.TooLarge, "an entry of %d bytes", len(line))
-	}
-	_, err = l.tail.file.WriteAt(append(line, '\n'), l.tail.end)
+	_, err = l.tail.file.WriteAt(all, l.tail.end)
 	if err == nil {
 		err = l.tail.file.Datasync()
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.tail.close()) // the next call reads the end of the file again
 	}
-	l.tail.end += int64(len(line)) + 1
-	l.tail.previous = hash(line)
-	return line, nil
+	l.tail.end, l.tail.previous = l.tail.end+int64(len(all)), previous
+	return lines, nil
 }
 
 // findTail finds the end of the newest file, and begins a new one for a new month. It is the known

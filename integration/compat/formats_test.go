@@ -34,6 +34,7 @@ var storedFormats = map[string]storedFormat{
 	"origin":            {`discovery:"origin"`, "discovery/origin*"},
 	"orphans":           {`discovery:"orphans"`, "discovery/orphans*"},
 	"catalog":           {`discovery:"catalog"`, "discovery/catalog"},
+	"repairs":           {`discovery:"repairs"`, "discovery/repairs"},
 	"configuration": {
 		`discovery/configuration:"configuration"`, "discovery/configuration/configuration"},
 	"user":         {`gateway/account:"user"`, "gateway/account/user*"},

@@ -30,6 +30,11 @@ type Backup struct {
 	OnlyRunning   bool          // do not start the servers of a stopped store
 	Every         time.Duration // how often Run is called; 0 = not known
 	Terminal      io.Writer     // gets a progress bar, if it is a terminal
+	// Scheduled says that a server makes the backups. It records that of a repository that it
+	// begins: see IsScheduled.
+	Scheduled bool
+	// Pruning calls the step that removes old snapshots, and returns its result. May be nil.
+	Pruning func(ctx context.Context, step func() (removed int, err error)) (int, error)
 
 	repo   *repository.Repository
 	cutAge time.Duration // 0 = firstCutAge
@@ -143,6 +148,11 @@ func (b *Backup) create(ctx context.Context, lock *repository.Lock) error {
 			return err
 		}
 	}
+	if b.Scheduled {
+		if err := record(b.Env.FS, scheduledPrefix, repositoryID(b.Backend)); err != nil {
+			return err
+		}
+	}
 	id, err := identify(b.Env.FS)
 	if err != nil {
 		return err
@@ -225,12 +235,21 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 	return pruning
 }
 
+// PruneDue reports whether repeated backups should remove snapshots again. That reads all names.
+func PruneDue(last, keepSince time.Time) bool {
+	return time.Since(last) >= min(time.Since(keepSince)/10, 24*time.Hour)
+}
+
 func (r *run) prune(ctx context.Context, keepSince time.Time) error {
 	if keepSince.IsZero() {
 		return nil
 	}
 	r.bar.Title("removing old backups")
-	n, err := r.writer.Prune(ctx, keepSince)
+	step := func() (int, error) { return r.writer.Prune(ctx, keepSince) }
+	if direct := step; r.Pruning != nil {
+		step = func() (int, error) { return r.Pruning(ctx, direct) }
+	}
+	n, err := step()
 	if r.report.Removed += n; errors.Is(err, repository.ErrLacking) {
 		r.note("%v", err)
 		return nil

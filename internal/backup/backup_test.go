@@ -21,7 +21,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ostor"
 	"ostor/daemon"
 	"ostor/internal/backup/backend"
 	"ostor/internal/backup/repository"
@@ -35,9 +34,13 @@ import (
 type store struct {
 	*testing.T
 	Backup
-	server *ostor.Server
+	server io.Closer
+	keys   s3client.Keys
 	client *s3client.Client
 }
+
+// StartStore is set by start_test.go.
+var StartStore func(context.Context, string, *daemon.Config) (_ io.Closer, endpoint string, _ s3client.Keys)
 
 var quiet = slog.New(slog.DiscardHandler)
 
@@ -65,9 +68,9 @@ func serve(t *testing.T, dir string) *store {
 }
 
 func (s *store) start() {
-	s.server = must(ostor.Start(s.Context(), ostor.Options{Dir: s.Env.Path, Config: &s.Env.Config}))
-	s.client = &s3client.Client{Endpoint: *must(url.Parse(s.server.Endpoint)), Send: http.DefaultTransport.RoundTrip,
-		Keys: s3client.Static(s3client.Keys{AccessKey: s.server.AccessKey, SecretKey: s.server.SecretKey})}
+	server, endpoint, keys := StartStore(s.Context(), s.Env.Path, &s.Env.Config)
+	s.server, s.keys, s.client = server, keys, &s3client.Client{Endpoint: *must(url.Parse(endpoint)),
+		Send: http.DefaultTransport.RoundTrip, Keys: s3client.Static(keys)}
 }
 
 // do sends "METHOD bucket/key?query", and returns the body, the ETag or the code of the error.

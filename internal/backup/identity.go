@@ -40,9 +40,16 @@ const identityPrefix = "store."
 
 // More empty files of the store, with an id after the prefix.
 const (
-	repositoryPrefix = "place."  // the store has, or had, a repository in this backend
-	unreadPrefix     = "unread." // see AskToRead
+	repositoryPrefix = "place."     // the store has, or had, a repository in this backend
+	unreadPrefix     = "unread."    // see AskToRead
+	scheduledPrefix  = "scheduled." // see IsScheduled
 )
+
+// IsScheduled reports whether a Scheduled backup has begun the repository.
+func (b *Backup) IsScheduled() (bool, error) {
+	ids, err := records(b.Env.FS, scheduledPrefix)
+	return slices.Contains(ids, repositoryID(b.Backend)), err
+}
 
 // AskToRead lets the next backup read all files of a repository. It is for a verification that has
 // found damage, and cannot leave its note in the repository.

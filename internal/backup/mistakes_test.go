@@ -39,7 +39,7 @@ func TestRepositoryInTheStoreItself(t *testing.T) {
 	s.do("PUT vault", "")
 	file := filepath.Join(t.TempDir(), "config")
 	must(0, os.WriteFile(file, fmt.Appendf(nil, "[profile p]\nendpoint_url=%s\naws_access_key_id=%s\n"+
-		"aws_secret_access_key=%s\n", s.server.Endpoint, s.server.AccessKey, s.server.SecretKey), 0o600))
+		"aws_secret_access_key=%s\n", &s.client.Endpoint, s.keys.AccessKey, s.keys.SecretKey), 0o600))
 	t.Setenv("AWS_CONFIG_FILE", file)
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	t.Setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:1") // the profile comes first

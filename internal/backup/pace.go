@@ -7,7 +7,9 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"ostor/daemon"
 	"ostor/internal/base/pause"
+	"ostor/internal/text/parse"
 )
 
 // Rate limits a backup to so many bytes a second, or is one of the constants.
@@ -19,6 +21,20 @@ const (
 	// Unlimited never waits.
 	Unlimited Rate = -1
 )
+
+// RateOf returns the setting backup-rate.
+func RateOf(c daemon.Config) Rate {
+	bytes, _ := parse.Rate(c.BackupRate) // the settings are checked
+	return Rate(bytes)
+}
+
+// Steady returns the rate for work that cannot tell how busy the store is.
+func (r Rate) Steady() Rate {
+	if r == Auto {
+		return 128 << 20
+	}
+	return r
+}
 
 // With Auto, a backup begins work only in the first part of each period. Time is the measure
 // because it fits any disk, network and size of objects.

@@ -24,13 +24,16 @@ import (
 //     volume.grace, which counts once for the server and not for each object.
 //  4. When the reads of a server have only timed out for volume.patience, its other objects count
 //     as lost without a try.
+//  5. A server that fetches damaged bytes from a backup gets volume.patience for them. Then the
+//     object counts as lost.
 
 // errLost says that an object server runs, and does not give the right bytes of an object.
 var errLost = errors.New("the store cannot read it")
 
 // orLost turns the errors that another try cannot change into errLost.
 func orLost(err error) error {
-	if kind := fault.KindOf(err); kind == fault.NotFound || kind == fault.Corrupt || kind == fault.Invalid {
+	if kind := fault.KindOf(err); kind == fault.NotFound || kind == fault.Corrupt || kind == fault.Invalid ||
+		kind == fault.Repairing {
 		return errLost
 	}
 	return err

@@ -30,9 +30,10 @@ type volume struct {
 	troubles sync.Map // a *trouble for each object server
 }
 
-var errStopped = fault.New(fault.Unavailable, "no name server answers: is ostor running?")
+// ErrStopped says that a store does not run.
+var ErrStopped = fault.New(fault.Unavailable, "no name server answers: is ostor running?")
 
-// openVolume returns errStopped for a stopped volume, unless it may start the servers.
+// openVolume returns ErrStopped for a stopped volume, unless it may start the servers.
 func openVolume(ctx context.Context, e *daemon.Env, id cluster.ServiceID, mayStart bool) (*volume, error) {
 	desc, err := discovery.LoadVolume(e.FS, id)
 	if err == nil && !e.Restores {
@@ -46,7 +47,7 @@ func openVolume(ctx context.Context, e *daemon.Env, id cluster.ServiceID, maySta
 		return nil, err
 	}
 	if !running && !mayStart {
-		return nil, errStopped
+		return nil, ErrStopped
 	}
 	t, err := e.Topology(desc)
 	if err != nil {
@@ -124,7 +125,8 @@ func (v *volume) getBucket(ctx context.Context, name string) (cluster.Bucket, er
 // passes reports whether an error of a service may end by itself.
 func passes(err error) bool {
 	kind := fault.KindOf(err)
-	return kind == fault.Unavailable || kind == fault.Busy || kind == fault.Stale || kind == fault.Elsewhere
+	return kind == fault.Unavailable || kind == fault.Busy || kind == fault.Stale || kind == fault.Elsewhere ||
+		kind == fault.Repairing
 }
 
 // patiently repeats a call to services while they are down or busy.

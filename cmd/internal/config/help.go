@@ -58,13 +58,16 @@ var help = map[string]string{
 	"dry-run":     "check that the service could start here, without taking it from its owner",
 	"gateway":     "run an S3 gateway that listens on `ADDR`; may be repeated",
 
-	"garbage-delay":   "time between a delete and the freeing of its bytes",
-	"backup-dir":      "`REPOSITORY` of the backups: a directory, or s3://BUCKET/PREFIX; name backups need a directory",
+	"garbage-delay": "time between a delete and the freeing of its bytes",
+	"backup-dir": "`REPOSITORY` of the backups, from which servers also repair damage: a directory, or " +
+		"s3://BUCKET/PREFIX; name backups need a directory",
+	"backup-every":    "back up the whole store to --backup-dir in each `INTERVAL`, such as 1m; 0 makes no backups",
 	"backup-key-file": "`FILE` with the passphrase or key that encrypts the repository (default none)",
 	"backup-profile":  "`NAME` of the AWS profile with the endpoint and keys for s3:// (default as the AWS tools)",
-	"backup-rate": "`BYTES` a second for backups, such as 50MiB, or unlimited; auto yields to clients " +
+	"backup-rate": "`BYTES` a second for backups and repairs, such as 50MiB, or unlimited; auto yields to clients " +
 		"(default auto)",
-	"backup-keep":  "remove snapshots and name backups older than `AGE`, such as 30d (default never)",
+	"backup-keep": "remove snapshots and name backups older than `AGE`, such as 30d (default never, but 30d in a " +
+		"repository that --backup-every has begun)",
 	"cache":        "`MIB` of B-tree page cache per service",
 	"memtable":     "`MIB` of changes in memory per service before a checkpoint",
 	"log-size":     "`MIB` of redo log per service before a checkpoint; bounds the recovery time",

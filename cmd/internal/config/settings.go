@@ -131,7 +131,7 @@ func (l *loader) note(name string, v value, message, advice string) {
 
 // amount reads a number or a size.
 func amount(name, text string) (int64, error) {
-	if (name == "memory" || name == "scrub-rate") && isOff(text) {
+	if (name == "memory" || name == "scrub-rate") && parse.IsOff(text) {
 		return 0, nil
 	}
 	if strings.HasPrefix(name, "scrub-") {
@@ -151,6 +151,9 @@ func (l *loader) duration(name string, v value) (time.Duration, error) {
 		n >= time.Second && n%time.Second == 0 {
 		l.note(name, v, "a duration without a unit counts as nanoseconds", "write "+parse.FormatDuration(n))
 		return n, nil
+	}
+	if name == "backup-every" && parse.IsOff(v.text) {
+		return 0, nil
 	}
 	d, err := parse.Duration(v.text)
 	switch {

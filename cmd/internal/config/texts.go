@@ -64,9 +64,10 @@ func (l *loader) text(name string, v value) (string, error) {
 	case !special:
 		return parse.Trim(text), nil
 	case name == "backup-keep" && parse.Trim(text) == "0": // see age
-	case kind.optional && isOff(text) && name == "console":
+	case kind.optional && parse.IsOff(text) && name == "console":
 		return daemon.NoConsole, nil
-	case kind.optional && isOff(text):
+	case kind.optional && parse.IsOff(text):
+		l.config.KeepAllBackups = l.config.KeepAllBackups || name == "backup-keep"
 		return "", nil
 	}
 	read, err := kind.read(v.text)
@@ -81,10 +82,6 @@ func (l *loader) text(name string, v value) (string, error) {
 		l.note(name, v, "each backup removes nearly all older ones", minutesAdvice)
 	}
 	return read, err
-}
-
-func isOff(text string) bool {
-	return slices.Contains([]string{"false", "no", "off", "0", "none", "never"}, strings.ToLower(parse.Trim(text)))
 }
 
 func isOn(text string) bool {
@@ -123,24 +120,8 @@ func age(text string) (string, error) {
 }
 
 func rate(text string) (string, error) {
-	_, err := ParseRate(text)
+	_, err := parse.Rate(text)
 	return parse.Trim(text), err
-}
-
-// ParseRate returns backup-rate in bytes a second, 0 for auto, and -1 for no limit. A bare number
-// is in MiB, as for scrub-rate.
-func ParseRate(text string) (int64, error) {
-	switch word := strings.ToLower(parse.Trim(text)); {
-	case word == "" || word == "auto":
-		return 0, nil
-	case word == "unlimited" || word == "0" || isOff(word):
-		return -1, nil
-	}
-	bytes, err := parse.Size(strings.TrimSuffix(parse.Trim(text), "/s"), parse.MiB)
-	if err == nil && bytes == 0 {
-		return -1, nil
-	}
-	return bytes, err
 }
 
 // list reads a setting that has several values. A single text has commas between them.

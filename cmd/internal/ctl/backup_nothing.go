@@ -11,7 +11,7 @@ import (
 
 	"ostor/backups"
 	"ostor/daemon"
-	"ostor/fsbackend"
+	"ostor/internal/backup"
 	"ostor/internal/backup/backend"
 	"ostor/internal/backup/repository"
 	"ostor/internal/fault"
@@ -38,17 +38,11 @@ func whyNoBackups(ctx context.Context, c daemon.Config) (unused bool, cause erro
 	if err != nil {
 		return false, err
 	}
-	if slices.ContainsFunc(entries, isForeign) {
+	if slices.ContainsFunc(entries, backup.IsForeign) {
 		return false, fault.New(fault.NotFound, "%s has other files, but no backups: check its name", dir)
 	}
 	return true, fault.New(fault.NotFound, "%s has no backups: is it the right directory, and is its file system "+
 		"mounted?", dir)
-}
-
-// isForeign is false for what a file system or an interrupted first backup leaves in a directory.
-func isForeign(e fs.DirEntry) bool {
-	return !backups.IsOwn(e) && !fsbackend.IsClutter(e.Name()) &&
-		!slices.Contains([]string{"lost+found", "lock", "locks", "header", backend.Unfinished}, e.Name())
 }
 
 // findBackups returns a backend with backups above --backup-dir, or up to two directories below it.

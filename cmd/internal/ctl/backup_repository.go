@@ -1,63 +1,54 @@
 package ctl
 
 import (
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime/debug"
-	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
-	"golang.org/x/text/unicode/norm"
 
 	"ostor/daemon"
 	"ostor/internal/backup"
 	"ostor/internal/backup/backend"
+	"ostor/internal/backup/passphrase"
 	"ostor/internal/backup/repository"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
-	"ostor/internal/text/parse"
 )
 
 // repositoryFlags are the settings that open backups.
 var repositoryFlags = []string{"backup-dir", "backup-key-file", "backup-profile"}
 
 // openBackend returns --backup-dir, and the passphrase with which a backup writes to it.
-func openBackend(cmd *cobra.Command, c daemon.Config, newDir bool) (p backend.Backend, passphrase string, err error) {
+func openBackend(cmd *cobra.Command, c daemon.Config, newDir bool) (p backend.Backend, text string, err error) {
 	p, key, err := findBackend(cmd, c)
 	if err != nil {
 		return nil, "", err
 	}
-	if dir, isDir := p.(backend.Dir); isDir && newDir && key.flaw != "" && isNewDir(c, string(dir)) {
-		return nil, "", key.refusal()
+	if dir, isDir := p.(backend.Dir); isDir && newDir && key.Refusal() != nil && backup.IsNewDir(c, string(dir)) {
+		return nil, "", key.Refusal()
 	}
 	warn := progressOf(result{cmd: cmd})
-	passphrase, err = key.forBackup(cmd.Context(), p, c, warn)
-	if dir, isDir := p.(backend.Dir); isDir && passphrase != "" {
+	text, err = key.ForBackup(cmd.Context(), p, c, warn)
+	if dir, isDir := p.(backend.Dir); isDir && text != "" {
 		warnOfPlainNames(string(dir), warn)
 	}
-	return p, passphrase, err
+	return p, text, err
 }
 
 // findBackend returns --backup-dir, and its key.
-func findBackend(cmd *cobra.Command, c daemon.Config) (p backend.Backend, key backupKey, err error) {
+func findBackend(cmd *cobra.Command, c daemon.Config) (p backend.Backend, key passphrase.Key, err error) {
 	if os.Getenv("GOGC") == "" { // most of the heap is the index and buffers, which cost the collector little
 		debug.SetGCPercent(40)
 	}
-	text, err := backupDir(c)
-	if err == nil && !backend.IsURL(text) {
-		text, err = filepath.Abs(text)
-	}
-	if err != nil {
+	if c.BackupDir, err = backupDir(c); err != nil {
 		return nil, key, err
 	}
-	if key, err = keyOf(c); err == nil {
-		p, err = backend.Open(cmd.Context(), text, c.BackupProfile)
+	if key, err = passphrase.Of(c); err == nil {
+		p, err = backup.OpenBackend(cmd.Context(), c)
 	}
 	return p, key, cli.Usage(err)
 }
@@ -101,65 +92,22 @@ func looksAttacked(err error) bool {
 }
 
 // unlock asks for a missing passphrase on a terminal.
-func unlock(cmd *cobra.Command, p backend.Backend, key backupKey) (*repository.Repository, error) {
+func unlock(cmd *cobra.Command, p backend.Backend, key passphrase.Key) (*repository.Repository, error) {
 	warn := progressOf(result{cmd: cmd})
-	a, _, err := key.open(cmd.Context(), p, warn)
+	a, _, err := key.Open(cmd.Context(), p, repository.Open, warn)
 	in, ok := cmd.InOrStdin().(*os.File)
 	if !errors.Is(err, repository.ErrEncrypted) || !ok || !term.IsTerminal(int(in.Fd())) {
 		return a, err
 	}
-	passphrase, err := readPassword(cmd, "Passphrase of the backups: ")
+	typed, err := readPassword(cmd, "Passphrase of the backups: ")
 	if err != nil {
 		return nil, err
 	}
-	a, _, err = newBackupKey([]byte(passphrase), "the passphrase", daemon.Config{}).open(cmd.Context(), p, warn)
+	a, _, err = passphrase.Typed(typed).Open(cmd.Context(), p, repository.Open, warn)
 	return a, err
 }
 
 // mayHaveContents is false for a directory that has at most backups of names.
 func mayHaveContents(cmd *cobra.Command, dir string) bool {
 	return backend.IsURL(dir) || dir != "" && repository.Exists(cmd.Context(), backend.Dir(dir))
-}
-
-func keyOf(c daemon.Config) (none backupKey, err error) {
-	b, source := []byte(c.BackupPassphrase), "OSTOR_BACKUP_PASSPHRASE"
-	value, set := os.LookupEnv(source)
-	switch {
-	case c.BackupKeyFile == "" && len(b) == 0 && (!set || value != ""):
-		return newBackupKey(nil, source, c), nil
-	case c.BackupKeyFile != "" && len(b) > 0:
-		return none, fault.New(fault.Invalid, "both backup-key-file and backup-passphrase are set: remove one")
-	case c.BackupKeyFile == "" && !set:
-		source = "backup-passphrase"
-	case c.BackupKeyFile != "":
-		b, err = parse.ReadFile(c.BackupKeyFile, parse.BackupKeyLimit)
-		if source = c.BackupKeyFile; err != nil {
-			return none, fault.Wrap(fault.Invalid, err, "--backup-key-file")
-		}
-	}
-	passphrase := passphraseIn(b)
-	if int64(len(b)) > parse.BackupKeyLimit.Bytes {
-		return none, fault.New(fault.Invalid, "%s is larger than 64 KiB, so it is no passphrase or key", source)
-	} else if passphrase == "" { // a script whose secret is missing must not write plain backups
-		return none, fault.New(fault.Invalid, "%s is empty: give it the passphrase, or leave it out", source)
-	}
-	return newBackupKey(b, source, c), nil
-}
-
-// passphraseIn gives the same result however an editor or a keyboard has written a text. It must
-// never change: internal/backup/repository/FORMAT.md.
-func passphraseIn(b []byte) string {
-	text := parse.Secret(b)
-	if !utf8.ValidString(text) {
-		return hex.EncodeToString(b)
-	}
-	var lines []string
-	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\r' || r == '\n' }) {
-		if line = parse.Trim(line); strings.HasPrefix(line, "AGE-SECRET-KEY-") {
-			return line // without the comments of age-keygen
-		} else if line != "" {
-			lines = append(lines, line)
-		}
-	}
-	return norm.NFC.String(strings.Join(lines, "\n"))
 }

@@ -50,7 +50,7 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 	bar := progress.Start(out.cmd.ErrOrStderr(), "verifying", progress.Bytes)
 	out.cmd.SetOut(bar.Above(out.cmd.OutOrStdout()))
 	affected := 0
-	v := backup.Verification{Share: share, Rate: rateOf(c), Bar: bar,
+	v := backup.Verification{Share: share, Rate: backup.RateOf(c), Bar: bar,
 		Affected: func(o backup.Object, since repository.SnapshotName) {
 			affected++
 			_ = out.print(fields{"damaged": o, "since": since.String()}, "damaged: %s, saved at %s", o, since)

@@ -7,11 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"ostor/cmd/internal/config"
-	"ostor/daemon"
 	"ostor/internal/backup"
-	"ostor/internal/backup/backend"
-	"ostor/internal/backup/names"
 	"ostor/internal/backup/repository"
 	"ostor/internal/base/pause"
 	"ostor/internal/cli"
@@ -23,12 +19,12 @@ import (
 // backupWhole makes one backup, or one in each interval.
 func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 	ctx, e := out.cmd.Context(), b.Env
-	b.Rate, b.Terminal = rateOf(e.Config), out.cmd.ErrOrStderr()
+	b.Rate, b.Terminal = backup.RateOf(e.Config), out.cmd.ErrOrStderr()
 	if b.Backend, b.Passphrase, err = openBackend(out.cmd, e.Config, newDir); err != nil {
 		return err
 	}
 	if newDir {
-		if err := prepareDir(ctx, b, progressOf(out)); err != nil {
+		if err := b.PrepareDir(ctx, progressOf(out)); err != nil {
 			return err
 		}
 	}
@@ -45,11 +41,6 @@ func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 	return err
 }
 
-func rateOf(c daemon.Config) backup.Rate {
-	rate, _ := config.ParseRate(c.BackupRate) // the settings are checked
-	return backup.Rate(rate)
-}
-
 // backupEvery goes on after failures, unless the first backup shows that the settings are wrong.
 func backupEvery(ctx context.Context, b *backup.Backup, out result) error {
 	var pruned time.Time
@@ -59,7 +50,7 @@ func backupEvery(ctx context.Context, b *backup.Backup, out result) error {
 		if err != nil {
 			return err
 		}
-		if begun.Sub(pruned) < min(begun.Sub(keepSince)/10, 24*time.Hour) { // removing reads all names
+		if !backup.PruneDue(pruned, keepSince) {
 			keepSince = time.Time{}
 		}
 		saved, err := backupOnce(ctx, b, out, keepSince)
@@ -85,21 +76,12 @@ func backupEvery(ctx context.Context, b *backup.Backup, out result) error {
 }
 
 func backupOnce(ctx context.Context, b *backup.Backup, out result, keepSince time.Time) (saved bool, err error) {
-	dir, isDir := b.Backend.(backend.Dir)
-	if isDir {
-		if err := names.CheckDir(b.Env, string(dir), !repository.Exists(ctx, dir)); err != nil {
-			return false, err
-		}
-	}
-	r, err := b.Run(ctx, keepSince)
+	r, err := b.RunChecked(ctx, keepSince)
 	for _, note := range r.Notes {
 		progressOf(out)(escape.Line(note))
 	}
 	if r.Snapshot == nil {
 		return false, err
-	}
-	if isDir {
-		names.RememberDir(b.Env, string(dir))
 	}
 	printing := printBackup(out, b, &r)
 	return true, cmp.Or(printing, err)

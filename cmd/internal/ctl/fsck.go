@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
 	"ostor/fsck"
+	"ostor/internal/backup"
 	"ostor/internal/cli"
 	"ostor/internal/cli/progress"
 	"ostor/internal/cluster"
@@ -41,8 +43,11 @@ ends. It verifies that
 for a week (see ostor ctl trash). If more than ten objects and more than a tenth of the volume have no
 name, a name server has probably lost names. Then --repair leaves them alone, unless you add
 --believe-orphans. It also leaves objects alone that are older than the names of a name server (see
-ostor ctl confirm-names). It never removes a name: if the bytes of an object are lost, delete the
-object or upload it again.
+ostor ctl confirm-names). It never removes a name.
+
+--repair also repairs objects that are damaged or lost, from the backups in --backup-dir. Add
+--payloads to find the damage that nobody has read yet. If no backup has an object, delete it or
+upload it again.
 
 After a restore, --repair and --rebuild give names the objects that ostor has moved since the backup.
 Each check of a whole volume tells ostor status which contents are lost.
@@ -68,15 +73,17 @@ failed; 2 wrong usage.`,
   ostor ctl fsck /mnt/cluster/ostor --payloads
   ostor ctl fsck /mnt/cluster/ostor --service 0800000000000000
   ostor ctl fsck /mnt/cluster/ostor --repair
+  ostor ctl fsck /mnt/cluster/ostor --payloads --repair --backup-dir /backup/ostor
   ostor ctl fsck /mnt/cluster/ostor --rebuild
   ostor ctl fsck /mnt/cluster/ostor --rebuild --object-server 1000000000000003 --json`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	settings := config.Add(cmd, "local-dir", "run-dir", "profile", "takeover", "volume", "log", "log-json",
-		"service", "tls-cert", "tls-key", "tls-ca")
+		"service", "tls-cert", "tls-key", "tls-ca", "backup-dir", "backup-key-file", "backup-profile", "backup-rate")
 	f := cmd.Flags()
 	f.BoolVar(&o.Payloads, "payloads", false, "also read and verify every byte of every object")
-	f.BoolVar(&o.Repair, "repair", false, "repair bitmaps, and move objects without a name to the trash")
+	f.BoolVar(&o.Repair, "repair", false,
+		"repair bitmaps and damaged objects, and move objects without a name to the trash")
 	f.BoolVar(&o.BelieveOrphans, "believe-orphans", false,
 		"with --repair: move objects without a name to the trash, even if there are many")
 	f.BoolVar(&o.Rebuild, "rebuild", false,
@@ -132,6 +139,8 @@ func runFsck(cmd *cobra.Command, e *daemon.Env, o fsck.Options, asJSON bool) err
 	}
 	out := printer(bar.Above(cmd.OutOrStdout()), asJSON)
 	o.Volume, o.Rebuilt = v, out.rebuilt
+	e.Config.BackupRate = cmp.Or(e.Config.BackupRate, "unlimited") // no client waits
+	e.Backups = backup.NewFinder(e)
 	s, err := repair.CheckVolume(cmd.Context(), e, o, bar, out.problem)
 	if s != nil {
 		out.summary(v.ID, *s)

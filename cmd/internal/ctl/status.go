@@ -14,6 +14,7 @@ import (
 	"ostor/cmd/internal/config"
 	"ostor/cmd/internal/status"
 	"ostor/daemon"
+	"ostor/discovery"
 	"ostor/discovery/agent"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
@@ -30,6 +31,7 @@ const (
 
 // Limits of status.
 const (
+	shownRepairs  = 3
 	shownProblems = 8                // so that the status fits on one screen
 	statusLimit   = 20 * time.Second // a host that seems to be silent takes 7 s
 )
@@ -55,6 +57,9 @@ while the configuration service is down, and takes about as long for 2,000 servi
 
 It also reports contents that a read, the scrub, a restore or fsck has found lost or damaged, until
 they are recovered, uploaded again or deleted. It does not search for such objects: ostor ctl fsck does.
+
+It shows the repairs of the last 30 days, and the objects that could not be repaired, with the file and
+the host where the damage was. A repair leaves the cluster healthy.
 
 It shows the age of the last good backup of the whole store. An overdue or damaged backup makes the
 cluster degraded. A store that never had such a backup is healthy.
@@ -181,6 +186,9 @@ func printReport(w io.Writer, s *status.Report) error {
 	line("last backup", cli.Hint(s.Backup.String()))
 	line("directory", s.Dir)
 	line("version", s.Version+" (on this host)")
+	if s.Repairs != nil {
+		printRepairs(&b, s.Repairs)
+	}
 	for i, p := range s.Problems {
 		if i == shownProblems {
 			fmt.Fprintf(&b, "\n%s more: see %s status --json\n", parse.FormatCount(len(s.Problems)-i, "problem"),
@@ -191,4 +199,29 @@ func printReport(w io.Writer, s *status.Report) error {
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// printRepairs prints the newest rows.
+func printRepairs(w io.Writer, r *discovery.Repairs) {
+	more := func(all int, what string) {
+		if all > shownRepairs {
+			fmt.Fprintf(w, "  and more %s: see %s status --json\n", what, cli.Hint("ostor ctl"))
+		}
+	}
+	if len(r.Files) > 0 {
+		fmt.Fprintf(w, "\nRepaired: %s. Check the disks below these files, and replace one that fails:\n",
+			parse.FormatCount(int(r.Repaired), "damaged object"))
+	}
+	for _, f := range r.Files[:min(len(r.Files), shownRepairs)] {
+		escape.Printf(w, "  %s  %s on host %s: %s\n", f.Time.Local().Format(time.DateTime), f.File, f.HostName(),
+			parse.FormatCount(int(f.Objects), "object"))
+	}
+	more(len(r.Files), "files")
+	if len(r.Unrepaired) > 0 {
+		fmt.Fprint(w, "\nUnrepairable:\n")
+	}
+	for _, o := range r.Unrepaired[:min(len(r.Unrepaired), shownRepairs)] {
+		escape.Printf(w, "  %s, in %s on host %s\n    %s\n", o.Name, o.File, o.HostName(), o.Reason)
+	}
+	more(len(r.Unrepaired), "objects")
 }

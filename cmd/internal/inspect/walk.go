@@ -187,6 +187,9 @@ func (in *inspector) dispatch(f *file) error {
 	case strings.HasSuffix(up, "/"+discovery.BackupsDir) && slices.Contains(backupRecords, note):
 		in.line(f.abs, 0, "backup", field{"what", note}, field{"name", suffix})
 		return nil
+	case strings.HasSuffix(up, "/"+discovery.RepairsDir) && idOf(note) != 0:
+		in.line(f.abs, 0, "repairs", field{"service", note})
+		return nil
 	case isLog:
 		f.number = segment
 		return in.log(f)
@@ -277,7 +280,7 @@ func (in *inspector) dispatch(f *file) error {
 }
 
 // backupRecords begin the names of the files in discovery.BackupsDir.
-var backupRecords = []string{"catalog", "damaged", "good", "place", "store", "unread"}
+var backupRecords = []string{"catalog", "damaged", "good", "place", "scheduled", "store", "unread", "verified"}
 
 // idOf reads an id of 16 digits; 0 is none.
 func idOf(name string) cluster.ServiceID {

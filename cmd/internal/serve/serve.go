@@ -27,7 +27,8 @@ var serveSettings = []string{"listen", "domain", "website-domain", "region", "ac
 	"oidc-ca", "oidc-token", "console", "public-url", "ns", "os", "volume", "metrics", "metrics-token", "traces",
 	"log", "log-json", "local-dir", "run-dir", "profile", "new", "takeover", "memory", "cluster-key",
 	"garbage-delay", "cache", "memtable", "log-size", "scrub-rate", "scrub-reads", "trash-for", "sigv2",
-	"default-cors", "old-metric-names", "sign-on", "hold-for"}
+	"default-cors", "old-metric-names", "sign-on", "hold-for", "backup-dir", "backup-every",
+	"backup-keep", "backup-key-file", "backup-profile", "backup-rate"}
 
 // firstSteps are the settings of serve that have no flag.
 var firstSteps = []string{"root-user", "root-user-file", "root-password", "root-password-file", "default-buckets"}
@@ -56,12 +57,16 @@ An empty directory can also be the mount point of a file system that is not moun
 no new store where this host has served one before, nor where /etc/fstab or a systemd unit has a
 mount that is missing. --new makes it all the same.
 
+With --backup-dir, serve repairs damaged objects from the backups there. With --backup-every it also
+makes them, removes old ones, and verifies a sample each day: see ostor ctl jobs.
+
 It stops cleanly on SIGINT and SIGTERM. After kill -9 or a power cut, start it again: everything that
 was acknowledged is there.
 
 ` + config.ReloadHelp + cli.ExitCodes,
 		Example: `  ostor serve ~/s3
   ostor serve /mnt/cluster/ostor --listen 0.0.0.0:9000 --domain s3.example.com
+  ostor serve ~/s3 --backup-dir /backup/ostor --backup-every 1m
   ostor serve --json          print one line of JSON for scripts`,
 		Args: cobra.MaximumNArgs(1),
 	}

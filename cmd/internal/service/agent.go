@@ -1,10 +1,13 @@
 package service
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
+	"ostor/internal/backup/schedule"
 	"ostor/internal/cli"
 )
 
@@ -19,6 +22,9 @@ processes and restarts them. With --gateway it also runs S3 gateways. Run one ag
 The agents share all services of all volumes among the hosts that are alive. When nothing was heard
 from a host for 10 s (with the default --profile), the others take over its services. The agents need
 only the directory for that. docs/guarantees.md says how long clients wait.
+
+With --backup-dir, the object servers of this host repair damage from the backups there. Of the
+agents with --backup-every, one at a time makes these backups.
 
 First it checks its settings, its certificate and the mount. If one is wrong, it takes no services,
 and ends with exit code 2. It prints "ready ADDRESS" once it works. SIGTERM stops the services
@@ -39,6 +45,15 @@ On the only host of a cluster. Other hosts can't reach its services:
 	}, []string{"gateway", "rpc", "cache", "memtable", "log-size", "garbage-delay", "scrub-rate", "scrub-reads",
 		"trash-for", "domain", "website-domain", "region", "trusted-proxy", "proxy-header", "https-cert", "https-key",
 		"access-log", "audit-webhook", "kms", "kms-token", "oidc-issuer", "oidc-url", "oidc-ca", "oidc-token",
-		"console", "public-url", "sign-on", "volume", "cluster-key", "sigv2", "default-cors", "hold-for"},
-		daemon.RunAgent))
+		"console", "public-url", "sign-on", "volume", "cluster-key", "sigv2", "default-cors", "hold-for",
+		"backup-dir", "backup-every", "backup-keep", "backup-key-file", "backup-profile", "backup-rate"}, runAgent))
+}
+
+func runAgent(ctx context.Context, p *daemon.Process) error {
+	if err := schedule.Check(p.Config, p.Path); err != nil {
+		return err
+	}
+	stop := schedule.Start(ctx, p.Env)
+	defer stop()
+	return daemon.RunAgent(ctx, p)
 }

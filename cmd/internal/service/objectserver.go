@@ -18,14 +18,16 @@ func ObjectServer() *cobra.Command {
 		Short: "run one object server",
 		Long: `ostor os keeps the bytes of objects in 12 pools, in services/<ID> of the ostor directory DIR (or
 OSTOR_MOUNT). It prints "ready ADDRESS" once it serves. Gateways find it through that directory. It
-refuses to start while another process owns the service.
+refuses to start while another process owns the service. It repairs damaged objects from the backups
+in --backup-dir.
 
 ` + config.ReloadHelp + cli.ExitCodes,
 		Example: `  ostor os /mnt/cluster/ostor --service 1000000000000000
   ostor os /mnt/cluster/ostor --service 1000000000000000 --rpc 10.0.0.1:2541 \
     --tls-cert c.pem --tls-key k.pem --tls-ca ca.pem`,
 	}, []string{"service", "takeover", "over", "dry-run", "rpc",
-		"cache", "memtable", "log-size", "scrub-rate", "scrub-reads", "trash-for"}, runObjectServer))
+		"cache", "memtable", "log-size", "scrub-rate", "scrub-reads", "trash-for",
+		"backup-dir", "backup-key-file", "backup-profile", "backup-rate"}, runObjectServer))
 }
 
 func runObjectServer(ctx context.Context, p *daemon.Process) error {

@@ -8,6 +8,7 @@ import (
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
 	"ostor/discovery"
+	"ostor/internal/backup"
 	"ostor/internal/cli"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -41,7 +42,7 @@ func runServer(ctx context.Context, p *daemon.Process, kind cluster.ServiceType,
 	if kind == cluster.TypeName {
 		s, err = daemon.StartName(ctx, p.Env, id, topology)
 	} else {
-		p.Names = topology.NameServers
+		p.Names, p.Backups = topology.NameServers, backup.NewFinder(p.Env)
 		s, err = daemon.StartObject(ctx, p.Env, id)
 	}
 	if err != nil {

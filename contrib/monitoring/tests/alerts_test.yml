@@ -66,6 +66,10 @@ tests:
         values: 0x9 3
       - series: 'ostor_kms_problem{instance="h1", service="80aa000000000000", volume="v1"}'
         values: 0x5 1x5
+      - series: 'ostor_repair_time_seconds{instance="h1", host="h2", file="services/1/pool-08.000001"}'
+        values: 500x10
+      - series: 'ostor_unrepairable_objects{instance="h1", host="h2", file="services/1/pool-08.000001"}'
+        values: 0x9 3
       - series: 'ostor_lost_objects{instance="h1", service="80aa000000000000", volume="v1"}'
         values: 0x9 3
       - series: 'ostor_os_corrupt_reads_total{instance="h1", service="1000000000000000", volume="v1"}'
@@ -77,6 +81,8 @@ tests:
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="OstorCannotWrite"}', value: 1}
+          - {labels: '{alertname="OstorDamageRepaired"}', value: 1}
+          - {labels: '{alertname="OstorDamageUnrepairable"}', value: 1}
           - {labels: '{alertname="OstorDamagedObjects"}', value: 1}
           - {labels: '{alertname="OstorDamagedReads"}', value: 1}
           - {labels: '{alertname="OstorEventTargetFails"}', value: 1}

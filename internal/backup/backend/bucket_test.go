@@ -21,11 +21,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ostor"
 	"ostor/internal/fault"
 	"ostor/internal/s3client"
 	"ostor/internal/s3client/profile"
 )
+
+// StartStore is set by start_test.go.
+var StartStore func(*testing.T) (endpoint string, _ s3client.Keys)
 
 // site is a bucket of a real ostor behind a proxy.
 type site struct {
@@ -38,13 +40,9 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	t.Helper()
-	store, err := ostor.Start(t.Context(), ostor.Options{Dir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { store.Close() })
+	endpoint, keys := StartStore(t)
 	s := &site{t: t}
-	to, _ := url.Parse(store.Endpoint)
+	to, _ := url.Parse(endpoint)
 	proxy := httptest.NewServer(&httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host = to.Scheme, to.Host
@@ -66,7 +64,7 @@ func newSite(t *testing.T) *site {
 	t.Cleanup(proxy.Close)
 	config := filepath.Join(t.TempDir(), "config")
 	s.must(os.WriteFile(config, fmt.Appendf(nil, "[profile vault]\nendpoint_url = %s\naws_access_key_id = %s\n"+
-		"aws_secret_access_key = %s\n", proxy.URL, store.AccessKey, store.SecretKey), 0o600))
+		"aws_secret_access_key = %s\n", proxy.URL, keys.AccessKey, keys.SecretKey), 0o600))
 	t.Setenv("AWS_CONFIG_FILE", config)
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
@@ -82,7 +80,6 @@ func newSite(t *testing.T) *site {
 			return send(r)
 		}
 		r.URL.RawQuery += "&max-keys=2"
-		keys := s3client.Keys{AccessKey: store.AccessKey, SecretKey: store.SecretKey}
 		s.must(s3client.Sign(r, keys, "UNSIGNED-PAYLOAD", "us-east-1", time.Now()))
 		return send(r)
 	}

@@ -49,8 +49,9 @@
 //
 // # Where to start reading
 //
-// writer.go has the steps of a backup, and read.go the way back. snapshot.go, tree.go, run.go and
-// pack.go have the format, from the top down. verify.go finds damage, and repair.go heals it.
+// writer.go has the steps of a backup, read.go the way back, and lookup.go the way to single
+// objects. snapshot.go, tree.go, run.go and pack.go have the format, from the top down. verify.go
+// finds damage, and repair.go heals it.
 //
 // # Goroutines and locks
 //

@@ -66,6 +66,17 @@ func Create(ctx context.Context, l *Lock, store, passphrase string) (repo *Repos
 // A backend has several headers if it was begun again while its files were away. Names of files and
 // numbers of blobs follow the clock, so all of them together are one repository.
 func Open(ctx context.Context, be backend.Backend, passphrase string) (*Repository, error) {
+	repo, err := openHeaders(ctx, be, passphrase)
+	if err != nil {
+		return nil, err
+	}
+	if err := repo.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	return repo, nil
+}
+
+func openHeaders(ctx context.Context, be backend.Backend, passphrase string) (*Repository, error) {
 	repo := newRepository(be)
 	headers, err := repo.findHeaders(ctx)
 	if err != nil {
@@ -84,9 +95,6 @@ func Open(ctx context.Context, be backend.Backend, passphrase string) (*Reposito
 	}
 	if len(repo.headers) == 0 {
 		return nil, refusal
-	}
-	if err := repo.Refresh(ctx); err != nil {
-		return nil, err
 	}
 	return repo, nil
 }

@@ -67,6 +67,14 @@ const (
 	staleAfter = 5 * time.Minute // for others
 )
 
+// lockedError says that another backup has the lock.
+type lockedError struct{ error }
+
+func (e lockedError) Unwrap() error { return e.error }
+
+// IsLocked reports whether TakeLock has failed because another backup has the lock.
+func IsLocked(err error) bool { return errors.As(err, new(lockedError)) }
+
 // TakeLock returns fault.Busy while another backup has the lock. localDir belongs to the host. lost
 // is called if the lock runs out, as when the backend hangs.
 func TakeLock(ctx context.Context, be backend.Backend, host cluster.HostID, localDir string, lost func(error)) (
@@ -96,7 +104,7 @@ func (l *Lock) take(ctx context.Context) error {
 		return err
 	}
 	if err := syscall.Flock(int(l.local.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
-		return fault.New(fault.Busy, "another backup to %s is running on this host", l.backend)
+		return lockedError{fault.New(fault.Busy, "another backup to %s is running on this host", l.backend)}
 	} else if err != nil {
 		return err
 	}
@@ -124,8 +132,8 @@ func (l *Lock) giveWay(ctx context.Context) error {
 			continue
 		}
 		if age := files[own].Modified.Sub(f.Modified); age.Abs() < staleAfter && !strings.HasPrefix(f.Name, l.prefix) {
-			return fault.New(fault.Busy, "another backup to %s is running; if it has died, try again in %v", l.backend,
-				(staleAfter - age).Round(time.Second))
+			return lockedError{fault.New(fault.Busy, "another backup to %s is running; if it has died, try again in %v",
+				l.backend, (staleAfter - age).Round(time.Second))}
 		}
 		_ = l.backend.Remove(ctx, f.Name) // it counts no more
 	}

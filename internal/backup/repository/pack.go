@@ -111,13 +111,12 @@ func (r *Repository) writePack(ctx context.Context, d *draft) (p pack, err error
 		return p, nil
 	}
 	p.first, p.last = d.slots[0].ref, d.slots[len(d.slots)-1].ref
-	dir := fmt.Sprintf("%s/%02x", p.first.kind().dir(), byte(p.first.serial()>>20))
 	for left := p.first.kind().copies(); left > 0; left-- {
 		b := d.data
 		if left > 1 {
 			b = slices.Clone(b)
 		}
-		p.file = r.newFile(dir, fmt.Sprintf("%016x-%016x", p.first, p.last))
+		p.file = r.newFile(packDir(p.first, 0), fmt.Sprintf("%016x-%016x", p.first, p.last))
 		if err := r.write(ctx, &p.file, d.seal(b, r.sealerOf(p.file))); err != nil {
 			return p, err
 		}

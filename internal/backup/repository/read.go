@@ -38,12 +38,29 @@ func (r *Repository) Read(ctx context.Context, blobs []Blob, buffer []byte) ([][
 	return data, nil
 }
 
-// readRefs tries the newest pack that covers each blob, then the next one for the blobs that are
+// readRefs returns nil for a blob of which no copy is intact.
+func (r *Repository) readRefs(ctx context.Context, refs []Ref, buffer []byte) ([][]byte, error) {
+	blobs, err := r.readListed(ctx, refs, buffer)
+	if err != nil || !r.sparse {
+		return blobs, err
+	}
+	for i, ref := range refs {
+		if blobs[i] != nil || ref == 0 {
+			continue
+		}
+		if blobs[i], err = r.search(ctx, ref); err != nil {
+			return nil, err
+		}
+	}
+	return blobs, nil
+}
+
+// readListed tries the newest pack that covers each blob, then the next one for the blobs that are
 // still missing, and so on.
 //
 // A reader has no lock, so a prune can remove a pack under it. The replacement is durable by then
 // (guarantee 3). So a missing pack leads to a new listing, and is not yet a loss.
-func (r *Repository) readRefs(ctx context.Context, refs []Ref, buffer []byte) ([][]byte, error) {
+func (r *Repository) readListed(ctx context.Context, refs []Ref, buffer []byte) ([][]byte, error) {
 	rd := reading{repo: r, refs: slices.Compact(slices.Sorted(slices.Values(refs))), buffer: buffer}
 	rd.blobs = make([][]byte, len(rd.refs))
 	for choice, listings := 0, 0; ; choice++ {
@@ -51,7 +68,7 @@ func (r *Repository) readRefs(ctx context.Context, refs []Ref, buffer []byte) ([
 		if err == nil {
 			err = each(ctx, spans, rd.readSpan)
 		}
-		if err == nil && rd.gone.Swap(false) && listings < 3 { // the writer has moved its blobs
+		if err == nil && rd.gone.Swap(false) && listings < 3 && !r.sparse { // the writer has moved its blobs
 			choice, more, listings = -1, true, listings+1
 			err = r.refreshPacks(ctx)
 		}

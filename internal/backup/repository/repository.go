@@ -32,6 +32,9 @@ type Repository struct {
 	tables  cache[string, []slot]
 	index   *index // stays loaded from one backup to the next; nil before
 
+	sparse bool                // see OpenSparse
+	blocks cache[Ref, []Entry] // only if sparse: its callers change no entry
+
 	read, written atomic.Int64
 	expected      atomic.Uint64 // the sum of the files, if only this process has changed them
 
@@ -63,8 +66,9 @@ const atOnce = 8
 
 func newRepository(be backend.Backend) *Repository {
 	return &Repository{backend: be, tables: cache[string, []slot]{limit: 128},
-		Pace:  func(context.Context, int) error { return nil },
-		Judge: func(context.Context, *Entry) ([]Ref, error) { return nil, nil }}
+		blocks: cache[Ref, []Entry]{limit: sparseBlocks},
+		Pace:   func(context.Context, int) error { return nil },
+		Judge:  func(context.Context, *Entry) ([]Ref, error) { return nil, nil }}
 }
 
 // String returns the path or the URL of the backend.

@@ -178,11 +178,21 @@ func (r *Repository) ReadNames(ctx context.Context, ref Ref) ([]byte, error) {
 }
 
 func (r *Repository) readBlock(ctx context.Context, ref Ref) ([]Entry, error) {
-	data, err := r.ReadNames(ctx, ref)
-	if err != nil {
-		return nil, err
+	read := func() ([]Entry, error) {
+		data, err := r.ReadNames(ctx, ref)
+		if err != nil {
+			return nil, err
+		}
+		return decodeBlock(data)
 	}
-	return decodeBlock(data)
+	if !r.sparse {
+		return read()
+	}
+	entries, err := r.blocks.get(ref, read)
+	if err != nil { // its pack may come back
+		r.blocks.drop(ref)
+	}
+	return entries, err
 }
 
 // blocksOf returns the entries of all pages of a run.
@@ -206,11 +216,25 @@ func (r *Repository) readRun(ctx context.Context, run Run, from []byte) Cursor {
 	before := func(all []Entry) int {
 		return sort.Search(len(all), func(i int) bool { return bytes.Compare(all[i].Key, from) >= 0 })
 	}
-	blocks, err := r.blocksOf(ctx, run)
-	blocks = blocks[max(before(blocks)-1, 0):]
-	var entries []Entry
+	var err error
+	page := func(ref Ref) (blocks []Entry) {
+		if err == nil {
+			blocks, err = r.blocksOf(ctx, Run{Pages: []Ref{ref}})
+		}
+		return blocks
+	}
+	pages := run.Pages
+	if len(from) > 0 && len(pages) > 1 { // long keys make a hundred pages
+		pages = pages[sort.Search(len(pages)-1, func(i int) bool { return before(page(pages[i+1])) == 0 }):]
+	}
+	var blocks, entries []Entry
 	return func() (*Entry, error) {
-		for err == nil && len(entries) == 0 && len(blocks) > 0 {
+		for err == nil && len(entries) == 0 && len(blocks)+len(pages) > 0 {
+			if len(blocks) == 0 {
+				blocks, pages = page(pages[0]), pages[1:]
+				blocks = blocks[max(before(blocks)-1, 0):]
+				continue
+			}
 			entries, err = r.readBlock(ctx, blocks[0].Blobs[0].Ref)
 			entries, blocks = entries[before(entries):], blocks[1:]
 		}

@@ -32,6 +32,12 @@ func CheckVolume(ctx context.Context, e *daemon.Env, o fsck.Options, bar *progre
 		}
 		bar.SetTotal(bytes, bytes > 0)
 	}
+	logs := map[cluster.ServiceID]*daemon.DamageLog{}
+	for _, id := range o.Volume.Objects() {
+		logs[id] = e.NewDamageLog(o.Volume.ID, id)
+		defer logs[id].Close()
+	}
+	o.Backups, o.RepairLog = e.Backups, func(id cluster.ServiceID) objserver.RepairLog { return logs[id] }
 	err = withVolume(ctx, &counted, o, func(o fsck.Options) error {
 		s, err := fsck.Run(ctx, o, found)
 		if err != nil {

@@ -172,6 +172,7 @@ func (i *image) files(program, licences string) ([]file, error) {
 	}
 	users := fmt.Sprintf("root:x:0:0::/:/sbin/nologin\nostor:x:%d:0::/data:/sbin/nologin\n", user)
 	list := []file{
+		{name: "backup/", mode: 0o770, uid: user}, // for a volume with the backups
 		{name: "data/", mode: 0o770, uid: user},
 		{name: "etc/"}, {name: "etc/ssl/"}, {name: "etc/ssl/certs/"},
 		{name: "usr/"}, {name: "usr/bin/"}, {name: "usr/share/"}, {name: "usr/share/doc/"},

@@ -1,4 +1,4 @@
-package ctl
+package backup
 
 import (
 	"context"
@@ -7,11 +7,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"ostor/backups"
 	"ostor/daemon"
-	"ostor/internal/backup"
+	"ostor/fsbackend"
 	"ostor/internal/backup/backend"
 	"ostor/internal/backup/names"
 	"ostor/internal/backup/repository"
@@ -20,17 +22,17 @@ import (
 	"ostor/internal/text/escape"
 )
 
-// prepareDir sees to it that a new repository in a directory has that directory to itself.
-func prepareDir(ctx context.Context, b *backup.Backup, say func(string)) error {
+// PrepareDir sees to it that a new repository in a directory has that directory to itself.
+func (b *Backup) PrepareDir(ctx context.Context, say func(string)) error {
 	dir, isDir := b.Backend.(backend.Dir)
 	if !isDir || repository.Exists(ctx, dir) {
 		return nil
 	}
 	entries, err := os.ReadDir(string(dir))
 	if errors.Is(err, fs.ErrNotExist) {
-		return makeRepositoryDir(b, string(dir), say)
+		return b.makeDir(string(dir), say)
 	}
-	if err != nil || !slices.ContainsFunc(entries, isForeign) {
+	if err != nil || !slices.ContainsFunc(entries, IsForeign) {
 		return err
 	}
 	if remains, err := repository.HasRemains(ctx, dir); remains || err != nil {
@@ -40,10 +42,26 @@ func prepareDir(ctx context.Context, b *backup.Backup, say func(string)) error {
 		filepath.Join(string(dir), "ostor"))
 }
 
-// makeRepositoryDir makes the directory of a new repository. A directory that is missing can also
+// RunChecked is Run with the checks of a directory: it must be outside of the store, and its file
+// system must be mounted.
+func (b *Backup) RunChecked(ctx context.Context, keepSince time.Time) (Report, error) {
+	dir, isDir := b.Backend.(backend.Dir)
+	if isDir {
+		if err := names.CheckDir(b.Env, string(dir), !repository.Exists(ctx, dir)); err != nil {
+			return Report{}, err
+		}
+	}
+	r, err := b.Run(ctx, keepSince)
+	if isDir && r.Snapshot != nil {
+		names.RememberDir(b.Env, string(dir))
+	}
+	return r, err
+}
+
+// makeDir makes the directory of a new repository. A directory that is missing can also
 // mean that its disk is not mounted, and backups would then fill the disk below. So it makes only
 // the last part of the path, and nothing in a directory that looks like an unused mount point.
-func makeRepositoryDir(b *backup.Backup, dir string, say func(string)) error {
+func (b *Backup) makeDir(dir string, say func(string)) error {
 	if err := names.CheckDir(b.Env, dir, true); err != nil {
 		return err
 	}
@@ -71,8 +89,14 @@ func makeRepositoryDir(b *backup.Backup, dir string, say func(string)) error {
 	return nil
 }
 
-// isNewDir reports whether a directory is missing, and has never had backups of this host.
-func isNewDir(c daemon.Config, dir string) bool {
+// IsForeign is false for what a file system or an interrupted first backup leaves in a directory.
+func IsForeign(e fs.DirEntry) bool {
+	return !backups.IsOwn(e) && !fsbackend.IsClutter(e.Name()) &&
+		!slices.Contains([]string{"lost+found", "lock", "locks", "header", backend.Unfinished}, e.Name())
+}
+
+// IsNewDir reports whether a directory is missing, and has never had backups of this host.
+func IsNewDir(c daemon.Config, dir string) bool {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return false
 	}

@@ -1,0 +1,184 @@
+package discovery
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/control"
+	"ostor/internal/fault"
+	"ostor/internal/ops/loss"
+)
+
+// RepairsDir has a [RepairRecord] for each object server that has had damage.
+const RepairsDir = "control/repairs"
+
+// Limits of a RepairRecord. The audit log has all repairs.
+const (
+	RepairsShownFor = 30 * 24 * time.Hour
+	maxRepairRows   = 100
+)
+
+// RepairRecord says where an object server has found damage, and what it could not repair. Only the
+// owner of the service writes it. No repair depends on it.
+type RepairRecord struct {
+	Service  cluster.ServiceID `json:"service"`
+	Volume   cluster.ServiceID `json:"volume"`
+	Repaired int64             `json:"repaired"` // objects, since Files was last empty
+
+	Files      []RepairedFile     `json:"files"`      // the newest first
+	Unrepaired []UnrepairedObject `json:"unrepaired"` // the newest first
+}
+
+// DamagePlace says where damage was found, and when last.
+type DamagePlace struct {
+	File     string         `json:"file"` // in the ostor directory
+	Host     cluster.HostID `json:"host"` // that has run the object server
+	Hostname string         `json:"hostname"`
+	Time     time.Time      `json:"time"`
+}
+
+// HostName returns the name of the host for people.
+func (p DamagePlace) HostName() string { return cmp.Or(p.Hostname, p.Host.String()) }
+
+// RepairedFile is a file out of which objects were repaired.
+type RepairedFile struct {
+	DamagePlace
+	Objects int64  `json:"objects"`
+	Last    string `json:"last"` // the name of the last one; "" = it had none
+}
+
+// UnrepairedObject is an object whose repair has failed. It counts while it has a mark of package
+// loss.
+type UnrepairedObject struct {
+	DamagePlace
+	Object string `json:"object"` // its id
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
+}
+
+var repairsKind = control.Kind{Name: "repairs", Version: 1}
+
+// AddRepaired counts an object that had damage in some places.
+func (r *RepairRecord) AddRepaired(name string, places ...DamagePlace) {
+	r.Repaired++
+	for _, p := range places {
+		f := RepairedFile{p, 1, name}
+		if i := slices.IndexFunc(r.Files, func(f RepairedFile) bool { return f.File == p.File && f.Host == p.Host }); i >= 0 {
+			f.Objects += r.Files[i].Objects
+			r.Files = slices.Delete(r.Files, i, i+1)
+		}
+		r.Files = slices.Insert(r.Files[:min(len(r.Files), maxRepairRows-1)], 0, f)
+	}
+}
+
+// AddUnrepaired adds an object, or replaces it.
+func (r *RepairRecord) AddUnrepaired(o UnrepairedObject) {
+	r.RemoveUnrepaired(o.Object)
+	r.Unrepaired = slices.Insert(r.Unrepaired[:min(len(r.Unrepaired), maxRepairRows-1)], 0, o)
+}
+
+// RemoveUnrepaired removes an object, if the record has it.
+func (r *RepairRecord) RemoveUnrepaired(object string) {
+	r.Unrepaired = slices.DeleteFunc(r.Unrepaired, func(o UnrepairedObject) bool { return o.Object == object })
+}
+
+func (r *RepairRecord) expire(now time.Time) {
+	r.Files = slices.DeleteFunc(r.Files, func(f RepairedFile) bool { return now.Sub(f.Time) > RepairsShownFor })
+	if len(r.Files) == 0 {
+		r.Repaired = 0
+	}
+}
+
+// Append adds the file (internal/control/FORMAT.md, "repairs") to b.
+func (r RepairRecord) Append(b []byte) []byte { return control.Append(b, repairsKind, r) }
+
+func decodeRepairRecord(b []byte) (r RepairRecord, err error) {
+	if err = control.Decode(b, repairsKind, &r); err != nil {
+		return RepairRecord{}, err
+	}
+	return r, nil
+}
+
+// ReadRepairRecord returns an empty record if the file is missing or damaged.
+func ReadRepairRecord(fsys fsbackend.FS, service cluster.ServiceID, now time.Time) (r RepairRecord, _ error) {
+	b, err := readFile(fsys, RepairsDir+"/"+service.String())
+	if err == nil {
+		r, err = decodeRepairRecord(b)
+	}
+	if err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Corrupt) {
+		return r, fmt.Errorf("discovery: read the repairs of %s: %w", service, err)
+	}
+	if r.Service != service {
+		r = RepairRecord{Service: service}
+	}
+	r.expire(now)
+	return r, nil
+}
+
+// Publish replaces the record of a service.
+func (r RepairRecord) Publish(fsys fsbackend.FS, host cluster.HostID) error {
+	if err := makeDir(fsys, RepairsDir); err != nil {
+		return fmt.Errorf("discovery: publish the repairs: %w", err)
+	}
+	return replaceFile(fsys, RepairsDir, r.Service.String(), host, r.Append(nil))
+}
+
+// Repairs is the sum of the records of several object servers.
+type Repairs struct {
+	Repaired   int64              `json:"repaired"`   // objects, in about 30 days
+	Files      []RepairedFile     `json:"files"`      // the newest 100, the newest first
+	Unrepaired []UnrepairedObject `json:"unrepaired"` // the same
+}
+
+// ReadRepairs returns the repairs of a volume, or with 0 of all.
+func ReadRepairs(fsys fsbackend.FS, volume cluster.ServiceID, now time.Time) (Repairs, error) {
+	all := Repairs{Files: []RepairedFile{}, Unrepaired: []UnrepairedObject{}}
+	names, err := listIfExists(fsys, RepairsDir)
+	if err != nil {
+		return all, fmt.Errorf("discovery: list %s: %w", RepairsDir, err)
+	}
+	for _, name := range names {
+		id, err := cluster.ParseID(name)
+		if err != nil { // a temporary file of replaceFile
+			continue
+		}
+		r, err := ReadRepairRecord(fsys, cluster.ServiceID(id), now)
+		if err != nil {
+			return all, err
+		}
+		if volume != 0 && r.Volume != volume {
+			continue
+		}
+		if err := r.dropUnmarked(fsys); err != nil {
+			return all, err
+		}
+		all.Repaired += r.Repaired
+		all.Files, all.Unrepaired = append(all.Files, r.Files...), append(all.Unrepaired, r.Unrepaired...)
+	}
+	slices.SortStableFunc(all.Files, func(a, b RepairedFile) int { return b.Time.Compare(a.Time) })
+	slices.SortStableFunc(all.Unrepaired, func(a, b UnrepairedObject) int { return b.Time.Compare(a.Time) })
+	all.Files = all.Files[:min(len(all.Files), maxRepairRows)]
+	all.Unrepaired = all.Unrepaired[:min(len(all.Unrepaired), maxRepairRows)]
+	return all, nil
+}
+
+// dropUnmarked drops the objects that were deleted or uploaded again.
+func (r *RepairRecord) dropUnmarked(fsys fsbackend.FS) error {
+	if len(r.Unrepaired) == 0 {
+		return nil
+	}
+	marks, err := loss.In(fsys, VolumeDir(r.Volume)).List()
+	if err != nil {
+		return err
+	}
+	r.Unrepaired = slices.DeleteFunc(r.Unrepaired, func(o UnrepairedObject) bool {
+		id, _ := cluster.ParseObjectID(o.Object)
+		return !slices.Contains(marks, loss.Mark{Kind: loss.Damaged, Service: r.Service, Object: id})
+	})
+	return nil
+}

@@ -1,0 +1,62 @@
+package discovery
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/cluster"
+	"ostor/internal/ops/loss"
+)
+
+var damagedObject = cluster.ObjectID{1, 2, 3}
+
+func sampleRepairs() RepairRecord {
+	place := DamagePlace{"services/1000000000000000/gen/00000000000000000001/pool-08.000001", 7, "node1", epochTime().UTC()}
+	return RepairRecord{Service: 0x1000000000000000, Volume: 0x0100000000000001, Repaired: 2,
+		Files:      []RepairedFile{{place, 2, "photos/cat.jpg"}},
+		Unrepaired: []UnrepairedObject{{place, damagedObject.String(), "photos/new.jpg", "the backup does not have it"}}}
+}
+
+func TestRepairs(t *testing.T) {
+	t.Parallel()
+	fsys, record := memfs.New(), sampleRepairs()
+	place := record.Files[0].DamagePlace
+	marks := loss.In(fsys, VolumeDir(record.Volume))
+	mark := loss.Mark{Kind: loss.Damaged, Service: record.Service, Object: damagedObject}
+	plant(t, fsys, RepairsDir, "1000000000000001", []byte("damaged"))
+	plant(t, fsys, RepairsDir, "1000000000000002", record.Append(nil)) // misplaced
+	expect := func(volume cluster.ServiceID, after time.Duration, want string) {
+		t.Helper()
+		r, err := ReadRepairs(fsys, volume, place.Time.Add(after))
+		if got := fmt.Sprint(r.Repaired, len(r.Files), len(r.Unrepaired), err); got != want {
+			t.Errorf("objects, files, unrepaired objects and error: %s, want %s", got, want)
+		}
+	}
+	other := place
+	other.Host++
+	record.AddRepaired("photos/dog.jpg", place, other)
+	if f := record.Files[1]; f.Objects != 3 || f.Last != "photos/dog.jpg" {
+		t.Errorf("the row of the first host is %+v", f)
+	}
+	if err := record.Publish(fsys, 7); err != nil {
+		t.Fatal(err)
+	}
+	expect(0, 0, "3 2 0 <nil>")
+	if err := marks.Add(mark); err != nil {
+		t.Fatal(err)
+	}
+	expect(record.Volume, 0, "3 2 1 <nil>")
+	expect(record.Volume+1, 0, "0 0 0 <nil>")
+	expect(0, RepairsShownFor+time.Second, "0 0 1 <nil>")
+
+	for i := range 3 * maxRepairRows {
+		other.File = fmt.Sprint(i)
+		record.AddRepaired("", other)
+		record.AddUnrepaired(UnrepairedObject{Object: other.File})
+	}
+	if len(record.Files) != maxRepairRows || len(record.Unrepaired) != maxRepairRows || record.Files[0].File != other.File {
+		t.Errorf("the record has %d files and %d objects", len(record.Files), len(record.Unrepaired))
+	}
+}

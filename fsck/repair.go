@@ -1,0 +1,194 @@
+package fsck
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/objserver"
+)
+
+// repairLog is the objserver.RepairLog of one server during a check.
+type repairLog struct {
+	objserver.RepairLog // of Options.RepairLog
+	run                 *run
+	server              cluster.ServiceID
+}
+
+// End reports each repair as a problem that is gone. The check that follows reports the others.
+func (l *repairLog) End(ctx context.Context, repairs []*objserver.Repair) {
+	l.RepairLog.End(ctx, repairs)
+	for _, r := range repairs {
+		name := "object " + r.Object.String()
+		if len(r.Names) > 0 {
+			name = r.Names[0].String()
+		}
+		switch {
+		case r.Err == nil:
+		case r.Failure == nil:
+			l.run.problem(l.server, true, fmt.Errorf("%s: %w", name, r.Err))
+		case l.run.o.Backups != nil && len(r.Names) > 0:
+			l.run.problem(l.server, false, fault.New(fault.Corrupt, "%s cannot be repaired: %v", name, r.Failure))
+		}
+	}
+}
+
+// repairOptions returns nil unless the check repairs objects.
+func (r *run) repairOptions(id cluster.ServiceID) *objserver.RepairOptions {
+	if !r.o.Repair || r.o.RepairLog == nil {
+		return nil
+	}
+	return &objserver.RepairOptions{Backups: r.o.Backups, Manual: true,
+		Log: &repairLog{RepairLog: r.o.RepairLog(id), run: r, server: id}}
+}
+
+// repairObjects checks a server, and repairs its damaged objects. It returns the problems that are
+// left.
+func (r *run) repairObjects(ctx context.Context, id cluster.ServiceID, s *object) error {
+	if r.repairOptions(id) == nil {
+		return r.checkObject(ctx, s)
+	}
+	damaged, problems := s.FindDamage(ctx, r.o.Payloads)
+	if damaged = append(damaged, r.o.RepairLog(id).Damaged()...); len(damaged) == 0 || fault.IsNewer(problems) {
+		return problems
+	}
+	if s.CheckRegions(ctx) != nil { // a block in use could be taken for a free one
+		return problems
+	}
+	r.begin("repair the objects of object server %s", id)
+	before := r.sum.Repaired
+	unnamed, err := s.Repair(ctx, damaged)
+	if err != nil {
+		return errors.Join(problems, fmt.Errorf("repair objects: %w", err))
+	}
+	if err := r.deleteUnwanted(ctx, id, unnamed); err != nil {
+		return errors.Join(problems, err)
+	}
+	if r.sum.Repaired == before {
+		return problems
+	}
+	r.begin("check object server %s again", id)
+	return r.checkObject(ctx, s)
+}
+
+// deleteUnwanted deletes the objects that are still damaged, and that nobody will miss: garbage,
+// and the bytes of uploads that were interrupted. It leaves older objects without a name to the
+// trash, and does nothing while names may be missing.
+func (r *run) deleteUnwanted(ctx context.Context, id cluster.ServiceID, unnamed [][]cluster.ObjectID) error {
+	if len(unnamed) == 0 || !r.namesAreSure(ctx) {
+		return nil
+	}
+	for _, family := range unnamed {
+		unwanted, err := r.areUnwanted(ctx, id, family)
+		if err != nil {
+			return err
+		}
+		if !unwanted {
+			continue
+		}
+		if err := r.objects[id].DeleteObjects(ctx, family); err != nil {
+			return err
+		}
+		r.problem(id, true, fault.New(fault.Corrupt, "object %s was damaged, and is removed: a client has deleted it, "+
+			"or has not finished its upload", family[0]))
+	}
+	return nil
+}
+
+func (r *run) namesAreSure(ctx context.Context) bool {
+	if r.missing || r.awaitsSearch() {
+		return false
+	}
+	for _, n := range r.names {
+		if n.Unconfirmed() != nil || n.Check(ctx) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// areUnwanted reports whether objects without a name are all garbage, or young.
+func (r *run) areUnwanted(ctx context.Context, server cluster.ServiceID, ids []cluster.ObjectID) (bool, error) {
+	age := cmp.Or(r.o.OrphanAge, 48*time.Hour)
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id cluster.ObjectID) bool {
+		_, err := r.objects[server].StatObject(ctx, id)
+		return time.Since(id.Made()) < age || errors.Is(err, fault.NotFound)
+	})
+	for _, n := range r.names {
+		if len(ids) == 0 {
+			break
+		}
+		var err error
+		if ids, err = n.Unnamed(ctx, server, ids); err != nil { // it leaves out the garbage
+			return false, err
+		}
+	}
+	return len(ids) == 0, nil
+}
+
+// refillMissing gives names their objects back, if the object server has lost them as a whole. They
+// keep their ids, so no name changes.
+func (r *run) refillMissing(ctx context.Context) error {
+	if !r.o.Repair || r.o.Backups == nil || r.o.RepairLog == nil || r.missing {
+		return nil
+	}
+	r.begin("fetch lost objects from the backups")
+	since, buckets := time.Now(), map[cluster.BucketID]string(nil)
+	return r.eachLost(ctx, func(lost []nameOf) error {
+		if buckets == nil {
+			buckets = r.bucketNames(ctx)
+		}
+		for _, n := range lost {
+			if r.objects[n.link.Server] == nil {
+				continue
+			}
+			name := cluster.ObjectName{LinkHolder: n.LinkHolder, BucketName: buckets[n.Bucket]}
+			name.Null = objserver.NameOf(ctx, r.names[n.server], n.LinkHolder).Null
+			r.refill(ctx, n.link, cluster.Sought{ID: n.Object, ObjectInfo: cluster.ObjectInfo{Size: n.size},
+				Names: []cluster.ObjectName{name}, Since: since})
+		}
+		return ctx.Err()
+	})
+}
+
+// refill makes one object anew. The store has no checksum of it any more. But the backup has
+// compared it with that, and has kept the sums.
+func (r *run) refill(ctx context.Context, l cluster.Link, sought cluster.Sought) {
+	dir := discovery.ServiceDir(l.Server)
+	repair := &objserver.Repair{Files: []string{dir}, Names: sought.Names, Damage: objserver.Damage{Object: l.Object,
+		File: dir, Err: fault.New(fault.NotFound, "its bytes are lost: no object %s on %s", l.Object, l.Server)}}
+	log, all := r.repairOptions(l.Server).Log, []*objserver.Repair{repair}
+	defer log.End(ctx, all)
+	saved, err := r.o.Backups.Find(ctx, sought)
+	if repair.Failure = err; err != nil {
+		return
+	}
+	if _, known := saved.CRC32C(); !known {
+		repair.Failure = fault.New(fault.NotFound, "a backup of 0.3.0 has it without checksums: use ostor restore")
+		return
+	}
+	repair.Bytes = sought.Size
+	log.Begin(ctx, all)
+	body := io.NewSectionReader(savedReader{ctx, saved}, 0, sought.Size)
+	_, repair.Failure = r.objects[l.Server].CreateObject(ctx, l.Object, sought.Size, body)
+}
+
+// savedReader is an io.ReaderAt.
+type savedReader struct {
+	ctx   context.Context
+	saved cluster.SavedObject
+}
+
+func (s savedReader) ReadAt(p []byte, offset int64) (int, error) {
+	if err := s.saved.ReadAt(s.ctx, p, offset); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}

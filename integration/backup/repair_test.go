@@ -1,0 +1,335 @@
+//go:build linux
+
+package backup
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/discovery"
+	"ostor/integration/internal/harness"
+	"ostor/pools"
+)
+
+// serveWith starts the store, which knows a repository.
+func (h *host) serveWith(repo repository, flags ...string) *host {
+	h.Helper()
+	cmd := h.serveCommand(slices.Concat([]string{"--backup-dir", repo.name, "--metrics", "unix:" + h.path("metrics")},
+		repo.flags, flags)...)
+	cmd.Env = append(cmd.Env, repo.env...)
+	h.server = harness.Start(h.T, cmd, syscall.SIGKILL)
+	served := h.server.Served(h.T, patience)
+	h.endpoint, h.keys = served.Endpoint, served.Keys
+	return h
+}
+
+func (h *host) poolFiles() []string {
+	names, err := filepath.Glob(h.dir + "/services/*/gen/*/pool-*")
+	harness.Must(h.T, err)
+	return names
+}
+
+// rotAll flips a bit in each page of the pool files that has data, also in the headers.
+func (h *host) rotAll() {
+	for _, name := range h.poolFiles() {
+		b, err := os.ReadFile(name)
+		harness.Must(h.T, err)
+		for page := range slices.Chunk(b[pools.SystemBytes:], 4096) {
+			if len(bytes.Trim(page[:min(8, len(page))], "\x00")) > 0 {
+				page[0] ^= 4
+			}
+		}
+		writeFile(h.T, name, string(b))
+	}
+}
+
+// rot flips a bit in the object that begins with some bytes, and returns its file.
+func (h *host) rot(data string) (file string) {
+	h.Helper()
+	for _, name := range h.poolFiles() {
+		b, err := os.ReadFile(name)
+		harness.Must(h.T, err)
+		if at := bytes.Index(b, []byte(data[:32])); at >= 0 {
+			b[at] ^= 1
+			writeFile(h.T, name, string(b))
+			file = strings.TrimPrefix(name, h.dir+"/")
+		}
+	}
+	if file == "" {
+		h.Fatal("no pool file has the bytes")
+	}
+	return file
+}
+
+// awaitOutput runs a command of ostor-ctl until it prints a match, whatever its exit code.
+func (h *host) awaitOutput(pattern string, args ...string) (out string) {
+	h.Helper()
+	wait.For(h.T, pattern, func() error {
+		b, _ := h.command("ostor-ctl", append(args, h.dir)...).CombinedOutput()
+		if out = string(b); !regexp.MustCompile(pattern).Match(b) {
+			return fmt.Errorf("ostor-ctl %s prints:\n%s", args, b)
+		}
+		return nil
+	})
+	return out
+}
+
+// TestEachKindIsRepaired damages all objects. Nobody but the operator may notice their repair.
+func TestEachKindIsRepaired(t *testing.T) {
+	begin(t)
+	for name, newRepository := range map[string]func(t *testing.T) repository{
+		"directory": func(t *testing.T) repository { return newDirectory(t).withPassphrase(passphrase) },
+		"bucket": func(t *testing.T) repository {
+			vault := newHost(t).serve()
+			vault.put("vault", "")
+			return vault.byProfile("s3://vault/ostor")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			repo := newRepository(t)
+			h := newHost(t).serveWith(repo, "--ns", "2", "--os", "2")
+			h.fill()
+			complete := h.upload("photos/unfinished", content("part", 300_000))
+			h.backUp(repo)
+			want := h.view()
+			h.stop()
+			for _, repair := range []func(){
+				func() { // by reads
+					h.serveWith(repo)
+					large := content("large", 1500_000)
+					if got := h.do(206, "GET", "photos/copy", "", "Range: bytes=1048570-1048580"); got.Body != large[1048570:1048581] {
+						t.Error("the range has other bytes")
+					}
+					h.put("photos/encrypted", "", "X-Amz-Copy-Source: photos/holiday/large", sse+": AES256")
+					h.holds("photos/encrypted", large)
+					h.delete("photos/encrypted")
+					h.shows(want)
+					h.stop()
+					h.run(h.at(repo, "fsck", h.dir, "--payloads", "--repair")) // the upload, and the block of the clone
+				},
+				func() {
+					h.exits(0, "repaired.*ledger/year .version", h.at(repo, "fsck", h.dir, "--payloads", "--repair"))
+				},
+			} {
+				h.rotAll()
+				h.exits(1, "problems remain", h.command("ostor-ctl", "fsck", h.dir, "--payloads"))
+				repair()
+				h.ctl("fsck", "--payloads")
+			}
+			h.serve().shows(want)
+			if made := h.backUp(repo); made.Changed > 2 { // a name server keeps the changes of photos/encrypted
+				t.Errorf("the repairs have changed names: %+v", made)
+			}
+			complete(h.client)
+		})
+	}
+}
+
+func TestPeopleLearnOfRepairs(t *testing.T) {
+	begin(t)
+	repo := newDirectory(t)
+	h := newHost(t).serveWith(repo)
+	h.put("photos", "")
+	h.put("photos/saved", content("saved", 300_000))
+	h.backUp(repo)
+	h.put("photos/new%1B%5B31m", content("new", 900_000))
+	h.stop()
+	saved, unsaved := h.rot(content("saved", 32)), h.rot(content("new", 32))
+	hostname, err := os.Hostname()
+	harness.Must(t, err)
+
+	h.serveWith(repo).holds("photos/saved", content("saved", 300_000))
+	h.awaitOutput("(?s)All is well.*Repaired: 1 damaged object.*"+saved+" on host "+hostname, "status")
+	h.ctl("status")
+	h.do(500, "GET", "photos/new%1B%5B31m", "")
+	out := h.awaitOutput("(?s)DOWN.*Unrepairable:.*photos/new.*"+unsaved+" on host "+hostname+".*does not have it", "status")
+	if strings.Contains(out, "\x1b") {
+		t.Errorf("the key has reached the terminal: %q", out)
+	}
+	status := decode[struct{ Repairs discovery.Repairs }](t, h.statusJSON())
+	if r := status.Repairs; r.Repaired != 1 || r.Files[0].Last != "photos/saved" || len(r.Unrepaired) != 1 {
+		t.Errorf("the status has %+v", r)
+	}
+	wait.For(t, "the metrics", func() error {
+		text, err := harness.Metrics(h.path("metrics"))
+		for _, want := range []string{`ostor_repaired_objects{file="` + saved + `",host="` + hostname + `".* 1\n`,
+			`ostor_unrepairable_objects{file="` + unsaved + `".* 1\n`, `ostor_os_repaired_objects_total.* 1\n`} {
+			if err == nil && !regexp.MustCompile(want).MatchString(text) {
+				return fmt.Errorf("they lack %s", want)
+			}
+		}
+		return err
+	})
+	h.awaitOutput(`(?s)repair-object.*photos/saved.*repair-object.*photos/new`, "audit")
+	h.delete("photos/new%1B%5B31m")
+	if out := h.awaitOutput("All is well", "status"); strings.Contains(out, "Unrepairable") {
+		t.Errorf("a deleted object counts: %s", out)
+	}
+}
+
+func (h *host) statusJSON() string {
+	out, _ := h.command("ostor-ctl", "status", h.dir, "--json").Output()
+	return string(out)
+}
+
+// TestKnownDamageIsRepairedAtTheStart: the operator names the backups after status has complained.
+func TestKnownDamageIsRepairedAtTheStart(t *testing.T) {
+	begin(t)
+	h, repo := newHost(t).serve(), newDirectory(t)
+	h.put("photos", "")
+	h.put("photos/a", content("a", 300_000))
+	h.backUp(repo)
+	h.stop()
+	file := h.rot(content("a", 32))
+	h.serve().do(500, "GET", "photos/a", "")
+	h.awaitOutput("(?s)DOWN.*"+file+".*backup-dir", "status")
+	h.stop()
+	h.serveWith(repo).awaitOutput("(?s)All is well.*Repaired: 1", "status")
+}
+
+// TestFsckFetchesLostObjects loses all pool files, with garbage in them, and then the whole server.
+func TestFsckFetchesLostObjects(t *testing.T) {
+	begin(t)
+	repo := newDirectory(t)
+	h := newHost(t).serveWith(repo, "--garbage-delay", "1h")
+	h.fill()
+	h.put("photos/deleted", content("deleted", 300_000))
+	h.backUp(repo)
+	h.delete("photos/deleted")
+	want := h.view()
+	h.stop()
+	for _, name := range h.poolFiles() {
+		harness.Must(t, os.Remove(name))
+	}
+	h.exits(0, "is removed: a client has deleted it", h.at(repo, "fsck", h.dir, "--repair"))
+	h.ctl("fsck", "--payloads")
+
+	harness.Must(t, os.RemoveAll(h.dir+"/services/1000000000000000"))
+	h.ctl("accept-loss", "--service", "1000000000000000")
+	h.exits(1, "its bytes are lost", h.command("ostor-ctl", "fsck", h.dir, "--repair"))
+	h.exits(0, "repaired.*photos/holiday/large", h.at(repo, "fsck", h.dir, "--repair"))
+	h.ctl("fsck", "--payloads")
+	h.serve().shows(want)
+	h.ctl("status")
+}
+
+// startAgent runs the store on another host of this machine.
+func (h *host) startAgent(name string, repo repository, flags ...string) *harness.Process {
+	cmd := h.command("ostor-agentd", slices.Concat([]string{h.dir, "--local-dir", h.path(name), "--backup-dir", repo.name},
+		repo.flags, flags)...)
+	cmd.Env = append(cmd.Env, repo.env...)
+	return harness.Start(h.T, cmd, syscall.SIGTERM)
+}
+
+// TestSlowRepositoryDelaysOnlyDamagedReads has the servers in processes of their own, whose calls
+// have short time limits. Their keys may only read the repository.
+func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
+	begin(t)
+	vault, h := newHost(t).serve(), newHost(t).serve()
+	vault.put("vault", "")
+	h.put("photos", "")
+	const damaged = 40
+	h.putMany("photos/damaged", damaged, 100_000)
+	h.backUp(vault.byVariables("s3://vault").withPassphrase(passphrase))
+	h.stop()
+	h.rotAll()
+
+	var asked atomic.Int32
+	answer := make(chan struct{})
+	to, err := url.Parse(vault.endpoint)
+	harness.Must(t, err)
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if asked.Add(1); r.Method != http.MethodGet {
+			t.Errorf("a repair sends %s %s", r.Method, r.URL)
+		}
+		select {
+		case <-answer:
+			httputil.NewSingleHostReverseProxy(to).ServeHTTP(w, r)
+		case <-r.Context().Done():
+		}
+	}))
+	t.Cleanup(proxy.Close)
+	slow := vault.client
+	slow.endpoint = proxy.URL
+	address := harness.FreeAddress(t)
+	h.startAgent("local", slow.byVariables("s3://vault").withPassphrase(passphrase), "--gateway", address, "--hold-for", "5m")
+	h.endpoint = "http://" + address
+	h.await(200, "HEAD", "photos")
+
+	var readers sync.WaitGroup
+	for i := range damaged {
+		readers.Go(func() {
+			name := fmt.Sprint("photos/damaged", i)
+			if r, err := h.try(200, "GET", name, ""); err != nil || r.Body != content(name, 100_000) {
+				t.Errorf("%s has %d other bytes: %v", name, len(r.Body), err)
+			}
+		})
+	}
+	h.awaitOutput("held requests.*object server", "status")
+	for range 8 { // longer than a call may take
+		h.putMany("photos/intact", 20, 100_000)
+		h.holds("photos/intact7", content("photos/intact7", 100_000))
+		time.Sleep(time.Second)
+	}
+	close(answer)
+	readers.Wait()
+	h.awaitOutput(fmt.Sprint("Repaired: ", damaged, " "), "status")
+}
+
+func TestServeMakesItsBackups(t *testing.T) {
+	begin(t)
+	h, repo := newHost(t), newDirectory(t).withPassphrase(passphrase)
+	h.exits(2, "needs --backup-dir", h.serveCommand("--backup-every", "1m"))
+	h.exits(2, "1s or more", h.serveCommand("--backup-every", "10ms", "--backup-dir", repo.name))
+	h.exits(2, "in the ostor directory", h.serveCommand("--backup-every", "1m", "--backup-dir", h.dir+"/backup"))
+
+	h.serveWith(repo.withEnv("OSTOR_BACKUP_EVERY=1s"), "--backup-keep", "3s").fill()
+	want := h.view()
+	h.awaitOutput(`(?s)backup +\w+ +snapshots: [1-9].*backup-prune +\w+ +snapshots removed: [1-9].*backup-verify +\w+ +bytes: [1-9]`,
+		"jobs")
+	filled := now()
+	wait.Until(t, "a snapshot", func() bool { return slices.Max(h.snapshots(repo)) > filled })
+	h.ctl("jobs")
+
+	harness.Must(t, os.Rename(repo.name, repo.name+".away"))
+	h.awaitOutput("backup +failing.*mount", "jobs")
+	h.shows(want)
+	harness.Must(t, os.Rename(repo.name+".away", repo.name))
+	h.awaitOutput(`backup +(waiting|running)`, "jobs")
+	h.lose()
+	h.restored(repo).shows(want)
+}
+
+// TestOneHostMakesTheBackups: the other one takes over when it has stopped.
+func TestOneHostMakesTheBackups(t *testing.T) {
+	begin(t)
+	h, repo := newHost(t).serve("--ns", "2", "--os", "2"), newDirectory(t)
+	h.put("photos", "")
+	h.stop()
+	const leads = "this host makes the backups"
+	first := h.startAgent("local", repo, "--backup-every", "1s")
+	wait.Until(t, "a backup", func() bool { return strings.Contains(first.Log(), leads) })
+	second := h.startAgent("other", repo, "--backup-every", "1s")
+	h.awaitOutput(`(?s)backup-verify.*backup-verify`, "jobs")
+	harness.Must(t, first.Stop(syscall.SIGTERM, patience))
+	stopped := now()
+	wait.Until(t, "the takeover", func() bool {
+		return strings.Contains(second.Log(), leads) && slices.Max(h.snapshots(repo)) > stopped
+	})
+	h.run(h.verifyCommand(repo))
+}

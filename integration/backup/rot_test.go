@@ -1,0 +1,238 @@
+//go:build linux
+
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/testseed"
+)
+
+// TestRottingStore flips 1,000 random bits of the pool files, and deletes two of the files. The
+// server makes and prunes its backups meanwhile, is killed now and then, and has clients that read,
+// rename and overwrite. No GET of a saved object may fail or differ. In the end the reads and the
+// scrub must have repaired everything that has a name.
+//
+// STORE_DIR names a directory for the store, such as one on a cluster file system.
+func TestRottingStore(t *testing.T) {
+	begin(t)
+	const flips, kills = 1000, 5
+	r := &rotting{host: newHost(t), repo: newDirectory(t), seed: testseed.New(t), address: harness.FreeAddress(t)}
+	if dir := os.Getenv("STORE_DIR"); dir != "" {
+		r.dir = dir + "/store"
+	}
+	r.start()
+	r.save()
+	ctx, stop := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	for i, client := range []func(*rand.Rand){r.read, r.read, r.read, r.rename, r.overwrite} {
+		clients.Go(func() {
+			for rnd := rand.New(rand.NewPCG(r.seed, uint64(i))); ctx.Err() == nil && !t.Failed(); {
+				client(rnd)
+			}
+		})
+	}
+	rnd := rand.New(rand.NewPCG(r.seed, 99))
+	for kill := range kills {
+		for range flips / kills {
+			r.flip(rnd)
+			time.Sleep(20 * time.Millisecond)
+		}
+		if kill == 1 { // while it is open
+			r.deleteFile(rnd)
+			time.Sleep(time.Second)
+		}
+		r.life.Add(1)
+		if r.server.Kill(); kill == 3 {
+			r.deleteFile(rnd)
+		}
+		r.start()
+		r.life.Add(1)
+	}
+	time.Sleep(5 * time.Second)
+	stop()
+	clients.Wait()
+	r.finish()
+}
+
+type rotting struct {
+	*host
+	repo    repository
+	seed    uint64
+	address string
+
+	objects []*savedObject
+	life    atomic.Int64 // odd while the server is down
+	reads   atomic.Int64
+}
+
+type savedObject struct {
+	mu      sync.RWMutex
+	target  string
+	body    string
+	renames bool // its copies share its blocks
+}
+
+func (r *rotting) start() {
+	next := *r.host // the clients keep theirs
+	next.serveWith(r.repo, "--listen", r.address, "--ns", "2", "--os", "2", "--backup-every", "1s", "--backup-keep", "5s",
+		"--scrub-rate", "500", "--scrub-reads", "10000")
+	if r.server = next.server; r.endpoint == "" {
+		r.endpoint, r.keys = next.endpoint, next.keys
+	}
+}
+
+// save writes the objects that must survive, and waits for their backup.
+func (r *rotting) save() {
+	r.put("photos", "")
+	r.put("ledger", "", "X-Amz-Bucket-Object-Lock-Enabled: true")
+	for i := range 500 {
+		size := []int{3000, 5000, 20_000, 70_000, 150_000, 600_000, 1<<20 + 5}[i%7]
+		if i%100 == 0 {
+			size = 9<<20 + 7
+		}
+		o := &savedObject{target: fmt.Sprint("photos/", i), body: content(fmt.Sprint(i%450), size)}
+		switch i % 10 {
+		case 1:
+			r.put(o.target, o.body, sse+": AES256")
+		case 2:
+			r.upload(o.target, o.body)(r.client)
+			o.renames = size > 64<<10
+		case 3:
+			o.target = fmt.Sprint("ledger/", i%4)
+			o.target += "?versionId=" + r.put(o.target, o.body, "X-Amz-Object-Lock-Legal-Hold: ON")
+		default:
+			r.put(o.target, o.body)
+			o.renames = size > 64<<10
+		}
+		r.objects = append(r.objects, o)
+	}
+	written := time.Now().UTC().Add(time.Second).Format(time.RFC3339)
+	for range 2 { // the first one may have begun too early
+		wait.Until(r.T, "a snapshot", func() bool { return slices.Max(append(r.snapshots(r.repo), "")) > written })
+		written = slices.Max(r.snapshots(r.repo))
+	}
+}
+
+// send repeats a request only if a kill can have caused its failure.
+func (r *rotting) send(status int, method, target, body string, header ...string) harness.Reply {
+	for {
+		life := r.life.Load()
+		reply, err := r.try(status, method, target, body, header...)
+		if err != nil && life%2 == 0 && life == r.life.Load() {
+			r.Error(err)
+		}
+		if err == nil || r.Failed() {
+			return reply
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+func (r *rotting) read(rnd *rand.Rand) {
+	o := r.objects[rnd.IntN(len(r.objects))]
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	status, from, to, header := 200, 0, len(o.body), []string(nil)
+	if rnd.IntN(2) == 0 {
+		status, from = 206, rnd.IntN(to)
+		to = from + 1 + rnd.IntN(to-from)
+		header = []string{fmt.Sprintf("Range: bytes=%d-%d", from, to-1)}
+	}
+	if r.reads.Add(1); r.send(status, "GET", o.target, "", header...).Body != o.body[from:to] {
+		r.Errorf("%s has other bytes from %d to %d", o.target, from, to)
+	}
+	time.Sleep(5 * time.Millisecond)
+}
+
+func (r *rotting) rename(rnd *rand.Rand) {
+	o := r.objects[rnd.IntN(len(r.objects))]
+	if time.Sleep(30 * time.Millisecond); !o.renames || len(o.body) > 2<<20 {
+		return
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	to := fmt.Sprint("photos/renamed-", rnd.Uint64())
+	r.send(200, "PUT", to, "", "X-Amz-Copy-Source: "+o.target)
+	r.send(204, "DELETE", o.target, "")
+	o.target = to
+}
+
+const hotKeys = 20
+
+// overwrite changes objects that a flip may hit before their backup.
+func (r *rotting) overwrite(rnd *rand.Rand) {
+	body := content(fmt.Sprint(rnd.Uint64()), 3000+rnd.IntN(200_000))
+	r.send(200, "PUT", fmt.Sprint("photos/hot-", rnd.IntN(hotKeys)), body)
+	time.Sleep(10 * time.Millisecond)
+}
+
+// flip changes a bit of a byte that is not zero: of a payload, a header or a system block.
+func (r *rotting) flip(rnd *rand.Rand) {
+	for done := false; !done; {
+		names := r.poolFiles()
+		f, err := os.OpenFile(names[rnd.IntN(len(names))], os.O_RDWR, 0)
+		if err != nil { // the server has just emptied it
+			continue
+		}
+		if info, err := f.Stat(); err == nil {
+			at, b := rnd.Int64N(max(info.Size(), 1)), []byte{0}
+			if _, _ = f.ReadAt(b, at); b[0] != 0 {
+				_, err = f.WriteAt([]byte{b[0] ^ 1<<rnd.IntN(8)}, at)
+				done = err == nil && f.Sync() == nil
+			}
+		}
+		f.Close()
+	}
+}
+
+// deleteFile deletes one of the larger pool files.
+func (r *rotting) deleteFile(rnd *rand.Rand) {
+	names := r.poolFiles()
+	size := func(name string) int64 {
+		if info, err := os.Stat(name); err == nil {
+			return info.Size()
+		}
+		return 0
+	}
+	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(size(b), size(a)) })
+	harness.Must(r.T, os.Remove(names[rnd.IntN(len(names)/3)]))
+}
+
+func (r *rotting) finish() {
+	if r.Failed() {
+		r.Fatal(harness.Tail(r.server.Log(), 6000))
+	}
+	for i := range hotKeys {
+		r.delete(fmt.Sprint("photos/hot-", i))
+	}
+	wait.Until(r.T, "a scrub of both servers", func() bool { return strings.Count(r.server.Log(), "scrub finished") >= 2 })
+	r.Log(r.reads.Load(), "reads;", regexp.MustCompile(`Repaired: \d+ damaged objects`).FindString(r.ctl("status")))
+	time.Sleep(3 * time.Second) // the scrub may have found a damaged file
+	r.stop()
+	// A kill can leave an object that has never had a name, and so no backup.
+	for line := range strings.Lines(r.ctl("fsck", "--payloads", "--repair")) {
+		if !strings.HasPrefix(line, "volume") && !strings.Contains(line, "has not finished its upload") {
+			r.Errorf("the server has left this to fsck: %s", line)
+		}
+		r.Log(line)
+	}
+	r.ctl("fsck", "--payloads")
+	r.run(r.verifyCommand(r.repo))
+	r.serve()
+	for _, o := range r.objects {
+		r.holds(o.target, o.body)
+	}
+}

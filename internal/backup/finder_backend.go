@@ -1,0 +1,136 @@
+package backup
+
+import (
+	"context"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"ostor/daemon"
+	"ostor/internal/backup/backend"
+	"ostor/internal/fault"
+)
+
+// OpenBackend returns the backend of the setting backup-dir.
+func OpenBackend(ctx context.Context, c daemon.Config) (backend.Backend, error) {
+	if backend.IsURL(c.BackupDir) {
+		return backend.Open(ctx, c.BackupDir, c.BackupProfile)
+	}
+	dir, err := filepath.Abs(c.BackupDir)
+	return backend.Dir(dir), err
+}
+
+// boundedBackend is a backend as a server may use it: it only reads, keeps to a rate, and gives up
+// on a request. A directory on a mount that hangs ignores contexts. So each request has a
+// goroutine, which ends when the mount answers, or with the process.
+type boundedBackend struct {
+	config  daemon.Config
+	pace    *pacer
+	running chan struct{} // requests
+
+	opened  atomic.Pointer[backend.Backend]
+	failure atomic.Pointer[backendFailure] // nil after a request that has worked
+}
+
+type backendFailure struct {
+	err error
+	at  time.Time
+}
+
+const (
+	maxRequests = 16
+	// A request takes at least so many bytes of the rate. It may last requestTime, and a second
+	// more for each such amount.
+	requestBytes = 16 << 10
+	requestTime  = time.Minute
+)
+
+var errOnlyReads = fault.New(fault.Internal, "a repair does not change the backups")
+
+func newBoundedBackend(c daemon.Config) *boundedBackend {
+	return &boundedBackend{config: c, pace: newPacer(RateOf(c).Steady()), running: make(chan struct{}, maxRequests)}
+}
+
+func (b *boundedBackend) String() string { return b.config.BackupDir }
+
+func (b *boundedBackend) Write(context.Context, string, []byte) (backend.Stamp, error) {
+	return "", errOnlyReads
+}
+
+func (b *boundedBackend) Remove(context.Context, string) error { return errOnlyReads }
+
+func (b *boundedBackend) List(ctx context.Context, dir string) ([]backend.File, error) {
+	return request(ctx, b, 0, func(ctx context.Context, be backend.Backend) ([]backend.File, error) {
+		return be.List(ctx, dir)
+	})
+}
+
+func (b *boundedBackend) ReadAt(ctx context.Context, name string, p []byte, offset int64) error {
+	size := len(p)
+	data, err := request(ctx, b, size, func(ctx context.Context, be backend.Backend) ([]byte, error) {
+		own := make([]byte, size) // it may outlive p
+		return own, be.ReadAt(ctx, name, own, offset)
+	})
+	copy(p, data)
+	return err
+}
+
+// failureSince lets many repairs fail together when the backend is away, and not one after the
+// other.
+func (b *boundedBackend) failureSince(since time.Time) error {
+	if f := b.failure.Load(); f != nil && f.at.After(since) {
+		return f.err
+	}
+	return nil
+}
+
+// request sends one request of some bytes.
+func request[T any](ctx context.Context, b *boundedBackend, size int,
+	send func(context.Context, backend.Backend) (T, error)) (none T, _ error) {
+	if err := b.pace.wait(ctx, max(size, requestBytes)); err != nil {
+		return none, fault.Wrap(fault.Unavailable, err, "wait for backup-rate")
+	}
+	limited, cancel := context.WithTimeout(ctx, requestTime+time.Duration(size/requestBytes)*time.Second)
+	defer cancel()
+	type result struct {
+		value T
+		err   error
+	}
+	done := make(chan result, 1)
+	select {
+	case b.running <- struct{}{}:
+		go func() {
+			defer func() { <-b.running }()
+			be, err := b.open(limited)
+			r := result{err: err}
+			if err == nil {
+				r.value, r.err = send(limited, be)
+			}
+			done <- r
+		}()
+	case <-limited.Done():
+	}
+	var r result
+	select {
+	case r = <-done:
+	case <-limited.Done():
+		r.err = fault.New(fault.Unavailable, "%s does not answer", b)
+	}
+	if fault.KindOf(r.err) != fault.Unavailable {
+		b.failure.Store(nil)
+	} else if ctx.Err() == nil {
+		b.failure.Store(&backendFailure{r.err, time.Now()})
+	}
+	return r.value, r.err
+}
+
+func (b *boundedBackend) open(ctx context.Context) (backend.Backend, error) {
+	if be := b.opened.Load(); be != nil {
+		return *be, nil
+	}
+	be, err := OpenBackend(ctx, b.config)
+	if err == nil {
+		b.opened.Store(&be)
+	}
+	return be, err
+}

@@ -1,0 +1,105 @@
+package backup
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"strconv"
+	"testing"
+	"time"
+
+	"ostor/daemon"
+	"ostor/fsbackend"
+	"ostor/internal/backup/backend"
+	"ostor/internal/backup/repository"
+	"ostor/internal/base/checksum"
+	"ostor/internal/base/pause"
+	"ostor/internal/cluster"
+	"ostor/nameserver"
+)
+
+// BenchmarkFind finds and reads one object in a backup of OBJECTS objects (default 10 million),
+// each time with a new Finder. The contents are tiny. Empty files stand for the other packs of a
+// backup of 10 TB, and for a snapshot each minute of 30 days.
+func BenchmarkFind(b *testing.B) {
+	n := must(strconv.Atoi(cmp.Or(os.Getenv("OBJECTS"), "10000000")))
+	e := &daemon.Env{Config: daemon.Config{BackupDir: b.TempDir()}, FS: must(fsbackend.NewOS(b.TempDir()))}
+	fillRepository(b, e, n)
+	for _, renamed := range []bool{false, true} {
+		b.Run(fmt.Sprint("renamed=", renamed), func(b *testing.B) {
+			var slowest time.Duration
+			var peak uint64
+			debug.FreeOSMemory()
+			before := heapBytes()
+			stop := pause.Every(time.Millisecond, func() { peak = max(peak, heapBytes()) })
+			for i := 1; b.Loop(); i++ {
+				it, want := benchItem(i * 7_654_321 % n)
+				begun, got := time.Now(), make([]byte, len(want))
+				saved := must(NewFinder(e).Find(b.Context(), cluster.Sought{ID: it.Entry.Content.Object, Since: begun,
+					ObjectInfo: cluster.ObjectInfo{Size: it.Entry.Size, CRC32C: checksum.CRC32C(want)}, Renamed: renamed,
+					Names: []cluster.ObjectName{{LinkHolder: cluster.LinkHolder{Bucket: it.In, Key: it.Entry.Key}}}}))
+				if must(0, saved.ReadAt(b.Context(), got, 0)); string(got) != string(want) {
+					b.Fatal("other bytes")
+				}
+				slowest = max(slowest, time.Since(begun))
+			}
+			stop()
+			b.ReportMetric(slowest.Seconds(), "s-slowest")
+			b.ReportMetric(float64(peak-before)/(1<<20), "MiB-peak")
+		})
+	}
+}
+
+func heapBytes() uint64 {
+	s := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+	metrics.Read(s)
+	return s[0].Value.Uint64()
+}
+
+func benchItem(i int) (*nameserver.Item, []byte) {
+	id := cluster.ObjectID{1}
+	binary.LittleEndian.PutUint64(id[8:], uint64(i+1)*0x9e3779b97f4a7c15)
+	data := id[4:]
+	return &nameserver.Item{In: 7, Entry: cluster.Entry{Key: fmt.Sprintf("photos/2026/%05d/img-%09d.jpg", i/1000, i),
+		Version: cluster.VersionID{Generation: 1, Sequence: uint64(i + 1)}, Modified: time.UnixMilli(int64(i)),
+		Size: int64(len(data)), ETag: etagOf(string(data)), Content: cluster.Link{Server: 1 << 60, Object: id}}}, data
+}
+
+// fillRepository saves the objects in 8 runs, as many small backups leave them.
+func fillRepository(b *testing.B, e *daemon.Env, n int) {
+	ctx, dir := b.Context(), e.Config.BackupDir
+	lock := must(repository.TakeLock(ctx, backend.Dir(dir), 1, b.TempDir(), func(error) {}))
+	defer lock.Release(ctx)
+	w := must(must(repository.Create(ctx, lock, must(identify(e.FS)), "")).NewWriter(ctx, lock))
+	var tree repository.Tree
+	for first := range 8 {
+		run := w.NewRun()
+		for i := first; i < n; i += 8 {
+			it, data := benchItem(i)
+			o := object{link: &it.Entry.Content, size: it.Entry.Size}
+			item := it.Version()
+			must(0, run.Add(&repository.Entry{Key: item.Key, Value: item.Value,
+				Blobs: []repository.Blob{must(w.Put(o.origin(0), data))}}))
+		}
+		tree.Runs = append(tree.Runs, must(run.Close()))
+	}
+	must(0, w.Commit(ctx, &repository.Snapshot{Volumes: []repository.Volume{{ID: 1, Tree: tree}}}, time.Now()))
+	must(0, w.Finish(ctx))
+	touch := func(format string, args ...any) {
+		name := filepath.Join(dir, fmt.Sprintf(format, args...))
+		must(0, os.MkdirAll(filepath.Dir(name), 0o700))
+		must(0, os.WriteFile(name, nil, 0o600))
+	}
+	for i := range n / 16 {
+		touch("contents/%02x/%016x-%016[2]x.%028[2]x", byte(i), i+1)
+	}
+	for i := range n / 116 {
+		touch("points/%012x-2026-01-01T00-00-00.000Z.%028x", i/2, i)
+	}
+	runtime.GC()
+}

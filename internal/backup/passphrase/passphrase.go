@@ -1,0 +1,246 @@
+// Package passphrase reads the key of a repository from the settings, as people really save and
+// type it. It runs no goroutines.
+package passphrase
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
+
+	"ostor/daemon"
+	"ostor/internal/backup/backend"
+	"ostor/internal/backup/repository"
+	"ostor/internal/cli"
+	"ostor/internal/fault"
+	"ostor/internal/text/escape"
+	"ostor/internal/text/parse"
+)
+
+// Key is the passphrase of a repository. A key with a flaw is not what its user
+// probably thinks. It opens the backups that were made with it, but encrypts no new repository.
+type Key struct {
+	passphrase string   // "" = no encryption
+	others     []string // what its user may have meant, the literal text first
+	flaw       string   // names the source and the cause
+	remedy     string   // for a new repository
+	unclear    bool     // the flaw is only that programs read a line in different ways
+}
+
+// Of returns the key that the settings name.
+func Of(c daemon.Config) (none Key, err error) {
+	b, source := []byte(c.BackupPassphrase), "OSTOR_BACKUP_PASSPHRASE"
+	value, set := os.LookupEnv(source)
+	switch {
+	case c.BackupKeyFile == "" && len(b) == 0 && (!set || value != ""):
+		return examine(nil, source, c), nil
+	case c.BackupKeyFile != "" && len(b) > 0:
+		return none, fault.New(fault.Invalid, "both backup-key-file and backup-passphrase are set: remove one")
+	case c.BackupKeyFile == "" && !set:
+		source = "backup-passphrase"
+	case c.BackupKeyFile != "":
+		b, err = parse.ReadFile(c.BackupKeyFile, parse.BackupKeyLimit)
+		if source = c.BackupKeyFile; err != nil {
+			return none, fault.Wrap(fault.Invalid, err, "--backup-key-file")
+		}
+	}
+	passphrase := passphraseIn(b)
+	if int64(len(b)) > parse.BackupKeyLimit.Bytes {
+		return none, fault.New(fault.Invalid, "%s is larger than 64 KiB, so it is no passphrase or key", source)
+	} else if passphrase == "" { // a script whose secret is missing must not write plain backups
+		return none, fault.New(fault.Invalid, "%s is empty: give it the passphrase, or leave it out", source)
+	}
+	return examine(b, source, c), nil
+}
+
+// passphraseIn gives the same result however an editor or a keyboard has written a text. It must
+// never change: internal/backup/repository/FORMAT.md.
+func passphraseIn(b []byte) string {
+	text := parse.Secret(b)
+	if !utf8.ValidString(text) {
+		return hex.EncodeToString(b)
+	}
+	var lines []string
+	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\r' || r == '\n' }) {
+		if line = parse.Trim(line); strings.HasPrefix(line, "AGE-SECRET-KEY-") {
+			return line // without the comments of age-keygen
+		} else if line != "" {
+			lines = append(lines, line)
+		}
+	}
+	return norm.NFC.String(strings.Join(lines, "\n"))
+}
+
+// Typed returns the key that a user has typed.
+func Typed(text string) Key { return examine([]byte(text), "the passphrase", daemon.Config{}) }
+
+// examine looks for flaws in the bytes b of a file, a variable or a setting.
+func examine(b []byte, source string, c daemon.Config) Key {
+	k := Key{passphrase: passphraseIn(b)}
+	if u := c.UnclearPassphrase; u != nil && c.BackupKeyFile == "" {
+		for _, text := range u.Readings {
+			k.others = append(k.others, passphraseIn([]byte(parse.Trim(text))))
+		}
+		k.flaw = u.Where + " is unclear: programs differ about #, $, \\, &, ~ and quotes in such a line"
+		k.remedy = "put the passphrase in single quotes and nothing after them, or use backup-key-file"
+		if k.others[0] == "" { // null
+			k.remedy += "; for no encryption, remove the line"
+		}
+		k.unclear = true
+		return k
+	}
+	text := string(parse.Text(b))
+	identities := slices.DeleteFunc(strings.Fields(text), func(word string) bool {
+		return !strings.HasPrefix(word, "AGE-SECRET-KEY-")
+	})
+	identities = slices.Compact(identities)
+	k.remedy = "use a passphrase, random bytes, or a file with one secret key from age-keygen"
+	switch {
+	case len(identities) > 1:
+		k.flaw, k.others = "has several keys, but only one counts", identities
+	case strings.HasPrefix(k.passphrase, "AGE-SECRET-KEY-"):
+	case lockedKey.MatchString(text):
+		k.flaw = "is an encrypted key or the key of a plugin, which ostor cannot unlock, so its bytes alone open " +
+			"the backups"
+	case publicKey.MatchString(text) && !privateKey.MatchString(text), isBinaryPublicKey(b):
+		k.flaw = "is a public key or a certificate, and everybody who has it can read the backups"
+	case parse.Unexpanded(k.passphrase):
+		k.flaw = "is the name of a variable or a command, which nothing has replaced by the passphrase"
+	case c.BackupKeyFile != "" && assignment.MatchString(k.passphrase):
+		k.flaw, k.remedy = "has a line NAME=value, and the name counts as a part of the passphrase",
+			"write only the passphrase into the file"
+	case c.BackupKeyFile == "" && isFileName(k.passphrase):
+		k.flaw, k.remedy = "is the name of a file, and that name counts as the passphrase", "use backup-key-file"
+	}
+	if k.flaw != "" {
+		k.flaw = source + " " + k.flaw
+	}
+	return k
+}
+
+var (
+	lockedKey = regexp.MustCompile(`^age-encryption\.org/|AGE-PLUGIN-|Proc-Type: 4,ENCRYPTED|` +
+		`BEGIN (AGE ENCRYPTED FILE|ENCRYPTED PRIVATE KEY|PGP MESSAGE)|` +
+		`b3BlbnNzaC1rZXktdjEAAAAACmFlcz`) // a key of OpenSSH whose cipher is AES
+	publicKey = regexp.MustCompile(`(?i:\bage1[a-z0-9.+_-]{40,})|\b(ssh|ecdsa|sk)-\S+\s+AAAA|"kty"\s*:|` +
+		`BEGIN [A-Z0-9 ]*(PUBLIC KEY|CERTIFICATE|PKCS7)|untrusted comment: .*public key`)
+	privateKey = regexp.MustCompile(`PRIVATE KEY|AGE-SECRET-KEY-|"[dk]"\s*:`)
+	assignment = regexp.MustCompile(`(?m)^(export\s+)?([A-Z][A-Z0-9]*(_[A-Z0-9]+)+=|` +
+		`(?i:([\w-]+[-_])?(pass|passphrase|password|key|secret))\s*(=|:\s))\s*[^=\s]`)
+)
+
+// isBinaryPublicKey knows DER, and what gpg --export writes: a key packet and then a user id.
+func isBinaryPublicKey(b []byte) bool {
+	_, notKey := x509.ParsePKIXPublicKey(b)
+	_, notRSA := x509.ParsePKCS1PublicKey(b)
+	_, notCertificate := x509.ParseCertificate(b)
+	if notKey == nil || notRSA == nil || notCertificate == nil {
+		return true
+	}
+	var start, size int
+	switch {
+	case len(b) < 100:
+		return false
+	case b[0] == 0x99:
+		start, size = 3, int(b[1])<<8|int(b[2])
+	case b[0] == 0xc6 && b[1] >= 192:
+		start, size = 3, int(b[1]-192)<<8+int(b[2])+192
+	case b[0] == 0x98, b[0] == 0xc6:
+		start, size = 2, int(b[1])
+	default:
+		return false
+	}
+	return b[start] == 4 && start+size < len(b) && (b[start+size] == 0xb4 || b[start+size] == 0xcd)
+}
+
+func isFileName(text string) bool {
+	info, err := os.Stat(text)
+	return filepath.IsAbs(text) && err == nil && info.Mode().IsRegular()
+}
+
+// Opener is repository.Open or repository.OpenSparse.
+type Opener func(context.Context, backend.Backend, string) (*repository.Repository, error)
+
+// Open opens the backups with the first reading of the key that fits, and returns that reading.
+func (k Key) Open(ctx context.Context, p backend.Backend, open Opener, warn func(string)) (
+	a *repository.Repository, passphrase string, err error) {
+	readings := append(slices.Clone(k.others), k.passphrase)
+	for i, text := range readings {
+		if slices.Contains(readings[:i], text) {
+			continue
+		}
+		var failure error
+		if a, failure = open(ctx, p, text); failure == nil {
+			k.warn(p, text, warn)
+			return a, text, nil
+		}
+		if !errors.Is(failure, fault.Denied) && !errors.Is(failure, repository.ErrEncrypted) {
+			return nil, "", failure
+		}
+		if err == nil {
+			err = failure
+		}
+	}
+	if errors.Is(err, fault.Denied) && strings.Contains(err.Error(), "wrong passphrase") &&
+		strings.ContainsAny(k.passphrase, `#$\`) {
+		err = fmt.Errorf("%w; if the first backup had its passphrase from a file of settings, that may have cut it "+
+			`at # or $NAME, and systemd drops each \: give that file with --config, or try the shorter text`, err)
+	}
+	return nil, "", err
+}
+
+// warn says what to do about the backups that a reading of a key with a flaw has opened.
+func (k Key) warn(p backend.Backend, reading string, warn func(string)) {
+	const again = "Keep it to restore them, and begin a new repository"
+	switch {
+	case k.flaw == "", k.unclear && reading == k.others[0]:
+	case reading == "":
+		warn(escape.Sprintf("warning: the backups in %s are NOT encrypted, because %s. Begin a new repository: %s",
+			p, k.flaw, k.remedy))
+	case k.unclear:
+		warn(escape.Sprintf("warning: the passphrase of the backups in %s is cut or changed, because %s. The line as "+
+			"it stands opens them with --config, but its whole text does not. %s: %s", p, k.flaw, again, k.remedy))
+	default:
+		warn(escape.Sprintf("warning: the backups in %s were made with an unfit key: %s. %s: %s", p, k.flaw, again,
+			k.remedy))
+	}
+}
+
+// ForBackup returns the passphrase with which a backup continues or begins a repository.
+func (k Key) ForBackup(ctx context.Context, p backend.Backend, c daemon.Config,
+	warn func(string)) (string, error) {
+	if k.flaw == "" {
+		return k.passphrase, nil
+	}
+	_, passphrase, err := k.Open(ctx, p, repository.OpenSparse, warn)
+	if !errors.Is(err, repository.ErrNone) {
+		return passphrase, err
+	}
+	if dir, isDir := p.(backend.Dir); isDir {
+		if err := daemon.CheckBackupDir(c, string(dir)); err != nil { // the directory may only look new
+			return "", err
+		}
+	}
+	return "", k.Refusal()
+}
+
+// IsSet reports whether there is a passphrase.
+func (k Key) IsSet() bool { return k.passphrase != "" || len(k.others) > 0 }
+
+// Refusal returns why the key encrypts no new repository, or nil.
+func (k Key) Refusal() error {
+	if k.flaw == "" {
+		return nil
+	}
+	return cli.Usage(fault.New(fault.Invalid, "refusing this passphrase for a new repository: %s; %s", k.flaw,
+		k.remedy))
+}

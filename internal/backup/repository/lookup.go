@@ -1,0 +1,139 @@
+package repository
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"ostor/internal/backup/backend"
+)
+
+// Open lists all packs, which takes seconds and much memory for some TB. To fetch a few objects,
+// OpenSparse lists none. The number of a blob tells in which directory its pack probably is.
+
+const (
+	packDirs     = 256
+	dirShift     = 20 // of a serial: a directory gets the packs of about a minute
+	sparsePacks  = 4096
+	sparseTables = 32
+	sparseBlocks = 32
+)
+
+// packDir returns the directory for the packs that begin with a blob, or an earlier one.
+func packDir(first Ref, before int) string {
+	return fmt.Sprintf("%s/%02x", first.kind().dir(), byte(first.serial()>>dirShift)-byte(before))
+}
+
+// OpenSparse opens a repository for reading a few entries and their blobs. Its memory does not
+// depend on the size of the repository. Only ListSnapshots knows the snapshots.
+func OpenSparse(ctx context.Context, be backend.Backend, passphrase string) (*Repository, error) {
+	repo, err := openHeaders(ctx, be, passphrase)
+	if err != nil {
+		return nil, err
+	}
+	repo.sparse, repo.tables.limit = true, sparseTables
+	return repo, nil
+}
+
+// search finds the packs of a blob that the known ones lack, and reads it. A pack begins in the
+// minute of the blob or before, and long before only if a prune has joined it from sparse ones.
+//
+// A prune can move the blob to a directory that was just listed. So it looks twice.
+func (r *Repository) search(ctx context.Context, ref Ref) ([]byte, error) {
+	for range 2 {
+		for before, n := 0, 1; before < packDirs; before, n = before+n, min(2*n, atOnce) {
+			var mu sync.Mutex
+			var found []pack
+			err := each(ctx, positions(min(n, packDirs-before)), func(ctx context.Context, i int) error {
+				files, err := r.backend.List(ctx, packDir(ref, before+i))
+				mu.Lock()
+				defer mu.Unlock()
+				for _, f := range parseFiles(files) {
+					if p, ok := parsePack(f); ok && p.first.kind() == ref.kind() && p.first <= ref && ref <= p.last {
+						found = append(found, p)
+					}
+				}
+				return err
+			})
+			if err != nil {
+				return nil, err
+			}
+			if len(found) == 0 {
+				continue
+			}
+			r.learn(found)
+			if blobs, err := r.readListed(ctx, []Ref{ref}, nil); err != nil || blobs[0] != nil {
+				return append(blobs, nil)[0], err
+			}
+		}
+	}
+	return nil, nil
+}
+
+// learn adds packs of one kind to those that a sparse repository knows.
+func (r *Repository) learn(packs []pack) {
+	r.mu.Lock()
+	if known := &r.packs[packs[0].first.kind()]; len(*known) >= sparsePacks {
+		*known = nil
+	}
+	r.mu.Unlock()
+	for _, p := range packs {
+		if r.tables.drop(p.name); !r.has(p) { // its file may have been away
+			r.addPack(p)
+		}
+	}
+}
+
+// FindOrigins returns a blob for each origin, with the number 0 if there is none. It reads the
+// files of the index, and keeps nothing of them. Equal contents have only the origin of the first.
+func (r *Repository) FindOrigins(ctx context.Context, origins []Origin) ([]Blob, error) {
+	files, err := r.list(ctx, indexDir)
+	if err != nil {
+		return nil, err
+	}
+	prints, places := map[[fingerprintBytes]byte]bool{}, map[Origin]int{}
+	for i, o := range origins {
+		prints[[fingerprintBytes]byte(originKey(o).appendFingerprint(nil))], places[o] = true, i
+	}
+	var mu sync.Mutex
+	blobs := make([]Blob, len(origins))
+	err = each(ctx, files, func(ctx context.Context, f file) error {
+		b, err := r.readSealed(ctx, f)
+		if err != nil {
+			return unlessDamage(err)
+		}
+		for _, record := range decodeIndex(b) {
+			labels, err := r.labelsWith(ctx, record, prints)
+			if err != nil {
+				return err
+			}
+			mu.Lock()
+			for i := range labels {
+				if at, ok := places[labels[i].origin]; ok && labels[i].ref > blobs[at].Ref {
+					blobs[at] = labels[i].blob()
+				}
+			}
+			mu.Unlock()
+		}
+		return nil
+	})
+	return blobs, err
+}
+
+// labelsWith returns the intact pages of labels in which an origin has one of these fingerprints.
+func (r *Repository) labelsWith(ctx context.Context, record indexRecord, prints map[[fingerprintBytes]byte]bool) (
+	found []label, _ error) {
+	total := len(record.prints) / (2 * fingerprintBytes)
+	for i := 0; i < total; i++ {
+		if !prints[[fingerprintBytes]byte(record.prints[2*fingerprintBytes*i:])] {
+			continue
+		}
+		page := i / labelsPerPage
+		labels, err := r.readLabels(ctx, record.pack.file, total, page, labelsPerPage)
+		if unlessDamage(err) != nil {
+			return nil, err
+		}
+		found, i = append(found, labels...), (page+1)*labelsPerPage-1
+	}
+	return found, nil
+}

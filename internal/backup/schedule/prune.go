@@ -1,0 +1,58 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"ostor/internal/backup/repository"
+	"ostor/internal/base/pause"
+	"ostor/internal/base/worker"
+)
+
+// pruneJob removes old snapshots. That is a step of a backup, because it needs its lock and its new
+// snapshot. So the job backup hands the step over, and waits for it.
+type pruneJob struct {
+	wake    chan struct{} // capacity 1
+	steps   chan func() error
+	removed *atomic.Int64
+}
+
+func newPruneJob() pruneJob {
+	return pruneJob{make(chan struct{}, 1), make(chan func() error), new(atomic.Int64)}
+}
+
+func (p pruneJob) job() worker.Job {
+	run := func(ctx context.Context) (time.Duration, error) {
+		select {
+		case step := <-p.steps:
+			return worker.Idle, step()
+		case <-ctx.Done():
+			return worker.Done, nil
+		}
+	}
+	return worker.Job{Name: "backup-prune", First: worker.Idle, Wake: p.wake, Run: run,
+		Report: func() worker.Report { return worker.Count(p.removed.Load(), "snapshots removed") }}
+}
+
+// handOver implements backup.Backup.Pruning.
+func (p pruneJob) handOver(ctx context.Context, prune func() (int, error)) (removed int, err error) {
+	done := make(chan struct{})
+	step := func() error {
+		defer close(done)
+		removed, err = prune()
+		if p.removed.Add(int64(removed)); errors.Is(err, repository.ErrLacking) { // the job backup reports the cause
+			return nil
+		}
+		return err
+	}
+	pause.Wake(p.wake)
+	select {
+	case p.steps <- step:
+		<-done
+		return removed, err
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+}

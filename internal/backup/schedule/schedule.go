@@ -1,0 +1,262 @@
+// Package schedule lets ostor serve and the agents make the backups of their store (the setting
+// backup-every). It has three jobs: backup, backup-prune and backup-verify.
+//
+// # Guarantees
+//
+//  1. One host at a time writes to the repository. The lock of the repository sees to that.
+//
+//  2. The host that has made the last snapshot makes the next one. The others read its time in the
+//     catalog, and take over when it is late.
+//
+//     Why: each host would otherwise make its own backup in each interval, and load the index.
+//
+//  3. Without backup-keep, snapshots are removed only from a repository that these jobs have begun.
+//
+//     Why: they would fill any disk. But another repository may have years of snapshots.
+//
+//  4. A repository that fails or hangs keeps no server from starting or stopping.
+//
+// The jobs end with the function that [Start] returns. The package has no locks.
+package schedule
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/internal/backup"
+	"ostor/internal/backup/backend"
+	"ostor/internal/backup/passphrase"
+	"ostor/internal/backup/repository"
+	"ostor/internal/base/pause"
+	"ostor/internal/base/worker"
+	"ostor/internal/cli"
+	"ostor/internal/fault"
+	"ostor/internal/observe/logkey"
+	"ostor/internal/text/parse"
+)
+
+const (
+	defaultKeep = "30d"
+	startTime   = time.Minute     // in which the services of a cluster start
+	stopTime    = 7 * time.Second // an interrupted backup saves what it has read
+)
+
+// Check refuses settings with which no backup can work. It does not touch the repository.
+func Check(c daemon.Config, storeDir string) error {
+	if c.BackupEvery == 0 {
+		return nil
+	}
+	if c.BackupDir == "" {
+		return cli.Usage(fault.New(fault.Invalid, "--backup-every needs --backup-dir, a directory or s3://BUCKET/PREFIX"))
+	}
+	store, _ := filepath.Abs(storeDir) // each backup checks this again, and follows links
+	dir, _ := filepath.Abs(c.BackupDir)
+	if rel, err := filepath.Rel(store, dir); err == nil && filepath.IsLocal(rel) && !backend.IsURL(c.BackupDir) {
+		return cli.Usage(fault.New(fault.Invalid, "--backup-dir %s is in the ostor directory: use another file "+
+			"system, so that an accident does not take both", c.BackupDir))
+	}
+	_, err := passphrase.Of(c)
+	return cli.Usage(err)
+}
+
+// Start starts the jobs, if the settings ask for them. A host that only repairs is checked once.
+func Start(ctx context.Context, e *daemon.Env) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	switch c := e.Config; {
+	case c.BackupEvery > 0:
+		for _, job := range newSchedule(e).jobs() {
+			stopJob := e.StartJob(ctx, job)
+			running.Go(func() {
+				<-ctx.Done()
+				stopJob()
+			})
+		}
+	case c.BackupDir != "":
+		running.Go(func() {
+			if err := backup.CheckAccess(ctx, c); err != nil && ctx.Err() == nil {
+				e.Log.Warn("this host cannot repair damage from the backups", logkey.Error, err)
+			}
+		})
+	}
+	return func() {
+		cancel()
+		waiting, ended := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
+		go func() { defer ended(); running.Wait() }() // it outlasts stop if a mount hangs
+		<-waiting.Done()
+	}
+}
+
+// schedule is the state of the jobs. Only the job backup changes it, except where noted.
+type schedule struct {
+	backup backup.Backup
+	log    *slog.Logger
+	begun  time.Time
+
+	ready  bool      // a backup has worked, so the backend and the passphrase stay
+	own    time.Time // of the last snapshot that this process has made
+	pruned time.Time
+	notes  []string // of the last round
+
+	pruneJob
+	verifyDue chan struct{} // capacity 1
+
+	snapshots atomic.Int64
+}
+
+func newSchedule(e *daemon.Env) *schedule {
+	env := *e // an agent goes on to change its settings
+	s := &schedule{log: e.Log.With("repository", e.Config.BackupDir), begun: time.Now(), pruneJob: newPruneJob(),
+		verifyDue: make(chan struct{}, 1)}
+	s.backup = backup.Backup{Env: &env, Rate: backup.RateOf(e.Config), Every: e.Config.BackupEvery, OnlyRunning: true,
+		Scheduled: true, Pruning: s.handOver}
+	return s
+}
+
+func (s *schedule) jobs() []worker.Job {
+	return []worker.Job{
+		{Name: "backup", Run: s.round, Log: s.log, Warning: "backup failed, will retry",
+			Report: func() worker.Report { return worker.Count(s.snapshots.Load(), "snapshots") }},
+		s.pruneJob.job(),
+		s.verifyJob(),
+	}
+}
+
+// round makes a backup, unless another host does.
+func (s *schedule) round(ctx context.Context) (time.Duration, error) {
+	begun, every := time.Now(), s.backup.Every
+	retry := min(every, time.Minute)
+	if err := s.open(ctx); err != nil {
+		return retry, err
+	}
+	if wait := s.leftToOthers(); wait > 0 {
+		return wait, nil
+	}
+	keepSince, err := s.keepSince()
+	if err != nil {
+		return retry, err
+	}
+	r, err := s.backup.RunChecked(ctx, keepSince)
+	s.tell(r.Notes...)
+	switch {
+	case r.Snapshot != nil:
+		err = s.saved(&r, keepSince, err)
+		return max(every-time.Since(begun), 0), err
+	case repository.IsLocked(err): // two hosts that begin together both give way
+		return retry/4 + rand.N(retry/2), nil
+	case errors.Is(err, backup.ErrStopped) && time.Since(s.begun) < startTime:
+		return time.Second, nil
+	case fault.KindOf(err) == fault.NoSpace:
+		s.pruned = time.Time{}
+	}
+	return retry, err
+}
+
+// open finds the backend and its passphrase, and makes the directory of a new repository.
+func (s *schedule) open(ctx context.Context) error {
+	if s.ready {
+		return nil
+	}
+	b, c := &s.backup, s.backup.Env.Config
+	key, err := passphrase.Of(c)
+	if err != nil {
+		return err
+	}
+	if b.Backend, err = backup.OpenBackend(ctx, c); err != nil {
+		return err
+	}
+	if s.leftToOthers() > 0 { // this host may not have the directory
+		return nil
+	}
+	say := func(text string) { s.log.Warn("note about the backups", "note", text) }
+	if dir, isDir := b.Backend.(backend.Dir); isDir && key.Refusal() != nil && backup.IsNewDir(c, string(dir)) {
+		return key.Refusal()
+	}
+	if b.Passphrase, err = key.ForBackup(ctx, b.Backend, c, say); err != nil {
+		return err
+	}
+	return b.PrepareDir(ctx, say)
+}
+
+// leftToOthers returns how long it is the turn of the process that has made the last snapshot.
+func (s *schedule) leftToOthers() time.Duration {
+	catalogs, _ := discovery.ReadCatalogs(s.backup.Env.FS) // without them, the lock decides
+	i := slices.IndexFunc(catalogs, func(c discovery.Catalog) bool {
+		return c.Location == s.backup.Backend.String() && len(c.Snapshots) > 0
+	})
+	if i < 0 || catalogs[i].Snapshots[0].Time.UnixMilli() == s.own.UnixMilli() {
+		return 0
+	}
+	every := s.backup.Every
+	turn := every + min(max(every, 2*time.Second), time.Minute)
+	if left := turn - time.Since(catalogs[i].Snapshots[0].Time); left <= 2*turn { // otherwise a clock is wrong
+		return left
+	}
+	return 0
+}
+
+// keepSince returns zero if this backup should remove nothing.
+func (s *schedule) keepSince() (since time.Time, err error) {
+	c := &s.backup.Env.Config
+	keep := c.BackupKeep
+	if keep == "" && !c.KeepAllBackups {
+		if own, err := s.backup.IsScheduled(); err != nil || !own {
+			return since, err
+		}
+		keep = defaultKeep
+	}
+	if since, err = cli.ParseTime("backup-keep", keep, time.Now()); err != nil || !backup.PruneDue(s.pruned, since) {
+		return time.Time{}, err
+	}
+	return since, nil
+}
+
+// saved follows a backup that has made a snapshot.
+func (s *schedule) saved(r *backup.Report, keepSince time.Time, err error) error {
+	if !s.ready {
+		s.announce()
+	}
+	s.ready, s.own = true, r.Snapshot.Name.Time
+	s.snapshots.Add(1)
+	if !keepSince.IsZero() {
+		s.pruned = time.Now()
+	}
+	s.log.Debug("backup finished", "snapshot", r.Snapshot.Name.String(), logkey.Bytes, r.Written)
+	pause.Wake(s.verifyDue)
+	if err == nil && r.Snapshot.Lost > 0 {
+		return fault.New(fault.Corrupt, "the backup lacks %s that the store cannot read: see ostor status",
+			parse.FormatCount(int(r.Snapshot.Lost), "object"))
+	}
+	return err
+}
+
+// announce says once what an operator may not expect.
+func (s *schedule) announce() {
+	c := &s.backup.Env.Config
+	s.log.Info("this host makes the backups", "every", parse.FormatDuration(c.BackupEvery))
+	if own, _ := s.backup.IsScheduled(); !own && c.BackupKeep == "" && !c.KeepAllBackups {
+		s.log.Warn("all snapshots stay", "advice", "set backup-keep to an age such as 30d, or to never")
+	}
+	if s.backup.Passphrase == "" {
+		s.log.Info("the backups are not encrypted, and have the keys of all users", "advice", "see backup-key-file")
+	}
+}
+
+// tell logs the notes that the last round did not have.
+func (s *schedule) tell(notes ...string) {
+	for _, note := range notes {
+		if !slices.Contains(s.notes, note) {
+			s.log.Warn("note about the backups", "note", note)
+		}
+	}
+	s.notes = notes
+}

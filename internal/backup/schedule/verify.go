@@ -1,0 +1,73 @@
+package schedule
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"ostor/discovery"
+	"ostor/internal/backup"
+	"ostor/internal/backup/repository"
+	"ostor/internal/base/worker"
+	"ostor/internal/cli/progress"
+	"ostor/internal/fault"
+	"ostor/internal/observe/logkey"
+	"ostor/internal/text/parse"
+)
+
+const (
+	verifyEvery = 24 * time.Hour
+	verifyShare = 0.02 // of the contents
+)
+
+// verifyJob is woken after each snapshot, so it runs on the host that makes them. The time of the
+// last verification is in the store: a restart or another host must not cause the next one.
+func (s *schedule) verifyJob() worker.Job {
+	var read atomic.Int64
+	run := func(ctx context.Context) (time.Duration, error) {
+		state, err := discovery.ReadBackups(s.backup.Env.FS)
+		if err != nil || time.Since(state.Verified).Abs() < verifyEvery {
+			return worker.Idle, err
+		}
+		repo, err := repository.Open(ctx, s.backup.Backend, s.backup.Passphrase)
+		if err != nil {
+			return worker.Idle, err
+		}
+		err = s.verify(ctx, repo)
+		bytes, _ := repo.Traffic()
+		read.Add(bytes)
+		return worker.Idle, err
+	}
+	return worker.Job{Name: "backup-verify", First: worker.Idle, Wake: s.verifyDue, Run: run,
+		Retry: worker.Backoff{First: 15 * time.Minute, Max: 6 * time.Hour}, Log: s.log, Warning: "verification failed",
+		Report: func() worker.Report { return worker.Count(read.Load(), "bytes") }}
+}
+
+// verify reads all names and a sample of the contents. The next backup heals what it finds.
+func (s *schedule) verify(ctx context.Context, repo *repository.Repository) error {
+	store, affected := s.backup.Env.FS, 0
+	v := backup.Verification{Share: verifyShare, Rate: s.backup.Rate.Steady(), Bar: &progress.Bar{},
+		Affected: func(backup.Object, repository.SnapshotName) { affected++ },
+		Lacking:  func(backup.Object, repository.SnapshotName) {}}
+	found, err := v.Run(ctx, repo)
+	if err != nil {
+		return err
+	}
+	if err := discovery.RecordBackupDamage(store, repo.ID(), !found.Clean()); err != nil {
+		return err
+	}
+	if !found.Clean() && repo.Note(ctx, found) != nil {
+		if err := backup.AskToRead(store, repo); err != nil {
+			return err
+		}
+	}
+	if err := discovery.RecordVerification(store, time.Now()); err != nil {
+		return err
+	}
+	if !found.Clean() {
+		return fault.New(fault.Corrupt, "the backups in %s have %s, which affect %s: the next backup heals what the "+
+			"store still has", repo, parse.FormatCount(len(found.Damaged), "damaged file"), parse.FormatCount(affected, "object"))
+	}
+	s.log.Info("a sample of the backups is intact", logkey.Count, found.Snapshots)
+	return nil
+}
