@@ -42,8 +42,9 @@ type DamageLog struct {
 
 // NewDamageLog returns the log of an object server that this process owns. The caller closes it.
 func (e *Env) NewDamageLog(volume, server cluster.ServiceID) *DamageLog {
-	return &DamageLog{env: e, volume: volume, server: server, marks: marksOf(e.FS, volume), turn: make(chan struct{}, 1),
-		log: e.Log.With(logkey.Service, server.String()), begun: map[*objserver.Repair]string{}}
+	return &DamageLog{env: e, volume: volume, server: server, marks: marksOf(e.FS, volume),
+		turn: make(chan struct{}, 1), log: e.Log.With(logkey.Service, server.String()),
+		begun: map[*objserver.Repair]string{}}
 }
 
 // Close closes the audit log.
@@ -170,7 +171,6 @@ const maxAuditNames = 10
 type repairLine struct {
 	Object  string            `json:"object"`
 	Service cluster.ServiceID `json:"service"`
-	Host    string            `json:"host"`
 	Files   []string          `json:"files"`
 	Damage  string            `json:"damage"`
 	Names   []string          `json:"names,omitempty"`
@@ -178,16 +178,17 @@ type repairLine struct {
 }
 
 func (d *DamageLog) line(r *objserver.Repair, id string, state audit.State) audit.Entry {
-	e := audit.Entry{ID: id, State: state, Via: "repair", Action: "repair-object", Subject: r.Object.String()}
-	about := repairLine{Object: r.Object.String(), Service: d.server, Host: d.place(r.File).HostName(), Files: r.Files,
-		Damage: r.Err.Error(), Bytes: r.Bytes}
+	e := audit.Entry{ID: id, State: state, Via: audit.ViaRepair, Address: "ostor@" + d.place(r.File).HostName(),
+		Action: "repair-object", Subject: r.Object.String()}
+	about := repairLine{Object: r.Object.String(), Service: d.server, Files: r.Files, Damage: r.Err.Error(),
+		Bytes: r.Bytes}
 	for _, name := range r.Names[:min(len(r.Names), maxAuditNames)] {
 		e.Subject, about.Names = r.Names[0].Path(), append(about.Names, name.String())
 	}
 	if state == audit.Failed {
 		e.Error = r.Failure.Error()
 	}
-	e.Before, _ = json.Marshal(about) // it has only texts and numbers
+	e.After, _ = json.Marshal(about) // it has only texts and numbers
 	return e
 }
 

@@ -101,7 +101,8 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 }
 
 func describeRepairs(r *discovery.Repairs) *admin.Repairs {
-	all := &admin.Repairs{Repaired: r.Repaired, Files: []admin.RepairedFile{}, Unrepairable: []admin.UnrepairableObject{}}
+	all := &admin.Repairs{Repaired: r.Repaired, Files: []admin.RepairedFile{},
+		Unrepairable: []admin.UnrepairableObject{}}
 	for _, f := range r.Files {
 		all.Files = append(all.Files, admin.RepairedFile{File: f.File, HostName: f.HostName(), Time: f.Time,
 			Objects: f.Objects, Last: f.Last})

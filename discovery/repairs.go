@@ -68,7 +68,8 @@ func (r *RepairRecord) AddRepaired(name string, places ...DamagePlace) {
 	r.Repaired++
 	for _, p := range places {
 		f := RepairedFile{p, 1, name}
-		if i := slices.IndexFunc(r.Files, func(f RepairedFile) bool { return f.File == p.File && f.Host == p.Host }); i >= 0 {
+		i := slices.IndexFunc(r.Files, func(f RepairedFile) bool { return f.File == p.File && f.Host == p.Host })
+		if i >= 0 {
 			f.Objects += r.Files[i].Objects
 			r.Files = slices.Delete(r.Files, i, i+1)
 		}

@@ -13,10 +13,12 @@ import (
 var damagedObject = cluster.ObjectID{1, 2, 3}
 
 func sampleRepairs() RepairRecord {
-	place := DamagePlace{"services/1000000000000000/gen/00000000000000000001/pool-08.000001", 7, "node1", epochTime().UTC()}
+	place := DamagePlace{"services/1000000000000000/gen/00000000000000000001/pool-08.000001", 7, "node1",
+		epochTime().UTC()}
 	return RepairRecord{Service: 0x1000000000000000, Volume: 0x0100000000000001, Repaired: 2,
-		Files:      []RepairedFile{{place, 2, "photos/cat.jpg"}},
-		Unrepaired: []UnrepairedObject{{place, damagedObject.String(), "photos/new.jpg", "the backup does not have it"}}}
+		Files: []RepairedFile{{place, 2, "photos/cat.jpg"}},
+		Unrepaired: []UnrepairedObject{{place, damagedObject.String(), "photos/new.jpg",
+			"the backup does not have it"}}}
 }
 
 func TestRepairs(t *testing.T) {
@@ -56,7 +58,8 @@ func TestRepairs(t *testing.T) {
 		record.AddRepaired("", other)
 		record.AddUnrepaired(UnrepairedObject{Object: other.File})
 	}
-	if len(record.Files) != maxRepairRows || len(record.Unrepaired) != maxRepairRows || record.Files[0].File != other.File {
+	if len(record.Files) != maxRepairRows || len(record.Unrepaired) != maxRepairRows ||
+		record.Files[0].File != other.File {
 		t.Errorf("the record has %d files and %d objects", len(record.Files), len(record.Unrepaired))
 	}
 }

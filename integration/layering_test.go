@@ -100,7 +100,8 @@ var arrows = map[string]string{
 	"migrate/...": "gateway/*/... internal/iam/miniopolicy internal/s3client internal/cli/progress " +
 		"internal/cluster base",
 
-	"":                           "daemon discovery fsbackend gateway/account internal/backup/... internal/cluster base",
+	"": "daemon discovery fsbackend gateway/account internal/backup/... " +
+		"internal/cluster base",
 	"daemon":                     "all", // starts the servers of one process
 	"cmd/...":                    "all",
 	"integration/...":            "all",

@@ -209,14 +209,17 @@ func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*moved
 			return nil, nil, nil //nolint:nilerr // the payload is a part of the record
 		}
 		for _, e := range o.list {
-			doomed = cmp.Or(doomed, r.s.pools.FileDamage(e.Addr.FileID))
+			if doomed = r.s.pools.FileDamage(e.Addr.FileID); doomed != nil {
+				break
+			}
 		}
 	}
 	for i, e := range o.list {
 		if e.isFreed() {
 			continue
 		}
-		data, damage, failure := []byte(nil), doomed, error(nil)
+		var data []byte
+		damage, failure := doomed, error(nil)
 		if o.pending != nil {
 			data = o.pending[e.Offset:][:e.Length]
 		} else {

@@ -182,7 +182,8 @@ func (c *copies) list(ctx context.Context) error {
 func (c *copies) loadShares() (shares []*share, err error) {
 	shares = []*share{}
 	add := func(id cluster.ObjectID, h *head, offset int64) {
-		shares = append(shares, &share{Sought: cluster.Sought{ID: id, ObjectInfo: h.info(), Since: c.since}, offset: offset})
+		sought := cluster.Sought{ID: id, ObjectInfo: h.info(), Since: c.since}
+		shares = append(shares, &share{Sought: sought, offset: offset})
 	}
 	if h := &c.record.head; h.Sharing != isDeleted {
 		add(c.record.id, h, 0)

@@ -119,8 +119,9 @@ func (r *repairer) ask(id cluster.ObjectID, hope bool) <-chan struct{} {
 }
 
 func (r *repairer) job() worker.Job {
-	return worker.Job{Name: "repair", First: firstRound, Wake: r.wake, Run: r.round, Retry: worker.Backoff{First: time.Second, Max: time.Minute},
-		Log: r.s.log, Warning: "cannot repair damaged objects, will retry",
+	return worker.Job{Name: "repair", First: firstRound, Wake: r.wake, Run: r.round,
+		Retry: worker.Backoff{First: time.Second, Max: time.Minute},
+		Log:   r.s.log, Warning: "cannot repair damaged objects, will retry",
 		Report: func() worker.Report {
 			report := worker.Count(r.repaired.Load(), "objects repaired")
 			_, report.Trouble = r.hopeful()

@@ -59,7 +59,8 @@ func (s *Server) unreadable(loc *location, sent int64, err error) error {
 }
 
 // readOn continues a read after an error.
-func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer, err error) error {
+func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, length int64, w io.Writer,
+	err error) error {
 	var repaired <-chan struct{}
 	for err != nil {
 		u, ok := err.(*unreadable) //nolint:errorlint // one that w has returned is about another object

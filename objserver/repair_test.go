@@ -198,7 +198,8 @@ func TestWrongBackupRepairsNothing(t *testing.T) {
 		file, before := c.flip(id, 100_000), c.firstBlock(id)
 		c.fails(id, 300_000, fault.Corrupt)
 		time.Sleep(time.Hour)
-		if r := c.lastOutcome(); r.Failure == nil || r.File != file || c.firstBlock(id) != before || len(c.outcomes) != 1 {
+		r := c.lastOutcome()
+		if r.Failure == nil || r.File != file || c.firstBlock(id) != before || len(c.outcomes) != 1 {
 			c.Errorf("the log has %+v", c.outcomes)
 		}
 		c.saved.Store(id, content(1, 300_000))

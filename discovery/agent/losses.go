@@ -22,7 +22,8 @@ func (h *Health) checkLosses(fsys fsbackend.FS, volume cluster.ServiceID) {
 	}
 	const (
 		replace = "Upload these objects again, or delete them"
-		rebuild = "stop ostor and run ostor ctl fsck --rebuild: it recovers what it can, and lists the rest. " + replace
+		rebuild = "stop ostor and run ostor ctl fsck --rebuild: it recovers what it can, and lists the rest. " +
+			replace + ", unless ostor ctl fsck --repair finds them in a backup"
 	)
 	if ids := services[loss.Incomplete]; len(ids) > 0 {
 		h.add(true, fmt.Sprintf("contents are lost on %s: reads get 410", plural(ids, "object server")), rebuild)

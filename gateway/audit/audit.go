@@ -33,7 +33,7 @@ type Entry struct {
 	Time    time.Time       `json:"time"`
 	ID      string          `json:"id"` // the two lines of a change have the same id
 	State   State           `json:"state"`
-	Via     string          `json:"via"`               // "api", "s3", "repair", or "command" for one that uses the mount
+	Via     string          `json:"via"`               // "api", "s3", ViaRepair, or "command" on the mount
 	Address string          `json:"address,omitempty"` // of the client
 	User    string          `json:"user,omitempty"`    // id of the user that sent the request
 	Action  string          `json:"action"`            // such as change-user
@@ -107,6 +107,9 @@ func (l *Log) Begin(ctx context.Context, e Entry) (end func(before, after any, f
 		}
 	}, nil
 }
+
+// ViaRepair marks the lines of object servers. Their After says what was damaged.
+const ViaRepair = "repair"
 
 // Add stores lines about ostor's own changes, with one sync. The caller sets their ID and State.
 func (l *Log) Add(ctx context.Context, entries ...Entry) error {

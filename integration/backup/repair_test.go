@@ -5,6 +5,7 @@ package backup
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -112,7 +113,8 @@ func TestEachKindIsRepaired(t *testing.T) {
 				func() { // by reads
 					h.serveWith(repo)
 					large := content("large", 1500_000)
-					if got := h.do(206, "GET", "photos/copy", "", "Range: bytes=1048570-1048580"); got.Body != large[1048570:1048581] {
+					got := h.do(206, "GET", "photos/copy", "", "Range: bytes=1048570-1048580")
+					if got.Body != large[1048570:1048581] {
 						t.Error("the range has other bytes")
 					}
 					h.put("photos/encrypted", "", "X-Amz-Copy-Source: photos/holiday/large", sse+": AES256")
@@ -140,6 +142,49 @@ func TestEachKindIsRepaired(t *testing.T) {
 	}
 }
 
+// TestRepairIsNoChange reads one damaged object, and replicates another one.
+func TestRepairIsNoChange(t *testing.T) {
+	begin(t)
+	events := make(chan string, 100)
+	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if b, _ := io.ReadAll(r.Body); bytes.Contains(b, []byte("eventName")) {
+			events <- string(b)
+		}
+	}))
+	t.Cleanup(hook.Close)
+	h, repo := newHost(t).serve(), newDirectory(t)
+	for _, bucket := range []string{"source", "copy"} {
+		h.put(bucket, "")
+		h.put(bucket+"?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	}
+	h.put("source/read", content("read", 300_000))
+	h.put("source/unread", content("unread", 3_000_000))
+	h.put("-/admin/v1/targets/hook", `{"url":"`+hook.URL+`"}`, "Content-Type: application/json")
+	h.put("source?notification", "<NotificationConfiguration><QueueConfiguration><Queue>arn:ostor:sqs:::hook</Queue>"+
+		"<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectRemoved:*</Event>"+
+		"</QueueConfiguration></NotificationConfiguration>")
+	h.put("source?replication", "<ReplicationConfiguration><Role>role</Role><Rule><Status>Enabled</Status><Prefix/>"+
+		"<Destination><Bucket>arn:aws:s3:::copy</Bucket></Destination></Rule></ReplicationConfiguration>")
+	h.backUp(repo)
+	h.stop()
+	h.rotAll()
+
+	h.serveWith(repo, "--scrub-rate", "0").holds("source/read", content("read", 300_000))
+	h.awaitOutput("Repaired: 1 ", "status")
+	h.put("source/later", "text")
+	h.await(200, "HEAD", "copy/later")
+	h.do(404, "HEAD", "copy/read", "")
+	wait.Until(t, "an event", func() bool { return len(events) > 0 })
+	if first := <-events; !strings.Contains(first, `"later"`) || len(events) > 0 {
+		t.Errorf("the target has got %s, and %d more events", first, len(events))
+	}
+
+	h.run(h.command("ostor", "admin", "replicate-bucket", h.dir, "-b", "source"))
+	h.await(200, "HEAD", "copy/unread")
+	h.holds("copy/unread", content("unread", 3_000_000))
+	h.awaitOutput("Repaired: 2 ", "status")
+}
+
 func TestPeopleLearnOfRepairs(t *testing.T) {
 	begin(t)
 	repo := newDirectory(t)
@@ -157,7 +202,8 @@ func TestPeopleLearnOfRepairs(t *testing.T) {
 	h.awaitOutput("(?s)All is well.*Repaired: 1 damaged object.*"+saved+" on host "+hostname, "status")
 	h.ctl("status")
 	h.do(500, "GET", "photos/new%1B%5B31m", "")
-	out := h.awaitOutput("(?s)DOWN.*Unrepairable:.*photos/new.*"+unsaved+" on host "+hostname+".*does not have it", "status")
+	out := h.awaitOutput("(?s)DOWN.*Unrepairable:.*photos/new.*"+unsaved+" on host "+hostname+".*does not have it",
+		"status")
 	if strings.Contains(out, "\x1b") {
 		t.Errorf("the key has reached the terminal: %q", out)
 	}
@@ -175,7 +221,8 @@ func TestPeopleLearnOfRepairs(t *testing.T) {
 		}
 		return err
 	})
-	h.awaitOutput(`(?s)repair-object.*photos/saved.*repair-object.*photos/new`, "audit")
+	h.awaitOutput("repair-object photos/saved  by ostor@"+hostname+"  in "+saved+"\n.*failed +repair-object "+
+		"photos/new", "audit")
 	h.delete("photos/new%1B%5B31m")
 	if out := h.awaitOutput("All is well", "status"); strings.Contains(out, "Unrepairable") {
 		t.Errorf("a deleted object counts: %s", out)
@@ -230,8 +277,8 @@ func TestFsckFetchesLostObjects(t *testing.T) {
 
 // startAgent runs the store on another host of this machine.
 func (h *host) startAgent(name string, repo repository, flags ...string) *harness.Process {
-	cmd := h.command("ostor-agentd", slices.Concat([]string{h.dir, "--local-dir", h.path(name), "--backup-dir", repo.name},
-		repo.flags, flags)...)
+	args := []string{h.dir, "--local-dir", h.path(name), "--backup-dir", repo.name}
+	cmd := h.command("ostor-agentd", slices.Concat(args, repo.flags, flags)...)
 	cmd.Env = append(cmd.Env, repo.env...)
 	return harness.Start(h.T, cmd, syscall.SIGTERM)
 }
@@ -267,7 +314,8 @@ func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 	slow := vault.client
 	slow.endpoint = proxy.URL
 	address := harness.FreeAddress(t)
-	h.startAgent("local", slow.byVariables("s3://vault").withPassphrase(passphrase), "--gateway", address, "--hold-for", "5m")
+	h.startAgent("local", slow.byVariables("s3://vault").withPassphrase(passphrase), "--gateway", address,
+		"--hold-for", "5m")
 	h.endpoint = "http://" + address
 	h.await(200, "HEAD", "photos")
 
@@ -280,7 +328,7 @@ func TestSlowRepositoryDelaysOnlyDamagedReads(t *testing.T) {
 			}
 		})
 	}
-	h.awaitOutput("held requests.*object server", "status")
+	h.awaitOutput("held requests.* for OS", "status")
 	for range 8 { // longer than a call may take
 		h.putMany("photos/intact", 20, 100_000)
 		h.holds("photos/intact7", content("photos/intact7", 100_000))
@@ -300,8 +348,8 @@ func TestServeMakesItsBackups(t *testing.T) {
 
 	h.serveWith(repo.withEnv("OSTOR_BACKUP_EVERY=1s"), "--backup-keep", "3s").fill()
 	want := h.view()
-	h.awaitOutput(`(?s)backup +\w+ +snapshots: [1-9].*backup-prune +\w+ +snapshots removed: [1-9].*backup-verify +\w+ +bytes: [1-9]`,
-		"jobs")
+	h.awaitOutput(`(?s)backup +\w+ +snapshots: [1-9].*backup-prune +\w+ +snapshots removed: [1-9].*`+
+		`backup-verify +\w+ +bytes: [1-9]`, "jobs")
 	filled := now()
 	wait.Until(t, "a snapshot", func() bool { return slices.Max(h.snapshots(repo)) > filled })
 	h.ctl("jobs")
@@ -313,6 +361,24 @@ func TestServeMakesItsBackups(t *testing.T) {
 	h.awaitOutput(`backup +(waiting|running)`, "jobs")
 	h.lose()
 	h.restored(repo).shows(want)
+}
+
+// TestSnapshotsOfOthersStay: only a repository that the server has begun is pruned unasked.
+func TestSnapshotsOfOthersStay(t *testing.T) {
+	begin(t)
+	const stay = "all snapshots stay"
+	for _, begunByHand := range []bool{true, false} {
+		h, repo := newHost(t).serve(), newDirectory(t)
+		if begunByHand {
+			h.backUp(repo)
+		}
+		h.stop()
+		h.serveWith(repo, "--backup-every", "1s")
+		wait.Until(t, "a backup", func() bool { return strings.Contains(h.server.Log(), "are not encrypted") })
+		if log := h.server.Log(); strings.Contains(log, stay) != begunByHand {
+			t.Errorf("begun by hand: %v, and the log has:\n%s", begunByHand, log)
+		}
+	}
 }
 
 // TestOneHostMakesTheBackups: the other one takes over when it has stopped.

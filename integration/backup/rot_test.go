@@ -87,8 +87,8 @@ type savedObject struct {
 
 func (r *rotting) start() {
 	next := *r.host // the clients keep theirs
-	next.serveWith(r.repo, "--listen", r.address, "--ns", "2", "--os", "2", "--backup-every", "1s", "--backup-keep", "5s",
-		"--scrub-rate", "500", "--scrub-reads", "10000")
+	next.serveWith(r.repo, "--listen", r.address, "--ns", "2", "--os", "2", "--backup-every", "1s",
+		"--backup-keep", "5s", "--scrub-rate", "500", "--scrub-reads", "10000")
 	if r.server = next.server; r.endpoint == "" {
 		r.endpoint, r.keys = next.endpoint, next.keys
 	}
@@ -218,7 +218,9 @@ func (r *rotting) finish() {
 	for i := range hotKeys {
 		r.delete(fmt.Sprint("photos/hot-", i))
 	}
-	wait.Until(r.T, "a scrub of both servers", func() bool { return strings.Count(r.server.Log(), "scrub finished") >= 2 })
+	wait.Until(r.T, "a scrub of both servers", func() bool {
+		return strings.Count(r.server.Log(), "scrub finished") >= 2
+	})
 	r.Log(r.reads.Load(), "reads;", regexp.MustCompile(`Repaired: \d+ damaged objects`).FindString(r.ctl("status")))
 	time.Sleep(3 * time.Second) // the scrub may have found a damaged file
 	r.stop()

@@ -6,6 +6,8 @@
 //
 //   - This package knows the store: cuts, objects, versions and rights. It decides what is saved,
 //     and what a restore does about each object.
+//     Its [Finder] gives object servers the bytes that they need for repairs.
+//   - Package schedule makes the backups inside a server, and package passphrase reads their key.
 //   - Package repository knows the format: snapshots, packs, encryption, prune and repair. Keys and
 //     values are only bytes to it.
 //   - Package backend stores the files of a repository, in a directory or an S3 bucket.

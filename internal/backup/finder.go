@@ -23,9 +23,10 @@ type Finder struct {
 	store   fsbackend.FS
 	backend *boundedBackend
 
-	view atomic.Pointer[view] // nil = there is none that can be trusted
-	turn chan struct{}        // lock, capacity 1: held while a view is made. Guards the next three
-	repo *repository.Repository
+	view   atomic.Pointer[view] // nil = there is none that can be trusted
+	turn   chan struct{}        // lock, capacity 1: held while a view is made. Guards the next four
+	repo   *repository.Repository
+	expiry *time.Timer // of the view
 	// The last failure, and until when it answers for the damage that is found.
 	failure error
 	failed  time.Time
@@ -43,7 +44,7 @@ type view struct {
 }
 
 const (
-	viewAge     = 10 * time.Minute // a prune may have removed an older one
+	viewAge     = 10 * time.Minute // it takes memory, and a prune may remove its snapshot
 	keepRefusal = 10 * time.Second // trying a wrong passphrase takes 128 MiB
 	maxBroken   = 4                // snapshots in a row
 )
@@ -62,7 +63,7 @@ func (f *Finder) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObjec
 	if err := f.backend.failureSince(s.Since); err != nil {
 		return nil, err
 	}
-	if v := f.view.Load(); v != nil && time.Since(v.listed) < viewAge {
+	if v := f.view.Load(); v != nil {
 		if saved, _ := f.byName(ctx, v, &s); saved != nil {
 			return saved, nil
 		}
@@ -98,7 +99,7 @@ func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) 
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if v := f.view.Load(); v != nil && v.listed.After(since) && time.Since(v.listed) < viewAge {
+	if v := f.view.Load(); v != nil && v.listed.After(since) {
 		return v, nil
 	}
 	if f.failed.After(since) {
@@ -116,6 +117,10 @@ func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) 
 		}
 	}
 	f.view.Store(v)
+	if f.expiry == nil {
+		f.expiry = time.AfterFunc(viewAge, func() { f.view.Store(nil) })
+	}
+	f.expiry.Reset(viewAge)
 	return v, err
 }
 

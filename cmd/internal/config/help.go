@@ -66,7 +66,7 @@ var help = map[string]string{
 	"backup-profile":  "`NAME` of the AWS profile with the endpoint and keys for s3:// (default as the AWS tools)",
 	"backup-rate": "`BYTES` a second for backups and repairs, such as 50MiB, or unlimited; auto yields to clients " +
 		"(default auto)",
-	"backup-keep": "remove snapshots and name backups older than `AGE`, such as 30d (default never, but 30d in a " +
+	"backup-keep": "remove snapshots and name backups older than `AGE`, such as 30d (default never, but 7d in a " +
 		"repository that --backup-every has begun)",
 	"cache":        "`MIB` of B-tree page cache per service",
 	"memtable":     "`MIB` of changes in memory per service before a checkpoint",

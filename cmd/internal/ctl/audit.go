@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,8 +26,8 @@ func auditCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "audit [DIR]",
 		Short: "show and verify the log of administrative changes",
-		Long: `audit prints who changed users, keys, policies, settings and quotas, and which administrative requests
-were refused. It reads the ostor directory DIR (or OSTOR_MOUNT).
+		Long: `audit prints who changed users, keys, policies, settings and quotas, which administrative requests
+were refused, and which objects were repaired. It reads the ostor directory DIR (or OSTOR_MOUNT).
 
 Each line of the log has the hash of the line before. audit verifies all of them. With --verify it
 prints only the number of lines and the last hash of each host. Keep these hashes elsewhere. If a hash
@@ -91,7 +92,10 @@ func printEntry(w io.Writer, e *audit.Entry) error {
 	}
 	line := fmt.Sprintf("%s  %-7s  %s %s  by %s", e.Time.Format(time.RFC3339), e.State, e.Action, e.Subject, by)
 	var before, after map[string]json.RawMessage
-	if json.Unmarshal(e.Before, &before) == nil || json.Unmarshal(e.After, &after) == nil {
+	var repair struct{ Files []string }
+	if e.Via == audit.ViaRepair && json.Unmarshal(e.After, &repair) == nil {
+		line += "  in " + strings.Join(repair.Files, ", ")
+	} else if json.Unmarshal(e.Before, &before) == nil || json.Unmarshal(e.After, &after) == nil {
 		_ = json.Unmarshal(e.After, &after) // nil after a deletion
 		for _, name := range slices.Sorted(maps.Keys(merged(before, after))) {
 			if was, is := before[name], after[name]; !bytes.Equal(was, is) && e.State == audit.Done {

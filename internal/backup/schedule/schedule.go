@@ -26,6 +26,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,7 +46,7 @@ import (
 )
 
 const (
-	defaultKeep = "30d"
+	defaultKeep = "7d"
 	startTime   = time.Minute     // in which the services of a cluster start
 	stopTime    = 7 * time.Second // an interrupted backup saves what it has read
 )
@@ -56,7 +57,8 @@ func Check(c daemon.Config, storeDir string) error {
 		return nil
 	}
 	if c.BackupDir == "" {
-		return cli.Usage(fault.New(fault.Invalid, "--backup-every needs --backup-dir, a directory or s3://BUCKET/PREFIX"))
+		return cli.Usage(fault.New(fault.Invalid,
+			"--backup-every needs --backup-dir, a directory or s3://BUCKET/PREFIX"))
 	}
 	store, _ := filepath.Abs(storeDir) // each backup checks this again, and follows links
 	dir, _ := filepath.Abs(c.BackupDir)
@@ -177,7 +179,13 @@ func (s *schedule) open(ctx context.Context) error {
 	if s.leftToOthers() > 0 { // this host may not have the directory
 		return nil
 	}
-	say := func(text string) { s.log.Warn("note about the backups", "note", text) }
+	say := func(text string) {
+		level := slog.LevelInfo
+		if strings.HasPrefix(text, "warning: ") {
+			level = slog.LevelWarn
+		}
+		s.log.Log(ctx, level, "note about the backups", "note", strings.TrimPrefix(text, "warning: "))
+	}
 	if dir, isDir := b.Backend.(backend.Dir); isDir && key.Refusal() != nil && backup.IsNewDir(c, string(dir)) {
 		return key.Refusal()
 	}

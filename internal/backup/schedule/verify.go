@@ -66,7 +66,8 @@ func (s *schedule) verify(ctx context.Context, repo *repository.Repository) erro
 	}
 	if !found.Clean() {
 		return fault.New(fault.Corrupt, "the backups in %s have %s, which affect %s: the next backup heals what the "+
-			"store still has", repo, parse.FormatCount(len(found.Damaged), "damaged file"), parse.FormatCount(affected, "object"))
+			"store still has", repo, parse.FormatCount(len(found.Damaged), "damaged file"),
+			parse.FormatCount(affected, "object"))
 	}
 	s.log.Info("a sample of the backups is intact", logkey.Count, found.Snapshots)
 	return nil
