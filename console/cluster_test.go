@@ -2,9 +2,13 @@ package console_test
 
 import (
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"ostor/discovery"
+	"ostor/fsbackend"
 	"ostor/internal/version"
 )
 
@@ -14,6 +18,22 @@ func TestClusterPageHasVersion(t *testing.T) {
 		!strings.Contains(page, "runs ostor "+version.Number) {
 		t.Errorf("got %d\n%s", status, page)
 	}
+}
+
+func TestClusterPageShowsRepairs(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	_, operator := startStore(t, dir)
+	record := discovery.RepairRecord{Service: 0x1000000000000000}
+	record.AddRepaired("photos/<b>", discovery.DamagePlace{File: "pool-08.000001", Hostname: "node7", Time: time.Now()})
+	fsys, err := fsbackend.NewOS(filepath.Join(dir, "store"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := record.Publish(fsys, 7); err != nil {
+		t.Fatal(err)
+	}
+	operator.shows("/admin", "1 damaged object repaired", "pool-08.000001", "node7", "photos/<b>")
 }
 
 func TestClusterPageWithoutBackup(t *testing.T) {

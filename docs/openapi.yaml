@@ -274,6 +274,9 @@ components:
           items:
             $ref: "#/components/schemas/Problem"
           type: array
+        repairs:
+          $ref: "#/components/schemas/Repairs"
+          description: Missing if no damage is known.
         services:
           items:
             $ref: "#/components/schemas/Service"
@@ -1193,6 +1196,51 @@ components:
       required:
         - policy
       type: object
+    RepairedFile:
+      properties:
+        file:
+          description: In the store's directory.
+          type: string
+        hostName:
+          description: Where the object server ran.
+          type: string
+        last:
+          description: Bucket and key of the last object.
+          type: string
+        objects:
+          format: int64
+          type: integer
+        time:
+          description: Of the last repair.
+          format: date-time
+          type: string
+      required:
+        - file
+        - hostName
+        - time
+        - objects
+      type: object
+    Repairs:
+      properties:
+        files:
+          description: The newest 100, the newest first.
+          items:
+            $ref: "#/components/schemas/RepairedFile"
+          type: array
+        repaired:
+          description: Objects, in about the last 30 days.
+          format: int64
+          type: integer
+        unrepairable:
+          description: The newest 100, the newest first.
+          items:
+            $ref: "#/components/schemas/UnrepairableObject"
+          type: array
+      required:
+        - repaired
+        - files
+        - unrepairable
+      type: object
     ReplicationPage:
       properties:
         copied:
@@ -1512,6 +1560,30 @@ components:
         user:
           description: Id of a user who may call AssumeRole.
           type: string
+      type: object
+    UnrepairableObject:
+      properties:
+        file:
+          description: In the store's directory.
+          type: string
+        hostName:
+          description: Where the object server ran.
+          type: string
+        name:
+          description: Bucket and key.
+          type: string
+        reason:
+          type: string
+        time:
+          description: Of the last attempt.
+          format: date-time
+          type: string
+      required:
+        - file
+        - hostName
+        - time
+        - name
+        - reason
       type: object
     Usage:
       properties:

@@ -48,8 +48,8 @@
 //   - the orphan search looks for objects without a name, if the name servers are known
 //     (orphans.go)
 //   - the scrub verifies all objects (scrubber.go)
-//   - the repair job moves what reads have found damaged, and empties damaged files (repair_job.go).
-//     Up to 8 goroutines fetch bytes for reads, with 1 MiB each (repair_read.go)
+//   - the repair job moves what reads have found damaged, and empties damaged files
+//     (repair_job.go). Up to 8 goroutines fetch bytes for reads, 1 MiB each (repair_read.go)
 //   - the store has goroutines of its own. One of them calls Server.sweep.
 //
 // On a slow mount, reads and creates use one goroutine for each piece that is under way

@@ -40,10 +40,11 @@ func BenchmarkFind(b *testing.B) {
 			for i := 1; b.Loop(); i++ {
 				it, want := benchItem(i * 7_654_321 % n)
 				begun, got := time.Now(), make([]byte, len(want))
+				holder := cluster.LinkHolder{Bucket: it.In, Key: it.Entry.Key}
 				saved := must(NewFinder(e).Find(b.Context(), cluster.Sought{ID: it.Entry.Content.Object, Since: begun,
 					ObjectInfo: cluster.ObjectInfo{Size: it.Entry.Size, CRC32C: checksum.CRC32C(want)},
 					Renamed:    renamed,
-					Names:      []cluster.ObjectName{{LinkHolder: cluster.LinkHolder{Bucket: it.In, Key: it.Entry.Key}}}}))
+					Names:      []cluster.ObjectName{{LinkHolder: holder}}}))
 				if must(0, saved.ReadAt(b.Context(), got, 0)); string(got) != string(want) {
 					b.Fatal("other bytes")
 				}

@@ -125,12 +125,9 @@ func newSchedule(e *daemon.Env) *schedule {
 }
 
 func (s *schedule) jobs() []worker.Job {
-	return []worker.Job{
-		{Name: "backup", Run: s.round, Log: s.log, Warning: "backup failed, will retry",
-			Report: func() worker.Report { return worker.Count(s.snapshots.Load(), "snapshots") }},
-		s.pruneJob.job(),
-		s.verifyJob(),
-	}
+	backupJob := worker.Job{Name: "backup", Run: s.round, Log: s.log, Warning: "backup failed, will retry",
+		Report: func() worker.Report { return worker.Count(s.snapshots.Load(), "snapshots") }}
+	return []worker.Job{backupJob, s.pruneJob.job(), s.verifyJob()}
 }
 
 // round makes a backup, unless another host does.
