@@ -73,13 +73,36 @@ func TestWholeBackup(t *testing.T) {
 	}
 }
 
+// TestServiceMakesItsBackups lets the service back up from within its sandbox.
+func TestServiceMakesItsBackups(t *testing.T) {
+	begin(t)
+	const variables = "/etc/ostor/backup.env"
+	m := newMachine(t, built(t, debFile))
+	u := m.firstObject(installDeb(t)...)
+	m.add(variables, "export OSTOR_BACKUP_PASSPHRASE='four words are enough'")
+	m.run("install -d -o ostor -g ostor -m 700 /backup/ostor", "systemctl restart ostor")
+	m.add(settings, "backup-dir: /backup/ostor", "backup-every: 2s")
+	m.run("! systemctl restart ostor")
+	m.awaitLog("ostor", "systemd ignores the passphrase")
+	m.run("sed -i 's/^export //' "+variables, "systemctl restart ostor")
+	m.awaitBackup()
+	m.run("systemctl stop ostor", "rm -r /var/lib/ostor/*", "! ostor restore /backup/ostor /var/lib/ostor/data",
+		"set -a; . "+variables+"; ostor restore /backup/ostor /var/lib/ostor/data", "systemctl start ostor")
+	u.check("first", "one")
+	m.awaitBackup()
+}
+
 // awaitBackup waits for a whole-store backup that begins after the call.
 func (m *machine) awaitBackup() {
 	m.Helper()
 	called := time.Now()
 	await(m.T, "a new backup", func() (string, bool) {
 		out, _ := m.try("ostor-ctl status --json 2>/dev/null")
-		var status struct{ Backup struct{ Time time.Time } }
-		return out, json.Unmarshal([]byte(out), &status) == nil && status.Backup.Time.After(called)
+		return out, hasBackupAfter(out, called)
 	})
+}
+
+func hasBackupAfter(statusJSON string, t time.Time) bool {
+	var status struct{ Backup struct{ Time time.Time } }
+	return json.Unmarshal([]byte(statusJSON), &status) == nil && status.Backup.Time.After(t)
 }

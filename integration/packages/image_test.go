@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"ostor/integration/internal/releases"
 )
@@ -56,6 +57,22 @@ func TestImageWithAnyUser(t *testing.T) {
 	u := newEngine(t).install(built(t, imageFile), "--user 1000650000:0")
 	u.put("pictures", "one")
 	u.check("pictures", "one")
+}
+
+// TestImageRepairsItself has the two variables of contrib/compose.yaml, and loses all pool files.
+func TestImageRepairsItself(t *testing.T) {
+	begin(t)
+	const options = "-v ostor-backup:/backup -e OSTOR_BACKUP_DIR=/backup -e OSTOR_BACKUP_EVERY=1s"
+	e := newEngine(t)
+	e.install(built(t, imageFile), options).put("pictures", "one")
+	stored := time.Now()
+	await(t, "a backup", func() (string, bool) {
+		out, _ := e.try("docker exec ostor ostor status --json 2>/dev/null")
+		return out, hasBackupAfter(out, stored)
+	})
+	e.remove()
+	contains(t, onHost(t, "find", e.volume(), "-name", "pool-*", "-print", "-delete"), "pool-")
+	e.start(options).check("pictures", "one")
 }
 
 // TestImageUpgrade starts the image on the volume of each release's image. That was killed, and

@@ -248,6 +248,9 @@ func (in *inspector) dispatch(f *file) error {
 	case filepath.Base(up) == "served" && idOf(note) != 0:
 		in.line(f.abs, 0, "served", field{"service", note}, field{"generation", generationOf(suffix)})
 		return nil
+	case filepath.Base(up) == "lost" && suffix != "":
+		in.line(f.abs, 0, "lost", field{"kind", note}, field{"what", suffix})
+		return nil
 	case filepath.Base(up) == "left" && idOf(f.name) != 0:
 		in.line(f.abs, 0, "left", field{"service", f.name})
 		return nil
