@@ -262,28 +262,32 @@ func (d *DamageLog) updateMarks(repairs []*objserver.Repair) error {
 // newRepairCollector exports where the damage of a volume was. The labels are bounded, because the
 // lists of discovery.Repairs are.
 func newRepairCollector(fsys fsbackend.FS, volume cluster.ServiceID) *slowCollector {
-	type place struct{ host, file string }
 	return &slowCollector{read: func() ([]sample, error) {
 		r, err := discovery.ReadRepairs(fsys, volume, time.Now())
-		var all []sample
-		add := func(name, help string, values map[place]int64) {
-			for p, n := range values {
-				all = append(all, sample{name: name, help: help, kind: gauge, value: number(n),
-					labels: prometheus.Labels{"host": p.host, "file": p.file}})
-			}
-		}
-		repaired, last, unrepaired := map[place]int64{}, map[place]int64{}, map[place]int64{}
-		for _, f := range r.Files {
-			p := place{f.HostName(), f.File}
-			repaired[p], last[p] = repaired[p]+f.Objects, max(last[p], f.Time.Unix())
-		}
-		for _, o := range r.Unrepaired {
-			unrepaired[place{o.HostName(), o.File}]++
-		}
-		add("ostor_repaired_objects", "objects whose damage in a file was repaired; shown for 30 days", repaired)
-		add("ostor_repair_time_seconds", "Unix time of the last repair of damage in a file", last)
-		add("ostor_unrepairable_objects", "at least so many objects have damage in a file that could not be repaired",
-			unrepaired)
-		return all, err
+		return repairSamples(r), err
 	}}
+}
+
+func repairSamples(r discovery.Repairs) (all []sample) {
+	type place struct{ host, file string }
+	add := func(values map[place]int64, s sample) {
+		for p, n := range values {
+			s.kind, s.value, s.labels = gauge, number(n), prometheus.Labels{"host": p.host, "file": p.file}
+			all = append(all, s)
+		}
+	}
+	repaired, last, unrepaired := map[place]int64{}, map[place]int64{}, map[place]int64{}
+	for _, f := range r.Files {
+		p := place{f.HostName(), f.File}
+		repaired[p], last[p] = repaired[p]+f.Objects, max(last[p], f.Time.Unix())
+	}
+	for _, o := range r.Unrepaired {
+		unrepaired[place{o.HostName(), o.File}]++
+	}
+	add(repaired, sample{name: "ostor_repaired_objects",
+		help: "objects whose damage in a file was repaired; shown for 30 days"})
+	add(last, sample{name: "ostor_repair_time_seconds", help: "Unix time of the last repair of damage in a file"})
+	add(unrepaired, sample{name: "ostor_unrepairable_objects",
+		help: "at least so many objects have damage in a file that could not be repaired"})
+	return all
 }

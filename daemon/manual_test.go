@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
+	"ostor/discovery"
 	"ostor/discovery/agent"
 	"ostor/internal/testkit/manualtest"
 )
@@ -111,6 +112,9 @@ func registryOfAllRoles(t *testing.T) *prometheus.Registry {
 		Runner: struct{ agent.Runner }{}, Logger: e.Log})
 	check(err)
 	check(reg.Register(agentCollector{idle, new(atomic.Int64)}))
+	damage := discovery.Repairs{Files: make([]discovery.RepairedFile, 1),
+		Unrepaired: make([]discovery.UnrepairedObject, 1)}
+	check(reg.Register(&slowCollector{read: func() ([]sample, error) { return repairSamples(damage), nil }}))
 	return reg
 }
 
