@@ -112,17 +112,20 @@ func (tr *trial) awaitBalance() {
 	tr.awaitServices(tr.hosts[0], 11, "OS", "NS", "S3GW")
 }
 
-// checkCutOff checks that the gateway of a host sends load balancers and clients elsewhere. A
-// listing needs all name servers. It may succeed for some time, but must not be held.
+// checkCutOff checks that the gateway of a host sends load balancers and clients elsewhere. The
+// listings of all buckets need all name servers. They may succeed for some time, but must not be
+// held.
 func (tr *trial) checkCutOff(h *host) {
 	tr.t.Helper()
 	h.awaitReady(http.StatusServiceUnavailable)
-	harness.Within(hang).Every(time.Second).Until(tr.t, "a 503 from the gateway that is cut off", func() bool {
+	tries := 0
+	harness.Within(hang).Every(time.Second/4).Until(tr.t, "a 503 from the gateway that is cut off", func() bool {
+		tries++
 		ctx, cancel := context.WithTimeout(tr.t.Context(), trialHold/2)
 		defer cancel()
 		begin := time.Now()
 		_, err := tr.client(tr.user, h.number).ListObjectsV2(ctx,
-			&awss3.ListObjectsV2Input{Bucket: new(workload.Bucket)},
+			&awss3.ListObjectsV2Input{Bucket: &workload.Buckets[tries%len(workload.Buckets)]},
 			harness.NoRetries, harness.Over(&http.Transport{DialContext: h.dial, DisableKeepAlives: true}, 0))
 		if err == nil {
 			return false

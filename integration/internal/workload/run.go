@@ -132,7 +132,7 @@ func (r *Run) key(slot int) object {
 	defer r.mu.Unlock()
 	if r.slots[slot] == o {
 		r.made++
-		r.slots[slot] = object{buckets[slot%len(buckets)], fmt.Sprintf("%s%d/%d", r.prefix, slot, r.made)}
+		r.slots[slot] = object{Buckets[slot%len(Buckets)], fmt.Sprintf("%s%d/%d", r.prefix, slot, r.made)}
 	}
 	return r.slots[slot]
 }

@@ -41,9 +41,9 @@ import (
 // Bucket is the first of the buckets. It has the large objects too.
 const Bucket = "workload"
 
-// buckets has so many that each name server is likely to have some, because the keys of a small
+// Buckets has so many that each name server is likely to have some, because the keys of a small
 // bucket are mostly on one.
-var buckets = []string{Bucket, "versions", "workload-2", "versions-2", "workload-3", "versions-3",
+var Buckets = []string{Bucket, "versions", "workload-2", "versions-2", "workload-3", "versions-3",
 	"workload-4", "versions-4"}
 
 func isVersioned(bucket string) bool { return strings.HasPrefix(bucket, "versions") }
@@ -61,6 +61,8 @@ type Options struct {
 	Sharers   int           // clients of each gateway that use shared keys
 	Transfers int           // slow uploads, and as many slow downloads
 	Rest      time.Duration // longest pause between two requests, which leaves CPU time to the servers
+
+	GarbageDelay time.Duration // of the servers, if a fault can outlast it
 }
 
 // Workload is the buckets and their history. It has one [Run] at a time.
@@ -97,7 +99,7 @@ func New(ctx context.Context, o Options) (*Workload, error) {
 
 // makeBuckets can be repeated. Afterwards the gateway has no older settings in its cache.
 func makeBuckets(ctx context.Context, s3 *awss3.Client) error {
-	for _, name := range buckets {
+	for _, name := range Buckets {
 		if _, err := s3.CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &name}); err != nil {
 			return err
 		}
@@ -143,7 +145,7 @@ func (w *Workload) Check(ctx context.Context, gateways ...int) error {
 	for _, g := range gateways {
 		c := w.client(g, 0)
 		if err := insist.Retry(ctx, func() (err error) {
-			for _, bucket := range buckets {
+			for _, bucket := range Buckets {
 				if err := c.list(ctx, bucket, "", all); err != nil {
 					return err
 				}
