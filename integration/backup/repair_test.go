@@ -214,7 +214,8 @@ func TestPeopleLearnOfRepairs(t *testing.T) {
 	wait.For(t, "the metrics", func() error {
 		text, err := harness.Metrics(h.path("metrics"))
 		for _, want := range []string{`ostor_repaired_objects{file="` + saved + `",host="` + hostname + `".* 1\n`,
-			`ostor_unrepairable_objects{file="` + unsaved + `".* 1\n`, `ostor_os_repaired_objects_total.* 1\n`} {
+			`ostor_unrepairable_objects{file="` + unsaved + `".* 1\n`, `ostor_os_repaired_objects_total.* 1\n`,
+			`ostor_repair_time_seconds{file="` + saved + `".* 1\.\d+e\+09\n`} {
 			if err == nil && !regexp.MustCompile(want).MatchString(text) {
 				return fmt.Errorf("they lack %s", want)
 			}

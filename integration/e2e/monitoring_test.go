@@ -269,6 +269,8 @@ func (p *prometheus) recordedNames() (all []query) {
 var unknown = []string{
 	"ostor_certificate_end_seconds", // it has no certificates
 	"ostor_s3gw_events_total",       // it has no targets; integration/brokers reads this metric
+	"ostor_repair_time_seconds",     // it has no damage; integration/backup reads these two
+	"ostor_unrepairable_objects",
 }
 
 // checkAlerts checks that Prometheus evaluates all alerts, and that their metrics exist.
