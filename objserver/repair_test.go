@@ -149,7 +149,9 @@ func (c *clinic) End(_ context.Context, repairs []*Repair) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, r := range repairs {
-		c.outcomes = append(c.outcomes, *r)
+		if r.Err != nil { // a read can ask for an object that has just been repaired
+			c.outcomes = append(c.outcomes, *r)
+		}
 	}
 }
 
@@ -329,6 +331,8 @@ func TestReadOnAFullDiskOrBadSector(t *testing.T) {
 		c.isWhole(1)
 
 		c.disk.Add(faultfs.Rule{Ops: faultfs.OpRead, Name: c.firstBlock(id).Name(testDir)})
+		// That rule is about a whole file, but the new block must not be in the bad sector.
+		c.disk.Add(faultfs.Rule{Ops: faultfs.OpWrite, Name: "pool-*", Delay: time.Millisecond, Then: c.disk.Clear})
 		wantBytes(c.T, c.s, id, content(1, 300_000))
 		c.disk.Clear()
 		c.isWhole(2)

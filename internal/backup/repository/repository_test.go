@@ -260,13 +260,13 @@ func TestPassphrase(t *testing.T) {
 	ctx := t.Context()
 	l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
 	s.no(err)
-	defer l.Release(ctx)
 	repo, err := Create(ctx, l, testStore, "right")
 	s.no(err)
 	w, err := repo.NewWriter(ctx, l)
 	s.no(err)
 	s.now["a secret name"] = "a secret content"
 	s.no(s.addSnapshot(w))
+	l.Release(ctx) // its renewals change the files
 	for name, b := range s.backend.files {
 		if bytes.Contains(b, []byte("secret")) || bytes.Contains(b, repo.keys[0]) {
 			t.Errorf("%s shows a secret", name)
