@@ -8,6 +8,8 @@ import (
 	"path"
 	"time"
 
+	"ostor/internal/base/inprocess"
+
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
@@ -49,7 +51,7 @@ func (v *visit) sendContent(preview bool) error {
 	}
 	copyHeaders(r.Header, v.r.Header, ofVisitor...)
 	copyHeaders(r.Header, v.r.Header, "Range", "If-Range", "If-Match", "If-Unmodified-Since")
-	w := &contentWriter{browser: v.w, name: path.Base(key), preview: preview, gateway: reply{header: http.Header{}}}
+	w := &contentWriter{browser: v.w, name: path.Base(key), preview: preview}
 	v.Gateway.ServeHTTP(w, r)
 	return w.refusal()
 }
@@ -71,26 +73,26 @@ type contentWriter struct {
 	browser http.ResponseWriter
 	name    string
 	preview bool
-	gateway reply // the status, the headers, and the document of an error
+	gateway inprocess.Reply // the status, the headers, and the document of an error
 }
 
-func (w *contentWriter) Header() http.Header { return w.gateway.header }
+func (w *contentWriter) Header() http.Header { return w.gateway.Header() }
 
 // Unwrap lets the gateway extend the deadlines of the connection.
 func (w *contentWriter) Unwrap() http.ResponseWriter { return w.browser }
 
 func (w *contentWriter) isObject() bool {
-	return w.gateway.status == http.StatusOK || w.gateway.status == http.StatusPartialContent
+	return w.gateway.Status == http.StatusOK || w.gateway.Status == http.StatusPartialContent
 }
 
 func (w *contentWriter) WriteHeader(status int) {
-	if w.gateway.status != 0 {
+	if w.gateway.Status != 0 {
 		return
 	}
 	if w.gateway.WriteHeader(status); !w.isObject() {
 		return
 	}
-	stored, h := w.gateway.canonicalHeader(), w.browser.Header()
+	stored, h := w.gateway.Sent, w.browser.Header()
 	copyHeaders(h, stored, "Content-Length", "Content-Range", "Content-Encoding", "Accept-Ranges", "Etag",
 		"Last-Modified")
 	kind, disposition, policy := "application/octet-stream", "attachment", "default-src 'none'; sandbox"
@@ -122,10 +124,10 @@ func (w *contentWriter) refusal() error {
 	if w.WriteHeader(http.StatusOK); w.isObject() {
 		return nil
 	}
-	e := &smithy.GenericAPIError{Code: http.StatusText(w.gateway.status)}
-	_ = xml.Unmarshal(w.gateway.body.Bytes(), e) // a reply to HEAD has no document
+	e := &smithy.GenericAPIError{Code: http.StatusText(w.gateway.Status)}
+	_ = xml.Unmarshal(w.gateway.Body.Bytes(), e) // a reply to HEAD has no document
 	p := problemOf(e)
-	p.Status = w.gateway.status
+	p.Status = w.gateway.Status
 	return p
 }
 

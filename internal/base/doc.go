@@ -4,7 +4,7 @@
 //   - Work: worker runs background jobs, pause waits and repeats, together runs steps at the same
 //     time, fair orders requests, and hold lets them wait for a service.
 //   - Transfers: readahead sizes reads, frames has large buffers, socket sends small messages,
-//     and sendbuffer bounds what the kernel keeps for a slow reader.
+//     sendbuffer bounds what the kernel keeps for a slow reader, and inprocess needs no connection.
 //   - Integrity: checksum, setsum (compares large sets), invariant, and atomicfile, which writes a
 //     file of a host whole or not at all.
 //   - Safety: outbound guards connections to addresses that customers choose, and passwordcost sets
