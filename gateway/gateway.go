@@ -133,7 +133,7 @@ func New(o Options) (*Gateway, error) {
 		manage.Tenants = &iam.Service{Accounts: manage.Accounts, Audit: manage.Audit, Clock: g.clock,
 			Settings: orAlways(o.SelfService, iam.Defaults)}
 		g.plane.Manager, g.plane.STS.IAM = admin.New(manage), manage.Tenants
-		g.plane.MinIO = minioapi.New(g.plane.Manager.DescribeCluster, g.clock)
+		g.plane.MinIO = minioapi.New(g.plane.Manager, g.clock)
 	}
 	g.router = g.newRouter()
 	return g, nil

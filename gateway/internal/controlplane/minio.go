@@ -22,6 +22,8 @@ func (a *APIs) AnswerMinIO(r *Request, call minioapi.Request) error {
 		return err
 	}
 	call.HTTP, call.Caller = r.HTTP, &r.Sig.Credential
+	call.Entry = r.AuditEntry()
+	call.Entry.Via = "minio"
 	status, reply, err := a.MinIO.Serve(found, call)
 	if err != nil {
 		return err

@@ -1,7 +1,6 @@
 package minioapi
 
 import (
-	"context"
 	"encoding/json"
 	"net/http"
 	"net/url"
@@ -10,12 +9,14 @@ import (
 	"time"
 
 	"ostor/gateway/admin"
+	"ostor/gateway/audit"
 	"ostor/gateway/s3"
 	"ostor/internal/base/fair"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam"
 	"ostor/internal/iam/entity"
+	"ostor/internal/iam/minioapi/envelope"
 	"ostor/internal/iam/miniopolicy"
 )
 
@@ -24,14 +25,14 @@ const MaxBodyBytes = 64 << 10
 
 // API answers calls. It is safe for concurrent use.
 type API struct {
-	cluster func(context.Context) (admin.Cluster, error)
+	manager *admin.Manager
 	clock   func() time.Time
 	turns   *turns
 }
 
-// New returns an API. It calls describe only for system accounts.
-func New(describe func(context.Context) (admin.Cluster, error), clock func() time.Time) *API {
-	return &API{cluster: describe, clock: clock, turns: newTurns()}
+// New returns an API.
+func New(manager *admin.Manager, clock func() time.Time) *API {
+	return &API{manager: manager, clock: clock, turns: newTurns()}
 }
 
 // Request is a request whose signature and body are verified.
@@ -40,6 +41,7 @@ type Request struct {
 	Body    []byte
 	Caller  *s3.Credential
 	Session *iam.Session
+	Entry   audit.Entry // says who the caller is
 	Place   *fair.Place // in the gateway's queue
 	// Usage returns what is stored in the account's buckets that the caller may list, by name.
 	Usage func() (map[string]cluster.ClassUsage, error)
@@ -74,7 +76,7 @@ func (a *API) Serve(c *Call, in Request) (status int, body []byte, err error) {
 		return http.StatusOK, nil, nil
 	}
 	if body, err = json.Marshal(reply); err == nil && c.form&sealedReply != 0 {
-		body, err = seal(r.Caller.Secret, body)
+		body, err = envelope.Seal(r.Caller.Secret, body)
 	}
 	return http.StatusOK, body, err
 }
@@ -88,7 +90,7 @@ func (r *request) unseal() error {
 	r.Place.Pause()
 	defer r.Place.Resume()
 	return r.turns.run(r.HTTP.Context(), r.Session.Account(), func() (err error) {
-		r.Body, err = unseal(r.Caller.Secret, r.Body)
+		r.Body, err = envelope.Open(r.Caller.Secret, r.Body)
 		return err
 	})
 }

@@ -28,7 +28,6 @@ const (
 )
 
 const (
-	prefix      = "/minio/admin/v3/"
 	association = "admin:AttachUserOrGroupPolicy admin:UpdatePolicyAssociation"
 	anyList     = "admin:ListGroups admin:ListUserPolicies admin:ListUsers"
 )
@@ -36,6 +35,9 @@ const (
 var calls = map[string]*Call{
 	"GET info":          {handle: serverInfo},
 	"GET datausageinfo": {handle: dataUsage},
+
+	"PUT set-bucket-quota": {handle: setQuota},
+	"GET get-bucket-quota": {handle: getQuota},
 
 	"PUT add-user":        {"admin:CreateUser", errNoUser, sealedBody, changes(addUser)},
 	"PUT set-user-status": {"admin:EnableUser", errNoUser, 0, changes(setUserStatus)},
@@ -90,7 +92,12 @@ func Claims(r *http.Request) bool {
 
 // Find returns the call of a request, or the error that says that ostor does not have it.
 func Find(r *http.Request) (*Call, error) {
-	if c := calls[r.Method+" "+strings.TrimPrefix(r.URL.Path, prefix)]; c != nil {
+	rest, isAdmin := strings.CutPrefix(r.URL.Path, "/minio/admin/")
+	version, name, _ := strings.Cut(rest, "/")
+	if isAdmin && version != "v3" && version != "v4" { // these two have the same documents
+		return nil, errVersion
+	}
+	if c := calls[r.Method+" "+name]; c != nil && isAdmin {
 		return c, nil
 	}
 	return nil, unsupported(fmt.Sprintf("MinIO's call %.100s", r.URL.EscapedPath()))

@@ -1,6 +1,7 @@
 // Package minioapi answers the part of MinIO's admin API that `mc admin info`, `user`, `group`,
-// `policy` and `accesskey` use. It is a translation to package iam, which decides about rights. It
-// follows the requests and replies of mc and MinIO on the wire, and has none of their code.
+// `policy`, `accesskey` and `mc quota` use. It is a translation to package iam, which decides about
+// rights. It follows the requests and replies of mc and MinIO on the wire, and has none of their
+// code.
 //
 //	MinIO              ostor
 //	root user          the root user of the caller's account

@@ -20,6 +20,9 @@ var (
 	errPolicyInUse = &s3.Error{Code: "XMinioIAMPolicyInUse", Status: http.StatusBadRequest}
 	errPolicy      = &s3.Error{Code: "XMinioMalformedIAMPolicy", Status: http.StatusBadRequest}
 	errArgument    = &s3.Error{Code: "XMinioAdminInvalidArgument", Status: http.StatusBadRequest}
+	// Libraries repeat the call in an older version after this one.
+	errVersion = &s3.Error{Code: "XMinioAdminVersionMismatch", Status: http.StatusUpgradeRequired,
+		Message: "ostor has the versions 3 and 4 of MinIO's admin API."}
 	// mc reports this one as a success.
 	errNoChange = &s3.Error{Code: "XMinioAdminPolicyChangeAlreadyApplied", Status: http.StatusBadRequest,
 		Message: "The specified policy change is already in effect."}

@@ -67,7 +67,7 @@ func serverInfo(r *request) (any, error) {
 	}
 	servers := []server{{State: online, Endpoint: r.HTTP.Host, Version: "ostor"}}
 	if r.Caller.System {
-		c, err := r.cluster(r.HTTP.Context())
+		c, err := r.manager.DescribeCluster(r.HTTP.Context())
 		if err != nil {
 			return nil, err
 		}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -64,8 +65,15 @@ func replaceBuiltIn(t *iam.Tx, old entity.Ref) error {
 // gets back what it has sent, and so that a translation can be corrected later.
 func translate(doc []byte) (entity.Document, error) {
 	var source bytes.Buffer
-	if err := json.Compact(&source, parse.Text(doc)); err != nil {
-		return entity.Document{}, errPolicy.With("The policy is not valid JSON: " + err.Error())
+	doc = parse.Text(doc)
+	if err := json.Compact(&source, doc); err != nil {
+		_, where := parse.ParseJSON(doc) // it knows the line
+		return entity.Document{}, errPolicy.With("The policy is refused: " + cmp.Or(where, err).Error())
+	}
+	var head struct{ Version string }
+	_ = json.Unmarshal(doc, &head) // Translate reports wrong types
+	if !slices.Contains([]string{"", "2012-10-17", "2008-10-17"}, head.Version) {
+		return entity.Document{}, errPolicy.With("The policy is refused: its Version must be 2012-10-17.")
 	}
 	if source.Len() > policy.MaxBytes {
 		return entity.Document{}, fault.New(fault.TooLarge, "the policy has more than %d bytes", policy.MaxBytes)

@@ -79,7 +79,8 @@ func (c client) state() string {
 func TestAccountsReachNothingOfEachOther(t *testing.T) {
 	t.Parallel()
 	for call := range minioapi.Calls {
-		if !slices.ContainsFunc(attempts, func(a attempt) bool { return callOf(a.request) == call }) {
+		isQuota := strings.HasSuffix(call, "-quota") // a system account reaches those of all: see TestQuota
+		if !isQuota && !slices.ContainsFunc(attempts, func(a attempt) bool { return callOf(a.request) == call }) {
 			t.Errorf("nobody attempts %s", call)
 		}
 	}

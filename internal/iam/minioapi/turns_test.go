@@ -1,7 +1,6 @@
 package minioapi
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -11,40 +10,16 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/iam/entity"
+	"ostor/internal/iam/minioapi/envelope"
 )
 
 // For the tests with a server.
 var (
-	Seal, Unseal = seal, unseal
+	Seal, Unseal = envelope.Seal, envelope.Open
 	Calls        = calls
 )
 
 func (c *Call) Sealed() (body, reply bool) { return c.form&sealedBody != 0, c.form&sealedReply != 0 }
-
-func TestEnvelope(t *testing.T) {
-	t.Parallel()
-	plain := bytes.Repeat([]byte("text"), 10_000) // several fragments
-	good, err := seal("secret", plain)
-	if got, err2 := unseal("secret", good); err != nil || err2 != nil || !bytes.Equal(got, plain) {
-		t.Fatal(err, err2)
-	}
-	if _, err := unseal("other", good); !errors.Is(err, errEnvelope) {
-		t.Errorf("another secret: %v", err)
-	}
-	if again, _ := seal("secret", plain); bytes.Equal(again[:headerBytes], good[:headerBytes]) {
-		t.Error("two envelopes have the same salt and nonce")
-	}
-	const fragment = 16<<10 + 16
-	for _, at := range []int{0, saltBytes, saltBytes + 1, headerBytes, headerBytes + 1, headerBytes + fragment} {
-		changed := slices.Clone(good)
-		changed[at] ^= 0x80
-		for _, bad := range [][]byte{changed, good[:at]} {
-			if _, err := unseal("secret", bad); !errors.Is(err, errEnvelope) {
-				t.Errorf("%d bytes with damage at %d: %v", len(bad), at, err)
-			}
-		}
-	}
-}
 
 // TestTurns fills the lane of account 1. Account 2 is the next all the same.
 func TestTurns(t *testing.T) {

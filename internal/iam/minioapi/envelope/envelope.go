@@ -1,4 +1,6 @@
-package minioapi
+// Package envelope encrypts with a password, as MinIO does with the bodies of its admin API, and as
+// its releases of 2019 to 2021 do with their configuration.
+package envelope
 
 import (
 	"bytes"
@@ -13,7 +15,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// Bodies that may contain secrets travel in an envelope, whose password is the caller's secret key:
+// An envelope is:
 //
 //	salt (32 bytes) | suite (1) | nonce (8) | a stream of package sio
 const (
@@ -36,9 +38,9 @@ const (
 
 var errEnvelope = fault.New(fault.Invalid, "the body is not encrypted with the secret key of the caller")
 
-// seal puts a reply into an envelope. It takes the cheap suite: whoever sees the reply has also
+// Seal puts a reply into an envelope. It takes the cheap suite: whoever sees the reply has also
 // seen the request's signature, with which guessing the secret key is cheaper still.
-func seal(secret string, plain []byte) ([]byte, error) {
+func Seal(secret string, plain []byte) ([]byte, error) {
 	header := make([]byte, headerBytes)
 	rand.Read(header)
 	header[saltBytes] = pbkdf2AES
@@ -50,8 +52,8 @@ func seal(secret string, plain []byte) ([]byte, error) {
 	return append(header, sealed...), err
 }
 
-// unseal returns the content of an envelope. It may take 64 MiB: see [turns].
-func unseal(secret string, envelope []byte) ([]byte, error) {
+// Open returns the content of an envelope. It may take 64 MiB.
+func Open(secret string, envelope []byte) ([]byte, error) {
 	if len(envelope) <= headerBytes {
 		return nil, errEnvelope
 	}

@@ -1,0 +1,33 @@
+package envelope
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+)
+
+func TestEnvelope(t *testing.T) {
+	t.Parallel()
+	plain := bytes.Repeat([]byte("text"), 10_000) // several fragments
+	good, err := Seal("secret", plain)
+	if got, err2 := Open("secret", good); err != nil || err2 != nil || !bytes.Equal(got, plain) {
+		t.Fatal(err, err2)
+	}
+	if _, err := Open("other", good); !errors.Is(err, errEnvelope) {
+		t.Errorf("another secret: %v", err)
+	}
+	if again, _ := Seal("secret", plain); bytes.Equal(again[:headerBytes], good[:headerBytes]) {
+		t.Error("two envelopes have the same salt and nonce")
+	}
+	const fragment = 16<<10 + 16
+	for _, at := range []int{0, saltBytes, saltBytes + 1, headerBytes, headerBytes + 1, headerBytes + fragment} {
+		changed := slices.Clone(good)
+		changed[at] ^= 0x80
+		for _, bad := range [][]byte{changed, good[:at]} {
+			if _, err := Open("secret", bad); !errors.Is(err, errEnvelope) {
+				t.Errorf("%d bytes with damage at %d: %v", len(bad), at, err)
+			}
+		}
+	}
+}

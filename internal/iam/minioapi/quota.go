@@ -1,0 +1,72 @@
+package minioapi
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+
+	"ostor/gateway/admin"
+	"ostor/gateway/limits"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Quotas are the operator's, because providers sell them. So only system accounts set one, and the
+// root user of an account reads those of its buckets.
+
+// quota is the document of both calls. Older clients know only Quota.
+type quota struct {
+	Quota    int64  `json:"quota"`
+	Size     int64  `json:"size"`
+	Rate     int64  `json:"rate"`
+	Requests int64  `json:"requests"`
+	Type     string `json:"quotatype,omitempty"`
+}
+
+const hardQuota = "hard"
+
+var errNoBucket = &s3.Error{Code: "NoSuchBucket", Status: http.StatusNotFound,
+	Message: "The specified bucket does not exist"}
+
+func setQuota(r *request) (any, error) {
+	if !r.Caller.System || r.Caller.Stale {
+		return nil, fault.New(fault.Denied, "only a system account sets quotas")
+	}
+	var q quota
+	if err := r.decode(&q); err != nil {
+		return nil, err
+	}
+	change := limits.Change{"quotaBytes": nil} // the operator's default applies again
+	switch bytes := cmp.Or(q.Size, q.Quota); {
+	case q.Rate != 0 || q.Requests != 0, bytes != 0 && q.Type != hardQuota:
+		return nil, unsupported("A quota other than a hard one for the size")
+	case bytes != 0:
+		change["quotaBytes"] = new(float64(bytes))
+	}
+	ctx := admin.WithCaller(r.HTTP.Context(), r.Entry)
+	err := r.manager.ChangeBucket(ctx, r.query.Get("bucket"), "", &admin.BucketChange{Limits: change})
+	if errors.Is(err, fault.NoBucket) {
+		err = errNoBucket
+	}
+	return nil, err
+}
+
+func getQuota(r *request) (any, error) {
+	denied := fault.New(fault.Denied, "only the root user of its account reads the quota of a bucket")
+	if !r.Caller.System && (r.Caller.Member != 0 || r.Caller.Restricted) {
+		return nil, denied
+	}
+	b, _, err := r.manager.GetBucket(r.HTTP.Context(), r.query.Get("bucket"))
+	switch {
+	case errors.Is(err, fault.NoBucket):
+		return nil, errNoBucket
+	case err != nil:
+		return nil, err
+	case !r.Caller.System && b.Owner != cluster.UserID(r.Caller.UserID).String():
+		return nil, denied
+	case b.Limits.QuotaBytes == nil || *b.Limits.QuotaBytes == 0:
+		return quota{}, nil
+	}
+	return quota{Quota: *b.Limits.QuotaBytes, Size: *b.Limits.QuotaBytes, Type: hardQuota}, nil
+}

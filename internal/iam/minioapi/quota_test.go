@@ -1,0 +1,40 @@
+package minioapi_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestQuota(t *testing.T) {
+	t.Parallel()
+	root := startStore(t)
+	ann, bob := fill(root, "ann"), fill(root, "bob")
+	const set, get = "PUT set-bucket-quota?bucket=ann-box ", "GET get-bucket-quota?bucket=ann-box"
+	root.run(set + `{"quota":10,"quotatype":"hard"}`)
+	ann.want(get, 200, `"size":10`)
+	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) { // the gateway caches buckets
+		if _, reply := ann.s3().do("PUT /ann-box/large more than ten bytes"); strings.Contains(reply, "QuotaExceeded") {
+			break
+		} else if time.Now().After(end) {
+			t.Fatalf("the quota has no effect: %s", reply)
+		}
+	}
+	ann.want(set+`{}`, 403, "only a system account") // she would lift the provider's limit
+	bob.want(get, 403, "")
+	root.as("ann-user").want(get, 403, "")
+	root.want(set+`{"quota":10,"quotatype":"fifo"}`, 501, "")
+	root.want(set+`{"size":-1,"quotatype":"hard"}`, 400, "")
+	root.want("PUT set-bucket-quota?bucket=missing {}", 404, "NoSuchBucket")
+	root.run(set + `{}`)
+	root.want("GET /minio/admin/v4/get-bucket-quota?bucket=ann-box", 200, `"quota":0`)
+	root.want("GET /minio/admin/v5/get-bucket-quota?bucket=ann-box", 426, "XMinioAdminVersionMismatch")
+}
+
+func TestPolicyMistakes(t *testing.T) {
+	t.Parallel()
+	root := startStore(t)
+	const put, rest = "PUT add-canned-policy?name=app ", `"Action":"s3:*","Resource":"arn:aws:s3:::box"}]}`
+	root.want(put+"{\"Statement\":[{\n\"Effect\":\"Allow\"\n"+rest, 400, "line 3")
+	root.want(put+`{"Version":"2024-05-01","Statement":[{"Effect":"Allow",`+rest, 400, "2012-10-17")
+}
