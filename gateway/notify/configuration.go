@@ -19,7 +19,7 @@ type Configuration struct {
 type Rule struct {
 	ID     string   `json:"id"`
 	Kind   Kind     `json:"kind"`
-	ARN    string   `json:"arn"`    // its last part is the name of the target
+	ARN    string   `json:"arn"`    // see Target
 	Events []string `json:"events"` // such as s3:ObjectCreated:*
 	Prefix string   `json:"prefix,omitempty"`
 	Suffix string   `json:"suffix,omitempty"`
@@ -74,6 +74,9 @@ func (r *Rule) match(names []string, key string) string {
 	if !strings.HasPrefix(key, r.Prefix) || !strings.HasSuffix(key, r.Suffix) {
 		return ""
 	}
+	if r.IsOfMinIO() {
+		names = withMinIONames(names)
+	}
 	for _, name := range names {
 		if slices.ContainsFunc(r.Events, func(asked string) bool { return covers(asked, "s3:"+name) }) {
 			return name
@@ -82,14 +85,23 @@ func (r *Rule) match(names []string, key string) string {
 	return ""
 }
 
-// Overlaps reports whether two rules can ask for the same event of the same key.
+// Overlaps reports whether two rules conflict, because they can ask for the same event of a key.
 func (r *Rule) Overlaps(o *Rule) bool {
 	either := func(has func(s, part string) bool, a, b string) bool { return has(a, b) || has(b, a) }
+	if r.IsOfMinIO() && o.IsOfMinIO() && r.ARN != o.ARN { // MinIO sends an event to several targets
+		return false
+	}
 	return either(strings.HasPrefix, r.Prefix, o.Prefix) && either(strings.HasSuffix, r.Suffix, o.Suffix) &&
 		slices.ContainsFunc(r.Events, func(a string) bool {
 			return slices.ContainsFunc(o.Events, func(b string) bool { return covers(a, b) || covers(b, a) })
 		})
 }
 
-// Target returns the name of the rule's target.
-func (r *Rule) Target() string { return r.ARN[strings.LastIndexByte(r.ARN, ':')+1:] }
+// Target returns the name of the rule's target: the last part of its ARN, or the name in an ARN of
+// MinIO.
+func (r *Rule) Target() string {
+	if name, _, ok := r.minioTarget(); ok && name != unnamed {
+		return name
+	}
+	return r.ARN[strings.LastIndexByte(r.ARN, ':')+1:]
+}

@@ -126,6 +126,9 @@ func messageOf(b *cluster.Bucket, region string, r *Rule, name string, c *Change
 		m.Lifecycle = &lifecycle{}
 		m.Lifecycle.Transition.Class = c.Class
 	}
+	if r.IsOfMinIO() {
+		return encode(inMinIOForm(m, c.Key))
+	}
 	return encode(document{[]record{m}})
 }
 

@@ -136,12 +136,15 @@ func (s *Sender) Deliver(ctx context.Context, b *cluster.Bucket, changes []Chang
 		names := namesOf(b, c)
 		for r := range conf.Rules {
 			rule := &conf.Rules[r]
-			l := lane{rule.Target(), c.Key}
+			l, o := lane{rule.Target(), c.Key}, rule.outletIn(outlets)
+			if o != nil {
+				l.target = o.target.Name
+			}
 			name := rule.match(names, c.Key)
 			if name == "" || slices.Contains(c.Done, DoneID(l.target)) {
 				continue
 			}
-			if o := outlets[l.target]; o == nil || !o.allows(b.Owner) {
+			if o == nil || !o.allows(b.Owner) {
 				s.events.WithLabelValues("", "dropped").Inc() // the target was removed, or never existed
 				continue
 			}
@@ -191,12 +194,12 @@ func (s *Sender) Validate(ctx context.Context, b *cluster.Bucket, rules []Rule, 
 	tests := map[*outlet][]int{} // the rules for which an outlet is tested
 	for i := range rules {
 		name := rules[i].Target()
-		switch o := outlets[name]; {
+		switch o := rules[i].outletIn(outlets); {
 		case o == nil:
 			errs[i] = fault.New(fault.NotFound, "there is no event target %q", name)
 		case !o.allows(b.Owner):
 			errs[i] = fault.New(fault.Denied, "user %s may not use the event target %q", b.Owner, name)
-		case rules[i].Kind != Function:
+		case rules[i].Kind != Function && !rules[i].IsOfMinIO(): // their receivers know no test
 			tests[o] = append(tests[o], i)
 		}
 	}

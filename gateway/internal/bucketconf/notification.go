@@ -104,7 +104,7 @@ func (d *notificationRuleXML) parse(kind notify.Kind, acceptsRegion func(string)
 			"The notification destination service region is not valid for the bucket location constraint")
 	}
 	for _, e := range r.Events {
-		if !notify.IsEvent(e) {
+		if !r.MayAskFor(e) {
 			return r, s3.BadArgument("Event", e, "The event is not supported for notifications")
 		}
 	}
