@@ -186,11 +186,14 @@ vault: build $(VAULT)/vault ## SSE-KMS with a real HashiCorp Vault (needs microm
 kubernetes: build $(KUBERNETES)/kube-apiserver ## temporary keys for service accounts of a real Kubernetes (needs micromamba, or KUBERNETES=DIR with kube-apiserver and etcd)
 	@OSTOR_KUBERNETES=$(abspath $(KUBERNETES)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestKubernetes$$' ./integration/e2e $(REPORT) -v
 
-minio: build $(MINIO)/minio ## moves the buckets and users of a real MinIO to ostor (needs micromamba, or MINIO=DIR with minio and mc)
-	@OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestMinIO' ./integration/e2e $(REPORT) -v
+# The drives of these older releases of MinIO are imported too.
+OLDER_MINIO = $(addsuffix /bin/minio,$(addprefix $(BIN)/minio-,2023.08.23.10.07.06 2024.02.06.21.36.22 2024.12.18.13.15.44))
+WITH_MINIO = OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_OLDER_MINIO="$(abspath $(OLDER_MINIO))" NODE_PATH=$(abspath $(BIN)/minio-js/node_modules)
+minio: build $(MINIO)/minio $(OLDER_MINIO) $(BIN)/minio-js/node_modules ## imports from real MinIOs, and compares their answers to mc and the SDKs (needs npm and micromamba)
+	@$(WITH_MINIO) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestMinIO' ./integration/e2e $(REPORT) -v
 
-migration: build $(MINIO)/minio $(STORES)/garage ## make minio, moves Garage, SeaweedFS and Ceph too, and backs up to MinIO and Garage (needs contrib/install-e2e-deps.sh, and micromamba or STORES=DIR with garage and weed)
-	@OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_STORES=$(abspath $(STORES)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) \
+migration: build $(MINIO)/minio $(OLDER_MINIO) $(BIN)/minio-js/node_modules $(STORES)/garage ## make minio, moves Garage, SeaweedFS and Ceph too, and backs up to MinIO and Garage (needs contrib/install-e2e-deps.sh, and micromamba or STORES=DIR with garage and weed)
+	@$(WITH_MINIO) OSTOR_STORES=$(abspath $(STORES)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) \
 	  $(TEST) -parallel 5 -timeout 30m -run '^Test(MinIO|MigrationFrom|BackupToOtherStores)' ./integration/{e2e,backup} $(REPORT) -v
 
 ##@ Test hosts, file systems and packages (as root)
@@ -347,7 +350,7 @@ PACKAGE = GOTOOLCHAIN=$(NEWEST_GO) GO="$(GO)" BIN="$(BIN)" WEB="$(WEB)" VERSION=
 packages: ## a deb, an rpm and a tarball into ./dist, for this machine or for ARCHES="amd64 arm64"
 	@$(PACKAGE) packages $(or $(ARCHES),$$($(GO) env GOHOSTARCH))
 
-image: ## a container image into ./dist, for this machine or for ARCHES="amd64 arm64"; no container engine is needed
+image: ## the container images into ./dist, for this machine or for ARCHES="amd64 arm64"; no container engine is needed
 	@$(PACKAGE) image $(or $(ARCHES),$$($(GO) env GOHOSTARCH))
 
 release: $(WEB) ## packages and images for amd64 and arm64 into ./dist, with checksums, and a signature with SIGNING_KEY=FILE
@@ -374,6 +377,7 @@ compile: ## the programs of each release, and all tests without running them
 
 # Programs for tests that Debian does not have. MinIO and Garage are under the AGPL: ostor contains nothing of them.
 $(BIN)/minio/bin/minio: CONDA = minio-server=2025.01.20.14.49.07 minio-client=2025.08.13.08.35.41
+$(OLDER_MINIO): CONDA = minio-server=$(patsubst $(BIN)/minio-%/bin/minio,%,$@)
 $(BIN)/stores/bin/garage: CONDA = garage=2.2.0 seaweedfs=4.18
 $(BIN)/vault/bin/vault: CONDA = vault=2.0.1
 $(BIN)/kubernetes/bin/kube-apiserver: CONDA = kubernetes-server=1.34.3 etcd=3.4.16
@@ -381,7 +385,7 @@ $(BIN)/tofu/bin/tofu: CONDA = opentofu=1.11.5 terraform-provider-aws=6.46.0
 $(BIN)/arrow/bin/python3: CONDA = python=3.12 pyarrow=25.0.0 deltalake=1.5.0
 $(BIN)/helm/bin/helm: CONDA = kubernetes-helm=4.2.0
 $(BIN)/actionlint/bin/actionlint: CONDA = actionlint=1.7.12 shellcheck
-$(BIN)/actionlint/bin/actionlint $(BIN)/helm/bin/helm $(BIN)/minio/bin/minio $(BIN)/stores/bin/garage $(BIN)/vault/bin/vault $(BIN)/kubernetes/bin/kube-apiserver $(BIN)/tofu/bin/tofu $(BIN)/arrow/bin/python3:
+$(BIN)/actionlint/bin/actionlint $(BIN)/helm/bin/helm $(BIN)/minio/bin/minio $(OLDER_MINIO) $(BIN)/stores/bin/garage $(BIN)/vault/bin/vault $(BIN)/kubernetes/bin/kube-apiserver $(BIN)/tofu/bin/tofu $(BIN)/arrow/bin/python3:
 	@command -v micromamba >/dev/null || { echo "$(@F) is missing: install micromamba, or say where it is (make help)" >&2; exit 1; }
 	@$(RETRY) micromamba create -y -q -p $(abspath $(@D)/..) --override-channels -c conda-forge $(CONDA)
 
@@ -398,6 +402,9 @@ $(BIN)/oidc/node_modules:
 # The tests install these again, from the cache beside them.
 $(BIN)/npm/package-lock.json:
 	@$(NPM) --cache $(@D)/cache --omit-lockfile-registry-resolved=false @aws-sdk/client-s3@3.1194.0 @aws-sdk/s3-request-presigner@3.1184.0
+
+$(BIN)/minio-js/node_modules:
+	@$(NPM) minio@8.0.7
 
 $(LINT): internal/tools/go.mod
 	@mkdir -p $(BIN)

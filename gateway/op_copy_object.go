@@ -138,6 +138,9 @@ func (g *Gateway) copyToObject(c *call) error {
 		Modified: e.Modified, ETag: e.ETag, Checksum: namedChecksum(e.Checksum, int(e.PartCount)),
 		ChecksumType: checksumType(e.Checksum),
 	}
+	if c.dialect().copyETag {
+		c.set("ETag", s3.QuoteETag(e.ETag))
+	}
 	return c.replyXML(func(x *s3.XML) { result.Write(x, "CopyObjectResult") })
 }
 

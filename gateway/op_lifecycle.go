@@ -23,6 +23,7 @@ func (g *Gateway) putBucketLifecycle(c *call) error {
 	if err := c.readDocument(maxLifecycleXML, &conf); err != nil {
 		return err
 	}
+	c.dialect().lifecycle(&conf)
 	if err := bucketconf.CheckLifecycle(&conf, g.topology, g.settings.anyClass()); err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func (g *Gateway) putBucketPolicy(c *call) error {
 	if len(doc) == 0 {
 		return s3.ErrMalformedPolicy.With("Policies must be valid JSON and the first byte must be '{'")
 	}
-	doc = parse.Text(doc)
+	doc = c.dialect().policy(parse.Text(doc), c.bucket)
 	p, err := policy.ParseWithRoles(doc, c.bucket)
 	if err != nil {
 		e, ok := errors.AsType[*policy.Error](err)

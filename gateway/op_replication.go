@@ -44,7 +44,7 @@ func (g *Gateway) getBucketReplication(c *call) error {
 
 // deleteBucketReplication answers DeleteBucketReplication.
 func (g *Gateway) deleteBucketReplication(c *call) error {
-	return g.setBucketAttr(c, cluster.AttrReplication, nil, http.StatusNoContent)
+	return g.setBucketAttr(c, cluster.AttrReplication, nil, c.dialect().deleteReplication)
 }
 
 // putBucketReplication answers PutBucketReplication. Its x-amz-geo-* headers say that the

@@ -160,7 +160,7 @@ func (g *Gateway) putBucketTagging(c *call) error {
 	if err != nil {
 		return err
 	}
-	return g.setBucketAttr(c, cluster.AttrTags, bucketconf.EncodeTags(tags), http.StatusNoContent)
+	return g.setBucketAttr(c, cluster.AttrTags, bucketconf.EncodeTags(tags), c.dialect().putTagging)
 }
 
 // deleteBucketTagging answers DeleteBucketTagging.

@@ -18,6 +18,7 @@ type bucketStatement struct {
 // requests without a signature. It returns doc itself if that allows no more in ostor, and nil if
 // no statement is left.
 func ConvertBucket(doc json.RawMessage, bucket string) (_ json.RawMessage, notes []string) {
+	doc = WithinBucket(doc, bucket)
 	list, elements, err := parse(doc)
 	if err != nil {
 		return nil, []string{"it is left out, because it is no policy: " + err.Error()}
@@ -38,6 +39,73 @@ func ConvertBucket(doc json.RawMessage, bucket string) (_ json.RawMessage, notes
 		return nil, slices.Compact(c.notes)
 	}
 	return encode(policy.MinIOID, out), slices.Compact(c.notes)
+}
+
+// WithinBucket removes from a bucket's policy what MinIO accepts although it is about other
+// buckets: resources such as arn:aws:s3:::* become those of this one, and actions such as
+// s3:ListAllMyBuckets go. It returns doc itself if there is nothing of that.
+func WithinBucket(doc []byte, bucket string) []byte {
+	var top map[string]json.RawMessage
+	var list []map[string]json.RawMessage
+	if json.Unmarshal(doc, &top) != nil || json.Unmarshal(top["Statement"], &list) != nil {
+		return doc
+	}
+	changed := false
+	// rewrite replaces each text of an element, and reports whether it has removed the last one.
+	rewrite := func(s map[string]json.RawMessage, name string, replace func(text, bucket string) texts) bool {
+		var before, after texts
+		if json.Unmarshal(s[name], &before) != nil {
+			return false
+		}
+		for _, text := range before {
+			after = append(after, replace(text, bucket)...)
+		}
+		if slices.Equal(before, after) {
+			return false
+		}
+		s[name], _ = json.Marshal(union(after, nil)) // only texts
+		changed = true
+		return len(after) == 0
+	}
+	list = slices.DeleteFunc(list, func(s map[string]json.RawMessage) bool {
+		rewrite(s, "Resource", resourceWithin)
+		rewrite(s, "NotResource", resourceWithin)
+		return rewrite(s, "Action", actionWithin)
+	})
+	if !changed || len(list) == 0 {
+		return doc
+	}
+	top["Statement"], _ = json.Marshal(list) // both have only JSON
+	doc, _ = json.Marshal(top)
+	return doc
+}
+
+// actionWithin leaves out an action of MinIO that no bucket policy decides.
+func actionWithin(action, bucket string) texts {
+	one := bucketStatement{json.RawMessage(`"*"`),
+		Statement{Effect: allow, Action: texts{action}, Resource: texts{arn + bucket}}}
+	_, err := policy.Parse(encode("", []bucketStatement{one}), bucket)
+	if err != nil && (policy.MinIOHas(action) || slices.Contains(ownActions, action)) {
+		return nil
+	}
+	return texts{action}
+}
+
+// resourceWithin knows patterns whose bucket ends with a star, which also matches slashes.
+func resourceWithin(resource, bucket string) texts {
+	pattern, isARN := strings.CutPrefix(resource, arn)
+	name, key, hasKey := strings.Cut(pattern, "/")
+	stem, isOpen := strings.CutSuffix(name, "*")
+	switch own := arn + bucket; {
+	case !isARN && resource != "*", !isOpen, !strings.HasPrefix(bucket, stem):
+		return texts{resource}
+	case !hasKey:
+		return texts{own, own + "/*"}
+	case strings.HasPrefix(key, "*"):
+		return texts{own + "/" + key}
+	default:
+		return texts{own + "/" + key, own + "/*/" + key}
+	}
 }
 
 // isPlain reports whether a statement only allows everybody some actions that both stores check, as

@@ -1,0 +1,59 @@
+package gateway
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"ostor/internal/cluster/lifecycle"
+	"ostor/internal/iam/miniopolicy"
+)
+
+// MinIO's SDKs depend on a few answers that differ from Amazon's. A client that names itself
+// MinIO's gets them, from the table below. None gives a right: any client could send what a
+// document is rewritten to.
+
+// dialect has the answers that depend on the client.
+type dialect struct {
+	// These rewrite a document before it is checked.
+	lifecycle func(*lifecycle.Configuration)
+	policy    func(doc []byte, bucket string) []byte
+
+	putTagging, deleteReplication int  // the statuses of these calls for a bucket
+	copyETag                      bool // the reply to CopyObject has the header ETag
+}
+
+var (
+	amazonDialect = dialect{
+		lifecycle:  func(*lifecycle.Configuration) {},
+		policy:     func(doc []byte, _ string) []byte { return doc },
+		putTagging: http.StatusNoContent, deleteReplication: http.StatusNoContent,
+	}
+	minioDialect = dialect{
+		lifecycle:         giveRulesFilters,         // minio-go sends no Filter for a whole bucket
+		policy:            miniopolicy.WithinBucket, // Terraform's "public-read" names all buckets
+		putTagging:        http.StatusOK,            // minio-js takes 204 for an error
+		deleteReplication: http.StatusOK,            // and so does minio-go
+		copyETag:          true,                     // minio-js does not look into the document
+	}
+)
+
+// dialect returns the answers for the client of the request.
+func (c *call) dialect() *dialect {
+	if strings.HasPrefix(c.r.UserAgent(), "MinIO (") { // all of its SDKs, and mc
+		return &minioDialect
+	}
+	return &amazonDialect
+}
+
+// giveRulesFilters leaves a list alone in which each rule has the older Prefix.
+func giveRulesFilters(conf *lifecycle.Configuration) {
+	if !slices.ContainsFunc(conf.Rules, func(r lifecycle.Rule) bool { return r.Prefix == nil || r.Filter != nil }) {
+		return
+	}
+	for i := range conf.Rules {
+		if r := &conf.Rules[i]; r.Filter == nil {
+			r.Filter, r.Prefix = &lifecycle.Filter{Prefix: r.Prefix}, nil
+		}
+	}
+}

@@ -1,0 +1,540 @@
+//go:build linux
+
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"mime/multipart"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/cors"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	ilm "github.com/minio/minio-go/v7/pkg/lifecycle"
+	"github.com/minio/minio-go/v7/pkg/notification"
+	"github.com/minio/minio-go/v7/pkg/policy"
+	copies "github.com/minio/minio-go/v7/pkg/replication"
+	"github.com/minio/minio-go/v7/pkg/sse"
+	"github.com/minio/minio-go/v7/pkg/tags"
+
+	"ostor/integration/internal/harness"
+)
+
+// TestMinIOLibraries calls every method of minio-go and minio-js at MinIO and at ostor. The results
+// may differ only as testdata/minio-libraries.txt says, from which docs/minio.md is written.
+func TestMinIOLibraries(t *testing.T) {
+	t.Parallel()
+	const kms = "MINIO_KMS_SECRET_KEY=key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
+	var results [2][]sdkResult
+	for i, name := range []string{"minio", "ostor"} {
+		w := newTwin(t).start(name, kms)
+		results[i] = slices.Concat(runMinIOGo(t, w), runMinIOJS(t, w))
+	}
+	if len(results[0]) != len(results[1]) {
+		t.Fatalf("%d calls at MinIO, and %d at ostor", len(results[0]), len(results[1]))
+	}
+	var got []string
+	for i, theirs := range results[0] {
+		if line := difference(theirs.Result, results[1][i].Result); line != "" {
+			got = append(got, theirs.Call+": "+line)
+		}
+	}
+	known, err := os.ReadFile("testdata/minio-libraries.txt")
+	harness.Must(t, err)
+	want := slices.DeleteFunc(strings.Split(string(known), "\n"), func(l string) bool { return l == "" || l[0] == '#' })
+	for _, line := range got {
+		if !slices.Contains(want, line) {
+			t.Errorf("a new difference: %s", line)
+		}
+	}
+	for _, line := range want {
+		if !slices.Contains(got, line) {
+			t.Errorf("no difference any more: %s", line)
+		}
+	}
+}
+
+type sdkResult struct {
+	Call   string
+	Result any // as package json decodes it
+}
+
+// ofOneServer matches the fields that name a server, a user or a moment.
+var ofOneServer = regexp.MustCompile(`(?i)\.(owner|initiator|grant|location|bucketarn|bucketregion|date|` +
+	`last-?modified|modtime|creationdate|initiated|headers|server|vary|x-amz-(request-id|id-2)|` +
+	`x-(ratelimit|xss|content-type)[^.]*|strict-transport-security|eventtime|sequencer|responseelements|` +
+	`requestparameters|useridentity|owneridentity|source)(\.|$)`)
+
+var position = regexp.MustCompile(`\.\d+\b`)
+
+// difference names what MinIO's result has and ostor's lacks. ostor's may have more, such as
+// checksums.
+func difference(theirs, ours any) string {
+	a, b := map[string]string{}, map[string]string{}
+	flatten(a, "", theirs)
+	flatten(b, "", ours)
+	if a[".error"] != b[".error"] {
+		return fmt.Sprintf("MinIO %q, ostor %q", a[".error"], b[".error"])
+	}
+	var fields []string
+	for field := range a {
+		if a[field] != b[field] {
+			fields = append(fields, strings.Trim(position.ReplaceAllString(field, ""), "."))
+		}
+	}
+	slices.Sort(fields)
+	return strings.Join(slices.Compact(fields), " ")
+}
+
+// flatten notes each value that is not empty by its path. Of ids it notes only that they exist.
+func flatten(to map[string]string, path string, v any) {
+	switch v := v.(type) {
+	case map[string]any:
+		for name, v := range v {
+			flatten(to, path+"."+name, v)
+		}
+	case []any:
+		for i, v := range v {
+			flatten(to, fmt.Sprint(path, ".", i), v)
+		}
+	default:
+		text, name := fmt.Sprint(v), strings.ToLower(strings.ReplaceAll(path, "-", ""))
+		if text != "null" && (strings.Contains(name, "versionid") || strings.Contains(name, "uploadid")) && text != "" {
+			text = "an id"
+		}
+		if v != nil && text != "" && !ofOneServer.MatchString(path) {
+			to[path] = text
+		}
+	}
+}
+
+func runMinIOJS(t *testing.T, w *twin) (results []sdkResult) {
+	script, err := os.ReadFile("testdata/minio-js.cjs")
+	harness.Must(t, err)
+	node, err := exec.LookPath("node")
+	harness.Must(t, err)
+	cmd := w.Command(t.Context(), []string{"NODE_PATH=" + os.Getenv("NODE_PATH"), "SERVER=" + w.url()}, node, "-")
+	cmd.Stdin = bytes.NewReader(script)
+	harness.Must(t, json.Unmarshal([]byte(harness.Run(t, cmd)), &results))
+	return results
+}
+
+// goCalls calls methods of minio-go by their names.
+type goCalls struct {
+	t       *testing.T
+	core    *minio.Core
+	called  map[string]bool
+	results []sdkResult
+}
+
+// call calls the method that the first word of a label names, and returns its first result.
+func (g *goCalls) call(label string, args ...any) any {
+	name, _, _ := strings.Cut(label, " ")
+	g.called[name] = true
+	m := reflect.ValueOf(g.core.Client).MethodByName(name)
+	if short, ok := strings.CutPrefix(name, "Core."); ok {
+		m = reflect.ValueOf(g.core).MethodByName(short)
+	}
+	ctx, cancel := context.WithTimeout(g.t.Context(), patience)
+	defer cancel()
+	if m.Type().In(0) == reflect.TypeFor[context.Context]() {
+		args = append([]any{ctx}, args...)
+	}
+	var in []reflect.Value
+	for i := range m.Type().NumIn() { // what is left out is zero
+		if kind := m.Type().In(i); i < len(args) && args[i] != nil {
+			in = append(in, reflect.ValueOf(args[i]).Convert(kind))
+		} else if !m.Type().IsVariadic() || i < m.Type().NumIn()-1 {
+			in = append(in, reflect.Zero(kind))
+		}
+	}
+	if m.Type().IsVariadic() && len(args) >= m.Type().NumIn() {
+		panic("pass the last arguments of " + name + " with note")
+	}
+	out := m.Call(in)
+	values := make([]any, len(out))
+	for i := range out {
+		values[i] = out[i].Interface()
+	}
+	g.note(label, values...)
+	return values[0]
+}
+
+// note keeps the results of a call, or only its error.
+func (g *goCalls) note(label string, values ...any) {
+	name, _, _ := strings.Cut(label, " ")
+	g.called[name] = true
+	var result any
+	if values, err := drain(values); err != nil {
+		code := minio.ToErrorResponse(err).Code
+		result = map[string]any{"error": strings.Fields(code + " failure")[0]}
+	} else {
+		b, err := json.Marshal(values)
+		harness.Must(g.t, err)
+		harness.Must(g.t, json.Unmarshal(b, &result))
+	}
+	g.results = append(g.results, sdkResult{"minio-go " + label, result})
+}
+
+// drain replaces channels, iterators and readers with what they yield. It returns the first error.
+func drain(values []any) (all []any, err error) {
+	for i := len(values) - 1; i >= 0; i-- {
+		if err, ok := values[i].(error); ok {
+			return nil, err
+		}
+	}
+	for _, value := range values {
+		v := reflect.ValueOf(value)
+		var items []any
+		switch r, isReader := value.(io.Reader); {
+		case isReader:
+			b, err := io.ReadAll(r)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, fmt.Sprintf("%d bytes: %.100s", len(b), b))
+			continue
+		case v.Kind() == reflect.Func && v.Type().CanSeq2():
+			for item, err := range v.Seq2() {
+				items = append(items, item.Interface(), err.Interface())
+			}
+		case v.Kind() == reflect.Chan, v.Kind() == reflect.Func:
+			for item := range v.Seq() {
+				items = append(items, item.Interface(), item.FieldByName("Err").Interface())
+			}
+		default:
+			if text, ok := value.(fmt.Stringer); ok && v.Kind() == reflect.Pointer && !v.IsNil() {
+				value = text.String()
+			}
+			all = append(all, value)
+			continue
+		}
+		if items, err = drain(items); err != nil {
+			return nil, err
+		}
+		all = append(all, items)
+	}
+	return all, nil
+}
+
+// fetch notes the answer to a presigned request.
+func (g *goCalls) fetch(label, method string, u *url.URL, h http.Header, body io.Reader) {
+	r, err := http.NewRequestWithContext(g.t.Context(), method, u.String(), body)
+	harness.Must(g.t, err)
+	maps.Copy(r.Header, h)
+	reply, err := http.DefaultClient.Do(r)
+	harness.Must(g.t, err)
+	defer reply.Body.Close()
+	g.note(label, reply.StatusCode, reply.Body)
+}
+
+// onlyInClient are the methods that send nothing.
+const onlyInClient = `CredContext EndpointURL GetCreds HealthCheck IsOffline IsOnline SetAppInfo SetS3EnableDualstack
+	SetS3TransferAccelerate TraceErrorsOnlyOff TraceErrorsOnlyOn TraceOff TraceOn UploadLimits`
+
+func runMinIOGo(t *testing.T, w *twin) []sdkResult {
+	core, err := minio.NewCore(w.Address, &minio.Options{MaxRetries: 1, TrailingHeaders: true,
+		Creds: credentials.NewStaticV4(w.Keys.AccessKey, w.Keys.SecretKey, "")})
+	harness.Must(t, err)
+	g := &goCalls{t: t, core: core, called: map[string]bool{}}
+	g.buckets()
+	g.objects(w.Dir)
+	g.links()
+	g.uploads()
+	g.versions()
+	g.extensions()
+	g.removals()
+	for _, kind := range []reflect.Type{reflect.TypeFor[*minio.Client](), reflect.TypeFor[*minio.Core]()} {
+		for m := range kind.Methods() {
+			if !g.called[m.Name] && !g.called["Core."+m.Name] &&
+				!slices.Contains(strings.Fields(onlyInClient), m.Name) {
+				t.Errorf("nothing calls %s", m.Name)
+			}
+		}
+	}
+	return g.results
+}
+
+func (g *goCalls) buckets() {
+	g.call("MakeBucket", "box")
+	g.call("MakeBucket again", "box")
+	g.call("MakeBucket locked", "lock", minio.MakeBucketOptions{ObjectLocking: true})
+	g.call("BucketExists", "box")
+	g.call("BucketExists missing", "missing")
+	g.call("ListBuckets")
+	g.call("GetBucketLocation", "box")
+	for _, what := range []string{"Cors", "Encryption", "Lifecycle", "Notification", "Policy", "Replication", "Tagging",
+		"Versioning", "ObjectLockConfig"} {
+		g.call("GetBucket"+what+" unset", "box")
+		g.call("GetBucket"+what+" missing", "missing")
+	}
+	g.call("SetBucketCors", "box", cors.NewConfig([]cors.Rule{{AllowedMethod: []string{"GET"},
+		AllowedOrigin: []string{"*"}}}))
+	g.call("SetBucketEncryption", "box", sse.NewConfigurationSSES3())
+	g.call("GetBucketEncryption", "box")
+	g.call("RemoveBucketEncryption", "box")
+
+	week := ilm.Rule{ID: "week", Status: "Enabled", Expiration: ilm.Expiration{Days: 7}}
+	older, newest, all := week, ilm.Rule{ID: "keep", Status: "Enabled"}, week
+	older.ID, older.Prefix, newest.NoncurrentVersionExpiration.NewerNoncurrentVersions = "older", "tmp/", 2
+	all.Expiration.DeleteAll = true
+	for _, c := range []struct {
+		label string
+		rules []ilm.Rule
+	}{{"whole bucket", []ilm.Rule{week}}, {"mixed", []ilm.Rule{week, older}},
+		{"newest versions", []ilm.Rule{newest}}, {"all versions", []ilm.Rule{all}}} {
+		g.call("SetBucketLifecycle "+c.label, "box", &ilm.Configuration{Rules: c.rules})
+	}
+	g.call("SetBucketLifecycle", "box", &ilm.Configuration{Rules: []ilm.Rule{week}})
+	g.call("GetBucketLifecycle", "box")
+	conf, _, err := g.core.GetBucketLifecycleWithInfo(g.t.Context(), "box")
+	g.note("GetBucketLifecycleWithInfo", conf, err)
+	g.call("SetBucketLifecycle none", "box", ilm.NewConfiguration())
+
+	queue := notification.NewConfig(notification.NewArn("minio", "sqs", "", "none", "webhook"))
+	queue.AddEvents(notification.ObjectCreatedAll)
+	var events notification.Configuration
+	events.AddQueue(queue)
+	g.call("SetBucketNotification unknown target", "box", events)
+	g.call("RemoveAllBucketNotification", "box")
+
+	g.call("SetCannedBucketPolicy", "box", policy.BucketPolicyReadOnly)
+	g.call("SetBucketPolicy", "box", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",`+
+		`"Principal":{"AWS":["*"]},"Action":["s3:GetObject"],"Resource":["arn:aws:s3:::box/*"]}]}`)
+	g.call("Core.GetBucketPolicy", "box")
+	g.call("Core.PutBucketPolicy all buckets", "box", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",`+
+		`"Principal":"*","Action":["s3:ListAllMyBuckets","s3:HeadBucket","s3:CreateBucket","s3:ListBucket",`+
+		`"s3:ListenBucketNotification"],"Resource":["arn:aws:s3:::*"]}]}`)
+	g.call("SetBucketPolicy none", "box", "")
+	g.call("SetBucketTagging", "box", someMinIOTags(g.t))
+	g.call("GetBucketTagging", "box")
+	g.call("RemoveBucketTagging", "box")
+}
+
+func someMinIOTags(t *testing.T) *tags.Tags {
+	set, err := tags.NewTags(map[string]string{"a": "b c", "empty": ""}, true)
+	harness.Must(t, err)
+	return set
+}
+
+func (g *goCalls) objects(dir string) {
+	text := func() io.Reader { return strings.NewReader("a,b\n1,2\n") }
+	g.call("PutObject", "box", "dir/a.csv", text(), 8, minio.PutObjectOptions{ContentType: "text/csv",
+		UserMetadata: map[string]string{"Color": "red"}, UserTags: map[string]string{"a": "b"},
+		Checksum: minio.ChecksumCRC32C})
+	g.call("PutObject unknown size", "box", "stream", text(), -1, minio.PutObjectOptions{PartSize: 5 << 20})
+	g.call("PutObject parts", "box", "large", bytes.NewReader(make([]byte, 11<<20)), 11<<20,
+		minio.PutObjectOptions{PartSize: 5 << 20})
+	g.call("PutObject reduced", "box", "dir/a", text(), 8, minio.PutObjectOptions{StorageClass: "REDUCED_REDUNDANCY"})
+	g.call("RemoveObject", "box", "dir/a")
+	var once minio.PutObjectOptions
+	once.SetMatchETagExcept("*")
+	g.call("PutObject exists", "box", "stream", text(), 8, once)
+	g.call("PutObject missing", "missing", "key", text(), 8)
+	g.call("FPutObject", "box", "file", dir+"/src/a.txt")
+	g.call("FGetObject", "box", "file", dir+"/got")
+	g.call("Core.PutObject", "box", "core", text(), 8)
+	g.call("GetObject", "box", "dir/a.csv")
+	g.call("GetObject missing", "box", "missing")
+	var part minio.GetObjectOptions
+	harness.Must(g.t, part.SetRange(2, 4))
+	g.call("GetObject range", "box", "dir/a.csv", part)
+	body, info, _, err := g.core.GetObject(g.t.Context(), "box", "file", minio.GetObjectOptions{})
+	g.note("Core.GetObject", body, info, err)
+	g.call("StatObject", "box", "dir/a.csv", minio.StatObjectOptions{Checksum: true})
+	g.call("StatObject folder", "box", "dir/")
+	g.call("GetObjectACL", "box", "file")
+	g.call("GetObjectAttributes", "box", "large")
+	g.call("PutObjectTagging", "box", "file", someMinIOTags(g.t))
+	g.call("GetObjectTagging", "box", "file")
+	g.call("RemoveObjectTagging", "box", "file")
+	from := minio.CopySrcOptions{Bucket: "box", Object: "large"}
+	g.call("CopyObject", minio.CopyDestOptions{Bucket: "box", Object: "copy"},
+		minio.CopySrcOptions{Bucket: "box", Object: "file"})
+	g.call("Core.CopyObject", "box", "file", "box", "copy")
+	joined, err := g.core.ComposeObject(g.t.Context(), minio.CopyDestOptions{Bucket: "box", Object: "both"}, from, from)
+	g.note("ComposeObject", joined, err)
+	for _, c := range []struct {
+		label string
+		o     minio.ListObjectsOptions
+	}{{"", minio.ListObjectsOptions{}}, {" v1", minio.ListObjectsOptions{UseV1: true, Recursive: true, MaxKeys: 2}},
+		{" versions", minio.ListObjectsOptions{WithVersions: true, Prefix: "dir/"}},
+		{" metadata", minio.ListObjectsOptions{WithMetadata: true, Prefix: "dir/"}}} {
+		g.call("ListObjects"+c.label, "box", c.o)
+	}
+	g.call("ListObjects missing", "missing")
+	g.call("ListObjectsIter", "box", minio.ListObjectsOptions{StartAfter: "file"})
+	g.call("ListUnsorted", "box", minio.ListObjectsOptions{Prefix: "dir/", Recursive: true})
+	g.call("Core.ListObjects", "box", "dir/", "", "/", 10)
+	g.call("Core.ListObjectsV2", "box", "dir/", "", "", "/", 10)
+
+	for _, name := range []string{"ListenBucketNotification", "ListenNotification"} {
+		ctx, cancel := context.WithCancel(g.t.Context())
+		created := []string{"s3:ObjectCreated:*"}
+		events := g.core.ListenBucketNotification(ctx, "box", "heard", "", created)
+		if name == "ListenNotification" {
+			events = g.core.ListenNotification(ctx, "heard", "", created)
+		}
+		for heard := false; !heard; {
+			_, err := g.core.Client.PutObject(ctx, "box", "heard", text(), 8, minio.PutObjectOptions{})
+			harness.Must(g.t, err)
+			select {
+			case e := <-events:
+				g.note(name, e.Records, e.Err)
+				heard = true
+			case <-time.After(100 * time.Millisecond):
+			}
+		}
+		cancel()
+	}
+}
+
+func (g *goCalls) links() {
+	ctx, c := g.t.Context(), g.core.Client
+	link := func(u *url.URL, err error) *url.URL { harness.Must(g.t, err); return u }
+	g.fetch("PresignedPutObject", "PUT", link(c.PresignedPutObject(ctx, "box", "linked", time.Hour)), nil,
+		strings.NewReader("text"))
+	g.fetch("PresignedGetObject", "GET", link(c.PresignedGetObject(ctx, "box", "linked", time.Hour,
+		url.Values{"response-content-type": {"text/x"}})), nil, nil)
+	g.fetch("PresignedHeadObject", "HEAD", link(c.PresignedHeadObject(ctx, "box", "linked", time.Hour, nil)), nil, nil)
+	h := http.Header{"X-Amz-Meta-A": {"b"}}
+	g.fetch("PresignHeader", "PUT", link(c.PresignHeader(ctx, "PUT", "box", "linked", time.Hour, nil, h)), h, nil)
+	g.fetch("Presign", "DELETE", link(c.Presign(ctx, "DELETE", "box", "linked", time.Hour, nil)), nil, nil)
+
+	p := minio.NewPostPolicy()
+	for _, err := range []error{p.SetBucket("box"), p.SetKey("form"), p.SetExpires(time.Now().Add(time.Hour))} {
+		harness.Must(g.t, err)
+	}
+	u, fields, err := c.PresignedPostPolicy(ctx, p)
+	harness.Must(g.t, err)
+	var body bytes.Buffer
+	form := multipart.NewWriter(&body)
+	for name, value := range fields {
+		harness.Must(g.t, form.WriteField(name, value))
+	}
+	file, err := form.CreateFormFile("file", "a.txt")
+	harness.Must(g.t, err)
+	fmt.Fprint(file, "text")
+	harness.Must(g.t, form.Close())
+	g.fetch("PresignedPostPolicy", "POST", u, http.Header{"Content-Type": {form.FormDataContentType()}}, &body)
+}
+
+func (g *goCalls) uploads() {
+	begin := func() string {
+		id, err := g.core.NewMultipartUpload(g.t.Context(), "box", "up", minio.PutObjectOptions{})
+		g.note("Core.NewMultipartUpload", id != "", err)
+		return id
+	}
+	id := begin()
+	one := g.call("Core.CopyObjectPart", "box", "large", "box", "up", id, 1, 0, 5<<20).(minio.CompletePart)
+	two := g.call("Core.PutObjectPart", "box", "up", id, 2, strings.NewReader("end"), 3).(minio.ObjectPart)
+	g.call("Core.ListObjectParts", "box", "up", id, 0, 10)
+	g.call("Core.ListMultipartUploads", "box", "up", "", "", "", 10)
+	g.call("ListIncompleteUploads", "box", "up", true)
+	g.call("Core.CompleteMultipartUpload", "box", "up", id, []minio.CompletePart{one, {PartNumber: 2, ETag: two.ETag}})
+	g.call("Core.AbortMultipartUpload", "box", "up", begin())
+	g.call("Core.AbortMultipartUpload ended", "box", "up", id)
+	begin()
+	g.call("RemoveIncompleteUpload", "box", "up")
+}
+
+func (g *goCalls) versions() {
+	mode, on, until := minio.Governance, minio.LegalHoldEnabled, time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC)
+	v := g.call("PutObject version", "lock", "key", strings.NewReader("text"), 4).(minio.UploadInfo).VersionID
+	g.call("GetObjectRetention unset", "lock", "key")
+	g.call("GetObjectLegalHold unset", "lock", "key")
+	g.call("PutObjectRetention", "lock", "key", minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &until})
+	g.call("GetObjectRetention", "lock", "key", v)
+	g.call("RemoveObject locked", "lock", "key", minio.RemoveObjectOptions{VersionID: v})
+	g.call("PutObjectLegalHold", "lock", "key", minio.PutObjectLegalHoldOptions{Status: &on})
+	g.call("GetObjectLegalHold", "lock", "key")
+	g.call("RemoveObject marker", "lock", "key")
+	g.call("StatObject marker", "lock", "key")
+	g.call("ListObjects markers", "lock", minio.ListObjectsOptions{WithVersions: true})
+	g.call("SetObjectLockConfig", "lock", &mode, new(uint(1)), new(minio.Days))
+	g.call("GetObjectLockConfig", "lock")
+	g.call("SetBucketObjectLockConfig none", "lock")
+	g.call("GetBucketObjectLockConfig", "lock")
+	g.call("SuspendVersioning locked", "lock")
+	g.call("MakeBucket versions", "old")
+	g.call("EnableVersioning", "old")
+	g.call("SuspendVersioning", "old")
+	g.call("GetBucketVersioning", "old")
+	g.call("SetBucketVersioning exclusions", "old",
+		minio.BucketVersioningConfiguration{Status: "Enabled", ExcludeFolders: true})
+}
+
+func (g *goCalls) extensions() {
+	text := func() *strings.Reader { return strings.NewReader("text") }
+	g.call("SetBucketReplication", "lock", copies.Config{Rules: []copies.Rule{{ID: "a", Status: "Enabled",
+		Priority: 1, Destination: copies.Destination{Bucket: "arn:minio:replication::id:other"},
+		DeleteMarkerReplication: copies.DeleteMarkerReplication{Status: "Disabled"},
+		DeleteReplication:       copies.DeleteReplication{Status: "Disabled"}}}})
+	for _, name := range strings.Fields(`RemoveBucketReplication CheckBucketReplication GetBucketReplicationMetrics
+		GetBucketReplicationMetricsV2 GetBucketReplicationResyncStatus CancelBucketReplicationResync
+		ResetBucketReplication ResetBucketReplicationOnTarget GetBucketQOS GetBucketQOSMetrics
+		ListBucketInventoryConfigurations ListBucketInventoryConfigurationsIterator CreateSession`) {
+		g.call(name, "lock")
+	}
+	for _, name := range strings.Fields(`GenerateInventoryConfigYAML GetBucketInventoryConfiguration
+		GetBucketInventoryJobStatus DeleteBucketInventoryConfiguration`) {
+		g.call(name, "lock", "id")
+	}
+	g.call("PutBucketInventoryConfiguration", "lock", "id", "apiVersion: v1")
+	g.call("SetBucketQOS", "lock", &minio.QOSConfig{Version: "v1"})
+	g.call("ListDirectoryBuckets")
+
+	// MinIO of 2025 takes some of these for a plain read, write or delete, so they have a bucket.
+	g.call("MakeBucket spare", "spare")
+	g.call("PutObject spare", "spare", "key", text(), 4)
+	g.call("RestoreObject", "spare", "key", "", minio.RestoreRequest{Days: new(1)})
+	g.call("SelectObjectContent", "box", "dir/a.csv", minio.SelectObjectOptions{Expression: "select * from s3object",
+		ExpressionType:      minio.QueryExpressionTypeSQL,
+		InputSerialization:  minio.SelectObjectInputSerialization{CSV: &minio.CSVInputOptions{}},
+		OutputSerialization: minio.SelectObjectOutputSerialization{CSV: &minio.CSVOutputOptions{}}})
+	g.call("PromptObject", "spare", "key", "what?")
+	g.call("UpdateObjectEncryption", "spare", "key", minio.UpdateObjectEncryptionOptions{KMSKeyArn: "key"})
+	g.call("PutObjectAnnotation", "spare", "key", "note", text())
+	g.call("GetObjectAnnotation", "spare", "key", "note")
+	g.call("ListObjectAnnotations", "spare", "key")
+	g.call("AppendObject", "spare", "key", text(), 4)
+	g.call("RemoveObjectAnnotation", "spare", "key", "note")
+	g.call("PutObjectFanOut", "spare", text(),
+		minio.PutObjectFanOutRequest{Entries: []minio.PutObjectFanOutEntry{{Key: "one"}, {Key: "two"}}})
+	packed := make(chan minio.SnowballObject, 1)
+	packed <- minio.SnowballObject{Key: "packed", Size: 4, Content: text()}
+	close(packed)
+	g.call("PutObjectsSnowball", "spare", minio.SnowballOptions{InMemory: true}, packed)
+}
+
+func (g *goCalls) removals() {
+	keys := func(names ...string) chan minio.ObjectInfo {
+		c := make(chan minio.ObjectInfo, len(names))
+		for _, name := range names {
+			c <- minio.ObjectInfo{Key: name}
+		}
+		close(c)
+		return c
+	}
+	g.call("RemoveObjects", "box", keys("file", "missing"))
+	g.call("RemoveObjectsWithResult", "box", keys("copy"))
+	g.call("RemoveObjectsWithIter", "box", slices.Values([]minio.ObjectInfo{{Key: "core"}}))
+	g.call("RemoveBucket full", "box")
+	g.call("RemoveBucket", "old")
+	g.call("RemoveBucket missing", "old")
+	g.call("RemoveBucketWithOptions force", "box", minio.RemoveBucketOptions{ForceDelete: true})
+}
