@@ -1,0 +1,226 @@
+package miniodrive
+
+import (
+	"bytes"
+	"crypto/md5"
+	"encoding/hex"
+	"errors"
+	"hash"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/klauspost/compress/s2"
+	"github.com/minio/highwayhash"
+)
+
+// Open returns the bytes of the version as a client gets them. They begin at from, the start of
+// the part that has offset.
+func (v *Version) Open(offset int64) (r io.ReadCloser, from int64, err error) {
+	if v.Err != nil {
+		return nil, 0, v.Err
+	}
+	c := &content{version: v, parts: v.Parts}
+	for len(c.parts) > 1 && from+c.parts[0].Size <= offset {
+		from, c.parts = from+c.parts[0].Size, c.parts[1:]
+	}
+	if v.wantMD5 {
+		c.md5 = md5.New()
+	}
+	return c, from, nil
+}
+
+// Check returns an error if the version cannot be read, as far as that shows without its bytes.
+func (v *Version) Check() error {
+	if v.Err != nil {
+		return v.Err
+	}
+	for _, p := range v.Parts {
+		if p.stored == 0 || p.offset > 0 || v.blockBytes == 0 { // the walk has seen these files
+			continue
+		}
+		st, err := os.Stat(p.file)
+		if err != nil {
+			return classify(err)
+		}
+		if st.Size() < v.withHashes(p.stored) {
+			return damaged("%s is too short", p.file)
+		}
+	}
+	return nil
+}
+
+// Verify is Check with all bytes, if the drive has anything to compare them with.
+func (v *Version) Verify() error {
+	if err := v.Check(); err != nil || v.blockBytes == 0 && !v.wantMD5 && !v.compressed && v.objectKey == nil {
+		return err
+	}
+	r, _, err := v.Open(0)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	_, err = io.Copy(io.Discard, r)
+	return err
+}
+
+// withHashes returns how many bytes some data takes in a file.
+func (v *Version) withHashes(size int64) int64 {
+	if v.blockBytes == 0 || size == 0 {
+		return size
+	}
+	return size + ((size-1)/v.blockBytes+1)*highwayhash.Size
+}
+
+// content reads the parts of a version, one after the other. An error comes in place of the last
+// bytes of a part, never after them (rule 2).
+type content struct {
+	version *Version
+	parts   []Part
+	file    *os.File  // nil for a part in memory
+	plain   io.Reader // of the first part; nil = it is not open
+	left    int64     // of the open part
+	md5     hash.Hash // nil = not needed
+	err     error
+}
+
+func (c *content) Read(p []byte) (int, error) {
+	if c.err != nil {
+		return 0, c.err
+	}
+	n, err := c.read(p)
+	if c.err = err; err == nil || err == io.EOF {
+		return n, err
+	}
+	// Only the system has errors of this type. The others come from decoders.
+	if _, ofSystem := err.(*os.PathError); !ofSystem && !IsUnreadable(err) {
+		err = damaged("%s: %v", c.parts[0].file, err)
+	}
+	c.err = classify(err)
+	return 0, c.err
+}
+
+func (c *content) read(p []byte) (int, error) {
+	for c.plain == nil && len(c.parts) > 0 && c.parts[0].Size == 0 {
+		c.parts = c.parts[1:]
+	}
+	if len(c.parts) == 0 {
+		return 0, io.EOF
+	}
+	if c.plain == nil {
+		if err := c.openPart(); err != nil {
+			return 0, err
+		}
+	}
+	n, err := c.plain.Read(p[:min(int64(len(p)), c.left)])
+	if c.left -= int64(n); c.md5 != nil {
+		c.md5.Write(p[:n])
+	}
+	switch {
+	case err != nil && err != io.EOF:
+		return 0, err
+	case c.left == 0:
+		return n, c.endPart()
+	case err == io.EOF:
+		return 0, io.ErrUnexpectedEOF
+	}
+	return n, nil
+}
+
+func (c *content) openPart() (err error) {
+	v, p := c.version, &c.parts[0]
+	if c.left = p.Size; p.inMemory != nil {
+		c.plain = bytes.NewReader(p.inMemory)
+	} else {
+		if c.file, _, err = openFile(p.file); err != nil {
+			return err
+		}
+		c.plain = io.NewSectionReader(c.file, p.offset, v.withHashes(p.stored))
+	}
+	if v.blockBytes > 0 {
+		sum, err := highwayhash.New(bitrotKey)
+		if err != nil {
+			return err
+		}
+		c.plain = &blocks{from: c.plain, blockBytes: v.blockBytes, left: p.stored, hash: sum}
+	}
+	if v.objectKey != nil {
+		if c.plain, err = v.decrypt(c.plain, p.Number); err != nil {
+			return err
+		}
+	}
+	if v.compressed {
+		c.plain = s2.NewReader(c.plain, s2.ReaderAllocBlock(4<<10)) // it grows for larger blocks
+	}
+	return nil
+}
+
+// endPart reads what follows the last byte, so that each layer checks its end.
+func (c *content) endPart() error {
+	if n, err := io.ReadFull(c.plain, make([]byte, 1)); n > 0 {
+		return damaged("part %d is longer than its size", c.parts[0].Number)
+	} else if err != io.EOF {
+		return err
+	}
+	if c.md5 != nil && !strings.EqualFold(hex.EncodeToString(c.md5.Sum(nil)), c.version.ETag) {
+		return damaged("%s does not have the MD5 of its ETag. If the file is right as it is, touch it", c.parts[0].file)
+	}
+	c.parts, c.plain = c.parts[1:], nil
+	return c.Close()
+}
+
+func (c *content) Close() error {
+	if c.file != nil {
+		_ = c.file.Close() // it was only read
+		c.file = nil
+	}
+	return nil
+}
+
+// bitrotKey is the HighwayHash key of all drives.
+var bitrotKey = []byte("\x4b\xe7\x34\xfa\x8e\x23\x8a\xcd\x26\x3e\x83\xe6\xbb\x96\x85\x52" +
+	"\x04\x0f\x93\x5d\xa3\x9f\x44\x14\x97\xe0\x9d\x13\x22\xde\x36\xa0")
+
+// blocks reads data in which each block follows its hash. It hashes in the caller's buffer.
+type blocks struct {
+	from             io.Reader
+	blockBytes       int64
+	left, leftInside int64 // of all data, and of the present block
+	hash             hash.Hash
+	want, got        [highwayhash.Size]byte
+}
+
+func (b *blocks) Read(p []byte) (int, error) {
+	if b.left == 0 {
+		return 0, io.EOF
+	}
+	if b.leftInside == 0 {
+		if err := readFull(b.from, b.want[:]); err != nil {
+			return 0, err
+		}
+		b.leftInside = min(b.left, b.blockBytes)
+		b.hash.Reset()
+	}
+	const cached = 128 << 10 // so many bytes are still in the processor's cache when they are hashed
+	p = p[:min(int64(len(p)), b.leftInside, cached)]
+	if err := readFull(b.from, p); err != nil {
+		return 0, err
+	}
+	b.hash.Write(p)
+	b.left, b.leftInside = b.left-int64(len(p)), b.leftInside-int64(len(p))
+	if b.leftInside == 0 && !bytes.Equal(b.hash.Sum(b.got[:0]), b.want[:]) {
+		return 0, errBitrot
+	}
+	return len(p), nil
+}
+
+var errBitrot = errors.New("a block does not match its bitrot hash")
+
+// readFull is io.ReadFull for bytes that must be there.
+func readFull(r io.Reader, p []byte) error {
+	_, err := io.ReadFull(r, p)
+	if err == io.EOF {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}

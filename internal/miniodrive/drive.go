@@ -1,0 +1,221 @@
+package miniodrive
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"ostor/fsbackend"
+	"ostor/gateway/s3"
+	"ostor/internal/fault"
+	"ostor/internal/text/parse"
+)
+
+// SystemDir is in each drive of MinIO, beside the directories of its buckets.
+const SystemDir = ".minio.sys"
+
+// Format says how a directory keeps objects.
+type Format string
+
+// The formats.
+const (
+	XL     Format = "xl.meta"     // MinIO since June 2022
+	FS     Format = "fs"          // older MinIO: plain files, with their metadata in SystemDir
+	Folder Format = "plain files" // no MinIO
+)
+
+// Options say how to read a drive.
+type Options struct {
+	KMSKey string // the value of MINIO_KMS_SECRET_KEY
+	// The root keys, with which releases of 2019 to 2021 encrypt their users.
+	AccessKey, SecretKey string
+	// Into is the name of a bucket that stands for a whole Folder. Without it, each directory in
+	// the folder is a bucket.
+	Into string
+	// AnyETag accepts files of the format FS whose bytes do not have the MD5 of their ETag.
+	AnyETag bool
+}
+
+// Drive is a directory with buckets.
+type Drive struct {
+	Dir    string // absolute
+	Format Format
+
+	options Options
+	kms     *kmsKey // nil = none
+}
+
+// Open finds the format of a directory. It refuses one drive of an erasure set, and formats that
+// it does not know.
+func Open(dir string, o Options) (*Drive, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	d := &Drive{Dir: dir, options: o}
+	if d.Format, err = formatOf(dir); err != nil {
+		return nil, err
+	}
+	if o.Into != "" && d.Format != Folder {
+		return nil, fault.New(fault.Invalid, "%s is a drive of MinIO, whose buckets keep their names", dir)
+	}
+	if o.KMSKey != "" {
+		if d.kms, err = parseKMSKey(o.KMSKey); err != nil {
+			return nil, err
+		}
+	}
+	return d, nil
+}
+
+const askMinIO = "start MinIO again, start ostor with another directory, and copy from server to server " +
+	"(see ostor migrate --help)"
+
+func formatOf(dir string) (Format, error) {
+	name := filepath.Join(dir, SystemDir, "format.json")
+	b, err := parse.ReadFile(name, parse.SettingsLimit)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Folder, checkFolder(dir)
+	}
+	if err != nil {
+		return "", err
+	}
+	var f struct {
+		Version, Format string
+		FS              struct{ Version string }
+		XL              struct {
+			Version string
+			Sets    [][]string
+		}
+	}
+	if err := json.Unmarshal(b, &f); err != nil {
+		return "", fault.Wrap(fault.Corrupt, err, "%s is damaged, so the format of the drive is unknown", name)
+	}
+	drives := 0
+	for _, set := range f.XL.Sets {
+		drives += len(set)
+	}
+	switch {
+	case drives > 1:
+		return "", fault.New(fault.NotSupported, "%s is one of the %d drives of an erasure set, and has only pieces "+
+			"of each object: %s", dir, drives, askMinIO)
+	case f.Version == "1" && f.Format == "fs" && (f.FS.Version == "1" || f.FS.Version == "2"):
+		return FS, nil
+	case f.Version == "1" && f.Format == "xl-single" && f.XL.Version == "3":
+		return XL, nil
+	}
+	return "", fault.New(fault.NotSupported, "%s has the format %.20q in version %.20q, which this ostor does not "+
+		"know: %s", dir, f.Format, f.Version+"."+f.XL.Version+f.FS.Version, askMinIO)
+}
+
+// checkFolder refuses a drive that has lost its format, and a directory in a drive or above one.
+// As plain files, their objects would be copied in pieces.
+func checkFolder(dir string) error {
+	if st, err := os.Stat(dir); err != nil {
+		return err
+	} else if !st.IsDir() {
+		return fault.New(fault.Invalid, "%s is not a directory", dir)
+	}
+	if _, err := os.Lstat(filepath.Join(dir, SystemDir)); err == nil {
+		return fault.New(fault.Corrupt, "%s has no format.json, so the format of the drive is unknown: restore "+
+			"that file, or %s", filepath.Join(dir, SystemDir), askMinIO)
+	}
+	for parent := dir; parent != "/"; {
+		parent = filepath.Dir(parent)
+		if _, err := os.Lstat(filepath.Join(parent, SystemDir, "format.json")); err == nil {
+			return fault.New(fault.Invalid, "%s is in a drive of MinIO: name %s, and choose buckets with --bucket",
+				dir, parent)
+		}
+	}
+	return nil
+}
+
+// Contents is what lies at the top of a drive.
+type Contents struct {
+	Buckets []string // ascending. Their names are not checked
+	Strays  []string // files of a Folder, which are in no bucket
+}
+
+// Contents lists the top of the drive. As in MinIO, hidden directories are no buckets.
+func (d *Drive) Contents() (c Contents, err error) {
+	if d.options.Into != "" {
+		return Contents{Buckets: []string{d.options.Into}}, nil
+	}
+	entries, err := os.ReadDir(d.Dir)
+	if err != nil {
+		return c, err
+	}
+	for _, e := range entries {
+		name := e.Name()
+		mayBeBucket := e.IsDir() && s3.CheckBucketName(name) == nil
+		if strings.HasPrefix(name, ".") || fsbackend.IsClutter(name) && !mayBeBucket {
+			continue
+		}
+		st, err := os.Stat(filepath.Join(d.Dir, name))
+		switch {
+		case err != nil: // such as a link to a disk that is not mounted
+			return c, err
+		case st.IsDir():
+			c.Buckets = append(c.Buckets, name)
+		case d.Format == Folder:
+			c.Strays = append(c.Strays, name)
+		}
+	}
+	return c, nil
+}
+
+func (d *Drive) bucketDir(bucket string) string {
+	if d.options.Into != "" {
+		return d.Dir
+	}
+	return filepath.Join(d.Dir, bucket)
+}
+
+// unreadable is an error that concerns only one object or setting.
+type unreadable struct{ error }
+
+func (e unreadable) Unwrap() error { return e.error }
+
+// IsUnreadable reports whether an error concerns only the object or setting that was asked for.
+func IsUnreadable(err error) bool {
+	_, ok := errors.AsType[unreadable](err)
+	return ok
+}
+
+func damaged(format string, args ...any) error {
+	return unreadable{fault.New(fault.Corrupt, "it is damaged: "+format, args...)}
+}
+
+func unsupported(format string, args ...any) error {
+	return unreadable{fault.New(fault.NotSupported, format, args...)}
+}
+
+// classify makes an error of the system unreadable, if it says that one file is lost.
+func classify(err error) error {
+	for _, lost := range []error{syscall.ENOENT, syscall.ENOTDIR, syscall.EISDIR, syscall.EIO, syscall.ELOOP,
+		syscall.EBADMSG, syscall.ENAMETOOLONG} {
+		if errors.Is(err, lost) && !IsUnreadable(err) {
+			return damaged("%v", err)
+		}
+	}
+	return err
+}
+
+// openFile opens a regular file, and never waits for the other end of a pipe.
+func openFile(name string) (*os.File, fs.FileInfo, error) {
+	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	st, err := f.Stat()
+	if err == nil && !st.Mode().IsRegular() {
+		err = unsupported("%s is not a regular file", name)
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, f.Close())
+	}
+	return f, st, nil
+}

@@ -1,0 +1,311 @@
+package miniodrive
+
+import (
+	"archive/zip"
+	"bytes"
+	"cmp"
+	"crypto/md5"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"ostor/internal/fault"
+)
+
+const testKey = "key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
+
+var releases = []string{"2023", "2025"}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// unpack returns the drive that testdata/fill.sh has made with a release.
+func unpack(t testing.TB, release string) string {
+	t.Helper()
+	z, err := zip.OpenReader("testdata/" + release + ".zip")
+	must(t, err)
+	defer z.Close()
+	dir := t.TempDir()
+	must(t, os.CopyFS(dir, z))
+	return dir
+}
+
+func open(t testing.TB, dir string, o Options) *Drive {
+	t.Helper()
+	d, err := Open(dir, o)
+	must(t, err)
+	return d
+}
+
+// lines returns the content of a file of testdata/fill.sh.
+func lines(size int64) []byte { return bytes.Repeat([]byte("0123456789\n"), int(size/11+1))[:size] }
+
+func keys(t testing.TB, d *Drive, bucket string) map[string]*Key {
+	t.Helper()
+	all := map[string]*Key{}
+	for k, err := range d.Keys(t.Context(), bucket, "") {
+		must(t, err)
+		all[k.Name] = k
+	}
+	return all
+}
+
+func read(v *Version) ([]byte, error) {
+	r, _, err := v.Open(0)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	return io.ReadAll(r)
+}
+
+func write(t testing.TB, dir string, files map[string]string) {
+	t.Helper()
+	for name, content := range files {
+		must(t, os.MkdirAll(filepath.Dir(dir+"/"+name), 0o700))
+		if !strings.HasSuffix(name, "/") {
+			must(t, os.WriteFile(dir+"/"+name, []byte(content), 0o600))
+		}
+	}
+}
+
+func TestDrivesOfMinIO(t *testing.T) {
+	t.Parallel()
+	for _, release := range releases {
+		d := open(t, unpack(t, release), Options{KMSKey: testKey})
+		var got []string
+		for _, bucket := range []string{"audit", "history"} {
+			for k, err := range d.Keys(t.Context(), bucket, "") {
+				must(t, err)
+				for _, v := range k.Versions {
+					b, err := read(v)
+					must(t, err)
+					h, err := v.Header()
+					must(t, err)
+					sum := md5.Sum(b)
+					if !bytes.Equal(b, lines(v.Size)) {
+						t.Errorf("%s: %s has other bytes", release, k.Name)
+					}
+					got = append(got, strings.Join(strings.Fields(fmt.Sprintln(k.Name, len(v.ID), v.Marker, v.Size,
+						len(v.Parts), v.ETag == hex.EncodeToString(sum[:]), h.Get("X-Amz-Meta-Room"),
+						h.Get("X-Amz-Tagging"), h.Get("X-Amz-Server-Side-Encryption"))), " "))
+				}
+			}
+		}
+		want := []string{"a 4 false 100 1 true 12 a=b%20c", "a.b 4 false 100 1 true",
+			"dir/blocks 4 false 2500000 1 true", "dir/empty 4 false 0 1 true", "dir/parts.txt 4 false 17000000 2 false",
+			"folder/ 4 false 0 1 true", "sse-kms 4 false 100 1 false aws:kms",
+			"sse-s3.txt 4 false 17000000 2 false AES256",
+			"key 36 false 2500000 1 true", "key 36 true 0 0 false", "key 36 false 100 1 true"}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got\n%s", release, strings.Join(got, "\n"))
+		}
+		b, err := d.Bucket("audit")
+		if err != nil || b.Quota != 1<<30 || !bytes.Contains(b.Documents["policy"], []byte("audit/dir*")) {
+			t.Errorf("%s: %+v, %v", release, b, err)
+		}
+		users, err := d.Users(t.Context())
+		must(t, err)
+		if key := string(users["svcaccts.json"]["reader"]); !strings.Contains(key, `"parent":"alice"`) ||
+			!strings.Contains(key, "audit/*") || users["policies.json"]["readwrite"] == nil {
+			t.Errorf("%s: the service account is %s", release, key)
+		}
+	}
+}
+
+func TestWithoutTheKey(t *testing.T) {
+	t.Parallel()
+	for key, want := range map[string]string{"": "set MINIO_KMS_SECRET_KEY", "key:B" + testKey[5:]: "is another one"} {
+		d := open(t, unpack(t, "2025"), Options{KMSKey: key})
+		_, usersErr := d.Users(t.Context())
+		for _, err := range []error{usersErr, keys(t, d, "audit")["sse-kms"].Versions[0].Check()} {
+			if !IsUnreadable(err) || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		}
+	}
+}
+
+// TestDamage changes or cuts each file of the objects. No reader may then return all bytes of a
+// version, unless they are right.
+func TestDamage(t *testing.T) {
+	t.Parallel()
+	d := open(t, unpack(t, "2025"), Options{KMSKey: testKey})
+	random := rand.New(rand.NewPCG(1, 2))
+	for name, k := range keys(t, d, "audit") {
+		files := []string{k.entry}
+		for _, p := range k.Versions[0].Parts {
+			files = append(files, p.file)
+		}
+		size := k.Versions[0].Size
+		for _, file := range slices.Compact(files) {
+			good, err := os.ReadFile(file)
+			must(t, err)
+			for try := range 8 {
+				bad, at := slices.Clone(good), random.IntN(len(good))
+				if try < 2 {
+					at = len(good) - 1
+				}
+				if bad[at] ^= 1 << random.IntN(8); try%2 == 0 {
+					bad = bad[:at]
+				}
+				must(t, os.WriteFile(file, bad, 0o600))
+				b, err := read(keys(t, d, "audit")[name].Versions[0])
+				if err == nil && !bytes.Equal(b, lines(size)) || err != nil && !IsUnreadable(err) ||
+					err != nil && size > 0 && int64(len(b)) >= size || err == nil && file != k.entry {
+					t.Errorf("%s, damaged at %d: %d bytes, %v", file, at, len(b), err)
+				}
+			}
+			must(t, os.WriteFile(file, good, 0o600))
+		}
+	}
+}
+
+func TestVersionsThatAreNotHere(t *testing.T) {
+	t.Parallel()
+	for want, change := range map[string]func(*record){
+		"erasure set": func(r *record) { r.dataShards = 2 },
+		"of type 3":   func(r *record) { r.kind = 3 },
+		"sum of":      func(r *record) { r.size++ },
+		`tier "COLD"`: func(r *record) {
+			r.meta = metadata{internal + "transition-status": "complete", internal + "transition-tier": "COLD"}
+		},
+		"SSE-C":        func(r *record) { r.meta = metadata{metaSealedC: "x"} },
+		`with "zstd"`:  func(r *record) { r.meta = metadata{metaCompressed: "zstd"} },
+		"no such file": func(*record) {},
+	} {
+		r := record{kind: objectRecord, dataShards: 1, hashKind: highwayHash, blockBytes: 1 << 20, size: 1,
+			partNumbers: []int64{1}, partSizes: []int64{1}}
+		change(&r)
+		err := new(Drive).versionOf(&r, "box", "key", t.TempDir()).Check()
+		if !IsUnreadable(err) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	if _, err := readMeta(strings.NewReader("XL2 \x01\x00\x04\x00")); !IsUnreadable(err) ||
+		!strings.Contains(err.Error(), "version 1.4") {
+		t.Error(err)
+	}
+}
+
+func TestOpen(t *testing.T) {
+	t.Parallel()
+	for format, want := range map[string]string{
+		`{"version":"1","format":"xl","xl":{"version":"3","sets":[["a","b"],["c","d"]]}}`: "one of the 4 drives",
+		`{"version":"1","format":"xl-single","xl":{"version":"4","sets":[["a"]]}}`:        "does not know",
+		`{"version":"2","format":"fs","fs":{"version":"2"}}`:                              "does not know",
+		`{"version`: "is damaged", "": "has no format.json",
+	} {
+		dir := t.TempDir()
+		write(t, dir, map[string]string{SystemDir + "/" + map[bool]string{true: "format.json"}[format != ""]: format})
+		if _, err := Open(dir, Options{}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", format, err, want)
+		}
+	}
+	if _, err := Open(unpack(t, "2025")+"/audit", Options{}); !errors.Is(err, fault.Invalid) {
+		t.Errorf("a bucket of a drive: %v", err)
+	}
+	dir := unpack(t, "2025")
+	must(t, os.RemoveAll(dir+"/"+SystemDir))
+	var last error
+	for _, last = range open(t, dir, Options{}).Keys(t.Context(), "audit", "") {
+	}
+	if !errors.Is(last, fault.Invalid) {
+		t.Errorf("the buckets of a drive as plain files: %v", last)
+	}
+}
+
+// TestOrder walks random trees in both layouts, with a window that is smaller than their
+// directories, and begins after each key.
+func TestOrder(t *testing.T) {
+	t.Parallel()
+	meta, err := os.ReadFile(unpack(t, "2025") + "/audit/a/xl.meta")
+	must(t, err)
+	random := rand.New(rand.NewPCG(3, 4))
+	for _, format := range []Format{XL, Folder} {
+		d := &Drive{Dir: t.TempDir(), Format: format}
+		var want []string
+		for range 150 {
+			key := ""
+			for range 1 + random.IntN(5) {
+				key += []string{"a", "a", "b", "-", "0", "_", "Z", "a/", "ü/"}[random.IntN(9)]
+			}
+			file := key
+			if format == XL {
+				if file += "/" + metaFile; strings.HasSuffix(key, "/") {
+					file = key[:len(key)-1] + folderSuffix + "/" + metaFile
+				}
+			} else {
+				key, file = key+"!", file+"!" // a file cannot be a directory too
+			}
+			write(t, d.Dir, map[string]string{"box/" + file: string(meta)})
+			want = append(want, key)
+		}
+		slices.Sort(want)
+		want = slices.Compact(want)
+		for i, after := range append([]string{""}, want...) {
+			var got []string
+			w := &walk{Drive: d, ctx: t.Context(), bucket: "box", after: after, window: 1 + i%9,
+				yield: func(k *Key, _ error) bool { got = append(got, k.Name); return true }}
+			if must(t, w.visit(folder{path: d.Dir + "/box"})); !slices.Equal(got, want[i:]) {
+				t.Fatalf("%s after %q: got %q, want %q", format, after, got, want[i:])
+			}
+		}
+	}
+}
+
+func TestFolder(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	write(t, dir, map[string]string{"top": "", "box/a.png": "x", "box/.hidden": "", "box/empty/": "", "box/d/e": "y",
+		"thumbs.db/k": "", "lost+found/": "", ".git/": ""})
+	must(t, errors.Join(os.Symlink("..", dir+"/box/d/up"), os.Symlink("d/e", dir+"/box/link"),
+		os.Symlink("gone", dir+"/box/nowhere"), syscall.Mkfifo(dir+"/box/pipe", 0o600)))
+	d := open(t, dir, Options{})
+	if top, err := d.Contents(); err != nil || fmt.Sprint(top) != "{[box thumbs.db] [top]}" {
+		t.Errorf("%v, %v", top, err)
+	}
+	want := map[string]string{".hidden": "0 application/octet-stream false", "a.png": "1 image/png false",
+		"d/e": "1", "d/up": "directory above it", "empty/": "0", "link": "1 application/octet-stream true",
+		"nowhere": "no such file", "pipe": "not a regular file"}
+	all := keys(t, d, "box")
+	for name, k := range all {
+		v := k.Versions[0]
+		if got := fmt.Sprint(v.Size, " ", v.meta["content-type"], " ", k.Linked, " ", v.Err); len(all) != len(want) ||
+			!strings.Contains(got, cmp.Or(want[name], "no such key")) {
+			t.Errorf("%s, one of %d keys: %s", name, len(all), got)
+		}
+	}
+	if all := keys(t, open(t, dir, Options{Into: "all"}), "all"); all["top"] == nil || all["box/d/e"] == nil {
+		t.Errorf("the whole folder has %v", all)
+	}
+}
+
+func TestRemove(t *testing.T) {
+	t.Parallel()
+	d := open(t, unpack(t, "2025"), Options{KMSKey: testKey})
+	meta, err := os.ReadFile(d.Dir + "/audit/a/xl.meta")
+	must(t, err)
+	write(t, d.Dir, map[string]string{"audit/dir/blocks/below/xl.meta": string(meta)})
+	for name, k := range keys(t, d, "audit") {
+		if name != "dir/blocks/below" {
+			must(t, k.Remove())
+		}
+	}
+	left, err := filepath.Glob(d.Dir + "/audit/*/*/*")
+	if all := keys(t, d, "audit"); err != nil || len(left) != 1 || len(all) != 1 || all["dir/blocks/below"] == nil {
+		t.Errorf("left are %q and %v: %v", left, all, err)
+	}
+}

@@ -1,0 +1,203 @@
+package miniodrive
+
+import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"io"
+	"net/http"
+	"path"
+	"strings"
+
+	"github.com/minio/sio"
+	"golang.org/x/crypto/chacha20"
+	"golang.org/x/crypto/chacha20poly1305"
+
+	"ostor/internal/fault"
+)
+
+// The metadata of encrypted objects.
+const (
+	sse           = internal + "server-side-encryption-"
+	metaIV        = sse + "iv"
+	metaSealing   = sse + "seal-algorithm"
+	metaSealedC   = sse + "sealed-key" // the object's key, for SSE-C
+	metaSealedS3  = sse + "s3-sealed-key"
+	metaSealedKMS = sse + "kms-sealed-key"
+	metaKeyName   = sse + "s3-kms-key-id"
+	metaDataKey   = sse + "s3-kms-sealed-key" // the key that seals the object's key
+	metaContext   = sse + "context"
+	metaInParts   = internal + "encrypted-multipart"
+)
+
+const keyBytes = 32
+
+func (v *Version) isEncrypted() bool {
+	return v.meta[metaIV]+v.meta[metaSealedC]+v.meta[metaSealedS3]+v.meta[metaSealedKMS] != ""
+}
+
+// unlock finds the key of an encrypted version, and the ETag that clients see.
+func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
+	const sealing = "DAREv2-HMAC-SHA256"
+	method, sealed := "SSE-S3", v.meta[metaSealedS3]
+	if sealed == "" {
+		method, sealed = "SSE-KMS", v.meta[metaSealedKMS]
+	}
+	switch {
+	case !v.isEncrypted():
+		return nil
+	case sealed == "":
+		return unsupported("it is encrypted with a key of its client (SSE-C): copy it with that client")
+	case v.meta[metaSealing] != sealing:
+		return unsupported("its key is sealed with %.40q, which this ostor does not know", v.meta[metaSealing])
+	}
+	var context map[string]string
+	if text := v.meta[metaContext]; text != "" && method == "SSE-KMS" {
+		if err := json.Unmarshal(fromBase64(text), &context); err != nil {
+			return damaged("its encryption context: %v", err)
+		}
+	}
+	if context == nil {
+		context = map[string]string{}
+	}
+	name := path.Join(bucket, key)
+	if _, ok := context[bucket]; !ok {
+		context[bucket] = name
+	}
+	dataKey, err := d.kms.open(v.meta[metaKeyName], fromBase64(v.meta[metaDataKey]), context)
+	if err != nil {
+		return err
+	}
+	sealingKey := mac(dataKey, append(fromBase64(v.meta[metaIV]), method+sealing+name...))
+	objectKey, err := unseal(sealingKey, fromBase64(sealed))
+	if err != nil || len(objectKey) != keyBytes {
+		return damaged("its key cannot be unsealed; was it moved or renamed on the drive?")
+	}
+	v.objectKey = objectKey
+	const md5Digits = 32
+	switch sealedETag, err := hex.DecodeString(v.ETag); {
+	case err != nil || len(v.ETag) <= md5Digits: // that of an upload in parts is not sealed
+	case method == "SSE-KMS":
+		v.ETag = v.ETag[len(v.ETag)-md5Digits:]
+	default:
+		etag, err := unseal(mac(objectKey, []byte("SSE-etag")), sealedETag)
+		if err != nil {
+			return damaged("its ETag cannot be unsealed")
+		}
+		v.ETag = hex.EncodeToString(etag)
+	}
+	return nil
+}
+
+// fromBase64 leaves errors to the decryption, which fails with wrong bytes.
+func fromBase64(text string) []byte {
+	b, _ := base64.StdEncoding.DecodeString(text)
+	return b
+}
+
+func (v *Version) describeEncryption(h http.Header) {
+	const method = "X-Amz-Server-Side-Encryption"
+	switch {
+	case v.meta[metaSealedS3] != "":
+		h.Set(method, "AES256")
+	case v.meta[metaSealedKMS] != "":
+		h.Set(method, "aws:kms")
+		h.Set(method+"-Aws-Kms-Key-Id", v.meta[metaKeyName])
+	}
+}
+
+// decrypt returns the plain bytes of a part.
+func (v *Version) decrypt(r io.Reader, part int) (io.Reader, error) {
+	key := v.objectKey
+	if _, inParts := v.meta[metaInParts]; inParts {
+		key = mac(key, binary.LittleEndian.AppendUint32(nil, uint32(part)))
+	}
+	return sio.DecryptReader(r, sio.Config{Key: key})
+}
+
+func unseal(key, sealed []byte) ([]byte, error) {
+	r, err := sio.DecryptReader(bytes.NewReader(sealed), sio.Config{Key: key})
+	if err != nil {
+		return nil, err
+	}
+	plain, err := io.ReadAll(r)
+	if err != nil {
+		return nil, err
+	}
+	return plain, nil
+}
+
+func mac(key, text []byte) []byte {
+	h := hmac.New(sha256.New, key)
+	h.Write(text)
+	return h.Sum(nil)
+}
+
+// kmsKey is the key of MinIO's built-in key management.
+type kmsKey struct {
+	name   string
+	secret []byte
+}
+
+func parseKMSKey(text string) (*kmsKey, error) {
+	name, encoded, _ := strings.Cut(text, ":")
+	secret, err := base64.StdEncoding.DecodeString(encoded)
+	if err != nil || len(secret) != keyBytes {
+		return nil, fault.New(fault.Invalid, "MINIO_KMS_SECRET_KEY must be a name, a colon and 32 bytes in Base64")
+	}
+	return &kmsKey{name, secret}, nil
+}
+
+// open decrypts a data key. k may be nil.
+func (k *kmsKey) open(name string, sealed []byte, context map[string]string) ([]byte, error) {
+	if k == nil {
+		return nil, unsupported("it is encrypted with the key %.80q: set MINIO_KMS_SECRET_KEY as it was for MinIO",
+			name)
+	}
+	const ivBytes, nonceBytes = 16, 12
+	var box struct {
+		AEAD             string
+		IV, Nonce, Bytes []byte
+	}
+	if n := len(sealed) - ivBytes - nonceBytes; json.Unmarshal(sealed, &box) != nil && n > 0 {
+		box.Bytes, box.IV, box.Nonce = sealed[:n], sealed[n:n+ivBytes], sealed[n+ivBytes:]
+	}
+	other := unsupported("it is encrypted with the key %.80q, and MINIO_KMS_SECRET_KEY is another one", name)
+	if len(box.IV) != ivBytes || len(box.Nonce) != nonceBytes {
+		return nil, other
+	}
+	aead, err := k.cipher(box.AEAD, box.IV)
+	if err != nil {
+		return nil, err
+	}
+	associated, err := json.Marshal(context)
+	if err != nil {
+		return nil, err
+	}
+	key, err := aead.Open(nil, box.Nonce, box.Bytes, associated)
+	if err != nil {
+		return nil, other
+	}
+	return key, nil
+}
+
+func (k *kmsKey) cipher(name string, iv []byte) (cipher.AEAD, error) {
+	if name == "ChaCha20Poly1305" {
+		key, err := chacha20.HChaCha20(k.secret, iv)
+		if err != nil {
+			return nil, err
+		}
+		return chacha20poly1305.New(key)
+	}
+	block, err := aes.NewCipher(mac(k.secret, iv))
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCM(block)
+}

@@ -1,0 +1,93 @@
+package miniodrive
+
+import (
+	"bytes"
+	"encoding/binary"
+	"io"
+	"os"
+	"testing"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// seeds adds files of both drives.
+func seeds(f *testing.F, content func(d *Drive, name string) ([]byte, error), names ...string) *Drive {
+	var d *Drive
+	for _, release := range releases {
+		d = open(f, unpack(f, release), Options{KMSKey: testKey})
+		for _, name := range names {
+			b, err := content(d, name)
+			must(f, err)
+			f.Add(b)
+		}
+	}
+	return d
+}
+
+// use does with a version what an import does.
+func use(t *testing.T, v *Version) {
+	_, headerErr := v.Header()
+	r, _, err := v.Open(0)
+	var n int64
+	if err == nil {
+		defer r.Close()
+		n, err = io.Copy(io.Discard, r)
+	}
+	if err == nil && n != v.Size || err != nil && !IsUnreadable(err) || headerErr != nil && !IsUnreadable(headerErr) {
+		t.Errorf("%d of %d bytes: %v, %v", n, v.Size, err, headerErr)
+	}
+}
+
+func FuzzXLMeta(f *testing.F) {
+	d := seeds(f, func(d *Drive, name string) ([]byte, error) { return os.ReadFile(d.Dir + "/" + name + "/xl.meta") },
+		"audit/a", "audit/dir/parts.txt", "audit/sse-kms", "audit/sse-s3.txt", "history/key")
+	f.Fuzz(func(t *testing.T, b []byte) {
+		const start = 13 // of the versions. With the right checksum, their decoder is reached
+		if b = bytes.Clone(b); len(b) > start {
+			if end := start + int(binary.BigEndian.Uint32(b[start-4:])); end+5 <= len(b) {
+				binary.BigEndian.PutUint32(b[end+1:], uint32(xxhash.Sum64(b[start:end])))
+			}
+		}
+		records, err := readMeta(bytes.NewReader(b))
+		if err != nil && !IsUnreadable(err) {
+			t.Fatal(err)
+		}
+		for i := range records {
+			use(t, d.versionOf(&records[i], "audit", "sse-kms", d.Dir+"/audit/sse-kms"))
+		}
+	})
+}
+
+func FuzzFSMeta(f *testing.F) {
+	f.Add([]byte(`{"version":"1.0.2","meta":{"etag":"a-2","X-Minio-Internal-compression":"klauspost/compress/s2",`+
+		`"X-Minio-Internal-actual-size":"9"},"parts":[{"number":1,"size":4,"actualSize":9}]}`), []byte("text"))
+	f.Add([]byte(`{"version":"1.0.2","meta":{"X-Amz-Tagging":"a=b"},"parts":[{"number":1,"size":4}]}`), []byte("text"))
+	file := f.TempDir() + "/file"
+	f.Fuzz(func(t *testing.T, meta, content []byte) {
+		must(t, os.WriteFile(file, content, 0o600))
+		v := &Version{meta: metadata{}, Parts: []Part{{Number: 1, file: file, stored: int64(len(content))}}}
+		if v.Err = v.applyFSMeta(meta, len(content)%2 == 0); v.Err == nil {
+			v.Err = new(Drive).decode(v, "box", "key")
+		}
+		use(t, v)
+	})
+}
+
+func FuzzSystemFiles(f *testing.F) {
+	const key = "config/iam/service-accounts/reader/identity.json"
+	seeds(f, (*Drive).readConfig, key)
+	d := seeds(f, (*Drive).readSystem, "buckets/audit/.metadata.bin", key)
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if err := (&Bucket{Documents: map[string][]byte{}}).decode(b); err != nil && !IsUnreadable(err) {
+			t.Error(err)
+		}
+		_, _ = exportKey(b)
+		_, _ = exportPolicy(b)
+		if len(b) > 32 && b[32] < 2 { // each try of the root keys would take 64 MiB
+			return
+		}
+		if _, err := d.decryptConfig(key, b); err != nil && !IsUnreadable(err) {
+			t.Error(err)
+		}
+	})
+}

@@ -1,0 +1,262 @@
+package miniodrive
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"iter"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// Keys yields the keys of a bucket that follow after, in ascending order. An error is its last
+// value.
+func (d *Drive) Keys(ctx context.Context, bucket, after string) iter.Seq2[*Key, error] {
+	return func(yield func(*Key, error) bool) {
+		top := folder{path: d.bucketDir(bucket)}
+		if st, err := os.Lstat(top.path); err == nil && d.options.Into == "" {
+			top.linked = st.Mode()&fs.ModeSymlink != 0
+		}
+		w := &walk{Drive: d, ctx: ctx, bucket: bucket, after: after, window: maxNames, yield: yield}
+		if err := w.visit(top); err != nil && err != errStopped {
+			yield(nil, err)
+		}
+	}
+}
+
+const (
+	maxNames  = 100_000 // of a directory that are sorted at once; twice as many are in memory
+	readAhead = 256     // names that are looked at before the first one is yielded
+	readers   = 8       // goroutines that do it, so that a slow disk has several requests
+)
+
+var errStopped = errors.New("the caller wants no more keys")
+
+// walk is one pass over a bucket.
+type walk struct {
+	*Drive
+	ctx           context.Context
+	bucket, after string
+	window        int // maxNames
+	yield         func(*Key, error) bool
+}
+
+// folder is a directory in a bucket.
+type folder struct {
+	path   string
+	prefix string // of its keys
+	linked bool   // a symbolic link leads to it
+}
+
+// node is what one name in a directory stands for. It can be a key and a folder.
+type node struct {
+	key    *Key
+	inside *folder
+}
+
+// visit yields the keys below a folder. A folder "a" waits until the keys before "a/" are yielded,
+// such as "a.txt".
+func (w *walk) visit(f folder) error {
+	var waiting []folder // ascending
+	enterBefore := func(key string, all bool) error {
+		for ; len(waiting) > 0 && (all || waiting[0].prefix < key); waiting = waiting[1:] {
+			if err := w.visit(waiting[0]); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	for names, err := range w.names(f) {
+		if err != nil {
+			return w.failed(f, err)
+		}
+		if len(names) == 0 && w.Format != XL && f.prefix != "" {
+			return w.emptyFolder(f)
+		}
+		nodes, err := w.load(f, names)
+		if err != nil {
+			return err
+		}
+		for i, n := range nodes {
+			if err := enterBefore(f.prefix+w.keyName(names[i]), false); err != nil {
+				return err
+			}
+			if err := w.emit(n.key); err != nil {
+				return err
+			}
+			if n.inside != nil {
+				at, _ := slices.BinarySearchFunc(waiting, n.inside.prefix, func(f folder, prefix string) int {
+					return strings.Compare(f.prefix, prefix)
+				})
+				waiting = slices.Insert(waiting, at, *n.inside)
+			}
+		}
+	}
+	return enterBefore("", true)
+}
+
+func (w *walk) emit(k *Key) error {
+	if k != nil && k.Name > w.after && !w.yield(k, nil) {
+		return errStopped
+	}
+	return nil
+}
+
+// failed yields a folder that cannot be read as one unreadable key.
+func (w *walk) failed(f folder, err error) error {
+	if f.prefix == "" {
+		return err
+	}
+	if hasVanished(f.path, err) {
+		return nil
+	}
+	k, err := unreadableKey(f.prefix, err)
+	if err != nil {
+		return err
+	}
+	return w.emit(k)
+}
+
+// hasVanished reports whether an error says that a name was removed after it was listed, unlike a
+// link that leads nowhere.
+func hasVanished(name string, err error) bool {
+	if !errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	_, err = os.Lstat(name)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// load looks at some names of a folder, several at a time.
+func (w *walk) load(f folder, names []string) ([]node, error) {
+	nodes := make([]node, len(names))
+	load := w.loadFile
+	if w.Format == XL {
+		load = w.loadXL
+	}
+	run := func(first, step int) (err error) {
+		for i := first; i < len(names) && err == nil; i += step {
+			key := f.prefix + w.keyName(names[i])
+			if f.prefix+names[i]+"0" <= w.after && key <= w.after { // "0" follows the slash
+				continue
+			}
+			if nodes[i], err = load(f, names[i]); hasVanished(f.path+"/"+names[i], err) {
+				err = nil
+			} else if err != nil {
+				nodes[i].key, err = unreadableKey(key, err)
+			}
+		}
+		return err
+	}
+	if err := w.ctx.Err(); err != nil {
+		return nil, err
+	}
+	step := min(len(names)/2, readers)
+	if step < 2 {
+		return nodes, run(0, 1)
+	}
+	var all errgroup.Group
+	for i := range step {
+		all.Go(func() error { return run(i, step) })
+	}
+	return nodes, all.Wait()
+}
+
+// keyName returns what a name in a directory is in a key.
+func (w *walk) keyName(name string) string {
+	if w.Format == XL && strings.HasSuffix(name, folderSuffix) {
+		return name[:len(name)-len(folderSuffix)] + "/"
+	}
+	return name
+}
+
+// names yields the names in a folder in the order of their keys, some at a time. An empty folder
+// yields an empty list.
+func (w *walk) names(f folder) iter.Seq2[[]string, error] {
+	return func(yield func([]string, error) bool) {
+		for last, more := "", true; more; {
+			var names []string
+			var err error
+			names, more, err = w.nextNames(f.path, last)
+			if last != "" && (errors.Is(err, fs.ErrNotExist) || err == nil && len(names) == 0) {
+				return // Key.Remove has taken the rest
+			}
+			if err != nil || len(names) == 0 {
+				yield(nil, err)
+				return
+			}
+			last = w.keyName(names[len(names)-1])
+			for some := range slices.Chunk(names, readAhead) {
+				if !yield(some, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// nextNames reads a whole directory, and returns the first names after last.
+func (w *walk) nextNames(dir, last string) (names []string, more bool, err error) {
+	f, err := openDir(dir)
+	if err != nil {
+		return nil, false, err
+	}
+	defer f.Close()
+	byKey := func(a, b string) int { return strings.Compare(w.keyName(a), w.keyName(b)) }
+	for {
+		some, err := f.Readdirnames(1024)
+		if err == io.EOF {
+			slices.SortFunc(names, byKey)
+			if more { // names beyond the window may have been left out
+				names = names[:w.window]
+			}
+			return names, more, nil
+		}
+		if err != nil {
+			return nil, false, err
+		}
+		if err := w.ctx.Err(); err != nil {
+			return nil, false, err
+		}
+		for _, name := range some {
+			if w.keyName(name) <= last || more && byKey(name, names[w.window-1]) > 0 {
+				continue
+			}
+			if names = append(names, name); len(names) == 2*w.window {
+				slices.SortFunc(names, byKey)
+				names, more = names[:w.window], true
+			}
+		}
+	}
+}
+
+func openDir(name string) (*os.File, error) {
+	return os.OpenFile(name, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+}
+
+// enter returns the folder for a directory in f. It refuses a link that leads back to one of the
+// directories above it.
+func (w *walk) enter(f folder, name string, isLink bool) (*folder, error) {
+	inside := &folder{path: filepath.Join(f.path, name), prefix: f.prefix + name + "/", linked: f.linked || isLink}
+	if !isLink {
+		return inside, nil
+	}
+	target, err := os.Stat(inside.path)
+	if err != nil {
+		return nil, err
+	}
+	for above := f.path; ; above = filepath.Dir(above) {
+		if st, err := os.Stat(above); err == nil && os.SameFile(st, target) {
+			return nil, unsupported("%s is a link to a directory above it", inside.path)
+		}
+		if above == "/" {
+			return inside, nil
+		}
+	}
+}

@@ -1,0 +1,198 @@
+package miniodrive
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/hex"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/tinylib/msgp/msgp"
+)
+
+// record is a version as xl.meta has it.
+type record struct {
+	kind        int64
+	id, dataDir string
+	modified    time.Time
+	meta        metadata
+
+	dataShards, blockBytes, hashKind   int64
+	size                               int64   // as stored: compressed and encrypted
+	partNumbers, partSizes, plainSizes []int64 // partSizes are as stored
+	inlineAt                           int64   // where its inline data begins in the file; 0 = nowhere
+	inline                             []byte  // that data, if it came with the first read
+}
+
+// Values of record.kind and record.hashKind.
+const (
+	objectRecord = 1
+	deleteMarker = 2
+	highwayHash  = 1
+)
+
+const (
+	firstRead       = 20 << 10 // all of a file with a small object
+	maxRecordsBytes = 64 << 20 // 10,000 versions with 2 KiB of metadata each need a third of it
+	newestLayout    = 3        // of the summaries and of the records
+)
+
+// readMeta returns the versions in an xl.meta, from new to old.
+func readMeta(f io.ReaderAt) ([]record, error) {
+	buf := buffers.Get().(*[firstRead]byte)
+	defer buffers.Put(buf)
+	got, err := f.ReadAt(buf[:], 0)
+	if err != nil && err != io.EOF {
+		return nil, err
+	}
+	start := buf[:got]
+	file := &prefetched{from: f, first: start}
+	const magic = "XL2 "
+	if len(start) < len(magic)+4 || !bytes.HasPrefix(start, []byte(magic)) {
+		return nil, damaged("its xl.meta does not begin with %q", magic)
+	}
+	if major, minor := binary.LittleEndian.Uint16(start[4:]), binary.LittleEndian.Uint16(start[6:]); major != 1 ||
+		minor != 3 {
+		return nil, unsupported("its xl.meta has version %d.%d, which this ostor does not know", major, minor)
+	}
+	n, rest, err := msgp.ReadBytesHeader(start[8:])
+	if err != nil || n > maxRecordsBytes {
+		return nil, damaged("its xl.meta has no list of versions")
+	}
+	const sumBytes = 5 // a MessagePack uint32
+	at := int64(len(start) - len(rest))
+	b, err := file.upTo(at, int64(n)+sumBytes)
+	if err != nil {
+		return nil, err
+	}
+	if len(b) < int(n)+sumBytes || binary.BigEndian.Uint32(b[n+1:]) != uint32(xxhash.Sum64(b[:n])) {
+		return nil, damaged("its xl.meta does not match its checksum")
+	}
+	records, err := parseRecords(b[:n])
+	if err != nil {
+		return nil, err
+	}
+	return records, findInline(file, at+int64(len(b)), records)
+}
+
+func parseRecords(b []byte) (all []record, err error) {
+	d := &decoder{rest: b}
+	if summaries, records := d.int(), d.int(); summaries > newestLayout || records > newestLayout {
+		return nil, unsupported("its xl.meta has the layout %d.%d, which this ostor does not know", summaries, records)
+	}
+	for n := d.int(); n > 0 && d.err == nil; n-- {
+		d.skip() // a summary of the record
+		one, r := &decoder{rest: d.bytes()}, record{id: NullID, meta: metadata{}}
+		one.fields(func(name []byte) {
+			switch string(name) {
+			case "Type":
+				r.kind = one.int()
+			case "V2Obj", "DelObj":
+				one.fields(func(name []byte) { r.read(one, name) })
+			default:
+				one.skip()
+			}
+		})
+		if all = append(all, r); d.err == nil {
+			d.err = one.err
+		}
+	}
+	if d.err != nil {
+		return nil, damaged("its xl.meta cannot be decoded: %v", d.err)
+	}
+	return all, nil
+}
+
+// read decodes the value of a field.
+func (r *record) read(d *decoder, name []byte) {
+	switch string(name) {
+	case "ID":
+		r.id = uuid(d.bytes())
+	case "DDir":
+		r.dataDir = uuid(d.bytes())
+	case "MTime":
+		r.modified = time.Unix(0, d.int())
+	case "EcM":
+		r.dataShards = d.int()
+	case "EcBSize":
+		r.blockBytes = d.int()
+	case "CSumAlgo":
+		r.hashKind = d.int()
+	case "Size":
+		r.size = d.int()
+	case "PartNums":
+		r.partNumbers = d.ints()
+	case "PartSizes":
+		r.partSizes = d.ints()
+	case "PartASizes":
+		r.plainSizes = d.ints()
+	case "MetaSys", "MetaUsr":
+		d.fields(func(name []byte) { r.meta[strings.ToLower(string(name))] = string(d.bytes()) })
+	default:
+		d.skip()
+	}
+}
+
+// uuid returns 16 bytes as text, and NullID for zeros.
+func uuid(b []byte) string {
+	var id [16]byte
+	if copy(id[:], b); id == [16]byte{} {
+		return NullID
+	}
+	h := hex.EncodeToString(id[:])
+	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
+}
+
+// findInline notes where the inline data of each version begins. The map of ids to data has no
+// checksum. If it is damaged, the versions that it does not lead to miss their files.
+func findInline(file *prefetched, at int64, records []record) error {
+	const headBytes = 64 // enough for an id and two lengths
+	b, err := file.upTo(at, headBytes)
+	if err != nil || len(b) == 0 || b[0] != 1 {
+		return err
+	}
+	byID := make(map[string]*record, len(records))
+	for i := range records {
+		byID[records[i].id] = &records[i]
+	}
+	n, rest, bad := msgp.ReadMapHeaderBytes(b[1:])
+	for at += int64(len(b) - len(rest)); n > 0 && bad == nil; n-- {
+		if b, err = file.upTo(at, headBytes); err != nil {
+			return err
+		}
+		var id []byte
+		var size uint32
+		if id, rest, bad = msgp.ReadMapKeyZC(b); bad == nil {
+			size, rest, bad = msgp.ReadBytesHeader(rest)
+		}
+		at += int64(len(b) - len(rest))
+		if r := byID[string(id)]; r != nil && bad == nil {
+			if r.inlineAt = at; at+int64(size) <= int64(len(file.first)) {
+				r.inline = bytes.Clone(file.first[at : at+int64(size)])
+			}
+		}
+		at += int64(size)
+	}
+	return nil
+}
+
+// prefetched is a file whose first bytes are in memory.
+type prefetched struct {
+	from  io.ReaderAt
+	first []byte
+}
+
+// upTo returns n bytes, or fewer at the end of the file.
+func (f *prefetched) upTo(offset, n int64) ([]byte, error) {
+	if have := int64(len(f.first)); offset+n <= have || have < firstRead {
+		return f.first[min(offset, have):min(offset+n, have)], nil
+	}
+	b := make([]byte, n)
+	got, err := f.from.ReadAt(b, offset)
+	if err == io.EOF {
+		err = nil
+	}
+	return b[:got], err
+}
