@@ -35,7 +35,7 @@ func (c *call) authorizeImport() error {
 		return s3.ErrAccessDenied
 	}
 	switch c.op.name {
-	case "PutObject", "CreateMultipartUpload", "CompleteMultipartUpload", "DeleteObject":
+	case "PutObject", "CreateMultipartUpload", "UploadPart", "CompleteMultipartUpload", "DeleteObject", "CreateBucket":
 	default:
 		return invalidRequest(s3.ImportHeader + " cannot be used with " + c.op.name + ".")
 	}
@@ -55,7 +55,7 @@ func (c *call) authorizeImport() error {
 	switch {
 	case id == nullVersion:
 		i.from.ID = ""
-	case !isForeignVersion(id) || generationOf(id) == 0:
+	case c.bkt == nil || !isForeignVersion(id) || generationOf(id) == 0:
 		return badArgument(strings.ToLower(s3.ImportVersionHeader), id, "It must be a version id or null. An id has "+
 			"16 to 128 letters, digits or characters of "+versionPunctuation+", or at least 10 digits. Copy other "+
 			"versions with an S3 client, which gives them new ids.")
@@ -103,6 +103,12 @@ func generationOf(v string) uint64 {
 		return 1
 	}
 	return id.Generation
+}
+
+// isGivenETag reports whether the request imports content with its ETag, which saves the MD5.
+func (c *call) isGivenETag() bool {
+	i, ok := c.origin.(*fromImport)
+	return ok && i.givenETag != ""
 }
 
 func (i *fromImport) written() time.Time { return i.time }

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"ostor/gateway/access"
 	"ostor/gateway/internal/bucketconf"
@@ -224,6 +223,11 @@ func (g *Gateway) createBucket(c *call) error {
 	if err := c.authorizeNewBucket(tags != nil); err != nil {
 		return err
 	}
+	if c.r.Header[s3.ImportHeader] != nil { // it has the time at which the bucket was created
+		if err := c.authorizeImport(); err != nil {
+			return err
+		}
+	}
 	attrs, err := c.newBucketAttrs()
 	if err != nil {
 		return err
@@ -236,7 +240,7 @@ func (g *Gateway) createBucket(c *call) error {
 	defer cancel()
 	b := cluster.Bucket{
 		Name: c.bucket, ID: cluster.BucketID(cluster.RandomID()), Owner: c.who.user,
-		Created: g.clock().UTC().Truncate(time.Millisecond), Location: location, Attrs: attrs,
+		Created: c.modified(), Location: location, Attrs: attrs,
 	}
 	if c.asksLockedBucket() {
 		b.Versioning = cluster.VersioningEnabled

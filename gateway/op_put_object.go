@@ -104,7 +104,7 @@ func (c *call) computeChecksum(body *s3.Body) error {
 // contentTarget returns where the bytes of the request's object go, and how they are stored.
 func (c *call) contentTarget(ns cluster.Keys, class uint8, how *objectkey.Key) content.Target {
 	to := content.Target{Names: ns, Bucket: c.bkt.ID, Key: c.key, Class: class}
-	if c.randomETags() {
+	if c.randomETags() || c.isGivenETag() {
 		to.ETag = content.ETagCheap
 	}
 	if how != nil {

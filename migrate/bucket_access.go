@@ -100,6 +100,9 @@ func (m *Migration) translatePolicy(ctx context.Context, bucket string, doc []by
 // isMinIO reports whether the store is a MinIO, to a key that may read the policy of a bucket. A
 // proxy may replace the header Server, but not MinIO's ACL, whose grantee has neither id nor URI.
 func (s *Store) isMinIO(ctx context.Context, bucket string) (bool, error) {
+	if s.drive != nil {
+		return true, nil
+	}
 	doc, err := s.get(ctx, bucket, "acl")
 	if s3client.IsForbidden(err) { // at MinIO, one right covers the policy and the ACL
 		return false, nil

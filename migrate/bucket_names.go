@@ -18,6 +18,9 @@ import (
 // BucketNames returns the buckets to copy: Buckets, or else all that the source lists. A store
 // lists only the buckets of the key's user, so BucketNames asks for each other one in Buckets.
 func (m *Migration) BucketNames(ctx context.Context) ([]string, error) {
+	if m.From.drive != nil {
+		return m.driveBuckets()
+	}
 	listed, err := m.From.buckets(ctx)
 	switch {
 	case s3client.IsForbidden(err) && len(m.Buckets) == 0:

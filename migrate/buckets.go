@@ -62,6 +62,13 @@ const expireOldVersions = ", so it is left out: add a rule with NoncurrentVersio
 
 // get returns a configuration of a bucket, nil if it has none.
 func (s *Store) get(ctx context.Context, bucket, name string) ([]byte, error) {
+	if s.drive != nil {
+		b, err := s.driveSettings(bucket)
+		if err != nil || isEmpty(name, b.Documents[name]) {
+			return nil, err
+		}
+		return b.Documents[name], nil
+	}
 	_, text, err := s.send(ctx, request{method: http.MethodGet, bucket: bucket, query: url.Values{name: {""}}}, nil,
 		nil)
 	if saysNone(err) || err == nil && s3client.RootOf(text) == "ListBucketResult" { // or it ignores the parameter
@@ -88,6 +95,9 @@ func (s *Store) put(ctx context.Context, bucket, name string, doc []byte) error 
 	h := http.Header{}
 	if name == "policy" {
 		h.Set("Content-Type", "application/json")
+	}
+	if name == "notification" && s.local { // a new store has no targets, and the import is not repeated
+		h.Set("X-Amz-Skip-Destination-Validation", "true")
 	}
 	_, _, err := s.send(ctx, request{method: http.MethodPut, bucket: bucket, query: url.Values{name: {""}}, header: h},
 		doc, nil)
@@ -180,6 +190,15 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 		m.versioned.Store(bucket, true)
 	}
 	h := http.Header{}
+	if m.From.drive != nil && m.To.local {
+		b, err := m.From.driveSettings(bucket)
+		if err != nil {
+			return err
+		}
+		if b.Created.Before(time.Now()) {
+			h = (&object{version: version{ID: nullID, Modified: b.Created}, order: b.Created}).identity()
+		}
+	}
 	if lock != nil {
 		h.Set("X-Amz-Bucket-Object-Lock-Enabled", "true")
 	}
@@ -253,13 +272,27 @@ func (m *Migration) configure(ctx context.Context, bucket string) error {
 			continue // examine reports it
 		}
 		if err == nil {
-			err = m.To.putFirst(ctx, bucket, name, adapt(name, doc))
+			err = m.To.putFirst(ctx, bucket, name, m.fit(bucket, name, adapt(name, doc)))
 		}
 		if err := m.leftOut(bucket, name, err); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// fit returns a configuration for a new store, which has neither targets nor, usually, a KMS.
+func (m *Migration) fit(bucket, name string, doc []byte) []byte {
+	switch {
+	case name == "notification" && doc != nil && m.To.local:
+		m.find(Finding{Bucket: bucket, What: name, Reason: "its events are dropped until their targets exist: " +
+			"for arn:minio:sqs::NAME:webhook, run ostor admin add-target -n NAME"})
+	case name == "encryption" && m.NoKMS && bytes.Contains(doc, []byte("aws:kms")):
+		m.find(Finding{Bucket: bucket, What: name, Reason: "there is no KMS, so new objects get SSE-S3"})
+		return []byte("<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>" +
+			"AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>")
+	}
+	return doc
 }
 
 // putFirst sets a configuration, unless it is nil or the bucket has one.

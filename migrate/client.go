@@ -16,16 +16,19 @@ import (
 
 	"ostor/internal/base/worker"
 	"ostor/internal/fault"
+	"ostor/internal/miniodrive"
 	"ostor/internal/s3client"
 )
 
 // Keys sign requests to a store.
 type Keys struct{ AccessKey, SecretKey, SessionToken string }
 
-// Store is an S3 endpoint.
+// Store is an S3 endpoint, or a drive as a source.
 type Store struct {
 	client s3client.Client
 	keys   func(context.Context) (Keys, error)
+	drive  *miniodrive.Drive // see DriveStore
+	local  bool              // see LocalStore
 }
 
 const idleTimeout = 2 * time.Minute // without a byte of an object
@@ -52,8 +55,13 @@ func NewStore(endpoint, region string, keys func(context.Context) (Keys, error))
 		}}}, nil
 }
 
-// String returns the endpoint.
-func (s *Store) String() string { return s.client.Endpoint.String() }
+// String returns the endpoint, or the directory of a drive.
+func (s *Store) String() string {
+	if s.drive != nil {
+		return s.drive.Dir
+	}
+	return s.client.Endpoint.String()
+}
 
 // Keys returns the keys that sign the requests.
 func (s *Store) Keys(ctx context.Context) (Keys, error) { return s.keys(ctx) }

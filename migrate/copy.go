@@ -31,6 +31,7 @@ type copier struct {
 	note     func(Finding)
 	acls     bool   // copy them, too
 	anyETag  bool   // see Migration.AnyETag
+	noKMS    bool   // see Migration.NoKMS
 	uploads  *state // remembers the running uploads at the target
 
 	missingKeys sync.Map // names of keys for SSE-KMS that the target does not have
@@ -46,6 +47,7 @@ type object struct {
 	standard bool      // the target does not have its storage class
 	noMD5    bool      // its ETag looks like an MD5, but is none
 	hasSum   bool      // the source has a checksum of its bytes, which the target verifies
+	noSum    bool      // a drive has verified its bytes, but its checksum does not fit them
 	tooLarge bool      // the target, or a proxy in front of it, has refused the size of a request
 	packed   bool      // the source unpacks it, unless the request accepts its Content-Encoding
 	shown    string    // the ETag in the reply of the last try; see keptETag
@@ -128,11 +130,17 @@ func (c *copier) adjust(o *object, err error) bool {
 		o.standard = true
 	case o.kmsKey != "" && (code == s3.ErrKMSNotFound.Code || code == s3.ErrNotImplemented.Code):
 		if _, known := c.missingKeys.LoadOrStore(o.kmsKey, true); !known {
-			c.note(Finding{What: "encryption", Reason: "the target does not have the key " + o.kmsKey + " for " +
-				"SSE-KMS, so the copies get SSE-S3. Buckets that use this key refuse uploads until it is there"})
+			reason := "the target does not have the key " + o.kmsKey + " for SSE-KMS, so the copies get SSE-S3"
+			if !c.noKMS {
+				reason += ". Buckets that use this key refuse uploads until it is there"
+			}
+			c.note(Finding{What: "encryption", Reason: reason})
 		}
 	case code == s3.ErrBadDigest.Code && !o.noMD5 && c.mayBeNoMD5(o):
 		o.noMD5 = true
+	case code == s3.ErrBadDigest.Code && o.stored != nil && !o.noSum:
+		c.noteFew(o.finding("checksum", "it does not fit the bytes, so the copy gets a new one"), fewFindings)
+		o.noSum, o.noMD5, o.refused = true, false, nil
 	case (code == s3.ErrEntityTooLarge.Code || s3client.HasStatus(err, http.StatusRequestEntityTooLarge)) &&
 		!o.tooLarge:
 		o.tooLarge = true
@@ -156,7 +164,8 @@ func (c *copier) mayBeNoMD5(o *object) bool {
 	if err != nil || len(b) != md5.Size {
 		return true
 	}
-	return c.anyETag || o.hasSum || b[6]>>4 == 4 && b[8]>>6 == 2 // version and variant: RFC 9562, 5.4
+	isUUID := b[6]>>4 == 4 && b[8]>>6 == 2 // version and variant: RFC 9562, 5.4
+	return c.anyETag || o.hasSum || o.stored != nil || isUUID
 }
 
 // errGone says that a version was deleted or replaced at the source after it was listed.
@@ -189,6 +198,9 @@ func (c *copier) copyAsIs(ctx context.Context, o *object) error {
 			return err
 		}
 		sum, n := checksumOf(from.header), partsOf(from.etag())
+		if o.noSum {
+			sum = checksum{}
+		}
 		switch {
 		case len(plan.pieces) > 1:
 		case n == 0:
@@ -230,10 +242,10 @@ func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, p
 	if o.noMD5 { // damage on the way would not give the same bytes twice
 		digest = o.refused
 	}
-	if digest != nil && (!random || sum.text == "") {
+	locked := h.Get("X-Amz-Object-Lock-Mode")+h.Get("X-Amz-Object-Lock-Legal-Hold") != ""
+	if digest != nil && (!random || sum.text == "") && (locked || !c.isVerified(o)) {
 		h.Set("Content-MD5", base64.StdEncoding.EncodeToString(digest))
 	}
-	locked := h.Get("X-Amz-Object-Lock-Mode")+h.Get("X-Amz-Object-Lock-Legal-Hold") != ""
 	if sum.text != "" && sum.kind != s3.ChecksumComposite {
 		h.Set(sum.algorithm.Header(), sum.text)
 		o.hasSum = true

@@ -81,6 +81,9 @@ const (
 // askParts returns the n parts of a version. It returns nil unless the answers of the store cover
 // the version exactly: stores ignore partNumber, refuse it, or answer with another part.
 func (s *Store) askParts(ctx context.Context, o *object, n int, method string) ([]piece, error) {
+	if s.drive != nil {
+		return storedParts(o.stored, n), nil
+	}
 	var parts []piece
 	offset, last, gap, heeded := int64(0), 0, maxFirstGap, false
 	for number := 1; offset < o.Size; number++ {

@@ -45,6 +45,9 @@ func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.H
 			out.Set("X-Amz-Acl", name)
 		}
 	}
+	if tags := h.Get("X-Amz-Tagging"); tags != "" && o.stored != nil {
+		out.Set("X-Amz-Tagging", tags)
+	}
 	if n := h.Get("X-Amz-Tagging-Count"); n == "" || n == "0" {
 		return out, nil
 	}

@@ -22,6 +22,9 @@ func (c *copier) copyParts(ctx context.Context, from *original, h http.Header, p
 	t := &transfer{copier: c, from: from, plan: plan, parts: make([]uploadedPart, len(plan.pieces)),
 		sums: make([][]byte, len(plan.pieces))}
 	want := from.md5()
+	if o.stored != nil { // the drive has verified the bytes
+		want, verified = nil, true
+	}
 	if want != nil {
 		t.whole = md5.New()
 	}
@@ -59,7 +62,8 @@ func (c *copier) copyParts(ctx context.Context, from *original, h http.Header, p
 // on their way, or the ETag is no MD5. So it reads them again, until that has shown for some
 // objects of the bucket that the source has such ETags. sums are the MD5s of the parts in the plan.
 func (c *copier) confirm(ctx context.Context, from *original, plan layout, sums []byte) error {
-	if from.isEncrypted() || partsOf(from.etag()) == 0 && from.md5() == nil || c.hasRandomETags(from.bucket) {
+	if from.stored != nil || from.isEncrypted() || partsOf(from.etag()) == 0 && from.md5() == nil ||
+		c.hasRandomETags(from.bucket) {
 		return nil
 	}
 	body, err := from.read(ctx, 0, from.Size, false)

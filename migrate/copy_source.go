@@ -126,6 +126,9 @@ func (f *original) isEncrypted() bool {
 // hasRanges reports whether the source answers a request for a range with that range. After an
 // error the answer is no, which only makes the copy slower.
 func (f *original) hasRanges(ctx context.Context) bool {
+	if f.store.drive != nil {
+		return len(f.stored.Parts) > 1
+	}
 	reply, body, err := f.get(ctx, f.rangeHeader(1, 1)) //nolint:bodyclose // body closes it
 	if err != nil {
 		return false
@@ -206,6 +209,9 @@ func contentRange(h http.Header) (from, total int64, ok bool) {
 
 // get sends a GET for the version. The caller must set the end of the content, and close it.
 func (f *original) get(ctx context.Context, h http.Header) (*http.Response, *content, error) {
+	if f.store.drive != nil {
+		return f.getStored(h)
+	}
 	ctx, stop := context.WithCancelCause(ctx)
 	reply, err := f.store.do(ctx, request{method: http.MethodGet, bucket: f.bucket, key: f.key, query: f.query(),
 		header: h})

@@ -21,7 +21,10 @@
 // bound holds them. Reports can be lost, so Follow also compares the listings from time to time,
 // and a last time at its end. Two goroutines never copy the same key at once.
 //
-// The package knows both stores only by S3 requests. Its memory does not depend on the number of
+// A source can also be a drive ([DriveStore]). It says exactly what it has and verifies its bytes,
+// so the second listing and the doubts about ETags do not apply.
+//
+// The package knows servers only by S3 requests. Its memory does not depend on the number of
 // objects: it holds some pages of the listings, queues of keys, and at most 1 MiB of an object for
 // each worker. One goroutine reads each listing, one the reports, and a fixed number of workers
 // copies keys and parts. All of them end before Run or Follow returns. The versions of a key are

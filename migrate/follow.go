@@ -12,6 +12,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/base/pause"
 	"ostor/internal/base/worker"
+	"ostor/internal/fault"
 	"ostor/internal/s3client"
 	"ostor/internal/text/escape"
 )
@@ -67,6 +68,9 @@ func (o *Following) fullListings(took time.Duration) time.Duration { return max(
 //
 // Follow listens to the changes before it lists the first key. So no change is between both.
 func (m *Migration) Follow(ctx context.Context, o Following) error {
+	if m.From.drive != nil {
+		return fault.New(fault.Invalid, "only a server can be followed")
+	}
 	buckets, err := m.names(ctx)
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"ostor/internal/miniodrive"
 	"ostor/internal/s3client"
 )
 
@@ -19,6 +20,8 @@ type version struct {
 	Size     int64
 	Class    string
 	Current  bool // a listing of objects has shown it, so it is requested without its id
+
+	stored *miniodrive.Version // nil unless a drive has it
 }
 
 // same reports whether two stores have the same version. The times of Amazon S3 have no fractions.
@@ -37,6 +40,7 @@ func (v *version) same(w version) bool {
 type listedKey struct {
 	name     string
 	versions []version
+	stored   *miniodrive.Key // nil unless a drive has it
 }
 
 // listing reads the pages of a listing, key by key. It requests the next page while the caller uses

@@ -32,12 +32,17 @@ type sourceListing struct {
 	ahead map[string]bool
 	// skipped is the first key that only the second listing has. It may also be a new key.
 	skipped string
+
+	drive *driveListing // instead of all the above
 }
 
 // maxAhead bounds sourceListing.ahead. Each further key costs a request, and is compared twice.
 const maxAhead = 100_000
 
 func (m *Migration) listSource(ctx context.Context, bucket, after string, page int) (*sourceListing, error) {
+	if m.From.drive != nil {
+		return &sourceListing{drive: listDrive(ctx, m.From.drive, bucket, after)}, nil
+	}
 	how, err := m.chooseListing(ctx, bucket)
 	if err != nil {
 		return nil, err
@@ -55,6 +60,9 @@ func (m *Migration) listSource(ctx context.Context, bucket, after string, page i
 }
 
 func (l *sourceListing) close() {
+	if l.drive != nil {
+		l.drive.close()
+	}
 	for _, open := range []*listing{l.versions, l.objects} {
 		if open != nil {
 			open.close()
@@ -64,6 +72,9 @@ func (l *sourceListing) close() {
 
 // key returns the next key, or nil at the end.
 func (l *sourceListing) key(ctx context.Context) (*listedKey, error) {
+	if l.drive != nil {
+		return l.drive.key()
+	}
 	for {
 		if err := l.read(); err != nil {
 			return nil, err

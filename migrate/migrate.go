@@ -32,6 +32,8 @@ type Migration struct {
 	AnyETag bool
 	// ACLs also copies ACLs with grants to everybody. It costs one more request for each version.
 	ACLs bool
+	// NoKMS says that the target has no KMS. Buckets that ask for SSE-KMS then get SSE-S3.
+	NoKMS bool
 	// State is a file that says how far an earlier run came. "": always begin with the first key.
 	State string
 	// Bar shows the progress. Nil: nobody looks.
@@ -44,6 +46,8 @@ type Migration struct {
 	counts   counts
 	busy     keyLocks
 	failedAt func(bucket, key string) // hears of keys that are not copied; nil = nobody does
+
+	importing *Import // nil except in Import
 
 	preparing sync.Mutex // held while a bucket is prepared
 	checked   bool       // the target accepts imports
@@ -69,7 +73,16 @@ type Report struct {
 	Different int64 `json:"different"`
 }
 
-type counts struct{ keys, versions, bytes, copied, deleted, failed, newer, different atomic.Int64 }
+type counts struct {
+	keys, versions, bytes, copied, deleted, failed, newer, different atomic.Int64
+
+	passed atomic.Int64 // bytes that were copied, or that the target had already
+}
+
+func (m *Migration) advance(bytes int64) {
+	m.counts.passed.Add(bytes)
+	m.Bar.Add(bytes)
+}
 
 func (m *Migration) report(buckets int) Report {
 	c := &m.counts
@@ -112,6 +125,9 @@ func (m *Migration) DryRun(ctx context.Context) (Report, error) {
 	buckets, err := m.names(ctx)
 	if err != nil {
 		return Report{}, err
+	}
+	if m.From.drive != nil {
+		return m.dryRunDrive(ctx, buckets)
 	}
 	for _, b := range buckets {
 		if err := m.examine(ctx, b, true); err != nil {
@@ -186,7 +202,18 @@ func (m *Migration) Run(ctx context.Context) (Report, error) {
 
 // copyFirst copies what earlier runs have not copied, and the configurations of the buckets.
 func (m *Migration) copyFirst(ctx context.Context, buckets []string) (*state, error) {
-	state, err := openState(m.State, m.From.String()+" "+m.To.String())
+	state, err := m.copyObjects(ctx, buckets)
+	if err != nil {
+		return nil, err
+	}
+	return state, m.configureAll(ctx, buckets)
+}
+
+// between names the pair of stores in the state.
+func (m *Migration) between() string { return m.From.String() + " " + m.To.String() }
+
+func (m *Migration) copyObjects(ctx context.Context, buckets []string) (*state, error) {
+	state, err := openState(m.State, m.between())
 	if err != nil {
 		return nil, err
 	}
@@ -199,12 +226,16 @@ func (m *Migration) copyFirst(ctx context.Context, buckets []string) (*state, er
 	if err := m.copyAll(ctx, buckets, state, firstPass); err != nil {
 		return nil, errors.Join(err, state.save())
 	}
+	return state, nil
+}
+
+func (m *Migration) configureAll(ctx context.Context, buckets []string) error {
 	for _, b := range buckets {
 		if err := errors.Join(m.configure(ctx, b), m.examine(ctx, b, false)); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return state, nil
+	return nil
 }
 
 // passKind says what a pass over all keys is for.
@@ -241,8 +272,12 @@ func (m *Migration) copyAll(ctx context.Context, buckets []string, state *state,
 }
 
 func (m *Migration) copier(state *state) *copier {
-	return &copier{from: m.From, to: m.To, parts: make(chan struct{}, m.Workers), copied: m.Bar.Add, note: m.find,
-		acls: m.ACLs, anyETag: m.AnyETag, uploads: state}
+	parts := m.Workers
+	if m.importing != nil {
+		parts = maxStreams
+	}
+	return &copier{from: m.From, to: m.To, parts: make(chan struct{}, parts), copied: m.advance, note: m.find,
+		acls: m.ACLs, anyETag: m.AnyETag, noKMS: m.NoKMS, uploads: state}
 }
 
 // estimate counts what there is to copy, so that the bar can show when it ends.
@@ -319,8 +354,9 @@ type job struct {
 }
 
 // copyKey copies the versions of a key that the target lacks, from old to new. It reports whether
-// one failed: then it leaves out the newer ones, so that their order stays right.
+// one failed: then it leaves out the newer ones, unless a drive will never have that one.
 func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *job, deletions bool) (failed bool) {
+	defer m.importing.admit(j.from)()
 	if deletions && j.to != nil {
 		for i := range j.to.versions {
 			if err := m.deleteCopy(ctx, bucket, j, &j.to.versions[i]); err != nil {
@@ -345,15 +381,17 @@ func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *jo
 		case ctx.Err() != nil:
 			return true
 		case errors.Is(err, errGone):
-		case codeOf(err) == s3.ErrVersionExists.Code && o.ID == nullID:
+		case codeOf(err) == s3.ErrVersionExists.Code && o.ID == nullID && m.importing == nil:
 			m.counts.newer.Add(1) // a client has written the key at the target
 		default:
 			m.fail(bucket, o.key, &o.version, err)
-			return true
+			if failed = true; o.stored == nil || !m.goesOn(ctx, c, j.from, o, err) {
+				return true
+			}
 		}
 	}
-	m.Bar.Add(present)
-	return false
+	m.advance(present)
+	return failed || m.move(ctx, bucket, j.from)
 }
 
 // checkGone returns errGone if the source does not list a version any more, else another error.

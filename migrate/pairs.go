@@ -73,7 +73,7 @@ func (m *Migration) pairs(ctx context.Context, bucket, after string, kind passKi
 // sends the ETag of the copy, its listing is wrong, and p gets the right one. After an error the
 // versions stay different.
 func (m *Migration) settleETags(ctx context.Context, bucket string, p pair) {
-	if p.from == nil || p.to == nil {
+	if p.from == nil || p.to == nil || p.from.stored != nil {
 		return
 	}
 	for o := range missing(bucket, p) {

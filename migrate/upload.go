@@ -56,6 +56,15 @@ func (c *copier) upload(ctx context.Context, o *object, begin, complete http.Hea
 // source's parts in it.
 func (c *copier) putPart(ctx context.Context, o *object, id string, p piece, body io.Reader) (
 	uploadedPart, []byte, error) {
+	q := url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(p.number)}}
+	if c.isVerified(o) {
+		reply, err := c.to.do(ctx, request{method: http.MethodPut, bucket: o.bucket, key: o.key, query: q,
+			header: o.identity(), body: c.counted(body), size: p.size})
+		if err != nil {
+			return uploadedPart{}, nil, err
+		}
+		return uploadedPart{p.number, s3.TrimETag(reply.Header.Get("ETag"))}, nil, reply.Body.Close()
+	}
 	sums, whole := newPartSums(p.inner), md5.New()
 	if body = io.TeeReader(c.counted(body), sums); len(p.inner) > 1 {
 		body = io.TeeReader(body, whole)
@@ -68,7 +77,6 @@ func (c *copier) putPart(ctx context.Context, o *object, id string, p piece, bod
 		w.CloseWithError(err)
 		read <- err
 	}()
-	q := url.Values{"uploadId": {id}, "partNumber": {strconv.Itoa(p.number)}}
 	reply, err := c.to.do(ctx, request{method: http.MethodPut, bucket: o.bucket, key: o.key, query: q,
 		body: io.NopCloser(r), size: p.size})
 	_ = r.Close() // never fails

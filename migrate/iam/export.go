@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ostor/internal/fault"
+	"ostor/internal/miniodrive"
 	"ostor/internal/text/parse"
 )
 
@@ -115,6 +116,21 @@ func Read(r io.ReaderAt, n int64) (*Export, error) {
 	if !found["users.json"] || !found["policies.json"] {
 		return nil, fault.New(fault.Invalid,
 			"the zip file has no iam-assets/users.json and iam-assets/policies.json: %s", wanted)
+	}
+	return e, nil
+}
+
+// Of returns the export with the users of a drive.
+func Of(users miniodrive.Users) (*Export, error) {
+	e := &Export{}
+	for name, entries := range users {
+		b, err := json.Marshal(entries)
+		if err == nil {
+			err = json.Unmarshal(b, e.file(name))
+		}
+		if err != nil {
+			return nil, fault.New(fault.Invalid, "the users of the drive are damaged: %s", withoutValue(err))
+		}
 	}
 	return e, nil
 }

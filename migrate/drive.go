@@ -1,0 +1,153 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"iter"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"ostor/gateway/s3"
+	"ostor/internal/base/inprocess"
+	"ostor/internal/fault"
+	"ostor/internal/miniodrive"
+	"ostor/internal/s3client"
+	"ostor/internal/text/escape"
+	"ostor/internal/text/parse"
+)
+
+// A drive is a source without a server. This file answers what the copy would ask that server.
+
+// DriveStore returns a source that reads a drive of MinIO, or a folder. root has the keys of
+// MinIO's root user.
+func DriveStore(d *miniodrive.Drive, root Keys) *Store {
+	return &Store{drive: d, keys: func(context.Context) (Keys, error) { return root, nil }}
+}
+
+// LocalStore returns the ostor of this process as a target. It need not verify bytes that a drive
+// has verified, which saves their MD5.
+func LocalStore(send func(*http.Request) (*http.Response, error), region string, k Keys) *Store {
+	return &Store{local: true, keys: func(context.Context) (Keys, error) { return k, nil },
+		client: s3client.Client{Endpoint: url.URL{Scheme: "http", Host: inprocess.Host}, Send: send, Region: region,
+			Keys: s3client.Static(s3client.Keys(k))}}
+}
+
+// driveBuckets returns the buckets to copy, and reports what else lies at the top of the drive.
+func (m *Migration) driveBuckets() ([]string, error) {
+	top, err := m.From.drive.Contents()
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range m.Buckets {
+		if !slices.Contains(top.Buckets, b) {
+			return nil, fault.New(fault.NotFound, "%s has no bucket %s", m.From, escape.Line(b))
+		}
+	}
+	lacks := func(bucket, reason string) {
+		if m.findOnce(Finding{Bucket: bucket, What: "not copied", Reason: reason}) {
+			m.counts.failed.Add(1)
+		}
+	}
+	if len(m.Buckets) > 0 {
+		top = miniodrive.Contents{Buckets: distinct(m.Buckets)}
+	}
+	if len(top.Strays) > 0 {
+		lacks("", fmt.Sprintf("%s outside of any bucket, such as %q: --into BUCKET copies the whole folder into one",
+			parse.FormatCount(len(top.Strays), "file"), top.Strays[0]))
+	}
+	var names []string
+	for _, b := range top.Buckets {
+		if s3.CheckBucketName(b) != nil {
+			lacks(b, "S3 does not allow this name for a bucket: rename the directory")
+			continue
+		}
+		if _, err := m.From.drive.Bucket(b); miniodrive.IsUnreadable(err) {
+			lacks(b, "its settings: "+err.Error())
+		} else if err != nil {
+			return nil, err
+		}
+		names = append(names, b)
+	}
+	return names, nil
+}
+
+// driveSettings returns the settings of a bucket, or none if driveBuckets has reported them.
+func (s *Store) driveSettings(bucket string) (miniodrive.Bucket, error) {
+	b, err := s.drive.Bucket(bucket)
+	if miniodrive.IsUnreadable(err) {
+		return miniodrive.Bucket{Created: b.Created}, nil
+	}
+	return b, err
+}
+
+// driveListing is the sourceListing of a drive.
+type driveListing struct {
+	next  func() (*miniodrive.Key, error, bool)
+	close func()
+}
+
+func listDrive(ctx context.Context, d *miniodrive.Drive, bucket, after string) *driveListing {
+	next, stop := iter.Pull2(d.Keys(ctx, bucket, after))
+	return &driveListing{next, stop}
+}
+
+func (l *driveListing) key() (*listedKey, error) {
+	stored, err, _ := l.next()
+	if stored == nil {
+		return nil, err
+	}
+	k := &listedKey{name: stored.Name, stored: stored, versions: make([]version, len(stored.Versions))}
+	for i, v := range stored.Versions {
+		k.versions[i] = version{ID: v.ID, Marker: v.Marker, Modified: v.Modified, ETag: v.ETag, Size: v.Size, stored: v}
+	}
+	return k, nil
+}
+
+// getStored is get for a drive. A range begins with the part that has its first byte.
+func (f *original) getStored(request http.Header) (*http.Response, *content, error) {
+	var offset int64
+	_, _ = fmt.Sscanf(request.Get("Range"), "bytes=%d-", &offset) // 0 without a range
+	r, from, err := f.stored.Open(offset)
+	if err != nil {
+		return nil, nil, triedError{err}
+	}
+	reply := &http.Response{StatusCode: http.StatusOK, ContentLength: f.Size}
+	if reply.Header, err = f.stored.Header(); err != nil {
+		return nil, nil, triedError{err}
+	}
+	if from > 0 {
+		reply.StatusCode = http.StatusPartialContent
+		reply.Header.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", from, f.Size-1, f.Size))
+	}
+	return reply, &content{Reader: readOnce{r}, close: func() { _ = r.Close() }}, nil
+}
+
+// readOnce reads from a drive, where a second try would fail too.
+type readOnce struct{ io.Reader }
+
+func (r readOnce) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		err = triedError{err}
+	}
+	return n, err
+}
+
+// storedParts is askParts for a drive.
+func storedParts(v *miniodrive.Version, n int) (parts []piece) {
+	if len(v.Parts) != n {
+		return nil
+	}
+	var offset int64
+	for _, p := range v.Parts {
+		parts = append(parts, piece{p.Number, offset, p.Size, []int64{p.Size}})
+		offset += p.Size
+	}
+	return parts
+}
+
+// isVerified reports whether nothing can change the bytes of a version between the check of its
+// drive and the target, which is also told the ETag.
+func (c *copier) isVerified(o *object) bool { return o.stored != nil && c.to.local && o.ETag != "" }
