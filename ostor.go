@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -60,6 +61,10 @@ type Options struct {
 	// TuneRuntime adjusts the Go runtime: garbage collection and threads. Set it in a program that
 	// does nothing else than to serve S3.
 	TuneRuntime bool
+	// Fill runs before the first client is let in, and before the default buckets are made. It gets
+	// the handler of S3, and the Server with its keys. Meanwhile, liveness checks get 200 and other
+	// requests 503. If it fails, the start fails. May be nil.
+	Fill func(context.Context, *Server, http.Handler) error
 	// Announce is the last step of the start, for a program that shows the keys of a new user once.
 	// If it fails, the start fails, except on a full disk when no user is new. May be nil.
 	Announce func(*Server) error
@@ -121,7 +126,7 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if err != nil {
 		return nil, err
 	}
-	env.OnLost, env.AwaitSpace = o.OnLost, true
+	env.OnLost, env.AwaitSpace, env.Closed = o.OnLost, true, o.Fill != nil
 	if err := env.ReadGatewayFiles(); err != nil {
 		return nil, err
 	}
@@ -161,7 +166,7 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if err = s.startServices(ctx); err != nil {
 		return s, err
 	}
-	if err = s.startGateway(ctx, l, registry); err != nil {
+	if err = s.startGateway(ctx, l, registry, o.Fill); err != nil {
 		return s, err
 	}
 	s.metrics.Watch(s.services...)
@@ -248,7 +253,7 @@ func checkContent(dir string, allowed ...string) error {
 	if err != nil {
 		return err
 	}
-	own := []string{"control", "services", "local", "run"}
+	own := []string{"control", "services", "local", "run", daemon.ImportDir}
 	for _, path := range allowed {
 		if name, ok := daemon.NameBelow(dir, path); ok {
 			first, _, _ := strings.Cut(name, "/")
@@ -320,12 +325,17 @@ func (s *Server) loseMount(err error) {
 }
 
 // startGateway serves S3 on l.
-func (s *Server) startGateway(ctx context.Context, l net.Listener, registry prometheus.Registerer) error {
+func (s *Server) startGateway(ctx context.Context, l net.Listener, registry prometheus.Registerer,
+	fill func(context.Context, *Server, http.Handler) error) error {
 	accounts, err := daemon.OpenAccounts(s.env.FS, s.env.Config, s.topology)
 	if err != nil {
 		return err
 	}
-	if err := s.applyRootKey(ctx, accounts); err != nil {
+	makeBuckets, err := s.applyRootKey(ctx, accounts)
+	if err == nil && fill == nil {
+		err = makeBuckets()
+	}
+	if err != nil {
 		return err
 	}
 	if err := s.findKeys(ctx, accounts); err != nil {
@@ -336,6 +346,15 @@ func (s *Server) startGateway(ctx context.Context, l net.Listener, registry prom
 		return err
 	}
 	s.Endpoint = s.gateway.URL
+	if fill != nil {
+		if err := fill(ctx, s, s.gateway.Handler()); err != nil {
+			return err
+		}
+		if err := makeBuckets(); err != nil {
+			return err
+		}
+		s.gateway.Open()
+	}
 	s.Console, err = s.gateway.ServeConsole(&s.env.Config, false)
 	return err
 }

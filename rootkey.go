@@ -11,14 +11,14 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// applyRootKey gives FirstUser the key pair that the settings choose, and makes the default
-// buckets. When the settings name another key than before, the former one ends. Keys that an
-// administrator has generated stay.
-func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) error {
+// applyRootKey gives FirstUser the key pair that the settings choose. When the settings name
+// another key than before, the former one ends. Keys that an administrator has generated stay. It
+// returns the function that makes the default buckets.
+func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) (makeBuckets func() error, err error) {
 	c := &s.env.Config
 	key, err := c.RootKey()
 	if err != nil || key.AccessKey == "" && len(c.DefaultBuckets) == 0 {
-		return err
+		return func() error { return nil }, err
 	}
 	if parse.Unexpanded(key.Secret) { // no refusal: releases accept it, and clients may use it
 		s.env.Log.Warn("root-password looks like an unexpanded variable, which everybody can guess")
@@ -29,28 +29,31 @@ func (s *Server) applyRootKey(ctx context.Context, accounts *account.Accounts) e
 		u, err = s.makeFirstUser(ctx, accounts)
 	}
 	if err != nil {
-		return fmt.Errorf("find the first user: %w", err)
+		return nil, fmt.Errorf("find the first user: %w", err)
 	}
 	if key.AccessKey != "" && !hasKey(u, key) {
 		err := accounts.SetChosenKey(ctx, u.ID, key)
 		if errors.Is(err, fault.Exists) {
-			return fmt.Errorf("set the key of the first user: %w; a key that was imported from MinIO works without "+
-				"root-user and root-password (MINIO_ROOT_USER and MINIO_ROOT_PASSWORD), so remove them", err)
+			return nil, fmt.Errorf("set the key of the first user: %w; a key that was imported from MinIO works "+
+				"without root-user and root-password (MINIO_ROOT_USER and MINIO_ROOT_PASSWORD), so remove them", err)
 		}
 		if err != nil {
-			return fmt.Errorf("set the key of the first user: %w", err)
+			return nil, fmt.Errorf("set the key of the first user: %w", err)
 		}
 		if made { // nobody knows the generated one
 			if err := accounts.RevokeKey(ctx, u.ID, u.Keys[0].AccessKey); err != nil {
-				return err
+				return nil, err
 			}
 		}
 	}
-	if err = c.MakeBuckets(ctx, s.topology, u.ID); errors.Is(err, fault.NoSpace) {
-		s.env.Log.Warn("the storage is full: a later start makes the default buckets", logkey.Error, err)
-		return nil
-	}
-	return err
+	return func() error {
+		err := c.MakeBuckets(ctx, s.topology, u.ID)
+		if errors.Is(err, fault.NoSpace) {
+			s.env.Log.Warn("the storage is full: a later start makes the default buckets", logkey.Error, err)
+			return nil
+		}
+		return err
+	}, nil
 }
 
 func hasKey(u account.User, key account.NewKey) bool {

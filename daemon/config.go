@@ -45,6 +45,10 @@ type Config struct {
 	Objects int    `mapstructure:"os"`          // object servers of a new volume
 	New     bool   `mapstructure:"new"`         // make or serve a store although its mount seems to be missing
 
+	// The import of a drive of MinIO.
+	ImportSkip bool `mapstructure:"import-skip"` // serve without what cannot be imported
+	ImportMove bool `mapstructure:"import-move"` // remove each object from the drive after its copy
+
 	// Calls between services.
 	RPC     string `mapstructure:"rpc"`      // "unix" or host:port
 	TLSCert string `mapstructure:"tls-cert"` // PEM files of mutual TLS
@@ -153,6 +157,7 @@ func (c *Config) Complete(local bool) (err error) {
 			return err
 		}
 	}
+	c.Local = localInDrive(c.Local)
 	c.useMembership()
 	uid := os.Getuid()
 	if c.Run == "" {

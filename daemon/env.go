@@ -59,6 +59,9 @@ type Env struct {
 	// fails, which is right for a tool.
 	AwaitSpace bool
 
+	// Closed makes a gateway turn its clients away until Gateway.Open.
+	Closed bool
+
 	tracer  *trace.Tracer       // nil = nothing is traced: see Trace
 	metrics prometheus.Gatherer // of this process, and of others for an agent; nil before ServeMetrics
 	jobs    *worker.Group       // see processJobs

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -33,6 +34,7 @@ import (
 type Gateway struct {
 	*gateway.Server
 	URL       string // of the listener
+	Open      func() // lets clients in: see Env.Closed
 	handler   *gateway.Gateway
 	front     func() *gateway.Front
 	log       *slog.Logger
@@ -52,6 +54,9 @@ type Gateway struct {
 // within seconds.
 func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l net.Listener,
 	reg prometheus.Registerer) (*Gateway, error) {
+	if err := e.checkImported(); err != nil {
+		return nil, err
+	}
 	files, err := e.gatewayFiles()
 	if err != nil {
 		return nil, err
@@ -127,13 +132,21 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	recorder := NewRecorder(e, t, id.String(), time.Now)
 	recorder.Start()
 	keys.start()
-	g := &Gateway{Server: gateway.Serve(l, gw), URL: url, handler: gw, front: files.front, log: e.Log,
+	g := &Gateway{URL: url, handler: gw, front: files.front, log: e.Log,
 		accessLog: closer, accounts: accounts, traffic: counted, history: recorder, audit: log, hook: hook,
 		keys: keys, files: files, alarms: startAlarms(e, keys, gw.FailingTargets)}
+	if e.Closed {
+		g.Server, g.Open = gateway.ServeClosed(l, gw)
+	} else {
+		g.Server, g.Open = gateway.Serve(l, gw), func() {}
+	}
 	describer.started.Store(g)
 	reg.MustRegister(jobCollector{jobs: g.Jobs}) // it describes no metric, so none can collide
 	return g, nil
 }
+
+// Handler answers requests of this process, also while the gateway is closed.
+func (g *Gateway) Handler() http.Handler { return g.handler }
 
 // Jobs describes the background jobs of the gateway.
 func (g *Gateway) Jobs() []worker.Status {

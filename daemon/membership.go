@@ -34,7 +34,7 @@ const (
 // names the directories of a service in STATE_DIRECTORY.
 func LocalDir() (string, error) {
 	if dir, err := parse.Path(os.Getenv("OSTOR_LOCAL_DIR")); dir != "" || err != nil {
-		return dir, fault.Wrap(fault.Invalid, err, "OSTOR_LOCAL_DIR")
+		return localInDrive(dir), fault.Wrap(fault.Invalid, err, "OSTOR_LOCAL_DIR")
 	}
 	if os.Getuid() == 0 {
 		return "/var/lib/ostor/local", nil

@@ -13,11 +13,44 @@ import (
 	"ostor/gateway/audit"
 	"ostor/gateway/s3"
 	"ostor/gateway/traffic"
+	"ostor/internal/cli"
 	"ostor/internal/fault"
+	"ostor/internal/miniodrive"
 )
 
-// minioDir is in each drive of a MinIO. All other directories there are its buckets.
-const minioDir = ".minio.sys"
+// ImportDir is in a store that began as a drive of MinIO. It has the notes of the import, and
+// UnfinishedFile until the store has everything.
+const (
+	ImportDir      = "minio-import"
+	UnfinishedFile = ImportDir + "/unfinished"
+)
+
+// checkImported refuses to serve half a store.
+func (e *Env) checkImported() error {
+	if _, err := os.Lstat(filepath.Join(e.Path, UnfinishedFile)); err != nil || e.Closed {
+		return nil //nolint:nilerr // few stores have the file
+	}
+	return fault.New(fault.Precondition, "the import of MinIO's drive is not finished: run ostor server %s",
+		filepath.Dir(e.Path))
+}
+
+// localInDrive moves the host-local directory of the image, DIR/local, along with the store of a
+// drive. There, local may be a bucket.
+func localInDrive(local string) string {
+	if filepath.Base(local) != "local" {
+		return local
+	}
+	if dir := filepath.Dir(local); cli.StoreIn(dir) != dir {
+		return filepath.Join(cli.StoreIn(dir), "local")
+	}
+	return local
+}
+
+// IsDrive reports whether dir is a drive of MinIO, without a volume of ostor at its top.
+func IsDrive(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, miniodrive.SystemDir))
+	return err == nil && !hasVolume(dir)
+}
 
 // RefuseMinIO returns an error when dir is a drive of MinIO, or would be made in one. A directory
 // that also has a volume of ostor may be used. RefuseMinIO changes nothing.
@@ -26,11 +59,10 @@ func RefuseMinIO(dir string) error {
 	if err != nil {
 		return err
 	}
-	dir = nearestExisting(dir)
-	if _, err := os.Lstat(filepath.Join(dir, minioDir)); err == nil && !hasVolume(dir) {
-		return fault.New(fault.Invalid, "%s holds the data of MinIO (%s), which ostor cannot serve in place, and has "+
-			"not changed: keep MinIO running, start ostor with another directory, and copy the buckets with "+
-			"ostor migrate (see ostor migrate --help)", dir, minioDir)
+	if dir = nearestExisting(dir); IsDrive(dir) {
+		return fault.New(fault.Invalid, "%s holds the data of MinIO (%s), and was not changed: stop MinIO and import "+
+			"it with ostor server %[1]s, or choose another directory and copy the buckets with ostor migrate", dir,
+			miniodrive.SystemDir)
 	}
 	return nil
 }

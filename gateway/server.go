@@ -28,10 +28,12 @@ const cutTimeout = 2 * time.Second
 const logTimeout = 2 * time.Second
 
 // Serve starts to answer requests on l, and returns. The server closes l.
-func Serve(l net.Listener, g *Gateway) *Server {
+func Serve(l net.Listener, g *Gateway) *Server { return serve(l, g, g) }
+
+func serve(l net.Listener, g *Gateway, h http.Handler) *Server {
 	s := &Server{gateway: g, conns: conn.NewServer(g.conns), jobs: g.startJobs()}
 	g.admission.queue.WatchNetwork()
-	s.Also(l, g)
+	s.Also(l, h)
 	return s
 }
 

@@ -133,6 +133,7 @@ var storedFormats = map[string]storedFormat{
 	"identity of a replica": {"discovery/cfgd:=replicaFile", "discovery/cfgd/replica"},
 	"membership of a host":  {"daemon:=memberFile", "daemon/membership"},
 	"state of a migration":  {"migrate:=openState", "migrate/state"},
+	"notes of an import":    {"cmd:notesVersion", "cmd/internal/driveimport/notes"},
 }
 
 // unstoredVersions has the constants that look like versions of stored formats, and are none.

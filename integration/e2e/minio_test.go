@@ -19,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"ostor/integration/conform"
 	"ostor/integration/internal/harness"
@@ -219,11 +220,12 @@ func fillMinIO(t *testing.T, s sdk) {
 		UploadId:        up.UploadId,
 		MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}}))
 
+	withMD5 := awss3.WithAPIOptions(smithyhttp.AddContentChecksumMiddleware) // older releases need it
 	must(s.c.PutBucketLifecycleConfiguration(ctx, &awss3.PutBucketLifecycleConfigurationInput{Bucket: box,
 		LifecycleConfiguration: &types.BucketLifecycleConfiguration{Rules: []types.LifecycleRule{{
 			ID: aws.String("old"), Status: types.ExpirationStatusEnabled,
 			Filter:     &types.LifecycleRuleFilter{Prefix: aws.String("tmp/")},
-			Expiration: &types.LifecycleExpiration{Days: aws.Int32(7)}}}}}))
+			Expiration: &types.LifecycleExpiration{Days: aws.Int32(7)}}}}}, withMD5))
 	must(s.c.PutBucketPolicy(ctx, &awss3.PutBucketPolicyInput{Bucket: aws.String("plain"), Policy: aws.String(
 		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":["*"]},"Action":["s3:GetObject"],` +
 			`"Resource":["arn:aws:s3:::plain/dir0/*"]}]}`)}))

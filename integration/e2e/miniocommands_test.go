@@ -176,7 +176,7 @@ func TestMinIOVariables(t *testing.T) {
 	harness.Must(t, os.MkdirAll(w.Dir+"/data/made", 0o700))
 	const buckets = "MINIO_DEFAULT_BUCKETS=private,public:public;download:download, upload:upload"
 	w.start("ostor", buckets, "MINIO_ROOT_USER=", "MINIO_ROOT_PASSWORD=", "MINIO_ACCESS_KEY="+w.Keys.AccessKey,
-		"MINIO_SECRET_KEY="+w.Keys.SecretKey, "MINIO_DOMAIN=hidden", "MINIO_COMPRESSION_ENABLE=hidden")
+		"MINIO_SECRET_KEY="+w.Keys.SecretKey, "MINIO_SERVER_URL=hidden", "MINIO_COMPRESSION_ENABLE=hidden")
 	for name, want := range map[string][2]int{"private": {403, 403}, "public": {200, 200}, "download": {200, 403},
 		"upload": {403, 200}} {
 		w.wants("anonymous get s/"+name, "is `"+name+"`")
@@ -187,7 +187,7 @@ func TestMinIOVariables(t *testing.T) {
 	}
 	w.do("rb s/made", "anonymous set none s/public")
 	harness.Must(t, w.server.Stop(syscall.SIGTERM, patience))
-	for text, want := range map[string]int{`MINIO_DOMAIN advice="set OSTOR_DOMAIN"`: 1, "hidden": 0, "_KEY": 0,
+	for text, want := range map[string]int{`MINIO_SERVER_URL advice="set OSTOR_PUBLIC_URL"`: 1, "hidden": 0, "_KEY": 0,
 		`MINIO_COMPRESSION_ENABLE advice="ostor has no such setting"`: 1, w.Keys.SecretKey: 0} {
 		if got := strings.Count(w.server.Log()+w.server.Printed(), text); got != want {
 			t.Errorf("the log has %q %d times, want %d", text, got, want)
@@ -210,14 +210,14 @@ func TestMinIOVariables(t *testing.T) {
 	w.wants("ls s", "private")
 }
 
-func TestMinIODataIsRefused(t *testing.T) {
+func TestMinIOSeveralDrivesAreRefused(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t).start("minio")
 	w.do("mb s/empty s/box", "cp src/a.txt s/box")
 	w.server.Kill()
 	files := func() string { return harness.Run(t, exec.Command("find", w.Dir+"/data", "-printf", "%p %C@\n")) }
 	before := files()
-	for drives, want := range map[string]string{"data": "holds the data of MinIO", "data{1...4}": "several drives",
+	for drives, want := range map[string]string{".": "holds the data of MinIO", "data{1...4}": "several drives",
 		"one two": "several drives", "http://127.0.0.1/data": "several drives"} {
 		cmd := w.command("ostor")
 		cmd.Args = append(cmd.Args[:len(cmd.Args)-1], strings.Fields(drives)...)

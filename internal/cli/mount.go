@@ -18,13 +18,24 @@ const MountFlag = "mount"
 // ErrNoDir is the error of DirArg when nothing names a directory.
 var ErrNoDir = fault.New(fault.Invalid, "which cluster? name its directory, or set OSTOR_MOUNT")
 
-// DirArg returns the directory that a command was given, or OSTOR_MOUNT.
+// DriveStore is the directory of the store in a drive of MinIO. No bucket can have this name.
+const DriveStore = ".ostor.sys"
+
+// StoreIn returns the directory of the store that users mean by dir.
+func StoreIn(dir string) string {
+	if _, err := os.Lstat(filepath.Join(dir, DriveStore)); err == nil && dir != "" {
+		return filepath.Join(dir, DriveStore)
+	}
+	return dir
+}
+
+// DirArg returns the store in the directory that a command was given, or in OSTOR_MOUNT.
 func DirArg(args []string) (string, error) {
 	if len(args) == 1 {
-		return args[0], nil
+		return StoreIn(args[0]), nil
 	}
 	if dir, err := parse.Path(os.Getenv("OSTOR_MOUNT")); dir != "" || err != nil {
-		return dir, Usage(fault.Wrap(fault.Invalid, err, "OSTOR_MOUNT"))
+		return StoreIn(dir), Usage(fault.Wrap(fault.Invalid, err, "OSTOR_MOUNT"))
 	}
 	return "", Usage(ErrNoDir)
 }

@@ -52,6 +52,8 @@ var help = map[string]string{
 	"tls-cert":    "PEM `FILE` with this host's certificate for calls between services",
 	"tls-key":     "PEM `FILE` with the private key of --tls-cert",
 	"tls-ca":      "PEM `FILE` with the CA of the cluster",
+	"import-skip": "serve a drive of MinIO without the objects and users that cannot be imported",
+	"import-move": "delete each object from a drive of MinIO once its copy is verified; MinIO cannot use it again",
 	"new":         "create or serve a store although its mount seems to be missing",
 	"takeover":    "take the service from a host that may be alive, once its lease has expired",
 	"over":        "for agents: start only if `GEN` is the service's newest generation; 0 is any",

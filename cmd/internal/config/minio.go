@@ -1,6 +1,8 @@
 package config
 
 import (
+	"errors"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -10,6 +12,7 @@ import (
 
 	"ostor/daemon"
 	"ostor/discovery"
+	"ostor/internal/fault"
 	"ostor/internal/text/parse"
 )
 
@@ -23,12 +26,64 @@ const secretsDir = "/run/secrets"
 
 // MinIOVariables reads the variables of MinIO that are not just another name of a setting. It
 // remembers them, so that it can warn of all others.
-type MinIOVariables struct{ used []string }
+type MinIOVariables struct {
+	used    []string
+	hasFile bool // ReadFile has read one
+}
 
 // Get returns the value of MINIO_name.
 func (m *MinIOVariables) Get(name string) string {
 	m.used = append(m.used, name)
 	return parse.Line(os.Getenv(minioPrefix + name))
+}
+
+// ReadFile puts the variables of MinIO in the file MINIO_CONFIG_ENV_FILE into the environment. As
+// in MinIO, they win over those that are there, and a dollar sign is a character like any other.
+func (m *MinIOVariables) ReadFile() error {
+	file := m.Get("CONFIG_ENV_FILE")
+	if file == "" {
+		return nil
+	}
+	text, err := parse.TextFile(file, parse.SettingsLimit)
+	if errors.Is(err, fs.ErrNotExist) { // MinIO starts too
+		m.Ignore("CONFIG_ENV_FILE")
+		return nil
+	}
+	if err != nil {
+		return fault.Wrap(fault.Invalid, err, "MINIO_CONFIG_ENV_FILE")
+	}
+	m.hasFile = true
+	for i, line := range strings.Split(string(text), "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		name, value, ok := strings.Cut(strings.TrimPrefix(line, "export"), "=")
+		if !ok {
+			return fault.New(fault.Invalid, "line %d of %s is not NAME=VALUE", i+1, file)
+		}
+		if n := len(value); n >= 2 && value[0] == value[n-1] && (value[0] == '"' || value[0] == '\'') {
+			value = value[1 : n-1]
+		}
+		if name = strings.TrimSpace(name); strings.HasPrefix(name, minioPrefix) {
+			if err := os.Setenv(name, value); err != nil {
+				return fault.Wrap(fault.Invalid, err, "line %d of %s", i+1, file)
+			}
+		}
+	}
+	return nil
+}
+
+// KMSKey returns the key with which MinIO has encrypted, or "".
+func (m *MinIOVariables) KMSKey() (string, error) {
+	key, file := m.Get("KMS_SECRET_KEY"), m.Get("KMS_SECRET_KEY_FILE")
+	if usual := filepath.Join(secretsDir, "kms_master_key"); key == "" && file == "" && exists(usual) {
+		file = usual // the default of MinIO's image
+	}
+	if key != "" || file == "" {
+		return key, nil
+	}
+	key, err := parse.SecretFile(findSecret(file))
+	return key, fault.Wrap(fault.Invalid, err, "MINIO_KMS_SECRET_KEY_FILE")
 }
 
 // Ignore makes a variable that Get has returned one of those without effect.
@@ -46,18 +101,31 @@ func (m *MinIOVariables) TakeOlderKeys(c *daemon.Config) {
 	}
 }
 
-// FindKeyFiles also looks for the files of the first user's keys where MinIO's image does.
-func FindKeyFiles(c *daemon.Config) {
-	for _, file := range []*string{&c.RootUserFile, &c.RootPasswordFile} {
-		if secret := filepath.Join(secretsDir, *file); filepath.IsLocal(*file) && !exists(*file) && exists(secret) {
-			*file = secret
-		}
+// TakeSecrets takes the first user's keys from the files in which MinIO's image looks by itself,
+// unless a setting has any part of them.
+func TakeSecrets(c *daemon.Config) {
+	user, password := filepath.Join(secretsDir, "access_key"), filepath.Join(secretsDir, "secret_key")
+	if c.RootUser+c.RootUserFile+c.RootPassword+c.RootPasswordFile == "" && exists(user) && exists(password) {
+		c.RootUserFile, c.RootPasswordFile = user, password
 	}
 }
 
+// FindKeyFiles also looks for the files of the first user's keys where MinIO's image does.
+func FindKeyFiles(c *daemon.Config) {
+	c.RootUserFile, c.RootPasswordFile = findSecret(c.RootUserFile), findSecret(c.RootPasswordFile)
+}
+
+func findSecret(file string) string {
+	if secret := filepath.Join(secretsDir, file); filepath.IsLocal(file) && !exists(file) && exists(secret) {
+		return secret
+	}
+	return file
+}
+
 // MayChooseKeys reports whether a variable would give MinIO other keys than its default ones.
-func (*MinIOVariables) MayChooseKeys() bool {
-	return slices.ContainsFunc([]string{"ACCESS_KEY", "SECRET_KEY", "CONFIG", "CONFIG_ENV"}, hasKeyVariable) ||
+func (m *MinIOVariables) MayChooseKeys() bool {
+	return slices.ContainsFunc([]string{"ACCESS_KEY", "SECRET_KEY", "CONFIG"}, hasKeyVariable) ||
+		hasKeyVariable("CONFIG_ENV") && !m.hasFile ||
 		exists(filepath.Join(secretsDir, "access_key"))
 }
 
@@ -97,7 +165,8 @@ var minioAdvice = []struct{ names, advice string }{
 	{"ADDRESS|API_PORT_NUMBER", "set OSTOR_LISTEN"},
 	{"CONSOLE_(ADDRESS|PORT_NUMBER)|BROWSER", "set OSTOR_CONSOLE to an address, or to none"},
 	{"VOLUMES|DATA_DIR", "name the directory as the argument, or set OSTOR_MOUNT"},
-	{"CONFIG|CONFIG_ENV_FILE|OPTS", "write the settings into a file, and name it with --config"},
+	{"CONFIG_ENV_FILE", "only ostor server reads it, and the file must exist"},
+	{"CONFIG|OPTS", "write the settings into a file, and name it with --config"},
 	{"DOMAIN", "set OSTOR_DOMAIN"},
 	{"SERVER_URL", "set OSTOR_PUBLIC_URL"},
 	{"REGION|REGION_NAME|SITE_REGION", "ostor accepts all regions, unless you set OSTOR_REGION"},

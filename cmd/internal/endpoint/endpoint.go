@@ -15,6 +15,7 @@ import (
 
 	"ostor/gateway/admin"
 	"ostor/gateway/sigv4"
+	"ostor/internal/base/inprocess"
 	"ostor/internal/fault"
 	"ostor/internal/s3client"
 	awsprofile "ostor/internal/s3client/profile"
@@ -59,6 +60,12 @@ func Find(ctx context.Context, endpoint, profile string) (*Endpoint, error) {
 			"AWS_SECRET_ACCESS_KEY, or name a profile with --profile")
 	}
 	return &Endpoint{Keys: keys, url: u, region: cmp.Or(c.Region, sigv4.DefaultRegion), client: c.HTTPClient}, nil
+}
+
+// Local returns the ostor of this process as an endpoint.
+func Local(client aws.HTTPClient, region string, keys aws.Credentials) *Endpoint {
+	return &Endpoint{Keys: keys, url: &url.URL{Scheme: "http", Host: inprocess.Host},
+		region: cmp.Or(region, sigv4.DefaultRegion), client: client}
 }
 
 // Region returns the region of the profile.

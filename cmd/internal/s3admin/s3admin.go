@@ -188,7 +188,7 @@ func (s *subcommand) takeDir(args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	s.target.mount = args[0]
+	s.target.mount = cli.StoreIn(args[0])
 	switch {
 	case s.Flag(cli.MountFlag).Value.String() != "": // with that flag, an endpoint wins
 		return nil
@@ -198,7 +198,7 @@ func (s *subcommand) takeDir(args []string) error {
 	case args[0] == "":
 		return cli.Usage(fault.New(fault.Invalid, "the argument DIR is empty"))
 	}
-	return cli.Usage(daemon.IsStore(args[0]))
+	return cli.Usage(daemon.IsStore(s.target.mount))
 }
 
 // runForUser is run for a command about the user that the flags name.

@@ -7,7 +7,7 @@ import (
 
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
-	"ostor/internal/fault"
+	"ostor/internal/cli"
 )
 
 // Paths and settings in the container image (internal/tools/image).
@@ -26,8 +26,9 @@ func inImage() bool {
 // useDir chooses the directory to serve. A container keeps its identity in the same volume, so that
 // the next container is the same host.
 func (s *start) useDir(dir string) {
-	if s.dir = dir; inImage() && s.config.Local == imageLocal {
-		s.config.Local = filepath.Join(dir, "local")
+	isUsual := s.config.Local == imageLocal || s.config.Local == filepath.Join(imageDir, cli.DriveStore, "local")
+	if s.dir = cli.StoreIn(dir); inImage() && isUsual {
+		s.config.Local = filepath.Join(s.dir, "local")
 	}
 }
 
@@ -36,7 +37,7 @@ func (s *start) useDir(dir string) {
 // change nothing in a store that began without them, and never beat a setting.
 func (s *start) followBitnami(onVolume func(dir string) bool) {
 	c := &s.config
-	if fault.KindOf(daemon.IsStore(s.dir)) == fault.NotFound {
+	if s.isNew() {
 		s.findBitnamiVolume(onVolume)
 	} else if _, err := os.Stat(bitnamiFile(c)); err != nil {
 		return

@@ -21,6 +21,7 @@ import (
 	"ostor/internal/cli"
 	"ostor/internal/cli/progress"
 	"ostor/internal/fault"
+	"ostor/internal/miniodrive"
 	"ostor/internal/s3client/profile"
 	"ostor/internal/text/escape"
 	"ostor/internal/text/parse"
@@ -30,10 +31,14 @@ import (
 func migrateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "migrate SOURCE",
-		Short: "copy buckets from MinIO or another S3 store",
+		Short: "copy buckets from MinIO, its drive, another S3 store or a folder",
 		Long: `migrate copies the buckets of the S3 endpoint SOURCE into ostor, with all versions, delete markers,
 metadata, tags and locks. Version ids, times and ETags stay the same. Then it copies the
 configurations of the buckets, compares both stores, and lists what is different or does not fit.
+
+SOURCE can also be a directory. From the single drive of a stopped MinIO it copies the users and quotas
+too; set MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and MINIO_KMS_SECRET_KEY as they were for MinIO. In a
+folder of plain files, each directory is a bucket, unless --into names one for the whole folder.
 
 It needs the keys of a system account of ostor, which becomes the owner of the buckets:
   --profile NAME           a profile of ~/.aws, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
@@ -58,7 +63,9 @@ Exit codes: 0 everything is copied; 1 an object or a user is missing or differen
   ostor migrate http://minio:9000 --to http://127.0.0.1:9000 --iam myminio-iam-info.zip   users, too
   ostor migrate https://s3.amazonaws.com --source-profile aws --profile ostor --bucket photos
   ostor migrate http://minio:9000 --to http://127.0.0.1:9000 --follow
-  ostor migrate http://minio:9000 --to http://127.0.0.1:9000 --compare --read-back   after the switch`,
+  ostor migrate http://minio:9000 --to http://127.0.0.1:9000 --compare --read-back   after the switch
+  ostor migrate /mnt/minio --dry-run                             read a drive, and list what is damaged
+  ostor migrate ~/Pictures --into photos --to http://127.0.0.1:9000`,
 		Args: cobra.ExactArgs(1),
 	}
 	var o migrateOptions
@@ -69,6 +76,7 @@ Exit codes: 0 everything is copied; 1 an object or a user is missing or differen
 	f.StringVar(&o.sourceRegion, "source-region", "", "`REGION` of the source (default us-east-1)")
 	f.StringArrayVar(&o.buckets, "bucket", nil, "copy only this bucket, also one of another owner; can be given "+
 		"several times")
+	f.StringVar(&o.into, "into", "", "copy a whole folder into this `BUCKET`")
 	f.IntVar(&o.workers, "workers", 16, "how many objects to copy at the same time")
 	f.BoolVar(&o.dryRun, "dry-run", false, "change nothing: count, and list what will not fit")
 	f.BoolVar(&o.compare, "compare", false, "change nothing: only compare both stores")
@@ -94,7 +102,7 @@ Exit codes: 0 everything is copied; 1 an object or a user is missing or differen
 
 type migrateOptions struct {
 	to, profile, sourceProfile, sourceRegion, state string
-	iam                                             string
+	iam, into                                       string
 	buckets                                         []string
 	workers                                         int
 	every                                           time.Duration
@@ -102,6 +110,7 @@ type migrateOptions struct {
 	anyETag                                         bool
 
 	loaded []*profile.Profile
+	drive  *miniodrive.Drive // nil = the source is a server
 }
 
 func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *migrateOptions) error {
@@ -115,8 +124,17 @@ func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *mi
 		AnyETag: o.anyETag,
 		ACLs:    o.acls, State: o.state}
 	var err error
-	if m.From, err = openSource(ctx, source, o, errOut); err != nil {
-		return cli.Usage(err)
+	switch {
+	case !strings.Contains(source, "://"):
+		m.From, err = o.openDrive(source)
+	case o.into != "":
+		err = cli.Usage(fault.New(fault.Invalid, "--into needs a folder as the source"))
+	default:
+		m.From, err = openSource(ctx, source, o, errOut)
+		err = cli.Usage(err)
+	}
+	if err != nil {
+		return err
 	}
 	if m.To, err = openTarget(ctx, o); err != nil && !o.dryRun {
 		return cli.Usage(err)
@@ -156,7 +174,15 @@ func copyBuckets(ctx context.Context, out, errOut io.Writer, m *migrate.Migratio
 	if err != nil {
 		return stopped(ctx, err)
 	}
+	if o.drive != nil && !o.dryRun && !o.compare {
+		if err := o.copyQuotas(ctx, m); err != nil {
+			return err
+		}
+	}
 	printLine(out, o.json, "report", r, describeReport(&r, o.dryRun))
+	if o.dryRun {
+		return nil
+	}
 	return complete(&r)
 }
 

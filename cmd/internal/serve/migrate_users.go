@@ -9,6 +9,7 @@ import (
 	"ostor/cmd/internal/usermove"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
+	"ostor/internal/miniodrive"
 	"ostor/internal/text/parse"
 	"ostor/migrate"
 	"ostor/migrate/iam"
@@ -27,7 +28,16 @@ func (o *migrateOptions) moveUsers(ctx context.Context, m *migrate.Migration, ou
 			return 0, err
 		}
 	}
-	if m.To == nil && export == nil { // a dry run needs no ostor
+	if o.drive != nil && o.iam == "" && len(o.buckets) == 0 {
+		if export, err = usermove.OfDrive(ctx, o.drive); miniodrive.IsUnreadable(err) {
+			f := migrate.Finding{What: "all users", Reason: err.Error()}
+			printLine(out, o.json, "finding", f, f.String())
+			return 1, nil
+		} else if err != nil {
+			return 0, err
+		}
+	}
+	if m.To == nil && o.iam == "" { // a dry run needs no ostor
 		return 0, nil
 	}
 	ostor, err := endpoint.Find(ctx, o.to, o.profile)
@@ -44,4 +54,12 @@ func (o *migrateOptions) moveUsers(ctx context.Context, m *migrate.Migration, ou
 		return r.Failed, nil
 	}
 	return r.Failed, r.Report.Print(out, o.dryRun || o.compare)
+}
+
+func (o *migrateOptions) copyQuotas(ctx context.Context, m *migrate.Migration) error {
+	ostor, err := endpoint.Find(ctx, o.to, o.profile)
+	if err != nil {
+		return err
+	}
+	return usermove.CopyQuotas(ctx, m, o.drive, ostor.As(ostor.Keys))
 }

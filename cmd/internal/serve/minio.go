@@ -6,11 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
+	"ostor/cmd/internal/driveimport"
 	"ostor/daemon"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
@@ -20,7 +22,8 @@ import (
 // minioFlags are the flags of `minio server`.
 type minioFlags struct {
 	address, console, certs string
-	browser                 string // MINIO_BROWSER
+	browser                 string   // MINIO_BROWSER
+	domains                 []string // MINIO_DOMAIN
 	quiet, json             bool
 }
 
@@ -31,21 +34,25 @@ var idleFlags = []struct {
 }{{"anonymous", "", true}, {"compat", "", true}, {"no-compat", "", true}, {"config-dir", "C", false},
 	{"ftp", "", false}, {"sftp", "", false}}
 
-// minioDefaultKey is the access key and the secret key of a MinIO without settings.
-const minioDefaultKey = "minioadmin"
-
 func serverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server [DIR]",
 		Short: "serve, with the command line of MinIO",
 		Long: `server is serve for compose files and scripts that were written for MinIO. It takes one directory.
-Each empty directory in it becomes a bucket. The data of a MinIO is refused: see ostor migrate.
+Each empty directory in it becomes a bucket.
+
+If DIR is the single drive of a stopped MinIO, the first start imports its buckets, objects and users
+into DIR/.ostor.sys, and then serves them. MinIO's files stay as they are. An import that is stopped
+continues at the next start. What cannot be imported is named, and stops it. Encrypted objects need
+MINIO_KMS_SECRET_KEY.
 
 The settings of serve come from the environment or from --config. In the container image, a new store
 without MINIO_ROOT_USER gets MinIO's well-known keys.
 
 ` + config.ReloadHelp + cli.ExitCodes,
-		Example: `  ostor server /data --address :9000 --console-address :9001`,
+		Example: `  ostor server /data --address :9000 --console-address :9001
+  ostor migrate /data --dry-run       see what an import of MinIO's drive would leave out
+  ostor server /data --import-move    import a drive that is more than half full`,
 	}
 	flags := cmd.Flags()
 	var f minioFlags
@@ -64,9 +71,10 @@ without MINIO_ROOT_USER gets MinIO's well-known keys.
 		}
 	}
 	var variables config.MinIOVariables
-	cmd.PreRun = func(*cobra.Command, []string) { f.takeVariables(&variables) }
+	cmd.PreRunE = func(*cobra.Command, []string) error { return cli.Usage(f.takeVariables(&variables)) }
 	run := func(args []string, c daemon.Config, log *slog.Logger) error {
-		s := start{config: c, log: log, minio: variables, asJSON: f.json, quiet: f.quiet, noSecret: f.json}
+		s := start{asMinIO: true, config: c, log: log, minio: variables, asJSON: f.json, quiet: f.quiet,
+			noSecret: f.json}
 		if err := s.takeDrive(args); err != nil {
 			return err
 		}
@@ -74,7 +82,7 @@ without MINIO_ROOT_USER gets MinIO's well-known keys.
 	}
 	config.Service{Flags: serveSettings, Others: firstSteps, Adjust: f.apply, Run: run}.Attach(cmd)
 	for _, name := range serveSettings {
-		flags.Lookup(name).Hidden = true
+		flags.Lookup(name).Hidden = !slices.Contains(importSettings, name)
 	}
 	return cmd
 }
@@ -97,19 +105,30 @@ func (s *start) takeDrive(args []string) (err error) {
 		return err
 	}
 	s.useDir(dir)
-	return daemon.RefuseMinIO(dir)
+	if driveimport.IsPending(s.dir) {
+		return nil
+	}
+	return daemon.RefuseMinIO(s.dir)
 }
 
 // takeVariables reads the variables that stand for flags. A flag wins.
-func (f *minioFlags) takeVariables(variables *config.MinIOVariables) {
+func (f *minioFlags) takeVariables(variables *config.MinIOVariables) error {
+	if err := variables.ReadFile(); err != nil {
+		return err
+	}
+	f.domains = strings.FieldsFunc(variables.Get("DOMAIN"), func(r rune) bool { return r == ',' || r == ' ' })
 	f.address = cmp.Or(f.address, variables.Get("ADDRESS"))
 	f.console = cmp.Or(f.console, variables.Get("CONSOLE_ADDRESS"))
 	f.browser = variables.Get("BROWSER")
+	return nil
 }
 
 // apply turns MinIO's flags into settings, at the start and at each reload.
 func (f *minioFlags) apply(c *daemon.Config) error {
 	c.Listen, c.Console = cmp.Or(f.address, c.Listen), cmp.Or(f.console, c.Console)
+	if len(c.Domains) == 0 {
+		c.Domains = f.domains
+	}
 	if on, err := parse.Bool(cmp.Or(f.browser, "on")); err != nil {
 		return fault.New(fault.Invalid, "MINIO_BROWSER must be on or off")
 	} else if !on {
@@ -145,13 +164,19 @@ func (s *start) runAsMinIO(cmd *cobra.Command) error {
 	if c.HTTPSCert == "" && cmd.Flags().Changed("certs-dir") {
 		log.Warn("serving without HTTPS, because --certs-dir has no public.crt")
 	}
-	s.minio.TakeOlderKeys(c)
+	if s.minio.TakeOlderKeys(c); inImage() && s.isNew() {
+		config.TakeSecrets(c)
+	}
 	// Not on a host, where server may be a slip of the finger, and never for a store that has keys.
 	chosen := c.RootUser+c.RootUserFile+c.RootPassword+c.RootPasswordFile != "" || s.minio.MayChooseKeys()
-	if inImage() && !chosen && fault.KindOf(daemon.IsStore(s.dir)) == fault.NotFound {
-		c.RootUser, c.RootPassword = minioDefaultKey, minioDefaultKey
+	if s.defaultKeys = inImage() && !chosen && s.isNew(); s.defaultKeys {
+		c.RootUser, c.RootPassword = driveimport.DefaultKey, driveimport.DefaultKey
 	}
-	s.bucketDirs = daemon.BucketDirs(s.dir)
-	c.DefaultBuckets = append(c.DefaultBuckets, s.bucketDirs...)
+	if drive := driveimport.DriveOf(s.dir); drive != s.dir {
+		c.DefaultBuckets = append(c.DefaultBuckets, driveimport.NewBucketDirs(drive)...)
+	} else if !driveimport.IsPending(s.dir) {
+		s.bucketDirs = daemon.BucketDirs(s.dir)
+		c.DefaultBuckets = append(c.DefaultBuckets, s.bucketDirs...)
+	}
 	return s.run(cmd)
 }

@@ -17,6 +17,7 @@ import (
 
 	"ostor"
 	"ostor/cmd/internal/config"
+	"ostor/cmd/internal/driveimport"
 	"ostor/daemon"
 	"ostor/internal/cli"
 	"ostor/internal/observe/logkey"
@@ -28,7 +29,9 @@ var serveSettings = []string{"listen", "domain", "website-domain", "region", "ac
 	"log", "log-json", "local-dir", "run-dir", "profile", "new", "takeover", "memory", "cluster-key",
 	"garbage-delay", "cache", "memtable", "log-size", "scrub-rate", "scrub-reads", "trash-for", "sigv2",
 	"default-cors", "old-metric-names", "sign-on", "hold-for", "backup-dir", "backup-every",
-	"backup-keep", "backup-key-file", "backup-profile", "backup-rate"}
+	"backup-keep", "backup-key-file", "backup-profile", "backup-rate", "import-skip", "import-move"}
+
+var importSettings = []string{"import-skip", "import-move"}
 
 // firstSteps are the settings of serve that have no flag.
 var firstSteps = []string{"root-user", "root-user-file", "root-password", "root-password-file", "default-buckets"}
@@ -80,22 +83,28 @@ was acknowledged is there.
 			return err
 		}
 		if inImage() && len(args) == 0 && cmd.Flags().NFlag() == 0 {
+			s.asMinIO = true
 			s.followBitnami(daemon.OnOwnMount)
 		}
 		return s.run(cmd)
 	}
 	config.Service{Flags: serveSettings, Others: firstSteps, Run: run}.Attach(cmd)
+	for _, name := range importSettings { // serve only continues an import
+		cmd.Flags().Lookup(name).Hidden = true
+	}
 	return cmd
 }
 
 // start is what serve and server make of their command lines.
 type start struct {
-	config     daemon.Config
-	log        *slog.Logger
-	dir        string
-	minio      config.MinIOVariables
-	bucketDirs []string // in dir; they are removed when their buckets exist
-	asBitnami  bool     // variables of Bitnami's image have chosen keys or ports
+	config      daemon.Config
+	log         *slog.Logger
+	dir         string
+	minio       config.MinIOVariables
+	bucketDirs  []string // in dir; they are removed when their buckets exist
+	asMinIO     bool     // the command line is that of MinIO, or of Bitnami's image
+	defaultKeys bool     // the first user's keys are those of a MinIO without settings
+	asBitnami   bool     // variables of Bitnami's image have chosen keys or ports
 
 	asJSON, quiet, noSecret bool // how the endpoint is printed
 }
@@ -108,7 +117,6 @@ func (s *start) run(cmd *cobra.Command) error {
 		return err
 	}
 	config.FindKeyFiles(c)
-	s.minio.WarnOfOthers(warnings)
 	if c.Console == "" {
 		c.Console = consoleBeside(c.Listen)
 	}
@@ -117,9 +125,25 @@ func (s *start) run(cmd *cobra.Command) error {
 		return cli.Usage(err)
 	}
 	s.noSecret = s.noSecret || root.Secret != ""
-	s3, err := ostor.Start(cmd.Context(), ostor.Options{Dir: s.dir, Listen: c.Listen, Log: s.log,
-		OnLost: daemon.ExitOnLoss, Config: c, TuneRuntime: true,
-		Announce: func(s3 *ostor.Server) error { return s.announce(cmd.OutOrStdout(), warnings, s3) }})
+	drive, err := s.beginImport()
+	if s.minio.WarnOfOthers(warnings); err != nil {
+		return err
+	}
+	o := ostor.Options{Dir: s.dir, Listen: c.Listen, Log: s.log, OnLost: daemon.ExitOnLoss, Config: c,
+		TuneRuntime: true,
+		Announce:    func(s3 *ostor.Server) error { return s.announce(cmd.OutOrStdout(), warnings, s3) }}
+	if drive != nil {
+		o.Fill = drive.Fill
+	} else {
+		driveimport.WarnOfWrites(s.dir, warnings)
+	}
+	s3, err := ostor.Start(cmd.Context(), o)
+	if drive != nil {
+		err = errors.Join(err, drive.Close())
+	}
+	if errors.Is(err, driveimport.ErrStopped) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -139,7 +163,7 @@ func (s *start) announce(w io.Writer, log *slog.Logger, s3 *ostor.Server) error 
 	for _, name := range s.bucketDirs {
 		_ = os.Remove(filepath.Join(s.dir, name)) // at worst, the next start makes a deleted bucket again
 	}
-	if s3.SecretKey == minioDefaultKey {
+	if s3.SecretKey == driveimport.DefaultKey {
 		log.Warn("everybody knows the first user's secret key", "advice", "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
 	}
 	if inImage() {

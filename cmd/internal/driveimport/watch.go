@@ -1,0 +1,78 @@
+package driveimport
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"ostor/internal/base/pause"
+	"ostor/internal/text/parse"
+	"ostor/migrate"
+)
+
+// watch logs the progress of an import, and ends it when MinIO writes to the drive.
+type watch struct {
+	*Import
+	stop func()
+
+	mu            sync.Mutex
+	running       *migrate.Migration // nil = none
+	total         *migrate.Survey    // nil = not known yet
+	begun, logged time.Time
+}
+
+func (i *Import) startWatch(cancel context.CancelCauseFunc) *watch {
+	w, since := &watch{Import: i}, i.notes.LastWrite
+	w.stop = pause.Every(time.Second, func() {
+		if err := i.drive.CheckUnchanged(since); err != nil {
+			cancel(err)
+		}
+		w.logProgress(time.Now())
+	})
+	return w
+}
+
+// follow says which step runs.
+func (w *watch) follow(m *migrate.Migration, total *migrate.Survey) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.running, w.total, w.begun, w.logged = m, total, time.Now(), time.Time{}
+}
+
+// logProgress logs after a second, and then less and less often, down to once a minute.
+func (w *watch) logProgress(now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	spent := now.Sub(w.begun)
+	if w.running == nil || spent < time.Second/2 || now.Sub(w.logged) < min(max(spent/10, 3*time.Second), time.Minute) {
+		return
+	}
+	w.logged = now
+	done := w.running.Progress()
+	if w.total == nil {
+		w.options.Log.Info("counting the objects", "versions", done.Versions)
+		return
+	}
+	all, skipped := migrate.Amount{Versions: w.total.Versions, Bytes: w.total.Bytes}, w.total.Skipped
+	percent, left := estimate(all, skipped, done, spent)
+	w.options.Log.Info("importing", "done", fmt.Sprintf("%d%%", percent),
+		"versions", fmt.Sprintf("%d of %d", min(skipped.Versions+done.Versions, all.Versions), all.Versions),
+		"size", formatBytes(min(skipped.Bytes+done.Bytes, all.Bytes))+" of "+formatBytes(all.Bytes), "left", left)
+}
+
+// estimate returns how far an import is that has done some work in this run.
+func estimate(all, skipped, done migrate.Amount, spent time.Duration) (percent int, left time.Duration) {
+	const versionCost = 100 << 10 // a version takes as long as so many bytes
+	work := func(a migrate.Amount) float64 { return float64(a.Bytes) + float64(a.Versions)*versionCost }
+	rest := max(work(all)-work(skipped)-work(done), 0)
+	return int(100 * (1 - rest/max(work(all), 1))),
+		(time.Duration(spent.Seconds()*rest/max(work(done), versionCost)) + 1) * time.Second
+}
+
+func formatBytes(n int64) string {
+	if n >= 10<<30 {
+		return parse.GiB.Format(n)
+	}
+	return parse.MiB.Format(n)
+}

@@ -1,0 +1,46 @@
+package usermove
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"ostor/gateway/admin"
+	"ostor/gateway/limits"
+	"ostor/internal/miniodrive"
+	"ostor/migrate"
+	"ostor/migrate/iam"
+)
+
+// OfDrive returns the users of a drive as an export, or nil if it has none.
+func OfDrive(ctx context.Context, d *miniodrive.Drive) (*iam.Export, error) {
+	users, err := d.Users(ctx)
+	if err != nil || users == nil {
+		return nil, err
+	}
+	return iam.Of(users)
+}
+
+// CopyQuotas gives the copied buckets of a drive their quotas. It follows the copy, because a
+// bucket may be above its quota. send needs the keys of a system account.
+func CopyQuotas(ctx context.Context, m *migrate.Migration, d *miniodrive.Drive, send admin.Sender) error {
+	names, err := m.BucketNames(ctx)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		b, err := d.Bucket(name)
+		if err != nil && !miniodrive.IsUnreadable(err) { // the copy has reported it
+			return err
+		}
+		if b.Quota <= 0 {
+			continue
+		}
+		_, _, err = admin.Call[admin.Bucket](ctx, send, http.MethodPatch, "/buckets/"+url.PathEscape(name), "",
+			admin.BucketChange{Limits: limits.Change{"quotaBytes": new(float64(b.Quota))}})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

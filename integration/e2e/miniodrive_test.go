@@ -1,0 +1,333 @@
+//go:build linux
+
+package e2e
+
+import (
+	"bytes"
+	"crypto/md5"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/integration/conform"
+	"ostor/integration/internal/harness"
+)
+
+var driveVariables = []string{"MINIO_KMS_SECRET_KEY=finance:" + base64.StdEncoding.EncodeToString(make([]byte, 32)),
+	"MINIO_COMPRESSION_ENABLE=on", "MINIO_COMPRESSION_ALLOW_ENCRYPTION=on", "MINIO_COMPRESSION_EXTENSIONS=.txt",
+	"MINIO_COMPRESSION_MIME_TYPES=text/plain"}
+
+// TestMinIODrive fills each release of MinIO, and starts ostor on its drive. Clients must get the
+// same answers from both, and from MinIO again afterwards.
+func TestMinIODrive(t *testing.T) {
+	t.Parallel()
+	for _, program := range append(strings.Fields(os.Getenv("OSTOR_OLDER_MINIO")), minioProgram(t, "minio")) {
+		t.Run(filepath.Base(filepath.Dir(filepath.Dir(program))), func(t *testing.T) {
+			t.Parallel()
+			w := newTwin(t)
+			startMinIO := func() {
+				cmd := w.command("minio", driveVariables...)
+				cmd.Path, cmd.Args[0] = program, program
+				w.server = harness.Start(t, cmd, syscall.SIGTERM)
+				awaitHealth(t, "http://"+w.Address+"/minio/health/cluster")
+				harness.Within(patience).For(t, "the users", func() error { return w.mc("admin user list s").Run() })
+			}
+			startMinIO()
+			keys := w.fillDrive()
+			want := w.answers(keys)
+			w.refuses("stop it first", "--address", harness.FreeAddress(t))
+			w.stop()
+			files := w.filesOfMinIO()
+			w.refuses("set MINIO_KMS_SECRET_KEY")
+
+			harness.Must(t, os.WriteFile(w.Dir+"/kms", []byte(conform.KMSKeys), 0o600))
+			with := append([]string{"OSTOR_KMS=" + w.Dir + "/kms", "MINIO_DEFAULT_BUCKETS=services:public"},
+				driveVariables...)
+			w.start("ostor", with...)
+			if log := w.server.Log(); strings.Contains(log, "different from MinIO") {
+				t.Errorf("the import has findings:\n%s", log)
+			}
+			sameAnswers(t, w.answers(keys), want)
+			w.wants("quota info s/audit", "1.0 GiB")
+			w.do("rb --force s/empty", "cp src/a.txt s/audit/later")
+			w.stop()
+			if after := w.filesOfMinIO(); after != files {
+				t.Errorf("MinIO's files were\n%s\nand are\n%s", files, after)
+			}
+
+			const warning = "MinIO has written to this drive since the import"
+			w.start("ostor", with...)
+			if status, _ := w.anonymous("GET", "/empty"); status != 404 || strings.Contains(w.server.Log(), warning) {
+				t.Errorf("the second start has the deleted bucket (%d), or warns:\n%s", status, w.server.Log())
+			}
+			w.stop()
+			startMinIO()
+			sameAnswers(t, w.answers(keys), want)
+			w.stop()
+			w.start("ostor", with...).wants("cat s/audit/later", "first")
+			if !strings.Contains(w.server.Log(), warning) {
+				t.Errorf("no warning:\n%s", w.server.Log())
+			}
+		})
+	}
+}
+
+func (w *twin) stop() {
+	w.t.Helper()
+	harness.Must(w.t, w.server.Stop(syscall.SIGTERM, patience))
+}
+
+// refuses checks that ostor ends at its start, and leaves no store.
+func (w *twin) refuses(text string, flags ...string) {
+	w.t.Helper()
+	cmd := w.command("ostor")
+	cmd.Args = append(cmd.Args, flags...)
+	out, err := cmd.CombinedOutput()
+	_, noStore := os.Stat(w.Dir + "/data/.ostor.sys")
+	if err == nil || noStore == nil || !bytes.Contains(out, []byte(text)) {
+		w.t.Fatalf("got %v, a store (%v) and\n%s\nwant %q", err, noStore, out, text)
+	}
+}
+
+func (w *twin) filesOfMinIO() string {
+	return harness.Run(w.t, exec.Command("find", w.Dir+"/data", "-mindepth", "1", "-name", ".ostor.sys", "-prune", "-o",
+		"-printf", "%p %s %C@\n"))
+}
+
+func sameAnswers(t *testing.T, got, want []string) {
+	t.Helper()
+	for i := range max(len(got), len(want)) {
+		if i >= len(got) || i >= len(want) {
+			t.Fatalf("got %d answers, want %d", len(got), len(want))
+		}
+		if got[i] != want[i] {
+			t.Errorf("got  %s\nwant %s", got[i], want[i])
+		}
+	}
+}
+
+// fillDrive gives a MinIO every feature that is imported, and returns the keys of its users.
+func (w *twin) fillDrive() (keys []string) {
+	t, c := w.t, harness.SDK("http://"+w.Address, w.Keys)
+	s := sdk{c: c}
+	fillMinIO(t, s)
+	random := make([]byte, 3<<20+5)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(random)
+	text := bytes.Repeat([]byte("a line of text\n"), 400_000)
+	for name, content := range map[string][]byte{"random": random, "long.txt": text, "short.txt": text[:9000],
+		"none": nil, "policy": policyOf(minioPolicies["usual"]...), "deny": policyOf(minioPolicies["no-deletes"]...)} {
+		harness.Must(t, os.WriteFile(w.Dir+"/"+name, content, 0o600))
+	}
+	w.do("mb s/audit s/services s/local s/volumes s/empty s/secret s/audit/folder/ s/other",
+		"cp random long.txt short.txt none s/audit/", "cp random s/services/xl.meta", "cp none s/local/host-id",
+		"cp --attr Content-Encoding=gzip;Content-Language=de;Content-Disposition=inline;Empty= random s/volumes/a",
+		"cp --tags a=b+c&d=e:/@ random s/volumes/a.txt", "cp s/audit/long.txt s/other/key",
+		"encrypt set sse-s3 s/secret", "cp random long.txt short.txt none s/secret/", "cp random s/secret/a&<ü>",
+		"cp --enc-kms s/secret=finance random long.txt none s/secret/kms/",
+		"quota set s/audit --size 1GiB", "retention set --default compliance 1d s/locked", "cp random s/locked/default",
+		"version enable s/local", "cp random s/local/k", "version suspend s/local", "cp short.txt s/local/k",
+		"cp random s/local/gone", "rm s/local/gone")
+	for _, up := range []struct {
+		bucket, key string
+		sum         types.ChecksumAlgorithm
+	}{{"audit", "gaps.txt", ""}, {"secret", "gaps.txt", ""}, {"audit", "gaps", types.ChecksumAlgorithmCrc32c}} {
+		begun, err := c.CreateMultipartUpload(t.Context(), &awss3.CreateMultipartUploadInput{Bucket: &up.bucket,
+			Key: &up.key, ChecksumAlgorithm: up.sum})
+		harness.Must(t, err)
+		var parts []types.CompletedPart
+		for i, body := range [][]byte{text, random} {
+			number := int32(2 + 3*i)
+			done, err := c.UploadPart(t.Context(), &awss3.UploadPartInput{Bucket: &up.bucket, Key: &up.key,
+				UploadId: begun.UploadId, PartNumber: &number, Body: bytes.NewReader(body), ChecksumAlgorithm: up.sum})
+			harness.Must(t, err)
+			parts = append(parts, types.CompletedPart{ETag: done.ETag, PartNumber: &number,
+				ChecksumCRC32C: done.ChecksumCRC32C})
+		}
+		_, err = c.CompleteMultipartUpload(t.Context(), &awss3.CompleteMultipartUploadInput{Bucket: &up.bucket,
+			Key: &up.key, UploadId: begun.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}})
+		harness.Must(t, err)
+	}
+
+	w.do("admin policy create s usual policy", "admin policy create s no-deletes deny")
+	for _, name := range []string{"usual", "reader", "member", "disabled"} {
+		w.do("admin user add s " + name + " " + secretOf(name))
+		keys = append(keys, name)
+	}
+	w.do("admin policy attach s usual --user usual", "admin policy attach s readonly --user reader",
+		"admin policy attach s readwrite --user member", "admin policy attach s readwrite --user disabled",
+		"admin user disable s disabled", "admin group add s careful member",
+		"admin policy attach s no-deletes --group careful")
+	for key, more := range map[string]string{"of-usual": "usual", "narrowed": "member --policy policy",
+		"of-root": w.Keys.AccessKey, "root-to-usual": w.Keys.AccessKey + " --policy policy", "switched-off": "usual"} {
+		w.do("admin user svcacct add s " + more + " --access-key " + key + " --secret-key " + secretOf(key))
+		keys = append(keys, key)
+	}
+	w.do("admin user svcacct disable s switched-off")
+	return keys
+}
+
+// answers returns all that a client learns about the buckets, and what each key may do.
+func (w *twin) answers(keys []string) (all []string) {
+	t, ctx, c := w.t, w.t.Context(), harness.SDK("http://"+w.Address, w.Keys)
+	buckets, err := c.ListBuckets(ctx, &awss3.ListBucketsInput{})
+	harness.Must(t, err)
+	at := &site{endpoint: "http://" + w.Address}
+	texts := regexp.MustCompile(`>[^<\s][^<]*<`)
+	for _, b := range buckets.Buckets {
+		all = append(all, fmt.Sprint(*b.Name, " ", b.CreationDate.UnixMilli()))
+		for _, name := range []string{"versioning", "object-lock", "tagging", "encryption"} {
+			if reply := sendShort(t, at, w.Keys, "GET /"+*b.Name+"?"+name); reply.Status == 200 {
+				body := strings.NewReplacer(">false<", "><", ">NONE<", "><").Replace(reply.Body) // ostor's defaults
+				all = append(all, fmt.Sprint(name, texts.FindAllString(body, -1)))
+			}
+		}
+		list, err := c.ListObjectVersions(ctx, &awss3.ListObjectVersionsInput{Bucket: b.Name})
+		harness.Must(t, err)
+		for _, v := range list.Versions {
+			all = append(all, describeVersion(t, c, b.Name, &v))
+		}
+		if slices.Contains([]string{"plain", "box", "locked", "local"}, *b.Name) {
+			all = append(all, seenOf(t, sdk{c: c}, *b.Name)...)
+		}
+	}
+	for _, path := range []string{"/plain/dir0/000", "/plain/dir1/001", "/services"} {
+		status, _ := w.anonymous("GET", path)
+		all = append(all, fmt.Sprint("anonymous ", path, " ", status))
+	}
+	for _, key := range keys {
+		for _, r := range []string{"GET /box?list-type=2", "GET /box/parts", "GET /other/key", "GET /other?policy",
+			"DELETE /box/new?versionId=" + noVersion, "DELETE /other/new", "POST /box/new?uploads"} {
+			all = append(all, fmt.Sprint(key, " ", r, " ", mayDo(t, at, key, r)))
+		}
+	}
+	return all
+}
+
+func describeVersion(t *testing.T, c *awss3.Client, bucket *string, v *types.ObjectVersion) string {
+	o, err := c.GetObject(t.Context(), &awss3.GetObjectInput{Bucket: bucket, Key: v.Key, VersionId: v.VersionId,
+		ChecksumMode: types.ChecksumModeEnabled})
+	harness.Must(t, err)
+	defer o.Body.Close()
+	sum := md5.New()
+	_, err = io.Copy(sum, o.Body)
+	harness.Must(t, err)
+	tags, err := c.GetObjectTagging(t.Context(), &awss3.GetObjectTaggingInput{Bucket: bucket, Key: v.Key,
+		VersionId: v.VersionId})
+	harness.Must(t, err)
+	var pairs []string
+	for _, tag := range tags.TagSet {
+		pairs = append(pairs, *tag.Key+"="+*tag.Value)
+	}
+	slices.Sort(pairs)
+	return fmt.Sprintf("%s/%s %s %t %d %d %s %x %v %q %s %s %s %d", *bucket, *v.Key, *v.VersionId, *v.IsLatest,
+		v.LastModified.UnixMilli(), *v.Size, *o.ETag, sum.Sum(nil), o.Metadata,
+		aws.ToStringSlice([]*string{o.ContentType, o.ContentEncoding, o.ContentLanguage, o.ContentDisposition,
+			o.CacheControl, o.ChecksumCRC32C}), pairs, o.ServerSideEncryption, o.ObjectLockMode,
+		aws.ToTime(o.ObjectLockRetainUntilDate).Unix())
+}
+
+// TestMinIODriveKilled kills imports at random moments, with and without moving. No request gets a
+// part of the store, and in the end it has everything.
+func TestMinIODriveKilled(t *testing.T) {
+	t.Parallel()
+	for _, move := range []string{"false", "true"} {
+		t.Run("move="+move, func(t *testing.T) {
+			t.Parallel()
+			w := newTwin(t).start("minio")
+			w.do("mb s/many")
+			for name, size := range map[string]int{"small": 3000, "file": 200 << 10, "parts": 17 << 20} {
+				harness.Must(t, os.WriteFile(w.Dir+"/"+name, bytes.Repeat([]byte(name), size)[:size], 0o600))
+				w.do("cp " + name + " s/many/" + name)
+			}
+			w.stop()
+			want := map[string]int{"small": 6000, "file": 300, "parts": 10}
+			for name, copies := range want { // no file of an object has its key
+				for i := 1; i < copies; i++ {
+					harness.Must(t, os.CopyFS(fmt.Sprintf("%s/data/many/%d/%s-%d", w.Dir, i%7, name, i),
+						os.DirFS(w.Dir+"/data/many/"+name)))
+				}
+			}
+			kills := 0
+			for wait := 100 * time.Millisecond; ; wait += rand.N(150 * time.Millisecond) {
+				w.server = harness.Start(t, w.command("ostor", "OSTOR_IMPORT_MOVE="+move), syscall.SIGKILL)
+				awaitHealth(t, "http://"+w.Address+"/minio/health/live")
+				time.Sleep(wait)
+				status, _ := w.anonymous("GET", "/many/small")
+				if status != 503 {
+					break
+				}
+				w.server.Kill()
+				kills++
+			}
+			c := harness.SDK("http://"+w.Address, w.Keys)
+			objects, err := harness.Objects(t.Context(), c, &awss3.ListObjectsV2Input{Bucket: aws.String("many")})
+			harness.Must(t, err)
+			for _, o := range objects {
+				name, _, _ := strings.Cut(filepath.Base(*o.Key), "-")
+				want[name]--
+			}
+			uploads, err := c.ListMultipartUploads(t.Context(),
+				&awss3.ListMultipartUploadsInput{Bucket: aws.String("many")})
+			harness.Must(t, err)
+			left := strings.Count(w.filesOfMinIO(), "/data/many/") > 1000
+			if t.Logf("%d kills", kills); kills == 0 || want["small"]|want["file"]|want["parts"] != 0 ||
+				len(uploads.Uploads) > 0 || left != (move == "false") {
+				t.Errorf("missing: %v; %d uploads; MinIO's files are left: %t", want, len(uploads.Uploads), left)
+			}
+			w.do("cp s/many/3/parts-3 got")
+			harness.Run(t, exec.Command("cmp", w.Dir+"/got", w.Dir+"/parts"))
+		})
+	}
+}
+
+// TestMinIOUnseen runs ostor where it cannot see the process of MinIO, as in another container.
+func TestMinIOUnseen(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	w := newTwin(t).start("minio")
+	w.do("mb s/box")
+	cmd := w.command("ostor")
+	cmd.Args = slices.Concat([]string{"unshare", "--pid", "--kill-child", "--mount-proc"}, cmd.Args,
+		[]string{"--address", harness.FreeAddress(t)})
+	cmd.Path = "/usr/bin/unshare"
+	ostor := harness.Start(t, cmd, syscall.SIGKILL)
+	harness.Within(patience).Until(t, "a refusal", func() bool { return !ostor.Running() })
+	if !strings.Contains(ostor.Log(), "a MinIO is using") {
+		t.Errorf("got %s", ostor.Log())
+	}
+}
+
+func TestMinIOEnvironmentFile(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"minio", "ostor"} {
+		w := newTwin(t)
+		harness.Must(t, os.WriteFile(w.Dir+"/config.env", []byte("# keys\r\nexport MINIO_ROOT_USER=of-the-file\r\n\r\n"+
+			"MINIO_ROOT_PASSWORD=\"pa$word#1\"\r\nMINIO_DOMAIN='one.test,two.test'\r\n"), 0o600))
+		w.start(name, "MINIO_CONFIG_ENV_FILE=config.env")
+		at := &site{endpoint: "http://" + w.Address}
+		keys := harness.Keys{AccessKey: "of-the-file", SecretKey: "pa$word#1"}
+		var got []int
+		for _, r := range []string{"PUT /box", "PUT /key Host:box.two.test", "GET /box/key"} {
+			got = append(got, sendShort(t, at, keys, r).Status)
+		}
+		if !slices.Equal(got, []int{200, 200, 200}) || keysMayDo(t, at, w.Keys, "GET /") {
+			t.Errorf("%s: got %v, or the keys of the environment work", name, got)
+		}
+	}
+}
