@@ -17,7 +17,7 @@ fi
 PACKAGE_VERSION=$(sed -E 's/-([0-9]+)-g/+\1.g/; s/-dirty$/+dirty/; s/-/~/g' <<<"$PACKAGE_VERSION")
 export PACKAGE_VERSION MAINTAINER="${MAINTAINER:-ostor maintainers <root@localhost>}"
 # The tags of the image, with the characters that they allow.
-tags=${PACKAGE_VERSION//[+\~]/-},$(contrib/packages/version.sh number),latest
+tags=${PACKAGE_VERSION//[+\~]/-},$(contrib/packages/version.sh number)
 
 # The tools are compiled like the program, so that they share its packages in Go's cache.
 export CGO_ENABLED=0
@@ -85,6 +85,13 @@ packages() {
   done
 }
 
+# images ARCH makes the image, and the one that takes the place of MinIO's.
+images() {
+  local same=(-arch "$1" -version "${VERSION#v}" -licences "$work/$1/copyright") name=dist/ostor-$PACKAGE_VERSION-image
+  "$BIN/image" "${same[@]}" -tags "$tags,latest" -o "$name-$1.tar" "$work/$1/ostor"
+  "$BIN/image" "${same[@]}" -minio -tags "${tags//,/-minio,}-minio,minio" -o "$name-minio-$1.tar" "$work/$1/ostor"
+}
+
 # site makes a tarball with the documentation as a website.
 site() {
   $GO run -C internal/tools -trimpath ./site -source "$PWD" -minisearch "$WEB/minisearch" -o "$PWD/$work/site"
@@ -99,7 +106,6 @@ texts
 for arch in "$@"; do
   [ "$arch" = "$host" ] || compile "$arch"
   [ "$what" = image ] || packages "$arch"
-  [ "$what" = packages ] || "$BIN/image" -arch "$arch" -version "${VERSION#v}" -tags "$tags" \
-    -licences "$work/$arch/copyright" -o "dist/ostor-$PACKAGE_VERSION-image-$arch.tar" "$work/$arch/ostor"
+  [ "$what" = packages ] || images "$arch"
 done
 [ "$what" != all ] || site

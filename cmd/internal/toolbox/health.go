@@ -3,18 +3,14 @@ package toolbox
 import (
 	"context"
 	"crypto/tls"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
-	"ostor/cmd/internal/serve"
-	"ostor/internal/base/pause"
 	"ostor/internal/fault"
 )
 
@@ -63,26 +59,4 @@ func curl(ctx context.Context, args []string) error {
 	}
 	_, err = io.Copy(out, reply.Body)
 	return err
-}
-
-// mc does `mc ready local`: it waits until `ostor health` succeeds.
-func mc(ctx context.Context, args []string) error {
-	args = slices.DeleteFunc(args, func(a string) bool {
-		return slices.Contains([]string{"--insecure", "--quiet", "-q", "--cluster-read"}, a)
-	})
-	if !slices.Equal(args, []string{"ready", "local"}) {
-		return fault.New(fault.NotSupported, "this is not MinIO's client, and knows only mc ready local: run other "+
-			"commands in a container with the real mc, or make buckets with MINIO_DEFAULT_BUCKETS")
-	}
-	for {
-		err := serve.Health(ctx)
-		if err == nil {
-			_, err := fmt.Fprintln(os.Stdout, "The cluster 'local' is ready")
-			return err
-		}
-		_, _ = fmt.Fprintln(os.Stderr, "mc:", err)
-		if err := pause.For(ctx, time.Second); err != nil {
-			return err
-		}
-	}
 }

@@ -43,6 +43,7 @@ func readScript(args []string) (script *syntax.File, params []string, err error)
 	flags := pflag.NewFlagSet("sh", pflag.ContinueOnError)
 	flags.SetInterspersed(false)
 	inline := flags.BoolP("command", "c", false, "the first argument is the script")
+	flags.BoolP("login", "l", false, "has no effect")
 	for name, short := range map[string]string{"errexit": "e", "nounset": "u", "xtrace": "x"} {
 		flags.BoolFuncP(name, short, "as set -"+short, func(string) error {
 			params = append(params, "-"+short)

@@ -27,6 +27,7 @@ import (
 // tools are the programs by the names of their links, which internal/tools/image makes.
 var tools = map[string]func(ctx context.Context, args []string) error{
 	"sh": shell, "bash": shell, "curl": curl, "mc": mc, "mkdir": mkdir, "sleep": sleep, "timeout": timeout,
+	"cat": cat, "tail": tail,
 }
 
 // Run runs the tool that a command line names, if it names one, and returns its exit code.
@@ -97,6 +98,31 @@ func sleep(ctx context.Context, args []string) error {
 		return usage("sleep SECONDS")
 	}
 	return pause.For(ctx, d)
+}
+
+// cat is for the files of secrets.
+func cat(_ context.Context, args []string) error {
+	if len(args) == 0 {
+		args = []string{"-"}
+	}
+	for _, name := range args {
+		b, err := parse.ReadInput(name, os.Stdin, parse.ScriptLimit)
+		if err != nil {
+			return err
+		}
+		if _, err := os.Stdout.Write(b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// tail keeps a script from ending.
+func tail(ctx context.Context, args []string) error {
+	if len(args) != 2 || !strings.EqualFold(args[0], "-f") || args[1] != os.DevNull {
+		return usage("tail -f /dev/null")
+	}
+	return pause.For(ctx, math.MaxInt64)
 }
 
 func timeout(ctx context.Context, args []string) error {

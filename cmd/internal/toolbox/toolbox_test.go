@@ -54,7 +54,12 @@ func TestScripts(t *testing.T) {
 		{":> /dev/tcp/" + strings.ReplaceAll(server.Listener.Addr().String(), ":", "/"), "", 0},
 		{"timeout 0.1 sleep 1h", "", exitTimeout},
 		{"timeout 0.5 sleep infinity", "", exitTimeout},
-		{"mc mb local/box", "not MinIO's client", 1},
+		{"timeout 0.5 tail -f /dev/null", "", exitTimeout},
+		{"tail -n 1 file", "usage", 1},
+		{`echo secret >file; sh -lc 'echo "[$(cat file)]"'`, "[secret]", 0},
+		{"MC_CONFIG_DIR=. mc mb local/box", "run mc alias set first", 1},
+		{"mc alias set local", "usage: mc alias set ALIAS", 1},
+		{"mc rm -r local/box", "not MinIO's client", 1},
 		{"grep x", "no such program", exitNotFound},
 	} {
 		cmd := script(t, c.text)

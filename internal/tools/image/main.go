@@ -1,6 +1,6 @@
 // Command image writes a container image with the program ostor, without a container engine:
 //
-//	image -arch ARCH -version VERSION -tags TAG,... -licences FILE -o FILE PROGRAM
+//	image [-minio] -arch ARCH -version VERSION -tags TAG,... -licences FILE -o FILE PROGRAM
 //
 // The file is an archive that `docker load`, `podman load` and `skopeo copy oci-archive:` read. The
 // same program gives the same bytes. Times in the image come from SOURCE_DATE_EPOCH.
@@ -8,6 +8,9 @@
 // The program runs as a user without rights. It writes only to the volume /data, and keeps its
 // sockets in /dev/shm. Unlike /run and /tmp, that directory stays writable for any user when Docker
 // or Kubernetes make the root file system read-only.
+//
+// With -minio it is the image that takes the place of MinIO's. That one runs as root, because the
+// volumes of MinIO belong to root.
 package main
 
 import (
@@ -35,6 +38,7 @@ func main() {
 	var i image
 	flag.StringVar(&i.arch, "arch", "", "architecture, as Go names it")
 	flag.StringVar(&i.version, "version", "", "of ostor")
+	flag.BoolVar(&i.minio, "minio", false, "write the image that behaves like MinIO's")
 	tags := flag.String("tags", "latest", "of the image, with commas between them")
 	licences := flag.String("licences", "", "file with licence texts")
 	out := flag.String("o", "", "file to write")
@@ -52,7 +56,8 @@ func main() {
 
 type image struct {
 	arch, version string
-	tags          []string
+	tags          []string // the last one is the name that all engines load
+	minio         bool
 	created       time.Time
 }
 
@@ -66,7 +71,8 @@ var commands = []string{"ostor-agentd", "ostor-cfgd", "ostor-configure-nginx", "
 
 // minioPrograms are what compose files run in MinIO's image. The first two are ostor itself, and
 // cmd/internal/toolbox has the others.
-var minioPrograms = []string{"minio", "docker-entrypoint.sh", "bash", "curl", "mc", "mkdir", "sh", "sleep", "timeout"}
+var minioPrograms = []string{"minio", "docker-entrypoint.sh", "bash", "cat", "curl", "mc", "mkdir", "sh", "sleep",
+	"tail", "timeout"}
 
 // minioDirs are where such files often mount a volume. A new volume gets the directory's owner.
 var minioDirs = []string{"bitnami/", "bitnami/minio/", "bitnami/minio/data/", "export/", "minio_data/", "mnt/",
@@ -103,8 +109,9 @@ func (i *image) write(out, program, licences string) error {
 	manifest.Platform = object{"os": "linux", "architecture": i.arch}
 	// Podman reads one name from here, and skopeo refuses an index with several. Docker takes all
 	// names from manifest.json.
-	manifest.Annotations = map[string]string{"org.opencontainers.image.ref.name": "latest",
-		"io.containerd.image.name": "docker.io/library/ostor:latest"}
+	tag := i.tags[len(i.tags)-1]
+	manifest.Annotations = map[string]string{"org.opencontainers.image.ref.name": tag,
+		"io.containerd.image.name": "docker.io/library/ostor:" + tag}
 	var names []string
 	for _, tag := range i.tags {
 		names = append(names, "ostor:"+tag)
@@ -123,23 +130,25 @@ func (i *image) write(out, program, licences string) error {
 
 // config returns the configuration of the image, with the sum of its layer.
 func (i *image) config(layer string) []byte {
-	return encode(object{
-		"created": i.created, "os": "linux", "architecture": i.arch,
-		"rootfs": object{"type": "layers", "diff_ids": []string{layer}},
-		"config": object{
-			"User": strconv.Itoa(user), "WorkingDir": "/data",
-			"Entrypoint": []string{"/usr/bin/ostor"}, "Cmd": []string{"serve"},
-			"Env": []string{"PATH=/usr/bin", "OSTOR_MOUNT=/data", "OSTOR_LOCAL_DIR=/data/local",
-				"OSTOR_RUN_DIR=/dev/shm/ostor", "OSTOR_LISTEN=0.0.0.0:9000"},
-			"ExposedPorts": object{"9000/tcp": object{}, "9001/tcp": object{}}, // S3 and the console
-			"Volumes":      object{"/data": object{}},
-			"Healthcheck": object{"Test": []string{"CMD", "/usr/bin/ostor", "health"}, "Interval": 30 * time.Second,
-				"Timeout": 10 * time.Second, "StartPeriod": time.Minute},
-			"Labels": object{"org.opencontainers.image.title": "ostor", "org.opencontainers.image.version": i.version,
-				"org.opencontainers.image.licenses":    "Apache-2.0",
-				"org.opencontainers.image.description": "S3-compatible object store in the files of one directory"},
-		},
-	})
+	env := []string{"PATH=/usr/bin", "OSTOR_MOUNT=/data", "OSTOR_LOCAL_DIR=/data/local",
+		"OSTOR_RUN_DIR=/dev/shm/ostor", "OSTOR_LISTEN=0.0.0.0:9000"}
+	config := object{
+		"User": strconv.Itoa(user), "WorkingDir": "/data", "Env": env,
+		"Entrypoint": []string{"/usr/bin/ostor"}, "Cmd": []string{"serve"},
+		"ExposedPorts": object{"9000/tcp": object{}, "9001/tcp": object{}}, // S3 and the console
+		"Volumes":      object{"/data": object{}},
+		"Healthcheck": object{"Test": []string{"CMD", "/usr/bin/ostor", "health"}, "Interval": 30 * time.Second,
+			"Timeout": 10 * time.Second, "StartPeriod": time.Minute},
+		"Labels": object{"org.opencontainers.image.title": "ostor", "org.opencontainers.image.version": i.version,
+			"org.opencontainers.image.licenses":    "Apache-2.0",
+			"org.opencontainers.image.description": "S3-compatible object store in the files of one directory"},
+	}
+	if i.minio {
+		config["User"], config["WorkingDir"] = "0", "/"
+		delete(config, "Healthcheck") // MinIO's image has none, and Swarm would end a long import
+	}
+	return encode(object{"created": i.created, "os": "linux", "architecture": i.arch, "config": config,
+		"rootfs": object{"type": "layers", "diff_ids": []string{layer}}})
 }
 
 // file is a file, a link when it has a target, or a directory when it has neither target nor
@@ -183,6 +192,11 @@ func (i *image) files(program, licences string) ([]file, error) {
 		{name: "usr/share/doc/ostor/copyright", content: texts},
 		{name: "usr/bin/ostor", content: binary, mode: 0o755},
 		{name: "bin", target: "usr/bin"},
+	}
+	if i.minio {
+		list = append(list, file{name: "opt/"}, file{name: "opt/bin/"},
+			file{name: "opt/bin/minio", target: "/usr/bin/ostor"},
+			file{name: "root/", mode: 0o700}, file{name: "tmp/", mode: 0o1777})
 	}
 	for _, name := range minioDirs {
 		list = append(list, file{name: name, mode: 0o770, uid: user})

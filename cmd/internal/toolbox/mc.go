@@ -1,0 +1,185 @@
+package toolbox
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/policy"
+	"github.com/spf13/pflag"
+
+	"ostor/cmd/internal/serve"
+	"ostor/internal/base/pause"
+	"ostor/internal/fault"
+	"ostor/internal/s3client"
+	"ostor/internal/text/escape"
+)
+
+// mcRun is a command line of mc, with its flags.
+type mcRun struct {
+	insecure, withLock, withVersioning bool
+	region                             string
+}
+
+// mcCommands are what start scripts use. The first words of a line choose one.
+var mcCommands = []struct {
+	words, arguments string
+	least, most      int
+	run              func(r *mcRun, ctx context.Context, args []string) error
+}{
+	{"alias set", "ALIAS URL ACCESSKEY SECRETKEY", 4, 4, (*mcRun).setAlias},
+	{"config host add", "ALIAS URL ACCESSKEY SECRETKEY", 4, 5, (*mcRun).setAlias}, // the fifth is S3v4
+	{"anonymous set", "none|download|upload|public ALIAS/BUCKET[/PREFIX]", 2, 2, (*mcRun).setAnonymous},
+	{"policy set", "none|download|upload|public ALIAS/BUCKET[/PREFIX]", 2, 2, (*mcRun).setAnonymous},
+	{"mb", "ALIAS/BUCKET...", 1, 1000, (*mcRun).makeBuckets},
+	{"ready", "ALIAS", 1, 1, (*mcRun).ready},
+}
+
+func mc(ctx context.Context, args []string) error {
+	var r mcRun
+	flags := pflag.NewFlagSet("mc", pflag.ContinueOnError)
+	flags.BoolVar(&r.insecure, "insecure", false, "accept any certificate")
+	flags.BoolVarP(&r.withLock, "with-lock", "l", false, "mb: with object lock")
+	flags.BoolVar(&r.withVersioning, "with-versioning", false, "mb: with versioning")
+	flags.StringVar(&r.region, "region", "", "mb: its region")
+	idle := map[string]string{"ignore-existing": "p", "quiet": "q", "no-color": "", "cluster-read": ""}
+	for name, short := range idle {
+		flags.BoolP(name, short, false, "has no effect")
+	}
+	flags.String("api", "", "has no effect")
+	flags.String("path", "", "has no effect")
+	flagErr := flags.Parse(args)
+	for _, c := range mcCommands {
+		words := strings.Fields(c.words)
+		if flagErr != nil || flags.NArg() < len(words) || !slices.Equal(flags.Args()[:len(words)], words) {
+			continue
+		}
+		if args = flags.Args()[len(words):]; len(args) < c.least || len(args) > c.most {
+			return usage("mc " + c.words + " " + c.arguments)
+		}
+		return c.run(&r, ctx, args)
+	}
+	return fault.New(fault.NotSupported, "this is not MinIO's client, and knows only alias set, mb, anonymous set and "+
+		"ready: run other commands in a container with the real mc")
+}
+
+// ready waits until a server can serve. Without an alias of that name, local is the server in this
+// container, whatever its port.
+func (r *mcRun) ready(ctx context.Context, args []string) error {
+	name, check := strings.TrimSuffix(args[0], "/"), serve.Health
+	if a, err := findAlias(name); err == nil {
+		check = func(ctx context.Context) error {
+			line := []string{"--fail", "--output", os.DevNull, fmt.Sprint("--insecure=", r.insecure)}
+			return curl(ctx, append(line, strings.TrimSuffix(a.URL, "/")+"/minio/health/cluster"))
+		}
+	} else if name != "local" {
+		return err
+	}
+	for {
+		err := check(ctx)
+		if err == nil {
+			return say("The cluster '%s' is ready", name)
+		}
+		fmt.Fprintln(os.Stderr, "mc:", err)
+		if err := pause.For(ctx, time.Second); err != nil {
+			return err
+		}
+	}
+}
+
+func (r *mcRun) makeBuckets(ctx context.Context, args []string) error {
+	for _, target := range args {
+		s, bucket, folder, err := r.open(target)
+		if err != nil {
+			return err
+		}
+		create := s3client.Request{Method: http.MethodPut, Bucket: bucket, Header: http.Header{}}
+		if r.withLock {
+			create.Header.Set("X-Amz-Bucket-Object-Lock-Enabled", "true")
+		}
+		if _, err := s.send(ctx, create); err != nil && !s3client.HasCode(err, "BucketAlreadyOwnedByYou") {
+			return err
+		}
+		var more []s3client.Request
+		if r.withVersioning {
+			more = append(more, s3client.Request{Method: http.MethodPut, Bucket: bucket, Query: "versioning",
+				Data: []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")})
+		}
+		if folder = strings.TrimSuffix(folder, "/"); folder != "" {
+			more = append(more, s3client.Request{Method: http.MethodPut, Bucket: bucket, Key: folder + "/"})
+		}
+		for _, q := range more {
+			if _, err := s.send(ctx, q); err != nil {
+				return err
+			}
+		}
+		if err := say("Bucket created successfully `%s`.", target); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var anonymousAccess = map[string]policy.BucketPolicy{"none": policy.BucketPolicyNone,
+	"private": policy.BucketPolicyNone, "download": policy.BucketPolicyReadOnly,
+	"upload": policy.BucketPolicyWriteOnly, "public": policy.BucketPolicyReadWrite}
+
+// setAnonymous changes the policy of a bucket with the library that mc uses.
+func (r *mcRun) setAnonymous(ctx context.Context, args []string) error {
+	access, ok := anonymousAccess[args[0]]
+	if !ok {
+		return usage("mc anonymous set none|download|upload|public ALIAS/BUCKET[/PREFIX]")
+	}
+	s, bucket, prefix, err := r.open(args[1])
+	if err != nil {
+		return err
+	}
+	q, p := s3client.Request{Method: http.MethodGet, Bucket: bucket, Query: "policy"}, policy.BucketAccessPolicy{}
+	doc, err := s.send(ctx, q)
+	if s3client.HasCode(err, "NoSuchBucketPolicy") {
+		doc, err = []byte(`{"Version":"2012-10-17"}`), nil
+	}
+	if err != nil {
+		return err
+	}
+	d := json.NewDecoder(strings.NewReader(string(doc)))
+	d.DisallowUnknownFields() // the new policy would lack them
+	if err := d.Decode(&p); err != nil {
+		return fault.Wrap(fault.NotSupported, err, "the bucket has a policy that this command cannot change")
+	}
+	p.Statements = policy.SetPolicy(p.Statements, access, bucket, strings.TrimSuffix(prefix, "*"))
+	if q.Method = http.MethodDelete; len(p.Statements) > 0 {
+		q.Method = http.MethodPut
+		if q.Data, err = json.Marshal(p); err != nil {
+			return err
+		}
+	}
+	if _, err := s.send(ctx, q); err != nil {
+		return err
+	}
+	return say("Access permission for `%s` is set to `%s`", args[1], args[0])
+}
+
+// open returns the server of ALIAS/BUCKET/PREFIX.
+func (r *mcRun) open(target string) (s *server, bucket, prefix string, err error) {
+	name, path, _ := strings.Cut(target, "/")
+	a, err := findAlias(name)
+	if err != nil {
+		return nil, "", "", err
+	}
+	if bucket, prefix, _ = strings.Cut(path, "/"); bucket == "" {
+		return nil, "", "", fault.New(fault.Invalid, "%q names no bucket", target)
+	}
+	s, err = r.connect(a)
+	return s, bucket, prefix, err
+}
+
+func say(format string, args ...any) error {
+	_, err := fmt.Fprintln(os.Stdout, escape.Sprintf(format, args...))
+	return err
+}

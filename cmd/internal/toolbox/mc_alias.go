@@ -1,0 +1,115 @@
+package toolbox
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"ostor/internal/base/atomicfile"
+	"ostor/internal/base/pause"
+	"ostor/internal/fault"
+	"ostor/internal/s3client"
+	"ostor/internal/text/parse"
+)
+
+// alias is a server with keys.
+type alias struct{ URL, AccessKey, SecretKey string }
+
+// aliasFile is not the file of the real mc, which may share the directory. Without MC_CONFIG_DIR it
+// is in the one directory that each container can write.
+func aliasFile(name string) string {
+	return filepath.Join(cmp.Or(os.Getenv("MC_CONFIG_DIR"), "/dev/shm/mc"), "alias-"+url.PathEscape(name)+".json")
+}
+
+func (r *mcRun) setAlias(ctx context.Context, args []string) error {
+	name, a := args[0], alias{args[1], args[2], args[3]}
+	s, err := r.connect(a)
+	if err != nil {
+		return err
+	}
+	// Scripts repeat this command until the server is there.
+	_, err = s.send(ctx, s3client.Request{Method: http.MethodGet, Query: "max-buckets=1"})
+	if err != nil && !s3client.HasCode(err, "AccessDenied") {
+		return err
+	}
+	b, err := json.Marshal(a)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(aliasFile(name)), 0o700); err != nil {
+		return err
+	}
+	if err := atomicfile.Replace(aliasFile(name), b, 0o600); err != nil {
+		return err
+	}
+	return say("Added `%s` successfully.", name)
+}
+
+func findAlias(name string) (a alias, err error) {
+	if text := os.Getenv("MC_HOST_" + name); text != "" {
+		scheme, rest, _ := strings.Cut(text, "://")
+		at := strings.LastIndexByte(rest, '@') // mc takes the keys as they are, without escapes
+		a.AccessKey, a.SecretKey, _ = strings.Cut(rest[:max(at, 0)], ":")
+		a.URL = scheme + "://" + rest[at+1:]
+		return a, nil
+	}
+	b, err := parse.ReadFile(aliasFile(name), parse.SettingsLimit)
+	if errors.Is(err, fs.ErrNotExist) {
+		return a, fault.New(fault.NotFound, "there is no alias %q: run mc alias set first", name)
+	}
+	if err != nil {
+		return a, err
+	}
+	return a, json.Unmarshal(b, &a)
+}
+
+// server is the S3 endpoint of an alias.
+type server struct{ client s3client.Client }
+
+func (r *mcRun) connect(a alias) (*server, error) {
+	u, err := url.Parse(a.URL)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return nil, fault.New(fault.Invalid, "the URL of an alias must be like http://localhost:9000")
+	}
+	transport := &http.Transport{ResponseHeaderTimeout: time.Minute,
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: r.insecure}} //nolint:gosec // the user's choice
+	return &server{s3client.Client{Endpoint: url.URL{Scheme: u.Scheme, Host: u.Host}, Send: transport.RoundTrip,
+		Region: r.region, FollowRegion: true,
+		Keys: s3client.Static(s3client.Keys{AccessKey: a.AccessKey, SecretKey: a.SecretKey})}}, nil
+}
+
+// startTime is how long a server may take to listen. Scripts give it a few seconds of sleep.
+const startTime = 10 * time.Second
+
+// send returns the body of a reply. It waits for a server that answers 503, as during an import:
+// the end of a start script would end the container.
+func (s *server) send(ctx context.Context, q s3client.Request) ([]byte, error) {
+	for start, told := time.Now(), false; ; {
+		reply, err := s.client.Do(ctx, q)
+		switch {
+		case err == nil:
+			defer reply.Body.Close()
+			return s3client.ReadText(reply)
+		case errors.Is(err, syscall.ECONNREFUSED) && time.Since(start) < startTime:
+		case !s3client.HasStatus(err, http.StatusServiceUnavailable):
+			return nil, err
+		case !told:
+			told = true
+			fmt.Fprintln(os.Stderr, "mc: waiting:", err)
+		}
+		if err := pause.For(ctx, time.Second/4); err != nil {
+			return nil, err
+		}
+	}
+}

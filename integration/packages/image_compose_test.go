@@ -1,0 +1,111 @@
+//go:build linux
+
+package packages
+
+import (
+	"archive/zip"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"ostor/integration/internal/harness"
+)
+
+// composeStyles are the ways in which public compose files start MinIO. $DIR is a directory of the
+// host that belongs to root. After each, the bucket "box" exists.
+var composeStyles = []struct {
+	like, run, health string
+	setUp             string // runs in a second container, in the place of the image of mc
+	public            bool   // everybody may then read the bucket
+}{
+	{like: "Milvus", health: "curl -f http://localhost:9000/minio/health/live", setUp: makeBox,
+		run: `-e MINIO_ACCESS_KEY=minio -e MINIO_SECRET_KEY=minio123 -v $DIR:/minio_data ` +
+			`$IMAGE minio server /minio_data`},
+	{like: "Loki", health: "curl -f http://localhost:9000/minio/health/live",
+		run: minioRoot + `-e MINIO_UPDATE=off -v $DIR:/data --entrypoint sh $IMAGE -euc ` +
+			`'mkdir -p /data/box && mkdir -p /data/rules && minio server /data'`},
+	{like: "Tempo", health: "mc ready local",
+		run: minioRoot + `-v $DIR:/data --entrypoint sh $IMAGE -euc ` +
+			`'mkdir -p /data/box && /opt/bin/minio server /data --console-address :9001'`},
+	{like: "Outline", health: "curl -f http://localhost:9000/minio/health/live", public: true,
+		run:   minioRoot + `-v $DIR:/data --entrypoint sh $IMAGE -c 'minio server /data'`,
+		setUp: "mc config host add s http://127.0.0.1:9000 minio minio123; mc mb s/box; mc policy set download s/box"},
+	{like: "Supabase", health: "mc ready local", setUp: makeBox,
+		run: minioRoot + `-v $DIR:/data $IMAGE server --console-address :9001 /data`},
+	{like: "Laravel Sail", health: "mc ready local", setUp: makeBox,
+		run: minioRoot + `-v $DIR:/data/minio $IMAGE minio server /data/minio --console-address :8900`},
+	{like: "Plane", health: "mc ready local",
+		run: minioRoot + `-v $DIR:/export --entrypoint /bin/sh $IMAGE -c 'mkdir -p /export/uploads && ` +
+			`minio server /export --console-address :9090 & sleep 0.1 && ` +
+			`mc alias set own http://localhost:9000 minio minio123 && mc mb own/box -p && tail -f /dev/null'`},
+	{like: "Langfuse", health: "mc ready local",
+		run: minioRoot + `-v $DIR:/data --entrypoint sh $IMAGE -c ` +
+			`'mkdir -p /data/box && minio server --address :9000 --console-address :9001 /data'`},
+	{like: "MLflow", health: `bash -c ':> /dev/tcp/127.0.0.1/9000'`, setUp: makeBox,
+		run: `-e MINIO_CONFIG_ENV_FILE=/etc/config.env -v $DIR.env:/etc/config.env -v $DIR:/data $IMAGE server /data`},
+	{like: "Iceberg", public: true,
+		health: "curl -f http://box.minio:9000/one", // the bucket is in the host name
+		run:    minioRoot + `-e MINIO_DOMAIN=minio -v $DIR:/data $IMAGE server /data --console-address :9001`,
+		setUp: "until (/usr/bin/mc alias set s http://127.0.0.1:9000 minio minio123) do sleep 1; done; " +
+			"/usr/bin/mc mb s/box; /usr/bin/mc anonymous set public s/box"},
+	{like: "Bitnami", health: "mc ready local",
+		run: minioRoot + `-e MINIO_DEFAULT_BUCKETS=box -v $DIR:/bitnami/minio/data $IMAGE`},
+}
+
+const makeBox = "mc alias set s http://127.0.0.1:9000 minio minio123 && mc mb --ignore-existing s/box"
+
+// TestImageForMinIO starts the image ostor:minio in each style: on an empty directory, on a drive
+// that MinIO has written, and on that drive again.
+func TestImageForMinIO(t *testing.T) {
+	begin(t)
+	e := newEngine(t)
+	e.run("docker load -i " + built(t, minioImageFile))
+	drive, err := zip.OpenReader("../../internal/miniodrive/testdata/2025.zip")
+	harness.Must(t, err)
+	defer drive.Close()
+	const (
+		names = "--add-host box.minio:127.0.0.1 "
+		key   = "-e MINIO_KMS_SECRET_KEY=key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA= "
+	)
+	for _, c := range composeStyles {
+		for i, name := range []string{"empty", "drive", "drive"} {
+			t.Logf("like %s, start %d", c.like, i+1)
+			dir := e.dir + "/" + strings.ReplaceAll(c.like, " ", "") + name
+			harness.Must(t, os.MkdirAll(dir, 0o755))
+			harness.Must(t, os.WriteFile(dir+".env",
+				[]byte("MINIO_ROOT_USER=minio\nMINIO_ROOT_PASSWORD=minio123\n"), 0o600))
+			if i == 1 {
+				harness.Must(t, os.CopyFS(dir, drive))
+				harness.Must(t, os.RemoveAll(dir+"/.minio.sys/tmp")) // MinIO has stopped long ago
+			}
+			e.run(sandboxed + names + key + "-d " +
+				strings.NewReplacer("$DIR", dir, "$IMAGE", "ostor:minio").Replace(c.run))
+			u := e.awaitHealth()
+			if u.keys = (keys{"minio", "minio123"}); c.setUp != "" && i < 2 {
+				beside := strings.NewReplacer("--name ostor", "--rm", "--network none", "--network container:ostor")
+				e.run(beside.Replace(sandboxed) + "--entrypoint /bin/sh ostor:minio -ec '" + c.setUp + "'")
+			}
+			await(t, "the bucket", func() (string, bool) { return "", u.status("HEAD", "/box") != http.StatusNotFound })
+			if i < 2 {
+				u.put("box", "one")
+			}
+			u.check("box", "one")
+			e.run("docker exec ostor " + c.health)
+			if got := u.status("GET", "/box/one"); (got == http.StatusOK) != c.public ||
+				(u.status("GET", "/audit/dir/blocks") == http.StatusOK) != (i > 0) {
+				t.Errorf("everybody gets %d for the new object, or a wrong answer for that of MinIO", got)
+			}
+			e.remove()
+		}
+	}
+	contains(t, onHost(t, "ls", "-A", e.dir+"/Supabasedrive"), ".minio.sys\n.ostor.sys\naudit\nhistory\n")
+}
+
+// status returns the status of a request without a signature.
+func (u user) status(method, path string) int {
+	u.Helper()
+	reply, err := harness.Request{Method: method, URL: "http://" + u.address + path}.Send(u.Context(), u.network)
+	harness.Must(u, err)
+	return reply.Status
+}
