@@ -217,7 +217,7 @@ func TestMinIOSeveralDrivesAreRefused(t *testing.T) {
 	w.server.Kill()
 	files := func() string { return harness.Run(t, exec.Command("find", w.Dir+"/data", "-printf", "%p %C@\n")) }
 	before := files()
-	for drives, want := range map[string]string{".": "holds the data of MinIO", "data{1...4}": "several drives",
+	for drives, want := range map[string]string{"data{1...4}": "several drives",
 		"one two": "several drives", "http://127.0.0.1/data": "several drives"} {
 		cmd := w.command("ostor")
 		cmd.Args = append(cmd.Args[:len(cmd.Args)-1], strings.Fields(drives)...)

@@ -81,13 +81,14 @@ func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
 	}
 	v.objectKey = objectKey
 	const md5Digits = 32
-	switch sealedETag, err := hex.DecodeString(v.ETag); {
-	case err != nil || len(v.ETag) <= md5Digits: // that of an upload in parts is not sealed
+	switch {
+	case len(v.ETag) <= md5Digits, strings.Contains(v.ETag, "-"): // that of an upload in parts is not sealed
 	case method == "SSE-KMS":
 		v.ETag = v.ETag[len(v.ETag)-md5Digits:]
 	default:
+		sealedETag, _ := hex.DecodeString(v.ETag) // unseal fails with wrong bytes
 		etag, err := unseal(mac(objectKey, []byte("SSE-etag")), sealedETag)
-		if err != nil {
+		if err != nil || len(etag) == 0 {
 			return damaged("its ETag cannot be unsealed")
 		}
 		v.ETag = hex.EncodeToString(etag)
