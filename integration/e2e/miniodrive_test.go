@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -291,6 +293,70 @@ func TestMinIODriveKilled(t *testing.T) {
 			w.do("cp s/many/3/parts-3 got")
 			harness.Run(t, exec.Command("cmp", w.Dir+"/got", w.Dir+"/parts"))
 		})
+	}
+}
+
+// TestMinIOObjectsElsewhere has drives whose bytes are in a tier, and on other drives.
+func TestMinIOObjectsElsewhere(t *testing.T) {
+	t.Parallel()
+	tier, w := newTwin(t).start("minio"), newTwin(t).start("minio", "MINIO_SCANNER_SPEED=fastest")
+	tier.do("mb s/cold")
+	w.do("mb s/box", "cp src/a.txt s/box/here", "ilm tier add minio s COLD --bucket cold --endpoint http://"+
+		tier.Address+" --access-key "+tier.Keys.AccessKey+" --secret-key "+tier.Keys.SecretKey,
+		"ilm rule add s/box --prefix old --transition-days 0 --transition-tier COLD",
+		"cp src/a.txt s/box/old", "cp src/a.txt s/box/old-and-deleted")
+	harness.Within(patience).Until(t, "the transitions", func() bool {
+		return strings.Count(harness.Run(t, w.mc("ls s/box")), "COLD") == 2
+	})
+	tier.stop() // so the deleted version stays in xl.meta
+	w.do("rm s/box/old-and-deleted")
+	w.stop()
+	w.refuses(`box/old: not copied: its bytes are in the tier \"COLD\"`)
+	w.refuses("1 item of")
+	w.start("ostor", "OSTOR_IMPORT_SKIP=true")
+	got := harness.Run(t, w.mc("ls --versions s/box"))
+	if strings.Count(got, "\n") != 1 || !strings.Contains(got, "here") {
+		t.Errorf("the bucket has\n%s", got)
+	}
+
+	set := newTwin(t)
+	cmd := set.command("minio")
+	cmd.Args[len(cmd.Args)-1] += "{1...4}"
+	set.server = harness.Start(t, cmd, syscall.SIGTERM)
+	awaitHealth(t, "http://"+set.Address+"/minio/health/cluster")
+	set.stop()
+	harness.Must(t, os.Rename(set.Dir+"/data2", set.Dir+"/data"))
+	set.refuses("one of the 4 drives of an erasure set", "--import-skip")
+}
+
+// TestMinIOEvents sets a rule with mc, and looks at what a webhook gets.
+func TestMinIOEvents(t *testing.T) {
+	t.Parallel()
+	bodies := make(chan string, 100)
+	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if b, _ := io.ReadAll(r.Body); len(b) > 0 {
+			bodies <- string(b)
+		}
+	}))
+	defer hook.Close()
+	for _, name := range []string{"minio", "ostor"} {
+		w := newTwin(t).start(name, "MINIO_NOTIFY_WEBHOOK_ENABLE_BILLING=on",
+			"MINIO_NOTIFY_WEBHOOK_ENDPOINT_BILLING="+hook.URL)
+		if name == "ostor" {
+			cmd := w.command(name)
+			cmd.Args = []string{cmd.Path, "admin", "add-target", w.Dir + "/data", "-n", "BILLING", "--url", hook.URL}
+			harness.Run(t, cmd)
+		}
+		w.do("mb s/box", "event add s/box arn:minio:sqs::BILLING:webhook --prefix dir/", "cp src/a.txt s/box/dir/ü")
+		const want = `{"EventName":"s3:ObjectCreated:Put","Key":"box/dir/ü","Records":[{`
+		select {
+		case got := <-bodies:
+			if !strings.HasPrefix(got, want) || !strings.Contains(got, `"eventName":"s3:ObjectCreated:Put"`) {
+				t.Errorf("%s sends %s", name, got)
+			}
+		case <-time.After(patience):
+			t.Errorf("%s sends nothing", name)
+		}
 	}
 }
 

@@ -180,9 +180,6 @@ func copyBuckets(ctx context.Context, out, errOut io.Writer, m *migrate.Migratio
 		}
 	}
 	printLine(out, o.json, "report", r, describeReport(&r, o.dryRun))
-	if o.dryRun {
-		return nil
-	}
 	return complete(&r)
 }
 

@@ -21,8 +21,8 @@ func OfDrive(ctx context.Context, d *miniodrive.Drive) (*iam.Export, error) {
 	return iam.Of(users)
 }
 
-// CopyQuotas gives the copied buckets of a drive their quotas. It follows the copy, because a
-// bucket may be above its quota. send needs the keys of a system account.
+// CopyQuotas gives the copied buckets of a drive their quotas, unless they have one. It follows the
+// copy, because a bucket may be above its quota. send needs the keys of a system account.
 func CopyQuotas(ctx context.Context, m *migrate.Migration, d *miniodrive.Drive, send admin.Sender) error {
 	names, err := m.BucketNames(ctx)
 	if err != nil {
@@ -36,7 +36,15 @@ func CopyQuotas(ctx context.Context, m *migrate.Migration, d *miniodrive.Drive, 
 		if b.Quota <= 0 {
 			continue
 		}
-		_, _, err = admin.Call[admin.Bucket](ctx, send, http.MethodPatch, "/buckets/"+url.PathEscape(name), "",
+		path := "/buckets/" + url.PathEscape(name)
+		present, _, err := admin.Call[admin.Bucket](ctx, send, http.MethodGet, path, "", nil)
+		if err != nil {
+			return err
+		}
+		if present.Limits.QuotaBytes != nil {
+			continue
+		}
+		_, _, err = admin.Call[admin.Bucket](ctx, send, http.MethodPatch, path, "",
 			admin.BucketChange{Limits: limits.Change{"quotaBytes": new(float64(b.Quota))}})
 		if err != nil {
 			return err
