@@ -63,7 +63,15 @@ func TestMinIODrive(t *testing.T) {
 			if log := w.server.Log(); strings.Contains(log, "different from MinIO") {
 				t.Errorf("the import has findings:\n%s", log)
 			}
-			sameAnswers(t, w.answers(keys), want)
+			got := w.answers(keys)
+			// Until early 2024, MinIO stores the checksum of an upload in parts, but does not show
+			// it.
+			if !slices.ContainsFunc(want, partsChecksum.MatchString) && program != minioProgram(t, "minio") {
+				for i := range got {
+					got[i] = partsChecksum.ReplaceAllString(got[i], `""`)
+				}
+			}
+			sameAnswers(t, got, want)
 			w.wants("quota info s/audit", "1.0 GiB")
 			w.do("rb --force s/empty", "cp src/a.txt s/audit/later")
 			w.stop()
@@ -87,6 +95,8 @@ func TestMinIODrive(t *testing.T) {
 		})
 	}
 }
+
+var partsChecksum = regexp.MustCompile(`"\S+==-2"`)
 
 func (w *twin) stop() {
 	w.t.Helper()
@@ -146,7 +156,7 @@ func (w *twin) fillDrive() (keys []string) {
 	for _, up := range []struct {
 		bucket, key string
 		sum         types.ChecksumAlgorithm
-	}{{"audit", "gaps.txt", ""}, {"secret", "gaps.txt", ""}, {"audit", "gaps", types.ChecksumAlgorithmCrc32c}} {
+	}{{"audit", "gaps.txt", ""}, {"secret", "gaps.txt", ""}, {"secret", "gaps", types.ChecksumAlgorithmCrc32c}} {
 		begun, err := c.CreateMultipartUpload(t.Context(), &awss3.CreateMultipartUploadInput{Bucket: &up.bucket,
 			Key: &up.key, ChecksumAlgorithm: up.sum})
 		harness.Must(t, err)
