@@ -87,8 +87,8 @@ packages() {
 
 # images ARCH makes the image, and the one that takes the place of MinIO's.
 images() {
-  local same=(-arch "$1" -version "${VERSION#v}" -licences "$work/$1/copyright") name=dist/ostor-$PACKAGE_VERSION-image
-  "$BIN/image" "${same[@]}" -tags "$tags,latest" -o "$name-$1.tar" "$work/$1/ostor"
+  local same=(-arch "$1" -version "${VERSION#v}" -licences "$work/$1/copyright") name=dist/ostor-$PACKAGE_VERSION
+  "$BIN/image" "${same[@]}" -tags "$tags,latest" -o "$name-image-$1.tar" "$work/$1/ostor"
   "$BIN/image" "${same[@]}" -minio -tags "${tags//,/-minio,}-minio,minio" -o "$name-minio-$1.tar" "$work/$1/ostor"
 }
 

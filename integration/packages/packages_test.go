@@ -25,7 +25,7 @@ var (
 	debFile        = "ostor_*_" + runtime.GOARCH + ".deb"
 	rpmFile        = "ostor-*." + rpmArch + ".rpm"
 	tarballFile    = "ostor-*-linux-" + runtime.GOARCH + ".tar.gz"
-	minioImageFile = "ostor-*-image-minio-" + runtime.GOARCH + ".tar"
+	minioImageFile = "ostor-*-minio-" + runtime.GOARCH + ".tar"
 	imageFile      = "ostor-*-image-" + runtime.GOARCH + ".tar"
 
 	rpmArch = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[runtime.GOARCH]
