@@ -309,3 +309,15 @@ func TestRemove(t *testing.T) {
 		t.Errorf("left are %q and %v: %v", left, all, err)
 	}
 }
+
+func TestRootKeys(t *testing.T) {
+	t.Parallel()
+	for _, config := range []string{`{"version":"33","credential":{"accessKey":"name","secretKey":"secret"}}`,
+		`{"credentials":{"_":[{"key":"access_key","value":"name"},{"key":"secret_key","value":"secret"}]}}`} {
+		d := &Drive{Dir: t.TempDir(), Format: FS}
+		write(t, d.Dir, map[string]string{SystemDir + "/config/config.json": config})
+		if name, secret, err := d.RootKeys(); name != "name" || secret != "secret" || err != nil {
+			t.Errorf("%s: got %q, %q, %v", config, name, secret, err)
+		}
+	}
+}
