@@ -293,6 +293,24 @@ func TestFolder(t *testing.T) {
 	}
 }
 
+// Removing a key through a link would take the files of the key to which the link leads.
+func TestLinkedKeys(t *testing.T) {
+	t.Parallel()
+	dir := unpack(t, "2025")
+	write(t, dir, map[string]string{"audit/file": ""})
+	must(t, errors.Join(os.Symlink("a", dir+"/audit/to-key"), os.Symlink("dir", dir+"/audit/to-folder"),
+		os.Symlink("file", dir+"/audit/to-file")))
+	all := keys(t, open(t, dir, Options{KMSKey: testKey}), "audit")
+	for name, want := range map[string]bool{"a": false, "dir/empty": false, "to-key": true, "to-folder/empty": true} {
+		if k := all[name]; k == nil || k.Linked != want {
+			t.Errorf("%s: got %+v, want Linked %v", name, k, want)
+		}
+	}
+	if all["file"] != nil || all["to-file"] != nil {
+		t.Error("a file counts as a key")
+	}
+}
+
 func TestRemove(t *testing.T) {
 	t.Parallel()
 	d := open(t, unpack(t, "2025"), Options{KMSKey: testKey})

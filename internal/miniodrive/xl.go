@@ -19,7 +19,12 @@ const (
 // loadXL looks at a name in a drive of the format XL. Keys and folders are both directories, and
 // MinIO ignores all other files.
 func (w *walk) loadXL(f folder, name string) (n node, err error) {
-	dir, err := openRaw(unix.AT_FDCWD, f.path+"/"+name, f.path+"/"+name, unix.O_DIRECTORY)
+	path := f.path + "/" + name
+	dir, err := openRaw(unix.AT_FDCWD, path, path, unix.O_DIRECTORY|unix.O_NOFOLLOW)
+	isLink := errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP) // or a file, which fails again
+	if isLink {
+		dir, err = openRaw(unix.AT_FDCWD, path, path, unix.O_DIRECTORY)
+	}
 	if errors.Is(err, unix.ENOTDIR) {
 		return n, nil
 	}
@@ -34,7 +39,7 @@ func (w *walk) loadXL(f folder, name string) (n node, err error) {
 		}
 	}
 	if n.key != nil {
-		n.key.Linked = f.linked
+		n.key.Linked = f.linked || isLink
 		hasMore, err := dir.hasOthers(func(name string) bool {
 			return name == metaFile || slices.Contains(n.key.rest, dir.name+"/"+name)
 		})
@@ -42,11 +47,7 @@ func (w *walk) loadXL(f folder, name string) (n node, err error) {
 			return n, err
 		}
 	}
-	st, err := os.Lstat(dir.name)
-	if err != nil {
-		return n, err
-	}
-	n.inside, err = w.enter(f, name, st.Mode()&fs.ModeSymlink != 0)
+	n.inside, err = w.enter(f, name, isLink)
 	return n, err
 }
 
