@@ -15,6 +15,7 @@ import (
 	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/controlplane"
+	"ostor/gateway/internal/downloads"
 	"ostor/gateway/internal/held"
 	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/internal/readiness"
@@ -60,6 +61,7 @@ type Gateway struct {
 
 	// What the operations work with.
 	content     *content.Store
+	downloads   *downloads.Table
 	keys        *objectkey.Keyring
 	intents     *intent.Journal
 	bucketLocks bucketLocks
@@ -116,8 +118,10 @@ func New(o Options) (*Gateway, error) {
 	if g.metrics, err = newMetrics(o.Metrics, g.admission.queue, g.admission.held); err != nil {
 		return nil, err
 	}
+	g.downloads = downloads.New(g.topology, o.HoldFor)
 	g.content = content.New(content.Options{
 		Topology: g.topology, Clock: g.clock, Logger: g.log, EmbedBytes: o.EmbedBytes, HashBytes: memory / 32,
+		Downloads: g.downloads,
 		Spool: spool.New(spool.Options{Memory: cmp.Or(o.SpoolMemory, memory/4), Dir: o.SpoolDir,
 			Logger: g.log, Lost: g.metrics.unspooled.Inc})})
 	g.buckets.counts = &g.metrics.buckets

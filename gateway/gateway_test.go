@@ -205,6 +205,21 @@ func TestReplacedWhileRead(t *testing.T) {
 	s.want(410, "ContentLost", ask{method: "PUT", target: "/box/copy", header: []string{"X-Amz-Copy-Source: box/key"}})
 }
 
+// TestAlwaysReplacedIsNotLost replaces an object between each lookup and its read.
+func TestAlwaysReplacedIsNotLost(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1)
+	s.want(200, "", ask{method: "PUT", target: "/box"})
+	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "old"})
+	s.cluster.onRead = func(cluster.Link) error {
+		s.want(200, "", ask{method: "PUT", target: "/box/key", body: "newer"})
+		return nil
+	}
+	s.want(503, "ServiceUnavailable", ask{method: "GET", target: "/box/key"})
+	s.want(503, "ServiceUnavailable",
+		ask{method: "PUT", target: "/box/copy", header: []string{"X-Amz-Copy-Source: box/key"}})
+}
+
 // TestPartsReplacedWhileRead replaces a multipart object twice, each time between the lookup and
 // the read.
 func TestPartsReplacedWhileRead(t *testing.T) {

@@ -257,7 +257,7 @@ func (g *Gateway) withSource(ctx context.Context, c *call, src *copySource, use 
 			return err
 		}
 		if try == readTries {
-			return contentLost(err)
+			return g.missingContent(ctx, src.target.bucket.ID, &e, err)
 		}
 	}
 }

@@ -59,14 +59,11 @@ func (g *Gateway) getObject(c *call) error {
 		} else {
 			err = g.sendPage(ctx, c, &e, data)
 		}
-		if err == nil || c.w.begun() || fault.KindOf(err) != fault.NotFound || try == readTries {
-			if err != nil && fault.KindOf(err) == fault.NotFound {
-				return contentLost(err)
-			}
+		if err == nil || fault.KindOf(err) != fault.NotFound {
 			return err
 		}
-		if try > 1 && e.Version == last { // not replaced, so its content is lost
-			return contentLost(err)
+		if c.w.begun() || try == readTries || try > 1 && e.Version == last {
+			return g.missingContent(ctx, c.bkt.ID, &e, err)
 		}
 		last = e.Version
 		c.clearHeaders()

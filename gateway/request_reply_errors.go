@@ -13,6 +13,7 @@ import (
 	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/controlplane"
 	"ostor/gateway/s3"
+	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/text/escape"
@@ -68,10 +69,18 @@ func errorFor(err error) *s3.Error {
 	return s3.ErrInternalError
 }
 
-// contentLost returns the error for an object that has a name, but whose bytes are lost
-// (docs/recovery.md). Its status is not 5xx, because clients would repeat the request.
-func contentLost(err error) error {
-	return fault.Wrap(fault.Corrupt, errors.Join(s3.ErrContentLost, err), "an object has lost its content")
+// missingContent returns the error for a version whose bytes were not found. They are lost only if
+// the version still exists (docs/recovery.md). The status for that is not 5xx, because clients
+// would repeat the request.
+func (g *Gateway) missingContent(ctx context.Context, bucket cluster.BucketID, e *cluster.Entry, cause error) error {
+	_, err := g.content.LookupAgain(ctx, bucket, e)
+	switch {
+	case err == nil:
+		return fault.Wrap(fault.Corrupt, errors.Join(s3.ErrContentLost, cause), "an object has lost its content")
+	case fault.KindOf(err) == fault.NotFound:
+		return fault.New(fault.Unavailable, "the object was replaced or deleted, and freed while it was read")
+	}
+	return err
 }
 
 func invalidArgument(message string) *s3.Error { return s3.ErrInvalidArgument.With(message) }

@@ -70,5 +70,6 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	failed := s.conns.Wait()
 	s.jobs.stop(ctx)
 	s.gateway.content.Wait(ctx)
+	s.gateway.downloads.Close(ctx)
 	return errors.Join(err, failed)
 }

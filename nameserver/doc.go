@@ -20,8 +20,9 @@
 //   - The id of a version is the owner's generation and a counter. It is assigned while the batch
 //     is built. So versions are in the order of their commits, and clocks do not matter.
 //   - The bytes of an object are deleted only when the removal of its name is durable, GarbageDelay
-//     has passed, and the collector has found that nothing refers to them. Their link stays in the
-//     garbage queue until the object server has confirmed the deletion.
+//     has passed, no gateway lists them as a download, and the collector has found that nothing
+//     refers to them. Their link stays in the garbage queue until the object server has confirmed
+//     the deletion.
 //   - No request makes the server panic. Requests may come from other processes, so every field is
 //     checked first.
 //
@@ -40,10 +41,10 @@
 // slotTable.change, collector.pass, indexer.pass and changeLog.walking come first, and never
 // together. Only slotTable.sweeping comes before slotTable.change. The store's write lock, which
 // Update holds, comes second. The mutexes of guardIndex, sealIndex, refusedIndex, changedKeys,
-// suspectedOrphans, rateTable, collector and changeLog come last: they never nest, and no I/O
-// happens under them. The three indexes and the backoff of object servers are hints in memory, and
-// the store decides. cut.mu comes before the write lock, and journal.mu, feed.mu and cutTable.mu
-// last.
+// suspectedOrphans, rateTable, downloadTable, collector and changeLog come last: they never nest,
+// and no I/O happens under them. The three indexes and the backoff of object servers are hints in
+// memory, and the store decides. cut.mu comes before the write lock, and journal.mu, feed.mu and
+// cutTable.mu last.
 //
 // # Where to start reading
 //

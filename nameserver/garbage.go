@@ -28,6 +28,9 @@ func (s *Server) enqueue(tx *store.Tx, server cluster.ServiceID, g table.Garbage
 // delayMs returns GarbageDelay in milliseconds.
 func (s *Server) delayMs() int64 { return s.opts.GarbageDelay.Milliseconds() }
 
+// collectsAtOnce reports whether GarbageDelay is too short to wait for anything.
+func (s *Server) collectsAtOnce() bool { return s.opts.GarbageDelay < time.Second }
+
 // isDue reports whether the collector may process an entry. No entry can be due later than the
 // delay from now. If one is, the clock was set back after it was queued, and the entry is processed
 // too: otherwise it might wait for years. One hour allows for small changes of the clock.
@@ -38,6 +41,8 @@ func (s *Server) isDue(due, now int64) bool {
 // collector is the state of garbage collection.
 type collector struct {
 	pass chan struct{} // lock, capacity 1: held by the pass that runs; locked before everything else
+	// byHand says that this pass is one of CollectNow. It is guarded by pass.
+	byHand bool
 
 	mu sync.Mutex
 	// abandoned has the links whose guards have ended in this generation without a name, until

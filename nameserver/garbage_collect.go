@@ -28,11 +28,12 @@ const (
 // they were added.
 func (s *Server) garbageJob() worker.Job {
 	busy, idle := time.Second, idlePoll
-	if s.opts.GarbageDelay < time.Second {
+	if s.collectsAtOnce() {
 		busy, idle = 20*time.Millisecond, 20*time.Millisecond
 	}
 	return worker.Job{Name: "garbage", First: busy, Log: s.log, Warning: "cannot delete garbage, will retry",
 		Run: func(ctx context.Context) (time.Duration, error) {
+			s.downloads.dropExpired()
 			n, err := s.collectDue(ctx, false)
 			if n > 0 {
 				return busy, err
@@ -50,7 +51,8 @@ func (s *Server) garbageJob() worker.Job {
 }
 
 // CollectNow ends expired guards, and processes all garbage that is due. It also calls object
-// servers that have failed a short time ago. It is for tests and administrators.
+// servers that have failed a short time ago, and waits for no download. It is for tests and
+// administrators.
 func (s *Server) CollectNow(ctx context.Context) error {
 	if err := s.expireNow(ctx); err != nil {
 		return err
@@ -61,8 +63,7 @@ func (s *Server) CollectNow(ctx context.Context) error {
 
 // collectDue makes one pass over the queue, and returns how many entries it has removed. When an
 // object server fails, its entries stay in the queue, and the others are still processed.
-// ignoreBackoff includes servers that have failed a short time ago.
-func (s *Server) collectDue(ctx context.Context, ignoreBackoff bool) (int, error) {
+func (s *Server) collectDue(ctx context.Context, byHand bool) (int, error) {
 	if s.Unconfirmed() != nil {
 		return 0, nil // a lost name may be found again, and need an object in the queue
 	}
@@ -71,6 +72,7 @@ func (s *Server) collectDue(ctx context.Context, ignoreBackoff bool) (int, error
 	}
 	s.gc.pass <- struct{}{}
 	defer func() { <-s.gc.pass }()
+	s.gc.byHand = byHand
 	n, err := s.expandDue(ctx)
 	if err != nil {
 		return n, err
@@ -86,7 +88,7 @@ func (s *Server) collectDue(ctx context.Context, ignoreBackoff bool) (int, error
 		slots = make(chan struct{}, collectServers)
 	)
 	for _, id := range servers {
-		if !ignoreBackoff && s.gc.isPaused(id, time.Now()) {
+		if !byHand && s.gc.isPaused(id, time.Now()) {
 			continue
 		}
 		slots <- struct{}{}
@@ -137,6 +139,15 @@ func (q *queueEntry) link(server cluster.ServiceID) cluster.Link {
 
 // dueEntries returns up to limit entries of an object server that are due, the oldest first.
 func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int) (due []queueEntry, err error) {
+	var downloads downloadSet
+	if !s.gc.byHand {
+		if s.awaitsLists() {
+			return nil, nil
+		}
+		if s.checkRefused(r, server) == nil {
+			downloads = s.downloads.running()
+		}
+	}
 	now, cuts := s.now(), s.cuts.all()
 	prefix := table.GarbagePrefix(server)
 	it := r.Iter(prefix, table.Successor(prefix))
@@ -153,7 +164,9 @@ func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int) (due 
 		if !s.isDue(g.Due, now) || slices.ContainsFunc(cuts, func(c *cut) bool { return c.holds(it.Key()) }) {
 			break // entries are almost sorted by time
 		}
-		due = append(due, queueEntry{storeKey: bytes.Clone(it.Key()), Garbage: g})
+		if !downloads.needs(&g, now) {
+			due = append(due, queueEntry{storeKey: bytes.Clone(it.Key()), Garbage: g})
+		}
 	}
 	return due, it.Err()
 }

@@ -45,6 +45,7 @@ type Server struct {
 	changes      changeLog
 	feed         feed
 	cuts         cutTable
+	downloads    downloadTable
 	journal      journal
 	completeness atomic.Pointer[completeness]
 
@@ -89,7 +90,7 @@ type Options struct {
 	NamesLost bool
 
 	// GarbageDelay is the time between the removal of a name and the deletion of its bytes, so that
-	// running reads can finish. 0 = 60 s, negative = none.
+	// running reads can finish, or ask for more time (KeepDownloads). 0 = 60 s, negative = none.
 	GarbageDelay time.Duration
 	// Clock is used for deadlines and delays, never for order. nil = time.Now
 	Clock func() time.Time
@@ -179,6 +180,7 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 	if err := s.Unconfirmed(); err != nil {
 		s.log.Warn("garbage collection is paused", logkey.Error, err)
 	}
+	s.downloads.init()
 	s.run, s.stop = context.WithCancel(context.Background())
 	s.startJobs()
 	return s, nil

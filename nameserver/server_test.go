@@ -25,6 +25,7 @@ const testDir = "services/0800000000000000"
 type testOwner struct {
 	generation, prior uint64
 	lost              atomic.Bool
+	lapsed            atomic.Pointer[time.Time] // when its last lapse ended
 }
 
 func (o *testOwner) Generation() uint64       { return o.generation }
@@ -35,6 +36,11 @@ func (o *testOwner) Check() error {
 		return fault.New(fault.Stale, "lost")
 	}
 	return nil
+}
+
+func (o *testOwner) LapsedWithin(d time.Duration) bool {
+	at := o.lapsed.Load()
+	return at != nil && time.Since(*at) < d
 }
 
 // clock is a clock that only the test moves.

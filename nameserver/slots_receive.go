@@ -331,6 +331,7 @@ func (s *Server) takeSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 	}
 	names := *s.completeness.Load()
 	names.sinceMs = max(names.sinceMs, m.Since)
+	s.downloads.expectLists()
 	err := s.changeSlots(ctx, func(tx *store.Tx, st *slotState) error {
 		if err := s.applyEntries(tx, m, move); err != nil {
 			return err

@@ -200,9 +200,9 @@ func tableParts(r reader, bucket cluster.BucketID, key string, tableID cluster.O
 	return parts, err
 }
 
-// Parts implements [cluster.NameServer]. It returns fault.NotFound when the table does not exist,
-// and no parts when offset is at or after the end. With offset 0 the first part is included, even
-// if it is empty.
+// Parts implements [cluster.NameServer]. It returns fault.NotFound when the table or its part at
+// offset is gone, and no parts when offset is at or after the end. With offset 0 the first part is
+// included, even if it is empty.
 func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string, tableID cluster.ObjectID, offset int64,
 	limit int) (parts []cluster.Part, err error) {
 	if err := checkName(bucket, key); err != nil {
@@ -218,11 +218,16 @@ func (s *Server) Parts(ctx context.Context, bucket cluster.BucketID, key string,
 		if err := s.checkKey(snap, bucket, key); err != nil {
 			return err
 		}
-		if parts, err = partsFrom(snap, bucket, key, tableID, offset, limit); err != nil || len(parts) > 0 {
+		if parts, err = partsFrom(snap, bucket, key, tableID, offset, limit); err != nil {
 			return err
 		}
-		empty, err := isEmpty(snap, table.TablePrefix(bucket, key, tableID))
-		if err == nil && empty {
+		var gone bool
+		if len(parts) > 0 {
+			gone = parts[0].Offset > offset // the collector removes a table in steps, from its beginning
+		} else {
+			gone, err = isEmpty(snap, table.TablePrefix(bucket, key, tableID))
+		}
+		if err == nil && gone {
 			err = fault.New(fault.NotFound, "no part table %s of %q", tableID, key)
 		}
 		return err

@@ -37,11 +37,14 @@ func (l *Lease) await(ctx context.Context) error {
 }
 
 // Lapsed reports whether Check would wait now. It does not wait itself, and permits no reply.
-func (l *Lease) Lapsed() bool {
+func (l *Lease) Lapsed() bool { return l.LapsedWithin(0) }
+
+// LapsedWithin is like Lapsed, and also reports a lapse that has ended less than d ago.
+func (l *Lease) LapsedWithin(d time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.noticeDeadlineLocked()
-	return l.lapse != nil
+	return l.lapse != nil || l.wentOn != 0 && l.opts.Clock.Now()-l.wentOn < d
 }
 
 // Hurry says that the process wants to stop. From then on a lapse that lasts for longer than

@@ -107,6 +107,10 @@ func TestStallIsAPause(t *testing.T) {
 		if err := <-result; err != nil || len(s.lost) > 0 {
 			t.Errorf("Check: %v; OnLost was called %d times", err, len(s.lost))
 		}
+		time.Sleep(time.Minute)
+		if s.LapsedWithin(time.Minute) || s.LapsedWithin(2*time.Minute) != (pause >= Default.Validity()) {
+			t.Error("LapsedWithin is wrong a minute after the stall")
+		}
 	})
 }
 

@@ -142,8 +142,9 @@ type Lease struct {
 	deadline atomic.Int64 // on Clock; the lease is valid before it. endedAt once ownership has ended
 
 	mu       sync.Mutex
-	ended    error  // why ownership ended, nil while it lasts
-	lapse    *lapse // nil while the lease is valid, and after its end
+	ended    error         // why ownership ended, nil while it lasts
+	lapse    *lapse        // nil while the lease is valid, and after its end
+	wentOn   time.Duration // on Clock, when the last lapse ended; 0 = there was none
 	hurried  bool
 	watchdog *time.Timer // calls watchDeadline
 	onLost   func(error) // nil until Acquire succeeds
@@ -278,6 +279,7 @@ func (l *Lease) renew() error {
 	l.watchdog.Reset(deadline - now)
 	if l.lapse != nil {
 		l.endLapseLocked()
+		l.wentOn = now
 		l.opts.Logger.Info("lease goes on, nobody took the service over", logkey.Generation, l.claim.generation,
 			logkey.Duration, lapsedFor.Round(time.Millisecond).String())
 	}

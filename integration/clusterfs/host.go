@@ -50,13 +50,11 @@ func (h *host) run(limit time.Duration, name string, args ...string) (string, er
 
 func (h *host) address() string { return fmt.Sprintf("%s:%d", h.machine.ip(), 9001+h.number) }
 
-const garbageDelay = time.Second
-
 // start runs the agent until down is called.
 func (h *host) start() {
 	off, ended := make(chan struct{}), make(chan struct{})
 	h.off, h.ended = off, ended
-	args := h.on("--gateway", h.address(), "--garbage-delay", garbageDelay.String(), "--log", "info")
+	args := h.on("--gateway", h.address(), "--garbage-delay", "1s", "--log", "info")
 	args = append(args, h.holdFor...)
 	if h.tls != nil {
 		args = slices.Concat(args, h.tls, []string{"--rpc", h.machine.ip() + ":2530"})
@@ -184,7 +182,6 @@ func startCluster(fs *filesystem, cfg *config, log *os.File) (*cluster, error) {
 		}
 		load.Endpoints = append(load.Endpoints, "http://"+h.address())
 	}
-	load.GarbageDelay = garbageDelay
 	c.load, err = workload.New(context.Background(), load)
 	return c, err
 }

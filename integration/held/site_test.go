@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package held kills and freezes a name server under a gateway, each in a process of its own.
+// Package held kills and freezes servers under a gateway, each in a process of its own.
 // Clients that never retry must get their replies, and others must not feel that thousands wait.
 package held
 
@@ -30,6 +30,8 @@ type site struct {
 	t         testing.TB
 	bin, dir  string
 	volume    harness.Volume
+	settings  []string // variables of all programs
+	objects   *harness.Process
 	names     []*harness.Process
 	gateway   *harness.Process
 	endpoint  string
@@ -38,16 +40,17 @@ type site struct {
 	transport *http.Transport
 }
 
-func newSite(t testing.TB, names int) *site {
+func newSite(t testing.TB, names int, settings ...string) *site {
 	t.Helper()
 	bin, err := programs.Build("ostor/cmd/...")
 	harness.Must(t, err)
-	s := &site{t: t, bin: bin, dir: harness.ShortDir(t), transport: &http.Transport{MaxIdleConnsPerHost: 64}}
+	s := &site{t: t, bin: bin, dir: harness.ShortDir(t), settings: settings,
+		transport: &http.Transport{MaxIdleConnsPerHost: 64}}
 	t.Cleanup(s.transport.CloseIdleConnections)
 	harness.Must(t, os.Mkdir(s.path("mount"), 0o700))
 	s.volume = harness.VolumeIn(t,
 		harness.Run(t, s.command("ostor", "init", s.path("mount"), "--ns", fmt.Sprint(names), "--json")))
-	s.start("ostor-os", "--service", s.volume.ObjectServers[0])
+	s.startObjects()
 	for _, id := range s.volume.NameServers {
 		s.names = append(s.names, s.start("ostor-ns", "--service", id))
 	}
@@ -77,6 +80,7 @@ func (s *site) command(program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(filepath.Join(s.bin, program), args...)
 	cmd.Env = append(os.Environ(), "OSTOR_MOUNT="+s.path("mount"), "OSTOR_LOCAL_DIR="+s.path("local"),
 		"OSTOR_RUN_DIR="+s.path("run"), "OSTOR_PROFILE=safe")
+	cmd.Env = append(cmd.Env, s.settings...)
 	return harness.EndWithParent(cmd, syscall.SIGKILL)
 }
 
@@ -85,6 +89,11 @@ func (s *site) start(program string, args ...string) *harness.Process {
 	p := harness.Start(s.t, s.command(program, args...), syscall.SIGKILL)
 	p.Ready(s.t, "ready", patience)
 	return p
+}
+
+func (s *site) startObjects() {
+	s.t.Helper()
+	s.objects = s.start("ostor-os", "--service", s.volume.ObjectServers[0], "--metrics", "unix:"+s.path("os-metrics"))
 }
 
 func (s *site) user(email string) harness.Keys {
@@ -122,9 +131,11 @@ func (s *site) want(status int, q harness.Request) harness.Reply {
 }
 
 // metric returns the sum of the series of one of the gateway's metrics.
-func (s *site) metric(name string) (sum float64) {
+func (s *site) metric(name string) float64 { return s.metricAt(s.metrics, name) }
+
+func (s *site) metricAt(socket, name string) (sum float64) {
 	s.t.Helper()
-	text, err := harness.Metrics(s.metrics)
+	text, err := harness.Metrics(socket)
 	harness.Must(s.t, err)
 	for _, m := range regexp.MustCompile(`(?m)^`+name+`(?:\{.*\})? (\S+)$`).FindAllStringSubmatch(text, -1) {
 		v, err := strconv.ParseFloat(m[1], 64)

@@ -13,7 +13,8 @@
 //     left. A method that fails drops the guards that it made or was given.
 //   - Bytes are encrypted before they leave the process when the [Target] has a cipher key.
 //   - A read follows bytes that move to another object server meanwhile. It waits while its server
-//     fetches damaged bytes from a backup.
+//     fetches damaged bytes from a backup. It goes on when its version is replaced or deleted
+//     (package downloads).
 //   - A write whose request can be held (package hold) survives the loss of its object server
 //     (resend.go) and of its guards (reguard.go).
 //   - The memory of a call does not depend on the size of the object, apart from the copy of a

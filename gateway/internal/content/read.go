@@ -31,24 +31,33 @@ func Lookup(ctx context.Context, ns cluster.Keys, r *cluster.LookupRequest, with
 	return e, data, err
 }
 
+// LookupAgain returns a version as it is now. It returns fault.NotFound if the version was replaced
+// or deleted.
+func (s *Store) LookupAgain(ctx context.Context, bucket cluster.BucketID, e *cluster.Entry) (cluster.Entry, error) {
+	ns, err := s.topology.KeysFor(bucket, e.Key)
+	if err != nil {
+		return cluster.Entry{}, err
+	}
+	now, err := ns.Lookup(ctx, cluster.LookupRequest{Bucket: bucket, Key: e.Key, Version: e.Version})
+	if fault.KindOf(err) == fault.NoBucket ||
+		err == nil && (now.Version != e.Version || now.ETag != e.ETag || now.Size != e.Size) {
+		err = fault.New(fault.NotFound, "gateway: version %s of %q was replaced", e.Version, e.Key)
+	}
+	return now, err
+}
+
 // Read writes the bytes [offset, offset+length) of a version to w. The range must not be empty, and
 // must be within the version. It returns fault.NotFound when an object server does not have the
 // bytes.
 func (s *Store) Read(ctx context.Context, from Source, offset, length int64, w io.Writer) error {
 	bucket, e, key := from.Bucket, from.Entry, from.Cipher
+	defer s.downloads.End(s.downloads.Begin(bucket, e))
 	if e.PartCount == 0 && !e.Content.Embedded() {
 		if key != nil {
 			offset, length, w = decrypt(sse.Content{Key: *key, Size: e.Size}, offset, length, w)
 		}
 		return s.readLink(ctx, e.Content, offset, length, w, func() (cluster.Link, error) {
-			ns, err := s.topology.KeysFor(bucket, e.Key)
-			if err != nil {
-				return cluster.Link{}, err
-			}
-			now, err := ns.Lookup(ctx, cluster.LookupRequest{Bucket: bucket, Key: e.Key, Version: e.Version})
-			if err == nil && (now.Version != e.Version || now.ETag != e.ETag || now.Size != e.Size) {
-				err = fault.New(fault.NotFound, "gateway: version %s of %q was replaced", e.Version, e.Key)
-			}
+			now, err := s.LookupAgain(ctx, bucket, e)
 			return now.Content, err
 		})
 	}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ostor/gateway/internal/downloads"
 	"ostor/gateway/internal/md5lanes"
 	"ostor/gateway/internal/spool"
 	"ostor/gateway/s3"
@@ -38,6 +39,8 @@ type Options struct {
 	HashBytes int64
 	// Spool keeps the streamed bodies of requests that can be held. It is required for these.
 	Spool *spool.Spool
+	// Downloads keeps the bytes that are being read. nil = only the garbage delay does.
+	Downloads *downloads.Table
 }
 
 // Store stores and reads the content of one cluster. It is safe for concurrent use.
@@ -51,6 +54,7 @@ type Store struct {
 	earlyReads atomic.Int32 // see maxEarlyReads
 	md5        *md5lanes.Group
 	spool      *spool.Spool
+	downloads  *downloads.Table
 	cleanup    cleanup
 
 	// guardResults holds free channels of type chan error. Stores do not share them, because
@@ -62,7 +66,7 @@ type Store struct {
 func New(o Options) *Store {
 	embed := min(cmp.Or(o.EmbedBytes, cluster.MaxEmbeddedBytes), cluster.MaxEmbeddedBytes)
 	return &Store{topology: o.Topology, clock: o.Clock, log: o.Logger, embedBytes: embed, seed: rand.Uint64(),
-		md5: md5lanes.NewGroup(o.HashBytes), spool: o.Spool}
+		md5: md5lanes.NewGroup(o.HashBytes), spool: o.Spool, downloads: o.Downloads}
 }
 
 // Target says which object or part some bytes are for, and how they are stored.

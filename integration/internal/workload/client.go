@@ -31,8 +31,6 @@ type client struct {
 	source  *rand.ChaCha8
 	rng     *rand.Rand
 	known   map[object]string // the last ETag that it has seen
-
-	garbageDelay time.Duration
 }
 
 func (w *Workload) client(gateway int, stream uint64) *client {
@@ -41,7 +39,7 @@ func (w *Workload) client(gateway int, stream uint64) *client {
 	binary.LittleEndian.PutUint64(seed[8:], stream)
 	source := rand.NewChaCha8(seed)
 	return &client{s3: w.gateways[gateway], gateway: gateway, history: w.history, source: source,
-		rng: rand.New(source), known: map[object]string{}, garbageDelay: w.options.GarbageDelay}
+		rng: rand.New(source), known: map[object]string{}}
 }
 
 // useKey does something with the key in a slot.
@@ -105,7 +103,7 @@ func (c *client) send(what string, request func() error) error {
 
 func (c *client) get(ctx context.Context, o object, options ...func(*awss3.Options)) error {
 	return c.send("GET "+o.String(), func() error {
-		call, begin := c.history.now(), time.Now()
+		call := c.history.now()
 		out, err := c.s3.GetObject(ctx, &awss3.GetObjectInput{Bucket: &o.bucket, Key: &o.key}, options...)
 		if hasCode(err, "NoSuchKey") {
 			c.history.saw(o, call, "")
@@ -118,9 +116,6 @@ func (c *client) get(ctx context.Context, o object, options ...func(*awss3.Optio
 		defer out.Body.Close()
 		sum := md5.New()
 		if _, err := io.Copy(sum, out.Body); err != nil {
-			if c.wasFreed(ctx, o, *out.ETag, time.Since(begin)) {
-				return nil
-			}
 			return err
 		}
 		c.history.saw(o, call, *out.ETag)
@@ -128,16 +123,6 @@ func (c *client) get(ctx context.Context, o object, options ...func(*awss3.Optio
 		c.known[o] = *out.ETag
 		return nil
 	})
-}
-
-// wasFreed reports whether a download may break: a fault has held it for longer than garbage-delay,
-// and its object is replaced or deleted.
-func (c *client) wasFreed(ctx context.Context, o object, etag string, took time.Duration) bool {
-	if c.slow || c.garbageDelay == 0 || took <= c.garbageDelay || isVersioned(o.bucket) {
-		return false
-	}
-	now, err := c.s3.HeadObject(ctx, &awss3.HeadObjectInput{Bucket: &o.bucket, Key: &o.key})
-	return hasCode(err, "NotFound") || err == nil && *now.ETag != etag
 }
 
 // list lists a prefix, and notes what it shows for those of some keys that are in the bucket.

@@ -61,8 +61,6 @@ type Options struct {
 	Sharers   int           // clients of each gateway that use shared keys
 	Transfers int           // slow uploads, and as many slow downloads
 	Rest      time.Duration // longest pause between two requests, which leaves CPU time to the servers
-
-	GarbageDelay time.Duration // of the servers, if a fault can outlast it
 }
 
 // Workload is the buckets and their history. It has one [Run] at a time.

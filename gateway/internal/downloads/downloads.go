@@ -1,0 +1,194 @@
+// Package downloads tells name servers which versions a gateway is reading. They keep the bytes of
+// these versions, so a download survives when its object is replaced or deleted.
+//
+// A download that ends within a tick costs no call. Longer ones are on a list for each name server.
+// The list is sent when it changes, and again every two seconds, because a name server that
+// restarts forgets it. The garbage delay protects a download until its list has arrived.
+//
+// # Goroutines and locks
+//
+// A timer ticks while there are downloads or lists. Each name server has at most one goroutine that
+// sends, so a server that hangs delays no other. [Table.Close] waits for them. The only lock is
+// Table.mu, and no call is made under it.
+package downloads
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"ostor/internal/base/hold"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+const (
+	tick         = 250 * time.Millisecond
+	repeatAfter  = 2 * time.Second
+	sendTimeout  = 2 * time.Second
+	closeTimeout = 250 * time.Millisecond // a list that is not withdrawn expires
+	minLife      = 30 * time.Second
+)
+
+// Table has the running downloads of a gateway. It is safe for concurrent use. A nil Table does
+// nothing.
+type Table struct {
+	keepers cluster.DownloadKeepers
+	gateway uint64
+	life    time.Duration
+
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	sending sync.WaitGroup
+
+	mu      sync.Mutex
+	running []download
+	free    []Handle // places in running without a download
+	lists   map[cluster.ServiceID]*list
+	timer   *time.Timer // nil while there is nothing to do
+}
+
+// Handle names a download between Begin and End.
+type Handle int
+
+type download struct {
+	cluster.Download
+	key   string // "" = this place is free
+	isOld bool   // a tick has seen it
+}
+
+// list is what a name server was told.
+type list struct {
+	downloads []cluster.Download
+	sent      time.Time // when the last call with downloads began
+	arrived   bool      // the last call was answered
+	isSending bool
+}
+
+// New returns a table for a gateway that holds requests for holdFor. Its lists outlast the longest
+// hold, in case the gateway cannot repeat them meanwhile. New returns nil if the topology has no
+// keepers.
+func New(t cluster.Topology, holdFor time.Duration) *Table {
+	keepers, ok := t.(cluster.DownloadKeepers)
+	if !ok {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	return &Table{keepers: keepers, gateway: rand.Uint64(), ctx: ctx, cancel: cancel,
+		life: min(minLife+hold.StallFactor*holdFor, cluster.MaxDownloadLife), lists: map[cluster.ServiceID]*list{}}
+}
+
+// Begin adds a download of a version. The caller must call End.
+func (t *Table) Begin(bucket cluster.BucketID, e *cluster.Entry) (h Handle) {
+	if t == nil {
+		return 0
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if last := len(t.free) - 1; last >= 0 {
+		h, t.free = t.free[last], t.free[:last]
+	} else {
+		h, t.running = Handle(len(t.running)), append(t.running, download{})
+	}
+	t.running[h] = download{Download: cluster.Download{Bucket: bucket, Version: e.Version}, key: e.Key}
+	if t.timer == nil {
+		t.timer = time.AfterFunc(tick, t.tick)
+	}
+	return h
+}
+
+// End removes a download.
+func (t *Table) End(h Handle) {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.running[h], t.free = download{}, append(t.free, h)
+}
+
+// tick sends the lists that are due.
+func (t *Table) tick() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.ctx.Err() != nil {
+		return
+	}
+	wanted := t.oldDownloads()
+	for server := range wanted {
+		if t.lists[server] == nil {
+			t.lists[server] = new(list)
+		}
+	}
+	for server, l := range t.lists {
+		downloads, age := wanted[server], time.Since(l.sent)
+		isKnown := l.arrived && slices.Equal(l.downloads, downloads)
+		switch {
+		case l.isSending:
+		case len(downloads) == 0 && (isKnown || age > t.life):
+			delete(t.lists, server)
+		case !isKnown || age >= repeatAfter:
+			t.startSending(server, l, downloads)
+		}
+	}
+	if len(t.lists) == 0 && len(t.free) == len(t.running) {
+		t.timer = nil
+		return
+	}
+	t.timer.Reset(tick)
+}
+
+// oldDownloads returns the downloads that the last tick has seen too, by their name servers.
+func (t *Table) oldDownloads() map[cluster.ServiceID][]cluster.Download {
+	old := map[cluster.ServiceID][]cluster.Download{}
+	for i := range t.running {
+		d := &t.running[i]
+		if !d.isOld {
+			d.isOld = d.key != ""
+			continue
+		}
+		if server := t.keepers.KeeperOf(d.Bucket, d.key); len(old[server]) < cluster.MaxDownloads {
+			old[server] = append(old[server], d.Download)
+		}
+	}
+	return old
+}
+
+func (t *Table) startSending(server cluster.ServiceID, l *list, downloads []cluster.Download) {
+	if len(downloads) > 0 {
+		l.sent = time.Now()
+	}
+	l.downloads, l.isSending = downloads, true
+	t.sending.Go(func() {
+		err := t.send(t.ctx, sendTimeout, server, downloads)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		l.isSending, l.arrived = false, err == nil || fault.KindOf(err) == fault.NotSupported // by 0.4.0 and before
+	})
+}
+
+func (t *Table) send(ctx context.Context, limit time.Duration, server cluster.ServiceID, d []cluster.Download) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return t.keepers.KeepDownloads(ctx, server, cluster.DownloadList{Gateway: t.gateway, Life: t.life, Downloads: d})
+}
+
+// Close withdraws all lists. Later downloads are on none.
+func (t *Table) Close(ctx context.Context) {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	t.cancel()
+	lists := t.lists
+	t.lists = nil
+	t.mu.Unlock()
+	t.sending.Wait()
+	var withdrawing sync.WaitGroup
+	for server := range lists {
+		withdrawing.Go(func() { _ = t.send(ctx, closeTimeout, server, nil) })
+	}
+	withdrawing.Wait()
+}

@@ -1,0 +1,236 @@
+package nameserver
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/nameserver/internal/table"
+)
+
+// downloading is a name server in simulated time whose garbage job runs by itself.
+type downloading struct {
+	*site
+	t *testing.T
+	s *Server
+}
+
+const listLife = 3 * time.Minute
+
+func withDownloads(t *testing.T, test func(t *testing.T, d *downloading)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		d := &downloading{site: newSite(memfs.New()), t: t}
+		d.opts.GarbageDelay = time.Minute
+		d.s = d.mustOpen(t, false)
+		test(t, d)
+	})
+}
+
+func (d *downloading) pass(span time.Duration) {
+	d.clock.Advance(span)
+	time.Sleep(span)
+}
+
+// list sends the list of a gateway, with versions of bucket 1.
+func (d *downloading) list(gateway uint64, entries ...cluster.Entry) {
+	d.t.Helper()
+	l := cluster.DownloadList{Gateway: gateway, Life: listLife}
+	for _, e := range entries {
+		l.Downloads = append(l.Downloads, cluster.Download{Bucket: 1, Version: e.Version})
+	}
+	if err := d.s.KeepDownloads(ctxb, l); err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+func (d *downloading) wantObjects(when string, n int) {
+	d.t.Helper()
+	if got := d.links.Len(); got != n {
+		d.t.Fatalf("%s: %d objects, want %d", when, got, n)
+	}
+}
+
+// putParts creates the object "k" of bucket 1 from n parts.
+func putParts(t *testing.T, st *site, s *Server, n int32) cluster.Entry {
+	t.Helper()
+	r := cluster.CompleteUploadRequest{Bucket: 1, Key: "k", ID: cluster.NewUploadID(), Modified: when}
+	if err := s.CreateUpload(ctxb, 1, cluster.Upload{ID: r.ID, Key: r.Key, Initiated: when}); err != nil {
+		t.Fatal(err)
+	}
+	for i := range n {
+		p := cluster.Part{Number: i + 1, Size: cluster.MinPartBytes, ETag: "e", Modified: when, Content: st.links.Make(1)}
+		if err := s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: r.Key, Content: p.Content, Timeout: time.Hour}); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.PutPart(ctxb, 1, r.Key, r.ID, p); err != nil {
+			t.Fatal(err)
+		}
+		r.Parts = append(r.Parts, cluster.CompletePart{Number: p.Number, ETag: p.ETag})
+	}
+	e, err := s.CompleteUpload(ctxb, r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e
+}
+
+func TestDownloadsKeepTheirBytes(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		parts      int32
+		withBucket bool // it is deleted too
+	}{"one object": {}, "parts": {parts: 3}, "parts of a deleted bucket": {parts: 3, withBucket: true}} {
+		t.Run(name, func(t *testing.T) {
+			withDownloads(t, func(t *testing.T, d *downloading) {
+				var e cluster.Entry
+				if c.parts == 0 {
+					e = put(t, d.site, d.s, 1, "k", cluster.Unversioned)
+				} else {
+					e = putParts(t, d.site, d.s, c.parts)
+				}
+				objects := d.links.Len()
+				remove(t, d.s, 1, "k")
+				put(t, d.site, d.s, 1, "k", cluster.Unversioned) // nobody reads this version
+				remove(t, d.s, 1, "k")
+				d.list(1, e)
+				d.list(2, e)
+				if c.withBucket {
+					if err := d.s.SealBucket(ctxb, 1, 1, false); err != nil {
+						t.Fatal(err)
+					}
+				}
+				d.pass(2 * time.Minute)
+				d.wantObjects("with two downloads", objects)
+				d.list(1)
+				d.pass(30 * time.Second)
+				d.wantObjects("with one download", objects)
+				d.list(2)
+				d.pass(2 * idlePoll)
+				d.wantObjects("after the downloads", 0)
+			})
+		})
+	}
+}
+
+// TestDownloadsKeepNothingForEver has the three ends of a download that its gateway does not tell.
+func TestDownloadsKeepNothingForEver(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*downloading, cluster.Entry){
+		"the gateway is gone": func(d *downloading, _ cluster.Entry) { d.pass(listLife) },
+		"a day has passed":    func(d *downloading, _ cluster.Entry) { d.clock.Advance(maxKeep) },
+		"the server is removed": func(d *downloading, e cluster.Entry) {
+			if _, err := d.s.RefuseGuards(ctxb, e.Content.Server, 1, cluster.GuardsRefused); err != nil {
+				d.t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDownloads(t, func(t *testing.T, d *downloading) {
+				if err := d.s.ConfirmNames(ctxb); err != nil {
+					t.Fatal(err)
+				}
+				e := put(t, d.site, d.s, 1, "k", cluster.Unversioned)
+				remove(t, d.s, 1, "k")
+				d.list(1, e)
+				d.pass(2 * time.Minute)
+				d.wantObjects("before", 1)
+				end(d, e)
+				d.pass(2 * idlePoll)
+				d.wantObjects("afterwards", 0)
+			})
+		})
+	}
+}
+
+// TestCollectorWaitsForLists makes garbage due at a moment when gateways may not have been heard.
+func TestCollectorWaitsForLists(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]func(*downloading){
+		"restart": func(d *downloading) {
+			d.kill(d.s)
+			d.s = d.mustOpen(d.t, false)
+		},
+		"lapse": func(d *downloading) { d.owner.lapsed.Store(new(time.Now())) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDownloads(t, func(t *testing.T, d *downloading) {
+				d.pass(time.Minute)
+				e := put(t, d.site, d.s, 1, "k", cluster.Unversioned)
+				put(t, d.site, d.s, 1, "other", cluster.Unversioned)
+				remove(t, d.s, 1, "k")
+				remove(t, d.s, 1, "other")
+				fault(d)
+				d.clock.Advance(time.Hour)
+				d.pass(maxListWait - time.Second)
+				d.wantObjects("during the wait", 2)
+				d.list(1, e)
+				d.pass(2 * idlePoll)
+				if d.wantObjects("after the wait", 1); !d.links.Has(e.Content) {
+					t.Error("the download has lost its bytes")
+				}
+			})
+		})
+	}
+}
+
+func TestReceiverOfSlotsWaitsForLists(t *testing.T) {
+	t.Parallel()
+	v := newSlotVolume(t, 64)
+	table, before := &v.servers[1].Load().downloads, time.Now()
+	v.move(t, 0, everySlot)
+	table.mu.Lock()
+	defer table.mu.Unlock()
+	if table.since.Before(before) {
+		t.Error("the receiver does not wait for the lists about its new keys")
+	}
+}
+
+func TestLimitsOfDownloads(t *testing.T) {
+	t.Parallel()
+	_, s := delayed(t)
+	full := make([]cluster.Download, cluster.MaxDownloads)
+	for _, l := range []cluster.DownloadList{{}, {Life: cluster.MaxDownloadLife + 1},
+		{Life: time.Minute, Downloads: append(full, cluster.Download{})}} {
+		if err := s.KeepDownloads(ctxb, l); !errors.Is(err, fault.Invalid) {
+			t.Errorf("%d downloads for %v: %v", len(l.Downloads), l.Life, err)
+		}
+	}
+	const fit = maxListed / cluster.MaxDownloads
+	for gateway := range uint64(fit + 1) {
+		err := s.KeepDownloads(ctxb, cluster.DownloadList{Gateway: gateway, Life: time.Hour, Downloads: full})
+		if errors.Is(err, fault.Busy) != (gateway == fit) {
+			t.Errorf("list %d: %v", gateway, err)
+		}
+	}
+}
+
+// TestPartsOfHalfRemovedTable: a reader must not take a later part for the one that it asked for.
+func TestPartsOfHalfRemovedTable(t *testing.T) {
+	t.Parallel()
+	st, s := delayed(t)
+	e := putParts(t, st, s, 200)
+	remove(t, s, 1, "k")
+	prefix := table.TablePrefix(1, "k", e.Table)
+	if err := s.store.Update(ctxb, func(tx *store.Tx) error { // the first step of the collector
+		_, _, err := s.removeRange(tx, table.TagTable, prefix, table.Successor(prefix), 1, nil)
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	for _, offset := range []int64{0, cluster.MinPartBytes + 1} {
+		if parts, err := s.Parts(ctxb, 1, "k", e.Table, offset, 1); !errors.Is(err, fault.NotFound) {
+			t.Errorf("byte %d is in %+v, %v", offset, parts, err)
+		}
+	}
+	if parts, err := s.Parts(ctxb, 1, "k", e.Table, e.Size-1, 1); err != nil || parts[0].Number != 200 {
+		t.Errorf("the last byte is in %+v, %v", parts, err)
+	}
+	st.clock.Advance(2 * time.Hour)
+	collectNow(t, s)
+}
