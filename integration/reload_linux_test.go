@@ -26,7 +26,7 @@ const reloadPatience = time.Minute
 // TestHangup sends SIGHUP to real processes.
 func TestHangup(t *testing.T) {
 	longtest.Only(t, "builds the program")
-	bin, err := programs.Build("ostor/cmd/...") // not in parallel with TestManual, which writes the same files
+	bin, err := programs.Build("ostor/cmd/...")
 	harness.Must(t, err)
 	for name, test := range map[string]func(reloadHost){"serve": reloadServe, "start": hangupAtStart,
 		"agent": reloadAgent, "terminal": closeTerminal} {

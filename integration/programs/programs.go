@@ -11,13 +11,18 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	_ "ostor/internal/testkit/longtest" // keeps the programs from warning of the variables of tests
 )
 
-// dir has the programs that this process has built.
-var dir string
+var (
+	dir string // has the programs that this process has built
+
+	building sync.Mutex
+	built    []string // packages. None is built twice, because a test may be running its program
+)
 
 // Main runs the tests of a package that calls Build, and removes the programs afterwards. Call it
 // in TestMain.
@@ -45,11 +50,13 @@ func MainParallel(m *testing.M, n int) {
 
 // Build builds the programs of some packages, and returns the directory that has them. As in an
 // installation, all commands in cmd are links to one program. OSTOR_BIN can name a directory that
-// has the programs already.
+// has the programs already. Parallel tests may call Build.
 func Build(packages ...string) (string, error) {
 	if bin := os.Getenv("OSTOR_BIN"); bin != "" {
 		return bin, nil
 	}
+	building.Lock()
+	defer building.Unlock()
 	mains, err := goCommand("list", append([]string{`-f={{if eq .Name "main"}}{{.ImportPath}}{{end}}`}, packages...))
 	if err != nil {
 		return "", err
@@ -62,14 +69,18 @@ func Build(packages ...string) (string, error) {
 				return "", err
 			}
 		}
-		if !slices.Contains(build, main) {
+		if !slices.Contains(build, main) && !slices.Contains(built, main) {
 			build = append(build, main)
 		}
+	}
+	if len(build) == 0 {
+		return dir, nil
 	}
 	// Linking takes half the time without symbols.
 	if _, err := goCommand("build", append([]string{"-ldflags=-s -w", "-o", dir + "/"}, build...)); err != nil {
 		return "", err
 	}
+	built = append(built, build...)
 	return dir, nil
 }
 

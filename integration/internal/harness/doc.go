@@ -1,6 +1,7 @@
 // Package harness has what the tests and tools below integration need to drive real programs.
 //
 //	process.go   start a server, wait for its "ready", stop it, and show its log after a failure
+//	signals.go   keep nohup away from the programs under test
 //	run.go       run a command to its end
 //	wait.go      wait for a condition
 //	network.go   free ports, unix sockets and certificates

@@ -11,7 +11,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
+	"runtime"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"testing"
 )
@@ -20,17 +22,34 @@ import (
 // its server starts. They are above the ports that browsers refuse.
 const firstPort, portCount = 11000, 9000
 
-// Each program takes its ports in turn from a random one, so it gets none twice, and seldom meets
-// another program.
+// Each program takes its ports in turn from a random one, so it gets none twice.
 var (
-	portOffset = rand.IntN(portCount)
-	portsTaken atomic.Int64
+	portOffset   = rand.IntN(portCount)
+	portsTaken   atomic.Int64
+	reservations sync.Map // by port: the listener of reserve, which must not be collected
 )
+
+// reserve keeps other test programs away from a port until this one ends. The port itself cannot
+// do that, because it is free before its server starts, and while the server restarts.
+func reserve(port int) bool {
+	if runtime.GOOS != "linux" { // only Linux has sockets without a file
+		return true
+	}
+	l, err := net.Listen("unix", "@ostor-test-port-"+strconv.Itoa(port))
+	if err != nil {
+		return false
+	}
+	reservations.Store(port, l)
+	return true
+}
 
 // FindPort returns a free port of 127.0.0.1 for a server that cannot choose one and tell it.
 func FindPort() (int, error) {
 	for range portCount {
 		port := firstPort + (portOffset+int(portsTaken.Add(1)))%portCount
+		if !reserve(port) {
+			continue
+		}
 		if l, err := net.Listen("tcp", Loopback(port)); err == nil {
 			return port, l.Close()
 		}
