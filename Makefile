@@ -37,11 +37,14 @@ HELM ?= $(BIN)/helm/bin
 WEB = $(abspath $(BIN))/web/node_modules
 # The seed of random tests: from the commit, so that one commit always gives one answer.
 TEST_SEED = $(or $(SEED),$(shell printf %d 0x$$( (git rev-parse HEAD 2>/dev/null || echo 1) | cut -c1-15)))
-# Tests run as "$(TEST) ARGUMENTS $(REPORT)", which prints each package when it is done. With TEST_NOTES=DIR it
-# notes there which tests ran, for make skips. The linters include go vet.
+# Tests run as "$(TEST) ARGUMENTS $(call IN,PACKAGES) $(REPORT)", which prints each package when it is done. With
+# TEST_NOTES=DIR it notes there which tests ran, for make skips. The linters include go vet.
+# PACKAGES=PATH and RUN=TEST narrow a target to one test, as in the command that a failure prints.
 TEST    = SEED=$(TEST_SEED) $(GO) test -json -vet=off -count=1
-REPORT  = | $(GO) run ostor/integration/report -record "$(TEST_NOTES)"
+IN      = $(or $(PACKAGES),$(1)) $(if $(RUN),-run '^$(RUN)$$')
+REPORT  = | $(GO) run ostor/integration/report -record "$(TEST_NOTES)" -repeat "SEED=$(TEST_SEED) make $(FIRST)$@"
 LINT    := $(BIN)/golangci-lint
+MODULES := . internal/tools integration/chart
 # What tests need and no commit changes is built once, for all checkouts.
 CACHE   := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ostor
 # What --version prints, and the version of packages and images.
@@ -49,14 +52,14 @@ VERSION ?= $(shell contrib/packages/version.sh)
 # "$(RELEASE) COMMIT PART" prints the directory with the source, programs or packages of a release.
 RELEASE = GO="$(GO)" integration/internal/releases/build.sh
 RELEASED = $(shell awk '/^[0-9]/ {print $$2}' RELEASES)
-# The releases that have packages, from which packages-test upgrades.
-PACKAGED = $(shell awk '/^[0-9]/ && $$1 != "0.1.0" {print $$2}' RELEASES)
+# The releases that have packages and a documented Go API, as VERSION=COMMIT.
+PACKAGED = $(shell awk '/^[0-9]/ && $$1 != "0.1.0" {print $$1 "=" $$2}' RELEASES)
 # "$(RETRY) COMMAND" repeats a download that fails or stalls.
 RETRY = contrib/retry.sh
 
 .DEFAULT_GOAL := help
 .PHONY: help run program build test test-long skips hosts bench-bounds race invariants fuzz fuzz-short crash sim soak recovery attack e2e brokers vault kubernetes clusterfs build-clusterfs guide bench bench-fs bench-scale bench-slow bench-transfers bench-peers bench-space bench-idle bench-check bench-backup bench-procs cover mutate lint fmt cross check man install clean packages image release packages-test minio migration docs site clients chart static seeded api
-.PHONY: download compile workflows stores one-client debian deb-test
+.PHONY: seed download tools compile workflows stores one-client debian deb-test
 
 help: ## this list
 	@awk -F':.*## ' '/^##@ / {print "\n" substr($$0, 5)} /^[a-z0-9-]+:.*##/ {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -97,7 +100,7 @@ clean: ## remove what was built
 # Many tests wait for timers, so more of them run at a time than there are processors.
 test: ## the quick tests of all packages, in less than three minutes; SEED=n replays
 	@echo "Building and running the tests with SEED=$(TEST_SEED). Each package prints a line when it is done."
-	@$(TEST) -p 4 -parallel 8 ./... $(REPORT)
+	@$(TEST) -p 4 -parallel 8 $(call IN,./...) $(REPORT)
 
 check: static seeded ## both of the next two
 
@@ -118,25 +121,26 @@ LONG = $(filter-out $(addprefix ostor/,$(HOSTS) integration/report),$(shell $(GO
 # With TEST_NOTES it does not repeat the tests that make test has run with all their cases.
 test-long: ## the packages with long tests, with all their cases (some need root, FUSE and contrib/install-e2e-deps.sh)
 	@OSTOR_LONG=1 $(TEST) -parallel 4 -timeout 30m \
-	  $(if $(TEST_NOTES),-skip "$$($(GO) run ./integration/report -record $(TEST_NOTES) -complete)") $(LONG) $(REPORT)
+	  $(if $(TEST_NOTES),-skip "$$($(GO) run ./integration/report -record $(TEST_NOTES) -complete)") \
+	  $(call IN,$(LONG)) $(REPORT)
 
 RACE ?= ./...
 
 # By default the detector maps new pages for each large buffer, which takes a third of the time, and sleeps at each exit.
 race: ## the quick tests, and long ones of concurrent code, under the race detector; RACE=./pools/... for some
 	@CGO_ENABLED=1 GORACE="clear_shadow_mmap_threshold=1000000000 atexit_sleep_ms=0" OSTOR_LONG=1 \
-	  $(TEST) -race -short -timeout 45m $(RACE) $(REPORT)
+	  $(TEST) -race -short -timeout 45m $(call IN,$(RACE)) $(REPORT)
 
 lint: $(LINT) ## gofmt, and golangci-lint, built from internal/tools
 	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:" $$files >&2; exit 1; }
-	@$(LINT) run ./...
+	@for dir in $(MODULES); do (cd $$dir && $(abspath $(LINT)) run --config $(CURDIR)/.golangci.yml ./...) || exit 1; done
 
 workflows: $(BIN)/actionlint/bin/actionlint ## check .github/workflows with actionlint, and the scripts of CI with shellcheck (needs micromamba)
 	@PATH=$(abspath $(<D)):$$PATH && actionlint .github/workflows/* && \
 	  shellcheck --external-sources .ci/{run,full} contrib/{retry,completions,install-*}.sh
 
 stores: build ## open the stores that each release writes (needs root and the git history)
-	@OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestServe$$' ./integration/upgrade $(REPORT) -v
+	@OSTOR_LONG=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestServe$$' $(call IN,./integration/upgrade) $(REPORT) -v
 
 fmt: ## gofmt all files
 	@gofmt -w $$(git ls-files '*.go')
@@ -146,17 +150,17 @@ cross: ## check that everything compiles for macOS, and for Linux on ARM
 	@mkdir -p $(BIN) && cd internal/tools && $(GO) build -o $(abspath $(BIN))/typecheck ./typecheck
 	@$(BIN)/typecheck darwin/arm64 linux/arm64 -- ./...
 
-# 0.1.0 had no documented Go API. Both sides are compiled like the packages, so that they have the same
-# standard library, and Go's cache has most of the work.
+# Both sides are compiled like the packages, so that they have the same standard library, and Go's cache has
+# most of the work.
 api: export GOTOOLCHAIN := $(NEWEST_GO)
 api: ## compare the Go API with each release, and refuse new public packages
 	@mkdir -p $(BIN) && cd internal/tools && $(GO) test -vet=off ./apicheck && $(GO) build -o $(abspath $(BIN))/apicheck ./apicheck
-	@sources=; while read -r version commit; do sources+=" $$version=$$($(RELEASE) $$commit src)" || exit 1; \
-	  done < <(awk '/^[0-9]/ && $$1 != "0.1.0" {print $$1, $$2}' RELEASES); $(BIN)/apicheck $$sources
+	@sources=; for r in $(PACKAGED); do sources+=" $${r%=*}=$$($(RELEASE) $${r#*=} src)" || exit 1; done; \
+	  $(BIN)/apicheck $$sources
 
 # A module of its own, because the types of Kubernetes have many dependencies.
 chart: $(HELM)/helm ## lint and render contrib/helm with helm, and check each field (needs micromamba, or HELM=DIR with helm)
-	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(TEST) .) $(REPORT)
+	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(TEST) $(call IN,.)) $(REPORT)
 
 docs: ## rewrite the generated tables of settings and metrics in docs
 	@UPDATE_DOCS=1 $(GO) test -vet=off -count=1 -run '^TestManual' ./cmd/internal/config ./daemon ./integration/iam ./integration/e2e
@@ -167,44 +171,44 @@ skips: ## fail if a test was skipped in all runs with TEST_NOTES=DIR, unless .ci
 ##@ Test with real clients and services
 
 e2e: build site $(WEB) $(BIN)/oidc/node_modules ## real S3 clients against real processes, on a FUSE mount and on ostor serve (needs contrib/install-e2e-deps.sh)
-	@OSTOR_WEB=$(WEB) OSTOR_PROVIDER=$(abspath $(BIN))/oidc OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -parallel 3 -timeout 60m ./integration/e2e/... $(REPORT) -v
+	@OSTOR_WEB=$(WEB) OSTOR_PROVIDER=$(abspath $(BIN))/oidc OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -parallel 3 -timeout 60m $(call IN,./integration/e2e/...) $(REPORT) -v
 
 one-client: build ## the page of the AWS CLI in docs/clients, with the real one (needs awscli)
-	@OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestClientPages$$/^aws-cli$$' ./integration/e2e $(REPORT) -v
+	@OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestClientPages$$/^aws-cli$$' $(call IN,./integration/e2e) $(REPORT) -v
 
 # With TEST_NOTES it leaves out the pages that make e2e runs.
 clients: build $(TOFU)/tofu $(ARROW)/python3 $(BIN)/npm/package-lock.json ## the pages of docs/clients, also Terraform's AWS provider, uploads from Chromium and Delta Lake (needs npm, and micromamba or TOFU=DIR ARROW=DIR)
 	@OSTOR_CLIENTS=$(abspath $(TOFU)) OSTOR_ARROW=$(abspath $(ARROW)) OSTOR_NPM=$(abspath $(BIN)/npm) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) \
-	  $(TEST) -parallel 3 -timeout 30m -run '^TestClient(Pages|Terraform|TerraformIAM|InBrowser)$$$(if $(TEST_NOTES),/^(terraform|javascript|deltalake))' ./integration/e2e $(REPORT) -v
+	  $(TEST) -parallel 3 -timeout 30m -run '^TestClient(Pages|Terraform|TerraformIAM|InBrowser)$$$(if $(TEST_NOTES),/^(terraform|javascript|deltalake))' $(call IN,./integration/e2e) $(REPORT) -v
 
 brokers: ## events to real message brokers, which stop meanwhile (needs contrib/install-e2e-deps.sh)
-	@OSTOR_BROKERS=1 $(TEST) ./integration/brokers $(REPORT) -v
+	@OSTOR_BROKERS=1 $(TEST) $(call IN,./integration/brokers) $(REPORT) -v
 
 vault: build $(VAULT)/vault ## SSE-KMS with a real HashiCorp Vault (needs micromamba, or VAULT=DIR with vault)
-	@OSTOR_VAULT=$(abspath $(VAULT)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestVault$$' ./integration/e2e $(REPORT) -v
+	@OSTOR_VAULT=$(abspath $(VAULT)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestVault$$' $(call IN,./integration/e2e) $(REPORT) -v
 
 kubernetes: build $(KUBERNETES)/kube-apiserver ## temporary keys for service accounts of a real Kubernetes (needs micromamba, or KUBERNETES=DIR with kube-apiserver and etcd)
-	@OSTOR_KUBERNETES=$(abspath $(KUBERNETES)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestKubernetes$$' ./integration/e2e $(REPORT) -v
+	@OSTOR_KUBERNETES=$(abspath $(KUBERNETES)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestKubernetes$$' $(call IN,./integration/e2e) $(REPORT) -v
 
 # The drives of these older releases of MinIO are imported too.
 OLDER_MINIO = $(addsuffix /bin/minio,$(addprefix $(BIN)/minio-,2023.08.23.10.07.06 2024.02.06.21.36.22 2024.12.18.13.15.44))
 WITH_MINIO = OSTOR_MINIO=$(abspath $(MINIO)) OSTOR_OLDER_MINIO="$(abspath $(OLDER_MINIO))" NODE_PATH=$(abspath $(BIN)/minio-js/node_modules)
 minio: build $(MINIO)/minio $(OLDER_MINIO) $(BIN)/minio-js/node_modules ## imports from real MinIOs, and compares their answers to mc and the SDKs (needs npm and micromamba)
-	@$(WITH_MINIO) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestMinIO' ./integration/e2e $(REPORT) -v
+	@$(WITH_MINIO) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -run '^TestMinIO' $(call IN,./integration/e2e) $(REPORT) -v
 
 migration: build $(MINIO)/minio $(OLDER_MINIO) $(BIN)/minio-js/node_modules $(STORES)/garage ## make minio, moves Garage, SeaweedFS and Ceph too, and backs up to MinIO and Garage (needs contrib/install-e2e-deps.sh, and micromamba or STORES=DIR with garage and weed)
 	@$(WITH_MINIO) OSTOR_STORES=$(abspath $(STORES)) OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) \
-	  $(TEST) -parallel 5 -timeout 30m -run '^Test(MinIO|MigrationFrom|BackupToOtherStores)' ./integration/{e2e,backup} $(REPORT) -v
+	  $(TEST) -parallel 5 -timeout 30m -run '^Test(MinIO|MigrationFrom|BackupToOtherStores)' $(call IN,./integration/e2e ./integration/backup) $(REPORT) -v
 
 ##@ Test hosts, file systems and packages (as root)
 
 hosts: build ## clusters of real processes that lose hosts, all features at once, and the commands of docs/cluster.md (needs root and contrib/install-e2e-deps.sh)
-	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 30m $(addprefix ostor/,$(HOSTS)) $(REPORT) -v
+	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 30m $(call IN,$(addprefix ostor/,$(HOSTS))) $(REPORT) -v
 
 guide: build-clusterfs ## the commands of docs/cluster.md and docs/file-systems.md on hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
 	@$(GO) test -c -o $(BIN)/test-guide ./integration/guide
 	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs moosefs -bin $(BIN) -command 'cd integration/guide && \
-	  SEED=$(TEST_SEED) OSTOR_LONG=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "Test(Guide|FourServers)$$"' | \
+	  SEED=$(TEST_SEED) OSTOR_LONG=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "^$(or $(RUN),Test(Guide|FourServers))$$"' | \
 	  $(GO) tool test2json -t -p ostor/integration/guide $(REPORT) -v
 
 clusterfs: clusterfs-$(FS) ## two hosts on a real cluster file system, with faults: FS=ceph|gluster|moosefs|nfs|nfs3, FAULTS=kill,freeze,..., PROFILE=default (needs root and contrib/install-clusterfs-deps.sh)
@@ -231,7 +235,7 @@ PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) \
   GO="$(GO)" BIN="$(BIN)" WEB="$(WEB)" VERSION="$(VERSION)" $(TEST) -parallel 16 -timeout 20m
 
 deb-test: packages $(DEBIAN) ## the deb under systemd, from its installation to its removal (needs root and contrib/install-packages-deps.sh)
-	@$(PACKAGES_TEST) -run '^TestDeb$$' ./integration/packages $(REPORT) -v
+	@$(PACKAGES_TEST) -run '^TestDeb$$' $(call IN,./integration/packages) $(REPORT) -v
 
 packages-test: ## packages under systemd and the image in Podman, with the commands of the documents (needs root and contrib/install-packages-deps.sh)
 	@$(MAKE) --no-print-directory packages-test-dist packages-test-run
@@ -244,14 +248,16 @@ packages-test-run:
 packages-test-dist:
 	@mkdir -p $(BIN) && rm -f $(BIN)/test-key* && ssh-keygen -q -t ed25519 -N "" -C ostor -f $(BIN)/test-key
 	@$(MAKE) --no-print-directory release ARCHES="$$($(GO) env GOHOSTARCH)" SIGNING_KEY=$(BIN)/test-key
-	@for commit in $(PACKAGED); do $(RELEASE) $$commit dist >/dev/null || exit 1; done
+	@for r in $(PACKAGED); do $(RELEASE) $${r#*=} dist >/dev/null || exit 1; done
+
+packages-test-machines packages-test-pods: FIRST = packages-test-dist $()
 
 # The machines use the toolchain of the packages, and the pods the installed one: Go's cache has both.
 packages-test-machines: $(DEBIAN)
-	@GOTOOLCHAIN=$(NEWEST_GO) $(PACKAGES_TEST) ./integration/packages $(REPORT) -v
+	@GOTOOLCHAIN=$(NEWEST_GO) $(PACKAGES_TEST) $(call IN,./integration/packages) $(REPORT) -v
 
 packages-test-pods: $(HELM)/helm
-	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(PACKAGES_TEST) -run Pod .) $(REPORT) -v
+	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(PACKAGES_TEST) -run Pod $(call IN,.)) $(REPORT) -v
 
 ##@ Search for faults
 
@@ -361,13 +367,18 @@ site: $(WEB) ## the documentation as a website into ./dist/site (needs npm)
 	@cd internal/tools && $(GO) test ./site && $(GO) run ./site -source ../.. -minisearch $(WEB)/minisearch -o ../../dist/site
 	@echo "The documentation is in dist/site/index.html"
 
-# For CI: with these two, no later step waits for a download or competes with a compiler.
+# For CI: these do most of the downloading and compiling before any test has a lease to keep. go test still links.
+
+seed:
+	@echo $(TEST_SEED)
 
 download: ## the toolchain of the packages, and the modules of ostor, its tools and its releases
 	@GOTOOLCHAIN=$(NEWEST_GO) $(RETRY) $(GO) version
-	@for dir in . internal/tools integration/chart; do $(RETRY) $(GO) -C $$dir mod download || exit 1; done
+	@for dir in $(MODULES); do $(RETRY) $(GO) -C $$dir mod download || exit 1; done
 	@for commit in $(RELEASED); do source=$$($(RELEASE) $$commit src) && \
 	  GOTOOLCHAIN=$(NEWEST_GO) $(RETRY) $(GO) -C $$source mod download || exit 1; done
+
+tools: $(HELM)/helm $(TOFU)/tofu $(ARROW)/python3 $(VAULT)/vault $(KUBERNETES)/kube-apiserver $(MINIO)/minio $(OLDER_MINIO) $(STORES)/garage $(WEB) $(BIN)/oidc/node_modules $(BIN)/npm/package-lock.json $(BIN)/minio-js/node_modules ## the clients and services of the long suites (needs npm and micromamba)
 
 compile: ## the programs of each release, and all tests without running them
 	@for commit in $(RELEASED); do $(RELEASE) $$commit bin >/dev/null || exit 1; done

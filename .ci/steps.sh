@@ -7,8 +7,10 @@ contrib/install-debs.sh ca-certificates git make
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-mkdir "$work/logs"
-export CI=true
+mkdir "$work/logs" "$work/failed"
+SEED=$(make --no-print-directory seed)
+export CI=true SEED
+echo "Commit $(git describe --always --dirty), SEED=$SEED"
 
 # step NAME COMMAND... prints the output of a command in one piece when it has ended. A failure is
 # noted, and the other steps go on.
@@ -17,24 +19,40 @@ step() {
   local log=$work/$name.log
   shift
   echo "-- $name begins at $begin s"
-  (time "$@") >"$log" 2>&1 </dev/null || { result=FAILED; echo "$name" >>"$work/failed"; }
+  (time "$@") >"$log" 2>&1 </dev/null || { result=FAILED; failures "$name" "$@" >"$work/failed/$name"; }
   { printf '\n== %s: %s, from %d s to %d s\n' "$name" $result $begin $SECONDS; cat "$log"; } >"$log.all"
   flock "$work" cat "$log.all"
 }
 
+# failures NAME COMMAND... names what has failed in a step, and the commands that repeat it.
+failures() {
+  local name=$1 lines
+  shift
+  lines=$(grep -E '^(FAILED|  repeat): ' "$work/$name.log") || true
+  echo "Step $name:"
+  echo "${lines:-FAILED: $(grep -vE '^(processors: |make(\[[0-9]+\])?: |$)' "$work/$name.log" | tail -n 1 | cut -c1-200)}"
+  [[ $lines != *"  repeat: "* ]] || return 0
+  case $1 in
+  make | run) echo "  repeat: SEED=$SEED make ${*:2}" ;;
+  *) echo "  repeat: SEED=$SEED .ci/${0##*/}" ;;
+  esac
+}
+
+has_failed() { [ -n "$(ls "$work/failed")" ]; }
+
 # settle waits for the steps in the background, and ends the script if any step has failed.
 settle() {
   wait
-  [ -e "$work/failed" ] || return 0
-  echo
-  sed 's/^/FAILED: /' "$work/failed"
+  has_failed || return 0
+  printf '\nFailed after %d s:\n' $SECONDS
+  cat "$work"/failed/*
   exit 1
 }
 
 # finish is the last line of a script.
 finish() {
   settle
-  printf '\nAll steps passed in %d s.\n' $SECONDS
+  printf '\nAll steps passed in %d s, with SEED=%s.\n' $SECONDS "$SEED"
 }
 
 # install takes the tools of the tests from Debian, and builds the small Debian that they boot.
@@ -54,5 +72,6 @@ run() { make --no-print-directory -o program -o build -o build-clusterfs "$@"; }
 faults() {
   run "clusterfs-$1" FAULTS="$2" FS_LOGS="$work/logs" && return
   grep -v level=INFO "$work/logs/$1" | tail -n 200 | cut -c1-250
+  echo "  repeat: SEED=$SEED make clusterfs FS=$1 FAULTS=$2"
   return 1
 }

@@ -3,7 +3,6 @@
 package integration
 
 import (
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,6 +13,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"ostor/integration/internal/harness"
 )
 
 // script runs a script of the repository, and returns its output and its exit code.
@@ -22,10 +23,7 @@ func script(t *testing.T, env []string, name string, args ...string) (string, in
 	cmd := exec.CommandContext(t.Context(), filepath.Join("..", name), args...)
 	cmd.Env = append(os.Environ(), env...)
 	out, err := cmd.CombinedOutput()
-	if exit := new(exec.ExitError); err != nil && !errors.As(err, &exit) {
-		t.Fatal(err)
-	}
-	return string(out), cmd.ProcessState.ExitCode()
+	return string(out), harness.ExitCode(err)
 }
 
 // TestDownloadIsTriedAgain lets the real go command ask a module proxy that stalls or fails.

@@ -1,10 +1,11 @@
 // Command report prints the progress of tests, and finds tests that never ran.
 //
-//	go test -json ./... | report [-v] [-record DIR]
+//	go test -json ./... | report [-v] [-record DIR] [-repeat COMMAND]
 //	report -record DIR -allow FILE
 //	report -record DIR -complete
 //
 // The first form prints a line for each package when it is done, and the output of failed tests.
+// Its last lines name each failed test, and the command that repeats it.
 // With -record it notes in DIR which tests passed, and which were skipped.
 //
 // The second form reads the notes of all runs. It fails if a test was skipped and passed in no run,
@@ -25,6 +26,7 @@ func main() {
 	dir := flag.String("record", "", "the `directory` with the notes of all runs")
 	allow := flag.String("allow", "", "check the notes against this `file` of tests that may be skipped")
 	done := flag.Bool("complete", false, "print a pattern of the tests that have passed with all their cases")
+	repeat := flag.String("repeat", "make test", "the `command` that runs these tests, and takes PACKAGES= and RUN=")
 	flag.Parse()
 	var err error
 	switch {
@@ -36,6 +38,7 @@ func main() {
 		fmt.Println(complete(results))
 	default:
 		p := newProgress(os.Stdout, *verbose)
+		p.repeat = *repeat
 		err = p.follow(os.Stdin)
 		if *dir != "" {
 			err = errors.Join(err, record(*dir, p.results))

@@ -27,16 +27,18 @@ type line struct{ test, text string }
 type progress struct {
 	out      io.Writer
 	verbose  bool
-	output   map[string][]line // by package: what tests have printed that did not pass so far
-	failed   []string          // packages and tests
-	sampled  map[string]bool   // tests that have tried only some of their cases
-	timedOut map[string]bool   // packages
+	output   map[string][]line   // by package: what tests have printed that did not pass so far
+	running  map[string][]string // by package: the tests that have begun or continued, and not ended
+	failed   map[string][]string // by package: its failed tests, which may be none
+	repeat   string              // see the flag
+	sampled  map[string]bool     // tests that have tried only some of their cases
+	timedOut map[string]bool     // packages
 	results  []result
 }
 
 func newProgress(out io.Writer, verbose bool) *progress {
-	return &progress{out: out, verbose: verbose, output: map[string][]line{}, sampled: map[string]bool{},
-		timedOut: map[string]bool{}}
+	return &progress{out: out, verbose: verbose, output: map[string][]line{}, running: map[string][]string{},
+		failed: map[string][]string{}, sampled: map[string]bool{}, timedOut: map[string]bool{}}
 }
 
 // follow reads events to their end. It fails if a test failed, or if there was none.
@@ -59,7 +61,7 @@ func (p *progress) follow(events io.Reader) error {
 		p.endPackage(event{Action: "fail", Package: pkg})
 	}
 	if len(p.failed) > 0 {
-		return fmt.Errorf("FAILED:\n  %s", strings.Join(p.failed, "\n  "))
+		return errors.New(describeFailures(p.failed, p.repeat))
 	}
 	if len(p.results) == 0 {
 		return errors.New("FAILED: there were no tests")
@@ -87,6 +89,10 @@ func (p *progress) handle(e event) {
 		if !strings.HasPrefix(e.Output, "=== ") {
 			p.output[e.Package] = append(p.output[e.Package], line{e.Test, e.Output})
 		}
+	case "run", "cont":
+		p.running[e.Package] = append(p.running[e.Package], e.Test)
+	case "pause":
+		p.stopped(e)
 	case "attr":
 		if e.Key == longtest.Sampled {
 			p.sampled[e.Package+" "+e.Test] = true
@@ -100,13 +106,18 @@ func (p *progress) handle(e event) {
 	}
 }
 
+func (p *progress) stopped(e event) {
+	p.running[e.Package] = slices.DeleteFunc(p.running[e.Package], func(test string) bool { return test == e.Test })
+}
+
 func (p *progress) endTest(e event) {
+	p.stopped(e)
 	name := e.Package + " " + e.Test
 	if p.verbose && !strings.Contains(e.Test, "/") {
 		fmt.Fprintf(p.out, "      %s %s %.1fs\n", e.Action, name, e.Elapsed)
 	}
 	if e.Action == "fail" {
-		p.failed = append(p.failed, name)
+		p.failed[e.Package] = append(p.failed[e.Package], e.Test)
 		return
 	}
 	r := result{Test: name, Skipped: e.Action == "skip", Sampled: p.sampled[name]}
@@ -136,6 +147,6 @@ func (p *progress) endPackage(e event) {
 			fmt.Fprint(p.out, l.text)
 		}
 		fmt.Fprintf(p.out, "FAIL  %s %.1fs\n", e.Package, e.Elapsed)
-		p.failed = append(p.failed, e.Package)
+		p.failed[e.Package] = append(p.failed[e.Package], p.running[e.Package]...)
 	}
 }

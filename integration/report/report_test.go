@@ -26,6 +26,7 @@ func TestProgress(t *testing.T) {
 		func TestOnly(t *testing.T) {}`)
 	write(t, dir, "other/p_test.go", head+`func TestBoth(t *testing.T) { t.Run("sub", (*testing.T).SkipNow) }`)
 	write(t, dir, "bad/p_test.go", head+`func TestA(t *testing.T) { t.Log("chatter") }
+		func TestWaitsForItsTurn(t *testing.T) { t.Parallel() }
 		func TestB(t *testing.T) { t.Run("sub", func(t *testing.T) { t.Error("wrong sum") }) }
 		func TestC(t *testing.T) { t.Log("last words"); go panic("boom"); select {} }`)
 	cmd := exec.Command("go", "test", "-json", "-vet=off", "./...")
@@ -34,13 +35,23 @@ func TestProgress(t *testing.T) {
 
 	var out strings.Builder
 	p := newProgress(&out, false)
+	p.repeat = "SEED=7 make test"
 	err := p.follow(bytes.NewReader(events))
 	if err == nil {
 		t.Fatalf("no failure:\n%s", &out)
 	}
-	said := out.String() + err.Error()
+	const last = `FAILED: m/bad TestB/sub
+  repeat: SEED=7 make test PACKAGES=m/bad RUN=TestB
+FAILED: m/bad TestC
+  repeat: SEED=7 make test PACKAGES=m/bad RUN=TestC
+FAILED: m/broken
+  repeat: SEED=7 make test PACKAGES=m/broken`
+	if err.Error() != last {
+		t.Errorf("the last lines are\n%v\nwant\n%s", err, last)
+	}
+	said := out.String()
 	for _, want := range []string{"ok    m/good", "FAIL  m/bad", "FAIL  m/broken", "undefined: missing", "wrong sum",
-		"last words", "panic: boom", "m/bad TestB/sub"} {
+		"last words", "panic: boom"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("no %q in\n%s", want, said)
 		}
