@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 
 	"ostor/internal/cluster/lifecycle"
@@ -30,7 +29,7 @@ var (
 		putTagging: http.StatusNoContent, deleteReplication: http.StatusNoContent,
 	}
 	minioDialect = dialect{
-		lifecycle:         giveRulesFilters,         // minio-go sends no Filter for a whole bucket
+		lifecycle:         lifecycle.GiveFilters,    // minio-go sends no Filter for a whole bucket
 		policy:            miniopolicy.WithinBucket, // Terraform's "public-read" names all buckets
 		putTagging:        http.StatusOK,            // minio-js takes 204 for an error
 		deleteReplication: http.StatusOK,            // and so does minio-go
@@ -44,16 +43,4 @@ func (c *call) dialect() *dialect {
 		return &minioDialect
 	}
 	return &amazonDialect
-}
-
-// giveRulesFilters leaves a list alone in which each rule has the older Prefix.
-func giveRulesFilters(conf *lifecycle.Configuration) {
-	if !slices.ContainsFunc(conf.Rules, func(r lifecycle.Rule) bool { return r.Prefix == nil || r.Filter != nil }) {
-		return
-	}
-	for i := range conf.Rules {
-		if r := &conf.Rules[i]; r.Filter == nil {
-			r.Filter, r.Prefix = &lifecycle.Filter{Prefix: r.Prefix}, nil
-		}
-	}
 }

@@ -98,7 +98,7 @@ var arrows = map[string]string{
 	// These two are clients of the gateway.
 	"console": "gateway/*/... internal/iam/... internal/s3client base",
 	"migrate/...": "gateway/*/... internal/iam/miniopolicy internal/s3client internal/cli/progress " +
-		"internal/miniodrive internal/cluster base",
+		"internal/miniodrive internal/cluster internal/cluster/lifecycle base",
 	"internal/miniodrive": "gateway/s3 fsbackend internal/iam/miniopolicy internal/iam/minioapi/envelope base",
 
 	"": "daemon discovery fsbackend gateway/account internal/backup/... " +

@@ -4,6 +4,8 @@ import (
 	"encoding/xml"
 	"slices"
 	"strings"
+
+	"ostor/internal/cluster/lifecycle"
 )
 
 // adapt returns a configuration of another store in the form of Amazon S3, or nil if nothing of it
@@ -36,34 +38,42 @@ func adapt(name string, doc []byte) []byte {
 // have no other action.
 func adaptLifecycle(root *element) {
 	root.remove("ExpiryUpdatedAt") // when MinIO has stored the rules
-	filters := slices.ContainsFunc(root.Children, func(rule *element) bool { return rule.child("Prefix") == nil })
+	adaptFilters(root)
 	root.Children = slices.DeleteFunc(root.Children, func(rule *element) bool {
 		removed := rule.remove("DelMarkerExpiration")
 		if e := rule.child("Expiration"); e != nil && e.remove("ExpiredObjectAllVersions") && len(e.Children) == 0 {
 			removed = rule.remove("Expiration")
 		}
-		adaptFilter(rule, filters)
 		return removed && !slices.ContainsFunc(rule.Children, func(e *element) bool {
 			return !slices.Contains([]string{"ID", "Status", "Filter", "Prefix"}, e.XMLName.Local)
 		})
 	})
 }
 
-// adaptFilter writes the conditions of a rule as Amazon S3 wants them. Ceph lists several
+// adaptFilters writes the conditions of the rules as Amazon S3 wants them. Ceph lists several
 // conditions without And, and mixes rules that have a Filter with rules that have a Prefix.
 // Garage leaves out a Filter that is empty.
-func adaptFilter(rule *element, othersHaveFilters bool) {
-	filter, prefix := rule.child("Filter"), rule.child("Prefix")
-	switch {
-	case rule.XMLName.Local != "Rule":
-	case filter == nil && prefix == nil:
-		rule.Children = append(rule.Children, newElement("Filter"))
-	case filter == nil && othersHaveFilters:
-		rule.remove("Prefix")
-		rule.Children = append(rule.Children, newElement("Filter", prefix))
-	case filter != nil && len(filter.Children) > 1 && filter.child("And") == nil:
-		filter.Children = []*element{newElement("And", filter.Children...)}
+func adaptFilters(root *element) {
+	rules := slices.DeleteFunc(slices.Clone(root.Children), func(e *element) bool { return e.XMLName.Local != "Rule" })
+	lifecycle.GiveFiltersTo(rules, func(rule *element) (prefix, filter bool) {
+		return rule.child("Prefix") != nil, rule.child("Filter") != nil
+	}, withFilter)
+	for _, rule := range rules {
+		if filter := rule.child("Filter"); filter != nil && len(filter.Children) > 1 && filter.child("And") == nil {
+			filter.Children = []*element{newElement("And", filter.Children...)}
+		}
 	}
+}
+
+// withFilter adds a Filter to a rule, and moves its Prefix there.
+func withFilter(rule *element) *element {
+	filter := newElement("Filter")
+	if prefix := rule.child("Prefix"); prefix != nil {
+		rule.remove("Prefix")
+		filter.Children = []*element{prefix}
+	}
+	rule.Children = append(rule.Children, filter)
+	return rule
 }
 
 // element is any element of an XML document.

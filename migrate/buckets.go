@@ -26,6 +26,9 @@ type Finding struct {
 	Reason  string `json:"reason"`
 }
 
+// NotCopied is the What of a Finding about objects that the target lacks.
+const NotCopied = "not copied"
+
 // String returns one line that is safe to print.
 func (f Finding) String() string {
 	at := f.Bucket

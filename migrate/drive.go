@@ -46,7 +46,7 @@ func (m *Migration) driveBuckets() ([]string, error) {
 		}
 	}
 	lacks := func(bucket, reason string) {
-		if m.findOnce(Finding{Bucket: bucket, What: "not copied", Reason: reason}) {
+		if m.findOnce(Finding{Bucket: bucket, What: NotCopied, Reason: reason}) {
 			m.counts.failed.Add(1)
 		}
 	}

@@ -94,7 +94,7 @@ func (m *Migration) Follow(ctx context.Context, o Following) error {
 			return f.finish(context.WithoutCancel(ctx), buckets)
 		case err != nil: // perhaps one of the stores is away
 			f.miss()
-			m.find(Finding{What: "not copied", Reason: err.Error()})
+			m.find(Finding{What: NotCopied, Reason: err.Error()})
 		default:
 			f.synced(&p)
 		}
@@ -410,7 +410,7 @@ func (f *follower) work(ctx context.Context) {
 		f.idle.Broadcast()
 		f.mu.Unlock()
 		if err != nil && !errors.Is(err, errReported) {
-			f.find(Finding{Bucket: c.bucket, Key: c.key, Version: c.version, What: "not copied", Reason: err.Error()})
+			f.find(Finding{Bucket: c.bucket, Key: c.key, Version: c.version, What: NotCopied, Reason: err.Error()})
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"ostor/gateway/s3"
 	"ostor/internal/miniodrive"
 	"ostor/internal/s3client"
 )
@@ -184,4 +185,4 @@ func (s *Store) lookup(ctx context.Context, bucket, key string, versioned bool) 
 	return k, nil
 }
 
-const nullID = s3client.NullID
+const nullID = s3.NullVersion

@@ -411,7 +411,7 @@ func (m *Migration) fail(bucket, key string, v *version, err error) {
 	if m.failedAt != nil {
 		m.failedAt(bucket, key)
 	}
-	m.find(Finding{Bucket: bucket, Key: key, Version: v.ID, What: "not copied", Reason: err.Error()})
+	m.find(Finding{Bucket: bucket, Key: key, Version: v.ID, What: NotCopied, Reason: err.Error()})
 }
 
 // missing yields the versions of a key that the target lacks, from old to new.

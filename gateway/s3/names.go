@@ -105,6 +105,9 @@ func CheckHeaderParam(name, value string) error {
 // replicate it again. The header must be signed.
 const ReplicaHeader = "X-Ostor-Replica"
 
+// NullVersion is the id of a version that was written without versioning.
+const NullVersion = "null"
+
 // KeepACLHeader makes an upload or a copy fail if its ACL would be ignored, as it is for callers
 // with the policies of MinIO. Any value counts.
 const KeepACLHeader = "X-Ostor-Keep-Acl"

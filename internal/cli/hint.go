@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"ostor/internal/text/parse"
 )
 
 // Messages, logs and help name commands as the manual does: "ostor ctl fsck". That works wherever
@@ -94,7 +96,7 @@ func (p process) startedAs() string {
 // shortest returns name if the PATH leads from it to file, and otherwise the whole path. Another
 // file of that name may be another version.
 func shortest(name, file string) string {
-	if found, err := exec.LookPath(name); err == nil && SamePath(found, file) {
+	if found, err := exec.LookPath(name); err == nil && parse.SamePath(found, file) {
 		return name
 	}
 	if abs, err := filepath.Abs(file); err == nil {
@@ -106,7 +108,7 @@ func shortest(name, file string) string {
 // explain returns a line for each command in a message that a shell would not find. The message
 // itself stays as it is, because it may quote keys and file names.
 func (p process) explain(message string) (lines string) {
-	if found, err := exec.LookPath("ostor"); err == nil && SamePath(found, p.file) {
+	if found, err := exec.LookPath("ostor"); err == nil && parse.SamePath(found, p.file) {
 		return ""
 	}
 	for _, command := range hinted.FindAllString(message, -1) {

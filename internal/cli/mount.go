@@ -78,7 +78,7 @@ func withMount(validate, next func(*cobra.Command, []string) error) func(*cobra.
 			return next(cmd, args)
 		case mount == "":
 			return Usage(fault.New(fault.Invalid, "--mount is empty: name the directory of the store"))
-		case len(args) > 0 && SamePath(args[0], mount):
+		case len(args) > 0 && parse.SamePath(args[0], mount):
 			return next(cmd, args)
 		}
 		all := slices.Insert(slices.Clone(args), 0, mount)
@@ -104,18 +104,6 @@ func OnlyDir(other string) cobra.PositionalArgs {
 // which would lack flags such as --dry-run.
 func Swapped(first, second string) error {
 	return Usage(fault.New(fault.Invalid, "the arguments are swapped: put %s before %s", Quote(second), Quote(first)))
-}
-
-// SamePath reports whether two paths lead to the same file, or would if it existed.
-func SamePath(a, b string) bool {
-	absA, errA := filepath.Abs(a)
-	absB, errB := filepath.Abs(b)
-	if a != "" && b != "" && errA == nil && errB == nil && absA == absB {
-		return true
-	}
-	first, errA := os.Stat(a)
-	second, errB := os.Stat(b)
-	return errA == nil && errB == nil && os.SameFile(first, second)
 }
 
 func exists(path string) bool {

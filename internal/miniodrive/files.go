@@ -45,7 +45,7 @@ func (w *walk) loadFile(f folder, name string) (n node, err error) {
 		return n, fault.New(fault.Invalid, "%s is a file of MinIO, but %s has no %s: copy that from the drive too",
 			file, w.Dir, SystemDir)
 	}
-	v := &Version{ID: NullID, Modified: modified(st), Parts: []Part{{Number: 1, file: file, stored: st.Size()}},
+	v := &Version{ID: s3.NullVersion, Modified: modified(st), Parts: []Part{{Number: 1, file: file, stored: st.Size()}},
 		meta: metadata{}}
 	k := &Key{Name: f.prefix + name, Versions: []*Version{v}, Linked: f.linked || isLink, entry: file,
 		topLevel: w.bucketDir(w.bucket)}
@@ -88,7 +88,7 @@ func (w *walk) emptyFolder(f folder) error {
 		return w.failed(f, err)
 	}
 	const md5OfNothing = "d41d8cd98f00b204e9800998ecf8427e"
-	v := &Version{ID: NullID, Modified: modified(st), ETag: md5OfNothing,
+	v := &Version{ID: s3.NullVersion, Modified: modified(st), ETag: md5OfNothing,
 		meta: metadata{"content-type": "application/octet-stream"}}
 	return w.emit(&Key{Name: f.prefix, Versions: []*Version{v}, Linked: f.linked, entry: f.path,
 		topLevel: w.bucketDir(w.bucket)})

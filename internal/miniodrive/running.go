@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ostor/internal/fault"
+	"ostor/internal/text/parse"
 )
 
 // MinIO locks only a drive of the format FS. Otherwise there are two signs that it runs: its
@@ -57,7 +58,7 @@ func serves(pid string, drive os.FileInfo) bool {
 		program = args[0]
 	}
 	if !strings.Contains(filepath.Base(program), "minio") || !slices.Contains(args, "server") ||
-		sameFile("/proc/"+pid+"/exe", "/proc/self/exe") {
+		parse.SamePath("/proc/"+pid+"/exe", "/proc/self/exe") {
 		return false
 	}
 	environment, _ := os.ReadFile("/proc/" + pid + "/environ")
@@ -77,12 +78,6 @@ func serves(pid string, drive os.FileInfo) bool {
 		}
 		return arg != "" && err == nil && os.SameFile(st, drive)
 	})
-}
-
-func sameFile(a, b string) bool {
-	first, errA := os.Stat(a)
-	second, errB := os.Stat(b)
-	return errA == nil && errB == nil && os.SameFile(first, second)
 }
 
 // LastWrite returns when MinIO has last started, written an object or tested the drive. It is the

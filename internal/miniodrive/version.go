@@ -32,9 +32,6 @@ type Key struct {
 	topLevel string   // the directory of its bucket
 }
 
-// NullID is the id of a version that was written without versioning.
-const NullID = "null"
-
 // Version is a version of a key, as MinIO would show it.
 type Version struct {
 	ID       string
@@ -79,7 +76,7 @@ func unreadableKey(name string, err error) (*Key, error) {
 	if err = classify(err); !IsUnreadable(err) {
 		return nil, err
 	}
-	return &Key{Name: name, Versions: []*Version{{ID: NullID, Modified: time.Unix(0, 0), Err: err}}}, nil
+	return &Key{Name: name, Versions: []*Version{{ID: s3.NullVersion, Modified: time.Unix(0, 0), Err: err}}}, nil
 }
 
 // decode finds what clients see of a version whose Parts say where its bytes are. The size of a

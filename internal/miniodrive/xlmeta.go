@@ -10,6 +10,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/tinylib/msgp/msgp"
+
+	"ostor/gateway/s3"
 )
 
 // record is a version as xl.meta has it.
@@ -84,7 +86,7 @@ func parseRecords(b []byte) (all []record, err error) {
 	}
 	for n := d.int(); n > 0 && d.err == nil; n-- {
 		d.skip() // a summary of the record
-		one, r := &decoder{rest: d.bytes()}, record{id: NullID, meta: metadata{}}
+		one, r := &decoder{rest: d.bytes()}, record{id: s3.NullVersion, meta: metadata{}}
 		one.fields(func(name []byte) {
 			switch string(name) {
 			case "Type":
@@ -135,11 +137,11 @@ func (r *record) read(d *decoder, name []byte) {
 	}
 }
 
-// uuid returns 16 bytes as text, and NullID for zeros.
+// uuid returns 16 bytes as text, and s3.NullVersion for zeros.
 func uuid(b []byte) string {
 	var id [16]byte
 	if copy(id[:], b); id == [16]byte{} {
-		return NullID
+		return s3.NullVersion
 	}
 	h := hex.EncodeToString(id[:])
 	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]

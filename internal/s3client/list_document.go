@@ -25,9 +25,6 @@ type Entry struct {
 	Latest   bool // a listing of versions calls it the current one
 }
 
-// NullID is the id of a version that was written without versioning.
-const NullID = "null"
-
 // Archived reports whether the storage class cannot be read without a restore.
 func (e *Entry) Archived() bool { return e.Class == "GLACIER" || e.Class == "DEEP_ARCHIVE" }
 
@@ -130,7 +127,7 @@ func (d *versionsDocument) entries() ([]Entry, error) {
 			return nil, err
 		}
 		all = append(all, Entry{Key: key,
-			ID:     cmp.Or(e.VersionID, NullID), // some stores leave it out in buckets without versioning
+			ID:     cmp.Or(e.VersionID, s3.NullVersion), // some stores leave it out in buckets without versioning
 			Marker: e.XMLName.Local == "DeleteMarker", Modified: modified, ETag: s3.TrimETag(e.ETag),
 			Size: e.Size, Class: e.StorageClass, Current: e.XMLName.Local == "Contents", Latest: e.IsLatest == "true"})
 	}

@@ -3,6 +3,8 @@ package s3client
 import (
 	"encoding/xml"
 	"testing"
+
+	"ostor/gateway/s3"
 )
 
 // TestListingDocuments decodes pages of stores that list delete markers between the versions, or
@@ -25,7 +27,7 @@ func TestListingDocuments(t *testing.T) {
 		}
 		all, err := doc.entries()
 		if err != nil || len(all) != 3 || all[0].ID != "2" || !all[0].Marker || all[1].Key != "a/b c" ||
-			all[1].ETag != "e" || all[1].Size != 3 || all[2].ID != NullID {
+			all[1].ETag != "e" || all[1].Size != 3 || all[2].ID != s3.NullVersion {
 			t.Errorf("got %+v, %v", all, err)
 		}
 	}

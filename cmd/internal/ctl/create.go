@@ -15,6 +15,7 @@ import (
 	"ostor/internal/cli"
 	"ostor/internal/fault"
 	"ostor/internal/text/escape"
+	"ostor/internal/text/parse"
 )
 
 const secretHelp = `The password is read from the terminal, or from the standard input if that is no terminal.
@@ -210,7 +211,7 @@ themselves.
 	out := addResult(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 {
-			if *storage != "" && !cli.SamePath(*storage, args[0]) {
+			if *storage != "" && !parse.SamePath(*storage, args[0]) {
 				return usagef("DIR and --storage differ: name the store once")
 			}
 			if err := daemon.IsStore(args[0]); err != nil {

@@ -15,6 +15,7 @@ import (
 	"ostor/internal/backup/repository"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
+	"ostor/internal/text/parse"
 )
 
 // The commands in this file are those of ostor ctl, with a shorter command line. They only turn
@@ -172,10 +173,10 @@ func takeRepository(cmd *cobra.Command, args []string, settings func() (daemon.C
 		if err := checkOrder(cmd, dir[0], repo, args); err != nil {
 			return nil, err
 		}
-	case len(args) == 0, isStore(args[0]), flags.Changed("backup-dir") && !cli.SamePath(args[0], c.BackupDir):
+	case len(args) == 0, isStore(args[0]), flags.Changed("backup-dir") && !parse.SamePath(args[0], c.BackupDir):
 		dir = args
 	case c.BackupDir == "", flags.Changed(cli.MountFlag), mayHaveContents(cmd, args[0]),
-		cli.SamePath(args[0], c.BackupDir):
+		parse.SamePath(args[0], c.BackupDir):
 		repo = args[0]
 	default: // a new repository, a new store, or either of them without its mount
 		return nil, usagef("%s can be DIR or REPOSITORY, because the setting backup-dir names a repository too: "+
@@ -186,7 +187,7 @@ func takeRepository(cmd *cobra.Command, args []string, settings func() (daemon.C
 		return nil, usagef("name the repository, a directory or s3://BUCKET/PREFIX: ostor %s", cmd.Use)
 	case repo == "":
 		return dir, nil
-	case flags.Changed("backup-dir") && !cli.SamePath(repo, c.BackupDir):
+	case flags.Changed("backup-dir") && !parse.SamePath(repo, c.BackupDir):
 		return nil, usagef("the argument REPOSITORY and --backup-dir differ: name the repository once")
 	}
 	return dir, flags.Set("backup-dir", repo)

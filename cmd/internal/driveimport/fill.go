@@ -88,7 +88,7 @@ func (r *run) finish(ctx context.Context) error {
 	}
 	m := r.migration(maxWorkers)
 	m.Found = func(f migrate.Finding) {
-		if f.What != notCopied { // the copy has named these
+		if f.What != migrate.NotCopied { // the copy has named these
 			r.report.add(f)
 		}
 	}
@@ -124,7 +124,7 @@ func (r *run) copy(ctx context.Context) error {
 		return err
 	}
 	r.options.Log.Info("found on the drive", "buckets", survey.Buckets, "versions", survey.Versions,
-		"size", formatBytes(survey.Bytes))
+		"size", parse.FormatTotal(survey.Bytes))
 	lacking, err := r.copyUsers(ctx)
 	if err != nil {
 		return err
@@ -174,8 +174,6 @@ func (r *run) migration(workers int) *migrate.Migration {
 	return &migrate.Migration{From: r.from, To: r.to, Workers: workers, NoKMS: r.options.NoKMS,
 		State: r.file(progressFile), Found: r.report.add}
 }
-
-const notCopied = "not copied"
 
 // copyUsers returns how many users, groups and service accounts cannot be imported.
 func (r *run) copyUsers(ctx context.Context) (lacking int64, err error) {
@@ -256,7 +254,7 @@ func (r *run) checkSpace(s *migrate.Survey) (workers int, err error) {
 	}
 	if need > free {
 		return 0, fault.New(fault.NoSpace, "the import needs %s in %s, which has %s free: make room%s",
-			formatBytes(need), r.drive.Dir, formatBytes(free), advice)
+			parse.FormatTotal(need), r.drive.Dir, parse.FormatTotal(free), advice)
 	}
 	if r.options.Move {
 		return int(min(1+(free-need)/(withOverhead(s.Largest)+1), maxWorkers)), nil

@@ -58,7 +58,8 @@ func (w *watch) logProgress(now time.Time) {
 	percent, left := estimate(all, skipped, done, spent)
 	w.options.Log.Info("importing", "done", fmt.Sprintf("%d%%", percent),
 		"versions", fmt.Sprintf("%d of %d", min(skipped.Versions+done.Versions, all.Versions), all.Versions),
-		"size", formatBytes(min(skipped.Bytes+done.Bytes, all.Bytes))+" of "+formatBytes(all.Bytes), "left", left)
+		"size", parse.FormatTotal(min(skipped.Bytes+done.Bytes, all.Bytes))+" of "+parse.FormatTotal(all.Bytes),
+		"left", left)
 }
 
 // estimate returns how far an import is that has done some work in this run.
@@ -68,11 +69,4 @@ func estimate(all, skipped, done migrate.Amount, spent time.Duration) (percent i
 	rest := max(work(all)-work(skipped)-work(done), 0)
 	return int(100 * (1 - rest/max(work(all), 1))),
 		(time.Duration(spent.Seconds()*rest/max(work(done), versionCost)) + 1) * time.Second
-}
-
-func formatBytes(n int64) string {
-	if n >= 10<<30 {
-		return parse.GiB.Format(n)
-	}
-	return parse.MiB.Format(n)
 }

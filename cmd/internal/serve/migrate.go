@@ -251,11 +251,8 @@ func printLine(w io.Writer, asJSON bool, kind string, v any, text string) {
 }
 
 func describeReport(r *migrate.Report, dryRun bool) string {
-	unit := parse.MiB
-	if r.Bytes >= 10<<30 {
-		unit = parse.GiB
-	}
-	size := fmt.Sprintf("%d buckets, %d keys, %d versions, %s", r.Buckets, r.Keys, r.Versions, unit.Format(r.Bytes))
+	size := fmt.Sprintf("%d buckets, %d keys, %d versions, %s", r.Buckets, r.Keys, r.Versions,
+		parse.FormatTotal(r.Bytes))
 	if dryRun {
 		return fmt.Sprintf("the source has %s; %d things need attention", size, r.Findings)
 	}

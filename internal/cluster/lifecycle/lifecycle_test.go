@@ -144,3 +144,19 @@ func TestHasTag(t *testing.T) {
 		}
 	}
 }
+
+func TestGiveFilters(t *testing.T) {
+	t.Parallel()
+	prefix := new("logs/")
+	old, filtered, all := Rule{Prefix: prefix}, Rule{Filter: &Filter{Prefix: prefix}}, Rule{Filter: &Filter{}}
+	for name, tc := range map[string]struct{ rules, want []Rule }{
+		"only prefixes": {[]Rule{old, old}, []Rule{old, old}},
+		"mixed":         {[]Rule{old, filtered}, []Rule{filtered, filtered}},
+		"neither":       {[]Rule{{}, old}, []Rule{all, filtered}},
+	} {
+		c := Configuration{Rules: tc.rules}
+		if GiveFilters(&c); !reflect.DeepEqual(c.Rules, tc.want) {
+			t.Errorf("%s: got %+v", name, c.Rules)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	"ostor/internal/fault"
@@ -111,4 +112,30 @@ func (r *Rule) Conditions() *Filter {
 		return r.Filter.And
 	}
 	return r.Filter
+}
+
+// GiveFilters gives each rule a Filter, unless all rules have the older Prefix. S3 refuses a mix of
+// both forms, and a rule with neither.
+func GiveFilters(c *Configuration) {
+	GiveFiltersTo(c.Rules, func(r Rule) (prefix, filter bool) { return r.Prefix != nil, r.Filter != nil },
+		func(r Rule) Rule {
+			r.Filter, r.Prefix = &Filter{Prefix: r.Prefix}, nil
+			return r
+		})
+}
+
+// GiveFiltersTo is GiveFilters for rules of any type. withFilter returns a rule with a new Filter,
+// into which its Prefix has moved.
+func GiveFiltersTo[R any](rules []R, has func(R) (prefix, filter bool), withFilter func(R) R) {
+	if !slices.ContainsFunc(rules, func(r R) bool {
+		prefix, filter := has(r)
+		return filter || !prefix
+	}) {
+		return
+	}
+	for i, r := range rules {
+		if _, filter := has(r); !filter {
+			rules[i] = withFilter(r)
+		}
+	}
 }

@@ -46,3 +46,15 @@ func IsBelow(dir, parent string) bool {
 	parent, perr := RealPath(parent)
 	return err == nil && perr == nil && strings.HasPrefix(dir+"/", parent+"/")
 }
+
+// SamePath reports whether two paths lead to the same file, or would if it existed.
+func SamePath(a, b string) bool {
+	absA, errA := filepath.Abs(a)
+	absB, errB := filepath.Abs(b)
+	if a != "" && b != "" && errA == nil && errB == nil && absA == absB {
+		return true
+	}
+	first, errA := os.Stat(a)
+	second, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(first, second)
+}

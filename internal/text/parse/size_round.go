@@ -41,3 +41,11 @@ func (r Rounding) Format(bytes int64) string {
 
 // Format returns a size in this unit, with one decimal.
 func (u Unit) Format(bytes int64) string { return fmt.Sprintf("%.1f %s", float64(bytes)/float64(u), u) }
+
+// FormatTotal returns the size of many objects in MiB, and from 10 GiB on in GiB.
+func FormatTotal(bytes int64) string {
+	if bytes >= 10<<30 {
+		return GiB.Format(bytes)
+	}
+	return MiB.Format(bytes)
+}

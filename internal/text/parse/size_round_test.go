@@ -21,3 +21,12 @@ func TestRounding(t *testing.T) {
 		}
 	}
 }
+
+func TestFormatTotal(t *testing.T) {
+	t.Parallel()
+	for bytes, want := range map[int64]string{0: "0.0 MiB", 10<<30 - 1<<20: "10239.0 MiB", 10 << 30: "10.0 GiB"} {
+		if got := FormatTotal(bytes); got != want {
+			t.Errorf("%d: got %q, want %q", bytes, got, want)
+		}
+	}
+}
