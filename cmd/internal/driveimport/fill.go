@@ -1,17 +1,12 @@
 package driveimport
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
 	"net/http"
 	"os"
-	"path/filepath"
-	"sync"
-	"syscall"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
@@ -26,7 +21,6 @@ import (
 	"ostor/internal/fault"
 	"ostor/internal/miniodrive"
 	"ostor/internal/observe/logkey"
-	"ostor/internal/text/escape"
 	"ostor/internal/text/parse"
 	"ostor/migrate"
 )
@@ -209,7 +203,7 @@ func (r *run) checkComplete(lacking int64) error {
 // checkStopped returns an error if a MinIO has shown itself since the import began.
 func (r *run) checkStopped(ctx context.Context) error {
 	if doubt := r.drive.Doubt(); doubt > 0 {
-		r.options.Log.Info("waiting to see that no MinIO uses the drive", logkey.Duration, doubt.Round(1e9))
+		r.options.Log.Info("waiting to see that no MinIO uses the drive", logkey.Duration, doubt.Round(time.Second))
 		if err := pause.For(ctx, doubt); err != nil {
 			return err
 		}
@@ -218,113 +212,4 @@ func (r *run) checkStopped(ctx context.Context) error {
 		return err
 	}
 	return r.drive.CheckStopped()
-}
-
-// What the store needs besides the bytes of the objects (docs/benchmarks.md, "Space").
-const (
-	baseBytes    = 128 << 20 // logs and reserves
-	nameBytes    = 1 << 10
-	versionBytes = nameBytes + 2<<10 // with the rest of its last block
-)
-
-// checkSpace returns how many keys may be copied at the same time.
-func (r *run) checkSpace(s *migrate.Survey) (workers int, err error) {
-	if r.options.Move && s.Linked != "" {
-		return 0, fault.New(fault.Invalid, "--import-move cannot delete %s, because a symbolic link leads to it",
-			escape.Line(s.Linked))
-	}
-	available, size, err := daemon.ReadSpace(r.Store)
-	if err != nil || size == 0 {
-		return maxWorkers, err
-	}
-	used, err := bytesBelow(r.Store)
-	if err != nil {
-		return 0, err
-	}
-	free, withOverhead := int64(available), func(bytes int64) int64 { return bytes + bytes/100 }
-	need := withOverhead(s.Bytes) + s.Versions*versionBytes + baseBytes - used
-	advice := ", or let ostor delete each object from the drive once its copy is verified: --import-move " +
-		"(OSTOR_IMPORT_MOVE=true). MinIO cannot use the drive after that"
-	if r.options.Move {
-		growth := max(s.Bytes-s.Stored, 0) + s.Bytes/100 // ostor does not compress
-		if r.drive.Format == miniodrive.FS {             // otherwise each key frees a directory too
-			growth += s.Versions * nameBytes
-		}
-		need, advice = withOverhead(s.Largest)+growth+max(baseBytes-used, 0), ""
-	}
-	if need > free {
-		return 0, fault.New(fault.NoSpace, "the import needs %s in %s, which has %s free: make room%s",
-			parse.FormatTotal(need), r.drive.Dir, parse.FormatTotal(free), advice)
-	}
-	if r.options.Move {
-		return int(min(1+(free-need)/(withOverhead(s.Largest)+1), maxWorkers)), nil
-	}
-	return maxWorkers, nil
-}
-
-// bytesBelow returns the space that the files of a store take.
-func bytesBelow(dir string) (bytes int64, err error) {
-	err = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
-		if err == nil {
-			var st fs.FileInfo
-			if st, err = e.Info(); err == nil {
-				bytes += st.Sys().(*syscall.Stat_t).Blocks * 512
-			}
-		}
-		if errors.Is(err, fs.ErrNotExist) { // the store is running
-			return nil
-		}
-		return err
-	})
-	return bytes, err
-}
-
-// maxLogged is how many findings also go to the log.
-const maxLogged = 50
-
-// report has what is different from MinIO.
-type report struct {
-	*Import
-	mu    sync.Mutex
-	file  *os.File
-	lines *bufio.Writer
-	count int
-}
-
-// newReport begins the report again while objects are missing, because each run names these.
-func (i *Import) newReport() (*report, error) {
-	flags := os.O_WRONLY | os.O_CREATE | os.O_APPEND
-	if !i.notes.Copied {
-		flags |= os.O_TRUNC
-	}
-	f, err := os.OpenFile(i.file(reportFile), flags, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	return &report{Import: i, file: f, lines: bufio.NewWriter(f)}, nil
-}
-
-func (r *report) add(f migrate.Finding) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	_, _ = fmt.Fprintln(r.lines, f) // sync returns the error
-	if r.count++; r.count <= maxLogged {
-		r.options.Log.Warn("different from MinIO", "finding", f.String())
-	} else if r.count == maxLogged+1 {
-		r.options.Log.Warn("further findings are not logged")
-	}
-}
-
-func (r *report) sync() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if err := r.lines.Flush(); err != nil {
-		return err
-	}
-	return r.file.Sync()
-}
-
-func (r *report) close() {
-	_ = r.sync() // it matters only for an import that succeeds
-	_ = r.file.Close()
 }

@@ -1,0 +1,74 @@
+package driveimport
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"syscall"
+
+	"ostor/daemon"
+	"ostor/internal/fault"
+	"ostor/internal/miniodrive"
+	"ostor/internal/text/escape"
+	"ostor/internal/text/parse"
+	"ostor/migrate"
+)
+
+// What the store needs besides the bytes of the objects (docs/benchmarks.md, "Space").
+const (
+	baseBytes    = 128 << 20 // logs and reserves
+	nameBytes    = 1 << 10
+	versionBytes = nameBytes + 2<<10 // with the rest of its last block
+)
+
+// checkSpace returns how many keys may be copied at the same time.
+func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
+	if i.options.Move && s.Linked != "" {
+		return 0, fault.New(fault.Invalid, "--import-move cannot delete %s, because a symbolic link leads to it",
+			escape.Line(s.Linked))
+	}
+	available, size, err := daemon.ReadSpace(i.Store)
+	if err != nil || size == 0 {
+		return maxWorkers, err
+	}
+	used, err := bytesBelow(i.Store)
+	if err != nil {
+		return 0, err
+	}
+	free, withOverhead := int64(available), func(bytes int64) int64 { return bytes + bytes/100 }
+	need := withOverhead(s.Bytes) + s.Versions*versionBytes + baseBytes - used
+	advice := ", or let ostor delete each object from the drive once its copy is verified: --import-move " +
+		"(OSTOR_IMPORT_MOVE=true). MinIO cannot use the drive after that"
+	if i.options.Move {
+		growth := max(s.Bytes-s.Stored, 0) + s.Bytes/100 // ostor does not compress
+		if i.drive.Format == miniodrive.FS {             // otherwise each key frees a directory too
+			growth += s.Versions * nameBytes
+		}
+		need, advice = withOverhead(s.Largest)+growth+max(baseBytes-used, 0), ""
+	}
+	if need > free {
+		return 0, fault.New(fault.NoSpace, "the import needs %s in %s, which has %s free: make room%s",
+			parse.FormatTotal(need), i.drive.Dir, parse.FormatTotal(free), advice)
+	}
+	if i.options.Move {
+		return int(min(1+(free-need)/(withOverhead(s.Largest)+1), maxWorkers)), nil
+	}
+	return maxWorkers, nil
+}
+
+// bytesBelow returns the space that the files of a store take.
+func bytesBelow(dir string) (bytes int64, err error) {
+	err = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
+		if err == nil {
+			var st fs.FileInfo
+			if st, err = e.Info(); err == nil {
+				bytes += st.Sys().(*syscall.Stat_t).Blocks * 512
+			}
+		}
+		if errors.Is(err, fs.ErrNotExist) { // the store is running
+			return nil
+		}
+		return err
+	})
+	return bytes, err
+}
