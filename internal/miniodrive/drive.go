@@ -45,8 +45,9 @@ type Drive struct {
 	Dir    string // absolute
 	Format Format
 
-	options Options
-	kms     *kmsKey // nil = none
+	options  Options
+	kms      *kmsKey // nil = none
+	settings settingsCache
 }
 
 // Open finds the format of a directory. It refuses one drive of an erasure set, and formats that

@@ -339,3 +339,33 @@ func TestRootKeys(t *testing.T) {
 		}
 	}
 }
+
+// TestSettingsAreReadOnce removes the file with the settings, so a second reading would find none.
+func TestSettingsAreReadOnce(t *testing.T) {
+	t.Parallel()
+	d := open(t, unpack(t, "2025"), Options{})
+	quota := func(bucket string) int64 {
+		b, err := d.Bucket(bucket)
+		must(t, err)
+		return b.Quota
+	}
+	quota("audit")
+	must(t, os.RemoveAll(filepath.Join(d.Dir, SystemDir, "buckets/audit/.metadata.bin")))
+	quota("history")
+	if got := quota("audit"); got != 1<<30 {
+		t.Errorf("the quota is %d: the settings were read again", got)
+	}
+}
+
+func TestSettingsCacheIsBounded(t *testing.T) {
+	t.Parallel()
+	var c settingsCache
+	large := bucketSettings{bucket: Bucket{Documents: map[string][]byte{"policy": make([]byte, maxSettingsBytes/4)}}}
+	for i := range 10 {
+		name := fmt.Sprint(i)
+		c.add(name, large)
+		if _, has := c.buckets[name]; !has || len(c.buckets) > 4 {
+			t.Fatalf("the cache has %d buckets, and the newest one: %t", len(c.buckets), has)
+		}
+	}
+}

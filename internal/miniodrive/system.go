@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/secure-io/sio-go"
@@ -84,8 +85,54 @@ var documents = []struct{ name, field, file string }{
 	{"quota", "QuotaConfigJSON", "quota.json"},
 }
 
-// Bucket returns the settings of a bucket.
-func (d *Drive) Bucket(name string) (b Bucket, err error) {
+// Bucket returns the settings of a bucket. It reads them once, and again only after more than
+// maxSettingsBytes of other buckets. The caller must not change the documents.
+func (d *Drive) Bucket(name string) (Bucket, error) {
+	c := &d.settings
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if known, ok := c.buckets[name]; ok {
+		return known.bucket, known.err
+	}
+	b, err := d.readBucket(name)
+	if err == nil || IsUnreadable(err) { // other errors may pass
+		c.add(name, bucketSettings{b, err})
+	}
+	return b, err
+}
+
+const (
+	maxSettingsBytes = 16 << 20
+	entryBytes       = 1 << 10 // what a bucket takes in the cache besides its documents
+)
+
+// settingsCache has the settings of buckets. A copy asks for one configuration at a time.
+type settingsCache struct {
+	mu      sync.Mutex
+	buckets map[string]bucketSettings
+	bytes   int
+}
+
+type bucketSettings struct {
+	bucket Bucket
+	err    error
+}
+
+// add empties a cache that is full. Each step of a copy takes the buckets in turn, so it then reads
+// the settings of a bucket once.
+func (c *settingsCache) add(name string, s bucketSettings) {
+	size := entryBytes
+	for _, doc := range s.bucket.Documents {
+		size += cap(doc)
+	}
+	if c.buckets == nil || c.bytes+size > maxSettingsBytes {
+		c.buckets, c.bytes = map[string]bucketSettings{}, 0
+	}
+	c.buckets[name] = s
+	c.bytes += size
+}
+
+func (d *Drive) readBucket(name string) (b Bucket, err error) {
 	st, err := os.Stat(d.bucketDir(name))
 	if err != nil {
 		return b, err
@@ -133,7 +180,7 @@ func (b *Bucket) decode(content []byte) error {
 	d.fields(func(name []byte) {
 		for _, doc := range documents {
 			if string(name) == doc.field {
-				b.Documents[doc.name] = d.bytes()
+				b.Documents[doc.name] = bytes.Clone(d.bytes()) // the cache must not hold the whole file
 				return
 			}
 		}
