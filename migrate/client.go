@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -12,6 +14,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"ostor/internal/base/worker"
@@ -36,6 +39,13 @@ const idleTimeout = 2 * time.Minute // without a byte of an object
 // NewStore returns the store at an endpoint such as http://minio:9000. keys is called for each
 // request, because temporary keys change.
 func NewStore(endpoint, region string, keys func(context.Context) (Keys, error)) (*Store, error) {
+	return NewStoreWithCAs(endpoint, region, nil, keys)
+}
+
+// NewStoreWithCAs is NewStore for a server whose certificate comes from one of roots. Nil stands
+// for the CAs of the system.
+func NewStoreWithCAs(endpoint, region string, roots *x509.CertPool,
+	keys func(context.Context) (Keys, error)) (*Store, error) {
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.Trim(u.Path, "/") != "" ||
 		u.RawQuery != "" || u.User != nil {
@@ -45,14 +55,37 @@ func NewStore(endpoint, region string, keys func(context.Context) (Keys, error))
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.MaxIdleConnsPerHost, t.ResponseHeaderTimeout, t.DisableCompression = 256, 5*time.Minute, true
 	t.DialContext = (&net.Dialer{Timeout: 20 * time.Second}).DialContext
-	sender := &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error {
+	t.TLSClientConfig = &tls.Config{RootCAs: roots}
+	server := &Store{client: s3client.Client{Endpoint: url.URL{Scheme: u.Scheme, Host: u.Host}, Send: sender(t)}}
+	return server.WithKeys(region, keys), nil
+}
+
+// sender returns a function that sends requests and follows no redirects. A certificate that fails
+// before the first reply is a mistake in the settings, so that error is final. Later it may come
+// from a proxy that restarts.
+func sender(t *http.Transport) func(*http.Request) (*http.Response, error) {
+	client := &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse
 	}}
-	return &Store{keys: keys, client: s3client.Client{Endpoint: url.URL{Scheme: u.Scheme, Host: u.Host},
-		Send: sender.Do, Region: region, FollowRegion: true, Keys: func(ctx context.Context) (s3client.Keys, error) {
+	var answered atomic.Bool
+	return func(r *http.Request) (*http.Response, error) {
+		reply, err := client.Do(r)
+		if err == nil {
+			answered.Store(true)
+		} else if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted && !answered.Load() {
+			err = triedError{err}
+		}
+		return reply, err
+	}
+}
+
+// WithKeys returns the same server for another user. Both stores share their connections and CAs.
+func (s *Store) WithKeys(region string, keys func(context.Context) (Keys, error)) *Store {
+	return &Store{keys: keys, local: s.local, client: s3client.Client{Endpoint: s.client.Endpoint, Send: s.client.Send,
+		Region: region, FollowRegion: true, Keys: func(ctx context.Context) (s3client.Keys, error) {
 			k, err := keys(ctx)
 			return s3client.Keys(k), err
-		}}}, nil
+		}}}
 }
 
 // String returns the endpoint, or the directory of a drive.

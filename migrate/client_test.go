@@ -1,9 +1,13 @@
 package migrate
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
+	"log"
 	"net/http"
+	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -54,5 +58,32 @@ func TestRefusalsOfSource(t *testing.T) {
 				t.Errorf("%v passes for a missing right or a deleted object", err)
 			}
 		})
+	}
+}
+
+// TestUntrustedCertificate: only a server that has answered before gets another try.
+func TestUntrustedCertificate(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	defer server.Close()
+	trusting, doubting := server.Client().Transport.(*http.Transport).TLSClientConfig, &tls.Config{}
+	transport := &http.Transport{DisableKeepAlives: true}
+	s := &Store{client: s3client.Client{Endpoint: url.URL{Scheme: "https", Host: server.Listener.Addr().String()},
+		Send: sender(transport)}}
+	try := func(c *tls.Config) error {
+		transport.TLSClientConfig = c
+		_, err := s.do(t.Context(), request{method: http.MethodGet})
+		return err
+	}
+	if err := try(doubting); !isFinal(err) {
+		t.Errorf("the first request is repeated after %v", err)
+	}
+	if err := try(trusting); !s3client.HasStatus(err, http.StatusNotFound) {
+		t.Fatal(err)
+	}
+	if err := try(doubting); err == nil || isFinal(err) {
+		t.Errorf("a later request is not repeated after %v", err)
 	}
 }

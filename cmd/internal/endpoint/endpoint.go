@@ -6,12 +6,14 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/x509"
 	"io"
 	"net/http"
 	"net/url"
 	"os"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 
 	"ostor/gateway/admin"
 	"ostor/gateway/sigv4"
@@ -66,6 +68,13 @@ func Find(ctx context.Context, endpoint, profile string) (*Endpoint, error) {
 func Local(client aws.HTTPClient, region string, keys aws.Credentials) *Endpoint {
 	return &Endpoint{Keys: keys, url: &url.URL{Scheme: "http", Host: inprocess.Host},
 		region: cmp.Or(region, sigv4.DefaultRegion), client: client}
+}
+
+// Trust replaces the CAs of the profile.
+func (e *Endpoint) Trust(roots *x509.CertPool) {
+	e.client = awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
+		t.TLSClientConfig.RootCAs = roots
+	})
 }
 
 // Region returns the region of the profile.

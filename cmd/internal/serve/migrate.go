@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -45,6 +46,7 @@ It needs the keys of a system account of ostor, which becomes the owner of the b
 The keys of the source come from
   --source-profile NAME    a profile of ~/.aws, or
   SOURCE_ACCESS_KEY_ID and SOURCE_SECRET_ACCESS_KEY, or a prompt
+A private CA comes from AWS_CA_BUNDLE, or else from ca_bundle in the profile of that server.
 
 If ostor runs with the root key of MinIO, --iam makes the account with this key the owner of the buckets.
 
@@ -95,6 +97,10 @@ Exit codes: 0 everything is copied; 1 an object or a user is missing or differen
 		for _, p := range o.loaded {
 			err = p.Explain(err)
 		}
+		if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
+			return fmt.Errorf("%w; add its CA to the file in AWS_CA_BUNDLE, or without that variable name the CA "+
+				"with ca_bundle in the profile of that server", err)
+		}
 		return err
 	}
 	return cmd
@@ -109,8 +115,9 @@ type migrateOptions struct {
 	dryRun, compare, readBack, acls, follow, json   bool
 	anyETag                                         bool
 
-	loaded []*profile.Profile
-	drive  *miniodrive.Drive // nil = the source is a server
+	loaded   []*profile.Profile
+	ostorCAs *x509.CertPool    // nil = those of the system
+	drive    *miniodrive.Drive // nil = the source is a server
 }
 
 func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *migrateOptions) error {
@@ -136,7 +143,9 @@ func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *mi
 	if err != nil {
 		return err
 	}
-	if m.To, err = openTarget(ctx, o); err != nil && !o.dryRun {
+	m.To, err = openTarget(ctx, o)
+	// A dry run needs no ostor. But if the user names one, a bad CA bundle must not hide it.
+	if named := o.to != "" || o.profile != ""; err != nil && !o.dryRun || named && errors.Is(err, profile.ErrBundle) {
 		return cli.Usage(err)
 	}
 	if m.State == "" && !o.dryRun {
@@ -287,7 +296,11 @@ func openSource(ctx context.Context, endpoint string, o *migrateOptions, prompt 
 			return nil, fault.Wrap(fault.Invalid, err, "find the keys in the profile of the source")
 		}
 		o.loaded = append(o.loaded, p)
-		return migrate.NewStore(endpoint, cmp.Or(o.sourceRegion, p.Region), keysOf(p))
+		return migrate.NewStoreWithCAs(endpoint, cmp.Or(o.sourceRegion, p.Region), p.Bundle().WithSystem(), keysOf(p))
+	}
+	bundle, err := profile.BundleOfEnvironment()
+	if err != nil {
+		return nil, err
 	}
 	k := migrate.Keys{AccessKey: parse.Line(os.Getenv("SOURCE_ACCESS_KEY_ID")),
 		SecretKey:    parse.Line(os.Getenv("SOURCE_SECRET_ACCESS_KEY")),
@@ -298,7 +311,6 @@ func openSource(ctx context.Context, endpoint string, o *migrateOptions, prompt 
 				"SOURCE_SECRET_ACCESS_KEY, or name a profile with --source-profile")
 		}
 		_, _ = fmt.Fprintf(prompt, "Access key of %s: ", endpoint)
-		var err error
 		if k.AccessKey, err = parse.SecretLine(os.Stdin); err != nil {
 			return nil, fault.Wrap(fault.Invalid, err, "read the access key")
 		} else if k.AccessKey == "" {
@@ -312,7 +324,8 @@ func openSource(ctx context.Context, endpoint string, o *migrateOptions, prompt 
 		}
 		k.SecretKey = strings.TrimSpace(string(b))
 	}
-	return migrate.NewStore(endpoint, o.sourceRegion, func(context.Context) (migrate.Keys, error) { return k, nil })
+	return migrate.NewStoreWithCAs(endpoint, o.sourceRegion, bundle.WithSystem(),
+		func(context.Context) (migrate.Keys, error) { return k, nil })
 }
 
 // openTarget returns ostor, with the keys that ostor admin uses too.
@@ -321,7 +334,7 @@ func openTarget(ctx context.Context, o *migrateOptions) (*migrate.Store, error) 
 	if err != nil {
 		return nil, err
 	}
-	o.loaded = append(o.loaded, p)
+	o.loaded, o.ostorCAs = append(o.loaded, p), p.Bundle().WithSystem()
 	endpoint := o.to
 	if endpoint == "" {
 		if endpoint, err = p.Endpoint(ctx); err != nil {
@@ -337,7 +350,7 @@ func openTarget(ctx context.Context, o *migrateOptions) (*migrate.Store, error) 
 			"find the keys of a system account of ostor: set AWS_ACCESS_KEY_ID "+
 				"and AWS_SECRET_ACCESS_KEY, or name a profile with --profile")
 	}
-	return migrate.NewStore(endpoint, p.Region, keysOf(p))
+	return migrate.NewStoreWithCAs(endpoint, p.Region, o.ostorCAs, keysOf(p))
 }
 
 func keysOf(p *profile.Profile) func(context.Context) (migrate.Keys, error) {

@@ -40,7 +40,7 @@ func (o *migrateOptions) moveUsers(ctx context.Context, m *migrate.Migration, ou
 	if m.To == nil && o.iam == "" { // a dry run needs no ostor
 		return 0, nil
 	}
-	ostor, err := endpoint.Find(ctx, o.to, o.profile)
+	ostor, err := o.findOstor(ctx)
 	if err != nil {
 		return 0, cli.Usage(err)
 	}
@@ -57,9 +57,21 @@ func (o *migrateOptions) moveUsers(ctx context.Context, m *migrate.Migration, ou
 }
 
 func (o *migrateOptions) copyQuotas(ctx context.Context, m *migrate.Migration) error {
-	ostor, err := endpoint.Find(ctx, o.to, o.profile)
+	ostor, err := o.findOstor(ctx)
 	if err != nil {
 		return err
 	}
 	return usermove.CopyQuotas(ctx, m, o.drive, ostor.As(ostor.Keys))
+}
+
+// findOstor returns the management API of the target. It trusts the same CAs as the copy.
+func (o *migrateOptions) findOstor(ctx context.Context) (*endpoint.Endpoint, error) {
+	ostor, err := endpoint.Find(ctx, o.to, o.profile)
+	if err != nil {
+		return nil, err
+	}
+	if o.ostorCAs != nil {
+		ostor.Trust(o.ostorCAs)
+	}
+	return ostor, nil
 }

@@ -96,9 +96,7 @@ func (u *userMove) chooseOwner(ctx context.Context, self *admin.User) (*admin.Us
 	if ok, err := u.Ostor.Accepts(ctx, u.source.AccessKey, u.source.SecretKey); !ok {
 		return self, err
 	}
-	if u.m.To, err = migrate.NewStore(u.m.To.String(), u.Ostor.Region(), u.m.From.Keys); err != nil {
-		return nil, err
-	}
+	u.m.To = u.m.To.WithKeys(u.Ostor.Region(), u.m.From.Keys)
 	u.send = u.Ostor.As(aws.Credentials{AccessKeyID: u.source.AccessKey, SecretAccessKey: u.source.SecretKey})
 	u.note("the buckets belong to %s, who has the key of the source in ostor", root.Email)
 	for _, b := range owned[self.ID] {

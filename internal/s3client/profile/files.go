@@ -1,7 +1,6 @@
 package profile
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -32,10 +31,11 @@ type files struct {
 
 	endpoint string // a line of the profile that names an endpoint, as FILE:LINE
 	comment  string // a line of the profile that has a comment after the secret key
-	bundle   string // its ca_bundle
+	caBundle string // its ca_bundle
 	unread   string // the end of a message that names the files that could not be read
 
-	configErr error // why the configuration could not be read, which may have an endpoint
+	bundle    Bundle // that load has read
+	configErr error  // why the configuration could not be read, which may have an endpoint
 
 	pipes   []*os.File
 	writers sync.WaitGroup
@@ -136,21 +136,6 @@ func (f tokenFile) GetToken() (string, error) {
 	return string(token), err
 }
 
-// withBundle gives the SDK the CA bundle, in whichever encoding it is saved.
-func (f *files) withBundle(o *config.LoadOptions) error {
-	text := cmp.Or(os.Getenv("AWS_CA_BUNDLE"), f.bundle)
-	if text == "" {
-		return nil
-	}
-	name, err := parse.Path(text)
-	if err != nil {
-		return err
-	}
-	certificates, err := parse.PEMFile(name)
-	o.CustomCABundle = bytes.NewReader(certificates)
-	return fault.Wrap(fault.Invalid, err, "read the CA bundle")
-}
-
 func (f *files) close() {
 	for _, r := range f.pipes {
 		_ = r.Close()
@@ -179,7 +164,7 @@ func (f *files) examine(name, text string) string {
 			inProfile = m[1] == f.profile
 		}
 		if m := bundleLine.FindStringSubmatch(line); inProfile && m != nil {
-			f.bundle = strings.Trim(comment.Split(m[1], 2)[0], " \t\"'")
+			f.caBundle = strings.Trim(comment.Split(m[1], 2)[0], " \t\"'")
 		}
 		if inProfile && endpointLine.MatchString(line) {
 			f.endpoint = where

@@ -102,6 +102,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"missing profile":   {with("vault", "other"), "[default]\n" + keys, `"vault" does not exist`},
 		"half a key":        {with("aws_access_key_id = id\n", ""), "", "only one of"},
 		"missing CA bundle": {usual + "ca_bundle = /nowhere.pem\n", "", "/nowhere.pem"},
+		"bad CA bundle":     {usual + "ca_bundle = /dev/null\n", "", "ca_bundle: /dev/null has no certificate"},
 		"odd process":       {with(keys, "credential_process = echo hush"), "", "did not print the JSON"},
 	} {
 		t.Run(name, func(t *testing.T) {

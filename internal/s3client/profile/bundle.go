@@ -1,0 +1,79 @@
+package profile
+
+import (
+	"bytes"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/aws/aws-sdk-go-v2/config"
+
+	"ostor/internal/fault"
+	"ostor/internal/text/parse"
+)
+
+// Bundle has the certificates of private CAs as PEM. It is nil if nothing names a bundle.
+type Bundle []byte
+
+// ErrBundle is in the error about a CA bundle that cannot be used.
+var ErrBundle = fault.New(fault.Invalid, "cannot use the CA bundle")
+
+// Bundle returns the bundle in AWS_CA_BUNDLE, or else the one in ca_bundle of the profile.
+func (p *Profile) Bundle() Bundle { return p.files.bundle }
+
+// BundleOfEnvironment returns the bundle for a server that has no profile.
+func BundleOfEnvironment() (Bundle, error) { return readBundle("") }
+
+// readBundle reads AWS_CA_BUNDLE, or else the file that a profile names.
+func readBundle(ofProfile string) (Bundle, error) {
+	setting, text := "AWS_CA_BUNDLE", os.Getenv("AWS_CA_BUNDLE")
+	if text == "" {
+		setting, text = "ca_bundle", ofProfile
+	}
+	if text == "" {
+		return nil, nil
+	}
+	b, err := readCertificates(text)
+	if err != nil {
+		return nil, fmt.Errorf("%w in %s: %w", ErrBundle, setting, err)
+	}
+	return b, nil
+}
+
+func readCertificates(path string) ([]byte, error) {
+	name, err := parse.Path(path)
+	if err != nil {
+		return nil, err
+	}
+	b, err := parse.PEMFile(name)
+	if err != nil {
+		return nil, err
+	}
+	if !x509.NewCertPool().AppendCertsFromPEM(b) {
+		return nil, errors.New(name + " has no certificate in the format PEM")
+	}
+	return b, nil
+}
+
+// withBundle gives the SDK the CA bundle, in whichever encoding it is saved.
+func (f *files) withBundle(o *config.LoadOptions) (err error) {
+	if f.bundle, err = readBundle(f.caBundle); f.bundle != nil {
+		o.CustomCABundle = bytes.NewReader(f.bundle)
+	}
+	return err
+}
+
+// WithSystem returns the CAs of the bundle and of the system. Without a bundle it returns nil,
+// which package tls takes for the CAs of the system.
+func (b Bundle) WithSystem() *x509.CertPool {
+	if b == nil {
+		return nil
+	}
+	roots, err := x509.SystemCertPool()
+	if err != nil { // a host need not have any
+		roots = x509.NewCertPool()
+	}
+	roots.AppendCertsFromPEM(b)
+	return roots
+}
