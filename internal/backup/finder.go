@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/internal/backup/passphrase"
 	"ostor/internal/backup/repository"
+	"ostor/internal/base/cache"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -31,8 +31,9 @@ type Finder struct {
 	failure error
 	failed  time.Time
 
-	searches recent[search, *savedObject] // nil = it has found nothing
-	blobs    recent[repository.Blob, []byte]
+	// These keep no errors, because a backup may heal the repository at any time.
+	searches cache.Cache[search, *savedObject] // nil = it has found nothing
+	blobs    cache.Cache[repository.Blob, []byte]
 }
 
 // view is the repository as of one listing.
@@ -55,7 +56,7 @@ func NewFinder(e *daemon.Env) cluster.Backups {
 		return nil
 	}
 	return &Finder{config: e.Config, store: e.FS, backend: newBoundedBackend(e.Config), turn: make(chan struct{}, 1),
-		searches: recent[search, *savedObject]{limit: 64}, blobs: recent[repository.Blob, []byte]{limit: 8}}
+		searches: cache.Cache[search, *savedObject]{Limit: 64}, blobs: cache.Cache[repository.Blob, []byte]{Limit: 8}}
 }
 
 // Find implements cluster.Backups.
@@ -217,46 +218,20 @@ func (o *savedObject) ReadAt(ctx context.Context, p []byte, offset int64) error 
 }
 
 func (o *savedObject) chunk(ctx context.Context, i int) ([]byte, error) {
-	data, ok := o.finder.blobs.get(o.blobs[i])
-	if !ok {
+	data, err := o.finder.blobs.Get(ctx, o.blobs[i], func() ([]byte, error) {
 		all, err := o.repo.Read(ctx, o.blobs[i:i+1], nil)
 		if err != nil {
 			return nil, err
 		}
-		data = all[0]
+		return all[0], nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	if len(data) != o.bytesOf(i, i+1) {
-		o.finder.view.Store(nil) // it may be of a repository that was replaced
+		o.finder.blobs.Drop(o.blobs[i]) // a backup may heal it
+		o.finder.view.Store(nil)        // it may be of a repository that was replaced
 		return nil, fault.New(fault.NotFound, "its copy in %s is damaged too", o.repo)
 	}
-	o.finder.blobs.put(o.blobs[i], data)
 	return data, nil
-}
-
-// recent keeps the values that were put last. It is for a few of them.
-type recent[K comparable, V any] struct {
-	limit int
-
-	mu     sync.Mutex
-	keys   []K // the oldest first
-	values []V
-}
-
-func (r *recent[K, V]) get(key K) (v V, ok bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if i := slices.Index(r.keys, key); i >= 0 {
-		return r.values[i], true
-	}
-	return v, false
-}
-
-func (r *recent[K, V]) put(key K, v V) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if i := slices.Index(r.keys, key); i >= 0 || len(r.keys) == r.limit {
-		i = max(i, 0)
-		r.keys, r.values = slices.Delete(r.keys, i, i+1), slices.Delete(r.values, i, i+1)
-	}
-	r.keys, r.values = append(r.keys, key), append(r.values, v)
 }

@@ -78,23 +78,17 @@ type search struct {
 }
 
 // search returns nil if it finds nothing. It remembers its result, because it reads much.
-func (f *Finder) search(ctx context.Context, v *view, s *cluster.Sought) (found *savedObject, err error) {
-	key := search{s.ID, v.newest.Name.ID}
-	if found, ok := f.searches.get(key); ok {
-		return found, nil
-	}
-	o, err := byOrigin(ctx, v.repo, s)
-	if err == nil && o == nil && s.Renamed {
-		o, err = v.scan(ctx, s)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if o != nil {
-		found = &savedObject{*o, f, v.repo}
-	}
-	f.searches.put(key, found)
-	return found, nil
+func (f *Finder) search(ctx context.Context, v *view, s *cluster.Sought) (*savedObject, error) {
+	return f.searches.Get(ctx, search{s.ID, v.newest.Name.ID}, func() (*savedObject, error) {
+		o, err := byOrigin(ctx, v.repo, s)
+		if err == nil && o == nil && s.Renamed {
+			o, err = v.scan(ctx, s)
+		}
+		if o == nil || err != nil {
+			return nil, err
+		}
+		return &savedObject{*o, f, v.repo}, nil
+	})
 }
 
 // byOrigin asks the index, which has the objects of all snapshots and needs no names.

@@ -2,7 +2,7 @@
 // here if several parts of ostor use it, and it would be as useful in another program.
 //
 //   - Work: worker runs background jobs, pause waits and repeats, together runs steps at the same
-//     time, fair orders requests, and hold lets them wait for a service.
+//     time, fair orders requests, hold lets them wait for a service, and cache keeps results.
 //   - Transfers: readahead sizes reads, frames has large buffers, socket sends small messages,
 //     sendbuffer bounds what the kernel keeps for a slow reader, and inprocess needs no connection.
 //   - Integrity: checksum, setsum (compares large sets), invariant, and atomicfile, which writes a

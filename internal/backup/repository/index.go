@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/zeebo/xxh3"
+
+	"ostor/internal/base/cache"
 )
 
 // index finds a content by its origin or its hash. It keeps only a fingerprint of each, with the
@@ -16,7 +18,7 @@ import (
 // Only backups need it. A restore finds a blob by the names of the packs.
 type index struct {
 	repo  *Repository
-	pages cache[labelPage, []label]
+	pages cache.Cache[labelPage, []label]
 
 	mu      sync.Mutex
 	loaded  bool
@@ -60,7 +62,8 @@ const (
 )
 
 func newIndex(repo *Repository) *index {
-	return &index{repo: repo, pages: cache[labelPage, []label]{limit: 1024}, known: map[string]bool{},
+	return &index{repo: repo, known: map[string]bool{},
+		pages:   cache.Cache[labelPage, []label]{Limit: 1024, Lasts: isDamage},
 		pending: map[indexKey]Ref{}}
 }
 
@@ -74,7 +77,7 @@ func (x *index) find(ctx context.Context, key indexKey, damaged map[string]bool)
 		if damaged[p.name] || !x.repo.has(p.pack) {
 			continue
 		}
-		labels, err := x.pages.get(page, func() ([]label, error) {
+		labels, err := x.pages.Get(ctx, page, func() ([]label, error) {
 			return x.repo.readLabels(ctx, p.file, p.labels, int(uint8(page)), labelsPerPage)
 		})
 		if unlessDamage(err) != nil {

@@ -31,7 +31,7 @@ func OpenSparse(ctx context.Context, be backend.Backend, passphrase string) (*Re
 	if err != nil {
 		return nil, err
 	}
-	repo.sparse, repo.tables.limit = true, sparseTables
+	repo.sparse, repo.tables.Limit = true, sparseTables
 	return repo, nil
 }
 
@@ -78,7 +78,7 @@ func (r *Repository) learn(packs []pack) {
 	}
 	r.mu.Unlock()
 	for _, p := range packs {
-		if r.tables.drop(p.name); !r.has(p) { // its file may have been away
+		if r.tables.Drop(p.name); !r.has(p) { // its file may have been away
 			r.addPack(p)
 		}
 	}

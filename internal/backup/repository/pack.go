@@ -152,7 +152,7 @@ func (d *draft) seal(b []byte, s sealer) []byte {
 // table returns where the blobs of a pack are, ascending by number. The trailer has no seal, so its
 // numbers are bounded before they size a buffer. A wrong one then fails at the seal of the table.
 func (r *Repository) table(ctx context.Context, p pack) ([]slot, error) {
-	return r.tables.get(p.name, func() ([]slot, error) {
+	return r.tables.Get(ctx, p.name, func() ([]slot, error) {
 		var trailer [trailerBytes]byte
 		if err := r.readAt(ctx, p.file, trailer[:], p.size-trailerBytes); err != nil {
 			return nil, err

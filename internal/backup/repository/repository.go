@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ostor/internal/backup/backend"
+	"ostor/internal/base/cache"
 	"ostor/internal/fault"
 )
 
@@ -29,11 +30,11 @@ type Repository struct {
 	keys    []masterKey // of these; the first one seals new files
 	foreign bool        // another header needs another passphrase
 	ids     []string    // in the names of all headers
-	tables  cache[string, []slot]
+	tables  cache.Cache[string, []slot]
 	index   *index // stays loaded from one backup to the next; nil before
 
-	sparse bool                // see OpenSparse
-	blocks cache[Ref, []Entry] // only if sparse: its callers change no entry
+	sparse bool                      // see OpenSparse
+	blocks cache.Cache[Ref, []Entry] // only if sparse: its callers change no entry
 
 	read, written atomic.Int64
 	expected      atomic.Uint64 // the sum of the files, if only this process has changed them
@@ -65,8 +66,10 @@ func Dirs() []string {
 const atOnce = 8
 
 func newRepository(be backend.Backend) *Repository {
-	return &Repository{backend: be, tables: cache[string, []slot]{limit: 128},
-		blocks: cache[Ref, []Entry]{limit: sparseBlocks},
+	return &Repository{backend: be,
+		// A broken table is not read again for each blob. But the pack of a block may come back.
+		tables: cache.Cache[string, []slot]{Limit: 128, Lasts: isDamage},
+		blocks: cache.Cache[Ref, []Entry]{Limit: sparseBlocks},
 		Pace:   func(context.Context, int) error { return nil },
 		Judge:  func(context.Context, *Entry) ([]Ref, error) { return nil, nil }}
 }

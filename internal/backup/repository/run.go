@@ -188,11 +188,7 @@ func (r *Repository) readBlock(ctx context.Context, ref Ref) ([]Entry, error) {
 	if !r.sparse {
 		return read()
 	}
-	entries, err := r.blocks.get(ref, read)
-	if err != nil { // its pack may come back
-		r.blocks.drop(ref)
-	}
-	return entries, err
+	return r.blocks.Get(ctx, ref, read)
 }
 
 // blocksOf returns the entries of all pages of a run.

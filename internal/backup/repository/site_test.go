@@ -175,7 +175,7 @@ func (s *site) backup(keep int) error {
 	if err != nil {
 		return err
 	}
-	repo.keys[0], repo.tables.limit = s.key, 1 // as if there were many packs
+	repo.keys[0], repo.tables.Limit = s.key, 1 // as if there were many packs
 	w, err := repo.NewWriter(ctx, l)
 	if err != nil {
 		return err

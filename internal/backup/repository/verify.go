@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"ostor/internal/base/cache"
 	"ostor/internal/fault"
 )
 
@@ -129,7 +130,7 @@ func (v *verifier) note(f file, err error) error {
 // checkPack reads the table from the backend, because one in the cache would hide new damage.
 // Unless it reads the whole pack, it counts each blob in the table as intact.
 func (v *verifier) checkPack(ctx context.Context, p pack, whole bool) (damage error) {
-	v.repo.tables.drop(p.name)
+	v.repo.tables.Drop(p.name)
 	slots, err := v.repo.table(ctx, p)
 	if err != nil {
 		return err
@@ -238,7 +239,7 @@ func (v *verifier) findLost(ctx context.Context, unseen []Ref) error {
 // findBroken adds all snapshots that have a run with a lost block. mark reads a run only for the
 // first snapshot that has it, so it does not find all of them.
 func (v *verifier) findBroken(ctx context.Context, snapshots []SnapshotName) error {
-	runs := cache[Ref, bool]{limit: 1 << 16}
+	runs := cache.Cache[Ref, bool]{Limit: 1 << 16, Lasts: isDamage}
 	lacks := func(run Run) (bool, error) {
 		refs, err := v.repo.refsOf(ctx, run)
 		return err != nil || slices.ContainsFunc(refs, v.found.Lost.Has), unlessDamage(err)
@@ -249,7 +250,7 @@ func (v *verifier) findBroken(ctx context.Context, snapshots []SnapshotName) err
 	}
 	err := v.repo.EachSnapshot(ctx, snapshots, func(_ int, snap *Snapshot) error {
 		for run := range snap.runs {
-			lost, err := runs.get(run.Pages[0], func() (bool, error) { return lacks(run) })
+			lost, err := runs.Get(ctx, run.Pages[0], func() (bool, error) { return lacks(run) })
 			if lost || err != nil {
 				v.mu.Lock()
 				defer v.mu.Unlock()

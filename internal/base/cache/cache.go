@@ -1,0 +1,80 @@
+// Package cache keeps a bounded number of results of slow reads. It runs no goroutines, and holds
+// no lock during a read.
+package cache
+
+import (
+	"context"
+	"sync"
+)
+
+// Cache keeps some results of reads, and drops a random one when it is full. It is safe for
+// concurrent use. Set its fields before the first call.
+type Cache[K comparable, V any] struct {
+	Limit int // results
+	// Lasts reports whether a read would fail with this error again. Such an error is kept like a
+	// value. If Lasts is nil, no error is kept.
+	Lasts func(error) bool
+
+	mu      sync.Mutex
+	results map[K]*result[V]
+}
+
+type result[V any] struct {
+	done      chan struct{} // closed when the other fields are set
+	value     V
+	err       error
+	abandoned bool // the context of its reader had ended, so err says nothing to other callers
+}
+
+// Get returns the result for a key, and calls read if there is none. Callers that want the same
+// result share one read. ctx is the context that read uses: its end fails no other caller.
+func (c *Cache[K, V]) Get(ctx context.Context, key K, read func() (V, error)) (none V, _ error) {
+	for {
+		r, isNew := c.entry(key)
+		if isNew {
+			r.value, r.err = read()
+			if r.err != nil && (c.Lasts == nil || !c.Lasts(r.err)) {
+				r.abandoned = ctx.Err() != nil
+				c.Drop(key)
+			}
+			close(r.done)
+			return r.value, r.err
+		}
+		select {
+		case <-r.done:
+		case <-ctx.Done():
+			return none, ctx.Err()
+		}
+		if !r.abandoned {
+			return r.value, r.err
+		}
+	}
+}
+
+// entry returns the result for a key. The caller must complete a new one.
+func (c *Cache[K, V]) entry(key K) (r *result[V], isNew bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r = c.results[key]; r != nil {
+		return r, false
+	}
+	if c.results == nil {
+		c.results = map[K]*result[V]{}
+	}
+	for other := range c.results {
+		if len(c.results) < c.Limit {
+			break
+		}
+		delete(c.results, other)
+	}
+	r = &result[V]{done: make(chan struct{})}
+	c.results[key] = r
+	return r, true
+}
+
+// Drop forgets the result for a key.
+func (c *Cache[K, V]) Drop(key K) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.results, key)
+}

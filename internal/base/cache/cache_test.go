@@ -1,0 +1,81 @@
+package cache
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+)
+
+func TestWhatIsKept(t *testing.T) {
+	t.Parallel()
+	damaged, away := errors.New("damaged"), errors.New("away")
+	isDamage := func(err error) bool { return err == damaged }
+	for name, tc := range map[string]struct {
+		lasts func(error) bool
+		err   error
+		reads int
+	}{
+		"a value":              {nil, nil, 1},
+		"an error":             {nil, damaged, 2},
+		"an error that lasts":  {isDamage, damaged, 1},
+		"an error that passes": {isDamage, away, 2},
+	} {
+		c, reads := Cache[int, int]{Limit: 1, Lasts: tc.lasts}, 0
+		for range 2 {
+			v, err := c.Get(t.Context(), 1, func() (int, error) { reads++; return 7, tc.err })
+			if v != 7 || err != tc.err {
+				t.Errorf("%s: got %d, %v", name, v, err)
+			}
+		}
+		if reads != tc.reads {
+			t.Errorf("%s: %d reads, want %d", name, reads, tc.reads)
+		}
+	}
+}
+
+func TestLimit(t *testing.T) {
+	t.Parallel()
+	c := Cache[int, int]{Limit: 3}
+	for key := range 10 {
+		v, err := c.Get(t.Context(), key, func() (int, error) { return key, nil })
+		if v != key || err != nil || len(c.results) != min(key+1, c.Limit) {
+			t.Errorf("key %d: got %d, %v, and %d results are kept", key, v, err, len(c.results))
+		}
+	}
+}
+
+// TestCallersKeepTheirContexts: three callers want one result, and two of them give up.
+func TestCallersKeepTheirContexts(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, reads, answer := Cache[int, int]{Limit: 1}, 0, make(chan error)
+		begin := func() (context.CancelFunc, <-chan error) {
+			ctx, cancel := context.WithCancel(t.Context())
+			ended := make(chan error, 1)
+			go func() {
+				_, err := c.Get(ctx, 1, func() (int, error) { reads++; return 0, <-answer })
+				ended <- err
+			}()
+			synctest.Wait()
+			return cancel, ended
+		}
+		cancelReader, reader := begin()
+		cancelHasty, hasty := begin()
+		_, patient := begin()
+
+		cancelHasty()
+		if err := <-hasty; !errors.Is(err, context.Canceled) || reads != 1 {
+			t.Errorf("a caller that waited got %v after %d reads", err, reads)
+		}
+		cancelReader()
+		answer <- context.Canceled
+		if err := <-reader; !errors.Is(err, context.Canceled) {
+			t.Errorf("the reader got %v", err)
+		}
+		answer <- nil
+		if err := <-patient; err != nil || reads != 2 {
+			t.Errorf("the last caller got %v after %d reads", err, reads)
+		}
+	})
+}
