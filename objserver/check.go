@@ -35,15 +35,15 @@ const maxProblems = 100
 //
 // It does not read payloads. Other calls may run at the same time, but freed blocks are not reused
 // until Check returns. It returns all problems joined, up to 100.
-func (s *Server) Check(ctx context.Context) error { return s.check(ctx, false, nil) }
+func (s *Server) Check(ctx context.Context) error { return s.check(ctx, &checker{}) }
 
 // Scrub is a Check that also reads and verifies every payload.
-func (s *Server) Scrub(ctx context.Context) error { return s.check(ctx, true, nil) }
+func (s *Server) Scrub(ctx context.Context) error { return s.check(ctx, &checker{payloads: true}) }
 
 // FindDamage is Check, or Scrub with payloads. It also returns all objects that need a Repair.
 func (s *Server) FindDamage(ctx context.Context, payloads bool) (damaged []cluster.ObjectID, problems error) {
 	found := map[cluster.ObjectID]bool{}
-	problems = s.check(ctx, payloads, found)
+	problems = s.check(ctx, &checker{payloads: payloads, allSuspects: true, damaged: found})
 	files := s.pools.DamagedFiles()
 	for after, more := (cluster.ObjectID{}), len(files) > 0; more; more = !after.IsZero() {
 		var err error
@@ -57,7 +57,8 @@ func (s *Server) FindDamage(ctx context.Context, payloads bool) (damaged []clust
 	return slices.SortedFunc(maps.Keys(found), compareIDs), problems
 }
 
-func (s *Server) check(ctx context.Context, payloads bool, damaged map[cluster.ObjectID]bool) error {
+// check runs a checker, in which the caller has set what it wants, on a snapshot of the server.
+func (s *Server) check(ctx context.Context, c *checker) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
@@ -70,7 +71,7 @@ func (s *Server) check(ctx context.Context, payloads bool, damaged map[cluster.O
 	return s.store.View(func(sn *store.Snapshot) error {
 		storeErr := make(chan error, 1)
 		go func() { storeErr <- s.store.Check(ctx) }()
-		c := &checker{s: s, sn: sn, blocks: true, payloads: payloads, regions: newRegionSums(s.pools), damaged: damaged}
+		c.s, c.sn, c.blocks, c.regions = s, sn, true, newRegionSums(s.pools)
 		err := c.run(ctx)
 		if err := <-storeErr; err != nil {
 			return fmt.Errorf("objserver: store: %w", err)
@@ -91,10 +92,11 @@ func (s *Server) check(ctx context.Context, payloads bool, damaged map[cluster.O
 //
 // Its methods report problems, and return errors that end the check.
 type checker struct {
-	s        *Server
-	sn       *store.Snapshot
-	blocks   bool // compare the records with the busy set and the block headers, too
-	payloads bool // read and verify payloads, too
+	s           *Server
+	sn          *store.Snapshot
+	blocks      bool // compare the records with the busy set and the block headers, too
+	payloads    bool // read and verify payloads, too
+	allSuspects bool // go on examining suspects when maxProblems are known
 
 	// Sums over the object records, to be compared with other records.
 	regions       *regionSums
@@ -106,7 +108,7 @@ type checker struct {
 	problems []error
 	newer    error            // about data of a newer ostor: then the problems may be none
 	suspects []pools.RegionID // with a header or payload that does not fit the objects
-	// damaged gets the objects with such a block. Unless it is nil, all suspects are examined.
+	// damaged gets the objects with such a block, unless it is nil.
 	damaged map[cluster.ObjectID]bool
 }
 
@@ -399,7 +401,7 @@ func (c *checker) checkRegion(ctx context.Context, id pools.RegionID, sum *regio
 // known.
 func (c *checker) examineSuspects(ctx context.Context) error {
 	for some := range slices.Chunk(c.suspects, maxSuspects) {
-		if len(c.problems) >= maxProblems && c.damaged == nil {
+		if len(c.problems) >= maxProblems && !c.allSuspects {
 			break
 		}
 		suspected := make(map[pools.RegionID]bool, len(some))
