@@ -22,10 +22,6 @@ const (
 	// dirty pages.
 	flushBytes = 32 << 20
 
-	// slowWrite is the time from which writes go on in other goroutines. The buffers before the
-	// server cover faster ones.
-	slowWrite = time.Millisecond
-
 	maxWrites = 96 // of one upload at the same time
 )
 
@@ -234,22 +230,4 @@ func (w *largeWriter) flushIfDue(n int) {
 	}
 	w.dirty = 0
 	w.flush = w.out.Flush()
-}
-
-// writeGauge tells from the last writes of a server whether its mount is slow. One write that a
-// busy processor has delayed does not change the answer.
-type writeGauge struct {
-	level atomic.Int32 // 0 to twice slowLevel. A lost update does no harm.
-}
-
-const slowLevel = 2
-
-func (g *writeGauge) slow() bool { return g.level.Load() >= slowLevel }
-
-func (g *writeGauge) observe(took time.Duration) {
-	if took >= slowWrite {
-		g.level.Store(min(g.level.Load()+1, 2*slowLevel))
-	} else {
-		g.level.Store(max(g.level.Load()-1, 0))
-	}
 }

@@ -2,8 +2,6 @@ package objserver
 
 import (
 	"context"
-	"sync/atomic"
-	"time"
 
 	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
@@ -21,42 +19,7 @@ import (
 // A crash in step 2 can leave an object without headers. Nobody has heard of it, so it is garbage,
 // and no rebuild needs it. head.Early tells that from damage.
 
-const (
-	minStriped = 2 << 20
-	// stripeWait is the time of a write from which stripes save more than their syncs cost.
-	stripeWait = 2 * time.Millisecond
-)
-
-// stripeGauge tells whether to stripe new objects.
-type stripeGauge struct {
-	queues     bool // the files of the mount take one write at a time
-	slow       atomic.Bool
-	avoidUntil atomic.Int64 // in ns since 1970
-}
-
-func (g *stripeGauge) pay() bool {
-	return g.slow.Load() && time.Now().UnixNano() >= g.avoidUntil.Load()
-}
-
-// foundNoRoom lets the next uploads try the other kind of blocks. On a full file system, only the
-// blocks of deleted objects are free.
-func (g *stripeGauge) foundNoRoom(striped bool) {
-	if striped {
-		g.avoidUntil.Store(time.Now().Add(time.Minute).UnixNano())
-	} else {
-		g.avoidUntil.Store(0)
-	}
-}
-
-// observe takes the time of the fastest large write of an upload, or 0. The others may have waited
-// for each other, or for a processor. It reports whether stripes have begun to pay.
-func (g *stripeGauge) observe(fastest time.Duration) (begun bool) {
-	if !g.queues || fastest == 0 {
-		return false
-	}
-	slow := fastest >= stripeWait
-	return !g.slow.Swap(slow) && slow
-}
+const minStriped = 2 << 20
 
 // commitEarly is commitNew for a striped object whose payload is durable. It also makes the headers
 // durable.

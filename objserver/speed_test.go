@@ -58,7 +58,7 @@ func TestDirectReads(t *testing.T) {
 			if second := fs.bytes.Swap(0); first != 4<<20+512<<10 || (second == first) != c.directAgain {
 				t.Errorf("%s: %d bytes were read directly, and then %d", name, first, second)
 			}
-			time.Sleep(slowFor)
+			time.Sleep(verdictLasts)
 			if s.mount.isFast() != c.local {
 				t.Errorf("%s: the speed is not measured again", name)
 			}
