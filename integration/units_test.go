@@ -34,9 +34,16 @@ func TestUnits(t *testing.T) {
 		if reloads := bytes.Contains(unit, []byte("\nExecReload=")); reloads == strings.Contains(name, "backup") {
 			t.Errorf("%s has ExecReload: %t", name, reloads)
 		}
+		const guard = "+/usr/local/bin/ostor --guard-passphrase /etc/ostor/backup.env"
+		backsUp := !strings.Contains(name, "cfgd") && !strings.Contains(name, "verify")
+		if guarded := bytes.Contains(unit, []byte(guard)); guarded != backsUp {
+			t.Errorf("%s guards the passphrase: %t", name, guarded)
+		}
 		// systemd-analyze wants a program that exists.
 		file := filepath.Join(t.TempDir(), filepath.Base(name))
-		if err := os.WriteFile(file, program.ReplaceAll(unit, []byte("ExecStart=/bin/true")), 0o600); err != nil {
+		unit = program.ReplaceAll(unit, []byte("ExecStart=/bin/true"))
+		unit = bytes.ReplaceAll(unit, []byte(guard), []byte("+/bin/true"))
+		if err := os.WriteFile(file, unit, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		out, err := exec.Command("systemd-analyze", "verify", "--man=no", file).CombinedOutput()

@@ -7,12 +7,16 @@ import (
 
 	"ostor/cmd/internal/program"
 	"ostor/cmd/internal/toolbox"
+	"ostor/cmd/internal/unitguard"
 	"ostor/internal/cli"
 )
 
 func main() {
 	if code, ok := toolbox.Run(os.Args); ok {
 		os.Exit(code)
+	}
+	if len(os.Args) > 1 && os.Args[1] == unitguard.Flag {
+		os.Exit(unitguard.Run(os.Args[2:], os.Stderr))
 	}
 	root, line := program.Select(os.Args)
 	os.Args = line

@@ -36,7 +36,7 @@ func TestWholeBackup(t *testing.T) {
 
 	m.run("cp -p "+variables+" /root/saved.env", "sed -i 's/^OSTOR_/export &/' "+variables,
 		"! systemctl start ostor-backup")
-	m.awaitLog("ostor-backup", "systemd ignores or changes the passphrase")
+	m.awaitLog("ostor-backup", "systemd ignores the passphrase")
 	m.run("systemctl stop ostor-backup", "mv /root/saved.env "+variables)
 
 	// systemd removes the run directory of a store that is stopped.

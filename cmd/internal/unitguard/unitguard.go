@@ -1,0 +1,89 @@
+// Package unitguard keeps the systemd units in contrib from making unencrypted backups by mistake.
+//
+// The units read the passphrase with EnvironmentFile=. systemd skips a line that begins with export
+// or a byte order mark, and drops backslashes outside of single quotes. Only root may read that
+// file, so the service cannot notice. Therefore each unit first runs this guard as root:
+//
+//	ostor --guard-passphrase FILE [FALLBACK]
+//
+// The guard compares FILE with its own environment, which systemd has read from FILE. It warns of a
+// passphrase that systemd has changed. If systemd has skipped the passphrase, the guard fails,
+// which stops a backup unit.
+//
+// A server must start all the same, unless it makes backups. So its unit names FALLBACK, a second
+// file of variables. Then the guard does not fail, but writes an empty passphrase there, with which
+// the server refuses backup-every.
+package unitguard
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"regexp"
+	"strings"
+)
+
+// Flag must be the first argument of the program.
+const Flag = "--guard-passphrase"
+
+const variable = "OSTOR_BACKUP_PASSPHRASE"
+
+// mention matches a line that has the variable outside of a comment.
+var mention = regexp.MustCompile(`(?m)^[^#;\n]*` + variable + `.*`)
+
+// Run takes the arguments after Flag, and returns the exit code.
+func Run(args []string, stderr io.Writer) int {
+	if len(args) != 1 && len(args) != 2 {
+		fmt.Fprintln(stderr, "usage: ostor", Flag, "FILE [FALLBACK]")
+		return 2
+	}
+	ignored, err := check(args[0], stderr)
+	if err == nil && len(args) == 2 {
+		err = setFallback(args[1], ignored)
+	}
+	switch {
+	case err != nil:
+		fmt.Fprintln(stderr, "ostor: check the passphrase of the backups:", err)
+		return 1
+	case ignored && len(args) == 1:
+		return 1
+	}
+	return 0
+}
+
+// check warns if the passphrase in a file has not arrived as it is written. It reports whether the
+// passphrase has not arrived at all.
+func check(file string, stderr io.Writer) (ignored bool, err error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return false, unlessMissing(err)
+	}
+	lines := mention.FindAllString(string(text), -1)
+	switch got := os.Getenv(variable); {
+	case len(lines) == 0:
+	case got == "":
+		fmt.Fprintf(stderr, "systemd ignores the passphrase in %s. It needs single quotes, without export or a BOM\n",
+			file)
+		return true, nil
+	case !strings.Contains(lines[len(lines)-1], got):
+		fmt.Fprintf(stderr, "systemd ignores or changes the passphrase in %s. A new repository needs it in single "+
+			"quotes, without export or a BOM\n", file)
+	}
+	return false, nil
+}
+
+func setFallback(file string, ignored bool) error {
+	if ignored {
+		return os.WriteFile(file, []byte(variable+"=\n"), 0o600)
+	}
+	return unlessMissing(os.Remove(file))
+}
+
+func unlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

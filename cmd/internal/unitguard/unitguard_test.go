@@ -1,0 +1,55 @@
+package unitguard
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestGuard(t *testing.T) {
+	const ignores, changes = "systemd ignores the passphrase", "or changes the passphrase"
+	for name, tc := range map[string]struct{ text, arrived, warning string }{
+		"no file":         {},
+		"other variables": {text: "# the passphrase\nBACKUP_EVERY=1m\n"},
+		"comments":        {text: "A=b\n#" + variable + "=a\n ; " + variable + "=b\n"},
+		"quotes":          {text: variable + `='se\cret'` + "\r\n", arrived: `se\cret`},
+		"the last counts": {text: variable + "=old\n" + variable + "=secret", arrived: "secret"},
+		"export":          {text: "# a\nexport " + variable + "=secret\n", warning: ignores},
+		"byte order mark": {text: "\ufeff" + variable + "=secret\n", warning: ignores},
+		"no UTF-8":        {text: "\xff" + variable + "=secret\n", warning: ignores},
+		"empty":           {text: variable + "=\n", warning: ignores},
+		"backslash":       {text: variable + `=se\cret`, arrived: "secret", warning: changes},
+		"a skipped last":  {text: variable + "=old\nexport " + variable + "=secret", arrived: "old", warning: changes},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv(variable, tc.arrived)
+			file, fallback := filepath.Join(t.TempDir(), "backup.env"), filepath.Join(t.TempDir(), "ostor.env")
+			for name, text := range map[string]string{file: tc.text, fallback: "of the last start"} {
+				if text == "" {
+					continue
+				}
+				if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			run := func(want int, args ...string) {
+				var out strings.Builder
+				code := Run(args, &out)
+				if said := out.String(); code != want || !strings.Contains(said, tc.warning) ||
+					tc.warning == "" && said != "" || strings.Contains(said, "secret") {
+					t.Errorf("%v: exit code %d, want %d; it says %q, want %q", args, code, want, said, tc.warning)
+				}
+			}
+			backupCode, want := 0, ""
+			if tc.warning == ignores {
+				backupCode, want = 1, variable+"=\n"
+			}
+			run(backupCode, file)
+			run(0, file, fallback)
+			if got, err := os.ReadFile(fallback); string(got) != want || unlessMissing(err) != nil {
+				t.Errorf("the fallback has %q, want %q: %v", got, want, err)
+			}
+		})
+	}
+}
