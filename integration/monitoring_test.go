@@ -1,6 +1,9 @@
 package integration
 
 import (
+	"encoding/json"
+	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -46,6 +49,77 @@ func TestAlerts(t *testing.T) {
 	}
 	out, err := exec.Command("promtool", append([]string{"test", "rules"}, tests...)...).CombinedOutput()
 	if err != nil {
+		t.Errorf("promtool: %v\n%s", err, out)
+	}
+}
+
+// repairsTest is a test for promtool. Two gateways report the same damage of the volume v1, and v2
+// has none.
+const repairsTest = `tests:
+  - interval: 1m
+    input_series:
+      - {values: 1, series: 'ostor_s3gw_in_flight{instance="a", volume="v1"}'}
+      - {values: 1, series: 'ostor_s3gw_in_flight{instance="c", volume="v2"}'}
+      - {values: 3, series: 'ostor_repaired_objects{instance="a", volume="v1", host="h1", file="f"}'}
+      - {values: 3, series: 'ostor_repaired_objects{instance="b", volume="v1", host="h1", file="f"}'}
+      - {values: 4, series: 'ostor_repaired_objects{instance="a", volume="v1", host="h1", file="g"}'}
+      - {values: 2, series: 'ostor_unrepairable_objects{instance="a", volume="v1", host="h2", file="f"}'}
+      - {values: 2, series: 'ostor_unrepairable_objects{instance="b", volume="v1", host="h2", file="f"}'}
+    promql_expr_test:
+`
+
+// TestPanelsOfRepairs gives these panels the metrics that exist only after damage.
+// e2e.TestMonitoring asks them about a real store, which has none.
+func TestPanelsOfRepairs(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("promtool"); err != nil {
+		t.Skip("needs promtool: contrib/install-e2e-deps.sh installs it")
+	}
+	var dashboard struct {
+		Panels []struct {
+			Title   string
+			Targets []struct{ Expr string }
+		}
+	}
+	text := readDocument(t, "contrib/monitoring/dashboards/overview.json")
+	if err := json.Unmarshal([]byte(text), &dashboard); err != nil {
+		t.Fatal(err)
+	}
+	queries := map[string]string{}
+	for _, p := range dashboard.Panels {
+		if len(p.Targets) > 0 {
+			queries[p.Title] = p.Targets[0].Expr
+		}
+	}
+	test := repairsTest
+	for _, tc := range []struct{ panel, volume, want string }{
+		{"Repaired objects", ".*", "{value: 7}"},
+		{"Repaired objects", "v2", "{value: 0}"},
+		{"Repaired objects", "silent", ""},
+		{"Objects beyond repair", ".*", "{value: 2}"},
+		{"Objects beyond repair", "v2", "{value: 0}"},
+		{"Objects beyond repair", "silent", ""},
+		{"Repairs by host", ".*", `{value: 7, labels: '{host="h1"}'}`},
+		{"Repairs by host", "v2", `{value: 0, labels: '{host="no repairs"}'}`},
+		{"Repairs by host", "silent", ""},
+	} {
+		if queries[tc.panel] == "" {
+			t.Fatalf("there is no panel %q", tc.panel)
+		}
+		test += fmt.Sprintf("      - {expr: %q, exp_samples: [%s]}\n",
+			strings.ReplaceAll(queries[tc.panel], "$volume", tc.volume), tc.want)
+	}
+	manual := readDocument(t, "docs/monitoring.md") // its table is generated from the real metrics
+	for _, name := range regexp.MustCompile(`ostor_\w+`).FindAllString(test, -1) {
+		if !strings.Contains(manual, "| `"+name+"`") && !strings.Contains(manual, "| `"+name+"{") {
+			t.Errorf("there is no metric %s", name)
+		}
+	}
+	file := filepath.Join(t.TempDir(), "repairs.yml")
+	if err := os.WriteFile(file, []byte(test), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command("promtool", "test", "rules", file).CombinedOutput(); err != nil {
 		t.Errorf("promtool: %v\n%s", err, out)
 	}
 }
