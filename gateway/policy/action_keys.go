@@ -9,7 +9,7 @@ import (
 const (
 	listingKeys = "s3:prefix s3:delimiter s3:max-keys "
 	grantKeys   = "s3:x-amz-acl s3:x-amz-grant-read s3:x-amz-grant-write s3:x-amz-grant-read-acp " +
-		"s3:x-amz-grant-write-acp s3:x-amz-grant-full-control "
+		"s3:x-amz-grant-write-acp s3:x-amz-grant-full-control " + GrantsKey + " "
 	newTagKeys = "s3:RequestObjectTag/ s3:RequestObjectTagKeys "
 	oldTagKey  = "s3:ExistingObjectTag/ "
 	kmsKeys    = "s3:x-amz-server-side-encryption s3:x-amz-server-side-encryption-aws-kms-key-id "
@@ -19,16 +19,18 @@ const (
 	retentionKeys = "s3:object-lock-mode s3:object-lock-retain-until-date s3:object-lock-remaining-retention-days "
 )
 
-// UploadsPrefix is the key that s3:prefix stands for in a statement that spells out the action
-// s3:ListBucketMultipartUploads. Amazon gives that action no prefix, and neither does a wildcard
-// here. But keys that are limited to a folder have such statements, and need them to find their
-// uploads. Policies cannot name this key.
-const UploadsPrefix = "s3:prefix-of-uploads"
+// Policies cannot name these keys, but a [Request] is asked for them.
+const (
+	// GrantsKey has a value if the request sets an ACL that grants something to others.
+	GrantsKey = "s3:grants-to-others"
+	// Unlisted precedes a key that a statement sees although [ActionHasKey] does not list it.
+	Unlisted = "s3:unlisted:"
+)
 
-// listsUploads reports whether UploadsPrefix counts in the statement. action is in lower case.
-func (s *statement) listsUploads(action string) bool {
-	return action == "s3:listbucketmultipartuploads" && s.spellsOut(action)
-}
+// UploadsPrefix stands for the prefix of a listing of uploads.
+//
+// Deprecated: A [Request] is asked for that prefix as [Unlisted] + "s3:prefix".
+const UploadsPrefix = "s3:prefix-of-uploads"
 
 // actionKeys has the condition keys that belong to certain actions (Service Authorization
 // Reference, "Actions defined by Amazon S3"). An action that is not here has none of these keys,
@@ -40,8 +42,6 @@ var actionKeys = map[string]string{
 	// Amazon does not have these two. A watcher learns what a listing of the prefix shows.
 	"s3:ListenBucketNotification": "s3:prefix",
 	"s3:ListenNotification":       "s3:prefix",
-
-	"s3:ListBucketMultipartUploads": UploadsPrefix,
 
 	"s3:CreateBucket": grantKeys + "s3:locationconstraint s3:x-amz-object-ownership aws:RequestTag/ aws:TagKeys",
 
@@ -79,6 +79,21 @@ var actionKeys = map[string]string{
 	"s3:DeleteObjectVersion":        "s3:versionid",
 	"s3:DeleteObjectTagging":        oldTagKey,
 	"s3:DeleteObjectVersionTagging": oldTagKey + "s3:versionid",
+}
+
+// extraKeys has the actions, in lower case, for which some statements see a key that actionKeys
+// does not give them.
+type extraKeys map[string]map[string]bool
+
+// spelledOutKeys count in a statement that names the action without a wildcard. Amazon gives
+// ListBucketMultipartUploads no prefix. But access keys that are limited to a folder have such
+// statements, and need them to find their uploads.
+var spelledOutKeys = extraKeys{"s3:prefix": actionSet("ListBucketMultipartUploads")}
+
+// seesExtraKey reports whether one of the extraKeys counts in the statement. Action and key are in
+// lower case.
+func (s *statement) seesExtraKey(action, key string) bool {
+	return s.ofMinIO && minioKeys[key][action] || spelledOutKeys[key][action] && s.spellsOut(action)
 }
 
 // actionsOfKey is actionKeys the other way round. Its keys are in lower case.
@@ -129,8 +144,7 @@ func (p *Policy) MissingKeys() (sentences []string) {
 			}
 			lacking := slices.DeleteFunc(slices.Concat(BucketActions, ObjectActions), func(action string) bool {
 				name := strings.ToLower(action)
-				return !s.hasAction(name, nil) || ActionHasKey(action, lower) ||
-					s.ofMinIO && minioKeys[lower][name] || lower == "s3:prefix" && s.listsUploads(name)
+				return !s.hasAction(name, nil) || ActionHasKey(action, lower) || s.seesExtraKey(name, lower)
 			})
 			if len(lacking) > 3 {
 				lacking = append(lacking[:2], fmt.Sprintf("%d other actions", len(lacking)-2))

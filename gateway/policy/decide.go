@@ -27,9 +27,10 @@ type Request struct {
 	work int // of this decision
 
 	twoTags bool // a variable stood for several tags, whose names differ only in case
-	uploads bool // see UploadsPrefix
 
-	minioAction string // in lower case, while a statement with MinIOID is compared
+	// While a statement is compared: that statement, and Action in lower case.
+	statement   *statement
+	lowerAction string
 
 	// forS3 is set for a policy that the operator has given to an IAM user. Its author may have
 	// thought of S3 alone, so it allows actions of IAM and STS only where it names the service.
@@ -40,11 +41,8 @@ func (r *Request) values(key string) []string {
 	if r.Condition == nil {
 		return nil
 	}
-	if r.minioAction != "" && minioKeys[key][r.minioAction] {
-		return r.Condition(Unlisted + key)
-	}
-	if r.uploads && key == "s3:prefix" {
-		key = UploadsPrefix
+	if r.statement != nil && r.statement.seesExtraKey(r.lowerAction, key) {
+		key = Unlisted + key
 	}
 	return r.Condition(key)
 }
@@ -164,6 +162,8 @@ func (s *statement) hasAction(lower string, r *Request) bool {
 }
 
 func (s *statement) matches(r *Request, action string) bool {
+	r.statement, r.lowerAction = s, action
+	defer func() { r.statement = nil }()
 	if s.ofMinIO {
 		return s.matchesAsAtMinIO(r, action)
 	}
@@ -174,7 +174,7 @@ func (s *statement) matchesAsWritten(r *Request, action string) bool {
 	if !s.concerns(r.User, r.Owner) || !s.hasAction(action, r) {
 		return false
 	}
-	r.twoTags, r.uploads = false, s.listsUploads(action)
+	r.twoTags = false
 	if !s.unlessTwoTags(s.hasResource(r) != s.notResource, r) || r.forS3 && !s.deny && !s.namesService(action) {
 		return false
 	}

@@ -18,14 +18,6 @@ import (
 //     An Allow must hold in this reading too, and a Deny in either.
 const MinIOID = "TranslatedFromMinIO"
 
-// Policies cannot name these keys, but a [Request] is asked for them.
-const (
-	// GrantsKey has a value if the request sets an ACL that grants something to others.
-	GrantsKey = "s3:grants-to-others"
-	// Unlisted precedes a key that is wanted although [ActionHasKey] does not list it.
-	Unlisted = "s3:unlisted:"
-)
-
 // minioActions are the actions of ostor that mean the same at MinIO. PutReplicationConfiguration is
 // not among them: here it chooses the destination, which at MinIO needs an administrator.
 var minioActions = actionSet(`AbortMultipartUpload BypassGovernanceRetention CreateBucket DeleteBucket
@@ -56,7 +48,7 @@ const (
 )
 
 // minioKeys has the actions that have a condition key at MinIO, besides those of actionKeys.
-var minioKeys = map[string]map[string]bool{
+var minioKeys = extraKeys{
 	"s3:prefix":    actionSet("ListBucketMultipartUploads"),
 	"s3:delimiter": actionSet("ListBucketMultipartUploads"),
 	"s3:versionid": actionSet(lockActions + "BypassGovernanceRetention ReplicateDelete ReplicateObject RestoreObject"),
@@ -102,8 +94,7 @@ func (s *statement) matchesAsAtMinIO(r *Request, action string) bool {
 	if !strings.HasPrefix(action, "s3:") {
 		return s.matchesAsWritten(r, action)
 	}
-	r.minioAction = action
-	defer func(resource string) { r.minioAction, r.Resource = "", resource }(r.Resource)
+	defer func(resource string) { r.Resource = resource }(r.Resource)
 	if (s.deny || minioActions[action] || s.spellsOut(action)) && s.matchesWithEitherTags(r, action) {
 		return true
 	}
