@@ -70,7 +70,7 @@ func (m *Member) answerQuestion(msg *cluster.ReplicaMessage) cluster.ReplicaRepl
 	defer m.mu.Unlock()
 	ok := m.state.follows(msg) && !m.ending
 	if ok {
-		m.lastContact = time.Now()
+		m.unheard, m.lastContact = false, time.Now()
 	}
 	return m.state.reply(ok)
 }
@@ -120,7 +120,7 @@ func (m *Member) changeLocked(ctx context.Context, msg *cluster.ReplicaMessage) 
 		return false, err
 	}
 	m.mu.Lock()
-	m.state, m.lastContact = s, time.Now()
+	m.state, m.unheard, m.lastContact = s, false, time.Now()
 	m.mu.Unlock()
 	return true, nil
 }

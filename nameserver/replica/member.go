@@ -42,6 +42,7 @@ type Member struct {
 	roleSince     time.Time
 	demotions     uint64    // how often this member has stopped answering requests
 	confirmed     bool      // a primary: the backup has agreed since this process has this role
+	unheard       bool      // the role is from the store, and the partner has not agreed to it yet
 	missing       uint64    // a primary that starts: number of changes that only the backup has
 	ending        bool      // the end of the term may be on the mount, but is not in state yet
 	next          *question // not sent yet; nil = none
@@ -80,7 +81,7 @@ func Open(o Options) (*Member, error) {
 		o.Patience = DefaultPatience
 	}
 	m := &Member{opts: o, terms: termFilesOf(o.FS, o.Home), lastContact: time.Now(), roleSince: time.Now(),
-		log:  o.Logger.With("component", "replica", "home", o.Home.String()),
+		unheard: true, log: o.Logger.With("component", "replica", "home", o.Home.String()),
 		busy: make(chan struct{}, 1), asking: make(chan struct{}, 1)}
 	m.run, m.stop = context.WithCancel(context.Background())
 	if o.Partner == nil {
@@ -181,6 +182,7 @@ func (m *Member) setState(s state) error {
 			"term", s.term)
 	}
 	m.state, m.lastContact, m.partnerLeft, m.missing, m.ending = s, time.Now(), time.Time{}, 0, false
+	m.unheard = false
 	return nil
 }
 
@@ -194,8 +196,10 @@ func (m *Member) currentState() state {
 func (m *Member) Copies() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// While a term is starting, the partner may not use its copy yet.
-	if m.state.role == primary && !m.startingTerm || m.state.role == backup {
+	switch {
+	case m.unheard: // the partner may be gone, or may have continued alone
+	case m.startingTerm: // the partner may not use its copy yet
+	case m.state.role == primary, m.state.role == backup:
 		return 2
 	}
 	return 1

@@ -450,6 +450,29 @@ func TestCopyCountsOnceItIsValid(t *testing.T) {
 	})
 }
 
+// TestStoredRoleProvesNoCopy starts one member while its partner is down. The role in its store
+// says nothing about the other copy.
+func TestStoredRoleProvesNoCopy(t *testing.T) {
+	for first := range 2 {
+		inBubble(t, func(t *testing.T, p *pair) {
+			p.add()
+			p.settle()
+			p.sides[0].kill()
+			p.sides[1].kill()
+			q := p.sides[first].start()
+			stored := q.currentState()
+			if stored.role != primary && stored.role != backup || q.Copies() != 1 {
+				t.Errorf("a %s without its partner reports %d copies", stored.role, q.Copies())
+			}
+			partner := p.sides[1-first].start()
+			time.Sleep(patience)
+			if q.currentState() != stored || q.Copies() != 2 || partner.Copies() != 2 {
+				t.Errorf("%v and %v report %d and %d copies", q, partner, q.Copies(), partner.Copies())
+			}
+		})
+	}
+}
+
 // TestHomeBecomesPrimaryAgain checks that the home becomes the primary some time after it has come
 // back, and that no change is lost.
 func TestHomeBecomesPrimaryAgain(t *testing.T) {

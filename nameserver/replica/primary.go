@@ -103,7 +103,7 @@ func (m *Member) backupFollows(s state) bool {
 	}
 	m.mu.Lock()
 	if err == nil && r.OK && !m.ending {
-		m.confirmed, m.missing, m.lastContact = true, 0, time.Now()
+		m.confirmed, m.unheard, m.missing, m.lastContact = true, false, 0, time.Now()
 		m.mu.Unlock()
 		return true
 	}
