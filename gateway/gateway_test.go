@@ -394,6 +394,34 @@ func TestShed(t *testing.T) {
 	}
 }
 
+// TestShedLogsLittle: overload is neither damage nor a bug, and it refuses many requests.
+func TestShedLogsLittle(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1)
+	var log bytes.Buffer
+	s.gateway.log = slog.New(slog.NewTextHandler(&log, nil))
+	now := time.Now()
+	s.gateway.clock = func() time.Time { return now }
+	s.gateway.admission.queue = fair.New(0, 1<<30)
+	for range 3 {
+		s.want(503, "SlowDown", ask{method: "GET", target: "/"})
+	}
+	if got := log.String(); strings.Count(got, "request failed") != 1 || !strings.Contains(got, "level=WARN") {
+		t.Errorf("want one warning, got:\n%s", got)
+	}
+}
+
+func TestBusyServerBlamesNoClient(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1)
+	s.want(200, "", ask{method: "PUT", target: "/box"})
+	s.cluster.onGuard = func() error { return fault.Busy }
+	got := s.want(503, "SlowDown", ask{method: "PUT", target: "/box/key", body: "x"})
+	if !strings.Contains(got.body, "The server is busy") {
+		t.Errorf("got %s", got.body)
+	}
+}
+
 // TestListMerge lists random buckets of several name servers with every page size, and compares the
 // result with a simple computation.
 func TestListMerge(t *testing.T) {

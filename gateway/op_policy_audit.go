@@ -85,7 +85,7 @@ func (l *policyLog) admit(c *call) (done func(), err error) {
 	case l.places <- struct{}{}:
 		return c.held.Lend(func() { <-l.places }), nil
 	case <-timer.C:
-		return nil, c.retryAfter(policyWait, errAuditBusy)
+		return nil, errAuditBusy // not retryAfter: no limit of the user refuses it
 	case <-c.r.Context().Done():
 		return nil, c.r.Context().Err()
 	}

@@ -39,7 +39,7 @@ func (c *call) queueForm(read func() error) error {
 	cut, err := c.g.admission.forms.Read(c.w.ResponseWriter, read)
 	if err != nil && cut {
 		c.g.metrics.shed.Inc()
-		return s3.ErrSlowDown
+		return s3.ErrSlowDown.With("Too many forms are arriving at this gateway. Try again later.")
 	}
 	if err == nil {
 		c.body.Progress.Begin(c.w.ResponseWriter) // the rest of the body gets its own time

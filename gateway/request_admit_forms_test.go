@@ -27,14 +27,21 @@ func askOver(t *testing.T, conn net.Conn, request string) int {
 
 func statusFrom(t *testing.T, conn net.Conn) int {
 	t.Helper()
+	status, _ := replyFrom(t, conn)
+	return status
+}
+
+func replyFrom(t *testing.T, conn net.Conn) (status int, body string) {
+	t.Helper()
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := io.Copy(io.Discard, resp.Body); err != nil {
+	b, err := io.ReadAll(resp.Body)
+	if err != nil {
 		t.Fatal(err)
 	}
-	return resp.StatusCode
+	return resp.StatusCode, string(b)
 }
 
 // TestIdleFormsTakeNoSlots opens more connections than the gateway answers requests, and sends only
@@ -81,12 +88,12 @@ func TestIdleFormsTakeNoSlots(t *testing.T) {
 
 		// The first complete form took the slot of an idle one.
 		for i, conn := range conns {
-			want := 503
+			want, cause := 503, "Too many forms"
 			if i > idle-slots {
-				want = 400
+				want, cause = 400, ""
 			}
-			if status := statusFrom(t, conn); status != want {
-				t.Errorf("idle connection %d got %d, want %d", i, status, want)
+			if status, body := replyFrom(t, conn); status != want || !strings.Contains(body, cause) {
+				t.Errorf("idle connection %d got %d, want %d %s: %s", i, status, want, cause, body)
 			}
 			_ = conn.Close()
 		}

@@ -102,8 +102,10 @@ func (c *call) decide(t *target, a access.Action) (access.Decision, error) {
 // ms. The longest policy compares a key with 600 patterns, and DeleteObjects has a thousand keys.
 const maxPolicyWork = 64 << 20
 
-// errPolicyWork is for the rest of the keys in a DeleteObjects. Clients may send them again.
-var errPolicyWork = s3.ErrSlowDown.With("The policies take too long for all keys of this request. Send fewer keys.")
+// errPolicyWork is for the rest of the keys in a DeleteObjects, which clients may send again, and
+// for a ListBuckets that decides about each bucket.
+var errPolicyWork = s3.ErrSlowDown.With(
+	"The policies take too long for all keys or buckets of this request. Send fewer keys, or shorten the policies.")
 
 // sentByPage reports whether any website may have sent an unsigned request, through the browser of
 // somebody who does not know it. Then the address of the client does not open the bucket: the

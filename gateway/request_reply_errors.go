@@ -44,7 +44,7 @@ var errorOfKind = map[fault.Kind]*s3.Error{
 	fault.Truncated:        s3.ErrIncompleteBody,
 	fault.NotSupported:     s3.ErrNotImplemented,
 	fault.MethodNotAllowed: s3.ErrMethodNotAllowed,
-	fault.Busy:             s3.ErrSlowDown,
+	fault.Busy:             s3.ErrSlowDown.With("The server is busy. Try again later."),
 	fault.Elsewhere:        s3.ErrServiceUnavailable, // the key is moving to another name server
 	fault.Repairing:        s3.ErrServiceUnavailable,
 }
@@ -263,13 +263,13 @@ func failedCondition(r *http.Request) string {
 // because somebody must act on them. Everything else is a warning.
 func (g *Gateway) logFailure(c *call, e *s3.Error, err error) {
 	level := slog.LevelWarn
-	switch fault.KindOf(err) {
-	case fault.Corrupt, fault.Internal, fault.Other:
-		level = slog.LevelError
-	case fault.NoSpace, fault.Busy:
+	switch kind := fault.KindOf(err); {
+	case kind == fault.NoSpace, kind == fault.Busy, errors.Is(e, s3.ErrSlowDown):
 		if !g.mayWarnFull() {
 			level = slog.LevelDebug
 		}
+	case kind == fault.Corrupt, kind == fault.Internal, kind == fault.Other:
+		level = slog.LevelError
 	}
 	if c.clientLeft() {
 		level = slog.LevelDebug
@@ -280,8 +280,8 @@ func (g *Gateway) logFailure(c *call, e *s3.Error, err error) {
 		slog.Int(logkey.Status, e.Status), slog.Any(logkey.Error, err))
 }
 
-// fullEvery is the time between two warnings about a storage that is full or too slow. Every write
-// fails then, and clients repeat them.
+// fullEvery is the time between two warnings about a storage that is full, or a server that is too
+// busy. Many requests fail then, and clients repeat them.
 const fullEvery = 10 * time.Second
 
 func (g *Gateway) mayWarnFull() bool {

@@ -31,7 +31,7 @@ func (t *turns) run(ctx context.Context, account entity.ID, f func() error) erro
 	case lane.places <- struct{}{}:
 		defer func() { <-lane.places }()
 	default:
-		return s3.ErrSlowDown
+		return s3.ErrSlowDown.With("Too many encrypted admin requests are waiting at this gateway. Try again later.")
 	}
 	return holding(ctx, lane.first, func() error { return holding(ctx, t.running, f) })
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -31,7 +32,8 @@ func TestTurns(t *testing.T) {
 			go func() { _ = turns.run(ctx, account, func() error { begun <- account; <-next; return nil }) }()
 			synctest.Wait()
 		}
-		if err := turns.run(ctx, 1, nil); !errors.Is(err, s3.ErrSlowDown) || len(begun) != 1 {
+		err := turns.run(ctx, 1, nil)
+		if !errors.Is(err, s3.ErrSlowDown) || !strings.Contains(err.Error(), "are waiting") || len(begun) != 1 {
 			t.Errorf("%d run at once, and one too many gets %v", len(begun), err)
 		}
 		next <- struct{}{}

@@ -127,7 +127,7 @@ func (c *call) assumeRoleWithWebIdentity() error {
 func tokenError(err error) *s3.Error {
 	switch {
 	case fault.KindOf(err) == fault.Busy:
-		return s3.ErrSlowDown
+		return s3.ErrSlowDown.With("Too many requests are waiting for the identity provider. Try again later.")
 	case fault.KindOf(err) == fault.Unavailable:
 		return errIssuer.With("The identity provider does not answer. Try again.")
 	case errors.Is(err, webidentity.ErrExpired):
