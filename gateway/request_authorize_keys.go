@@ -87,6 +87,9 @@ func (f *conditions) values(key string) []string {
 	if !unlisted && !policy.ActionHasKey(f.action, key) {
 		return nil
 	}
+	if key == policy.UploadsPrefix {
+		key = "s3:prefix"
+	}
 	if v, ok := f.assumed[key]; ok {
 		return v
 	}

@@ -147,7 +147,7 @@ func (s *site) hasKey(op *operation, key, feed string) bool {
 	const all = `{"Effect":"Allow","Action":"*","Resource":"*"}`
 	s.setIdentity(alice, all)
 	s.want(200, "", ask{method: "PUT", target: "/box/key", header: []string{"X-Amz-Tagging: a=b"}})
-	actions := op.needs.Name + "*" // an action that is spelled out may have more keys
+	actions := op.needs.Name + "*" // not spelled out: policy.UploadsPrefix
 	if key == "s3:versionid" && op.needs.VersionName != "" {
 		actions = op.needs.VersionName
 	}

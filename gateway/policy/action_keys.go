@@ -25,12 +25,12 @@ const (
 	GrantsKey = "s3:grants-to-others"
 	// Unlisted precedes a key that a statement sees although [ActionHasKey] does not list it.
 	Unlisted = "s3:unlisted:"
+	// UploadsPrefix stands for s3:prefix in a statement that spells out the action
+	// s3:ListBucketMultipartUploads. Amazon gives that action no prefix, and neither does a wildcard
+	// here. But keys that are limited to a folder have such statements, and need them to find their
+	// uploads.
+	UploadsPrefix = "s3:prefix-of-uploads"
 )
-
-// UploadsPrefix stands for the prefix of a listing of uploads.
-//
-// Deprecated: A [Request] is asked for that prefix as [Unlisted] + "s3:prefix".
-const UploadsPrefix = "s3:prefix-of-uploads"
 
 // actionKeys has the condition keys that belong to certain actions (Service Authorization
 // Reference, "Actions defined by Amazon S3"). An action that is not here has none of these keys,
@@ -42,6 +42,8 @@ var actionKeys = map[string]string{
 	// Amazon does not have these two. A watcher learns what a listing of the prefix shows.
 	"s3:ListenBucketNotification": "s3:prefix",
 	"s3:ListenNotification":       "s3:prefix",
+
+	"s3:ListBucketMultipartUploads": UploadsPrefix,
 
 	"s3:CreateBucket": grantKeys + "s3:locationconstraint s3:x-amz-object-ownership aws:RequestTag/ aws:TagKeys",
 
@@ -81,19 +83,17 @@ var actionKeys = map[string]string{
 	"s3:DeleteObjectVersionTagging": oldTagKey + "s3:versionid",
 }
 
-// extraKeys has the actions, in lower case, for which some statements see a key that actionKeys
-// does not give them.
-type extraKeys map[string]map[string]bool
-
-// spelledOutKeys count in a statement that names the action without a wildcard. Amazon gives
-// ListBucketMultipartUploads no prefix. But access keys that are limited to a folder have such
-// statements, and need them to find their uploads.
-var spelledOutKeys = extraKeys{"s3:prefix": actionSet("ListBucketMultipartUploads")}
-
-// seesExtraKey reports whether one of the extraKeys counts in the statement. Action and key are in
-// lower case.
-func (s *statement) seesExtraKey(action, key string) bool {
-	return s.ofMinIO && minioKeys[key][action] || spelledOutKeys[key][action] && s.spellsOut(action)
+// askedKey returns the key that a [Request] is asked for when the statement uses key. It differs if
+// the statement sees a key that actionKeys does not give the action. Action and key are in lower
+// case.
+func (s *statement) askedKey(action, key string) string {
+	switch {
+	case s.ofMinIO && minioKeys[key][action]:
+		return Unlisted + key
+	case key == "s3:prefix" && action == "s3:listbucketmultipartuploads" && s.spellsOut(action):
+		return UploadsPrefix
+	}
+	return key
 }
 
 // actionsOfKey is actionKeys the other way round. Its keys are in lower case.
@@ -144,7 +144,7 @@ func (p *Policy) MissingKeys() (sentences []string) {
 			}
 			lacking := slices.DeleteFunc(slices.Concat(BucketActions, ObjectActions), func(action string) bool {
 				name := strings.ToLower(action)
-				return !s.hasAction(name, nil) || ActionHasKey(action, lower) || s.seesExtraKey(name, lower)
+				return !s.hasAction(name, nil) || ActionHasKey(action, lower) || s.askedKey(name, lower) != lower
 			})
 			if len(lacking) > 3 {
 				lacking = append(lacking[:2], fmt.Sprintf("%d other actions", len(lacking)-2))

@@ -41,8 +41,8 @@ func (r *Request) values(key string) []string {
 	if r.Condition == nil {
 		return nil
 	}
-	if r.statement != nil && r.statement.seesExtraKey(r.lowerAction, key) {
-		key = Unlisted + key
+	if r.statement != nil {
+		key = r.statement.askedKey(r.lowerAction, key)
 	}
 	return r.Condition(key)
 }

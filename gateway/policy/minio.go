@@ -48,7 +48,7 @@ const (
 )
 
 // minioKeys has the actions that have a condition key at MinIO, besides those of actionKeys.
-var minioKeys = extraKeys{
+var minioKeys = map[string]map[string]bool{
 	"s3:prefix":    actionSet("ListBucketMultipartUploads"),
 	"s3:delimiter": actionSet("ListBucketMultipartUploads"),
 	"s3:versionid": actionSet(lockActions + "BypassGovernanceRetention ReplicateDelete ReplicateObject RestoreObject"),
