@@ -53,7 +53,7 @@ func (c *call) authorizeImport() error {
 	i := &fromImport{time: written, from: cluster.Imported{ID: id, Order: order},
 		givenETag: s3.TrimETag(c.header(s3.ImportETagHeader))}
 	switch {
-	case id == nullVersion:
+	case id == s3.NullVersion:
 		i.from.ID = ""
 	case c.bkt == nil || !isForeignVersion(id) || generationOf(id) == 0:
 		return badArgument(strings.ToLower(s3.ImportVersionHeader), id, "It must be a version id or null. An id has "+

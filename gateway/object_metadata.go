@@ -343,15 +343,13 @@ func (c *call) writtenVersion(e *cluster.Entry) {
 // versionID returns the id of a version as clients see it.
 func versionID(e *cluster.Entry) string {
 	if e.Null {
-		return nullVersion
+		return s3.NullVersion
 	}
 	if from, imported := cluster.ImportOf(e.Attrs); imported {
 		return from.ID
 	}
 	return e.Version.String()
 }
-
-const nullVersion = "null"
 
 // readVersion is parseVersion for a version in the bucket of the request.
 func (c *call) readVersion(v string, r *cluster.LookupRequest) error {
@@ -393,7 +391,7 @@ func parseVersion(v string, r *cluster.LookupRequest) error {
 	switch v {
 	case "":
 		return badArgument("versionId", v, "Version id cannot be the empty string")
-	case nullVersion:
+	case s3.NullVersion:
 		r.Null = true
 		return nil
 	}

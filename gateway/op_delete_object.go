@@ -102,7 +102,7 @@ func (g *Gateway) deleteEntry(ctx context.Context, r cluster.DeleteEntryRequest)
 func deletedVersion(d cluster.Deleted) string {
 	switch {
 	case d.Null:
-		return nullVersion
+		return s3.NullVersion
 	case d.Version.IsZero():
 		return ""
 	}

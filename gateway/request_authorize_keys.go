@@ -238,8 +238,8 @@ func (c *call) tlsVersion() []string {
 // versionID returns the id of the target's version as replies show it. A null version can also be
 // found by an id like any other version. A policy about "null" holds for that id too.
 func (f *conditions) versionID() []string {
-	if f.versioned && f.version != nullVersion && f.lookup().Null {
-		return []string{nullVersion}
+	if f.versioned && f.version != s3.NullVersion && f.lookup().Null {
+		return []string{s3.NullVersion}
 	}
 	return given(f.version, f.versioned)
 }
