@@ -45,7 +45,7 @@ const holdFor = (clusterUnits + 50) * unit
 // holds reports whether the gateways of a run hold requests. Then a gateway that lives must answer
 // each request without a 5xx, whatever happens to the servers.
 func (s *settings) holds() bool {
-	return s.mutant == receiptForgotten || s.mutant == "" && s.seed%2 == 1
+	return s.mutant == receiptForgotten || (s.mutant == "" || s.mutant == guardMadeAgain) && s.seed%2 == 1
 }
 
 // volume is the volume of a cluster, and the user of its clients.

@@ -233,3 +233,23 @@ func TestClusterMutants(t *testing.T) {
 		})
 	}
 }
+
+// TestLostWriteIsNotExcused checks the runs in which a held write may fail because its guard has
+// expired. They must notice a name server that acknowledges such a write.
+func TestLostWriteIsNotExcused(t *testing.T) {
+	longtest.Only(t, "simulates clusters")
+	if *seedFlag+*clusterFlag != 0 {
+		t.Skip("replaying one seed")
+	}
+	s := settings{hosts: 3, faults: clusterUnits * unit, mutant: guardMadeAgain, hint: hintLate}
+	for s.seed = 1; s.seed <= 60; s.seed++ {
+		if !s.holds() {
+			continue
+		}
+		bad := strings.Join(simulateCluster(t, s).bad, "\n")
+		if t.Logf("seed %d: %s", s.seed, bad); strings.Contains(bad, namesFreedBytes) {
+			return
+		}
+	}
+	t.Error("no run has noticed the loss")
+}

@@ -61,6 +61,9 @@ type reply struct {
 	status int
 	header http.Header
 	body   []byte
+	// unguarded says that the gateway gave a write up because its guard was gone. The bytes of such
+	// a write are deleted, so it must not have happened.
+	unguarded bool
 }
 
 func (r reply) ok() bool { return r.status/100 == 2 }
@@ -129,12 +132,15 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	}
 	select {
 	case r = <-done:
-		// No wait brings collected bytes back: those of an object that was replaced during its
-		// download, or whose guard has expired.
-		collected := r.status == 0 && errors.Is(cause, fault.NotFound) ||
-			w.hint == hintLate && errors.Is(cause, fault.GuardGone)
-		if w.holds() && r.failed() && !collected && !d.p.isDead() {
+		r.unguarded = method != "GET" && r.status > 0 && r.failed() && errors.Is(cause, fault.GuardGone)
+		expired := r.unguarded && w.hint == hintLate // only these runs let guards expire
+		// No wait brings back the bytes of an object that was replaced during its download.
+		collected := r.status == 0 && errors.Is(cause, fault.NotFound)
+		if w.holds() && r.failed() && !expired && !collected && !d.p.isDead() {
 			w.violation("%s %s was held in vain by host %d: %d, %v", method, target, d.p.h.id, r.status, cause)
+		}
+		if r.status == http.StatusInsufficientStorage && w.n.full.Load() == 0 {
+			w.violation("%s %s: %v, although the disk was never full", method, target, r)
 		}
 		return r
 	case <-timer.C:
@@ -179,7 +185,7 @@ func serve(h http.Handler, q *http.Request) (r reply) {
 	for name, v := range rec.Header() { // as clients parse them: the gateway writes ETag in another way than Go
 		header[http.CanonicalHeaderKey(name)] = v
 	}
-	return reply{rec.Code, header, rec.Body.Bytes()}
+	return reply{status: rec.Code, header: header, body: rec.Body.Bytes()}
 }
 
 // setUpBuckets creates the user and the buckets before the faults begin.
@@ -347,7 +353,7 @@ func (c *s3client) wrote(op int, id int64, r reply, what string, key int) {
 			h.versions[id] = v
 			h.mu.Unlock()
 		}
-	case r.status == -1:
+	case r.status == -1, r.unguarded:
 		h.void(op)
 	case r.unknown():
 	case (r.status == 412 || r.status == 404) && h.conditional(op):
@@ -394,6 +400,7 @@ func (c *s3client) removeSome() {
 // get reads a key or a range of it. It returns the write that it has seen: 0 = none, -1 = no reply.
 func (c *s3client) get(key int) int64 {
 	h := &c.w.site.s3
+	call := h.tick()
 	op := h.begin(s3op{key: key, kind: s3Get})
 	var headers []string
 	part := c.rnd.IntN(4) == 0
@@ -405,8 +412,9 @@ func (c *s3client) get(key int) int64 {
 	case r.status == 404:
 		h.done(op, 0, false)
 		return 0
-	case r.status == 416 && part:
+	case r.status == 416 && part: // every other content has the first byte of the range
 		h.void(op)
+		h.saw(s3op{key: key, kind: s3Seen, out: emptyContent}, call)
 		return -1
 	case !r.ok():
 		h.void(op)

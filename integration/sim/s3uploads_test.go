@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/xml"
 	"fmt"
+	"net/http"
 	"strings"
 
 	"ostor/internal/cluster"
@@ -54,28 +55,34 @@ func (c *s3client) multipart(key int) {
 	b.etag = fmt.Sprintf("%s-%d", hex.EncodeToString(total[:]), len(sizes))
 	fate := c.rnd.IntN(8)
 	w.logf("upload %d to %s: variant %d", id, keyName(key), fate)
+	refusal := 0 // the status with which the completion may fail
 	switch fate {
 	case 0:
 		return // abandoned
 	case 1:
-		if r := c.abort(key, made.UploadId); r.ok() { // the upload can no longer create an object
-			h.writes(id, h.keepBlob(id, b))
-			if r := c.complete(key, made.UploadId, etags); r.ok() {
-				w.violation("complete of %s succeeds after the upload was aborted: %v", keyName(key), r)
-			}
+		r := c.abort(key, made.UploadId)
+		if !r.ok() {
+			c.only5xx("abort upload", key, r)
+			return
+		}
+		h.writes(id, h.keepBlob(id, b))
+		if r := c.complete(key, made.UploadId, etags); r.ok() {
+			w.violation("complete of %s succeeds after the upload was aborted: %v", keyName(key), r)
 		}
 		return
 	case 2, 3:
+		refusal = http.StatusNotFound
 		other := &s3client{w: w, id: c.id, rnd: c.rnd}
 		w.spawn(func() { w.sleep(w.duration(unit / 20)); other.abort(key, made.UploadId) })
 	case 4:
+		refusal = http.StatusBadRequest
 		w.spawn(func() { w.sleep(w.duration(unit / 20)); c.sendPart(key, made.UploadId, 1, h.number(), 777) })
 	}
 	h.writes(id, h.keepBlob(id, b))
 	op := h.begin(s3op{key: key, kind: s3Put, id: id})
 	r = c.complete(key, made.UploadId, etags)
 	w.logf("upload %d: complete: %v", id, r)
-	if r.status == 404 || r.status == 400 { // the upload was aborted, or its part was replaced
+	if refusal != 0 && r.status == refusal { // the upload was aborted, or its part was replaced
 		h.void(op)
 		return
 	}
@@ -114,13 +121,18 @@ func (c *s3client) copyPart(key int, upload string, number int) (part *blob, r r
 		part = &blob{seeds: b.seeds[piece:][:2], sizes: []int{b.sizes[piece] - skip, next}}
 		size = part.size()
 	}
+	call := h.tick()
 	r = c.do("PUT", fmt.Sprintf("%s?partNumber=%d&uploadId=%s", keyName(key), number, upload), nil,
 		"X-Amz-Copy-Source", keyName(from), "X-Amz-Copy-Source-If-Match", `"`+b.etag+`"`,
 		"X-Amz-Copy-Source-Range", fmt.Sprintf("bytes=%d-%d", offset+skip, offset+skip+size-1))
 	if r.ok() && strings.Contains(string(r.body), "<Error>") { // an error after the start of the reply
 		r.status = 500
 	}
-	return part, r, r.status != 404 && r.status != 412
+	if r.status == 404 || r.status == 412 {
+		h.saw(s3op{key: from, kind: s3NotSeen, arg: h.contentOf(seen)}, call)
+		return nil, r, false
+	}
+	return part, r, true
 }
 
 func (c *s3client) abort(key int, upload string) reply {

@@ -141,16 +141,39 @@ func (l *lateNames) Guard(ctx context.Context, g cluster.Guard) error {
 }
 
 func (l *lateNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
-	if w := l.p.w; w.faulty() && w.chance(0.15) {
-		timer := time.NewTimer(shortGuard + garbageDelay + w.duration(6*unit))
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-		case <-l.p.dead:
-			return cluster.Entry{}, errDead
-		case <-ctx.Done():
-			return cluster.Entry{}, fault.Wrap(fault.Unavailable, context.Cause(ctx), "the request is late")
-		}
+	w := l.p.w
+	if !w.faulty() || !w.chance(0.15) {
+		return l.NameServer.CreateEntry(ctx, r)
 	}
-	return l.NameServer.CreateEntry(ctx, r)
+	timer := time.NewTimer(shortGuard + garbageDelay + w.duration(6*unit))
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-l.p.dead:
+		return cluster.Entry{}, errDead
+	case <-ctx.Done():
+		return cluster.Entry{}, fault.Wrap(fault.Unavailable, context.Cause(ctx), "the request is late")
+	}
+	// Clients see such a loss only if they read the key before the next write replaces it.
+	freed := l.isFreed(ctx, r.Entry.Content)
+	e, err := l.NameServer.CreateEntry(ctx, r)
+	if freed && err == nil {
+		w.violation("%s %s: object %s", r.Entry.Key, namesFreedBytes, r.Entry.Content.Object)
+	}
+	return e, err
+}
+
+const namesFreedBytes = "is acknowledged, although its bytes were freed"
+
+// isFreed reports whether an object server says that it does not have an object.
+func (l *lateNames) isFreed(ctx context.Context, link cluster.Link) bool {
+	if link.IsZero() {
+		return false
+	}
+	os, err := l.p.topo.ObjectServer(link.Server)
+	if err != nil {
+		return false
+	}
+	_, err = os.StatObject(ctx, link.Object)
+	return fault.KindOf(err) == fault.NotFound
 }
