@@ -288,3 +288,29 @@ func TestGuardWaitsInVain(t *testing.T) {
 		f.expectOnly(t, Target{}, nil)
 	})
 }
+
+// TestCollectedBeforeGuard pauses a gateway between its bytes and their guard, for so long that the
+// search for orphans deletes the bytes.
+func TestCollectedBeforeGuard(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, data := newFaulty(t), randomBytes(100)
+		var once atomic.Bool
+		f.on = func(ctx context.Context, call string) error {
+			if call != "Guard" || once.Swap(true) {
+				return nil
+			}
+			time.Sleep(10 * 24 * time.Hour)
+			return f.do(ctx, "collect", func() error { clear(f.objects); return nil })
+		}
+		to := Target{Names: f}
+		kept, err := f.store.Put(held(t), to, data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := f.store.Create(held(t), to, cluster.CreateEntryRequest{}, kept); err != nil {
+			t.Fatal(err)
+		}
+		f.expectOnly(t, to, data)
+	})
+}

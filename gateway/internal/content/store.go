@@ -19,6 +19,7 @@ import (
 	"ostor/gateway/sse"
 	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // Time limits for the steps of a write.
@@ -298,6 +299,10 @@ func (s *Store) storeOn(ctx context.Context, to Target, server cluster.ServiceID
 	guarded := s.guardResult()
 	go func() {
 		err := to.Names.Guard(ctx, cluster.Guard{Bucket: to.Bucket, Key: to.Key, Content: link, Timeout: GuardTimeout})
+		if err == nil && time.Since(link.Object.Made()) > GuardTimeout {
+			// During so long a pause, the bytes may have been deleted as an orphan.
+			err = fault.New(fault.GuardGone, "the guard of object %s came too late", link.Object)
+		}
 		if err != nil {
 			cancel() // stop sending bytes that cannot be named
 		}
