@@ -15,9 +15,16 @@ import (
 
 // wantGaps checks how many services have started after a release, and the longest time between
 // the two. A host that looks at that moment may start a service that another has just accepted.
-// That does no harm, because only one of them gets the claim.
+// Only one of them gets the claim. No start may fail for another reason, and no owner may lose its
+// service.
 func (s *simulation) wantGaps(n int, atMost time.Duration) {
 	s.t.Helper()
+	for id, h := range s.hosts {
+		if st, outrun := h.agent.Load().Stats(), h.outrun.Load(); st.FailedStarts > outrun || st.Losses != 0 {
+			s.t.Errorf("host %s: %d failed starts, of which %d came too late, and %d lost services", id,
+				st.FailedStarts, outrun, st.Losses)
+		}
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.gaps) != n {
