@@ -156,7 +156,7 @@ func TestKilledCommandsContinue(t *testing.T) {
 		}
 		next.run(next.restoreCommand(repo))
 	}
-	next.ctl("fsck", "--payloads") // guards are not synced, so the kill can leave young orphans
+	next.ctl("fsck", "--payloads", "--orphan-age", "1ms")
 	next.serve().shows(h.view())
 }
 

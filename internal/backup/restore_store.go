@@ -15,6 +15,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/ops/relocate"
+	"ostor/internal/ops/repair"
 	"ostor/nameserver"
 )
 
@@ -90,9 +91,17 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 			return it.In == 0 || all.namer.buckets[it.In] != "", nil
 		}
 		err = all.run(ctx, r.Repository.Below(ctx, saved.Tree, nil))
+		desc := v.Volume()
 		closing := v.close(ctx)
 		if err := cmp.Or(err, closing); err != nil {
 			return err
+		}
+		// A kill loses guards, which are not synced. The search for orphans would keep their
+		// objects for ever, because they are from the first day of the name servers.
+		if dir.continues {
+			if err := repair.DeleteUnnamed(ctx, e, desc); err != nil {
+				return fmt.Errorf("delete what the interrupted restore has left: %w", err)
+			}
 		}
 		result.Buckets += len(all.namer.buckets)
 	}

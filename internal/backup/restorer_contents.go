@@ -26,7 +26,8 @@ func guardTime(size int64) time.Duration { return 12*time.Hour + time.Duration(s
 // does only as much of that as the mode allows.
 //
 // Each object gets a guard before its bytes, as in a PUT, and commit ends the guards. So the
-// collector removes the objects of a restore that fails or is killed, and none that has a name.
+// collector removes the objects of a restore that fails or is killed, and none that has a name. If
+// the kill also ends the name servers, guards can be lost: see [Restore.fill].
 func (r *restorer) withContents(ctx context.Context, w *work, objects []object, commit func(cluster.Keys) error) (
 	err error) {
 	if slices.ContainsFunc(objects, func(o object) bool { return o.lacks() }) {

@@ -1,0 +1,72 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// TestContinuedRestoreLeavesNoOrphans interrupts a restore that has objects without guards, as a
+// kill leaves them. They are more than the search for orphans would believe.
+func TestContinuedRestoreLeavesNoOrphans(t *testing.T) {
+	t.Parallel()
+	s, want := serve(t, t.TempDir()), map[string]string{}
+	for i := range 16 { // on all name servers
+		bucket := fmt.Sprint("bucket", i)
+		s.do("PUT "+bucket, "")
+		want[bucket+"/key"] = padded(i)
+		s.do("PUT "+bucket+"/key", padded(i))
+	}
+	s.backup()
+
+	var orphans []cluster.Link
+	left := func(v *volume) (n int) {
+		for _, l := range orphans {
+			if _, err := must(v.ObjectServer(l.Server)).StatObject(t.Context(), l.Object); err == nil {
+				n++
+			} else if !errors.Is(err, fault.NotFound) {
+				t.Error(err)
+			}
+		}
+		return n
+	}
+	to := NewStore{Dir: t.TempDir(), Config: newHost(t), Log: quiet, Names: 2, Objects: 2}
+	r := restoreOf(t, s.Backend, "")
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	r.opened = func(v *volume) {
+		desc := v.Volume()
+		for _, server := range desc.Objects() {
+			for i := range 12 {
+				id, body := cluster.NewObjectID(), strings.Repeat("x", 1<<(8+i))
+				must(must(v.ObjectServer(server)).CreateObject(ctx, id, int64(len(body)), strings.NewReader(body)))
+				orphans = append(orphans, cluster.Link{Server: server, Object: id})
+			}
+		}
+		interrupt()
+	}
+	if _, err := r.Store(ctx, to); !errors.Is(err, context.Canceled) {
+		t.Fatalf("got %v, want an interrupted restore", err)
+	}
+
+	r = restoreOf(t, s.Backend, "")
+	r.opened = func(v *volume) {
+		if n := left(v); n != 24 {
+			t.Errorf("the second restore finds %d orphans, want 24", n)
+		}
+	}
+	must(r.Store(t.Context(), to))
+
+	next := serve(t, to.Dir)
+	next.has(want)
+	v := must(openVolume(t.Context(), next.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
+	if n := left(v); n != 0 {
+		t.Errorf("%d orphans are left", n)
+	}
+	must(0, v.close(t.Context()))
+}
