@@ -70,7 +70,7 @@ type door struct {
 	gateway http.Handler
 
 	accounts *account.Accounts
-	topo     cluster.Topology
+	topo     *reporter
 }
 
 func (w *world) wallClock() time.Time { return time.Now().Add(time.Duration(w.site.skew.Load())) }
@@ -150,6 +150,9 @@ func (p *process) openCluster(l *lease.Lease) (err error) {
 		if err := p.names.ConfirmNames(p.ctx); err != nil { // otherwise it reports no orphans on its first day
 			return err
 		}
+		if !p.w.holds() {
+			p.w.spawn(p.collectEagerly)
+		}
 	} else {
 		p.objects, err = objserver.Open(p.ctx, objserver.Options{FS: p.fs, Dir: p.s.dir, Owner: owner{l, p},
 			Served: p.served, ID: id, Names: p.topo.NameServers, SmallBytes: 2000, BufferBytes: 4 << 20,
@@ -225,7 +228,8 @@ func (h *host) runGateway(p *process, at *atomic.Pointer[door]) {
 	if err != nil {
 		panic(err)
 	}
-	options := gateway.Options{Topology: topo, Accounts: accounts, Logger: slog.New(causes{p.logger().Handler()}),
+	reports := &reporter{Topology: topo}
+	options := gateway.Options{Topology: reports, Accounts: accounts, Logger: slog.New(causes{p.logger().Handler()}),
 		ServiceID: cluster.NewServiceID(cluster.TypeGateway, h.id), Events: hearer{p}}
 	if w.holds() {
 		options.HoldFor = holdFor
@@ -246,7 +250,7 @@ func (h *host) runGateway(p *process, at *atomic.Pointer[door]) {
 		defer func() { r.Close(p.ctx) }() // p is dead
 	}
 	w.logf("host %d: its gateway serves", h.id)
-	at.Store(&door{p, g, accounts, topo})
+	at.Store(&door{p, g, accounts, reports})
 	select {
 	case <-p.dead:
 	case <-w.stop:

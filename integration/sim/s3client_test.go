@@ -114,6 +114,7 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 		return reply{status: -1}
 	}
 	w.n.ops.Add(1)
+	missed := d.topo.missed.Load()
 	var cause error
 	ctx, cancel := context.WithCancel(context.WithValue(d.p.ctx, causeKey{}, &cause))
 	defer cancel()
@@ -134,9 +135,8 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	case r = <-done:
 		r.unguarded = method != "GET" && r.status > 0 && r.failed() && errors.Is(cause, fault.GuardGone)
 		expired := r.unguarded && w.hint == hintLate // only these runs let guards expire
-		// No wait brings back the bytes of an object that was replaced during its download.
-		collected := r.status == 0 && errors.Is(cause, fault.NotFound)
-		if w.holds() && r.failed() && !expired && !collected && !d.p.isDead() {
+		unreported := wasFreed(cause) && d.topo.missed.Load() > missed
+		if w.holds() && r.failed() && !expired && !unreported && !d.p.isDead() {
 			w.violation("%s %s was held in vain by host %d: %d, %v", method, target, d.p.h.id, r.status, cause)
 		}
 		if r.status == http.StatusInsufficientStorage && w.n.full.Load() == 0 {
