@@ -15,7 +15,9 @@ export GOTOOLCHAIN CGO_ENABLED=0 GOFLAGS="-trimpath -buildvcs=false" GO=${GO:-go
 src() { git -C "$root" archive "$commit" | tar -x -C "$1"; }
 bin() {
   once src
-  $GO -C "$kept/src" build -ldflags "-s -w -X ostor/internal/command.version=$version" -o "$1/" ./cmd/...
+  # Up to 0.3.0 the variable is in internal/command. The linker ignores one that does not exist.
+  local stamp="-X ostor/internal/cli.version=$version -X ostor/internal/command.version=$version"
+  $GO -C "$kept/src" build -ldflags "-s -w $stamp" -o "$1/" ./cmd/...
 }
 dist() {
   mkdir "$1/src" && src "$1/src" && cd "$1/src"
