@@ -83,6 +83,10 @@ func events(c client) func() {
 			"<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectRemoved:*</Event><Filter><S3Key><FilterRule>" +
 			"<Name>prefix</Name><Value>" + kind + "</Value></FilterRule></S3Key></Filter></TopicConfiguration>"
 	}
+	// A gateway drops the events of a target that it does not know yet. A validation makes it read
+	// all targets, but only the early one would pass.
+	c.put("?notification", "<NotificationConfiguration><TopicConfiguration><Topic>arn:aws:sns:::early-"+c.name()+
+		"</Topic><Event>s3:ObjectCreated:*</Event></TopicConfiguration></NotificationConfiguration>")
 	c.put("?notification", "<NotificationConfiguration>"+rules+"</NotificationConfiguration>",
 		"X-Amz-Skip-Destination-Validation: true")
 	arrives := func(kind, key string, texts ...string) {
