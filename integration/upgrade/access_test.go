@@ -31,6 +31,23 @@ func acls(c client) func() {
 	}
 }
 
+// addressees has grants to an e-mail address, which the ACLs show to the account that has named it.
+func addressees(c client) func() {
+	owner, guest := c.newUser("owner"), c.newUser("guest")
+	grants := []string{"X-Amz-Grant-Full-Control: id=" + owner.id, "X-Amz-Grant-Read: emailAddress=" + guest.email}
+	c = c.as(owner).create(grants...)
+	c.put("key", "x", grants...)
+	c.await(200, "GET ?acl", guest.email)
+	c.await(200, "GET key?acl", guest.email)
+	c.askAll("?acl", "key?acl")
+	c.as(guest).askAll("key")
+	return func() {
+		c.put("key?acl", "", grants[0], "X-Amz-Grant-Read-Acp: id="+guest.id)
+		c.await(200, "GET key?acl", guest.email) // a grantee who keeps a grant stays an addressee
+		c.as(guest).do(403, "GET key", "")
+	}
+}
+
 // setPolicy gives the bucket a policy. In the statements, BUCKET stands for its ARN.
 func (c client) setPolicy(statements ...string) {
 	c.Helper()

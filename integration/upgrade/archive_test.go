@@ -5,31 +5,23 @@ package upgrade
 import (
 	"context"
 	"encoding/json"
+	"fmt"
+	"maps"
 	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 
 	"ostor/integration/internal/harness"
-	"ostor/integration/internal/releases"
-	"ostor/internal/testkit/longtest"
 )
 
 // TestBackupsOfReleases lets each release make backups with contents of a store with all features:
 // plain, with a passphrase, and with a key file. Today's programs must list, verify, restore and
 // continue them.
-func TestBackupsOfReleases(t *testing.T) {
-	longtest.Only(t, "builds the programs of the releases")
-	t.Parallel()
-	today, err := buildToday()
-	harness.Must(t, err)
-	for _, release := range releases.Since(t, "0.3.0") {
-		t.Run(release.Version, func(t *testing.T) {
-			t.Parallel()
-			backupsOfRelease(newStore(t, release, today))
-		})
-	}
-}
+func TestBackupsOfReleases(t *testing.T) { eachRelease(t, "0.3.0", backupsOfRelease) }
 
 func backupsOfRelease(s *store) {
 	harness.Must(s.T, os.WriteFile(s.path("backup.key"), []byte(content("a key that is no text", 32)), 0o600))
@@ -57,6 +49,13 @@ func backupsOfRelease(s *store) {
 		}
 	}
 	s.record()
+	format, catalogs := 1, facts{}
+	if s.has("0.4.0") {
+		format, catalogs = 2, s.catalogs(archives)
+	}
+	for _, a := range archives {
+		a.hasFormat(format)
+	}
 	s.host.stop(s, syscall.SIGKILL)
 	s.bin = s.today
 
@@ -72,6 +71,11 @@ func backupsOfRelease(s *store) {
 	// They take over the original store, and continue its backups.
 	s.place, s.host = "original", &serve{}
 	s.host.start(s)
+	if s.has("0.4.0") {
+		if changed := catalogs.changedIn(s.catalogs(archives)); len(changed) > 0 {
+			s.Errorf("the list of backups has changed in %q, and was %v", changed, catalogs)
+		}
+	}
 	c.put("key", version("today"))
 	for _, a := range archives {
 		first, next := saved[a.name][0], a.backUp()
@@ -80,17 +84,34 @@ func backupsOfRelease(s *store) {
 				"are there", a.name, next.Written, first.Written)
 		}
 		a.check(append(saved[a.name], next))
+		a.hasFormat(2)
 		a.run("restore", s.mount(), "--bucket", c.bucket, "--at", first.Time, "--as", c.in(a.name).bucket)
 		c.in(a.name).await(200, "HEAD key", "")
 		c.in(a.name).holds("key", version(string(inTree)))
 	}
 
-	// The newest backup has files of both versions.
+	// The newest backup has files of the release and of today.
 	s.host.stop(s, syscall.SIGKILL)
 	s.restoreWhole(archives[len(archives)-1])
 	c.holds("key", version("today"))
 	s.receivers.open.Store(true)
 	s.goOn()
+}
+
+// catalogs returns what the store has recorded about repositories. It must know some archives.
+func (s *store) catalogs(archives []archive) facts {
+	s.Helper()
+	c := s.client("catalogs").manager()
+	var list struct{ Repositories []any }
+	c.decode(c.do(200, "GET "+api+"/backups", "").body, &list)
+	f := facts{}
+	f.addJSON("repositories", list.Repositories)
+	for _, a := range archives {
+		if !slices.Contains(slices.Collect(maps.Values(f)), strconv.Quote(s.path(a.name))) {
+			s.Errorf("the store has no catalog of %s: %v", a.name, f)
+		}
+	}
+	return f
 }
 
 // restoredAs has encrypted objects that a restore has brought into another bucket. Their envelopes
@@ -157,6 +178,21 @@ func (a archive) check(want []backup) {
 	}
 	if _, err := (archive{store: a.store, name: a.name}).output("backup", "--verify"); err == nil {
 		a.store.Errorf("%s opens without its secret", a.name)
+	}
+}
+
+// hasFormat checks the version in each header of the repository.
+func (a archive) hasFormat(version int) {
+	a.store.Helper()
+	headers, err := filepath.Glob(a.store.path(a.name, "header", "*"))
+	if err != nil || len(headers) == 0 {
+		a.store.Fatalf("%s has no header: %v", a.name, err)
+	}
+	for _, name := range headers {
+		text, err := os.ReadFile(name)
+		if err != nil || !strings.Contains(string(text), fmt.Sprintf(`"ostor_backup":%d,`, version)) {
+			a.store.Errorf("%s is %.100q, want version %d: %v", name, text, version, err)
+		}
 	}
 }
 

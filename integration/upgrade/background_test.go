@@ -107,6 +107,22 @@ func events(c client) func() {
 	}
 }
 
+// minioEvents has a rule with an ARN of MinIO, and an event for it that waits.
+func minioEvents(c client) func() {
+	target := "late-" + c.name()
+	c.create().put(api+"/targets/"+target, fmt.Sprintf(`{"url":"%s/%s"}`, c.store.receivers.webhook.URL, target))
+	c.put("?notification", "<NotificationConfiguration><QueueConfiguration><Queue>arn:minio:sqs::"+target+
+		":webhook</Queue><Event>s3:ObjectCreated:*</Event></QueueConfiguration></NotificationConfiguration>")
+	c.put("key", content("event", 4321))
+	c.askAll("?notification")
+	return func() {
+		c.put("key", "again") // without a change of its key, an event waits for a minute
+		wait.For(c.T, "an event in MinIO's form", func() error {
+			return c.store.receivers.got("/"+target+" ", `"Key":"`+c.bucket+`/key"`, `"size":4321`)
+		})
+	}
+}
+
 // replication has copies that are done, in the same store, and copies that wait for another server.
 func replication(c client) func() {
 	c = c.as(c.newUser("owner"))

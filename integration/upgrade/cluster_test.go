@@ -21,6 +21,9 @@ func TestCluster(t *testing.T) {
 	eachStop(t, func(s *store, stop syscall.Signal) {
 		s.host = newCluster()
 		s.fill(clusterFeatures, stop)
+		if s.has("0.4.0") { // only calls between processes have tickets
+			s.onCopy("receipts", s.settleTickets)
+		}
 		s.upgrade(stop)
 	})
 }

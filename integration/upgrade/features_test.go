@@ -68,6 +68,11 @@ var serveFeatures = []feature{
 	{name: "sign-on", since: "0.3.0", fill: signOn},
 	{name: "sign-outs", since: "0.3.0", fill: signOuts},
 	{name: "restored-as", since: "0.3.0", fill: restoredAs, alone: true},
+
+	{name: "addressees", since: "0.4.0", fill: addressees},
+	{name: "session-tags", since: "0.4.0", fill: sessionTags},
+	{name: "ended-sessions", since: "0.4.0", fill: endedSessions},
+	{name: "mc-events", since: "0.4.0", fill: minioEvents},
 }
 
 // clusterFeatures need the configuration service, or reach each kind of service.

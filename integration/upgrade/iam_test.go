@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/url"
 	"strings"
@@ -11,6 +12,8 @@ import (
 const (
 	iamForm  = "Version=2010-05-08&Action="
 	formType = "Content-Type: application/x-www-form-urlencoded"
+	mc       = "/minio/admin/v3/"
+	mcAgent  = "User-Agent: MinIO (linux; amd64) madmin-go/3.0.70"
 )
 
 // iamUsers has a user with all that a user can have, and a user who was deleted.
@@ -115,6 +118,64 @@ func iamRoles(c client) func() {
 	}
 }
 
+// sessionTags has temporary keys with a tag and a source identity, whose token has version 2.
+func sessionTags(c client) func() {
+	c = c.as(c.newUser("owner")).create()
+	c.put("blue/key", "x")
+	c.put("red/key", "x")
+	trusted := c.iam(200, "CreateUser&UserName=trusted").element("Arn")
+	arn := c.iam(200, "CreateRole&RoleName=team&MaxSessionDuration=43200&AssumeRolePolicyDocument="+
+		trust("sts:*", "AWS", trusted, "")).element("Arn")
+	c.iam(200, "PutRolePolicy&RoleName=team&PolicyName=own&PolicyDocument="+
+		allow("s3:*", c.arn("/${aws:PrincipalTag/team}/*")))
+	c.iam(200, "PutRolePolicy&RoleName=team&PolicyName=home&PolicyDocument="+
+		allow("s3:*", c.arn("/${aws:SourceIdentity}/*")))
+	member := c.keyOf("trusted")
+	assume := "Action=AssumeRole&RoleSessionName=work&SourceIdentity=kim&RoleArn=" + arn +
+		"&Tags.member.1.Key=team&Tags.member.1.Value="
+	blue := member.session(assume + "blue")
+	if first, err := base64.URLEncoding.DecodeString(blue.user.token[:4]); err != nil || first[0] != 2 {
+		c.Errorf("the token begins with %x, want version 2: %v", first, err)
+	}
+	blue.askAll("blue/key")
+	blue.ask(403, "GET red/key")
+	return func() {
+		blue.put("kim/new", "x")
+		blue.do(403, "PUT ann/new", "x")
+		member.session(assume+"red").put("red/new", "x")
+	}
+}
+
+// endedSessions has an access key that was switched off and on. Its earlier temporary keys stay
+// revoked, and its later ones work.
+func endedSessions(c client) func() {
+	c = c.as(c.newUser("owner")).create()
+	c.put("key", "x")
+	c.iam(200, "CreateUser&UserName=app")
+	c.iam(200, "PutUserPolicy&UserName=app&PolicyName=read&PolicyDocument="+url.QueryEscape(readOnly))
+	app := c.keyOf("app")
+	switchOffAndOn := func() {
+		setStatus := "UpdateAccessKey&UserName=app&AccessKeyId=" + app.user.accessKey + "&Status="
+		c.iam(200, setStatus+"Inactive")
+		app.await(403, "GET key", "")
+		c.iam(200, setStatus+"Active")
+		app.await(200, "GET key", "")
+	}
+	earlier := app.session("Action=GetSessionToken")
+	earlier.await(200, "GET key", "")
+	switchOffAndOn()
+	later := app.session("Action=GetSessionToken")
+	earlier.await(403, "GET key", "")
+	earlier.ask(403, "GET key")
+	later.askAll("key")
+	return func() {
+		switchOffAndOn()
+		later.await(403, "GET key", "")
+		earlier.do(403, "GET key", "")
+		app.session("Action=GetSessionToken").await(200, "GET key", "")
+	}
+}
+
 // iamProviders has an OpenID provider, a role that trusts it, and temporary keys for a token.
 func iamProviders(c client) func() {
 	c = c.as(c.newUser("owner")).create()
@@ -171,24 +232,23 @@ func principals(c client) func() {
 // minioAdmin has what only mc admin stores: the original of a translated policy, and a user and a
 // group that are switched off.
 func minioAdmin(c client) func() {
-	const mc, agent = "/minio/admin/v3/", "User-Agent: MinIO (linux; amd64) madmin-go/3.0.70"
 	c = c.as(c.newUser("owner")).create()
 	c.put("key", "x")
 	c.put(mc+"add-canned-policy?name=read", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",`+
-		`"Action":["s3:GetObject","s3:ListBucket"],"Resource":["`+c.arn("/*")+`"]}]}`, agent)
+		`"Action":["s3:GetObject","s3:ListBucket"],"Resource":["`+c.arn("/*")+`"]}]}`, mcAgent)
 	c.iam(200, "CreateUser&UserName=off")
 	c.iam(200, "CreateUser&UserName=grouped")
 	off, grouped := c.keyOf("off"), c.keyOf("grouped")
-	c.put(mc+"update-group-members", `{"group":"team","members":["grouped"]}`, agent)
-	c.put(mc+"set-user-or-group-policy?policyName=read&userOrGroup=off&isGroup=false", "", agent)
-	c.put(mc+"set-user-or-group-policy?policyName=read&userOrGroup=team&isGroup=true", "", agent)
+	c.put(mc+"update-group-members", `{"group":"team","members":["grouped"]}`, mcAgent)
+	c.put(mc+"set-user-or-group-policy?policyName=read&userOrGroup=off&isGroup=false", "", mcAgent)
+	c.put(mc+"set-user-or-group-policy?policyName=read&userOrGroup=team&isGroup=true", "", mcAgent)
 	setStatus := func(status string) {
-		c.put(mc+"set-user-status?accessKey=off&status="+status, "", agent)
-		c.put(mc+"set-group-status?group=team&status="+status, "", agent)
+		c.put(mc+"set-user-status?accessKey=off&status="+status, "", mcAgent)
+		c.put(mc+"set-group-status?group=team&status="+status, "", mcAgent)
 	}
 	setStatus("disabled")
 	for _, call := range []string{"info-canned-policy?name=read", "user-info?accessKey=off", "group?group=team"} {
-		c.ask(200, "GET "+mc+call, agent)
+		c.ask(200, "GET "+mc+call, mcAgent)
 	}
 	off.ask(403, "GET key")
 	grouped.ask(403, "GET key")
@@ -201,13 +261,12 @@ func minioAdmin(c client) func() {
 
 // minioSharing has a translation of s3:*. That of 0.3.0 lets its user open a bucket by an ACL.
 func minioSharing(c client) func() {
-	const mc, agent = "/minio/admin/v3/", "User-Agent: MinIO (linux; amd64) madmin-go/3.0.70"
 	c = c.as(c.newUser("owner")).create()
 	c.put(mc+"add-canned-policy?name=team", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow",`+
 		`"Action":["s3:*"],"Resource":["`+c.arn("/*")+`"]},{"Effect":"Deny","Action":["s3:PutBucketPolicy"],`+
-		`"Resource":["`+c.arn("")+`"]}]}`, agent)
+		`"Resource":["`+c.arn("")+`"]}]}`, mcAgent)
 	c.iam(200, "CreateUser&UserName=app")
-	c.put(mc+"set-user-or-group-policy?policyName=team&userOrGroup=app&isGroup=false", "", agent)
+	c.put(mc+"set-user-or-group-policy?policyName=team&userOrGroup=app&isGroup=false", "", mcAgent)
 	app := c.keyOf("app")
 	app.await(200, "PUT key", "")
 	app.askAll("key")

@@ -3,11 +3,13 @@
 package upgrade
 
 import (
+	"path/filepath"
 	"regexp"
 	"sync"
 	"syscall"
 	"testing"
 
+	"ostor/integration/internal/harness"
 	"ostor/integration/internal/releases"
 	"ostor/integration/programs"
 	"ostor/internal/testkit/longtest"
@@ -15,7 +17,9 @@ import (
 
 func TestMain(m *testing.M) { programs.MainParallel(m, 8) }
 
-var buildToday = sync.OnceValues(func() (string, error) { return programs.Build("ostor/cmd/...") })
+var buildToday = sync.OnceValues(func() (string, error) {
+	return programs.Build("ostor/cmd/...", "ostor/integration/ostor-fuse")
+})
 
 // TestServe upgrades stores of ostor serve.
 func TestServe(t *testing.T) {
@@ -48,6 +52,20 @@ func eachStop(t *testing.T, test func(*store, syscall.Signal)) {
 				test(newStore(t, release, today), stop)
 			})
 		}
+	}
+}
+
+// eachRelease runs a test for a release and all later ones.
+func eachRelease(t *testing.T, since string, test func(*store)) {
+	longtest.Only(t, "builds the programs of the releases")
+	t.Parallel()
+	today, err := buildToday()
+	harness.Must(t, err)
+	for _, release := range releases.Since(t, since) {
+		t.Run(release.Version, func(t *testing.T) {
+			t.Parallel()
+			test(newStore(t, release, today))
+		})
 	}
 }
 
@@ -96,3 +114,12 @@ var inTreeAndLog = regexp.MustCompile(`type=NS .* entries_in_tree=[1-9]\d* chang
 
 func (s *store) fsck()           { s.run("ostor-ctl", "fsck", s.mount(), "--payloads") }
 func (s *store) inspect() string { return s.run("ostor-ctl", "inspect", "check", s.mount()) }
+
+// dump returns the records of the services whose ids match a pattern.
+func (s *store) dump(services string) (string, error) {
+	dirs, err := filepath.Glob(filepath.Join(s.mount(), "services", services))
+	if err != nil {
+		return "", err
+	}
+	return s.output("", "ostor-ctl", with([]string{"inspect", "dump"}, dirs...)...)
+}

@@ -1,0 +1,170 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"archive/zip"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+)
+
+// TestImportedDrive lets each release import the drive of a MinIO. Today's programs must serve that
+// store, and not import the drive again.
+func TestImportedDrive(t *testing.T) {
+	eachRelease(t, "0.4.0", func(s *store) {
+		h := &server{}
+		s.host = h
+		h.create(s)
+		h.start(s)
+		s.hasNotes(`"moved":false,"copied":true`)
+		audit, history := s.bucketOfDrive("audit"), s.bucketOfDrive("history")
+		audit.delete("a.b") // another import would bring it back
+		audit.ask(404, "GET a.b")
+		audit.askAll("/", "", "?policy", "a", "a?tagging", "folder/", "dir/empty", "sse-s3.txt", "sse-kms")
+		audit.ask(206, "GET dir/parts.txt?partNumber=2")
+		audit.ask(200, "GET "+mc+"get-bucket-quota?bucket=audit", mcAgent)
+		audit.anonymous().askAll("dir/blocks")
+		audit.as(alice).askAll("dir/blocks")
+		audit.as(reader).askAll("a")
+		history.as(reader).ask(403, "GET key")
+		history.askAll("key", "?versions", "?object-lock")
+		s.record()
+		h.stop(s, syscall.SIGKILL)
+
+		s.bin = s.today
+		s.fsck()
+		h.start(s)
+		s.compare("after the upgrade")
+		s.goOnWithDrive()
+
+		// The notes have the time of MinIO's last write.
+		const warning = "MinIO has written to this drive since the import"
+		if s.hasLogged(warning) {
+			s.Error("today's server warns of writes, although MinIO has not run")
+		}
+		s.setLastWrite(time.Now())
+		h.start(s)
+		if !s.hasLogged(warning) {
+			s.Error("today's server does not notice that MinIO has run")
+		}
+		h.stop(s, syscall.SIGTERM)
+	})
+}
+
+// TestUnfinishedImport lets each release move the objects of a drive, until a damaged one stops it.
+// The store then has the only copy of the others, so today's programs must continue with it.
+func TestUnfinishedImport(t *testing.T) {
+	eachRelease(t, "0.4.0", func(s *store) {
+		h := &server{flags: []string{"--import-move"}}
+		s.host = h
+		h.create(s)
+		parts, err := filepath.Glob(s.mount() + "/history/key/*/part.1")
+		if err != nil || len(parts) != 1 {
+			s.Fatalf("the drive has the parts %q, want one: %v", parts, err)
+		}
+		flipBit(s.T, parts[0], 1000)
+		if _, err := s.output("", "ostor", h.args(s)...); err == nil || !strings.Contains(err.Error(), "bitrot") {
+			s.Fatalf("the import must stop at the damaged object: %v", err)
+		}
+		s.hasNotes(`"moved":true,"copied":false`)
+		if left, err := filepath.Glob(s.mount() + "/audit/dir/*/xl.meta"); err != nil || len(left) > 0 {
+			s.Fatalf("the import has not moved %q: %v", left, err)
+		}
+
+		flipBit(s.T, parts[0], 1000)
+		s.bin = s.today
+		h.start(s)
+		s.hasNotes(`"moved":true,"copied":true`)
+		s.goOnWithDrive()
+	})
+}
+
+// The users on the drive. internal/miniodrive/testdata/fill.sh shows all that it has.
+var (
+	minioRoot = user{email: "root", accessKey: "root-user", secretKey: "root-secret"}
+	alice     = user{email: "alice", accessKey: "alice", secretKey: "alice-secret"}
+	reader    = user{email: "reader", accessKey: "reader", secretKey: "reader-secret"}
+)
+
+// fileOfDrive returns the content of the drive's objects with a size.
+func fileOfDrive(size int) string { return strings.Repeat("0123456789\n", size/11+1)[:size] }
+
+func (s *store) bucketOfDrive(name string) client { return s.client(name).manager() }
+
+// goOnWithDrive uses what was imported, stops the server, and checks the store.
+func (s *store) goOnWithDrive() {
+	audit, history := s.bucketOfDrive("audit"), s.bucketOfDrive("history")
+	audit.anonymous().holds("dir/blocks", fileOfDrive(2_500_000))
+	audit.as(alice).put("copy", "", audit.source("sse-s3.txt"))
+	audit.as(reader).holds("copy", fileOfDrive(17_000_000))
+	audit.as(reader).do(403, "PUT a", "x")
+	history.put("key", "new")
+	versions := history.do(200, "GET ?versions", "").elements("VersionId")
+	if len(versions) != 4 {
+		s.Fatalf("the key has the versions %q, want a new one and MinIO's three", versions)
+	}
+	history.holds("key?versionId="+versions[1], fileOfDrive(2_500_000))
+	s.host.stop(s, syscall.SIGTERM)
+	s.fsck()
+}
+
+// hasNotes checks a part of the notes of the import.
+func (s *store) hasNotes(part string) {
+	s.Helper()
+	notes, err := os.ReadFile(s.mount() + "/.ostor.sys/minio-import/notes.json")
+	if err != nil || !strings.Contains(string(notes), part) {
+		s.Fatalf("the notes of the import are %q, want %s: %v", notes, part, err)
+	}
+}
+
+func (s *store) hasLogged(text string) bool {
+	log, err := os.ReadFile(s.path("log"))
+	harness.Must(s.T, err)
+	return strings.Contains(string(log), text)
+}
+
+// setLastWrite sets the times from which ostor learns when MinIO has last run.
+func (s *store) setLastWrite(at time.Time) {
+	harness.Must(s.T, filepath.WalkDir(s.mount()+"/.minio.sys/tmp", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		return os.Chtimes(name, at, at)
+	}))
+}
+
+// server is ostor server on a drive that a real MinIO has written.
+type server struct {
+	serve
+	flags []string
+}
+
+func (h *server) create(s *store) {
+	drive, err := zip.OpenReader(filepath.Join(s.release.Source(s.T), "internal/miniodrive/testdata/2025.zip"))
+	harness.Must(s.T, err)
+	defer drive.Close()
+	harness.Must(s.T, os.CopyFS(s.mount(), drive))
+	s.setLastWrite(time.Now().Add(-time.Hour)) // an import waits after a recent one
+	s.admin = minioRoot
+	s.launcher = []string{"env", "-u", "OSTOR_KMS", "MINIO_BROWSER=off", "MINIO_ROOT_USER=" + minioRoot.accessKey,
+		"MINIO_ROOT_PASSWORD=" + minioRoot.secretKey, "MINIO_KMS_SECRET_KEY=key:" + strings.Repeat("A", 43) + "="}
+}
+
+// args returns the arguments of ostor, with a new address that becomes the store's endpoint.
+func (h *server) args(s *store) []string {
+	address := harness.FreeAddress(s.T)
+	s.setURL("http://" + address)
+	return with([]string{"server", s.mount(), "--address", address}, h.flags...)
+}
+
+func (h *server) start(s *store) {
+	h.process = s.spawn("ostor", h.args(s)...)
+	s.client("server").await(200, "GET /minio/health/ready", "")
+}

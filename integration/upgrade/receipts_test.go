@@ -1,0 +1,60 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"log/slog"
+	"regexp"
+	"strconv"
+
+	"ostor/daemon"
+	"ostor/integration/internal/harness"
+	core "ostor/internal/cluster"
+	"ostor/nameserver"
+)
+
+// printedReceipt matches the receipt of an executed change in the output of inspect dump.
+var printedReceipt = regexp.MustCompile(`receipt for ticket (\d+) of book ([0-9a-f]{16}): executed true`)
+
+// settleTickets asks today's name servers about each change for which the release has stored a
+// receipt, as a gateway does that has missed the answer. A wrong "not executed" would let the
+// gateway repeat the change.
+func (s *store) settleTickets() {
+	s.bin = s.release.Bin(s.T)
+	defer func() { s.bin = s.today }()
+	config := daemon.Defaults()
+	config.Local, config.Run = s.path(s.place, "local"), s.path("run")
+	env, err := daemon.OpenEnv(config, s.mount(), slog.New(slog.DiscardHandler))
+	harness.Must(s.T, err)
+	settled := 0
+	for i := range nameServers {
+		dump, err := s.dump(nameServer(i))
+		harness.Must(s.T, err)
+		last := map[uint64]uint64{} // the number of the last ticket in each book
+		for _, m := range printedReceipt.FindAllStringSubmatch(dump, -1) {
+			number, err := strconv.ParseUint(m[1], 10, 64)
+			harness.Must(s.T, err)
+			book, err := strconv.ParseUint(m[2], 16, 64)
+			harness.Must(s.T, err)
+			last[book] = max(last[book], number)
+		}
+		id, err := core.ParseID(nameServer(i))
+		harness.Must(s.T, err)
+		harness.Must(s.T, env.WithName(s.Context(), core.ServiceID(id), func(server *nameserver.Server) error {
+			for book, number := range last {
+				receipt, err := server.Settle(s.Context(), core.Ticket{Book: book, Number: number})
+				if err != nil {
+					return err
+				}
+				if !receipt.Executed {
+					s.Errorf("%s has forgotten ticket %d of book %x", nameServer(i), number, book)
+				}
+				settled++
+			}
+			return nil
+		}))
+	}
+	if settled == 0 {
+		s.Errorf("%s has stored no receipts", s.release.Version)
+	}
+}

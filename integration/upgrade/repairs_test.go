@@ -1,0 +1,111 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"syscall"
+	"testing"
+
+	"ostor/discovery"
+	"ostor/integration/internal/harness"
+)
+
+// TestRepairsOfReleases lets each release repair an object from its backup. Today's programs must
+// read the new block without that backup, keep the record of the repair, and add their own.
+func TestRepairsOfReleases(t *testing.T) {
+	eachRelease(t, "0.4.0", func(s *store) {
+		h, a := &serve{}, archive{store: s, name: "backups"}
+		startWithBackups := func() { h.startWith(s, "--backup-dir", s.path(a.name)) }
+		h.create(s)
+		h.start(s)
+		c := s.client("repairs").manager().create()
+		early, late := content("early", 9<<20), content("late", 300_000) // one block of two is repaired
+		c.put("early", early)
+		c.put("copy", "", c.source("early"))
+		c.put("late", late)
+		c.askAll("", "early", "copy", "late")
+		s.record()
+		a.backUp()
+		h.stop(s, syscall.SIGTERM)
+
+		s.damage(early)
+		startWithBackups()
+		c.holds("early", early)
+		recorded := s.awaitRepairs(1)
+		h.stop(s, syscall.SIGKILL)
+
+		s.bin = s.today
+		s.fsck()
+		s.inspect()
+		h.start(s)
+		s.compare("after the upgrade")
+		if shown := s.awaitRepairs(1); !reflect.DeepEqual(shown, recorded) {
+			s.Errorf("status shows the repairs %+v, and has shown %+v", shown, recorded)
+		}
+		h.stop(s, syscall.SIGTERM)
+
+		s.damage(late)
+		startWithBackups()
+		c.holds("late", late)
+		s.awaitRepairs(2)
+		c.delete("early")
+		c.holds("copy", early)
+		h.stop(s, syscall.SIGTERM)
+		s.fsck()
+	})
+}
+
+// damage flips a bit at the beginning of an object in the stopped store.
+func (s *store) damage(body string) {
+	s.Helper()
+	files, err := filepath.Glob(s.mount() + "/services/*/gen/*/pool-*")
+	harness.Must(s.T, err)
+	for _, name := range files {
+		b, err := os.ReadFile(name)
+		harness.Must(s.T, err)
+		if at := bytes.Index(b, []byte(body[:32])); at >= 0 {
+			flipBit(s.T, name, int64(at))
+			return
+		}
+	}
+	s.Fatalf("none of %d pool files has the object", len(files))
+}
+
+func flipBit(t *testing.T, name string, offset int64) {
+	t.Helper()
+	f, err := os.OpenFile(name, os.O_RDWR, 0)
+	harness.Must(t, err)
+	defer f.Close()
+	var b [1]byte
+	_, err = f.ReadAt(b[:], offset)
+	harness.Must(t, err)
+	b[0] ^= 1
+	_, err = f.WriteAt(b[:], offset)
+	harness.Must(t, err)
+}
+
+// awaitRepairs waits until the store is healthy and has repaired a number of objects.
+func (s *store) awaitRepairs(objects int64) discovery.Repairs {
+	s.Helper()
+	var status struct{ Repairs discovery.Repairs }
+	wait.For(s.T, "the repairs", func() error {
+		out, err := s.output("", "ostor-ctl", "status", "--json")
+		if err != nil {
+			return err
+		}
+		if err := json.Unmarshal([]byte(out), &status); err != nil {
+			return err
+		}
+		if status.Repairs.Repaired != objects {
+			return fmt.Errorf("status shows %+v, want %d repaired objects", status.Repairs, objects)
+		}
+		return nil
+	})
+	return status.Repairs
+}

@@ -1,0 +1,92 @@
+//go:build linux
+
+package upgrade
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"syscall"
+	"testing"
+
+	"ostor/integration/internal/harness"
+)
+
+// TestSlowMount upgrades a store on a FUSE mount whose writes are so slow that large objects are
+// striped.
+func TestSlowMount(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root, to mount with FUSE")
+	}
+	eachRelease(t, "0.4.0", func(s *store) {
+		s.mountFUSE()
+		s.fault("fail", "--ops", "write", "--name", "pool-*", "--delay-ms", "5")
+		s.host = &serve{}
+		s.fill([]feature{{name: "stripes", since: "0.4.0", fill: stripes}}, syscall.SIGKILL)
+		s.upgrade(syscall.SIGKILL)
+
+		// The headers of blocks do not say that their object is striped.
+		s.run("ostor-ctl", "fsck", s.mount(), "--rebuild")
+		s.host.start(s)
+		s.compare("after a rebuild")
+		s.host.stop(s, syscall.SIGTERM)
+	})
+}
+
+// stripes has an object of only stripes, one that begins with whole blocks, and a copy that shares
+// some stripes.
+func stripes(c client) func() {
+	c.create()
+	short, long := c.putStriped("short", 3<<20), c.putStriped("long", 33<<20)
+	part := c.begin("range")
+	part.add(1, "", c.source("short"), "X-Amz-Copy-Source-Range: bytes=1000000-2199999")
+	part.complete()
+	c.askAll("", "short", "long", "range")
+	c.ask(206, "GET long", fmt.Sprintf("Range: bytes=%d-%d", 15<<20, 18<<20)) // the first stripe is at 16 MiB
+	return func() {
+		c.put("copy", "", c.source("long"))
+		c.delete("long")
+		c.delete("short")
+		added := c.putStriped("new", 4<<20)
+		c.holds("new", added)
+		c.holds("copy", long)
+		c.holds("range", short[1_000_000:2_200_000])
+		c.askAll("new", "copy")
+	}
+}
+
+// putStriped stores an object until it is striped, and returns its content. An object server must
+// first see that its mount is slow. The size is a little larger in each round, so that it tells the
+// record of the object from all others.
+func (c client) putStriped(key string, size int) string {
+	c.Helper()
+	body := content(c.name()+key, size+1000+len(c.round))
+	record := regexp.MustCompile(fmt.Sprintf(`: %d bytes, .* extents, striped`, len(body)))
+	wait.Until(c.T, "a record like "+record.String(), func() bool {
+		c.put(key, body)
+		var dump string
+		wait.For(c.T, "a dump", func() (err error) { // it fails if a server removes a file meanwhile
+			dump, err = c.store.dump("10*")
+			return err
+		})
+		return record.MatchString(dump)
+	})
+	return body
+}
+
+// mountFUSE puts the disk of the store on a simulated cluster file system.
+func (s *store) mountFUSE() {
+	harness.Must(s.T, os.Mkdir(s.path("source"), 0o700))
+	cmd := exec.Command(filepath.Join(s.today, "ostor-fuse"), "--source", s.path("source"), "--fast-sync",
+		"--control", s.path("control"), s.path(s.place, "disk"))
+	harness.Start(s.T, cmd, syscall.SIGTERM).Ready(s, "ready", patience)
+}
+
+// fault sends a request of ostor-fuse ctl about the mount of mountFUSE.
+func (s *store) fault(request string, flags ...string) {
+	s.Helper()
+	harness.Run(s.T, exec.Command(filepath.Join(s.today, "ostor-fuse"),
+		with([]string{"ctl", "--control", s.path("control"), request, "--host", "0"}, flags...)...))
+}
