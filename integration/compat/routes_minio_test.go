@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -25,6 +26,8 @@ import (
 var minioCalls = []apiCall{
 	{"GET", "info", ""},
 	{"GET", "datausageinfo", ""},
+	{"PUT", "set-bucket-quota?bucket=box", `{"size":1000000,"quotatype":"hard"}`},
+	{"GET", "get-bucket-quota?bucket=box", ""},
 	{"PUT", "add-user?accessKey=app", `{"secretKey":"secret-of-app"}`},
 	{"PUT", "set-user-status?accessKey=app&status=enabled", ""},
 	{"PUT", "update-group-members", `{"group":"team","members":["app"]}`},
@@ -68,7 +71,11 @@ func TestMinIORoutes(t *testing.T) {
 	t.Parallel()
 	breaks := map[string][]string{}
 	for _, r := range releases.Since(t, "0.3.0") {
-		source, err := os.ReadFile(filepath.Join(r.Source(t), "internal/minioadmin/calls.go"))
+		table, prefixes := "internal/minioadmin/calls.go", []string{"/minio/admin/v3/"}
+		if r.AtLeast(t, "0.4.0") {
+			table, prefixes = "internal/iam/minioapi/calls.go", append(prefixes, "/minio/admin/v4/")
+		}
+		source, err := os.ReadFile(filepath.Join(r.Source(t), table))
 		harness.Must(t, err)
 		rows := map[string]string{}
 		for _, m := range minioCallRow.FindAllStringSubmatch(string(source), -1) {
@@ -78,20 +85,27 @@ func TestMinIORoutes(t *testing.T) {
 			t.Fatalf("cannot find the calls in the source of %s", r.Version)
 		}
 		old, now := startAPIServer(t, r.Bin(t)), startAPIServer(t, today(t))
-		for _, call := range minioCalls {
-			name, _, _ := strings.Cut(call.method+" "+call.target, "?")
-			row, served := rows[name]
-			if !served {
-				continue
-			}
-			delete(rows, name)
-			was := old.sendAsMC(call, row)
-			if was.status >= 300 {
-				t.Errorf("%s answers %v with %d: correct the request\n%s", r.Version, call, was.status, was.body)
-			}
-			breaks[r.Version] = append(breaks[r.Version], call.breaks(was, now.sendAsMC(call, row))...)
+		for _, s := range []*apiServer{old, now} {
+			s.sendAll([]apiCall{{"PUT", "/box", ""}})
 		}
-		for name := range rows {
+		unsent := maps.Clone(rows)
+		for _, prefix := range prefixes {
+			for _, call := range minioCalls {
+				name, _, _ := strings.Cut(call.method+" "+call.target, "?")
+				row, served := rows[name]
+				if !served {
+					continue
+				}
+				delete(unsent, name)
+				call.target = prefix + call.target
+				was := old.sendAsMC(call, row)
+				if was.status >= 300 {
+					t.Errorf("%s answers %v with %d: correct the request\n%s", r.Version, call, was.status, was.body)
+				}
+				breaks[r.Version] = append(breaks[r.Version], call.breaks(was, now.sendAsMC(call, row))...)
+			}
+		}
+		for name := range unsent {
 			t.Errorf("%s has the call %s: add it to minioCalls", r.Version, name)
 		}
 	}
@@ -122,7 +136,7 @@ func (s *apiServer) sendAsMC(call apiCall, row string) apiReply {
 		harness.Must(s.t, err)
 		body = slices.Concat(header, sealed)
 	}
-	got, err := harness.Request{Method: call.method, URL: s.Endpoint + "/minio/admin/v3/" + call.target, Keys: s.Keys,
+	got, err := harness.Request{Method: call.method, URL: s.Endpoint + call.target, Keys: s.Keys,
 		Body: string(body), Header: []string{"User-Agent: MinIO (linux; amd64) madmin-go/3.0.70"},
 	}.Send(s.t.Context(), http.DefaultTransport)
 	harness.Must(s.t, err)
