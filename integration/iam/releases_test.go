@@ -37,8 +37,8 @@ func TestScriptsOfReleases(t *testing.T) {
 			t.Run(r.Version+"/"+filepath.Base(file), func(t *testing.T) {
 				t.Parallel()
 				s := newStore(t)
-				for _, line := range slices.DeleteFunc(linesOf(t, file), isOutdated) {
-					s.run(operatorOfRelease.ReplaceAllString(line, "${1}operator "))
+				for _, line := range scriptOf(t, r, file) {
+					s.run(line)
 				}
 			})
 		}
@@ -54,4 +54,17 @@ func TestScriptsOfReleases(t *testing.T) {
 			}
 		})
 	}
+}
+
+// scriptOf returns the lines of a release's script, in the words of today's scripts.
+func scriptOf(t *testing.T, r releases.Release, file string) []string {
+	lines := linesOf(t, file)
+	if r.AtLeast(t, "0.4.0") {
+		return lines
+	}
+	lines = slices.DeleteFunc(lines, isOutdated)
+	for i, line := range lines {
+		lines[i] = operatorOfRelease.ReplaceAllString(line, "${1}operator ")
+	}
+	return lines
 }
