@@ -19,7 +19,8 @@ import (
 )
 
 // load is a number of clients on the last host that store objects and read them again, each in a
-// directory of its own. Every answer is checked. They repeat requests, because releases hold none.
+// directory of its own. Every answer is checked. They repeat requests, because releases before
+// 0.4.0 hold none.
 type load struct {
 	t        *testing.T
 	gateways []*awss3.Client

@@ -20,6 +20,7 @@ import (
 	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/integration/internal/harness"
+	"ostor/integration/internal/releases"
 	"ostor/internal/cluster"
 )
 
@@ -230,16 +231,25 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// backUpTogether makes a backup with contents with the command of each of two hosts. It has to
-// hold servers of both versions at one moment.
-func (s *site) backUpTogether(a, b *host) {
+// backUpTogether makes backups with contents with the command of each of two hosts. It has to hold
+// servers of both versions at one moment.
+//
+// From 0.4.0 on, any host may make the next backup. So the hosts continue one repository in turn,
+// and each verifies what the other one has written. 0.3.0 needs a repository of its own.
+func (s *site) backUpTogether(r releases.Release, upgraded, old *host) {
 	s.t.Helper()
-	const place = " --backup-dir /run/backups"
-	for _, h := range []*host{a, b} {
-		h.run("mkdir /run/backups")
+	dir, turns := "/run/backups", []*host{upgraded, old} // each host has its own /run
+	if r.AtLeast(s.t, "0.4.0") {
+		dir, turns = "/mnt/cluster/backups", []*host{old, upgraded, old}
+	}
+	place := " --backup-dir " + dir
+	for _, h := range turns {
+		h.run("mkdir -p " + dir)
 		h.run("ostor-ctl backup --all --contents --backup-rate unlimited" + place)
 		h.run("ostor-ctl backup --verify" + place)
 		h.run("ostor-ctl restore --bucket " + bucket + " --as trial --dry-run" + place + " | grep directory0/object0")
-		h.run("rm -r /run/backups")
+	}
+	for _, h := range turns {
+		h.run("rm -rf " + dir)
 	}
 }

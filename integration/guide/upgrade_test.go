@@ -57,7 +57,7 @@ func upgradeHosts(t *testing.T, r releases.Release) {
 			l.deleteBuckets("one")
 			if r.AtLeast(t, "0.3.0") {
 				l.manageMembers()
-				s.backUpTogether(h, s.hosts[2])
+				s.backUpTogether(r, h, s.hosts[2])
 			}
 			s.moveUnpublished(l, names[1], names[0])
 		case 2: // one name server is old
