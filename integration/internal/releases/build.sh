@@ -23,7 +23,7 @@ dist() {
   mkdir "$1/src" && src "$1/src" && cd "$1/src"
   "$root/contrib/retry.sh" "$GO" -C internal/tools mod download
   # Leave out the rpm and the website, and do not compress the tarball well.
-  sed -i -e 's/in deb rpm;/in deb;/' -e '/|| site$/d' -e 's/gzip -9n >/gzip -1n >/' contrib/packages/build.sh
+  sed -i -e 's/in deb rpm;/in deb;/' -e '/|| site$/d' -e 's/gzip -9\?n >/gzip -1n >/' contrib/packages/build.sh
   SOURCE_DATE_EPOCH=$(git -C "$root" log -1 --format=%ct "$commit") BIN=bin VERSION=$version \
     contrib/packages/build.sh all "$($GO env GOHOSTARCH)"
   mv dist/* "$1" && cd "$1" && rm -rf src
