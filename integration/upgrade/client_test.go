@@ -111,12 +111,12 @@ func (c client) try(status int, request, body string, header ...string) (reply, 
 
 var transport = &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 32}
 
-// send repeats a request that gets SlowDown for a limit, as clients do. A gateway lets few changes
+// send repeats a request that gets SlowDown, as clients do. A gateway lets few changes
 // of policies wait for the audit log, and all parts make theirs at once.
 func (c client) send(request, body string, header ...string) (r reply, err error) {
 	wait.Reached(func() bool {
 		r, err = c.sendOnce(request, body, header...)
-		return r.status != http.StatusServiceUnavailable || !strings.Contains(r.body, "The limit of this user")
+		return r.status != http.StatusServiceUnavailable || !strings.Contains(r.body, "SlowDown")
 	})
 	return r, err
 }
