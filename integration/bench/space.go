@@ -22,7 +22,7 @@ const watchDisk = 20 * time.Second
 // and started again.
 func measureSpace(c config) error {
 	out := newTable("ostor\tobjects\tkill -9\tdeleted MiB\tdisk before\t20 s later\tMiB/s\twritten again")
-	c.extra += " --garbage-delay 1s"
+	c.extra += " --garbage-delay 500ms" // with a second or more, a new server first waits for gateways
 	for i, bin := range []string{c.against, c.bin} {
 		for _, size := range []int{4 << 10, 1 << 20} {
 			for _, kill := range []bool{false, true} {
