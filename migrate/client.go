@@ -56,6 +56,7 @@ func NewStoreWithCAs(endpoint, region string, roots *x509.CertPool,
 	t.MaxIdleConnsPerHost, t.ResponseHeaderTimeout, t.DisableCompression = 256, 5*time.Minute, true
 	t.DialContext = (&net.Dialer{Timeout: 20 * time.Second}).DialContext
 	t.TLSClientConfig = &tls.Config{RootCAs: roots}
+	//nolint:bodyclose // sender sends nothing yet
 	server := &Store{client: s3client.Client{Endpoint: url.URL{Scheme: u.Scheme, Host: u.Host}, Send: sender(t)}}
 	return server.WithKeys(region, keys), nil
 }

@@ -6,6 +6,7 @@ toolchain go1.27.3
 
 require (
 	github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring v0.95.2
+	github.com/quasilyte/go-ruleguard/dsl v0.3.23
 	k8s.io/api v0.37.2
 	k8s.io/apimachinery v0.37.2
 	sigs.k8s.io/yaml v1.6.0
