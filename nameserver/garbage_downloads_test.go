@@ -64,8 +64,10 @@ func putParts(t *testing.T, st *site, s *Server, n int32) cluster.Entry {
 		t.Fatal(err)
 	}
 	for i := range n {
-		p := cluster.Part{Number: i + 1, Size: cluster.MinPartBytes, ETag: "e", Modified: when, Content: st.links.Make(1)}
-		if err := s.Guard(ctxb, cluster.Guard{Bucket: 1, Key: r.Key, Content: p.Content, Timeout: time.Hour}); err != nil {
+		p := cluster.Part{Number: i + 1, Size: cluster.MinPartBytes, ETag: "e", Modified: when,
+			Content: st.links.Make(1)}
+		g := cluster.Guard{Bucket: 1, Key: r.Key, Content: p.Content, Timeout: time.Hour}
+		if err := s.Guard(ctxb, g); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.PutPart(ctxb, 1, r.Key, r.ID, p); err != nil {

@@ -26,9 +26,9 @@ const (
 	// Unlisted precedes a key that a statement sees although [ActionHasKey] does not list it.
 	Unlisted = "s3:unlisted:"
 	// UploadsPrefix stands for s3:prefix in a statement that spells out the action
-	// s3:ListBucketMultipartUploads. Amazon gives that action no prefix, and neither does a wildcard
-	// here. But keys that are limited to a folder have such statements, and need them to find their
-	// uploads.
+	// s3:ListBucketMultipartUploads. Amazon gives that action no prefix, and neither does a
+	// wildcard here. But keys that are limited to a folder have such statements, and need them to
+	// find their uploads.
 	UploadsPrefix = "s3:prefix-of-uploads"
 )
 

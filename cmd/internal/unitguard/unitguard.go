@@ -23,6 +23,8 @@ import (
 	"os"
 	"regexp"
 	"strings"
+
+	"ostor/internal/text/parse"
 )
 
 // Flag must be the first argument of the program.
@@ -56,7 +58,7 @@ func Run(args []string, stderr io.Writer) int {
 // check warns if the passphrase in a file has not arrived as it is written. It reports whether the
 // passphrase has not arrived at all.
 func check(file string, stderr io.Writer) (ignored bool, err error) {
-	text, err := os.ReadFile(file)
+	text, err := parse.ReadFile(file, parse.SettingsLimit)
 	if err != nil {
 		return false, unlessMissing(err)
 	}
