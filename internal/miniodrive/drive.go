@@ -46,8 +46,8 @@ type Drive struct {
 	Format Format
 
 	options  Options
-	kms      *kmsKey // nil = none
-	settings settingsCache
+	kms      *kmsKey        // nil = none
+	settings *settingsCache // a pointer, because released programs may compare drives
 }
 
 // Open finds the format of a directory. It refuses one drive of an erasure set, and formats that
@@ -57,7 +57,7 @@ func Open(dir string, o Options) (*Drive, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Drive{Dir: dir, options: o}
+	d := &Drive{Dir: dir, options: o, settings: new(settingsCache)}
 	if d.Format, err = formatOf(dir); err != nil {
 		return nil, err
 	}

@@ -235,7 +235,7 @@ func TestOrder(t *testing.T) {
 	must(t, err)
 	random := rand.New(rand.NewPCG(3, 4))
 	for _, format := range []Format{XL, Folder} {
-		d := &Drive{Dir: t.TempDir(), Format: format}
+		d := &Drive{Dir: t.TempDir(), Format: format, settings: new(settingsCache)}
 		var want []string
 		for range 150 {
 			key := ""
@@ -332,7 +332,7 @@ func TestRootKeys(t *testing.T) {
 	t.Parallel()
 	for _, config := range []string{`{"version":"33","credential":{"accessKey":"name","secretKey":"secret"}}`,
 		`{"credentials":{"_":[{"key":"access_key","value":"name"},{"key":"secret_key","value":"secret"}]}}`} {
-		d := &Drive{Dir: t.TempDir(), Format: FS}
+		d := &Drive{Dir: t.TempDir(), Format: FS, settings: new(settingsCache)}
 		write(t, d.Dir, map[string]string{SystemDir + "/config/config.json": config})
 		if name, secret, err := d.RootKeys(); name != "name" || secret != "secret" || err != nil {
 			t.Errorf("%s: got %q, %q, %v", config, name, secret, err)

@@ -88,7 +88,7 @@ var documents = []struct{ name, field, file string }{
 // Bucket returns the settings of a bucket. It reads them once, and again only after more than
 // maxSettingsBytes of other buckets. The caller must not change the documents.
 func (d *Drive) Bucket(name string) (Bucket, error) {
-	c := &d.settings
+	c := d.settings
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if known, ok := c.buckets[name]; ok {
