@@ -382,25 +382,43 @@ func (g *goCalls) objects(dir string) {
 	g.call("Core.ListObjects", "box", "dir/", "", "/", 10)
 	g.call("Core.ListObjectsV2", "box", "dir/", "", "", "/", 10)
 
-	for _, name := range []string{"ListenBucketNotification", "ListenNotification"} {
-		ctx, cancel := context.WithCancel(g.t.Context())
-		created := []string{"s3:ObjectCreated:*"}
-		events := g.core.ListenBucketNotification(ctx, "box", "heard", "", created)
-		if name == "ListenNotification" {
-			events = g.core.ListenNotification(ctx, "heard", "", created)
-		}
-		for heard := false; !heard; {
-			_, err := g.core.Client.PutObject(ctx, "box", "heard", text(), 8, minio.PutObjectOptions{})
-			harness.Must(g.t, err)
-			select {
-			case e := <-events:
-				g.note(name, e.Records, e.Err)
-				heard = true
-			case <-time.After(100 * time.Millisecond):
-			}
-		}
-		cancel()
+	created := []string{"s3:ObjectCreated:*"}
+	g.listen("ListenBucketNotification", func(ctx context.Context, prefix string) <-chan notification.Info {
+		return g.core.ListenBucketNotification(ctx, "box", prefix, "", created)
+	})
+	g.listen("ListenNotification", func(ctx context.Context, prefix string) <-chan notification.Info {
+		return g.core.ListenNotification(ctx, prefix, "", created)
+	})
+}
+
+// listen notes the event of an object that is written once: a replaced one has no metadata to show.
+// The library does not say when it is connected, so a probe is written until an event arrives.
+func (g *goCalls) listen(name string, begin func(ctx context.Context, prefix string) <-chan notification.Info) {
+	ctx, cancel := context.WithTimeout(g.t.Context(), patience)
+	defer cancel()
+	put := func(key string) {
+		_, err := g.core.Client.PutObject(ctx, "box", key, strings.NewReader("text"), 4, minio.PutObjectOptions{})
+		harness.Must(g.t, err)
 	}
+	events := begin(ctx, name)
+	for connected := false; !connected; {
+		put(name + "-probe")
+		select {
+		case e := <-events:
+			harness.Must(g.t, e.Err)
+			connected = true
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+	put(name)
+	for e := range events {
+		harness.Must(g.t, e.Err)
+		if e.Records[0].S3.Object.Key == name {
+			g.note(name, e.Records)
+			return
+		}
+	}
+	g.t.Fatalf("%s ended without the event of its object", name)
 }
 
 func (g *goCalls) links() {

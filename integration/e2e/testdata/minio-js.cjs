@@ -95,14 +95,16 @@ async function objects() {
     outputSerialization: { CSV: {} } })).getRecords()))
   await note('listenBucketNotification', async () => {
     const poller = client.listenBucketNotification('jsbox', 'heard', '', [Minio.ObjectCreatedAll])
-    let event
-    poller.on('notification', e => { event = e }).on('error', () => {})
-    while (!event) {
-      await client.putObject('jsbox', 'heard', 'text')
-      await new Promise(done => setTimeout(done, 100))
+    const events = {}, pause = () => new Promise(done => setTimeout(done, 100))
+    poller.on('notification', e => { events[e.s3.object.key] = e }).on('error', () => {})
+    while (!events['heard-probe']) { // until the poller is connected
+      await client.putObject('jsbox', 'heard-probe', 'text')
+      await pause()
     }
+    await client.putObject('jsbox', 'heard', 'text') // only once: a replaced object has no metadata to show
+    while (!events.heard) await pause()
     poller.stop()
-    return event
+    return events.heard
   })
 
   await send('presignedPutObject', client.presignedPutObject('jsbox', 'linked'), { method: 'PUT', body: 'text' })
