@@ -41,8 +41,6 @@ func (s *Server) isDue(due, now int64) bool {
 // collector is the state of garbage collection.
 type collector struct {
 	pass chan struct{} // lock, capacity 1: held by the pass that runs; locked before everything else
-	// byHand says that this pass is one of CollectNow. It is guarded by pass.
-	byHand bool
 
 	mu sync.Mutex
 	// abandoned has the links whose guards have ended in this generation without a name, until

@@ -72,8 +72,7 @@ func (s *Server) collectDue(ctx context.Context, byHand bool) (int, error) {
 	}
 	s.gc.pass <- struct{}{}
 	defer func() { <-s.gc.pass }()
-	s.gc.byHand = byHand
-	n, err := s.expandDue(ctx)
+	n, err := s.expandDue(ctx, byHand)
 	if err != nil {
 		return n, err
 	}
@@ -94,7 +93,7 @@ func (s *Server) collectDue(ctx context.Context, byHand bool) (int, error) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			done, err := s.collectServer(ctx, id)
+			done, err := s.collectServer(ctx, id, byHand)
 			mu.Lock()
 			defer mu.Unlock()
 			n += done
@@ -138,14 +137,14 @@ func (q *queueEntry) link(server cluster.ServiceID) cluster.Link {
 }
 
 // dueEntries returns up to limit entries of an object server that are due, the oldest first.
-func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int) (due []queueEntry, err error) {
-	var downloads downloadSet
-	if !s.gc.byHand {
+func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int, byHand bool) (due []queueEntry, err error) {
+	downloads := func() downloadSet { return nil }
+	if !byHand {
 		if s.awaitsLists() {
 			return nil, nil
 		}
 		if s.checkRefused(r, server) == nil {
-			downloads = s.downloads.running()
+			downloads = sync.OnceValue(s.downloads.running) // mostly nothing is due
 		}
 	}
 	now, cuts := s.now(), s.cuts.all()
@@ -164,7 +163,7 @@ func (s *Server) dueEntries(r reader, server cluster.ServiceID, limit int) (due 
 		if !s.isDue(g.Due, now) || slices.ContainsFunc(cuts, func(c *cut) bool { return c.holds(it.Key()) }) {
 			break // entries are almost sorted by time
 		}
-		if !downloads.needs(&g, now) {
+		if !downloads().needs(&g, now) {
 			due = append(due, queueEntry{storeKey: bytes.Clone(it.Key()), Garbage: g})
 		}
 	}
@@ -187,13 +186,13 @@ func (s *Server) staysQueued(g *table.Garbage) bool {
 
 // collectServer deletes all objects of one object server that are due, and returns how many entries
 // it has removed from the queue.
-func (s *Server) collectServer(ctx context.Context, server cluster.ServiceID) (n int, err error) {
+func (s *Server) collectServer(ctx context.Context, server cluster.ServiceID, byHand bool) (n int, err error) {
 	for {
 		// 1. Find out which objects nothing refers to. view returns nil only if this process still
 		// owned the server after the read. So the removal of their names is durable.
 		var due []queueEntry
 		err := s.view(func(snap *store.Snapshot) (err error) {
-			if due, err = s.dueEntries(snap, server, collectBatch); err != nil {
+			if due, err = s.dueEntries(snap, server, collectBatch, byHand); err != nil {
 				return err
 			}
 			return markInUse(snap, server, due)

@@ -22,11 +22,11 @@ const (
 // expandDue processes the queue entries that stand for many links: a part table, an ended upload or
 // a sealed bucket. It replaces each by one entry per link. Each step removes some of the data and
 // queues its links, in one batch. So it continues where it stopped, also after a restart.
-func (s *Server) expandDue(ctx context.Context) (n int, err error) {
+func (s *Server) expandDue(ctx context.Context, byHand bool) (n int, err error) {
 	for {
 		var due []queueEntry
 		err := s.view(func(snap *store.Snapshot) (err error) {
-			due, err = s.dueEntries(snap, 0, expandPage)
+			due, err = s.dueEntries(snap, 0, expandPage, byHand)
 			return err
 		})
 		if err != nil || len(due) == 0 {
