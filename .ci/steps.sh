@@ -30,13 +30,16 @@ failures() {
   shift
   lines=$(grep -E '^(FAILED|  repeat): ' "$work/$name.log") || true
   echo "Step $name:"
-  echo "${lines:-FAILED: $(grep -vE '^(processors: |make(\[[0-9]+\])?: |$)' "$work/$name.log" | tail -n 1 | cut -c1-200)}"
+  echo "${lines:-FAILED: $(last_words "$work/$name.log" | tail -n 1 | cut -c1-200)}"
   [[ $lines != *"  repeat: "* ]] || return 0
   case $1 in
   make | run) echo "  repeat: SEED=$SEED make ${*:2}" ;;
   *) echo "  repeat: SEED=$SEED .ci/${0##*/}" ;;
   esac
 }
+
+# last_words LOG is what a step has printed. The messages of make count only if there is nothing else.
+last_words() { grep -vE '^(processors: |make(\[[0-9]+\])?: |$)' "$1" || grep -E '^make' "$1" || echo "it printed nothing"; }
 
 has_failed() { [ -n "$(ls "$work/failed")" ]; }
 
