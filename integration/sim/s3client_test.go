@@ -139,7 +139,7 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 		if w.holds() && r.failed() && !expired && !unreported && !d.p.isDead() {
 			w.violation("%s %s was held in vain by host %d: %d, %v", method, target, d.p.h.id, r.status, cause)
 		}
-		if r.status == http.StatusInsufficientStorage && w.n.full.Load() == 0 {
+		if r.status == http.StatusInsufficientStorage && w.n.full.Load()+w.n.short.Load() == 0 { // both say ENOSPC
 			w.violation("%s %s: %v, although the disk was never full", method, target, r)
 		}
 		return r
