@@ -142,10 +142,15 @@ func (l *lateNames) Guard(ctx context.Context, g cluster.Guard) error {
 
 func (l *lateNames) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
 	w := l.p.w
-	if !w.faulty() || !w.chance(0.15) {
+	// The mutant does harm only if the bytes are gone and the gateway still waits, which is rare.
+	share, spread, aimed := 0.15, 6*unit, w.is(guardMadeAgain)
+	if aimed {
+		share, spread = 0.5, unit/2
+	}
+	if !w.faulty() || !w.chance(share) {
 		return l.NameServer.CreateEntry(ctx, r)
 	}
-	timer := time.NewTimer(shortGuard + garbageDelay + w.duration(6*unit))
+	timer := time.NewTimer(shortGuard + garbageDelay + w.duration(spread))
 	defer timer.Stop()
 	select {
 	case <-timer.C:
@@ -153,6 +158,9 @@ func (l *lateNames) CreateEntry(ctx context.Context, r cluster.CreateEntryReques
 		return cluster.Entry{}, errDead
 	case <-ctx.Done():
 		return cluster.Entry{}, fault.Wrap(fault.Unavailable, context.Cause(ctx), "the request is late")
+	}
+	if aimed {
+		_ = l.p.names.CollectNow(ctx) // servers fail all the time
 	}
 	// Clients see such a loss only if they read the key before the next write replaces it.
 	freed := l.isFreed(ctx, r.Entry.Content)
