@@ -303,6 +303,7 @@ func (s *Server) endSlowUpload(from string) bool {
 		return false
 	}
 	last := slices.MaxFunc(most, func(a, b *serverConn) int { return cmp.Compare(a.starved.Load(), b.starved.Load()) })
+	last.starved.Store(0) // its goroutine may do that only after the next connection has come
 	_ = last.nc.Close()
 	return true
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -120,6 +121,19 @@ func TestFullOfSlowUploads(t *testing.T) {
 	work.Wait()
 	if n := lost.Load(); n != others {
 		t.Errorf("%d slow uploads failed, want %d", n, others)
+	}
+}
+
+// TestSlowUploadEndsOnce asks for places faster than the goroutine of a closed connection wakes up.
+func TestSlowUploadEndsOnce(t *testing.T) {
+	t.Parallel()
+	near, far := net.Pipe()
+	defer far.Close()
+	c := &serverConn{conn: &conn{nc: near}}
+	c.starved.Store(time.Now().Add(-2 * slowAfter).UnixMilli())
+	s := &Server{conns: map[*serverConn]struct{}{c: {}}}
+	if first, second := s.endSlowUpload(""), s.endSlowUpload(""); !first || second {
+		t.Errorf("one slow upload made room: %t, and again: %t; want true and false", first, second)
 	}
 }
 
