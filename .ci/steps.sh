@@ -18,7 +18,7 @@ step() {
   local name=$1 begin=$SECONDS result=ok TIMEFORMAT='processors: %0U s user, %0S s system'
   local log=$work/$name.log
   shift
-  echo "-- $name begins at $begin s"
+  echo "-- $name begins at $begin s, and writes to $log"
   (time "$@") >"$log" 2>&1 </dev/null || { result=FAILED; failures "$name" "$@" >"$work/failed/$name"; }
   { printf '\n== %s: %s, from %d s to %d s\n' "$name" $result $begin $SECONDS; cat "$log"; } >"$log.all"
   flock "$work" cat "$log.all"

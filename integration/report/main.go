@@ -4,8 +4,8 @@
 //	report -record DIR -allow FILE
 //	report -record DIR -complete
 //
-// The first form prints a line for each package when it is done, and the output of failed tests.
-// Its last lines name each failed test, and the command that repeats it.
+// The first form prints a line for each package when it is done, and the output of a test as soon
+// as it has failed. Its last lines name each failed test, and the command that repeats it.
 // With -record it notes in DIR which tests passed, and which were skipped.
 //
 // The second form reads the notes of all runs. It fails if a test was skipped and passed in no run,

@@ -27,7 +27,7 @@ type line struct{ test, text string }
 type progress struct {
 	out      io.Writer
 	verbose  bool
-	output   map[string][]line   // by package: what tests have printed that did not pass so far
+	output   map[string][]line   // by package: what tests have printed that have not ended
 	running  map[string][]string // by package: the tests that have begun or continued, and not ended
 	failed   map[string][]string // by package: its failed tests, which may be none
 	repeat   string              // see the flag
@@ -118,6 +118,7 @@ func (p *progress) endTest(e event) {
 	}
 	if e.Action == "fail" {
 		p.failed[e.Package] = append(p.failed[e.Package], e.Test)
+		p.flush(e.Package, func(l line) bool { return l.test == e.Test }) // the package may run for long
 		return
 	}
 	r := result{Test: name, Skipped: e.Action == "skip", Sampled: p.sampled[name]}
@@ -130,23 +131,32 @@ func (p *progress) endTest(e event) {
 	p.results = append(p.results, r)
 }
 
-// endPackage prints the line of a package. After a failure it prints all output but the output of
-// tests that passed: a panic or a timeout ends tests without an event.
+// endPackage prints the line of a package. After a failure it prints all output that is left,
+// because a panic or a timeout ends tests without an event.
 func (p *progress) endPackage(e event) {
 	defer delete(p.output, e.Package)
 	switch e.Action {
 	case "pass":
 		fmt.Fprintf(p.out, "ok    %s %.1fs\n", e.Package, e.Elapsed)
 	case "fail":
-		test := ""
-		for _, l := range p.output[e.Package] {
-			if l.test != test && l.test != "" {
-				fmt.Fprintln(p.out, "===", l.test)
-			}
-			test = l.test
-			fmt.Fprint(p.out, l.text)
-		}
+		p.flush(e.Package, func(line) bool { return true })
 		fmt.Fprintf(p.out, "FAIL  %s %.1fs\n", e.Package, e.Elapsed)
 		p.failed[e.Package] = append(p.failed[e.Package], p.running[e.Package]...)
 	}
+}
+
+// flush prints the chosen output of a package, and forgets it.
+func (p *progress) flush(pkg string, chosen func(line) bool) {
+	test := ""
+	for _, l := range p.output[pkg] {
+		if !chosen(l) {
+			continue
+		}
+		if l.test != test && l.test != "" {
+			fmt.Fprintln(p.out, "===", pkg, l.test)
+		}
+		test = l.test
+		fmt.Fprint(p.out, l.text)
+	}
+	p.output[pkg] = slices.DeleteFunc(p.output[pkg], chosen)
 }

@@ -71,6 +71,24 @@ FAILED: m/broken
 	}
 }
 
+func TestFailureShowsAtOnce(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	p := newProgress(&out, false)
+	p.handle(event{Action: "output", Package: "m", Test: "TestLong", Output: "chatter\n"})
+	p.handle(event{Action: "output", Package: "m", Test: "TestBad", Output: "wrong sum\n"})
+	p.handle(event{Action: "fail", Package: "m", Test: "TestBad"})
+	const failure = "=== m TestBad\nwrong sum\n"
+	if out.String() != failure {
+		t.Errorf("while the package runs: got %q, want %q", &out, failure)
+	}
+	p.handle(event{Action: "pass", Package: "m", Test: "TestLong"})
+	p.handle(event{Action: "fail", Package: "m"})
+	if want := failure + "FAIL  m 0.0s\n"; out.String() != want {
+		t.Errorf("at its end: got %q, want %q", &out, want)
+	}
+}
+
 func TestIncompleteRunsFail(t *testing.T) {
 	t.Parallel()
 	for name, events := range map[string]string{
