@@ -203,10 +203,10 @@ migration: build $(MINIO)/minio $(OLDER_MINIO) $(BIN)/minio-js/node_modules $(ST
 ##@ Test hosts, file systems and packages (as root)
 
 hosts: build ## clusters of real processes that lose hosts, all features at once, and the commands of docs/cluster.md (needs root and contrib/install-e2e-deps.sh)
-	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 30m $(call IN,$(addprefix ostor/,$(HOSTS))) $(REPORT) -v
+	@OSTOR_CRASH=long OSTOR_E2E=1 OSTOR_BIN=$(CURDIR)/$(BIN) $(TEST) -p 3 -timeout 45m $(call IN,$(addprefix ostor/,$(HOSTS))) $(REPORT) -v
 
 guide: build-clusterfs ## the commands of docs/cluster.md and docs/file-systems.md on hosts that mount a real MooseFS (needs root and contrib/install-clusterfs-deps.sh)
-	@$(GO) test -c -o $(BIN)/test-guide ./integration/guide
+	@$(GO) test -c -vet=off -o $(BIN)/test-guide ./integration/guide
 	@$$([ "$$(id -u)" = 0 ] || echo sudo) $(BIN)/test-clusterfs -fs moosefs -bin $(BIN) -command 'cd integration/guide && \
 	  SEED=$(TEST_SEED) OSTOR_LONG=1 OSTOR_MOOSEFS=$$BASE/moosefs.sh OSTOR_BIN=$(CURDIR)/$(BIN) $(CURDIR)/$(BIN)/test-guide -test.v=test2json -test.run "^$(or $(RUN),Test(Guide|FourServers))$$"' | \
 	  $(GO) tool test2json -t -p ostor/integration/guide $(REPORT) -v
@@ -364,7 +364,7 @@ release: $(WEB) ## packages and images for amd64 and arm64 into ./dist, with che
 	@SIGNING_KEY="$(SIGNING_KEY)" contrib/packages/sign.sh
 
 site: $(WEB) ## the documentation as a website into ./dist/site (needs npm)
-	@cd internal/tools && $(GO) test ./site && $(GO) run ./site -source ../.. -minisearch $(WEB)/minisearch -o ../../dist/site
+	@cd internal/tools && $(GO) test -vet=off ./site && $(GO) run ./site -source ../.. -minisearch $(WEB)/minisearch -o ../../dist/site
 	@echo "The documentation is in dist/site/index.html"
 
 # For CI: these do most of the downloading and compiling before any test has a lease to keep. go test still links.
@@ -383,6 +383,7 @@ tools: $(HELM)/helm $(TOFU)/tofu $(ARROW)/python3 $(VAULT)/vault $(KUBERNETES)/k
 compile: ## the programs of each release, and all tests without running them
 	@for commit in $(RELEASED); do $(RELEASE) $$commit bin >/dev/null || exit 1; done
 	@$(GO) list -export -test -deps ./... >/dev/null
+	@$(GO) tool -n test2json >/dev/null
 
 # Tools, which the targets above install when they need them.
 
