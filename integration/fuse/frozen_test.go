@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -137,7 +136,7 @@ func frozenObjectServer(t testing.TB) waits {
 			t.Fatal("all is well, and a write failed")
 		}
 	}
-	freeze(t, objects[0])
+	objects[0].Freeze(t)
 	// Send all requests together, before the gateway knows that the server is frozen.
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -177,30 +176,6 @@ func frozenObjectServer(t testing.TB) waits {
 	return s.waits
 }
 
-// freeze stops a process and waits until all its threads have stopped. kill(2) does not wait for
-// running threads, and one of them could still answer a request.
-func freeze(t testing.TB, p *harness.Process) {
-	t.Helper()
-	p.Signal(syscall.SIGSTOP)
-	harness.Within(time.Minute).Every(time.Millisecond).For(t, "SIGSTOP", func() error {
-		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.Pid()))
-		if err != nil || len(threads) == 0 {
-			t.Fatalf("no threads of process %d: %v", p.Pid(), err)
-		}
-		stopped := 0
-		for _, name := range threads {
-			b, _ := os.ReadFile(name) // the thread has ended
-			if i := bytes.LastIndexByte(b, ')'); len(b) == 0 || i > 0 && bytes.HasPrefix(b[i:], []byte(") T")) {
-				stopped++
-			}
-		}
-		if stopped < len(threads) {
-			return fmt.Errorf("%d of %d threads stopped", stopped, len(threads))
-		}
-		return nil
-	})
-}
-
 // again waits until all keys can be read.
 func (s *timedSite) again(keys []string) {
 	s.t.Helper()
@@ -220,7 +195,7 @@ func frozenNameServer(t testing.TB) waits {
 	if _, ok := s.timedPut("k", 100); !ok {
 		t.Fatal("all is well, and a write failed")
 	}
-	freeze(t, s.services[s.name])
+	s.services[s.name].Freeze(t)
 	var wg sync.WaitGroup
 	requests := []func() (time.Duration, bool){
 		func() (time.Duration, bool) { return s.timedPut("k", 100) },

@@ -49,7 +49,7 @@ func TestOneNameServerAway(t *testing.T) {
 		p := a.services[users.String()]
 		switch how {
 		case "frozen":
-			freeze(t, p)
+			p.Freeze(t)
 		default:
 			p.Kill()
 		}

@@ -38,7 +38,7 @@ func TestDownloadOfReplacedObject(t *testing.T) {
 			s.restartObjects()
 		}},
 		"the gateway pauses": {objectBytes + 1, func(s *site) {
-			s.gateway.Signal(syscall.SIGSTOP)
+			s.gateway.Freeze(s.t)
 			s.restartObjects()
 			time.Sleep(10 * time.Second) // for two passes of the collector
 			s.gateway.Signal(syscall.SIGCONT)
@@ -66,7 +66,7 @@ func TestFreedDownloadIsNoLoss(t *testing.T) {
 	longtest.Only(t, "builds the programs")
 	s := newSite(t, 1, "OSTOR_GARBAGE_DELAY=0s")
 	body, _ := s.beginDownload(8 << 20)
-	s.gateway.Signal(syscall.SIGSTOP)
+	s.gateway.Freeze(s.t)
 	faults["killed"](s)() // it may have the gateway's list already
 	s.awaitStored(0)
 	s.gateway.Signal(syscall.SIGCONT)

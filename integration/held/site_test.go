@@ -108,7 +108,7 @@ var faults = map[string]func(*site) (back func()){
 		return func() { s.names[0] = s.start("ostor-ns", "--service", s.volume.NameServers[0]) }
 	},
 	"frozen": func(s *site) func() {
-		s.names[0].Signal(syscall.SIGSTOP)
+		s.names[0].Freeze(s.t)
 		return func() { s.names[0].Signal(syscall.SIGCONT) }
 	},
 }

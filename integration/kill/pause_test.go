@@ -110,7 +110,7 @@ func TestPausesUnderLoad(t *testing.T) {
 	l := startLoad(t, srv)
 	for _, pause := range pauses {
 		t.Logf("a pause of %v", pause)
-		srv.Signal(syscall.SIGSTOP)
+		srv.Freeze(t)
 		time.Sleep(pause)
 		srv.Signal(syscall.SIGCONT)
 		l.awaitProgress(t)
@@ -133,7 +133,7 @@ func TestTakeoverDuringAPause(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "s3")
 	first := startBrief(t, command(dir))
 	l := startLoad(t, first)
-	first.Signal(syscall.SIGSTOP)
+	first.Freeze(t)
 	cmd := command(dir)
 	cmd.Env = append(cmd.Env, "OSTOR_KILL_HOST=second")
 	second := startBrief(t, cmd)
@@ -164,7 +164,7 @@ func TestCopyDuringAPause(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "s3")
 	srv := startBrief(t, command(dir))
-	srv.Signal(syscall.SIGSTOP)
+	srv.Freeze(t)
 	time.Sleep(lease.Test.Wait())
 	services, old := filepath.Join(dir, "services"), dir+".old"
 	harness.Must(t, os.Rename(services, old))

@@ -114,7 +114,7 @@ func (h *cluster) stop(s *store, signal syscall.Signal) {
 
 // killChildren kills the services of an agent. They would stop cleanly after its end.
 func killChildren(s *store, agent *harness.Process) {
-	agent.Signal(syscall.SIGSTOP) // so that it starts no others
+	agent.Freeze(s.T) // so that it starts no others
 	for _, pid := range harness.Children(agent.Pid()) {
 		syscall.Kill(pid, syscall.SIGKILL)
 	}

@@ -1,11 +1,15 @@
 package harness
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
+	"testing"
+	"time"
 )
 
 // Children returns the child processes of a process. It needs the /proc of Linux.
@@ -19,6 +23,30 @@ func Children(parent int) (pids []int) {
 		}
 	}
 	return pids
+}
+
+// Freeze stops a process and waits until all its threads have stopped. kill(2) does not wait for
+// running threads, and one of them could still answer a request. It needs the /proc of Linux.
+func (p *Process) Freeze(t testing.TB) {
+	t.Helper()
+	p.Signal(syscall.SIGSTOP)
+	Within(time.Minute).Every(time.Millisecond).For(t, "SIGSTOP", func() error {
+		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.Pid()))
+		if err != nil || len(threads) == 0 {
+			t.Fatalf("no threads of process %d: %v", p.Pid(), err)
+		}
+		stopped := 0
+		for _, name := range threads {
+			b, _ := os.ReadFile(name) // the thread has ended
+			if i := bytes.LastIndexByte(b, ')'); len(b) == 0 || i > 0 && bytes.HasPrefix(b[i:], []byte(") T")) {
+				stopped++
+			}
+		}
+		if stopped < len(threads) {
+			return fmt.Errorf("%d of %d threads stopped", stopped, len(threads))
+		}
+		return nil
+	})
 }
 
 // PeakMemory is [PeakMemory] of the process.
