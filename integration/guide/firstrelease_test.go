@@ -73,8 +73,7 @@ func TestUpgradeOfFirstRelease(t *testing.T) {
 			t.Errorf("processes of root on host %d:\n%s", h.number, out)
 		}
 	}
-	// The simulator makes each file as root, and then gives it away.
-	s.hosts[0].await("! find /mnt/cluster/ostor -ignore_readdir_race ! -user " + serviceUser + " | grep .")
+	s.hosts[0].checkOwners("/mnt/cluster/ostor")
 	l.check(s.hosts[0])
 }
 

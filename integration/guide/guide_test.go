@@ -82,10 +82,7 @@ func TestGuide(t *testing.T) {
 	s.awaitServices(s.hosts[0], services+4, "OS", "NS", "S3GW")
 	s.loseReplicas()
 	s.readThroughNginx(user, bucket, key, content)
-	if out := s.hosts[0].run("find /mnt/cluster/ostor /var/lib/ostor ! -user " + serviceUser +
-		" ! -name '*.log' ! -name '*.pid'"); out != "" {
-		t.Errorf("the services may not be able to read what root has made:\n%s", out)
-	}
+	s.hosts[0].checkOwners("/mnt/cluster/ostor /var/lib/ostor ! -name '*.log' ! -name '*.pid'")
 	if out := s.hosts[2].run("ostor-ctl inspect check /mnt/cluster/ostor"); strings.Contains(out, "unknown file") {
 		t.Errorf("inspect does not know all files:\n%s", out)
 	}

@@ -225,6 +225,14 @@ func (h *host) run(script string) string {
 	return out
 }
 
+// checkOwners fails unless the services' user owns the files that some arguments of find choose. It
+// may need several looks: running services remove files, and the simulator makes each file as root
+// before it gives it away.
+func (h *host) checkOwners(files string) {
+	h.site.t.Helper()
+	h.await("! find " + files + " -ignore_readdir_race ! -user " + serviceUser + " 2>&1 | grep .")
+}
+
 // dial connects from the network of a host.
 func (h *host) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	type result struct {

@@ -294,13 +294,9 @@ var accidents = map[string]func(s *store, commands []string){
 	"You only have a copy of a running store": func(s *store, commands []string) {
 		s.up()
 		s.put("a", objects)
-		s.run(`mkdir "$BACKUP/store" "$BACKUP/store/services"; `+
-			`cp -a "$OSTOR_MOUNT"/services/10* "$BACKUP/store/services"`,
-			0)
+		s.copyRunning("services/10*")
 		s.put("b", objects) // the copy gets their names, but not their bytes
-		s.run(`cp -a "$OSTOR_MOUNT"/services/08* "$BACKUP/store/services"
-`+
-			`cp -a "$OSTOR_MOUNT"/{control,volumes} "$BACKUP/store"`, 0)
+		s.copyRunning("services/08* control volumes")
 		s.end(syscall.SIGKILL)
 		s.no(os.RemoveAll(s.dir))
 		s.no(os.Rename(filepath.Join(s.backup, "store"), s.dir))

@@ -103,6 +103,15 @@ func (s *store) run(script string, want int) string {
 	return string(out)
 }
 
+// copyRunning copies some directories of the running store to $BACKUP/store. The server is frozen
+// meanwhile, because cp fails if a file goes away.
+func (s *store) copyRunning(patterns string) {
+	s.Helper()
+	s.server.Freeze(s.T)
+	defer s.server.Signal(syscall.SIGCONT)
+	s.run(`mkdir -p "$BACKUP/store" && cd "$OSTOR_MOUNT" && cp -a --parents `+patterns+` "$BACKUP/store"`, 0)
+}
+
 const serve = `exec ostor serve "$OSTOR_MOUNT"`
 
 // start starts the store with a command and waits until it serves. If the store does not start, it

@@ -5,7 +5,9 @@ package storetest
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -100,7 +102,7 @@ func build(tmp string) error {
 			return err
 		}
 		if round == 1 {
-			if err := os.CopyFS(fixture, os.DirFS(live)); err != nil {
+			if err := copyRunning(fixture, live); err != nil {
 				return err
 			}
 		}
@@ -110,6 +112,19 @@ func build(tmp string) error {
 		_ = topology.Close()
 	}
 	return nil
+}
+
+// copyRunning copies a store, and begins again if its services remove a file meanwhile.
+func copyRunning(to, from string) (err error) {
+	for range 10 {
+		if err = os.CopyFS(to, os.DirFS(from)); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		if err := os.RemoveAll(to); err != nil {
+			return err
+		}
+	}
+	return err
 }
 
 // fill writes a bucket, small objects and a large one.
