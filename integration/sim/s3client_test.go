@@ -115,8 +115,8 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	}
 	w.n.ops.Add(1)
 	missed := d.topo.missed.Load()
-	var cause error
-	ctx, cancel := context.WithCancel(context.WithValue(d.p.ctx, causeKey{}, &cause))
+	var logged lastCause
+	ctx, cancel := context.WithCancel(context.WithValue(d.p.ctx, causeKey{}, &logged))
 	defer cancel()
 	done := make(chan reply, 1)
 	q := c.sign(ctx, method, target, body, headers)
@@ -133,6 +133,7 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	}
 	select {
 	case r = <-done:
+		cause := logged.get()
 		r.unguarded = method != "GET" && r.status > 0 && r.failed() && errors.Is(cause, fault.GuardGone)
 		expired := r.unguarded && w.hint == hintLate // only these runs let guards expire
 		unreported := wasFreed(cause) && d.topo.missed.Load() > missed
