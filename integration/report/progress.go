@@ -32,13 +32,13 @@ type progress struct {
 	failed   map[string][]string // by package: its failed tests, which may be none
 	repeat   string              // see the flag
 	sampled  map[string]bool     // tests that have tried only some of their cases
-	timedOut map[string]bool     // packages
+	inReport map[string]bool     // packages in which the runtime is printing a report
 	results  []result
 }
 
 func newProgress(out io.Writer, verbose bool) *progress {
 	return &progress{out: out, verbose: verbose, output: map[string][]line{}, running: map[string][]string{},
-		failed: map[string][]string{}, sampled: map[string]bool{}, timedOut: map[string]bool{}}
+		failed: map[string][]string{}, sampled: map[string]bool{}, inReport: map[string]bool{}}
 }
 
 // follow reads events to their end. It fails if a test failed, or if there was none.
@@ -82,9 +82,8 @@ func (p *progress) handle(e event) {
 	case "build-output":
 		fmt.Fprint(p.out, e.Output)
 	case "output":
-		// go test ascribes a time-out to the test that printed last, also if that test has passed.
-		if p.timedOut[e.Package] || strings.HasPrefix(e.Output, "panic: test timed out") {
-			p.timedOut[e.Package], e.Test = true, ""
+		if p.isFromRuntime(e) {
+			e.Test = ""
 		}
 		if !strings.HasPrefix(e.Output, "=== ") {
 			p.output[e.Package] = append(p.output[e.Package], line{e.Test, e.Output})
@@ -104,6 +103,20 @@ func (p *progress) handle(e event) {
 			p.endTest(e)
 		}
 	}
+}
+
+// isFromRuntime reports whether a line belongs to the report of a data race, a crash or a time-out.
+// go test ascribes it to the test that printed last, which may have passed.
+func (p *progress) isFromRuntime(e event) bool {
+	for _, first := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
+		if strings.HasPrefix(e.Output, first) {
+			p.inReport[e.Package] = true
+		}
+	}
+	if e.Output == "==================\n" { // the tests go on after a data race
+		delete(p.inReport, e.Package)
+	}
+	return p.inReport[e.Package]
 }
 
 func (p *progress) stopped(e event) {

@@ -116,6 +116,27 @@ func TestTimeOutShowsWhatHangs(t *testing.T) {
 	}
 }
 
+// One of two parallel tests has a data race or crashes, and the other one gets the report.
+func TestReportsOfRuntimeShow(t *testing.T) {
+	t.Parallel()
+	for report, after := range map[string]string{
+		"WARNING: DATA RACE\nm.TestBad()\n":                 "==================\nchatter\n",
+		"panic: boom\nm.TestBad()\n":                        "",
+		"fatal error: concurrent map writes\nm.TestBad()\n": "",
+	} {
+		var out strings.Builder
+		p := newProgress(&out, false)
+		for text := range strings.Lines("chatter\n" + report + after) {
+			p.handle(event{Action: "output", Package: "m", Test: "TestQuick", Output: text})
+		}
+		p.handle(event{Action: "pass", Package: "m", Test: "TestQuick"})
+		p.handle(event{Action: "fail", Package: "m"})
+		if want := report + "FAIL  m 0.0s\n"; out.String() != want {
+			t.Errorf("got %q, want %q", &out, want)
+		}
+	}
+}
+
 func TestSkips(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
