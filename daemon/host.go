@@ -87,11 +87,7 @@ func MakeDir(path string) error {
 			return err
 		}
 	}
-	err = os.Mkdir(path, 0o700)
-	if err == nil {
-		err = fsbackend.InheritOwner(path)
-	}
-	if err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := fsbackend.MakeHostDir(path); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fault.Wrap(fault.Invalid, err, "make the directory")
 	}
 	// A directory that exists is synced too: its creator may have crashed before.

@@ -1,6 +1,8 @@
 package fsbackend
 
 import (
+	"errors"
+
 	"golang.org/x/sys/unix"
 
 	"ostor/internal/fault"
@@ -79,3 +81,6 @@ func openDirect(f *osHandle, fd int) (int, error) {
 func TypeOf(string) string { return "" }
 
 func fileSystemType(int) string { return "" }
+
+// asUser is not available, so root gives a new name away in a second step.
+func asUser(int, int, func() error) error { return errors.ErrUnsupported }

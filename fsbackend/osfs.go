@@ -135,11 +135,14 @@ func (o *osFS) Create(name string) (File, error) {
 	if name == "" {
 		return nil, pathError("create", name, unix.EINVAL)
 	}
-	fd, err := o.openat(name, o.writeFlags|unix.O_CREAT|unix.O_EXCL, 0o600)
+	var fd int
+	err := o.createForOwner(func() (err error) {
+		fd, err = o.openat(name, o.writeFlags|unix.O_CREAT|unix.O_EXCL, 0o600)
+		return err
+	}, func(user, group int) error { return unix.Fchown(fd, user, group) })
 	if err != nil {
 		return nil, pathError("create", name, err)
 	}
-	o.inheritOwner(func(user, group int) error { return unix.Fchown(fd, user, group) })
 	return newOSFile(o.newHandle(fd, name, true))
 }
 
@@ -226,14 +229,10 @@ func (o *osFS) MkdirAll(name string) error {
 // mkdir makes one directory, unless the name exists.
 func (o *osFS) mkdir(name string) error {
 	return o.inParent(name, func(dir int, base string) error {
-		err := unix.Mkdirat(dir, base, 0o700)
+		err := o.createForOwner(func() error { return unix.Mkdirat(dir, base, 0o700) },
+			func(user, group int) error { return unix.Fchownat(dir, base, user, group, unix.AT_SYMLINK_NOFOLLOW) })
 		if err == unix.EEXIST {
 			return nil
-		}
-		if err == nil {
-			o.inheritOwner(func(user, group int) error {
-				return unix.Fchownat(dir, base, user, group, unix.AT_SYMLINK_NOFOLLOW)
-			})
 		}
 		return err
 	})

@@ -1,6 +1,7 @@
 package fsbackend
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -52,14 +53,49 @@ func owner(dir *os.Root, name string) (user, group int, err error) {
 	return int(st.Uid), int(st.Gid), nil
 }
 
-// inheritOwner calls chown for a new file or directory, if it must get the owner of the FS's root
-// directory. A file system without owners refuses that, and needs no change.
-func (o *osFS) inheritOwner(chown func(user, group int) error) {
-	if os.Geteuid() != 0 {
-		return
-	}
+// MakeHostDir makes one directory (0700) outside the mount, and fails like os.Mkdir. Under root,
+// the directory appears with the owner of its parent.
+func MakeHostDir(path string) error {
+	path = filepath.Clean(path)
 	var st unix.Stat_t
-	if err := unix.Fstat(int(o.root.Fd()), &st); err == nil && st.Uid != 0 {
-		_ = chown(int(st.Uid), int(st.Gid))
+	if os.Geteuid() != 0 || unix.Stat(filepath.Dir(path), &st) != nil || st.Uid == 0 {
+		return os.Mkdir(path, 0o700)
 	}
+	// The owner may be unable to reach the parent by its path.
+	parent, err := unix.Open(filepath.Dir(path), openDirFlags|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return &fs.PathError{Op: "mkdir", Path: path, Err: err}
+	}
+	defer func() { _ = unix.Close(parent) }()
+	return createFor(int(st.Uid), int(st.Gid), func() error {
+		if err := retry(func() error { return unix.Mkdirat(parent, filepath.Base(path), 0o700) }); err != nil {
+			return &fs.PathError{Op: "mkdir", Path: path, Err: err}
+		}
+		return nil
+	}, func() error { return InheritOwner(path) })
+}
+
+// createForOwner creates a file or directory that must get the owner of the FS's root directory. A
+// file system without owners refuses chown, and needs no change.
+func (o *osFS) createForOwner(create func() error, chown func(user, group int) error) error {
+	var st unix.Stat_t
+	if os.Geteuid() != 0 || unix.Fstat(int(o.root.Fd()), &st) != nil || st.Uid == 0 {
+		return create()
+	}
+	return createFor(int(st.Uid), int(st.Gid), create, func() error {
+		_ = chown(int(st.Uid), int(st.Gid))
+		return nil
+	})
+}
+
+// createFor lets root create a name as another user, so that no kill can leave the name with root.
+// Where only root may create it, as on a FUSE mount that admits nobody else, it takes two steps.
+func createFor(user, group int, create, giveAway func() error) error {
+	if err := asUser(user, group, create); err == nil || errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if err := create(); err != nil {
+		return err
+	}
+	return giveAway()
 }

@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sync/singleflight"
 	"golang.org/x/sys/unix"
 
 	"ostor/fsbackend"
@@ -77,29 +76,19 @@ func fill(f *os.File, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// making has the paths that makeDir works on.
-var making singleflight.Group
-
-// makeDir waits if another writer is making dir. Until dir has its owner, what root puts there
-// would stay with root.
+// makeDir never makes d itself, whose file system may be away. The backup would then fill the disk
+// below the mount point, and disappear with the next mount.
 func (d Dir) makeDir(dir string) error {
-	_, err, _ := making.Do(d.path(dir), func() (any, error) { return nil, d.makeDirAlone(dir) })
-	return err
-}
-
-// makeDirAlone never makes d itself, whose file system may be away. The backup would then fill the
-// disk below the mount point, and disappear with the next mount.
-func (d Dir) makeDirAlone(dir string) error {
 	if _, err := os.Stat(d.path(dir)); err == nil || dir == "." {
 		return err
 	}
 	if err := d.makeDir(path.Dir(dir)); err != nil {
 		return err
 	}
-	if err := os.Mkdir(d.path(dir), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := fsbackend.MakeHostDir(d.path(dir)); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return fsbackend.InheritOwner(d.path(dir))
+	return nil
 }
 
 // ReadAt implements Backend.
