@@ -385,6 +385,35 @@ func TestPassword(t *testing.T) {
 	}
 }
 
+// TestSlowTyping: a host learns from the replica that it needs the password, and the replica closes
+// that connection before the user has typed it. Here a restart closes it, and not idleTimeout.
+func TestSlowTyping(t *testing.T) {
+	t.Parallel()
+	longtest.OrRace(t, "waits for elections")
+	g := newGroup(t, 1)
+	g.change(storage("a"))
+	h := configuration.Host{ID: 7, Name: "host7", Address: "10.0.0.7:2530", Storage: "test://a/ostor",
+		Roles: []string{configuration.RoleObject}}
+	key, _, err := g.client().AddHost(t.Context(), h)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, asked := g.client(), 0
+	if c.Security, err = key.TLS(); err != nil {
+		t.Fatal(err)
+	}
+	c.Password = func() (string, error) {
+		asked++
+		g.kill(0)
+		g.start(0)
+		return password, nil
+	}
+	h.ID, h.Name, h.Address = 8, "host8", "10.0.0.8:2530"
+	if _, s, err := c.AddHost(t.Context(), h); err != nil || len(s.Hosts) != 2 || asked != 1 {
+		t.Errorf("got %v, %v after %d questions", s, err, asked)
+	}
+}
+
 // TestManInTheMiddle passes a login from one TLS connection on to another.
 func TestManInTheMiddle(t *testing.T) {
 	t.Parallel()

@@ -108,9 +108,9 @@ func (c *Client) AddHost(ctx context.Context, h configuration.Host) (k HostKey, 
 const leaderWait = 20 * time.Second
 
 // do sends a request to the replicas until one accepts it.
-func (c *Client) do(ctx context.Context, q *request) (_ *answer, err error) {
-	if c.Security == nil && c.password == "" && c.Password != nil { // typing takes longer than a replica waits
-		if c.password, err = c.Password(); err != nil {
+func (c *Client) do(ctx context.Context, q *request) (*answer, error) {
+	if c.Security == nil { // before the wait for a leader begins
+		if err := c.readPassword(); err != nil {
 			return &answer{}, err
 		}
 	}
@@ -165,38 +165,49 @@ func (c *Client) try(ctx context.Context, q *request) (*answer, error) {
 	return &answer{}, fault.Wrap(fault.Unavailable, all, "no replica of the configuration service can do it")
 }
 
-// ask sends a request to one replica.
+// ask sends a request to one replica. It logs in if the certificate is not enough.
 func (c *Client) ask(ctx context.Context, address string, q *request) (*answer, error) {
+	if c.Security != nil && c.password == "" {
+		a, err := c.send(ctx, address, q, false)
+		if !errors.Is(err, fault.Denied) || c.Password == nil {
+			return a, err
+		}
+	}
+	if err := c.readPassword(); err != nil {
+		return &answer{}, err
+	}
+	return c.send(ctx, address, q, true)
+}
+
+// readPassword gets the password unless it is known. No connection may be open meanwhile, because
+// typing takes longer than a replica waits.
+func (c *Client) readPassword() (err error) {
+	if c.password == "" && c.Password != nil {
+		c.password, err = c.Password()
+	}
+	return err
+}
+
+// send sends a request on a new connection.
+func (c *Client) send(ctx context.Context, address string, q *request, withLogin bool) (*answer, error) {
 	conn, err := dial(ctx, address, c.Security)
 	if err != nil {
 		return &answer{}, err
 	}
 	defer func() { _ = conn.Close() }()
-	if c.Security == nil || c.password != "" {
+	if withLogin {
 		if err := c.logIn(ctx, conn); err != nil {
 			return &answer{}, err
 		}
 	}
-	a, err := conn.call(ctx, q)
-	if errors.Is(err, fault.Denied) && c.password == "" && c.Password != nil {
-		if err := c.logIn(ctx, conn); err != nil {
-			return a, err
-		}
-		a, err = conn.call(ctx, q)
-	}
-	return a, err
+	return conn.call(ctx, q)
 }
 
 // logIn proves to the replica that the user knows the password, and lets the replica prove the
 // same.
-func (c *Client) logIn(ctx context.Context, conn *clientConn) (err error) {
-	if c.password == "" {
-		if c.Password == nil {
-			return fault.New(fault.Denied, "this host has no certificate of the cluster, and there is no password")
-		}
-		if c.password, err = c.Password(); err != nil {
-			return err
-		}
+func (c *Client) logIn(ctx context.Context, conn *clientConn) error {
+	if c.Password == nil {
+		return fault.New(fault.Denied, "this host has no certificate of the cluster, and there is no password")
 	}
 	login, err := clientLogin(c.password, conn.link.conn.ConnectionState())
 	if err != nil {
