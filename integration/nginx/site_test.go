@@ -153,7 +153,7 @@ func (s *site) startNginx() {
 // waitFor waits until nginx listens on an address.
 func (s *site) waitFor(address string) {
 	s.t.Helper()
-	harness.Within(5*time.Second).For(s.t, "nginx", func() error { return harness.Accepts(address) })
+	harness.Within(time.Minute).For(s.t, "nginx", func() error { return harness.Accepts(address) })
 }
 
 // addHTTP makes nginx serve HTTP beside HTTPS, with a line that an administrator would add. It

@@ -81,6 +81,8 @@ func TestRetry(t *testing.T) {
 		"success":       {patience, []error{io.EOF, io.EOF, nil}},
 		"a final error": {patience, []error{io.EOF, Final(io.ErrClosedPipe)}},
 		"no patience":   {-1, []error{io.EOF}},
+		"a slow try":    {time.Nanosecond, []error{io.EOF, nil}},
+		"in vain":       {time.Nanosecond, []error{io.EOF, io.ErrClosedPipe}},
 	} {
 		calls := 0
 		err := Within(tc.patience).Every(time.Millisecond).Retry(t.Context(), func() error {

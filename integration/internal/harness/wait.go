@@ -53,14 +53,16 @@ func (w Wait) For(t testing.TB, what string, try func() error) {
 }
 
 // Retry calls try until it succeeds. It returns the last error when that is [Final], the patience
-// is used up, or ctx ends.
+// is used up, or ctx ends. The last try begins after the patience has ended: on a busy machine, the
+// result of an earlier one can be many seconds old.
 func (w Wait) Retry(ctx context.Context, try func() error) error {
-	end := time.Now().Add(w.Patience)
+	end, isLast := time.Now().Add(w.Patience), w.Patience <= 0
 	for rest := w.Pause / 8; ; rest = min(2*rest, w.Pause) {
 		err := try()
-		if err == nil || IsFinal(err) || time.Now().After(end) || pause.For(ctx, rest) != nil {
+		if err == nil || IsFinal(err) || isLast || pause.For(ctx, rest) != nil {
 			return err
 		}
+		isLast = time.Now().After(end)
 	}
 }
 
