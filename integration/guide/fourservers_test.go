@@ -34,7 +34,7 @@ if [ $action = stop ]; then
 	exit 0
 fi
 while read -r line; do [ -z "$line" ] || $line; done <<<"$(settings ExecStartPre)"
-setsid $(settings ExecStart | tail -n 1) >$log.log 2>&1 </dev/null &
+$(settings ExecStart | tail -n 1) >$log.log 2>&1 </dev/null &
 echo $! >$log.pid
 `
 

@@ -127,6 +127,9 @@ func (s *site) build() {
 // systemctl is what the manual needs of it. Like systemd, start gives the directories of a service
 // to its user, takes all rights of root from it, and waits until it is ready if its type is notify.
 // The programs are in /run/bin, and the units in /run/units.
+//
+// A service gets no session of its own. Linux divides the processors evenly among sessions
+// (sched_autogroup_enabled), so each service would get as much as all tests and mounts together.
 const systemctl = `#!/bin/bash
 set -e
 if [ "$2" = --now ]; then
@@ -156,7 +159,7 @@ if grep -q ^User=ostor $unit; then
 	export STATE_DIRECTORY=/var/lib/ostor RUNTIME_DIRECTORY=/run/ostor
 	start="setpriv --reuid $user --regid $user --clear-groups --inh-caps=-all --bounding-set=-all --no-new-privs $start"
 fi
-setsid $start >$log 2>&1 </dev/null &
+$start >$log 2>&1 </dev/null &
 echo $! >$log.pid
 grep -q ^Type=notify $unit || exit 0
 for i in {1..600}; do grep -q ^ready $log && exit 0; sleep 0.1; done
@@ -192,7 +195,7 @@ func (s *site) sleep(namespaces ...string) (pid int) {
 	s.t.Helper()
 	cmd := exec.Command("unshare", append(namespaces, "--pid", "--fork", "--kill-child", "sleep", "infinity")...)
 	keeper := harness.Start(s.t, cmd, syscall.SIGKILL)
-	harness.Within(10*time.Second).Until(s.t, "the namespaces of unshare", func() bool {
+	harness.Within(time.Minute).Until(s.t, "the namespaces of unshare", func() bool {
 		children := harness.Children(keeper.Pid())
 		if len(children) > 0 {
 			pid = children[0]
