@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/singleflight"
 	"golang.org/x/sys/unix"
 
 	"ostor/fsbackend"
@@ -76,9 +77,19 @@ func fill(f *os.File, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// makeDir never makes d itself, whose file system may be away. The backup would then fill the disk
-// below the mount point, and disappear with the next mount.
+// making has the paths that makeDir works on.
+var making singleflight.Group
+
+// makeDir waits if another writer is making dir. Where root needs a second step to give dir away,
+// what it puts there in between would stay with root.
 func (d Dir) makeDir(dir string) error {
+	_, err, _ := making.Do(d.path(dir), func() (any, error) { return nil, d.makeDirAlone(dir) })
+	return err
+}
+
+// makeDirAlone never makes d itself, whose file system may be away. The backup would then fill the
+// disk below the mount point, and disappear with the next mount.
+func (d Dir) makeDirAlone(dir string) error {
 	if _, err := os.Stat(d.path(dir)); err == nil || dir == "." {
 		return err
 	}
