@@ -385,23 +385,31 @@ func TestPassword(t *testing.T) {
 	}
 }
 
+// addHost adds the first host. The client has that host's certificate, and no password.
+func addHost(t *testing.T, g *group) (configuration.Host, *Client) {
+	t.Helper()
+	g.change(storage("a"))
+	h := configuration.Host{ID: 7, Name: "host7", Address: "10.0.0.7:2530", Storage: "test://a/ostor",
+		Roles: []string{configuration.RoleObject}}
+	key, s, err := g.client().AddHost(t.Context(), h)
+	if err != nil || len(s.Hosts) != 1 {
+		t.Fatalf("got %v, %v", s, err)
+	}
+	security, err := key.TLS()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return h, &Client{Addresses: []string{g.replicas[0].Address}, Security: security}
+}
+
 // TestSlowTyping: a host learns from the replica that it needs the password, and the replica closes
 // that connection before the user has typed it. Here a restart closes it, and not idleTimeout.
 func TestSlowTyping(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
 	g := newGroup(t, 1)
-	g.change(storage("a"))
-	h := configuration.Host{ID: 7, Name: "host7", Address: "10.0.0.7:2530", Storage: "test://a/ostor",
-		Roles: []string{configuration.RoleObject}}
-	key, _, err := g.client().AddHost(t.Context(), h)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, asked := g.client(), 0
-	if c.Security, err = key.TLS(); err != nil {
-		t.Fatal(err)
-	}
+	h, c := addHost(t, g)
+	asked := 0
 	c.Password = func() (string, error) {
 		asked++
 		g.kill(0)
@@ -457,20 +465,10 @@ func TestHostCertificate(t *testing.T) {
 	t.Parallel()
 	longtest.OrRace(t, "waits for elections")
 	g := newGroup(t, 1)
-	g.change(storage("a"))
-	h := configuration.Host{ID: 7, Name: "host7", Address: "10.0.0.7:2530", Storage: "test://a/ostor",
-		Roles: []string{configuration.RoleObject}}
-	key, s, err := g.client().AddHost(t.Context(), h)
-	if err != nil || len(s.Hosts) != 1 {
-		t.Fatalf("got %v, %v", s, err)
-	}
-	security, err := key.TLS()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &Client{Addresses: []string{g.replicas[0].Address}, Security: security}
+	h, c := addHost(t, g)
 	drain := &configuration.Change{Drain: &configuration.Drain{Host: h.ID, Drained: true}}
-	if s, err = c.Change(t.Context(), drain); err != nil || !s.Hosts[0].Drained {
+	s, err := c.Change(t.Context(), drain)
+	if err != nil || !s.Hosts[0].Drained {
 		t.Fatalf("a host drains itself: %v, %v", s, err)
 	}
 	if s.Secrets != nil {
