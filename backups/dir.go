@@ -269,22 +269,15 @@ func (p *Point) file(id cluster.ServiceID) *File {
 // lock returns fault.Busy when another process holds a lock that excludes this one.
 func lock(path string, how int) (unlock func(), err error) {
 	name := filepath.Join(path, lockName)
-	flags := os.O_RDWR | os.O_CREATE
+	open := fsbackend.OpenHostFile
 	if how == syscall.LOCK_SH {
-		flags = os.O_RDONLY // the directory may be read-only
+		open = os.Open // the directory may be read-only
 	}
-	f, err := os.OpenFile(name, flags, 0o600)
+	f, err := open(name)
 	if errors.Is(err, fs.ErrNotExist) { // a copy of the directory
 		return func() {}, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("backups: %w", err)
-	}
-	if how == syscall.LOCK_EX {
-		err = fsbackend.InheritOwner(name)
-	}
-	if err != nil {
-		_ = f.Close()
 		return nil, fmt.Errorf("backups: %w", err)
 	}
 	err = syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB)

@@ -131,7 +131,7 @@ func (d *Dir) add(ctx context.Context, src Source, last bool, progress func(int)
 		}
 	}
 	dir := filepath.Join(d.path, unfinished)
-	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+	if err := errors.Join(os.RemoveAll(dir), fsbackend.MakeHostDir(dir)); err != nil {
 		return r, fmt.Errorf("backups: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // unless it has its final name
@@ -323,7 +323,7 @@ func (d *Dir) saveKeys(keys map[string][]byte, now time.Time) error {
 		}
 		if err == nil {
 			away := filepath.Join(d.path, replacedKeys)
-			if err = os.Mkdir(away, 0o700); errors.Is(err, fs.ErrExist) {
+			if err = fsbackend.MakeHostDir(away); errors.Is(err, fs.ErrExist) {
 				err = nil
 			}
 			if err == nil {

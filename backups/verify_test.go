@@ -93,6 +93,31 @@ func TestFilesVanishDuringRun(t *testing.T) {
 	}
 }
 
+// TestOwnerCanFollowRoot: wherever root's run is killed, the owner's next run can take the lock and
+// remove what is unfinished.
+func TestOwnerCanFollowRoot(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	const user = 4711
+	v := newVolume(t, 1)
+	if err := os.Chown(v.path, user, user); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := v.runAfter(day, func() error {
+		for _, name := range []string{lockName, unfinished} {
+			var st syscall.Stat_t
+			if err := syscall.Stat(filepath.Join(v.path, name), &st); err != nil || st.Uid != user {
+				t.Errorf("during the run, %s belongs to %d: %v", name, st.Uid, err)
+			}
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestLastGoodBackupStays fills the disk while only the oldest backup is intact.
 func TestLastGoodBackupStays(t *testing.T) {
 	t.Parallel()

@@ -231,10 +231,13 @@ func (o *osFS) mkdir(name string) error {
 	return o.inParent(name, func(dir int, base string) error {
 		err := o.createForOwner(func() error { return unix.Mkdirat(dir, base, 0o700) },
 			func(user, group int) error { return unix.Fchownat(dir, base, user, group, unix.AT_SYMLINK_NOFOLLOW) })
-		if err == unix.EEXIST {
-			return nil
+		if err != unix.EEXIST {
+			return err
 		}
-		return err
+		if user, group, ok := o.heir(); ok { // its maker may not have taken the second step
+			_ = giveEmptyDir(dir, base, user, group)
+		}
+		return nil
 	})
 }
 

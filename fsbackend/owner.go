@@ -2,6 +2,7 @@ package fsbackend
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -56,36 +57,122 @@ func owner(dir *os.Root, name string) (user, group int, err error) {
 // MakeHostDir makes one directory (0700) outside the mount, and fails like os.Mkdir. Under root,
 // the directory appears with the owner of its parent.
 func MakeHostDir(path string) error {
+	return makeOnHost("mkdir", path, func(dir int, name string) error { return unix.Mkdirat(dir, name, 0o700) })
+}
+
+// MakeHostFile is MakeHostDir for an empty file (0600).
+func MakeHostFile(path string) error {
+	return makeOnHost("create", path, func(dir int, name string) error {
+		fd, err := unix.Openat(dir, name, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
+		if err != nil {
+			return err
+		}
+		return unix.Close(fd)
+	})
+}
+
+// OpenHostFile opens a file outside the mount for reading and writing. It makes a missing one with
+// MakeHostFile, and takes the second step if the file's maker was killed before it.
+func OpenHostFile(path string) (*os.File, error) {
+	if err := MakeHostFile(path); err != nil && !errors.Is(err, fs.ErrExist) {
+		return nil, err
+	}
+	f, err := os.OpenFile(path, os.O_RDWR, 0) // refuses a directory, whose files must not be given away
+	if err != nil {
+		return nil, err
+	}
+	if err := InheritOwner(path); err != nil {
+		_ = f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+func makeOnHost(op, path string, makeAt func(dir int, name string) error) error {
 	path = filepath.Clean(path)
-	var st unix.Stat_t
-	if os.Geteuid() != 0 || unix.Stat(filepath.Dir(path), &st) != nil || st.Uid == 0 {
-		return os.Mkdir(path, 0o700)
+	create := func(dir int, name string) error {
+		if err := retry(func() error { return makeAt(dir, name) }); err != nil {
+			return &fs.PathError{Op: op, Path: path, Err: err}
+		}
+		return nil
+	}
+	user, group, ok := heirIn(filepath.Dir(path))
+	if !ok {
+		return create(unix.AT_FDCWD, path)
 	}
 	// The owner may be unable to reach the parent by its path.
 	parent, err := unix.Open(filepath.Dir(path), openDirFlags|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return &fs.PathError{Op: "mkdir", Path: path, Err: err}
+		return &fs.PathError{Op: op, Path: path, Err: err}
 	}
 	defer func() { _ = unix.Close(parent) }()
-	return createFor(int(st.Uid), int(st.Gid), func() error {
-		if err := retry(func() error { return unix.Mkdirat(parent, filepath.Base(path), 0o700) }); err != nil {
-			return &fs.PathError{Op: "mkdir", Path: path, Err: err}
-		}
+	return createFor(user, group, func() error { return create(parent, filepath.Base(path)) },
+		func() error { return InheritOwner(path) })
+}
+
+// heirIn returns who gets what this process makes in dir, if that is another user.
+func heirIn(dir string) (user, group int, ok bool) {
+	var st unix.Stat_t
+	if os.Geteuid() != 0 || unix.Stat(dir, &st) != nil {
+		return 0, 0, false
+	}
+	return int(st.Uid), int(st.Gid), st.Uid != 0
+}
+
+// FinishHostDir takes the second step of a MakeHostDir that was killed, or that another process is
+// still in. Call it before the first use of a directory that only ostor makes.
+func FinishHostDir(path string) error {
+	user, group, ok := heirIn(filepath.Dir(path))
+	if !ok {
 		return nil
-	}, func() error { return InheritOwner(path) })
+	}
+	if err := giveEmptyDir(unix.AT_FDCWD, path, user, group); err != nil {
+		return &fs.PathError{Op: "chown", Path: path, Err: err}
+	}
+	return nil
+}
+
+// giveEmptyDir gives a directory of root to a user if it is empty, and leaves all else alone. The
+// user could remove and make such a directory, so they gain nothing by renaming one to this name.
+func giveEmptyDir(dir int, name string, user, group int) error {
+	fd, err := retryInterrupted(func() (int, error) {
+		return unix.Openat(dir, name, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	})
+	if err != nil {
+		return nil //nolint:nilerr // a link, or the caller's next step meets the error
+	}
+	f := os.NewFile(uintptr(fd), name)
+	defer func() { _ = f.Close() }()
+	var st unix.Stat_t
+	if err := retry(func() error { return unix.Fstat(fd, &st) }); err != nil || st.Uid != 0 {
+		return err
+	}
+	if _, err := f.Readdirnames(1); !errors.Is(err, io.EOF) {
+		return err
+	}
+	return retry(func() error { return unix.Fchown(fd, user, group) })
 }
 
 // createForOwner creates a file or directory that must get the owner of the FS's root directory. A
 // file system without owners refuses chown, and needs no change.
 func (o *osFS) createForOwner(create func() error, chown func(user, group int) error) error {
-	var st unix.Stat_t
-	if os.Geteuid() != 0 || unix.Fstat(int(o.root.Fd()), &st) != nil || st.Uid == 0 {
+	user, group, ok := o.heir()
+	if !ok {
 		return create()
 	}
-	return createFor(int(st.Uid), int(st.Gid), create, func() error {
-		_ = chown(int(st.Uid), int(st.Gid))
+	return createFor(user, group, create, func() error {
+		_ = chown(user, group)
 		return nil
 	})
+}
+
+// heir is heirIn for the FS's root directory.
+func (o *osFS) heir() (user, group int, ok bool) {
+	var st unix.Stat_t
+	if os.Geteuid() != 0 || unix.Fstat(int(o.root.Fd()), &st) != nil {
+		return 0, 0, false
+	}
+	return int(st.Uid), int(st.Gid), st.Uid != 0
 }
 
 // createFor lets root create a name as another user, so that no kill can leave the name with root.

@@ -15,8 +15,16 @@ const someUser = 4711
 
 // makers are the ways in which root makes the name "new" in a directory.
 var makers = map[string]func(f FS, dir string) error{
-	"MakeHostDir": func(_ FS, dir string) error { return MakeHostDir(filepath.Join(dir, "new")) },
-	"MkdirAll":    func(f FS, _ string) error { return f.MkdirAll("new") },
+	"MakeHostDir":  func(_ FS, dir string) error { return MakeHostDir(filepath.Join(dir, "new")) },
+	"MakeHostFile": func(_ FS, dir string) error { return MakeHostFile(filepath.Join(dir, "new")) },
+	"OpenHostFile": func(_ FS, dir string) error {
+		file, err := OpenHostFile(filepath.Join(dir, "new"))
+		if err != nil {
+			return err
+		}
+		return file.Close()
+	},
+	"MkdirAll": func(f FS, _ string) error { return f.MkdirAll("new") },
 	"Create": func(f FS, _ string) error {
 		file, err := f.Create("new")
 		if err != nil {
@@ -83,5 +91,34 @@ func TestOwnerMayNotWrite(t *testing.T) {
 				t.Error("the user has written into a directory that forbids it")
 			}
 		})
+	}
+}
+
+// TestSecondStepIsTakenLater: root finds a directory of root where a killed process made one. It
+// gives that away, but nothing that the user has renamed or linked to this name for its contents.
+func TestSecondStepIsTakenLater(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	for name, use := range map[string]func(f FS, dir, name string) error{
+		"FinishHostDir": func(_ FS, dir, name string) error { return FinishHostDir(filepath.Join(dir, name)) },
+		"MkdirAll":      func(f FS, _, name string) error { return f.MkdirAll(name) },
+	} {
+		dir, outside := t.TempDir(), t.TempDir()
+		f, err := NewOS(dir)
+		if err = errors.Join(err, os.Chown(dir, someUser, someUser), os.Mkdir(dir+"/empty", 0o700),
+			os.MkdirAll(dir+"/full/secret", 0o700), os.Symlink(outside, dir+"/link")); err != nil {
+			t.Fatal(err)
+		}
+		for found, want := range map[string]uint32{"empty": someUser, "full": 0, "link": 0} {
+			if err := use(f, dir, found); err != nil && found != "link" {
+				t.Errorf("%s(%s): %v", name, found, err)
+			}
+			var st unix.Stat_t
+			if err := unix.Stat(filepath.Join(dir, found), &st); err != nil || st.Uid != want {
+				t.Errorf("after %s, %s belongs to %d, want %d: %v", name, found, st.Uid, want, err)
+			}
+		}
 	}
 }

@@ -103,12 +103,12 @@ func claimTarget(dir string, c daemon.Config, plan string) (_ *target, err error
 		return nil, err
 	}
 	name := filepath.Join(dir, discovery.UnfinishedRestore)
-	t.marker, err = os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	err = fsbackend.MakeHostFile(name)
 	begun := errors.Is(err, fs.ErrExist)
-	if begun {
-		t.marker, err = os.OpenFile(name, os.O_RDWR, 0)
+	if err != nil && !begun {
+		return nil, err
 	}
-	if err != nil {
+	if t.marker, err = os.OpenFile(name, os.O_RDWR, 0); err != nil {
 		return nil, err
 	}
 	defer func() {

@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sync/singleflight"
 	"golang.org/x/sys/unix"
 
 	"ostor/fsbackend"
@@ -77,29 +76,22 @@ func fill(f *os.File, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// making has the paths that makeDir works on.
-var making singleflight.Group
-
-// makeDir waits if another writer is making dir. Where root needs a second step to give dir away,
-// what it puts there in between would stay with root.
+// makeDir never makes d itself, whose file system may be away. The backup would then fill the disk
+// below the mount point, and disappear with the next mount.
 func (d Dir) makeDir(dir string) error {
-	_, err, _ := making.Do(d.path(dir), func() (any, error) { return nil, d.makeDirAlone(dir) })
-	return err
-}
-
-// makeDirAlone never makes d itself, whose file system may be away. The backup would then fill the
-// disk below the mount point, and disappear with the next mount.
-func (d Dir) makeDirAlone(dir string) error {
-	if _, err := os.Stat(d.path(dir)); err == nil || dir == "." {
+	_, err := os.Stat(d.path(dir))
+	if dir == "." {
 		return err
 	}
-	if err := d.makeDir(path.Dir(dir)); err != nil {
-		return err
+	if err != nil {
+		if err := d.makeDir(path.Dir(dir)); err != nil {
+			return err
+		}
+		if err := fsbackend.MakeHostDir(d.path(dir)); !errors.Is(err, fs.ErrExist) {
+			return err
+		}
 	}
-	if err := fsbackend.MakeHostDir(d.path(dir)); !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return nil
+	return fsbackend.FinishHostDir(d.path(dir)) // or what root puts there would stay with root
 }
 
 // ReadAt implements Backend.

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -11,17 +12,22 @@ import (
 )
 
 // TestRootWritesForOwner lets several writers make the same directories at once, in a repository
-// of another user.
+// of another user. In half of the rounds, a killed writer has left empty directories with root.
 func TestRootWritesForOwner(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root")
 	}
 	const user = 4711
-	for range 50 {
+	for round := range 100 {
 		dir := t.TempDir()
 		if err := os.Chown(dir, user, user); err != nil {
 			t.Fatal(err)
+		}
+		if round%2 == 1 {
+			if err := errors.Join(os.Mkdir(dir+"/"+Unfinished, 0o700), os.Mkdir(dir+"/a", 0o700)); err != nil {
+				t.Fatal(err)
+			}
 		}
 		var writers sync.WaitGroup
 		for i := range 8 {

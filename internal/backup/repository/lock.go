@@ -81,7 +81,7 @@ func TakeLock(ctx context.Context, be backend.Backend, host cluster.HostID, loca
 	*Lock, error) {
 	sum := sha256.Sum256([]byte(host.String() + be.String()))
 	name := filepath.Join(localDir, fmt.Sprintf("backup-%x.lock", sum[:8]))
-	local, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
+	local, err := fsbackend.OpenHostFile(name)
 	if err != nil {
 		return nil, err
 	}
@@ -100,9 +100,6 @@ func TakeLock(ctx context.Context, be backend.Backend, host cluster.HostID, loca
 }
 
 func (l *Lock) take(ctx context.Context) error {
-	if err := fsbackend.InheritOwner(l.local.Name()); err != nil {
-		return err
-	}
 	if err := syscall.Flock(int(l.local.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
 		return lockedError{fault.New(fault.Busy, "another backup to %s is running on this host", l.backend)}
 	} else if err != nil {
