@@ -514,6 +514,9 @@ func TestOneRunAtATime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Remove(filepath.Join(v.path, lockName)); err != nil { // as in a copy
+		t.Fatal(err)
+	}
 	release, err := Hold(v.path)
 	if err != nil {
 		t.Fatal(err)

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
 
 	"ostor/discovery"
+	"ostor/fsbackend"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/nameserver"
@@ -31,7 +33,12 @@ type State struct {
 }
 
 // Hold keeps runs from changing the directory until release is called.
-func Hold(path string) (release func(), err error) { return lock(path, syscall.LOCK_SH) }
+func Hold(path string) (release func(), err error) {
+	if empty, _ := IsEmpty(path); !empty { // a copy may lack the file, which the next run would make
+		_ = fsbackend.MakeHostFile(filepath.Join(path, lockName)) // it exists, or the directory is read-only
+	}
+	return lock(path, syscall.LOCK_SH)
+}
 
 // All returns the newest point in time up to at that has all name servers, and their states in the
 // same order as its files. Its descriptor gives the slots to the files that have them. When a

@@ -33,7 +33,7 @@ type Backups struct {
 	Last     time.Time     // the time of the newest good snapshot, in seconds; zero = none
 	Every    time.Duration // the interval, if a continuous backup made it
 	Damaged  []string      // the ids of the repositories in which a verification has found damage, ascending
-	Verified time.Time     // when a server has last verified a sample; zero = never
+	Verified time.Time     // when a server has last verified a sample of any repository; zero = never
 }
 
 // MaxAge returns the age at which the last backup is overdue. Without an interval, one daily backup
@@ -62,7 +62,7 @@ func ReadBackups(fsys fsbackend.FS) (Backups, error) {
 		if repo, ok := strings.CutPrefix(name, damagedBackupPrefix); ok && isRepositoryID(repo) {
 			b.Damaged = append(b.Damaged, repo)
 		}
-		if at, ok := parseVerified(name); ok && at.After(b.Verified) {
+		if _, at, ok := parseVerified(name); ok && at.After(b.Verified) {
 			b.Verified = at
 		}
 	}
@@ -109,14 +109,32 @@ func RecordBackupDamage(fsys fsbackend.FS, repo string, damaged bool) error {
 }
 
 // RecordVerification records that a server has verified a sample of its backups.
+//
+// Deprecated: Use [RecordVerificationOf]. A server does not count this record for any repository.
 func RecordVerification(fsys fsbackend.FS, at time.Time) error {
+	return recordVerification(fsys, "", at)
+}
+
+// RecordVerificationOf records that a server has verified a sample of the repository with an id.
+func RecordVerificationOf(fsys fsbackend.FS, repo string, at time.Time) error {
+	if !isRepositoryID(repo) {
+		return fault.New(fault.Invalid, "discovery: the id of a repository has 16 hex digits, not %q", repo)
+	}
+	return recordVerification(fsys, repo, at)
+}
+
+// recordVerification replaces the records of a repository, and those without a repository.
+func recordVerification(fsys fsbackend.FS, repo string, at time.Time) error {
 	own := verifiedPrefix + strconv.FormatInt(at.Unix(), 10)
+	if repo != "" {
+		own += "." + repo
+	}
 	names, err := listIfExists(fsys, BackupsDir)
 	if err == nil {
 		err = createBackupRecord(fsys, own)
 	}
 	for _, name := range names {
-		if _, ok := parseVerified(name); err == nil && ok && name != own {
+		if of, _, ok := parseVerified(name); err == nil && ok && name != own && (of == repo || of == "") {
 			err = removeIfExists(fsys, BackupsDir+"/"+name)
 		}
 	}
@@ -126,10 +144,25 @@ func RecordVerification(fsys fsbackend.FS, at time.Time) error {
 	return nil
 }
 
-func parseVerified(name string) (at time.Time, ok bool) {
+// LastVerification returns the time that [RecordVerificationOf] has recorded, or zero.
+func LastVerification(fsys fsbackend.FS, repo string) (last time.Time, _ error) {
+	names, err := listIfExists(fsys, BackupsDir)
+	if err != nil {
+		return last, fmt.Errorf("discovery: list %s: %w", BackupsDir, err)
+	}
+	for _, name := range names {
+		if of, at, ok := parseVerified(name); ok && of == repo && at.After(last) {
+			last = at
+		}
+	}
+	return last, nil
+}
+
+func parseVerified(name string) (repo string, at time.Time, ok bool) {
 	text, ok := strings.CutPrefix(name, verifiedPrefix)
+	text, repo, _ = strings.Cut(text, ".")
 	seconds, err := strconv.ParseUint(text, 10, 36)
-	return time.Unix(int64(seconds), 0), ok && err == nil
+	return repo, time.Unix(int64(seconds), 0), ok && err == nil && (repo == "" || isRepositoryID(repo))
 }
 
 func createBackupRecord(fsys fsbackend.FS, name string) error {

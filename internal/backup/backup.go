@@ -30,26 +30,33 @@ type Backup struct {
 	OnlyRunning   bool          // do not start the servers of a stopped store
 	Every         time.Duration // how often Run is called; 0 = not known
 	Terminal      io.Writer     // gets a progress bar, if it is a terminal
-	// Scheduled says that a server makes the backups. It records that of a repository that it
-	// begins: see IsScheduled.
+	// Scheduled says that a server makes the backups. It records the id of a repository that it
+	// begins.
 	Scheduled bool
+	// DefaultKeep is how long snapshots stay if Run gets no limit. It applies only to a repository
+	// that a Scheduled backup has begun. 0 = all snapshots stay.
+	DefaultKeep time.Duration
 	// Pruning calls the step that removes old snapshots, and returns its result. May be nil.
 	Pruning func(ctx context.Context, step func() (removed int, err error)) (int, error)
 
 	repo   *repository.Repository
+	pruned time.Time     // when this Backup has last pruned repo
 	cutAge time.Duration // 0 = firstCutAge
 	opened func(*volume) // for tests
 }
 
 // Report says what a Run has done.
 type Report struct {
-	Snapshot *repository.Snapshot // nil if there is no new one that can be restored
-	Read     int64                // bytes, from the store and the repository
-	Written  int64                // bytes, to the repository
-	Removed  int                  // old snapshots
-	Healed   int                  // objects whose contents were damaged in the repository
-	Lost     []Object             // some of Snapshot.Lost
-	Notes    []string             // for the operator
+	Repository string               // its id; "" if there is none
+	KeepsAll   bool                 // no limit applies to its snapshots
+	Snapshot   *repository.Snapshot // nil if there is no new one that can be restored
+	Read       int64                // bytes, from the store and the repository
+	Written    int64                // bytes, to the repository
+	Removed    int                  // old snapshots
+	Pinned     int                  // old snapshots that stay for a running restore or verification
+	Healed     int                  // objects whose contents were damaged in the repository
+	Lost       []Object             // some of Snapshot.Lost
+	Notes      []string             // for the operator
 }
 
 // run is one backup.
@@ -70,8 +77,8 @@ type run struct {
 // flushTime is how long an interrupted backup tries to save what it has read.
 const flushTime = 5 * time.Second
 
-// Run makes a snapshot, and removes those before keepSince, unless that is zero. There can be a new
-// snapshot and an error.
+// Run makes a snapshot, and removes those before keepSince, unless that is zero. With Every, it
+// does not remove snapshots each time. There can be a new snapshot and an error.
 func (b *Backup) Run(ctx context.Context, keepSince time.Time) (_ Report, err error) {
 	r := &run{Backup: b, pace: newPacer(b.Rate), volumes: map[cluster.ServiceID]*volume{}}
 	defer func() {
@@ -80,8 +87,9 @@ func (b *Backup) Run(ctx context.Context, keepSince time.Time) (_ Report, err er
 				err = closing
 			}
 		}
-		if errors.Is(err, repository.ErrGone) {
-			b.repo = nil
+		// The backend may get another repository in place of one that is gone or refused.
+		if errors.Is(err, repository.ErrGone) || errors.Is(err, fault.Exists) || errors.Is(err, fault.Denied) {
+			b.repo, b.pruned = nil, time.Time{}
 		}
 	}()
 	if err := b.open(ctx); err != nil {
@@ -107,7 +115,15 @@ func (b *Backup) Run(ctx context.Context, keepSince time.Time) (_ Report, err er
 	if err := b.create(ctx, lock); err != nil {
 		return Report{}, err
 	}
-	if err := record(b.Env.FS, repositoryPrefix, repositoryID(b.Backend)); err != nil {
+	if keepSince, err = b.limit(keepSince); err != nil {
+		return Report{}, err
+	}
+	r.report.Repository, r.report.KeepsAll = b.repo.ID(), keepSince.IsZero()
+	UseStore(b.repo, b.Env.Path)
+	if err := forgetBegunPlaces(b.Env.FS); err != nil {
+		r.note("a host with ostor 0.4.0 may remove old snapshots without backup-keep: %v", err)
+	}
+	if err := record(b.Env.FS, placePrefix, placeID(b.Backend)); err != nil {
 		r.note("later backups will not notice if %s is emptied: %v", b.Backend, err)
 	}
 	r.bar = progress.Start(b.Terminal, "backing up", progress.Bytes)
@@ -148,17 +164,32 @@ func (b *Backup) create(ctx context.Context, lock *repository.Lock) error {
 			return err
 		}
 	}
-	if b.Scheduled {
-		if err := record(b.Env.FS, scheduledPrefix, repositoryID(b.Backend)); err != nil {
-			return err
-		}
-	}
-	id, err := identify(b.Env.FS)
+	store, err := identify(b.Env.FS)
 	if err != nil {
 		return err
 	}
-	b.repo, err = repository.Create(ctx, lock, id, b.Passphrase)
+	id := repository.NewID()
+	if b.Scheduled {
+		if err := record(b.Env.FS, begunPrefix, id); err != nil {
+			return err
+		}
+	}
+	b.repo, err = repository.Create(ctx, lock, id, store, b.Passphrase)
+	if err != nil && ctx.Err() == nil && !repository.Exists(ctx, b.Backend) {
+		_ = forget(b.Env.FS, begunPrefix, id) // each attempt would leave a file, which does no other harm
+	}
 	return err
+}
+
+// limit returns before which time snapshots may go from the repository that is open.
+func (b *Backup) limit(keepSince time.Time) (time.Time, error) {
+	if !keepSince.IsZero() || b.DefaultKeep == 0 {
+		return keepSince, nil
+	}
+	if own, err := b.hasBegun(); err != nil || !own {
+		return time.Time{}, err
+	}
+	return time.Now().Add(-b.DefaultKeep), nil
 }
 
 func (r *run) openVolumes(ctx context.Context) error {
@@ -184,7 +215,8 @@ func (r *run) begin(ctx context.Context, lock *repository.Lock) (err error) {
 		return err
 	}
 	unread, err := records(r.Env.FS, unreadPrefix)
-	if r.asked = slices.Contains(unread, r.repo.ID()); r.asked {
+	r.asked = slices.ContainsFunc(r.repo.IDs(), func(id string) bool { return slices.Contains(unread, id) })
+	if r.asked {
 		r.writer.Distrust()
 	}
 	return err
@@ -212,9 +244,10 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 	}
 	r.report.Snapshot, r.NewRepository = snap, false
 	r.recordSnapshot(snap)
-	pruning := r.prune(ctx, keepSince)
-	if !keepSince.IsZero() { // that can take long
-		if err := r.confirm(ctx, snap); errors.Is(err, errSpoiled) {
+	var pruning error
+	if r.pruneDue(keepSince) {
+		pruning, r.pruned = r.prune(ctx, keepSince), time.Now()
+		if err := r.confirm(ctx, snap); errors.Is(err, errSpoiled) { // a prune can take long
 			r.report.Snapshot = nil
 			return err
 		} else if err != nil {
@@ -228,16 +261,19 @@ func (r *run) saveAndPrune(ctx context.Context, keepSince time.Time, begin func(
 		return err
 	}
 	if r.asked {
-		if err := r.Env.FS.Remove(recordFile(unreadPrefix, r.repo.ID())); err != nil {
+		if err := forget(r.Env.FS, unreadPrefix, r.repo.IDs()...); err != nil {
 			r.note("the next backup will read all of %s again: %v", r.repo, err)
 		}
 	}
 	return pruning
 }
 
-// PruneDue reports whether repeated backups should remove snapshots again. That reads all names.
-func PruneDue(last, keepSince time.Time) bool {
-	return time.Since(last) >= min(time.Since(keepSince)/10, 24*time.Hour)
+// pruneDue lets repeated backups remove snapshots only now and then, because that reads all names.
+func (b *Backup) pruneDue(keepSince time.Time) bool {
+	if keepSince.IsZero() {
+		return false
+	}
+	return b.Every == 0 || time.Since(b.pruned) >= min(time.Since(keepSince)/10, 24*time.Hour)
 }
 
 func (r *run) prune(ctx context.Context, keepSince time.Time) error {
@@ -250,6 +286,7 @@ func (r *run) prune(ctx context.Context, keepSince time.Time) error {
 		step = func() (int, error) { return r.Pruning(ctx, direct) }
 	}
 	n, err := step()
+	r.report.Pinned = r.writer.Pinned()
 	if r.report.Removed += n; errors.Is(err, repository.ErrLacking) {
 		r.note("%v", err)
 		return nil
@@ -264,7 +301,7 @@ func (r *run) recordDamage() {
 	if r.found == nil {
 		return
 	}
-	if err := discovery.RecordBackupDamage(r.Env.FS, r.repo.ID(), !r.found.Restorable()); err != nil {
+	if err := RecordDamage(r.Env.FS, r.repo, !r.found.Restorable()); err != nil {
 		r.note(notRecorded, err)
 	}
 }

@@ -60,8 +60,8 @@ func (b *Backup) errUsed(why string) error {
 
 // hasUsedRepository also asks the host, because 0.3.0 has recorded its directories only there.
 func (b *Backup) hasUsedRepository() (bool, error) {
-	ids, err := records(b.Env.FS, repositoryPrefix)
-	used := slices.Contains(ids, repositoryID(b.Backend))
+	ids, err := records(b.Env.FS, placePrefix)
+	used := slices.Contains(ids, placeID(b.Backend))
 	if _, isDir := b.Backend.(backend.Dir); err != nil || used || !isDir {
 		return used, err
 	}

@@ -172,7 +172,7 @@ func TestEmptiedRepository(t *testing.T) {
 	s.refuses("--new-place")
 
 	// Only the remains tell a store that has no record of the backend.
-	must(0, s.Env.FS.Remove(recordFile(repositoryPrefix, repositoryID(w))))
+	must(0, s.Env.FS.Remove(recordFile(placePrefix, placeID(w))))
 	w.files = files
 	w.remove("header/")
 	w.remove("points/")

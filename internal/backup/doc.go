@@ -51,6 +51,11 @@
 //
 //     Why: a lifecycle rule could delete the newer version at once.
 //
+//  8. No prune removes what a restore or a verification reads, if that can write to the repository
+//     or to the store (pin.go).
+//
+//     Why: a restore that loses its snapshot leaves half a bucket.
+//
 // # Where to start reading
 //
 // backup.go has the steps of a backup, backup_snapshot.go those of its snapshot, backup_pass.go one

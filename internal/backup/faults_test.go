@@ -57,6 +57,7 @@ func (w *world) during(ctx context.Context, f faults, command func(context.Conte
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.faults, w.kill, w.killed, w.away = f, kill, false, false
+		w.clock += int64(5 * time.Minute) // so the pin of a killed reader is stale for the next command
 	}
 	set(f)
 	defer set(faults{})

@@ -77,7 +77,7 @@ func fillRepository(b *testing.B, e *daemon.Env, n int) {
 	ctx, dir := b.Context(), e.Config.BackupDir
 	lock := must(repository.TakeLock(ctx, backend.Dir(dir), 1, b.TempDir(), func(error) {}))
 	defer lock.Release(ctx)
-	w := must(must(repository.Create(ctx, lock, must(identify(e.FS)), "")).NewWriter(ctx, lock))
+	w := must(must(repository.Create(ctx, lock, repository.NewID(), must(identify(e.FS)), "")).NewWriter(ctx, lock))
 	var tree repository.Tree
 	for first := range 8 {
 		run := w.NewRun()

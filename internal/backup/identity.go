@@ -30,7 +30,12 @@ import (
 //
 //     Why the store: a backend that is unmounted or emptied cannot say what it had.
 //
-//  3. Both records are in each snapshot.
+//  3. All else that a store remembers about a repository has the id of that repository.
+//
+//     Why: one path leads to another repository when a disk is mounted, and a prune that was meant
+//     for the first one would empty the second.
+//
+//  4. The records that decide about later backups are in each snapshot.
 //
 //     Why: a restored store can then continue its repository.
 
@@ -40,15 +45,42 @@ const identityPrefix = "store."
 
 // More empty files of the store, with an id after the prefix.
 const (
-	repositoryPrefix = "place."     // the store has, or had, a repository in this backend
-	unreadPrefix     = "unread."    // see AskToRead
-	scheduledPrefix  = "scheduled." // see IsScheduled
+	placePrefix  = "place."  // the store has, or had, a repository in this backend
+	unreadPrefix = "unread." // see AskToRead
+	begunPrefix  = "begun."  // a Scheduled backup has begun this repository
+	// begunAtPrefix is what 0.4.0 writes instead of begunPrefix, with the id of a place.
+	begunAtPrefix = "scheduled."
 )
 
-// IsScheduled reports whether a Scheduled backup has begun the repository.
-func (b *Backup) IsScheduled() (bool, error) {
-	ids, err := records(b.Env.FS, scheduledPrefix)
-	return slices.Contains(ids, repositoryID(b.Backend)), err
+// hasBegun reports whether all of the repository was begun by Scheduled backups. A part that was
+// merged into it may have years of snapshots.
+func (b *Backup) hasBegun() (bool, error) {
+	begun, err := records(b.Env.FS, begunPrefix)
+	if err != nil {
+		return false, err
+	}
+	return !slices.ContainsFunc(b.repo.IDs(), func(id string) bool { return !slices.Contains(begun, id) }), nil
+}
+
+// forgetBegunPlaces removes the records of 0.4.0. They cannot tell which repository was begun, and
+// a host that still runs 0.4.0 would prune whichever is there.
+func forgetBegunPlaces(fsys fsbackend.FS) error {
+	ids, err := records(fsys, begunAtPrefix)
+	if err != nil {
+		return err
+	}
+	return forget(fsys, begunAtPrefix, ids...)
+}
+
+// RecordDamage tells ostor status whether a repository is damaged. The result replaces those about
+// repositories that were merged into it.
+func RecordDamage(fsys fsbackend.FS, repo *repository.Repository, damaged bool) error {
+	for _, id := range repo.IDs() {
+		if err := discovery.RecordBackupDamage(fsys, id, damaged && id == repo.ID()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // AskToRead lets the next backup read all files of a repository. It is for a verification that has
@@ -98,8 +130,8 @@ func identify(fsys fsbackend.FS) (string, error) {
 	return id, createFile(fsys, recordFile(identityPrefix, id), nil)
 }
 
-// repositoryID is the same for all paths to a directory.
-func repositoryID(be fmt.Stringer) string {
+// placeID names a backend, whatever it has. It is the same for all paths to a directory.
+func placeID(be fmt.Stringer) string {
 	name := be.String()
 	if resolved, err := filepath.EvalSymlinks(name); err == nil {
 		name = resolved
@@ -114,6 +146,16 @@ func record(fsys fsbackend.FS, prefix, id string) error {
 		return err
 	}
 	return createFile(fsys, recordFile(prefix, id), nil)
+}
+
+// forget removes the files with a prefix and some ids, if they exist.
+func forget(fsys fsbackend.FS, prefix string, ids ...string) error {
+	for _, id := range ids {
+		if err := fsys.Remove(recordFile(prefix, id)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
 }
 
 func recordFile(prefix, id string) string { return discovery.BackupsDir + "/" + prefix + id }

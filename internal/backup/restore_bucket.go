@@ -85,10 +85,12 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 	if err := CheckStore(e.FS, r.Repository); err != nil {
 		return nil, err
 	}
+	UseStore(r.Repository, e.Path)
+	defer r.unpin(ctx)
 	p := &partRestore{Part: part}
 	snapshot, err := r.findBucket(ctx, desc.ID, p)
 	if err != nil {
-		return nil, explainDamage(err)
+		return nil, err
 	}
 	tree := snapshot.Volume(desc.ID).Tree
 	entries := func() repository.Cursor {
@@ -125,30 +127,41 @@ func (r *Restore) Bucket(ctx context.Context, e *daemon.Env, part Part) (_ *Resu
 	r.Bar.Title("verifying the backup and the bucket")
 	one.mode = checking
 	if err := one.run(ctx, entries()); err != nil {
-		return nil, explainDamage(err)
+		return nil, r.explain(ctx, snapshot.Name, err)
 	}
 	r.Bar.Title("restoring")
 	one.mode = writing
 	return one.result, p.write(ctx, e, one, entries())
 }
 
-// findBucket sets p.from, and returns its snapshot. Without At it goes back to before a deletion.
+// findBucket sets p.from, and returns its pinned snapshot. Without At it goes back to before a
+// deletion.
 func (r *Restore) findBucket(ctx context.Context, volume cluster.ServiceID,
 	p *partRestore) (*repository.Snapshot, error) {
-	snapshots, err := r.snapshots(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range snapshots {
+	look := func(name repository.SnapshotName) (*repository.Snapshot, error) {
 		snapshot, err := r.Repository.Snapshot(ctx, name)
 		if err == nil && snapshot.Volume(volume) != nil {
 			p.from, err = r.bucketIn(ctx, snapshot.Volume(volume).Tree, p.From.Bucket)
 		}
-		if err != nil || p.from != nil {
+		return snapshot, r.explain(ctx, name, err)
+	}
+	newest, err := r.pinNewest(ctx)
+	if err != nil {
+		return nil, explainDamage(err)
+	}
+	if snapshot, err := look(newest); err != nil || p.from != nil {
+		return snapshot, err
+	}
+	if !r.At.IsZero() {
+		return nil, fault.New(fault.NotFound, "the backup of %s has no bucket %q", newest, p.From.Bucket)
+	}
+	snapshots, err := r.pinAll(ctx)
+	if err != nil {
+		return nil, explainDamage(err)
+	}
+	for _, name := range snapshots {
+		if snapshot, err := look(name); err != nil || p.from != nil {
 			return snapshot, err
-		}
-		if !r.At.IsZero() {
-			return nil, fault.New(fault.NotFound, "the backup of %s has no bucket %q", name, p.From.Bucket)
 		}
 	}
 	return nil, fault.New(fault.NotFound, "no backup in %s has a bucket %q", r.Repository, p.From.Bucket)

@@ -34,13 +34,14 @@ func (r *Restore) Store(ctx context.Context, to NewStore) (*Result, error) {
 	if err := checkOutside(to.Dir, r.Repository.String()); err != nil {
 		return nil, err
 	}
-	snapshots, err := r.snapshots(ctx)
+	defer r.unpin(ctx)
+	name, err := r.pinNewest(ctx)
 	if err != nil {
 		return nil, err
 	}
-	snap, err := r.Repository.Snapshot(ctx, snapshots[0])
+	snap, err := r.Repository.Snapshot(ctx, name)
 	if err != nil {
-		return nil, explainDamage(err)
+		return nil, r.explain(ctx, name, err)
 	}
 	dir, err := claimTarget(to.Dir, to.Config, fmt.Sprintln(r.Repository.ID(), snap.Name.ID, to.Names, to.Objects))
 	if err != nil {
@@ -53,7 +54,7 @@ func (r *Restore) Store(ctx context.Context, to NewStore) (*Result, error) {
 		if err := dir.abandon(); err != nil {
 			return nil, err
 		}
-		return nil, explainDamage(err)
+		return nil, r.explain(ctx, name, err)
 	case err != nil:
 		return nil, fmt.Errorf("%w. The restore is not finished: run it again with --at %s to continue", err, snap.Name)
 	}
@@ -105,7 +106,7 @@ func (r *Restore) fill(ctx context.Context, dir *target, to *NewStore, snap *rep
 		}
 		result.Buckets += len(all.namer.buckets)
 	}
-	if err := record(e.FS, repositoryPrefix, repositoryID(r.Repository)); err != nil {
+	if err := record(e.FS, placePrefix, placeID(r.Repository)); err != nil {
 		return err
 	}
 	return discovery.RecordBackup(e.FS, snap.Name.Time, 0)

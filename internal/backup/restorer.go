@@ -19,6 +19,7 @@ import (
 
 // Restore has what both kinds of restores need.
 type Restore struct {
+	Reader
 	Repository  *repository.Repository
 	At          time.Time // use the newest snapshot up to this time; zero = the newest
 	SkipDamaged bool      // leave out objects whose contents are damaged, instead of failing

@@ -11,6 +11,7 @@ import (
 
 // Verification checks that all snapshots of a repository can be restored.
 type Verification struct {
+	Reader
 	Share float64 // of the contents to read, from 0 to 1
 	Rate  Rate
 	Bar   *progress.Bar
@@ -20,9 +21,13 @@ type Verification struct {
 	Lacking func(o Object, since repository.SnapshotName)
 }
 
-// Run verifies a repository, and changes nothing. If it finds damage, it walks the snapshots again
-// to name the objects, because the findings have only the numbers of blobs.
+// Run verifies a repository, and keeps prunes away meanwhile. If it finds damage, it walks the
+// snapshots again to name the objects, because the findings have only the numbers of blobs.
 func (v *Verification) Run(ctx context.Context, repo *repository.Repository) (*repository.Findings, error) {
+	defer v.unpin(ctx)
+	if err := v.pin(ctx, repo, repository.SnapshotName{}); err != nil {
+		return nil, err
+	}
 	pace := newPacer(v.Rate)
 	repo.Pace = func(ctx context.Context, bytes int) error {
 		defer v.Bar.Add(int64(bytes))

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"ostor/cmd/internal/config"
 	"ostor/daemon"
-	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/internal/backup"
 	"ostor/internal/backup/backend"
@@ -47,6 +47,7 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 	if err := a.CheckHidden(ctx, snapshots[len(snapshots)-1], time.Time{}); err != nil {
 		return err
 	}
+	store := storeOf(args, a)
 	bar := progress.Start(out.cmd.ErrOrStderr(), "verifying", progress.Bytes)
 	out.cmd.SetOut(bar.Above(out.cmd.OutOrStdout()))
 	affected := 0
@@ -61,9 +62,8 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 	found, err := v.Run(ctx, a)
 	bar.Finish()
 	isPast := out.cmd.Flags().Changed(placeAt)
-	store := storeOf(args, a)
 	if store != nil && !isPast && (err == nil || errors.Is(err, backend.ErrArchived)) {
-		if err := discovery.RecordBackupDamage(store, a.ID(), err != nil || !found.Clean()); err != nil {
+		if err := backup.RecordDamage(store, a, err != nil || !found.Clean()); err != nil {
 			progressOf(out)(escape.Sprintf("ostor status will not know of this result: %v", err))
 		}
 	}
@@ -82,12 +82,15 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 	return fault.New(fault.Corrupt, "the backups in %s are damaged: %s", a, next)
 }
 
-// storeOf returns nil unless the arguments name the store of the backups.
+// storeOf returns nil unless the arguments name the store of the backups. The repository can then
+// keep its pins there.
 func storeOf(args []string, a *repository.Repository) fsbackend.FS {
 	fsys, err := openCluster(args)
 	if err != nil || backup.CheckStore(fsys, a) != nil {
 		return nil
 	}
+	dir, _ := config.DirArg(args) // openCluster has checked it
+	backup.UseStore(a, dir)
 	return fsys
 }
 

@@ -43,20 +43,14 @@ func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 
 // backupEvery goes on after failures, unless the first backup shows that the settings are wrong.
 func backupEvery(ctx context.Context, b *backup.Backup, out result) error {
-	var pruned time.Time
 	for worked := false; ; {
 		begun, wait := time.Now(), b.Every
 		keepSince, err := cli.ParseTime("backup-keep", b.Env.Config.BackupKeep, begun)
 		if err != nil {
 			return err
 		}
-		if !backup.PruneDue(pruned, keepSince) {
-			keepSince = time.Time{}
-		}
 		saved, err := backupOnce(ctx, b, out, keepSince)
-		if worked = worked || saved; saved && !keepSince.IsZero() {
-			pruned = begun
-		}
+		worked = worked || saved
 		switch kind := fault.KindOf(err); {
 		case err == nil || ctx.Err() != nil:
 		case !worked && (kind == fault.Denied || kind == fault.Exists || kind == fault.Invalid ||
@@ -79,6 +73,9 @@ func backupOnce(ctx context.Context, b *backup.Backup, out result, keepSince tim
 	r, err := b.RunChecked(ctx, keepSince)
 	for _, note := range r.Notes {
 		progressOf(out)(escape.Line(note))
+	}
+	if r.Pinned > 0 {
+		progressOf(out)("a running restore or verification keeps " + parse.FormatCount(r.Pinned, "old backup"))
 	}
 	if r.Snapshot == nil {
 		return false, err

@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -108,6 +109,12 @@ func (f *contentFlags) restoreFrom(a *repository.Repository, out result, at time
 	defer out.cmd.SetOut(stdout)
 	out.cmd.SetOut(bar.Above(stdout))
 	return run(&backup.Restore{Repository: a, At: at, SkipDamaged: f.skipDamaged, Bar: bar,
+		Reader: backup.Reader{Unprotected: func(err error) {
+			if !errors.Is(err, backend.ErrPast) { // a prune removes no versions
+				progressOf(out)(escape.Sprintf("a backup that removes old snapshots will not know of this restore: %v",
+					err))
+			}
+		}},
 		Changed: func(action backup.Action, o backup.Object) {
 			if f.dryRun || action == backup.Damaged {
 				_ = out.print(fields{"action": action, "object": o}, "%-7s  %s", action, o)

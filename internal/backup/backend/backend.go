@@ -66,6 +66,9 @@ type Stamp string
 var ErrArchived = fault.New(fault.Precondition, "restore the archived objects at the provider, and exclude the "+
 	"backups from lifecycle rules that move objects to GLACIER or DEEP_ARCHIVE")
 
+// ErrPast is the error of a change of the result of [AsOf].
+var ErrPast = fault.New(fault.Denied, "an earlier state cannot be changed")
+
 // Unfinished is the directory in which a killed Write can leave a file.
 const Unfinished = "partial"
 

@@ -3,6 +3,7 @@ package backend
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
 	"slices"
 	"sync"
@@ -66,7 +67,7 @@ func (v *past) Write(context.Context, string, []byte) (Stamp, error) { return ""
 func (v *past) Remove(context.Context, string) error { return v.readOnly() }
 
 func (v *past) readOnly() error {
-	return fault.New(fault.Denied, "an earlier state of %s cannot be changed", v)
+	return fmt.Errorf("%s: %w", v, ErrPast)
 }
 
 func (v *past) List(ctx context.Context, dir string) ([]File, error) {

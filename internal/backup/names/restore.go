@@ -37,6 +37,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"os"
 	"slices"
 	"time"
@@ -101,13 +102,14 @@ func FromFile(ctx context.Context, e *daemon.Env, id cluster.ServiceID, file str
 	if info, err := os.Stat(file); err == nil && info.Mode()&(os.ModeNamedPipe|os.ModeCharDevice) != 0 {
 		return nil, fault.New(fault.Invalid, "%s is a pipe or a device, which cannot be read twice: name a file", file)
 	}
-	open := func() (io.ReadCloser, error) { return os.Open(file) }
-	f, err := open()
+	f, err := os.Open(file)
 	if err != nil {
 		return nil, fault.Wrap(fault.NotFound, err, "open the backup")
 	}
+	defer f.Close() // it stays open, because a backup may remove it from its directory meanwhile
+	open := func() (io.ReadCloser, error) { return io.NopCloser(io.NewSectionReader(f, 0, math.MaxInt64)), nil }
 	h, err := nameserver.ReadBackup(f, func(_, _ []byte) error { return ctx.Err() })
-	if err = errors.Join(err, f.Close()); err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	if err := checkReplaceable(ctx, e, id); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -261,5 +262,24 @@ func TestServiceStartsDuringRestore(t *testing.T) {
 	}
 	if got := s.read(s.env); got != allNow {
 		t.Errorf("the volume has %q", got)
+	}
+}
+
+// TestFileIsPrunedDuringItsRestore removes the file after the restore has verified it.
+func TestFileIsPrunedDuringItsRestore(t *testing.T) {
+	t.Parallel()
+	s, fsys := newMemoryStore(t)
+	id := s.descriptor(s.env).Names[0]
+	files, err := filepath.Glob(filepath.Join(s.backups, "*", id.String()+".all"))
+	if err != nil || len(files) != 1 {
+		t.Fatal(files, err)
+	}
+	e := s.on(faultfs.New(fsys, 1, faultfs.Rule{Ops: faultfs.OpCreate, Name: "*.claim", Delay: 1,
+		Then: func() { _ = os.Remove(files[0]) }}))
+	if _, err := FromFile(t.Context(), e, id, files[0]); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.read(s.on(fsys)); !strings.HasPrefix(got, "then ") {
+		t.Errorf("the name servers have %q", got)
 	}
 }

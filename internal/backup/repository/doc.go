@@ -44,8 +44,8 @@
 //     Why: a backup writes only what is new. It would report success for months on top of a pack
 //     that somebody has removed.
 //
-// Only the holder of the [Lock] removes files, and adds any but a note of damage. Readers need no
-// lock: they list the packs again when one has gone.
+// Only the holder of the [Lock] removes files, and adds any but a note of damage or a [Pin]. A pin
+// keeps the snapshots of a reader. Readers without one list the packs again when one has gone.
 //
 // # Where to start reading
 //
@@ -55,7 +55,7 @@
 //
 // # Goroutines and locks
 //
-// A Lock renews itself until Release. A [Writer] writes some packs in the background until Flush.
-// Other goroutines end with the call that started them. The order of locks is packer.mu, index.mu,
-// Repository.mu.
+// A Lock and a Pin renew themselves until Release. A [Writer] writes some packs in the background
+// until Flush. Other goroutines end with the call that started them. The order of locks is
+// packer.mu, index.mu, Repository.mu.
 package repository

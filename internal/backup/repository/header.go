@@ -40,10 +40,13 @@ var (
 	ErrGone = fault.New(fault.Unavailable, "are gone, or others have replaced them: is its file system mounted?")
 )
 
+// NewID returns an id for one call of Create.
+func NewID() string { return hex.EncodeToString(random(8)) }
+
 // Create makes a repository in a backend that has none. An empty passphrase leaves it unencrypted.
 // store is the id of the store, as 16 hex digits.
-func Create(ctx context.Context, l *Lock, store, passphrase string) (repo *Repository, err error) {
-	h := header{Version: formatVersion, ID: hex.EncodeToString(random(8)), Store: store}
+func Create(ctx context.Context, l *Lock, id, store, passphrase string) (repo *Repository, err error) {
+	h := header{Version: formatVersion, ID: id, Store: store}
 	var key masterKey
 	if passphrase != "" {
 		if key, h.Key, err = newMasterKey(passphrase, h.ID+store); err != nil {
@@ -123,6 +126,15 @@ func Exists(ctx context.Context, be backend.Backend) bool {
 		files, _ := newRepository(be).list(ctx, dir)
 		return len(files) > 0
 	})
+}
+
+// ListIDs is [Repository.IDs] without a passphrase. It returns none for a backend without headers.
+func ListIDs(ctx context.Context, be backend.Backend) (ids []string, _ error) {
+	heads, err := newRepository(be).list(ctx, headerDir)
+	for _, f := range heads {
+		ids = append(ids, f.stem)
+	}
+	return slices.Compact(ids), err
 }
 
 // HasRemains reports whether a backend without a repository has some other files of one.

@@ -3,6 +3,7 @@ package repository
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -34,6 +35,12 @@ import (
 //  7. After a long gap between backups, the snapshots before the gap stay for another period.
 //
 //     Why: a clock that jumps ahead by a year would otherwise expire all of them at once.
+//
+//  8. What a running restore or verification has pinned stays (pin.go).
+//
+//  9. No pack goes unless the backend still has this repository after the packs were listed.
+//
+//     Why: no snapshot of this repository needs the packs of a disk that was mounted meanwhile.
 
 // longGap is the least time without a backup after which the clock is in doubt.
 const longGap = 48 * time.Hour
@@ -76,6 +83,9 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	if err != nil {
 		return 0, err
 	}
+	if old, err = w.unpinned(ctx, old); err != nil {
+		return 0, err
+	}
 	if len(snapshots) == 0 || len(old) == 0 && !w.health.changed { // otherwise an earlier Prune may have been killed
 		return 0, nil
 	}
@@ -96,7 +106,36 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 	if err := m.complete(); err != nil {
 		return removed, err
 	}
-	return removed, w.sweep(ctx, m, snapshots[len(snapshots)-1].files[0].serial)
+	if _, err := repo.listHeaders(ctx); err != nil {
+		return removed, err
+	}
+	pins, err := repo.readPins(ctx)
+	if err != nil || pins.reachBefore(snapshots[len(old)]) { // the next Prune removes the packs
+		return removed, err
+	}
+	rewrites, err := w.sweep(ctx, m, snapshots[len(snapshots)-1].files[0].serial)
+	if err != nil || len(pins) > 0 {
+		return removed, err
+	}
+	return removed, w.compact(ctx, rewrites, m)
+}
+
+// Pinned returns how many expired snapshots the last Prune has left to running readers.
+func (w *Writer) Pinned() int { return w.pinned }
+
+// unpinned returns the snapshots of old that are before all pins.
+func (w *Writer) unpinned(ctx context.Context, old []SnapshotName) ([]SnapshotName, error) {
+	if w.pinned = 0; len(old) == 0 {
+		return nil, nil
+	}
+	pins, err := w.repo.readPins(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(old, pins.cover); i >= 0 {
+		old, w.pinned = old[:i], len(old)-i
+	}
+	return old, nil
 }
 
 // needless returns all snapshots, and those that may go.
@@ -146,11 +185,9 @@ type group struct {
 // wasteful says when a pack is rewritten: a lower share would copy much to free little.
 func (g *group) wasteful() bool { return g.needed < g.bytes-g.bytes/10 }
 
-// sweep removes the packs that nobody needs, and rewrites the wasteful ones. newest is the serial
-// of the newest snapshot (rule 6). A rewrite needs room for its new pack first, so the rewrites
-// come last.
-func (w *Writer) sweep(ctx context.Context, m *marks, newest uint64) error {
-	var rewrites []*group
+// sweep removes the packs that nobody needs, and returns the wasteful ones. newest is the serial of
+// the newest snapshot (rule 6).
+func (w *Writer) sweep(ctx context.Context, m *marks, newest uint64) (rewrites []*group, _ error) {
 	for k := range kinds {
 		var groups []*group
 		for _, packs := range w.repo.groups(k) {
@@ -166,15 +203,28 @@ func (w *Writer) sweep(ctx context.Context, m *marks, newest uint64) error {
 			return w.removePacks(ctx, g.packs)
 		})
 		if err != nil {
-			return err
+			return nil, err
 		}
 		rewrites = append(rewrites, planRewrites(groups)...)
 	}
-	if err := w.repo.refreshPacks(ctx); err != nil {
-		return err
-	}
+	return rewrites, w.repo.refreshPacks(ctx)
+}
+
+// compact rewrites packs until a reader comes. A rewrite needs room for its new pack first, so this
+// step is the last one.
+func (w *Writer) compact(ctx context.Context, rewrites []*group, m *marks) error {
 	for _, g := range rewrites {
-		if err := w.rewrite(ctx, g.packs, m.live.Has, m); err != nil {
+		copied, err := w.copyPacks(ctx, g.packs, m.live.Has, m)
+		if err != nil {
+			return err
+		}
+		if !copied {
+			continue
+		}
+		if pins, err := w.repo.readPins(ctx); err != nil || len(pins) > 0 {
+			return err
+		}
+		if err := w.removePacks(ctx, g.packs); err != nil {
 			return err
 		}
 	}

@@ -24,6 +24,9 @@ type Repository struct {
 	// Judge returns the wrong ones among the blobs of an entry that are [Blob.Doubtful]. Only the
 	// writer of the entries knows what else they say about their contents.
 	Judge func(ctx context.Context, e *Entry) ([]Ref, error)
+	// StorePins is a directory of the store, for the pins of readers that may not write to the
+	// repository. May be nil.
+	StorePins backend.Backend
 
 	backend backend.Backend
 	headers []header    // that the passphrase opens; several if the repository was begun twice
@@ -80,6 +83,9 @@ func (r *Repository) String() string { return r.backend.String() }
 // ID returns 16 hex digits that tell this repository from others.
 func (r *Repository) ID() string { return r.headers[0].ID }
 
+// IDs returns the ids of all headers. There are several if the files of repositories were merged.
+func (r *Repository) IDs() []string { return slices.Compact(slices.Clone(r.ids)) }
+
 // Store returns the id that was given to Create.
 func (r *Repository) Store() string { return r.headers[0].Store }
 
@@ -89,17 +95,18 @@ func (r *Repository) Traffic() (read, written int64) { return r.read.Load(), r.w
 // Refresh lists the files again. It returns ErrGone if the backend has lost this repository.
 //
 // The snapshots are listed before the packs. In the other order, a backup that ends in between
-// would show a snapshot without its packs.
+// would show a snapshot without its packs. The headers come last, so that the files of a disk that
+// is mounted meanwhile do not count as those of this repository.
 func (r *Repository) Refresh(ctx context.Context) error {
-	heads, err := r.listHeaders(ctx)
-	if err != nil {
-		return err
-	}
 	snapshots, err := r.list(ctx, snapshotsDir) // before the packs that they need
 	if err != nil {
 		return err
 	}
 	if err := r.refreshPacks(ctx); err != nil {
+		return err
+	}
+	heads, err := r.listHeaders(ctx)
+	if err != nil {
 		return err
 	}
 	r.mu.Lock()

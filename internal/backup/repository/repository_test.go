@@ -260,7 +260,7 @@ func TestPassphrase(t *testing.T) {
 	ctx := t.Context()
 	l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
 	s.no(err)
-	repo, err := Create(ctx, l, testStore, "right")
+	repo, err := Create(ctx, l, NewID(), testStore, "right")
 	s.no(err)
 	w, err := repo.NewWriter(ctx, l)
 	s.no(err)
@@ -302,7 +302,7 @@ func TestMixedFiles(t *testing.T) {
 			all := map[string][]byte{}
 			for i, passphrase := range passphrases {
 				time.Sleep(5 * time.Millisecond) // serials follow the clock
-				repo, err := Create(ctx, l, testStore, passphrase)
+				repo, err := Create(ctx, l, NewID(), testStore, passphrase)
 				s.no(err)
 				w, err := repo.NewWriter(ctx, l)
 				s.no(err)

@@ -13,6 +13,14 @@ import (
 // label counts as unreadable, because the new pack would give it a label that fits. The old packs
 // go when the new ones are durable.
 func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) bool, m *marks) error {
+	if copied, err := w.copyPacks(ctx, packs, wanted, m); !copied {
+		return err
+	}
+	return w.removePacks(ctx, packs)
+}
+
+// copyPacks writes the new packs of a rewrite, and reports whether the old ones may go.
+func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) bool, m *marks) (bool, error) {
 	var refs []Ref
 	labels, size := map[Ref]label{}, 0
 	slices.SortFunc(packs, func(x, y pack) int { return cmp.Compare(x.serial, y.serial) }) // the newest copy counts
@@ -22,7 +30,7 @@ func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) boo
 			refs = append(refs, m.live.between(p.first, p.last)...)
 			continue
 		} else if err != nil {
-			return unlessDamage(err)
+			return false, unlessDamage(err)
 		}
 		for _, s := range slots {
 			if delete(labels, s.ref); wanted(s.ref) {
@@ -31,7 +39,7 @@ func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) boo
 		}
 		found, err := w.repo.allLabels(ctx, p)
 		if unlessDamage(err) != nil {
-			return err
+			return false, err
 		}
 		for _, l := range found {
 			labels[l.ref] = l
@@ -40,11 +48,11 @@ func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) boo
 	slices.Sort(refs)
 	refs = slices.Compact(refs)
 	if err := w.repo.Pace(ctx, size); err != nil {
-		return err
+		return false, err
 	}
 	data, err := w.repo.readRefs(ctx, refs, nil)
 	if err != nil {
-		return err
+		return false, err
 	}
 	var blobs []labelled
 	for i, ref := range refs {
@@ -53,13 +61,13 @@ func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) boo
 		if data[i] != nil && (!known || [blakeBytes]byte(old.hash[:]) == [blakeBytes]byte(b.hash[:])) {
 			blobs = append(blobs, b)
 		} else if m.mayNeed(ref) {
-			return nil
+			return false, nil
 		}
 	}
 	if err := w.repo.writeBlobs(ctx, blobs); err != nil {
-		return err
+		return false, err
 	}
-	return w.removePacks(ctx, packs)
+	return true, nil
 }
 
 // labelled is a blob that has its number already.

@@ -170,7 +170,7 @@ func (s *site) backup(keep int) error {
 	defer l.Release(ctx)
 	repo, err := Open(ctx, s.backend, "")
 	if errors.Is(err, ErrNone) {
-		repo, err = Create(ctx, l, testStore, "")
+		repo, err = Create(ctx, l, NewID(), testStore, "")
 	}
 	if err != nil {
 		return err

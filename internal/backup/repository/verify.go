@@ -50,7 +50,7 @@ func (f *Findings) singleNames() []Ref {
 // blobs. Of the packs with contents it reads a random share, and those that were damaged before.
 // planned gets the number of bytes that Pace will hear of.
 //
-// It takes no lock, so a backup may prune meanwhile. A blob counts as lost only after a new listing
+// Without a [Pin], a backup may prune meanwhile. So a blob counts as lost only after a new listing
 // has not helped to read it.
 func (r *Repository) Verify(ctx context.Context, share float64, planned func(bytes int64)) (*Findings, error) {
 	h, err := r.readHealth(ctx)

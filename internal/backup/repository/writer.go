@@ -26,6 +26,7 @@ type Writer struct {
 	failure   atomic.Pointer[error]
 	health    *health
 	committed bool
+	pinned    int // see Pinned
 }
 
 // packer fills the packs of one kind.

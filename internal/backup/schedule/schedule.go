@@ -12,7 +12,8 @@
 //
 //  3. Without backup-keep, snapshots are removed only from a repository that these jobs have begun.
 //
-//     Why: they would fill any disk. But another repository may have years of snapshots.
+//     Why: they would fill any disk. But another repository may have years of snapshots, and may
+//     appear at the same path at any time. So the jobs know a repository only by its id.
 //
 //  4. A repository that fails or hangs keeps no server from starting or stopping.
 //
@@ -46,7 +47,7 @@ import (
 )
 
 const (
-	defaultKeep = "7d"
+	defaultKeep = 7 * 24 * time.Hour
 	startTime   = time.Minute     // in which the services of a cluster start
 	stopTime    = 7 * time.Second // an interrupted backup saves what it has read
 )
@@ -104,15 +105,23 @@ type schedule struct {
 	log    *slog.Logger
 	begun  time.Time
 
-	ready  bool      // a backup has worked, so the backend and the passphrase stay
-	own    time.Time // of the last snapshot that this process has made
-	pruned time.Time
-	notes  []string // of the last round
+	ready bool      // a backup has worked, so the backend and the passphrase stay
+	own   time.Time // of the last snapshot that this process has made
+	notes []string  // of the last round
+
+	last atomic.Pointer[target] // of that snapshot; the job backup-verify reads it
 
 	pruneJob
 	verifyDue chan struct{} // capacity 1
 
 	snapshots atomic.Int64
+}
+
+// target is a repository, and how to open it.
+type target struct {
+	id         string
+	backend    backend.Backend
+	passphrase string
 }
 
 func newSchedule(e *daemon.Env) *schedule {
@@ -121,6 +130,9 @@ func newSchedule(e *daemon.Env) *schedule {
 		verifyDue: make(chan struct{}, 1)}
 	s.backup = backup.Backup{Env: &env, Rate: backup.RateOf(e.Config), Every: e.Config.BackupEvery, OnlyRunning: true,
 		Scheduled: true, Pruning: s.handOver}
+	if !e.Config.KeepAllBackups {
+		s.backup.DefaultKeep = defaultKeep
+	}
 	return s
 }
 
@@ -134,13 +146,16 @@ func (s *schedule) jobs() []worker.Job {
 func (s *schedule) round(ctx context.Context) (time.Duration, error) {
 	begun, every := time.Now(), s.backup.Every
 	retry := min(every, time.Minute)
-	if err := s.open(ctx); err != nil {
+	if err := s.findBackend(ctx); err != nil {
 		return retry, err
 	}
-	if wait := s.leftToOthers(); wait > 0 {
+	if wait := s.leftToOthers(ctx); wait > 0 { // this host may not have the directory
 		return wait, nil
 	}
-	keepSince, err := s.keepSince()
+	if err := s.prepare(ctx); err != nil {
+		return retry, err
+	}
+	keepSince, err := cli.ParseTime("backup-keep", s.backup.Env.Config.BackupKeep, begun)
 	if err != nil {
 		return retry, err
 	}
@@ -148,20 +163,27 @@ func (s *schedule) round(ctx context.Context) (time.Duration, error) {
 	s.tell(r.Notes...)
 	switch {
 	case r.Snapshot != nil:
-		err = s.saved(&r, keepSince, err)
+		err = s.saved(&r, err)
 		return max(every-time.Since(begun), 0), err
 	case repository.IsLocked(err): // two hosts that begin together both give way
 		return retry/4 + rand.N(retry/2), nil
 	case errors.Is(err, backup.ErrStopped) && time.Since(s.begun) < startTime:
 		return time.Second, nil
-	case fault.KindOf(err) == fault.NoSpace:
-		s.pruned = time.Time{}
+	case errors.Is(err, repository.ErrGone): // the next one may need another reading of the key
+		s.ready = false
 	}
 	return retry, err
 }
 
-// open finds the backend and its passphrase, and makes the directory of a new repository.
-func (s *schedule) open(ctx context.Context) error {
+func (s *schedule) findBackend(ctx context.Context) (err error) {
+	if !s.ready {
+		s.backup.Backend, err = backup.OpenBackend(ctx, s.backup.Env.Config)
+	}
+	return err
+}
+
+// prepare finds the passphrase, and makes the directory of a new repository.
+func (s *schedule) prepare(ctx context.Context) error {
 	if s.ready {
 		return nil
 	}
@@ -169,12 +191,6 @@ func (s *schedule) open(ctx context.Context) error {
 	key, err := passphrase.Of(c)
 	if err != nil {
 		return err
-	}
-	if b.Backend, err = backup.OpenBackend(ctx, c); err != nil {
-		return err
-	}
-	if s.leftToOthers() > 0 { // this host may not have the directory
-		return nil
 	}
 	say := func(text string) {
 		level := slog.LevelInfo
@@ -192,11 +208,14 @@ func (s *schedule) open(ctx context.Context) error {
 	return b.PrepareDir(ctx, say)
 }
 
-// leftToOthers returns how long it is the turn of the process that has made the last snapshot.
-func (s *schedule) leftToOthers() time.Duration {
+// leftToOthers returns how long it is the turn of the process that has made the last snapshot. A
+// host that sees no repository leaves the work to any other host with the same setting.
+func (s *schedule) leftToOthers(ctx context.Context) time.Duration {
+	ids, _ := repository.ListIDs(ctx, s.backup.Backend)    // the backup reports an error
 	catalogs, _ := discovery.ReadCatalogs(s.backup.Env.FS) // without them, the lock decides
 	i := slices.IndexFunc(catalogs, func(c discovery.Catalog) bool {
-		return c.Location == s.backup.Backend.String() && len(c.Snapshots) > 0
+		same := slices.Contains(ids, c.Repository) || len(ids) == 0 && c.Location == s.backup.Backend.String()
+		return same && len(c.Snapshots) > 0
 	})
 	if i < 0 || catalogs[i].Snapshots[0].Time.UnixMilli() == s.own.UnixMilli() {
 		return 0
@@ -209,32 +228,14 @@ func (s *schedule) leftToOthers() time.Duration {
 	return 0
 }
 
-// keepSince returns zero if this backup should remove nothing.
-func (s *schedule) keepSince() (since time.Time, err error) {
-	c := &s.backup.Env.Config
-	keep := c.BackupKeep
-	if keep == "" && !c.KeepAllBackups {
-		if own, err := s.backup.IsScheduled(); err != nil || !own {
-			return since, err
-		}
-		keep = defaultKeep
-	}
-	if since, err = cli.ParseTime("backup-keep", keep, time.Now()); err != nil || !backup.PruneDue(s.pruned, since) {
-		return time.Time{}, err
-	}
-	return since, nil
-}
-
 // saved follows a backup that has made a snapshot.
-func (s *schedule) saved(r *backup.Report, keepSince time.Time, err error) error {
-	if !s.ready {
-		s.announce()
+func (s *schedule) saved(r *backup.Report, err error) error {
+	if last := s.last.Swap(&target{r.Repository, s.backup.Backend, s.backup.Passphrase}); last == nil ||
+		last.id != r.Repository {
+		s.announce(r)
 	}
 	s.ready, s.own = true, r.Snapshot.Name.Time
 	s.snapshots.Add(1)
-	if !keepSince.IsZero() {
-		s.pruned = time.Now()
-	}
 	s.log.Debug("backup finished", "snapshot", r.Snapshot.Name.String(), logkey.Bytes, r.Written)
 	pause.Wake(s.verifyDue)
 	if err == nil && r.Snapshot.Lost > 0 {
@@ -244,11 +245,11 @@ func (s *schedule) saved(r *backup.Report, keepSince time.Time, err error) error
 	return err
 }
 
-// announce says once what an operator may not expect.
-func (s *schedule) announce() {
+// announce says once for each repository what an operator may not expect.
+func (s *schedule) announce(r *backup.Report) {
 	c := &s.backup.Env.Config
 	s.log.Info("this host makes the backups", "every", parse.FormatDuration(c.BackupEvery))
-	if own, _ := s.backup.IsScheduled(); !own && c.BackupKeep == "" && !c.KeepAllBackups {
+	if r.KeepsAll && !c.KeepAllBackups {
 		s.log.Warn("all snapshots stay", "advice", "set backup-keep to an age such as 30d, or to never")
 	}
 	if s.backup.Passphrase == "" {

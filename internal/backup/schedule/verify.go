@@ -25,12 +25,13 @@ const (
 func (s *schedule) verifyJob() worker.Job {
 	var read atomic.Int64
 	run := func(ctx context.Context) (time.Duration, error) {
-		state, err := discovery.ReadBackups(s.backup.Env.FS)
-		if err != nil || time.Since(state.Verified).Abs() < verifyEvery {
+		t := s.last.Load()
+		verified, err := discovery.LastVerification(s.backup.Env.FS, t.id)
+		if err != nil || time.Since(verified).Abs() < verifyEvery {
 			return worker.Idle, err
 		}
-		repo, err := repository.Open(ctx, s.backup.Backend, s.backup.Passphrase)
-		if err != nil {
+		repo, err := repository.Open(ctx, t.backend, t.passphrase)
+		if err != nil || repo.ID() != t.id { // the next backup looks at the one that has replaced it
 			return worker.Idle, err
 		}
 		err = s.verify(ctx, repo)
@@ -53,7 +54,7 @@ func (s *schedule) verify(ctx context.Context, repo *repository.Repository) erro
 	if err != nil {
 		return err
 	}
-	if err := discovery.RecordBackupDamage(store, repo.ID(), !found.Clean()); err != nil {
+	if err := backup.RecordDamage(store, repo, !found.Clean()); err != nil {
 		return err
 	}
 	if !found.Clean() && repo.Note(ctx, found) != nil {
@@ -61,7 +62,7 @@ func (s *schedule) verify(ctx context.Context, repo *repository.Repository) erro
 			return err
 		}
 	}
-	if err := discovery.RecordVerification(store, time.Now()); err != nil {
+	if err := discovery.RecordVerificationOf(store, repo.ID(), time.Now()); err != nil {
 		return err
 	}
 	if !found.Clean() {

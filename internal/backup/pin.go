@@ -1,0 +1,82 @@
+package backup
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+
+	"ostor/discovery"
+	"ostor/internal/backup/backend"
+	"ostor/internal/backup/repository"
+	"ostor/internal/fault"
+)
+
+// Reader keeps prunes away from the snapshots that a restore or a verification uses.
+type Reader struct {
+	// Unprotected hears why that is not possible, as in a read-only repository. The work goes on.
+	// May be nil.
+	Unprotected func(error)
+
+	pins []*repository.Pin
+}
+
+// UseStore lets a repository keep pins in the directory of its store, and find them there.
+func UseStore(repo *repository.Repository, storeDir string) {
+	repo.StorePins = backend.Dir(filepath.Join(storeDir, discovery.BackupsDir))
+}
+
+// pin protects a snapshot and all later ones until unpin, and lists the repository again.
+func (r *Reader) pin(ctx context.Context, repo *repository.Repository, from repository.SnapshotName) error {
+	if pin, err := repo.Pin(ctx, from); err == nil {
+		r.pins = append(r.pins, pin)
+	} else if r.Unprotected != nil && ctx.Err() == nil {
+		r.Unprotected(err)
+		r.Unprotected = nil // once is enough
+	}
+	return repo.Refresh(ctx)
+}
+
+func (r *Reader) unpin(ctx context.Context) {
+	for _, pin := range r.pins {
+		pin.Release(ctx)
+	}
+	r.pins = nil
+}
+
+// pinNewest returns the newest snapshot up to At, which stays until unpin.
+func (r *Restore) pinNewest(ctx context.Context) (none repository.SnapshotName, _ error) {
+	snapshots, err := r.snapshots(ctx)
+	if err != nil {
+		return none, err
+	}
+	if err := r.pin(ctx, r.Repository, snapshots[0]); err != nil {
+		return none, err
+	}
+	if snapshots, err = r.snapshots(ctx); err != nil { // the same one, or a newer one
+		return none, err
+	}
+	return snapshots[0], nil
+}
+
+// pinAll returns the snapshots up to At, the newest first. They stay until unpin.
+func (r *Restore) pinAll(ctx context.Context) ([]repository.SnapshotName, error) {
+	if err := r.pin(ctx, r.Repository, repository.SnapshotName{}); err != nil {
+		return nil, err
+	}
+	return r.snapshots(ctx)
+}
+
+// explain is explainDamage, unless the snapshot is not damaged but gone. That can happen to a
+// restore that could not pin it.
+func (r *Restore) explain(ctx context.Context, name repository.SnapshotName, err error) error {
+	if fault.KindOf(err) != fault.Corrupt {
+		return err
+	}
+	left, listing := r.Repository.ListSnapshots(ctx)
+	if listing != nil || len(left) == 0 ||
+		slices.ContainsFunc(left, func(n repository.SnapshotName) bool { return n.ID <= name.ID }) {
+		return explainDamage(err)
+	}
+	return fault.New(fault.Unavailable, "a backup has removed the snapshot of %s while it was read. Nothing was "+
+		"restored: pause the backups, or give the restore the right to write to %s", name, r.Repository)
+}

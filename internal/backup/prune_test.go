@@ -1,0 +1,195 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"ostor/internal/backup/backend"
+	"ostor/internal/backup/repository"
+	"ostor/internal/cli/progress"
+	"ostor/internal/fault"
+)
+
+// mountPoint is a path at which a test shows one disk after the other.
+type mountPoint string
+
+func (m mountPoint) mount(disk string) {
+	_ = os.Remove(string(m))
+	must(0, os.Symlink(disk, string(m)))
+}
+
+func countSnapshots(t *testing.T, disk string) int {
+	return len(must(repository.Open(t.Context(), backend.Dir(disk), "")).Snapshots())
+}
+
+// withOldDisk returns a store whose scheduled backups keep only the last snapshot, and a disk with
+// three snapshots that a command has made.
+func withOldDisk(t *testing.T) (s *store, at mountPoint, old string) {
+	t.Parallel()
+	s = serve(t, t.TempDir())
+	s.do("PUT bucket", "")
+	for range 3 {
+		s.backup()
+	}
+	old, at = s.Backend.String(), mountPoint(filepath.Join(t.TempDir(), "backup"))
+	s.Backup = Backup{Env: s.Env, Backend: backend.Dir(at), Rate: Unlimited, OnlyRunning: true, Scheduled: true,
+		DefaultKeep: time.Nanosecond}
+	return s, at, old
+}
+
+// backUpTwice makes two snapshots. One more run may fail, because it finds another repository.
+func (s *store) backUpTwice() (last Report) {
+	if _, err := s.Backup.Run(s.Context(), time.Time{}); errors.Is(err, repository.ErrGone) {
+		s.backup()
+	} else if err != nil {
+		s.Fatal(err)
+	}
+	return s.backup()
+}
+
+func TestDefaultKeepBelongsToTheRepository(t *testing.T) {
+	s, at, old := withOldDisk(t)
+	below := t.TempDir()
+	at.mount(below)
+	if r := s.backUpTwice(); r.KeepsAll || countSnapshots(t, below) != 1 {
+		t.Errorf("the repository that the schedule has begun has %d snapshots", countSnapshots(t, below))
+	}
+	// The same path has the other repository, which a link alone would not show.
+	hidden := filepath.Join(t.TempDir(), "hidden")
+	must(0, errors.Join(os.Rename(below, hidden), os.Rename(old, below)))
+	if r := s.backUpTwice(); !r.KeepsAll || countSnapshots(t, below) != 5 {
+		t.Errorf("the disk that was mounted late has %d of 5 snapshots", countSnapshots(t, below))
+	}
+	at.mount(hidden)
+	if s.backUpTwice(); countSnapshots(t, hidden) != 1 {
+		t.Errorf("after a move, the schedule's repository has %d snapshots", countSnapshots(t, hidden))
+	}
+	must(0, os.CopyFS(hidden, os.DirFS(below)))
+	if r := s.backUpTwice(); !r.KeepsAll || countSnapshots(t, hidden) != 8 {
+		t.Errorf("the merged repositories have %d of 8 snapshots", countSnapshots(t, hidden))
+	}
+}
+
+func TestRecordOfAPathPrunesNothing(t *testing.T) {
+	s, at, old := withOldDisk(t)
+	at.mount(old)
+	must(0, record(s.Env.FS, begunAtPrefix, placeID(s.Backend))) // as 0.4.0 does
+	if s.backUpTwice(); countSnapshots(t, old) != 5 {
+		t.Errorf("%d of 5 snapshots are left", countSnapshots(t, old))
+	}
+	if left := must(records(s.Env.FS, begunAtPrefix)); len(left) > 0 {
+		t.Errorf("a host with 0.4.0 would still prune %q", left)
+	}
+}
+
+func TestRefusedRepositoryIsForgotten(t *testing.T) {
+	s, at, old := withOldDisk(t)
+	other := serve(t, t.TempDir())
+	other.backup()
+	at.mount(other.Backend.String())
+	s.refuses("another store")
+	at.mount(old)
+	s.backUpTwice()
+}
+
+// reading calls a function before the first read of a content. It can be read-only.
+type reading struct {
+	backend.Backend
+	first    func()
+	readOnly bool
+}
+
+func (be reading) ReadAt(ctx context.Context, name string, p []byte, offset int64) error {
+	if strings.HasPrefix(name, "contents/") {
+		be.first()
+	}
+	return be.Backend.ReadAt(ctx, name, p, offset)
+}
+
+func (be reading) Write(ctx context.Context, name string, data []byte) (backend.Stamp, error) {
+	if be.readOnly {
+		return "", fault.New(fault.Denied, "read-only")
+	}
+	return be.Backend.Write(ctx, name, data)
+}
+
+// TestPruneBesideAReader replaces all objects and prunes all old snapshots while a reader works.
+func TestPruneBesideAReader(t *testing.T) {
+	t.Parallel()
+	s := serve(t, t.TempDir())
+	s.do("PUT bucket", "")
+	version := 0
+	replace := func() Report {
+		version++
+		s.do("PUT bucket/a", padded(version))
+		return must(s.Backup.Run(t.Context(), time.Now()))
+	}
+	bucket := func(from string) func(*Restore) error {
+		return func(r *Restore) error {
+			as, want := fmt.Sprint("copy", version), padded(version)
+			_, err := r.Bucket(t.Context(), s.Env, Part{From: Path{Bucket: from}, As: Path{Bucket: as}})
+			s.has(map[string]string{as + "/a": want})
+			s.do("DELETE "+as+"/a", "")
+			return err
+		}
+	}
+	whole := func(r *Restore) error {
+		_, err := r.Store(t.Context(), NewStore{Dir: t.TempDir(), Config: newHost(t), Log: quiet, Names: 1})
+		return err
+	}
+	verify := func(r *Restore) error {
+		v := Verification{Share: 1, Rate: Unlimited, Bar: &progress.Bar{}}
+		UseStore(r.Repository, s.Env.Path)
+		_, err := v.Run(t.Context(), r.Repository)
+		return err
+	}
+	deleted := func(r *Restore) error {
+		s.do("PUT gone", "")
+		s.do("PUT gone/a", padded(version))
+		s.backup()
+		s.do("DELETE gone/a", "")
+		s.do("DELETE gone", "")
+		s.backup()
+		return bucket("gone")(r)
+	}
+	for _, c := range []struct {
+		name     string
+		read     func(*Restore) error
+		readOnly bool
+	}{
+		{"bucket", bucket("bucket"), false}, {"bucket with a read-only repository", bucket("bucket"), true},
+		{"deleted bucket", deleted, false}, {"store", whole, false},
+		{"verification", verify, false}, {"verification of a read-only repository", verify, true},
+	} {
+		replace()
+		var beside Report
+		r := restoreOf(t, reading{s.Backend, sync.OnceFunc(func() { beside = replace() }), c.readOnly}, "")
+		r.Unprotected = func(err error) { t.Errorf("%s: %v", c.name, err) }
+		if err := c.read(r); err != nil || beside.Removed > 0 || beside.Pinned == 0 {
+			t.Errorf("%s: %v; the prune has removed %d snapshots, and left %d", c.name, err, beside.Removed,
+				beside.Pinned)
+		}
+		if after := replace(); after.Pinned > 0 || countSnapshots(t, s.Backend.String()) != 1 {
+			t.Errorf("%s: afterwards, a prune leaves old snapshots", c.name)
+		}
+	}
+
+	// Without a store, a read-only repository has no place for a pin.
+	warned := false
+	r := restoreOf(t, reading{s.Backend, func() {}, true}, "")
+	r.Unprotected = func(error) { warned = true }
+	if err := whole(r); err != nil || !warned {
+		t.Errorf("read-only: %v, warned: %v", err, warned)
+	}
+	err := whole(restoreOf(t, reading{s.Backend, sync.OnceFunc(func() { replace() }), true}, ""))
+	if err == nil || !strings.Contains(err.Error(), "a backup has removed the snapshot") {
+		t.Errorf("read-only beside a prune: %v", err)
+	}
+}

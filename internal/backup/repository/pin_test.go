@@ -1,0 +1,165 @@
+package repository
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ostor/internal/backup/backend"
+)
+
+// history makes some snapshots whose packs a prune would remove and rewrite.
+func (s *site) history(snapshots int) {
+	for range snapshots {
+		s.churn(12, 20)
+		s.no(s.backup(-1))
+	}
+}
+
+// watched calls a function before each request.
+type watched struct {
+	backend.Backend
+	before func()
+}
+
+func (w watched) Write(ctx context.Context, name string, data []byte) (backend.Stamp, error) {
+	w.before()
+	return w.Backend.Write(ctx, name, data)
+}
+
+func (w watched) Remove(ctx context.Context, name string) error {
+	w.before()
+	return w.Backend.Remove(ctx, name)
+}
+
+func (w watched) List(ctx context.Context, dir string) ([]backend.File, error) {
+	w.before()
+	return w.Backend.List(ctx, dir)
+}
+
+// pruneAll prunes all that may go, and calls do before its nth request. It reports whether it has
+// sent so many.
+func (s *site) pruneAll(n int, do func()) (reached bool, _ error) {
+	ctx := s.Context()
+	l, err := TakeLock(ctx, s.backend, 1, s.local, func(error) {})
+	s.no(err)
+	defer l.Release(ctx)
+	repo := s.open()
+	w, err := repo.NewWriter(ctx, l)
+	s.no(err)
+	turn := make(chan struct{}, 1)
+	repo.backend = watched{s.backend, func() {
+		turn <- struct{}{}
+		defer func() { <-turn }()
+		if n--; n == 0 {
+			do()
+		}
+	}}
+	_, err = w.Prune(ctx, time.Now())
+	return n <= 0, err
+}
+
+// TestPinAtEachStepOfAPrune lets a reader begin while a prune runs. Whichever snapshot it has read
+// by then, it can restore it afterwards.
+func TestPinAtEachStepOfAPrune(t *testing.T) {
+	first := newSite(t)
+	first.history(4)
+	for n, reached := 1, true; reached; n++ {
+		s := first.clone()
+		var reader *Repository
+		var snap *Snapshot
+		var pin *Pin
+		var err error
+		reached, err = s.pruneAll(n, func() {
+			reader = s.open()
+			pin = must(reader.Pin(s.Context(), reader.Snapshots()[0]))
+			s.no(reader.Refresh(s.Context()))
+			snap, _ = reader.Snapshot(s.Context(), reader.Snapshots()[0])
+		})
+		if s.no(err); !reached {
+			break
+		}
+		pin.Release(s.Context())
+		if snap == nil { // it was removed just then
+			continue
+		}
+		got := state{}
+		s.no(reader.Below(s.Context(), snap.Files, nil).Each(func(e *Entry) error {
+			blobs, err := reader.Read(s.Context(), e.Blobs, nil)
+			got[string(e.Key)] = string(blobs[0])
+			return err
+		}))
+		if !maps.Equal(got, s.states[snap.Changed]) {
+			t.Fatalf("a reader that began at request %d has lost contents of snapshot %d", n, snap.Changed)
+		}
+	}
+}
+
+func TestPinKeepsOnlyWhatItsReaderNeeds(t *testing.T) {
+	s := newSite(t)
+	s.history(4)
+	reader := s.open()
+	names := reader.Snapshots()
+	pin := must(reader.Pin(s.Context(), names[2]))
+	before, _ := s.below(contents.dir())
+	s.no(s.backup(0))
+	if left := s.open().Snapshots(); len(left) != 3 || !left[0].is(names[2]) || !s.restores(reader, names[2:]) {
+		t.Errorf("the snapshots %v are left, want those from %v on", left, names[2])
+	}
+	after, _ := s.below(contents.dir())
+	if slices.ContainsFunc(after, func(name string) bool { return !slices.Contains(before, name) }) {
+		t.Error("packs were rewritten under a reader")
+	}
+	pin.Release(s.Context())
+	s.no(s.backup(0))
+	if files, _ := s.below(locksDir); len(s.open().Snapshots()) != 1 || len(files) > 0 {
+		t.Errorf("after the release, %v and the files %q are left", s.open().Snapshots(), files)
+	}
+	s.whole("in the end")
+}
+
+func TestPinLastsAsLongAsItsReader(t *testing.T) {
+	s := newSite(t)
+	synctest.Test(t, func(t *testing.T) {
+		s.T = t
+		s.history(1)
+		repo := s.open()
+		pin := must(repo.Pin(t.Context(), SnapshotName{}))
+		time.Sleep(time.Hour)
+		synctest.Wait()
+		if files, _ := s.below(pinPrefix); len(files) != 2 || len(must(repo.readPins(t.Context()))) == 0 {
+			t.Errorf("after an hour, the pin does not count or has other than two files: %q", files)
+		}
+		pin.stop() // as by a kill
+		time.Sleep(staleAfter)
+		pins := must(repo.readPins(t.Context()))
+		if files, _ := s.below(pinPrefix); len(pins) > 0 || len(files) > 0 {
+			t.Errorf("the pin of a killed reader still counts, or has the files %q", files)
+		}
+	})
+}
+
+// TestOtherDiskAtEachStepOfAPrune mounts another repository of the store while a prune runs.
+func TestOtherDiskAtEachStepOfAPrune(t *testing.T) {
+	first := newSite(t)
+	other := first.clone()
+	other.history(3)
+	first.history(4)
+	for n, reached := 1, true; reached; n++ {
+		s := first.clone()
+		reached, _ = s.pruneAll(n, func() {
+			s.backend.mu.Lock()
+			defer s.backend.mu.Unlock()
+			s.backend.files = maps.Clone(other.backend.files)
+		})
+		for name := range other.backend.files {
+			if _, ok := s.backend.files[name]; reached && !ok && !strings.HasPrefix(name, locksDir) {
+				t.Fatalf("after a mount at request %d, the prune has removed %s", n, name)
+			}
+		}
+	}
+}
