@@ -13,7 +13,7 @@ import (
 )
 
 // Handlers here only read and show locks. Name servers enforce them, in the transaction that
-// removes a version or changes its retention.
+// removes a version, or changes its retention or its key.
 
 // lockedBucket returns an error unless the bucket of the request has object lock.
 func (c *call) lockedBucket() error {
@@ -179,6 +179,9 @@ func (g *Gateway) putObjectLockConfiguration(c *call) error {
 			return s3.ErrInvalidBucketState.With(
 				"Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration")
 		}
+		if err := c.checkNotDoomed(b); err != nil {
+			return err
+		}
 		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrLock, bucketconf.EncodeLock(d))
 		return nil
 	})
@@ -186,6 +189,18 @@ func (g *Gateway) putObjectLockConfiguration(c *call) error {
 		return err
 	}
 	return c.replyEmpty(http.StatusOK)
+}
+
+// checkNotDoomed refuses the first lock configuration of a bucket that the operator is deleting.
+func (c *call) checkNotDoomed(b *cluster.Bucket) error {
+	if attr(b.Attrs, cluster.AttrLock) != nil {
+		return nil
+	}
+	doomed, err := c.g.intents.IsDoomed(c.r.Context(), b.ID)
+	if doomed {
+		return s3.ErrOperationAborted.With("The operator is deleting this bucket with all its objects.")
+	}
+	return err
 }
 
 // getObjectLockConfiguration answers GetObjectLockConfiguration.

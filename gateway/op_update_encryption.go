@@ -7,8 +7,10 @@ import (
 
 	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/objectkey"
+	"ostor/gateway/s3"
 	"ostor/gateway/sse"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // objectEncryption is the document of UpdateObjectEncryption.
@@ -45,6 +47,10 @@ func (g *Gateway) updateObjectEncryption(c *call) error {
 		return invalidRequest("The UpdateObjectEncryption operation doesn't support source objects with the " +
 			"encryption type DSSE-KMS or SSE-C." + only)
 	}
+	// The name server decides, because a lock may come meanwhile. But one of 0.4.0 does not look.
+	if err := cluster.CheckRemoval(e.Attrs, g.clock(), false); err != nil {
+		return keyOfLocked(err)
+	}
 	how, err := c.encryptionOf(c.bkt.ID, &e, &objectkey.ObjectHeaders)
 	if err != nil {
 		return err
@@ -64,9 +70,18 @@ func (g *Gateway) updateObjectEncryption(c *call) error {
 		Set:           []cluster.Attribute{{ID: cluster.AttrSSE, Value: changed.Encode()}},
 	})
 	if err != nil { // the object may have been replaced
-		return missingKey(err, false)
+		return missingKey(keyOfLocked(err), false)
 	}
 	return c.replyEmpty(http.StatusOK)
+}
+
+// keyOfLocked explains the refusal to give a protected version another key.
+func keyOfLocked(err error) error {
+	if fault.KindOf(err) != fault.Denied {
+		return err
+	}
+	return s3.ErrAccessDenied.With("The encryption of this object cannot be updated, because Object Lock protects " +
+		"it. Remove its legal hold or its governance retention first, or wait until its retention ends.")
 }
 
 // askedKMSKey returns the key that the document names. It returns Amazon's errors.

@@ -260,7 +260,7 @@ func (s *Server) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) 
 		if e, err = table.DecodeEntry(raw, r.Key, table.DetailAll); err != nil {
 			return err
 		}
-		if err := cluster.CheckRetention(e.Attrs, set, table.FromMillis(s.now()), r.Bypass); err != nil {
+		if err := cluster.CheckUpdate(e.Attrs, set, table.FromMillis(s.now()), r.Bypass); err != nil {
 			return err
 		}
 		e.Attrs, e.Latest = mergeAttrs(e.Attrs, set), current

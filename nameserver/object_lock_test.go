@@ -76,10 +76,17 @@ func TestObjectLock(t *testing.T) {
 	update("compliance, none", complied, true, fault.Denied, cluster.Attribute{ID: cluster.AttrRetention})
 	update("malformed", held, true, fault.Invalid, cluster.Attribute{ID: cluster.AttrRetention, Value: []byte("x")})
 	update("tags of a locked version", complied, false, ok, cluster.Attribute{ID: cluster.AttrTags, Value: []byte("x")})
+	otherKey := cluster.Attribute{ID: cluster.AttrSSE, Value: []byte("x")}
+	update("key under governance", governed, true, fault.Denied, otherKey)
+	update("key under compliance", complied, true, fault.Denied, otherKey)
+	update("no key under compliance", complied, true, fault.Denied, cluster.Attribute{ID: cluster.AttrSSE})
+	update("key together with the end of a hold", held, true, fault.Denied, hold(false), otherKey)
 	update("hold off", held, false, ok, hold(false))
+	update("key without legal hold", held, false, ok, otherKey)
 	remove("without legal hold", held, false, ok)
 	remove("bypassed", governed, true, ok)
 	s.clock.Advance(2 * day)
+	update("key after the retention", complied, false, ok, otherKey)
 	update("after the retention", complied, false, ok, cluster.Attribute{ID: cluster.AttrRetention})
 	remove("after the retention", complied, false, ok)
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"ostor/internal/base/hold"
@@ -19,7 +20,8 @@ import (
 // It returns fault.NotEmpty when the bucket has objects, and fault.NoBucket when the bucket was
 // deleted, even when another one has its name now. After any other error, the bucket is unchanged
 // or a [Finisher] opens it again, with all its uploads. A forced deletion is finished instead, and
-// the error is fault.Unavailable.
+// the error is fault.Unavailable. It returns fault.Denied for a forced deletion if the bucket has
+// got object lock since b was read.
 //
 // A request that is held for longer than [AttemptTimeout] makes another attempt.
 func (j *Journal) DeleteBucket(ctx context.Context, b cluster.Bucket, force bool) error {
@@ -59,7 +61,15 @@ func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force 
 	if err != nil {
 		return false, err
 	}
-	err = j.remove(limited, b, force)
+	if force && !hasLock(&b) {
+		if b, err = j.stillUnlocked(limited, b); errors.Is(err, errLockedMeanwhile) {
+			j.end(ctx, r)
+			return false, err
+		}
+	}
+	if err == nil {
+		err = j.remove(limited, b, force)
+	}
 	deleted := err == nil || fault.KindOf(err) == fault.NoBucket
 	if !deleted {
 		if force { // not a refusal, whatever the cause is
@@ -89,6 +99,42 @@ func (j *Journal) attempt(ctx, limited context.Context, b cluster.Bucket, force 
 	}
 	j.end(ctx, r)
 	return false, err
+}
+
+var errLockedMeanwhile = fault.New(fault.Denied, "the bucket has just got object lock, so nothing was deleted")
+
+func hasLock(b *cluster.Bucket) bool { return cluster.GetAttribute(b.Attrs, cluster.AttrLock) != nil }
+
+// stillUnlocked gives a bucket without object lock a new epoch. So a request that has asked
+// [Journal.IsDoomed] too early must ask again (invariant 5). After an error it returns b.
+func (j *Journal) stillUnlocked(ctx context.Context, b cluster.Bucket) (cluster.Bucket, error) {
+	assigned, err := j.topology.NameServerOfBucket(b.Name)
+	if err != nil {
+		return b, err
+	}
+	for range maxTries {
+		now, err := readBucket(ctx, assigned, b.Name, b.ID)
+		if err != nil {
+			return b, err
+		}
+		if hasLock(&now) {
+			return b, errLockedMeanwhile
+		}
+		if now, err = assigned.UpdateBucket(ctx, now); err == nil {
+			return now, nil
+		}
+		if fault.KindOf(err) != fault.Stale {
+			return b, err
+		}
+	}
+	return b, errConflict(b.Name)
+}
+
+// IsDoomed reports whether a forced deletion of a bucket has begun. Such a bucket must not get
+// object lock. Call it after reading the record that is to be changed.
+func (j *Journal) IsDoomed(ctx context.Context, id cluster.BucketID) (bool, error) {
+	attempts, _, err := j.list(ctx, (&record{Bucket: id}).recordName(), "")
+	return slices.ContainsFunc(attempts, func(r listedRecord) bool { return r.Forced }), err
 }
 
 // checkEmpty returns fault.NotEmpty when it finds a version in the bucket. It only reads, so the

@@ -24,6 +24,8 @@
 //     held or sealed.
 //  3. The holds of an epoch are removed only after the bucket's record had a later epoch.
 //  4. Without force, nothing is destroyed before the bucket's record is removed.
+//  5. A bucket gets no object lock once a forced deletion has begun, which may take long. It would
+//     promise a protection that the deletion then breaks.
 //
 // By 2 and 3, a slow gateway that does not know that another one took over does no harm: its next
 // steps are refused with fault.Stale, or change nothing. Taking over only avoids double work.

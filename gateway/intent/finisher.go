@@ -81,7 +81,7 @@ func (f *Finisher) Pass(ctx context.Context) (left int, err error) {
 	var errs []error
 	for after, first := "", true; first || after != ""; first = false {
 		var page []listedRecord
-		if page, after, err = f.journal.list(ctx, after); err != nil {
+		if page, after, err = f.journal.list(ctx, bucketPrefix, after); err != nil {
 			return left, errors.Join(append(errs, err)...)
 		}
 		for _, r := range page {

@@ -74,14 +74,14 @@ func (j *Journal) end(ctx context.Context, r storedRecord) {
 	}
 }
 
-// list returns one page of the records after a name, and the name to continue after, "" at the end.
-// It logs records that it cannot read, and leaves them out.
-func (j *Journal) list(ctx context.Context, after string) (all []listedRecord, next string, err error) {
+// list returns one page of the records with a prefix after a name, and the name to continue after,
+// "" at the end. It logs records that it cannot read, and leaves them out.
+func (j *Journal) list(ctx context.Context, prefix, after string) (all []listedRecord, next string, err error) {
 	ns, err := j.topology.NameServerOfRecord(directory)
 	if err != nil {
 		return nil, "", err
 	}
-	page, more, err := ns.ListRecords(ctx, bucketPrefix, after, 0)
+	page, more, err := ns.ListRecords(ctx, prefix, after, 0)
 	if err != nil {
 		return nil, "", fmt.Errorf("intent: list unfinished operations: %w", err)
 	}

@@ -1,9 +1,18 @@
 package s3
 
 import (
+	"context"
+	"net/http/httptest"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"ostor/gateway"
+	"ostor/gateway/intent"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // TestDefaultRetention checks how long the default retention of a bucket keeps objects, copies and
@@ -35,4 +44,127 @@ func TestDefaultRetention(t *testing.T) {
 			t.Errorf("%s has the retention mode %q, want COMPLIANCE", key, mode)
 		}
 	}
+}
+
+// interposed is a topology whose name servers call before ahead of some changes.
+type interposed struct {
+	cluster.Topology
+	before func(call string) error
+}
+
+func (t interposed) KeysFor(b cluster.BucketID, key string) (cluster.Keys, error) {
+	keys, err := t.Topology.KeysFor(b, key)
+	return interposedKeys{keys, t.before}, err
+}
+
+func (t interposed) NameServerOfRecord(name string) (cluster.NameServer, error) {
+	ns, err := t.Topology.NameServerOfRecord(name)
+	return interposedNames{ns, t.before}, err
+}
+
+func (t interposed) EachNameServer(f func(cluster.NameServer) error) error {
+	return t.Topology.EachNameServer(func(ns cluster.NameServer) error { return f(interposedNames{ns, t.before}) })
+}
+
+type interposedKeys struct {
+	cluster.Keys
+	before func(call string) error
+}
+
+func (k interposedKeys) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) (cluster.Entry, error) {
+	if err := k.before("UpdateEntry"); err != nil {
+		return cluster.Entry{}, err
+	}
+	return k.Keys.UpdateEntry(ctx, r)
+}
+
+type interposedNames struct {
+	cluster.NameServer
+	before func(call string) error
+}
+
+func (n interposedNames) ApplyRecords(ctx context.Context, changes []cluster.RecordChange) error {
+	if err := n.before("ApplyRecords"); err != nil {
+		return err
+	}
+	return n.NameServer.ApplyRecords(ctx, changes)
+}
+
+func (n interposedNames) SealBucket(ctx context.Context, id cluster.BucketID, epoch cluster.Epoch, force bool) error {
+	if err := n.before("SealBucket"); err != nil {
+		return err
+	}
+	return n.NameServer.SealBucket(ctx, id, epoch, force)
+}
+
+// TestLockDuringChangeOfKey locks a version after the gateway has looked at it. Later the gateway
+// must refuse by itself, because a name server of 0.4.0 does not.
+func TestLockDuringChangeOfKey(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, 1)
+	s.want(200, "", ask{method: "PUT", target: "/box", header: []string{"X-Amz-Bucket-Object-Lock-Enabled: true"}})
+	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x",
+		header: []string{"X-Amz-Server-Side-Encryption: AES256"}})
+	var updates atomic.Int32
+	gw, err := gateway.New(gateway.Options{Accounts: s.accounts, KMS: s.kms,
+		Topology: interposed{s.topology, func(string) error {
+			updates.Add(1)
+			s.want(200, "", ask{method: "PUT", target: "/box/k?legal-hold",
+				body: "<LegalHold><Status>ON</Status></LegalHold>"})
+			return nil
+		}}})
+	s.must(err)
+	slow := *s
+	slow.server = httptest.NewServer(gw)
+	defer slow.server.Close()
+	for range 2 {
+		slow.want(403, "AccessDenied", ask{method: "PUT", target: "/box/k?encryption", body: "<ObjectEncryption>" +
+			"<SSE-KMS><KMSKeyArn>arn:aws:kms:us-east-1:0:key/s3</KMSKeyArn></SSE-KMS></ObjectEncryption>"})
+	}
+	how := s.want(200, "", ask{method: "GET", target: "/box/k"}).header.Get("X-Amz-Server-Side-Encryption")
+	if how != "AES256" || updates.Load() != 1 {
+		t.Errorf("the object has %s after %d calls of the name server, want AES256 after one", how, updates.Load())
+	}
+}
+
+// TestLockDuringForcedDeletion lets the owner turn on object lock while the operator deletes the
+// bucket. Only one of them may succeed.
+func TestLockDuringForcedDeletion(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, 1)
+	s.bucket("box")
+	s.want(200, "", ask{method: "PUT", target: "/box?versioning", body: versioningXML("Enabled")})
+	s.bucket("late")
+	s.want(200, "", ask{method: "PUT", target: "/late?versioning", body: versioningXML("Enabled")})
+	lock := func(bucket string) ask {
+		return ask{method: "PUT", target: "/" + bucket + "?object-lock",
+			body: "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"}
+	}
+	remove := func(bucket string, before func(call string) error) error {
+		ns, err := s.topology.NameServerOfBucket(bucket)
+		s.must(err)
+		b, err := ns.GetBucket(t.Context(), bucket)
+		s.must(err)
+		return intent.New(interposed{s.topology, before}, nil).DeleteBucket(t.Context(), b, true)
+	}
+
+	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "x"})
+	lockFirst := sync.OnceFunc(func() { s.want(200, "", lock("box")) })
+	if err := remove("box", func(string) error { lockFirst(); return nil }); fault.KindOf(err) != fault.Denied {
+		t.Errorf("the deletion of a bucket that has got object lock: %v", err)
+	}
+
+	err := remove("late", func(call string) error {
+		if call == "SealBucket" {
+			return fault.Unavailable
+		}
+		return nil
+	})
+	if fault.KindOf(err) != fault.Unavailable {
+		t.Errorf("the interrupted deletion: %v", err)
+	}
+	s.want(409, "OperationAborted", lock("late"))
+	s.finishInterrupted()
+	s.want(404, "NoSuchBucket", ask{method: "GET", target: "/late?versioning"})
+	s.want(200, "", ask{method: "GET", target: "/box/k"})
 }

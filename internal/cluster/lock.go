@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"ostor/internal/fault"
@@ -80,6 +81,18 @@ func CheckRemoval(attrs []Attribute, now time.Time, bypass bool) error {
 		}
 	}
 	return nil
+}
+
+// CheckUpdate returns fault.Denied if the locks in attrs forbid to replace the attributes in set.
+// Besides the rules of CheckRetention, a protected version keeps its encryption, even with bypass:
+// under a key that somebody deletes, it would be as lost as after its removal.
+func CheckUpdate(attrs, set []Attribute, now time.Time, bypass bool) error {
+	if slices.ContainsFunc(set, func(a Attribute) bool { return a.ID == AttrSSE }) {
+		if err := CheckRemoval(attrs, now, false); err != nil {
+			return err
+		}
+	}
+	return CheckRetention(attrs, set, now, bypass)
 }
 
 // CheckRetention returns fault.Denied if replacing the attributes in set would weaken the retention

@@ -135,7 +135,7 @@ type Keys interface {
 	ReadEntry(ctx context.Context, r LookupRequest) (e Entry, data []byte, err error)
 	// UpdateEntry replaces the attributes of a version that are in r.Set; a nil value removes an
 	// attribute. It changes nothing else. It returns fault.Denied when that would weaken a
-	// retention (see CheckRetention).
+	// retention, or change the encryption of a protected version (see CheckUpdate).
 	UpdateEntry(ctx context.Context, r UpdateEntryRequest) (Entry, error)
 	// DeleteEntry removes a version or adds a delete marker, as S3 demands for the versioning of
 	// the bucket. It is no error if there is nothing to delete. It returns fault.Denied for a
