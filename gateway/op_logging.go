@@ -41,6 +41,9 @@ func (g *Gateway) putBucketLogging(c *call) error {
 	if given == nil {
 		return g.setBucketAttr(c, cluster.AttrLogging, nil, http.StatusOK)
 	}
+	if len(grants) > 0 && c.who.anonymous { // they are the ACL of all later logs
+		return errAnonymous
+	}
 	if len(grants) > acl.MaxGrants-2 { // service.newObject adds two
 		return s3.ErrMalformedXML
 	}

@@ -84,9 +84,11 @@ var (
 	readRetention = only("s3:GetObjectRetention")
 	readLegalHold = only("s3:GetObjectLegalHold")
 
-	writeBucketACL = access.Action{Name: "s3:PutBucketAcl", BucketACL: acl.WriteACP}
+	writeBucketACL = access.Action{Name: "s3:PutBucketAcl", BucketACL: acl.WriteACP, SignedOnly: true}
 	writeObjectACL = access.Action{
-		Name: "s3:PutObjectAcl", VersionName: "s3:PutObjectVersionAcl", ObjectACL: acl.WriteACP}
+		Name: "s3:PutObjectAcl", VersionName: "s3:PutObjectVersionAcl", ObjectACL: acl.WriteACP, SignedOnly: true}
+	writeOwnership   = access.Action{Name: "s3:PutBucketOwnershipControls", SignedOnly: true}
+	writePublicBlock = access.Action{Name: "s3:PutBucketPublicAccessBlock", SignedOnly: true}
 )
 
 // only returns an action that no ACL allows.
@@ -210,9 +212,9 @@ var operations = []operation{
 	{name: "GetBucketOwnershipControls", request: "GET /bucket?ownershipControls",
 		needs: only("s3:GetBucketOwnershipControls"), handle: (*Gateway).getOwnershipControls},
 	{name: "PutBucketOwnershipControls", request: "PUT /bucket?ownershipControls",
-		needs: only("s3:PutBucketOwnershipControls"), handle: (*Gateway).putOwnershipControls},
+		needs: writeOwnership, handle: (*Gateway).putOwnershipControls},
 	{name: "DeleteBucketOwnershipControls", request: "DELETE /bucket?ownershipControls",
-		needs: only("s3:PutBucketOwnershipControls"), handle: (*Gateway).deleteOwnershipControls},
+		needs: writeOwnership, handle: (*Gateway).deleteOwnershipControls},
 	{name: "GetBucketPolicy", request: "GET /bucket?policy",
 		needs: access.Action{Name: "s3:GetBucketPolicy", OwnerAlways: true}, handle: (*Gateway).getBucketPolicy},
 	{name: "PutBucketPolicy", request: "PUT /bucket?policy",
@@ -224,9 +226,9 @@ var operations = []operation{
 	{name: "GetPublicAccessBlock", request: "GET /bucket?publicAccessBlock",
 		needs: only("s3:GetBucketPublicAccessBlock"), handle: (*Gateway).getPublicAccessBlock},
 	{name: "PutPublicAccessBlock", request: "PUT /bucket?publicAccessBlock",
-		needs: only("s3:PutBucketPublicAccessBlock"), handle: (*Gateway).putPublicAccessBlock},
+		needs: writePublicBlock, handle: (*Gateway).putPublicAccessBlock},
 	{name: "DeletePublicAccessBlock", request: "DELETE /bucket?publicAccessBlock",
-		needs: only("s3:PutBucketPublicAccessBlock"), handle: (*Gateway).deletePublicAccessBlock},
+		needs: writePublicBlock, handle: (*Gateway).deletePublicAccessBlock},
 	{name: "GetBucketReplication", request: "GET /bucket?replication",
 		needs: only("s3:GetReplicationConfiguration"), handle: (*Gateway).getBucketReplication},
 	{name: "PutBucketReplication", request: "PUT /bucket?replication",

@@ -151,8 +151,13 @@ func (c *call) allows(a access.Action) (bool, error) {
 func (c *call) refuse(d access.Decision) error {
 	c.g.log.LogAttrs(c.r.Context(), slog.LevelDebug, "access denied", slog.String(logkey.RequestID, c.id),
 		slog.String(logkey.Operation, c.op.String()), slog.String("rule", string(d.Rule)))
+	if d.Rule == access.NeedsSignature {
+		return errAnonymous
+	}
 	return s3.ErrAccessDenied
 }
+
+var errAnonymous = s3.ErrAccessDenied.With("Anonymous users cannot invoke this API. Please authenticate.")
 
 // enterBucket finds the bucket of the request and authorises the operation.
 func (c *call) enterBucket(ctx context.Context) error {
@@ -346,6 +351,9 @@ func (c *call) authorizeImplied(t *target) error {
 		if err := c.authorizeUploadACL(t); err != nil {
 			return err
 		}
+	}
+	if c.who.anonymous && h["X-Amz-Copy-Source"] != nil && c.sharesUpload() { // onto itself, it is a PutObjectAcl
+		return s3.ErrAccessDenied.With("Anonymous users cannot share a copy by an ACL. Please authenticate.")
 	}
 	if h["X-Amz-Object-Lock-Mode"] != nil || h["X-Amz-Object-Lock-Retain-Until-Date"] != nil {
 		if err := c.authorizeTarget(t, writeRetention); err != nil {

@@ -103,6 +103,7 @@ func (c *call) explainAccount(a access.Action) (admin.Explanation, error) {
 
 // reasons has a sentence for each rule that needs no details.
 var reasons = map[access.Rule]string{
+	access.NeedsSignature:     "anonymous requests can never do it",
 	access.OwnerManagesPolicy: "an owner can always manage the policy of their bucket",
 	access.EmptyACL:           "the ACL of the bucket is empty",
 	access.BucketOwner:        "the bucket belongs to the user or to their owner",

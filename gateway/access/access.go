@@ -18,6 +18,7 @@ type Action struct {
 	ObjectACL   acl.Permission // permission of the object's ACL that allows the action; 0 = none
 	Initiator   bool           // the user that started the multipart upload may do it too
 	OwnerAlways bool           // the bucket's owner may do it, even if the policy denies it
+	SignedOnly  bool           // no policy and no ACL allows it to anonymous callers
 }
 
 // NameFor returns the name of the action for a request with or without a versionId.
@@ -97,6 +98,7 @@ type Rule string
 
 // The rules.
 const (
+	NeedsSignature     Rule = "NeedsSignature"
 	IdentityDenies     Rule = "IdentityDenies"
 	OwnerManagesPolicy Rule = "OwnerManagesPolicy"
 	PolicyDenies       Rule = "PolicyDenies"
@@ -118,6 +120,9 @@ type Decision struct {
 
 // Decide applies the rules in their order. The first that applies decides.
 func Decide(r *Request) Decision {
+	if r.Caller.Anonymous && r.Action.SignedOnly {
+		return Decision{Denied, NeedsSignature}
+	}
 	identity := policy.Allow
 	if r.Caller.Identity != nil {
 		identity, _ = r.AskIdentity()

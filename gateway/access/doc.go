@@ -27,5 +27,8 @@
 //     returns [AskUpload], and [DecideUpload] finishes the decision.
 //  9. [ImplicitDeny]: no rule allows it.
 //
+// [NeedsSignature] comes before all of these. Anonymous callers cannot change ACLs, or the settings
+// that say whether ACLs count. Such a change would outlast the policy that allowed it.
+//
 // ACLs do not count (rules 4, 6 and 7) in a bucket with the ownership BucketOwnerEnforced.
 package access

@@ -192,6 +192,7 @@ func aclCases() section {
 				fails(403, denied),
 			del("/{b}/m?uploadId={u}"),
 		}},
+		{"anonymous changes of rights", anonymousSteps()},
 		{"email addresses", emailSteps()},
 		{"full control does not change the owner", []step{
 			put("/{b}/k", "x").with("Content-Type: text/plain", "x-amz-foo: bar", "x-amz-meta-a: b").save("date=@Date"),
@@ -541,4 +542,45 @@ func accessCases() section {
 		}},
 	)
 	return section{"access", cases}
+}
+
+// anonymousSteps try each way to a right that would outlast the policy or the grant of a visitor.
+func anonymousSteps() []step {
+	const (
+		public    = "x-amz-acl: public-read"
+		everybody = "uri=http://acs.amazonaws.com/groups/global/AllUsers"
+		ownership = "<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule>" +
+			"</OwnershipControls>"
+		block = "<PublicAccessBlockConfiguration><IgnorePublicAcls>false</IgnorePublicAcls>" +
+			"</PublicAccessBlockConfiguration>"
+		all = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:*",` +
+			`"Resource":["arn:aws:s3:::{b}","arn:aws:s3:::{b}/*"]}]}`
+	)
+	logging := "<BucketLoggingStatus><LoggingEnabled><TargetBucket>{b}</TargetBucket><TargetPrefix/><TargetGrants>" +
+		grantDocument("{alt}", "READ") + "</TargetGrants></LoggingEnabled></BucketLoggingStatus>"
+	refused := func(s step) step { return s.by(nobody).fails(403, denied).shows("Anonymous users cannot") }
+	copied := put("/{b}/k", "").with("x-amz-copy-source: {b}/k", "x-amz-metadata-directive: REPLACE")
+	return []step{
+		put("/{b}/k", "x").with("x-amz-grant-write-acp: " + everybody),
+		put("/{b}?acl", "").with("x-amz-grant-write-acp: "+everybody, "x-amz-grant-full-control: id={main}"),
+		refused(put("/{b}/k?acl", "").with(public)),
+		refused(put("/{b}?acl", "").with(public)),
+		put("/{b}?policy", all).gives(204),
+		refused(put("/{b}/k?acl", "").with(public)),
+		refused(put("/{b}/k?acl&versionId=null", "").with(public)),
+		refused(put("/{b}?acl", "").with(public)),
+		refused(put("/{b}?ownershipControls", ownership)),
+		refused(do("DELETE", "/{b}?ownershipControls")),
+		refused(put("/{b}?publicAccessBlock", block)),
+		refused(do("DELETE", "/{b}?publicAccessBlock")),
+		refused(put("/{b}?logging", logging)),
+		refused(copied.with(public)),
+		put("/{b}?policy", all).by(nobody).fails(405, "MethodNotAllowed"),
+		get("/{b}/k?acl").by(nobody),
+		copied.by(nobody).with("x-amz-acl: bucket-owner-full-control"),
+		put("/{b}/own", "y").by(nobody).with(public), // as at Amazon
+		del("/{b}?policy"),
+		get("/{b}/k").by(nobody).fails(403, denied),
+		get("/{b}/own").by(nobody).exactly("y"),
+	}
 }
