@@ -24,6 +24,7 @@ type heldCall struct {
 	retry   worker.Backoff
 	failed  bool // a try has failed
 	upload  bool // any server of the storage class will do
+	settles bool // it asks for the outcome of a try without an answer
 }
 
 // heldRequest returns the request of ctx if its calls wait, otherwise nil.
@@ -113,6 +114,9 @@ func (h *heldCall) timeLeft() (time.Duration, error) {
 		return 0, h.refusal("this host is cut off from the mount or the network")
 	}
 	limit, waited := h.request.Limit(), h.request.Waited(h.since)
+	if h.settles {
+		limit = hold.SettleLimit(h.request)
+	}
 	if stalled := t.stalled.Load(); stalled != 0 && t.age()-stalled <= int64(waited) {
 		limit *= hold.StallFactor
 	}
@@ -208,7 +212,7 @@ func isUnknown(err error) bool {
 // settle returns the receipt of a try without an answer. It has a copy of the call, so that the
 // usual ones need no allocation.
 func settle(h heldCall, to route, op uint16, t cluster.Ticket) (cluster.Receipt, error) {
-	h.failed = true
+	h.failed, h.settles = true, true
 	receipt, err := wire.Settle(h.ctx, heldCaller{&h, to}, op, t)
 	for fault.KindOf(err) == fault.NoSpace { // the try waits for room. Each call pauses first
 		receipt, err = wire.Settle(h.ctx, heldCaller{&h, to}, op, t)

@@ -322,6 +322,29 @@ func (f *fullName) Settle(context.Context, cluster.Ticket) (cluster.Receipt, err
 	return cluster.Receipt{Executed: true}, nil
 }
 
+// TestJobSettles lets a job wait for the outcome of its change, but not for a service that has got
+// none.
+func TestJobSettles(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w, begin := newHeldWorld(t, 1), time.Now()
+		o := w.options(w.fs)
+		o.DialName = func(context.Context, Owner, cluster.ServiceID) (wire.Caller, error) {
+			return &fullName{until: begin.Add(hold.MaxLimit / 2)}, nil
+		}
+		ns, _ := open(t, o).NameServerOfBucket("b")
+		ctx := hold.With(t.Context(), hold.Settling(t.Context()))
+		if err := ns.AbortUpload(ctx, 1, "k", cluster.UploadID{}); err != nil {
+			t.Errorf("a change that was executed: %v", err)
+		}
+		w.killName()
+		begin = time.Now()
+		if _, err := w.ns.GetBucket(ctx, "b"); !errors.Is(err, fault.Unavailable) || time.Since(begin) > holdFor {
+			t.Errorf("a call that was not sent: got %v after %v", err, time.Since(begin))
+		}
+	})
+}
+
 // TestSettleOnFullStorage must report fault.NoSpace only if nothing has changed.
 func TestSettleOnFullStorage(t *testing.T) {
 	t.Parallel()

@@ -128,9 +128,11 @@ func TestGoldenAttributes(t *testing.T) {
 func TestGoldenNotes(t *testing.T) {
 	t.Parallel()
 	goldentest.CheckJSON[changes.Note](t, "note-event")
-	goldentest.CheckJSON[replication.Note](t, "note-replication")
+	goldentest.CheckJSON[replication.Note](t, "note-replication-0.5.0")
 
 	older := goldentest.Full[replication.Note]()
+	older.Made = nil
+	goldentest.Check(t, "note-replication", older.Encode())
 	older.Retry, older.Hides, older.Doubted = false, nil, time.Time{}
 	goldentest.Check(t, "note-replication-0.2.0", older.Encode())
 }

@@ -67,7 +67,6 @@ func (t eventTargets) Deliver(ctx context.Context, b *cluster.Bucket, list []clu
 		if *n, err = changes.NoteOf(c); err != nil {
 			return nil, err
 		}
-		t.g.logExpiry(b, c, n)
 		e := &events[i]
 		*e = notify.Change{Event: n.Event, Key: c.Key, Size: c.Size, ETag: c.ETag, Time: c.Time,
 			Sequencer: c.ID.String(), RequestID: n.RequestID, HostID: n.HostID, Principal: n.Principal,
@@ -89,8 +88,9 @@ func (t eventTargets) Deliver(ctx context.Context, b *cluster.Bucket, list []clu
 	}
 	notes = make([][]byte, len(list))
 	for i := range list {
+		of[i].Done = events[i].Done
+		t.g.logExpiry(b, &list[i], &of[i]) // after the last error, which would forget that it was logged
 		if left[i] {
-			of[i].Done = events[i].Done
 			notes[i] = of[i].Encode()
 		}
 	}

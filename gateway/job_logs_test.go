@@ -109,3 +109,36 @@ func TestLogExpiry(t *testing.T) {
 		}
 	}
 }
+
+// TestExpiryLoggedOnce fails to send the events of an expiry, so the change comes again as it was.
+func TestExpiryLoggedOnce(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1)
+	s.want(200, "", ask{method: "PUT", target: "/box", header: []string{"X-Amz-Acl: log-delivery-write"}})
+	s.want(200, "", ask{method: "PUT", target: "/box?logging",
+		body: "<BucketLoggingStatus><LoggingEnabled><TargetBucket>box</TargetBucket><TargetPrefix>x/</TargetPrefix>" +
+			"</LoggingEnabled></BucketLoggingStatus>"})
+	g := s.gateway
+	g.jobs.logs.Start()
+	b, err := g.freshBucket(t.Context(), "box")
+	if err != nil {
+		t.Fatal(err)
+	}
+	unreadable := *b
+	unreadable.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrNotification, []byte{0xff})
+	for _, record := range []*cluster.Bucket{&unreadable, b} {
+		_, err := g.jobs.events.handler.Deliver(t.Context(), record,
+			[]cluster.Change{{Kind: cluster.ChangeExpired, Key: "old", Time: time.Now()}})
+		if (err == nil) != (record == b) {
+			t.Fatalf("got %v", err)
+		}
+	}
+	g.jobs.logs.Close(t.Context())
+	lines := 0
+	for _, stored := range s.cluster.bytes {
+		lines += strings.Count(string(stored), "S3.EXPIRE.OBJECT")
+	}
+	if lines != 1 {
+		t.Errorf("the log has the expiry %d times", lines)
+	}
+}

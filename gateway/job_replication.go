@@ -23,6 +23,7 @@ import (
 	"ostor/gateway/replication"
 	"ostor/gateway/s3"
 	"ostor/gateway/sse"
+	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -168,7 +169,7 @@ func (g *Gateway) setReplica(ctx context.Context, change *cluster.Change, value 
 	if err != nil {
 		return err
 	}
-	ctx, cancel := content.Committing(ctx)
+	ctx, cancel := recording(ctx)
 	defer cancel()
 	_, err = ns.UpdateEntry(ctx, cluster.UpdateEntryRequest{LookupRequest: versionOf(change),
 		Set: []cluster.Attribute{{ID: cluster.AttrReplica, Value: value}}})
@@ -186,12 +187,18 @@ func (g *Gateway) tellOfReplica(ctx context.Context, change *cluster.Change, eve
 		r.Notes = append(r.Notes, cluster.Note{Queue: cluster.QueueEvents, Bucket: change.BucketName,
 			Text: events[i].Encode()})
 	}
-	ctx, cancel := content.Committing(ctx)
+	ctx, cancel := recording(ctx)
 	defer cancel()
 	if _, err = ns.UpdateEntry(ctx, r); err == nil {
 		g.report(r.Notes, change.Bucket, change.Key)
 	}
 	return err
+}
+
+// recording returns the context for a call that records a copy. It waits for a name server that
+// moves, because the destination has the copy already.
+func recording(ctx context.Context) (context.Context, context.CancelFunc) {
+	return content.Committing(hold.With(ctx, hold.Patient(ctx)))
 }
 
 func versionOf(c *cluster.Change) cluster.LookupRequest {
@@ -251,7 +258,7 @@ func (t *inProcess) RoundTrip(r *http.Request) (*http.Response, error) {
 		t.g.answer(w, r, "", func(g *Gateway, c *call) error {
 			c.sig = &s3.Signature{Version: 4, Credential: t.user, Time: g.clock()}
 			c.who = principalOf(&t.user)
-			failed = g.serveOwn(c)
+			failed = g.serveOwn(r.Context(), c)
 			return failed
 		})
 	}()

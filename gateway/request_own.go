@@ -10,6 +10,7 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/gateway/acl"
+	"ostor/gateway/internal/content"
 	"ostor/gateway/s3"
 	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
@@ -66,7 +67,7 @@ func (g *Gateway) putAs(ctx context.Context, s *service, bucket, key string, h h
 	err = fault.New(fault.Internal, "the request panicked")
 	g.answer(noReply{}, r, "", func(g *Gateway, c *call) error {
 		c.who.service = s
-		err = g.serveOwn(c)
+		err = g.serveOwn(ctx, c)
 		return err
 	})
 	if errors.Is(err, s3.ErrAccessDenied) {
@@ -77,9 +78,16 @@ func (g *Gateway) putAs(ctx context.Context, s *service, bucket, key string, h h
 }
 
 // serveOwn answers a request that the gateway sends itself. The caller has set c.who.
-func (g *Gateway) serveOwn(c *call) error {
+//
+// job is the context of the sender. Unless that says how its calls wait, the job tries again later.
+// Then the request waits only to learn whether its change was made.
+func (g *Gateway) serveOwn(job context.Context, c *call) error {
 	c.inside = true
-	c.req = *c.r.WithContext(hold.Without(c.r.Context())) // its job tries again later
+	if r := hold.Of(job); r != nil {
+		c.req = *c.r.WithContext(hold.With(c.r.Context(), r))
+	} else {
+		c.req = *c.r.WithContext(content.HoldOnlyCommits(c.r.Context(), hold.Settling(job)))
+	}
 	if err := c.findOperation(); err != nil {
 		return err
 	}

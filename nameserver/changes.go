@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,9 +20,9 @@ import (
 // change is stored in the same batch as the change of the name itself. The entries of a key move to
 // another name server together with the key.
 //
-// Which keys readers have taken is in memory only. After a restart or a move, two readers can have
-// the same changes. Then somebody hears of them twice, but still in their order, because every
-// reader begins with the oldest one.
+// Which keys readers have taken is in memory only. After a restart or a move, the readers get time
+// to claim their keys again (inheritance). If one is too late, somebody hears of its changes twice,
+// but still in their order, because every reader begins with the oldest one.
 
 // defaultMaxChanges is how many changes can wait in a queue. They need about 400 MB.
 const defaultMaxChanges = 1_000_000
@@ -40,9 +41,41 @@ type changeLog struct {
 	walking chan struct{} // lock, capacity 1: held while a round looks for its next key
 	rounds  map[cluster.Queue]*changeRound
 
-	mu    sync.Mutex
-	taken map[takenKey]*takenChanges
+	mu        sync.Mutex
+	taken     map[takenKey]*takenChanges
+	inherited []inheritance
 }
+
+// inheritance describes the changes that an earlier owner may have given to a reader.
+type inheritance struct {
+	slots *cluster.SlotSet  // nil: all
+	below cluster.VersionID // of the first change that this server makes itself
+	since int64             // milliseconds since 1970
+}
+
+func (h *inheritance) isOver(now int64) bool {
+	return now < h.since || now-h.since >= cluster.ReclaimFor.Milliseconds()
+}
+
+// inherit keeps the changes of an earlier owner from new readers for cluster.ReclaimFor.
+func (c *changeLog) inherit(h inheritance) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.inherited = append(slices.DeleteFunc(c.inherited, func(old inheritance) bool { return old.isOver(h.since) }), h)
+}
+
+// mayBeTaken reports whether a reader may still have a change from an earlier owner.
+func (s *Server) mayBeTaken(c *cluster.Change) bool {
+	st, now := s.slots.state.Load(), s.now()
+	s.changes.mu.Lock()
+	defer s.changes.mu.Unlock()
+	return slices.ContainsFunc(s.changes.inherited, func(h inheritance) bool {
+		return !h.isOver(now) && c.ID.Compare(h.below) < 0 &&
+			(h.slots == nil || st != nil && h.slots.Has(st.slotOf(c.Bucket, c.Key)))
+	})
+}
+
+var errMayBeTaken = fault.New(fault.Busy, "the name server of the key has just moved, and waits for its last reader")
 
 // changeRound offers each key with changes once. A new round begins TakenFor after the last one, so
 // that many readers together cost no more than one.
@@ -243,8 +276,8 @@ func (s *Server) TakeChanges(ctx context.Context, r cluster.TakeChangesRequest) 
 			return nil, err
 		}
 		changes, err := s.takeChanges(k)
-		if kind := fault.KindOf(err); kind == fault.Elsewhere || kind == fault.NoBucket { // since a moment ago
-			continue
+		if kind := fault.KindOf(err); kind == fault.Elsewhere || kind == fault.NoBucket || kind == fault.Busy {
+			continue // that is so since a moment ago, or only for a moment
 		}
 		if err != nil || len(changes) > 0 {
 			return changes, err
@@ -265,7 +298,10 @@ func (s *Server) takeChanges(k takenKey) (changes []cluster.Change, err error) {
 			return err
 		})
 		if err == nil && len(changes) > 0 {
-			return changes, nil
+			if !s.mayBeTaken(&changes[0]) {
+				return changes, nil
+			}
+			err = errMayBeTaken
 		}
 		if more := s.changes.release(k); err != nil || !more {
 			return nil, err

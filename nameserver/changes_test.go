@@ -228,6 +228,38 @@ func TestManyChangesOfKey(t *testing.T) {
 	}
 }
 
+// TestTakenChangesMove moves a key whose changes a reader has. The receiver must give that reader
+// time to finish them.
+func TestTakenChangesMove(t *testing.T) {
+	t.Parallel()
+	v := newSlotVolume(t, 64)
+	const bucket, key = 7, "dir/k"
+	from := v.server(bucket, key)
+	_, err := from.CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: bucket,
+		Entry: cluster.Entry{Key: key, Modified: when}, Notes: testNotes})
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, slots := 0, cluster.SlotSet{}
+	if from != v.servers[0].Load() {
+		source = 1
+	}
+	slots.Add(v.placement.SlotOf(bucket, key))
+	v.sites[1-source].clock.Advance(cluster.ReclaimFor) // since its start
+	v.move(t, source, slots)
+	to, r := v.server(bucket, key), cluster.TakeChangesRequest{Queue: cluster.QueueEvents, Bucket: bucket, Key: key}
+	if got, err := to.TakeChanges(t.Context(), r); fault.KindOf(err) != fault.Busy {
+		t.Errorf("after the move: got %v, %v, want %v", got, err, fault.Busy)
+	}
+	if got, err := to.TakeChanges(t.Context(), cluster.TakeChangesRequest{Queue: r.Queue}); err != nil || got != nil {
+		t.Errorf("a search after the move: got %v, %v", got, err)
+	}
+	v.sites[1-source].clock.Advance(cluster.ReclaimFor)
+	if got, err := to.TakeChanges(t.Context(), r); err != nil || len(got) != 1 {
+		t.Errorf("later: got %v, %v", got, err)
+	}
+}
+
 // hearing has what the readers of changes have reported.
 type hearing struct {
 	mu    sync.Mutex

@@ -181,6 +181,8 @@ func Open(ctx context.Context, opts Options) (*Server, error) {
 		s.log.Warn("garbage collection is paused", logkey.Error, err)
 	}
 	s.downloads.init()
+	s.changes.inherit(inheritance{below: cluster.VersionID{Generation: s.versions.Load(), Sequence: s.sequence + 1},
+		since: s.now()})
 	s.run, s.stop = context.WithCancel(context.Background())
 	s.startJobs()
 	return s, nil

@@ -332,6 +332,8 @@ func (s *Server) takeSlots(ctx context.Context, m *cluster.SlotMessage, move *in
 	names := *s.completeness.Load()
 	names.sinceMs = max(names.sinceMs, m.Since)
 	s.downloads.expectLists()
+	s.changes.inherit(inheritance{slots: new(move.slots), below: cluster.VersionID{Generation: m.Versions + 1},
+		since: s.now()})
 	err := s.changeSlots(ctx, func(tx *store.Tx, st *slotState) error {
 		if err := s.applyEntries(tx, m, move); err != nil {
 			return err

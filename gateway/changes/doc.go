@@ -11,8 +11,10 @@
 //
 // # Guarantees
 //
-//   - The handler gets every change at least once. Most come once. A change can come again after a
-//     crash, or when its key moves to another name server.
+//   - The handler gets every change at least once. It comes again after a crash of the gateway, or
+//     if a name server has not heard of the gateway for a minute. It does not come again when the
+//     name server or the key moves, unless a handler that is not Slow works on it for longer than
+//     cluster.ReclaimFor.
 //   - The handler gets the changes of a key in their order. It never gets a change before it has
 //     got all earlier ones of that key, or has reported them.
 //   - A handler that is slow with one key does not hold up others, as long as there are workers.
@@ -21,5 +23,6 @@
 //
 // A Reader starts a goroutine for each key in its queue, up to maxWorkers, and a job for the search
 // once a minute. That starts up to maxWorkers others for each name server, and up to
-// maxSearchWorkers in all. Reader.mu is held for short changes in memory only.
+// maxSearchWorkers in all. Up to maxQueued keys wait for a name server that has just moved, each
+// with a goroutine. Reader.mu is held for short changes in memory only.
 package changes

@@ -25,6 +25,10 @@ const (
 	// restAfterNothing is how long a worker of the search rests after a key of which nothing could
 	// be reported. So a target that is away for long costs little, even with a million changes.
 	restAfterNothing = 50 * time.Millisecond
+	// A name server that has moved waits for a few calls of keep.
+	keepEvery = cluster.ReclaimFor / 4
+	// againAfter is the pause between two calls to a name server that moves.
+	againAfter = time.Second
 )
 
 // Handler reports events to whoever wants to hear of them.
@@ -78,6 +82,7 @@ type Reader struct {
 
 	mu      sync.Mutex
 	queue   []name
+	later   map[name]bool // keys that addLater is about to add
 	workers int
 	closed  bool
 	failure error // of a worker, since the last search began
@@ -91,7 +96,7 @@ type name struct {
 // New returns a Reader. It reads changes of the keys that Add gets. Start begins the search for
 // others.
 func New(o Options) *Reader {
-	r := &Reader{o: o, stop: make(chan struct{})}
+	r := &Reader{o: o, stop: make(chan struct{}), later: map[name]bool{}}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
@@ -185,6 +190,10 @@ func (r *Reader) read(keys cluster.Keys, n name) error {
 	for more := true; more; {
 		changes, err := keys.TakeChanges(r.ctx,
 			cluster.TakeChangesRequest{Queue: r.o.Queue, Bucket: n.bucket, Key: n.key})
+		if fault.KindOf(err) == fault.Busy {
+			r.addLater(n)
+			return nil
+		}
 		if err != nil || len(changes) == 0 {
 			return err
 		}
@@ -193,6 +202,23 @@ func (r *Reader) read(keys cluster.Keys, n name) error {
 		}
 	}
 	return nil
+}
+
+// addLater adds a key again after a pause. It occupies no worker meanwhile.
+func (r *Reader) addLater(n name) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed || r.later[n] || len(r.later) >= maxQueued {
+		return
+	}
+	r.later[n] = true
+	r.tasks.Go(func() {
+		r.awaitMove()
+		r.mu.Lock()
+		delete(r.later, n)
+		r.mu.Unlock()
+		r.Add(n.bucket, n.key)
+	})
 }
 
 // report gives changes of one key to the handler, and finishes them. done is how many changes
@@ -221,13 +247,27 @@ func (r *Reader) report(changes []cluster.Change) (done int, more bool, err erro
 		}
 	}
 	r.reported.Add(int64(done))
-	keys, err := r.o.Topology.KeysFor(first.Bucket, first.Key)
-	if err != nil {
-		return 0, false, err
-	}
-	more, err = keys.FinishChanges(r.ctx, finish)
+	more, err = r.finish(finish)
 	// After a full page of which nothing could be reported, the next one would be the same.
 	return done, more && (done > 0 || len(changes) < cluster.MaxTakenChanges), err
+}
+
+// finish tells the name server what was reported. It waits for it however long it is away, because
+// otherwise the changes would be reported again.
+func (r *Reader) finish(q cluster.FinishChangesRequest) (more bool, err error) {
+	for {
+		keys, err := r.o.Topology.KeysFor(q.Bucket, q.Key)
+		if err != nil {
+			return false, err
+		}
+		more, err = keys.FinishChanges(r.ctx, q)
+		if kind := fault.KindOf(err); kind != fault.Unavailable && kind != fault.Stale && kind != fault.Elsewhere {
+			return more, err
+		}
+		if !r.awaitMove() {
+			return false, err
+		}
+	}
 }
 
 // deliver calls the handler. A slow one keeps the key until it returns.
@@ -242,7 +282,7 @@ func (r *Reader) deliver(b *cluster.Bucket, changes []cluster.Change) (notes [][
 		defer close(ended)
 		notes, err = r.o.Handler.Deliver(r.ctx, b, changes)
 	}()
-	timer := time.NewTicker(cluster.TakenFor / 3)
+	timer := time.NewTicker(keepEvery)
 	defer timer.Stop()
 	for {
 		select {
@@ -315,6 +355,16 @@ func (r *Reader) enter(workers chan struct{}) bool {
 	select {
 	case workers <- struct{}{}:
 		return !r.stopped()
+	case <-r.stop:
+		return false
+	}
+}
+
+// awaitMove pauses for a name server that moves. It returns false when the Reader is closed.
+func (r *Reader) awaitMove() bool {
+	select {
+	case <-time.After(againAfter):
+		return true
 	case <-r.stop:
 		return false
 	}

@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"ostor/fsbackend/fstest/memfs"
+	"ostor/fsbackend/store"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
 	"ostor/internal/fault"
@@ -23,6 +25,9 @@ type volume struct {
 	cluster.Topology // the other methods are not called
 	*nameserver.Server
 	calls atomic.Int64 // of EachNameServer
+	fs    *memfs.FS
+	moved atomic.Pointer[nameserver.Server] // the successor of Server; nil: none
+	away  atomic.Bool
 
 	mu      sync.Mutex
 	idle    bool                                             // Active returns false
@@ -30,11 +35,40 @@ type volume struct {
 	heard   []string
 }
 
-func (v *volume) KeysFor(cluster.BucketID, string) (cluster.Keys, error) { return v.Server, nil }
+func (v *volume) KeysFor(cluster.BucketID, string) (cluster.Keys, error) { return v.now(), nil }
+
+// now returns the name server as a gateway sees it.
+func (v *volume) now() cluster.NameServer {
+	if v.away.Load() {
+		return absent{}
+	}
+	return cmp.Or(v.moved.Load(), v.Server)
+}
+
+type absent struct{ cluster.NameServer }
+
+func (absent) TakeChanges(context.Context, cluster.TakeChangesRequest) ([]cluster.Change, error) {
+	return nil, fault.Unavailable
+}
+
+func (absent) FinishChanges(context.Context, cluster.FinishChangesRequest) (bool, error) {
+	return false, fault.Unavailable
+}
+
+// move replaces the name server by a successor, which answers after a time.
+func (v *volume) move(t *testing.T, after time.Duration) {
+	v.away.Store(true)
+	if err := v.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(after)
+	v.moved.Store(openServer(t, v.fs, successor{}))
+	v.away.Store(false)
+}
 
 func (v *volume) EachNameServer(f func(cluster.NameServer) error) error {
 	v.calls.Add(1)
-	return f(v.Server)
+	return f(v.now())
 }
 
 func (v *volume) Wants(*cluster.Bucket, string, string) bool { return true }
@@ -87,22 +121,30 @@ func (owner) Inherits() (uint64, bool) { return 0, false }
 func (owner) Fail(error)               {}
 func (owner) Check() error             { return nil }
 
+type successor struct{ owner }
+
+func (successor) Generation() uint64 { return 2 }
+
+func openServer(t *testing.T, fsys *memfs.FS, o store.Owner) *nameserver.Server {
+	const dir = "services/0800000000000000"
+	if err := fsys.MkdirAll(dir); err != nil {
+		t.Fatal(err)
+	}
+	s, err := nameserver.Open(t.Context(), nameserver.Options{FS: fsys, Dir: dir, Owner: o,
+		Objects: clustertest.NewLinks(), SegmentBytes: 1 << 20, LogBytes: 8 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
 const bucketID = 7
 
 // run runs a test in a bubble of its own, where waiting takes no time.
 func run(t *testing.T, test func(t *testing.T, v *volume, r *Reader)) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := memfs.New()
-		const dir = "services/0800000000000000"
-		if err := fsys.MkdirAll(dir); err != nil {
-			t.Fatal(err)
-		}
-		s, err := nameserver.Open(t.Context(), nameserver.Options{FS: fsys, Dir: dir, Owner: owner{},
-			Objects: clustertest.NewLinks(), SegmentBytes: 1 << 20, LogBytes: 8 << 20})
-		if err != nil {
-			t.Fatal(err)
-		}
-		v := &volume{Server: s}
+		v := &volume{fs: memfs.New()}
+		v.Server = openServer(t, v.fs, owner{})
 		r := New(Options{Topology: v, Queue: cluster.QueueEvents, Handler: v, Logger: slog.New(slog.DiscardHandler),
 			Bucket: func(_ context.Context, name string) (*cluster.Bucket, error) {
 				if name != "photos" {
@@ -113,7 +155,7 @@ func run(t *testing.T, test func(t *testing.T, v *volume, r *Reader)) {
 		r.Start()
 		test(t, v, r)
 		r.Close(t.Context())
-		if err := s.Close(t.Context()); err != nil {
+		if err := cmp.Or(v.moved.Load(), v.Server).Close(t.Context()); err != nil {
 			t.Error(err)
 		}
 	})
@@ -122,7 +164,7 @@ func run(t *testing.T, test func(t *testing.T, v *volume, r *Reader)) {
 // write creates an object with a note.
 func (v *volume) write(t *testing.T, key, etag string) {
 	t.Helper()
-	_, err := v.CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: bucketID,
+	_, err := v.now().CreateEntry(t.Context(), cluster.CreateEntryRequest{Bucket: bucketID,
 		Entry: cluster.Entry{Key: key, ETag: etag, Modified: time.Now()},
 		Notes: []cluster.Note{{Queue: cluster.QueueEvents, Bucket: "photos"}}})
 	if err != nil {
@@ -232,6 +274,58 @@ func TestSlow(t *testing.T) {
 			t.Errorf("the handler was called %d times", calls)
 		}
 		r.Close(t.Context())
+	})
+}
+
+// TestNameServerMoves replaces the name server while a handler works. Another reader asks for the
+// key as soon as the successor answers. Each change must be heard once.
+func TestNameServerMoves(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct{ works, away time.Duration }{
+		"the handler ends meanwhile":    {time.Second, 20 * time.Second},
+		"the name server is long away":  {time.Second, time.Hour},
+		"the handler outlasts the move": {time.Hour, 21 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, func(t *testing.T, v *volume, other *Reader) {
+				o := other.o
+				o.Slow = true
+				r := New(o)
+				v.set(false, func(c *cluster.Change) ([]byte, error) {
+					if c.ETag == "1" {
+						v.mu.Unlock() // for other calls of Deliver
+						time.Sleep(tc.works)
+						v.mu.Lock()
+					}
+					return nil, nil
+				})
+				v.write(t, "a", "1")
+				r.Add(bucketID, "a")
+				synctest.Wait()
+				v.move(t, tc.away+time.Second/2)
+				v.write(t, "a", "2")
+				other.Add(bucketID, "a")
+				time.Sleep(3 * time.Hour)
+				expect(t, "in the end", v.take(), "photos/a 1", "photos/a 2")
+				r.Close(t.Context())
+			})
+		})
+	}
+}
+
+// TestLeftByEarlierOwner has a change that nobody claims after a move. It must not wait for the
+// search, and must not hold up other keys.
+func TestLeftByEarlierOwner(t *testing.T) {
+	t.Parallel()
+	run(t, func(t *testing.T, v *volume, r *Reader) {
+		v.write(t, "a", "1")
+		v.move(t, 0)
+		v.write(t, "b", "2")
+		r.Add(bucketID, "a")
+		r.Add(bucketID, "b")
+		expect(t, "at once", v.take(), "photos/b 2")
+		time.Sleep(cluster.ReclaimFor + againAfter)
+		expect(t, "later", v.take(), "photos/a 1")
 	})
 }
 

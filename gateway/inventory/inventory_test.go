@@ -10,8 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"ostor/internal/base/hold"
 	"ostor/internal/cluster"
 	"ostor/internal/cluster/clustertest"
+	"ostor/internal/fault"
 )
 
 // world has one record, some buckets with an inventory each, and what was written.
@@ -20,7 +22,8 @@ type world struct {
 
 	now     time.Time
 	written []string
-	onPut   func() error // may be nil
+	onPut   func() error  // may be nil
+	away    time.Duration // for how long the name server of the target does not answer
 }
 
 const hour = time.Hour
@@ -37,7 +40,10 @@ func (w *world) Expires(context.Context, *cluster.Bucket, *cluster.Entry) (time.
 	return time.Time{}, nil
 }
 
-func (w *world) Put(_ context.Context, source *cluster.Bucket, _ *Configuration, key, _ string, _ []byte) error {
+func (w *world) Put(ctx context.Context, source *cluster.Bucket, _ *Configuration, key, _ string, _ []byte) error {
+	if r := hold.Of(ctx); w.away > 0 && (r == nil || r.Limit() < w.away) {
+		return fault.Unavailable
+	}
 	if w.onPut != nil {
 		if err := w.onPut(); err != nil {
 			return err
@@ -116,6 +122,15 @@ func TestTakeover(t *testing.T) {
 		} else {
 			pass(weeks)
 		}
+	}
+}
+
+// TestTargetMoves must not leave out the inventories of a day because of a takeover.
+func TestTargetMoves(t *testing.T) {
+	t.Parallel()
+	w := &world{now: time.Date(2026, 12, 21, 0, 1, 0, 0, time.UTC), away: 2 * time.Minute}
+	if err := w.runner("only", "Daily").pass(t.Context()); err != nil || len(w.written) != 3 {
+		t.Errorf("inventories of %v, %v, want three", w.written, err)
 	}
 }
 

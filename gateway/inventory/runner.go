@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ostor/gateway/turn"
+	"ostor/internal/base/hold"
 	"ostor/internal/base/pause"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
@@ -94,8 +95,10 @@ func (r *Runner) today() int64 { return r.o.Clock().UnixNano() / int64(r.o.Day()
 // interval is the time between two looks at the record: 5 minutes, unless a test has short days.
 func (r *Runner) interval() time.Duration { return max(r.o.Day()/288, time.Second) }
 
-// pass makes all inventories that are due, unless another gateway does.
+// pass makes all inventories that are due, unless another gateway does. Its calls wait for
+// services that move: a failure costs an inventory, or makes the next pass write it again.
 func (r *Runner) pass(ctx context.Context) error {
+	ctx = hold.With(ctx, hold.Patient(ctx))
 	length := r.o.Day()
 	s, unchanged, _, err := r.turn.Read(ctx)
 	if err != nil {

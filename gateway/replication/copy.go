@@ -49,13 +49,21 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 			return "", unreadable{err}
 		}
 	}
+	at := d.conf.place(rule.To.BucketName())
 	switch id = d.copyOf(c, rule); {
 	case c.Update != "":
 		err = v.update(ctx, c.Update, id)
 	case c.Retry && id != "":
 		err = v.refresh(ctx, c, d.conf.keepsACL(rule), id)
+	case c.Made[at] != "":
+		id, err = c.Made[at], v.finishUpload(ctx, rule, c.Made[at])
 	default:
-		id, err = v.create(ctx, rule, c)
+		if id, err = v.create(ctx, rule, c); id != "" && err != nil {
+			if c.Made == nil {
+				c.Made = Copies{}
+			}
+			c.Made[at] = id
+		}
 	}
 	if v.endsSoon && statusOf(err) == http.StatusBadRequest && !isUnreadable(err) {
 		err = passing{err}
@@ -332,11 +340,7 @@ func (v *version) subresource(ctx context.Context, what string) ([]byte, error) 
 
 // copyParts copies an object of some size with the same parts, so that its ETag stays the same.
 func (v *version) copyParts(ctx context.Context, rule *Rule, size int64) (id string, err error) {
-	described, err := v.from.send(ctx, http.MethodHead, v.key, v.query, nil, nil, nil)
-	if err != nil {
-		return "", unreadable{err}
-	}
-	h, err := v.headers(ctx, rule, described)
+	h, err := v.uploadHeaders(ctx, rule)
 	if err != nil {
 		return "", err
 	}
@@ -349,6 +353,24 @@ func (v *version) copyParts(ctx context.Context, rule *Rule, size int64) (id str
 		return "", err
 	}
 	return id, v.addIgnored(ctx, h, id)
+}
+
+// uploadHeaders returns the headers of the request that begins the upload of a copy.
+func (v *version) uploadHeaders(ctx context.Context, rule *Rule) (http.Header, error) {
+	described, err := v.from.send(ctx, http.MethodHead, v.key, v.query, nil, nil, nil)
+	if err != nil {
+		return nil, unreadable{err}
+	}
+	return v.headers(ctx, rule, described)
+}
+
+// finishUpload repeats the last step of copyParts, for a copy that exists.
+func (v *version) finishUpload(ctx context.Context, rule *Rule, copied string) error {
+	h, err := v.uploadHeaders(ctx, rule)
+	if err != nil {
+		return err
+	}
+	return v.addIgnored(ctx, h, copied)
 }
 
 // fillUpload copies all parts into the upload that query names, and completes it.

@@ -103,6 +103,8 @@ type Note struct {
 	Retry bool `json:"retry,omitempty"`
 	// Hides has the destinations where the copy may hide a newer version.
 	Hides []string `json:"hides,omitempty"`
+	// Made has the copies that exist, but may lack the tags or locks of their upload.
+	Made Copies `json:"made,omitempty"`
 	// Doubted is since when the attempts fail with errors that may not pass.
 	Doubted time.Time `json:"doubted,omitzero"`
 }
@@ -326,6 +328,8 @@ func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 			d.event(c, rule, changes.ReplicatedLate, "")
 		}
 	}
+	id = cmp.Or(id, c.Made[at])
+	delete(c.Made, at)
 	c.Done[at] = cmp.Or(id, c.copies[at])
 	if arrived := err == nil || id != ""; arrived && c.Update == "" && (!c.Retry || c.copies[at] == "") {
 		if d.sent[at] = c.Version; c.Retry && !c.entry.Latest {

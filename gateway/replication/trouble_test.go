@@ -152,6 +152,12 @@ func TestStall(t *testing.T) {
 // change has ended.
 func (w *world) deliverOutside(r *Replicator, endpoint string, c cluster.Change) bool {
 	w.t.Helper()
+	return w.noteOutside(r, endpoint, c) == nil
+}
+
+// noteOutside is deliverOutside that returns the note with which the change comes again.
+func (w *world) noteOutside(r *Replicator, endpoint string, c cluster.Change) []byte {
+	w.t.Helper()
 	w.local = true
 	conf := Configuration{Targets: map[string]Target{"copies": {Endpoint: endpoint, Region: "us-east-1"}},
 		Rules: []Rule{{Prefix: new(string), Status: enabled, To: Destination{Bucket: arnPrefix + "copies"}}}}
@@ -164,7 +170,7 @@ func (w *world) deliverOutside(r *Replicator, endpoint string, c cluster.Change)
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	return notes[0] == nil
+	return notes[0]
 }
 
 // TestOneBadObject lets a server fail for one key, and then for all. Only then other keys wait.
@@ -364,6 +370,40 @@ func (w *world) versions(context.Context, cluster.BucketID, string) iter.Seq2[*c
 				return
 			}
 		}
+	}
+}
+
+// TestSourceAwayAfterUpload cannot read the tags that a finished copy lacks. The next attempt must
+// add them, and make no second copy.
+func TestSourceAwayAfterUpload(t *testing.T) {
+	t.Parallel()
+	w, r := newWorld(t)
+	c := w.add(1, false)
+	c.ETag = "0-1"
+	var got []string
+	away := false
+	w.intercept(r, func(*http.Request) *http.Response {
+		if away {
+			return replyOf(http.StatusServiceUnavailable, "ServiceUnavailable")
+		}
+		const tags = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
+		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"x-amz-tagging-count": {"1"}},
+			ContentLength: int64(len(tags)), Body: io.NopCloser(strings.NewReader(tags))}
+	})
+	r.transport = transportFunc(func(req *http.Request) (*http.Response, error) {
+		got = append(got, req.Method+" "+req.URL.RawQuery)
+		away = away || len(got) == 3
+		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"X-Amz-Version-Id": {"v"}},
+			Body: io.NopCloser(strings.NewReader("<R><UploadId>u</UploadId></R>"))}, nil
+	})
+	if c.Note = w.noteOutside(r, "http://s3.test", c); c.Note == nil {
+		t.Fatal("the change has ended without its tags")
+	}
+	away, w.now = false, w.now.Add(time.Minute)
+	want := []string{"POST uploads=", "PUT uploadId=u&partNumber=1", "POST uploadId=u", "HEAD versionId=v",
+		"HEAD versionId=v", "PUT tagging=&versionId=v"}
+	if !w.deliverOutside(r, "http://s3.test", c) || !slices.Equal(got, want) || w.status(1) != Completed {
+		t.Errorf("the status is %v after the requests %q", w.status(1), got)
 	}
 }
 

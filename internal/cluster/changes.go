@@ -21,9 +21,11 @@ type Changes interface {
 	// once in TakenFor. So after the last one, it returns nothing for a while. Readers look in this
 	// way for what another one has left behind.
 	//
-	// A restart of the server ends all of this, and so does a move of the key to another server.
-	// Then two readers can have the same changes. A reader must therefore begin with the oldest
-	// one, and finish a change only after it was reported.
+	// The server forgets who has a key when it restarts, or when the key moves to another server.
+	// So for [ReclaimFor] it gives nobody the changes from before, and returns fault.Busy for such a
+	// key. Its reader must call FinishChanges in this time. Otherwise two readers can have the same
+	// changes. A reader must therefore begin with the oldest one, and finish a change only after it
+	// was reported.
 	TakeChanges(ctx context.Context, r TakeChangesRequest) ([]Change, error)
 	// FinishChanges removes changes of a key that were reported, or replaces their notes. It
 	// ignores those that do not exist any more. It reports whether there may be others, because
@@ -36,6 +38,7 @@ type Changes interface {
 // Limits of the list of changes.
 const (
 	TakenFor        = time.Minute
+	ReclaimFor      = 20 * time.Second
 	MaxTakenChanges = 1000 // that TakeChanges returns
 	MaxNoteBytes    = 4096
 )

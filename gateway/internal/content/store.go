@@ -233,7 +233,10 @@ func (s *Store) PutPart(ctx context.Context, to Target, id cluster.UploadID, p c
 func Committing(ctx context.Context) (context.Context, context.CancelFunc) {
 	request := hold.Of(ctx)
 	if request == nil {
-		return context.WithTimeout(context.WithoutCancel(ctx), CommitTimeout)
+		if request, _ = ctx.Value(commitsKey{}).(hold.Request); request == nil {
+			return context.WithTimeout(context.WithoutCancel(ctx), CommitTimeout)
+		}
+		ctx = hold.With(ctx, request)
 	}
 	commit, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	timer := time.AfterFunc(CommitTimeout, func() {
@@ -248,6 +251,14 @@ func Committing(ctx context.Context) (context.Context, context.CancelFunc) {
 		timer.Stop()
 		cancel(nil)
 	}
+}
+
+type commitsKey struct{}
+
+// HoldOnlyCommits returns ctx for a request that is held as r in [Committing], and nowhere else. So
+// it needs no copy of its body.
+func HoldOnlyCommits(ctx context.Context, r hold.Request) context.Context {
+	return context.WithValue(hold.Without(ctx), commitsKey{}, r)
 }
 
 // embeds reports whether the name server keeps content of this size. It keeps none of a storage

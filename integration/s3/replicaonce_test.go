@@ -1,0 +1,123 @@
+package s3
+
+import (
+	"context"
+	"net"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/gateway"
+	"ostor/internal/base/hold"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// moveTime is how long the name servers of a moving topology are away.
+const moveTime = 2 * time.Minute
+
+// moving is a topology whose name servers move during each change of a key. The changes of clients
+// must take another way. As in package discovery, only a call that may wait gets its answer.
+type moving struct{ cluster.Topology }
+
+func (t moving) KeysFor(b cluster.BucketID, key string) (cluster.Keys, error) {
+	keys, err := t.Topology.KeysFor(b, key)
+	return movingKeys{keys}, err
+}
+
+type movingKeys struct{ cluster.Keys }
+
+// answered returns the result of a call that the name server has executed before its move.
+func answered[T any](ctx context.Context, result T, err error) (T, error) {
+	if r := hold.Of(ctx); r == nil || hold.SettleLimit(r) < moveTime {
+		return *new(T), fault.Unavailable
+	}
+	return result, err
+}
+
+func (k movingKeys) CreateEntry(ctx context.Context, r cluster.CreateEntryRequest) (cluster.Entry, error) {
+	e, err := k.Keys.CreateEntry(ctx, r)
+	return answered(ctx, e, err)
+}
+
+func (k movingKeys) CreateEmbedded(ctx context.Context, r cluster.CreateEntryRequest, data []byte) (
+	cluster.Entry, error) {
+	e, err := k.Keys.CreateEmbedded(ctx, r, data)
+	return answered(ctx, e, err)
+}
+
+func (k movingKeys) CompleteUpload(ctx context.Context, r cluster.CompleteUploadRequest) (cluster.Entry, error) {
+	e, err := k.Keys.CompleteUpload(ctx, r)
+	return answered(ctx, e, err)
+}
+
+func (k movingKeys) DeleteEntry(ctx context.Context, r cluster.DeleteEntryRequest) (cluster.Deleted, error) {
+	d, err := k.Keys.DeleteEntry(ctx, r)
+	return answered(ctx, d, err)
+}
+
+// UpdateEntry comes too late for the old name server.
+func (k movingKeys) UpdateEntry(ctx context.Context, r cluster.UpdateEntryRequest) (cluster.Entry, error) {
+	if held := hold.Of(ctx); held == nil || held.Limit() < moveTime {
+		return cluster.Entry{}, fault.Unavailable
+	}
+	return k.Keys.UpdateEntry(ctx, r)
+}
+
+// TestReplicasOnceDuringMoves replicates within the cluster, while each name server moves as soon
+// as it has stored a replica.
+func TestReplicasOnceDuringMoves(t *testing.T) {
+	t.Parallel()
+	s := newReplicatingSite(t)
+	s.versionedBucket("box")
+	s.versionedBucket("copies")
+	s.replicate("box", "copies", nil)
+	closeReaders(s.now.Load()) // the changes wait for the other gateway
+	large := string(content(300_000))
+	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "small"})
+	s.want(200, "", ask{method: "PUT", target: "/box/k", body: large})
+	s.want(204, "", ask{method: "DELETE", target: "/box/k"})
+	s.putInParts("/box/k", "part")
+	gw, err := gateway.New(gateway.Options{Topology: moving{s.topology}, Accounts: s.accounts})
+	s.must(err)
+	defer closeReaders(gw)
+	ns, err := s.topology.NameServerOfBucket("box")
+	s.must(err)
+	b, err := ns.GetBucket(t.Context(), "box")
+	s.must(err)
+	gw.Changes()[1].Add(b.ID, "k")
+	s.wait("/box/k", "COMPLETED")
+	if got, want := s.versions("copies", "k"), s.versions("box", "k"); !slices.Equal(got, want) {
+		t.Errorf("the destination has %q, want %q", got, want)
+	}
+	all := s.want(200, "", ask{method: "GET", target: "/copies?versions"}).body
+	if n := strings.Count(all, "<DeleteMarker>"); n != 1 {
+		t.Errorf("the destination has %d delete markers", n)
+	}
+}
+
+// TestLogOnceDuringMoves does the same for an access log.
+func TestLogOnceDuringMoves(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, 1)
+	s.bucket("box")
+	s.want(200, "", ask{method: "PUT", target: "/logs", header: []string{"X-Amz-Acl: log-delivery-write"}})
+	s.want(200, "", ask{method: "PUT", target: "/box?logging", body: "<BucketLoggingStatus><LoggingEnabled>" +
+		"<TargetBucket>logs</TargetBucket><TargetPrefix/></LoggingEnabled></BucketLoggingStatus>"})
+	gw, err := gateway.New(gateway.Options{Topology: moving{s.topology}, Accounts: s.accounts,
+		LogEvery: func() time.Duration { return time.Millisecond }})
+	s.must(err)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	s.must(err)
+	server, other := gateway.Serve(l, gw), *s
+	other.server = &httptest.Server{URL: "http://" + l.Addr().String()}
+	other.want(404, "NoSuchKey", ask{method: "GET", target: "/box/none"})
+	logs := func() int { return strings.Count(s.want(200, "", ask{method: "GET", target: "/logs"}).body, "<Key>") }
+	s.eventually("there is no log", func() bool { return logs() > 0 })
+	s.must(server.Shutdown(t.Context()))
+	if n := logs(); n != 1 {
+		t.Errorf("one request has %d log objects", n)
+	}
+}

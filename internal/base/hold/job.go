@@ -1,0 +1,38 @@
+package hold
+
+import (
+	"context"
+	"time"
+)
+
+// job is the Request of a background job. Its workers are bounded, so any number of calls may wait.
+type job struct {
+	limit time.Duration
+	gone  <-chan struct{}
+}
+
+// briefly is about as long as a call without a Request waits.
+const briefly = 3 * time.Second
+
+// Patient returns the Request of a job whose calls wait for [MaxLimit], or until ctx ends. It is
+// for calls whose failure would lose or repeat work that is done.
+func Patient(ctx context.Context) Request { return job{MaxLimit, ctx.Done()} }
+
+// Settling returns the Request of a job that tries a change again if it has failed. Its calls wait
+// only briefly for a service that is away. But a change that was sent waits for its outcome: see
+// [SettleLimit]. Otherwise the job would make it twice.
+func Settling(ctx context.Context) Request { return job{briefly, ctx.Done()} }
+
+// SettleLimit returns how long r may wait to learn whether a change without an answer was made.
+func SettleLimit(r Request) time.Duration {
+	if _, ok := r.(job); ok {
+		return MaxLimit
+	}
+	return r.Limit()
+}
+
+func (job) Begin(uint64) bool                    { return true }
+func (job) End(uint64)                           {}
+func (j job) Limit() time.Duration               { return j.limit }
+func (job) Waited(since time.Time) time.Duration { return time.Since(since) }
+func (j job) Gone() <-chan struct{}              { return j.gone }
