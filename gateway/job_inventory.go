@@ -31,6 +31,24 @@ func (g *Gateway) newInventories() *inventory.Runner {
 	})
 }
 
+// checkInventory refuses an inventory that this cluster can never write. Its bucket, the policy of
+// that bucket and its key may come later, as at Amazon.
+func (g *Gateway) checkInventory(c *inventory.Configuration) error {
+	if !*c.Enabled {
+		return nil
+	}
+	to := &c.Destination
+	id, err := cluster.ParseID(to.Account)
+	if to.Account != "" && (err != nil || cluster.UserID(id).String() != to.Account) {
+		return badArgument("AccountId", to.Account, "An account has an id of 16 hex digits. Give the id of the "+
+			"owner of the destination bucket, or leave out AccountId.")
+	}
+	if e := to.Encryption; e != nil && e.KMS != nil {
+		return g.keys.CheckKMSKey("KeyId", e.KMS.KeyID)
+	}
+	return nil
+}
+
 // Objects implements [inventory.Lister].
 func (s inventorySource) Objects(
 	ctx context.Context, bucket cluster.BucketID, prefix string, after *cluster.Entry, all bool,

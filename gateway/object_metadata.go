@@ -177,16 +177,18 @@ func storageClass(class uint8) string {
 }
 
 // newClass returns the storage class that the request wants for a new object.
-func (c *call) newClass() (uint8, error) {
-	name := c.header("X-Amz-Storage-Class")
+func (c *call) newClass() (uint8, error) { return c.g.classNamed(c.header("X-Amz-Storage-Class")) }
+
+// classNamed returns the storage class of a new object that asks for a name, which may be empty.
+func (g *Gateway) classNamed(name string) (uint8, error) {
 	if name == "" {
 		return cluster.StandardClass, nil
 	}
 	class := slices.Index(storageClasses[:], name)
-	if class >= 0 && c.g.topology.HasClass(uint8(class)) {
+	if class >= 0 && g.topology.HasClass(uint8(class)) {
 		return uint8(class), nil
 	}
-	if c.g.settings.anyClass() && (class >= 0 || slices.Contains(otherClasses, name)) {
+	if g.settings.anyClass() && (class >= 0 || slices.Contains(otherClasses, name)) {
 		return cluster.StandardClass, nil
 	}
 	return 0, s3.ErrInvalidStorageClass

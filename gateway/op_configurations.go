@@ -31,6 +31,11 @@ func (k configurations) put(g *Gateway, c *call) error {
 	if err != nil {
 		return err
 	}
+	if inventory, ok := doc.(*bucketconf.InventoryConfiguration); ok {
+		if err := g.checkInventory(&inventory.Configuration); err != nil {
+			return err
+		}
+	}
 	if err := g.updateBucket(c, func(b *cluster.Bucket) error { return k.kind.Put(b, id, text) }); err != nil {
 		return err
 	}

@@ -40,6 +40,11 @@ func (g *Gateway) putBucketEncryption(c *call) error {
 	if err != nil {
 		return err
 	}
+	if e.Method == sse.KMS { // otherwise every upload would fail
+		if err := g.keys.CheckKMSKey("KMSMasterKeyID", e.KeyID); err != nil {
+			return err
+		}
+	}
 	err = g.updateBucket(c, func(b *cluster.Bucket) error {
 		changed := e
 		if v := attr(b.Attrs, cluster.AttrEncryption); v != nil && rule.Blocked == nil {

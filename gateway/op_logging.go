@@ -97,11 +97,8 @@ func (g *Gateway) logBucket(
 	if settings.RequesterPays {
 		return nil, badLogTarget(t.Bucket, "The target bucket for logging must not have Requester Pays enabled")
 	}
-	if v := attr(b.Attrs, cluster.AttrLock); v != nil {
-		if retention, err := bucketconf.DecodeLock(v); err != nil || retention != nil {
-			return nil, badLogTarget(t.Bucket,
-				"The target bucket for logging must not have a default retention period")
-		}
+	if retainsAll(b) {
+		return nil, badLogTarget(t.Bucket, "The target bucket for logging must not have a default retention period")
 	}
 	key := t.NewKey(source, g.locationOf(source.Location), day, g.clock())
 	return &target{bucket: b, settings: settings, key: key}, s3.CheckKey(key)

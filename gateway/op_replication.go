@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"slices"
 
+	"ostor/gateway/internal/bucketconf"
+	"ostor/gateway/internal/objectkey"
 	"ostor/gateway/replication"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
@@ -79,8 +81,7 @@ func (g *Gateway) putBucketReplication(c *call) error {
 	}
 	conf.Targets = map[string]replication.Target{}
 	for i := range conf.Rules {
-		to := &conf.Rules[i].To
-		name := to.BucketName()
+		name := conf.Rules[i].To.BucketName()
 		if _, checked := conf.Targets[name]; checked {
 			continue
 		}
@@ -93,7 +94,7 @@ func (g *Gateway) putBucketReplication(c *call) error {
 			}
 			g.sealTargetSecret(&target, secret)
 		case !stored:
-			if err := g.checkReplicaBucket(c, to); err != nil {
+			if err := g.checkReplicaBucket(c, &conf.Rules[i]); err != nil {
 				return err
 			}
 			continue
@@ -106,6 +107,9 @@ func (g *Gateway) putBucketReplication(c *call) error {
 	}
 	if len(value) > maxReplicationBytes {
 		return invalidRequest("The replication configuration is too large.")
+	}
+	if err := g.jobs.replication.CheckOutside(c.r.Context(), &conf, retainsAll(c.bkt)); err != nil {
+		return err
 	}
 	err = g.updateBucket(c, func(b *cluster.Bucket) error {
 		if b.Versioning != cluster.VersioningEnabled {
@@ -131,7 +135,8 @@ var (
 )
 
 // checkReplicaBucket checks a destination in this cluster.
-func (g *Gateway) checkReplicaBucket(c *call, to *replication.Destination) error {
+func (g *Gateway) checkReplicaBucket(c *call, rule *replication.Rule) error {
+	to := &rule.To
 	if to.BucketName() == c.bucket {
 		return invalidRequest("Destination bucket cannot be the same as the source bucket.")
 	}
@@ -150,8 +155,28 @@ func (g *Gateway) checkReplicaBucket(c *call, to *replication.Destination) error
 		return invalidRequest("The account does not own the destination bucket.")
 	case b.Versioning != cluster.VersioningEnabled:
 		return errReplicaUnversioned
+	case !rule.IsEnabled():
+		return nil
+	case retainsAll(c.bkt) && attr(b.Attrs, cluster.AttrLock) == nil:
+		return replication.ErrNoLock
+	}
+	if _, err := g.classNamed(to.StorageClass); err != nil {
+		return replication.NoClass(to)
+	}
+	if to.Encryption != nil {
+		return objectkey.CheckKMSName("ReplicaKmsKeyID", to.Encryption.KMSKey)
 	}
 	return nil
+}
+
+// retainsAll reports whether a bucket has a default retention.
+func retainsAll(b *cluster.Bucket) bool {
+	v := attr(b.Attrs, cluster.AttrLock)
+	if v == nil {
+		return false
+	}
+	retention, err := bucketconf.DecodeLock(v)
+	return err != nil || retention != nil
 }
 
 // geoTarget reads the x-amz-geo-* headers. It returns nil when there are none.

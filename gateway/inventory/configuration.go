@@ -71,9 +71,16 @@ func (c *Configuration) Check(id string) error {
 			Message: "Invalid bucket ARN."}
 	case d.Format != "CSV":
 		return s3.ErrNotImplemented.With("Inventories are only written as CSV.")
+	case len(d.Prefix)+len(c.ID)+addedToKey > s3.MaxKeyBytes:
+		return s3.ErrInvalidRequest.With("The Prefix of the destination leaves no room for the keys of the inventory.")
+	case c.Prefix != nil:
+		return s3.CheckRulePrefix(*c.Prefix)
 	}
 	return nil
 }
+
+// addedToKey is how many bytes the key of a file has at least, besides the prefix and the id.
+const addedToKey = len("abc//data/00000000-0000-0000-0000-000000000000.csv.gz")
 
 // Target returns the name of the bucket that gets the inventory.
 func (c *Configuration) Target() string { return bucketARN.FindStringSubmatch(c.Destination.Bucket)[1] }

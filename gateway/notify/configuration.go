@@ -71,7 +71,7 @@ func (c *Configuration) Wants(event, key string) bool {
 
 // match returns the first of the names of an event that the rule asks for, or "".
 func (r *Rule) match(names []string, key string) string {
-	if !strings.HasPrefix(key, r.Prefix) || !strings.HasSuffix(key, r.Suffix) {
+	if !r.selects(key) {
 		return ""
 	}
 	if r.IsOfMinIO() {
@@ -87,14 +87,12 @@ func (r *Rule) match(names []string, key string) string {
 
 // Overlaps reports whether two rules conflict, because they can ask for the same event of a key.
 func (r *Rule) Overlaps(o *Rule) bool {
-	either := func(has func(s, part string) bool, a, b string) bool { return has(a, b) || has(b, a) }
 	if r.IsOfMinIO() && o.IsOfMinIO() && r.ARN != o.ARN { // MinIO sends an event to several targets
 		return false
 	}
-	return either(strings.HasPrefix, r.Prefix, o.Prefix) && either(strings.HasSuffix, r.Suffix, o.Suffix) &&
-		slices.ContainsFunc(r.Events, func(a string) bool {
-			return slices.ContainsFunc(o.Events, func(b string) bool { return covers(a, b) || covers(b, a) })
-		})
+	return r.sharesKeys(o) && slices.ContainsFunc(r.Events, func(a string) bool {
+		return slices.ContainsFunc(o.Events, func(b string) bool { return covers(a, b) || covers(b, a) })
+	})
 }
 
 // Target returns the name of the rule's target: the last part of its ARN, or the name in an ARN of

@@ -162,6 +162,10 @@ func (r *Rule) check() error {
 	if err := r.checkVersion(); err != nil {
 		return err
 	}
+	prefix, _ := r.filter()
+	if err := s3.CheckRulePrefix(prefix); err != nil {
+		return err
+	}
 	if err := r.To.check(); err != nil {
 		return err
 	}
@@ -227,6 +231,9 @@ func (d *Destination) check() error {
 	}
 	return nil
 }
+
+// IsEnabled reports whether the rule copies anything.
+func (r *Rule) IsEnabled() bool { return r.Status == enabled }
 
 // filter returns the prefix and the tags of the objects of a rule.
 func (r *Rule) filter() (prefix string, tags []s3.Tag) {

@@ -155,3 +155,11 @@ func Shown(name string) string {
 		return r
 	}, strings.ToValidUTF8(name, "\ufffd"))
 }
+
+// CheckRulePrefix refuses the prefix of a rule if no key can begin with it.
+func CheckRulePrefix(prefix string) error {
+	if len(prefix) > MaxKeyBytes {
+		return ErrInvalidRequest.With("The Prefix is longer than any key, which has at most 1024 bytes.")
+	}
+	return nil
+}

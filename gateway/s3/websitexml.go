@@ -73,6 +73,9 @@ func (w *WebsiteConfiguration) Check() error {
 			return ErrInvalidRequest.With(
 				`A host name must be provided to redirect all requests (e.g. "example.com").`)
 		}
+		if err := checkHostName(all.HostName); err != nil {
+			return err
+		}
 		return checkProtocol(all.Protocol)
 	}
 	if w.IndexDocument == nil {
@@ -117,6 +120,18 @@ func checkProtocol(p string) error {
 	return nil
 }
 
+// checkHostName refuses a URL in the place of a host, because no browser could follow the redirect.
+// A port or a path may follow the host.
+func checkHostName(name *string) error {
+	if name == nil {
+		return nil
+	}
+	if host, rest, _ := strings.Cut(*name, "/"); strings.HasSuffix(host, ":") && strings.HasPrefix(rest, "/") {
+		return ErrInvalidRequest.With("The HostName cannot begin with a protocol. Give that in the element Protocol.")
+	}
+	return nil
+}
+
 func (r *RoutingRule) check() error {
 	to := r.Redirect
 	if to == nil {
@@ -128,6 +143,9 @@ func (r *RoutingRule) check() error {
 	if to.HostName != nil && *to.HostName == "" {
 		return ErrInvalidRequest.With("The HostName cannot be blank. To redirect within the same domain, the element " +
 			"should not be present.")
+	}
+	if err := checkHostName(to.HostName); err != nil {
+		return err
 	}
 	if to.ReplaceKeyWith != nil && to.ReplaceKeyPrefixWith != nil {
 		return ErrInvalidRequest.With("You can only define ReplaceKeyPrefix or ReplaceKey but not both.")

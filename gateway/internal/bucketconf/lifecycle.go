@@ -1,6 +1,7 @@
 package bucketconf
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"slices"
@@ -91,6 +92,11 @@ func (l lifecycleCheck) rule(r *lifecycle.Rule) error {
 	}
 	if err := checkFilter(r.Filter); err != nil {
 		return err
+	}
+	if prefix := cmp.Or(r.Prefix, r.Conditions().Prefix); prefix != nil {
+		if err := s3.CheckRulePrefix(*prefix); err != nil {
+			return err
+		}
 	}
 	if r.Expiration == nil && r.NoncurrentExpiration == nil && r.AbortUploads == nil && len(r.Transitions) == 0 &&
 		len(r.NoncurrentTransitions) == 0 {

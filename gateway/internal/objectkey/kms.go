@@ -130,6 +130,23 @@ func KMSName(given string) (string, error) {
 	return name, nil
 }
 
+// CheckKMSName refuses a value in a configuration that cannot name a key. The key need not exist
+// yet. element is where the document has the value.
+func CheckKMSName(element, given string) error {
+	if _, err := KMSName(given); err != nil {
+		return s3.BadArgument(element, given, "The "+element+" is neither the name, the alias nor the ARN of a key.")
+	}
+	return nil
+}
+
+// CheckKMSKey is CheckKMSName that also refuses every key if there is no service.
+func (k *Keyring) CheckKMSKey(element, given string) error {
+	if k.kms == nil {
+		return errNoKMS
+	}
+	return CheckKMSName(element, given)
+}
+
 // ARN returns the id of a key as replies show it.
 func (k *Keyring) ARN(name string) string {
 	return "arn:aws:kms:" + k.region + ":000000000000:key/" + name

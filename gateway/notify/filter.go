@@ -1,0 +1,52 @@
+package notify
+
+import (
+	"net/url"
+	"strings"
+)
+
+// The prefix and the suffix of a rule are stored as they were given. Amazon wants them URL-encoded,
+// with + for a space. Other servers, and the releases of ostor, take them as they are. So both
+// readings count. A rule with an ARN of MinIO has MinIO's reading: it is not encoded, and * stands
+// for any text.
+
+// selects reports whether a key passes the filter of the rule.
+func (r *Rule) selects(key string) bool {
+	if r.IsOfMinIO() {
+		if strings.Contains(r.Prefix, "*") || strings.Contains(r.Suffix, "*") {
+			return fitsPattern(key, r.Prefix+"*"+r.Suffix)
+		}
+		return strings.HasPrefix(key, r.Prefix) && strings.HasSuffix(key, r.Suffix)
+	}
+	return (strings.HasPrefix(key, r.Prefix) || strings.HasPrefix(key, r.decoded(r.Prefix))) &&
+		(strings.HasSuffix(key, r.Suffix) || strings.HasSuffix(key, r.decoded(r.Suffix)))
+}
+
+// decoded returns Amazon's reading of the prefix or the suffix of a rule, or else the plain one.
+func (r *Rule) decoded(part string) string {
+	if text, err := url.QueryUnescape(part); err == nil && !r.IsOfMinIO() {
+		return text
+	}
+	return part
+}
+
+// sharesKeys reports whether the filters of two rules overlap, in the same reading. Amazon's way to
+// tell "a b" from "a+b" is a+b and a%2Bb, and that must be accepted.
+func (r *Rule) sharesKeys(o *Rule) bool {
+	either := func(has func(s, part string) bool, a, b string) bool {
+		return has(a, b) || has(b, a) || has(r.decoded(a), o.decoded(b)) || has(o.decoded(b), r.decoded(a))
+	}
+	return either(strings.HasPrefix, r.Prefix, o.Prefix) && either(strings.HasSuffix, r.Suffix, o.Suffix)
+}
+
+// fitsPattern compares a key with a pattern that has at least one *.
+func fitsPattern(key, pattern string) bool {
+	parts := strings.Split(pattern, "*")
+	rest, ok := strings.CutPrefix(key, parts[0])
+	for _, part := range parts[1 : len(parts)-1] {
+		if ok {
+			_, rest, ok = strings.Cut(rest, part)
+		}
+	}
+	return ok && strings.HasSuffix(rest, parts[len(parts)-1])
+}

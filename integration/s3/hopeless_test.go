@@ -1,0 +1,131 @@
+package s3
+
+import (
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"ostor/gateway"
+)
+
+// with returns the site behind a gateway with other options.
+func (s *site) with(o gateway.Options) *site {
+	s.t.Helper()
+	o.Topology, o.Accounts = s.topology, s.accounts
+	gw, err := gateway.New(o)
+	s.must(err)
+	other := *s
+	other.server = httptest.NewServer(gw)
+	s.t.Cleanup(other.server.Close)
+	return &other
+}
+
+// TestHopelessReplication puts rules whose destination would refuse every copy, in this cluster and
+// in another one.
+func TestHopelessReplication(t *testing.T) {
+	t.Parallel()
+	s, far := newReplicatingSite(t), newReplicatingSite(t)
+	const infrequent = "<StorageClass>STANDARD_IA</StorageClass>"
+	for from, to := range map[string]*replicatingSite{"/near": s, "/far": far} {
+		var geo []string
+		if key := far.alice.Keys[0]; to == far {
+			geo = []string{"X-Amz-Geo-Endpoint: " + far.server.URL, "X-Amz-Geo-Access-Key: " + key.AccessKey,
+				"X-Amz-Geo-Access-Secret: " + key.Secret}
+		}
+		put := func(doc string) ask { return ask{method: "PUT", target: from + "?replication", header: geo, body: doc} }
+		lock := func(bucket, rule string) ask {
+			return ask{method: "PUT", target: bucket + "?object-lock", body: "<ObjectLockConfiguration>" +
+				"<ObjectLockEnabled>Enabled</ObjectLockEnabled>" + rule + "</ObjectLockConfiguration>"}
+		}
+		s.versionedBucket(from[1:])
+		to.versionedBucket("copies")
+		s.want(400, "InvalidStorageClass", put(replicaRule("copies", "", infrequent)))
+		s.want(400, "InvalidStorageClass", put(replicaRule("copies", "", "<StorageClass>GLACIER</StorageClass>")))
+		s.want(200, "", put(strings.Replace(replicaRule("copies", "", infrequent), "Enabled", "Disabled", 1)))
+		s.want(200, "", put(replicaRule("copies", "", "<StorageClass>STANDARD</StorageClass>")))
+		geo = nil // the stored server counts too
+		s.want(400, "InvalidStorageClass", put(replicaRule("copies", "", infrequent)))
+
+		s.want(200, "", lock(from, ""))
+		s.want(200, "", put(replicaRule("copies", "", ""))) // objects without a lock arrive
+		s.want(200, "", lock(from, "<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days>"+
+			"</DefaultRetention></Rule>"))
+		s.want(400, "InvalidRequest", put(replicaRule("copies", "", "")))
+		to.want(200, "", lock("/copies", ""))
+		s.want(200, "", put(replicaRule("copies", "", "")))
+	}
+	s.want(400, "InvalidArgument", ask{method: "PUT", target: "/near?replication", body: replicaRule("copies",
+		"<SourceSelectionCriteria><SseKmsEncryptedObjects><Status>Enabled</Status></SseKmsEncryptedObjects>"+
+			"</SourceSelectionCriteria>",
+		"<EncryptionConfiguration><ReplicaKmsKeyID>arn:aws:key</ReplicaKmsKeyID></EncryptionConfiguration>")})
+
+	// Where every class is accepted, the rule is. The question leaves no upload.
+	anyClass := gateway.Options{AnyClass: func() bool { return true }}
+	s.with(anyClass).want(200, "", ask{method: "PUT", target: "/near?replication",
+		body: replicaRule("copies", "", infrequent)})
+	key := far.alice.Keys[0]
+	s.want(200, "", ask{method: "PUT", target: "/far?replication", body: replicaRule("copies", "", infrequent),
+		header: []string{"X-Amz-Geo-Endpoint: " + far.with(anyClass).server.URL,
+			"X-Amz-Geo-Access-Key: " + key.AccessKey, "X-Amz-Geo-Access-Secret: " + key.Secret}})
+	if got := far.want(200, "", ask{method: "GET", target: "/copies?uploads"}); got.between("UploadId") != "" {
+		t.Errorf("an upload was left behind: %s", got.body)
+	}
+}
+
+// TestHopelessConfigurations puts the other configurations that could never take effect, each
+// beside one that can.
+func TestHopelessConfigurations(t *testing.T) {
+	t.Parallel()
+	s := newReplicatingSite(t)
+	s.versionedBucket("box")
+	s.versionedBucket("copies")
+	noKMS, longest := s.with(gateway.Options{}), strings.Repeat("k", 1024)
+	const (
+		encryption = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>{}" +
+			"</ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>"
+		byKMS     = "<SSEAlgorithm>aws:kms</SSEAlgorithm>"
+		inventory = "<InventoryConfiguration><Id>a</Id><IsEnabled>true</IsEnabled><Destination><S3BucketDestination>" +
+			"<Bucket>arn:aws:s3:::later</Bucket><Format>CSV</Format>{}</S3BucketDestination></Destination>" +
+			"<IncludedObjectVersions>All</IncludedObjectVersions><Schedule><Frequency>Daily</Frequency></Schedule>" +
+			"</InventoryConfiguration>"
+		inventoryKey = "<Encryption><SSE-KMS><KeyId>{}</KeyId></SSE-KMS></Encryption>"
+		lifecycle    = "<LifecycleConfiguration><Rule>{}<Status>Enabled</Status><Expiration><Days>1</Days></Expiration>" +
+			"</Rule></LifecycleConfiguration>"
+		prefix = "<Prefix>{}</Prefix>"
+		host   = "<HostName>{}</HostName>"
+	)
+	in := func(doc, value string) string { return strings.Replace(doc, "{}", value, 1) }
+	for _, tc := range []struct {
+		at                   *site
+		what, doc, good, bad string
+		code                 string
+	}{
+		{noKMS, "encryption", encryption, "<SSEAlgorithm>AES256</SSEAlgorithm>", byKMS, "NotImplemented"},
+		{s.site, "encryption", in(encryption, byKMS+"<KMSMasterKeyID>{}</KMSMasterKeyID>"), "later", "../x",
+			"InvalidArgument"},
+		{noKMS, "inventory&id=a", inventory, "", in(inventoryKey, "s3"), "NotImplemented"},
+		{s.site, "inventory&id=a", in(inventory, inventoryKey), "later", "arn:aws:key", "InvalidArgument"},
+		{s.site, "inventory&id=a", in(inventory, "<AccountId>{}</AccountId>"), s.alice.ID.String(), "123456789012",
+			"InvalidArgument"},
+		{s.site, "inventory&id=a", in(inventory, prefix), longest[:900], longest[:1000], "InvalidRequest"},
+		{s.site, "inventory&id=a", strings.Replace(in(inventory, ""), "<Id>", "<Filter>"+prefix+"</Filter><Id>", 1),
+			longest, longest + "k", "InvalidRequest"},
+		{s.site, "lifecycle", in(lifecycle, prefix), longest, longest + "k", "InvalidRequest"},
+		{s.site, "lifecycle", in(lifecycle, "<Filter>"+prefix+"</Filter>"), longest, longest + "k", "InvalidRequest"},
+		{s.site, "replication", strings.Replace(replicationXML("copies"), "<Prefix>", "<Prefix>{}", 1), longest,
+			longest + "k", "InvalidRequest"},
+		{s.site, "website", "<WebsiteConfiguration><RedirectAllRequestsTo>" + host + "</RedirectAllRequestsTo>" +
+			"</WebsiteConfiguration>", "example.com:8443/a", "https://example.com", "InvalidRequest"},
+		{s.site, "website", "<WebsiteConfiguration><IndexDocument><Suffix>i</Suffix></IndexDocument><RoutingRules>" +
+			"<RoutingRule><Redirect>" + host + "</Redirect></RoutingRule></RoutingRules></WebsiteConfiguration>",
+			"example.com/?to=https://a", "http://example.com/", "InvalidRequest"},
+	} {
+		for value, code := range map[string]string{tc.good: "", tc.bad: tc.code} {
+			body := in(tc.doc, value)
+			got := tc.at.do(ask{method: "PUT", target: "/box?" + tc.what, body: body, header: []string{md5Header(body)}})
+			if got.code() != code {
+				t.Errorf("%s with %.60q: got %d %s, want %q", tc.what, value, got.status, got.body, code)
+			}
+		}
+	}
+}
