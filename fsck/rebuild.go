@@ -34,9 +34,9 @@ func (r *run) rebuild(ctx context.Context, id cluster.ServiceID) error {
 		return fmt.Errorf("rebuild of %s: %w", id, err)
 	}
 	past, err := discovery.CheckService(r.o.FS, id)
-	var marks []cluster.TrashedObject
+	var old oldTree
 	if err == nil {
-		marks, err = r.keepObjects(ctx, id, past)
+		old, err = r.keepObjects(ctx, id, past)
 	}
 	if err != nil {
 		return fmt.Errorf("rebuild of %s: %w", id, err)
@@ -51,7 +51,8 @@ func (r *run) rebuild(ctx context.Context, id cluster.ServiceID) error {
 	}
 	r.reading(all)
 	report, err := objserver.Rebuild(ctx, objserver.RebuildOptions{Options: r.objectOptions(id, past, owner),
-		Wanted: r.wanted[id], Marks: marks, SkipUnreadable: r.o.SkipUnreadable, KeepOld: r.unsure})
+		Wanted: r.wanted[id], Marks: old.marks, Sums: old.sums, SkipUnreadable: r.o.SkipUnreadable,
+		KeepOld: r.unsure})
 	r.reading(0)
 	if fault.IsNewer(err) { // nothing was written, so the owner ends cleanly
 		return errors.Join(fmt.Errorf("rebuild of %s: %w", id, err), end(ctx, id, ended{}, owner))
@@ -68,26 +69,30 @@ func (r *run) rebuild(ctx context.Context, id cluster.ServiceID) error {
 	return nil
 }
 
+// oldTree is what a rebuild takes over from the tree that it replaces.
+type oldTree struct {
+	marks []cluster.TrashedObject
+	sums  map[cluster.ObjectID]uint32
+}
+
 // keepObjects adds the present objects of a server to the wanted ones, so that the rebuild does not
-// drop objects without a name, and closes the server. It returns the objects in the trash.
-func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discovery.Past) (
-	marks []cluster.TrashedObject, err error,
-) {
+// drop objects without a name, and closes the server.
+func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discovery.Past) (old oldTree, err error) {
 	s := r.objects[id]
 	if s == nil && !slices.Contains(r.o.Only, id) {
-		return nil, nil // it could not be opened
+		return old, nil // it could not be opened
 	}
 	if s == nil {
 		owner, err := r.o.Own(ctx, id)
 		if err != nil {
-			return nil, err
+			return old, err
 		}
 		srv, err := objserver.Open(ctx, r.objectOptions(id, past, owner))
 		if err != nil {
 			if objserver.NoTree(err) || r.o.SkipUnreadable { // it has no objects to keep
 				err = ctx.Err()
 			}
-			return nil, errors.Join(err, owner.Close())
+			return old, errors.Join(err, owner.Close())
 		}
 		s = &object{srv, owner}
 		r.objects[id] = s
@@ -101,17 +106,20 @@ func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discov
 		wanted[o] = max(wanted[o], 0) // 0: no loss if it is incomplete
 		return true
 	})
-	for last := (cluster.ObjectID{}); err == nil; last = marks[len(marks)-1].Object {
+	for last := (cluster.ObjectID{}); err == nil; last = old.marks[len(old.marks)-1].Object {
 		var page []cluster.TrashedObject
 		if page, err = s.ListTrash(ctx, last, 0); len(page) == 0 {
 			break
 		}
-		marks = append(marks, page...)
+		old.marks = append(old.marks, page...)
+	}
+	if err == nil || fault.KindOf(err) == fault.Corrupt {
+		old.sums, err = s.DeletedSums(ctx)
 	}
 	if fault.KindOf(err) == fault.Corrupt { // keep the readable part of a damaged tree
 		err = nil
 	}
-	return marks, errors.Join(err, r.closeObject(ctx, id))
+	return old, errors.Join(err, r.closeObject(ctx, id))
 }
 
 // rebuildMissing rebuilds the object servers that lack the bytes of a name. After the restore of a

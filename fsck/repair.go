@@ -5,11 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
-	"ostor/discovery"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/objserver"
@@ -131,64 +129,4 @@ func (r *run) areUnwanted(ctx context.Context, server cluster.ServiceID, ids []c
 		}
 	}
 	return len(ids) == 0, nil
-}
-
-// refillMissing gives names their objects back, if the object server has lost them as a whole. They
-// keep their ids, so no name changes.
-func (r *run) refillMissing(ctx context.Context) error {
-	if !r.o.Repair || r.o.Backups == nil || r.o.RepairLog == nil || r.missing {
-		return nil
-	}
-	r.begin("fetch lost objects from the backups")
-	since, buckets := time.Now(), map[cluster.BucketID]string(nil)
-	return r.eachLost(ctx, func(lost []nameOf) error {
-		if buckets == nil {
-			buckets = r.bucketNames(ctx)
-		}
-		for _, n := range lost {
-			if r.objects[n.link.Server] == nil {
-				continue
-			}
-			name := cluster.ObjectName{LinkHolder: n.LinkHolder, BucketName: buckets[n.Bucket]}
-			name.Null = objserver.NameOf(ctx, r.names[n.server], n.LinkHolder).Null
-			r.refill(ctx, n.link, cluster.Sought{ID: n.Object, ObjectInfo: cluster.ObjectInfo{Size: n.size},
-				Names: []cluster.ObjectName{name}, Since: since})
-		}
-		return ctx.Err()
-	})
-}
-
-// refill makes one object anew. The store has no checksum of it any more. But the backup has
-// compared it with that, and has kept the sums.
-func (r *run) refill(ctx context.Context, l cluster.Link, sought cluster.Sought) {
-	dir := discovery.ServiceDir(l.Server)
-	repair := &objserver.Repair{Files: []string{dir}, Names: sought.Names, Damage: objserver.Damage{Object: l.Object,
-		File: dir, Err: fault.New(fault.NotFound, "its bytes are lost: no object %s on %s", l.Object, l.Server)}}
-	log, all := r.repairOptions(l.Server).Log, []*objserver.Repair{repair}
-	defer log.End(ctx, all)
-	saved, err := r.o.Backups.Find(ctx, sought)
-	if repair.Failure = err; err != nil {
-		return
-	}
-	if _, known := saved.CRC32C(); !known {
-		repair.Failure = fault.New(fault.NotFound, "a backup of 0.3.0 has it without checksums: use ostor restore")
-		return
-	}
-	repair.Bytes = sought.Size
-	log.Begin(ctx, all)
-	body := io.NewSectionReader(savedReader{ctx, saved}, 0, sought.Size)
-	_, repair.Failure = r.objects[l.Server].CreateObject(ctx, l.Object, sought.Size, body)
-}
-
-// savedReader is an io.ReaderAt.
-type savedReader struct {
-	ctx   context.Context
-	saved cluster.SavedObject
-}
-
-func (s savedReader) ReadAt(p []byte, offset int64) (int, error) {
-	if err := s.saved.ReadAt(s.ctx, p, offset); err != nil {
-		return 0, err
-	}
-	return len(p), nil
 }

@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ostor/fsbackend/store"
-	"ostor/internal/base/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/pools"
@@ -259,7 +258,7 @@ func (c *checker) checkObject(id cluster.ObjectID, value []byte, hasPending bool
 		}
 		var want *pools.Header
 		if pending == nil {
-			h := expectedHeader(&o, i, e, pools.BlockCRC(e.CRCs, e.Length))
+			h := expectedHeader(&o, i, e)
 			want = &h
 		}
 		if err := c.regions.add(id, o.countedAt(i), e, want); err != nil {
@@ -442,7 +441,7 @@ func (c *checker) examineSuspects(ctx context.Context) error {
 func (c *checker) checkHeader(id cluster.ObjectID, o head, i int, e extent) {
 	expected := func(h pools.Header) bool {
 		return h.Object == id && h.SizeBytes == o.Size && h.Offset == e.Offset && int(h.Part) == i &&
-			int64(h.Length) == e.Length
+			int64(h.Length) == e.Length && h.Hollow == e.Hollow
 	}
 	h, ok, err := c.s.pools.Header(e.Addr, expected)
 	switch {
@@ -461,7 +460,7 @@ func (c *checker) checkHeader(id cluster.ObjectID, o head, i int, e extent) {
 func (c *checker) checkPayload(ctx context.Context, o *objectRecord, e extent) error {
 	buf := c.s.bufs.get(bigBuffer)
 	defer c.s.bufs.put(buf)
-	id, crc := o.id, uint32(0)
+	id, crc := o.id, pools.BlockCRC(e.CRCs, e.Length)
 	for off := int64(0); off < e.Length; {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -471,7 +470,6 @@ func (c *checker) checkPayload(ctx context.Context, o *objectRecord, e extent) e
 			c.reportBlock(id, err)
 			return nil
 		}
-		crc = checksum.Update(crc, b)
 		off += int64(len(b))
 	}
 	expected := func(h pools.Header) bool { return h.CRC == crc || o.head.Early }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"ostor/fsbackend/store"
-	"ostor/internal/base/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/pools"
@@ -28,8 +27,8 @@ import (
 //  5. Whoever reads a clone pins its origin, and looks up the clone again after that.
 //  6. A clone has one small block of its own, which says where its bytes are. Only a rebuild reads
 //     it.
-//  7. The source of a clone exists when the clone is committed. So bytes of a deleted origin that
-//     no clone has are never needed again, and a repair may change them.
+//  7. The source of a clone exists when the clone is committed. So no new clone gets bytes of a
+//     deleted origin that no clone has, and a repair may leave them out (repair_copies.go).
 //
 // A clone refers to a range of bytes, so it need not copy the blocks that it covers only in part.
 
@@ -246,11 +245,11 @@ func (s *Server) rangeCRC(ctx context.Context, loc *location, length int64) (crc
 			if err := s.interrupted(ctx); err != nil {
 				return 0, err
 			}
-			b := (*buf)[:p.length]
-			if err := s.pools.Read(p.addr, r.id, p.off, b, p.crcs); err != nil {
+			chunk, err := s.pools.Load(pools.Cached, p.addr, r.id, p.off, (*buf)[:p.length], p.crcs)
+			if err != nil {
 				return 0, err
 			}
-			sum = checksum.CRC32C(b[p.skip:][:p.take])
+			sum = chunk.Range(p.skip, p.take).CRC32C()
 		}
 		crc = pools.JoinCRC(crc, sum, int64(p.take))
 	}

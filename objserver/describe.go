@@ -124,6 +124,9 @@ func (d *Decoder) object(key, value []byte) (r Record, err error) {
 		if h.Early {
 			text += ", headers may be missing"
 		}
+		if h.Hollow {
+			text += ", with hollow blocks"
+		}
 		switch h.Sharing {
 		case isClone:
 			text += fmt.Sprintf(", clone with the bytes %d+%d of object %v",

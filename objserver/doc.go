@@ -15,8 +15,8 @@
 //     checked after that, all reads have ended that may know its address, and no sweep is running
 //     that may write to it. Gateways of the same host may read it themselves for some seconds
 //     (locate.go).
-//  4. All bytes that a client reads were verified against the checksums in the object's record. The
-//     read cache has only verified bytes.
+//  4. All bytes that a client reads were verified against a checksum from their upload. Readers,
+//     the read cache and repairs take only verified.Bytes, and a move copies the checksums.
 //  5. After a failed write or sync, except for a lack of space, the server calls Owner.Fail, and
 //     every call returns fault.Unavailable.
 //  6. A clone shares the blocks of another object. A block is only freed when neither the object

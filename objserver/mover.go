@@ -2,12 +2,10 @@ package objserver
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"slices"
 
 	"ostor/fsbackend/store"
-	"ostor/internal/base/checksum"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/pools"
@@ -46,9 +44,9 @@ type movedBlock struct {
 
 func (b movedBlock) from() extent { return b.list[b.i] }
 
-// header returns the header of the new block. crc is the checksum of its payload.
-func (b movedBlock) header(crc uint32) pools.BlockHeader {
-	return pools.BlockHeader{Addr: b.to[b.i], Header: expectedHeader(&b.objectRecord, b.i, b.from(), crc)}
+// header returns the header of the new block.
+func (b movedBlock) header() pools.BlockHeader {
+	return pools.BlockHeader{Addr: b.to[b.i], Header: expectedHeader(&b.objectRecord, b.i, b.from())}
 }
 
 // move copies blocks of objects to new blocks, and changes the records of the objects. It moves the
@@ -180,19 +178,19 @@ func (s *Server) copyBlocks(ctx context.Context, blocks []movedBlock) error {
 		case b.skip:
 		case b.pending != nil:
 			data := b.pending[e.Offset:][:e.Length]
-			pending = append(pending, pools.Payload{Data: data, BlockHeader: b.header(checksum.CRC32C(data))})
+			pending = append(pending, pools.Payload{Data: data, BlockHeader: b.header()})
 		case e.Length <= int64(len(*buf)):
 			stored = append(stored, pools.Stored{Addr: e.Addr, Object: b.id, Length: e.Length, CRCs: e.CRCs})
 			which = append(which, b)
 		default:
-			crc, err := s.copyLarge(ctx, b, *buf, out)
+			err := s.copyLarge(ctx, b, *buf, out)
 			if b.skip = fault.KindOf(err) == fault.Corrupt; b.skip {
 				continue
 			}
 			if err != nil {
 				return err
 			}
-			headers = append(headers, b.header(crc))
+			headers = append(headers, b.header())
 		}
 	}
 	err := s.pools.ReadBlocks(stored, *buf, func(int) error { return s.interrupted(ctx) },
@@ -207,7 +205,7 @@ func (s *Server) copyBlocks(ctx context.Context, blocks []movedBlock) error {
 					b.skip = true
 					continue
 				}
-				items = append(items, pools.Payload{Data: l.Data, BlockHeader: b.header(checksum.CRC32C(l.Data))})
+				items = append(items, pools.Payload{Data: l.Verified.Data(), BlockHeader: b.header()})
 			}
 			return out.WritePayloads(ctx, items)
 		})
@@ -223,28 +221,23 @@ func (s *Server) copyBlocks(ctx context.Context, blocks []movedBlock) error {
 	return out.Sync()
 }
 
-// copyLarge copies a block that is larger than buf. It returns the checksum of the payload.
-func (s *Server) copyLarge(ctx context.Context, b movedBlock, buf []byte, out *pools.Writer) (crc uint32, err error) {
+// copyLarge copies a block that is larger than buf.
+func (s *Server) copyLarge(ctx context.Context, b movedBlock, buf []byte, out *pools.Writer) error {
 	e := b.from()
-	for off := int64(0); off < e.Length; {
+	for off := int64(0); off < e.Length; off += int64(len(buf)) {
 		if err := s.interrupted(ctx); err != nil {
-			return 0, err
+			return err
 		}
-		piece := buf[:min(int64(len(buf)), e.Length-off)]
-		sums := e.CRCs[off/pools.ChunkBytes*4:]
-		if err := s.pools.Read(e.Addr, b.id, off, piece, sums); err != nil {
-			return 0, err
+		piece, err := s.pools.Load(pools.Cached, e.Addr, b.id, off, buf[:min(int64(len(buf)), e.Length-off)],
+			e.CRCs[off/pools.ChunkBytes*4:])
+		if err != nil {
+			return err
 		}
-		for at := 0; at < len(piece); at += pools.ChunkBytes {
-			sum := binary.LittleEndian.Uint32(sums[at/pools.ChunkBytes*4:])
-			crc = pools.AppendChunkCRC(crc, sum, piece[at:min(at+pools.ChunkBytes, len(piece))])
+		if err := out.WriteBlock(b.to[b.i], off, piece.Data()); err != nil {
+			return err
 		}
-		if err := out.WriteBlock(b.to[b.i], off, piece); err != nil {
-			return 0, err
-		}
-		off += int64(len(piece))
 	}
-	return crc, nil
+	return nil
 }
 
 // commitMoves replaces the addresses in the records of objects, except of those that have changed
@@ -308,8 +301,7 @@ func (o *movedObject) relocated() *recordBuilder {
 		if o.to[i] != (pools.Addr{}) {
 			e.Addr = o.to[i]
 		}
-		rec.addBlock(e.Addr)
-		rec.extents = append(rec.extents, e.CRCs...)
+		rec.addExtent(e)
 	}
 	return rec
 }

@@ -9,6 +9,7 @@ import (
 
 	"ostor/fsbackend/store"
 	"ostor/internal/base/checksum"
+	"ostor/internal/base/verified"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/trace"
@@ -44,10 +45,11 @@ func (s *Server) readStored(ctx context.Context, id cluster.ObjectID, offset, le
 	}
 	s.n.reads.Add(1)
 	if loc.pending != nil {
-		if err := verifyPayload(loc.pending, id, loc.head); err != nil {
+		payload, err := loadPayload(loc.pending, id, loc.head)
+		if err != nil {
 			return err
 		}
-		return s.write(w, loc.pending[offset:offset+length])
+		return s.write(w, payload.Range(int(offset), int(length)))
 	}
 	r := s.rangeReader(&loc, length)
 	r.trace(ctx)
@@ -67,8 +69,11 @@ func (s *Server) StatObject(ctx context.Context, id cluster.ObjectID) (cluster.O
 	if err := ctx.Err(); err != nil {
 		return cluster.ObjectInfo{}, err
 	}
-	var info cluster.ObjectInfo
-	err := s.store.View(func(sn *store.Snapshot) error {
+	return s.stat(id)
+}
+
+func (s *Server) stat(id cluster.ObjectID) (info cluster.ObjectInfo, err error) {
+	err = s.store.View(func(sn *store.Snapshot) error {
 		h, _, ok, err := loadExisting(sn, id)
 		if err == nil && !ok {
 			err = errNotFound(id)
@@ -260,14 +265,21 @@ func loadPending(g getter, id cluster.ObjectID, inline []byte) ([]byte, error) {
 	return v, nil
 }
 
-// verifyPayload compares a pending payload with the size and checksum of its object.
-func verifyPayload(payload []byte, id cluster.ObjectID, h head) error {
-	if got := checksum.CRC32C(payload); got != h.CRC || int64(len(payload)) != h.Size {
-		return fault.New(fault.Corrupt,
+// loadPayload compares a pending payload with the size and checksum of its object.
+func loadPayload(payload []byte, id cluster.ObjectID, h head) (verified.Bytes, error) {
+	data, wrong := verified.Whole(payload, h.CRC)
+	if wrong != nil || int64(len(payload)) != h.Size {
+		return verified.Bytes{}, fault.New(fault.Corrupt,
 			"objserver: pending payload of object %v has %d bytes with crc %08x, want %d bytes with crc %08x",
-			id, len(payload), got, h.Size, h.CRC)
+			id, len(payload), checksum.CRC32C(payload), h.Size, h.CRC)
 	}
-	return nil
+	return data, nil
+}
+
+// verifyPayload is loadPayload for callers that only check it.
+func verifyPayload(payload []byte, id cluster.ObjectID, h head) error {
+	_, err := loadPayload(payload, id, h)
+	return err
 }
 
 // reader reads the blocks of objects.
@@ -286,15 +298,14 @@ type reader struct {
 
 // blockReader is a *pools.Pools or a *pools.Reader.
 type blockReader interface {
-	Read(a pools.Addr, o cluster.ObjectID, off int64, b, crcs []byte) error
-	ReadDirect(a pools.Addr, o cluster.ObjectID, off int64, b, crcs []byte) error
+	Load(c pools.Cache, a pools.Addr, o cluster.ObjectID, off int64, b, crcs []byte) (verified.Bytes, error)
 }
 
-// write writes b to a client.
-func (r *reader) write(w io.Writer, b []byte) error {
-	n, err := w.Write(b)
+// write writes b to a client. It is the only way out for the bytes of an object.
+func (r *reader) write(w io.Writer, b verified.Bytes) error {
+	n, err := w.Write(b.Data())
 	r.readBytes.Add(int64(n))
-	if err == nil && n < len(b) {
+	if err == nil && n < b.Len() {
 		err = io.ErrShortWrite
 	}
 	return err
@@ -306,8 +317,8 @@ type piece struct {
 	off        int64 // in the block, a multiple of ChunkBytes
 	length     int
 	crcs       []byte
-	skip, take int  // the requested bytes are the take bytes behind the first skip bytes
-	direct     bool // it is read past the page cache
+	skip, take int // the requested bytes are the take bytes behind the first skip bytes
+	cache      pools.Cache
 }
 
 // rangeReader writes one range of an object to a client.

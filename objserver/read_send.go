@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ostor/internal/base/readahead"
+	"ostor/internal/base/verified"
 	"ostor/internal/fault"
 	"ostor/pools"
 )
@@ -23,18 +24,19 @@ const pieceBytes = 6 * pools.ChunkBytes
 
 // fetch is a part of the range on its way to the client.
 type fetch struct {
-	data []byte // for the client, once the read has succeeded
+	skip, take int // as in piece
 
-	// data is in one of these.
+	// The bytes are in one of these.
 	buf   *[]byte
 	frame *frame
 
 	fills   bool            // the frame is new, and the read fills it
-	result  readResult      // zero for a frame that was cached
+	result  readResult      // has only the bytes for a frame that was cached
 	running chan readResult // has the result instead if another goroutine reads; capacity 1
 }
 
 type readResult struct {
+	data verified.Bytes
 	took time.Duration
 	err  error
 }
@@ -71,14 +73,14 @@ func (r *rangeReader) run(ctx context.Context, w io.Writer, interrupted func(con
 			return err
 		}
 		begin := time.Now()
-		if err := r.write(w, f.data); err != nil {
+		if err := r.write(w, f.result.data.Range(f.skip, f.take)); err != nil {
 			return err
 		}
-		if r.sent += int64(len(f.data)); r.sent == r.end {
+		if r.sent += int64(f.take); r.sent == r.end {
 			return nil
 		}
 		if !first || window <= readahead.Start { // the first write of a later part waits for its turn
-			window.Observe(len(f.data), f.result.took, time.Since(begin))
+			window.Observe(f.take, f.result.took, time.Since(begin))
 		}
 		r.release(f)
 		queue = slices.Delete(queue, 0, 1)
@@ -103,18 +105,20 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 		return f, false, nil
 	}
 	b, elsewhere := *f.buf, overlap || ahead || r.patience > 0
-	direct := false
+	cache := pools.Cached
 	if skip, length := r.restOfFrame(); len(b) == frameBytes && min(length, r.end-r.at) >= minFrameBytes {
 		key := r.frameKey(r.at - skip)
 		again := r.cache.seenBefore(key)
-		direct = !again || r.mount.isFast()
+		if !again || r.mount.isFast() {
+			cache = pools.Direct
+		}
 		if skip == 0 && length <= r.end-r.at {
-			f.frame = r.cache.admit(key, int(length), again)
+			f.frame = r.cache.admit(key, again)
 		}
 	}
 	if f.frame != nil {
 		f.frame.memory, f.buf, f.fills = r.bufs.detach(f.buf), nil, true
-	} else if !direct && !elsewhere {
+	} else if cache == pools.Cached && !elsewhere {
 		b = b[:min(len(b), pieceBytes)]
 	}
 	p, err := r.next(int64(len(b)))
@@ -122,7 +126,7 @@ func (r *rangeReader) begin(overlap, ahead bool) (f fetch, ok bool, err error) {
 		r.release(&f)
 		return f, false, err
 	}
-	f.data, p.direct = b[p.skip:][:p.take], direct
+	f.skip, f.take, p.cache = p.skip, p.take, cache
 	if elsewhere {
 		f.running = make(chan readResult, 1)
 		r.reading.begin(p.length)
@@ -144,14 +148,14 @@ func (r *rangeReader) cached() fetch {
 		return fetch{}
 	}
 	// The janitor may have moved the object to blocks of other sizes since the frame was kept.
-	if skip >= int64(f.length) {
+	if skip >= int64(f.data.Len()) {
 		r.cache.release(f)
 		return fetch{}
 	}
-	b := f.memory[skip:min(int64(f.length), skip+r.end-r.at)]
-	r.at += int64(len(b))
-	r.cachedBytes.Add(int64(len(b)))
-	return fetch{data: b, frame: f}
+	take := min(int64(f.data.Len())-skip, r.end-r.at)
+	r.at += take
+	r.cachedBytes.Add(take)
+	return fetch{skip: int(skip), take: int(take), frame: f, result: readResult{data: f.data}}
 }
 
 // restOfFrame returns how many bytes of the current frame come before the next byte, and how many
@@ -169,20 +173,19 @@ func (r *rangeReader) frameKey(offset int64) frameKey {
 // readPiece reads a piece into the start of b, and verifies it.
 func (s source) readPiece(p piece, b []byte) readResult {
 	begin := time.Now()
-	var err error
-	if p.direct {
+	if p.cache == pools.Direct {
 		s.mount.begin(begin)
-		err = s.blocks.ReadDirect(p.addr, s.id, p.off, b[:p.length], p.crcs)
+	}
+	data, err := s.blocks.Load(p.cache, p.addr, s.id, p.off, b[:p.length], p.crcs)
+	if p.cache == pools.Direct {
 		s.mount.end(p.length)
-	} else {
-		err = s.blocks.Read(p.addr, s.id, p.off, b[:p.length], p.crcs)
 	}
 	s.io.Add(begin, p.length)
 	took := s.mount.latency(time.Since(begin))
 	if p.length > smallBuffer {
 		s.wasSlow.Store(took >= readahead.Slow)
 	}
-	return readResult{took, err}
+	return readResult{data, took, err}
 }
 
 func (s source) readElsewhere(p piece, b []byte, done chan<- readResult) {
@@ -214,7 +217,7 @@ func (r *reader) await(f *fetch) error {
 		return fmt.Errorf("objserver: read: %w", f.result.err)
 	}
 	if f.fills {
-		r.cache.keep(f.frame)
+		r.cache.keep(f.frame, f.result.data)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ostor/internal/base/frames"
+	"ostor/internal/base/verified"
 	"ostor/internal/cluster"
 )
 
@@ -72,10 +73,10 @@ type frameKey struct {
 type frame struct {
 	key     frameKey
 	memory  *frames.Frame
-	length  int       // of the bytes in memory
-	read    time.Time // when it was added or read last
-	readers int       // the memory may be freed only when there are none
-	kept    bool      // the frame is in the cache
+	data    verified.Bytes // in memory, once the frame is kept
+	read    time.Time      // when it was added or read last
+	readers int            // the memory may be freed only when there are none
+	kept    bool           // the frame is in the cache
 }
 
 // NewReadCache returns a cache that uses at most budget bytes of memory.
@@ -111,7 +112,7 @@ func (c *ReadCache) release(f *frame) {
 // admit is called before a frame is read from its file. again is the result of seenBefore. If the
 // cache wants the frame, the caller gives it memory, fills that, calls keep if the bytes are right,
 // and then release.
-func (c *ReadCache) admit(key frameKey, length int, again bool) *frame {
+func (c *ReadCache) admit(key frameKey, again bool) *frame {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !again && (c.room <= 0 || key.size > c.budget) {
@@ -121,7 +122,7 @@ func (c *ReadCache) admit(key frameKey, length int, again bool) *frame {
 		return nil
 	}
 	c.room--
-	return &frame{key: key, length: length, readers: 1}
+	return &frame{key: key, readers: 1}
 }
 
 // seenBefore reports whether a frame was read lately, and notes that it is read now.
@@ -141,15 +142,15 @@ func (c *ReadCache) seenBefore(key frameKey) bool {
 	return false
 }
 
-// keep adds a frame from admit whose bytes were verified.
-func (c *ReadCache) keep(f *frame) {
+// keep adds a frame from admit whose memory has the data.
+func (c *ReadCache) keep(f *frame, data verified.Bytes) {
 	frames.Freeze(f.memory)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.frames[f.key] != nil {
 		return // another reader was faster
 	}
-	f.kept, f.read = true, time.Now()
+	f.data, f.kept, f.read = data, true, time.Now()
 	c.frames[f.key] = c.order.PushFront(f)
 	if !c.forgets {
 		c.forgets = true

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -31,7 +30,8 @@ import (
 //  4. Blocks stay where they are, in files of earlier generations. These files are synced before
 //     they are read. Only files of the new generation are written, and no file is removed.
 //  5. Clones are made again, because their own blocks say which bytes of which object they have. If
-//     that object was deleted, its blocks are found by its id, too.
+//     that object was deleted, its blocks are found by its id, too. Hollow blocks count only for
+//     clones, each of which is compared with its own checksum.
 //  6. store.Adopt makes the new generation valid in one step. Until then the service does not
 //     start. An interrupted rebuild must be repeated from the start.
 
@@ -68,6 +68,9 @@ type RebuildOptions struct {
 	// Wanted has every object that something on a name server refers to, with its size. The size is
 	// 0 if only a guard refers to the object. Then it may be incomplete.
 	Wanted map[cluster.ObjectID]int64
+	// Sums has the result of Server.DeletedSums for the old tree. An object with another checksum
+	// is lost: a repair of 0.4.0 has changed its bytes, and has not marked the block as hollow.
+	Sums map[cluster.ObjectID]uint32
 	// SkipUnreadable treats blocks that the file system cannot read as lost. If it is not set, such
 	// an error ends the rebuild, because it may be temporary.
 	SkipUnreadable bool
@@ -319,7 +322,7 @@ func (r *rebuild) assemble(id cluster.ObjectID, size int64, found []candidate, p
 // coveredBytes returns how many bytes of an object have a candidate if its blocks follow h.
 func coveredBytes(h head, found []candidate) (n int64) {
 	for b := range wantedBlocks(h, found) {
-		if len(b.fitting) > 0 {
+		if len(b.fitting)+len(b.hollow) > 0 {
 			n += b.length
 		}
 	}
@@ -331,6 +334,7 @@ type wantedBlock struct {
 	pool           pools.Pool
 	offset, length int64
 	fitting        []candidate
+	hollow         []candidate // fit too, but are hollow
 }
 
 // wantedBlocks yields the blocks of an object in order. found is in the order of the parts.
@@ -341,8 +345,11 @@ func wantedBlocks(h head, found []candidate) iter.Seq[wantedBlock] {
 			b := wantedBlock{pool: k, offset: offset, length: min(h.Size-offset, k.BlockBytes())}
 			for ; len(found) > 0 && int(found[0].header.Part) <= part; found = found[1:] {
 				c := found[0]
-				if c.addr.Pool == k && int(c.header.Part) == part && c.header.SizeBytes == h.Size &&
-					c.header.Offset == offset && int64(c.header.Length) == b.length {
+				fits := c.addr.Pool == k && int(c.header.Part) == part && c.header.SizeBytes == h.Size &&
+					c.header.Offset == offset && int64(c.header.Length) == b.length
+				if fits && c.header.Hollow {
+					b.hollow = append(b.hollow, c)
+				} else if fits {
 					b.fitting = append(b.fitting, c)
 				}
 			}
@@ -361,14 +368,38 @@ func (r *rebuild) assembleAs(id cluster.ObjectID, h head, found []candidate, par
 	for b := range wantedBlocks(h, found) {
 		err := r.chooseBlock(rec, b.fitting)
 		if partial && fault.KindOf(err) == fault.Corrupt {
-			rec.addBlock(pools.Addr{FileID: pools.FileID{Pool: b.pool}})
-			rec.extents = append(rec.extents, make([]byte, 4*pools.Chunks(b.length))...)
+			err = r.chooseHollow(rec, b.hollow)
+		} else if len(b.hollow) > 0 && fault.KindOf(err) == fault.Corrupt {
+			err = errHollow
+		}
+		if partial && fault.KindOf(err) == fault.Corrupt {
+			rec.addExtent(extent{Addr: pools.Addr{FileID: pools.FileID{Pool: b.pool}},
+				CRCs: make([]byte, 4*pools.Chunks(b.length))})
 		} else if err != nil {
 			return nil, fault.Wrap(fault.KindOf(err), err, "block %d of %d, bytes %d to %d",
 				len(rec.addrs)+1, rec.head.Extents, b.offset, b.offset+b.length)
 		}
 	}
+	if sum, known := r.opts.Sums[id]; known && partial {
+		rec.head.CRC = sum // for the next rebuild
+	} else if known && sum != rec.head.CRC {
+		return nil, errHollow
+	}
 	return rec, nil
+}
+
+var errHollow = fault.New(fault.Corrupt, "it was damaged after its deletion, and a repair has kept only what "+
+	"its copies need")
+
+// chooseHollow is chooseBlock for hollow blocks. Those of two repairs may differ, but both have the
+// bytes of the clones that have outlived them.
+func (r *rebuild) chooseHollow(rec *recordBuilder, candidates []candidate) error {
+	for i := range candidates {
+		if err := r.chooseBlock(rec, candidates[i:i+1]); fault.KindOf(err) != fault.Corrupt {
+			return err
+		}
+	}
+	return errHollow
 }
 
 // chooseBlock adds the next block to a record. All candidates claim to be this block. It takes the
@@ -404,8 +435,7 @@ func (r *rebuild) chooseBlock(rec *recordBuilder, candidates []candidate) (err e
 	if chosen == nil {
 		return fault.Wrap(fault.Corrupt, err, "its payload is damaged")
 	}
-	rec.addBlock(chosen.addr)
-	rec.extents = append(rec.extents, sums...)
+	rec.addExtent(extent{Addr: chosen.addr, CRCs: sums, Hollow: chosen.header.Hollow})
 	rec.head.CRC = whole
 	return nil
 }
@@ -518,124 +548,6 @@ func (r *rebuild) salvage(ctx context.Context) error {
 	})
 	r.report.Unreadable += int64(lost)
 	return err
-}
-
-// originOf returns the origin of a clone from its own payload. ok is false if an object of the
-// wanted size with this payload is no clone.
-func originOf(payload []byte, wanted int64) (o origin, ok bool) {
-	o, rest, err := decodeOrigin(payload)
-	return o, err == nil && len(rest) == 0 && (wanted == o.Size || wanted == 0)
-}
-
-// findOrigin returns the origin of a clone from one of its blocks.
-func (r *rebuild) findOrigin(wanted int64, found []candidate) (o origin, ok bool) {
-	for _, c := range found {
-		if c.header.SizeBytes != originBytes || c.header.Length != originBytes {
-			continue
-		}
-		var payload [originBytes]byte
-		sum := binary.LittleEndian.AppendUint32(nil, c.header.CRC)
-		if r.s.pools.Read(c.addr, c.header.Object, 0, payload[:], sum) != nil {
-			continue // assemble reports it
-		}
-		if o, ok = originOf(payload[:], wanted); ok {
-			return o, true
-		}
-	}
-	return o, false
-}
-
-// restoreClones makes the missing clones again.
-func (r *rebuild) restoreClones(ctx context.Context) error {
-	if len(r.clones) == 0 {
-		return nil
-	}
-	deleted, err := r.restoreOrigins(ctx)
-	if err != nil {
-		return err
-	}
-	for id, o := range r.clones {
-		err := r.restoreClone(ctx, id, o)
-		switch kind := fault.KindOf(err); {
-		case err == nil:
-			delete(r.missing, id)
-			r.report.Objects++
-		case kind == fault.Corrupt, kind == fault.NotFound, r.opts.SkipUnreadable && kind == fault.Unavailable:
-			r.missing[id] = fmt.Errorf("clone of object %v: %w", o.Object, err)
-		default:
-			return err
-		}
-	}
-	return r.s.DeleteObjects(ctx, deleted)
-}
-
-// restoreClone makes one clone again.
-func (r *rebuild) restoreClone(ctx context.Context, id cluster.ObjectID, o origin) error {
-	var loc location
-	pin, err := r.s.locate(ctx, &loc, o.Object, o.Offset, o.Size)
-	defer r.s.unpin(pin)
-	if err != nil {
-		return err
-	}
-	crc, err := r.s.rangeCRC(ctx, &loc, o.Size)
-	if err == nil && crc != o.CRC {
-		err = fault.New(fault.Corrupt, "its bytes have crc %08x instead of %08x", crc, o.CRC)
-	}
-	if err != nil {
-		return err
-	}
-	_, err = r.s.commitClone(ctx, id, cluster.ObjectID{}, o, createdAt(id))
-	return err
-}
-
-// restoreOrigins creates the objects that clones need, but that have no name any more. Some of
-// their blocks may be missing. The caller deletes these objects when it has made the clones.
-func (r *rebuild) restoreOrigins(ctx context.Context) (deleted []cluster.ObjectID, err error) {
-	origins := make(map[cluster.ObjectID]bool)
-	err = r.s.store.View(func(sn *store.Snapshot) error {
-		for _, o := range r.clones {
-			_, _, ok, err := loadHead(sn, o.Object)
-			if err != nil {
-				return err
-			}
-			if !ok {
-				origins[o.Object] = true
-			}
-		}
-		return nil
-	})
-	if err != nil || len(origins) == 0 {
-		return nil, err
-	}
-	report := r.report
-	r.ids, r.candidates = slices.SortedFunc(maps.Keys(origins), compareIDs), nil
-	if err := r.readHeaders(ctx); err != nil {
-		return nil, err
-	}
-	for found := r.candidates; len(found) > 0; {
-		n := 1
-		for n < len(found) && found[n].object == found[0].object {
-			n++
-		}
-		id := r.ids[found[0].object]
-		rec, err := r.assemble(id, 0, found[:n], true)
-		found = found[n:]
-		if fault.KindOf(err) == fault.Corrupt {
-			continue
-		}
-		if err == nil {
-			err = r.addObject(ctx, id, rec)
-		}
-		if err != nil {
-			return nil, err
-		}
-		deleted = append(deleted, id)
-	}
-	r.report = report // the headers were counted before, and the objects will be deleted
-	if err := r.writeRecords(ctx); err != nil {
-		return nil, err
-	}
-	return deleted, r.writeRegions(ctx)
 }
 
 // NoTree reports whether an error of Open says that the tree or log of the service is lost or

@@ -14,6 +14,7 @@ import (
 const (
 	recordVersion  = 1
 	stripedVersion = 2 // of a record whose blocks follow pools.SplitStriped
+	hollowVersion  = 3 // of a record that may have hollow blocks
 
 	headBytes   = 32
 	extentBytes = 20 // and 4 for each chunk
@@ -27,8 +28,11 @@ const (
 
 	maxExtents = cluster.MaxStoredBytes/pools.MaxBlockBytes + 3
 
-	flagSmall = 1 // the payload was committed with the record, and may still be pending
-	flagEarly = 2 // only in stripedVersion: see head.Early
+	flagSmall   = 1 // the payload was committed with the record, and may still be pending
+	flagEarly   = 2 // only with stripes: see head.Early
+	flagStriped = 4 // only in hollowVersion
+
+	extentOffHollow = 17
 )
 
 // Offsets in a head.
@@ -64,6 +68,8 @@ type head struct {
 	// Early says that the record was committed while the headers of the blocks were written. So
 	// they may be missing if the object was never acknowledged.
 	Early bool
+	// Hollow says that some extents may be hollow, and keeps readers out that do not know those.
+	Hollow bool
 
 	Sharing sharing
 	Origin  origin // only of clones
@@ -120,6 +126,11 @@ func (h head) append(b []byte) []byte {
 	if h.Early {
 		flags = flagEarly
 	}
+	if h.Hollow {
+		if version = hollowVersion; h.Striped {
+			flags |= flagStriped
+		}
+	}
 	le := binary.LittleEndian
 	b = append(b, version, flags, byte(h.Sharing), 0)
 	b = le.AppendUint32(b, h.CRC)
@@ -136,13 +147,18 @@ func (h head) append(b []byte) []byte {
 // decodeHead decodes the head of an object record. rest is the remainder of b, without the origin
 // of a clone.
 func decodeHead(b []byte) (h head, rest []byte, err error) {
-	if len(b) < headBytes || b[headOffVersion] != recordVersion && b[headOffVersion] != stripedVersion {
-		return h, nil, fault.Undecodable("the object record", b, stripedVersion)
+	if len(b) < headBytes || b[headOffVersion] < recordVersion || b[headOffVersion] > hollowVersion {
+		return h, nil, fault.Undecodable("the object record", b, hollowVersion)
 	}
 	le := binary.LittleEndian
-	striped, knownFlags, most := b[headOffVersion] == stripedVersion, byte(flagSmall), int(maxExtents)
+	hollow := b[headOffVersion] == hollowVersion
+	striped := b[headOffVersion] == stripedVersion || hollow && b[headOffFlags]&flagStriped != 0
+	knownFlags, most := byte(flagSmall), int(maxExtents)
 	if striped {
 		knownFlags, most = flagEarly, most+pools.MaxStripes
+	}
+	if hollow {
+		knownFlags |= flagStriped
 	}
 	if b[headOffFlags]&^knownFlags != 0 {
 		return h, nil, fault.Wrap(fault.NotSupported, fault.ErrNewer, "the object record has the flags %#x",
@@ -156,6 +172,7 @@ func decodeHead(b []byte) (h head, rest []byte, err error) {
 		Extents:   int(le.Uint32(b[headOffExtents:])),
 		Striped:   striped,
 		Early:     b[headOffFlags]&flagEarly != 0,
+		Hollow:    hollow,
 		Sharing:   sharing(b[headOffSharing]),
 	}
 	rest = b[headBytes:]
@@ -181,6 +198,7 @@ type extent struct {
 	Offset int64  // in the object
 	Length int64  // of the payload
 	CRCs   []byte // of the chunks, 4 bytes each, little endian. Part of the record.
+	Hollow bool   // the payload has zeros for some bytes that no clone needs (repair_copies.go)
 }
 
 // isFreed reports whether the block was freed, because the object was deleted and no clone needs
@@ -197,7 +215,7 @@ func appendExtent(b []byte, a pools.Addr) []byte {
 // decodeExtent decodes the extent at the start of b. left is the size of the object without the
 // extents before this one.
 func decodeExtent(b []byte, left int64) (e extent, rest []byte, err error) {
-	if len(b) < extentBytes || b[16] >= pools.PoolCount || b[17]|b[18]|b[19] != 0 {
+	if len(b) < extentBytes || b[16] >= pools.PoolCount || b[extentOffHollow] > 1 || b[18]|b[19] != 0 {
 		return e, nil, fault.New(fault.Corrupt, "extent is invalid, or has only %d bytes", len(b))
 	}
 	le := binary.LittleEndian
@@ -205,7 +223,7 @@ func decodeExtent(b []byte, left int64) (e extent, rest []byte, err error) {
 		FileID: pools.FileID{Generation: le.Uint64(b), Pool: pools.Pool(b[16]), Number: le.Uint32(b[8:])},
 		Block:  le.Uint32(b[12:]),
 	}
-	e.Length = min(left, e.Addr.Pool.BlockBytes())
+	e.Length, e.Hollow = min(left, e.Addr.Pool.BlockBytes()), b[extentOffHollow] == 1
 	n := 4 * pools.Chunks(e.Length)
 	if n == 0 || len(b) < extentBytes+n {
 		return e, nil, fault.New(fault.Corrupt, "extent has %d bytes of checksums instead of %d", len(b)-extentBytes, n)
@@ -352,6 +370,15 @@ func (rec *recordBuilder) addBlock(a pools.Addr) {
 	rec.addrs = append(rec.addrs, a)
 	rec.starts = append(rec.starts, len(rec.extents))
 	rec.extents = appendExtent(rec.extents, a)
+}
+
+// addExtent adds the address, the checksums and the kind of a block that is written already.
+func (rec *recordBuilder) addExtent(e extent) {
+	rec.addBlock(e.Addr)
+	if e.Hollow {
+		rec.extents[len(rec.extents)-extentBytes+extentOffHollow], rec.head.Hollow = 1, true
+	}
+	rec.extents = append(rec.extents, e.CRCs...)
 }
 
 // addChecksum adds the checksum of the next chunk of the present extent.

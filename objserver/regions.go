@@ -258,7 +258,10 @@ func (r *regionSums) hashHeader(a pools.Addr, h *pools.Header) uint64 {
 	le.PutUint32(b[36:], h.Length)
 	le.PutUint32(b[40:], h.CRC)
 	le.PutUint32(b[44:], a.Block)
-	return maphash.Bytes(r.seed, b[:48])
+	if h.Hollow {
+		b[48] = 1
+	}
+	return maphash.Bytes(r.seed, b[:49])
 }
 
 func equalRecords(a, b pools.RegionRecord) bool {

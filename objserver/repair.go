@@ -1,16 +1,16 @@
 package objserver
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"slices"
 	"syscall"
 	"time"
 
 	"ostor/fsbackend"
-	"ostor/internal/base/checksum"
+	"ostor/internal/base/verified"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/pools"
@@ -26,10 +26,10 @@ import (
 //
 //     Why: a kill leaves the old state or the new one, and a deleted object cannot return.
 //
-//  3. A chunk from a backup must have the checksum in the record. repair_copies.go has the one
-//     exception.
+//  3. Only verified bytes are written, and the block keeps its checksums. Only a block of a deleted
+//     object can get new ones, and is then marked as hollow (repair_copies.go).
 //
-//     Why: a backup can be wrong too.
+//     Why: a backup can be wrong too, and a new checksum would make any bytes valid.
 //
 //  4. A block with a damaged header, or in a damaged or deleted file, moves too.
 //
@@ -203,9 +203,10 @@ func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*moved
 	o := loaded[0]
 	c := &copies{repairer: r.repairer, record: &o.objectRecord, since: r.since}
 	repair := &Repair{Damage: Damage{Object: id}}
+	var pending verified.Bytes
 	var doomed error // a pending payload moves with all its blocks, or with none
 	if o.pending != nil {
-		if verifyPayload(o.pending, id, o.head) != nil {
+		if pending, err = loadPayload(o.pending, id, o.head); err != nil {
 			return nil, nil, nil //nolint:nilerr // the payload is a part of the record
 		}
 		for _, e := range o.list {
@@ -218,10 +219,10 @@ func (r *repairRun) copyObject(ctx context.Context, id cluster.ObjectID) (*moved
 		if e.isFreed() {
 			continue
 		}
-		var data []byte
+		var data *verified.Patch
 		damage, failure := doomed, error(nil)
 		if o.pending != nil {
-			data = o.pending[e.Offset:][:e.Length]
+			data = verified.PatchOf(pending.Range(int(e.Offset), int(e.Length)))
 		} else {
 			data, damage, failure = r.examine(ctx, c, movedBlock{o, i})
 		}
@@ -260,7 +261,8 @@ func (r *Repair) add(file string, damage, failure error) {
 }
 
 // examine returns the right payload of a block, and why the block must move.
-func (r *repairRun) examine(ctx context.Context, c *copies, b movedBlock) (data []byte, damage, failure error) {
+func (r *repairRun) examine(ctx context.Context, c *copies, b movedBlock) (
+	data *verified.Patch, damage, failure error) {
 	s, e := r.s, b.from()
 	if err := r.pacer.throttle(ctx, int(e.Length)); err != nil {
 		return nil, nil, err
@@ -268,35 +270,38 @@ func (r *repairRun) examine(ctx context.Context, c *copies, b movedBlock) (data 
 	if int64(cap(r.block)) < e.Addr.Pool.BlockBytes() {
 		r.block = fsbackend.AlignedBuffer(int(e.Addr.Pool.BlockBytes()))
 	}
-	data = r.block[:e.Length]
-	if damage, failure = c.read(ctx, e, 0, data); damage != nil || failure != nil {
+	if data, damage, failure = c.read(ctx, e, 0, r.block[:e.Length]); damage != nil || failure != nil {
 		return data, damage, failure
 	}
 	if damage := s.pools.FileDamage(e.Addr.FileID); damage != nil {
 		return data, damage, nil
 	}
-	err := s.verifyHeader(&b.objectRecord, e, b.header(pools.BlockCRC(e.CRCs, e.Length)).Header)
+	err := s.verifyHeader(&b.objectRecord, e, b.header().Header)
 	if err != nil && !isDamage(err) {
 		return nil, nil, err
 	}
 	return data, err, nil
 }
 
-// write gives a block a new address, and the checksums of its new payload.
-func (r *repairRun) write(b movedBlock, data []byte) error {
-	a, err := r.s.pools.Reserve(b.from().Addr.Pool)
+// write gives a block a new address. It keeps rule 3.
+func (r *repairRun) write(b movedBlock, payload *verified.Patch) error {
+	e := &b.list[b.i]
+	data, sums := payload.Padded()
+	if !bytes.Equal(sums, e.CRCs) {
+		if b.head.Sharing != isDeleted {
+			return fault.New(fault.Internal, "objserver: a repair would change the checksums of object %v", b.id)
+		}
+		e.CRCs, e.Hollow = sums, true
+	}
+	a, err := r.s.pools.Reserve(e.Addr.Pool)
 	if err != nil {
 		return err
 	}
-	r.reserved = append(r.reserved, a)
-	b.to[b.i], b.list[b.i].CRCs = a, nil
-	for chunk := range slices.Chunk(data, pools.ChunkBytes) {
-		b.list[b.i].CRCs = binary.LittleEndian.AppendUint32(b.list[b.i].CRCs, checksum.CRC32C(chunk))
-	}
+	r.reserved, b.to[b.i] = append(r.reserved, a), a
 	if err := r.out.WriteBlock(a, 0, data); err != nil {
 		return err
 	}
-	return r.out.WriteHeaders([]pools.BlockHeader{b.header(pools.BlockCRC(b.list[b.i].CRCs, int64(len(data))))})
+	return r.out.WriteHeaders([]pools.BlockHeader{b.header()})
 }
 
 // isDamage reports whether the error of a read is about the bytes, and not about the mount. A bad

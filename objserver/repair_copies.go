@@ -10,22 +10,27 @@ import (
 
 	"ostor/discovery"
 	"ostor/fsbackend/store"
-	"ostor/internal/base/checksum"
+	"ostor/internal/base/verified"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/pools"
 )
 
-// A backup knows objects by their names. The bytes of a damaged chunk are sought in this order:
+// The bytes of a damaged chunk are sought under the names of the object and of its clones, and then
+// anywhere in the backups. They count as verified in two ways:
 //
-//  1. Under the names of the object.
-//  2. Under the names of its clones.
-//  3. If only clones have names, anywhere: a client has renamed the object since the backup.
+//  1. The chunk has the checksum in the record again.
+//  2. They are from a copy of a clone, which has the checksum in the record of that clone. The copy
+//     need not have the whole chunk.
 //
-// The blocks of a deleted origin can have bytes that no clone needs, and so no backup has. A chunk
-// with such bytes cannot get its checksum back. It gets a new one, if each of its needed bytes is
-// from a copy with the checksum that the clone has in its record. Nobody can read the other bytes,
-// because a new clone needs a source that exists.
+// The blocks of a deleted origin can have bytes that no clone needs, and so no backup has. Such a
+// block is repaired with zeros in the place of these bytes, and is hollow from then on: its record
+// and its header say so. A deleted object can still be read in two ways, and both refuse the zeros:
+//
+//   - A read that began before the deletion has the old addresses and checksums. It gets no patch
+//     (repair_read.go).
+//   - A rebuild brings the object back if its name was restored. It takes hollow blocks only for
+//     clones, and compares each clone with its checksum (rebuild.go).
 
 var (
 	errNoBackups = fault.New(fault.NotFound, "the setting backup-dir names no backups")
@@ -44,7 +49,6 @@ type copies struct {
 	forRead bool
 
 	shares   []*share // nil before list; the object itself, then its clones
-	renamed  share    // see step 3
 	complete bool     // shares has all clones
 	namesErr error    // some names may be missing
 	bytes    int64    // that the backups have supplied
@@ -52,40 +56,76 @@ type copies struct {
 
 // share is an object that has a range of the bytes.
 type share struct {
-	cluster.Sought
-	offset int64
-	saved  cluster.SavedObject // nil before Find, and after err
-	err    error
+	cluster.Sought // Anywhere says how far the last search went
+	offset         int64
+	deleted        bool                // nobody needs its bytes, but a backup may have them
+	saved          cluster.SavedObject // nil before Find, and after err
+	err            error
 }
 
-// read fills b from an offset in a block on. It returns the first damage that it has met. After a
-// failure b is undefined.
-func (c *copies) read(ctx context.Context, e extent, off int64, b []byte) (damage, failure error) {
+// read returns the bytes from an offset in a block on, as many as buf has room for, and the first
+// damage that it has met. The patch has gaps where nobody needs the bytes, and after a failure.
+func (c *copies) read(ctx context.Context, e extent, off int64, buf []byte) (
+	patch *verified.Patch, damage, failure error) {
 	// Past the page cache, which may have the right bytes while the disk has lost them.
-	readAt := func(off int64, b []byte) error {
-		return c.s.pools.ReadDirect(e.Addr, c.record.id, off, b, e.CRCs[off/pools.ChunkBytes*4:])
+	load := func(at int, b []byte) (verified.Bytes, error) {
+		off := off + int64(at)
+		return c.s.pools.Load(pools.Direct, e.Addr, c.record.id, off, b, e.CRCs[off/pools.ChunkBytes*4:])
 	}
-	if damage = readAt(off, b); !isDamage(damage) {
-		return nil, damage
+	whole, damage := load(0, buf)
+	if !isDamage(damage) {
+		return verified.PatchOf(whole), nil, damage
 	}
-	for chunk := range slices.Chunk(b, pools.ChunkBytes) {
-		clear(chunk) // of a missing file, it would keep the bytes of another object
-		err := readAt(off, chunk)
+	patch = verified.NewPatch(len(buf))
+	for at := 0; at < len(buf); at += pools.ChunkBytes {
+		b := buf[at:min(at+pools.ChunkBytes, len(buf))]
+		clear(b) // a missing file would leave the bytes of another object
+		data, err := load(at, b)
 		if isDamage(err) {
-			err = c.fill(ctx, chunk, e.Offset+off, binary.LittleEndian.Uint32(e.CRCs[off/pools.ChunkBytes*4:]))
+			sum := binary.LittleEndian.Uint32(e.CRCs[(off+int64(at))/pools.ChunkBytes*4:])
+			err = c.fill(ctx, &chunk{guess: b, offset: e.Offset + off + int64(at), sum: sum, hollow: e.Hollow,
+				patch: patch, at: at})
+		} else if err == nil {
+			patch.Put(at, data)
 		}
-		if err != nil {
-			return damage, err
+		if failure = cmp.Or(failure, err); failure != nil && !c.forRead { // a read may need only other chunks
+			break
 		}
-		off += int64(len(chunk))
 	}
-	return damage, nil
+	return patch, damage, failure
 }
 
-// fill corrects the chunk at an offset in the object. want is its checksum.
-func (c *copies) fill(ctx context.Context, chunk []byte, offset int64, want uint32) (failure error) {
+// chunk is a damaged chunk.
+type chunk struct {
+	guess  []byte // what the disk has, and on top of it what the backups have
+	offset int64  // in the object
+	sum    uint32
+	hollow bool // sum may be of zeros, where a backup has the real bytes
+
+	patch *verified.Patch // gets the bytes that are verified
+	at    int             // in patch
+}
+
+// partOf returns the range of the chunk that a share has. n is not positive if it has none.
+func (k *chunk) partOf(s *share) (from, n int) {
+	begin, end := max(k.offset, s.offset), min(k.offset+int64(len(k.guess)), s.offset+s.Size)
+	return int(begin - k.offset), int(end - begin)
+}
+
+// isRight moves the guess to the patch if it has the checksum.
+func (k *chunk) isRight() bool {
+	data, wrong := verified.Whole(k.guess, k.sum)
+	if wrong == nil {
+		k.patch.Put(k.at, data)
+	}
+	return wrong == nil
+}
+
+// fill puts the right bytes of a chunk into its patch. It fails unless it finds all that are
+// needed.
+func (c *copies) fill(ctx context.Context, k *chunk) (failure error) {
 	if h := &c.record.head; h.Sharing == isClone { // its own block only repeats its record
-		if copy(chunk, h.Origin.append(nil)); checksum.CRC32C(chunk) != want {
+		if copy(k.guess, h.Origin.append(nil)); !k.isRight() {
 			return errNotSaved
 		}
 		return nil
@@ -93,71 +133,88 @@ func (c *copies) fill(ctx context.Context, chunk []byte, offset int64, want uint
 	if err := c.list(ctx); err != nil {
 		return err
 	}
-	type span struct{ from, to int64 }
-	var needed, vouched []span
-	try := func(s *share) (whole bool) {
-		part := span{max(offset, s.offset), min(offset+int64(len(chunk)), s.offset+s.Size)}
-		if part.from >= part.to {
-			return false
+	for _, anywhere := range []bool{false, true} {
+		for _, s := range c.shares {
+			if c.serves(k) {
+				return nil
+			}
+			if _, n := k.partOf(s); n <= 0 || !anywhere && len(s.Names) == 0 {
+				continue
+			}
+			if err := c.fetch(ctx, s, k, anywhere); err != nil {
+				failure = moreHopeful(failure, err)
+			} else if k.isRight() {
+				return nil
+			}
 		}
-		needed = append(needed, part)
-		if err := c.fetch(ctx, s, chunk[part.from-offset:part.to-offset], part.from-s.offset); err != nil {
-			failure = moreHopeful(failure, err)
-			return false
-		}
-		if sum, known := s.saved.CRC32C(); known && sum == s.CRC32C {
-			vouched = append(vouched, part)
-		} else {
-			vouched = nil // it has overwritten them
-		}
-		return checksum.CRC32C(chunk) == want
 	}
-	if slices.ContainsFunc(c.shares, try) {
-		return nil
-	}
-	lacks := func(n span) bool {
-		return !slices.ContainsFunc(vouched, func(v span) bool { return v.from <= n.from && n.to <= v.to })
-	}
-	if c.record.head.Sharing == isDeleted && c.complete && !slices.ContainsFunc(needed, lacks) {
-		return nil
-	}
-	if c.renamed.Renamed && try(&c.renamed) {
+	if c.serves(k) {
 		return nil
 	}
 	return cmp.Or(c.namesErr, failure, errNotSaved)
 }
 
+// serves reports whether the object was deleted, and the patch has all that its clones need.
+func (c *copies) serves(k *chunk) bool {
+	return c.record.head.Sharing == isDeleted && c.complete && !slices.ContainsFunc(c.shares, func(s *share) bool {
+		from, n := k.partOf(s)
+		_, has := k.patch.Range(k.at+from, n)
+		return n > 0 && !s.deleted && !has
+	})
+}
+
 // moreHopeful prefers an error that can pass, and of these the one of a backup.
 func moreHopeful(a, b error) error {
-	if a == nil || isFinal(a) || errors.Is(a, errUnnamed) && !isFinal(b) {
+	if a == nil || isAbsent(a) || errors.Is(a, errUnnamed) && !isAbsent(b) {
 		return b
 	}
 	return a
 }
 
-// isFinal reports whether a repair would fail again in the same way.
-func isFinal(failure error) bool { return fault.KindOf(failure) == fault.NotFound }
+// isAbsent reports whether the backups have answered, and lack the bytes for now.
+func isAbsent(failure error) bool { return fault.KindOf(failure) == fault.NotFound }
 
-// fetch reads from the saved copy of a share. It does not ask again after an error that can pass.
-func (c *copies) fetch(ctx context.Context, s *share, p []byte, offset int64) error {
-	switch {
-	case c.Backups == nil:
-		return errNoBackups
-	case len(s.Names) == 0 && (!s.Renamed || !c.forRead):
-		return errUnnamed
-	case s.saved == nil && s.err == nil:
-		s.saved, s.err = c.Backups.Find(ctx, s.Sought)
+// fetch reads the part of a chunk that a share has from its saved copy.
+func (c *copies) fetch(ctx context.Context, s *share, k *chunk, anywhere bool) error {
+	if err := c.find(ctx, s, anywhere); err != nil {
+		return err
 	}
-	if s.err != nil {
-		return s.err
+	from, n := k.partOf(s)
+	offset := k.offset + int64(from) - s.offset
+	sum, known := s.saved.CRC32C()
+	// Where the copy has the whole chunk, the checksum of the chunk decides.
+	vouches := known && sum == s.CRC32C && (n < len(k.guess) || k.hollow)
+	var err error
+	if vouches {
+		var part verified.Bytes
+		for done := 0; done < n && err == nil; done += part.Len() {
+			part, err = s.saved.Load(ctx, offset+int64(done), n-done)
+			copy(k.guess[from+done:], part.Data())
+			k.patch.Put(k.at+from+done, part)
+		}
+	} else {
+		err = s.saved.ReadAt(ctx, k.guess[from:][:n], offset)
 	}
-	err := s.saved.ReadAt(ctx, p, offset)
 	if err == nil {
-		c.bytes += int64(len(p))
-	} else if !isFinal(err) {
+		c.bytes += int64(n)
+	} else if !isAbsent(err) {
 		s.err = err
 	}
 	return err
+}
+
+// find looks for the saved copy of a share. It does not ask again after an error that can pass.
+func (c *copies) find(ctx context.Context, s *share, anywhere bool) error {
+	switch {
+	case c.Backups == nil:
+		return errNoBackups
+	case !c.forRead && !slices.ContainsFunc(c.shares, func(s *share) bool { return len(s.Names) > 0 }):
+		return errUnnamed
+	case s.saved == nil && (s.err == nil || isAbsent(s.err) && anywhere && !s.Anywhere):
+		s.Anywhere = anywhere
+		s.saved, s.err = c.Backups.Find(ctx, s.Sought)
+	}
+	return s.err
 }
 
 // list finds the clones of the object, and all names.
@@ -171,23 +228,15 @@ func (c *copies) list(ctx context.Context) error {
 	}
 	c.shares = shares
 	c.namesErr = c.findNames(discovery.WithoutRetries(ctx))
-	h := &c.record.head
-	if h.Sharing == isDeleted || len(shares[0].Names) == 0 {
-		c.renamed.Sought = cluster.Sought{ID: c.record.id, ObjectInfo: h.info(), Since: c.since, Renamed: true,
-			Names: c.names()}
-	}
 	return nil
 }
 
 func (c *copies) loadShares() (shares []*share, err error) {
-	shares = []*share{}
 	add := func(id cluster.ObjectID, h *head, offset int64) {
-		sought := cluster.Sought{ID: id, ObjectInfo: h.info(), Since: c.since}
-		shares = append(shares, &share{Sought: sought, offset: offset})
+		sought := cluster.Sought{ID: id, ObjectInfo: h.info(), Written: c.record.id.Made(), Since: c.since}
+		shares = append(shares, &share{Sought: sought, offset: offset, deleted: h.Sharing == isDeleted})
 	}
-	if h := &c.record.head; h.Sharing != isDeleted {
-		add(c.record.id, h, 0)
-	}
+	add(c.record.id, &c.record.head, 0)
 	c.complete = true
 	err = c.s.store.View(func(sn *store.Snapshot) error {
 		return eachClone(sn, c.record.id, func(id cluster.ObjectID) bool {
@@ -199,64 +248,6 @@ func (c *copies) loadShares() (shares []*share, err error) {
 		})
 	})
 	return shares, err
-}
-
-// findNames asks the name servers until each share has its name.
-func (c *copies) findNames(ctx context.Context) (failure error) {
-	if c.s.opts.Names == nil {
-		return nil
-	}
-	servers, err := c.s.opts.Names()
-	if err != nil {
-		return errNamesAway
-	}
-	unnamed := map[cluster.ObjectID]*share{}
-	for _, s := range c.shares {
-		unnamed[s.ID] = s
-	}
-	for _, ns := range servers {
-		var ids []cluster.ObjectID
-		for id := range unnamed {
-			ids = append(ids, id)
-		}
-		if len(ids) == 0 {
-			break
-		}
-		holders, err := ns.FindLinks(ctx, c.s.opts.ID, ids)
-		if err != nil {
-			failure = errNamesAway
-		}
-		for _, h := range holders {
-			if s := unnamed[h.Object]; s != nil {
-				s.Names = append(s.Names, NameOf(ctx, ns, h))
-				delete(unnamed, h.Object)
-			}
-		}
-	}
-	if len(unnamed) == 0 {
-		return nil
-	}
-	return failure
-}
-
-// NameOf asks the name server of a holder for the rest of its name. It leaves out what it cannot
-// find.
-func NameOf(ctx context.Context, ns cluster.Keys, h cluster.LinkHolder) cluster.ObjectName {
-	name := cluster.ObjectName{LinkHolder: h}
-	if h.Version.IsZero() {
-		return name
-	}
-	if e, err := ns.Lookup(ctx, cluster.LookupRequest{Bucket: h.Bucket, Key: h.Key, Version: h.Version}); err == nil {
-		name.ETag, name.Null = e.ETag, e.Null
-	}
-	return name
-}
-
-func (c *copies) names() (all []cluster.ObjectName) {
-	for _, s := range c.shares {
-		all = append(all, s.Names...)
-	}
-	return all
 }
 
 // describe completes the report of a repair.
@@ -279,38 +270,4 @@ func (c *copies) describe(ctx context.Context, r *Repair) (err error) {
 		r.Holders = append(r.Holders, n.LinkHolder)
 	}
 	return nil
-}
-
-// bucketsTime bounds the search for the names of buckets, of which there can be millions.
-const bucketsTime = 2 * time.Second
-
-// nameBuckets fills in the names of buckets, as far as it finds them.
-func (r *repairer) nameBuckets(ctx context.Context, repairs []*Repair) {
-	wanted := map[cluster.BucketID][]*cluster.ObjectName{}
-	for _, repair := range repairs {
-		for i := range repair.Names {
-			n := &repair.Names[i]
-			wanted[n.Bucket] = append(wanted[n.Bucket], n)
-		}
-	}
-	if len(wanted) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(discovery.WithoutRetries(ctx), bucketsTime)
-	defer cancel()
-	servers, _ := r.s.opts.Names() // they have just answered
-	for _, ns := range servers {
-		walk := cluster.WalkBucketsOf([]cluster.BucketLister{ns}, cluster.ListBucketsRequest{}, cluster.AllBuckets)
-		for b, err := range walk.All(ctx) {
-			if err != nil {
-				break
-			}
-			for _, n := range wanted[b.ID] {
-				n.BucketName = b.Name
-			}
-			if delete(wanted, b.ID); len(wanted) == 0 {
-				return
-			}
-		}
-	}
 }

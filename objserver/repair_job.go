@@ -24,6 +24,13 @@ const (
 	// scrub find the others again.
 	maxRemembered = 4096
 
+	// A repair that has failed is tried again and again, because the backups may come back or
+	// change. The pauses grow to retryAway, or to retryAbsent while the backups answer and lack all
+	// objects. They are at least retryShare times as long as the last attempt.
+	retryAway   = time.Minute
+	retryAbsent = 10 * time.Minute
+	retryShare  = 10
+
 	lookEvery   = 10 * time.Second       // for missing files, if files were read or written
 	firstRound  = 100 * time.Millisecond // the name servers of the process start after this one
 	scanRecords = 100_000                // in one round of the search for the objects of damaged files
@@ -43,6 +50,7 @@ type repairer struct {
 	queue      map[cluster.ObjectID]chan struct{} // closed after the attempt
 	unrepaired map[cluster.ObjectID]unrepaired
 	patches    []*patch // the oldest first
+	news       bool     // an object has failed for the first time, or in another way
 
 	// Only the job uses these.
 	begun   bool
@@ -64,7 +72,8 @@ type unrepaired struct {
 // alarm rings after ever longer pauses.
 type alarm struct {
 	pauses worker.Backoff
-	at     time.Time // zero = not set
+	least  time.Duration // of the next pause
+	at     time.Time     // zero = not set
 }
 
 // rings reports once that the time has come.
@@ -84,7 +93,7 @@ func (a *alarm) set(needed bool) time.Duration {
 		return worker.Idle
 	}
 	if a.at.IsZero() {
-		a.at = time.Now().Add(a.pauses.Next())
+		a.at = time.Now().Add(max(a.pauses.Next(), a.least))
 	}
 	return time.Until(a.at)
 }
@@ -96,7 +105,7 @@ func newRepairer(s *Server, o *RepairOptions) *repairer {
 	}
 	return &repairer{RepairOptions: *o, s: s, wake: make(chan struct{}, 1), waiting: semaphore.NewWeighted(maxWaiting),
 		queue: map[cluster.ObjectID]chan struct{}{}, unrepaired: map[cluster.ObjectID]unrepaired{},
-		retry:  alarm{pauses: worker.Backoff{First: time.Second, Max: 10 * time.Minute}},
+		retry:  alarm{pauses: worker.Backoff{First: time.Second}},
 		rescan: alarm{pauses: worker.Backoff{First: 2 * time.Second, Max: 24 * time.Hour}}}
 }
 
@@ -137,7 +146,8 @@ func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 			r.ask(id, true)
 		}
 	}
-	if ids, _ := r.hopeful(); r.retry.rings() {
+	again, begun := r.retry.rings(), time.Now()
+	if ids, _ := r.hopeful(); again {
 		for _, id := range ids {
 			r.ask(id, true)
 		}
@@ -145,11 +155,29 @@ func (r *repairer) round(ctx context.Context) (time.Duration, error) {
 	if err := r.repairQueue(ctx); err != nil {
 		return 0, err
 	}
+	if again {
+		r.retry.least = retryShare * time.Since(begun)
+	}
 	if r.lookAtFiles(); r.scanning.Load() {
 		return 0, r.scan(ctx)
 	}
-	ids, _ := r.hopeful()
-	return min(lookEvery, r.retry.set(len(ids) > 0), r.rescan.set(len(r.files) > 0)), nil
+	return min(lookEvery, r.setRetry(), r.rescan.set(len(r.files) > 0)), nil
+}
+
+// setRetry returns the time until the failed repairs are tried again. A new failure does not wait
+// for the long pauses of an old one.
+func (r *repairer) setRetry() time.Duration {
+	ids, trouble := r.hopeful()
+	if r.retry.pauses.Max = retryAbsent; trouble != nil {
+		r.retry.pauses.Max = retryAway
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.news && time.Until(r.retry.at) > max(r.retry.pauses.First, r.retry.least) {
+		r.retry.set(false)
+	}
+	r.news = false
+	return r.retry.set(len(ids) > 0)
 }
 
 // hopeful returns the unrepaired objects that are worth another try, and the failure of a backup
@@ -158,10 +186,10 @@ func (r *repairer) hopeful() (ids []cluster.ObjectID, trouble error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id, u := range r.unrepaired {
-		if isFinal(u.failure) {
+		if errors.Is(u.failure, errNoBackups) || errors.Is(u.failure, errNoRecord) {
 			continue
 		}
-		if ids = append(ids, id); !isQuiet(u.failure) {
+		if ids = append(ids, id); !isQuiet(u.failure) && !isAbsent(u.failure) {
 			trouble = u.failure
 		}
 	}
@@ -270,8 +298,10 @@ func (r *repairer) settle(repairs, begun []*Repair) (news []*Repair) {
 			news = append(news, repair)
 		}
 		if repair.Failure != nil {
-			before := r.unrepaired[repair.Object]
-			same := before.told && isFinal(before.failure) == isFinal(repair.Failure)
+			before, known := r.unrepaired[repair.Object]
+			alike := known && isAbsent(before.failure) == isAbsent(repair.Failure)
+			same := before.told && alike
+			r.news = r.news || !alike && (known || len(r.unrepaired) < maxRemembered)
 			repair.Again = !r.remember(repair.Object, repair.Failure, !silent || same) || same
 		} else if delete(r.unrepaired, repair.Object); repair.Err != nil {
 			r.repaired.Add(1)
@@ -295,6 +325,8 @@ func (r *repairer) forget(id cluster.ObjectID) {
 	delete(r.unrepaired, id)
 }
 
+var errNoRecord = fault.New(fault.NotFound, "its record is damaged")
+
 // afterScrub repairs what the scrub has found, and returns the rest.
 func (r *repairer) afterScrub(ctx context.Context, damaged []Damage) []Damage {
 	if !r.isOn() || len(damaged) == 0 {
@@ -312,7 +344,7 @@ func (r *repairer) afterScrub(ctx context.Context, damaged []Damage) []Damage {
 			continue
 		}
 		r.mu.Lock()
-		r.remember(d.Object, fault.New(fault.NotFound, "its record is damaged"), false)
+		r.remember(d.Object, errNoRecord, false)
 		r.mu.Unlock()
 		if err != nil {
 			r.ask(d.Object, true) // the job shows the error

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ostor/fsbackend"
+	"ostor/internal/base/verified"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -24,6 +25,11 @@ import (
 //
 //     Why: a call that takes long makes the server look dead, and takes one of its connections.
 //     Reads of intact objects would wait for a slow backup too.
+//
+//  3. A read gets a patch only if its object still exists afterwards.
+//
+//     Why: the patch is from a later record than the read. If the object was deleted meanwhile,
+//     that record may have zeros for its bytes.
 
 const (
 	maxPatches   = 8
@@ -67,22 +73,25 @@ func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, leng
 		if !ok {
 			return err
 		}
-		data, failure := r.patch(ctx, u.frame)
+		frame, failure := r.patch(ctx, u.frame)
 		if errors.Is(failure, fault.Repairing) {
 			return failure
 		}
 		if errors.Is(failure, ErrOvertaken) {
 			return errNotFound(id)
 		}
-		if repaired = r.ask(u.frame.object, failure == nil); failure != nil {
-			return r.explain(u.error, failure)
+		if _, err := r.s.stat(id); err != nil {
+			return err
 		}
-		data = data[min(u.skip, int64(len(data))):]
-		data = data[:min(int64(len(data)), length-u.sent)]
+		repaired = r.ask(u.frame.object, failure == nil)
+		data, ok := frame.Range(int(u.skip), int(min(int64(frame.Len())-u.skip, length-u.sent)))
+		if !ok { // a failure about other bytes of the frame does not matter
+			return r.explain(u.error, cmp.Or(failure, errNotSaved))
+		}
 		if err := r.s.write(w, data); err != nil {
 			return err
 		}
-		done := u.sent + int64(len(data))
+		done := u.sent + int64(data.Len())
 		if offset, length, err = offset+done, length-done, nil; length > 0 {
 			err = r.s.readStored(ctx, id, offset, length, w)
 		}
@@ -119,8 +128,8 @@ func (r *repairer) awaitRepair(repaired <-chan struct{}) {
 // patch is a frame that is being fetched, or was.
 type patch struct {
 	frame frameKey
-	done  chan struct{} // closed when data or err is set
-	data  []byte
+	done  chan struct{} // closed when data and err are set
+	data  *verified.Patch
 	err   error
 
 	// repairer.mu guards these.
@@ -128,10 +137,11 @@ type patch struct {
 	until   time.Time // zero while it is fetched
 }
 
-// patch returns the right bytes of a frame. The caller must not change them.
-func (r *repairer) patch(ctx context.Context, frame frameKey) ([]byte, error) {
+// patch returns the right bytes of a frame, and why some are missing. The caller must not change
+// them. They are nil only with fault.Repairing.
+func (r *repairer) patch(ctx context.Context, frame frameKey) (*verified.Patch, error) {
 	if r.Backups == nil {
-		return nil, errNoBackups
+		return verified.NewPatch(0), errNoBackups
 	}
 	p := r.findPatch(frame)
 	if p == nil {
@@ -191,6 +201,9 @@ func (r *repairer) finish(p *patch) {
 	ctx, cancel := context.WithTimeout(r.s.closing, patchTimeout)
 	defer cancel()
 	data, err := r.fetch(ctx, p.frame)
+	if data == nil {
+		data = verified.NewPatch(0)
+	}
 	if errors.Is(err, errNamesAway) || r.s.closing.Err() != nil { // both pass, so the read may wait
 		err = errRepairing
 	}
@@ -208,8 +221,8 @@ func (r *repairer) finish(p *patch) {
 	close(p.done)
 }
 
-// fetch returns the right bytes of a frame.
-func (r *repairer) fetch(ctx context.Context, frame frameKey) ([]byte, error) {
+// fetch returns the right bytes of a frame. After an error it may return some of them.
+func (r *repairer) fetch(ctx context.Context, frame frameKey) (*verified.Patch, error) {
 	defer r.s.pins.release(frame.object, r.s.pins.acquire(frame.object))
 	loaded, _, err := r.s.loadObjects([]cluster.ObjectID{frame.object}, false)
 	if err != nil || len(loaded) == 0 {
@@ -222,10 +235,8 @@ func (r *repairer) fetch(ctx context.Context, frame frameKey) ([]byte, error) {
 	}
 	e := o.list[i]
 	off := frame.offset - e.Offset
-	data := fsbackend.AlignedBuffer(int(min(e.Addr.Pool.BlockBytes(), frameBytes)))[:min(e.Length-off, frameBytes)]
+	buf := fsbackend.AlignedBuffer(int(min(e.Addr.Pool.BlockBytes(), frameBytes)))[:min(e.Length-off, frameBytes)]
 	c := &copies{repairer: r, record: &o.objectRecord, since: time.Now(), forRead: true}
-	if _, err := c.read(ctx, e, off, data); err != nil {
-		return nil, err
-	}
-	return data, nil
+	data, _, err := c.read(ctx, e, off, buf)
+	return data, err
 }

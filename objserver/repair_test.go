@@ -16,6 +16,7 @@ import (
 	"ostor/fsbackend/fstest/faultfs"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/base/checksum"
+	"ostor/internal/base/verified"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/pools"
@@ -115,6 +116,10 @@ func (c *clinic) FindLinks(_ context.Context, _ cluster.ServiceID, ids []cluster
 	return found, nil
 }
 
+func (c *clinic) Lookup(context.Context, cluster.LookupRequest) (cluster.Entry, error) {
+	return cluster.Entry{}, nil
+}
+
 func (c *clinic) ListBuckets(context.Context, cluster.ListBucketsRequest) (page cluster.BucketPage, _ error) {
 	return page, nil
 }
@@ -136,6 +141,11 @@ func (c *clinic) onFind(f func(context.Context) error) { c.finding.Store(&f) }
 type savedBytes []byte
 
 func (b savedBytes) CRC32C() (uint32, bool) { return checksum.CRC32C(b), true }
+
+func (b savedBytes) Load(_ context.Context, offset int64, n int) (verified.Bytes, error) {
+	all, _ := verified.Whole(b, checksum.CRC32C(b))
+	return all.Range(int(offset), min(n, 10_000)), nil
+}
 
 func (b savedBytes) ReadAt(_ context.Context, p []byte, offset int64) error {
 	copy(p, b[offset:][:len(p)])
@@ -201,7 +211,8 @@ func TestWrongBackupRepairsNothing(t *testing.T) {
 		c.fails(id, 300_000, fault.Corrupt)
 		time.Sleep(time.Hour)
 		r := c.lastOutcome()
-		if r.Failure == nil || r.File != file || c.firstBlock(id) != before || len(c.outcomes) != 1 {
+		told := slices.IndexFunc(c.outcomes[1:], func(r Repair) bool { return !r.Again })
+		if r.Failure == nil || r.File != file || c.firstBlock(id) != before || told >= 0 || len(c.outcomes) > 20 {
 			c.Errorf("the log has %+v", c.outcomes)
 		}
 		c.saved.Store(id, content(1, 300_000))

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"ostor/fsbackend/store"
-	"ostor/internal/base/checksum"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
@@ -277,7 +276,7 @@ func (p *scrubber) scrubTogether(ctx context.Context, blocks []scrubbedBlock, er
 				errs[b.object] = cmp.Or(errs[b.object], l.Err)
 				continue
 			}
-			want[l.Index] = expectedHeader(b.record, b.i, b.extent, checksum.CRC32C(l.Data))
+			want[l.Index] = expectedHeader(b.record, b.i, b.extent)
 			p.r.Bytes += b.Length
 			s.n.scrubbedBytes.Add(b.Length)
 		}
@@ -361,7 +360,6 @@ func (p *scrubber) scrubBlock(ctx context.Context, o *objectRecord, i int, e ext
 	s := p.s
 	buf := s.bufs.get(bigBuffer)
 	defer s.bufs.put(buf)
-	crc := uint32(0)
 	for off := int64(0); off < e.Length; {
 		b := (*buf)[:min(int64(len(*buf)), e.Length-off)]
 		if err := p.throttle(ctx, len(b)); err != nil {
@@ -370,7 +368,6 @@ func (p *scrubber) scrubBlock(ctx context.Context, o *objectRecord, i int, e ext
 		if err := s.pools.Read(e.Addr, o.id, off, b, e.CRCs[off/pools.ChunkBytes*4:]); err != nil {
 			return err
 		}
-		crc = checksum.Update(crc, b)
 		off += int64(len(b))
 		p.r.Bytes += int64(len(b))
 		s.n.scrubbedBytes.Add(int64(len(b)))
@@ -378,7 +375,7 @@ func (p *scrubber) scrubBlock(ctx context.Context, o *objectRecord, i int, e ext
 	if err := p.throttle(ctx, 0); err != nil {
 		return err
 	}
-	return s.verifyHeader(o, e, expectedHeader(o, i, e, crc))
+	return s.verifyHeader(o, e, expectedHeader(o, i, e))
 }
 
 // verifyHeader returns fault.Corrupt if a block does not have the header want.
@@ -400,10 +397,12 @@ func (s *Server) verifyHeader(o *objectRecord, e extent, want pools.Header) erro
 	return nil
 }
 
-// expectedHeader returns the header that block i of an object should have.
-func expectedHeader(o *objectRecord, i int, e extent, crc uint32) pools.Header {
+// expectedHeader returns the header that block i of an object should have. Its checksum follows
+// from the record and not from the payload, so a new header cannot make damage valid.
+func expectedHeader(o *objectRecord, i int, e extent) pools.Header {
 	return pools.Header{
-		Object: o.id, SizeBytes: o.head.Size, Offset: e.Offset, Part: uint32(i), Length: uint32(e.Length), CRC: crc,
+		Object: o.id, SizeBytes: o.head.Size, Offset: e.Offset, Part: uint32(i), Length: uint32(e.Length),
+		CRC: pools.BlockCRC(e.CRCs, e.Length), Hollow: e.Hollow,
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"iter"
 
-	"ostor/internal/base/checksum"
 	"ostor/internal/fault"
 	"ostor/pools"
 )
@@ -46,7 +45,7 @@ func (s *Server) sweep(ctx context.Context, _ uint64, entries iter.Seq2[[]byte, 
 				id, len(payload), h.Size)
 		}
 		x := extentIterator{size: h.Size, b: inline}
-		for part := uint32(0); ; part++ {
+		for part := 0; ; part++ {
 			e, ok, err := x.next()
 			if err != nil {
 				return err
@@ -57,11 +56,7 @@ func (s *Server) sweep(ctx context.Context, _ uint64, entries iter.Seq2[[]byte, 
 			if e.Addr.Generation != generation {
 				break // The janitor has moved the object, with its payload.
 			}
-			data := payload[e.Offset : e.Offset+e.Length]
-			header := pools.Header{
-				Object: id, SizeBytes: h.Size, Offset: e.Offset, Part: part, Length: uint32(e.Length),
-				CRC: checksum.CRC32C(data),
-			}
+			data, header := payload[e.Offset:e.Offset+e.Length], expectedHeader(&objectRecord{id: id, head: h}, part, e)
 			items = append(items, pools.Payload{
 				Data: data, BlockHeader: pools.BlockHeader{Addr: e.Addr, Header: header},
 			})

@@ -57,7 +57,10 @@ func JoinCRC(crc, next uint32, n int64) uint32 {
 // BlockCRC returns the CRC32C of a payload of length bytes, from the checksums of its chunks: 4
 // bytes each, little endian.
 func BlockCRC(crcs []byte, length int64) (crc uint32) {
-	for off := int64(0); off < length; off += ChunkBytes {
+	if length > 0 {
+		crc = binary.LittleEndian.Uint32(crcs)
+	}
+	for off := int64(ChunkBytes); off < length; off += ChunkBytes {
 		crc = JoinCRC(crc, binary.LittleEndian.Uint32(crcs[off/ChunkBytes*4:]), min(length-off, ChunkBytes))
 	}
 	return crc

@@ -34,6 +34,7 @@ const (
 
 	headerBytes   = 64
 	formatVersion = 1
+	hollowVersion = 2 // of the header of a hollow block
 
 	maxAlignBytes       = 1 << 20
 	maxBlocksPerRegion  = 512
@@ -211,6 +212,10 @@ type Header struct {
 	Part      uint32 // index among the blocks of the object
 	Length    uint32 // bytes of payload, 1 to the block size
 	CRC       uint32 // CRC32C of the payload
+
+	// Hollow says that the payload has zeros in the place of some bytes of the object. It can serve
+	// only those who know a checksum of the range that they need.
+	Hollow bool
 }
 
 // Offsets in a header.
@@ -241,7 +246,9 @@ func headerSum(b []byte, service cluster.ServiceID, file uint32) uint32 {
 func (h Header) encode(b []byte, service cluster.ServiceID, a Addr) {
 	le := binary.LittleEndian
 	le.PutUint16(b, headerMagic)
-	b[headerOffVersion] = formatVersion
+	if b[headerOffVersion] = formatVersion; h.Hollow {
+		b[headerOffVersion] = hollowVersion
+	}
 	b[headerOffPool] = byte(a.Pool)
 	le.PutUint32(b[headerOffLength:], h.Length)
 	copy(b[headerOffObject:], h.Object[:])
@@ -270,7 +277,7 @@ func decodeHeader(b []byte, service cluster.ServiceID, a Addr) (h Header, ok boo
 		return h, false, fault.New(fault.Corrupt, "header does not begin with its magic number")
 	case le.Uint32(b[headerOffCRC:]) != headerSum(b, service, a.Number):
 		return h, false, fault.New(fault.Corrupt, "header does not match its checksum")
-	case b[headerOffVersion] != formatVersion:
+	case b[headerOffVersion] != formatVersion && b[headerOffVersion] != hollowVersion:
 		return h, false, fault.UnknownVersion("the header", b[headerOffVersion])
 	case Pool(b[headerOffPool]) != a.Pool || le.Uint64(b[headerOffGeneration:]) != a.Generation ||
 		le.Uint32(b[headerOffBlock:]) != a.Block:
@@ -282,6 +289,7 @@ func decodeHeader(b []byte, service cluster.ServiceID, a Addr) (h Header, ok boo
 	h.Part = le.Uint32(b[headerOffPart:])
 	h.Length = le.Uint32(b[headerOffLength:])
 	h.CRC = le.Uint32(b[headerOffPayloadCRC:])
+	h.Hollow = b[headerOffVersion] == hollowVersion
 	lengthOK := 1 <= h.Length && int64(h.Length) <= min(a.Pool.BlockBytes(), h.SizeBytes)
 	if h.Object.IsZero() || !lengthOK || h.Offset < 0 || h.Offset > h.SizeBytes-int64(h.Length) {
 		return h, false, fault.New(fault.Corrupt, "header says %d bytes at %d of object %v with %d bytes",

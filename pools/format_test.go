@@ -64,6 +64,11 @@ func TestGolden(t *testing.T) {
 	if err != nil || !ok || got != h {
 		t.Errorf("header: got %+v, %v, %v", got, ok, err)
 	}
+	h.Hollow = true
+	h.encode(b, testService, a)
+	if got, ok, err := decodeHeader(golden(t, "../v2/header", b), testService, a); err != nil || !ok || got != h {
+		t.Errorf("header of a hollow block: got %+v, %v, %v", got, ok, err)
+	}
 	r, err := DecodeRegionRecord(golden(t, "region", goldenRecord().Append(nil)))
 	if err != nil || r.Objects != 2 || r.LiveBytes != 300_000 || r.Used() != 4 ||
 		!r.Has(0) || r.Has(1) || !r.Has(24) || r.Has(9999) {

@@ -9,26 +9,48 @@ import (
 
 	"ostor/fsbackend"
 	"ostor/internal/base/checksum"
+	"ostor/internal/base/verified"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
 
-// Read fills b with the bytes of a block from offset off on, and verifies them. The block belongs
-// to object o, and the caller keeps it busy.
+// Cache says whether a read may use the page cache.
+type Cache bool
+
+// The ways to read.
+const (
+	Cached Cache = true
+	// Direct is past the page cache: see fsbackend.ReadDirectAt. It may change the bytes behind the
+	// buffer, up to the next multiple of fsbackend.DirectAlign within its capacity.
+	Direct Cache = false
+)
+
+// Load fills b with the bytes of a block from offset off on, verifies them, and returns them. The
+// block belongs to object o, and the caller keeps it busy.
 //
 // off is a multiple of ChunkBytes. b ends at the end of a chunk or of the payload. crcs has the
 // checksums of the chunks from off on, 4 bytes each, little endian.
 //
-// Read returns a *fault.Corruption when bytes are missing or do not match their checksum. Then the
+// Load returns a *fault.Corruption when bytes are missing or do not match their checksum. Then the
 // content of b is undefined.
-func (p *Pools) Read(a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
-	return p.openAndRead(fsbackend.File.ReadAt, a, o, off, b, crcs)
+func (p *Pools) Load(c Cache, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) (verified.Bytes, error) {
+	f, h, err := p.openForRead(a.FileID)
+	if err != nil {
+		return verified.Bytes{}, err
+	}
+	return p.read(f, h, c, a, o, off, b, crcs)
 }
 
-// ReadDirect is Read past the page cache: see fsbackend.ReadDirectAt. It may change the bytes
-// behind b, up to the next multiple of fsbackend.DirectAlign within the capacity of b.
+// Read is a Cached Load for callers that only check a block.
+func (p *Pools) Read(a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
+	_, err := p.Load(Cached, a, o, off, b, crcs)
+	return err
+}
+
+// ReadDirect is Read past the page cache.
 func (p *Pools) ReadDirect(a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
-	return p.openAndRead(readWholePages, a, o, off, b, crcs)
+	_, err := p.Load(Direct, a, o, off, b, crcs)
+	return err
 }
 
 func readWholePages(f fsbackend.File, b []byte, off int64) (int, error) {
@@ -37,44 +59,27 @@ func readWholePages(f fsbackend.File, b []byte, off int64) (int, error) {
 	return min(n, len(b)), err
 }
 
-func (p *Pools) openAndRead(readAt fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
-	f, h, err := p.openForRead(a.FileID)
-	if err != nil {
-		return err
-	}
-	return p.read(f, h, readAt, a, o, off, b, crcs)
-}
-
-// read uses first, and reads from the storage itself if that gives the wrong bytes.
-func (p *Pools) read(f *file, h fsbackend.File, first fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64,
-	b, crcs []byte) error {
+// read reads again from the storage itself if it gets the wrong bytes at first.
+func (p *Pools) read(f *file, h fsbackend.File, c Cache, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) (
+	verified.Bytes, error) {
 	at := f.geo.BlockOffset(a.Pool, a.Block) + off
 	if a.Block >= f.geo.Blocks() {
-		return f.corrupt(a, o, at, "a block of the file", "number "+strconv.Itoa(int(a.Block)))
+		return verified.Bytes{}, f.corrupt(a, o, at, "a block of the file", "number "+strconv.Itoa(int(a.Block)))
 	}
-	_, err := fsbackend.ReadVerifiedBy(first, func(readAt fsbackend.ReadFunc) (struct{}, error) {
+	first := readWholePages
+	if c == Cached {
+		first = fsbackend.File.ReadAt
+	}
+	return fsbackend.ReadVerifiedBy(first, func(readAt fsbackend.ReadFunc) (verified.Bytes, error) {
 		if err := p.readPayload(f, h, readAt, a, o, at, b); err != nil {
-			return struct{}{}, err
+			return verified.Bytes{}, err
 		}
-		if i, got := firstWrongChunk(b, crcs); i >= 0 {
-			want := binary.LittleEndian.Uint32(crcs[4*i:])
-			return struct{}{}, f.wrongChecksum(a, o, at+int64(i)*ChunkBytes, want, got)
+		data, wrong := verified.Chunks(b, crcs)
+		if wrong != nil {
+			return data, f.wrongChecksum(a, o, at+int64(wrong.Offset), wrong.Want, wrong.Got)
 		}
-		return struct{}{}, nil
+		return data, nil
 	})
-	return err
-}
-
-// firstWrongChunk returns the number and the checksum of the first chunk of b that does not match
-// its 4 bytes in crcs, or -1.
-func firstWrongChunk(b, crcs []byte) (chunk int, got uint32) {
-	var room [64]byte // enough for 1 MiB
-	for i, sums := 0, checksum.AppendChunks(room[:0], b); 4*i < len(sums); i++ {
-		if got := binary.LittleEndian.Uint32(sums[4*i:]); got != binary.LittleEndian.Uint32(crcs[4*i:]) {
-			return i, got
-		}
-	}
-	return -1, 0
 }
 
 // ReadSums reads and verifies the whole payload that header h describes. It appends the checksums

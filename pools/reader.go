@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ostor/fsbackend"
+	"ostor/internal/base/verified"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 )
@@ -30,27 +31,30 @@ func NewReader(fs fsbackend.FS, dir string, service cluster.ServiceID) *Reader {
 	return &Reader{pools: Pools{opts: Options{FS: fs, Dir: dir, Service: service}}, files: map[FileID]*file{}}
 }
 
-// Read is Pools.Read. A block that another object has got meanwhile has the wrong checksum.
+// Read is Pools.Read.
 func (r *Reader) Read(a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
-	return r.read(fsbackend.File.ReadAt, a, o, off, b, crcs)
+	_, err := r.Load(Cached, a, o, off, b, crcs)
+	return err
 }
 
 // ReadDirect is Pools.ReadDirect.
 func (r *Reader) ReadDirect(a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
-	return r.read(readWholePages, a, o, off, b, crcs)
+	_, err := r.Load(Direct, a, o, off, b, crcs)
+	return err
 }
 
-func (r *Reader) read(readAt fsbackend.ReadFunc, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) error {
+// Load is Pools.Load. A block that another object has got meanwhile has the wrong checksum.
+func (r *Reader) Load(c Cache, a Addr, o cluster.ObjectID, off int64, b, crcs []byte) (verified.Bytes, error) {
 	r.mu.Lock()
 	f := r.files[a.FileID]
 	r.mu.Unlock()
 	if f == nil {
 		var err error
 		if f, err = r.open(a.FileID); err != nil {
-			return fault.Wrap(fault.Unavailable, err, "pools: open %s", a.FileID)
+			return verified.Bytes{}, fault.Wrap(fault.Unavailable, err, "pools: open %s", a.FileID)
 		}
 	}
-	return r.pools.read(f, f.h, readAt, a, o, off, b, crcs)
+	return r.pools.read(f, f.h, c, a, o, off, b, crcs)
 }
 
 func (r *Reader) open(id FileID) (*file, error) {

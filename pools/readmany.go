@@ -2,6 +2,7 @@ package pools
 
 import (
 	"ostor/fsbackend"
+	"ostor/internal/base/verified"
 	"ostor/internal/cluster"
 )
 
@@ -22,6 +23,8 @@ type Loaded struct {
 	Index int    // in the slice of blocks
 	Data  []byte // the payload, valid until the callback returns
 	Err   error  // as of Read. Then Data is undefined.
+
+	Verified verified.Bytes // Data, or nothing after an error
 }
 
 // ReadBlocks reads and verifies the payloads of blocks, which are sorted by address and which the
@@ -68,16 +71,14 @@ func (p *Pools) readRun(blocks []Stored, run []Loaded, b []byte, off int64) {
 	}
 	for i := range run {
 		l, s := &run[i], &blocks[run[i].Index]
-		if !whole || !matches(l.Data, s.CRCs) {
-			l.Err = p.Read(s.Addr, s.Object, 0, l.Data, s.CRCs)
+		var wrong *verified.Mismatch
+		if whole {
+			l.Verified, wrong = verified.Chunks(l.Data, s.CRCs)
+		}
+		if !whole || wrong != nil {
+			l.Verified, l.Err = p.Load(Cached, s.Addr, s.Object, 0, l.Data, s.CRCs)
 		}
 	}
-}
-
-// matches reports whether b has the given checksums, 4 bytes for each chunk.
-func matches(b, crcs []byte) bool {
-	wrong, _ := firstWrongChunk(b, crcs)
-	return wrong < 0
 }
 
 // payloadOffset returns where a block is in its file, or 0 if there is no such file.

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -23,17 +24,19 @@ type Finder struct {
 	store   fsbackend.FS
 	backend *boundedBackend
 
-	view   atomic.Pointer[view] // nil = there is none that can be trusted
-	turn   chan struct{}        // lock, capacity 1: held while a view is made. Guards the next four
-	repo   *repository.Repository
-	expiry *time.Timer // of the view
+	view    atomic.Pointer[view] // nil = there is none that can be trusted
+	turn    chan struct{}        // lock, capacity 1: held while a view is made. Guards the next five
+	repo    *repository.Repository
+	history *searchedHistory // of repo
+	expiry  *time.Timer      // of the view
 	// The last failure, and until when it answers for the damage that is found.
 	failure error
 	failed  time.Time
 
-	// These keep no errors, because a backup may heal the repository at any time.
-	searches cache.Cache[search, *savedObject] // nil = it has found nothing
-	blobs    cache.Cache[repository.Blob, []byte]
+	// This keeps no errors, because a backup may heal the repository at any time.
+	blobs cache.Cache[repository.Blob, []byte]
+
+	sievePrints int // the constant, except in tests
 }
 
 // view is the repository as of one listing.
@@ -42,11 +45,15 @@ type view struct {
 	listed    time.Time
 	snapshots []repository.SnapshotName
 	newest    *repository.Snapshot // that can be read
+
+	history *searchedHistory
+	sieve   *sieve // passes from view to view, and ends with the last one
 }
 
 const (
 	viewAge     = 10 * time.Minute // it takes memory, and a prune may remove its snapshot
 	keepRefusal = 10 * time.Second // trying a wrong passphrase takes 128 MiB
+	maxListings = 4                // in one search, while prunes remove what it reads
 	maxBroken   = 4                // snapshots in a row
 )
 
@@ -56,7 +63,7 @@ func NewFinder(e *daemon.Env) cluster.Backups {
 		return nil
 	}
 	return &Finder{config: e.Config, store: e.FS, backend: newBoundedBackend(e.Config), turn: make(chan struct{}, 1),
-		searches: cache.Cache[search, *savedObject]{Limit: 64}, blobs: cache.Cache[repository.Blob, []byte]{Limit: 8}}
+		sievePrints: sievePrints, blobs: cache.Cache[repository.Blob, []byte]{Limit: 8}}
 }
 
 // Find implements cluster.Backups.
@@ -65,31 +72,32 @@ func (f *Finder) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObjec
 		return nil, err
 	}
 	if v := f.view.Load(); v != nil {
-		if saved, _ := f.byName(ctx, v, &s); saved != nil {
-			return saved, nil
+		if o, _ := v.byName(ctx, &s); o != nil {
+			return &savedObject{*o, f, v.repo}, nil
 		}
 	}
-	v, err := f.viewAfter(ctx, s.Since)
-	if err != nil {
-		return nil, err
-	}
-	saved, err := f.byName(ctx, v, &s)
-	if errors.Is(err, repository.ErrNames) { // a prune may have removed the snapshot
-		if v, err = f.viewAfter(ctx, time.Now()); err != nil {
+	var last *view
+	for listings, since := 1, s.Since; ; listings, since = listings+1, time.Now() {
+		v, err := f.viewAfter(ctx, since)
+		if err != nil {
 			return nil, err
 		}
-		saved, err = f.byName(ctx, v, &s)
+		o, err := v.byName(ctx, &s)
+		if o == nil && s.Anywhere && (err == nil || fault.KindOf(err) == fault.Corrupt) {
+			o, err = v.anywhere(ctx, &s)
+		}
+		switch {
+		case o != nil:
+			return &savedObject{*o, f, v.repo}, nil
+		case err == nil:
+			return nil, fault.New(fault.NotFound, "the backup of %s in %s does not have it", v.newest.Name, v.repo)
+		case fault.KindOf(err) != fault.Corrupt:
+			return nil, err
+		case listings == maxListings || last != nil && last.snapshots[0].ID == v.snapshots[0].ID: // no prune has run
+			return nil, fault.New(fault.NotFound, "what is intact of %s does not have it: %v", v.repo, err)
+		}
+		last = v
 	}
-	if saved == nil && (err == nil && s.Renamed || fault.KindOf(err) == fault.Corrupt) {
-		saved, err = f.search(ctx, v, &s)
-	}
-	switch {
-	case err != nil:
-		return nil, err
-	case saved == nil:
-		return nil, fault.New(fault.NotFound, "the backup of %s in %s does not have it", v.newest.Name, v.repo)
-	}
-	return saved, nil
 }
 
 // viewAfter returns a view that was listed after a time.
@@ -108,7 +116,7 @@ func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) 
 	}
 	wasOpen := f.repo != nil
 	v, err := f.newView(ctx)
-	if isFinal(err) && wasOpen { // another repository may have replaced it
+	if errors.Is(err, errNoSnapshot) && wasOpen { // another repository may have replaced it
 		f.repo = nil
 		v, err = f.newView(ctx)
 	}
@@ -125,15 +133,20 @@ func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) 
 	return v, err
 }
 
-func isFinal(err error) bool { return fault.KindOf(err) == fault.NotFound }
+// errNoSnapshot can pass like the lack of a repository: an empty directory may be a mount point.
+var errNoSnapshot = fault.New(fault.Unavailable, "has no intact snapshot")
 
 func (f *Finder) newView(ctx context.Context) (v *view, err error) {
 	if f.repo == nil {
 		if f.repo, err = f.open(ctx); err != nil {
 			return nil, err
 		}
+		f.history = newSearchedHistory()
 	}
-	v = &view{repo: f.repo, listed: time.Now()}
+	v = &view{repo: f.repo, listed: time.Now(), history: f.history, sieve: newSieve(f.sievePrints)}
+	if last := f.view.Load(); last != nil && last.repo == v.repo {
+		v.sieve = last.sieve
+	}
 	if v.snapshots, err = f.repo.ListSnapshots(ctx); err != nil {
 		return nil, err
 	}
@@ -141,7 +154,7 @@ func (f *Finder) newView(ctx context.Context) (v *view, err error) {
 		return nil, err
 	}
 	if v.newest == nil {
-		return nil, fault.New(fault.NotFound, "%s has no intact snapshot", f.repo)
+		return nil, fmt.Errorf("%s %w", f.repo, errNoSnapshot)
 	}
 	return v, nil
 }
@@ -153,7 +166,7 @@ func (f *Finder) open(ctx context.Context) (*repository.Repository, error) {
 	}
 	repo, _, err := key.Open(ctx, f.backend, repository.OpenSparse, func(string) {}) // each backup warns of a flaw
 	if errors.Is(err, repository.ErrNone) {
-		return nil, fault.New(fault.NotFound, "%v", err)
+		return nil, fault.New(fault.Unavailable, "%v", err)
 	}
 	if err != nil {
 		return nil, err
@@ -186,52 +199,4 @@ func CheckAccess(ctx context.Context, c daemon.Config) error {
 		return nil
 	}
 	return err
-}
-
-// savedObject implements cluster.SavedObject.
-type savedObject struct {
-	object
-	finder *Finder
-	repo   *repository.Repository
-}
-
-func (o *savedObject) CRC32C() (sum uint32, known bool) {
-	if slices.ContainsFunc(o.blobs, hasNoSum) {
-		return 0, false
-	}
-	return o.sum(), true
-}
-
-func (o *savedObject) ReadAt(ctx context.Context, p []byte, offset int64) error {
-	if offset < 0 || offset+int64(len(p)) > o.size {
-		return fault.New(fault.Invalid, "the bytes %d+%d are not in an object of %d", offset, len(p), o.size)
-	}
-	for len(p) > 0 {
-		data, err := o.chunk(ctx, int(offset/chunkBytes))
-		if err != nil {
-			return err
-		}
-		n := copy(p, data[offset%chunkBytes:])
-		p, offset = p[n:], offset+int64(n)
-	}
-	return nil
-}
-
-func (o *savedObject) chunk(ctx context.Context, i int) ([]byte, error) {
-	data, err := o.finder.blobs.Get(ctx, o.blobs[i], func() ([]byte, error) {
-		all, err := o.repo.Read(ctx, o.blobs[i:i+1], nil)
-		if err != nil {
-			return nil, err
-		}
-		return all[0], nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	if len(data) != o.bytesOf(i, i+1) {
-		o.finder.blobs.Drop(o.blobs[i]) // a backup may heal it
-		o.finder.view.Store(nil)        // it may be of a repository that was replaced
-		return nil, fault.New(fault.NotFound, "its copy in %s is damaged too", o.repo)
-	}
-	return data, nil
 }

@@ -41,10 +41,13 @@ func BenchmarkFind(b *testing.B) {
 				it, want := benchItem(i * 7_654_321 % n)
 				begun, got := time.Now(), make([]byte, len(want))
 				holder := cluster.LinkHolder{Bucket: it.In, Key: it.Entry.Key}
+				if renamed {
+					holder.Key = "renamed"
+				}
 				saved := must(NewFinder(e).Find(b.Context(), cluster.Sought{ID: it.Entry.Content.Object, Since: begun,
 					ObjectInfo: cluster.ObjectInfo{Size: it.Entry.Size, CRC32C: checksum.CRC32C(want)},
-					Renamed:    renamed,
-					Names:      []cluster.ObjectName{{LinkHolder: holder}}}))
+					Anywhere:   true, Written: it.Entry.Modified,
+					Names: []cluster.ObjectName{{LinkHolder: holder}}}))
 				if must(0, saved.ReadAt(b.Context(), got, 0)); string(got) != string(want) {
 					b.Fatal("other bytes")
 				}
@@ -72,8 +75,8 @@ func benchItem(i int) (*nameserver.Item, []byte) {
 		Size: int64(len(data)), ETag: etagOf(string(data)), Content: cluster.Link{Server: 1 << 60, Object: id}}}, data
 }
 
-// fillRepository saves the objects in 8 runs, as many small backups leave them.
-func fillRepository(b *testing.B, e *daemon.Env, n int) {
+// saveObjects saves the objects in 8 runs, as many small backups leave them.
+func saveObjects(b testing.TB, e *daemon.Env, n int) {
 	ctx, dir := b.Context(), e.Config.BackupDir
 	lock := must(repository.TakeLock(ctx, backend.Dir(dir), 1, b.TempDir(), func(error) {}))
 	defer lock.Release(ctx)
@@ -92,6 +95,11 @@ func fillRepository(b *testing.B, e *daemon.Env, n int) {
 	}
 	must(0, w.Commit(ctx, &repository.Snapshot{Volumes: []repository.Volume{{ID: 1, Tree: tree}}}, time.Now()))
 	must(0, w.Finish(ctx))
+}
+
+func fillRepository(b *testing.B, e *daemon.Env, n int) {
+	saveObjects(b, e, n)
+	dir := e.Config.BackupDir
 	touch := func(format string, args ...any) {
 		name := filepath.Join(dir, fmt.Sprintf(format, args...))
 		must(0, os.MkdirAll(filepath.Dir(name), 0o700))

@@ -2,17 +2,25 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"ostor/daemon"
+	"ostor/fsbackend"
+	"ostor/internal/backup/backend"
 	"ostor/internal/base/checksum"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // repairing returns a store that knows its backups, and has the bucket b.
@@ -105,6 +113,231 @@ func TestFindAfterChanges(t *testing.T) {
 			s.has(map[string]string{"bucket/z": want})
 		})
 	}
+}
+
+// copyRange makes an object of one part from a range of another one.
+func (s *store) copyRange(from, to string, offset, size int) {
+	id := between(s.do("POST "+to+"?uploads", ""), "<UploadId>", "<")
+	s.do("PUT "+to+"?partNumber=1&uploadId="+id, "", "X-Amz-Copy-Source", from,
+		"X-Amz-Copy-Source-Range", fmt.Sprintf("bytes=%d-%d", offset, offset+size-1))
+	etag := between(s.do("GET "+to+"?uploadId="+id, ""), "<ETag>", "<")
+	s.do("POST "+to+"?uploadId="+id, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+
+		"</ETag></Part></CompleteMultipartUpload>")
+}
+
+// awaitDeletion returns a function that waits until the first part of a key is freed.
+func (s *store) awaitDeletion(key string) (wait func()) {
+	open := func() *volume {
+		return must(openVolume(s.Context(), s.Env, cluster.NewServiceID(cluster.TypeVolume, 1), false))
+	}
+	v := open()
+	defer v.close(s.Context())
+	q := cluster.LookupRequest{Bucket: must(v.getBucket(s.Context(), "bucket")).ID, Key: key}
+	link := must(v.lookup(s.Context(), q)).Parts[0].Content
+	return func() {
+		v := open()
+		defer v.close(s.Context())
+		for _, err := v.sumOf(s.Context(), link); err == nil; _, err = v.sumOf(s.Context(), link) {
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+}
+
+func between(text, before, after string) string {
+	_, text, _ = strings.Cut(text, before)
+	text, _, _ = strings.Cut(text, after)
+	return text
+}
+
+// TestFindRenamedCopies: no backup has the object that has the blocks, but one has a copy.
+func TestFindRenamedCopies(t *testing.T) {
+	t.Parallel()
+	film := noise(1, 900_000)
+	clip := film[100_001:600_000]
+	for name, rename := range map[string]func(*store){
+		"as a whole": func(s *store) { s.rename("bucket/clip", "bucket/z") },
+		"as a part": func(s *store) {
+			s.copyRange("bucket/clip", "bucket/z", 0, len(clip))
+			s.do("DELETE bucket/clip", "")
+		},
+		"and saved with damage": func(s *store) {
+			s.rename("bucket/clip", "bucket/z")
+			s.Env.Config.BackupDir = ""
+			s.rot(clip[200_000:])
+			if r := s.backup(); len(r.Lost) != 1 {
+				s.Errorf("the backup lacks %v", r.Lost)
+			}
+			s.Env.Config.BackupDir = s.Backend.String()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := repairing(t)
+			s.do("PUT bucket/film", film)
+			s.copyRange("bucket/film", "bucket/clip", 100_001, len(clip))
+			s.do("DELETE bucket/film", "")
+			s.backup()
+			deleted := s.awaitDeletion("clip") // until then, its id would find the copy
+			rename(s)
+			deleted()
+			s.rot(clip)
+			s.rot(film[90_000:]) // in the first chunk of the copy, which lacks these bytes
+			s.rot(clip[300_000:])
+			s.has(map[string]string{"bucket/z": clip})
+		})
+	}
+}
+
+// TestFindAfterARestore: only an older snapshot has the object, and its bytes were another's first.
+func TestFindAfterARestore(t *testing.T) {
+	t.Parallel()
+	whole, first, second := noise(1, 300_000), noise(2, 5<<20), noise(3, 70_000)
+	bucket := func(part Part) func(*store, *Restore) (*store, string) {
+		return func(s *store, r *Restore) (*store, string) {
+			must(r.Bucket(s.Context(), s.Env, part))
+			return s, cmp.Or(part.As.Bucket, "bucket") + "/" + part.As.Prefix
+		}
+	}
+	for name, restore := range map[string]func(*store, *Restore) (next *store, prefix string){
+		"store": func(s *store, r *Restore) (*store, string) {
+			next := restored(s.T, r)
+			next.Env.Config.BackupDir = s.Backend.String()
+			return next, "bucket/"
+		},
+		"bucket":         bucket(Part{From: Path{Bucket: "bucket"}}),
+		"another bucket": bucket(Part{From: Path{Bucket: "bucket"}, As: Path{Bucket: "other", Prefix: "old/"}}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := repairing(t)
+			s.do("PUT bucket/earlier", whole)
+			s.backup()
+			s.do("PUT bucket/whole", whole)
+			s.do("DELETE bucket/earlier", "")
+			s.do(s.upload("bucket/parts", first, second))
+			complete, parts := s.upload("bucket/unfinished", noise(4, 9000))
+			s.do("PUT bucket/secret", "plain"+noise(5, 9000), "X-Amz-Server-Side-Encryption", "AES256")
+			at := s.backup().Snapshot.Name.Time
+			for _, key := range []string{"whole", "parts", "secret"} {
+				s.do("DELETE bucket/"+key, "")
+			}
+			s.do(strings.Replace(complete, "POST", "DELETE", 1), "")
+			for range 3 {
+				s.do("PUT bucket/later", noise(6, 3000))
+				s.backup()
+			}
+			r := restoreOf(t, s.Backend, "")
+			r.At = at
+			s, prefix := restore(s, r)
+			must(0, s.server.Close())
+			for _, file := range must(filepath.Glob(s.Env.Path + "/services/*/gen/*/pool-*")) {
+				must(0, os.Remove(file))
+			}
+			s.start()
+			s.has(map[string]string{prefix + "whole": whole, prefix + "parts": first + second,
+				prefix + "secret": "plain" + noise(5, 9000)})
+			if name != "bucket" { // which does not bring back an upload that a client has ended
+				id := between(s.do("GET "+strings.Split(prefix, "/")[0]+"?uploads", ""), "<UploadId>", "<")
+				s.do("POST "+prefix+"unfinished?uploadId="+id, parts)
+				s.has(map[string]string{prefix + "unfinished": noise(4, 9000)})
+			}
+		})
+	}
+}
+
+// TestFindPartsOfAnOldVersion: the holder of a part does not say that the current version lacks it.
+func TestFindPartsOfAnOldVersion(t *testing.T) {
+	t.Parallel()
+	s, data := repairing(t), noise(1, 9000)
+	s.do("PUT bucket?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	s.do(s.upload("bucket/a", data))
+	s.do(s.upload("bucket/a", noise(2, 9000)))
+	s.backup()
+	part := Part{From: Path{Bucket: "bucket"}, As: Path{Bucket: "other"}}
+	must(restoreOf(t, s.Backend, "").Bucket(t.Context(), s.Env, part))
+	versions := strings.Split(s.do("GET other?versions", ""), "<Version>")
+	s.rot(data)
+	s.has(map[string]string{"other/a?versionId=" + between(versions[2], "<VersionId>", "<"): data})
+}
+
+// counting counts the reads of names and of the index.
+type counting struct {
+	backend.Backend
+	reads atomic.Int64
+}
+
+func (c *counting) ReadAt(ctx context.Context, name string, p []byte, offset int64) error {
+	c.reads.Add(1)
+	return c.Backend.ReadAt(ctx, name, p, offset)
+}
+
+// TestSearchOfManyObjects seeks copies, of which the index knows nothing, and objects that are new.
+func TestSearchOfManyObjects(t *testing.T) {
+	t.Parallel()
+	const objects = 8*sectionEntries*2 + 100
+	e := &daemon.Env{Config: daemon.Config{BackupDir: t.TempDir()}, FS: must(fsbackend.NewOS(t.TempDir()))}
+	saveObjects(t, e, objects)
+	copyOf := func(i int, written time.Time) cluster.Sought {
+		it, data := benchItem(i)
+		return cluster.Sought{ID: cluster.NewObjectID(), Anywhere: true, Written: written,
+			ObjectInfo: cluster.ObjectInfo{Size: it.Entry.Size, CRC32C: checksum.CRC32C(data)},
+			Names:      []cluster.ObjectName{{Content: cluster.Content{ETag: it.Entry.ETag}}}}
+	}
+	for _, room := range []int{sievePrints, 3 * sectionEntries, 0} {
+		f, be := NewFinder(e).(*Finder), &counting{Backend: backend.Dir(e.Config.BackupDir)}
+		f.sievePrints = room
+		f.backend.opened.Store(new(backend.Backend(be)))
+		for _, i := range []int{0, 8*sectionEntries - 1, 8 * sectionEntries, 8*sectionEntries + 7, objects - 1} {
+			_, want := benchItem(i)
+			saved, err := f.Find(t.Context(), copyOf(i, time.Now().Add(-time.Hour)))
+			if err != nil || !bytes.Equal(must(saved.Load(t.Context(), 0, len(want))).Data(), want) {
+				t.Errorf("room for %d: object %d: %v", room, i, err)
+			}
+		}
+		var reads int64
+		for i := range 100 {
+			_, err := f.Find(t.Context(), copyOf(objects+i, time.Now().Add(time.Hour)))
+			if !errors.Is(err, fault.NotFound) {
+				t.Fatalf("room for %d: a new object gives %v", room, err)
+			}
+			reads = cmp.Or(reads, be.reads.Load())
+		}
+		if more := be.reads.Load() - reads; more > 0 {
+			t.Errorf("room for %d: new objects have cost %d more reads", room, more)
+		}
+	}
+}
+
+// TestAbsenceIsNotFinal replaces the repository under a Finder that has found nothing.
+func TestAbsenceIsNotFinal(t *testing.T) {
+	t.Parallel()
+	s, data := repairing(t), noise(1, 9000)
+	dir := s.Backend.String()
+	s.do("PUT bucket/other", noise(2, 9000))
+	s.backup()
+	without := t.TempDir()
+	must(0, os.CopyFS(without, os.DirFS(dir)))
+	etag := strings.Trim(s.do("PUT bucket/a", data), `"`)
+	s.backup()
+	must(0, os.Rename(dir, dir+".away"))
+	finder, id := NewFinder(s.Env), cluster.NewObjectID()
+	finds := func(when string, want fault.Kind) {
+		_, err := finder.Find(t.Context(), cluster.Sought{ID: id, Anywhere: true, Since: time.Now(),
+			ObjectInfo: cluster.ObjectInfo{Size: 9000, CRC32C: checksum.CRC32C([]byte(data))},
+			Names:      []cluster.ObjectName{{Content: cluster.Content{ETag: etag}}}})
+		if fault.KindOf(err) != want {
+			t.Errorf("%s: %v, want %v", when, err, want)
+		}
+	}
+	finds("without the directory", fault.Unavailable)
+	must(0, os.Mkdir(dir, 0o700))
+	finds("in an empty directory", fault.Unavailable)
+	must(0, os.CopyFS(dir, os.DirFS(without)))
+	finds("in an old copy", fault.NotFound)
+	must(0, os.RemoveAll(dir))
+	finds("when that is gone", fault.Unavailable)
+	must(0, os.Rename(dir+".away", dir))
+	finds("when the repository is back", fault.KindOf(nil))
 }
 
 // TestChecksumAloneFindsNothing: all bytes that end with their own checksum have the same one.

@@ -3,13 +3,17 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"iter"
 	"time"
+
+	"ostor/internal/base/verified"
 )
 
 // Backups has saved copies of objects, from which object servers repair damage. It is safe for
 // concurrent use.
 type Backups interface {
-	// Find returns fault.NotFound if no backup has the object. Any other error may pass.
+	// Find returns fault.NotFound if the backups have answered, and lack the object. That can
+	// change too, for example when another repository is mounted.
 	Find(ctx context.Context, s Sought) (SavedObject, error)
 }
 
@@ -17,28 +21,66 @@ type Backups interface {
 type Sought struct {
 	ID ObjectID
 	ObjectInfo
+	NoSum bool // the store has lost the checksum too
 	Names []ObjectName
-	// Renamed says that the object has lost its own name, and Names are those of its clones. The
-	// search then takes longer.
-	Renamed bool
+	// Anywhere says that the search goes on under other names and in older snapshots, which takes
+	// longer.
+	Anywhere bool
+	// Written is when the object server got the bytes. For a clone it is the time of its origin.
+	Written time.Time
 	// Since is when the damage was found. No later backup can have read the object.
 	Since time.Time
 }
 
-// SavedObject is the copy of an object in a backup.
+// SavedObject is the copy of an object in a backup. Its reads return fault.NotFound if the backup
+// has lost the bytes.
 type SavedObject interface {
-	// ReadAt fills p. It returns fault.NotFound if the backup has lost these bytes.
-	ReadAt(ctx context.Context, p []byte, offset int64) error
-	// CRC32C returns the checksum of all bytes. If it is known, ReadAt returns no others.
+	// CRC32C returns the checksum of all bytes. A backup of 0.3.0 does not know it.
 	CRC32C() (sum uint32, known bool)
+	// Load returns 1 to n bytes from an offset on, verified by the checksums that CRC32C joins. It
+	// fails if these are not known.
+	Load(ctx context.Context, offset int64, n int) (verified.Bytes, error)
+	// ReadAt fills p, for callers that have a checksum of their own.
+	ReadAt(ctx context.Context, p []byte, offset int64) error
 }
 
-// ObjectName is a name of an object, with what tells it from others.
+// Content says which bytes an object has, in a way that copies and restores keep. The zero value
+// says nothing.
+type Content struct {
+	ETag   string // of the part, or of a version without parts
+	Offset int64  // of a piece in its part
+}
+
+// Contents yields the objects of a version or an upload that has some parts.
+func Contents(e *Entry, parts []Part) iter.Seq2[Link, Content] {
+	return func(yield func(Link, Content) bool) {
+		if !e.Content.IsZero() && !yield(e.Content, Content{ETag: e.ETag}) {
+			return
+		}
+		for i := range parts {
+			c := Content{ETag: parts[i].ETag}
+			if c.ETag == "" && e.ETag != "" { // an import may know only the ETag of the whole
+				c.ETag = fmt.Sprint(e.ETag, "/", parts[i].Number)
+			}
+			for l, size := range parts[i].Objects {
+				if !yield(l, c) {
+					return
+				}
+				c.Offset += size
+			}
+		}
+	}
+}
+
+// ObjectName is a name of an object, with what tells it from others. What is not known is zero.
 type ObjectName struct {
 	LinkHolder
-	BucketName string // "" = not known
-	ETag       string // of the version; "" = not known
+	BucketName string
+	ETag       string // of the version
 	Null       bool   // clients know the version as "null"
+	Content    Content
+	Modified   time.Time
+	Encrypted  bool
 }
 
 // Path returns the bucket and the key.

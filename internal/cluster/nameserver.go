@@ -207,7 +207,7 @@ type LinkHolder struct {
 	Object  ObjectID
 	Bucket  BucketID
 	Key     string
-	Version VersionID // zero for a part of an upload
+	Version VersionID // zero for a part, also of a completed upload
 	Part    int32     // number of the part; 0 if the object is a whole version
 }
 

@@ -1,0 +1,98 @@
+package fsck
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/internal/ops/relocate"
+	"ostor/objserver"
+)
+
+// refillMissing gives names their objects back, if the object server has lost them as a whole.
+func (r *run) refillMissing(ctx context.Context) error {
+	if !r.o.Repair || r.o.Backups == nil || r.o.RepairLog == nil || r.missing {
+		return nil
+	}
+	r.begin("fetch lost objects from the backups")
+	since, buckets := time.Now(), map[cluster.BucketID]string(nil)
+	return r.eachLost(ctx, func(lost []nameOf) error {
+		if buckets == nil {
+			buckets = r.bucketNames(ctx)
+		}
+		for _, n := range lost {
+			if r.objects[n.link.Server] == nil {
+				continue
+			}
+			name := objserver.NameOf(ctx, r.names[n.server], n.LinkHolder)
+			name.BucketName = buckets[n.Bucket]
+			r.refill(ctx, n, cluster.Sought{ID: n.Object, ObjectInfo: cluster.ObjectInfo{Size: n.size}, NoSum: true,
+				Names: []cluster.ObjectName{name}, Anywhere: true, Written: n.Object.Made(), Since: since})
+		}
+		return ctx.Err()
+	})
+}
+
+// refill makes one object anew. The store has no checksum of it any more. But the backup has
+// compared it with that, and has kept the sums.
+func (r *run) refill(ctx context.Context, n nameOf, sought cluster.Sought) {
+	l := n.link
+	dir := discovery.ServiceDir(l.Server)
+	repair := &objserver.Repair{Files: []string{dir}, Names: sought.Names, Damage: objserver.Damage{Object: l.Object,
+		File: dir, Err: fault.New(fault.NotFound, "its bytes are lost: no object %s on %s", l.Object, l.Server)}}
+	log, all := r.repairOptions(l.Server).Log, []*objserver.Repair{repair}
+	defer log.End(ctx, all)
+	saved, err := r.o.Backups.Find(ctx, sought)
+	if repair.Failure = err; err != nil {
+		return
+	}
+	if _, known := saved.CRC32C(); !known {
+		repair.Failure = fault.New(fault.NotFound, "a backup of 0.3.0 has it without checksums: use ostor restore")
+		return
+	}
+	repair.Bytes = sought.Size
+	log.Begin(ctx, all)
+	repair.Failure = r.recreate(ctx, n, saved)
+}
+
+// recreate keeps the id of the object, so that no name changes. But the id is taken if the object
+// was deleted before its name was restored, and clones still have some of its blocks.
+func (r *run) recreate(ctx context.Context, n nameOf, saved cluster.SavedObject) error {
+	create := func(id cluster.ObjectID) error {
+		body := &savedReader{ctx: ctx, saved: saved, size: n.size}
+		_, err := r.objects[n.link.Server].CreateObject(ctx, id, n.size, body)
+		return err
+	}
+	if err := create(n.Object); !errors.Is(err, fault.Exists) {
+		return err
+	}
+	successor := cluster.Link{Server: n.link.Server, Object: relocate.Successor(n.Object)}
+	if err := create(successor.Object); err != nil {
+		return err
+	}
+	q := cluster.ReplaceLinkRequest{Bucket: n.Bucket, Key: n.Key, Old: n.link, New: successor}
+	if n.Part == 0 {
+		q.Version = n.Version
+	}
+	return relocate.Attach(ctx, r.names[n.server], q)
+}
+
+// savedReader is an io.Reader.
+type savedReader struct {
+	ctx      context.Context
+	saved    cluster.SavedObject
+	at, size int64
+}
+
+func (s *savedReader) Read(p []byte) (int, error) {
+	if s.at == s.size {
+		return 0, io.EOF
+	}
+	data, err := s.saved.Load(s.ctx, s.at, int(min(int64(len(p)), s.size-s.at)))
+	s.at += int64(data.Len())
+	return copy(p, data.Data()), err
+}

@@ -1,0 +1,186 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"ostor/internal/backup/repository"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// After a restore or a copy, an object can be in any snapshot, under any name. Only reading all
+// names finds it. But most objects that get here are just newer than the last backup, and a lost
+// disk has thousands of them. So names are read once for all objects (finder_sieve.go), and an
+// object that was not found is sought again only in the snapshots that have appeared since.
+
+// searchedHistory is what the searches know about the snapshots of one repository.
+type searchedHistory struct {
+	turn      chan struct{}             // lock, capacity 1: held during I/O. Guards the next two, and the sieves
+	snapshots map[string]*knownSnapshot // by id
+	known     int                       // snapshots that it has ever known
+
+	mu sync.Mutex
+	// absent says for an object how many snapshots were known when all of them lacked it.
+	absent map[searchKey]int
+}
+
+// knownSnapshot has the runs of the volumes of a snapshot.
+type knownSnapshot struct {
+	number     int // in the order in which they became known
+	parent     string
+	all, added []repository.Run
+}
+
+type searchKey struct {
+	object  cluster.ObjectID
+	content cluster.Content
+}
+
+const maxAbsent = 8192
+
+func newSearchedHistory() *searchedHistory {
+	return &searchedHistory{turn: make(chan struct{}, 1), absent: map[searchKey]int{}}
+}
+
+// anywhere looks in all snapshots. It returns fault.Corrupt if it finds nothing, and some of their
+// names are damaged or gone.
+//
+// The index and the names beyond the sieve are read anew for each object. So they are only for
+// bytes that a backup can have seen.
+func (v *view) anywhere(ctx context.Context, s *cluster.Sought) (*object, error) {
+	key := searchKey{object: s.ID}
+	if len(s.Names) > 0 {
+		key.content = s.Names[0].Content
+	}
+	q := &historySearch{view: v, sought: s, searched: v.history.searched(key)}
+	if q.searched == 0 && v.mayHave(s) {
+		if o, err := v.byOrigin(ctx, s); o != nil || err != nil {
+			return o, err
+		}
+	}
+	if err := q.sift(ctx); err != nil || q.found != nil {
+		return q.found, err
+	}
+	if len(q.rest) > 0 && !v.mayHave(s) {
+		return nil, q.damage
+	}
+	for _, next := range q.rest {
+		if err := q.note(findIn(next, s, -1)); err != nil || q.found != nil {
+			return q.found, err
+		}
+	}
+	if q.damage == nil {
+		v.history.lacks(key, q.known)
+	}
+	return nil, q.damage
+}
+
+func (h *searchedHistory) searched(key searchKey) int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.absent[key]
+}
+
+func (h *searchedHistory) lacks(key searchKey, snapshots int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.absent) >= maxAbsent {
+		clear(h.absent)
+	}
+	h.absent[key] = snapshots
+}
+
+// historySearch is one call of anywhere.
+type historySearch struct {
+	*view
+	sought   *cluster.Sought
+	searched int // snapshots with lower numbers lack it
+
+	known  int                 // of the history, when it began
+	rest   []repository.Cursor // the entries for which the sieve has no room
+	damage error
+	found  *object
+}
+
+// note keeps the result of a step. It returns only errors of the backend.
+func (q *historySearch) note(found *object, err error) error {
+	if q.found = found; fault.KindOf(err) == fault.Corrupt {
+		q.damage = err
+		return nil
+	}
+	return err
+}
+
+// sift searches what the sieve has room for, the small runs first: they have the latest changes.
+func (q *historySearch) sift(ctx context.Context) error {
+	h := q.history
+	select {
+	case h.turn <- struct{}{}:
+		defer func() { <-h.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if err := q.learnSnapshots(ctx); err != nil {
+		return err
+	}
+	var runs []repository.Run
+	for _, snap := range h.snapshots {
+		switch {
+		case snap.number < q.searched:
+		case h.snapshots[snap.parent] != nil:
+			runs = append(runs, snap.added...)
+		default:
+			runs = append(runs, snap.all...)
+		}
+	}
+	runs = slices.DeleteFunc(runs, func(r repository.Run) bool { return len(r.Pages) == 0 })
+	slices.SortFunc(runs, func(a, b repository.Run) int {
+		return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(b.Pages[0], a.Pages[0]))
+	})
+	q.known = h.known
+	for _, run := range runs {
+		found, rest, err := q.sieve.find(ctx, q.repo, run, q.sought)
+		if err := q.note(found, err); err != nil || found != nil {
+			return err
+		}
+		if rest != nil {
+			q.rest = append(q.rest, rest)
+		}
+	}
+	return nil
+}
+
+// learnSnapshots reads the new snapshots of the view, and forgets those that are gone.
+func (q *historySearch) learnSnapshots(ctx context.Context) error {
+	h, listed := q.history, map[string]*knownSnapshot{}
+	var unknown []repository.SnapshotName
+	for _, name := range q.snapshots {
+		if snap := h.snapshots[name.ID]; snap != nil {
+			listed[name.ID] = snap
+		} else {
+			unknown = append(unknown, name)
+		}
+	}
+	read := make([]*repository.Snapshot, len(unknown))
+	err := q.repo.EachSnapshot(ctx, unknown, func(i int, snap *repository.Snapshot) error {
+		read[i] = snap
+		return nil
+	})
+	h.snapshots = listed // also after an error, so that the next search goes on from here
+	for i, snap := range read {
+		if snap == nil {
+			q.damage = fmt.Errorf("the backup of %s: %w", unknown[i], repository.ErrNames)
+			continue
+		}
+		known := &knownSnapshot{number: h.known, parent: snap.Parent}
+		for _, volume := range snap.Volumes {
+			known.all, known.added = append(known.all, volume.Tree.Runs...), append(known.added, volume.Tree.Added)
+		}
+		listed[snap.Name.ID], h.known = known, h.known+1
+	}
+	return err
+}

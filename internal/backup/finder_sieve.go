@@ -1,0 +1,127 @@
+package backup
+
+import (
+	"context"
+	"hash/maphash"
+	"slices"
+
+	"ostor/internal/backup/repository"
+	"ostor/internal/cluster"
+	"ostor/internal/ops/relocate"
+)
+
+// sieve has two fingerprints of each saved object that a search has passed: of its lineage and of
+// its content. A later search reads only the entries near a fingerprint that fits.
+type sieve struct {
+	seed maphash.Seed
+	room int                           // for more fingerprints
+	runs map[repository.Ref]*sievedRun // by their first page
+}
+
+type sievedRun struct {
+	sections []section
+	next     []byte // the key at which the sections end
+	whole    bool
+}
+
+// section has the fingerprints of up to sectionEntries entries.
+type section struct {
+	from   []byte
+	prints []uint32
+}
+
+const (
+	sievePrints    = 4 << 20 // 16 MiB, for two million objects
+	sectionEntries = 1024
+)
+
+func newSieve(room int) *sieve {
+	return &sieve{seed: maphash.MakeSeed(), room: room, runs: map[repository.Ref]*sievedRun{}}
+}
+
+func printOf[T comparable](v *sieve, of T, size int64) uint32 {
+	return uint32(maphash.Comparable(v.seed, of) + maphash.Comparable(v.seed, size))
+}
+
+// find searches a run, and learns it as far as there is room. rest has the other entries, or is
+// nil.
+func (v *sieve) find(ctx context.Context, repo *repository.Repository, run repository.Run, s *cluster.Sought) (
+	found *object, rest repository.Cursor, err error) {
+	entries := func(from []byte) repository.Cursor { return repo.Entries(ctx, []repository.Run{run}, from) }
+	wanted := []uint32{printOf(v, relocate.LineageOf(s.ID), s.Size)}
+	for _, name := range s.Names {
+		wanted = append(wanted, printOf(v, name.Content, s.Size))
+	}
+	r := v.runs[run.Pages[0]]
+	if r == nil {
+		r = &sievedRun{}
+		v.runs[run.Pages[0]] = r
+	}
+	for i := 0; i < len(r.sections) || !r.whole; i++ {
+		if i == len(r.sections) {
+			if v.room <= 0 {
+				return nil, entries(r.next), nil
+			}
+			if err := v.learn(r, entries(r.next)); err != nil {
+				return nil, nil, err
+			}
+		}
+		if c := r.sections[i]; slices.ContainsFunc(wanted, c.has) {
+			if found, err := findIn(entries(c.from), s, sectionEntries); found != nil || err != nil {
+				return found, nil, err
+			}
+		}
+	}
+	return nil, nil, nil
+}
+
+func (c section) has(p uint32) bool {
+	_, found := slices.BinarySearch(c.prints, p)
+	return found
+}
+
+// learn adds a section to a run.
+func (v *sieve) learn(r *sievedRun, next repository.Cursor) error {
+	var prints []uint32
+	n := 0
+	e, err := next()
+	for ; e != nil && n < sectionEntries; n++ {
+		if it, objects, err := decode(e); err == nil {
+			for i, content := range contentsOf(it, objects) {
+				o := &objects[i]
+				prints = append(prints, printOf(v, relocate.LineageOf(o.link.Object), o.size),
+					printOf(v, content, o.size))
+			}
+		}
+		e, err = next()
+	}
+	if err != nil {
+		return err
+	}
+	slices.Sort(prints)
+	r.sections = append(r.sections, section{r.next, slices.Clone(prints)})
+	if r.whole = e == nil; !r.whole {
+		r.next = slices.Clone(e.Key)
+	}
+	v.room -= max(len(prints), 2*n) // entries without objects take time too
+	return nil
+}
+
+// findIn searches the next n entries, or all if n is negative.
+func findIn(next repository.Cursor, s *cluster.Sought, n int) (*object, error) {
+	for ; n != 0; n-- {
+		e, err := next()
+		if e == nil {
+			return nil, err
+		}
+		if len(e.Blobs) < chunksOf(s.Size) {
+			continue
+		}
+		if it, objects, err := decode(e); err == nil {
+			if o := match(s, it, objects); o != nil {
+				return o, nil
+			}
+		}
+	}
+	return nil, nil
+}

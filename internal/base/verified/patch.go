@@ -1,0 +1,53 @@
+package verified
+
+import (
+	"slices"
+
+	"ostor/internal/base/checksum"
+)
+
+// Patch collects verified pieces of a range. The gaps between them are zeros, which only Padded
+// gives out.
+type Patch struct {
+	b     []byte
+	spans []span // none touches another
+}
+
+type span struct{ from, to int }
+
+// NewPatch returns a patch that is one gap of n bytes.
+func NewPatch(n int) *Patch { return &Patch{b: make([]byte, n)} }
+
+// PatchOf returns a patch without gaps, which uses the buffer of v.
+func PatchOf(v Bytes) *Patch { return &Patch{v.b, []span{{0, len(v.b)}}} }
+
+// Len returns the length of the range.
+func (p *Patch) Len() int { return len(p.b) }
+
+// Put copies a piece to an offset.
+func (p *Patch) Put(offset int, v Bytes) {
+	copy(p.b[offset:][:len(v.b)], v.b)
+	joined := span{offset, offset + len(v.b)}
+	p.spans = slices.DeleteFunc(p.spans, func(s span) bool {
+		touches := s.from <= joined.to && joined.from <= s.to
+		if touches {
+			joined = span{min(s.from, joined.from), max(s.to, joined.to)}
+		}
+		return touches
+	})
+	p.spans = append(p.spans, joined)
+}
+
+// Range returns n bytes from an offset on. ok is false if they have a gap, or are none.
+func (p *Patch) Range(offset, n int) (v Bytes, ok bool) {
+	covers := func(s span) bool { return s.from <= offset && offset+n <= s.to }
+	if n <= 0 || !slices.ContainsFunc(p.spans, covers) {
+		return Bytes{}, false
+	}
+	return Bytes{p.b[offset : offset+n]}, true
+}
+
+// Padded returns the whole range with zeros in its gaps, and new checksums for its chunks. Unless
+// these are the old checksums, whoever stores them must also store that the bytes are not the
+// original.
+func (p *Patch) Padded() (data, sums []byte) { return p.b, checksum.AppendChunks(nil, p.b) }

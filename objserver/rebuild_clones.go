@@ -1,0 +1,154 @@
+package objserver
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+
+	"ostor/fsbackend/store"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// DeletedSums returns the checksums that the deleted objects with clones had at their upload. With
+// fault.Corrupt it returns those that it could read.
+func (s *Server) DeletedSums(ctx context.Context) (map[cluster.ObjectID]uint32, error) {
+	sums := map[cluster.ObjectID]uint32{}
+	var failed error
+	err := s.eachHead(ctx, cluster.ObjectID{}, func(id cluster.ObjectID, h *head) bool {
+		if h.Sharing != isDeleted {
+			return true
+		}
+		var loaded []*movedObject
+		loaded, _, failed = s.loadObjects([]cluster.ObjectID{id}, false)
+		// A rebuild that has missed a block has not learnt the checksum, and the next one may find
+		// more.
+		wasMissed := func(e extent) bool { return e.isFreed() && slices.Max(e.CRCs) == 0 }
+		if len(loaded) > 0 && !slices.ContainsFunc(loaded[0].list, wasMissed) {
+			sums[id] = h.CRC
+		}
+		return failed == nil
+	})
+	return sums, cmp.Or(err, failed)
+}
+
+// originOf returns the origin of a clone from its own payload. ok is false if an object of the
+// wanted size with this payload is no clone.
+func originOf(payload []byte, wanted int64) (o origin, ok bool) {
+	o, rest, err := decodeOrigin(payload)
+	return o, err == nil && len(rest) == 0 && (wanted == o.Size || wanted == 0)
+}
+
+// findOrigin returns the origin of a clone from one of its blocks.
+func (r *rebuild) findOrigin(wanted int64, found []candidate) (o origin, ok bool) {
+	for _, c := range found {
+		if c.header.SizeBytes != originBytes || c.header.Length != originBytes {
+			continue
+		}
+		var payload [originBytes]byte
+		sum := binary.LittleEndian.AppendUint32(nil, c.header.CRC)
+		if r.s.pools.Read(c.addr, c.header.Object, 0, payload[:], sum) != nil {
+			continue // assemble reports it
+		}
+		if o, ok = originOf(payload[:], wanted); ok {
+			return o, true
+		}
+	}
+	return o, false
+}
+
+// restoreClones makes the missing clones again.
+func (r *rebuild) restoreClones(ctx context.Context) error {
+	if len(r.clones) == 0 {
+		return nil
+	}
+	deleted, err := r.restoreOrigins(ctx)
+	if err != nil {
+		return err
+	}
+	for id, o := range r.clones {
+		err := r.restoreClone(ctx, id, o)
+		switch kind := fault.KindOf(err); {
+		case err == nil:
+			delete(r.missing, id)
+			r.report.Objects++
+		case kind == fault.Corrupt, kind == fault.NotFound, r.opts.SkipUnreadable && kind == fault.Unavailable:
+			r.missing[id] = fmt.Errorf("clone of object %v: %w", o.Object, err)
+		default:
+			return err
+		}
+	}
+	return r.s.DeleteObjects(ctx, deleted)
+}
+
+// restoreClone makes one clone again.
+func (r *rebuild) restoreClone(ctx context.Context, id cluster.ObjectID, o origin) error {
+	var loc location
+	pin, err := r.s.locate(ctx, &loc, o.Object, o.Offset, o.Size)
+	defer r.s.unpin(pin)
+	if err != nil {
+		return err
+	}
+	crc, err := r.s.rangeCRC(ctx, &loc, o.Size)
+	if err == nil && crc != o.CRC {
+		err = fault.New(fault.Corrupt, "its bytes have crc %08x instead of %08x", crc, o.CRC)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = r.s.commitClone(ctx, id, cluster.ObjectID{}, o, createdAt(id))
+	return err
+}
+
+// restoreOrigins creates the objects that clones need, but that have no name any more. Some of
+// their blocks may be missing. The caller deletes these objects when it has made the clones.
+func (r *rebuild) restoreOrigins(ctx context.Context) (deleted []cluster.ObjectID, err error) {
+	origins := make(map[cluster.ObjectID]bool)
+	err = r.s.store.View(func(sn *store.Snapshot) error {
+		for _, o := range r.clones {
+			_, _, ok, err := loadHead(sn, o.Object)
+			if err != nil {
+				return err
+			}
+			if !ok {
+				origins[o.Object] = true
+			}
+		}
+		return nil
+	})
+	if err != nil || len(origins) == 0 {
+		return nil, err
+	}
+	report := r.report
+	r.ids, r.candidates = slices.SortedFunc(maps.Keys(origins), compareIDs), nil
+	if err := r.readHeaders(ctx); err != nil {
+		return nil, err
+	}
+	for found := r.candidates; len(found) > 0; {
+		n := 1
+		for n < len(found) && found[n].object == found[0].object {
+			n++
+		}
+		id := r.ids[found[0].object]
+		rec, err := r.assemble(id, 0, found[:n], true)
+		found = found[n:]
+		if fault.KindOf(err) == fault.Corrupt {
+			continue
+		}
+		if err == nil {
+			err = r.addObject(ctx, id, rec)
+		}
+		if err != nil {
+			return nil, err
+		}
+		deleted = append(deleted, id)
+	}
+	r.report = report // the headers were counted before, and the objects will be deleted
+	if err := r.writeRecords(ctx); err != nil {
+		return nil, err
+	}
+	return deleted, r.writeRegions(ctx)
+}

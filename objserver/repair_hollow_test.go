@@ -1,0 +1,260 @@
+package objserver
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+	"ostor/pools"
+)
+
+// film is an object in one block, with a clone that begins and ends inside chunks. The backups have
+// only the clone.
+type film struct {
+	*clinic
+	id, clip cluster.ObjectID
+	data     []byte
+	sizes    map[cluster.ObjectID]int64 // of all that have had a name
+}
+
+const filmBytes, clipFrom, clipTo = 2 << 20, 100_000, 700_000
+
+func (c *clinic) film() *film {
+	f := &film{clinic: c, data: content(1, filmBytes)}
+	f.id = create(c.T, c.s, f.data)
+	f.clip = clone(c.T, c.s, f.id, clipFrom, f.data[clipFrom:clipTo])
+	f.sizes = map[cluster.ObjectID]int64{f.id: filmBytes, f.clip: clipTo - clipFrom}
+	c.saved.Store(f.clip, f.data[clipFrom:clipTo])
+	c.must(c.s.Checkpoint(c.Context()))
+	return f
+}
+
+func (f *film) delete(id cluster.ObjectID) {
+	f.must(f.s.DeleteObjects(f.Context(), []cluster.ObjectID{id}))
+}
+
+func (f *film) repair() {
+	f.Helper()
+	_, err := f.s.Repair(f.Context(), []cluster.ObjectID{f.id})
+	f.must(err)
+	f.must(f.lastOutcome().Failure)
+}
+
+// oldTree returns what a rebuild learns from the old tree, unless that is lost.
+func (f *film) oldTree() map[cluster.ObjectID]uint32 {
+	sums, err := f.s.DeletedSums(f.Context())
+	f.must(err)
+	return sums
+}
+
+// comesBack rebuilds the server as after a restore of all names, and returns the lost objects.
+func (f *film) comesBack(sums map[cluster.ObjectID]uint32) (lost []cluster.ObjectID) {
+	f.Helper()
+	check(f.T, f.s)
+	f.must(f.s.Close(f.Context()))
+	f.gen++
+	opts := RebuildOptions{Options: testOptions(f.fs, &owner{generation: f.gen}), Sums: sums,
+		Wanted: f.sizes}
+	report, err := Rebuild(f.Context(), opts)
+	f.must(err)
+	f.start(f.gen)
+	check(f.T, f.s)
+	for _, l := range report.Lost {
+		lost = append(lost, l.Object)
+		f.fails(l.Object, 1, fault.NotFound)
+	}
+	f.saved.Clear()
+	wantBytes(f.T, f.s, f.clip, f.data[clipFrom:clipTo])
+	return lost
+}
+
+func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
+	for name, harm := range map[string]func(*film){
+		"outside of the clone": func(f *film) { f.flip(f.id, 1_500_000) },
+		"beside the clone":     func(f *film) { f.flip(f.id, clipFrom-1, clipTo) },
+		"without backups":      func(f *film) { f.saved.Clear(); f.flip(f.id, 5) },
+		"file is lost": func(f *film) {
+			f.must(f.fs.Remove(f.firstBlock(f.id).Name(testDir)))
+			f.restart()
+		},
+		"twice": func(f *film) {
+			f.flip(f.id, clipTo)
+			f.repair()
+			f.flip(f.id, clipTo-1, clipTo+1, 5)
+		},
+		"and moved": func(f *film) {
+			f.flip(f.id, clipTo)
+			f.repair()
+			old := f.firstBlock(f.id).Name(testDir)
+			f.restart()
+			f.must(f.s.move(f.Context(), []cluster.ObjectID{f.id},
+				relocation{shouldMove: func(pools.Addr) bool { return true }, reserve: f.s.pools.Reserve}))
+			_ = f.fs.Remove(old) // unless the janitor was faster
+			f.restart()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inClinic(t, func(c *clinic) {
+				f := c.film()
+				f.delete(f.id)
+				harm(f)
+				f.repair()
+				for range 2 {
+					if lost := f.comesBack(nil); len(lost) != 1 || lost[0] != f.id {
+						c.Errorf("the rebuild has lost %v, want %v", lost, f.id)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestCloneOfTheZerosDoesNotComeBack(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		f := c.film()
+		other := clone(c.T, c.s, f.id, 1<<20, f.data[1<<20:])
+		c.must(c.s.Checkpoint(c.Context()))
+		f.delete(f.id)
+		f.delete(other)
+		c.flip(f.id, 1_500_000)
+		f.repair()
+		f.sizes[other] = 1 << 20
+		if lost := f.comesBack(nil); len(lost) != 2 {
+			c.Errorf("the rebuild has lost only %v", lost)
+		}
+	})
+}
+
+// TestDamageInsideTheCloneLeavesNoHole: the chunk gets its checksum back, so all bytes are
+// verified.
+func TestDamageInsideTheCloneLeavesNoHole(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		f := c.film()
+		f.delete(f.id)
+		c.flip(f.id, clipFrom, 300_000)
+		f.repair()
+		f.comesBack(f.oldTree())
+		wantBytes(c.T, c.s, f.id, f.data)
+	})
+}
+
+// TestRepairOf040DoesNotComeBack writes a block as 0.4.0 did: with new checksums, and no mark.
+func TestRepairOf040DoesNotComeBack(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		f := c.film()
+		f.delete(f.id)
+		c.flip(f.id, 1_500_000)
+		run := &repairRun{repairer: c.s.repairs, out: c.s.pools.NewWriter(), pacer: scrubber{s: c.s}}
+		o, repair, err := run.copyObject(c.Context(), f.id)
+		c.must(err)
+		o.list[0].Hollow, run.moved = false, []*movedObject{o}
+		c.must(run.out.WriteHeaders([]pools.BlockHeader{movedBlock{o, 0}.header()}))
+		c.must(run.commit(c.Context(), []*Repair{repair}))
+		for range 2 {
+			if lost := f.comesBack(f.oldTree()); len(lost) != 1 {
+				c.Errorf("the rebuild has lost %v, want %v", lost, f.id)
+			}
+		}
+	})
+}
+
+// slowReader does something after its first bytes.
+type slowReader struct {
+	bytes.Buffer
+	meanwhile func()
+}
+
+func (r *slowReader) Write(p []byte) (int, error) {
+	if r.Len() == 0 {
+		r.meanwhile()
+	}
+	return r.Buffer.Write(p)
+}
+
+func TestSlowReaderOfADeletedObject(t *testing.T) {
+	for name, repaired := range map[string]bool{"before the repair": false, "after the repair": true} {
+		t.Run(name, func(t *testing.T) {
+			inClinic(t, func(c *clinic) {
+				f := c.film()
+				c.flip(f.id, filmBytes-5)
+				r := &slowReader{meanwhile: func() {
+					if f.delete(f.id); repaired {
+						f.repair()
+					}
+				}}
+				err := c.s.ReadObject(c.Context(), f.id, 0, filmBytes, r)
+				if !errors.Is(err, fault.NotFound) || !bytes.HasPrefix(f.data, r.Bytes()) {
+					c.Errorf("the read returns %v after %d bytes, which may be wrong", err, r.Len())
+				}
+			})
+		})
+	}
+}
+
+// TestCloneOfAnUnsavedObject: the clone can be read, and its origin keeps damage and checksums.
+func TestCloneOfAnUnsavedObject(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		f := c.film()
+		c.flip(f.id, 5, clipFrom-1, clipFrom+1, clipTo)
+		wantBytes(c.T, c.s, f.clip, f.data[clipFrom:clipTo])
+		time.Sleep(time.Minute)
+		c.fails(f.id, clipFrom, fault.Corrupt)
+		f.delete(f.id)
+		time.Sleep(retryAbsent)
+		c.isWhole(1)
+	})
+}
+
+// TestRetries: no answer of the backups is final, and a new failure does not wait for an old one.
+func TestRetries(t *testing.T) {
+	for name, tc := range map[string]struct {
+		answer    fault.Kind
+		away, lag time.Duration
+	}{
+		"away for a day":        {fault.Unavailable, 24 * time.Hour, retryAway},
+		"another one for a day": {fault.NotFound, 24 * time.Hour, retryAbsent},
+		"another one for 20 s":  {fault.NotFound, 20 * time.Second, 20 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inClinic(t, func(c *clinic) {
+				lost, id := create(c.T, c.s, content(1, 300_000)), c.put(content(2, 9000))
+				c.flip(lost, 5)
+				c.fails(lost, 9, fault.Corrupt)
+				time.Sleep(time.Hour + 30*time.Second)
+				c.flip(id, 5)
+				c.onFind(func(context.Context) error { return fault.New(tc.answer, "no") })
+				c.fails(id, 9000, fault.Corrupt)
+				time.Sleep(tc.away)
+				c.finding.Store(nil)
+				if time.Sleep(tc.lag); c.s.Stats().Repaired != 1 {
+					c.Errorf("no repair within %v", tc.lag)
+				}
+			})
+		})
+	}
+}
+
+func TestGoldenHollow(t *testing.T) {
+	t.Parallel()
+	for name, striped := range map[string]bool{"split-hollow": false, "striped-hollow": true} {
+		tx := mapTx{}
+		recordLike(head{Size: 26<<20 + 129<<10, Striped: striped}).put(tx, goldenID())
+		record, _, _ := loadRecord(tx, goldenID())
+		o := &movedObject{objectRecord: record}
+		o.list, _ = o.extents()
+		o.head.Sharing, o.list[1].Hollow, o.to = isDeleted, true, make([]pools.Addr, len(o.list))
+		o.relocated().put(tx, goldenID())
+		goldenOf(t, "v3", name, tx[string(appendObjectKey(nil, goldenID()))])
+		got, _, err := loadRecord(tx, goldenID())
+		if o.head.Hollow = true; err != nil || got.head != o.head {
+			t.Fatalf("%s: got %+v, %v", name, got.head, err)
+		}
+		if list, err := got.extents(); err != nil || list[0].Hollow || !list[1].Hollow {
+			t.Errorf("%s: got %+v, %v", name, list, err)
+		}
+	}
+}

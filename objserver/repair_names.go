@@ -1,0 +1,154 @@
+package objserver
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"ostor/discovery"
+	"ostor/internal/cluster"
+)
+
+// findNames asks the name servers until each share has its name.
+func (c *copies) findNames(ctx context.Context) (failure error) {
+	if c.s.opts.Names == nil {
+		return nil
+	}
+	servers, err := c.s.opts.Names()
+	if err != nil {
+		return errNamesAway
+	}
+	unnamed := map[cluster.ObjectID]*share{}
+	for _, s := range c.shares {
+		if !s.deleted {
+			unnamed[s.ID] = s
+		}
+	}
+	for _, ns := range servers {
+		var ids []cluster.ObjectID
+		for id := range unnamed {
+			ids = append(ids, id)
+		}
+		if len(ids) == 0 {
+			break
+		}
+		holders, err := ns.FindLinks(ctx, c.s.opts.ID, ids)
+		if err != nil {
+			failure = errNamesAway
+		}
+		for _, h := range holders {
+			if s := unnamed[h.Object]; s != nil {
+				s.Names = append(s.Names, NameOf(ctx, ns, h))
+				delete(unnamed, h.Object)
+			}
+		}
+	}
+	if len(unnamed) == 0 {
+		return nil
+	}
+	return failure
+}
+
+// NameOf asks the name server of a holder for the rest of its name. It leaves out what it cannot
+// find.
+func NameOf(ctx context.Context, ns cluster.Keys, h cluster.LinkHolder) cluster.ObjectName {
+	name := cluster.ObjectName{LinkHolder: h}
+	isIn := func(e *cluster.Entry, parts []cluster.Part) bool {
+		for l, content := range cluster.Contents(e, parts) {
+			if l.Object == h.Object {
+				name.Version, name.Null, name.ETag = e.Version, e.Null, e.ETag
+				name.Content, name.Modified, name.Encrypted = content, e.Modified, e.Encrypted
+				return true
+			}
+		}
+		return false
+	}
+	// The holder of a part does not say which version or upload has it.
+	lister, canList := ns.(cluster.NameServer)
+	if !isIn(versionWith(ctx, ns, h, h.Version)) && h.Part > 0 && canList && !inUploads(ctx, lister, h, isIn) {
+		inVersions(ctx, lister, h, isIn)
+	}
+	return name
+}
+
+// versionWith returns a version of a holder's key, and some parts around the holder's number.
+func versionWith(ctx context.Context, ns cluster.Keys, h cluster.LinkHolder, v cluster.VersionID) (
+	_ *cluster.Entry, parts []cluster.Part) {
+	e, err := ns.Lookup(ctx, cluster.LookupRequest{Bucket: h.Bucket, Key: h.Key, Version: v})
+	for offset := int64(0); err == nil && e.PartCount > 0 && offset < e.Size; {
+		parts, err = ns.Parts(ctx, h.Bucket, h.Key, e.Table, offset, 0)
+		if len(parts) == 0 || parts[len(parts)-1].Number >= h.Part {
+			break
+		}
+		offset = parts[len(parts)-1].Offset + parts[len(parts)-1].Size
+	}
+	return &e, parts
+}
+
+// maxOfKey is how many uploads, and how many versions, of one key are searched for a part.
+const maxOfKey = 1000
+
+func inUploads(ctx context.Context, ns cluster.NameServer, h cluster.LinkHolder,
+	isIn func(*cluster.Entry, []cluster.Part) bool) bool {
+	page, _ := ns.ListUploads(ctx, cluster.ListUploadsRequest{Bucket: h.Bucket, Prefix: h.Key, Limit: maxOfKey})
+	return slices.ContainsFunc(page.Uploads, func(listed cluster.Upload) bool {
+		if listed.Key != h.Key {
+			return false
+		}
+		u, err := ns.GetUpload(ctx, h.Bucket, h.Key, listed.ID)
+		if err != nil {
+			return false
+		}
+		parts, _, _ := ns.ListParts(ctx, h.Bucket, h.Key, u.ID, h.Part-1, 1)
+		return isIn(&cluster.Entry{Modified: u.Initiated, Encrypted: u.Template.Encrypted}, parts)
+	})
+}
+
+func inVersions(ctx context.Context, ns cluster.NameServer, h cluster.LinkHolder,
+	isIn func(*cluster.Entry, []cluster.Part) bool) bool {
+	page, _ := ns.ListVersions(ctx, cluster.ListVersionsRequest{Bucket: h.Bucket, Prefix: h.Key, Limit: maxOfKey})
+	return slices.ContainsFunc(page.Entries, func(e cluster.Entry) bool {
+		return e.Key == h.Key && !e.DeleteMarker && isIn(versionWith(ctx, ns, h, e.Version))
+	})
+}
+
+func (c *copies) names() (all []cluster.ObjectName) {
+	for _, s := range c.shares {
+		all = append(all, s.Names...)
+	}
+	return all
+}
+
+// bucketsTime bounds the search for the names of buckets, of which there can be millions.
+const bucketsTime = 2 * time.Second
+
+// nameBuckets fills in the names of buckets, as far as it finds them.
+func (r *repairer) nameBuckets(ctx context.Context, repairs []*Repair) {
+	wanted := map[cluster.BucketID][]*cluster.ObjectName{}
+	for _, repair := range repairs {
+		for i := range repair.Names {
+			n := &repair.Names[i]
+			wanted[n.Bucket] = append(wanted[n.Bucket], n)
+		}
+	}
+	if len(wanted) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(discovery.WithoutRetries(ctx), bucketsTime)
+	defer cancel()
+	servers, _ := r.s.opts.Names() // they have just answered
+	for _, ns := range servers {
+		walk := cluster.WalkBucketsOf([]cluster.BucketLister{ns}, cluster.ListBucketsRequest{}, cluster.AllBuckets)
+		for b, err := range walk.All(ctx) {
+			if err != nil {
+				break
+			}
+			for _, n := range wanted[b.ID] {
+				n.BucketName = b.Name
+			}
+			if delete(wanted, b.ID); len(wanted) == 0 {
+				return
+			}
+		}
+	}
+}
