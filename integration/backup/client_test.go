@@ -116,6 +116,21 @@ func (c client) upload(target, body string, header ...string) (complete func(cli
 	}
 }
 
+// copyRange makes an object of one part from a range of another one.
+func (c client) copyRange(from, to string, offset, size int) {
+	c.Helper()
+	var reply struct {
+		ID   string `xml:"UploadId"`
+		ETag string
+	}
+	harness.Must(c.T, xml.Unmarshal([]byte(c.do(200, "POST", to+"?uploads", "").Body), &reply))
+	running := to + "?uploadId=" + reply.ID
+	harness.Must(c.T, xml.Unmarshal([]byte(c.do(200, "PUT", running+"&partNumber=1", "", "X-Amz-Copy-Source: "+from,
+		fmt.Sprintf("X-Amz-Copy-Source-Range: bytes=%d-%d", offset, offset+size-1)).Body), &reply))
+	c.do(200, "POST", running, "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+reply.ETag+
+		"</ETag></Part></CompleteMultipartUpload>")
+}
+
 // fill makes the bucket "photos" with each way to store bytes, and "ledger" with locked versions.
 func (c client) fill() {
 	c.Helper()

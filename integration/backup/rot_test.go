@@ -6,15 +6,21 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"net"
+	"net/http"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"ostor/integration/internal/harness"
 	"ostor/internal/testkit/testseed"
@@ -22,8 +28,10 @@ import (
 
 // TestRottingStore flips 1,000 random bits of the pool files, and deletes two of the files. The
 // server makes and prunes its backups meanwhile, is killed now and then, and has clients that read,
-// rename and overwrite. No GET of a saved object may fail or differ. In the end the reads and the
-// scrub must have repaired everything that has a name.
+// rename, overwrite, and delete the sources of range copies during slow downloads. No GET of a
+// saved object may fail or differ. In the end the reads and the scrub must have repaired everything
+// that has a name. Then old names are restored, and a rebuild must give them the right bytes or
+// none.
 //
 // STORE_DIR names a directory for the store, such as one on a cluster file system.
 func TestRottingStore(t *testing.T) {
@@ -37,7 +45,7 @@ func TestRottingStore(t *testing.T) {
 	r.save()
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
-	for i, client := range []func(*rand.Rand){r.read, r.read, r.read, r.rename, r.overwrite} {
+	for i, client := range []func(*rand.Rand){r.read, r.read, r.read, r.rename, r.overwrite, r.dropFilm} {
 		clients.Go(func() {
 			for rnd := rand.New(rand.NewPCG(r.seed, uint64(i))); ctx.Err() == nil && !t.Failed(); {
 				client(rnd)
@@ -65,6 +73,7 @@ func TestRottingStore(t *testing.T) {
 	stop()
 	clients.Wait()
 	r.finish()
+	r.goBack()
 }
 
 type rotting struct {
@@ -74,6 +83,8 @@ type rotting struct {
 	address string
 
 	objects []*savedObject
+	films   []string     // that are not deleted yet
+	named   facts        // the contents at the time of the name backup
 	life    atomic.Int64 // odd while the server is down
 	reads   atomic.Int64
 }
@@ -82,7 +93,7 @@ type savedObject struct {
 	mu      sync.RWMutex
 	target  string
 	body    string
-	renames bool // its copies share its blocks
+	renames bool // its copies store the same bytes
 }
 
 func (r *rotting) start() {
@@ -109,20 +120,40 @@ func (r *rotting) save() {
 			r.put(o.target, o.body, sse+": AES256")
 		case 2:
 			r.upload(o.target, o.body)(r.client)
-			o.renames = size > 64<<10
+			o.renames = true
 		case 3:
 			o.target = fmt.Sprint("ledger/", i%4)
 			o.target += "?versionId=" + r.put(o.target, o.body, "X-Amz-Object-Lock-Legal-Hold: ON")
 		default:
 			r.put(o.target, o.body)
-			o.renames = size > 64<<10
+			o.renames = true
 		}
 		r.objects = append(r.objects, o)
 	}
+	r.named = facts{}
+	r.saveFilms()
+	for _, o := range r.objects {
+		r.named[o.target] = o.body
+	}
+	harness.Must(r.T, os.Mkdir(r.path("names"), 0o700))
+	r.ctl("backup", "--all", "--contents=false", "--backup-dir", r.path("names"))
 	written := time.Now().UTC().Add(time.Second).Format(time.RFC3339)
 	for range 2 { // the first one may have begun too early
 		wait.Until(r.T, "a snapshot", func() bool { return slices.Max(append(r.snapshots(r.repo), "")) > written })
 		written = slices.Max(r.snapshots(r.repo))
+	}
+}
+
+// saveFilms writes objects of one block, and copies a range of each. A copy keeps the whole block
+// when its film is deleted.
+func (r *rotting) saveFilms() {
+	for i := range 24 {
+		film, body := fmt.Sprint("photos/film-", i), content(fmt.Sprint("film", i), 2<<20)
+		from := 1 + i*60_001
+		clip := &savedObject{target: fmt.Sprint("photos/clip-", i), body: body[from:][:150_000], renames: i%3 == 0}
+		r.put(film, body)
+		r.copyRange(film, clip.target, from, len(clip.body))
+		r.named[film], r.objects, r.films = body, append(r.objects, clip), append(r.films, film)
 	}
 }
 
@@ -168,6 +199,47 @@ func (r *rotting) rename(rnd *rand.Rand) {
 	r.send(200, "PUT", to, "", "X-Amz-Copy-Source: "+o.target)
 	r.send(204, "DELETE", o.target, "")
 	o.target = to
+}
+
+// dropFilm deletes a film while it reads it slowly. Without a garbage-delay that can end the
+// download, but its bytes must be right.
+func (r *rotting) dropFilm(*rand.Rand) {
+	if time.Sleep(300 * time.Millisecond); len(r.films) == 0 {
+		return
+	}
+	film := r.films[0]
+	q, err := http.NewRequestWithContext(r.Context(), "GET", r.presign(film), nil)
+	harness.Must(r.T, err)
+	reply, err := smallWindow.RoundTrip(q)
+	if err != nil {
+		return
+	}
+	defer reply.Body.Close()
+	r.send(204, "DELETE", film, "")
+	r.films = r.films[1:]
+	var got strings.Builder
+	for ; err == nil; time.Sleep(10 * time.Millisecond) {
+		_, err = io.CopyN(&got, reply.Body, 64<<10)
+	}
+	if reply.StatusCode == 200 && !strings.HasPrefix(r.named[film], got.String()) {
+		r.Errorf("the download of %s has other bytes among its %d", film, got.Len())
+	}
+}
+
+// smallWindow keeps a download in the server, which the kernel would otherwise take at once.
+var smallWindow = &http.Transport{DisableKeepAlives: true, DialContext: (&net.Dialer{
+	Control: func(_, _ string, c syscall.RawConn) error {
+		return c.Control(func(fd uintptr) {
+			_ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 64<<10)
+		})
+	}}).DialContext}
+
+func (r *rotting) presign(target string) string {
+	bucket, key, _ := strings.Cut(target, "/")
+	signed, err := s3.NewPresignClient(harness.SDK(r.endpoint, r.keys)).PresignGetObject(r.Context(),
+		&s3.GetObjectInput{Bucket: &bucket, Key: &key})
+	harness.Must(r.T, err)
+	return signed.URL
 }
 
 const hotKeys = 20
@@ -237,4 +309,33 @@ func (r *rotting) finish() {
 	for _, o := range r.objects {
 		r.holds(o.target, o.body)
 	}
+}
+
+// goBack restores the names of the beginning, and rebuilds the objects from what is left of their
+// blocks. Those that were never renamed or deleted must be there.
+func (r *rotting) goBack() {
+	r.stop()
+	for _, args := range [][]string{{"restore", "--all", "--backup-dir", r.path("names")}, {"fsck", "--rebuild"}} {
+		out, err := r.command("ostor-ctl", append(args, r.dir)...).CombinedOutput()
+		if harness.ExitCode(err) > 1 {
+			r.Fatalf("%s: %v:\n%s", args, err, out)
+		}
+	}
+	r.serve()
+	back, lost := 0, 0
+	for target, want := range r.named {
+		stayed := slices.ContainsFunc(r.objects, func(o *savedObject) bool { return o.target == target })
+		got, err := r.try(200, "GET", target, "")
+		switch {
+		case err == nil && got.Body != want:
+			r.Errorf("%s has come back with other bytes", target)
+		case err != nil && (stayed || got.Status != 410):
+			r.Error(err)
+		case err != nil:
+			lost++
+		case !stayed:
+			back++
+		}
+	}
+	r.Log(back, "deleted objects have come back, and", lost, "are lost")
 }
