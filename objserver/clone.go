@@ -218,18 +218,6 @@ func (s *Server) commitClone(ctx context.Context, id, from cluster.ObjectID, o o
 	return s.commitNew(ctx, id, rec, data)
 }
 
-// checkSource keeps invariant 7.
-func checkSource(g getter, from cluster.ObjectID) error {
-	if from.IsZero() {
-		return nil
-	}
-	_, _, ok, err := loadExisting(g, from)
-	if err == nil && !ok {
-		return errNotFound(from)
-	}
-	return err
-}
-
 // rangeCRC returns the CRC32C of length bytes that are in blocks. It reads only the first and the
 // last chunk. It knows the checksums of the others from the record.
 func (s *Server) rangeCRC(ctx context.Context, loc *location, length int64) (crc uint32, err error) {
@@ -257,8 +245,12 @@ func (s *Server) rangeCRC(ctx context.Context, loc *location, length int64) (crc
 }
 
 // addClone enters a new clone into the records of its origin. It returns fault.NotFound when the
-// origin does not have the bytes any more.
-func addClone(tx putter, id cluster.ObjectID, o origin) error {
+// source is gone, or the origin does not have the bytes any more.
+func addClone(tx putter, id, from cluster.ObjectID, o origin) error {
+	sources, err := sourcesOf(tx, from)
+	if err != nil {
+		return err
+	}
 	h, inline, ok, err := loadHead(tx, o.Object)
 	if err != nil {
 		return err
@@ -278,7 +270,7 @@ func addClone(tx putter, id cluster.ObjectID, o origin) error {
 		return err
 	}
 	tx.Put(appendClonesKey(nil, o.Object), c.encode())
-	tx.Put(appendCloneKey(nil, o.Object, id), nil)
+	tx.Put(appendCloneKey(nil, o.Object, id), sources)
 	if h.Sharing == notShared {
 		h.Sharing = isOrigin
 		(&objectRecord{o.Object, h, [][]byte{inline}}).putHead(tx)

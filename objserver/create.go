@@ -147,10 +147,7 @@ func (s *Server) commitNew(ctx context.Context, id cluster.ObjectID, rec *record
 		}
 		batch.flush()
 		if rec.head.Sharing == isClone {
-			if err := checkSource(tx, rec.source); err != nil {
-				return err
-			}
-			if err := addClone(tx, id, rec.head.Origin); err != nil {
+			if err := addClone(tx, id, rec.source, rec.head.Origin); err != nil {
 				return err
 			}
 		}

@@ -67,7 +67,11 @@ func (d *Decoder) Decode(key, value []byte) (r Record, err error) {
 			return r, err
 		case cloneKeyBytes:
 			r.Text = fmt.Sprintf("object %x has the clone %x", key[1:clonesKeyBytes], key[clonesKeyBytes:])
-			return r, nil
+			sources, err := decodeSources(value)
+			for _, s := range sources {
+				r.Text += fmt.Sprintf(", made from %v", s.id)
+			}
+			return r, err
 		}
 		return invalid("clone")
 	case prefixRegion:

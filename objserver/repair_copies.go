@@ -48,7 +48,7 @@ type copies struct {
 	// forRead is set for a client, who may have found the object just before it lost its name.
 	forRead bool
 
-	shares   []*share // nil before list; the object itself, then its clones
+	shares   []*share // nil before list
 	complete bool     // shares has all clones
 	namesErr error    // some names may be missing
 	bytes    int64    // that the backups have supplied
@@ -231,22 +231,32 @@ func (c *copies) list(ctx context.Context) error {
 	return nil
 }
 
+// loadShares returns the object, its clones, and the deleted clones from which those were made.
 func (c *copies) loadShares() (shares []*share, err error) {
-	add := func(id cluster.ObjectID, h *head, offset int64) {
-		sought := cluster.Sought{ID: id, ObjectInfo: h.info(), Written: c.record.id.Made(), Since: c.since}
-		shares = append(shares, &share{Sought: sought, offset: offset, deleted: h.Sharing == isDeleted})
+	added := map[cluster.ObjectID]bool{}
+	add := func(id cluster.ObjectID, info cluster.ObjectInfo, offset int64, deleted bool) {
+		if !added[id] {
+			sought := cluster.Sought{ID: id, ObjectInfo: info, Written: c.record.id.Made(), Since: c.since}
+			shares, added[id] = append(shares, &share{Sought: sought, offset: offset, deleted: deleted}), true
+		}
 	}
-	add(c.record.id, &c.record.head, 0)
+	add(c.record.id, c.record.head.info(), 0, c.record.head.Sharing == isDeleted)
 	c.complete = true
+	var former []formerSource
 	err = c.s.store.View(func(sn *store.Snapshot) error {
 		return eachClone(sn, c.record.id, func(id cluster.ObjectID) bool {
 			h, _, ok, _ := loadHead(sn, id) // Check reports a damaged record
 			if c.complete = c.complete && ok && len(shares) < cluster.MaxFindLinks; c.complete {
-				add(id, &h, h.Origin.Offset)
+				add(id, h.info(), h.Origin.Offset, false)
+				sources, _ := loadSources(sn, c.record.id, id) // they are only hints
+				former = append(former, sources...)
 			}
 			return c.complete
 		})
 	})
+	for _, s := range former {
+		add(s.id, cluster.ObjectInfo{Size: s.Size, CRC32C: s.CRC}, s.Offset, true)
+	}
 	return shares, err
 }
 

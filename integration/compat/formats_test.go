@@ -65,6 +65,7 @@ var storedFormats = map[string]storedFormat{
 	"object record": {
 		"objserver:recordVersion objserver:stripedVersion objserver:hollowVersion", "objserver/s[mpt]*"},
 	"clone, clones record": {"objserver:clonesVersion", "objserver/clone*"},
+	"sources record":       {"objserver:sourcesVersion", "objserver/sources"},
 	"trash record":         {"objserver:trashVersion", "objserver/trash"},
 	"search state":         {"objserver:searchVersion", "objserver/search"},
 	"entry":                {"nameserver:formatEntry", "nameserver/entry"},

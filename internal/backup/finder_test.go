@@ -160,6 +160,11 @@ func TestFindRenamedCopies(t *testing.T) {
 			s.copyRange("bucket/clip", "bucket/z", 0, len(clip))
 			s.do("DELETE bucket/clip", "")
 		},
+		"in smaller parts": func(s *store) {
+			s.copyRange("bucket/clip", "bucket/y", 0, 200_000)
+			s.copyRange("bucket/clip", "bucket/z", 200_000, len(clip)-200_000)
+			s.do("DELETE bucket/clip", "")
+		},
 		"and saved with damage": func(s *store) {
 			s.rename("bucket/clip", "bucket/z")
 			s.Env.Config.BackupDir = ""
@@ -183,7 +188,11 @@ func TestFindRenamedCopies(t *testing.T) {
 			s.rot(clip)
 			s.rot(film[90_000:]) // in the first chunk of the copy, which lacks these bytes
 			s.rot(clip[300_000:])
-			s.has(map[string]string{"bucket/z": clip})
+			want := map[string]string{"bucket/z": clip}
+			if strings.Contains(name, "smaller") {
+				want = map[string]string{"bucket/y": clip[:200_000], "bucket/z": clip[200_000:]}
+			}
+			s.has(want)
 		})
 	}
 }

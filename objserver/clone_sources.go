@@ -1,0 +1,77 @@
+package objserver
+
+import (
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Clients rename a large object by copying it in parts, and deleting it. If it was a clone, the
+// backups know its bytes only under its id and range, and its record is gone. So the clone of a
+// clone remembers that. Only repairs read it, and a rebuild drops it.
+
+// formerSource is a clone from which another one was made.
+type formerSource struct {
+	id cluster.ObjectID
+	origin
+}
+
+const (
+	sourcesVersion = 1
+	sourceBytes    = len(cluster.ObjectID{}) + originBytes
+	maxSources     = 4 // the newest ones
+)
+
+// sourcesOf returns the sources record for a new clone of an object, which is empty unless that is
+// a clone. It keeps invariant 7 of clones. from may be zero.
+func sourcesOf(g getter, from cluster.ObjectID) ([]byte, error) {
+	if from.IsZero() {
+		return nil, nil
+	}
+	h, _, ok, err := loadExisting(g, from)
+	switch {
+	case err != nil:
+		return nil, err
+	case !ok:
+		return nil, errNotFound(from)
+	case h.Sharing != isClone:
+		return nil, nil
+	}
+	earlier, err := loadSources(g, h.Origin.Object, from)
+	if err != nil {
+		return nil, err
+	}
+	return encodeSources(append([]formerSource{{from, h.Origin}}, earlier...)), nil
+}
+
+func loadSources(g getter, origin, clone cluster.ObjectID) ([]formerSource, error) {
+	v, _, err := g.Get(appendCloneKey(nil, origin, clone))
+	if err != nil {
+		return nil, err
+	}
+	return decodeSources(v)
+}
+
+func encodeSources(all []formerSource) []byte {
+	b := []byte{sourcesVersion}
+	for _, s := range all[:min(len(all), maxSources)] {
+		b = s.origin.append(append(b, s.id[:]...))
+	}
+	return b
+}
+
+func decodeSources(v []byte) (all []formerSource, err error) {
+	if len(v) == 0 {
+		return nil, nil
+	}
+	if v[0] != sourcesVersion || len(v)%sourceBytes != 1 {
+		return nil, fault.Undecodable("the sources record", v, sourcesVersion)
+	}
+	for v = v[1:]; len(v) > 0; {
+		s := formerSource{id: cluster.ObjectID(v)}
+		if s.origin, v, err = decodeOrigin(v[len(s.id):]); err != nil {
+			return nil, err
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}

@@ -1,0 +1,48 @@
+package objserver
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"ostor/internal/cluster"
+)
+
+// TestRepairFromAFormerSource renames a clone in smaller and smaller parts. The backups have only
+// the first one.
+func TestRepairFromAFormerSource(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		f := c.film()
+		f.delete(f.id)
+		id, data := f.clip, f.data[clipFrom:clipTo]
+		for range maxSources {
+			source := id
+			id, data = clone(c.T, c.s, source, 1000, data[1000:]), data[1000:]
+			f.delete(source)
+		}
+		c.must(c.s.Checkpoint(c.Context()))
+		c.flip(f.id, clipFrom-1, clipFrom+1, 300_000, clipTo)
+		wantBytes(c.T, c.s, id, data)
+		c.isWhole(1)
+	})
+}
+
+var goldenSources = []formerSource{{goldenID(), origin{cluster.ObjectID{1}, 5, 70_000, 0xcafef00d}},
+	{cluster.ObjectID{2}, origin{cluster.ObjectID{1}, 0, 1 << 30, 7}}}
+
+func TestGoldenSources(t *testing.T) {
+	t.Parallel()
+	golden(t, "sources", encodeSources(goldenSources))
+	if got, err := decodeSources(encodeSources(goldenSources)); err != nil || !slices.Equal(got, goldenSources) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func FuzzSources(f *testing.F) {
+	f.Add(encodeSources(goldenSources))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if all, err := decodeSources(b); err == nil && len(b) > 0 && !bytes.HasPrefix(b, encodeSources(all)) {
+			t.Errorf("%+v is encoded to other bytes", all)
+		}
+	})
+}
