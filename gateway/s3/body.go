@@ -105,7 +105,8 @@ func (b *Body) startHashes() {
 //
 // Errors: ErrMissingContentLength; ErrEntityTooLarge for more than maxBytes; ErrInvalidDigest for a
 // malformed Content-MD5; ErrBadDigest for a malformed checksum; ErrInvalidRequest for checksum
-// headers that contradict each other; ErrInvalidArgument and ErrMalformedTrailer.
+// headers that contradict each other; ErrIncompleteBody, ErrInvalidArgument and
+// ErrMalformedTrailer.
 func OpenBody(r *http.Request, sig *Signature, maxBytes int64) (*Body, error) {
 	var o BodyOptions
 	if sig != nil {
@@ -160,7 +161,7 @@ func decodedLength(r *http.Request) (int64, error) {
 		return 0, ErrInvalidArgument.With("x-amz-decoded-content-length is not a number of bytes.")
 	}
 	if r.ContentLength >= 0 && r.ContentLength < n {
-		return 0, ErrInvalidArgument.With("x-amz-decoded-content-length is larger than the Content-Length of the " +
+		return 0, ErrIncompleteBody.With("x-amz-decoded-content-length is larger than the Content-Length of the " +
 			"encoded body.")
 	}
 	return n, nil

@@ -110,7 +110,7 @@ func TestBody(t *testing.T) {
 			chunked(text, "x-amz-checksum-crc32:"+crc+"\r\nx-amz-trailer-signature:"+strings.Repeat("0", 64)+"\r\n"),
 			unsigned("21"), ErrMalformedTrailer},
 		{"trailer too long", chunked(text, "x-amz-checksum-crc32:"+strings.Repeat("A", 5000)+"\r\n"), unsigned("21"),
-			ErrInvalidRequest},
+			ErrIncompleteBody},
 		{"trailer with an empty value, and again", chunked(text, "x-amz-checksum-crc32:\r\nx-amz-checksum-crc32:"+crc+
 			"\r\n"), unsigned("21"), ErrMalformedTrailer},
 		{"trailer twice", chunked(text, strings.Repeat("x-amz-checksum-crc32:"+crc+"\r\n", 2)), unsigned("21"),
@@ -124,10 +124,10 @@ func TestBody(t *testing.T) {
 			ErrInvalidRequest},
 		{"decoded length absent", chunked(text, ""), unsigned("21")[:2], ErrMissingContentLength},
 		{"decoded length too small", chunked(text, "x-amz-checksum-crc32:"+crc+"\r\n"), unsigned("20"),
-			ErrInvalidRequest},
+			ErrIncompleteBody},
 		{"decoded length too large", chunked(text, "x-amz-checksum-crc32:"+crc+"\r\n"), unsigned("22"),
 			ErrIncompleteBody},
-		{"decoded length larger than the encoded", chunked(text, ""), unsigned("21000"), ErrInvalidArgument},
+		{"decoded length larger than the encoded", chunked(text, ""), unsigned("21000"), ErrIncompleteBody},
 		{"decoded length negative", chunked(text, ""), unsigned("-1"), ErrInvalidArgument},
 		{"decoded length signed", chunked(text, ""), unsigned("+21"), ErrInvalidArgument},
 		{"decoded length overflows", chunked(text, ""), unsigned("99999999999999999999"), ErrInvalidArgument},
@@ -249,7 +249,7 @@ func TestSignedChunkGrammar(t *testing.T) {
 		want       error
 	}{
 		{"no trailer", body + "\r\n", PayloadChunked, nil},
-		{"a trailer that must not be", body + trailer + "\r\n", PayloadChunked, ErrInvalidRequest},
+		{"a trailer that must not be", body + trailer + "\r\n", PayloadChunked, ErrIncompleteBody},
 		{"trailer", body + trailer + "\r\n", PayloadChunkedTrailer, nil},
 		{"trailer without its signature", body + field + "\r\n", PayloadChunkedTrailer, ErrMalformedTrailer},
 		{"signature of the trailer first", body + trailer[len(field):] + field + "\r\n", PayloadChunkedTrailer,
@@ -260,7 +260,7 @@ func TestSignedChunkGrammar(t *testing.T) {
 		{"long signature", strings.Replace(body, zeros, zeros+"0", 1) + "\r\n", PayloadChunked,
 			ErrSignatureDoesNotMatch},
 		{"signature without its name", strings.Replace(body, "chunk-signature=", "", 1) + "\r\n", PayloadChunked,
-			ErrSignatureDoesNotMatch},
+			ErrIncompleteBody},
 	} {
 		o := BodyOptions{Size: int64(len(text)), Payload: tc.payload, Chunks: acceptAll{}}
 		if tc.payload.Trailing() {

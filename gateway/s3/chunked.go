@@ -46,8 +46,9 @@ type chunkReader struct {
 // signature of a chunk takes as long as the hash of 1000 bytes.
 const minSignedChunk = 8192
 
+// malformedChunk returns the error for every fault in the framing. It has Amazon's code.
 func malformedChunk(what string) error {
-	return ErrInvalidRequest.With("The aws-chunked body is malformed: " + what + ".")
+	return ErrIncompleteBody.With("The aws-chunked body is malformed: " + what + ".")
 }
 
 // Read implements io.Reader. It returns io.EOF only when invariant 1 holds.
@@ -111,8 +112,11 @@ func (c *chunkReader) header() (int64, error) {
 		return int64(size), nil
 	}
 	signature, ok := strings.CutPrefix(extension, "chunk-signature=")
-	if !ok || len(signature) != len(c.sig) {
-		return 0, ErrSignatureDoesNotMatch.With("A chunk has no signature.")
+	if !ok {
+		return 0, malformedChunk("a chunk has no signature")
+	}
+	if len(signature) != len(c.sig) {
+		return 0, ErrSignatureDoesNotMatch.With("The signature of a chunk does not have 64 digits.")
 	}
 	copy(c.sig[:], signature)
 	c.sha.Reset()

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"net/url"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -84,21 +85,29 @@ func ParseTagging(v string) ([]Tag, error) {
 		if len(tags) > MaxObjectTags {
 			break
 		}
-		key, value, _ := strings.Cut(pair, "=")
-		key, err1 := url.QueryUnescape(key)
-		value, err2 := url.QueryUnescape(value)
-		for i := range tags {
-			if tags[i].Key == key {
-				err1 = ErrInvalidArgument
-			}
-		}
-		if err1 != nil || err2 != nil {
-			return nil, ErrInvalidArgument.With("The header 'x-amz-tagging' shall be encoded as UTF-8 then " +
+		tag, ok := parseTag(pair)
+		if !ok || slices.ContainsFunc(tags, func(t Tag) bool { return t.Key == tag.Key }) {
+			return nil, BadArgument("x-amz-tagging", v, "The header 'x-amz-tagging' shall be encoded as UTF-8 then "+
 				"URLEncoded URL query parameters without tag name duplicates.")
 		}
-		tags = append(tags, Tag{key, value})
+		tags = append(tags, tag)
 	}
 	return tags, CheckTags(tags, MaxObjectTags)
+}
+
+// parseTag reads one key=value of a query. A second "=" is a part of the value, unless that makes
+// the value invalid: then the pair is several tags with a wrong separator, as in a=1,b=2.
+func parseTag(pair string) (_ Tag, ok bool) {
+	escapedKey, escapedValue, _ := strings.Cut(pair, "=")
+	key, err := url.QueryUnescape(escapedKey)
+	if err != nil || key == "" {
+		return Tag{}, false
+	}
+	value, err := url.QueryUnescape(escapedValue)
+	if err != nil || strings.Contains(escapedValue, "=") && !tagText(value) {
+		return Tag{}, false
+	}
+	return Tag{key, value}, true
 }
 
 // WriteTags writes the reply of GetObjectTagging and GetBucketTagging.

@@ -492,7 +492,7 @@ func TestAttacksOnChunks(t *testing.T) {
 		want             error
 	}{
 		{"reordered", chunkedHead, c[1] + c[0] + c[2], s3.ErrSignatureDoesNotMatch},
-		{"duplicated", chunkedHead, c[0] + c[0] + c[1] + c[2], s3.ErrInvalidRequest},
+		{"duplicated", chunkedHead, c[0] + c[0] + c[1] + c[2], s3.ErrIncompleteBody},
 		{"first dropped", chunkedHead, c[1] + c[2], s3.ErrSignatureDoesNotMatch},
 		{"last data chunk dropped", chunkedHead, c[0] + c[2], s3.ErrSignatureDoesNotMatch},
 		{"final chunk dropped", chunkedHead, c[0] + c[1], s3.ErrIncompleteBody},
@@ -505,13 +505,13 @@ func TestAttacksOnChunks(t *testing.T) {
 		{"signature in capitals", chunkedHead, strings.Replace(c[0], "=ad", "=AD", 1) + c[1] + c[2],
 			s3.ErrSignatureDoesNotMatch},
 		{"signature missing", chunkedHead, "10000\r\n" + strings.Repeat("a", 65536) + "\r\n",
-			s3.ErrSignatureDoesNotMatch},
+			s3.ErrIncompleteBody},
 		{"signature of the end garbage", chunkedHead, c[0] + c[1] + "0;chunk-signature=" + zero + "\r\n\r\n",
 			s3.ErrSignatureDoesNotMatch},
-		{"unsigned coding", chunkedHead, "0\r\n\r\n", s3.ErrSignatureDoesNotMatch},
-		{"bytes after the end", chunkedHead, c[0] + c[1] + c[2] + "x", s3.ErrInvalidRequest},
+		{"unsigned coding", chunkedHead, "0\r\n\r\n", s3.ErrIncompleteBody},
+		{"bytes after the end", chunkedHead, c[0] + c[1] + c[2] + "x", s3.ErrIncompleteBody},
 		{"trailer not announced", chunkedHead, c[0] + c[1] + strings.TrimSuffix(c[2], "\r\n") +
-			"x-amz-checksum-crc32c:sOO8/Q==\r\n\r\n", s3.ErrInvalidRequest},
+			"x-amz-checksum-crc32c:sOO8/Q==\r\n\r\n", s3.ErrIncompleteBody},
 		{"decoded length raised", head("decoded-content-length: 66560", "decoded-content-length: 66561"), "", nil},
 		{"trailer dropped", trailerHead, tr[0] + tr[1] + tr[2] + tr[5], s3.ErrMalformedTrailer},
 		{"trailer's signature dropped", trailerHead, tr[0] + tr[1] + tr[2] + tr[3] + tr[5], s3.ErrMalformedTrailer},
@@ -528,7 +528,7 @@ func TestAttacksOnChunks(t *testing.T) {
 		{"line feed kept by minio-go", trailerHead, tr[0] + tr[1] + tr[2] + strings.Replace(tr[3], "\r\n", "\n\r\n",
 			1) + tr[4] + tr[5], errGood},
 		{"bare line feed", trailerHead, tr[0] + tr[1] + tr[2] + strings.Replace(tr[3], "\r\n", "\n", 1) + tr[4] + tr[5],
-			s3.ErrInvalidRequest},
+			s3.ErrIncompleteBody},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

@@ -139,6 +139,7 @@ func checksumCases() section {
 				shows("<IsTruncated>false</IsTruncated>", "<PartNumber>4</PartNumber>"),
 		}},
 		testCase{"default", defaultChecksumSteps()},
+		testCase{"damaged chunks", damagedChunks()},
 	)
 	return section{"checksum", cases}
 }
@@ -290,4 +291,26 @@ func defaultChecksumSteps() []step {
 		single.with(ieee.header(ieee.text("other"))).fails(400, "BadDigest"),
 		single.with(castagnoli.header(castagnoli.text(two))).shows(ieee.element(ieee.text(two))),
 	}
+}
+
+// damagedChunks sends aws-chunked bodies whose framing is wrong.
+func damagedChunks() []step {
+	crc := &algorithms[0]
+	end := "0\r\nx-amz-checksum-crc32:" + crc.text("foobar") + "\r\n\r\n"
+	chunked := func(target, length, body string) step {
+		return put(target, body).with("Content-Encoding: aws-chunked", "x-amz-decoded-content-length: "+length,
+			"x-amz-trailer: x-amz-checksum-crc32", "x-amz-content-sha256: STREAMING-UNSIGNED-PAYLOAD-TRAILER")
+	}
+	whole := "6\r\nfoobar\r\n" + end
+	steps := []step{chunked("/{b}/good", "6", whole), post("/{b}/k?uploads", "").save("u=UploadId")}
+	for _, target := range []string{"/{b}/k", "/{b}/k?partNumber=1&uploadId={u}"} {
+		for _, body := range []string{"4\r\nfoobar\r\n" + end, "7\r\nfoobar\r\n" + end, "six\r\nfoobar\r\n" + end,
+			"6\nfoobar\r\n" + end, "6\r\nfoobar" + end, strings.TrimSuffix(whole, "\n") + "X", whole + "more"} {
+			steps = append(steps, chunked(target, "6", body).fails(400, "IncompleteBody"))
+		}
+		for _, length := range []string{"5", "7", "700"} {
+			steps = append(steps, chunked(target, length, whole).fails(400, "IncompleteBody"))
+		}
+	}
+	return append(steps, get("/{b}/k").fails(404, "NoSuchKey"), get("/{b}/k?uploadId={u}").hides("<Part>"))
 }

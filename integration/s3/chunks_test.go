@@ -84,7 +84,7 @@ func TestChunkAttacks(t *testing.T) {
 	}{
 		{"swapped", func(p []string) []string { p[0], p[1] = p[1], p[0]; return p }, "SignatureDoesNotMatch"},
 		{"doubled", func(p []string) []string { return slices.Insert(p, 0, p[0]) },
-			"SignatureDoesNotMatch InvalidRequest"},
+			"SignatureDoesNotMatch IncompleteBody"},
 		{"first dropped", func(p []string) []string { return p[1:] }, "SignatureDoesNotMatch IncompleteBody"},
 		{"last dropped", func(p []string) []string { return append(p[:len(p)-2], p[len(p)-1]) },
 			"SignatureDoesNotMatch IncompleteBody"},
@@ -92,8 +92,8 @@ func TestChunkAttacks(t *testing.T) {
 		{"end cut", func(p []string) []string { p[len(p)-1] = p[len(p)-1][:len(p[len(p)-1])-2]; return p },
 			"IncompleteBody"},
 		{"something behind", func(p []string) []string { return append(p, "GET /box/evil HTTP/1.1\r\n\r\n") },
-			"InvalidRequest"},
-		{"end twice", func(p []string) []string { return append(p, p[len(p)-1]) }, "InvalidRequest"},
+			"IncompleteBody"},
+		{"end twice", func(p []string) []string { return append(p, p[len(p)-1]) }, "IncompleteBody"},
 		{"byte changed", func(p []string) []string {
 			p[1] = p[1][:len(p[1])-3] + "\x00" +
 				p[1][len(p[1])-2:]
@@ -104,24 +104,24 @@ func TestChunkAttacks(t *testing.T) {
 		}), "SignatureDoesNotMatch"},
 		{"signature dropped", firstLine(func(size, rest string) string {
 			return size + rest[len(";chunk-signature=")+64:]
-		}), "SignatureDoesNotMatch"},
-		{"size with zeros", firstLine(func(size, rest string) string { return "000" + size + rest }), "InvalidRequest"},
+		}), "IncompleteBody"},
+		{"size with zeros", firstLine(func(size, rest string) string { return "000" + size + rest }), "IncompleteBody"},
 		{"size with 0x", firstLine(func(size, rest string) string { return "0x" + size + rest }),
-			"InvalidRequest SignatureDoesNotMatch"},
-		{"size with +", firstLine(func(size, rest string) string { return "+" + size + rest }), "InvalidRequest"},
-		{"size negative", firstLine(func(size, rest string) string { return "-" + size + rest }), "InvalidRequest"},
+			"IncompleteBody SignatureDoesNotMatch"},
+		{"size with +", firstLine(func(size, rest string) string { return "+" + size + rest }), "IncompleteBody"},
+		{"size negative", firstLine(func(size, rest string) string { return "-" + size + rest }), "IncompleteBody"},
 		{"size overflows", firstLine(func(_, rest string) string { return "ffffffffffffffff" + rest }),
-			"InvalidRequest"},
-		{"size too large", firstLine(func(size, rest string) string { return size + "0" + rest }), "InvalidRequest"},
+			"IncompleteBody"},
+		{"size too large", firstLine(func(size, rest string) string { return size + "0" + rest }), "IncompleteBody"},
 		{"size too small", firstLine(func(size, rest string) string { return size[1:] + rest }),
-			"InvalidRequest SignatureDoesNotMatch"},
+			"IncompleteBody SignatureDoesNotMatch"},
 		{"bare line feeds", func(p []string) []string { p[0] = strings.Replace(p[0], "\r\n", "\n", 1); return p },
-			"InvalidRequest"},
+			"IncompleteBody"},
 		{"space before the extension", firstLine(func(size, rest string) string { return size + " " + rest }),
-			"InvalidRequest"},
+			"IncompleteBody"},
 		{"two extensions", firstLine(func(size, rest string) string { return size + ";a=b" + rest }),
-			"SignatureDoesNotMatch InvalidRequest"},
-		{"plain body", func([]string) []string { return []string{"hello"} }, "InvalidRequest IncompleteBody"},
+			"SignatureDoesNotMatch IncompleteBody"},
+		{"plain body", func([]string) []string { return []string{"hello"} }, "IncompleteBody"},
 		{"empty body", func([]string) []string { return nil }, "IncompleteBody"},
 	}
 	onTrailers := []struct {
@@ -204,8 +204,12 @@ func TestAnnouncedLengths(t *testing.T) {
 		a := ask{method: "PUT", target: "/box/key", body: "hello",
 			header: []string{"X-Amz-Content-Sha256: " + s3.StreamingUnsigned, "X-Amz-Trailer: x-amz-checksum-crc32",
 				"X-Amz-Decoded-Content-Length: " + decoded}}
+		want := "InvalidArgument"
+		if decoded == "6" || decoded == "5368709121" { // more than the Content-Length
+			want = "IncompleteBody"
+		}
 		s.refused("a decoded length of "+decoded, s.send(ways[0].sign(s, a, &s.alice, time.Now())), "PUT",
-			[]string{"InvalidArgument"})
+			[]string{want})
 	}
 	const tooLarge = "PUT /box/key HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5368709121\r\n" +
 		"Expect: 100-continue\r\n\r\n"
