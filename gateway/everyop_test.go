@@ -39,8 +39,8 @@ func everyOperation() map[*operation]ask {
 			a.target += "?list-type=2"
 		case op.given == "?events": // without any, so that the reply ends
 			a.target += op.given
-		case op.given == "?id":
-			a.target += "&id=one"
+		case strings.HasPrefix(op.given, "?"):
+			a.target += "&" + op.given[1:] + "=one"
 		case op.given != "":
 			a.header = []string{op.given + ": box/other"}
 		}

@@ -127,24 +127,23 @@ var openSSLNames = strings.NewReplacer("TLS_RSA_WITH_", "", "TLS_", "", "_WITH_"
 
 // logResources are the resources whose name in a log is not the name of the sub-resource.
 var logResources = map[string]string{
-	"/bucket":                     "BUCKET",
-	"/bucket?delete":              "MULTI_OBJECT_DELETE",
-	"/bucket?intelligent-tiering": "INTELLIGENT_TIERING",
-	"/bucket?logging":             "LOGGING_STATUS",
-	"/bucket?object-lock":         "OBJECT_LOCK_CONFIGURATION",
-	"/bucket?ownershipControls":   "OWNERSHIP_CONTROLS",
-	"/bucket?policy":              "BUCKETPOLICY",
-	"/bucket?policyStatus":        "POLICY_STATUS",
-	"/bucket?publicAccessBlock":   "PUBLIC_ACCESS_BLOCK",
-	"/bucket?requestPayment":      "REQUEST_PAYMENT",
-	"/bucket?versions":            "BUCKETVERSIONS",
-	controlTags + "arn":           "RESOURCE_TAGS",
-	"/bucket/key":                 "OBJECT",
-	"/bucket/key?attributes":      "OBJECT_ATTRIBUTES",
-	"/bucket/key?legal-hold":      "LEGALHOLD",
-	"/bucket/key?retention":       "OBJECT_LOCK_RETENTION",
-	"/bucket/key?tagging":         "OBJECT_TAGGING",
-	"/bucket/key?uploadId":        "UPLOAD",
+	"/bucket":                   "BUCKET",
+	"/bucket?delete":            "MULTI_OBJECT_DELETE",
+	"/bucket?logging":           "LOGGING_STATUS",
+	"/bucket?object-lock":       "OBJECT_LOCK_CONFIGURATION",
+	"/bucket?ownershipControls": "OWNERSHIP_CONTROLS",
+	"/bucket?policy":            "BUCKETPOLICY",
+	"/bucket?policyStatus":      "POLICY_STATUS",
+	"/bucket?publicAccessBlock": "PUBLIC_ACCESS_BLOCK",
+	"/bucket?requestPayment":    "REQUEST_PAYMENT",
+	"/bucket?versions":          "BUCKETVERSIONS",
+	controlTags + "arn":         "RESOURCE_TAGS",
+	"/bucket/key":               "OBJECT",
+	"/bucket/key?attributes":    "OBJECT_ATTRIBUTES",
+	"/bucket/key?legal-hold":    "LEGALHOLD",
+	"/bucket/key?retention":     "OBJECT_LOCK_RETENTION",
+	"/bucket/key?tagging":       "OBJECT_TAGGING",
+	"/bucket/key?uploadId":      "UPLOAD",
 }
 
 // logOperation returns the operation of a request as Amazon's logs name it.
@@ -179,7 +178,7 @@ func (o *operation) logName() string {
 	if !ok {
 		_, resource, _ = strings.Cut(target, "?")
 	}
-	return "REST." + method + "." + strings.ToUpper(resource)
+	return "REST." + method + "." + strings.ToUpper(strings.ReplaceAll(resource, "-", "_"))
 }
 
 // expiryOperations are the names of changes that lifecycle rules make (S3 User Guide, "Lifecycle

@@ -280,6 +280,12 @@ var operations = []operation{
 		handle: (*Gateway).getObjectACL},
 	{name: "PutObjectAcl", request: "PUT /bucket/key?acl",
 		needs: writeObjectACL, handle: (*Gateway).putObjectACL},
+	{name: "ListObjectAnnotations", request: "GET /bucket/key?annotation",
+		needs:  access.Action{Name: "s3:ListObjectAnnotations", VersionName: "s3:ListObjectVersionAnnotations"},
+		handle: (*Gateway).listObjectAnnotations},
+	{name: "GetObjectAnnotation", request: "GET /bucket/key?annotation", given: "?annotationName",
+		needs:  access.Action{Name: "s3:GetObjectAnnotation", VersionName: "s3:GetObjectVersionAnnotation"},
+		handle: (*Gateway).getObjectAnnotation},
 	{name: "GetObjectAttributes", request: "GET /bucket/key?attributes", class: classGet,
 		needs: access.Action{
 			Name: "s3:GetObjectAttributes", VersionName: "s3:GetObjectVersionAttributes", ObjectACL: acl.Read,
@@ -334,7 +340,9 @@ var operations = []operation{
 	{name: "CreateBucketMetadataTableConfiguration", request: "POST /bucket?metadataTable"},
 	{name: "DeleteBucketMetadataTableConfiguration", request: "DELETE /bucket?metadataTable"},
 	{name: "CreateSession", request: "GET /bucket?session"},
-	{name: "GetObjectAnnotation", request: "GET /bucket/key?annotation"}, // and ListObjectAnnotations
+	{name: "GetBucketDefaultStorageClass", request: "GET /bucket?default-storage-class"},
+	{name: "PutBucketDefaultStorageClass", request: "PUT /bucket?default-storage-class"},
+	{name: "GetPart", request: "GET /bucket/key?uploadId", given: "?part"},
 	{name: "PutObjectAnnotation", request: "PUT /bucket/key?annotation"},
 	{name: "DeleteObjectAnnotation", request: "DELETE /bucket/key?annotation"},
 	{name: "RenameObject", request: "PUT /bucket/key?renameObject"},

@@ -45,6 +45,8 @@ var defaultValues = map[string]string{
 // snowballHeader makes MinIO store the files in a tar archive, and not the archive.
 const snowballHeader = "X-Amz-Meta-Snowball-Auto-Extract"
 
+const annotationDirective = "X-Amz-Object-Annotation-Directive"
+
 // forceHeader makes MinIO delete all versions of a key, and all keys in a folder.
 const forceHeader = "X-Minio-Force-Delete"
 
@@ -125,7 +127,8 @@ var writeHeaders = map[string]headerRule{
 	"X-Amz-Confirm-Remove-Self-Bucket-Access": repeatable,
 	"X-Amz-Skip-Destination-Validation":       single,
 
-	"X-Amz-Object-Annotation-Directive": repeatable, // no object has annotations
+	// No object has annotations, so both values mean the same.
+	annotationDirective: {in: anywhere, values: []string{"COPY", "EXCLUDE"}},
 
 	"X-Amz-Acl":                                       single,
 	"X-Amz-Bucket-Object-Lock-Token":                  single,

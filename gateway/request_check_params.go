@@ -128,6 +128,8 @@ func (c *call) checkHeaderInQuery(p param) error {
 	case c.header(name) == strings.TrimSpace(p.value): // takeQueryHeaders has made it a header, or it is both
 	case p.value != "" && p.value == idleParameters[name]:
 	case name == "X-Amz-Sdk-Checksum-Algorithm": // it only announces a checksum
+	case name == annotationDirective: // Amazon takes it in every URL
+		return c.checkHeader(name, []string{p.value}, true)
 	default:
 		return badArgument(p.name, "", "Only a presigned URL can have "+p.name+" as a parameter. Send it as a header.")
 	}

@@ -6,13 +6,13 @@ import "strings"
 // Reference, "Actions defined by Amazon S3"). Policies may name them, without effect.
 var unusedActions = map[level][]string{
 	onObject: strings.Fields(`
-		s3:DeleteObjectAnnotation s3:DeleteObjectVersionAnnotation s3:GetObjectAnnotation
-		s3:GetObjectVersionAnnotation s3:GetObjectVersionAnnotationForReplication s3:GetObjectVersionTorrent
-		s3:ListObjectAnnotations s3:ListObjectVersionAnnotations s3:PutObjectAnnotation
+		s3:DeleteObjectAnnotation s3:DeleteObjectVersionAnnotation s3:GetIncompleteUpload
+		s3:GetObjectVersionAnnotationForReplication s3:GetObjectVersionTorrent s3:PutObjectAnnotation
 		s3:PutObjectVersionAnnotation s3:ReplicateObjectAnnotation`),
 	onBucket: strings.Fields(`
 		s3:AllowVendedLogDeliveryForResource s3:CreateBucketMetadataTableConfiguration
-		s3:DeleteBucketMetadataTableConfiguration s3:GetBucketMetadataTableConfiguration s3:PauseReplication
+		s3:DeleteBucketMetadataTableConfiguration s3:GetBucketDefaultStorageClass
+		s3:GetBucketMetadataTableConfiguration s3:PauseReplication s3:PutBucketDefaultStorageClass
 		s3:UpdateBucketMetadataAnnotationTableConfiguration s3:UpdateBucketMetadataInventoryTableConfiguration
 		s3:UpdateBucketMetadataJournalTableConfiguration`),
 	elsewhere: strings.Fields(`

@@ -393,7 +393,7 @@ func encodePath(s string) string {
 var subresources = func() map[string]bool {
 	m := make(map[string]bool)
 	for name := range strings.FieldsSeq(`
-		abac accelerate acl analytics attributes cors defaultObjectAcl delete encryption intelligent-tiering
+		abac accelerate acl analytics annotation attributes cors defaultObjectAcl delete encryption intelligent-tiering
 		inventory legal-hold lifecycle location logging metadataConfiguration metadataTable metrics notification
 		object-lock ownershipControls partNumber policy policyStatus publicAccessBlock renameObject replication
 		requestPayment restore retention select select-type session storageClass tagging torrent uploadId uploads

@@ -404,6 +404,12 @@ func actionCases() section {
 		{"s3:GetObjectVersionAttributes s3:GetObjectVersion", []step{
 			get("/{b}/k?attributes&versionId={v}").with("x-amz-object-attributes: ETag"),
 		}},
+		{"s3:ListObjectAnnotations", []step{get("/{b}/k?annotation")}},
+		{"s3:ListObjectVersionAnnotations", []step{get("/{b}/k?annotation&versionId={v}")}},
+		{"s3:GetObjectAnnotation", []step{get("/{b}/k?annotation&annotationName=a").fails(404, "NoSuchAnnotation")}},
+		{"s3:GetObjectVersionAnnotation", []step{
+			get("/{b}/k?annotation&annotationName=a&versionId={v}").fails(404, "NoSuchAnnotation"),
+		}},
 		{"s3:AbortMultipartUpload", []step{del("/{b}/k?uploadId={id}")}},
 		{"s3:ListMultipartUploadParts", []step{get("/{b}/k?uploadId={id}")}},
 		{"s3:GetObjectRetention", []step{get("/{b}/k?retention").fails(404, "NoSuchObjectLockConfiguration")}},

@@ -363,7 +363,7 @@ func (s *site) allServed(samples []sample) {
 			case "ostor_s3gw_req_total":
 				class, op := m.GetLabel()[0].GetValue(), m.GetLabel()[1].GetValue()
 				if class == "2xx" || op == "NotImplemented" || op == "GetObjectTorrent" ||
-					op == "RestoreObject" || op == "UpdateObjectEncryption" {
+					op == "GetObjectAnnotation" || op == "RestoreObject" || op == "UpdateObjectEncryption" {
 					served[op] += m.GetCounter().GetValue()
 				}
 			case "ostor_s3gw_panics_total":

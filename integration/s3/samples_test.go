@@ -166,6 +166,8 @@ func (s *site) samples() []sample {
 			"<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>"+until+"</RetainUntilDate></Retention>",
 			"X-Amz-Bypass-Governance-Retention: true"),
 		get("GetObjectTorrent", "/box/key?torrent"),
+		shown("ListObjectAnnotations", "/box/key?annotation", "<AnnotationCount>0<"),
+		shown("GetObjectAnnotation", "/box/key?annotation&annotationName=a", "NoSuchAnnotation"),
 		post("RestoreObject", "/box/key?restore", "<RestoreRequest><Days>1</Days></RestoreRequest>"),
 		put("UpdateObjectEncryption", "/box/key?encryption", "<ObjectEncryption><SSE-KMS><KMSKeyArn>"+
 			"arn:aws:kms:us-east-1:000000000000:key/s3</KMSKeyArn></SSE-KMS></ObjectEncryption>"),
@@ -185,7 +187,7 @@ func (s *site) samples() []sample {
 			list[i].everybody = true
 		case "NotImplemented":
 			list[i].status = 501
-		case "GetObjectTorrent":
+		case "GetObjectTorrent", "GetObjectAnnotation":
 			list[i].status = 404
 		case "UpdateObjectEncryption": // the object is not encrypted
 			list[i].status, list[i].shows = 400, "<Code>InvalidRequest</Code>"
