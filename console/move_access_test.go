@@ -58,8 +58,10 @@ func TestMoveAsksBeforeItDropsACL(t *testing.T) {
 	b.fill(from, objects{"a": "1"})
 	b.fill(to, objects{"private": "2"})
 	b.setPolicy(from, "Allow", "s3:GetObject")
-	_, err := client().PutObjectAcl(t.Context(), &s3.PutObjectAclInput{Bucket: aws.String(from), Key: aws.String("a"),
-		AccessControlPolicy: &types.AccessControlPolicy{Grants: []types.Grant{}}})
+	shown, err := client().GetBucketAcl(t.Context(), &s3.GetBucketAclInput{Bucket: aws.String(from)})
+	noError(t, err)
+	_, err = client().PutObjectAcl(t.Context(), &s3.PutObjectAclInput{Bucket: aws.String(from), Key: aws.String("a"),
+		AccessControlPolicy: &types.AccessControlPolicy{Owner: shown.Owner, Grants: []types.Grant{}}})
 	noError(t, err)
 	b.moves("with its ACL", from, "key=a&name=b")
 	newCustomer(t, "asked")

@@ -3,6 +3,7 @@ package gateway
 import (
 	"errors"
 	"net/http"
+	"regexp"
 	"slices"
 
 	"ostor/gateway/acl"
@@ -41,13 +42,29 @@ func (c *call) givenACL(owner cluster.UserID, canned func(name string) (acl.ACL,
 	if err != nil {
 		return nil, err
 	}
-	if doc.OwnerID != "" && doc.OwnerID != owner.String() {
-		return nil, s3.ErrAccessDenied
+	if err := c.checkACLOwner(doc.OwnerID, owner); err != nil {
+		return nil, err
 	}
 	if len(doc.Grants) > acl.MaxGrants {
 		return nil, aclError(acl.ErrTooMany)
 	}
 	return c.grantsOf(doc.Grants, s3.ErrMalformedACL)
+}
+
+// accountID matches the ids of accounts, here and at Amazon.
+var accountID = regexp.MustCompile(`^([[:xdigit:]]{16}|[[:xdigit:]]{64})$`)
+
+// checkACLOwner checks the Owner in the document of an ACL, which cannot change the owner.
+func (c *call) checkACLOwner(given string, owner cluster.UserID) error {
+	switch {
+	case given == owner.String(), given == "" && c.isOfMinIO(): // MinIO's owners have no ids
+		return nil
+	case given == "":
+		return s3.ErrMalformedACL.With(s3.ErrMalformedACL.Message + " The ACL needs an Owner with an ID.")
+	case !accountID.MatchString(given):
+		return badArgument("CanonicalUser/ID", given, "Invalid id")
+	}
+	return s3.ErrAccessDenied
 }
 
 // grantsOf returns the grants in a document. It returns malformed when a permission is unknown.

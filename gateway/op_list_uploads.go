@@ -1,9 +1,12 @@
 package gateway
 
 import (
+	"net/url"
+
 	"ostor/gateway/internal/listing"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // listMultipartUploads answers ListMultipartUploads.
@@ -25,8 +28,8 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 		Limit: result.MaxUploads,
 	}
 	if v := result.UploadIDMarker; v != "" && result.KeyMarker != "" { // ignored without a key marker
-		if r.UploadMarker, err = cluster.ParseUploadID(v); err != nil {
-			return badArgument("upload-id-marker", v, "Invalid uploadId marker")
+		if r.UploadMarker, err = c.uploadMarker(r.KeyMarker, v); err != nil {
+			return err
 		}
 	}
 	if result.MaxUploads == 0 {
@@ -59,4 +62,32 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 		result.NextKeyMarker, result.NextUploadID = page.Uploads[n-1].Key, page.Uploads[n-1].ID.String()
 	}
 	return c.replyXML(result.Write)
+}
+
+// uploadMarker parses upload-id-marker. As at Amazon, it must be the id of an upload of the key.
+// That upload may have ended: clients abort the uploads of a page before they ask for the next.
+func (c *call) uploadMarker(key, marker string) (cluster.UploadID, error) {
+	invalid := badArgument("upload-id-marker", marker, "Invalid uploadId marker")
+	id, err := cluster.ParseUploadID(marker)
+	if err != nil {
+		return id, invalid
+	}
+	if !id.SeemsOfOtherKey(key) {
+		return id, nil
+	}
+	if decoded, err := url.QueryUnescape(key); err == nil && c.query.has("encoding-type") &&
+		!id.SeemsOfOtherKey(decoded) { // paginators send NextKeyMarker back as they got it
+		return id, nil
+	}
+	if s3.CheckKey(key) != nil {
+		return id, invalid
+	}
+	ns, err := c.g.topology.KeysFor(c.bkt.ID, key)
+	if err != nil {
+		return id, err
+	}
+	if _, err = ns.GetUpload(c.r.Context(), c.bkt.ID, key, id); fault.KindOf(err) == fault.NoUpload {
+		return id, invalid
+	}
+	return id, err
 }

@@ -46,7 +46,7 @@ func (g *Gateway) createMultipartUpload(c *call) error {
 		return err
 	}
 	u := cluster.Upload{
-		ID: cluster.NewUploadID(), Key: c.key, Initiated: g.modified(), Owner: c.who.user,
+		ID: cluster.NewUploadIDFor(c.key), Key: c.key, Initiated: g.modified(), Owner: c.who.user,
 		Template: m.entry(c.key),
 	}
 	u.Template.Checksum = sum

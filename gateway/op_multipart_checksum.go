@@ -34,6 +34,11 @@ func (c *call) completeChecksum(
 		return cluster.Checksum{}, invalidRequest("Checksum Type mismatch occurred, expected checksum Type: null, " +
 			"actual checksum Type: " + strings.ToLower(given.Algorithm.String()))
 	}
+	if composite && !c.hasOriginal() { // ostor migrate names the checksum of the whole object
+		if err := requirePartChecksums(algorithm, parts); err != nil {
+			return cluster.Checksum{}, err
+		}
+	}
 	sums, ofParts, err := c.recordedChecksums(ctx, ns, u, parts)
 	if err != nil || len(sums) < len(parts) {
 		return cluster.Checksum{}, err
@@ -69,6 +74,26 @@ func (c *call) completeChecksum(
 			"The " + algorithm.String() + " you specified did not match the calculated checksum.")
 	}
 	return content.ChecksumOf(sum), nil
+}
+
+// requirePartChecksums refuses a completion that does not repeat the checksum of each part. Amazon
+// demands them for a composite checksum.
+func requirePartChecksums(a s3.ChecksumAlgorithm, parts []cluster.CompletePart) error {
+	for i := range parts {
+		given := s3.ChecksumAlgorithm(parts[i].Checksum.Algorithm)
+		if given == a {
+			continue
+		}
+		number := strconv.Itoa(int(parts[i].Number))
+		if given != s3.ChecksumNone {
+			return s3.ErrBadDigest.With("The " + strings.ToLower(given.String()) + " you specified for part " + number +
+				" did not match what we received.")
+		}
+		return invalidRequest("The upload was created using a " + strings.ToLower(a.String()) + " checksum. The " +
+			"complete request must include the checksum for each part. It was missing for part " + number +
+			" in the request.")
+	}
+	return nil
 }
 
 // takeChecksum removes the x-amz-checksum-* header from a CompleteMultipartUpload and returns its

@@ -298,7 +298,8 @@ func badACLs() []step {
 	full := grantDocument("{main}", "FULL_CONTROL")
 	for _, target := range []string{"/{b}?acl", "/{b}/k?acl"} {
 		for _, doc := range []string{"<AccessControlPolicy>", "<AccessControlPolicy/>", "<AccessControlList/>",
-			"no xml",
+			"no xml", aclDocument("", full),
+			"<AccessControlPolicy><AccessControlList>" + full + "</AccessControlList></AccessControlPolicy>",
 			aclDocument("{main}", grantDocument("{alt}", "LIST")), aclDocument("{main}", grantDocument("{alt}", "")),
 			aclDocument("{main}", grantDocument("", "READ")), aclDocument("{main}", strings.Repeat(full, 101)),
 			aclDocument("{main}", strings.Replace(full, "CanonicalUser", "Group", 1))} {
@@ -313,6 +314,7 @@ func badACLs() []step {
 			put(target, aclDocument("{main}", grantDocument("nobody@example.invalid", "READ"))).
 				fails(400, unresolvable),
 			put(target, aclDocument("{alt}", grantDocument("{alt}", "READ"))).fails(403, denied),
+			put(target, aclDocument("somebody", full)).fails(400, "InvalidArgument"),
 			put(target, aclDocument("{main}", full)).with("x-amz-acl: private").fails(400, "UnexpectedContent"),
 			put(target, "").with("x-amz-acl: aws-exec-read").fails(501, "NotImplemented"),
 			get(target).shows(shownACL("main", "main", "FULL_CONTROL")),

@@ -208,7 +208,21 @@ func (a *algorithm) uploadSteps(full bool) []step {
 	ranged := func(bytes, sum string) step {
 		return head("/{b}/k").with(enabled, "Range: bytes="+bytes).gives(206).replyHeader(a.header(sum))
 	}
-	return []step{
+	// Only a composite checksum needs the checksums of the parts in the completion.
+	listed := func(checksum string) step {
+		return complete.body("<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{e1}</ETag>" + checksum +
+			"</Part></CompleteMultipartUpload>").with(a.header(single))
+	}
+	last := []step{listed("").shows("<Checksum" + a.name + ">"), ranged("0-", a.text(three))}
+	if !full {
+		another := &algorithms[2]
+		last[0] = listed(a.element(a.text(three))).shows("<Checksum" + a.name + ">")
+		last = append([]step{
+			listed("").fails(400, "InvalidRequest").shows("It was missing for part 1"),
+			listed(another.element(another.text(three))).fails(400, "BadDigest"),
+		}, last...)
+	}
+	return append([]step{
 		post("/{b}/k?uploads", "").with("x-amz-checksum-algorithm: "+a.name, typed).
 			replyHeader("x-amz-checksum-algorithm: "+a.name, typed).save("u=UploadId"),
 		put("/{b}/k?partNumber=1&uploadId={u}", "x").with(a.header(a.text("y"))).fails(400, "BadDigest"),
@@ -240,13 +254,10 @@ func (a *algorithm) uploadSteps(full bool) []step {
 			shows("<Checksum>"+a.element(whole), "<ChecksumType>"+kind+"</ChecksumType>",
 				"<Part><PartNumber>2</PartNumber><Size>5242880</Size>"+a.element(a.text(two))+"</Part>"),
 		get("/{b}").shows("<ChecksumAlgorithm>"+a.name+"</ChecksumAlgorithm>", "<ChecksumType>"+kind+"</ChecksumType>"),
-		// A completion may omit the checksums of the parts. The checksum of the object may omit the
-		// number of parts.
+		// The checksum of the object may omit the number of parts.
 		post("/{b}/k?uploads", "").with("x-amz-checksum-algorithm: "+a.name, typed).save("u=UploadId"),
 		put("/{b}/k?partNumber=1&uploadId={u}", three).save("e1=@Etag"),
-		post("/{b}/k?uploadId={u}", parts("1", "{e1}")).with(a.header(single)).shows("<Checksum" + a.name + ">"),
-		ranged("0-", a.text(three)),
-	}
+	}, last...)
 }
 
 // defaultChecksumSteps uploads objects without naming an algorithm. They get a CRC64NVME.

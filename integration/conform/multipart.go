@@ -312,6 +312,17 @@ func uploadListCases() section {
 				get("/{b}?uploads&max-uploads=0").hides("<Upload>"),
 			},
 		)},
+		{"markers", join(three, []step{
+			get("/{b}?uploads&key-marker=a&upload-id-marker={z1}").fails(400, "InvalidArgument").
+				shows("<ArgumentName>upload-id-marker</ArgumentName>"),
+			get("/{b}?uploads&key-marker=none&upload-id-marker={a1}").fails(400, "InvalidArgument"),
+			del("/{b}/dir/x?uploadId={x1}"),
+			get("/{b}?uploads&key-marker=dir/x&upload-id-marker={x1}").times("<Upload>", 2),
+			get("/{b}?uploads&key-marker=a&upload-id-marker={x1}").fails(400, "InvalidArgument"),
+			begin("y%20y", "y2"),
+			get("/{b}?uploads&key-marker=y%2520y&upload-id-marker={y2}&encoding-type=url").shows("{z1}"),
+			get("/{b}?uploads&key-marker=dir/y&upload-id-marker=" + strings.Repeat("0123", 8)).shows("{z1}"),
+		})},
 		{"uploads of others", []step{
 			put("/{c}", "").with("x-amz-acl: public-read-write"),
 			post("/{c}/k1?uploads", "").save("u1=UploadId"),

@@ -75,8 +75,9 @@ func TestGrantToAddress(t *testing.T) {
 	s.newUser("member@example.com", `,"owner":"`+s.bob.ID.String()+`"`)
 	grant := func(address string) error {
 		_, err := client.PutBucketAcl(ctx, &s3.PutBucketAclInput{Bucket: box,
-			AccessControlPolicy: &types.AccessControlPolicy{Grants: []types.Grant{{Permission: types.PermissionRead,
-				Grantee: &types.Grantee{Type: types.TypeAmazonCustomerByEmail, EmailAddress: &address}}}}})
+			AccessControlPolicy: &types.AccessControlPolicy{Owner: &types.Owner{ID: new(s.alice.ID.String())},
+				Grants: []types.Grant{{Permission: types.PermissionRead,
+					Grantee: &types.Grantee{Type: types.TypeAmazonCustomerByEmail, EmailAddress: &address}}}}})
 		return err
 	}
 	check := func(name string) {

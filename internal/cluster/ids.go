@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"hash/crc32"
 	"strconv"
 	"strings"
 	"time"
@@ -139,6 +140,26 @@ type UploadID [16]byte
 
 // NewUploadID returns a new id.
 func NewUploadID() UploadID { return UploadID(NewObjectID()) }
+
+// NewUploadIDFor returns a new id that has a hash of the upload's key. Like an [ObjectID], it
+// begins with the time. Bytes 6 to 11 are random, bytes 12 and 13 are a hash of the bytes before
+// them, and the last two are the hash of the key.
+func NewUploadIDFor(key string) UploadID {
+	u := NewUploadID()
+	binary.BigEndian.PutUint16(u[12:], shortHash(u[:12]))
+	binary.BigEndian.PutUint16(u[14:], shortHash([]byte(key)))
+	return u
+}
+
+// SeemsOfOtherKey reports whether [NewUploadIDFor] seems to have made u for another key. That
+// works after the upload has ended too. It is only a hint: one in 65,536 random ids, as releases up
+// to 0.4.0 made them, looks like an id with a hash.
+func (u UploadID) SeemsOfOtherKey(key string) bool {
+	return binary.BigEndian.Uint16(u[12:]) == shortHash(u[:12]) &&
+		binary.BigEndian.Uint16(u[14:]) != shortHash([]byte(key))
+}
+
+func shortHash(b []byte) uint16 { return uint16(crc32.ChecksumIEEE(b)) }
 
 func (u UploadID) String() string { return hex.EncodeToString(u[:]) }
 
