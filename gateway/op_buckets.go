@@ -301,7 +301,7 @@ func (c *call) authorizeNewBucket(tags bool) error {
 		{c.sharesBucket(), "s3:PutBucketAcl"},
 		{c.header("X-Amz-Object-Ownership") != "", "s3:PutBucketOwnershipControls"},
 		{c.asksLockedBucket(), "s3:PutBucketObjectLockConfiguration"},
-		{c.asksLockedBucket() && c.isOfMinIO(), "s3:PutBucketVersioning"},
+		{c.asksLockedBucket(), "s3:PutBucketVersioning"},
 	} {
 		if implied.given {
 			if err := c.authorizeAccount(only(implied.name)); err != nil {

@@ -90,12 +90,36 @@ func (c *call) decide(t *target, a access.Action) (access.Decision, error) {
 			return access.Decision{}, err
 		}
 	}
+	if d.Effect == access.Allowed && a == deleteKey && guardsOnlyVersion(t) {
+		return c.decideAsNullVersion(*t, d)
+	}
 	if d.Rule == access.ImplicitDeny {
 		if replicate, ok := cond.replicationFor(a); ok {
 			return c.decide(t, replicate)
 		}
 	}
 	return d, cond.err
+}
+
+// guardsOnlyVersion reports whether a deletion without a version id removes a version for good,
+// although the bucket's policy may forbid that. Amazon refuses it then (API Reference,
+// DeleteObject).
+func guardsOnlyVersion(t *target) bool {
+	return !t.versioned && t.bucket.Versioning == cluster.Unversioned &&
+		t.settings.Policy.NamesInDeny("s3:deleteobjectversion")
+}
+
+// decideAsNullVersion returns allowed, unless the bucket's policy denies the deletion of the
+// target's null version. No policy has to allow that.
+func (c *call) decideAsNullVersion(t target, allowed access.Decision) (access.Decision, error) {
+	t.version, t.versioned = s3.NullVersion, true
+	cond := c.conditionsOf(&t, deleteKey)
+	r := c.accessRequest(&t, deleteKey)
+	r.Condition, r.Work, r.Caller.Identity = cond.values, &c.policyWork, nil
+	if d := access.Decide(&r); d.Rule == access.PolicyDenies {
+		return d, cond.err
+	}
+	return allowed, cond.err
 }
 
 // maxPolicyWork limits what the policies may cost in one request (policy.Request.Work): up to 50

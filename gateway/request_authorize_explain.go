@@ -135,6 +135,9 @@ func reasonFor(r *access.Request, d access.Decision) string {
 	case access.IdentityDenies:
 		return own
 	case access.PolicyDenies:
+		if r.Settings.Policy.Which(&q, policy.Deny) == "" { // decideAsNullVersion
+			q.Action = r.Action.NameFor(true)
+		}
 		text = r.Settings.Policy.Which(&q, policy.Deny) + " in the policy of the bucket denies it"
 	case access.PolicyAllows:
 		text = r.Settings.Policy.Which(&q, policy.Allow) + " in the policy of the bucket allows it"

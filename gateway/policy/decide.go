@@ -128,6 +128,14 @@ func (p *Policy) Grants(user, owner, action string) bool {
 	})
 }
 
+// NamesInDeny reports whether a Deny spells an action out. The action is in lower case. Statements
+// that were translated from MinIO do not count.
+func (p *Policy) NamesInDeny(action string) bool {
+	return p != nil && slices.ContainsFunc(p.statements, func(s statement) bool {
+		return s.deny && !s.ofMinIO && s.spellsOut(action)
+	})
+}
+
 // Which names the statement that makes a decision, for example "statement 2 (NoDeletes)". It
 // returns "" when there is none.
 func (p *Policy) Which(r *Request, d Decision) string {

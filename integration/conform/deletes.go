@@ -75,6 +75,19 @@ func deleteCases() section {
 			remove(deletion(object("k", "<VersionId>guess</VersionId>"))).
 				shows("<Error><Key>k</Key><VersionId>guess</VersionId><Code>NoSuchVersion</Code>"),
 		}},
+		{"a Deny for versions", []step{
+			put("/{b}/kept/k", "x"), put("/{b}/k", "x"),
+			put("/{b}?policy", statement("Deny", `"*"`, "s3:DeleteObjectVersion", "{b}/kept/*", "")).gives(204),
+			del("/{b}/kept/k").refused(),
+			remove(deletion(object("kept/k")+object("k"))).
+				shows("<Error><Key>kept/k</Key><Code>AccessDenied</Code>", "<Deleted><Key>k</Key>"),
+			get("/{b}/kept/k").exactly("x"),
+			put("/{b}?policy", statement("Deny", `"*"`, "s3:DeleteObjectVersion", "{b}/*",
+				`"StringNotEquals":{"s3:versionid":"null"}`)).gives(204),
+			del("/{b}/kept/k"),
+			put("/{b}?policy", statement("Deny", `"*"`, "s3:DeleteObjectVersion", "{b}/*", "")).gives(204),
+			put("/{b}/k", "x"), enable, del("/{b}/k").replyHeader("x-amz-delete-marker: true"),
+		}},
 		{"delete marker of a missing key", []step{
 			enable,
 			remove(deletion(object("never"))).shows("<DeleteMarker>true</DeleteMarker>").

@@ -49,3 +49,22 @@ func TestCreateBucketAlone(t *testing.T) {
 		s.want(status, code, ask{method: "PUT", target: "/" + value, header: []string{header}, who: m})
 	}
 }
+
+// TestCreateLockedBucket: object lock turns versioning on for ever, so it needs both actions.
+func TestCreateLockedBucket(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, 1)
+	const lock, versioning = `,"s3:PutBucketObjectLockConfiguration"`, `,"s3:PutBucketVersioning"`
+	for name, c := range map[string]struct {
+		actions, code string
+		status        int
+	}{
+		"lock": {lock, "AccessDenied", 403}, "versioning": {versioning, "AccessDenied", 403},
+		"both": {lock + versioning, "", 200},
+	} {
+		m := s.newUser(name+"@example.com", `,"owner":"`+s.alice.ID.String()+`"`)
+		s.allow("/users/"+m.ID.String(), `["s3:CreateBucket"`+c.actions+`]`, "*")
+		s.want(c.status, c.code, ask{method: "PUT", target: "/" + name, who: m,
+			header: []string{"X-Amz-Bucket-Object-Lock-Enabled: true"}})
+	}
+}
