@@ -52,6 +52,25 @@ func (c *call) encryptionOfUpload(u *cluster.Upload) (*objectkey.Key, error) {
 	return c.g.keys.OpenUpload(c.r.Context(), c.keyRequest(), c.bkt.ID, u)
 }
 
+// seesPartChecksums reports whether ListParts shows the checksums of an upload's parts. They say
+// something about the plain text, so with SSE-C they need the key. A wrong key is an error.
+func (c *call) seesPartChecksums(u *cluster.Upload) (bool, error) {
+	if !u.Template.Encrypted {
+		return true, nil
+	}
+	envelope, err := sse.DecodeEnvelope(attr(u.Template.Attrs, cluster.AttrSSE))
+	switch {
+	case err != nil:
+		return false, err
+	case envelope.Method != sse.Customer:
+		return true, nil
+	case !objectkey.ObjectHeaders.In(c.r.Header):
+		return false, nil
+	}
+	_, err = c.encryptionOfUpload(u)
+	return err == nil, err
+}
+
 // completedHeaders is encryptionHeaders for a completed upload. It shows nothing about SSE-C, as in
 // S3.
 func (c *call) completedHeaders(e *cluster.Entry) {

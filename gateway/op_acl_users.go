@@ -3,7 +3,9 @@ package gateway
 import (
 	"context"
 	"errors"
+	"time"
 
+	"ostor/gateway/access"
 	"ostor/gateway/account"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
@@ -22,6 +24,15 @@ func (c *call) shownUser(id cluster.UserID) s3.Owner {
 		return s3.Owner{ID: text, DisplayName: c.who.name}
 	}
 	return s3.Owner{ID: text, DisplayName: text}
+}
+
+// ownerOf returns the owner of an object or upload as replies show it. With BucketOwnerEnforced,
+// the bucket's owner also has what others wrote earlier.
+func (c *call) ownerOf(writer cluster.UserID, written time.Time) cluster.UserID {
+	if c.settings.Ownership == access.BucketOwnerEnforced {
+		return c.bkt.Owner
+	}
+	return c.settings.ObjectOwner(writer, written)
 }
 
 // hasOwnKey reports whether the sender holds a full key of the user. Presigned URLs, temporary

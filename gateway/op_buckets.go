@@ -29,7 +29,7 @@ func (g *Gateway) listBuckets(c *call) error {
 	region := c.query.get("bucket-region")
 	result := s3.ListBucketsResult{Owner: c.shownUser(c.who.user), Prefix: c.query.get("prefix"), NextToken: next}
 	for i := range all {
-		if loc := g.locationOf(all[i].Location); region == "" || region == loc {
+		if loc := g.regionOf(all[i].Location); region == "" || region == loc {
 			result.Buckets = append(result.Buckets, s3.ListedBucket{
 				Name: all[i].Name, Created: all[i].Created, Region: loc,
 			})
@@ -50,8 +50,8 @@ func (c *call) ownBuckets() (all []cluster.OwnedBucket, next string, err error) 
 			"max-buckets", c.query.get("max-buckets"), "Argument max-buckets must be an integer between 1 and 10000")
 	}
 	r := cluster.ListBucketsRequest{Owner: c.who.user, Prefix: c.query.get("prefix"), Limit: limit}
-	if c.query.has("continuation-token") {
-		if r.After, err = decodeToken(c.query.get("continuation-token")); err != nil {
+	if token := c.query.get("continuation-token"); token != "" {
+		if r.After, err = decodeToken(token); err != nil {
 			return nil, "", err
 		}
 	}

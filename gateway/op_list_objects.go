@@ -92,9 +92,10 @@ func (g *Gateway) listObjects(c *call) error {
 				o.Checksum, o.ChecksumType = algorithmName(e.Checksum.Algorithm), checksumType(e.Checksum)
 			}
 			if withOwner {
-				if o.Owner = &owner; owner.ID == "" || ownerID != e.Owner {
-					ownerID, owner = e.Owner, c.shownUser(c.settings.ObjectOwner(e.Owner, e.Begun()))
+				if id := c.ownerOf(e.Owner, e.Begun()); owner.ID == "" || ownerID != id {
+					ownerID, owner = id, c.shownUser(id)
 				}
+				o.Owner = &owner
 			}
 			x.Object(&o, head.URLEncode)
 		}

@@ -47,7 +47,7 @@ func (g *Gateway) listMultipartUploads(c *call) error {
 		result.Uploads = append(result.Uploads, s3.ListedUpload{
 			Key: u.Key, UploadID: u.ID.String(), Initiated: u.Initiated,
 			Initiator:    c.shownUser(u.Owner),
-			Owner:        c.shownUser(c.settings.ObjectOwner(u.Template.Owner, u.Initiated)),
+			Owner:        c.shownUser(c.ownerOf(u.Template.Owner, u.Initiated)),
 			StorageClass: storageClass(u.Template.StorageClass),
 			Algorithm:    algorithmName(u.Template.Checksum.Algorithm),
 			ChecksumType: checksumType(u.Template.Checksum),

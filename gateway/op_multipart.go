@@ -323,8 +323,12 @@ func (g *Gateway) listParts(c *call) error {
 	if err != nil {
 		return err
 	}
+	showsChecksums, err := c.seesPartChecksums(&u)
+	if err != nil {
+		return err
+	}
 	result.Initiator = c.shownUser(u.Owner)
-	result.Owner = c.shownUser(c.settings.ObjectOwner(u.Template.Owner, u.Initiated))
+	result.Owner = c.shownUser(c.ownerOf(u.Template.Owner, u.Initiated))
 	c.abortHeaders(&u)
 	result.StorageClass = storageClass(u.Template.StorageClass)
 	result.Algorithm = algorithmName(u.Template.Checksum.Algorithm)
@@ -341,9 +345,9 @@ func (g *Gateway) listParts(c *call) error {
 		result.Parts = make([]s3.ListedPart, len(parts))
 		for i := range parts {
 			p := &parts[i]
-			result.Parts[i] = s3.ListedPart{
-				Number: p.Number, Modified: p.Modified, ETag: p.ETag, Size: p.Size,
-				Checksum: namedChecksum(p.Checksum, 0),
+			result.Parts[i] = s3.ListedPart{Number: p.Number, Modified: p.Modified, ETag: p.ETag, Size: p.Size}
+			if showsChecksums {
+				result.Parts[i].Checksum = namedChecksum(p.Checksum, 0)
 			}
 			result.NextMarker = p.Number
 		}

@@ -103,8 +103,8 @@ func (g *Gateway) listObjectVersions(c *call) error {
 		var owner s3.Owner
 		var ownerID cluster.UserID
 		for i, e := range page.Entries {
-			if owner.ID == "" || ownerID != e.Owner {
-				ownerID, owner = e.Owner, c.shownUser(c.settings.ObjectOwner(e.Owner, e.Begun()))
+			if id := c.ownerOf(e.Owner, e.Begun()); owner.ID == "" || ownerID != id {
+				ownerID, owner = id, c.shownUser(id)
 			}
 			v := s3.ListedVersion{
 				ListedObject: s3.ListedObject{

@@ -62,13 +62,22 @@ func (r *regions) locationOf(stored string) string {
 	return r.region
 }
 
+// regionOf is locationOf for the replies that name a region, and not a LocationConstraint. EU is
+// the old constraint for eu-west-1.
+func (r *regions) regionOf(stored string) string {
+	if r.anyRegion && stored == "EU" {
+		return "eu-west-1"
+	}
+	return r.locationOf(stored)
+}
+
 // showRegion puts the region of the bucket into the reply.
 func (c *call) showRegion() {
 	stored := ""
 	if c.bkt != nil {
 		stored = c.bkt.Location
 	}
-	c.set("x-amz-bucket-region", c.g.locationOf(stored))
+	c.set("x-amz-bucket-region", c.g.regionOf(stored))
 }
 
 // refusalShowsRegion reports whether clients look for the region in a refusal. SDKs find it with a

@@ -25,8 +25,15 @@ func serviceCases() section {
 				shows("{c}-1", "<BucketRegion>us-east-1</BucketRegion>"),
 			get("/?prefix={c}&bucket-region=mars-1").by(other).hides("<Bucket>"),
 			get("/?prefix={c}-9").by(other).hides("<Bucket>"),
+			get("/?prefix={c}&continuation-token=").by(other).shows("{c}-1", "{c}-3"),
 			del("/{c}-2").by(other),
 			get("/?prefix={c}").by(other).shows("{c}-1", "{c}-3").hides("{c}-2"),
+		}},
+		{"the constraint EU", []step{
+			put("/{c}", created+"EU</LocationConstraint></CreateBucketConfiguration>"),
+			get("/{c}?location").shows(">EU</LocationConstraint>"),
+			head("/{c}").replyHeader("x-amz-bucket-region: eu-west-1"),
+			get("/?prefix={c}&bucket-region=eu-west-1").shows("<Name>{c}</Name>", "<BucketRegion>eu-west-1<"),
 		}},
 		{"usage", []step{
 			put("/{c}-1", "").by(other),

@@ -136,6 +136,8 @@ func inventorySteps() []step {
 		return put("/{b}?inventory&id=a", "<InventoryConfiguration>"+strings.Replace(valid, old, replacement, 1)+
 			"</InventoryConfiguration>")
 	}
+	escaped := set("<Id>a", "<Id>R&amp;D").gives(204)
+	escaped.target = "/{b}?inventory&id=R%26D"
 	return []step{
 		get("/{b}?inventory").shows("<ListInventoryConfigurationsResult", "<IsTruncated>false</IsTruncated>"),
 		set("", "").gives(204),
@@ -154,6 +156,8 @@ func inventorySteps() []step {
 		set("ETag", "LifecycleExpirationDate").gives(204),
 		del("/{b}?inventory&id=a"),
 		get("/{b}?inventory&id=a").fails(404, "NoSuchConfiguration"),
+		escaped, escaped, get("/{b}?inventory").times("<Id>", 1), get(escaped.target).shows("<Id>R&amp;D</Id>"),
+		del(escaped.target), get("/{b}?inventory").hides("<Id>"),
 	}
 }
 

@@ -374,7 +374,9 @@ func customerKeyCases() section {
 		part(2, "").with(key...).with(source...).with("x-amz-copy-source: {b}/src",
 			fmt.Sprintf("x-amz-copy-source-range: bytes=%d-%d", len(one), len(one+two)-1)).
 			replyHeader(shown...).save("e2=ETag"),
-		get("/{b}/m?uploadId={u}").shows(fmt.Sprintf("<Size>%d</Size>", len(two))),
+		get("/{b}/m?uploadId={u}").shows(fmt.Sprintf("<Size>%d</Size>", len(two))).hides("<Checksum"),
+		get("/{b}/m?uploadId={u}").with(key...).shows(algorithms[2].element(algorithms[2].text(two))),
+		get("/{b}/m?uploadId={u}").with(wrong...).fails(400, "InvalidRequest"),
 		post("/{b}/m?uploadId={u}", parts("1", "{e1}", "2", "{e2}")).with(wrong...).fails(400, "InvalidRequest"),
 		post("/{b}/m?uploadId={u}", parts("1", "{e1}", "2", "{e2}")).shows("-2&quot;</ETag>"),
 		get("/{b}/m").fails(400, "InvalidRequest"),

@@ -341,6 +341,18 @@ func uploadListCases() section {
 			post("/{c}/k3?uploads", "").by(alt).save("u3=UploadId"),
 			del("/{c}/k3?uploadId={u3}"), // the owner of the bucket may abort it
 		}},
+		{"owners after ACLs are disabled", []step{
+			put("/{b}?policy", everything).gives(204),
+			put("/{b}/k", "x").by(alt), begin("k", "u").by(alt),
+			get("/{b}").shows("<Owner><ID>{alt}<"),
+			put("/{b}?ownershipControls", ownership("BucketOwnerEnforced")),
+			get("/{b}").shows("<Owner><ID>{main}<"),
+			get("/{b}?list-type=2&fetch-owner=true").shows("<Owner><ID>{main}<"),
+			get("/{b}?versions").shows("<Owner><ID>{main}<"),
+			get("/{b}?uploads").shows("<Owner><ID>{main}<", "<Initiator><ID>{alt}<"),
+			get("/{b}/k?uploadId={u}").shows("<Owner><ID>{main}<", "<Initiator><ID>{alt}<"),
+			del("/{b}?ownershipControls"), get("/{b}").shows("<Owner><ID>{alt}<"),
+		}},
 		{"parts", []step{
 			post("/{b}/k?uploads", "").save("u=UploadId"),
 			put("/{b}/k?partNumber=1&uploadId={u}", "bar").save("e=@Etag"),

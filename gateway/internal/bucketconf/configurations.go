@@ -175,7 +175,10 @@ func (k *Kind) store(b *cluster.Bucket, list []string) error {
 
 // indexOfID returns the index of the configuration with this id, -1 if there is none.
 func indexOfID(list []string, id string) int {
-	return slices.IndexFunc(list, func(text string) bool { return strings.HasPrefix(text, "<Id>"+id+"</Id>") })
+	var escaped strings.Builder
+	_ = xml.EscapeText(&escaped, []byte(id)) // a Builder never fails
+	start := "<Id>" + escaped.String() + "</Id>"
+	return slices.IndexFunc(list, func(text string) bool { return strings.HasPrefix(text, start) })
 }
 
 // invalidConfiguration returns an error with a code that only these configurations have.
