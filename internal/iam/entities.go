@@ -35,6 +35,10 @@ func (t *Tx) Create(n New) (_ *entity.Entity, err error) {
 	switch n.Kind {
 	case entity.Role:
 		d.Trust.Seconds = cmp.Or(n.Seconds, minSession)
+	case entity.Policy:
+		if strings.Contains(d.Path, "*") { // conditions on iam:PolicyARN would read it as a pattern
+			return nil, fault.New(fault.Invalid, "the path of a policy must not contain *")
+		}
 	case entity.IdentityProvider:
 		d.Name, d.Path, d.Issuer = entity.IssuerName(n.Issuer.URL), "/", n.Issuer
 		d.Issuer.Local = t.isOperator() // a customer must not make gateways ask private addresses

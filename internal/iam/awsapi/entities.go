@@ -112,13 +112,19 @@ func createIdentityProvider(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.reply(text("OpenIDConnectProviderArn", e.ARN()), list("Tags", e.Tags, showTag))
+	return c.reply(text("OpenIDConnectProviderArn", e.ARN()), sortedTags(e))
+}
+
+// sortedTags returns the tags of an identity provider, which Amazon sorts by key.
+func sortedTags(e *entity.Entity) Element {
+	byKey := func(a, b entity.Tag) int { return strings.Compare(a.Key, b.Key) }
+	return list("Tags", slices.SortedFunc(slices.Values(e.Tags), byKey), showTag)
 }
 
 func getIdentityProvider(c *call) error {
 	return c.about(c.ref(), func(e *entity.Entity) error {
 		_, address, _ := strings.Cut(e.Issuer.URL, "://")
-		return c.reply(text("Url", address), date("CreateDate", e.Created), list("Tags", e.Tags, showTag),
+		return c.reply(text("Url", address), date("CreateDate", e.Created), sortedTags(e),
 			list("ClientIDList", e.Issuer.Audiences, plain), list("ThumbprintList", e.Issuer.Thumbprints, plain))
 	})
 }

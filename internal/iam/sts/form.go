@@ -28,11 +28,12 @@ var parameters = map[string][]string{
 
 // unsupported says why ostor refuses a parameter that Amazon has.
 var unsupported = map[string]string{
-	"PolicyArns":       "Send the policy itself in Policy.",
-	"ProvidedContexts": "There is no IAM Identity Center.",
-	"ProviderId":       "Send a token of an OpenID Connect provider.",
-	"SerialNumber":     "There are no MFA devices.",
-	"TokenCode":        "There are no MFA devices.",
+	"MinimumSessionTokenSize": "Session tokens are not padded.",
+	"PolicyArns":              "Send the policy itself in Policy.",
+	"ProvidedContexts":        "There is no IAM Identity Center.",
+	"ProviderId":              "Send a token of an OpenID Connect provider.",
+	"SerialNumber":            "There are no MFA devices.",
+	"TokenCode":               "There are no MFA devices.",
 }
 
 var lists = []string{"PolicyArns", "ProvidedContexts", "Tags", "TransitiveTagKeys"}
