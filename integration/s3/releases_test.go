@@ -63,6 +63,11 @@ var changedReplies = []changedReply{
 		"Amazon refuses a version id in a bucket that never had versioning"},
 	{"0.3.0", `^acl/grants_(by_header|to_addresses): GET \S+\?acl .*the reply (lacks|must not contain)`,
 		"s3cmd revokes a grant by address only if the ACL shows the address"},
+	{"0.1.0 0.2.0 0.3.0 0.4.0", `(?s)^checksum/\w+_composite: (POST .*missing for part 1|HEAD .*"Range: bytes=0-"\])`,
+		"Amazon and MinIO need the parts' checksums to complete a composite one; the HEAD reads that object"},
+	{"0.2.0 0.3.0 0.4.0", `^tagging/header: .*"x-amz-tagging: =1"\]: got 400 InvalidArgument`,
+		"Amazon's code for a header that is no list of tags"},
+	{"0.3.0 0.4.0", `^unsupported/sub-resources: GET \S+\?annotation .*got 200`, "an object lists no annotations"},
 }
 
 // TestConformanceOfReleases runs the conformance table of each release on today's gateway.
