@@ -73,6 +73,9 @@ type call struct {
 	copied  *copySource        // of a copy
 	deleted []s3.DeletedObject // of DeleteObjects
 
+	corsDecided    bool // crossOriginOf has seen the rules
+	variesByOrigin bool // a reply without CORS headers would have them for some origins
+
 	always       []struct{ name, value string } // headers of every reply of this request, also of errors
 	values       []string                       // storage for the values of reply headers
 	errorHeaders []struct{ name, value string }

@@ -40,8 +40,18 @@ var (
 		}}
 )
 
+// securityToken answers STS. If a policy asks for the address of the client, a page cannot read the
+// reply. Otherwise it could fetch keys through the browser of a visitor, and take them elsewhere.
 func (g *Gateway) securityToken(c *call) error {
-	return g.plane.AnswerSTS(c.planeRequest(), c.sts, c.who.arn())
+	r := c.planeRequest()
+	values := r.Condition
+	r.Condition = func(key string) []string {
+		if strings.EqualFold(key, "aws:SourceIp") {
+			c.hideFromPages()
+		}
+		return values(key)
+	}
+	return g.plane.AnswerSTS(r, c.sts, c.who.arn())
 }
 
 func (c *call) planeRequest() *controlplane.Request {

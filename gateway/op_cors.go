@@ -2,7 +2,9 @@ package gateway
 
 import (
 	"cmp"
+	"context"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -10,6 +12,7 @@ import (
 	"ostor/gateway/internal/bucketconf"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 // maxCORSXML is the limit of S3 for a configuration.
@@ -21,14 +24,20 @@ const maxRequestHeaders = 128
 
 // defaultCORS is the configuration of buckets without one, unless Options.DefaultCORS switches it
 // off. It allows pages of all origins, without the credentials of the browser. Without a signature,
-// a page gets only what everybody gets: sentByPage.
+// a page gets only what everybody gets: sentByPage. It has no MaxAge, because a browser would then
+// keep its answer after a bucket has got stricter rules.
 var defaultCORS = &s3.CORSConfiguration{Rules: []s3.CORSRule{{
 	Origins: []string{"*"}, Methods: []string{"GET", "PUT", "HEAD", "POST", "DELETE"}, Headers: []string{"*"},
 	Expose: []string{
 		"ETag", "Accept-Ranges", "Content-Range", "x-amz-request-id", "x-amz-version-id", "x-amz-delete-marker",
 		"Date", "Retry-After", "x-amz-bucket-region", // SDKs correct their clock, their pace and their region
+		"*", // all others, such as x-amz-meta-*. Only old browsers need the names
 	},
 }}}
+
+// noBucket stands for the bucket of a request that has none, or names one that does not exist. So
+// the default applies, and a page can list buckets, create one, and get temporary keys.
+var noBucket = new(cluster.Bucket)
 
 // corsOf returns the CORS configuration of a bucket, nil when there is none.
 func (g *Gateway) corsOf(b *cluster.Bucket) (*s3.CORSConfiguration, error) {
@@ -55,13 +64,15 @@ func (g *Gateway) preflight(c *call) error {
 	default:
 		return s3.ErrBadRequest.With("Invalid Access-Control-Request-Method: " + strconv.Quote(method))
 	}
-	if c.bucket == "" {
-		return s3.ErrCORSNotEnabled
+	var headers []string
+	for _, v := range c.r.Header["Access-Control-Request-Headers"] {
+		for h := range strings.SplitSeq(v, ",") {
+			if h = strings.ToLower(strings.TrimSpace(h)); h != "" {
+				headers = append(headers, h)
+			}
+		}
 	}
-	if err := s3.CheckBucketName(c.bucket); err != nil {
-		return err
-	}
-	b, err := g.bucket(c.r.Context(), c.bucket)
+	b, err := c.bucketOfPreflight(method, headers)
 	if err != nil {
 		return err
 	}
@@ -71,14 +82,6 @@ func (g *Gateway) preflight(c *call) error {
 	}
 	if conf == nil {
 		return s3.ErrCORSNotEnabled
-	}
-	var headers []string
-	for _, v := range c.r.Header["Access-Control-Request-Headers"] {
-		for h := range strings.SplitSeq(v, ",") {
-			if h = strings.ToLower(strings.TrimSpace(h)); h != "" {
-				headers = append(headers, h)
-			}
-		}
 	}
 	if len(headers) > maxRequestHeaders {
 		return s3.ErrCORSNotAllowed
@@ -95,6 +98,61 @@ func (g *Gateway) preflight(c *call) error {
 	return c.replyEmpty(http.StatusOK)
 }
 
+// bucketOfPreflight returns the bucket whose rules answer a preflight request.
+func (c *call) bucketOfPreflight(method string, headers []string) (*cluster.Bucket, error) {
+	if c.bucket == "" {
+		// The older management API is at this path too, and may be open without a signature.
+		params, err := queryOf(c.r)
+		if err != nil || method != http.MethodGet && method != http.MethodPost || params.hasLegacy() {
+			return nil, s3.ErrCORSNotEnabled
+		}
+		return noBucket, nil
+	}
+	b, err := c.lookupForPage(c.r.Context())
+	if b != noBucket {
+		return b, err
+	}
+	// A browser does not ask about a plain read. Other clients get the error, as at Amazon.
+	if plain := len(headers) == 0 && (method == http.MethodGet || method == http.MethodHead); plain ||
+		!c.g.settings.defaultCORS() {
+		return nil, err
+	}
+	return noBucket, nil
+}
+
+// lookupForPage returns the bucket of the request. If there is none, it returns noBucket together
+// with the error.
+func (c *call) lookupForPage(ctx context.Context) (*cluster.Bucket, error) {
+	if err := s3.CheckBucketName(c.bucket); err != nil {
+		return noBucket, err
+	}
+	b, err := c.g.bucket(ctx, c.bucket)
+	if fault.KindOf(err) == fault.NoBucket {
+		return noBucket, err
+	}
+	return b, err
+}
+
+// crossOrigin sets headers that let pages of another origin read the reply, when the CORS
+// configuration of the bucket allows it. Errors get them too.
+func (c *call) crossOrigin() error {
+	if c.bkt != nil {
+		return c.crossOriginOf(c.bkt)
+	}
+	if c.op.record == noRecord && c.awaitsCORS() {
+		b, _ := c.lookupForPage(c.optional()) // the operation does not need it
+		return c.crossOriginOf(b)
+	}
+	return nil
+}
+
+// awaitsCORS reports whether a page has sent a request of S3 or STS, and the CORS headers of the
+// reply are not decided yet.
+func (c *call) awaitsCORS() bool {
+	return !c.corsDecided && c.header("Origin") != "" && c.r.Method != http.MethodOptions && !c.op.manages() &&
+		c.op != minioAdmin && c.op != iamRequest && !c.inside
+}
+
 // crossOriginOfRefusal is crossOrigin for a request that failed before it had its bucket. Uploaders
 // must read that their URL has expired, to ask for a new one.
 //
@@ -102,15 +160,16 @@ func (g *Gateway) preflight(c *call) error {
 // turn like one. A server that is busy or failing uses only its cache, which the preflight request
 // has usually filled.
 func (c *call) crossOriginOfRefusal(e *s3.Error) {
-	if c.bkt != nil || c.header("Origin") == "" || c.r.Method == http.MethodOptions || c.op.manages() ||
-		e.Code == s3.ErrNoSuchBucket.Code || s3.CheckBucketName(c.bucket) != nil {
+	if c.bkt != nil || !c.awaitsCORS() {
 		return
 	}
 	var b *cluster.Bucket
-	if e.Status < http.StatusInternalServerError || e.Status == http.StatusNotImplemented {
-		if c.counted || c.enter() == nil {
-			b, _ = c.g.bucket(c.optional(), c.bucket) // the client needs the first error
-		}
+	switch {
+	case e.Code == s3.ErrNoSuchBucket.Code || s3.CheckBucketName(c.bucket) != nil:
+		b = noBucket
+	case e.Status >= http.StatusInternalServerError && e.Status != http.StatusNotImplemented:
+	case c.counted || c.enter() == nil:
+		b, _ = c.lookupForPage(c.optional()) // the client needs the first error
 	}
 	if b == nil {
 		if known := c.g.buckets.find(c.bucket); known != nil {
@@ -124,6 +183,7 @@ func (c *call) crossOriginOf(b *cluster.Bucket) error {
 	if b == nil {
 		return nil
 	}
+	c.corsDecided = true
 	if origin := c.header("Origin"); origin != "" {
 		conf, err := c.g.corsOf(b)
 		if err != nil || conf == nil {
@@ -137,13 +197,25 @@ func (c *call) crossOriginOf(b *cluster.Bucket) error {
 			return nil
 		}
 	}
-	if (c.r.Method == http.MethodGet || c.r.Method == http.MethodHead) && attr(b.Attrs, cluster.AttrCORS) != nil {
+	if (c.r.Method == http.MethodGet || c.r.Method == http.MethodHead) &&
+		(c.g.settings.defaultCORS() || attr(b.Attrs, cluster.AttrCORS) != nil) {
 		// A cache must not give this reply, for example of an <img>, to a script that is allowed.
-		c.always = append(c.always, struct{ name, value string }{"Vary", "Origin"})
-		c.standardHeaders()
+		c.variesByOrigin = true
+		c.w.Header()["Vary"] = varyOrigin
 	}
 	return nil
 }
+
+// varyOrigin is shared by most replies, which saves an allocation.
+var varyOrigin = []string{"Origin"}
+
+// hideFromPages takes back what crossOrigin has allowed.
+func (c *call) hideFromPages() {
+	c.always = slices.DeleteFunc(c.always, func(h struct{ name, value string }) bool { return h.name == allowedOrigin })
+	delete(c.w.Header(), allowedOrigin)
+}
+
+const allowedOrigin = "Access-Control-Allow-Origin"
 
 // allowOrigin adds the CORS headers to every reply of this request. Only an origin that the
 // configuration names may use the credentials of the browser.
@@ -152,9 +224,9 @@ func (c *call) allowOrigin(rule *s3.CORSRule, pattern, origin string) {
 		c.always = append(c.always, struct{ name, value string }{name, value})
 	}
 	if pattern == "*" {
-		add("Access-Control-Allow-Origin", "*")
+		add(allowedOrigin, "*")
 	} else {
-		add("Access-Control-Allow-Origin", origin)
+		add(allowedOrigin, origin)
 		add("Access-Control-Allow-Credentials", "true")
 	}
 	add("Access-Control-Allow-Methods", strings.Join(rule.Methods, ", "))

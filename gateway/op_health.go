@@ -40,6 +40,9 @@ func isMinIOHealth(r *http.Request) bool {
 }
 
 func (g *Gateway) serveMinIOHealth(w http.ResponseWriter, r *http.Request) {
+	if g.settings.defaultCORS() { // for status pages
+		w.Header().Set(allowedOrigin, "*")
+	}
 	switch {
 	case r.URL.Path == minioHealth+"live":
 		serveHealthy(w, r)

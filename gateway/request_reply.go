@@ -102,6 +102,9 @@ func (c *call) standardHeaders() {
 	c.set("x-amz-request-id", c.id)
 	h["x-amz-id-2"] = c.g.ids.hostHeader
 	h["X-Content-Type-Options"] = noSniff
+	if c.variesByOrigin {
+		h["Vary"] = varyOrigin
+	}
 	for i := range c.always {
 		c.set(c.always[i].name, c.always[i].value)
 	}
@@ -110,15 +113,6 @@ func (c *call) standardHeaders() {
 // errorHeader adds a header to the reply if it becomes an error.
 func (c *call) errorHeader(name, value string) {
 	c.errorHeaders = append(c.errorHeaders, struct{ name, value string }{name, value})
-}
-
-// crossOrigin sets headers that let pages of another origin read the reply, when the CORS
-// configuration of the bucket allows it. Errors get them too.
-func (c *call) crossOrigin() error {
-	if c.bkt == nil || c.header("Origin") == "" && attr(c.bkt.Attrs, cluster.AttrCORS) == nil {
-		return nil
-	}
-	return c.crossOriginOf(c.bkt)
 }
 
 // clientLeft reports whether the client has closed its connection, or was dropped.

@@ -157,12 +157,17 @@ func (c *call) findOperation() (err error) {
 	if c.query, err = queryOf(c.r); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(c.query, func(p param) bool { return admin.IsLegacy(p.name) }) {
+	if c.query.hasLegacy() {
 		c.op, err = findLegacy(c.address, c.query, c.r.URL.RawQuery)
 		return err
 	}
 	c.op, err = routes.find(c.r, c.address, c.query)
 	return err
+}
+
+// hasLegacy reports whether a parameter selects a resource of the older management API.
+func (q query) hasLegacy() bool {
+	return slices.ContainsFunc(q, func(p param) bool { return admin.IsLegacy(p.name) })
 }
 
 // isControl reports whether a request is for S3 Control.

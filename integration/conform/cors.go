@@ -133,6 +133,7 @@ func corsCases() section {
 				replyHeader("Access-Control-Allow-Origin: *"),
 			get("/{b}/k").replyHeader("Access-Control-Allow-Origin:", "Access-Control-Allow-Methods:"),
 		}},
+		{"pages under the default rule", defaultRuleSteps()},
 		{"addresses", addressSteps()},
 		{"two rules", twoRules()},
 		{"refusals", refusalsOfPages()},
@@ -276,4 +277,38 @@ func refusalsOfPages() []step {
 	}
 	return append(steps,
 		page(do("OPTIONS", "/k").with("Host: {b}."+WebsiteDomain), origin, "GET", origin, "GET, PUT, POST"))
+}
+
+// defaultRuleSteps have what browsers need besides the origin. integration/e2e tries it in one.
+func defaultRuleSteps() []step {
+	const (
+		origin, vary      = "Origin: https://app.test", "Vary: Origin"
+		allowed, unshared = "Access-Control-Allow-Origin: *", "Access-Control-Allow-Origin:"
+	)
+	ask := func(target, method string) step {
+		return do("OPTIONS", target).by(nobody).with(origin, "Access-Control-Request-Method: "+method,
+			"Access-Control-Request-Headers: authorization")
+	}
+	return []step{
+		put("/{b}/k", "abc").with("x-amz-acl: public-read").save("e=@ETag"),
+		get("/{b}/k").by(nobody).replyHeader(vary),
+		head("/{b}/k").replyHeader(vary),
+		get("/{b}/k").with("Range: bytes=1-").gives(206).replyHeader(vary),
+		get("/{b}/k").with("If-None-Match: {e}").gives(304).replyHeader(vary),
+		get("/{b}/none").fails(404, "NoSuchKey").replyHeader(vary),
+		get("/{b}/k").with(origin).replyHeader("Access-Control-Allow-Credentials:",
+			"Access-Control-Expose-Headers: ETag, Accept-Ranges, Content-Range, x-amz-request-id, x-amz-version-id, "+
+				"x-amz-delete-marker, Date, Retry-After, x-amz-bucket-region, *"),
+		ask("/", "GET").replyHeader(allowed),
+		get("/").with(origin).replyHeader(allowed),
+		ask("/{c}", "HEAD").replyHeader(allowed),
+		get("/{c}/k").with(origin).fails(404, "NoSuchBucket").replyHeader(allowed),
+		ask("/{c}", "PUT").replyHeader(allowed),
+		put("/{c}", "").with(origin).replyHeader(allowed),
+
+		// The default does not open a bucket with rules of its own.
+		put("/{c}?cors", corsRules("GET", "https://other.test")),
+		ask("/{c}", "PUT").fails(403, "AccessForbidden"),
+		put("/{c}", "").by(nobody).with(origin).fails(403, denied).replyHeader(unshared),
+	}
 }

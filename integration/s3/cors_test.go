@@ -2,11 +2,13 @@ package s3
 
 import (
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
 
 	"ostor/gateway"
+	"ostor/gateway/account"
 )
 
 // TestCORSWithoutDefault has a gateway whose buckets allow no pages without a CORS configuration.
@@ -48,5 +50,61 @@ func TestCORSWithoutDefault(t *testing.T) {
 			"</CORSRule></CORSConfiguration>"})
 		allowed(s.want(200, "", preflight), "example", method)
 		s.want(204, "", ask{method: "DELETE", target: "/box?cors"})
+	}
+	page := []string{"Origin: example", "Access-Control-Request-Method: POST"}
+	allowed(s.want(403, "AccessForbidden", ask{method: "OPTIONS", target: "/", anonymous: true, header: page}), "", "")
+	allowed(s.want(404, "NoSuchBucket", ask{method: "OPTIONS", target: "/none", anonymous: true, header: page}), "", "")
+	allowed(s.want(200, "", ask{method: "GET", target: "/", header: page[:1]}), "", "")
+	allowed(s.want(404, "NoSuchBucket", ask{method: "GET", target: "/none", header: page[:1]}), "", "")
+}
+
+// TestManagementClosedToPages checks that the default rule ends at the management API.
+func TestManagementClosedToPages(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, 1)
+	const origin = "Origin: https://app.test"
+	for _, a := range []ask{
+		{method: "OPTIONS", target: "/", header: []string{origin, "Access-Control-Request-Method: PUT"}},
+		{method: "OPTIONS", target: "/?ostor-users", header: []string{origin, "Access-Control-Request-Method: POST"}},
+		{method: "GET", target: "/?ostor-users", header: []string{origin}},
+		{method: "GET", target: "/-/admin/v1/users", header: []string{origin}},
+	} {
+		for _, anonymous := range []bool{true, false} {
+			a.who, a.anonymous = &s.root, anonymous
+			if got := s.do(a); got.header.Get("Access-Control-Allow-Origin") != "" {
+				t.Errorf("%s %s: got %+v", a.method, a.target, got)
+			}
+		}
+	}
+}
+
+// TestSTSForPages lets a page read temporary keys, unless the address of its visitor may have
+// earned them.
+func TestSTSForPages(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, 1)
+	fromPage := func(service string, who *account.User, form string) answer {
+		req := s.request(ask{method: "POST", target: "/", body: form,
+			header: []string{"Origin: https://app.test", "Content-Type: application/x-www-form-urlencoded"}})
+		s.must(signer().SignHTTP(t.Context(), credentials(who), req, hashOf(form), service, "us-east-1", time.Now()))
+		return s.send(req)
+	}
+	const header = "Access-Control-Allow-Origin"
+	for role, tc := range map[string]struct{ condition, allowed string }{
+		"anywhere": {"", "*"},
+		"office":   {`,"Condition":{"IpAddress":{"aws:SourceIp":"127.0.0.0/8"}}`, ""},
+	} {
+		trust := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"sts:AssumeRole",` +
+			`"Principal":{"AWS":"arn:aws:iam::` + s.bob.ID.String() + `:root"}` + tc.condition + `}]}`
+		made := fromPage("iam", &s.alice, "Action=CreateRole&Version=2010-05-08&RoleName="+role+
+			"&AssumeRolePolicyDocument="+url.QueryEscape(trust))
+		if made.status != 200 || made.header.Get(header) != "" {
+			t.Fatalf("IAM answers a page with %+v", made)
+		}
+		got := fromPage("sts", &s.bob, "Action=AssumeRole&Version=2011-06-15&RoleSessionName=page&RoleArn="+
+			made.between("Arn"))
+		if got.status != 200 || got.header.Get(header) != tc.allowed {
+			t.Errorf("%s: got %+v, want the allowed origin %q", role, got, tc.allowed)
+		}
 	}
 }
