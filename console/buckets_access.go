@@ -1,12 +1,16 @@
 package console
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"ostor/gateway/acl"
 	"ostor/internal/s3client"
 )
 
@@ -50,4 +54,28 @@ func (v *visit) labelBuckets(buckets []ownBucket) {
 
 func (v *visit) showAccess() error {
 	return v.fragment("buckets", "access", v.accessOf(v.r.Context(), v.bucket()))
+}
+
+// publicGroups names the groups of an ACL that stand for people.
+var publicGroups = map[string]string{
+	acl.AllUsers.URI(): "everybody", acl.AuthenticatedUsers.URI(): "every account",
+}
+
+// readWriters finds those whom the ACL of a bucket lets write. The console cannot change that ACL.
+func (v *visit) readWriters(p *settingsPage) error {
+	out, err := v.s3().GetBucketAcl(v.r.Context(), &awss3.GetBucketAclInput{Bucket: &p.Bucket})
+	if err != nil {
+		return err
+	}
+	for _, g := range out.Grants {
+		name, id := publicGroups[aws.ToString(g.Grantee.URI)], aws.ToString(g.Grantee.ID)
+		if id != "" && id != aws.ToString(out.Owner.ID) {
+			name = "the account " + cmp.Or(aws.ToString(g.Grantee.DisplayName), id)
+		}
+		writes := g.Permission == types.PermissionWrite || g.Permission == types.PermissionFullControl
+		if writes && name != "" && !slices.Contains(p.Writers, name) {
+			p.Writers = append(p.Writers, name)
+		}
+	}
+	return nil
 }

@@ -30,7 +30,8 @@ type settingsPage struct {
 	Encryption  string
 	KMSKey      string
 	Policy      policyPart
-	Blocked     bool // all public access is blocked
+	Writers     []string // whom the ACL grants WRITE, besides the owner
+	Blocked     bool     // all public access is blocked
 	Anonymous   anonymousPart
 	Replication replicationPart
 	Lifecycle   []rule
@@ -83,6 +84,9 @@ func (v *visit) showSettings() error {
 		case err != nil && !s3client.HasCode(err, absent...):
 			return err
 		}
+	}
+	if err := v.readWriters(p); err != nil && !s3client.HasCode(err, "AccessDenied") {
+		return err
 	}
 	if v.who.System {
 		if len(p.Denied) == len(settingReaders) {

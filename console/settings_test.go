@@ -3,6 +3,10 @@ package console_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
 // TestDeniedSettings also checks that the action that a page names is the one that is missing.
@@ -32,6 +36,26 @@ func TestDeniedSettings(t *testing.T) {
 		}
 		for form := range strings.FieldsSeq(forms) {
 			user.hides(page, `name="do" value="`+form+`"`)
+		}
+	}
+}
+
+// TestWritersOfACL wants a warning for each ACL that lets others replace the owner's objects.
+func TestWritersOfACL(t *testing.T) {
+	t.Parallel()
+	b := asAdmin(t)
+	b.must("created", "/buckets", "name", "granted")
+	for canned, want := range map[types.BucketCannedACL]bool{
+		"private": false, "public-read": false, "log-delivery-write": false, "public-read-write": true,
+	} {
+		_, err := client().PutBucketAcl(t.Context(), &s3.PutBucketAclInput{Bucket: aws.String("granted"), ACL: canned})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _, page := b.send("GET", "/buckets/granted/settings", "", "")
+		if strings.Contains(page, "grants WRITE") != want ||
+			strings.Contains(page, "to everybody. Such a grantee can upload objects, and can also replace") != want {
+			t.Errorf("%s: want a warning: %t\n%s", canned, want, page)
 		}
 	}
 }
