@@ -89,8 +89,8 @@ func TestHopelessConfigurations(t *testing.T) {
 			"<IncludedObjectVersions>All</IncludedObjectVersions><Schedule><Frequency>Daily</Frequency></Schedule>" +
 			"</InventoryConfiguration>"
 		inventoryKey = "<Encryption><SSE-KMS><KeyId>{}</KeyId></SSE-KMS></Encryption>"
-		lifecycle    = "<LifecycleConfiguration><Rule>{}<Status>Enabled</Status><Expiration><Days>1</Days></Expiration>" +
-			"</Rule></LifecycleConfiguration>"
+		lifecycle    = "<LifecycleConfiguration><Rule>{}<Status>Enabled</Status>" +
+			"<Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"
 		prefix = "<Prefix>{}</Prefix>"
 		host   = "<HostName>{}</HostName>"
 	)
@@ -122,7 +122,8 @@ func TestHopelessConfigurations(t *testing.T) {
 	} {
 		for value, code := range map[string]string{tc.good: "", tc.bad: tc.code} {
 			body := in(tc.doc, value)
-			got := tc.at.do(ask{method: "PUT", target: "/box?" + tc.what, body: body, header: []string{md5Header(body)}})
+			got := tc.at.do(ask{method: "PUT", target: "/box?" + tc.what, body: body,
+				header: []string{md5Header(body)}})
 			if got.code() != code {
 				t.Errorf("%s with %.60q: got %d %s, want %q", tc.what, value, got.status, got.body, code)
 			}

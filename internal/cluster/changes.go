@@ -22,10 +22,10 @@ type Changes interface {
 	// way for what another one has left behind.
 	//
 	// The server forgets who has a key when it restarts, or when the key moves to another server.
-	// So for [ReclaimFor] it gives nobody the changes from before, and returns fault.Busy for such a
-	// key. Its reader must call FinishChanges in this time. Otherwise two readers can have the same
-	// changes. A reader must therefore begin with the oldest one, and finish a change only after it
-	// was reported.
+	// So for [ReclaimFor] it gives nobody the changes from before, and returns fault.Busy for such
+	// a key. Its reader must call FinishChanges in this time. Otherwise two readers can have the
+	// same changes. A reader must therefore begin with the oldest one, and finish a change only
+	// after it was reported.
 	TakeChanges(ctx context.Context, r TakeChangesRequest) ([]Change, error)
 	// FinishChanges removes changes of a key that were reported, or replaces their notes. It
 	// ignores those that do not exist any more. It reports whether there may be others, because
