@@ -202,18 +202,9 @@ func (e *Env) OwnAll(ctx context.Context, ids []cluster.ServiceID) error {
 func (e *Env) DropOwned(ctx context.Context) (err error) {
 	for id, l := range e.owned {
 		delete(e.owned, id)
-		err = errors.Join(err, dropUnused(ctx, l))
+		err = errors.Join(err, l.Abandon(ctx, nil))
 	}
 	return err
-}
-
-// dropUnused ends a lease whose service was not opened. A generation that was resumed gets no
-// release then: its last process may have been killed, and nobody has synced its files.
-func dropUnused(ctx context.Context, l *lease.Lease) error {
-	if l.Resumed() != 0 {
-		return l.Close()
-	}
-	return errors.Join(l.Release(context.WithoutCancel(ctx)), l.Close())
 }
 
 // acquire returns a lease for the present files of a service. On a full disk it resumes the last
@@ -263,7 +254,7 @@ func (e *Env) acquireBy(ctx context.Context, id cluster.ServiceID, past discover
 	}
 	if !e.Restores { // a restore can have begun while this process waited for the lease
 		if err := discovery.CheckRestored(e.FS, past.Volume); err != nil {
-			return nil, errors.Join(err, dropUnused(ctx, l))
+			return nil, errors.Join(err, l.Abandon(ctx, err))
 		}
 	}
 	e.noteOrigin(id, origin, changed, originErr)

@@ -23,8 +23,8 @@ func (noObjects) ObjectServer(id cluster.ServiceID) (cluster.ObjectServer, error
 	return nil, fault.New(fault.Unavailable, "object servers are not used while a stopped name server is open: %s", id)
 }
 
-// withLease owns a stopped service while fn runs. When fn succeeds it releases the lease cleanly.
-// served is the newest generation that is known to have served requests.
+// withLease owns a stopped service while fn runs, and then releases the lease. served is the newest
+// generation that is known to have served requests.
 func (e *Env) withLease(ctx context.Context, id cluster.ServiceID, fn func(l *lease.Lease, served uint64) error) error {
 	past, err := e.check(id)
 	if err != nil {
@@ -60,10 +60,19 @@ func (e *Env) WithLostLease(ctx context.Context, id cluster.ServiceID, after clu
 }
 
 func endLease(ctx context.Context, l *lease.Lease, err error) error {
-	if err == nil {
-		err = l.Release(context.WithoutCancel(ctx))
+	if err != nil {
+		return errors.Join(err, l.Abandon(ctx, err))
 	}
-	return errors.Join(err, l.Close())
+	return errors.Join(l.Release(context.WithoutCancel(ctx)), l.Close())
+}
+
+// closeServer closes a server, also when ctx has ended. After an error its lease gets no release.
+func closeServer(ctx context.Context, l *lease.Lease, s interface{ Close(context.Context) error }) error {
+	err := s.Close(context.WithoutCancel(ctx))
+	if err != nil {
+		l.Fail(err)
+	}
+	return err
 }
 
 // WithName opens a stopped name server.
@@ -75,7 +84,7 @@ func (e *Env) WithName(ctx context.Context, id cluster.ServiceID, fn func(*names
 		if err != nil {
 			return err
 		}
-		return errors.Join(fn(s), s.Close(context.WithoutCancel(ctx)))
+		return errors.Join(fn(s), closeServer(ctx, l, s))
 	})
 }
 
@@ -94,7 +103,7 @@ func (e *Env) WithObject(ctx context.Context, id cluster.ServiceID, fn func(*obj
 		if err != nil {
 			return err
 		}
-		return errors.Join(fn(s), s.Close(context.WithoutCancel(ctx)))
+		return errors.Join(fn(s), closeServer(ctx, l, s))
 	})
 }
 
@@ -119,7 +128,7 @@ func (e *Env) LeftObjects(ctx context.Context, id cluster.ServiceID, limit int) 
 			n++
 			return n < limit
 		})
-		err = errors.Join(err, s.Close(context.WithoutCancel(ctx)))
+		err = errors.Join(err, closeServer(ctx, l, s))
 	}
 	return n, endLease(ctx, l, err)
 }
@@ -193,7 +202,7 @@ func (e *Env) open(ctx context.Context, id cluster.ServiceID, l *lease.Lease, se
 		if err != nil {
 			return err
 		}
-		return s.Close(context.WithoutCancel(ctx))
+		return closeServer(ctx, l, s)
 	}
 	o := e.NameOptions(id, l)
 	o.Served, o.NamesLost = served, lost
@@ -204,7 +213,7 @@ func (e *Env) open(ctx context.Context, id cluster.ServiceID, l *lease.Lease, se
 	if lost && hasLinks(ctx, s) { // the names that are left can be older than a move of their objects
 		err = e.MarkRestored(id)
 	}
-	return errors.Join(err, s.Close(context.WithoutCancel(ctx)))
+	return errors.Join(err, closeServer(ctx, l, s))
 }
 
 // hasLinks reports whether a name server may have a name that refers to an object.

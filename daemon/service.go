@@ -191,19 +191,15 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 	if s.lease, err = e.own(ctx, id, s.past); err != nil {
 		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			_ = s.lease.Close()
-		}
-	}()
 	handler, err := open(s, dir)
 	if err != nil {
+		_ = s.lease.Abandon(ctx, err) // the first error is the cause
 		return nil, explainDamage(id, err)
 	}
 	handler = e.withMetrics(e.withMountProbe(handler))
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, s.close(context.WithoutCancel(ctx)))
+			err = errors.Join(err, s.closeAndRelease(context.WithoutCancel(ctx)))
 		}
 	}()
 	if err := e.publishServed(s); err != nil {

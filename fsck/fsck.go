@@ -243,11 +243,11 @@ func (r *run) openNames(ctx context.Context) error {
 			Served: uint64(past.Generation), Objects: noObjects{}, Logger: r.o.Logger, Tool: true,
 			CacheBytes: r.share(cacheBytes, 1<<20), MemtableBytes: r.share(memtableBytes, 4<<20)})
 		if err != nil {
+			if err := abandon(ctx, owner, err); err != nil || ctx.Err() != nil {
+				return errors.Join(ctx.Err(), err)
+			}
 			r.missing = true
 			r.problem(id, false, fmt.Errorf("cannot be opened: %w", err))
-			if err := owner.Close(); err != nil {
-				return err
-			}
 			continue
 		}
 		r.names[id] = &name{Server: srv, owner: owner}
@@ -315,7 +315,7 @@ func (r *run) tryObject(ctx context.Context, id cluster.ServiceID) (*objserver.S
 		if err == nil {
 			return srv, owner, nil
 		}
-		if cerr := owner.Close(); cerr != nil {
+		if cerr := abandon(ctx, owner, err); cerr != nil {
 			return nil, nil, cerr
 		}
 		if !again || !objserver.NoTree(err) {
@@ -571,10 +571,20 @@ func end(ctx context.Context, id cluster.ServiceID, s interface{ Close(context.C
 	if err != nil {
 		owner.Fail(err)
 	} else {
-		err = owner.Release(ctx)
+		err = owner.Release(context.WithoutCancel(ctx))
 	}
 	if err = errors.Join(err, owner.Close()); err != nil {
 		return fmt.Errorf("close service %s: %w", id, err)
 	}
 	return nil
+}
+
+// abandon ends an owner whose service is not open because of an error: see lease.Lease.Abandon.
+func abandon(ctx context.Context, owner Owner, cause error) error {
+	if l, ok := owner.(interface {
+		Abandon(context.Context, error) error
+	}); ok {
+		return l.Abandon(ctx, cause)
+	}
+	return owner.Close()
 }

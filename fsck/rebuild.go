@@ -57,7 +57,10 @@ func (r *run) rebuild(ctx context.Context, id cluster.ServiceID) error {
 	if fault.IsNewer(err) { // nothing was written, so the owner ends cleanly
 		return errors.Join(fmt.Errorf("rebuild of %s: %w", id, err), end(ctx, id, ended{}, owner))
 	}
-	if err := end(ctx, id, ended{err}, owner); err != nil {
+	if err != nil {
+		return errors.Join(fmt.Errorf("rebuild of %s: %w", id, err), abandon(ctx, owner, err))
+	}
+	if err := end(ctx, id, ended{}, owner); err != nil {
 		return fmt.Errorf("rebuild of %s: %w", id, err)
 	}
 	for _, l := range report.Lost {
@@ -89,10 +92,11 @@ func (r *run) keepObjects(ctx context.Context, id cluster.ServiceID, past discov
 		}
 		srv, err := objserver.Open(ctx, r.objectOptions(id, past, owner))
 		if err != nil {
+			ending := abandon(ctx, owner, err)
 			if objserver.NoTree(err) || r.o.SkipUnreadable { // it has no objects to keep
 				err = ctx.Err()
 			}
-			return old, errors.Join(err, owner.Close())
+			return old, errors.Join(err, ending)
 		}
 		s = &object{srv, owner}
 		r.objects[id] = s
@@ -183,9 +187,9 @@ func (r *run) lacksObjects(ctx context.Context, id cluster.ServiceID, s *object)
 }
 
 // ended is a server that has been closed.
-type ended struct{ err error }
+type ended struct{}
 
-func (e ended) Close(context.Context) error { return e.err }
+func (ended) Close(context.Context) error { return nil }
 
 // collectNames fills r.wanted with the objects of all names.
 func (r *run) collectNames(ctx context.Context) error {

@@ -28,6 +28,8 @@ const localDir = "lease" // directory of the lock files in Options.Local
 //   - fault.Stale if a higher claim appeared during the wait;
 //   - the error of ctx if it ended.
 //
+// If it fails after its claim, it leaves a release, so that the next owner need not wait for it.
+//
 // With Options.Resume it resumes the newest generation instead: see [Lease.Resumed].
 //
 // The caller must then seal the files of older generations, write a durable manifest and call
@@ -68,12 +70,12 @@ func Acquire(ctx context.Context, o Options) (_ *Lease, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := l.start(); err != nil {
+	if err := l.start(ctx); err != nil {
 		return nil, err
 	}
 	defer func() {
 		if err != nil {
-			_ = l.Close()
+			_ = l.Abandon(ctx, err)
 		}
 	}()
 	if err := l.waitForFormerOwners(ctx, s, claimed); err != nil {
@@ -114,7 +116,7 @@ func (l *Lease) handOut(ctx context.Context) (*Lease, error) {
 	}
 	l.mu.Unlock()
 	if err != nil {
-		_ = l.Close()
+		_ = l.Abandon(ctx, err)
 		return nil, err
 	}
 	_, inherits := l.Inherits()
@@ -245,16 +247,15 @@ func (l *Lease) createClaim(g uint64) (time.Duration, error) {
 }
 
 // start renews the lease for the first time, and starts the goroutine for all other renewals.
-func (l *Lease) start() error {
-	var ctx context.Context
-	ctx, l.cancel = context.WithCancel(context.Background())
+func (l *Lease) start(ctx context.Context) error {
+	ctx, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	l.deadline.Store(int64(l.opts.Clock.Now() + l.opts.Profile.Validity()))
 	l.mu.Lock()
 	l.watchdog = time.AfterFunc(l.opts.Profile.Validity(), l.watchDeadline)
 	l.mu.Unlock()
 	if err := l.renew(); err != nil {
 		close(l.done)
-		_ = l.Close()
+		_ = l.Abandon(ctx, err)
 		return err
 	}
 	go l.renewUntilEnd(ctx)

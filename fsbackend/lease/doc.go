@@ -70,6 +70,10 @@
 //     Why: the next owner may write to the same files at once. A write that is still on its way
 //     could overwrite its data.
 //
+//     An owner whose start is stopped or fails leaves a release too ([Lease.Abandon]). Before its
+//     manifest it has written nothing, so even a failed read does not matter. Such a release says
+//     nothing about older owners, which need their own proofs (rule 2).
+//
 //  7. An owner calls [Lease.Check] after its data is durable and before every reply, also if it
 //     replies from memory. It does the same before every destructive step, such as the reuse of a
 //     block.

@@ -398,6 +398,23 @@ func (l *Lease) Release(ctx context.Context) error {
 	return h.Close()
 }
 
+// Abandon is Release and Close for an owner that has not opened its service, or has closed it again
+// after an error. cause is that error, or nil. It also works when ctx has ended. It leaves no
+// release if
+//
+//   - the ownership has ended, as after Fail;
+//   - the storage is full, because a write may have been cut short (rule 6);
+//   - the generation was resumed: its last process may have been killed, and nobody has synced its
+//     files. The next owner runs on this host, and has the proven exit.
+func (l *Lease) Abandon(ctx context.Context, cause error) (err error) {
+	if l.resumedFrom == 0 && !errors.Is(cause, fault.NoSpace) {
+		if err = l.Release(context.WithoutCancel(ctx)); errors.Is(err, fault.Stale) {
+			err = nil
+		}
+	}
+	return errors.Join(err, l.Close())
+}
+
 // Close ends the ownership without a release and stops the renewals. It also unlocks the host-local
 // file, which proves to the next owner on this host that this one has ended. So nothing of the
 // service may still run. Close waits for a running renewal, but not longer than the lease could be

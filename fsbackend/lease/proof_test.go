@@ -115,6 +115,37 @@ func TestReleaseDuringTheWait(t *testing.T) {
 	})
 }
 
+// TestStopDuringTheWait expects a release that speaks only for the owner that was stopped.
+func TestStopDuringTheWait(t *testing.T) {
+	for _, formerEnds := range []bool{false, true} {
+		t.Run(fmt.Sprint("former owner ends: ", formerEnds), func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				former := w.acquire(w.options(1))
+				w.writeManifest(former)
+				o := w.options(2)
+				o.Takeover = true
+				ctx, stop := context.WithTimeout(t.Context(), time.Second)
+				defer stop()
+				if _, err := Acquire(ctx, o); !errors.Is(err, context.DeadlineExceeded) {
+					t.Fatal(err)
+				}
+				want := wait
+				if formerEnds {
+					want = 0
+					if err := former.Release(t.Context()); err != nil {
+						t.Fatal(err)
+					}
+				}
+				o = w.options(3)
+				o.Takeover = true
+				if _, took := w.timeAcquire(o); took != want {
+					t.Errorf("took %v, want %v", took, want)
+				}
+			})
+		})
+	}
+}
+
 func TestWaitFollowsTheLargestN(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		o := w.options(1)

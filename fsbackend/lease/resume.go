@@ -82,7 +82,7 @@ func (l *Lease) resume(ctx context.Context) error {
 	// 3. Look for higher claims. A process that makes one later finds no proof, and waits.
 	l.claim, l.claimFile, l.resumedFrom = c, claimFile, from
 	o.Profile.N = min(o.Profile.N, c.n) // others take the length of their wait from the claim
-	if err := l.start(); err != nil {
+	if err := l.start(ctx); err != nil {
 		return err
 	}
 	o.Logger.Info("the storage is full: resuming the last generation", logkey.Generation, c.generation)

@@ -47,6 +47,9 @@ type found struct {
 // older generations. An owner may open its store once. Open returns fault.Corrupt when durable
 // records are damaged, fault.Stale when ownership is lost meanwhile, and fault.NoSpace when there
 // is no room for the first files.
+//
+// ctx can end Open only before it writes anything. So a stop never leaves files that are half made,
+// and the owner can release its lease.
 func Open(ctx context.Context, opts Options) (*Store, error) {
 	opts.EnsureDefaults()
 	if err := opts.Validate(); err != nil {
@@ -57,6 +60,9 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 		changed: make(chan struct{}),
 		writer:  make(chan struct{}, 1)}
 	r, err := s.recoverAll(ctx)
+	if err == nil {
+		err = ctx.Err()
+	}
 	if err != nil {
 		return nil, fault.Wrap(openKind(err), err, "store: recover %s", opts.Dir)
 	}
@@ -70,7 +76,7 @@ func Open(ctx context.Context, opts Options) (*Store, error) {
 	if err := s.check(); err != nil {
 		return nil, err
 	}
-	if err := s.start(ctx, r); err != nil {
+	if err := s.start(context.WithoutCancel(ctx), r); err != nil {
 		return nil, s.failOwner(fault.Wrap(openKind(err), err, "store: start in %s",
 			fsbackend.GenerationDir(opts.Dir, s.home)))
 	}

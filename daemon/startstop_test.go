@@ -1,0 +1,213 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"testing"
+
+	"ostor/discovery"
+	"ostor/fsbackend"
+	"ostor/fsbackend/fstest/faultfs"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/fsbackend/lease"
+	"ostor/fsck"
+	"ostor/internal/cluster"
+	"ostor/internal/rpc"
+	"ostor/internal/testkit/longtest"
+	"ostor/nameserver"
+	"ostor/objserver"
+)
+
+// stoppedService is a service that has served on host 1, and was released.
+type stoppedService struct {
+	*testing.T
+	env    Env
+	fsys   *memfs.FS
+	id     cluster.ServiceID
+	object cluster.ObjectID // that an object server has
+}
+
+func newStoppedService(t *testing.T, kind cluster.ServiceType) *stoppedService {
+	e, v := volumeInMemory(t)
+	run, err := os.MkdirTemp("", "run") // short enough for sockets
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(run) })
+	e.Boot, e.Config = 1, Config{Profile: "safe", RPC: "unix", Local: t.TempDir(), Run: run}
+	s := &stoppedService{T: t, env: *e, fsys: e.FS.(*memfs.FS), id: v.Names[0]}
+	if kind == cluster.TypeObject {
+		s.id = v.Objects()[0]
+	}
+	s.serve(s.on(1, s.fsys))
+	return s
+}
+
+// on returns the environment of a host that cannot prove the exit of any process.
+func (s *stoppedService) on(host cluster.HostID, fsys fsbackend.FS) *Env {
+	e := s.env
+	e.FS, e.Host = fsys, &Host{ID: host, Local: memfs.New(), Run: e.Config.Run}
+	return &e
+}
+
+func (s *stoppedService) start(ctx context.Context, e *Env) (*Service, error) {
+	return e.start(ctx, s.id, s.id.Type(), func(service *Service, _ string) (rpc.Handler, error) {
+		return func(context.Context, *rpc.Call) error { return nil }, openSmall(ctx, e.FS, service)
+	})
+}
+
+// serve starts without a takeover, which needs a release of every owner since the last manifest.
+func (s *stoppedService) serve(e *Env) {
+	s.Helper()
+	service, err := s.start(s.Context(), e)
+	if err != nil {
+		s.Fatal(err)
+	}
+	if service.Bytes != nil {
+		s.object = readAndCreate(s.T, service.Bytes, s.object)
+	}
+	if err := service.Stop(s.Context()); err != nil {
+		s.Fatal(err)
+	}
+}
+
+// succeed checks that the same host and another one can go on at once, also after a power cut.
+func (s stoppedService) succeed(fsys *memfs.FS, host cluster.HostID, when string) {
+	s.Helper()
+	if status, err := lease.ReadStatus(fsys, discovery.ServiceDir(s.id), lease.Status{}); !status.Released {
+		s.Fatalf("%s, generation %d has no release (%v)", when, status.Generation, err)
+	}
+	other := s
+	other.serve(s.on(9, fsys.CrashClone(memfs.Nothing)))
+	s.serve(s.on(host, fsys))
+	s.serve(s.on(9, fsys.CrashClone(memfs.Nothing)))
+}
+
+func eachStart(t *testing.T, test func(s *stoppedService, host cluster.HostID)) {
+	t.Parallel()
+	for _, kind := range []cluster.ServiceType{cluster.TypeName, cluster.TypeObject} {
+		for _, host := range []cluster.HostID{1, 2} { // the first one inherits the files
+			t.Run(fmt.Sprint(kind, " on host ", host), func(t *testing.T) {
+				t.Parallel()
+				test(newStoppedService(t, kind), host)
+			})
+		}
+	}
+}
+
+// stopAtEachOperation ends the context of run at each of its operations on the mount, or at some of
+// them in a quick test.
+func (s *stoppedService) stopAtEachOperation(host cluster.HostID, run func(context.Context, *Env) error) {
+	step := 23
+	if longtest.On(s.T) {
+		step = 1
+	}
+	for n := 0; ; n += step {
+		fsys := s.fsys.CrashClone(memfs.Nothing)
+		ctx, stop := context.WithCancel(s.Context())
+		mount := faultfs.New(fsys, 1, faultfs.Rule{Skip: n, Count: 1, Delay: 1, Then: stop})
+		err := run(ctx, s.on(host, mount))
+		if stop(); mount.Fired() == 0 {
+			return
+		}
+		if err != nil && !errors.Is(err, context.Canceled) {
+			s.Fatalf("a stop at operation %d: %v", n, err)
+		}
+		s.succeed(fsys, host, fmt.Sprint("after a stop at operation ", n))
+	}
+}
+
+func TestStopAtEachStepOfAStart(t *testing.T) {
+	eachStart(t, func(s *stoppedService, host cluster.HostID) {
+		s.stopAtEachOperation(host, func(ctx context.Context, e *Env) error {
+			service, err := s.start(ctx, e)
+			if err != nil {
+				return err
+			}
+			return service.Stop(s.Context())
+		})
+	})
+}
+
+func TestStopAtEachStepOfACommand(t *testing.T) {
+	longtest.Only(t, "opens services with their full sizes some thousand times")
+	eachStart(t, func(s *stoppedService, host cluster.HostID) {
+		s.stopAtEachOperation(host, s.command)
+	})
+}
+
+// TestStopWhileFsckOpens stops the check when it has just claimed a service.
+func TestStopWhileFsckOpens(t *testing.T) {
+	eachStart(t, func(s *stoppedService, host cluster.HostID) {
+		v, err := FindVolume(s.fsys, "")
+		if err != nil {
+			s.Fatal(err)
+		}
+		ctx, stop := context.WithCancel(s.Context())
+		defer stop()
+		e := s.on(host, s.fsys)
+		_, err = fsck.Run(ctx, fsck.Options{FS: s.fsys, Volume: v,
+			Own: func(ctx context.Context, id cluster.ServiceID) (fsck.Owner, error) {
+				if id == s.id {
+					defer stop()
+				}
+				return e.Own(ctx, id)
+			}}, func(p fsck.Problem) { s.Log(p) })
+		if !errors.Is(err, context.Canceled) {
+			s.Errorf("the check returns %v", err)
+		}
+		s.succeed(s.fsys, host, "after the check")
+	})
+}
+
+// command opens the service as a tool does, and fails if ctx has ended.
+func (s *stoppedService) command(ctx context.Context, e *Env) error {
+	if s.id.Type() == cluster.TypeName {
+		return e.WithName(ctx, s.id, func(*nameserver.Server) error { return ctx.Err() })
+	}
+	return e.WithObject(ctx, s.id, func(*objserver.Server) error { return ctx.Err() })
+}
+
+func TestFailedStartReleases(t *testing.T) {
+	eachStart(t, func(s *stoppedService, host cluster.HostID) {
+		for name, fail := range map[string]func(*Env) error{
+			"without an address": func(e *Env) error {
+				e.Config.RPC = "no address"
+				_, err := s.start(s.Context(), e)
+				return err
+			},
+			"with an unreadable log": func(e *Env) error {
+				e.FS = faultfs.New(e.FS, 1, faultfs.Rule{Ops: faultfs.OpRead, Name: "*log*"})
+				_, err := s.start(s.Context(), e)
+				return err
+			},
+			"of a command": func(e *Env) error {
+				return e.withLease(s.Context(), s.id, func(*lease.Lease, uint64) error { return errWhole })
+			},
+		} {
+			fsys := s.fsys.CrashClone(memfs.Nothing)
+			if fail(s.on(host, fsys)) == nil {
+				s.Fatalf("a start %s succeeds", name)
+			}
+			s.succeed(fsys, host, "after a start "+name)
+		}
+	})
+}
+
+// TestFailedWriteOfAStartLeavesNoRelease keeps the next owner from inheriting a torn manifest.
+func TestFailedWriteOfAStartLeavesNoRelease(t *testing.T) {
+	eachStart(t, func(s *stoppedService, host cluster.HostID) {
+		for _, cause := range []error{syscall.EIO, syscall.ENOSPC} {
+			fsys := s.fsys.CrashClone(memfs.Nothing)
+			rule := faultfs.Rule{Ops: faultfs.OpWrite, Name: fsbackend.ManifestName, Err: cause}
+			_, err := s.start(s.Context(), s.on(host, faultfs.New(fsys, 1, rule)))
+			if status, _ := lease.ReadStatus(fsys, discovery.ServiceDir(s.id), lease.Status{}); err == nil ||
+				status.Released {
+				s.Errorf("after %v, the start returns %v, and leaves %+v", cause, err, status)
+			}
+		}
+	})
+}
