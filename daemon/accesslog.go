@@ -9,7 +9,9 @@ import (
 	"syscall"
 	"time"
 
+	"ostor/internal/base/stall"
 	"ostor/internal/fault"
+	"ostor/internal/observe/logkey"
 )
 
 // reopenCheck is how often a log file checks that its name still leads to it.
@@ -22,15 +24,16 @@ type logFile struct {
 	now  func() time.Time
 
 	mu      sync.Mutex
-	f       *os.File // nil = the disk had no room for it yet; its methods then return an error
+	f       *os.File // nil = it could not be opened yet; its methods then return an error
 	checked time.Time
 }
 
+// openLogFile returns a logFile also with an error. Its Write tries again.
 func openLogFile(path string) (*logFile, error) {
 	l := &logFile{path: path, now: time.Now}
 	// On a full disk the file is created later, and the records until then are lost.
 	if err := l.open(); err != nil && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
-		return nil, fault.Wrap(fault.Invalid, err, "open the access log; choose another file with --access-log")
+		return l, fault.Wrap(fault.Invalid, err, "open the access log; choose another file with --access-log")
 	}
 	return l, nil
 }
@@ -74,16 +77,24 @@ func (l *logFile) Close() error {
 
 // accessLog returns the logger of --access-log, nil for none. Close the closer after the last
 // request.
-func (c *Config) accessLog() (*slog.Logger, io.Closer, error) {
+func (c *Config) accessLog(log *slog.Logger) (*slog.Logger, io.Closer, error) {
 	switch c.AccessLog {
 	case "":
 		return nil, io.NopCloser(nil), nil
 	case "-":
 		return slog.New(logHandler(os.Stderr, c.LogJSON, nil)), io.NopCloser(nil), nil
 	}
-	f, err := openLogFile(c.AccessLog)
-	if err != nil {
+	path := c.AccessLog
+	opening := stall.Begin(path, func() (*logFile, error) { return openLogFile(path) })
+	if _, err := opening.Wait(); unlessHung(log, "access-log", err) != nil {
 		return nil, nil, wrongSettings(err)
 	}
-	return slog.New(logHandler(f, c.LogJSON, nil)), f, nil
+	q := newLogQueue(path, func() io.WriteCloser {
+		f, err := opening.Result()
+		if err != nil {
+			log.Error("the access log loses lines until it can be opened", logkey.Error, err)
+		}
+		return f
+	}, log)
+	return slog.New(logHandler(q, c.LogJSON, nil)), q, nil
 }

@@ -46,7 +46,7 @@ func TestLogFileIsRotated(t *testing.T) {
 			t.Errorf("%s: %q, %v", name, b, err)
 		}
 	}
-	if _, _, err := (&Config{AccessLog: filepath.Join(path, "x")}).accessLog(); err == nil ||
+	if _, _, err := (&Config{AccessLog: filepath.Join(path, "x")}).accessLog(nil); err == nil ||
 		!strings.Contains(err.Error(), "--access-log") {
 		t.Errorf("an impossible file: %v", err)
 	}

@@ -8,15 +8,21 @@ import (
 	"net/http"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"ostor/console"
 	"ostor/gateway/proxies"
 	"ostor/gateway/sigv4"
+	"ostor/internal/base/pause"
+	"ostor/internal/base/stall"
 	"ostor/internal/fault"
 	"ostor/internal/iam/sso"
+	"ostor/internal/observe/logkey"
 )
 
 // NoConsole is the value of Config.Console that switches the console off.
@@ -29,11 +35,13 @@ func (g *Gateway) ServeConsole(c *Config, shared bool) (string, error) {
 	if c.Console == "" || c.Console == NoConsole {
 		return "", nil
 	}
-	signOn, err := g.signOn(c)
-	if err != nil {
-		return "", err
+	loading := g.files.signOn
+	if loading == nil || c.SignOn != g.files.signOnFile { // c may not be the Config of the gateway
+		var err error
+		if loading, err = c.loadSignOn(g.log); err != nil {
+			return "", err
+		}
 	}
-	g.signOns = signOn
 	var o net.ListenConfig
 	if shared {
 		o.Control = func(_, _ string, conn syscall.RawConn) (err error) {
@@ -48,31 +56,69 @@ func (g *Gateway) ServeConsole(c *Config, shared bool) (string, error) {
 		return "", fault.Wrap(fault.Invalid, err,
 			"listen for the console; choose another address with --console, or none")
 	}
-	g.Also(l, console.New(console.Options{Gateway: g.handler, Accounts: g.accounts,
-		Region: cmp.Or(c.Region, sigv4.DefaultRegion), Endpoint: g.endpointFor(c),
-		EndpointSource: g.endpointSource(c), Logger: g.log, SignOn: signOn}))
+	g.Also(l, g.newConsole(c, loading))
 	scheme, _, _ := strings.Cut(g.URL, "://")
 	return scheme + "://" + l.Addr().String(), nil
 }
 
-// signOn returns the single sign-on of the settings, or nil.
-func (g *Gateway) signOn(c *Config) (*sso.Service, error) {
-	if c.SignOn == "" {
-		return nil, nil
+// newConsole returns the handler of the console. loading is nil without a single sign-on. While the
+// files of the sign-on hang, people sign in only with keys.
+func (g *Gateway) newConsole(c *Config, loading *stall.Pending[*sso.Config]) http.Handler {
+	o := console.Options{Gateway: g.handler, Accounts: g.accounts, Region: cmp.Or(c.Region, sigv4.DefaultRegion),
+		Endpoint: g.endpointFor(c), EndpointSource: g.endpointSource(c), Logger: g.log}
+	if loading == nil {
+		return console.New(o)
 	}
-	config := g.files.signOn
-	if config == nil || c.SignOn != g.files.signOnFile { // c is not the Config of the gateway
-		var err error
-		if config, err = c.loadSignOn(); err != nil {
-			return nil, err
+	m, file := g.handler.Management(), c.SignOn
+	signOn := sso.Options{Accounts: g.accounts, IAM: m.Tenants, Logger: g.log}
+	if c.Local != "" {
+		signOn.Dir = filepath.Join(c.Local, "sign-on-"+m.Volume.String())
+	}
+	var current atomic.Pointer[console.Console]
+	current.Store(console.New(o))
+	ctx, cancel := context.WithCancel(context.Background())
+	var late sync.WaitGroup
+	g.endSignOn = func() {
+		cancel()
+		if late.Wait(); o.SignOn != nil {
+			o.SignOn.Close()
 		}
 	}
-	m := g.handler.Management()
-	o := sso.Options{Config: config, Accounts: g.accounts, IAM: m.Tenants, Logger: g.log}
-	if c.Local != "" {
-		o.Dir = filepath.Join(c.Local, "sign-on-"+m.Volume.String())
+	add := func() {
+		if signOn.Config = g.awaitSignOn(ctx, file, loading); signOn.Config != nil {
+			o.SignOn = sso.New(signOn)
+			current.Store(console.New(o))
+		}
 	}
-	return sso.New(o), nil
+	if loading.Succeeded() {
+		add()
+	} else {
+		late.Go(add)
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { current.Load().ServeHTTP(w, r) })
+}
+
+// awaitSignOn returns nil if ctx ends first, or if the file has a mistake.
+func (g *Gateway) awaitSignOn(ctx context.Context, file string, loading *stall.Pending[*sso.Config]) *sso.Config {
+	for {
+		select {
+		case <-loading.Done():
+		case <-ctx.Done():
+			return nil
+		}
+		config, err := loading.Result()
+		if err == nil {
+			return config
+		}
+		if !errors.Is(err, stall.ErrNoAnswer) { // otherwise a file hangs that this one names
+			g.log.Error("the console has no single sign-on: correct its file, and restart", logkey.Error, err)
+			return nil
+		}
+		if pause.For(ctx, time.Second) != nil {
+			return nil
+		}
+		loading = beginSignOn(file)
+	}
 }
 
 // endpointFor returns the function that says where a visitor's browser reaches S3.

@@ -20,5 +20,6 @@
 // processes.
 //
 // A goroutine that reads the mount for a metric, or watches it, ends with its context or its read.
-// Nothing waits for it, because a mount can hang.
+// Nothing waits for it, because a mount can hang. The same holds for the files of settings that
+// serving does not need, such as the access log: they are used through package stall.
 package daemon

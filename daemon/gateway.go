@@ -27,7 +27,6 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam"
-	"ostor/internal/iam/sso"
 )
 
 // Gateway serves S3 on a listener.
@@ -46,7 +45,7 @@ type Gateway struct {
 	hook      *audit.Webhook // nil = none
 	keys      *kmsMonitor
 	alarms    *alarms
-	signOns   *sso.Service // nil = none
+	endSignOn func() // ends the single sign-on of the console
 	files     *gatewayFiles
 }
 
@@ -65,7 +64,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	if err != nil {
 		return nil, err
 	}
-	access, closer, err := e.Config.accessLog()
+	access, closer, err := e.Config.accessLog(e.Log)
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +133,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	keys.start()
 	g := &Gateway{URL: url, handler: gw, front: files.front, log: e.Log,
 		accessLog: closer, accounts: accounts, traffic: counted, history: recorder, audit: log, hook: hook,
-		keys: keys, files: files, alarms: startAlarms(e, keys, gw.FailingTargets)}
+		endSignOn: func() {}, keys: keys, files: files, alarms: startAlarms(e, keys, gw.FailingTargets)}
 	if e.Closed {
 		g.Server, g.Open = gateway.ServeClosed(l, gw)
 	} else {
@@ -201,9 +200,7 @@ func (g *Gateway) Shutdown(ctx context.Context) error {
 	stored := make(chan struct{})
 	go func() {
 		defer close(stored)
-		if g.signOns != nil {
-			g.signOns.Close()
-		}
+		g.endSignOn()
 		g.keys.stop()
 		g.alarms.stop()
 		g.history.Close()

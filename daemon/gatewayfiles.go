@@ -2,9 +2,11 @@ package daemon
 
 import (
 	"crypto/tls"
+	"log/slog"
 
 	"ostor/gateway"
 	"ostor/gateway/webidentity"
+	"ostor/internal/base/stall"
 	"ostor/internal/fault"
 	"ostor/internal/iam/sso"
 )
@@ -15,7 +17,7 @@ type gatewayFiles struct {
 	front  func() *gateway.Front
 	https  *tls.Config // nil = HTTP
 	issuer webidentity.Private
-	signOn *sso.Config // nil = none
+	signOn *stall.Pending[*sso.Config] // nil = none
 
 	signOnFile string // the source of signOn
 }
@@ -39,14 +41,13 @@ func (e *Env) gatewayFiles() (_ *gatewayFiles, err error) {
 	if f.https, err = c.https(e.Log); err != nil {
 		return nil, err
 	}
-	if f.issuer, err = c.privateIssuer(); err != nil {
+	if f.issuer, err = c.privateIssuer(); unlessHung(e.Log, "oidc-ca, oidc-token", err) != nil {
 		return nil, err
 	}
-	if f.signOn, err = c.loadSignOn(); err != nil {
+	if f.signOn, err = c.loadSignOn(e.Log); err != nil {
 		return nil, err
 	}
-	c.KMS = e.KMS()
-	if _, err := c.kms(); err != nil {
+	if _, err := e.kms(); err != nil {
 		return nil, err
 	}
 	if c.Key != "" {
@@ -57,11 +58,17 @@ func (e *Env) gatewayFiles() (_ *gatewayFiles, err error) {
 	return f, nil
 }
 
-// loadSignOn reads the sign-on file. It returns nil without that file, or without a console.
-func (c *Config) loadSignOn() (*sso.Config, error) {
+// loadSignOn reads the sign-on file. It returns nil without that file, or without a console. If the
+// file hangs, the result comes later.
+func (c *Config) loadSignOn(log *slog.Logger) (*stall.Pending[*sso.Config], error) {
 	if c.SignOn == "" || c.Console == "" || c.Console == NoConsole {
 		return nil, nil
 	}
-	config, err := sso.Load(c.SignOn)
-	return config, wrongSettings(fault.Wrap(fault.Invalid, err, "--sign-on"))
+	loading := beginSignOn(c.SignOn)
+	_, err := loading.Wait()
+	return loading, wrongSettings(fault.Wrap(fault.Invalid, unlessHung(log, "sign-on", err), "--sign-on"))
+}
+
+func beginSignOn(file string) *stall.Pending[*sso.Config] {
+	return stall.Begin(file, func() (*sso.Config, error) { return sso.Load(file) })
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ostor/discovery"
+	"ostor/internal/base/stall"
 	"ostor/internal/cluster"
 	"ostor/internal/text/parse"
 )
@@ -44,7 +45,7 @@ func (certificateCollector) Describe(ch chan<- *prometheus.Desc) { ch <- certifi
 // Collect implements prometheus.Collector.
 func (c certificateCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, f := range []struct{ use, name string }{{"s3", c.c.HTTPSCert}, {"host", c.c.TLSCert}} {
-		b, err := parse.PEMFile(f.name)
+		b, err := stall.Call(f.name, func() ([]byte, error) { return parse.PEMFile(f.name) })
 		if err != nil { // also when there is none
 			continue
 		}

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -13,6 +14,8 @@ import (
 
 	"ostor/discovery"
 	"ostor/gateway/kms"
+	"ostor/gateway/sse"
+	"ostor/internal/base/stall"
 	"ostor/internal/base/worker"
 	"ostor/internal/fault"
 	"ostor/internal/text/parse"
@@ -43,23 +46,34 @@ func ReadKMSFile(name string) ([]byte, error) {
 }
 
 // kms returns the key management service, nil for none.
-func (c *Config) kms() (kms.Service, error) {
+func (e *Env) kms() (kms.Service, error) {
+	name, token := e.KMS(), e.Config.KMSToken
 	switch {
-	case c.KMS == "":
+	case name == "":
 		return nil, nil
-	case !strings.HasPrefix(c.KMS, "http://") && !strings.HasPrefix(c.KMS, "https://"):
-		keys := kms.File{Path: c.KMS}
-		if err := keys.Check(); err != nil {
-			return nil, fault.Wrap(fault.Invalid, err, "--kms")
+	case !strings.HasPrefix(name, "http://") && !strings.HasPrefix(name, "https://"):
+		keys := kms.File{Path: name}
+		if _, inStore := NameBelow(e.Path, name); inStore { // requests wait for the mount in any case
+			return keys, fault.Wrap(fault.Invalid, keys.Check(), "--kms")
 		}
-		return keys, nil
-	case c.KMSToken == "":
-		return nil, fault.New(fault.Invalid, "--kms %s needs --kms-token", c.KMS)
+		return keyFile{keys}, fault.Wrap(fault.Invalid, unlessHung(e.Log, "kms", stall.Do(name, keys.Check)), "--kms")
+	case token == "":
+		return nil, fault.New(fault.Invalid, "--kms %s needs --kms-token", name)
 	}
-	if err := checkToken(c.KMSToken); err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "--kms-token")
-	}
-	return kms.Vault{URL: c.KMS, TokenFile: c.KMSToken}, nil
+	err := unlessHung(e.Log, "kms-token", stall.Do(token, func() error { return checkToken(token) }))
+	return kms.Vault{URL: name, TokenFile: token}, fault.Wrap(fault.Invalid, err, "--kms-token")
+}
+
+// keyFile is a file with keys that is unavailable while its file system hangs.
+type keyFile struct{ kms.File }
+
+func (f keyFile) NewKey(ctx context.Context, name string) (kms.Outer, error) {
+	return stall.Call(f.Path, func() (kms.Outer, error) { return f.File.NewKey(ctx, name) })
+}
+
+func (f keyFile) Open(ctx context.Context, name string, sealed []byte) (sse.Key, error) {
+	sealed = bytes.Clone(sealed) // the call may outlast its request
+	return stall.Call(f.Path, func() (sse.Key, error) { return f.File.Open(ctx, name, sealed) })
 }
 
 // checkToken refuses only what cannot be a file with a token. An agent of Vault may write the file
@@ -86,10 +100,8 @@ type kmsMonitor struct {
 
 func newKMSMonitor(e *Env) (*kmsMonitor, error) {
 	m := &kmsMonitor{away: discovery.VaultAway, cancel: func() {}}
-	c := e.Config
-	c.KMS = e.KMS()
-	service, err := c.kms()
-	if _, ok := service.(kms.File); ok {
+	service, err := e.kms()
+	if _, ok := service.(kms.Vault); !ok {
 		m.away = discovery.KeyFileUnusable
 	}
 	if service != nil {

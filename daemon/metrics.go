@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"runtime"
 	"strings"
@@ -16,8 +17,10 @@ import (
 	"golang.org/x/net/netutil"
 
 	"ostor/fsbackend"
+	"ostor/internal/base/stall"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
+	"ostor/internal/observe/logkey"
 	"ostor/internal/rpc"
 )
 
@@ -58,17 +61,26 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 		}
 		addr = "tcp:" + addr
 	}
-	l, err := rpc.Listen(context.Background(), addr)
-	if err != nil {
+	wanted := addr
+	listening := stall.Begin(addr, func() (net.Listener, error) { return rpc.Listen(context.Background(), wanted) })
+	l, err := listening.Wait() // a unix socket is a file
+	if err == nil {
+		addr = l.Addr().String()
+	} else if unlessHung(e.Log, "metrics", err) != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "listen for metrics; choose another address with --metrics")
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", handler)
-	m.server = &http.Server{Addr: l.Addr().String(), Handler: mux,
+	m.server = &http.Server{Addr: addr, Handler: mux,
 		ReadHeaderTimeout: 5 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: time.Minute}
 	m.done = make(chan struct{})
 	go func() {
 		defer close(m.done)
+		l, err := listening.Result()
+		if err != nil {
+			e.Log.Error("cannot listen for metrics", logkey.Error, err)
+			return
+		}
 		_ = m.server.Serve(netutil.LimitListener(l, maxMetricsConns)) // ErrServerClosed: Close was called
 	}()
 	return m, nil
@@ -109,19 +121,27 @@ func (m *Metrics) Watch(s ...*Service) {
 	m.services = append(m.services, s...)
 }
 
-// Close ends the listener and waits for its goroutine. It accepts nil.
+// Close ends the listener and waits for its goroutine, unless the file of its socket hangs. It
+// accepts nil.
 func (m *Metrics) Close() error {
 	if m == nil || m.server == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	if _, err := stall.Begin(m.server.Addr, m.shutdown).Wait(); !errors.Is(err, stall.ErrNoAnswer) {
+		return err
+	}
+	return nil
+}
+
+func (m *Metrics) shutdown() (struct{}, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 1500*time.Millisecond)
 	defer cancel()
 	err := m.server.Shutdown(ctx)
 	if err != nil {
 		err = errors.Join(err, m.server.Close())
 	}
 	<-m.done
-	return err
+	return struct{}{}, err
 }
 
 // mountCollector exports counts of the operations on the mount.

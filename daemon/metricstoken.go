@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 
+	"ostor/internal/base/stall"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/text/parse"
@@ -26,11 +27,12 @@ func protect(h http.Handler, file, addr string, log *slog.Logger) (http.Handler,
 		}
 		return h, nil
 	}
-	if _, err := readToken(file); err != nil {
+	read := func() ([]byte, error) { return readToken(file) }
+	if _, err := stall.Call(file, read); unlessHung(log, "metrics-token", err) != nil {
 		return nil, wrongSettings(err)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		token, err := readToken(file)
+		token, err := stall.Call(file, read)
 		if err != nil {
 			log.Error("cannot check requests for metrics", logkey.Error, err)
 			http.Error(w, "the token of this server cannot be read", http.StatusServiceUnavailable)

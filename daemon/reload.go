@@ -5,13 +5,15 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"ostor/internal/base/stall"
 )
 
 // reloadCheck is how often a reloaded value looks whether its files have changed.
 const reloadCheck = time.Second
 
-// reloaded is a value that is read from local files, and read again when they change. There is no
-// goroutine: a call of get looks at the files, at most once in reloadCheck.
+// reloaded is a value that is read from local files, and read again when they change. A call of get
+// looks at the files, at most once in reloadCheck. While they hang, the value stays as it is.
 type reloaded[T any] struct {
 	files  []string
 	read   func() (*T, error)
@@ -42,22 +44,31 @@ func (r *reloaded[T]) open() error {
 func (r *reloaded[T]) get() *T {
 	age := int64(r.now().Sub(r.begin))
 	if age-r.checked.Load() >= int64(reloadCheck) && r.mu.TryLock() {
-		defer r.mu.Unlock()
 		r.checked.Store(age)
-		// After a failure it tries again each time: a chmod can repair a file, and changes neither
-		// its size nor its time.
-		if seen := r.look(); r.broken || !sameFiles(seen, r.seen) {
-			r.seen = seen
-			v, err := r.read()
-			if err == nil {
-				r.value.Store(v)
-			} else if !r.broken {
-				r.failed(err)
-			}
-			r.broken = err != nil
-		}
+		_, _ = stall.Begin(r.files[0], func() (struct{}, error) {
+			defer r.mu.Unlock()
+			r.refresh()
+			return struct{}{}, nil
+		}).Wait()
 	}
 	return r.value.Load()
+}
+
+// refresh reads the files if they have changed. After a failure it tries again each time: a chmod
+// can repair a file, and changes neither its size nor its time.
+func (r *reloaded[T]) refresh() {
+	seen := r.look()
+	if !r.broken && sameFiles(seen, r.seen) {
+		return
+	}
+	r.seen = seen
+	v, err := r.read()
+	if err == nil {
+		r.value.Store(v)
+	} else if !r.broken {
+		r.failed(err)
+	}
+	r.broken = err != nil
 }
 
 func (r *reloaded[T]) look() []os.FileInfo {

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"ostor/discovery/agent"
+	"ostor/internal/base/stall"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/loglevel"
@@ -162,6 +163,7 @@ func (r *runner) Start(s agent.Start) (agent.Process, error) {
 	}
 	out, err := c.cmd.StdoutPipe()
 	if err == nil {
+		stall.BeforeExec() // the backups of this agent may hang
 		err = startChild(c.cmd)
 	}
 	if err != nil {
@@ -186,6 +188,7 @@ func (r *runner) Try(ctx context.Context, id cluster.ServiceID) error {
 	cmd.Env = append(os.Environ(), loglevel.ChildEnv) // it must treat the configuration files as in Start
 	cmd.SysProcAttr = childAttributes(syscall.SIGKILL)
 	cmd.WaitDelay = time.Second
+	stall.BeforeExec()
 	out, err := cmd.CombinedOutput()
 	switch {
 	case ctx.Err() != nil:
@@ -209,13 +212,13 @@ func errorLine(output, name string, err error) string {
 
 // child is the process of a service. It implements agent.Process.
 type child struct {
-	id    cluster.ServiceID
-	env   *Env
-	cmd   *exec.Cmd
-	ready chan string
-	ended chan struct{}
-	addr  string // written before ready gets a value
-	err   error  // written before ended is closed
+	id      cluster.ServiceID
+	env     *Env
+	cmd     *exec.Cmd
+	ready   chan string
+	ended   chan struct{}
+	addr    string        // written before ready gets a value
+	outcome agent.Outcome // written before ended is closed
 
 	mu     sync.Mutex
 	client *rpc.Client // for pings; nil before the first one and after the end
@@ -223,19 +226,64 @@ type child struct {
 
 var _ agent.Process = (*child)(nil)
 
-// follow reads the output of the process until the process ends.
+// What a child prints when it has done all but exit.
+const (
+	endedWell  = "ended"
+	endedBadly = "ended with an error"
+)
+
+// TellAgent is the last step of a child of an agent. The kernel does not let a process end while
+// one of its threads is stuck in a file system, such as that of the backups. The agent goes on
+// without such a child.
+func TellAgent(err error) {
+	if err == nil {
+		fmt.Println(endedWell)
+	} else {
+		fmt.Println(endedBadly)
+	}
+}
+
+// follow reads the output of the process until the process ends, or has told of its end and is
+// stuck.
 func (c *child) follow(out io.Reader) {
 	defer close(c.ended)
-	lines := bufio.NewScanner(out)
-	if lines.Scan() {
-		if addr, ok := strings.CutPrefix(lines.Text(), "ready "); ok {
+	defer c.replaceClient(nil)
+	last := c.readLines(out)
+	exit := stall.Begin(c.cmd.Path, func() (agent.Outcome, error) {
+		_, _ = io.Copy(io.Discard, out)
+		return outcomeOf(c.cmd.Wait()), nil
+	})
+	if last == "" {
+		<-exit.Done()
+	}
+	var stuck error
+	if c.outcome, stuck = exit.Wait(); stuck != nil {
+		c.outcome = agent.Outcome{Clean: last == endedWell, Text: last + ", but is stuck in a file system"}
+	}
+}
+
+// readLines returns the line of TellAgent, or "" if the output ends without it.
+func (c *child) readLines(out io.Reader) string {
+	for lines, first := bufio.NewScanner(out), true; lines.Scan(); first = false {
+		if line := lines.Text(); line == endedWell || line == endedBadly {
+			return line
+		} else if addr, ok := strings.CutPrefix(line, "ready "); ok && first {
 			c.addr = addr
 			c.ready <- addr
 		}
 	}
-	_, _ = io.Copy(io.Discard, out)
-	c.err = c.cmd.Wait()
-	c.replaceClient(nil)
+	return ""
+}
+
+func outcomeOf(err error) agent.Outcome {
+	if err == nil {
+		return agent.Outcome{Clean: true, Text: "exit code 0"}
+	}
+	code := -1
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		code = exit.ExitCode()
+	}
+	return agent.Outcome{Lost: code == ExitLost, Wrong: code == exitUsage, Text: err.Error()}
 }
 
 func (c *child) Ready() <-chan string   { return c.ready }
@@ -244,13 +292,7 @@ func (c *child) Stop()                  { _ = c.cmd.Process.Signal(syscall.SIGTE
 func (c *child) Kill()                  { _ = c.cmd.Process.Kill() }
 
 // Outcome implements agent.Process.
-func (c *child) Outcome() agent.Outcome {
-	if c.err == nil {
-		return agent.Outcome{Clean: true, Text: "exit code 0"}
-	}
-	code := c.cmd.ProcessState.ExitCode()
-	return agent.Outcome{Lost: code == ExitLost, Wrong: code == exitUsage, Text: c.err.Error()}
-}
+func (c *child) Outcome() agent.Outcome { return c.outcome }
 
 // Ping implements agent.Process. Any reply shows that the process is alive, also the refusal of a
 // wrong generation. So Ping does not read the generation from the mount, which may hang. It learns

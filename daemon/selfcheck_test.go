@@ -76,11 +76,11 @@ func mustTLS(t *testing.T, a *ca, cert, key string) *tls.Config {
 func TestWrongKindOfFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if _, _, err := (&Config{AccessLog: dir}).accessLog(); !errors.As(err, new(settingsError)) {
+	if _, _, err := (&Config{AccessLog: dir}).accessLog(nil); !errors.As(err, new(settingsError)) {
 		t.Errorf("a directory as the access log: %v", err)
 	}
 	for token, wrong := range map[string]bool{dir: true, "/dev/zero": true, dir + "/missing": false} {
-		_, err := (&Config{KMS: "http://vault.test/v1/transit", KMSToken: token}).kms()
+		_, err := (&Env{Config: Config{KMS: "http://vault.test/v1/transit", KMSToken: token}}).kms()
 		if (err != nil) != wrong || errors.As(wrongSettings(err), new(settingsError)) != wrong {
 			t.Errorf("%s as the token: %v", token, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ostor/gateway/sse"
+	"ostor/internal/base/stall"
 	"ostor/internal/fault"
 	"ostor/internal/text/parse"
 )
@@ -144,7 +145,7 @@ func (v Vault) call(ctx context.Context, method, base, path string, body vaultRe
 
 // token reads the token. It may be empty, because a proxy of Vault can add its own.
 func (v Vault) token() (string, error) {
-	b, err := parse.TextFile(v.TokenFile, parse.SecretLimit)
+	b, err := stall.Call(v.TokenFile, func() ([]byte, error) { return parse.TextFile(v.TokenFile, parse.SecretLimit) })
 	if err != nil {
 		return "", fault.Wrap(fault.Unavailable, tokenError{err}, "kms: read the token for Vault")
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ostor/internal/base/outbound"
+	"ostor/internal/base/stall"
 	"ostor/internal/fault"
 	"ostor/internal/text/parse"
 )
@@ -66,7 +67,8 @@ type request struct {
 func (p *Private) request(address string) (r request, err error) {
 	own := sameOrigin(address, p.base())
 	if own && p.TokenFile != "" {
-		if r.token, err = parse.SecretFile(p.TokenFile); err != nil {
+		r.token, err = stall.Call(p.TokenFile, func() (string, error) { return parse.SecretFile(p.TokenFile) })
+		if err != nil {
 			return r, err
 		}
 	}
@@ -75,7 +77,7 @@ func (p *Private) request(address string) (r request, err error) {
 	if p.CAFile == "" {
 		return r, nil
 	}
-	pem, err := parse.PEMFile(p.CAFile)
+	pem, err := stall.Call(p.CAFile, func() ([]byte, error) { return parse.PEMFile(p.CAFile) })
 	if err != nil {
 		return r, fault.Wrap(fault.Invalid, err, "")
 	}

@@ -42,8 +42,9 @@ type site struct {
 	bin      string
 	root     string // short, because of the unix sockets in it
 	ctl      *fusesim.Client
-	name     string // id of the name server
-	object   string // id of the object server
+	sim      *harness.Process // serves the mounts
+	name     string           // id of the name server
+	object   string           // id of the object server
 	keys     harness.Keys
 	s3       *awss3.Client
 	services map[string]*harness.Process // the present or last process of each service
@@ -83,8 +84,8 @@ func newMounts(t testing.TB, more ...string) *site {
 			args = append(args, s.path(d))
 		}
 	}
-	sim := s.start("ostor-fuse", args...)
-	s.await(sim, time.Minute)
+	s.sim = s.start("ostor-fuse", args...)
+	s.await(s.sim, time.Minute)
 	var err error
 	if s.ctl, err = fusesim.DialControl(s.path("control")); err != nil {
 		t.Fatal(err)

@@ -160,7 +160,7 @@ func (f *Finder) newView(ctx context.Context) (v *view, err error) {
 }
 
 func (f *Finder) open(ctx context.Context) (*repository.Repository, error) {
-	key, err := passphrase.Of(f.config)
+	key, err := passphrase.OfServer(f.config)
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func (v *view) lastIntact(ctx context.Context, n int) (*repository.Snapshot, err
 // CheckAccess returns why a host could not repair from its backups. It does not try the passphrase,
 // which would take 128 MiB at each start.
 func CheckAccess(ctx context.Context, c daemon.Config) error {
-	key, err := passphrase.Of(c)
+	key, err := passphrase.OfServer(c)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,11 @@ func (s Service) Attach(cmd *cobra.Command) {
 		} else {
 			go r.watch(ctx, hangups, terminal, stop)
 		}
-		return s.Run(args, r.running, log)
+		err = s.Run(args, r.running, log)
+		if loglevel.IsChild() && !r.running.DryRun {
+			daemon.TellAgent(err)
+		}
+		return err
 	}
 }
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"net/url"
 	"regexp"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"ostor/daemon"
+	"ostor/internal/base/stall"
 	"ostor/internal/fault"
 	"ostor/internal/text/parse"
 )
@@ -24,23 +26,23 @@ var textKinds = map[string]textKind{
 	"local-dir":          {parse.Path, "/var/lib/ostor/local", false},
 	"run-dir":            {parse.Path, "/run/ostor", false},
 	"cluster-key":        {parse.Path, "/etc/ostor/cluster.key", false},
-	"backup-dir":         {parse.Path, "/backup/ostor", false},
-	"backup-key-file":    {parse.Path, "/etc/ostor/backup.key", false},
+	"backup-dir":         {sidePath, "/backup/ostor", false},
+	"backup-key-file":    {sidePath, "/etc/ostor/backup.key", false},
 	"backup-rate":        {rate, "50MiB", false},
 	"root-user-file":     {parse.Path, "/etc/ostor/root-user", false},
 	"root-password-file": {parse.Path, "/etc/ostor/root-password", false},
-	"metrics-token":      {parse.Path, "/etc/ostor/metrics-token", false},
-	"kms-token":          {parse.Path, "/etc/ostor/vault-token", false},
-	"oidc-token":         {parse.Path, "/etc/ostor/oidc-token", false},
-	"oidc-ca":            {parse.Path, "/etc/ostor/oidc-ca.pem", false},
-	"sign-on":            {parse.Path, "/etc/ostor/sign-on.yaml", true},
+	"metrics-token":      {sidePath, "/etc/ostor/metrics-token", false},
+	"kms-token":          {sidePath, "/etc/ostor/vault-token", false},
+	"oidc-token":         {sidePath, "/etc/ostor/oidc-token", false},
+	"oidc-ca":            {sidePath, "/etc/ostor/oidc-ca.pem", false},
+	"sign-on":            {sidePath, "/etc/ostor/sign-on.yaml", true},
 	"tls-cert":           {parse.Path, "/etc/ostor/cert.pem", false},
 	"tls-key":            {parse.Path, "/etc/ostor/key.pem", false},
 	"tls-ca":             {parse.Path, "/etc/ostor/ca.pem", false},
 	"https-cert":         {parse.Path, "/etc/ostor/cert.pem", false},
 	"https-key":          {parse.Path, "/etc/ostor/key.pem", false},
-	"kms":                {parse.Path, "https://vault:8200/v1/transit", true},
-	"access-log":         {parse.Path, "/var/log/ostor/access.log", true},
+	"kms":                {sidePath, "https://vault:8200/v1/transit", true},
+	"access-log":         {sidePath, "/var/log/ostor/access.log", true},
 	"listen":             {address, "127.0.0.1:9000", false},
 	"metrics":            {address, "127.0.0.1:9100", true},
 	"console":            {address, "127.0.0.1:9001", true},
@@ -86,6 +88,15 @@ func (l *loader) text(name string, v value) (string, error) {
 
 func isOn(text string) bool {
 	return slices.Contains([]string{"true", "yes", "on", "1"}, strings.ToLower(parse.Trim(text)))
+}
+
+// sidePath reads a path that serving does not need, so its file system may hang.
+func sidePath(text string) (string, error) {
+	path, err := stall.Call(text, func() (string, error) { return parse.Path(text) })
+	if errors.Is(err, stall.ErrNoAnswer) {
+		return parse.CleanPath(text)
+	}
+	return path, err
 }
 
 // address reads where a server listens. Only the attempt shows whether it can listen there.

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ostor/fsbackend"
+	"ostor/internal/base/stall"
 	"ostor/internal/fault"
 )
 
@@ -66,13 +67,15 @@ func (d Dir) write(name string, data []byte) error {
 }
 
 func fill(f *os.File, data []byte) error {
-	_, err := f.Write(data)
-	if err == nil {
-		err = fsbackend.InheritOwner(f.Name())
-	}
-	if err == nil {
-		err = f.Sync()
-	}
+	err := stall.WithFile(f, func() error {
+		if _, err := f.Write(data); err != nil {
+			return err
+		}
+		if err := fsbackend.InheritOwner(f.Name()); err != nil {
+			return err
+		}
+		return f.Sync()
+	})
 	return errors.Join(err, f.Close())
 }
 
@@ -104,7 +107,11 @@ func (d Dir) ReadAt(ctx context.Context, name string, p []byte, offset int64) er
 		return d.explain(err)
 	}
 	defer f.Close()
-	if _, err = f.ReadAt(p, offset); errors.Is(err, io.EOF) || errors.Is(err, syscall.EIO) {
+	err = stall.WithFile(f, func() error {
+		_, err := f.ReadAt(p, offset)
+		return err
+	})
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.EIO) {
 		return fault.Wrap(fault.Corrupt, err, "%s is too short or unreadable", f.Name())
 	}
 	return d.explain(err)

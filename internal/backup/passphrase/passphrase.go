@@ -3,6 +3,7 @@
 package passphrase
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/hex"
@@ -20,6 +21,7 @@ import (
 	"ostor/daemon"
 	"ostor/internal/backup/backend"
 	"ostor/internal/backup/repository"
+	"ostor/internal/base/stall"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
 	"ostor/internal/text/escape"
@@ -60,6 +62,12 @@ func Of(c daemon.Config) (none Key, err error) {
 		return none, fault.New(fault.Invalid, "%s is empty: give it the passphrase, or leave it out", source)
 	}
 	return examine(b, source, c), nil
+}
+
+// OfServer is Of for a server, which must not wait for a file system that hangs. It returns
+// stall.ErrNoAnswer then.
+func OfServer(c daemon.Config) (Key, error) {
+	return stall.Call(cmp.Or(c.BackupKeyFile, "backup-passphrase"), func() (Key, error) { return Of(c) })
 }
 
 // passphraseIn gives the same result however an editor or a keyboard has written a text. It must

@@ -39,6 +39,7 @@ import (
 	"ostor/internal/backup/passphrase"
 	"ostor/internal/backup/repository"
 	"ostor/internal/base/pause"
+	"ostor/internal/base/stall"
 	"ostor/internal/base/worker"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
@@ -67,8 +68,10 @@ func Check(c daemon.Config, storeDir string) error {
 		return cli.Usage(fault.New(fault.Invalid, "--backup-dir %s is in the ostor directory: use another file "+
 			"system, so that an accident does not take both", c.BackupDir))
 	}
-	_, err := passphrase.Of(c)
-	return cli.Usage(err)
+	if _, err := passphrase.OfServer(c); !errors.Is(err, stall.ErrNoAnswer) { // otherwise each backup tries again
+		return cli.Usage(err)
+	}
+	return nil
 }
 
 // Start starts the jobs, if the settings ask for them. A host that only repairs is checked once.
@@ -188,7 +191,7 @@ func (s *schedule) prepare(ctx context.Context) error {
 		return nil
 	}
 	b, c := &s.backup, s.backup.Env.Config
-	key, err := passphrase.Of(c)
+	key, err := passphrase.OfServer(c)
 	if err != nil {
 		return err
 	}

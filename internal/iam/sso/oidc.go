@@ -18,6 +18,7 @@ import (
 
 	"ostor/gateway/webidentity"
 	"ostor/internal/base/outbound"
+	"ostor/internal/base/stall"
 	"ostor/internal/iam/claims"
 	"ostor/internal/text/parse"
 )
@@ -192,7 +193,7 @@ func (c *Config) secret() (string, error) {
 	if c.SecretFile == "" {
 		return "", nil
 	}
-	secret, err := parse.SecretFile(c.SecretFile)
+	secret, err := stall.Call(c.SecretFile, func() (string, error) { return parse.SecretFile(c.SecretFile) })
 	if err != nil {
 		return "", fmt.Errorf("client-secret-file: %w", err)
 	}
@@ -204,7 +205,7 @@ func (c *Config) secret() (string, error) {
 func (c *Config) client() (*http.Client, error) {
 	t := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
 	if c.CAFile != "" {
-		pem, err := parse.PEMFile(c.CAFile)
+		pem, err := stall.Call(c.CAFile, func() ([]byte, error) { return parse.PEMFile(c.CAFile) })
 		if err != nil {
 			return nil, fmt.Errorf("ca-file: %w", err)
 		}

@@ -12,9 +12,18 @@ import (
 // is the Line in the text, with ~/ for the home directory. If something has exactly the name in the
 // text, the text stays as it is: a store or a key may be there.
 func Path(text string) (string, error) {
+	clean, err := CleanPath(text)
+	if err == nil && clean == text { // so a file system that hangs does not matter
+		return text, nil
+	}
 	if _, err := os.Lstat(text); err == nil {
 		return text, nil
 	}
+	return clean, err
+}
+
+// CleanPath is Path without a look at the file system.
+func CleanPath(text string) (string, error) {
 	below, inHome := strings.CutPrefix(Line(text), "~/")
 	if !inHome {
 		return below, nil

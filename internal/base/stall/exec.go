@@ -1,0 +1,101 @@
+package stall
+
+import (
+	"maps"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// A child process gets copies of all descriptors, and closes them when it begins its program. On
+// NFS and FUSE, each close waits for the file system. So one open file that hangs would keep a
+// process from starting any other.
+
+// openFile is a file during WithFile.
+type openFile struct {
+	f       *os.File
+	done    chan struct{}
+	evicted atomic.Bool
+}
+
+var open = map[*openFile]bool{} // guarded by mu
+
+// WithFile calls a function that reads or writes an open file, and waits for any time. It returns
+// ErrNoAnswer if BeforeExec has taken the file away meanwhile. The caller closes f in any case.
+func WithFile(f *os.File, use func() error) error {
+	o := &openFile{f: f, done: make(chan struct{})}
+	mu.Lock()
+	open[o] = true
+	mu.Unlock()
+	err := use()
+	mu.Lock()
+	delete(open, o)
+	mu.Unlock()
+	if close(o.done); o.evicted.Load() {
+		return noAnswer(f.Name())
+	}
+	return err
+}
+
+// BeforeExec waits a while for the running calls of WithFile, and takes their files away from those
+// that do not end. Call it before the start of a child process.
+func BeforeExec() {
+	mu.Lock()
+	files := slices.Collect(maps.Keys(open))
+	mu.Unlock()
+	patience := ticks
+	for _, o := range files {
+		for ended := o.evicted.Load(); !ended; {
+			if patience == 0 {
+				o.evict()
+				break
+			}
+			select {
+			case <-o.done:
+				ended = true
+			case <-time.After(tick):
+				patience--
+			}
+		}
+	}
+}
+
+// evict lets the descriptor refer to /dev/null. The kernel does that first, and then waits for the
+// close of the file. The descriptor loses FD_CLOEXEC at the same moment.
+func (o *openFile) evict() {
+	conn, err := o.f.SyscallConn()
+	if err != nil {
+		return
+	}
+	null, err := os.Open(os.DevNull)
+	if err != nil {
+		return
+	}
+	o.evicted.Store(true)
+	replaced := make(chan struct{})
+	var number atomic.Int64
+	number.Store(-1)
+	go func() {
+		defer close(replaced)
+		defer null.Close()
+		_ = conn.Control(func(fd uintptr) { // it fails if the file is closed already
+			number.Store(int64(fd))
+			_ = unix.Dup2(int(null.Fd()), int(fd))
+		})
+	}()
+	for {
+		select {
+		case <-replaced:
+			return
+		case <-time.After(time.Millisecond):
+		}
+		if fd := number.Load(); fd >= 0 {
+			if flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err != nil || flags&unix.FD_CLOEXEC == 0 {
+				return
+			}
+		}
+	}
+}

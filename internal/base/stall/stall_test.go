@@ -1,0 +1,63 @@
+package stall
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestOneCallHangsForEachPath(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		back, calls := make(chan struct{}), 0
+		read := func() (int, error) {
+			calls++
+			<-back
+			return 7, nil
+		}
+		began, first := time.Now(), Begin("/nas/key", read)
+		if _, err := first.Wait(); !errors.Is(err, ErrNoAnswer) {
+			t.Errorf("the first call returns %v", err)
+		}
+		if _, err := Call("/nas/key", read); !errors.Is(err, ErrNoAnswer) || time.Since(began) != 2*time.Second {
+			t.Errorf("the second call returns %v after %v", err, time.Since(began))
+		}
+		mistake := errors.New("a mistake")
+		if err := Do("/etc/key", func() error { return mistake }); !errors.Is(err, mistake) {
+			t.Errorf("another path returns %v", err)
+		}
+		close(back)
+		if n, err := first.Result(); n != 7 || err != nil || calls != 1 {
+			t.Errorf("the late result is %d, %v after %d calls", n, err, calls)
+		}
+		if n, err := Call("/nas/key", read); n != 7 || err != nil {
+			t.Errorf("when the file system is back: %d, %v", n, err)
+		}
+	})
+}
+
+func TestChildGetsNoFileThatHangs(t *testing.T) {
+	f, err := os.Create(filepath.Join(t.TempDir(), "pack"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	synctest.Test(t, func(t *testing.T) {
+		for _, lasts := range []time.Duration{time.Second, time.Hour} {
+			result := make(chan error)
+			go func() { result <- WithFile(f, func() error { time.Sleep(lasts); return nil }) }()
+			synctest.Wait()
+			BeforeExec()
+			info, err := f.Stat()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err, hangs := <-result, lasts == time.Hour; info.Mode().IsRegular() == hangs ||
+				errors.Is(err, ErrNoAnswer) != hangs {
+				t.Errorf("a call of %v returns %v, and its descriptor has the mode %v", lasts, err, info.Mode())
+			}
+		}
+	})
+}
