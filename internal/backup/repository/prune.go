@@ -38,7 +38,7 @@ import (
 //
 //  8. What a running restore or verification has pinned stays (pin.go).
 //
-//  9. No pack goes unless the backend still has this repository after the packs were listed.
+//  9. Only files go that were listed before the headers were (Refresh).
 //
 //     Why: no snapshot of this repository needs the packs of a disk that was mounted meanwhile.
 
@@ -104,9 +104,6 @@ func (w *Writer) Prune(ctx context.Context, limit time.Time) (removed int, err e
 		return removed, err
 	}
 	if err := m.complete(); err != nil {
-		return removed, err
-	}
-	if _, err := repo.listHeaders(ctx); err != nil {
 		return removed, err
 	}
 	pins, err := repo.readPins(ctx)
