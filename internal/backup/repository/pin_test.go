@@ -124,10 +124,9 @@ func TestPinKeepsOnlyWhatItsReaderNeeds(t *testing.T) {
 
 func TestPinLastsAsLongAsItsReader(t *testing.T) {
 	s := newSite(t)
+	s.history(1) // outside of the bubble, because all tests share the compressor
+	repo := s.open()
 	synctest.Test(t, func(t *testing.T) {
-		s.T = t
-		s.history(1)
-		repo := s.open()
 		pin := must(repo.Pin(t.Context(), SnapshotName{}))
 		time.Sleep(time.Hour)
 		synctest.Wait()
