@@ -50,18 +50,19 @@ func (r *run) refill(ctx context.Context, n nameOf, sought cluster.Sought) {
 	if repair.Failure = err; err != nil {
 		return
 	}
-	if _, known := saved.CRC32C(); !known {
+	source, _ := cluster.VerifiedOf(saved)
+	if source == nil {
 		repair.Failure = fault.New(fault.NotFound, "a backup of 0.3.0 has it without checksums: use ostor restore")
 		return
 	}
 	repair.Bytes = sought.Size
 	log.Begin(ctx, all)
-	repair.Failure = r.recreate(ctx, n, saved)
+	repair.Failure = r.recreate(ctx, n, source)
 }
 
 // recreate keeps the id of the object, so that no name changes. But the id is taken if the object
 // was deleted before its name was restored, and clones still have some of its blocks.
-func (r *run) recreate(ctx context.Context, n nameOf, saved cluster.SavedObject) error {
+func (r *run) recreate(ctx context.Context, n nameOf, saved cluster.VerifiedObject) error {
 	create := func(id cluster.ObjectID) error {
 		body := &savedReader{ctx: ctx, saved: saved, size: n.size}
 		_, err := r.objects[n.link.Server].CreateObject(ctx, id, n.size, body)
@@ -84,7 +85,7 @@ func (r *run) recreate(ctx context.Context, n nameOf, saved cluster.SavedObject)
 // savedReader is an io.Reader.
 type savedReader struct {
 	ctx      context.Context
-	saved    cluster.SavedObject
+	saved    cluster.VerifiedObject
 	at, size int64
 }
 

@@ -181,14 +181,14 @@ func (c *copies) fetch(ctx context.Context, s *share, k *chunk, anywhere bool) e
 	}
 	from, n := k.partOf(s)
 	offset := k.offset + int64(from) - s.offset
-	sum, known := s.saved.CRC32C()
+	source, sum := cluster.VerifiedOf(s.saved)
 	// Where the copy has the whole chunk, the checksum of the chunk decides.
-	vouches := known && sum == s.CRC32C && (n < len(k.guess) || k.hollow)
+	vouches := source != nil && sum == s.CRC32C && (n < len(k.guess) || k.hollow)
 	var err error
 	if vouches {
 		var part verified.Bytes
 		for done := 0; done < n && err == nil; done += part.Len() {
-			part, err = s.saved.Load(ctx, offset+int64(done), n-done)
+			part, err = source.Load(ctx, offset+int64(done), n-done)
 			copy(k.guess[from+done:], part.Data())
 			k.patch.Put(k.at+from+done, part)
 		}

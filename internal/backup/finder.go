@@ -76,6 +76,7 @@ func (f *Finder) Find(ctx context.Context, s cluster.Sought) (cluster.SavedObjec
 			return &savedObject{*o, f, v.repo}, nil
 		}
 	}
+	s.Anywhere = s.Anywhere || s.Renamed //nolint:staticcheck // this keeps the old field working
 	var last *view
 	for listings, since := 1, s.Since; ; listings, since = listings+1, time.Now() {
 		v, err := f.viewAfter(ctx, since)

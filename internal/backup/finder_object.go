@@ -9,7 +9,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// savedObject implements cluster.SavedObject.
+// savedObject implements cluster.SavedObject and cluster.VerifiedObject.
 type savedObject struct {
 	object
 	finder *Finder

@@ -299,7 +299,7 @@ func TestSearchOfManyObjects(t *testing.T) {
 		for _, i := range []int{0, 8*sectionEntries - 1, 8 * sectionEntries, 8*sectionEntries + 7, objects - 1} {
 			_, want := benchItem(i)
 			saved, err := f.Find(t.Context(), copyOf(i, time.Now().Add(-time.Hour)))
-			if err != nil || !bytes.Equal(must(saved.Load(t.Context(), 0, len(want))).Data(), want) {
+			if err != nil || !bytes.Equal(must(saved.(cluster.VerifiedObject).Load(t.Context(), 0, len(want))).Data(), want) {
 				t.Errorf("room for %d: object %d: %v", room, i, err)
 			}
 		}

@@ -26,6 +26,8 @@ type Sought struct {
 	// Anywhere says that the search goes on under other names and in older snapshots, which takes
 	// longer.
 	Anywhere bool
+	// Deprecated: Renamed means the same as Anywhere.
+	Renamed bool
 	// Written is when the object server got the bytes. For a clone it is the time of its origin.
 	Written time.Time
 	// Since is when the damage was found. No later backup can have read the object.
@@ -37,11 +39,23 @@ type Sought struct {
 type SavedObject interface {
 	// CRC32C returns the checksum of all bytes. A backup of 0.3.0 does not know it.
 	CRC32C() (sum uint32, known bool)
-	// Load returns 1 to n bytes from an offset on, verified by the checksums that CRC32C joins. It
-	// fails if these are not known.
-	Load(ctx context.Context, offset int64, n int) (verified.Bytes, error)
 	// ReadAt fills p, for callers that have a checksum of their own.
 	ReadAt(ctx context.Context, p []byte, offset int64) error
+}
+
+// VerifiedObject is a SavedObject that verifies its own bytes.
+type VerifiedObject interface {
+	// Load returns 1 to n bytes from an offset on, verified by the checksums that CRC32C joins.
+	Load(ctx context.Context, offset int64, n int) (verified.Bytes, error)
+}
+
+// VerifiedOf returns a saved object with its checksum. It returns nil if the backup knows none.
+func VerifiedOf(saved SavedObject) (_ VerifiedObject, sum uint32) {
+	sum, known := saved.CRC32C()
+	if v, ok := saved.(VerifiedObject); ok && known {
+		return v, sum
+	}
+	return nil, 0
 }
 
 // Content says which bytes an object has, in a way that copies and restores keep. The zero value
