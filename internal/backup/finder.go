@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -115,12 +114,7 @@ func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) 
 	if f.failed.After(since) {
 		return nil, f.failure
 	}
-	wasOpen := f.repo != nil
 	v, err := f.newView(ctx)
-	if errors.Is(err, errNoSnapshot) && wasOpen { // another repository may have replaced it
-		f.repo = nil
-		v, err = f.newView(ctx)
-	}
 	if err != nil && ctx.Err() == nil {
 		if f.failure, f.failed = err, time.Now(); fault.KindOf(err) == fault.Denied {
 			f.failed = f.failed.Add(keepRefusal)
@@ -134,10 +128,14 @@ func (f *Finder) viewAfter(ctx context.Context, since time.Time) (*view, error) 
 	return v, err
 }
 
-// errNoSnapshot can pass like the lack of a repository: an empty directory may be a mount point.
-var errNoSnapshot = fault.New(fault.Unavailable, "has no intact snapshot")
-
 func (f *Finder) newView(ctx context.Context) (v *view, err error) {
+	if f.repo != nil {
+		if err := f.repo.CheckHeaders(ctx); errors.Is(err, repository.ErrGone) {
+			f.repo = nil
+		} else if err != nil {
+			return nil, err
+		}
+	}
 	if f.repo == nil {
 		if f.repo, err = f.open(ctx); err != nil {
 			return nil, err
@@ -155,7 +153,7 @@ func (f *Finder) newView(ctx context.Context) (v *view, err error) {
 		return nil, err
 	}
 	if v.newest == nil {
-		return nil, fmt.Errorf("%s %w", f.repo, errNoSnapshot)
+		return nil, fault.New(fault.Unavailable, "%s has no intact snapshot", f.repo)
 	}
 	return v, nil
 }
@@ -166,7 +164,7 @@ func (f *Finder) open(ctx context.Context) (*repository.Repository, error) {
 		return nil, err
 	}
 	repo, _, err := key.Open(ctx, f.backend, repository.OpenSparse, func(string) {}) // each backup warns of a flaw
-	if errors.Is(err, repository.ErrNone) {
+	if errors.Is(err, repository.ErrNone) { // the directory may be a mount point
 		return nil, fault.New(fault.Unavailable, "%v", err)
 	}
 	if err != nil {

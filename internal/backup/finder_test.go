@@ -349,6 +349,36 @@ func TestAbsenceIsNotFinal(t *testing.T) {
 	finds("when the repository is back", fault.KindOf(nil))
 }
 
+// TestFindInAJoinedRepository: the files that return are sealed with another key.
+func TestFindInAJoinedRepository(t *testing.T) {
+	t.Parallel()
+	s, data := repairing(t), noise(1, 9000)
+	s.Passphrase, s.Env.Config.BackupKeyFile = "a long passphrase", filepath.Join(t.TempDir(), "key")
+	must(0, os.WriteFile(s.Env.Config.BackupKeyFile, []byte(s.Passphrase), 0o600))
+	etag := strings.Trim(s.do("PUT bucket/a", data), `"`)
+	s.backup()
+	s.do("DELETE bucket/a", "")
+	dir := s.Backend.String()
+	must(0, os.Rename(dir, dir+".away"))
+	must(0, os.Mkdir(dir, 0o700))
+	s.repo, s.NewRepository = nil, true
+	s.backup()
+	finder, id := NewFinder(s.Env), cluster.NewObjectID()
+	find := func() error {
+		_, err := finder.Find(t.Context(), cluster.Sought{ID: id, Anywhere: true, Since: time.Now(),
+			ObjectInfo: cluster.ObjectInfo{Size: 9000, CRC32C: checksum.CRC32C([]byte(data))},
+			Names:      []cluster.ObjectName{{Content: cluster.Content{ETag: etag}}}})
+		return err
+	}
+	if err := find(); !errors.Is(err, fault.NotFound) {
+		t.Fatalf("the new repository gives %v", err)
+	}
+	must(0, os.CopyFS(dir, os.DirFS(dir+".away")))
+	if err := find(); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestChecksumAloneFindsNothing: all bytes that end with their own checksum have the same one.
 func TestChecksumAloneFindsNothing(t *testing.T) {
 	t.Parallel()

@@ -114,12 +114,15 @@ func (v *volume) createBucket(ctx context.Context, b *cluster.Bucket) error {
 	return err
 }
 
-func (v *volume) getBucket(ctx context.Context, name string) (cluster.Bucket, error) {
-	server, err := v.NameServerOfBucket(name)
-	if err != nil {
-		return cluster.Bucket{}, err
-	}
-	return server.GetBucket(ctx, name)
+func (v *volume) getBucket(ctx context.Context, name string) (b cluster.Bucket, err error) {
+	err = v.patiently(ctx, func() error {
+		server, err := v.NameServerOfBucket(name)
+		if err == nil {
+			b, err = server.GetBucket(ctx, name)
+		}
+		return err
+	})
+	return b, err
 }
 
 // passes reports whether an error of a service may end by itself.

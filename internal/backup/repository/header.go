@@ -186,6 +186,12 @@ func (r *Repository) findHeaders(ctx context.Context) (headers []header, err err
 	return headers, nil
 }
 
+// CheckHeaders returns ErrGone if another repository has replaced or joined this one.
+func (r *Repository) CheckHeaders(ctx context.Context) error {
+	_, err := r.listHeaders(ctx)
+	return err
+}
+
 // listHeaders returns ErrGone unless the backend still has the repository that was opened, and no
 // other. A disk can be unmounted or swapped while a backup runs. Its new snapshot would then refer
 // to packs that are not there.
