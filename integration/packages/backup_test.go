@@ -92,6 +92,21 @@ func TestServiceMakesItsBackups(t *testing.T) {
 	m.awaitBackup()
 }
 
+// TestStartWhileTheBackupsHang mounts a FUSE file system that never answers. systemd itself would
+// wait for it if a unit named its path.
+func TestStartWhileTheBackupsHang(t *testing.T) {
+	begin(t)
+	m := newMachine(t, built(t, debFile))
+	u := m.firstObject(installDeb(t)...)
+	m.add(settings, "backup-dir: /backup/ostor", "backup-every: 2s")
+	m.add("/hang", "exec 9<>/dev/fuse",
+		"mount -icn -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0,allow_other hang /backup", "sleep infinity")
+	m.run("mkdir -p /backup", "test -e /dev/fuse || mknod /dev/fuse c 10 229", "systemd-run --unit hang sh -e /hang",
+		"until grep -q ' /backup ' /proc/mounts; do sleep 0.1; done", "! timeout 1 ls /backup", "systemctl restart ostor")
+	u.check("first", "one")
+	m.run("systemctl stop ostor", "systemctl stop hang")
+}
+
 // awaitBackup waits for a whole-store backup that begins after the call.
 func (m *machine) awaitBackup() {
 	m.Helper()
