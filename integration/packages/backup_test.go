@@ -102,7 +102,8 @@ func TestStartWhileTheBackupsHang(t *testing.T) {
 	m.add("/hang", "exec 9<>/dev/fuse",
 		"mount -icn -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0,allow_other hang /backup", "sleep infinity")
 	m.run("mkdir -p /backup", "test -e /dev/fuse || mknod /dev/fuse c 10 229", "systemd-run --unit hang sh -e /hang",
-		"until grep -q ' /backup ' /proc/mounts; do sleep 0.1; done", "! timeout 1 ls /backup", "systemctl restart ostor")
+		"until grep -q ' /backup ' /proc/mounts; do sleep 0.1; done", "! timeout 1 ls /backup")
+	m.run("systemctl restart ostor")
 	u.check("first", "one")
 	m.run("systemctl stop ostor", "systemctl stop hang")
 }

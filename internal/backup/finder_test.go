@@ -299,8 +299,12 @@ func TestSearchOfManyObjects(t *testing.T) {
 		for _, i := range []int{0, 8*sectionEntries - 1, 8 * sectionEntries, 8*sectionEntries + 7, objects - 1} {
 			_, want := benchItem(i)
 			saved, err := f.Find(t.Context(), copyOf(i, time.Now().Add(-time.Hour)))
-			if err != nil || !bytes.Equal(must(saved.(cluster.VerifiedObject).Load(t.Context(), 0, len(want))).Data(), want) {
-				t.Errorf("room for %d: object %d: %v", room, i, err)
+			if err != nil {
+				t.Fatalf("room for %d: object %d: %v", room, i, err)
+			}
+			got := must(saved.(cluster.VerifiedObject).Load(t.Context(), 0, len(want)))
+			if !bytes.Equal(got.Data(), want) {
+				t.Errorf("room for %d: object %d has other bytes", room, i)
 			}
 		}
 		var reads int64
