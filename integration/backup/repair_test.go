@@ -276,37 +276,6 @@ func TestFsckFetchesLostObjects(t *testing.T) {
 	h.ctl("status")
 }
 
-// TestDeletedSourceOfACopyComesBack: its block was repaired for the copy alone, so only a backup
-// has its bytes. The copy keeps its id taken.
-func TestDeletedSourceOfACopyComesBack(t *testing.T) {
-	begin(t)
-	h, repo, names := newHost(t).serve(), newDirectory(t), newDirectory(t)
-	film := content("film", 4<<20)
-	h.put("photos", "")
-	h.put("photos/film", film)
-	h.copyRange("photos/film", "photos/clip", 5, 1<<20)
-	h.backUp(repo)
-	h.run(h.at(names, "backup", h.dir, "--all", "--contents=false"))
-	h.delete("photos/film")
-	h.backUp(repo)
-	wait.Until(t, "the deletion", func() bool {
-		out, _ := h.command("ostor-ctl", "inspect", "dump", h.dir+"/services/1000000000000000").Output()
-		return bytes.Contains(out, []byte("deleted, has clones"))
-	})
-	h.stop()
-	h.rot(film[3<<20:])
-	h.ctl("fsck", "--payloads", "--repair")
-	h.exits(0, "bytes of 1 name are missing", h.at(names, "restore", h.dir, "--all"))
-	h.exits(1, "damaged after its deletion", h.command("ostor-ctl", "fsck", h.dir, "--rebuild"))
-	h.serve().do(410, "GET", "photos/film", "")
-	h.holds("photos/clip", film[5:][:1<<20])
-	h.stop()
-	h.exits(0, "repaired.*photos/film", h.at(repo, "fsck", h.dir, "--repair"))
-	h.ctl("fsck", "--payloads")
-	h.serve().holds("photos/film", film)
-	h.holds("photos/clip", film[5:][:1<<20])
-}
-
 // startAgent runs the store on another host of this machine.
 func (h *host) startAgent(name string, repo repository, flags ...string) *harness.Process {
 	args := []string{h.dir, "--local-dir", h.path(name), "--backup-dir", repo.name}

@@ -17,6 +17,7 @@ var pages = []string{"cluster", "configuration", "file-systems", "monitoring", "
 // notRun has the commands and sections that no test in this folder can run, with the reason.
 var notRun = map[string]string{
 	"ceph fs set NAME session_timeout 30": "needs CephFS: integration/clusterfs/ceph.sh runs it there",
+	"From 0.4.0":                          "needs a harmed object: backup.TestManualFindsWhat040HasHarmed runs it",
 	"Live view":                           "needs clients at work: e2e.TestMonitoring runs it",
 	"Prometheus":                          "needs Prometheus: e2e.TestMonitoring runs it",
 }
