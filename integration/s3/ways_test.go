@@ -71,8 +71,10 @@ func (w way) sign(s *site, a ask, who *account.User, at time.Time) *http.Request
 	return req
 }
 
-// signV2 signs with version 2. In the queries of the samples, everything but list-type, id and
-// events is a sub-resource.
+// unsignedV2 has the parameters of the samples that are no sub-resources.
+var unsignedV2 = []string{"", "list-type", "id", "events", "annotationName"}
+
+// signV2 signs with version 2.
 func (w way) signV2(req *http.Request, who *account.User, at time.Time) {
 	date := at.UTC().Format(http.TimeFormat)
 	if w.presigned {
@@ -96,7 +98,7 @@ func (w way) signV2(req *http.Request, who *account.User, at time.Time) {
 	text += path[strings.IndexByte(path, '/'):]
 	var subs []string
 	for part := range strings.SplitSeq(req.URL.RawQuery, "&") {
-		if name, _, _ := strings.Cut(part, "="); !slices.Contains([]string{"", "list-type", "id", "events"}, name) {
+		if name, _, _ := strings.Cut(part, "="); !slices.Contains(unsignedV2, name) {
 			subs = append(subs, part)
 		}
 	}
