@@ -202,7 +202,7 @@ func newerPages(b []byte) {
 func newerHeader(b []byte) {
 	sys, _ := pools.DecodeSystem(b[:pools.SystemBytes])
 	h := b[sys.Geometry.HeaderOffset(sys.File.Pool, 0):][:64]
-	h[2]++
+	h[2] = 3 // 2 is of hollow blocks
 	file := binary.LittleEndian.AppendUint64(nil, uint64(sys.Service))
 	file = binary.LittleEndian.AppendUint32(file, sys.File.Number)
 	binary.LittleEndian.PutUint32(h[60:], checksum.Update(checksum.CRC32C(h[:60]), file))
