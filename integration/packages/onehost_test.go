@@ -53,7 +53,9 @@ func TestDeb(t *testing.T) {
 	for _, want := range []string{"Uid:\t791\t", "CapBnd:\t0000000000000000", "NoNewPrivs:\t1", "Seccomp:\t2"} {
 		contains(t, m.run("cat "+process+"/status"), want)
 	}
-	contains(t, m.run("findmnt --tab-file "+process+"/mountinfo --noheadings --output VFS-OPTIONS /"), "ro,")
+	for _, dir := range []string{"/usr", "/etc", "/var", "/run", "/opt"} {
+		contains(t, m.run("findmnt --tab-file "+process+"/mountinfo --noheadings --output VFS-OPTIONS "+dir), "ro,")
+	}
 
 	m.kill("ostor", "KILL")
 	u.check("first", "one")

@@ -164,7 +164,8 @@ func (f *Finder) open(ctx context.Context) (*repository.Repository, error) {
 		return nil, err
 	}
 	repo, _, err := key.Open(ctx, f.backend, repository.OpenSparse, func(string) {}) // each backup warns of a flaw
-	if errors.Is(err, repository.ErrNone) { // the directory may be a mount point
+	if errors.Is(err, repository.ErrNone) {
+		// This can pass, because the directory may be a mount point.
 		return nil, fault.New(fault.Unavailable, "%v", err)
 	}
 	if err != nil {
