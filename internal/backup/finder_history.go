@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"ostor/internal/backup/repository"
 	"ostor/internal/cluster"
@@ -25,7 +26,8 @@ type searchedHistory struct {
 
 	mu sync.Mutex
 	// absent says for an object how many snapshots were known when all of them lacked it.
-	absent map[searchKey]int
+	absent      map[searchKey]int
+	pausedUntil time.Time // for objects that are newer than the backups
 }
 
 // knownSnapshot has the runs of the volumes of a snapshot.
@@ -40,7 +42,12 @@ type searchKey struct {
 	content cluster.Content
 }
 
-const maxAbsent = 8192
+const (
+	maxAbsent = 8192
+	// The pause after a new object was sought in vain is restShare times as long as that search.
+	restShare = 10
+	leastRest = time.Minute
+)
 
 func newSearchedHistory() *searchedHistory {
 	return &searchedHistory{turn: make(chan struct{}, 1), absent: map[searchKey]int{}}
@@ -49,8 +56,9 @@ func newSearchedHistory() *searchedHistory {
 // anywhere looks in all snapshots. It returns fault.Corrupt if it finds nothing, and some of their
 // names are damaged or gone.
 //
-// The index and the names beyond the sieve are read anew for each object. So they are only for
-// bytes that a backup can have seen.
+// The index and the names beyond the sieve are read anew for each object. An object that is newer
+// than the backups is only there if it was restored and renamed. So such objects take turns, and
+// pause after a search in vain. The object server asks again for those that were left out.
 func (v *view) anywhere(ctx context.Context, s *cluster.Sought) (*object, error) {
 	key := searchKey{object: s.ID}
 	if len(s.Names) > 0 {
@@ -66,7 +74,10 @@ func (v *view) anywhere(ctx context.Context, s *cluster.Sought) (*object, error)
 		return q.found, err
 	}
 	if len(q.rest) > 0 && !v.mayHave(s) {
-		return nil, q.damage
+		if !v.history.claimSearch() {
+			return nil, q.damage
+		}
+		defer func(begun time.Time) { v.history.endSearch(begun, q.found != nil) }(time.Now())
 	}
 	for _, next := range q.rest {
 		if err := q.note(findIn(next, s, -1)); err != nil || q.found != nil {
@@ -92,6 +103,25 @@ func (h *searchedHistory) lacks(key searchKey, snapshots int) {
 		clear(h.absent)
 	}
 	h.absent[key] = snapshots
+}
+
+// claimSearch reports whether all names may be read for an object that is newer than the backups.
+func (h *searchedHistory) claimSearch() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if time.Now().Before(h.pausedUntil) {
+		return false
+	}
+	h.pausedUntil = time.Now().Add(leastRest)
+	return true
+}
+
+func (h *searchedHistory) endSearch(begun time.Time, found bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.pausedUntil = time.Now(); !found {
+		h.pausedUntil = h.pausedUntil.Add(max(leastRest, restShare*time.Since(begun)))
+	}
 }
 
 // historySearch is one call of anywhere.

@@ -280,18 +280,20 @@ func (c *counting) ReadAt(ctx context.Context, name string, p []byte, offset int
 	return c.Backend.ReadAt(ctx, name, p, offset)
 }
 
+// copyOf describes a copy of a benchItem under another name.
+func copyOf(i int, written time.Time) cluster.Sought {
+	it, data := benchItem(i)
+	return cluster.Sought{ID: cluster.NewObjectID(), Anywhere: true, Written: written,
+		ObjectInfo: cluster.ObjectInfo{Size: it.Entry.Size, CRC32C: checksum.CRC32C(data)},
+		Names:      []cluster.ObjectName{{Content: cluster.Content{ETag: it.Entry.ETag}}}}
+}
+
 // TestSearchOfManyObjects seeks copies, of which the index knows nothing, and objects that are new.
 func TestSearchOfManyObjects(t *testing.T) {
 	t.Parallel()
 	const objects = 8*sectionEntries*2 + 100
 	e := &daemon.Env{Config: daemon.Config{BackupDir: t.TempDir()}, FS: must(fsbackend.NewOS(t.TempDir()))}
 	saveObjects(t, e, objects)
-	copyOf := func(i int, written time.Time) cluster.Sought {
-		it, data := benchItem(i)
-		return cluster.Sought{ID: cluster.NewObjectID(), Anywhere: true, Written: written,
-			ObjectInfo: cluster.ObjectInfo{Size: it.Entry.Size, CRC32C: checksum.CRC32C(data)},
-			Names:      []cluster.ObjectName{{Content: cluster.Content{ETag: it.Entry.ETag}}}}
-	}
 	for _, room := range []int{sievePrints, 3 * sectionEntries, 0} {
 		f, be := NewFinder(e).(*Finder), &counting{Backend: backend.Dir(e.Config.BackupDir)}
 		f.sievePrints = room
@@ -319,6 +321,32 @@ func TestSearchOfManyObjects(t *testing.T) {
 			t.Errorf("room for %d: new objects have cost %d more reads", room, more)
 		}
 	}
+}
+
+// TestSearchOfNewObjects: a restore and a rename leave an object without an old time, so it looks
+// like an upload that no backup has.
+func TestSearchOfNewObjects(t *testing.T) {
+	t.Parallel()
+	const objects = 100
+	e := &daemon.Env{Config: daemon.Config{BackupDir: t.TempDir()}, FS: must(fsbackend.NewOS(t.TempDir()))}
+	saveObjects(t, e, objects)
+	f := NewFinder(e).(*Finder)
+	f.sievePrints = 0
+	later := time.Now().Add(time.Hour)
+	upload, restored := copyOf(objects, later), copyOf(7, later)
+	finds := func(what string, s cluster.Sought, want bool) {
+		if _, err := f.Find(t.Context(), s); (err == nil) != want {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	for i := range 3 {
+		finds("a restored object", copyOf(i, later), true)
+	}
+	finds("an upload", upload, false)
+	finds("a restored object in the pause", restored, false)
+	f.history.pausedUntil = time.Now()
+	finds("the upload again, which starts no pause", upload, false)
+	finds("the restored object after the pause", restored, true)
 }
 
 // TestAbsenceIsNotFinal replaces the repository under a Finder that has found nothing.
