@@ -133,22 +133,22 @@ func (c *copies) fill(ctx context.Context, k *chunk) (failure error) {
 	if err := c.list(ctx); err != nil {
 		return err
 	}
+	if c.serves(k) {
+		return nil
+	}
 	for _, anywhere := range []bool{false, true} {
 		for _, s := range c.shares {
-			if c.serves(k) {
-				return nil
-			}
 			if _, n := k.partOf(s); n <= 0 || !anywhere && len(s.Names) == 0 {
 				continue
 			}
 			if err := c.fetch(ctx, s, k, anywhere); err != nil {
 				failure = moreHopeful(failure, err)
-			} else if k.isRight() {
+			} else if k.isRight() || c.serves(k) {
 				return nil
 			}
 		}
 	}
-	if c.serves(k) {
+	if c.serves(k) { // a fetch that has failed may have brought a part
 		return nil
 	}
 	return cmp.Or(c.namesErr, failure, errNotSaved)

@@ -50,7 +50,7 @@ type repairer struct {
 	queue      map[cluster.ObjectID]chan struct{} // closed after the attempt
 	unrepaired map[cluster.ObjectID]unrepaired
 	patches    []*patch // the oldest first
-	news       bool     // an object has failed for the first time, or in another way
+	newFailure bool     // an object has failed for the first time, or in another way
 
 	// Only the job uses these.
 	begun   bool
@@ -173,10 +173,10 @@ func (r *repairer) setRetry() time.Duration {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.news && time.Until(r.retry.at) > max(r.retry.pauses.First, r.retry.least) {
+	if r.newFailure && time.Until(r.retry.at) > max(r.retry.pauses.First, r.retry.least) {
 		r.retry.set(false)
 	}
-	r.news = false
+	r.newFailure = false
 	return r.retry.set(len(ids) > 0)
 }
 
@@ -301,7 +301,7 @@ func (r *repairer) settle(repairs, begun []*Repair) (news []*Repair) {
 			before, known := r.unrepaired[repair.Object]
 			alike := known && isAbsent(before.failure) == isAbsent(repair.Failure)
 			same := before.told && alike
-			r.news = r.news || !alike && (known || len(r.unrepaired) < maxRemembered)
+			r.newFailure = r.newFailure || !alike && (known || len(r.unrepaired) < maxRemembered)
 			repair.Again = !r.remember(repair.Object, repair.Failure, !silent || same) || same
 		} else if delete(r.unrepaired, repair.Object); repair.Err != nil {
 			r.repaired.Add(1)

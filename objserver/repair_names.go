@@ -65,8 +65,9 @@ func NameOf(ctx context.Context, ns cluster.Keys, h cluster.LinkHolder) cluster.
 	}
 	// The holder of a part does not say which version or upload has it.
 	lister, canList := ns.(cluster.NameServer)
-	if !isIn(versionWith(ctx, ns, h, h.Version)) && h.Part > 0 && canList && !inUploads(ctx, lister, h, isIn) {
-		inVersions(ctx, lister, h, isIn)
+	first, parts := versionWith(ctx, ns, h, h.Version)
+	if !isIn(first, parts) && h.Part > 0 && canList && !inUploads(ctx, lister, h, isIn) {
+		inVersions(ctx, lister, h, first.Version, isIn)
 	}
 	return name
 }
@@ -104,11 +105,11 @@ func inUploads(ctx context.Context, ns cluster.NameServer, h cluster.LinkHolder,
 	})
 }
 
-func inVersions(ctx context.Context, ns cluster.NameServer, h cluster.LinkHolder,
+func inVersions(ctx context.Context, ns cluster.NameServer, h cluster.LinkHolder, except cluster.VersionID,
 	isIn func(*cluster.Entry, []cluster.Part) bool) bool {
 	page, _ := ns.ListVersions(ctx, cluster.ListVersionsRequest{Bucket: h.Bucket, Prefix: h.Key, Limit: maxOfKey})
 	return slices.ContainsFunc(page.Entries, func(e cluster.Entry) bool {
-		return e.Key == h.Key && !e.DeleteMarker && isIn(versionWith(ctx, ns, h, e.Version))
+		return e.Key == h.Key && !e.DeleteMarker && e.Version != except && isIn(versionWith(ctx, ns, h, e.Version))
 	})
 }
 

@@ -84,6 +84,9 @@ func (r *repairer) readOn(ctx context.Context, id cluster.ObjectID, offset, leng
 			return err
 		}
 		repaired = r.ask(u.frame.object, failure == nil)
+		if frame == nil {
+			return r.explain(u.error, failure)
+		}
 		data, ok := frame.Range(int(u.skip), int(min(int64(frame.Len())-u.skip, length-u.sent)))
 		if !ok { // a failure about other bytes of the frame does not matter
 			return r.explain(u.error, cmp.Or(failure, errNotSaved))
@@ -138,10 +141,10 @@ type patch struct {
 }
 
 // patch returns the right bytes of a frame, and why some are missing. The caller must not change
-// them. They are nil only with fault.Repairing.
+// them. They are nil if all are missing.
 func (r *repairer) patch(ctx context.Context, frame frameKey) (*verified.Patch, error) {
 	if r.Backups == nil {
-		return verified.NewPatch(0), errNoBackups
+		return nil, errNoBackups
 	}
 	p := r.findPatch(frame)
 	if p == nil {
@@ -201,9 +204,6 @@ func (r *repairer) finish(p *patch) {
 	ctx, cancel := context.WithTimeout(r.s.closing, patchTimeout)
 	defer cancel()
 	data, err := r.fetch(ctx, p.frame)
-	if data == nil {
-		data = verified.NewPatch(0)
-	}
 	if errors.Is(err, errNamesAway) || r.s.closing.Err() != nil { // both pass, so the read may wait
 		err = errRepairing
 	}
