@@ -65,10 +65,8 @@ func TestCipherNames(t *testing.T) {
 	}
 }
 
-// TestLogExpiry reports changes by lifecycle rules twice, because a target for events was away. The
-// access log has each of them once.
-func TestLogExpiry(t *testing.T) {
-	t.Parallel()
+// loggedBucket returns a bucket with access logging. closeLog returns all that was logged.
+func loggedBucket(t *testing.T) (_ *Gateway, _ *cluster.Bucket, closeLog func() string) {
 	s := newSite(t, 1)
 	s.want(200, "", ask{method: "PUT", target: "/logs", header: []string{"X-Amz-Acl: log-delivery-write"}})
 	s.want(200, "", ask{method: "PUT", target: "/box"})
@@ -81,6 +79,21 @@ func TestLogExpiry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return g, b, func() string {
+		g.jobs.logs.Close(t.Context())
+		var log strings.Builder
+		for _, stored := range s.cluster.bytes {
+			log.Write(stored)
+		}
+		return log.String()
+	}
+}
+
+// TestLogExpiry reports changes by lifecycle rules twice, because a target for events was away. The
+// access log has each of them once.
+func TestLogExpiry(t *testing.T) {
+	t.Parallel()
+	g, b, closeLog := loggedBucket(t)
 	for i, kind := range []cluster.ChangeKind{cluster.ChangeExpired, cluster.ChangeExpiredHidden, cluster.ChangeMoved,
 		cluster.ChangeCreated} {
 		c := cluster.Change{ID: cluster.VersionID{Sequence: uint64(i + 1)}, Kind: kind, Key: "old", Time: time.Now(),
@@ -96,16 +109,12 @@ func TestLogExpiry(t *testing.T) {
 		}
 		g.logExpiry(b, &c, &n)
 	}
-	g.jobs.logs.Close(t.Context())
-	var log strings.Builder
-	for _, stored := range s.cluster.bytes {
-		log.Write(stored)
-	}
+	log := closeLog()
 	for _, operation := range []string{"S3.EXPIRE.OBJECT", "S3.CREATE.DELETEMARKER", "S3.TRANSITION_SIA.OBJECT"} {
-		all := strings.Count(log.String(), " - AmazonS3 ")
-		these := strings.Count(log.String(), operation+" old - - - - 77 ")
+		all := strings.Count(log, " - AmazonS3 ")
+		these := strings.Count(log, operation+" old - - - - 77 ")
 		if all != 3 || these != 1 {
-			t.Errorf("the log has %d changes and %d %s:\n%s", all, these, operation, log.String())
+			t.Errorf("the log has %d changes and %d %s:\n%s", all, these, operation, log)
 		}
 	}
 }
@@ -113,17 +122,7 @@ func TestLogExpiry(t *testing.T) {
 // TestExpiryLoggedOnce fails to send the events of an expiry, so the change comes again as it was.
 func TestExpiryLoggedOnce(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 1)
-	s.want(200, "", ask{method: "PUT", target: "/box", header: []string{"X-Amz-Acl: log-delivery-write"}})
-	s.want(200, "", ask{method: "PUT", target: "/box?logging",
-		body: "<BucketLoggingStatus><LoggingEnabled><TargetBucket>box</TargetBucket><TargetPrefix>x/</TargetPrefix>" +
-			"</LoggingEnabled></BucketLoggingStatus>"})
-	g := s.gateway
-	g.jobs.logs.Start()
-	b, err := g.freshBucket(t.Context(), "box")
-	if err != nil {
-		t.Fatal(err)
-	}
+	g, b, closeLog := loggedBucket(t)
 	unreadable := *b
 	unreadable.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrNotification, []byte{0xff})
 	for _, record := range []*cluster.Bucket{&unreadable, b} {
@@ -133,12 +132,7 @@ func TestExpiryLoggedOnce(t *testing.T) {
 			t.Fatalf("got %v", err)
 		}
 	}
-	g.jobs.logs.Close(t.Context())
-	lines := 0
-	for _, stored := range s.cluster.bytes {
-		lines += strings.Count(string(stored), "S3.EXPIRE.OBJECT")
-	}
-	if lines != 1 {
+	if lines := strings.Count(closeLog(), "S3.EXPIRE.OBJECT"); lines != 1 {
 		t.Errorf("the log has the expiry %d times", lines)
 	}
 }

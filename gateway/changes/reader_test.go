@@ -245,22 +245,26 @@ func TestPartly(t *testing.T) {
 	})
 }
 
+// slowReader returns a reader like another one. The handler works for a time on the ETag "1".
+func slowReader(v *volume, like *Reader, works time.Duration) (_ *Reader, calls *int) {
+	o := like.o
+	o.Slow, calls = true, new(int)
+	v.set(false, func(c *cluster.Change) ([]byte, error) {
+		if *calls++; c.ETag == "1" {
+			v.mu.Unlock() // for other calls of Deliver
+			time.Sleep(works)
+			v.mu.Lock()
+		}
+		return nil, nil
+	})
+	return New(o), calls
+}
+
 // TestSlow lets a handler work for an hour on a key. No other reader must get the key meanwhile.
 func TestSlow(t *testing.T) {
 	t.Parallel()
 	run(t, func(t *testing.T, v *volume, other *Reader) {
-		o := other.o
-		o.Slow = true
-		r := New(o)
-		calls := 0
-		v.set(false, func(c *cluster.Change) ([]byte, error) {
-			if calls++; c.ETag == "1" {
-				v.mu.Unlock() // for other calls of Deliver
-				time.Sleep(time.Hour)
-				v.mu.Lock()
-			}
-			return nil, nil
-		})
+		r, calls := slowReader(v, other, time.Hour)
 		v.write(t, "a", "1")
 		r.Add(bucketID, "a")
 		time.Sleep(time.Minute / 2)
@@ -270,8 +274,8 @@ func TestSlow(t *testing.T) {
 		expect(t, "after half an hour", v.take())
 		time.Sleep(time.Hour)
 		expect(t, "later", v.take(), "photos/a 1", "photos/a 2")
-		if calls != 2 {
-			t.Errorf("the handler was called %d times", calls)
+		if *calls != 2 {
+			t.Errorf("the handler was called %d times", *calls)
 		}
 		r.Close(t.Context())
 	})
@@ -288,17 +292,7 @@ func TestNameServerMoves(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, func(t *testing.T, v *volume, other *Reader) {
-				o := other.o
-				o.Slow = true
-				r := New(o)
-				v.set(false, func(c *cluster.Change) ([]byte, error) {
-					if c.ETag == "1" {
-						v.mu.Unlock() // for other calls of Deliver
-						time.Sleep(tc.works)
-						v.mu.Lock()
-					}
-					return nil, nil
-				})
+				r, _ := slowReader(v, other, tc.works)
 				v.write(t, "a", "1")
 				r.Add(bucketID, "a")
 				synctest.Wait()

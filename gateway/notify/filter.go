@@ -39,7 +39,8 @@ func (r *Rule) sharesKeys(o *Rule) bool {
 	return either(strings.HasPrefix, r.Prefix, o.Prefix) && either(strings.HasSuffix, r.Suffix, o.Suffix)
 }
 
-// fitsPattern compares a key with a pattern that has at least one *.
+// fitsPattern compares a key with a pattern that has at least one *. Unlike in a policy, ? is no
+// wildcard.
 func fitsPattern(key, pattern string) bool {
 	parts := strings.Split(pattern, "*")
 	rest, ok := strings.CutPrefix(key, parts[0])
