@@ -113,11 +113,20 @@ func inVersions(ctx context.Context, ns cluster.NameServer, h cluster.LinkHolder
 	})
 }
 
-func (c *copies) names() (all []cluster.ObjectName) {
+// names puts those last that no version or upload was found for, because the log shows the first.
+// The parts of a deleted object keep such a name until they are collected.
+func (c *copies) names() []cluster.ObjectName {
+	var found, others []cluster.ObjectName
 	for _, s := range c.shares {
-		all = append(all, s.Names...)
+		for _, name := range s.Names {
+			if name.Modified.IsZero() {
+				others = append(others, name)
+			} else {
+				found = append(found, name)
+			}
+		}
 	}
-	return all
+	return append(found, others...)
 }
 
 // bucketsTime bounds the search for the names of buckets, of which there can be millions.

@@ -33,6 +33,7 @@ type clinic struct {
 
 	saved    sync.Map // by id: the bytes
 	unnamed  sync.Map
+	current  sync.Map // by key: the entry
 	finding  atomic.Pointer[func(context.Context) error]
 	mu       sync.Mutex
 	outcomes []Repair
@@ -116,7 +117,10 @@ func (c *clinic) FindLinks(_ context.Context, _ cluster.ServiceID, ids []cluster
 	return found, nil
 }
 
-func (c *clinic) Lookup(context.Context, cluster.LookupRequest) (cluster.Entry, error) {
+func (c *clinic) Lookup(_ context.Context, q cluster.LookupRequest) (cluster.Entry, error) {
+	if e, ok := c.current.Load(q.Key); ok {
+		return e.(cluster.Entry), nil
+	}
 	return cluster.Entry{}, nil
 }
 
@@ -250,6 +254,22 @@ func TestRepairOfClones(t *testing.T) {
 		c.saved.Clear()
 		wantBytes(c.T, c.s, id, part)
 		wantBytes(c.T, c.s, clone(c.T, c.s, id, 5, part[5:]), part[5:])
+	})
+}
+
+// TestRepairNamesWhatExists: the parts of a deleted object keep its key until they are collected.
+func TestRepairNamesWhatExists(t *testing.T) {
+	inClinic(t, func(c *clinic) {
+		data := content(1, 200_000)
+		deleted := c.put(data)
+		moved := clone(c.T, c.s, deleted, 0, data)
+		c.current.Store(moved.String(), cluster.Entry{Modified: time.Now(), Content: cluster.Link{Object: moved}})
+		c.flip(deleted, 7)
+		wantBytes(c.T, c.s, moved, data)
+		c.isWhole(1)
+		if names := c.lastOutcome().Names; len(names) != 2 || names[0].Object != moved {
+			c.Errorf("the log has the names %v", names)
+		}
 	})
 }
 
