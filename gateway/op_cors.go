@@ -197,16 +197,27 @@ func (c *call) crossOriginOf(b *cluster.Bucket) error {
 			return nil
 		}
 	}
-	if (c.r.Method == http.MethodGet || c.r.Method == http.MethodHead) &&
-		(c.g.settings.defaultCORS() || attr(b.Attrs, cluster.AttrCORS) != nil) {
-		// A cache must not give this reply, for example of an <img>, to a script that is allowed.
+	if c.mayBeCachedForPages(b) {
 		c.variesByOrigin = true
 		c.w.Header()["Vary"] = varyOrigin
 	}
 	return nil
 }
 
-// varyOrigin is shared by most replies, which saves an allocation.
+// mayBeCachedForPages reports whether a cache could give the reply, for example of an <img>, to a
+// script that is allowed to read it.
+//
+// An <img> cannot sign in a header, so the default leaves such requests out. Vary would be the
+// ninth header of most reads, for which the map grows: that is about 5 % of a small one.
+func (c *call) mayBeCachedForPages(b *cluster.Bucket) bool {
+	if c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
+		return false
+	}
+	return attr(b.Attrs, cluster.AttrCORS) != nil ||
+		c.g.settings.defaultCORS() && !strings.HasPrefix(c.header("Authorization"), "AWS")
+}
+
+// varyOrigin is shared by the replies, which saves an allocation.
 var varyOrigin = []string{"Origin"}
 
 // hideFromPages takes back what crossOrigin has allowed.

@@ -292,10 +292,11 @@ func defaultRuleSteps() []step {
 	return []step{
 		put("/{b}/k", "abc").with("x-amz-acl: public-read").save("e=@ETag"),
 		get("/{b}/k").by(nobody).replyHeader(vary),
-		head("/{b}/k").replyHeader(vary),
-		get("/{b}/k").with("Range: bytes=1-").gives(206).replyHeader(vary),
-		get("/{b}/k").with("If-None-Match: {e}").gives(304).replyHeader(vary),
-		get("/{b}/none").fails(404, "NoSuchKey").replyHeader(vary),
+		head("/{b}/k").by(nobody).replyHeader(vary),
+		get("/{b}/k").by(nobody).with("Range: bytes=1-").gives(206).replyHeader(vary),
+		get("/{b}/k").by(nobody).with("If-None-Match: {e}").gives(304).replyHeader(vary),
+		get("/{b}/none").by(nobody).fails(403, "AccessDenied").replyHeader(vary),
+		get("/{b}/k").replyHeader("Vary:"),
 		get("/{b}/k").with(origin).replyHeader("Access-Control-Allow-Credentials:",
 			"Access-Control-Expose-Headers: ETag, Accept-Ranges, Content-Range, x-amz-request-id, x-amz-version-id, "+
 				"x-amz-delete-marker, Date, Retry-After, x-amz-bucket-region, *"),
