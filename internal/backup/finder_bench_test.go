@@ -44,13 +44,15 @@ func BenchmarkFind(b *testing.B) {
 				if renamed {
 					holder.Key = "renamed"
 				}
-				saved := must(NewFinder(e).Find(b.Context(), cluster.Sought{ID: it.Entry.Content.Object, Since: begun,
+				f := NewFinder(e).(*Finder)
+				saved := must(f.Find(b.Context(), cluster.Sought{ID: it.Entry.Content.Object, Since: begun,
 					ObjectInfo: cluster.ObjectInfo{Size: it.Entry.Size, CRC32C: checksum.CRC32C(want)},
 					Anywhere:   true, Written: it.Entry.Modified,
 					Names: []cluster.ObjectName{{LinkHolder: holder}}}))
 				if must(0, saved.ReadAt(b.Context(), got, 0)); string(got) != string(want) {
 					b.Fatal("other bytes")
 				}
+				f.expiry.Stop() // which would keep its memory
 				slowest = max(slowest, time.Since(begun))
 			}
 			stop()
