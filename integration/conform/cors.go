@@ -296,6 +296,9 @@ func defaultRuleSteps() []step {
 		get("/{b}/k").by(nobody).with("Range: bytes=1-").gives(206).replyHeader(vary),
 		get("/{b}/k").by(nobody).with("If-None-Match: {e}").gives(304).replyHeader(vary),
 		get("/{b}/none").by(nobody).fails(403, "AccessDenied").replyHeader(vary),
+		put("/{b}?acl", "").with("x-amz-acl: public-read"),
+		get("/{b}/none").by(nobody).fails(404, "NoSuchKey").replyHeader(vary),
+		put("/{b}?acl", "").with("x-amz-acl: private"),
 		get("/{b}/k").replyHeader("Vary:"),
 		get("/{b}/k").with(origin).replyHeader("Access-Control-Allow-Credentials:",
 			"Access-Control-Expose-Headers: ETag, Accept-Ranges, Content-Range, x-amz-request-id, x-amz-version-id, "+
