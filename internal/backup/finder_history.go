@@ -44,9 +44,9 @@ type searchKey struct {
 
 const (
 	maxAbsent = 8192
-	// The pause after a new object was sought in vain is restShare times as long as that search.
-	restShare = 10
-	leastRest = time.Minute
+	// The pause after a new object was sought in vain is pauseFactor times as long as that search.
+	pauseFactor = 10
+	leastPause  = time.Minute
 )
 
 func newSearchedHistory() *searchedHistory {
@@ -112,7 +112,7 @@ func (h *searchedHistory) claimSearch() bool {
 	if time.Now().Before(h.pausedUntil) {
 		return false
 	}
-	h.pausedUntil = time.Now().Add(leastRest)
+	h.pausedUntil = time.Now().Add(leastPause)
 	return true
 }
 
@@ -120,7 +120,7 @@ func (h *searchedHistory) endSearch(begun time.Time, found bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.pausedUntil = time.Now(); !found {
-		h.pausedUntil = h.pausedUntil.Add(max(leastRest, restShare*time.Since(begun)))
+		h.pausedUntil = h.pausedUntil.Add(max(leastPause, pauseFactor*time.Since(begun)))
 	}
 }
 
