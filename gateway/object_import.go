@@ -3,7 +3,10 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/http"
+	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,8 +18,9 @@ import (
 )
 
 // A migration copies versions from another store with the id, time and ETag that they have there
-// (s3.ImportHeader, docs/design/replication.md). All other rules of S3 hold: policies, quotas and
-// object lock. Nobody hears of these versions, because they are not new.
+// (s3.ImportHeader, docs/design/replication.md). The other store has accepted their tags and
+// headers, so only the size of an entry limits these. Policies, quotas and object lock hold. Nobody
+// hears of these versions, because they are not new.
 
 // fromImport is the [origin] of an import: what its headers say about the version.
 type fromImport struct {
@@ -35,17 +39,18 @@ func (c *call) authorizeImport() error {
 		return s3.ErrAccessDenied
 	}
 	switch c.op.name {
-	case "PutObject", "CreateMultipartUpload", "UploadPart", "CompleteMultipartUpload", "DeleteObject", "CreateBucket":
+	case "PutObject", "CreateMultipartUpload", "UploadPart", "CompleteMultipartUpload", "DeleteObject", "CreateBucket",
+		"PutBucketTagging":
 	default:
 		return invalidRequest(s3.ImportHeader + " cannot be used with " + c.op.name + ".")
 	}
-	written, err := c.timeOfOriginal(s3.ImportHeader)
+	written, err := c.timeOfOriginal(s3.ImportHeader, s3.LastImportTime())
 	if err != nil {
 		return err
 	}
 	order := written
 	if c.header(s3.ImportOrderHeader) != "" {
-		if order, err = c.timeOfOriginal(s3.ImportOrderHeader); err != nil {
+		if order, err = c.timeOfOriginal(s3.ImportOrderHeader, s3.LastImportTime()); err != nil {
 			return err
 		}
 	}
@@ -67,13 +72,35 @@ func (c *call) authorizeImport() error {
 }
 
 // timeOfOriginal returns the time in a header about a version in another place.
-func (c *call) timeOfOriginal(name string) (time.Time, error) {
+func (c *call) timeOfOriginal(name string, latest time.Time) (time.Time, error) {
 	v := c.header(name)
 	t, err := time.Parse(time.RFC3339Nano, v)
-	if err != nil || t.Year() < 1970 || t.After(c.g.clock().Add(maxClockSkew)) {
+	if err != nil || t.Year() < 1970 || t.After(latest) {
 		return t, badArgument(strings.ToLower(name), v, "The header must have the time of the original.")
 	}
 	return t.UTC().Truncate(time.Millisecond), nil
+}
+
+// importedTags parses the x-amz-tagging of an import.
+func importedTags(v string) (tags []s3.Tag, err error) {
+	all, err := url.ParseQuery(v)
+	if err != nil {
+		return nil, badArgument("x-amz-tagging", v, "The header must have the form of a query.")
+	}
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		tags = append(tags, s3.Tag{Key: key, Value: all.Get(key)})
+	}
+	return tags, nil
+}
+
+// importedHeaders returns the metadata of an import that only MinIO keeps, sorted by name.
+func (c *call) importedHeaders() (all []cluster.Header) {
+	for _, name := range slices.Sorted(maps.Keys(c.r.Header)) {
+		if strings.HasPrefix(name, "X-Minio-Meta-") {
+			all = append(all, cluster.Header{Name: strings.ToLower(name), Value: c.header(name)})
+		}
+	}
+	return all
 }
 
 // isForeignVersion reports whether v can be the version id of another store. MinIO has UUIDs,

@@ -45,7 +45,7 @@ func set(names ...string) map[string]bool {
 
 // metadata is everything that a write stores with its object besides the bytes.
 type metadata struct {
-	headers []cluster.Header    // sorted by name
+	headers []cluster.Header    // sorted by name, but a redirect is the last one
 	user    []cluster.Header    // sorted by name
 	attrs   []cluster.Attribute // tags, ACL and locks; sorted by id
 	owner   cluster.UserID
@@ -79,7 +79,7 @@ func (c *call) writeMetadata() (metadata, error) {
 		return m, err
 	}
 	redirect := c.header("X-Amz-Website-Redirect-Location")
-	if redirect != "" {
+	if redirect != "" && !c.isImport() {
 		if err := checkRedirectLocation(redirect); err != nil {
 			return m, err
 		}
@@ -120,13 +120,16 @@ func (c *call) writeMetadata() (metadata, error) {
 		if v == "" {
 			continue
 		}
-		if len(v) > maxSystemHeader {
+		if len(v) > maxSystemHeader && !c.isImport() {
 			return m, s3.ErrMetadataTooLarge
 		}
 		if m.headers == nil {
 			m.headers = make([]cluster.Header, 0, 2)
 		}
 		m.headers = append(m.headers, cluster.Header{Name: systemHeaders[i].stored, Value: v})
+	}
+	if c.isImport() {
+		m.headers = append(m.headers, c.importedHeaders()...)
 	}
 	if redirect != "" {
 		m.headers = append(m.headers, cluster.Header{Name: redirectHeader, Value: redirect})
@@ -152,7 +155,7 @@ func (c *call) userMetadata() ([]cluster.Header, error) {
 		size += len(f.Name) + len(f.Value)
 		fields = append(fields, f)
 	}
-	if size > s3.MaxMetadataBytes {
+	if size > s3.MaxMetadataBytes && !c.isImport() {
 		sizes := s3.Sizes("Size", int64(size), "MaxSizeAllowed", s3.MaxMetadataBytes)
 		return nil, s3.Explain(s3.ErrMetadataTooLarge, sizes...)
 	}

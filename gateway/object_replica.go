@@ -51,7 +51,7 @@ func (c *call) authorizeReplica(t *target) error {
 			return err
 		}
 	}
-	written, err := c.timeOfOriginal(s3.ReplicaHeader)
+	written, err := c.timeOfOriginal(s3.ReplicaHeader, c.g.clock().Add(maxClockSkew))
 	if err == nil {
 		c.origin = fromReplica{time: written}
 	}

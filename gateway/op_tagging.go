@@ -19,8 +19,16 @@ func (c *call) headerTags() ([]byte, error) {
 	if len(c.r.Header["X-Amz-Tagging"]) > 1 {
 		return nil, invalidArgument("x-amz-tagging is given more than once.")
 	}
-	tags, err := s3.ParseTagging(c.header("X-Amz-Tagging"))
+	tags, err := c.parseTagging(c.header("X-Amz-Tagging"))
 	return bucketconf.EncodeTags(tags), err
+}
+
+// parseTagging parses x-amz-tagging. Policies ask before authorizeImport has admitted an import.
+func (c *call) parseTagging(v string) ([]s3.Tag, error) {
+	if c.r.Header[s3.ImportHeader] != nil {
+		return importedTags(v)
+	}
+	return s3.ParseTagging(v)
 }
 
 // taggingHeader sets x-amz-tagging-count when the object has tags and the caller may read them.
@@ -48,6 +56,9 @@ func (c *call) readTags(limit int) ([]s3.Tag, error) {
 	}
 	if doc.TagSet == nil {
 		return nil, s3.ErrMalformedXML
+	}
+	if c.isImport() {
+		return doc.TagSet.Tags, nil
 	}
 	return doc.TagSet.Tags, s3.CheckTags(doc.TagSet.Tags, limit)
 }

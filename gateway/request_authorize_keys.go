@@ -324,7 +324,7 @@ func (f *conditions) requestTag(key string) []string {
 		tags, err = bucketconf.DecodeTags(attr(f.copied.Attrs, cluster.AttrTags))
 		f.err = cmp.Or(f.err, err)
 	case !f.c.op.hasTagsInBody():
-		tags, err = s3.ParseTagging(f.writeHeader("X-Amz-Tagging"))
+		tags, err = f.c.parseTagging(f.writeHeader("X-Amz-Tagging"))
 	}
 	if err != nil { // the handler refuses bad tags
 		return nil

@@ -1,7 +1,9 @@
 package migrate
 
 import (
+	"cmp"
 	"encoding/xml"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -38,15 +40,86 @@ func adapt(name string, doc []byte) []byte {
 // have no other action.
 func adaptLifecycle(root *element) {
 	root.remove("ExpiryUpdatedAt") // when MinIO has stored the rules
+	for _, rule := range root.Children {
+		removeUnset(rule)
+	}
 	adaptFilters(root)
 	root.Children = slices.DeleteFunc(root.Children, func(rule *element) bool {
 		removed := rule.remove("DelMarkerExpiration")
 		if e := rule.child("Expiration"); e != nil && e.remove("ExpiredObjectAllVersions") && len(e.Children) == 0 {
 			removed = rule.remove("Expiration")
 		}
-		return removed && !slices.ContainsFunc(rule.Children, func(e *element) bool {
-			return !slices.Contains([]string{"ID", "Status", "Filter", "Prefix"}, e.XMLName.Local)
+		return removed && !hasAction(rule)
+	})
+}
+
+// removeUnset removes what old releases of MinIO write for the parts that a rule does not have.
+func removeUnset(rule *element) {
+	isUnset := func(e *element) bool {
+		return !e.hasText() && slices.Contains([]string{"Expiration", "Transition", "NoncurrentVersionExpiration",
+			"NoncurrentVersionTransition", "And", "Tag"}, e.XMLName.Local)
+	}
+	if e := rule.child("Expiration"); e != nil && len(e.Children) > 1 {
+		e.Children = slices.DeleteFunc(e.Children, func(c *element) bool {
+			return c.XMLName.Local == "ExpiredObjectDeleteMarker" && c.Text == "false"
 		})
+	}
+	rule.Children = slices.DeleteFunc(rule.Children, isUnset)
+	filter, prefix := rule.child("Filter"), rule.child("Prefix")
+	if filter == nil {
+		return
+	}
+	filter.Children = slices.DeleteFunc(filter.Children, isUnset)
+	switch own := filter.child("Prefix"); {
+	case prefix == nil:
+	case prefix.Text == "":
+		rule.remove("Prefix")
+	case len(filter.Children) == 0, len(filter.Children) == 1 && own != nil && own.Text == "":
+		rule.remove("Prefix")
+		filter.Children = []*element{prefix}
+	}
+	if and := filter.child("And"); and != nil && len(filter.Children) == 1 && len(and.Children) == 1 {
+		filter.Children = and.Children
+	}
+}
+
+// fitRules returns the lifecycle rules of a drive without the moves to tiers, which are other
+// stores, and without the rules that ostor refuses. It returns nil if none is left.
+func (m *Migration) fitRules(bucket string, doc []byte) []byte {
+	var root element
+	if xml.Unmarshal(doc, &root) != nil {
+		return doc
+	}
+	root.Children = slices.DeleteFunc(root.Children, func(rule *element) bool {
+		say := func(text string) {
+			id := cmp.Or(rule.child("ID"), &element{}).Text
+			m.find(Finding{Bucket: bucket, What: "lifecycle", Reason: fmt.Sprintf("the rule %.80q %s", id, text)})
+		}
+		if current, old := rule.remove("Transition"), rule.remove("NoncurrentVersionTransition"); current || old {
+			if say("does not move objects to its tier"); !hasAction(rule) {
+				return true
+			}
+		}
+		if m.Check == nil {
+			return false
+		}
+		alone, _ := xml.Marshal(newElement(root.XMLName.Local, rule)) // it has only texts
+		err := m.Check(bucket, "lifecycle", alone)
+		if err != nil {
+			say("is left out: " + err.Error())
+		}
+		return err != nil
+	})
+	if len(root.Children) == 0 {
+		return nil
+	}
+	doc, _ = xml.Marshal(&root)
+	return doc
+}
+
+func hasAction(rule *element) bool {
+	return slices.ContainsFunc(rule.Children, func(e *element) bool {
+		return !slices.Contains([]string{"ID", "Status", "Filter", "Prefix"}, e.XMLName.Local)
 	})
 }
 

@@ -29,6 +29,10 @@ type Finding struct {
 // NotCopied is the What of a Finding about objects that the target lacks.
 const NotCopied = "not copied"
 
+// LeftBehind is the What of a Finding about a file, a setting or an entry of metadata that only the
+// drive has. Outside of buckets, Bucket has its path.
+const LeftBehind = "left behind"
+
 // String returns one line that is safe to print.
 func (f Finding) String() string {
 	at := f.Bucket
@@ -104,6 +108,14 @@ func (s *Store) put(ctx context.Context, bucket, name string, doc []byte) error 
 	}
 	_, _, err := s.send(ctx, request{method: http.MethodPut, bucket: bucket, query: url.Values{name: {""}}, header: h},
 		doc, nil)
+	if codeOf(err) == s3.ErrInvalidTag.Code && name == "tagging" { // older targets know no such import
+		now := time.Now()
+		q := request{method: http.MethodPut, bucket: bucket, query: url.Values{name: {""}},
+			header: (&object{version: version{ID: nullID, Modified: now}, order: now}).identity()}
+		if _, _, again := s.send(ctx, q, doc, nil); again == nil {
+			return nil
+		}
+	}
 	return err
 }
 
@@ -198,7 +210,7 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 		if err != nil {
 			return err
 		}
-		if b.Created.Before(time.Now()) {
+		if b.Created.Unix() >= 0 && b.Created.Before(time.Now()) {
 			h = (&object{version: version{ID: nullID, Modified: b.Created}, order: b.Created}).identity()
 		}
 	}
@@ -225,7 +237,7 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 			err = m.To.put(ctx, bucket, "object-lock", lock)
 			if s3client.HasStatus(err, http.StatusBadRequest, http.StatusNotImplemented) {
 				// The copies have their own locks.
-				m.find(Finding{Bucket: bucket, What: "object-lock",
+				m.findOnce(Finding{Bucket: bucket, What: "object-lock",
 					Reason: "the default for new objects is left out: " + err.Error()})
 				err = nil
 			}
@@ -287,7 +299,9 @@ func (m *Migration) configure(ctx context.Context, bucket string) error {
 // fit returns a configuration for a new store, which has neither targets nor, usually, a KMS.
 func (m *Migration) fit(bucket, name string, doc []byte) []byte {
 	switch {
-	case name == "notification" && doc != nil && m.To.local:
+	case name == "lifecycle" && doc != nil && m.From.drive != nil:
+		return m.fitRules(bucket, doc)
+	case name == "notification" && doc != nil && m.To != nil && m.To.local:
 		m.find(Finding{Bucket: bucket, What: name, Reason: "its events are dropped until their targets exist: " +
 			"for arn:minio:sqs::NAME:webhook, run ostor admin add-target -n NAME"})
 	case name == "encryption" && m.NoKMS && bytes.Contains(doc, []byte("aws:kms")):
@@ -314,8 +328,12 @@ func (m *Migration) leftOut(bucket, name string, err error) error {
 	if codeOf(err) == "" {
 		return err
 	}
-	m.find(Finding{Bucket: bucket, What: name, Reason: "the whole configuration is left out: " + err.Error()})
+	m.refused(bucket, name, err)
 	return nil
+}
+
+func (m *Migration) refused(bucket, name string, err error) {
+	m.find(Finding{Bucket: bucket, What: name, Reason: "the whole configuration is left out: " + err.Error()})
 }
 
 // examine reports configurations of a bucket that need a decision, or that the key of the source
@@ -363,7 +381,7 @@ func (m *Migration) examine(ctx context.Context, bucket string, all bool) error 
 		"encryption":   {{"aws:kms", "the target needs a key management service with the same key ids"}},
 	} {
 		for _, r := range rules {
-			if strings.Contains(string(docs[name]), r.text) {
+			if strings.Contains(string(docs[name]), r.text) && (name != "lifecycle" || m.From.drive == nil) {
 				m.find(Finding{Bucket: bucket, What: name, Reason: r.reason})
 			}
 		}

@@ -128,7 +128,8 @@ func (c *copier) adjust(o *object, err error) bool {
 	case code == s3.ErrInvalidStorageClass.Code && !o.standard:
 		c.note(o.finding("storage class", "the target does not have "+o.Class+", so the copy is STANDARD"))
 		o.standard = true
-	case o.kmsKey != "" && (code == s3.ErrKMSNotFound.Code || code == s3.ErrNotImplemented.Code):
+	case o.kmsKey != "" && (code == s3.ErrKMSNotFound.Code || code == s3.ErrNotImplemented.Code ||
+		code == s3.ErrInvalidArgument.Code && o.stored != nil): // it may refuse the name
 		if _, known := c.missingKeys.LoadOrStore(o.kmsKey, true); !known {
 			reason := "the target does not have the key " + o.kmsKey + " for SSE-KMS, so the copies get SSE-S3"
 			if !c.noKMS {
@@ -176,6 +177,9 @@ const maxBuffered = 1 << 20
 
 // copyAsIs copies a version in the way that o says.
 func (c *copier) copyAsIs(ctx context.Context, o *object) error {
+	if o.stored != nil && o.stored.Err != nil {
+		return o.stored.Err
+	}
 	if o.Marker {
 		_, _, err := c.to.send(ctx, request{method: http.MethodDelete, bucket: o.bucket, key: o.key,
 			header: o.identity()}, nil, nil)
@@ -270,6 +274,10 @@ func (c *copier) copyWhole(ctx context.Context, from *original, h http.Header, p
 	}
 	if err != nil {
 		return err
+	}
+	if o.stored != nil && o.stored.OldETag != "" && o.stored.OldETag != strongETag(done.Header) && !from.isEncrypted() {
+		c.note(o.finding("changed file", "it was written after MinIO gave it the ETag "+o.stored.OldETag+
+			", so the copy has a new one"))
 	}
 	return done.Body.Close()
 }

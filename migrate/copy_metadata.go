@@ -10,29 +10,24 @@ import (
 	"ostor/internal/s3client"
 )
 
-// copiedHeaders belong to an object. The target gets them as the source has them.
-var copiedHeaders = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language",
-	"Content-Type", "Expires", "X-Amz-Website-Redirect-Location", "X-Amz-Object-Lock-Mode",
-	"X-Amz-Object-Lock-Retain-Until-Date", "X-Amz-Object-Lock-Legal-Hold"}
-
 // metadata returns the headers for a copy of the version. h has the source's reply headers.
 func (c *copier) metadata(ctx context.Context, o *object, h http.Header) (http.Header, error) {
 	out := o.identity()
 	if n := h.Get("X-Amz-Missing-Meta"); n != "" && n != "0" {
 		c.note(o.finding("metadata", "the source cannot send "+n+" of its entries as headers, so the copy lacks them"))
 	}
-	for _, name := range copiedHeaders {
-		if v := h.Get(name); v != "" {
-			out.Set(name, v)
-		}
-	}
 	for name, v := range h {
-		if strings.HasPrefix(name, "X-Amz-Meta-") {
+		switch {
+		case !s3.IsImported(name):
+		case strings.HasPrefix(name, "X-Amz-Meta-"):
 			out[name] = v
+		case h.Get(name) != "":
+			out[name] = v[:1]
 		}
 	}
 	if class := h.Get("X-Amz-Storage-Class"); class != "" && !o.standard {
 		out.Set("X-Amz-Storage-Class", class)
+		o.Class = class
 	}
 	o.kmsKey = c.encryption(out, h)
 	if c.acls {

@@ -11,6 +11,7 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/base/inprocess"
+	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/miniodrive"
 	"ostor/internal/s3client"
@@ -86,11 +87,20 @@ func (s *Store) driveSettings(bucket string) (miniodrive.Bucket, error) {
 type driveListing struct {
 	next  func() (*miniodrive.Key, error, bool)
 	close func()
+	lacks func(key, version, what string) // nil = nobody asks
 }
 
-func listDrive(ctx context.Context, d *miniodrive.Drive, bucket, after string) *driveListing {
-	next, stop := iter.Pull2(d.Keys(ctx, bucket, after))
-	return &driveListing{next, stop}
+func (m *Migration) listDrive(ctx context.Context, bucket, after string) *driveListing {
+	l := &driveListing{}
+	var stray func(string)
+	if m.naming {
+		l.lacks = func(key, version, what string) {
+			m.find(Finding{Bucket: bucket, Key: key, Version: version, What: LeftBehind, Reason: what})
+		}
+		stray = func(name string) { l.lacks(name, "", "the file belongs to no object, and MinIO does not show it") }
+	}
+	l.next, l.close = iter.Pull2(m.From.drive.Walk(ctx, bucket, after, stray))
+	return l
 }
 
 func (l *driveListing) key() (*listedKey, error) {
@@ -101,6 +111,12 @@ func (l *driveListing) key() (*listedKey, error) {
 	k := &listedKey{name: stored.Name, stored: stored, versions: make([]version, len(stored.Versions))}
 	for i, v := range stored.Versions {
 		k.versions[i] = version{ID: v.ID, Marker: v.Marker, Modified: v.Modified, ETag: v.ETag, Size: v.Size, stored: v}
+		if l.lacks == nil {
+			continue
+		}
+		for _, lost := range v.Losses() {
+			l.lacks(k.name, v.ID, lost)
+		}
 	}
 	return k, nil
 }
@@ -141,7 +157,12 @@ func storedParts(v *miniodrive.Version, n int) (parts []piece) {
 		return nil
 	}
 	var offset int64
+	last := 0
 	for _, p := range v.Parts {
+		if p.Number <= last || p.Number > cluster.MaxParts {
+			return nil
+		}
+		last = p.Number
 		parts = append(parts, piece{p.Number, offset, p.Size, []int64{p.Size}})
 		offset += p.Size
 	}

@@ -3,111 +3,22 @@ package migrate
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
-	"ostor/gateway/s3"
 	"ostor/internal/miniodrive"
 	"ostor/internal/s3client"
+	"ostor/internal/text/escape"
 )
-
-// Amount is a number of versions and their bytes.
-type Amount struct{ Versions, Bytes int64 }
-
-// Survey says what a drive has.
-type Survey struct {
-	Report
-	Skipped Amount // what the next copy need not look at, because an earlier one has finished it
-	Stored  int64  // the bytes as the drive has them, which may be compressed
-	Largest int64  // the bytes of the largest key, with all its versions
-	Linked  string // a key to which a symbolic link leads; "" = none
-}
-
-// Survey counts the objects of a drive, and reports those that cannot be copied. With verify it
-// reads all their bytes. It changes nothing.
-func (m *Migration) Survey(ctx context.Context, verify bool) (s Survey, err error) {
-	buckets, err := m.names(ctx)
-	if err != nil {
-		return s, err
-	}
-	done := &state{}
-	if m.To != nil && m.State != "" {
-		if done, err = openState(m.State, m.between()); err != nil {
-			return s, err
-		}
-	}
-	for _, b := range buckets {
-		checks, ctx := errgroup.WithContext(ctx)
-		checks.SetLimit(m.Workers)
-		err := m.each(ctx, b, "", func(k *listedKey) {
-			m.count(k)
-			if s.Largest = max(s.Largest, k.bytes()); k.stored.Linked {
-				s.Linked = b + "/" + k.name
-			}
-			for _, v := range k.stored.Versions {
-				s.Stored += v.StoredSize()
-			}
-			if done.isDone(b) || k.name <= done.after(b) {
-				s.Skipped = Amount{s.Skipped.Versions + int64(len(k.versions)), s.Skipped.Bytes + k.bytes()}
-				return
-			}
-			if k.bytes() > largeKeyBytes {
-				checks.Go(func() error { return m.checkStored(b, k, verify) })
-			} else if err := m.checkStored(b, k, verify); err != nil {
-				checks.Go(func() error { return err })
-			}
-		})
-		if err := cmp.Or(checks.Wait(), err); err != nil {
-			return s, err
-		}
-	}
-	s.Report = m.report(len(buckets))
-	return s, nil
-}
-
-// checkStored reports the versions of a key that cannot be copied.
-func (m *Migration) checkStored(bucket string, k *listedKey, verify bool) error {
-	if err := s3.CheckKey(k.name); err != nil {
-		m.fail(bucket, k.name, &k.versions[0], errors.New("a key must be UTF-8 of at most 1024 bytes"))
-		return nil //nolint:nilerr // it is reported
-	}
-	for i := range k.versions {
-		v, check := &k.versions[i], (*miniodrive.Version).Check
-		if verify {
-			check = (*miniodrive.Version).Verify
-		}
-		if err := check(v.stored); miniodrive.IsUnreadable(err) {
-			m.fail(bucket, k.name, v, err)
-		} else if err != nil {
-			return err
-		}
-		m.Bar.Add(v.Size)
-	}
-	return nil
-}
-
-// dryRunDrive is DryRun for a drive.
-func (m *Migration) dryRunDrive(ctx context.Context, buckets []string) (Report, error) {
-	for _, b := range buckets {
-		if err := m.examine(ctx, b, true); err != nil {
-			return Report{}, err
-		}
-	}
-	m.State = ""
-	s, err := m.Survey(ctx, true)
-	return s.Report, err
-}
 
 // Import says how a drive becomes a store that serves nobody yet.
 type Import struct {
 	// Skip puts a delete marker in the place of a current version that cannot be copied. Otherwise
 	// clients would take an older one for the object.
 	Skip bool
-	// Move removes each key from the drive, once the target has sent all its bytes back.
+	// Move removes each key from the drive, once the target has sent all its bytes back. A key stays if
+	// its copy lacks anything.
 	Move bool
 
 	stop  context.CancelCauseFunc // ends the import after an error that is not about one object
@@ -140,6 +51,11 @@ func (m *Migration) Import(ctx context.Context, how Import) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
+	for _, b := range buckets { // if the target refuses one, no object is moved yet
+		if err := m.prepare(ctx, b); err != nil {
+			return Report{}, fmt.Errorf("prepare bucket %s: %w", escape.Line(b), err)
+		}
+	}
 	if _, err = m.copyObjects(ctx, buckets); err != nil {
 		err = cmp.Or(context.Cause(ctx), err)
 	}
@@ -168,7 +84,7 @@ func (m *Migration) goesOn(ctx context.Context, c *copier, k *listedKey, o *obje
 	case how == nil:
 	case !aboutObject:
 		how.stop(fmt.Errorf("copy %s: %w", o, cause))
-	case how.Skip && !o.Marker && o.ID == k.versions[0].ID && !o.single && s3.CheckKey(o.key) == nil:
+	case how.Skip && !o.Marker && o.stored == k.versions[0].stored && !o.single:
 		marker := object{bucket: o.bucket, key: o.key, order: o.order,
 			version: version{ID: o.ID, Marker: true, Modified: o.Modified}}
 		if err := c.copy(ctx, &marker); err != nil {
@@ -180,7 +96,7 @@ func (m *Migration) goesOn(ctx context.Context, c *copier, k *listedKey, o *obje
 
 // move removes a key from its drive if the import says so, and reports whether that has failed.
 func (m *Migration) move(ctx context.Context, bucket string, k *listedKey) (failed bool) {
-	if m.importing == nil || !m.importing.Move {
+	if m.importing == nil || !m.importing.Move || !k.stored.IsWhole() {
 		return false
 	}
 	reader := &copier{from: m.From, to: m.To, copied: func(int64) {}}
@@ -192,8 +108,7 @@ func (m *Migration) move(ctx context.Context, bucket string, k *listedKey) (fail
 		}
 	}
 	if err := k.stored.Remove(); err != nil {
-		m.importing.stop(err)
-		return true
+		m.find(Finding{Bucket: bucket, Key: k.name, What: "not deleted from the drive", Reason: err.Error()})
 	}
 	return false
 }

@@ -41,7 +41,7 @@ const maxAhead = 100_000
 
 func (m *Migration) listSource(ctx context.Context, bucket, after string, page int) (*sourceListing, error) {
 	if m.From.drive != nil {
-		return &sourceListing{drive: listDrive(ctx, m.From.drive, bucket, after)}, nil
+		return &sourceListing{drive: m.listDrive(ctx, bucket, after)}, nil
 	}
 	how, err := m.chooseListing(ctx, bucket)
 	if err != nil {

@@ -40,6 +40,9 @@ type Migration struct {
 	Bar *progress.Bar
 	// Found hears of everything that the copy does not have, while Run works. Nil: nobody listens.
 	Found func(Finding)
+	// Check is gateway.CheckConfiguration. With it, a dry run of a drive names the configurations that
+	// ostor refuses, and one refused lifecycle rule does not take the others along. It may be nil.
+	Check func(bucket, name string, doc []byte) error
 
 	mu       sync.Mutex // guards the calls of Found, and of a Following
 	findings atomic.Int64
@@ -48,6 +51,7 @@ type Migration struct {
 	failedAt func(bucket, key string) // hears of keys that are not copied; nil = nobody does
 
 	importing *Import // nil except in Import
+	naming    bool    // listings of a drive report what is LeftBehind
 
 	preparing sync.Mutex // held while a bucket is prepared
 	checked   bool       // the target accepts imports
@@ -261,8 +265,10 @@ func (m *Migration) copyAll(ctx context.Context, buckets []string, state *state,
 		if state.isDone(b) {
 			continue
 		}
-		if err := m.prepare(ctx, b); err != nil {
-			return fmt.Errorf("prepare bucket %s: %w", escape.Line(b), err)
+		if m.importing == nil { // Import has prepared all
+			if err := m.prepare(ctx, b); err != nil {
+				return fmt.Errorf("prepare bucket %s: %w", escape.Line(b), err)
+			}
 		}
 		if err := m.copyBucket(ctx, c, b, state, kind); err != nil {
 			return fmt.Errorf("copy bucket %s: %w", escape.Line(b), err)
@@ -367,6 +373,9 @@ func (m *Migration) copyKey(ctx context.Context, c *copier, bucket string, j *jo
 	}
 	if j.from == nil {
 		return false
+	}
+	if !m.checkName(bucket, j.from) {
+		return true
 	}
 	present := j.from.bytes()
 	for o := range missing(bucket, j.pair) {
@@ -485,6 +494,10 @@ func (m *Migration) compareAll(ctx context.Context, buckets []string) error {
 	m.counts.versions.Store(0)
 	m.counts.bytes.Store(0)
 	m.counts.newer.Store(0)
+	if err := m.beginNaming(buckets); err != nil {
+		return err
+	}
+	defer func() { m.naming = false }()
 	for _, b := range buckets {
 		workers, ctx := errgroup.WithContext(ctx)
 		workers.SetLimit(m.Workers)

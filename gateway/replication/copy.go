@@ -28,7 +28,11 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 	if err != nil {
 		return "", err
 	}
-	h := http.Header{s3.ReplicaHeader: {c.entry.Modified.Format(time.RFC3339Nano)},
+	written := c.entry.Modified
+	if now := d.r.o.Clock().UTC(); written.After(now.Add(maxClockSkew / 2)) { // only an import may be of the future
+		written = now
+	}
+	h := http.Header{s3.ReplicaHeader: {written.Format(time.RFC3339Nano)},
 		s3.ReplicaOfHeader: {d.bucket.Name + "/" + c.Version.String()}}
 	v := version{r: d.r, to: to, key: c.Key, query: "versionId=" + c.Version.String(), mark: h,
 		locks: cluster.GetAttribute(d.bucket.Attrs, cluster.AttrLock) != nil}

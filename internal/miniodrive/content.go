@@ -50,9 +50,9 @@ func (v *Version) Check() error {
 	return nil
 }
 
-// Verify is Check with all bytes, if the drive has anything to compare them with.
+// Verify is Check with all bytes. Of a file in a Folder it reads only the first one.
 func (v *Version) Verify() error {
-	if err := v.Check(); err != nil || v.blockBytes == 0 && !v.wantMD5 && !v.compressed && v.objectKey == nil {
+	if err := v.Check(); err != nil {
 		return err
 	}
 	r, _, err := v.Open(0)
@@ -60,7 +60,11 @@ func (v *Version) Verify() error {
 		return err
 	}
 	defer r.Close()
-	_, err = io.Copy(io.Discard, r)
+	all := io.Reader(r)
+	if v.inFolder {
+		all = io.LimitReader(r, 1)
+	}
+	_, err = io.Copy(io.Discard, all)
 	return err
 }
 

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"mime"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -33,7 +36,7 @@ func (w *walk) loadFile(f folder, name string) (n node, err error) {
 		}
 	}
 	switch {
-	case st.IsDir() && name == SystemDir:
+	case st.IsDir() && name == SystemDir && w.Format == Folder:
 		return n, fault.New(fault.Invalid, "%s is a drive of MinIO, and not a folder of plain files: name it alone",
 			f.path)
 	case st.IsDir():
@@ -45,8 +48,8 @@ func (w *walk) loadFile(f folder, name string) (n node, err error) {
 		return n, fault.New(fault.Invalid, "%s is a file of MinIO, but %s has no %s: copy that from the drive too",
 			file, w.Dir, SystemDir)
 	}
-	v := &Version{ID: s3.NullVersion, Modified: modified(st), Parts: []Part{{Number: 1, file: file, stored: st.Size()}},
-		meta: metadata{}}
+	v := &Version{ID: s3.NullVersion, Modified: st.ModTime(), Parts: []Part{{Number: 1, file: file, stored: st.Size()}},
+		meta: metadata{}, inFolder: w.Format == Folder}
 	k := &Key{Name: f.prefix + name, Versions: []*Version{v}, Linked: f.linked || isLink, entry: file,
 		topLevel: w.bucketDir(w.bucket)}
 	if w.Format == FS {
@@ -59,7 +62,8 @@ func (w *walk) loadFile(f folder, name string) (n node, err error) {
 		v.meta["content-type"] = cmp.Or(byName, "application/octet-stream")
 	}
 	v.Err = w.decode(v, w.bucket, k.Name)
-	v.wantMD5 = s3.IsMD5(v.ETag) && v.objectKey == nil && len(v.Parts) == 1 && !w.options.AnyETag
+	// The ETag of a compressed object can be the MD5 of its file. Its stream has checksums.
+	v.wantMD5 = s3.IsMD5(v.ETag) && v.objectKey == nil && !v.compressed && len(v.Parts) == 1 && !w.options.AnyETag
 	return node{key: k}, nil
 }
 
@@ -73,14 +77,6 @@ func isXLMeta(file string) bool {
 	return err == nil
 }
 
-// modified returns the time of a file. S3 has no times before 1970.
-func modified(st fs.FileInfo) time.Time {
-	if st.ModTime().Unix() < 0 {
-		return time.Unix(0, 0)
-	}
-	return st.ModTime()
-}
-
 // emptyFolder yields an empty directory as a key that ends with a slash.
 func (w *walk) emptyFolder(f folder) error {
 	st, err := os.Stat(f.path)
@@ -88,7 +84,7 @@ func (w *walk) emptyFolder(f folder) error {
 		return w.failed(f, err)
 	}
 	const md5OfNothing = "d41d8cd98f00b204e9800998ecf8427e"
-	v := &Version{ID: s3.NullVersion, Modified: modified(st), ETag: md5OfNothing,
+	v := &Version{ID: s3.NullVersion, Modified: st.ModTime(), ETag: md5OfNothing,
 		meta: metadata{"content-type": "application/octet-stream"}}
 	return w.emit(&Key{Name: f.prefix, Versions: []*Version{v}, Linked: f.linked, entry: f.path,
 		topLevel: w.bucketDir(w.bucket)})
@@ -103,6 +99,9 @@ type fsMeta struct {
 		Size, ActualSize int64
 	}
 }
+
+// fsFields are those of fsMeta, and others that say nothing about the object.
+var fsFields = []string{"version", "meta", "parts", "checksum", "format", "minio"}
 
 // editedAfter is how much younger than its fs.json a file must be to count as replaced by hand.
 // MinIO writes the file first, but a copy of the drive may not.
@@ -134,8 +133,16 @@ func (v *Version) applyFSMeta(b []byte, younger bool) error {
 	if !strings.HasPrefix(m.Version, "1.0.") {
 		return unsupported("its fs.json has version %.20q, which this ostor does not know", m.Version)
 	}
-	for name, value := range m.Meta {
-		v.meta[strings.ToLower(name)] = value
+	for _, name := range slices.Sorted(maps.Keys(m.Meta)) {
+		v.lost = append(v.lost, v.meta.add(name, m.Meta[name])...)
+	}
+	v.meta["etag"] = cmp.Or(v.meta["etag"], v.meta["md5sum"]) // its name until 2017
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(b, &fields) // it is valid
+	for name := range fields {
+		if !slices.Contains(fsFields, name) {
+			v.lost = append(v.lost, fmt.Sprintf("the field %.80q of its fs.json", name))
+		}
 	}
 	whole, parts, at := v.Parts[0], []Part(nil), int64(0)
 	for _, p := range m.Parts {
@@ -150,12 +157,11 @@ func (v *Version) applyFSMeta(b []byte, younger bool) error {
 	switch {
 	case len(m.Parts) > 0 && at != whole.stored && (encoded || !younger):
 		return damaged("its file does not have the size of its parts")
-	case len(m.Parts) > 0 && at != whole.stored:
+	case len(m.Parts) > 0 && at != whole.stored, younger && !encoded && s3.IsMD5(v.meta["etag"]):
+		v.OldETag = v.meta["etag"] // the copy gets the MD5 of the present bytes
 		delete(v.meta, "etag")
 	case len(parts) > 0:
 		v.Parts = parts
-	case younger && !encoded && s3.IsMD5(v.meta["etag"]): // the copy gets the MD5 of the present bytes
-		delete(v.meta, "etag")
 	}
 	return nil
 }

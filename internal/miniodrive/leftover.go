@@ -1,7 +1,106 @@
 package miniodrive
 
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ostor/fsbackend"
+	"ostor/internal/text/parse"
+)
+
 // Leftover is a file or a setting on the drive that an import does not bring over.
 type Leftover struct {
 	What   string // a path below the drive, or the name of a setting
 	Reason string // never has a secret
+}
+
+const unknownFile = "this ostor does not know what it means"
+
+// Files below SystemDir that have their own readers, or that MinIO makes anew. A * stands for any
+// ending.
+var (
+	knownInSystem = []string{"format.json", "buckets", "config", "multipart", "tmp*", "backend-encrypted", "pool.bin",
+		"rebalance.bin", "speedtest", "ilm", ".healing.bin", ".writable-check*"}
+	knownInBucket = []string{".metadata.bin", ".usage-cache.bin*", ".metacache", ".replication"}
+)
+
+// Leftovers calls found for what is outside of the buckets, and is not imported. [Drive.Walk],
+// [Version.Losses], [Bucket] and [Drive.Users] name the rest.
+func (d *Drive) Leftovers(found func(Leftover)) error {
+	if d.options.Into != "" {
+		return nil
+	}
+	top, err := d.Contents()
+	if err != nil {
+		return err
+	}
+	isBucket := func(name string) bool { _, ok := slices.BinarySearch(top.Buckets, name); return ok }
+	err = d.others("", "it is in no bucket", found, func(e fs.DirEntry) bool {
+		_, isStray := slices.BinarySearch(top.Strays, e.Name())
+		return isBucket(e.Name()) || isStray || isOneOf(e.Name(), []string{SystemDir, ".ostor.sys*"})
+	})
+	if err != nil || d.Format == Folder {
+		return err
+	}
+	err = d.others(SystemDir, unknownFile, found, func(e fs.DirEntry) bool { return isOneOf(e.Name(), knownInSystem) })
+	if err != nil {
+		return err
+	}
+	const buckets = SystemDir + "/buckets"
+	err = d.others(buckets, "no bucket has this name", found, func(e fs.DirEntry) bool {
+		return isBucket(e.Name()) || strings.HasPrefix(e.Name(), ".") || // these are of the scanner
+			e.IsDir() && !exists(filepath.Join(d.Dir, buckets, e.Name(), ".metadata.bin"))
+	})
+	if err != nil {
+		return err
+	}
+	for _, b := range top.Buckets {
+		err := d.others(path.Join(buckets, b), unknownFile, found, func(e fs.DirEntry) bool {
+			isDocument := slices.ContainsFunc(documents, func(doc document) bool { return doc.file == e.Name() })
+			return isOneOf(e.Name(), knownInBucket) || d.Format == FS && (e.IsDir() || isDocument)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if uploads, _ := fs.Glob(os.DirFS(d.Dir), SystemDir+"/multipart/*/*"); len(uploads) > 0 { // the pattern is valid
+		found(Leftover{SystemDir + "/multipart", "it has " + parse.FormatCount(len(uploads), "unfinished upload")})
+	}
+	return nil
+}
+
+// others calls found for the names in a directory of the drive that are not known.
+func (d *Drive) others(dir, reason string, found func(Leftover), isKnown func(fs.DirEntry) bool) error {
+	f, err := openDir(filepath.Join(d.Dir, dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if IsUnreadable(classify(err)) {
+		found(Leftover{dir, err.Error()})
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	for {
+		some, err := f.ReadDir(1024)
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		for _, e := range some {
+			if !isKnown(e) && !fsbackend.IsClutter(e.Name()) {
+				found(Leftover{path.Join(dir, e.Name()), reason})
+			}
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package miniodrive
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tinylib/msgp/msgp"
@@ -49,4 +50,12 @@ func (d *decoder) skip() {
 	if d.err == nil {
 		d.rest, d.err = msgp.Skip(d.rest)
 	}
+}
+
+// skipEmpty is skip that reports whether the value is nil, false, 0 or without content.
+func (d *decoder) skipEmpty() bool {
+	value := d.rest
+	d.skip()
+	return slices.Contains([]string{"\xc0", "\xc2", "\x00", "\xa0", "\xc4\x00", "\x80", "\x90"},
+		string(value[:len(value)-len(d.rest)]))
 }

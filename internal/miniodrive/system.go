@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
@@ -64,11 +65,14 @@ type Bucket struct {
 	Created time.Time
 	// Documents are its configurations, by the names of their query parameters, such as "policy".
 	Documents map[string][]byte
-	Quota     int64 // in bytes; 0 = none
+	Quota     int64    // in bytes; 0 = none
+	Losses    []string // its settings that are not imported
 }
 
+type document struct{ name, field, file string }
+
 // documents are the fields of .metadata.bin, and the files that older releases have instead.
-var documents = []struct{ name, field, file string }{
+var documents = []document{
 	{"policy", "PolicyConfigJSON", "policy.json"},
 	{"notification", "NotificationConfigXML", "notification.xml"},
 	{"lifecycle", "LifecycleConfigXML", "lifecycle.xml"},
@@ -132,7 +136,7 @@ func (d *Drive) readBucket(name string) (b Bucket, err error) {
 	if err != nil {
 		return b, err
 	}
-	b = Bucket{Created: modified(st), Documents: map[string][]byte{}}
+	b = Bucket{Created: st.ModTime(), Documents: map[string][]byte{}}
 	if d.Format == Folder {
 		return b, nil
 	}
@@ -156,14 +160,27 @@ func (d *Drive) readBucket(name string) (b Bucket, err error) {
 			return b, err
 		}
 	}
-	var quota struct {
-		Quota, Size int64
-		Type        string `json:"quotatype"`
+	if doc := b.Documents["versioning"]; len(doc) > 0 && xml.Unmarshal(doc, &struct{}{}) != nil {
+		return b, damaged("its versioning is not XML")
 	}
-	if json.Unmarshal(b.Documents["quota"], &quota) == nil && quota.Type == "hard" { // "fifo" never refused a write
-		b.Quota = cmp.Or(quota.Size, quota.Quota)
-	}
+	b.readQuota()
 	return b, nil
+}
+
+func (b *Bucket) readQuota() {
+	var quota struct {
+		Quota, Size, Rate, Requests int64
+		Type                        string `json:"quotatype"`
+	}
+	doc := b.Documents["quota"]
+	err := json.Unmarshal(doc, &quota)
+	size := cmp.Or(quota.Size, quota.Quota)
+	if err == nil && quota.Type == "hard" { // "fifo" never refused a write: it deleted old objects
+		b.Quota = size
+	}
+	if len(doc) > 0 && (err != nil || b.Quota != size || quota.Rate != 0 || quota.Requests != 0) {
+		b.Losses = append(b.Losses, fmt.Sprintf("all but a hard limit of the size in its quota %.200q", doc))
+	}
 }
 
 func (b *Bucket) decode(content []byte) error {
@@ -186,8 +203,17 @@ func (b *Bucket) decode(content []byte) error {
 			if t := d.time(); t.Unix() > 0 {
 				b.Created = t
 			}
+		case "BucketTargetsConfigJSON":
+			if doc := d.bytes(); len(doc) > 0 && !bytes.HasSuffix(doc, []byte(":null}")) &&
+				!bytes.HasSuffix(doc, []byte(":[]}")) {
+				b.Losses = append(b.Losses, "its remote targets")
+			}
 		default:
-			d.skip()
+			known := isOneOf(string(name), []string{"Name", "BucketTargetsConfigMeta*"}) ||
+				bytes.HasSuffix(name, []byte("UpdatedAt"))
+			if !d.skipEmpty() && !known {
+				b.Losses = append(b.Losses, fmt.Sprintf("its setting %.80q, which this ostor does not know", name))
+			}
 		}
 	})
 	if d.err != nil {

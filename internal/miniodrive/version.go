@@ -5,17 +5,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"io/fs"
-	"mime"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/minio/sio"
-	"golang.org/x/net/http/httpguts"
 
 	"ostor/fsbackend"
 	"ostor/gateway/s3"
@@ -28,7 +24,7 @@ type Key struct {
 	Linked   bool       // a symbolic link leads to it, so another key may share its files
 
 	entry    string   // the file or directory without which the key does not exist
-	rest     []string // its other files and directories
+	rest     []string // the files of its parts
 	topLevel string   // the directory of its bucket
 }
 
@@ -38,6 +34,7 @@ type Version struct {
 	Marker   bool // it is a delete marker
 	Modified time.Time
 	ETag     string // without quotes; "" = the drive has none
+	OldETag  string // of a file that is newer than its metadata, and may have been changed
 	Size     int64
 	Parts    []Part // an object that was written at once has one
 	// Err says why the version cannot be read. If nothing is known of a key, it has one such
@@ -45,10 +42,13 @@ type Version struct {
 	Err error
 
 	meta       metadata
-	blockBytes int64  // each block of this size follows its hash; 0 = there are no hashes
-	compressed bool   // with S2 or Snappy
-	objectKey  []byte // nil = not encrypted
-	wantMD5    bool   // nothing but the ETag protects the bytes
+	blockBytes int64    // each block of this size follows its hash; 0 = there are no hashes
+	compressed bool     // with S2 or Snappy
+	objectKey  []byte   // nil = not encrypted
+	wantMD5    bool     // nothing but the ETag protects the bytes
+	inFolder   bool     // it is a file of a Folder
+	lockable   bool     // its bucket has object lock
+	lost       []string // what the readers have found, and the copy lacks
 }
 
 // Part is a part of a version.
@@ -60,16 +60,6 @@ type Part struct {
 	offset, stored int64  // of its bytes in the file. stored does not count the hashes
 	inMemory       []byte // the bytes with their hashes, if the walk has read them
 }
-
-// metadata has the user's and MinIO's own entries about a version, by their names in lower case.
-type metadata map[string]string
-
-const (
-	internal       = "x-minio-internal-"
-	metaCompressed = internal + "compression"
-	metaSize       = internal + "actual-size"
-	metaChecksum   = internal + "crc"
-)
 
 // unreadableKey returns a key of which only an error is known. It returns other errors as they are.
 func unreadableKey(name string, err error) (*Key, error) {
@@ -130,37 +120,6 @@ func (v *Version) StoredSize() (size int64) {
 // maxObjectBytes is far above all real sizes, and keeps their sums from overflowing.
 const maxObjectBytes = 1 << 50
 
-// Header returns the headers of the reply to a GET, with the tags in X-Amz-Tagging.
-func (v *Version) Header() (http.Header, error) {
-	h := http.Header{}
-	for name, value := range v.meta {
-		if value == "" && !strings.HasPrefix(name, "x-amz-meta-") || strings.HasPrefix(name, internal) ||
-			strings.HasPrefix(name, "x-amz-meta-x-amz-unencrypted-content-") { // MinIO hides these too
-			continue
-		}
-		if !httpguts.ValidHeaderFieldName(name) {
-			return nil, unsupported("its metadata has the name %.80q, which no header can have", name)
-		}
-		if !httpguts.ValidHeaderFieldValue(value) { // a form can have line breaks
-			value = mime.QEncoding.Encode("utf-8", value)
-		}
-		h.Set(name, value)
-	}
-	if tags := h.Get("X-Amz-Tagging"); tags != "" {
-		parsed, err := url.ParseQuery(tags)
-		if err != nil {
-			return nil, damaged("its tags: %v", err)
-		}
-		h.Set("X-Amz-Tagging", strings.ReplaceAll(parsed.Encode(), "+", "%20"))
-	}
-	if h.Del("Etag"); v.ETag != "" {
-		h.Set("Etag", s3.QuoteETag(v.ETag))
-	}
-	v.describeEncryption(h)
-	v.describeChecksum(h)
-	return h, nil
-}
-
 // The bits of the number that begins a checksum.
 const (
 	checksumOfParts = 1 << 6
@@ -170,9 +129,9 @@ const (
 var checksumBits = map[uint64]s3.ChecksumAlgorithm{1 << 1: s3.ChecksumSHA256, 1 << 2: s3.ChecksumSHA1,
 	1 << 3: s3.ChecksumCRC32, 1 << 4: s3.ChecksumCRC32C, 1 << 8: s3.ChecksumCRC64NVME}
 
-// describeChecksum sets the checksum that a client has sent. It leaves out one that it does not
-// understand: the copy gets its own.
-func (v *Version) describeChecksum(h http.Header) {
+// describeChecksum sets the checksum that a client has sent. It returns false for one that it does
+// not understand.
+func (v *Version) describeChecksum(h http.Header) bool {
 	b := []byte(v.meta[metaChecksum])
 	if v.objectKey != nil && len(b) > 0 {
 		b, _ = unseal(mac(v.objectKey, []byte("object-checksum")), b) // nil after an error
@@ -188,12 +147,13 @@ func (v *Version) describeChecksum(h http.Header) {
 		}
 		h.Set(a.Header(), text)
 		h.Set("X-Amz-Checksum-Type", kind)
-		return
+		return true
 	}
+	return v.meta[metaChecksum] == ""
 }
 
-// Remove deletes all versions of the key from the drive. After a crash the key is whole or gone,
-// and at worst some of its files are left.
+// Remove deletes all versions of the key from the drive, and no other file. After a crash the key
+// is whole or gone, and at worst some of its files are left.
 func (k *Key) Remove() error {
 	if err := os.Remove(k.entry); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -205,9 +165,10 @@ func (k *Key) Remove() error {
 		}
 	}
 	for _, name := range k.rest {
-		if err := os.RemoveAll(name); err != nil {
+		if err := os.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
+		_ = os.Remove(filepath.Dir(name)) // it stays while it has other files
 	}
 	// Among plain files, an empty directory would be a new key.
 	for dir := filepath.Dir(k.entry); len(dir) > len(k.topLevel) && os.Remove(dir) == nil; {

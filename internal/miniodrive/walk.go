@@ -1,6 +1,7 @@
 package miniodrive
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -18,12 +19,26 @@ import (
 // Keys yields the keys of a bucket that follow after, in ascending order. An error is its last
 // value.
 func (d *Drive) Keys(ctx context.Context, bucket, after string) iter.Seq2[*Key, error] {
+	return d.Walk(ctx, bucket, after, nil)
+}
+
+// Walk is Keys that also calls stray, unless it is nil, for each file that belongs to no key. name
+// is its path in the bucket.
+func (d *Drive) Walk(ctx context.Context, bucket, after string, stray func(name string)) iter.Seq2[*Key, error] {
 	return func(yield func(*Key, error) bool) {
 		top := folder{path: d.bucketDir(bucket)}
 		if st, err := os.Lstat(top.path); err == nil && d.options.Into == "" {
 			top.linked = st.Mode()&fs.ModeSymlink != 0
 		}
-		w := &walk{Drive: d, ctx: ctx, bucket: bucket, after: after, window: maxNames, yield: yield}
+		w := &walk{Drive: d, ctx: ctx, bucket: bucket, after: after, window: maxNames, yield: yield, stray: stray}
+		if d.Format != Folder && !strings.HasPrefix(bucket, SystemDir) {
+			b, err := d.Bucket(bucket)
+			if err != nil && !IsUnreadable(err) {
+				yield(nil, err)
+				return
+			}
+			w.lockable = err == nil && bytes.Contains(b.Documents["object-lock"], []byte(">Enabled<"))
+		}
 		if err := w.visit(top); err != nil && err != errStopped {
 			yield(nil, err)
 		}
@@ -45,19 +60,23 @@ type walk struct {
 	bucket, after string
 	window        int // maxNames
 	yield         func(*Key, error) bool
+	stray         func(name string) // may be nil
+	lockable      bool              // the bucket has object lock
 }
 
 // folder is a directory in a bucket.
 type folder struct {
 	path   string
-	prefix string // of its keys
-	linked bool   // a symbolic link leads to it
+	prefix string    // of its keys
+	linked bool      // a symbolic link leads to it
+	owned  partFiles // of the nearest key above it
 }
 
 // node is what one name in a directory stands for. It can be a key and a folder.
 type node struct {
-	key    *Key
-	inside *folder
+	key     *Key
+	inside  *folder
+	isStray bool
 }
 
 // visit yields the keys below a folder. A folder "a" waits until the keys before "a/" are yielded,
@@ -90,6 +109,9 @@ func (w *walk) visit(f folder) error {
 			if err := w.emit(n.key); err != nil {
 				return err
 			}
+			if n.isStray && w.stray != nil {
+				w.stray(f.prefix + names[i])
+			}
 			if n.inside != nil {
 				at, _ := slices.BinarySearchFunc(waiting, n.inside.prefix, func(f folder, prefix string) int {
 					return strings.Compare(f.prefix, prefix)
@@ -102,7 +124,14 @@ func (w *walk) visit(f folder) error {
 }
 
 func (w *walk) emit(k *Key) error {
-	if k != nil && k.Name > w.after && !w.yield(k, nil) {
+	if k == nil || k.Name <= w.after {
+		return nil
+	}
+	for _, v := range k.Versions {
+		v.lockable = w.lockable
+		v.fitIdentity()
+	}
+	if !w.yield(k, nil) {
 		return errStopped
 	}
 	return nil

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"slices"
+	"path/filepath"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"ostor/fsbackend"
 )
 
 const (
@@ -16,16 +18,20 @@ const (
 	folderSuffix = "__XLDIR__" // of the directory of a key that ends with a slash
 )
 
-// loadXL looks at a name in a drive of the format XL. Keys and folders are both directories, and
-// MinIO ignores all other files.
+// loadXL looks at a name in a drive of the format XL. Keys and folders are both directories.
+// MinIO ignores all other files, so they are strays.
 func (w *walk) loadXL(f folder, name string) (n node, err error) {
 	path := f.path + "/" + name
+	if f.owned.has(f.path, name) {
+		return n, nil
+	}
 	dir, err := openRaw(unix.AT_FDCWD, path, path, unix.O_DIRECTORY|unix.O_NOFOLLOW)
 	isLink := errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP) // or a file, which fails again
 	if isLink {
 		dir, err = openRaw(unix.AT_FDCWD, path, path, unix.O_DIRECTORY)
 	}
 	if errors.Is(err, unix.ENOTDIR) {
+		n.isStray = (name != metaFile || f.prefix == "") && !fsbackend.IsClutter(name)
 		return n, nil
 	}
 	if err != nil {
@@ -38,17 +44,57 @@ func (w *walk) loadXL(f folder, name string) (n node, err error) {
 			return n, err
 		}
 	}
+	owned := f.owned
 	if n.key != nil {
-		n.key.Linked = f.linked || isLink
-		hasMore, err := dir.hasOthers(func(name string) bool {
-			return name == metaFile || slices.Contains(n.key.rest, dir.name+"/"+name)
-		})
-		if err != nil || !hasMore {
+		n.key.Linked, owned = f.linked || isLink, ownedBy(n.key)
+		if hasMore, err := owned.hasOthers(n.key, dir); err != nil || !hasMore {
 			return n, err
 		}
 	}
-	n.inside, err = w.enter(f, name, isLink)
+	if n.inside, err = w.enter(f, name, isLink); err == nil {
+		n.inside.owned = owned
+	}
 	return n, err
+}
+
+// partFiles has the names of the parts of a key, by the paths of their directories.
+type partFiles map[string]map[string]bool
+
+func ownedBy(k *Key) (owned partFiles) {
+	for _, file := range k.rest {
+		dir := filepath.Dir(file)
+		if owned == nil {
+			owned = partFiles{}
+		}
+		if owned[dir] == nil {
+			owned[dir] = map[string]bool{}
+		}
+		owned[dir][filepath.Base(file)] = true
+	}
+	return owned
+}
+
+// has reports whether a name is a part, or what MinIO leaves beside parts.
+func (p partFiles) has(dir, name string) bool {
+	return p[dir][strings.TrimSuffix(name, ".meta")] || p[dir] != nil && name == metaFile+".bkp"
+}
+
+// hasOthers reports whether the directory of a key has more than its files.
+func (p partFiles) hasOthers(k *Key, dir rawFile) (bool, error) {
+	return dir.hasOthers(func(name string) bool {
+		path := dir.name + "/" + name
+		if p[path] == nil {
+			return name == metaFile
+		}
+		parts, err := openRaw(dir.fd, name, path, unix.O_DIRECTORY|unix.O_NOFOLLOW)
+		if err != nil { // the walk looks closer
+			k.Linked = k.Linked || errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP)
+			return false
+		}
+		defer parts.close()
+		more, err := parts.hasOthers(func(name string) bool { return p.has(path, name) })
+		return !more && err == nil
+	})
 }
 
 // readKey reads the xl.meta in a directory. It returns nil if there is none, or if MinIO would show
@@ -70,11 +116,20 @@ func (d *Drive) readKey(bucket, key string, dir rawFile) (*Key, error) {
 	if err != nil {
 		return nil, err
 	}
+	seen := map[string]bool{}
 	for i := range records {
-		if r := &records[i]; !r.isHidden() {
-			v := d.versionOf(r, bucket, key, dir.name)
-			if k.Versions = append(k.Versions, v); len(v.Parts) > 0 && v.Parts[0].file != k.entry {
-				k.rest = append(k.rest, dir.name+"/"+r.dataDir)
+		r := &records[i]
+		if r.isHidden() {
+			continue
+		}
+		v := d.versionOf(r, bucket, key, dir.name)
+		if seen[v.ID] {
+			v.Err = damaged("a newer version has the same id")
+		}
+		seen[v.ID], k.Versions = true, append(k.Versions, v)
+		for _, p := range v.Parts {
+			if p.file != k.entry {
+				k.rest = append(k.rest, p.file)
 			}
 		}
 	}
@@ -86,7 +141,7 @@ func (d *Drive) readKey(bucket, key string, dir rawFile) (*Key, error) {
 
 func (d *Drive) versionOf(r *record, bucket, key, dir string) *Version {
 	v := &Version{ID: r.id, Marker: r.kind == deleteMarker, Modified: r.modified, meta: r.meta,
-		blockBytes: r.blockBytes}
+		blockBytes: r.blockBytes, lost: r.lost}
 	if v.Marker {
 		return v
 	}

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -20,6 +20,7 @@ type record struct {
 	id, dataDir string
 	modified    time.Time
 	meta        metadata
+	lost        []string
 
 	dataShards, blockBytes, hashKind   int64
 	size                               int64   // as stored: compressed and encrypted
@@ -93,8 +94,10 @@ func parseRecords(b []byte) (all []record, err error) {
 				r.kind = one.int()
 			case "V2Obj", "DelObj":
 				one.fields(func(name []byte) { r.read(one, name) })
-			default:
+			case "v": // the release that has written it
 				one.skip()
+			default:
+				r.unknown(one, name)
 			}
 		})
 		if all = append(all, r); d.err == nil {
@@ -131,9 +134,17 @@ func (r *record) read(d *decoder, name []byte) {
 	case "PartASizes":
 		r.plainSizes = d.ints()
 	case "MetaSys", "MetaUsr":
-		d.fields(func(name []byte) { r.meta[strings.ToLower(string(name))] = string(d.bytes()) })
-	default:
+		d.fields(func(name []byte) { r.lost = append(r.lost, r.meta.add(string(name), string(d.bytes()))...) })
+	case "EcAlgo", "EcN", "EcIndex", "EcDist", "PartETags", "PartIdx": // for other drives, and to seek
 		d.skip()
+	default:
+		r.unknown(d, name)
+	}
+}
+
+func (r *record) unknown(d *decoder, name []byte) {
+	if !d.skipEmpty() {
+		r.lost = append(r.lost, fmt.Sprintf("the field %.80q of its xl.meta", name))
 	}
 }
 

@@ -20,6 +20,10 @@
 //
 //  4. One process at a time imports a drive.
 //
+//  5. Nothing is moved before the users are in the store, and all bytes of the drive were read.
+//
+//     Why: an import that stops after that leaves a drive that neither server can serve.
+//
 // During Fill, one goroutine logs the progress and watches for writes of MinIO.
 package driveimport
 
@@ -49,6 +53,7 @@ const (
 	notesFile    = daemon.ImportDir + "/notes.json"
 	progressFile = daemon.ImportDir + "/progress.json"
 	reportFile   = daemon.ImportDir + "/report.txt"
+	earlierFile  = daemon.ImportDir + "/report-of-copies.txt"
 )
 
 // notes is what the store remembers of its import.

@@ -173,8 +173,11 @@ func TestDamagedObject(t *testing.T) {
 		s.options.Move = move
 		s.damage("history/key")
 		s.stops("history/key version", "bitrot hash", "1 item of", "--import-skip")
+		if all, _ := filepath.Glob(s.dir + "/[ah]*/*/xl.meta"); len(all) != 6 {
+			t.Fatalf("move %t: the drive has only %q", move, all)
+		}
 		_, err := ostor.Start(t.Context(), ostor.Options{Dir: cli.StoreIn(s.dir), Config: &s.config})
-		if !errors.Is(err, fault.Precondition) {
+		if move && cli.StoreIn(s.dir) != s.dir || !move && !errors.Is(err, fault.Precondition) {
 			t.Fatalf("half a store: %v", err)
 		}
 

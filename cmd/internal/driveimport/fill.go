@@ -15,6 +15,7 @@ import (
 	"ostor/cmd/internal/usermove"
 	"ostor/daemon"
 	"ostor/fsbackend"
+	"ostor/gateway"
 	"ostor/internal/base/inprocess"
 	"ostor/internal/base/pause"
 	"ostor/internal/cli"
@@ -98,22 +99,29 @@ func (r *run) finish(ctx context.Context) error {
 	if err := os.Remove(r.file(daemon.UnfinishedFile)); err != nil {
 		return err
 	}
+	_ = os.Remove(r.file(earlierFile)) // the report has its lines
 	if err := fsbackend.SyncHostDir(r.file(daemon.ImportDir)); err != nil {
 		return err
+	}
+	if n := r.report.counts[migrate.LeftBehind]; n > 0 {
+		log.Warn("only MinIO's files have what was left behind", logkey.Count, n,
+			"advice", "read the report before you delete them")
 	}
 	log.Info("the import is complete", "report", r.file(reportFile))
 	return nil
 }
 
 // copy brings users and objects into the store. It looks at all metadata first, so that most
-// reasons to stop show before the long part.
+// reasons to stop show before the long part. Before a move it also reads all bytes (rule 5).
 func (r *run) copy(ctx context.Context) error {
 	m := r.migration(8)
-	if r.options.Skip {
-		m.Found = nil // the copy names them
+	m.Found = func(f migrate.Finding) {
+		if !r.options.Skip || f.What != migrate.NotCopied { // the copy names these
+			r.report.add(f)
+		}
 	}
 	r.watch.follow(m, nil)
-	survey, err := m.Survey(ctx, false)
+	survey, err := m.Survey(ctx, r.options.Move)
 	if err != nil {
 		return err
 	}
@@ -140,6 +148,7 @@ func (r *run) copy(ctx context.Context) error {
 		}
 	}
 	r.isEmpty, m = false, r.migration(workers)
+	m.Found = r.report.addForGood
 	r.watch.follow(m, &survey)
 	copied, err := m.Import(ctx, migrate.Import{Skip: r.options.Skip, Move: r.options.Move})
 	if r.watch.follow(nil, nil); err != nil {
@@ -160,13 +169,16 @@ func (r *run) copy(ctx context.Context) error {
 		r.options.Log.Warn("serving without what cannot be imported", logkey.Count, lacking,
 			"report", r.file(reportFile))
 	}
+	if err := r.report.sync(); err != nil { // no later run writes these lines
+		return err
+	}
 	r.notes.Copied = true
 	return r.save()
 }
 
 func (r *run) migration(workers int) *migrate.Migration {
 	return &migrate.Migration{From: r.from, To: r.to, Workers: workers, NoKMS: r.options.NoKMS,
-		State: r.file(progressFile), Found: r.report.add}
+		State: r.file(progressFile), Found: r.report.add, Check: gateway.CheckConfiguration}
 }
 
 // copyUsers returns how many users, groups and service accounts cannot be imported.

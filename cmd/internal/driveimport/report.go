@@ -2,49 +2,72 @@ package driveimport
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 
 	"ostor/migrate"
 )
 
-// maxLogged is how many findings also go to the log.
+// maxLogged is how many findings of a kind also go to the log.
 const maxLogged = 50
 
 // report has what is different from MinIO. It needs no lock: one migration runs at a time, and it
 // reports one finding at a time.
 type report struct {
-	log   *slog.Logger
-	file  *os.File
-	lines *bufio.Writer
-	count int
+	log     *slog.Logger
+	file    *os.File
+	lines   *bufio.Writer
+	earlier *os.File       // the lines that the next run would not find again
+	err     error          // of earlier
+	counts  map[string]int // by migrate.NotCopied, migrate.LeftBehind, and "" for all others
 }
 
 // newReport begins the report again while objects are missing, because each run names these.
 func (i *Import) newReport() (*report, error) {
+	earlier, err := os.OpenFile(i.file(earlierFile), os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return nil, err
+	}
 	flags := os.O_WRONLY | os.O_CREATE | os.O_APPEND
 	if !i.notes.Copied {
 		flags |= os.O_TRUNC
 	}
 	f, err := os.OpenFile(i.file(reportFile), flags, 0o600)
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, earlier.Close())
 	}
-	return &report{log: i.options.Log, file: f, lines: bufio.NewWriter(f)}, nil
+	r := &report{log: i.options.Log, file: f, lines: bufio.NewWriter(f), earlier: earlier, counts: map[string]int{}}
+	if !i.notes.Copied {
+		_, r.err = io.Copy(r.lines, earlier)
+	}
+	return r, nil
 }
 
 func (r *report) add(f migrate.Finding) {
 	_, _ = fmt.Fprintln(r.lines, f) // sync returns the error
-	if r.count++; r.count <= maxLogged {
+	kind := f.What
+	if kind != migrate.NotCopied && kind != migrate.LeftBehind {
+		kind = ""
+	}
+	if r.counts[kind]++; r.counts[kind] <= maxLogged {
 		r.log.Warn("different from MinIO", "finding", f.String())
-	} else if r.count == maxLogged+1 {
-		r.log.Warn("further findings are not logged")
+	} else if r.counts[kind] == maxLogged+1 {
+		r.log.Warn("further findings of this kind are not logged")
+	}
+}
+
+// addForGood is add for the copy, which does not look again at the objects that it has copied.
+func (r *report) addForGood(f migrate.Finding) {
+	if r.add(f); f.What != migrate.NotCopied && r.err == nil {
+		_, r.err = fmt.Fprintln(r.earlier, f)
 	}
 }
 
 func (r *report) sync() error {
-	if err := r.lines.Flush(); err != nil {
+	if err := errors.Join(r.err, r.lines.Flush()); err != nil {
 		return err
 	}
 	return r.file.Sync()
@@ -53,4 +76,5 @@ func (r *report) sync() error {
 func (r *report) close() {
 	_ = r.sync() // it matters only for an import that succeeds
 	_ = r.file.Close()
+	_ = r.earlier.Close()
 }

@@ -40,8 +40,8 @@ func (i *Import) checkSpace(s *migrate.Survey) (workers int, err error) {
 	advice := ", or let ostor delete each object from the drive once its copy is verified: --import-move " +
 		"(OSTOR_IMPORT_MOVE=true). MinIO cannot use the drive after that"
 	if i.options.Move {
-		growth := max(s.Bytes-s.Stored, 0) + s.Bytes/100 // ostor does not compress
-		if i.drive.Format == miniodrive.FS {             // otherwise each key frees a directory too
+		growth := max(s.Bytes-s.Stored, 0) + s.Kept + s.Bytes/100 // ostor does not compress
+		if i.drive.Format == miniodrive.FS {                      // otherwise each key frees a directory too
 			growth += s.Versions * nameBytes
 		}
 		need, advice = withOverhead(s.Largest)+growth+max(baseBytes-used, 0), ""

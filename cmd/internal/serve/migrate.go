@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"ostor/gateway"
 	"ostor/internal/cli"
 	"ostor/internal/cli/progress"
 	"ostor/internal/fault"
@@ -129,7 +130,7 @@ func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *mi
 	}
 	m := &migrate.Migration{Buckets: o.buckets, Workers: o.workers, ReadBack: o.readBack, CompareOnly: o.compare,
 		AnyETag: o.anyETag,
-		ACLs:    o.acls, State: o.state}
+		ACLs:    o.acls, State: o.state, Check: gateway.CheckConfiguration}
 	var err error
 	switch {
 	case !strings.Contains(source, "://"):
@@ -157,8 +158,12 @@ func runMigrate(ctx context.Context, out, errOut io.Writer, source string, o *mi
 	if err != nil {
 		return err
 	}
-	if err := copyBuckets(ctx, out, errOut, m, o); err != nil || failed == 0 || o.dryRun {
+	if err := copyBuckets(ctx, out, errOut, m, o); err != nil || failed == 0 || o.dryRun && o.drive == nil {
 		return err
+	}
+	if o.dryRun {
+		return fault.New(fault.Other, "not all users, groups and service accounts can be imported: the first lines "+
+			"say why")
 	}
 	return fault.New(fault.Exists, "%d users, groups or service accounts were not imported, so their applications "+
 		"will not work: the first lines say why", failed)

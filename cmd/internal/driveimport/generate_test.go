@@ -1,0 +1,262 @@
+package driveimport
+
+import (
+	"bytes"
+	"crypto/md5"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/minio/highwayhash"
+	"github.com/tinylib/msgp/msgp"
+)
+
+// This file writes drives from internal/miniodrive/FORMAT.md, with all that no client should send.
+
+// stored is a version on a drive.
+type stored struct {
+	id       [16]byte
+	marker   bool
+	modified time.Time
+	meta     map[string]string
+	parts    map[int][]byte
+	damaged  bool
+}
+
+func (v *stored) numbers() []int { return slices.Sorted(maps.Keys(v.parts)) }
+
+func (v *stored) content() (b []byte) {
+	for _, n := range v.numbers() {
+		b = append(b, v.parts[n]...)
+	}
+	return b
+}
+
+func uuid(id [16]byte) string {
+	if id == [16]byte{} {
+		return "null"
+	}
+	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+}
+
+func pack(b []byte, value any) []byte {
+	b, err := msgp.AppendIntf(b, value)
+	if err != nil {
+		panic(err)
+	}
+	return b
+}
+
+// withHashes returns a part as its file has it.
+func withHashes(b []byte) (file []byte) {
+	key, _ := hex.DecodeString("4be734fa8e238acd263e83e6bb968552040f935da39f441497e09d1322de36a0")
+	for block := range slices.Chunk(b, 1<<20) {
+		sum := highwayhash.Sum(block, key)
+		file = append(append(file, sum[:]...), block...)
+	}
+	return file
+}
+
+// writeXL writes a key of the format xl.meta, with its versions from new to old.
+func (s *site) writeXL(path string, versions ...*stored) {
+	if strings.HasSuffix(path, "/") {
+		path = path[:len(path)-1] + "__XLDIR__"
+	}
+	list := pack(pack(pack(nil, 3), 3), len(versions))
+	for i, v := range versions {
+		dir := [16]byte{0xdd, byte(i)}
+		fields := map[string]any{"ID": v.id[:], "MTime": v.modified.UnixNano()}
+		record := map[string]any{"Type": 2, "DelObj": fields}
+		if !v.marker {
+			sizes := []int{}
+			for _, n := range v.numbers() {
+				file := withHashes(v.parts[n])
+				if sizes = append(sizes, len(v.parts[n])); v.damaged {
+					file[len(file)-1]++
+				}
+				s.write(map[string]string{fmt.Sprintf("%s/%s/part.%d", path, uuid(dir), n): string(file)})
+			}
+			maps.Copy(fields, map[string]any{"DDir": dir[:], "EcM": 1, "EcBSize": 1 << 20, "CSumAlgo": 1,
+				"PartNums": v.numbers(), "PartSizes": sizes, "Size": len(v.content()), "MetaUsr": v.meta})
+			record = map[string]any{"Type": 1, "V2Obj": fields}
+		}
+		list = pack(pack(list, []byte{}), pack(nil, record))
+	}
+	file := append(pack([]byte("XL2 \x01\x00\x03\x00"), list), 0xce)
+	s.write(map[string]string{path + "/xl.meta": string(binary.BigEndian.AppendUint32(file, uint32(xxhash.Sum64(list))))})
+}
+
+// writeFS writes a key of the format fs.
+func (s *site) writeFS(path string, v *stored) {
+	type part struct {
+		Number int `json:"number"`
+		Size   int `json:"size"`
+	}
+	var parts []part
+	for _, n := range v.numbers() {
+		if len(v.parts) > 1 {
+			parts = append(parts, part{n, len(v.parts[n])})
+		}
+	}
+	meta, err := json.Marshal(map[string]any{"version": "1.0.2", "meta": v.meta, "parts": parts})
+	must(s, err)
+	content := v.content()
+	if v.damaged {
+		content[0]++
+	}
+	s.write(map[string]string{path: string(content), ".minio.sys/buckets/" + path + "/fs.json": string(meta)})
+	must(s, os.Chtimes(s.dir+"/"+path, v.modified, v.modified))
+}
+
+// writeSettings writes the .metadata.bin of a bucket.
+func (s *site) writeSettings(bucket string, isXL bool, fields map[string]any) {
+	name, content := ".minio.sys/buckets/"+bucket+"/.metadata.bin", pack([]byte{1, 0, 1, 0}, fields)
+	if s.write(map[string]string{bucket + "/": ""}); isXL {
+		s.writeXL(name, &stored{modified: time.Now(), parts: map[int][]byte{1: content}})
+	} else {
+		s.write(map[string]string{name: string(content)})
+	}
+}
+
+func (s *site) withFormat(isXL bool) *site {
+	format := `{"version":"1","format":"fs","fs":{"version":"2"}}`
+	if isXL {
+		format = `{"version":"1","format":"xl-single","xl":{"version":"3","sets":[["a"]]}}`
+	}
+	return s.write(map[string]string{".minio.sys/format.json": format})
+}
+
+// oddities chooses among the values below.
+type oddities struct {
+	*rand.Rand
+	isXL, refusable bool // refusable: some versions cannot be imported
+}
+
+func oneOf[T any](o oddities, values ...T) T { return values[o.IntN(len(values))] }
+
+func (o oddities) text() string {
+	return oneOf(o, "plain", "", " spaces  around ", "tab\tinside", "line\r\nbreak", "\x00\x7f", "größe", "Latin \xe4",
+		"=?UTF-8?B?w6Q=?=", `<&>"'`, "a=b;c,d%", "aws-chunked", "true", strings.Repeat("long", 1500),
+		strings.Repeat("ü", 20000))
+}
+
+func (o oddities) key(n int) string {
+	key := fmt.Sprint(n)
+	for range o.IntN(4) {
+		key += oneOf(o, "a", " ", "+", "%2F", "?x=y#", `\`, "\x01", "\r\n", "ü", "\u2028", "/.minio.sys/b", "/xl.meta/c",
+			"/health/live", "/"+strings.Repeat("d", 240), "*", "...")
+	}
+	if o.refusable && o.IntN(30) == 0 {
+		key += oneOf(o, "\xff", strings.Repeat("/"+strings.Repeat("e", 200), 6))
+	}
+	return key
+}
+
+func (o oddities) version() *stored {
+	now := time.Now()
+	v := &stored{parts: map[int][]byte{}, meta: map[string]string{}, modified: oneOf(o, now.Add(-time.Hour),
+		now.Add(-time.Hour), now.Add(24*time.Hour), time.Unix(0, 0), time.Unix(-86400, 0), time.Unix(1<<32, 999_999))}
+	fill := func(n int) []byte { return bytes.Repeat([]byte{byte(o.Uint32())}, n) }
+	switch o.IntN(40) {
+	case 0:
+		v.parts = map[int][]byte{oneOf(o, 0, 1, 3): fill(5 << 20), oneOf(o, 7, 10001): fill(oneOf(o, 0, 9))}
+	case 1, 2, 3:
+		v.parts = map[int][]byte{1: fill(7), 2: fill(oneOf(o, 0, 3)), 5: fill(1)}
+	default:
+		v.parts[1] = fill(oneOf(o, 0, 1, 100, 200<<10))
+	}
+	sum := fmt.Sprintf("%x", md5.Sum(v.content()))
+	v.meta["etag"] = oneOf(o, sum, sum, sum, strings.ToUpper(sum), fmt.Sprint(sum, "-", len(v.parts)),
+		fmt.Sprint(sum, "-", len(v.parts)), sum+"-0", sum+"-20000", "W/weak", o.text())
+	if o.isXL && o.IntN(10) == 0 {
+		v.meta["etag"] = "00112233445566778899aabbccddeeff"
+	}
+	if o.refusable && o.IntN(15) == 0 && len(v.parts) == 1 && len(v.content()) > 0 {
+		v.damaged, v.meta["etag"], v.modified = true, sum, now.Add(-time.Hour)
+	}
+	for range o.IntN(5) {
+		maps.Copy(v.meta, oneOf(o, []map[string]string{
+			{oneOf(o, "content-type", "Content-Type", "content-disposition", "content-encoding", "expires"): o.text()},
+			{oneOf(o, "X-Amz-Meta-A", "X-Minio-Meta-B", "X-Amz-Meta-", "X-Amz-Meta-c d"): o.text()},
+			{oneOf(o, "X-Amz-Meta-Snowball-Auto-Extract", "X-Amz-Website-Redirect-Location"): o.text()},
+			{oneOf(o, "X-Amz-Copy-Source", "If-Match", "X-Amz-Acl", "X-Minio-Internal-new", "ü"): o.text()},
+			{"X-Amz-Storage-Class": oneOf(o, "STANDARD", "REDUCED_REDUNDANCY", o.text())},
+			{"X-Amz-Tagging": oneOf(o, "aws%3Aorigin=1", "a=1&a=2", "=&&b", "c=%zz;d", "e=%00%ff&%3C=%26", "f="+o.text(),
+				"a&b&c&d&e&f&g&h&i&j&k&l")},
+			{"x-amz-object-lock-legal-hold": oneOf(o, "ON", "off", o.text())},
+			{"x-amz-object-lock-mode": oneOf(o, "GOVERNANCE", "compliance", o.text()),
+				"x-amz-object-lock-retain-until-date": oneOf(o, "2001-01-01T00:00:00.000Z", "9999-12-31T23:59:59-01:00",
+					"2999-01-01T00:00:00Z", "0001-01-01T00:00:00Z", o.text())},
+			{"x-minio-internal-crc": string(binary.AppendUvarint(nil, oneOf[uint64](o, 2, 8, 256, 2|64, 8|64, 8|64|512,
+				4|64|512, 1<<20))) + strings.Repeat("s", 32)},
+		}...))
+	}
+	return v
+}
+
+func (o oddities) settings() map[string]any {
+	rule := func(body string) string { return "<Rule><Status>Enabled</Status>" + body + "</Rule>" }
+	fields := map[string]any{}
+	all := map[string][]string{
+		"VersioningConfigXML": {"<V><Status>Enabled</Status></V>", "<V><Status>Suspended</Status></V>"},
+		"ObjectLockConfigXML": {"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>" +
+			oneOf(o, "", "<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>0</Days></DefaultRetention></Rule>") +
+			"</ObjectLockConfiguration>", "<"},
+		"LifecycleConfigXML": {"<LifecycleConfiguration>" + rule("<Filter></Filter><Expiration><Days>0</Days></Expiration>") +
+			rule("<Prefix>none</Prefix><Expiration><Days>9</Days></Expiration>") + "</LifecycleConfiguration>", "<"},
+		"PolicyConfigJSON":      {"{", `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:Fly"}]}`},
+		"NotificationConfigXML": {"<NotificationConfiguration><QueueConfiguration/></NotificationConfiguration>"},
+		"TaggingConfigXML":      {"<Tagging><TagSet><Tag><Key>aws:a</Key><Value>?</Value></Tag></TagSet></Tagging>"},
+		"QuotaConfigJSON":       {`{"quota":1,"quotatype":"hard"}`, `{"quota":1,"quotatype":"fifo"}`, "{"},
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if o.IntN(2) == 0 {
+			fields[name] = []byte(oneOf(o, all[name]...))
+		}
+	}
+	if o.refusable && o.IntN(10) == 0 {
+		fields["VersioningConfigXML"] = []byte("<")
+	}
+	return fields
+}
+
+// generate fills the drive, and returns the versions of each BUCKET/KEY.
+func (s *site) generate(o oddities) map[string][]*stored {
+	all := map[string][]*stored{}
+	s.withFormat(o.isXL)
+	for _, bucket := range []string{"first", "minio", "third"} {
+		s.writeSettings(bucket, o.isXL, o.settings())
+		for n := range 25 {
+			path, versions := bucket+"/"+o.key(100+n), []*stored{o.version()}
+			if !o.isXL {
+				all[path] = versions
+				s.writeFS(path, versions[0])
+				continue
+			}
+			for range oneOf(o, 0, 0, 1, 3) {
+				versions = append(versions, o.version())
+			}
+			null := o.IntN(len(versions) + 1)
+			for i, v := range versions {
+				if v.marker = o.IntN(6) == 0; i != null {
+					v.id = [16]byte{1, byte(i)}
+				}
+			}
+			if o.refusable && len(versions) > 1 && o.IntN(10) == 0 {
+				versions[1].id = versions[0].id
+			}
+			path += oneOf(o, "", "", "", "/")
+			all[path] = versions
+			s.writeXL(path, versions...)
+		}
+	}
+	return all
+}

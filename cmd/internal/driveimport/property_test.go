@@ -1,0 +1,177 @@
+package driveimport
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"io/fs"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor/gateway"
+	"ostor/internal/cli"
+	"ostor/internal/miniodrive"
+	"ostor/internal/s3client"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/testseed"
+	"ostor/migrate"
+)
+
+// TestOddDrives imports generated drives. If the dry run passes, so does the import. Otherwise it
+// stops before it has deleted a file, and ends with Skip. What is not named has arrived.
+func TestOddDrives(t *testing.T) {
+	t.Parallel()
+	seed, rounds := testseed.New(t), 4
+	if longtest.On(t) {
+		rounds = 24
+	}
+	for round := range rounds {
+		t.Run(fmt.Sprint(round), func(t *testing.T) {
+			t.Parallel()
+			o := oddities{Rand: rand.New(rand.NewPCG(seed, uint64(round))), isXL: round%2 == 0, refusable: round%4 > 1}
+			s := newSite(t)
+			keys := s.generate(o)
+			before := s.files()
+			plan, found := s.dryRun()
+			if s.options.Move = o.IntN(4) > 0; plan.Failed > 0 {
+				if s.stops("cannot be imported"); !o.refusable || !slices.Equal(s.files(), before) {
+					t.Fatalf("a drive without damage is refused, or has lost files: %q", found)
+				}
+				s.options.Skip = true
+			}
+			must(t, s.start())
+			s.reportsTheSame(found)
+			for path, versions := range keys {
+				s.checkKey(path, versions, found)
+			}
+		})
+	}
+}
+
+func (s *site) dryRun() (plan migrate.Report, found []migrate.Finding) {
+	d, err := miniodrive.Open(s.dir, s.options.Drive)
+	must(s, err)
+	m := &migrate.Migration{From: migrate.DriveStore(d, migrate.Keys{}), Check: gateway.CheckConfiguration,
+		Found: func(f migrate.Finding) { found = append(found, f) }}
+	plan, err = m.DryRun(s.Context())
+	must(s, err)
+	return plan, found
+}
+
+// files returns the files of MinIO.
+func (s *site) files() (all []string) {
+	must(s, filepath.WalkDir(s.dir, func(name string, e fs.DirEntry, err error) error {
+		if err == nil && e.Name() == cli.DriveStore {
+			return fs.SkipDir
+		}
+		if err == nil && !e.IsDir() {
+			all = append(all, name[len(s.dir)+1:])
+		}
+		return err
+	}))
+	return all
+}
+
+func (s *site) report() string {
+	b, err := os.ReadFile(cli.StoreIn(s.dir) + "/" + reportFile)
+	must(s, err)
+	return string(b)
+}
+
+// reportsTheSame compares what the dry run and the import leave out. Their reasons may have other
+// words.
+func (s *site) reportsTheSame(found []migrate.Finding) {
+	s.Helper()
+	subjects := func(lines []string) (all []string) {
+		for _, line := range lines {
+			for _, end := range []string{migrate.NotCopied, migrate.LeftBehind, "left out"} {
+				if subject, _, ok := strings.Cut(line, end); ok {
+					all = append(all, strings.TrimSuffix(strings.TrimSuffix(subject, "the whole configuration is "),
+						"the default for new objects is ")+end)
+				}
+			}
+		}
+		slices.Sort(all)
+		return all
+	}
+	var planned []string
+	for _, f := range found {
+		planned = append(planned, f.String())
+	}
+	if want, got := subjects(planned), subjects(strings.Split(s.report(), "\n")); !slices.Equal(got, want) {
+		s.Errorf("the dry run names\n%s\nand the import\n%.9000s", strings.Join(want, "\n"), s.report())
+	}
+}
+
+func (s *site) checkKey(path string, versions []*stored, found []migrate.Finding) {
+	found = slices.DeleteFunc(slices.Clone(found), func(f migrate.Finding) bool { return f.Bucket+"/"+f.Key != path })
+	entry := s.dir + "/" + path
+	if strings.HasSuffix(path, "/") {
+		entry = strings.TrimSuffix(entry, "/") + "__XLDIR__"
+	}
+	if st, err := os.Stat(entry); err == nil && st.IsDir() {
+		entry += "/xl.meta"
+	}
+	if _, err := os.Stat(entry); (err == nil) != (!s.options.Move || len(found) > 0) {
+		s.Errorf("%.80q with the findings %q: %v", path, found, err)
+	}
+	if slices.ContainsFunc(found, func(f migrate.Finding) bool { return f.What == migrate.NotCopied }) {
+		return
+	}
+	for _, v := range versions {
+		named := ""
+		for _, f := range found {
+			if f.Version == uuid(v.id) {
+				named += f.Reason
+			}
+		}
+		s.checkVersion(path, v, named)
+	}
+}
+
+func (s *site) checkVersion(path string, v *stored, named string) {
+	u, err := url.Parse(s.server.Endpoint)
+	must(s, err)
+	c := &s3client.Client{Endpoint: *u, Keys: s3client.Static(root), Send: http.DefaultTransport.RoundTrip}
+	bucket, key, _ := strings.Cut(path, "/")
+	reply, err := c.Do(s.Context(), s3client.Request{Method: "GET", Bucket: bucket, Key: key,
+		Query: "versionId=" + uuid(v.id)})
+	if err != nil {
+		if !v.marker || !s3client.HasStatus(err, http.StatusMethodNotAllowed) {
+			s.Errorf("%.80q: %v", path, err)
+		}
+		return
+	}
+	defer reply.Body.Close()
+	if b, err := io.ReadAll(reply.Body); err != nil || v.marker || !bytes.Equal(b, v.content()) {
+		s.Errorf("%.80q has %d other bytes: %v", path, len(b), err)
+	}
+	if at := v.modified.UTC().Format(http.TimeFormat); reply.Header.Get("Last-Modified") != at &&
+		!strings.Contains(named, "its time") {
+		s.Errorf("%.80q is of %s, and not of %s", path, reply.Header.Get("Last-Modified"), at)
+	}
+	for name, value := range v.meta {
+		header, word := http.CanonicalHeaderKey(name), strings.ToLower(name)
+		switch word {
+		case "x-amz-tagging":
+			header = "X-Amz-Tagging-Count"
+		case "x-amz-object-lock-mode", "x-amz-object-lock-retain-until-date":
+			word = "its retention"
+		case "x-amz-object-lock-legal-hold":
+			word = "its legal hold"
+		case "x-amz-storage-class", "x-minio-internal-crc":
+			continue // the copy names them
+		}
+		means := value != "" && value != "aws-chunked" && value != "off" &&
+			(word != "its retention" || v.meta["x-amz-object-lock-mode"] != "")
+		if means && reply.Header[header] == nil && !strings.Contains(named, word) {
+			s.Errorf("%.80q has lost %s=%.40q in silence", path, name, value)
+		}
+	}
+}

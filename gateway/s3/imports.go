@@ -1,0 +1,24 @@
+package s3
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// LastImportTime returns the latest time that an imported version can have. The first is 1970.
+func LastImportTime() time.Time { return time.Date(2500, 1, 1, 0, 0, 0, 0, time.UTC) }
+
+var importedHeaders = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language",
+	"Content-Type", "Expires", "X-Amz-Website-Redirect-Location", "X-Amz-Object-Lock-Mode",
+	"X-Amz-Object-Lock-Retain-Until-Date", "X-Amz-Object-Lock-Legal-Hold"}
+
+// IsImported reports whether an import keeps a header of an object, given by its canonical name.
+func IsImported(name string) bool {
+	for _, prefix := range []string{"X-Amz-Meta-", "X-Minio-Meta-"} {
+		if strings.HasPrefix(name, prefix) {
+			return name != prefix
+		}
+	}
+	return slices.Contains(importedHeaders, name)
+}

@@ -1,0 +1,207 @@
+package miniodrive
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"mime"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/net/http/httpguts"
+
+	"ostor/gateway/s3"
+	"ostor/internal/text/parse"
+)
+
+// metadata has the user's and MinIO's own entries about a version, by their names in lower case.
+type metadata map[string]string
+
+const (
+	internal       = "x-minio-internal-"
+	metaCompressed = internal + "compression"
+	metaSize       = internal + "actual-size"
+	metaChecksum   = internal + "crc"
+	metaTags       = "x-amz-tagging"
+
+	lockMode  = "X-Amz-Object-Lock-Mode"
+	lockUntil = "X-Amz-Object-Lock-Retain-Until-Date"
+	lockHold  = "X-Amz-Object-Lock-Legal-Hold"
+)
+
+// add returns what is lost if the entry is there in another letter case. MinIO serves either one.
+func (m metadata) add(name, value string) (lost []string) {
+	name = strings.ToLower(name)
+	if before := m[name]; before == "" {
+		m[name] = value
+	} else if before != value && value != "" {
+		return []string{fmt.Sprintf("a second value of %.80q", name)}
+	}
+	return nil
+}
+
+// spentEntries have done their work when a version is read, or mean something only inside MinIO.
+// A * stands for any ending.
+var spentEntries = []string{
+	// The readers of this package use them.
+	"etag", "md5sum", metaTags, metaCompressed, metaSize, metaChecksum, metaInParts, sse + "*",
+	internal + "inline-data", internal + "transition*", internal + "purgestatus", "x-amz-restore*",
+	// MinIO computes or hides them.
+	"content-length", "x-amz-meta-x-amz-unencrypted-content-*", "x-amz-server-side-encryption*",
+	internal + "actual-object-size", internal + "archive-*", "x-minio-multipart-checksum*",
+	// The state of replication, tiers and healing.
+	"x-amz-replication-status", "x-minio-replication-*", internal + "replica*", internal + "tagging-timestamp",
+	internal + "objectlock-*", internal + "tier-*", internal + "data-*", internal + "healing",
+	internal + "erasure-upgraded",
+}
+
+func isOneOf(name string, patterns []string) bool {
+	return slices.ContainsFunc(patterns, func(p string) bool {
+		prefix, open := strings.CutSuffix(p, "*")
+		return name == p || open && strings.HasPrefix(name, prefix)
+	})
+}
+
+// Header returns the headers of the reply to a GET, with the tags in X-Amz-Tagging. A gateway
+// accepts them all in an import, because what it would refuse is left out: see [Version.Losses].
+func (v *Version) Header() (http.Header, error) {
+	h, _ := v.describe()
+	return h, nil
+}
+
+// Losses says what the drive has about the version, and its copy lacks.
+func (v *Version) Losses() []string {
+	if v.Err != nil { // there is no copy
+		return nil
+	}
+	_, lost := v.describe()
+	slices.Sort(lost)
+	return lost
+}
+
+// IsWhole reports whether a copy of the key has all that the drive knows of it.
+func (k *Key) IsWhole() bool {
+	return !slices.ContainsFunc(k.Versions, func(v *Version) bool { return v.Err != nil || v.Losses() != nil })
+}
+
+// describe makes each entry a header, knows it as spent, or names it as lost.
+func (v *Version) describe() (h http.Header, lost []string) {
+	h, lost = http.Header{}, slices.Clone(v.lost)
+	for name, value := range v.meta {
+		header := http.CanonicalHeaderKey(name)
+		switch {
+		case value == "" && !strings.HasPrefix(name, "x-amz-meta-"), isOneOf(name, spentEntries):
+		case !httpguts.ValidHeaderFieldName(name), !s3.IsImported(header) && header != "X-Amz-Storage-Class":
+			lost = append(lost, fmt.Sprintf("the entry %.80q of its metadata", name))
+		case !httpguts.ValidHeaderFieldValue(value): // a form can have line breaks
+			h.Set(header, mime.QEncoding.Encode("utf-8", value))
+		default:
+			h.Set(header, value)
+		}
+	}
+	lost = slices.Concat(lost, describeTags(h, v.meta[metaTags]), fitLocks(h, v.lockable), fitSize(h))
+	if v.ETag != "" {
+		h.Set("Etag", s3.QuoteETag(v.ETag))
+	}
+	v.describeEncryption(h)
+	if !v.describeChecksum(h) {
+		lost = append(lost, "its checksum, which is of an unknown kind")
+	}
+	return h, lost
+}
+
+// describeTags sets the tags. MinIO stores the header as its client has sent it.
+func describeTags(h http.Header, stored string) (lost []string) {
+	unescape := func(text string) string {
+		if plain, err := url.QueryUnescape(text); err == nil {
+			return plain
+		}
+		return text
+	}
+	tags := url.Values{}
+	for pair := range strings.SplitSeq(stored, "&") {
+		key, value, _ := strings.Cut(pair, "=")
+		switch key, value = unescape(key), unescape(value); {
+		case pair == "":
+		case !tags.Has(key):
+			tags.Set(key, value)
+		case tags.Get(key) != value:
+			lost = append(lost, fmt.Sprintf("a second value of the tag %.80q", key))
+		}
+	}
+	if len(tags) > 0 {
+		h.Set(metaTags, strings.ReplaceAll(tags.Encode(), "+", "%20"))
+	}
+	return lost
+}
+
+// fitLocks removes the locks that MinIO does not enforce.
+func fitLocks(h http.Header, lockable bool) (lost []string) {
+	mode, until, hold := strings.ToUpper(h.Get(lockMode)), h.Get(lockUntil), strings.ToUpper(h.Get(lockHold))
+	h.Del(lockMode)
+	h.Del(lockUntil)
+	h.Del(lockHold)
+	why := "is incomplete or invalid"
+	if !lockable {
+		why = "needs a bucket with object lock"
+	}
+	if t, ok := s3.ParseISOTime(until); ok && lockable && (mode == s3.Governance || mode == s3.Compliance) &&
+		t.UTC().Year() <= 9999 {
+		h.Set(lockMode, mode)
+		h.Set(lockUntil, until)
+	} else if mode != "" {
+		lost = append(lost, fmt.Sprintf("its retention %.80q, which %s", mode+" "+until, why))
+	}
+	if lockable && (hold == "ON" || hold == "OFF") {
+		h.Set(lockHold, hold)
+	} else if hold != "" && hold != "OFF" {
+		lost = append(lost, fmt.Sprintf("its legal hold %.80q, which %s", hold, why))
+	}
+	return lost
+}
+
+// maxHeaderBytes leaves room for the other headers of a request to a gateway. MinIO takes 8 KiB,
+// except in a form.
+const maxHeaderBytes = 24 << 10
+
+// fitSize removes the largest headers until the others fit into a request. Locks stay.
+func fitSize(h http.Header) (lost []string) {
+	size := func(name string) int { return 2*len(name) + len(h[name][0]) + 5 } // the signature repeats the name
+	total := 0
+	for name := range h {
+		total += size(name)
+	}
+	if total <= maxHeaderBytes {
+		return nil
+	}
+	for _, name := range slices.SortedFunc(maps.Keys(h), func(a, b string) int {
+		return cmp.Or(size(b)-size(a), strings.Compare(a, b))
+	}) {
+		if total > maxHeaderBytes && !strings.HasPrefix(name, "X-Amz-Object-Lock-") {
+			lost = append(lost, fmt.Sprintf("the entry %.80q, because its metadata is larger than %s",
+				strings.ToLower(name), parse.FormatTotal(maxHeaderBytes)))
+			total -= size(name)
+			delete(h, name)
+		}
+	}
+	return lost
+}
+
+// fitIdentity replaces a time and an ETag that no version of ostor can have.
+func (v *Version) fitIdentity() {
+	if t := v.Modified; t.Unix() < 0 || t.After(s3.LastImportTime()) {
+		if v.Modified = s3.LastImportTime(); t.Unix() < 0 {
+			v.Modified = time.Unix(0, 0)
+		}
+		v.lost = append(v.lost, "its time, "+t.UTC().Format(time.RFC3339))
+	}
+	const maxETagBytes = 128
+	if len(v.ETag) > maxETagBytes || strings.ContainsFunc(v.ETag, func(r rune) bool {
+		return r <= ' ' || r > '~' || r == '"'
+	}) {
+		v.ETag, v.lost = "", append(v.lost, fmt.Sprintf("its ETag %.80q", v.ETag))
+	}
+}

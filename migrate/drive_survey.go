@@ -1,0 +1,176 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"ostor/gateway/s3"
+	"ostor/internal/miniodrive"
+)
+
+// Amount is a number of versions and their bytes.
+type Amount struct{ Versions, Bytes int64 }
+
+// Survey says what a drive has.
+type Survey struct {
+	Report
+	Skipped Amount // what the next copy need not look at, because an earlier one has finished it
+	Stored  int64  // the bytes as the drive has them, which may be compressed
+	Kept    int64  // those of them that are copied, but that Import.Move leaves on the drive
+	Largest int64  // the bytes of the largest key, with all its versions
+	Linked  string // a key to which a symbolic link leads; "" = none
+}
+
+// Survey counts the objects of a drive. It reports those that cannot be copied, and all that the
+// copy would leave behind. With verify it reads all their bytes. It changes nothing.
+func (m *Migration) Survey(ctx context.Context, verify bool) (s Survey, err error) {
+	buckets, err := m.names(ctx)
+	if err != nil {
+		return s, err
+	}
+	done := &state{}
+	if m.To != nil && m.State != "" {
+		if done, err = openState(m.State, m.between()); err != nil {
+			return s, err
+		}
+	}
+	if err := m.beginNaming(buckets); err != nil {
+		return s, err
+	}
+	defer func() { m.naming = false }()
+	var kept atomic.Int64
+	for _, b := range buckets {
+		checks, ctx := errgroup.WithContext(ctx)
+		checks.SetLimit(m.Workers)
+		err := m.each(ctx, b, "", func(k *listedKey) {
+			m.count(k)
+			if s.Largest = max(s.Largest, k.bytes()); k.stored.Linked {
+				s.Linked = b + "/" + k.name
+			}
+			for _, v := range k.stored.Versions {
+				s.Stored += v.StoredSize()
+			}
+			check := func() error {
+				bytes, err := m.checkStored(ctx, b, k, verify)
+				kept.Add(bytes)
+				return err
+			}
+			switch {
+			case done.isDone(b) || k.name <= done.after(b):
+				s.Skipped = Amount{s.Skipped.Versions + int64(len(k.versions)), s.Skipped.Bytes + k.bytes()}
+			case k.bytes() > largeKeyBytes:
+				checks.Go(check)
+			default:
+				if err := check(); err != nil {
+					checks.Go(func() error { return err })
+				}
+			}
+		})
+		if err := cmp.Or(checks.Wait(), err); err != nil {
+			return s, err
+		}
+	}
+	s.Report, s.Kept = m.report(len(buckets)), kept.Load()
+	return s, nil
+}
+
+// checkStored reports the versions of a key that cannot be copied. All others can: they get the
+// same readers in the copy, and their headers are such that a gateway takes them. It returns the
+// share of the key in Survey.Kept.
+func (m *Migration) checkStored(ctx context.Context, bucket string, k *listedKey, verify bool) (kept int64, _ error) {
+	if !m.checkName(bucket, k) {
+		return 0, nil
+	}
+	whole := k.stored.IsWhole()
+	for i := range k.versions {
+		v, check := &k.versions[i], (*miniodrive.Version).Check
+		if verify {
+			check = (*miniodrive.Version).Verify
+		}
+		if err := cmp.Or(ctx.Err(), check(v.stored)); miniodrive.IsUnreadable(err) {
+			m.fail(bucket, k.name, v, err)
+			whole = false
+		} else if err != nil {
+			return 0, err
+		} else {
+			kept += v.stored.StoredSize()
+		}
+		m.Bar.Add(v.Size)
+	}
+	if whole {
+		return 0, nil
+	}
+	return kept, nil
+}
+
+// checkName reports a key of a drive that S3 cannot have, and then returns false.
+func (m *Migration) checkName(bucket string, k *listedKey) bool {
+	if k.stored == nil || s3.CheckKey(k.name) == nil {
+		return true
+	}
+	m.fail(bucket, k.name, &k.versions[0], errors.New("a key must be UTF-8 of at most 1024 bytes"))
+	return false
+}
+
+// beginNaming reports what a drive has beside the objects of its buckets, and lets the listings
+// report what these leave behind.
+func (m *Migration) beginNaming(buckets []string) error {
+	if m.naming = m.From.drive != nil; !m.naming {
+		return nil
+	}
+	for _, name := range buckets {
+		b, err := m.From.driveSettings(name)
+		if err != nil {
+			return err
+		}
+		for _, lost := range b.Losses {
+			m.find(Finding{Bucket: name, What: LeftBehind, Reason: lost})
+		}
+	}
+	if len(m.Buckets) > 0 {
+		return nil
+	}
+	return m.From.drive.Leftovers(func(l miniodrive.Leftover) {
+		m.find(Finding{Bucket: l.What, What: LeftBehind, Reason: l.Reason})
+	})
+}
+
+// dryRunDrive is DryRun for a drive.
+func (m *Migration) dryRunDrive(ctx context.Context, buckets []string) (Report, error) {
+	for _, b := range buckets {
+		if err := errors.Join(m.examine(ctx, b, true), m.rehearse(ctx, b)); err != nil {
+			return Report{}, err
+		}
+	}
+	m.State = ""
+	s, err := m.Survey(ctx, true)
+	if s.Linked != "" && m.From.drive.Format != miniodrive.Folder {
+		m.find(Finding{What: "--import-move", Reason: "it cannot be used, because a symbolic link leads to " + s.Linked})
+		s.Findings++
+	}
+	return s.Report, err
+}
+
+// rehearse reports the configurations of a bucket that configure would change or leave out.
+func (m *Migration) rehearse(ctx context.Context, bucket string) error {
+	for _, name := range []string{"policy", "object-lock", "notification", "lifecycle"} {
+		doc, err := m.From.get(ctx, bucket, name)
+		if doc != nil && name == "policy" {
+			doc, err = m.translatePolicy(ctx, bucket, doc)
+		}
+		if err != nil {
+			return err
+		}
+		if doc = m.fit(bucket, name, adapt(name, doc)); doc == nil || m.Check == nil {
+			continue
+		}
+		if err := m.Check(bucket, name, doc); err != nil {
+			m.refused(bucket, name, err)
+		}
+	}
+	return nil
+}
