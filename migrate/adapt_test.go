@@ -32,6 +32,15 @@ func TestAdaptLifecycle(t *testing.T) {
 		{"markers", rule(filter(prefix)+days+marker) + "<ExpiryUpdatedAt>2025-01-01</ExpiryUpdatedAt>", kept},
 		{"no other action", kept + rule(filter("")+marker) + rule("<Expiration>"+all+"</Expiration>"), kept},
 		{"no other rule", rule(marker), ""},
+		{"empty Filter of 2021", rule(filter("") + prefix + days), kept},
+		{"empty Prefix in it", rule(filter("<Prefix/>") + prefix + days), kept},
+		{"empty Prefix beside it", rule(filter(prefix) + "<Prefix/>" + days), kept},
+		{"two conditions", rule(filter(tag) + prefix + days), rule(filter(tag) + prefix + days)},
+		{"parts that are not set", rule(filter(prefix+"<And/><Tag><Key/><Value/></Tag>") + days +
+			"<Transition/><NoncurrentVersionExpiration/>"), kept},
+		{"And of one", rule(filter("<And>"+tag+"</And>") + days), rule(filter(tag) + days)},
+		{"markers stay", rule(filter(prefix) + "<Expiration><Days>3</Days><ExpiredObjectDeleteMarker>false" +
+			"</ExpiredObjectDeleteMarker></Expiration>"), kept},
 	} {
 		got := adapt("lifecycle", []byte(`<LifecycleConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">`+
 			"\n"+tc.rules+"</LifecycleConfiguration>"))

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"ostor/gateway"
+	"ostor/gateway/admin"
 	"ostor/gateway/changes"
 )
 
@@ -149,6 +150,61 @@ func TestImportedParts(t *testing.T) {
 	s.want(409, "VersionAlreadyExists", s.imported("PUT", "/box/key", "null", "07", "late"))
 	if got := s.want(200, "", ask{method: "GET", target: "/box/key", who: &s.root}); got.body != "here" {
 		t.Errorf("got %q", got.body)
+	}
+}
+
+// TestImportIsNoUpload imports what no client may upload.
+func TestImportIsNoUpload(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1, 1)
+	s.want(200, "", ask{method: "PUT", target: "/box", who: &s.root})
+	long := strings.Repeat("x", 5000)
+	for header, code := range map[string]string{"X-Amz-Tagging: aws%3Aa=%3F": "InvalidTag",
+		"Content-Disposition: " + long: "MetadataTooLarge", "X-Amz-Meta-A: " + long: "MetadataTooLarge",
+		"X-Amz-Website-Redirect-Location: near": "InvalidRedirectLocation", "X-Minio-Meta-A: b": ""} {
+		name, value, _ := strings.Cut(header, ": ")
+		upload := ask{method: "PUT", target: "/box/" + name, who: &s.root, header: []string{header}}
+		s.want(200, "", s.imported("PUT", upload.target, "null", "05", "x", header))
+		s.want(200, "", ask{method: "PUT", target: "/box/copy", who: &s.root,
+			header: []string{"X-Amz-Copy-Source: " + upload.target}})
+		got := s.want(200, "", ask{method: "GET", target: "/box/copy", who: &s.root}).header.Get(name)
+		if tags := s.want(200, "", ask{method: "GET", target: "/box/copy?tagging", who: &s.root}); got != value &&
+			tags.between("Key")+"="+tags.between("Value") != "aws:a=?" {
+			t.Errorf("%s is %.20q", name, got)
+		}
+		if code != "" {
+			s.want(400, code, upload)
+		}
+	}
+	s.want(400, "InvalidTag", ask{method: "PUT", target: "/box?tagging", who: &s.root, body: tagXML("aws:a", "b")})
+	s.want(204, "", s.imported("PUT", "/box?tagging", "null", "05", tagXML("aws:a", "b")))
+	s.want(400, "InvalidTag", s.imported("PUT", "/box?tagging", "null", "05", tagXML("ostor:unknown", "b")))
+}
+
+// TestImportOfTheFuture imports a version whose store had a wrong clock, and replicates it.
+func TestImportOfTheFuture(t *testing.T) {
+	t.Parallel()
+	s := newReplicatingSite(t)
+	s.alice = s.root
+	s.versionedBucket("box")
+	s.versionedBucket("copies")
+	of := func(year string) ask {
+		return ask{method: "PUT", target: "/box/key", body: "x", who: &s.root,
+			header: []string{"X-Ostor-Import: " + year + "-01-02T03:04:05Z", "X-Ostor-Import-Version: " + minioID}}
+	}
+	s.want(400, "InvalidArgument", of("2500"))
+	s.want(200, "", of("2499"))
+	got := s.want(200, "", ask{method: "GET", target: "/box/key"})
+	if at := got.header.Get("Last-Modified"); at != "Fri, 02 Jan 2499 03:04:05 GMT" {
+		t.Errorf("the version is of %s", at)
+	}
+	s.replicate("box", "copies", nil)
+	manage[admin.ReplicationPage](s.site, 200, "POST", "/buckets/box/replicate", "")
+	s.want(200, "", ask{method: "PUT", target: "/box/key?tagging", body: tagXML("a", "b")}) // so a gateway looks now
+	s.wait("/box/key", "COMPLETED")
+	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "here"})
+	if got := s.want(200, "", ask{method: "GET", target: "/box/key"}); got.body != "here" {
+		t.Errorf("the current version is %q", got.body)
 	}
 }
 

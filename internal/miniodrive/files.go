@@ -1,6 +1,7 @@
 package miniodrive
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -127,8 +128,12 @@ func (w *walk) readFSMeta(k *Key) error {
 
 func (v *Version) applyFSMeta(b []byte, younger bool) error {
 	var m fsMeta
-	if err := json.Unmarshal(b, &m); err != nil {
+	switch err := json.Unmarshal(b, &m); {
+	case err != nil && bytes.Contains(bytes.ToLower(b), []byte(internal)): // the file is compressed or encrypted
 		return damaged("its fs.json: %v", err)
+	case err != nil: // MinIO serves the file alone
+		v.lost = append(v.lost, "its fs.json, which is damaged")
+		return nil
 	}
 	if !strings.HasPrefix(m.Version, "1.0.") {
 		return unsupported("its fs.json has version %.20q, which this ostor does not know", m.Version)

@@ -152,7 +152,7 @@ func (o oddities) key(n int) string {
 	key := fmt.Sprint(n)
 	for range o.IntN(4) {
 		key += oneOf(o, "a", " ", "+", "%2F", "?x=y#", `\`, "\x01", "\r\n", "ü", "\u2028", "/.minio.sys/b", "/xl.meta/c",
-			"/health/live", "/"+strings.Repeat("d", 240), "*", "...")
+			"/health/live", "/"+strings.Repeat("d", 200), "*", "...")
 	}
 	if o.refusable && o.IntN(30) == 0 {
 		key += oneOf(o, "\xff", strings.Repeat("/"+strings.Repeat("e", 200), 6))

@@ -1,0 +1,148 @@
+package driveimport
+
+import (
+	"bytes"
+	"crypto/md5"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/klauspost/compress/s2"
+
+	"ostor/migrate"
+)
+
+// names checks that the report and a dry run each have all texts.
+func (s *site) names(found []migrate.Finding, texts ...string) {
+	s.Helper()
+	for _, text := range texts {
+		if !strings.Contains(s.report(), text) || !strings.Contains(fmt.Sprint(found), text) {
+			s.Errorf("%q is not in both\n%s\nand %q", text, s.report(), found)
+		}
+	}
+}
+
+func TestDriveOfMinIOLeavesNothingBehind(t *testing.T) {
+	t.Parallel()
+	s := newSite(t).withXL()
+	s.options.Move = true
+	must(t, s.start())
+	if left, _ := filepath.Glob(s.dir + "/[ah]*/*"); len(left) > 0 || strings.Contains(s.report(), migrate.LeftBehind) {
+		t.Errorf("the drive has %q, and the report\n%s", left, s.report())
+	}
+}
+
+// TestOtherFiles puts a file into each place of a drive. A move names and keeps them all.
+func TestOtherFiles(t *testing.T) {
+	t.Parallel()
+	s := newSite(t).withXL()
+	parts, _ := filepath.Glob(s.dir + "/audit/dir/blocks/*/part.1")
+	beside := strings.TrimPrefix(filepath.Dir(parts[0]), s.dir+"/")
+	files := []string{"top.txt", ".hidden", "audit/plain.jpg", "audit/xl.meta", "audit/2021/wedding.jpg", "audit/a/notes",
+		"audit/lost/7d1c/part.1", beside + "/part.9", ".minio.sys/new.bin", ".minio.sys/buckets/audit/new.xml"}
+	for _, name := range files {
+		s.write(map[string]string{name: "the only copy"})
+	}
+	s.write(map[string]string{"audit/.DS_Store": "", "lost+found/": "", ".minio.sys/multipart/3a/7f/xl.meta": "",
+		".minio.sys/buckets/renamed/.metadata.bin/xl.meta": "", beside + "/xl.meta.bkp": ""})
+	_, found := s.dryRun()
+	s.options.Move = true
+	must(t, s.start())
+	for _, name := range files {
+		if s.names(found, name+": left behind"); !slices.Contains(s.files(), name) {
+			t.Errorf("%s is gone", name)
+		}
+	}
+	s.names(found, "1 unfinished upload", "buckets/renamed: left behind")
+	if n := strings.Count(s.report(), migrate.LeftBehind); n != len(files)+2 ||
+		!strings.Contains(s.log.String(), "read the report before you delete") {
+		t.Errorf("the report is\n%s\nand the log\n%s", s.report(), &s.log)
+	}
+	s.wants(root, "/audit/dir/blocks", "2500000 ")
+}
+
+func TestSettingsOfBuckets(t *testing.T) {
+	t.Parallel()
+	s := newSite(t).withFormat(false)
+	rule := func(id, body string) string {
+		return "<Rule><ID>" + id + "</ID><Status>Enabled</Status><Filter></Filter>" + body + "</Rule>"
+	}
+	const days = "<Expiration><Days>30</Days></Expiration>"
+	s.writeSettings("box", false, map[string]any{"Name": "box", "NewConfigXML": []byte("<a/>"), "UnsetConfigXML": []byte{},
+		"NewConfigUpdatedAt": time.Now(), "BucketTargetsConfigJSON": []byte(`{"Targets":[{}]}`),
+		"QuotaConfigJSON":  []byte(`{"quota":5,"quotatype":"fifo"}`),
+		"TaggingConfigXML": []byte("<Tagging><TagSet><Tag><Key>aws:a</Key><Value>b</Value></Tag></TagSet></Tagging>"),
+		"LifecycleConfigXML": []byte("<LifecycleConfiguration>" + rule("tmp", "<Prefix>tmp/</Prefix>"+days) +
+			rule("cold", days+"<Transition><Days>1</Days><StorageClass>WARM</StorageClass></Transition>") +
+			rule("few", "<NoncurrentVersionExpiration><NewerNoncurrentVersions>2</NewerNoncurrentVersions>"+
+				"</NoncurrentVersionExpiration>") + "</LifecycleConfiguration>")})
+	_, found := s.dryRun()
+	must(t, s.start())
+	s.names(found, `its setting "NewConfigXML"`, "its remote targets", "fifo", `"cold" does not move`, `"few" is left out`)
+	if len(found) != 5 {
+		t.Errorf("%q", found)
+	}
+	s.wants(root, "/box?tagging", "<Key>aws:a</Key>")
+	s.wants(root, "/box?lifecycle", "<Rule><ID>tmp</ID><Filter><Prefix>tmp/</Prefix></Filter><Status>Enabled</Status>"+
+		days+"</Rule><Rule><ID>cold</ID><Filter></Filter><Status>Enabled</Status>"+days+"</Rule></Life")
+}
+
+// TestWhatOldReleasesServed has objects of the format fs.
+func TestWhatOldReleasesServed(t *testing.T) {
+	t.Parallel()
+	var packed bytes.Buffer
+	w := s2.NewWriter(&packed)
+	_, err := w.Write(bytes.Repeat([]byte("text"), 1000))
+	must(t, errors.Join(err, w.Close()))
+	const of = ".minio.sys/buckets/box/"
+	etag := fmt.Sprintf("%x", md5.Sum(packed.Bytes()))
+	s := newSite(t).withFormat(false).write(map[string]string{
+		"box/packed": packed.String(), of + "packed/fs.json": `{"version":"1.0.2","meta":{"etag":"` + etag +
+			`","X-Minio-Internal-actual-size":"4000","X-Minio-Internal-compression":"klauspost/compress/s2"}}`,
+		"box/backup/.minio.sys/format.json": "{}",
+		"box/of-2016":                       "a", of + "of-2016/fs.json": `{"version":"1.0.0","meta":{"md5Sum":"0f-1"}}`,
+		"box/cut": "b", of + "cut/fs.json": `{"version":"1.0.2","me`,
+		"box/newer": "c", of + "newer/fs.json": `{"version":"1.0.2","extra":1,"meta":{"X-New":"d"}}`,
+	})
+	for key, sum := range map[string][16]byte{"copied": md5.Sum([]byte("e")), "edited": {}} {
+		s.writeFS("box/"+key, &stored{modified: time.Now().Add(24 * time.Hour), parts: map[int][]byte{1: []byte("e")},
+			meta: map[string]string{"etag": fmt.Sprintf("%x", sum)}})
+	}
+	_, found := s.dryRun()
+	s.options.Move = true
+	must(t, s.start())
+	s.wants(root, "/box/packed", `4000 "`+etag+`" text`, "ETag")
+	s.wants(root, "/box/backup/.minio.sys/format.json", "2 {}")
+	s.wants(root, "/box/of-2016", `"0f-1" a`, "ETag")
+	s.wants(root, "/box/cut", "1 b")
+	s.names(found, "box/cut: left behind: its fs.json", `the field "extra"`, `the entry "x-new"`)
+	left, _ := filepath.Glob(s.dir + "/box/*")
+	if report := s.report(); len(left) != 2 || !strings.Contains(report, "box/edited: changed file") ||
+		strings.Count(report, "\n") != 4 {
+		t.Errorf("the drive has %q, and the report\n%s", left, report)
+	}
+}
+
+// TestReportOfTwoRuns stops an import after a finding about an object that the next run skips.
+func TestReportOfTwoRuns(t *testing.T) {
+	t.Parallel()
+	s := newSite(t).withFormat(true)
+	version := func(damaged bool) *stored {
+		return &stored{modified: time.Now(), parts: map[int][]byte{1: []byte("x")}, damaged: damaged,
+			meta: map[string]string{"X-Amz-Storage-Class": "REDUCED_REDUNDANCY"}}
+	}
+	s.writeXL("early/key", version(false))
+	s.writeXL("late/key", version(true))
+	s.stops("late/key: not copied")
+	must(t, os.RemoveAll(s.dir+"/late/key"))
+	must(t, s.start())
+	if got := s.report(); !strings.HasPrefix(got, "early/key: storage class: the target does not have REDUCED_") ||
+		strings.Contains(got, migrate.NotCopied) {
+		t.Error(got)
+	}
+}
