@@ -30,9 +30,14 @@ const (
 
 // Options say how to read a drive.
 type Options struct {
-	KMSKey string // the value of MINIO_KMS_SECRET_KEY
+	// KMSKey is the value of MINIO_KMS_SECRET_KEY or MINIO_KMS_MASTER_KEY, or several, each on a line.
+	KMSKey string
 	// The root keys, with which releases of 2019 to 2021 encrypt their users.
 	AccessKey, SecretKey string
+	// The root keys before a rotation, which MinIO may not have finished.
+	OldAccessKey, OldSecretKey string
+	// NoRootAccess says that MinIO refused the root keys, and the root user's service accounts.
+	NoRootAccess bool
 	// Into is the name of a bucket that stands for a whole Folder. Without it, each directory in
 	// the folder is a bucket.
 	Into string
@@ -46,7 +51,7 @@ type Drive struct {
 	Format Format
 
 	options  Options
-	kms      *kmsKey        // nil = none
+	kms      *kmsKeys       // nil = none
 	settings *settingsCache // a pointer, because released programs may compare drives
 }
 
@@ -65,7 +70,7 @@ func Open(dir string, o Options) (*Drive, error) {
 		return nil, fault.New(fault.Invalid, "%s is a drive of MinIO, whose buckets keep their names", dir)
 	}
 	if o.KMSKey != "" {
-		if d.kms, err = parseKMSKey(o.KMSKey); err != nil {
+		if d.kms, err = parseKMSKeys(o.KMSKey); err != nil {
 			return nil, err
 		}
 	}

@@ -10,10 +10,14 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/minio/sio"
 	"golang.org/x/crypto/chacha20"
@@ -44,7 +48,7 @@ func (v *Version) isEncrypted() bool {
 
 // unlock finds the key of an encrypted version, and the ETag that clients see.
 func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
-	const sealing = "DAREv2-HMAC-SHA256"
+	const sealing, oldSealing = "DAREv2-HMAC-SHA256", "DARE-SHA256"
 	method, sealed := "SSE-S3", v.meta[metaSealedS3]
 	if sealed == "" {
 		method, sealed = "SSE-KMS", v.meta[metaSealedKMS]
@@ -54,7 +58,7 @@ func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
 		return nil
 	case sealed == "":
 		return unsupported("it is encrypted with a key of its client (SSE-C): copy it with that client")
-	case v.meta[metaSealing] != sealing:
+	case v.meta[metaSealing] != sealing && v.meta[metaSealing] != oldSealing:
 		return unsupported("its key is sealed with %.40q, which this ostor does not know", v.meta[metaSealing])
 	}
 	var context map[string]string
@@ -75,6 +79,10 @@ func (d *Drive) unlock(v *Version, bucket, key string) (err error) {
 		return err
 	}
 	sealingKey := mac(dataKey, append(fromBase64(v.meta[metaIV]), method+sealing+name...))
+	if v.meta[metaSealing] == oldSealing {
+		sum := sha256.Sum256(append(dataKey, fromBase64(v.meta[metaIV])...))
+		sealingKey = sum[:]
+	}
 	objectKey, err := unseal(sealingKey, fromBase64(sealed))
 	if err != nil || len(objectKey) != keyBytes {
 		return damaged("its key cannot be unsealed; was it moved or renamed on the drive?")
@@ -140,27 +148,50 @@ func mac(key, text []byte) []byte {
 	return h.Sum(nil)
 }
 
-// kmsKey is the key of MinIO's built-in key management.
-type kmsKey struct {
-	name   string
-	secret []byte
-}
+// kmsKeys are the keys of MinIO's built-in key management. Each is tried for each generation of
+// data keys, because users have moved the same bytes from one variable to the next.
+type kmsKeys struct{ secrets [][]byte }
 
-func parseKMSKey(text string) (*kmsKey, error) {
-	name, encoded, _ := strings.Cut(text, ":")
-	secret, err := base64.StdEncoding.DecodeString(encoded)
-	if err != nil || len(secret) != keyBytes {
-		return nil, fault.New(fault.Invalid, "MINIO_KMS_SECRET_KEY must be a name, a colon and 32 bytes in Base64")
+func parseKMSKeys(text string) (*kmsKeys, error) {
+	k := new(kmsKeys)
+	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
+		_, encoded, _ := strings.Cut(line, ":")
+		secret, err := base64.StdEncoding.DecodeString(encoded)
+		if len(encoded) == hex.EncodedLen(keyBytes) {
+			secret, err = hex.DecodeString(encoded)
+		}
+		if err != nil || len(secret) != keyBytes {
+			return nil, fault.New(fault.Invalid, "MINIO_KMS_SECRET_KEY must be a name, a colon and 32 bytes in "+
+				"Base64; MINIO_KMS_MASTER_KEY and MINIO_SSE_MASTER_KEY have 64 hexadecimal digits after the colon")
+		}
+		k.secrets = append(k.secrets, secret)
 	}
-	return &kmsKey{name, secret}, nil
+	return k, nil
 }
 
 // open decrypts a data key. k may be nil.
-func (k *kmsKey) open(name string, sealed []byte, context map[string]string) ([]byte, error) {
-	if k == nil {
-		return nil, unsupported("it is encrypted with the key %.80q: set MINIO_KMS_SECRET_KEY as it was for MinIO",
-			name)
+func (k *kmsKeys) open(name string, sealed []byte, context map[string]string) ([]byte, error) {
+	const oldBytes = 64 // a key in one package of DARE
+	variable, open := "MINIO_KMS_SECRET_KEY", openDataKey
+	if len(sealed) == oldBytes {
+		variable, open = "MINIO_KMS_MASTER_KEY", openOldDataKey
 	}
+	if bytes.HasPrefix(sealed, []byte("vault:")) {
+		return nil, unsupported("it is encrypted with the key %.80q in Vault: copy it from the running MinIO", name)
+	}
+	if k == nil {
+		return nil, unsupported("it is encrypted with the key %.80q: set %s as it was for MinIO", name, variable)
+	}
+	for _, secret := range k.secrets {
+		if key, err := open(secret, name, sealed, context); err == nil {
+			return key, nil
+		}
+	}
+	return nil, unsupported("it is encrypted with the key %.80q, and %s is another one", name, variable)
+}
+
+// openDataKey opens a data key of the releases since April 2021.
+func openDataKey(secret []byte, _ string, sealed []byte, context map[string]string) ([]byte, error) {
 	const ivBytes, nonceBytes = 16, 12
 	var box struct {
 		AEAD             string
@@ -169,36 +200,61 @@ func (k *kmsKey) open(name string, sealed []byte, context map[string]string) ([]
 	if n := len(sealed) - ivBytes - nonceBytes; json.Unmarshal(sealed, &box) != nil && n > 0 {
 		box.Bytes, box.IV, box.Nonce = sealed[:n], sealed[n:n+ivBytes], sealed[n+ivBytes:]
 	}
-	other := unsupported("it is encrypted with the key %.80q, and MINIO_KMS_SECRET_KEY is another one", name)
 	if len(box.IV) != ivBytes || len(box.Nonce) != nonceBytes {
-		return nil, other
+		return nil, damaged("its data key has no IV or nonce")
 	}
-	aead, err := k.cipher(box.AEAD, box.IV)
+	aead, err := dataKeyCipher(box.AEAD, secret, box.IV)
 	if err != nil {
 		return nil, err
 	}
-	associated, err := json.Marshal(context)
-	if err != nil {
-		return nil, err
-	}
-	key, err := aead.Open(nil, box.Nonce, box.Bytes, associated)
-	if err != nil {
-		return nil, other
-	}
-	return key, nil
+	return aead.Open(nil, box.Nonce, box.Bytes, []byte(contextText(context, escapeJSON)))
 }
 
-func (k *kmsKey) cipher(name string, iv []byte) (cipher.AEAD, error) {
+// openOldDataKey opens a data key of the releases before that. Most of them escape nothing.
+func openOldDataKey(secret []byte, name string, sealed []byte, context map[string]string) ([]byte, error) {
+	if key, err := unseal(mac(secret, []byte(name+contextText(context, strings.Clone))), sealed); err == nil {
+		return key, nil
+	}
+	return unseal(mac(secret, []byte(name+contextText(context, escapeJSON))), sealed)
+}
+
+func dataKeyCipher(name string, secret, iv []byte) (cipher.AEAD, error) {
 	if name == "ChaCha20Poly1305" {
-		key, err := chacha20.HChaCha20(k.secret, iv)
+		key, err := chacha20.HChaCha20(secret, iv)
 		if err != nil {
 			return nil, err
 		}
 		return chacha20poly1305.New(key)
 	}
-	block, err := aes.NewCipher(mac(k.secret, iv))
+	block, err := aes.NewCipher(mac(secret, iv))
 	if err != nil {
 		return nil, err
 	}
 	return cipher.NewGCM(block)
+}
+
+// contextText returns the JSON to which a data key is bound. Each byte counts, so package json
+// cannot write it: its escapes differ from MinIO's, and between releases of Go.
+func contextText(context map[string]string, escape func(string) string) string {
+	var entries []string
+	for _, name := range slices.Sorted(maps.Keys(context)) {
+		entries = append(entries, `"`+escape(name)+`":"`+escape(context[name])+`"`)
+	}
+	return "{" + strings.Join(entries, ",") + "}"
+}
+
+func escapeJSON(text string) string {
+	var b []byte
+	for at, r := range text {
+		isInvalid := r == utf8.RuneError && !strings.HasPrefix(text[at:], string(utf8.RuneError))
+		switch short := strings.IndexRune("\"\\\n\r\t", r); {
+		case short >= 0:
+			b = append(b, '\\', `"\nrt`[short])
+		case r < ' ' || strings.ContainsRune("<>&\u2028\u2029", r) || isInvalid:
+			b = fmt.Appendf(b, `\u%04x`, r)
+		default:
+			b = utf8.AppendRune(b, r)
+		}
+	}
+	return string(b)
 }
