@@ -5,10 +5,17 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"maps"
+	"os"
 	"path"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/secure-io/sio-go"
 
@@ -40,6 +47,9 @@ func (d *Drive) decryptConfig(name string, b []byte) ([]byte, error) {
 	}
 	if end == 0 || json.Unmarshal(b[headBytes:end], &head) != nil {
 		plain, err := envelope.Open(d.options.AccessKey+":"+d.options.SecretKey, b)
+		if err != nil && d.options.OldSecretKey != "" {
+			plain, err = envelope.Open(d.options.OldAccessKey+":"+d.options.OldSecretKey, b)
+		}
 		if err != nil {
 			return nil, unsupported("it is damaged, or encrypted with other root keys: set MINIO_ROOT_USER and " +
 				"MINIO_ROOT_PASSWORD to those of MinIO")
@@ -61,24 +71,149 @@ func (d *Drive) decryptConfig(name string, b []byte) ([]byte, error) {
 	return plain, nil
 }
 
-// RootKeys returns the keys in the configuration of an old release, or nothing. MinIO uses them
-// unless its environment has others.
-func (d *Drive) RootKeys() (accessKey, secretKey string, err error) {
-	if d.Format != FS {
-		return "", "", nil
+const configFile = "config/config.json"
+
+// Config is the content of config.json: settings, and sections that are a Config again.
+type Config map[string]any
+
+// Config returns the configuration of the server, or nil if the drive has none.
+func (d *Drive) Config() (Config, error) {
+	b, err := d.readConfig(configFile)
+	if err != nil || len(b) == 0 {
+		return nil, err
 	}
-	b, err := d.readConfig("config/config.json")
-	var config struct {
-		Credential  struct{ AccessKey, SecretKey string }    // until 2019
-		Credentials map[string][]struct{ Key, Value string } // after it
+	c, err := ParseConfig(b)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", filepath.Join(d.Dir, SystemDir, configFile), err)
 	}
-	if err != nil || json.Unmarshal(b, &config) != nil {
-		return "", "", err
+	return c, nil
+}
+
+// ParseConfig reads a config.json that is not encrypted. Until 2018 that file was not on the drive.
+func ParseConfig(b []byte) (Config, error) {
+	var c Config
+	if json.Unmarshal(b, &c) != nil { // the error may quote a secret
+		return nil, damaged("it is not the JSON of MinIO")
 	}
-	settings := map[string]string{}
-	for _, s := range config.Credentials["_"] {
-		settings[s.Key] = s.Value
+	return c, nil
+}
+
+// section returns nil if name is no section. Since 2019, the innermost ones are lists of pairs.
+func (c Config) section(name string) Config {
+	section, _ := c[name].(map[string]any)
+	pairs, _ := c[name].([]any)
+	for _, item := range pairs {
+		pair, _ := item.(map[string]any)
+		if key, ok := pair["key"].(string); ok {
+			if section == nil {
+				section = Config{}
+			}
+			section[key] = pair["value"]
+		}
 	}
-	return cmp.Or(settings["access_key"], config.Credential.AccessKey),
-		cmp.Or(settings["secret_key"], config.Credential.SecretKey), nil
+	return section
+}
+
+func (c Config) text(name string) string {
+	if c[name] == nil {
+		return ""
+	}
+	return fmt.Sprint(c[name])
+}
+
+// RootKeys returns the keys that an old release has stored, or nothing. MinIO uses them unless its
+// environment has others.
+func (c Config) RootKeys() (accessKey, secretKey string) {
+	keys, older := c.section("credentials").section("_"), c.section("credential")
+	return cmp.Or(keys.text("access_key"), older.text("accessKey")),
+		cmp.Or(keys.text("secret_key"), older.text("secretKey"))
+}
+
+// RootAccess returns the setting root_access, or "".
+func (c Config) RootAccess() string { return c.section("api").section("_").text("root_access") }
+
+// configLeftovers names the files and settings below config that an import does not bring over.
+// It leaves config/iam to Users.
+func (d *Drive) configLeftovers() ([]Leftover, error) {
+	var all []Leftover
+	c, err := d.Config()
+	if IsUnreadable(err) {
+		all = append(all, Leftover{path.Join(SystemDir, configFile),
+			"its settings are unknown, also whether it turns root access off: " + err.Error()})
+	} else if err != nil {
+		return nil, err
+	}
+	if d.options.NoRootAccess {
+		all = append(all, Leftover{"root user", "MinIO's root access is off, so its root keys are not imported"})
+	} else if cmp.Or(c.RootAccess(), "on") != "on" {
+		all = append(all, Leftover{"MinIO's settings api", "root_access is not imported, so the root keys work"})
+	}
+	all = append(all, c.leftovers("")...)
+	err = fs.WalkDir(os.DirFS(filepath.Join(d.Dir, SystemDir)), "config", func(name string, e fs.DirEntry,
+		err error) error {
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			return nil
+		case err != nil && !IsUnreadable(classify(err)):
+			return err
+		case err != nil:
+			all = append(all, Leftover{path.Join(SystemDir, name), classify(err).Error()})
+		case name == configFile, name == "config/iam", name == "config/history": // the last has former settings
+		case e.IsDir() && !exists(filepath.Join(d.Dir, SystemDir, name, metaFile)):
+			return nil
+		default:
+			all = append(all, Leftover{path.Join(SystemDir, name),
+				cmp.Or(configFiles[name], "this ostor does not know this file")})
+		}
+		if e != nil && e.IsDir() {
+			return fs.SkipDir
+		}
+		return nil
+	})
+	return all, err
+}
+
+// configFiles are the other files that MinIO is known to write below config.
+var configFiles = map[string]string{
+	"config/tier-config.bin":             "MinIO's tiers are not imported",
+	"config/site-replication/state.json": "site replication is not imported, so the other sites get no changes",
+}
+
+// idleSettings match the sections and settings whose loss changes nothing for clients: what
+// tunes MinIO's own machinery, and the root user's settings, which are imported.
+var idleSettings = regexp.MustCompile(`^(version|credentials?|batch|cache|crawler|drive|heal|ilm|scanner|` +
+	`storage_?class|logger:console|browser:csp_policy|` +
+	`api:(\w+_(workers|deadline|interval|quorum|priority|life)|\w*odirect|root_access))$`)
+
+// defaultSettings are the defaults that are not one of emptyValues.
+var defaultSettings = strings.Fields(`browser=on cors_allow_origin=* stale_uploads_expiry=24h
+	object_max_versions=9223372036854775807 referrer_policy=strict-origin-when-cross-origin coredns_path=/skydns
+	sts_expiry=1h claim_name=policy auth_type=approle format=namespace sasl_mechanism=plain max_open_connections=2
+	queue_size=100000 batch_size=1 retry_interval=3s http_timeout=5s extensions=.txt,.log,.csv,.json,.tar,.xml,.bin
+	mime_types=text/*,application/json,application/xml,binary/octet-stream`)
+
+var emptyValues = []string{"", "off", "false", "0", "0s", "[]"}
+
+// leftovers names the settings of a section that MinIO does not have by default, without values.
+// A section that is off means nothing.
+func (c Config) leftovers(section string) (all []Leftover) {
+	if on := c.text("enable") + c.text("enabled") + c.text("state"); on == "off" || on == "false" {
+		return nil
+	}
+	var changed []string
+	for _, name := range slices.Sorted(maps.Keys(c)) {
+		full, value := strings.TrimSuffix(strings.TrimPrefix(section+":"+name, ":"), ":_"), c.text(name)
+		switch inner := c.section(name); {
+		case idleSettings.MatchString(full):
+		case inner != nil:
+			all = append(all, inner.leftovers(full)...)
+		case !slices.Contains(emptyValues, value) && !slices.Contains(defaultSettings, name+"="+value):
+			changed = append(changed, name)
+		}
+	}
+	if len(changed) > 0 {
+		all = append(all, Leftover{"MinIO's settings " + cmp.Or(section, "of the server"),
+			"these are not imported: " + strings.Join(changed, ", ")})
+	}
+	return all
 }

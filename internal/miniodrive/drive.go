@@ -30,7 +30,7 @@ const (
 
 // Options say how to read a drive.
 type Options struct {
-	// KMSKey is the value of MINIO_KMS_SECRET_KEY or MINIO_KMS_MASTER_KEY, or several, each on a line.
+	// KMSKey has values of MINIO_KMS_SECRET_KEY and MINIO_KMS_MASTER_KEY, each on a line.
 	KMSKey string
 	// The root keys, with which releases of 2019 to 2021 encrypt their users.
 	AccessKey, SecretKey string
