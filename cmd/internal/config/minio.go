@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"log/slog"
@@ -22,13 +23,21 @@ const minioPrefix = "MINIO_"
 var fromMinIO = []string{"root-user", "root-user-file", "root-password", "root-password-file", "default-buckets"}
 
 // secretsDir is where MinIO's image looks for the files of keys, and where Compose puts secrets.
-const secretsDir = "/run/secrets"
+var secretsDir = "/run/secrets"
+
+// usualFiles are the values that MinIO's images give to the variables MINIO_*_FILE.
+var usualFiles = map[string]string{"CONFIG_ENV": "config.env",
+	"ROOT_USER": "access_key", "ACCESS_KEY": "access_key", "ROOT_PASSWORD": "secret_key", "SECRET_KEY": "secret_key",
+	"KMS_SECRET_KEY": "kms_master_key", "KMS_MASTER_KEY": "kms_master_key", "SSE_MASTER_KEY": "sse_master_key"}
 
 // MinIOVariables reads the variables of MinIO that are not just another name of a setting. It
 // remembers them, so that it can warn of all others.
 type MinIOVariables struct {
-	used    []string
-	hasFile bool // ReadFile has read one
+	used     []string
+	fromFile []string // the variables that ReadFile has set
+	// UsualFileError says why ReadFile could not read a config.env that no variable names. A store
+	// that has served must start all the same.
+	UsualFileError error
 }
 
 // Get returns the value of MINIO_name.
@@ -39,20 +48,39 @@ func (m *MinIOVariables) Get(name string) string {
 
 // ReadFile puts the variables of MinIO in the file MINIO_CONFIG_ENV_FILE into the environment. As
 // in MinIO, they win over those that are there, and a dollar sign is a character like any other.
-func (m *MinIOVariables) ReadFile() error {
+func (m *MinIOVariables) ReadFile(inImage bool) error {
+	for name, usual := range usualFiles { // people copy these from the image, where the files need not exist
+		if variable := minioPrefix + name + "_FILE"; inImage && os.Getenv(variable) == usual && findFile(name) == "" {
+			if err := os.Unsetenv(variable); err != nil {
+				return err
+			}
+		}
+	}
 	file := m.Get("CONFIG_ENV_FILE")
 	if file == "" {
+		if file = findFile("CONFIG_ENV"); inImage && file != "" {
+			m.UsualFileError = m.readFile(file)
+		}
 		return nil
 	}
-	text, err := parse.TextFile(file, parse.SettingsLimit)
+	if inImage {
+		file = cmp.Or(findFile("CONFIG_ENV"), file)
+	}
+	err := m.readFile(file)
 	if errors.Is(err, fs.ErrNotExist) { // MinIO starts too
 		m.Ignore("CONFIG_ENV_FILE")
 		return nil
 	}
+	return err
+}
+
+// readFile sets all variables of a file, or none.
+func (m *MinIOVariables) readFile(file string) error {
+	text, err := parse.TextFile(file, parse.SettingsLimit)
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "MINIO_CONFIG_ENV_FILE")
 	}
-	m.hasFile = true
+	values := map[string]string{}
 	for i, line := range strings.Split(string(text), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
@@ -64,26 +92,64 @@ func (m *MinIOVariables) ReadFile() error {
 		if n := len(value); n >= 2 && value[0] == value[n-1] && (value[0] == '"' || value[0] == '\'') {
 			value = value[1 : n-1]
 		}
-		if name = strings.TrimSpace(name); strings.HasPrefix(name, minioPrefix) {
-			if err := os.Setenv(name, value); err != nil {
-				return fault.Wrap(fault.Invalid, err, "line %d of %s", i+1, file)
-			}
+		if name, ok := strings.CutPrefix(strings.TrimSpace(name), minioPrefix); ok {
+			values[name] = value
+		}
+	}
+	for name, value := range values {
+		m.fromFile = append(m.fromFile, name)
+		err := os.Setenv(minioPrefix+name, value)
+		if err == nil && strings.HasPrefix(name, "ROOT_") && value != "" && values[name+"_FILE"] == "" {
+			err = os.Unsetenv(minioPrefix + name + "_FILE")
+		}
+		if err != nil {
+			return fault.Wrap(fault.Invalid, err, "MINIO_%s in %s", name, file)
 		}
 	}
 	return nil
 }
 
-// KMSKey returns the key with which MinIO has encrypted, or "".
-func (m *MinIOVariables) KMSKey() (string, error) {
-	key, file := m.Get("KMS_SECRET_KEY"), m.Get("KMS_SECRET_KEY_FILE")
-	if usual := filepath.Join(secretsDir, "kms_master_key"); key == "" && file == "" && exists(usual) {
-		file = usual // the default of MinIO's image
+// findFile returns the file that MinIO's image would read for MINIO_name_FILE, or "". That image
+// works in /, and our usual one does not.
+func findFile(name string) string {
+	file := cmp.Or(parse.Line(os.Getenv(minioPrefix+name+"_FILE")), usualFiles[name])
+	places := []string{filepath.Join(secretsDir, file), file, filepath.Join("/", file)}
+	if name == "CONFIG_ENV" {
+		places = places[1:]
 	}
-	if key != "" || file == "" {
-		return key, nil
+	if at := slices.IndexFunc(places, exists); at >= 0 {
+		return places[at]
 	}
-	key, err := parse.SecretFile(findSecret(file))
-	return key, fault.Wrap(fault.Invalid, err, "MINIO_KMS_SECRET_KEY_FILE")
+	return ""
+}
+
+// KMSKey returns the keys with which MinIO may have encrypted, each on a line.
+func (m *MinIOVariables) KMSKey(inImage bool) (string, error) {
+	var keys []string
+	var failed error
+	for _, name := range []string{"KMS_SECRET_KEY", "KMS_MASTER_KEY", "SSE_MASTER_KEY"} {
+		if key := m.Get(name); key != "" {
+			keys = append(keys, key)
+		}
+		file := findSecret(m.Get(name + "_FILE"))
+		if usual := filepath.Join(secretsDir, usualFiles[name]); inImage {
+			file = cmp.Or(findFile(name), file)
+		} else if file == "" && exists(usual) {
+			file = usual
+		}
+		if file == "" {
+			continue
+		}
+		if key, err := parse.SecretFile(file); err == nil {
+			keys = append(keys, key)
+		} else if failed == nil {
+			failed = fault.Wrap(fault.Invalid, err, "MINIO_%s_FILE", name)
+		}
+	}
+	if len(keys) == 0 {
+		return "", failed
+	}
+	return strings.Join(keys, "\n"), nil
 }
 
 // Ignore makes a variable that Get has returned one of those without effect.
@@ -101,13 +167,32 @@ func (m *MinIOVariables) TakeOlderKeys(c *daemon.Config) {
 	}
 }
 
-// TakeSecrets takes the first user's keys from the files in which MinIO's image looks by itself,
-// unless a setting has any part of them.
-func TakeSecrets(c *daemon.Config) {
-	user, password := filepath.Join(secretsDir, "access_key"), filepath.Join(secretsDir, "secret_key")
-	if c.RootUser+c.RootUserFile+c.RootPassword+c.RootPasswordFile == "" && exists(user) && exists(password) {
-		c.RootUserFile, c.RootPasswordFile = user, password
+// TakeKeyFiles takes the first user's keys from the files that MinIO's image reads. As there, each
+// file wins over a variable, but not over the file MINIO_CONFIG_ENV_FILE.
+func (m *MinIOVariables) TakeKeyFiles(c *daemon.Config) {
+	take := func(text, file *string, name, older string) {
+		found := cmp.Or(findFile(name), findFile(older))
+		if found != "" && !slices.Contains(m.fromFile, name) {
+			*text, *file = "", found
+			m.used = append(m.used, older+"_FILE")
+		} else if *text != "" {
+			*file = "" // MinIO ignores a missing file
+		}
 	}
+	take(&c.RootUser, &c.RootUserFile, "ROOT_USER", "ACCESS_KEY")
+	take(&c.RootPassword, &c.RootPasswordFile, "ROOT_PASSWORD", "SECRET_KEY")
+}
+
+// HasOwnKeys reports whether a variable of ostor or a file of settings has any part of the first
+// user's keys. Call it before the methods that take keys.
+func HasOwnKeys(c *daemon.Config) bool {
+	for name, value := range map[string]string{"root-user": c.RootUser, "root-user-file": c.RootUserFile,
+		"root-password": c.RootPassword, "root-password-file": c.RootPasswordFile} {
+		if variable, _ := variableOf(name); value != "" && !strings.HasPrefix(variable, minioPrefix) {
+			return true
+		}
+	}
+	return false
 }
 
 // FindKeyFiles also looks for the files of the first user's keys where MinIO's image does.
@@ -124,9 +209,10 @@ func findSecret(file string) string {
 
 // MayChooseKeys reports whether a variable would give MinIO other keys than its default ones.
 func (m *MinIOVariables) MayChooseKeys() bool {
+	_, err := os.Stat(filepath.Join(secretsDir, usualFiles["ROOT_USER"]))
 	return slices.ContainsFunc([]string{"ACCESS_KEY", "SECRET_KEY", "CONFIG"}, hasKeyVariable) ||
-		hasKeyVariable("CONFIG_ENV") && !m.hasFile ||
-		exists(filepath.Join(secretsDir, "access_key"))
+		hasKeyVariable("CONFIG_ENV") && !slices.Contains(m.used, "CONFIG_ENV_FILE") ||
+		!errors.Is(err, fs.ErrNotExist)
 }
 
 func hasKeyVariable(name string) bool {
@@ -179,6 +265,7 @@ var minioAdvice = []struct{ names, advice string }{
 	{"IDENTITY_OPENID_.*", "for the console, set OSTOR_SIGN_ON; for programs, run ostor admin add-trust"},
 	{"IDENTITY_LDAP_.*", "ostor has no such setting: put an OpenID provider such as Dex in front of LDAP"},
 	{"API_CORS_ALLOW_ORIGIN", "all origins are allowed, unless a bucket has CORS rules or OSTOR_DEFAULT_CORS is false"},
+	{"API_ROOT_ACCESS", "only ostor server reads it"},
 	{"API_REQUESTS_.*", "run ostor admin set-limits"},
 	{"HTTP_TRACE", "set OSTOR_ACCESS_LOG"},
 	{"MEMLIMIT", "set OSTOR_MEMORY"},

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/spf13/cobra"
+
 	"ostor/cmd/internal/config"
 	"ostor/cmd/internal/driveimport"
 	"ostor/daemon"
@@ -25,7 +27,7 @@ func (s *start) isNew() bool {
 // beginImport returns the import that must end before the directory is served, or nil.
 func (s *start) beginImport() (*driveimport.Import, error) {
 	c := &s.config
-	kmsKey, keyErr := s.minio.KMSKey() // a later start need not warn of it
+	kmsKey, keyErr := s.minio.KMSKey(inImage()) // a later start need not warn of it
 	// Only a command line for MinIO begins an import. Each one continues it.
 	if !driveimport.IsPending(s.dir) || !s.asMinIO && driveimport.DriveOf(s.dir) == s.dir {
 		return nil, nil
@@ -37,35 +39,23 @@ func (s *start) beginImport() (*driveimport.Import, error) {
 	if err != nil {
 		return nil, err
 	}
-	if root.AccessKey == "" || s.defaultKeys {
-		access, secret, err := storedKeys(driveimport.DriveOf(s.dir))
-		if err != nil {
-			return nil, err
-		}
-		if access != "" && (access != driveimport.DefaultKey || s.defaultKeys) {
-			c.RootUser, c.RootPassword, root.AccessKey, root.Secret = access, secret, access, secret
-		}
+	drive := miniodrive.Options{KMSKey: kmsKey, AccessKey: root.AccessKey, SecretKey: root.Secret}
+	if err := s.completeKeys(driveimport.DriveOf(s.dir), &drive, true); err != nil {
+		return nil, err
 	}
 	i, err := driveimport.Begin(s.dir, driveimport.Options{Skip: c.ImportSkip, Move: c.ImportMove, Region: c.Region,
-		NoKMS: c.KMS == "", Log: s.log,
-		Drive: miniodrive.Options{KMSKey: kmsKey, AccessKey: root.AccessKey, SecretKey: root.Secret}})
+		NoKMS: c.KMS == "", Log: s.log, Drive: drive})
 	if err != nil {
 		return nil, err
+	}
+	if err := noteRootAccess(i.Store, drive.NoRootAccess); err != nil {
+		return nil, errors.Join(err, i.Close())
 	}
 	s.dir, c.New = i.Store, true             // the drive shows that its file system is mounted
 	if err := c.Complete(true); err != nil { // the image's host-local directory moves into the store
 		return nil, errors.Join(err, i.Close())
 	}
 	return i, nil
-}
-
-// storedKeys returns the root keys that an old MinIO keeps on its drive, or nothing.
-func storedKeys(dir string) (accessKey, secretKey string, err error) {
-	d, err := miniodrive.Open(dir, miniodrive.Options{})
-	if err != nil {
-		return "", "", err
-	}
-	return d.RootKeys()
 }
 
 // openDrive opens the SOURCE of ostor migrate. It also returns the keys of MinIO's root user.
@@ -78,17 +68,11 @@ func (o *migrateOptions) openDrive(dir string) (*migrate.Store, error) {
 		return nil, cli.Usage(fault.New(fault.Invalid, "--into %q is not a name for a bucket: want 3 to 63 lower-case "+
 			"letters, digits, hyphens and periods", o.into))
 	}
-	var variables config.MinIOVariables
-	kmsKey, err := variables.KMSKey()
-	if err != nil {
-		return nil, cli.Usage(err)
+	options, err := o.driveOptions(dir)
+	if err == nil {
+		o.drive, err = miniodrive.Open(dir, options)
 	}
-	root := migrate.Keys{
-		AccessKey: cmp.Or(parse.Line(os.Getenv("SOURCE_ACCESS_KEY_ID")), variables.Get("ROOT_USER")),
-		SecretKey: cmp.Or(parse.Line(os.Getenv("SOURCE_SECRET_ACCESS_KEY")), variables.Get("ROOT_PASSWORD"))}
-	o.drive, err = miniodrive.Open(dir, miniodrive.Options{KMSKey: kmsKey, AccessKey: root.AccessKey,
-		SecretKey: root.SecretKey, Into: o.into, AnyETag: o.anyETag})
-	if errors.Is(err, fs.ErrNotExist) {
+	if _, statErr := os.Stat(dir); errors.Is(statErr, fs.ErrNotExist) {
 		return nil, cli.Usage(fault.New(fault.Invalid, "the source %q must be a directory, or a URL like "+
 			"https://minio.example.com:9000", dir))
 	}
@@ -100,6 +84,44 @@ func (o *migrateOptions) openDrive(dir string) (*migrate.Store, error) {
 			return nil, err
 		}
 	}
-	root.AccessKey = cmp.Or(root.AccessKey, driveimport.DefaultKey)
-	return migrate.DriveStore(o.drive, root), nil
+	return migrate.DriveStore(o.drive, migrate.Keys{AccessKey: cmp.Or(options.AccessKey, driveimport.DefaultKey),
+		SecretKey: options.SecretKey}), nil
+}
+
+// driveOptions finds MinIO's keys as ostor server does. A copy to another ostor takes less: ostor's
+// own settings are then those of the target, and keys that nobody names may not have been in use.
+func (o *migrateOptions) driveOptions(dir string) (options miniodrive.Options, err error) {
+	access, secret := parse.Line(os.Getenv("SOURCE_ACCESS_KEY_ID")), parse.Line(os.Getenv("SOURCE_SECRET_ACCESS_KEY"))
+	isImport := o.dryRun && o.to+o.profile+access+secret == "" && daemon.IsDrive(dir)
+	var s start
+	if err := s.minio.ReadFile(inImage()); err != nil || s.minio.UsualFileError != nil && isImport {
+		return options, cli.Usage(cmp.Or(err, s.minio.UsualFileError))
+	}
+	c := &s.config
+	c.RootUser, c.RootUserFile = s.minio.Get("ROOT_USER"), s.minio.Get("ROOT_USER_FILE")
+	c.RootPassword, c.RootPasswordFile = s.minio.Get("ROOT_PASSWORD"), s.minio.Get("ROOT_PASSWORD_FILE")
+	if isImport {
+		if *c, err = config.Add(new(cobra.Command))(); err != nil {
+			return options, err
+		}
+		s.ownKeys = config.HasOwnKeys(c)
+	}
+	if err := s.chooseKeys(true, ""); err != nil && isImport {
+		return options, err
+	}
+	if s.defaultKeys && !isImport {
+		c.RootUser, c.RootPassword = "", ""
+	}
+	config.FindKeyFiles(c)
+	root, err := c.RootKey()
+	if err != nil && isImport { // for a copy, the access key alone names the root user
+		return options, cli.Usage(err)
+	}
+	options = miniodrive.Options{Into: o.into, AnyETag: o.anyETag,
+		AccessKey: cmp.Or(access, root.AccessKey, c.RootUser), SecretKey: cmp.Or(secret, root.Secret, c.RootPassword)}
+	if options.KMSKey, err = s.minio.KMSKey(inImage()); err != nil {
+		return options, cli.Usage(err)
+	}
+	err = s.completeKeys(dir, &options, isImport)
+	return options, err
 }

@@ -16,6 +16,7 @@ import (
 	"ostor/daemon"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
+	"ostor/internal/observe/logkey"
 	"ostor/internal/text/parse"
 )
 
@@ -44,7 +45,7 @@ Each empty directory in it becomes a bucket.
 If DIR is the single drive of a stopped MinIO, the first start imports its buckets, objects and users
 into DIR/.ostor.sys, and then serves them. MinIO's files stay as they are. An import that is stopped
 continues at the next start. What cannot be imported is named, and stops it. Encrypted objects need
-MINIO_KMS_SECRET_KEY.
+MINIO_KMS_SECRET_KEY, or the older MINIO_KMS_MASTER_KEY.
 
 The settings of serve come from the environment or from --config. In the container image, a new store
 without MINIO_ROOT_USER gets MinIO's well-known keys.
@@ -74,7 +75,7 @@ without MINIO_ROOT_USER gets MinIO's well-known keys.
 	cmd.PreRunE = func(*cobra.Command, []string) error { return cli.Usage(f.takeVariables(&variables)) }
 	run := func(args []string, c daemon.Config, log *slog.Logger) error {
 		s := start{asMinIO: true, config: c, log: log, minio: variables, asJSON: f.json, quiet: f.quiet,
-			noSecret: f.json}
+			noSecret: f.json, ownKeys: config.HasOwnKeys(&c)}
 		if err := s.takeDrive(args); err != nil {
 			return err
 		}
@@ -113,7 +114,7 @@ func (s *start) takeDrive(args []string) (err error) {
 
 // takeVariables reads the variables that stand for flags. A flag wins.
 func (f *minioFlags) takeVariables(variables *config.MinIOVariables) error {
-	if err := variables.ReadFile(); err != nil {
+	if err := variables.ReadFile(inImage()); err != nil {
 		return err
 	}
 	f.domains = strings.FieldsFunc(variables.Get("DOMAIN"), func(r rune) bool { return r == ',' || r == ' ' })
@@ -137,16 +138,32 @@ func (f *minioFlags) apply(c *daemon.Config) error {
 	if c.LogJSON = c.LogJSON || f.json; f.quiet {
 		c.Log = "warn"
 	}
-	home := os.Getenv("HOME")
-	if inImage() {
-		home = "/root" // of the user in MinIO's image
+	dirs := []string{f.certs}
+	if f.certs == "" {
+		dirs = inHomes("certs")
 	}
-	certs := cmp.Or(f.certs, filepath.Join(home, ".minio", "certs"))
-	cert := filepath.Join(certs, "public.crt")
-	if _, err := os.Stat(cert); !os.IsNotExist(err) && c.HTTPSCert == "" { // an unreadable one must not mean HTTP
-		c.HTTPSCert, c.HTTPSKey = cert, filepath.Join(certs, "private.key")
+	for _, dir := range dirs {
+		cert := filepath.Join(dir, "public.crt")
+		if _, err := os.Stat(cert); !os.IsNotExist(err) && c.HTTPSCert == "" { // an unreadable one must not mean HTTP
+			c.HTTPSCert, c.HTTPSKey = cert, filepath.Join(dir, "private.key")
+		}
 	}
 	return nil
+}
+
+// inHomes returns the places of a name in ~/.minio. In the image that is also the home of root, for
+// which compose files are written. A user who cannot enter a home has nothing in it.
+func inHomes(name string) (places []string) {
+	own := filepath.Join(os.Getenv("HOME"), ".minio")
+	if !inImage() {
+		return []string{filepath.Join(own, name)}
+	}
+	for _, dir := range []string{"/root/.minio", own} {
+		if _, err := os.Lstat(dir); err == nil {
+			places = append(places, filepath.Join(dir, name))
+		}
+	}
+	return places
 }
 
 // runAsMinIO is run with what MinIO does at its start.
@@ -164,13 +181,14 @@ func (s *start) runAsMinIO(cmd *cobra.Command) error {
 	if c.HTTPSCert == "" && cmd.Flags().Changed("certs-dir") {
 		log.Warn("serving without HTTPS, because --certs-dir has no public.crt")
 	}
-	if s.minio.TakeOlderKeys(c); inImage() && s.isNew() {
-		config.TakeSecrets(c)
+	if err := s.minio.UsualFileError; err != nil && s.isNew() {
+		return cli.Usage(err)
+	} else if err != nil {
+		log.Warn("ignoring a file of MinIO", logkey.Error, err)
 	}
-	// Not on a host, where server may be a slip of the finger, and never for a store that has keys.
-	chosen := c.RootUser+c.RootUserFile+c.RootPassword+c.RootPasswordFile != "" || s.minio.MayChooseKeys()
-	if s.defaultKeys = inImage() && !chosen && s.isNew(); s.defaultKeys {
-		c.RootUser, c.RootPassword = driveimport.DefaultKey, driveimport.DefaultKey
+	configDir, _ := cmd.Flags().GetString("config-dir")
+	if err := s.chooseKeys(s.isNew(), configDir); err != nil {
+		return err
 	}
 	if drive := driveimport.DriveOf(s.dir); drive != s.dir {
 		c.DefaultBuckets = append(c.DefaultBuckets, driveimport.NewBucketDirs(drive)...)

@@ -76,7 +76,7 @@ was acknowledged is there.
 	asJSON := cmd.Flags().Bool("json", false,
 		`print {"endpoint": ..., "console": ..., "accessKey": ..., "secretKey": ...}`)
 	run := func(args []string, c daemon.Config, log *slog.Logger) (err error) {
-		s := start{config: c, log: log, asJSON: *asJSON}
+		s := start{config: c, log: log, asJSON: *asJSON, ownKeys: config.HasOwnKeys(&c)}
 		if s.dir, err = cli.DirArg(args); errors.Is(err, cli.ErrNoDir) {
 			s.dir = "ostor-data"
 		} else if err != nil {
@@ -105,6 +105,8 @@ type start struct {
 	asMinIO     bool     // the command line is that of MinIO, or of Bitnami's image
 	defaultKeys bool     // the first user's keys are those of a MinIO without settings
 	asBitnami   bool     // variables of Bitnami's image have chosen keys or ports
+	keyFiles    bool     // the files of MinIO's image count for the first user's keys
+	ownKeys     bool     // ostor's own settings have the first user's keys
 
 	asJSON, quiet, noSecret bool // how the endpoint is printed
 }
@@ -126,6 +128,7 @@ func (s *start) run(cmd *cobra.Command) error {
 	}
 	s.noSecret = s.noSecret || root.Secret != ""
 	drive, err := s.beginImport()
+	s.obeyRootAccess(warnings)
 	if s.minio.WarnOfOthers(warnings); err != nil {
 		return err
 	}
@@ -174,6 +177,11 @@ func (s *start) announce(w io.Writer, log *slog.Logger, s3 *ostor.Server) error 
 	if s.asBitnami {
 		if err := os.WriteFile(bitnamiFile(&s.config), nil, 0o600); err != nil {
 			log.Warn("cannot note that this store follows Bitnami's variables", logkey.Error, err)
+		}
+	}
+	if s.keyFiles {
+		if err := os.WriteFile(keyFilesFile(&s.config), nil, 0o600); err != nil {
+			log.Warn("cannot note that this store follows the secrets of MinIO's image", logkey.Error, err)
 		}
 	}
 	if s.quiet {
