@@ -102,6 +102,49 @@ func TestImageForMinIO(t *testing.T) {
 	contains(t, onHost(t, "ls", "-A", e.dir+"/Supabasedrive"), ".minio.sys\n.ostor.sys\naudit\nhistory\n")
 }
 
+// TestImageForMinIOAsAnyUser starts the image as MinIO's Helm chart does, with a user that the
+// image does not know, a read-only root and a new volume.
+func TestImageForMinIOAsAnyUser(t *testing.T) {
+	begin(t)
+	e := newEngine(t)
+	e.run("docker load -i " + built(t, minioImageFile))
+	for name, text := range map[string]string{"user": "minio\n", "password": "minio123\n",
+		"env": "MINIO_ROOT_USER=minio\nMINIO_ROOT_PASSWORD=minio123\n"} {
+		harness.Must(t, os.WriteFile(e.dir+"/"+name, []byte(text), 0o644))
+	}
+	const (
+		confined = sandboxed + "--user 1000:1000 --passwd=false -e HOME=/ --read-only --read-only-tmpfs=false " +
+			"--cap-drop ALL "
+		other = "-e MINIO_ROOT_USER=other -e MINIO_ROOT_PASSWORD=other-secret "
+	)
+	for _, run := range []string{
+		minioRoot + "-v one:/export --entrypoint /bin/sh ostor:minio -ce '/usr/bin/docker-entrypoint.sh minio server " +
+			"/export -S /etc/minio/certs/ --address :9000 --console-address :9001'",
+		other + "-v $DIR/env:/config.env -v two:/data ostor:minio server /data",
+		other + "-v $DIR/user:/run/secrets/access_key -v $DIR/password:/run/secrets/secret_key -v three:/data " +
+			"ostor:minio server /data",
+	} {
+		t.Log(run)
+		for _, use := range []func(user, string, string){user.put, user.check} {
+			e.run(confined + "-d " + strings.ReplaceAll(run, "$DIR", e.dir))
+			u := e.awaitHealth()
+			u.keys = keys{"minio", "minio123"}
+			e.run("docker exec ostor sh -ec 'mc ready local; curl -f localhost:9000/minio/health/live; " +
+				makeBox + "'")
+			use(u, "box", "one")
+			e.remove()
+		}
+	}
+
+	certs := e.dir + "/certs"
+	harness.Must(t, os.Mkdir(certs, 0o700))
+	harness.Must(t, harness.SelfSigned(certs+"/public.crt", certs+"/private.key", "DNS:localhost"))
+	for _, place := range []string{"/root/.minio/certs", "/.minio/certs"} {
+		out, _ := e.try(confined + "--rm --timeout 60 -v " + certs + ":" + place + " ostor:minio server /data")
+		contains(t, out, place+"/public.crt: permission denied")
+	}
+}
+
 // status returns the status of a request without a signature.
 func (u user) status(method, path string) int {
 	u.Helper()

@@ -10,7 +10,7 @@
 // or Kubernetes make the root file system read-only.
 //
 // With -minio it is the image that takes the place of MinIO's. That one runs as root, because the
-// volumes of MinIO belong to root.
+// volumes of MinIO belong to root. Any other user can write its new volumes.
 package main
 
 import (
@@ -180,9 +180,13 @@ func (i *image) files(program, licences string) ([]file, error) {
 		}
 	}
 	users := fmt.Sprintf("root:x:0:0::/:/sbin/nologin\nostor:x:%d:0::/data:/sbin/nologin\n", user)
+	volumeMode := int64(0o770)
+	if i.minio {
+		volumeMode = 0o777 // compose files choose any user and group
+	}
 	list := []file{
-		{name: "backup/", mode: 0o770, uid: user}, // for a volume with the backups
-		{name: "data/", mode: 0o770, uid: user},
+		{name: "backup/", mode: volumeMode, uid: user}, // for a volume with the backups
+		{name: "data/", mode: volumeMode, uid: user},
 		{name: "etc/"}, {name: "etc/ssl/"}, {name: "etc/ssl/certs/"},
 		{name: "usr/"}, {name: "usr/bin/"}, {name: "usr/share/"}, {name: "usr/share/doc/"},
 		{name: "usr/share/doc/ostor/"},
@@ -196,10 +200,11 @@ func (i *image) files(program, licences string) ([]file, error) {
 	if i.minio {
 		list = append(list, file{name: "opt/"}, file{name: "opt/bin/"},
 			file{name: "opt/bin/minio", target: "/usr/bin/ostor"},
-			file{name: "root/", mode: 0o700}, file{name: "tmp/", mode: 0o1777})
+			file{name: "root/"}, // each user must see whether a certificate is mounted in it
+			file{name: "tmp/", mode: 0o1777})
 	}
 	for _, name := range minioDirs {
-		list = append(list, file{name: name, mode: 0o770, uid: user})
+		list = append(list, file{name: name, mode: volumeMode, uid: user})
 	}
 	for _, name := range slices.Concat(commands, minioPrograms) {
 		list = append(list, file{name: "usr/bin/" + name, target: "ostor"})
