@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/hex"
@@ -32,9 +33,14 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 	if now := d.r.o.Clock().UTC(); written.After(now.Add(maxClockSkew / 2)) { // only an import may be of the future
 		written = now
 	}
+	from, _ := cluster.ImportOf(c.entry.Attrs)
+	known := cmp.Or(from.ID, c.Version.String()) // requests do not find an imported version by its own id
+	if c.entry.Null && c.Version.Generation == 0 {
+		known = s3.NullVersion
+	}
 	h := http.Header{s3.ReplicaHeader: {written.Format(time.RFC3339Nano)},
-		s3.ReplicaOfHeader: {d.bucket.Name + "/" + c.Version.String()}}
-	v := version{r: d.r, to: to, key: c.Key, query: "versionId=" + c.Version.String(), mark: h,
+		s3.ReplicaOfHeader: {d.bucket.Name + "/" + known}}
+	v := version{r: d.r, to: to, key: c.Key, query: "versionId=" + escape(known), mark: h,
 		locks: cluster.GetAttribute(d.bucket.Attrs, cluster.AttrLock) != nil}
 	if err := v.checkKey(ctx); err != nil {
 		return "", err

@@ -167,7 +167,7 @@ func TestImportIsNoUpload(t *testing.T) {
 		s.want(200, "", s.imported("PUT", upload.target, "null", "05", "x", header))
 		s.want(200, "", ask{method: "PUT", target: "/box/copy", who: &s.root,
 			header: []string{"X-Amz-Copy-Source: " + upload.target}})
-		got := s.want(200, "", ask{method: "GET", target: "/box/copy", who: &s.root}).header.Get(name)
+		got := s.want(200, "", ask{method: "GET", target: upload.target, who: &s.root}).header.Get(name)
 		if tags := s.want(200, "", ask{method: "GET", target: "/box/copy?tagging", who: &s.root}); got != value &&
 			tags.between("Key")+"="+tags.between("Value") != "aws:a=?" {
 			t.Errorf("%s is %.20q", name, got)
@@ -181,7 +181,8 @@ func TestImportIsNoUpload(t *testing.T) {
 	s.want(400, "InvalidTag", s.imported("PUT", "/box?tagging", "null", "05", tagXML("ostor:unknown", "b")))
 }
 
-// TestImportOfTheFuture imports a version whose store had a wrong clock, and replicates it.
+// TestImportOfTheFuture imports a version whose store had a wrong clock, and replicates it with
+// the older ones.
 func TestImportOfTheFuture(t *testing.T) {
 	t.Parallel()
 	s := newReplicatingSite(t)
@@ -194,6 +195,8 @@ func TestImportOfTheFuture(t *testing.T) {
 	}
 	s.want(400, "InvalidArgument", of("2500"))
 	s.want(200, "", of("2499"))
+	s.want(200, "", s.imported("PUT", "/box/key", "null", "05", "old"))
+	s.want(200, "", s.imported("PUT", "/box/key", "with+signs/of=Base64", "06", "newer"))
 	got := s.want(200, "", ask{method: "GET", target: "/box/key"})
 	if at := got.header.Get("Last-Modified"); at != "Fri, 02 Jan 2499 03:04:05 GMT" {
 		t.Errorf("the version is of %s", at)
@@ -202,6 +205,9 @@ func TestImportOfTheFuture(t *testing.T) {
 	manage[admin.ReplicationPage](s.site, 200, "POST", "/buckets/box/replicate", "")
 	s.want(200, "", ask{method: "PUT", target: "/box/key?tagging", body: tagXML("a", "b")}) // so a gateway looks now
 	s.wait("/box/key", "COMPLETED")
+	if got := s.versions("copies", "key"); !slices.Equal(got, []string{etagOf("x"), etagOf("newer"), etagOf("old")}) {
+		t.Errorf("the destination has %q", got)
+	}
 	s.want(200, "", ask{method: "PUT", target: "/box/key", body: "here"})
 	if got := s.want(200, "", ask{method: "GET", target: "/box/key"}); got.body != "here" {
 		t.Errorf("the current version is %q", got.body)
