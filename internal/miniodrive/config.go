@@ -129,6 +129,16 @@ func (c Config) RootKeys() (accessKey, secretKey string) {
 		cmp.Or(keys.text("secret_key"), older.text("secretKey"))
 }
 
+// RootKeys is [Config.RootKeys] for the configuration on the drive.
+func (d *Drive) RootKeys() (accessKey, secretKey string, err error) {
+	if d.Format != FS {
+		return "", "", nil
+	}
+	c, err := d.Config()
+	accessKey, secretKey = c.RootKeys()
+	return accessKey, secretKey, err
+}
+
 // RootAccess returns the setting root_access, or "".
 func (c Config) RootAccess() string { return c.section("api").section("_").text("root_access") }
 

@@ -334,8 +334,7 @@ func TestRootKeys(t *testing.T) {
 		`{"credentials":{"_":[{"key":"access_key","value":"name"},{"key":"secret_key","value":"secret"}]}}`} {
 		d := &Drive{Dir: t.TempDir(), Format: FS, settings: new(settingsCache)}
 		write(t, d.Dir, map[string]string{SystemDir + "/config/config.json": config})
-		c, err := d.Config()
-		if name, secret := c.RootKeys(); name != "name" || secret != "secret" || err != nil {
+		if name, secret, err := d.RootKeys(); name != "name" || secret != "secret" || err != nil {
 			t.Errorf("%s: got %q, %q, %v", config, name, secret, err)
 		}
 	}

@@ -72,7 +72,11 @@ func (d *Drive) Leftovers(found func(Leftover)) error {
 	if uploads, _ := fs.Glob(os.DirFS(d.Dir), SystemDir+"/multipart/*/*"); len(uploads) > 0 { // the pattern is valid
 		found(Leftover{SystemDir + "/multipart", "it has " + parse.FormatCount(len(uploads), "unfinished upload")})
 	}
-	return nil
+	settings, err := d.configLeftovers()
+	for _, l := range settings {
+		found(l)
+	}
+	return err
 }
 
 // others calls found for the names in a directory of the drive that are not known.
