@@ -1,14 +1,11 @@
 package miniodrive
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
 	"io/fs"
-	"mime"
 	"os"
-	"path"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -16,6 +13,7 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/fault"
+	"ostor/internal/text/mediatype"
 )
 
 // loadFile looks at a name in a drive of the format FS, or in a Folder. It follows links, as MinIO
@@ -55,8 +53,7 @@ func (w *walk) loadFile(f folder, name string) (n node, err error) {
 		}
 	}
 	if v.meta["content-type"] == "" {
-		byName, _, _ := strings.Cut(mime.TypeByExtension(path.Ext(name)), ";")
-		v.meta["content-type"] = cmp.Or(byName, "application/octet-stream")
+		v.meta["content-type"] = mediatype.ByName(name)
 	}
 	v.Err = w.decode(v, w.bucket, k.Name)
 	v.wantMD5 = s3.IsMD5(v.ETag) && v.objectKey == nil && len(v.Parts) == 1 && !w.options.AnyETag

@@ -5,4 +5,5 @@
 //   - yamldoc reads YAML files into values, with the line of each mistake.
 //   - escape makes other people's text safe to print, for terminals and shells.
 //   - encodedword carries Unicode in HTTP headers.
+//   - mediatype guesses the type of a file from its name.
 package text

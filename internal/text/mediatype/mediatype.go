@@ -1,0 +1,44 @@
+// Package mediatype guesses the media type of a file from its name. Unlike package mime, it reads
+// no file of the host, so a name has the same type everywhere.
+//
+// The types are those that MinIO and mc answer, also where another one is registered, as for
+// text/yaml. The table leaves out rare formats of single vendors, and rare dialects of XML.
+package mediatype
+
+import (
+	"cmp"
+	_ "embed"
+	"path"
+	"strings"
+	"sync"
+)
+
+// Unknown is the type of a name whose extension is not in the table.
+const Unknown = "application/octet-stream"
+
+// ByName returns the type for the last extension of a name, in any letter case. It has no
+// parameters.
+func ByName(name string) string {
+	return cmp.Or(byExtension()[strings.ToLower(strings.TrimPrefix(path.Ext(name), "."))], Unknown)
+}
+
+// table has words of three forms. "image/" is the type of the subtypes after it. "jpeg=jpe,jpg" is
+// a subtype with its extensions, and "png" is short for "png=png".
+//
+//go:embed types.txt
+var table string
+
+var byExtension = sync.OnceValue(func() map[string]string {
+	types, top := map[string]string{}, ""
+	for word := range strings.FieldsSeq(table) {
+		if strings.HasSuffix(word, "/") {
+			top = word
+			continue
+		}
+		subtype, extensions, _ := strings.Cut(word, "=")
+		for extension := range strings.SplitSeq(cmp.Or(extensions, subtype), ",") {
+			types[extension] = top + subtype
+		}
+	}
+	return types
+})
