@@ -17,6 +17,7 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/s3client"
 	"ostor/internal/text/encodedword"
+	"ostor/internal/text/mediatype"
 )
 
 // objectPage is the content of the page of an object, or of one of its versions.
@@ -213,7 +214,7 @@ func mediaTypeOf(stored, name string) string {
 		if slices.ContainsFunc(textNames, func(end string) bool { return strings.HasSuffix(name, end) }) {
 			return "text/plain"
 		}
-		kind = mime.TypeByExtension(path.Ext(name))
+		kind = mediatype.ByName(name)
 	}
 	kind, _, _ = mime.ParseMediaType(kind) // "" after an error
 	return kind
