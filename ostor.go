@@ -61,6 +61,9 @@ type Options struct {
 	// TuneRuntime adjusts the Go runtime: garbage collection and threads. Set it in a program that
 	// does nothing else than to serve S3.
 	TuneRuntime bool
+	// MinIONames lets clients create buckets with the prefixes and suffixes that Amazon reserves,
+	// such as --table-s3.
+	MinIONames bool
 	// Fill runs before the first client is let in, and before the default buckets are made. It gets
 	// the handler of S3, and the Server with its keys. Meanwhile, liveness checks get 200 and other
 	// requests 503. If it fails, the start fails. May be nil.
@@ -126,7 +129,7 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if err != nil {
 		return nil, err
 	}
-	env.OnLost, env.AwaitSpace, env.Closed = o.OnLost, true, o.Fill != nil
+	env.OnLost, env.AwaitSpace, env.Closed, env.MinIONames = o.OnLost, true, o.Fill != nil, o.MinIONames
 	if err := env.ReadGatewayFiles(); err != nil {
 		return nil, err
 	}

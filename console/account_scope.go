@@ -39,7 +39,7 @@ func (v *visit) readScope() (scope, error) {
 	case s.level == unrestricted && s.bucket+s.folder != "":
 		return s, invalid("An unrestricted key works in all buckets",
 			"To keep it in one bucket, choose “Read” or “Read and write”.")
-	case s.bucket != "" && s3.CheckBucketName(s.bucket) != nil:
+	case s.bucket != "" && s3.CheckExistingBucketName(s.bucket) != nil:
 		return s, invalid(titles["InvalidBucketName"], "Name one bucket, without wildcards or slashes.")
 	case s.folder == "":
 		return s, nil

@@ -144,7 +144,7 @@ func (m *move) check(renames bool) error {
 		return invalid("Several objects cannot get one name", "Select one object or folder to rename it.")
 	case renames && (strings.TrimSpace(m.Name) == "" || isDots(m.Name) || strings.Contains(m.Name, "/")):
 		return invalid("The name is not valid", "It cannot be empty, “.” or “..”, or contain a slash.")
-	case s3.CheckBucketName(m.ToBucket) != nil:
+	case s3.CheckExistingBucketName(m.ToBucket) != nil:
 		return invalid(titles["InvalidBucketName"], "Type only the bucket's name. The folder has its own field.")
 	case !m.keepsFolder() && slices.ContainsFunc(strings.Split(m.ToFolder, "/"), isDots):
 		return invalid("The folder is not valid", "Type its whole path in the bucket, without “.” and “..”.")

@@ -6,10 +6,12 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	endpoints "github.com/aws/smithy-go/endpoints"
 
 	"ostor/gateway/admin"
 	"ostor/gateway/s3"
@@ -47,11 +49,29 @@ func (v *visit) clientFor(endpoint string) *awss3.Client {
 	keys := v.credentials()
 	return awss3.New(awss3.Options{
 		BaseEndpoint: &endpoint, UsePathStyle: true, Region: v.Region, Retryer: aws.NopRetryer{},
-		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return keys, nil }),
-		HTTPClient:  &http.Client{Transport: transport{v.Gateway, v.r}},
+		EndpointResolverV2: bucketInPath{},
+		Credentials:        aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return keys, nil }),
+		HTTPClient:         &http.Client{Transport: transport{v.Gateway, v.r}},
 		// A browser can't compute the checksum that the SDK would add to presigned URLs.
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 	})
+}
+
+// bucketInPath hides the name of a bucket from the rules of the SDK, which take a suffix such as
+// --x-s3 for another service of Amazon.
+type bucketInPath struct{}
+
+var sdkEndpoints = awss3.NewDefaultEndpointResolverV2()
+
+func (bucketInPath) ResolveEndpoint(ctx context.Context, p awss3.EndpointParameters) (endpoints.Endpoint, error) {
+	bucket := p.Bucket
+	p.Bucket = nil
+	e, err := sdkEndpoints.ResolveEndpoint(ctx, p)
+	if bucket != nil {
+		e.URI.RawPath = strings.TrimSuffix(e.URI.EscapedPath(), "/") + "/" + s3client.Segment(*bucket)
+		e.URI.Path = strings.TrimSuffix(e.URI.Path, "/") + "/" + *bucket
+	}
+	return e, err
 }
 
 // presigner returns a client that presigns requests for the internal host. They are valid under

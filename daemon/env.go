@@ -62,6 +62,9 @@ type Env struct {
 	// Closed makes a gateway turn its clients away until Gateway.Open.
 	Closed bool
 
+	// MinIONames is gateway.Options.MinIONames.
+	MinIONames bool
+
 	tracer  *trace.Tracer       // nil = nothing is traced: see Trace
 	metrics prometheus.Gatherer // of this process, and of others for an agent; nil before ServeMetrics
 	jobs    *worker.Group       // see processJobs

@@ -53,7 +53,7 @@ func (c *Config) MakeBuckets(ctx context.Context, t *discovery.Topology, owner c
 			continue
 		}
 		name, anonymous, _ := strings.Cut(item, ":")
-		if s3.CheckBucketName(name) != nil {
+		if s3.CheckMinIOBucketName(name) != nil {
 			return fault.New(fault.Invalid, "default-buckets: %q is not a name for a bucket: want 3 to 63 lower-case "+
 				"letters, digits, hyphens and periods", name)
 		}

@@ -91,7 +91,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		State: strings.ToLower(agent.StatusManual), Host: e.Host.ID.String(), Address: "tcp:" + l.Addr().String()}
 	gw, err := gateway.New(gateway.Options{
 		Topology: t, Accounts: accounts, Front: files.front, TLS: files.https, Region: e.Config.Region,
-		Logger: e.Log, AccessLog: access, Metrics: reg, Tracer: e.tracer,
+		Logger: e.Log, AccessLog: access, Metrics: reg, Tracer: e.tracer, MinIONames: e.MinIONames,
 		DefaultCORS: func() bool {
 			return allows(e.Config.DefaultCORS) && t.Settings().On(discovery.SettingDefaultCORS)
 		},

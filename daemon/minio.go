@@ -74,7 +74,7 @@ func BucketDirs(dir string) (names []string) {
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
 		name := e.Name()
-		if !e.IsDir() || s3.CheckBucketName(name) != nil || slices.Contains(own, name) || fsbackend.IsClutter(name) {
+		if !e.IsDir() || s3.CheckMinIOBucketName(name) != nil || slices.Contains(own, name) || fsbackend.IsClutter(name) {
 			continue
 		}
 		if inside, err := os.ReadDir(filepath.Join(dir, name)); err == nil && len(inside) == 0 {

@@ -48,6 +48,8 @@ type Gateway struct {
 	log      *slog.Logger
 	conns    conn.Options // for Serve
 
+	minioNames bool // Options.MinIONames
+
 	// The steps of a request, in their order.
 	router    *mux.Router
 	ids       requestIDs
@@ -94,6 +96,7 @@ func New(o Options) (*Gateway, error) {
 		topology: o.Topology, accounts: o.Accounts, settings: live, clock: o.Clock,
 		log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)),
 		ids: newRequestIDs(o.ServiceID), regions: newRegions(o.Region), lookup: o.Accounts.Lookup,
+		minioNames:  o.MinIONames,
 		admission:   admission{queue: fair.New(slots, memory), forms: conn.Forms{Limit: slots}},
 		recorder:    recorder{accessLog: o.AccessLog, tracer: o.Tracer, traffic: o.Traffic},
 		bucketLocks: newBucketLocks(), policyLog: newPolicyLog(),

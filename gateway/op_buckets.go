@@ -213,7 +213,7 @@ func (g *Gateway) createBucket(c *call) error {
 	if err := controlplane.RequireFresh(c.sig); err != nil {
 		return err
 	}
-	if err := s3.CheckBucketName(c.bucket); err != nil {
+	if err := c.checkNewBucketName(); err != nil {
 		return err
 	}
 	location, tags, err := g.bucketConfiguration(c)
@@ -262,6 +262,18 @@ func (g *Gateway) createBucket(c *call) error {
 	c.set("Location", "/"+c.bucket)
 	c.showBucketARN()
 	return c.replyEmpty(http.StatusOK)
+}
+
+// checkNewBucketName lets an import keep each name that MinIO has. authorizeImport checks who may
+// import.
+func (c *call) checkNewBucketName() error {
+	switch {
+	case c.r.Header[s3.ImportHeader] != nil:
+		return s3.CheckExistingBucketName(c.bucket)
+	case c.g.minioNames:
+		return s3.CheckMinIOBucketName(c.bucket)
+	}
+	return s3.CheckBucketName(c.bucket)
 }
 
 // checkOwner takes a new bucket back if its account was disabled while the request was held. The

@@ -200,7 +200,7 @@ func parseCopySource(header string) (src *copySource, version string, err error)
 	if err := s3.CheckKey(src.key); err != nil {
 		return nil, "", err
 	}
-	if err := s3.CheckBucketName(src.bucket); err != nil {
+	if err := s3.CheckExistingBucketName(src.bucket); err != nil {
 		return nil, "", err
 	}
 	src.request.Key = src.key

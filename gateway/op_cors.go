@@ -123,12 +123,12 @@ func (c *call) bucketOfPreflight(method string, headers []string) (*cluster.Buck
 // lookupForPage returns the bucket of the request. If there is none, it returns noBucket together
 // with the error.
 func (c *call) lookupForPage(ctx context.Context) (*cluster.Bucket, error) {
-	if err := s3.CheckBucketName(c.bucket); err != nil {
+	if err := s3.CheckExistingBucketName(c.bucket); err != nil {
 		return noBucket, err
 	}
 	b, err := c.g.bucket(ctx, c.bucket)
 	if fault.KindOf(err) == fault.NoBucket {
-		return noBucket, err
+		return noBucket, lookupError(c.bucket, err)
 	}
 	return b, err
 }
@@ -165,7 +165,8 @@ func (c *call) crossOriginOfRefusal(e *s3.Error) {
 	}
 	var b *cluster.Bucket
 	switch {
-	case e.Code == s3.ErrNoSuchBucket.Code || s3.CheckBucketName(c.bucket) != nil:
+	case e.Code == s3.ErrNoSuchBucket.Code || e.Code == s3.ErrInvalidBucketName.Code ||
+		s3.CheckExistingBucketName(c.bucket) != nil:
 		b = noBucket
 	case e.Status >= http.StatusInternalServerError && e.Status != http.StatusNotImplemented:
 	case c.counted || c.enter() == nil:

@@ -59,6 +59,9 @@ type Options struct {
 	// that move, so it is not ready. nil = never
 	MountLost func() bool
 
+	// MinIONames lets clients create buckets with the prefixes and suffixes that Amazon reserves.
+	MinIONames bool
+
 	// These are called when a request depends on the setting. nil = always true.
 	DefaultCORS func() bool // buckets without a CORS configuration allow pages of all origins
 	SigV2       func() bool // signature version 2 is accepted, in headers, queries and forms

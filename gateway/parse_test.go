@@ -77,7 +77,7 @@ func FuzzCopySource(f *testing.F) {
 			wantS3Error(t, err)
 			return
 		}
-		if s3.CheckBucketName(src.bucket) != nil || s3.CheckKey(src.key) != nil || src.request.Key != src.key {
+		if s3.CheckExistingBucketName(src.bucket) != nil || s3.CheckKey(src.key) != nil || src.request.Key != src.key {
 			t.Fatalf("%q is %+v", header, src)
 		}
 		if src.versioned == (src.request.Version.IsZero() && !src.request.Null) {

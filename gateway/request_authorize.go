@@ -194,7 +194,7 @@ func (c *call) enterBucket(ctx context.Context) error {
 		}
 		return c.authorizeAccount(c.op.needs)
 	}
-	if err := s3.CheckBucketName(c.bucket); err != nil {
+	if err := s3.CheckExistingBucketName(c.bucket); err != nil {
 		return err
 	}
 	if c.key != "" {
@@ -210,7 +210,7 @@ func (c *call) enterBucket(ctx context.Context) error {
 		c.fresh = true
 	}
 	if err != nil {
-		return err
+		return lookupError(c.bucket, err)
 	}
 	return c.authorize()
 }
@@ -436,7 +436,7 @@ func (c *call) authorizeSource(src *copySource, version string) error {
 		// copy itself costs far more than this read.
 		var err error
 		if b, err = c.g.freshBucket(c.r.Context(), src.bucket); err != nil {
-			return sourceError(err)
+			return sourceError(lookupError(src.bucket, err))
 		}
 	}
 	expected := c.header("X-Amz-Source-Expected-Bucket-Owner")

@@ -225,6 +225,14 @@ func (g *Gateway) freshBucket(ctx context.Context, name string) (*cluster.Bucket
 	return &b, nil
 }
 
+// lookupError calls the name of a missing bucket invalid if only an import could create it.
+func lookupError(name string, err error) error {
+	if fault.KindOf(err) == fault.NoBucket && s3.CheckMinIOBucketName(name) != nil {
+		return s3.ErrInvalidBucketName
+	}
+	return err
+}
+
 // renewBucket replaces the bucket record of a request after a name server refused the bucket's id.
 // It returns nil when the request should be tried again, because the cached record belonged to a
 // deleted bucket. Otherwise it returns fault.NoBucket, or fault.Unavailable while the bucket is

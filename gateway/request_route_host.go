@@ -159,7 +159,7 @@ func (c *call) hostBuckets() (names []string) {
 		return nil
 	}
 	for i := range len(host) {
-		if host[i] == '.' && len(names) < maxHostLabels && s3.CheckBucketName(host[:i]) == nil {
+		if host[i] == '.' && len(names) < maxHostLabels && s3.CheckMinIOBucketName(host[:i]) == nil {
 			names = append(names, host[:i])
 		}
 	}

@@ -59,7 +59,7 @@ func (m *Migration) driveBuckets() ([]string, error) {
 	}
 	var names []string
 	for _, b := range top.Buckets {
-		if s3.CheckBucketName(b) != nil {
+		if s3.CheckExistingBucketName(b) != nil {
 			lacks(b, "S3 does not allow this name for a bucket: rename the directory")
 			continue
 		}

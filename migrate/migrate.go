@@ -133,7 +133,7 @@ func (m *Migration) DryRun(ctx context.Context) (Report, error) {
 		if err := m.examine(ctx, b, true); err != nil {
 			return Report{}, err
 		}
-		if err := s3.CheckBucketName(b); err != nil {
+		if err := s3.CheckExistingBucketName(b); err != nil {
 			m.find(Finding{Bucket: b, What: "bucket", Reason: err.Error()})
 		}
 		err := m.each(ctx, b, "", func(k *listedKey) {

@@ -222,7 +222,7 @@ func (m *Manager) GetBucket(ctx context.Context, name string) (out Bucket, etag 
 }
 
 func (m *Manager) readBucket(ctx context.Context, name string) (b cluster.Bucket, err error) {
-	if err := s3.CheckBucketName(name); err != nil {
+	if err := s3.CheckExistingBucketName(name); err != nil {
 		return b, fault.New(fault.NoBucket, "there is no bucket %q", name)
 	}
 	ns, err := m.Topology.NameServerOfBucket(name)

@@ -29,7 +29,7 @@ type ReplicationPage struct {
 // SetReplicationTarget stores how to access a destination on another server. The rules of the
 // bucket say what goes there.
 func (m *Manager) SetReplicationTarget(ctx context.Context, name string, t *ReplicationTarget) error {
-	if s3.CheckBucketName(t.Bucket) != nil {
+	if s3.CheckExistingBucketName(t.Bucket) != nil {
 		return fault.New(fault.Invalid, "%q is not the name of a bucket", t.Bucket)
 	}
 	return m.change(ctx, "set-replication-target", name, m.lookBucket(name), func() error {

@@ -40,7 +40,7 @@ const (
 	weekly      = "Weekly"
 )
 
-var bucketARN = regexp.MustCompile(`^arn:[a-z0-9-]+:s3:::([a-z0-9.-]+)$`)
+var bucketARN = regexp.MustCompile(`^arn:[a-z0-9-]+:s3:::(.+)$`)
 
 // Check returns an error when the document is not valid for the id in the URL.
 func (c *Configuration) Check(id string) error {
@@ -66,7 +66,7 @@ func (c *Configuration) Check(id string) error {
 	case c.ID == "" || c.ID != id:
 		return &s3.Error{Code: "IdMismatch", Status: http.StatusBadRequest,
 			Message: "Document ID does not match the specified configuration ID."}
-	case !bucketARN.MatchString(d.Bucket) || s3.CheckBucketName(c.Target()) != nil:
+	case !bucketARN.MatchString(d.Bucket) || s3.CheckExistingBucketName(c.Target()) != nil:
 		return &s3.Error{Code: "InvalidS3DestinationBucket", Status: http.StatusBadRequest,
 			Message: "Invalid bucket ARN."}
 	case d.Format != "CSV":

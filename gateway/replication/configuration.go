@@ -218,7 +218,7 @@ func (d *Destination) check() error {
 	switch {
 	case d.Bucket == "", t != nil && !isStatus(t.Status), m != nil && !isStatus(m.Status):
 		return s3.ErrMalformedXML
-	case !isARN || s3.CheckBucketName(name) != nil:
+	case !isARN || s3.CheckExistingBucketName(name) != nil:
 		return invalidArgument("Invalid bucket ARN.")
 	case t != nil && t.Minutes != slaMinutes, m != nil && m.Minutes != nil && *m.Minutes != slaMinutes:
 		return invalidRequest("Time must be 15 minutes.")

@@ -12,13 +12,22 @@ const (
 	MaxMetadataBytes = 2 << 10 // of user metadata: values, and names without x-amz-meta-
 )
 
-// CheckBucketName returns ErrInvalidBucketName when a bucket must not have the name s. A name has 3
-// to 63 bytes and consists of parts between periods. A part has lower-case letters, digits, hyphens
-// and underscores, and begins and ends with a letter or digit. The name must not look like an IPv4
-// address, and must not have a prefix or suffix that S3 reserves. Amazon S3 does not allow
+// CheckBucketName returns ErrInvalidBucketName when a new bucket must not have the name s. A name
+// has 3 to 63 bytes and consists of parts between periods. A part has lower-case letters, digits,
+// hyphens and underscores, and begins and ends with a letter or digit. The name must not look like
+// an IPv4 address, and must not have a prefix or suffix that S3 reserves. Amazon S3 does not allow
 // underscores.
 func CheckBucketName(s string) error {
-	if len(s) < 3 || len(s) > 63 || looksLikeIPv4(s) || reservedBucketName(s) {
+	if reservedBucketName(s) {
+		return ErrInvalidBucketName
+	}
+	return CheckMinIOBucketName(s)
+}
+
+// CheckMinIOBucketName is [CheckBucketName] without the reserved prefixes and suffixes, which MinIO
+// lets its clients use.
+func CheckMinIOBucketName(s string) error {
+	if len(s) < 3 || len(s) > 63 || looksLikeIPv4(s) {
 		return ErrInvalidBucketName
 	}
 	edge := true // the next byte is the first one of a part
@@ -36,6 +45,25 @@ func CheckBucketName(s string) error {
 			}
 			edge = true
 		default:
+			return ErrInvalidBucketName
+		}
+	}
+	return nil
+}
+
+// CheckExistingBucketName returns ErrInvalidBucketName when no bucket can have the name s. Only an
+// import creates some of these names, because MinIO lists such directories of its drive as buckets.
+// They may also have capital letters, colons, and underscores next to periods.
+func CheckExistingBucketName(s string) error {
+	if len(s) < 3 || len(s) > 63 || looksLikeIPv4(s) {
+		return ErrInvalidBucketName
+	}
+	for i := range len(s) {
+		switch c := s[i]; {
+		case c >= 'a' && c <= 'z', c >= '0' && c <= '9', c >= 'A' && c <= 'Z':
+		case i == 0 || i+1 == len(s), c != '-' && c != '.' && c != '_' && c != ':':
+			return ErrInvalidBucketName
+		case s[i:i+2] == "..", s[i:i+2] == ".-", s[i:i+2] == "-.":
 			return ErrInvalidBucketName
 		}
 	}

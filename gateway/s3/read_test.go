@@ -170,6 +170,16 @@ func TestNames(t *testing.T) {
 			t.Errorf("bucket %q: %v", name, err)
 		}
 	}
+	for name, want := range map[string][2]bool{ // may be created as in MinIO, and may exist
+		"xn--abc": {true, true}, "a--table-s3": {true, true}, "a.mrap": {true, true}, "a_b": {true, true},
+		"Photos": {false, true}, "a:b": {false, true}, "a_.b": {false, true}, "ab": {}, "_ab": {}, "ab:": {},
+		"a..b": {}, "a.-b": {}, "a-.b": {}, "a b": {}, "a/b": {}, "a*b": {}, "äbc": {}, "1.2.3.4": {},
+		strings.Repeat("A", 64): {},
+	} {
+		if got := [2]bool{CheckMinIOBucketName(name) == nil, CheckExistingBucketName(name) == nil}; got != want {
+			t.Errorf("bucket %q: got %v, want %v", name, got, want)
+		}
+	}
 	for key, want := range map[string]error{
 		"a": nil, "..": nil, "../x": nil, "a/../../b": nil, "//": nil, "/": nil, `\`: nil, "\x00": nil, "\x01\x1f": nil,
 		"a b\n": nil, "%2e": nil, strings.Repeat("k", 1024): nil,

@@ -53,7 +53,7 @@ func (p *Part) Check() error {
 	switch {
 	case p.From.Bucket == "":
 		return fault.New(fault.Invalid, "--bucket needs a name, such as photos or photos/2026/")
-	case p.As != Path{} && p.As.Bucket != p.From.Bucket && s3.CheckBucketName(p.As.Bucket) != nil:
+	case p.As != Path{} && p.As.Bucket != p.From.Bucket && s3.CheckMinIOBucketName(p.As.Bucket) != nil:
 		return fault.New(fault.Invalid, "%q is no valid name of a bucket", p.As.Bucket)
 	case p.As.Prefix != "" && isFolder(p.From.Prefix) != isFolder(p.As.Prefix):
 		return fault.New(fault.Invalid, "%q would replace %q in each key: end both with a slash, or neither",

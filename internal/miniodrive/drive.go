@@ -151,7 +151,7 @@ func (d *Drive) Contents() (c Contents, err error) {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		mayBeBucket := e.IsDir() && s3.CheckBucketName(name) == nil
+		mayBeBucket := e.IsDir() && s3.CheckExistingBucketName(name) == nil
 		if strings.HasPrefix(name, ".") || fsbackend.IsClutter(name) && !mayBeBucket {
 			continue
 		}

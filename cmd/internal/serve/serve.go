@@ -130,8 +130,8 @@ func (s *start) run(cmd *cobra.Command) error {
 		return err
 	}
 	o := ostor.Options{Dir: s.dir, Listen: c.Listen, Log: s.log, OnLost: daemon.ExitOnLoss, Config: c,
-		TuneRuntime: true,
-		Announce:    func(s3 *ostor.Server) error { return s.announce(cmd.OutOrStdout(), warnings, s3) }}
+		TuneRuntime: true, MinIONames: s.asMinIO,
+		Announce: func(s3 *ostor.Server) error { return s.announce(cmd.OutOrStdout(), warnings, s3) }}
 	if drive != nil {
 		o.Fill = drive.Fill
 	} else {

@@ -106,7 +106,7 @@ func (a *AnalyticsConfiguration) check(id string) error {
 	}
 	bucket, isARN := strings.CutPrefix(e.Bucket, "arn:aws:s3:::")
 	switch {
-	case !isARN || s3.CheckBucketName(bucket) != nil:
+	case !isARN || s3.CheckExistingBucketName(bucket) != nil:
 		return invalidConfiguration("InvalidDestination", "Invalid bucket ARN.")
 	case e.Prefix != nil && *e.Prefix == "":
 		return invalidConfiguration("InvalidDestination",

@@ -138,7 +138,7 @@ func (c *checker) note(err error) {
 }
 
 func checkBucket(name string) error {
-	if s3.CheckBucketName(name) != nil {
+	if s3.CheckMinIOBucketName(name) != nil {
 		return invalid("%.80q is no name for a bucket: use 3 to 63 lower-case letters, digits, hyphens and periods",
 			name)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ostor/gateway/s3"
 	"ostor/internal/iam"
 	"ostor/internal/iam/entity"
 	"ostor/internal/iam/scopepolicy"
@@ -47,7 +48,7 @@ func (r *Rights) check() error {
 			return invalid("%.80q is not BUCKET or BUCKET/FOLDER: patterns and variables need a policy", path)
 		}
 		bucket, _, _ := strings.Cut(path, "/")
-		if err := checkBucket(bucket); err != nil {
+		if err := checkBucket(bucket); err != nil && s3.CheckExistingBucketName(bucket) != nil {
 			return err
 		}
 	}

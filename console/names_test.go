@@ -1,0 +1,39 @@
+package console_test
+
+import (
+	"net/http"
+	"net/url"
+	"testing"
+	"time"
+
+	"ostor/gateway/s3"
+	"ostor/internal/s3client"
+)
+
+// TestImportedNames uses buckets whose names Amazon refuses, or its SDK takes for other services.
+func TestImportedNames(t *testing.T) {
+	t.Parallel()
+	store, b := startStore(t, t.TempDir())
+	endpoint, err := url.Parse(store.Endpoint)
+	noError(t, err)
+	c := s3client.Client{Endpoint: *endpoint, Send: http.DefaultClient.Do,
+		Keys: s3client.Static(s3client.Keys{AccessKey: store.AccessKey, SecretKey: store.SecretKey})}
+	imported := http.Header{s3.ImportHeader: {time.Unix(1e9, 0).UTC().Format(time.RFC3339)},
+		s3.ImportVersionHeader: {s3.NullVersion}}
+	for _, name := range []string{"Photos", "a:b", "xn--a", "a--x-s3", "a--use1-az4--x-s3", "a--table-s3"} {
+		for _, q := range []s3client.Request{{Header: imported}, {Key: "a.png", Data: []byte(name)}} {
+			q.Method, q.Bucket = http.MethodPut, name
+			reply, err := c.Do(t.Context(), q)
+			noError(t, err)
+			noError(t, reply.Body.Close())
+		}
+		b.shows("/buckets/"+name, "a.png")
+		if _, got := b.get("/buckets/" + name + "/download?key=a.png"); got != name {
+			t.Errorf("download from %s: got %s", name, got)
+		}
+		_, part := b.post("/buckets/"+name+"/share", url.Values{"key": {"a.png"}, "hours": {"1"}})
+		if got := fetch(t, linkIn(t, part)); got != name {
+			t.Errorf("link into %s: got %s", name, got)
+		}
+	}
+}
