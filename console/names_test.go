@@ -14,6 +14,7 @@ import (
 func TestImportedNames(t *testing.T) {
 	t.Parallel()
 	store, b := startStore(t, t.TempDir())
+	b.must("created", "/buckets", "name", "new--x-s3")
 	endpoint, err := url.Parse(store.Endpoint)
 	noError(t, err)
 	c := s3client.Client{Endpoint: *endpoint, Send: http.DefaultClient.Do,

@@ -91,7 +91,7 @@ func startStore(t *testing.T, dir string) (*ostor.Server, *browser) {
 	t.Helper()
 	c := daemon.Defaults()
 	c.Console, c.Local, c.Run = "127.0.0.1:0", dir+"/local", dir+"/run"
-	store, err := ostor.Start(t.Context(), ostor.Options{Dir: dir + "/store", Config: &c})
+	store, err := ostor.Start(t.Context(), ostor.Options{Dir: dir + "/store", Config: &c, MinIONames: true})
 	if err != nil {
 		t.Fatal(err)
 	}

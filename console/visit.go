@@ -64,13 +64,15 @@ type bucketInPath struct{}
 var sdkEndpoints = awss3.NewDefaultEndpointResolverV2()
 
 func (bucketInPath) ResolveEndpoint(ctx context.Context, p awss3.EndpointParameters) (endpoints.Endpoint, error) {
-	bucket := p.Bucket
-	p.Bucket = nil
-	e, err := sdkEndpoints.ResolveEndpoint(ctx, p)
-	if bucket != nil {
-		e.URI.RawPath = strings.TrimSuffix(e.URI.EscapedPath(), "/") + "/" + s3client.Segment(*bucket)
-		e.URI.Path = strings.TrimSuffix(e.URI.Path, "/") + "/" + *bucket
+	const plain = "bucket"
+	name := aws.ToString(p.Bucket)
+	if !strings.Contains(name, "--") {
+		return sdkEndpoints.ResolveEndpoint(ctx, p)
 	}
+	p.Bucket = aws.String(plain)
+	e, err := sdkEndpoints.ResolveEndpoint(ctx, p)
+	e.URI.RawPath = strings.TrimSuffix(e.URI.EscapedPath(), plain) + s3client.Segment(name)
+	e.URI.Path = strings.TrimSuffix(e.URI.Path, plain) + name
 	return e, err
 }
 
