@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"os"
 	"slices"
@@ -23,7 +24,8 @@ import (
 // mcRun is a command line of mc, with its flags.
 type mcRun struct {
 	insecure, withLock, withVersioning bool
-	region                             string
+	recursive, overwrite               bool
+	region, attr, tags, class          string
 }
 
 // mcCommands are what start scripts use. The first words of a line choose one.
@@ -36,7 +38,9 @@ var mcCommands = []struct {
 	{"config host add", "ALIAS URL ACCESSKEY SECRETKEY", 4, 5, (*mcRun).setAlias}, // the fifth is S3v4
 	{"anonymous set", "none|download|upload|public ALIAS/BUCKET[/PREFIX]", 2, 2, (*mcRun).setAnonymous},
 	{"policy set", "none|download|upload|public ALIAS/BUCKET[/PREFIX]", 2, 2, (*mcRun).setAnonymous},
-	{"mb", "ALIAS/BUCKET...", 1, 1000, (*mcRun).makeBuckets},
+	{"mb", "ALIAS/BUCKET|DIR...", 1, math.MaxInt, (*mcRun).makeBuckets},
+	{"cp", "[-r] FILE... ALIAS/BUCKET[/KEY]", 2, math.MaxInt, (*mcRun).copy},
+	{"mirror", "[--overwrite] DIR ALIAS/BUCKET[/FOLDER]", 2, 2, (*mcRun).mirror},
 	{"ready", "ALIAS", 1, 1, (*mcRun).ready},
 }
 
@@ -47,16 +51,26 @@ func mc(ctx context.Context, args []string) error {
 	flags.BoolVarP(&r.withLock, "with-lock", "l", false, "mb: with object lock")
 	flags.BoolVar(&r.withVersioning, "with-versioning", false, "mb: with versioning")
 	flags.StringVar(&r.region, "region", "", "mb: its region")
-	idle := map[string]string{"ignore-existing": "p", "quiet": "q", "no-color": "", "cluster-read": ""}
+	flags.BoolVarP(&r.recursive, "recursive", "r", false, "cp: copy directories")
+	flags.BoolVar(&r.overwrite, "overwrite", false, "mirror: replace objects that differ")
+	flags.StringVar(&r.attr, "attr", "", "cp, mirror: headers and metadata, as NAME=VALUE;NAME=VALUE")
+	flags.StringVar(&r.tags, "tags", "", "cp: tags, as NAME=VALUE&NAME=VALUE")
+	flags.StringVar(&r.class, "storage-class", "", "cp, mirror: the storage class")
+	flags.StringVar(&r.class, "sc", "", "the same")
+	idle := map[string]string{"ignore-existing": "p", "quiet": "q", "no-color": "", "cluster-read": "",
+		"preserve": "a", "disable-multipart": "", "md5": "", "continue": "c", "retry": "", "disable-pager": ""}
 	for name, short := range idle {
 		flags.BoolP(name, short, false, "has no effect")
 	}
-	flags.String("api", "", "has no effect")
-	flags.String("path", "", "has no effect")
-	flagErr := flags.Parse(args)
+	for _, name := range []string{"api", "path", "max-workers"} {
+		flags.String(name, "", "has no effect")
+	}
+	if err := flags.Parse(args); err != nil {
+		return notInSubstitute(escape.Line(err.Error()))
+	}
 	for _, c := range mcCommands {
 		words := strings.Fields(c.words)
-		if flagErr != nil || flags.NArg() < len(words) || !slices.Equal(flags.Args()[:len(words)], words) {
+		if flags.NArg() < len(words) || !slices.Equal(flags.Args()[:len(words)], words) {
 			continue
 		}
 		if args = flags.Args()[len(words):]; len(args) < c.least || len(args) > c.most {
@@ -64,8 +78,12 @@ func mc(ctx context.Context, args []string) error {
 		}
 		return c.run(&r, ctx, args)
 	}
-	return fault.New(fault.NotSupported, "this is not MinIO's client, and knows only alias set, mb, anonymous set and "+
-		"ready: run other commands in a container with the real mc")
+	return notInSubstitute("unknown command")
+}
+
+func notInSubstitute(what string) error {
+	return fault.New(fault.NotSupported, "%s: this is not MinIO's client, and knows only alias set, mb, anonymous "+
+		"set, ready, and uploads with cp and mirror: run other commands in a container with the real mc", what)
 }
 
 // ready waits until a server can serve. Without an alias of that name, local is the server in this
@@ -94,31 +112,46 @@ func (r *mcRun) ready(ctx context.Context, args []string) error {
 
 func (r *mcRun) makeBuckets(ctx context.Context, args []string) error {
 	for _, target := range args {
-		s, bucket, folder, err := r.open(target)
-		if err != nil {
+		create := r.makeBucket
+		if !hasAlias(target) {
+			create = makeDirectory
+		}
+		if err := create(ctx, target); err != nil {
 			return err
-		}
-		create := s3client.Request{Method: http.MethodPut, Bucket: bucket, Header: http.Header{}}
-		if r.withLock {
-			create.Header.Set("X-Amz-Bucket-Object-Lock-Enabled", "true")
-		}
-		if _, err := s.send(ctx, create); err != nil && !s3client.HasCode(err, "BucketAlreadyOwnedByYou") {
-			return err
-		}
-		var more []s3client.Request
-		if r.withVersioning {
-			more = append(more, s3client.Request{Method: http.MethodPut, Bucket: bucket, Query: "versioning",
-				Data: []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")})
-		}
-		if folder = strings.TrimSuffix(folder, "/"); folder != "" {
-			more = append(more, s3client.Request{Method: http.MethodPut, Bucket: bucket, Key: folder + "/"})
-		}
-		for _, q := range more {
-			if _, err := s.send(ctx, q); err != nil {
-				return err
-			}
 		}
 		if err := say("Bucket created successfully `%s`.", target); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// makeDirectory is mb without an alias. At the top of what ostor server serves, the directory
+// becomes a bucket.
+func makeDirectory(_ context.Context, dir string) error { return os.MkdirAll(dir, 0o777) }
+
+func (r *mcRun) makeBucket(ctx context.Context, target string) error {
+	s, bucket, folder, err := r.open(target)
+	if err != nil {
+		return err
+	}
+	create := s3client.Request{Method: http.MethodPut, Bucket: bucket, Header: http.Header{}}
+	if r.withLock {
+		create.Header.Set("X-Amz-Bucket-Object-Lock-Enabled", "true")
+	}
+	if _, err := s.send(ctx, create); err != nil && !s3client.HasCode(err, "BucketAlreadyOwnedByYou") {
+		return err
+	}
+	var more []s3client.Request
+	if r.withVersioning {
+		more = append(more, s3client.Request{Method: http.MethodPut, Bucket: bucket, Query: "versioning",
+			Data: []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")})
+	}
+	if folder = strings.TrimSuffix(folder, "/"); folder != "" {
+		more = append(more, s3client.Request{Method: http.MethodPut, Bucket: bucket, Key: folder + "/"})
+	}
+	for _, q := range more {
+		if _, err := s.send(ctx, q); err != nil {
 			return err
 		}
 	}

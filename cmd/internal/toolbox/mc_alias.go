@@ -7,11 +7,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -56,6 +58,15 @@ func (r *mcRun) setAlias(ctx context.Context, args []string) error {
 	return say("Added `%s` successfully.", name)
 }
 
+// hasAlias reports whether an argument names a server. All others are paths. The real mc has four
+// aliases from the start.
+func hasAlias(arg string) bool {
+	name, _, _ := strings.Cut(arg, "/")
+	_, err := os.Stat(aliasFile(name))
+	return err == nil || os.Getenv("MC_HOST_"+name) != "" ||
+		slices.Contains([]string{"local", "s3", "gcs", "play"}, name)
+}
+
 func findAlias(name string) (a alias, err error) {
 	if text := os.Getenv("MC_HOST_" + name); text != "" {
 		scheme, rest, _ := strings.Cut(text, "://")
@@ -89,24 +100,45 @@ func (r *mcRun) connect(a alias) (*server, error) {
 		Keys: s3client.Static(s3client.Keys{AccessKey: a.AccessKey, SecretKey: a.SecretKey})}}, nil
 }
 
-// startTime is how long a server may take to listen. Scripts give it a few seconds of sleep.
-const startTime = 10 * time.Second
+const (
+	// startTime is how long a server may take to listen. Scripts give it a few seconds of sleep.
+	startTime = 10 * time.Second
+	// bucketTime is how long a server may take to make the bucket for a new directory.
+	bucketTime = 2 * time.Second
+)
 
-// send returns the body of a reply. It waits for a server that answers 503, as during an import:
-// the end of a start script would end the container.
+// send returns the body of a reply.
 func (s *server) send(ctx context.Context, q s3client.Request) ([]byte, error) {
-	for start, told := time.Now(), false; ; {
+	reply, err := s.do(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	defer reply.Body.Close()
+	return s3client.ReadText(reply)
+}
+
+// do waits for a server that answers 503, as during an import: the end of a start script would end
+// the container. A Body must be an io.ReaderAt.
+func (s *server) do(ctx context.Context, q s3client.Request) (*http.Response, error) {
+	file, _ := q.Body.(io.ReaderAt)
+	for start, served, told := time.Now(), time.Now(), false; ; {
+		if file != nil {
+			q.Body = io.NewSectionReader(file, 0, q.Size)
+		}
 		reply, err := s.client.Do(ctx, q)
 		switch {
 		case err == nil:
-			defer reply.Body.Close()
-			return s3client.ReadText(reply)
+			return reply, nil
+		case s3client.HasCode(err, "NoSuchBucket") && time.Since(served) < bucketTime:
 		case errors.Is(err, syscall.ECONNREFUSED) && time.Since(start) < startTime:
+			served = time.Now()
 		case !s3client.HasStatus(err, http.StatusServiceUnavailable):
 			return nil, err
-		case !told:
-			told = true
-			fmt.Fprintln(os.Stderr, "mc: waiting:", err)
+		default:
+			if !told {
+				fmt.Fprintln(os.Stderr, "mc: waiting:", err)
+			}
+			served, told = time.Now(), true
 		}
 		if err := pause.For(ctx, time.Second/4); err != nil {
 			return nil, err

@@ -21,6 +21,7 @@ import (
 	"ostor/internal/base/pause"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
+	"ostor/internal/text/escape"
 	"ostor/internal/text/parse"
 )
 
@@ -47,7 +48,7 @@ func Run(line []string) (code int, ok bool) {
 	if ctx.Err() != nil {
 		return exitSignal + int(syscall.SIGTERM), true
 	}
-	fmt.Fprintf(os.Stderr, "%s (ostor's small substitute): %v\n", name, err)
+	fmt.Fprintf(os.Stderr, "%s (ostor's small substitute): %s\n", name, escape.Text(err.Error()))
 	return cli.ExitFailed, true
 }
 

@@ -1,0 +1,177 @@
+package toolbox
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"ostor/gateway/s3"
+	"ostor/internal/fault"
+	"ostor/internal/s3client"
+	"ostor/internal/text/mediatype"
+)
+
+// upload is a run of cp or mirror.
+type upload struct {
+	*server
+	alias, bucket, key string
+	isFolder           bool // key ends with a slash, or has objects below it
+	header             http.Header
+
+	onlyChanges, overwrite bool // of mirror
+	files                  int  // that it has found
+}
+
+// copy uploads files, and with --recursive directories. It continues with the next source after an
+// error.
+func (r *mcRun) copy(ctx context.Context, args []string) error {
+	sources, target := args[:len(args)-1], args[len(args)-1]
+	u, err := r.newUpload(ctx, sources, target)
+	if err != nil {
+		return err
+	}
+	if len(sources) > 1 && !u.isFolder {
+		return fault.New(fault.Invalid, "several sources need a folder as target: end %q with a slash", target)
+	}
+	for _, source := range sources {
+		key := u.key
+		// As in rsync, DIR/ stands for what is in the directory.
+		if abs, _ := filepath.Abs(source); (u.isFolder || r.recursive) && !strings.HasSuffix(source, "/") {
+			key += "/" + filepath.Base(abs)
+		}
+		switch st, statErr := os.Stat(source); {
+		case statErr != nil:
+			err = errors.Join(err, statErr)
+		case st.Mode().IsRegular():
+			err = errors.Join(err, u.file(ctx, source, key))
+		case !st.IsDir():
+			err = errors.Join(err, fault.New(fault.Invalid, "%q is not a regular file", source))
+		case r.recursive:
+			err = errors.Join(err, u.tree(ctx, source, key))
+		default:
+			err = errors.Join(err, fault.New(fault.Invalid, "%q is a directory: add --recursive", source))
+		}
+	}
+	if err == nil && u.files == 0 {
+		return fault.New(fault.NotFound, "there are no files in %q", sources[0])
+	}
+	return err
+}
+
+// mirror uploads the files of a directory that the target lacks.
+func (r *mcRun) mirror(ctx context.Context, args []string) error {
+	u, err := r.newUpload(ctx, args[:1], args[1])
+	if err != nil {
+		return err
+	}
+	u.onlyChanges, u.overwrite = true, r.overwrite
+	return u.tree(ctx, args[0], u.key)
+}
+
+func (r *mcRun) newUpload(ctx context.Context, sources []string, target string) (u *upload, err error) {
+	if slices.ContainsFunc(sources, hasAlias) {
+		return nil, notInSubstitute("a source is on a server")
+	}
+	u = &upload{header: r.uploadHeader()}
+	u.alias, _, _ = strings.Cut(target, "/")
+	if u.server, u.bucket, u.key, err = r.open(target); err != nil {
+		return nil, err
+	}
+	// This request also waits for the server and finds its region, before any file is sent.
+	query := url.Values{"list-type": {"2"}, "max-keys": {"1"}, "prefix": {u.key + "/"}}
+	list, err := u.send(ctx, s3client.Request{Method: http.MethodGet, Bucket: u.bucket, Query: query.Encode()})
+	if err != nil && !s3client.HasCode(err, "AccessDenied") {
+		return nil, err
+	}
+	u.isFolder = u.key == "" || strings.HasSuffix(u.key, "/") || strings.Contains(string(list), "<Contents>")
+	return u, nil
+}
+
+// attribute is one NAME=VALUE of --attr. Quotes keep a semicolon in the value.
+var attribute = regexp.MustCompile(`([^=;]+)=(?:'([^']*)'|"([^"]*)"|([^;]*))`)
+
+var plainHeaders = []string{"Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language",
+	"Content-Type", "Expires"}
+
+func (r *mcRun) uploadHeader() http.Header {
+	h := http.Header{}
+	for _, m := range attribute.FindAllStringSubmatch(r.attr, -1) {
+		name := http.CanonicalHeaderKey(strings.TrimSpace(m[1]))
+		if !slices.Contains(plainHeaders, name) && !strings.HasPrefix(name, "X-Amz-") {
+			name = "X-Amz-Meta-" + name
+		}
+		h.Set(name, m[2]+m[3]+m[4])
+	}
+	for name, value := range map[string]string{"X-Amz-Tagging": r.tags, "X-Amz-Storage-Class": r.class} {
+		if value != "" {
+			h.Set(name, value)
+		}
+	}
+	return h
+}
+
+// tree uploads the regular files below dir. As mc does, it follows only the links to such files.
+func (u *upload) tree(ctx context.Context, dir, folder string) error {
+	dir += "/" // it may be a link, and must not be a file
+	return filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
+		if st, statErr := os.Stat(name); err != nil || statErr != nil || !st.Mode().IsRegular() {
+			return err
+		}
+		below, err := filepath.Rel(dir, name)
+		if err != nil {
+			return err
+		}
+		return u.file(ctx, name, folder+"/"+below)
+	})
+}
+
+// file uploads a regular file in one request. Its name chooses the type, whatever the key is.
+func (u *upload) file(ctx context.Context, name, key string) error {
+	u.files++
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	sum := md5.New()
+	size, err := io.Copy(sum, f)
+	if err != nil {
+		return err
+	}
+	q := s3client.Request{Method: http.MethodHead, Bucket: u.bucket, Key: path.Clean("/" + key)[1:]}
+	target := u.alias + q.Path()
+	if u.onlyChanges {
+		reply, err := u.do(ctx, q)
+		if err == nil {
+			_ = reply.Body.Close() // it is empty
+			if s3.TrimETag(reply.Header.Get("ETag")) == hex.EncodeToString(sum.Sum(nil)) {
+				return nil
+			} else if !u.overwrite {
+				return say("`%s` exists. Use `--overwrite` to replace it.", target)
+			}
+		} else if !s3client.HasStatus(err, http.StatusNotFound) {
+			return err
+		}
+	}
+	q.Method, q.Body, q.Size, q.Header = http.MethodPut, f, size, u.header.Clone()
+	q.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(sum.Sum(nil)))
+	if q.Header.Get("Content-Type") == "" {
+		q.Header.Set("Content-Type", mediatype.ByName(name))
+	}
+	if _, err := u.send(ctx, q); err != nil {
+		return err
+	}
+	return say("`%s` -> `%s`", name, target)
+}

@@ -1,0 +1,54 @@
+//go:build linux
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"ostor/integration/internal/harness"
+)
+
+// TestMinIOImageCopiesAsMC runs the uploads of start scripts with the real mc and with the image's, and
+// compares what arrives.
+func TestMinIOImageCopiesAsMC(t *testing.T) {
+	w := newTwin(t).start("ostor")
+	own := filepath.Join(t.TempDir(), "mc")
+	harness.Must(t, os.Symlink(filepath.Join(newProcs(t).bin, "ostor"), own))
+	harness.Must(t, os.CopyFS(w.Dir+"/src", fstest.MapFS{"empty": {}, ".hidden": {}, "ä +%#?.MOV": {Data: []byte("x")},
+		"link.md": {Data: []byte("a.txt"), Mode: os.ModeSymlink}, "linked": {Data: []byte("dir"), Mode: os.ModeSymlink},
+		"broken": {Data: []byte("nothing"), Mode: os.ModeSymlink}, "nothing-inside": {Mode: os.ModeDir}}))
+	for i, line := range []string{"cp src/a.txt T", "cp src/a.txt T/new.png", "cp src/a.txt T//new/", "cp src/a.txt T/old",
+		"cp src/a.txt src/link.md T/old", "cp src/a.txt src/link.md T/new", "cp src T/", "cp missing T/",
+		"cp src/a.txt T-missing/", "cp -r src/dir T", "cp --recursive ./src/ T/new", "cp -r src/dir/. T/new/",
+		"cp -r src/a.txt T/new", "cp -r src/dir src/a.txt T/new/", "cp -r src/linked/ T", "cp -r src/nothing-inside T",
+		"cp --attr Cache-Control=max-age=9;room=12;Content-Type=a/b --tags a=b src/a.txt T", "mirror src T/new",
+		"mirror src/dir T/old", "mirror --overwrite src/dir/ T/old", "mirror src/a.txt T"} {
+		var got [2]string
+		for j := range got {
+			bucket := fmt.Sprintf("s/box-%d-%d", i, j)
+			w.do("mb "+bucket, "cp src/a.txt "+bucket+"/old/b.csv")
+			cmd := w.mc(strings.Replace(line, " T", " "+bucket, 1))
+			if j == 1 {
+				cmd.Path, cmd.Args[0] = own, own
+			}
+			got[j] = fmt.Sprintln("succeeds:", cmd.Run() == nil)
+			for text := range strings.Lines(harness.Run(t, w.mc("stat --json --recursive "+bucket+"/"))) {
+				var o struct {
+					Name, ETag string
+					Metadata   map[string]string
+				}
+				harness.Must(t, json.Unmarshal([]byte(text), &o))
+				got[j] += fmt.Sprintln(strings.TrimPrefix(o.Name, bucket[2:]), o.ETag, o.Metadata)
+			}
+		}
+		if got[0] != got[1] {
+			t.Errorf("mc %s: got\n%swant\n%s", line, got[1], got[0])
+		}
+	}
+}
