@@ -64,6 +64,9 @@ type Options struct {
 	// MinIONames lets clients create buckets with the prefixes and suffixes that Amazon reserves,
 	// such as --table-s3.
 	MinIONames bool
+	// BucketDirs makes a bucket of FirstUser for each empty directory in Dir, at the start and while
+	// the server runs. For the store in a drive of MinIO, these are the directories in the drive.
+	BucketDirs bool
 	// Fill runs before the first client is let in, and before the default buckets are made. It gets
 	// the handler of S3, and the Server with its keys. Meanwhile, liveness checks get 200 and other
 	// requests 503. If it fails, the start fails. May be nil.
@@ -95,6 +98,7 @@ type Server struct {
 	untrace  func() // sends the last traces
 
 	unschedule func() // ends the backups
+	unwatch    func() // ends Options.BucketDirs
 
 	hurry     context.CancelFunc // from then on, nothing waits long for a mount that hangs
 	running   context.Context    // ends when Shutdown has stopped the gateway
@@ -122,7 +126,7 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if err := schedule.Check(c, o.Dir); err != nil {
 		return nil, err
 	}
-	if err := prepareDir(c, o.Dir); err != nil {
+	if err := prepareDir(c, o.Dir, o.BucketDirs); err != nil {
 		return nil, err
 	}
 	env, err := daemon.OpenEnv(c, o.Dir, o.Log)
@@ -136,7 +140,7 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if err := env.Probe(ctx); err != nil {
 		return nil, err
 	}
-	s = &Server{env: env, untune: func() {}, untrace: func() {}, unschedule: func() {}}
+	s = &Server{env: env, untune: func() {}, untrace: func() {}, unschedule: func() {}, unwatch: func() {}}
 	s.running, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	patient, hurry := context.WithCancel(s.running)
 	s.hurry = hurry
@@ -169,7 +173,7 @@ func Start(ctx context.Context, o Options) (s *Server, err error) {
 	if err = s.startServices(ctx); err != nil {
 		return s, err
 	}
-	if err = s.startGateway(ctx, l, registry, o.Fill); err != nil {
+	if err = s.startGateway(ctx, l, registry, &o); err != nil {
 		return s, err
 	}
 	s.metrics.Watch(s.services...)
@@ -230,7 +234,7 @@ func (s *Server) stopWhenRemoved(service *daemon.Service) {
 
 // prepareDir makes the ostor directory if it does not exist. It refuses a directory with other
 // files, and the empty mount point of a missing file system.
-func prepareDir(c daemon.Config, dir string) error {
+func prepareDir(c daemon.Config, dir string, bucketDirs bool) error {
 	if dir == "" {
 		return fault.New(fault.Invalid, "name the directory to serve")
 	}
@@ -242,7 +246,7 @@ func prepareDir(c daemon.Config, dir string) error {
 	}
 	allowed := []string{c.Local, c.Run}
 	for _, name := range daemon.BucketDirs(dir) {
-		if slices.Contains(c.DefaultBuckets, name) {
+		if bucketDirs || slices.Contains(c.DefaultBuckets, name) {
 			allowed = append(allowed, filepath.Join(dir, name))
 		}
 	}
@@ -328,32 +332,40 @@ func (s *Server) loseMount(err error) {
 }
 
 // startGateway serves S3 on l.
-func (s *Server) startGateway(ctx context.Context, l net.Listener, registry prometheus.Registerer,
-	fill func(context.Context, *Server, http.Handler) error) error {
+func (s *Server) startGateway(ctx context.Context, l net.Listener, registry prometheus.Registerer, o *Options) error {
 	accounts, err := daemon.OpenAccounts(s.env.FS, s.env.Config, s.topology)
 	if err != nil {
 		return err
 	}
 	makeBuckets, err := s.applyRootKey(ctx, accounts)
-	if err == nil && fill == nil {
-		err = makeBuckets()
-	}
 	if err != nil {
 		return err
 	}
 	if err := s.findKeys(ctx, accounts); err != nil {
 		return err
 	}
+	firstBuckets := func() error {
+		err := makeBuckets()
+		if err == nil && o.BucketDirs {
+			s.unwatch = s.env.WatchBucketDirs(s.running, s.topology, accounts, FirstUser)
+		}
+		return err
+	}
+	if o.Fill == nil {
+		if err := firstBuckets(); err != nil {
+			return err
+		}
+	}
 	s.gateway, err = daemon.StartGateway(s.env, s.topology, accounts, l, s.env.GatewayRegisterer(registry))
 	if err != nil {
 		return err
 	}
 	s.Endpoint = s.gateway.URL
-	if fill != nil {
-		if err := fill(ctx, s, s.gateway.Handler()); err != nil {
+	if o.Fill != nil {
+		if err := o.Fill(ctx, s, s.gateway.Handler()); err != nil {
 			return err
 		}
-		if err := makeBuckets(); err != nil {
+		if err := firstBuckets(); err != nil {
 			return err
 		}
 		s.gateway.Open()
@@ -402,6 +414,7 @@ func (s *Server) Close() error {
 func (s *Server) Shutdown(ctx context.Context) (err error) {
 	s.hurry()
 	s.unschedule()
+	s.unwatch()
 	if s.gateway != nil {
 		err = s.gateway.Shutdown(ctx)
 	}

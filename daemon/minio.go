@@ -6,13 +6,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"ostor/discovery"
 	"ostor/fsbackend"
-	"ostor/gateway/audit"
-	"ostor/gateway/s3"
-	"ostor/gateway/traffic"
 	"ostor/internal/cli"
 	"ostor/internal/fault"
 	"ostor/internal/miniodrive"
@@ -65,23 +61,6 @@ func RefuseMinIO(dir string) error {
 			miniodrive.SystemDir)
 	}
 	return nil
-}
-
-// BucketDirs returns the names of the empty directories in dir that MinIO would take for buckets,
-// except those that a store has itself. It leaves errors to whoever opens the store.
-func BucketDirs(dir string) (names []string) {
-	own := []string{audit.Dir, "control", "local", "run", "services", traffic.Dir, "volumes"}
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		name := e.Name()
-		if !e.IsDir() || s3.CheckMinIOBucketName(name) != nil || slices.Contains(own, name) || fsbackend.IsClutter(name) {
-			continue
-		}
-		if inside, err := os.ReadDir(filepath.Join(dir, name)); err == nil && len(inside) == 0 {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 // nearestExisting returns an absolute path if it exists, and otherwise its first parent that does.

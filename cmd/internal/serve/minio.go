@@ -172,11 +172,6 @@ func (s *start) runAsMinIO(cmd *cobra.Command) error {
 	if s.defaultKeys = inImage() && !chosen && s.isNew(); s.defaultKeys {
 		c.RootUser, c.RootPassword = driveimport.DefaultKey, driveimport.DefaultKey
 	}
-	if drive := driveimport.DriveOf(s.dir); drive != s.dir {
-		c.DefaultBuckets = append(c.DefaultBuckets, driveimport.NewBucketDirs(drive)...)
-	} else if !driveimport.IsPending(s.dir) {
-		s.bucketDirs = daemon.BucketDirs(s.dir)
-		c.DefaultBuckets = append(c.DefaultBuckets, s.bucketDirs...)
-	}
+	s.bucketDirs = true
 	return s.run(cmd)
 }

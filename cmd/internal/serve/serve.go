@@ -9,7 +9,6 @@ import (
 	"math"
 	"net"
 	"os"
-	"path/filepath"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -101,10 +100,10 @@ type start struct {
 	log         *slog.Logger
 	dir         string
 	minio       config.MinIOVariables
-	bucketDirs  []string // in dir; they are removed when their buckets exist
-	asMinIO     bool     // the command line is that of MinIO, or of Bitnami's image
-	defaultKeys bool     // the first user's keys are those of a MinIO without settings
-	asBitnami   bool     // variables of Bitnami's image have chosen keys or ports
+	bucketDirs  bool // empty directories become buckets
+	asMinIO     bool // the command line is that of MinIO, or of Bitnami's image
+	defaultKeys bool // the first user's keys are those of a MinIO without settings
+	asBitnami   bool // variables of Bitnami's image have chosen keys or ports
 
 	asJSON, quiet, noSecret bool // how the endpoint is printed
 }
@@ -130,7 +129,7 @@ func (s *start) run(cmd *cobra.Command) error {
 		return err
 	}
 	o := ostor.Options{Dir: s.dir, Listen: c.Listen, Log: s.log, OnLost: daemon.ExitOnLoss, Config: c,
-		TuneRuntime: true, MinIONames: s.asMinIO,
+		TuneRuntime: true, MinIONames: s.asMinIO, BucketDirs: s.bucketDirs,
 		Announce: func(s3 *ostor.Server) error { return s.announce(cmd.OutOrStdout(), warnings, s3) }}
 	if drive != nil {
 		o.Fill = drive.Fill
@@ -160,9 +159,6 @@ func (s *start) warnings() (*slog.Logger, error) {
 
 // announce is the last step of the start.
 func (s *start) announce(w io.Writer, log *slog.Logger, s3 *ostor.Server) error {
-	for _, name := range s.bucketDirs {
-		_ = os.Remove(filepath.Join(s.dir, name)) // at worst, the next start makes a deleted bucket again
-	}
 	if s3.SecretKey == driveimport.DefaultKey {
 		log.Warn("everybody knows the first user's secret key", "advice", "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD")
 	}

@@ -1,0 +1,117 @@
+package ostor
+
+import (
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"ostor/internal/cli"
+	"ostor/internal/s3client"
+)
+
+// answer returns the code of an error, or "" for success.
+func answer(t *testing.T, s *Server, method, bucket string) string {
+	t.Helper()
+	u, err := url.Parse(s.Endpoint)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := s3client.Client{Endpoint: *u, Send: http.DefaultClient.Do,
+		Keys: s3client.Static(s3client.Keys{AccessKey: s.AccessKey, SecretKey: s.SecretKey})}
+	reply, err := c.Do(t.Context(), s3client.Request{Method: method, Bucket: bucket})
+	if err == nil {
+		err = reply.Body.Close()
+	} else if code := s3client.Code(err); code != "" {
+		return code
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ""
+}
+
+func TestBucketDirs(t *testing.T) {
+	t.Parallel()
+	for _, store := range []string{"", cli.DriveStore} {
+		c, dir := smallStore(t)
+		c.AccessLog = dir + "/logs/access.log"
+		mkdir := func(names ...string) {
+			for _, name := range names {
+				if err := os.MkdirAll(filepath.Join(dir, name), 0o700); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		exists := func(name string) bool { _, err := os.Stat(filepath.Join(dir, name)); return err == nil }
+		var s *Server
+		start := func() {
+			var err error
+			s, err = Start(t.Context(), Options{Dir: filepath.Join(dir, store), Config: &c, BucketDirs: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		stop := func() {
+			if err := s.Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		wants := func(want, method string, buckets ...string) {
+			t.Helper()
+			for _, bucket := range buckets {
+				if got := answer(t, s, method, bucket); got != want {
+					t.Errorf("store %q: %s %s: got %q, want %q", store, method, bucket, got, want)
+				}
+			}
+		}
+		awaitBucket := func(name string) {
+			for mkdir(name + "/folder"); exists(name); {
+				time.Sleep(10 * time.Millisecond)
+			}
+		}
+
+		mkdir("first", "logs")
+		start()
+		wants("", "GET", "first")
+		if exists("first") != (store != "") {
+			t.Errorf("store %q: only a drive must keep its directory", store)
+		}
+		if store != "" {
+			mkdir(".minio.sys/buckets/known", "known")
+		}
+		awaitBucket("later--table-s3")
+		wants("", "DELETE", "first", "later--table-s3")
+		awaitBucket("last")
+		wants("NoSuchBucket", "GET", "first", "later--table-s3", "logs", "known")
+		stop()
+
+		start()
+		wants("NoSuchBucket", "GET", "first", "later--table-s3")
+		awaitBucket("later--table-s3")
+		wants("", "GET", "last", "later--table-s3")
+		stop()
+	}
+}
+
+func TestMinIONames(t *testing.T) {
+	t.Parallel()
+	for asMinIO, want := range map[bool]string{false: "InvalidBucketName", true: ""} {
+		c, dir := smallStore(t)
+		c.DefaultBuckets = []string{"xn--default"}
+		s, err := Start(t.Context(), Options{Dir: dir, Config: &c, MinIONames: asMinIO})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := [...]string{answer(t, s, "PUT", "a--table-s3"), answer(t, s, "GET", "xn--default"),
+			answer(t, s, "GET", "xn--missing"), answer(t, s, "PUT", "Photos"), answer(t, s, "GET", "Photos")}
+		if got != [...]string{want, "", "NoSuchBucket", "InvalidBucketName", "InvalidBucketName"} {
+			t.Errorf("as MinIO %t: got %q", asMinIO, got)
+		}
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
