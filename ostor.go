@@ -64,8 +64,8 @@ type Options struct {
 	// MinIONames lets clients create buckets with the prefixes and suffixes that Amazon reserves,
 	// such as --table-s3.
 	MinIONames bool
-	// BucketDirs makes a bucket of FirstUser for each empty directory in Dir, at the start and while
-	// the server runs. For the store in a drive of MinIO, these are the directories in the drive.
+	// BucketDirs makes a bucket of FirstUser for each empty directory in Dir, at the start and
+	// later. For the store in a drive of MinIO, these are the directories in the drive.
 	BucketDirs bool
 	// Fill runs before the first client is let in, and before the default buckets are made. It gets
 	// the handler of S3, and the Server with its keys. Meanwhile, liveness checks get 200 and other

@@ -29,6 +29,7 @@ var jobTitles = map[string]string{
 	"backup-prune":         "Remove old backups",
 	"backup-verify":        "Verify a sample of the backups",
 	"bucket-deletions":     "Finish deleting buckets",
+	"bucket-directories":   "Make buckets of new directories",
 	"bucket-logs":          "Write access logs of buckets",
 	"configuration-relay":  "Pass on the cluster's configuration",
 	"events":               "Send event notifications",

@@ -49,11 +49,11 @@ func (v *visit) clientFor(endpoint string) *awss3.Client {
 	keys := v.credentials()
 	return awss3.New(awss3.Options{
 		BaseEndpoint: &endpoint, UsePathStyle: true, Region: v.Region, Retryer: aws.NopRetryer{},
-		EndpointResolverV2: bucketInPath{},
-		Credentials:        aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return keys, nil }),
-		HTTPClient:         &http.Client{Transport: transport{v.Gateway, v.r}},
+		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return keys, nil }),
+		HTTPClient:  &http.Client{Transport: transport{v.Gateway, v.r}},
 		// A browser can't compute the checksum that the SDK would add to presigned URLs.
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
+		EndpointResolverV2:         bucketInPath{},
 	})
 }
 

@@ -14,8 +14,8 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// TestMinIOImageCopiesAsMC runs the uploads of start scripts with the real mc and with the image's, and
-// compares what arrives.
+// TestMinIOImageCopiesAsMC runs the uploads of start scripts with the real mc and with the image's,
+// and compares what arrives.
 func TestMinIOImageCopiesAsMC(t *testing.T) {
 	w := newTwin(t).start("ostor")
 	own := filepath.Join(t.TempDir(), "mc")
@@ -23,7 +23,8 @@ func TestMinIOImageCopiesAsMC(t *testing.T) {
 	harness.Must(t, os.CopyFS(w.Dir+"/src", fstest.MapFS{"empty": {}, ".hidden": {}, "ä +%#?.MOV": {Data: []byte("x")},
 		"link.md": {Data: []byte("a.txt"), Mode: os.ModeSymlink}, "linked": {Data: []byte("dir"), Mode: os.ModeSymlink},
 		"broken": {Data: []byte("nothing"), Mode: os.ModeSymlink}, "nothing-inside": {Mode: os.ModeDir}}))
-	for i, line := range []string{"cp src/a.txt T", "cp src/a.txt T/new.png", "cp src/a.txt T//new/", "cp src/a.txt T/old",
+	for i, line := range []string{"cp src/a.txt T", "cp src/a.txt T/new.png", "cp src/a.txt T//new/",
+		"cp src/a.txt T/old",
 		"cp src/a.txt src/link.md T/old", "cp src/a.txt src/link.md T/new", "cp src T/", "cp missing T/",
 		"cp src/a.txt T-missing/", "cp -r src/dir T", "cp --recursive ./src/ T/new", "cp -r src/dir/. T/new/",
 		"cp -r src/a.txt T/new", "cp -r src/dir src/a.txt T/new/", "cp -r src/linked/ T", "cp -r src/nothing-inside T",
