@@ -6,10 +6,12 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	endpoints "github.com/aws/smithy-go/endpoints"
 
 	"ostor/gateway/admin"
 	"ostor/gateway/s3"
@@ -51,7 +53,27 @@ func (v *visit) clientFor(endpoint string) *awss3.Client {
 		HTTPClient:  &http.Client{Transport: transport{v.Gateway, v.r}},
 		// A browser can't compute the checksum that the SDK would add to presigned URLs.
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
+		EndpointResolverV2:         bucketInPath{},
 	})
+}
+
+// bucketInPath hides the name of a bucket from the rules of the SDK, which take a suffix such as
+// --x-s3 for another service of Amazon.
+type bucketInPath struct{}
+
+var sdkEndpoints = awss3.NewDefaultEndpointResolverV2()
+
+func (bucketInPath) ResolveEndpoint(ctx context.Context, p awss3.EndpointParameters) (endpoints.Endpoint, error) {
+	const plain = "bucket"
+	name := aws.ToString(p.Bucket)
+	if !strings.Contains(name, "--") {
+		return sdkEndpoints.ResolveEndpoint(ctx, p)
+	}
+	p.Bucket = aws.String(plain)
+	e, err := sdkEndpoints.ResolveEndpoint(ctx, p)
+	e.URI.RawPath = strings.TrimSuffix(e.URI.EscapedPath(), plain) + s3client.Segment(name)
+	e.URI.Path = strings.TrimSuffix(e.URI.Path, plain) + name
+	return e, err
 }
 
 // presigner returns a client that presigns requests for the internal host. They are valid under

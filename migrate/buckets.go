@@ -109,14 +109,17 @@ func (s *Store) put(ctx context.Context, bucket, name string, doc []byte) error 
 	_, _, err := s.send(ctx, request{method: http.MethodPut, bucket: bucket, query: url.Values{name: {""}}, header: h},
 		doc, nil)
 	if codeOf(err) == s3.ErrInvalidTag.Code && name == "tagging" { // older targets know no such import
-		now := time.Now()
-		q := request{method: http.MethodPut, bucket: bucket, query: url.Values{name: {""}},
-			header: (&object{version: version{ID: nullID, Modified: now}, order: now}).identity()}
+		q := request{method: http.MethodPut, bucket: bucket, query: url.Values{name: {""}}, header: importOf(time.Now())}
 		if _, _, again := s.send(ctx, q, doc, nil); again == nil {
 			return nil
 		}
 	}
 	return err
+}
+
+// importOf returns the headers that make a request about a bucket an import.
+func importOf(t time.Time) http.Header {
+	return (&object{version: version{ID: nullID, Modified: t}, order: t}).identity()
 }
 
 // isEmpty reports whether a configuration says nothing.
@@ -211,8 +214,11 @@ func (m *Migration) prepare(ctx context.Context, bucket string) error {
 			return err
 		}
 		if b.Created.Unix() >= 0 && b.Created.Before(time.Now()) {
-			h = (&object{version: version{ID: nullID, Modified: b.Created}, order: b.Created}).identity()
+			h = importOf(b.Created)
 		}
+	}
+	if len(h) == 0 && s3.CheckBucketName(bucket) != nil { // only an import may create it everywhere
+		h = importOf(time.Now())
 	}
 	if lock != nil {
 		h.Set("X-Amz-Bucket-Object-Lock-Enabled", "true")

@@ -22,6 +22,11 @@
 //
 //  4. Memory does not depend on the number of objects. A large directory is read several times.
 //
+//  5. A reader has a list of what it knows, and names all other files, fields and entries: see
+//     [Drive.Leftovers].
+//
+//     Why: users delete the drive after the import, and MinIO's formats are not documented.
+//
 // A [Drive] is safe for concurrent use. [Drive.Keys] reads ahead on a few goroutines, which end
 // before it yields.
 package miniodrive

@@ -9,9 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"mime"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,6 +18,7 @@ import (
 
 	"ostor/gateway/s3"
 	"ostor/internal/fault"
+	"ostor/internal/text/mediatype"
 )
 
 // loadFile looks at a name in a drive of the format FS, or in a Folder. It follows links, as MinIO
@@ -59,8 +58,7 @@ func (w *walk) loadFile(f folder, name string) (n node, err error) {
 		}
 	}
 	if v.meta["content-type"] == "" {
-		byName, _, _ := strings.Cut(mime.TypeByExtension(path.Ext(name)), ";")
-		v.meta["content-type"] = cmp.Or(byName, "application/octet-stream")
+		v.meta["content-type"] = mediatype.ByName(name)
 	}
 	v.Err = w.decode(v, w.bucket, k.Name)
 	// The ETag of a compressed object can be the MD5 of its file. Its stream has checksums.

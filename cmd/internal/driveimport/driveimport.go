@@ -107,15 +107,6 @@ func IsPending(dir string) bool {
 		!slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != daemon.ImportDir })
 }
 
-// NewBucketDirs returns the empty directories in a drive that MinIO has never taken for buckets, as
-// a start script makes them.
-func NewBucketDirs(drive string) []string {
-	return slices.DeleteFunc(daemon.BucketDirs(drive), func(name string) bool {
-		_, err := os.Lstat(filepath.Join(drive, miniodrive.SystemDir, "buckets", name))
-		return err == nil
-	})
-}
-
 // Begin prepares the store in a drive for which IsPending is true. The caller must call Close.
 func Begin(dir string, o Options) (_ *Import, err error) {
 	i := &Import{options: o, Store: filepath.Join(DriveOf(dir), cli.DriveStore)}

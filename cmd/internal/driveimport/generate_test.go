@@ -232,7 +232,7 @@ func (o oddities) settings() map[string]any {
 func (s *site) generate(o oddities) map[string][]*stored {
 	all := map[string][]*stored{}
 	s.withFormat(o.isXL)
-	for _, bucket := range []string{"first", "minio", "third"} {
+	for _, bucket := range []string{"Photos", "minio", "xn--third"} {
 		s.writeSettings(bucket, o.isXL, o.settings())
 		for n := range 25 {
 			path, versions := bucket+"/"+o.key(100+n), []*stored{o.version()}

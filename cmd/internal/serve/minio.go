@@ -40,7 +40,7 @@ func serverCommand() *cobra.Command {
 		Use:   "server [DIR]",
 		Short: "serve, with the command line of MinIO",
 		Long: `server is serve for compose files and scripts that were written for MinIO. It takes one directory.
-Each empty directory in it becomes a bucket.
+Each empty directory in it becomes a bucket, also while it runs.
 
 If DIR is the single drive of a stopped MinIO, the first start imports its buckets, objects and users
 into DIR/.ostor.sys, and then serves them. MinIO's files stay as they are. An import that is stopped
@@ -190,11 +190,6 @@ func (s *start) runAsMinIO(cmd *cobra.Command) error {
 	if err := s.chooseKeys(s.isNew(), configDir); err != nil {
 		return err
 	}
-	if drive := driveimport.DriveOf(s.dir); drive != s.dir {
-		c.DefaultBuckets = append(c.DefaultBuckets, driveimport.NewBucketDirs(drive)...)
-	} else if !driveimport.IsPending(s.dir) {
-		s.bucketDirs = daemon.BucketDirs(s.dir)
-		c.DefaultBuckets = append(c.DefaultBuckets, s.bucketDirs...)
-	}
+	s.bucketDirs = true
 	return s.run(cmd)
 }
