@@ -109,12 +109,17 @@ func Convert(doc json.RawMessage) ([]Statement, []string) {
 	for i := range list {
 		switch name := unknownElement(elements[i]); {
 		case name == "":
+			before := len(c.out)
 			for _, s := range c.withFittingKeys(list[i]) {
 				if s.Denies() { // the user may get rights to manage keys or users later
 					c.administration(s)
 				}
 				c.information(s)
 				c.statement(s)
+			}
+			if len(c.out) > before && list[i].Effect == allow && list[i].lacksResource() {
+				c.out = c.out[:before]
+				c.note("a statement has no Resource, so it allows nothing")
 			}
 		case list[i].Effect == allow:
 			c.note("a statement has the unknown element " + name + ", so it allows nothing")

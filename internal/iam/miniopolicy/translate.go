@@ -170,6 +170,40 @@ func IsEmpty(doc json.RawMessage) bool {
 	return len(doc) == 0 || d.Decode(&head) == nil && head.Version == "" && len(head.Statement) == 0
 }
 
+// Refusal returns why a release of MinIO refuses all requests of a service account with this
+// policy, or "". It completes the words "the policy".
+func Refusal(doc json.RawMessage) string {
+	if IsEmpty(doc) {
+		return ""
+	}
+	var head struct{ Version string }
+	list, _, err := parse(doc)
+	if err != nil || json.Unmarshal(doc, &head) != nil || head.Version != "2012-10-17" {
+		return "is no policy with the Version 2012-10-17"
+	}
+	isUnknown := func(action string) bool {
+		return isOfS3(action) && !strings.ContainsAny(action, "*?") && !isKnown(action) &&
+			!slices.Contains(ownActions, action) && len(corsActions(texts{action}, true)) == 0
+	}
+	for _, s := range list {
+		switch {
+		case slices.ContainsFunc(s.Action, isUnknown):
+			return "has an unknown action"
+		case s.Effect != allow && s.Effect != deny, len(s.Action)+len(s.NotAction) == 0:
+			return "has a statement without a valid Effect or Action"
+		case s.lacksResource():
+			return "has a statement without a Resource"
+		}
+	}
+	return ""
+}
+
+func isOfS3(action string) bool { return strings.HasPrefix(action, "s3:") }
+
+func (s Statement) lacksResource() bool {
+	return slices.ContainsFunc(s.Action, isOfS3) && len(s.Resource)+len(s.NotResource) == 0
+}
+
 // Join returns one policy with the statements of several valid ones.
 func Join(docs []json.RawMessage) (json.RawMessage, error) {
 	all := []Statement{}
