@@ -81,8 +81,8 @@ func FuzzSystemFiles(f *testing.F) {
 		if err := (&Bucket{Documents: map[string][]byte{}}).decode(b); err != nil && !IsUnreadable(err) {
 			t.Error(err)
 		}
-		_, _ = exportKey(b)
-		_, _ = exportPolicy(b)
+		_, _ = (&userReader{}).serviceAccount(b)
+		_, _ = (&userReader{}).policy(b)
 		if len(b) > 32 && b[32] < 2 { // each try of the root keys would take 64 MiB
 			return
 		}

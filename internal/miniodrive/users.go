@@ -2,7 +2,6 @@ package miniodrive
 
 import (
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,119 +10,225 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"ostor/internal/iam/miniopolicy"
 )
 
 // Users has what `mc admin cluster iam export` would write: by the name of a file in its archive,
-// the JSON of each user, group, policy or service account.
+// the JSON of each user, group, policy or service account. A key that MinIO may have refused has
+// the reason in the field "doubt". Under the name AboutDrive are the fields of a UsersOfDrive.
 type Users map[string]map[string]json.RawMessage
 
-// userFiles says which files below config/iam have what. A name stands between prefix and suffix.
-var userFiles = []struct {
+// AboutDrive is the entry of Users that no export has.
+const AboutDrive = "drive"
+
+// UsersOfDrive is what only a drive says about its users.
+type UsersOfDrive struct {
+	Root      string // the access key of MinIO's root user; "" = unknown
+	Leftovers []Leftover
+}
+
+const usersDir = "config/iam/"
+
+// userFile is a kind of file below usersDir. A name stands between prefix and suffix.
+type userFile struct {
 	prefix, suffix, exported string
-	convert                  func([]byte) ([]byte, error) // nil = the export has the same
-}{
-	{"users/", "/identity.json", "users.json", exportKey},
-	{"service-accounts/", "/identity.json", "svcaccts.json", exportKey},
-	{"groups/", "/members.json", "groups.json", nil},
-	{"policies/", "/policy.json", "policies.json", exportPolicy},
-	{"policydb/users/", ".json", "user_mappings.json", nil},
-	{"policydb/groups/", ".json", "group_mappings.json", nil},
+	convert                  func(*userReader, []byte) (any, error) // nil = only its name counts
+}
+
+var userFiles = []userFile{
+	{"users/", "/identity.json", "users.json", (*userReader).user},
+	{"service-accounts/", "/identity.json", "svcaccts.json", (*userReader).serviceAccount},
+	{"groups/", "/members.json", "groups.json", (*userReader).group},
+	{"policies/", "/policy.json", "policies.json", (*userReader).policy},
+	{"policydb/users/", ".json", "user_mappings.json", (*userReader).mapping},
+	{"policydb/groups/", ".json", "group_mappings.json", (*userReader).mapping},
+	{"policydb/sts-users/", ".json", "stsuser_mappings.json", nil},
+	{"users/", "/policy.json", "user_mappings.json", (*userReader).oldMapping}, // it sorts last, so it wins
+}
+
+// userReader is the state of Drive.Users.
+type userReader struct {
+	*Drive
+	signOn
+	all       Users
+	leftovers []Leftover
+	temporary int    // keys of STS
+	oldLayout bool   // of the releases before August 2019
+	file      string // that is being read, below usersDir
+	name      string // of what the file describes
 }
 
 // Users returns the users of the drive, or nil if it has none. It returns all or none: without one
-// policy, a user could have more rights.
-func (d *Drive) Users(ctx context.Context) (Users, error) {
-	all := Users{}
-	for _, kind := range userFiles {
-		dir := "config/iam/" + kind.prefix
-		all[kind.exported] = map[string]json.RawMessage{}
-		if _, err := os.Lstat(filepath.Join(d.Dir, SystemDir, dir)); errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		for k, err := range d.Keys(ctx, path.Join(SystemDir, dir), "") {
-			if err != nil {
-				return nil, err
-			}
-			name, ok := strings.CutSuffix(k.Name, kind.suffix)
-			if !ok {
-				if err := k.Versions[0].Err; err != nil {
-					return nil, fmt.Errorf("%s: %w", filepath.Join(d.Dir, SystemDir, dir, k.Name), err)
-				}
-				continue
-			}
-			b, err := d.readConfig(dir + k.Name)
-			if err != nil {
-				return nil, err
-			}
-			if kind.convert != nil {
-				b, err = kind.convert(b)
-			}
-			if err != nil || !json.Valid(b) { // the error may quote a secret
-				return nil, fmt.Errorf("%s: %w", filepath.Join(d.Dir, SystemDir, dir, k.Name),
-					damaged("it is not the JSON of MinIO"))
-			}
-			all[kind.exported][name] = b
-		}
-	}
-	if len(all["users.json"])+len(all["svcaccts.json"])+len(all["groups.json"])+len(all["policies.json"]) == 0 {
+// policy, a user could have more rights. environ has MinIO's variables, in the form of os.Environ.
+func (d *Drive) Users(ctx context.Context, environ ...string) (Users, error) {
+	if _, err := os.Lstat(filepath.Join(d.Dir, SystemDir, usersDir)); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	policies := maps.Clone(miniopolicy.Canned) // they are in MinIO's program
-	maps.Copy(policies, all["policies.json"])
-	all["policies.json"] = policies
-	return all, nil
-}
-
-// exportPolicy takes a policy out of the record that releases since 2021 put around it.
-func exportPolicy(b []byte) ([]byte, error) {
-	var record struct{ Policy json.RawMessage }
-	if err := json.Unmarshal(b, &record); err != nil || record.Policy == nil {
-		return b, err
+	r := &userReader{Drive: d, all: Users{}}
+	for _, kind := range userFiles {
+		r.all[kind.exported] = map[string]json.RawMessage{}
 	}
-	return record.Policy, nil
-}
-
-// exportKey converts a user or a service account. The policy of the latter is a claim of its token.
-func exportKey(b []byte) ([]byte, error) {
-	var identity struct {
-		Credentials json.RawMessage
-	}
-	if err := json.Unmarshal(b, &identity); err != nil {
+	var err error
+	if r.signOn, err = d.readSignOn(environ); err != nil {
 		return nil, err
 	}
-	if identity.Credentials != nil { // else it is from before 2019
-		b = identity.Credentials
-	}
-	var key struct {
-		SecretKey     string          `json:"secretKey"`
-		Status        string          `json:"status"`
-		Name          string          `json:"name"`
-		Expiration    json.RawMessage `json:"expiration"`
-		SessionToken  string          `json:"sessionToken"`
-		ParentUser    string          `json:"parentUser"`
-		Parent        string          `json:"parent"`
-		SessionPolicy json.RawMessage `json:"sessionPolicy"`
-	}
-	if err := json.Unmarshal(b, &key); err != nil {
+	if err := r.readLayout(); err != nil {
 		return nil, err
 	}
-	if key.Parent = key.ParentUser; key.Parent != "" {
-		_, rest, _ := strings.Cut(key.SessionToken, ".")
-		encoded, _, _ := strings.Cut(rest, ".")
-		text, err := base64.RawURLEncoding.DecodeString(encoded)
+	for k, err := range d.Keys(ctx, path.Join(SystemDir, usersDir), "") {
+		if err == nil {
+			err = r.read(k)
+		}
 		if err != nil {
 			return nil, err
 		}
-		var claims struct{ SessionPolicy []byte }
-		if err := json.Unmarshal(text, &claims); err != nil {
-			return nil, err
-		}
-		if len(claims.SessionPolicy) > 0 {
-			key.SessionPolicy = claims.SessionPolicy
+	}
+	if r.file = "sts"; r.temporary > 0 {
+		r.leave("temporary keys are not imported, so their holders must ask for new ones. It has %d", r.temporary)
+	}
+	found := len(r.leftovers)
+	for _, entries := range r.all {
+		found += len(entries)
+	}
+	if found == 0 {
+		return nil, nil
+	}
+	policies := maps.Clone(miniopolicy.Canned) // they are in MinIO's program
+	maps.Copy(policies, r.all["policies.json"])
+	r.all["policies.json"] = policies
+	r.all[AboutDrive] = map[string]json.RawMessage{"Root": toJSON(r.root), "Leftovers": toJSON(r.leftovers)}
+	return r.all, nil
+}
+
+func (r *userReader) readLayout() error {
+	r.file = "format.json"
+	b, err := r.readConfig(usersDir + r.file)
+	if r.oldLayout = b == nil; err != nil || r.oldLayout {
+		return err
+	}
+	var format struct{ Version int }
+	if r.decode(b, &format, "version") != nil || format.Version != 1 {
+		return r.failed(unsupported("it is damaged, or has a version that this ostor does not know"))
+	}
+	return nil
+}
+
+// read takes in one file, or makes it a leftover.
+func (r *userReader) read(k *Key) error {
+	r.file = k.Name
+	for _, kind := range userFiles {
+		name, hasPrefix := strings.CutPrefix(k.Name, kind.prefix)
+		if name, ok := strings.CutSuffix(name, kind.suffix); ok && hasPrefix {
+			r.name = name
+			return r.export(kind)
 		}
 	}
-	return json.Marshal(key)
+	isFolder := strings.HasSuffix(k.Name, "/")
+	switch err := k.Versions[0].Err; {
+	case strings.HasPrefix(k.Name, "sts/") && !isFolder:
+		r.temporary++
+		delete(r.all["stsuser_mappings.json"], strings.TrimPrefix(path.Dir(k.Name), "sts/"))
+	case err != nil: // it may hide other files
+		return r.failed(err)
+	case !isFolder && k.Name != "format.json":
+		r.leave("this ostor does not know this file")
+	}
+	return nil
+}
+
+func (r *userReader) export(kind userFile) error {
+	if kind.convert == nil {
+		r.all[kind.exported][r.name] = json.RawMessage("{}")
+		return nil
+	}
+	b, err := r.readConfig(usersDir + r.file)
+	if err != nil {
+		return err
+	}
+	var record struct{ Deleted bool } // a fork of MinIO keeps the files of what was deleted
+	if json.Unmarshal(b, &record) == nil && record.Deleted {
+		return nil
+	}
+	exported, err := kind.convert(r, b)
+	if err != nil { // it may quote a secret
+		return r.failed(damaged("it is not the JSON of MinIO"))
+	}
+	if exported != nil {
+		r.all[kind.exported][r.name] = toJSON(exported)
+	}
+	return nil
+}
+
+func (r *userReader) group(b []byte) (any, error) {
+	var g struct {
+		Status  string   `json:"status"`
+		Members []string `json:"members"`
+	}
+	err := r.decode(b, &g, "version status members updatedat")
+	if !isStatus(g.Status) {
+		r.leave("its status is unknown, so the group counts as disabled")
+		g.Status = "disabled"
+	}
+	return g, err
+}
+
+// policy takes a policy out of the record that releases since 2021 put around it.
+func (r *userReader) policy(b []byte) (any, error) {
+	var record struct{ Policy json.RawMessage }
+	if err := json.Unmarshal(b, &record); err != nil || record.Policy == nil {
+		return json.RawMessage(b), err
+	}
+	return record.Policy, r.decode(b, &record, "version policy createdate updatedate")
+}
+
+func (r *userReader) mapping(b []byte) (any, error) {
+	var m struct {
+		Policy string `json:"policy"`
+	}
+	err := r.decode(b, &m, "version policy updatedat")
+	return m, err
+}
+
+func (r *userReader) oldMapping(b []byte) (any, error) {
+	if !r.oldLayout {
+		r.leave("MinIO has ignored this file since 2019")
+		return nil, nil
+	}
+	var name string
+	err := json.Unmarshal(b, &name)
+	return map[string]string{"policy": name}, err
+}
+
+// decode parses a JSON object. Each field that has a value, and is not among the known names in
+// lower case, becomes a leftover.
+func (r *userReader) decode(b []byte, to any, known string) error {
+	var fields map[string]json.RawMessage
+	if err := errors.Join(json.Unmarshal(b, &fields), json.Unmarshal(b, to)); err != nil {
+		return err
+	}
+	empty := []string{"null", "false", "0", `""`, "[]", "{}", `"0001-01-01T00:00:00Z"`}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if !slices.Contains(strings.Fields(known), strings.ToLower(name)) &&
+			!slices.Contains(empty, string(fields[name])) {
+			r.leave("this ostor does not know its field %.40q", name)
+		}
+	}
+	return nil
+}
+
+func (r *userReader) leave(format string, args ...any) {
+	r.leftovers = append(r.leftovers,
+		Leftover{What: path.Join(SystemDir, usersDir, r.file), Reason: fmt.Sprintf(format, args...)})
+}
+
+func (r *userReader) failed(err error) error {
+	return fmt.Errorf("%s: %w", filepath.Join(r.Dir, SystemDir, usersDir, r.file), err)
+}
+
+func toJSON(v any) json.RawMessage {
+	b, _ := json.Marshal(v) // it has only texts, and what was JSON before
+	return b
 }

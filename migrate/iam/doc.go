@@ -22,6 +22,8 @@
 //   - Import is repeatable: what is there already stays as it is, unless [Options].Update is set.
 //   - Nobody gets more rights than in MinIO. Some parts of policies cannot be translated. An Allow
 //     leaves them out, and a Deny becomes broader. The [Report] says so.
+//   - A key that MinIO refuses, or may refuse, is left out or disabled. The Report says why.
+//   - A dry run, or [Check], finds what is beyond the limits of ostor.
 //   - Errors and reports have no secret keys.
 //
 // The package has no goroutines. internal/iam/miniopolicy says how the two policy languages differ.

@@ -23,6 +23,9 @@ type Export struct {
 	userPolicies  map[string]mapping
 	groupPolicies map[string]mapping
 	otherPolicies map[string]mapping // of users from LDAP and OpenID Connect
+
+	drive   *miniodrive.UsersOfDrive // nil = it comes from a zip file
+	unknown []string                 // other files of the zip file
 }
 
 // Has reports whether a user or a service account of the export has an access key. Only the root
@@ -30,7 +33,7 @@ type Export struct {
 func (e *Export) Has(accessKey string) bool {
 	_, user := e.users[accessKey]
 	_, service := e.keys[accessKey]
-	return user || service
+	return (user || service) && (e.drive == nil || e.drive.Root != accessKey)
 }
 
 // The fields that all versions of MinIO since 2022 write.
@@ -38,6 +41,9 @@ type (
 	user struct {
 		SecretKey string `json:"secretKey"`
 		Disabled  status `json:"status"`
+		// Only from a drive.
+		Expiration time.Time `json:"expiration"`
+		Doubt      string    `json:"doubt"` // why MinIO may have refused the key
 	}
 	group struct {
 		Disabled status   `json:"status"`
@@ -48,8 +54,12 @@ type (
 		SecretKey     string          `json:"secretKey"`
 		SessionPolicy json.RawMessage `json:"sessionPolicy"` // null = the parent's policy
 		Disabled      status          `json:"status"`
-		Name          string          `json:"name"`       // since 2023
-		Expiration    *time.Time      `json:"expiration"` // since 2023; 1970 = never
+		Name          string          `json:"name"`        // since 2023
+		Description   *string         `json:"description"` // since 2023
+		Expiration    *time.Time      `json:"expiration"`  // since 2024; 1970 = never
+		Groups        []string        `json:"groups"`
+		Claims        map[string]any  `json:"claims"` // of its token; nil in some releases
+		Doubt         string          `json:"doubt"`  // as for a user
 	}
 	mapping struct {
 		Policy string `json:"policy"` // names with commas between them
@@ -93,7 +103,13 @@ func Read(r io.ReaderAt, n int64) (*Export, error) {
 	for _, f := range z.File {
 		dir, name := path.Split(f.Name)
 		to := e.file(name)
-		if to == nil || path.Base(dir) != "iam-assets" {
+		if path.Base(dir) != "iam-assets" {
+			continue
+		}
+		if to == nil {
+			if f.UncompressedSize64 > uint64(len("null")) {
+				e.unknown = append(e.unknown, name)
+			}
 			continue
 		}
 		if found[name] {
@@ -122,11 +138,15 @@ func Read(r io.ReaderAt, n int64) (*Export, error) {
 
 // Of returns the export with the users of a drive.
 func Of(users miniodrive.Users) (*Export, error) {
-	e := &Export{}
+	e := &Export{drive: &miniodrive.UsersOfDrive{}}
 	for name, entries := range users {
+		to := e.file(name)
+		if name == miniodrive.AboutDrive {
+			to = e.drive
+		}
 		b, err := json.Marshal(entries)
 		if err == nil {
-			err = json.Unmarshal(b, e.file(name))
+			err = json.Unmarshal(b, to)
 		}
 		if err != nil {
 			return nil, fault.New(fault.Invalid, "the users of the drive are damaged: %s", withoutValue(err))
@@ -186,7 +206,7 @@ func withoutValue(err error) string {
 // names returns the names in a mapping.
 func (m mapping) names() (all []string) {
 	for name := range strings.SplitSeq(m.Policy, ",") {
-		if name = strings.TrimSpace(name); name != "" {
+		if strings.TrimSpace(name) != "" {
 			all = append(all, name)
 		}
 	}

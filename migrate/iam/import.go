@@ -66,7 +66,7 @@ func (r *Report) Failed() int { return r.Groups.Failed + r.Users.Failed + r.Acco
 type importer struct {
 	Options
 	*plan
-	send    admin.Sender
+	send    admin.Sender // nil = the cluster has only the owner
 	owner   *admin.User
 	report  *Report
 	holders map[string]*admin.User // users of the account, by access key
@@ -87,8 +87,23 @@ func Import(ctx context.Context, send admin.Sender, e *Export, o Options) (*Repo
 			"buckets", owner.Email)
 	}
 	o.Owner = owner.ID
-	i := &importer{Options: o, plan: newPlan(e, &o, time.Now()), send: send, owner: &owner, report: &Report{},
-		holders: map[string]*admin.User{}, taken: map[string]bool{}}
+	return run(ctx, send, e, o, &owner)
+}
+
+// Check is a dry run of Import that needs no cluster. It assumes a new one whose only user has the
+// address owner, and the key o.Root if o.RootSecret is set.
+func Check(ctx context.Context, e *Export, o Options, owner string) (*Report, error) {
+	u := &admin.User{ID: "owner", Email: owner}
+	if o.RootSecret != "" {
+		u.Keys = []admin.Key{{AccessKey: o.Root, SecretKey: o.RootSecret}}
+	}
+	o.Owner, o.DryRun = u.ID, true
+	return run(ctx, nil, e, o, u)
+}
+
+func run(ctx context.Context, send admin.Sender, e *Export, o Options, owner *admin.User) (*Report, error) {
+	i := &importer{Options: o, plan: newPlan(e, &o, time.Now()), send: send, owner: owner, report: &Report{},
+		holders: map[string]*admin.User{}, taken: map[string]bool{" " + strings.ToLower(owner.Email): true}}
 	if err := i.eachUser(ctx, "owner", o.Owner, func(u *admin.User) { i.know(u) }); err != nil {
 		return nil, err
 	}
@@ -120,6 +135,9 @@ func (i *importer) know(u *admin.User) {
 
 // eachUser calls f for all users that a filter selects.
 func (i *importer) eachUser(ctx context.Context, filter, value string, f func(*admin.User)) error {
+	if i.send == nil {
+		return nil
+	}
 	query := url.Values{filter: {value}, "limit": {"1000"}}
 	tried := map[string]bool{}
 	for {
@@ -171,13 +189,17 @@ func (i *importer) differs(c *Count, what, field string) bool {
 func (i *importer) putGroup(ctx context.Context, g *wantedGroup) error {
 	const maxTries = 100
 	c, what := &i.report.Groups, "group "+g.name
+	if err := account.CheckPolicy(g.policy); err != nil {
+		i.placed = append(i.placed, "")
+		return i.fail(c, what, err)
+	}
 	for n := 1; n < maxTries; n++ {
 		name := numbered(g.name, n)
 		if i.taken[name] {
 			continue
 		}
 		path := "/groups/" + url.PathEscape(name)
-		found, etag, err := admin.Call[account.Group](ctx, i.send, "GET", path, "", nil)
+		found, etag, err := i.getGroup(ctx, path)
 		isNew := errors.Is(err, fault.NotFound)
 		if err != nil && !isNew {
 			return err
@@ -214,6 +236,13 @@ func (i *importer) putGroup(ctx context.Context, g *wantedGroup) error {
 	}
 	i.placed = append(i.placed, "")
 	return i.fail(c, what, fault.New(fault.Exists, "there are many groups with this name and other policies"))
+}
+
+func (i *importer) getGroup(ctx context.Context, path string) (g account.Group, etag string, err error) {
+	if i.send == nil {
+		return g, "", fault.NotFound
+	}
+	return admin.Call[account.Group](ctx, i.send, "GET", path, "", nil)
 }
 
 // isOurs reports whether a group has users, and all of them are users of the account.
@@ -303,8 +332,9 @@ func (i *importer) keepOwner(ctx context.Context, m *wantedUser) error {
 func (i *importer) putUser(ctx context.Context, m *wantedUser) error {
 	u := i.holders[m.key.AccessKey]
 	hasKey := func(k admin.Key) bool { return k.AccessKey == m.key.AccessKey }
-	var err error
+	err := i.checkRights(m, nil)
 	switch {
+	case err != nil:
 	case slices.ContainsFunc(i.owner.Keys, hasKey):
 		err = i.keepOwner(ctx, m)
 	case u != nil && slices.ContainsFunc(u.Keys, hasKey):
@@ -319,11 +349,63 @@ func (i *importer) putUser(ctx context.Context, m *wantedUser) error {
 		}
 		return i.fail(&i.report.Users, m.what, err)
 	}
+	if m.doubt != "" {
+		i.noteDoubt(m.what, m.doubt, quoted(u.Email))
+	}
+	var sets []account.NewAccount // that the user has got
 	for at := range m.accounts {
-		if err := i.putAccount(ctx, &m.accounts[at], u); err != nil {
-			if err = i.fail(&i.report.Accounts, m.accounts[at].what, err); err != nil {
-				return err
+		a := &m.accounts[at]
+		with := append(slices.Clip(sets), account.NewAccount{Name: freeName(u, a.names), Disabled: a.disabled,
+			Policy: a.policy, Keys: []account.NewKey{a.key}})
+		err := account.CheckPolicy(a.policy)
+		if err == nil && i.DryRun { // otherwise the cluster says what fits
+			err = i.checkRights(m, with)
+		}
+		if err == nil {
+			err = i.putAccount(ctx, a, u)
+		}
+		if err == nil {
+			if sets = with; a.doubt != "" {
+				i.noteDoubt(a.what, a.doubt, quoted(u.Email)+" -n "+keySetOf(u, a.key.AccessKey).Name)
 			}
+		} else if err = i.fail(&i.report.Accounts, a.what, err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkRights returns an error if the rights and key sets of a user are beyond the limits of ostor.
+func (i *importer) checkRights(m *wantedUser, sets []account.NewAccount) error {
+	if err := account.CheckPolicy(m.policy); err != nil {
+		return err
+	}
+	var groups []account.Group
+	for _, at := range m.groups {
+		if i.placed[at] != "" {
+			groups = append(groups, account.Group{Name: i.placed[at], Policy: i.groups[at].policy})
+		}
+	}
+	return account.CheckFit(m.policy, groups, sets)
+}
+
+func (i *importer) noteDoubt(what, doubt, arguments string) {
+	i.note(what, "it is imported as disabled: "+doubt+". To let it in, run: ostor admin enable-user -e "+arguments)
+}
+
+// quoted returns a name as a word for a shell.
+func quoted(name string) string {
+	if allowedName(name) == name {
+		return name
+	}
+	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+}
+
+// keySetOf returns the key set that has an access key, or nil.
+func keySetOf(u *admin.User, accessKey string) *admin.Account {
+	for at, a := range u.Accounts {
+		if slices.ContainsFunc(a.Keys, func(k admin.Key) bool { return k.AccessKey == accessKey }) {
+			return &u.Accounts[at]
 		}
 	}
 	return nil
@@ -454,10 +536,7 @@ func (i *importer) replaceKey(ctx context.Context, u *admin.User, keys []admin.K
 // putAccount makes a key set of a user, or compares it with the export.
 func (i *importer) putAccount(ctx context.Context, a *wantedAccount, u *admin.User) error {
 	c := &i.report.Accounts
-	hasKey := func(k admin.Key) bool { return k.AccessKey == a.key.AccessKey }
-	at := slices.IndexFunc(u.Accounts, func(o admin.Account) bool { return slices.ContainsFunc(o.Keys, hasKey) })
-	if at >= 0 {
-		old := &u.Accounts[at]
+	if old := keySetOf(u, a.key.AccessKey); old != nil {
 		isSame := old.Disabled == a.disabled && isSamePolicy(old.Policy, a.policy)
 		changed, err := i.replaceKey(ctx, u, old.Keys, &a.key)
 		switch {

@@ -19,6 +19,7 @@ type plan struct {
 	users  []wantedUser
 	notes  []Note
 	now    time.Time
+	root   string // the access key of MinIO's root user; "" = unknown
 }
 
 // wantedGroup is a group of ostor. In MinIO it was a group with policies, or a policy of users.
@@ -34,6 +35,7 @@ type wantedUser struct {
 	names    []string
 	key      account.NewKey
 	disabled bool
+	doubt    string          // why it is disabled, unless MinIO's status says so
 	policy   json.RawMessage // nil = none
 	groups   []int           // places in plan.groups
 	accounts []wantedAccount
@@ -45,6 +47,7 @@ type wantedAccount struct {
 	names    []string // the first one that is free
 	key      account.NewKey
 	disabled bool
+	doubt    string          // as for a user
 	policy   json.RawMessage // nil = none
 }
 
@@ -55,33 +58,48 @@ func (p *plan) note(subject, text string) {
 }
 
 func newPlan(e *Export, o *Options, now time.Time) *plan {
-	p := &plan{now: now}
+	p := &plan{now: now, root: o.Root}
+	if e.drive != nil {
+		p.root = e.drive.Root
+	}
 	converted, notes := map[string][]statement{}, map[string][]string{}
 	for name, doc := range e.policies {
 		converted[name], notes[name] = miniopolicy.Convert(doc)
 	}
 	groups, attached := map[string][]int{}, map[string]bool{}
-	lockedOut := map[string]bool{} // newer MinIOs refuse all requests of the users of a disabled group
+	lockedOut := map[string]string{} // newer MinIOs refuse all requests of the users of a disabled group
 	for _, name := range sortedKeys(e.groups) {
 		policies := p.policies(e.groupPolicies[name], "group "+name, converted, attached)
 		switch g := e.groups[name]; {
 		case bool(g.Disabled):
 			p.note("group "+name, "it is disabled, so it was left out, and its users are disabled here")
 			for _, member := range g.Members {
-				lockedOut[member] = true
+				lockedOut[member] = "its group " + name + " is disabled in MinIO"
 			}
 		case len(policies) > 0:
 			at := p.group(name, miniopolicy.Merge(policies))
 			for _, member := range g.Members {
 				groups[member] = append(groups[member], at)
 			}
+		default:
+			p.note("group "+name, "it has no policy that matters here, so it was left out")
 		}
 	}
+	places := map[string]int{}
 	for _, name := range sortedKeys(e.users) {
 		u := e.users[name]
 		m := wantedUser{what: "user " + name, names: []string{name}, groups: groups[name],
-			key:      account.NewKey{AccessKey: name, Secret: u.SecretKey},
-			disabled: bool(u.Disabled) || lockedOut[name]}
+			key:   account.NewKey{AccessKey: name, Secret: u.SecretKey, Expires: expiry(u.Expiration)},
+			doubt: cmp.Or(u.Doubt, lockedOut[name])}
+		m.disabled = bool(u.Disabled) || m.doubt != ""
+		reason := p.leftOut(name, u.SecretKey, m.key.Expires)
+		if _, ok := e.keys[name]; ok {
+			reason = "it was left out, because MinIO takes this access key for a service account"
+		}
+		if reason != "" {
+			p.note(m.what, reason)
+			continue
+		}
 		for _, policy := range e.userPolicies[name].names() {
 			if s := p.policies(mapping{policy}, m.what, converted, attached); len(s) > 0 {
 				m.groups = append(m.groups, p.group(policy, s[0]))
@@ -89,13 +107,14 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 		}
 		slices.Sort(m.groups)
 		m.groups = slices.Compact(m.groups)
+		places[name] = len(p.users)
 		p.users = append(p.users, m)
 	}
 	if o.Root != "" && o.RootSecret != "" {
 		p.users = append(p.users, wantedUser{what: "root user " + o.Root, names: []string{o.Root},
 			key: account.NewKey{AccessKey: o.Root, Secret: o.RootSecret}, policy: miniopolicy.FullAccess})
 	}
-	p.serviceAccounts(e, o)
+	p.serviceAccounts(e, places)
 	for _, name := range sortedKeys(e.policies) {
 		switch {
 		case attached[name]:
@@ -106,20 +125,27 @@ func newPlan(e *Export, o *Options, now time.Time) *plan {
 			p.note("policy "+name, "no user or group has it, so it was left out")
 		}
 	}
-	for _, name := range sortedKeys(e.otherPolicies) {
-		p.note("policies of "+name, "users of LDAP and OpenID Connect cannot be imported")
-	}
+	p.leftovers(e)
 	return p
 }
 
 // policies returns the converted policies of a mapping, omitting policies that allow nothing here.
 func (p *plan) policies(m mapping, of string, converted map[string][]statement, attached map[string]bool) (
 	all [][]statement) {
-	for _, name := range m.names() {
+	for _, written := range m.names() {
+		name := written
+		if _, ok := converted[name]; !ok {
+			name = strings.TrimSpace(name)
+		}
 		attached[name] = true
-		if s, ok := converted[name]; !ok {
+		s, ok := converted[name]
+		if !ok {
 			p.note(of, "the export does not have the policy "+name)
-		} else if len(s) > 0 {
+		} else if name != written {
+			p.note(of, "newer MinIOs ignore its policy "+name+" because of a space, so only its Denies count here")
+			s = slices.DeleteFunc(slices.Clone(s), func(s statement) bool { return !s.Denies() })
+		}
+		if len(s) > 0 {
 			all = append(all, s)
 		}
 	}
@@ -131,7 +157,7 @@ func (p *plan) group(name string, statements []statement) int {
 	g := wantedGroup{policy: miniopolicy.Encode(statements),
 		denies: slices.ContainsFunc(statements, statement.Denies)}
 	for n := 1; ; n++ {
-		g.name = numbered(allowedName(name), n)
+		g.name = numbered(cmp.Or(allowedName(name), "group"), n)
 		at := slices.IndexFunc(p.groups, func(o wantedGroup) bool { return strings.EqualFold(o.name, g.name) })
 		if at < 0 {
 			p.groups = append(p.groups, g)
@@ -159,59 +185,103 @@ func allowedName(name string) string {
 		}
 		return '-'
 	}, strings.TrimSpace(name))
+	if strings.Trim(name, ".") == "" { // it is part of a path
+		name = strings.ReplaceAll(name, ".", "-")
+	}
 	return name[:min(len(name), longest)]
 }
 
 // serviceAccounts adds the service accounts to their users. Root's service accounts become users.
-func (p *plan) serviceAccounts(e *Export, o *Options) {
-	places, orphans := map[string]int{}, map[string][]string{}
-	for i := range p.users {
-		places[p.users[i].key.AccessKey] = i
-	}
+func (p *plan) serviceAccounts(e *Export, places map[string]int) {
+	orphans, lacksExpiry := map[string][]string{}, false
 	for _, key := range sortedKeys(e.keys) {
 		k := e.keys[key]
 		a := wantedAccount{what: "service account " + key, key: account.NewKey{AccessKey: key, Secret: k.SecretKey},
-			disabled: bool(k.Disabled), names: slices.DeleteFunc([]string{allowedName(k.Name), allowedName(key)},
+			disabled: bool(k.Disabled), doubt: p.doubt(e, key, &k),
+			names: slices.DeleteFunc([]string{allowedName(k.Name), cmp.Or(allowedName(key), "key")},
 				func(s string) bool { return s == "" })}
-		if k.Expiration != nil && k.Expiration.Unix() > 0 {
-			if a.key.Expires = *k.Expiration; !a.key.Expires.After(p.now) {
-				p.note(a.what, "it expired on "+a.key.Expires.Format(time.DateOnly))
-				continue
-			}
+		claimed, _ := k.claimedTime("exp")
+		a.key.Expires = expiry(*cmp.Or(k.Expiration, &time.Time{}), claimed)
+		at, hasUser := places[k.Parent]
+		if hasUser {
+			a.key.Expires = expiry(a.key.Expires, p.users[at].key.Expires)
+		}
+		if reason := p.leftOut(key, k.SecretKey, a.key.Expires); reason != "" {
+			p.note(a.what, reason)
+			continue
 		}
 		a.policy = p.sessionPolicy(a.what, k.SessionPolicy)
-		_, isUser := e.users[k.Parent]
+		if k.Description != nil && *k.Description != "" {
+			p.note(a.what, "its description was left out")
+		}
+		lacksExpiry = lacksExpiry || k.Description != nil && k.Expiration == nil
 		switch {
-		case isUser:
-			at := places[k.Parent]
+		case hasUser:
+			a.disabled = a.disabled || a.doubt != ""
 			p.users[at].accounts = append(p.users[at].accounts, a)
-		case o.Root != "" && k.Parent == o.Root:
-			if a.policy == nil {
-				a.policy = miniopolicy.FullAccess
-			}
-			p.users = append(p.users, wantedUser{what: a.what, names: a.names, key: a.key, disabled: a.disabled,
-				policy: a.policy})
+			continue
+		case p.root != "" && k.Parent == p.root:
+		case p.root == "" && e.mayBeRoot(k.Parent):
+			a.doubt = cmp.Or(a.doubt, "MINIO_ROOT_USER is not set") + ". It has the rights of a service account of " +
+				"the root user, which is right only if that is " + k.Parent
 		default:
 			orphans[k.Parent] = append(orphans[k.Parent], key)
+			continue
 		}
+		if a.policy == nil {
+			a.policy = miniopolicy.FullAccess
+		}
+		p.users = append(p.users, wantedUser{what: a.what, names: a.names, key: a.key, policy: a.policy,
+			disabled: a.disabled || a.doubt != "", doubt: a.doubt})
 	}
 	for _, parent := range sortedKeys(orphans) {
 		reason := ". If this is the root user of MinIO, name it with import-minio-users --root"
 		if strings.Contains(parent, "=") {
 			reason = ", because users of LDAP cannot be imported"
+		} else if e.drive != nil {
+			reason = ". It may be a deleted user, a former root user, or a user of OpenID Connect"
 		}
 		p.note("user "+cmp.Or(parent, `""`), "the export does not have this user. These service accounts were "+
-			"left out: "+some(orphans[parent])+reason)
+			"left out: "+strings.Join(orphans[parent], ", ")+reason)
+	}
+	if lacksExpiry {
+		p.note("service accounts", "the export of this release does not say when they expire, so here they never "+
+			"do. \"mc admin user svcacct info\" shows the time")
 	}
 }
 
-// some returns the first names of a list, and how many others there are.
-func some(names []string) string {
-	const shown = 5
-	if len(names) <= shown {
-		return strings.Join(names, ", ")
+// mayBeRoot reports whether a drive has no sign that a name belongs to somebody else than root.
+func (e *Export) mayBeRoot(name string) bool {
+	_, isUser := e.users[name]
+	_, isKey := e.keys[name]
+	_, wasUser := e.userPolicies[name]
+	_, isOther := e.otherPolicies[name]
+	return e.drive != nil && name != "" && !isUser && !isKey && !wasUser && !isOther && !strings.Contains(name, "=")
+}
+
+// leftovers notes the parts of an export that concern nobody in the plan.
+func (p *plan) leftovers(e *Export) {
+	for _, name := range sortedKeys(e.otherPolicies) {
+		p.note("policies of "+name, "users of LDAP and OpenID Connect cannot be imported")
 	}
-	return fmt.Sprintf("%s and %d others", strings.Join(names[:shown], ", "), len(names)-shown)
+	for _, name := range sortedKeys(e.userPolicies) {
+		if _, ok := e.users[name]; !ok {
+			p.note("policies of "+name, "there is no such user, so they were left out")
+		}
+	}
+	for _, name := range sortedKeys(e.groupPolicies) {
+		if _, ok := e.groups[name]; !ok {
+			p.note("policies of group "+name, "there is no such group, so they were left out")
+		}
+	}
+	for _, name := range e.unknown {
+		p.note("file "+name, "this ostor does not know this file of the export")
+	}
+	if e.drive != nil {
+		for _, l := range e.drive.Leftovers {
+			p.note(l.What, l.Reason)
+		}
+	}
 }
 
 // sessionPolicy returns the inline policy of a service account, or nil if it inherits its user's.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 
+	"ostor"
 	"ostor/cmd/internal/endpoint"
 	"ostor/cmd/internal/usermove"
 	"ostor/internal/cli"
@@ -37,15 +38,17 @@ func (o *migrateOptions) moveUsers(ctx context.Context, m *migrate.Migration, ou
 			return 0, err
 		}
 	}
+	var r usermove.Result
 	if m.To == nil && o.iam == "" { // a dry run needs no ostor
-		return 0, nil
+		r, err = usermove.Check(ctx, m, export, ostor.FirstUser)
+	} else {
+		var target *endpoint.Endpoint
+		if target, err = o.findOstor(ctx); err != nil {
+			return 0, cli.Usage(err)
+		}
+		r, err = usermove.Run(ctx, m, usermove.Options{Ostor: target, Keys: target.Keys, Export: export,
+			Update: o.follow, DryRun: o.dryRun, Note: func(text string) { printLine(out, o.json, "note", text, text) }})
 	}
-	ostor, err := o.findOstor(ctx)
-	if err != nil {
-		return 0, cli.Usage(err)
-	}
-	r, err := usermove.Run(ctx, m, usermove.Options{Ostor: ostor, Keys: ostor.Keys, Export: export, Update: o.follow,
-		DryRun: o.dryRun, Note: func(text string) { printLine(out, o.json, "note", text, text) }})
 	switch {
 	case err != nil || r.Report == nil:
 		return 0, err

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
@@ -19,6 +20,7 @@ import (
 	"ostor/daemon"
 	"ostor/gateway/admin"
 	"ostor/internal/testkit/longtest"
+	"ostor/migrate"
 )
 
 const rootKey, rootSecret = "minioadmin", "root-secret"
@@ -127,4 +129,26 @@ func TestMigrateWithRootKey(t *testing.T) {
 
 	manage(http.MethodPut, userPath("alice")+"/keys/alice", admin.KeyChange{SecretKey: "another-secret"})
 	migrate(false, "user alice: ostor has this access key with another secret key", "--iam", export)
+}
+
+// TestDryRunChecksUsers has no ostor to ask.
+func TestDryRunChecksUsers(t *testing.T) {
+	const format = `{"version":"1","format":"fs","fs":{"version":"2"}}`
+	dir, user := t.TempDir(), &fstest.MapFile{Data: []byte(`{"credentials":{"secretKey":"some-secret"}}`)}
+	if err := os.CopyFS(dir, fstest.MapFS{
+		".minio.sys/format.json":                        {Data: []byte(format)},
+		".minio.sys/config/iam/users/bob/identity.json": user, ".minio.sys/config/iam/users/Bob/identity.json": user,
+	}); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	o, m := &migrateOptions{dryRun: true}, &migrate.Migration{}
+	var err error
+	if m.From, err = o.openDrive(dir); err != nil {
+		t.Fatal(err)
+	}
+	failed, err := o.moveUsers(t.Context(), m, &out)
+	if err != nil || failed != 1 || !strings.Contains(out.String(), "user bob: there is a user bob already") {
+		t.Errorf("%d failed, %v:\n%s", failed, err, &out)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"os"
 
 	"ostor/gateway/admin"
 	"ostor/gateway/limits"
@@ -12,9 +13,10 @@ import (
 	"ostor/migrate/iam"
 )
 
-// OfDrive returns the users of a drive as an export, or nil if it has none.
+// OfDrive returns the users of a drive as an export, or nil if it has none. It takes the variables
+// of this process for those of MinIO.
 func OfDrive(ctx context.Context, d *miniodrive.Drive) (*iam.Export, error) {
-	users, err := d.Users(ctx)
+	users, err := d.Users(ctx, os.Environ()...)
 	if err != nil || users == nil {
 		return nil, err
 	}

@@ -64,6 +64,20 @@ func Run(ctx context.Context, m *migrate.Migration, o Options) (r Result, err er
 	return u.importUsers(ctx, owner)
 }
 
+// Check is a dry run that needs no ostor. It says what Run would do in a new store, whose first
+// user has the address owner.
+func Check(ctx context.Context, m *migrate.Migration, e *iam.Export, owner string) (Result, error) {
+	source, err := m.From.Keys(ctx)
+	if err != nil || e == nil {
+		return Result{}, err
+	}
+	r, err := iam.Check(ctx, e, withRoot(e, source), owner)
+	if err != nil {
+		return Result{}, err
+	}
+	return Result{Report: r, Failed: r.Failed()}, nil
+}
+
 // userMove is the state of Run.
 type userMove struct {
 	Options
@@ -152,13 +166,11 @@ func (u *userMove) firstUser(ctx context.Context, filter, value string) (*admin.
 	return &page.Users[0], nil
 }
 
-// importUsers imports the users of MinIO into an account. A permanent key of the source that is
-// not in the export belongs to MinIO's root user, unless an ostor has made it.
+// importUsers imports the users of MinIO into an account.
 func (u *userMove) importUsers(ctx context.Context, owner *admin.User) (Result, error) {
-	options := iam.Options{Owner: owner.ID, Update: u.Update, DryRun: u.DryRun || u.m.CompareOnly, Secrets: u.Ostor}
-	if key := u.source.AccessKey; !u.Export.Has(key) && u.source.SessionToken == "" && !account.IsGenerated(key) {
-		options.Root, options.RootSecret = u.source.AccessKey, u.source.SecretKey
-	}
+	options := withRoot(u.Export, u.source)
+	options.Owner, options.Update, options.Secrets = owner.ID, u.Update, u.Ostor
+	options.DryRun = u.DryRun || u.m.CompareOnly
 	r, err := iam.Import(ctx, u.send, u.Export, options)
 	if err != nil {
 		return Result{}, err
@@ -172,6 +184,18 @@ func (u *userMove) importUsers(ctx context.Context, owner *admin.User) (Result, 
 		failed += r.Groups.New + r.Users.New + r.Accounts.New
 	}
 	return Result{Report: r, Failed: failed}, nil
+}
+
+// withRoot returns options with MinIO's root key. A permanent key of the source that is not in the
+// export belongs to the root user, unless an ostor has made it.
+func withRoot(e *iam.Export, source migrate.Keys) iam.Options {
+	if source.SecretKey != "" {
+		e.Accepted(source.AccessKey, source.SecretKey)
+	}
+	if e.Has(source.AccessKey) || source.SessionToken != "" || account.IsGenerated(source.AccessKey) {
+		return iam.Options{}
+	}
+	return iam.Options{Root: source.AccessKey, RootSecret: source.SecretKey}
 }
 
 func (u *userMove) note(format string, args ...any) { u.Note(escape.Sprintf(format, args...)) }

@@ -1,0 +1,349 @@
+package driveimport
+
+import (
+	"cmp"
+	"crypto/hmac"
+	"crypto/sha512"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"ostor"
+	"ostor/cmd/internal/usermove"
+	"ostor/internal/cli"
+	"ostor/internal/miniodrive"
+	"ostor/internal/s3client"
+	"ostor/internal/testkit/longtest"
+	"ostor/internal/testkit/testseed"
+	"ostor/migrate"
+)
+
+// iamFiles are files below config/iam, with what they have as JSON.
+type iamFiles map[string]any
+
+type jsonObject = map[string]any
+
+// changed returns fields with those of a JSON object. null removes one.
+func changed(fields jsonObject, changes string) jsonObject {
+	if err := json.Unmarshal([]byte("{"+changes+"}"), &fields); err != nil {
+		panic(err)
+	}
+	maps.DeleteFunc(fields, func(_ string, v any) bool { return v == nil })
+	return fields
+}
+
+func secretOfKey(key string) string { return "secret-" + key[:min(len(key), 30)] }
+
+func (f iamFiles) user(name, policies, changes string) {
+	f["users/"+name+"/identity.json"] = jsonObject{"version": 1, "credentials": changed(
+		jsonObject{"accessKey": name, "secretKey": secretOfKey(name), "status": "on"}, changes)}
+	f["policydb/users/"+name+".json"] = jsonObject{"version": 1, "policy": policies}
+}
+
+// account adds a service account. Without a signer, its own secret key signs its token.
+func (f iamFiles) account(key, parent, signer, claims, changes string) {
+	usual := jsonObject{"accessKey": key, "parent": parent, "sa-policy": "inherited-policy"}
+	b, _ := json.Marshal(changed(usual, claims))
+	encode := base64.RawURLEncoding.EncodeToString
+	token := encode([]byte(`{"alg":"HS512","typ":"JWT"}`)) + "." + encode(b)
+	h := hmac.New(sha512.New, []byte(cmp.Or(signer, secretOfKey(key))))
+	h.Write([]byte(token))
+	f["service-accounts/"+key+"/identity.json"] = jsonObject{"version": 1, "credentials": changed(jsonObject{
+		"accessKey": key, "secretKey": secretOfKey(key), "status": "on", "parentUser": parent,
+		"expiration": "1970-01-01T00:00:00Z", "sessionToken": token + "." + encode(h.Sum(nil))}, changes)}
+}
+
+func (f iamFiles) group(name, status, policies string, members ...string) {
+	f["groups/"+name+"/members.json"] = jsonObject{"version": 1, "status": status, "members": members}
+	f["policydb/groups/"+name+".json"] = jsonObject{"version": 1, "policy": policies}
+}
+
+func embeddedClaims(policy string) string {
+	return `"sa-policy":"embedded-policy","sessionPolicy":"` + base64.StdEncoding.EncodeToString([]byte(policy)) + `"`
+}
+
+// policyOn returns a policy about the bucket box, and about as many others.
+func policyOn(effect string, others int) string {
+	resources := []string{`"arn:aws:s3:::box/*"`}
+	for n := range others {
+		resources = append(resources, fmt.Sprintf(`"arn:aws:s3:::box/%d"`, n))
+	}
+	return `{"Version":"2012-10-17","Statement":[{"Effect":"` + effect + `","Action":["s3:GetObject"],"Resource":[` +
+		strings.Join(resources, ",") + `]}]}`
+}
+
+func (s *site) withUsers(f iamFiles) *site {
+	files := map[string]string{"box/key": "bytes",
+		".minio.sys/format.json": `{"version":"1","format":"fs","fs":{"version":"2"}}`}
+	for name, content := range f {
+		b, err := json.Marshal(content)
+		must(s, err)
+		files[".minio.sys/config/iam/"+name] = string(b)
+	}
+	return s.write(files)
+}
+
+// checkUsers does what a dry run without ostor does.
+func (s *site) checkUsers() (r usermove.Result, notes string) {
+	d, err := miniodrive.Open(s.dir, s.options.Drive)
+	must(s, err)
+	export, err := usermove.OfDrive(s.Context(), d)
+	if miniodrive.IsUnreadable(err) {
+		return usermove.Result{Failed: 1}, err.Error()
+	}
+	must(s, err)
+	from := migrate.DriveStore(d, migrate.Keys{AccessKey: cmp.Or(s.options.Drive.AccessKey, DefaultKey),
+		SecretKey: s.options.Drive.SecretKey})
+	r, err = usermove.Check(s.Context(), &migrate.Migration{From: from}, export, ostor.FirstUser)
+	must(s, err)
+	for _, n := range r.Report.Notes {
+		notes += migrate.Finding{What: n.Subject, Reason: n.Text}.String() + "\n"
+	}
+	return r, notes
+}
+
+// importUsers starts ostor, and checks who may read. The report must have the notes of the dry run,
+// and these must name each refused key.
+func (s *site) importUsers(accepted, refused string, texts ...string) {
+	s.Helper()
+	_, notes := s.checkUsers()
+	must(s, s.start())
+	report, err := os.ReadFile(filepath.Join(s.dir, cli.DriveStore, reportFile))
+	if must(s, err); !strings.Contains(string(report), notes) || strings.Contains(notes, "secret-") {
+		s.Errorf("the dry run says\n%s\nand the import\n%s", notes, report)
+	}
+	for key := range strings.FieldsSeq(accepted + " " + refused) {
+		got := s.get(s3client.Keys{AccessKey: key, SecretKey: secretOfKey(key)}, "/box/key")
+		want := "InvalidAccessKeyId"
+		if slices.Contains(strings.Fields(accepted), key) {
+			want = "5 bytes"
+		} else if !strings.Contains(notes, " "+key+":") && !strings.Contains(notes, " "+key+".") {
+			s.Errorf("the report does not name %s", key)
+		}
+		if got != want {
+			s.Errorf("%s: got %q, want %q", key, got, want)
+		}
+	}
+	for _, text := range texts {
+		if !strings.Contains(notes, text) {
+			s.Errorf("the report lacks %q:\n%s", text, notes)
+		}
+	}
+}
+
+// TestRefusedKeys has keys that all of MinIO 2023-08 to 2025-01 accept, and keys that one refuses.
+func TestRefusedKeys(t *testing.T) {
+	t.Parallel()
+	const past, future = `"expiration":"2020-01-01T00:00:00Z"`, `"expiration":"2099-01-01T00:00:00Z"`
+	f := iamFiles{"format.json": jsonObject{"version": 1},
+		"policies/deny/policy.json": json.RawMessage(policyOn("Deny", 0))}
+	var accepted, refused string
+	for name, changes := range map[string]string{"alice": "", "no-status": `"status":null`, "until-2099": future} {
+		f.user(name, "readwrite,missing", changes)
+		accepted += " " + name
+	}
+	for name, changes := range map[string]string{"expired": past, "in-1960": `"expiration":"1960-01-01T00:00:00Z"`,
+		"short": `"secretKey":"short"`, "odd-status": `"status":"odd"`, "other-key": `"accessKey":"alice"`,
+		"with-token": `"sessionToken":"a.b.c"`} {
+		f.user(name, "readwrite", changes)
+		refused += " " + name
+	}
+	onlyPut := strings.Replace(policyOn("Allow", 0), "GetObject", "PutObject", 1)
+	for key, claims := range map[string]string{"plain": "", "exp-0": `"exp":0`, "exp-later": `"exp":4000000000`,
+		"embedded": embeddedClaims(policyOn("Allow", 0)), "embedded-null": embeddedClaims("null"),
+		"inherits": embeddedClaims(onlyPut) + `,"sa-policy":"inherited-policy"`} {
+		f.account(key, "alice", "", claims, "")
+		accepted += " " + key
+	}
+	for key, claims := range map[string]string{"other-parent": `"parent":"bob"`, "no-parent": `"parent":null`,
+		"no-key": `"accessKey":null`, "exp": `"exp":1600000000`, "exp-text": `"exp":"1600000000"`,
+		"exp-date": `"exp":"2099-01-01T00:00:00Z"`, "nbf": `"nbf":4000000000`, "no-kind": `"sa-policy":null`,
+		"lost-policy": `"sa-policy":"embedded-policy"`, "blank-policy": embeddedClaims(""),
+		"broken-policy": embeddedClaims("{"), "no-base64": `"sessionPolicy":"!"`, "role": `"roleArn":"x"`,
+		"no-version":  embeddedClaims(strings.Replace(policyOn("Allow", 0), "2012-10-17", "", 1)),
+		"no-resource": embeddedClaims(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:*"}]}`)} {
+		f.account(key, "alice", "", claims, future)
+		refused += " " + key
+	}
+	f.account("by-root", "alice", root.SecretKey, "", "")
+	f.account("of-root", root.AccessKey, root.SecretKey, "", "")
+	f.account("by-former", "alice", "former-password", "", "")
+	f.account("retired", root.AccessKey, "former-password", "", "")
+	f.account("of-former-root", "minioadmin", "", "", "")
+	f.account("of-expired", "expired", "", "", "")
+	f.account("of-short", "short", "", "", "")
+	f.account("no-token", "alice", "", "", `"sessionToken":null`)
+	f.account("in-group", "alice", "", "", `"groups":["denied"]`)
+	f.group("denied", "enabled", "deny")
+	f.user("member", "readwrite", "")
+	f.group("former", "disabled", "", "member")
+	f.user("both", "readwrite", "")
+	f.account("both", "alice", "", "", `"status":"off"`)
+	f.user("flat", "readwrite", "")
+	f["users/flat/identity.json"] = jsonObject{"secretKey": secretOfKey("flat")}
+	f.user("spaced", "missing, readwrite", "")
+	f.user("old-mapping", "", "")
+	f["users/old-mapping/policy.json"] = "readwrite"
+
+	s := newSite(t).withUsers(f)
+	s.importUsers(accepted+" by-root of-root",
+		refused+" by-former retired of-former-root of-expired of-short no-token in-group member both flat",
+		"ostor admin enable-user -e retired\n", "ostor admin enable-user -e alice -n by-former\n")
+	for _, key := range []string{"spaced", "old-mapping"} {
+		s.wants(s3client.Keys{AccessKey: key, SecretKey: secretOfKey(key)}, "/box/key", "AccessDenied")
+	}
+}
+
+func TestUserWithTheRootKey(t *testing.T) {
+	t.Parallel()
+	f := iamFiles{}
+	f.user(root.AccessKey, "readonly", "")
+	f.account("whose", root.AccessKey, "", "", "")
+	s := newSite(t).withUsers(f)
+	s.importUsers("", "whose", "MinIO takes this access key for its root user")
+	s.wants(s3client.Keys{AccessKey: root.AccessKey, SecretKey: secretOfKey(root.AccessKey)}, "/box/key",
+		"SignatureDoesNotMatch")
+}
+
+func TestSettingsThatRefuseKeys(t *testing.T) {
+	setting := func(section, key, value string) string {
+		return fmt.Sprintf(`{%q:{"_":[{"key":%q,"value":%q}]}}`, section, key, value)
+	}
+	for name, tc := range map[string]struct {
+		config, variable  string
+		noRootKeys        bool
+		accepted, refused string
+	}{
+		"root access": {config: setting("api", "root_access", "off"), accepted: "alice old", refused: "of-root"},
+		"variable":    {variable: "MINIO_API_ROOT_ACCESS=off", accepted: "alice", refused: "of-root"},
+		"overridden": {config: setting("api", "root_access", "off"), variable: "MINIO_API_ROOT_ACCESS=on",
+			accepted: "of-root"},
+		"LDAP": {config: setting("identity_ldap", "server_addr", "ldap"), accepted: "of-root",
+			refused: "alice"},
+		"plugin":       {variable: "MINIO_POLICY_PLUGIN_URL=http://opa", refused: "alice of-root"},
+		"etcd":         {config: setting("etcd", "endpoints", "http://etcd"), refused: "alice of-root"},
+		"damaged":      {config: "{", refused: "alice of-root"},
+		"no root keys": {noRootKeys: true, accepted: "alice", refused: "old of-root of-default"},
+		"stored keys": {noRootKeys: true, accepted: "alice old of-root", refused: "of-default",
+			config: `{"credential":{"accessKey":"root-user","secretKey":"root-secret"}}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := iamFiles{}
+			f.user("alice", "readwrite", "")
+			f.account("old", "alice", root.SecretKey, "", "")
+			f.account("of-root", root.AccessKey, "", "", "")
+			f.account("of-default", DefaultKey, "", "", "")
+			s := newSite(t).withUsers(f)
+			if tc.config != "" {
+				s.write(map[string]string{".minio.sys/config/config.json": tc.config})
+			}
+			if name, value, ok := strings.Cut(tc.variable, "="); ok {
+				t.Setenv(name, value)
+			}
+			if tc.noRootKeys {
+				s.options.Drive = miniodrive.Options{}
+			}
+			s.importUsers(tc.accepted, tc.refused)
+		})
+	}
+}
+
+func TestUsersOf2018(t *testing.T) {
+	t.Parallel()
+	newSite(t).withUsers(iamFiles{"users/alice/policy.json": "readonly",
+		"users/alice/identity.json": jsonObject{"secretKey": secretOfKey("alice"), "status": "enabled"},
+	}).importUsers("alice", "")
+}
+
+func TestLeftoversOfUsers(t *testing.T) {
+	t.Parallel()
+	f := iamFiles{"format.json": jsonObject{"version": 1}, "new/thing.json": 1, "sts/TEMP/identity.json": 1,
+		"policydb/sts-users/TEMP.json": 1, "policydb/sts-users/cn=bob.json": 1,
+		"policydb/users/gone.json": jsonObject{"policy": "readonly"}, "policydb/groups/cn=all.json": jsonObject{},
+		"users/deleted/identity.json": jsonObject{"deleted": true}}
+	f.user("alice", "readwrite", `"quota":"secret-1","empty":[]`)
+	f.account("described", "alice", "", "", `"comment":"for backups"`)
+	f.group("idle", "enabled", "", "alice")
+	s := newSite(t).withUsers(f)
+	s.importUsers("alice described", "", "config/iam/new/thing.json", "temporary keys", "policies of cn=bob",
+		"policies of gone", "policies of group cn=all", `its field "quota"`, "its description", "group idle")
+	if r, notes := s.checkUsers(); len(r.Report.Notes) != 8 {
+		t.Errorf("want 8 notes:\n%s", notes)
+	}
+}
+
+// TestDryRunOfUsers generates odd users. If the dry run passes, so does the import, and an import
+// that may skip always ends.
+func TestDryRunOfUsers(t *testing.T) {
+	t.Parallel()
+	random, drives := testseed.Rand(t), 6
+	if longtest.On(t) {
+		drives = 60
+	}
+	for n := range drives {
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			s := newSite(t).withUsers(oddUsers(random))
+			r, notes := s.checkUsers()
+			s.options.Skip = r.Failed > 0
+			t.Logf("%d failed in the dry run", r.Failed)
+			if err := s.start(); err != nil {
+				t.Fatalf("the dry run says\n%s\nand the import: %v\n%s", notes, err, &s.log)
+			}
+		})
+	}
+}
+
+// oddUsers returns some users with a few oddities, so that no failure hides most others.
+func oddUsers(random *rand.Rand) iamFiles {
+	pick := func(texts ...string) string { return texts[random.IntN(len(texts))] }
+	name := func() string {
+		return pick("Alice", "ALICE", "ab", " ", "...", "a b", "a,b", "a/b", "a%2Fb", "a?b#c", "jörg", "a'\"b", "a\nb",
+			"\xff\xfe\xfd", ostor.FirstUser, root.AccessKey, "0123456789abcdef", "0123456789abcdefABCD", "readonly",
+			strings.Repeat("x", 128), strings.Repeat("x", 129), strings.Repeat("y", 250))
+	}
+	policy := func() string {
+		return pick(policyOn(pick("Allow", "Deny", "deny"), []int{0, 380, 420, 60_000}[random.IntN(4)]), "null", "{}",
+			`{"Statement":7}`, `{"Version":"2012-10-17","Statement":[]}`)
+	}
+	field := func() string {
+		return pick(`"secretKey":""`, `"secretKey":"with\u0000null"`, `"status":"?"`, `"status":7`, `"name":".."`,
+			`"secretKey":"`+strings.Repeat("s", 129)+`"`, `"name":"Alice"`, `"expiration":"9999-12-31T23:59:59-10:00"`,
+			`"expiration":"soon"`, `"groups":["x"]`, "", "", "", "")
+	}
+	f := iamFiles{}
+	f.user("alice", "readwrite", "")
+	for range 1 + random.IntN(2) {
+		switch own := name(); random.IntN(7) {
+		case 0:
+			f.user(own, "readonly", field())
+		case 1:
+			f.account(own, pick("alice", root.AccessKey, name()), "", pick("", `"exp":1e300`, `"exp":"NaN"`), field())
+		case 2:
+			f.account("narrow", pick("alice", root.AccessKey), "", embeddedClaims(policy()), "")
+		case 3:
+			f["policies/"+own+"/policy.json"] = json.RawMessage(policy())
+			f.user("bob", own, "")
+		case 4:
+			f.group(own, pick("enabled", "disabled", "?"), "readonly,writeonly", "alice", name())
+		case 5:
+			f["policies/each/policy.json"] = json.RawMessage(policyOn("Allow", 380*random.IntN(2)))
+			for n := range 47 + random.IntN(5) {
+				f.group(fmt.Sprint("group", n), "enabled", "each", "alice")
+			}
+		case 6:
+			size := random.IntN(3)
+			for n := range []int{170, 12, 3}[size] + random.IntN([]int{40, 8, 3}[size]) {
+				f.account(fmt.Sprint("key", n), "alice", "", []string{"", embeddedClaims(policyOn("Allow", 80)),
+					embeddedClaims(policyOn("Allow", 380))}[size], "")
+			}
+		}
+	}
+	return f
+}

@@ -1,0 +1,209 @@
+package miniodrive
+
+import (
+	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
+	"crypto/sha512"
+	"encoding/base64"
+	"encoding/json"
+	"hash"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/internal/iam/miniopolicy"
+)
+
+// This file finds the reasons to refuse a key that only a drive shows. Package migrate/iam has
+// those that an export shows too.
+
+// signOn is what MinIO's settings say about all keys.
+type signOn struct {
+	root, password string // "" = unknown
+	// Why MinIO may have refused its own users, and the root user's service accounts.
+	usersDoubt, rootDoubt string
+}
+
+// readSignOn reads the settings. As in MinIO, a variable overrides config.json.
+func (d *Drive) readSignOn(environ []string) (s signOn, err error) {
+	s.root, s.password = d.options.AccessKey, d.options.SecretKey
+	b, err := d.readConfig("config/config.json")
+	if err != nil && !IsUnreadable(err) {
+		return s, err
+	}
+	var stored map[string]json.RawMessage
+	if readable := err == nil && (b == nil || json.Unmarshal(b, &stored) == nil); !readable {
+		s.usersDoubt = "MinIO's config.json cannot be read, and may shut it out"
+		s.rootDoubt = s.usersDoubt
+		return s, nil
+	}
+	if s.root == "" {
+		// The default keys prove nothing: MinIO stores them also if it runs with others.
+		if root, password, err := d.RootKeys(); err == nil && password != "minioadmin" {
+			s.root, s.password = root, password
+		}
+	}
+	setting := func(section, key string) string {
+		for _, variable := range environ {
+			name, value, _ := strings.Cut(variable, "=")
+			if name == strings.ToUpper("minio_"+section+"_"+key) && value != "" {
+				return value
+			}
+		}
+		var targets map[string][]struct{ Key, Value string }
+		_ = json.Unmarshal(stored[section], &targets) // it may be missing
+		for _, pair := range targets["_"] {
+			if pair.Key == key {
+				return pair.Value
+			}
+		}
+		return ""
+	}
+	var old struct { // until 2019
+		Policy           struct{ OPA struct{ URL string } }
+		LDAPServerConfig struct{ Enabled bool }
+	}
+	_ = json.Unmarshal(b, &old) // newer files have none of it
+	if old.LDAPServerConfig.Enabled ||
+		setting("identity_ldap", "server_addr") != "" && setting("identity_ldap", "enable") != "off" {
+		s.usersDoubt = "MinIO uses LDAP, and then ignores its own users"
+	}
+	if cmp.Or(setting("api", "root_access"), "on") != "on" {
+		s.rootDoubt = "MinIO's root access is off"
+	}
+	if setting("policy_plugin", "url")+setting("policy_opa", "url")+setting("iam_opa", "url")+old.Policy.OPA.URL != "" {
+		s.usersDoubt = "MinIO asks a plugin what a key may do, and ignores its policies"
+		s.rootDoubt = s.usersDoubt
+	}
+	if setting("etcd", "endpoints") != "" {
+		s.usersDoubt = "MinIO has its users in etcd, and ignores those on the drive"
+		s.rootDoubt = s.usersDoubt
+	}
+	return s, nil
+}
+
+// identity is a user or a service account, with the fields of the drive and of an export.
+type identity struct {
+	AccessKey     string          `json:"accessKey"`
+	SecretKey     string          `json:"secretKey"`
+	Status        string          `json:"status"`
+	Name          string          `json:"name"`
+	Description   string          `json:"description"`
+	Comment       string          `json:"comment"` // the description, until 2023
+	Expiration    time.Time       `json:"expiration"`
+	Groups        []string        `json:"groups"`
+	SessionToken  string          `json:"sessionToken"`
+	ParentUser    string          `json:"parentUser"`
+	Parent        string          `json:"parent"`
+	Claims        map[string]any  `json:"claims"`
+	SessionPolicy json.RawMessage `json:"sessionPolicy"`
+	Doubt         string          `json:"doubt"`
+}
+
+// doubt keeps the first reason.
+func (k *identity) doubt(reason string) { k.Doubt = cmp.Or(k.Doubt, reason) }
+
+func (r *userReader) identity(b []byte) (*identity, error) {
+	k := &identity{}
+	var record struct{ Credentials json.RawMessage }
+	if err := json.Unmarshal(b, &record); err != nil {
+		return nil, err
+	}
+	if record.Credentials != nil {
+		if err := r.decode(b, &record, "version credentials updatedat"); err != nil {
+			return nil, err
+		}
+		b = record.Credentials
+	}
+	err := r.decode(b, k, "accesskey secretkey status name description comment expiration groups sessiontoken "+
+		"parentuser claims")
+	k.Parent, k.Description = k.ParentUser, cmp.Or(k.Description, k.Comment)
+	k.Claims, k.SessionPolicy, k.Doubt = nil, nil, "" // only the token has the first two
+	if record.Credentials == nil && !r.oldLayout {
+		k.doubt("its file has a form that MinIO has ignored since 2019")
+	}
+	if k.AccessKey != "" && k.AccessKey != r.name {
+		k.doubt("its file has another access key")
+	}
+	if !isStatus(k.Status) {
+		k.doubt("its status is unknown")
+		k.Status = "off"
+	}
+	return k, err
+}
+
+func isStatus(s string) bool {
+	return slices.Contains([]string{"", "on", "off", "enabled", "disabled"}, s)
+}
+
+func (r *userReader) user(b []byte) (any, error) {
+	k, err := r.identity(b)
+	if err != nil {
+		return nil, err
+	}
+	if k.Parent != "" || k.SessionToken != "" || len(k.Groups) > 0 {
+		k.doubt("its file has the fields of a service account or a temporary key")
+	}
+	k.doubt(r.usersDoubt)
+	return k, nil
+}
+
+func (r *userReader) serviceAccount(b []byte) (any, error) {
+	k, err := r.identity(b)
+	if err != nil {
+		return nil, err
+	}
+	if k.Parent == r.root {
+		k.doubt(r.rootDoubt)
+	}
+	switch {
+	case !k.readToken():
+		k.doubt("MinIO refuses it, because its token is damaged. It has no rights here")
+		k.Claims, k.SessionPolicy = nil, miniopolicy.NoAccess
+	case hasSigned(k.SecretKey, k.SessionToken), r.password != "" && hasSigned(r.password, k.SessionToken):
+	case r.password == "":
+		k.doubt("MinIO accepts it only if today's root password has signed its token, and MINIO_ROOT_PASSWORD " +
+			"is not set")
+	default:
+		k.doubt("MinIO refuses it, because another root password than this one has signed its token")
+	}
+	return k, nil
+}
+
+// readToken sets the claims and the policy, and reports whether MinIO can decode them.
+func (k *identity) readToken() bool {
+	if !decodeToken(k.SessionToken, 1, &k.Claims) || k.Claims == nil {
+		return false
+	}
+	claim, found := k.Claims["sessionPolicy"]
+	text, _ := claim.(string)
+	policy, err := base64.StdEncoding.DecodeString(text)
+	if !found || err != nil || k.Claims["sa-policy"] == "inherited-policy" {
+		return err == nil
+	}
+	k.SessionPolicy = policy
+	return json.Valid(policy)
+}
+
+// decodeToken parses the header (0) or the claims (1) of a JWT.
+func decodeToken(token string, part int, to any) bool {
+	parts := strings.Split(token, ".")
+	if len(parts) != 3 {
+		return false
+	}
+	b, err := base64.RawURLEncoding.DecodeString(parts[part])
+	return err == nil && json.Unmarshal(b, to) == nil
+}
+
+func hasSigned(secret, token string) bool {
+	var header struct{ Alg string }
+	methods := map[string]func() hash.Hash{"HS256": sha256.New, "HS384": sha512.New384, "HS512": sha512.New}
+	if !decodeToken(token, 0, &header) || methods[header.Alg] == nil {
+		return false
+	}
+	end := strings.LastIndexByte(token, '.')
+	h := hmac.New(methods[header.Alg], []byte(secret))
+	h.Write([]byte(token[:end]))
+	return hmac.Equal([]byte(token[end+1:]), base64.RawURLEncoding.AppendEncode(nil, h.Sum(nil)))
+}
