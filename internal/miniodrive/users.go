@@ -62,8 +62,11 @@ type userReader struct {
 }
 
 // Users returns the users of the drive, or nil if it has none. It returns all or none: without one
-// policy, a user could have more rights. environ has MinIO's variables, in the form of os.Environ.
-func (d *Drive) Users(ctx context.Context, environ ...string) (Users, error) {
+// policy, a user could have more rights.
+func (d *Drive) Users(ctx context.Context) (Users, error) { return d.UsersWith(ctx, nil) }
+
+// UsersWith is Users for a MinIO with variables, which have the form of os.Environ.
+func (d *Drive) UsersWith(ctx context.Context, environ []string) (Users, error) {
 	if _, err := os.Lstat(filepath.Join(d.Dir, SystemDir, usersDir)); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

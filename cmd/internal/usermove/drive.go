@@ -16,7 +16,7 @@ import (
 // OfDrive returns the users of a drive as an export, or nil if it has none. It takes the variables
 // of this process for those of MinIO.
 func OfDrive(ctx context.Context, d *miniodrive.Drive) (*iam.Export, error) {
-	users, err := d.Users(ctx, os.Environ()...)
+	users, err := d.UsersWith(ctx, os.Environ())
 	if err != nil || users == nil {
 		return nil, err
 	}
