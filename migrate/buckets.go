@@ -109,7 +109,8 @@ func (s *Store) put(ctx context.Context, bucket, name string, doc []byte) error 
 	_, _, err := s.send(ctx, request{method: http.MethodPut, bucket: bucket, query: url.Values{name: {""}}, header: h},
 		doc, nil)
 	if codeOf(err) == s3.ErrInvalidTag.Code && name == "tagging" { // older targets know no such import
-		q := request{method: http.MethodPut, bucket: bucket, query: url.Values{name: {""}}, header: importOf(time.Now())}
+		q := request{method: http.MethodPut, bucket: bucket, query: url.Values{name: {""}},
+			header: importOf(time.Now())}
 		if _, _, again := s.send(ctx, q, doc, nil); again == nil {
 			return nil
 		}

@@ -17,8 +17,8 @@ type Import struct {
 	// Skip puts a delete marker in the place of a current version that cannot be copied. Otherwise
 	// clients would take an older one for the object.
 	Skip bool
-	// Move removes each key from the drive, once the target has sent all its bytes back. A key stays if
-	// its copy lacks anything.
+	// Move removes each key from the drive, once the target has sent all its bytes back. A key
+	// stays if its copy lacks anything.
 	Move bool
 
 	stop  context.CancelCauseFunc // ends the import after an error that is not about one object

@@ -91,7 +91,10 @@ func (m *Migration) checkStored(ctx context.Context, bucket string, k *listedKey
 		if verify {
 			check = (*miniodrive.Version).Verify
 		}
-		if err := cmp.Or(ctx.Err(), check(v.stored)); miniodrive.IsUnreadable(err) {
+		if err := ctx.Err(); err != nil {
+			return 0, err
+		}
+		if err := check(v.stored); miniodrive.IsUnreadable(err) {
 			m.fail(bucket, k.name, v, err)
 			whole = false
 		} else if err != nil {
@@ -149,7 +152,8 @@ func (m *Migration) dryRunDrive(ctx context.Context, buckets []string) (Report, 
 	m.State = ""
 	s, err := m.Survey(ctx, true)
 	if s.Linked != "" && m.From.drive.Format != miniodrive.Folder {
-		m.find(Finding{What: "--import-move", Reason: "it cannot be used, because a symbolic link leads to " + s.Linked})
+		m.find(Finding{What: "--import-move",
+			Reason: "it cannot be used, because a symbolic link leads to " + s.Linked})
 		s.Findings++
 	}
 	return s.Report, err

@@ -40,8 +40,9 @@ type Migration struct {
 	Bar *progress.Bar
 	// Found hears of everything that the copy does not have, while Run works. Nil: nobody listens.
 	Found func(Finding)
-	// Check is gateway.CheckConfiguration. With it, a dry run of a drive names the configurations that
-	// ostor refuses, and one refused lifecycle rule does not take the others along. It may be nil.
+	// Check is gateway.CheckConfiguration. With it, a dry run of a drive names the configurations
+	// that ostor refuses, and one refused lifecycle rule does not take the others along. It may be
+	// nil.
 	Check func(bucket, name string, doc []byte) error
 
 	mu       sync.Mutex // guards the calls of Found, and of a Following

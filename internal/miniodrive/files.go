@@ -131,7 +131,7 @@ func (v *Version) applyFSMeta(b []byte, younger bool) error {
 		return damaged("its fs.json: %v", err)
 	case err != nil: // MinIO serves the file alone
 		v.lost = append(v.lost, "its fs.json, which is damaged")
-		return nil
+		return nil //nolint:nilerr // it is named
 	}
 	if !strings.HasPrefix(m.Version, "1.0.") {
 		return unsupported("its fs.json has version %.20q, which this ostor does not know", m.Version)

@@ -151,9 +151,9 @@ func (d *Drive) readBucket(name string) (b Bucket, err error) {
 		}
 	}
 	for _, doc := range documents {
-		// In the format FS, an object of the same name has a directory here.
-		if content != nil || d.Format == XL || doc.file == "" || exists(filepath.Join(d.Dir, SystemDir, dir, doc.file,
-			"fs.json")) {
+		// In the format FS, an object or a folder of the same name has a directory here.
+		if content != nil || d.Format == XL || doc.file == "" ||
+			exists(filepath.Join(d.Dir, SystemDir, dir, doc.file)+"/") {
 			continue
 		}
 		if b.Documents[doc.name], err = d.readSystem(dir + doc.file); err != nil {

@@ -72,7 +72,7 @@ func (d *Drive) UsersWith(ctx context.Context, environ []string) (Users, error) 
 	if _, err := os.Lstat(filepath.Join(d.Dir, SystemDir, usersDir)); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	r := &userReader{Drive: d, all: Users{}, revocations: revocations{oldest: map[string]time.Time{}}}
+	r := &userReader{Drive: d, all: Users{}}
 	for _, kind := range userFiles {
 		r.all[kind.exported] = map[string]json.RawMessage{}
 	}

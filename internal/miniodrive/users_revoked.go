@@ -21,6 +21,9 @@ type revokedGroup struct {
 }
 
 func (r *revocations) grant(holder string, at time.Time) {
+	if r.oldest == nil {
+		r.oldest = map[string]time.Time{}
+	}
 	if oldest, ok := r.oldest[holder]; !ok || at.Before(oldest) {
 		r.oldest[holder] = at
 	}

@@ -91,7 +91,8 @@ func (s *site) writeXL(path string, versions ...*stored) {
 		list = pack(pack(list, []byte{}), pack(nil, record))
 	}
 	file := append(pack([]byte("XL2 \x01\x00\x03\x00"), list), 0xce)
-	s.write(map[string]string{path + "/xl.meta": string(binary.BigEndian.AppendUint32(file, uint32(xxhash.Sum64(list))))})
+	file = binary.BigEndian.AppendUint32(file, uint32(xxhash.Sum64(list)))
+	s.write(map[string]string{path + "/xl.meta": string(file)})
 }
 
 // writeFS writes a key of the format fs.
@@ -151,8 +152,8 @@ func (o oddities) text() string {
 func (o oddities) key(n int) string {
 	key := fmt.Sprint(n)
 	for range o.IntN(4) {
-		key += oneOf(o, "a", " ", "+", "%2F", "?x=y#", `\`, "\x01", "\r\n", "ü", "\u2028", "/.minio.sys/b", "/xl.meta/c",
-			"/health/live", "/"+strings.Repeat("d", 200), "*", "...")
+		key += oneOf(o, "a", " ", "+", "%2F", "?x=y#", `\`, "\x01", "\r\n", "ü", "\u2028", "/.minio.sys/b",
+			"/xl.meta/c", "/health/live", "/"+strings.Repeat("d", 200), "*", "...")
 	}
 	if o.refusable && o.IntN(30) == 0 {
 		key += oneOf(o, "\xff", strings.Repeat("/"+strings.Repeat("e", 200), 6))
@@ -189,8 +190,8 @@ func (o oddities) version() *stored {
 			{oneOf(o, "X-Amz-Meta-Snowball-Auto-Extract", "X-Amz-Website-Redirect-Location"): o.text()},
 			{oneOf(o, "X-Amz-Copy-Source", "If-Match", "X-Amz-Acl", "X-Minio-Internal-new", "ü"): o.text()},
 			{"X-Amz-Storage-Class": oneOf(o, "STANDARD", "REDUCED_REDUNDANCY", o.text())},
-			{"X-Amz-Tagging": oneOf(o, "aws%3Aorigin=1", "a=1&a=2", "=&&b", "c=%zz;d", "e=%00%ff&%3C=%26", "f="+o.text(),
-				"a&b&c&d&e&f&g&h&i&j&k&l")},
+			{"X-Amz-Tagging": oneOf(o, "aws%3Aorigin=1", "a=1&a=2", "=&&b", "c=%zz;d", "e=%00%ff&%3C=%26",
+				"f="+o.text(), "a&b&c&d&e&f&g&h&i&j&k&l")},
 			{"x-amz-object-lock-legal-hold": oneOf(o, "ON", "off", o.text())},
 			{"x-amz-object-lock-mode": oneOf(o, "GOVERNANCE", "compliance", o.text()),
 				"x-amz-object-lock-retain-until-date": oneOf(o, "2001-01-01T00:00:00.000Z", "9999-12-31T23:59:59-01:00",
@@ -210,7 +211,8 @@ func (o oddities) settings() map[string]any {
 		"ObjectLockConfigXML": {"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>" +
 			oneOf(o, "", "<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>0</Days></DefaultRetention></Rule>") +
 			"</ObjectLockConfiguration>", "<"},
-		"LifecycleConfigXML": {"<LifecycleConfiguration>" + rule("<Filter></Filter><Expiration><Days>0</Days></Expiration>") +
+		"LifecycleConfigXML": {"<LifecycleConfiguration>" +
+			rule("<Filter></Filter><Expiration><Days>0</Days></Expiration>") +
 			rule("<Prefix>none</Prefix><Expiration><Days>9</Days></Expiration>") + "</LifecycleConfiguration>", "<"},
 		"PolicyConfigJSON":      {"{", `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:Fly"}]}`},
 		"NotificationConfigXML": {"<NotificationConfiguration><QueueConfiguration/></NotificationConfiguration>"},

@@ -43,8 +43,9 @@ func TestOtherFiles(t *testing.T) {
 	s := newSite(t).withXL()
 	parts, _ := filepath.Glob(s.dir + "/audit/dir/blocks/*/part.1")
 	beside := strings.TrimPrefix(filepath.Dir(parts[0]), s.dir+"/")
-	files := []string{"top.txt", ".hidden", "audit/plain.jpg", "audit/xl.meta", "audit/2021/wedding.jpg", "audit/a/notes",
-		"audit/lost/7d1c/part.1", beside + "/part.9", ".minio.sys/new.bin", ".minio.sys/buckets/audit/new.xml"}
+	files := []string{"top.txt", ".hidden", "audit/plain.jpg", "audit/xl.meta", "audit/2021/wedding.jpg",
+		"audit/a/notes", "audit/lost/7d1c/part.1", beside + "/part.9",
+		".minio.sys/new.bin", ".minio.sys/buckets/audit/new.xml"}
 	for _, name := range files {
 		s.write(map[string]string{name: "the only copy"})
 	}
@@ -73,17 +74,19 @@ func TestSettingsOfBuckets(t *testing.T) {
 		return "<Rule><ID>" + id + "</ID><Status>Enabled</Status><Filter></Filter>" + body + "</Rule>"
 	}
 	const days = "<Expiration><Days>30</Days></Expiration>"
-	s.writeSettings("box", false, map[string]any{"Name": "box", "NewConfigXML": []byte("<a/>"), "UnsetConfigXML": []byte{},
-		"NewConfigUpdatedAt": time.Now(), "BucketTargetsConfigJSON": []byte(`{"Targets":[{}]}`),
-		"QuotaConfigJSON":  []byte(`{"quota":5,"quotatype":"fifo"}`),
-		"TaggingConfigXML": []byte("<Tagging><TagSet><Tag><Key>aws:a</Key><Value>b</Value></Tag></TagSet></Tagging>"),
+	s.writeSettings("box", false, map[string]any{"Name": "box", "NewConfigXML": []byte("<a/>"),
+		"UnsetConfigXML": []byte{}, "NewConfigUpdatedAt": time.Now(),
+		"BucketTargetsConfigJSON": []byte(`{"Targets":[{}]}`),
+		"QuotaConfigJSON":         []byte(`{"quota":5,"quotatype":"fifo"}`),
+		"TaggingConfigXML":        []byte("<Tagging><TagSet><Tag><Key>aws:a</Key><Value>b</Value></Tag></TagSet></Tagging>"),
 		"LifecycleConfigXML": []byte("<LifecycleConfiguration>" + rule("tmp", "<Prefix>tmp/</Prefix>"+days) +
 			rule("cold", days+"<Transition><Days>1</Days><StorageClass>WARM</StorageClass></Transition>") +
 			rule("few", "<NoncurrentVersionExpiration><NewerNoncurrentVersions>2</NewerNoncurrentVersions>"+
 				"</NoncurrentVersionExpiration>") + "</LifecycleConfiguration>")})
 	_, found := s.dryRun()
 	must(t, s.start())
-	s.names(found, `its setting "NewConfigXML"`, "its remote targets", "fifo", `"cold" does not move`, `"few" is left out`)
+	s.names(found, `its setting "NewConfigXML"`, "its remote targets", "fifo", `"cold" does not move`,
+		`"few" is left out`)
 	if len(found) != 5 {
 		t.Errorf("%q", found)
 	}
@@ -105,7 +108,9 @@ func TestWhatOldReleasesServed(t *testing.T) {
 		"box/packed": packed.String(), of + "packed/fs.json": `{"version":"1.0.2","meta":{"etag":"` + etag +
 			`","X-Minio-Internal-actual-size":"4000","X-Minio-Internal-compression":"klauspost/compress/s2"}}`,
 		"box/backup/.minio.sys/format.json": "{}",
-		"box/of-2016":                       "a", of + "of-2016/fs.json": `{"version":"1.0.0","meta":{"md5Sum":"0f-1"}}`,
+		"box/of-2016":                       "a",
+		of + "of-2016/fs.json":              `{"version":"1.0.0","meta":{"md5Sum":"0f-1"}}`,
+		"box/policy.json/a":                 "", of + "policy.json/a/": "",
 		"box/cut": "b", of + "cut/fs.json": `{"version":"1.0.2","me`,
 		"box/newer": "c", of + "newer/fs.json": `{"version":"1.0.2","extra":1,"meta":{"X-New":"d"}}`,
 	})
