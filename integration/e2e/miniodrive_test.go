@@ -60,8 +60,9 @@ func TestMinIODrive(t *testing.T) {
 			with := append([]string{"OSTOR_KMS=" + w.Dir + "/kms", "MINIO_DEFAULT_BUCKETS=services:public"},
 				driveVariables...)
 			w.start("ostor", with...)
-			if log := w.server.Log(); strings.Contains(log, "different from MinIO") {
-				t.Errorf("the import has findings:\n%s", log)
+			if log := w.server.Log(); strings.Count(log, "different from MinIO") != 1 ||
+				!strings.Contains(log, "unfinished uploads") { // answers has begun them
+				t.Errorf("the import has other findings:\n%s", log)
 			}
 			got := w.answers(keys)
 			// Until early 2024, MinIO stores the checksum of an upload in parts, but does not show
