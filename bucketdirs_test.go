@@ -68,25 +68,34 @@ func TestBucketDirs(t *testing.T) {
 			}
 		}
 		awaitBucket := func(name string) {
-			for mkdir(name + "/folder"); exists(name); {
+			for mkdir(name + "/folder"); answer(t, s, "GET", name) != ""; {
 				time.Sleep(10 * time.Millisecond)
+			}
+			if !exists(name + "/folder") {
+				t.Errorf("store %q: a script cannot use %s any more", store, name)
 			}
 		}
 
-		mkdir("first", "logs")
-		start()
-		wants("", "GET", "first")
-		if exists("first") != (store != "") {
-			t.Errorf("store %q: only a drive must keep its directory", store)
+		mkdir("first", "logs", "in-git")
+		if err := os.WriteFile(dir+"/in-git/.gitkeep", nil, 0o600); err != nil {
+			t.Fatal(err)
 		}
+		start()
+		wants("", "GET", "first", "in-git")
 		if store != "" {
 			mkdir(".minio.sys/buckets/known", "known")
 		}
 		awaitBucket("later--table-s3")
 		wants("", "DELETE", "first", "later--table-s3")
+		for exists("later--table-s3") { // as with MinIO, it ends with its bucket
+			time.Sleep(10 * time.Millisecond)
+		}
 		awaitBucket("last")
 		wants("NoSuchBucket", "GET", "first", "later--table-s3", "logs", "known")
 		stop()
+		if exists("first") != (store != "") || exists("last") {
+			t.Errorf("store %q: only the directories that a drive had must stay", store)
+		}
 
 		start()
 		wants("NoSuchBucket", "GET", "first", "later--table-s3")

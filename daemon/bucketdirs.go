@@ -22,6 +22,7 @@ import (
 	"ostor/internal/base/stall"
 	"ostor/internal/base/worker"
 	"ostor/internal/cli"
+	"ostor/internal/fault"
 	"ostor/internal/miniodrive"
 	"ostor/internal/observe/logkey"
 	"ostor/internal/text/parse"
@@ -32,14 +33,16 @@ import (
 const driveDirsFile = ImportDir + "/directories"
 
 // bucketDirs turns empty directories into buckets, as MinIO shows each directory at the top of its
-// drive. It then removes the directory, so that a bucket which a client deletes does not come back.
+// drive. Later it removes the directory, so that a deleted bucket does not come back.
 type bucketDirs struct {
 	env        *Env
 	dir        string // the store, or the drive that it is in
 	makeBucket func(ctx context.Context, name string) error
+	isDeleted  func(ctx context.Context, name string) bool
 
-	kept    []string  // directories that have had their bucket
-	scanned time.Time // when dir had last changed, at the last complete scan
+	recent  map[string]time.Time // when directories that are not yet removed got their bucket
+	kept    []string             // directories that have had their bucket, and stay
+	scanned time.Time            // when dir had last changed, at the last complete scan
 }
 
 // WatchBucketDirs makes buckets of the empty directories in the store, or in its drive. It returns
@@ -47,14 +50,22 @@ type bucketDirs struct {
 // to the user with the e-mail address owner.
 func (e *Env) WatchBucketDirs(ctx context.Context, t *discovery.Topology, accounts *account.Accounts,
 	owner string) (stop func()) {
-	w := &bucketDirs{env: e, dir: e.Path, makeBucket: func(ctx context.Context, name string) error {
+	w := &bucketDirs{env: e, dir: e.Path, recent: map[string]time.Time{}}
+	w.makeBucket = func(ctx context.Context, name string) error {
 		u, err := accounts.FindEmail(ctx, owner)
 		if err != nil {
 			return err
 		}
 		c := Config{Region: e.Config.Region, DefaultBuckets: []string{name}}
 		return c.MakeBuckets(ctx, t, u.ID)
-	}}
+	}
+	w.isDeleted = func(ctx context.Context, name string) bool {
+		ns, err := t.NameServerOfBucket(name)
+		if err == nil {
+			_, err = ns.GetBucket(ctx, name)
+		}
+		return fault.KindOf(err) == fault.NoBucket
+	}
 	if filepath.Base(e.Path) == cli.DriveStore {
 		w.dir = filepath.Dir(e.Path)
 	}
@@ -62,11 +73,35 @@ func (e *Env) WatchBucketDirs(ctx context.Context, t *discovery.Topology, accoun
 	if err := w.scan(ctx); err != nil {
 		e.Log.Warn(warning, logkey.Error, err)
 	}
-	return e.StartJob(ctx, worker.Job{Name: "bucket-directories", Run: worker.Every(time.Second/4, w.scanIfChanged),
+	stopJob := e.StartJob(ctx, worker.Job{Name: "bucket-directories", Run: worker.Every(time.Second/4, w.look),
 		Retry: worker.Backoff{First: time.Second, Max: time.Hour}, Log: e.Log, Warning: warning})
+	return func() {
+		stopJob()
+		for name := range w.recent {
+			w.remove(name)
+		}
+	}
 }
 
-func (w *bucketDirs) scanIfChanged(ctx context.Context) error {
+// scriptTime is how long a start script may still use a directory that it has made.
+const scriptTime = time.Minute
+
+// remove keeps a directory that has got files, or is a mount point.
+func (w *bucketDirs) remove(name string) {
+	gone, _ := stall.Call(w.dir, func() (bool, error) { // false if the file system hangs
+		return forEmptyDirs(filepath.Join(w.dir, name), syscall.Rmdir), nil
+	})
+	if delete(w.recent, name); !gone {
+		w.kept = append(w.kept, name)
+	}
+}
+
+func (w *bucketDirs) look(ctx context.Context) error {
+	for name, made := range w.recent {
+		if time.Since(made) > scriptTime || w.isDeleted(ctx, name) {
+			w.remove(name)
+		}
+	}
 	st, err := stall.Call(w.dir, func() (fs.FileInfo, error) { return os.Stat(w.dir) })
 	if err != nil || st.ModTime().Equal(w.scanned) {
 		return err
@@ -91,14 +126,16 @@ func (w *bucketDirs) scan(ctx context.Context) error {
 	}
 	skip := append(strings.Fields(string(ofDrive)), w.kept...)
 	for _, name := range BucketDirs(w.dir) {
-		if slices.Contains(skip, name) || w.isInUse(name) {
+		if _, isRecent := w.recent[name]; isRecent || slices.Contains(skip, name) || w.isInUse(name) {
 			continue
 		}
 		if err := w.makeBucket(ctx, name); err != nil {
 			return err
 		}
-		if isFirst || !forEmptyDirs(filepath.Join(w.dir, name), syscall.Rmdir) { // such as a mount point
+		if isFirst {
 			w.kept = append(w.kept, name)
+		} else {
+			w.recent[name] = time.Now()
 		}
 	}
 	if !isFirst {
@@ -121,8 +158,8 @@ func (w *bucketDirs) isInUse(name string) bool {
 }
 
 // BucketDirs returns the names of the empty directories in dir that MinIO would take for buckets,
-// except those that a store has itself. A directory with only empty directories is empty too.
-// BucketDirs leaves errors to whoever opens the store.
+// except those that a store has itself. A directory with only empty directories and clutter, such
+// as .gitkeep, is empty too. BucketDirs leaves errors to whoever opens the store.
 func BucketDirs(dir string) (names []string) {
 	own := []string{audit.Dir, "control", "local", ImportDir, "run", "services", traffic.Dir, "volumes"}
 	entries, _ := os.ReadDir(dir)
@@ -150,7 +187,7 @@ func forEmptyDirs(dir string, use func(dir string) error) bool {
 		return false
 	}
 	for _, e := range entries {
-		if !e.IsDir() || !forEmptyDirs(filepath.Join(dir, e.Name()), use) {
+		if !fsbackend.IsClutter(e.Name()) && (!e.IsDir() || !forEmptyDirs(filepath.Join(dir, e.Name()), use)) {
 			return false
 		}
 	}

@@ -63,3 +63,21 @@ func TestBitnamiStoreLiesOnVolume(t *testing.T) {
 		}
 	}
 }
+
+func TestVolumesVariable(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir() + "/"
+	for _, name := range []string{"empty", "drive/.minio.sys", "second/.minio.sys", "store/volumes",
+		"imported/.ostor.sys"} {
+		if err := os.MkdirAll(dir+name, 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for names, want := range map[[2]string]bool{{"drive", "new"}: true, {"drive", "second"}: true,
+		{"empty", "new"}: true, {"empty", "drive"}: false, {"drive", "store"}: false, {"drive", "imported"}: false,
+		{"missing", "new"}: false, {"data{1...4}", "new"}: false} {
+		if got := beatsArgument([]string{dir + names[0]}, []string{dir + names[1]}); got != want {
+			t.Errorf("the variable %s wins over the argument %s: %t", names[0], names[1], got)
+		}
+	}
+}

@@ -93,8 +93,10 @@ var severalDrives = regexp.MustCompile(`\{\w+\.\.\.?\w+\}|^https?://`)
 
 // takeDrive finds the directory to serve.
 func (s *start) takeDrive(args []string) (err error) {
-	if len(args) == 0 {
-		args = strings.Fields(s.minio.Get("VOLUMES"))
+	if named := strings.Fields(s.minio.Get("VOLUMES")); len(args) == 0 || beatsArgument(named, args) {
+		args = named
+	} else if !slices.Equal(named, args) {
+		s.minio.Ignore("VOLUMES")
 	}
 	if len(args) > 1 || len(args) == 1 && severalDrives.MatchString(args[0]) {
 		return cli.Usage(fault.New(fault.Invalid, "these are several drives or hosts, but ostor serves one "+
@@ -110,6 +112,18 @@ func (s *start) takeDrive(args []string) (err error) {
 		return nil
 	}
 	return daemon.RefuseMinIO(s.dir)
+}
+
+// beatsArgument reports whether MINIO_VOLUMES counts in place of the argument, as it always does in
+// MinIO. Here it never hides data that the argument has.
+func beatsArgument(named, args []string) bool {
+	if len(named) != 1 || len(args) != 1 || cli.StoreIn(args[0]) != args[0] ||
+		fault.KindOf(daemon.IsStore(args[0])) != fault.NotFound {
+		return false
+	}
+	st, err := os.Stat(named[0])
+	hasData := daemon.IsDrive(named[0]) || daemon.IsStore(cli.StoreIn(named[0])) == nil
+	return err == nil && st.IsDir() && (hasData || !daemon.IsDrive(args[0]))
 }
 
 // takeVariables reads the variables that stand for flags. A flag wins.

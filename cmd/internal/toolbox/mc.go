@@ -58,13 +58,17 @@ func mc(ctx context.Context, args []string) error {
 	flags.StringVar(&r.class, "storage-class", "", "cp, mirror: the storage class")
 	flags.StringVar(&r.class, "sc", "", "the same")
 	idle := map[string]string{"ignore-existing": "p", "quiet": "q", "no-color": "", "cluster-read": "",
-		"preserve": "a", "disable-multipart": "", "md5": "", "continue": "c", "retry": "", "disable-pager": ""}
+		"preserve": "a", "disable-multipart": "", "md5": "", "continue": "c", "retry": "", "disable-pager": "",
+		"json": ""}
 	for name, short := range idle {
 		flags.BoolP(name, short, false, "has no effect")
 	}
 	for _, name := range []string{"api", "path", "max-workers"} {
 		flags.String(name, "", "has no effect")
 	}
+	flags.FuncP("config-dir", "C", "where the aliases are", func(dir string) error {
+		return os.Setenv("MC_CONFIG_DIR", dir)
+	})
 	if err := flags.Parse(args); err != nil {
 		return notInSubstitute(escape.Line(err.Error()))
 	}
@@ -167,6 +171,9 @@ func (r *mcRun) setAnonymous(ctx context.Context, args []string) error {
 	access, ok := anonymousAccess[args[0]]
 	if !ok {
 		return usage("mc anonymous set none|download|upload|public ALIAS/BUCKET[/PREFIX]")
+	}
+	if st, err := os.Stat(args[1]); err == nil && st.IsDir() && !hasAlias(args[1]) { // mc only changes its mode
+		return say("`%s` is a directory, so its bucket stays as it is. Name the bucket as ALIAS/BUCKET.", args[1])
 	}
 	s, bucket, prefix, err := r.open(args[1])
 	if err != nil {

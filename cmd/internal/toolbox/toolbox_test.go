@@ -59,6 +59,8 @@ func TestScripts(t *testing.T) {
 		{`echo secret >file; sh -lc 'echo "[$(cat file)]"'`, "[secret]", 0},
 		{"MC_CONFIG_DIR=. mc mb local/box", "run mc alias set first", 1},
 		{"MC_CONFIG_DIR=. mc mb -p a b/c $PWD/d a && echo */ b/*", "a/ b/ d/ b/c", 0},
+		{"mc --json -C . mb box; mc anonymous set public box", "its bucket stays as it is", 0},
+		{`echo '{"url":"http://h","accessKey":"a"}' >alias-own.json; mc -C . cp own/box/key .`, "on a server", 1},
 		{"echo >file; mc mb file", "not a directory", 1},
 		{"mc cp local/box/key .", "a source is on a server", 1},
 		{"mc mirror --watch . local/box", "unknown flag: --watch", 1},
