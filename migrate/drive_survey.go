@@ -38,7 +38,7 @@ func (m *Migration) Survey(ctx context.Context, verify bool) (s Survey, err erro
 			return s, err
 		}
 	}
-	if err := m.beginNaming(buckets); err != nil {
+	if err := m.beginNaming(ctx, buckets); err != nil {
 		return s, err
 	}
 	defer func() { m.naming = false }()
@@ -121,7 +121,7 @@ func (m *Migration) checkName(bucket string, k *listedKey) bool {
 
 // beginNaming reports what a drive has beside the objects of its buckets, and lets the listings
 // report what these leave behind.
-func (m *Migration) beginNaming(buckets []string) error {
+func (m *Migration) beginNaming(ctx context.Context, buckets []string) error {
 	if m.naming = m.From.drive != nil; !m.naming {
 		return nil
 	}
@@ -137,7 +137,7 @@ func (m *Migration) beginNaming(buckets []string) error {
 	if len(m.Buckets) > 0 {
 		return nil
 	}
-	return m.From.drive.Leftovers(func(l miniodrive.Leftover) {
+	return m.From.drive.Leftovers(ctx, func(l miniodrive.Leftover) {
 		m.find(Finding{Bucket: l.What, What: LeftBehind, Reason: l.Reason})
 	})
 }

@@ -495,7 +495,7 @@ func (m *Migration) compareAll(ctx context.Context, buckets []string) error {
 	m.counts.versions.Store(0)
 	m.counts.bytes.Store(0)
 	m.counts.newer.Store(0)
-	if err := m.beginNaming(buckets); err != nil {
+	if err := m.beginNaming(ctx, buckets); err != nil {
 		return err
 	}
 	defer func() { m.naming = false }()

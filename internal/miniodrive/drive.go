@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"ostor/fsbackend"
 	"ostor/gateway/s3"
@@ -43,6 +44,9 @@ type Options struct {
 	Into string
 	// AnyETag accepts files of the format FS whose bytes do not have the MD5 of their ETag.
 	AnyETag bool
+	// MovedSince is when [Key.Remove] was first called, or zero. An empty directory that has
+	// changed since then is the remains of a crash, and no key.
+	MovedSince time.Time
 }
 
 // Drive is a directory with buckets.

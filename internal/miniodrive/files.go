@@ -82,6 +82,10 @@ func (w *walk) emptyFolder(f folder) error {
 	if err != nil {
 		return w.failed(f, err)
 	}
+	if since := w.options.MovedSince; !since.IsZero() && !st.ModTime().Before(since) &&
+		st.ModTime().Before(time.Now()) {
+		return nil
+	}
 	const md5OfNothing = "d41d8cd98f00b204e9800998ecf8427e"
 	v := &Version{ID: s3.NullVersion, Modified: st.ModTime(), ETag: md5OfNothing,
 		meta: metadata{"content-type": "application/octet-stream"}}

@@ -1,6 +1,7 @@
 package miniodrive
 
 import (
+	"context"
 	"errors"
 	"io"
 	"io/fs"
@@ -32,7 +33,7 @@ var (
 
 // Leftovers calls found for what is outside of the buckets, and is not imported. [Drive.Walk],
 // [Version.Losses], [Bucket] and [Drive.Users] name the rest.
-func (d *Drive) Leftovers(found func(Leftover)) error {
+func (d *Drive) Leftovers(ctx context.Context, found func(Leftover)) error {
 	if d.options.Into != "" {
 		return nil
 	}
@@ -55,15 +56,15 @@ func (d *Drive) Leftovers(found func(Leftover)) error {
 	const buckets = SystemDir + "/buckets"
 	err = d.others(buckets, "no bucket has this name", found, func(e fs.DirEntry) bool {
 		return isBucket(e.Name()) || strings.HasPrefix(e.Name(), ".") || // these are of the scanner
-			e.IsDir() && !exists(filepath.Join(d.Dir, buckets, e.Name(), ".metadata.bin"))
+			e.IsDir() && !hasSettings(filepath.Join(d.Dir, buckets, e.Name()))
 	})
 	if err != nil {
 		return err
 	}
 	for _, b := range top.Buckets {
-		err := d.others(path.Join(buckets, b), unknownFile, found, func(e fs.DirEntry) bool {
-			isDocument := slices.ContainsFunc(documents, func(doc document) bool { return doc.file == e.Name() })
-			return isOneOf(e.Name(), knownInBucket) || d.Format == FS && (e.IsDir() || isDocument)
+		err := d.otherMetadata(ctx, path.Join(buckets, b), found, func(name string) bool {
+			return isOneOf(name, knownInBucket) ||
+				d.Format == FS && slices.ContainsFunc(documents, func(doc document) bool { return doc.file == name })
 		})
 		if err != nil {
 			return err
@@ -78,6 +79,32 @@ func (d *Drive) Leftovers(found func(Leftover)) error {
 	}
 	return err
 }
+
+func hasSettings(dir string) bool {
+	return exists(dir+"/.metadata.bin") ||
+		slices.ContainsFunc(documents, func(doc document) bool { return doc.file != "" && exists(dir+"/"+doc.file) })
+}
+
+// otherMetadata is others for the directory of a bucket below SystemDir. In the format FS, that has
+// a directory for each key and folder.
+func (d *Drive) otherMetadata(ctx context.Context, dir string, found func(Leftover), isKnown func(string) bool) error {
+	below := ctx.Err()
+	if below != nil {
+		return below
+	}
+	err := d.others(dir, unknownFile, found, func(e fs.DirEntry) bool {
+		if isKnown(e.Name()) || d.Format != FS || !e.IsDir() {
+			return isKnown(e.Name())
+		}
+		if below == nil {
+			below = d.otherMetadata(ctx, path.Join(dir, e.Name()), found, isKeyMetadata)
+		}
+		return true
+	})
+	return errors.Join(err, below)
+}
+
+func isKeyMetadata(name string) bool { return name == "fs.json" }
 
 // others calls found for the names in a directory of the drive that are not known.
 func (d *Drive) others(dir, reason string, found func(Leftover), isKnown func(fs.DirEntry) bool) error {

@@ -122,6 +122,7 @@ const maxObjectBytes = 1 << 50
 
 // The bits of the number that begins a checksum.
 const (
+	checksumInvalid = 1 << 5 // a sealed checksum begins with this byte too
 	checksumOfParts = 1 << 6
 	checksumOfWhole = 1 << 9
 )
@@ -149,7 +150,8 @@ func (v *Version) describeChecksum(h http.Header) bool {
 		h.Set("X-Amz-Checksum-Type", kind)
 		return true
 	}
-	return v.meta[metaChecksum] == ""
+	// MinIO shows none for a copy that has inherited a sealed checksum without its key.
+	return len(b) == 0 || bits&checksumInvalid != 0
 }
 
 // Remove deletes all versions of the key from the drive, and no other file. After a crash the key

@@ -67,7 +67,7 @@ func (p *plan) doubt(e *Export, key string, k *serviceAccount) string {
 		return "MinIO gives it the rights of other groups or of a role"
 	}
 	if reason := miniopolicy.Refusal(k.SessionPolicy); reason != "" {
-		return "MinIO refuses its policy, which " + reason
+		return "some or all releases of MinIO refuse its policy, which " + reason
 	}
 	return k.tokenDoubt(p.now)
 }

@@ -53,6 +53,7 @@ const (
 	notesFile    = daemon.ImportDir + "/notes.json"
 	progressFile = daemon.ImportDir + "/progress.json"
 	reportFile   = daemon.ImportDir + "/report.txt"
+	movingFile   = daemon.ImportDir + "/moving" // is empty, and older than the first move
 	earlierFile  = daemon.ImportDir + "/report-of-copies.txt"
 )
 
@@ -110,6 +111,9 @@ func IsPending(dir string) bool {
 // Begin prepares the store in a drive for which IsPending is true. The caller must call Close.
 func Begin(dir string, o Options) (_ *Import, err error) {
 	i := &Import{options: o, Store: filepath.Join(DriveOf(dir), cli.DriveStore)}
+	if st, err := os.Stat(i.file(movingFile)); err == nil {
+		o.Drive.MovedSince = st.ModTime()
+	}
 	if i.drive, err = miniodrive.Open(DriveOf(dir), o.Drive); err != nil {
 		return nil, err
 	}

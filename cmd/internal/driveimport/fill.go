@@ -16,6 +16,7 @@ import (
 	"ostor/daemon"
 	"ostor/fsbackend"
 	"ostor/gateway"
+	"ostor/internal/base/atomicfile"
 	"ostor/internal/base/inprocess"
 	"ostor/internal/base/pause"
 	"ostor/internal/cli"
@@ -142,8 +143,7 @@ func (r *run) copy(ctx context.Context) error {
 		if err := r.checkStopped(ctx); err != nil {
 			return err
 		}
-		r.notes.Moved = true
-		if err := r.save(); err != nil {
+		if err := r.beginMove(); err != nil {
 			return err
 		}
 	}
@@ -173,6 +173,16 @@ func (r *run) copy(ctx context.Context) error {
 		return err
 	}
 	r.notes.Copied = true
+	return r.save()
+}
+
+func (r *run) beginMove() error {
+	if _, err := os.Stat(r.file(movingFile)); err != nil {
+		if err := atomicfile.Replace(r.file(movingFile), nil, 0o600); err != nil {
+			return err
+		}
+	}
+	r.notes.Moved = true
 	return r.save()
 }
 

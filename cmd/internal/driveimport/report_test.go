@@ -78,7 +78,10 @@ func TestSettingsOfBuckets(t *testing.T) {
 		"UnsetConfigXML": []byte{}, "NewConfigUpdatedAt": time.Now(),
 		"BucketTargetsConfigJSON": []byte(`{"Targets":[{}]}`),
 		"QuotaConfigJSON":         []byte(`{"quota":5,"quotatype":"fifo"}`),
-		"TaggingConfigXML":        []byte("<Tagging><TagSet><Tag><Key>aws:a</Key><Value>b</Value></Tag></TagSet></Tagging>"),
+		"TaggingConfigXML": []byte("<Tagging><TagSet><Tag><Key>aws:a</Key><Value>b</Value></Tag></TagSet>" +
+			"</Tagging>"),
+		"PolicyConfigJSON": []byte(`{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*",` +
+			`"Action":"s3:GetObject","Resource":"arn:aws:s3:::box/*"}]}`),
 		"LifecycleConfigXML": []byte("<LifecycleConfiguration>" + rule("tmp", "<Prefix>tmp/</Prefix>"+days) +
 			rule("cold", days+"<Transition><Days>1</Days><StorageClass>WARM</StorageClass></Transition>") +
 			rule("few", "<NoncurrentVersionExpiration><NewerNoncurrentVersions>2</NewerNoncurrentVersions>"+
@@ -86,8 +89,8 @@ func TestSettingsOfBuckets(t *testing.T) {
 	_, found := s.dryRun()
 	must(t, s.start())
 	s.names(found, `its setting "NewConfigXML"`, "its remote targets", "fifo", `"cold" does not move`,
-		`"few" is left out`)
-	if len(found) != 5 {
+		`"few" is left out`, "its Deny only to anonymous")
+	if len(found) != 6 {
 		t.Errorf("%q", found)
 	}
 	s.wants(root, "/box?tagging", "<Key>aws:a</Key>")
@@ -111,6 +114,7 @@ func TestWhatOldReleasesServed(t *testing.T) {
 		"box/of-2016":                       "a",
 		of + "of-2016/fs.json":              `{"version":"1.0.0","meta":{"md5Sum":"0f-1"}}`,
 		"box/policy.json/a":                 "", of + "policy.json/a/": "",
+		of + "newer/notes": "", ".minio.sys/buckets/renamed/policy.json": "{}",
 		"box/cut": "b", of + "cut/fs.json": `{"version":"1.0.2","me`,
 		"box/newer": "c", of + "newer/fs.json": `{"version":"1.0.2","extra":1,"meta":{"X-New":"d"}}`,
 	})
@@ -125,11 +129,38 @@ func TestWhatOldReleasesServed(t *testing.T) {
 	s.wants(root, "/box/backup/.minio.sys/format.json", "2 {}")
 	s.wants(root, "/box/of-2016", `"0f-1" a`, "ETag")
 	s.wants(root, "/box/cut", "1 b")
-	s.names(found, "box/cut: left behind: its fs.json", `the field "extra"`, `the entry "x-new"`)
+	s.names(found, "box/cut: left behind: its fs.json", `the field "extra"`, `the entry "x-new"`,
+		"box/newer/notes: left behind", "buckets/renamed: left behind")
 	left, _ := filepath.Glob(s.dir + "/box/*")
 	if report := s.report(); len(left) != 2 || !strings.Contains(report, "box/edited: changed file") ||
-		strings.Count(report, "\n") != 4 {
+		strings.Count(report, "\n") != 6 {
 		t.Errorf("the drive has %q, and the report\n%s", left, report)
+	}
+}
+
+// TestKilledMove leaves the drive as a kill does between the removal of a file and of its folder.
+func TestKilledMove(t *testing.T) {
+	t.Parallel()
+	s := newSite(t).withFormat(false).write(map[string]string{"box/emptied/file": "x", "box/empty/": ""})
+	old := time.Now().Add(-time.Hour)
+	must(t, os.Chtimes(s.dir+"/box/empty", old, old))
+	i, err := Begin(s.dir, s.options)
+	must(t, err)
+	i.isEmpty = false
+	must(t, errors.Join((&run{Import: i}).beginMove(), i.Close(), os.Remove(s.dir+"/box/emptied/file")))
+	must(t, s.start())
+	s.wants(root, "/box/emptied/", "NoSuchKey")
+	s.wants(root, "/box/empty/", "0 ")
+}
+
+// TestCopyOfEncryptedObject has the checksum that MinIO cannot read itself.
+func TestCopyOfEncryptedObject(t *testing.T) {
+	t.Parallel()
+	s := newSite(t).withFormat(true)
+	s.writeXL("box/key", &stored{modified: time.Now(), parts: map[int][]byte{1: []byte("x")},
+		meta: map[string]string{"x-minio-internal-crc": "\x20\x00\x04\x00" + strings.Repeat("s", 33)}})
+	if _, found := s.dryRun(); len(found) > 0 {
+		t.Error(found)
 	}
 }
 
