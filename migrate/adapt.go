@@ -56,7 +56,7 @@ func adaptLifecycle(root *element) {
 // removeUnset removes what old releases of MinIO write for the parts that a rule does not have.
 func removeUnset(rule *element) {
 	isUnset := func(e *element) bool {
-		return !e.hasText() && slices.Contains([]string{"Expiration", "Transition", "NoncurrentVersionExpiration",
+		return !e.hasValue() && slices.Contains([]string{"Expiration", "Transition", "NoncurrentVersionExpiration",
 			"NoncurrentVersionTransition", "And", "Tag"}, e.XMLName.Local)
 	}
 	if e := rule.child("Expiration"); e != nil && len(e.Children) > 1 {
@@ -178,6 +178,12 @@ func (e *element) says(text string) bool {
 // hasText reports whether there is any text in an element or below it.
 func (e *element) hasText() bool {
 	return strings.TrimSpace(e.Text) != "" || slices.ContainsFunc(e.Children, (*element).hasText)
+}
+
+// hasValue is hasText for conditions, in which a blank prefix or tag selects objects too.
+func (e *element) hasValue() bool {
+	isCondition := slices.Contains([]string{"Prefix", "Key", "Value"}, e.XMLName.Local)
+	return isCondition && e.Text != "" || e.hasText() || slices.ContainsFunc(e.Children, (*element).hasValue)
 }
 
 // remove removes the children with a name, and reports whether there were any.

@@ -13,6 +13,7 @@ func TestAdaptLifecycle(t *testing.T) {
 	const (
 		prefix = "<Prefix> a&amp;</Prefix>"
 		tag    = "<Tag><Key>k</Key><Value>v</Value></Tag>"
+		blank  = "<Tag><Key> </Key><Value></Value></Tag>"
 		days   = "<Expiration><Days>3</Days></Expiration>"
 		all    = "<ExpiredObjectAllVersions>true</ExpiredObjectAllVersions>"
 		marker = "<DelMarkerExpiration><Days>1</Days></DelMarkerExpiration>"
@@ -38,6 +39,9 @@ func TestAdaptLifecycle(t *testing.T) {
 		{"two conditions", rule(filter(tag) + prefix + days), rule(filter(tag) + prefix + days)},
 		{"parts that are not set", rule(filter(prefix+"<And/><Tag><Key/><Value/></Tag>") + days +
 			"<Transition/><NoncurrentVersionExpiration/>"), kept},
+		{"blank key", rule(filter(blank) + days), rule(filter(blank) + days)},
+		{"blank prefix", rule(filter("<And><Prefix> </Prefix></And>") + days),
+			rule(filter("<Prefix> </Prefix>") + days)},
 		{"And of one", rule(filter("<And>"+tag+"</And>") + days), rule(filter(tag) + days)},
 		{"markers stay", rule(filter(prefix) + "<Expiration><Days>3</Days><ExpiredObjectDeleteMarker>false" +
 			"</ExpiredObjectDeleteMarker></Expiration>"), kept},
