@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"slices"
@@ -346,15 +347,7 @@ func (c *call) writtenVersion(e *cluster.Entry) {
 }
 
 // versionID returns the id of a version as clients see it.
-func versionID(e *cluster.Entry) string {
-	if e.Null {
-		return s3.NullVersion
-	}
-	if from, imported := cluster.ImportOf(e.Attrs); imported {
-		return from.ID
-	}
-	return e.Version.String()
-}
+func versionID(e *cluster.Entry) string { return cmp.Or(e.ClientID(), s3.NullVersion) }
 
 // readVersion is parseVersion for a version in the bucket of the request.
 func (c *call) readVersion(v string, r *cluster.LookupRequest) error {

@@ -106,11 +106,10 @@ func (s *Store) put(ctx context.Context, bucket, name string, doc []byte) error 
 	if name == "notification" && s.local { // a new store has no targets, and the import is not repeated
 		h.Set("X-Amz-Skip-Destination-Validation", "true")
 	}
-	_, _, err := s.send(ctx, request{method: http.MethodPut, bucket: bucket, query: url.Values{name: {""}}, header: h},
-		doc, nil)
+	q := request{method: http.MethodPut, bucket: bucket, query: url.Values{name: {""}}, header: h}
+	_, _, err := s.send(ctx, q, doc, nil)
 	if codeOf(err) == s3.ErrInvalidTag.Code && name == "tagging" { // older targets know no such import
-		q := request{method: http.MethodPut, bucket: bucket, query: url.Values{name: {""}},
-			header: importOf(time.Now())}
+		q.header = importOf(time.Now())
 		if _, _, again := s.send(ctx, q, doc, nil); again == nil {
 			return nil
 		}

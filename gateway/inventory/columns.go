@@ -34,15 +34,7 @@ const expirationDate = "LifecycleExpirationDate"
 var columns = []column{
 	{name: "Bucket", value: func(r *row) string { return r.bucket }},
 	{name: "Key", value: func(e *row) string { return s3.URLEncode(e.Key) }},
-	{name: "VersionId", versions: true, value: func(e *row) string {
-		if e.Null {
-			return ""
-		}
-		if from, imported := cluster.ImportOf(e.Attrs); imported {
-			return from.ID
-		}
-		return e.Version.String()
-	}},
+	{name: "VersionId", versions: true, value: func(e *row) string { return e.ClientID() }},
 	{name: "IsLatest", versions: true, value: func(e *row) string {
 		return strconv.FormatBool(e.Latest)
 	}},

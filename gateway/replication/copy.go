@@ -33,10 +33,9 @@ func (d *delivery) copy(ctx context.Context, rule *Rule, c *change) (id string, 
 	if now := d.r.o.Clock().UTC(); written.After(now.Add(maxClockSkew / 2)) { // only an import may be of the future
 		written = now
 	}
-	from, _ := cluster.ImportOf(c.entry.Attrs)
-	known := cmp.Or(from.ID, c.Version.String()) // requests do not find an imported version by its own id
-	if c.entry.Null && c.Version.Generation == 0 {
-		known = s3.NullVersion
+	known := c.Version.String()
+	if c.Version.Generation == 0 { // requests do not find an imported version by its own id
+		known = cmp.Or(c.entry.ClientID(), s3.NullVersion)
 	}
 	h := http.Header{s3.ReplicaHeader: {written.Format(time.RFC3339Nano)},
 		s3.ReplicaOfHeader: {d.bucket.Name + "/" + known}}

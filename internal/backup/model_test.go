@@ -191,7 +191,7 @@ func (m *model) look() state {
 		for _, share := range must(m.volume.Shares(b.ID)) {
 			page := must(share.ListVersions(m.Context(), cluster.ListVersionsRequest{Bucket: b.ID, Slots: share.Slots}))
 			for _, e := range page.Entries {
-				v := version{fingerprintOf(&e), cmp.Or(idOf(&e), "null"), settings.ObjectOwner(e.Owner, e.Begun())}
+				v := version{fingerprintOf(&e), cmp.Or(e.ClientID(), "null"), settings.ObjectOwner(e.Owner, e.Begun())}
 				all[name].keys[e.Key] = append(all[name].keys[e.Key], v)
 			}
 		}

@@ -53,7 +53,7 @@ func (n *namer) name(it *nameserver.Item) Object {
 	if it.Upload != nil {
 		o.Upload = it.Upload.ID.String()
 	} else {
-		o.Version = idOf(&it.Entry)
+		o.Version = it.Entry.ClientID()
 	}
 	return o
 }

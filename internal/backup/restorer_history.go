@@ -121,7 +121,7 @@ func (r *restorer) checkNewer(ctx context.Context, w *work) error {
 		return err
 	}
 	for i := 1; i < len(newest); i++ {
-		it, err := r.volume.lookup(ctx, byID(w, idOf(&newest[i]))) // listings have no tags
+		it, err := r.volume.lookup(ctx, byID(w, newest[i].ClientID())) // listings have no tags
 		if err != nil {
 			return err
 		}
@@ -136,7 +136,7 @@ func (r *restorer) checkNewer(ctx context.Context, w *work) error {
 		if removes(i) && !removes(i-1) {
 			return fault.New(fault.Precondition, "a lifecycle rule with NewerNoncurrentVersions would then delete "+
 				"version %s, which the backup lacks: raise that number, or restore with --as",
-				cmp.Or(idOf(&it.Entry), "null"))
+				cmp.Or(it.Entry.ClientID(), "null"))
 		}
 	}
 	return nil
@@ -195,15 +195,6 @@ func (v *volume) eachVersion(ctx context.Context, bucket cluster.BucketID, key s
 		}
 	}
 	return nil
-}
-
-// idOf returns the id by which clients know a version, or "" for the null version.
-func idOf(e *cluster.Entry) string {
-	if e.Null {
-		return ""
-	}
-	from, _ := cluster.ImportOf(e.Attrs)
-	return cmp.Or(from.ID, e.Version.String())
 }
 
 // spareID is for a version whose id another one has. Each restore gives it the same.

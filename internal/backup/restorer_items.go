@@ -41,7 +41,7 @@ func unlessExists(err error) error {
 // is current again. Its twin is the version that has the same id in the store. In an empty store it
 // saves these lookups, and just adds the version.
 func (r *restorer) restoreVersion(ctx context.Context, w *work) (Action, error) {
-	e, id := &w.Entry, idOf(&w.Entry)
+	e, id := &w.Entry, w.Entry.ClientID()
 	if r.empty {
 		if err := r.add(ctx, w, func(*cluster.Entry) {}); fault.KindOf(err) != fault.Exists { // or a reply was lost
 			return Added, err
@@ -120,7 +120,7 @@ func (r *restorer) addBeside(ctx context.Context, w *work, id string) (action Ac
 	if err != nil {
 		return "", false, err
 	}
-	behind = behind || id != idOf(&w.Entry)
+	behind = behind || id != w.Entry.ClientID()
 	action, inFront = Added, now == nil || !behind && now.Entry.Version.Compare(w.Entry.Version) < 0
 	if inFront && w.Entry.DeleteMarker && now != nil && !now.Entry.DeleteMarker && !w.history.current.added {
 		if action = Hidden; r.keepNewer || w.Kind != nameserver.ItemCurrent {

@@ -193,6 +193,17 @@ func (i Imported) Attribute() Attribute {
 	return Attribute{ID: AttrImported, Value: append(b, i.ID...)}
 }
 
+// ClientID returns the id by which clients know a version, or "" for a null version.
+func (e *Entry) ClientID() string {
+	if e.Null {
+		return ""
+	}
+	if from, imported := ImportOf(e.Attrs); imported {
+		return from.ID
+	}
+	return e.Version.String()
+}
+
 // ImportOf returns where a version comes from. ok is false for versions that were written here.
 func ImportOf(attrs []Attribute) (i Imported, ok bool) {
 	v := GetAttribute(attrs, AttrImported)

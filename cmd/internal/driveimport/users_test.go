@@ -9,15 +9,12 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"ostor"
 	"ostor/cmd/internal/usermove"
-	"ostor/internal/cli"
 	"ostor/internal/miniodrive"
 	"ostor/internal/s3client"
 	"ostor/internal/testkit/longtest"
@@ -115,8 +112,7 @@ func (s *site) importUsers(accepted, refused string, texts ...string) {
 	s.Helper()
 	_, notes := s.checkUsers()
 	must(s, s.start())
-	report, err := os.ReadFile(filepath.Join(s.dir, cli.DriveStore, reportFile))
-	if must(s, err); !strings.Contains(string(report), notes) || strings.Contains(notes, "secret-") {
+	if report := s.report(); !strings.Contains(report, notes) || strings.Contains(notes, "secret-") {
 		s.Errorf("the dry run says\n%s\nand the import\n%s", notes, report)
 	}
 	for key := range strings.FieldsSeq(accepted + " " + refused) {
