@@ -1835,6 +1835,36 @@ components:
         - uploads
         - uploadBytes
       type: object
+    Who:
+      properties:
+        account:
+          description: E-mail address of the account.
+          type: string
+        accountId:
+          description: For an account, the same as id.
+          type: string
+        id:
+          type: string
+        role:
+          type: boolean
+        user:
+          description: Name of the user or role. Missing for an account.
+          type: string
+      required:
+        - id
+        - accountId
+        - account
+      type: object
+    WhoList:
+      properties:
+        names:
+          description: Without the ids that do not exist.
+          items:
+            $ref: "#/components/schemas/Who"
+          type: array
+      required:
+        - names
+      type: object
     Work:
       properties:
         damagedObjects:
@@ -3408,6 +3438,73 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: Background jobs of all processes
+  /names:
+    get:
+      operationId: list-names
+      parameters:
+        - description: Their ids.
+          explode: false
+          in: query
+          name: ids
+          required: true
+          schema:
+            description: Their ids.
+            items:
+              type: string
+            maxItems: 100
+            type:
+              - array
+              - "null"
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/WhoList"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: Get the names of accounts and users
   /policies:
     get:
       operationId: list-policies
@@ -4980,6 +5077,69 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: What all buckets of a user use
+  /who:
+    get:
+      operationId: find-user
+      parameters:
+        - description: Id, address, access key, name or ACCOUNT/NAME.
+          explode: false
+          in: query
+          name: is
+          required: true
+          schema:
+            description: Id, address, access key, name or ACCOUNT/NAME.
+            maxLength: 512
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Who"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: Find an account or user by what people know
 security:
   - sigv4: []
 servers:

@@ -106,6 +106,7 @@ func (m *Manager) register(mux *http.ServeMux) huma.API {
 	api := humago.NewWithPrefix(mux, Prefix, c)
 	m.registerUsers(api)
 	m.registerAccounts(api)
+	m.registerNames(api)
 	m.registerRights(api)
 	m.registerPolicies(api)
 	m.registerBuckets(api)

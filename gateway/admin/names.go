@@ -1,0 +1,219 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"ostor/gateway/account"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Who is an account, or a user or role in one, with the names by which people know it.
+type Who struct {
+	ID        string `json:"id"`
+	AccountID string `json:"accountId" doc:"For an account, the same as id."`
+	Account   string `json:"account" doc:"E-mail address of the account."`
+	User      string `json:"user,omitempty" doc:"Name of the user or role. Missing for an account."`
+	Role      bool   `json:"role,omitempty"`
+}
+
+// String returns the address of an account, or ACCOUNT/NAME. [Manager.FindWho] takes both.
+// Customers choose names, so escape the result for a terminal.
+func (w Who) String() string {
+	if w.User == "" {
+		return w.Account
+	}
+	return w.Account + "/" + w.User
+}
+
+// Who returns the names of a user whose account has an address.
+func (u *User) Who(address string) Who {
+	w := Who{ID: u.ID, AccountID: cmp.Or(u.Owner, u.ID), Account: address}
+	if u.Owner != "" {
+		w.User, w.Role = UserName(u.Email, u.Owner)
+	}
+	return w
+}
+
+// UserName returns the name in the address that ostor makes up for a user or role of an account.
+// Any other address is its own name.
+func UserName(address, accountID string) (name string, role bool) {
+	if name, ok := strings.CutSuffix(address, "@roles."+accountID); ok {
+		return name, true
+	}
+	return strings.TrimSuffix(address, "@"+accountID), false
+}
+
+// Who returns the names of an id, or fault.NotFound. It reads at most two records.
+func (m *Manager) Who(ctx context.Context, id cluster.UserID) (Who, error) {
+	u, err := m.Accounts.Describe(ctx, id)
+	if err != nil {
+		return Who{}, err
+	}
+	address := u.Email
+	if u.Owner != 0 {
+		if address, err = m.Accounts.Email(ctx, u.Owner); err != nil {
+			return Who{}, err
+		}
+	}
+	return new(userOf(&u, false)).Who(address), nil
+}
+
+// FindWho returns the account, user or role that a text names: by id, e-mail address, access key or
+// name, or as ACCOUNT/NAME or NAME@ACCOUNT. If within is not 0, only that account and its users
+// count. It returns fault.NotFound, or fault.Invalid with the candidates if there are several.
+//
+// An id wins over an address, and an address over the rest. Customers choose names and keys, and
+// must not be able to hide somebody else with them.
+func (m *Manager) FindWho(ctx context.Context, text string, within cluster.UserID) (Who, error) {
+	for _, find := range []func(context.Context, string) ([]cluster.UserID, error){byID, m.byAddress, m.byKeyOrName} {
+		ids, err := find(ctx, text)
+		if err != nil {
+			return Who{}, err
+		}
+		found, err := m.existing(ctx, ids)
+		if err != nil {
+			return Who{}, err
+		}
+		found = slices.DeleteFunc(found, func(w Who) bool { return within != 0 && w.AccountID != within.String() })
+		switch {
+		case len(found) == 1:
+			return found[0], nil
+		case len(found) > 1:
+			return Who{}, errAmbiguous(text, found)
+		}
+	}
+	return Who{}, fault.New(fault.NotFound, "no account or user has the address, name, access key or id %q", text)
+}
+
+func byID(_ context.Context, text string) ([]cluster.UserID, error) {
+	if id, err := userID(text); err == nil && len(text) == len(id.String()) {
+		return []cluster.UserID{id}, nil
+	}
+	return nil, nil
+}
+
+func (m *Manager) byAddress(ctx context.Context, text string) ([]cluster.UserID, error) {
+	id, err := m.Accounts.FindEmailID(ctx, text)
+	if isMissing(err) || errors.Is(err, fault.Invalid) && !errors.Is(err, account.ErrAmbiguousEmail) {
+		return nil, nil
+	}
+	return []cluster.UserID{id}, err
+}
+
+func (m *Manager) byKeyOrName(ctx context.Context, text string) ([]cluster.UserID, error) {
+	ids, err := m.byName(ctx, text)
+	if err != nil {
+		return nil, err
+	}
+	id, err := m.Accounts.FindKey(ctx, text)
+	if isMissing(err) {
+		return ids, nil
+	}
+	return append(ids, id), err
+}
+
+// byName returns the users and roles that a text names. It walks the index of addresses.
+func (m *Manager) byName(ctx context.Context, text string) (ids []cluster.UserID, _ error) {
+	part, _, _ := strings.Cut(text[strings.LastIndex(text, "/")+1:], "@") // is in each spelling of the name
+	s := account.Search{Find: part, Inner: true, Limit: 1000}
+	for more := part != ""; more; more = s.After != "" {
+		users, next, err := m.Accounts.Search(ctx, s)
+		if err != nil {
+			return nil, err
+		}
+		for i := range users {
+			if is, err := m.isNamed(ctx, &users[i], text); err != nil {
+				return nil, err
+			} else if is {
+				ids = append(ids, users[i].ID)
+			}
+		}
+		s.After = next
+	}
+	return ids, nil
+}
+
+// isNamed reports whether a text is the name of a user or role, alone or with its account.
+func (m *Manager) isNamed(ctx context.Context, u *account.User, text string) (bool, error) {
+	name, _ := UserName(u.Email, u.Owner.String())
+	name, text = strings.ToLower(name), strings.ToLower(text)
+	if u.Owner == 0 || text == name {
+		return u.Owner != 0, nil
+	}
+	owner, qualified := strings.CutSuffix(text, "/"+name)
+	if !qualified {
+		owner, qualified = strings.CutPrefix(text, name+"@")
+	}
+	if !qualified || owner == u.Owner.String() {
+		return qualified, nil
+	}
+	ids, err := m.byAddress(ctx, owner)
+	return slices.Contains(ids, u.Owner), err
+}
+
+// existing returns the names of the ids that exist, each once.
+func (m *Manager) existing(ctx context.Context, ids []cluster.UserID) ([]Who, error) {
+	found := []Who{}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		switch w, err := m.Who(ctx, id); {
+		case err == nil:
+			found = append(found, w)
+		case !isMissing(err):
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+func errAmbiguous(text string, found []Who) error {
+	const shown = 10
+	var names []string
+	for _, w := range found {
+		names = append(names, fmt.Sprintf("%s (id %s)", w, w.ID))
+	}
+	slices.Sort(names)
+	if len(names) > shown {
+		names = append(names[:shown], fmt.Sprintf("and %d more", len(found)-shown))
+	}
+	return fault.New(fault.Invalid, "%q fits %d users; write one of these, or its id: %s", text, len(found),
+		strings.Join(names, ", "))
+}
+
+// WhoList has the names of ids.
+type WhoList struct {
+	Names []Who `json:"names" doc:"Without the ids that do not exist."`
+}
+
+func (m *Manager) registerNames(api huma.API) {
+	operation(api, "find-user", http.MethodGet, "/who", "Find an account or user by what people know", http.StatusOK,
+		func(ctx context.Context, in *struct {
+			Is string `query:"is" required:"true" maxLength:"512" doc:"Id, address, access key, name or ACCOUNT/NAME."`
+		}) (*struct{ Body Who }, error) {
+			w, err := m.FindWho(ctx, in.Is, 0)
+			return &struct{ Body Who }{w}, err
+		})
+	operation(api, "list-names", http.MethodGet, "/names", "Get the names of accounts and users", http.StatusOK,
+		func(ctx context.Context, in *struct {
+			IDs []string `query:"ids" required:"true" maxItems:"100" doc:"Their ids."`
+		}) (*struct{ Body WhoList }, error) {
+			var ids []cluster.UserID
+			for _, text := range in.IDs {
+				id, err := userID(text)
+				if err != nil {
+					return nil, err
+				}
+				ids = append(ids, id)
+			}
+			found, err := m.existing(ctx, ids)
+			return &struct{ Body WhoList }{WhoList{found}}, err
+		})
+}

@@ -1,0 +1,47 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// FindWho is [Manager.FindWho] through the API.
+func FindWho(ctx context.Context, send Sender, text string) (Who, error) {
+	w, _, err := Call[Who](ctx, send, http.MethodGet, "/who?is="+url.QueryEscape(text), "", nil)
+	return w, err
+}
+
+// Names has the names of accounts and users by id. An id that does not exist has the zero Who.
+type Names map[string]Who
+
+// Learn asks the API for the ids that n lacks. It skips texts that are no id.
+func (n Names) Learn(ctx context.Context, send Sender, ids ...string) error {
+	var missing []string
+	for _, text := range ids {
+		_, known := n[text]
+		if id, err := userID(text); !known && err == nil && id.String() == text {
+			missing = append(missing, text)
+		}
+	}
+	slices.Sort(missing)
+	for some := range slices.Chunk(slices.Compact(missing), 100) {
+		list, _, err := Call[WhoList](ctx, send, http.MethodGet, "/names?ids="+strings.Join(some, ","), "", nil)
+		if err != nil {
+			return err
+		}
+		for _, id := range some {
+			n[id] = Who{}
+		}
+		for _, w := range list.Names {
+			n[w.ID] = w
+		}
+	}
+	return nil
+}
+
+// Of returns the name of an id as [Who.String] does, or the id if its name is not known.
+func (n Names) Of(id string) string { return cmp.Or(n[id].String(), id) }
