@@ -117,6 +117,8 @@ var routes = map[string]func(*visit) error{
 	"GET /buckets/{bucket}/settings":         (*visit).showSettings,
 	"POST /buckets/{bucket}/settings":        (*visit).changeSettings,
 
+	"GET /requests": (*visit).showRequests,
+
 	"GET /account/keys":          (*visit).showOwnKeys,
 	"POST /account/keys":         (*visit).changeOwnKeys,
 	"GET /account/users":         ofKind(entity.User, (*visit).listEntities),

@@ -51,7 +51,8 @@ type navItem struct {
 
 // navigation returns the links that the visitor can use.
 func (v *visit) navigation(section string) []navItem {
-	items := []navItem{{Icon: "bucket", Text: "Buckets", URL: "./"}}
+	items := []navItem{{Icon: "bucket", Text: "Buckets", URL: "./"},
+		{Icon: "eye", Text: "Requests", URL: "./requests"}}
 	if _, ok := v.Gateway.(selfService); ok {
 		items = append(items, navItem{Heading: "Your account"},
 			navItem{Icon: "key", Text: ownKeys.section, URL: ownKeys.url})

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
@@ -21,6 +22,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
+	"ostor/internal/observe/requests"
 	"ostor/internal/observe/trace"
 	"ostor/objserver"
 )
@@ -69,6 +71,8 @@ type Env struct {
 	metrics prometheus.Gatherer // of this process, and of others for an agent; nil before ServeMetrics
 	jobs    *worker.Group       // see processJobs
 	files   *gatewayFiles       // nil before ReadGatewayFiles
+
+	requests atomic.Pointer[requests.Log] // of the gateway of this process; nil = none
 
 	pausesUntil context.Context // nil before SurvivePauses
 

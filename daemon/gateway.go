@@ -1,12 +1,14 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -27,6 +29,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam"
+	"ostor/internal/observe/requests"
 )
 
 // Gateway serves S3 on a listener.
@@ -47,6 +50,8 @@ type Gateway struct {
 	alarms    *alarms
 	endSignOn func() // ends the single sign-on of the console
 	files     *gatewayFiles
+
+	endRequests func() // see shareRequests
 }
 
 // StartGateway serves S3 on a listener. The settings of the cluster (ostor ctl put-settings) apply
@@ -89,6 +94,8 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	describer := NewDescriber(e, t)
 	describer.gateway = &admin.Service{ID: id.String(), Type: typeNames[cluster.TypeGateway],
 		State: strings.ToLower(agent.StatusManual), Host: e.Host.ID.String(), Address: "tcp:" + l.Addr().String()}
+	hostname, _ := os.Hostname()
+	answered := requests.NewLog(cmp.Or(printableName(hostname), e.Host.ID.String()), uint64(t.Volume().ID))
 	gw, err := gateway.New(gateway.Options{
 		Topology: t, Accounts: accounts, Front: files.front, TLS: files.https, Region: e.Config.Region,
 		Logger: e.Log, AccessLog: access, Metrics: reg, Tracer: e.tracer, MinIONames: e.MinIONames,
@@ -111,7 +118,8 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 		SelfService:   func() iam.Settings { return iam.SettingsOf(t.Settings()) },
 		Manage: &admin.Options{Volume: t.Volume().ID, Accounts: accounts, Settings: ClusterSettings{e.FS},
 			Traffic: traffic.Periods{FS: e.FS}, Mount: e.FS, Audit: log, Cluster: describer.Describe,
-			Jobs: describer.Jobs},
+			Jobs: describer.Jobs, Requests: describer.Requests},
+		Requests:    answered,
 		Traffic:     counted,
 		SpoolDir:    e.Config.localDir(),
 		SpoolMemory: e.Config.spoolBytes(),
@@ -134,6 +142,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	g := &Gateway{URL: url, handler: gw, front: files.front, log: e.Log,
 		accessLog: closer, accounts: accounts, traffic: counted, history: recorder, audit: log, hook: hook,
 		endSignOn: func() {}, keys: keys, files: files, alarms: startAlarms(e, keys, gw.FailingTargets)}
+	g.endRequests = e.shareRequests(answered)
 	if e.Closed {
 		g.Server, g.Open = gateway.ServeClosed(l, gw)
 	} else {
@@ -200,6 +209,7 @@ func (g *Gateway) Shutdown(ctx context.Context) error {
 	stored := make(chan struct{})
 	go func() {
 		defer close(stored)
+		g.endRequests()
 		g.endSignOn()
 		g.keys.stop()
 		g.alarms.stop()

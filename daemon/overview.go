@@ -29,6 +29,7 @@ type Describer struct {
 	asked    time.Time     // when the services were asked last
 	sizes    map[cluster.ServiceID]int64
 	work     admin.Work
+	hosts    knownHosts // for Requests
 }
 
 // NewDescriber returns a Describer of the cluster in e.Path. e.Host may be nil.

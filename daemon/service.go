@@ -196,7 +196,7 @@ func (e *Env) start(ctx context.Context, id cluster.ServiceID, want cluster.Serv
 		_ = s.lease.Abandon(ctx, err) // the first error is the cause
 		return nil, explainDamage(id, err)
 	}
-	handler = e.withMetrics(e.withMountProbe(handler))
+	handler = e.withMetrics(e.withRequests(e.withMountProbe(handler)))
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.closeAndRelease(context.WithoutCancel(ctx)))

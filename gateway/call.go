@@ -51,6 +51,8 @@ type call struct {
 	settings    *access.Settings       // of bkt
 	decision    access.Decision        // of authorize
 	policyWork  atomic.Int64           // that decide has done
+	kmsTime     atomic.Int64           // nanoseconds that the KMS has taken
+	watches     bool                   // it asks for events or requests, so it is neither slow nor shown live
 	fewBuckets  bool                   // ListBuckets shows only the buckets that the caller may use
 	opened      *s3.Body               // of openBody
 	document    []byte                 // the body, once keepDocument has read it
@@ -81,5 +83,6 @@ type call struct {
 	errorHeaders []struct{ name, value string }
 	cut          bool   // the reply cannot be finished: close the connection
 	failure      string // code of the error that the request ended with, "" for none
+	cause        error  // of failure
 	outcome      int    // status for logs and metrics, if not the one that was sent; otherwise 0
 }

@@ -98,7 +98,7 @@ func New(o Options) (*Gateway, error) {
 		ids: newRequestIDs(o.ServiceID), regions: newRegions(o.Region), lookup: o.Accounts.Lookup,
 		minioNames:  o.MinIONames,
 		admission:   admission{queue: fair.New(slots, memory), forms: conn.Forms{Limit: slots}},
-		recorder:    recorder{accessLog: o.AccessLog, tracer: o.Tracer, traffic: o.Traffic},
+		recorder:    recorder{accessLog: o.AccessLog, tracer: o.Tracer, traffic: o.Traffic, requests: o.Requests},
 		bucketLocks: newBucketLocks(), policyLog: newPolicyLog(),
 		readiness: readiness.New(readiness.Options{Topology: o.Topology, MountLost: o.MountLost, HoldFor: o.HoldFor,
 			Outlook: outlookOf(o.Topology)}),

@@ -14,7 +14,7 @@ import (
 const sseHeader = "x-amz-server-side-encryption"
 
 func (c *call) keyRequest() *objectkey.Request {
-	return &objectkey.Request{ID: c.id, Header: c.r.Header, TLS: c.r.TLS != nil,
+	return &objectkey.Request{ID: c.id, Header: c.r.Header, TLS: c.r.TLS != nil, KMSTime: &c.kmsTime,
 		NoContent: c.r.Method == http.MethodHead, SigV4: c.who.service != nil || c.sig != nil && c.sig.Version != 2}
 }
 

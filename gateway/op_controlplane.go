@@ -26,6 +26,9 @@ var (
 		handle: func(g *Gateway, c *call) error { return g.plane.AnswerIAM(c.planeRequest(), c.sts) }}
 	minioAdmin = &operation{name: "MinIOAdmin", request: "/minio/admin/", record: noRecord,
 		handle: func(g *Gateway, c *call) error {
+			if minioapi.IsTrace(c.r) {
+				return g.traceForMinIO(c)
+			}
 			return g.plane.AnswerMinIO(c.planeRequest(), minioapi.Request{Place: &c.place, Usage: c.usageByBucket})
 		}}
 	management = &operation{name: "Management", request: "/-/admin/", record: noRecord,
@@ -70,7 +73,7 @@ func (g *Gateway) serveManagement(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	g.answer(w, r, "", func(g *Gateway, c *call) error {
-		c.op = management
+		c.op, c.watches = management, controlplane.AsksForRequests(c.r)
 		var err error
 		if c.query, err = parseQuery(c.r.URL.RawQuery); err != nil {
 			return err
@@ -82,7 +85,7 @@ func (g *Gateway) serveManagement(w http.ResponseWriter, r *http.Request) {
 // serveMinIOAdmin refuses a call that ostor does not have before it looks at the signature.
 func (g *Gateway) serveMinIOAdmin(c *call) error {
 	c.op = minioAdmin
-	if _, err := minioapi.Find(c.r); err != nil {
+	if _, err := minioapi.Find(c.r); err != nil && !minioapi.IsTrace(c.r) {
 		return err
 	}
 	if !sigv4.InHeader(c.r) { // for a presigned URL, authenticate would look for an operation of S3

@@ -73,6 +73,7 @@ func (g *Gateway) listen(c *call) error {
 		return err
 	}
 	defer leave()
+	c.watches = true
 	if err := w.begin(ctx); err != nil {
 		return err
 	}
@@ -212,16 +213,8 @@ func (w *watcher) recheck(ctx context.Context) error {
 		return ctx.Err()
 	}
 	w.checked, w.visible = time.Now(), map[cluster.BucketID]*watchedBucket{}
-	if w.sig != nil {
-		key, err := w.lookup()(ctx, w.sig.Credential.AccessKey)
-		if errors.Is(err, fault.NotFound) ||
-			err == nil && (key.Secret != w.sig.Credential.Secret || key.UserID != w.sig.Credential.UserID) {
-			return s3.ErrAccessDenied.With("The access key was revoked.")
-		}
-		if err != nil {
-			return err
-		}
-		w.who = principalOf(&key)
+	if err := w.renewKey(ctx); err != nil {
+		return err
 	}
 	watched := w.bkt
 	if err := w.enterBucket(ctx); err != nil || watched == nil {
@@ -233,6 +226,24 @@ func (w *watcher) recheck(ctx context.Context) error {
 	t := w.target()
 	w.visible[watched.ID] = &watchedBucket{target: t}
 	return w.authorizeTarget(&t, listKeys)
+}
+
+// renewKey reads the key of a long request again. It returns an error when the key has ended.
+func (c *call) renewKey(ctx context.Context) error {
+	if c.sig == nil {
+		return nil
+	}
+	key, err := c.lookup()(ctx, c.sig.Credential.AccessKey)
+	if errors.Is(err, fault.NotFound) ||
+		err == nil && (key.Secret != c.sig.Credential.Secret || key.UserID != c.sig.Credential.UserID) {
+		return s3.ErrAccessDenied.With("The access key was revoked.")
+	}
+	if err != nil {
+		return err
+	}
+	c.sig.Credential = key
+	c.who = principalOf(&key)
+	return nil
 }
 
 // open returns a watched bucket, or nil if the caller may not see its events.
@@ -353,8 +364,8 @@ func (w *watcher) send(line watch.Line) error {
 	return json.NewEncoder(w.w).Encode(line)
 }
 
-func (w *watcher) flush() error {
-	err := http.NewResponseController(w.w).Flush()
-	w.w.refused = w.w.refused || err != nil
+func (c *call) flush() error {
+	err := http.NewResponseController(c.w).Flush()
+	c.w.refused = c.w.refused || err != nil
 	return err
 }

@@ -10,17 +10,19 @@ import (
 
 	"ostor/gateway/traffic"
 	"ostor/internal/cluster"
+	"ostor/internal/observe/requests"
 	"ostor/internal/observe/trace"
 )
 
 // The last step records a finished request: in the metrics, in the traffic of its user and bucket,
-// in its trace and in the access logs.
+// in its trace, for ostor trace, and in the access logs.
 
 // recorder has the places where finished requests are recorded, besides the metrics.
 type recorder struct {
 	accessLog  *slog.Logger  // nil = none
 	tracer     *trace.Tracer // nil = none
 	traffic    *traffic.Log  // nil = none
+	requests   *requests.Log // nil = none
 	warnedFull atomic.Int64  // time of the last warning about a full storage, in ns since 1970
 }
 
@@ -69,6 +71,9 @@ func (g *Gateway) finish(c *call, start time.Time) {
 	}
 	if c.span != nil {
 		c.endSpan(status)
+	}
+	if g.recorder.requests != nil {
+		g.traceRequest(c, start, replied, status)
 	}
 	if g.recorder.accessLog != nil {
 		g.logAccess(c, start, status)

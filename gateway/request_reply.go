@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ostor/gateway/internal/conn"
 	"ostor/gateway/internal/held"
 	"ostor/gateway/internal/throttle"
 	"ostor/gateway/s3"
@@ -28,6 +29,7 @@ type response struct {
 	bytes   int64
 	first   time.Time      // when the reply began
 	paces   throttle.Paces // limits of bandwidth
+	waited  time.Duration  // for the client and for paces
 	place   *fair.Place
 	held    *held.Request
 }
@@ -51,17 +53,28 @@ func (w *response) Write(p []byte) (int, error) {
 		defer w.place.Resume()
 		defer w.held.Moved()
 	}
-	var n int
-	var err error
+	n, err := w.send(p)
+	w.bytes += int64(n)
+	if err != nil && !errors.Is(err, http.ErrContentLength) && !errors.Is(err, http.ErrBodyNotAllowed) {
+		w.refused = true
+	}
+	return n, err
+}
+
+// bufferedBytes of a reply wait in the buffers of net/http, and not for the client.
+const bufferedBytes = 4 << 10
+
+func (w *response) send(p []byte) (n int, err error) {
+	if len(w.paces) == 0 && w.bytes+int64(len(p)) <= bufferedBytes {
+		return w.ResponseWriter.Write(p)
+	}
+	begin := conn.Elapsed()
 	if len(w.paces) == 0 {
 		n, err = w.ResponseWriter.Write(p)
 	} else {
 		n, err = w.paces.Send(w.ResponseWriter, p)
 	}
-	w.bytes += int64(n)
-	if err != nil && !errors.Is(err, http.ErrContentLength) && !errors.Is(err, http.ErrBodyNotAllowed) {
-		w.refused = true
-	}
+	w.waited += conn.Elapsed() - begin
 	return n, err
 }
 

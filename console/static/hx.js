@@ -3,7 +3,7 @@
 //
 //   hx-boost         on the body: links and forms replace the body. "false" on one of them opts out
 //   hx-get, hx-post  the URL that an element asks. A POST has the fields of the element's form
-//   hx-trigger       when: "load", "revealed", or "input delay:250ms"; else at a click or a submit
+//   hx-trigger       when: "load", "revealed", "every 2s" or "input delay:250ms"; else at a click or a submit
 //   hx-target        which element gets the reply; without it, the element itself
 //   hx-swap          "outerHTML" replaces the target; otherwise the reply becomes its content
 //   hx-push-url      "true" puts the URL of the reply into the address bar
@@ -117,7 +117,17 @@ const hx = (() => {
     for (const el of [part, ...part.querySelectorAll("[hx-trigger]")]) {
       if (el.getAttribute("hx-trigger") === "load") ask(el);
       if (el.getAttribute("hx-trigger") === "revealed") revealed.observe(el);
+      const every = /^every (\d+)s$/.exec(el.getAttribute("hx-trigger"));
+      if (every) repeat(el, every[1] * 1000);
     }
+  }
+
+  // repeat asks until the element has left the page. It rests while nobody looks, or selects text.
+  function repeat(el, delay) {
+    const timer = setInterval(() => {
+      if (!el.isConnected) clearInterval(timer);
+      else if (!running.has(el) && !document.hidden && getSelection().type !== "Range") ask(el);
+    }, delay);
   }
   document.addEventListener("DOMContentLoaded", () => start(document.body));
 

@@ -7,7 +7,7 @@
 // # Guarantees
 //
 //   - The package checks no permission. Its caller has authenticated a system user, or can read the
-//     files of the cluster.
+//     files of the cluster. Only [RequestsPath] is for others too, with [WithScope].
 //   - A change is durable when its reply has status 2xx.
 //   - A change can name the version that it is based on (If-Match). Without that, the last change
 //     wins, and changes of different fields never undo each other.

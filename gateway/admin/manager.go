@@ -18,6 +18,7 @@ import (
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/iam"
+	"ostor/internal/observe/requests"
 	"ostor/internal/version"
 )
 
@@ -47,6 +48,9 @@ type Options struct {
 	// Jobs lists the background jobs of the cluster, and may hang in the same way. nil = not
 	// supported
 	Jobs func(ctx context.Context) (JobList, error)
+	// Requests asks all gateways what they have answered. It takes some seconds at most, also when
+	// the mount hangs. nil = not supported
+	Requests func(ctx context.Context, q *requests.Question) (requests.Answer, error)
 	// DeleteBucket deletes a bucket with its content. Package intent has it.
 	DeleteBucket func(ctx context.Context, b cluster.Bucket, force bool) error
 	// Explain says who may do what. Package gateway has it.
@@ -75,11 +79,13 @@ type Manager struct {
 	handler    http.Handler
 	cluster    latest[Cluster]
 	mountReads chan struct{} // see readMount
+	askers     chan struct{} // see AskRequests
 }
 
 // New returns a Manager.
 func New(o Options) *Manager {
-	m := &Manager{Options: o, mountReads: make(chan struct{}, maxMountReads)}
+	m := &Manager{Options: o, mountReads: make(chan struct{}, maxMountReads),
+		askers: make(chan struct{}, maxAskers)}
 	if m.Secrets == nil {
 		m.Secrets = func() bool { return false }
 	}
@@ -114,6 +120,7 @@ func (m *Manager) register(mux *http.ServeMux) huma.API {
 	m.registerCluster(api)
 	m.registerOverview(api)
 	m.registerJobs(api)
+	m.registerRequests(api)
 	m.registerBackups(api)
 	m.registerAudit(api)
 	m.registerHistory(api)

@@ -13,6 +13,9 @@ func schemaName(t reflect.Type, hint string) string {
 	if strings.HasSuffix(t.PkgPath(), "/declared") {
 		return "Declared" + name
 	}
+	if strings.HasSuffix(t.PkgPath(), "/requests") {
+		return "Trace" + name
+	}
 	return name
 }
 

@@ -41,7 +41,8 @@ func Open(c daemon.Config, mount string) (send admin.Sender, closer func() error
 		LocalTargets: func() bool { return running.Settings().On(discovery.SettingLocalTargets) },
 		SelfService:  func() iam.Settings { return iam.SettingsOf(running.Settings()) },
 		Manage: &admin.Options{Volume: running.Volume().ID, Accounts: accounts, Settings: running.Store,
-			Traffic: traffic.Periods{FS: fs}, Audit: log, Cluster: describer.Describe}}, mount)
+			Traffic: traffic.Periods{FS: fs}, Audit: log, Cluster: describer.Describe,
+			Requests: describer.Requests}}, mount)
 	if err != nil {
 		return nil, nil, errors.Join(err, closer())
 	}

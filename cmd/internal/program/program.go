@@ -84,10 +84,10 @@ func shownAs(name string, cmd *cobra.Command) *cobra.Command {
 // ostor returns the command ostor. Its help and its completion also show the other commands.
 func ostor() *cobra.Command {
 	root := serve.Command()
-	for _, c := range []*cobra.Command{ctl.Status(), s3admin.Apply(), ctl.Backup(), ctl.Restore()} {
+	for _, c := range []*cobra.Command{ctl.Status(), s3admin.Trace(), s3admin.Apply(), ctl.Backup(), ctl.Restore()} {
 		root.AddCommand(config.WarnOfVariables(cli.RefuseEmptyFlags(c)))
 	}
-	cli.Group(root, "Everyday commands", "serve status apply backup restore")
+	cli.Group(root, "Everyday commands", "serve status trace apply backup restore")
 	cli.Group(root, "Set up and move in", "config health init migrate server")
 	root.AddGroup(&cobra.Group{ID: "others",
 		Title: "The other commands of this program, which also have names of their own:"})

@@ -19,6 +19,7 @@ cluster file system.
 ` + cli.ExitCodes,
 		Example: `  ostor serve ./data                serve S3 on http://127.0.0.1:9000
   ostor status ./data               is the store healthy?
+  ostor trace ./data                show requests, and why they fail or are slow
   ostor apply ./data store.yaml     make the buckets, users and keys that a file lists
   ostor backup ./data ./backup      save a snapshot of everything
   ostor restore ./backup ./new      bring the store back

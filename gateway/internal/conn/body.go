@@ -88,6 +88,7 @@ type Body struct {
 	Paces    throttle.Paces // limits of bandwidth
 	Bytes    int64          // that were read
 	End      time.Time      // when the body ended or broke off; zero before
+	Waited   time.Duration  // for the client
 
 	place   *fair.Place
 	held    *held.Request
@@ -111,7 +112,9 @@ func (b *Body) Read(p []byte) (int, error) {
 	if b.chunked {
 		p = p[:min(len(p), ProgressBytes/2)]
 	}
+	begin := Elapsed()
 	n, err := b.ReadCloser.Read(p)
+	b.Waited += Elapsed() - begin
 	if len(b.Paces) > 0 {
 		b.Paces.Moved(n)
 	}
@@ -130,6 +133,11 @@ func (b *Body) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
+
+var started = time.Now()
+
+// Elapsed returns a time for measuring waits. It reads one clock, and time.Now reads two.
+func Elapsed() time.Duration { return time.Since(started) }
 
 // Excuse gives the client its time anew, because the gateway has kept it waiting. It implements
 // [throttle.Client].

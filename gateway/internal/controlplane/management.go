@@ -15,10 +15,18 @@ import (
 var ErrNoSigV2 = s3.ErrInvalidRequest.With(
 	"The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.")
 
-// Manage answers a request of the management API, which is for system accounts only. Signature
-// version 2 does not sign its parameters and its body. logFault gets the cause of a reply 5xx.
+// Manage answers a request of the management API, which is for system accounts only, except that
+// everybody may see their own requests. Signature version 2 does not sign its parameters and its
+// body. logFault gets the cause of a reply 5xx.
 func (a *APIs) Manage(r *Request, logFault func(error)) error {
-	if err := RequireSystem(r.Sig); err != nil {
+	ctx := admin.WithCaller(r.HTTP.Context(), r.AuditEntry())
+	if AsksForRequests(r.HTTP) {
+		scope, err := r.Scope()
+		if err != nil {
+			return err
+		}
+		ctx = admin.WithScope(ctx, scope)
+	} else if err := RequireSystem(r.Sig); err != nil {
 		return err
 	}
 	if r.Sig.Version == 2 {
@@ -29,7 +37,7 @@ func (a *APIs) Manage(r *Request, logFault func(error)) error {
 		return err
 	}
 	var cause error
-	inner := r.HTTP.WithContext(admin.WithCause(admin.WithCaller(r.HTTP.Context(), r.AuditEntry()), &cause))
+	inner := r.HTTP.WithContext(admin.WithCause(ctx, &cause))
 	inner.Body, inner.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 	a.Manager.Handler().ServeHTTP(r.Reply, inner)
 	if cause != nil && admin.StatusOf(cause) >= http.StatusInternalServerError {

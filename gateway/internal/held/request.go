@@ -48,6 +48,7 @@ type wait struct {
 	since time.Duration // Room.now when calls was last empty
 	total time.Duration // in which calls was not empty, up to since
 	first time.Duration // Room.now from which Waited counts; negative = not yet
+	last  uint64        // the service of the last call that began to wait
 	gone  chan struct{}
 
 	held, refused, left, over bool // over: gone is closed
@@ -129,7 +130,7 @@ func (r *Request) Begin(service uint64) bool {
 	if !slices.Contains(w.calls, service) {
 		m.services[service]++
 	}
-	w.calls = append(w.calls, service)
+	w.calls, w.last = append(w.calls, service), service
 	return true
 }
 
@@ -238,6 +239,20 @@ func (r *Request) Lend(giveBack func()) func() {
 	defer r.room.mu.Unlock()
 	r.lent = append(r.lent, once)
 	return once
+}
+
+// Total returns how long the request was held, and for which service last.
+func (r *Request) Total() (_ time.Duration, service uint64) {
+	if r.state.Load() != troubled {
+		return 0, 0
+	}
+	r.room.mu.Lock()
+	defer r.room.mu.Unlock()
+	w := r.wait
+	if len(w.calls) > 0 {
+		return w.total + r.room.now() - w.since, w.last
+	}
+	return w.total, w.last
 }
 
 // Left reports whether the client was seen to leave while the request was held.

@@ -13,6 +13,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"ostor/gateway/account"
@@ -53,6 +54,15 @@ type Request struct {
 	TLS       bool
 	SigV4     bool // it has a signature of version 4, or the gateway sends it for a service
 	NoContent bool // the reply has no content, so an outer key of the server is not needed
+
+	KMSTime *atomic.Int64 // gets the nanoseconds that the KMS takes; may be nil
+}
+
+// waited counts a call of the KMS that has just ended.
+func (r *Request) waited(begin time.Time) {
+	if r.KMSTime != nil {
+		r.KMSTime.Add(int64(time.Since(begin)))
+	}
 }
 
 // Default is what a bucket says about requests that leave something out.

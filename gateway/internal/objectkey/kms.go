@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strconv"
 	"strings"
+	"time"
 
 	"ostor/gateway/kms"
 	"ostor/gateway/s3"
@@ -71,6 +72,7 @@ func (k *Keyring) Reseal(ctx context.Context, r *Request, at sse.Place, e *Key, 
 func (k *Keyring) newOuterKey(
 	ctx context.Context, r *Request, key *sse.KMSKey, bucket cluster.BucketID,
 ) (_ []byte, err error) {
+	defer r.waited(time.Now())
 	var outer kms.Outer
 	if key.BucketKey {
 		outer, err = k.kms.BucketKey(ctx, key.ID, bucket)
@@ -89,6 +91,7 @@ func (k *Keyring) openByKMS(ctx context.Context, r *Request, key *sse.KMSKey) ([
 	if err := k.RequireKMS(r); err != nil {
 		return nil, err
 	}
+	defer r.waited(time.Now())
 	outer, err := k.kms.Open(ctx, key.ID, key.Sealed)
 	if err != nil {
 		return nil, k.kmsError(ctx, r, err, key.ID)

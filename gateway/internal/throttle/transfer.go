@@ -39,6 +39,7 @@ type Pace struct {
 	of     rateOf
 	rate   float64
 	client Client
+	waited time.Duration // for the budget
 }
 
 // Begin starts a transfer, which [Paces.End] must end. If the budget is too far in debt, or has too
@@ -51,7 +52,7 @@ func (t *Throttle) Begin(ctx context.Context, tr Transfer) (p Pace, wait time.Du
 	if !r.beginTransfer(of) {
 		return p, time.Second
 	}
-	return Pace{ctx, r, of, float64(tr.Rate), tr.Client}, 0
+	return Pace{ctx: ctx, rates: r, of: of, rate: float64(tr.Rate), client: tr.Client}, 0
 }
 
 // Paces are all limits of one transfer: the user's and the bucket's.
@@ -87,6 +88,18 @@ func (ps Paces) Send(w io.Writer, p []byte) (n int, err error) {
 	return n, err
 }
 
+// Waited returns how long the transfer has waited for its limits, and for which of them longest.
+func (ps Paces) Waited() (total time.Duration, most Transfer) {
+	var longest time.Duration
+	for i := range ps {
+		p := &ps[i]
+		if total += p.waited; p.waited > longest {
+			longest, most = p.waited, Transfer{Of: p.of.Subject, Rate: int64(p.rate)}
+		}
+	}
+	return total, most
+}
+
 // End ends the transfer.
 func (ps Paces) End() {
 	for i := range ps {
@@ -108,7 +121,9 @@ func (p *Pace) moved(n int) {
 			return
 		}
 		p.client.Excuse()
-		if pause.For(p.ctx, min(wait, time.Second)) != nil {
+		begin := time.Now()
+		err := pause.For(p.ctx, min(wait, time.Second))
+		if p.waited += time.Since(begin); err != nil {
 			return
 		}
 	}

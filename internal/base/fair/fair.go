@@ -158,6 +158,7 @@ type Place struct {
 	kind   Kind
 	bytes  int64
 	paused bool
+	waited time.Duration // for its turns
 
 	// Under Queue.mu, because SetAside changes them:
 	runs  bool   // it counts as running
@@ -204,6 +205,7 @@ func (p *Place) Enter(ctx context.Context, q *Queue, s Sender, k Kind) error {
 	begin := span.Now()
 	itsTurn := await(q, w, ctx.Done())
 	span.Past("wait for a turn", begin).End(nil)
+	p.waited += time.Since(w.since)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if itsTurn {
@@ -263,6 +265,7 @@ func (p *Place) Resume() {
 		w := q.join(p.part, p.kind)
 		q.mu.Unlock()
 		itsTurn := await(q, w, time.After(polite))
+		p.waited += time.Since(w.since)
 		q.mu.Lock()
 		if itsTurn {
 			q.take(p)
@@ -284,6 +287,9 @@ func (p *Place) Leave() {
 	q.admit()
 	q.mu.Unlock()
 }
+
+// Waited returns how long the request has waited for its turns.
+func (p *Place) Waited() time.Duration { return p.waited }
 
 // Waiting returns how many requests wait.
 func (q *Queue) Waiting() int {
@@ -333,7 +339,7 @@ func (q *Queue) forget(p *Place) {
 	} else {
 		q.count(p.part, -p.bytes)
 	}
-	*p = Place{}
+	*p = Place{waited: p.waited}
 }
 
 // free reports whether one more request of a tenant may run.

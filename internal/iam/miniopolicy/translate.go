@@ -24,6 +24,10 @@ const (
 	DataUsageInfo = "admin:DataUsageInfo"
 )
 
+// ServerTrace is MinIO's action for `mc admin trace`. It lets a user see the requests of the whole
+// account. Users see their own without it, unless a policy denies it.
+const ServerTrace = "admin:ServerTrace"
+
 // adminActions are MinIO's actions on users, groups, policies and keys.
 var adminActions = strings.Fields(`admin:AddUserToGroup admin:AttachUserOrGroupPolicy admin:CreatePolicy
 	admin:CreateServiceAccount admin:CreateUser admin:DeletePolicy admin:DeleteUser admin:DisableGroup
@@ -140,11 +144,14 @@ func (c *converter) administration(s Statement) {
 	c.out = append(c.out, out)
 }
 
-// information adds a statement's Deny of ServerInfo and DataUsageInfo.
+// information adds a statement's Deny of ServerInfo and DataUsageInfo, and what it says about
+// ServerTrace.
 func (c *converter) information(s Statement) {
-	calls := slices.DeleteFunc(texts{DataUsageInfo, ServerInfo}, func(a string) bool { return !s.concerns(a) })
-	if s.Denies() && len(calls) > 0 && c.conditions(&s) {
-		c.out = append(c.out, Statement{Effect: deny, Action: calls, Resource: texts{"*"}, Condition: s.Condition})
+	calls := slices.DeleteFunc(texts{DataUsageInfo, ServerInfo, ServerTrace}, func(a string) bool {
+		return !s.concerns(a) || !s.Denies() && a != ServerTrace
+	})
+	if len(calls) > 0 && c.conditions(&s) {
+		c.out = append(c.out, Statement{Effect: s.Effect, Action: calls, Resource: texts{"*"}, Condition: s.Condition})
 	}
 }
 

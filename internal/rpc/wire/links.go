@@ -137,6 +137,12 @@ const OpMetrics = 72
 
 func init() { register(OpMetrics, operation{name: "METRICS"}) }
 
+// OpRequests is the operation that returns the requests of a host's gateways. Package daemon
+// answers it.
+const OpRequests = 94
+
+func init() { register(OpRequests, operation{name: "REQUESTS"}) }
+
 // OpMount is the operation that asks a server whether its mount works. Package daemon answers it.
 const OpMount = 90
 

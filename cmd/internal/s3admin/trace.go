@@ -1,0 +1,132 @@
+package s3admin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/trace"
+	"ostor/gateway/admin"
+	"ostor/internal/cli"
+	"ostor/internal/fault"
+	"ostor/internal/observe/requests"
+	"ostor/internal/text/parse"
+)
+
+// Trace returns ostor trace.
+func Trace() *cobra.Command {
+	s := newCommand(open, &cobra.Command{
+		Use:   "trace [flags]",
+		Short: "show requests: who sent them, and why they failed or were slow",
+		Long: `trace shows the requests of all gateways as they end, until you press Ctrl-C. Below a failed request
+it says what decided, and below a slow one where the time went. It needs no setting and no restart.
+
+With --since or --id it looks back, and ends. For that, each gateway keeps about 8,000 requests that
+failed or took at least a second. It keeps them in memory, so a restart forgets them.
+
+On a host with the mount, trace finds the store by DIR, --mount or OSTOR_MOUNT. Elsewhere it needs an
+endpoint and keys. A system account sees all requests there, and everybody else their own.`,
+		Example: `  ostor trace
+  ostor trace --user web --bucket s3://photos/2026/
+  ostor trace --failed --since 1h
+  ostor trace --slow --since 24h --json
+  ostor trace --id 8000000000000001c3a5c85c97cb3127`,
+	})
+	s.slow = true
+	var o trace.Options
+	f, flags := &o.Query.Filter, s.Flags()
+	flags.StringVar(&f.ID, "id", "", "only the request with this `ID`, from x-amz-request-id or a client's error")
+	flags.StringVarP(&f.User, "user", "u", "", "only of this account or user: an address, `NAME`, access key or id")
+	address := flags.StringP("bucket", "b", "", "only for this `BUCKET`, or below s3://BUCKET/PREFIX")
+	prefix := flags.String("prefix", "", "only for keys that begin with `PREFIX`")
+	flags.StringVar(&f.Operation, "operation", "", "only this `OPERATION`, such as GetObject")
+	flags.StringSliceVar(&f.Statuses, "status", nil, "only with this `STATUS`, such as 403, 5xx or AccessDenied")
+	flags.BoolVar(&f.Failed, "failed", false, "only requests that failed")
+	slow := flags.Bool("slow", false, "only requests that took at least a second")
+	atLeast := flags.String("slower-than", "", "only requests that took at least this `TIME`, such as 200ms")
+	since := flags.String("since", "", "look back to this `TIME`, such as 1h or 2026-12-31")
+	flags.BoolVarP(&o.Follow, "follow", "f", false, "go on with new requests after looking back")
+	flags.IntVar(&o.Query.Limit, "limit", requests.DefaultLimit, "when looking back, show the newest `N` requests")
+	flags.BoolVarP(&o.Verbose, "verbose", "v", false, "show all that is known about each request")
+	s.MarkFlagsMutuallyExclusive("slow", "slower-than")
+	s.MarkFlagsMutuallyExclusive("id", "follow")
+	s.PreRunE = func(*cobra.Command, []string) (err error) {
+		f.ID = parse.Trim(f.ID)
+		f.SetAddress(*address)
+		switch {
+		case *address != "" && f.Bucket == "":
+			return usage("--bucket %s names no bucket", cli.Quote(*address))
+		case f.Prefix != "" && *prefix != "":
+			return usage("--bucket has a prefix already: leave out --prefix")
+		case strings.HasPrefix(*prefix, "s3://"):
+			return usage("--prefix is the beginning of a key: give an s3:// address with --bucket")
+		case o.Query.Limit < 1 || o.Query.Limit > requests.MaxLimit:
+			return usage("--limit must be between 1 and %d", requests.MaxLimit)
+		case *slow:
+			f.AtLeast = requests.Slow
+		case *atLeast != "":
+			if f.AtLeast, err = parse.Duration(*atLeast); err != nil {
+				return cli.Usage(fault.Wrap(fault.Invalid, err, "--slower-than"))
+			}
+		}
+		f.Prefix += *prefix
+		if o.Query.Since, err = cli.ParseTime("since", *since, time.Now()); err != nil {
+			return err
+		}
+		return cli.Usage(f.Check())
+	}
+	return s.run(func(ctx context.Context, c *client) (err error) {
+		if f.User, err = tracedUser(ctx, c, f.User); err != nil {
+			return err
+		}
+		o.JSON, o.Out, o.Err = *s.asJSON, s.OutOrStdout(), s.ErrOrStderr()
+		o.Ask = func(ctx context.Context, q *requests.Query) (requests.Answer, error) {
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
+			a, err := call[requests.Answer](ctx, c, http.MethodPost, admin.RequestsPath, q)
+			if errors.Is(err, fault.NotFound) {
+				err = fault.New(fault.NotFound, "this is no S3 endpoint of ostor, or its version does not show requests")
+			}
+			return a, err
+		}
+		return trace.Run(ctx, o)
+	})
+}
+
+func usage(format string, args ...any) error {
+	return cli.Usage(fault.New(fault.Invalid, format, args...))
+}
+
+// tracedUser returns the filter for what somebody has typed as a user. It refuses a name that does
+// not exist, so that a typo does not look like silence. An access key stays, because it selects
+// fewer requests than its user. So does a text that the caller may not look up.
+func tracedUser(ctx context.Context, c *client, text string) (string, error) {
+	if text == "" {
+		return "", nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if c.mount == "" { // a refusal would go to the audit log
+		if a, err := call[requests.Answer](ctx, c, http.MethodPost, admin.RequestsPath,
+			&requests.Query{Limit: 1, Since: time.Now()}); err != nil || !a.Operator {
+			return text, nil //nolint:nilerr // the trace itself reports it
+		}
+	}
+	who, err := call[admin.Who](ctx, c, http.MethodGet, "/who?is="+url.QueryEscape(text), nil)
+	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Invalid) {
+		return "", err
+	}
+	names := []string{who.ID, who.Account, who.User, who.String(), who.User + "@" + who.AccountID,
+		who.User + "@" + who.Account}
+	for _, name := range names {
+		if strings.EqualFold(name, text) {
+			return who.ID, nil
+		}
+	}
+	return text, nil // also while the name servers are away
+}

@@ -1,0 +1,80 @@
+package trace
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"ostor/gateway/s3"
+	"ostor/internal/observe/requests"
+	"ostor/internal/text/escape"
+	"ostor/internal/text/parse"
+)
+
+// The columns have fixed widths, because the later lines are not known yet.
+const row = "%-15s  %-6s  %8s  %-15s  %-26s  %s\n"
+
+func (t *tracer) print(list []requests.Request) error {
+	var b bytes.Buffer
+	for i := range list {
+		r := &list[i]
+		switch {
+		case t.JSON:
+			if err := json.NewEncoder(&b).Encode(r); err != nil {
+				return err
+			}
+		case t.Verbose:
+			if t.hasHeading {
+				b.WriteString("\n")
+			}
+			writeAll(&b, r)
+		default:
+			if !t.hasHeading {
+				fmt.Fprintf(&b, row, "TIME", "STATUS", "DURATION", "OPERATION", "WHO", "BUCKET/KEY")
+			}
+			writeRow(&b, r, t.Query.AtLeast > 0)
+		}
+		t.hasHeading = true
+	}
+	_, err := t.Out.Write(b.Bytes())
+	return err
+}
+
+func writeRow(b *bytes.Buffer, r *requests.Request, withTimes bool) {
+	fmt.Fprintf(b, row, r.Time.Local().Format("Jan _2 15:04:05"), strconv.Itoa(r.Status),
+		requests.FormatTime(r.Duration), escape.Line(r.Operation), escape.Line(r.Sender.String()), escape.Line(r.Path()))
+	if r.Failed() && (r.Status != http.StatusNotFound || r.Code != s3.ErrNoSuchKey.Code) {
+		fmt.Fprintf(b, "    %s\n", escape.Line(r.Failure()))
+	}
+	if r.IsSlow() || withTimes {
+		fmt.Fprintf(b, "    %s\n", escape.Line(r.Times()))
+	}
+}
+
+func writeAll(b *bytes.Buffer, r *requests.Request) {
+	field := func(name, value string) {
+		if value != "" {
+			fmt.Fprintf(b, "%-11s %s\n", name, escape.Line(value))
+		}
+	}
+	field("request", r.Operation+" "+r.Path())
+	field("id", r.ID)
+	field("time", r.Time.Local().Format(time.DateTime+".000 MST"))
+	field("who", r.Sender.String())
+	field("access key", r.AccessKey)
+	field("client", r.Client)
+	field("program", r.Agent)
+	field("gateway", r.Host)
+	field("status", strconv.Itoa(r.Status)+" "+r.Code)
+	field("message", r.Message)
+	if r.Why != nil {
+		field("action", r.Why.Action)
+		field("resource", r.Why.Resource)
+		field("reason", r.Why.Reason)
+	}
+	field("bytes", parse.DecimalSize.Format(r.Received)+" received, "+parse.DecimalSize.Format(r.Sent)+" sent")
+	field("duration", requests.FormatTime(r.Duration)+": "+r.Times())
+}

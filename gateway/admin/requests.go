@@ -1,0 +1,62 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"ostor/internal/fault"
+	"ostor/internal/observe/requests"
+)
+
+// RequestsPath is where the management API shows what the gateways have answered.
+const RequestsPath = "/requests"
+
+// maxAskers is how many questions of accounts a gateway passes on at a time. Each calls all hosts.
+const maxAskers = 4
+
+type scopeKey struct{}
+
+// WithScope returns the context for a caller of [RequestsPath] who may not see all requests.
+func WithScope(ctx context.Context, s requests.Scope) context.Context {
+	return context.WithValue(ctx, scopeKey{}, s)
+}
+
+func (m *Manager) registerRequests(api huma.API) {
+	operation(api, "trace-requests", http.MethodPost, RequestsPath,
+		"Recent failed and slow requests, or all while you watch. Other keys than a system user's see their own",
+		http.StatusOK,
+		func(ctx context.Context, in *struct{ Body requests.Query }) (*struct{ Body requests.Answer }, error) {
+			scope, limited := ctx.Value(scopeKey{}).(requests.Scope)
+			scope.Operator = scope.Operator || !limited
+			a, err := m.AskRequests(ctx, &in.Body, scope)
+			return &struct{ Body requests.Answer }{a}, err
+		})
+}
+
+// AskRequests returns what all gateways of the volume know about a query.
+func (m *Manager) AskRequests(ctx context.Context, q *requests.Query, s requests.Scope) (a requests.Answer, err error) {
+	if m.Requests == nil {
+		return a, fault.New(fault.NotSupported, "this program can't show the requests of gateways")
+	}
+	if err := q.Check(); err != nil {
+		return a, err
+	}
+	if !s.Operator {
+		waiting, cancel := context.WithTimeout(ctx, mountWait)
+		defer cancel()
+		select {
+		case m.askers <- struct{}{}:
+			defer func() { <-m.askers }()
+		case <-waiting.Done():
+			return a, fault.New(fault.Busy, "too many are asking for requests: try again")
+		}
+	}
+	question := &requests.Question{Query: *q, Scope: s, Volume: uint64(m.Volume)}
+	if a, err = m.Requests(ctx, question); err != nil {
+		return a, err
+	}
+	a.Finish(question)
+	return a, nil
+}

@@ -1,0 +1,86 @@
+package minioapi
+
+import (
+	"cmp"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"ostor/gateway/s3"
+	"ostor/internal/observe/requests"
+	"ostor/internal/text/escape"
+)
+
+// typeS3 is MinIO's bit for requests of S3. Its other kinds of traces are about its own insides.
+const typeS3 = 4
+
+// IsTrace reports whether a request is that of `mc admin trace`. Its reply does not end, so the
+// gateway sends it, with [TraceFilter] and [TraceOf].
+func IsTrace(r *http.Request) bool {
+	return r.Method == http.MethodGet && (r.URL.Path == "/minio/admin/v3/trace" || r.URL.Path == "/minio/admin/v4/trace")
+}
+
+// TraceFilter returns the filter of such a request. mc applies its other filters itself.
+func TraceFilter(r *http.Request) (f requests.Filter, err error) {
+	q := r.URL.Query()
+	types, _ := strconv.ParseUint(q.Get("types"), 10, 64) // older clients have a parameter for each
+	if types&typeS3 == 0 && q.Get("s3") != "true" && q.Get("all") != "true" {
+		return f, unsupported("A trace of other calls than s3")
+	}
+	f.Failed = q.Get("err") == "true"
+	if f.AtLeast, err = time.ParseDuration(cmp.Or(q.Get("threshold"), "0")); err != nil {
+		return f, s3.ErrInvalidArgument.With("The parameter threshold is not a duration.")
+	}
+	return f, nil
+}
+
+// Trace is a request as mc reads it.
+type Trace struct {
+	Type     int           `json:"type"`
+	Node     string        `json:"nodename"`
+	Function string        `json:"funcname"`
+	Time     time.Time     `json:"time"`
+	Path     string        `json:"path"`
+	Duration time.Duration `json:"dur"`
+	Bytes    int64         `json:"bytes"`
+	HTTP     struct {
+		Request struct {
+			Time    time.Time   `json:"time"`
+			Proto   string      `json:"proto"`
+			Method  string      `json:"method"`
+			Path    string      `json:"path"`
+			Headers http.Header `json:"headers"`
+			Client  string      `json:"client"`
+		} `json:"request"`
+		Response struct {
+			Time    time.Time   `json:"time"`
+			Headers http.Header `json:"headers"`
+			Body    []byte      `json:"body,omitempty"`
+			Status  int         `json:"statuscode"`
+		} `json:"response"`
+		Stats struct {
+			In        int64         `json:"inputbytes"`
+			Out       int64         `json:"outputbytes"`
+			Latency   time.Duration `json:"latency"`
+			FirstByte time.Duration `json:"timetofirstbyte"`
+		} `json:"stats"`
+	} `json:"http"`
+}
+
+// TraceOf returns a request for mc, which prints texts as they are. endpoint is the host that mc
+// has called. The explanation stands in place of the reply's body, which mc shows with --verbose.
+func TraceOf(r *requests.Request, endpoint string) *Trace {
+	t := &Trace{Type: typeS3, Node: cmp.Or(r.Host, endpoint), Function: "s3." + r.Operation, Time: r.Time,
+		Path: escape.Line("/" + r.Path()), Duration: r.Duration, Bytes: r.Received + r.Sent}
+	in, out, stats := &t.HTTP.Request, &t.HTTP.Response, &t.HTTP.Stats
+	in.Time, in.Proto, in.Method, in.Path = r.Time, "HTTP/1.1", escape.Line(r.Method), t.Path
+	in.Client = escape.Line(r.Client)
+	in.Headers = http.Header{"Host": {endpoint}, "User-Agent": {escape.Line(r.Agent)},
+		"X-Ostor-User": {escape.Line(r.Sender.String())}}
+	out.Time, out.Status = r.Time.Add(r.Duration), r.Status
+	out.Headers = http.Header{"X-Amz-Request-Id": {r.ID}}
+	out.Body = []byte(escape.Text(strings.Join(r.Notes(), "\n")))
+	stats.In, stats.Out, stats.Latency, stats.FirstByte = r.Received, r.Sent, r.Duration, r.FirstByte
+	return t
+}

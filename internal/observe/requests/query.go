@@ -1,0 +1,128 @@
+package requests
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ostor/internal/fault"
+)
+
+// How many requests an answer has at most.
+const (
+	DefaultLimit = 1000
+	MaxLimit     = 10000
+)
+
+// Query asks for requests. Without Watch it looks back at the failed and slow ones.
+type Query struct {
+	Filter
+	Since time.Time `json:"since,omitzero" required:"false" doc:"Only requests that have ended since then."`
+	Limit int       `json:"limit,omitempty" minimum:"0" maximum:"10000" doc:"Only the newest so many; 0 = 1000."`
+
+	Watch string `json:"watch,omitempty" maxLength:"64" doc:"A random name. Gets all requests since its last query."`
+	Keep  bool   `json:"keep,omitempty" doc:"The next query of this watch gets these requests again."`
+}
+
+// Filter selects the requests that fit all of its fields.
+type Filter struct {
+	ID        string        `json:"id,omitempty" maxLength:"64" doc:"The header x-amz-request-id of a reply."`
+	User      string        `json:"user,omitempty" maxLength:"512" doc:"Address, name, ACCOUNT/NAME, access key or id."`
+	Bucket    string        `json:"bucket,omitempty" maxLength:"255"`
+	Prefix    string        `json:"prefix,omitempty" maxLength:"1024"`
+	Operation string        `json:"operation,omitempty" maxLength:"64" doc:"Such as GetObject."`
+	Statuses  []string      `json:"statuses,omitempty" maxItems:"16" doc:"Any of these: 403, 5xx or AccessDenied."`
+	Failed    bool          `json:"failed,omitempty"`
+	AtLeast   time.Duration `json:"atLeast,omitempty" minimum:"0" doc:"Nanoseconds of the duration."`
+}
+
+var (
+	statusPattern = regexp.MustCompile(`^([1-5](\d\d|[xX][xX])|[A-Za-z][A-Za-z0-9.]{2,63})$`)
+	idPattern     = regexp.MustCompile(`^[0-9a-fA-F]{32}$`)
+)
+
+// Check returns fault.Invalid for a filter that cannot be meant.
+func (f *Filter) Check() error {
+	if f.ID != "" && !idPattern.MatchString(f.ID) {
+		return fault.New(fault.Invalid, "%q is not the id of a request: want the 32 hexadecimal digits of "+
+			"x-amz-request-id, or of RequestId in an error", f.ID)
+	}
+	for _, s := range f.Statuses {
+		if !statusPattern.MatchString(s) {
+			return fault.New(fault.Invalid, "%q is not a status: write it like 403, 5xx or AccessDenied", s)
+		}
+	}
+	return nil
+}
+
+// SetAddress sets the bucket and the prefix from BUCKET, BUCKET/PREFIX or s3://BUCKET/PREFIX.
+func (f *Filter) SetAddress(address string) {
+	f.Bucket, f.Prefix, _ = strings.Cut(strings.TrimPrefix(address, "s3://"), "/")
+}
+
+// Scope says whose requests somebody may see. The zero value sees none.
+type Scope struct {
+	Operator  bool   // all
+	Account   ID     // only of this account
+	User      ID     // and only of this user, unless it is 0
+	AccessKey string // and only with this key, unless it is empty
+}
+
+func (s *Scope) isAccount() bool { return s.User == 0 && s.AccessKey == "" }
+
+func (s *Scope) sees(r *Request) bool {
+	return s.Operator || s.Account != 0 && r.AccountID == s.Account && (s.User == 0 || r.UserID == s.User) &&
+		(s.AccessKey == "" || r.AccessKey == s.AccessKey)
+}
+
+// Question is a query as a gateway gets it.
+type Question struct {
+	Query  Query
+	Scope  Scope
+	Volume uint64 // a store can have several, each with its own gateways and operators
+}
+
+// matcher decides whether a request belongs to the answer to a question.
+type matcher struct {
+	Filter
+	scope  Scope
+	userID ID // 0 unless User is one
+}
+
+func newMatcher(q *Question) matcher {
+	m := matcher{Filter: q.Query.Filter, scope: q.Scope}
+	if len(m.User) == 16 {
+		_ = m.userID.UnmarshalText([]byte(m.User)) // otherwise it is a name
+	}
+	return m
+}
+
+func (m *matcher) matches(r *Request) bool {
+	switch {
+	case !m.scope.sees(r),
+		r.Duration < m.AtLeast,
+		m.Failed && !r.Failed(),
+		m.Bucket != "" && r.Bucket != m.Bucket,
+		!strings.HasPrefix(r.Key, m.Prefix),
+		m.ID != "" && !strings.EqualFold(r.ID, m.ID),
+		m.Operation != "" && !strings.EqualFold(r.Operation, m.Operation),
+		m.User != "" && !m.isSender(&r.Sender):
+		return false
+	}
+	return len(m.Statuses) == 0 || slices.ContainsFunc(m.Statuses, r.hasStatus)
+}
+
+// isSender is true for an account's users, too.
+func (m *matcher) isSender(s *Sender) bool {
+	if m.userID != 0 && (s.AccountID == m.userID || s.UserID == m.userID) {
+		return true
+	}
+	return m.User == s.AccessKey || strings.EqualFold(m.User, s.Account) || strings.EqualFold(m.User, s.User) ||
+		strings.EqualFold(m.User, s.String())
+}
+
+func (r *Request) hasStatus(want string) bool {
+	return strings.HasPrefix(strconv.Itoa(r.Status), strings.TrimRight(want, "xX")) || strings.EqualFold(r.Code, want)
+}

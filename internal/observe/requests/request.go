@@ -1,0 +1,239 @@
+package requests
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Slow is the duration from which a gateway keeps a request that has succeeded.
+const Slow = time.Second
+
+// Request is a finished request. Clients choose most of its texts, so escape them for a terminal.
+type Request struct {
+	ID        string        `json:"id" doc:"The header x-amz-request-id of the reply."`
+	Time      time.Time     `json:"time" doc:"When it arrived."`
+	Duration  time.Duration `json:"duration" doc:"Nanoseconds until the reply was complete."`
+	FirstByte time.Duration `json:"firstByte" doc:"Nanoseconds until the reply began."`
+	Host      string        `json:"host,omitempty" doc:"Where the gateway runs. Only operators get it."`
+
+	Method    string `json:"method"`
+	Operation string `json:"operation" doc:"Such as GetObject. None if it was refused before that was known."`
+	Bucket    string `json:"bucket,omitempty"`
+	Key       string `json:"key,omitempty" doc:"For a listing, its prefix."`
+	Received  int64  `json:"received" doc:"Bytes of the request's body."`
+	Sent      int64  `json:"sent" doc:"Bytes of the reply's body."`
+
+	Sender
+	Client string `json:"client,omitempty" doc:"Address of the client."`
+	Agent  string `json:"agent,omitempty" doc:"Its header User-Agent."`
+
+	Status  int    `json:"status" doc:"499 means that the client has left."`
+	Code    string `json:"code,omitempty" doc:"Of the error, such as AccessDenied."`
+	Message string `json:"message,omitempty" doc:"What the client was told."`
+	Why     *Why   `json:"why,omitempty"`
+	Spent   Spent  `json:"spent" doc:"Where the time went, in nanoseconds."`
+}
+
+// Sender says whose key a request has named. The signature may have been wrong.
+type Sender struct {
+	Account   string `json:"account,omitempty" doc:"E-mail address of the account."`
+	User      string `json:"user,omitempty" doc:"Name of the user or role. Missing for the account's root user."`
+	AccountID ID     `json:"accountId,omitempty"`
+	UserID    ID     `json:"userId,omitempty" doc:"For the root user, the same as accountId."`
+	AccessKey string `json:"accessKey,omitempty" doc:"Shortened if it is unknown, because it may be a secret."`
+}
+
+// String names the sender for people.
+func (s Sender) String() string {
+	switch {
+	case s.Account != "" && s.User != "":
+		return s.Account + "/" + s.User
+	case s.Account == "" && s.User == "" && s.AccessKey != "":
+		return "key " + s.AccessKey
+	}
+	return cmp.Or(s.Account, s.User, "anonymous")
+}
+
+// ID is the id of an account or user. Its text has 16 hexadecimal digits.
+type ID uint64
+
+// MarshalText implements encoding.TextMarshaler.
+func (id ID) MarshalText() ([]byte, error) { return fmt.Appendf(nil, "%016x", uint64(id)), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (id *ID) UnmarshalText(text []byte) error {
+	if _, err := fmt.Sscanf(string(text)+"\n", "%x\n", (*uint64)(id)); err != nil {
+		return fmt.Errorf("%q is not an id: want 16 hexadecimal digits", text)
+	}
+	return nil
+}
+
+// Why explains a failure beyond the client's error.
+type Why struct {
+	Action   string `json:"action,omitempty" doc:"As policies name it, such as s3:GetObject."`
+	Resource string `json:"resource,omitempty"`
+	Reason   string `json:"reason,omitempty"`
+	Private  bool   `json:"-"` // Reason is only for operators
+}
+
+// Spent says where the time of a request went. Parts can overlap, as when a body arrives while its
+// beginning is stored.
+type Spent struct {
+	Limit   time.Duration `json:"limit,omitempty" doc:"Waiting for a limit of bandwidth."`
+	Queue   time.Duration `json:"queue,omitempty" doc:"Waiting for its turn in a busy gateway."`
+	Held    time.Duration `json:"held,omitempty" doc:"Waiting for a service that moves or pauses."`
+	Client  time.Duration `json:"client,omitempty" doc:"Waiting for the client, or the network to it."`
+	KMS     time.Duration `json:"kms,omitempty" doc:"Waiting for the key management service."`
+	Storage time.Duration `json:"storage,omitempty" doc:"The rest: the work of the servers and their file system."`
+
+	LimitOf string `json:"limitOf,omitempty" doc:"Which limit it has waited for."`
+	HeldFor string `json:"heldFor,omitempty" doc:"Which service it has waited for last."`
+}
+
+// Failed reports whether the client got an error, also one within a reply with the status 200.
+func (r *Request) Failed() bool { return r.Status >= http.StatusBadRequest || r.Code != "" }
+
+// IsSlow reports whether the request took at least [Slow].
+func (r *Request) IsSlow() bool { return r.Duration >= Slow }
+
+// Path returns the bucket and the key.
+func (r *Request) Path() string {
+	if r.Key == "" {
+		return r.Bucket
+	}
+	return r.Bucket + "/" + r.Key
+}
+
+// Notes returns a sentence about the failure of a request, and one about its time if it was slow.
+func (r *Request) Notes() (notes []string) {
+	if r.Failed() {
+		notes = append(notes, r.Failure())
+	}
+	if r.IsSlow() {
+		notes = append(notes, r.Times())
+	}
+	return notes
+}
+
+// Failure says why a request has failed.
+func (r *Request) Failure() string {
+	text := cmp.Or(r.Message, http.StatusText(r.Status))
+	if r.Why != nil && r.Why.Reason != "" {
+		text = r.Why.Reason
+	}
+	if r.Code == "" {
+		return text
+	}
+	return r.Code + ": " + text
+}
+
+// Times says where at least a twentieth of the time went, the largest part first.
+func (r *Request) Times() string {
+	type part struct {
+		what string
+		time time.Duration
+	}
+	s := &r.Spent
+	parts := []part{
+		{"waiting for " + s.LimitOf, s.Limit},
+		{"in the queue of a busy gateway", s.Queue},
+		{"held for " + cmp.Or(s.HeldFor, "a service"), s.Held},
+		{"waiting for the client", s.Client},
+		{"waiting for the KMS", s.KMS},
+		{"in the servers and their file system", s.Storage},
+	}
+	slices.SortStableFunc(parts, func(a, b part) int { return cmp.Compare(b.time, a.time) })
+	var texts []string
+	for _, p := range parts {
+		if p.time > 0 && p.time >= r.Duration/20 {
+			texts = append(texts, FormatTime(p.time)+" "+p.what)
+		}
+	}
+	return strings.Join(texts, ", ")
+}
+
+// FormatTime returns a duration with two or three digits, such as 0.4 ms, 35 ms or 9.4 s.
+func FormatTime(d time.Duration) string {
+	switch {
+	case d < 10*time.Millisecond:
+		return fmt.Sprintf("%.1f ms", d.Seconds()*1000)
+	case d < time.Second:
+		return fmt.Sprintf("%d ms", d.Milliseconds())
+	case d < 100*time.Second:
+		return fmt.Sprintf("%.1f s", d.Seconds())
+	}
+	return fmt.Sprintf("%.0f s", d.Seconds())
+}
+
+// Bounds of a record.
+const (
+	maxText     = 1400 // bytes of a text. The longest resource fits
+	recordBytes = 400  // without its texts
+)
+
+// texts returns the texts that may quote the client, or be a part of what it has sent.
+func (r *Request) texts() [7]*string {
+	return [...]*string{&r.Method, &r.Bucket, &r.Key, &r.AccessKey, &r.Client, &r.Agent, &r.Message}
+}
+
+func (w *Why) texts() [2]*string { return [...]*string{&w.Resource, &w.Reason} }
+
+// detach moves the texts to memory of their own, and returns the size of the record. A part of a
+// long URL or header would keep all of it alive.
+func (r *Request) detach() (bytes int) {
+	own := r.texts()
+	bytes = recordBytes + pack(own[:])
+	if r.Why != nil {
+		more := r.Why.texts()
+		bytes += recordBytes/4 + pack(more[:])
+	}
+	return bytes
+}
+
+// pack shortens texts and copies them with one allocation, whose size it returns.
+func pack(texts []*string) (bytes int) {
+	for _, t := range texts {
+		*t = (*t)[:min(len(*t), maxText)]
+		bytes += len(*t)
+	}
+	var b strings.Builder
+	b.Grow(bytes)
+	for _, t := range texts {
+		b.WriteString(*t)
+		*t = b.String()[b.Len()-len(*t):]
+	}
+	return bytes
+}
+
+// signed finds the query of a presigned URL. It becomes a part of the key when a client escapes the
+// question mark.
+var signed = regexp.MustCompile(`(?is)((?:signature|security-token)(?:=|%3d)).*`)
+
+// shownTo returns the record as a scope may see it.
+func (r Request) shownTo(s *Scope, host string) Request {
+	own := r.texts()
+	texts := own[:]
+	if r.Why != nil {
+		r.Why = new(*r.Why)
+		if !s.Operator && (r.Why.Private || !s.isAccount()) { // a user may not read the account's policies
+			r.Why.Reason = ""
+		}
+		more := r.Why.texts()
+		texts = append(texts, more[:]...)
+	}
+	for _, t := range texts {
+		if strings.ContainsAny(*t, "=%") {
+			*t = signed.ReplaceAllString(*t, "${1}...")
+		}
+	}
+	if r.Host = host; !s.Operator {
+		r.Host, r.Spent.HeldFor = "", ""
+	}
+	r.Time = r.Time.UTC()
+	return r
+}
