@@ -249,7 +249,7 @@ func problemOf(err error) *problem {
 		status = reply.HTTPStatusCode()
 	}
 	code, detail := api.ErrorCode(), api.ErrorMessage()
-	if detail == s3.ErrLocked.Message {
+	if strings.HasPrefix(detail, s3.ErrLocked.Message) {
 		return &problem{status, "This version is locked", "Object lock protects it with a retention or a legal hold."}
 	}
 	switch code {

@@ -49,7 +49,8 @@ type call struct {
 	page        *page                  // of a website
 	assumed     map[string][]string    // condition keys of a request that watches, or is only explained
 	settings    *access.Settings       // of bkt
-	decision    access.Decision        // of authorize
+	decision    decision               // of authorize
+	refused     refused                // for explanation
 	policyWork  atomic.Int64           // that decide has done
 	fewBuckets  bool                   // ListBuckets shows only the buckets that the caller may use
 	opened      *s3.Body               // of openBody

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"errors"
 	"net/http"
 
 	"ostor/gateway/internal/objectkey"
@@ -41,7 +42,15 @@ func (c *call) encryptionOf(bucket cluster.BucketID, e *cluster.Entry, names *ob
 	if !e.Encrypted && !c.asksForSSE {
 		return nil, nil
 	}
-	return c.g.keys.Open(c.r.Context(), c.keyRequest(), bucket, e, names)
+	key, err := c.g.keys.Open(c.r.Context(), c.keyRequest(), bucket, e, names)
+	if errors.Is(err, objectkey.ErrKeyDenied) {
+		t := c.target()
+		if names == &objectkey.SourceHeaders {
+			t = c.copied.target
+		}
+		return nil, c.hideExistence(&t, &refusal{error: err, reason: reasonKeyDenied})
+	}
+	return key, err
 }
 
 // encryptionOfUpload returns the key for the parts of an upload, nil when it is not encrypted.

@@ -36,7 +36,7 @@ func (c *call) authorizeImport() error {
 		return err
 	}
 	if c.sig.Version == 2 { // which does not sign the headers
-		return s3.ErrAccessDenied
+		return denied("An import needs signature version 4.")
 	}
 	switch c.op.name {
 	case "PutObject", "CreateMultipartUpload", "UploadPart", "CompleteMultipartUpload", "DeleteObject", "CreateBucket",
@@ -211,7 +211,7 @@ func (i *fromImport) delete(c *call) error {
 		return err
 	}
 	if _, err := c.g.deleteEntry(ctx, r); err != nil {
-		return err
+		return c.explainBypass(err, c.key, c.query.get("versionId"))
 	}
 	c.versionHeader(&e)
 	return c.replyEmpty(http.StatusNoContent)

@@ -236,7 +236,7 @@ func (c *call) newObject() (owner cluster.UserID, value []byte, err error) {
 	case ownership == access.BucketOwnerPreferred && forBucketOwner:
 		return c.bkt.Owner, nil, nil
 	case c.settings.Block.Has(access.BlockPublicACLs) && grants.Public():
-		return 0, nil, s3.ErrAccessDenied
+		return 0, nil, c.refusePublic(access.BlockPublicACLs)
 	}
 	return owner, encodeACL(grants, owner), nil
 }
@@ -365,7 +365,7 @@ func (c *call) readVersion(v string, r *cluster.LookupRequest) error {
 
 // refuseVersion returns the error for a version that its bucket cannot have. Callers about whom
 // only the object could decide learn nothing about the bucket.
-func (c *call) refuseVersion(t *target, d access.Decision) error {
+func (c *call) refuseVersion(t *target, d decision) error {
 	if d.Effect == access.AskObject {
 		if err := c.hideMissing(t, s3.ErrNoSuchVersion); !errors.Is(err, s3.ErrNoSuchVersion) {
 			return err

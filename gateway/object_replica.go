@@ -37,7 +37,7 @@ var (
 // replicas.
 func (c *call) authorizeReplica(t *target) error {
 	if c.sig == nil || c.sig.Version == 2 { // which does not sign the header
-		return s3.ErrAccessDenied
+		return denied("A replica needs signature version 4.")
 	}
 	a := replicateObject
 	if c.op.class == classDelete {

@@ -44,7 +44,7 @@ func (g *Gateway) putBucketACL(c *call) error {
 		if err != nil {
 			return err
 		}
-		if err := checkNewACL(s, grants); err != nil {
+		if err := c.checkNewACL(s, grants); err != nil {
 			return err
 		}
 		b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrACL, encodeACL(grants, owner))
@@ -95,7 +95,7 @@ func (g *Gateway) putObjectACL(c *call) error {
 	if err := c.authorizeGrants(grants, &e); err != nil {
 		return err
 	}
-	if err := checkNewACL(c.settings, grants); err != nil {
+	if err := c.checkNewACL(c.settings, grants); err != nil {
 		return err
 	}
 	ns, err := c.names()
@@ -120,12 +120,12 @@ func (g *Gateway) putObjectACL(c *call) error {
 }
 
 // checkNewACL checks the ACL of a PutBucketAcl or PutObjectAcl against the settings of the bucket.
-func checkNewACL(s *access.Settings, grants acl.ACL) error {
+func (c *call) checkNewACL(s *access.Settings, grants acl.ACL) error {
 	if s.Ownership == access.BucketOwnerEnforced {
 		return s3.ErrAccessControlListNotSupported
 	}
 	if s.Block.Has(access.BlockPublicACLs) && grants.Public() {
-		return s3.ErrAccessDenied
+		return c.refusePublic(access.BlockPublicACLs)
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func (c *call) checkACLOwner(given string, owner cluster.UserID) error {
 	case !accountID.MatchString(given):
 		return badArgument("CanonicalUser/ID", given, "Invalid id")
 	}
-	return s3.ErrAccessDenied
+	return denied("The ACL names another owner than " + owner.String() + ".")
 }
 
 // grantsOf returns the grants in a document. It returns malformed when a permission is unknown.

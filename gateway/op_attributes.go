@@ -21,7 +21,7 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 		return err
 	}
 	if read.Effect == access.Denied {
-		return c.refuse(read)
+		return c.refuse(&t, readObject, read)
 	}
 	asked := map[string]bool{}
 	for _, v := range c.r.Header["X-Amz-Object-Attributes"] {
@@ -58,7 +58,7 @@ func (g *Gateway) getObjectAttributes(c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := c.checkObject(read, c.settings, readObject.ObjectACL, &e); err != nil {
+	if err := c.checkObject(&t, readObject, read, &e); err != nil {
 		return err
 	}
 	if _, err := c.encryptionOf(c.bkt.ID, &e, &objectkey.ObjectHeaders); err != nil {

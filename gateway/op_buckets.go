@@ -80,7 +80,7 @@ func (c *call) ownBuckets() (all []cluster.OwnedBucket, next string, err error) 
 			return nil, "", err
 		}
 		if len(all) == 0 && !more && r.After == "" {
-			return nil, "", c.refuse(access.Decision{Effect: access.Denied, Rule: access.IdentityDenies})
+			return nil, "", c.refuseAccount(c.op.needs, c.decision.why.Identity)
 		}
 	}
 	return all, next, nil

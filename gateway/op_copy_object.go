@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"ostor/gateway/access"
 	"ostor/gateway/changes"
 	"ostor/gateway/internal/content"
 	"ostor/gateway/internal/objectkey"
@@ -23,9 +22,9 @@ type copySource struct {
 	versioned bool
 	request   cluster.LookupRequest
 
-	target   target          // set by authorizeSource
-	decision access.Decision // of authorizeSource
-	decrypt  *sse.Key        // of encrypted content; set by withSource
+	target   target   // set by authorizeSource
+	decision decision // of authorizeSource
+	decrypt  *sse.Key // of encrypted content; set by withSource
 
 	found bool  // and may be copied
 	size  int64 // of the found object
@@ -240,7 +239,7 @@ func (g *Gateway) withSource(ctx context.Context, c *call, src *copySource, use 
 			}
 			return c.hideMissing(&src.target, s3.ErrNoSuchKey)
 		}
-		if err := c.checkObject(src.decision, src.target.settings, readObject.ObjectACL, &e); err != nil {
+		if err := c.checkObject(&src.target, readObject, src.decision, &e); err != nil {
 			return err
 		}
 		cond := s3.ParseCopyConditions(c.r.Header)

@@ -48,7 +48,7 @@ func (g *Gateway) deleteObject(c *call) error {
 		return s3.ErrPreconditionFailed // S3 User Guide, "How to perform conditional deletes"
 	}
 	if err != nil {
-		return err
+		return c.explainBypass(err, c.key, c.query.get("versionId"))
 	}
 	if d.DeleteMarker {
 		c.set("x-amz-delete-marker", "true")

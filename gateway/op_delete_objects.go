@@ -51,7 +51,7 @@ func (g *Gateway) deleteObjects(c *call) error {
 				if i >= len(done) {
 					return
 				}
-				done[i] = g.deleteOne(c, &doc.Objects[i])
+				done[i] = g.deleteOne(c, i, &doc.Objects[i])
 			}
 		})
 	}
@@ -63,12 +63,15 @@ func (g *Gateway) deleteObjects(c *call) error {
 	return c.replyXML(func(x *s3.XML) { s3.WriteDeleteResult(x, done, doc.Quiet) })
 }
 
-// deleteOne deletes one object. Several goroutines call it at the same time, so it only reads c.
-func (g *Gateway) deleteOne(c *call, o *s3.DeleteObject) s3.DeletedObject {
+// deleteOne deletes the object with index i. Several goroutines call it at the same time.
+func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject {
 	out := s3.DeletedObject{Key: o.Key, VersionID: o.VersionID}
 	fail := func(err error) s3.DeletedObject {
 		out.Err = errorFor(err)
 		out.Message = out.Err.Message
+		if out.Err.Status == http.StatusForbidden {
+			c.refused.addKey(i, err)
+		}
 		if out.Err.Status >= http.StatusInternalServerError && out.Err.Status != http.StatusNotImplemented &&
 			!errors.Is(err, s3.ErrSlowDown) {
 			g.logFailure(c, out.Err, err)
@@ -105,7 +108,7 @@ func (g *Gateway) deleteOne(c *call, o *s3.DeleteObject) s3.DeletedObject {
 	defer cancel()
 	d, err := g.deleteEntry(ctx, r)
 	if err != nil {
-		return fail(err)
+		return fail(c.explainBypass(err, o.Key, o.VersionID))
 	}
 	if d.DeleteMarker {
 		out.DeleteMarker, out.DeleteMarkerVersionID = true, deletedVersion(d)

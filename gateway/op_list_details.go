@@ -111,10 +111,8 @@ func (c *call) mayRead(t *target, a access.Action, e *cluster.Entry) (bool, erro
 	if err != nil || d.Effect == access.Denied {
 		return false, err
 	}
-	if err = c.checkObject(d, t.settings, a.ObjectACL, e); errors.Is(err, s3.ErrAccessDenied) {
-		return false, nil
-	}
-	return err == nil, err
+	d, err = c.decideObject(t, a, d, e)
+	return d.Effect == access.Allowed, err
 }
 
 // shownMetadata spells the names as MinIO does, because mc compares them exactly.

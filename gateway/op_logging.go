@@ -60,7 +60,7 @@ func (g *Gateway) putBucketLogging(c *call) error {
 			return s3.ErrAccessControlListNotSupported.With(
 				"Target grants not allowed for bucket owner enforced buckets")
 		}
-		if err := checkNewACL(to.settings, t.Grants); err != nil {
+		if err := c.checkNewACL(to.settings, t.Grants); err != nil {
 			return err
 		}
 	}

@@ -27,7 +27,7 @@ func (c *call) lockedBucket() error {
 // version. It denies that only because of a lock.
 func nameLock(err error) error {
 	if err != nil && fault.KindOf(err) == fault.Denied {
-		return s3.ErrLocked
+		return lockRefusal(s3.ErrLocked, err)
 	}
 	return err
 }
@@ -152,12 +152,16 @@ var bypassGovernance = only("s3:BypassGovernanceRetention")
 // bypasses reports whether the request asks to bypass governance retentions, and the caller may do
 // it. Without the permission, the retention itself refuses the request.
 func (c *call) bypasses(key, version string) (bool, error) {
-	if !strings.EqualFold(c.header("X-Amz-Bypass-Governance-Retention"), "true") {
+	if !c.asksBypass() {
 		return false, nil
 	}
 	t := c.targetKey(key, version)
 	d, err := c.decide(&t, bypassGovernance)
 	return d.Effect == access.Allowed, err
+}
+
+func (c *call) asksBypass() bool {
+	return strings.EqualFold(c.header("X-Amz-Bypass-Governance-Retention"), "true")
 }
 
 // putObjectLockConfiguration answers PutObjectLockConfiguration. It also works for a bucket that

@@ -117,7 +117,7 @@ func (c *call) newBucketAttrs() ([]cluster.Attribute, error) {
 		return nil, s3.ErrInvalidBucketACLWithOwnership
 	}
 	if list.Public() && c.g.settings.blockPublic() {
-		return nil, s3.ErrAccessDenied
+		return nil, c.refusePublic(access.BlockPublicACLs)
 	}
 	attrs = cluster.SetAttribute(attrs, cluster.AttrAddressees, c.addressees(list, nil))
 	return cluster.SetAttribute(attrs, cluster.AttrACL, list.Encode()), nil

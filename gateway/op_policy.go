@@ -78,7 +78,7 @@ func (g *Gateway) putBucketPolicy(c *call) error {
 				return err
 			}
 			if public && s.Block.Has(access.BlockPublicPolicy) {
-				return s3.ErrAccessDenied
+				return c.refusePublic(access.BlockPublicPolicy)
 			}
 			b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrPolicy, doc)
 			b.Attrs = cluster.SetAttribute(b.Attrs, cluster.AttrPrincipals, principals)

@@ -61,7 +61,7 @@ func (g *Gateway) putBucketReplication(c *call) error {
 		return err
 	}
 	if c.who.user != c.bkt.Owner { // the copies are made with the rights of the owner
-		return s3.ErrAccessDenied
+		return denied("Only the bucket's account can configure its replication.")
 	}
 	if c.isOfMinIO() { // a bucket policy is not enough, because the caller may have written it
 		if err := c.authorizeAccount(c.op.needs); err != nil {

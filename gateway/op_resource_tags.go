@@ -111,11 +111,14 @@ func (c *call) admitControl(same access.Action) error {
 	cond := c.conditionsOf(&t, c.op.needs)
 	r := c.accessRequest(&t, same)
 	r.Condition, r.Work = cond.values, &c.policyWork
-	denied := r.Caller.Identity != nil && byStatement(r.AskIdentity())
+	if r.Caller.Identity != nil {
+		if d, why := r.AskIdentity(); byStatement(d, why) && cond.err == nil {
+			return c.refuseAs(c.notAuthorized(same.Name), &t, same, refusedByIdentity(why))
+		}
+	}
 	r.Caller.Identity = nil // it need not allow same
-	denied = denied || access.Decide(&r).Rule == access.PolicyDenies
-	if denied && cond.err == nil {
-		return c.notAuthorized(same.Name)
+	if d := cond.decide(&r); d.Rule == access.PolicyDenies && cond.err == nil {
+		return c.refuseAs(c.notAuthorized(same.Name), &t, same, d)
 	}
 	return cond.err
 }
@@ -131,19 +134,22 @@ func (c *call) authorizeFirstTags() error {
 	if c.who.identity == nil {
 		return nil
 	}
-	allowed := false
+	allowed, silent := false, policy.Reason{}
 	for _, a := range [...]access.Action{tagResource, writeBucketTags} {
 		d, why, err := c.ownBucket(c.bucket, tagResource).askAccount(a)
 		if err != nil {
 			return err
 		}
 		if byStatement(d, why) {
-			return c.notAuthorized(a.Name)
+			return c.refuseAccount(a, why)
+		}
+		if a == tagResource {
+			silent = why
 		}
 		allowed = allowed || d == policy.Allow
 	}
 	if !allowed {
-		return c.notAuthorized(tagResource.Name)
+		return c.refuseAccount(tagResource, silent)
 	}
 	return nil
 }

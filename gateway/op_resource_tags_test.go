@@ -255,7 +255,7 @@ func TestTagsOfNewBucket(t *testing.T) {
 		refusal         string // "" = allowed
 	}{
 		{red, "team=red", ""},
-		{red, "team=blue", "Access Denied"},
+		{red, "team=blue", "is not authorized to perform: s3:CreateBucket"},
 		{rule("Allow", "s3:CreateBucket"), "a=b", "is not authorized to perform: s3:TagResource"},
 		{rule("Allow", "s3:CreateBucket") + "," + rule("Allow", "s3:PutBucketTagging"), "a=b", ""},
 		{rule("Allow", "s3:*") + "," + rule("Deny", "s3:TagResource"), "a=b", "s3:TagResource"},

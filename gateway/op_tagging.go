@@ -112,7 +112,7 @@ func (g *Gateway) updateEntry(c *call, event string, set cluster.Attribute) (clu
 		c.errorHeader("x-amz-delete-marker", "true")
 		c.errorHeader("Allow", http.MethodDelete)
 	}
-	return e, missingKey(nameLock(err), c.query.has("versionId"))
+	return e, missingKey(c.explainBypass(nameLock(err), c.key, c.query.get("versionId")), c.query.has("versionId"))
 }
 
 // putObjectTagging answers PutObjectTagging. It replaces all tags of a version in one step.

@@ -80,8 +80,8 @@ func keyOfLocked(err error) error {
 	if fault.KindOf(err) != fault.Denied {
 		return err
 	}
-	return s3.ErrAccessDenied.With("The encryption of this object cannot be updated, because Object Lock protects " +
-		"it. Remove its legal hold or its governance retention first, or wait until its retention ends.")
+	return lockRefusal(s3.ErrAccessDenied.With("The encryption of this object cannot be updated, because Object Lock "+
+		"protects it. Remove its legal hold or its governance retention first, or wait until its retention ends."), err)
 }
 
 // askedKMSKey returns the key that the document names. It returns Amazon's errors.

@@ -118,6 +118,7 @@ func (g *Gateway) getPage(c *call, index string) error {
 // getErrorDocument sends the error document of a website for err, whose S3 error is e.
 func (g *Gateway) getErrorDocument(c *call, key string, e *s3.Error, err error) error {
 	asked := c.key
+	c.refused.err = err
 	second := g.sendPublic(c, key, page{failed: e})
 	if second == nil || c.w.begun() {
 		return second
@@ -145,7 +146,7 @@ func (g *Gateway) sendPublic(c *call, key string, p page) error {
 		return err
 	}
 	if c.decision.Effect == access.Denied {
-		return c.refuse(c.decision)
+		return c.refuse(&t, readObject, c.decision)
 	}
 	if err := c.limitRates(); err != nil {
 		return err

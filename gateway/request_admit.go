@@ -173,7 +173,7 @@ func (c *call) limitTo(l *limits.Values, of throttle.Subject) error {
 	}
 	if rate, kind := kindOf(&l.Operations, c.op.class); rate > 0 {
 		if wait := c.g.throttle.Request(c.r.Context(), of, kind, rate); wait > 0 {
-			return c.slowDown(of, wait)
+			return c.slowDown(of, wait, fmt.Sprintf("%g requests a second (%s)", rate, kind))
 		}
 	}
 	// Only the bytes of objects are limited. Small replies would wait for large transfers.
@@ -190,7 +190,7 @@ func (c *call) limitTo(l *limits.Values, of throttle.Subject) error {
 	}
 	pace, wait := c.g.throttle.Begin(c.r.Context(), transfer)
 	if wait > 0 {
-		return c.slowDown(of, wait)
+		return c.slowDown(of, wait, fmt.Sprintf("%d bytes a second", transfer.Rate))
 	}
 	*paces = append(*paces, pace)
 	return nil
@@ -206,9 +206,10 @@ func kindOf(r *limits.Operations, c class) (float64, string) {
 }
 
 // slowDown returns s3.ErrSlowDown and tells the client when to try again.
-func (c *call) slowDown(of throttle.Subject, wait time.Duration) error {
-	return c.retryAfter(wait, s3.ErrSlowDown.With("The limit of this "+of.Kind()+
+func (c *call) slowDown(of throttle.Subject, wait time.Duration, limit string) error {
+	err := c.retryAfter(wait, s3.ErrSlowDown.With("The limit of this "+of.Kind()+
 		" for requests or bandwidth is reached. Try again later."))
+	return &refusal{error: err, reason: "The " + of.Kind() + " has reached its limit of " + limit + "."}
 }
 
 // retryAfter returns the refusal by a limit, and tells the client how long to wait.
@@ -277,9 +278,6 @@ func (c *call) replaces() bool {
 
 // quotaExceeded returns an error with the figures. Only the owner of the bucket may know them.
 func (c *call) quotaExceeded(what string, quota, used, add limits.Quota) error {
-	if c.who.user != c.bkt.Owner {
-		return s3.ErrQuotaExceeded.With("The owner of this bucket may not store more.")
-	}
 	text := "This " + what + " may store"
 	if quota.Bytes > 0 && used.Bytes+add.Bytes > quota.Bytes {
 		text += fmt.Sprintf(" %d bytes. It stores %d, and the request would add %d.",
@@ -287,7 +285,10 @@ func (c *call) quotaExceeded(what string, quota, used, add limits.Quota) error {
 	} else {
 		text += fmt.Sprintf(" %d objects, and has %d.", quota.Objects, used.Objects)
 	}
-	return s3.ErrQuotaExceeded.With(text)
+	if c.who.user != c.bkt.Owner {
+		return &refusal{error: s3.ErrQuotaExceeded.With("The owner of this bucket may not store more."), reason: text}
+	}
+	return &refusal{error: s3.ErrQuotaExceeded.With(text), reason: text}
 }
 
 // cancelReservations takes back what a request has reserved, so that it can reserve another size.

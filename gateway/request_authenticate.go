@@ -66,6 +66,14 @@ func (p *principal) arn() string {
 // object of the signer. A request with credentials must have valid ones. Only a request without
 // credentials is anonymous.
 func (c *call) authenticate() error {
+	err := c.verifySignature()
+	if err != nil && c.sig == nil {
+		return c.refuseKey(err)
+	}
+	return err
+}
+
+func (c *call) verifySignature() error {
 	if c.inside {
 		return nil
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"net/http"
 	"slices"
 
@@ -15,7 +14,6 @@ import (
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/observe/logkey"
 )
 
 // Package access decides who may do what. The functions here collect the facts for its decisions,
@@ -59,35 +57,52 @@ func (c *call) accessRequest(t *target, a access.Action) access.Request {
 	}
 }
 
+// decision is an answer of package access, with the facts that explain a refusal.
+type decision struct {
+	access.Decision
+	why      access.Why
+	onObject bool // a policy or an ACL has looked at the object, so the answer may show that it exists
+
+	// Of the object, if its ACL has refused.
+	publicACL bool
+	owner     cluster.UserID
+}
+
+// decide asks package access about a request whose conditions are f.
+func (f *conditions) decide(r *access.Request) decision {
+	d := access.Decide(r)
+	return decision{Decision: d, why: r.Why, onObject: f.looked}
+}
+
 // decide asks package access about one action. It returns an error when a fact could not be found
 // out. The caller must then refuse the request.
-func (c *call) decide(t *target, a access.Action) (access.Decision, error) {
+func (c *call) decide(t *target, a access.Action) (decision, error) {
 	r := c.accessRequest(t, a)
 	if t.settings.Policy == nil && c.who.identity == nil { // the usual case costs no allocation
-		return access.Decide(&r), nil
+		return decision{Decision: access.Decide(&r)}, nil
 	}
 	if err := c.readTagsFor(&r); err != nil {
-		return access.Decision{}, err
+		return decision{}, err
 	}
 	if c.policyWork.Load() > maxPolicyWork {
-		return access.Decision{}, errPolicyWork
+		return decision{}, errPolicyWork
 	}
 	cond := c.conditionsOf(t, a)
 	r.Condition, r.Work = cond.values, &c.policyWork
-	d := access.Decide(&r)
+	d := cond.decide(&r)
 	if cond.usedAddress && c.sentByPage(t) {
 		cond.stranger = true
-		if s := access.Decide(&r); d.Effect == access.Allowed || s.Effect == access.Denied {
+		if s := cond.decide(&r); d.Effect == access.Allowed || s.Effect == access.Denied {
 			d = s
 		}
 	}
 	if cond.err != nil {
-		return access.Decision{}, cond.err
+		return decision{}, cond.err
 	}
 	if d.Effect == access.Denied && a == writeObject && cond.usedFirst {
 		var err error
 		if d, err = c.decideAsBegun(*t, d); err != nil {
-			return access.Decision{}, err
+			return decision{}, err
 		}
 	}
 	if d.Effect == access.Allowed && a == deleteKey && guardsOnlyVersion(t) {
@@ -95,7 +110,9 @@ func (c *call) decide(t *target, a access.Action) (access.Decision, error) {
 	}
 	if d.Rule == access.ImplicitDeny {
 		if replicate, ok := cond.replicationFor(a); ok {
-			return c.decide(t, replicate)
+			second, err := c.decide(t, replicate)
+			second.onObject = second.onObject || d.onObject
+			return second, err
 		}
 	}
 	return d, cond.err
@@ -111,12 +128,12 @@ func guardsOnlyVersion(t *target) bool {
 
 // decideAsNullVersion returns allowed, unless the bucket's policy denies the deletion of the
 // target's null version. No policy has to allow that.
-func (c *call) decideAsNullVersion(t target, allowed access.Decision) (access.Decision, error) {
+func (c *call) decideAsNullVersion(t target, allowed decision) (decision, error) {
 	t.version, t.versioned = s3.NullVersion, true
 	cond := c.conditionsOf(&t, deleteKey)
 	r := c.accessRequest(&t, deleteKey)
 	r.Condition, r.Work, r.Caller.Identity = cond.values, &c.policyWork, nil
-	if d := access.Decide(&r); d.Rule == access.PolicyDenies {
+	if d := cond.decide(&r); d.Rule == access.PolicyDenies {
 		return d, cond.err
 	}
 	return allowed, cond.err
@@ -158,7 +175,7 @@ func (c *call) readTagsFor(r *access.Request) error {
 func (c *call) authorizeTarget(t *target, a access.Action) error {
 	d, err := c.decide(t, a)
 	if err == nil && d.Effect != access.Allowed {
-		err = c.refuse(d)
+		err = c.refuse(t, a, d)
 	}
 	return err
 }
@@ -171,23 +188,13 @@ func (c *call) allows(a access.Action) (bool, error) {
 	return d.Effect == access.Allowed, err
 }
 
-// refuse returns AccessDenied. The log says at level Debug which rule decided.
-func (c *call) refuse(d access.Decision) error {
-	c.g.log.LogAttrs(c.r.Context(), slog.LevelDebug, "access denied", slog.String(logkey.RequestID, c.id),
-		slog.String(logkey.Operation, c.op.String()), slog.String("rule", string(d.Rule)))
-	if d.Rule == access.NeedsSignature {
-		return errAnonymous
-	}
-	return s3.ErrAccessDenied
-}
-
 var errAnonymous = s3.ErrAccessDenied.With("Anonymous users cannot invoke this API. Please authenticate.")
 
 // enterBucket finds the bucket of the request and authorises the operation.
 func (c *call) enterBucket(ctx context.Context) error {
 	if c.op.record == noRecord {
 		if c.who.anonymous && c.sts == nil {
-			return s3.ErrAccessDenied
+			return denied("The request has no signature.")
 		}
 		if c.op.needs.Name == policy.ListBuckets {
 			return c.authorizeBucketList()
@@ -221,9 +228,9 @@ func (c *call) authorizeAccount(a access.Action) error {
 	if c.who.identity == nil || a.Name == "" {
 		return nil
 	}
-	d, _, err := c.ownBucket(c.bucket, a).askAccount(a)
+	d, why, err := c.ownBucket(c.bucket, a).askAccount(a)
 	if err == nil && d != policy.Allow {
-		err = c.refuse(access.Decision{Effect: access.Denied, Rule: access.IdentityDenies})
+		err = c.refuseAccount(a, why)
 	}
 	return err
 }
@@ -250,9 +257,9 @@ func (c *call) authorizeBucketList() error {
 	}
 	d, why, err := c.ownBucket("", c.op.needs).askAccount(c.op.needs)
 	if err == nil && d == policy.Deny && why.Policy != nil {
-		return c.refuse(access.Decision{Effect: access.Denied, Rule: access.IdentityDenies})
+		return c.refuseAccount(c.op.needs, why)
 	}
-	c.fewBuckets = d != policy.Allow
+	c.fewBuckets, c.decision.why.Identity = d != policy.Allow, why
 	return err
 }
 
@@ -298,7 +305,7 @@ func (c *call) mayUseCache() bool {
 // object or the upload decides, the handler finishes the decision: checkEntry, checkUpload.
 func (c *call) authorize() error {
 	if expected := c.header("X-Amz-Expected-Bucket-Owner"); expected != "" && expected != c.bkt.Owner.String() {
-		return s3.ErrAccessDenied
+		return deniedIn(c.bkt, "x-amz-expected-bucket-owner does not name the owner, "+c.bkt.Owner.String()+".")
 	}
 	var err error
 	if c.settings, err = c.g.settingsOf(c.bkt); err != nil {
@@ -318,7 +325,7 @@ func (c *call) authorize() error {
 		return err
 	}
 	if c.decision.Effect == access.Denied {
-		return c.refuse(c.decision)
+		return c.refuse(&t, c.op.needs, c.decision)
 	}
 	if c.r.Method != http.MethodGet && c.r.Header[s3.ReplicaHeader] != nil {
 		if err := c.authorizeReplica(&t); err != nil {
@@ -347,7 +354,8 @@ func (c *call) confirmPayer(s *access.Settings, b *cluster.Bucket) error {
 		return nil
 	}
 	if c.who.anonymous || c.header("X-Amz-Request-Payer") != "requester" {
-		return s3.ErrAccessDenied
+		return deniedIn(b, "The bucket "+b.Name+" has Requester Pays. Other accounts must sign their requests and "+
+			"send x-amz-request-payer.")
 	}
 	c.set("x-amz-request-charged", "requester")
 	return nil
@@ -410,7 +418,7 @@ func (c *call) authorizeDeletes() error {
 		q.Condition = values
 		c.who.identity = c.who.identity.Narrow(&q)
 		if cond.usedAddress && c.sentByPage(&t) {
-			return c.refuse(access.Decision{Effect: access.Denied, Rule: access.ImplicitDeny})
+			return denied("A web page sent the request without a signature, so its address does not count.")
 		}
 		if !caller.Anonymous || narrowed.PolicyCanAllow(caller, deleteKey) {
 			return nil
@@ -441,7 +449,7 @@ func (c *call) authorizeSource(src *copySource, version string) error {
 	}
 	expected := c.header("X-Amz-Source-Expected-Bucket-Owner")
 	if expected != "" && expected != b.Owner.String() {
-		return s3.ErrAccessDenied
+		return deniedIn(b, "x-amz-source-expected-bucket-owner does not name the owner, "+b.Owner.String()+".")
 	}
 	src.request.Bucket = b.ID
 	settings, err := c.g.settingsOf(b)
@@ -458,7 +466,7 @@ func (c *call) authorizeSource(src *copySource, version string) error {
 		return err
 	}
 	if src.decision.Effect == access.Denied {
-		return c.refuse(src.decision)
+		return c.refuse(&src.target, readObject, src.decision)
 	}
 	return nil
 }
@@ -479,26 +487,38 @@ func (c *call) authorizeTagCopy(src *copySource, e *cluster.Entry) error {
 
 // checkEntry finishes the decision about the request when the object decides.
 func (c *call) checkEntry(e *cluster.Entry) error {
-	if err := c.checkObject(c.decision, c.settings, c.op.needs.ObjectACL, e); err != nil {
+	t := c.target()
+	if err := c.checkObject(&t, c.op.needs, c.decision, e); err != nil {
 		return err
 	}
 	return c.limitBucket()
 }
 
-func (c *call) checkObject(d access.Decision, s *access.Settings, p acl.Permission, e *cluster.Entry) error {
+// checkObject returns AccessDenied unless decideObject allows an action.
+func (c *call) checkObject(t *target, a access.Action, d decision, e *cluster.Entry) error {
 	if d.Effect != access.AskObject {
 		return nil
 	}
-	list, err := objectACL(e)
-	d = access.DecideObject(c.who.caller(), s, p, &access.Object{Owner: e.Owner, ACL: list,
-		Written: e.Begun()})
-	switch {
-	case d.Effect == access.Allowed: // also an owner that replaces a damaged ACL
-		return nil
-	case err != nil:
-		return err
+	d, err := c.decideObject(t, a, d, e)
+	if err == nil && d.Effect != access.Allowed {
+		err = c.refuse(t, a, d)
 	}
-	return c.refuse(d)
+	return err
+}
+
+// decideObject finishes the decision d about an action, if the object decides.
+func (c *call) decideObject(t *target, a access.Action, d decision, e *cluster.Entry) (decision, error) {
+	if d.Effect != access.AskObject {
+		return d, nil
+	}
+	list, err := objectACL(e)
+	d.Decision = access.DecideObject(c.who.caller(), t.settings, a.ObjectACL,
+		&access.Object{Owner: e.Owner, ACL: list, Written: e.Begun()})
+	if d.Effect == access.Allowed { // also an owner that replaces a damaged ACL
+		return d, nil
+	}
+	d.onObject, d.owner, d.publicACL = true, t.settings.ObjectOwner(e.Owner, e.Begun()), list.Public()
+	return d, err
 }
 
 // checkUpload finishes the decision about the request when the upload decides. An upload that does
@@ -509,14 +529,14 @@ func (c *call) checkUpload(ctx context.Context, ns cluster.Keys, id cluster.Uplo
 	}
 	u, err := ns.GetUpload(ctx, c.bkt.ID, c.key, id)
 	if fault.KindOf(err) == fault.NoUpload {
-		return s3.ErrAccessDenied
+		return denied("The upload does not exist, which only the bucket's account may learn.")
 	}
 	if err != nil {
 		return err
 	}
 	initiator := c.settings.ObjectOwner(u.Owner, u.Initiated)
 	if d := access.DecideUpload(c.who.caller(), initiator); d.Effect != access.Allowed {
-		return c.refuse(d)
+		return denied("Another account has started the upload.")
 	}
 	return c.limitBucket()
 }
@@ -530,28 +550,31 @@ func (c *call) hideOwnMissing(err error) error {
 	return err
 }
 
-// errHidden is the AccessDenied of hideMissing.
+// errHidden is the AccessDenied of hideMissing for strangers.
 var errHidden = s3.Explain(s3.ErrAccessDenied)
 
-// hideMissing replaces NoSuchKey by errHidden when the caller may not list the bucket of t, so that
-// names cannot be guessed. Other errors stay as they are.
+// hideMissing replaces NoSuchKey by AccessDenied when the caller may not list the bucket of t, so
+// that names cannot be guessed. Other errors stay as they are.
 func (c *call) hideMissing(t *target, err error) error {
 	missing := errors.Is(err, s3.ErrNoSuchKey) || errors.Is(err, s3.ErrNoSuchVersion) ||
 		errors.Is(err, s3.ErrMethodNotAllowed) // a delete marker that was asked for by its id
 	if !missing {
 		return err
 	}
-	bucket := target{bucket: t.bucket, settings: t.settings, listed: t.key}
-	d, derr := c.decide(&bucket, listKeys)
+	d, derr := c.decideListing(t)
 	if derr != nil {
 		return derr
 	}
 	if d.Effect != access.Allowed {
 		c.errorHeaders = nil // they describe the delete marker
-		_ = c.refuse(d)
-		return errHidden
+		return c.refuseMissing(t, d)
 	}
 	return err
+}
+
+// decideListing decides whether a listing may show the key of t to the caller.
+func (c *call) decideListing(t *target) (decision, error) {
+	return c.decide(&target{bucket: t.bucket, settings: t.settings, listed: t.key}, listKeys)
 }
 
 // grantHeaders are the headers with explicit grants. An ACL made of them is shown in this order.

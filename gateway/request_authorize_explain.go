@@ -79,7 +79,7 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 		if err != nil {
 			return admin.Explanation{}, err
 		}
-		d = access.DecideObject(r.Caller, c.settings, action.ObjectACL,
+		d.Decision = access.DecideObject(r.Caller, c.settings, action.ObjectACL,
 			&access.Object{Owner: e.Owner, ACL: list, Written: e.Begun()})
 	}
 	return admin.Explanation{Allowed: d.Effect == access.Allowed, Rule: string(d.Rule), Reason: reasonFor(&r, d)}, nil
@@ -114,38 +114,38 @@ var reasons = map[access.Rule]string{
 }
 
 // reasonFor returns a sentence about a decision.
-func reasonFor(r *access.Request, d access.Decision) string {
-	q := r.PolicyRequest()
-	own := ""
-	if r.Caller.Identity != nil {
-		decision, why := r.AskIdentity()
-		switch {
-		case why.Policy == nil && why.Layer != nil:
-			own = "no policy of " + why.Layer.Of + " allows it"
-		case why.Policy != nil:
-			verb := " allows it"
-			if decision == policy.Deny {
-				verb = " denies it"
-			}
-			own = why.Policy.Policy.Which(&q, decision) + " in the policy of " + why.Policy.Name + verb
-		}
+func reasonFor(r *access.Request, d decision) string {
+	if d.Effect == access.Denied {
+		return d.refusalReason()
 	}
+	q := r.PolicyRequest()
 	text := reasons[d.Rule]
-	switch d.Rule {
-	case access.IdentityDenies:
-		return own
-	case access.PolicyDenies:
-		if r.Settings.Policy.Which(&q, policy.Deny) == "" { // decideAsNullVersion
-			q.Action = r.Action.NameFor(true)
-		}
-		text = r.Settings.Policy.Which(&q, policy.Deny) + " in the policy of the bucket denies it"
-	case access.PolicyAllows:
+	if d.Rule == access.PolicyAllows {
 		text = r.Settings.Policy.Which(&q, policy.Allow) + " in the policy of the bucket allows it"
 	}
-	if own != "" && d.Effect == access.Allowed {
-		text += ", and " + own
+	switch own := d.why.Identity; {
+	case own.Policy != nil:
+		text += ", and " + own.Policy.Policy.Which(&q, policy.Allow) + " in the policy of " + own.Policy.Name +
+			" allows it"
+	case own.Layer != nil:
+		text += ", and no policy of " + own.Layer.Of + " allows it"
 	}
 	return text
+}
+
+// refusalReason is reasonFor for a refusal. It evaluates no policy.
+func (d *decision) refusalReason() string {
+	switch own := d.why.Identity; {
+	case !own.Denier.IsZero():
+		return own.Denier.String() + " in the policy of " + own.Policy.Name + " denies it"
+	case !d.why.Denier.IsZero():
+		return d.why.Denier.String() + " in the policy of the bucket denies it"
+	case d.Rule == access.IdentityDenies:
+		return "no policy of " + own.Layer.Of + " allows it"
+	case d.why.Restricted:
+		return "the policy of the bucket is public, and RestrictPublicBuckets of Block Public Access is on"
+	}
+	return reasons[d.Rule]
 }
 
 // actionNamed returns the action with a name in policies, and whether it is about a version.

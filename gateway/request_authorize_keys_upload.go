@@ -33,7 +33,7 @@ func (f *conditions) writeHeader(name string) string {
 
 // decideAsBegun decides again about a write that was refused. It returns refusal unless the write
 // belongs to an upload, and is allowed with the headers of the first request.
-func (c *call) decideAsBegun(t target, refusal access.Decision) (access.Decision, error) {
+func (c *call) decideAsBegun(t target, refusal decision) (decision, error) {
 	if name := c.op.String(); name != "UploadPart" && name != "UploadPartCopy" && name != "CompleteMultipartUpload" {
 		return refusal, nil
 	}

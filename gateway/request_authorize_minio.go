@@ -31,7 +31,7 @@ func (c *call) authorizeUploadACL(t *target) error {
 	case err != nil || d.Effect == access.Allowed:
 		return err
 	case !c.isOfMinIO(), c.header(s3.KeepACLHeader) != "":
-		return c.refuse(d)
+		return c.refuse(t, writeACL, d)
 	}
 	c.dropACL()
 	return nil
@@ -93,5 +93,5 @@ func (c *call) authorizeGrants(grants acl.ACL, e *cluster.Entry) error {
 	case d.Effect == access.Denied:
 		return errMinIOGrants
 	}
-	return c.checkObject(d, c.settings, c.op.needs.ObjectACL, e)
+	return c.checkObject(&t, c.op.needs, d, e)
 }

@@ -496,7 +496,7 @@ func TestLateDecisions(t *testing.T) {
 		{"hidden object", friend, access.Allowed, missing(s3.ErrNoSuchKey), errHidden},
 	} {
 		c := callFor(t, g, "GetObject", principal{user: tc.user}, "")
-		c.settings, c.decision = &defaultSettings, access.Decision{Effect: tc.effect}
+		c.settings, c.decision.Effect = &defaultSettings, tc.effect
 		c.bucketLimit.once.Do(func() { c.bucketLimit.err = s3.ErrSlowDown })
 		if err := tc.check(c); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)

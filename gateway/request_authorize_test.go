@@ -299,14 +299,15 @@ func TestConditionsOfCopySource(t *testing.T) {
 func TestDamagedACL(t *testing.T) {
 	t.Parallel()
 	e := &cluster.Entry{Owner: 7, Attrs: []cluster.Attribute{{ID: cluster.AttrACL, Value: []byte{0}}}}
-	ask := access.Decision{Effect: access.AskObject}
+	ask := decision{Decision: access.Decision{Effect: access.AskObject}}
 	for _, tc := range []struct {
 		user cluster.UserID
 		p    acl.Permission
 		want fault.Kind
 	}{{8, acl.Read, fault.Corrupt}, {7, acl.Read, fault.Corrupt}, {7, acl.WriteACP, fault.KindOf(nil)}} {
 		c := &call{who: principal{user: tc.user}}
-		if err := c.checkObject(ask, &defaultSettings, tc.p, e); fault.KindOf(err) != tc.want {
+		err := c.checkObject(&target{settings: &defaultSettings}, access.Action{ObjectACL: tc.p}, ask, e)
+		if fault.KindOf(err) != tc.want {
 			t.Errorf("user %d, permission %s: %v", tc.user, tc.p, err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ostor/gateway/access"
 	"ostor/gateway/internal/listing"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
@@ -258,7 +259,7 @@ func (c *call) isHarmless(name string, values []string) bool {
 // them must not learn of them.
 func (c *call) mayBeFolder() bool {
 	folder := target{bucket: c.bkt, settings: c.settings, listed: c.key + "/"}
-	if c.authorizeTarget(&folder, listKeys) != nil {
+	if d, err := c.decide(&folder, listKeys); err != nil || d.Effect != access.Allowed {
 		return false
 	}
 	page, err := listing.Objects(c.r.Context(), c.g.topology,

@@ -46,7 +46,7 @@ func (s *service) newObject(c *call) (owner cluster.UserID, value []byte, err er
 	if c.settings.Ownership == access.BucketOwnerEnforced || s.name != access.LogDelivery {
 		return c.bkt.Owner, nil, nil
 	}
-	if err := checkNewACL(c.settings, s.grants); err != nil {
+	if err := c.checkNewACL(c.settings, s.grants); err != nil {
 		return 0, nil, err
 	}
 	grants := append(acl.Private(uint64(c.bkt.Owner)), acl.Private(uint64(logDeliveryUser))...)

@@ -1,14 +1,20 @@
 package gateway
 
 import (
+	"cmp"
 	"errors"
-	"slices"
+	"strings"
+	"sync"
 
+	"ostor/gateway/access"
+	"ostor/gateway/internal/objectkey"
+	"ostor/gateway/policy"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 )
 
-// explained is what the gateway can tell about a failed request, beyond the client's error.
+// explained is what the gateway can tell about a failed request, beyond the client's error. Only
+// reason can have facts that the caller's account must not learn.
 type explained struct {
 	action, resource string // such as s3:GetObject and arn:aws:s3:::photos/a.jpg; "" if none
 	reason           string // one or two sentences for the operator; "" if the error says it all
@@ -24,25 +30,144 @@ type explained struct {
 	keys      int            // how many keys of a DeleteObjects were refused; the rest is about the first
 }
 
-// explanation tells why a request failed. It calls no server.
-func (c *call) explanation() explained {
-	x := explained{user: c.who.self(), account: c.who.user, userName: c.who.name}
-	if c.sig != nil {
-		x.accessKey = c.sig.Credential.AccessKey
+// refused keeps the error of a request until it is explained.
+type refused struct {
+	err error // that the request ended with
+
+	mu     sync.Mutex // the keys of a DeleteObjects are deleted in parallel
+	keys   int        // how many of them were refused
+	first  int        // index of the first one
+	keyErr error      // of that key
+}
+
+// addKey notes that the key with index i of a DeleteObjects was refused.
+func (r *refused) addKey(i int, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.keys++; r.keyErr == nil || i < r.first {
+		r.first, r.keyErr = i, err
+	}
+}
+
+// wasRefused reports whether a DeleteObjects has refused some of its keys.
+func (c *call) wasRefused() bool { return c.refused.keys > 0 }
+
+// explanation tells why a request failed. It calls no server and evaluates no policy.
+func (c *call) explanation() (x explained) {
+	err, t := c.refused.err, c.target()
+	if err == nil && c.wasRefused() {
+		first := &c.deleted[c.refused.first]
+		err, t, x.keys = c.refused.keyErr, c.targetKey(first.Key, first.VersionID), c.refused.keys
 	}
 	if c.op != nil && c.op.needs.Name != "" {
-		t := c.target()
-		x.action, x.resource = c.op.needs.NameFor(t.versioned), "arn:aws:s3:::"+c.bucket
-		if c.key != "" {
-			x.resource += "/" + c.key
-		}
+		x.action, x.resource = c.op.needs.NameFor(t.versioned), resourceARN(c.bucket, t.key)
+	}
+	if k, ok := errors.AsType[*keyRefusal](err); ok {
+		x.accessKey, x.user, x.account, x.userName = k.shownKey(), k.user, k.account, k.name
+		x.reason = c.signatureReason(k)
+		return x
+	}
+	if c.sig != nil {
+		x.accessKey, x.user, x.account, x.userName = c.sig.Credential.AccessKey, c.who.self(), c.who.user, c.who.shown()
+	}
+	r, ok := errors.AsType[*refusal](err)
+	switch {
+	case ok:
+		c.explainRefusal(r, &x)
+	case errors.Is(err, s3.ErrSignatureDoesNotMatch):
+		x.reason = "The secret key is right, but a signed chunk of the body is not. The body was changed on its " +
+			"way, or the client signs chunks wrongly."
+	case errors.Is(err, objectkey.ErrKeyDenied):
+		x.reason, x.private = reasonKeyDenied, !c.isInsider(nil)
+	case errors.Is(err, objectkey.ErrCustomerBlocked):
+		x.reason, x.private = "The encryption settings of the bucket block SSE-C.", !c.isInsider(nil)
 	}
 	return x
 }
 
-// wasRefused reports whether a DeleteObjects has refused some of its keys.
-func (c *call) wasRefused() bool {
-	return slices.ContainsFunc(c.deleted, func(d s3.DeletedObject) bool {
-		return d.Err != nil && errors.Is(d.Err, s3.ErrAccessDenied)
-	})
+const reasonKeyDenied = "The key management service denies ostor the use of the key."
+
+// refusal is the error for the client, with the facts for explanation.
+type refusal struct {
+	error
+	reason string          // whole sentences; they precede those about decision
+	bucket *cluster.Bucket // whose rules have refused; nil = the bucket of the request
+	hidden bool            // the facts show whether an object exists, which the caller may not learn
+
+	// An action that was refused; "" = none.
+	action, key string
+	decision    decision
+	settings    *access.Settings // of bucket; nil if it need not exist
+}
+
+func (r *refusal) Unwrap() error { return r.error }
+
+// denied returns a plain AccessDenied, with a reason that the client does not see.
+func denied(reason string) error { return deniedIn(nil, reason) }
+
+// deniedIn is denied for a rule of a bucket that may be the source of a copy.
+func deniedIn(b *cluster.Bucket, reason string) error {
+	return &refusal{error: s3.ErrAccessDenied, reason: reason, bucket: b}
+}
+
+// lockRefusal returns reply with the lock that a name server has named in its error.
+func lockRefusal(reply *s3.Error, err error) error {
+	_, lock, _ := strings.Cut(err.Error(), "the version is ") // see cluster.CheckRemoval
+	return &refusal{error: reply, reason: "The version is " + cmp.Or(lock, "protected by object lock") + "."}
+}
+
+func (c *call) explainRefusal(r *refusal, x *explained) {
+	x.reason, x.private = r.reason, r.hidden || !c.isInsider(r.bucket)
+	if r.action == "" {
+		return
+	}
+	resource := resourceARN(r.bucket.Name, r.key)
+	if !x.private { // otherwise even the step that failed says too much
+		x.action, x.resource = r.action, resource
+	}
+	what := r.action
+	if resource != x.resource {
+		what += " on " + resource
+	}
+	d := &r.decision
+	x.reason = strings.TrimSpace(r.reason + " " + what + " is refused, because " + d.refusalReason() + "." + r.aclNote())
+	// The names of the operator's groups and statements are not for customers.
+	if own := d.why.Identity; !own.Denier.IsZero() && own.Layer.Kind == policy.IdentityBased {
+		x.private = x.private || !own.Policy.Policy.OfCustomer()
+	}
+}
+
+// aclNote returns a sentence about why the ACL did not help, or "".
+func (r *refusal) aclNote() string {
+	d := &r.decision
+	switch {
+	case d.Rule != access.ImplicitDeny:
+		return ""
+	case r.settings.Ownership == access.BucketOwnerEnforced:
+		return " ACLs do not count in this bucket (BucketOwnerEnforced)."
+	case r.settings.Block.Has(access.IgnorePublicACLs) && (d.publicACL || d.owner == 0 && r.settings.ACL.Public()):
+		return " The ACL is public, but IgnorePublicAcls of Block Public Access is on."
+	case d.owner != 0:
+		return " The object belongs to the account " + d.owner.String() + "."
+	}
+	return ""
+}
+
+// resourceARN names a bucket or an object as policies do. It returns "" without a bucket.
+func resourceARN(bucket, key string) string {
+	switch {
+	case bucket == "":
+		return ""
+	case key == "":
+		return "arn:aws:s3:::" + bucket
+	}
+	return "arn:aws:s3:::" + bucket + "/" + key
+}
+
+// shown returns the name of the caller for people.
+func (p *principal) shown() string {
+	if p.profile != nil {
+		return p.profile.Name
+	}
+	return cmp.Or(p.iamUserName, p.name)
 }

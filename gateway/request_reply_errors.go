@@ -97,7 +97,7 @@ func notImplemented(what string) *s3.Error {
 // fail sends the error document for err. When the reply has already begun, it cuts the connection.
 func (c *call) fail(err error) {
 	e := errorFor(err)
-	c.failure = e.Code
+	c.failure, c.refused.err = e.Code, err
 	switch {
 	case c.clientLeft() && (c.w.begun() || e.Status >= http.StatusInternalServerError):
 		c.failure, c.outcome = "", statusClientGone

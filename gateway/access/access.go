@@ -80,6 +80,16 @@ type Request struct {
 	// the bucket or the caller has a policy.
 	Condition func(key string) []string
 	Work      *atomic.Int64 // see policy.Request
+
+	Why Why // set by Decide
+}
+
+// Why has the details of a refusal. They are noted while the policies decide, so that explaining a
+// refusal does not evaluate a policy again.
+type Why struct {
+	Identity   policy.Reason    // what the caller's policies said
+	Denier     policy.Statement // in the policy of the bucket
+	Restricted bool             // RestrictPublicBuckets has overruled an Allow in that policy
 }
 
 // Effect is the result of a decision.
@@ -120,12 +130,13 @@ type Decision struct {
 
 // Decide applies the rules in their order. The first that applies decides.
 func Decide(r *Request) Decision {
+	r.Why = Why{}
 	if r.Caller.Anonymous && r.Action.SignedOnly {
 		return Decision{Denied, NeedsSignature}
 	}
 	identity := policy.Allow
 	if r.Caller.Identity != nil {
-		identity, _ = r.AskIdentity()
+		identity, r.Why.Identity = r.AskIdentity()
 	}
 	if identity == policy.Deny {
 		return Decision{Denied, IdentityDenies}
@@ -211,8 +222,10 @@ func (r *Request) askPolicy(user, owner string) policy.Decision {
 	q.User, q.Owner = user, owner
 	q.Condition = r.Caller.ConditionFor(r.Settings.Policy, r.Owner, r.Condition)
 	d := r.Settings.Policy.Decide(&q)
+	r.Why.Denier = q.Denier()
 	restricted := r.Settings.PublicPolicy && r.Settings.Block.Has(RestrictPublicBuckets)
 	if d == policy.Allow && restricted && !r.Caller.is(r.Owner) && r.Caller.Service == "" {
+		r.Why.Restricted = true
 		return policy.None
 	}
 	return d

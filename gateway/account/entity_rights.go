@@ -65,7 +65,7 @@ func (a *Accounts) addCustomerRights(ctx context.Context, f *found, e *entity.En
 	// Its silence does not limit what a bucket grants to a user, but what it grants to a role (IAM
 	// User Guide, "Permissions boundaries for IAM entities").
 	c.Identity = c.Identity.With(policy.Layer{Of: "the permissions boundary", Policies: r.policies,
-		Boundary: e.Kind == entity.User})
+		Kind: policy.PermissionsBoundary, Boundary: e.Kind == entity.User})
 	return err
 }
 

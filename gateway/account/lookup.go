@@ -178,8 +178,13 @@ func (a *Accounts) fetch(ctx context.Context, key string) (f found, err error) {
 		return f, err
 	}
 	holder, k := u.key(key)
-	if !k.works(a.now()) || holder != nil && holder.Disabled {
-		return f, s3.ErrInvalidAccessKeyID
+	switch {
+	case k.Inactive:
+		return f, u.refuse("The access key is disabled.")
+	case !k.works(a.now()):
+		return f, u.refuse("The access key expired at " + s3.ErrorTime(k.Expires) + ".")
+	case holder != nil && holder.Disabled:
+		return f, u.refuse("The key set " + holder.Name + " is disabled.")
 	}
 	if f, err = a.credentialOf(ctx, u); err != nil {
 		return f, err
@@ -211,7 +216,8 @@ func (a *Accounts) restrict(c *s3.Credential, u *userRecord, holder *keySetRecor
 		return err
 	}
 	name := "account " + holder.Name + " of user " + u.Email
-	c.Identity = c.Identity.With(policy.Layer{Of: name, Policies: []policy.Named{{Name: name, Policy: p}}})
+	c.Identity = c.Identity.With(policy.Layer{Of: name, Kind: policy.SessionPolicy,
+		Policies: []policy.Named{{Name: name, Policy: p}}})
 	c.Restricted, c.System = true, false
 	return nil
 }
@@ -225,14 +231,17 @@ func (a *Accounts) credentialOf(ctx context.Context, u *userRecord) (found, erro
 	if u.Account != 0 {
 		var err error
 		if root, err = a.read(ctx, u.Account); errors.Is(err, fault.NotFound) {
-			return f, s3.ErrInvalidAccessKeyID
+			return f, u.refuse("The account of the user is deleted.")
 		} else if err != nil {
 			return f, err
 		}
 	}
 	a.noteLimits(root, now)
-	if u.Disabled || root.Disabled {
-		return f, s3.ErrInvalidAccessKeyID
+	switch {
+	case root.Disabled:
+		return f, u.refuse("The account " + root.Email + " is disabled.")
+	case u.Disabled:
+		return f, u.refuse("The user is disabled.")
 	}
 	f.credential = s3.Credential{UserID: uint64(root.ID), Email: root.Email, System: u.System}
 	all := []*userRecord{root}
@@ -278,7 +287,7 @@ type lookupCache struct {
 
 type cached struct {
 	credential s3.Credential
-	err        error     // nil or s3.ErrInvalidAccessKeyID
+	err        error     // nil, or matches s3.ErrInvalidAccessKeyID
 	until      time.Time // then the name server is asked
 	last       time.Time // then the answer is worthless also when the name server does not answer
 }

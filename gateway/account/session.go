@@ -273,18 +273,19 @@ func (a *Accounts) Session(ctx context.Context, accessKey, token string) (c s3.C
 		return c, err
 	}
 	if a.now().Unix() >= s.Expires {
-		return c, s3.ErrExpiredToken
+		return c, &KeyError{Err: s3.ErrExpiredToken, User: s.User,
+			Reason: "The temporary key expired at " + s3.ErrorTime(time.Unix(s.Expires, 0)) + "."}
 	}
 	c, err = a.walk(ctx, s, func(who *s3.Credential) error { return a.checkMark(ctx, s, who) })
 	if err != nil {
-		return s3.Credential{}, err
+		return s3.Credential{}, s.ended(err)
 	}
 	c.AccessKey, c.Secret, c.Temporary, c.Parent, c.System = accessKey, s.Secret, true, s.Parent, false
 	c.Issued, c.Web = s.issued(), s.Web
 	if s.SignedIn != 0 {
 		c.SignedIn, c.Issued = true, time.Unix(0, s.SignedIn)
 		if err := a.CheckSignIn(ctx, &c, c.Issued); err != nil {
-			return s3.Credential{}, err
+			return s3.Credential{}, s.ended(err)
 		}
 	}
 	if c.Profile != nil && c.Profile.Role {
@@ -292,7 +293,8 @@ func (a *Accounts) Session(ctx context.Context, accessKey, token string) (c s3.C
 	}
 	if s.parsed != nil {
 		name := "the temporary key"
-		c.Identity = c.Identity.With(policy.Layer{Of: name, Policies: []policy.Named{{Name: name, Policy: s.parsed}}})
+		c.Identity = c.Identity.With(policy.Layer{Of: name, Kind: policy.SessionPolicy,
+			Policies: []policy.Named{{Name: name, Policy: s.parsed}}})
 	}
 	return c, nil
 }

@@ -26,7 +26,8 @@ type Request struct {
 	Work *atomic.Int64
 	work int // of this decision
 
-	twoTags bool // a variable stood for several tags, whose names differ only in case
+	denier  *statement // of the last decision, if that was Deny
+	twoTags bool       // a variable stood for several tags, whose names differ only in case
 
 	// While a statement is compared: that statement, and Action in lower case.
 	statement   *statement
@@ -64,6 +65,7 @@ func (d Decision) String() string { return [...]string{"None", "Allow", "Deny"}[
 
 // Decide evaluates the policy for a request. A nil policy has no statements.
 func (p *Policy) Decide(r *Request) Decision {
+	r.denier = nil
 	if p == nil {
 		return None
 	}
@@ -78,6 +80,7 @@ func (p *Policy) Decide(r *Request) Decision {
 			continue
 		}
 		if s.deny {
+			r.denier = s
 			return Deny
 		}
 		out = Allow
@@ -147,14 +150,33 @@ func (p *Policy) Which(r *Request, d Decision) string {
 		if s.deny != (d == Deny) || !s.matches(r, strings.ToLower(r.Action)) {
 			continue
 		}
-		name := "statement " + strconv.Itoa(i+1)
-		if s.sid != "" {
-			name += " (" + s.sid + ")"
-		}
-		return name
+		return Statement{s}.String()
 	}
 	return ""
 }
+
+// Statement is a statement of a policy. The zero value is none.
+type Statement struct{ s *statement }
+
+// Denier returns the statement that made [Policy.Decide] deny the request, if it did.
+func (r *Request) Denier() Statement { return Statement{r.denier} }
+
+// IsZero reports whether there is no statement.
+func (s Statement) IsZero() bool { return s.s == nil }
+
+// String names the statement as [Policy.Which] does.
+func (s Statement) String() string {
+	switch {
+	case s.s == nil:
+		return ""
+	case s.s.sid == "":
+		return "statement " + strconv.Itoa(s.s.number)
+	}
+	return "statement " + strconv.Itoa(s.s.number) + " (" + s.s.sid + ")"
+}
+
+// OfCustomer reports whether the policy comes from [ParseCustomer].
+func (p *Policy) OfCustomer() bool { return p.customer }
 
 // concerns reports whether the statement is about a user. NotPrincipal excepts an IAM user only if
 // it names that user, and not their account.

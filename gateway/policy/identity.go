@@ -11,6 +11,7 @@ type Identity struct{ Layers []Layer }
 // them must allow the request.
 type Layer struct {
 	Of       string // the source, for people: "user bob@example.com"
+	Kind     Kind
 	Policies []Named
 	// Member says that these are the policies of an IAM user. In the buckets of their account, a
 	// bucket policy that names them can allow a request in place of these policies.
@@ -23,6 +24,20 @@ type Layer struct {
 	Username string
 }
 
+// Kind is a type of a caller's policies, as Amazon tells them apart in its errors.
+type Kind uint8
+
+// The kinds.
+const (
+	IdentityBased       Kind = iota // of an account, a user, a role or their groups
+	SessionPolicy                   // of a temporary key or a key set
+	PermissionsBoundary             // of a user or a role
+)
+
+func (k Kind) String() string {
+	return [...]string{"identity-based policy", "session policy", "permissions boundary"}[k]
+}
+
 // Named is a policy with the name of its place.
 type Named struct {
 	Name   string // for people: "group readers"
@@ -32,7 +47,8 @@ type Named struct {
 // Reason says what made a decision of an Identity.
 type Reason struct {
 	Layer  *Layer
-	Policy *Named // nil: no policy of the layer allows the request
+	Policy *Named    // nil: no policy of the layer allows the request
+	Denier Statement // of Policy, if that denies the request
 }
 
 // Decide returns Deny or Allow, or None when only the layer of an IAM user is silent. Then a bucket
@@ -41,16 +57,17 @@ func (id *Identity) Decide(r *Request) (Decision, Reason) {
 	result, why := Allow, Reason{}
 	for i := range id.Layers {
 		l := &id.Layers[i]
-		d, by := l.decide(l.view(r))
+		view := l.view(r)
+		d, by := l.decide(view)
 		switch {
 		case d == Deny:
-			return Deny, Reason{l, by}
+			return Deny, Reason{l, by, view.Denier()}
 		case d == None && !l.Member && (!l.Boundary || r.Entity != nil):
 			result, why = Deny, Reason{Layer: l}
 		case d == None && result != Deny:
 			result, why = None, Reason{Layer: l}
 		case result == Allow:
-			why = Reason{l, by}
+			why = Reason{Layer: l, Policy: by}
 		}
 	}
 	return result, why

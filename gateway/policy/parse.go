@@ -48,6 +48,7 @@ type Policy struct {
 // statement is one statement of a policy. A flag says whether a field has the values of Principal
 // or of NotPrincipal, and so on.
 type statement struct {
+	number       int    // in its document, from 1
 	sid          string // "" for none
 	deny         bool
 	principals   principals
@@ -156,6 +157,7 @@ func (p *parser) policy(root *node, bucket string) (*Policy, error) {
 		if err := p.statement(n, path, bucket, variables, &out.statements[i]); err != nil {
 			return nil, err
 		}
+		out.statements[i].number = i + 1
 		out.statements[i].ofMinIO = id != nil && id.s == MinIOID
 		out.noteUsernames(&out.statements[i])
 	}

@@ -137,7 +137,7 @@ func (v *Verifier) verify(r *http.Request, now time.Time, lookup s3.Lookup, serv
 	case unknown != nil:
 		return nil, c.explain(unknown, r, &a, usual)
 	case !ok:
-		return nil, c.explain(s3.ErrSignatureDoesNotMatch, r, &a, usual)
+		return nil, &Mismatch{c.explain(s3.ErrSignatureDoesNotMatch, r, &a, usual), r, a, key, usual}
 	case signed.payload != payload:
 		sig.Payload, sig.SHA256 = s3.PayloadUnsigned, [sha256.Size]byte{}
 	}
@@ -241,6 +241,9 @@ func (v *Verifier) checkDate(a *authorization, h http.Header, sig *s3.Signature,
 	return nil
 }
 
+// ErrNotYetValid is the error for a presigned request that was signed in the future.
+var ErrNotYetValid = s3.ErrAccessDenied.With("Request is not valid yet")
+
 // checkPresigned checks that a presigned request is valid at time now.
 func (v *Verifier) checkPresigned(a *authorization, sig *s3.Signature, now time.Time) error {
 	t, err := parseTime(a.time)
@@ -250,7 +253,7 @@ func (v *Verifier) checkPresigned(a *authorization, sig *s3.Signature, now time.
 	sig.Time = t
 	switch {
 	case t.Sub(now) > v.skew:
-		return s3.ErrAccessDenied.With("Request is not valid yet")
+		return ErrNotYetValid
 	case now.Sub(t) > a.expires:
 		return s3.Explain(s3.ErrRequestExpired,
 			s3.Detail{Name: "X-Amz-Expires", Value: strconv.FormatInt(int64(a.expires/time.Second), 10)},

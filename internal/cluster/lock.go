@@ -68,7 +68,7 @@ func CheckRemoval(attrs []Attribute, now time.Time, bypass bool) error {
 				return err
 			}
 			if now.Before(r.Until) && (r.Compliance || !bypass) {
-				return fault.New(fault.Denied, "the version is retained until %s", r.Until)
+				return r.refusal()
 			}
 		case AttrLegalHold:
 			on, err := ParseLegalHold(attrs[i].Value)
@@ -131,8 +131,17 @@ func CheckRetention(attrs, set []Attribute, now time.Time, bypass bool) error {
 		}
 		next, err := ParseRetention(wanted.Value) // a nil value removes the retention; it is malformed too
 		if err != nil || next.Compliance != old.Compliance || next.Until.Before(old.Until) {
-			return fault.New(fault.Denied, "the version is retained until %s", old.Until)
+			return old.refusal()
 		}
 	}
 	return nil
+}
+
+// refusal returns the error for a change that the retention forbids.
+func (r Retention) refusal() error {
+	mode := "governance"
+	if r.Compliance {
+		mode = "compliance"
+	}
+	return fault.New(fault.Denied, "the version is retained until %s in %s mode", r.Until.Format(time.RFC3339), mode)
 }

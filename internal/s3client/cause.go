@@ -51,14 +51,18 @@ func (e *Refusal) Cause() Cause {
 	if known, ok := causes[e.Code]; ok {
 		return known
 	}
-	full := fullCode.MatchString(e.Code) || fullMessage.MatchString(e.Message)
+	message := e.Message
+	if strings.Contains(message, " is not authorized to perform: ") { // it quotes the user and the key
+		message = ""
+	}
+	full := fullCode.MatchString(e.Code) || fullMessage.MatchString(message)
 	reads := e.Method == http.MethodGet || e.Method == http.MethodHead
 	switch {
 	case e.Status == http.StatusTooManyRequests:
 		return Throttled
 	case e.Status == http.StatusInsufficientStorage, full && !reads:
 		return Full
-	case full, otherCap.MatchString(e.Code + " " + e.Message):
+	case full, otherCap.MatchString(e.Code + " " + message):
 		return Capped
 	case e.Status == http.StatusServiceUnavailable:
 		return Throttled

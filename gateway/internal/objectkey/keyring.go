@@ -94,7 +94,7 @@ func (k *Keyring) New(ctx context.Context, r *Request, at sse.Place, bucket Defa
 	}
 	if customer != nil {
 		if bucket.NoCustomer {
-			return nil, s3.ErrAccessDenied
+			return nil, ErrCustomerBlocked
 		}
 		e := &Key{Envelope: sse.Envelope{Method: sse.Customer}, keyMD5: customer.md5}
 		e.seal(customer.key, at)
@@ -220,3 +220,9 @@ func (k *Keyring) Describe(e *Key, set func(name, value string)) {
 	set("x-amz-server-side-encryption-customer-algorithm", aes256)
 	set("x-amz-server-side-encryption-customer-key-MD5", e.keyMD5)
 }
+
+// These errors are a plain AccessDenied for the client. errors.Is tells them apart.
+var (
+	ErrCustomerBlocked = s3.Explain(s3.ErrAccessDenied) // the bucket refuses SSE-C
+	ErrKeyDenied       = s3.Explain(s3.ErrAccessDenied) // the key management service refuses the key
+)

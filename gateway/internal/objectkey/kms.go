@@ -176,7 +176,7 @@ func (k *Keyring) kmsError(ctx context.Context, r *Request, err error, name stri
 	case errors.Is(err, fault.Invalid):
 		return s3.ErrKMSInvalidState.With(k.ARN(name) + " cannot be used.")
 	case errors.Is(err, fault.Denied):
-		return s3.ErrAccessDenied
+		return ErrKeyDenied
 	}
 	return err
 }

@@ -1,0 +1,160 @@
+package gateway
+
+import (
+	"errors"
+	"log/slog"
+	"strings"
+
+	"ostor/gateway/access"
+	"ostor/gateway/policy"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+	"ostor/internal/observe/logkey"
+)
+
+// A refusal tells the client why, in Amazon's words (S3 User Guide, "Troubleshoot access denied
+// (403 Forbidden) errors in Amazon S3"). Programs match on their form.
+//
+//  1. Only a caller whose account owns all buckets of the request gets more than "Access Denied."
+//
+//     Why: even the step that failed tells of another account's rules. A copy that fails at its
+//     source has passed the policy of its destination.
+//
+//  2. If the object had a say, a caller who may not list its key gets the message of a missing key.
+//
+//     Why: otherwise the message would show that the key exists.
+
+// isInsider reports whether the caller's account owns b and the buckets of the request. b may be
+// nil.
+func (c *call) isInsider(b *cluster.Bucket) bool {
+	owns := func(b *cluster.Bucket) bool { return b == nil || c.who.user != 0 && b.Owner == c.who.user }
+	return owns(b) && owns(c.bkt) && (c.copied == nil || owns(c.copied.target.bucket))
+}
+
+// refuse returns AccessDenied for an action that d has not allowed.
+func (c *call) refuse(t *target, a access.Action, d decision) error {
+	if d.Rule == access.NeedsSignature {
+		return c.refuseAs(errAnonymous, t, a, d)
+	}
+	r := c.refuseAs(s3.ErrAccessDenied, t, a, d)
+	if d.onObject {
+		return c.hideExistence(t, r)
+	}
+	return r
+}
+
+// refuseAs returns a refusal with the reply that strangers get. The log says at level Debug which
+// rule decided.
+func (c *call) refuseAs(toStrangers error, t *target, a access.Action, d decision) *refusal {
+	c.g.log.LogAttrs(c.r.Context(), slog.LevelDebug, "access denied", slog.String(logkey.RequestID, c.id),
+		slog.String(logkey.Operation, c.op.String()), slog.String("rule", string(d.Rule)))
+	r := &refusal{error: toStrangers, bucket: t.bucket, key: t.key, settings: t.settings,
+		action: a.NameFor(t.versioned), decision: d}
+	if r.action != "" && c.isInsider(t.bucket) {
+		r.error = s3.ErrAccessDenied.With(c.mayNot(r.action, t.bucket.Name, t.key) + d.context(r.action))
+	}
+	return r
+}
+
+// refuseAccount returns AccessDenied for an action on the caller's account, which the caller's own
+// policies have not allowed.
+func (c *call) refuseAccount(a access.Action, why policy.Reason) error {
+	t := target{bucket: &cluster.Bucket{Name: c.bucket, Owner: c.who.user}}
+	return c.refuseAs(s3.ErrAccessDenied, &t, a, refusedByIdentity(why))
+}
+
+func refusedByIdentity(why policy.Reason) decision {
+	return decision{Decision: access.Decision{Effect: access.Denied, Rule: access.IdentityDenies},
+		why: access.Why{Identity: why}}
+}
+
+// refuseMissing returns AccessDenied for a missing key. listing has not allowed the caller to list
+// that key.
+func (c *call) refuseMissing(t *target, listing decision) error {
+	r := c.refuseAs(errHidden, &target{bucket: t.bucket, settings: t.settings}, listKeys, listing)
+	r.reason, r.hidden = "The key or version does not exist, which the caller may only learn with s3:ListBucket.", true
+	if c.isInsider(t.bucket) {
+		r.error = c.mayNotList(t, &listing)
+	}
+	return r
+}
+
+// hideExistence gives r the reply of refuseMissing, unless the caller may list the key of t.
+func (c *call) hideExistence(t *target, r *refusal) error {
+	if !c.isInsider(t.bucket) {
+		return r
+	}
+	switch listing, err := c.decideListing(t); {
+	case err != nil:
+		r.error, r.hidden = s3.ErrAccessDenied, true
+	case listing.Effect != access.Allowed:
+		r.error, r.hidden = c.mayNotList(t, &listing), true
+	}
+	return r
+}
+
+func (c *call) mayNotList(t *target, listing *decision) error {
+	return s3.ErrAccessDenied.With(c.mayNot(listKeys.Name, t.bucket.Name, "") + listing.context(listKeys.Name) +
+		". Without that permission, a missing key gets the same answer as an object that the user may not use.")
+}
+
+// refusePublic returns AccessDenied for a public ACL or policy that Block Public Access forbids.
+func (c *call) refusePublic(setting access.PublicAccessBlock) error {
+	because := "public ACLs are prevented by the BlockPublicAcls setting in S3 Block Public Access."
+	if setting == access.BlockPublicPolicy {
+		because = "public policies are prevented by the BlockPublicPolicy setting in S3 Block Public Access."
+	}
+	r := &refusal{error: s3.ErrAccessDenied, reason: "P" + because[1:]}
+	if c.g.settings.blockPublic() {
+		r.reason += " The operator has turned it on for all buckets."
+	}
+	if c.isInsider(nil) {
+		t := c.target()
+		r.error = s3.ErrAccessDenied.With(c.mayNot(c.op.needs.NameFor(t.versioned), c.bucket, c.key) + " because " +
+			because)
+	}
+	return r
+}
+
+// explainBypass adds to the refusal by a lock that the caller may not bypass governance, if they
+// have asked for that. It returns other errors as they are.
+func (c *call) explainBypass(err error, key, version string) error {
+	lock, ok := errors.AsType[*refusal](err)
+	if !ok || errorFor(err) != s3.ErrLocked || !c.asksBypass() {
+		return err
+	}
+	t := c.targetKey(key, version)
+	d, unknown := c.decide(&t, bypassGovernance)
+	if unknown != nil || d.Effect == access.Allowed {
+		return err
+	}
+	r := c.refuseAs(s3.ErrLocked, &t, bypassGovernance, d)
+	if r.reason = lock.reason; c.isInsider(nil) {
+		r.error = s3.ErrLocked.With(s3.ErrLocked.Message + " " + errorFor(r.error).Message)
+	}
+	return r
+}
+
+// mayNot returns the beginning of a message: who may not do what.
+func (c *call) mayNot(action, bucket, key string) string {
+	text := "User: " + c.who.arn() + " is not authorized to perform: " + action
+	if bucket == "" {
+		return text
+	}
+	return text + ` on resource: "` + resourceARN(bucket, key) + `"`
+}
+
+// context returns the end of a message: which kind of policy has refused an action.
+func (d *decision) context(action string) string {
+	own, kind := d.why.Identity, "resource-based policy"
+	if d.Rule == access.IdentityDenies && d.why.Denier.IsZero() {
+		kind = own.Layer.Kind.String()
+	}
+	switch {
+	case own.Denier.IsZero() && d.why.Denier.IsZero():
+		return " because no " + kind + " allows the " + action + " action"
+	case strings.HasPrefix(kind, "i"):
+		return " with an explicit deny in an " + kind
+	}
+	return " with an explicit deny in a " + kind
+}

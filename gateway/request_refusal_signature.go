@@ -1,0 +1,168 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"ostor/gateway/account"
+	"ostor/gateway/s3"
+	"ostor/gateway/sigv2"
+	"ostor/gateway/sigv4"
+	"ostor/internal/base/hold"
+	"ostor/internal/cluster"
+)
+
+// keyRefusal is the error of a request that has named an access key, and failed to authenticate.
+type keyRefusal struct {
+	error
+	accessKey     string
+	user, account cluster.UserID // 0 = the key is not known
+	name          string         // of user
+}
+
+func (k *keyRefusal) Unwrap() error { return k.error }
+
+// shownKey returns the access key. People swap it with the secret key, so an unknown one is cut.
+func (k *keyRefusal) shownKey() string {
+	if k.user != 0 {
+		return k.accessKey
+	}
+	return fmt.Sprintf("%.4s... (%d characters)", k.accessKey, len(k.accessKey))
+}
+
+// ownerWait is how long a refused request waits to learn whose key it has named.
+const ownerWait = 250 * time.Millisecond
+
+// refuseKey adds the access key and its user to an error of authentication. The verifiers check the
+// clock and the region before they look for the key, so that may be left to do. It costs no more
+// than a wrong signature does.
+func (c *call) refuseKey(err error) error {
+	k := &keyRefusal{error: err, accessKey: c.namedKey()}
+	if k.accessKey == "" {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(hold.Without(c.r.Context()), ownerWait)
+	defer cancel()
+	cred, unknown := s3.Credential{}, err
+	if isAboutRequest(err) {
+		lookup := c.lookup()
+		if c.form != nil {
+			lookup = c.g.lookupWith(c.form.Get("x-amz-security-token"))
+		}
+		cred, unknown = lookup(ctx, k.accessKey)
+	}
+	if e, ok := errors.AsType[*account.KeyError](unknown); ok {
+		if k.user, k.account, k.name = e.User, e.Account, e.Name; k.account == 0 {
+			cred, unknown = c.g.accounts.Identity(ctx, e.User)
+		}
+	}
+	if unknown == nil {
+		who := principalOf(&cred)
+		k.user, k.account, k.name = who.self(), who.user, who.shown()
+	}
+	return k
+}
+
+// isAboutRequest reports whether authentication has failed for another reason than the lookup of
+// the key.
+func isAboutRequest(err error) bool {
+	e := errorFor(err)
+	return e.Status < http.StatusInternalServerError && !e.Is(s3.ErrInvalidAccessKeyID) && !e.Is(s3.ErrInvalidToken) &&
+		!e.Is(s3.ErrExpiredToken)
+}
+
+// namedKey returns the access key in a signature that may be malformed, or "".
+func (c *call) namedKey() string {
+	v4, v2 := c.query.get("X-Amz-Credential"), c.query.get("AWSAccessKeyId")
+	switch header := c.header("Authorization"); {
+	case sigv4.InHeader(c.r):
+		_, v4, _ = strings.Cut(header, "Credential=")
+		v4, _, _ = strings.Cut(v4, "/aws4_request")
+		v4 += "/"
+	case sigv2.InHeader(c.r):
+		v2 = strings.TrimPrefix(header[:max(strings.LastIndexByte(header, ':'), 0)], "AWS ")
+	case c.form != nil && c.form.Form != nil:
+		v4, v2 = c.form.Get("x-amz-credential"), c.form.Get("awsaccesskeyid")
+	}
+	for range 4 { // date, region, service and terminator; the key itself may have slashes
+		v4 = v4[:max(strings.LastIndexByte(v4, '/'), 0)]
+	}
+	return cmp.Or(v4, v2)
+}
+
+// signatureReason says why a request has failed to authenticate, or "" if the error says it all.
+func (c *call) signatureReason(k *keyRefusal) string {
+	if e, ok := errors.AsType[*account.KeyError](k); ok {
+		return e.Reason
+	}
+	if m, ok := errors.AsType[*sigv4.Mismatch](k); ok {
+		public, err := url.Parse(c.g.settings.front().URL)
+		if err != nil {
+			return m.Cause("")
+		}
+		return m.Cause(public.Host)
+	}
+	switch e := errorFor(k); {
+	case e.Is(s3.ErrInvalidAccessKeyID) && strings.HasPrefix(k.accessKey, account.TemporaryPrefix):
+		return "The access key is unknown. It looks like a temporary key, but the request has no session token."
+	case e.Is(s3.ErrInvalidAccessKeyID):
+		return "The access key is unknown. It is mistyped, deleted, of another store, or swapped with the secret key."
+	case e.Is(s3.ErrInvalidToken):
+		return "The session token does not belong to the access key. It is damaged, revoked or of another store, or " +
+			"the client sends an old token with a permanent key."
+	case e.Is(s3.ErrSignatureDoesNotMatch) && c.form != nil:
+		return "The secret key is probably wrong. Otherwise the field policy was changed after it was signed."
+	case e.Is(s3.ErrSignatureDoesNotMatch):
+		return "The secret key is probably wrong. Otherwise a proxy changed something that signature version 2 " +
+			"covers: the method, the bucket, the path, Content-MD5, Content-Type, Date or an x-amz-* header."
+	case e.Is(s3.ErrRequestTimeTooSkewed), e == sigv4.ErrNotYetValid:
+		return c.clockReason(k)
+	case e == s3.ErrRequestExpired:
+		if end, err := time.Parse(time.RFC3339, detailOf(k, "Expires")); err == nil {
+			return fmt.Sprintf("The presigned URL expired at %s, %s before the request.", s3.ErrorTime(end),
+				c.g.clock().Sub(end).Round(time.Second))
+		}
+		return "The form was signed more than a week ago."
+	case strings.Contains(e.Message, "the region '"):
+		_, region, _ := strings.Cut(e.Message, "the region '")
+		region, _, _ = strings.Cut(region, "'")
+		return fmt.Sprintf("The client signed for the region %.32q, but this store has %q.", region, c.g.region)
+	}
+	return ""
+}
+
+// clockReason says how far the time of a signature is from the gateway's clock.
+func (c *call) clockReason(err error) string {
+	text := cmp.Or(detailOf(err, "RequestTime"), c.query.get("X-Amz-Date"))
+	if c.form != nil {
+		text = c.form.Get("x-amz-date")
+	}
+	signed, err := time.Parse("20060102T150405Z", text)
+	if err != nil {
+		if signed, err = s3.ParseDate(text); err != nil {
+			return ""
+		}
+	}
+	skew, side := signed.Sub(c.g.clock()), "ahead of"
+	if skew < 0 {
+		side = "behind"
+	}
+	return fmt.Sprintf("The client's clock is %s %s the gateway's clock. They may differ by %s.",
+		skew.Abs().Round(time.Second), side, sigv4.DefaultSkew)
+}
+
+// detailOf returns an element of the error document for err, or "".
+func detailOf(err error, name string) string {
+	for _, d := range s3.DetailsOf(err) {
+		if d.Name == name {
+			return d.Value
+		}
+	}
+	return ""
+}
