@@ -1,0 +1,360 @@
+package gateway
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/xml"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/gateway/access"
+	"ostor/gateway/account"
+	"ostor/gateway/policy"
+	"ostor/gateway/s3"
+	"ostor/internal/cluster"
+)
+
+// carol is an IAM user of alice's account.
+const (
+	carol    = "AKCAROL"
+	carolARN = "arn:aws:iam::00000000000a11ce:user/carol"
+)
+
+// explainingSite is a site with alice's bucket "box" and its object "k", and bob's bucket "bobs".
+type explainingSite struct {
+	*site
+	proxy func(*http.Request) // changes requests on their way; nil = none
+	last  chan explained
+}
+
+func newExplainingSite(t *testing.T) *explainingSite {
+	s := &explainingSite{site: newSite(t, 1), last: make(chan explained, 1)}
+	s.want(200, "", ask{method: "PUT", target: "/box"})
+	s.want(200, "", ask{method: "PUT", target: "/box/k", body: "data", header: []string{"X-Amz-Tagging: kind=secret"}})
+	s.want(200, "", ask{method: "PUT", target: "/bobs", key: bob})
+	return s
+}
+
+// ask returns the reply to a request and its explanation.
+func (s *explainingSite) ask(a ask) (answer, explained) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.proxy != nil {
+			s.proxy(r)
+		}
+		var served *call
+		s.gateway.answer(w, r, "", func(g *Gateway, c *call) error { served = c; return g.serve(c) })
+		s.last <- served.explanation()
+	}))
+	defer server.Close()
+	through := *s.site
+	through.url = server.URL
+	return through.do(a), <-s.last
+}
+
+func (s *explainingSite) setCarol(layers ...policy.Layer) {
+	s.gateway.accounts.(fakeAccounts)[carol] = s3.Credential{AccessKey: carol, Secret: "carol's secret", UserID: 0xa11ce,
+		Member: 0xca, Profile: &s3.Profile{ARN: carolARN, Name: "carol"}, Identity: &policy.Identity{Layers: layers}}
+}
+
+func (s *explainingSite) setPolicy(bucket, key string, statements ...string) {
+	s.want(204, "", ask{method: "PUT", target: "/" + bucket + "?policy", key: key,
+		body: `{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`})
+}
+
+func (s *explainingSite) layer(kind policy.Kind, statements ...string) policy.Layer {
+	p, err := policy.ParseCustomer([]byte(`{"Statement":[` + strings.Join(statements, ",") + `]}`))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return policy.Layer{Of: "user carol", Kind: kind, Member: kind == policy.IdentityBased,
+		Policies: []policy.Named{{Name: "group staff", Policy: p}}}
+}
+
+func ownRule(effect, action string) string {
+	return `{"Effect":"` + effect + `","Action":"` + action + `","Resource":"*"}`
+}
+
+func bucketRule(sid, effect, action, resource string) string {
+	return `{"Sid":"` + sid + `","Effect":"` + effect + `","Principal":"*","Action":"` + action +
+		`","Resource":"arn:aws:s3:::` + resource + `"}`
+}
+
+func (a answer) message() string {
+	var e struct{ Message string }
+	_ = xml.Unmarshal([]byte(a.body), &e) // "" when it is no error document
+	return e.Message
+}
+
+func TestRefusalTellsOwnAccountWhy(t *testing.T) {
+	t.Parallel()
+	s := newExplainingSite(t)
+	s.setPolicy("box", alice, bucketRule("Other", "Deny", "s3:PutObject", "box/other"),
+		bucketRule("Keep", "Deny", "s3:DeleteObject", "box/k"))
+	s.want(200, "", ask{method: "PUT", target: "/box?publicAccessBlock", body: `<PublicAccessBlockConfiguration>` +
+		`<BlockPublicAcls>true</BlockPublicAcls><BlockPublicPolicy>true</BlockPublicPolicy>` +
+		`</PublicAccessBlockConfiguration>`})
+	own := func(statements ...string) []policy.Layer {
+		return []policy.Layer{s.layer(policy.IdentityBased, statements...)}
+	}
+	all, writes := ownRule("Allow", "s3:*"), ownRule("Allow", "s3:PutObject")
+	get := ask{method: "GET", target: "/box/k"}
+	put := func(header string) ask { return ask{method: "PUT", target: "/box/new", header: []string{header}} }
+	const object, written = ` on resource: "arn:aws:s3:::box/k" `, ` on resource: "arn:aws:s3:::box/new" `
+	for _, tc := range []struct {
+		layers                  []policy.Layer
+		ask                     ask
+		action, message, reason string
+	}{
+		{own(writes), get, "s3:GetObject", object + "because no identity-based policy allows the s3:GetObject action",
+			"no policy of user carol allows it"},
+		{own(all, ownRule("Deny", "s3:Get*")), get, "s3:GetObject",
+			object + "with an explicit deny in an identity-based policy",
+			"statement 2 in the policy of group staff denies it"},
+		{append(own(all), s.layer(policy.SessionPolicy, writes)), get, "s3:GetObject",
+			object + "because no session policy allows the s3:GetObject action", "no policy of"},
+		{append(own(all), s.layer(policy.PermissionsBoundary, ownRule("Deny", "s3:*"))), get, "s3:GetObject",
+			object + "with an explicit deny in a permissions boundary", "statement 1 in"},
+		{own(all), ask{method: "DELETE", target: "/box/k"}, "s3:DeleteObject",
+			object + "with an explicit deny in a resource-based policy",
+			"s3:DeleteObject is refused, because statement 2 (Keep) in the policy of the bucket denies it."},
+		{own(writes), ask{method: "DELETE", target: "/box/k"}, "s3:DeleteObject",
+			object + "with an explicit deny in a resource-based policy", "(Keep)"},
+		{own(writes), put("X-Amz-Copy-Source: box/k"), "s3:GetObject",
+			object + "because no identity-based policy allows the s3:GetObject action", "no policy of"},
+		{own(writes), put("X-Amz-Tagging: a=b"), "s3:PutObjectTagging",
+			written + "because no identity-based policy allows the s3:PutObjectTagging action", "no policy of"},
+		{own(writes), put("X-Amz-Object-Lock-Legal-Hold: ON"), "s3:PutObjectLegalHold",
+			written + "because no identity-based policy allows the s3:PutObjectLegalHold action", "no policy of"},
+		{own(all), put("X-Amz-Acl: public-read"), "s3:PutObject",
+			written + "because public ACLs are prevented by the BlockPublicAcls setting in S3 Block Public Access.",
+			"BlockPublicAcls"},
+		{own(all), ask{method: "PUT", target: "/box?policy",
+			body: `{"Statement":[` + bucketRule("", "Allow", "s3:GetObject", "box/*") + `]}`}, "s3:PutBucketPolicy",
+			` on resource: "arn:aws:s3:::box" because public policies are prevented by the BlockPublicPolicy setting ` +
+				"in S3 Block Public Access.", "BlockPublicPolicy"},
+		{own(writes), ask{method: "PUT", target: "/more"}, "s3:CreateBucket",
+			` on resource: "arn:aws:s3:::more" because no identity-based policy allows the s3:CreateBucket action`,
+			"no policy of"},
+		{own(writes), ask{method: "GET", target: "/"}, "s3:ListAllMyBuckets",
+			" because no identity-based policy allows the s3:ListAllMyBuckets action", "no policy of"},
+	} {
+		s.setCarol(tc.layers...)
+		tc.ask.key = carol
+		got, x := s.ask(tc.ask)
+		want := "User: " + carolARN + " is not authorized to perform: " + tc.action + tc.message
+		if got.status != 403 || got.code() != "AccessDenied" || got.message() != want {
+			t.Errorf("%v: got %d %s\nwant %s", tc.ask, got.status, got.body, want)
+		}
+		if x.action != tc.action || !strings.Contains(x.reason, tc.reason) || x.private || x.accessKey != carol ||
+			x.user != 0xca || x.account != 0xa11ce || x.userName != "carol" {
+			t.Errorf("%v: explained as %+v, want %q", tc.ask, x, tc.reason)
+		}
+	}
+}
+
+func TestRefusalTellsStrangersNothing(t *testing.T) {
+	t.Parallel()
+	s := newExplainingSite(t)
+	s.setPolicy("box", alice, bucketRule("Drop", "Allow", "s3:PutObject", "box/*"),
+		bucketRule("Keep", "Deny", "s3:DeleteObject", "box/*"))
+	s.setPolicy("bobs", bob, bucketRule("NoReads", "Deny", "s3:GetObject", "bobs/*"))
+	copyOf := []string{"X-Amz-Copy-Source: bobs/k"}
+	for _, tc := range []struct {
+		ask            ask
+		action, reason string
+	}{
+		{ask{method: "DELETE", target: "/box/k", key: bob}, "s3:DeleteObject", "statement 2 (Keep)"},
+		{ask{method: "DELETE", target: "/box/k", key: "-"}, "s3:DeleteObject", "statement 2 (Keep)"},
+		{ask{method: "GET", target: "/box/k", key: bob}, "s3:GetObject", "belongs to the account 00000000000a11ce"},
+		{ask{method: "GET", target: "/box/none", key: bob}, "s3:GetObject", "does not exist"},
+		{ask{method: "PUT", target: "/box/n", key: bob, header: []string{"X-Amz-Tagging: a=b"}}, "s3:PutObject",
+			"s3:PutObjectTagging is refused"},
+		{ask{method: "PUT", target: "/box/n", header: copyOf}, "s3:PutObject", "s3:GetObject on arn:aws:s3:::bobs/k"},
+		// The source is bob's own, but its refusal would show that he may write into the box.
+		{ask{method: "PUT", target: "/box/n", key: bob, header: copyOf}, "s3:PutObject", "(NoReads)"},
+		{ask{method: "GET", target: "/box/k", key: bob, header: []string{"X-Amz-Expected-Bucket-Owner: 1"}},
+			"s3:GetObject", "does not name the owner"},
+	} {
+		got, x := s.ask(tc.ask)
+		if got.status != 403 || got.message() != "Access Denied." {
+			t.Errorf("%v: got %d %s", tc.ask, got.status, got.body)
+		}
+		if !x.private || x.action != tc.action || x.resource != "arn:aws:s3:::"+tc.ask.target[1:] ||
+			!strings.Contains(x.reason, tc.reason) {
+			t.Errorf("%v: explained as %+v, want %q", tc.ask, x, tc.reason)
+		}
+	}
+}
+
+// TestRefusalHidesWhetherKeyExists: a caller who may not list gets one answer for a missing key,
+// for an object of another account, and for an object whose tag a policy denies.
+func TestRefusalHidesWhetherKeyExists(t *testing.T) {
+	t.Parallel()
+	s := newExplainingSite(t)
+	s.setPolicy("box", alice, bucketRule("", "Allow", "s3:PutObject", "box/*"))
+	s.want(200, "", ask{method: "PUT", target: "/box/foreign", key: bob})
+	rules := []string{ownRule("Allow", "s3:GetObject"), `{"Effect":"Deny","Action":"s3:GetObject","Resource":"*",` +
+		`"Condition":{"StringEquals":{"s3:ExistingObjectTag/kind":"secret"}}}`}
+	for key, listed := range map[string]string{"none": "does not exist", "k": "explicit deny in an identity-based",
+		"foreign": "no resource-based policy"} {
+		s.setCarol(s.layer(policy.IdentityBased, rules...))
+		for _, a := range []ask{{method: "GET", target: "/box/" + key, key: carol},
+			{method: "PUT", target: "/box/copy", key: carol, header: []string{"X-Amz-Copy-Source: box/" + key}}} {
+			got, x := s.ask(a)
+			const want = "User: " + carolARN + ` is not authorized to perform: s3:ListBucket on resource: ` +
+				`"arn:aws:s3:::box" because no identity-based policy allows the s3:ListBucket action. Without that ` +
+				"permission, a missing key gets the same answer as an object that the user may not use."
+			if got.message() != want || !x.private || x.resource != "arn:aws:s3:::"+a.target[1:] {
+				t.Errorf("%v: got %s, explained as %+v", a, got.body, x)
+			}
+		}
+		s.setCarol(s.layer(policy.IdentityBased, append(rules, ownRule("Allow", "s3:ListBucket"))...))
+		if got, x := s.ask(ask{method: "GET", target: "/box/" + key, key: carol}); x.private ||
+			!strings.Contains(got.message(), listed) {
+			t.Errorf("%s with s3:ListBucket: got %s, explained as %+v", key, got.body, x)
+		}
+	}
+}
+
+func TestRefusedKeysOfDeleteObjects(t *testing.T) {
+	t.Parallel()
+	s := newExplainingSite(t)
+	// The first statement is left out when the policy is narrowed, and still counts for the number.
+	s.setPolicy("box", alice, `{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::box/*",`+
+		`"Condition":{"StringEquals":{"aws:Referer":"x"}}}`, bucketRule("Keep", "Deny", "s3:DeleteObject", "box/keep*"))
+	const body = "<Delete><Object><Key>k</Key></Object><Object><Key>keep1</Key></Object>" +
+		"<Object><Key>keep2</Key></Object></Delete>"
+	sum := md5.Sum([]byte(body))
+	got, x := s.ask(ask{method: "POST", target: "/box?delete", body: body,
+		header: []string{"Content-MD5: " + base64.StdEncoding.EncodeToString(sum[:])}})
+	if got.status != 200 || strings.Count(got.body, "with an explicit deny in a resource-based policy") != 2 ||
+		!strings.Contains(got.body, "arn:aws:s3:::box/keep2") {
+		t.Errorf("got %d %s", got.status, got.body)
+	}
+	if x.keys != 2 || x.resource != "arn:aws:s3:::box/keep1" || !strings.Contains(x.reason, "statement 2 (Keep)") {
+		t.Errorf("explained as %+v", x)
+	}
+}
+
+func TestRefusalNamesBlockedPublicAccess(t *testing.T) {
+	t.Parallel()
+	s := newExplainingSite(t)
+	s.setPolicy("box", alice, bucketRule("", "Allow", "s3:DeleteObject", "box/*"))
+	s.want(200, "", ask{method: "PUT", target: "/box/open", header: []string{"X-Amz-Acl: public-read"}})
+	s.gateway.settings.blockPublic = func() bool { return true }
+	for method, want := range map[string]string{"GET": "IgnorePublicAcls", "DELETE": "RestrictPublicBuckets"} {
+		if _, x := s.ask(ask{method: method, target: "/box/open", key: "-"}); !strings.Contains(x.reason, want) {
+			t.Errorf("%s: explained as %+v, want %s", method, x, want)
+		}
+	}
+}
+
+func TestRefusalNamesLock(t *testing.T) {
+	t.Parallel()
+	s := newExplainingSite(t)
+	until := time.Date(2100, 1, 2, 3, 4, 5, 0, time.UTC)
+	retained := func(compliance bool) cluster.Attribute {
+		return cluster.Attribute{ID: cluster.AttrRetention,
+			Value: cluster.Retention{Compliance: compliance, Until: until}.Encode()}
+	}
+	s.setCarol(s.layer(policy.IdentityBased, ownRule("Allow", "s3:DeleteObject")))
+	cred := s.gateway.accounts.(fakeAccounts)[carol]
+	for want, lock := range map[string]cluster.Attribute{
+		"The version is retained until 2100-01-02T03:04:05Z in governance mode.": retained(false),
+		"The version is retained until 2100-01-02T03:04:05Z in compliance mode.": retained(true),
+		"The version is under a legal hold.":                                     {ID: cluster.AttrLegalHold, Value: cluster.EncodeLegalHold(true)},
+	} {
+		c := &call{g: s.gateway, r: httptest.NewRequest("DELETE", "/box/k", nil), who: principalOf(&cred),
+			bkt: &cluster.Bucket{Name: "box", Owner: 0xa11ce}, settings: &access.Settings{}}
+		locked := nameLock(cluster.CheckRemoval([]cluster.Attribute{lock}, time.Now(), false))
+		c.refused.err = c.explainBypass(locked, "k", "")
+		if x := c.explanation(); errorFor(c.refused.err) != s3.ErrLocked || x.reason != want {
+			t.Errorf("got %v, explained as %+v, want %s", c.refused.err, x, want)
+		}
+		c.r.Header.Set("X-Amz-Bypass-Governance-Retention", "true")
+		if got := errorFor(c.explainBypass(locked, "k", "")).Message; !strings.HasPrefix(got, s3.ErrLocked.Message+
+			" User: "+carolARN+" is not authorized to perform: s3:BypassGovernanceRetention") {
+			t.Errorf("with bypass: %s", got)
+		}
+	}
+}
+
+func TestWrongSignatureIsExplained(t *testing.T) {
+	t.Parallel()
+	s := newExplainingSite(t)
+	moveHost := func(header, value string) func(*http.Request) {
+		return func(r *http.Request) { r.Host = "10.0.0.1:9000"; r.Header.Set(header, value) }
+	}
+	replace := func(old, with string) func(*http.Request) {
+		return func(r *http.Request) {
+			r.Header.Set("Authorization", strings.Replace(r.Header.Get("Authorization"), old, with, 1))
+		}
+	}
+	dated := func(d time.Duration) func(*http.Request) {
+		return func(*http.Request) {
+			now := time.Now().Add(d)
+			s.gateway.clock = func() time.Time { return now }
+		}
+	}
+	const mismatch, changedHost = "SignatureDoesNotMatch", `changed the header Host from "store.test:9000"`
+	for _, tc := range []struct {
+		proxy        func(*http.Request)
+		code, reason string
+	}{
+		{moveHost("X-Forwarded-Host", "store.test:9000, inner"), mismatch, changedHost},
+		{moveHost("Forwarded", `for=10.1.1.1;host="store.test:9000";proto=http`), mismatch, changedHost},
+		{func(r *http.Request) { r.Host = "store.test" }, mismatch, changedHost},
+		{moveHost("Via", "proxy"), mismatch, `Host arrived as "10.0.0.1:9000"`},
+		{func(r *http.Request) { r.Header.Del("X-Amz-Meta-A") }, mismatch, "did not arrive: x-amz-meta-a."},
+		{func(r *http.Request) { r.Header.Set("X-Amz-Meta-A", "hidden too") }, mismatch,
+			"The secret key is probably wrong. Otherwise a proxy changed the path, the query or a signed header (host, "},
+		{func(r *http.Request) { r.URL.Path = "/box/a/b" }, mismatch, `from "/box/a//b" to "/box/a/b"`},
+		{func(r *http.Request) { r.Method = "DELETE" }, mismatch, "signed as GET and arrived as DELETE"},
+		{replace("us-east-1", "eu-west-1"), "AuthorizationHeaderMalformed", `region "eu-west-1", but this store has`},
+		{dated(90*time.Minute + 10*time.Second), "RequestTimeTooSkewed", "s behind the gateway's clock"},
+		{dated(-90*time.Minute - 10*time.Second), "RequestTimeTooSkewed", "s ahead of the gateway's clock"},
+		{func(r *http.Request) {
+			r.Header.Set("X-Amz-Date", time.Now().UTC().Format(http.TimeFormat))
+			r.Header.Set("Authorization", "AWS "+alice+":"+base64.StdEncoding.EncodeToString(make([]byte, 20)))
+		}, mismatch, "signature version 2"},
+		{func(r *http.Request) {
+			r.Header.Del("Authorization")
+			r.URL.RawQuery = "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Date=20200101T000000Z&X-Amz-Expires=60&" +
+				"X-Amz-Credential=" + alice + "/20200101/us-east-1/s3/aws4_request&X-Amz-SignedHeaders=host&" +
+				"X-Amz-Signature=" + strings.Repeat("0", 64)
+		}, "AccessDenied", "The presigned URL expired at 2020-01-01T00:01:00Z"},
+	} {
+		s.proxy, s.gateway.clock = tc.proxy, time.Now
+		got, x := s.ask(ask{method: "GET", target: "/box/a//b", host: "store.test:9000",
+			header: []string{"X-Amz-Meta-A: hidden"}})
+		if got.code() != tc.code || !strings.Contains(x.reason, tc.reason) || strings.Contains(x.reason, "hidden") ||
+			x.accessKey != alice || x.user != 0xa11ce {
+			t.Errorf("got %s, explained as %+v\nwant %s: %s", got.code(), x, tc.code, tc.reason)
+		}
+	}
+}
+
+func TestOnlyKnownKeysAreShown(t *testing.T) {
+	t.Parallel()
+	s := newExplainingSite(t)
+	const swapped = "wJal/rXUtnFEMI/K7MDENG"
+	for _, skew := range []time.Duration{0, time.Hour} {
+		s.gateway.clock = func() time.Time { return time.Now().Add(skew) }
+		if _, x := s.ask(ask{method: "GET", target: "/box/k", key: swapped}); x.accessKey != "wJal... (22 characters)" ||
+			x.user != 0 || x.reason == "" || strings.Contains(x.reason, "rXUt") {
+			t.Errorf("explained as %+v", x)
+		}
+	}
+	s.gateway.clock = time.Now
+	s.gateway.lookup = func(context.Context, string) (s3.Credential, error) {
+		return s3.Credential{}, &account.KeyError{Err: s3.ErrInvalidAccessKeyID, Reason: "Off.", User: 2, Account: 1}
+	}
+	got, x := s.ask(ask{method: "GET", target: "/box/k"})
+	if got.message() != s3.ErrInvalidAccessKeyID.Message || x.accessKey != alice || x.reason != "Off." || x.user != 2 {
+		t.Errorf("a disabled key: got %s, explained as %+v", got.body, x)
+	}
+}
