@@ -49,7 +49,8 @@ type call struct {
 	page        *page                  // of a website
 	assumed     map[string][]string    // condition keys of a request that watches, or is only explained
 	settings    *access.Settings       // of bkt
-	decision    access.Decision        // of authorize
+	decision    decision               // of authorize
+	refused     refused                // for explanation
 	policyWork  atomic.Int64           // that decide has done
 	kmsTime     atomic.Int64           // nanoseconds that the KMS has taken
 	watches     bool                   // it asks for events or requests, so it is neither slow nor shown live
