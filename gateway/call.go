@@ -84,6 +84,5 @@ type call struct {
 	errorHeaders []struct{ name, value string }
 	cut          bool   // the reply cannot be finished: close the connection
 	failure      string // code of the error that the request ended with, "" for none
-	cause        error  // of failure
 	outcome      int    // status for logs and metrics, if not the one that was sent; otherwise 0
 }

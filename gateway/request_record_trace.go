@@ -67,24 +67,22 @@ func (c *call) describeFailure(r *requests.Request) {
 	case c.failure == "" && r.Status >= http.StatusBadRequest: // the management API has sent its own error
 		return
 	case c.failure == "":
-		r.Code, r.Message = s3.ErrAccessDenied.Code, "Some keys were not deleted."
+		r.Code, r.Message = s3.ErrAccessDenied.Code, fmt.Sprintf("Refused keys: %d.", c.refused.keys)
 	default:
-		e := errorFor(c.cause)
+		cause := c.refused.err
+		e := errorFor(cause)
 		r.Code, r.Message = e.Code, e.Message
 		if e.Status == http.StatusNotFound { // frequent, and the error says it all
 			return
 		}
-		if _, plain := c.cause.(*s3.Error); !plain && e.Status >= http.StatusInternalServerError { //nolint:errorlint // unwrapped
-			r.Why = &requests.Why{Reason: c.cause.Error(), Private: true} // it names files and hosts
+		if e.Status >= http.StatusInternalServerError && cause.Error() != e.Error() {
+			r.Why = &requests.Why{Reason: cause.Error(), Private: true} // it names files and hosts
 			return
 		}
 	}
 	x := c.explanation()
 	r.Why = &requests.Why{Action: x.action, Resource: x.resource, Reason: x.reason, Private: x.private}
-	if c.sig == nil && c.who.service == nil {
-		r.Sender = requests.Sender{Account: x.userName, AccountID: requests.ID(x.account), UserID: requests.ID(x.user),
-			AccessKey: x.accessKey}
-	}
+	r.Sender = x.sender
 }
 
 // spent returns where the time of a request went. The gateway measures the waits, and the rest is

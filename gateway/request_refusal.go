@@ -11,6 +11,7 @@ import (
 	"ostor/gateway/policy"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
+	"ostor/internal/observe/requests"
 )
 
 // explained is what the gateway can tell about a failed request, beyond the client's error. Only
@@ -21,13 +22,10 @@ type explained struct {
 	// private says that reason tells of another account's rules, or of facts that only an operator
 	// may know.
 	private bool
-	// accessKey is the key that the request named, also with a wrong signature; "" if none. A key
-	// that ostor does not know may be a secret, so only its beginning and its length are given.
-	accessKey string
-	user      cluster.UserID // the user of that key if it is known, even if the signature was wrong
-	account   cluster.UserID // of user
-	userName  string         // of user, for people
-	keys      int            // how many keys of a DeleteObjects were refused; the rest is about the first
+	// sender is whose key the request has named, also with a wrong signature. A key that ostor does
+	// not know may be a secret, so only its beginning and its length are given.
+	sender requests.Sender
+	keys   int // how many keys of a DeleteObjects were refused; the rest is about the first
 }
 
 // refused keeps the error of a request until it is explained.
@@ -63,13 +61,10 @@ func (c *call) explanation() (x explained) {
 		x.action, x.resource = c.op.needs.NameFor(t.versioned), resourceARN(c.bucket, t.key)
 	}
 	if k, ok := errors.AsType[*keyRefusal](err); ok {
-		x.accessKey, x.user, x.account, x.userName = k.shownKey(), k.user, k.account, k.name
-		x.reason = c.signatureReason(k)
+		x.sender, x.reason = k.shown(), c.signatureReason(k)
 		return x
 	}
-	if c.sig != nil {
-		x.accessKey, x.user, x.account, x.userName = c.sig.Credential.AccessKey, c.who.self(), c.who.user, c.who.shown()
-	}
+	x.sender = c.tracedSender()
 	r, ok := errors.AsType[*refusal](err)
 	switch {
 	case ok:
@@ -162,12 +157,4 @@ func resourceARN(bucket, key string) string {
 		return "arn:aws:s3:::" + bucket
 	}
 	return "arn:aws:s3:::" + bucket + "/" + key
-}
-
-// shown returns the name of the caller for people.
-func (p *principal) shown() string {
-	if p.profile != nil {
-		return p.profile.Name
-	}
-	return cmp.Or(p.iamUserName, p.name)
 }

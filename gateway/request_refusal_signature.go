@@ -15,25 +15,24 @@ import (
 	"ostor/gateway/sigv2"
 	"ostor/gateway/sigv4"
 	"ostor/internal/base/hold"
-	"ostor/internal/cluster"
+	"ostor/internal/observe/requests"
 )
 
 // keyRefusal is the error of a request that has named an access key, and failed to authenticate.
 type keyRefusal struct {
 	error
-	accessKey     string
-	user, account cluster.UserID // 0 = the key is not known
-	name          string         // of user
+	sender requests.Sender // only its key if that is not known
 }
 
 func (k *keyRefusal) Unwrap() error { return k.error }
 
-// shownKey returns the access key. People swap it with the secret key, so an unknown one is cut.
-func (k *keyRefusal) shownKey() string {
-	if k.user != 0 {
-		return k.accessKey
+// shown returns the sender. People swap the access key with the secret key, so an unknown one is
+// cut.
+func (k *keyRefusal) shown() requests.Sender {
+	if key := k.sender.AccessKey; k.sender.UserID == 0 {
+		return requests.Sender{AccessKey: fmt.Sprintf("%.4s... (%d characters)", key, len(key))}
 	}
-	return fmt.Sprintf("%.4s... (%d characters)", k.accessKey, len(k.accessKey))
+	return k.sender
 }
 
 // ownerWait is how long a refused request waits to learn whose key it has named.
@@ -43,8 +42,8 @@ const ownerWait = 250 * time.Millisecond
 // clock and the region before they look for the key, so that may be left to do. It costs no more
 // than a wrong signature does.
 func (c *call) refuseKey(err error) error {
-	k := &keyRefusal{error: err, accessKey: c.namedKey()}
-	if k.accessKey == "" {
+	key := c.namedKey()
+	if key == "" {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(hold.Without(c.r.Context()), ownerWait)
@@ -55,18 +54,21 @@ func (c *call) refuseKey(err error) error {
 		if c.form != nil {
 			lookup = c.g.lookupWith(c.form.Get("x-amz-security-token"))
 		}
-		cred, unknown = lookup(ctx, k.accessKey)
+		cred, unknown = lookup(ctx, key)
 	}
 	if e, ok := errors.AsType[*account.KeyError](unknown); ok {
-		if k.user, k.account, k.name = e.User, e.Account, e.Name; k.account == 0 {
-			cred, unknown = c.g.accounts.Identity(ctx, e.User)
+		if cred, unknown = c.g.accounts.Identity(ctx, e.User); unknown != nil { // the user is disabled too
+			cred, unknown = s3.Credential{UserID: uint64(e.Account), Email: e.Name}, nil
+			if e.User != e.Account {
+				cred.Email, cred.Member, cred.MemberEmail = "", uint64(e.User), e.Name
+			}
 		}
 	}
-	if unknown == nil {
-		who := principalOf(&cred)
-		k.user, k.account, k.name = who.self(), who.user, who.shown()
+	if unknown != nil {
+		cred = s3.Credential{}
 	}
-	return k
+	cred.AccessKey = key
+	return &keyRefusal{err, senderOf(&cred)}
 }
 
 // isAboutRequest reports whether authentication has failed for another reason than the lookup of
@@ -109,7 +111,7 @@ func (c *call) signatureReason(k *keyRefusal) string {
 		return m.Cause(public.Host)
 	}
 	switch e := errorFor(k); {
-	case e.Is(s3.ErrInvalidAccessKeyID) && strings.HasPrefix(k.accessKey, account.TemporaryPrefix):
+	case e.Is(s3.ErrInvalidAccessKeyID) && strings.HasPrefix(k.sender.AccessKey, account.TemporaryPrefix):
 		return "The access key is unknown. It looks like a temporary key, but the request has no session token."
 	case e.Is(s3.ErrInvalidAccessKeyID):
 		return "The access key is unknown. It is mistyped, deleted, of another store, or swapped with the secret key."

@@ -149,8 +149,8 @@ func TestRefusalTellsOwnAccountWhy(t *testing.T) {
 		if got.status != 403 || got.code() != "AccessDenied" || got.message() != want {
 			t.Errorf("%v: got %d %s\nwant %s", tc.ask, got.status, got.body, want)
 		}
-		if x.action != tc.action || !strings.Contains(x.reason, tc.reason) || x.private || x.accessKey != carol ||
-			x.user != 0xca || x.account != 0xa11ce || x.userName != "carol" {
+		if x.action != tc.action || !strings.Contains(x.reason, tc.reason) || x.private || x.sender.AccessKey != carol ||
+			x.sender.UserID != 0xca || x.sender.AccountID != 0xa11ce || x.sender.User != "carol" {
 			t.Errorf("%v: explained as %+v, want %q", tc.ask, x, tc.reason)
 		}
 	}
@@ -332,7 +332,7 @@ func TestWrongSignatureIsExplained(t *testing.T) {
 		got, x := s.ask(ask{method: "GET", target: "/box/a//b", host: "store.test:9000",
 			header: []string{"X-Amz-Meta-A: hidden"}})
 		if got.code() != tc.code || !strings.Contains(x.reason, tc.reason) || strings.Contains(x.reason, "hidden") ||
-			x.accessKey != alice || x.user != 0xa11ce {
+			x.sender.AccessKey != alice || x.sender.UserID != 0xa11ce {
 			t.Errorf("got %s, explained as %+v\nwant %s: %s", got.code(), x, tc.code, tc.reason)
 		}
 	}
@@ -344,8 +344,8 @@ func TestOnlyKnownKeysAreShown(t *testing.T) {
 	const swapped = "wJal/rXUtnFEMI/K7MDENG"
 	for _, skew := range []time.Duration{0, time.Hour} {
 		s.gateway.clock = func() time.Time { return time.Now().Add(skew) }
-		if _, x := s.ask(ask{method: "GET", target: "/box/k", key: swapped}); x.accessKey != "wJal... (22 characters)" ||
-			x.user != 0 || x.reason == "" || strings.Contains(x.reason, "rXUt") {
+		if _, x := s.ask(ask{method: "GET", target: "/box/k", key: swapped}); x.sender.AccessKey != "wJal... (22 characters)" ||
+			x.sender.UserID != 0 || x.reason == "" || strings.Contains(x.reason, "rXUt") {
 			t.Errorf("explained as %+v", x)
 		}
 	}
@@ -354,7 +354,7 @@ func TestOnlyKnownKeysAreShown(t *testing.T) {
 		return s3.Credential{}, &account.KeyError{Err: s3.ErrInvalidAccessKeyID, Reason: "Off.", User: 2, Account: 1}
 	}
 	got, x := s.ask(ask{method: "GET", target: "/box/k"})
-	if got.message() != s3.ErrInvalidAccessKeyID.Message || x.accessKey != alice || x.reason != "Off." || x.user != 2 {
+	if got.message() != s3.ErrInvalidAccessKeyID.Message || x.sender.AccessKey != alice || x.reason != "Off." || x.sender.UserID != 2 {
 		t.Errorf("a disabled key: got %s, explained as %+v", got.body, x)
 	}
 }

@@ -151,7 +151,8 @@ func compareKeys(t *testing.T, round int, theirs, ours *scripted) {
 }
 
 // testedElsewhere has the commands that do not end by themselves, and so are in no script.
-var testedElsewhere = map[string]func(*testing.T){"watch": TestMinIOWatch, "mirror --watch": TestMinIOMirror}
+var testedElsewhere = map[string]func(*testing.T){"watch": TestMinIOWatch, "mirror --watch": TestMinIOMirror,
+	"admin trace": TestMinIOTrace}
 
 // TestManualOfMC makes the table of mc's commands from the scripts that the tests run.
 func TestManualOfMC(t *testing.T) {

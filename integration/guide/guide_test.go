@@ -66,6 +66,7 @@ func TestGuide(t *testing.T) {
 	if err != nil || string(b) != content {
 		t.Errorf("got %q, %v", b, err)
 	}
+	s.checkTrace(one, two, bucket)
 	for _, st := range steps(t, "Storage classes") {
 		s.do(st)
 	}

@@ -410,3 +410,23 @@ func BenchmarkEnter(b *testing.B) {
 		p.Leave()
 	}
 }
+
+// TestWaited checks that a place remembers its wait, also after it has entered again.
+func TestWaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewPlaces(1)
+		var first, second Place
+		if err := first.Enter(t.Context(), q, Sender{User: 1}, Reads); err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(time.Second, first.Leave)
+		for user := range uint64(2) {
+			if err := second.Enter(t.Context(), q, Sender{User: 2 + user}, Reads); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := second.Waited(); got != time.Second {
+			t.Errorf("the request has waited for %v", got)
+		}
+	})
+}

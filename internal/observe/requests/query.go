@@ -124,5 +124,6 @@ func (m *matcher) isSender(s *Sender) bool {
 }
 
 func (r *Request) hasStatus(want string) bool {
-	return strings.HasPrefix(strconv.Itoa(r.Status), strings.TrimRight(want, "xX")) || strings.EqualFold(r.Code, want)
+	status := strconv.Itoa(r.Status)
+	return want == status || strings.EqualFold(want, status[:1]+"xx") || strings.EqualFold(want, r.Code)
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -67,10 +68,9 @@ func (id ID) MarshalText() ([]byte, error) { return fmt.Appendf(nil, "%016x", ui
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (id *ID) UnmarshalText(text []byte) error {
-	if _, err := fmt.Sscanf(string(text)+"\n", "%x\n", (*uint64)(id)); err != nil {
-		return fmt.Errorf("%q is not an id: want 16 hexadecimal digits", text)
-	}
-	return nil
+	n, err := strconv.ParseUint(string(text), 16, 64)
+	*id = ID(n)
+	return err
 }
 
 // Why explains a failure beyond the client's error.

@@ -1,0 +1,259 @@
+//go:build linux
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"ostor/integration/internal/harness"
+	"ostor/internal/observe/requests"
+)
+
+// send sends a request with the keys of the site.
+func (s *site) send(t *testing.T, method, path, body string) harness.Reply {
+	t.Helper()
+	reply, err := harness.Request{Method: method, URL: s.endpoint + path, Body: body, Keys: s.keys()}.Send(t.Context(),
+		http.DefaultTransport)
+	harness.Must(t, err)
+	return reply
+}
+
+// trace runs ostor trace for the store until its output has a text, and returns the output. A
+// gateway records a request a moment after its reply.
+func (s *site) trace(t *testing.T, want string, flags ...string) (out string) {
+	t.Helper()
+	harness.Within(patience).For(t, "ostor trace "+strings.Join(flags, " "), func() (err error) {
+		out, err = harness.Output(exec.Command(filepath.Join(s.procs.bin, "ostor"), slices.Concat(
+			[]string{"trace", s.dir, "--run-dir", s.common[3]}, flags)...))
+		if err == nil && !strings.Contains(out, want) {
+			err = fmt.Errorf("%q is missing in\n%s", want, out)
+		}
+		return err
+	})
+	return out
+}
+
+// TestTraceOfSlowRequests causes each kind of wait, with two gateways that were started by hand.
+func TestTraceOfSlowRequests(t *testing.T) {
+	t.Parallel()
+	p := newProcs(t)
+	mount, local := t.TempDir(), harness.ShortDir(t)
+	control := filepath.Join(local, "fuse.sock")
+	p.service("ostor-fuse", "--source", t.TempDir(), "--control", control, mount)
+	s := &site{dir: filepath.Join(mount, "ostor"), procs: p,
+		common: []string{"--local-dir", local, "--run-dir", filepath.Join(local, "run"), "--profile", "safe"}}
+	made := harness.VolumeIn(t, p.run("ostor", append([]string{"init", s.dir, "--ns", "1", "--os", "1", "--json"},
+		s.common...)...))
+	startObjects := func() *harness.Process {
+		objects := p.start("ostor-os", append([]string{s.dir, "--service", made.ObjectServers[0]}, s.common...)...)
+		objects.Ready(t, "ready", patience)
+		return objects
+	}
+	objects := startObjects()
+	p.service("ostor-ns", append([]string{s.dir, "--service", made.NameServers[0]}, s.common...)...)
+	keys := harness.UserIn(t, p.run("ostor-s3-admin", "create-user", s.dir, "-e", "ada@example.com")).Keys
+	s.access, s.secret, s.endpoint = keys.AccessKey, keys.SecretKey, s.gateway("--hold-for", "3m")
+	other := *s
+	other.endpoint = s.gateway()
+	live := p.start("ostor", "trace", s.dir, "--user", "ada@example.com", "--bucket", "s3://box/live")
+	harness.Within(patience).Until(t, "the watch", func() bool { return strings.Contains(live.Log(), "2 gateways") })
+
+	content := strings.Repeat("x", 3<<20)
+	s.send(t, "PUT", "/box", "")
+	s.send(t, "PUT", "/box/live-1", content)
+	s.send(t, "PUT", "/box/other", "")
+	other.send(t, "HEAD", "/box/live-1", "")
+	live.Ready(t, `200 .* PutObject +ada@example.com +box/live-1`, patience)
+	live.Ready(t, `200 .* HeadObject +ada@example.com +box/live-1`, patience)
+	if err := live.Stop(syscall.SIGINT, patience); err != nil || strings.Contains(live.Printed(), "other") {
+		t.Errorf("got %v, and\n%s", err, live.Printed())
+	}
+
+	spent := func(reply harness.Reply, text string) requests.Spent {
+		t.Helper()
+		id := reply.Header.Get("X-Amz-Request-Id")
+		s.trace(t, text, "--id", id)
+		var r requests.Request
+		harness.Must(t, json.Unmarshal([]byte(s.trace(t, id, "--id", id, "--json")), &r))
+		return r.Spent
+	}
+	const wait, least = 2 * time.Second, time.Second
+
+	r, err := harness.Request{Method: "PUT", URL: s.endpoint + "/box/client", Body: content, Keys: keys}.Signed(t.Context())
+	harness.Must(t, err)
+	r.Body = io.NopCloser(io.MultiReader(io.LimitReader(r.Body, 1<<20), sleeper(wait), r.Body))
+	reply, err := harness.Exchange(http.DefaultTransport, r)
+	harness.Must(t, err)
+	if got := spent(reply, "waiting for the client"); got.Client < least || got.Limit+got.Held > 0 {
+		t.Errorf("a slow client: %+v", got)
+	}
+
+	p.run("ostor-fuse", "ctl", "--control", control, "fail", "--host", "0", "--ops", "syncs", "--delay-ms", "2000",
+		"--name", "services/"+made.NameServers[0]+"/gen/*/*")
+	reply = s.send(t, "PUT", "/box/disk", "x")
+	p.run("ostor-fuse", "ctl", "--control", control, "clear", "--host", "0")
+	if got := spent(reply, "in the servers and their file system"); got.Storage < least || got.Client >= least {
+		t.Errorf("a slow file system: %+v", got)
+	}
+
+	harness.Must(t, objects.Stop(syscall.SIGTERM, patience))
+	replies := make(chan harness.Reply)
+	go func() {
+		reply, _ := harness.Request{Method: "GET", URL: s.endpoint + "/box/live-1", Keys: keys}.Send(t.Context(),
+			http.DefaultTransport) // without a reply, spent fails
+		replies <- reply
+	}()
+	time.Sleep(2 * wait)
+	startObjects()
+	if got := spent(<-replies, "held for object server "+made.ObjectServers[0]); got.Held < least {
+		t.Errorf("a server that is away: %+v", got)
+	}
+
+	p.run("ostor-s3-admin", "set-limits", s.dir, "-b", "box", "-t", "bandwidth", "-L", "out=1000")
+	harness.Within(patience).Until(t, "the limit", func() bool {
+		begin := time.Now()
+		reply = other.send(t, "GET", "/box/live-1", "")
+		return time.Since(begin) >= least &&
+			strings.Contains(s.trace(t, "id", "--id", reply.Header.Get("X-Amz-Request-Id")), "limit")
+	})
+	if got := spent(reply, "waiting for the bucket's limit of 1MB/s"); got.Held > 0 {
+		t.Errorf("a limit: %+v", got)
+	}
+}
+
+// sleeper is a reader without bytes that takes some time.
+type sleeper time.Duration
+
+func (s sleeper) Read([]byte) (int, error) {
+	time.Sleep(time.Duration(s))
+	return 0, io.EOF
+}
+
+// TestTraceRights checks who sees which requests through an endpoint.
+func TestTraceRights(t *testing.T) {
+	t.Parallel()
+	s := serveSite(t)
+	ada, bob := s.customer(t, "ada@example.com"), s.customer(t, "bob@example.com")
+	member := func(name, statement string) *site {
+		ada.aws(t, "iam", "create-user", "--user-name", name)
+		ada.aws(t, "iam", "put-user-policy", "--user-name", name, "--policy-name", "rules", "--policy-document",
+			`{"Version":"2012-10-17","Statement":[{"Sid":"NoInvoices","Effect":"Deny","Action":"s3:*",`+
+				`"Resource":"arn:aws:s3:::invoices/*"},`+statement+`]}`)
+		var made struct {
+			AccessKey struct{ AccessKeyID, SecretAccessKey string }
+		}
+		harness.Must(t, json.Unmarshal([]byte(ada.aws(t, "iam", "create-access-key", "--user-name", name)), &made))
+		own := *ada
+		own.access, own.secret = made.AccessKey.AccessKeyID, made.AccessKey.SecretAccessKey
+		return &own
+	}
+	web := member("web", `{"Effect":"Allow","Action":"s3:*","Resource":"*"}`)
+	deputy := member("deputy", `{"Effect":"Allow","Action":"*","Resource":"*"}`)
+	blind := member("blind", `{"Effect":"Deny","NotAction":"s3:*","Resource":"*"}`)
+	ada.send(t, "PUT", "/invoices", "")
+	wrong, swapped, stranger := *web, *ada, *ada
+	wrong.secret, swapped.access, swapped.secret, stranger.access = "wrong", ada.secret, ada.access, ""
+	senders := map[string]*site{"ada": ada, "bob": bob, "web": web, "deputy": deputy, "wrong": &wrong,
+		"swapped": &swapped, "stranger": &stranger}
+	for name, who := range senders {
+		who.send(t, "GET", "/invoices/of-"+name+"%1b%5b2J", "")
+		s.trace(t, "of-"+name, "--since", "1h")
+	}
+	for _, tc := range []struct {
+		who       *site
+		sees      string
+		statement bool
+	}{
+		{s, "ada bob web deputy wrong swapped stranger", true},
+		{ada, "ada web deputy wrong", true},
+		{deputy, "ada web deputy wrong", true},
+		{web, "web wrong", false},
+		{bob, "bob", false},
+		{blind, "", false},
+	} {
+		cmd := exec.Command(filepath.Join(s.procs.bin, "ostor"), "trace", "--endpoint-url", s.endpoint, "--since", "1h", "-v")
+		cmd.Env = []string{"HOME=" + t.TempDir(), "AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=" + tc.who.access,
+			"AWS_SECRET_ACCESS_KEY=" + tc.who.secret}
+		out, err := harness.Output(cmd)
+		if (err != nil) != (tc.who == blind) || strings.Contains(out, "NoInvoices") != tc.statement ||
+			strings.Contains(out, ada.secret) || strings.Contains(out, "\x1b") {
+			t.Errorf("the caller who sees %q gets %v, and\n%s", tc.sees, err, out)
+		}
+		for name := range senders {
+			if strings.Contains(out, "of-"+name) != strings.Contains(tc.sees, name) {
+				t.Errorf("the caller who sees %q, and the request of %s:\n%s", tc.sees, name, out)
+			}
+		}
+	}
+	if got := stranger.send(t, "POST", "/-/admin/v1/requests", "{}"); got.Status != http.StatusForbidden {
+		t.Errorf("an anonymous caller gets %+v", got)
+	}
+}
+
+func TestMinIOTrace(t *testing.T) {
+	t.Parallel()
+	w := newTwin(t).start("ostor")
+	harness.Must(t, os.WriteFile(w.Dir+"/trace.json",
+		policyOf(`{"Effect":"Allow","Action":["admin:ServerTrace"]}`), 0o600))
+	w.aliases = append(w.aliases, "MC_HOST_app=http://app:"+secretOf("app")+"@"+w.Address)
+	w.do("mb s/box", "admin user add s app "+secretOf("app"), "admin policy create s tracing trace.json",
+		"admin policy attach s tracing --user app")
+	all, failed := w.background("admin trace s"), w.background("admin trace --errors --verbose s")
+	app := w.background("admin trace --json app")
+	w.mark(all, "all")
+	w.mark(app, "app")
+	harness.Within(patience).Until(t, "the refusal", func() bool {
+		w.anonymous("GET", "/box/private")
+		return strings.Contains(failed.Printed(), "s3:GetObject is refused")
+	})
+	if !strings.Contains(all.Printed(), "[200 OK] s3.PutObject") || strings.Contains(failed.Printed(), "200 OK") {
+		t.Errorf("mc has printed\n%s\nand for errors\n%s", all.Printed(), failed.Printed())
+	}
+	w.do("admin user disable s app")
+	harness.Within(patience).Until(t, "the end of a disabled user's trace", func() bool { return !app.Running() })
+}
+
+func TestConsoleRequests(t *testing.T) {
+	t.Parallel()
+	s := serveSite(t)
+	ada := s.customer(t, "ada@example.com")
+	s.send(t, "PUT", "/private", "")
+	s.send(t, "GET", "/private/of-the-operator", "")
+	id := ada.send(t, "GET", "/private/%3Cimg%20src=x%3E", "").Header.Get("X-Amz-Request-Id")
+	ada.send(t, "PUT", "/photos", "")
+	c := openConsole(t, s)
+	c.press("No requests since", ".side [href$=requests]")
+	harness.Within(patience).Until(t, "a live request with its rate", func() bool {
+		ada.send(t, "PUT", "/photos/beach.jpg", "x")
+		text := c.await("document.querySelector('#requests').innerText").(string)
+		return strings.Contains(text, "photos/beach.jpg") && strings.Contains(text, "median")
+	})
+	c.press("Resume", ".tools a.button")
+	c.usable("the paused requests")
+	c.legible("the paused requests")
+	c.press("s3:GetObject is refused", ".tabs [href*=failed]")
+	c.do("filter", chromedp.SendKeys(css("[name=id]"), id))
+	c.press(ada.access, ".filters button")
+	c.awaitText("#requests", "private/<img src=x>")
+	c.usable("one request")
+	c.check("the requests")
+
+	own := openConsole(t, ada)
+	if text := own.open(ada.console + "/requests?view=failed"); !strings.Contains(text, "private/<img") ||
+		strings.Contains(text, "of-the-operator") || strings.Contains(text, "is refused") {
+		t.Errorf("an account sees\n%s", text)
+	}
+}

@@ -1,0 +1,35 @@
+//go:build linux
+
+package guide
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"ostor/integration/internal/harness"
+)
+
+// checkTrace lets a request fail at the gateways of the first two hosts. The third host has no
+// gateway, and must find both.
+func (s *site) checkTrace(one, two *awss3.Client, bucket string) {
+	s.t.Helper()
+	for i, c := range []*awss3.Client{one, two} {
+		key := fmt.Sprint("missing-", i)
+		_, err := c.GetObject(s.t.Context(), &awss3.GetObjectInput{Bucket: &bucket, Key: &key})
+		var failed interface{ ServiceRequestID() string }
+		if !errors.As(err, &failed) {
+			s.t.Fatalf("got %v, want an error with a request id", err)
+		}
+		harness.Within(hang).Until(s.t, "the trace of "+key, func() bool {
+			out := s.hosts[2].run("ostor trace --id " + failed.ServiceRequestID() + " || true")
+			return strings.Contains(out, bucket+"/"+key) && strings.Contains(out, "404 NoSuchKey")
+		})
+	}
+	out := s.hosts[2].run("ostor trace --failed --since 1h --bucket s3://" + bucket + "/missing- || true")
+	if strings.Count(out, "missing-") != 2 {
+		s.t.Errorf("want the requests of both gateways, each once:\n%s", out)
+	}
+}

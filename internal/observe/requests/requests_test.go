@@ -1,0 +1,222 @@
+package requests
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+var (
+	operator = Scope{Operator: true}
+	ann      = Sender{Account: "ann@example.com", AccountID: 0xa, UserID: 0xa, AccessKey: "ANN"}
+	web      = Sender{Account: "ann@example.com", User: "web", AccountID: 0xa, UserID: 0xa1, AccessKey: "WEB"}
+	webToo   = Sender{Account: "ann@example.com", User: "web", AccountID: 0xa, UserID: 0xa1, AccessKey: "WEB2"}
+	bob      = Sender{Account: "bob@example.com", AccountID: 0xb, UserID: 0xb, AccessKey: "BOB"}
+)
+
+func add(l *Log, r Request) {
+	r.Time = time.Now().Add(-r.Duration)
+	l.Add(&r)
+}
+
+func ask(l *Log, s Scope, q Query) Answer {
+	question := &Question{Query: q, Scope: s}
+	a := l.Answer(question)
+	a.Finish(question)
+	return a
+}
+
+func ids(a Answer) string {
+	var all []string
+	for i := range a.Requests {
+		all = append(all, a.Requests[i].ID)
+	}
+	return strings.Join(all, " ")
+}
+
+func fill(l *Log) {
+	add(l, Request{ID: "1", Sender: ann, Operation: "GetObject", Bucket: "a", Key: "x/1", Status: 404, Code: "NoSuchKey"})
+	add(l, Request{ID: "2", Sender: web, Operation: "PutObject", Bucket: "a", Key: "y", Status: 403, Code: "AccessDenied"})
+	add(l, Request{ID: "3", Sender: webToo, Bucket: "ab", Key: "x/2", Status: 200, Duration: 2 * time.Second})
+	add(l, Request{ID: "4", Sender: bob, Bucket: "a", Status: 503, Code: "SlowDown", Duration: 5 * time.Second})
+	add(l, Request{ID: "5", Bucket: "a", Status: 403, Code: "AccessDenied"})
+	add(l, Request{ID: "6", Sender: ann, Bucket: "a", Status: 200})
+	add(l, Request{ID: "7", Sender: bob, Bucket: "b", Status: 200, Code: "AccessDenied"}) // some keys of a deletion
+}
+
+// TestSelection checks that a watch and a look back select alike, except for the quick success.
+func TestSelection(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		scope  Scope
+		filter Filter
+		want   string
+	}{
+		{operator, Filter{}, "1 2 3 4 5 6 7"},
+		{operator, Filter{Failed: true}, "1 2 4 5 7"},
+		{operator, Filter{User: "ANN@example.com"}, "1 2 3 6"},
+		{operator, Filter{User: "000000000000000a"}, "1 2 3 6"},
+		{operator, Filter{User: "00000000000000a1"}, "2 3"},
+		{operator, Filter{User: "web"}, "2 3"},
+		{operator, Filter{User: "ann@example.com/web"}, "2 3"},
+		{operator, Filter{User: "WEB2"}, "3"},
+		{operator, Filter{User: "anonymous"}, "5"},
+		{operator, Filter{User: "a-name-of-16-abc"}, ""},
+		{operator, Filter{Bucket: "a", Prefix: "x/"}, "1"},
+		{operator, Filter{Operation: "putobject"}, "2"},
+		{operator, Filter{Statuses: []string{"404", "5xx"}}, "1 4"},
+		{operator, Filter{Statuses: []string{"accessdenied"}}, "2 5 7"},
+		{operator, Filter{Statuses: []string{"xxx"}}, ""},
+		{operator, Filter{AtLeast: 3 * time.Second}, "4"},
+		{Scope{Account: 0xa}, Filter{}, "1 2 3 6"},
+		{Scope{Account: 0xa}, Filter{User: "BOB"}, ""},
+		{Scope{Account: 0xa}, Filter{ID: "4"}, ""},
+		{Scope{Account: 0xa, User: 0xa1}, Filter{}, "2 3"},
+		{Scope{Account: 0xa, AccessKey: "WEB"}, Filter{}, "2"},
+		{Scope{}, Filter{}, ""},
+	} {
+		l, live := NewLog("host", 0), Query{Filter: tc.filter, Watch: "w"}
+		ask(l, tc.scope, live)
+		fill(l)
+		if got := ids(ask(l, tc.scope, live)); got != tc.want {
+			t.Errorf("%+v watches %+v: got %q, want %q", tc.scope, tc.filter, got, tc.want)
+		}
+		want := strings.Join(strings.Fields(strings.ReplaceAll(tc.want, "6", "")), " ")
+		if got := ids(ask(l, tc.scope, Query{Filter: tc.filter})); got != want {
+			t.Errorf("%+v looks back for %+v: got %q, want %q", tc.scope, tc.filter, got, want)
+		}
+	}
+}
+
+func TestLookBack(t *testing.T) {
+	t.Parallel()
+	l := NewLog("host", 0)
+	l.Add(&Request{ID: "0", Status: 500, Time: time.Now().Add(-2 * time.Hour)})
+	fill(l)
+	if a := ask(l, operator, Query{Since: time.Now().Add(-time.Hour), Limit: 2}); ids(a) != "5 7" || a.Omitted != 4 {
+		t.Errorf("got %q and %d more", ids(a), a.Omitted)
+	}
+	if a := l.Answer(&Question{Scope: operator, Volume: 1}); len(a.Requests)+len(a.Gateways) > 0 {
+		t.Errorf("the operator of another volume gets %+v", a)
+	}
+}
+
+func TestWhatIsShown(t *testing.T) {
+	t.Parallel()
+	l := NewLog("host7", 0)
+	add(l, Request{ID: "1", Sender: web, Status: 403, Why: &Why{Reason: "own policy"}, Spent: Spent{HeldFor: "server9"}})
+	add(l, Request{ID: "2", Sender: web, Status: 403, Why: &Why{Reason: "foreign policy", Private: true}})
+	const url = "k?X-Amz-Security-Token=SECRET&X-Amz-Signature=SECRET"
+	add(l, Request{ID: "3", Sender: web, Status: 403, Key: url, Message: "k%3FSignature%3DSECRET",
+		Why: &Why{Resource: url, Reason: url}})
+	for scope, want := range map[Scope][]string{
+		operator:                   {"own policy", "foreign policy", "host7", "server9"},
+		{Account: 0xa}:             {"own policy"},
+		{Account: 0xa, User: 0xa1}: nil,
+	} {
+		text, err := json.Marshal(ask(l, scope, Query{}))
+		for _, part := range []string{"own policy", "foreign policy", "host7", "server9", "SECRET"} {
+			if err != nil || strings.Contains(string(text), part) != slices.Contains(want, part) {
+				t.Errorf("%+v, %q: got %s, %v", scope, part, text, err)
+			}
+		}
+	}
+}
+
+func TestMemoryIsBoundedAndShared(t *testing.T) {
+	t.Parallel()
+	l := NewLog("host", 0)
+	check := func() {
+		t.Helper()
+		sum := 0
+		for _, share := range l.shares {
+			for _, r := range share.records {
+				sum += r.bytes
+			}
+		}
+		if sum != l.kept || sum > keptBytes || sum < keptBytes/2 {
+			t.Errorf("the records have %d bytes, and %d are counted", sum, l.kept)
+		}
+	}
+	fill(l)
+	long := strings.Repeat("k", 1<<20)
+	for i := range 30000 {
+		add(l, Request{ID: fmt.Sprint("flood", i), Sender: bob, Status: 404, Key: long[:i%30*i]})
+	}
+	check()
+	if got := ids(ask(l, operator, Query{Limit: MaxLimit})); !strings.HasPrefix(got, "1 2 3 4 5 7 flood") ||
+		!strings.HasSuffix(got, "flood29999") {
+		t.Errorf("a flood has displaced other requests: %.100s", got)
+	}
+	for i := range 30000 {
+		add(l, Request{ID: fmt.Sprint(i), Sender: Sender{AccountID: ID(100 + i)}, Status: 403})
+	}
+	check()
+	if got := ids(ask(l, operator, Query{Limit: 1})); got != "29999" {
+		t.Errorf("the newest is %q", got)
+	}
+}
+
+func TestWatcherThatDoesNotRead(t *testing.T) {
+	t.Parallel()
+	l, q := NewLog("host", 0), Query{Watch: "w", Limit: MaxLimit}
+	own := Scope{Account: 0xa}
+	begun := ask(l, operator, q).Gateways[0].Since
+	ask(l, own, q)
+	const n = 20000
+	for i := range n {
+		add(l, Request{ID: fmt.Sprint(i), Sender: bob, Status: 200, Duration: time.Duration(i%100) * time.Millisecond})
+	}
+	a := ask(l, operator, q)
+	if a.Omitted == 0 || int(a.Omitted)+len(a.Requests) != n || !a.Gateways[0].Since.Equal(begun) {
+		t.Errorf("got %d requests, and %d are missing", len(a.Requests), a.Omitted)
+	}
+	if load := a.Load; load.Median.Milliseconds() < 49 || load.Median.Milliseconds() > 56 ||
+		load.P95.Milliseconds() < 94 || load.P95.Milliseconds() > 107 || load.Senders["bob@example.com"] != load.Requests {
+		t.Errorf("the load is %+v", load)
+	}
+	if a := ask(l, own, q); a.Omitted != 0 || a.Load.Requests != 0 {
+		t.Errorf("an account learns of others: %+v", a)
+	}
+	if a := ask(l, operator, q); len(a.Requests) > 0 || !l.IsWatched() {
+		t.Errorf("got %d requests again", len(a.Requests))
+	}
+	l.Add(&Request{Time: time.Now().Add(WatchFor + time.Second)})
+	if l.IsWatched() {
+		t.Error("a watch outlasts its watcher")
+	}
+}
+
+func TestAccountsLeaveRoomForOperators(t *testing.T) {
+	t.Parallel()
+	l := NewLog("host", 0)
+	for i := range 100 {
+		ask(l, Scope{Account: 1}, Query{Watch: fmt.Sprint(i)})
+	}
+	if len(l.watches) != watchesOfOne {
+		t.Errorf("one account has %d watches", len(l.watches))
+	}
+	var last Answer
+	for i := range 100 {
+		last = ask(l, Scope{Account: ID(2 + i)}, Query{Watch: "w"})
+	}
+	if len(l.watches) != watchesOfAccounts || len(last.Silent) != 1 || strings.Contains(last.Silent[0], "host") {
+		t.Errorf("accounts have %d watches, and the last gets %+v", len(l.watches), last)
+	}
+	if a := ask(l, operator, Query{Watch: "w"}); len(a.Gateways) != 1 {
+		t.Errorf("the operator gets %+v", a)
+	}
+}
+
+func TestTimes(t *testing.T) {
+	t.Parallel()
+	r := Request{Duration: 10 * time.Second, Spent: Spent{Queue: 900 * time.Millisecond, Client: time.Millisecond,
+		Limit: 9 * time.Second, LimitOf: "the bucket's limit of 1MB/s"}}
+	want := "9.0 s waiting for the bucket's limit of 1MB/s, 900 ms in the queue of a busy gateway"
+	if got := r.Times(); got != want {
+		t.Errorf("got %q", got)
+	}
+}
