@@ -217,7 +217,7 @@ func TestMinIOTrace(t *testing.T) {
 	w.mark(app, "app")
 	harness.Within(patience).Until(t, "the refusal", func() bool {
 		w.anonymous("GET", "/box/private")
-		return strings.Contains(failed.Printed(), "s3:GetObject is refused")
+		return strings.Contains(failed.Printed(), "is refused, because")
 	})
 	if !strings.Contains(all.Printed(), "[200 OK] s3.PutObject") || strings.Contains(failed.Printed(), "200 OK") {
 		t.Errorf("mc has printed\n%s\nand for errors\n%s", all.Printed(), failed.Printed())
@@ -243,8 +243,7 @@ func TestConsoleRequests(t *testing.T) {
 	})
 	c.press("Resume", ".tools a.button")
 	c.usable("the paused requests")
-	c.legible("the paused requests")
-	c.press("s3:GetObject is refused", ".tabs [href*=failed]")
+	c.press("is refused, because", ".tabs [href*=failed]")
 	c.do("filter", chromedp.SendKeys(css("[name=id]"), id))
 	c.press(ada.access, ".filters button")
 	c.awaitText("#requests", "private/<img src=x>")

@@ -38,6 +38,10 @@ endpoint and keys. A system account sees all requests there, and everybody else 
   ostor trace --id 8000000000000001c3a5c85c97cb3127`,
 	})
 	s.slow = true
+	delete(s.Annotations, cli.EmptyMountAnnotation)
+	for _, name := range strings.Fields("cluster-key run-dir log log-json tls-cert tls-key tls-ca") {
+		s.Flag(name).Hidden = true
+	}
 	var o trace.Options
 	f, flags := &o.Query.Filter, s.Flags()
 	flags.StringVar(&f.ID, "id", "", "only the request with this `ID`, from x-amz-request-id or a client's error")
@@ -80,7 +84,7 @@ endpoint and keys. A system account sees all requests there, and everybody else 
 		}
 		return cli.Usage(f.Check())
 	}
-	return s.run(func(ctx context.Context, c *client) (err error) {
+	return cli.TakeMount(s.run(func(ctx context.Context, c *client) (err error) {
 		if f.User, err = tracedUser(ctx, c, f.User); err != nil {
 			return err
 		}
@@ -95,7 +99,7 @@ endpoint and keys. A system account sees all requests there, and everybody else 
 			return a, err
 		}
 		return trace.Run(ctx, o)
-	})
+	}))
 }
 
 func usage(format string, args ...any) error {
