@@ -134,7 +134,7 @@ func TestOperatorInAnAccount(t *testing.T) {
 		operator.must(change[0], settings, change[1:]...)
 	}
 	_, _, csv := operator.send("GET", "/admin/users.csv", "", "")
-	if !strings.HasPrefix(csv, "user,bytes,objects,buckets\n") {
+	if !strings.HasPrefix(csv, "user,bytes,objects,buckets,email\n") {
 		t.Errorf("the CSV is\n%s", csv)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/csv"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"ostor/gateway/admin"
@@ -181,12 +182,21 @@ func (v *visit) usageOfAccounts() error {
 	}
 	v.csv("users.csv")
 	w := csv.NewWriter(v.w)
-	rows := [][]string{{"user", "bytes", "objects", "buckets"}}
+	rows := [][]string{{"user", "bytes", "objects", "buckets", "email"}}
+	names := fullNames{}
 	for _, u := range accounts {
 		rows = append(rows, []string{u.ID, strconv.FormatInt(u.Usage.TotalBytes, 10),
-			strconv.FormatInt(u.Usage.Objects, 10), strconv.FormatInt(u.Buckets, 10)})
+			strconv.FormatInt(u.Usage.Objects, 10), strconv.FormatInt(u.Buckets, 10), asCell(names.ofID(v, u.ID))})
 	}
 	return w.WriteAll(rows)
+}
+
+// asCell keeps a spreadsheet from running a text as a formula.
+func asCell(text string) string {
+	if strings.IndexAny(text, "=+-@") == 0 {
+		return "'" + text
+	}
+	return text
 }
 
 // Share returns the part of all bytes in percent.

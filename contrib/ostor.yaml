@@ -20,7 +20,7 @@
 #default-buckets: [backup, pictures]
 
 # The first user's access key, and a file with his secret key. Without them both are random, and
-# this command shows them: ostor-s3-admin query-user-info -e admin@ostor.local
+# this command shows them: ostor account show admin@ostor.local --secrets
 #root-user: admin
 #root-password-file: /etc/ostor/root-password
 

@@ -535,6 +535,9 @@ components:
         dryRun:
           description: Change nothing, but find all changes and conflicts.
           type: boolean
+        onlyNew:
+          description: Refuse what exists, and leave what is made unmarked.
+          type: boolean
       required:
         - account
       type: object
@@ -2359,6 +2362,13 @@ paths:
           schema:
             description: Delete objects even if object lock protects them.
             type: boolean
+        - description: "Delete the bucket only if it has no objects. Otherwise: status 409."
+          explode: false
+          in: query
+          name: empty
+          schema:
+            description: "Delete the bucket only if it has no objects. Otherwise: status 409."
+            type: boolean
       responses:
         "204":
           description: No Content
@@ -3007,20 +3017,27 @@ paths:
           schema:
             description: Id of a user, or anonymous.
             type: string
-        - description: "As in policies: s3:GetObject."
+        - description: As in policies, s3:GetObject, or an operation.
           explode: false
           in: query
           name: action
           required: true
           schema:
-            description: "As in policies: s3:GetObject."
+            description: As in policies, s3:GetObject, or an operation.
             type: string
-        - description: A bucket, or BUCKET/KEY.
+        - description: A bucket, or BUCKET/KEY, also after s3://.
           explode: false
           in: query
           name: resource
           schema:
-            description: A bucket, or BUCKET/KEY.
+            description: A bucket, or BUCKET/KEY, also after s3://.
+            type: string
+        - description: An access key of the user, whose state and policy count too.
+          explode: false
+          in: query
+          name: key
+          schema:
+            description: An access key of the user, whose state and policy count too.
             type: string
         - description: A condition key, such as aws:SourceIp=192.0.2.1.
           explode: true

@@ -142,11 +142,18 @@ var (
 		[]string{"user", "kind"}, nil)
 	userBytes = prometheus.NewDesc("ostor_s3gw_user_bytes_total",
 		"Bytes of request (in) and reply (out) bodies by user.", []string{"user", "direction"}, nil)
+	senderRequests = prometheus.NewDesc("ostor_s3gw_sender_req_total",
+		"S3 requests by kind and by the id of the user, role or root user that sent them.",
+		[]string{"sender", "kind"}, nil)
+	senderBytes = prometheus.NewDesc("ostor_s3gw_sender_bytes_total",
+		"Bytes of request (in) and reply (out) bodies by sender.", []string{"sender", "direction"}, nil)
 )
 
 // Describe implements prometheus.Collector.
 func (u *usage) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{bucketRequests, bucketBytes, userRequests, userBytes} {
+	for _, d := range []*prometheus.Desc{
+		bucketRequests, bucketBytes, userRequests, userBytes, senderRequests, senderBytes,
+	} {
 		ch <- d
 	}
 }
@@ -154,12 +161,14 @@ func (u *usage) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (u *usage) Collect(ch chan<- prometheus.Metric) {
 	u.buckets.collect(ch, bucketRequests, bucketBytes, func(name string) string { return name })
-	u.users.collect(ch, userRequests, userBytes, func(id cluster.UserID) string {
+	label := func(id cluster.UserID) string {
 		if id == 0 {
 			return usageAnonymous
 		}
 		return id.String()
-	})
+	}
+	u.users.collect(ch, userRequests, userBytes, label)
+	u.senders.collect(ch, senderRequests, senderBytes, label)
 }
 
 func (t *usageTable[K]) collect(ch chan<- prometheus.Metric, requests, bytes *prometheus.Desc, label func(K) string) {

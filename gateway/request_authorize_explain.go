@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -21,9 +22,8 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 	if err != nil {
 		return admin.Explanation{}, err
 	}
-	name := strings.TrimPrefix(q.Resource, "arn:aws:s3:::")
-	bucket, key, _ := strings.Cut(name, "/")
-	c := &call{g: g, address: address{bucket: bucket, key: key}, assumed: q.Conditions}
+	bucket, key, assumed := askedAbout(q, action)
+	c := &call{g: g, address: address{bucket: bucket, key: key}, assumed: assumed}
 	c.r = (&http.Request{Method: http.MethodGet, URL: &url.URL{}, Header: http.Header{}}).WithContext(ctx)
 	if q.User == 0 {
 		c.who.anonymous = true
@@ -35,6 +35,13 @@ func (g *Gateway) explain(ctx context.Context, q *admin.Question) (admin.Explana
 		}
 		if err != nil {
 			return admin.Explanation{}, err
+		}
+		if q.Key != "" {
+			if cred, err = g.accounts.Lookup(ctx, q.Key); errors.Is(err, s3.ErrInvalidAccessKeyID) {
+				return admin.Explanation{Rule: "KeyDisabled", Reason: "the access key is switched off or expired"}, nil
+			} else if err != nil {
+				return admin.Explanation{}, err
+			}
 		}
 		c.sig = &s3.Signature{Version: 4, Credential: cred, Time: g.clock()}
 		c.who = principalOf(&cred)
@@ -148,8 +155,24 @@ func reasonFor(r *access.Request, d access.Decision) string {
 	return text
 }
 
-// actionNamed returns the action with a name in policies, and whether it is about a version.
-func actionNamed(name string) (a access.Action, versioned bool, err error) {
+// askedAbout returns the bucket, the key and the conditions of a question. In a listing, the rest
+// of an s3:// address is the prefix, as it is for the AWS tools.
+func askedAbout(q *admin.Question, a access.Action) (bucket, key string, conditions map[string][]string) {
+	name, isAddress := strings.CutPrefix(strings.TrimPrefix(q.Resource, "arn:aws:s3:::"), "s3://")
+	bucket, key, _ = strings.Cut(name, "/")
+	if !isAddress || !strings.HasPrefix(a.Name, listKeys.Name) {
+		return bucket, key, q.Conditions
+	}
+	conditions = map[string][]string{"s3:prefix": {key}}
+	maps.Copy(conditions, q.Conditions)
+	return bucket, "", conditions
+}
+
+// actionNamed returns the action with a name in policies, or else the action that an operation
+// needs, and whether it is about a version. The name may lack "s3:".
+func actionNamed(text string) (a access.Action, versioned bool, err error) {
+	plain := strings.TrimPrefix(strings.ToLower(text), "s3:")
+	name := "s3:" + plain
 	for i := range operations {
 		if a := operations[i].needs; a.Name != "" && strings.EqualFold(a.Name, name) {
 			return a, false, nil
@@ -160,5 +183,11 @@ func actionNamed(name string) (a access.Action, versioned bool, err error) {
 	if strings.EqualFold(name, bypassGovernance.Name) {
 		return bypassGovernance, false, nil
 	}
-	return a, false, fault.New(fault.Invalid, "%q is no action of S3, such as s3:GetObject", name)
+	for i := range operations {
+		if op := &operations[i]; op.needs.Name != "" && strings.EqualFold(op.name, plain) {
+			return op.needs, false, nil
+		}
+	}
+	return a, false, fault.New(fault.Invalid, "%q is no action or operation of S3, such as s3:GetObject or "+
+		"ListObjectsV2", text)
 }

@@ -122,7 +122,7 @@ func (m *metrics) observe(op *operation, status int, latency time.Duration, in, 
 // usage counts requests and bytes by bucket and by user. Clients can create any number of both, so
 // it keeps at most maxUsage of each. When there are more, it drops the entries that were not used
 // for the longest time, and adds their counts to usageOther. So a sum over all labels never falls.
-// Counting a request takes two map lookups and no allocation.
+// Counting a request takes three map lookups and no allocation.
 //
 // Only existing buckets and users with a valid signature are counted by name. Everything else is
 // counted as usageOther.
@@ -131,9 +131,12 @@ func (m *metrics) observe(op *operation, status int, latency time.Duration, in, 
 //	ostor_s3gw_bucket_bytes_total{bucket,direction}  bytes of bodies, in and out
 //	ostor_s3gw_user_req_total{user,kind}             user: an id, or "anonymous"
 //	ostor_s3gw_user_bytes_total{user,direction}
+//	ostor_s3gw_sender_req_total{sender,kind}         user is the account; sender is the user in it
+//	ostor_s3gw_sender_bytes_total{sender,direction}
 type usage struct {
 	buckets usageTable[string]
 	users   usageTable[cluster.UserID]
+	senders usageTable[cluster.UserID]
 }
 
 const (
@@ -157,8 +160,10 @@ func (u *usage) add(c *call, in, out int64) {
 	}
 	if c.sig != nil || c.who.anonymous {
 		u.users.add(c.who.user, kind, in, out)
+		u.senders.add(cmp.Or(c.who.iamUser, c.who.user), kind, in, out)
 	} else {
 		u.users.other.add(kind, in, out)
+		u.senders.other.add(kind, in, out)
 	}
 }
 

@@ -68,6 +68,9 @@ func TestUsage(t *testing.T) {
 			t.Errorf("requests of %s: %v, want %v", labels, users[labels], want)
 		}
 	}
+	if senders := usageOf(t, s.metrics, "ostor_s3gw_sender_req_total"); senders["get,00000000000a11ce"] != 4 {
+		t.Errorf("requests by sender: %v", senders)
+	}
 	bytes := usageOf(t, s.metrics, "ostor_s3gw_bucket_bytes_total")
 	if bytes["box,in"] != 5 || bytes["box,out"] < 15 {
 		t.Errorf("bytes %v", bytes)

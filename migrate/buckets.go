@@ -273,7 +273,7 @@ func (s *Store) checkImports(ctx context.Context, bucket string) error {
 	switch {
 	case codeOf(err) == s3.ErrAccessDenied.Code:
 		return fault.New(fault.Denied, "%s refuses imports: use the keys of a system user, who owns the bucket. "+
-			"ostor admin create-user -S makes one", s)
+			"ostor account create --system makes one", s)
 	case err == nil && h.Get(s3.ImportHeader) == "":
 		return fault.New(fault.NotSupported, "%s cannot keep version ids and times: it is not ostor, or an earlier "+
 			"version", s)

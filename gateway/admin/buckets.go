@@ -356,9 +356,15 @@ func withOwner(b *cluster.Bucket, owner cluster.UserID) ([]cluster.Attribute, er
 // DeleteBucket deletes a bucket with all versions and uploads. Clients do not see it any more when
 // it returns. Garbage collection frees the space.
 func (m *Manager) DeleteBucket(ctx context.Context, name, expect string, locked bool) error {
+	return m.deleteBucket(ctx, name, expect, locked, false)
+}
+
+// deleteBucket is DeleteBucket. With onlyEmpty it returns fault.NotEmpty in place of deleting an
+// object, so object lock does not matter.
+func (m *Manager) deleteBucket(ctx context.Context, name, expect string, locked, onlyEmpty bool) error {
 	return m.change(ctx, "delete-bucket", name, m.lookBucket(name), func() error {
 		for range changeTries {
-			b, err := m.deletable(ctx, name, expect, locked)
+			b, err := m.deletable(ctx, name, expect, locked || onlyEmpty)
 			if err != nil {
 				return err
 			}
@@ -373,7 +379,7 @@ func (m *Manager) DeleteBucket(ctx context.Context, name, expect string, locked 
 			} else if err != nil {
 				return err
 			}
-			err = m.Options.DeleteBucket(ctx, b, true)
+			err = m.Options.DeleteBucket(ctx, b, !onlyEmpty)
 			if fault.KindOf(err) == fault.Unavailable {
 				err = fault.Wrap(fault.Unavailable, err,
 					"if the deletion of bucket %s has begun, a gateway finishes it", name)
@@ -442,7 +448,8 @@ func (m *Manager) registerBuckets(api huma.API) {
 			BucketPath
 			Version
 			Locked bool `query:"locked" doc:"Delete objects even if object lock protects them."`
+			Empty  bool `query:"empty" doc:"Delete the bucket only if it has no objects. Otherwise: status 409."`
 		}) error {
-			return m.DeleteBucket(ctx, in.Bucket, in.IfMatch, in.Locked)
+			return m.deleteBucket(ctx, in.Bucket, in.IfMatch, in.Locked, in.Empty)
 		})
 }

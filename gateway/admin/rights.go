@@ -16,9 +16,10 @@ import (
 // Question asks whether somebody may do something.
 type Question struct {
 	User       cluster.UserID // 0 = anonymous
-	Action     string         // as policies name it
-	Resource   string         // a bucket or an object: ARN, or without arn:aws:s3:::
+	Action     string         // as policies name it, or an operation
+	Resource   string         // a bucket or an object: BUCKET/KEY, an ARN or an s3:// address
 	Conditions map[string][]string
+	Key        string // an access key of User, whose own policy counts too; "" = none
 }
 
 // Explanation answers a Question.
@@ -84,11 +85,12 @@ func (m *Manager) registerRights(api huma.API) {
 	operation(api, "explain", http.MethodGet, "/explain", "Say who may do what, and why", http.StatusOK,
 		func(ctx context.Context, in *struct {
 			User      string   `query:"user" required:"true" doc:"Id of a user, or anonymous."`
-			Action    string   `query:"action" required:"true" doc:"As in policies: s3:GetObject."`
-			Resource  string   `query:"resource" doc:"A bucket, or BUCKET/KEY."`
+			Action    string   `query:"action" required:"true" doc:"As in policies, s3:GetObject, or an operation."`
+			Resource  string   `query:"resource" doc:"A bucket, or BUCKET/KEY, also after s3://."`
+			Key       string   `query:"key" doc:"An access key of the user, whose state and policy count too."`
 			Condition []string `query:"condition,explode" doc:"A condition key, such as aws:SourceIp=192.0.2.1."`
 		}) (*struct{ Body Explanation }, error) {
-			q := Question{Action: in.Action, Resource: in.Resource, Conditions: map[string][]string{}}
+			q := Question{Action: in.Action, Resource: in.Resource, Key: in.Key, Conditions: map[string][]string{}}
 			var err error
 			if in.User != Anonymous {
 				if q.User, err = userID(in.User); err != nil {

@@ -31,14 +31,14 @@ func (s *site) follow() (user string) {
 		s.t.Fatalf("the manual has only %d commands", len(all))
 	}
 	for _, st := range all {
-		if strings.HasPrefix(st.command, "ostor admin") {
+		if strings.HasPrefix(st.command, "ostor account") {
 			s.awaitServices(s.hosts[0], 11, "OS", "NS", "S3GW")
 		}
 		if strings.Contains(st.command, "nginx") && !has(s.t, "nginx", "nginx") {
 			continue
 		}
 		out := s.do(st)
-		if strings.HasPrefix(st.command, "ostor admin") {
+		if strings.HasPrefix(st.command, "ostor account") {
 			user = out
 		}
 	}
@@ -97,7 +97,8 @@ func TestGuide(t *testing.T) {
 var attributes = regexp.MustCompile(` --vstorage-attr "[^"]*"`)
 
 // byLinks spells commands as all releases know them. 0.2.0 lacks ostor ctl and ostor admin.
-var byLinks = strings.NewReplacer("ostor ctl ", "ostor-ctl ", "ostor admin ", "ostor-s3-admin ")
+var byLinks = strings.NewReplacer("ostor ctl ", "ostor-ctl ", "ostor admin ", "ostor-s3-admin ",
+	"ostor account create ", "ostor-s3-admin create-user -e ")
 
 // do runs a command of the manual, without attributes if the file system knows none.
 func (s *site) do(st step) string {

@@ -20,7 +20,9 @@ func installDeb(t *testing.T) []string {
 // byLinks spells commands as all releases know them. 0.2.0 lacks ostor admin.
 func byLinks(lines []string) (spelt []string) {
 	for _, line := range lines {
-		spelt = append(spelt, strings.Replace(line, "ostor admin ", "ostor-s3-admin ", 1))
+		spelt = append(spelt, strings.NewReplacer("ostor admin ", "ostor-s3-admin ",
+			"ostor account show ", "ostor-s3-admin query-user-info -e ", " --secrets", "",
+			"ostor account create ", "ostor-s3-admin create-user -e ").Replace(line))
 	}
 	return spelt
 }

@@ -39,9 +39,10 @@ type user struct {
 
 type keys struct{ access, secret string }
 
-// printedKeys matches the output of query-user-info and of create-user.
+// printedKeys matches the output of query-user-info, create-user and ostor account.
 var printedKeys = regexp.MustCompile(
-	`(?s)(?:access key id=|S3AccessKeyId:)(\w+).*?(?:secret access key=|S3SecretAccessKey:)(\S+)`)
+	`(?s)(?:access key id=|S3AccessKeyId:|access key  +)(\w+).*?` +
+		`(?:secret access key=|S3SecretAccessKey:|secret key  +)(\S+)`)
 
 func parseKeys(t *testing.T, out string) keys {
 	t.Helper()

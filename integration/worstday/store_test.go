@@ -134,7 +134,7 @@ func (s *store) start(script string) (refused string) {
 		return m[1]
 	}
 	endpoint := find("endpoint")
-	if !strings.Contains(said, "shown only now") { // the store is not new
+	if !strings.Contains(said, "Try it:") { // the store is not new
 		said += s.run(`ostor-s3-admin query-user-info -e admin@ostor.local --mount "$OSTOR_MOUNT"`, 0)
 	}
 	keys := harness.Keys{AccessKey: find("access key"), SecretKey: find("secret (?:access )?key")}

@@ -17,6 +17,9 @@ type Query struct {
 	Since   time.Time
 	Subject string // id or address of a user, or a bucket, that the entry is about
 	User    string // id of the user who has sent the request
+	// Account and Name are the account's id and the name of a user that Subject is the id of. Changes
+	// through IAM have an ARN with them in place of the id.
+	Account, Name string
 	// BothLines also selects the line that begins a change. Without it, that line is only selected
 	// if the change has not ended, after all other entries.
 	BothLines bool
@@ -44,7 +47,14 @@ func (q Query) Each(fsys fsbackend.FS, fn func(*audit.Entry) error) ([]*audit.Ch
 }
 
 func (q Query) matches(e *audit.Entry) bool {
-	return !e.Time.Before(q.Since) && (q.User == "" || e.User == q.User) && (q.Subject == "" || isAbout(e, q.Subject))
+	return !e.Time.Before(q.Since) && (q.User == "" || e.User == q.User) &&
+		(q.Subject == "" || isAbout(e, q.Subject) || q.isARN(e.Subject))
+}
+
+func (q Query) isARN(subject string) bool {
+	resource, inAccount := strings.CutPrefix(subject, "arn:aws:iam::"+q.Account+":")
+	kind, _, _ := strings.Cut(resource, "/")
+	return inAccount && (kind == "user" || kind == "role") && strings.HasSuffix(resource, "/"+q.Name)
 }
 
 // isAbout reports whether an entry is about a user or a bucket. A user who is being created has no

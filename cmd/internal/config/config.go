@@ -55,6 +55,9 @@ func newReader(cmd *cobra.Command, names []string) *reader {
 	r := &reader{cmd: cmd, own: names}
 	for _, name := range names {
 		addFlag(cmd.Flags(), name)
+		if name == "profile" { // to other commands, --profile is a profile of the AWS tools
+			Rename(cmd.Flags(), name, "lease-profile")
+		}
 	}
 	cmd.Flags().StringVar(&r.file, "config", "", "read only this configuration `FILE`, in YAML, TOML or JSON "+
 		"(default "+mainFile+" and "+dropInDir+"/*.yaml in /etc/ostor and, unless root, in ~/.config/ostor)")

@@ -2,7 +2,9 @@ package ctl
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -15,19 +17,24 @@ import (
 	"ostor/cmd/internal/auditquery"
 	"ostor/cmd/internal/config"
 	"ostor/fsbackend"
+	"ostor/gateway/admin"
 	"ostor/gateway/audit"
 	"ostor/internal/cli"
+	"ostor/internal/cli/progress"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
 	"ostor/internal/text/escape"
 )
 
 func auditCommand() *cobra.Command {
-	var asJSON, verify bool
+	var asJSON, verify, withNames bool
 	var since, subject, user string
 	cmd := &cobra.Command{
 		Use:   "audit [DIR]",
 		Short: "show and verify the log of administrative changes",
 		Long: `audit prints who changed users, keys, policies, settings and quotas, which administrative requests
 were refused, and which objects were repaired. It reads the ostor directory DIR (or OSTOR_MOUNT).
+On a terminal, or with --names, it prints names in place of ids. Names come from the running store.
 
 Each line of the log has the hash of the line before. audit verifies all of them. With --verify it
 prints only the number of lines and the last hash of each host. Keep these hashes elsewhere. If a hash
@@ -40,48 +47,87 @@ is neither in the log later nor the last one, somebody has cut off the end:
   ostor ctl audit --subject bucket1 --json
   ostor ctl audit --verify`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			begin, err := cli.ParseTime("since", since, time.Now())
-			if err != nil {
-				return err
-			}
-			dir, err := config.DirArg(args)
-			if err != nil {
-				return err
-			}
-			fs, err := fsbackend.NewOS(dir)
-			if err != nil {
-				return err
-			}
-			out := cmd.OutOrStdout()
-			q := auditquery.Query{Since: begin, Subject: subject, User: user, BothLines: asJSON}
-			chains, err := q.Each(fs, func(e *audit.Entry) error {
-				switch {
-				case verify:
-					return nil
-				case asJSON:
-					return json.NewEncoder(out).Encode(e)
-				}
-				return printEntry(out, e)
-			})
-			if err != nil || !verify {
-				return err
-			}
-			for _, c := range chains {
-				if _, err := fmt.Fprintln(out, c); err != nil {
-					return err
-				}
-			}
-			return nil
-		},
 	}
+	settings := config.Add(cmd, "cluster-key", "run-dir", "tls-cert", "tls-key", "tls-ca")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		begin, err := cli.ParseTime("since", since, time.Now())
+		if err != nil {
+			return err
+		}
+		dir, err := config.DirArg(args)
+		if err != nil {
+			return err
+		}
+		fs, err := fsbackend.NewOS(dir)
+		if err != nil {
+			return err
+		}
+		ctx, out, people := cmd.Context(), cmd.OutOrStdout(), &nameBook{settings: settings, dir: dir}
+		withNames = withNames || progress.IsTerminal(out)
+		q := auditquery.Query{Since: begin, Subject: subject, User: user, BothLines: asJSON}
+		if bucket, ok := strings.CutPrefix(subject, "s3://"); ok {
+			q.Subject = cmp.Or(strings.TrimSuffix(bucket, "/"), subject)
+		}
+		if id, err := cluster.ParseID(user); user != "" && (err != nil || cluster.UserID(id).String() != user) {
+			w, err := people.find(ctx, user)
+			if err != nil {
+				return err
+			}
+			q.User = w.ID
+		}
+		found := false
+		show := func(e *audit.Entry) error {
+			found = true
+			switch {
+			case verify:
+				return nil
+			case asJSON:
+				return json.NewEncoder(out).Encode(e)
+			case withNames:
+				return printEntry(out, named(*e, people.namesOf(ctx, e.User, e.Subject)))
+			}
+			return printEntry(out, e)
+		}
+		chains, err := q.Each(fs, show)
+		if err == nil && !found && subject != "" { // it may be a name or a key, for which the log has an id
+			var w admin.Who
+			if w, err = people.find(ctx, subject); err == nil {
+				q.Subject, q.Account, q.Name = w.ID, w.AccountID, w.User
+				chains, err = q.Each(fs, show)
+			} else if !errors.Is(err, fault.Invalid) { // a stopped store has a log too
+				err = nil
+			}
+		}
+		if err != nil || !verify {
+			return err
+		}
+		for _, c := range chains {
+			if _, err := fmt.Fprintln(out, c); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	cmd.Flags().BoolVar(&withNames, "names", false, "print names in place of ids, as on a terminal")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print each entry as a line of JSON, with the values before and after")
 	cmd.Flags().BoolVar(&verify, "verify", false, "print only the number of lines and the last hash of each host")
 	cmd.Flags().StringVar(&since, "since", "",
 		"print entries since this `TIME`: 24h, 7d, 2026-12-31 or 2026-12-31T08:00:00Z")
-	cmd.Flags().StringVar(&subject, "subject", "", "print entries about this `USER` (id or address) or bucket")
-	cmd.Flags().StringVar(&user, "user", "", "print requests of this `USER` id")
+	cmd.Flags().StringVar(&subject, "subject", "",
+		"print entries about this `USER` (address, name, key or id) or bucket")
+	cmd.Flags().StringVar(&user, "user", "", "print requests of this `USER`: an address, a name, an access key or an id")
 	return cmd
+}
+
+// named returns an entry with names in place of ids. An entry about a deleted account or user has
+// their address.
+func named(e audit.Entry, names admin.Names) *audit.Entry {
+	var was struct{ ID, Email string }
+	if names[e.Subject].ID == "" && json.Unmarshal(e.Before, &was) == nil && was.ID == e.Subject {
+		e.Subject = cmp.Or(was.Email, e.Subject)
+	}
+	e.User, e.Subject = names.Of(e.User), names.Of(e.Subject)
+	return &e
 }
 
 // printEntry prints an entry in one line, with the fields that the change has changed.

@@ -75,11 +75,12 @@ usage. The help of some commands says more.`,
 		getConfigCommand(),
 	)
 	cli.Group(cmd, "See what there is", "status top jobs agent-status audit get-config get-settings slots inspect")
-	cli.Group(cmd, "Make a cluster", "create join init-storage add-host add-vol add-acc add-s3gw make-certificate")
+	cli.Group(cmd, "Make a cluster", "create join init-storage add-host add-vol add-s3gw make-certificate")
 	cli.Group(cmd, "Change it", "put-settings bind drain-host undrain-host remove-host remove-s3gw remove-service "+
 		"remove-vol leave rebuild-config set-storage-class cfg-storage add-services balance-objects")
 	cli.Group(cmd, "Back up and repair", "backup restore confirm-names accept-loss fsck trash new-cluster-key "+
 		"rotate-cluster-key")
+	cli.Group(cmd, "For scripts that were written for other stores", "add-acc")
 	addCompletion(cli.TakeMount(cmd))
 	return cmd
 }

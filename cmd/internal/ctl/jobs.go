@@ -13,8 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
+	"ostor/cmd/internal/status"
 	"ostor/daemon"
 	"ostor/internal/base/worker"
+	"ostor/internal/cli/progress"
 	"ostor/internal/fault"
 	"ostor/internal/text/escape"
 )
@@ -87,6 +89,9 @@ func printJobs(w io.Writer, list daemon.JobList, now time.Time) error {
 		service, next, lastError := "-", "-", cmp.Or(j.LastError, "-")
 		if j.Service != 0 {
 			service = j.Service.String()
+			if progress.IsTerminal(w) {
+				service = status.TypeName(j.Service) + " " + service
+			}
 		}
 		if !j.Next.IsZero() {
 			next = "in " + max(j.Next.Sub(now), time.Second).Round(time.Second).String()

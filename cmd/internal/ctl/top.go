@@ -13,6 +13,7 @@ import (
 	"ostor/cmd/internal/top"
 	"ostor/daemon"
 	"ostor/internal/cli"
+	"ostor/internal/cli/progress"
 	"ostor/internal/fault"
 )
 
@@ -22,15 +23,15 @@ func topCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "top [DIR]",
 		Short: "show what happens now, the busiest first",
-		Long: `top shows requests, bytes, latencies and errors per second, by service, host, bucket and user. It asks
-all hosts of the ostor directory DIR (or OSTOR_MOUNT), and needs no configuration of metrics.
+		Long: `top shows requests, bytes, latencies and errors per second, by service, host, bucket, account and user.
+It asks all hosts of the ostor directory DIR (or OSTOR_MOUNT), and needs no configuration of metrics.
 While requests wait for a service or for the file system, a line says how many, and for what.
 
-Keys: s services, h hosts, b buckets, u users; r i o l e p sort by a column; q ends.
+Keys: s services, h hosts, b buckets, a accounts, u users; r i o l e p sort by a column; q ends.
 
 The latency is the time until the reply begins. 95 % of the requests take less. Name servers and
 object servers count the requests that gateways send them. Their latency covers only objects and ranges
-up to 128 KiB. ostor admin query-users shows the names of users.
+up to 128 KiB. A user is shown as ACCOUNT/NAME, and a root user as the address of the account.
 
 When its output is not a terminal, or with --once, top looks for one interval, prints all tables
 and ends.
@@ -63,7 +64,8 @@ and ends.
 			})
 			return hosts, withHeldHere(ctx, err, settings)
 		}
-		o := top.Options{Look: look, Dir: e.Path, Every: every, Sort: by}
+		names := &nameBook{settings: settings, dir: e.Path}
+		o := top.Options{Look: look, Names: names.namesOf, Dir: e.Path, Every: every, Sort: by}
 		in, out := int(os.Stdin.Fd()), int(os.Stdout.Fd())
 		if once || asJSON || !term.IsTerminal(in) || !term.IsTerminal(out) {
 			return topOnce(cmd, o, asJSON)
@@ -102,7 +104,7 @@ func topOnce(cmd *cobra.Command, o top.Options, asJSON bool) error {
 		return err
 	}
 	if !asJSON {
-		return report.WriteTables(cmd.OutOrStdout(), o.Sort)
+		return report.WriteTables(cmd.OutOrStdout(), o.Sort, !progress.IsTerminal(cmd.OutOrStdout()))
 	}
 	e := json.NewEncoder(cmd.OutOrStdout())
 	e.SetIndent("", "  ")

@@ -59,7 +59,7 @@ func Find(ctx context.Context, endpoint, profile string) (*Endpoint, error) {
 	keys, err := c.Credentials.Retrieve(ctx)
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "find the keys of a system account: set AWS_ACCESS_KEY_ID and "+
-			"AWS_SECRET_ACCESS_KEY, or name a profile with --profile")
+			"AWS_SECRET_ACCESS_KEY, or name a profile with --aws-profile")
 	}
 	return &Endpoint{Keys: keys, url: u, region: cmp.Or(c.Region, sigv4.DefaultRegion), client: c.HTTPClient}, nil
 }

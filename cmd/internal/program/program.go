@@ -26,7 +26,7 @@ var others = []struct {
 	command           func() *cobra.Command
 }{
 	{"ostor-ctl", "ctl", "make, change, inspect and repair a cluster", ctl.Command},
-	{"ostor-s3-admin", "admin", "manage accounts, users, buckets, quotas and limits", s3admin.Command},
+	{"ostor-s3-admin", "admin", "manage policies, events and replication, and accounts from scripts", s3admin.Command},
 	{"ostor-configure-nginx", "configure-nginx", "put nginx in front of the gateways", nginx.Command},
 	{"ostor-agentd", "agentd", "run the services of this host", service.Agent},
 	{"ostor-cfgd", "cfgd", "run a replica of the configuration service", service.ConfigService},
@@ -88,6 +88,8 @@ func ostor() *cobra.Command {
 		root.AddCommand(config.WarnOfVariables(cli.RefuseEmptyFlags(c)))
 	}
 	cli.Group(root, "Everyday commands", "serve status apply backup restore")
+	root.AddCommand(s3admin.Nouns()...)
+	cli.Group(root, "Accounts and their data", "account user key bucket")
 	cli.Group(root, "Set up and move in", "config health init migrate server")
 	root.AddGroup(&cobra.Group{ID: "others",
 		Title: "The other commands of this program, which also have names of their own:"})

@@ -53,7 +53,7 @@ func Apply() *cobra.Command {
 	cmd.Example = `  openssl rand -hex 20 > web.secret
   ostor apply ./data store.yaml --dry-run
   ostor apply ./data store.yaml
-  ostor apply store.yaml --profile admin --wait 2m --json`
+  ostor apply store.yaml --aws-profile admin --wait 2m --json`
 	for _, name := range strings.Fields("file cluster-key run-dir log log-json tls-cert tls-key tls-ca") {
 		cmd.Flag(name).Hidden = true
 	}
@@ -103,7 +103,7 @@ func newApply(open opener) *subcommand {
 		Example: `  openssl rand -hex 20 > web.secret
   ostor admin apply -f store.yaml --dry-run
   ostor admin apply -f store.yaml
-  ostor admin apply -f store.yaml --profile admin --wait 2m --json`,
+  ostor admin apply -f store.yaml --aws-profile admin --wait 2m --json`,
 	})
 	var o apply.Options
 	name := s.Flags().StringP("file", "f", "", "`FILE` to apply; - is the standard input")

@@ -35,8 +35,9 @@ func listBuckets(open opener) *cobra.Command {
 	s := newCommand(open, &cobra.Command{
 		Use:   "list-all-buckets [-i ID | -e ADDRESS] [-X] [-V ID]",
 		Short: "list the buckets of all accounts, or of one",
-		Long: `list-all-buckets prints the name, owner, creation date, versioning and size of each bucket. The size
-is in bytes. It counts all versions of all objects, and unfinished multipart uploads.`,
+		Long: `list-all-buckets prints the name, owner, creation date, versioning and size of each bucket, and the
+owner's address. The size is in bytes. It counts all versions of all objects, and unfinished multipart
+uploads.`,
 		Example: `  ostor admin list-all-buckets
   ostor admin list-all-buckets -i d7c53fc1f931661f
   ostor admin list-all-buckets -X`,
@@ -71,12 +72,14 @@ is in bytes. It counts all versions of all objects, and unfinished multipart upl
 			err = writeBucketsXML(w, func(f func([]admin.Bucket) error) error {
 				return eachBucket(ctx, c, owner, false, func(page *admin.BucketPage) error { return f(page.Buckets) })
 			})
+		case s.forPeople():
+			return s.printBuckets(ctx, c, owner, false)
 		default:
 			err = eachBucket(ctx, c, owner, owner == "", func(page *admin.BucketPage) error {
 				if page.Total != nil {
 					escape.Printf(w, "Total %d buckets\n", *page.Total)
 				}
-				return writeBuckets(w, page.Buckets)
+				return writeBuckets(w, page.Buckets, ownerNames(ctx, c, page.Buckets))
 			})
 		}
 		if err != nil {
@@ -101,6 +104,9 @@ func queryBucket(open opener) *cobra.Command {
 	})
 	name := s.withBucket()
 	return s.run(func(ctx context.Context, c *client) error {
+		if s.forPeople() {
+			return s.printBucket(ctx, c, *name)
+		}
 		b, err := call[admin.Bucket](ctx, c, "GET", "/buckets/"+url.PathEscape(*name), nil)
 		if err != nil {
 			return err
@@ -133,7 +139,7 @@ belong to the new one too.`,
 		if *s.asJSON {
 			return writeJSON(s.OutOrStdout(), b)
 		}
-		return s.printf("Changed owner of the bucket %s. New owner %s\n", *name, id)
+		return s.printf("Changed owner of the bucket %s. New owner %s\n", *name, s.shown(ctx, c, id))
 	})
 }
 

@@ -14,7 +14,8 @@ import (
 type client struct {
 	do    admin.Sender
 	close func() error
-	mount string // "" for an endpoint
+	mount string      // "" for an endpoint
+	names admin.Names // of namesOf
 }
 
 // openMount returns a client that needs no keys, because it can read the files of the cluster.

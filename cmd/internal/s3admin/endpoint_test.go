@@ -213,12 +213,13 @@ func TestPublishedBuckets(t *testing.T) {
 	var b bytes.Buffer
 	if err := writeBuckets(&b, []admin.Bucket{bucket("bucket1", "2015-08-18T09:32:35.000Z", "none", 1024),
 		bucket("bucket2", "2015-08-18T09:18:20.000Z", "enabled", 0),
-		bucket("bucket3", "2015-08-18T09:22:15.000Z", "suspended", 1024000)}); err != nil {
+		bucket("bucket3", "2015-08-18T09:22:15.000Z", "suspended", 1024000)},
+		admin.Names{"968d1a79968d1a79": {Account: "a@example.com"}}); err != nil {
 		t.Fatal(err)
 	}
-	want := `bucket1    968d1a79968d1a79  2015-08-18T09:32:35.000Z        none                  1024
-bucket2    968d1a79968d1a79  2015-08-18T09:18:20.000Z     enabled                     0
-bucket3    968d1a79968d1a79  2015-08-18T09:22:15.000Z   suspended               1024000
+	want := `bucket1    968d1a79968d1a79  2015-08-18T09:32:35.000Z        none                  1024  a@example.com
+bucket2    968d1a79968d1a79  2015-08-18T09:18:20.000Z     enabled                     0  a@example.com
+bucket3    968d1a79968d1a79  2015-08-18T09:22:15.000Z   suspended               1024000  a@example.com
 `
 	if b.String() != want {
 		t.Errorf("got\n%swant\n%s", b.String(), want)

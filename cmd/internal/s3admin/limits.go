@@ -67,6 +67,9 @@ func (l limited) printQuotas(ctx context.Context, c *client) error {
 	if *l.asJSON {
 		return writeJSON(l.OutOrStdout(), limits.Limits{QuotaBytes: &q.Bytes, QuotaObjects: &q.Objects})
 	}
+	if l.forPeople() {
+		return l.print(nil, quotaKind.table(q))
+	}
 	objects := ""
 	if q.Objects > 0 {
 		objects = fmt.Sprintf("objects: '%d'\n", q.Objects)
@@ -148,6 +151,9 @@ func (l limited) printLimits(ctx context.Context, c *client) error {
 	if *l.asJSON {
 		return writeJSON(l.OutOrStdout(), limits.Limits{Requests: &q.Default, Get: &q.Get, Put: &q.Put, List: &q.List,
 			Delete: &q.Delete, BytesOut: &q.Out, BytesIn: &q.In})
+	}
+	if l.forPeople() {
+		return l.print(nil, rateKind.table(q))
 	}
 	rate := limits.FormatRate
 	err = l.printf("ops:default=%sops/s\nops:get=%sops/s\nops:put=%sops/s\nops:list=%sops/s\nops:delete=%sops/s\n"+

@@ -36,7 +36,7 @@ translation gets one for a condition that ostor cannot enforce as MinIO does.`,
 				case *s.asJSON:
 					all = append(all, *p)
 				default:
-					err = s.printPolicy(p, *warned)
+					err = s.printPolicy(p, s.shown(ctx, c, p.Account), *warned)
 				}
 			}
 			return page.Next, err
@@ -48,7 +48,7 @@ translation gets one for a condition that ostor cannot enforce as MinIO does.`,
 	})
 }
 
-func (s *subcommand) printPolicy(p *admin.ListedPolicy, warnings bool) error {
+func (s *subcommand) printPolicy(p *admin.ListedPolicy, account string, warnings bool) error {
 	var text bytes.Buffer
 	if warnings {
 		text.WriteString(strings.Join(p.Warnings, "; "))
@@ -59,7 +59,7 @@ func (s *subcommand) printPolicy(p *admin.ListedPolicy, warnings bool) error {
 	if p.MinIO {
 		name += " (MinIO)"
 	}
-	return s.printf("%-7s %-16s %s: %s\n", p.Kind, cmp.Or(p.Account, "-"), name, plainSlashes.Replace(text.String()))
+	return s.printf("%-7s %-16s %s: %s\n", p.Kind, cmp.Or(account, "-"), name, plainSlashes.Replace(text.String()))
 }
 
 // plainSlashes lets grep find the policies of programs that escape each slash in JSON.

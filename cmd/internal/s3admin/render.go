@@ -244,16 +244,17 @@ func writeBucketsXML(w io.Writer, each func(func([]admin.Bucket) error) error) e
 	})
 }
 
-// writeBuckets prints rows of list-all-buckets: name, owner, creation date, versioning and size.
-func writeBuckets(w io.Writer, buckets []admin.Bucket) error {
+// writeBuckets prints rows of list-all-buckets: name, owner, creation date, versioning, size, and
+// the address of the owner.
+func writeBuckets(w io.Writer, buckets []admin.Bucket, names admin.Names) error {
 	width := 0
 	for i := range buckets {
 		width = max(width, len(buckets[i].Name))
 	}
 	var out strings.Builder
 	for _, b := range buckets {
-		escape.Printf(&out, "%-*s    %s  %s  %10s  %20s\n", width, b.Name, b.Owner, b.Created.UTC().Format(timeForm),
-			b.Versioning, sizeOf(&b))
+		escape.Printf(&out, "%-*s    %s  %s  %10s  %20s  %s\n", width, b.Name, b.Owner,
+			b.Created.UTC().Format(timeForm), b.Versioning, sizeOf(&b), names.Of(b.Owner))
 	}
 	_, err := io.WriteString(w, out.String())
 	return err

@@ -22,13 +22,31 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// findUser returns the id of a user that is named by id or e-mail address.
-func findUser(ctx context.Context, c *client, name string) (string, error) {
-	if id, err := cluster.ParseID(name); err == nil && id != 0 {
+// findUser returns the id of the account or user that a text names. A text like an address does not
+// find a user who merely has it as their name or key. Customers choose those, and could get what
+// was meant for a mistyped address.
+func findUser(ctx context.Context, c *client, text string) (string, error) {
+	id, notID := cluster.ParseID(text)
+	if notID == nil && id != 0 && len(text) == len(cluster.UserID(id).String()) {
 		return cluster.UserID(id).String(), nil
 	}
-	u, err := userByEmail(ctx, c, name)
-	return u.ID, err
+	u, err := userByEmail(ctx, c, text)
+	if !errors.Is(err, fault.NotFound) {
+		return u.ID, err
+	}
+	switch w, other := admin.FindWho(ctx, c.do, text); {
+	case other == nil && (!strings.Contains(text, "@") || strings.Contains(text, w.Account)):
+		return w.ID, nil
+	case other == nil:
+		return "", fault.New(fault.NotFound, "%v; if you mean that user, write %q", err, w)
+	case !errors.Is(other, fault.NotFound):
+		return "", other
+	case notID == nil && id != 0: // without its leading zeros
+		return cluster.UserID(id).String(), nil
+	case !strings.Contains(text, "@"):
+		return "", fault.New(fault.NotFound, "there is no user with the address, name or access key %q", text)
+	}
+	return "", err
 }
 
 // change reads a user, and stores what f changes. When somebody changes the user meanwhile, it
@@ -300,7 +318,7 @@ an object, as in realm_access.roles.`,
   ostor admin add-trust -e deploy@example.com --issuer https://token.actions.githubusercontent.com \
     --audience sts.amazonaws.com --claim sub=repo:example/shop:*`,
 	}).withUser()
-	user := s.Flags().String("user", "", "e-mail address or id of the `USER` that may get keys")
+	user := s.Flags().String("user", "", "address, name or id of the `USER` that may get keys")
 	issuer := s.Flags().String("issuer", "", "`URL` of an identity provider (OpenID Connect)")
 	audience := s.Flags().String("audience", "", "`NAME` of the audience or client of its tokens")
 	claims := s.Flags().StringArray("claim", nil, "`NAME=VALUE` that a token must have, such as sub=alice")
@@ -370,32 +388,48 @@ the address of the client. Give the values with --condition.`,
   ostor admin explain --user anonymous --action s3:ListBucket --resource arn:aws:s3:::bucket1 \
     --condition aws:SourceIp=192.0.2.1`,
 	})
-	user := s.Flags().String("user", "", "e-mail address or id of the `USER`, or anonymous")
-	action := s.Flags().String("action", "", "`ACTION` as in policies, such as s3:GetObject")
-	resource := s.Flags().String("resource", "", "`BUCKET` or BUCKET/KEY, also as an ARN")
+	user := s.Flags().String("user", "", "the `USER`: anonymous, "+whoHelp)
+	action := s.Flags().String("action", "", "`ACTION` as in policies, or an operation: s3:ListBucket, ListObjectsV2")
+	resource := s.Flags().String("resource", "", "`BUCKET` or BUCKET/KEY, also as an s3:// address or an ARN")
 	conditions := s.Flags().StringArray("condition", nil, "`NAME=VALUE` of a condition key")
 	s.require("user")
 	s.require("action")
 	return s.run(func(ctx context.Context, c *client) error {
-		id := *user
-		if id != admin.Anonymous {
-			var err error
-			if id, err = findUser(ctx, c, id); err != nil {
-				return err
+		return s.explain(ctx, c, *user, *action, *resource, *conditions)
+	})
+}
+
+func (s *subcommand) explain(ctx context.Context, c *client, user, action, resource string, conditions []string) error {
+	q := url.Values{"user": {user}, "action": {action}, "resource": {resource}, "condition": conditions}
+	if user != admin.Anonymous {
+		id, err := findUser(ctx, c, user)
+		if errors.Is(err, fault.NotFound) { // a question grants nothing, so any name will do
+			if w, other := admin.FindWho(ctx, c.do, user); other == nil {
+				id, err = w.ID, nil
 			}
 		}
-		q := url.Values{"user": {id}, "action": {*action}, "resource": {*resource}, "condition": *conditions}
-		e, err := call[admin.Explanation](ctx, c, "GET", "/explain?"+q.Encode(), nil)
 		if err != nil {
 			return err
 		}
-		if *s.asJSON {
-			return writeJSON(s.OutOrStdout(), e)
+		q.Set("user", id)
+		holders, err := call[admin.UserPage](ctx, c, "GET", "/users?key="+url.QueryEscape(user), nil)
+		if err != nil {
+			return err
 		}
-		answer := "denied"
-		if e.Allowed {
-			answer = "allowed"
+		if len(holders.Users) > 0 && holders.Users[0].ID == id && holders.Users[0].Email != user {
+			q.Set("key", user)
 		}
-		return s.printf("%s: %s (%s)\n", answer, e.Reason, e.Rule)
-	})
+	}
+	e, err := call[admin.Explanation](ctx, c, "GET", "/explain?"+q.Encode(), nil)
+	if err != nil {
+		return err
+	}
+	if *s.asJSON {
+		return writeJSON(s.OutOrStdout(), e)
+	}
+	answer := "denied"
+	if e.Allowed {
+		answer = "allowed"
+	}
+	return s.printf("%s: %s (%s)\n", answer, e.Reason, e.Rule)
 }

@@ -1,4 +1,5 @@
-// Package s3admin has the flags and the output of the command ostor-s3-admin.
+// Package s3admin has the flags and the output of the command ostor-s3-admin, and of ostor
+// account, user, key and bucket (noun*.go).
 package s3admin
 
 import (
@@ -47,7 +48,7 @@ func open(ctx context.Context, t target) (*client, error) {
 				return openEndpoint(ctx, "", "")
 			}
 			return nil, cli.Usage(fault.New(fault.Invalid, "say what to manage: the directory of the store as "+
-				"DIR, --mount or OSTOR_MOUNT, or an endpoint with --endpoint-url and --profile"))
+				"DIR, --mount or OSTOR_MOUNT, or an endpoint with --endpoint-url and --aws-profile"))
 		}
 	}
 	return openMount(t.config, t.mount)
@@ -60,6 +61,10 @@ func rootCommand(open opener) *cobra.Command {
 		Long: `ostor admin manages the accounts of a volume, with their users, buckets, quotas and limits. An account
 is what a customer has, and a user works in the buckets of an account. -e and -i name either of them,
 and so does "user" in the name of a command. "account" in such a name stands for a key set.
+In place of -e and -i, --who also takes a user's name or an access key.
+
+For everyday work, use ostor account, ostor user, ostor key and ostor bucket. The commands here keep
+their output for scripts. Only on a terminal do they print names, headings and units in its place.
 
 On a host with the mount it finds the running store through its directory: the argument DIR, --mount
 or OSTOR_MOUNT. From any other machine it uses an S3 endpoint and the keys of a system account
@@ -70,7 +75,7 @@ All gateways adopt a change within five seconds.
 
 ` + adminExitCodes,
 		Example: `  ostor admin list-all-buckets ./data
-  ostor admin list-all-buckets --endpoint-url https://s3.example.com --profile admin`,
+  ostor admin list-all-buckets --endpoint-url https://s3.example.com --aws-profile admin`,
 	}
 	root.AddCommand(createUser(open), queryUsers(open), queryUserInfo(open), setState(open, "disable-user", true),
 		setState(open, "enable-user", false), deleteUser(open), genAccessKey(open), revokeAccessKey(open),
@@ -108,6 +113,7 @@ type subcommand struct {
 	slow   bool // it may take longer than timeout
 
 	email, id *string // of withUser
+	who       bool    // id has the text of --who
 }
 
 func newCommand(open opener, c *cobra.Command) *subcommand {
@@ -127,6 +133,7 @@ func newCommand(open opener, c *cobra.Command) *subcommand {
 	if err := c.Flags().SetAnnotation("profile", config.Other, nil); err != nil {
 		panic(err) // the flag is one line above
 	}
+	config.Rename(c.Flags(), "profile", "aws-profile")
 	s.asJSON = c.Flags().Bool("json", false, "print JSON")
 	return s
 }
@@ -142,6 +149,12 @@ func (s *subcommand) addUser() {
 	s.email = s.Flags().StringP("email", "e", "", "e-mail `ADDRESS` of the account or user")
 	s.id = s.Flags().StringP("id", "i", "", "`ID` of the account or user, 16 hexadecimal digits")
 	s.MarkFlagsMutuallyExclusive("email", "id")
+	s.Flags().Func("who", "in place of -e or -i, a `TEXT`: "+whoHelp, func(text string) error {
+		if s.who = true; text == "" {
+			return errors.New("it is empty")
+		}
+		return s.Flags().Set("id", text)
+	})
 }
 
 // require makes a flag required.
@@ -156,6 +169,11 @@ func (s *subcommand) run(f func(ctx context.Context, c *client) error) *cobra.Co
 	s.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if err := s.takeDir(args); err != nil {
 			return err
+		}
+		if f := cmd.Flag("bucket"); f != nil {
+			if err := f.Value.Set(bucketName(f.Value.String())); err != nil {
+				return err
+			}
 		}
 		ctx := cmd.Context()
 		if !s.slow {
@@ -193,8 +211,8 @@ func (s *subcommand) takeDir(args []string) error {
 	case s.Flag(cli.MountFlag).Value.String() != "": // with that flag, an endpoint wins
 		return nil
 	case s.target.endpoint != "" || s.target.profile != "":
-		return cli.Usage(fault.New(fault.Invalid, "%s names a store, and so does --endpoint-url or --profile: leave "+
-			"one of them out", cli.Quote(args[0])))
+		return cli.Usage(fault.New(fault.Invalid, "%s names a store, and so does --endpoint-url or --aws-profile: "+
+			"leave one of them out", cli.Quote(args[0])))
 	case args[0] == "":
 		return cli.Usage(fault.New(fault.Invalid, "the argument DIR is empty"))
 	}
@@ -228,7 +246,13 @@ func (s *subcommand) checkVolume(ctx context.Context, c *client) error {
 // user finds the user that the flags name.
 func (s *subcommand) user(ctx context.Context, c *client) (admin.User, error) {
 	if *s.email != "" {
-		return userByEmail(ctx, c, *s.email)
+		u, err := userByEmail(ctx, c, *s.email)
+		if errors.Is(err, fault.NotFound) {
+			if w, other := admin.FindWho(ctx, c.do, *s.email); other == nil {
+				err = fault.New(fault.NotFound, "%v; for the user %q, write --who in place of -e", err, w)
+			}
+		}
+		return u, err
 	}
 	id, err := s.userID(ctx, c)
 	if err != nil {
@@ -253,6 +277,10 @@ func (s *subcommand) userID(ctx context.Context, c *client) (string, error) {
 	if *s.email != "" {
 		u, err := s.user(ctx, c)
 		return u.ID, err
+	}
+	if s.who {
+		w, err := admin.FindWho(ctx, c.do, *s.id)
+		return w.ID, err
 	}
 	id, err := cluster.ParseID(*s.id)
 	if err != nil || id == 0 {

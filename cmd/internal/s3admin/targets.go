@@ -94,7 +94,10 @@ func listTargets(open opener) *cobra.Command {
 			return writeJSON(s.OutOrStdout(), list)
 		}
 		for _, t := range list.Targets {
-			line := append([]string{t.Name, t.URL}, t.Users...)
+			line := []string{t.Name, t.URL}
+			for _, id := range t.Users {
+				line = append(line, s.shown(ctx, c, id))
+			}
 			if err := s.printf("%s\n", strings.Join(line, "  ")); err != nil {
 				return err
 			}

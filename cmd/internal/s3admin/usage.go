@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -33,56 +34,97 @@ TIME is a duration before now, such as 24h or 7d, a day such as 2026-12-31, or a
 	})
 	s.addUser()
 	bucket := s.Flags().StringP("bucket", "b", "", "`NAME` of the bucket")
-	from := s.Flags().String("from", "30d", "the first `TIME`")
-	to := s.Flags().String("to", "", "the end, a `TIME` (default: now)")
-	asCSV := s.Flags().Bool("csv", false, "print CSV, with all columns")
-	s.MarkFlagsMutuallyExclusive("csv", "json")
+	report := s.withUsageFlags()
 	s.MarkFlagsMutuallyExclusive("bucket", "email")
 	s.MarkFlagsMutuallyExclusive("bucket", "id")
-	return s.run(func(ctx context.Context, c *client) error {
-		query := url.Values{}
-		for _, f := range []struct{ name, text string }{{"from", *from}, {"to", *to}} {
-			t, err := cli.ParseTime(f.name, f.text, time.Now().UTC()) // usage has days of UTC
-			if err != nil {
-				return err
-			}
-			if !t.IsZero() {
-				query.Set(f.name, t.UTC().Format(time.RFC3339))
-			}
-		}
-		if *bucket != "" {
-			query.Set("bucket", *bucket)
-		}
+	return s.run(func(ctx context.Context, c *client) (err error) {
+		id := ""
 		if *s.email != "" || *s.id != "" {
-			id, err := s.userID(ctx, c)
-			if err != nil {
+			if id, err = s.userID(ctx, c); err != nil {
 				return err
 			}
-			query.Set("user", id)
 		}
-		h, err := call[admin.UsageHistory](ctx, c, "GET", "/usage-history?"+query.Encode(), nil)
-		switch {
-		case err != nil:
-			return err
-		case *s.asJSON:
-			return writeJSON(s.OutOrStdout(), h)
-		case *asCSV:
-			return h.WriteCSV(s.OutOrStdout(), !query.Has("user") && !query.Has("bucket"))
-		case len(h.Points) == 0:
-			_, err := fmt.Fprintln(s.ErrOrStderr(), "nothing is recorded for this time. The usage of an hour is known "+
-				"some minutes after its end")
-			return err
-		}
-		form := time.DateOnly
-		if h.Step == "hour" {
-			form = "2006-01-02T15:04Z"
-		}
-		t := tabwriter.NewWriter(s.OutOrStdout(), 0, 8, 2, ' ', tabwriter.AlignRight)
-		_, _ = fmt.Fprintln(t, "TIME\tBYTES\tOBJECTS\tREQUESTS\tBYTES IN\tBYTES OUT\t") // Flush returns the first error
-		for _, p := range h.Points {
-			_, _ = fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%d\t\n", p.Time.Format(form), p.Bytes, p.Objects, p.Requests,
-				p.BytesIn, p.BytesOut)
-		}
-		return t.Flush()
+		report.units = s.forPeople()
+		return report.show(ctx, c, *bucket, id)
 	})
+}
+
+func usageVerb(open opener, noun, example string) *cobra.Command {
+	v := newVerb(open, "usage "+strings.ToUpper(noun), "show stored bytes, requests and traffic over time",
+		`usage prints a line for each hour, or for each day if the time is longer than 7 days. TIME is a duration
+before now, such as 24h or 7d, a day such as 2026-12-31, or a time such as 2026-12-31T08:00:00Z.`,
+		"ostor "+noun+" usage "+example+" --from 7d")
+	report := v.withUsageFlags()
+	report.units = true
+	return v.do(func(ctx context.Context, c *client) error {
+		bucket, id, err := v.subject(ctx, c, noun)
+		if err != nil {
+			return err
+		}
+		return report.show(ctx, c, bucket, id)
+	})
+}
+
+// usageReport is a command that prints the usage over time.
+type usageReport struct {
+	*subcommand
+	from, to *string
+	asCSV    *bool
+	units    bool // sizes have units
+}
+
+func (s *subcommand) withUsageFlags() *usageReport {
+	r := &usageReport{subcommand: s, from: s.Flags().String("from", "30d", "the first `TIME`"),
+		to:    s.Flags().String("to", "", "the end, a `TIME` (default: now)"),
+		asCSV: s.Flags().Bool("csv", false, "print CSV, with all columns")}
+	s.MarkFlagsMutuallyExclusive("csv", "json")
+	return r
+}
+
+// show prints the usage of a bucket, of the account with an id, or else of the volume.
+func (r *usageReport) show(ctx context.Context, c *client, bucket, id string) error {
+	query := url.Values{}
+	for _, f := range []struct{ name, text string }{{"from", *r.from}, {"to", *r.to}} {
+		t, err := cli.ParseTime(f.name, f.text, time.Now().UTC()) // usage has days of UTC
+		if err != nil {
+			return err
+		}
+		if !t.IsZero() {
+			query.Set(f.name, t.UTC().Format(time.RFC3339))
+		}
+	}
+	if bucket != "" {
+		query.Set("bucket", bucket)
+	}
+	if id != "" {
+		query.Set("user", id)
+	}
+	h, err := call[admin.UsageHistory](ctx, c, "GET", "/usage-history?"+query.Encode(), nil)
+	switch {
+	case err != nil:
+		return err
+	case *r.asJSON:
+		return writeJSON(r.OutOrStdout(), h)
+	case *r.asCSV:
+		return h.WriteCSV(r.OutOrStdout(), bucket == "" && id == "")
+	case len(h.Points) == 0:
+		_, err := fmt.Fprintln(r.ErrOrStderr(), "nothing is recorded for this time. The usage of an hour is known "+
+			"some minutes after its end")
+		return err
+	}
+	form := time.DateOnly
+	if h.Step == "hour" {
+		form = "2006-01-02T15:04Z"
+	}
+	size, heads := numberText, "TIME\tBYTES\tOBJECTS\tREQUESTS\tBYTES IN\tBYTES OUT\t"
+	if r.units {
+		size, heads = sizeText, "TIME\tSIZE\tOBJECTS\tREQUESTS\tUPLOADED\tDOWNLOADED\t"
+	}
+	t := tabwriter.NewWriter(r.OutOrStdout(), 0, 8, 2, ' ', tabwriter.AlignRight)
+	_, _ = fmt.Fprintln(t, heads) // Flush returns the first error
+	for _, p := range h.Points {
+		_, _ = fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%s\t%s\t\n", p.Time.Format(form), size(p.Bytes), p.Objects, p.Requests,
+			size(p.BytesIn), size(p.BytesOut))
+	}
+	return t.Flush()
 }

@@ -2,10 +2,12 @@ package s3admin
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -112,6 +114,8 @@ access key has its own line. Minus signs stand for missing keys. Secret keys are
 			}); err != nil {
 				return err
 			}
+		case s.forPeople():
+			return s.printUsers(ctx, c, filter, *secrets)
 		default:
 			err := eachUser(ctx, c, filter, func(users []admin.User) error { return writeUsers(w, users, *secrets) })
 			if err != nil {
@@ -201,23 +205,13 @@ or reads that from its standard input.`,
 	account := s.Flags().StringP("account", "n", "",
 		"`NAME` of the key set that gets the key (default: none)")
 	key := s.Flags().StringP("key", "k", "", "access `KEY` id that the user has already")
-	expires := s.Flags().String("expires", "",
-		"`TIME` when the key stops working: 30d, 2027-01-31 (midnight UTC) or 2027-01-31T12:00:00Z")
+	expires := s.expiresFlag()
 	return s.run(func(ctx context.Context, c *client) error {
-		n := admin.NewKey{Account: *account, AccessKey: *key}
-		var err error
-		if *expires != "" {
-			t, err := parse.Future(*expires, time.Now())
-			if err != nil {
-				return cli.Usage(fault.Wrap(fault.Invalid, err, "--expires"))
-			}
-			n.Expires = &t
+		n, err := s.newKey(*key, *expires)
+		if err != nil {
+			return err
 		}
-		if *key != "" {
-			if n.SecretKey, err = readSecret(s); err != nil {
-				return err
-			}
-		}
+		n.Account = *account
 		id, err := s.userID(ctx, c)
 		if err != nil {
 			return err
@@ -236,6 +230,54 @@ or reads that from its standard input.`,
 		return s.printf("Generate access key: user id=%s, access key id=%s,\nsecret access "+
 			"key=%s\n", id, k.AccessKey, k.SecretKey)
 	})
+}
+
+func (s *subcommand) expiresFlag() *string {
+	return s.Flags().String("expires", "",
+		"`TIME` when the key stops working: 30d, 2027-01-31 (midnight UTC) or 2027-01-31T12:00:00Z")
+}
+
+// newKey describes a key to make. For a given access key, it reads the secret key.
+func (s *subcommand) newKey(accessKey, expires string) (n admin.NewKey, err error) {
+	if expires != "" {
+		t, err := parse.Future(expires, time.Now())
+		if err != nil {
+			return n, cli.Usage(fault.Wrap(fault.Invalid, err, "--expires"))
+		}
+		n.Expires = &t
+	}
+	if n.AccessKey = accessKey; accessKey != "" {
+		n.SecretKey, err = readSecret(s)
+	}
+	return n, err
+}
+
+// printUsers is query-users for a terminal.
+func (s *subcommand) printUsers(ctx context.Context, c *client, filter url.Values, secrets bool) error {
+	t := table{{"ACCOUNT", "USER", "ACCESS KEY", "SECRET KEY", "ID"}}
+	if err := eachUser(ctx, c, filter, func(users []admin.User) error {
+		var owners []string
+		for i := range users {
+			owners = append(owners, users[i].Owner)
+		}
+		names := c.namesOf(ctx, owners...)
+		for i := range users {
+			u := &users[i]
+			w := u.Who(cmp.Or(names.Of(u.Owner), u.Email))
+			keys := keysOf(w, u, secrets)
+			if len(keys) == 0 {
+				t.add(w.Account, w.User, "", "", u.ID)
+			}
+			for j := range keys {
+				t.add(w.Account, w.User, keys[j].AccessKey, secretOf(&keys[j].Key), u.ID)
+			}
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	slices.SortStableFunc(t[1:], func(a, b []string) int { return slices.Compare(a[:2], b[:2]) })
+	return s.print(nil, t)
 }
 
 // readSecret reads a secret key without showing it.

@@ -19,7 +19,7 @@ import (
 // hints makes the commands that serve prints. They work when pasted into another shell of this
 // host, which may have another working directory and none of serve's settings.
 type hints struct {
-	adminFlags string // that lead ostor admin to the served volume
+	adminFlags string // that lead ostor account and ostor key to the served volume
 	aws        bool   // the AWS command line is installed
 	region     string
 }
@@ -46,9 +46,9 @@ func pathFlag(name, path string) string {
 	return " --" + name + " " + cli.Quote(path)
 }
 
-// adminCommand returns the lines that say how to show something with ostor admin.
-func (h hints) adminCommand(what, args string) string {
-	return fmt.Sprintf("This shows %s:\n  %s %s%s\n", what, cli.Hint("ostor admin"), args, h.adminFlags)
+// adminCommand returns the lines that say how to show something with a command.
+func (h hints) adminCommand(what, command string) string {
+	return fmt.Sprintf("This shows %s:\n  %s%s\n", what, cli.Hint(command), h.adminFlags)
 }
 
 // tryIt returns the lines that make a first bucket.

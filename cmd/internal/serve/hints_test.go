@@ -13,11 +13,11 @@ func TestAdminHint(t *testing.T) {
 	work := t.TempDir()
 	t.Chdir(work)
 	h := findHints(&daemon.Config{Key: "key"}, "it's $data", "")
-	_, line, _ := strings.Cut(h.adminCommand("keys", "query-users"), "\n  ")
+	_, line, _ := strings.Cut(h.adminCommand("keys", "ostor key list"), "\n  ")
 	shell := exec.CommandContext(t.Context(), "/bin/sh", "-c", `ostor() { printf '%s|' "$@"; }; `+line)
 	shell.Dir = "/"
 	got, err := shell.CombinedOutput()
-	want := "admin|query-users|--mount|" + work + "/it's $data|--cluster-key|" + work + "/key|"
+	want := "key|list|--mount|" + work + "/it's $data|--cluster-key|" + work + "/key|"
 	if err != nil || string(got) != want {
 		t.Errorf("%s: got %s, %v, want %s", line, got, err, want)
 	}

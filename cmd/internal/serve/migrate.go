@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"ostor/cmd/internal/config"
 	"ostor/gateway"
 	"ostor/internal/cli"
 	"ostor/internal/cli/progress"
@@ -43,7 +44,7 @@ too; set MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and MINIO_KMS_SECRET_KEY as they w
 folder of plain files, each directory is a bucket, unless --into names one for the whole folder.
 
 It needs the keys of a system account of ostor, which becomes the owner of the buckets:
-  --profile NAME           a profile of ~/.aws, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+  --aws-profile NAME       a profile of ~/.aws, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
 The keys of the source come from
   --source-profile NAME    a profile of ~/.aws, or
   SOURCE_ACCESS_KEY_ID and SOURCE_SECRET_ACCESS_KEY, or a prompt
@@ -64,7 +65,7 @@ Exit codes: 0 everything is copied; 1 an object or a user is missing or differen
 		Example: `  ostor migrate http://minio:9000 --dry-run                      count, and list what will not fit
   ostor migrate http://minio:9000 --to http://127.0.0.1:9000     copy all buckets
   ostor migrate http://minio:9000 --to http://127.0.0.1:9000 --iam myminio-iam-info.zip   users, too
-  ostor migrate https://s3.amazonaws.com --source-profile aws --profile ostor --bucket photos
+  ostor migrate https://s3.amazonaws.com --source-profile aws --aws-profile ostor --bucket photos
   ostor migrate http://minio:9000 --to http://127.0.0.1:9000 --follow
   ostor migrate http://minio:9000 --to http://127.0.0.1:9000 --compare --read-back   after the switch
   ostor migrate /mnt/minio --dry-run                             read a drive, and list what is damaged
@@ -75,6 +76,7 @@ Exit codes: 0 everything is copied; 1 an object or a user is missing or differen
 	f := cmd.Flags()
 	f.StringVar(&o.to, "to", "", "endpoint `URL` of ostor (default: endpoint_url of the profile, or AWS_ENDPOINT_URL)")
 	f.StringVar(&o.profile, "profile", "", "`NAME` of the profile with the keys of a system account of ostor")
+	config.Rename(f, "profile", "aws-profile")
 	f.StringVar(&o.sourceProfile, "source-profile", "", "`NAME` of the profile with the keys of the source")
 	f.StringVar(&o.sourceRegion, "source-region", "", "`REGION` of the source (default us-east-1)")
 	f.StringArrayVar(&o.buckets, "bucket", nil, "copy only this bucket, also one of another owner; can be given "+
@@ -353,7 +355,7 @@ func openTarget(ctx context.Context, o *migrateOptions) (*migrate.Store, error) 
 	if _, err := p.Keys(ctx); err != nil {
 		return nil, fault.Wrap(fault.Invalid, err,
 			"find the keys of a system account of ostor: set AWS_ACCESS_KEY_ID "+
-				"and AWS_SECRET_ACCESS_KEY, or name a profile with --profile")
+				"and AWS_SECRET_ACCESS_KEY, or name a profile with --aws-profile")
 	}
 	return migrate.NewStoreWithCAs(endpoint, p.Region, o.ostorCAs, keysOf(p))
 }

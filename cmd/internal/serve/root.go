@@ -22,7 +22,7 @@ cluster file system.
   ostor apply ./data store.yaml     make the buckets, users and keys that a file lists
   ostor backup ./data ./backup      save a snapshot of everything
   ostor restore ./backup ./new      bring the store back
-  ostor admin query-users ./data    list the accounts and their users`,
+  ostor account list ./data         list the accounts, the largest first`,
 	}
 	root.AddCommand(serveCommand(), serverCommand(), initCommand(), config.Command(), migrateCommand(), healthCommand())
 	return config.WarnOfVariables(cli.TakeMount(root))

@@ -112,7 +112,7 @@ func (s *start) obeyRootAccess(log *slog.Logger) {
 	}
 	c.RootUser, c.RootUserFile, c.RootPassword, c.RootPasswordFile = "", "", "", ""
 	log.Warn("ignoring MinIO's root keys, because its root access is off", "advice", "to use them, set "+
-		"MINIO_API_ROOT_ACCESS=on; if this store has had them before, they work until ostor admin revoke-access-key")
+		"MINIO_API_ROOT_ACCESS=on; if this store has had them before, they work until ostor key delete")
 }
 
 // noteRootAccess keeps the root access of MinIO for later starts, which do not read its drive.

@@ -44,9 +44,9 @@ OSTOR_MOUNT, or ./ostor-data). A directory that is empty or does not exist becom
 one user. An existing volume keeps its users, keys and data.
 
 It prints the endpoint once it serves. On a terminal it prints the secret key of the first user, at the
-first start that succeeds. ostor admin query-user-info shows it later, and to services, whose output
-ends in a log. --json prints the secret key at every start, unless the settings have it: don't
-use --json in a service.
+first start that succeeds. ostor account show --secrets shows it later, and to services, whose
+output ends in a log. --json prints the secret key at every start, unless the settings have it:
+don't use --json in a service.
 
 The environment can choose the first user's keys, and buckets to make:
   OSTOR_ROOT_USER, OSTOR_ROOT_PASSWORD             access key and secret key
@@ -227,16 +227,17 @@ func printServer(w io.Writer, s3 *ostor.Server, secret, dir string, h hints, asJ
 	if s3.Console != "" {
 		text += fmt.Sprintf("  console     %s\n", s3.Console)
 	}
+	const showKeys = "ostor account show " + ostor.FirstUser + " --secrets"
 	switch {
 	case s3.AccessKey == "":
 		text += fmt.Sprintf("\nThe user %s is disabled, deleted or without keys.\n", ostor.FirstUser) +
-			h.adminCommand("your users and their keys", "query-users -a")
+			h.adminCommand("your users and their keys", "ostor key list --secrets")
 	case secret == "":
 		text += fmt.Sprintf("  access key  %s\n\n", s3.AccessKey) +
-			h.adminCommand("the secret key", "query-user-info -e "+ostor.FirstUser)
+			h.adminCommand("the secret key", showKeys)
 	default:
-		text += fmt.Sprintf("  access key  %s\n  secret key  %s   (shown only now)\n\nTry it:\n", s3.AccessKey,
-			secret) + h.tryIt(s3, secret)
+		text += fmt.Sprintf("  access key  %s\n  secret key  %s\n\n", s3.AccessKey, secret) +
+			h.adminCommand("the keys again", showKeys) + "\nTry it:\n" + h.tryIt(s3, secret)
 	}
 	_, err := io.WriteString(w, text+"\nStop with Ctrl-C.\n")
 	return err

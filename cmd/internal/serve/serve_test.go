@@ -25,8 +25,8 @@ func TestPrintServer(t *testing.T) {
 			if !strings.Contains(out.String(), s3.AccessKey) || !strings.Contains(out.String(), secret) {
 				t.Errorf("secret %q, JSON %t: lacks a key\n%s", secret, asJSON, out.String())
 			}
-			want := "ostor admin query-user-info -e admin@ostor.local --mount data"
-			if got := strings.Contains(out.String(), want); got != (secret == "" && !asJSON) {
+			want := "ostor account show admin@ostor.local --secrets --mount data"
+			if got := strings.Contains(out.String(), want); got == asJSON {
 				t.Errorf("secret %q, JSON %t: says how to show the key: %t\n%s", secret, asJSON, got, out.String())
 			}
 		}

@@ -20,7 +20,7 @@ func Agent() *cobra.Command {
 processes and restarts them. With --gateway it also runs S3 gateways. Run one agent on each host.
 
 The agents share all services of all volumes among the hosts that are alive. When nothing was heard
-from a host for 10 s (with the default --profile), the others take over its services. The agents need
+from a host for 10 s (with the default --lease-profile), the others take over its services. The agents need
 only the directory for that. docs/guarantees.md says how long clients wait.
 
 With --backup-dir, the object servers of this host repair damage from the backups there. Of the

@@ -2,6 +2,7 @@ package top
 
 import (
 	"cmp"
+	"context"
 	"math"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"ostor/cmd/internal/status"
 	"ostor/daemon"
+	"ostor/gateway/admin"
 	"ostor/internal/cluster"
 )
 
@@ -20,14 +22,17 @@ var Metrics = append([]string{
 	"ostor_s3gw_req_latency_ms", "ostor_ns_req_latency_ms", "ostor_os_req_latency_ms", "ostor_os_creates_total",
 	"ostor_os_reads_total", "ostor_os_deletes_total", "ostor_os_created_bytes_total", "ostor_os_read_bytes_total",
 	"ostor_s3gw_bucket_req_total", "ostor_s3gw_bucket_bytes_total", "ostor_s3gw_user_req_total",
-	"ostor_s3gw_user_bytes_total", "process_cpu_seconds_total",
+	"ostor_s3gw_user_bytes_total", "ostor_s3gw_sender_req_total", "ostor_s3gw_sender_bytes_total",
+	"process_cpu_seconds_total",
 }, status.HeldMetrics...)
 
 // Load is what a service, a host, a bucket or a user does, in one second.
 type Load struct {
 	Type     string  `json:"type,omitempty"` // of a service: S3GW, NS or OS
 	Name     string  `json:"name"`
-	Host     string  `json:"host,omitempty"` // of a service
+	Host     string  `json:"host,omitempty"`    // of a service
+	Account  string  `json:"account,omitempty"` // the address, if Name is the id of an account or user
+	User     string  `json:"user,omitempty"`    // the name, if Name is the id of a user
 	Requests float64 `json:"requests_per_second"`
 	Errors   float64 `json:"errors_per_second"` // replies with a 5xx status
 	In       float64 `json:"in_bytes_per_second"`
@@ -81,16 +86,17 @@ type Report struct {
 	Services []Load   `json:"services"`
 	Hosts    []Load   `json:"hosts"`
 	Buckets  []Load   `json:"buckets"`
-	Users    []Load   `json:"users"`
-	Silent   []string `json:"silent"` // hosts that did not answer, and why
+	Users    []Load   `json:"users"`   // accounts, each with all its users
+	Senders  []Load   `json:"senders"` // users, roles and root users
+	Silent   []string `json:"silent"`  // hosts that did not answer, and why
 
 	Held status.Held `json:"held"` // at the second look
 }
 
 // series is one metric of a host, with the labels that top uses.
 type series struct {
-	host                                    cluster.HostID
-	name, service, bucket, user, dir, other string
+	host                                            cluster.HostID
+	name, service, bucket, user, sender, dir, other string
 }
 
 func seriesOf(host cluster.HostID, name string, m *dto.Metric) series {
@@ -103,6 +109,8 @@ func seriesOf(host cluster.HostID, name string, m *dto.Metric) series {
 			s.bucket = v
 		case "user":
 			s.user = v
+		case "sender":
+			s.sender = v
 		case "direction":
 			s.dir = v
 		default: // tells two series apart
@@ -127,7 +135,7 @@ func ratesBetween(before, after []daemon.HostMetrics) *Report {
 	c := &Report{Services: []Load{}, Hosts: []Load{}, Buckets: []Load{}, Users: []Load{}, Silent: []string{},
 		Held: status.HeldIn(after)}
 	services, hosts := map[string]*Load{}, map[string]*Load{}
-	buckets, users := map[string]*Load{}, map[string]*Load{}
+	buckets, users, senders := map[string]*Load{}, map[string]*Load{}, map[string]*Load{}
 	for _, h := range after {
 		name := cmp.Or(h.Name, h.Host.String())
 		if h.Err != nil {
@@ -150,6 +158,8 @@ func ratesBetween(before, after []daemon.HostMetrics) *Report {
 					entry(buckets, s.bucket).count(s, d)
 				case s.user != "":
 					entry(users, s.user).count(s, d)
+				case s.sender != "":
+					entry(senders, s.sender).count(s, d)
 				default:
 					if s.service != "" {
 						entry(services, s.service).count(s, d)
@@ -169,7 +179,7 @@ func ratesBetween(before, after []daemon.HostMetrics) *Report {
 		}
 	}
 	c.Services, c.Hosts = listLoads(services), listLoads(hosts)
-	c.Buckets, c.Users = listLoads(buckets), listLoads(users)
+	c.Buckets, c.Users, c.Senders = listLoads(buckets), listLoads(users), listLoads(senders)
 	c.Total.Name = "total"
 	for _, h := range c.Hosts {
 		c.Total.Requests, c.Total.Errors = c.Total.Requests+h.Requests, c.Total.Errors+h.Errors
@@ -178,6 +188,29 @@ func ratesBetween(before, after []daemon.HostMetrics) *Report {
 	}
 	c.Total.finish()
 	return c
+}
+
+// addNames names the accounts and users.
+func (c *Report) addNames(ctx context.Context, namesOf NamesOf) {
+	if namesOf == nil {
+		return
+	}
+	for _, loads := range [][]Load{c.Users, c.Senders} {
+		var ids []string
+		for i := range loads {
+			ids = append(ids, loads[i].Name)
+		}
+		names := namesOf(ctx, ids...)
+		for i := range loads {
+			w := names[loads[i].Name]
+			loads[i].Account, loads[i].User = w.Account, w.User
+		}
+	}
+}
+
+// title returns what people call a row.
+func (l *Load) title() string {
+	return cmp.Or(admin.Who{Account: l.Account, User: l.User}.String(), l.Name)
 }
 
 func entry(all map[string]*Load, name string) *Load {
@@ -220,7 +253,7 @@ func difference(old, now *dto.Metric, seconds float64) (d histogram) {
 func (l *Load) count(s series, d histogram) {
 	switch s.name {
 	case "ostor_s3gw_req_total", "ostor_s3gw_bucket_req_total", "ostor_s3gw_user_req_total",
-		"ostor_os_creates_total", "ostor_os_reads_total", "ostor_os_deletes_total":
+		"ostor_s3gw_sender_req_total", "ostor_os_creates_total", "ostor_os_reads_total", "ostor_os_deletes_total":
 		l.Requests += d.count
 	case "ostor_req_server_err_total":
 		l.Errors += d.count
@@ -228,7 +261,7 @@ func (l *Load) count(s series, d histogram) {
 		l.In += d.count
 	case "ostor_s3gw_out_bytes_total", "ostor_os_read_bytes_total":
 		l.Out += d.count
-	case "ostor_s3gw_bucket_bytes_total", "ostor_s3gw_user_bytes_total":
+	case "ostor_s3gw_bucket_bytes_total", "ostor_s3gw_user_bytes_total", "ostor_s3gw_sender_bytes_total":
 		if s.dir == "in" {
 			l.In += d.count
 		} else {

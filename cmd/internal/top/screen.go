@@ -19,6 +19,7 @@ type view struct {
 	every time.Duration
 	table byte // key of tables
 	sort  string
+	names NamesOf
 	load  *Report // nil = not known yet
 	err   error   // of the last look
 }
@@ -31,8 +32,8 @@ func (v *view) run(ctx context.Context, out io.Writer, look Look, keys <-chan by
 	}
 	defer func() { _, _ = io.WriteString(out, leaveScreen) }()
 	type result struct {
-		hosts []daemon.HostMetrics
-		err   error
+		load *Report // nil after the first look
+		err  error
 	}
 	// A host may answer slowly, and keys must work meanwhile.
 	ctx, cancel := context.WithCancel(ctx)
@@ -40,17 +41,25 @@ func (v *view) run(ctx context.Context, out io.Writer, look Look, keys <-chan by
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		var last []daemon.HostMetrics
 		for ctx.Err() == nil {
 			hosts, err := look(ctx)
+			r := result{err: err}
+			if err == nil && last != nil {
+				r.load = ratesBetween(last, hosts)
+				r.load.addNames(ctx, v.names)
+			}
+			if err == nil {
+				last = hosts
+			}
 			select {
-			case looks <- result{hosts, err}:
+			case looks <- r:
 			case <-ctx.Done():
 			}
 			_ = pause.For(ctx, v.every)
 		}
 	}()
 	defer func() { cancel(); <-done }()
-	var last []daemon.HostMetrics
 	redraw := time.NewTicker(time.Second) // the size of the terminal may change
 	defer redraw.Stop()
 	for {
@@ -66,11 +75,8 @@ func (v *view) run(ctx context.Context, out io.Writer, look Look, keys <-chan by
 				return nil
 			}
 		case r := <-looks:
-			if v.err = r.err; r.err == nil {
-				if last != nil {
-					v.load = ratesBetween(last, r.hosts)
-				}
-				last = r.hosts
+			if v.err = r.err; r.load != nil {
+				v.load = r.load
 			}
 		case <-redraw.C:
 		}
@@ -124,7 +130,7 @@ func (v *view) draw(width, height int, now time.Time) string {
 	if v.load != nil {
 		for _, t := range tables {
 			if t.key == v.table {
-				lines = append(lines, tableLines(t.title, t.rows(v.load), v.sort)...)
+				lines = append(lines, tableLines(t.title, t.rows(v.load), v.sort, false)...)
 			}
 		}
 	}
@@ -134,8 +140,8 @@ func (v *view) draw(width, height int, now time.Time) string {
 	for len(lines) < height-1 {
 		lines = append(lines, "")
 	}
-	lines = append(lines,
-		"q quit  s services  h hosts  b buckets  u users   sort: r req  i in  o out  l latency  e errors  p cpu")
+	lines = append(lines, "q quit  s services  h hosts  b buckets  a accounts  u users   "+
+		"sort: r req  i in  o out  l latency  e errors  p cpu")
 	var b strings.Builder
 	b.WriteString(home)
 	for i, line := range lines {

@@ -18,7 +18,8 @@ var tables = []struct {
 	{'s', "services", func(c *Report) []Load { return c.Services }},
 	{'h', "hosts", func(c *Report) []Load { return c.Hosts }},
 	{'b', "buckets", func(c *Report) []Load { return c.Buckets }},
-	{'u', "users", func(c *Report) []Load { return c.Users }},
+	{'a', "accounts", func(c *Report) []Load { return c.Users }},
+	{'u', "users", func(c *Report) []Load { return c.Senders }},
 }
 
 // columns are the columns with numbers. Each has a key that sorts by it.
@@ -50,16 +51,17 @@ func IsColumn(name string) bool {
 // shownRows is how many buckets and users WriteTables prints.
 const shownRows = 10
 
-// WriteTables prints all tables, sorted by a column.
-func (c *Report) WriteTables(w io.Writer, by string) error {
+// WriteTables prints all tables, sorted by a column. For scripts, the table of accounts has the
+// heading USER and begins with ids, and the addresses are its last column.
+func (c *Report) WriteTables(w io.Writer, by string, forScripts bool) error {
 	var b strings.Builder
 	fmt.Fprintln(&b, strings.Join(c.summary(), "\n"))
 	for _, s := range c.Silent {
 		escape.Printf(&b, "no answer from %s\n", s)
 	}
 	for _, t := range tables {
-		lines := tableLines(t.title, t.rows(c), by)
-		if t.key == 'b' || t.key == 'u' {
+		lines := tableLines(t.title, t.rows(c), by, forScripts)
+		if t.key != 's' && t.key != 'h' {
 			lines = lines[:min(len(lines), shownRows+1)]
 		}
 		fmt.Fprintf(&b, "\n%s\n", strings.Join(lines, "\n"))
@@ -80,12 +82,22 @@ func (c *Report) summary() []string {
 }
 
 // tableLines returns a table with its heads, sorted by a column.
-func tableLines(title string, rows []Load, by string) []string {
+func tableLines(title string, rows []Load, by string, forScripts bool) []string {
 	sortLoads(rows, by)
-	traffic := title == "buckets" || title == "users"
+	traffic := title != "services" && title != "hosts"
+	heads := map[string]string{"services": "SERVICE", "hosts": "HOST", "buckets": "BUCKET", "accounts": "ACCOUNT",
+		"users": "SENT BY"}
+	nameOf, widest := (*Load).title, 40
+	byID := forScripts && title == "accounts"
+	if byID {
+		heads[title], nameOf = "USER", func(l *Load) string { return l.Name }
+	}
+	if title == "users" {
+		widest = 80
+	}
 	name := 20
 	for i := range rows {
-		name = min(max(name, len(rows[i].Name)), 40)
+		name = min(max(name, len(nameOf(&rows[i]))), widest)
 	}
 	line := func(first string, column func(i int) string) string {
 		for i, c := range columns {
@@ -103,17 +115,22 @@ func tableLines(title string, rows []Load, by string) []string {
 			return fmt.Sprintf("%-*s", name, clip(id, name))
 		}
 	}
-	heads := map[string]string{"services": "SERVICE", "hosts": "HOST", "buckets": "BUCKET", "users": "USER"}
 	lines := []string{line(describe("TYPE", heads[title], "HOST"), func(i int) string {
 		if columns[i].name == by {
 			return "*" + columns[i].title
 		}
 		return columns[i].title
 	})}
+	if byID {
+		lines[0] += "  ACCOUNT"
+	}
 	for i := range rows {
 		r := &rows[i]
-		lines = append(lines,
-			line(describe(r.Type, r.Name, r.Host), func(i int) string { return columns[i].text(r) }))
+		text := line(describe(r.Type, nameOf(r), r.Host), func(i int) string { return columns[i].text(r) })
+		if byID {
+			text += "  " + escape.Line(r.title())
+		}
+		lines = append(lines, text)
 	}
 	if len(rows) == 0 {
 		lines = append(lines, "none")

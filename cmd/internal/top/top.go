@@ -1,5 +1,5 @@
 // Package top computes the load of a cluster from two looks at its metrics, and shows it as tables:
-// by service, host, bucket and user.
+// by service, host, bucket, account and user.
 //
 // [Show] runs one goroutine that looks at the cluster, so that keys work while a host answers
 // slowly. Show waits for that goroutine before it returns. The package has no locks.
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ostor/daemon"
+	"ostor/gateway/admin"
 	"ostor/internal/base/pause"
 	"ostor/internal/fault"
 )
@@ -18,9 +19,13 @@ import (
 // Look returns the present [Metrics] of all hosts.
 type Look func(context.Context) ([]daemon.HostMetrics, error)
 
+// NamesOf returns the names of accounts and users, as far as it can get them.
+type NamesOf func(ctx context.Context, ids ...string) admin.Names
+
 // Options are for Measure and Show.
 type Options struct {
 	Look  Look
+	Names NamesOf       // nil = none
 	Every time.Duration // between two looks
 	Sort  string        // name of a column: see IsColumn
 	Dir   string        // the ostor directory, for the title of the screen
@@ -43,6 +48,7 @@ func Measure(ctx context.Context, o Options) (*Report, error) {
 		return nil, err
 	}
 	c := ratesBetween(before, after)
+	c.addNames(ctx, o.Names)
 	for _, t := range tables {
 		sortLoads(t.rows(c), o.Sort)
 	}
@@ -58,6 +64,6 @@ type Terminal struct {
 
 // Show draws the load after each look, until the user presses q or ctx ends.
 func Show(ctx context.Context, o Options, t Terminal) error {
-	v := &view{dir: o.Dir, every: o.Every, table: 's', sort: o.Sort}
+	v := &view{dir: o.Dir, every: o.Every, table: 's', sort: o.Sort, names: o.Names}
 	return v.run(ctx, t.Out, o.Look, t.Keys, t.Size)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"ostor/daemon"
+	"ostor/gateway/admin"
 	"ostor/internal/cluster"
 	"ostor/internal/text/escape"
 )
@@ -135,5 +136,35 @@ func TestForeignText(t *testing.T) {
 	line := clip(evil, 80)
 	if !strings.Contains(line, escape.Line(evil)) || strings.ContainsAny(line, "\x1b\n") {
 		t.Errorf("printed %q", line)
+	}
+}
+
+// TestNames shows accounts and users by name. For scripts, the released columns stay where they
+// are.
+func TestNames(t *testing.T) {
+	t.Parallel()
+	const account, user = "00000000000000aa", "00000000000000bb"
+	c := ratesBetween([]daemon.HostMetrics{hostMetrics(t, 1, 10, "")}, []daemon.HostMetrics{hostMetrics(t, 1, 11,
+		`# TYPE ostor_s3gw_user_req_total counter
+ostor_s3gw_user_req_total{user="`+account+`"} 30
+# TYPE ostor_s3gw_sender_req_total counter
+ostor_s3gw_sender_req_total{sender="`+account+`"} 10
+ostor_s3gw_sender_req_total{sender="`+user+`"} 20
+`)})
+	c.addNames(t.Context(), func(context.Context, ...string) admin.Names {
+		return admin.Names{account: {Account: "a@example.com"}, user: {Account: "a@example.com", User: "web"}}
+	})
+	const senders = " SENT BY *REQ/S IN/S OUT/S a@example.com/web 20 0 0 a@example.com 10 0 0"
+	for forScripts, want := range map[bool]string{
+		true:  "USER *REQ/S IN/S OUT/S ACCOUNT " + account + " 30 0 0 a@example.com" + senders,
+		false: "ACCOUNT *REQ/S IN/S OUT/S a@example.com 30 0 0" + senders,
+	} {
+		var out strings.Builder
+		if err := c.WriteTables(&out, "requests", forScripts); err != nil {
+			t.Fatal(err)
+		}
+		if !strings.HasSuffix(strings.Join(strings.Fields(out.String()), " "), want) {
+			t.Errorf("want %q at the end of\n%s", want, &out)
+		}
 	}
 }

@@ -22,7 +22,7 @@ storage:
   storageClass: "" # default: the cluster's default class
   size: 100Gi
 
-# The first user, who manages all others. In a cluster, run "ostor-s3-admin create-user -S" instead.
+# The first user, who manages all others. In a cluster, run "ostor account create --system".
 rootUser:
   name: admin # access key
   # A secret with root-user and root-password. Without it, helm makes a random password.

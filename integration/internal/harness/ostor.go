@@ -63,9 +63,11 @@ func UserIn(t testing.TB, output string) User {
 	return u
 }
 
-var printedKeys = regexp.MustCompile(`(?s)S3AccessKeyId:(\S+)\s.*?S3SecretAccessKey:(\S+)`)
+var printedKeys = regexp.MustCompile(
+	`(?s)(?:S3AccessKeyId:|access key  +)(\S+)\s.*?(?:S3SecretAccessKey:|secret key  +)(\S+)`)
 
-// ParseUser reads the output of `ostor-s3-admin create-user`, with or without --json.
+// ParseUser reads the output of `ostor-s3-admin create-user`, with or without --json, or the text
+// of `ostor account create`.
 func ParseUser(output string) (User, error) {
 	if m := printedKeys.FindStringSubmatch(output); m != nil {
 		return User{Keys: Keys{AccessKey: m[1], SecretKey: m[2]}}, nil

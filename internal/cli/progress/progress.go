@@ -65,13 +65,14 @@ func (s *screen) Write(p []byte) (int, error) {
 
 // Start shows a bar when w is a terminal.
 func Start(w io.Writer, title string, unit Unit) *Bar {
-	if !isTerminal(w) || os.Getenv("TERM") == "dumb" {
+	if !IsTerminal(w) || os.Getenv("TERM") == "dumb" {
 		return &Bar{}
 	}
 	return start(escape.Raw(w), title, unit)
 }
 
-func isTerminal(w io.Writer) bool {
+// IsTerminal reports whether w, or the writer that it escapes for, is a terminal.
+func IsTerminal(w io.Writer) bool {
 	f, ok := escape.Raw(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
@@ -130,7 +131,7 @@ func (b *Bar) Title(text string) {
 // Above returns a writer for what the command prints while the bar is there. On a terminal, these
 // lines appear above the bar.
 func (b *Bar) Above(w io.Writer) io.Writer {
-	if b.bar == nil || !isTerminal(w) {
+	if b.bar == nil || !IsTerminal(w) {
 		return w
 	}
 	return &above{b.screen, w}

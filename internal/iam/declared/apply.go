@@ -87,7 +87,7 @@ func (r *run) note(a Action, i Item, d diff) {
 func (r *run) applyAccount() error {
 	first, action := r.Account.Email == "", Update
 	err := r.findAccount()
-	if errors.Is(err, fault.NotFound) {
+	if errors.Is(err, fault.NotFound) && !r.OnlyNew {
 		if first && !r.CreateFirstUser {
 			return fault.New(fault.NotFound, "the store has no first user: add --create-first-user, or move the "+
 				"entries to one of customers")
@@ -134,6 +134,9 @@ func (r *run) createAccount(system bool) (Action, error) {
 // errDisabled refuses new things for an account that may be about to be deleted.
 var errDisabled = conflict("its account is disabled: run enable-user first")
 
+// errNotNew refuses what exists, for a request with OnlyNew.
+var errNotNew = conflict("it exists already: choose another name")
+
 // applyBucket makes a bucket or changes its settings. They are compared again in the update, with
 // the record as it is then, so that a concurrent change of the bucket is not lost.
 func (r *run) applyBucket(want Bucket) error {
@@ -149,6 +152,9 @@ func (r *run) applyBucket(want Bucket) error {
 	}
 	if err != nil {
 		return err
+	}
+	if r.OnlyNew {
+		return errNotNew
 	}
 	d, err := r.configure(&b, want)
 	if err == nil && len(d) > 0 && !r.DryRun {
@@ -207,7 +213,7 @@ func (r *run) checkPaths(rights *Rights) error {
 		}
 		b, err := r.operator.Bucket(r.ctx, name)
 		if errors.Is(err, fault.NoBucket) || err == nil && b.Owner != r.root.ID {
-			return invalid("the account has no bucket %s: add it to buckets", name)
+			return invalid("the account has no bucket %s: add it to buckets, or create it", name)
 		}
 		if err != nil {
 			return err

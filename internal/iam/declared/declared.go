@@ -123,6 +123,7 @@ type Request struct {
 	Account         Account `json:"account" doc:"Settings that are missing stay as they are."`
 	DryRun          bool    `json:"dryRun,omitempty" doc:"Change nothing, but find all changes and conflicts."`
 	CreateFirstUser bool    `json:"createFirstUser,omitempty" doc:"As a system account, if they are missing."`
+	OnlyNew         bool    `json:"onlyNew,omitempty" doc:"Refuse what exists, and leave what is made unmarked."`
 }
 
 // Report is the result of a [Request].

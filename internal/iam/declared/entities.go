@@ -165,6 +165,8 @@ func (p *pass) applyEntry(s *step) error {
 		return err
 	case e == nil:
 		action, e, err = Create, &entity.Entity{Details: entity.Details{Kind: s.kind, Name: s.Name}}, p.create(s)
+	case p.OnlyNew:
+		err = errNotNew
 	default:
 		err = s.checkMark(e.Description)
 	}
@@ -187,8 +189,11 @@ func (p *pass) create(s *step) (err error) {
 		return errDisabled
 	}
 	if p.placeholder = p.tx == nil || p.DryRun && s.kind == entity.User; !p.placeholder {
-		_, err := p.tx.Create(iam.New{Kind: s.kind, Name: s.Name, Description: mark,
-			Document: entity.Document{Text: string(s.policy)}})
+		n := iam.New{Kind: s.kind, Name: s.Name, Document: entity.Document{Text: string(s.policy)}}
+		if !p.OnlyNew { // otherwise no file describes it
+			n.Description = mark
+		}
+		_, err := p.tx.Create(n)
 		return err
 	}
 	limit := p.service.Settings().Limit(s.kind)

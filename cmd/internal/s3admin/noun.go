@@ -1,0 +1,220 @@
+package s3admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/gateway/admin"
+	"ostor/internal/cli"
+	"ostor/internal/fault"
+	"ostor/internal/text/escape"
+	"ostor/internal/text/parse"
+)
+
+// Nouns returns ostor account, ostor user, ostor key and ostor bucket. Their text is for people,
+// and may change. Scripts use --json.
+func Nouns() []*cobra.Command {
+	return []*cobra.Command{accountNoun(open), userNoun(open), keyNoun(open), bucketNoun(open)}
+}
+
+const nounHelp = `
+
+On a host with the mount, the commands find the running store through the argument DIR, --mount or
+OSTOR_MOUNT. Elsewhere they need the keys of a system account: --aws-profile, or --endpoint-url with
+AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. All gateways adopt a change within five seconds.
+
+` + adminExitCodes
+
+// whoHelp says what find takes.
+const whoHelp = "an e-mail address, a user's name, ACCOUNT/NAME, an access key or an id"
+
+func newNoun(name, short, long string, verbs ...*cobra.Command) *cobra.Command {
+	noun := &cobra.Command{Use: name, Short: short, Long: long + nounHelp}
+	var examples []string
+	for _, v := range verbs {
+		first, _, _ := strings.Cut(v.Example, "\n")
+		examples = append(examples, first)
+	}
+	noun.Example = strings.Join(examples, "\n")
+	noun.AddCommand(verbs...)
+	return noun
+}
+
+// verb is a command of a noun. Its last arguments are names, and DIR may stand before them.
+type verb struct {
+	*subcommand
+	wanted []string // as the usage calls the names
+	names  []string
+}
+
+// newVerb returns a command. use has its name, and a word for each of its names.
+func newVerb(open opener, use, short, long string, examples ...string) *verb {
+	name, wanted, _ := strings.Cut(use, " ")
+	s := newCommand(open, &cobra.Command{Use: name + " " + wanted, Short: short, Long: long,
+		Example: "  " + strings.Join(examples, "\n  ")})
+	s.Use, s.Annotations = strings.TrimSpace(s.Use), nil
+	for _, flag := range strings.Fields("profile cluster-key run-dir log log-json tls-cert tls-key tls-ca") {
+		s.Flag(flag).Hidden = true
+	}
+	return &verb{subcommand: s, wanted: strings.Fields(wanted)}
+}
+
+// do sets the function of the command.
+func (v *verb) do(f func(ctx context.Context, c *client) error) *cobra.Command {
+	cmd := cli.RefuseEmptyFlags(cli.TakeMount(v.run(func(ctx context.Context, c *client) error {
+		return withUserNames(ctx, c, f(ctx, c))
+	})))
+	withNames := func(next func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+		return func(cmd *cobra.Command, args []string) error {
+			dir, err := v.takeNames(args)
+			if err != nil {
+				return cli.Usage(err)
+			}
+			return next(cmd, dir)
+		}
+	}
+	cmd.Args, cmd.RunE = withNames(cmd.Args), withNames(cmd.RunE)
+	return config.WarnOfVariables(cmd)
+}
+
+var userByID = regexp.MustCompile(`\buser [0-9a-f]{16}\b`)
+
+// withUserNames returns an error of the API with names in place of the ids of users.
+func withUserNames(ctx context.Context, c *client, err error) error {
+	if err == nil || !userByID.MatchString(err.Error()) {
+		return err
+	}
+	return fault.New(fault.KindOf(err), "%s", userByID.ReplaceAllStringFunc(admin.Text(err), func(user string) string {
+		id := strings.TrimPrefix(user, "user ")
+		return "user " + escape.Line(c.namesOf(ctx, id).Of(id))
+	}))
+}
+
+// takeNames sets v.names, and returns the arguments before them.
+func (v *verb) takeNames(args []string) (dir []string, err error) {
+	first := len(args) - len(v.wanted)
+	if all, _ := v.Flags().GetBool("default"); all {
+		if first = len(args); first > 0 && daemon.IsStore(cli.StoreIn(args[first-1])) != nil {
+			return nil, fault.New(fault.Invalid, "--default stands in place of a name, and %s is no store",
+				cli.Quote(args[first-1]))
+		}
+	}
+	if first < 0 || first > 1 {
+		return nil, fault.New(fault.Invalid, "want the arguments %s", strings.TrimPrefix(v.Use, v.Name()+" "))
+	}
+	v.names = args[first:]
+	for i, name := range v.names {
+		if name == "" {
+			return nil, fault.New(fault.Invalid, "the argument %s is empty", v.wanted[i])
+		}
+		if strings.Contains(name, "/") && daemon.IsStore(cli.StoreIn(name)) == nil {
+			return nil, fault.New(fault.Invalid, "%s is a store: put %s after it", cli.Quote(name), v.wanted[i])
+		}
+	}
+	return args[:first], nil
+}
+
+// sortFlag adds --sort to a list that has sizes. It returns whether the largest come first.
+func (v *verb) sortFlag() (bySize func() (bool, error)) {
+	by := v.Flags().String("sort", "size", "`ORDER` of the list: size or name")
+	return func() (bool, error) {
+		if *by != "size" && *by != "name" {
+			return false, cli.Usage(fault.New(fault.Invalid, "--sort is %q, want size or name", *by))
+		}
+		return *by == "size", nil
+	}
+}
+
+// largestFirst sorts a list by size. Items of the same size keep their order.
+func largestFirst[T any](list []T, size func(*T) int64) {
+	slices.SortStableFunc(list, func(a, b T) int { return cmp.Compare(size(&b), size(&a)) })
+}
+
+// quotaFlag adds --quota to a command that creates something. Without the flag, the quota is nil.
+func (v *verb) quotaFlag() (quota func() (*int64, error)) {
+	text := v.Flags().String("quota", "", "largest `SIZE` of what it stores, such as 100GB")
+	return func() (*int64, error) {
+		if *text == "" {
+			return nil, nil
+		}
+		if err := needUnit("quota", *text); err != nil {
+			return nil, err
+		}
+		n, err := parse.Size(*text, parse.Byte)
+		return &n, cli.Usage(fault.Wrap(fault.Invalid, err, "--quota"))
+	}
+}
+
+// needUnit refuses a bare number. It means gigabytes to set-quotas, and kilobytes to set-limits.
+func needUnit(flag, text string) error {
+	if n, err := parse.Decimal(strings.TrimSuffix(text, "/s")); err == nil && n != 0 {
+		return cli.Usage(fault.New(fault.Invalid, "--%s %s has no unit: write it as in 500MB or 1.5TB", flag, text))
+	}
+	return nil
+}
+
+// findAccount returns the account that a text names. The name of a user does not stand for their
+// account, so that a change cannot reach more people than it names.
+func findAccount(ctx context.Context, c *client, text string) (admin.Who, error) {
+	w, err := admin.FindWho(ctx, c.do, text)
+	if err == nil && w.User != "" {
+		err = fault.New(fault.Invalid, "%q is a user in the account %q: name that account, or see ostor user --help",
+			text, w.Account)
+	}
+	return w, err
+}
+
+// findMember returns the user or role that a text names.
+func findMember(ctx context.Context, c *client, text string) (admin.Who, error) {
+	w, err := admin.FindWho(ctx, c.do, text)
+	if err == nil && w.User == "" {
+		err = fault.New(fault.Invalid, "%q names an account, not a user in one: see ostor account --help", text)
+	}
+	return w, err
+}
+
+// finder is findAccount or findMember.
+type finder func(ctx context.Context, c *client, text string) (admin.Who, error)
+
+// accountFilter returns the account of a flag, and the zero Who without the flag.
+func accountFilter(ctx context.Context, c *client, text string) (admin.Who, error) {
+	if text == "" {
+		return admin.Who{}, nil
+	}
+	return findAccount(ctx, c, text)
+}
+
+// done reports the new state of something.
+func (v *verb) done(kind, name, state string) error {
+	if *v.asJSON {
+		return writeJSON(v.OutOrStdout(), map[string]string{kind: name, "state": state})
+	}
+	return v.printf("The %s %s is %s.\n", kind, name, state)
+}
+
+// switchVerb makes enable and disable of an account or a user.
+func switchVerb(open opener, noun, example string, find finder, disable bool) *cobra.Command {
+	name, short := "enable", "let a disabled "+noun+" in again"
+	if disable {
+		name, short = "disable", "refuse all requests of the "+noun+"; keys and data stay"
+	}
+	v := newVerb(open, name+" "+strings.ToUpper(noun), short, "", fmt.Sprintf("ostor %s %s %s", noun, name, example))
+	return v.do(func(ctx context.Context, c *client) error {
+		w, err := find(ctx, c, v.names[0])
+		if err != nil {
+			return err
+		}
+		if _, err := call[any](ctx, c, "PATCH", "/users/"+w.ID, admin.UserChange{Disabled: &disable}); err != nil {
+			return err
+		}
+		return v.done(noun, w.String(), admin.StateName(disable))
+	})
+}

@@ -1,0 +1,221 @@
+package s3admin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"ostor/gateway/admin"
+	"ostor/gateway/limits"
+	"ostor/internal/cli"
+	"ostor/internal/fault"
+)
+
+const exampleAccount = "customer@example.com"
+
+func accountNoun(open opener) *cobra.Command {
+	return newNoun("account", "list and manage accounts, with their quotas and limits",
+		`An account is what a customer has: buckets, users, and the keys of its root user. Name an account by its
+e-mail address, an access key of its root user, or its id.`,
+		accountList(open), accountShow(open), accountCreate(open), accountDelete(open),
+		switchVerb(open, "account", exampleAccount, findAccount, true),
+		switchVerb(open, "account", exampleAccount, findAccount, false),
+		limitVerb(open, "account", exampleAccount, quotaKind), limitVerb(open, "account", exampleAccount, rateKind),
+		usageVerb(open, "account", exampleAccount))
+}
+
+// accountRow is an account in a list.
+type accountRow struct {
+	Account    string `json:"account"`
+	ID         string `json:"id"`
+	Bytes      int64  `json:"bytes"`
+	Objects    int64  `json:"objects"`
+	Buckets    int64  `json:"buckets"`
+	Unknown    bool   `json:"usageUnknown,omitempty"` // bytes and objects lack some buckets
+	QuotaBytes int64  `json:"quotaBytes"`
+	System     bool   `json:"system"`
+	Disabled   bool   `json:"disabled"`
+}
+
+func accountList(open opener) *cobra.Command {
+	v := newVerb(open, "list", "list the accounts, the largest first",
+		"list shows who stores most. A size counts all versions of all objects, and unfinished uploads.",
+		"ostor account list ./data", "ostor account list --sort name --json")
+	order := v.sortFlag()
+	v.slow = true
+	return v.do(func(ctx context.Context, c *client) error {
+		bySize, err := order()
+		if err != nil {
+			return err
+		}
+		rows, err := accountRows(ctx, c)
+		if err != nil {
+			return err
+		}
+		if bySize {
+			largestFirst(rows, func(r *accountRow) int64 { return r.Bytes })
+		}
+		t := table{{"ACCOUNT", "SIZE", "QUOTA", "OBJECTS", "BUCKETS", "STATE"}}
+		for _, r := range rows {
+			size, objects := sizeText(r.Bytes), numberText(r.Objects)
+			if r.Unknown {
+				size, objects = "unknown", "unknown"
+			}
+			t.add(r.Account, size, quotaText(r.QuotaBytes), objects, numberText(r.Buckets),
+				accountState(r.Disabled, r.System))
+		}
+		return v.print(map[string]any{"accounts": rows}, t)
+	})
+}
+
+// accountRows returns all accounts by address. It sums up the list of buckets, which needs far
+// fewer requests than asking for each account.
+func accountRows(ctx context.Context, c *client) ([]accountRow, error) {
+	defaults, err := call[limits.Defaults](ctx, c, "GET", "/defaults", nil)
+	if err != nil {
+		return nil, err
+	}
+	sums := map[string]accountRow{}
+	if err := eachBucket(ctx, c, "", false, func(page *admin.BucketPage) error {
+		for i := range page.Buckets {
+			b := &page.Buckets[i]
+			sum := sums[b.Owner]
+			if sum.Buckets++; b.Usage == nil {
+				sum.Unknown = true
+			} else {
+				sum.Bytes, sum.Objects = sum.Bytes+b.Usage.TotalBytes, sum.Objects+b.Usage.Objects
+			}
+			sums[b.Owner] = sum
+		}
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	rows := []accountRow{}
+	err = eachPage(ctx, c, "/accounts", url.Values{}, func(page *admin.UserPage) (next string, err error) {
+		for i := range page.Users {
+			u := &page.Users[i]
+			r := sums[u.ID]
+			r.Account, r.ID, r.System, r.Disabled = u.Email, u.ID, u.System, u.Disabled
+			r.QuotaBytes = u.Limits.Values(&defaults.User).Bytes
+			rows = append(rows, r)
+		}
+		return page.Next, nil
+	})
+	return rows, err
+}
+
+func accountState(disabled, system bool) string {
+	if system {
+		return admin.StateName(disabled) + ", system"
+	}
+	return admin.StateName(disabled)
+}
+
+// accountContent is what an account has.
+type accountContent struct {
+	Usage   *admin.Usage `json:"usage,omitempty"` // nil while a name server cannot say it
+	Buckets int64        `json:"buckets"`
+	Users   int64        `json:"users"` // and roles
+}
+
+func contentOf(ctx context.Context, c *client, id string) (has accountContent, err error) {
+	switch used, err := call[admin.UserUsage](ctx, c, "GET", "/users/"+id+"/usage", nil); {
+	case err == nil:
+		has.Usage, has.Buckets = &used.Usage, used.Buckets
+	case admin.StatusOf(err) != http.StatusServiceUnavailable:
+		return has, err
+	}
+	err = eachUser(ctx, c, url.Values{"owner": {id}}, func(users []admin.User) error {
+		has.Users += int64(len(users))
+		return nil
+	})
+	return has, err
+}
+
+func accountShow(open opener) *cobra.Command {
+	v := newVerb(open, "show ACCOUNT", "show an account with its usage, limits and keys", "",
+		"ostor account show "+exampleAccount, "ostor account show ./data admin@ostor.local --secrets")
+	secrets := v.secretsFlag()
+	return v.do(func(ctx context.Context, c *client) error {
+		p, err := readPerson(ctx, c, findAccount, v.names[0], secrets)
+		if err != nil {
+			return err
+		}
+		has, err := contentOf(ctx, c, p.ID)
+		if err != nil {
+			return err
+		}
+		applied, err := v.limitsOf("", p.ID).values(ctx, c)
+		if err != nil {
+			return err
+		}
+		t := p.fields()
+		t.add("stores", contentText(has.Usage))
+		if has.Usage != nil {
+			t.add("buckets", numberText(has.Buckets))
+		}
+		t.add("users", numberText(has.Users))
+		t.addLimits(applied)
+		t.addKeys(p.Keys)
+		return v.print(struct {
+			*person
+			accountContent
+			Limits limits.Limits `json:"limits"`
+		}{p, has, limitsJSON(applied)}, t)
+	})
+}
+
+func accountCreate(open opener) *cobra.Command {
+	v := newVerb(open, "create ADDRESS", "create an account with an access key",
+		"create makes an account, and prints the keys of its root user. The e-mail address gets no mail.",
+		"ostor account create "+exampleAccount+" --quota 1TB", "ostor account create ./data ops@example.com --system")
+	system := v.Flags().Bool("system", false, "make a system account, which may manage all others")
+	quota := v.quotaFlag()
+	return v.do(func(ctx context.Context, c *client) error {
+		bytes, err := quota()
+		if err != nil {
+			return err
+		}
+		u, err := call[admin.User](ctx, c, "POST", "/users", admin.NewUser{Email: v.names[0], System: *system})
+		if err != nil {
+			return err
+		}
+		if err := v.printNew(u.Who(u.Email), &u.Keys[0]); err != nil || bytes == nil {
+			return err
+		}
+		if err := v.limitsOf("", u.ID).change(ctx, c, limits.Change{"quotaBytes": new(float64(*bytes))}); err != nil {
+			return fault.Wrap(fault.KindOf(err), err, "the account has no quota yet: run ostor account quota")
+		}
+		return nil
+	})
+}
+
+func accountDelete(open opener) *cobra.Command {
+	v := newVerb(open, "delete ACCOUNT", "delete an account that has no buckets and no users",
+		`delete removes an account with its keys. It refuses an account that has buckets or users, and says how
+many. It takes five seconds, for which the account is disabled. After an interruption it may stay so.`,
+		"ostor account delete "+exampleAccount)
+	return v.do(func(ctx context.Context, c *client) error {
+		w, err := findAccount(ctx, c, v.names[0])
+		if err != nil {
+			return err
+		}
+		has, err := contentOf(ctx, c, w.ID)
+		if err != nil {
+			return err
+		}
+		if has.Usage != nil && has.Buckets+has.Users > 0 { // the API refuses it too, but without counts
+			return fault.New(fault.NotEmpty, "the account has %s (%s) and %s. Delete them first; these commands list "+
+				"them:\n  ostor bucket list --account %s\n  ostor user list --account %[4]s",
+				countText(has.Buckets, "bucket"), contentText(has.Usage), countText(has.Users, "user"),
+				cli.Quote(w.Account))
+		}
+		if _, err := call[struct{}](ctx, c, "DELETE", "/users/"+w.ID, nil); err != nil {
+			return err
+		}
+		return v.done("account", w.Account, "deleted")
+	})
+}

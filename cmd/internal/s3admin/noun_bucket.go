@@ -1,0 +1,188 @@
+package s3admin
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ostor/gateway/admin"
+	"ostor/gateway/limits"
+	"ostor/internal/fault"
+	"ostor/internal/iam/declared"
+)
+
+func bucketNoun(open opener) *cobra.Command {
+	return newNoun("bucket", "list and manage the buckets of all accounts",
+		"A bucket belongs to an account. Name a bucket as NAME or s3://NAME.",
+		bucketList(open), bucketShow(open), bucketCreate(open), bucketDelete(open),
+		limitVerb(open, "bucket", "photos", quotaKind), limitVerb(open, "bucket", "photos", rateKind),
+		usageVerb(open, "bucket", "photos"))
+}
+
+// bucketName returns the name in s3://NAME or s3://NAME/. Any other text stays as it is, so the
+// address of a folder or an object does not name its bucket.
+func bucketName(text string) string {
+	rest, isAddress := strings.CutPrefix(text, "s3://")
+	if name := strings.TrimSuffix(rest, "/"); isAddress && name != "" {
+		return name
+	}
+	return text
+}
+
+// ownedBucket is a bucket with the address of its account, and the limits that apply.
+type ownedBucket struct {
+	admin.Bucket
+	Account string `json:"account"`
+	applied limits.Values
+}
+
+func withOwners(ctx context.Context, c *client, buckets ...admin.Bucket) ([]ownedBucket, error) {
+	defaults, err := call[limits.Defaults](ctx, c, "GET", "/defaults", nil)
+	if err != nil {
+		return nil, err
+	}
+	names, all := ownerNames(ctx, c, buckets), []ownedBucket{}
+	for i := range buckets {
+		b := ownedBucket{buckets[i], names.Of(buckets[i].Owner), buckets[i].Limits.Values(&defaults.Bucket)}
+		b.Limits = limitsJSON(b.applied)
+		all = append(all, b)
+	}
+	return all, nil
+}
+
+func ownerNames(ctx context.Context, c *client, buckets []admin.Bucket) admin.Names {
+	var owners []string
+	for i := range buckets {
+		owners = append(owners, buckets[i].Owner)
+	}
+	return c.namesOf(ctx, owners...)
+}
+
+func bucketList(open opener) *cobra.Command {
+	v := newVerb(open, "list", "list the buckets, the largest first",
+		"list shows buckets with their accounts. A size counts all versions of all objects, and unfinished uploads.",
+		"ostor bucket list ./data", "ostor bucket list --account "+exampleAccount+" --sort name")
+	only := v.Flags().String("account", "", "list only the buckets of this `ACCOUNT`")
+	order := v.sortFlag()
+	v.slow = true
+	return v.do(func(ctx context.Context, c *client) error {
+		bySize, err := order()
+		if err != nil {
+			return err
+		}
+		account, err := accountFilter(ctx, c, *only)
+		if err != nil {
+			return err
+		}
+		return v.printBuckets(ctx, c, account.ID, bySize)
+	})
+}
+
+func (s *subcommand) printBuckets(ctx context.Context, c *client, owner string, bySize bool) error {
+	var buckets []admin.Bucket
+	if err := eachBucket(ctx, c, owner, false, func(page *admin.BucketPage) error {
+		buckets = append(buckets, page.Buckets...)
+		return nil
+	}); err != nil {
+		return err
+	}
+	all, err := withOwners(ctx, c, buckets...)
+	if err != nil {
+		return err
+	}
+	if bySize {
+		largestFirst(all, func(b *ownedBucket) int64 {
+			if b.Usage == nil {
+				return 0
+			}
+			return b.Usage.TotalBytes
+		})
+	}
+	t := table{{"BUCKET", "ACCOUNT", "SIZE", "QUOTA", "OBJECTS", "VERSIONING", "CREATED"}}
+	for i := range all {
+		b, size, objects := &all[i], "unknown", "unknown"
+		if b.Usage != nil {
+			size, objects = sizeText(b.Usage.TotalBytes), numberText(b.Usage.Objects)
+		}
+		t.add(b.Name, b.Account, size, quotaText(b.applied.Bytes), objects, b.Versioning, timeText(&b.Created))
+	}
+	return s.print(map[string]any{"buckets": all}, t)
+}
+
+func bucketShow(open opener) *cobra.Command {
+	v := newVerb(open, "show BUCKET", "show a bucket with its account, usage, limits and ACL", "",
+		"ostor bucket show s3://photos")
+	return v.do(func(ctx context.Context, c *client) error { return v.printBucket(ctx, c, bucketName(v.names[0])) })
+}
+
+func (s *subcommand) printBucket(ctx context.Context, c *client, name string) error {
+	got, err := call[admin.Bucket](ctx, c, "GET", "/buckets/"+url.PathEscape(name), nil)
+	if err != nil {
+		return err
+	}
+	all, err := withOwners(ctx, c, got)
+	if err != nil {
+		return err
+	}
+	b := &all[0]
+	t := table{{"bucket", b.Name}, {"account", b.Account}, {"created", timeText(&b.Created)},
+		{"stores", contentText(b.Usage)}, {"versioning", b.Versioning}}
+	if b.ObjectLock {
+		t.add("object lock", "enabled")
+	}
+	t.addLimits(b.applied)
+	for _, g := range b.ACL {
+		t.add("ACL", g.Permission+" for "+c.namesOf(ctx, g.Grantee).Of(g.Grantee))
+	}
+	return s.print(b, t)
+}
+
+func bucketCreate(open opener) *cobra.Command {
+	v := newVerb(open, "create BUCKET", "create a bucket for an account", "",
+		"ostor bucket create photos --account "+exampleAccount, "ostor bucket create ./data logs --quota 100GB")
+	owner := v.Flags().String("account", "", ownerHelp)
+	versioning := v.Flags().Bool("versioning", false, "keep old versions of objects")
+	quota := v.quotaFlag()
+	return v.do(func(ctx context.Context, c *client) (err error) {
+		b := declared.Bucket{Name: bucketName(v.names[0]), Versioning: versioning}
+		if b.Quota, err = quota(); err != nil {
+			return err
+		}
+		if _, err := createIn(ctx, c, *owner, declared.Account{Buckets: []declared.Bucket{b}}); err != nil {
+			return err
+		}
+		return v.printBucket(ctx, c, b.Name)
+	})
+}
+
+func bucketDelete(open opener) *cobra.Command {
+	v := newVerb(open, "delete BUCKET", "delete a bucket; one that holds data needs --force",
+		`delete removes an empty bucket. It refuses any other, and says what it holds. With --force it deletes all
+objects, versions and unfinished uploads for good. Their space is freed in the background.`,
+		"ostor bucket delete photos", "ostor bucket delete ./data s3://photos --force")
+	force := v.Flags().Bool("force", false, "delete everything in the bucket too")
+	locked := v.Flags().Bool("locked", false, "with --force: delete objects even if object lock protects them")
+	return v.do(func(ctx context.Context, c *client) error {
+		name := bucketName(v.names[0])
+		path := "/buckets/" + url.PathEscape(name)
+		b, err := call[admin.Bucket](ctx, c, "GET", path, nil)
+		switch {
+		case err != nil:
+			return err
+		case !*force && (b.Usage == nil || b.Usage.ClassUsage != admin.ClassUsage{}):
+			return fault.New(fault.NotEmpty, "the bucket %s is not deleted. Its content is %s. Add --force to delete "+
+				"all of it", name, contentText(b.Usage))
+		case *force && b.ObjectLock && !*locked:
+			return fault.New(fault.Denied, "the bucket %s has object lock, so some objects may be protected. Add "+
+				"--locked to delete them too", name)
+		}
+		query := fmt.Sprintf("?empty=%t&locked=%t", !*force, *locked) // an object may arrive after the count
+		if _, err := call[struct{}](ctx, c, "DELETE", path+query, nil); err != nil {
+			return err
+		}
+		return v.done("bucket", name, "deleted")
+	})
+}

@@ -1,0 +1,246 @@
+package s3admin
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/gateway/admin"
+	"ostor/internal/cli"
+	"ostor/internal/fault"
+)
+
+const exampleKey = "38e7f6c011776e8d7902"
+
+func keyNoun(open opener) *cobra.Command {
+	return newNoun("key", "list, create and revoke access keys",
+		`An access key belongs to a user, or to the root user of an account. Each has up to two keys of their own,
+and further keys in named key sets. To rotate a key, create one, update the clients, and delete the other.`,
+		keyList(open), keyShow(open), keyCreate(open), keyDelete(open))
+}
+
+// heldKey is an access key with its holder.
+type heldKey struct {
+	admin.Key
+	Account string `json:"account"`
+	User    string `json:"user,omitempty"`
+	KeySet  string `json:"keySet,omitempty"`
+	State   string `json:"state"` // active, inactive, expired or disabled
+}
+
+// keysOf returns the own keys of a user, and then the keys of their key sets.
+func keysOf(w admin.Who, u *admin.User, secrets bool) []heldKey {
+	all := []heldKey{}
+	for _, set := range slices.Concat([]admin.Account{{Keys: u.Keys}}, u.Accounts) {
+		for _, k := range set.Keys {
+			held := heldKey{Key: k, Account: w.Account, User: w.User, KeySet: set.Name, State: "active"}
+			switch {
+			case k.Expires != nil && !k.Expires.After(time.Now()):
+				held.State = "expired"
+			case k.Inactive:
+				held.State = "inactive"
+			case set.Disabled || u.Disabled:
+				held.State = "disabled"
+			}
+			if !secrets {
+				held.SecretKey = ""
+			}
+			all = append(all, held)
+		}
+	}
+	return all
+}
+
+func (t *table) addKeys(keys []heldKey) {
+	for i := range keys {
+		k := &keys[i]
+		text := k.AccessKey + "  " + k.State
+		for _, note := range [][2]string{
+			{"key set", k.KeySet}, {"expires", timeText(k.Expires)}, {"last used", timeText(k.LastUsed)},
+		} {
+			if note[1] != "" {
+				text += ", " + note[0] + " " + note[1]
+			}
+		}
+		if t.add("access key", text); k.SecretKey != "" {
+			t.add("secret key", k.SecretKey)
+		}
+	}
+}
+
+// printNew prints a new key with its holder.
+func (v *verb) printNew(w admin.Who, k *admin.Key) error {
+	t := whoFields(w)
+	if t.add("access key", k.AccessKey); k.SecretKey != "" {
+		t.add("secret key", k.SecretKey)
+	}
+	if k.Expires != nil {
+		t.add("expires", timeText(k.Expires))
+	}
+	return v.print(struct {
+		admin.Who
+		*admin.Key
+	}{w, k}, t)
+}
+
+// secretsWanted returns whether to show secret keys, or why a client cannot get them.
+type secretsWanted func(*client) (bool, error)
+
+func (v *verb) secretsFlag() secretsWanted {
+	wanted := v.Flags().Bool("secrets", false, "show secret keys; needs the store's directory")
+	return func(c *client) (bool, error) {
+		if *wanted && c.mount == "" {
+			return false, cli.Usage(fault.New(fault.Invalid, "an endpoint sends no secret keys: use --secrets on a "+
+				"host with the mount, or make a new key with ostor key create"))
+		}
+		return *wanted, nil
+	}
+}
+
+// findHolder returns who has an access key. It takes nothing else, such as the name of a user.
+func findHolder(ctx context.Context, c *client, key string) (admin.Who, error) {
+	page, err := call[admin.UserPage](ctx, c, "GET", "/users?key="+url.QueryEscape(key), nil)
+	if err != nil {
+		return admin.Who{}, err
+	}
+	if len(page.Users) == 0 {
+		return admin.Who{}, fault.New(fault.NotFound, "nobody has the access key %q: see ostor key list", key)
+	}
+	return admin.FindWho(ctx, c.do, page.Users[0].ID)
+}
+
+func keyList(open opener) *cobra.Command {
+	v := newVerb(open, "list", "list access keys with their holders", "",
+		"ostor key list ./data", "ostor key list --user web", "ostor key list --account "+exampleAccount+" --secrets")
+	only := v.Flags().String("account", "", "list only the keys of this `ACCOUNT` and of its users")
+	user := v.Flags().String("user", "", "list only the keys of this `USER`")
+	v.MarkFlagsMutuallyExclusive("account", "user")
+	secrets := v.secretsFlag()
+	v.slow = true
+	return v.do(func(ctx context.Context, c *client) error {
+		show, err := secrets(c)
+		if err != nil {
+			return err
+		}
+		var w admin.Who
+		if *user != "" {
+			w, err = admin.FindWho(ctx, c.do, *user)
+		} else {
+			w, err = accountFilter(ctx, c, *only)
+		}
+		if err != nil {
+			return err
+		}
+		people, err := readPeople(ctx, c, admin.Who{ID: w.AccountID}, show)
+		if err != nil {
+			return err
+		}
+		keys := []heldKey{}
+		for _, p := range people {
+			if *user == "" || p.ID == w.ID {
+				keys = append(keys, p.Keys...)
+			}
+		}
+		t := table{{"ACCESS KEY", "ACCOUNT", "USER", "KEY SET", "STATE", "EXPIRES", "SECRET KEY"}}
+		for i := range keys {
+			k := &keys[i]
+			t.add(k.AccessKey, k.Account, k.User, k.KeySet, k.State, timeText(k.Expires), k.SecretKey)
+		}
+		for i := 0; i < len(t) && !show; i++ {
+			t[i] = t[i][:len(t[i])-1]
+		}
+		return v.print(map[string]any{"keys": keys}, t)
+	})
+}
+
+func keyShow(open opener) *cobra.Command {
+	v := newVerb(open, "show KEY", "show whose an access key is, and when it was last used", "",
+		"ostor key show "+exampleKey, "ostor key show ./data "+exampleKey+" --secrets")
+	secrets := v.secretsFlag()
+	return v.do(func(ctx context.Context, c *client) error {
+		p, err := readPerson(ctx, c, findHolder, v.names[0], secrets)
+		if err != nil {
+			return err
+		}
+		at := slices.IndexFunc(p.Keys, func(k heldKey) bool { return k.AccessKey == v.names[0] })
+		if at < 0 {
+			return fault.New(fault.NotFound, "the access key %q was deleted meanwhile", v.names[0])
+		}
+		t := whoFields(p.Who)
+		t.addKeys(p.Keys[at : at+1])
+		t.add("created", timeText(&p.Keys[at].Created))
+		return v.print(p.Keys[at], t)
+	})
+}
+
+func keyCreate(open opener) *cobra.Command {
+	v := newVerb(open, "create HOLDER", "give an account or user a further access key",
+		`create makes an access key, and prints it with its secret key. HOLDER is
+`+whoHelp+`.
+
+With --access-key, the holder keeps a key from another system. The command then asks for its secret
+key, or reads that from its standard input.`,
+		"ostor key create web --expires 90d", "ostor key create ./data "+exampleAccount+" --key-set backup",
+		"ostor key create web --access-key AKIAIOSFODNN7EXAMPLE <secret.txt")
+	set := v.Flags().String("key-set", "", "`NAME` of the key set that gets the key; it is made if it is missing")
+	key := v.Flags().String("access-key", "", "access `KEY` that the holder has already")
+	expires := v.expiresFlag()
+	return v.do(func(ctx context.Context, c *client) error {
+		n, err := v.newKey(*key, *expires)
+		if err != nil {
+			return err
+		}
+		id, err := findUser(ctx, c, v.names[0])
+		if err != nil {
+			return err
+		}
+		w, err := admin.FindWho(ctx, c.do, id)
+		if err != nil {
+			return err
+		}
+		k, err := addKey(ctx, c, w.ID, *set, n)
+		if err != nil {
+			return err
+		}
+		if *key != "" {
+			k.SecretKey = "" // the user knows it
+		}
+		return v.printNew(w, &k)
+	})
+}
+
+// addKey adds a key to a user, or to a key set, which it makes if it is missing.
+func addKey(ctx context.Context, c *client, id, set string, n admin.NewKey) (admin.Key, error) {
+	u, err := call[admin.User](ctx, c, "GET", "/users/"+id, nil)
+	if err != nil {
+		return admin.Key{}, err
+	}
+	if set == "" || slices.ContainsFunc(u.Accounts, func(a admin.Account) bool { return a.Name == set }) {
+		n.Account = set
+		return call[admin.Key](ctx, c, "POST", "/users/"+id+"/keys", n)
+	}
+	made, err := call[admin.Account](ctx, c, "POST", "/users/"+id+"/accounts",
+		admin.NewAccount{Name: set, Keys: []admin.NewKey{n}})
+	if err != nil {
+		return admin.Key{}, err
+	}
+	return made.Keys[0], nil
+}
+
+func keyDelete(open opener) *cobra.Command {
+	v := newVerb(open, "delete KEY", "revoke an access key", "", "ostor key delete "+exampleKey)
+	return v.do(func(ctx context.Context, c *client) error {
+		key := v.names[0]
+		w, err := findHolder(ctx, c, key)
+		if err != nil {
+			return err
+		}
+		if _, err := call[struct{}](ctx, c, "DELETE", "/users/"+w.ID+"/keys/"+url.PathEscape(key), nil); err != nil {
+			return err
+		}
+		return v.done("key", key, "deleted")
+	})
+}

@@ -1,0 +1,169 @@
+package s3admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ostor/gateway/limits"
+	"ostor/internal/cli"
+	"ostor/internal/fault"
+)
+
+// limitKind describes the verb quota or the verb limits.
+type limitKind struct {
+	verb, short, long, example string
+	flags                      []limitFlag
+}
+
+// limitFlag is one value of a quota or of the limits.
+type limitFlag struct {
+	name, field, help string                      // field is the name in limits.Change
+	text              func(*limits.Values) string // "" = no limit
+}
+
+var quotaKind = limitKind{verb: "quota", short: "show or set how much the %s may store", example: "--size 1.5TB",
+	long: "All versions and unfinished uploads count. An upload beyond the quota gets QuotaExceeded.",
+	flags: []limitFlag{
+		{"size", "quotaBytes", "largest `SIZE`, such as 500MB or 1.5TiB",
+			func(v *limits.Values) string { return bytesLimit(v.Bytes, "") }},
+		{"objects", "quotaObjects", "largest `NUMBER` of objects",
+			func(v *limits.Values) string { return countLimit(float64(v.Objects), "") }},
+	}}
+
+var rateKind = limitKind{verb: "limits", short: "show or set how fast the %s may be used",
+	example: "--get 1000 --download 50MB/s",
+	long:    "Limits count for all gateways together. Further requests get SlowDown, and transfers slow down.",
+	flags: []limitFlag{
+		{"get", "get", "`NUMBER` of reads a second", func(v *limits.Values) string { return countLimit(v.Get, "/s") }},
+		{"put", "put", "`NUMBER` of writes a second", func(v *limits.Values) string { return countLimit(v.Put, "/s") }},
+		{"list", "list", "`NUMBER` of listings a second",
+			func(v *limits.Values) string { return countLimit(v.List, "/s") }},
+		{"delete", "delete", "`NUMBER` of deletions a second",
+			func(v *limits.Values) string { return countLimit(v.Delete, "/s") }},
+		{"requests", "requests", "`NUMBER` of requests a second, of the kinds without their own limit",
+			func(v *limits.Values) string { return countLimit(v.Default, "/s") }},
+		{"download", "bytesOut", "`RATE` to clients, such as 50MB/s",
+			func(v *limits.Values) string { return bytesLimit(v.Out, "/s") }},
+		{"upload", "bytesIn", "`RATE` from clients", func(v *limits.Values) string { return bytesLimit(v.In, "/s") }},
+	}}
+
+func bytesLimit(bytes int64, per string) string {
+	if bytes == 0 {
+		return ""
+	}
+	return limitText(bytes) + per
+}
+
+func countLimit(n float64, per string) string {
+	if n == 0 {
+		return ""
+	}
+	return strconv.FormatFloat(n, 'f', -1, 64) + per
+}
+
+func quotaText(bytes int64) string { return cmp.Or(bytesLimit(bytes, ""), "none") }
+
+// table returns a line for each value of this kind.
+func (k *limitKind) table(v limits.Values) (t table) {
+	for _, f := range k.flags {
+		t.add(f.name, cmp.Or(f.text(&v), "no limit"))
+	}
+	return t
+}
+
+// addLimits adds a line for the quota, and one for the limits.
+func (t *table) addLimits(v limits.Values) {
+	for _, k := range []limitKind{quotaKind, rateKind} {
+		var set []string
+		for _, f := range k.flags {
+			if text := f.text(&v); text != "" {
+				set = append(set, f.name+" "+text)
+			}
+		}
+		t.add(k.verb, cmp.Or(strings.Join(set, ", "), "none"))
+	}
+}
+
+// limitsJSON returns the limits that apply, with the names of the management API.
+func limitsJSON(v limits.Values) limits.Limits {
+	return limits.Limits{QuotaBytes: &v.Bytes, QuotaObjects: &v.Objects, Requests: &v.Default, Get: &v.Get, Put: &v.Put,
+		List: &v.List, Delete: &v.Delete, BytesOut: &v.Out, BytesIn: &v.In}
+}
+
+// limitsOf returns the limits of a bucket, or else of the account with an id.
+func (v *verb) limitsOf(bucket, id string) limited {
+	v.email, v.id = new(""), &id
+	return limited{v.subcommand, &bucket, new("")}
+}
+
+// subject returns the bucket or the id of the account that the argument names.
+func (v *verb) subject(ctx context.Context, c *client, noun string) (bucket, id string, err error) {
+	if noun == "bucket" {
+		return bucketName(v.names[0]), "", nil
+	}
+	w, err := findAccount(ctx, c, v.names[0])
+	return "", w.ID, err
+}
+
+func limitVerb(open opener, noun, example string, k limitKind) *cobra.Command {
+	command := "ostor " + noun + " " + k.verb + " "
+	v := newVerb(open, k.verb+" "+strings.ToUpper(noun), fmt.Sprintf(k.short, noun),
+		fmt.Sprintf("%s changes the values that you give, and prints those that apply. 0 is no limit, even with a "+
+			"default.\n%s", k.verb, k.long),
+		command+example+" "+k.example, command+"./data "+example, command+"--default "+k.example)
+	for _, f := range k.flags {
+		v.Flags().String(f.name, "", f.help)
+	}
+	reset := v.Flags().Bool("reset", false, "remove all other values, so that the defaults apply")
+	all := v.Flags().Bool("default", false, "in place of a name: the default for each "+noun+" without own values")
+	return v.do(func(ctx context.Context, c *client) error {
+		change, err := k.change(v.Command, *reset)
+		if err != nil {
+			return err
+		}
+		l := v.limitsOf("", "")
+		if *all {
+			*l.everybody = strings.Replace(noun, "account", "user", 1)
+		} else if *l.bucket, *l.id, err = v.subject(ctx, c, noun); err != nil {
+			return err
+		}
+		if len(change) > 0 {
+			if err := l.change(ctx, c, change); err != nil {
+				return err
+			}
+		}
+		applied, err := l.values(ctx, c)
+		if err != nil {
+			return err
+		}
+		return v.print(limitsJSON(applied), k.table(applied))
+	})
+}
+
+// change returns what the flags of a command change.
+func (k *limitKind) change(cmd *cobra.Command, reset bool) (limits.Change, error) {
+	change := limits.Change{}
+	for _, f := range k.flags {
+		text := cmd.Flag(f.name).Value.String()
+		if text == "" {
+			if reset {
+				change[f.field] = nil
+			}
+			continue
+		}
+		if strings.Contains(strings.ToLower(f.field), "bytes") {
+			if err := needUnit(f.name, text); err != nil {
+				return nil, err
+			}
+		}
+		if err := change.SetText(f.field, text, 1); err != nil {
+			return nil, cli.Usage(fault.Wrap(fault.Invalid, err, "--%s", f.name))
+		}
+	}
+	return change, nil
+}

@@ -1,0 +1,179 @@
+package s3admin
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"ostor/gateway/admin"
+	"ostor/internal/fault"
+)
+
+// ostor runs a command line of ostor on the server. The output ends with the error.
+func (s *server) ostor(line string, where ...string) string {
+	if where == nil {
+		where = []string{"--mount", s.dir, "--run-dir", s.runDir}
+	}
+	old := rootCommand(open)
+	old.Use = "admin"
+	root := &cobra.Command{Use: "ostor", SilenceErrors: true, SilenceUsage: true}
+	root.AddCommand(append(Nouns(), old)...)
+	var out bytes.Buffer
+	root.SetOut(&out)
+	root.SetErr(&out)
+	root.SetIn(strings.NewReader("the-old-secret\n"))
+	root.SetArgs(append(strings.Fields(line), where...))
+	if err := root.Execute(); err != nil {
+		out.WriteString("Error: " + err.Error())
+	}
+	return out.String()
+}
+
+// TestNouns manages a store through its directory, and another one through an endpoint.
+func TestNouns(t *testing.T) {
+	for name, where := range map[string][]string{"mount": nil, "endpoint": {"--aws-profile", "shop"}} {
+		t.Run(name, func(t *testing.T) {
+			s := startServer(t)
+			s.useProfile(t)
+			s.store(t, "full", "more")
+			for _, step := range nounSteps {
+				out := s.ostor(step[0], where...)
+				if !regexp.MustCompile("(?s)"+step[1]).MatchString(out) ||
+					strings.Contains(out, "Error: ") != strings.HasPrefix(step[1], "Error: ") {
+					t.Errorf("%s: want %s, got\n%s", step[0], step[1], out)
+				}
+			}
+			out := s.ostor("key show old-key --secrets", where...)
+			if strings.Contains(out, "the-old-secret") != (where == nil) ||
+				strings.Contains(out, "sends no secret keys") != (where != nil) {
+				t.Errorf("with --secrets:\n%s", out)
+			}
+			if out = s.ostor("key list --json", where...); !json.Valid([]byte(out)) || strings.Contains(out, "secret") {
+				t.Errorf("without --secrets:\n%s", out)
+			}
+		})
+	}
+}
+
+// nounSteps are commands, each with a pattern of its output.
+var nounSteps = [][2]string{
+	{"account create a@example.com --quota 100", `Error: --quota 100 has no unit`},
+	{"account create a@example.com --quota 100MB", `access key  \w{20}\nsecret key  \w{40}\n$`},
+	{"account create z@example.com --json", `"account":"z@example.com","accessKey":"\w+","secretKey":"\w+"`},
+	{"admin change-bucket-owner -b s3://full/ --who z@example.com", `bucket full\. New owner [0-9a-f]{16}\n`},
+	{"admin change-bucket-owner -b more -e z@example.com", `bucket more`},
+	{"account list", `^ACCOUNT +SIZE +QUOTA +OBJECTS +BUCKETS +STATE\nz@example.com +10 B +none +2 +2 +enabled\n` +
+		`a@example.com +0 B +100 MB`},
+	{"account list --sort name --json", `^\{"accounts":\[\{"account":"a@example.com"`},
+	{"admin list-all-buckets", `^Total 2 buckets\nfull    [0-9a-f]{16}  \S+ +none +5  z@example.com\n`},
+	{"account quota a@example.com --size 1GiB --objects 7", `^size +1 GiB\nobjects +7\n$`},
+	{"account quota --default --size 1.5TB", `size +1.5 TB`},
+	{"account quota a@example.com --reset", `^size +1.5 TB\nobjects +no limit\n$`},
+	{"account limits a@example.com --download 100KB/s --get 0.5", `get +0.5/s.*download +100 kB/s`},
+	{"account show a@example.com", `quota +size 1.5 TB\nlimits +get 0.5/s, download 100 kB/s\naccess key`},
+
+	{"bucket create s3://photos --account a@example.com --quota 2GB --versioning", `versioning +enabled.*size 2 GB`},
+	{"bucket create photos --account a@example.com", `Error: .*exists already`},
+	{"bucket create other --account typo@example.com", `Error: no account or user`},
+	{"bucket create mine", `account +admin@ostor.local`},
+	{"bucket list --account a@example.com", `CREATED\nphotos +a@example.com +0 B +2 GB +0 +enabled [^\n]*\n$`},
+	{"bucket limits s3://photos --upload 5MB", `upload +5 MB/s`},
+	{"bucket show full", `stores +5 B in 1 object.*FULL_CONTROL for z@example.com`},
+
+	{"user create web --account a@example.com --read s3://photos/public", `user +web\naccess key`},
+	{"user create WEB --account a@example.com", `Error: .*exists already`},
+	{"user show web", `account +a@example.com\nuser +web`},
+	{"admin query-user-info -e web", `Error: .*write --who in place of -e`},
+	{"admin query-user-info --who web", `user email=web@`},
+	{"account disable web", `Error: "web" is a user in the account "a@example.com"`},
+	{"user delete a@example.com", `Error: .*names an account`},
+	{"user explain web ListObjectsV2 s3://photos/public/", `^allowed`},
+	{"user explain web ListObjectsV2 s3://photos/private/", `^denied`},
+	{"user explain z@example.com headobject s3://full/dir/a", `^allowed`},
+	{"user explain a@example.com ListBuckets s3://", `^allowed`},
+	{"admin explain --user web --action s3:UploadPart --resource s3://photos/public/a", `^denied`},
+	{"user explain web Fly s3://photos", `Error: "Fly" is no action or operation`},
+
+	{"key create web --access-key old-key --key-set app --expires 30d", `access key +old-key\nexpires`},
+	{"key show old-key", `user +web\naccess key +old-key  active, key set app, expires [^\n]*\ncreated`},
+	{"user explain old-key ListObjects s3://photos/public/", `^allowed`},
+	{"key create web --access-key off-key --key-set off", `off-key`},
+	{"admin disable-user --who off-key -n off", `^$`},
+	{"user explain off-key GetObject s3://photos/public/a", `^denied.*KeyDisabled`},
+	{"key list --user web", `off-key +a@example.com +web +off +disabled`},
+	{"key delete web", `Error: nobody has the access key`},
+	{"key delete off-key", `is deleted`},
+	{"key show off-key", `Error: nobody has the access key`},
+
+	// Names that customers choose hide nobody, and get nothing that was meant for an address.
+	{"user create web --account z@example.com", `user +web`},
+	{"user delete web", `Error: "web" fits 2 users.*a@example.com/web \(id .*z@example.com/web \(id `},
+	{"user create a@example.com --account z@example.com", `user +a@example.com`},
+	{"account show a@example.com", `^account +a@example.com\nid`},
+	{"user create typo@example.com --account z@example.com", `user +typo@example.com`},
+	{"admin add-trust -e a@example.com --user typo@example.com", `Error: .*write "z@example.com/typo@example.com"`},
+	{"user explain typo@example.com GetObject s3://full/dir/a", `^denied`},
+	{"user disable web@z@example.com", `z@example.com/web is disabled`},
+	{"user list --account z@example.com", `\nweb +z@example.com +user +1 +disabled\n$`},
+	{"user enable Z@example.com/WEB", `z@example.com/web is enabled`},
+	{"user delete z@example.com/web", `is deleted`},
+	{"user show web", `account +a@example.com`},
+
+	{"account disable a@example.com", `is disabled`},
+	{"user show web", `state +account disabled.*old-key  disabled`},
+	{"key create z@example.com", `access key`},
+	{"key create z@example.com", `Error: user z@example.com has 2 access key`},
+	{"account delete z@example.com", `Error: the account has 2 buckets \(10 B in 2 objects\) and 2 users`},
+	{"bucket delete full", `Error: .*5 B in 1 object\. Add --force`},
+	{"bucket delete s3://full/dir --force", `Error: `},
+	{"bucket delete s3://full --force", `is deleted`},
+	{"bucket delete mine", `is deleted`},
+	{"bucket list", `CREATED\nmore [^\n]*\nphotos [^\n]*\n$`},
+	{"bucket show", `Error: want the arguments \[DIR\] BUCKET`},
+}
+
+// TestDeleteOnlyEmpty stands for an object that arrives after ostor bucket delete has counted.
+func TestDeleteOnlyEmpty(t *testing.T) {
+	s := startServer(t)
+	s.useProfile(t)
+	s.store(t, "full")
+	c, err := openEndpoint(t.Context(), "", "shop")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = call[struct{}](t.Context(), c, "DELETE", "/buckets/full?empty=true", nil)
+	if !errors.Is(err, fault.Exists) {
+		t.Errorf("got %v, want a conflict", err)
+	}
+	if b, err := call[admin.Bucket](t.Context(), c, "GET", "/buckets/full", nil); err != nil || b.Usage.Objects != 1 {
+		t.Errorf("afterwards: %+v, %v", b, err)
+	}
+}
+
+// TestAdministration runs the commands of docs/administration.md that have a prompt, and compares
+// their output. Three dots stand for any text.
+func TestAdministration(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/administration.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := startServer(t)
+	steps := regexp.MustCompile(`(?m)^    \$ ostor (.*)\n((?:    [^$].*\n)*)`).FindAllStringSubmatch(string(page), -1)
+	if len(steps) < 10 {
+		t.Fatalf("the page has only %d commands", len(steps))
+	}
+	for _, step := range steps {
+		shown := regexp.MustCompile(`(?m)^    `).ReplaceAllString(step[2], "")
+		want := strings.ReplaceAll(variables.ReplaceAllString(regexp.QuoteMeta(shown), `\w+`), `\.\.\.`, ".*")
+		if out := s.ostor(step[1]); !regexp.MustCompile("(?s)^" + want + "$").MatchString(out) {
+			t.Errorf("ostor %s prints\n%s\nbut the page has\n%s", step[1], out, shown)
+		}
+	}
+}

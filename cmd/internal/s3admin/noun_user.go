@@ -1,0 +1,257 @@
+package s3admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor"
+	"ostor/gateway/admin"
+	"ostor/internal/fault"
+	"ostor/internal/iam/declared"
+)
+
+func userNoun(open opener) *cobra.Command {
+	return newNoun("user", "list and manage the users in accounts, and explain their rights",
+		`A user works in the buckets of an account, and may do what policies allow. Name a user by their name, an
+access key, or their id. If several accounts have a user of that name, write ACCOUNT/NAME.`,
+		userList(open), userShow(open), userCreate(open), userDelete(open),
+		switchVerb(open, "user", "web", findMember, true), switchVerb(open, "user", "web", findMember, false),
+		userExplain(open))
+}
+
+// person is an account, a user or a role, with their keys.
+type person struct {
+	admin.Who
+	Disabled bool            `json:"disabled"`
+	Locked   bool            `json:"accountDisabled,omitempty"`
+	System   bool            `json:"system,omitempty"`
+	Created  time.Time       `json:"created"`
+	Groups   []string        `json:"operatorGroups"`
+	Policy   json.RawMessage `json:"operatorPolicy,omitempty"`
+	Keys     []heldKey       `json:"keys"`
+}
+
+// personOf describes a user of the account of root, which may be the same.
+func personOf(u, root *admin.User, secrets bool) *person {
+	w, acting := u.Who(root.Email), *u
+	acting.Disabled = u.Disabled || root.Disabled
+	return &person{Who: w, Disabled: u.Disabled, Locked: root.Disabled, System: u.System, Created: u.Created,
+		Groups: u.Groups, Policy: u.Policy, Keys: keysOf(w, &acting, secrets)}
+}
+
+func (p *person) state() string {
+	if p.Locked && !p.Disabled {
+		return "account disabled"
+	}
+	return accountState(p.Disabled, p.System)
+}
+
+// readPerson returns whom a text names, with the last use of their keys.
+func readPerson(ctx context.Context, c *client, find finder, text string, secrets secretsWanted) (*person, error) {
+	show, err := secrets(c)
+	if err != nil {
+		return nil, err
+	}
+	w, err := find(ctx, c, text)
+	if err != nil {
+		return nil, err
+	}
+	u, err := call[admin.User](ctx, c, "GET", "/users/"+w.ID, nil)
+	root := u
+	if err == nil && u.Owner != "" {
+		root, err = call[admin.User](ctx, c, "GET", "/users/"+u.Owner, nil)
+	}
+	return personOf(&u, &root, show), err
+}
+
+// readPeople returns the root user and the users of an account, or of all if it is zero. They are
+// sorted by account and name.
+func readPeople(ctx context.Context, c *client, account admin.Who, secrets bool) ([]*person, error) {
+	var users []admin.User
+	filter, byID := url.Values{}, map[string]*admin.User{}
+	if account.ID != "" {
+		root, err := call[admin.User](ctx, c, "GET", "/users/"+account.ID, nil)
+		if err != nil {
+			return nil, err
+		}
+		users = append(users, root)
+		filter.Set("owner", account.ID)
+	}
+	if err := eachUser(ctx, c, filter, func(page []admin.User) error {
+		users = append(users, page...)
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	for i := range users {
+		byID[users[i].ID] = &users[i]
+	}
+	all := []*person{}
+	for i := range users {
+		u := &users[i]
+		if root := byID[cmp.Or(u.Owner, u.ID)]; root != nil { // a new account may have missed its page
+			all = append(all, personOf(u, root, secrets))
+		}
+	}
+	slices.SortFunc(all, func(a, b *person) int {
+		return cmp.Or(cmp.Compare(a.Account, b.Account), cmp.Compare(a.User, b.User))
+	})
+	return all, nil
+}
+
+// whoFields returns the first lines about an account, a user or a role.
+func whoFields(w admin.Who) table {
+	t := table{{"account", w.Account}}
+	if w.User != "" {
+		t.add(kindOf(w), w.User)
+	}
+	return t
+}
+
+func kindOf(w admin.Who) string {
+	if w.Role {
+		return "role"
+	}
+	return "user"
+}
+
+func (p *person) fields() table {
+	t := whoFields(p.Who)
+	t.add("id", p.ID)
+	t.add("state", p.state())
+	t.add("created", timeText(&p.Created))
+	if len(p.Groups) > 0 {
+		t.add("operator groups", strings.Join(p.Groups, ", "))
+	}
+	if p.Policy != nil {
+		t.add("operator's policy", "see ostor admin query-policy -i "+p.ID)
+	}
+	return t
+}
+
+func userList(open opener) *cobra.Command {
+	v := newVerb(open, "list", "list the users and roles of all accounts, or of one", "",
+		"ostor user list ./data", "ostor user list --account "+exampleAccount)
+	only := v.Flags().String("account", "", "list only the users of this `ACCOUNT`")
+	v.slow = true
+	return v.do(func(ctx context.Context, c *client) error {
+		account, err := accountFilter(ctx, c, *only)
+		if err != nil {
+			return err
+		}
+		all, err := readPeople(ctx, c, account, false)
+		if err != nil {
+			return err
+		}
+		all = slices.DeleteFunc(all, func(p *person) bool { return p.User == "" })
+		t := table{{"NAME", "ACCOUNT", "KIND", "KEYS", "STATE"}}
+		for _, p := range all {
+			t.add(p.User, p.Account, kindOf(p.Who), numberText(int64(len(p.Keys))), p.state())
+		}
+		return v.print(map[string]any{"users": all}, t)
+	})
+}
+
+func userShow(open opener) *cobra.Command {
+	v := newVerb(open, "show USER", "show a user with their keys", "",
+		"ostor user show web", "ostor user show ./data "+exampleAccount+"/web --secrets")
+	secrets := v.secretsFlag()
+	return v.do(func(ctx context.Context, c *client) error {
+		p, err := readPerson(ctx, c, findMember, v.names[0], secrets)
+		if err != nil {
+			return err
+		}
+		t := p.fields()
+		t.addKeys(p.Keys)
+		return v.print(p, t)
+	})
+}
+
+const ownerHelp = "the `ACCOUNT` that gets it (default: the first account, admin@ostor.local)"
+
+func userCreate(open opener) *cobra.Command {
+	v := newVerb(open, "create NAME", "create a user with an access key",
+		`create makes a user in an account, and prints their keys. The user may use the buckets and folders of
+--read and --read-write. For other rights, use the console, aws iam, or ostor admin set-policy.`,
+		"ostor user create web --account "+exampleAccount+" --read-write photos",
+		"ostor user create ./data reporter --read s3://reports/public")
+	owner := v.Flags().String("account", "", ownerHelp)
+	read := v.Flags().StringArray("read", nil, "`BUCKET` or BUCKET/FOLDER that they may read; can be repeated")
+	write := v.Flags().StringArray("read-write", nil, "`BUCKET` or BUCKET/FOLDER that they may also change")
+	return v.do(func(ctx context.Context, c *client) error {
+		want := declared.User{Entry: declared.Entry{Name: v.names[0]},
+			Rights: declared.Rights{Read: withoutSchemes(*read), ReadWrite: withoutSchemes(*write)}}
+		account, err := createIn(ctx, c, *owner, declared.Account{Users: []declared.User{want}})
+		if err != nil {
+			return err
+		}
+		u, err := userByEmail(ctx, c, want.Name+"@"+account.ID)
+		if err != nil {
+			return err
+		}
+		k, err := call[admin.Key](ctx, c, "POST", "/users/"+u.ID+"/keys", admin.NewKey{})
+		if err != nil {
+			return fault.Wrap(fault.KindOf(err), err, "the user has no key yet: run ostor key create")
+		}
+		return v.printNew(u.Who(account.Account), &k)
+	})
+}
+
+func withoutSchemes(paths []string) (plain []string) {
+	for _, p := range paths {
+		plain = append(plain, strings.TrimPrefix(p, "s3://"))
+	}
+	return plain
+}
+
+// createIn makes buckets or users in an account, which is the first one if owner is empty.
+func createIn(ctx context.Context, c *client, owner string, what declared.Account) (admin.Who, error) {
+	w, err := findAccount(ctx, c, cmp.Or(owner, ostor.FirstUser))
+	if err != nil {
+		if owner == "" && fault.KindOf(err) == fault.NotFound {
+			err = fault.New(fault.NotFound, "there is no account %s: name another with --account", ostor.FirstUser)
+		}
+		return w, err
+	}
+	if owner != "" { // otherwise apply checks that the first account is not a customer's
+		what.Email = w.Account
+	}
+	_, err = call[declared.Report](ctx, c, "POST", "/apply", declared.Request{Account: what, OnlyNew: true})
+	return w, err
+}
+
+func userDelete(open opener) *cobra.Command {
+	v := newVerb(open, "delete USER", "delete a user with their keys",
+		"delete removes a user or role with their keys. What they have stored belongs to the account, and stays.",
+		"ostor user delete "+exampleAccount+"/web")
+	return v.do(func(ctx context.Context, c *client) error {
+		w, err := findMember(ctx, c, v.names[0])
+		if err != nil {
+			return err
+		}
+		if _, err := call[struct{}](ctx, c, "DELETE", "/users/"+w.ID, nil); err != nil {
+			return err
+		}
+		return v.done("user", w.String(), "deleted")
+	})
+}
+
+func userExplain(open opener) *cobra.Command {
+	v := newVerb(open, "explain USER ACTION RESOURCE", "say whether a user may do something, and which rule decides",
+		`explain says whether a request would be allowed, and why. USER may also be an account, or anonymous. An
+access key is judged with its own policy. ACTION is an operation such as ListObjectsV2, or an action of
+policies such as s3:ListBucket. RESOURCE is s3://BUCKET or s3://BUCKET/KEY, and s3:// for ListBuckets.`,
+		"ostor user explain web ListObjectsV2 s3://invoices",
+		"ostor user explain ./data anonymous GetObject s3://photos/a.jpg --condition aws:SourceIp=192.0.2.1")
+	conditions := v.Flags().StringArray("condition", nil, "`NAME=VALUE` of a condition key")
+	return v.do(func(ctx context.Context, c *client) error {
+		return v.explain(ctx, c, v.names[0], v.names[1], v.names[2], *conditions)
+	})
+}

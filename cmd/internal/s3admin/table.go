@@ -1,0 +1,106 @@
+package s3admin
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"ostor/gateway/admin"
+	"ostor/internal/cli/progress"
+	"ostor/internal/text/escape"
+	"ostor/internal/text/parse"
+)
+
+// table is text for people, in columns: a list below its headings, or values beside their labels.
+type table [][]string
+
+func (t *table) add(cells ...string) { *t = append(*t, cells) }
+
+// print prints a table, or a value if the user has asked for JSON.
+func (s *subcommand) print(value any, t table) error {
+	if *s.asJSON {
+		return writeJSON(s.OutOrStdout(), value)
+	}
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 8, 2, ' ', 0)
+	for _, row := range t {
+		for i := range row {
+			row[i] = escape.Line(cmp.Or(row[i], "-"))
+		}
+		_, _ = io.WriteString(w, strings.Join(row, "\t")+"\n") // a Builder does not fail
+	}
+	_ = w.Flush()
+	_, err := io.WriteString(s.OutOrStdout(), text.String())
+	return err
+}
+
+// forPeople reports whether a command of ostor admin writes text to a terminal. It then prints
+// names, headings and units in place of the released text, which scripts parse.
+func (s *subcommand) forPeople() bool {
+	return !*s.asJSON && progress.IsTerminal(s.OutOrStdout())
+}
+
+// shown returns the name of an id on a terminal, and otherwise the id.
+func (s *subcommand) shown(ctx context.Context, c *client, id string) string {
+	if !s.forPeople() {
+		return id
+	}
+	return c.namesOf(ctx, id).Of(id)
+}
+
+// namesOf returns the names of ids. A list is worth more than its names, so after an error it
+// returns those that it has. An endpoint of an older release has none.
+func (c *client) namesOf(ctx context.Context, ids ...string) admin.Names {
+	if c.names == nil {
+		c.names = admin.Names{}
+	}
+	_ = c.names.Learn(ctx, c.do, ids...)
+	return c.names
+}
+
+// sizeText returns a size with about three digits, as in "100 MB".
+func sizeText(bytes int64) string {
+	return strings.Replace(parse.DecimalSize.Format(bytes), ".0 ", " ", 1)
+}
+
+// limitText returns a limit in bytes without rounding, in the unit in which it was probably typed.
+func limitText(bytes int64) string {
+	if n, err := parse.Size(sizeText(bytes), parse.Byte); err == nil && n == bytes {
+		return sizeText(bytes)
+	}
+	exact := parse.FormatSize(bytes)
+	unit := strings.TrimLeft(exact, "0123456789")
+	return strings.TrimSuffix(exact, unit) + " " + unit
+}
+
+func numberText(n int64) string { return strconv.FormatInt(n, 10) }
+
+func countText(n int64, noun string) string { return parse.FormatCount(int(n), noun) }
+
+func timeText(t *time.Time) string {
+	if t == nil {
+		return ""
+	}
+	return t.UTC().Format("2006-01-02 15:04 UTC")
+}
+
+// contentText says what an account or bucket holds.
+func contentText(u *admin.Usage) string {
+	if u == nil {
+		return "unknown, because a name server does not answer or recounts"
+	}
+	text := sizeText(u.TotalBytes) + " in " + countText(u.Objects, "object")
+	for _, more := range []struct {
+		n    int64
+		noun string
+	}{{u.OldVersions, "old version"}, {u.DeleteMarkers, "delete marker"}, {u.Uploads, "unfinished upload"}} {
+		if more.n > 0 {
+			text += ", " + countText(more.n, more.noun)
+		}
+	}
+	return text
+}
