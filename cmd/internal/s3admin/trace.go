@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -121,7 +120,7 @@ func tracedUser(ctx context.Context, c *client, text string) (string, error) {
 			return text, nil //nolint:nilerr // the trace itself reports it
 		}
 	}
-	who, err := call[admin.Who](ctx, c, http.MethodGet, "/who?is="+url.QueryEscape(text), nil)
+	who, err := admin.FindWho(ctx, c.do, text)
 	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Invalid) {
 		return "", err
 	}
