@@ -33,7 +33,7 @@ func withParams(path string, params ...string) string {
 // folderView says which folder a page shows, and how.
 type folderView struct {
 	Bucket  string
-	Prefix  string // "" or with a slash at its end
+	Prefix  string // "" or with a slash at its end, unless a policy allows only the beginning of a name
 	Find    string // a part of the shown names
 	Order   order
 	Deleted bool // shows deleted objects too
@@ -82,8 +82,8 @@ func (v *visit) browse() error {
 	switch err := v.readRows(p); {
 	case errors.Is(v.r.Context().Err(), context.Canceled):
 		return nil // the visitor has left, or has typed the next letter
-	case s3client.HasCode(err, "AccessDenied") && v.who.System && !v.isPart():
-		return v.showClosedBucket()
+	case s3client.HasCode(err, "AccessDenied") && !v.isPart():
+		return v.showOwnFolders(p, err)
 	case err != nil:
 		return err
 	case v.isPart() && v.r.Header.Get("HX-Target") == "listing":
@@ -128,7 +128,7 @@ func (v *visit) readRows(p *folderPage) error {
 		return err
 	}
 	for _, e := range entries {
-		r := row{entry: e, Name: strings.TrimSuffix(e.Key[len(p.Prefix):], "/"), URL: p.Folder(e.Key)}
+		r := row{entry: e, Name: strings.TrimSuffix(e.Key[len(p.Parent()):], "/"), URL: p.Folder(e.Key)}
 		if !e.Folder {
 			r.URL = bucketURL(p.Bucket, "object", "key", e.Key, "version", e.Version, "at", p.At.String())
 		}
@@ -163,6 +163,17 @@ func (f folderView) url(params ...string) string {
 		params = append(params, "deleted", "1")
 	}
 	return bucketURL(f.Bucket, "", params...)
+}
+
+// Parent returns the folder that holds the rows. It differs from a Prefix that ends inside a name.
+func (f folderView) Parent() string { return f.Prefix[:strings.LastIndexByte(f.Prefix, '/')+1] }
+
+// Target returns the folder that gets new files. Their keys must begin with Prefix.
+func (f folderView) Target() string {
+	if f.Prefix == f.Parent() {
+		return f.Prefix
+	}
+	return f.Prefix + "/"
 }
 
 // Own returns the first rows of this view.

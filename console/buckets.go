@@ -1,7 +1,9 @@
 package console
 
 import (
+	"cmp"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -10,45 +12,81 @@ import (
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"ostor/gateway/access"
+	"ostor/gateway/admin"
 	"ostor/internal/s3client"
 )
 
 // bucketsPage is the content of the first page.
 type bucketsPage struct {
 	Buckets []ownBucket
-	Prefix  string
+	Find    string // a part of the shown names
+	First   bool   // no rows came before these
 	Next    string // URL of the next rows
 	Denied  bool   // the visitor may not list buckets
 
 	Quota, Total int64 // bytes; Quota 0 = no limit, or not known
 	Part         int64 // percent of the quota that is used
+
+	// The operator sees the buckets of other accounts after their own.
+	Others     []admin.Bucket
+	MoreOthers bool      // they continue earlier rows
+	Names      fullNames // of their owners
 }
 
 const bucketRows = 200
 
 func (v *visit) listBuckets() error {
 	q := v.r.URL.Query()
-	p := &bucketsPage{Prefix: q.Get("prefix")}
-	own, err := v.ownBuckets(p.Prefix, q.Get("after"))
-	switch {
-	case s3client.HasCode(err, "AccessDenied"):
-		p.Denied = true
-		return v.show("buckets", "buckets", "Buckets", p)
-	case err != nil:
-		return err
+	p := &bucketsPage{Find: strings.TrimSpace(cmp.Or(q.Get("find"), q.Get("prefix"))),
+		First: !q.Has("after") && !q.Has("others"), MoreOthers: q.Has("others")}
+	if !p.MoreOthers {
+		if err := v.readBuckets(p, q.Get("after"), q.Get("last")); err != nil {
+			return err
+		}
 	}
-	p.Buckets = own.Buckets
-	v.labelBuckets(p.Buckets)
-	if own.Next != "" {
-		p.Next = withParams("./", "prefix", p.Prefix, "after", own.Next)
-	} else if p.Prefix == "" && !q.Has("after") && own.Quota > 0 { // these are all buckets
-		p.Quota, p.Total, p.Part = own.Quota, own.Total, min(100, own.Total*100/own.Quota)
+	if v.who.System && p.Next == "" {
+		if err := v.readOthers(p, q.Get("others")); err != nil {
+			return err
+		}
 	}
 	if v.isPart() {
 		return v.fragment("buckets", "rows", p)
 	}
 	return v.show("buckets", "buckets", "Buckets", p)
 }
+
+// readBuckets reads the visitor's next buckets. token is where S3 continues, and last is the name in
+// the row before them.
+func (v *visit) readBuckets(p *bucketsPage, token, last string) (err error) {
+	for read := 0; read < maxRead; read += bucketRows {
+		own, err := v.ownBuckets("", token)
+		if p.Denied = s3client.HasCode(err, "AccessDenied"); err != nil && !p.Denied {
+			return err
+		}
+		if token == "" && own.Next == "" && p.Find == "" && own.Quota > 0 { // these are all buckets
+			p.Quota, p.Total, p.Part = own.Quota, own.Total, min(100, own.Total*100/own.Quota)
+		}
+		p.Buckets = append(p.Buckets,
+			slices.DeleteFunc(own.Buckets, func(b ownBucket) bool { return !hasPart(b.Name, p.Find) })...)
+		if token = own.Next; token == "" || len(p.Buckets) >= bucketRows {
+			break
+		}
+	}
+	if p.Buckets, err = v.addFolders(p.Buckets, p.Find, last, token == ""); err != nil {
+		return err
+	}
+	v.labelBuckets(p.Buckets)
+	if n := len(p.Buckets); n > 0 {
+		last = p.Buckets[n-1].Name
+	}
+	if token != "" {
+		p.Next = withParams("./", "find", p.Find, "after", token, "last", last)
+	}
+	return nil
+}
+
+func hasPart(name, part string) bool { return strings.Contains(folded(name), folded(part)) }
 
 // ownBuckets is the reply of GetUsage.
 type ownBuckets struct {
@@ -60,13 +98,14 @@ type ownBuckets struct {
 
 type ownBucket struct {
 	Name                 string    `xml:"Bucket"`
-	Created              time.Time `xml:"CreationDate"`
+	Created              time.Time `xml:"CreationDate"` // zero = not known
 	Bytes                *int64    // nil = not known, and neither are the figures below
 	Versions             int64     `xml:"Objects"` // current and old ones
 	OldVersions          int64
 	Uploads, UploadBytes int64 // unfinished
 
-	Access *accessLabel `xml:"-"` // nil = the browser asks for it
+	Access  *accessLabel    `xml:"-"` // nil = the browser asks for it
+	Folders []access.Folder `xml:"-"` // in which the visitor has more rights than in the bucket
 }
 
 // Objects returns the number of current versions, as the operator's pages count objects.
@@ -75,8 +114,8 @@ func (b ownBucket) Objects() int64 { return b.Versions - b.OldVersions }
 // ownBuckets returns a page of the visitor's buckets. When GetUsage fails, it asks ListBuckets,
 // which needs no figures of the name servers. Then the buckets have no sizes.
 func (v *visit) ownBuckets(prefix, token string) (own ownBuckets, err error) {
-	err = v.getXML(withParams("/", "usage", "1", "max-buckets", strconv.Itoa(bucketRows), "prefix", prefix,
-		"continuation-token", token), &own)
+	err = v.getXML("GetUsage", withParams("/", "usage", "1", "max-buckets", strconv.Itoa(bucketRows),
+		"prefix", prefix, "continuation-token", token), &own)
 	if s3client.Code(err) == "" { // not a refusal
 		return own, err
 	}

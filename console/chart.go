@@ -82,9 +82,17 @@ func pathOfCurve(h *admin.UsageHistory, value func(*admin.UsagePoint) int64, top
 	return b.String()
 }
 
-// ranges are the times that a visitor can choose.
-var ranges = []struct {
+// timeRange is a time that a chart covers.
+type timeRange struct {
 	Name, Text string
 	lasts      time.Duration
-}{{"week", "7 days", 7 * 24 * time.Hour}, {"month", "30 days", 30 * 24 * time.Hour},
-	{"year", "1 year", 365 * 24 * time.Hour}}
+}
+
+const day = 24 * time.Hour
+
+var (
+	week  = timeRange{"week", "7 days", 7 * day}
+	month = timeRange{"month", "30 days", 30 * day}
+	// ranges are the times that a visitor can choose.
+	ranges = []timeRange{week, month, {"year", "1 year", 365 * day}}
+)

@@ -62,7 +62,7 @@ func (v *visit) showCluster() error {
 	}
 	ctx, cancel := context.WithTimeout(v.r.Context(), historyTime)
 	defer cancel()
-	if h, _, err := admin.Call[admin.UsageHistory](ctx, v.send, "GET", "/usage-history", "", nil); err == nil {
+	if h, err := v.readHistory(ctx, &usagePage{}); err == nil {
 		used := func(u *admin.UsagePoint) int64 { return u.StorageUsed }
 		p.Storage = newChart("Storage", &h, parse.DecimalSize.Format, curve{"", used})
 	}
@@ -98,6 +98,9 @@ func (v *visit) listAudit() error {
 	for _, e := range p.Entries {
 		if e.User != "" {
 			p.Names.ofID(v, e.User)
+		}
+		if _, err := strconv.ParseUint(e.Subject, 16, 64); err == nil && len(e.Subject) == 16 { // the id of a user
+			p.Names.ofID(v, e.Subject)
 		}
 	}
 	if list.Next != "" {

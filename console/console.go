@@ -28,7 +28,8 @@ type Accounts interface {
 // Options describe a [Console]. A field is required unless it says what nil means.
 type Options struct {
 	// Gateway answers S3 and management requests. Customers get pages for their own account if it
-	// has the method AsCustomer of gateway.Gateway.
+	// has the method AsCustomer of gateway.Gateway, and are led to their folders if it has
+	// FoldersOf.
 	Gateway  http.Handler
 	Accounts Accounts
 	Region   string

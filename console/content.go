@@ -53,7 +53,7 @@ func (v *visit) sendContent(preview bool) error {
 	copyHeaders(r.Header, v.r.Header, "Range", "If-Range", "If-Match", "If-Unmodified-Since")
 	w := &contentWriter{browser: v.w, name: path.Base(key), preview: preview}
 	v.Gateway.ServeHTTP(w, r)
-	return w.refusal()
+	return w.refusal(actionFor("GetObject", q.Get("version") != ""))
 }
 
 // presignRead signs a request with the method of the visitor's request: GET or HEAD.
@@ -120,14 +120,16 @@ func (w *contentWriter) Write(p []byte) (int, error) {
 }
 
 // refusal returns the error that the gateway has answered, or nil if it has sent the object.
-func (w *contentWriter) refusal() error {
+func (w *contentWriter) refusal(action string) error {
 	if w.WriteHeader(http.StatusOK); w.isObject() {
 		return nil
 	}
 	e := &smithy.GenericAPIError{Code: http.StatusText(w.gateway.Status)}
 	_ = xml.Unmarshal(w.gateway.Body.Bytes(), e) // a reply to HEAD has no document
 	p := problemOf(e)
-	p.Status = w.gateway.Status
+	if p.Status = w.gateway.Status; p.Title == titles["AccessDenied"] {
+		p.Detail = lacking(action, e.Message)
+	}
 	return p
 }
 

@@ -29,6 +29,9 @@ func (v *visit) deleteObjects() error {
 	if len(d.Keys) == 0 {
 		return errNoSelection
 	}
+	if v.r.PostForm.Has("ask") {
+		return v.askToDelete(d)
+	}
 	var keys []string
 	for len(d.Keys) > 0 && len(keys) < 1000 {
 		if key := d.Keys[0]; !isFolder(key) {
@@ -54,6 +57,41 @@ func (v *visit) deleteObjects() error {
 		return v.showWork("deleting", "Deleting", d)
 	}
 	return v.done(bucketURL(d.Bucket, "", "prefix", d.Prefix), plural(d.Deleted, "object")+" deleted.")
+}
+
+// deletePage asks before a deletion.
+type deletePage struct {
+	*deletion
+	Objects, Folders int64
+	More             bool     // the folders have more objects than were counted
+	Named            []string // the first keys
+	Unnamed          int64    // number of the other keys
+	Versioned        bool
+}
+
+// askToDelete shows how many objects a deletion would delete. It counts up to maxRead in folders.
+func (v *visit) askToDelete(d *deletion) error {
+	const named = 5
+	p := &deletePage{deletion: d, Named: d.Keys[:min(len(d.Keys), named)], Unnamed: int64(max(0, len(d.Keys)-named)),
+		Versioned: v.mayHaveVersions()}
+	read := 0
+	for _, key := range d.Keys {
+		if !isFolder(key) {
+			p.Objects++
+			continue
+		}
+		p.Folders++
+		l := listing{prefix: key, deep: true}
+		for !l.done && read+l.read < maxRead {
+			found, err := l.next(v, listPage)
+			if err != nil {
+				return err
+			}
+			p.Objects += int64(len(found))
+		}
+		read, p.More = read+l.read, p.More || !l.done
+	}
+	return v.showWork("delete", "Delete", p)
 }
 
 // keysIn returns the first keys of a folder and its subfolders.
@@ -88,8 +126,12 @@ func (v *visit) deleteObjectIDs(ids []types.ObjectIdentifier) error {
 	}
 	if n := len(out.Errors); n > 0 {
 		e := &out.Errors[0]
+		why := aws.ToString(e.Message)
+		if aws.ToString(e.Code) == "AccessDenied" && why != s3.ErrLocked.Message {
+			why = lacking(actionFor("DeleteObjects", e.VersionId != nil), why)
+		}
 		return &problem{http.StatusConflict, plural(int64(n), "object") + " could not be deleted",
-			"The first is " + s3.Shown(aws.ToString(e.Key)) + ": " + aws.ToString(e.Message)}
+			"The first is " + s3.Shown(aws.ToString(e.Key)) + ": " + why}
 	}
 	return nil
 }

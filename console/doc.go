@@ -17,6 +17,9 @@
 //     the visitor signs out. After a single sign-on its key is a temporary one (signon.go).
 //   - Content of customers never runs on the origin of the console. Pages show it as escaped text,
 //     and downloads and previews have headers that forbid it (content.go).
+//   - A visitor who may not list a bucket is shown only the folders that policies spell out for
+//     them, and in which they may list or upload (folders.go).
+//   - An upload replaces an object only if the visitor has agreed. S3 checks that with the write.
 //   - A move replaces no object, and deletes only what it has copied (move_object.go).
 //   - The form for anonymous access changes only what its rule is about (anonymous_policy.go).
 //   - Other origins can't send requests with the visitor's cookie (origin.go).

@@ -64,8 +64,9 @@ type listElement struct {
 // next lists up to limit entries. It returns the folders, then one entry per object. The result
 // can be empty before the listing is done.
 func (l *listing) next(v *visit, limit int) ([]entry, error) {
-	params := []string{"list-type", "2", "continuation-token", l.after}
+	operation, params := "ListObjectsV2", []string{"list-type", "2", "continuation-token", l.after}
 	if l.deleted || l.at.IsSet() {
+		operation = "ListObjectVersions"
 		params = []string{"versions", "1", "key-marker", l.after, "version-id-marker", l.afterVersion}
 	}
 	params = append(params, "prefix", l.prefix, "max-keys", strconv.Itoa(limit), "encoding-type", "url")
@@ -73,7 +74,7 @@ func (l *listing) next(v *visit, limit int) ([]entry, error) {
 		params = append(params, "delimiter", "/")
 	}
 	var page listReply
-	if err := v.getXML(withParams("/"+url.PathEscape(v.bucket()), params...), &page); err != nil {
+	if err := v.getXML(operation, withParams("/"+url.PathEscape(v.bucket()), params...), &page); err != nil {
 		return nil, err
 	}
 	page.Elements = slices.DeleteFunc(page.Elements, func(e listElement) bool { return e.Key == "" })
@@ -116,7 +117,7 @@ func (l *listing) take(page *listReply) (all []entry) {
 }
 
 // getXML decodes the gateway's reply to a GET. It returns a refusal in the form of the SDK.
-func (v *visit) getXML(path string, out any) error {
+func (v *visit) getXML(operation, path string, out any) error {
 	r, err := http.NewRequestWithContext(v.r.Context(), http.MethodGet, path, http.NoBody)
 	if err != nil {
 		return err
@@ -134,7 +135,8 @@ func (v *visit) getXML(path string, out any) error {
 	}
 	refusal := &smithy.GenericAPIError{Code: reply.Status}
 	_ = xml.NewDecoder(reply.Body).Decode(refusal) // without a document, the status says it
-	return &smithyhttp.ResponseError{Response: &smithyhttp.Response{Response: reply}, Err: refusal}
+	return &smithy.OperationError{ServiceID: "S3", OperationName: operation,
+		Err: &smithyhttp.ResponseError{Response: &smithyhttp.Response{Response: reply}, Err: refusal}}
 }
 
 // decoded returns a name of a listing. XML has no way to write some characters, so names come with

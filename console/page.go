@@ -103,7 +103,7 @@ var functions = template.FuncMap{
 	"icon": icon, "kind": iconOf, "bucketURL": bucketURL, "operatorGroupURL": operatorGroupURL,
 	"operatorURL": operatorURL, "nameOf": nameOf, "jobTitle": jobTitle,
 	"size": parse.DecimalSize.Format, "count": grouped, "plural": plural, "shown": s3.Shown,
-	"label": label, "lasts": lasts,
+	"label": label, "isFolder": isFolder, "lasts": lasts,
 	"ago":      func(t time.Time) string { return ago(t, time.Now()) },
 	"stamp":    func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 	"date":     func(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04 UTC") },
@@ -254,7 +254,7 @@ func problemOf(err error) *problem {
 	}
 	switch code {
 	case "AccessDenied", "Forbidden":
-		code, detail = "AccessDenied", "Your key lacks this permission. Ask the bucket's owner or the operator."
+		code, detail = "AccessDenied", lacking(actionOf(err), detail)
 	case "NotFound": // a reply to HEAD has no text
 		code, detail = "NoSuchKey", "Somebody may have deleted it."
 	}

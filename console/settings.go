@@ -23,6 +23,8 @@ type settingsPage struct {
 	Crumbs []crumb
 	Denied map[string]bool // the actions of settingReaders that the visitor lacks
 
+	Content ownBucket // what deleting the bucket would delete
+
 	Versions    string // Enabled, Suspended or ""
 	Locked      bool   // has object lock
 	LockMode    string // default retention of new objects
@@ -95,6 +97,10 @@ func (v *visit) showSettings() error {
 		if err := v.readAdmin(p); err != nil {
 			return err
 		}
+	}
+	// Without figures, the form that deletes the bucket names no count.
+	if own, err := v.ownBuckets(p.Bucket, ""); err == nil && len(own.Buckets) > 0 && own.Buckets[0].Name == p.Bucket {
+		p.Content = own.Buckets[0]
 	}
 	return v.show("settings", "buckets", "Settings of "+p.Bucket, p)
 }

@@ -11,6 +11,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"ostor/internal/s3client"
 )
@@ -26,12 +27,17 @@ import (
 //
 // The browser remembers the upload id of a large file. So the upload goes on after a reload, or
 // when the visitor chooses the file again the next day.
+//
+// Until the visitor agrees to replace an object, each write has If-None-Match. That needs no right
+// to read or list, and leaves no time for another writer. Status 412 makes the script ask.
 
 const (
 	// singlePut is the size up to which a file is sent in one request.
 	singlePut = 16 << 20
 	minPart   = 16 << 20
 	maxParts  = 10_000
+	// lookFirst is the size above which a look at the name is cheaper than sending a file in vain.
+	lookFirst = 1 << 20
 	// urlTime is how long a presigned URL for an upload is valid. A part may take long on a slow
 	// line.
 	urlTime = 6 * time.Hour
@@ -44,8 +50,17 @@ type uploadRequest struct {
 	Size     int64   `json:"size"`
 	Type     string  `json:"type"`
 	UploadID string  `json:"uploadId"` // of an earlier attempt; "" = none
+	Keep     bool    `json:"keep"`     // an existing object must not be replaced
 	Parts    []part  `json:"parts"`    // to complete
 	Numbers  []int32 `json:"numbers"`  // to sign
+}
+
+// ifNoneMatch returns the header If-None-Match of the upload.
+func (u *uploadRequest) ifNoneMatch() *string {
+	if u.Keep {
+		return aws.String("*")
+	}
+	return nil
 }
 
 type part struct {
@@ -91,8 +106,13 @@ func (v *visit) beginUpload() error {
 		kind = nil
 	}
 	if u.Size <= singlePut {
-		r, err := v.presigner().PresignPutObject(v.r.Context(),
-			&awss3.PutObjectInput{Bucket: &bucket, Key: &u.Key, ContentType: kind}, awss3.WithPresignExpires(urlTime))
+		if u.Keep && u.Size > lookFirst {
+			if _, err := v.s3().HeadObject(v.r.Context(), &awss3.HeadObjectInput{Bucket: &bucket, Key: &u.Key}); err == nil {
+				return &problem{http.StatusPreconditionFailed, "This object exists", "Replace it, or skip the file."}
+			}
+		}
+		r, err := v.presigner().PresignPutObject(v.r.Context(), &awss3.PutObjectInput{Bucket: &bucket, Key: &u.Key,
+			ContentType: kind, IfNoneMatch: u.ifNoneMatch()}, awss3.WithPresignExpires(urlTime))
 		if err != nil {
 			return err
 		}
@@ -105,12 +125,19 @@ func (v *visit) beginUpload() error {
 			out.UploadID = u.UploadID
 			return v.replyJSON(out)
 		}
-		if !s3client.HasCode(err, "NoSuchUpload") {
+		if s3client.HasCode(err, "AccessDenied") { // the visitor may not list parts, and begins again
+			_ = v.abort(u.Key, u.UploadID) // if they may not abort either, the parts stay for the owner
+		} else if !s3client.HasCode(err, "NoSuchUpload") {
 			return err
 		}
 	}
 	created, err := v.s3().CreateMultipartUpload(v.r.Context(),
-		&awss3.CreateMultipartUploadInput{Bucket: &bucket, Key: &u.Key, ContentType: kind})
+		&awss3.CreateMultipartUploadInput{Bucket: &bucket, Key: &u.Key, ContentType: kind},
+		func(o *awss3.Options) {
+			if u.Keep { // the gateway checks it here too, so the question comes before the parts
+				o.APIOptions = append(o.APIOptions, smithyhttp.SetHeaderValue("If-None-Match", "*"))
+			}
+		})
 	if err != nil {
 		return err
 	}
@@ -173,7 +200,7 @@ func (v *visit) completeUpload() error {
 		parts[i] = types.CompletedPart{PartNumber: &u.Parts[i].Number, ETag: &u.Parts[i].ETag}
 	}
 	_, err = v.s3().CompleteMultipartUpload(v.r.Context(), &awss3.CompleteMultipartUploadInput{
-		Bucket: aws.String(v.bucket()), Key: &u.Key, UploadId: &u.UploadID,
+		Bucket: aws.String(v.bucket()), Key: &u.Key, UploadId: &u.UploadID, IfNoneMatch: u.ifNoneMatch(),
 		MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}})
 	if err != nil {
 		return err

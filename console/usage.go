@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"encoding/csv"
 	"slices"
 	"strconv"
@@ -107,17 +108,11 @@ func (v *visit) countSpace() (p *spacePart, accounts []consumer, err error) {
 
 func (v *visit) showUsage() error {
 	q := v.r.URL.Query()
-	p := &usagePage{Range: "month", User: q.Get("user"), Bucket: q.Get("bucket")}
-	var lasts time.Duration
-	for _, r := range ranges {
-		if r.Name == q.Get("range") || lasts == 0 && r.Name == p.Range {
-			p.Range, lasts = r.Name, r.lasts
-		}
+	p := &usagePage{Range: q.Get("range"), User: q.Get("user"), Bucket: q.Get("bucket")}
+	if q.Get("format") == "csv" {
+		p.Range = cmp.Or(p.Range, "month") // a script gets the same step each time
 	}
-	now := v.Clock().UTC()
-	var h admin.UsageHistory
-	err := v.manage("GET", withParams("/usage-history", "user", p.User, "bucket", p.Bucket, "from",
-		now.Add(-lasts).Format(time.RFC3339), "to", now.Format(time.RFC3339)), nil, &h)
+	h, err := v.readHistory(v.r.Context(), p)
 	if err != nil {
 		return err
 	}
@@ -151,6 +146,26 @@ func (v *visit) showUsage() error {
 		}
 	}
 	return v.show("usage", "usage", p.Title, p)
+}
+
+// readHistory returns the history for a page, and sets its range. Unless the visitor has chosen one,
+// it is 30 days, or the hours of 7 days if the history is no longer than that.
+func (v *visit) readHistory(ctx context.Context, p *usagePage) (admin.UsageHistory, error) {
+	read := func(r timeRange) (h admin.UsageHistory, err error) {
+		now := v.Clock().UTC()
+		p.Range = r.Name
+		h, _, err = admin.Call[admin.UsageHistory](ctx, v.send, "GET", withParams("/usage-history", "user", p.User,
+			"bucket", p.Bucket, "from", now.Add(-r.lasts).Format(time.RFC3339), "to", now.Format(time.RFC3339)), "", nil)
+		return h, err
+	}
+	if i := slices.IndexFunc(ranges, func(r timeRange) bool { return r.Name == p.Range }); i >= 0 {
+		return read(ranges[i])
+	}
+	h, err := read(month)
+	if err != nil || len(h.Points) >= int(week.lasts/day) {
+		return h, err
+	}
+	return read(week)
 }
 
 func (v *visit) topSpace() (*spacePart, error) {

@@ -19,7 +19,8 @@
 //  9. request_record.go counts and logs the request.
 //
 // Requests of IAM, STS, MinIO's admin API and the management API pass the same steps. Then
-// op_controlplane.go hands them to package controlplane.
+// op_controlplane.go hands them to package controlplane. visitor_folders.go tells the console where
+// its visitor may work.
 //
 // In every step, a call may wait for a service that moves or pauses: request_hold.go.
 //

@@ -112,18 +112,23 @@ func findLegacy(a address, q query, raw string) (*operation, error) {
 // It is a request like any other: it waits for its turn, counts towards limits, and policies see
 // the address of the visitor's request. It returns the errors of package iam, or an *s3.Error.
 func (g *Gateway) AsCustomer(visitor *http.Request, who s3.Credential, f func(*iam.Tx) error) error {
-	r := visitor.Clone(visitor.Context())
-	r.Method, r.URL, r.RequestURI = http.MethodPost, &url.URL{Path: "/"}, "/"
-	r.Body, r.ContentLength, r.TransferEncoding = http.NoBody, 0, nil
-	g.settings.front().Restore(r)
-	op := *iamRequest
-	op.handle = func(_ *Gateway, c *call) error {
+	return g.asVisitor(visitor, who, func(_ *Gateway, c *call) error {
 		s, err := g.plane.Session(c.planeRequest(), "console")
 		if err != nil {
 			return err
 		}
 		return s.Do(c.r.Context(), f)
-	}
+	})
+}
+
+// asVisitor calls a handler in a request of a visitor of the console.
+func (g *Gateway) asVisitor(visitor *http.Request, who s3.Credential, handle handler) error {
+	r := visitor.Clone(visitor.Context())
+	r.Method, r.URL, r.RequestURI = http.MethodPost, &url.URL{Path: "/"}, "/"
+	r.Body, r.ContentLength, r.TransferEncoding = http.NoBody, 0, nil
+	g.settings.front().Restore(r)
+	op := *iamRequest
+	op.handle = handle
 	err := fault.New(fault.Internal, "the request panicked")
 	g.answer(noReply{}, r, "", func(g *Gateway, c *call) error {
 		c.op, c.inside, c.who = &op, true, principalOf(&who)

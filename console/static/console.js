@@ -119,7 +119,7 @@
     } else if (form.dataset.go) {
       e.preventDefault();
       e.stopImmediatePropagation();
-      location.href = form.dataset.go + encodeURIComponent(new FormData(form).get("bucket"));
+      hx.visit(form.dataset.go + encodeURIComponent(new FormData(form).get("bucket")));
     }
   }, true);
 
@@ -230,23 +230,33 @@
 
   // When the server is away, each request is tried again for about two minutes. After that, the
   // visitor can try again.
+  //
+  // A file is "waiting", "running" or "asking" whether it may replace an object. It ends as "done",
+  // "skipped", "cancelled" or "failed".
 
   const parallel = 4, tries = 12;
   const uploads = { files: [], waiting: [], running: 0, begun: 0, sent: 0 };
+  const inState = (...states) => uploads.files.filter((f) => states.includes(f.state));
+  const isOpen = (f) => ["waiting", "running", "asking"].includes(f.state);
+  const busy = () => uploads.running > 0 || uploads.waiting.length > 0;
+  const unfinished = () => busy() || inState("asking").length > 0;
 
   function uploadAll(files, to) {
+    enqueue(files.map(({ file, path }) => ({ file, bucket: to.bucket, key: to.prefix + path })));
+  }
+
+  // enqueue adds files. The answer of a file is "replace" or "skip", once the visitor has given one.
+  function enqueue(files) {
     if (files.length === 0) return;
-    if (!busy()) Object.assign(uploads, { files: [], begun: Date.now(), sent: 0 });
-    for (const { file, path } of files) {
-      const f = { file, bucket: to.bucket, key: to.prefix + path, sent: 0, state: "waiting" };
+    if (!unfinished()) Object.assign(uploads, { files: [], begun: Date.now(), sent: 0 });
+    for (const { file, bucket, key, answer } of files) {
+      const f = { file, bucket, key, answer, sent: 0, state: "waiting", requests: 0, stop: new AbortController() };
       uploads.files.push(f);
-      uploads.waiting.push(() => begin(f));
+      uploads.waiting.push(step(f, begin));
     }
     next();
     show();
   }
-
-  const busy = () => uploads.running > 0 || uploads.waiting.length > 0;
 
   function next() {
     while (uploads.running < parallel && uploads.waiting.length > 0) {
@@ -255,87 +265,130 @@
       work().finally(() => {
         uploads.running--;
         next();
-        if (!busy()) finish();
+        if (busy()) showSoon();
+        else finish();
       });
     }
   }
 
-  async function begin(f) {
+  // step returns work for the queue. The parts of a stopped file are dropped after its last request,
+  // because only the reply to the first one tells the id of the upload.
+  const step = (f, work) => async () => {
+    if (!isOpen(f)) return;
+    f.requests++;
     f.state = "running";
-    const memory = ["upload", f.bucket, f.key, f.file.size, f.file.lastModified].join("|");
     try {
-      const start = await ask(f, "", { uploadId: localStorage.getItem(memory) || "" });
-      if (start.url) {
-        await send(f, start.url, f.file);
-        f.state = "done";
-        return;
-      }
-      localStorage.setItem(memory, start.uploadId);
-      Object.assign(f, { uploadId: start.uploadId, partSize: start.partSize, parts: start.parts || [], memory });
-      f.numbers = [];
-      const has = new Set(f.parts.map((p) => p.number));
-      for (let n = 1; (n - 1) * f.partSize < f.file.size; n++) if (!has.has(n)) f.numbers.push(n);
-      for (const p of f.parts) progress(f, p.size, true);
-      f.left = f.numbers.length;
-      f.urls = new Map();
-      if (f.left === 0) await complete(f);
-      // Parts of a file that has begun come before new files.
-      else uploads.waiting.unshift(...f.numbers.map((n) => () => sendPart(f, n)));
+      await work(f);
     } catch (e) {
-      fail(f, e);
+      if (!isOpen(f)) return;
+      if (e.status !== 412) Object.assign(f, { state: "failed", error: e.message });
+      else if (f.answer === "skip") stop(f, "skipped");
+      else if (f.answer === "replace" && e.kept) uploads.waiting.unshift(resume(f));
+      else f.state = "asking";
+    } finally {
+      if (--f.requests === 0 && f.stop.signal.aborted) await discard(f);
     }
+  };
+
+  // resume goes on after "replace". Parts that the server has are not sent again.
+  function resume(f) {
+    f.state = "waiting";
+    return step(f, f.uploadId ? complete : begin);
+  }
+
+  function stop(f, state) {
+    if (!isOpen(f)) return;
+    f.state = state;
+    f.stop.abort();
+    if (f.requests === 0 && f.uploadId) uploads.waiting.unshift(() => discard(f));
+  }
+
+  // decide applies a choice of the visitor to some files: "replace", "skip" or "cancel".
+  function decide(files, choice) {
+    for (const f of files.filter(isOpen)) {
+      if (choice === "cancel") stop(f, "cancelled");
+      else f.answer = choice;
+      if (f.state !== "asking") continue;
+      if (choice === "skip") stop(f, "skipped");
+      else uploads.waiting.push(resume(f));
+    }
+    next();
+    if (busy()) show();
+    else finish();
+  }
+
+  async function begin(f) {
+    const memory = ["upload", f.bucket, f.key, f.file.size, f.file.lastModified].join("|");
+    const keep = f.answer !== "replace";
+    const start = await ask(f, "", { uploadId: localStorage.getItem(memory) || "", keep });
+    if (start.url) {
+      await send(f, start.url, f.file, { "Content-Type": f.file.type, "If-None-Match": keep && "*" });
+      f.state = "done";
+      return;
+    }
+    localStorage.setItem(memory, start.uploadId);
+    Object.assign(f, { uploadId: start.uploadId, partSize: start.partSize, parts: start.parts || [], memory });
+    f.stop.signal.throwIfAborted();
+    f.numbers = [];
+    const has = new Set(f.parts.map((p) => p.number));
+    for (let n = 1; (n - 1) * f.partSize < f.file.size; n++) if (!has.has(n)) f.numbers.push(n);
+    for (const p of f.parts) progress(f, p.size, true);
+    f.left = f.numbers.length;
+    f.urls = new Map();
+    if (f.left === 0) await complete(f);
+    // Parts of a file that has begun come before new files.
+    else uploads.waiting.unshift(...f.numbers.map((n) => step(f, () => sendPart(f, n))));
   }
 
   async function sendPart(f, n) {
-    if (f.state === "failed") return;
-    try {
-      if (!f.urls.has(n)) {
-        const from = f.numbers.indexOf(n);
-        const numbers = f.numbers.slice(from, from + 50);
-        const asked = ask(f, "/parts", { numbers, uploadId: f.uploadId }).then((reply) => reply.urls);
-        numbers.forEach((m, i) => f.urls.set(m, asked.then((urls) => urls[i])));
-      }
-      const blob = f.file.slice((n - 1) * f.partSize, n * f.partSize);
-      const etag = await send(f, await f.urls.get(n), blob);
-      f.parts.push({ number: n, etag });
-      if (--f.left === 0) await complete(f);
-    } catch (e) {
-      fail(f, e);
+    if (!f.urls.has(n)) {
+      const from = f.numbers.indexOf(n);
+      const numbers = f.numbers.slice(from, from + 50);
+      const asked = ask(f, "/parts", { numbers, uploadId: f.uploadId });
+      numbers.forEach((m, i) => f.urls.set(m, async () => (await asked).urls[i]));
     }
+    const blob = f.file.slice((n - 1) * f.partSize, n * f.partSize);
+    f.parts.push({ number: n, etag: await send(f, await f.urls.get(n)(), blob) });
+    if (--f.left === 0) await complete(f);
   }
 
   async function complete(f) {
-    await ask(f, "/complete", { uploadId: f.uploadId, parts: f.parts });
+    f.stop.signal.throwIfAborted();
+    await ask(f, "/complete", { uploadId: f.uploadId, parts: f.parts, keep: f.answer !== "replace" });
     localStorage.removeItem(f.memory);
-    f.state = "done";
+    Object.assign(f, { state: "done", uploadId: "" });
   }
 
-  // discard drops the parts of a failed upload.
+  // discard drops the parts of an upload.
   async function discard(f) {
+    if (!f.uploadId) return;
+    f.stop = new AbortController(); // this request is tried again, although the file has stopped
     try {
       await ask(f, "/abort", { uploadId: f.uploadId });
       localStorage.removeItem(f.memory);
-      Object.assign(f, { uploadId: "", error: "Aborted. Its parts are deleted." });
+      Object.assign(f, { uploadId: "", error: f.error && "Aborted. Its parts are deleted." });
     } catch (e) {
-      f.error = e.message;
+      Object.assign(f, { state: "failed", error: "Its parts could not be deleted. " + e.message });
     }
   }
 
-  function fail(f, error) {
-    f.state = "failed";
-    f.error = error.message;
-    show();
-  }
-
   // wait sleeps before the next attempt. It reports false when there should be none, because the
-  // server has refused the request or has been away for too long. Status 0 is a broken connection.
-  async function wait(attempt, status) {
-    if (attempt >= tries || (status >= 400 && status < 500)) return false;
+  // server has refused the request or has been away for too long, or the file has stopped. Status 0
+  // is a broken connection.
+  async function wait(f, attempt, status) {
+    const { signal } = f.stop;
+    if (attempt >= tries || (status >= 400 && status < 500) || signal.aborted) return false;
     uploads.away = true;
     show();
-    await new Promise((done) => setTimeout(done, Math.min(500 * 2 ** attempt, 15000)));
-    return true;
+    await new Promise((done) => {
+      setTimeout(done, Math.min(500 * 2 ** attempt, 15000));
+      signal.addEventListener("abort", done);
+    });
+    return !signal.aborted;
   }
+
+  // refusal is the error of a request. kept says that the request was not to replace an object.
+  const refusal = (text, status, kept) => Object.assign(new Error(text || unreachable), { status, kept });
 
   // ask sends a request to the console, which answers with JSON.
   async function ask(f, what, more) {
@@ -345,35 +398,42 @@
       const reply = await fetch(`./buckets/${encodeURIComponent(f.bucket)}/upload${what}`, { method: "POST", body, headers })
         .catch(() => null);
       if (reply?.ok) return reply.status === 204 ? null : reply.json();
-      if (!await wait(attempt, reply?.status || 0)) throw new Error(reply ? await reply.text() : unreachable);
+      if (!await wait(f, attempt, reply?.status || 0)) throw refusal(await reply?.text(), reply?.status, more.keep);
     }
   }
 
   // The gateway never answers 413.
   const tooLarge = "A proxy in front of the console refuses requests of this size. In nginx, set client_max_body_size 0.";
 
-  // send sends bytes to S3, and returns their ETag.
-  async function send(f, url, blob) {
+  // send sends bytes to S3, and returns their ETag. Headers without a value are left out.
+  async function send(f, url, blob, headers = {}) {
+    const { signal } = f.stop;
     for (let attempt = 1; ; attempt++) {
+      signal.throwIfAborted();
       let sent = 0;
       const now = (n) => { progress(f, n - sent); sent = n; };
       const request = new XMLHttpRequest();
+      // Once a whole file has left, only the reply tells whether the object exists.
+      const abort = () => { if (sent < f.file.size) request.abort(); };
+      signal.addEventListener("abort", abort);
       const status = await new Promise((done) => {
         request.open("PUT", "." + url);
-        if (f.file.type && !url.includes("partNumber=")) request.setRequestHeader("Content-Type", f.file.type);
+        for (const [name, value] of Object.entries(headers)) if (value) request.setRequestHeader(name, value);
         request.upload.onprogress = (e) => now(e.loaded);
         request.onloadend = () => done(request.status);
         request.send(blob);
       });
+      signal.removeEventListener("abort", abort);
       if (status === 200) {
         now(blob.size);
         return request.getResponseHeader("ETag");
       }
       now(0);
-      if (await wait(attempt, status)) continue;
+      if (await wait(f, attempt, status)) continue;
       if (status === 413) throw new Error(tooLarge);
-      const text = status && new DOMParser().parseFromString(request.responseText, "text/xml").querySelector("Message");
-      throw new Error(text?.textContent || unreachable);
+      let text = status && new DOMParser().parseFromString(request.responseText, "text/xml").querySelector("Message")?.textContent;
+      if (/^Access Denied\.?$/.test(text)) text = "Your key lacks the permission s3:PutObject.";
+      throw refusal(text, status, headers["If-None-Match"]);
     }
   }
 
@@ -381,8 +441,35 @@
     f.sent += bytes;
     if (!before) uploads.sent += bytes;
     if (bytes > 0) uploads.away = false;
-    if (!uploads.drawing) uploads.drawing = setTimeout(show, 200);
+    showSoon();
   }
+
+  // ---- The list of uploads
+  //
+  // It is drawn five times a second. Its elements stay, so that they keep the focus and get clicks.
+
+  const button = (text, onclick) => Object.assign(make("button", text), { onclick });
+  const panel = {
+    box: $("#uploads"), list: Object.assign(make("ul"), { tabIndex: 0 }), footer: make("footer"), summary: make("strong"),
+    bar: Object.assign(make("progress"), { ariaLabel: "Uploaded" }),
+    question: Object.assign(make("div"), { className: "question" }), asked: Object.assign(make("p"), { role: "alert" }),
+    quota: make("small", "The uploaded parts count towards the quota until you retry or abort."),
+    skip: button("Skip", () => decide([panel.file], "skip")),
+    replace: button("Replace", () => decide([panel.file], "replace")),
+    skipAll: button("Skip all", () => decide(uploads.files, "skip")),
+    replaceAll: button("Replace all", () => decide(uploads.files, "replace")),
+    cancel: button("Cancel", () => decide(uploads.files, "cancel")),
+    again: button("Try again", () => enqueue(inState("failed"))),
+    abort: button("Abort", () => Promise.all(inState("failed").map(discard)).then(finish)),
+    close: button("Close", () => { panel.box.hidden = true; }),
+  };
+
+  // A page without the list, such as an error before the session is known, must not lose it.
+  document.addEventListener("hx:load", () => {
+    if (!panel.box || panel.box.isConnected) return;
+    $("#uploads")?.remove();
+    document.body.append(panel.box);
+  });
 
   const size = (n) => {
     let unit = -1;
@@ -393,58 +480,68 @@
   const duration = (seconds) =>
     seconds < 90 ? Math.ceil(seconds) + " s" : seconds < 5400 ? Math.round(seconds / 60) + " min" : Math.round(seconds / 3600) + " h";
 
+  function showSoon() {
+    uploads.drawing ||= setTimeout(show, 200);
+  }
+
   function show() {
     clearTimeout(uploads.drawing);
     uploads.drawing = 0;
-    const box = $("#uploads"), all = uploads.files;
-    if (!box || all.length === 0) return;
-    const total = all.reduce((sum, f) => sum + f.file.size, 0), sent = all.reduce((sum, f) => sum + f.sent, 0);
-    const done = all.filter((f) => f.state === "done").length, bad = all.filter((f) => f.state === "failed");
-    const rate = uploads.sent / (Date.now() - uploads.begun) * 1000;
-    let text = `${done} of ${all.length} files`;
-    if (busy() && uploads.away) text += ", waiting for the server";
-    else if (busy()) text += `, ${size(sent)} of ${size(total)}` + (rate > 0 ? `, ${duration((total - sent) / rate)} left` : "");
-    else text = bad.length ? `${done} uploaded, ${bad.length} failed` : all.length === 1 ? `${all[0].file.name} uploaded` : `${done} files uploaded`;
+    if (uploads.files.length === 0) return;
+    const p = panel, going = unfinished(), bad = inState("failed"), asking = inState("asking");
+    const several = uploads.files.filter(isOpen).length > 1, kept = !going && bad.some((f) => f.uploadId);
+    if (!asking.includes(p.file)) p.file = asking[0]; // the question does not change under the pointer
+    if (p.file) write(p.asked, `${p.file.bucket}/${p.file.key} already exists. Replace it?`);
+    fill(p.question, p.asked, p.skip, p.replace, several && p.skipAll, several && p.replaceAll);
+    fill(p.list, ...[...bad.slice(0, 20), ...inState("running").slice(0, 5)].map(item));
+    write(p.summary, going ? outlook() : outcome());
+    write(p.cancel, several ? "Cancel all" : "Cancel");
+    fill(p.footer, p.summary, going && p.cancel, !going && bad.length && p.again, kept && p.abort, !going && p.close);
+    fill(p.box, p.list.firstChild && p.list, p.file && p.question, kept && p.quota, busy() && p.bar, p.footer);
+    p.box.hidden = false;
+  }
 
-    const parts = [];
-    const header = make("header", "", make("strong", text));
-    if (!busy() && bad.length) {
-      const again = make("button", "Try again");
-      again.onclick = () => {
-        uploads.files = bad.map((f) => ({ file: f.file, bucket: f.bucket, key: f.key, sent: 0, state: "waiting" }));
-        Object.assign(uploads, { begun: Date.now(), sent: 0, waiting: uploads.files.map((f) => () => begin(f)) });
-        next();
-      };
-      header.append(again);
-    }
-    const kept = busy() ? [] : bad.filter((f) => f.uploadId);
-    if (kept.length) {
-      const abort = make("button", "Abort");
-      abort.onclick = () => Promise.all(kept.map(discard)).then(finish);
-      header.append(abort);
-    }
-    if (!busy()) {
-      const close = make("button", "Close");
-      close.onclick = () => { box.hidden = true; };
-      header.append(close);
-    }
-    parts.push(header);
-    if (kept.length) parts.push(make("small", "The uploaded parts count towards the quota until you retry or abort."));
-    if (busy()) {
-      const bar = document.createElement("progress");
-      Object.assign(bar, { max: total || 1, value: sent });
-      bar.setAttribute("aria-label", "Uploaded");
-      parts.push(bar);
-    }
-    const list = make("ul");
-    for (const f of [...bad.slice(0, 20), ...all.filter((f) => f.state === "running").slice(0, 5)]) {
-      const item = make("li", "", make("span", f.key), make("small", f.error || Math.floor(f.sent / (f.file.size || 1) * 100) + " %"));
-      if (f.error) item.className = "bad";
-      list.append(item);
-    }
-    parts.push(list);
-    box.replaceChildren(...parts);
-    box.hidden = false;
+  // outlook sets the bar, and says how far the uploads are.
+  function outlook() {
+    const all = inState("waiting", "running", "asking", "done");
+    const total = all.reduce((sum, f) => sum + f.file.size, 0), sent = all.reduce((sum, f) => sum + f.sent, 0);
+    const rate = uploads.sent / (Date.now() - uploads.begun) * 1000;
+    Object.assign(panel.bar, { max: total || 1, value: sent });
+    if (!all.some(isOpen)) return "Finishing…";
+    const text = `${inState("done").length} of ${all.length} ${all.length === 1 ? "file" : "files"}, `;
+    if (!busy()) return text + "waiting for your answer";
+    if (uploads.away) return text + "waiting for the server";
+    return text + `${size(sent)} of ${size(total)}` + (rate > 0 ? `, ${duration((total - sent) / rate)} left` : "");
+  }
+
+  function outcome() {
+    const done = inState("done");
+    const others = ["skipped", "cancelled", "failed"].filter((s) => inState(s).length).map((s) => `${inState(s).length} ${s}`);
+    if (others.length) return [`${done.length} uploaded`, ...others].join(", ");
+    return done.length === 1 ? `${done[0].file.name} uploaded` : `${done.length} files uploaded`;
+  }
+
+  // item returns the line of a file.
+  function item(f) {
+    const line = f.line ??= {
+      all: make("li"), name: make("span", f.key), note: make("small"),
+      cancel: Object.assign(button("✕", () => decide([f], "cancel")), { className: "quiet", title: "Cancel", ariaLabel: "Cancel " + f.key }),
+    };
+    line.all.className = f.error ? "bad" : "";
+    write(line.note, f.error || Math.floor(f.sent / (f.file.size || 1) * 100) + " %");
+    fill(line.all, line.name, line.note, isOpen(f) && line.cancel);
+    return line.all;
+  }
+
+  function write(el, text) {
+    if (el.textContent !== text) el.textContent = text;
+  }
+
+  // fill gives an element these children, and leaves those in place that it already has.
+  function fill(parent, ...wanted) {
+    const children = wanted.filter(Boolean);
+    for (const old of [...parent.children]) if (!children.includes(old)) old.remove();
+    children.forEach((child, i) => { if (parent.children[i] !== child) parent.insertBefore(child, parent.children[i] ?? null); });
   }
 
   function make(tag, text = "", ...children) {
@@ -456,10 +553,14 @@
   // finish shows the new files, if the visitor still looks at their folder.
   function finish() {
     show();
-    if (uploads.files.every((f) => f.state === "done")) setTimeout(() => { if (!busy()) $("#uploads").hidden = true; }, 6000);
+    const well = () => uploads.files.every((f) => f.state === "done");
+    if (well()) setTimeout(() => { if (well()) panel.box.hidden = true; }, 6000);
     const rows = $("#rows[data-url]");
     if (rows) hx.reload(rows, rows.dataset.url);
   }
 
-  addEventListener("beforeunload", (e) => { if (busy()) e.preventDefault(); });
+  addEventListener("beforeunload", (e) => { if (unfinished()) e.preventDefault(); });
+
+  // To the browser, a link to a download leaves the page, unless the link says what it is.
+  document.addEventListener("click", (e) => e.target.closest("a[hx-boost=false]")?.toggleAttribute("download", unfinished()));
 })();

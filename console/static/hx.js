@@ -155,5 +155,5 @@ const hx = (() => {
 
   addEventListener("popstate", () => visit(location.href, { headers: { "HX-History-Restore-Request": "true" }, push: false }));
 
-  return { abort, reload: (target, url) => send({ source: target, url, target }) };
+  return { abort, visit, reload: (target, url) => send({ source: target, url, target }) };
 })();

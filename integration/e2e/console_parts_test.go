@@ -17,8 +17,8 @@ func TestConsoleParts(t *testing.T) {
 	c.await("document.readyState == 'complete' && (window.uploadsBefore = document.querySelector('#uploads'), true)")
 	const names = "[...document.querySelectorAll('#rows .name a')].map((a) => a.innerText.trim()).join()"
 
-	c.do("search", chromedp.SendKeys(css("[name=prefix]"), "tw"))
-	c.await(names + " == 'two' && location.search == '?prefix=tw' && document.activeElement.name == 'prefix'")
+	c.do("search", chromedp.SendKeys(css("[name=find]"), "wo"))
+	c.await(names + " == 'two' && location.search == '?find=wo' && document.activeElement.name == 'find'")
 	c.await("history.back() || true")
 	c.await(names + " == 'one,two'")
 	c.await("history.forward() || true")

@@ -317,6 +317,8 @@ func TestConsoleLargeFolder(t *testing.T) {
 	c.open(s.console + "/buckets/many")
 	c.await("document.addEventListener('hx:abort', () => { window.stopped = true }) || true")
 	c.do("delete it", chromedp.Click(css("#rows input")), chromedp.Click(css(".bulk button")))
+	c.awaitText("h1", "Delete ")
+	c.click(".empty button.danger")
 	// Each batch replaces the page, so one script must find the link and click it.
 	c.await("document.querySelector('[data-work]') && (document.querySelector('.side nav a').click() || true)")
 	c.await("document.querySelector('h1').textContent == 'Buckets' && window.stopped")

@@ -184,13 +184,12 @@ func TestConsoleFailedUpload(t *testing.T) {
 	bucket := "http://removed.test:" + plain + "/console/buckets/failed"
 	c := openTab(t)
 	c.signIn(bucket, s)
-	c.do("upload", chromedp.SetUploadFiles(css("[data-files]"), []string{file}),
-		chromedp.WaitVisible(css("#uploads button")))
-	c.await("document.querySelector('#uploads').textContent.includes('client_max_body_size')")
+	c.do("upload", chromedp.SetUploadFiles(css("[data-files]"), []string{file}))
+	c.awaitText("#uploads", "client_max_body_size")
 	c.click(".below a[href$=uploads]")
 	c.do("list it", chromedp.WaitVisible(css(".tools .danger")))
 	c.accessible("unfinished uploads")
-	c.await("[...document.querySelectorAll('#uploads button')].find((b) => b.textContent == 'Abort').click() || true")
+	c.choose("Abort")
 	c.await("document.querySelector('#uploads').textContent.includes('Aborted')")
 	if text := c.open(bucket + "/uploads"); !strings.Contains(text, "No unfinished uploads") {
 		t.Errorf("after the abort, the page says:\n%s", text)

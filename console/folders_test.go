@@ -1,0 +1,174 @@
+package console_test
+
+import (
+	"fmt"
+	"html"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+)
+
+// statement returns a statement about a resource in S3. more has further members, each after a comma.
+func statement(effect, action, resource, more string) string {
+	return fmt.Sprintf(`{"Effect":%q,"Action":%q,"Resource":"arn:aws:s3:::%s"%s}`, effect, action, resource, more)
+}
+
+func document(statements ...string) string {
+	return `{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`
+}
+
+func prefixes(operator string, all ...string) string {
+	return `,"Condition":{"` + operator + `":{"s3:prefix":["` + strings.Join(all, `","`) + `"]}}`
+}
+
+// userWith makes a user with an inline policy, if there are statements, and signs in as that user.
+func (b *browser) userWith(name string, statements ...string) *browser {
+	b.t.Helper()
+	user := b.newUser(name)
+	if len(statements) > 0 {
+		b.must(`class="notice"`, "/account/user?name="+name, "do", "create", "name", "own", "policy",
+			document(statements...))
+	}
+	return user
+}
+
+// folderLinks returns the folders to which the rows of a page lead, as BUCKET/PREFIX.
+func (b *browser) folderLinks(path string) (all []string) {
+	b.t.Helper()
+	_, rows, _ := strings.Cut(b.shows(path, `id="rows"`), `id="rows"`)
+	for _, m := range regexp.MustCompile(`href="\./buckets/([^/?"]+)\?prefix=([^"&]+)"`).FindAllStringSubmatch(rows, -1) {
+		prefix, err := url.QueryUnescape(m[2])
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		all = append(all, m[1]+"/"+prefix)
+	}
+	return all
+}
+
+func TestOwnFolders(t *testing.T) {
+	t.Parallel()
+	owner, access, secret := newCustomer(t, "led", "led", "led-shared", "led-hidden")
+	list := func(more string) string { return statement("Allow", "s3:ListBucket", "led", more) }
+	like := func(all ...string) string { return list(prefixes("StringLike", all...)) }
+	byName := func(user, folder string) string {
+		return statement("Allow", "s3:ListBucket", "led-shared", `,"Principal":"*","Condition":{"StringLike":`+
+			`{"s3:prefix":"`+folder+`*"},"StringEquals":{"aws:username":"`+user+`"}}`)
+	}
+	users := []struct {
+		name       string
+		statements []string
+		want       []string
+	}{
+		{"one", []string{like("album/*")}, []string{"led/album/"}},
+		{"nested", []string{like("a/b/c/*", "a/b/c/d/*", "z/*")}, []string{"led/a/b/c/", "led/z/"}},
+		{"stem", []string{like("logs*")}, []string{"led/logs"}},
+		{"variable", []string{like("home/${aws:username}/*"), list(prefixes("StringEquals", "home/"))},
+			[]string{"led/home/variable/"}},
+		{"denied", []string{like("a/*", "hidden/*"),
+			statement("Deny", "s3:ListBucket", "led", prefixes("StringLike", "hidden/*"))}, []string{"led/a/"}},
+		{"excepted", []string{list(""), statement("Deny", "s3:ListBucket", "led", prefixes("StringNotLike", "x/*"))},
+			[]string{"led/x/"}},
+		{"writer", []string{statement("Allow", "s3:PutObject", "led/inbox/*", "")}, []string{"led/inbox/"}},
+		{"member", nil, []string{"led/team/"}},
+		{"named", nil, []string{"led-shared/for-named/"}},
+	}
+	browsers := map[string]*browser{}
+	for _, u := range users {
+		browsers[u.name] = owner.userWith(u.name, u.statements...)
+	}
+	owner.must("created", groupsURL, "name", "team")
+	owner.must(`class="notice"`, "/account/group?name=team", "do", "create", "name", "own", "policy",
+		document(like("team/*")))
+	owner.must(`class="notice"`, "/account/group?name=team", "do", "join", "other", "member")
+	if _, err := clientOf(access, secret).PutBucketPolicy(t.Context(), &s3.PutBucketPolicyInput{
+		Bucket: new("led-shared"),
+		Policy: new(document(byName("named", "for-named/"), byName("another", "hidden/")))}); err != nil {
+		t.Fatal(err)
+	}
+	for _, u := range users {
+		b := browsers[u.name]
+		bucket, _, _ := strings.Cut(u.want[0], "/")
+		for _, page := range []string{"/", "/?find=ED", "/buckets/" + bucket} {
+			if got := b.folderLinks(page); !slices.Equal(got, u.want) {
+				t.Errorf("%s: %s leads to %q, want %q", u.name, page, got, u.want)
+			}
+			b.hides(page, "led-hidden", "hidden/", "hidden%2F")
+		}
+		for _, folder := range u.want {
+			b.shows("/buckets/"+strings.Replace(folder, "/", "?prefix=", 1), "Drop files")
+		}
+	}
+	if got := browsers["nested"].folderLinks("/buckets/led?prefix=a/"); !slices.Equal(got, []string{"led/a/b/c/"}) {
+		t.Errorf("the folder a/ leads to %q", got)
+	}
+
+	// A wildcard names no bucket, and a statement about somebody else no folder.
+	anywhere := owner.userWith("anywhere", statement("Allow", "s3:PutObject", "*", ""))
+	anywhere.hides("/", "buckets/led")
+	anywhere.shows("/buckets/led-shared", "You may upload to it")
+	anywhere.hides("/buckets/led-shared", "for-named", "hidden/")
+}
+
+// TestRefusalNamesAction asks as a user of the account, and as a stranger, who gets no reason.
+func TestRefusalNamesAction(t *testing.T) {
+	t.Parallel()
+	owner, _, _ := newCustomer(t, "refusing", "refusing")
+	stranger, _, _ := newCustomer(t, "refused")
+	for _, b := range []*browser{owner.newUser("nobody"), stranger} {
+		for page, action := range map[string]string{
+			"": "s3:ListBucket", "?deleted=1": "s3:ListBucketVersions", "/object?key=a": "s3:GetObject",
+			"/download?key=a": "s3:GetObject", "/download?key=a&version=null": "s3:GetObjectVersion",
+			"/uploads": "s3:ListBucketMultipartUploads",
+		} {
+			status, text := b.get("/buckets/refusing" + page)
+			if status != http.StatusForbidden || !regexp.MustCompile(action+`\b`).MatchString(text) {
+				t.Errorf("%q: got %d without %s:\n%s", page, status, action, text)
+			}
+		}
+		_, text := b.post("/buckets/refusing/delete", url.Values{"key": {"a"}})
+		if !strings.Contains(text, "s3:DeleteObject") {
+			t.Errorf("a deletion got\n%s", text)
+		}
+	}
+}
+
+func TestDeleteAsksWithCount(t *testing.T) {
+	t.Parallel()
+	b := asAdmin(t)
+	b.must("created", "/buckets", "name", "counted")
+	for _, key := range []string{"a", "b", "dir/c", "dir/sub/d"} {
+		put(t, "counted", key, "text")
+	}
+	page := b.must("Delete 3 objects?", "/buckets/counted/delete", "ask", "1", "key", "a", "key", "dir/", "key", "dir/c")
+	b.shows("/buckets/counted/settings", "It has 4 objects.")
+	var form []string
+	for _, m := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).FindAllStringSubmatch(page, -1) {
+		form = append(form, m[1], html.UnescapeString(m[2]))
+	}
+	b.must("3 objects deleted", "/buckets/counted/delete", form...)
+}
+
+// TestFindBuckets searches as a customer, and as an operator who has no buckets.
+func TestFindBuckets(t *testing.T) {
+	t.Parallel()
+	customer, _, _ := newCustomer(t, "finder", "red-apples", "green-pears")
+	access, secret := newAccount(t, asAdmin(t), "email", "second-operator@example.com", "system", "1")
+	operator := signedIn(t, access, secret)
+	for _, b := range []*browser{customer, operator} {
+		b.shows("/?find=Apple", "red-apples")
+		b.hides("/?find=Apple", "green-pears")
+		b.shows("/?find=plums", "No bucket has “plums”")
+	}
+	operator.shows("/?find=apple", "finder@customers.example")
+	operator.shows("/", "Your own account has no buckets", "Buckets of other accounts")
+	customer.hides("/?others=a", "other accounts", "<tr>\n")
+	operator.shows("/admin/usage", `aria-current="true">7 days`)
+	operator.shows("/admin/usage?range=month", `aria-current="true">30 days`)
+	operator.shows("/admin/audit?text=finder@customers.example", ">finder@customers.example</span>")
+}

@@ -1,0 +1,142 @@
+package gateway
+
+import (
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ostor/gateway/access"
+	"ostor/gateway/policy"
+	"ostor/gateway/s3"
+	"ostor/internal/fault"
+)
+
+// maxSearchedBuckets bounds the buckets of an account whose policies FoldersOf reads.
+const maxSearchedBuckets = 1000
+
+// FoldersOf returns the folders at and below a prefix in which a visitor of the console may list or
+// upload, sorted by name. Without a bucket, it looks in the buckets that the visitor's own policies
+// name, and in the buckets of their account whose policy names them.
+//
+// It reads no names of objects. Each result is spelled out by a statement about the visitor, and is
+// decided as a request would be. So a wildcard reveals no name, and neither does a statement about
+// somebody else. If the policies take too long, the rest is left out.
+func (g *Gateway) FoldersOf(visitor *http.Request, who s3.Credential, bucket, prefix string) (
+	all []access.Folder, err error) {
+	err = g.asVisitor(visitor, who, func(_ *Gateway, c *call) error {
+		named := map[string]bool{bucket: true}
+		if bucket == "" {
+			if named, err = c.bucketsToSearch(); err != nil {
+				return err
+			}
+		}
+		for _, name := range slices.Sorted(maps.Keys(named)) {
+			found, err := c.foldersIn(name, prefix, named[name])
+			if errors.Is(err, errPolicyWork) {
+				break
+			}
+			if err != nil {
+				return err
+			}
+			all = append(all, found...)
+		}
+		return nil
+	})
+	return all, err
+}
+
+// bucketsToSearch returns buckets, and for each whether the caller's own policies name it.
+func (c *call) bucketsToSearch() (map[string]bool, error) {
+	named := map[string]bool{}
+	// Not every policy that leaves out ListBuckets hides the buckets, but one that denies it does.
+	list := only(policy.ListBuckets)
+	d, why, err := c.ownBucket("", list).askAccount(list)
+	if err != nil {
+		return nil, err
+	}
+	if d != policy.Deny || why.Policy == nil {
+		c.query = query{{"max-buckets", strconv.Itoa(maxSearchedBuckets)}}
+		own, _, err := c.ownBuckets()
+		if c.query = nil; err != nil {
+			return nil, err
+		}
+		for i := range own {
+			named[own[i].Name] = false
+		}
+	}
+	q := c.pathRequest(c.ownBucket("", listKeys))
+	for _, path := range c.who.identity.Paths(&q) {
+		name, _, _ := strings.Cut(path, "/")
+		named[name] = true
+	}
+	return named, nil
+}
+
+func (c *call) pathRequest(in *conditions) policy.Request {
+	user, owner := c.who.caller().PolicyIDs()
+	return policy.Request{User: user, Owner: owner, Resource: in.bucket.Name, Condition: in.values}
+}
+
+// foldersIn is FoldersOf for one bucket. Unless the caller knows its name, the bucket's policy must
+// be about the caller, and not only about their account.
+func (c *call) foldersIn(bucket, prefix string, known bool) (found []access.Folder, err error) {
+	if s3.CheckExistingBucketName(bucket) != nil {
+		return nil, nil //nolint:nilerr // a policy may have any text as a name
+	}
+	var t target
+	if t.bucket, err = c.g.bucket(c.r.Context(), bucket); errors.Is(err, fault.NoBucket) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	if t.settings, err = c.g.settingsOf(t.bucket); err != nil {
+		return nil, err
+	}
+	own := c.pathRequest(c.conditionsOf(&t, listKeys))
+	q := own
+	q.Condition = c.who.caller().ConditionFor(t.settings.Policy, t.bucket.Owner, own.Condition)
+	if !known {
+		q.Owner = ""
+	}
+	paths := t.settings.Policy.Paths(&q)
+	if !known && len(paths) == 0 {
+		return nil, nil
+	}
+	paths = slices.Concat(paths, c.who.identity.Paths(&own), []string{bucket + "/" + prefix})
+	slices.Sort(paths) // a folder comes before its subfolders
+	for _, path := range slices.Compact(paths) {
+		rest, below := strings.CutPrefix(path, bucket+"/"+prefix)
+		if !below || len(prefix+rest) >= s3.MaxKeyBytes {
+			continue
+		}
+		f, err := c.rightsIn(t, prefix+rest)
+		if err != nil {
+			return nil, err
+		}
+		if (f.Lists || f.Uploads) && !slices.ContainsFunc(found, func(o access.Folder) bool { return o.Covers(f) }) {
+			found = append(found, f)
+		}
+	}
+	return found, nil
+}
+
+// rightsIn decides about the requests that the console would send in a folder.
+func (c *call) rightsIn(t target, prefix string) (access.Folder, error) {
+	const anyName = "0"
+	var failed error
+	allows := func(a access.Action, key string, listed ...string) bool {
+		t.key, c.assumed = key, map[string][]string{"s3:prefix": listed, "s3:delimiter": {"/"}}
+		d, err := c.decide(&t, a)
+		if c.assumed = nil; err != nil {
+			failed = err
+		}
+		return d.Effect == access.Allowed
+	}
+	f := access.Folder{Bucket: t.bucket.Name, Prefix: prefix, Lists: allows(listKeys, "", prefix),
+		Uploads: allows(writeObject, prefix+anyName)}
+	f.ListsBelow = f.Lists && allows(listKeys, "", prefix+anyName+"/")
+	return f, failed
+}
