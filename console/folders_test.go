@@ -154,6 +154,30 @@ func TestDeleteAsksWithCount(t *testing.T) {
 	b.must("3 objects deleted", "/buckets/counted/delete", form...)
 }
 
+// TestOperatorPagesThroughBuckets follows the links to further rows of other accounts' buckets.
+func TestOperatorPagesThroughBuckets(t *testing.T) {
+	t.Parallel()
+	var want, got []string
+	for i := range 60 {
+		want = append(want, fmt.Sprintf("paged-%02d", i))
+	}
+	newCustomer(t, "paged", want...)
+	operator := asAdmin(t)
+	for next := "/?find=paged-"; next != ""; {
+		page := operator.shows(next, "paged@customers.example")
+		for _, m := range regexp.MustCompile(`<span>(paged-\d+)</span>`).FindAllStringSubmatch(page, -1) {
+			got = append(got, m[1])
+		}
+		next = ""
+		if more := regexp.MustCompile(`href="\.([^"]+)">More`).FindStringSubmatch(page); more != nil {
+			next = html.UnescapeString(more[1])
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the pages have %q", got)
+	}
+}
+
 // TestFindBuckets searches as a customer, and as an operator who has no buckets.
 func TestFindBuckets(t *testing.T) {
 	t.Parallel()
