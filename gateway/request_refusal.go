@@ -130,7 +130,7 @@ func (c *call) explainRefusal(r *refusal, x *explained) {
 		what += " on " + resource
 	}
 	d := &r.decision
-	x.reason = strings.TrimSpace(r.reason + " " + what + " is refused, because " + d.refusalReason() + "." + r.aclNote())
+	x.reason = strings.TrimSpace(r.reason+" "+what) + " is refused, because " + d.refusalReason() + "." + r.aclNote()
 	// The names of the operator's groups and statements are not for customers.
 	if own := d.why.Identity; !own.Denier.IsZero() && own.Layer.Kind == policy.IdentityBased {
 		x.private = x.private || !own.Policy.Policy.OfCustomer()

@@ -57,6 +57,9 @@ func (c *call) refuseKey(err error) error {
 		}
 		cred, unknown = lookup(ctx, k.accessKey)
 	}
+	if errors.Is(unknown, s3.ErrInvalidToken) { // it may come with a permanent key
+		cred, unknown = c.g.lookup(ctx, k.accessKey)
+	}
 	if e, ok := errors.AsType[*account.KeyError](unknown); ok {
 		if k.user, k.account, k.name = e.User, e.Account, e.Name; k.account == 0 {
 			cred, unknown = c.g.accounts.Identity(ctx, e.User)

@@ -56,8 +56,9 @@ func (s *explainingSite) ask(a ask) (answer, explained) {
 }
 
 func (s *explainingSite) setCarol(layers ...policy.Layer) {
-	s.gateway.accounts.(fakeAccounts)[carol] = s3.Credential{AccessKey: carol, Secret: "carol's secret", UserID: 0xa11ce,
-		Member: 0xca, Profile: &s3.Profile{ARN: carolARN, Name: "carol"}, Identity: &policy.Identity{Layers: layers}}
+	s.gateway.accounts.(fakeAccounts)[carol] = s3.Credential{AccessKey: carol, Secret: "carol's secret",
+		UserID: 0xa11ce, Member: 0xca, Profile: &s3.Profile{ARN: carolARN, Name: "carol"},
+		Identity: &policy.Identity{Layers: layers}}
 }
 
 func (s *explainingSite) setPolicy(bucket, key string, statements ...string) {
@@ -240,6 +241,23 @@ func TestRefusedKeysOfDeleteObjects(t *testing.T) {
 	}
 }
 
+// TestStatementsOfOperatorArePrivate also holds for DeleteObjects, which narrows the policies.
+func TestStatementsOfOperatorArePrivate(t *testing.T) {
+	t.Parallel()
+	s := newExplainingSite(t)
+	s.setCarol(s.layer(policy.IdentityBased, ownRule("Deny", "s3:*")))
+	s.setIdentity(alice, ownRule("Deny", "s3:*"))
+	const body = "<Delete><Object><Key>k</Key></Object></Delete>"
+	sum := md5.Sum([]byte(body))
+	for key, private := range map[string]bool{alice: true, carol: false} {
+		_, x := s.ask(ask{method: "POST", target: "/box?delete", body: body, key: key,
+			header: []string{"Content-MD5: " + base64.StdEncoding.EncodeToString(sum[:])}})
+		if x.keys != 1 || x.private != private {
+			t.Errorf("%s: explained as %+v", key, x)
+		}
+	}
+}
+
 func TestRefusalNamesBlockedPublicAccess(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
@@ -263,10 +281,11 @@ func TestRefusalNamesLock(t *testing.T) {
 	}
 	s.setCarol(s.layer(policy.IdentityBased, ownRule("Allow", "s3:DeleteObject")))
 	cred := s.gateway.accounts.(fakeAccounts)[carol]
+	held := cluster.Attribute{ID: cluster.AttrLegalHold, Value: cluster.EncodeLegalHold(true)}
 	for want, lock := range map[string]cluster.Attribute{
 		"The version is retained until 2100-01-02T03:04:05Z in governance mode.": retained(false),
 		"The version is retained until 2100-01-02T03:04:05Z in compliance mode.": retained(true),
-		"The version is under a legal hold.":                                     {ID: cluster.AttrLegalHold, Value: cluster.EncodeLegalHold(true)},
+		"The version is under a legal hold.":                                     held,
 	} {
 		c := &call{g: s.gateway, r: httptest.NewRequest("DELETE", "/box/k", nil), who: principalOf(&cred),
 			bkt: &cluster.Bucket{Name: "box", Owner: 0xa11ce}, settings: &access.Settings{}}
@@ -286,6 +305,7 @@ func TestRefusalNamesLock(t *testing.T) {
 func TestWrongSignatureIsExplained(t *testing.T) {
 	t.Parallel()
 	s := newExplainingSite(t)
+	s.gateway.regions = newRegions("us-east-1")
 	moveHost := func(header, value string) func(*http.Request) {
 		return func(r *http.Request) { r.Host = "10.0.0.1:9000"; r.Header.Set(header, value) }
 	}
@@ -308,10 +328,11 @@ func TestWrongSignatureIsExplained(t *testing.T) {
 		{moveHost("X-Forwarded-Host", "store.test:9000, inner"), mismatch, changedHost},
 		{moveHost("Forwarded", `for=10.1.1.1;host="store.test:9000";proto=http`), mismatch, changedHost},
 		{func(r *http.Request) { r.Host = "store.test" }, mismatch, changedHost},
-		{moveHost("Via", "proxy"), mismatch, `Host arrived as "10.0.0.1:9000"`},
+		{moveHost("Via", "proxy"), mismatch, `may have replaced the header Host by "10.0.0.1:9000"`},
+		{func(r *http.Request) { r.Header.Set("X-Amz-Security-Token", "hidden") }, "AccessDenied", ""},
 		{func(r *http.Request) { r.Header.Del("X-Amz-Meta-A") }, mismatch, "did not arrive: x-amz-meta-a."},
 		{func(r *http.Request) { r.Header.Set("X-Amz-Meta-A", "hidden too") }, mismatch,
-			"The secret key is probably wrong. Otherwise a proxy changed the path, the query or a signed header (host, "},
+			"The secret key is probably wrong. Otherwise a proxy changed the path, the query or a signed header"},
 		{func(r *http.Request) { r.URL.Path = "/box/a/b" }, mismatch, `from "/box/a//b" to "/box/a/b"`},
 		{func(r *http.Request) { r.Method = "DELETE" }, mismatch, "signed as GET and arrived as DELETE"},
 		{replace("us-east-1", "eu-west-1"), "AuthorizationHeaderMalformed", `region "eu-west-1", but this store has`},
@@ -344,8 +365,9 @@ func TestOnlyKnownKeysAreShown(t *testing.T) {
 	const swapped = "wJal/rXUtnFEMI/K7MDENG"
 	for _, skew := range []time.Duration{0, time.Hour} {
 		s.gateway.clock = func() time.Time { return time.Now().Add(skew) }
-		if _, x := s.ask(ask{method: "GET", target: "/box/k", key: swapped}); x.accessKey != "wJal... (22 characters)" ||
-			x.user != 0 || x.reason == "" || strings.Contains(x.reason, "rXUt") {
+		_, x := s.ask(ask{method: "GET", target: "/box/k", key: swapped})
+		if x.accessKey != "wJal... (22 characters)" || x.user != 0 || x.reason == "" ||
+			strings.Contains(x.reason, "rXUt") {
 			t.Errorf("explained as %+v", x)
 		}
 	}

@@ -102,7 +102,7 @@ func (p *Policy) Narrow(r *Request) *Policy {
 	if p == nil {
 		return nil
 	}
-	out := &Policy{usernames: p.usernames}
+	out := &Policy{usernames: p.usernames, customer: p.customer}
 	for _, s := range p.statements {
 		if !s.concerns(r.User, r.Owner) {
 			continue

@@ -59,6 +59,11 @@ func (m *Mismatch) Cause(publicHost string) string {
 		return fmt.Sprintf("These signed headers did not arrive: %.300s. A proxy dropped them, or the client did not "+
 			"send them.", strings.Join(lost, ", "))
 	}
+	if m.hostLooksReplaced() {
+		return fmt.Sprintf("The request came through a proxy, which may have replaced the header Host by %.200q: it "+
+			"must pass Host on unchanged. Otherwise the secret key is wrong, or another signed header (%.300s) was "+
+			"changed.", m.r.Host, strings.Join(m.a.signed, ", "))
+	}
 	return fmt.Sprintf("The secret key is probably wrong. Otherwise a proxy changed the path, the query or a signed "+
 		"header (%.300s); Host arrived as %.200q.", strings.Join(m.a.signed, ", "), m.r.Host)
 }
@@ -139,6 +144,15 @@ func (m *Mismatch) guesses(publicHost string) (all []guess) {
 		}
 	}
 	return all
+}
+
+// hostLooksReplaced reports whether a proxy seems to have put the gateway's address into Host. By
+// default nginx does that, and shows itself only by speaking HTTP/1.0.
+func (m *Mismatch) hostLooksReplaced() bool {
+	h := m.r.Header
+	proxied := !m.r.ProtoAtLeast(1, 1) || h["X-Forwarded-For"] != nil || h["Forwarded"] != nil || h["Via"] != nil
+	name := (&url.URL{Host: m.r.Host}).Hostname()
+	return proxied && (net.ParseIP(name) != nil || !strings.Contains(name, "."))
 }
 
 // lostHeaders returns the names of the signed headers that the request does not have.

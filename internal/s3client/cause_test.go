@@ -34,6 +34,7 @@ func TestCauses(t *testing.T) {
 		{"PUT", 403, "RequestRateLimitExceeded", "", Throttled},
 		{"PUT", 410, "ConnectionClosed", "", Failing},
 		{"PUT", 403, "AccessDenied", "not authorized to perform s3:PutObject on arn:aws:s3:::quota-exceeded/k", Other},
+		{"PUT", 403, "AccessDenied", `User: u is not authorized to perform: s3:PutObject on "b/quota exceeded"`, Other},
 		{"PUT", 409, "OperationAborted", "", Conflict},
 		{"GET", 403, "InvalidObjectState", "", Archived},
 		{"GET", 403, "RequestTimeTooSkewed", "", WrongClock},
