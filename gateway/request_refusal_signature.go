@@ -56,6 +56,9 @@ func (c *call) refuseKey(err error) error {
 		}
 		cred, unknown = lookup(ctx, key)
 	}
+	if errors.Is(unknown, s3.ErrInvalidToken) { // it may come with a permanent key
+		cred, unknown = c.g.lookup(ctx, k.accessKey)
+	}
 	if e, ok := errors.AsType[*account.KeyError](unknown); ok {
 		if cred, unknown = c.g.accounts.Identity(ctx, e.User); unknown != nil { // the user is disabled too
 			cred, unknown = s3.Credential{UserID: uint64(e.Account), Email: e.Name}, nil
