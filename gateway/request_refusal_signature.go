@@ -57,7 +57,7 @@ func (c *call) refuseKey(err error) error {
 		cred, unknown = lookup(ctx, key)
 	}
 	if errors.Is(unknown, s3.ErrInvalidToken) { // it may come with a permanent key
-		cred, unknown = c.g.lookup(ctx, k.accessKey)
+		cred, unknown = c.g.lookup(ctx, key)
 	}
 	if e, ok := errors.AsType[*account.KeyError](unknown); ok {
 		if cred, unknown = c.g.accounts.Identity(ctx, e.User); unknown != nil { // the user is disabled too
