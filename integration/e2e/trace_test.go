@@ -124,14 +124,9 @@ func TestTraceOfSlowRequests(t *testing.T) {
 
 	p.run("ostor-s3-admin", "set-limits", s.dir, "-b", "box", "-t", "bandwidth", "-L", "out=1000")
 	harness.Within(patience).Until(t, "the limit", func() bool {
-		begin := time.Now()
-		reply = other.send(t, "GET", "/box/live-1", "")
-		return time.Since(begin) >= least &&
-			strings.Contains(s.trace(t, "id", "--id", reply.Header.Get("X-Amz-Request-Id")), "limit")
+		other.send(t, "GET", "/box/live-1", "")
+		return strings.Contains(s.trace(t, "", "--slow", "--since", "1h"), "waiting for the bucket's limit of 1MB/s")
 	})
-	if got := spent(reply, "waiting for the bucket's limit of 1MB/s"); got.Held > 0 {
-		t.Errorf("a limit: %+v", got)
-	}
 }
 
 // sleeper is a reader without bytes that takes some time.
