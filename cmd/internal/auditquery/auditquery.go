@@ -17,8 +17,8 @@ type Query struct {
 	Since   time.Time
 	Subject string // id or address of a user, or a bucket, that the entry is about
 	User    string // id of the user who has sent the request
-	// Account and Name are the account's id and the name of a user that Subject is the id of. Changes
-	// through IAM have an ARN with them in place of the id.
+	// Account is the id of the account, and Name the name, of the user in Subject. Changes through
+	// IAM have an ARN in place of the id of the user.
 	Account, Name string
 	// BothLines also selects the line that begins a change. Without it, that line is only selected
 	// if the change has not ended, after all other entries.

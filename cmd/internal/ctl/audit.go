@@ -115,7 +115,7 @@ is neither in the log later nor the last one, somebody has cut off the end:
 		"print entries since this `TIME`: 24h, 7d, 2026-12-31 or 2026-12-31T08:00:00Z")
 	cmd.Flags().StringVar(&subject, "subject", "",
 		"print entries about this `USER` (address, name, key or id) or bucket")
-	cmd.Flags().StringVar(&user, "user", "", "print requests of this `USER`: an address, a name, an access key or an id")
+	cmd.Flags().StringVar(&user, "user", "", "print requests of this `USER` (address, name, key or id)")
 	return cmd
 }
 
