@@ -13,6 +13,8 @@ import (
 
 	"ostor/gateway/access"
 	"ostor/gateway/account"
+	"ostor/gateway/internal/throttle"
+	"ostor/gateway/limits"
 	"ostor/gateway/policy"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
@@ -378,5 +380,22 @@ func TestOnlyKnownKeysAreShown(t *testing.T) {
 	got, x := s.ask(ask{method: "GET", target: "/box/k"})
 	if got.message() != s3.ErrInvalidAccessKeyID.Message || x.accessKey != alice || x.reason != "Off." || x.user != 2 {
 		t.Errorf("a disabled key: got %s, explained as %+v", got.body, x)
+	}
+}
+
+func TestLimitsAndChunksAreExplained(t *testing.T) {
+	t.Parallel()
+	c := &call{r: httptest.NewRequest("PUT", "/box/k", nil), who: principal{user: 2}, bkt: &cluster.Bucket{Owner: 1}}
+	for want, err := range map[string]error{
+		"may store 3 objects": c.quotaExceeded("bucket", limits.Quota{Objects: 3}, limits.Quota{}, limits.Quota{}),
+		"limit of 5 bytes":    c.slowDown(throttle.Subject{Bucket: 1}, time.Second, "5 bytes a second"),
+		"a signed chunk":      s3.ErrSignatureDoesNotMatch.With("The signature of a chunk does not match."),
+	} {
+		c.refused.err = err
+		x := c.explanation()
+		if !strings.Contains(x.reason, want) || strings.Contains(err.Error(), want) ||
+			x.private == (want == "a signed chunk") {
+			t.Errorf("%v is explained as %+v, want %q", err, x, want)
+		}
 	}
 }
