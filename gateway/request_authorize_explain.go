@@ -133,21 +133,6 @@ func reasonFor(r *access.Request, d decision) string {
 	return text
 }
 
-// refusalReason is reasonFor for a refusal. It evaluates no policy.
-func (d *decision) refusalReason() string {
-	switch own := d.why.Identity; {
-	case !own.Denier.IsZero():
-		return own.Denier.String() + " in the policy of " + own.Policy.Name + " denies it"
-	case !d.why.Denier.IsZero():
-		return d.why.Denier.String() + " in the policy of the bucket denies it"
-	case d.Rule == access.IdentityDenies:
-		return "no policy of " + own.Layer.Of + " allows it"
-	case d.why.Restricted:
-		return "the policy of the bucket is public, and RestrictPublicBuckets of Block Public Access is on"
-	}
-	return reasons[d.Rule]
-}
-
 // actionNamed returns the action with a name in policies, and whether it is about a version.
 func actionNamed(name string) (a access.Action, versioned bool, err error) {
 	for i := range operations {

@@ -137,6 +137,21 @@ func (c *call) explainRefusal(r *refusal, x *explained) {
 	}
 }
 
+// refusalReason is reasonFor for a refusal. It evaluates no policy.
+func (d *decision) refusalReason() string {
+	switch own := d.why.Identity; {
+	case !own.Denier.IsZero():
+		return own.Denier.String() + " in the policy of " + own.Policy.Name + " denies it"
+	case !d.why.Denier.IsZero():
+		return d.why.Denier.String() + " in the policy of the bucket denies it"
+	case d.Rule == access.IdentityDenies:
+		return "no policy of " + own.Layer.Of + " allows it"
+	case d.why.Restricted:
+		return "the policy of the bucket is public, and RestrictPublicBuckets of Block Public Access is on"
+	}
+	return reasons[d.Rule]
+}
+
 // aclNote returns a sentence about why the ACL did not help, or "".
 func (r *refusal) aclNote() string {
 	d := &r.decision
