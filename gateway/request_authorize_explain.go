@@ -140,21 +140,6 @@ func reasonFor(r *access.Request, d decision) string {
 	return text
 }
 
-// refusalReason is reasonFor for a refusal. It evaluates no policy.
-func (d *decision) refusalReason() string {
-	switch own := d.why.Identity; {
-	case !own.Denier.IsZero():
-		return own.Denier.String() + " in the policy of " + own.Policy.Name + " denies it"
-	case !d.why.Denier.IsZero():
-		return d.why.Denier.String() + " in the policy of the bucket denies it"
-	case d.Rule == access.IdentityDenies:
-		return "no policy of " + own.Layer.Of + " allows it"
-	case d.why.Restricted:
-		return "the policy of the bucket is public, and RestrictPublicBuckets of Block Public Access is on"
-	}
-	return reasons[d.Rule]
-}
-
 // askedAbout returns the bucket, the key and the conditions of a question. In a listing, the rest
 // of an s3:// address is the prefix, as it is for the AWS tools.
 func askedAbout(q *admin.Question, a access.Action) (bucket, key string, conditions map[string][]string) {
