@@ -56,8 +56,8 @@ func (v *visit) listBuckets() error {
 	return v.show("buckets", "buckets", "Buckets", p)
 }
 
-// readBuckets reads the visitor's next buckets. token is where S3 continues, and last is the name in
-// the row before them.
+// readBuckets reads the visitor's next buckets. token is where S3 continues, and last is the name
+// in the row before them.
 func (v *visit) readBuckets(p *bucketsPage, token, last string) (err error) {
 	for read := 0; read < maxRead; read += bucketRows {
 		own, err := v.ownBuckets("", token)

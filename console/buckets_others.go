@@ -7,7 +7,7 @@ import (
 	"ostor/internal/fault"
 )
 
-// otherRows is how many buckets of other accounts come at once. The name of each owner is a request.
+// otherRows is how many buckets of other accounts come at once. Each owner's name is a request.
 const otherRows = 50
 
 // readOthers adds the next buckets of other accounts to the operator's list.

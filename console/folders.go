@@ -63,8 +63,8 @@ func (v *visit) showOwnFolders(listed *folderPage, refusal error) error {
 	return v.show("folders", "buckets", p.Title(), p)
 }
 
-// addFolders gives the rows of buckets their folders, and adds the buckets that S3 does not list for
-// the visitor. The rows cover the names after one name, up to their last one or, if final, all.
+// addFolders gives the rows of buckets their folders, and adds the buckets that S3 does not list
+// for the visitor. The rows cover the names after one name, up to their last one or, if final, all.
 func (v *visit) addFolders(rows []ownBucket, find, after string, final bool) ([]ownBucket, error) {
 	if v.who.Identity == nil { // a root user has whole buckets
 		return rows, nil

@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
-// statement returns a statement about a resource in S3. more has further members, each after a comma.
+// statement returns a statement about a resource. more has further members, each after a comma.
 func statement(effect, action, resource, more string) string {
 	return fmt.Sprintf(`{"Effect":%q,"Action":%q,"Resource":"arn:aws:s3:::%s"%s}`, effect, action, resource, more)
 }
@@ -41,7 +41,8 @@ func (b *browser) userWith(name string, statements ...string) *browser {
 func (b *browser) folderLinks(path string) (all []string) {
 	b.t.Helper()
 	_, rows, _ := strings.Cut(b.shows(path, `id="rows"`), `id="rows"`)
-	for _, m := range regexp.MustCompile(`href="\./buckets/([^/?"]+)\?prefix=([^"&]+)"`).FindAllStringSubmatch(rows, -1) {
+	link := regexp.MustCompile(`href="\./buckets/([^/?"]+)\?prefix=([^"&]+)"`)
+	for _, m := range link.FindAllStringSubmatch(rows, -1) {
 		prefix, err := url.QueryUnescape(m[2])
 		if err != nil {
 			b.t.Fatal(err)
@@ -145,7 +146,8 @@ func TestDeleteAsksWithCount(t *testing.T) {
 	for _, key := range []string{"a", "b", "dir/c", "dir/sub/d"} {
 		put(t, "counted", key, "text")
 	}
-	page := b.must("Delete 3 objects?", "/buckets/counted/delete", "ask", "1", "key", "a", "key", "dir/", "key", "dir/c")
+	page := b.must("Delete 3 objects?", "/buckets/counted/delete", "ask", "1",
+		"key", "a", "key", "dir/", "key", "dir/c")
 	b.shows("/buckets/counted/settings", "It has 4 objects.")
 	var form []string
 	for _, m := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).FindAllStringSubmatch(page, -1) {

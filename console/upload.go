@@ -107,7 +107,8 @@ func (v *visit) beginUpload() error {
 	}
 	if u.Size <= singlePut {
 		if u.Keep && u.Size > lookFirst {
-			if _, err := v.s3().HeadObject(v.r.Context(), &awss3.HeadObjectInput{Bucket: &bucket, Key: &u.Key}); err == nil {
+			in := &awss3.HeadObjectInput{Bucket: &bucket, Key: &u.Key}
+			if _, err := v.s3().HeadObject(v.r.Context(), in); err == nil {
 				return &problem{http.StatusPreconditionFailed, "This object exists", "Replace it, or skip the file."}
 			}
 		}

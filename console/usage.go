@@ -148,14 +148,15 @@ func (v *visit) showUsage() error {
 	return v.show("usage", "usage", p.Title, p)
 }
 
-// readHistory returns the history for a page, and sets its range. Unless the visitor has chosen one,
-// it is 30 days, or the hours of 7 days if the history is no longer than that.
+// readHistory returns the history for a page, and sets its range. Unless the visitor has chosen
+// one, it is 30 days, or the hours of 7 days if the history is no longer than that.
 func (v *visit) readHistory(ctx context.Context, p *usagePage) (admin.UsageHistory, error) {
 	read := func(r timeRange) (h admin.UsageHistory, err error) {
 		now := v.Clock().UTC()
 		p.Range = r.Name
-		h, _, err = admin.Call[admin.UsageHistory](ctx, v.send, "GET", withParams("/usage-history", "user", p.User,
-			"bucket", p.Bucket, "from", now.Add(-r.lasts).Format(time.RFC3339), "to", now.Format(time.RFC3339)), "", nil)
+		path := withParams("/usage-history", "user", p.User, "bucket", p.Bucket,
+			"from", now.Add(-r.lasts).Format(time.RFC3339), "to", now.Format(time.RFC3339))
+		h, _, err = admin.Call[admin.UsageHistory](ctx, v.send, "GET", path, "", nil)
 		return h, err
 	}
 	if i := slices.IndexFunc(ranges, func(r timeRange) bool { return r.Name == p.Range }); i >= 0 {
