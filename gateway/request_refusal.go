@@ -157,7 +157,7 @@ func (r *refusal) aclNote() string {
 		return " ACLs do not count in this bucket (BucketOwnerEnforced)."
 	case r.settings.Block.Has(access.IgnorePublicACLs) && (d.publicACL || d.owner == 0 && r.settings.ACL.Public()):
 		return " The ACL is public, but IgnorePublicAcls of Block Public Access is on."
-	case d.owner != 0:
+	case d.owner != 0 && d.owner != r.bucket.Owner:
 		return " The object belongs to the account " + d.owner.String() + "."
 	}
 	return ""

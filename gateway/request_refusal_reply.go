@@ -23,12 +23,21 @@ import (
 //  2. If the object had a say, a caller who may not list its key gets the message of a missing key.
 //
 //     Why: otherwise the message would show that the key exists.
+//
+//  3. Whoever holds a presigned URL or a signed form counts as a stranger.
+//
+//     Why: these are made to be passed on, and the message has the names of the signer.
 
 // isInsider reports whether the caller's account owns b and the buckets of the request. b may be
 // nil.
 func (c *call) isInsider(b *cluster.Bucket) bool {
 	owns := func(b *cluster.Bucket) bool { return b == nil || c.who.user != 0 && b.Owner == c.who.user }
 	return owns(b) && owns(c.bkt) && (c.copied == nil || owns(c.copied.target.bucket))
+}
+
+// isToldWhy is isInsider for a caller who has signed the request with their own key.
+func (c *call) isToldWhy(b *cluster.Bucket) bool {
+	return c.isInsider(b) && c.form == nil && (c.sig == nil || !c.sig.Presigned)
 }
 
 // refuse returns AccessDenied for an action that d has not allowed.
@@ -50,7 +59,7 @@ func (c *call) refuseAs(toStrangers error, t *target, a access.Action, d decisio
 		slog.String(logkey.Operation, c.op.String()), slog.String("rule", string(d.Rule)))
 	r := &refusal{error: toStrangers, bucket: t.bucket, key: t.key, settings: t.settings,
 		action: a.NameFor(t.versioned), decision: d}
-	if r.action != "" && c.isInsider(t.bucket) {
+	if r.action != "" && c.isToldWhy(t.bucket) {
 		r.error = s3.ErrAccessDenied.With(c.mayNot(r.action, t.bucket.Name, t.key) + d.context(r.action))
 	}
 	return r
@@ -73,7 +82,7 @@ func refusedByIdentity(why policy.Reason) decision {
 func (c *call) refuseMissing(t *target, listing decision) error {
 	r := c.refuseAs(errHidden, &target{bucket: t.bucket, settings: t.settings}, listKeys, listing)
 	r.reason, r.hidden = "The key or version does not exist, which the caller may only learn with s3:ListBucket.", true
-	if c.isInsider(t.bucket) {
+	if c.isToldWhy(t.bucket) {
 		r.error = c.mayNotList(t, &listing)
 	}
 	return r
@@ -88,7 +97,9 @@ func (c *call) hideExistence(t *target, r *refusal) error {
 	case err != nil:
 		r.error, r.hidden = s3.ErrAccessDenied, true
 	case listing.Effect != access.Allowed:
-		r.error, r.hidden = c.mayNotList(t, &listing), true
+		if r.hidden = true; c.isToldWhy(t.bucket) {
+			r.error = c.mayNotList(t, &listing)
+		}
 	}
 	return r
 }
@@ -108,7 +119,7 @@ func (c *call) refusePublic(setting access.PublicAccessBlock) error {
 	if c.g.settings.blockPublic() {
 		r.reason += " The operator has turned it on for all buckets."
 	}
-	if c.isInsider(nil) {
+	if c.isToldWhy(nil) {
 		t := c.target()
 		r.error = s3.ErrAccessDenied.With(c.mayNot(c.op.needs.NameFor(t.versioned), c.bucket, c.key) + " because " +
 			because)
@@ -129,7 +140,7 @@ func (c *call) explainBypass(err error, key, version string) error {
 		return err
 	}
 	r := c.refuseAs(s3.ErrLocked, &t, bypassGovernance, d)
-	if r.reason = lock.reason; c.isInsider(nil) {
+	if r.reason = lock.reason; c.isToldWhy(nil) {
 		r.error = s3.ErrLocked.With(s3.ErrLocked.Message + " " + errorFor(r.error).Message)
 	}
 	return r
