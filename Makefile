@@ -163,7 +163,8 @@ chart: $(HELM)/helm ## lint and render contrib/helm with helm, and check each fi
 	@(cd integration/chart && OSTOR_HELM=$(abspath $(HELM)) $(TEST) $(call IN,.)) $(REPORT)
 
 docs: ## rewrite the generated tables of settings and metrics in docs
-	@UPDATE_DOCS=1 $(GO) test -vet=off -count=1 -run '^TestManual' ./cmd/internal/config ./daemon ./integration/iam ./integration/e2e
+	@UPDATE_DOCS=1 $(GO) test -vet=off -count=1 -p 1 -run '^TestManual' ./cmd/internal/config ./daemon ./integration/iam ./integration/e2e \
+	  ./integration/worstday ./integration/guide
 
 skips: ## fail if a test was skipped in all runs with TEST_NOTES=DIR, unless .ci/skips names it
 	@$(GO) run ./integration/report -record "$(TEST_NOTES)" -allow .ci/skips

@@ -53,6 +53,7 @@ type store struct {
 	host   int    // another number means another host
 
 	server   *harness.Process
+	keys     harness.Keys // of the first user
 	s3       *awss3.Client
 	requests int // requests that s3 has sent
 }
@@ -137,8 +138,8 @@ func (s *store) start(script string) (refused string) {
 	if !strings.Contains(said, "shown only now") { // the store is not new
 		said += s.run(`ostor-s3-admin query-user-info -e admin@ostor.local --mount "$OSTOR_MOUNT"`, 0)
 	}
-	keys := harness.Keys{AccessKey: find("access key"), SecretKey: find("secret (?:access )?key")}
-	s.s3 = harness.SDK(endpoint, keys, func(o *awss3.Options) { o.HTTPClient = countingClient{&s.requests} })
+	s.keys = harness.Keys{AccessKey: find("access key"), SecretKey: find("secret (?:access )?key")}
+	s.s3 = harness.SDK(endpoint, s.keys, func(o *awss3.Options) { o.HTTPClient = countingClient{&s.requests} })
 	return ""
 }
 

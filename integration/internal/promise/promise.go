@@ -1,0 +1,195 @@
+// Package promise checks that "All is well" is a promise. After a test has caused a fault,
+// [Watch.Notice] waits until ostor status, its exit code, the console and an alert say so. The test
+// then follows the printed advice, and [Watch.Well] waits until all four are content again.
+//
+// The faults of one host are in integration/worstday, and those of a cluster in integration/guide.
+// Their tables are in docs/monitoring.md. The package has no goroutines.
+package promise
+
+import (
+	"fmt"
+	"html"
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/internal/testkit/manualtest"
+)
+
+// State is a headline of ostor status.
+type State string
+
+// The states.
+const (
+	Well     State = "All is well"
+	Degraded State = "DEGRADED"
+	Down     State = "DOWN"
+	Unknown  State = "UNKNOWN"
+)
+
+var (
+	exitCodes = map[State]int{Well: 0, Degraded: 1, Down: 3, Unknown: 4}
+	inConsole = map[State]string{Well: "well", Degraded: "degraded", Down: "down", Unknown: "unknown"}
+)
+
+// Row is a line of the manual's table: a fault, and how ostor reports it.
+type Row struct {
+	Fault  string
+	State  State
+	Says   string        // a part of the problem, in status and in the console
+	Within time.Duration // for status and the console
+	Alert  string        // it fires within AlertWithin
+	// NoConsole says that the fault stops the console too.
+	NoConsole bool
+}
+
+// Table checks the table with a name in docs/monitoring.md. make docs writes it.
+func Table(t *testing.T, name string, rows []Row) {
+	t.Helper()
+	cells := [][]string{{"fault", "status", "it says", "within", "alert"}}
+	for _, r := range rows {
+		cells = append(cells, []string{r.Fault, string(r.State), r.Says, fmt.Sprintf("%.0f s", r.Within.Seconds()),
+			"`" + r.Alert + "`"})
+	}
+	manualtest.Table(t, "../../docs/monitoring.md", name, cells)
+}
+
+// Watch looks at a store as its operator does.
+type Watch struct {
+	T *testing.T
+	// Status runs ostor status, and returns both outputs and the exit code.
+	Status func() (string, int)
+	// Console returns the address of the console, and the keys of a system account.
+	Console   func() (string, harness.Keys)
+	Transport http.RoundTripper // to the console; nil = the default
+	// Targets has a function for each target of Prometheus, which returns its metrics.
+	Targets map[string]func() (string, error)
+
+	browser *http.Client
+	healthy samples // of the last call of Well
+}
+
+// recovery is how long a store may need to be well, on a very busy machine.
+const recovery = 3 * time.Minute
+
+// Well waits until status and the console say that all is well, and none of the alerts of status
+// would fire, nor one of the others that are named.
+func (w *Watch) Well(alerts ...string) {
+	w.T.Helper()
+	wait := harness.Within(recovery).Every(time.Second)
+	wait.For(w.T, "a status that is well", func() error { _, err := w.status(Well, ""); return err })
+	wait.For(w.T, "a console that is well", func() error { return w.console(Well, "") })
+	wait.For(w.T, "the end of the alerts", func() error {
+		w.healthy = w.scrape()
+		return w.fires(w.healthy, false, append(alerts, "OstorDown", "OstorDegraded", "OstorHostDown")...)
+	})
+}
+
+// Notice waits until a fault is reported as its row says, and returns the advice of status. Call
+// Well before the fault.
+func (w *Watch) Notice(r Row) Advice {
+	w.T.Helper()
+	var advice Advice
+	end := time.Now().Add(r.Within)
+	harness.Within(r.Within).Every(time.Second).For(w.T, "the status after: "+r.Fault, func() (err error) {
+		advice, err = w.status(r.State, r.Says)
+		return err
+	})
+	if !r.NoConsole {
+		harness.Within(max(time.Until(end), consoleLag)).Every(time.Second).For(w.T, "the console after: "+r.Fault,
+			func() error { return w.console(r.State, r.Says) })
+	}
+	harness.Within(time.Minute).Every(2*time.Second).For(w.T, "the alert after: "+r.Fault,
+		func() error { return w.fires(w.scrape(), true, r.Alert) })
+	return advice
+}
+
+// consoleLag is how long the console may need from its first visit, which comes after status.
+const consoleLag = 20 * time.Second
+
+// status returns an error unless ostor status has a state, and a problem that contains some words.
+func (w *Watch) status(want State, says string) (Advice, error) {
+	out, code := w.Status()
+	if code != exitCodes[want] || !strings.Contains(out, string(want)) || !strings.Contains(out, says) {
+		return Advice{}, fmt.Errorf("want %s with %q, got exit code %d:\n%s", want, says, code, out)
+	}
+	_, rest, _ := strings.Cut(out[strings.Index(out, says):], "\n")
+	text, _, _ := strings.Cut(rest, "\n")
+	return Advice{w.T, strings.TrimSpace(text)}, nil
+}
+
+var headline = regexp.MustCompile(`<h1>cluster <span class="state (\w+)">`)
+
+// console is status for the page "Cluster".
+func (w *Watch) console(want State, says string) error {
+	address, keys := w.Console()
+	if w.browser == nil {
+		jar, err := cookiejar.New(nil)
+		if err != nil {
+			return err
+		}
+		w.browser = &http.Client{Transport: w.Transport, Jar: jar, Timeout: time.Minute}
+	}
+	page, err := text(w.browser.Get(address + clusterPage))
+	if err == nil && strings.Contains(page, `name="secret-key"`) {
+		page, err = text(w.browser.PostForm(address+"/login",
+			url.Values{"access-key": {keys.AccessKey}, "secret-key": {keys.SecretKey}, "next": {clusterPage}}))
+	}
+	if err != nil {
+		return err
+	}
+	page = strings.ToLower(html.UnescapeString(page))
+	if m := headline.FindStringSubmatch(page); m == nil || m[1] != inConsole[want] ||
+		!strings.Contains(page, strings.ToLower(says)) {
+		_, main, _ := strings.Cut(page, "<main")
+		return fmt.Errorf("want %s with %q, got:\n%.2000s", inConsole[want], says, main)
+	}
+	return nil
+}
+
+const clusterPage = "/admin"
+
+func text(r *http.Response, err error) (string, error) {
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = r.Body.Close() }()
+	b, err := io.ReadAll(r.Body)
+	return string(b), err
+}
+
+// Advice is what ostor status has printed below a problem.
+type Advice struct {
+	t    *testing.T
+	Text string
+}
+
+// command matches a command in a sentence. It ends at the next punctuation mark.
+var command = regexp.MustCompile(`\b((?:ostor (?:ctl|admin|serve|backup|restore|status)|systemctl|journalctl|rm) .*?)` +
+	`(?:[.,:;](?: |$)| \(|$)`)
+
+// Command returns the whole printed command that contains some words.
+func (a Advice) Command(words string) string {
+	a.t.Helper()
+	for _, m := range command.FindAllStringSubmatch(a.Text, -1) {
+		if strings.Contains(m[1], words) {
+			return m[1]
+		}
+	}
+	a.t.Fatalf("the advice has no command with %q: %s", words, a.Text)
+	return ""
+}
+
+// Says ends the test unless the advice contains some words. The test then does what they say.
+func (a Advice) Says(words string) {
+	a.t.Helper()
+	if !strings.Contains(a.Text, words) {
+		a.t.Fatalf("the advice does not say %q: %s", words, a.Text)
+	}
+}

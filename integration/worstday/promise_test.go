@@ -1,0 +1,82 @@
+//go:build linux
+
+package worstday
+
+import (
+	"os/exec"
+	"regexp"
+	"slices"
+	"testing"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/promise"
+)
+
+// fault is a row of a table in docs/monitoring.md, with the way to cause it and to end it.
+type fault struct {
+	promise.Row
+	// prepare starts the store; nil = store.up. The store must be well afterwards.
+	prepare func(s *store)
+	cause   func(s *store)
+	// follow does what the advice says. It runs printed commands with store.obey.
+	follow func(s *store, a promise.Advice)
+}
+
+// TestPromise causes each fault on a store of its own. ostor status, the console and an alert must
+// report it in time, and the printed advice must make all well again.
+func TestPromise(t *testing.T) {
+	t.Parallel()
+	page := readPage(t)
+	for _, f := range slices.Concat(storeFaults, backupFaults) {
+		t.Run(f.Fault, func(t *testing.T) {
+			t.Parallel()
+			s := newStore(t, page)
+			if _, err := exec.LookPath("promtool"); err != nil {
+				t.Skip("needs promtool: contrib/install-e2e-deps.sh installs it")
+			}
+			if f.prepare == nil {
+				s.up()
+			} else {
+				f.prepare(s)
+			}
+			w := s.watch()
+			w.Well()
+			f.cause(s)
+			f.follow(s, w.Notice(f.Row))
+			w.Well(f.Alert)
+		})
+	}
+}
+
+// TestManualFaults checks that the manual lists the faults of TestPromise.
+func TestManualFaults(t *testing.T) {
+	t.Parallel()
+	for name, faults := range map[string][]fault{"store-faults": storeFaults, "backup-faults": backupFaults} {
+		var rows []promise.Row
+		for _, f := range faults {
+			rows = append(rows, f.Row)
+		}
+		promise.Table(t, name, rows)
+	}
+}
+
+var consoleAddress = regexp.MustCompile(`console +(http\S+)`)
+
+func (s *store) watch() *promise.Watch {
+	return &promise.Watch{T: s.T,
+		Status: func() (string, int) {
+			out, err := s.shell(`ostor status "$OSTOR_MOUNT"`).CombinedOutput()
+			return string(out), harness.ExitCode(err)
+		},
+		Console: func() (string, harness.Keys) {
+			return consoleAddress.FindStringSubmatch(s.server.Printed())[1], s.keys
+		},
+		Targets: map[string]func() (string, error){
+			"store": func() (string, error) { return harness.Metrics(s.path("metrics")) }}}
+}
+
+// obey runs the printed command that contains some words, in a shell that does not know the store.
+func (s *store) obey(a promise.Advice, words string, wantCode int) string {
+	s.Helper()
+	return s.run("unset OSTOR_MOUNT; "+a.Command(words), wantCode)
+}
