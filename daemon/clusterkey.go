@@ -8,6 +8,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/gateway/account"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 	"ostor/internal/ops/clusterkey"
 	"ostor/internal/ops/maintain"
 )
@@ -22,6 +23,16 @@ func (c *Config) keyStore(m fsbackend.FS) clusterkey.Store {
 func ClusterKeys(m fsbackend.FS, c Config) ([][]byte, error) {
 	keys, err := c.keyStore(m).Load()
 	return keys, c.keyError(err)
+}
+
+// newKeyCollector exports whether the cluster key is gone. A gateway that runs has it in memory, so
+// nothing else would show that before the next start.
+func newKeyCollector(e *Env) *slowCollector {
+	return &slowCollector{read: func() ([]sample, error) {
+		_, err := e.Config.keyStore(e.FS).Load()
+		return []sample{{name: "ostor_cluster_key_missing", kind: gauge, value: flag(errors.Is(err, fault.NotFound)),
+			help: "1 while the file of the cluster key is missing or damaged"}}, nil
+	}}
 }
 
 // KeyFiles returns the files of all cluster keys by their names, for backups.

@@ -76,7 +76,7 @@ func StartGateway(e *Env, t *discovery.Topology, accounts *account.Accounts, l n
 	if err := errors.Join(reg.Register(settingsCollector{t.Settings}), reg.Register(keys),
 		reg.Register(newLossCollector(marksOf(e.FS, t.Volume().ID), t)),
 		reg.Register(newBackupCollector(e.FS)), reg.Register(newRepairCollector(e.FS, t.Volume().ID)),
-		e.keepLookout(t, reg)); err != nil {
+		reg.Register(newKeyCollector(e)), e.keepLookout(t, reg)); err != nil {
 		return nil, errors.Join(err, closer.Close())
 	}
 	id := cluster.NewServiceID(cluster.TypeGateway, uint64(e.Host.ID)>>8)
@@ -153,6 +153,10 @@ func (g *Gateway) Jobs() []worker.Status {
 	if g.hook != nil {
 		all = append(all, g.hook.Jobs()...)
 	}
+	if q, ok := g.accessLog.(*logQueue); ok {
+		all = append(all, failingJob(accessLogJob, q.trouble())...)
+	}
+	all = append(all, failingJob("download-reports", g.handler.DownloadTrouble())...)
 	return all
 }
 

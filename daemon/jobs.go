@@ -16,6 +16,7 @@ import (
 	"ostor/gateway/admin"
 	"ostor/internal/base/worker"
 	"ostor/internal/cluster"
+	"ostor/internal/text/escape"
 )
 
 // The background jobs of a process (package worker) leave it in one way: with its metrics.
@@ -34,6 +35,15 @@ func (e *Env) processJobs() *worker.Group {
 // StartJob starts a job of the whole process, which ostor ctl jobs shows. It is worker.Group.Start.
 func (e *Env) StartJob(ctx context.Context, j worker.Job) (stop func()) {
 	return e.processJobs().Start(ctx, j)
+}
+
+// failingJob lets work that has no rounds appear among the jobs while it has trouble.
+func failingJob(name string, trouble error) []worker.Status {
+	if trouble == nil {
+		return nil
+	}
+	return []worker.Status{{Name: name, State: worker.StateFailing, LastError: escape.Line(trouble.Error()),
+		LastErrorAt: time.Now()}}
 }
 
 // jobTable has the metrics of a job: ostor_job_<name>, with the label name.

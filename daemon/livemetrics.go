@@ -77,6 +77,12 @@ func (e *Env) LiveMetrics(ctx context.Context, names []string) ([]HostMetrics, e
 	if err != nil {
 		return nil, err
 	}
+	return e.askAll(ctx, beats, owners, names), nil
+}
+
+// askAll returns the metrics of some agents, and of the processes of some owners.
+func (e *Env) askAll(ctx context.Context, beats []discovery.Heartbeat, owners []discovery.Owner,
+	names []string) []HostMetrics {
 	all := make([]HostMetrics, len(beats))
 	var wg sync.WaitGroup
 	for i, b := range beats {
@@ -87,7 +93,7 @@ func (e *Env) LiveMetrics(ctx context.Context, names []string) ([]HostMetrics, e
 	}
 	others := e.askOwners(ctx, owners, names)
 	wg.Wait()
-	return append(all, others...), nil
+	return append(all, others...)
 }
 
 // ownersWithoutAgent returns the owners of services on hosts that are not among the living ones.
@@ -144,7 +150,7 @@ func (e *Env) askOwners(ctx context.Context, owners []discovery.Owner, names []s
 			continue
 		}
 		m := HostMetrics{Host: o.Host}
-		if e.Host != nil && o.Host == e.Host.ID {
+		if e.Host != nil && o.Host == e.Host.ID || strings.HasPrefix(o.Addresses[0], "unix:") {
 			m.Name, _ = os.Hostname()
 		}
 		if m.ask(ctx, e, o.Addresses[0], uint64(o.Service), uint64(o.Generation), names); m.Err == nil {

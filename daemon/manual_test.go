@@ -112,6 +112,7 @@ func registryOfAllRoles(t *testing.T) *prometheus.Registry {
 		Runner: struct{ agent.Runner }{}, Logger: e.Log})
 	check(err)
 	check(reg.Register(agentCollector{idle, new(atomic.Int64)}))
+	check(reg.Register(newStatusCollector(&Env{FS: e.FS, Path: e.Path, metrics: prometheus.NewRegistry()})))
 	damage := discovery.Repairs{Files: make([]discovery.RepairedFile, 1),
 		Unrepaired: make([]discovery.UnrepairedObject, 1)}
 	check(reg.Register(&slowCollector{read: func() ([]sample, error) { return repairSamples(damage), nil }}))

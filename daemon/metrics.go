@@ -51,7 +51,11 @@ func ServeMetrics(e *Env, reg *prometheus.Registry) (*Metrics, error) {
 		return m, nil
 	}
 	limits := promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}
-	handler := promhttp.HandlerFor(withoutJobDetails(e.metrics), limits)
+	status := prometheus.NewRegistry() // apart from e.metrics, which it reads
+	if e.FS != nil {
+		status.MustRegister(newStatusCollector(e))
+	}
+	handler := promhttp.HandlerFor(prometheus.Gatherers{withoutJobDetails(e.metrics), status}, limits)
 	if strings.HasPrefix(addr, "unix:") { // only the user of this process can open the socket
 		handler = forAgent(promhttp.HandlerFor(e.metrics, limits), handler)
 	} else {

@@ -33,7 +33,7 @@ type Describer struct {
 
 // NewDescriber returns a Describer of the cluster in e.Path. e.Host may be nil.
 func NewDescriber(e *Env, t *discovery.Topology) *Describer {
-	return &Describer{env: e, topology: t, begun: time.Now(), patience: 7 * time.Second}
+	return &Describer{env: e, topology: t, begun: time.Now(), patience: heartbeatWait}
 }
 
 const (
@@ -51,7 +51,7 @@ var typeNames = map[cluster.ServiceType]string{
 func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	d.recheckLosses(ctx)
 	now := time.Now()
-	o, err := agent.ReadOverview(ctx, d.env.FS, now, d.patience)
+	o, err := d.env.Inquiry(d.patience, nil).Overview(ctx, d.env.FS, now)
 	if err != nil {
 		return c, err
 	}
@@ -66,7 +66,8 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 	c = admin.Cluster{Time: now.UTC().Truncate(time.Millisecond), State: o.State(), Problems: []admin.Problem{},
 		Hosts: []admin.Host{}, Services: []admin.Service{}, Work: d.work, Version: cli.Version()}
 	for _, p := range o.Problems {
-		c.Problems = append(c.Problems, admin.Problem(p))
+		c.Problems = append(c.Problems, admin.Problem{What: p.What, Advice: AdviceFor(p.Advice, d.env.Path),
+			Down: p.Down})
 	}
 	if b := o.Backup; b != nil {
 		c.Backup = &admin.Backup{Time: b.Time, Overdue: b.Overdue, Damaged: b.Damaged}

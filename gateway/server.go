@@ -40,6 +40,9 @@ func serve(l net.Listener, g *Gateway, h http.Handler) *Server {
 // Jobs describes the background jobs.
 func (s *Server) Jobs() []worker.Status { return s.jobs.status() }
 
+// DownloadTrouble returns why a name server does not learn of the running downloads, or nil.
+func (g *Gateway) DownloadTrouble() error { return g.downloads.Trouble() }
+
 // Also answers the requests on another listener with h, under the same limits. The server closes l.
 // It must not be called after Shutdown.
 func (s *Server) Also(l net.Listener, h http.Handler) {

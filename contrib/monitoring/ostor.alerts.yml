@@ -25,6 +25,22 @@ groups:
             Other hosts take its services over, so clients can go on. Run ostor ctl status on
             another host, then repair or restart this one.
           runbook: docs/recovery.md#a-host-is-gone
+      - alert: OstorDown
+        expr: 'max(ostor_status_problems{state="down"}) > 0'
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Clients cannot use a part of their data, or cannot write'
+          description: 'ostor status says why, and what to do.'
+          runbook: docs/monitoring.md#what-status-notices
+      - alert: OstorDegraded
+        expr: 'max(ostor_status_problems{state!="down"}) > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'ostor status reports a problem, or a part that does not answer'
+          description: 'ostor status says which, and what to do.'
+          runbook: docs/monitoring.md#what-status-notices
       - alert: OstorServiceWithoutHost
         expr: 'max(ostor_agent_unowned_services) > 0'
         for: 2m

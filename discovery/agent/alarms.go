@@ -9,7 +9,6 @@ import (
 
 	"ostor/discovery"
 	"ostor/fsbackend"
-	"ostor/internal/cluster"
 )
 
 // kmsProblems has the texts of the alarms. %s stands for the hosts.
@@ -33,7 +32,7 @@ var kmsProblems = []struct {
 
 // checkAlarms adds the problems that gateways have with their key management service and their
 // event targets.
-func (h *Health) checkAlarms(fsys fsbackend.FS, hosts []*hostHealth, now time.Time) {
+func (h *Health) checkAlarms(fsys fsbackend.FS, now time.Time) {
 	alarms, err := discovery.Alarms(fsys)
 	if err != nil {
 		h.add(false, err.Error(), "check the mount, and who owns the directory")
@@ -41,27 +40,23 @@ func (h *Health) checkAlarms(fsys fsbackend.FS, hosts []*hostHealth, now time.Ti
 	affected := map[discovery.GatewayProblem][]string{} // names of hosts
 	for _, a := range alarms {
 		if a.Current(now) {
-			affected[a.Problem] = slices.Compact(append(affected[a.Problem], nameOfHost(hosts, a.Host)))
+			affected[a.Problem] = slices.Compact(append(affected[a.Problem], h.hostName(a.Host)))
 		}
 	}
 	for _, p := range kmsProblems {
 		if names := affected[p.alarm]; len(names) > 0 {
 			h.add(p.Down, fmt.Sprintf(p.What, someHosts(names)), p.Advice)
+			h.explained["kms"] = true
 		}
 	}
 	for _, p := range slices.Sorted(maps.Keys(affected)) {
 		if name := p.Target(); name != "" {
 			h.add(false, fmt.Sprintf("the event target %q does not take events from %s: they wait", name,
-				someHosts(affected[p])), "the log of the gateway has the cause. ostor admin test-target tries it")
+				someHosts(affected[p])), "repair the target, and the events arrive by themselves. This shows the cause: "+
+				"ostor admin test-target DIR --name "+name)
+			h.explained["events"] = true
 		}
 	}
-}
-
-func nameOfHost(hosts []*hostHealth, id cluster.HostID) string {
-	if i := slices.IndexFunc(hosts, func(h *hostHealth) bool { return h.Host == id }); i >= 0 {
-		return hosts[i].name()
-	}
-	return id.String()
 }
 
 // someHosts names a few hosts, and counts the others.

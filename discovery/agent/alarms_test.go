@@ -7,6 +7,7 @@ import (
 
 	"ostor/discovery"
 	"ostor/fsbackend"
+	"ostor/internal/cluster"
 )
 
 func TestAlarms(t *testing.T) {
@@ -29,8 +30,8 @@ func TestAlarms(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var h Health
-	h.checkAlarms(fsys, []*hostHealth{{Heartbeat: discovery.Heartbeat{Host: 1, Hostname: "one"}}}, now)
+	h := Health{names: map[cluster.HostID]string{1: "one"}, explained: map[string]bool{}}
+	h.checkAlarms(fsys, now)
 	want := []Problem{
 		{What: "Vault refuses the token of the hosts one, 0000000000000002: requests with SSE-KMS get 503", Down: true},
 		{What: "the token for Vault of host 0000000000000002 expires soon, and can't be renewed"},

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"ostor/discovery"
@@ -31,6 +32,19 @@ type Problem struct {
 	What   string `json:"what"`
 	Advice string `json:"advice"`
 	Down   bool   `json:"down"` // clients can't use a part of their data now
+	// Unknown says that a part could not be asked, so that clients may be affected.
+	Unknown bool `json:"unknown,omitempty"`
+}
+
+// State returns the state of a cluster that has only this problem.
+func (p Problem) State() string {
+	switch {
+	case p.Down:
+		return Down
+	case p.Unknown:
+		return Unknown
+	}
+	return Degraded
 }
 
 // Health is the state of a whole cluster in a few numbers.
@@ -46,6 +60,14 @@ type Health struct {
 	Problems  []Problem           `json:"problems"`          // the worst first
 	Backup    *Backup             `json:"backup,omitempty"`  // nil = not known
 	Repairs   *discovery.Repairs  `json:"repairs,omitempty"` // nil = there are none
+
+	Versions []HostVersion `json:"host_versions,omitempty"` // by name; only if the hosts were asked
+
+	supervisor Supervisor
+	names      map[cluster.HostID]string
+	wellHosts  map[cluster.HostID]bool
+	working    map[cluster.ServiceID]cluster.HostID // by the mount; the host is 0 without an agent
+	explained  map[string]bool                      // jobs whose failure another problem describes
 }
 
 // maxChecked is how many services without a host ReadHealth looks at, and how many that don't
@@ -68,19 +90,19 @@ const shownIDs = 3
 // When a host seems to be silent, ReadHealth waits for its next heartbeat, because clocks may
 // differ. wait is the limit.
 func ReadHealth(ctx context.Context, fsys fsbackend.FS, now time.Time, wait time.Duration) (Health, error) {
-	h, _, err := readHealth(ctx, fsys, now, wait)
-	return h, err
+	return Inquiry{Wait: wait}.Health(ctx, fsys, now)
 }
 
-// clusterFiles is what readHealth has read.
+// clusterFiles is what an inquiry has read.
 type clusterFiles struct {
 	hosts   []*hostHealth
 	plan    *configuration.State
 	volumes []discovery.Volume
 }
 
-func readHealth(ctx context.Context, fsys fsbackend.FS, now time.Time, wait time.Duration) (
-	h Health, c clusterFiles, err error) {
+func (q Inquiry) read(ctx context.Context, fsys fsbackend.FS, now time.Time) (h Health, c clusterFiles, err error) {
+	h = Health{supervisor: q.Supervisor, names: map[cluster.HostID]string{}, wellHosts: map[cluster.HostID]bool{},
+		working: map[cluster.ServiceID]cluster.HostID{}, explained: map[string]bool{}}
 	all, err := readHosts(fsys, now)
 	if err != nil {
 		return h, c, err
@@ -110,6 +132,18 @@ func readHealth(ctx context.Context, fsys fsbackend.FS, now time.Time, wait time
 		}
 		c.volumes = append(c.volumes, v)
 	}
+	var replicaErrs []error
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	if whole := plan; q.AskReplicas != nil && len(whole.Replicas) > 0 {
+		asking.Go(func() { replicaErrs = q.AskReplicas(ctx, whole) })
+	}
+	for _, host := range all {
+		h.names[host.Host] = host.Hostname
+	}
+	for _, host := range plan.Hosts { // commands know a host by this name
+		h.names[host.ID] = host.Name
+	}
 	plan = planOfStorage(plan, h.Volumes)
 	living := map[string]bool{}
 	for _, host := range all {
@@ -121,7 +155,7 @@ func readHealth(ctx context.Context, fsys fsbackend.FS, now time.Time, wait time
 		replaced := len(plan.Hosts) == 0 && host.Hostname != "" && living[host.Hostname]
 		return host.silent && (replaced || len(plan.Hosts) > 0 && !planned || now.Sub(host.Wall) >= goneAfter)
 	})
-	if err := lookTwice(ctx, fsys, hosts, now, wait); err != nil {
+	if err := lookTwice(ctx, fsys, hosts, now, q.Wait); err != nil {
 		return h, c, err
 	}
 	c.hosts, c.plan = hosts, plan
@@ -129,18 +163,31 @@ func readHealth(ctx context.Context, fsys fsbackend.FS, now time.Time, wait time
 	h.checkHosts(hosts, plan)
 	h.checkServices(ctx, fsys, hosts, c.volumes)
 	h.checkGateways(hosts, plan)
-	h.checkAlarms(fsys, hosts, now)
+	answers := q.ask(ctx, &h, hosts)
+	for _, a := range answers {
+		h.names[a.Host] = cmp.Or(h.names[a.Host], a.Name)
+	}
+	if q.Ask != nil && !q.Partial {
+		h.checkSilence(answers)
+		h.listVersions(c.hostRows(), answers)
+	}
+	asking.Wait()
+	h.checkReplicas(plan.Replicas, replicaErrs, hosts)
+	h.checkAlarms(fsys, now)
 	for _, id := range h.Volumes {
 		h.checkLosses(fsys, id)
 	}
 	h.checkBackups(fsys, now)
 	h.checkRepairs(fsys, now)
+	h.checkAnswers(answers)
 	h.sortProblems()
 	return h, c, nil
 }
 
 func (h *Health) sortProblems() {
-	slices.SortStableFunc(h.Problems, func(a, b Problem) int { return -compareBool(a.Down, b.Down) })
+	slices.SortStableFunc(h.Problems, func(a, b Problem) int {
+		return -cmp.Or(compareBool(a.Down, b.Down), compareBool(a.Unknown, b.Unknown))
+	})
 }
 
 // Limits of the free space.
@@ -171,6 +218,7 @@ const (
 	Well     = "well"
 	Degraded = "degraded" // clients can use all data, but something is wrong
 	Down     = "down"     // clients can't use a part of their data, or can't write
+	Unknown  = "unknown"  // a part can't be asked, so it may be down
 )
 
 // State returns the state of the cluster in one word.
@@ -180,6 +228,8 @@ func (h *Health) State() string {
 		return Well
 	case slices.ContainsFunc(h.Problems, func(p Problem) bool { return p.Down }):
 		return Down
+	case slices.ContainsFunc(h.Problems, func(p Problem) bool { return p.Unknown }):
+		return Unknown
 	}
 	return Degraded
 }
@@ -219,6 +269,21 @@ func (h *Health) add(down bool, what, advice string) {
 	h.Problems = append(h.Problems, Problem{What: what, Advice: advice, Down: down})
 }
 
+func (h *Health) addUnknown(what, advice string) {
+	h.Problems = append(h.Problems, Problem{What: what, Advice: advice, Unknown: true})
+}
+
+// countOf returns the count to which a service belongs.
+func (h *Health) countOf(id cluster.ServiceID) *Count {
+	switch id.Type() {
+	case cluster.TypeName:
+		return &h.Names
+	case cluster.TypeGateway:
+		return &h.Gateways
+	}
+	return &h.Objects
+}
+
 // hostHealth is a host as its last files on the mount show it.
 type hostHealth struct {
 	discovery.Heartbeat
@@ -230,9 +295,6 @@ type hostHealth struct {
 
 // works reports whether other hosts can use the services of this one.
 func (h *hostHealth) works() bool { return !h.silent && !h.apart }
-
-// name returns the name of a host for people.
-func (h *hostHealth) name() string { return cmp.Or(h.Hostname, h.Host.String()) }
 
 // readHosts returns the hosts whose agent has not ended cleanly, ascending.
 func readHosts(fsys fsbackend.FS, now time.Time) ([]*hostHealth, error) {
@@ -332,48 +394,66 @@ func (h *Health) checkHosts(hosts []*hostHealth, plan *configuration.State) {
 	for _, host := range hosts {
 		known[host.Host] = true
 		h.Hosts.All++
+		name := h.hostName(host.Host)
 		switch {
 		case host.silent:
-			h.add(false, fmt.Sprintf("host %s sends no heartbeats, the last one at %s", host.name(),
+			h.add(false, fmt.Sprintf("host %s sends no heartbeats, the last one at %s", name,
 				host.Wall.Local().Format(time.DateTime)),
-				"is it running, and does it mount the storage? See there: systemctl status ostor-agentd. If it is "+
-					"gone for good: ostor ctl remove-host. Without a configuration service it is forgotten in 7 days")
+				"check that it runs and mounts the storage, and "+h.supervisor.restart(name)+". "+
+					h.forgetting(host.Host, plan))
 		case host.Trouble == stoppingTrouble:
-			h.add(false, fmt.Sprintf("the agent of host %s is stopping", host.name()),
+			h.add(false, fmt.Sprintf("the agent of host %s is stopping", name),
 				"wait until it has handed its services over")
 		case host.Trouble != "":
-			h.add(false, fmt.Sprintf("host %s can't start services: %s", host.name(), host.Trouble),
+			h.add(false, fmt.Sprintf("host %s can't start services: %s", name, host.Trouble),
 				"repair that. Other hosts run its services meanwhile")
 		case host.cutOff && host.apart:
 			h.add(false,
-				fmt.Sprintf("host %s is cut off from the network of the others, and gets no services", host.name()),
+				fmt.Sprintf("host %s is cut off from the network of the others, and gets no services", name),
 				"repair its network. Its gateways answer 503 meanwhile: take them out of the load balancer")
 		case host.apart:
-			h.add(true, fmt.Sprintf("host %s can't reach most of the other hosts", host.name()),
+			h.add(true, fmt.Sprintf("host %s can't reach most of the other hosts", name),
 				"repair the network. If only this host has lost it and that lasts, stop its agent: then others take "+
 					"its services")
 		case len(host.reach.Never) > 0 && isLocal(host.Addresses):
 			h.add(false,
-				fmt.Sprintf("host %s can't be reached by other hosts: its agent has no network address", host.name()),
+				fmt.Sprintf("host %s can't be reached by other hosts: its agent has no network address", name),
 				"add it with ostor ctl add-host, or start ostor agentd there with --rpc ADDRESS:2530 and certificates")
 		case len(host.reach.Never) > 0:
-			h.add(false, fmt.Sprintf("host %s has never reached %s", host.name(), listOf(host.reach.Never)),
+			h.add(false, fmt.Sprintf("host %s has never reached %s", name, h.hostNames(host.reach.Never)),
 				"open all ports between the hosts, and see ostor ctl add-host for addresses and certificates. "+
 					"If they still run ostor 0.1.0, stop ostor on all hosts, then start the new version")
 		case len(host.reach.Hosts) > 0 && !anyApart(hosts, host.reach.Hosts):
-			h.add(false, fmt.Sprintf("host %s can't reach %s", host.name(), listOf(host.reach.Hosts)),
+			h.add(false, fmt.Sprintf("host %s can't reach %s", name, h.hostNames(host.reach.Hosts)),
 				"check the network and the firewall between them")
 		default:
 			h.Hosts.Well++
+			h.wellHosts[host.Host] = true
 		}
 	}
 	for _, p := range plan.Hosts {
 		if !known[p.ID] && p.Runs() {
 			h.Hosts.All++
 			h.add(false, fmt.Sprintf("the agent of host %s does not run", p.Name),
-				"there: systemctl start ostor-agentd")
+				"run there: systemctl start ostor-agentd. "+h.forgetting(p.ID, plan))
 		}
 	}
+}
+
+// forgetting says how to end the reports about a host that will not return.
+func (h *Health) forgetting(id cluster.HostID, plan *configuration.State) string {
+	const gone = "If it is gone for good: "
+	host, planned := plan.Host(id)
+	replica := slices.IndexFunc(plan.Replicas, func(r configuration.Replica) bool { return r.Host == id })
+	switch {
+	case planned && replica >= 0:
+		return gone + "ostor ctl remove-host " + host.Name + ", and ostor ctl leave " + plan.Replicas[replica].Address
+	case planned:
+		return gone + "ostor ctl remove-host " + host.Name
+	case h.supervisor == Kubernetes: // the image has no rm
+		return "If you have scaled down, ostor stops reporting this pod after 7 days"
+	}
+	return fmt.Sprintf("%sostor stops reporting it after 7 days, or after rm -r DIR/%s/%s", gone, discovery.HostsDir, id)
 }
 
 func anyApart(hosts []*hostHealth, ids []cluster.HostID) bool {
@@ -384,9 +464,13 @@ func anyApart(hosts []*hostHealth, ids []cluster.HostID) bool {
 func (h *Health) checkServices(ctx context.Context, fsys fsbackend.FS, hosts []*hostHealth,
 	volumes []discovery.Volume) {
 	conditions := map[cluster.ServiceID]discovery.Condition{}
+	last := map[cluster.ServiceID]cluster.HostID{}
 	for _, host := range hosts {
 		for _, r := range host.Running {
-			if host.works() && conditions[r.Service] != discovery.Active {
+			if conditions[r.Service] == discovery.Active {
+				continue
+			}
+			if last[r.Service] = host.Host; host.works() {
 				conditions[r.Service] = r.Condition
 			}
 		}
@@ -395,20 +479,19 @@ func (h *Health) checkServices(ctx context.Context, fsys fsbackend.FS, hosts []*
 	var added []cluster.ServiceID // they have never served, so they have nothing that clients could miss
 	checked, dead := 0, 0
 	for _, v := range volumes {
-		if err := discovery.CheckRestored(fsys, v.ID); errors.Is(err, fault.Precondition) {
-			h.add(true, err.Error(), "until then no service of the volume starts")
+		if err := discovery.CheckRestored(fsys, v.ID); err != nil {
+			what, remedy, _ := strings.Cut(err.Error(), ". ")
+			h.addOnce(Problem{Down: true, What: what, Advice: cmp.Or(remedy, "check the mount")})
 		}
 		for _, s := range slices.Concat(v.Names, v.Objects()) {
-			count := &h.Objects
-			if s.Type() == cluster.TypeName {
-				count = &h.Names
-			}
+			count := h.countOf(s)
 			count.All++
 			active := conditions[s] == discovery.Active
 			if !active && checked < maxChecked {
 				checked++
 				if _, err := discovery.CheckFiles(fsys, s); errors.Is(err, fault.Precondition) {
-					h.add(true, fmt.Sprintf("the files of service %s are lost: %v", s, err), "see docs/recovery.md")
+					what, _, _ := strings.Cut(err.Error(), ". ") // the rest is a remedy
+					h.add(true, fmt.Sprintf("the files of service %s are lost: %s", s, what), h.lostFilesAdvice(s))
 					continue
 				}
 				if err := findNewer(fsys, s); err != nil {
@@ -429,27 +512,40 @@ func (h *Health) checkServices(ctx context.Context, fsys fsbackend.FS, hosts []*
 			}
 			if active {
 				count.Well++
+				h.working[s] = last[s]
 			} else {
 				away[s.Type()] = append(away[s.Type()], s)
 			}
 		}
 	}
-	advice := "it can take up to 40 s after a fault. After that, see ostor ctl agent-status and the logs"
+	advice := "it can take up to 40 s after a fault. After that, see ostor ctl agent-status DIR, and " +
+		h.supervisor.Log("")
 	if len(hosts) == 0 {
-		advice = "no agent runs: systemctl start ostor-agentd on each host, or start ostor serve DIR (if that runs " +
-			"on another host, ask there)"
+		advice = h.supervisor.start()
 	}
 	if len(added) > 0 {
 		h.add(h.Names.Well == 0 || h.Objects.Well == 0, plural(added, "new server")+" not started yet",
 			"agents start it within seconds, ostor serve when it is started again")
 	}
 	if ids := away[cluster.TypeName]; len(ids) > 0 {
-		h.add(true, fmt.Sprintf("%s away: requests for their objects wait or fail", plural(ids, "name server")), advice)
+		h.add(true, fmt.Sprintf("%s away: requests for their objects wait or fail", plural(ids, "name server"))+
+			h.onHosts(". Last seen on ", ids, last), advice)
 	}
 	if ids := away[cluster.TypeObject]; len(ids) > 0 {
 		h.add(true, fmt.Sprintf("%s away: their objects can't be read, and new ones go to others",
-			plural(ids, "object server")), advice)
+			plural(ids, "object server"))+h.onHosts(". Last seen on ", ids, last), advice)
 	}
+}
+
+// lostFilesAdvice is the advice for a service whose files are missing or an older copy.
+func (h *Health) lostFilesAdvice(id cluster.ServiceID) string {
+	const first = "mount its directory, or put a complete copy back. Otherwise "
+	if id.Type() == cluster.TypeName {
+		return first + h.supervisor.whileStopped(fmt.Sprintf("ostor ctl restore DIR --service %s --backup-dir NAMES, "+
+			"then %s", id, rebuildCommand)) + ". NAMES has the name backups; docs/recovery.md has other ways"
+	}
+	return first + h.supervisor.whileStopped(rebuildCommand) + ". If its directory is gone, this gives its contents " +
+		"up: ostor ctl accept-loss DIR --service " + id.String()
 }
 
 // isNew reports whether a service has never served, and has no names that clients could miss.
@@ -496,19 +592,19 @@ func isUnmanaged(ctx context.Context, fsys fsbackend.FS, id cluster.ServiceID) b
 
 // checkGateways counts the gateways, and finds those that should run on a living host and don't.
 func (h *Health) checkGateways(hosts []*hostHealth, plan *configuration.State) {
-	active, all := map[cluster.ServiceID]bool{}, map[cluster.ServiceID]bool{}
+	active, all := map[cluster.ServiceID]bool{}, map[cluster.ServiceID]cluster.HostID{}
 	for _, g := range plan.Gateways {
-		all[g.ID] = true
+		all[g.ID] = g.Host
 	}
-	advice := "see ostor ctl agent-status, and the log of its host"
+	advice := "see ostor ctl agent-status DIR, and " + h.supervisor.Log("")
 	for _, host := range hosts {
 		for _, r := range host.Running {
 			if r.Service.Type() == cluster.TypeGateway {
-				if r.Condition == discovery.Failed && !host.silent {
-					advice = fmt.Sprintf("a setting of the gateway on host %s, or a file that it names, is wrong: the "+
-						"agent's log says which. Mend the file and wait, or restart the agent", host.name())
+				if name := h.hostName(host.Host); r.Condition == discovery.Failed && !host.silent {
+					advice = fmt.Sprintf("a setting of the gateway on host %s, or a file that it names, is wrong: see "+
+						"%s. Mend the file and wait, or restart the agent", name, h.supervisor.Log(name))
 				}
-				all[r.Service] = true
+				all[r.Service] = host.Host
 				active[r.Service] = r.Condition == discovery.Active && host.works()
 			}
 		}
@@ -517,6 +613,7 @@ func (h *Health) checkGateways(hosts []*hostHealth, plan *configuration.State) {
 	for id := range all {
 		if active[id] {
 			h.Gateways.Well++
+			h.working[id] = all[id]
 		} else {
 			away = append(away, id)
 		}
@@ -527,7 +624,7 @@ func (h *Health) checkGateways(hosts []*hostHealth, plan *configuration.State) {
 		h.add(true, "there is no gateway, so S3 clients can't connect", "add one with ostor ctl add-s3gw")
 	}
 	if len(away) > 0 {
-		h.add(h.Gateways.Well == 0, plural(away, "gateway")+" can't serve", advice)
+		h.add(h.Gateways.Well == 0, plural(away, "gateway")+" can't serve"+h.onHosts(" on ", away, all), advice)
 	}
 }
 

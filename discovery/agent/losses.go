@@ -9,6 +9,8 @@ import (
 	"ostor/internal/ops/loss"
 )
 
+const rebuildCommand = "ostor ctl fsck --rebuild DIR"
+
 // checkLosses adds the problems that the marks of a volume show. Marks end only when somebody asks
 // the servers, so callers of ReadHealth do that first (loss.Marks.Recheck).
 func (h *Health) checkLosses(fsys fsbackend.FS, volume cluster.ServiceID) {
@@ -20,11 +22,12 @@ func (h *Health) checkLosses(fsys fsbackend.FS, volume cluster.ServiceID) {
 	for _, m := range marks {
 		services[m.Kind] = append(services[m.Kind], m.Service)
 	}
-	const (
-		replace = "Upload these objects again, or delete them"
-		rebuild = "stop ostor and run ostor ctl fsck --rebuild: it recovers what it can, and lists the rest. " +
-			replace + ", unless ostor ctl fsck --repair finds them in a backup"
-	)
+	if len(marks) > 0 {
+		h.explained["garbage"], h.explained["orphans"] = true, true
+	}
+	const replace = "Upload these objects again, or delete them"
+	rebuild := h.supervisor.whileStopped(rebuildCommand) + ". It recovers what it can, and lists the rest. " +
+		replace + ", unless ostor ctl fsck --repair finds them in a backup"
 	if ids := services[loss.Incomplete]; len(ids) > 0 {
 		h.add(true, fmt.Sprintf("contents are lost on %s: reads get 410", plural(ids, "object server")), rebuild)
 	}
@@ -38,11 +41,11 @@ func (h *Health) checkLosses(fsys fsbackend.FS, volume cluster.ServiceID) {
 	if ids := services[loss.Restored]; len(ids) > 0 {
 		h.add(false, fmt.Sprintf("the names of %s are of an earlier time, and may have lost their contents",
 			plural(ids, "name server")),
-			"stop ostor and run ostor ctl fsck --rebuild. Until then, objects without a name are not freed")
+			h.supervisor.whileStopped(rebuildCommand)+". Until then, objects without a name are not freed")
 	}
 	if ids := services[loss.Unconfirmed]; len(ids) > 0 {
 		h.add(false, fmt.Sprintf("the names of %s are not confirmed, so the space of deleted objects is not freed",
-			plural(ids, "name server")), "when nobody misses an object, run ostor ctl confirm-names")
+			plural(ids, "name server")), "when nobody misses an object, run ostor ctl confirm-names DIR")
 	}
 }
 

@@ -36,7 +36,12 @@ type HostRow struct {
 // no host reports. So it costs about the same with 2,000 services as with 20, unless many of them
 // are away.
 func ReadOverview(ctx context.Context, fsys fsbackend.FS, now time.Time, wait time.Duration) (Overview, error) {
-	h, files, err := readHealth(ctx, fsys, now, wait)
+	return Inquiry{Wait: wait}.Overview(ctx, fsys, now)
+}
+
+// Overview is ReadOverview with the answers of the processes.
+func (q Inquiry) Overview(ctx context.Context, fsys fsbackend.FS, now time.Time) (Overview, error) {
+	h, files, err := q.read(ctx, fsys, now)
 	o := Overview{Health: h}
 	if err != nil {
 		return o, err

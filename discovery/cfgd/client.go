@@ -38,6 +38,15 @@ func (c *Client) State(ctx context.Context) (*configuration.State, error) {
 	return a.State, err
 }
 
+// Ping returns an error unless the replica at an address answers. It need not know a leader.
+func Ping(ctx context.Context, address string, security *tls.Config) error {
+	c := Client{Security: security}
+	if _, err := c.send(ctx, address, &request{Op: opState}, false); !errors.Is(err, fault.Elsewhere) {
+		return err
+	}
+	return nil
+}
+
 // Change makes a change, and returns the configuration after it.
 func (c *Client) Change(ctx context.Context, change *configuration.Change) (*configuration.State, error) {
 	change.Version = configuration.ChangeVersion

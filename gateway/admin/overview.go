@@ -126,7 +126,7 @@ type SlotMove struct {
 	Error string `json:"error,omitempty" doc:"Why the last attempt failed. The server tries again."`
 }
 
-// StateUnknown is the state of a cluster whose storage does not answer.
+// StateUnknown is the state of a cluster whose storage or some other part does not answer.
 const StateUnknown = "unknown"
 
 // How long requests wait for the mount, and how old their replies can be.
@@ -134,6 +134,7 @@ const (
 	clusterAge     = 5 * time.Second  // a younger description is not made again
 	clusterWait    = 2 * time.Second  // then a request gets the last description
 	clusterFirst   = 10 * time.Second // the same if there is none yet. A silent host takes 7 s
+	clusterDoubt   = 15 * time.Second // from this age on, a description does not say that all is well
 	clusterUnknown = time.Minute      // from this age on, the state is unknown
 )
 
@@ -168,6 +169,8 @@ func (m *Manager) DescribeCluster(ctx context.Context) (Cluster, error) {
 		silence.What = "the storage can't be read: " + err.Error()
 	case c.Time.IsZero() || age >= clusterUnknown:
 		silence.What = fmt.Sprintf("the storage has not answered for %v: does the mount hang?", age.Round(time.Second))
+	case c.State == "well" && age >= clusterDoubt:
+		silence = Problem{What: "the hosts or the storage are slow to answer", Advice: "ask again in some seconds"}
 	default:
 		return c, nil
 	}

@@ -135,12 +135,17 @@ set -e
 if [ "$2" = --now ]; then
 	case $1 in enable) set start "$3.service" ;; disable) set stop "$3.service" ;; esac
 fi
+case $2 in ostor-cfgd|ostor-agentd) set $1 $2.service ;; esac
 case $2 in moosefs-*|haproxy) exec bash /run/system-units "$1" "$2" ;; esac
 if [ "$2" = nginx.service ]; then
 	[ "$1" != start ] || nginx
 	exit 0
 fi
 log=/var/lib/ostor/$2.log
+if [ "$1" = restart ]; then
+	! kill -0 $(cat $log.pid) 2>/dev/null || "$0" stop $2
+	set start $2
+fi
 if [ "$1" = stop ]; then
 	pid=$(cat $log.pid)
 	kill $pid

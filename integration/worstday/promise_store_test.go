@@ -3,22 +3,332 @@
 package worstday
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"ostor/integration/internal/harness"
 	"ostor/integration/internal/promise"
 )
 
-// storeFaults are the faults of a store on one host, for TestPromise.
+const (
+	soon       = 30 * time.Second
+	nameServer = "0800000000000001"
+	objServer  = "1000000000000001"
+)
+
+// ended is the row of a fault after which ostor serve does not run.
+func ended(fault, says string) promise.Row {
+	return promise.Row{Fault: fault, State: promise.Down, Says: says, Within: soon, Alert: "OstorHostDown",
+		NoConsole: true}
+}
+
+// degraded is the row of a fault that leaves clients all their data.
+func degraded(fault, says, alert string) promise.Row {
+	return promise.Row{Fault: fault, State: promise.Degraded, Says: says, Within: soon, Alert: alert}
+}
+
+// down is the row of a fault that clients feel while ostor serve runs.
+func down(fault, says string) promise.Row {
+	return promise.Row{Fault: fault, State: promise.Down, Says: says, Within: soon, Alert: "OstorDown"}
+}
+
+// storeFaults are the faults of a store on one host, for TestPromise. The slowest come first.
 var storeFaults = []fault{
 	{
-		Row: promise.Row{Fault: "`ostor serve` is killed", State: promise.Down, Says: "away: requests",
-			Within: 10 * time.Second, Alert: "OstorHostDown", NoConsole: true},
-		cause: func(s *store) { s.end(syscall.SIGKILL) },
+		Row: degraded("the destination of a replication fails", "replication fails", "OstorDegraded"),
+		prepare: func(s *store) {
+			s.filled()
+			s.run("ostor ctl put-settings "+localTargets+"; echo secret | ostor admin set-replication-target -b photos "+
+				"--to copy --access-key key --secret-file - --endpoint "+s.peer().URL, 0)
+			_, err := s.s3.PutBucketVersioning(s.Context(), &awss3.PutBucketVersioningInput{Bucket: aws.String(bucket),
+				VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
+			s.no(err)
+			s.configure("replication", `<ReplicationConfiguration><Role>arn:aws:iam::1:role/r</Role><Rule>
+				<Status>Enabled</Status><Prefix></Prefix><Destination><Bucket>arn:aws:s3:::copy</Bucket></Destination>
+				</Rule></ReplicationConfiguration>`)
+		},
+		cause: func(s *store) { s.peer().fails.Store(true); s.put("b", 1) },
 		follow: func(s *store, a promise.Advice) {
-			if refused := s.start("unset OSTOR_MOUNT; exec " + a.Command("serve")); refused != "" {
-				s.Fatal(refused)
-			}
+			a.Says("repair the destination")
+			s.peer().fails.Store(false)
 		},
 	},
+	{
+		Row: degraded("an event target fails", "events", "OstorDegraded"),
+		prepare: func(s *store) {
+			s.filled()
+			s.run("ostor admin add-target -n hooks --url "+s.peer().URL, 0)
+			s.configure("notification", `<NotificationConfiguration><QueueConfiguration><Event>s3:ObjectCreated:*</Event>
+				<Queue>arn:aws:sqs:::hooks</Queue></QueueConfiguration></NotificationConfiguration>`)
+		},
+		cause: func(s *store) { s.peer().fails.Store(true); s.put("b", 1) },
+		follow: func(s *store, a promise.Advice) {
+			a.Says("repair the target")
+			s.peer().fails.Store(false)
+		},
+	},
+	{
+		Row: promise.Row{Fault: "the keys of SSE-KMS can't be read", State: promise.Down, Says: "KMS keys can't be used",
+			Within: 90 * time.Second, Alert: "OstorKMSProblem"},
+		prepare: func(s *store) {
+			s.run(`umask 077; echo "s3 $(head -c 32 /dev/urandom | base64)" >kms.keys`, 0)
+			s.upWith("--kms $PWD/kms.keys")
+		},
+		cause: func(s *store) { s.run("mv kms.keys kept", 0) },
+		follow: func(s *store, a promise.Advice) {
+			a.Says("repair the file that the setting kms names")
+			s.run("mv kept kms.keys", 0)
+		},
+	},
+	{
+		Row:    ended("`ostor serve` is killed, or its host reboots", "away: requests"),
+		cause:  func(s *store) { s.end(syscall.SIGKILL) },
+		follow: func(s *store, a promise.Advice) { s.upAs("unset OSTOR_MOUNT; exec " + a.Command("serve")) },
+	},
+	{
+		Row: promise.Row{Fault: "`ostor serve` hangs", State: promise.Unknown, Says: "no answer from",
+			Within: soon, Alert: "OstorHostDown", NoConsole: true},
+		cause: func(s *store) { s.server.Freeze(s.T) },
+		follow: func(s *store, a promise.Advice) {
+			a.Says("end ostor there, and start it again")
+			s.end(syscall.SIGKILL)
+			s.up()
+		},
+	},
+	{
+		Row: promise.Row{Fault: "the store is not mounted", State: promise.Unknown, Says: "has no volume",
+			Within: soon, Alert: "OstorHostDown", NoConsole: true},
+		cause: func(s *store) { s.down(); s.run("mv mnt away; mkdir mnt", 0) },
+		follow: func(s *store, a promise.Advice) {
+			a.Says("mount")
+			s.run("rmdir mnt; mv away mnt", 0)
+			s.up()
+		},
+	},
+	{
+		Row:     degraded("the disk is nearly full", "of the storage is free", "OstorSpaceLow"),
+		prepare: (*store).onOwnDisk,
+		cause:   func(s *store) { s.resize(106) },
+		follow:  addDisks,
+	},
+	{
+		Row:     down("the disk is full", "the storage is full"),
+		prepare: (*store).onOwnDisk,
+		cause:   func(s *store) { s.resize(100) },
+		follow:  addDisks,
+	},
+	{
+		Row:     ended("files of an object server are lost", "away: requests"),
+		prepare: (*store).filled,
+		cause:   func(s *store) { s.down(); s.no(os.Remove(s.files(objServer, "manifest")[0])) },
+		follow: func(s *store, a promise.Advice) {
+			refused := s.start("unset OSTOR_MOUNT; exec " + a.Command("serve"))
+			if !strings.Contains(refused, "fsck --rebuild") {
+				s.Fatalf("the start does not say what to do: %s", refused)
+			}
+			s.run("ostor ctl fsck --rebuild", 0)
+			s.up()
+			s.all(objects)
+		},
+	},
+	{
+		Row:     ended("the directory of an object server is gone", "the files of service "+objServer+" are lost"),
+		prepare: (*store).filled,
+		cause:   func(s *store) { s.down(); s.no(os.RemoveAll(s.service(objServer))) },
+		follow:  func(s *store, a promise.Advice) { s.obey(a, "accept-loss", 0); s.up(); s.put("a", objects) },
+	},
+	{
+		Row:     down("contents are lost", "reads get 410"),
+		prepare: (*store).filled,
+		cause: func(s *store) {
+			s.down()
+			s.no(os.RemoveAll(s.service(objServer)))
+			s.run("ostor ctl accept-loss --service "+objServer, 0)
+			s.up()
+			s.read("ContentLost")
+		},
+		follow: func(s *store, a promise.Advice) {
+			s.down()
+			s.obey(a, "fsck --rebuild", 1)
+			s.up()
+			a.Says("Upload these objects again")
+			s.put("a", objects)
+		},
+	},
+	{
+		Row:     down("an object is damaged, and no backup has it", "is damaged: reads fail"),
+		prepare: (*store).filled,
+		cause:   func(s *store) { s.down(); damage(s, content(key("a", 7))); s.up(); s.read("InternalError") },
+		follow:  func(s *store, a promise.Advice) { a.Says("Upload these objects again"); s.put("a", objects) },
+	},
+	{
+		Row:     ended("a name server is gone", "the files of service "+nameServer+" are lost"),
+		prepare: (*store).withNameBackup,
+		cause:   func(s *store) { s.down(); s.no(os.RemoveAll(s.service(nameServer))) },
+		follow: func(s *store, a promise.Advice) {
+			s.run("unset OSTOR_MOUNT; "+strings.Replace(a.Command("restore"), "NAMES", s.names, 1), 0)
+			s.obey(a, "fsck --rebuild", 0)
+			s.up()
+			s.all(objects)
+			s.obey(s.watch().Notice(unconfirmed), "confirm-names", 0)
+		},
+	},
+	{
+		Row:     unconfirmed,
+		prepare: (*store).withNameBackup,
+		cause:   func(s *store) { s.down(); s.run(s.block(restore, 0), 0); s.up() },
+		follow:  func(s *store, a promise.Advice) { s.obey(a, "confirm-names", 0) },
+	},
+	{
+		Row:     ended("a restore of names was interrupted", "is not finished"),
+		prepare: (*store).withNameBackup,
+		cause: func(s *store) {
+			s.down()
+			s.run(`cd "$OSTOR_MOUNT"/volumes/*; touch restoring.$(date -u +%Y-%m-%dT%H-%M-%SZ -d '1 minute')`, 0)
+		},
+		follow: func(s *store, a promise.Advice) {
+			a.Says("with the same --backup-dir")
+			s.run("unset OSTOR_MOUNT; "+a.Command("restore")+` --backup-dir "$NAMES"`, 0)
+			s.up()
+			s.all(objects)
+			s.obey(s.watch().Notice(unconfirmed), "confirm-names", 0)
+		},
+	},
+	{
+		Row:   degraded("the cluster key is gone", "the cluster key", "OstorDegraded"),
+		cause: func(s *store) { s.run(`mv "$OSTOR_MOUNT"/control/cluster.key "$NAMES"`, 0) },
+		follow: func(s *store, a promise.Advice) {
+			a.Says("put a copy back")
+			s.run(s.block("The cluster key is gone", 0), 0)
+		},
+	},
+	{
+		Row: degraded("a certificate ends within 14 days", "is valid only until", "OstorDegraded"),
+		prepare: func(s *store) {
+			s.certificate(90)
+			s.upWith("--https-cert $PWD/cert.pem --https-key $PWD/key.pem")
+		},
+		cause:  func(s *store) { s.certificate(3) },
+		follow: func(s *store, a promise.Advice) { a.Says("the setting https-cert"); s.certificate(90) },
+	},
+	{
+		Row:     degraded("the access log hangs", "the access log loses lines", "OstorDegraded"),
+		prepare: func(s *store) { s.upWith("--access-log $PWD/access.log") },
+		cause: func(s *store) {
+			s.run("rm access.log; mkfifo access.log; sleep 1", 0) // ostor looks at the name once a second
+			s.put("a", 1)
+		},
+		follow: func(s *store, a promise.Advice) {
+			a.Says("repair the file that the setting access-log names")
+			s.run("mv access.log pipe", 0)
+			reader, err := os.Open(filepath.Join(s.root, "pipe"))
+			s.no(err)
+			s.Cleanup(func() { _ = reader.Close() })
+		},
+	},
+	{
+		Row:     degraded("a background job fails, such as the audit webhook", "the audit webhook fails", "OstorDegraded"),
+		prepare: func(s *store) { s.upWith("--audit-webhook " + s.peer().URL) },
+		cause: func(s *store) {
+			s.peer().fails.Store(true)
+			s.run(fmt.Sprintf("AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s ostor admin create-user -e a@example.com "+
+				"--endpoint-url %s", s.keys.AccessKey, s.keys.SecretKey, *s.s3.Options().BaseEndpoint), 0)
+		},
+		follow: func(s *store, a promise.Advice) { a.Says("repair the server"); s.peer().fails.Store(false) },
+	},
+}
+
+const localTargets = "ostor.local_replication.enabled=1"
+
+var unconfirmed = degraded("names were restored, and are not confirmed", "are not confirmed", "OstorDegraded")
+
+func (s *store) upWith(flags string) { s.Helper(); s.upAs(serve + " " + flags) }
+
+func (s *store) upAs(script string) {
+	s.Helper()
+	if refused := s.start(script); refused != "" {
+		s.Fatalf("the store does not start:\n%s", refused)
+	}
+}
+
+func (s *store) filled() { s.up(); s.put("a", objects) }
+
+func (s *store) withNameBackup() { s.filled(); s.run(s.block(namesAndKey, 0), 0) }
+
+// configure sets a configuration of the bucket, as soon as the gateway knows its target.
+func (s *store) configure(name, document string) {
+	s.Helper()
+	harness.Within(time.Minute).Every(time.Second).For(s, "the "+name+" of the bucket", func() error {
+		r, err := harness.Request{Method: http.MethodPut, URL: *s.s3.Options().BaseEndpoint + "/" + bucket + "?" + name,
+			Header: []string{harness.ContentMD5(document)}, Body: document, Keys: s.keys,
+		}.Send(s.Context(), http.DefaultTransport)
+		if err == nil && r.Status != http.StatusOK {
+			err = fmt.Errorf("status %d: %s", r.Status, r.Body)
+		}
+		return err
+	})
+}
+
+// certificate replaces the certificate of the S3 endpoint.
+func (s *store) certificate(days int) {
+	s.run(fmt.Sprintf(`[ -e key.pem ] || openssl ecparam -genkey -name prime256v1 -noout -out key.pem
+		openssl req -x509 -key key.pem -subj /CN=ostor -addext subjectAltName=IP:127.0.0.1 -days %d -out new.pem
+		mv new.pem cert.pem`, days), 0)
+}
+
+// onOwnDisk starts the store on a file system that the test can resize.
+func (s *store) onOwnDisk() {
+	if err := syscall.Mount("none", s.dir, "tmpfs", 0, "size=4g,mode=700"); err != nil {
+		s.Skipf("needs the right to mount: %v", err)
+	}
+	s.Cleanup(func() { s.no(syscall.Unmount(s.dir, syscall.MNT_DETACH)) })
+	s.filled()
+}
+
+// resize gives the disk a size in per cent of what is used.
+func (s *store) resize(percent uint64) {
+	harness.Within(time.Minute).For(s, "the new size", func() error { // the store may grow meanwhile
+		var st syscall.Statfs_t
+		s.no(syscall.Statfs(s.dir, &st))
+		return syscall.Mount("none", s.dir, "tmpfs", syscall.MS_REMOUNT,
+			fmt.Sprint("nr_blocks=", (st.Blocks-st.Bfree)*percent/100))
+	})
+}
+
+func addDisks(s *store, a promise.Advice) { a.Says("add disks"); s.resize(1000) }
+
+// peer is a server that accepts every request of a store, unless it fails.
+type peer struct {
+	*httptest.Server
+	fails atomic.Bool
+}
+
+var peers sync.Map // by store
+
+func (s *store) peer() *peer {
+	known, found := peers.LoadOrStore(s, new(peer))
+	p, _ := known.(*peer)
+	if !found {
+		p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if p.fails.Load() {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			} else if r.URL.Query().Has("versioning") {
+				fmt.Fprint(w, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+			}
+		}))
+		s.Cleanup(p.Close)
+	}
+	return p
 }

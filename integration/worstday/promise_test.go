@@ -3,6 +3,8 @@
 package worstday
 
 import (
+	"crypto/tls"
+	"net/http"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -63,7 +65,8 @@ func TestManualFaults(t *testing.T) {
 var consoleAddress = regexp.MustCompile(`console +(http\S+)`)
 
 func (s *store) watch() *promise.Watch {
-	return &promise.Watch{T: s.T,
+	return &promise.Watch{T: s.T, Transport: &http.Transport{DisableKeepAlives: true,
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}, //nolint:gosec // the test has made the certificate
 		Status: func() (string, int) {
 			out, err := s.shell(`ostor status "$OSTOR_MOUNT"`).CombinedOutput()
 			return string(out), harness.ExitCode(err)

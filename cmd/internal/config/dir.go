@@ -7,8 +7,8 @@ import (
 	"ostor/internal/cli"
 )
 
-// packagedDir is where ostor.service of the packages keeps its store.
-const packagedDir = "/var/lib/ostor/data"
+// DefaultDir is the store of an ostor serve that was given none.
+const DefaultDir = "ostor-data"
 
 // DirArg is cli.DirArg, but it knows the directory of the cluster that this host was added to,
 // and the directory of ostor.service.
@@ -22,8 +22,17 @@ func DirArg(args []string) (string, error) {
 			return m.Mount, nil
 		}
 	}
-	if daemon.IsStore(packagedDir) == nil {
-		return packagedDir, nil
+	if daemon.IsStore(daemon.PackagedDir) == nil {
+		return daemon.PackagedDir, nil
 	}
 	return "", err
+}
+
+// OrDefaultDir returns the arguments of a command that changes nothing. They name DefaultDir if it
+// is a store, and nothing else names one.
+func OrDefaultDir(args []string) []string {
+	if _, err := DirArg(args); len(args) == 0 && errors.Is(err, cli.ErrNoDir) && daemon.IsStore(DefaultDir) == nil {
+		return []string{DefaultDir}
+	}
+	return args
 }

@@ -1,27 +1,36 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
+	"os"
 	"strings"
+	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
+	"ostor/cmd/internal/config"
 	"ostor/cmd/internal/status"
+	"ostor/daemon"
 	"ostor/discovery/agent"
+	"ostor/internal/cluster"
+	"ostor/internal/text/escape"
 )
 
 func agentStatusCommand() *cobra.Command {
-	var asJSON bool
+	var asJSON, wide bool
+	var settings func() (daemon.Config, error)
 	cmd := &cobra.Command{
 		Use:   "agent-status [DIR]",
 		Short: "show which host runs which service",
 		Long: `agent-status prints a line for each name server, object server and gateway that the agents
 (ostor-agentd) of the ostor directory DIR (or OSTOR_MOUNT) run: its status, the seconds since it
-began to serve, its host and its address. It only reads the directory, so it also works while hosts
+began to serve, its host and its address. It reads the directory, so it also works while hosts
 are down. The output can be some seconds old.
 
 STATUS    meaning
@@ -51,13 +60,33 @@ Exit codes: 0 printed; 1 the directory cannot be read, or has no cluster; 2 wron
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return printStatusJSON(cmd.OutOrStdout(), rows)
+			if out, ok := cmd.OutOrStdout().(*os.File); ok && !asJSON && !cmd.Flags().Changed("wide") {
+				wide = term.IsTerminal(int(out.Fd()))
+			}
+			hosts := map[cluster.HostID]agent.HostVersion{}
+			if wide {
+				s, err := awaitMount(cmd.Context(), statusLimit, func(ctx context.Context) (*status.Report, error) {
+					return readStatus(ctx, args, settings)
+				})
+				if err != nil {
+					return err
+				}
+				for _, v := range s.Versions {
+					hosts[v.ID] = v
+				}
+			}
+			switch {
+			case asJSON:
+				return printStatusJSON(cmd.OutOrStdout(), rows, hosts)
+			case wide:
+				return printWideStatus(cmd.OutOrStdout(), rows, hosts)
 			}
 			return printStatus(cmd.OutOrStdout(), rows)
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON array")
+	cmd.Flags().BoolVar(&wide, "wide", false, "ask the hosts, and show their names and versions (default on a terminal)")
+	settings = config.Add(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir")
 	return cmd
 }
 
@@ -81,7 +110,22 @@ func printStatus(w io.Writer, rows []agent.Row) error {
 	return err
 }
 
-func printStatusJSON(w io.Writer, rows []agent.Row) error {
+// printWideStatus is printStatus for people.
+func printWideStatus(w io.Writer, rows []agent.Row, hosts map[cluster.HostID]agent.HostVersion) error {
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "TYPE\tSERVICE\tSTATUS\tUPTIME\tHOST\tVERSION\tADDRESS")
+	for _, r := range rows {
+		kind, id, host := status.TypeName(r.Service), r.Service.String(), hosts[r.Host]
+		if r.Service == 0 {
+			kind, id = "HOST", "-"
+		}
+		escape.Printf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", kind, id, r.Status, r.Uptime.Truncate(time.Second),
+			cmp.Or(host.Name, r.Hostname, "-"), cmp.Or(host.Version, "-"), cmp.Or(r.Trouble, r.Address, "-"))
+	}
+	return t.Flush()
+}
+
+func printStatusJSON(w io.Writer, rows []agent.Row, hosts map[cluster.HostID]agent.HostVersion) error {
 	type row struct {
 		Type     string   `json:"type"`
 		Service  string   `json:"svc_id"`
@@ -89,6 +133,7 @@ func printStatusJSON(w io.Writer, rows []agent.Row) error {
 		Uptime   int64    `json:"uptime"` // seconds
 		Host     string   `json:"host_id,omitempty"`
 		Hostname string   `json:"hostname,omitempty"`
+		Version  string   `json:"version,omitempty"` // of the host, with --wide
 		Addrs    []string `json:"addrs"`
 		Restarts uint64   `json:"restarts"`
 		Trouble  string   `json:"trouble,omitempty"` // of the type HOST: why it cannot start services
@@ -97,7 +142,7 @@ func printStatusJSON(w io.Writer, rows []agent.Row) error {
 	for _, r := range rows {
 		j := row{Type: status.TypeName(r.Service), Service: r.Service.String(), Status: r.Status,
 			Uptime: int64(r.Uptime / time.Second), Hostname: r.Hostname, Addrs: []string{}, Restarts: r.Restarts,
-			Trouble: r.Trouble}
+			Trouble: r.Trouble, Version: hosts[r.Host].Version}
 		if r.Service == 0 {
 			j.Type, j.Service = "HOST", ""
 		}

@@ -2,6 +2,8 @@
 package ctl
 
 import (
+	"strings"
+
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
@@ -22,7 +24,7 @@ first steps.
 
 Many commands work on the ostor directory of the cluster, for example /mnt/cluster/ostor. Without the
 argument DIR or --mount they use OSTOR_MOUNT, or the directory of the cluster to which this host
-was added.
+was added. Those that only look, such as status, also find ./ostor-data.
 
 Exit codes: 0 done, no problem found; 1 failed, or found a problem, the message says what; 2 wrong
 usage. The help of some commands says more.`,
@@ -80,6 +82,12 @@ usage. The help of some commands says more.`,
 		"remove-vol leave rebuild-config set-storage-class cfg-storage add-services balance-objects")
 	cli.Group(cmd, "Back up and repair", "backup restore confirm-names accept-loss fsck trash new-cluster-key "+
 		"rotate-cluster-key")
+	for _, path := range []string{"status", "top", "jobs", "agent-status", "audit", "get-settings", "slots list",
+		"trash list"} { // they change nothing, so a guess does no harm
+		reader, _, _ := cmd.Find(strings.Fields(path)) // each is added above
+		run := reader.RunE
+		reader.RunE = func(c *cobra.Command, args []string) error { return run(c, config.OrDefaultDir(args)) }
+	}
 	addCompletion(cli.TakeMount(cmd))
 	return cmd
 }

@@ -87,7 +87,7 @@ func openCluster(args []string) (fsbackend.FS, error) {
 	}
 	volumes, err := discovery.Volumes(fs)
 	if err == nil && len(volumes) == 0 {
-		err = fault.New(fault.NotFound, "%s has no volume: it is not an ostor directory", dir)
+		err = fault.New(fault.NotFound, "%s has no volume: it is not an ostor directory, or its mount is missing", dir)
 	}
 	return fs, err
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,7 +35,7 @@ const (
 const (
 	shownRepairs  = 3
 	shownProblems = 8                // so that the status fits on one screen
-	statusLimit   = 20 * time.Second // a host that seems to be silent takes 7 s
+	statusLimit   = 25 * time.Second // a host that seems to be silent takes 7 s, and one that does not answer 9 s
 )
 
 // exitError is an error with an exit code of its own.
@@ -52,8 +54,8 @@ func statusCommand() *cobra.Command {
 		Use:   "status [DIR]",
 		Short: "is the cluster healthy? What should I do?",
 		Long: `status says whether the cluster works, how much space is free, and what to do about each problem. It
-reads the ostor directory DIR. On a host that was added to a cluster it needs no argument. It works
-while the configuration service is down, and takes about as long for 2,000 services as for 20.
+reads the ostor directory DIR. On a host that was added to a cluster it needs no argument, and
+otherwise it looks for ./ostor-data. It works while the configuration service is down.
 
 It also reports contents that a read, the scrub, a restore or fsck has found lost or damaged, until
 they are recovered, uploaded again or deleted. It does not search for such objects: ostor ctl fsck does.
@@ -64,13 +66,15 @@ the host where the damage was. A repair leaves the cluster healthy.
 It shows the age of the last good backup of the whole store. An overdue or damaged backup makes the
 cluster degraded. A store that never had such a backup is healthy.
 
-It shows how many requests wait, and for what. It asks the gateways of agents and of ostor serve.
+It asks each agent, or ostor serve, and the replicas of the configuration. So it shows the version on
+each host, the requests that wait, failing jobs, and certificates that end. A part that does not answer
+makes the status unknown. docs/monitoring.md lists the faults that it notices.
 
 What it prints can be some seconds old. ostor ctl agent-status shows each service.
 
 Exit codes: 0 healthy; 1 degraded: clients can use all data, but something is wrong; 2 wrong
-usage; 3 down: clients can't use a part of their data, or can't write; 4 the status can't be read, for
-example because the mount hangs.`,
+usage; 3 down: clients can't use a part of their data, or can't write; 4 unknown: a part does not answer,
+or the mount hangs.`,
 		Example: `  ostor ctl status
   ostor ctl status /mnt/cluster/ostor --json
   ostor ctl status >/dev/null || echo "look at the cluster"`,
@@ -83,8 +87,7 @@ example because the mount hangs.`,
 				return exitError{withHeldHere(cmd.Context(), err, settings), exitUnknown}
 			}
 			for i := range s.Problems {
-				s.Problems[i].Advice = strings.Replace(cli.Hint(s.Problems[i].Advice), " serve DIR",
-					" serve "+cli.Quote(s.Dir), 1)
+				s.Problems[i].Advice = daemon.AdviceFor(cli.Hint(s.Problems[i].Advice), s.Dir)
 			}
 			if asJSON {
 				e := json.NewEncoder(cmd.OutOrStdout())
@@ -96,12 +99,9 @@ example because the mount hangs.`,
 			if err != nil || len(s.Problems) == 0 {
 				return err
 			}
-			code := exitDegraded
-			if s.Status == agent.Down {
-				code = exitDown
-			}
+			code := map[string]int{agent.Degraded: exitDegraded, agent.Down: exitDown, agent.Unknown: exitUnknown}
 			return exitError{fmt.Errorf("the cluster is %s: %s", s.Status, parse.FormatCount(len(s.Problems),
-				"problem")), code}
+				"problem")), code[s.Status]}
 		},
 	}
 	settings = config.Add(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir")
@@ -119,11 +119,12 @@ func readStatus(ctx context.Context, args []string, settings func() (daemon.Conf
 	if err != nil {
 		return nil, err
 	}
-	o := status.Options{FS: fs, Dir: dir, HeartbeatWait: heartbeatLimit, Space: readSpace, Version: cli.Version()}
-	if c, err := settings(); err == nil {
-		o.Config = &c
+	c, err := settings()
+	if err != nil { // wrong settings of this host must not hide the state of the cluster
+		c = daemon.Defaults()
 	}
-	return status.Read(ctx, o)
+	return status.Read(ctx, status.Options{FS: fs, Dir: dir, Config: &c, HeartbeatWait: heartbeatLimit,
+		Space: readSpace, Version: cli.Version()})
 }
 
 // withHeldHere adds to the error of a mount that hangs what the gateways of this host hold. Only
@@ -133,7 +134,7 @@ func withHeldHere(ctx context.Context, err error, settings func() (daemon.Config
 		return err
 	}
 	// The local directory can be on the mount too.
-	held, _ := awaitMount(ctx, status.AskFor, func(ctx context.Context) (status.Held, error) {
+	held, _ := awaitMount(ctx, daemon.AskFor, func(ctx context.Context) (status.Held, error) {
 		c, err := settings()
 		if err != nil {
 			return nil, err
@@ -158,6 +159,7 @@ func printReport(w io.Writer, s *status.Report) error {
 		agent.Well:     "All is well.",
 		agent.Degraded: "DEGRADED: clients can use all data, but see the problems below.",
 		agent.Down:     "DOWN: clients can't use a part of their data, or can't write.",
+		agent.Unknown:  "UNKNOWN: a part does not answer, so clients may be affected.",
 	}
 	fmt.Fprintf(&b, "%s\n\n", title[s.Status])
 	line := func(name string, value any) { escape.Printf(&b, "%-16s %v\n", name, value) }
@@ -170,9 +172,7 @@ func printReport(w io.Writer, s *status.Report) error {
 		}
 	}
 	if s.Unmanaged > 0 {
-		line("",
-			fmt.Sprintf("%s without an agent: if one ends, nothing starts it again", parse.FormatCount(s.Unmanaged,
-				"service")))
+		line("", parse.FormatCount(s.Unmanaged, "service")+" without an agent: "+s.Supervisor.Restarts())
 	}
 	if s.Size == 0 {
 		line("free space", "unknown")
@@ -186,6 +186,9 @@ func printReport(w io.Writer, s *status.Report) error {
 	line("last backup", cli.Hint(s.Backup.String()))
 	line("directory", s.Dir)
 	line("version", s.Version+" (on this host)")
+	if v := versionsOf(s); v != "" {
+		line("hosts run", v)
+	}
 	if s.Repairs != nil {
 		printRepairs(&b, s.Repairs)
 	}
@@ -199,6 +202,34 @@ func printReport(w io.Writer, s *status.Report) error {
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// shownHosts is how many hosts status names for each version.
+const shownHosts = 4
+
+// versionsOf says which version runs on which hosts. It returns "" for a single host that runs the
+// version of this program.
+func versionsOf(s *status.Report) string {
+	hosts := map[string][]string{}
+	for _, v := range s.Versions {
+		hosts[v.Version] = append(hosts[v.Version], v.Name)
+	}
+	if len(s.Versions) == 1 && hosts[s.Version] != nil {
+		return ""
+	}
+	var parts []string
+	for _, version := range slices.Sorted(maps.Keys(hosts)) {
+		switch names := hosts[version]; {
+		case len(hosts) == 1 && len(names) > 1:
+			parts = append(parts, fmt.Sprintf("%s on all %d hosts", version, len(names)))
+		case len(names) > shownHosts:
+			parts = append(parts, fmt.Sprintf("%s on %s and %d more", version, strings.Join(names[:shownHosts], ", "),
+				len(names)-shownHosts))
+		default:
+			parts = append(parts, version+" on "+strings.Join(names, ", "))
+		}
+	}
+	return strings.Join(parts, "; ")
 }
 
 // printRepairs prints the newest rows.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/fsbackend/lease"
 	"ostor/internal/cluster"
+	"ostor/internal/rpc"
 	"ostor/internal/version"
 )
 
@@ -63,7 +65,7 @@ func TestStatus(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seq := uint64(0)
+	seq, versions := uint64(0), []string{"0.5.0", "0.5.0", "0.5.0"}
 	// publish writes the heartbeats of three hosts, each with a name server, an object server and a
 	// gateway.
 	publish := func(change func(b *discovery.Heartbeat)) {
@@ -71,11 +73,12 @@ func TestStatus(t *testing.T) {
 		seq++
 		for i := range 3 {
 			b := discovery.Heartbeat{Host: cluster.HostID(i + 1), Boot: 1, Seq: seq, Wall: time.Now(),
-				Hostname: fmt.Sprint("host", i+1), Addresses: []string{fmt.Sprintf("tcp:127.0.0.%d:0", i+1)}}
+				Hostname: fmt.Sprint("host", i+1)}
 			gateway := 0x8000000000000000 + cluster.ServiceID(i)
 			for _, id := range []cluster.ServiceID{v.Names[i], v.Objects()[i], gateway} {
 				b.Running = append(b.Running, discovery.Running{Service: id, Condition: discovery.Active})
 			}
+			b.Addresses = []string{fakeAgent(t, b, versions[i])}
 			if i == 1 && change != nil {
 				change(&b)
 			}
@@ -101,6 +104,14 @@ func TestStatus(t *testing.T) {
 	if lines := strings.Count(text, "\n"); lines > 24 || s.Size == 0 || s.Free == 0 {
 		t.Errorf("%d lines, %d of %d bytes free:\n%s", lines, s.Free, s.Size, text)
 	}
+	if !strings.Contains(text, "0.5.0 on all 3 hosts") {
+		t.Errorf("the hosts have one version:\n%s", text)
+	}
+	versions[1] = "0.4.0"
+	publish(nil)
+	if _, text, code := statusOf(t, dir); code != 0 || !strings.Contains(text, "0.4.0 on host2; 0.5.0 on host1, host3") {
+		t.Errorf("an upgrade is under way: exit code %d\n%s", code, text)
+	}
 	// report publishes which hosts a host can't reach.
 	report := func(h cluster.HostID, cutOff bool, hosts ...cluster.HostID) {
 		u := discovery.Unreachable{Host: h, Seq: seq, Hosts: hosts, CutOff: cutOff}
@@ -118,6 +129,11 @@ func TestStatus(t *testing.T) {
 			"host host2 sends no heartbeats", 3},
 		{"silent, and its clock is ahead", func(b *discovery.Heartbeat) { b.Wall = b.Wall.Add(time.Minute) },
 			"host host2 sends no heartbeats", 3},
+		{"it has just died", func(b *discovery.Heartbeat) { b.Addresses[0] += ".gone" },
+			"hosts            2 of 3 work", 4},
+		{"a service hangs", func(b *discovery.Heartbeat) {
+			b.Addresses[0] = fakeAgent(t, discovery.Heartbeat{Host: b.Host, Running: b.Running[1:]}, "0.5.0")
+		}, "no answer from service " + v.Names[1].String() + " on host host2", 4},
 		{"unable", func(b *discovery.Heartbeat) { b.Trouble = "no program" },
 			"host host2 can't start services: no program", 1},
 		{"a name server is away", func(b *discovery.Heartbeat) { b.Running = b.Running[1:] },
@@ -131,7 +147,7 @@ func TestStatus(t *testing.T) {
 			report(2, true, 1, 3)
 		}, "host host2 is cut off from the network", 3},
 		{"one bad pair", func(*discovery.Heartbeat) { report(2, false, 1) },
-			"host host2 can't reach 0000000000000001", 1},
+			"host host2 can't reach host host1", 1},
 		{"no host reaches another one", func(*discovery.Heartbeat) {
 			report(1, false, 2, 3)
 			report(2, false, 1, 3)
@@ -146,7 +162,40 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// TestStatusWithoutAgents kills the process of services that were started by hand.
+// fakeAgent answers for the services of a heartbeat, and returns its address.
+func fakeAgent(t *testing.T, b discovery.Heartbeat, version string) string {
+	t.Helper()
+	metrics := fmt.Sprintf("ostor_build_info{version=%q} 1\n", version)
+	for _, r := range b.Running {
+		metrics += fmt.Sprintf("ostor_ns_guards{service=%q} 0\n", r.Service)
+	}
+	dir, err := os.MkdirTemp("", "agent") //nolint:usetesting // the path of a socket must be short
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := "unix:" + dir + "/s"
+	l, err := rpc.Listen(t.Context(), address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := rpc.NewServer(rpc.ServerOptions{})
+	err = server.Register(rpc.Service{ID: uint64(b.Host), Generation: 1,
+		Handler: func(_ context.Context, c *rpc.Call) error { _, err := c.Write([]byte(metrics)); return err }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	served := make(chan error, 1)
+	go func() { served <- server.Serve(l) }()
+	t.Cleanup(func() {
+		if err := errors.Join(server.Close(context.Background()), <-served, os.RemoveAll(dir)); err != nil {
+			t.Error(err)
+		}
+	})
+	return address
+}
+
+// TestStatusWithoutAgents has services that were started by hand. They accept connections without
+// answering, and then their process is killed.
 func TestStatusWithoutAgents(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -175,8 +224,8 @@ func TestStatusWithoutAgents(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if s, text, code := statusOf(t, dir); code != 0 || s.Unmanaged != 2 {
-		t.Errorf("services run: exit code %d\n%s", code, text)
+	if s, text, code := statusOf(t, dir); code != exitUnknown || s.Unmanaged != 2 || s.Names.Well != 0 {
+		t.Errorf("services hang: exit code %d\n%s", code, text)
 	}
 	_ = l.Close()
 	if _, text, code := statusOf(t, dir); code != 3 || !strings.Contains(text, "ostor serve "+dir+" ") {

@@ -77,7 +77,7 @@ was acknowledged is there.
 	run := func(args []string, c daemon.Config, log *slog.Logger) (err error) {
 		s := start{config: c, log: log, asJSON: *asJSON, ownKeys: config.HasOwnKeys(&c)}
 		if s.dir, err = cli.DirArg(args); errors.Is(err, cli.ErrNoDir) {
-			s.dir = "ostor-data"
+			s.dir = config.DefaultDir
 		} else if err != nil {
 			return err
 		}

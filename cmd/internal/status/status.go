@@ -1,14 +1,14 @@
-// Package status finds out whether a cluster is healthy, from the files on its mount. It needs no
-// configuration service. Package agent knows the problems and the advice for each of them.
+// Package status finds out whether a cluster is healthy, from the files on its mount and the
+// answers of its processes. It needs no configuration service. Package agent knows the problems and
+// the advice for each of them.
 //
-// [Read] asks the gateways on a goroutine, and waits for it. The package has no locks. A read can
-// hang with the mount, so callers set their own time limit.
+// The package has no goroutines and no locks. A read can hang with the mount, so callers set their
+// own time limit.
 package status
 
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"ostor/daemon"
@@ -19,21 +19,23 @@ import (
 
 // Report is the state of a cluster.
 type Report struct {
-	Status string `json:"status"` // well, degraded or down
+	Status string `json:"status"` // well, degraded, unknown or down
 	Dir    string `json:"directory"`
 	Free   uint64 `json:"free_bytes"`
 	Size   uint64 `json:"size_bytes"`
 	agent.Health
 	Held    Held   `json:"held"`    // by the gateways that have answered
 	Version string `json:"version"` // of this program
+
+	Supervisor agent.Supervisor `json:"-"`
 }
 
 // Options say which cluster Read looks at.
 type Options struct {
 	FS  fsbackend.FS // the ostor directory
 	Dir string       // its path
-	// Config lets Read ask the servers whether lost objects are still lost, and the gateways what
-	// they hold. nil = losses count as they are marked.
+	// Config lets Read ask the servers whether lost objects are still lost, and all processes how
+	// they are. nil = only the mount counts.
 	Config *daemon.Config
 	// HeartbeatWait is how long a host that seems to be silent may take for its next heartbeat.
 	HeartbeatWait time.Duration
@@ -44,13 +46,16 @@ type Options struct {
 
 // Read returns the state of a cluster.
 func Read(ctx context.Context, o Options) (*Report, error) {
-	held := make(chan Held, 1)
-	go func() { held <- readHeld(ctx, o) }()
+	r := &Report{Dir: o.Dir, Held: Held{}, Version: o.Version}
+	q := agent.Inquiry{Wait: o.HeartbeatWait}
 	if o.Config != nil {
 		_ = daemon.RecheckLosses(ctx, *o.Config, o.FS) // without an answer, the marks stay
+		e := &daemon.Env{Config: *o.Config, FS: o.FS, Path: o.Dir}
+		q = e.Inquiry(o.HeartbeatWait, func(hosts []daemon.HostMetrics) { r.Held = HeldIn(hosts) })
 	}
-	health, err := agent.ReadHealth(ctx, o.FS, time.Now(), o.HeartbeatWait)
-	r := &Report{Dir: o.Dir, Health: health, Held: <-held, Version: o.Version}
+	r.Supervisor = q.Supervisor
+	var err error
+	r.Health, err = q.Health(ctx, o.FS, time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -60,24 +65,6 @@ func Read(ctx context.Context, o Options) (*Report, error) {
 	r.judge()
 	return r, nil
 }
-
-// AskFor is how long gateways may take to say what they hold. An agent waits 2 s for a frozen
-// server.
-const AskFor = 4 * time.Second
-
-func readHeld(ctx context.Context, o Options) Held {
-	if o.Config == nil {
-		return Held{}
-	}
-	ctx, cancel := context.WithTimeout(ctx, AskFor)
-	defer cancel()
-	e := &daemon.Env{Config: *o.Config, FS: o.FS}
-	hosts, _ := e.LiveMetrics(ctx, slices.Concat(HeldMetrics, serviceMetrics)) // ReadHealth reads the same files
-	return HeldIn(hosts)
-}
-
-// serviceMetrics show LiveMetrics which servers share a process, so that it asks it only once.
-var serviceMetrics = []string{"ostor_ns_guards", "ostor_os_objects"}
 
 // judge adds problems of the free space, and sets the status.
 func (r *Report) judge() {

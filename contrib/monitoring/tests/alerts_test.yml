@@ -23,6 +23,21 @@ tests:
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="OstorHostDown"}', value: 1}
+  - name: the problems of ostor status
+    interval: 1m
+    input_series:
+      - series: 'up{job="ostor", instance="h1"}'
+        values: 1x10
+      - series: 'ostor_status_problems{instance="h1", state="down"}'
+        values: 1x10
+      - series: 'ostor_status_problems{instance="h1", state="unknown"}'
+        values: 1x10
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="OstorDown"}', value: 1}
+          - {labels: '{alertname="OstorDegraded"}', value: 1}
   - name: alerts with different causes, after 10 minutes
     interval: 1m
     input_series:

@@ -14,6 +14,8 @@ package downloads
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -30,6 +32,7 @@ const (
 	sendTimeout  = 2 * time.Second
 	closeTimeout = 250 * time.Millisecond // a list that is not withdrawn expires
 	minLife      = 30 * time.Second
+	troubleAfter = 3 // failed calls in a row
 )
 
 // Table has the running downloads of a gateway. It is safe for concurrent use. A nil Table does
@@ -65,6 +68,8 @@ type list struct {
 	sent      time.Time // when the last call with downloads began
 	arrived   bool      // the last call was answered
 	isSending bool
+	failures  int   // calls in a row that were not answered
+	err       error // of the last call
 }
 
 // New returns a table for a gateway that holds requests for holdFor. Its lists outlast the longest
@@ -166,7 +171,25 @@ func (t *Table) startSending(server cluster.ServiceID, l *list, downloads []clus
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		l.isSending, l.arrived = false, err == nil || fault.KindOf(err) == fault.NotSupported // by 0.4.0 and before
+		if l.failures, l.err = l.failures+1, err; l.arrived {
+			l.failures = 0
+		}
 	})
+}
+
+// Trouble returns why the list of a name server keeps failing to arrive, or nil.
+func (t *Table) Trouble() error {
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, server := range slices.Sorted(maps.Keys(t.lists)) {
+		if l := t.lists[server]; l.failures >= troubleAfter && len(l.downloads) > 0 {
+			return fmt.Errorf("name server %s does not get the reports of downloads: %w", server, l.err)
+		}
+	}
+	return nil
 }
 
 func (t *Table) send(ctx context.Context, limit time.Duration, server cluster.ServiceID, d []cluster.Download) error {

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // Free ports are below the range that the kernel hands out, so that no connection takes one while
@@ -102,8 +103,9 @@ func UnixTransport(socket string) *http.Transport {
 
 // Metrics returns the text that a program serves with --metrics unix:SOCKET.
 func Metrics(socket string) (string, error) {
-	reply, err := Request{Method: http.MethodGet, URL: "http://localhost/metrics"}.Send(context.Background(),
-		UnixTransport(socket))
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second) // the program itself gives up after 10 s
+	defer cancel()
+	reply, err := Request{Method: http.MethodGet, URL: "http://localhost/metrics"}.Send(ctx, UnixTransport(socket))
 	if err == nil && reply.Status != http.StatusOK {
 		err = fmt.Errorf("the metrics at %s have status %d: %s", socket, reply.Status, reply.Body)
 	}

@@ -7,6 +7,7 @@
 package promise
 
 import (
+	"cmp"
 	"fmt"
 	"html"
 	"io"
@@ -45,6 +46,8 @@ type Row struct {
 	Says   string        // a part of the problem, in status and in the console
 	Within time.Duration // for status and the console
 	Alert  string        // it fires within AlertWithin
+	// InConsole replaces Says for the console.
+	InConsole string
 	// NoConsole says that the fault stops the console too.
 	NoConsole bool
 }
@@ -76,7 +79,7 @@ type Watch struct {
 }
 
 // recovery is how long a store may need to be well, on a very busy machine.
-const recovery = 3 * time.Minute
+const recovery = 5 * time.Minute
 
 // Well waits until status and the console say that all is well, and none of the alerts of status
 // would fire, nor one of the others that are named.
@@ -103,7 +106,7 @@ func (w *Watch) Notice(r Row) Advice {
 	})
 	if !r.NoConsole {
 		harness.Within(max(time.Until(end), consoleLag)).Every(time.Second).For(w.T, "the console after: "+r.Fault,
-			func() error { return w.console(r.State, r.Says) })
+			func() error { return w.console(r.State, cmp.Or(r.InConsole, r.Says)) })
 	}
 	harness.Within(time.Minute).Every(2*time.Second).For(w.T, "the alert after: "+r.Fault,
 		func() error { return w.fires(w.scrape(), true, r.Alert) })
@@ -116,8 +119,12 @@ const consoleLag = 20 * time.Second
 // status returns an error unless ostor status has a state, and a problem that contains some words.
 func (w *Watch) status(want State, says string) (Advice, error) {
 	out, code := w.Status()
-	if code != exitCodes[want] || !strings.Contains(out, string(want)) || !strings.Contains(out, says) {
+	unread := want == Unknown && !strings.Contains(out, "\n\n") // only an error is printed
+	if code != exitCodes[want] || !unread && !strings.Contains(out, string(want)) || !strings.Contains(out, says) {
 		return Advice{}, fmt.Errorf("want %s with %q, got exit code %d:\n%s", want, says, code, out)
+	}
+	if unread {
+		return Advice{w.T, out}, nil
 	}
 	_, rest, _ := strings.Cut(out[strings.Index(out, says):], "\n")
 	text, _, _ := strings.Cut(rest, "\n")

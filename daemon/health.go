@@ -1,0 +1,257 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+
+	"ostor/discovery"
+	"ostor/discovery/agent"
+	"ostor/discovery/cfgd"
+	"ostor/discovery/configuration"
+	"ostor/internal/base/worker"
+	"ostor/internal/cli"
+	"ostor/internal/cluster"
+	"ostor/internal/text/parse"
+)
+
+// ostor status, the console and the metric ostor_status_problems judge a cluster by the same
+// inquiry. This file lets it ask the processes, whose metrics are their answers. So it understands
+// the hosts of earlier releases too.
+
+// AskFor is how long processes may take to answer. An agent waits 2 s for a frozen server.
+const AskFor = 4 * time.Second
+
+// heartbeatWait is how long a host that seems to be silent may take for its next heartbeat.
+const heartbeatWait = 7 * time.Second
+
+// healthMetrics are the metrics that answerOf reads. Each service has one of the first three.
+var healthMetrics = []string{"ostor_ns_guards", "ostor_os_objects", "ostor_s3gw_in_flight", "ostor_build_info",
+	"ostor_s3gw_held_requests", OutlookMetric, jobDetails, "ostor_certificate_end_seconds",
+	"ostor_ns_store_damaged", "ostor_os_store_damaged", "ostor_ns_store_failed", "ostor_os_store_failed",
+	"ostor_ns_store_full", "ostor_os_store_full", "ostor_cluster_key_missing"}
+
+// Inquiry returns an inquiry that asks all processes of the cluster. seen gets their metrics each
+// time, and may be nil.
+func (e *Env) Inquiry(wait time.Duration, seen func([]HostMetrics)) agent.Inquiry {
+	s := e.Supervisor()
+	return agent.Inquiry{Supervisor: s, Wait: wait, AskReplicas: e.askReplicas,
+		Ask: func(ctx context.Context, beats []discovery.Heartbeat) (answers []agent.Answer) {
+			ctx, cancel := context.WithTimeout(ctx, AskFor)
+			defer cancel()
+			var owners []discovery.Owner
+			if len(beats) == 0 {
+				owners, _ = e.ownersWithoutAgent(nil) // without them, no service has answered
+			}
+			hosts := e.askAll(ctx, beats, owners, healthMetrics)
+			if seen != nil {
+				seen(hosts)
+			}
+			for _, m := range hosts {
+				answers = append(answers, answerOf(m, s))
+			}
+			return answers
+		}}
+}
+
+// PackagedDir is where ostor.service of the packages keeps its store.
+const PackagedDir = "/var/lib/ostor/data"
+
+// Supervisor finds out what starts the processes of the store, also while none of them runs.
+func (e *Env) Supervisor() agent.Supervisor {
+	_, notMember := ReadMembership(e.Config.localDir())
+	_, notEnabled := os.Lstat("/etc/systemd/system/multi-user.target.wants/ostor-agentd.service")
+	_, noSystemd := os.Stat("/run/systemd/system")
+	switch {
+	case os.Getenv("KUBERNETES_SERVICE_HOST") != "":
+		return agent.Kubernetes
+	case noSystemd == nil && strings.TrimSuffix(e.Path, "/") == PackagedDir:
+		return agent.SystemdServe
+	case notMember == nil || notEnabled == nil:
+		return agent.SystemdAgent
+	}
+	return agent.Shell
+}
+
+var dirInAdvice = regexp.MustCompile(`\bDIR\b`)
+
+// AdviceFor puts the directory of a store into the commands of some advice.
+func AdviceFor(advice, dir string) string {
+	return dirInAdvice.ReplaceAllLiteralString(advice, cli.Quote(dir))
+}
+
+// askReplicas implements agent.Inquiry.AskReplicas. It asks a replica twice before it gives up.
+func (e *Env) askReplicas(ctx context.Context, s *configuration.State) []error {
+	security, err := MemberTLS(e.Config.Local)
+	if err != nil || security == nil {
+		return nil // then this host can't ask the agents either, which the inquiry reports
+	}
+	errs := make([]error, len(s.Replicas))
+	var wg sync.WaitGroup
+	for i, r := range s.Replicas {
+		wg.Go(func() {
+			for range 2 {
+				ctx, cancel := context.WithTimeout(ctx, AskFor)
+				errs[i] = cfgd.Ping(ctx, r.Address, security)
+				cancel()
+				if errs[i] == nil {
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return errs
+}
+
+// answerOf reads the metrics of a host.
+func answerOf(m HostMetrics, s agent.Supervisor) agent.Answer {
+	a := agent.Answer{Host: m.Host, Name: m.Name, Err: m.Err, Jobs: map[string]agent.Problem{}}
+	if m.Err != nil {
+		return a
+	}
+	var versions []string // a service that starts after an upgrade is newer than its agent
+	for _, x := range m.Families["ostor_build_info"].GetMetric() {
+		versions = append(versions, labelOf(x, "version"))
+	}
+	slices.Sort(versions)
+	a.Version = cmp.Or(strings.Join(slices.Compact(versions), " and "), "0.2.0") // the last without the metric
+	host, log := "host "+cmp.Or(m.Name, m.Host.String()), s.Log(m.Name)
+	for _, name := range healthMetrics {
+		for _, x := range m.Families[name].GetMetric() {
+			if id, err := cluster.ParseID(labelOf(x, serviceLabel)); err == nil {
+				a.Services = append(a.Services, cluster.ServiceID(id))
+			}
+			if p := problemIn(name, x, host, log); p.What != "" {
+				a.Problems = append(a.Problems, p)
+			}
+		}
+	}
+	for _, j := range jobsIn(m.Families[jobDetails], m.Host, m.Name) {
+		if j.State == worker.StateFailing {
+			known := jobProblems[j.Name]
+			a.Jobs[j.Name] = agent.Problem{
+				What: fmt.Sprintf("%s on %s: %s", cmp.Or(known.What, "the job "+j.Name+" fails"), host, j.LastError),
+				Advice: cmp.Or(known.Advice,
+					"remove that cause, and the job tries again by itself. To see when: ostor ctl jobs DIR --failing")}
+		}
+	}
+	return a
+}
+
+// jobProblems has the words for some jobs that fail.
+var jobProblems = map[string]agent.Problem{
+	"events": {What: "events wait",
+		Advice: "repair the target, and the events arrive by themselves"},
+	accessLogJob: {What: "the access log loses lines",
+		Advice: "repair the file that the setting access-log names, or its file system. No restart is needed"},
+	"audit-webhook": {What: "the audit webhook fails",
+		Advice: "repair the server that the setting audit-webhook names. No restart is needed"},
+	"download-reports": {What: "long downloads are not protected from deletion",
+		Advice: "check the network between the gateway and that name server: all TCP ports must be open"},
+	"replication": {What: "replication fails",
+		Advice: "repair the destination, and copies go on by themselves. This report ends 3 minutes after " +
+			"the last failure. To find the copies that it has refused, see ostor admin list-failed-copies --help"},
+}
+
+// certificateWarning is how long before its end a certificate is a problem, as in the alert.
+const certificateWarning = 14 * parse.Day
+
+// problemIn returns the problem that a series shows. Its What is "" if there is none.
+func problemIn(name string, x *dto.Metric, host, log string) (p agent.Problem) {
+	value, service := x.GetGauge().GetValue(), "service "+labelOf(x, serviceLabel)+" on "+host
+	switch {
+	case value == 0:
+	case name == "ostor_certificate_end_seconds":
+		end, setting := time.Unix(int64(value), 0), "https-cert"
+		if labelOf(x, "use") == "host" {
+			setting = "tls-cert"
+		}
+		if left := time.Until(end); left < certificateWarning {
+			p = agent.Problem{Down: left < 0,
+				What: fmt.Sprintf("the certificate of %s is valid only until %s", host,
+					end.Local().Format(time.DateTime)),
+				Advice: "put a new one into the file that the setting " + setting + " names. No restart is needed"}
+		}
+	case name == "ostor_s3gw_held_requests" && !waitsForSlots(x):
+		p = agent.Problem{Unknown: true, What: "the gateway on " + host + " holds requests: it waits for an answer",
+			Advice: "a service that moves needs up to 40 s. If this lasts, check the mount and the network of that " +
+				"host: all TCP ports must be open"}
+	case name == OutlookMetric && labelOf(x, "state") != discovery.Connected.String():
+		p = agent.Problem{Unknown: true, What: "the gateway on " + host + " can't reach the storage or the servers",
+			Advice: "check the mount and the network of that host"}
+	case name == "ostor_cluster_key_missing":
+		p = agent.Problem{What: "the cluster key is missing or damaged for " + host + ": no gateway can start there",
+			Advice: "put a copy back before ostor restarts. docs/recovery.md says where to find one"}
+	case strings.HasSuffix(name, "_store_damaged"):
+		p = agent.Problem{Down: true, What: service + " has a damaged page: requests for its keys fail",
+			Advice: "restore a name server, or rebuild an object server: see docs/recovery.md"}
+	case strings.HasSuffix(name, "_store_failed"):
+		p = agent.Problem{Down: true, What: service + " could not write, and answers nothing more",
+			Advice: "repair the file system. For the error, see " + log}
+	case strings.HasSuffix(name, "_store_full"):
+		p = agent.Problem{Down: true, What: "the storage is full for " + host + ": clients can't write",
+			Advice: "delete objects, or add disks or quota. No restart is needed afterwards"}
+	}
+	return p
+}
+
+// waitsForSlots reports whether held requests wait for slots that move, which is routine.
+func waitsForSlots(x *dto.Metric) bool {
+	id, err := cluster.ParseID(labelOf(x, "waits_for"))
+	return err == nil && cluster.ServiceID(id).Type() == cluster.TypeVolume
+}
+
+func labelOf(x *dto.Metric, name string) string {
+	for _, l := range x.Label {
+		if l.GetName() == name {
+			return l.GetValue()
+		}
+	}
+	return ""
+}
+
+// newStatusCollector exports how many problems ostor status has. Prometheus asks each host itself,
+// so the inquiry reads the mount and the metrics of this host, and asks no other agent.
+func newStatusCollector(e *Env) prometheus.Collector {
+	return &slowCollector{read: func() ([]sample, error) {
+		q := e.Inquiry(heartbeatWait, nil)
+		q.Partial, q.Ask = true, func(context.Context, []discovery.Heartbeat) []agent.Answer {
+			m := HostMetrics{Families: map[string]*dto.MetricFamily{}}
+			families, _ := e.metrics.Gather() // the scrape reports the error
+			for _, f := range families {
+				m.Families[f.GetName()] = f
+			}
+			return []agent.Answer{answerOf(m, q.Supervisor)}
+		}
+		h, err := q.Health(context.Background(), e.FS, time.Now())
+		counts := map[string]int{agent.Degraded: 0, agent.Unknown: 0, agent.Down: 0}
+		if err == nil {
+			var free, size uint64
+			free, size, err = ReadSpace(e.Path)
+			h.AddSpace(free, size)
+		}
+		if err != nil {
+			counts[agent.Unknown]++
+		}
+		for _, p := range h.Problems {
+			counts[p.State()]++
+		}
+		var all []sample
+		for state, n := range counts {
+			all = append(all, sample{name: "ostor_status_problems", kind: gauge, value: number(n),
+				labels: prometheus.Labels{"state": state},
+				help:   "problems of ostor status that this host sees, by state: degraded, unknown or down"})
+		}
+		return all, nil
+	}}
+}
