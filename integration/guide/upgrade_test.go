@@ -49,6 +49,9 @@ func upgradeHosts(t *testing.T, r releases.Release) {
 		for _, other := range s.hosts {
 			other.await("ostor-ctl status")
 		}
+		if h.number == 1 {
+			h.await("ostor status | grep '^hosts run .*" + r.Version + ".* on host2, host3;.* on host1$'")
+		}
 		l.work()
 		t.Logf("host %d is upgraded and has services after %.0f s, longest wait %.1f s", h.number,
 			time.Since(begin).Seconds(), l.reset().Seconds())

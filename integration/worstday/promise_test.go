@@ -6,8 +6,10 @@ import (
 	"crypto/tls"
 	"net/http"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
+	"syscall"
 	"testing"
 
 	"ostor/integration/internal/harness"
@@ -82,4 +84,21 @@ func (s *store) watch() *promise.Watch {
 func (s *store) obey(a promise.Advice, words string, wantCode int) string {
 	s.Helper()
 	return s.run("unset OSTOR_MOUNT; "+a.Command(words), wantCode)
+}
+
+// TestBusyStoreStaysWell asks for the status while a client works. The store is ./ostor-data, so
+// commands that only look need no argument.
+func TestBusyStoreStaysWell(t *testing.T) {
+	t.Parallel()
+	s := newStore(t, nil)
+	s.dir = filepath.Join(s.root, "ostor-data")
+	s.upAs("unset OSTOR_MOUNT; exec ostor serve")
+	asking := harness.Start(t, s.shell(`unset OSTOR_MOUNT
+		for i in $(seq 20); do ostor status >&2; done; ostor ctl agent-status; ostor ctl get-settings`), syscall.SIGKILL)
+	for asking.Running() {
+		s.put("a", 10)
+	}
+	if err := asking.Wait(); err != nil {
+		t.Errorf("%v:\n%s", err, asking.Log())
+	}
 }

@@ -166,3 +166,20 @@ func TestCloseWithdrawsLists(t *testing.T) {
 		s.after(t, time.Minute, lists{})
 	})
 }
+
+func TestTroubleLastsWhileReportsFail(t *testing.T) {
+	run(t, func(t *testing.T, s *servers, table *Table) {
+		s.change(func() { s.hangs = 'a' })
+		begin(table, "a", 1)
+		if s.after(t, sendTimeout+time.Second, lists{}); table.Trouble() != nil {
+			t.Errorf("one failed call is trouble: %v", table.Trouble())
+		}
+		if s.after(t, troubleAfter*sendTimeout, lists{}); table.Trouble() == nil {
+			t.Error("a server that keeps hanging is no trouble")
+		}
+		s.change(func() { s.hangs = 0 })
+		if s.after(t, 2*sendTimeout, lists{'a': {1}}); table.Trouble() != nil {
+			t.Errorf("the list has arrived: %v", table.Trouble())
+		}
+	})
+}

@@ -1,0 +1,57 @@
+package agent
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/discovery"
+	"ostor/fsbackend/fstest/memfs"
+	"ostor/internal/ops/loss"
+)
+
+// TestAdviceFitsThePlace has a store with lost contents, first with nothing that runs, and then
+// with a silent host. The advice must name the tools of its place, and no others.
+func TestAdviceFitsThePlace(t *testing.T) {
+	t.Parallel()
+	for s, tc := range map[Supervisor]struct{ want, not []string }{
+		Shell:        {[]string{"ostor serve DIR", "rm -r DIR/control/hosts/"}, []string{"systemctl", "kubectl"}},
+		SystemdServe: {[]string{"systemctl start ostor.", "systemctl stop ostor,"}, []string{"serve DIR", "kubectl"}},
+		SystemdAgent: {[]string{"systemctl start ostor-agentd"}, []string{"serve DIR", "kubectl"}},
+		Kubernetes:   {[]string{"kubectl delete pod ostor-1"}, []string{"serve DIR", "systemctl", "remove-host"}},
+	} {
+		fsys := memfs.New()
+		v, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: 1, Objects: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = loss.In(fsys, discovery.VolumeDir(v.ID)).Add(loss.Mark{Kind: loss.Incomplete, Service: v.Objects()[0]})
+		if err != nil {
+			t.Fatal(err)
+		}
+		advice := func() string {
+			h, err := Inquiry{Supervisor: s}.Health(t.Context(), fsys, time.Now())
+			if err != nil {
+				t.Fatal(err)
+			}
+			return fmt.Sprint(h.Problems)
+		}
+		said := advice()
+		b := discovery.Heartbeat{Host: 1, Boot: 1, Seq: 1, Hostname: "ostor-1", Wall: time.Now().Add(-time.Hour)}
+		if err := discovery.PublishHeartbeat(fsys, b); err != nil {
+			t.Fatal(err)
+		}
+		said += advice()
+		for _, words := range tc.want {
+			if !strings.Contains(said, words) {
+				t.Errorf("supervisor %d: no advice has %q: %s", s, words, said)
+			}
+		}
+		for _, words := range tc.not {
+			if strings.Contains(said, words) {
+				t.Errorf("supervisor %d: some advice has %q: %s", s, words, said)
+			}
+		}
+	}
+}
