@@ -16,6 +16,8 @@ import (
 // AlertWithin is how many minutes a fault may last before its alert fires.
 const AlertWithin = 10
 
+const monitoring = "../../contrib/monitoring"
+
 // samples has the values of one scrape of all targets, by series.
 type samples map[string]float64
 
@@ -25,6 +27,8 @@ var sampleLine = regexp.MustCompile(`(?m)^(ostor_\w+)(?:\{(.*)\})? (\S+)$`)
 // become relative to the present.
 func (w *Watch) scrape() samples {
 	all, now := samples{}, float64(time.Now().Unix())
+	rules, err := os.ReadFile(monitoring + "/ostor.alerts.yml")
+	harness.Must(w.T, err)
 	for name, metrics := range w.Targets {
 		target := fmt.Sprintf(`job="ostor",instance=%q`, name)
 		text, err := metrics()
@@ -39,7 +43,9 @@ func (w *Watch) scrape() samples {
 			if strings.HasSuffix(m[1], "_seconds") && value > now/2 {
 				value -= now
 			}
-			if !strings.HasSuffix(m[1], "_bucket") { // half of all series, and only for alerts about speed
+			// promtool is slow with all series. Buckets matter only to the alerts about speed.
+			stem := strings.TrimPrefix(strings.TrimPrefix(m[1], "ostor_ns_"), "ostor_os_")
+			if strings.Contains(string(rules), stem) && !strings.HasSuffix(stem, "_bucket") {
 				all[m[1]+"{"+target+","+m[2]+"}"] = value
 			}
 		}
@@ -51,7 +57,7 @@ func (w *Watch) scrape() samples {
 // at first, and then the present ones for AlertWithin minutes. It returns an error unless one of
 // the alerts fires at the end, or none if that is wanted.
 func (w *Watch) fires(present samples, want bool, alerts ...string) error {
-	rules, err := filepath.Abs("../../contrib/monitoring")
+	rules, err := filepath.Abs(monitoring)
 	harness.Must(w.T, err)
 	var b strings.Builder
 	fmt.Fprintf(&b, "rule_files: [%q, %q]\ntests:\n  - interval: 1m\n    input_series:\n",
