@@ -82,7 +82,7 @@ usage. The help of some commands says more.`,
 		"remove-vol leave rebuild-config set-storage-class cfg-storage add-services balance-objects")
 	cli.Group(cmd, "Back up and repair", "backup restore confirm-names accept-loss fsck trash new-cluster-key "+
 		"rotate-cluster-key")
-	for _, path := range []string{"status", "top", "jobs", "agent-status", "audit", "get-settings", "slots list",
+	for _, path := range []string{"top", "jobs", "agent-status", "audit", "get-settings", "slots list",
 		"trash list"} { // they change nothing, so a guess does no harm
 		reader, _, _ := cmd.Find(strings.Fields(path)) // each is added above
 		run := reader.RunE

@@ -81,7 +81,7 @@ or the mount hangs.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := awaitMount(cmd.Context(), statusLimit, func(ctx context.Context) (*status.Report, error) {
-				return readStatus(ctx, args, settings)
+				return readStatus(ctx, config.OrDefaultDir(args), settings)
 			})
 			if err != nil {
 				return exitError{withHeldHere(cmd.Context(), err, settings), exitUnknown}
