@@ -52,8 +52,8 @@ func (h *Health) checkAlarms(fsys fsbackend.FS, now time.Time) {
 	for _, p := range slices.Sorted(maps.Keys(affected)) {
 		if name := p.Target(); name != "" {
 			h.add(false, fmt.Sprintf("the event target %q does not take events from %s: they wait", name,
-				someHosts(affected[p])), "repair the target, and the events arrive by themselves. This shows the cause: "+
-				"ostor admin test-target DIR --name "+name)
+				someHosts(affected[p])), "repair the target, and the events arrive by themselves. "+
+				"This shows the cause: ostor admin test-target DIR --name "+name)
 			h.explained["events"] = true
 		}
 	}

@@ -453,7 +453,8 @@ func (h *Health) forgetting(id cluster.HostID, plan *configuration.State) string
 	case h.supervisor == Kubernetes: // the image has no rm
 		return "If you have scaled down, ostor stops reporting this pod after 7 days"
 	}
-	return fmt.Sprintf("%sostor stops reporting it after 7 days, or after rm -r DIR/%s/%s", gone, discovery.HostsDir, id)
+	return gone + fmt.Sprintf("rm -r DIR/%s/%s. Otherwise ostor stops reporting it after 7 days",
+		discovery.HostsDir, id)
 }
 
 func anyApart(hosts []*hostHealth, ids []cluster.HostID) bool {

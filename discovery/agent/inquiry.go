@@ -21,8 +21,8 @@ type Inquiry struct {
 	Supervisor Supervisor
 	// Wait is how long a host that seems to be silent may take for its next heartbeat.
 	Wait time.Duration
-	// Ask asks the agents of some hosts. Without hosts it asks the processes of the services. It must
-	// return within seconds. nil = only the mount counts.
+	// Ask asks the agents of some hosts. Without hosts it asks the processes of the services. It
+	// must return within seconds. nil = only the mount counts.
 	Ask func(ctx context.Context, hosts []discovery.Heartbeat) []Answer
 	// Partial says that Ask reaches only some processes, so that the others are not missed.
 	Partial bool
@@ -70,7 +70,9 @@ func (q Inquiry) ask(ctx context.Context, h *Health, hosts []*hostHealth) []Answ
 		return nil
 	}
 	answers := q.Ask(ctx, beats)
-	doubt := slices.ContainsFunc(answers, func(a Answer) bool { return a.Err != nil || len(a.Problems)+len(a.Jobs) > 0 })
+	doubt := slices.ContainsFunc(answers, func(a Answer) bool {
+		return a.Err != nil || len(a.Problems)+len(a.Jobs) > 0
+	})
 	if !q.Partial && (doubt || len(h.mute(answers)) > 0) && pause.For(ctx, askAgainAfter) == nil {
 		return q.Ask(ctx, beats)
 	}
@@ -120,7 +122,8 @@ func (h *Health) checkSilence(answers []Answer) {
 	if len(ids) == 0 {
 		return
 	}
-	advice := "its agent restarts a service that hangs. If this lasts, see " + h.supervisor.Log(h.names[h.working[ids[0]]])
+	advice := "its agent restarts a service that hangs. If this lasts, see " +
+		h.supervisor.Log(h.names[h.working[ids[0]]])
 	if h.Unmanaged > 0 {
 		advice = "ask on the host of ostor, as its user and with its tls- settings. If it hangs, " +
 			h.supervisor.restart("")

@@ -62,13 +62,13 @@ var clusterFaults = []clusterFault{
 		},
 	},
 	{
-		Row:    degraded("a gateway can't report its downloads", "long downloads are not protected", 30, "OstorDegraded"),
+		Row:    degraded("a gateway can't report its downloads", "downloads are not protected", 30, "OstorDegraded"),
 		cause:  (*watched).blockReports,
 		follow: func(c *watched, a promise.Advice) { a.Says("all TCP ports must be open"); c.unblockReports() },
 	},
 	{
-		Row: promise.Row{Fault: "the file system stalls on all hosts", State: promise.Unknown, Says: "does the mount hang?",
-			InConsole: "answer", Within: 30 * time.Second, Alert: "OstorMountHangs"},
+		Row: promise.Row{Fault: "the file system stalls on all hosts", State: promise.Unknown,
+			Says: "does the mount hang?", InConsole: "answer", Within: 30 * time.Second, Alert: "OstorMountHangs"},
 		cause:  func(c *watched) { c.ctl("freeze --host all") },
 		follow: func(c *watched, a promise.Advice) { a.Says("mount"); c.ctl("heal --host all") },
 	},

@@ -50,8 +50,8 @@ var storeFaults = []fault{
 		Row: degraded("the destination of a replication fails", "replication fails", "OstorDegraded"),
 		prepare: func(s *store) {
 			s.filled()
-			s.run("ostor ctl put-settings "+localTargets+"; echo secret | ostor admin set-replication-target -b photos "+
-				"--to copy --access-key key --secret-file - --endpoint "+s.peer().URL, 0)
+			s.run("ostor ctl put-settings "+localTargets+"; echo secret | ostor admin set-replication-target "+
+				"-b photos --to copy --access-key key --secret-file - --endpoint "+s.peer().URL, 0)
 			_, err := s.s3.PutBucketVersioning(s.Context(), &awss3.PutBucketVersioningInput{Bucket: aws.String(bucket),
 				VersioningConfiguration: &types.VersioningConfiguration{Status: types.BucketVersioningStatusEnabled}})
 			s.no(err)
@@ -70,8 +70,9 @@ var storeFaults = []fault{
 		prepare: func(s *store) {
 			s.filled()
 			s.run("ostor admin add-target -n hooks --url "+s.peer().URL, 0)
-			s.configure("notification", `<NotificationConfiguration><QueueConfiguration><Event>s3:ObjectCreated:*</Event>
-				<Queue>arn:aws:sqs:::hooks</Queue></QueueConfiguration></NotificationConfiguration>`)
+			s.configure("notification", `<NotificationConfiguration><QueueConfiguration>
+				<Event>s3:ObjectCreated:*</Event><Queue>arn:aws:sqs:::hooks</Queue>
+				</QueueConfiguration></NotificationConfiguration>`)
 		},
 		cause: func(s *store) { s.peer().fails.Store(true); s.put("b", 1) },
 		follow: func(s *store, a promise.Advice) {
@@ -80,8 +81,8 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row: promise.Row{Fault: "the keys of SSE-KMS can't be read", State: promise.Down, Says: "KMS keys can't be used",
-			Within: 90 * time.Second, Alert: "OstorKMSProblem"},
+		Row: promise.Row{Fault: "the keys of SSE-KMS can't be read", State: promise.Down,
+			Says: "KMS keys can't be used", Within: 90 * time.Second, Alert: "OstorKMSProblem"},
 		prepare: func(s *store) {
 			s.run(`umask 077; echo "s3 $(head -c 32 /dev/urandom | base64)" >kms.keys`, 0)
 			s.upWith("--kms $PWD/kms.keys")
@@ -239,7 +240,7 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row:     degraded("a background job fails, such as the audit webhook", "the audit webhook fails", "OstorDegraded"),
+		Row:     degraded("a job fails, such as the audit webhook", "the audit webhook fails", "OstorDegraded"),
 		prepare: func(s *store) { s.upWith("--audit-webhook " + s.peer().URL) },
 		cause: func(s *store) {
 			s.peer().fails.Store(true)

@@ -94,7 +94,8 @@ func TestBusyStoreStaysWell(t *testing.T) {
 	s.dir = filepath.Join(s.root, "ostor-data")
 	s.upAs("unset OSTOR_MOUNT; exec ostor serve")
 	asking := harness.Start(t, s.shell(`unset OSTOR_MOUNT
-		for i in $(seq 20); do ostor status >&2; done; ostor ctl agent-status; ostor ctl get-settings`), syscall.SIGKILL)
+		for i in $(seq 20); do ostor status >&2; done
+		ostor ctl agent-status; ostor ctl get-settings`), syscall.SIGKILL)
 	for asking.Running() {
 		s.put("a", 10)
 	}

@@ -109,7 +109,8 @@ func TestStatus(t *testing.T) {
 	}
 	versions[1] = "0.4.0"
 	publish(nil)
-	if _, text, code := statusOf(t, dir); code != 0 || !strings.Contains(text, "0.4.0 on host2; 0.5.0 on host1, host3") {
+	if _, text, code = statusOf(t, dir); code != 0 ||
+		!strings.Contains(text, "0.4.0 on host2; 0.5.0 on host1, host3") {
 		t.Errorf("an upgrade is under way: exit code %d\n%s", code, text)
 	}
 	// report publishes which hosts a host can't reach.
