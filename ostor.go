@@ -298,6 +298,10 @@ func (s *Server) startServices(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if c := e.Config; c.Names > 1 && c.Names != len(v.Names) || c.Objects > 1 && c.Objects > len(v.Objects()) {
+		e.Log.Warn("a setting has no effect", "setting", "ns, os", "advice",
+			"they apply to a new store; ostor ctl add-services adds servers to this one")
+	}
 	if err := e.WatchMount(s.running, s.loseMount); err != nil {
 		return err
 	}

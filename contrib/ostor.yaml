@@ -31,9 +31,13 @@
 # A collector of OpenTelemetry, such as Jaeger, that gets traces of requests.
 #traces: http://127.0.0.1:4318
 
-# Backups of names and metadata: systemctl enable --now ostor-backup.timer
-# The directory must exist and belong to the user ostor. It should be on another disk.
+# Backups of the whole store, from which ostor also repairs damage. The directory belongs on another
+# disk: install -d -o ostor -g ostor -m 700 /backup/ostor
+# For one backup a day, leave backup-every out: systemctl enable --now ostor-backup.timer
+# Without backup-contents, that timer saves only names, which cannot restore the store.
 #backup-dir: /backup/ostor
+#backup-every: 1h
+#backup-contents: true
 #backup-keep: 30d
 
 # Proxies and load balancers that may say who their client is.

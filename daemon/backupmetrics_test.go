@@ -28,7 +28,8 @@ func TestBackupMetrics(t *testing.T) {
 		t.Helper()
 		<-c.ask()
 		want := map[string]float64{"ostor_backup_time_seconds": at, "ostor_backup_max_age_seconds": maxAge,
-			"ostor_backup_damaged_places": damaged}
+			"ostor_backup_damaged_places": damaged, "ostor_backup_failing_repositories": 0,
+			"ostor_backup_only_names": 0, "ostor_backup_verified_time_seconds": 0}
 		if got := valuesOf(t, c); !maps.Equal(got, want) {
 			t.Errorf("got %v, want %v", got, want)
 		}

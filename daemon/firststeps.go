@@ -48,30 +48,42 @@ func textOrFile(name, text, file string) (string, error) {
 // MakeBuckets makes the default buckets that do not exist yet. They belong to owner. A name may end
 // with :download, :upload or :public. A bucket that exists keeps its policy.
 func (c *Config) MakeBuckets(ctx context.Context, t *discovery.Topology, owner cluster.UserID) error {
+	buckets, err := c.defaultBuckets()
+	if err != nil {
+		return err
+	}
+	for _, b := range buckets {
+		ns, err := t.NameServerOfBucket(b.Name)
+		if err != nil {
+			return err
+		}
+		b.ID, b.Owner = cluster.BucketID(cluster.RandomID()), owner
+		b.Created = time.Now().UTC().Truncate(time.Millisecond)
+		if _, err := ns.CreateBucket(ctx, b); err != nil && fault.KindOf(err) != fault.Exists {
+			return fmt.Errorf("make the bucket %s: %w", b.Name, err)
+		}
+	}
+	return nil
+}
+
+// defaultBuckets parses the setting default-buckets.
+func (c *Config) defaultBuckets() (all []cluster.Bucket, _ error) {
 	for item := range strings.SplitSeq(strings.Join(c.DefaultBuckets, ";"), ";") { // Bitnami's other separator
 		if item = strings.TrimSpace(item); item == "" { // such as after a last comma
 			continue
 		}
 		name, anonymous, _ := strings.Cut(item, ":")
 		if s3.CheckMinIOBucketName(name) != nil {
-			return fault.New(fault.Invalid, "default-buckets: %q is not a name for a bucket: want 3 to 63 lower-case "+
-				"letters, digits, hyphens and periods", name)
+			return nil, fault.New(fault.Invalid, "default-buckets: %q is not a name for a bucket: want 3 to 63 "+
+				"lower-case letters, digits, hyphens and periods", name)
 		}
 		attrs, err := anonymousPolicy(name, anonymous)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		ns, err := t.NameServerOfBucket(name)
-		if err != nil {
-			return err
-		}
-		_, err = ns.CreateBucket(ctx, cluster.Bucket{Name: name, ID: cluster.BucketID(cluster.RandomID()), Owner: owner,
-			Created: time.Now().UTC().Truncate(time.Millisecond), Location: c.Region, Attrs: attrs})
-		if err != nil && fault.KindOf(err) != fault.Exists {
-			return fmt.Errorf("make the bucket %s: %w", name, err)
-		}
+		all = append(all, cluster.Bucket{Name: name, Location: c.Region, Attrs: attrs})
 	}
-	return nil
+	return all, nil
 }
 
 // anonymousPolicy returns the bucket policy that `mc anonymous set` writes for a word.

@@ -46,24 +46,28 @@ func OpenHost(c Config) (_ *Host, err error) {
 // once: one of them creates the file, and the others read it.
 func hostID(name string) (cluster.HostID, error) {
 	for range 3 {
-		text, err := os.ReadFile(name)
-		if err == nil {
-			id, err := cluster.ParseID(strings.TrimSpace(string(text)))
-			if err != nil || id == 0 {
-				return 0, fault.New(fault.Invalid, "%s does not hold a host id of 16 hex digits: "+
-					"restore it, or remove it to give the host a new identity", name)
-			}
-			return cluster.HostID(id), nil
+		if id, err := readHostID(name); !errors.Is(err, fs.ErrNotExist) {
+			return id, err
 		}
-		if !errors.Is(err, fs.ErrNotExist) {
-			return 0, fmt.Errorf("read the host's identity: %w", err)
-		}
-		text = []byte(cluster.HostID(cluster.RandomID()).String() + "\n")
+		text := []byte(cluster.HostID(cluster.RandomID()).String() + "\n")
 		if err := atomicfile.Create(name, text); err != nil && !errors.Is(err, fs.ErrExist) {
 			return 0, fmt.Errorf("write the host's identity: %w", err)
 		}
 	}
 	return 0, fault.New(fault.Unavailable, "another process creates and removes %s again and again", name)
+}
+
+func readHostID(name string) (cluster.HostID, error) {
+	text, err := os.ReadFile(name)
+	if err != nil {
+		return 0, fmt.Errorf("read the host's identity: %w", err)
+	}
+	id, err := cluster.ParseID(strings.TrimSpace(string(text)))
+	if err != nil || id == 0 {
+		return 0, fault.New(fault.Invalid, "%s does not hold a host id of 16 hex digits: "+
+			"restore it, or remove it to give the host a new identity", name)
+	}
+	return cluster.HostID(id), nil
 }
 
 // ReplaceFile writes a host-local file that others may read, whole or not at all.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"ostor/fsbackend"
 	"ostor/internal/cli"
@@ -35,6 +36,15 @@ func ExplainOwner(err error, c Config, dir string) error {
 		return err
 	}
 	return &ownerError{err, advice}
+}
+
+// AddSentence adds a sentence to an error. After advice that ends with a command, the sentence gets
+// a line of its own, so that the command can be copied.
+func AddSentence(err error, sentence string) error {
+	if strings.Contains(err.Error(), "\n") {
+		return fmt.Errorf("%w\n%s", err, sentence)
+	}
+	return fmt.Errorf("%w. %s", err, sentence)
 }
 
 // ownerAdvice says how a user gets the directories that belong to another user, or "" if there

@@ -69,7 +69,8 @@ func (d *Describer) Describe(ctx context.Context) (c admin.Cluster, err error) {
 		c.Problems = append(c.Problems, admin.Problem(p))
 	}
 	if b := o.Backup; b != nil {
-		c.Backup = &admin.Backup{Time: b.Time, Overdue: b.Overdue, Damaged: b.Damaged}
+		c.Backup = &admin.Backup{Time: b.Time, Overdue: b.Overdue, Damaged: b.Damaged, Failing: b.Failing,
+			Verified: b.Verified}
 	}
 	if o.Repairs != nil {
 		c.Repairs = describeRepairs(o.Repairs)

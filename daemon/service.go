@@ -139,7 +139,7 @@ func StartObject(ctx context.Context, e *Env, id cluster.ServiceID) (*Service, e
 			ScrubFound: damage.scrubFound, ScrubEnded: damage.scrubEnded, Repairs: repairs,
 			MemtableBytes: e.Config.Memtable << 20, CacheBytes: e.Config.Cache << 20, LogBytes: e.Config.LogBytes << 20,
 			BufferBytes: e.bufferBytes(), ReadCache: e.reads,
-			StallFor: stallFor, CheckWorkers: 1, Logger: s.log})
+			StallFor: stallFor, CheckWorkers: 1, Logger: e.Log}) // it adds its id
 		if err != nil {
 			return nil, err
 		}

@@ -33,7 +33,7 @@ type Backups struct {
 	Last     time.Time     // the time of the newest good snapshot, in seconds; zero = none
 	Every    time.Duration // the interval, if a continuous backup made it
 	Damaged  []string      // the ids of the repositories in which a verification has found damage, ascending
-	Verified time.Time     // when a server has last verified a sample of any repository; zero = never
+	Verified time.Time     // when any repository, or a sample of it, was last verified; zero = never
 }
 
 // MaxAge returns the age at which the last backup is overdue. Without an interval, one daily backup

@@ -27,6 +27,8 @@ type Catalog struct {
 	Oldest     time.Time `json:"oldest"`     // the time of the first one
 
 	Snapshots []CatalogSnapshot `json:"snapshots"` // up to MaxCatalogSnapshots, the newest first
+
+	Maker *BackupMaker `json:"-"` // nil = not known; it has a file of its own
 }
 
 // CatalogSnapshot is a snapshot in a [Catalog].
@@ -51,6 +53,11 @@ func PublishCatalog(fsys fsbackend.FS, host cluster.HostID, c Catalog) error {
 	if err := makeDir(fsys, BackupsDir); err != nil {
 		return fmt.Errorf("discovery: publish the catalog: %w", err)
 	}
+	if c.Maker != nil {
+		if err := replaceFile(fsys, BackupsDir, makerPrefix+c.Repository, host, c.Maker.Append(nil)); err != nil {
+			return err
+		}
+	}
 	if err := replaceFile(fsys, BackupsDir, catalogPrefix+c.Repository, host, c.Append(nil)); err != nil {
 		return err
 	}
@@ -62,8 +69,10 @@ func PublishCatalog(fsys fsbackend.FS, host cluster.HostID, c Catalog) error {
 		if other.Repository == c.Repository || !c.sharesLocation(&other) {
 			continue
 		}
-		if err := removeBackupRecord(fsys, catalogPrefix+other.Repository); err != nil {
-			return fmt.Errorf("discovery: remove an old catalog: %w", withKind(err))
+		for _, prefix := range []string{makerPrefix, catalogPrefix} {
+			if err := removeBackupRecord(fsys, prefix+other.Repository); err != nil {
+				return fmt.Errorf("discovery: remove an old catalog: %w", withKind(err))
+			}
 		}
 	}
 	return nil
@@ -88,6 +97,9 @@ func ReadCatalogs(fsys fsbackend.FS) (all []Catalog, _ error) {
 		}
 		switch c, err := readCatalog(fsys, name); {
 		case err == nil:
+			if b, err := readFile(fsys, BackupsDir+"/"+makerPrefix+id); err == nil {
+				c.Maker, _ = decodeBackupMaker(b) // without it, the advice is general
+			}
 			all = append(all, c)
 		case !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Corrupt):
 			return nil, fmt.Errorf("discovery: %s/%s: %w", BackupsDir, name, err)

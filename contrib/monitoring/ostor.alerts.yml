@@ -384,6 +384,24 @@ groups:
             journalctl -u 'ostor-backup*', or the log of the backup's container, says why. If you
             have given up these backups, remove control/backups/good.* in the ostor directory.
           runbook: docs/monitoring.md#backups
+      - alert: OstorBackupFailing
+        expr: 'max(ostor_backup_failing_repositories) > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A backup repository is gone, or its last backup or verification has failed'
+          description: >-
+            ostor status names the repository and the cause, and says what to do.
+          runbook: docs/monitoring.md#backups
+      - alert: OstorOnlyNameBackups
+        expr: 'max(ostor_backup_only_names) > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The store has only name backups, which cannot restore it'
+          description: >-
+            Set backup-contents to true, or run ostor backup. ostor status has the commands.
+          runbook: docs/monitoring.md#backups
       - alert: OstorBackupDamaged
         expr: 'max(ostor_backup_damaged_places) > 0'
         labels: {severity: warning}

@@ -15,6 +15,10 @@ type Backup struct {
 	Age     *int64    `json:"age_seconds,omitempty"`
 	Overdue bool      `json:"overdue"`
 	Damaged bool      `json:"damaged"`
+	Failing bool      `json:"failing"` // a repository is gone, or the last work with it has failed
+	// Verified is when the repository of the last backup was last verified; zero = never.
+	Verified  time.Time `json:"verified,omitzero"`
+	OnlyNames bool      `json:"only_names"` // there are backups, but none can restore the store
 }
 
 // String describes the state in a line. b is nil if the state could not be read.
@@ -26,6 +30,12 @@ func (b *Backup) String() string {
 	if b.Age != nil {
 		text = fmt.Sprintf("%s ago (%s)", roughly(*b.Age), b.Time.Local().Format(time.DateTime))
 	}
+	if b.OnlyNames {
+		text = "only name backups, which cannot restore the store"
+	}
+	if b.Failing {
+		text += ", FAILING"
+	}
 	if b.Overdue {
 		text += ", OVERDUE"
 	}
@@ -35,28 +45,33 @@ func (b *Backup) String() string {
 	return text
 }
 
+// Verification describes the last verification in a line, or returns "" if there is no backup.
+func (b *Backup) Verification(now time.Time) string {
+	switch {
+	case b == nil || b.Time.IsZero():
+		return ""
+	case b.Verified.IsZero():
+		return "never: see ostor backup --verify"
+	}
+	return fmt.Sprintf("%s ago (%s)", roughly(max(now.Unix()-b.Verified.Unix(), 0)),
+		b.Verified.Local().Format(time.DateTime))
+}
+
 // checkBackups adds the state of the whole-store backups. It is no problem if there never was one:
 // the store may be copied in another way.
 func (h *Health) checkBackups(fsys fsbackend.FS, now time.Time) {
-	b, err := discovery.ReadBackups(fsys)
+	b, err := discovery.ReadBackupState(fsys, now)
 	if err != nil {
 		h.add(false, err.Error(), "check the mount, and who owns the directory")
 		return
 	}
-	h.Backup = &Backup{Time: b.Last.UTC(), Overdue: b.Overdue(now), Damaged: len(b.Damaged) > 0}
+	h.Backup = &Backup{Time: b.Last.UTC(), Overdue: b.Overdue(now), Damaged: len(b.Damaged) > 0,
+		Failing: b.Failing > 0, Verified: b.Verified.UTC(), OnlyNames: b.OnlyNames}
 	if !b.Last.IsZero() {
 		h.Backup.Age = new(max(now.Unix()-b.Last.Unix(), 0)) // the clocks of hosts differ
 	}
-	if h.Backup.Overdue {
-		h.add(false, "the last good backup of the whole store is older than "+parse.FormatDuration(b.MaxAge()),
-			"the log of the backup has the cause: journalctl -u 'ostor-backup*', or ostor ctl jobs. If you have "+
-				"given up these backups, remove "+discovery.GoodBackupFiles+" in the ostor directory")
-	}
-	for _, repo := range b.Damaged {
-		h.add(false, "a backup of the whole store is damaged",
-			"run ostor backup --verify DIR REPOSITORY to see the objects. The next backup heals those that the "+
-				"store still has. If you have given up that backup, remove "+discovery.DamagedBackupFile(repo)+
-				" in the ostor directory")
+	for _, p := range b.Problems {
+		h.add(false, p.What, p.Advice)
 	}
 }
 

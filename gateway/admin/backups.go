@@ -18,6 +18,7 @@ type BackupList struct {
 	Backup       Backup       `json:"backup"`
 	Repositories []Repository `json:"repositories" doc:"The one with the newest backup first."`
 	DamageFiles  []string     `json:"damageFiles" doc:"In the store, one for each damaged repository, listed or not."`
+	Problems     []Problem    `json:"problems,omitempty" doc:"Those of ostor status that are about backups."`
 }
 
 // Repository is a repository as the last backup into it has left it.
@@ -52,20 +53,21 @@ func (m *Manager) registerBackups(api huma.API) {
 }
 
 func readBackups(mount fsbackend.FS) (BackupList, error) {
-	state, err := discovery.ReadBackups(mount)
-	if err != nil {
-		return BackupList{}, err
-	}
-	catalogs, err := discovery.ReadCatalogs(mount)
+	now := time.Now()
+	state, err := discovery.ReadBackupState(mount, now)
 	if err != nil {
 		return BackupList{}, err
 	}
 	list := BackupList{Repositories: []Repository{}, DamageFiles: []string{},
-		Backup: Backup{Time: state.Last.UTC(), Overdue: state.Overdue(time.Now()), Damaged: len(state.Damaged) > 0}}
+		Backup: Backup{Time: state.Last.UTC(), Overdue: state.Overdue(now), Damaged: len(state.Damaged) > 0,
+			Failing: state.Failing > 0, Verified: state.Verified.UTC()}}
+	for _, p := range state.Problems {
+		list.Problems = append(list.Problems, Problem{What: p.What, Advice: p.Advice})
+	}
 	for _, id := range state.Damaged {
 		list.DamageFiles = append(list.DamageFiles, discovery.DamagedBackupFile(id))
 	}
-	for _, c := range catalogs {
+	for _, c := range state.Catalogs {
 		r := Repository{ID: c.Repository, Location: c.Location, HostName: c.Hostname, Time: c.Time, Count: c.Count,
 			Oldest: c.Oldest, Damaged: slices.Contains(state.Damaged, c.Repository), Snapshots: []Snapshot{}}
 		for _, s := range c.Snapshots {

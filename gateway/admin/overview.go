@@ -52,9 +52,11 @@ type UnrepairableObject struct {
 
 // Backup is the state of the whole-store backups.
 type Backup struct {
-	Time    time.Time `json:"time,omitzero" doc:"Of the last good backup of the whole store. Missing without one."`
-	Overdue bool      `json:"overdue"`
-	Damaged bool      `json:"damaged" doc:"A verification has found damage that is not healed."`
+	Time     time.Time `json:"time,omitzero" doc:"Of the last good backup of the whole store. Missing without one."`
+	Overdue  bool      `json:"overdue"`
+	Damaged  bool      `json:"damaged" doc:"A verification has found damage that is not healed."`
+	Failing  bool      `json:"failing,omitempty" doc:"A repository is gone, or the last work with it has failed."`
+	Verified time.Time `json:"verified,omitzero" doc:"When the repository of that backup was last verified."`
 }
 
 // Problem is something that an administrator should do.

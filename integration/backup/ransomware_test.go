@@ -71,7 +71,7 @@ func TestRansomware(t *testing.T) {
 
 	next := newHost(t)
 	next.keys = h.keys
-	next.exits(1, "--place-at", next.restoreCommand(repo))
+	next.exits(1, "--repository-at", next.restoreCommand(repo))
 	exports, _, _ := strings.Cut(backUp, "\n")
 	restore = regexp.MustCompile(`before=\S+`).ReplaceAllString(restore, "before="+before.Format(time.RFC3339))
 	next.run(shell(next, exports+"\n"+restore))
@@ -110,16 +110,16 @@ func TestRepositoryBehindDeleteMarkers(t *testing.T) {
 	h.exits(1, "behind a delete marker", h.bucketCommand(repo, "photos"))
 	h.run(h.bucketCommand(repo, "photos", "--at", first.Time))
 	hide("points/")
-	h.exits(1, "(?s)behind delete markers.*--new-place", h.backupCommand(repo))
+	h.exits(1, "(?s)behind delete markers.*--new-repository", h.backupCommand(repo))
 	hide("")
 	for name := range filesOf(t, h.dir+"/control/backups") {
 		if strings.Contains(name, "/place.") {
 			harness.Must(t, os.Remove(name))
 		}
 	}
-	h.exits(1, "(?s)behind delete markers.*--new-place", h.backupCommand(repo))
+	h.exits(1, "(?s)behind delete markers.*--new-repository", h.backupCommand(repo))
 	// At its own time that backup was not complete, and the one before is not what was asked for.
-	h.exits(1, "--place-at", h.bucketCommand(repo, "photos", "--at", newest.Time))
-	h.backUp(repo, "--new-place")
+	h.exits(1, "--repository-at", h.bucketCommand(repo, "photos", "--at", newest.Time))
+	h.backUp(repo, "--new-repository")
 	h.run(h.verifyCommand(repo))
 }

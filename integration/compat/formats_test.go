@@ -34,6 +34,8 @@ var storedFormats = map[string]storedFormat{
 	"origin":            {`discovery:"origin"`, "discovery/origin*"},
 	"orphans":           {`discovery:"orphans"`, "discovery/orphans*"},
 	"catalog":           {`discovery:"catalog"`, "discovery/catalog"},
+	"backup-maker":      {`discovery:"backup-maker"`, "discovery/backup-maker"},
+	"backup-failure":    {`discovery:"backup-failure"`, "discovery/backup-failure"},
 	"repairs":           {`discovery:"repairs"`, "discovery/repairs"},
 	"configuration": {
 		`discovery/configuration:"configuration"`, "discovery/configuration/configuration"},

@@ -26,10 +26,11 @@ type Backup struct {
 	Backend       backend.Backend // of the repository
 	Passphrase    string          // "" = not encrypted
 	Rate          Rate
-	NewRepository bool          // begin afresh once, also in a backend that was used before
-	OnlyRunning   bool          // do not start the servers of a stopped store
-	Every         time.Duration // how often Run is called; 0 = not known
-	Terminal      io.Writer     // gets a progress bar, if it is a terminal
+	NewRepository bool                   // begin afresh once, also in a backend that was used before
+	OnlyRunning   bool                   // do not start the servers of a stopped store
+	Every         time.Duration          // how often Run is called; 0 = not known
+	Terminal      io.Writer              // gets a progress bar, if it is a terminal
+	Maker         *discovery.BackupMaker // for the catalog; may be nil
 	// Scheduled says that a server makes the backups. It records the id of a repository that it
 	// begins.
 	Scheduled bool
@@ -159,7 +160,7 @@ func (b *Backup) create(ctx context.Context, lock *repository.Lock) error {
 	if err := b.open(ctx); err != nil || b.repo != nil { // another backup may have had the lock
 		return err
 	}
-	if !b.NewRepository {
+	if !b.mayBeginAfresh() {
 		if err := b.checkUnused(ctx); err != nil {
 			return err
 		}
@@ -312,6 +313,11 @@ func (r *run) recordSnapshot(snap *repository.Snapshot) {
 	if snap.Lost == 0 {
 		if err := discovery.RecordBackup(r.Env.FS, snap.Name.Time, r.Every); err != nil {
 			r.note(notRecorded, err)
+		}
+	}
+	if isForgotten(r.Env.FS, r.Backend.String()) {
+		if err := forget(r.Env.FS, afreshPrefix, hashID(r.Backend.String())); err != nil {
+			r.note("later backups will not notice if %s is emptied: %v", r.Backend, err)
 		}
 	}
 	if r.sawKMS && r.Env.KMS() == "" {

@@ -42,7 +42,7 @@ func (b *Backup) checkUnused(ctx context.Context) error {
 
 // checkNotHidden is checkUnused for a repository that still shows its header.
 func (b *Backup) checkNotHidden(ctx context.Context) error {
-	if b.NewRepository || len(b.repo.Snapshots()) > 0 {
+	if len(b.repo.Snapshots()) > 0 || b.mayBeginAfresh() {
 		return nil
 	}
 	if b.repo.CheckHidden(ctx, repository.SnapshotName{}, time.Time{}) != nil {
@@ -51,11 +51,16 @@ func (b *Backup) checkNotHidden(ctx context.Context) error {
 	return nil
 }
 
-const behindMarkers = "some are behind delete markers: remove the markers, or restore with --place-at"
+const behindMarkers = "some are behind delete markers: remove the markers, or restore with --repository-at"
 
 func (b *Backup) errUsed(why string) error {
-	return fault.New(fault.Precondition, "%s has no backups, but %s. To begin afresh there, add --new-place",
-		b.Backend, why)
+	return goneError{fault.New(fault.Precondition, "%s has no backups, but %s. To begin afresh there, add "+
+		"--new-repository", b.Backend, why)}
+}
+
+// mayBeginAfresh reports whether the operator has given up what the backend had.
+func (b *Backup) mayBeginAfresh() bool {
+	return b.NewRepository || isForgotten(b.Env.FS, b.Backend.String())
 }
 
 // hasUsedRepository also asks the host, because 0.3.0 has recorded its directories only there.

@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"os"
 	"slices"
 	"time"
 
@@ -36,9 +35,8 @@ func (r *run) catalog(ctx context.Context) (c discovery.Catalog, err error) {
 			return c, err
 		}
 	}
-	hostname, _ := os.Hostname() // it is only shown
-	c = discovery.Catalog{Repository: r.repo.ID(), Location: r.Backend.String(), Hostname: hostname,
-		Time: time.Now().UTC().Truncate(time.Millisecond), Count: len(names)}
+	c = discovery.Catalog{Repository: r.repo.ID(), Location: r.Backend.String(), Hostname: hostname(),
+		Time: time.Now().UTC().Truncate(time.Millisecond), Count: len(names), Maker: r.Maker}
 	if len(names) > 0 {
 		c.Oldest = names[0].Time
 	}

@@ -169,20 +169,20 @@ func TestEmptiedRepository(t *testing.T) {
 	files := maps.Clone(w.files)
 	clear(w.files)
 	s.refuses("are gone")
-	s.refuses("--new-place")
+	s.refuses("--new-repository")
 
 	// Only the remains tell a store that has no record of the backend.
 	must(0, s.Env.FS.Remove(recordFile(placePrefix, placeID(w))))
 	w.files = files
 	w.remove("header/")
 	w.remove("points/")
-	s.refuses("--new-place")
+	s.refuses("--new-repository")
 
 	s.NewRepository = true
 	s.backup()
 	clear(w.files)
 	s.repo = nil
-	s.refuses("--new-place")
+	s.refuses("--new-repository")
 }
 
 // TestEmptiedDirectory begins with only the record that 0.3.0 has left on the host.
@@ -191,7 +191,7 @@ func TestEmptiedDirectory(t *testing.T) {
 	s := serve(t, t.TempDir())
 	must(identify(s.Env.FS))
 	must(0, daemon.RememberBackupDir(s.Env.Config, s.Backend.String()))
-	s.refuses("--new-place")
+	s.refuses("--new-repository")
 	dir, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
 	s.Backend = backend.Dir(dir)
 	s.backup()
@@ -202,7 +202,7 @@ func TestEmptiedDirectory(t *testing.T) {
 	s = restored(t, restoreOf(t, s.Backend, ""))
 	must(0, errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700), os.Symlink(dir, link)))
 	s.Backend = backend.Dir(link)
-	s.refuses("--new-place")
+	s.refuses("--new-repository")
 }
 
 func TestFullRepositoryKeepsTheLastWholeBackup(t *testing.T) {

@@ -47,7 +47,7 @@ func (b *Backup) PrepareDir(ctx context.Context, say func(string)) error {
 func (b *Backup) RunChecked(ctx context.Context, keepSince time.Time) (Report, error) {
 	dir, isDir := b.Backend.(backend.Dir)
 	if isDir {
-		if err := names.CheckDir(b.Env, string(dir), !repository.Exists(ctx, dir)); err != nil {
+		if err := b.checkDir(string(dir), !repository.Exists(ctx, dir)); err != nil {
 			return Report{}, err
 		}
 	}
@@ -58,20 +58,28 @@ func (b *Backup) RunChecked(ctx context.Context, keepSince time.Time) (Report, e
 	return r, err
 }
 
+func (b *Backup) checkDir(dir string, empty bool) error {
+	err := names.CheckDir(b.Env, dir, empty)
+	if fault.KindOf(err) == fault.Unavailable { // it is not mounted
+		return goneError{err}
+	}
+	return err
+}
+
 // makeDir makes the directory of a new repository. A directory that is missing can also
 // mean that its disk is not mounted, and backups would then fill the disk below. So it makes only
 // the last part of the path, and nothing in a directory that looks like an unused mount point.
 func (b *Backup) makeDir(dir string, say func(string)) error {
-	if err := names.CheckDir(b.Env, dir, true); err != nil {
+	if err := b.checkDir(dir, true); err != nil {
 		return err
 	}
 	known, err := daemon.KnowsBackupDir(b.Env.Config, dir)
 	if err != nil {
 		return err
 	}
-	if known && !b.NewRepository {
-		return fault.New(fault.Precondition, "%s had snapshots, and is gone: is its disk mounted? To begin afresh "+
-			"there, add --new-place", dir)
+	if known && !b.mayBeginAfresh() {
+		return goneError{fault.New(fault.Precondition, "%s had snapshots, and is gone: is its disk mounted? To begin "+
+			"afresh there, add --new-repository", dir)}
 	}
 	parent := filepath.Dir(dir)
 	entries, err := os.ReadDir(parent)

@@ -48,6 +48,7 @@ const (
 	placePrefix  = "place."  // the store has, or had, a repository in this backend
 	unreadPrefix = "unread." // see AskToRead
 	begunPrefix  = "begun."  // a Scheduled backup has begun this repository
+	afreshPrefix = "afresh." // the store has forgotten the repository at this location: Witness.Forget
 	// begunAtPrefix is what 0.4.0 writes instead of begunPrefix, with the id of a place.
 	begunAtPrefix = "scheduled."
 )
@@ -93,8 +94,8 @@ func AskToRead(fsys fsbackend.FS, repo *repository.Repository) error {
 func CheckStore(fsys fsbackend.FS, repo *repository.Repository) error {
 	ids, err := identities(fsys)
 	if err == nil && !slices.Contains(ids, repo.Store()) {
-		err = fault.New(fault.Exists, "%s has the backups of another store: each store needs a repository of its "+
-			"own, and ostor restore brings that one back into an empty directory", repo)
+		err = goneError{fault.New(fault.Exists, "%s has the backups of another store: each store needs a repository "+
+			"of its own, and ostor restore brings that one back into an empty directory", repo)}
 	}
 	return err
 }
@@ -136,6 +137,10 @@ func placeID(be fmt.Stringer) string {
 	if resolved, err := filepath.EvalSymlinks(name); err == nil {
 		name = resolved
 	}
+	return hashID(name)
+}
+
+func hashID(name string) string {
 	sum := sha256.Sum256([]byte(name))
 	return hex.EncodeToString(sum[:8])
 }

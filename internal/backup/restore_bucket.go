@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -330,8 +329,7 @@ func (p *partRestore) write(ctx context.Context, e *daemon.Env, one *restorer, e
 		}
 	}
 	if err := one.run(ctx, entries); err != nil {
-		return fmt.Errorf("%w. The restore is not finished: run it again with --at %s to continue", err,
-			one.result.Snapshot)
+		return unfinished(err, one.result.Snapshot.String())
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func (r *Restore) Store(ctx context.Context, to NewStore) (*Result, error) {
 		}
 		return nil, r.explain(ctx, name, err)
 	case err != nil:
-		return nil, fmt.Errorf("%w. The restore is not finished: run it again with --at %s to continue", err, snap.Name)
+		return nil, unfinished(err, snap.Name.String())
 	}
 	return result, dir.finish()
 }
@@ -150,4 +150,8 @@ func makeVolume(e *daemon.Env, to *NewStore, saved *repository.Volume) error {
 		}
 	}
 	return err
+}
+
+func unfinished(err error, snapshot string) error {
+	return daemon.AddSentence(err, "The restore is not finished: run it again with --at "+snapshot+" to continue")
 }

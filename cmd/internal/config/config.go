@@ -62,30 +62,48 @@ func newReader(cmd *cobra.Command, names []string) *reader {
 }
 
 // read reads all settings. It returns a loader also with an error.
-func (r *reader) read() (*loader, error) {
-	if r.file != "" {
-		return r.readFrom(nil, r.file)
-	}
-	return r.readFrom(searchDirs())
-}
+func (r *reader) read() (*loader, error) { return r.loadUnless(r.layers()) }
 
 // readFrom is read with the files in some directories, and further files.
 func (r *reader) readFrom(dirs []string, files ...string) (*loader, error) {
-	l := &loader{own: r.own, sources: map[string]source{}}
+	return r.loadUnless(r.layersFrom(dirs, files...))
+}
+
+func (r *reader) loadUnless(layers *layers, err error) (*loader, error) {
+	if err != nil {
+		return &loader{}, err
+	}
+	return r.load(layers)
+}
+
+func (r *reader) layers() (*layers, error) {
+	if r.file != "" {
+		return r.layersFrom(nil, r.file)
+	}
+	return r.layersFrom(searchDirs())
+}
+
+func (r *reader) layersFrom(dirs []string, files ...string) (*layers, error) {
 	layers, err := newLayers(r.cmd.Flags())
 	if err != nil {
-		return l, err
+		return nil, err
 	}
 	for _, dir := range dirs {
 		if err := layers.mergeDir(dir); err != nil {
-			return l, err
+			return nil, err
 		}
 	}
 	for _, file := range files {
 		if err := layers.mergeFile(file); err != nil {
-			return l, err
+			return nil, err
 		}
 	}
+	return layers, nil
+}
+
+// load parses the values that win. It returns a loader also with an error.
+func (r *reader) load(layers *layers) (*loader, error) {
+	l := &loader{own: r.own, sources: map[string]source{}}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		v := layers.get(name)
 		l.sources[name] = v.source

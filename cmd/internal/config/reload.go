@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -40,6 +41,10 @@ type Service struct {
 // Attach gives cmd the flags of the service and its RunE.
 func (s Service) Attach(cmd *cobra.Command) {
 	r := &reloader{Service: s, reader: newReader(cmd, s.Flags)}
+	if cmd.Annotations == nil {
+		cmd.Annotations = map[string]string{}
+	}
+	cmd.Annotations[usedSettings] = strings.Join(s.Flags, " ")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		// A SIGHUP waits here until the settings are read. It is caught until the process ends, so
 		// that it cannot cut a clean stop short either.
@@ -93,6 +98,11 @@ func (r *reloader) start() (*slog.Logger, error) {
 	}
 	if err := r.adjust(&l.config); err != nil {
 		return nil, err
+	}
+	if !loglevel.IsChild() { // the agent has warned
+		if err := r.warnOfIgnored(l, serverOf(r.cmd), r.cmd.ErrOrStderr()); err != nil {
+			return nil, err
+		}
 	}
 	r.running = l.config
 	if err := r.level.Set(r.running.Log); err != nil {

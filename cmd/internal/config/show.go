@@ -2,6 +2,7 @@ package config
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -13,17 +14,23 @@ import (
 	"github.com/spf13/cobra"
 
 	"ostor/internal/cli"
+	"ostor/internal/fault"
 	"ostor/internal/text/escape"
 )
 
-// Command returns ostor config.
-func Command() *cobra.Command {
+// Command returns ostor config. servers are the commands whose start it checks.
+func Command(servers ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "config",
-		Short: "print the settings of this host, and where each comes from",
+		Use:   "config [DIR]",
+		Short: "check the settings of this host, and print where each comes from",
 		Long: `config prints each setting as a program would read it now, for this user and with this environment.
 Its source is a flag, a variable, a file with its line, or the default. Passwords, tokens and the parts
 of URLs that can hold them are hidden. config takes the flag of every setting, and changes nothing.
+
+It passes the settings with which a server starts: it reads the certificates, keys and other files that
+they name, and checks the addresses. A port that is in use is no mistake. The server is that of --for.
+With the ostor directory DIR, it also checks the settings that depend on it. It warns of settings and
+files that have no effect.
 
 It does not ask running services, which may have other flags and variables. For the settings of the
 whole cluster, see ostor ctl get-settings.
@@ -31,21 +38,40 @@ whole cluster, see ostor ctl get-settings.
 Exit codes: 0 the settings are valid; 1 the output failed; 2 wrong usage, or a mistake in a setting.`,
 		Example: `  ostor config
   ostor config --config new.yaml --json
+  ostor config --for s3gw /mnt/cluster/ostor
   ostor config >/dev/null && systemctl reload ostor     check the files, then apply them`,
-		Args: cobra.NoArgs,
+		Args: cobra.MaximumNArgs(1),
 	}
 	r := newReader(cmd, slices.Sorted(maps.Keys(help)))
 	for name := range help {
 		cmd.Flags().Lookup(name).Hidden = true
 	}
 	asJSON := cmd.Flags().Bool("json", false, `print {"settings": [{"name": ..., "value": ..., "source": ...}]}`)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		l, err := r.read()
+	server := cmd.Flags().String("for", "", "check for this `SERVER`: serve, server, agentd or s3gw (default agentd on a "+
+		"host of a cluster or with the setting gateway, otherwise serve)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		l, server, err := r.readFor(*server, servers)
 		if err != nil {
 			return cli.Usage(err)
 		}
 		if err := l.warn(cmd); err != nil {
 			return err
+		}
+		if err := r.warnOfIgnored(l, server, cmd.ErrOrStderr()); err != nil {
+			return err
+		}
+		dir, err := DirArg(args)
+		if err != nil && !errors.Is(err, cli.ErrNoDir) {
+			return err
+		}
+		log, err := l.config.Logger(cmd.ErrOrStderr())
+		if err != nil {
+			return err
+		}
+		if len(servers) > 0 {
+			if err := checkStart(server, l.config, dir, log); err != nil {
+				return cli.Usage(fault.New(fault.Invalid, "ostor %s would not start: %v", server, l.locate(err)))
+			}
 		}
 		return l.print(cmd.OutOrStdout(), *asJSON)
 	}

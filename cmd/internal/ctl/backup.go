@@ -1,6 +1,8 @@
 package ctl
 
 import (
+	"errors"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"ostor/internal/cli"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/text/parse"
 )
 
 const backupHelp = `backup --all --contents saves a snapshot of the store in DIR (or OSTOR_MOUNT) while clients work:
@@ -24,7 +27,8 @@ s3://BUCKET/PREFIX. The next backups cost what has changed, and an interrupted o
 --backup-key-file or the variable OSTOR_BACKUP_PASSPHRASE encrypts them. --backup-keep removes old
 snapshots. --list shows what there is.
 
-A repository that had snapshots and is empty now is refused, unless you add --new-place.
+A repository that had snapshots and is empty now is refused, unless you add --new-repository.
+--forget makes ostor status stop reporting a repository that you have given up.
 
 --verify reads the repository, and names the objects that damage affects. The next backup heals them.
 
@@ -49,7 +53,7 @@ func backupCommand() *cobra.Command {
 // repository gets a directory of its own.
 func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error)) {
 	var output, sample string
-	var all, contents, list, verify, running, newPlace bool
+	var all, contents, list, verify, running, newRepository, forget bool
 	var every time.Duration
 	cmd := &cobra.Command{
 		Use:   "backup [DIR] --all --contents --backup-dir REPOSITORY",
@@ -74,22 +78,24 @@ func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error
 	flags.BoolVar(&verify, "verify", false, "check that each snapshot in --backup-dir can be restored")
 	flags.StringVar(&sample, "sample", "100%", "with --verify: read only this `SHARE` of the contents, such as 2%")
 	flags.BoolVar(&running, "running", false, "with --all: only ask running name servers")
-	flags.BoolVar(&newPlace, "new-place", false, "with --contents: begin afresh in a repository whose "+
+	flags.BoolVar(&newRepository, "new-repository", false, "with --contents: begin afresh in a repository whose "+
 		"snapshots are gone")
-	addPlaceAt(cmd)
+	flags.BoolVar(&forget, "forget", false, forgetUsage)
+	addRepositoryAt(cmd)
 	flags.StringVarP(&output, "output", "o", "", "write the backup of --service to `FILE`")
-	cmd.MarkFlagsMutuallyExclusive("verify", "all", "list", "output")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.MarkFlagsMutuallyExclusive("verify", "all", "list", "output", "forget")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		c, err := settings()
 		if err != nil {
 			return err
 		}
+		defer func() { err = explainOwner(err, c, args) }()
 		whole := all && (contents || c.BackupContents && !flags.Changed("contents"))
 		for _, err := range []error{needs(cmd, "--all", all || list || verify, "contents"),
 			needs(cmd, "--verify", verify, "sample"),
 			needs(cmd, "--list or --verify, and an s3:// repository", (list || verify) && backend.IsURL(c.BackupDir),
-				placeAt),
-			needs(cmd, "--all --contents", whole, "every", "new-place"),
+				repositoryAt),
+			needs(cmd, "--all --contents", whole, "every", "new-repository"),
 			needs(cmd, "an interval of 1s or more", every >= time.Second, "every"),
 			needs(cmd, "--contents", whole || list || verify, "backup-profile", "backup-rate")} {
 			if err != nil {
@@ -97,17 +103,19 @@ func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error
 			}
 		}
 		switch {
+		case forget:
+			return forgetRepository(args, c, out)
 		case list:
-			return advisePlaceAt(cmd, c, listBackups(c, out))
+			return adviseRepositoryAt(cmd, c, listBackups(c, out))
 		case verify:
-			return advisePlaceAt(cmd, c, verifyBackups(args, c, out, sample))
+			return adviseRepositoryAt(cmd, c, verifyBackups(args, c, out, sample))
 		case whole:
 			e, err := openEnv(cmd, args, settings)
 			if err != nil {
 				return err
 			}
 			return backupWhole(out, &backup.Backup{Env: e, OnlyRunning: running || every > 0, Every: every,
-				NewRepository: newPlace}, newDir)
+				NewRepository: newRepository}, newDir)
 		case all:
 			return backupAll(cmd, args, settings, out, running)
 		}
@@ -131,8 +139,22 @@ func newBackupCommand(newDir bool) (*cobra.Command, func() (daemon.Config, error
 	return cmd, settings
 }
 
+const forgetUsage = "stop reporting a repository that you have given up; its files stay, and a backup may begin afresh"
+
 // onlyNames says what a backup lacks.
 const onlyNames = "a backup has names and metadata, but not the contents of objects larger than 2 KiB"
+
+// explainOwner is daemon.ExplainOwner for the store that the arguments name, or for the repository
+// if that has refused.
+func explainOwner(err error, c daemon.Config, args []string) error {
+	dir, _ := config.DirArg(args) // without one, only the directories of the host count
+	if file, ok := errors.AsType[*fs.PathError](err); ok && c.BackupDir != "" && !backend.IsURL(c.BackupDir) {
+		if _, below := daemon.NameBelow(c.BackupDir, file.Path); below || parse.SamePath(c.BackupDir, file.Path) {
+			dir = c.BackupDir
+		}
+	}
+	return daemon.ExplainOwner(err, c, dir)
+}
 
 // nameServerOf opens the ostor directory of the arguments and reads --service. If file, the name of
 // the backup, is empty, it returns the error missing.

@@ -13,6 +13,7 @@ import (
 
 	"ostor/backups"
 	"ostor/daemon"
+	"ostor/discovery"
 	"ostor/internal/backup/backend"
 	"ostor/internal/backup/names"
 	"ostor/internal/backup/repository"
@@ -54,14 +55,16 @@ func backupAll(cmd *cobra.Command, args []string, settings func() (daemon.Config
 	if err != nil {
 		return err
 	}
-	r, err := names.BackupAll(cmd.Context(), e, names.BackupOptions{Dir: dir, KeepSince: keepSince,
-		OnlyRunning: onlyRunning, Terminal: cmd.ErrOrStderr()})
-	if err != nil {
-		return err
-	}
-	defer progressOf(out)(cli.Hint("warning: this is a name backup, which CANNOT bring a lost store back. " +
-		"For that, run ostor backup DIR REPOSITORY"))
-	return printRun(out, dir, &r)
+	return witnessOf(out, e.FS, e.Path, e.Config, 0).Attempt(cmd.Context(), discovery.TaskNameBackup, func() error {
+		r, err := names.BackupAll(cmd.Context(), e, names.BackupOptions{Dir: dir, KeepSince: keepSince,
+			OnlyRunning: onlyRunning, Terminal: cmd.ErrOrStderr()})
+		if err != nil {
+			return err
+		}
+		defer progressOf(out)(cli.Hint("warning: this is a name backup, which CANNOT bring a lost store back. " +
+			"For that, run ostor backup DIR REPOSITORY"))
+		return printRun(out, dir, &r)
+	})
 }
 
 func printRun(out result, dir string, r *backups.Report) error {

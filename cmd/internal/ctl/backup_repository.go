@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
 	"ostor/daemon"
@@ -53,16 +55,24 @@ func findBackend(cmd *cobra.Command, c daemon.Config) (p backend.Backend, key pa
 	return p, key, cli.Usage(err)
 }
 
-const placeAt = "place-at"
+const repositoryAt = "repository-at"
 
-func addPlaceAt(cmd *cobra.Command) {
-	cmd.Flags().String(placeAt, "", "read a repository in a bucket with versioning as it was at `TIME`, before "+
+// formerFlags has the names that some flags had in releases. They work, and no help shows them.
+var formerFlags = map[string]string{"place-at": repositoryAt, "new-place": "new-repository"}
+
+func currentFlag(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+	return pflag.NormalizedName(cmp.Or(formerFlags[name], name))
+}
+
+func addRepositoryAt(cmd *cobra.Command) {
+	cmd.Flags().SetNormalizeFunc(currentFlag)
+	cmd.Flags().String(repositoryAt, "", "read a repository in a bucket with versioning as it was at `TIME`, before "+
 		"its files were overwritten or deleted")
 }
 
-// openRepository opens the repository, as of --place-at.
+// openRepository opens the repository, as of --repository-at.
 func openRepository(cmd *cobra.Command, c daemon.Config) (*repository.Repository, error) {
-	at, err := cli.ParseTime(placeAt, cmd.Flag(placeAt).Value.String(), time.Now())
+	at, err := cli.ParseTime(repositoryAt, cmd.Flag(repositoryAt).Value.String(), time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -78,12 +88,12 @@ func openRepository(cmd *cobra.Command, c daemon.Config) (*repository.Repository
 	return unlock(cmd, p, key)
 }
 
-// advisePlaceAt is for an error that an attack on the backend can cause.
-func advisePlaceAt(cmd *cobra.Command, c daemon.Config, err error) error {
-	if !looksAttacked(err) || !backend.IsURL(c.BackupDir) || cmd.Flags().Changed(placeAt) {
+// adviseRepositoryAt is for an error that an attack on the backend can cause.
+func adviseRepositoryAt(cmd *cobra.Command, c daemon.Config, err error) error {
+	if !looksAttacked(err) || !backend.IsURL(c.BackupDir) || cmd.Flags().Changed(repositoryAt) {
 		return err
 	}
-	return fmt.Errorf("%w. If the bucket has versioning, --place-at TIME reads it as it was before", err)
+	return fmt.Errorf("%w. If the bucket has versioning, --repository-at TIME reads it as it was before", err)
 }
 
 func looksAttacked(err error) bool {

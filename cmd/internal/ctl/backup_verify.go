@@ -8,6 +8,7 @@ import (
 
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
+	"ostor/discovery"
 	"ostor/fsbackend"
 	"ostor/internal/backup"
 	"ostor/internal/backup/backend"
@@ -29,13 +30,33 @@ func parseSample(text string) (share float64, err error) {
 	return share / 100, nil
 }
 
-// verifyBackups needs no store.
+// verifyBackups needs no store. If there is one, its status shows the result.
 func verifyBackups(args []string, c daemon.Config, out result, sample string) error {
-	ctx := out.cmd.Context()
 	share, err := parseSample(sample)
 	if err != nil {
 		return err
 	}
+	w, err := witnessIn(out, args, c, "--verify")
+	if err != nil || out.cmd.Flags().Changed(repositoryAt) {
+		return verifyRepository(args, c, out, share)
+	}
+	_ = w.Attempt(out.cmd.Context(), discovery.TaskVerify, func() error {
+		err = verifyRepository(args, c, out, share)
+		if errors.As(err, new(damageError)) || errors.Is(err, backend.ErrArchived) { // these have their own record
+			return nil
+		}
+		return err
+	})
+	return err
+}
+
+// damageError is the result of a verification that has come to its end.
+type damageError struct{ error }
+
+func (e damageError) Unwrap() error { return e.error }
+
+func verifyRepository(args []string, c daemon.Config, out result, share float64) error {
+	ctx := out.cmd.Context()
 	a, err := openRepository(out.cmd, c)
 	if err != nil {
 		return err
@@ -61,10 +82,14 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 		}}
 	found, err := v.Run(ctx, a)
 	bar.Finish()
-	isPast := out.cmd.Flags().Changed(placeAt)
+	isPast := out.cmd.Flags().Changed(repositoryAt)
 	if store != nil && !isPast && (err == nil || errors.Is(err, backend.ErrArchived)) {
-		if err := backup.RecordDamage(store, a, err != nil || !found.Clean()); err != nil {
-			progressOf(out)(escape.Sprintf("ostor status will not know of this result: %v", err))
+		recording := backup.RecordDamage(store, a, err != nil || !found.Clean())
+		if recording == nil && err == nil {
+			recording = discovery.RecordVerificationOf(store, a.ID(), time.Now())
+		}
+		if recording != nil {
+			progressOf(out)(escape.Sprintf("ostor status will not know of this result: %v", recording))
 		}
 	}
 	if err != nil {
@@ -75,11 +100,11 @@ func verifyBackups(args []string, c daemon.Config, out result, sample string) er
 	}
 	next := "the next backup heals what the store still has"
 	if isPast {
-		next = "try an earlier --place-at"
+		next = "try an earlier --repository-at"
 	} else if err := a.Note(ctx, found); err != nil && (store == nil || backup.AskToRead(store, a) != nil) {
 		next = fmt.Sprintf("verify again with the right to write there, so that the next backup heals them (%v)", err)
 	}
-	return fault.New(fault.Corrupt, "the backups in %s are damaged: %s", a, next)
+	return damageError{fault.New(fault.Corrupt, "the backups in %s are damaged: %s", a, next)}
 }
 
 // storeOf returns nil unless the arguments name the store of the backups. The repository can then

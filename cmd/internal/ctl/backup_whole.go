@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"ostor/discovery"
 	"ostor/internal/backup"
 	"ostor/internal/backup/repository"
 	"ostor/internal/base/pause"
@@ -20,20 +21,29 @@ import (
 func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 	ctx, e := out.cmd.Context(), b.Env
 	b.Rate, b.Terminal = backup.RateOf(e.Config), out.cmd.ErrOrStderr()
-	if b.Backend, b.Passphrase, err = openBackend(out.cmd, e.Config, newDir); err != nil {
+	if _, err := backupDir(e.Config); err != nil {
 		return err
 	}
-	if newDir {
-		if err := b.PrepareDir(ctx, progressOf(out)); err != nil {
+	w := witnessOf(out, e.FS, e.Path, e.Config, b.Every)
+	b.Maker = &w.Maker
+	err = w.Attempt(ctx, discovery.TaskBackup, func() (err error) {
+		if b.Backend, b.Passphrase, err = openBackend(out.cmd, e.Config, newDir); err != nil {
 			return err
 		}
+		if newDir {
+			err = b.PrepareDir(ctx, progressOf(out))
+		}
+		return cmp.Or(err, backup.ErrSkipped) // the backup is still to come
+	})
+	if !errors.Is(err, backup.ErrSkipped) {
+		return err
 	}
 	if b.Every > 0 {
-		return blameKey(backupEvery(ctx, b, out))
+		return blameKey(backupEvery(ctx, b, w, out))
 	}
 	keepSince, err := cli.ParseTime("backup-keep", e.Config.BackupKeep, time.Now())
 	if err == nil {
-		_, err = backupOnce(ctx, b, out, keepSince)
+		_, err = backupOnce(ctx, b, w, out, keepSince)
 	}
 	if err != nil && ctx.Err() != nil {
 		return fault.New(fault.Unavailable, "stopped: start the same command again to continue")
@@ -42,14 +52,14 @@ func backupWhole(out result, b *backup.Backup, newDir bool) (err error) {
 }
 
 // backupEvery goes on after failures, unless the first backup shows that the settings are wrong.
-func backupEvery(ctx context.Context, b *backup.Backup, out result) error {
+func backupEvery(ctx context.Context, b *backup.Backup, w *backup.Witness, out result) error {
 	for worked := false; ; {
 		begun, wait := time.Now(), b.Every
 		keepSince, err := cli.ParseTime("backup-keep", b.Env.Config.BackupKeep, begun)
 		if err != nil {
 			return err
 		}
-		saved, err := backupOnce(ctx, b, out, keepSince)
+		saved, err := backupOnce(ctx, b, w, out, keepSince)
 		worked = worked || saved
 		switch kind := fault.KindOf(err); {
 		case err == nil || ctx.Err() != nil:
@@ -69,8 +79,13 @@ func backupEvery(ctx context.Context, b *backup.Backup, out result) error {
 	}
 }
 
-func backupOnce(ctx context.Context, b *backup.Backup, out result, keepSince time.Time) (saved bool, err error) {
-	r, err := b.RunChecked(ctx, keepSince)
+func backupOnce(ctx context.Context, b *backup.Backup, w *backup.Witness, out result, keepSince time.Time) (
+	saved bool, err error) {
+	var r backup.Report
+	err = w.Attempt(ctx, discovery.TaskBackup, func() (err error) {
+		r, err = b.RunChecked(ctx, keepSince)
+		return err
+	})
 	for _, note := range r.Notes {
 		progressOf(out)(escape.Line(note))
 	}

@@ -51,13 +51,15 @@ Without --key-file or OSTOR_BACKUP_PASSPHRASE, whoever can read the repository h
   ostor backup /mnt/cluster/ostor /backup/ostor --keep 30d --key-file /etc/ostor/backup.key
   ostor backup /mnt/cluster/ostor s3://vault/ostor --backup-profile vault --every 1m
   ostor backup --list ./backup
-  ostor backup --verify ./backup`
+  ostor backup --verify ./backup
+  ostor backup ./data /mnt/old-disk/ostor --forget`
 	shorten(cmd, map[string]string{
 		"every":          "go on, and begin a backup in each `INTERVAL`, such as 1m",
 		"list":           "list the snapshots in REPOSITORY",
 		"verify":         "check that each snapshot can be restored; with DIR, its status shows the result",
 		"running":        "fail if the store is stopped, instead of reading its files",
-		"new-place":      "begin afresh in a repository whose snapshots are gone",
+		"forget":         "",
+		"new-repository": "begin afresh in a repository whose snapshots are gone",
 		"backup-keep":    "remove snapshots older than `AGE`, such as 30d (default never)",
 		"backup-rate":    "",
 		"backup-profile": "",
@@ -69,7 +71,7 @@ Without --key-file or OSTOR_BACKUP_PASSPHRASE, whoever can read the repository h
 		if err != nil {
 			return err
 		}
-		if !isOn(cmd, "list") && !isOn(cmd, "verify") {
+		if !isOn(cmd, "list") && !isOn(cmd, "verify") && !isOn(cmd, "forget") {
 			must(errors.Join(cmd.Flags().Set("all", "true"), cmd.Flags().Set("contents", "true")))
 		}
 		return run(cmd, dir)
@@ -133,16 +135,16 @@ func shorten(cmd *cobra.Command, usages map[string]string) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		usage, shown := usages[f.Name]
 		f.Hidden = !shown &&
-			!slices.Contains([]string{"backup-key-file", placeAt, cli.MountFlag, "config", "json"}, f.Name)
+			!slices.Contains([]string{"backup-key-file", repositoryAt, cli.MountFlag, "config", "json"}, f.Name)
 		if usage != "" {
 			f.Usage = usage
 		}
 	})
-	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+	cmd.Flags().SetNormalizeFunc(func(flags *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "backup-keep" || name == "backup-key-file" || name == "backup-rate" {
 			name = strings.TrimPrefix(name, "backup-")
 		}
-		return pflag.NormalizedName(name)
+		return currentFlag(flags, name)
 	})
 }
 

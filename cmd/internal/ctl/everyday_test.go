@@ -92,7 +92,7 @@ func TestEveryday(t *testing.T) {
 		t.Fatal(err)
 	}
 	fails("backup data backup", "had snapshots, and is gone")
-	works("backup data backup --new-place --rate unlimited", "made the directory")
+	works("backup data backup --new-repository --rate unlimited", "made the directory")
 
 	t.Setenv("OSTOR_MOUNT", "data")
 	fails("backup data", "name the repository")

@@ -95,7 +95,7 @@ failed; 2 wrong usage.`,
 	f.BoolVar(&asJSON, "json", false, "print one JSON object a line")
 	f.DurationVar(&o.OrphanAge, "orphan-age", 48*time.Hour,
 		"ignore younger objects without a name: their upload may still run")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if (len(only) > 0 || o.SkipUnreadable) && !o.Rebuild {
 			return cli.Usage(fault.New(fault.Invalid, "--object-server and --skip-unreadable need --rebuild"))
 		}
@@ -113,6 +113,7 @@ failed; 2 wrong usage.`,
 		if err != nil {
 			return err
 		}
+		defer func() { err = explainOwner(err, e.Config, args) }()
 		limitMemory()
 		if e.Config.Service == "" {
 			return printNewer(cmd.OutOrStdout(), asJSON, runFsck(cmd, e, o, asJSON))

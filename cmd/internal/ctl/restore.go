@@ -31,7 +31,7 @@ Deleted objects and versions return, and overwritten objects become current agai
 versioning, that REPLACES the newer ones. Keys that the snapshot lacks stay. Try --dry-run first.
 
 Both use the newest snapshot, or the newest up to --at. If one is interrupted, run it again.
-After an attack on a repository in a bucket with versioning, --place-at reads it as it was before.
+After an attack on a repository in a bucket with versioning, --repository-at reads it as it was before.
 
 From a name backup, which has no contents:
 
@@ -77,7 +77,7 @@ func newRestoreCommand(noNames bool) (*cobra.Command, func() (daemon.Config, err
 		Long:  restoreHelp + exitCodes,
 		Example: `  ostor ctl restore /mnt/cluster/ostor --all --backup-dir /backup/ostor --at 2026-12-22T10:00:00Z
   ostor ctl restore /mnt/new/ostor --all --backup-dir s3://vault/ostor --backup-key-file backup.key
-  ostor ctl restore /mnt/new/ostor --all --backup-dir s3://vault/ostor --place-at 2026-12-22T10:00:00Z
+  ostor ctl restore /mnt/new/ostor --all --backup-dir s3://vault/ostor --repository-at 2026-12-22T10:00:00Z
   ostor ctl restore --bucket photos/2026/ --backup-dir /backup/ostor --at 2h --dry-run
   ostor ctl restore --bucket photos --as photos-monday --backup-dir /backup/ostor --at 2026-12-22
   ostor ctl restore /mnt/cluster/ostor --service 0800000000000000 --backup-dir /backup/ostor

@@ -38,7 +38,7 @@ func (f *contentFlags) add(cmd *cobra.Command) {
 	set.BoolVar(&f.keepNewer, "keep-newer", false,
 		"with --bucket: bring back deleted objects, but not overwritten ones")
 	set.BoolVar(&f.skipDamaged, "skip-damaged", false, "restore the rest if contents in the snapshot are damaged")
-	addPlaceAt(cmd)
+	addRepositoryAt(cmd)
 	cmd.MarkFlagsMutuallyExclusive("bucket", "all")
 	cmd.MarkFlagsMutuallyExclusive("bucket", "input")
 	cmd.MarkFlagsMutuallyExclusive("bucket", "service")
@@ -70,11 +70,11 @@ func (f *contentFlags) restore(c daemon.Config, out result, at time.Time, run re
 	if err == nil {
 		done, err = f.restoreFrom(a, out, at, run)
 	}
-	if !looksAttacked(err) || at.IsZero() || cmd.Flags().Changed(placeAt) {
-		return done, advisePlaceAt(cmd, c, err)
+	if !looksAttacked(err) || at.IsZero() || cmd.Flags().Changed(repositoryAt) {
+		return done, adviseRepositoryAt(cmd, c, err)
 	}
 	if a = sameInThePast(cmd, c, at); a == nil {
-		return nil, advisePlaceAt(cmd, c, err)
+		return nil, adviseRepositoryAt(cmd, c, err)
 	}
 	progressOf(out)(escape.Sprintf("%v\nreading %s as it was at %s", err, a, at.Format(time.RFC3339)))
 	return f.restoreFrom(a, out, at, run)
@@ -235,6 +235,6 @@ func (f *contentFlags) run(args []string, settings func() (daemon.Config, error)
 		return true, fmt.Errorf("%w Only a backup that was made with --contents brings a lost store back, and %s "+
 			"has none", daemon.IsStore(dir), c.BackupDir)
 	}
-	err = needs(cmd, "--all and a backup with contents", false, "ns", "os", "skip-damaged", placeAt)
+	err = needs(cmd, "--all and a backup with contents", false, "ns", "os", "skip-damaged", repositoryAt)
 	return err != nil, err
 }

@@ -61,8 +61,9 @@ they are recovered, uploaded again or deleted. It does not search for such objec
 It shows the repairs of the last 30 days, and the objects that could not be repaired, with the file and
 the host where the damage was. A repair leaves the cluster healthy.
 
-It shows the age of the last good backup of the whole store. An overdue or damaged backup makes the
-cluster degraded. A store that never had such a backup is healthy.
+It shows when the whole store was last backed up and verified. The cluster is degraded if a repository
+is gone or damaged, if a backup has failed or is overdue, or if there are only name backups. A store
+that never had any backup is healthy.
 
 It shows how many requests wait, and for what. It asks the gateways of agents and of ostor serve.
 
@@ -119,6 +120,7 @@ func readStatus(ctx context.Context, args []string, settings func() (daemon.Conf
 	if err != nil {
 		return nil, err
 	}
+	lookAtBackups(ctx, fs)
 	o := status.Options{FS: fs, Dir: dir, HeartbeatWait: heartbeatLimit, Space: readSpace, Version: cli.Version()}
 	if c, err := settings(); err == nil {
 		o.Config = &c
@@ -184,6 +186,9 @@ func printReport(w io.Writer, s *status.Report) error {
 		line("held requests", s.Held)
 	}
 	line("last backup", cli.Hint(s.Backup.String()))
+	if text := s.Backup.Verification(time.Now()); text != "" {
+		line("last verified", cli.Hint(text))
+	}
 	line("directory", s.Dir)
 	line("version", s.Version+" (on this host)")
 	if s.Repairs != nil {

@@ -5,6 +5,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
+	"ostor/cmd/internal/service"
 	"ostor/internal/cli"
 )
 
@@ -24,6 +25,8 @@ cluster file system.
   ostor restore ./backup ./new      bring the store back
   ostor admin query-users ./data    list the accounts and their users`,
 	}
-	root.AddCommand(serveCommand(), serverCommand(), initCommand(), config.Command(), migrateCommand(), healthCommand())
+	serve, server := serveCommand(), serverCommand()
+	root.AddCommand(serve, server, initCommand(), config.Command(serve, server, service.Agent(), service.Gateway()),
+		migrateCommand(), healthCommand())
 	return config.WarnOfVariables(cli.TakeMount(root))
 }

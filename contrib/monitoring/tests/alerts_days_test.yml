@@ -91,6 +91,36 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 60m
         exp_samples: []
+  - name: a repository is gone and returns
+    interval: 1m
+    input_series:
+      - series: 'up{job="ostor", instance="h1"}'
+        values: 1x60
+      - series: 'ostor_backup_failing_repositories{instance="h1", service="8000000000000000", volume="v1"}'
+        values: 1x40 0x20
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="OstorBackupFailing"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: []
+  - name: a store has only name backups at first
+    interval: 1m
+    input_series:
+      - series: 'up{job="ostor", instance="h1"}'
+        values: 1x60
+      - series: 'ostor_backup_only_names{instance="h1", service="8000000000000000", volume="v1"}'
+        values: 1x40 0x20
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="OstorOnlyNameBackups"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: []
   - name: a cluster that is well
     interval: 1m
     input_series:

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"time"
 
@@ -101,8 +100,8 @@ func (r *restorer) exclusively(ctx context.Context, restore func() error) error 
 	r.env.Restores = true
 	defer func() { r.env.Restores = false }()
 	if err := restore(); err != nil {
-		return fmt.Errorf("%w. The restore is not finished, and no service starts before: remove the cause, and run "+
-			"the same command again", err)
+		return daemon.AddSentence(err, "The restore is not finished, and no service starts before: remove the cause, "+
+			"and run the same command again")
 	}
 	return endRestore(r.env, id)
 }

@@ -137,6 +137,14 @@ func ListIDs(ctx context.Context, be backend.Backend) (ids []string, _ error) {
 	return slices.Compact(ids), err
 }
 
+// ListUsedIDs is ListIDs, but returns none for a backend without snapshots.
+func ListUsedIDs(ctx context.Context, be backend.Backend) ([]string, error) {
+	if files, err := newRepository(be).list(ctx, snapshotsDir); err != nil || len(files) == 0 {
+		return nil, err
+	}
+	return ListIDs(ctx, be)
+}
+
 // HasRemains reports whether a backend without a repository has some other files of one.
 func HasRemains(ctx context.Context, be backend.Backend) (bool, error) {
 	for _, dir := range [...]string{inventoryDir, names.dir(), contents.dir()} {

@@ -1,5 +1,6 @@
 // Package schedule lets ostor serve and the agents make the backups of their store (the setting
-// backup-every). It has three jobs: backup, backup-prune and backup-verify.
+// backup-every). It has three jobs: backup, backup-prune and backup-verify. Each server also looks
+// whether the repositories are still there.
 //
 // # Guarantees
 //
@@ -23,8 +24,10 @@ package schedule
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -49,11 +52,14 @@ import (
 
 const (
 	defaultKeep = 7 * 24 * time.Hour
-	startTime   = time.Minute     // in which the services of a cluster start
-	stopTime    = 7 * time.Second // an interrupted backup saves what it has read
+	startTime   = time.Minute // in which the services of a cluster start
+	lookEvery   = 30 * time.Second
+	lookLimit   = 20 * time.Second // a disk that sleeps needs some seconds
+	stopTime    = 7 * time.Second  // an interrupted backup saves what it has read
 )
 
-// Check refuses settings with which no backup can work. It does not touch the repository.
+// Check refuses settings with which no backup can work. It does not touch the repository. storeDir
+// is "" if it is not known.
 func Check(c daemon.Config, storeDir string) error {
 	if c.BackupEvery == 0 {
 		return nil
@@ -64,7 +70,8 @@ func Check(c daemon.Config, storeDir string) error {
 	}
 	store, _ := filepath.Abs(storeDir) // each backup checks this again, and follows links
 	dir, _ := filepath.Abs(c.BackupDir)
-	if rel, err := filepath.Rel(store, dir); err == nil && filepath.IsLocal(rel) && !backend.IsURL(c.BackupDir) {
+	if rel, err := filepath.Rel(store, dir); err == nil && filepath.IsLocal(rel) && !backend.IsURL(c.BackupDir) &&
+		storeDir != "" {
 		return cli.Usage(fault.New(fault.Invalid, "--backup-dir %s is in the ostor directory: use another file "+
 			"system, so that an accident does not take both", c.BackupDir))
 	}
@@ -78,9 +85,11 @@ func Check(c daemon.Config, storeDir string) error {
 func Start(ctx context.Context, e *daemon.Env) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
+	s := newSchedule(e)
+	running.Go(func() { s.watch(ctx) })
 	switch c := e.Config; {
 	case c.BackupEvery > 0:
-		for _, job := range newSchedule(e).jobs() {
+		for _, job := range s.jobs() {
 			stopJob := e.StartJob(ctx, job)
 			running.Go(func() {
 				<-ctx.Done()
@@ -104,9 +113,10 @@ func Start(ctx context.Context, e *daemon.Env) (stop func()) {
 
 // schedule is the state of the jobs. Only the job backup changes it, except where noted.
 type schedule struct {
-	backup backup.Backup
-	log    *slog.Logger
-	begun  time.Time
+	backup  backup.Backup
+	witness *backup.Witness // it does not change
+	log     *slog.Logger
+	begun   time.Time
 
 	ready bool      // a backup has worked, so the backend and the passphrase stay
 	own   time.Time // of the last snapshot that this process has made
@@ -115,6 +125,7 @@ type schedule struct {
 	last atomic.Pointer[target] // of that snapshot; the job backup-verify reads it
 
 	pruneJob
+	backupDue chan struct{} // capacity 1
 	verifyDue chan struct{} // capacity 1
 
 	snapshots atomic.Int64
@@ -130,9 +141,13 @@ type target struct {
 func newSchedule(e *daemon.Env) *schedule {
 	env := *e // an agent goes on to change its settings
 	s := &schedule{log: e.Log.With("repository", e.Config.BackupDir), begun: time.Now(), pruneJob: newPruneJob(),
-		verifyDue: make(chan struct{}, 1)}
+		backupDue: make(chan struct{}, 1), verifyDue: make(chan struct{}, 1)}
+	s.witness = backup.NewWitness(e.FS, e.Path, e.Config.BackupDir, e.Config.BackupProfile, e.Log)
+	if every := e.Config.BackupEvery; every > 0 {
+		s.witness.Maker.Schedule, s.witness.Maker.Every = discovery.ServerSchedule, int64(every/time.Second)
+	}
 	s.backup = backup.Backup{Env: &env, Rate: backup.RateOf(e.Config), Every: e.Config.BackupEvery, OnlyRunning: true,
-		Scheduled: true, Pruning: s.handOver}
+		Scheduled: true, Pruning: s.handOver, Maker: &s.witness.Maker}
 	if !e.Config.KeepAllBackups {
 		s.backup.DefaultKeep = defaultKeep
 	}
@@ -141,18 +156,51 @@ func newSchedule(e *daemon.Env) *schedule {
 
 func (s *schedule) jobs() []worker.Job {
 	backupJob := worker.Job{Name: "backup", Run: s.round, Log: s.log, Warning: "backup failed, will retry",
-		Report: func() worker.Report { return worker.Count(s.snapshots.Load(), "snapshots") }}
+		Wake: s.backupDue, Report: func() worker.Report { return worker.Count(s.snapshots.Load(), "snapshots") }}
 	return []worker.Job{backupJob, s.pruneJob.job(), s.verifyJob()}
 }
 
-// round makes a backup, unless another host does.
-func (s *schedule) round(ctx context.Context) (time.Duration, error) {
+// watch looks at the repositories until ctx ends.
+func (s *schedule) watch(ctx context.Context) {
+	if s.witness.Maker.Schedule == "" {
+		s.witness.EndSchedule()
+	}
+	for woken := (time.Time{}); pause.For(ctx, lookEvery) == nil; {
+		if err := s.witness.Look(ctx, lookLimit); err != nil && ctx.Err() == nil {
+			s.log.Debug("cannot look at the repositories", logkey.Error, err) // the mount has its own warnings
+		}
+		if s.witness.Maker.Schedule != "" && time.Since(woken) >= time.Minute && s.witness.NeedsBackup() {
+			pause.Wake(s.backupDue)
+			woken = time.Now()
+		}
+	}
+}
+
+// round makes a backup, unless another host does, and records the result.
+func (s *schedule) round(ctx context.Context) (wait time.Duration, err error) {
+	_ = s.witness.Attempt(ctx, discovery.TaskBackup, func() error {
+		before := s.snapshots.Load()
+		wait, err = s.backUp(ctx)
+		switch saved := s.snapshots.Load() > before; {
+		case saved && errors.Is(err, errLacks): // ostor status reports the objects
+			return nil
+		case !saved && err == nil:
+			return backup.ErrSkipped
+		}
+		return err
+	})
+	return wait, err
+}
+
+var errLacks = fault.New(fault.Corrupt, "see ostor status")
+
+func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 	begun, every := time.Now(), s.backup.Every
 	retry := min(every, time.Minute)
 	if err := s.findBackend(ctx); err != nil {
 		return retry, err
 	}
-	if wait := s.leftToOthers(ctx); wait > 0 { // this host may not have the directory
+	if wait := s.leftToOthers(ctx); wait > 0 && !s.mustRetry() { // this host may not have the directory
 		return wait, nil
 	}
 	if err := s.prepare(ctx); err != nil {
@@ -174,8 +222,19 @@ func (s *schedule) round(ctx context.Context) (time.Duration, error) {
 		return time.Second, nil
 	case errors.Is(err, repository.ErrGone): // the next one may need another reading of the key
 		s.ready = false
+	case fault.KindOf(err) == fault.Denied: // the key file may be corrected meanwhile
+		s.ready = false
 	}
 	return retry, err
+}
+
+// mustRetry reports whether a failure waits for a backup of this host.
+func (s *schedule) mustRetry() bool {
+	failures, _ := discovery.ReadBackupFailures(s.backup.Env.FS) // ostor status reports it
+	host, _ := os.Hostname()
+	return s.backup.Every > time.Minute && slices.ContainsFunc(failures, func(f discovery.BackupFailure) bool {
+		return f.Hostname == host && f.Location == s.witness.Location && f.Task != discovery.TaskNameBackup
+	})
 }
 
 func (s *schedule) findBackend(ctx context.Context) (err error) {
@@ -242,8 +301,8 @@ func (s *schedule) saved(r *backup.Report, err error) error {
 	s.log.Debug("backup finished", "snapshot", r.Snapshot.Name.String(), logkey.Bytes, r.Written)
 	pause.Wake(s.verifyDue)
 	if err == nil && r.Snapshot.Lost > 0 {
-		return fault.New(fault.Corrupt, "the backup lacks %s that the store cannot read: see ostor status",
-			parse.FormatCount(int(r.Snapshot.Lost), "object"))
+		return fmt.Errorf("the backup lacks %s that the store cannot read: %w",
+			parse.FormatCount(int(r.Snapshot.Lost), "object"), errLacks)
 	}
 	return err
 }

@@ -2,6 +2,8 @@ package schedule
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -30,19 +32,29 @@ func (s *schedule) verifyJob() worker.Job {
 		if err != nil || time.Since(verified).Abs() < verifyEvery {
 			return worker.Idle, err
 		}
-		repo, err := repository.Open(ctx, t.backend, t.passphrase)
-		if err != nil || repo.ID() != t.id { // the next backup looks at the one that has replaced it
-			return worker.Idle, err
-		}
-		err = s.verify(ctx, repo)
-		bytes, _ := repo.Traffic()
-		read.Add(bytes)
+		_ = s.witness.Attempt(ctx, discovery.TaskVerify, func() error {
+			var repo *repository.Repository
+			if repo, err = repository.Open(ctx, t.backend, t.passphrase); err != nil {
+				return err
+			}
+			if repo.ID() != t.id { // the next backup looks at the one that has replaced it
+				return backup.ErrSkipped
+			}
+			err = s.verify(ctx, repo)
+			bytes, _ := repo.Traffic()
+			if read.Add(bytes); errors.Is(err, errHeals) { // damage has its own record
+				return nil
+			}
+			return err
+		})
 		return worker.Idle, err
 	}
 	return worker.Job{Name: "backup-verify", First: worker.Idle, Wake: s.verifyDue, Run: run,
 		Retry: worker.Backoff{First: 15 * time.Minute, Max: 6 * time.Hour}, Log: s.log, Warning: "verification failed",
 		Report: func() worker.Report { return worker.Count(read.Load(), "bytes") }}
 }
+
+var errHeals = fault.New(fault.Corrupt, "the next backup heals what the store still has")
 
 // verify reads all names and a sample of the contents. The next backup heals what it finds.
 func (s *schedule) verify(ctx context.Context, repo *repository.Repository) error {
@@ -66,9 +78,8 @@ func (s *schedule) verify(ctx context.Context, repo *repository.Repository) erro
 		return err
 	}
 	if !found.Clean() {
-		return fault.New(fault.Corrupt, "the backups in %s have %s, which affect %s: the next backup heals what the "+
-			"store still has", repo, parse.FormatCount(len(found.Damaged), "damaged file"),
-			parse.FormatCount(affected, "object"))
+		return fmt.Errorf("the backups in %s have %s, which affect %s: %w", repo,
+			parse.FormatCount(len(found.Damaged), "damaged file"), parse.FormatCount(affected, "object"), errHeals)
 	}
 	s.log.Info("a sample of the backups is intact", logkey.Count, found.Snapshots)
 	return nil

@@ -1,0 +1,120 @@
+package config
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ostor/daemon"
+	"ostor/internal/base/stall"
+	"ostor/internal/observe/logkey"
+)
+
+// warnOfIgnored logs the files and settings that somebody has meant for a server, and that have no
+// effect. Like the warnings about variables, they show at every log level.
+func (r *reader) warnOfIgnored(l *loader, server string, w io.Writer) error {
+	c := l.config
+	c.Log = "warn"
+	log, err := c.Logger(w)
+	if err != nil {
+		return err
+	}
+	log = log.With(logkey.Process, nameOf(r.cmd, &c))
+	if r.file == "" {
+		for _, f := range strayFiles() {
+			log.Warn("ignoring a configuration file", "file", f.where, "advice", f.advice)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		s, defaults := l.sources[name], daemon.Defaults()
+		if s.Kind == fromDefault || spell(&l.config, name) == spell(&defaults, name) {
+			continue
+		}
+		if advice := whyIdle(name, s, &l.config, server); advice != "" {
+			log.Warn("a setting has no effect", "setting", s.where(name), "advice", advice)
+		}
+	}
+	return nil
+}
+
+// whyIdle says why a setting has no effect on a server, or returns "". Files and variables are
+// shared, so it is silent about one that another program of the same host may use.
+func whyIdle(name string, s source, c *daemon.Config, server string) string {
+	alone := server == serveName || server == serverName
+	noConsole := c.Console == daemon.NoConsole || c.Console == "" && !alone
+	isFlag := s.Kind == fromFlag
+	switch {
+	case !alone && server != agentName && server != gatewayName:
+	case name == "listen" && server == agentName:
+		return "an agent takes the addresses of its gateways from the setting gateway"
+	case name == "gateway" && alone:
+		return "only ostor agentd reads it; this server has the setting listen"
+	case !alone && (strings.HasPrefix(name, "root-") || name == "default-buckets"):
+		return "only ostor serve makes a first user and buckets; in a cluster, use ostor apply"
+	case name == "backup-every" && server == gatewayName && !isMember(c):
+		return "only ostor serve and ostor agentd make backups"
+	case name == "audit-token" && c.AuditHook == "":
+		return "set audit-webhook"
+	case name == "metrics-token" && c.Metrics == "":
+		return "set metrics"
+	case name == "kms-token" && !strings.Contains(c.KMS, "://"):
+		return "set kms to the URL of Vault"
+	case name == "proxy-header" && len(c.Proxies) == 0:
+		return "set trusted-proxy"
+	case name == "sign-on" && noConsole:
+		return "set console"
+	case name == "backup-profile" && c.BackupDir != "" && !strings.Contains(c.BackupDir, "://") && isFlag:
+		return "it is for a backup-dir that begins with s3://"
+	case name == "backup-keep" && isFlag && c.BackupEvery == 0:
+		return "set backup-every"
+	case strings.HasPrefix(name, "backup-") && isFlag && c.BackupDir == "":
+		return "set backup-dir"
+	}
+	return ""
+}
+
+// strayFiles returns the files that look like settings of ostor, and are not read.
+func strayFiles() (found []warning) {
+	add := func(advice string, patterns ...string) {
+		for _, pattern := range patterns {
+			files, _ := stall.Call(pattern, func() ([]string, error) { return filepath.Glob(pattern) })
+			for _, file := range files {
+				if !strings.HasPrefix(filepath.Base(file), ".") {
+					found = append(found, warning{where: file, advice: advice})
+				}
+			}
+		}
+	}
+	read := searchDirs()
+	for _, dir := range read {
+		for _, name := range []string{"ostor.yml", "ostor.toml", "ostor.json", "ostor.conf", "config.yaml", "config.yml"} {
+			add("write its settings into "+filepath.Join(dir, mainFile), filepath.Join(dir, name))
+		}
+		for _, extension := range []string{"toml", "json", "conf", "env"} {
+			add("only files that end in .yaml or .yml are read here", filepath.Join(dir, dropInDir, "*."+extension))
+		}
+	}
+	elsewhere := []string{filepath.Dir(systemDir)}
+	if dir, err := os.Getwd(); err == nil {
+		elsewhere = append(elsewhere, dir)
+	}
+	if base, err := os.UserConfigDir(); err == nil && os.Getenv(noUserDir) == "" {
+		dir := filepath.Join(base, "ostor")
+		elsewhere = append(elsewhere, base, dir)
+		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) && !slices.Contains(read, dir) {
+			add("root reads no such files, and other users only their own", filepath.Join(dir, dropInDir, "*.y*ml"))
+		}
+	}
+	for _, dir := range slices.Compact(slices.Sorted(slices.Values(elsewhere))) {
+		if !slices.Contains(read, dir) {
+			add("name it with --config, or move it to "+filepath.Join(systemDir, mainFile),
+				filepath.Join(dir, mainFile), filepath.Join(dir, "ostor.yml"))
+		}
+	}
+	return found
+}

@@ -1,0 +1,195 @@
+package discovery
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/control"
+	"ostor/internal/fault"
+)
+
+// BackupMaker is the process that has used a repository. Only that process knows how it is started,
+// so it leaves the commands that the advice of ostor status needs.
+type BackupMaker struct {
+	// Schedule is [ServerSchedule], or the unit or CronJob that starts it. "" = somebody by hand.
+	Schedule string `json:"schedule,omitempty"`
+	Every    int64  `json:"every,omitempty"`  // seconds between its backups; 0 = not known
+	Mounts   string `json:"mounts,omitempty"` // its mount namespace, in which a path has its meaning
+	Store    string `json:"store"`            // the ostor directory, quoted for a shell
+	Forget   string `json:"forget"`           // the command with which the store forgets the repository
+	Again    string `json:"again,omitempty"`  // the command that repeats the work; "" = it does so itself
+}
+
+const makerPrefix = "maker."
+
+var makerKind = control.Kind{Name: "backup-maker", Version: 1}
+
+// Append adds the file (internal/control/FORMAT.md, "backup-maker") to b.
+func (m *BackupMaker) Append(b []byte) []byte { return control.Append(b, makerKind, m) }
+
+func decodeBackupMaker(b []byte) (*BackupMaker, error) {
+	var m BackupMaker
+	if err := control.Decode(b, makerKind, &m); err != nil {
+		return nil, err
+	}
+	return &m, nil
+}
+
+// ServerSchedule is the BackupMaker.Schedule of the setting backup-every.
+const ServerSchedule = "backup-every"
+
+// BackupTask is something that is done with a repository.
+type BackupTask string
+
+// The tasks.
+const (
+	TaskBackup     BackupTask = "backup"
+	TaskNameBackup BackupTask = "name-backup"
+	TaskVerify     BackupTask = "verification"
+	TaskLook       BackupTask = "look" // whether the repository is still there
+)
+
+// BackupCause is why a task has failed. Each cause has its own advice.
+type BackupCause string
+
+// The causes.
+const (
+	CauseGone        BackupCause = "gone" // emptied, deleted, not mounted, or replaced
+	CausePassphrase  BackupCause = "passphrase"
+	CauseDenied      BackupCause = "denied"
+	CauseUnreachable BackupCause = "unreachable"
+	CauseHangs       BackupCause = "hangs"
+	CauseFull        BackupCause = "full"
+	CauseOther       BackupCause = "other"
+	// CauseOnlyNames is the result of a name backup that has worked: it cannot restore the store.
+	CauseOnlyNames BackupCause = "only-names"
+)
+
+// BackupFailure says that the last attempt of a task has failed.
+type BackupFailure struct {
+	Backend  string      `json:"backend"` // a hash of the location, in 16 hex digits
+	Task     BackupTask  `json:"task"`
+	Location string      `json:"location"` // an absolute path, or s3://BUCKET/PREFIX
+	Hostname string      `json:"hostname"`
+	Maker    BackupMaker `json:"maker"`
+	Cause    BackupCause `json:"cause"`
+	Error    string      `json:"error,omitempty"`
+}
+
+const failurePrefix = "failed."
+
+var failureKind = control.Kind{Name: "backup-failure", Version: 1}
+
+func (f *BackupFailure) name() string { return failurePrefix + f.Backend + "." + string(f.Task) }
+
+// RecordBackupFailure replaces the record of a task in a backend.
+func RecordBackupFailure(fsys fsbackend.FS, f BackupFailure) error {
+	if err := makeDir(fsys, BackupsDir); err != nil {
+		return fmt.Errorf("discovery: record the failure: %w", err)
+	}
+	// Several processes of one host may write it, so each has a temporary file of its own.
+	writer := cluster.HostID(cluster.RandomID())
+	err := replaceFile(fsys, BackupsDir, f.name(), writer, f.Append(nil))
+	if err != nil {
+		_ = removeIfExists(fsys, BackupsDir+"/"+f.name()+"."+writer.String()) // readers ignore it
+	}
+	return err
+}
+
+// ReadBackupFailures returns all failures. A damaged record counts as missing: the next attempt
+// replaces it.
+func ReadBackupFailures(fsys fsbackend.FS) (all []BackupFailure, _ error) {
+	names, err := listIfExists(fsys, BackupsDir)
+	if err != nil {
+		return nil, fmt.Errorf("discovery: list %s: %w", BackupsDir, err)
+	}
+	for _, name := range slices.Sorted(slices.Values(names)) {
+		if !strings.HasPrefix(name, failurePrefix) || strings.Count(name, ".") != 2 {
+			continue
+		}
+		var f BackupFailure
+		b, err := readFile(fsys, BackupsDir+"/"+name)
+		if err == nil {
+			f, err = decodeBackupFailure(b)
+		}
+		if err != nil && !errors.Is(err, fault.NotFound) && !errors.Is(err, fault.Corrupt) {
+			return nil, fmt.Errorf("discovery: %s/%s: %w", BackupsDir, name, err)
+		}
+		if err == nil && f.name() == name {
+			all = append(all, f)
+		}
+	}
+	return all, nil
+}
+
+// Append adds the file (internal/control/FORMAT.md, "backup-failure") to b.
+func (f BackupFailure) Append(b []byte) []byte { return control.Append(b, failureKind, f) }
+
+func decodeBackupFailure(b []byte) (f BackupFailure, err error) {
+	if err = control.Decode(b, failureKind, &f); err != nil {
+		return BackupFailure{}, err
+	}
+	return f, nil
+}
+
+// EndBackupFailures removes the failures for which ended is true.
+func EndBackupFailures(fsys fsbackend.FS, ended func(BackupFailure) bool) error {
+	all, err := ReadBackupFailures(fsys)
+	if err != nil {
+		return err
+	}
+	for _, f := range all {
+		if !ended(f) {
+			continue
+		}
+		if err := removeBackupRecord(fsys, f.name()); err != nil {
+			return fmt.Errorf("discovery: remove the record of a failure: %w", withKind(err))
+		}
+	}
+	return nil
+}
+
+// ForgetRepositories removes the catalogs for which gone is true, with the records of their damage
+// and verifications. The last good backup is then the newest one of the other catalogs.
+func ForgetRepositories(fsys fsbackend.FS, gone func(Catalog) bool) error {
+	all, err := ReadCatalogs(fsys)
+	if err != nil || !slices.ContainsFunc(all, gone) {
+		return err
+	}
+	names, err := listIfExists(fsys, BackupsDir)
+	if err != nil {
+		return err
+	}
+	remove := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return !strings.HasPrefix(name, goodBackupPrefix)
+	})
+	var last Backups
+	for _, c := range all {
+		if !gone(c) {
+			if b := c.backups(); b.Last.After(last.Last) {
+				last = b
+			}
+			continue
+		}
+		for _, name := range names {
+			if of, _, ok := parseVerified(name); ok && of == c.Repository {
+				remove = append(remove, name)
+			}
+		}
+		// The catalog goes last, so that an interrupted call can be repeated.
+		remove = append(remove, damagedBackupPrefix+c.Repository, makerPrefix+c.Repository, catalogPrefix+c.Repository)
+	}
+	for _, name := range remove {
+		if err := removeBackupRecord(fsys, name); err != nil {
+			return fmt.Errorf("discovery: forget a repository: %w", withKind(err))
+		}
+	}
+	if last.Last.IsZero() {
+		return nil
+	}
+	return RecordBackup(fsys, last.Last, last.Every)
+}

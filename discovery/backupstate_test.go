@@ -1,0 +1,60 @@
+package discovery
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ostor/fsbackend/fstest/memfs"
+)
+
+func sampleMaker() *BackupMaker {
+	return &BackupMaker{Schedule: "ostor-backup.service", Every: 60, Mounts: "mnt:[4026531841]", Store: "/srv/ostor",
+		Forget: "ostor backup /srv/ostor /backup --forget", Again: "systemctl restart ostor-backup.service"}
+}
+
+func sampleFailure() BackupFailure {
+	return BackupFailure{Backend: "00000000000000ab", Task: TaskBackup, Location: "/backup", Hostname: "node1",
+		Maker: *sampleMaker(), Cause: CauseFull, Error: "/backup is full"}
+}
+
+// TestOlderRepository has a repository whose last backup is two hours old, beside a good one.
+func TestOlderRepository(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		maker   BackupMaker
+		overdue bool
+	}{
+		"by hand":                   {BackupMaker{}, false},
+		"a daily timer":             {BackupMaker{Schedule: "ostor-backup.service"}, false},
+		"a command with --every":    {BackupMaker{Every: 60}, true},
+		"a unit that has stopped":   {BackupMaker{Schedule: "ostor-backup-continuous.service", Every: 60}, true},
+		"a schedule that has moved": {BackupMaker{Schedule: ServerSchedule, Every: 60}, false},
+	} {
+		fsys, now := memfs.New(), time.Now()
+		publish := func(id, location string, at time.Time, maker BackupMaker) {
+			err := PublishCatalog(fsys, 1, Catalog{Repository: id, Location: location, Time: at, Maker: &maker,
+				Snapshots: []CatalogSnapshot{{Time: at}}})
+			if err == nil {
+				err = RecordBackup(fsys, at, time.Minute)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		old := now.Add(-2 * time.Hour)
+		publish("00000000000000ab", "/old", old, c.maker)
+		publish("00000000000000cd", "/new", now, BackupMaker{Schedule: ServerSchedule, Every: 60})
+		s, err := ReadBackupState(fsys, now)
+		if err != nil || (s.Failing == 1) != c.overdue || len(s.Problems) != s.Failing ||
+			c.overdue && !strings.Contains(s.Problems[0].What, "/old") {
+			t.Errorf("%s: %+v, %v", name, s.Problems, err)
+		}
+		if err := ForgetRepositories(fsys, func(c Catalog) bool { return c.Location == "/new" }); err != nil {
+			t.Fatal(err)
+		}
+		if s, err = ReadBackupState(fsys, now); err != nil || s.Last.Unix() != old.Unix() {
+			t.Errorf("%s: without the newer repository, the last backup is from %s: %v", name, s.Last, err)
+		}
+	}
+}

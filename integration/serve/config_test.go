@@ -1,0 +1,105 @@
+package serve
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/programs"
+	"ostor/internal/testkit/longtest"
+)
+
+func TestMain(m *testing.M) { programs.Main(m) }
+
+// configCases are lines of a configuration file, with the servers that refuse them. $D is a
+// directory with files.
+var configCases = map[string]string{
+	"region: eu": "",
+	"backup-every: 1h\nbackup-dir: $D/backup":              "",
+	"https-cert: $D/cert\nhttps-key: $D/key":               "",
+	"access-log: $D/access.log":                            "",
+	"metrics: 127.0.0.1:0\nmetrics-token: $D/secret":       "",
+	"kms: http://127.0.0.1:1\nkms-token: $D/missing":       "",
+	"default-buckets: ['pictures:download']":               "",
+	"backup-every: 1h":                                     "serve server agentd",
+	"backup-every: 1h\nbackup-dir: $D/store/backup":        "serve server agentd",
+	"backup-keep: soon":                                    "serve server agentd",
+	"default-buckets: [My Pictures]":                       "serve server",
+	"default-buckets: ['pictures:open']":                   "serve server",
+	"root-user: admin":                                     "serve server",
+	"root-user: admin\nroot-password-file: $D/missing":     "serve server",
+	"rpc: 127.0.0.1:0":                                     "serve server agentd",
+	"sign-on: $D/junk\nconsole: 127.0.0.1:0":               "serve server s3gw",
+	"https-cert: $D/junk\nhttps-key: $D/junk":              "serve server s3gw",
+	"kms: $D/junk":                                         "serve server s3gw",
+	"kms: http://127.0.0.1:1":                              "serve server s3gw",
+	"oidc-ca: $D/cert":                                     "serve server s3gw",
+	"cluster-key: $D/junk":                                 "serve server s3gw",
+	"domain: ['no domain']":                                "serve server s3gw",
+	"access-log: $D/missing/access.log":                    "serve server s3gw",
+	"access-log: $D":                                       "serve server s3gw",
+	"console: 127.0.0.1:99999":                             "serve server s3gw",
+	"volume: 01000000000000ff":                             "serve server s3gw",
+	"metrics: localhost":                                   "serve server s3gw agentd",
+	"metrics: unix:$D/missing/socket":                      "serve server s3gw agentd",
+	"metrics: 127.0.0.1:0\nmetrics-token: $D/missing":      "serve server s3gw agentd",
+	"local-dir: $D/junk/local":                             "serve server s3gw agentd",
+	"run-dir: $D/junk":                                     "serve server s3gw agentd",
+	"run-dir: $D/" + strings.Repeat("long", 25):            "serve server agentd",
+	"profile: quick":                                       "serve server s3gw agentd",
+	"tls-cert: $D/junk\ntls-key: $D/junk\ntls-ca: $D/junk": "serve server s3gw agentd",
+}
+
+// TestConfigAgreesWithTheStart gives each file to ostor config and to each server. The agent has no
+// gateway, because it would outlive one that refuses its settings.
+func TestConfigAgreesWithTheStart(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t, "builds the program, and starts it many times")
+	bin, err := programs.Build("ostor/cmd/ostor")
+	harness.Must(t, err)
+	for lines, refusing := range configCases {
+		t.Run(lines, func(t *testing.T) {
+			t.Parallel()
+			dir := harness.ShortDir(t)
+			path := func(name string) string { return filepath.Join(dir, name) }
+			write := func(name, text string) { harness.Must(t, os.WriteFile(path(name), []byte(text), 0o600)) }
+			write("junk", "isuer: a\nb\n")
+			write("secret", "a token\n")
+			harness.Must(t, harness.SelfSigned(path("cert"), path("key"), "127.0.0.1"))
+			base := []string{"listen: 127.0.0.1:0", "local-dir: $D/local", "run-dir: $D/run", "profile: fast"}
+			write("base.yaml", strings.ReplaceAll(strings.Join(base, "\n"), "$D", dir))
+			base = slices.DeleteFunc(base, func(line string) bool { return strings.HasPrefix(lines, line[:6]) })
+			write("case.yaml", strings.ReplaceAll(strings.Join(append(base, lines), "\n"), "$D", dir))
+			ostor := func(file string, args ...string) *exec.Cmd {
+				return exec.Command(filepath.Join(bin, "ostor"), append(args, path("store"), "--config", path(file))...)
+			}
+			harness.Run(t, ostor("base.yaml", "init"))
+			for _, server := range []string{"s3gw", "serve", "server", "agentd"} {
+				want := !slices.Contains(strings.Fields(refusing), server)
+				before := allPaths(t, dir)
+				said, err := ostor("case.yaml", "config", "--for", server).CombinedOutput()
+				if code := harness.ExitCode(err); want && code != 0 || !want && code != 2 {
+					t.Errorf("config --for %s exits with %d: %.300s", server, code, said)
+				}
+				if after := allPaths(t, dir); !slices.Equal(before, after) {
+					t.Errorf("config --for %s has changed the files from %q to %q", server, before, after)
+				}
+				cmd := ostor("case.yaml", server)
+				if server == "server" {
+					cmd.Args = append(cmd.Args, "--address", "127.0.0.1:0")
+				}
+				p := harness.Start(t, cmd, syscall.SIGKILL)
+				if _, err := p.WaitLine(`^ready|Stop with Ctrl-C`, time.Minute); (err == nil) != want {
+					t.Errorf("%s has started: %t, want %t: %s", server, err == nil, want, p.Log())
+				}
+				_ = p.Stop(syscall.SIGTERM, time.Minute) // it may have ended
+			}
+		})
+	}
+}

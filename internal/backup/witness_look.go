@@ -1,0 +1,131 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"ostor/discovery"
+	"ostor/internal/backup/backend"
+	"ostor/internal/backup/repository"
+	"ostor/internal/fault"
+	"ostor/internal/observe/logkey"
+)
+
+// Look records whether repositories are still there, so that a loss shows before the next backup.
+// It needs no passphrase. It looks at w.Location, if that is not "", and at each directory that a
+// process with the same mounts has written to. limit is how long a repository may take to answer.
+//
+// A disk for backups by hand may be in a drawer, so it counts only while it has the newest backup.
+func (w *Witness) Look(ctx context.Context, limit time.Duration) error {
+	catalogs, err := discovery.ReadCatalogs(w.FS)
+	if err != nil {
+		return err
+	}
+	for i, c := range catalogs {
+		isURL := backend.IsURL(c.Location)
+		sameView := !isURL && c.Maker != nil && c.Maker.Mounts == w.Maker.Mounts
+		if !isURL && c.Hostname != hostname() || !sameView && !w.describes(c) {
+			continue
+		}
+		other := *w
+		if other.Location = c.Location; c.Maker != nil {
+			other.Maker = *c.Maker
+		}
+		regular := c.Maker != nil && (c.Maker.Schedule != "" || c.Maker.Every > 0)
+		var problem error
+		if i == 0 || regular && !slices.ContainsFunc(catalogs, c.IsSupersededBy) {
+			problem = other.find(ctx, c.Repository, limit)
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err := other.saw(problem, w.describes(c) && w.Maker.Schedule == discovery.ServerSchedule); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// saw records the result of a look. Only the process that makes the backups can be sure that it has
+// the rights and the keys of the repository, so the others do not report that they are refused.
+func (w *Witness) saw(problem error, makesBackups bool) error {
+	id := w.backendID()
+	isOwn := func(f discovery.BackupFailure) bool { return f.Backend == id && f.Task == discovery.TaskLook }
+	if problem == nil {
+		return w.end(isOwn)
+	}
+	if cause := w.causeOf(problem); !makesBackups && cause != discovery.CauseGone && cause != discovery.CauseHangs {
+		return nil
+	}
+	failures, err := discovery.ReadBackupFailures(w.FS)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(failures, isOwn) {
+		w.Log.Warn("the backup repository cannot be used", "repository", w.Location, logkey.Error, problem)
+	}
+	return w.failUnless(false, id, discovery.TaskLook, problem)
+}
+
+// NeedsBackup reports whether a backup should not wait for its time, because it may end a failure.
+func (w *Witness) NeedsBackup() bool {
+	failures, _ := discovery.ReadBackupFailures(w.FS) // ostor status reports it
+	return isForgotten(w.FS, w.Location) || slices.ContainsFunc(failures, func(f discovery.BackupFailure) bool {
+		return f.Backend == w.backendID() && f.Cause != discovery.CauseOther && f.Cause != discovery.CauseOnlyNames
+	})
+}
+
+// find returns an error unless the backend has snapshots, and the repository with an id.
+func (w *Witness) find(ctx context.Context, id string, limit time.Duration) error {
+	found, err := w.list(ctx, limit)
+	switch {
+	case err != nil:
+		return err
+	case len(found) == 0:
+		return goneError{errors.New("it is missing, or has no snapshots")}
+	case !slices.Contains(found, id):
+		return goneError{errors.New("another repository has replaced it")}
+	}
+	return nil
+}
+
+var errHangs = fault.New(fault.Unavailable, "it has not answered")
+
+// listings has the running listing of each location, so that one that hangs holds one goroutine.
+var listings sync.Map // of *listing
+
+type listing struct {
+	done chan struct{}
+	ids  []string
+	err  error
+}
+
+// list returns the ids of the repositories in the backend, or none if it has no snapshot.
+func (w *Witness) list(ctx context.Context, limit time.Duration) ([]string, error) {
+	entry, running := listings.LoadOrStore(w.Location, &listing{done: make(chan struct{})})
+	l := entry.(*listing)
+	if !running {
+		go func() { // nothing can wait for it: no context ends a call on a mount that hangs
+			defer close(l.done)
+			defer listings.Delete(w.Location)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*limit)
+			defer cancel()
+			var be backend.Backend
+			if be, l.err = backend.Open(ctx, w.Location, w.Profile); l.err == nil {
+				l.ids, l.err = repository.ListUsedIDs(ctx, be)
+			}
+		}()
+	}
+	select {
+	case <-l.done:
+		return l.ids, l.err
+	case <-time.After(limit):
+		return nil, fmt.Errorf("%w for %s", errHangs, limit)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
