@@ -71,7 +71,7 @@ func TestConfigAgreesWithTheStart(t *testing.T) {
 			write := func(name, text string) { harness.Must(t, os.WriteFile(path(name), []byte(text), 0o600)) }
 			write("junk", "isuer: a\nb\n")
 			write("secret", "a token\n")
-			harness.Must(t, harness.SelfSigned(path("cert"), path("key"), "127.0.0.1"))
+			harness.Must(t, harness.SelfSigned(path("cert"), path("key"), "IP:127.0.0.1"))
 			base := []string{"listen: 127.0.0.1:0", "local-dir: $D/local", "run-dir: $D/run", "profile: fast"}
 			write("base.yaml", strings.ReplaceAll(strings.Join(base, "\n"), "$D", dir))
 			base = slices.DeleteFunc(base, func(line string) bool { return strings.HasPrefix(lines, line[:6]) })
