@@ -42,6 +42,9 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 	if err != nil {
 		return wrongSettings(err)
 	}
+	if _, err := p.Config.TLS(); err != nil { // each of its services would refuse these settings
+		return err
+	}
 	lock, err := p.lockAgent()
 	if err != nil {
 		return err

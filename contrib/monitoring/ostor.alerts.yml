@@ -391,14 +391,13 @@ groups:
           runbook: docs/recovery.md#back-up-metadata-and-keys
       - alert: OstorBackupOverdue
         expr: >-
-          max(time() - (ostor_backup_time_seconds > 0) > ostor_backup_max_age_seconds)
+          max(time() - (ostor_backup_time_seconds != 0) > ostor_backup_max_age_seconds)
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: 'The last good backup of the whole store is {{ $value | humanizeDuration }} old'
           description: >-
-            journalctl -u 'ostor-backup*', or the log of the backup's container, says why. If you
-            have given up these backups, remove control/backups/good.* in the ostor directory.
+            ostor status says why, and how to resume these backups or to give them up.
           runbook: docs/monitoring.md#backups
       - alert: OstorBackupFailing
         expr: 'max(ostor_backup_failing_repositories) > 0'
@@ -426,7 +425,7 @@ groups:
           description: >-
             ostor ctl backup --verify names the objects, and the next backup heals those that the
             store still has. Check the disks of the backups. If you have given up that backup,
-            ostor ctl status names the file to remove.
+            ostor status has the command.
           runbook: docs/monitoring.md#backups
 
   # Space, damage, and the mount.

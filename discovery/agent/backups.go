@@ -71,6 +71,7 @@ func (h *Health) checkBackups(fsys fsbackend.FS, now time.Time) {
 		h.Backup.Age = new(max(now.Unix()-b.Last.Unix(), 0)) // the clocks of hosts differ
 	}
 	for _, p := range b.Problems {
+		h.explained["backup"], h.explained["backup-verify"], h.explained["backup-prune"] = true, true, true
 		h.add(false, p.What, p.Advice)
 	}
 }

@@ -41,7 +41,7 @@ var configCases = map[string]string{
 	"kms: http://127.0.0.1:1":                              "serve server s3gw",
 	"oidc-ca: $D/cert":                                     "serve server s3gw",
 	"cluster-key: $D/junk":                                 "serve server s3gw",
-	"domain: ['no domain']":                                "serve server s3gw",
+	"domain: ['no domain']":                                "serve server s3gw agentd",
 	"access-log: $D/missing/access.log":                    "serve server s3gw",
 	"access-log: $D":                                       "serve server s3gw",
 	"console: 127.0.0.1:99999":                             "serve server s3gw",

@@ -177,7 +177,7 @@ var backupFaults = []fault{
 		follow: func(s *store, a promise.Advice) { s.obey(a, "backup", 0) },
 	},
 	{
-		Row: promise.Row{Fault: "there are only name backups", State: promise.Degraded, Says: "cannot restore the store",
+		Row: promise.Row{Fault: "there are only name backups", State: promise.Degraded, Says: "the only backups are",
 			Within: 10 * time.Second, Alert: "OstorOnlyNameBackups"},
 		cause:  func(s *store) { s.run(`ostor ctl backup --all --backup-dir "$NAMES"`, 0) },
 		follow: func(s *store, a promise.Advice) { s.obey(a, "backup", 0) },

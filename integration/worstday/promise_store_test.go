@@ -265,7 +265,11 @@ func (s *store) upAs(script string) {
 
 func (s *store) filled() { s.up(); s.put("a", objects) }
 
-func (s *store) withNameBackup() { s.filled(); s.run(s.block(namesAndKey, 0), 0) }
+func (s *store) withNameBackup() {
+	s.filled()
+	s.run(s.block(namesAndKey, 0), 0)
+	s.run(`touch "$OSTOR_MOUNT"/control/backups/copied-elsewhere`, 0) // name backups alone are a fault
+}
 
 // configure sets a configuration of the bucket, as soon as the gateway knows its target.
 func (s *store) configure(name, document string) {

@@ -239,7 +239,7 @@ func (e goneError) Unwrap() error { return e.error }
 // Forget makes the store forget the repository, and leaves its files alone. The next backup may
 // begin afresh there.
 func (w *Witness) Forget() error {
-	if !w.isKnown() && !isForgotten(w.FS, w.Location) {
+	if !w.isKnown() && !w.IsForgotten() {
 		return fault.New(fault.NotFound, "this store knows no repository %s: write it as ostor status does", w.Location)
 	}
 	id := w.backendID()
@@ -255,7 +255,9 @@ func (w *Witness) Forget() error {
 	return w.end(func(f discovery.BackupFailure) bool { return f.Backend == id })
 }
 
-// isForgotten is true from Forget until the next backup to the location.
+// IsForgotten is true from Forget until the next backup to the location.
+func (w *Witness) IsForgotten() bool { return isForgotten(w.FS, w.Location) }
+
 func isForgotten(fsys fsbackend.FS, location string) bool {
 	_, err := fsys.Stat(recordFile(afreshPrefix, hashID(location)))
 	return err == nil

@@ -21,6 +21,25 @@ import (
 //
 // A disk for backups by hand may be in a drawer, so it counts only while it has the newest backup.
 func (w *Witness) Look(ctx context.Context, limit time.Duration) error {
+	return w.look(ctx, limit, func(discovery.Catalog) bool { return false })
+}
+
+// Glance is Look for a command that must end. It leaves out repositories of continuous backups, and
+// those that are known to hang: a process that waits behind the lookup of another one cannot exit.
+func (w *Witness) Glance(ctx context.Context, limit time.Duration) error {
+	failures, err := discovery.ReadBackupFailures(w.FS)
+	if err != nil {
+		return err
+	}
+	return w.look(ctx, limit, func(c discovery.Catalog) bool {
+		hangs := func(f discovery.BackupFailure) bool {
+			return f.Location == c.Location && f.Cause == discovery.CauseHangs
+		}
+		return c.Maker != nil && c.Maker.Every > 0 || slices.ContainsFunc(failures, hangs)
+	})
+}
+
+func (w *Witness) look(ctx context.Context, limit time.Duration, skip func(discovery.Catalog) bool) error {
 	catalogs, err := discovery.ReadCatalogs(w.FS)
 	if err != nil {
 		return err
@@ -28,7 +47,7 @@ func (w *Witness) Look(ctx context.Context, limit time.Duration) error {
 	for i, c := range catalogs {
 		isURL := backend.IsURL(c.Location)
 		sameView := !isURL && c.Maker != nil && c.Maker.Mounts == w.Maker.Mounts
-		if !isURL && c.Hostname != hostname() || !sameView && !w.describes(c) {
+		if !isURL && c.Hostname != hostname() || !sameView && !w.describes(c) || skip(c) {
 			continue
 		}
 		other := *w
@@ -74,7 +93,7 @@ func (w *Witness) saw(problem error, makesBackups bool) error {
 // NeedsBackup reports whether a backup should not wait for its time, because it may end a failure.
 func (w *Witness) NeedsBackup() bool {
 	failures, _ := discovery.ReadBackupFailures(w.FS) // ostor status reports it
-	return isForgotten(w.FS, w.Location) || slices.ContainsFunc(failures, func(f discovery.BackupFailure) bool {
+	return w.IsForgotten() || slices.ContainsFunc(failures, func(f discovery.BackupFailure) bool {
 		return f.Backend == w.backendID() && f.Cause != discovery.CauseOther && f.Cause != discovery.CauseOnlyNames
 	})
 }

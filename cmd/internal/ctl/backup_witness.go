@@ -61,5 +61,5 @@ func forgetRepository(args []string, c daemon.Config, out result) error {
 func lookAtBackups(ctx context.Context, fsys fsbackend.FS) {
 	const limit = 5 * time.Second
 	// A user who may not write to the store sees what a server has recorded.
-	_ = backup.NewWitness(fsys, "", "", "", slog.New(slog.DiscardHandler)).Look(ctx, limit)
+	_ = backup.NewWitness(fsys, "", "", "", slog.New(slog.DiscardHandler)).Glance(ctx, limit)
 }

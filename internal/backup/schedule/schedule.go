@@ -53,7 +53,7 @@ import (
 const (
 	defaultKeep = 7 * 24 * time.Hour
 	startTime   = time.Minute // in which the services of a cluster start
-	lookEvery   = 30 * time.Second
+	lookEvery   = 20 * time.Second
 	lookLimit   = 20 * time.Second // a disk that sleeps needs some seconds
 	stopTime    = 7 * time.Second  // an interrupted backup saves what it has read
 )
@@ -197,6 +197,9 @@ var errLacks = fault.New(fault.Corrupt, "see ostor status")
 func (s *schedule) backUp(ctx context.Context) (time.Duration, error) {
 	begun, every := time.Now(), s.backup.Every
 	retry := min(every, time.Minute)
+	if s.witness.IsForgotten() { // the next repository may need its directory
+		s.ready = false
+	}
 	if err := s.findBackend(ctx); err != nil {
 		return retry, err
 	}
