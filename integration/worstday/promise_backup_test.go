@@ -2,5 +2,252 @@
 
 package worstday
 
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/promise"
+)
+
+const (
+	backUp = `ostor backup "$OSTOR_MOUNT" "$BACKUP"`
+	verify = backUp + " --verify"
+)
+
+func failing(name, says string, within time.Duration) promise.Row {
+	return promise.Row{Fault: name, State: promise.Degraded, Says: says, Within: within, Alert: "OstorBackupFailing"}
+}
+
 // backupFaults are the troubles of backups, for TestPromise.
-var backupFaults = []fault{}
+var backupFaults = []fault{
+	{
+		Row: failing("a repository is emptied", "are gone", 10*time.Second), prepare: backedUp,
+		cause: func(s *store) { s.run(`rm -r "$BACKUP"/*`, 0) },
+		follow: func(s *store, a promise.Advice) {
+			s.obey(a, "--forget", 0)
+			s.obeyLast(a)
+		},
+	},
+	{
+		Row:     failing("the repository of `backup-every` is deleted", "are gone", time.Minute),
+		prepare: func(s *store) { s.scheduled(`--backup-dir "$BACKUP"`) },
+		cause:   func(s *store) { s.run(`mv "$BACKUP" "$BACKUP.gone"`, 0) },
+		follow: func(s *store, a promise.Advice) {
+			s.obey(a, "--forget", 0)
+			s.awaitBackup()
+		},
+	},
+	{
+		Row: failing("its disk is unmounted", "are gone", 10*time.Second),
+		prepare: func(s *store) {
+			s.mountBackup(s.names, "", syscall.MS_BIND, "")
+			backedUp(s)
+		},
+		cause: func(s *store) { s.no(syscall.Unmount(s.backup, syscall.MNT_DETACH)) },
+		follow: func(s *store, a promise.Advice) {
+			a.Says("mount its disk")
+			s.mountBackup(s.names, "", syscall.MS_BIND, "")
+			s.obeyLast(a)
+		},
+	},
+	{
+		Row: failing("another store's repository replaces it", "are gone", 10*time.Second), prepare: backedUp,
+		cause: func(s *store) {
+			s.run(`mv "$BACKUP" "$BACKUP.own"; mkdir "$BACKUP"; ostor init other
+				OSTOR_LOCAL_DIR=$PWD/other-host ostor backup other "$BACKUP"`, 0)
+		},
+		follow: func(s *store, a promise.Advice) {
+			a.Says("put its files back")
+			s.run(`rm -r "$BACKUP"; mv "$BACKUP.own" "$BACKUP"`, 0)
+			s.obeyLast(a)
+		},
+	},
+	{
+		Row: failing("a backup has the wrong passphrase, or none", "has failed", 10*time.Second),
+		prepare: func(s *store) {
+			s.up()
+			s.run(`echo correct-horse-battery-staple >key; `+backUp+` --key-file key`, 0)
+		},
+		cause: func(s *store) {
+			s.run(`echo wrong-horse-battery-staple >wrong; `+backUp+` --key-file wrong`, 1)
+			s.run(backUp, 1)
+		},
+		follow: func(s *store, a promise.Advice) { s.obey(a, "--key-file", 0) },
+	},
+	{
+		Row: failing("a backup may not write", "has failed", 10*time.Second),
+		prepare: func(s *store) {
+			s.mountBackup("tmpfs", "tmpfs", 0, "size=64m")
+			backedUp(s)
+		},
+		cause: func(s *store) {
+			s.mountBackup("", "", syscall.MS_REMOUNT|syscall.MS_RDONLY, "")
+			s.run(backUp, 1)
+		},
+		follow: func(s *store, a promise.Advice) {
+			a.Says("the right to read and write")
+			s.mountBackup("", "", syscall.MS_REMOUNT, "")
+			s.obey(a, "backup", 0)
+		},
+	},
+	{
+		Row: failing("its disk is full", "is full", 10*time.Second),
+		prepare: func(s *store) {
+			s.mountBackup("tmpfs", "tmpfs", 0, "size=8m")
+			backedUp(s)
+		},
+		cause: func(s *store) { s.run(`cat /dev/zero >"$BACKUP/filler" || `+backUp, 1) },
+		follow: func(s *store, a promise.Advice) {
+			a.Says("make room")
+			s.run(`rm "$BACKUP/filler"`, 0)
+			s.obey(a, "backup", 0)
+		},
+	},
+	{
+		Row:     failing("its disk hangs", "hangs", time.Minute),
+		prepare: func(s *store) { s.scheduled(`--backup-dir "$BACKUP"`) },
+		cause: func(s *store) {
+			device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0) // nobody answers it
+			if err != nil {
+				s.Skip("needs FUSE:", err)
+			}
+			s.Cleanup(func() { _ = device.Close() })
+			s.mountBackup("hangs", "fuse", 0, fmt.Sprintf("fd=%d,rootmode=40000,user_id=0,group_id=0", device.Fd()))
+		},
+		follow: func(s *store, a promise.Advice) {
+			a.Says("check its disk")
+			harness.Within(time.Minute).Until(s, "a warning in the log", func() bool {
+				return strings.Contains(s.server.Log(), "the backup repository hangs")
+			})
+			s.no(syscall.Unmount(s.backup, syscall.MNT_FORCE|syscall.MNT_DETACH))
+		},
+	},
+	bucketFault("its bucket refuses the keys", "has failed", "the right to read", func(w http.ResponseWriter) {
+		http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
+	}),
+	bucketFault("its bucket is unreachable", "s3://", "its server", func(http.ResponseWriter) {
+		panic(http.ErrAbortHandler)
+	}),
+	{
+		Row: failing("a verification fails", "the last verification", 10*time.Second), prepare: backedUp,
+		cause:  func(s *store) { s.run(`OSTOR_BACKUP_PASSPHRASE=a-needless-passphrase `+verify, 1) },
+		follow: func(s *store, a promise.Advice) { s.obey(a, "backup", 0) },
+	},
+	{
+		Row: failing("one of two repositories fails, and is given up", "are gone", 10*time.Second),
+		prepare: func(s *store) {
+			backedUp(s)
+			s.run(`ostor backup "$OSTOR_MOUNT" "$BACKUP/mis/typed"`, 1) // it must leave the store well
+		},
+		cause: func(s *store) {
+			s.run(`rm -r "$BACKUP"/*; `+backUp, 1)
+			s.run(`ostor backup "$OSTOR_MOUNT" "$NAMES"`, 0)
+		},
+		follow: func(s *store, a promise.Advice) { s.obey(a, "--forget", 0) },
+	},
+	{
+		Row: promise.Row{Fault: "a verification finds damage", State: promise.Degraded, Says: "is damaged",
+			Within: 10 * time.Second, Alert: "OstorBackupDamaged"},
+		prepare: backedUp,
+		cause: func(s *store) {
+			s.run(`file=$(find "$BACKUP" -type f -printf '%s %p\n' | sort -n | tail -1 | cut -d' ' -f2)
+				printf damage | dd of="$file" bs=1 seek=5000 conv=notrunc; `+verify, 1)
+		},
+		follow: func(s *store, a promise.Advice) { s.obey(a, "backup", 0) },
+	},
+	{
+		Row: promise.Row{Fault: "the last backup is overdue", State: promise.Degraded, Says: "is older than",
+			Within: 10 * time.Second, Alert: "OstorBackupOverdue"},
+		prepare: backedUp,
+		cause: func(s *store) { // nobody waits two days
+			good, err := filepath.Glob(filepath.Join(s.dir, "control/backups/good.*"))
+			s.no(err)
+			s.no(os.Rename(good[0], filepath.Join(s.dir, "control/backups/good.1700000000.0000000000")))
+		},
+		follow: func(s *store, a promise.Advice) { s.obey(a, "backup", 0) },
+	},
+	{
+		Row: promise.Row{Fault: "there are only name backups", State: promise.Degraded, Says: "the only backups are",
+			Within: 10 * time.Second, Alert: "OstorOnlyNameBackups"},
+		cause:  func(s *store) { s.run(`ostor ctl backup --all --backup-dir "$NAMES"`, 0) },
+		follow: func(s *store, a promise.Advice) { s.obey(a, "backup", 0) },
+	},
+}
+
+// bucketFault has backup-every write to another store, through a proxy that can fail.
+func bucketFault(name, says, advice string, fail func(http.ResponseWriter)) fault {
+	var broken atomic.Bool
+	return fault{
+		Row: failing(name, says, time.Minute),
+		prepare: func(s *store) {
+			vault := newStore(s.T, s.page)
+			vault.up()
+			vault.put("x", 0)
+			target, err := url.Parse(*vault.s3.Options().BaseEndpoint)
+			s.no(err)
+			forward := httputil.NewSingleHostReverseProxy(target)
+			proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if broken.Load() {
+					fail(w)
+				} else {
+					forward.ServeHTTP(w, r)
+				}
+			}))
+			s.Cleanup(proxy.Close)
+			s.scheduled("--backup-dir s3://"+bucket+"/backup", "AWS_ENDPOINT_URL="+proxy.URL, "AWS_REGION=us-east-1",
+				"AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID="+vault.keys.AccessKey,
+				"AWS_SECRET_ACCESS_KEY="+vault.keys.SecretKey)
+		},
+		cause: func(*store) { broken.Store(true) },
+		follow: func(_ *store, a promise.Advice) {
+			a.Says(advice)
+			broken.Store(false)
+		},
+	}
+}
+
+func backedUp(s *store) {
+	s.up()
+	s.put("a", 6)
+	s.run(backUp, 0)
+}
+
+// scheduled starts the store with backup-every, and waits for a backup.
+func (s *store) scheduled(flags string, variables ...string) {
+	if refused := s.start(strings.Join(variables, " ") + " " + serve + " --backup-every 2s " + flags); refused != "" {
+		s.Fatal(refused)
+	}
+	s.awaitBackup()
+}
+
+func (s *store) awaitBackup() {
+	harness.Within(2*time.Minute).Every(time.Second).Until(s, "a verified backup", func() bool {
+		out, _ := s.shell("ostor status").CombinedOutput() // it may be degraded
+		_, verified, _ := strings.Cut(string(out), "last verified")
+		return strings.Contains(verified, " ago (")
+	})
+}
+
+// obeyLast runs the command with which the advice ends.
+func (s *store) obeyLast(a promise.Advice) {
+	_, command, _ := strings.Cut(a.Text, "Then run ")
+	a.Says("Then run ")
+	s.run("unset OSTOR_MOUNT; "+command, 0)
+}
+
+func (s *store) mountBackup(source, kind string, flags uintptr, options string) {
+	if err := syscall.Mount(source, s.backup, kind, flags, options); err != nil {
+		s.Skip("needs the right to mount:", err)
+	}
+	s.Cleanup(func() { _ = syscall.Unmount(s.backup, syscall.MNT_FORCE|syscall.MNT_DETACH) })
+}

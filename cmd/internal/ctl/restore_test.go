@@ -313,6 +313,10 @@ func TestStatusOfLostContents(t *testing.T) {
 	servers := s.running.Volume().Objects()
 	a, b := s.put("a", randomBytes(70_000), nil), s.put("b", randomBytes(70_000), nil)
 	s.must("everything", "backup", s.dir, "--all", "--backup-dir", s.backups)
+	s.wantStatus(1, "cannot restore the store")
+	if err := os.WriteFile(filepath.Join(s.dir, "control/backups/copied-elsewhere"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	s.wantStatus(0, "All is well")
 
 	// Reads find out.
