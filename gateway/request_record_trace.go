@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"strings"
 	"cmp"
 	"fmt"
 	"net/http"
@@ -82,7 +83,9 @@ func (c *call) describeFailure(r *requests.Request) {
 	}
 	x := c.explanation()
 	r.Why = &requests.Why{Action: x.action, Resource: x.resource, Reason: x.reason, Private: x.private}
-	r.Sender = x.sender
+	if r.Sender = x.sender; r.User != "" { // policies are named after the address that ostor made up
+		r.Why.Reason = strings.ReplaceAll(x.reason, r.User+"@"+cluster.UserID(r.AccountID).String(), r.User)
+	}
 }
 
 // spent returns where the time of a request went. The gateway measures the waits, and the rest is

@@ -3,6 +3,7 @@
 package s3admin
 
 import (
+	"slices"
 	"cmp"
 	"context"
 	"errors"
@@ -32,6 +33,7 @@ const timeout = time.Minute
 type target struct {
 	config                   daemon.Config
 	mount, endpoint, profile string
+	onlyReads                bool // so a guess of the store does no harm
 }
 
 // opener returns a client.
@@ -46,6 +48,9 @@ func open(ctx context.Context, t target) (*client, error) {
 		if t.mount, err = config.DirArg(nil); err != nil {
 			if cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_ENDPOINT_URL"), os.Getenv("AWS_ENDPOINT_URL_S3")) != "" {
 				return openEndpoint(ctx, "", "")
+			}
+			if guess := config.OrDefaultDir(nil); t.onlyReads && len(guess) > 0 {
+				return openMount(t.config, guess[0])
 			}
 			return nil, cli.Usage(fault.New(fault.Invalid, "say what to manage: the directory of the store as "+
 				"DIR, --mount or OSTOR_MOUNT, or an endpoint with --endpoint-url and --aws-profile"))
@@ -125,6 +130,7 @@ func newCommand(open opener, c *cobra.Command) *subcommand {
 	}
 	c.Long += "\n\n" + adminExitCodes
 	s := &subcommand{Command: c, open: open}
+	s.target.onlyReads = slices.Contains([]string{"trace", "list", "show", "usage", "explain"}, name)
 	c.Flags().StringP("volume", "V", "", "volume `ID` (default: the only one)")
 	s.config = config.Add(c, "cluster-key", "run-dir", "log", "log-json", "tls-cert", "tls-key", "tls-ca")
 	c.Flags().StringVar(&s.target.endpoint, "endpoint-url", "", "manage through this S3 endpoint: a `URL`")
