@@ -137,6 +137,9 @@ func New(o Options) (*Gateway, error) {
 		manage.Explain, manage.TryTarget = g.explain, g.jobs.events.sender.Try
 		manage.WithTarget, manage.ReplicateOld = g.withTarget, g.replicateOld
 		manage.FailedCopies, manage.RetryCopies = g.failedCopies, g.retryCopies
+		if manage.Requests != nil {
+			manage.Requests = withKnownOperation(manage.Requests)
+		}
 		manage.Tenants = &iam.Service{Accounts: manage.Accounts, Audit: manage.Audit, Clock: g.clock,
 			Settings: orAlways(o.SelfService, iam.Defaults)}
 		g.plane.Manager, g.plane.STS.IAM = admin.New(manage), manage.Tenants

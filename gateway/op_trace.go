@@ -1,11 +1,14 @@
 package gateway
 
 import (
+	"strings"
+	"slices"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 
+	"ostor/internal/fault"
 	"ostor/gateway/s3"
 	"ostor/internal/base/pause"
 	"ostor/internal/iam/minioapi"
@@ -41,6 +44,30 @@ func (g *Gateway) traceForMinIO(c *call) error {
 		return nil
 	}
 	return cmp.Or(context.Cause(ctx), err)
+}
+
+type askRequests = func(context.Context, *requests.Question) (requests.Answer, error)
+
+// withKnownOperation refuses a filter for an operation that does not exist. It would look like
+// silence.
+func withKnownOperation(ask askRequests) askRequests {
+	return func(ctx context.Context, q *requests.Question) (requests.Answer, error) {
+		name := requests.OperationOf(q.Query.Operation)
+		if name != "" && !slices.ContainsFunc(operationNames(), func(n string) bool { return strings.EqualFold(n, name) }) {
+			return requests.Answer{}, fault.New(fault.Invalid, "%q is no operation, such as GetObject or ListObjectsV2",
+				q.Query.Operation)
+		}
+		return ask(ctx, q)
+	}
+}
+
+// operationNames returns all that operation.String can return.
+func operationNames() []string {
+	names := []string{"None", iamRequest.name, minioAdmin.name, management.name, websiteRequest.name}
+	for i := range operations {
+		names = append(names, operations[i].String())
+	}
+	return names
 }
 
 // sendTraces sends the requests since the last round.

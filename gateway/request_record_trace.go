@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"ostor/gateway/internal/throttle"
 	"ostor/gateway/admin"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
@@ -82,6 +83,9 @@ func (c *call) describeFailure(r *requests.Request) {
 		}
 	}
 	x := c.explanation()
+	if x.keys > 1 {
+		x.reason += fmt.Sprintf(" In all, %d keys were refused.", x.keys)
+	}
 	r.Why = &requests.Why{Action: x.action, Resource: x.resource, Reason: x.reason, Private: x.private}
 	if r.Sender = x.sender; r.User != "" { // policies are named after the address that ostor made up
 		r.Why.Reason = strings.ReplaceAll(x.reason, r.User+"@"+cluster.UserID(r.AccountID).String(), r.User)
@@ -102,15 +106,22 @@ func (c *call) spent(took time.Duration) requests.Spent {
 		limit = limitIn
 	}
 	if s.Limit = in + out; s.Limit > 0 {
-		of := "bucket"
-		if limit.Of.User != 0 {
-			of = "account"
-		}
-		s.LimitOf = fmt.Sprintf("the %s's limit of %s/s", of, parse.FormatSize(limit.Rate))
+		s.LimitOf = c.limitName(&limit)
 	}
 	s.Client = c.body.Waited + c.w.waited - out
 	s.Storage = max(took-s.Limit-s.Queue-s.Held-s.Client-s.KMS, 0)
 	return s
+}
+
+// limitName has the rate unless another account would learn it.
+func (c *call) limitName(limit *throttle.Transfer) string {
+	switch rate := parse.FormatSize(limit.Rate) + "/s"; {
+	case limit.Of.User != 0:
+		return "the account's limit of " + rate
+	case c.who.anonymous || c.isInsider(nil): // only operators see anonymous requests
+		return "the bucket's limit of " + rate
+	}
+	return "the bucket's limit"
 }
 
 func serviceName(id cluster.ServiceID) string {

@@ -121,7 +121,7 @@ func (c *call) explainRefusal(r *refusal, x *explained) {
 		x.action, x.resource = r.action, resource
 	}
 	what := r.action
-	if resource != x.resource {
+	if resource != resourceARN(c.bucket, c.key) { // the source of a copy, or one of several keys
 		what += " on " + resource
 	}
 	d := &r.decision

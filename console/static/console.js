@@ -432,7 +432,7 @@
       if (await wait(f, attempt, status)) continue;
       if (status === 413) throw new Error(tooLarge);
       let text = status && new DOMParser().parseFromString(request.responseText, "text/xml").querySelector("Message")?.textContent;
-      if (/^Access Denied\.?$/.test(text)) text = "Your key lacks the permission s3:PutObject.";
+      if (/^Access Denied\.?$/.test(text)) text = "A policy does not allow s3:PutObject for this file.";
       throw refusal(text, status, headers["If-None-Match"]);
     }
   }

@@ -34,6 +34,13 @@ func (w Who) String() string {
 	return w.Account + "/" + w.User
 }
 
+// IsQualified reports whether a text names a user together with their account.
+func (w Who) IsQualified(text string) bool {
+	return w.User != "" && slices.ContainsFunc([]string{w.Account, w.AccountID}, func(account string) bool {
+		return strings.EqualFold(text, account+"/"+w.User) || strings.EqualFold(text, w.User+"@"+account)
+	})
+}
+
 // Who returns the names of a user whose account has an address.
 func (u *User) Who(address string) Who {
 	w := Who{ID: u.ID, AccountID: cmp.Or(u.Owner, u.ID), Account: address}
@@ -72,10 +79,14 @@ func (m *Manager) Who(ctx context.Context, id cluster.UserID) (Who, error) {
 // count. It returns fault.NotFound, or fault.Invalid with the candidates if there are several.
 //
 // An id wins over an address, and an address over the rest. Customers choose names and keys, and
-// must not be able to hide somebody else with them.
+// must not be able to hide somebody else with them. Nor must they get what was meant for a mistyped
+// address, so a name or key with an @ finds nobody without its account.
 func (m *Manager) FindWho(ctx context.Context, text string, within cluster.UserID) (Who, error) {
-	for _, find := range []func(context.Context, string) ([]cluster.UserID, error){byID, m.byAddress, m.byKeyOrName} {
-		ids, err := find(ctx, text)
+	for _, by := range []struct {
+		find   func(context.Context, string) ([]cluster.UserID, error)
+		chosen bool // by customers
+	}{{byID, false}, {m.byAddress, false}, {m.byKeyOrName, true}} {
+		ids, err := by.find(ctx, text)
 		if err != nil {
 			return Who{}, err
 		}
@@ -84,6 +95,13 @@ func (m *Manager) FindWho(ctx context.Context, text string, within cluster.UserI
 			return Who{}, err
 		}
 		found = slices.DeleteFunc(found, func(w Who) bool { return within != 0 && w.AccountID != within.String() })
+		if by.chosen && len(found) > 0 && strings.Contains(text, "@") {
+			other := found[0]
+			if found = slices.DeleteFunc(found, func(w Who) bool { return !w.IsQualified(text) }); len(found) == 0 {
+				return Who{}, fault.New(fault.NotFound, "no account has the address %q; for the user with that name "+
+					"or key, write %q", text, other)
+			}
+		}
 		switch {
 		case len(found) == 1:
 			return found[0], nil

@@ -193,6 +193,9 @@ func TestTraceRights(t *testing.T) {
 			}
 		}
 	}
+	if got := ada.send(t, "POST", "/-/admin/v1/requests", `{"operation":"Gett"}`); got.Status != 400 {
+		t.Errorf("a mistyped operation gets %+v", got)
+	}
 	if got := stranger.send(t, "POST", "/-/admin/v1/requests", "{}"); got.Status != http.StatusForbidden {
 		t.Errorf("an anonymous caller gets %+v", got)
 	}

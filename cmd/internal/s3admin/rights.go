@@ -22,9 +22,7 @@ import (
 	"ostor/internal/text/parse"
 )
 
-// findUser returns the id of the account or user that a text names. A text like an address does not
-// find a user who merely has it as their name or key. Customers choose those, and could get what
-// was meant for a mistyped address.
+// findUser returns the id of the account or user that a text names.
 func findUser(ctx context.Context, c *client, text string) (string, error) {
 	id, notID := cluster.ParseID(text)
 	if notID == nil && id != 0 && len(text) == len(cluster.UserID(id).String()) {
@@ -35,16 +33,16 @@ func findUser(ctx context.Context, c *client, text string) (string, error) {
 		return u.ID, err
 	}
 	switch w, other := admin.FindWho(ctx, c.do, text); {
-	case other == nil && (!strings.Contains(text, "@") || strings.Contains(text, w.Account)):
-		return w.ID, nil
 	case other == nil:
-		return "", fault.New(fault.NotFound, "%v; if you mean that user, write %q", err, w)
+		return w.ID, nil
 	case !errors.Is(other, fault.NotFound):
 		return "", other
 	case notID == nil && id != 0: // without its leading zeros
 		return cluster.UserID(id).String(), nil
 	case !strings.Contains(text, "@"):
 		return "", fault.New(fault.NotFound, "there is no user with the address, name or access key %q", text)
+	case strings.HasPrefix(other.Error(), "no account has"): // it names the user who may be meant
+		return "", other
 	}
 	return "", err
 }

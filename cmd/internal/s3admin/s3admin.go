@@ -68,8 +68,9 @@ is what a customer has, and a user works in the buckets of an account. -e and -i
 and so does "user" in the name of a command. "account" in such a name stands for a key set.
 In place of -e and -i, --who also takes a user's name or an access key.
 
-For everyday work, use ostor account, ostor user, ostor key and ostor bucket. The commands here keep
-their output for scripts. Only on a terminal do they print names, headings and units in its place.
+For everyday work, use ostor account, ostor user, ostor key and ostor bucket. In a pipe, the commands
+here keep their columns for scripts, and list-all-buckets adds the owner's address after them. On a
+terminal they print names, headings and units.
 
 On a host with the mount it finds the running store through its directory: the argument DIR, --mount
 or OSTOR_MOUNT. From any other machine it uses an S3 endpoint and the keys of a system account

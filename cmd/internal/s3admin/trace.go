@@ -124,12 +124,8 @@ func tracedUser(ctx context.Context, c *client, text string) (string, error) {
 	if errors.Is(err, fault.NotFound) || errors.Is(err, fault.Invalid) {
 		return "", err
 	}
-	names := []string{who.ID, who.Account, who.User, who.String(), who.User + "@" + who.AccountID,
-		who.User + "@" + who.Account}
-	for _, name := range names {
-		if strings.EqualFold(name, text) {
-			return who.ID, nil
-		}
+	if strings.EqualFold(text, who.Account) || strings.EqualFold(text, who.User) || who.IsQualified(text) {
+		return who.ID, nil
 	}
 	return text, nil // also while the name servers are away
 }

@@ -57,6 +57,11 @@ func (f *Filter) Check() error {
 	return nil
 }
 
+// OperationOf returns the name of an operation in lower case, without the prefix of policies or mc.
+func OperationOf(text string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(strings.ToLower(text), "s3:"), "s3.")
+}
+
 // SetAddress sets the bucket and the prefix from BUCKET, BUCKET/PREFIX or s3://BUCKET/PREFIX.
 func (f *Filter) SetAddress(address string) {
 	f.Bucket, f.Prefix, _ = strings.Cut(strings.TrimPrefix(address, "s3://"), "/")
@@ -93,6 +98,7 @@ type matcher struct {
 
 func newMatcher(q *Question) matcher {
 	m := matcher{Filter: q.Query.Filter, scope: q.Scope}
+	m.Operation = OperationOf(m.Operation)
 	if len(m.User) == 16 {
 		_ = m.userID.UnmarshalText([]byte(m.User)) // otherwise it is a name
 	}
@@ -120,7 +126,7 @@ func (m *matcher) isSender(s *Sender) bool {
 		return true
 	}
 	return m.User == s.AccessKey || strings.EqualFold(m.User, s.Account) || strings.EqualFold(m.User, s.User) ||
-		strings.EqualFold(m.User, s.String())
+		strings.EqualFold(m.User, s.String()) || strings.EqualFold(m.User, s.User+"@"+s.Account)
 }
 
 func (r *Request) hasStatus(want string) bool {
