@@ -1,16 +1,16 @@
 package gateway
 
 import (
-	"strings"
-	"slices"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"slices"
+	"strings"
 
-	"ostor/internal/fault"
 	"ostor/gateway/s3"
 	"ostor/internal/base/pause"
+	"ostor/internal/fault"
 	"ostor/internal/iam/minioapi"
 	"ostor/internal/observe/requests"
 )

@@ -1,14 +1,14 @@
 package gateway
 
 import (
-	"strings"
 	"cmp"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
-	"ostor/gateway/internal/throttle"
 	"ostor/gateway/admin"
+	"ostor/gateway/internal/throttle"
 	"ostor/gateway/s3"
 	"ostor/internal/cluster"
 	"ostor/internal/observe/requests"

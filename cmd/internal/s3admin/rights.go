@@ -401,11 +401,6 @@ func (s *subcommand) explain(ctx context.Context, c *client, user, action, resou
 	q := url.Values{"user": {user}, "action": {action}, "resource": {resource}, "condition": conditions}
 	if user != admin.Anonymous {
 		id, err := findUser(ctx, c, user)
-		if errors.Is(err, fault.NotFound) { // a question grants nothing, so any name will do
-			if w, other := admin.FindWho(ctx, c.do, user); other == nil {
-				id, err = w.ID, nil
-			}
-		}
 		if err != nil {
 			return err
 		}

@@ -3,12 +3,12 @@
 package s3admin
 
 import (
-	"slices"
 	"cmp"
 	"context"
 	"errors"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
