@@ -68,7 +68,7 @@ var clusterFaults = []clusterFault{
 	},
 	{
 		Row: promise.Row{Fault: "the file system stalls on all hosts", State: promise.Unknown,
-			Says: "does the mount hang?", InConsole: "answer", Within: 30 * time.Second, Alert: "OstorMountHangs"},
+			Says: "does the mount hang?", Within: 30 * time.Second, Alert: "OstorMountHangs", NoConsole: true},
 		cause:  func(c *watched) { c.ctl("freeze --host all") },
 		follow: func(c *watched, a promise.Advice) { a.Says("mount"); c.ctl("heal --host all") },
 	},

@@ -7,7 +7,6 @@
 package promise
 
 import (
-	"cmp"
 	"fmt"
 	"html"
 	"io"
@@ -46,8 +45,6 @@ type Row struct {
 	Says   string        // a part of the problem, in status and in the console
 	Within time.Duration // for status and the console
 	Alert  string        // it fires within AlertWithin
-	// InConsole replaces Says for the console.
-	InConsole string
 	// NoConsole says that the fault stops the console too.
 	NoConsole bool
 }
@@ -106,7 +103,7 @@ func (w *Watch) Notice(r Row) Advice {
 	})
 	if !r.NoConsole {
 		harness.Within(max(time.Until(end), consoleLag)).Every(time.Second).For(w.T, "the console after: "+r.Fault,
-			func() error { return w.console(r.State, cmp.Or(r.InConsole, r.Says)) })
+			func() error { return w.console(r.State, r.Says) })
 	}
 	harness.Within(time.Minute).Every(2*time.Second).For(w.T, "the alert after: "+r.Fault,
 		func() error { return w.fires(w.scrape(), true, r.Alert) })
