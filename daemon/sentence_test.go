@@ -10,7 +10,8 @@ func TestAddSentenceLeavesACommandAlone(t *testing.T) {
 	t.Parallel()
 	for cause, want := range map[error]string{
 		fs.ErrPermission: "permission denied. Try again",
-		&ownerError{fs.ErrPermission, "  install -d /run/ostor"}: "permission denied\n  install -d /run/ostor\nTry again",
+		&ownerError{fs.ErrPermission, "  install -d /run/ostor"}: "permission denied\n" +
+			"  install -d /run/ostor\nTry again",
 	} {
 		if err := AddSentence(cause, "Try again"); err.Error() != want || !errors.Is(err, fs.ErrPermission) {
 			t.Errorf("got %q, want %q", err, want)

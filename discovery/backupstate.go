@@ -80,7 +80,7 @@ func (f *BackupFailure) problem() BackupProblem {
 	}
 	mend := cmp.Or(map[BackupCause]string{
 		CauseGone:        "mount its disk, or put its files back",
-		CausePassphrase:  "put its passphrase into the key file or into OSTOR_BACKUP_PASSPHRASE, or none if it has none",
+		CausePassphrase:  "use the passphrase with which it was begun, or none if it has none",
 		CauseDenied:      "give the user or the keys of the backup the right to read and write there",
 		CauseUnreachable: "check its server and the network",
 		CauseHangs:       "check its disk or its server",

@@ -96,10 +96,17 @@ components:
         damaged:
           description: A verification has found damage that is not healed.
           type: boolean
+        failing:
+          description: A repository is gone, or the last work with it has failed.
+          type: boolean
         overdue:
           type: boolean
         time:
           description: Of the last good backup of the whole store. Missing without one.
+          format: date-time
+          type: string
+        verified:
+          description: When the repository of that backup was last verified.
           format: date-time
           type: string
       required:
@@ -114,6 +121,11 @@ components:
           description: In the store, one for each damaged repository, listed or not.
           items:
             type: string
+          type: array
+        problems:
+          description: Those of ostor status that are about backups.
+          items:
+            $ref: "#/components/schemas/Problem"
           type: array
         repositories:
           description: The one with the newest backup first.

@@ -92,7 +92,8 @@ func strayFiles() (found []warning) {
 	}
 	read := searchDirs()
 	for _, dir := range read {
-		for _, name := range []string{"ostor.yml", "ostor.toml", "ostor.json", "ostor.conf", "config.yaml", "config.yml"} {
+		for _, name := range []string{"ostor.yml", "ostor.toml", "ostor.json", "ostor.conf",
+			"config.yaml", "config.yml"} {
 			add("write its settings into "+filepath.Join(dir, mainFile), filepath.Join(dir, name))
 		}
 		for _, extension := range []string{"toml", "json", "conf", "env"} {

@@ -47,8 +47,8 @@ Exit codes: 0 the settings are valid; 1 the output failed; 2 wrong usage, or a m
 		cmd.Flags().Lookup(name).Hidden = true
 	}
 	asJSON := cmd.Flags().Bool("json", false, `print {"settings": [{"name": ..., "value": ..., "source": ...}]}`)
-	server := cmd.Flags().String("for", "", "check for this `SERVER`: serve, server, agentd or s3gw (default agentd on a "+
-		"host of a cluster or with the setting gateway, otherwise serve)")
+	server := cmd.Flags().String("for", "", "check for this `SERVER`: serve, server, agentd or s3gw (default "+
+		"agentd on a host of a cluster or with the setting gateway, otherwise serve)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		l, server, err := r.readFor(*server, servers)
 		if err != nil {
