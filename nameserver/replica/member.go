@@ -81,7 +81,7 @@ func Open(o Options) (*Member, error) {
 		o.Patience = DefaultPatience
 	}
 	m := &Member{opts: o, terms: termFilesOf(o.FS, o.Home), lastContact: time.Now(), roleSince: time.Now(),
-		unheard: true, log: o.Logger.With("component", "replica", "home", o.Home.String()),
+		unheard: true, log: o.Logger.With("part", "replica", "home", o.Home.String()),
 		busy: make(chan struct{}, 1), asking: make(chan struct{}, 1)}
 	m.run, m.stop = context.WithCancel(context.Background())
 	if o.Partner == nil {
