@@ -253,6 +253,7 @@ func TestRestoreFindsMoved(t *testing.T) {
 				all = append(all, s.put("no MD5", randomBytes(size), nil))
 			}
 			s.must(onlyNames, "backup", s.dir, "--all", "--backup-dir", s.backups)
+			copyElsewhere(t, s.dir)
 			s.put("later", randomBytes(size), nil) // it loses its name, and has the size of others
 
 			restore := []string{"restore", s.dir, "--backup-dir", s.backups, "--all"}
@@ -314,9 +315,7 @@ func TestStatusOfLostContents(t *testing.T) {
 	a, b := s.put("a", randomBytes(70_000), nil), s.put("b", randomBytes(70_000), nil)
 	s.must("everything", "backup", s.dir, "--all", "--backup-dir", s.backups)
 	s.wantStatus(1, "cannot restore the store")
-	if err := os.WriteFile(filepath.Join(s.dir, "control/backups/copied-elsewhere"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	copyElsewhere(t, s.dir)
 	s.wantStatus(0, "All is well")
 
 	// Reads find out.
@@ -385,5 +384,13 @@ func TestRestoreBesideRunning(t *testing.T) {
 	h.must(" 0 problems", "fsck", st.dir, "--rebuild")
 	if _, text, _ := statusOf(t, st.dir); strings.Contains(text, waits) {
 		t.Errorf("status asks for fsck after it has run:\n%s", text)
+	}
+}
+
+// copyElsewhere tells status that name backups are enough.
+func copyElsewhere(t *testing.T, dir string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(dir, "control/backups/copied-elsewhere"), nil, 0o600); err != nil {
+		t.Fatal(err)
 	}
 }
