@@ -78,7 +78,8 @@ func (v *visit) showRequests() error {
 		query.Watch, query.Keep = cmp.Or(field("watch"), rand.Text()), true
 		p.Toggle = form.url("watch", query.Watch)
 		if !p.Paused {
-			p.Next, p.Toggle = form.url("watch", query.Watch, "part", "1"), form.url("watch", query.Watch, "paused", "1")
+			p.Next = form.url("watch", query.Watch, "part", "1")
+			p.Toggle = form.url("watch", query.Watch, "paused", "1")
 		}
 	}
 	if err := v.manage(http.MethodPost, admin.RequestsPath, &query, &p.Answer); err != nil {

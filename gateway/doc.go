@@ -17,7 +17,7 @@
 //  8. The handler in op_*.go carries out the operation. It reads the body with request_body.go and
 //     answers with request_reply.go. An error of any step becomes an error document.
 //     request_refusal*.go keep why a request was refused, for the client and for ostor trace.
-//  9. request_record*.go count, log and trace the request. request_refusal.go tells why it has failed.
+//  9. request_record*.go count, log and trace the request.
 //
 // Requests of IAM, STS, MinIO's admin API and the management API pass the same steps. Then
 // op_controlplane.go hands them to package controlplane. visitor_folders.go tells the console where

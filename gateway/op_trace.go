@@ -53,7 +53,8 @@ type askRequests = func(context.Context, *requests.Question) (requests.Answer, e
 func withKnownOperation(ask askRequests) askRequests {
 	return func(ctx context.Context, q *requests.Question) (requests.Answer, error) {
 		name := requests.OperationOf(q.Query.Operation)
-		if name != "" && !slices.ContainsFunc(operationNames(), func(n string) bool { return strings.EqualFold(n, name) }) {
+		isIt := func(known string) bool { return strings.EqualFold(known, name) }
+		if name != "" && !slices.ContainsFunc(operationNames(), isIt) {
 			return requests.Answer{}, fault.New(fault.Invalid, "%q is no operation, such as GetObject or ListObjectsV2",
 				q.Query.Operation)
 		}

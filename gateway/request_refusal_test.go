@@ -152,8 +152,9 @@ func TestRefusalTellsOwnAccountWhy(t *testing.T) {
 		if got.status != 403 || got.code() != "AccessDenied" || got.message() != want {
 			t.Errorf("%v: got %d %s\nwant %s", tc.ask, got.status, got.body, want)
 		}
-		if x.action != tc.action || !strings.Contains(x.reason, tc.reason) || x.private || x.sender.AccessKey != carol ||
-			x.sender.UserID != 0xca || x.sender.AccountID != 0xa11ce || x.sender.User != "carol" {
+		if x.action != tc.action || !strings.Contains(x.reason, tc.reason) || x.private ||
+			x.sender.AccessKey != carol || x.sender.UserID != 0xca ||
+			x.sender.AccountID != 0xa11ce || x.sender.User != "carol" {
 			t.Errorf("%v: explained as %+v, want %q", tc.ask, x, tc.reason)
 		}
 	}
@@ -172,7 +173,7 @@ func TestRefusalTellsStrangersNothing(t *testing.T) {
 	}{
 		{ask{method: "DELETE", target: "/box/k", key: bob}, "s3:DeleteObject", "statement 2 (Keep)"},
 		{ask{method: "DELETE", target: "/box/k", key: "-"}, "s3:DeleteObject", "statement 2 (Keep)"},
-		{ask{method: "GET", target: "/box/k", key: bob}, "s3:GetObject", "belongs to the account 00000000000a11ce"},
+		{ask{method: "GET", target: "/box/k", key: bob}, "s3:GetObject", "nor an ACL allows it"},
 		{ask{method: "GET", target: "/box/none", key: bob}, "s3:GetObject", "does not exist"},
 		{ask{method: "PUT", target: "/box/n", key: bob, header: []string{"X-Amz-Tagging: a=b"}}, "s3:PutObject",
 			"s3:PutObjectTagging is refused"},
@@ -378,7 +379,8 @@ func TestOnlyKnownKeysAreShown(t *testing.T) {
 		return s3.Credential{}, &account.KeyError{Err: s3.ErrInvalidAccessKeyID, Reason: "Off.", User: 2, Account: 1}
 	}
 	got, x := s.ask(ask{method: "GET", target: "/box/k"})
-	if got.message() != s3.ErrInvalidAccessKeyID.Message || x.sender.AccessKey != alice || x.reason != "Off." || x.sender.UserID != 2 {
+	if got.message() != s3.ErrInvalidAccessKeyID.Message || x.sender.AccessKey != alice ||
+		x.reason != "Off." || x.sender.UserID != 2 {
 		t.Errorf("a disabled key: got %s, explained as %+v", got.body, x)
 	}
 }

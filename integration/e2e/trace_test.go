@@ -92,7 +92,8 @@ func TestTraceOfSlowRequests(t *testing.T) {
 	}
 	const wait, least = 2 * time.Second, time.Second
 
-	r, err := harness.Request{Method: "PUT", URL: s.endpoint + "/box/client", Body: content, Keys: keys}.Signed(t.Context())
+	upload := harness.Request{Method: "PUT", URL: s.endpoint + "/box/client", Body: content, Keys: keys}
+	r, err := upload.Signed(t.Context())
 	harness.Must(t, err)
 	r.Body = io.NopCloser(io.MultiReader(io.LimitReader(r.Body, 1<<20), sleeper(wait), r.Body))
 	reply, err := harness.Exchange(http.DefaultTransport, r)
@@ -179,9 +180,10 @@ func TestTraceRights(t *testing.T) {
 		{bob, "bob", false},
 		{blind, "", false},
 	} {
-		cmd := exec.Command(filepath.Join(s.procs.bin, "ostor"), "trace", "--endpoint-url", s.endpoint, "--since", "1h", "-v")
-		cmd.Env = []string{"HOME=" + t.TempDir(), "AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=" + tc.who.access,
-			"AWS_SECRET_ACCESS_KEY=" + tc.who.secret}
+		cmd := exec.Command(filepath.Join(s.procs.bin, "ostor"), "trace", "--endpoint-url", s.endpoint,
+			"--since", "1h", "-v")
+		cmd.Env = []string{"HOME=" + t.TempDir(), "AWS_EC2_METADATA_DISABLED=true",
+			"AWS_ACCESS_KEY_ID=" + tc.who.access, "AWS_SECRET_ACCESS_KEY=" + tc.who.secret}
 		out, err := harness.Output(cmd)
 		if (err != nil) != (tc.who == blind) || strings.Contains(out, "NoInvoices") != tc.statement ||
 			strings.Contains(out, ada.secret) || strings.Contains(out, "\x1b") {

@@ -26,7 +26,8 @@ func TestHoldersLearnNoReason(t *testing.T) {
 	harness.Must(t, err)
 	harness.Must(t, client.MakeBucket(ctx, "box", minio.MakeBucketOptions{}))
 	harness.Must(t, client.SetBucketPolicy(ctx, "box", `{"Version":"2012-10-17","Statement":[{"Effect":"Deny",`+
-		`"Principal":"*","Action":["s3:PutObject","s3:ListBucket"],"Resource":["arn:aws:s3:::box","arn:aws:s3:::box/*"]}]}`))
+		`"Principal":"*","Action":["s3:PutObject","s3:ListBucket"],`+
+		`"Resource":["arn:aws:s3:::box","arn:aws:s3:::box/*"]}]}`))
 	check := func(q harness.Request, want string) {
 		t.Helper()
 		got, err := q.Send(ctx, http.DefaultTransport)

@@ -93,7 +93,7 @@ endpoint and keys. A system account sees all requests there, and everybody else 
 			defer cancel()
 			a, err := call[requests.Answer](ctx, c, http.MethodPost, admin.RequestsPath, q)
 			if errors.Is(err, fault.NotFound) {
-				err = fault.New(fault.NotFound, "this is no S3 endpoint of ostor, or its version does not show requests")
+				err = fault.New(fault.NotFound, "this is no S3 endpoint of ostor, or its version has no trace")
 			}
 			return a, err
 		}

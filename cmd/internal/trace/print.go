@@ -45,7 +45,8 @@ func (t *tracer) print(list []requests.Request) error {
 
 func writeRow(b *bytes.Buffer, r *requests.Request, withTimes bool) {
 	fmt.Fprintf(b, row, r.Time.Local().Format("Jan _2 15:04:05"), strconv.Itoa(r.Status),
-		requests.FormatTime(r.Duration), escape.Line(r.Operation), escape.Line(r.Sender.String()), escape.Line(r.Path()))
+		requests.FormatTime(r.Duration), escape.Line(r.Operation), escape.Line(r.Sender.String()),
+		escape.Line(r.Path()))
 	if r.Failed() && (r.Status != http.StatusNotFound || r.Code != s3.ErrNoSuchKey.Code) {
 		fmt.Fprintf(b, "    %s\n", escape.Line(r.Failure()))
 	}

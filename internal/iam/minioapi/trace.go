@@ -18,7 +18,8 @@ const typeS3 = 4
 // IsTrace reports whether a request is that of `mc admin trace`. Its reply does not end, so the
 // gateway sends it, with [TraceFilter] and [TraceOf].
 func IsTrace(r *http.Request) bool {
-	return r.Method == http.MethodGet && (r.URL.Path == "/minio/admin/v3/trace" || r.URL.Path == "/minio/admin/v4/trace")
+	return r.Method == http.MethodGet &&
+		(r.URL.Path == "/minio/admin/v3/trace" || r.URL.Path == "/minio/admin/v4/trace")
 }
 
 // TraceFilter returns the filter of such a request. mc applies its other filters itself.

@@ -141,7 +141,9 @@ func (l *Log) search(q *Question) []*record {
 	}
 	l.mu.Unlock()
 	m := newMatcher(q)
-	all = slices.DeleteFunc(all, func(r *record) bool { return r.end().Before(q.Query.Since) || !m.matches(&r.Request) })
+	all = slices.DeleteFunc(all, func(r *record) bool {
+		return r.end().Before(q.Query.Since) || !m.matches(&r.Request)
+	})
 	slices.SortStableFunc(all, func(a, b *record) int { return a.end().Compare(b.end()) })
 	return all
 }

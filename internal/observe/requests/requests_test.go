@@ -38,8 +38,10 @@ func ids(a Answer) string {
 }
 
 func fill(l *Log) {
-	add(l, Request{ID: "1", Sender: ann, Operation: "GetObject", Bucket: "a", Key: "x/1", Status: 404, Code: "NoSuchKey"})
-	add(l, Request{ID: "2", Sender: web, Operation: "PutObject", Bucket: "a", Key: "y", Status: 403, Code: "AccessDenied"})
+	add(l, Request{ID: "1", Sender: ann, Operation: "GetObject", Bucket: "a", Key: "x/1", Status: 404,
+		Code: "NoSuchKey"})
+	add(l, Request{ID: "2", Sender: web, Operation: "PutObject", Bucket: "a", Key: "y", Status: 403,
+		Code: "AccessDenied"})
 	add(l, Request{ID: "3", Sender: webToo, Bucket: "ab", Key: "x/2", Status: 200, Duration: 2 * time.Second})
 	add(l, Request{ID: "4", Sender: bob, Bucket: "a", Status: 503, Code: "SlowDown", Duration: 5 * time.Second})
 	add(l, Request{ID: "5", Bucket: "a", Status: 403, Code: "AccessDenied"})
@@ -108,7 +110,8 @@ func TestLookBack(t *testing.T) {
 func TestWhatIsShown(t *testing.T) {
 	t.Parallel()
 	l := NewLog("host7", 0)
-	add(l, Request{ID: "1", Sender: web, Status: 403, Why: &Why{Reason: "own policy"}, Spent: Spent{HeldFor: "server9"}})
+	add(l, Request{ID: "1", Sender: web, Status: 403, Why: &Why{Reason: "own policy"},
+		Spent: Spent{HeldFor: "server9"}})
 	add(l, Request{ID: "2", Sender: web, Status: 403, Why: &Why{Reason: "foreign policy", Private: true}})
 	const url = "k?X-Amz-Security-Token=SECRET&X-Amz-Signature=SECRET"
 	add(l, Request{ID: "3", Sender: web, Status: 403, Key: url, Message: "k%3FSignature%3DSECRET",
@@ -176,7 +179,8 @@ func TestWatcherThatDoesNotRead(t *testing.T) {
 		t.Errorf("got %d requests, and %d are missing", len(a.Requests), a.Omitted)
 	}
 	if load := a.Load; load.Median.Milliseconds() < 49 || load.Median.Milliseconds() > 56 ||
-		load.P95.Milliseconds() < 94 || load.P95.Milliseconds() > 107 || load.Senders["bob@example.com"] != load.Requests {
+		load.P95.Milliseconds() < 94 || load.P95.Milliseconds() > 107 ||
+		load.Senders["bob@example.com"] != load.Requests {
 		t.Errorf("the load is %+v", load)
 	}
 	if a := ask(l, own, q); a.Omitted != 0 || a.Load.Requests != 0 {
