@@ -1516,6 +1516,266 @@ components:
       required:
         - targets
       type: object
+    TraceAnswer:
+      properties:
+        gateways:
+          description: That have answered.
+          items:
+            $ref: "#/components/schemas/TraceGateway"
+          type: array
+        load:
+          $ref: "#/components/schemas/TraceLoad"
+          description: Of a watch, since its last query.
+        omitted:
+          description: Older ones that fit, but are beyond the limit or came too fast.
+          format: int64
+          type: integer
+        operator:
+          description: The caller sees the requests of all accounts.
+          type: boolean
+        requests:
+          description: In the order in which they have ended.
+          items:
+            $ref: "#/components/schemas/TraceRequest"
+          type: array
+        silent:
+          description: Whose requests are missing, each with the reason.
+          items:
+            type: string
+          type: array
+      required:
+        - requests
+        - gateways
+      type: object
+    TraceGateway:
+      properties:
+        name:
+          description: Differs for each gateway, and after each start.
+          type: string
+        since:
+          description: Since when it has had the watch, or else since when it runs.
+          format: date-time
+          type: string
+      required:
+        - name
+        - since
+      type: object
+    TraceLoad:
+      properties:
+        durations:
+          additionalProperties:
+            format: int64
+            type: integer
+          description: Numbers of requests, by microseconds rounded up.
+          type: object
+        failed:
+          description: A second.
+          format: double
+          type: number
+        median:
+          description: Half of the requests took at most so many nanoseconds.
+          format: int64
+          type: integer
+        p95:
+          description: 95 % of the requests took at most so many nanoseconds.
+          format: int64
+          type: integer
+        received:
+          description: Bytes a second.
+          format: double
+          type: number
+        requests:
+          description: A second.
+          format: double
+          type: number
+        senders:
+          additionalProperties:
+            format: double
+            type: number
+          description: Requests a second, of at most 1000 for each gateway.
+          type: object
+        sent:
+          description: Bytes a second.
+          format: double
+          type: number
+      required:
+        - requests
+        - failed
+        - received
+        - sent
+        - median
+        - p95
+      type: object
+    TraceQuery:
+      additionalProperties: false
+      properties:
+        atLeast:
+          description: Nanoseconds of the duration.
+          format: int64
+          minimum: 0
+          type: integer
+        bucket:
+          maxLength: 255
+          type: string
+        failed:
+          type: boolean
+        id:
+          description: The header x-amz-request-id of a reply.
+          maxLength: 64
+          type: string
+        keep:
+          description: The next query of this watch gets these requests again.
+          type: boolean
+        limit:
+          description: Only the newest so many; 0 = 1000.
+          format: int64
+          maximum: 10000
+          minimum: 0
+          type: integer
+        operation:
+          description: Such as GetObject.
+          maxLength: 64
+          type: string
+        prefix:
+          maxLength: 1024
+          type: string
+        since:
+          description: Only requests that have ended since then.
+          format: date-time
+          type: string
+        statuses:
+          description: "Any of these: 403, 5xx or AccessDenied."
+          items:
+            type: string
+          maxItems: 16
+          type: array
+        user:
+          description: Address, name, ACCOUNT/NAME, access key or id.
+          maxLength: 512
+          type: string
+        watch:
+          description: A random name. Gets all requests since its last query.
+          maxLength: 64
+          type: string
+      type: object
+    TraceRequest:
+      properties:
+        accessKey:
+          description: Shortened if it is unknown, because it may be a secret.
+          type: string
+        account:
+          description: E-mail address of the account.
+          type: string
+        accountId:
+          type: string
+        agent:
+          description: Its header User-Agent.
+          type: string
+        bucket:
+          type: string
+        client:
+          description: Address of the client.
+          type: string
+        code:
+          description: Of the error, such as AccessDenied.
+          type: string
+        duration:
+          description: Nanoseconds until the reply was complete.
+          format: int64
+          type: integer
+        firstByte:
+          description: Nanoseconds until the reply began.
+          format: int64
+          type: integer
+        host:
+          description: Where the gateway runs. Only operators get it.
+          type: string
+        id:
+          description: The header x-amz-request-id of the reply.
+          type: string
+        key:
+          description: For a listing, its prefix.
+          type: string
+        message:
+          description: What the client was told.
+          type: string
+        method:
+          type: string
+        operation:
+          description: Such as GetObject. None if it was refused before that was known.
+          type: string
+        received:
+          description: Bytes of the request's body.
+          format: int64
+          type: integer
+        sent:
+          description: Bytes of the reply's body.
+          format: int64
+          type: integer
+        spent:
+          $ref: "#/components/schemas/TraceSpent"
+          description: Where the time went, in nanoseconds.
+        status:
+          description: 499 means that the client has left.
+          format: int64
+          type: integer
+        time:
+          description: When it arrived.
+          format: date-time
+          type: string
+        user:
+          description: Name of the user or role. Missing for the account's root user.
+          type: string
+        userId:
+          description: For the root user, the same as accountId.
+          type: string
+        why:
+          $ref: "#/components/schemas/Why"
+      required:
+        - id
+        - time
+        - duration
+        - firstByte
+        - method
+        - operation
+        - received
+        - sent
+        - status
+        - spent
+      type: object
+    TraceSpent:
+      properties:
+        client:
+          description: Waiting for the client, or the network to it.
+          format: int64
+          type: integer
+        held:
+          description: Waiting for a service that moves or pauses.
+          format: int64
+          type: integer
+        heldFor:
+          description: Which service it has waited for last.
+          type: string
+        kms:
+          description: Waiting for the key management service.
+          format: int64
+          type: integer
+        limit:
+          description: Waiting for a limit of bandwidth.
+          format: int64
+          type: integer
+        limitOf:
+          description: Which limit it has waited for.
+          type: string
+        queue:
+          description: Waiting for its turn in a busy gateway.
+          format: int64
+          type: integer
+        storage:
+          description: "The rest: the work of the servers and their file system."
+          format: int64
+          type: integer
+      type: object
     Traffic:
       properties:
         bucket:
@@ -1879,6 +2139,16 @@ components:
           type: array
       required:
         - names
+      type: object
+    Why:
+      properties:
+        action:
+          description: As policies name it, such as s3:GetObject.
+          type: string
+        reason:
+          type: string
+        resource:
+          type: string
       type: object
     Work:
       properties:
@@ -3606,6 +3876,65 @@ paths:
                 $ref: "#/components/schemas/ErrorModel"
           description: Service Unavailable
       summary: List the policies of all users and buckets
+  /requests:
+    post:
+      operationId: trace-requests
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/TraceQuery"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/TraceAnswer"
+          description: OK
+        "400":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Bad Request
+        "404":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Not Found
+        "409":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Conflict
+        "412":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Precondition Failed
+        "422":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Unprocessable Entity
+        "500":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Internal Server Error
+        "503":
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/ErrorModel"
+          description: Service Unavailable
+      summary: Recent failed and slow requests, or all while you watch. Other keys than a system user's see their own
   /settings:
     get:
       operationId: list-settings
