@@ -25,7 +25,7 @@ func Trace() *cobra.Command {
 		Long: `trace shows the requests of all gateways as they end, until you press Ctrl-C. Below a failed request
 it says what decided, and below a slow one where the time went. It needs no setting and no restart.
 
-With --since or --id it looks back, and ends. For that, each gateway keeps about 8,000 requests that
+With --since or --id it looks back, and ends. For that, each gateway keeps about 10,000 requests that
 failed or took at least a second. It keeps them in memory, so a restart forgets them.
 
 On a host with the mount, trace finds the store by DIR, --mount or OSTOR_MOUNT. Elsewhere it needs an

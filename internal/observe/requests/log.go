@@ -1,7 +1,10 @@
 package requests
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/rand"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -9,8 +12,9 @@ import (
 	"time"
 )
 
-// keptBytes bounds the failed and slow requests of a gateway: about 8,000 usual ones.
-const keptBytes = 4 << 20
+// keptBytes bounds the records of a gateway's failed and slow requests: about 10,000 usual ones.
+// Their buffers can be twice as large.
+const keptBytes = 3 << 20
 
 // Log has the requests of one gateway. It is safe for concurrent use.
 type Log struct {
@@ -31,12 +35,6 @@ type shareKey struct {
 	status  int
 }
 
-// record is a request that is not modified any more. Several queues can have it.
-type record struct {
-	Request
-	bytes int
-}
-
 // NewLog returns the log of a gateway of a volume. host is for people.
 func NewLog(host string, volume uint64) *Log {
 	return &Log{name: strings.ToLower(rand.Text()[:8]), host: host, volume: volume, begun: time.Now(),
@@ -49,10 +47,8 @@ func (l *Log) Name() string { return l.name }
 // IsWatched reports whether the log also wants quick requests that have succeeded.
 func (l *Log) IsWatched() bool { return l.watched.Load() }
 
-// Add records a request that has just ended.
-func (l *Log) Add(request *Request) {
-	r := &record{Request: *request}
-	r.bytes = r.detach()
+// Add records a request that has just ended. It does not keep r.
+func (l *Log) Add(r *Request) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.watches) > 0 {
@@ -61,20 +57,16 @@ func (l *Log) Add(request *Request) {
 			w.add(r)
 		}
 	}
-	if r.Failed() || r.IsSlow() {
-		l.keep(r)
+	if !r.Failed() && !r.IsSlow() {
+		return
 	}
-}
-
-func (l *Log) keep(r *record) {
 	key := shareKey{r.AccountID, r.Status}
 	share := l.shares[key]
 	if share == nil {
 		share = new(queue)
 		l.shares[key] = share
 	}
-	share.push(r)
-	if l.kept += r.bytes; l.kept > keptBytes {
+	if l.kept += share.push(r); l.kept > keptBytes {
 		l.shrink()
 	}
 }
@@ -85,28 +77,26 @@ func (l *Log) shrink() {
 	const goal = keptBytes - keptBytes/8
 	sizes := make([]int, 0, len(l.shares))
 	for _, share := range l.shares {
-		sizes = append(sizes, share.bytes)
+		sizes = append(sizes, len(share.records))
 	}
 	slices.Sort(sizes)
 	room := goal
 	for len(sizes) > 1 && sizes[0] <= room/len(sizes) {
 		room, sizes = room-sizes[0], sizes[1:]
 	}
+	l.kept = 0
 	for _, share := range l.shares {
-		for share.bytes > room/len(sizes) && len(share.records) > 1 {
-			l.kept -= share.pop().bytes
-		}
+		share.cut(room / len(sizes))
+		l.kept += len(share.records)
 	}
 	if l.kept <= goal {
 		return
 	}
-	keys := make([]shareKey, 0, len(l.shares))
-	for key := range l.shares {
-		keys = append(keys, key)
-	}
-	slices.SortFunc(keys, func(a, b shareKey) int { return l.shares[a].newest().Compare(l.shares[b].newest()) })
+	keys := slices.SortedFunc(maps.Keys(l.shares), func(a, b shareKey) int {
+		return cmp.Compare(recordTime(l.shares[a].records), recordTime(l.shares[b].records))
+	})
 	for ; l.kept > goal; keys = keys[1:] {
-		l.kept -= l.shares[keys[0]].bytes
+		l.kept -= len(l.shares[keys[0]].records)
 		delete(l.shares, keys[0])
 	}
 }
@@ -116,51 +106,62 @@ func (l *Log) Answer(q *Question) (a Answer) {
 	if q.Volume != l.volume {
 		return a
 	}
-	var found []*record
+	var records []byte
 	since := l.begun
 	if q.Query.Watch == "" {
-		found = l.search(q)
-	} else if found, since = l.poll(q, &a); since.IsZero() {
+		records = l.copyShares(&q.Scope)
+	} else if records, since = l.poll(q, &a); since.IsZero() {
 		return Answer{Silent: []string{l.host + ": too many are watching"}}
 	}
-	a.Gateways = []Gateway{{Name: l.name, Since: since.UTC()}}
-	for _, r := range newest(found, q.Query.Limit, &a.Omitted) {
-		a.Requests = append(a.Requests, r.shownTo(&q.Scope, l.host))
+	var found []*Request
+	for m := newMatcher(q); len(records) > 0; records = records[recordSize(records):] {
+		if r := readRecord(records); !r.end().Before(q.Query.Since) && m.matches(r) {
+			found = append(found, r)
+		}
 	}
+	slices.SortStableFunc(found, func(a, b *Request) int { return a.end().Compare(b.end()) })
+	for _, r := range newest(found, q.Query.Limit, &a.Omitted) {
+		r.showTo(&q.Scope, l.host)
+		a.Requests = append(a.Requests, *r)
+	}
+	a.Gateways = []Gateway{{Name: l.name, Since: since.UTC()}}
 	return a
 }
 
-// search returns the failed and slow requests that fit, the oldest first.
-func (l *Log) search(q *Question) []*record {
-	var all []*record
+// copyShares returns the records of the accounts in a scope.
+func (l *Log) copyShares(s *Scope) []byte {
 	l.mu.Lock()
+	defer l.mu.Unlock()
+	var parts [][]byte
 	for key, share := range l.shares {
-		if q.Scope.Operator || key.account == q.Scope.Account {
-			all = append(all, share.records...)
+		if s.Operator || key.account == s.Account {
+			parts = append(parts, share.records)
 		}
 	}
-	l.mu.Unlock()
-	m := newMatcher(q)
-	all = slices.DeleteFunc(all, func(r *record) bool {
-		return r.end().Before(q.Query.Since) || !m.matches(&r.Request)
-	})
-	slices.SortStableFunc(all, func(a, b *record) int { return a.end().Compare(b.end()) })
-	return all
+	return bytes.Join(parts, nil)
 }
 
 // queue has records, the oldest first.
-type queue struct {
-	records []*record
-	bytes   int
+type queue struct{ records []byte }
+
+// push returns the size of the new record.
+func (q *queue) push(r *Request) int {
+	before := len(q.records)
+	q.records = appendRecord(q.records, r)
+	return len(q.records) - before
 }
 
-func (q *queue) push(r *record) { q.records, q.bytes = append(q.records, r), q.bytes+r.bytes }
-
-func (q *queue) pop() *record {
-	r := q.records[0]
-	q.records[0] = nil
-	q.records, q.bytes = q.records[1:], q.bytes-r.bytes
-	return r
+// cut drops the oldest records until the rest fits into a size, and returns their number. The
+// newest stays.
+func (q *queue) cut(size int) (dropped int64) {
+	rest := q.records
+	for ; len(rest) > size && recordSize(rest) < len(rest); dropped++ {
+		rest = rest[recordSize(rest):]
+	}
+	if cap(q.records) > 2*len(rest) {
+		q.records = bytes.Clone(rest)
+	} else if dropped > 0 {
+		q.records = q.records[:copy(q.records, rest)]
+	}
+	return dropped
 }
-
-func (q *queue) newest() time.Time { return q.records[len(q.records)-1].end() }

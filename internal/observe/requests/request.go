@@ -170,63 +170,17 @@ func FormatTime(d time.Duration) string {
 	return fmt.Sprintf("%.0f s", d.Seconds())
 }
 
-// Bounds of a record.
-const (
-	maxText     = 1400 // bytes of a text. The longest resource fits
-	recordBytes = 400  // without its texts
-)
-
-// texts returns the texts that may quote the client, or be a part of what it has sent.
-func (r *Request) texts() [7]*string {
-	return [...]*string{&r.Method, &r.Bucket, &r.Key, &r.AccessKey, &r.Client, &r.Agent, &r.Message}
-}
-
-func (w *Why) texts() [2]*string { return [...]*string{&w.Resource, &w.Reason} }
-
-// detach moves the texts to memory of their own, and returns the size of the record. A part of a
-// long URL or header would keep all of it alive.
-func (r *Request) detach() (bytes int) {
-	own := r.texts()
-	bytes = recordBytes + pack(own[:])
-	if r.Why != nil {
-		more := r.Why.texts()
-		bytes += recordBytes/4 + pack(more[:])
-	}
-	return bytes
-}
-
-// pack shortens texts and copies them with one allocation, whose size it returns.
-func pack(texts []*string) (bytes int) {
-	for _, t := range texts {
-		*t = (*t)[:min(len(*t), maxText)]
-		bytes += len(*t)
-	}
-	var b strings.Builder
-	b.Grow(bytes)
-	for _, t := range texts {
-		b.WriteString(*t)
-		*t = b.String()[b.Len()-len(*t):]
-	}
-	return bytes
-}
-
 // signed finds the query of a presigned URL. It becomes a part of the key when a client escapes the
 // question mark.
 var signed = regexp.MustCompile(`(?is)((?:signature|security-token)(?:=|%3d)).*`)
 
-// shownTo returns the record as a scope may see it.
-func (r Request) shownTo(s *Scope, host string) Request {
-	own := r.texts()
-	texts := own[:]
-	if r.Why != nil {
-		r.Why = new(*r.Why)
-		if !s.Operator && (r.Why.Private || !s.isAccount()) { // a user may not read the account's policies
-			r.Why.Reason = ""
-		}
-		more := r.Why.texts()
-		texts = append(texts, more[:]...)
+// showTo removes what a scope may not see.
+func (r *Request) showTo(s *Scope, host string) {
+	why := cmp.Or(r.Why, new(Why))
+	if !s.Operator && (why.Private || !s.isAccount()) { // a user may not read the account's policies
+		why.Reason = ""
 	}
-	for _, t := range texts {
+	for _, t := range r.texts(why) {
 		if strings.ContainsAny(*t, "=%") {
 			*t = signed.ReplaceAllString(*t, "${1}...")
 		}
@@ -235,5 +189,4 @@ func (r Request) shownTo(s *Scope, host string) Request {
 		r.Host, r.Spent.HeldFor = "", ""
 	}
 	r.Time = r.Time.UTC()
-	return r
 }

@@ -1,6 +1,7 @@
 package requests
 
 import (
+	"reflect"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -137,8 +138,8 @@ func TestMemoryIsBoundedAndShared(t *testing.T) {
 		t.Helper()
 		sum := 0
 		for _, share := range l.shares {
-			for _, r := range share.records {
-				sum += r.bytes
+			if sum += len(share.records); cap(share.records) > 3*len(share.records) {
+				t.Errorf("%d bytes take a buffer of %d", len(share.records), cap(share.records))
 			}
 		}
 		if sum != l.kept || sum > keptBytes || sum < keptBytes/2 {
@@ -156,7 +157,7 @@ func TestMemoryIsBoundedAndShared(t *testing.T) {
 		t.Errorf("a flood has displaced other requests: %.100s", got)
 	}
 	for i := range 30000 {
-		add(l, Request{ID: fmt.Sprint(i), Sender: Sender{AccountID: ID(100 + i)}, Status: 403})
+		add(l, Request{ID: fmt.Sprint(i), Sender: Sender{AccountID: ID(100 + i)}, Status: 403, Key: long[:100]})
 	}
 	check()
 	if got := ids(ask(l, operator, Query{Limit: 1})); got != "29999" {
@@ -170,7 +171,7 @@ func TestWatcherThatDoesNotRead(t *testing.T) {
 	own := Scope{Account: 0xa}
 	begun := ask(l, operator, q).Gateways[0].Since
 	ask(l, own, q)
-	const n = 20000
+	const n = 50000
 	for i := range n {
 		add(l, Request{ID: fmt.Sprint(i), Sender: bob, Status: 200, Duration: time.Duration(i%100) * time.Millisecond})
 	}
@@ -213,6 +214,37 @@ func TestAccountsLeaveRoomForOperators(t *testing.T) {
 	}
 	if a := ask(l, operator, Query{Watch: "w"}); len(a.Gateways) != 1 {
 		t.Errorf("the operator gets %+v", a)
+	}
+}
+
+// TestRecord gives each field its own value, so a new field fails until records have it.
+func TestRecord(t *testing.T) {
+	t.Parallel()
+	want, n := &Request{Why: &Why{Private: true}}, 0
+	var fill func(v reflect.Value)
+	fill = func(v reflect.Value) {
+		switch n++; {
+		case v.Type() == reflect.TypeFor[time.Time]():
+			v.Set(reflect.ValueOf(time.Unix(int64(n), 1)))
+		case v.Kind() == reflect.Pointer:
+			fill(v.Elem())
+		case v.Kind() == reflect.Struct:
+			for i := range v.NumField() {
+				fill(v.Field(i))
+			}
+		case v.Kind() == reflect.String:
+			v.SetString(strings.Repeat("ü", 5*n))
+		case v.CanInt():
+			v.SetInt(int64(n) << 20)
+		case v.CanUint():
+			v.SetUint(^uint64(n))
+		}
+	}
+	fill(reflect.ValueOf(want))
+	want.Host = "" // the log knows it
+	b := appendRecord(appendRecord(nil, &Request{}), want)
+	if got := readRecord(b[recordSize(b):]); !reflect.DeepEqual(got, want) || readRecord(b).Why != nil {
+		t.Errorf("got %+v\nwant %+v", got, want)
 	}
 }
 

@@ -15,8 +15,8 @@ const (
 const (
 	watchesOfOne      = 8  // of the operators together, and of each account
 	watchesOfAccounts = 64 // of all accounts together
-	operatorBytes     = 2 << 20
-	accountBytes      = 256 << 10
+	operatorBytes     = 1 << 20
+	accountBytes      = 128 << 10
 	maxSenders        = 1000
 )
 
@@ -39,16 +39,16 @@ type tally struct {
 	durations map[int]int64
 }
 
-func (w *watch) add(r *record) {
-	if !w.matches(&r.Request) {
+func (w *watch) add(r *Request) {
+	if !w.matches(r) {
 		return
 	}
 	most := accountBytes
 	if w.scope.Operator {
 		most = operatorBytes
 	}
-	for w.waiting.push(r); w.waiting.bytes > most; w.missed++ {
-		w.waiting.pop()
+	if w.waiting.push(r); len(w.waiting.records) > most {
+		w.missed += w.waiting.cut(most - most/4)
 	}
 	t := &w.tally
 	t.requests, t.received, t.sent = t.requests+1, t.received+r.Received, t.sent+r.Sent
@@ -61,9 +61,9 @@ func (w *watch) add(r *record) {
 	}
 }
 
-// poll returns the requests of a watch and the time of its beginning, and fills the counts of a. It
+// poll returns the records of a watch and the time of its beginning, and fills the counts of a. It
 // begins a watch that it does not know. Without room for that, the time is zero.
-func (l *Log) poll(q *Question, a *Answer) ([]*record, time.Time) {
+func (l *Log) poll(q *Question, a *Answer) ([]byte, time.Time) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,0 +1,90 @@
+package requests
+
+import (
+	"encoding/binary"
+	"time"
+)
+
+// A log keeps requests as bytes. Thousands of structures with pointers would make each garbage
+// collection longer, and so cost all requests about 3 % more. The bytes never leave the process.
+
+// maxText bounds each text of a record. The longest resource fits.
+const maxText = 1400
+
+// header begins a record. It has the size of the whole record, and the time of the request.
+const header = 4 + 8
+
+// Flags of a record.
+const (
+	hasWhy = 1 << iota
+	isPrivate
+)
+
+// texts returns the texts of a record.
+func (r *Request) texts(w *Why) [17]*string {
+	return [...]*string{&r.ID, &r.Method, &r.Operation, &r.Bucket, &r.Key, &r.Account, &r.User, &r.AccessKey,
+		&r.Client, &r.Agent, &r.Code, &r.Message, &r.Spent.LimitOf, &r.Spent.HeldFor, &w.Action, &w.Resource, &w.Reason}
+}
+
+func (r *Request) durations() [8]*time.Duration {
+	s := &r.Spent
+	return [...]*time.Duration{&r.Duration, &r.FirstByte, &s.Limit, &s.Queue, &s.Held, &s.Client, &s.KMS, &s.Storage}
+}
+
+// appendRecord appends the record of a request to b.
+func appendRecord(b []byte, r *Request) []byte {
+	begin, why, flags := len(b), Why{}, uint64(0)
+	if r.Why != nil {
+		if why, flags = *r.Why, hasWhy; why.Private {
+			flags |= isPrivate
+		}
+	}
+	b = binary.LittleEndian.AppendUint64(append(b, 0, 0, 0, 0), uint64(r.Time.UnixNano()))
+	b = binary.LittleEndian.AppendUint64(b, uint64(r.AccountID))
+	b = binary.LittleEndian.AppendUint64(b, uint64(r.UserID))
+	for _, n := range [...]uint64{flags, uint64(r.Status), uint64(r.Received), uint64(r.Sent)} {
+		b = binary.AppendUvarint(b, n)
+	}
+	for _, d := range r.durations() {
+		b = binary.AppendUvarint(b, uint64(*d))
+	}
+	for _, t := range r.texts(&why) {
+		n := min(len(*t), maxText)
+		if b = binary.AppendUvarint(b, uint64(n)); n > 0 {
+			b = append(b, (*t)[:n]...)
+		}
+	}
+	binary.LittleEndian.PutUint32(b[begin:], uint32(len(b)-begin))
+	return b
+}
+
+// recordSize and recordTime describe the record with which b begins.
+func recordSize(b []byte) int   { return int(binary.LittleEndian.Uint32(b)) }
+func recordTime(b []byte) int64 { return int64(binary.LittleEndian.Uint64(b[4:])) }
+
+// readRecord returns the request with whose record b begins. It keeps no part of b.
+func readRecord(b []byte) *Request {
+	b = b[:recordSize(b)]
+	r := &Request{Time: time.Unix(0, recordTime(b))}
+	r.AccountID, r.UserID = ID(binary.LittleEndian.Uint64(b[header:])), ID(binary.LittleEndian.Uint64(b[header+8:]))
+	at, all := header+16, string(b)
+	next := func() uint64 {
+		n, size := binary.Uvarint(b[at:])
+		at += size
+		return n
+	}
+	flags := next()
+	r.Status, r.Received, r.Sent = int(next()), int64(next()), int64(next())
+	for _, d := range r.durations() {
+		*d = time.Duration(next())
+	}
+	why := Why{Private: flags&isPrivate != 0}
+	for _, t := range r.texts(&why) {
+		n := int(next())
+		*t, at = all[at:at+n], at+n
+	}
+	if flags&hasWhy != 0 {
+		r.Why = new(why)
+	}
+	return r
+}
