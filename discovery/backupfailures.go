@@ -42,6 +42,19 @@ func decodeBackupMaker(b []byte) (*BackupMaker, error) {
 // ServerSchedule is the BackupMaker.Schedule of the setting backup-every.
 const ServerSchedule = "backup-every"
 
+// The schedules of Kubernetes.
+const (
+	PodSchedule     = "pod"      // a container that makes a backup in each interval
+	CronJobSchedule = "cronjob/" // before the name of a CronJob
+)
+
+// SharesSchedule reports whether one schedule has started both makers. The host does not count in
+// Kubernetes, where each pod of a CronJob or a Deployment has a new name.
+func (m *BackupMaker) SharesSchedule(other *BackupMaker, sameHost bool) bool {
+	return m.Schedule != "" && m.Schedule == other.Schedule &&
+		(sameHost || m.Schedule == PodSchedule || strings.HasPrefix(m.Schedule, CronJobSchedule))
+}
+
 // BackupTask is something that is done with a repository.
 type BackupTask string
 

@@ -88,7 +88,8 @@ func (f *BackupFailure) problem() BackupProblem {
 	}[f.Cause], "remove the cause")
 	advice := mend + ". " + f.Maker.next(f.Cause) + ". If you have given this repository up, run " + f.Maker.Forget
 	if f.Cause == CauseGone {
-		advice = mend + ". If they are lost, run " + f.Maker.Forget + ". " + f.Maker.next(f.Cause)
+		advice = mend + ". If they are lost, run " + f.Maker.Forget + ". Move away any files that are left " +
+			"there, and set the passphrase if they were encrypted. " + f.Maker.next(f.Cause)
 	}
 	return BackupProblem{fmt.Sprintf("%s (on %s): %s", what, f.Hostname, f.Error), advice}
 }
@@ -175,8 +176,8 @@ func (s *BackupState) addDamage() {
 
 // IsSupersededBy reports whether the schedule of c has moved on to another repository.
 func (c *Catalog) IsSupersededBy(other Catalog) bool {
-	return c.Maker != nil && other.Maker != nil && c.Maker.Schedule != "" && other.Time.After(c.Time) &&
-		other.Maker.Schedule == c.Maker.Schedule && other.Hostname == c.Hostname
+	return c.Maker != nil && other.Maker != nil && other.Time.After(c.Time) &&
+		c.Maker.SharesSchedule(other.Maker, other.Hostname == c.Hostname)
 }
 
 // backups returns the newest good snapshot, and the interval.

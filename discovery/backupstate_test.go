@@ -58,3 +58,15 @@ func TestOlderRepository(t *testing.T) {
 		}
 	}
 }
+
+func TestScheduleMovesToAnotherHost(t *testing.T) {
+	t.Parallel()
+	for schedule, want := range map[string]bool{PodSchedule: true, CronJobSchedule + "ostor-backup": true,
+		ServerSchedule: false, "ostor-backup.service": false, "": false} {
+		maker := &BackupMaker{Schedule: schedule}
+		old := Catalog{Hostname: "a", Maker: maker}
+		if got := old.IsSupersededBy(Catalog{Hostname: "b", Maker: maker, Time: time.Now()}); got != want {
+			t.Errorf("%q: superseded is %t", schedule, got)
+		}
+	}
+}

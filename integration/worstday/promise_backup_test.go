@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
+	"testing"
 	"time"
 
 	"ostor/integration/internal/harness"
@@ -182,6 +183,64 @@ var backupFaults = []fault{
 		cause:  func(s *store) { s.run(`ostor ctl backup --all --backup-dir "$NAMES"`, 0) },
 		follow: func(s *store, a promise.Advice) { s.obey(a, "backup", 0) },
 	},
+}
+
+// TestBackupAdvice follows the advice in a shell that lacks the flags and variables of the backup.
+func TestBackupAdvice(t *testing.T) {
+	t.Parallel()
+	const (
+		status = `env -u INVOCATION_ID -u KUBERNETES_SERVICE_HOST ostor status "$OSTOR_MOUNT"`
+		secret = "correct-horse-battery-staple"
+		empty  = `; rm -r "$BACKUP"/*`
+	)
+	says := func(s *store, script string, code int, words ...string) string {
+		s.Helper()
+		out := strings.Join(strings.Fields(s.run(script, code)), " ")
+		for _, word := range words {
+			if !strings.Contains(out, word) || strings.Contains(out, secret) {
+				s.Fatalf("want %q, and no secret: %s", word, out)
+			}
+		}
+		return out
+	}
+	for name, test := range map[string]func(s *store){
+		"flags": func(s *store) {
+			s.run(`printf 'backup-keep: 1s\nbackup-passphrase: `+secret+`\n' >c.yaml; chmod 600 c.yaml; `+
+				backUp+" --config c.yaml --keep 365d --rate 50MiB"+empty, 0)
+			out := says(s, status, 1, "--config /", "--keep 365d", "--rate 50MiB")
+			_, again, _ := strings.Cut(out, "Then run ")
+			again, _, _ = strings.Cut(again, "50MiB")
+			s.run(backUp+" --forget; cd /; "+again+`50MiB --json | grep '"encrypted": *true'`, 0)
+		},
+		"variables": func(s *store) {
+			s.run("OSTOR_BACKUP_KEEP=365d OSTOR_BACKUP_PASSPHRASE="+secret+" "+backUp+empty, 0)
+			says(s, status, 1, "--keep 365d", "passphrase")
+			says(s, backUp+" --forget; "+backUp, 1, "were encrypted")
+			says(s, status, 1, "OSTOR_BACKUP_PASSPHRASE")
+			s.run(backUp+" --new-repository && "+status, 0)
+		},
+		"remains": func(s *store) {
+			s.run(backUp+`; rm -r "$BACKUP/header"; `+backUp+" --forget; "+backUp, 1)
+			says(s, status, 1, "Move away any files")
+			s.run(backUp+` --forget; mkdir left; mv "$BACKUP"/* left; `+backUp+" && "+status, 0)
+		},
+		"a catalog of 0.4.0": func(s *store) {
+			s.run(backUp+`; rm "$OSTOR_MOUNT"/control/backups/maker.*; `+status, 0)
+			says(s, `rm -r "$BACKUP"/*; `+status, 1, "are gone", s.dir+" "+s.backup+" --forget", "--keep never")
+			s.run(backUp+" --forget; "+backUp+" && "+status, 0)
+		},
+		"a pod": func(s *store) {
+			s.run("KUBERNETES_SERVICE_HOST=127.0.0.1 "+backUp+empty, 0)
+			says(s, status, 1, "run kubectl exec ", " -- ostor backup ")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newStore(t, nil)
+			s.up()
+			test(s)
+		})
+	}
 }
 
 // bucketFault has backup-every write to another store, through a proxy that can fail.

@@ -127,6 +127,9 @@ func (b *Backup) Run(ctx context.Context, keepSince time.Time) (_ Report, err er
 	if err := record(b.Env.FS, placePrefix, placeID(b.Backend)); err != nil {
 		r.note("later backups will not notice if %s is emptied: %v", b.Backend, err)
 	}
+	if err := b.recordEncryption(); err != nil {
+		r.note("the store has not recorded whether %s is encrypted: %v", b.Backend, err)
+	}
 	r.bar = progress.Start(b.Terminal, "backing up", progress.Bytes)
 	defer r.bar.Finish()
 	b.repo.Pace = r.pace.wait
@@ -164,6 +167,9 @@ func (b *Backup) create(ctx context.Context, lock *repository.Lock) error {
 		if err := b.checkUnused(ctx); err != nil {
 			return err
 		}
+	}
+	if err := b.checkStaysEncrypted(); err != nil {
+		return err
 	}
 	store, err := identify(b.Env.FS)
 	if err != nil {

@@ -58,6 +58,27 @@ func (b *Backup) errUsed(why string) error {
 		"--new-repository", b.Backend, why)}
 }
 
+// checkStaysEncrypted refuses to begin a plain repository in place of an encrypted one, because the
+// shell that repeats a backup may lack the variable with the passphrase.
+func (b *Backup) checkStaysEncrypted() error {
+	if b.Passphrase != "" || b.NewRepository {
+		return nil
+	}
+	ids, err := records(b.Env.FS, encryptedPrefix)
+	if err != nil || !slices.Contains(ids, placeID(b.Backend)) {
+		return err
+	}
+	return fault.New(fault.Denied, "the backups in %s were encrypted, and this one has no passphrase: set "+
+		"OSTOR_BACKUP_PASSPHRASE or backup-key-file. To begin without encryption, add --new-repository", b.Backend)
+}
+
+func (b *Backup) recordEncryption() error {
+	if b.Passphrase == "" {
+		return forget(b.Env.FS, encryptedPrefix, placeID(b.Backend))
+	}
+	return record(b.Env.FS, encryptedPrefix, placeID(b.Backend))
+}
+
 // mayBeginAfresh reports whether the operator has given up what the backend had.
 func (b *Backup) mayBeginAfresh() bool {
 	return b.NewRepository || isForgotten(b.Env.FS, b.Backend.String())

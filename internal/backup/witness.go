@@ -32,6 +32,7 @@ import (
 //     Why: nothing would ever succeed at a mistyped path, so its failure would stay.
 //
 //  2. A success of a schedule ends the failures of that schedule on that host, wherever they were.
+//     The pods of a schedule count as one host.
 //
 //     Why: a schedule has one repository, so its setting was corrected.
 type Witness struct {
@@ -40,6 +41,8 @@ type Witness struct {
 	Profile  string       // backup-profile
 	Maker    discovery.BackupMaker
 	Log      *slog.Logger
+
+	flags string // of this command, each after a space
 }
 
 // NewWitness returns the witness of this process. location is backup-dir.
@@ -49,12 +52,33 @@ func NewWitness(fsys fsbackend.FS, storeDir, location, profile string, log *slog
 	}
 	w := &Witness{FS: fsys, Location: locationOf(location), Profile: profile, Log: log}
 	w.Maker = discovery.BackupMaker{Mounts: mounts(), Store: cli.Quote(storeDir)}
-	w.Maker.Forget = "ostor backup " + w.Maker.Store + " " + cli.Quote(w.Location) + " --forget"
+	w.Maker.Forget = w.forgetCommand()
 	return w
 }
 
+func (w *Witness) command() string {
+	return "ostor backup " + w.Maker.Store + " " + cli.Quote(w.Location)
+}
+
+// forgetCommand needs only the store, so it works in each pod. Only those of a StatefulSet keep
+// their names.
+func (w *Witness) forgetCommand() string {
+	command := w.command() + " --forget"
+	switch {
+	case !inPod():
+		return command
+	case lastingPod.MatchString(hostname()):
+		return "kubectl exec " + hostname() + " -- " + command
+	}
+	return "kubectl exec POD -- " + command + " (POD is any running pod of ostor)"
+}
+
+func inPod() bool { return os.Getenv("KUBERNETES_SERVICE_HOST") != "" }
+
 var (
 	backupUnit = regexp.MustCompile(`(?m)/(ostor-backup[\w-]*\.service)$`)
+	lastingPod = regexp.MustCompile(`-\d{1,4}$`)
+	keepFlag   = regexp.MustCompile(` --keep ('[^']*'|\S+)`)
 	cronPod    = regexp.MustCompile(`^(.+)-\d{8,}-[a-z0-9]{5}$`)
 )
 
@@ -64,21 +88,21 @@ func (w *Witness) OfCommand(every time.Duration, flags ...string) *Witness {
 	m := &w.Maker
 	m.Every = int64(every / time.Second)
 	cgroup, _ := os.ReadFile("/proc/self/cgroup") // without it there is no systemd
-	isPod := os.Getenv("KUBERNETES_SERVICE_HOST") != "" && os.Getpid() == 1
+	isPod := inPod() && os.Getpid() == 1
 	unit, job := backupUnit.FindSubmatch(cgroup), cronPod.FindStringSubmatch(hostname())
 	switch {
 	case unit != nil:
 		m.Schedule, m.Again = string(unit[1]), "systemctl restart "+string(unit[1])
 	case isPod && every > 0:
-		m.Schedule = "pod"
+		m.Schedule = discovery.PodSchedule
 	case isPod && job != nil:
-		m.Schedule = "cronjob/" + job[1]
+		m.Schedule = discovery.CronJobSchedule + job[1]
 		m.Again = "kubectl create job --from=" + m.Schedule + " " + job[1] + "-$(date +%s)"
 	default:
-		m.Again = strings.TrimSuffix(m.Forget, " --forget")
 		for _, flag := range flags {
-			m.Again += " " + cli.Quote(flag)
+			w.flags += " " + cli.Quote(flag)
 		}
+		m.Again = w.command() + w.flags
 	}
 	return w
 }
@@ -137,13 +161,14 @@ func (w *Witness) note(err error) {
 	}
 }
 
-// isKnown reports whether a backup or a name backup has worked in the repository.
+// isKnown reports whether a backup or a name backup has worked in the repository, even if the
+// store has forgotten it since.
 func (w *Witness) isKnown() bool {
 	id := w.backendID()
 	places, _ := records(w.FS, placePrefix) // a store that cannot be read cannot record either
 	failures, _ := discovery.ReadBackupFailures(w.FS)
 	catalogs, _ := discovery.ReadCatalogs(w.FS)
-	return slices.Contains(places, id) || slices.ContainsFunc(catalogs, w.describes) ||
+	return slices.Contains(places, id) || slices.ContainsFunc(catalogs, w.describes) || w.IsForgotten() ||
 		slices.ContainsFunc(failures, func(f discovery.BackupFailure) bool { return f.Backend == id })
 }
 
@@ -165,16 +190,22 @@ func (w *Witness) failUnless(skip bool, id string, task discovery.BackupTask, er
 	if i >= 0 && catalogs[i].Maker != nil && f.Cause != discovery.CauseOther &&
 		(w.Maker.Schedule == "" || task == discovery.TaskVerify) {
 		f.Maker.Again = catalogs[i].Maker.Again
+		// If the two commands disagree on which snapshots stay, the advice removes none.
+		keep := keepFlag.FindString(w.flags)
+		if keep != "" && keep != keepFlag.FindString(f.Maker.Again) && catalogs[i].Maker.Schedule == "" {
+			f.Maker.Again = keepFlag.ReplaceAllString(f.Maker.Again, "") + " --keep never"
+		}
 	}
 	if task == discovery.TaskNameBackup && w.Maker.Schedule == "" {
-		f.Maker.Again = "ostor ctl backup " + w.Maker.Store + " --all --backup-dir " + cli.Quote(w.Location)
+		f.Maker.Again = "ostor ctl backup " + w.Maker.Store + " --all --contents=false --backup-dir " +
+			cli.Quote(w.Location) + strings.Replace(w.flags, " --keep ", " --backup-keep ", 1)
 	}
 	return discovery.RecordBackupFailure(w.FS, f)
 }
 
 func (w *Witness) succeed(id string, task discovery.BackupTask) error {
 	err := w.end(func(f discovery.BackupFailure) bool {
-		own := f.Maker.Schedule != "" && f.Maker.Schedule == w.Maker.Schedule && f.Hostname == hostname()
+		own := f.Maker.SharesSchedule(&w.Maker, f.Hostname == hostname())
 		switch {
 		case f.Backend != id:
 			return own && (f.Task == task || task == discovery.TaskBackup) // rule 2
@@ -216,7 +247,8 @@ func (w *Witness) causeOf(err error) discovery.BackupCause {
 	case kind == fault.NoSpace:
 		return discovery.CauseFull
 	case errors.Is(err, repository.ErrGone), errors.Is(err, repository.ErrNone), errors.Is(err, ErrNoSnapshot),
-		kind == fault.NoBucket, errors.As(err, new(goneError)), w.isMissingDir():
+		kind == fault.NoBucket, errors.As(err, new(goneError)), w.isMissingDir(),
+		kind == fault.Corrupt && strings.Contains(text, "no file in header/ is intact"):
 		if w.isKnown() {
 			return discovery.CauseGone
 		}
@@ -239,7 +271,7 @@ func (e goneError) Unwrap() error { return e.error }
 // Forget makes the store forget the repository, and leaves its files alone. The next backup may
 // begin afresh there.
 func (w *Witness) Forget() error {
-	if !w.isKnown() && !w.IsForgotten() {
+	if !w.isKnown() {
 		return fault.New(fault.NotFound, "this store knows no repository %s: write it as ostor status does", w.Location)
 	}
 	id := w.backendID()

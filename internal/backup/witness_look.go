@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -46,13 +47,16 @@ func (w *Witness) look(ctx context.Context, limit time.Duration, skip func(disco
 	}
 	for i, c := range catalogs {
 		isURL := backend.IsURL(c.Location)
-		sameView := !isURL && c.Maker != nil && c.Maker.Mounts == w.Maker.Mounts
+		sameView := !isURL && (c.Maker == nil && seesHost() || c.Maker != nil && c.Maker.Mounts == w.Maker.Mounts)
 		if !isURL && c.Hostname != hostname() || !sameView && !w.describes(c) || skip(c) {
 			continue
 		}
 		other := *w
 		if other.Location = c.Location; c.Maker != nil {
 			other.Maker = *c.Maker
+		} else if !w.describes(c) { // nobody knows its flags, so the advice removes no snapshot
+			other.Maker = discovery.BackupMaker{Store: w.Maker.Store, Forget: other.forgetCommand(),
+				Again: other.command() + " --keep never"}
 		}
 		regular := c.Maker != nil && (c.Maker.Schedule != "" || c.Maker.Every > 0)
 		var problem error
@@ -68,6 +72,11 @@ func (w *Witness) look(ctx context.Context, limit time.Duration, skip func(disco
 	}
 	return nil
 }
+
+// seesHost reports whether this process may judge a directory of which no maker is known, as in a
+// catalog of 0.4.0. The sandbox of a systemd unit may hide it, and the containers of a pod share
+// their host name, but not their mounts.
+func seesHost() bool { return os.Getenv("INVOCATION_ID") == "" && !inPod() }
 
 // saw records the result of a look. Only the process that makes the backups can be sure that it has
 // the rights and the keys of the repository, so the others do not report that they are refused.

@@ -1,15 +1,23 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/spf13/pflag"
 
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
 	"ostor/fsbackend"
 	"ostor/internal/backup"
+	"ostor/internal/backup/backend"
+	"ostor/internal/cli"
 	"ostor/internal/text/escape"
 	"ostor/internal/text/parse"
 )
@@ -17,19 +25,63 @@ import (
 // witnessOf returns what tells ostor status about this command. flags choose its task.
 func witnessOf(out result, fsys fsbackend.FS, dir string, c daemon.Config, every time.Duration,
 	flags ...string) *backup.Witness {
-	for _, file := range [][2]string{{"--key-file", c.BackupKeyFile}, {"--cluster-key", c.Key}} {
-		if abs, err := filepath.Abs(file[1]); err == nil && file[1] != "" {
-			flags = append(flags, file[0], abs)
-		}
-	}
-	if c.BackupProfile != "" {
-		flags = append(flags, "--backup-profile", c.BackupProfile)
-	}
+	flags = append(flags, flagsToRepeat(out.cmd.Flags(), c)...)
 	if every > 0 {
 		flags = append(flags, "--every", parse.FormatDuration(every))
 	}
 	log := slog.New(slog.NewTextHandler(escape.Writer(out.cmd.ErrOrStderr()), nil))
 	return backup.NewWitness(fsys, dir, c.BackupDir, c.BackupProfile, log).OfCommand(every, flags...)
+}
+
+// notRepeated are the flags that choose the store, the repository, the task or the output, and those
+// that must apply only once.
+var notRepeated = []string{cli.MountFlag, "backup-dir", "all", "contents", "verify", "forget", "every", "json",
+	"service", "new-repository", repositoryAt}
+
+// flagsToRepeat returns the flags with which another shell, in another directory, does the same as
+// this command. Variables become flags. The passphrase has no flag, so it is never among them.
+func flagsToRepeat(flags *pflag.FlagSet, c daemon.Config) (words []string) {
+	resolved := map[string]string{"key-file": c.BackupKeyFile, "cluster-key": c.Key, "backup-profile": c.BackupProfile}
+	flags.VisitAll(func(f *pflag.Flag) {
+		name, setting := f.Name, f.Name
+		if short := strings.TrimPrefix(name, "backup-"); short == "keep" || short == "key-file" || short == "rate" {
+			name, setting = short, "backup-"+short
+		}
+		value := resolved[name]
+		if f.Changed {
+			value = cmp.Or(value, f.Value.String())
+		} else if name == "keep" || name == "kms" || strings.HasPrefix(name, "tls-") || name == "local-dir" {
+			value = os.Getenv("OSTOR_" + strings.ToUpper(strings.ReplaceAll(setting, "-", "_")))
+		}
+		isPath := slices.Contains([]string{"config", "key-file", "cluster-key", "kms"}, name) ||
+			strings.HasPrefix(name, "tls-") || strings.HasSuffix(name, "-dir")
+		switch {
+		case value == "" && !f.Changed, slices.Contains(notRepeated, name):
+			return
+		case name == "backup-profile" && !backend.IsURL(c.BackupDir):
+			return
+		case f.Value.Type() == "bool":
+			words = append(words, strings.TrimSuffix("--"+name+"="+value, "=true"))
+			return
+		case name == "keep":
+			value = cmp.Or(value, "never")
+		case strings.Contains(value, "://"):
+			if strings.ContainsAny(value, "@?#") { // it may have a secret
+				return
+			}
+		case isPath && value != "" && !filepath.IsAbs(value):
+			abs, err := filepath.Abs(value)
+			if err != nil {
+				return
+			}
+			if _, err := os.Stat(abs); err != nil && strings.Contains(name, "key") { // it may be the key itself
+				return
+			}
+			value = abs
+		}
+		words = append(words, "--"+name, value)
+	})
+	return words
 }
 
 // witnessIn is witnessOf for the store that the arguments name.
@@ -58,8 +110,8 @@ func forgetRepository(args []string, c daemon.Config, out result) error {
 }
 
 // lookAtBackups lets ostor status notice at once that the directory of a repository is gone.
-func lookAtBackups(ctx context.Context, fsys fsbackend.FS) {
+func lookAtBackups(ctx context.Context, fsys fsbackend.FS, dir string) {
 	const limit = 5 * time.Second
 	// A user who may not write to the store sees what a server has recorded.
-	_ = backup.NewWitness(fsys, "", "", "", slog.New(slog.DiscardHandler)).Glance(ctx, limit)
+	_ = backup.NewWitness(fsys, dir, "", "", slog.New(slog.DiscardHandler)).Glance(ctx, limit)
 }

@@ -120,7 +120,7 @@ func readStatus(ctx context.Context, args []string, settings func() (daemon.Conf
 	if err != nil {
 		return nil, err
 	}
-	lookAtBackups(ctx, fs)
+	lookAtBackups(ctx, fs, dir)
 	c, err := settings()
 	if err != nil { // wrong settings of this host must not hide the state of the cluster
 		c = daemon.Defaults()
