@@ -36,7 +36,7 @@ func witnessOf(out result, fsys fsbackend.FS, dir string, c daemon.Config, every
 // notRepeated are the flags that choose the store, the repository, the task or the output, and those
 // that must apply only once.
 var notRepeated = []string{cli.MountFlag, "backup-dir", "all", "contents", "verify", "forget", "every", "json",
-	"service", "new-repository", repositoryAt}
+	"service", "takeover", "new-repository", repositoryAt}
 
 // flagsToRepeat returns the flags with which another shell, in another directory, does the same as
 // this command. Variables become flags. The passphrase has no flag, so it is never among them.
