@@ -39,8 +39,16 @@ var certificateEnd = prometheus.NewDesc("ostor_certificate_end_seconds",
 	"Unix time at which a certificate ends: of the S3 endpoint (use=s3), or of this host (use=host).",
 	[]string{"use"}, nil)
 
+const lifetimeMetric = "ostor_certificate_lifetime_seconds"
+
+var certificateLifetime = prometheus.NewDesc(lifetimeMetric,
+	"Time from the start of a certificate to its end.", []string{"use"}, nil)
+
 // Describe implements prometheus.Collector.
-func (certificateCollector) Describe(ch chan<- *prometheus.Desc) { ch <- certificateEnd }
+func (certificateCollector) Describe(ch chan<- *prometheus.Desc) {
+	ch <- certificateEnd
+	ch <- certificateLifetime
+}
 
 // Collect implements prometheus.Collector.
 func (c certificateCollector) Collect(ch chan<- prometheus.Metric) {
@@ -56,6 +64,8 @@ func (c certificateCollector) Collect(ch chan<- prometheus.Metric) {
 		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
 			end := number(cert.NotAfter.Unix())
 			ch <- prometheus.MustNewConstMetric(certificateEnd, prometheus.GaugeValue, end, f.use)
+			lifetime := number(cert.NotAfter.Unix() - cert.NotBefore.Unix())
+			ch <- prometheus.MustNewConstMetric(certificateLifetime, prometheus.GaugeValue, lifetime, f.use)
 		}
 	}
 }

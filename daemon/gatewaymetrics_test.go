@@ -6,6 +6,7 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 
+	"ostor/discovery/agent"
 	"ostor/fsbackend/redolog"
 	"ostor/fsbackend/store"
 )
@@ -22,6 +23,32 @@ func TestCertificateEnd(t *testing.T) {
 	end := valuesOf(t, certificateCollector{&Config{HTTPSCert: cert}})["ostor_certificate_end_seconds"]
 	if end < before || end > before+600 {
 		t.Errorf("a certificate for an hour ends at %v, want about %v", end, before)
+	}
+}
+
+// TestCertificateWarning lets certificates of several lifetimes come near their end.
+func TestCertificateWarning(t *testing.T) {
+	t.Parallel()
+	cert, _ := newCA(t, t.TempDir()).issue(t, "s3")
+	values := valuesOf(t, certificateCollector{&Config{HTTPSCert: cert}})
+	if start := values["ostor_certificate_end_seconds"] - values[lifetimeMetric]; int64(start) != (time.Time{}).Unix() {
+		t.Errorf("a certificate that is valid from the zero time starts at %v", start)
+	}
+	family := func(value float64) *dto.MetricFamily {
+		return &dto.MetricFamily{Metric: []*dto.Metric{{Gauge: &dto.Gauge{Value: &value}}}}
+	}
+	for _, tc := range []struct {
+		lifetime, left float64 // in days; earlier releases have no lifetime
+		problems       int
+	}{{6, 6, 0}, {6, 2.1, 0}, {6, 1.9, 1}, {6, -1, 1}, {90, 15, 0}, {90, 13, 1}, {3e6, 13, 1}, {0, 15, 0}, {0, 13, 1}} {
+		m := HostMetrics{Families: map[string]*dto.MetricFamily{
+			"ostor_certificate_end_seconds": family(float64(time.Now().Unix()) + tc.left*86400)}}
+		if tc.lifetime > 0 {
+			m.Families[lifetimeMetric] = family(tc.lifetime * 86400)
+		}
+		if got := answerOf(m, agent.Shell).Problems; len(got) != tc.problems {
+			t.Errorf("%+v: %v", tc, got)
+		}
 	}
 }
 

@@ -31,12 +31,12 @@ import (
 // AskFor is how long processes may take to answer. An agent waits 2 s for a frozen server.
 const AskFor = 4 * time.Second
 
-// heartbeatWait is how long a host that seems to be silent may take for its next heartbeat.
-const heartbeatWait = 7 * time.Second
+// HeartbeatWait is how long a host that seems to be silent may take for its next heartbeat.
+const HeartbeatWait = 7 * time.Second
 
 // healthMetrics are the metrics that answerOf reads. Each service has one of the first three.
 var healthMetrics = []string{"ostor_ns_guards", "ostor_os_objects", "ostor_s3gw_in_flight", "ostor_build_info",
-	"ostor_s3gw_held_requests", OutlookMetric, jobDetails, "ostor_certificate_end_seconds",
+	"ostor_s3gw_held_requests", OutlookMetric, jobDetails, "ostor_certificate_end_seconds", lifetimeMetric,
 	"ostor_ns_store_damaged", "ostor_os_store_damaged", "ostor_ns_store_failed", "ostor_os_store_failed",
 	"ostor_ns_store_full", "ostor_os_store_full", "ostor_cluster_key_missing"}
 
@@ -131,7 +131,7 @@ func answerOf(m HostMetrics, s agent.Supervisor) agent.Answer {
 			if id, err := cluster.ParseID(labelOf(x, serviceLabel)); err == nil {
 				a.Services = append(a.Services, cluster.ServiceID(id))
 			}
-			if p := problemIn(name, x, host, log); p.What != "" {
+			if p := m.problemIn(name, x, host, log); p.What != "" {
 				a.Problems = append(a.Problems, p)
 			}
 		}
@@ -164,10 +164,19 @@ var jobProblems = map[string]agent.Problem{
 }
 
 // certificateWarning is how long before its end a certificate is a problem, as in the alert.
-const certificateWarning = 14 * parse.Day
+// Tools renew a short-lived one when a third is left. Earlier releases don't report the lifetime.
+func (m *HostMetrics) certificateWarning(use string) time.Duration {
+	warning := (14 * parse.Day).Seconds()
+	for _, x := range m.Families[lifetimeMetric].GetMetric() {
+		if labelOf(x, "use") == use {
+			warning = min(warning, max(x.GetGauge().GetValue()/3, 0))
+		}
+	}
+	return time.Duration(warning) * time.Second
+}
 
 // problemIn returns the problem that a series shows. Its What is "" if there is none.
-func problemIn(name string, x *dto.Metric, host, log string) (p agent.Problem) {
+func (m *HostMetrics) problemIn(name string, x *dto.Metric, host, log string) (p agent.Problem) {
 	value, service := x.GetGauge().GetValue(), "service "+labelOf(x, serviceLabel)+" on "+host
 	switch {
 	case value == 0:
@@ -176,7 +185,7 @@ func problemIn(name string, x *dto.Metric, host, log string) (p agent.Problem) {
 		if labelOf(x, "use") == "host" {
 			setting = "tls-cert"
 		}
-		if left := time.Until(end); left < certificateWarning {
+		if left := time.Until(end); left < m.certificateWarning(labelOf(x, "use")) {
 			p = agent.Problem{Down: left < 0,
 				What: fmt.Sprintf("the certificate of %s is valid only until %s", host,
 					end.Local().Format(time.DateTime)),
@@ -224,7 +233,7 @@ func labelOf(x *dto.Metric, name string) string {
 // so the inquiry reads the mount and the metrics of this host, and asks no other agent.
 func newStatusCollector(e *Env) prometheus.Collector {
 	return &slowCollector{read: func() ([]sample, error) {
-		q := e.Inquiry(heartbeatWait, nil)
+		q := e.Inquiry(HeartbeatWait, nil)
 		q.Partial, q.Ask = true, func(context.Context, []discovery.Heartbeat) []agent.Answer {
 			m := HostMetrics{Families: map[string]*dto.MetricFamily{}}
 			families, _ := e.metrics.Gather() // the scrape reports the error

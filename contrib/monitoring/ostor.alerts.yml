@@ -551,7 +551,9 @@ groups:
             They are kept. Find out what happened to the name servers before you delete anything.
           runbook: docs/recovery.md#the-trash
       - alert: OstorCertificateEnds
-        expr: 'min by (instance, use) (ostor_certificate_end_seconds) - time() < 14 * 86400'
+        expr: >-
+          min by (instance, use) (ostor_certificate_end_seconds - time() < 14 * 86400
+          unless ostor_certificate_end_seconds - time() >= ostor_certificate_lifetime_seconds / 3)
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -562,7 +564,9 @@ groups:
             Replace its files. "s3" is the certificate for clients, "host" the one between hosts.
           runbook: docs/cluster.md#certificates
       - alert: OstorCertificateEnded
-        expr: 'min by (instance, use) (ostor_certificate_end_seconds) - time() < 86400'
+        expr: >-
+          min by (instance, use) (ostor_certificate_end_seconds - time() < 86400
+          unless ostor_certificate_end_seconds - time() >= ostor_certificate_lifetime_seconds / 10)
         labels: {severity: critical}
         annotations:
           summary: >-

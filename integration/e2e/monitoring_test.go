@@ -268,8 +268,9 @@ func (p *prometheus) recordedNames() (all []query) {
 // unknown are metrics of alerts that the host of this test does not have.
 var unknown = []string{
 	"ostor_certificate_end_seconds", // it has no certificates
-	"ostor_s3gw_events_total",       // it has no targets; integration/brokers reads this metric
-	"ostor_repair_time_seconds",     // it has no damage; integration/backup reads these two
+	"ostor_certificate_lifetime_seconds",
+	"ostor_s3gw_events_total",   // it has no targets; integration/brokers reads this metric
+	"ostor_repair_time_seconds", // it has no damage; integration/backup reads these two
 	"ostor_unrepairable_objects",
 }
 

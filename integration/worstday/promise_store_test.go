@@ -3,6 +3,10 @@
 package worstday
 
 import (
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -216,12 +220,13 @@ var storeFaults = []fault{
 		},
 	},
 	{
-		Row: degraded("a certificate ends within 14 days", "is valid only until", "OstorDegraded"),
+		Row: degraded("a certificate ends within 14 days, and within a third of its lifetime",
+			"is valid only until", "OstorDegraded"),
 		prepare: func(s *store) {
 			s.certificate(90)
 			s.upWith("--https-cert $PWD/cert.pem --https-key $PWD/key.pem")
 		},
-		cause:  func(s *store) { s.certificate(3) },
+		cause:  func(s *store) { s.ageCertificate(87) },
 		follow: func(s *store, a promise.Advice) { a.Says("the setting https-cert"); s.certificate(90) },
 	},
 	{
@@ -291,6 +296,19 @@ func (s *store) certificate(days int) {
 	s.run(fmt.Sprintf(`[ -e key.pem ] || openssl ecparam -genkey -name prime256v1 -noout -out key.pem
 		openssl req -x509 -key key.pem -subj /CN=ostor -addext subjectAltName=IP:127.0.0.1 -days %d -out new.pem
 		mv new.pem cert.pem`, days), 0)
+}
+
+// ageCertificate makes the certificate some days older.
+func (s *store) ageCertificate(days int) {
+	pair, err := tls.LoadX509KeyPair(filepath.Join(s.root, "cert.pem"), filepath.Join(s.root, "key.pem"))
+	s.no(err)
+	c := pair.Leaf
+	c.NotBefore, c.NotAfter = c.NotBefore.AddDate(0, 0, -days), c.NotAfter.AddDate(0, 0, -days)
+	der, err := x509.CreateCertificate(rand.Reader, c, c, c.PublicKey, pair.PrivateKey)
+	s.no(err)
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	s.no(os.WriteFile(filepath.Join(s.root, "new.pem"), text, 0o600))
+	s.run("mv new.pem cert.pem", 0)
 }
 
 // onOwnDisk starts the store on a file system that the test can resize.

@@ -311,6 +311,33 @@ tests:
         eval_time: 120m
         exp_samples:
           - {labels: '{alertname="OstorCertificateEnds"}', value: 1}
+  - name: a fresh certificate for a day
+    interval: 1m
+    input_series:
+      - series: 'up{job="ostor", instance="h1"}'
+        values: 1x120
+      - series: 'ostor_certificate_end_seconds{instance="h1", use="s3"}'
+        values: 86400x120
+      - series: 'ostor_certificate_lifetime_seconds{instance="h1", use="s3"}'
+        values: 86400x120
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 120m
+        exp_samples: []
+  - name: a certificate for 6 days that was not renewed
+    interval: 1m
+    input_series:
+      - series: 'up{job="ostor", instance="h1"}'
+        values: 1x120
+      - series: 'ostor_certificate_end_seconds{instance="h1", use="s3"}'
+        values: 150000x120
+      - series: 'ostor_certificate_lifetime_seconds{instance="h1", use="s3"}'
+        values: 518400x120
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 120m
+        exp_samples:
+          - {labels: '{alertname="OstorCertificateEnds"}', value: 1}
   - name: OstorCertificateEnded
     interval: 1m
     input_series:
