@@ -17,10 +17,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -29,7 +26,6 @@ import (
 
 	"ostor/daemon"
 	"ostor/discovery"
-	"ostor/fsbackend"
 	"ostor/gateway/account"
 	"ostor/internal/backup"
 	"ostor/internal/backup/schedule"
@@ -244,46 +240,7 @@ func prepareDir(c daemon.Config, dir string, bucketDirs bool) error {
 	if err := daemon.MakeDir(dir); err != nil {
 		return err
 	}
-	allowed := []string{c.Local, c.Run}
-	for _, name := range daemon.BucketDirs(dir) {
-		if bucketDirs || slices.Contains(c.DefaultBuckets, name) {
-			allowed = append(allowed, filepath.Join(dir, name))
-		}
-	}
-	return checkContent(dir, allowed...)
-}
-
-// checkContent returns an error when a directory without a volume holds files of something else.
-// The allowed directories may lie in it.
-func checkContent(dir string, allowed ...string) error {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return err
-	}
-	own := []string{"control", "services", "local", "run", daemon.ImportDir}
-	for _, path := range allowed {
-		if name, ok := daemon.NameBelow(dir, path); ok {
-			first, _, _ := strings.Cut(name, "/")
-			own = append(own, first)
-		}
-	}
-	foreign := ""
-	for _, e := range entries {
-		switch name := e.Name(); {
-		case name == "volumes":
-			return nil // it has a volume: other files do not matter
-		case !slices.Contains(own, name) && !fsbackend.IsClutter(name):
-			foreign = name
-		}
-	}
-	if foreign == "" {
-		return nil
-	}
-	if err := daemon.RefuseMinIO(filepath.Join(dir, foreign)); err != nil { // one of several drives
-		return err
-	}
-	return fault.New(fault.Invalid, "%s holds files that are not of ostor (%q): name an empty or new directory",
-		dir, foreign)
+	return c.CheckContent(dir, bucketDirs)
 }
 
 // startServices finds or makes the volume and starts its servers. Object servers start first,

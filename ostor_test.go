@@ -98,7 +98,7 @@ func TestCheckContent(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if err := checkContent(dir); (err == nil) != tc.ok {
+			if err := new(daemon.Config).CheckContent(dir, false); (err == nil) != tc.ok {
 				t.Errorf("got %v", err)
 			}
 		})

@@ -9,6 +9,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -26,7 +28,8 @@ import (
 
 // CheckHost returns the error that the settings cause in each server. listens has the addresses of
 // its gateways and its console, by their settings. With services, it runs name or object servers.
-func (c *Config) CheckHost(log *slog.Logger, services bool, listens map[string][]string) error {
+// dir is the ostor directory, or "" if it is not known.
+func (c *Config) CheckHost(log *slog.Logger, dir string, services bool, listens map[string][]string) error {
 	if err := errors.Join(RefuseMinIO(c.Local), canMakeDir(c.Local)); err != nil {
 		return fault.Wrap(fault.Invalid, err, "--local-dir")
 	}
@@ -62,7 +65,8 @@ func (c *Config) CheckHost(log *slog.Logger, services bool, listens map[string][
 		}
 	}
 	if socket, ok := strings.CutPrefix(c.Metrics, "unix:"); ok {
-		if err := stall.Do(socket, func() error { return canWrite(socket) }); unlessHung(log, "metrics", err) != nil {
+		err := stall.Do(socket, func() error { return canWrite(socket, dir, c.Local, c.Run) })
+		if unlessHung(log, "metrics", err) != nil {
 			return fault.Wrap(fault.Invalid, err, "--metrics")
 		}
 	} else if c.Metrics != "" {
@@ -71,7 +75,7 @@ func (c *Config) CheckHost(log *slog.Logger, services bool, listens map[string][
 		}
 		listens["metrics"] = []string{c.Metrics}
 	}
-	return checkListens(listens)
+	return checkListens(log, listens)
 }
 
 // CheckGateway returns the error that the settings cause in a gateway. dir is the ostor directory,
@@ -81,7 +85,7 @@ func (c *Config) CheckGateway(log *slog.Logger, dir string) error {
 		return err
 	}
 	if c.AccessLog != "" && c.AccessLog != "-" {
-		err := stall.Do(c.AccessLog, func() error { return canWrite(c.AccessLog) })
+		err := stall.Do(c.AccessLog, func() error { return canWrite(c.AccessLog, dir, c.Local, c.Run) })
 		if unlessHung(log, "access-log", err) != nil {
 			return fault.Wrap(fault.Invalid, err, "--access-log")
 		}
@@ -96,6 +100,46 @@ func (c *Config) CheckGateway(log *slog.Logger, dir string) error {
 	return fault.Wrap(fault.Invalid, err, "--volume")
 }
 
+// CheckContent returns an error when a directory without a volume holds files of something else.
+// The directories of this host and of default buckets may lie in it, and with bucketDirs all that
+// are empty.
+func (c *Config) CheckContent(dir string, bucketDirs bool) error {
+	allowed := []string{c.Local, c.Run}
+	for _, name := range BucketDirs(dir) {
+		if bucketDirs || slices.Contains(c.DefaultBuckets, name) {
+			allowed = append(allowed, filepath.Join(dir, name))
+		}
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	own := []string{"control", "services", "local", "run", ImportDir}
+	for _, path := range allowed {
+		if name, ok := NameBelow(dir, path); ok {
+			first, _, _ := strings.Cut(name, "/")
+			own = append(own, first)
+		}
+	}
+	foreign := ""
+	for _, e := range entries {
+		switch name := e.Name(); {
+		case name == "volumes":
+			return nil // it has a volume: other files do not matter
+		case !slices.Contains(own, name) && !fsbackend.IsClutter(name):
+			foreign = name
+		}
+	}
+	if foreign == "" {
+		return nil
+	}
+	if err := RefuseMinIO(filepath.Join(dir, foreign)); err != nil { // one of several drives
+		return err
+	}
+	return fault.New(fault.Invalid, "%s holds files that are not of ostor (%q): name an empty or new directory",
+		dir, foreign)
+}
+
 // CheckFirstSteps returns the error in the settings of the first user and the default buckets.
 func (c *Config) CheckFirstSteps() error {
 	if _, err := c.RootKey(); err != nil {
@@ -105,13 +149,21 @@ func (c *Config) CheckFirstSteps() error {
 	return err
 }
 
-func checkListens(listens map[string][]string) error {
+func checkListens(log *slog.Logger, listens map[string][]string) error {
 	taken := map[*net.TCPAddr]string{}
 	for _, name := range []string{"listen", "gateway", "console", "metrics", "rpc"} {
 		for _, text := range listens[name] {
 			at, err := canListen(text)
 			if err != nil {
 				return fault.Wrap(fault.Invalid, err, "--%s", name)
+			}
+			if isPrivileged(at.Port) {
+				if !unitMayBind("/etc/systemd/system", "/run/systemd/system") {
+					return fault.New(fault.Invalid, "--%s: this user may not listen on port %d: choose one from 1024 "+
+						"on, or give the server CAP_NET_BIND_SERVICE", name, at.Port)
+				}
+				log.Warn("this user may listen on a port only in a systemd unit with CAP_NET_BIND_SERVICE",
+					"setting", name)
 			}
 			for other, setting := range taken {
 				overlap := other.IP.Equal(at.IP) || slices.ContainsFunc([]net.IP{other.IP, at.IP}, net.IP.IsUnspecified)
@@ -142,6 +194,38 @@ func canListen(address string) (*net.TCPAddr, error) {
 	return at, l.Close()
 }
 
+// isPrivileged reports whether Linux denies a port to this process. A socket with SO_REUSEADDR that
+// does not listen is not in the way of a server that starts.
+func isPrivileged(port int) bool {
+	if runtime.GOOS != "linux" {
+		return false
+	}
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = unix.Close(fd) }()
+	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1) == nil &&
+		errors.Is(unix.Bind(fd, &unix.SockaddrInet4{Port: port}), unix.EACCES)
+}
+
+var bindCapability = regexp.MustCompile(`(?im)^\s*AmbientCapabilities\s*=[^~\n]*CAP_NET_BIND_SERVICE`)
+
+// unitMayBind reports whether a unit of ostor or its drop-in has the right to all ports, which its
+// user lacks in a shell.
+func unitMayBind(unitDirs ...string) bool {
+	for _, dir := range unitDirs {
+		units, _ := filepath.Glob(dir + "/ostor*.service") // the patterns are valid
+		dropIns, _ := filepath.Glob(dir + "/ostor*.service.d/*.conf")
+		for _, name := range append(units, dropIns...) {
+			if text, err := os.ReadFile(name); err == nil && bindCapability.Match(text) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // canMakeDir returns nil if a path is a directory, or can become one. Rights do not count: systemd
 // makes the directories of the service, and the user who checks may be another one.
 func canMakeDir(path string) error {
@@ -156,12 +240,21 @@ func canMakeDir(path string) error {
 	return err
 }
 
-// canWrite returns nil if this user can write or create a file.
-func canWrite(path string) error {
+// canWrite returns nil if this user can write or create a file, after a start has made some
+// directories with their parents.
+func canWrite(path string, made ...string) error {
+	isMade := func(dir string) bool {
+		return slices.ContainsFunc(made, func(m string) bool { _, below := NameBelow(dir, m); return below })
+	}
 	st, err := os.Stat(path)
 	switch {
+	case isMade(path):
+		err = syscall.EISDIR
 	case errors.Is(err, fs.ErrNotExist):
 		err = unix.Access(filepath.Dir(path), unix.W_OK|unix.X_OK)
+		if errors.Is(err, fs.ErrNotExist) && isMade(filepath.Dir(path)) {
+			return nil
+		}
 	case err != nil:
 		return err
 	case st.IsDir():

@@ -34,7 +34,7 @@ type Describer struct {
 
 // NewDescriber returns a Describer of the cluster in e.Path. e.Host may be nil.
 func NewDescriber(e *Env, t *discovery.Topology) *Describer {
-	return &Describer{env: e, topology: t, begun: time.Now(), patience: heartbeatWait}
+	return &Describer{env: e, topology: t, begun: time.Now(), patience: HeartbeatWait}
 }
 
 const (

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"errors"
+	"io/fs"
 	"log/slog"
 	"slices"
 	"strings"
@@ -54,8 +56,8 @@ func isMember(c *daemon.Config) bool {
 }
 
 // checkStart returns the error with which a server refuses its settings. It changes nothing. dir is
-// the ostor directory, or "" if it is not known.
-func checkStart(server string, c daemon.Config, dir string, log *slog.Logger) error {
+// the ostor directory, or "" if it is not known. named says that it is an argument.
+func checkStart(server string, c daemon.Config, dir string, named bool, log *slog.Logger) error {
 	listens := map[string][]string{"listen": {c.Listen}}
 	switch server {
 	case agentName:
@@ -67,6 +69,13 @@ func checkStart(server string, c daemon.Config, dir string, log *slog.Logger) er
 		FindKeyFiles(&c)
 		if err := c.CheckFirstSteps(); err != nil {
 			return err
+		}
+		// A drive of MinIO is imported by server, and in the image by serve without arguments.
+		if imports := daemon.IsDrive(dir) && (server == serverName || !named); dir != "" && !imports {
+			err := c.CheckContent(dir, server == serverName)
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
 		}
 		if c.Console == "" { // it finds a free port
 			c.Console = "127.0.0.1:0"
@@ -81,7 +90,7 @@ func checkStart(server string, c daemon.Config, dir string, log *slog.Logger) er
 			return err
 		}
 	}
-	if err := c.CheckHost(log, server != gatewayName, listens); err != nil || !hasGateway {
+	if err := c.CheckHost(log, dir, server != gatewayName, listens); err != nil || !hasGateway {
 		return err
 	}
 	return c.CheckGateway(log, dir)

@@ -29,8 +29,8 @@ of URLs that can hold them are hidden. config takes the flag of every setting, a
 
 It passes the settings with which a server starts: it reads the certificates, keys and other files that
 they name, and checks the addresses. A port that is in use is no mistake. The server is that of --for.
-With the ostor directory DIR, it also checks the settings that depend on it. It warns of settings and
-files that have no effect.
+It also checks the ostor directory DIR (for serve, by default ./ostor-data), and the settings that
+depend on it. It warns of settings and files that have no effect.
 
 It does not ask running services, which may have other flags and variables. For the settings of the
 whole cluster, see ostor ctl get-settings.
@@ -64,12 +64,15 @@ Exit codes: 0 the settings are valid; 1 the output failed; 2 wrong usage, or a m
 		if err != nil && !errors.Is(err, cli.ErrNoDir) {
 			return err
 		}
+		if err != nil && server == serveName {
+			dir = DefaultDir
+		}
 		log, err := l.config.Logger(cmd.ErrOrStderr())
 		if err != nil {
 			return err
 		}
 		if len(servers) > 0 {
-			if err := checkStart(server, l.config, dir, log); err != nil {
+			if err := checkStart(server, l.config, dir, len(args) > 0, log); err != nil {
 				return cli.Usage(fault.New(fault.Invalid, "ostor %s would not start: %v", server, l.locate(err)))
 			}
 		}

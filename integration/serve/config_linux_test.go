@@ -1,0 +1,70 @@
+package serve
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ostor/integration/internal/harness"
+	"ostor/integration/programs"
+	"ostor/internal/testkit/longtest"
+)
+
+// TestConfigAgreesWithTheFirstStart has no store yet. The user has no privileges, in a network of
+// its own.
+func TestConfigAgreesWithTheFirstStart(t *testing.T) {
+	t.Parallel()
+	longtest.Only(t, "builds the program, and starts it many times")
+	bin, err := programs.Build("ostor/cmd/ostor")
+	harness.Must(t, err)
+	for args, want := range map[string]bool{
+		"--backup-dir ostor-data/b --backup-every 1h": false,
+		"--access-log ostor-data/access.log":          true,
+		"new/store --access-log new/access.log":       true,
+		"new --access-log new/logs/access.log":        false,
+		"new --access-log new":                        false,
+		"new --access-log local/access.log":           true,
+		"new --metrics unix:run/metrics":              true,
+		"foreign":                                     false,
+		"foreign/file":                                false,
+		"new --listen 0.0.0.0:443":                    false,
+		"new --metrics 0.0.0.0:443":                   false,
+	} {
+		t.Run(args, func(t *testing.T) {
+			t.Parallel()
+			dir := harness.ShortDir(t)
+			harness.Must(t, os.Mkdir(dir+"/foreign", 0o700))
+			harness.Must(t, os.WriteFile(dir+"/foreign/file", nil, 0o600))
+			ostor := func(command string) *exec.Cmd {
+				cmd := exec.Command(filepath.Join(bin, "ostor"), append([]string{command, "--listen", "0.0.0.0:0",
+					"--local-dir", dir + "/local", "--run-dir", dir + "/run"}, strings.Fields(args)...)...)
+				cmd.Dir = dir
+				cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET,
+					UidMappings: []syscall.SysProcIDMap{{ContainerID: 1000, HostID: os.Getuid(), Size: 1}},
+					GidMappings: []syscall.SysProcIDMap{{ContainerID: 1000, HostID: os.Getgid(), Size: 1}}}
+				return cmd
+			}
+			before, config := allPaths(t, dir), ostor("config")
+			said, err := config.CombinedOutput()
+			if config.ProcessState == nil {
+				t.Skipf("needs user namespaces: %v", err)
+			}
+			if code := harness.ExitCode(err); want && code != 0 || !want && code != 2 {
+				t.Errorf("config exits with %d: %.300s", code, said)
+			}
+			if after := allPaths(t, dir); !slices.Equal(before, after) {
+				t.Errorf("config has changed the files from %q to %q", before, after)
+			}
+			p := harness.Start(t, ostor("serve"), syscall.SIGKILL)
+			if _, err := p.WaitLine(`Stop with Ctrl-C`, time.Minute); (err == nil) != want {
+				t.Errorf("serve has started: %t, want %t: %s", err == nil, want, p.Log())
+			}
+			_ = p.Stop(syscall.SIGTERM, time.Minute) // it may have ended
+		})
+	}
+}
