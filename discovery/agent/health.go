@@ -450,11 +450,10 @@ func (h *Health) forgetting(id cluster.HostID, plan *configuration.State) string
 		return gone + "ostor ctl remove-host " + host.Name + ", and ostor ctl leave " + plan.Replicas[replica].Address
 	case planned:
 		return gone + "ostor ctl remove-host " + host.Name
-	case h.supervisor == Kubernetes: // the image has no rm
-		return "If you have scaled down, ostor stops reporting this pod after 7 days"
+	case h.supervisor == Kubernetes:
+		return fmt.Sprintf("If you have scaled down, run in another pod: ostor ctl remove-host %s DIR", id)
 	}
-	return gone + fmt.Sprintf("rm -r DIR/%s/%s. Otherwise ostor stops reporting it after 7 days",
-		discovery.HostsDir, id)
+	return gone + fmt.Sprintf("ostor ctl remove-host %s DIR", id)
 }
 
 func anyApart(hosts []*hostHealth, ids []cluster.HostID) bool {

@@ -1,11 +1,17 @@
 package agent
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"ostor/discovery"
+	"ostor/discovery/configuration"
+	"ostor/fsbackend"
+	"ostor/fsbackend/lease"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
 )
 
@@ -105,4 +111,62 @@ func (l *looker) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 		}
 		a.log.Info("host forgotten: it is gone, and its directory was removed", logkey.Host, h.String())
 	}
+}
+
+// Forget does at once what forgetHosts does after goneAfter, under the same conditions. It takes
+// the id or the name of a host, and returns the last heartbeats: pods that have replaced each other
+// are several hosts with one name. It waits for a heartbeat first, because clocks may differ.
+func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Duration) ([]discovery.Heartbeat, error) {
+	hosts, err := readHosts(fsys, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	id, _ := cluster.ParseID(host) // it may be a name
+	hosts = slices.DeleteFunc(hosts, func(h *hostHealth) bool {
+		return uint64(h.Host) != id && (host == "" || h.Hostname != host)
+	})
+	if len(hosts) == 0 {
+		return nil, fault.New(fault.NotFound, "there is no host %s, or it has left: see ostor status", host)
+	}
+	for _, h := range hosts {
+		if h.silent { // with any profile, dropRemoved must act before the host can come back
+			wait = max(wait, (2*suspectAfter+1)*lease.Safe.N-time.Since(h.Wall))
+		}
+	}
+	if err := lookTwice(ctx, fsys, hosts, time.Now(), wait); err != nil {
+		return nil, err
+	}
+	plan, err := discovery.LoadConfiguration(fsys)
+	if errors.Is(err, fault.NotFound) {
+		plan = &configuration.State{}
+	} else if err != nil {
+		return nil, err
+	}
+	l := newLooker(fsys)
+	services, err := l.services()
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range hosts {
+		if _, planned := plan.Host(h.Host); planned {
+			return nil, fault.New(fault.Precondition, "host %s is in the configuration: remove it without DIR", host)
+		}
+		if !h.silent {
+			return nil, fault.New(fault.Precondition, "host %s sends heartbeats: stop ostor there", host)
+		}
+		for _, s := range services {
+			if s.host == h.Host && !s.released {
+				return nil, fault.New(fault.Precondition, "host %s still owns service %s: try again when the agent of "+
+					"another host has taken it", host, s.id)
+			}
+		}
+	}
+	var beats []discovery.Heartbeat
+	for _, h := range hosts {
+		if err := discovery.ForgetHost(fsys, h.Host); err != nil {
+			return nil, err
+		}
+		beats = append(beats, h.Heartbeat)
+	}
+	return beats, nil
 }

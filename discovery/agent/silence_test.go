@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"errors"
 	"reflect"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/fsbackend/fstest/memfs"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 	"ostor/internal/testkit/longtest"
 )
 
@@ -99,6 +101,41 @@ func TestForgetHosts(t *testing.T) {
 			if s := a.placement.hosts[h]; s == nil || !s.live || s.beat.Seq != last+1 {
 				t.Errorf("host %s is back, and nobody hears it: %+v", h, s)
 			}
+		}
+	})
+}
+
+// TestForget removes only hosts that are silent and own nothing.
+func TestForget(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fsys := memfs.New()
+		v, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: 1, Objects: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		hosts := map[string]*other{}
+		for i, name := range []string{"living", "slow-clock", "owner", "pod", "pod", "by-id"} {
+			b := discovery.Heartbeat{Host: cluster.HostID(i + 1), Boot: 1, Hostname: name, Wall: time.Now()}
+			if name != "living" {
+				b.Wall = b.Wall.Add(-time.Hour)
+			}
+			hosts[name] = &other{t, fsys, b}
+			hosts[name].publish()
+		}
+		hosts["owner"].claim(v.Names[0])
+		time.AfterFunc(time.Second, hosts["slow-clock"].publish)
+		for _, tc := range []struct {
+			host string
+			want error
+		}{{"slow-clock", fault.Precondition}, {"living", fault.Precondition}, {"owner", fault.Precondition},
+			{"", fault.NotFound}, {"pod", nil}, {"pod", fault.NotFound}, {"0000000000000006", nil}} {
+			if _, err := Forget(t.Context(), fsys, tc.host, 2*time.Second); !errors.Is(err, tc.want) {
+				t.Errorf("%q: got %v, want %v", tc.host, err, tc.want)
+			}
+		}
+		if all, err := discovery.Hosts(fsys); err != nil || !reflect.DeepEqual(all, []cluster.HostID{1, 2, 3}) {
+			t.Errorf("the hosts %v are left, %v", all, err)
 		}
 	})
 }

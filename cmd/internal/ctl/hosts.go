@@ -1,15 +1,20 @@
 package ctl
 
 import (
+	"context"
 	"errors"
 
 	"github.com/spf13/cobra"
 
 	"ostor/cmd/internal/config"
 	"ostor/cmd/internal/provision"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/discovery/agent"
 	"ostor/discovery/configuration"
 	"ostor/internal/cli"
 	"ostor/internal/cluster"
+	"ostor/internal/fault"
 )
 
 func addHostCommand() *cobra.Command {
@@ -59,28 +64,63 @@ Then start the agent: systemctl start ostor-agentd.service
 
 func removeHostCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "remove-host HOST",
+		Use:   "remove-host HOST [DIR]",
 		Short: "remove a host from the cluster",
 		Long: `remove-host removes a host, by its id or name, with its gateways. A running agent hands its services over
 to the other hosts, and starts none any more. Drain the host first, and wait until ostor ctl
 agent-status shows no service there.
 
+A cluster without a configuration service, as that of the Helm chart, knows its hosts only from the
+ostor directory DIR (or OSTOR_MOUNT). There remove-host removes a host that sends no heartbeats and
+owns no service, so that ostor status stops reporting it. If the host comes back, it joins again.
+
 ` + exitCodes,
-		Example: `  ostor ctl remove-host host510`,
-		Args:    cobra.ExactArgs(1),
+		Example: `  ostor ctl remove-host host510
+  ostor ctl remove-host ostor-2 /mnt/cluster/ostor`,
+		Args: cobra.RangeArgs(1, 2),
 	}
 	flags, out := addCfgFlags(cmd), addResult(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		h, err := flags.client().FindHost(cmd.Context(), args[0])
+		h, err := removeHost(cmd.Context(), flags, args[0], args[1:])
 		if err != nil {
-			return err
-		}
-		if _, err := flags.change(&configuration.Change{RemoveHost: &h.ID}); err != nil {
 			return err
 		}
 		return out.print(fields{"host": h.ID, "name": h.Name}, "removed host %s (%s)", h.ID, h.Name)
 	}
 	return cmd
+}
+
+// removeHost removes a host from the configuration, or from an ostor directory that is named or has
+// no configuration.
+func removeHost(ctx context.Context, flags *cfgFlags, host string, dir []string) (h configuration.Host, err error) {
+	if len(dir) == 0 {
+		if h, err = flags.client().FindHost(ctx, host); err == nil {
+			_, err = flags.change(&configuration.Change{RemoveHost: &h.ID})
+			return h, err
+		}
+		if flags.service.Address != "" || !lacksConfiguration() {
+			return h, err
+		}
+	}
+	fs, err := openCluster(dir)
+	if err != nil {
+		return h, err
+	}
+	beats, err := agent.Forget(ctx, fs, host, daemon.HeartbeatWait)
+	if err != nil {
+		return h, err
+	}
+	return configuration.Host{ID: beats[0].Host, Name: beats[0].Hostname}, nil
+}
+
+// lacksConfiguration reports whether this host has an ostor directory without a configuration.
+func lacksConfiguration() bool {
+	fs, err := openCluster(nil)
+	if err != nil {
+		return false
+	}
+	_, err = discovery.LoadConfiguration(fs)
+	return errors.Is(err, fault.NotFound)
 }
 
 func drainCommand(verb string, drained bool) *cobra.Command {
