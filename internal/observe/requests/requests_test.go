@@ -1,9 +1,9 @@
 package requests
 
 import (
-	"reflect"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
