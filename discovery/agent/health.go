@@ -76,8 +76,9 @@ const maxChecked = 16
 
 // Times of ReadHealth.
 const (
-	callLimit = time.Second        // for a connection to a service
-	goneAfter = 7 * 24 * time.Hour // a host without heartbeats for so long does not count any more
+	callLimit  = time.Second        // for a connection to a service
+	goneAfter  = 7 * 24 * time.Hour // a host without heartbeats for so long does not count any more
+	wrongClock = 5 * time.Minute    // a third of what signatures tolerate
 )
 
 // shownIDs is how many ids a problem names.
@@ -288,6 +289,7 @@ func (h *Health) countOf(id cluster.ServiceID) *Count {
 type hostHealth struct {
 	discovery.Heartbeat
 	silent bool
+	skew   time.Duration // between its clock and ours; only known if it is large
 	reach  discovery.Unreachable
 	cutOff bool // it hands its services over
 	apart  bool // most other hosts can't use its services
@@ -357,7 +359,13 @@ func lookTwice(ctx context.Context, fsys fsbackend.FS, hosts []*hostHealth, now 
 			if err != nil {
 				return err
 			}
-			h.silent = last <= h.Seq
+			if h.silent = last <= h.Seq; h.silent {
+				continue
+			}
+			// If the new heartbeat is still being written, the next inquiry compares the clocks.
+			if b, err := discovery.ReadHeartbeat(fsys, h.Host, last); err == nil {
+				h.skew = b.Wall.Sub(now.Add(time.Since(begin))).Abs()
+			}
 		}
 		doubtful = slices.DeleteFunc(doubtful, func(h *hostHealth) bool { return !h.silent })
 	}
@@ -426,6 +434,10 @@ func (h *Health) checkHosts(hosts []*hostHealth, plan *configuration.State) {
 		case len(host.reach.Hosts) > 0 && !anyApart(hosts, host.reach.Hosts):
 			h.add(false, fmt.Sprintf("host %s can't reach %s", name, h.hostNames(host.reach.Hosts)),
 				"check the network and the firewall between them")
+		case host.skew >= wrongClock:
+			h.add(false, fmt.Sprintf("the clock of host %s differs from this host's by %.0f minutes", name,
+				host.skew.Minutes()),
+				"set the wrong clock, and run NTP. A gateway refuses clients whose clocks differ by 15 minutes")
 		default:
 			h.Hosts.Well++
 			h.wellHosts[host.Host] = true

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ostor/discovery"
@@ -135,5 +136,39 @@ func TestHealthOfReplacedHost(t *testing.T) {
 	if err != nil || h.Hosts != (Count{Well: 1, All: 2}) || !strings.Contains(problems, "ostor-1 sends no") ||
 		strings.Contains(problems, "ostor-0") {
 		t.Errorf("%+v, %v", h, err)
+	}
+}
+
+// TestHealthOfWrongClock has a host that publishes its next heartbeat while it is looked at.
+func TestHealthOfWrongClock(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		first, next time.Duration // how far its heartbeats are ahead
+		wrong       bool
+	}{
+		{time.Hour, time.Hour, true},
+		{-time.Hour, -time.Hour, true},
+		{time.Minute, time.Minute, false},
+		{-time.Hour, 0, false}, // it has just returned
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			fsys, b := memfs.New(), discovery.Heartbeat{Host: 1, Boot: 1, Hostname: "host1"}
+			if err := fsys.MkdirAll(discovery.HostsDir + "/" + b.Host.String()); err != nil {
+				t.Fatal(err)
+			}
+			publish := func(ahead time.Duration) {
+				b.Seq, b.Wall = b.Seq+1, time.Now().Add(ahead)
+				if err := discovery.PublishHeartbeat(fsys, b); err != nil {
+					t.Error(err)
+				}
+			}
+			publish(c.first)
+			time.AfterFunc(time.Second, func() { publish(c.next) })
+			h, err := ReadHealth(t.Context(), fsys, time.Now(), 7*time.Second)
+			said := strings.Contains(fmt.Sprint(h.Problems), "host1 differs from this host's by 60 minutes")
+			if err != nil || said != c.wrong || (h.Hosts.Well == 0) != c.wrong {
+				t.Errorf("%+v: %+v, %v", c, h, err)
+			}
+		})
 	}
 }
