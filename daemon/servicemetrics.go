@@ -212,8 +212,8 @@ var storeTable = []metric[store.Stats]{
 		func(s *store.Stats) float64 { return flag(s.Failed) }},
 	{"full", gauge, "1 while a checkpoint waits for free space on the file system",
 		func(s *store.Stats) float64 { return flag(s.NoSpace) }},
-	{"damaged", gauge, "1 while a damaged page stops the checkpoint",
-		func(s *store.Stats) float64 { return flag(s.Damaged) }},
+	{"damaged", gauge, "1 when a read or a checkpoint has met a damaged page",
+		func(s *store.Stats) float64 { return flag(s.Damaged || s.Tree.Damaged) }},
 
 	{"checkpoints_total", counter, "finished checkpoints",
 		func(s *store.Stats) float64 { return number(s.Checkpoints) }},

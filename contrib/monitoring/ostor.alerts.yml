@@ -352,7 +352,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            Service {{ $labels.service }} has found a damaged page and can soon write no more
+            Service {{ $labels.service }} has found a damaged page and fails requests for its keys
           description: 'Find the damage with ostor ctl fsck DIR --service {{ $labels.service }}.'
           runbook: docs/recovery.md#check-a-store
       - alert: OstorOneCopyOfRecords

@@ -23,6 +23,7 @@ type pager struct {
 	cache *cache
 
 	hits, misses atomic.Int64
+	damaged      atomic.Uint64 // the last page that was found damaged, until it is read intact; 0 = none
 
 	mu     sync.RWMutex
 	files  map[fileKey]fsbackend.File
@@ -116,7 +117,8 @@ func (g *pager) cached(r ref, level int) *page {
 }
 
 // read reads a page from its file.
-func (g *pager) read(r ref, kind, level uint8) (*page, error) {
+func (g *pager) read(r ref, kind, level uint8) (_ *page, err error) {
+	defer func() { g.noteRead(r.id, err) }()
 	return fsbackend.ReadVerified(func(readAt fsbackend.ReadFunc) (*page, error) {
 		p, err := g.load(r.id, kind, readAt)
 		if err != nil {
@@ -131,6 +133,15 @@ func (g *pager) read(r ref, kind, level uint8) (*page, error) {
 		}
 		return p, nil
 	})
+}
+
+// noteRead remembers whether a page is damaged.
+func (g *pager) noteRead(id PageID, err error) {
+	if err == nil {
+		g.damaged.CompareAndSwap(uint64(id), 0)
+	} else if errors.Is(err, fault.Corrupt) {
+		g.damaged.Store(uint64(id))
+	}
 }
 
 // load reads the page at an address and verifies it against its own header.
@@ -193,7 +204,8 @@ func (g *pager) corrupt(id PageID, kind uint8, want, got string) error {
 }
 
 // overflow reads a long value.
-func (g *pager) overflow(o overflow) ([]byte, error) {
+func (g *pager) overflow(o overflow) (_ []byte, err error) {
+	defer func() { g.noteRead(o.ref.id, err) }()
 	return fsbackend.ReadVerified(func(readAt fsbackend.ReadFunc) ([]byte, error) {
 		out := make([]byte, 0, o.size)
 		for i := range o.pages() {

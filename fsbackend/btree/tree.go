@@ -235,7 +235,8 @@ type Stats struct {
 	CacheHits    int64  // since Open
 	CacheMisses  int64  // since Open
 	CacheBytes   int64
-	Snapshots    int // not released yet
+	Snapshots    int  // not released yet
+	Damaged      bool // a read has met a damaged page
 }
 
 // Stats returns the tree's counters and sizes.
@@ -259,6 +260,7 @@ func (t *Tree) Stats() Stats {
 		CacheMisses:  t.pager.misses.Load(),
 		CacheBytes:   t.pager.cache.bytes(),
 		Snapshots:    pins,
+		Damaged:      t.pager.damaged.Load() != 0,
 	}
 }
 
