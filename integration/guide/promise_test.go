@@ -47,6 +47,47 @@ var clusterFaults = []clusterFault{
 		follow: func(c *watched, a promise.Advice) { c.three.run(a.Command("systemctl")) },
 	},
 	{
+		Row: degraded("the configuration loses its quorum", "the configuration can't be changed", 30, "OstorDegraded"),
+		cause: func(c *watched) {
+			c.two.run("systemctl stop ostor-cfgd.service")
+			c.three.run("systemctl stop ostor-cfgd.service")
+		},
+		follow: func(c *watched, a promise.Advice) {
+			a.Says("start them again. S3 and takeovers go on")
+			c.must(c.write())
+			c.two.run("systemctl start ostor-cfgd.service")
+			c.three.run("systemctl start ostor-cfgd.service")
+		},
+	},
+	{
+		Row:    promise.Mended("a server crashes", ""),
+		cause:  func(c *watched) { c.signalServer("KILL") },
+		follow: (*watched).serves,
+	},
+	{
+		Row:    promise.Mended("a server is frozen", "OstorServiceHangs"),
+		cause:  func(c *watched) { c.signalServer("STOP") },
+		follow: (*watched).serves,
+	},
+	{
+		Row:    promise.Mended("a gateway is frozen", "OstorServiceHangs"),
+		cause:  func(c *watched) { c.signal(c.two, "STOP", c.two.run("pgrep -x -r D,R,S ostor-s3gw")) },
+		follow: (*watched).serves,
+	},
+	{
+		Row:    promise.Mended("a sync fails once", ""),
+		cause:  (*watched).failSync,
+		follow: (*watched).serves,
+	},
+	{
+		Row:   degraded("the link between two hosts breaks", "can't reach host", 90, "OstorDegraded"),
+		cause: func(c *watched) { c.two.run("ip route add blackhole 10.0.0.3") },
+		follow: func(c *watched, a promise.Advice) {
+			a.Says("check the network and the firewall between them")
+			c.two.run("ip route del blackhole 10.0.0.3")
+		},
+	},
+	{
 		Row:    degraded("an agent is stopped", "the agent of host host3 does not run", 60, "OstorHostDown"),
 		cause:  func(c *watched) { c.three.run("systemctl stop ostor-agentd.service") },
 		follow: func(c *watched, a promise.Advice) { c.three.run(a.Command("systemctl")) },
@@ -115,6 +156,10 @@ func TestPromise(t *testing.T) {
 	}
 	t.Log(c.one.run("ostor status; ostor ctl agent-status --wide"))
 	for _, f := range clusterFaults {
+		chosen := false // the faults share the cluster, so a subtest only lets -run choose among them
+		if t.Run(f.Fault, func(*testing.T) { chosen = true }); !chosen {
+			continue
+		}
 		begin := time.Now()
 		f.cause(c)
 		advice := c.Notice(f.Row)
@@ -167,6 +212,58 @@ func (c *watched) notWell() {
 	if out, code := c.Status(); code == 0 || strings.Contains(out, "3 of 3 work\nname") {
 		c.t.Errorf("right after the fault, the exit code is %d:\n%s", code, out)
 	}
+}
+
+// write uploads an object through host 2.
+func (c *watched) write() error {
+	bucket, key, client := "written", "object", c.client(c.operator, 2)
+	_, err := client.CreateBucket(c.t.Context(), &awss3.CreateBucketInput{Bucket: &bucket})
+	if err != nil && !strings.Contains(err.Error(), "BucketAlreadyOwnedByYou") {
+		return err
+	}
+	_, err = client.PutObject(c.t.Context(),
+		&awss3.PutObjectInput{Bucket: &bucket, Key: &key, Body: bytes.NewReader(make([]byte, 8<<10))})
+	return err
+}
+
+// serves follows a fault that has no advice.
+func (c *watched) serves(promise.Advice) { c.must(c.write()) }
+
+// servers returns the process ids of the name servers and object servers of a host.
+func (h *host) servers() []string {
+	return strings.Fields(h.run("pgrep -r D,R,S '^ostor-(ns|os)$' || true"))
+}
+
+// signalServer is signal for one server. After earlier faults, not every host has one.
+func (c *watched) signalServer(name string) {
+	for _, h := range c.hosts {
+		if pids := h.servers(); len(pids) > 0 {
+			c.signal(h, name, pids[0])
+			return
+		}
+	}
+	c.t.Fatal("no server runs")
+}
+
+// signal kills or stops a process, and waits until it is gone. All is not well while it is stopped.
+func (c *watched) signal(h *host, name, pid string) {
+	pid = strings.TrimSpace(pid)
+	h.run("kill -" + name + " " + pid)
+	if out, code := c.Status(); code == 0 && strings.HasPrefix(h.run("ps -o stat= -p "+pid+" || true"), "T") {
+		c.t.Errorf("a process is frozen, but the status is:\n%s", out)
+	}
+	h.await("! kill -0 " + pid)
+}
+
+// failSync lets the next sync of a log fail. Its server must end, and the client notices nothing.
+func (c *watched) failSync() {
+	servers := func() string { return fmt.Sprint(c.one.servers(), c.two.servers(), c.three.servers()) }
+	before := servers()
+	c.ctl("fail --host all --ops datasync --name log-* --count 1")
+	c.must(c.write())
+	harness.Within(time.Minute).Every(time.Second).Until(c.t, "the end of the server",
+		func() bool { return servers() != before })
+	c.ctl("clear --host all")
 }
 
 var nameServerPort = regexp.MustCompile(`(?m)^NS .*:(\d+)$`)

@@ -135,10 +135,7 @@ var storeFaults = []fault{
 		prepare: (*store).filled,
 		cause:   func(s *store) { s.down(); s.no(os.Remove(s.files(objServer, "manifest")[0])) },
 		follow: func(s *store, a promise.Advice) {
-			refused := s.start("unset OSTOR_MOUNT; exec " + a.Command("serve"))
-			if !strings.Contains(refused, "fsck --rebuild") {
-				s.Fatalf("the start does not say what to do: %s", refused)
-			}
+			s.refuses(a, "fsck --rebuild")
 			s.run("ostor ctl fsck --rebuild", 0)
 			s.up()
 			s.all(objects)
@@ -269,8 +266,11 @@ func (s *store) filled() { s.up(); s.put("a", objects) }
 func (s *store) withNameBackup() {
 	s.filled()
 	s.run(s.block(namesAndKey, 0), 0)
-	s.run(`touch "$OSTOR_MOUNT"/control/backups/copied-elsewhere`, 0) // name backups alone are a fault
+	s.copied()
 }
+
+// copied says that the contents are copied elsewhere, because name backups alone are a fault.
+func (s *store) copied() { s.run(`touch "$OSTOR_MOUNT"/control/backups/copied-elsewhere`, 0) }
 
 // configure sets a configuration of the bucket, as soon as the gateway knows its target.
 func (s *store) configure(name, document string) {

@@ -31,7 +31,7 @@ type fault struct {
 func TestPromise(t *testing.T) {
 	t.Parallel()
 	page := readPage(t)
-	for _, f := range slices.Concat(storeFaults, backupFaults) {
+	for _, f := range slices.Concat(storeFaults, fileFaults, vaultFaults, backupFaults) {
 		t.Run(f.Fault, func(t *testing.T) {
 			t.Parallel()
 			s := newStore(t, page)
@@ -47,7 +47,11 @@ func TestPromise(t *testing.T) {
 			w.Well()
 			f.cause(s)
 			f.follow(s, w.Notice(f.Row))
-			w.Well(f.Alert)
+			if f.State == promise.Well { // its alert only informs, and lasts
+				w.Well()
+			} else {
+				w.Well(f.Alert)
+			}
 		})
 	}
 }
@@ -55,7 +59,9 @@ func TestPromise(t *testing.T) {
 // TestManualFaults checks that the manual lists the faults of TestPromise.
 func TestManualFaults(t *testing.T) {
 	t.Parallel()
-	for name, faults := range map[string][]fault{"store-faults": storeFaults, "backup-faults": backupFaults} {
+	for name, faults := range map[string][]fault{
+		"store-faults": slices.Concat(storeFaults, fileFaults, vaultFaults), "backup-faults": backupFaults,
+	} {
 		var rows []promise.Row
 		for _, f := range faults {
 			rows = append(rows, f.Row)

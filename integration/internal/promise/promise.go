@@ -38,7 +38,8 @@ var (
 	inConsole = map[State]string{Well: "well", Degraded: "degraded", Down: "down", Unknown: "unknown"}
 )
 
-// Row is a line of the manual's table: a fault, and how ostor reports it.
+// Row is a line of the manual's table: a fault, and how ostor reports it. A fault that ostor mends
+// by itself has the state Well, and needs no alert.
 type Row struct {
 	Fault  string
 	State  State
@@ -49,13 +50,24 @@ type Row struct {
 	NoConsole bool
 }
 
+// Mended returns the row of a fault that ostor mends by itself. alert may be "".
+func Mended(fault, alert string) Row {
+	return Row{Fault: fault, State: Well, Within: 90 * time.Second, Alert: alert}
+}
+
 // Table checks the table with a name in docs/monitoring.md. make docs writes it.
 func Table(t *testing.T, name string, rows []Row) {
 	t.Helper()
 	cells := [][]string{{"fault", "status", "it says", "within", "alert"}}
 	for _, r := range rows {
-		cells = append(cells, []string{r.Fault, string(r.State), r.Says, fmt.Sprintf("%.0f s", r.Within.Seconds()),
-			"`" + r.Alert + "`"})
+		state, alert := string(r.State), "none"
+		if r.State == Well {
+			state = "ends well by itself"
+		}
+		if r.Alert != "" {
+			alert = "`" + r.Alert + "`"
+		}
+		cells = append(cells, []string{r.Fault, state, r.Says, fmt.Sprintf("%.0f s", r.Within.Seconds()), alert})
 	}
 	manualtest.Table(t, "../../docs/monitoring.md", name, cells)
 }
@@ -105,8 +117,10 @@ func (w *Watch) Notice(r Row) Advice {
 		harness.Within(max(time.Until(end), consoleLag)).Every(time.Second).For(w.T, "the console after: "+r.Fault,
 			func() error { return w.console(r.State, r.Says) })
 	}
-	harness.Within(time.Minute).Every(2*time.Second).For(w.T, "the alert after: "+r.Fault,
-		func() error { return w.fires(w.scrape(), true, r.Alert) })
+	if r.Alert != "" {
+		harness.Within(time.Minute).Every(2*time.Second).For(w.T, "the alert after: "+r.Fault,
+			func() error { return w.fires(w.scrape(), true, r.Alert) })
+	}
 	return advice
 }
 

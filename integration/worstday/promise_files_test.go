@@ -1,0 +1,195 @@
+//go:build linux
+
+package worstday
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"golang.org/x/sys/unix"
+
+	"ostor/fsbackend/btree"
+	"ostor/integration/internal/harness"
+	"ostor/integration/internal/promise"
+)
+
+// fileFaults are the faults of the files of a service, for TestPromise.
+var fileFaults = []fault{
+	{
+		Row: promise.Row{Fault: "a tree page is damaged", State: promise.Down, Says: "has a damaged page",
+			Within: soon, Alert: "OstorStoreDamaged"},
+		prepare: func(s *store) {
+			s.up()
+			s.run("ostor ctl slots move --service 0800000000000000 --to "+nameServer+" --count 2048", 0) // all names
+			s.put(longName, objects)
+			s.run(s.block(namesAndKey, 0), 0)
+			s.copied()
+		},
+		cause: func(s *store) {
+			s.down()
+			s.damageLeaf()
+			s.up()
+			if _, err := s.s3.ListObjectsV2(s.Context(), &awss3.ListObjectsV2Input{Bucket: aws.String(bucket)},
+				harness.NoRetries); err == nil {
+				s.Fatal("the listing has not met the damaged page")
+			}
+		},
+		follow: func(s *store, a promise.Advice) {
+			a.Says("restore a name server")
+			s.down()
+			s.run(s.block(restore, 0), 0)
+			s.up()
+			s.all(objects)
+			s.obey(s.watch().Notice(unconfirmed), "confirm-names", 0)
+		},
+	},
+	{
+		Row:     ended("a log record is damaged", "away: requests"),
+		prepare: (*store).filled,
+		cause:   func(s *store) { s.end(syscall.SIGKILL); s.damageRecord() },
+		follow: func(s *store, a promise.Advice) {
+			s.refuses(a, "fsck --rebuild")
+			s.run("ostor ctl fsck --rebuild", 0)
+			s.up()
+			s.all(objects)
+		},
+	},
+	{
+		Row:     ended("the end of a log is missing", "away: requests"),
+		prepare: (*store).filled,
+		cause: func(s *store) {
+			s.down()
+			home := filepath.Dir(s.files("0800000000000000", "roots")[0])
+			s.no(os.WriteFile(filepath.Join(home, "durable-00000000000000999999"), nil, 0o600))
+		},
+		follow: func(s *store, a promise.Advice) {
+			s.refuses(a, "accept-loss")
+			s.run(s.block("The end of a log is missing", 0), 0)
+			s.up()
+			s.all(objects)
+			s.obey(s.watch().Notice(unconfirmed), "confirm-names", 0)
+		},
+	},
+	{
+		Row:     ended("a file has a newer version number", "away: requests"),
+		prepare: (*store).filled,
+		cause:   func(s *store) { s.down(); s.flip(s.files(nameServer, "manifest")[0], 8) },
+		follow: func(s *store, a promise.Advice) {
+			s.refuses(a, "a newer ostor wrote it")
+			reset := s.block("A version number is damaged", 0)
+			s.run(strings.Replace(reset, "FILE", s.files(nameServer, "manifest")[0], 1), 0)
+			s.up()
+			s.all(objects)
+		},
+	},
+	{
+		Row:     ended("the directory of a service is an older copy", "the files of service "+objServer+" are lost"),
+		prepare: func(s *store) { s.up(); s.down(); s.run("cp -a "+s.service(objServer)+" older", 0); s.filled() },
+		cause:   func(s *store) { s.down(); s.run("d="+s.service(objServer)+"; mv $d whole; mv older $d", 0) },
+		follow: func(s *store, a promise.Advice) {
+			a.Says("put a complete copy back")
+			s.run("d="+s.service(objServer)+"; rm -r $d; mv whole $d", 0)
+			s.up()
+			s.all(objects)
+		},
+	},
+	{
+		Row:     ended("writes to files fail", "away: requests"),
+		prepare: (*store).filled,
+		cause: func(s *store) {
+			// The records of a log begin at this offset.
+			s.no(unix.Prlimit(s.server.Pid(), unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: 4096, Max: 4096}, nil))
+			if _, err := s.s3.PutObject(s.Context(), &awss3.PutObjectInput{Bucket: aws.String(bucket),
+				Key: aws.String("new"), Body: bytes.NewReader(content("new"))}, harness.NoRetries); err == nil {
+				s.Fatal("a write that has failed is acknowledged")
+			}
+			harness.Within(time.Minute).Until(s, "the end of ostor serve", func() bool { return !s.server.Running() })
+		},
+		follow: func(s *store, a promise.Advice) {
+			s.upAs("unset OSTOR_MOUNT; exec " + a.Command("serve"))
+			s.all(objects)
+		},
+	},
+	{
+		Row:     promise.Mended("one copy of a root is damaged", ""),
+		prepare: (*store).filled,
+		cause: func(s *store) {
+			s.down()
+			for slot := range btree.RingSlots {
+				s.flip(s.files(nameServer, "roots")[0], slot*btree.RingSlotBytes+btree.RootBytes/2)
+			}
+			s.up()
+		},
+		follow: func(s *store, _ promise.Advice) { s.all(objects) },
+	},
+	{
+		Row:     promise.Mended("an object is damaged, and a backup has it", "OstorDamageRepaired"),
+		prepare: func(s *store) { s.filled(); s.run(`ostor backup "$OSTOR_MOUNT" "$BACKUP"`, 0) },
+		cause: func(s *store) {
+			s.down()
+			damage(s, content(key("a", 7)))
+			s.upWith(`--backup-dir "$BACKUP"`)
+			s.all(objects)
+		},
+		follow: func(s *store, _ promise.Advice) { s.down(); s.run("ostor ctl fsck --payloads", 0); s.up() },
+	},
+}
+
+// longName makes names of which a few fill a page.
+var longName = strings.Repeat("n", 900)
+
+// refuses starts the store as the advice says. The start must fail, and name the next step.
+func (s *store) refuses(a promise.Advice, words string) {
+	s.Helper()
+	if refused := s.start("unset OSTOR_MOUNT; exec " + a.Command("serve")); !strings.Contains(refused, words) {
+		s.Fatalf("the start does not say %q: %s", words, refused)
+	}
+}
+
+// flip changes a bit of a file.
+func (s *store) flip(file string, at int) {
+	s.Helper()
+	b, err := os.ReadFile(file)
+	s.no(err)
+	b[at] ^= 0x40
+	s.no(os.WriteFile(file, b, 0o600))
+}
+
+// damageLeaf damages a page that has only long names, so that the name server does not need it to
+// start.
+func (s *store) damageLeaf() {
+	const kindAt, leaf = 24, 1
+	file := s.files(nameServer, "tree-*")[0]
+	b, err := os.ReadFile(file)
+	s.no(err)
+	var leaves []int
+	for at := 0; at+btree.PageBytes <= len(b); at += btree.PageBytes {
+		if b[at+kindAt] == leaf && bytes.Contains(b[at:at+btree.PageBytes], []byte(longName)) {
+			leaves = append(leaves, at)
+		}
+	}
+	if len(leaves) < 3 {
+		s.Fatalf("%s has %d leaves with names", file, len(leaves))
+	}
+	s.flip(file, leaves[len(leaves)/2]+btree.PageBytes/2)
+}
+
+// damageRecord damages the checksum of a record in the middle of an object server's log.
+func (s *store) damageRecord() {
+	for _, file := range s.files("10*", "log-*") {
+		b, err := os.ReadFile(file)
+		s.no(err)
+		if records := regexp.MustCompile("oRL1").FindAllIndex(b, -1); len(records) >= 10 {
+			s.flip(file, records[len(records)/2][1])
+			return
+		}
+	}
+	s.Fatal("no log has ten records")
+}
