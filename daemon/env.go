@@ -72,7 +72,7 @@ type Env struct {
 	jobs    *worker.Group       // see processJobs
 	files   *gatewayFiles       // nil before ReadGatewayFiles
 
-	requests atomic.Pointer[requests.Log] // of the gateway of this process; nil = none
+	requests *atomic.Pointer[requests.Log] // of the gateway of this process; nil without OpenEnv
 
 	pausesUntil context.Context // nil before SurvivePauses
 
@@ -102,7 +102,8 @@ func OpenEnv(c Config, path string, log *slog.Logger) (_ *Env, err error) {
 		return nil, err
 	}
 	e := &Env{Config: c, Path: path, FS: counted, Mount: counters, Host: host, Log: log,
-		reads: objserver.NewReadCache(c.readCacheBytes()), started: make(chan struct{}, 1)}
+		reads: objserver.NewReadCache(c.readCacheBytes()), started: make(chan struct{}, 1),
+		requests: new(atomic.Pointer[requests.Log])}
 	var secrets sync.WaitGroup
 	secrets.Go(e.closeSecrets)
 	defer secrets.Wait()

@@ -196,7 +196,10 @@ func (e *Env) gatewaySockets() string {
 func (e *Env) askGateways(ctx context.Context, q *requests.Question, answered []requests.Gateway) requests.Answer {
 	ctx, cancel := context.WithTimeout(ctx, gatewayPatience)
 	defer cancel()
-	own := e.requests.Load()
+	var own *requests.Log
+	if e.requests != nil {
+		own = e.requests.Load()
+	}
 	var names []string
 	if own != nil {
 		names = append(names, own.Name())
@@ -237,7 +240,9 @@ func askGateway(ctx context.Context, socket string, q *requests.Question) reques
 // shareRequests lets the other processes of this host ask the gateway of this process, until stop
 // returns. The gateway also serves without its socket.
 func (e *Env) shareRequests(log *requests.Log) (stop func()) {
-	e.requests.Store(log)
+	if e.requests != nil {
+		e.requests.Store(log)
+	}
 	address := "unix:" + filepath.Join(e.Host.Run, e.gatewaySockets()+log.Name()+".sock")
 	server := rpc.NewServer(rpc.ServerOptions{Logger: e.Log})
 	err := server.Register(rpc.Service{ID: gatewayService, Generation: gatewayService,

@@ -95,7 +95,7 @@ func (c *call) describeFailure(r *requests.Request) {
 // spent returns where the time of a request went. The gateway measures the waits, and the rest is
 // the work of the servers.
 func (c *call) spent(took time.Duration) requests.Spent {
-	s := requests.Spent{Queue: c.place.Waited(), KMS: time.Duration(c.kmsTime.Load())}
+	s := requests.Spent{Queue: c.place.Waited(), Keys: time.Duration(c.kmsTime.Load())}
 	var service uint64
 	if s.Held, service = c.held.Total(); s.Held > 0 {
 		s.HeldFor = serviceName(cluster.ServiceID(service))
@@ -109,7 +109,7 @@ func (c *call) spent(took time.Duration) requests.Spent {
 		s.LimitOf = c.limitName(&limit)
 	}
 	s.Client = c.body.Waited + c.w.waited - out
-	s.Storage = max(took-s.Limit-s.Queue-s.Held-s.Client-s.KMS, 0)
+	s.Storage = max(took-s.Limit-s.Queue-s.Held-s.Client-s.Keys, 0)
 	return s
 }
 

@@ -50,7 +50,7 @@ func Run(ctx context.Context, o Options) error {
 		}
 	}
 	if ctx.Err() != nil {
-		return nil
+		return nil //nolint:nilerr // Ctrl-C is the usual end
 	}
 	return err
 }

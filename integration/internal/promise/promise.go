@@ -154,9 +154,9 @@ func (w *Watch) console(want State, says string) error {
 		}
 		w.browser = &http.Client{Transport: w.Transport, Jar: jar, Timeout: time.Minute}
 	}
-	page, err := text(w.browser.Get(address + clusterPage))
+	page, err := text(w.browser.Get(address + clusterPage)) //nolint:bodyclose // text does
 	if err == nil && strings.Contains(page, `name="secret-key"`) {
-		page, err = text(w.browser.PostForm(address+"/login",
+		page, err = text(w.browser.PostForm(address+"/login", //nolint:bodyclose // text does
 			url.Values{"access-key": {keys.AccessKey}, "secret-key": {keys.SecretKey}, "next": {clusterPage}}))
 	}
 	if err != nil {

@@ -28,7 +28,7 @@ func (r *Request) texts(w *Why) [17]*string {
 
 func (r *Request) durations() [8]*time.Duration {
 	s := &r.Spent
-	return [...]*time.Duration{&r.Duration, &r.FirstByte, &s.Limit, &s.Queue, &s.Held, &s.Client, &s.KMS, &s.Storage}
+	return [...]*time.Duration{&r.Duration, &r.FirstByte, &s.Limit, &s.Queue, &s.Held, &s.Client, &s.Keys, &s.Storage}
 }
 
 // appendRecord appends the record of a request to b.

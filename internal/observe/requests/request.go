@@ -88,7 +88,7 @@ type Spent struct {
 	Queue   time.Duration `json:"queue,omitempty" doc:"Waiting for its turn in a busy gateway."`
 	Held    time.Duration `json:"held,omitempty" doc:"Waiting for a service that moves or pauses."`
 	Client  time.Duration `json:"client,omitempty" doc:"Waiting for the client, or the network to it."`
-	KMS     time.Duration `json:"kms,omitempty" doc:"Waiting for the key management service."`
+	Keys    time.Duration `json:"kms,omitempty" doc:"Waiting for the key management service."`
 	Storage time.Duration `json:"storage,omitempty" doc:"The rest: the work of the servers and their file system."`
 
 	LimitOf string `json:"limitOf,omitempty" doc:"Which limit it has waited for."`
@@ -144,7 +144,7 @@ func (r *Request) Times() string {
 		{"in the queue of a busy gateway", s.Queue},
 		{"held for " + cmp.Or(s.HeldFor, "a service"), s.Held},
 		{"waiting for the client", s.Client},
-		{"waiting for the KMS", s.KMS},
+		{"waiting for the KMS", s.Keys},
 		{"in the servers and their file system", s.Storage},
 	}
 	slices.SortStableFunc(parts, func(a, b part) int { return cmp.Compare(b.time, a.time) })
