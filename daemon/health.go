@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
+	"ostor/gateway/replication"
 	"ostor/discovery"
 	"ostor/discovery/agent"
 	"ostor/discovery/cfgd"
@@ -137,7 +138,7 @@ func answerOf(m HostMetrics, s agent.Supervisor) agent.Answer {
 		}
 	}
 	for _, j := range jobsIn(m.Families[jobDetails], m.Host, m.Name) {
-		if j.State == worker.StateFailing {
+		if j.State == worker.StateFailing && !isUpToCustomers(&j.Status) {
 			known := jobProblems[j.Name]
 			a.Jobs[j.Name] = agent.Problem{
 				What: fmt.Sprintf("%s on %s: %s", cmp.Or(known.What, "the job "+j.Name+" fails"), host, j.LastError),
@@ -146,6 +147,13 @@ func answerOf(m HostMetrics, s agent.Supervisor) agent.Answer {
 		}
 	}
 	return a
+}
+
+// isUpToCustomers reports whether a customer's settings can make a job fail in this way, such as a
+// policy that refuses their own access logs. An operator could not mend that. If the store is the
+// cause, it has another problem too.
+func isUpToCustomers(j *worker.Status) bool {
+	return j.Name == "bucket-logs" || j.Name == "inventory" || strings.HasPrefix(j.LastError, replication.LocalTrouble)
 }
 
 // jobProblems has the words for some jobs that fail.

@@ -63,7 +63,7 @@ type Replicator struct {
 	encrypting  expiringSet // destinations that have passed checkEncryption
 	keepingKeys expiringSet // destinations with a kind of key that has passed checkKey
 
-	failure atomic.Pointer[failure] // the last one
+	failure, localFailure atomic.Pointer[failure] // the last ones: see LocalTrouble
 }
 
 const (
@@ -207,7 +207,7 @@ func (d *delivery) advance(ctx context.Context, i int) {
 	c := &d.list[i]
 	if c.Kind == cluster.ChangeUpdated { // the changes before it may have made the copies
 		if err := d.read(ctx, c); err != nil {
-			d.r.warn(c, "", err)
+			d.warn(c, "", err)
 			for j := range d.conf.Rules { // the later changes must not overtake it
 				d.waits[d.conf.place(d.conf.Rules[j].To.BucketName())] = true
 			}
@@ -272,7 +272,7 @@ func (d *delivery) deliver(ctx context.Context, c *change, i int) bool {
 	if c.Old && !c.Retry {
 		overtaken, err := d.isOvertaken(ctx, c)
 		if err != nil {
-			d.r.warn(c, "", err)
+			d.warn(c, "", err)
 			return false
 		}
 		if overtaken {
@@ -314,7 +314,7 @@ func (d *delivery) attempt(ctx context.Context, rule *Rule, c *change) bool {
 		}
 	}
 	if err != nil {
-		d.r.warn(c, to, err)
+		d.warn(c, to, err)
 		if !d.givesUp(c, err) {
 			d.rest(ctx, rule, c.Key, err)
 			return false
@@ -392,7 +392,7 @@ func (c *change) status() Status {
 func (d *delivery) store(ctx context.Context, c *change, s Status, copies Copies) bool {
 	err := d.r.o.SetReplica(ctx, c.Change, encodeReplica(s, copies))
 	if err != nil && fault.KindOf(err) != fault.NotFound {
-		d.r.warn(c, "", err)
+		d.warn(c, "", err)
 		return false
 	}
 	return true
@@ -426,7 +426,7 @@ func (d *delivery) tell(ctx context.Context, c *change) bool {
 	}
 	err := d.r.o.Tell(ctx, c.Change, c.Events)
 	if err != nil && fault.KindOf(err) != fault.NotFound {
-		d.r.warn(c, "", err)
+		d.warn(c, "", err)
 		return false
 	}
 	c.Events = nil
@@ -478,11 +478,20 @@ func (c *Configuration) keepsACL(r *Rule) bool { return !c.isOutside(r) && r.To.
 // place names a destination: a bucket, with its server if that is another one.
 func (c *Configuration) place(bucket string) string { return c.Targets[bucket].Endpoint + "/" + bucket }
 
-func (r *Replicator) warn(c *change, to string, err error) {
+func (d *delivery) warn(c *change, to string, err error) {
+	r := d.r
 	r.o.Logger.Warn("cannot replicate a version", "bucket", c.BucketName, "key", c.Key, "version", c.Version.String(),
 		"destination", to, logkey.Error, err)
-	r.failure.Store(&failure{fmt.Errorf("copy from bucket %s to %s: %w", c.BucketName, to, err), r.o.Clock()})
+	last, what := &r.failure, "copy from bucket "
+	if to != "" && d.conf.Targets[to].Endpoint == "" {
+		last, what = &r.localFailure, LocalTrouble
+	}
+	last.Store(&failure{fmt.Errorf("%s%s to %s: %w", what, c.BucketName, to, err), r.o.Clock()})
 }
+
+// LocalTrouble begins the text of [Replicator.Trouble] if the destination is a bucket of this
+// store. Its owner can cause that with a policy or a quota.
+const LocalTrouble = "local copy from bucket "
 
 // failure is a copy that has failed.
 type failure struct {
@@ -491,10 +500,12 @@ type failure struct {
 }
 
 // Trouble returns the error of the last copy that has failed, or nil if that was long enough ago
-// for a retry to have failed again.
+// for a retry to have failed again. A local copy hides no other.
 func (r *Replicator) Trouble() error {
-	if f := r.failure.Load(); f != nil && r.o.Clock().Sub(f.at) < 3*cluster.TakenFor {
-		return f.err
+	for _, f := range []*failure{r.failure.Load(), r.localFailure.Load()} {
+		if f != nil && r.o.Clock().Sub(f.at) < 3*cluster.TakenFor {
+			return f.err
+		}
 	}
 	return nil
 }

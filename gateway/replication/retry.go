@@ -68,7 +68,7 @@ func (d *delivery) uncover(ctx context.Context) {
 		late := &d.list[first]
 		err := d.resendNewest(ctx, &d.conf.Rules[i], late)
 		if err != nil {
-			d.r.warn(late, d.conf.Rules[i].To.BucketName(), err)
+			d.warn(late, d.conf.Rules[i].To.BucketName(), err)
 		}
 		if err != nil && !d.givesUp(late, err) {
 			d.rest(ctx, &d.conf.Rules[i], late.Key, err)

@@ -131,6 +131,20 @@ var clusterFaults = []clusterFault{
 		},
 	},
 	{
+		Row:   degraded("a host is frozen", "host host3 sends no heartbeats", 90, "OstorHostDown"),
+		cause: func(c *watched) { c.three.freeze(); c.notWell() },
+		follow: func(c *watched, a promise.Advice) {
+			a.Says("check that it runs")
+			c.three.thaw()
+			c.three.run(a.Command("systemctl"))
+		},
+	},
+	{
+		Row:    degraded("a host loses power, and boots again", "host host3 sends no heartbeats", 90, "OstorHostDown"),
+		cause:  func(c *watched) { c.three.cut(); c.notWell() },
+		follow: func(c *watched, a promise.Advice) { a.Says("check that it runs"); c.three.boot() },
+	},
+	{
 		Row:   degraded("a host is lost for good", "host host3 sends no heartbeats", 90, "OstorHostDown"),
 		cause: func(c *watched) { c.three.cut(); c.notWell() },
 		follow: func(c *watched, a promise.Advice) {

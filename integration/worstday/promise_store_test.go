@@ -3,6 +3,7 @@
 package worstday
 
 import (
+	"testing"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -354,4 +355,20 @@ func (s *store) peer() *peer {
 		s.Cleanup(p.Close)
 	}
 	return p
+}
+
+// TestCustomerCannotDegrade lets a bucket refuse its own access logs. The operator could not mend
+// that, so the store stays well.
+func TestCustomerCannotDegrade(t *testing.T) {
+	t.Parallel()
+	s := newStore(t, readPage(t))
+	s.up()
+	s.run("ostor ctl put-settings ostor.bucket_logs.seconds=1", 0)
+	s.configure("logging", `<BucketLoggingStatus><LoggingEnabled><TargetBucket>`+bucket+
+		`</TargetBucket><TargetPrefix>logs/</TargetPrefix></LoggingEnabled></BucketLoggingStatus>`)
+	harness.Within(2*time.Minute).Every(time.Second).Until(t, "a failing job", func() bool {
+		s.put("a", 1)
+		return strings.Contains(s.run("ostor ctl jobs --failing || true", 0), "bucket-logs")
+	})
+	s.run("ostor status", 0)
 }
