@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"ostor/internal/text/parse"
 	"ostor/fsbackend"
 	"ostor/internal/base/stall"
 	"ostor/internal/fault"
@@ -218,7 +219,7 @@ func unitMayBind(unitDirs ...string) bool {
 		units, _ := filepath.Glob(dir + "/ostor*.service") // the patterns are valid
 		dropIns, _ := filepath.Glob(dir + "/ostor*.service.d/*.conf")
 		for _, name := range append(units, dropIns...) {
-			if text, err := os.ReadFile(name); err == nil && bindCapability.Match(text) {
+			if text, err := parse.ReadFile(name, parse.SettingsLimit); err == nil && bindCapability.Match(text) {
 				return true
 			}
 		}

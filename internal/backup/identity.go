@@ -49,7 +49,8 @@ const (
 	unreadPrefix = "unread." // see AskToRead
 	begunPrefix  = "begun."  // a Scheduled backup has begun this repository
 	afreshPrefix = "afresh." // the store has forgotten the repository at this location: Witness.Forget
-	// encryptedPrefix says that the last repository in this backend was encrypted. It outlasts Forget.
+	// encryptedPrefix says that the last repository in this backend was encrypted. It outlasts
+	// Forget.
 	encryptedPrefix = "encrypted."
 	// begunAtPrefix is what 0.4.0 writes instead of begunPrefix, with the id of a place.
 	begunAtPrefix = "scheduled."

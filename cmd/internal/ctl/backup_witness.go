@@ -33,8 +33,8 @@ func witnessOf(out result, fsys fsbackend.FS, dir string, c daemon.Config, every
 	return backup.NewWitness(fsys, dir, c.BackupDir, c.BackupProfile, log).OfCommand(every, flags...)
 }
 
-// notRepeated are the flags that choose the store, the repository, the task or the output, and those
-// that must apply only once.
+// notRepeated are the flags that choose the store, the repository, the task or the output, and
+// those that must apply only once.
 var notRepeated = []string{cli.MountFlag, "backup-dir", "all", "contents", "verify", "forget", "every", "json",
 	"service", "takeover", "new-repository", repositoryAt}
 
