@@ -219,6 +219,10 @@ func TestBackupAdvice(t *testing.T) {
 			says(s, status, 1, "OSTOR_BACKUP_PASSPHRASE")
 			s.run(backUp+" --new-repository && "+status, 0)
 		},
+		"commands that keep differently": func(s *store) {
+			s.run(backUp+" --keep 1d"+empty+"; "+backUp+" --keep 365d", 1)
+			says(s, status, 1, "--keep never")
+		},
 		"remains": func(s *store) {
 			s.run(backUp+`; rm -r "$BACKUP/header"; `+backUp+" --forget; "+backUp, 1)
 			says(s, status, 1, "Move away any files")
