@@ -252,4 +252,5 @@ func (s *site) backUpTogether(r releases.Release, upgraded, old *host) {
 	for _, h := range turns {
 		h.run("rm -rf " + dir)
 	}
+	upgraded.run("ostor ctl backup --forget" + place) // otherwise the status reports the loss
 }
