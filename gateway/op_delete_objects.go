@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"strings"
 	"errors"
 	"net/http"
 	"slices"
@@ -63,11 +64,32 @@ func (g *Gateway) deleteObjects(c *call) error {
 	return c.replyXML(func(x *s3.XML) { s3.WriteDeleteResult(x, done, doc.Quiet) })
 }
 
+// A refusal that says why repeats the key. So that a request needs little memory, long keys get it
+// only among the first ones.
+const (
+	explainedKeys = 100
+	shortKeyBytes = 128
+)
+
+// withoutKey returns the plain form of a refusal whose message has the key.
+func withoutKey(e *s3.Error, key string) *s3.Error {
+	switch {
+	case e.Status != http.StatusForbidden || !strings.Contains(e.Message, key):
+		return e
+	case strings.HasPrefix(e.Message, s3.ErrLocked.Message):
+		return s3.ErrLocked
+	}
+	return s3.ErrAccessDenied
+}
+
 // deleteOne deletes the object with index i. Several goroutines call it at the same time.
 func (g *Gateway) deleteOne(c *call, i int, o *s3.DeleteObject) s3.DeletedObject {
 	out := s3.DeletedObject{Key: o.Key, VersionID: o.VersionID}
 	fail := func(err error) s3.DeletedObject {
 		out.Err = errorFor(err)
+		if i >= explainedKeys && len(o.Key) > shortKeyBytes {
+			out.Err = withoutKey(out.Err, o.Key)
+		}
 		out.Message = out.Err.Message
 		if out.Err.Status == http.StatusForbidden {
 			c.refused.addKey(i, err)

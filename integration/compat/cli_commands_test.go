@@ -16,7 +16,8 @@ import (
 
 // cliMeant has the differences of TestCommandLines that are meant.
 var cliMeant = map[string]string{
-	` --region has the default "", not "us-east-1"`: "without the flag, us-east-1 and all other regions are accepted",
+	` --(new-place|place-at) works, but the help lacks it`: "the help has its name with the word repository",
+	` --region has the default "", not "us-east-1"`:        "without the flag, us-east-1 and all other regions are accepted",
 	`^0.1.0: .* --memory has the default "", not "200"`: "0.2.0 has the other default, and both cannot hold. " +
 		"The limit is soft, so it changes no result",
 	`^0.2.0: --(size|objects) of ostor-s3-admin is a .text.`:     "they take units too; TestScripts gives them numbers",
@@ -89,6 +90,8 @@ func (c cliComparison) command(name string) {
 	for _, flag := range slices.Sorted(maps.Keys(was.flags)) {
 		old := was.flags[flag]
 		switch now, listed := is.flags[flag]; {
+		case !listed && c.now.runs(name, "--"+flag+"=true"):
+			c.differs("%s --%s works, but the help lacks it", name, flag)
 		case !listed:
 			c.differs("%s --%s is gone", name, flag)
 		case old.shorthand != "" && now.shorthand != old.shorthand:

@@ -33,6 +33,7 @@ var cliScripts = []struct {
 	{"declared", "ostor-s3-admin apply", cliDeclared},
 	{"contents", "ostor-s3-admin apply", cliContents}, // that command came with backup --contents
 	{"everyday", "ostor backup", cliEveryday},
+	{"nouns", "ostor trace", cliNouns},
 }
 
 // cliScriptsMeant has the differences of TestScripts that are meant.
@@ -186,6 +187,44 @@ func cliEveryday(s *cliSession) {
 	s.fails("ostor restore $DIR backup")
 	s.shape("ostor restore backup new --key-file key", "buckets", "bytes", "contents")
 	s.shape("ostor status --mount $DIR")
+	stop()
+}
+
+// cliNouns uses ostor account, user, key, bucket and trace.
+func cliNouns(s *cliSession) {
+	stop := s.serve("")
+	for line := range strings.SplitSeq(`account create a@example.com --quota 1GB
+		account quota a@example.com --objects 7
+		account limits a@example.com --get 100
+		bucket create photos --account a@example.com
+		bucket quota photos --size 1MB
+		bucket limits photos --upload 5MB
+		user create web --account a@example.com --read photos
+		key create web --access-key app-key --key-set app
+		account list
+		account show a@example.com
+		account usage a@example.com
+		bucket list
+		bucket show photos
+		bucket usage photos
+		user list
+		user show web
+		user explain web ListObjectsV2 s3://photos
+		key list
+		key show app-key
+		key delete app-key
+		user disable web
+		user enable web
+		user delete web
+		bucket delete photos
+		account disable a@example.com
+		account enable a@example.com
+		account delete a@example.com`, "\n") {
+		s.shape("ostor " + strings.TrimSpace(line))
+	}
+	s.send("GET", "/missing/key", "")
+	s.await("ostor trace --since 1h --bucket missing", "NoSuchBucket", 1)
+	s.shape("ostor trace --since 1h --bucket missing", "status", "code", "operation", "bucket", "key")
 	stop()
 }
 

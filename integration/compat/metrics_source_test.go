@@ -42,8 +42,8 @@ var (
 )
 
 // declaredMetrics returns the metrics whose whole names are in a source tree, each with what the
-// source says there about its type and labels. It leaves out tests and commands, which only read
-// metrics.
+// source says there about its type and labels. It leaves out tests, commands and the status,
+// which only read metrics.
 func declaredMetrics(t *testing.T, root string) map[string]string {
 	t.Helper()
 	all, tree := map[string]string{}, os.DirFS(root)
@@ -53,7 +53,7 @@ func declaredMetrics(t *testing.T, root string) map[string]string {
 			return err
 		case d.IsDir() && (path == "cmd" || path == "integration" || path != "." && path[0] == '.'):
 			return fs.SkipDir
-		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
+		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || path == "daemon/health.go":
 			return nil
 		}
 		text, err := fs.ReadFile(tree, path)
