@@ -200,7 +200,7 @@ func cliNouns(s *cliSession) {
 		bucket quota photos --size 1MB
 		bucket limits photos --upload 5MB
 		user create web --account a@example.com --read photos
-		key create web --access-key app-key --key-set app
+		key create web
 		account list
 		account show a@example.com
 		account usage a@example.com
@@ -211,8 +211,8 @@ func cliNouns(s *cliSession) {
 		user show web
 		user explain web ListObjectsV2 s3://photos
 		key list
-		key show app-key
-		key delete app-key
+		key show $KEY
+		key delete $KEY
 		user disable web
 		user enable web
 		user delete web
@@ -220,7 +220,9 @@ func cliNouns(s *cliSession) {
 		account disable a@example.com
 		account enable a@example.com
 		account delete a@example.com`, "\n") {
-		s.shape("ostor " + strings.TrimSpace(line))
+		if out := s.shape("ostor " + strings.TrimSpace(line)); strings.Contains(line, "key create") {
+			s.vars["KEY"] = out.field("accessKey")
+		}
 	}
 	s.send("GET", "/missing/key", "")
 	s.await("ostor trace --since 1h --bucket missing", "NoSuchBucket", 1)

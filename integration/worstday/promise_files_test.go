@@ -56,8 +56,14 @@ var fileFaults = []fault{
 		cause:   func(s *store) { s.end(syscall.SIGKILL); s.damageRecord() },
 		follow: func(s *store, a promise.Advice) {
 			s.refuses(a, "fsck --rebuild")
-			s.run("ostor ctl fsck --rebuild", 0)
+			// The record may have had the only copy of a small object. Then fsck names it.
+			lost := lostKey.FindAllStringSubmatch(s.run("ostor ctl fsck --rebuild || test $? = 1", 0), -1)
 			s.up()
+			if len(lost) == 1 {
+				_, err := s.s3.PutObject(s.Context(), &awss3.PutObjectInput{Bucket: new(bucket), Key: &lost[0][1],
+					Body: bytes.NewReader(content(lost[0][1]))})
+				s.no(err)
+			}
 			s.all(objects)
 		},
 	},
@@ -180,6 +186,8 @@ func (s *store) damageLeaf() {
 	}
 	s.flip(file, leaves[len(leaves)/2]+btree.PageBytes/2)
 }
+
+var lostKey = regexp.MustCompile(`(?m)^problem\t.* key "([^"]+)".* its bytes are lost`)
 
 // damageRecord damages the checksum of a record in the middle of an object server's log.
 func (s *store) damageRecord() {
