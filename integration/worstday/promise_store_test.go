@@ -362,8 +362,10 @@ func (s *store) peer() *peer {
 func TestCustomerCannotDegrade(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, readPage(t))
-	s.up()
+	s.filled()
 	s.run("ostor ctl put-settings ostor.bucket_logs.seconds=1", 0)
+	s.down() // so that the first delivery has the new interval
+	s.up()
 	s.configure("logging", `<BucketLoggingStatus><LoggingEnabled><TargetBucket>`+bucket+
 		`</TargetBucket><TargetPrefix>logs/</TargetPrefix></LoggingEnabled></BucketLoggingStatus>`)
 	harness.Within(2*time.Minute).Every(time.Second).Until(t, "a failing job", func() bool {
