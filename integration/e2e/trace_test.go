@@ -103,7 +103,7 @@ func TestTraceOfSlowRequests(t *testing.T) {
 	}
 
 	p.run("ostor-fuse", "ctl", "--control", control, "fail", "--host", "0", "--ops", "syncs", "--delay-ms", "2000",
-		"--name", "services/"+made.NameServers[0]+"/gen/*/*")
+		"--name", "ostor/services/"+made.NameServers[0]+"/gen/*/*")
 	reply = s.send(t, "PUT", "/box/disk", "x")
 	p.run("ostor-fuse", "ctl", "--control", control, "clear", "--host", "0")
 	if got := spent(reply, "in the servers and their file system"); got.Storage < least || got.Client >= least {
