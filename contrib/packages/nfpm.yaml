@@ -31,10 +31,15 @@ contents:
     expand: true
     type: tree
     packager: rpm
-  # Any change of this file makes dpkg ask those who have edited theirs, which stops an unattended upgrade.
+  # The deb's postinst copies this file to /etc. As a conffile, each change of it would make dpkg ask
+  # those who have edited theirs, which stops an unattended upgrade.
+  - src: contrib/ostor.yaml
+    dst: /usr/share/ostor/ostor.yaml
+    packager: deb
   - src: contrib/ostor.yaml
     dst: /etc/ostor/ostor.yaml
     type: config|noreplace
+    packager: rpm
   - dst: /etc/ostor/conf.d
     type: dir
   - src: ${STAGE}/copyright
