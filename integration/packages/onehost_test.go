@@ -77,6 +77,7 @@ func TestDeb(t *testing.T) {
 	m.run("systemctl start ostor", "apt remove --yes ostor")
 	m.expect("ostor", "ActiveState=inactive", "LoadState=not-found")
 	contains(t, m.run("cat "+settings), "\naccess-log:")
+	contains(t, m.run("cat "+settings), "#backup-contents: true")
 	contains(t, m.run("apt purge --yes ostor"), "/var/lib/ostor stays")
 	if left := m.run("find /etc /usr -name 'ostor*'"); left != "" {
 		t.Errorf("the purge has left:\n%s", left)
