@@ -44,6 +44,11 @@ func ReadBackupState(fsys fsbackend.FS, now time.Time) (s BackupState, err error
 	if err != nil {
 		return s, err
 	}
+	// A look may have ended after its repository was forgotten. No later look would end its failure.
+	failures = slices.DeleteFunc(failures, func(f BackupFailure) bool {
+		return f.Task == TaskLook &&
+			!slices.ContainsFunc(s.Catalogs, func(c Catalog) bool { return c.Location == f.Location })
+	})
 	// A repository has one problem. A backup knows more about it than a look.
 	rank := []BackupTask{TaskBackup, TaskNameBackup, TaskVerify, TaskLook}
 	slices.SortStableFunc(failures, func(a, b BackupFailure) int {

@@ -70,3 +70,23 @@ func TestScheduleMovesToAnotherHost(t *testing.T) {
 		}
 	}
 }
+
+// TestLookAfterForget has a look whose failure is recorded after its repository was forgotten.
+func TestLookAfterForget(t *testing.T) {
+	t.Parallel()
+	fsys, now, f := memfs.New(), time.Now(), sampleFailure()
+	f.Task, f.Cause = TaskLook, CauseGone
+	if err := RecordBackupFailure(fsys, f); err != nil {
+		t.Fatal(err)
+	}
+	if s, err := ReadBackupState(fsys, now); err != nil || len(s.Problems) > 0 {
+		t.Errorf("without a catalog: %+v, %v", s.Problems, err)
+	}
+	if err := PublishCatalog(fsys, 1, Catalog{Repository: "00000000000000ab", Location: f.Location, Time: now,
+		Snapshots: []CatalogSnapshot{{Time: now}}}); err != nil {
+		t.Fatal(err)
+	}
+	if s, err := ReadBackupState(fsys, now); err != nil || len(s.Problems) != 1 {
+		t.Errorf("with a catalog: %+v, %v", s.Problems, err)
+	}
+}
