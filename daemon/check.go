@@ -17,10 +17,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"ostor/internal/text/parse"
 	"ostor/fsbackend"
 	"ostor/internal/base/stall"
 	"ostor/internal/fault"
+	"ostor/internal/text/parse"
 )
 
 // The checks in this file change nothing. They call the functions of a start, up to the point where

@@ -14,11 +14,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
-	"ostor/gateway/replication"
 	"ostor/discovery"
 	"ostor/discovery/agent"
 	"ostor/discovery/cfgd"
 	"ostor/discovery/configuration"
+	"ostor/gateway/replication"
 	"ostor/internal/base/worker"
 	"ostor/internal/cli"
 	"ostor/internal/cluster"

@@ -1,11 +1,11 @@
 package gateway
 
 import (
-	"strings"
 	"errors"
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
