@@ -44,7 +44,7 @@ func ReadBackupState(fsys fsbackend.FS, now time.Time) (s BackupState, err error
 	if err != nil {
 		return s, err
 	}
-	// A look may have ended after its repository was forgotten. No later look would end its failure.
+	// A look may have ended after its repository was forgotten. No later one would end its failure.
 	failures = slices.DeleteFunc(failures, func(f BackupFailure) bool {
 		return f.Task == TaskLook &&
 			!slices.ContainsFunc(s.Catalogs, func(c Catalog) bool { return c.Location == f.Location })
