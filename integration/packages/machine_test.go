@@ -22,24 +22,34 @@ import (
 	"ostor/integration/internal/harness"
 )
 
-// machine is a Debian with systemd that runs in systemd-nspawn. Its network has only loopback.
+// machine is a Debian with systemd that runs in systemd-nspawn. Its network has only loopback,
+// unless it is a host of a site.
 type machine struct {
 	*testing.T
 	dir      string   // its root directory
 	name     string   // unique on this host
 	env      []string // variables that its administrator has exported
 	pid      int      // of its systemd; 0 = it is off
+	options  []string // of systemd-nspawn
 	powerOff func()
 }
 
 // newMachine boots a fresh Debian that has the files in the working directory of its administrator.
 func newMachine(t *testing.T, files ...string) *machine {
 	t.Helper()
+	m := unpackMachine(t, files...)
+	m.boot()
+	return m
+}
+
+// unpackMachine is newMachine without the boot.
+func unpackMachine(t *testing.T, files ...string) *machine {
+	t.Helper()
 	dir, err := os.MkdirTemp(t.TempDir(), "ostor-test-")
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &machine{T: t, dir: dir, name: filepath.Base(dir)}
+	m := &machine{T: t, dir: dir, name: filepath.Base(dir), options: []string{"--private-network"}}
 	onHost(t, "tar", "-xf", os.Getenv("OSTOR_DEBIAN"), "-C", dir)
 	for _, file := range files {
 		onHost(t, "cp", file, dir)
@@ -54,7 +64,6 @@ func newMachine(t *testing.T, files ...string) *machine {
 		}
 		m.powerOff()
 	})
-	m.boot()
 	return m
 }
 
@@ -69,9 +78,10 @@ func (m *machine) boot() {
 	}
 	defer notes.Close()
 	groups := m.makeControlGroups()
-	nspawn := exec.Command("sh", append([]string{"-ec", `for group; do echo $$ >$group/cgroup.procs; done
-		exec systemd-nspawn --directory "$0" --boot --register=no --keep-unit --private-network --link-journal=no \
-			--notify-ready=yes --console=read-only`, m.dir}, groups...)...)
+	nspawn := exec.Command("sh", slices.Concat([]string{"-ec", `
+		while [ "$1" != -- ]; do echo $$ >"$1/cgroup.procs"; shift; done; shift
+		exec systemd-nspawn --directory "$0" --boot --register=no --keep-unit --link-journal=no \
+			--notify-ready=yes --console=read-only "$@"`, m.dir}, groups, []string{"--"}, m.options)...)
 	nspawn.Env = append(os.Environ(), "NOTIFY_SOCKET=@"+m.name)
 	harness.EndWithParent(nspawn, syscall.SIGTERM)
 	p, err := harness.Launch(nspawn)
