@@ -45,6 +45,9 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 	if _, err := p.Config.TLS(); err != nil { // each of its services would refuse these settings
 		return err
 	}
+	if err := p.checkMembership(); err != nil {
+		return err
+	}
 	lock, err := p.lockAgent()
 	if err != nil {
 		return err
@@ -102,12 +105,14 @@ func RunAgent(ctx context.Context, p *Process) (err error) {
 	return err
 }
 
+// AgentLock is the file in the host-local directory that a running agent keeps open.
+const AgentLock = "agent.lock"
+
 // lockAgent takes the lock that a host has for its one agent.
 func (p *Process) lockAgent() (fsbackend.File, error) {
-	const name = "agent.lock"
-	f, err := p.Host.Local.Create(name)
+	f, err := p.Host.Local.Create(AgentLock)
 	if err != nil {
-		f, err = p.Host.Local.Open(name)
+		f, err = p.Host.Local.Open(AgentLock)
 	}
 	if err != nil {
 		return nil, err

@@ -34,8 +34,7 @@ func (c *Config) CheckHost(log *slog.Logger, dir string, services bool, listens 
 	if err := errors.Join(RefuseMinIO(c.Local), canMakeDir(c.Local)); err != nil {
 		return fault.Wrap(fault.Invalid, err, "--local-dir")
 	}
-	if _, err := readHostID(filepath.Join(c.Local, "host-id")); err != nil && !errors.Is(err, fs.ErrNotExist) &&
-		!errors.Is(err, fs.ErrPermission) {
+	if _, err := ReadHostID(c.Local); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
 	if st, err := os.Lstat(c.Run); err == nil && !st.IsDir() {

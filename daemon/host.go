@@ -32,7 +32,7 @@ func OpenHost(c Config) (_ *Host, err error) {
 	if err != nil {
 		return nil, err
 	}
-	id, err := hostID(filepath.Join(c.Local, "host-id"))
+	id, err := hostID(filepath.Join(c.Local, hostIDFile))
 	if err != nil {
 		return nil, err
 	}
@@ -41,6 +41,20 @@ func OpenHost(c Config) (_ *Host, err error) {
 	}
 	return &Host{ID: id, Local: local, Run: c.Run}, nil
 }
+
+const hostIDFile = "host-id"
+
+// ReadHostID returns the identity in a host-local directory, 0 if there is none yet.
+func ReadHostID(local string) (cluster.HostID, error) {
+	id, err := readHostID(filepath.Join(local, hostIDFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	return id, err
+}
+
+// RemoveHostID makes this host a new one for its next process. No process of ostor may run.
+func RemoveHostID(local string) error { return os.RemoveAll(filepath.Join(local, hostIDFile)) }
 
 // hostID reads the id in a file, or creates it with a random id. Several processes may start at
 // once: one of them creates the file, and the others read it.

@@ -9,8 +9,12 @@ import (
 	"path/filepath"
 	"strings"
 
+	"ostor/discovery"
 	"ostor/discovery/cfgd"
+	"ostor/discovery/configuration"
+	"ostor/fsbackend"
 	"ostor/internal/base/atomicfile"
+	"ostor/internal/cli"
 	"ostor/internal/fault"
 	"ostor/internal/text/parse"
 )
@@ -61,6 +65,57 @@ func ReadMembership(local string) (m Membership, err error) {
 		err = fault.Wrap(fault.Corrupt, json.Unmarshal(b, &m), "%s", name)
 	}
 	return m, err
+}
+
+// memberMount returns the ostor directory with which this host was added, "" if there is none.
+func memberMount() string {
+	local, err := LocalDir()
+	if err != nil {
+		return ""
+	}
+	m, _ := ReadMembership(local)
+	return m.Mount
+}
+
+// RemoveMembership undoes WriteMembership.
+func RemoveMembership(local string) error {
+	for _, name := range []string{memberFile, memberIdentity, memberAuthorityFile} {
+		if err := os.RemoveAll(filepath.Join(local, name)); err != nil {
+			return err
+		}
+	}
+	if err := fsbackend.SyncHostDir(local); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// IsOfCluster reports whether the cluster of s has issued the certificate in a directory, which is
+// that of a replica or the host-local one. s may be nil.
+func IsOfCluster(dir string, s *configuration.State) bool {
+	b, err := os.ReadFile(filepath.Join(dir, memberAuthorityFile))
+	return err == nil && s != nil && string(b) == s.Authority.Certificate
+}
+
+// checkMembership keeps the agent of a lost cluster away from the store that was restored in its
+// place. The hosts of the new cluster could not reach the services that it takes.
+func (e *Env) checkMembership() error {
+	m, err := ReadMembership(e.Config.Local)
+	isMember := err == nil && parse.SamePath(m.Mount, e.Path) &&
+		e.Config.TLSCA == filepath.Join(e.Config.Local, memberAuthorityFile)
+	if !isMember {
+		return nil
+	}
+	s, err := discovery.LoadConfiguration(e.FS)
+	if err == nil && !IsOfCluster(e.Config.Local, s) {
+		return fault.New(fault.Unavailable, "the store belongs to a new cluster: run ostor cluster join %s",
+			cli.Quote(e.Path))
+	}
+	if _, unnamed := OpenStorage(e.Path); errors.Is(err, fault.NotFound) && errors.Is(unnamed, fault.NotFound) {
+		return fault.New(fault.Unavailable, "%s belongs to no cluster: mount its file system, or after a restore, "+
+			"run ostor cluster create %[1]s", cli.Quote(e.Path))
+	}
+	return nil
 }
 
 // WriteMembership makes this host a member of a cluster. The file memberFile comes last.

@@ -13,6 +13,8 @@ import (
 	"ostor/discovery"
 	"ostor/discovery/configuration"
 	"ostor/fsbackend"
+	"ostor/gateway/audit"
+	"ostor/gateway/traffic"
 	"ostor/internal/base/atomicfile"
 	"ostor/internal/fault"
 	"ostor/internal/text/parse"
@@ -88,7 +90,8 @@ func onMount[T any](ctx context.Context, point string, f func() T) (result T, ok
 }
 
 // FindStorages returns the storages that this host mounts: the directories below the root of a
-// mounted file system that InitStorage has prepared. It skips mounts that do not answer.
+// mounted file system that InitStorage has prepared, and the storage with which the host was added.
+// It skips mounts that do not answer.
 func FindStorages(ctx context.Context) ([]MountedStorage, error) {
 	ctx, cancel := context.WithTimeout(ctx, mountPatience)
 	defer cancel()
@@ -115,11 +118,19 @@ func findStorages(ctx context.Context) ([]MountedStorage, error) {
 		}()
 	}
 	var all []MountedStorage
+	if own := memberMount(); own != "" { // it can lie at any depth
+		all, _ = onMount(ctx, own, func() []MountedStorage {
+			if s, err := OpenStorage(own); err == nil {
+				return []MountedStorage{s}
+			}
+			return nil
+		})
+	}
 	for range points {
 		all = append(all, <-found...)
 	}
 	slices.SortFunc(all, func(a, b MountedStorage) int { return strings.Compare(a.Path, b.Path) })
-	return all, nil
+	return slices.Compact(all), nil
 }
 
 // storagesOn returns the storages in a mounted file system. It skips directories of other users,
@@ -217,15 +228,25 @@ func SchemeOf(path string) string {
 	return "file"
 }
 
-// InitStorage makes an ostor directory on a mounted file system a storage of a cluster. A new
-// directory belongs to the user of the services.
+// GiveToServices gives a store to the user of the services, if this process is root's and the host
+// has that user. Other files in the directory keep their owners.
+func GiveToServices(path string) error {
+	user := serviceUser()
+	if user <= 0 || os.Geteuid() != 0 {
+		return nil
+	}
+	return fsbackend.GiveDir(path, []string{"control", "services", "volumes", audit.Dir, traffic.Dir}, user)
+}
+
+// InitStorage makes an ostor directory on a mounted file system a storage of a cluster. A new or
+// empty directory, and a store of root, go to the user of the services.
 func InitStorage(path string, s MountedStorage) error {
-	_, missing := os.Stat(path)
+	entries, missing := os.ReadDir(path)
 	if err := MakeDir(path); err != nil {
 		return err
 	}
-	if user := serviceUser(); missing != nil && user > 0 && os.Geteuid() == 0 {
-		_ = os.Lchown(path, user, -1) // a file system without owners refuses it, and does not need it
+	if isNew := missing != nil; isNew || ownerOf(path) == 0 && (len(entries) == 0 || IsStore(path) == nil) {
+		_ = GiveToServices(path) // a file system without owners refuses it, and does not need it
 	}
 	fsys, err := fsbackend.NewOS(path)
 	if err != nil {

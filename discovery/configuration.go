@@ -51,6 +51,20 @@ func PublishConfiguration(fsys fsbackend.FS, s *configuration.State) (newest *co
 	return s, removeOldConfigurations(fsys, s.Epoch)
 }
 
+// RemoveConfiguration takes a storage away from a cluster that is lost.
+func RemoveConfiguration(fsys fsbackend.FS) error {
+	epochs, err := configurationEpochs(fsys)
+	if err != nil {
+		return err
+	}
+	for _, e := range epochs {
+		if err := removeIfExists(fsys, configurationDir+"/"+epochName(cluster.Epoch(e))); err != nil {
+			return err
+		}
+	}
+	return fsys.SyncDir(configurationDir)
+}
+
 func removeOldConfigurations(fsys fsbackend.FS, newest cluster.Epoch) error {
 	epochs, err := configurationEpochs(fsys)
 	if err != nil {

@@ -33,15 +33,42 @@ func InheritOwner(path string) error {
 	if err != nil || user == 0 {
 		return err
 	}
-	return fs.WalkDir(dir.FS(), filepath.Base(path), func(name string, _ fs.DirEntry, err error) error {
-		if err != nil {
+	return giveTree(dir, filepath.Base(path), user, group)
+}
+
+// GiveDir gives a directory to a user, with all that is below some of its names. The directory
+// comes last, so its owner shows that the rest is done.
+func GiveDir(path string, names []string, user int) error {
+	dir, err := os.OpenRoot(path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = dir.Close() }()
+	for _, name := range names {
+		if err := giveTree(dir, name, user, -1); err != nil {
 			return err
 		}
-		now, _, err := owner(dir, name)
-		if err != nil || now == user { // on some mounts, all files have one owner that cannot change
-			return err
+	}
+	if now, _, err := owner(dir, "."); err != nil || now == user {
+		return err
+	}
+	return dir.Lchown(".", user, -1)
+}
+
+// giveTree skips files that are gone, because services may run.
+func giveTree(dir *os.Root, top string, user, group int) error {
+	return fs.WalkDir(dir.FS(), top, func(name string, _ fs.DirEntry, err error) error {
+		now := user
+		if err == nil {
+			now, _, err = owner(dir, name)
 		}
-		return dir.Lchown(name, user, group)
+		if err == nil && now != user { // on some mounts, all files have one owner that cannot change
+			err = dir.Lchown(name, user, group)
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
 	})
 }
 

@@ -26,6 +26,9 @@ type Client struct {
 	Security *tls.Config
 	// Password is called when the service wants the password. Its result is used again.
 	Password func() (string, error)
+	// Prove creates a file in the store. If it is set, it takes the place of the password, and
+	// Security needs only the cluster's authority.
+	Prove func(name string) (remove func(), err error)
 
 	password string
 }
@@ -36,6 +39,13 @@ const dialTimeout = 5 * time.Second
 func (c *Client) State(ctx context.Context) (*configuration.State, error) {
 	a, err := c.do(ctx, &request{Op: opState})
 	return a.State, err
+}
+
+// Voters returns how many replicas have a vote. A new replica gets its vote when it runs, and a
+// removed one keeps it for a moment.
+func (c *Client) Voters(ctx context.Context) (int, error) {
+	a, err := c.do(ctx, &request{Op: opState})
+	return a.Voters, err
 }
 
 // Ping returns an error unless the replica at an address answers. It need not know a leader.
@@ -78,6 +88,9 @@ func (c *Client) Join(ctx context.Context, dir string, self configuration.Replic
 		return nil, err
 	}
 	if err := emptyLog(m.data(dir)); err != nil {
+		return nil, err
+	}
+	if err := savePassword(dir, a.Password); err != nil {
 		return nil, err
 	}
 	return a.State, writeReplica(dir, m, a.Certificate+private, a.State.Authority.Certificate)
@@ -178,7 +191,7 @@ func (c *Client) try(ctx context.Context, q *request) (*answer, error) {
 func (c *Client) ask(ctx context.Context, address string, q *request) (*answer, error) {
 	if c.Security != nil && c.password == "" {
 		a, err := c.send(ctx, address, q, false)
-		if !errors.Is(err, fault.Denied) || c.Password == nil {
+		if !errors.Is(err, fault.Denied) || c.Password == nil && c.Prove == nil {
 			return a, err
 		}
 	}
@@ -191,7 +204,7 @@ func (c *Client) ask(ctx context.Context, address string, q *request) (*answer, 
 // readPassword gets the password unless it is known. No connection may be open meanwhile, because
 // typing takes longer than a replica waits.
 func (c *Client) readPassword() (err error) {
-	if c.password == "" && c.Password != nil {
+	if c.password == "" && c.Password != nil && c.Prove == nil {
 		c.password, err = c.Password()
 	}
 	return err
@@ -215,6 +228,9 @@ func (c *Client) send(ctx context.Context, address string, q *request, withLogin
 // logIn proves to the replica that the user knows the password, and lets the replica prove the
 // same.
 func (c *Client) logIn(ctx context.Context, conn *clientConn) error {
+	if c.Prove != nil {
+		return c.prove(ctx, conn)
+	}
 	if c.Password == nil {
 		return fault.New(fault.Denied, "this host has no certificate of the cluster, and there is no password")
 	}

@@ -10,6 +10,7 @@
 //	replica.json    its host and address, and how often the service was rebuilt
 //	replica.pem     its certificate and private key
 //	ca.crt          the certificate authority of the cluster
+//	password        the password of the cluster, unless a person has chosen it
 //	data-N/log/     log and votes (package raftlog). N: how often the service was rebuilt
 //	data-N/snapshots/
 //
@@ -23,7 +24,8 @@
 // host has none, and does not know the cluster's authority either. It logs in with the password
 // (SCRAM-SHA-256-PLUS): both sides prove that they know the password or its hash, and that they are
 // the two ends of one TLS connection. So nobody in the middle can use the login, and the password
-// itself is never sent.
+// itself is never sent for it. A host that mounts the store finds the authority there, and can log
+// in by creating a file instead (proof.go).
 //
 // # Goroutines
 //

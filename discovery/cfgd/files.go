@@ -1,6 +1,7 @@
 package cfgd
 
 import (
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -57,6 +58,11 @@ func (m member) data(dir string) string {
 
 // Create makes the configuration of a new cluster, and its first replica in dir. Run serves it.
 func Create(dir string, self configuration.Replica, password string) error {
+	return create(dir, self, password, "")
+}
+
+// create is Create. saved becomes the result of SavedPassword.
+func create(dir string, self configuration.Replica, password, saved string) error {
 	if err := CheckFree(dir); err != nil {
 		return err
 	}
@@ -66,6 +72,12 @@ func Create(dir string, self configuration.Replica, password string) error {
 	}
 	ca, key, err := authority.New(password, time.Now())
 	if err != nil {
+		return err
+	}
+	if err := prepareDir(dir, member{}); err != nil {
+		return err
+	}
+	if err := savePassword(dir, saved); err != nil {
 		return err
 	}
 	return makeFirst(dir, self, &configuration.Change{Create: &configuration.Create{
@@ -144,11 +156,7 @@ func Rebuild(dir string, self configuration.Replica, p Published, password func(
 
 // isRunning reports whether a process listens on an address of this host.
 func isRunning(address string) bool {
-	c, err := net.DialTimeout("tcp", address, dialTimeout)
-	if err == nil {
-		_ = c.Close()
-	}
-	return err == nil
+	return len(Unreachable(context.Background(), []string{address})) == 0
 }
 
 // withSecrets returns a published configuration with its secrets, which the password makes again.

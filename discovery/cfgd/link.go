@@ -18,6 +18,8 @@ import (
 // The operations of clients. FORMAT.md describes the messages.
 const (
 	opLogin   = "login"
+	opProve   = "prove"
+	opProbe   = "probe"
 	opState   = "state"
 	opChange  = "change"
 	opJoin    = "join"
@@ -33,6 +35,7 @@ type request struct {
 	Replica   *configuration.Replica `json:"replica,omitempty"`    // to add
 	Host      *configuration.Host    `json:"host,omitempty"`       // to add
 	PublicKey []byte                 `json:"public_key,omitempty"` // of the new replica or host, in DER
+	Addresses []string               `json:"addresses,omitempty"`  // to probe
 }
 
 // answer is the reply to a request.
@@ -44,6 +47,9 @@ type answer struct {
 	State       *configuration.State `json:"state,omitempty"`
 	Voters      int                  `json:"voters,omitempty"` // replicas with a vote
 	Certificate string               `json:"certificate,omitempty"`
+	Password    string               `json:"password,omitempty"` // see SavedPassword; for a new replica
+	Unreachable []string             `json:"unreachable,omitempty"`
+	Time        time.Time            `json:"time,omitzero"`
 }
 
 const (

@@ -32,6 +32,9 @@ type Options struct {
 	// called again later after an error.
 	Publish func(context.Context, *configuration.State) (newest *configuration.State, err error)
 	Ready   func(address string) // called when the replica knows the configuration
+	// HasProof reports whether the store of this cluster has the file that Client.Prove makes for a
+	// name. It must end with the context. nil = only the password lets clients log in.
+	HasProof func(ctx context.Context, s *configuration.State, name string) bool
 }
 
 // Replica is a running replica of the configuration service.
@@ -277,7 +280,7 @@ func (r *Replica) lostTo(newest *configuration.State) error {
 		return nil
 	}
 	return fault.New(fault.Precondition, "the configuration service was made again without this replica, with the "+
-		"replicas %v: remove %s, and add this host with ostor ctl join", newest.Replicas, r.opts.Dir)
+		"replicas %v: run ostor cluster join here, or remove %s and use ostor ctl join", newest.Replicas, r.opts.Dir)
 }
 
 // publish writes the configuration to the mounts. It ends the replica when the service was rebuilt

@@ -70,7 +70,7 @@ func (r *Replica) serve(ctx context.Context, c *tls.Conn, leave func()) {
 		if who != "" {
 			leave()
 		}
-		if err := s.serve(leave); err != nil {
+		if err := s.serve(ctx, leave); err != nil {
 			r.log.Info("a client failed", "remote", c.RemoteAddr().String(), logkey.Error, err)
 		}
 	}
@@ -94,12 +94,12 @@ type session struct {
 	link     *link
 	role     role.Role // of its certificate; "" = it has none
 	host     string    // id of the host of its certificate
-	loggedIn bool      // with the password
+	loggedIn bool      // with the password, or with a proof
 }
 
 // serve answers requests until the client closes the connection. member is called when the client
 // is no stranger any more.
-func (s *session) serve(member func()) error {
+func (s *session) serve(ctx context.Context, member func()) error {
 	for {
 		q := &request{}
 		limit := maxMessage
@@ -112,7 +112,7 @@ func (s *session) serve(member func()) error {
 			}
 			return err
 		}
-		a, err := s.answer(q)
+		a, err := s.answer(ctx, q)
 		if err != nil {
 			a = &answer{Error: err.Error(), Kind: fault.KindOf(err)}
 			if errors.Is(err, fault.Elsewhere) {
@@ -130,9 +130,12 @@ func (s *session) serve(member func()) error {
 }
 
 // answer processes a request.
-func (s *session) answer(q *request) (*answer, error) {
-	if q.Op == opLogin {
+func (s *session) answer(ctx context.Context, q *request) (*answer, error) {
+	switch q.Op {
+	case opLogin:
 		return s.login(q)
+	case opProve:
+		return s.checkProof(ctx)
 	}
 	r := s.replica
 	state := r.machine.State()
@@ -169,6 +172,8 @@ func (s *session) answer(q *request) (*answer, error) {
 		return s.join(q)
 	case opAddHost:
 		return s.addHost(q)
+	case opProbe:
+		return s.probe(ctx, q)
 	case opVote:
 		return s.vote(state)
 	}
@@ -306,7 +311,11 @@ func (s *session) join(q *request) (*answer, error) {
 	}
 	cert, err := authority.Issue(state, q.PublicKey, role.Replica, q.Replica.Host.String(),
 		namesOf(q.Replica.Address), time.Now())
-	return &answer{State: state.Public(), Certificate: cert}, err
+	if err != nil {
+		return nil, err
+	}
+	password, err := SavedPassword(r.opts.Dir)
+	return &answer{State: state.Public(), Certificate: cert, Password: password}, err
 }
 
 // addHost adds a host, and returns its certificate.

@@ -174,7 +174,7 @@ func (s *State) apply(c *Change) error {
 }
 
 func (s *State) removeReplica(id cluster.HostID) error {
-	if !slices.ContainsFunc(s.Replicas, func(r Replica) bool { return r.Host == id }) {
+	if _, found := s.Replica(id); !found {
 		return fault.New(fault.NotFound, "host %s has no replica of the configuration", id)
 	}
 	if len(s.Replicas) == 1 {

@@ -137,6 +137,11 @@ func (s *State) Host(id cluster.HostID) (Host, bool) {
 	return find(s.Hosts, id, func(h Host) cluster.HostID { return h.ID })
 }
 
+// Replica returns the replica on a host.
+func (s *State) Replica(id cluster.HostID) (Replica, bool) {
+	return find(s.Replicas, id, func(r Replica) cluster.HostID { return r.Host })
+}
+
 // Wants reports whether a host should run name servers and object servers. A host that the
 // configuration does not know should: it belongs to a cluster that was made before its
 // configuration service, and nobody has added it yet.

@@ -181,7 +181,7 @@ func (in *inspector) dispatch(f *file) error {
 	case strings.HasPrefix(f.name, "cluster.key"):
 		in.line(f.abs, 0, "secret", field{"text", "the cluster key: not read"})
 		return nil
-	case filepath.Base(up) == "control" && (f.name == "name" || f.name == "storage"):
+	case filepath.Base(up) == "control" && (f.name == "name" || f.name == "storage" || note == "proof"):
 		in.line(f.abs, 0, "text", field{"what", f.name})
 		return nil
 	case strings.HasSuffix(up, "/"+discovery.BackupsDir) && slices.Contains(backupRecords, note):

@@ -9,10 +9,12 @@ package provision
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 
 	"ostor/daemon"
 	"ostor/discovery"
+	"ostor/discovery/authority"
 	"ostor/discovery/cfgd"
 	"ostor/discovery/configuration"
 	"ostor/fsbackend"
@@ -25,10 +27,13 @@ type Client struct {
 	Dir     string // of the replica on this host, which need not exist
 	// Password asks the user. It is called when this host has no certificate.
 	Password func(address string) (string, error)
+	// Store is an ostor directory with a configuration. If it is set, the client finds the replicas
+	// there, and proves that it may write there instead of asking for the password.
+	Store string
 	// Warn gets errors that do not make a call fail.
 	Warn func(error)
 
-	secret string // the password, once the user has typed it
+	secret string // the password, once it is known
 	// stranger makes the client log in with the password, because this host can have the
 	// certificate of a former cluster.
 	stranger bool
@@ -59,6 +64,9 @@ func (c *Client) State(ctx context.Context) (*configuration.State, error) {
 // connect returns a client for the configuration service. It logs in with the certificate of this
 // host, or with the password.
 func (c *Client) connect(ctx context.Context) (*cfgd.Client, error) {
+	if c.Store != "" {
+		return ConnectByStore(c.Store)
+	}
 	client, err := c.newClient(ctx)
 	if err != nil || c.stranger {
 		return client, err
@@ -76,6 +84,31 @@ func (c *Client) connect(ctx context.Context) (*cfgd.Client, error) {
 	return client, err
 }
 
+// ConnectByStore returns a client for the configuration service of an ostor directory. It logs in
+// with a proof where the certificate of this host is not enough.
+func ConnectByStore(dir string) (*cfgd.Client, error) {
+	fsys, err := fsbackend.NewOS(dir)
+	if err != nil {
+		return nil, err
+	}
+	s, err := discovery.LoadConfiguration(fsys)
+	if err != nil {
+		return nil, err
+	}
+	client := &cfgd.Client{Prove: func(name string) (func(), error) { return discovery.CreateProof(fsys, name) }}
+	for _, r := range s.Replicas {
+		client.Addresses = append(client.Addresses, r.Address)
+	}
+	if local, err := daemon.LocalDir(); err == nil && daemon.IsOfCluster(local, s) {
+		if client.Security, err = daemon.MemberTLS(local); err != nil || client.Security != nil {
+			return client, err
+		}
+	}
+	trusted, err := authority.Pool(s.Authority.Certificate)
+	client.Security = &tls.Config{RootCAs: trusted, MinVersion: tls.VersionTLS13}
+	return client, err
+}
+
 // newClient returns a client without a certificate.
 func (c *Client) newClient(ctx context.Context) (*cfgd.Client, error) {
 	client := &cfgd.Client{}
@@ -84,6 +117,11 @@ func (c *Client) newClient(ctx context.Context) (*cfgd.Client, error) {
 	}
 	if r, err := cfgd.ReadReplica(c.Dir); err == nil {
 		client.Addresses = append(client.Addresses, r.Address)
+		if c.secret == "" && client.Addresses[0] == r.Address { // another address can be of another cluster
+			if c.secret, err = cfgd.SavedPassword(c.Dir); err != nil {
+				return nil, err
+			}
+		}
 	}
 	if c.Address == "" {
 		found, err := publishedAddresses(ctx)

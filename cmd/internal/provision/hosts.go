@@ -62,8 +62,8 @@ func (c *Client) AddHost(ctx context.Context, local daemon.Config, n NewHost) (h
 	return h, c.publish(ctx, state)
 }
 
-// agentPort is the port of the agents.
-const agentPort = "2530"
+// AgentPort is the port of the agents.
+const AgentPort = "2530"
 
 // agentAddress returns the address of this host's agent.
 func agentAddress(chosen, service string) (string, error) {
@@ -80,7 +80,7 @@ func agentAddress(chosen, service string) (string, error) {
 	if _, _, err := net.SplitHostPort(chosen); err == nil {
 		return chosen, nil
 	}
-	return net.JoinHostPort(chosen, agentPort), nil
+	return net.JoinHostPort(chosen, AgentPort), nil
 }
 
 // storageHere returns the storage that this host mounts.

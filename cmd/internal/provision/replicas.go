@@ -27,19 +27,26 @@ func ReplicaHere(c daemon.Config, address string) (r configuration.Replica, err 
 }
 
 // Create makes the configuration of a new cluster in dir, with self as its only replica. It asks
-// for the new password only when dir can be used.
+// for the new password only when dir can be used. If newPassword is nil, it generates one.
 func Create(dir string, self configuration.Replica, newPassword func() (string, error)) error {
 	if err := errors.Join(cfgd.CheckFree(dir), checkLocalDisk(dir)); err != nil {
 		return err
+	}
+	if err := create(dir, self, newPassword); err != nil {
+		return err
+	}
+	return fsbackend.InheritOwner(dir)
+}
+
+func create(dir string, self configuration.Replica, newPassword func() (string, error)) error {
+	if newPassword == nil {
+		return cfgd.CreateUnattended(dir, self)
 	}
 	password, err := newPassword()
 	if err != nil {
 		return err
 	}
-	if err := cfgd.Create(dir, self, password); err != nil {
-		return err
-	}
-	return fsbackend.InheritOwner(dir)
+	return cfgd.Create(dir, self, password)
 }
 
 // Join adds the replica self, in the directory c.Dir. It logs in with the password.
@@ -56,7 +63,10 @@ func (c *Client) Join(ctx context.Context, self configuration.Replica) (*configu
 	if err != nil {
 		return nil, err
 	}
-	return s, fsbackend.InheritOwner(c.Dir)
+	if err := fsbackend.InheritOwner(c.Dir); err != nil {
+		return nil, err
+	}
+	return s, c.publish(ctx, s)
 }
 
 // checkLocalDisk refuses a directory on a cluster file system. The configuration service must work
@@ -114,6 +124,9 @@ func Rebuild(ctx context.Context, o RebuildOptions) error {
 		return err
 	}
 	published.Incomplete = o.Incomplete
+	if saved, _ := cfgd.SavedPassword(o.Dir); saved != "" {
+		o.Password = func() (string, error) { return saved, nil }
+	}
 	s, err := cfgd.Rebuild(o.Dir, o.Self, published, o.Password)
 	if err == nil {
 		err = fsbackend.InheritOwner(o.Dir)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -13,6 +15,7 @@ import (
 	"ostor/fsbackend"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
+	"ostor/internal/text/parse"
 )
 
 // InitStorage makes a directory in the root of a mounted file system a storage of the cluster. name
@@ -23,32 +26,73 @@ func (c *Client) InitStorage(ctx context.Context, mount, directory, name string)
 	if mounted, err := daemon.IsMountPoint(mount); err != nil || !mounted {
 		return "", nil, errors.Join(err, fault.New(fault.Invalid, "no file system is mounted on %s", mount))
 	}
-	path := filepath.Join(mount, directory)
-	s, uri, err := c.addStorage(ctx, mount, path, name)
+	return c.AddStorage(ctx, filepath.Join(mount, directory), name)
+}
+
+// AddStorage is InitStorage for a directory at any depth. It changes nothing if the cluster cannot
+// take the volumes that are there.
+func (c *Client) AddStorage(ctx context.Context, path, name string) (
+	uri string, adopted []cluster.ServiceID, err error) {
+	c.stranger = true
+	s, err := c.State(ctx)
 	if err != nil {
 		return "", nil, err
 	}
-	adopted, err = c.adoptVolumes(ctx, s, path, uri)
-	return uri, adopted, err
-}
-
-// addStorage prepares a directory and adds it to the configuration. It returns the URI.
-func (c *Client) addStorage(ctx context.Context, mount, path, name string) (
-	s *configuration.State, uri string, err error) {
-	c.stranger = true
-	if s, err = c.State(ctx); err != nil {
-		return nil, "", err
+	if uri, err = chooseURI(s, path, name); err != nil {
+		return "", nil, err
 	}
-	if old, err := daemon.OpenStorage(path); err == nil && keepsName(s, old) {
-		uri = old.URI
-	} else if uri, err = storageURI(s, daemon.SchemeOf(mount), name, filepath.Base(path)); err != nil {
-		return nil, "", err
+	volumes, err := unknownVolumes(s, path, uri)
+	if err != nil {
+		return "", nil, err
+	}
+	changes := []*configuration.Change{{AddStorage: &configuration.Storage{URI: uri}}}
+	for _, v := range volumes {
+		changes, adopted = append(changes, &configuration.Change{AddVolume: v}), append(adopted, v.ID)
+	}
+	for _, change := range changes {
+		if s, err = configuration.Apply(s, change); err != nil {
+			return "", nil, err
+		}
 	}
 	if err := daemon.InitStorage(path, daemon.MountedStorage{URI: uri, Service: c.Address}); err != nil {
-		return nil, "", err
+		return "", nil, err
 	}
-	s, err = c.Change(ctx, &configuration.Change{AddStorage: &configuration.Storage{URI: uri}})
-	return s, uri, err
+	for _, change := range changes {
+		if _, err := c.Change(ctx, change); err != nil {
+			return "", nil, err
+		}
+	}
+	return uri, adopted, nil
+}
+
+// chooseURI returns the URI for an ostor directory.
+func chooseURI(s *configuration.State, path, name string) (string, error) {
+	if old, err := daemon.OpenStorage(path); err == nil && keepsName(s, old) {
+		return old.URI, nil
+	}
+	if uri := restoredURI(s, path); uri != "" {
+		return uri, nil
+	}
+	on := path
+	if _, err := os.Stat(path); err != nil {
+		on = filepath.Dir(path)
+	}
+	return storageURI(s, daemon.SchemeOf(on), name, filepath.Base(path))
+}
+
+// restoredURI returns the URI of this host's storage, if path has a store in its place. A restore
+// does not bring the URI back.
+func restoredURI(s *configuration.State, path string) string {
+	local, err := daemon.LocalDir()
+	if err != nil || daemon.IsStore(path) != nil {
+		return ""
+	}
+	if m, err := daemon.ReadMembership(local); err != nil || !parse.SamePath(m.Mount, path) {
+		return ""
+	}
+	id, _ := daemon.ReadHostID(local) // no host has the id 0
+	h, _ := s.Host(id)
+	return h.Storage
 }
 
 // keepsName reports whether a storage that was prepared earlier can keep its URI. A former cluster
@@ -72,7 +116,7 @@ func storageURI(s *configuration.State, scheme, name, directory string) (string,
 		if name == "" {
 			try = fmt.Sprintf("cluster%d", n)
 		}
-		uri := scheme + "://" + try + "/" + directory
+		uri := scheme + "://" + try + "/" + url.PathEscape(directory)
 		if !slices.ContainsFunc(s.Storages, func(t configuration.Storage) bool { return t.URI == uri }) {
 			return uri, nil
 		}
@@ -82,10 +126,12 @@ func storageURI(s *configuration.State, scheme, name, directory string) (string,
 	}
 }
 
-// adoptVolumes adds the volumes of a storage to the configuration that were made without it, for
-// example with ostor init. It returns their ids.
-func (c *Client) adoptVolumes(ctx context.Context, s *configuration.State, path, uri string) (
-	added []cluster.ServiceID, err error) {
+// unknownVolumes returns the volumes of an ostor directory that the configuration lacks, for example
+// those of ostor init, or that were restored with other servers.
+func unknownVolumes(s *configuration.State, path, uri string) (unknown []*configuration.Volume, err error) {
+	if errors.Is(daemon.IsStore(path), fault.NotFound) {
+		return nil, nil
+	}
 	fsys, err := fsbackend.NewOS(path)
 	if err != nil {
 		return nil, err
@@ -95,23 +141,20 @@ func (c *Client) adoptVolumes(ctx context.Context, s *configuration.State, path,
 		return nil, err
 	}
 	for _, id := range all {
-		if v, known := s.Volume(id); known && v.Storage == uri {
-			continue
-		}
 		v, err := discovery.LoadVolume(fsys, id)
 		if err != nil {
-			return added, err
+			return nil, err
 		}
 		text, err := discovery.AttributesOf(fsys, v.Names[0])
 		if err != nil {
-			return added, err
+			return nil, err
 		}
-		if _, err := c.Change(ctx, &configuration.Change{AddVolume: volumeOf(v, uri, text)}); err != nil {
-			return added, err
+		there := volumeOf(v, uri, text)
+		if known, _ := s.Volume(id); known.Storage != uri || !slices.Equal(known.Services, there.Services) {
+			unknown = append(unknown, there)
 		}
-		added = append(added, id)
 	}
-	return added, nil
+	return unknown, nil
 }
 
 // StorageAt returns the storage at a mount point, or in an ostor directory.

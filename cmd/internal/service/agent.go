@@ -33,7 +33,7 @@ on the same directory: the agents would take the services over. ostor ctl agent-
 which host runs which service.
 
 ` + config.ReloadHelp + cli.ExitCodes,
-		Example: `On a host that was added with ostor ctl add-host:
+		Example: `On a host that has joined a cluster:
   ostor agentd
 
 On each host of a cluster without ostor ctl, with its own address and certificate:

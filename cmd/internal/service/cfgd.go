@@ -36,7 +36,7 @@ It prints "ready ADDRESS" once it knows the configuration.
 			dir = args[0]
 		}
 		return cfgd.Run(cmd.Context(), cfgd.Options{Dir: dir, Logger: log, Publish: daemon.PublishConfiguration,
-			Ready: func(address string) {
+			HasProof: daemon.HasProof, Ready: func(address string) {
 				fmt.Println("ready", address)
 				cli.NotifyReady()
 			}})

@@ -1,0 +1,53 @@
+package cfgd
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"ostor/internal/fault"
+)
+
+// maxProbed is how many addresses one request may name.
+const maxProbed = 8
+
+// Probe is how a replica sees a host that wants to join.
+type Probe struct {
+	Unreachable []string      // the addresses to which the replica cannot connect
+	Skew        time.Duration // the two clocks differ by this much or more
+}
+
+// Probe lets the replica at an address connect to some addresses of this host.
+func (c *Client) Probe(ctx context.Context, replica string, addresses []string) (Probe, error) {
+	begin := time.Now()
+	a, err := c.ask(ctx, replica, &request{Op: opProbe, Addresses: addresses})
+	if err != nil {
+		return Probe{}, err
+	}
+	return Probe{a.Unreachable, max(begin.Sub(a.Time), time.Until(a.Time), 0)}, nil
+}
+
+func (s *session) probe(ctx context.Context, q *request) (*answer, error) {
+	if len(q.Addresses) > maxProbed {
+		return nil, fault.New(fault.TooLarge, "a probe has at most %d addresses", maxProbed)
+	}
+	return &answer{Unreachable: Unreachable(ctx, q.Addresses), Time: time.Now()}, nil
+}
+
+// Unreachable returns the addresses that accept no TCP connection within some seconds.
+func Unreachable(ctx context.Context, addresses []string) []string {
+	failed := slices.Clone(addresses)
+	var dials sync.WaitGroup
+	for i, address := range addresses {
+		dials.Go(func() {
+			if c, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address); err == nil {
+				failed[i] = ""
+				_ = c.Close()
+			}
+		})
+	}
+	dials.Wait()
+	return slices.DeleteFunc(failed, func(address string) bool { return address == "" })
+}

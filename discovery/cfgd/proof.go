@@ -1,0 +1,61 @@
+package cfgd
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+
+	"ostor/internal/fault"
+)
+
+// A client can log in by proving that it may write to the store. It creates a file whose name both
+// ends derive from the keys of their TLS connection, and the replica looks for that file. Whoever
+// only reads the store learns the name, but no other connection can have it.
+
+// proofName returns the name of the proof for this connection.
+func (l *link) proofName() (string, error) {
+	state := l.conn.ConnectionState()
+	b, err := state.ExportKeyingMaterial("EXPORTER-ostor-write-proof", nil, 32)
+	return hex.EncodeToString(b), err
+}
+
+// prove logs in with a proof. It needs Client.Security, because the proof says nothing about the
+// replica.
+func (c *Client) prove(ctx context.Context, conn *clientConn) error {
+	if c.Security == nil {
+		return fault.New(fault.Invalid, "a proof needs the certificate authority of the cluster")
+	}
+	name, err := conn.link.proofName()
+	if err != nil {
+		return err
+	}
+	remove, err := c.Prove(name)
+	if err != nil {
+		return fault.Wrap(fault.Denied, err, "only a host that can write to the store may change its cluster")
+	}
+	defer remove()
+	if _, err = conn.call(ctx, &request{Op: opProve}); errors.Is(err, fault.Denied) {
+		// That is what older replicas say to all requests of strangers.
+		return fault.New(fault.Unavailable, "the replica at %s needs a password: upgrade ostor there, "+
+			"or use ostor ctl add-host", conn.link.conn.RemoteAddr())
+	}
+	return err
+}
+
+// checkProof logs the client in if its proof is in the store. The error makes the client ask
+// another replica, because this one may lack its mount.
+func (s *session) checkProof(ctx context.Context) (*answer, error) {
+	name, err := s.link.proofName()
+	if err != nil {
+		return nil, err
+	}
+	r := s.replica
+	state := r.machine.State()
+	if state == nil || r.opts.HasProof == nil || !r.opts.HasProof(ctx, state, name) {
+		return nil, fault.New(fault.Unavailable, "the replica at %s does not see a file that this host has just "+
+			"made in the store: both hosts must mount the same file system, and no copy of it", r.self.Address)
+	}
+	s.loggedIn = true
+	r.log.Info("a client has proved that it may write to the store", "remote", s.link.conn.RemoteAddr().String())
+	return &answer{}, nil
+}

@@ -1,0 +1,33 @@
+package discovery
+
+import (
+	"errors"
+
+	"ostor/discovery/configuration"
+	"ostor/fsbackend"
+)
+
+// proofPrefix begins the names of the empty files by which a host shows the configuration service
+// that it may write to the store. A file that a killed command has left is of no use to anybody.
+const proofPrefix = "control/proof."
+
+// CreateProof creates a proof. It need not be durable.
+func CreateProof(fsys fsbackend.FS, name string) (remove func(), err error) {
+	f, err := fsys.Create(proofPrefix + name)
+	if err != nil {
+		return nil, err
+	}
+	if err := f.Close(); err != nil {
+		return nil, errors.Join(err, fsys.Remove(proofPrefix+name))
+	}
+	return func() { _ = fsys.Remove(proofPrefix + name) }, nil
+}
+
+// HasProof reports whether a store has a proof, and belongs to the cluster of s.
+func HasProof(fsys fsbackend.FS, s *configuration.State, name string) bool {
+	if found, err := fsbackend.Exists(fsys, proofPrefix+name); err != nil || !found {
+		return false
+	}
+	there, err := LoadConfiguration(fsys)
+	return err == nil && there.Authority.Certificate == s.Authority.Certificate
+}
