@@ -426,7 +426,7 @@ func (h *Health) checkHosts(hosts []*hostHealth, plan *configuration.State) {
 		case len(host.reach.Never) > 0 && isLocal(host.Addresses):
 			h.add(false,
 				fmt.Sprintf("host %s can't be reached by other hosts: its agent has no network address", name),
-				"add it with ostor ctl add-host, or start ostor agentd there with --rpc ADDRESS:2530 and certificates")
+				"run ostor cluster join there, or start its agent with --rpc ADDRESS:2530 and certificates")
 		case len(host.reach.Never) > 0:
 			h.add(false, fmt.Sprintf("host %s has never reached %s", name, h.hostNames(host.reach.Never)),
 				"open all ports between the hosts, and see ostor ctl add-host for addresses and certificates. "+
@@ -455,17 +455,14 @@ func (h *Health) checkHosts(hosts []*hostHealth, plan *configuration.State) {
 // forgetting says how to end the reports about a host that will not return.
 func (h *Health) forgetting(id cluster.HostID, plan *configuration.State) string {
 	const gone = "If it is gone for good: "
-	host, planned := plan.Host(id)
-	replica := slices.IndexFunc(plan.Replicas, func(r configuration.Replica) bool { return r.Host == id })
-	switch {
-	case planned && replica >= 0:
-		return gone + "ostor ctl remove-host " + host.Name + ", and ostor ctl leave " + plan.Replicas[replica].Address
-	case planned:
-		return gone + "ostor ctl remove-host " + host.Name
-	case h.supervisor == Kubernetes:
-		return fmt.Sprintf("If you have scaled down, run in another pod: ostor ctl remove-host %s DIR", id)
+	if host, planned := plan.Host(id); planned {
+		return gone + "ostor cluster remove " + host.Name
 	}
-	return gone + fmt.Sprintf("ostor ctl remove-host %s DIR", id)
+	command := "ostor cluster remove DIR " + id.String() // several hosts can have its name
+	if h.supervisor == Kubernetes {
+		return "If you have scaled down, run in another pod: " + command
+	}
+	return gone + command
 }
 
 func anyApart(hosts []*hostHealth, ids []cluster.HostID) bool {

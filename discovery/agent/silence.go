@@ -10,6 +10,7 @@ import (
 	"ostor/discovery/configuration"
 	"ostor/fsbackend"
 	"ostor/fsbackend/lease"
+	"ostor/internal/base/pause"
 	"ostor/internal/cluster"
 	"ostor/internal/fault"
 	"ostor/internal/observe/logkey"
@@ -129,8 +130,8 @@ func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Durat
 		return nil, fault.New(fault.NotFound, "there is no host %s, or it has left: see ostor status", host)
 	}
 	for _, h := range hosts {
-		if h.silent { // with any profile, dropRemoved must act before the host can come back
-			wait = max(wait, (2*suspectAfter+1)*lease.Safe.N-time.Since(h.Wall))
+		if h.silent {
+			wait = max(wait, untilDropped(&h.Heartbeat))
 		}
 	}
 	if err := lookTwice(ctx, fsys, hosts, time.Now(), wait); err != nil {
@@ -169,4 +170,31 @@ func Forget(ctx context.Context, fsys fsbackend.FS, host string, wait time.Durat
 		beats = append(beats, h.Heartbeat)
 	}
 	return beats, nil
+}
+
+// ForgetGone is Forget for a caller who knows that a host owns no service, and who takes it out of
+// the configuration. The host may also have left in order.
+func ForgetGone(ctx context.Context, fsys fsbackend.FS, host cluster.HostID) error {
+	last, err := newestHeartbeat(fsys, host)
+	if err != nil {
+		return err
+	}
+	if err := pause.For(ctx, untilDropped(&last)); err != nil {
+		return err
+	}
+	now, err := newestHeartbeat(fsys, host)
+	if err != nil {
+		return err
+	}
+	if now.Seq > last.Seq {
+		return fault.New(fault.Precondition, "host %s sends heartbeats again: run ostor cluster join or ostor cluster "+
+			"leave there", now.Hostname)
+	}
+	return discovery.ForgetHost(fsys, host)
+}
+
+// untilDropped returns how long the directory of a silent host must still stay. With any profile,
+// dropRemoved must act before the host can come back.
+func untilDropped(last *discovery.Heartbeat) time.Duration {
+	return max((2*suspectAfter+1)*lease.Safe.N-max(time.Since(last.Wall), 0), 0)
 }

@@ -16,10 +16,10 @@ import (
 func TestAdviceFitsThePlace(t *testing.T) {
 	t.Parallel()
 	for s, tc := range map[Supervisor]struct{ want, not []string }{
-		Shell:        {[]string{"ostor serve DIR", "ostor ctl remove-host 0"}, []string{"systemctl", "kubectl"}},
+		Shell:        {[]string{"ostor serve DIR", "ostor cluster remove DIR 0"}, []string{"systemctl", "kubectl"}},
 		SystemdServe: {[]string{"systemctl start ostor.", "systemctl stop ostor,"}, []string{"serve DIR", "kubectl"}},
 		SystemdAgent: {[]string{"systemctl start ostor-agentd"}, []string{"serve DIR", "kubectl"}},
-		Kubernetes:   {[]string{"kubectl delete pod ostor-1", "remove-host"}, []string{"serve DIR", "systemctl"}},
+		Kubernetes:   {[]string{"kubectl delete pod ostor-1", "cluster remove"}, []string{"serve DIR", "systemctl"}},
 	} {
 		fsys := memfs.New()
 		v, err := discovery.CreateVolume(fsys, discovery.VolumeSpec{Names: 1, Objects: 1})

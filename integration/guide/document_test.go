@@ -12,12 +12,17 @@ import (
 
 // pages are the pages of the manual whose commands these tests run. No two of their sections have
 // the same title.
-var pages = []string{"cluster", "configuration", "file-systems", "monitoring", "proxy", "upgrade"}
+var pages = []string{"cluster", "cluster-by-hand", "configuration", "file-systems", "monitoring", "proxy", "upgrade"}
 
 // notRun has the commands and sections that no test in this folder can run, with the reason.
 var notRun = map[string]string{
 	"ceph fs set NAME session_timeout 30": "needs CephFS: integration/clusterfs/ceph.sh runs it there",
 	"From 0.4.0":                          "needs a harmed object: backup.TestManualFindsWhat040HasHarmed runs it",
+	"Set up a cluster":                    "needs systemd: packages.TestThreeHosts runs it",
+	"See the hosts":                       "needs systemd: packages.TestThreeHosts runs it",
+	"Remove a host":                       "needs systemd: packages.TestThreeHosts runs it",
+	"Turn a single host into a cluster":   "needs systemd: packages.TestSingleHostBecomesCluster runs it",
+	"Add the console and an operator":     "needs systemd: packages.TestBothWays runs it",
 	"Live view":                           "needs clients at work: e2e.TestMonitoring runs it",
 	"Prometheus":                          "needs Prometheus: e2e.TestMonitoring runs it",
 }

@@ -47,26 +47,6 @@ mount -t tmpfs none /var/lib/mfs && chown mfs: /var/lib/mfs && mv /run/metadata.
 touch /run/fstab && mount --bind /run/fstab /etc/fstab
 cat >/run/system-units`
 
-// clusterOfFour is step 6 of the recipe, which refers to docs/cluster.md for its commands.
-const clusterOfFour = `host1# ostor-ctl create -r /var/lib/ostor/configuration -n 10.0.0.1
-host1# systemctl enable --now ostor-cfgd
-host2# ostor-ctl join -n 10.0.0.1 -a 10.0.0.2
-host2# systemctl enable --now ostor-cfgd
-host3# ostor-ctl join -n 10.0.0.1 -a 10.0.0.3
-host3# systemctl enable --now ostor-cfgd
-host1# ostor-ctl init-storage -n 10.0.0.1 -s /mnt/cluster
-host1# ostor-ctl add-host --hostname host1 --roles OBJ
-host2# ostor-ctl add-host --hostname host2 --roles OBJ
-host3# ostor-ctl add-host --hostname host3 --roles OBJ
-host4# ostor-ctl add-host --hostname host4 --roles OBJ
-host1# ostor-ctl add-vol --type OBJ -s /mnt/cluster --os-count 4 --ns-count 4 --vstorage-attr "replicas=2"
-host1# ostor-ctl add-s3gw -a 10.0.0.1:9000 -V 0100000000000001
-host2# ostor-ctl add-s3gw -a 10.0.0.2:9000 -V 0100000000000001
-host3# ostor-ctl add-s3gw -a 10.0.0.3:9000 -V 0100000000000001
-host4# ostor-ctl add-s3gw -a 10.0.0.4:9000 -V 0100000000000001
-each# echo 'trusted-proxy: [10.0.0.0/24]' >>/etc/ostor/ostor.yaml
-each# systemctl enable --now ostor-agentd`
-
 // cook runs steps of the recipe, and returns what they print.
 func (s *site) cook(all []step) (out string) {
 	s.t.Helper()
@@ -97,10 +77,10 @@ func TestFourServers(t *testing.T) {
 	for _, h := range s.hosts {
 		s.must(os.Mkdir(s.path("srv", h.number), 0o755)) //nolint:gosec // as /srv
 		h.run(fmt.Sprintf(ownFiles, s.path("srv", h.number)) + " <<'END'\n" + systemUnits + "END")
+		h.run(fmt.Sprintf("hostname host%d", h.number))
 		h.run("echo 'profile: fast' >/etc/ostor/ostor.yaml") // takeovers take 15 s instead of 35
 	}
 	s.cook(steps(t, "MooseFS on four servers"))
-	s.cook(commandsOf(clusterOfFour))
 	s.awaitServices(s.hosts[0], 12, "OS", "NS", "S3GW")
 	s.cook(steps(t, "Load balancers"))
 	user := s.hosts[0].run("ostor-s3-admin create-user -e user@example.com")

@@ -26,7 +26,7 @@ import (
 // create-user has printed.
 func (s *site) follow() (user string) {
 	s.t.Helper()
-	all := steps(s.t, "Set up a cluster")
+	all := steps(s.t, "Set up a cluster by hand")
 	if len(all) < 23 {
 		s.t.Fatalf("the manual has only %d commands", len(all))
 	}

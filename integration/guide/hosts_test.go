@@ -69,7 +69,7 @@ func (s *site) start(hostCount int) *site {
 	s.must(s.command(s.bridge, "ip link add br0 type bridge && ip link set br0 up"))
 	s.mount(hostCount)
 	for i := 1; i <= hostCount; i++ {
-		h := &host{site: s, number: i, pid: s.sleep("-n", "-m")}
+		h := &host{site: s, number: i, pid: s.sleep("-n", "-m", "-u")}
 		s.hosts = append(s.hosts, h)
 		s.must(s.command(s.bridge, fmt.Sprintf("ip link add h%d type veth peer name eth0 netns %d && "+
 			"ip link set h%[1]d master br0 up", i, h.pid)))
@@ -222,7 +222,7 @@ func (s *site) command(pid int, script string) error {
 // input.
 func (h *host) run(script string) string {
 	h.site.t.Helper()
-	cmd := exec.Command("nsenter", "-t", fmt.Sprint(h.pid), "-n", "-m", "-p", "bash", "-ec", script)
+	cmd := exec.Command("nsenter", "-t", fmt.Sprint(h.pid), "-n", "-m", "-u", "-p", "bash", "-ec", script)
 	cmd.Env = append(os.Environ(), "PATH="+h.site.path("sbin")+":"+h.site.bin+":"+os.Getenv("PATH"))
 	cmd.Env = append(cmd.Env, h.site.env...)
 	cmd.Stdin = strings.NewReader(password + "\n" + password + "\n")

@@ -148,8 +148,7 @@ var clusterFaults = []clusterFault{
 		Row:   degraded("a host is lost for good", "host host3 sends no heartbeats", 90, "OstorHostDown"),
 		cause: func(c *watched) { c.three.cut(); c.notWell() },
 		follow: func(c *watched, a promise.Advice) {
-			c.one.run(a.Command("remove-host"))
-			c.one.run(a.Command("leave"))
+			c.one.run(a.Command("cluster remove"))
 			delete(c.Targets, "host3")
 		},
 	},

@@ -90,8 +90,8 @@ func (u user) check(bucket, key string) {
 	}
 }
 
-// signIn opens the console, and signs in.
-func (u user) signIn(console string) {
+// signIn opens the console, signs in, and opens some further pages.
+func (u user) signIn(console string, paths ...string) {
 	u.Helper()
 	jar, err := cookiejar.New(nil)
 	if err != nil {
@@ -114,6 +114,9 @@ func (u user) signIn(console string) {
 	page := read(browser.PostForm(console+"/login", url.Values{"access-key": {u.access}, "secret-key": {u.secret}}))
 	if strings.Contains(page, `name="secret-key"`) {
 		u.Fatalf("the console does not accept the keys:\n%s", page)
+	}
+	for _, path := range paths {
+		read(browser.Get(console + path))
 	}
 }
 

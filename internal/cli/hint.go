@@ -26,7 +26,7 @@ var links = map[string]string{
 
 // hinted matches the first two words of a command in a text.
 var hinted = regexp.MustCompile(`\b(` + strings.Join(slices.Sorted(maps.Keys(links)), "|") +
-	`|ostor (account|user|key|bucket|trace)` +
+	`|ostor (account|user|key|bucket|trace|cluster)` +
 	`|ostor (serve|server|init|migrate|config|health|status|apply|backup|restore))\b`)
 
 // process says how a program was started. The zero value leaves all commands as they are written.

@@ -52,10 +52,12 @@ func newLayers(flags *pflag.FlagSet) (*layers, error) {
 	return l, nil
 }
 
-// mergeDir adds the files of a directory of settings: ostor.yaml, and then the files in conf.d.
+// mergeDir adds the files of a directory of settings. Those in conf.d come last.
 func (l *layers) mergeDir(dir string) error {
-	if err := l.mergeFile(filepath.Join(dir, mainFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+	for _, name := range []string{clusterFile, mainFile} {
+		if err := l.mergeFile(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
 	files, err := dropIns(filepath.Join(dir, dropInDir))
 	if err != nil {

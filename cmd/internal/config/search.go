@@ -15,7 +15,12 @@ import (
 const (
 	mainFile  = "ostor.yaml"
 	dropInDir = "conf.d"
+	// clusterFile has what ostor cluster has chosen for this host. All other files win over it.
+	clusterFile = "cluster-defaults.yaml"
 )
+
+// ClusterFile returns the file for the settings that ostor cluster chooses.
+func ClusterFile() string { return filepath.Join(systemDir, clusterFile) }
 
 // systemDir has the settings of the host. Only tests change it.
 var systemDir = "/etc/ostor"

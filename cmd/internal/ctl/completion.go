@@ -42,7 +42,7 @@ func within(limit time.Duration, complete completer) completer {
 // flagCompleters complete the flags of these names, in all commands or in one.
 var flagCompleters = map[string]completer{
 	"service": services(cluster.TypeName, cluster.TypeObject), "to": services(cluster.TypeName),
-	"object-server": services(cluster.TypeObject), "volume": volumes, "host": hosts,
+	"object-server": services(cluster.TypeObject), "volume": volumes, "host": hostNames,
 	"class":                     func([]string) []string { return []string{"0", "1", "2", "3"} },
 	"set-storage-class --class": func([]string) []string { return []string{"1", "2", "3"} },
 	"type":                      func([]string) []string { return []string{"OBJ"} },
@@ -57,7 +57,7 @@ var argumentCompleters = []struct {
 	usage    *regexp.Regexp
 	complete completer
 }{
-	{regexp.MustCompile(`^\S*-host HOST`), hosts},
+	{regexp.MustCompile(`^(\S*-host|remove \[DIR\]) HOST`), hostNames},
 	{regexp.MustCompile(`^leave HOST`), replicas},
 	{regexp.MustCompile(`^remove-s3gw ID`), gateways},
 	{regexp.MustCompile(`^put-settings `), settingKeys},
@@ -95,7 +95,7 @@ func addCompletion(cmd *cobra.Command) {
 	}
 }
 
-func hosts([]string) (list []string) {
+func hostNames([]string) (list []string) {
 	for _, h := range provision.Published().Hosts {
 		list = append(list, h.Name+"\t"+h.ID.String()+" "+h.Address)
 	}

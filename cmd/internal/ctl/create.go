@@ -18,7 +18,9 @@ import (
 	"ostor/internal/text/parse"
 )
 
-const secretHelp = `The password is read from the terminal, or from the standard input if that is no terminal.
+const secretHelp = `The password is read from the terminal, or from the standard input if that is no terminal. If
+ostor cluster create has made the cluster, hosts with a replica have the password in
+` + daemon.ConfigurationDir + `/password, and use it without asking.
 
 ` + exitCodes
 

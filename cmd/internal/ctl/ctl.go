@@ -19,8 +19,8 @@ func root() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ostor-ctl",
 		Short: "make, change, inspect and repair a cluster",
-		Long: `ostor ctl makes a cluster of several hosts, changes it, and repairs it. docs/cluster.md shows the
-first steps.
+		Long: `ostor ctl changes, inspects and repairs a cluster. It also has the single steps that make one, which
+ostor cluster takes for you.
 
 Many commands work on the ostor directory of the cluster, for example /mnt/cluster/ostor. Without the
 argument DIR or --mount they use OSTOR_MOUNT, or the directory of the cluster to which this host

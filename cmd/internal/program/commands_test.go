@@ -72,6 +72,7 @@ func TestDirOrMount(t *testing.T) {
 			needs["ostor "+noun+" "+verb] = "name"
 		}
 	}
+	needs["ostor cluster remove"] = "host3"
 	needs["ostor user explain"] = "web GetObject s3://photos/a"
 	run := func(path string, args ...string) error {
 		root, line := Select(slices.Concat(strings.Fields(path), args, strings.Fields(needs[path])))

@@ -90,7 +90,8 @@ func ostor() *cobra.Command {
 	cli.Group(root, "Everyday commands", "serve status trace apply backup restore")
 	root.AddCommand(s3admin.Nouns()...)
 	cli.Group(root, "Accounts and their data", "account user key bucket")
-	cli.Group(root, "Set up and move in", "config health init migrate server")
+	root.AddCommand(config.WarnOfVariables(ctl.Cluster()))
+	cli.Group(root, "Set up and move in", "cluster config health init migrate server")
 	root.AddGroup(&cobra.Group{ID: "others",
 		Title: "The other commands of this program, which also have names of their own:"})
 	for _, o := range others {

@@ -1,0 +1,243 @@
+package ctl
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ostor/cmd/internal/config"
+	"ostor/cmd/internal/hosts"
+	"ostor/daemon"
+	"ostor/internal/cli"
+	"ostor/internal/text/escape"
+)
+
+// Cluster returns ostor cluster.
+func Cluster() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "cluster",
+		Short: "make a cluster, and add, list or remove its hosts",
+		Long: `A cluster is a set of hosts that serve one store on a shared file system. When a host fails, the others
+take over its work. Install the package and mount the file system on each host. Then run create on the
+first host, and join on the others, as root.
+
+` + exitCodes,
+		Example: `  ostor cluster create /mnt/cluster/ostor    on the first host
+  ostor cluster join /mnt/cluster/ostor      on each other host
+  ostor cluster hosts                        list the hosts
+  ostor cluster leave                        take this host out
+  ostor cluster remove host3                 take a dead host out`,
+	}
+	for _, c := range []*cobra.Command{clusterCreateCommand(), clusterJoinCommand(), clusterHostsCommand(),
+		clusterLeaveCommand(), clusterRemoveCommand()} {
+		cmd.AddCommand(cli.RefuseEmptyFlags(cli.TakeMount(c)))
+	}
+	addCompletion(cmd)
+	return cmd
+}
+
+func clusterHostsCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "hosts [DIR]",
+		Short: "list the hosts with their state and version",
+		Long: `hosts lists the hosts of the cluster: how many servers and gateways work on each, and which hosts keep
+a replica of the configuration. It needs no configuration service. ostor status says what to do about a
+host that is not up.
+
+STATE        meaning
+up           it works
+drained      it works, but ostor ctl drain-host keeps servers away from it
+failing      it sends heartbeats, but cannot run servers
+unreachable  it has sent a heartbeat in the last 20 s, but does not answer
+down         it sends no heartbeats
+stopped      its agent was stopped, or has never run
+removed      it was removed, and has come back: run ostor cluster join or leave there
+
+` + exitCodes,
+		Example: `  ostor cluster hosts
+  ostor cluster hosts /mnt/cluster/ostor --json`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	settings := config.Add(cmd, "tls-cert", "tls-key", "tls-ca", "local-dir")
+	asJSON := cmd.Flags().Bool("json", false, "print a JSON array")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		o, err := clusterOptions(cmd, args, settings)
+		if err != nil {
+			return err
+		}
+		list, err := awaitMount(cmd.Context(), statusLimit, func(ctx context.Context) ([]hosts.Host, error) {
+			return hosts.List(ctx, o)
+		})
+		if err != nil {
+			return err
+		}
+		if *asJSON {
+			return json.NewEncoder(cmd.OutOrStdout()).Encode(list)
+		}
+		if len(list) == 0 {
+			cmd.PrintErrln(daemon.AdviceFor(cli.Hint("DIR has no hosts. ostor cluster create makes it a cluster."), o.Dir))
+			return nil
+		}
+		t := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+		fmt.Fprintln(t, "HOST\tADDRESS\tSTATE\tSERVERS\tGATEWAYS\tREPLICA\tVERSION")
+		for _, h := range list {
+			escape.Printf(t, "%s\t%s\t%s\t%d\t%d\t%s\t%s\n", cmp.Or(h.Name, h.ID.String()), cmp.Or(h.Address, "-"),
+				h.State, h.Servers, h.Gateways, map[bool]string{true: "yes", false: "no"}[h.Replica], h.Version)
+		}
+		return t.Flush()
+	}
+	return cmd
+}
+
+func clusterLeaveCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "leave [DIR]",
+		Short: "take this host out of its cluster",
+		Long: `leave hands the servers of this host to the other hosts, and removes its gateways, its replica of the
+configuration and its heartbeats. It disables the units, and deletes the host's certificate. All
+objects stay in the store. Take the host out of your load balancer or DNS first.
+
+A cluster without a configuration service needs DIR, or OSTOR_MOUNT.
+
+` + repeatHelp,
+		Example: `  ostor cluster leave
+  ostor cluster leave --dry-run`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	settings, out := config.Add(cmd, "local-dir"), addPlanOutput(cmd)
+	lost := cmd.Flags().Bool("lost", false, "clean up only this host, because its cluster or its store is gone")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *lost {
+			args = []string{""}
+		}
+		o, err := clusterOptions(cmd, args, settings)
+		if err != nil {
+			return err
+		}
+		plan, err := awaitMount(cmd.Context(), planLimit, func(ctx context.Context) (*hosts.Plan, error) {
+			if *lost {
+				return hosts.LeaveLost(o)
+			}
+			return hosts.Leave(ctx, o)
+		})
+		if err != nil {
+			return err
+		}
+		return out.run(plan, o.Dir, func(fields) string { return "This host is out of the cluster.\n" })
+	}
+	return cmd
+}
+
+func clusterRemoveCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "remove [DIR] HOST",
+		Short: "take a dead host out of the cluster",
+		Long: `remove takes out a host that will not come back, with its gateways, its replica of the configuration and
+its heartbeats. HOST is its name, address or id. remove refuses a host that still sends heartbeats: run
+ostor cluster leave there instead.
+
+If most replicas have died with their hosts, run remove on a host that still has one. The configuration
+then continues with that replica alone. A cluster without a configuration service needs DIR, or
+OSTOR_MOUNT.
+
+` + repeatHelp,
+		Example: `  ostor cluster remove host3
+  ostor cluster remove /mnt/cluster/ostor 10.0.0.3 --dry-run`,
+		Args: cobra.RangeArgs(1, 2),
+	}
+	settings, out := config.Add(cmd, "local-dir"), addPlanOutput(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		dir, host := args[:len(args)-1], args[len(args)-1]
+		if len(dir) == 1 && !isStore(dir[0]) && isStore(host) { // the order of ostor ctl remove-host
+			dir, host = args[1:], args[0]
+		}
+		if host == "" {
+			return usagef("HOST is empty: ostor cluster hosts lists the hosts")
+		}
+		o, err := clusterOptions(cmd, dir, settings)
+		if err != nil {
+			return err
+		}
+		plan, err := awaitMount(cmd.Context(), planLimit, func(ctx context.Context) (*hosts.Plan, error) {
+			return hosts.Remove(ctx, o, host)
+		})
+		if err != nil {
+			return err
+		}
+		return out.run(plan, o.Dir, func(facts fields) string {
+			facts["host"] = host
+			return escape.Sprintf("%s is removed.\n", host)
+		})
+	}
+	return cmd
+}
+
+const repeatHelp = "If the command is interrupted, run it again.\n\n" + exitCodes
+
+// planLimit is for the checks of a command, which can wait for heartbeats and for closed ports.
+const planLimit = 2 * time.Minute
+
+func clusterOptions(cmd *cobra.Command, args []string, settings func() (daemon.Config, error)) (
+	o hosts.Options, err error) {
+	o.Warn = warnerOf(cmd)
+	if o.Settings, err = settings(); err != nil {
+		return o, err
+	}
+	o.Dir, err = config.DirArg(args)
+	return o, err
+}
+
+// planOutput shows a plan, and runs it unless --dry-run is given.
+type planOutput struct {
+	result
+	dryRun *bool
+}
+
+func addPlanOutput(cmd *cobra.Command) planOutput {
+	return planOutput{addResult(cmd), cmd.Flags().Bool("dry-run", false, "check and show the steps, but change nothing")}
+}
+
+// run calls done after the last step, for the text and the facts of the result.
+func (o planOutput) run(plan *hosts.Plan, dir string, done func(fields) string) error {
+	w := o.cmd.OutOrStdout()
+	if *o.asJSON {
+		w = o.cmd.ErrOrStderr()
+	}
+	for _, c := range plan.Choices {
+		escape.Printf(w, "%-9s %s (%s)\n", c.Name, c.Value, c.Why)
+	}
+	if len(plan.Choices) > 0 {
+		fmt.Fprintln(w)
+	}
+	var steps []string
+	show := func(s hosts.Step) {
+		steps = append(steps, s.Text)
+		escape.Printf(w, "[%d/%d] %s\n", len(steps), len(plan.Steps), s.Text)
+	}
+	facts := fields{"dry_run": *o.dryRun, "choices": append([]hosts.Choice{}, plan.Choices...)}
+	text, notes := "All checks have passed. This was a dry run, so nothing has changed.\n", []string{}
+	if *o.dryRun {
+		for _, s := range plan.Steps {
+			show(s)
+		}
+	} else {
+		if err := plan.Run(o.cmd.Context(), show); err != nil {
+			return err
+		}
+		text = done(facts)
+		if size := hosts.Size(dir); size != "" {
+			notes = append(notes, daemon.AdviceFor(cli.Hint(size), dir))
+		}
+	}
+	for _, note := range plan.Notes {
+		notes = append(notes, cli.Hint(note))
+	}
+	facts["steps"], facts["notes"] = steps, notes
+	return o.print(facts, "\n%s%s", text, strings.Join(notes, "\n"))
+}

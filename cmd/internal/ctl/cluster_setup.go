@@ -1,0 +1,149 @@
+package ctl
+
+import (
+	"context"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"ostor/cmd/internal/config"
+	"ostor/cmd/internal/hosts"
+	"ostor/daemon"
+	"ostor/fsbackend/attributes"
+	"ostor/internal/text/escape"
+)
+
+func clusterCreateCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "create DIR",
+		Short: "make a cluster, with this host as its first",
+		Long: `create makes a cluster whose store is in DIR, a directory on the shared file system. It checks the host
+and the mount, enables the units, and waits until S3 answers. Then it prints the addresses, and the keys
+of the operator's account. Add the other hosts with ostor cluster join.
+
+If DIR has a store of ostor serve or ostor restore, the cluster keeps its data and keys.
+
+` + attributes.Help + "\n\n" + repeatHelp,
+		Example: `  ostor cluster create /mnt/cluster/ostor
+  ostor cluster create /mnt/cluster/ostor --dry-run
+  ostor cluster create /mnt/cluster/ostor --address 10.0.0.1 --listen 0.0.0.0:9000 --ns 4 --os 8`,
+	}
+	settings := config.Add(cmd, "local-dir", "run-dir", "ns", "os", "new", "takeover")
+	cmd.Flag("ns").DefValue = strconv.Itoa(hosts.DefaultNames)
+	cmd.Flag("os").DefValue = strconv.Itoa(hosts.DefaultObjects)
+	cmd.Flag("new").Usage = "use DIR although its mount seems to be missing"
+	cmd.Flag("takeover").Usage = "take the store from hosts that are gone for good"
+	var store hosts.NewStore
+	cmd.Flags().StringVar(&store.Attributes, "vstorage-attr", "", "`ATTRIBUTES` for the redundancy of a new store")
+	return withSetup(cmd, settings, func(ctx context.Context, o hosts.Options, w hosts.Wishes) (*hosts.Setup, error) {
+		if cmd.Flags().Changed("ns") || o.Settings.Names > 1 {
+			store.Names = o.Settings.Names
+		}
+		if cmd.Flags().Changed("os") || o.Settings.Objects > 1 {
+			store.Objects = o.Settings.Objects
+		}
+		return hosts.Create(ctx, o, w, store)
+	})
+}
+
+func clusterJoinCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "join DIR",
+		Short: "add this host to a cluster",
+		Long: `join adds this host to the cluster whose store is in DIR. It checks the mount, the user ostor, the clocks,
+and the ports in both directions. Then it enables the units, and waits until S3 answers on this host.
+The host gets a replica of the configuration if the cluster has fewer than three.
+
+join needs no password. The host proves that it may write to DIR: see docs/security.md.
+
+On a host that has joined, join adds only what is missing, and applies --listen and --console.
+
+` + repeatHelp,
+		Example: `  ostor cluster join /mnt/cluster/ostor
+  ostor cluster join /mnt/cluster/ostor --address eth1 --listen 0.0.0.0:9000`,
+	}
+	return withSetup(cmd, config.Add(cmd, "local-dir", "run-dir"), hosts.Join)
+}
+
+// withSetup gives a command the flags and the output that create and join share.
+func withSetup(cmd *cobra.Command, settings func() (daemon.Config, error),
+	plan func(context.Context, hosts.Options, hosts.Wishes) (*hosts.Setup, error)) *cobra.Command {
+	var w hosts.Wishes
+	flags, out := cmd.Flags(), addPlanOutput(cmd)
+	flags.StringVar(&w.Name, "hostname", "", "`NAME` of this host (default: the system's)")
+	flags.StringVar(&w.Address, "address", "", "IP `ADDRESS` or interface at which other hosts reach this one")
+	flags.StringVar(&w.Listen, "listen", "", "`ADDRESS:PORT` of S3 (default: port 9000 of --address)")
+	flags.StringVar(&w.Console, "console", "", "`ADDRESS:PORT` of the console, or none (default: the port after S3's)")
+	for _, name := range []string{"listen", "console"} {
+		must(flags.SetAnnotation(name, config.Other, nil))
+	}
+	for _, name := range []string{"local-dir", "run-dir", "config"} { // the units would not get them
+		cmd.Flag(name).Hidden = true
+	}
+	cmd.Args = cobra.MaximumNArgs(1)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 && os.Getenv("OSTOR_MOUNT") == "" || len(args) == 1 && args[0] == "" {
+			return usagef("name the store's directory, as in: %s /mnt/cluster/ostor", cmd.CommandPath())
+		}
+		o, err := clusterOptions(cmd, args, settings)
+		if err != nil {
+			return err
+		}
+		limit := planLimit
+		if in, ok := cmd.InOrStdin().(*os.File); ok && term.IsTerminal(int(in.Fd())) {
+			limit *= 30 // somebody may have to look the answer up
+			w.Ask = func(all []hosts.Network) (hosts.Network, error) { return askForNetwork(cmd, all) }
+		}
+		if _, err := awaitMount(cmd.Context(), statusLimit, func(context.Context) (bool, error) {
+			return isStore(o.Dir), nil
+		}); err != nil {
+			return err
+		}
+		s, err := awaitMount(cmd.Context(), limit, func(ctx context.Context) (*hosts.Setup, error) {
+			return plan(ctx, o, w)
+		})
+		if err != nil {
+			return err
+		}
+		return out.run(&s.Plan, s.Dir, func(facts fields) string { return describeSetup(s, facts) })
+	}
+	return cmd
+}
+
+func describeSetup(s *hosts.Setup, facts fields) string {
+	facts["host"], facts["address"], facts["endpoint"] = s.Name, s.Address, s.URL(s.Listen)
+	text := escape.Sprintf("%s serves S3 from %s\n\n  endpoint    %s\n", s.Name, s.Dir, s.URL(s.Listen))
+	if console := s.URL(s.Console); console != "" {
+		facts["console"] = console
+		text += escape.Sprintf("  console     %s\n", console)
+	}
+	if o := s.Operator; o != nil {
+		facts["operator"] = o
+		text += escape.Sprintf("  operator    %s\n  access key  %s\n  secret key  %s\n", o.Email, o.AccessKey, o.SecretKey)
+	}
+	return text + "\n"
+}
+
+// askForNetwork asks until the answer is the number, the address or the interface of a network.
+func askForNetwork(cmd *cobra.Command, all []hosts.Network) (hosts.Network, error) {
+	cmd.PrintErrln("This host has several networks:")
+	for i, n := range all {
+		cmd.PrintErrf("  %d  %s\n", i+1, n)
+	}
+	for {
+		cmd.PrintErrf("Which one connects the hosts of the cluster? [1-%d] ", len(all))
+		line, err := readLine(cmd)
+		if err != nil {
+			return hosts.Network{}, usagef("no network was chosen: name one with --address")
+		}
+		for i, n := range all {
+			switch strings.TrimSpace(line) {
+			case strconv.Itoa(i + 1), n.Prefix.Addr().String(), n.Interface:
+				return n, nil
+			}
+		}
+	}
+}

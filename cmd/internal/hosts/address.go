@@ -1,0 +1,148 @@
+package hosts
+
+import (
+	"net"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"ostor/internal/cli"
+)
+
+// Network is an address of this host.
+type Network struct {
+	Interface string
+	Prefix    netip.Prefix
+}
+
+func (n Network) String() string { return n.Prefix.Addr().String() + " on " + n.Interface }
+
+// chooseAddress sets the address at which other hosts reach this one.
+func (s *Setup) chooseAddress() error {
+	all, err := networks()
+	if err != nil {
+		return err
+	}
+	kept := ""
+	if s.isMember() {
+		kept = hostOf(s.member.Address)
+	} else if s.member.Address == "" || s.keepsReplica() {
+		kept = hostOf(s.replica.Address)
+	}
+	if kept != "" && (s.Address == "" || s.Address == kept) {
+		s.Address = kept
+		s.choose("address", kept, "as before")
+		return nil
+	}
+	n, err := s.pickNetwork(all)
+	if err != nil {
+		return err
+	}
+	if s.Address = n.Prefix.Addr().String(); kept != "" && s.Address != kept {
+		return refuse("this host has the address %s in the cluster: to change it, run ostor cluster leave first", kept)
+	}
+	s.choose("address", n.String(), "--address")
+	return nil
+}
+
+// pickNetwork returns the network that the operator has named, or the only one that makes sense.
+func (s *Setup) pickNetwork(all []Network) (Network, error) {
+	if ip, err := netip.ParseAddr(strings.Trim(s.Address, "[]")); err == nil {
+		if at := slices.IndexFunc(all, func(n Network) bool { return n.Prefix.Addr() == ip }); at >= 0 {
+			return all[at], nil
+		}
+	}
+	list := likely(all, s.replicaAddresses())
+	if s.Address != "" {
+		list = likely(keep(all, func(n Network) bool { return n.Interface == s.Address }), s.replicaAddresses())
+	}
+	switch {
+	case len(list) == 0 && s.Address != "":
+		return Network{}, cli.Usage(refuse("--address %q is no IP address or interface of this host, which has %s",
+			s.Address, listOf(all)))
+	case len(list) == 0:
+		return Network{}, refuse("this host has no network that others could reach: connect it, or name an --address")
+	case len(list) == 1:
+		return list[0], nil
+	case s.Ask == nil:
+		return Network{}, cli.Usage(refuse("this host has several networks: %s. Name its address in the internal "+
+			"network with --address", listOf(list)))
+	}
+	return s.Ask(list)
+}
+
+// networks returns the addresses of all interfaces that are up.
+func networks() (all []Network, err error) {
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return nil, err
+	}
+	for _, i := range interfaces {
+		addresses, err := i.Addrs()
+		if err != nil {
+			return nil, err
+		}
+		for _, a := range addresses {
+			p, err := netip.ParsePrefix(a.String())
+			if err == nil && i.Flags&net.FlagUp != 0 && !p.Addr().IsLinkLocalUnicast() {
+				all = append(all, Network{i.Name, p})
+			}
+		}
+	}
+	return all, nil
+}
+
+// forGuests matches the bridges that only connect the containers or virtual machines of one host.
+var forGuests = regexp.MustCompile(`^(docker|podman|cni|virbr|lxcbr|lxdbr|br-[0-9a-f]{12})`)
+
+// likely returns the networks over which this host could reach its peers, which are host:port.
+func likely(all []Network, peers []string) (list []Network) {
+	for _, n := range all {
+		// A second address in a network often moves between hosts.
+		isSecond := slices.ContainsFunc(list, func(first Network) bool {
+			return first.Interface == n.Interface && first.Prefix.Contains(n.Prefix.Addr())
+		})
+		if n.Prefix.Addr().IsGlobalUnicast() && !isSecond && !forGuests.MatchString(n.Interface) {
+			list = append(list, n)
+		}
+	}
+	shared := keep(list, func(n Network) bool {
+		return slices.ContainsFunc(peers, func(peer string) bool {
+			at, err := netip.ParseAddrPort(peer)
+			return err == nil && n.Prefix.Contains(at.Addr())
+		})
+	})
+	if len(shared) > 0 {
+		return shared
+	}
+	return keep(list, func(n Network) bool { // an interface with IPv4 and IPv6 is one network
+		return n.Prefix.Addr().Is4() || !slices.ContainsFunc(list, func(other Network) bool {
+			return other.Interface == n.Interface && other.Prefix.Addr().Is4()
+		})
+	})
+}
+
+// keep returns the entries of a list that meet a condition.
+func keep[E any](list []E, wanted func(E) bool) []E {
+	return slices.DeleteFunc(slices.Clone(list), func(e E) bool { return !wanted(e) })
+}
+
+func listOf(networks []Network) string {
+	var texts []string
+	for _, n := range networks {
+		texts = append(texts, n.String())
+	}
+	return strings.Join(texts, ", ")
+}
+
+// hostOf returns the host of host:port, with or without "tcp:" before it.
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(strings.TrimPrefix(address, "tcp:"))
+	return host
+}
+
+// isWildcard reports whether host:port stands for all addresses of this host.
+func isWildcard(address string) bool {
+	return hostOf(address) == "" || net.ParseIP(hostOf(address)).IsUnspecified()
+}

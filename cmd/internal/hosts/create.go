@@ -1,0 +1,253 @@
+package hosts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"ostor/cmd/internal/provision"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/discovery/agent"
+	"ostor/discovery/cfgd"
+	"ostor/fsbackend"
+	"ostor/internal/cli"
+	"ostor/internal/text/parse"
+)
+
+// The servers of a new store. Each of three hosts gets a third of them.
+const (
+	DefaultNames   = 3
+	DefaultObjects = 6
+)
+
+// NewStore describes the store that Create makes if there is none. Create chooses what is empty.
+type NewStore struct {
+	Names, Objects int
+	Attributes     string // for the file system
+}
+
+// Create plans a cluster with this host, on a new store or on one that exists. With
+// Settings.Takeover, it replaces a cluster whose hosts are all gone.
+func Create(ctx context.Context, o Options, w Wishes, n NewStore) (*Setup, error) {
+	found, err := look(o)
+	if err != nil {
+		return nil, err
+	}
+	s := &Setup{site: found, Wishes: w}
+	if err := s.checkDirectory(); err != nil {
+		return nil, err
+	}
+	if err := s.planEndOfCluster(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.planHost(ctx); err != nil {
+		return nil, err
+	}
+	isNew, err := s.chooseServers(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	if s.state != nil && s.wasAdded() { // an earlier attempt has come this far
+		err = s.planJoin(ctx)
+	} else {
+		err = s.planFirstHost(ctx, isNew, n.Attributes)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := s.planStart(); err != nil {
+		return nil, err
+	}
+	s.add("find or create the operator's account", s.findOperator)
+	return s, nil
+}
+
+// checkDirectory refuses a directory that should not become the store of a cluster.
+func (s *Setup) checkDirectory() error {
+	if s.fs != nil {
+		if unfinished, _ := fsbackend.Exists(s.fs, discovery.UnfinishedRestore); unfinished {
+			return refuse("the restore into %s is not finished: wait for ostor restore, or repeat it", s.Dir)
+		}
+		if err := s.Settings.CheckContent(s.Dir, false); err != nil {
+			return fmt.Errorf("%w%s", err, storeBelow(s.Dir))
+		}
+	}
+	if s.Settings.New || s.state != nil {
+		return nil
+	}
+	if !daemon.OnOwnMount(s.Dir) {
+		return refuse("%s is on the root file system of this host: mount the cluster file system, and name a "+
+			"directory on it. If the other hosts do share this directory, add --new", s.Dir)
+	}
+	if s.member.Address != "" && parse.SamePath(s.member.Mount, s.Dir) && daemon.IsStore(s.Dir) != nil {
+		return refuse("the store of this host's cluster is gone from %s: mount its file system, or run ostor "+
+			"restore. To begin again with an empty store, add --new", s.Dir)
+	}
+	return daemon.CheckMount(s.Settings, s.Dir)
+}
+
+// storeBelow returns a hint for those who have named the mount point instead of the store.
+func storeBelow(dir string) string {
+	if below := filepath.Join(dir, "ostor"); daemon.IsStore(below) == nil {
+		return "\nDid you mean " + cli.Quote(below) + "?"
+	}
+	return ""
+}
+
+// planEndOfCluster refuses a store that has another cluster, or plans to take it from a lost one.
+func (s *Setup) planEndOfCluster(ctx context.Context) error {
+	if s.state == nil || s.keepsReplica() || s.isMember() && !s.Settings.Takeover {
+		return nil
+	}
+	replicas := s.replicaAddresses()
+	if len(cfgd.Unreachable(ctx, replicas)) < len(replicas) {
+		return refuse("%s has a cluster already. To add this host, run: ostor cluster join %[1]s", cli.Quote(s.Dir))
+	}
+	if !s.Settings.Takeover {
+		return refuse("%s has a cluster already, whose configuration service does not answer at %s. Start it, and "+
+			"run ostor cluster join. If these hosts are gone for good, add --takeover", s.Dir, strings.Join(replicas, ", "))
+	}
+	s.state = nil
+	s.add("remove the configuration of the lost cluster", func(context.Context) error {
+		return discovery.RemoveConfiguration(s.fs)
+	})
+	return nil
+}
+
+// chooseServers sets the numbers of servers, and reports whether the store has none yet.
+func (s *Setup) chooseServers(ctx context.Context, n NewStore) (isNew bool, err error) {
+	describe := func(names, objects int) string {
+		return parse.FormatCount(names, "name server") + " and " + parse.FormatCount(objects, "object server")
+	}
+	var v discovery.Volume
+	if s.fs != nil {
+		if v, err = daemon.GatewayVolume(s.fs, ""); unlessMissing(err) != nil {
+			return false, err
+		}
+	}
+	if v.ID == 0 {
+		s.Settings.Names, s.Settings.Objects = cmp.Or(n.Names, DefaultNames), cmp.Or(n.Objects, DefaultObjects)
+		s.choose("servers", describe(s.Settings.Names, s.Settings.Objects), "--ns, --os")
+		_, err = daemon.AttributesFor(ctx, s.nearestDir(), n.Attributes)
+		return true, err
+	}
+	names, objects := len(v.Names), len(v.Objects())
+	s.choose("servers", describe(names, objects), "the store keeps its servers, data and keys")
+	switch {
+	case n.Names != 0 && n.Names != names, n.Objects != 0 && n.Objects != objects:
+		s.note("The numbers of servers apply only to a new store. Add servers with ostor ctl add-services.")
+	case objects < wantedReplicas && n.Objects == 0:
+		s.note("The store has too few servers to use three hosts. When they have joined, run:\n"+
+			"  ostor ctl add-services --ns-count %d --os-count %d", max(DefaultNames-names, 0), DefaultObjects-objects)
+	}
+	if has, _ := discovery.AttributesOf(s.fs, v.Names[0]); has == "" && n.Attributes != "" {
+		return false, refuse("--vstorage-attr applies only to a new store: leave it out, and run ostor ctl " +
+			"cfg-storage afterwards")
+	}
+	if _, err := daemon.ClusterKeys(s.fs, s.Settings); err != nil {
+		return false, err
+	}
+	return false, discovery.CheckRestored(s.fs, v.ID)
+}
+
+// planFirstHost plans the steps up to the membership of the first host.
+func (s *Setup) planFirstHost(ctx context.Context, isNew bool, attributes string) error {
+	if !isNew {
+		if err := s.checkStopped(ctx); err != nil {
+			return err
+		}
+	}
+	// Until this host is a member, its replica accepts no proof. It has the password instead.
+	client := &provision.Client{Address: s.Address, Dir: daemon.ConfigurationDir, Warn: s.Warn,
+		Password: func(string) (string, error) { return "", errTypedPassword }}
+	if s.replica.Host == 0 || s.member.Address != "" {
+		s.add("create the configuration", func(context.Context) error {
+			self, err := provision.ReplicaHere(s.Settings, s.Address)
+			if err != nil {
+				return err
+			}
+			return provision.Create(daemon.ConfigurationDir, self, nil)
+		})
+	} else if saved, err := cfgd.SavedPassword(daemon.ConfigurationDir); saved == "" {
+		return cmp.Or(err, errTypedPassword)
+	}
+	s.add("start "+string(replicaUnit), startReplica)
+	if isNew {
+		s.add("create the store", func(ctx context.Context) error {
+			if err := s.claimStore(ctx, client); err != nil {
+				return err
+			}
+			_, err := client.AddVolume(ctx, s.Settings, s.Dir, attributes)
+			return err
+		})
+	} else {
+		s.add("give the store to the user ostor and to the cluster", func(ctx context.Context) error {
+			return s.claimStore(ctx, client)
+		})
+	}
+	s.planAddHost(client)
+	return nil
+}
+
+var errTypedPassword = refuse("ostor ctl has begun a cluster on this host. Continue with ostor ctl init-storage, or "+
+	"give that cluster up: systemctl disable --now %s && rm -r %s", replicaUnit, daemon.ConfigurationDir)
+
+// checkStopped refuses a store that is in use by processes which the plan does not stop.
+func (s *Setup) checkStopped(ctx context.Context) error {
+	o, err := agent.ReadOverview(ctx, s.fs, time.Now(), daemon.HeartbeatWait)
+	if err != nil {
+		return err
+	}
+	var busy []error
+	for _, h := range o.HostRows {
+		if h.Host == s.id && agentUnit.runs(ctx) {
+			continue
+		}
+		if alive, err := s.isAlive(ctx, h); err != nil || alive {
+			busy = append(busy, cmp.Or(err, refuse("an agent uses the store on %s: run systemctl stop %s there. "+
+				"That host can join afterwards", h.Name, agentUnit)))
+		}
+	}
+	if len(busy) > 0 || serveUnit.runs(ctx) {
+		return errors.Join(busy...)
+	}
+	if o.Unmanaged > 0 {
+		return refuse("ostor serve uses %s: stop it first", s.Dir)
+	}
+	for _, r := range o.Services {
+		if r.Status == agent.StatusManual && r.Host != s.id && !s.Settings.Takeover {
+			return refuse("ostor serve of another host or user has not released %s: stop it first. If it has "+
+				"crashed, add --takeover", s.Dir)
+		}
+	}
+	return nil
+}
+
+// claimStore makes the directory a storage of the new cluster. The configuration is there before
+// the storage gets its name. Otherwise the surviving replicas of a lost cluster could recognise
+// that name, and publish their configuration first.
+func (s *Setup) claimStore(ctx context.Context, client *provision.Client) error {
+	state, err := client.State(ctx)
+	if err != nil {
+		return err
+	}
+	if err := daemon.MakeDir(s.Dir); err != nil {
+		return err
+	}
+	if err := daemon.GiveToServices(s.Dir); err != nil {
+		return err
+	}
+	if s.fs, err = fsbackend.NewOS(s.Dir); err != nil {
+		return err
+	}
+	if _, err := discovery.PublishConfiguration(s.fs, state); err != nil {
+		return err
+	}
+	_, _, err = client.AddStorage(ctx, s.Dir, "")
+	return err
+}

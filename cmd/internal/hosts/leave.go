@@ -1,0 +1,176 @@
+package hosts
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/discovery/agent"
+	"ostor/internal/text/parse"
+)
+
+// Leave plans how this host hands its work to the others, and leaves the cluster of a store.
+func Leave(ctx context.Context, o Options) (*Plan, error) {
+	s, err := lookAtStore(o)
+	if err != nil {
+		return nil, daemon.AddSentence(err, "If the store is lost, add --lost")
+	}
+	if (&daemon.Env{Config: s.Settings, Path: s.Dir}).Supervisor() == agent.Kubernetes {
+		return nil, refuse("Kubernetes would start this pod again: lower the chart's value replicas instead")
+	}
+	if s.member.Address != "" && !parse.SamePath(s.member.Mount, s.Dir) {
+		return nil, refuse("this host belongs to the cluster in %s, not to one in %s", s.member.Mount, s.Dir)
+	}
+	beats, err := discovery.LastHeartbeat(s.fs, s.id)
+	if err != nil {
+		return nil, err
+	}
+	if beats == 0 && s.member.Address == "" && !s.isPlanned(s.id) {
+		s.add("delete what is left of this host's certificate", func(context.Context) error {
+			return daemon.RemoveMembership(s.Settings.Local)
+		})
+		s.note("The cluster did not know this host. If an agent runs here, name its --local-dir.")
+		return &s.Plan, nil
+	}
+	if beats > 0 || s.isPlanned(s.id) {
+		if err := s.planHandover(ctx); err != nil {
+			return nil, err
+		}
+	} else {
+		s.add("stop the agent", s.stopAgent)
+	}
+	s.planCleanup(daemon.IsOfCluster(daemon.ConfigurationDir, s.state))
+	return &s.Plan, nil
+}
+
+// LeaveLost plans how this host forgets its cluster, without a word to the other hosts.
+func LeaveLost(o Options) (*Plan, error) {
+	o.Dir = o.Settings.Local // it has no configuration, and unlike a lost mount, it does not hang
+	s, err := look(o)
+	if err != nil {
+		return nil, err
+	}
+	if s.member.Address == "" && s.replica.Host == 0 {
+		return nil, refuse("this host belongs to no cluster")
+	}
+	s.add("stop the agent", s.stopAgent)
+	s.planCleanup(true)
+	s.note("If the cluster still exists, run this on one of its hosts: ostor cluster remove %s", s.id)
+	return &s.Plan, nil
+}
+
+// planHandover plans the steps that need the cluster. The replica goes first, because that step is
+// the one that the others can refuse.
+func (s *site) planHandover(ctx context.Context) error {
+	view, err := agent.ReadOverview(ctx, s.fs, time.Now(), daemon.HeartbeatWait)
+	if err != nil {
+		return err
+	}
+	if !s.hasHeir(&view, s.id) {
+		return refuse("no other host can take over, so S3 would stop: start or join one first. To end the cluster " +
+			"and keep its store, add --lost")
+	}
+	if s.isPlanned(s.id) {
+		if err := s.checkCanLeave(ctx); err != nil {
+			return err
+		}
+		s.planRemoveReplica(s.id)
+	}
+	s.add("stop the agent, and wait until other hosts run its servers", func(ctx context.Context) error {
+		if err := s.stopAgent(ctx); err != nil {
+			return err
+		}
+		return s.awaitTakeover(ctx, s.id)
+	})
+	s.planRemoveHost(s.id)
+	s.add("remove its heartbeats", func(context.Context) error { return discovery.ForgetHost(s.fs, s.id) })
+	return nil
+}
+
+// checkCanLeave refuses if the configuration service could not go on without this host.
+func (s *site) checkCanLeave(ctx context.Context) error {
+	if _, has := s.state.Replica(s.id); has && len(s.state.Replicas) == 1 {
+		return refuse("this host has the only replica of the configuration: first run ostor cluster join on " +
+			"another host, which then gets one")
+	}
+	own, _ := s.state.Replica(s.id)
+	others := keep(s.replicaAddresses(), func(address string) bool { return address != own.Address })
+	return checkMajority(ctx, others)
+}
+
+// planCleanup plans to remove what made this host a member. The host loses its identity too. The
+// other agents still know the numbers of its heartbeats, and would ignore lower ones if it joined
+// again at once.
+func (s *site) planCleanup(ownsReplica bool) {
+	isMember := s.member.Address != ""
+	if s.replica.Host != 0 && (ownsReplica || isMember) {
+		s.add("stop "+string(replicaUnit)+", and delete its files", discardReplica)
+	}
+	s.add("delete this host's identity in the cluster", func(context.Context) error {
+		if err := daemon.RemoveHostID(s.Settings.Local); err != nil || !isMember && !ownsReplica {
+			return err
+		}
+		if err := errors.Join(os.RemoveAll(config.ClusterFile()), os.RemoveAll(discardedReplica)); err != nil {
+			return err
+		}
+		return daemon.RemoveMembership(s.Settings.Local)
+	})
+}
+
+// stopAgent ends the agent of this host, also one that systemd has not started.
+func (s *site) stopAgent(ctx context.Context) error {
+	lock := filepath.Join(s.Settings.Local, daemon.AgentLock)
+	isPackaged := parse.IsBelow(lock, filepath.Dir(daemon.PackagedDir)) // else the unit may be of another cluster
+	mainPID, _ := strconv.Atoi(agentUnit.property(ctx, "MainPID"))
+	if isPackaged && agentUnit.isInstalled(ctx) || slices.Contains(holdersOf(lock), mainPID) {
+		if err := agentUnit.disable(ctx); err != nil {
+			return err
+		}
+	}
+	holders := holdersOf(lock)
+	for _, pid := range holders {
+		if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
+			return err
+		}
+		s.note("The agent did not run as %s.service. Make sure that nothing starts it again.", agentUnit)
+	}
+	return await(ctx, func() error {
+		switch now := holdersOf(lock); {
+		case len(now) == 0:
+			return nil
+		case len(now) == 1 && !slices.Contains(holders, now[0]):
+			return refuse("something has started the agent again, as process %d: stop it there", now[0])
+		}
+		return errors.New("the agent does not stop: does its mount hang?")
+	})
+}
+
+// holdersOf returns the processes that have a lock on a file. It looks only at files of that name,
+// because others can be on a mount that hangs.
+func holdersOf(file string) (pids []int) {
+	want, err := os.Stat(file)
+	if err != nil {
+		return nil
+	}
+	links, _ := filepath.Glob("/proc/[0-9]*/fd/*")
+	for _, link := range links {
+		if target, _ := os.Readlink(link); filepath.Base(target) != filepath.Base(file) {
+			continue
+		}
+		details, _ := os.ReadFile(strings.Replace(link, "/fd/", "/fdinfo/", 1))
+		if got, err := os.Stat(link); err == nil && os.SameFile(got, want) && strings.Contains(string(details), "lock:") {
+			pid, _ := strconv.Atoi(strings.Split(link, "/")[2]) // the pattern admits only numbers
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}

@@ -1,0 +1,140 @@
+package hosts
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/discovery/agent"
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/text/parse"
+)
+
+// State is how a host is, in one word.
+type State string
+
+// The states of a host.
+const (
+	Up          State = "up"
+	Drained     State = "drained"     // it is up, and the operator wants no servers there
+	Failing     State = "failing"     // it sends heartbeats, but cannot run servers
+	Unreachable State = "unreachable" // its last heartbeat is recent, but it does not answer
+	Down        State = "down"        // it sends no heartbeats
+	Stopped     State = "stopped"     // its agent has ended in order, or has never run
+	Removed     State = "removed"     // its agent runs, although the host was removed
+)
+
+// Host is a line of the list of hosts.
+type Host struct {
+	ID       cluster.HostID `json:"id"`
+	Name     string         `json:"name"`
+	Address  string         `json:"address"`
+	State    State          `json:"state"`
+	Trouble  string         `json:"trouble,omitempty"` // why it is failing
+	Version  string         `json:"version"`
+	Servers  int            `json:"servers"`  // name servers and object servers that serve there
+	Gateways int            `json:"gateways"` // that serve there
+	Replica  bool           `json:"replica"`  // it keeps a replica of the configuration
+}
+
+// List returns the hosts of a store by name. It asks them, but needs no configuration service.
+func List(ctx context.Context, o Options) ([]Host, error) {
+	s, err := lookAtStore(o)
+	if err != nil {
+		return nil, err
+	}
+	q := (&daemon.Env{Config: s.Settings, FS: s.fs, Path: s.Dir}).Inquiry(daemon.HeartbeatWait, nil)
+	q.AskReplicas = nil
+	view, err := q.Overview(ctx, s.fs, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	list := []Host{}
+	for _, row := range view.HostRows {
+		h := s.describe(row, &view)
+		// Without a certificate, no host answers.
+		if h.Version == agent.Unknown && (h.State == Up || h.State == Drained) && s.Settings.TLSCert != "" {
+			h.State = Unreachable
+		}
+		list = append(list, h)
+	}
+	slices.SortStableFunc(list, func(a, b Host) int { return strings.Compare(a.Name, b.Name) })
+	return list, nil
+}
+
+// lookAtStore is look for a store that must exist.
+func lookAtStore(o Options) (*site, error) {
+	if err := daemon.IsStore(o.Dir); err != nil {
+		return nil, err
+	}
+	return look(o)
+}
+
+func (s *site) describe(row agent.HostRow, view *agent.Overview) Host {
+	h := Host{ID: row.Host, Name: row.Name, State: Up, Trouble: row.Trouble, Version: agent.Unknown}
+	if len(row.Addresses) > 0 && strings.HasPrefix(row.Addresses[0], "tcp:") {
+		h.Address = hostOf(row.Addresses[0])
+	}
+	if s.state != nil {
+		if planned, found := s.state.Host(h.ID); found {
+			h.Name = planned.Name
+		}
+		_, h.Replica = s.state.Replica(h.ID)
+	}
+	switch {
+	case row.Status == agent.StatusSilent:
+		h.State = Down
+	case row.Status == agent.StatusStopped:
+		h.State = Stopped
+	case s.state != nil && slices.Contains(s.state.Removed, h.ID):
+		h.State = Removed
+	case row.Status == agent.StatusFailed:
+		h.State = Failing
+	case row.Drained:
+		h.State = Drained
+	}
+	if at := slices.IndexFunc(view.Versions, func(v agent.HostVersion) bool { return v.ID == h.ID }); at >= 0 {
+		h.Version = view.Versions[at].Version
+	}
+	for _, r := range view.Services {
+		switch {
+		case r.Host != h.ID || r.Status != agent.StatusActive:
+		case r.Service.Type() == cluster.TypeGateway:
+			h.Gateways++
+		default:
+			h.Servers++
+		}
+	}
+	return h
+}
+
+// Size says how many hosts and replicas a store has, and what it lacks to outlast a failure. It
+// returns "" for a store without a configuration. The text has DIR in the place of the directory.
+func Size(dir string) string {
+	fsys, err := fsbackend.NewOS(dir)
+	if err != nil {
+		return ""
+	}
+	s, err := discovery.LoadConfiguration(fsys)
+	if err != nil {
+		return ""
+	}
+	text := fmt.Sprintf("The cluster has %s, and %s of its configuration.", parse.FormatCount(len(s.Hosts), "host"),
+		parse.FormatCount(len(s.Replicas), "replica"))
+	missing := wantedReplicas - len(s.Replicas)
+	if missing <= 0 {
+		return text
+	}
+	where := parse.FormatCount(missing, "more host")
+	for _, h := range s.Hosts {
+		if _, has := s.Replica(h.ID); !has {
+			where = h.Name + ", which then gets a replica"
+		}
+	}
+	return text + "\nSo that a host may fail, run this on " + where + ":\n  ostor cluster join DIR"
+}

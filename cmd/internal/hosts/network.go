@@ -1,0 +1,161 @@
+package hosts
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"ostor/cmd/internal/provision"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/discovery/agent"
+	"ostor/discovery/cfgd"
+	"ostor/internal/cluster"
+)
+
+// maxSkew is how far clocks may differ. From about 15 s on, a host seems silent to ostor status.
+const maxSkew = 10 * time.Second
+
+const (
+	clockAdvice = "set the wrong clock, and run NTP on all hosts: timedatectl set-ntp true"
+	portsAdvice = "open all TCP ports between the hosts, because servers listen on any free port"
+)
+
+// replicaAddresses returns where the configuration service of the store listens.
+func (s *site) replicaAddresses() (list []string) {
+	if s.state != nil {
+		for _, r := range s.state.Replicas {
+			list = append(list, r.Address)
+		}
+	}
+	return list
+}
+
+// checkPortsFree makes sure that the units can listen. They may do so already.
+func (s *Setup) checkPortsFree(ctx context.Context) error {
+	agentRuns := s.member.Address != "" || agentUnit.runs(ctx)
+	s3Runs := agentRuns || serveUnit.runs(ctx)
+	mayBind := strings.Contains(agentUnit.property(ctx, "AmbientCapabilities"), "cap_net_bind_service")
+	var problems []error
+	for _, p := range []struct {
+		address, otherwise string
+		isOurs             bool
+	}{
+		{net.JoinHostPort(s.Address, provision.AgentPort), "--address", agentRuns},
+		{cfgd.WithPort(s.Address), "--address", s.replica.Host != 0},
+		{s.Listen, "--listen", s3Runs},
+		{s.Console, "--console", s3Runs},
+	} {
+		if p.address == daemon.NoConsole {
+			continue
+		}
+		l, err := new(net.ListenConfig).Listen(ctx, "tcp", p.address)
+		switch inUse := errors.Is(err, syscall.EADDRINUSE); {
+		case inUse && p.isOurs:
+		case inUse:
+			problems = append(problems, refuse("%s is in use: stop the program that ss -ltnp shows there, or choose "+
+				"another %s", p.address, p.otherwise))
+		case err != nil:
+			problems = append(problems, refuse("%v: choose another %s", err, p.otherwise))
+		default:
+			defer func() { _ = l.Close() }() // only at the end, so that two equal addresses are found
+			if l.Addr().(*net.TCPAddr).Port < 1024 && !mayBind {
+				problems = append(problems, refuse("the user ostor may not listen on %s: give %s a port from 1024 on, "+
+					"or see \"The service user\" in docs/cluster.md", p.address, p.otherwise))
+			}
+		}
+	}
+	return errors.Join(problems...)
+}
+
+// checkNetwork tries connections between this host and the cluster, in both directions, and
+// compares the clocks. A host that is down does not keep another one from joining.
+func (s *Setup) checkNetwork(ctx context.Context) error {
+	down := cfgd.Unreachable(ctx, s.replicaAddresses())
+	up := keep(s.replicaAddresses(), func(a string) bool { return !slices.Contains(down, a) })
+	if len(up) == 0 {
+		return refuse("this host cannot reach the configuration service at %s: %s. If they are open, see ostor status "+
+			"on a host of the cluster. If all its hosts are lost, run ostor cluster create --takeover",
+			strings.Join(down, ", "), portsAdvice)
+	}
+	if err := s.checkInbound(ctx, up); err != nil {
+		return err
+	}
+	return s.checkOutbound(ctx, down)
+}
+
+// checkInbound lets replicas connect to the ports of the agent and the replica, and to a free one.
+func (s *Setup) checkInbound(ctx context.Context, replicas []string) error {
+	var own []string
+	for _, port := range []string{provision.AgentPort, cfgd.DefaultPort, "0"} {
+		address := net.JoinHostPort(s.Address, port)
+		if l, err := new(net.ListenConfig).Listen(ctx, "tcp", address); err == nil { // else a former unit listens
+			defer func() { _ = l.Close() }()
+			address = l.Addr().String()
+		}
+		own = append(own, address)
+	}
+	client, err := provision.ConnectByStore(s.Dir)
+	if err != nil {
+		return err
+	}
+	client.Security.Certificates = nil // those of a removed host
+	var silent []error
+	for _, replica := range replicas {
+		p, err := client.Probe(ctx, replica, own)
+		invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
+		switch {
+		case isInvalid && invalid.Reason == x509.Expired:
+			return refuse("the clocks of this host and of %s differ by more than a day: %s", hostOf(replica), clockAdvice)
+		case err != nil:
+			silent = append(silent, err)
+		case len(p.Unreachable) > 0:
+			return refuse("%s cannot reach this host at %s: %s. If that is the wrong network, name another --address",
+				hostOf(replica), strings.Join(p.Unreachable, ", "), portsAdvice)
+		case p.Skew > maxSkew:
+			return refuse("the clocks of this host and of %s differ by %s: %s", hostOf(replica),
+				p.Skew.Round(time.Second), clockAdvice)
+		}
+	}
+	if len(silent) < len(replicas) {
+		return nil
+	}
+	return errors.Join(silent...)
+}
+
+// checkOutbound connects to the agent, the replica and the servers of each living host. down has
+// the replicas that have not answered.
+func (s *Setup) checkOutbound(ctx context.Context, down []string) error {
+	beats, err := agent.Living(s.fs, time.Now())
+	if err != nil {
+		return err
+	}
+	for _, b := range keep(beats, func(b discovery.Heartbeat) bool { return b.Host != s.id }) {
+		var servers []string
+		for _, r := range b.Running {
+			if r.Condition == discovery.Active && r.Service.Type() != cluster.TypeGateway {
+				servers = append(servers, strings.TrimPrefix(r.Address, "tcp:"))
+			}
+		}
+		closed := cfgd.Unreachable(ctx, []string{strings.TrimPrefix(b.Addresses[0], "tcp:")})
+		if len(servers) > 1 && len(cfgd.Unreachable(ctx, servers)) == len(servers) { // one may just be moving
+			closed = append(closed, servers[0])
+		}
+		if r, _ := s.state.Replica(b.Host); slices.Contains(down, r.Address) {
+			closed = append(closed, r.Address)
+		}
+		if len(closed) == 0 {
+			continue
+		}
+		if alive, err := s.isAlive(ctx, agent.HostRow{Host: b.Host, Status: agent.StatusActive}); err != nil || alive {
+			return errors.Join(err, refuse("this host cannot reach %s at %s: %s. If they are open, see ostor status "+
+				"there", b.Hostname, strings.Join(closed, ", "), portsAdvice))
+		}
+	}
+	return nil
+}

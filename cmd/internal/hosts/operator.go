@@ -1,0 +1,82 @@
+package hosts
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"ostor"
+	"ostor/daemon"
+	"ostor/gateway/account"
+	"ostor/internal/fault"
+)
+
+// Operator is a system account, which opens the operator's pages of the console.
+type Operator struct {
+	Email     string `json:"email"`
+	AccessKey string `json:"access_key"`
+	SecretKey string `json:"secret_key"`
+}
+
+// findOperator sets s.Operator.
+func (s *Setup) findOperator(ctx context.Context) (err error) {
+	v, err := daemon.GatewayVolume(s.fs, s.Settings.Volume)
+	if err != nil {
+		return err
+	}
+	c := s.Settings
+	c.Log, c.Volume = "error", v.ID.String()
+	running, err := daemon.FindRunning(c, s.Dir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, running.Close()) }()
+	accounts, err := running.Accounts()
+	if err != nil {
+		return err
+	}
+	var u account.User
+	if err := await(ctx, func() error { // the name servers may not have found their partners yet
+		u, err = s.operatorIn(ctx, accounts)
+		return err
+	}); err != nil {
+		return err
+	}
+	at := slices.IndexFunc(u.Keys, func(k account.KeyPair) bool { return !k.Inactive })
+	if !isOperator(u) || at < 0 {
+		s.note("The store has no operator's account that works. To make one: ostor account create EMAIL --system")
+		return nil
+	}
+	s.Operator = &Operator{u.Email, u.Keys[at].AccessKey, u.Keys[at].Secret}
+	return nil
+}
+
+func isOperator(u account.User) bool { return u.System && !u.Disabled }
+
+// operatorIn returns the first account of ostor serve, or another system account. It creates the
+// first account if there is neither.
+func (s *Setup) operatorIn(ctx context.Context, accounts *account.Accounts) (account.User, error) {
+	first, missing := accounts.FindEmail(ctx, ostor.FirstUser)
+	if unlessMissing(missing) != nil || isOperator(first) {
+		return first, missing
+	}
+	all, err := accounts.List(ctx)
+	if err != nil {
+		return first, err
+	}
+	if at := slices.IndexFunc(all, isOperator); at >= 0 {
+		return accounts.FindEmail(ctx, all[at].Email)
+	}
+	if missing == nil { // somebody has taken its rights on purpose
+		return first, nil
+	}
+	o := account.CreateOptions{Email: ostor.FirstUser, System: true}
+	if key, _ := s.Settings.RootKey(); key.AccessKey != "" { // checkSettings has read it
+		o.Keys = []account.NewKey{key}
+	}
+	u, err := accounts.Create(ctx, o)
+	if errors.Is(err, fault.Exists) {
+		return u, refuse("%v", err)
+	}
+	return u, err
+}

@@ -1,0 +1,230 @@
+package hosts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ostor/cmd/internal/provision"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/discovery/agent"
+	"ostor/discovery/cfgd"
+	"ostor/discovery/configuration"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Remove plans to take a dead host out of the cluster of a store. host is its name, address or id.
+func Remove(ctx context.Context, o Options, host string) (*Plan, error) {
+	s, err := lookAtStore(o)
+	if err != nil {
+		return nil, err
+	}
+	view, err := agent.ReadOverview(ctx, s.fs, time.Now(), daemon.HeartbeatWait)
+	if err != nil {
+		return nil, err
+	}
+	row, err := s.findHost(&view, host)
+	if err != nil {
+		return nil, err
+	}
+	if row.Host == s.id && s.member.Address != "" {
+		return nil, refuse("%s is this host: run ostor cluster leave", host)
+	}
+	if alive, err := s.isAlive(ctx, row); err != nil {
+		return nil, err
+	} else if alive {
+		return nil, refuse("%s sends heartbeats: run ostor cluster leave there, or turn it off first", host)
+	}
+	if s.isPlanned(row.Host) {
+		if err := s.planQuorum(ctx, &view); err != nil {
+			return nil, err
+		}
+		s.planRemoveReplica(row.Host)
+	}
+	// The host stays in the configuration until the waits are over, so that a repetition finds it.
+	if s.hasHeir(&view, row.Host) {
+		s.add("wait until other hosts run its servers", func(ctx context.Context) error {
+			return s.awaitTakeover(ctx, row.Host)
+		})
+		s.add("remove its heartbeats", func(ctx context.Context) error { return agent.ForgetGone(ctx, s.fs, row.Host) })
+	} else if !s.isPlanned(row.Host) {
+		s.add("remove its heartbeats", func(ctx context.Context) error {
+			_, err := agent.Forget(ctx, s.fs, row.Host.String(), daemon.HeartbeatWait) // refuses an owner
+			return err
+		})
+	}
+	s.planRemoveHost(row.Host)
+	return &s.Plan, nil
+}
+
+// findHost also finds a host that has only a replica.
+func (s *site) findHost(view *agent.Overview, text string) (agent.HostRow, error) {
+	id, _ := cluster.ParseID(text) // it may be a name
+	var names []string
+	var found []agent.HostRow
+	for _, row := range view.HostRows {
+		h := s.describe(row, view)
+		if names = append(names, h.Name); strings.EqualFold(h.Name, text) || h.Address == text || uint64(h.ID) == id {
+			found = append(found, row)
+		}
+	}
+	if len(found) == 0 && s.state != nil {
+		for _, r := range s.state.Replicas {
+			if _, elsewhere := s.state.Host(r.Host); !elsewhere && r.Address == cfgd.WithPort(text) {
+				return agent.HostRow{Host: r.Host, Status: agent.StatusStopped}, nil
+			}
+		}
+	}
+	switch len(found) {
+	case 0:
+		return agent.HostRow{}, fault.New(fault.NotFound, "the cluster has no host %q. Its hosts are: %s", text,
+			strings.Join(names, ", "))
+	case 1:
+		return found[0], nil
+	}
+	return agent.HostRow{}, refuse("%d hosts are %s: name one by the id that ostor cluster hosts --json shows",
+		len(found), text)
+}
+
+// isAlive waits until a host sends its next heartbeat, or has been silent for long enough.
+func (s *site) isAlive(ctx context.Context, h agent.HostRow) (alive bool, err error) {
+	if h.Status == agent.StatusSilent || h.Status == agent.StatusStopped {
+		return false, nil
+	}
+	first, err := discovery.LastHeartbeat(s.fs, h.Host)
+	if err != nil {
+		return false, err
+	}
+	err = await(ctx, func() error {
+		beats, err := agent.Living(s.fs, time.Now())
+		at := slices.IndexFunc(beats, func(b discovery.Heartbeat) bool { return b.Host == h.Host })
+		if alive = at >= 0 && beats[at].Seq > first; at >= 0 && !alive {
+			return fmt.Errorf("host %s may still be alive", beats[at].Hostname)
+		}
+		return err
+	})
+	return alive, err
+}
+
+// isPlanned reports whether the configuration has a host, or its replica.
+func (s *site) isPlanned(id cluster.HostID) bool {
+	if s.state == nil {
+		return false
+	}
+	_, isHost := s.state.Host(id)
+	_, isReplica := s.state.Replica(id)
+	return isHost || isReplica
+}
+
+// hasHeir reports whether another host can run the servers of a host.
+func (s *site) hasHeir(view *agent.Overview, id cluster.HostID) bool {
+	return slices.ContainsFunc(view.HostRows, func(h agent.HostRow) bool {
+		return h.Host != id && h.Status == agent.StatusActive && (s.state == nil || s.state.Wants(h.Host))
+	})
+}
+
+func checkMajority(ctx context.Context, replicas []string) error {
+	if down := cfgd.Unreachable(ctx, replicas); 2*len(down) >= len(replicas) {
+		return refuse("the configuration cannot change, because its replicas at %s do not answer: start %s there. If "+
+			"a host is gone for good, run ostor cluster remove for it on a host whose replica is left",
+			strings.Join(down, ", "), replicaUnit)
+	}
+	return nil
+}
+
+// planQuorum makes sure that the configuration can change. If most replicas have gone down with
+// their hosts, it plans to continue with the replica of this host alone.
+func (s *site) planQuorum(ctx context.Context, view *agent.Overview) error {
+	noMajority := checkMajority(ctx, s.replicaAddresses())
+	if noMajority == nil || !s.keepsReplica() {
+		return noMajority
+	}
+	down, lost := cfgd.Unreachable(ctx, s.replicaAddresses()), 0
+	for _, h := range view.HostRows {
+		if r, _ := s.state.Replica(h.Host); h.Host != s.id && slices.Contains(down, r.Address) {
+			if alive, err := s.isAlive(ctx, h); err != nil {
+				return err
+			} else if !alive {
+				lost++
+			}
+		}
+	}
+	if 2*lost >= len(s.state.Replicas) {
+		s.add("continue the configuration with this host's replica, because the majority is lost", s.rebuild)
+	} else if !slices.Contains(down, s.replica.Address) || 2*(len(down)-1) >= len(s.state.Replicas) {
+		return noMajority
+	}
+	s.add("start "+string(replicaUnit), startReplica)
+	return nil
+}
+
+func (s *site) rebuild(ctx context.Context) error {
+	if err := replicaUnit.disable(ctx); err != nil {
+		return err
+	}
+	return provision.Rebuild(ctx, provision.RebuildOptions{Dir: daemon.ConfigurationDir, Storage: s.Dir, Warn: s.Warn,
+		Password: func() (string, error) { return "", errors.New("it is damaged: run ostor ctl rebuild-config") }})
+}
+
+// planRemoveReplica plans to remove the replica of a host, if it has one.
+func (s *site) planRemoveReplica(id cluster.HostID) {
+	if _, has := s.state.Replica(id); !has {
+		return
+	}
+	s.add("remove its replica from the configuration", func(ctx context.Context) error {
+		if err := s.change(ctx, &configuration.Change{RemoveReplica: &id}, fault.NotFound); err != nil {
+			return err
+		}
+		return s.awaitVoters(ctx, func(voters, all int) bool { return voters > 0 && voters <= all })
+	})
+}
+
+// planRemoveHost plans to remove a host with its gateways, if the configuration has it.
+func (s *site) planRemoveHost(id cluster.HostID) {
+	if s.state == nil {
+		return
+	}
+	h, found := s.state.Host(id)
+	if !found {
+		return
+	}
+	s.add("remove "+h.Name+" and its gateways from the configuration", func(ctx context.Context) error {
+		if err := s.renameService(hostOf(h.Address)); err != nil {
+			return err
+		}
+		return s.change(ctx, &configuration.Change{RemoveHost: &id}, fault.NotFound)
+	})
+}
+
+// renameService lets control/name lead to a replica that stays, if it has the address of a host.
+func (s *site) renameService(gone string) error {
+	storage, err := daemon.OpenStorage(s.Dir)
+	if err != nil || hostOf(cfgd.WithPort(storage.Service)) != gone {
+		return err
+	}
+	now, err := discovery.LoadConfiguration(s.fs)
+	if err != nil {
+		return err
+	}
+	storage.Service = now.Replicas[0].Address
+	return daemon.InitStorage(s.Dir, storage)
+}
+
+// awaitTakeover waits until no server is left with a host, or on its way to another one.
+func (s *site) awaitTakeover(ctx context.Context, id cluster.HostID) error {
+	return await(ctx, func() error {
+		rows, err := agent.Status(s.fs, time.Now())
+		for _, r := range rows {
+			isServer := r.Service != 0 && r.Service.Type() != cluster.TypeGateway
+			if isServer && (r.Host == id || r.Status == agent.StatusMoving || r.Status == agent.StatusStarting) {
+				return fmt.Errorf("no other host runs server %s yet: see ostor status", r.Service)
+			}
+		}
+		return err
+	})
+}

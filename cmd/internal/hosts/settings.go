@@ -1,0 +1,179 @@
+package hosts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/internal/cli"
+	"ostor/internal/text/parse"
+)
+
+// defaults is the content of config.ClusterFile.
+type defaults struct {
+	// Gateway is for all addresses of the host. The configuration has gateways on single ones.
+	Gateway string `yaml:"gateway,omitempty"`
+	Console string `yaml:"console,omitempty"`
+	HoldFor string `yaml:"hold-for,omitempty"`
+}
+
+const defaultsHeader = "# ostor cluster has chosen these settings, and rewrites this file. Those in ostor.yaml win.\n"
+
+// slowTakeovers has the file systems that block the files of a dead host for minutes.
+var slowTakeovers = map[string]string{"cephfs": "CephFS", "moosefs": "MooseFS"}
+
+// checkSettings returns the settings of this host that would keep its agent from working.
+func (s *Setup) checkSettings(ctx context.Context, user *serviceUser) error {
+	c := &s.Settings
+	problems := []error{c.CheckFirstSteps(), c.CheckGateway(slog.New(slog.DiscardHandler), "")}
+	if c.TLSCA != "" && filepath.Dir(c.TLSCA) != c.Local || c.RPC != daemon.Defaults().RPC {
+		problems = append(problems, refuse("the cluster gives this host its certificate and its address: remove the "+
+			"settings rpc, tls-cert, tls-key and tls-ca. ostor config shows where they are"))
+	}
+	for _, file := range []string{c.HTTPSCert, c.HTTPSKey, c.Key, c.KMSToken, c.MetricsToken, c.SignOn} {
+		if file != "" && user.lacks(ctx, "-r", file) {
+			problems = append(problems, refuse("the settings name %s, which the user ostor cannot read: put the file "+
+				"there, and run chown ostor %[1]s", cli.Quote(file)))
+		}
+	}
+	if s.state != nil && len(s.state.Volumes) > 0 {
+		_, err := daemon.ClusterKeys(s.fs, *c)
+		problems = append(problems, err)
+	}
+	return errors.Join(problems...)
+}
+
+// planSettings chooses the addresses of S3 and the console, and hold-for. The operator's settings
+// and the choices of an earlier run stay, unless a flag changes them.
+func (s *Setup) planSettings() error {
+	var old, chosen defaults
+	text, err := parse.ReadFile(config.ClusterFile(), parse.SettingsLimit)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := yaml.Unmarshal(text, &old); err != nil {
+		return refuse("%s was changed: move its settings to ostor.yaml, and delete it", config.ClusterFile())
+	}
+	keepsConsole := s.Listen == "" && s.isMember()
+	if chosen.Gateway, err = s.chooseListen(old.Gateway); err != nil {
+		return err
+	}
+	if err := s.chooseConsole(old.Console, keepsConsole); err != nil {
+		return err
+	}
+	chosen.Console = s.Console
+	if name := slowTakeovers[daemon.SchemeOf(s.nearestDir())]; name != "" {
+		chosen.HoldFor = "3m"
+		if own := parse.FormatDuration(s.Settings.HoldFor); own != chosen.HoldFor &&
+			s.Settings.HoldFor != daemon.Defaults().HoldFor {
+			s.choose("hold-for", own, "from your settings; "+name+" needs "+chosen.HoldFor)
+		} else {
+			s.choose("hold-for", chosen.HoldFor, "a takeover on "+name+" can take that long")
+		}
+	}
+	if chosen != old {
+		s.add("write "+config.ClusterFile(), chosen.write)
+	}
+	return nil
+}
+
+// chooseListen sets s.Listen and s.Settings.Gateways. It takes and returns defaults.Gateway.
+func (s *Setup) chooseListen(old string) (gateway string, err error) {
+	c := &s.Settings
+	wish := s.Listen
+	switch known := s.gateways(); {
+	case wish != "":
+	case len(known) > 0:
+		wish = known[0].Address
+	case len(c.Gateways) > 0:
+		wish = c.Gateways[0]
+	case c.Listen != daemon.Defaults().Listen: // the clients of ostor serve know this address
+		wish = c.Listen
+	default:
+		wish = "9000"
+	}
+	if s.Listen, err = s.withHost("--listen", wish); err != nil {
+		return "", err
+	}
+	s.choose("S3", s.Listen, "--listen")
+	switch isOperators := len(c.Gateways) > 0 && !slices.Equal(c.Gateways, []string{old}); {
+	case isOperators && wish == s.Listen && (!isWildcard(wish) || slices.Contains(c.Gateways, wish)):
+		return "", nil
+	case isOperators:
+		return "", refuse("the setting gateway wins over --listen: change it where ostor config shows it")
+	case isWildcard(s.Listen):
+		c.Gateways = []string{s.Listen}
+		return s.Listen, nil
+	}
+	c.Gateways = nil
+	return "", nil
+}
+
+// chooseConsole sets s.Console. Without a wish, it gets the port after that of S3.
+func (s *Setup) chooseConsole(old string, keepsOld bool) (err error) {
+	set := s.Settings.Console
+	isOperators := set != "" && set != old
+	if isOperators || keepsOld || old == daemon.NoConsole {
+		s.Console = cmp.Or(s.Console, set)
+	}
+	if s.Console == "" {
+		host, text, _ := net.SplitHostPort(s.Listen)
+		port, _ := strconv.Atoi(text)
+		if port < 1024 { // nobody looks for a console on 81 or 444
+			port = 9000
+		}
+		s.Console = net.JoinHostPort(host, strconv.Itoa(port+1))
+	}
+	if s.Console != daemon.NoConsole {
+		if s.Console, err = s.withHost("--console", s.Console); err != nil {
+			return err
+		}
+	}
+	if isOperators && s.Console != set {
+		return refuse("the setting console wins over --console: change it where ostor config shows it")
+	}
+	s.choose("console", s.Console, "--console")
+	return nil
+}
+
+// withHost checks host:port. A port alone is on the address of this host.
+func (s *Setup) withHost(flag, text string) (string, error) {
+	address := text
+	if !strings.Contains(text, ":") {
+		address = net.JoinHostPort(s.Address, text)
+	}
+	_, port, _ := net.SplitHostPort(address)
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
+		return "", cli.Usage(refuse("%s is %q: want ADDRESS:PORT or PORT, such as 0.0.0.0:9000", flag, text))
+	}
+	return address, nil
+}
+
+func (d defaults) write(ctx context.Context) error {
+	text, err := yaml.Marshal(d)
+	if err != nil {
+		return err
+	}
+	if err := agentUnit.disableIfRuns(ctx); err != nil {
+		return err
+	}
+	// The tarball has no such directory, and the services must read it whatever the umask is.
+	if dir := filepath.Dir(config.ClusterFile()); os.Mkdir(dir, 0o700) == nil {
+		if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // it has no secrets
+			return err
+		}
+	}
+	return daemon.ReplaceFile(config.ClusterFile(), append([]byte(defaultsHeader), text...), 0o644)
+}

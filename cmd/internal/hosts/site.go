@@ -1,0 +1,143 @@
+package hosts
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"ostor/cmd/internal/provision"
+	"ostor/daemon"
+	"ostor/discovery"
+	"ostor/discovery/cfgd"
+	"ostor/discovery/configuration"
+	"ostor/fsbackend"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// Options are what all commands need.
+type Options struct {
+	Dir      string        // of the store
+	Settings daemon.Config // of this host
+	Warn     func(error)
+}
+
+// wantedReplicas is how many hosts get a replica of the configuration, so that one may fail.
+const wantedReplicas = 3
+
+// site is this host and a store, as a command has found them.
+type site struct {
+	Options
+	Plan
+	fs      fsbackend.FS          // nil while Dir does not exist
+	state   *configuration.State  // as the store has it; nil = it has no configuration
+	id      cluster.HostID        // 0 = this host has none yet
+	member  daemon.Membership     // empty = none; it can be of another cluster
+	replica configuration.Replica // empty = none; it can be of another cluster
+}
+
+// look reads a site, and changes nothing.
+func look(o Options) (s *site, err error) {
+	s = &site{Options: o}
+	if s.Dir, err = filepath.Abs(o.Dir); err != nil {
+		return nil, err
+	}
+	if _, err := os.Stat(s.Dir); !errors.Is(err, fs.ErrNotExist) {
+		if s.fs, err = fsbackend.NewOS(s.Dir); err != nil {
+			return nil, err
+		}
+		if s.state, err = discovery.LoadConfiguration(s.fs); unlessMissing(err) != nil {
+			return nil, err
+		}
+	}
+	if s.id, err = daemon.ReadHostID(o.Settings.Local); err != nil {
+		return nil, err
+	}
+	if s.member, err = daemon.ReadMembership(o.Settings.Local); unlessMissing(err) != nil {
+		return nil, err
+	}
+	if s.replica, err = cfgd.ReadReplica(daemon.ConfigurationDir); errors.Is(err, fs.ErrPermission) {
+		return s, nil // it belongs to the cluster of another user
+	}
+	return s, unlessMissing(err)
+}
+
+func unlessMissing(err error) error {
+	if errors.Is(err, fault.NotFound) {
+		return nil
+	}
+	return err
+}
+
+// wasAdded reports whether this host was added to the store's cluster. It may be removed by now.
+func (s *site) wasAdded() bool {
+	return s.member.Address != "" && daemon.IsOfCluster(s.Settings.Local, s.state)
+}
+
+// isMember reports whether this host belongs to the store's cluster.
+func (s *site) isMember() bool {
+	if !s.wasAdded() {
+		return false
+	}
+	_, found := s.state.Host(s.id)
+	return found
+}
+
+// keepsReplica reports whether this host has one of the replicas of the store's cluster.
+func (s *site) keepsReplica() bool {
+	if s.replica.Host == 0 || !daemon.IsOfCluster(daemon.ConfigurationDir, s.state) {
+		return false
+	}
+	_, found := s.state.Replica(s.replica.Host)
+	return found
+}
+
+// client returns a client for the configuration service of the store.
+func (s *site) client() *provision.Client {
+	return &provision.Client{Store: s.Dir, Dir: daemon.ConfigurationDir, Warn: s.Warn}
+}
+
+// change makes a change. An earlier attempt may have made it without publishing it, so an error of
+// the kind done counts as success.
+func (s *site) change(ctx context.Context, c *configuration.Change, done fault.Kind) error {
+	if _, err := s.client().Change(ctx, c); !errors.Is(err, done) {
+		return err
+	}
+	return nil
+}
+
+// awaitVoters waits until the number of replicas with a vote is right. Only then may one stop.
+func (s *site) awaitVoters(ctx context.Context, isRight func(voters, replicas int) bool) error {
+	return await(ctx, func() error {
+		client, err := provision.ConnectByStore(s.Dir)
+		if err != nil {
+			return err
+		}
+		voters, err := client.Voters(ctx)
+		if err == nil && !isRight(voters, len(client.Addresses)) {
+			return fault.New(fault.Unavailable, "the configuration has %d replicas, and %d have a vote: see ostor status",
+				len(client.Addresses), voters)
+		}
+		return err
+	})
+}
+
+// discardedReplica is where the files of a replica wait for their removal.
+const discardedReplica = daemon.ConfigurationDir + ".discarded"
+
+// discardReplica stops the replica of this host, and deletes it with the secrets in it. The rename
+// keeps a kill from leaving half a replica.
+func discardReplica(ctx context.Context) error {
+	if err := replicaUnit.disable(ctx); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(discardedReplica); err != nil {
+		return err
+	}
+	if err := os.Rename(daemon.ConfigurationDir, discardedReplica); err != nil {
+		return err
+	}
+	return os.RemoveAll(discardedReplica)
+}

@@ -1,0 +1,61 @@
+package hosts
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"strings"
+)
+
+// unit is a service of systemd.
+type unit string
+
+// The units of the packages.
+const (
+	agentUnit   unit = "ostor-agentd"
+	replicaUnit unit = "ostor-cfgd"
+	serveUnit   unit = "ostor"
+)
+
+// enable starts the unit now, and at each boot.
+func (u unit) enable(ctx context.Context) error { return u.change(ctx, "enable") }
+
+// disable stops the unit, and waits for its end.
+func (u unit) disable(ctx context.Context) error { return u.change(ctx, "disable") }
+
+func (u unit) disableIfRuns(ctx context.Context) error {
+	if !u.runs(ctx) {
+		return nil
+	}
+	return u.disable(ctx)
+}
+
+func (u unit) change(ctx context.Context, verb string) error {
+	if out, err := exec.CommandContext(ctx, "systemctl", verb, "--now", string(u)).CombinedOutput(); err != nil {
+		return fmt.Errorf("systemctl %s --now %s: %w: %s", verb, u, err, strings.TrimSpace(string(out)))
+	}
+	return nil
+}
+
+// property returns a value of systemctl show. It returns "not-found" without systemd.
+func (u unit) property(ctx context.Context, name string) string {
+	out, err := exec.CommandContext(ctx, "systemctl", "show", "--value", "--property", name, string(u)).Output()
+	if err != nil {
+		return "not-found"
+	}
+	return strings.TrimSpace(string(out))
+}
+
+func (u unit) isInstalled(ctx context.Context) bool {
+	return u.property(ctx, "LoadState") != "not-found"
+}
+
+// runs reports whether the unit runs, or pauses between two attempts.
+func (u unit) runs(ctx context.Context) bool {
+	state := u.property(ctx, "ActiveState")
+	return state == "active" || state == "reloading" || strings.HasSuffix(state, "activating")
+}
+
+func (u unit) isEnabled(ctx context.Context) bool {
+	return u.property(ctx, "UnitFileState") == "enabled"
+}

@@ -1,0 +1,115 @@
+//go:build linux
+
+package packages
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// TestClusterChecks causes each mistake that create and join must find before they change anything.
+func TestClusterChecks(t *testing.T) {
+	begin(t)
+	s := newSite(t, 2)
+	one, two := s.hosts[0], s.hosts[1]
+	const traces = "find /etc/ostor /etc/systemd/system /var/lib /run -path '*ostor*' | sort"
+	before := one.run(traces)
+	one.refuses("ostor cluster create /mnt/ostor", "is on the root file system")
+	one.refuses("ostor cluster create /mnt/cluster/typo/ostor", "mount the cluster file system")
+	one.refuses("ostor cluster create /opt/ostor --new", "ReadWritePaths")
+	one.refuses("ostor cluster create /home/ostor --new", "hides /home/ostor")
+	one.refuses("runuser -u ostor -- "+createCommand, "as root")
+	one.refuses(createCommand+" --listen 80", "may not listen")
+	one.refuses(createCommand+" --listen 9001 --console 9001", "is in use")
+	one.refuses(createCommand+" --address 10.0.0.2", "10.0.0.1 on eth0")
+	one.refuses("trap 'chmod 755 /mnt/cluster' EXIT; chmod 700 /mnt/cluster; "+createCommand, "cannot reach")
+	one.refuses(joinCommand, "has no cluster yet")
+	one.network.ip("address add 192.168.7.1/24 dev eth0")
+	one.refuses(createCommand, "several networks: 10.0.0.1 on eth0, 192.168.7.1 on eth0")
+	contains(t, one.run(`printf 'x\n2\n' | script -qec '`+createCommand+` --dry-run' /dev/null`), "192.168.7.1:9000")
+	if after := one.run(traces + "; ls -A /mnt/cluster"); after != before {
+		t.Fatalf("refusals and a dry run have left files:\n%s", after)
+	}
+	one.run(createCommand + " --address 10.0.0.1 --ns 1 --os 1")
+
+	before = two.run(traces)
+	two.network.ip("address add 172.16.0.2/24 dev eth0") // join knows which network is the cluster's
+	two.refuses(createCommand, "run: "+joinCommand)
+	two.refuses("ostor cluster join /mnt/cluster", "Did you mean "+sharedStore)
+	two.refuses(joinCommand+" --hostname host1", "has a host host1 at 10.0.0.1 already")
+	two.refuses("unshare --mount sh -c 'mount -o remount,bind,ro /mnt/cluster; "+joinCommand+"'", "cannot write")
+	two.refuses("install -d -o ostor /srv/copy; cp -a "+sharedStore+"/control /srv/copy || true; "+
+		"ostor cluster join /srv/copy", "must mount the same file system")
+	two.refuses("trap 'usermod --uid 791 ostor' EXIT; usermod --uid 990 ostor; "+joinCommand, "usermod --uid 791 ostor")
+	for _, firewall := range []struct {
+		from, to *host
+		ports    []string
+		advice   string
+	}{
+		{two, one, []string{"2531"}, "cannot reach the configuration service at 10.0.0.1:2531"},
+		{two, one, []string{"2530"}, "this host cannot reach host1 at 10.0.0.1:2530"},
+		{two, one, one.serverPorts(), "this host cannot reach host1 at 10.0.0.1:"},
+		{one, two, []string{"2530"}, "10.0.0.1 cannot reach this host at 10.0.0.2:2530"},
+	} {
+		rules := func(verb string) {
+			for _, port := range firewall.ports {
+				firewall.from.network.ip("rule " + verb + " to " + firewall.to.ip + " dport " + port + " prohibit")
+			}
+		}
+		rules("add")
+		two.refuses(joinCommand, firewall.advice)
+		rules("delete")
+	}
+	contains(t, two.run(joinCommand+" --dry-run"), "address   10.0.0.2 on eth0")
+	if after := two.run(traces + "; find /mnt/cluster -maxdepth 3 -name '._*' -o -name 'proof*'"); after != before {
+		t.Fatalf("refusals and a dry run have left files:\n%s", after)
+	}
+	two.add("/var/lib/ostor/local/host-id", one.run("cat /var/lib/ostor/local/host-id"))
+	two.refuses(joinCommand, "If it is a clone")
+	one.awaitHosts("host1 up replica")
+	one.refuses("ostor cluster create /mnt/cluster/other", "run ostor cluster leave first")
+}
+
+// serverPorts returns the ports of all name servers and object servers.
+func (h *host) serverPorts() []string {
+	h.Helper()
+	return strings.Fields(h.run(`ostor ctl agent-status | sed -n 's/^[NO]S .*://p'`))
+}
+
+// TestClusterCommandsAreKilled kills create, join and leave in each of their steps.
+func TestClusterCommandsAreKilled(t *testing.T) {
+	begin(t)
+	s := newSite(t, 2)
+	one, two := s.hosts[0], s.hosts[1]
+	k := parseKeys(t, one.killInEachStep(createCommand+" --ns 2 --os 1"))
+	two.killInEachStep(joinCommand)
+	two.awaitHosts("host1 up replica, host2 up replica")
+	two.s3(k).makeBucket("first")
+	two.s3(k).put("first", "one")
+	contains(t, two.run("ostor status --json | tr -d ' \n'"), `"object_servers":{"well":1,"all":1},"gateways":{"well":2,`)
+	one.killInEachStep("ostor cluster leave " + sharedStore)
+	two.awaitHosts("host2 up replica")
+	two.s3(k).check("first", "one")
+	one.run("! grep -rl 'PRIVATE KEY' /var/lib/ostor")
+}
+
+// killInEachStep kills a command as each step begins, and a moment later. Then it lets it finish.
+func (h *host) killInEachStep(command string) string {
+	h.Helper()
+	const kill = `rm -f /out; mkfifo /out; %s >/out 2>&1 &
+		while read -r line; do
+			echo "$line"
+			case "$line" in *"%s") sleep %s; kill -9 $! || true ;; esac
+		done </out
+		wait $! || [ $? = 137 ]`
+	for line := range strings.Lines(h.run(command + " --dry-run")) {
+		_, step, isStep := strings.Cut(strings.TrimSpace(line), "] ")
+		for _, delay := range []string{"0", "0.05", "0.3"} {
+			if isStep && strings.Contains(h.run(command+" --dry-run"), step) {
+				h.run(fmt.Sprintf(kill, command, step, delay))
+			}
+		}
+	}
+	return h.run(command)
+}
