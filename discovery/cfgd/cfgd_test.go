@@ -107,6 +107,9 @@ func (g *group) start(i int) {
 
 func (g *group) options(i int, ready func(string)) Options {
 	return Options{Dir: g.dirs[i], Logger: slog.New(slog.DiscardHandler), Ready: ready,
+		HasProof: func(_ context.Context, s *configuration.State, name string) bool {
+			return discovery.HasProof(g.mount, s, name)
+		},
 		Publish: func(_ context.Context, s *configuration.State) (*configuration.State, error) {
 			return discovery.PublishConfiguration(g.mount, s)
 		}}

@@ -10,6 +10,7 @@ import (
 
 	"ostor/discovery/configuration"
 	"ostor/internal/base/atomicfile"
+	"ostor/internal/text/parse"
 )
 
 // passwordFile has the password of a cluster if no person has chosen it. Each replica keeps a copy.
@@ -24,7 +25,7 @@ func CreateUnattended(dir string, self configuration.Replica) error {
 
 // SavedPassword returns the password that the replica in dir keeps, or "" if a person has it.
 func SavedPassword(dir string) (string, error) {
-	b, err := os.ReadFile(filepath.Join(dir, passwordFile))
+	b, err := parse.ReadFile(filepath.Join(dir, passwordFile), parse.StateLimit)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}

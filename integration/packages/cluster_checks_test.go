@@ -5,6 +5,7 @@ package packages
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -71,6 +72,26 @@ func TestClusterChecks(t *testing.T) {
 	one.refuses("ostor cluster create /mnt/cluster/other", "run ostor cluster leave first")
 }
 
+// TestTwoHostsCreate lets two hosts create a cluster in one directory at the same time.
+func TestTwoHostsCreate(t *testing.T) {
+	begin(t)
+	s := newSite(t, 2)
+	var both sync.WaitGroup
+	var outputs [2]string
+	for i, h := range s.hosts {
+		both.Go(func() { outputs[i], _ = h.try(createCommand + " --ns 1 --os 1") })
+	}
+	both.Wait()
+	if all := outputs[0] + outputs[1]; strings.Count(all, "secret key") != 1 || strings.Count(all, joinCommand) != 2 {
+		t.Fatalf("want one cluster, and the advice to join it:\n%s", all)
+	}
+	for _, h := range s.hosts {
+		h.run(joinCommand)
+	}
+	s.hosts[0].awaitHosts("host1 up replica, host2 up replica")
+	s.hosts[0].run("test $(ls " + sharedStore + "/volumes | wc -l) = 1")
+}
+
 // serverPorts returns the ports of all name servers and object servers.
 func (h *host) serverPorts() []string {
 	h.Helper()
@@ -87,7 +108,8 @@ func TestClusterCommandsAreKilled(t *testing.T) {
 	two.awaitHosts("host1 up replica, host2 up replica")
 	two.s3(k).makeBucket("first")
 	two.s3(k).put("first", "one")
-	contains(t, two.run("ostor status --json | tr -d ' \n'"), `"object_servers":{"well":1,"all":1},"gateways":{"well":2,`)
+	contains(t, two.run("ostor status --json | tr -d ' \n'"),
+		`"object_servers":{"well":1,"all":1},"gateways":{"well":2,`)
 	one.killInEachStep("ostor cluster leave " + sharedStore)
 	two.awaitHosts("host2 up replica")
 	two.s3(k).check("first", "one")

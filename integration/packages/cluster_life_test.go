@@ -4,6 +4,8 @@ package packages
 
 import (
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,11 +27,7 @@ func TestThreeHosts(t *testing.T) {
 	begin(t)
 	s := newSite(t, 3)
 	one, two, three := s.hosts[0], s.hosts[1], s.hosts[2]
-	start := time.Now()
-	k := parseKeys(t, s.transcribe(commands(t, "cluster.md", "Set up a cluster")))
-	three.s3(k).makeBucket("first")
-	three.s3(k).put("first", "one")
-	t.Logf("from the installed package to the first object: %v", time.Since(start).Round(time.Second))
+	k := s.storeFirstObject()
 	for _, h := range s.hosts {
 		h.s3(k).check("first", "one")
 		h.s3(k).signIn("http://"+h.ip+":9001", "/admin/settings")
@@ -87,6 +85,36 @@ func TestThreeHosts(t *testing.T) {
 	two.run(joinCommand)
 	four.awaitHosts("host2 up replica, host4 up replica")
 	two.s3(k).check("first", "two")
+}
+
+// storeFirstObject sets up the cluster of the manual.
+func (s *site) storeFirstObject() keys {
+	s.Helper()
+	start := time.Now()
+	k := parseKeys(s.T, s.transcribe(commands(s.T, "cluster.md", "Set up a cluster")))
+	s.hosts[2].s3(k).makeBucket("first")
+	s.hosts[2].s3(k).put("first", "one")
+	s.Logf("from the installed package to the first object: %v", time.Since(start).Round(time.Second))
+	return k
+}
+
+// TestOnClusterFileSystem sets up three hosts on mounts of a real CephFS or MooseFS.
+func TestOnClusterFileSystem(t *testing.T) {
+	if os.Getenv("OSTOR_MOUNTS") == "" {
+		t.Skip("needs a cluster file system: run `make deb-on-ceph`")
+	}
+	begin(t)
+	s := newSite(t, 3)
+	k := s.storeFirstObject()
+	for _, h := range s.hosts {
+		h.s3(k).check("first", "one")
+		h.run("ostor config | grep 'hold-for.*3m.*cluster-defaults'")
+	}
+	if cached := os.Getenv("OSTOR_CACHED_MOUNT"); cached != "" {
+		s.mounts = []string{filepath.Join(cached, filepath.Base(s.mounts[0]))}
+		s.addHost().refuses(joinCommand, "--fuse_disable_pagecache=true")
+	}
+	s.hosts[0].awaitHosts("host1 up replica, host2 up replica, host3 up replica")
 }
 
 // TestSingleHostBecomesCluster also lets the first host leave, and the store move to a deeper path.
@@ -172,10 +200,11 @@ func TestHostsWithoutConfiguration(t *testing.T) {
 	h.env = []string{"OSTOR_MOUNT=" + sharedStore}
 	for _, n := range []string{"1", "2", "3"} {
 		h.run("systemd-run --unit agent" + n + " unshare --uts sh -c 'hostname node" + n + "; exec ostor agentd " +
-			sharedStore + " --local-dir /local" + n + " --run-dir /run/agent" + n + " --gateway 127.0.0.1:900" + n + "'")
+			sharedStore + " --local-dir /local" + n + " --run-dir /run/" + n + " --gateway 127.0.0.1:900" + n + "'")
 	}
 	h.awaitHosts("node1 up, node2 up, node3 up")
-	h.run("systemctl kill --signal KILL agent1", "ostor cluster remove node1", "ostor cluster leave --local-dir /local2")
+	h.run("systemctl kill --signal KILL agent1", "ostor cluster remove node1")
+	h.run("ostor cluster leave --local-dir /local2")
 	h.awaitHosts("node3 up")
 	h.awaitUnit("agent2", "ActiveState=inactive")
 	h.run("! ls " + sharedStore + "/control/hosts/$(cat /local1/host-id)")

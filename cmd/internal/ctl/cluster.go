@@ -81,7 +81,7 @@ removed      it was removed, and has come back: run ostor cluster join or leave 
 			return json.NewEncoder(cmd.OutOrStdout()).Encode(list)
 		}
 		if len(list) == 0 {
-			cmd.PrintErrln(daemon.AdviceFor(cli.Hint("DIR has no hosts. ostor cluster create makes it a cluster."), o.Dir))
+			cmd.PrintErrln(o.Dir, cli.Hint("has no hosts. ostor cluster create makes it a cluster."))
 			return nil
 		}
 		t := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
@@ -200,7 +200,8 @@ type planOutput struct {
 }
 
 func addPlanOutput(cmd *cobra.Command) planOutput {
-	return planOutput{addResult(cmd), cmd.Flags().Bool("dry-run", false, "check and show the steps, but change nothing")}
+	dryRun := cmd.Flags().Bool("dry-run", false, "check and show the steps, but change nothing")
+	return planOutput{addResult(cmd), dryRun}
 }
 
 // run calls done after the last step, for the text and the facts of the result.

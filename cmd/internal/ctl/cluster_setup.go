@@ -53,9 +53,9 @@ func clusterJoinCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "join DIR",
 		Short: "add this host to a cluster",
-		Long: `join adds this host to the cluster whose store is in DIR. It checks the mount, the user ostor, the clocks,
-and the ports in both directions. Then it enables the units, and waits until S3 answers on this host.
-The host gets a replica of the configuration if the cluster has fewer than three.
+		Long: `join adds this host to the cluster whose store is in DIR. It checks the mount, the user ostor, the
+clocks, and the ports in both directions. Then it enables the units, and waits until S3 answers on this
+host. The host gets a replica of the configuration if the cluster has fewer than three.
 
 join needs no password. The host proves that it may write to DIR: see docs/security.md.
 
@@ -122,7 +122,8 @@ func describeSetup(s *hosts.Setup, facts fields) string {
 	}
 	if o := s.Operator; o != nil {
 		facts["operator"] = o
-		text += escape.Sprintf("  operator    %s\n  access key  %s\n  secret key  %s\n", o.Email, o.AccessKey, o.SecretKey)
+		text += escape.Sprintf("  operator    %s\n  access key  %s\n  secret key  %s\n",
+			o.Email, o.AccessKey, o.SecretKey)
 	}
 	return text + "\n"
 }

@@ -16,6 +16,7 @@ import (
 	"ostor/discovery/cfgd"
 	"ostor/fsbackend"
 	"ostor/internal/cli"
+	"ostor/internal/fault"
 	"ostor/internal/text/parse"
 )
 
@@ -110,7 +111,8 @@ func (s *Setup) planEndOfCluster(ctx context.Context) error {
 	}
 	if !s.Settings.Takeover {
 		return refuse("%s has a cluster already, whose configuration service does not answer at %s. Start it, and "+
-			"run ostor cluster join. If these hosts are gone for good, add --takeover", s.Dir, strings.Join(replicas, ", "))
+			"run ostor cluster join. If these hosts are gone for good, add --takeover",
+			s.Dir, strings.Join(replicas, ", "))
 	}
 	s.state = nil
 	s.add("remove the configuration of the lost cluster", func(context.Context) error {
@@ -245,9 +247,19 @@ func (s *Setup) claimStore(ctx context.Context, client *provision.Client) error 
 	if s.fs, err = fsbackend.NewOS(s.Dir); err != nil {
 		return err
 	}
-	if _, err := discovery.PublishConfiguration(s.fs, state); err != nil {
+	claim := func() error {
+		_, err := discovery.PublishConfiguration(s.fs, state)
+		if errors.Is(err, fault.Exists) {
+			return errors.Join(refuse("another host has just made a cluster there: run ostor cluster join %s",
+				cli.Quote(s.Dir)), discardReplica(ctx))
+		}
 		return err
 	}
-	_, _, err = client.AddStorage(ctx, s.Dir, "")
-	return err
+	if err := claim(); err != nil {
+		return err
+	}
+	if _, _, err := client.AddStorage(ctx, s.Dir, ""); err != nil {
+		return err
+	}
+	return claim() // another host may have taken the first file for a damaged one while it was written
 }

@@ -94,7 +94,8 @@ func (s *Setup) checkOtherCluster() error {
 		return nil
 	}
 	isRestoredElsewhere := func() bool {
-		return !s.wasAdded() && daemon.IsStore(s.Dir) == nil && errors.Is(daemon.IsStore(s.member.Mount), fault.NotFound)
+		return !s.wasAdded() && daemon.IsStore(s.Dir) == nil &&
+			errors.Is(daemon.IsStore(s.member.Mount), fault.NotFound)
 	}
 	if parse.SamePath(s.member.Mount, s.Dir) || isRestoredElsewhere() {
 		return nil
@@ -159,8 +160,9 @@ func (s *Setup) chooseName() error {
 			return refuse("this host has the identity of %s at %s. If it is a clone of that host, delete %s here",
 				h.Name, hostOf(h.Address), s.Settings.Local)
 		case h.ID != s.id && (sameAddress || h.Name == s.Name):
-			return refuse("the cluster has a host %s at %s already. If this host replaces it, run ostor cluster remove "+
-				"%s %[1]s. Otherwise choose another --hostname or --address", h.Name, hostOf(h.Address), cli.Quote(s.Dir))
+			return refuse("the cluster has a host %s at %s already. If this host replaces it, run "+
+				"ostor cluster remove %s %[1]s. Otherwise choose another --hostname or --address",
+				h.Name, hostOf(h.Address), cli.Quote(s.Dir))
 		}
 	}
 	return nil

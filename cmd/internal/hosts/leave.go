@@ -166,8 +166,9 @@ func holdersOf(file string) (pids []int) {
 		if target, _ := os.Readlink(link); filepath.Base(target) != filepath.Base(file) {
 			continue
 		}
-		details, _ := os.ReadFile(strings.Replace(link, "/fd/", "/fdinfo/", 1))
-		if got, err := os.Stat(link); err == nil && os.SameFile(got, want) && strings.Contains(string(details), "lock:") {
+		details, _ := parse.ReadFile(strings.Replace(link, "/fd/", "/fdinfo/", 1), parse.StateLimit)
+		isLocked := strings.Contains(string(details), "lock:")
+		if got, err := os.Stat(link); err == nil && os.SameFile(got, want) && isLocked {
 			pid, _ := strconv.Atoi(strings.Split(link, "/")[2]) // the pattern admits only numbers
 			pids = append(pids, pid)
 		}

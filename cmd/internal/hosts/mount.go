@@ -17,6 +17,7 @@ import (
 	"ostor/daemon"
 	"ostor/discovery/agent"
 	"ostor/fsbackend"
+	"ostor/internal/cli"
 	"ostor/internal/text/parse"
 )
 
@@ -44,6 +45,9 @@ func (s *Setup) checkMount(ctx context.Context, user *serviceUser) error {
 		problems = append(problems, err, checkNFS(optionsOf(string(mounts), device)))
 	}
 	switch {
+	case s.state != nil && st.Uid == 0:
+		problems = append(problems, refuse("the store belongs to root, but the units run as ostor: run "+
+			"chown -R ostor: %s", cli.Quote(s.Dir)))
 	case s.state != nil && st.Uid != user.Uid:
 		problems = append(problems, refuse("the store belongs to user %d, but ostor is user %d on this host. Give it "+
 			"the same id as on the other hosts: usermod --uid %[1]d ostor", st.Uid, user.Uid))
@@ -117,8 +121,9 @@ func usesPageCache(f *os.File) bool {
 
 // optionsOf returns the options of the file system on a device, from /proc/self/mountinfo.
 func optionsOf(mountinfo string, device uint64) []string {
+	id := fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device))
 	for line := range strings.Lines(mountinfo) {
-		if f := strings.Fields(line); len(f) > 2 && f[2] == fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device)) {
+		if f := strings.Fields(line); len(f) > 2 && f[2] == id {
 			return strings.Split(f[len(f)-1], ",")
 		}
 	}

@@ -86,7 +86,7 @@ func (s *Setup) checkNetwork(ctx context.Context) error {
 	if err := s.checkInbound(ctx, up); err != nil {
 		return err
 	}
-	return s.checkOutbound(ctx, down)
+	return s.checkOutbound(ctx)
 }
 
 // checkInbound lets replicas connect to the ports of the agent and the replica, and to a free one.
@@ -108,18 +108,11 @@ func (s *Setup) checkInbound(ctx context.Context, replicas []string) error {
 	var silent []error
 	for _, replica := range replicas {
 		p, err := client.Probe(ctx, replica, own)
-		invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
-		switch {
-		case isInvalid && invalid.Reason == x509.Expired:
-			return refuse("the clocks of this host and of %s differ by more than a day: %s", hostOf(replica), clockAdvice)
-		case err != nil:
+		if refusal := judgeProbe(hostOf(replica), p, err); refusal != nil {
+			return refusal
+		}
+		if err != nil {
 			silent = append(silent, err)
-		case len(p.Unreachable) > 0:
-			return refuse("%s cannot reach this host at %s: %s. If that is the wrong network, name another --address",
-				hostOf(replica), strings.Join(p.Unreachable, ", "), portsAdvice)
-		case p.Skew > maxSkew:
-			return refuse("the clocks of this host and of %s differ by %s: %s", hostOf(replica),
-				p.Skew.Round(time.Second), clockAdvice)
 		}
 	}
 	if len(silent) < len(replicas) {
@@ -128,26 +121,44 @@ func (s *Setup) checkInbound(ctx context.Context, replicas []string) error {
 	return errors.Join(silent...)
 }
 
-// checkOutbound connects to the agent, the replica and the servers of each living host. down has
-// the replicas that have not answered.
-func (s *Setup) checkOutbound(ctx context.Context, down []string) error {
+// judgeProbe returns what the result of a probe shows to be wrong between this host and another.
+func judgeProbe(other string, p cfgd.Probe, err error) error {
+	switch invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err); {
+	case isInvalid && invalid.Reason == x509.Expired:
+		return refuse("the clocks of this host and of %s differ by more than a day: %s", other, clockAdvice)
+	case len(p.Unreachable) > 0:
+		return refuse("%s cannot reach this host at %s: %s. If that is the wrong network, name another --address",
+			other, strings.Join(p.Unreachable, ", "), portsAdvice)
+	case p.Skew > maxSkew:
+		return refuse("the clocks of this host and of %s differ by %s: %s",
+			other, p.Skew.Round(time.Second), clockAdvice)
+	}
+	return nil
+}
+
+// checkOutbound connects to the agent, the replica and the servers of each living host.
+func (s *Setup) checkOutbound(ctx context.Context) error {
 	beats, err := agent.Living(s.fs, time.Now())
 	if err != nil {
 		return err
 	}
-	for _, b := range keep(beats, func(b discovery.Heartbeat) bool { return b.Host != s.id }) {
+	for _, b := range beats {
+		if b.Host == s.id || !s.isPlanned(b.Host) {
+			continue
+		}
 		var servers []string
 		for _, r := range b.Running {
 			if r.Condition == discovery.Active && r.Service.Type() != cluster.TypeGateway {
 				servers = append(servers, strings.TrimPrefix(r.Address, "tcp:"))
 			}
 		}
-		closed := cfgd.Unreachable(ctx, []string{strings.TrimPrefix(b.Addresses[0], "tcp:")})
+		fixed := []string{strings.TrimPrefix(b.Addresses[0], "tcp:")}
+		if r, has := s.state.Replica(b.Host); has {
+			fixed = append(fixed, r.Address)
+		}
+		closed := cfgd.Unreachable(ctx, fixed)
 		if len(servers) > 1 && len(cfgd.Unreachable(ctx, servers)) == len(servers) { // one may just be moving
 			closed = append(closed, servers[0])
-		}
-		if r, _ := s.state.Replica(b.Host); slices.Contains(down, r.Address) {
-			closed = append(closed, r.Address)
 		}
 		if len(closed) == 0 {
 			continue

@@ -45,7 +45,7 @@ func (p *Plan) Run(ctx context.Context, begin func(Step)) error {
 	for _, s := range p.Steps {
 		begin(s)
 		if err := s.do(ctx); err != nil {
-			return fmt.Errorf("%s: %w\nWhen that is mended, repeat the command. It continues where it stopped", s.Text, err)
+			return fmt.Errorf("%s: %w\nIf you repeat the command, it continues where it stopped", s.Text, err)
 		}
 	}
 	return nil

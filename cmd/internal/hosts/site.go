@@ -3,6 +3,7 @@ package hosts
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -117,7 +118,7 @@ func (s *site) awaitVoters(ctx context.Context, isRight func(voters, replicas in
 		}
 		voters, err := client.Voters(ctx)
 		if err == nil && !isRight(voters, len(client.Addresses)) {
-			return fault.New(fault.Unavailable, "the configuration has %d replicas, and %d have a vote: see ostor status",
+			return fmt.Errorf("the configuration has %d replicas, and %d have a vote: see ostor status",
 				len(client.Addresses), voters)
 		}
 		return err

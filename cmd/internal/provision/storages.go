@@ -126,7 +126,7 @@ func storageURI(s *configuration.State, scheme, name, directory string) (string,
 	}
 }
 
-// unknownVolumes returns the volumes of an ostor directory that the configuration lacks, for example
+// unknownVolumes returns the volumes of an ostor directory that the configuration lacks, such as
 // those of ostor init, or that were restored with other servers.
 func unknownVolumes(s *configuration.State, path, uri string) (unknown []*configuration.Volume, err error) {
 	if errors.Is(daemon.IsStore(path), fault.NotFound) {

@@ -189,8 +189,8 @@ type Advice struct {
 }
 
 // command matches a command in a sentence. It ends at the next punctuation mark.
-var command = regexp.MustCompile(`\b((?:ostor (?:ctl|cluster|admin|serve|backup|restore|status)|systemctl|journalctl|rm) .*?)` +
-	`(?:[.,:;](?: |$)| \(|$)`)
+var command = regexp.MustCompile(`\b((?:ostor (?:ctl|cluster|admin|serve|backup|restore|status)|` +
+	`systemctl|journalctl|rm) .*?)(?:[.,:;](?: |$)| \(|$)`)
 
 // Command returns the whole printed command that contains some words.
 func (a Advice) Command(words string) string {

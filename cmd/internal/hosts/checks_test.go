@@ -1,0 +1,104 @@
+package hosts
+
+import (
+	"crypto/x509"
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"ostor/daemon"
+	"ostor/discovery/cfgd"
+	"ostor/internal/fault"
+)
+
+// integration/packages runs the commands under systemd. These tests have what its machines lack.
+
+func TestLikelyNetworks(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ has, peers, want string }{
+		{"lo=127.0.0.1/8", "", ""},
+		{"eth0=10.0.0.1/24 docker0=172.17.0.1/16 virbr0=192.168.122.1/24", "", "10.0.0.1 on eth0"},
+		{"eth0=10.0.0.1/24 eth0=10.0.0.10/24 eth0=fd00::1/64", "", "10.0.0.1 on eth0"},
+		{"eth0=10.0.0.1/24 br-lan=fd00::1/64", "", "10.0.0.1 on eth0, fd00::1 on br-lan"},
+		{"eth0=192.0.2.2/24 eth1=10.0.0.2/24", "10.0.0.1:2531", "10.0.0.2 on eth1"},
+		{"eth0=192.0.2.2/24 eth0=fd00::2/64", "[fd00::1]:2531", "fd00::2 on eth0"},
+		{"eth0=192.0.2.2/24 eth1=10.0.1.2/24", "10.0.0.1:2531", "192.0.2.2 on eth0, 10.0.1.2 on eth1"},
+	} {
+		var all []Network
+		for text := range strings.FieldsSeq(c.has) {
+			name, prefix, _ := strings.Cut(text, "=")
+			all = append(all, Network{name, netip.MustParsePrefix(prefix)})
+		}
+		if got := listOf(likely(all, strings.Fields(c.peers))); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestOptionsOfNFS(t *testing.T) {
+	t.Parallel()
+	const noAttributes = "acregmin=0,acregmax=0,acdirmin=0,acdirmax=0,"
+	for options, want := range map[string]string{
+		noAttributes + "hard,lookupcache=none":    "<nil>",
+		noAttributes + "hard,lookupcache=pos":     "caches names",
+		noAttributes + "softerr,lookupcache=none": "is soft",
+		"hard,lookupcache=none":                   "caches names",
+		"hard":                                    "caches names",
+	} {
+		table := "21 1 0:5 / / rw - ext4 /dev/vda rw\n" +
+			`40 21 0:52 / /mnt/a\040b rw shared:1 - nfs4 10.0.0.9:/ rw,vers=4.2,` + options + ",addr=10.0.0.9\n"
+		if got := fmt.Sprint(checkNFS(optionsOf(table, unix.Mkdev(0, 52)))); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", options, got, want)
+		}
+	}
+}
+
+func TestClocks(t *testing.T) {
+	t.Parallel()
+	early := fault.Wrap(fault.Unavailable, x509.CertificateInvalidError{Reason: x509.Expired}, "connect")
+	for want, got := range map[string]error{
+		"<nil>":                     judgeProbe("host1", cfgd.Probe{Skew: 10 * time.Second}, nil),
+		"differ by 11s: set the":    judgeProbe("host1", cfgd.Probe{Skew: 11 * time.Second}, nil),
+		"differ by more than a day": judgeProbe("host1", cfgd.Probe{}, early),
+	} {
+		if !strings.Contains(fmt.Sprint(got), want) {
+			t.Errorf("got %v, want %s", got, want)
+		}
+	}
+}
+
+// TestEndpoints checks which of a flag, the operator's settings and an earlier choice wins.
+func TestEndpoints(t *testing.T) {
+	t.Parallel()
+	everywhere := defaults{Gateway: "0.0.0.0:9000", Console: "0.0.0.0:9001"}
+	for _, c := range []struct {
+		flags    Wishes
+		set, old defaults // the effective settings, and those of an earlier run
+		want     string
+	}{
+		{want: "[fd00::1]:9000 [fd00::1]:9001"},
+		{flags: Wishes{Listen: ":443"}, want: ":443 :9001"},
+		{flags: Wishes{Listen: "7000", Console: "none"}, want: "[fd00::1]:7000 none"},
+		{flags: Wishes{Listen: "10.0.0.1"}, want: "want ADDRESS:PORT"},
+		{flags: Wishes{Listen: "http://host:9000"}, want: "want ADDRESS:PORT"},
+		{set: everywhere, want: "0.0.0.0:9000 0.0.0.0:9001"},
+		{flags: Wishes{Listen: "7000"}, set: everywhere, old: everywhere, want: "[fd00::1]:7000 [fd00::1]:7001"},
+		{flags: Wishes{Listen: "7000"}, set: everywhere, want: "the setting gateway wins"},
+		{flags: Wishes{Console: "7001"}, set: everywhere, want: "the setting console wins"},
+	} {
+		s := &Setup{site: &site{Options: Options{Settings: daemon.Defaults()}}, Wishes: c.flags}
+		s.Address, s.Settings.Gateways, s.Settings.Console = "fd00::1", strings.Fields(c.set.Gateway), c.set.Console
+		_, err := s.chooseListen(c.old.Gateway)
+		if err == nil {
+			err = s.chooseConsole(c.old.Console, false)
+		}
+		got := s.Listen + " " + s.Console
+		if err == nil && got != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%+v: got %s, %v", c, got, err)
+		}
+	}
+}

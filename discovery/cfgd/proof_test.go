@@ -1,0 +1,74 @@
+package cfgd
+
+import (
+	"crypto/tls"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"ostor/discovery"
+	"ostor/discovery/authority"
+	"ostor/discovery/configuration"
+	"ostor/internal/fault"
+)
+
+// TestProof admits a host that can write to the store, and none that only reads it.
+func TestProof(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 1)
+	s, err := discovery.LoadConfiguration(g.mount)
+	if err != nil {
+		t.Fatal(err)
+	}
+	clientWith := func(ca string, prove func(name string) (func(), error)) *Client {
+		trusted, err := authority.Pool(ca)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &Client{Addresses: []string{g.replicas[0].Address}, Prove: prove,
+			Security: &tls.Config{RootCAs: trusted, MinVersion: tls.VersionTLS13}}
+	}
+	leaveProof := func(name string) (func(), error) {
+		_, err := discovery.CreateProof(g.mount, name)
+		return func() {}, err
+	}
+	writer := clientWith(s.Authority.Certificate, leaveProof)
+	host := configuration.Host{ID: 7, Name: "writer", Address: "127.0.0.1:1"}
+	if key, _, err := writer.AddHost(t.Context(), host); err != nil || key.Identity == "" {
+		t.Fatalf("a host that can write: %v", err)
+	}
+	p, err := writer.Probe(t.Context(), g.replicas[0].Address, []string{g.replicas[0].Address, "127.0.0.1:0"})
+	if err != nil || !slices.Equal(p.Unreachable, []string{"127.0.0.1:0"}) || p.Skew != 0 {
+		t.Errorf("a probe: %+v, %v", p, err)
+	}
+
+	other, _, err := authority.New(password, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	host.ID, host.Name = 8, "other"
+	for who, c := range map[string]*Client{
+		"only sees the writer's proofs": clientWith(s.Authority.Certificate,
+			func(string) (func(), error) { return func() {}, nil }),
+		"offers no proof":            clientWith(s.Authority.Certificate, nil),
+		"expects another authority":  clientWith(other.Certificate, leaveProof),
+		"cannot recognise a replica": {Addresses: writer.Addresses, Prove: leaveProof},
+	} {
+		_, _, addErr := c.AddHost(t.Context(), host)
+		_, joinErr := c.Join(t.Context(), t.TempDir(), configuration.Replica{Host: host.ID, Address: host.Address})
+		_, probeErr := c.Probe(t.Context(), g.replicas[0].Address, nil)
+		if addErr == nil || joinErr == nil || probeErr == nil {
+			t.Errorf("a host that %s: %v, %v, %v", who, addErr, joinErr, probeErr)
+		}
+	}
+	if s, err := writer.State(t.Context()); err != nil || len(s.Hosts) != 1 || len(s.Replicas) != 1 {
+		t.Errorf("the configuration is %+v, %v", s, err)
+	}
+	if _, err := writer.Probe(t.Context(), g.replicas[0].Address, make([]string, 9)); !errors.Is(err, fault.TooLarge) {
+		t.Errorf("a probe of many addresses: %v", err)
+	}
+	if saved, err := SavedPassword(g.dirs[0]); saved != "" || err != nil {
+		t.Errorf("a password that a person has chosen is saved, or: %v", err)
+	}
+}
