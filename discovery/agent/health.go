@@ -153,7 +153,7 @@ func (q Inquiry) read(ctx context.Context, fsys fsbackend.FS, now time.Time) (h 
 	hosts := slices.DeleteFunc(all, func(host *hostHealth) bool {
 		_, planned := plan.Host(host.Host)
 		// A pod that was replaced is a new host with the same name.
-		replaced := len(plan.Hosts) == 0 && host.Hostname != "" && living[host.Hostname]
+		replaced := len(plan.Hosts) == 0 && host.Hostname != "" && (living[host.Hostname] || host.successorLeft)
 		return host.silent && (replaced || len(plan.Hosts) > 0 && !planned || now.Sub(host.Wall) >= goneAfter)
 	})
 	if err := lookTwice(ctx, fsys, hosts, now, q.Wait); err != nil {
@@ -293,6 +293,8 @@ type hostHealth struct {
 	reach  discovery.Unreachable
 	cutOff bool // it hands its services over
 	apart  bool // most other hosts can't use its services
+	// successorLeft is set if a later host with the same name has ended cleanly.
+	successorLeft bool
 }
 
 // works reports whether other hosts can use the services of this one.
@@ -309,13 +311,18 @@ func readHosts(fsys fsbackend.FS, now time.Time) ([]*hostHealth, error) {
 		return nil, err
 	}
 	var hosts []*hostHealth
+	var left []discovery.Heartbeat
 	for _, id := range ids {
 		b, err := newestHeartbeat(fsys, id)
 		if fault.IsNewer(err) { // its services would look lost
 			return nil, err
 		}
-		if err != nil || b.Seq == 0 || b.Leaving {
+		if err != nil || b.Seq == 0 {
 			continue // an unreadable heartbeat counts as missing
+		}
+		if b.Leaving {
+			left = append(left, b)
+			continue
 		}
 		h := &hostHealth{Heartbeat: b, silent: now.Sub(b.Wall) >= silentFor}
 		hosts = append(hosts, h)
@@ -325,6 +332,9 @@ func readHosts(fsys fsbackend.FS, now time.Time) ([]*hostHealth, error) {
 				h.reach, h.cutOff = u, u.CutOff
 			}
 		}
+	}
+	for _, h := range hosts {
+		h.successorLeft = isReplaced(&h.Heartbeat, left)
 	}
 	return hosts, nil
 }

@@ -122,6 +122,9 @@ func TestHealthOfReplacedHost(t *testing.T) {
 		{Hostname: "ostor-0", Wall: time.Now().Add(-time.Hour)},
 		{Hostname: "ostor-0", Wall: time.Now()},
 		{Hostname: "ostor-1", Wall: time.Now().Add(-time.Hour)},
+		{Hostname: "ostor-1", Wall: time.Now().Add(-2 * time.Hour), Leaving: true}, // its predecessor
+		{Hostname: "ostor-2", Wall: time.Now().Add(-time.Hour)},
+		{Hostname: "ostor-2", Wall: time.Now(), Leaving: true}, // after a scale-down
 	} {
 		b.Host, b.Boot, b.Seq = cluster.HostID(i+1), 1, 1
 		if err := fsys.MkdirAll(discovery.HostsDir + "/" + b.Host.String()); err != nil {

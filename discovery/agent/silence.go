@@ -68,8 +68,8 @@ func (l *looker) dropRemoved(a *Agent, begin time.Duration, hosts []cluster.Host
 // forgetHosts removes the directories of hosts that are gone. Only the living host with the lowest
 // id does that. A host is gone when it
 //
-//   - has left in order, never had an agent, or is silent for goneAfter, until which ReadHealth
-//     reports it;
+//   - has left in order, never had an agent, was replaced, or is silent for goneAfter, until which
+//     ReadHealth reports it;
 //   - is not the last owner of a service, unless it has released the service: otherwise a later
 //     boot can prove that the owner has ended;
 //   - is not in the configuration of the cluster.
@@ -87,6 +87,10 @@ func (l *looker) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 	}
 	a.mu.Lock()
 	living := a.placement.living()
+	beats := []discovery.Heartbeat{a.last}
+	for _, h := range a.placement.hosts {
+		beats = append(beats, h.beat)
+	}
 	var gone []cluster.HostID
 	for h, s := range l.silent {
 		if begin-s.since < forgetAfter || owners[h] || slices.Contains(living, h) {
@@ -99,6 +103,8 @@ func (l *looker) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 		}
 		if last := a.placement.hosts[h]; last == nil || last.beat.Leaving || time.Since(last.beat.Wall) >= goneAfter {
 			gone = append(gone, h)
+		} else if isReplaced(&last.beat, beats) {
+			gone = slices.Insert(gone, 0, h) // before its successor, which is the only evidence
 		}
 	}
 	a.mu.Unlock()
@@ -112,6 +118,14 @@ func (l *looker) forgetHosts(a *Agent, begin time.Duration, services []serviceSt
 		}
 		a.log.Info("host forgotten: it is gone, and its directory was removed", logkey.Host, h.String())
 	}
+}
+
+// isReplaced reports whether another host has used the name of a host after its last heartbeat, as
+// the next pod of a StatefulSet does.
+func isReplaced(last *discovery.Heartbeat, others []discovery.Heartbeat) bool {
+	return last.Hostname != "" && slices.ContainsFunc(others, func(o discovery.Heartbeat) bool {
+		return o.Hostname == last.Hostname && o.Wall.After(last.Wall)
+	})
 }
 
 // Forget does at once what forgetHosts does after goneAfter, under the same conditions. It takes

@@ -27,10 +27,11 @@ func TestForgetHosts(t *testing.T) {
 		noAgent
 		crashedLongAgo
 		crashed
-		owner   // of a service that nobody has taken since
-		planned // in the configuration
-		first   // of the pods that were deleted
-		pods    = 200
+		replaced // by the host that has left
+		owner    // of a service that nobody has taken since
+		planned  // in the configuration
+		first    // of the pods that were deleted
+		pods     = 200
 	)
 	synctest.Test(t, func(t *testing.T) {
 		fsys, c := fsbackend.Count(memfs.New())
@@ -46,6 +47,12 @@ func TestForgetHosts(t *testing.T) {
 			b := discovery.Heartbeat{Host: h, Boot: 1, Seq: 5000, Wall: time.Now().UTC(), Leaving: h != crashed}
 			if h == crashedLongAgo {
 				b.Leaving, b.Wall = false, b.Wall.Add(-goneAfter)
+			}
+			if h == replaced || h == left {
+				b.Hostname = "pod"
+			}
+			if h == replaced {
+				b.Leaving, b.Wall = false, b.Wall.Add(-time.Minute)
 			}
 			if hosts[h] = (&other{t, fsys, b}); h != self && h != noAgent {
 				hosts[h].publish()
