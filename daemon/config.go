@@ -94,6 +94,8 @@ type Config struct {
 	AuditToken string `mapstructure:"audit-token"`
 	// HoldFor is how long a request waits for a service that moves or pauses. 0 = none is held.
 	HoldFor time.Duration `mapstructure:"hold-for"`
+	// ShutdownDelay is how long a gateway of a cluster still serves after it was asked to stop.
+	ShutdownDelay time.Duration `mapstructure:"shutdown-delay"`
 	// Websites are the base domains of websites.
 	Websites []string `mapstructure:"website-domain"`
 
@@ -200,6 +202,9 @@ func (c *Config) Complete(local bool) (err error) {
 	if c.HoldFor < 0 || c.HoldFor > hold.MaxLimit {
 		return fault.New(fault.Invalid, "--hold-for is %s: want 0 to %s", parse.FormatDuration(c.HoldFor),
 			parse.FormatDuration(hold.MaxLimit))
+	}
+	if c.ShutdownDelay < 0 || c.ShutdownDelay > time.Minute { // an agent kills a gateway that takes much longer
+		return fault.New(fault.Invalid, "--shutdown-delay is %s: want 0 to 1m", parse.FormatDuration(c.ShutdownDelay))
 	}
 	if c.BackupEvery < 0 || c.BackupEvery > 0 && c.BackupEvery < time.Second {
 		return fault.New(fault.Invalid, "--backup-every is %s: want 1s or more, or 0 for no backups",

@@ -125,7 +125,7 @@ func (r *runner) args(s agent.Start) ([]string, error) {
 func (r *runner) variables() []string {
 	c := &r.env.Config
 	all := []string{"OSTOR_AUDIT_WEBHOOK=" + c.AuditHook, "OSTOR_AUDIT_TOKEN=" + c.AuditToken,
-		"OSTOR_HOLD_FOR=" + c.HoldFor.String(),
+		"OSTOR_HOLD_FOR=" + c.HoldFor.String(), "OSTOR_SHUTDOWN_DELAY=" + c.ShutdownDelay.String(),
 		"OSTOR_SIGV2=" + strconv.FormatBool(allows(c.SigV2)),
 		"OSTOR_DEFAULT_CORS=" + strconv.FormatBool(allows(c.DefaultCORS)),
 		"OSTOR_OLD_METRIC_NAMES=" + strconv.FormatBool(allows(c.OldMetricNames))}

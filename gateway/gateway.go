@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"github.com/gorilla/mux"
@@ -69,6 +70,7 @@ type Gateway struct {
 	bucketLocks bucketLocks
 	policyLog   policyLog
 	readiness   *readiness.Checker
+	draining    atomic.Bool // see Server.Drain
 	plane       controlplane.APIs
 	watchers    watch.Seats
 
@@ -178,10 +180,10 @@ func (g *Gateway) answer(w http.ResponseWriter, r *http.Request, hosted string, 
 		// empty file hung for a minute.
 		w.WriteHeader(http.StatusContinue)
 	}
-	if len(r.TransferEncoding) > 0 {
-		// The request may have had a Content-Length too, which net/http removes. A proxy in front
-		// that used it would see another end of this body than we do. RFC 9112, 6.1: "the server
-		// MUST close the connection".
+	if len(r.TransferEncoding) > 0 || g.draining.Load() {
+		// A chunked request may have had a Content-Length too, which net/http removes. A proxy in
+		// front that used it would see another end of this body than we do. RFC 9112, 6.1: "the
+		// server MUST close the connection".
 		c.always = append(c.always, struct{ name, value string }{"Connection", "close"})
 	}
 	c.standardHeaders()

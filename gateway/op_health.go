@@ -12,7 +12,7 @@ func serveHealthy(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.S
 
 // serveReady answers 200 when this gateway can serve requests.
 func (g *Gateway) serveReady(w http.ResponseWriter, _ *http.Request) {
-	if !g.readiness.Ready() {
+	if g.draining.Load() || !g.readiness.Ready() {
 		w.Header().Set("Retry-After", "1")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return

@@ -49,6 +49,13 @@ func (s *Server) Also(l net.Listener, h http.Handler) {
 	s.conns.Serve(s.gateway.settings.front().proxies.Listen(l), h)
 }
 
+// Drain sends clients elsewhere before a Shutdown. The server still answers every request, but
+// reports that it is not ready, and ends each connection with its next reply.
+func (s *Server) Drain() {
+	s.gateway.draining.Store(true)
+	s.conns.Drain()
+}
+
 // Shutdown closes the listeners and waits for running requests until ctx ends. Then it answers held
 // requests with 503, and closes the connections of the others. At last it delivers the access logs
 // of buckets. It returns the error of ctx or of a listener.

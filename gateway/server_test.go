@@ -256,3 +256,37 @@ func TestStuckClients(t *testing.T) {
 		}
 	}
 }
+
+// TestDrain checks that no client finds its connection closed without a reply that says so.
+func TestDrain(t *testing.T) {
+	t.Parallel()
+	g, err := New(Options{Topology: newFake(1), Accounts: fakeAccounts{}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := Serve(l, g)
+	client := &http.Client{Transport: &http.Transport{}}
+	expect := func(path string, status int, closes bool) {
+		t.Helper()
+		reply, err := client.Head("http://" + l.Addr().String() + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer reply.Body.Close()
+		if reply.StatusCode != status || reply.Close != closes {
+			t.Errorf("%s: status %d, closes %t; want %d, %t", path, reply.StatusCode, reply.Close, status, closes)
+		}
+	}
+	expect("/-/ready", 200, false)
+	server.Drain()
+	expect("/-/healthy", 200, true)
+	expect("/-/ready", 503, true)
+	expect("/box/key", 404, true) // an error replaces the headers
+	if err := server.Shutdown(t.Context()); err != nil {
+		t.Error(err)
+	}
+}

@@ -26,6 +26,8 @@ var help = map[string]string{
 	"region":      "the only S3 region that clients may sign with; without it, all are accepted",
 	"hold-for": "how long a request waits for a service that moves or pauses, before it gets 503; at most 10m; " +
 		"0 holds none",
+	"shutdown-delay": "how long a gateway of a cluster still serves after SIGTERM, while it reports that it is " +
+		"not ready, so that a load balancer can drop it; at most 1m",
 	"website-domain": "serve the websites of buckets at BUCKET.`DOMAIN`; may be repeated " +
 		"(default no websites)",
 	"trusted-proxy": "`ADDRESS` or network whose forwarding headers are trusted; this-host is every local program; " +

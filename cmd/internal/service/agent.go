@@ -46,7 +46,8 @@ On the only host of a cluster. Other hosts can't reach its services:
 		"trash-for", "domain", "website-domain", "region", "trusted-proxy", "proxy-header", "https-cert", "https-key",
 		"access-log", "audit-webhook", "kms", "kms-token", "oidc-issuer", "oidc-url", "oidc-ca", "oidc-token",
 		"console", "public-url", "sign-on", "volume", "cluster-key", "sigv2", "default-cors", "hold-for",
-		"backup-dir", "backup-every", "backup-keep", "backup-key-file", "backup-profile", "backup-rate"}, runAgent))
+		"shutdown-delay", "backup-dir", "backup-every", "backup-keep", "backup-key-file", "backup-profile",
+		"backup-rate"}, runAgent))
 }
 
 func runAgent(ctx context.Context, p *daemon.Process) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -29,7 +30,7 @@ name servers and object servers through that directory, also when they move or r
 	}, []string{"listen", "domain", "website-domain", "region", "access-log", "audit-webhook", "trusted-proxy",
 		"proxy-header", "https-cert", "https-key", "kms", "kms-token", "oidc-issuer", "oidc-url", "oidc-ca",
 		"oidc-token", "console", "public-url", "sign-on", "volume", "cluster-key", "sigv2", "default-cors",
-		"hold-for"}, runGateway))
+		"hold-for", "shutdown-delay"}, runGateway))
 }
 
 func runGateway(ctx context.Context, p *daemon.Process) (err error) {
@@ -66,5 +67,10 @@ func runGateway(ctx context.Context, p *daemon.Process) (err error) {
 		p.Log.Info("serving the console", "url", console)
 	}
 	fmt.Println("ready", server.URL)
+	<-ctx.Done()
+	if p.Config.ShutdownDelay > 0 {
+		server.Drain()
+		time.Sleep(p.Config.ShutdownDelay)
+	}
 	return cli.WaitAndStop(ctx, server.Shutdown)
 }

@@ -8,7 +8,9 @@ import (
 	"net/http"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"syscall"
+	"time"
 
 	"ostor/gateway/proxies"
 	"ostor/internal/base/fair"
@@ -30,6 +32,8 @@ type connections struct {
 	most int        // besides those of held requests
 	held func() int // Options.Held
 
+	draining atomic.Bool // see Server.Drain
+
 	mu      sync.Mutex
 	all     map[net.Conn]*connection
 	from    map[netip.Addr]int // how many connections an address has
@@ -42,6 +46,9 @@ type connection struct {
 	from    netip.Addr    // zero before the first request, because a proxy may have to tell it
 	waiting *list.Element // nil while a request runs
 	lingers bool          // it has sent its last reply
+
+	keptAlive bool      // its last request began before the server drained
+	idleSince time.Time // set only while the server drains
 }
 
 // newConnections returns the bounds for a gateway whose requests may need so many bytes: half as
@@ -83,6 +90,9 @@ func (cs *connections) noteState(c net.Conn, state http.ConnState) {
 		beginHead(c)
 		k := cs.all[c]
 		cs.stopWaiting(k) // net/http answers OPTIONS * itself, without begin
+		if cs.draining.Load() {
+			k.idleSince = time.Now()
+		}
 		k.waiting = cs.waiting.PushBack(k)
 	case http.StateClosed, http.StateHijacked:
 		k := cs.all[c]
@@ -137,6 +147,7 @@ func (cs *connections) begin(c net.Conn, remote string) {
 	defer cs.mu.Unlock()
 	k := cs.all[c]
 	cs.stopWaiting(k)
+	k.keptAlive = !cs.draining.Load()
 	if !k.from.IsValid() {
 		cs.leave(k.from)
 		k.from = fair.ClientOf(proxies.AddrOf(remote))
@@ -161,6 +172,9 @@ func (cs *connections) handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := r.Context().Value(connKey{}).(net.Conn)
 		cs.begin(c, r.RemoteAddr)
+		if cs.draining.Load() {
+			w.Header().Set("Connection", "close")
+		}
 		restoreExpectation(r.Header)
 		next.ServeHTTP(w, r)
 		cs.linger(c, w, r)

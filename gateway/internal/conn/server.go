@@ -79,6 +79,7 @@ func (s *Server) Serve(l net.Listener, h http.Handler) {
 // Shutdown closes the listeners and the connections without a request. It waits for running
 // requests until ctx ends.
 func (s *Server) Shutdown(ctx context.Context) error {
+	s.connections.awaitDrained(ctx)
 	s.connections.stopLingering()
 	return s.onAll(func(server *http.Server) error { return server.Shutdown(ctx) })
 }
