@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"sync"
 	"time"
 
 	"ostor/internal/base/pause"
@@ -39,18 +40,72 @@ func mayPass(err error) bool {
 	return true
 }
 
-// Next waits until the file, or one that it names, says something else. It returns what two looks
-// in a row have found, so that it skips a file that is being written.
-func (f *File) Next(ctx context.Context) (*File, error) {
-	last, lastErr := f, error(nil)
-	for {
-		if err := pause.For(ctx, interval); err != nil {
-			return nil, err
+// retryAfter is when Watch tries a file again that has failed: the store may have changed.
+const retryAfter = time.Minute
+
+// Watch calls apply with a file, and again whenever it, or a file that it names, says something
+// else. The context of apply ends at that moment, so that nobody waits with an outdated file.
+//
+// failed gets the errors of reading and applying. Watch ends when that returns an error, and with
+// nil when ctx ends.
+func Watch(ctx context.Context, name string, apply func(context.Context, *File) error, failed func(error) error) error {
+	for ctx.Err() == nil {
+		if err := applyVersion(ctx, name, apply, failed); err != nil {
+			return err
 		}
-		next, err := Read(f.name, nil)
-		if reflect.DeepEqual(next, last) && fmt.Sprint(err) == fmt.Sprint(lastErr) && !reflect.DeepEqual(next, f) {
-			return next, err
+	}
+	return nil
+}
+
+// applyVersion applies what the file says now, and returns when it is time to read it again.
+func applyVersion(ctx context.Context, name string, apply func(context.Context, *File) error,
+	failed func(error) error) error {
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	current, outdated := context.WithCancel(ctx)
+	defer outdated()
+	v := readVersion(name)
+	watcher.Go(func() {
+		defer outdated()
+		v.awaitChange(current, name)
+	})
+	err := v.err
+	if err == nil {
+		err = apply(current, v.file)
+	}
+	if err != nil && current.Err() == nil {
+		if err := failed(err); err != nil {
+			return err
 		}
-		last, lastErr = next, err
+		defer time.AfterFunc(retryAfter, outdated).Stop()
+	}
+	<-current.Done()
+	return nil
+}
+
+// version is what one look at a file has found.
+type version struct {
+	file *File
+	err  error
+}
+
+func readVersion(name string) version {
+	file, err := Read(name, nil)
+	return version{file, err}
+}
+
+func (v version) equal(o version) bool {
+	return reflect.DeepEqual(v.file, o.file) && fmt.Sprint(v.err) == fmt.Sprint(o.err)
+}
+
+// awaitChange waits until two looks in a row have found the same other version, so that it skips a
+// file that is being written.
+func (v version) awaitChange(ctx context.Context, name string) {
+	for last := v; pause.For(ctx, interval) == nil; {
+		next := readVersion(name)
+		if next.equal(last) && !next.equal(v) {
+			return
+		}
+		last = next
 	}
 }

@@ -111,7 +111,8 @@ func newApply(open opener) *subcommand {
 	s.Flags().BoolVar(&o.CreateFirstUser, "create-first-user", false,
 		"make the system account admin@ostor.local if the file needs it, as in a new cluster")
 	wait := s.Flags().Duration("wait", 0, "wait this `TIME` for a store that is starting")
-	watch := s.Flags().Bool("watch", false, "keep running, and apply again when the file or a secret changes")
+	watch := s.Flags().Bool("watch", false,
+		"keep running, and apply again when the file or a secret changes; a mistake ends it, except in Kubernetes")
 	s.slow = true
 
 	var file *apply.File
@@ -122,9 +123,9 @@ func newApply(open opener) *subcommand {
 		report.Changes = slices.Insert(report.Changes, 0, earlier...)
 		return err
 	}).RunE
-	applyAndPrint := func(args []string) error {
-		report, o.Progress = apply.Report{}, s.ErrOrStderr()
-		err := apply.Wait(s.Context(), *wait, func() error { return connectAndApply(s.Command, args) },
+	applyAndPrint := func(waiting context.Context, f *apply.File, args []string) error {
+		file, report, o.Progress = f, apply.Report{}, s.ErrOrStderr()
+		err := apply.Wait(waiting, *wait, func() error { return connectAndApply(s.Command, args) },
 			func(err error) { fmt.Fprintln(s.ErrOrStderr(), "waiting:", err) })
 		switch {
 		case err != nil && len(report.Changes) == 0:
@@ -135,19 +136,29 @@ func newApply(open opener) *subcommand {
 		_, printErr := fmt.Fprint(s.OutOrStdout(), &report)
 		return errors.Join(err, printErr)
 	}
-	s.RunE = func(_ *cobra.Command, args []string) (err error) {
+	s.RunE = func(_ *cobra.Command, args []string) error {
 		if *watch && *name == "-" {
 			return cli.Usage(fault.New(fault.Invalid, "--watch needs a file, not the standard input"))
 		}
-		for file, err = apply.Read(*name, s.InOrStdin()); err == nil; file, err = file.Next(s.Context()) {
-			if err := applyAndPrint(args); err != nil || !*watch {
-				return err
-			}
+		if *watch {
+			return apply.Watch(s.Context(), *name,
+				func(ctx context.Context, f *apply.File) error { return applyAndPrint(ctx, f, args) }, s.endUnlessInPod)
 		}
-		if errors.Is(err, context.Canceled) { // the usual end of --watch
-			return nil
+		f, err := apply.Read(*name, s.InOrStdin())
+		if err != nil {
+			return err
 		}
-		return err
+		return applyAndPrint(s.Context(), f, args)
 	}
 	return s
+}
+
+// endUnlessInPod handles a mistake during --watch. Kubernetes would restart the container only
+// after minutes, and show the error until then, also when the file has been corrected.
+func (s *subcommand) endUnlessInPod(mistake error) error {
+	if os.Getenv("KUBERNETES_SERVICE_HOST") == "" {
+		return mistake
+	}
+	_, err := fmt.Fprintln(s.ErrOrStderr(), "not applied:", mistake)
+	return err
 }

@@ -303,8 +303,15 @@ func TestApplyTogether(t *testing.T) {
 	d.expect(webSecret, "key0 GET /photos 200", "key99 GET /photos 200")
 }
 
-// TestApplyWatch starts before the store, follows a change of a secret, and ends at a mistake.
+// TestApplyWatch starts before the store, follows a change of a secret, and ends at a mistake. In a
+// pod it goes on, and reports the correction.
 func TestApplyWatch(t *testing.T) {
+	t.Run("in a shell", func(t *testing.T) { watchFile(t, "") })
+	t.Run("in a pod", func(t *testing.T) { watchFile(t, "127.0.0.1") })
+}
+
+func watchFile(t *testing.T, kubernetes string) {
+	t.Setenv("KUBERNETES_SERVICE_HOST", kubernetes)
 	d := startDeclaring(t)
 	later := filepath.Join(t.TempDir(), "later")
 	r, w := io.Pipe()
@@ -334,6 +341,12 @@ func TestApplyWatch(t *testing.T) {
 	d.expect("a-new-secret", "web GET /photos 200")
 	d.write("bucket: [photos]")
 	await("line 1: unknown field")
+	if kubernetes != "" {
+		d.write(d.sample)
+		await("Nothing to change.")
+	} else if _, err := io.Copy(io.Discard, r); err == nil {
+		t.Error("the command ends without an error")
+	}
 }
 
 // TestApplyFirstUser uses a store without the first user, as a new cluster is.
