@@ -62,7 +62,7 @@ RETRY = contrib/retry.sh
 .PHONY: seed download tools compile workflows stores one-client debian deb-test
 
 help: ## this list
-	@awk -F':.*## ' '/^##@ / {print "\n" substr($$0, 5)} /^[a-z0-9-]+:.*##/ {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^##@ / {print "\n" substr($$0, 5)} /^[a-z0-9%-]+:.*##/ {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 ##@ Run and install
 
@@ -237,6 +237,12 @@ PACKAGES_TEST = OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) \
 
 deb-test: packages $(DEBIAN) ## the deb under systemd, from its installation to its removal (needs root and contrib/install-packages-deps.sh)
 	@$(PACKAGES_TEST) -run '^TestDeb$$' $(call IN,./integration/packages) $(REPORT) -v
+
+deb-on-%: build-clusterfs packages $(DEBIAN) ## deb-on-ceph, deb-on-moosefs: ostor cluster on three machines that mount this file system (needs root and contrib/install-clusterfs-deps.sh)
+	@GOTOOLCHAIN=$(NEWEST_GO) $(GO) test -c -vet=off -o $(BIN)/test-packages ./integration/packages
+	@OSTOR_PACKAGES=1 OSTOR_DEBIAN=$(abspath $(DEBIAN)) $(BIN)/test-clusterfs -fs $* -bin $(BIN) -command 'cd integration/packages && \
+	  OSTOR_FS_SCRIPT=$$BASE/$*.sh $(CURDIR)/$(BIN)/test-packages -test.v=test2json -test.run "^TestOnClusterFileSystem$$"' | \
+	  $(GO) tool test2json -t -p ostor/integration/packages $(REPORT) -v
 
 packages-test: ## packages under systemd and the image in Podman, with the commands of the documents (needs root and contrib/install-packages-deps.sh)
 	@$(MAKE) --no-print-directory packages-test-dist packages-test-run

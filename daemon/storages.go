@@ -255,8 +255,13 @@ func InitStorage(path string, s MountedStorage) error {
 	if err := makeDirs(fsys, "control"); err != nil {
 		return err
 	}
-	if err := atomicfile.Replace(filepath.Join(path, serviceNameFile), []byte(s.Service+"\n"), 0o600); err != nil {
+	if err := NameService(path, s.Service); err != nil {
 		return err
 	}
 	return atomicfile.Replace(filepath.Join(path, storageFile), []byte(s.URI+"\n"), 0o600)
+}
+
+// NameService writes into an ostor directory where new hosts find the configuration service.
+func NameService(path, address string) error {
+	return atomicfile.Replace(filepath.Join(path, serviceNameFile), []byte(address+"\n"), 0o600)
 }

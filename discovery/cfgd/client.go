@@ -29,6 +29,8 @@ type Client struct {
 	// Prove creates a file in the store. If it is set, it takes the place of the password, and
 	// Security needs only the cluster's authority.
 	Prove func(name string) (remove func(), err error)
+	// MaxReplicas makes Join fail with fault.TooLarge if other hosts have so many. 0 = no limit.
+	MaxReplicas int
 
 	password string
 }
@@ -79,7 +81,7 @@ func (c *Client) Join(ctx context.Context, dir string, self configuration.Replic
 	if err != nil {
 		return nil, err
 	}
-	a, err := c.do(ctx, &request{Op: opJoin, Replica: &self, PublicKey: public})
+	a, err := c.do(ctx, &request{Op: opJoin, Replica: &self, PublicKey: public, MaxReplicas: c.MaxReplicas})
 	if err != nil {
 		return nil, err
 	}
@@ -142,11 +144,8 @@ func (c *Client) do(ctx context.Context, q *request) (*answer, error) {
 			return a, err
 		}
 		if time.Now().After(end) {
-			return a, fault.New(
-				fault.Unavailable,
-				"the replicas of the configuration service have no leader: is a majority "+
-					"of them running?",
-			)
+			return a, fault.New(fault.Unavailable, "the replicas of the configuration service have no leader: is a "+
+				"majority of them running? Their answers:\n%v", err)
 		}
 		if err := pause.For(ctx, leaderWait/40); err != nil {
 			return a, fault.Wrap(fault.Unavailable, err, "the replicas of the configuration service have no leader")

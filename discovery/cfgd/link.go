@@ -29,13 +29,14 @@ const (
 
 // request is a message of a client.
 type request struct {
-	Op        string                 `json:"op"`
-	Login     string                 `json:"login,omitempty"`      // a step of SCRAM
-	Change    *configuration.Change  `json:"change,omitempty"`     //
-	Replica   *configuration.Replica `json:"replica,omitempty"`    // to add
-	Host      *configuration.Host    `json:"host,omitempty"`       // to add
-	PublicKey []byte                 `json:"public_key,omitempty"` // of the new replica or host, in DER
-	Addresses []string               `json:"addresses,omitempty"`  // to probe
+	Op          string                 `json:"op"`
+	Login       string                 `json:"login,omitempty"`        // a step of SCRAM
+	Change      *configuration.Change  `json:"change,omitempty"`       //
+	Replica     *configuration.Replica `json:"replica,omitempty"`      // to add
+	Host        *configuration.Host    `json:"host,omitempty"`         // to add
+	PublicKey   []byte                 `json:"public_key,omitempty"`   // of the new replica or host, in DER
+	Addresses   []string               `json:"addresses,omitempty"`    // to probe
+	MaxReplicas int                    `json:"max_replicas,omitempty"` // see Client
 }
 
 // answer is the reply to a request.

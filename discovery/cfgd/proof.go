@@ -53,7 +53,8 @@ func (s *session) checkProof(ctx context.Context) (*answer, error) {
 	state := r.machine.State()
 	if state == nil || r.opts.HasProof == nil || !r.opts.HasProof(ctx, state, name) {
 		return nil, fault.New(fault.Unavailable, "the replica at %s does not see a file that this host has just "+
-			"made in the store: both hosts must mount the same file system, and no copy of it", r.self.Address)
+			"made in the store: both hosts must mount the same file system, and no copy of it. If that host is "+
+			"meant to have another one, or none, use ostor ctl add-host", r.self.Address)
 	}
 	s.loggedIn = true
 	r.log.Info("a client has proved that it may write to the store", "remote", s.link.conn.RemoteAddr().String())

@@ -62,6 +62,11 @@ func TestProof(t *testing.T) {
 			t.Errorf("a host that %s: %v, %v, %v", who, addErr, joinErr, probeErr)
 		}
 	}
+	writer.MaxReplicas = 1
+	_, err = writer.Join(t.Context(), t.TempDir(), configuration.Replica{Host: 7, Address: host.Address})
+	if !errors.Is(err, fault.TooLarge) {
+		t.Errorf("a replica too many: %v", err)
+	}
 	if s, err := writer.State(t.Context()); err != nil || len(s.Hosts) != 1 || len(s.Replicas) != 1 {
 		t.Errorf("the configuration is %+v, %v", s, err)
 	}

@@ -281,12 +281,16 @@ func (s *session) join(q *request) (*answer, error) {
 	r.members.Lock()
 	defer r.members.Unlock()
 	server := serverOf(*q.Replica, raft.Nonvoter)
+	before := r.machine.State()
+	_, hadOne := before.Replica(q.Replica.Host)
 	// A follower refuses too: it can become the leader at any moment, and would then remove itself.
 	switch {
 	case q.Replica.Host == r.self.Host:
 		return nil, fault.New(fault.Exists, "the replica of this host runs already")
 	case q.Replica.Address == r.self.Address:
 		return nil, fault.New(fault.Exists, "%s is the address of host %s", r.self.Address, r.self.Host)
+	case q.MaxReplicas > 0 && !hadOne && len(before.Replicas) >= q.MaxReplicas && r.raft.State() == raft.Leader:
+		return nil, fault.New(fault.TooLarge, "the configuration has %d replicas already", len(before.Replicas))
 	}
 	// A replica that has lost its disk must not keep its vote: it has forgotten what it agreed to.
 	// The host can have a new id since then.

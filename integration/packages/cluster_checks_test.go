@@ -14,7 +14,7 @@ func TestClusterChecks(t *testing.T) {
 	begin(t)
 	s := newSite(t, 2)
 	one, two := s.hosts[0], s.hosts[1]
-	const traces = "find /etc/ostor /etc/systemd/system /var/lib /run -path '*ostor*' | sort"
+	const traces = "find /etc/ostor /etc/systemd/system /var/lib -path '*ostor*' | sort"
 	before := one.run(traces)
 	one.refuses("ostor cluster create /mnt/ostor", "is on the root file system")
 	one.refuses("ostor cluster create /mnt/cluster/typo/ostor", "mount the cluster file system")
@@ -32,7 +32,17 @@ func TestClusterChecks(t *testing.T) {
 	if after := one.run(traces + "; ls -A /mnt/cluster"); after != before {
 		t.Fatalf("refusals and a dry run have left files:\n%s", after)
 	}
-	one.run(createCommand + " --address 10.0.0.1 --ns 1 --os 1")
+	// A kill has torn the first configuration, and the cluster key is off the mount.
+	one.add(sharedStore+"/control/configuration/0000000001", "ostor configu")
+	const makeKey = "head -c 32 /dev/urandom | install -o ostor -m 600 /dev/stdin /etc/ostor/key; " +
+		"echo 'cluster-key: /etc/ostor/key' >>" + settings
+	one.run(makeKey, createCommand+" --address 10.0.0.1 --ns 1 --os 1", "ostor health")
+	one.refuses(joinCommand+" --listen 2531", "10.0.0.1:2531 is in use")
+	two.run("systemctl start ostor")
+	two.refuses(joinCommand, "That store does not become a part of the cluster")
+	two.run("systemctl stop ostor")
+	two.refuses(joinCommand, "give this host the setting cluster-key")
+	two.run(makeKey, "rm -r /var/lib/ostor")
 
 	before = two.run(traces)
 	two.network.ip("address add 172.16.0.2/24 dev eth0") // join knows which network is the cluster's
@@ -70,6 +80,9 @@ func TestClusterChecks(t *testing.T) {
 	two.refuses(joinCommand, "If it is a clone")
 	one.awaitHosts("host1 up replica")
 	one.refuses("ostor cluster create /mnt/cluster/other", "run ostor cluster leave first")
+	two.run("rm -r /var/lib/ostor/local")
+	two.refuses(joinCommand, "cannot open the store's secrets")
+	two.expect("ostor-agentd", "ActiveState=inactive")
 }
 
 // TestTwoHostsCreate lets two hosts create a cluster in one directory at the same time.

@@ -100,18 +100,24 @@ func (s *site) storeFirstObject() keys {
 
 // TestOnClusterFileSystem sets up three hosts on mounts of a real CephFS or MooseFS.
 func TestOnClusterFileSystem(t *testing.T) {
-	if os.Getenv("OSTOR_MOUNTS") == "" {
+	script, base := os.Getenv("OSTOR_FS_SCRIPT"), os.Getenv("BASE") // of integration/clusterfs
+	if script == "" {
 		t.Skip("needs a cluster file system: run `make deb-on-ceph`")
 	}
-	begin(t)
+	t.Setenv("CEPH_ARGS", "--fuse_disable_pagecache=true")
+	mounts := []string{base + "/host1", base + "/host2", base + "/host3"}
+	for _, dir := range mounts {
+		onHost(t, "sh", "-ec", `mkdir "$1"; bash "$0" mount_host "$1" >"$1.log" 2>&1`, script, dir)
+	}
+	t.Setenv("OSTOR_MOUNTS", strings.Join(mounts, ":"))
 	s := newSite(t, 3)
 	k := s.storeFirstObject()
 	for _, h := range s.hosts {
 		h.s3(k).check("first", "one")
 		h.run("ostor config | grep 'hold-for.*3m.*cluster-defaults'")
 	}
-	if cached := os.Getenv("OSTOR_CACHED_MOUNT"); cached != "" {
-		s.mounts = []string{filepath.Join(cached, filepath.Base(s.mounts[0]))}
+	if filepath.Base(script) == "ceph.sh" { // DIR is a mount with the default options
+		s.mounts = []string{filepath.Join(os.Getenv("DIR"), filepath.Base(s.mounts[0]))}
 		s.addHost().refuses(joinCommand, "--fuse_disable_pagecache=true")
 	}
 	s.hosts[0].awaitHosts("host1 up replica, host2 up replica, host3 up replica")

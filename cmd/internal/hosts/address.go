@@ -142,6 +142,11 @@ func hostOf(address string) string {
 	return host
 }
 
+func portOf(address string) string {
+	_, port, _ := net.SplitHostPort(address)
+	return port
+}
+
 // isWildcard reports whether host:port stands for all addresses of this host.
 func isWildcard(address string) bool {
 	return hostOf(address) == "" || net.ParseIP(hostOf(address)).IsUnspecified()

@@ -92,9 +92,10 @@ func TestEndpoints(t *testing.T) {
 	} {
 		s := &Setup{site: &site{Options: Options{Settings: daemon.Defaults()}}, Wishes: c.flags}
 		s.Address, s.Settings.Gateways, s.Settings.Console = "fd00::1", strings.Fields(c.set.Gateway), c.set.Console
-		_, err := s.chooseListen(c.old.Gateway)
+		s.old = c.old
+		err := s.chooseListen()
 		if err == nil {
-			err = s.chooseConsole(c.old.Console, false)
+			err = s.chooseConsole()
 		}
 		got := s.Listen + " " + s.Console
 		if err == nil && got != c.want || err != nil && !strings.Contains(err.Error(), c.want) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -102,11 +103,21 @@ func storeBelow(dir string) string {
 
 // planEndOfCluster refuses a store that has another cluster, or plans to take it from a lost one.
 func (s *Setup) planEndOfCluster(ctx context.Context) error {
-	if s.state == nil || s.keepsReplica() || s.isMember() && !s.Settings.Takeover {
+	isOwn := s.keepsReplica() || s.isMember()
+	if s.state == nil || isOwn && !s.Settings.Takeover {
 		return nil
 	}
-	replicas := s.replicaAddresses()
-	if len(cfgd.Unreachable(ctx, replicas)) < len(replicas) {
+	client, err := provision.ConnectByStore(s.Dir)
+	if err != nil {
+		return err
+	}
+	replicas := client.Addresses
+	if slices.ContainsFunc(replicas, func(address string) bool { // another cluster may listen there
+		return !errors.Is(cfgd.Ping(ctx, address, client.Security), fault.Unavailable)
+	}) {
+		if isOwn {
+			return nil
+		}
 		return refuse("%s has a cluster already. To add this host, run: ostor cluster join %[1]s", cli.Quote(s.Dir))
 	}
 	if !s.Settings.Takeover {
@@ -151,7 +162,7 @@ func (s *Setup) chooseServers(ctx context.Context, n NewStore) (isNew bool, err 
 		return false, refuse("--vstorage-attr applies only to a new store: leave it out, and run ostor ctl " +
 			"cfg-storage afterwards")
 	}
-	if _, err := daemon.ClusterKeys(s.fs, s.Settings); err != nil {
+	if err := s.checkKeyFiles(); err != nil {
 		return false, err
 	}
 	return false, discovery.CheckRestored(s.fs, v.ID)

@@ -4,10 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"net"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,13 +12,10 @@ import (
 	"ostor/daemon"
 	"ostor/discovery"
 	"ostor/discovery/agent"
-	"ostor/discovery/cfgd"
 	"ostor/discovery/configuration"
 	"ostor/fsbackend"
 	"ostor/internal/cli"
-	"ostor/internal/cluster"
 	"ostor/internal/fault"
-	"ostor/internal/text/parse"
 )
 
 // Wishes are what the operator has chosen for this host. Setup chooses the empty ones.
@@ -39,6 +33,8 @@ type Setup struct {
 	*site
 	Wishes
 	Operator *Operator // after the plan of create has run
+
+	old, chosen defaults
 }
 
 // Join plans how this host joins the cluster of a store.
@@ -58,6 +54,9 @@ func Join(ctx context.Context, o Options, w Wishes) (*Setup, error) {
 	if err := s.planJoin(ctx); err != nil {
 		return nil, err
 	}
+	if alive, _ := agent.AnyRuns(s.fs, time.Now()); alive && s.Settings.Key != "" {
+		s.add("check that this host has the right cluster key", s.checkKey)
+	}
 	return s, s.planStart()
 }
 
@@ -67,7 +66,7 @@ func (s *Setup) planHost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.checkMount(ctx, user), s.checkSettings(ctx, user), s.checkOtherCluster(),
+	if err := errors.Join(s.checkMount(ctx, user), s.checkSettings(ctx, user), s.checkOtherCluster(ctx),
 		s.planEndOfServe(ctx)); err != nil {
 		return err
 	}
@@ -78,63 +77,10 @@ func (s *Setup) planHost(ctx context.Context) error {
 		return err
 	}
 	s.planEndOfMembership()
-	if err := s.planSettings(); err != nil {
+	if err := s.chooseSettings(); err != nil {
 		return err
 	}
 	return s.checkPortsFree(ctx)
-}
-
-// checkOtherCluster refuses a host that another cluster may still need.
-func (s *Setup) checkOtherCluster() error {
-	if s.member.Address == "" {
-		if s.replica.Host != 0 && s.state != nil && !daemon.IsOfCluster(daemon.ConfigurationDir, s.state) {
-			return refuse("this host has a replica of another cluster's configuration. If that cluster does not "+
-				"need it, run: systemctl disable --now %s && rm -r %s", replicaUnit, daemon.ConfigurationDir)
-		}
-		return nil
-	}
-	isRestoredElsewhere := func() bool {
-		return !s.wasAdded() && daemon.IsStore(s.Dir) == nil &&
-			errors.Is(daemon.IsStore(s.member.Mount), fault.NotFound)
-	}
-	if parse.SamePath(s.member.Mount, s.Dir) || isRestoredElsewhere() {
-		return nil
-	}
-	return refuse("this host belongs to the cluster in %s: run ostor cluster leave first. If that store is lost or "+
-		"has moved, add --lost", s.member.Mount)
-}
-
-// planEndOfServe plans to disable ostor.service. It shares its directories with the agent.
-func (s *Setup) planEndOfServe(ctx context.Context) error {
-	runs := serveUnit.runs(ctx)
-	isStore := func(word string) bool { return parse.SamePath(word, s.Dir) }
-	if runs && !slices.ContainsFunc(strings.Fields(serveUnit.property(ctx, "ExecStart")), isStore) {
-		return refuse("ostor.service serves another store on this host: run systemctl stop ostor. To make that "+
-			"store the cluster's, copy it afterwards: cp -aT %s %s", daemon.PackagedDir, cli.Quote(s.Dir))
-	}
-	if runs || serveUnit.isEnabled(ctx) {
-		s.add("disable ostor.service, which is for a single host", serveUnit.disable)
-	}
-	return nil
-}
-
-// planEndOfMembership plans to remove what is left of a cluster that is lost, or that has removed
-// this host or its replica.
-func (s *Setup) planEndOfMembership() {
-	if s.member.Address == "" {
-		return
-	}
-	if s.replica.Host != 0 && !s.keepsReplica() {
-		s.add("delete this host's former replica of the configuration", discardReplica)
-	}
-	if !s.wasAdded() {
-		s.add("stop the agent, and delete its former certificate", func(ctx context.Context) error {
-			if err := agentUnit.disable(ctx); err != nil {
-				return err
-			}
-			return daemon.RemoveMembership(s.Settings.Local)
-		})
-	}
 }
 
 // chooseName sets the name of this host, and makes sure that the cluster can tell it from others.
@@ -177,6 +123,7 @@ func (s *Setup) planJoin(ctx context.Context) error {
 		s.planAddHost(s.client())
 	}
 	_, expected := s.state.Replica(s.id)
+	isNeeded := true
 	switch {
 	case s.keepsReplica():
 	case expected || len(s.state.Replicas) < wantedReplicas:
@@ -185,13 +132,22 @@ func (s *Setup) planJoin(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			_, err = s.client().Join(ctx, self)
+			client := s.client()
+			client.MaxReplicas = wantedReplicas
+			if _, err = client.Join(ctx, self); errors.Is(err, fault.TooLarge) {
+				isNeeded = false
+				s.note("This host has no replica, because other hosts have added theirs meanwhile.")
+				return os.RemoveAll(daemon.ConfigurationDir)
+			}
 			return err
 		})
 	default:
 		return nil
 	}
 	s.add("start "+string(replicaUnit), func(ctx context.Context) error {
+		if !isNeeded {
+			return nil
+		}
 		if err := startReplica(ctx); err != nil {
 			return err
 		}
@@ -211,7 +167,7 @@ func startReplica(ctx context.Context) error {
 
 func (s *Setup) planAddHost(client *provision.Client) {
 	s.add("add this host as "+s.Name, func(ctx context.Context) error {
-		if err := agentUnit.disableIfRuns(ctx); err != nil {
+		if err := agentUnit.stop(ctx); err != nil {
 			return err
 		}
 		h, err := client.AddHost(ctx, s.Settings, provision.NewHost{Name: s.Name, Address: s.Address, Storage: s.Dir,
@@ -222,94 +178,4 @@ func (s *Setup) planAddHost(client *provision.Client) {
 		s.id = h.ID
 		return s.Settings.Complete(true) // finds the new certificate
 	})
-}
-
-// planStart plans the gateway, and the start of the agent.
-func (s *Setup) planStart() error {
-	gateways := s.gateways()
-	if !slices.ContainsFunc(gateways, func(g configuration.Gateway) bool { return g.Address == s.Listen }) {
-		if len(gateways) > 1 {
-			return refuse("this host has several gateways: change them with ostor ctl add-s3gw and remove-s3gw")
-		}
-		for _, g := range gateways {
-			s.add("remove the S3 gateway on "+g.Address, func(ctx context.Context) error {
-				return s.change(ctx, &configuration.Change{RemoveGateway: &g.ID}, fault.NotFound)
-			})
-		}
-		if !slices.Contains(s.Settings.Gateways, s.Listen) {
-			s.add("add an S3 gateway", s.addGateway)
-		}
-	}
-	s.add("start "+string(agentUnit)+", and wait for S3", func(ctx context.Context) error {
-		if err := agentUnit.enable(ctx); err != nil {
-			return err
-		}
-		return await(ctx, func() error { return s.checkServes(ctx) })
-	})
-	return nil
-}
-
-// gateways returns the gateways that the configuration has for this host.
-func (s *Setup) gateways() []configuration.Gateway {
-	if s.state == nil {
-		return nil
-	}
-	return keep(s.state.Gateways, func(g configuration.Gateway) bool { return g.Host == s.id })
-}
-
-func (s *Setup) addGateway(ctx context.Context) error {
-	v, err := daemon.GatewayVolume(s.fs, s.Settings.Volume)
-	if err != nil {
-		return err
-	}
-	g := &configuration.Gateway{Host: s.id, Address: s.Listen, Volume: v.ID}
-	return s.change(ctx, &configuration.Change{AddGateway: g}, fault.Exists)
-}
-
-// checkServes returns nil when the gateway of this host and all servers work.
-func (s *Setup) checkServes(ctx context.Context) error {
-	const seeLog = "see journalctl -u " + agentUnit
-	if agentUnit.property(ctx, "ActiveState") == "failed" {
-		return refuse("the agent has ended: %s", seeLog)
-	}
-	o, err := agent.ReadOverview(ctx, s.fs, time.Now(), daemon.HeartbeatWait)
-	if err != nil {
-		return err
-	}
-	hasGateway := false
-	for _, r := range o.Services {
-		isGateway := r.Service.Type() == cluster.TypeGateway
-		switch {
-		case isGateway && r.Host != s.id:
-		case r.Status == agent.StatusActive:
-			hasGateway = hasGateway || isGateway
-		case r.Status == agent.StatusFailed && r.Host == s.id:
-			return refuse("service %s does not start: %s", r.Service, seeLog)
-		default:
-			return fmt.Errorf("service %s is %s: run ostor status, and %s", r.Service, r.Status, seeLog)
-		}
-	}
-	if !hasGateway || len(cfgd.Unreachable(ctx, []string{s.reachable(s.Listen)})) > 0 {
-		return fmt.Errorf("the gateway does not answer: %s", seeLog)
-	}
-	return nil
-}
-
-// URL returns how clients reach Listen or Console. It returns "" for daemon.NoConsole.
-func (s *Setup) URL(address string) string {
-	switch {
-	case address == daemon.NoConsole:
-		return ""
-	case s.Settings.HTTPSCert != "":
-		return "https://" + s.reachable(address)
-	}
-	return "http://" + s.reachable(address)
-}
-
-// reachable puts the address of this host in the place of "all addresses".
-func (s *Setup) reachable(address string) string {
-	if _, port, _ := net.SplitHostPort(address); isWildcard(address) {
-		return net.JoinHostPort(s.Address, port)
-	}
-	return address
 }

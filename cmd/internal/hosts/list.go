@@ -131,8 +131,10 @@ func Size(dir string) string {
 		return text
 	}
 	where := parse.FormatCount(missing, "more host")
-	for _, h := range s.Hosts {
-		if _, has := s.Replica(h.ID); !has {
+	living, _ := agent.Living(fsys, time.Now())
+	for _, b := range living {
+		h, isMember := s.Host(b.Host)
+		if _, has := s.Replica(h.ID); isMember && !has {
 			where = h.Name + ", which then gets a replica"
 		}
 	}

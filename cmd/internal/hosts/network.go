@@ -15,6 +15,7 @@ import (
 	"ostor/discovery"
 	"ostor/discovery/agent"
 	"ostor/discovery/cfgd"
+	"ostor/internal/base/pause"
 	"ostor/internal/cluster"
 )
 
@@ -39,7 +40,19 @@ func (s *site) replicaAddresses() (list []string) {
 // checkPortsFree makes sure that the units can listen. They may do so already.
 func (s *Setup) checkPortsFree(ctx context.Context) error {
 	agentRuns := s.member.Address != "" || agentUnit.runs(ctx)
-	s3Runs := agentRuns || serveUnit.runs(ctx)
+	var s3, console []string // where our own units listen
+	if agentRuns {
+		s3, console = append([]string{s.old.Listen}, s.Settings.Gateways...), []string{s.Settings.Console}
+		for _, g := range s.gateways() {
+			s3 = append(s3, g.Address)
+		}
+	} else if serveUnit.runs(ctx) {
+		s3, console = []string{s.Settings.Listen}, []string{s.Settings.Console, consoleBeside(s.Settings.Listen)}
+	}
+	isAmong := func(address string, ours []string) bool {
+		isUnknown := s.member.Address != "" && !s.wasAdded() // the configuration is lost with its gateways
+		return isUnknown || slices.ContainsFunc(ours, func(a string) bool { return portOf(a) == portOf(address) })
+	}
 	mayBind := strings.Contains(agentUnit.property(ctx, "AmbientCapabilities"), "cap_net_bind_service")
 	var problems []error
 	for _, p := range []struct {
@@ -48,8 +61,8 @@ func (s *Setup) checkPortsFree(ctx context.Context) error {
 	}{
 		{net.JoinHostPort(s.Address, provision.AgentPort), "--address", agentRuns},
 		{cfgd.WithPort(s.Address), "--address", s.replica.Host != 0},
-		{s.Listen, "--listen", s3Runs},
-		{s.Console, "--console", s3Runs},
+		{s.Listen, "--listen", isAmong(s.Listen, s3)},
+		{s.Console, "--console", isAmong(s.Console, console)},
 	} {
 		if p.address == daemon.NoConsole {
 			continue
@@ -73,6 +86,17 @@ func (s *Setup) checkPortsFree(ctx context.Context) error {
 	return errors.Join(problems...)
 }
 
+// checkService refuses if the configuration cannot change. It looks again for a while, because the
+// replica of a host that joins at the same time may not run yet.
+func (s *Setup) checkService(ctx context.Context) error {
+	for end := time.Now().Add(20 * time.Second); ; {
+		err := checkMajority(ctx, s.replicaAddresses())
+		if err == nil || time.Now().After(end) || pause.For(ctx, time.Second) != nil {
+			return err
+		}
+	}
+}
+
 // checkNetwork tries connections between this host and the cluster, in both directions, and
 // compares the clocks. A host that is down does not keep another one from joining.
 func (s *Setup) checkNetwork(ctx context.Context) error {
@@ -86,7 +110,10 @@ func (s *Setup) checkNetwork(ctx context.Context) error {
 	if err := s.checkInbound(ctx, up); err != nil {
 		return err
 	}
-	return s.checkOutbound(ctx)
+	if err := s.checkOutbound(ctx); err != nil {
+		return err
+	}
+	return s.checkService(ctx)
 }
 
 // checkInbound lets replicas connect to the ports of the agent and the replica, and to a free one.

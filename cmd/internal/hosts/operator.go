@@ -18,8 +18,8 @@ type Operator struct {
 	SecretKey string `json:"secret_key"`
 }
 
-// findOperator sets s.Operator.
-func (s *Setup) findOperator(ctx context.Context) (err error) {
+// withAccounts calls use until the name servers answer: they may not have found their partners yet.
+func (s *Setup) withAccounts(ctx context.Context, use func(*account.Accounts) error) (err error) {
 	v, err := daemon.GatewayVolume(s.fs, s.Settings.Volume)
 	if err != nil {
 		return err
@@ -35,8 +35,27 @@ func (s *Setup) findOperator(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	return await(ctx, func() error {
+		if _, _, err := accounts.Page(ctx, 0, 1, false); err != nil {
+			return err
+		}
+		if _, _, err := accounts.Page(ctx, 0, 1, true); err != nil && !errors.Is(err, fault.Unavailable) {
+			return refuse("this host cannot open the store's secrets (%v): give it the same files for cluster-key as "+
+				"the other hosts", err)
+		}
+		return use(accounts)
+	})
+}
+
+// checkKey keeps a gateway from sealing secrets with a key that no other host has.
+func (s *Setup) checkKey(ctx context.Context) error {
+	return s.withAccounts(ctx, func(*account.Accounts) error { return nil })
+}
+
+// findOperator sets s.Operator.
+func (s *Setup) findOperator(ctx context.Context) error {
 	var u account.User
-	if err := await(ctx, func() error { // the name servers may not have found their partners yet
+	if err := s.withAccounts(ctx, func(accounts *account.Accounts) (err error) {
 		u, err = s.operatorIn(ctx, accounts)
 		return err
 	}); err != nil {
@@ -65,7 +84,7 @@ func (s *Setup) operatorIn(ctx context.Context, accounts *account.Accounts) (acc
 		return first, err
 	}
 	if at := slices.IndexFunc(all, isOperator); at >= 0 {
-		return accounts.FindEmail(ctx, all[at].Email)
+		return all[at], nil
 	}
 	if missing == nil { // somebody has taken its rights on purpose
 		return first, nil

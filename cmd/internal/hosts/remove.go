@@ -156,6 +156,7 @@ func (s *site) planQuorum(ctx context.Context, view *agent.Overview) error {
 	}
 	if 2*lost >= len(s.state.Replicas) {
 		s.add("continue the configuration with this host's replica, because the majority is lost", s.rebuild)
+		s.note("The other hosts have lost their replicas. On each one that comes back, run ostor cluster join.")
 	} else if !slices.Contains(down, s.replica.Address) || 2*(len(down)-1) >= len(s.state.Replicas) {
 		return noMajority
 	}
@@ -164,11 +165,15 @@ func (s *site) planQuorum(ctx context.Context, view *agent.Overview) error {
 }
 
 func (s *site) rebuild(ctx context.Context) error {
-	if err := replicaUnit.disable(ctx); err != nil {
+	if err := replicaUnit.stop(ctx); err != nil {
 		return err
 	}
-	return provision.Rebuild(ctx, provision.RebuildOptions{Dir: daemon.ConfigurationDir, Storage: s.Dir, Warn: s.Warn,
-		Password: func() (string, error) { return "", errors.New("it is damaged: run ostor ctl rebuild-config") }})
+	err := provision.Rebuild(ctx, provision.RebuildOptions{Dir: daemon.ConfigurationDir, Storage: s.Dir, Warn: s.Warn,
+		Password: func() (string, error) { return "", errors.New("the replica is damaged") }})
+	if err != nil {
+		return errors.Join(fmt.Errorf("%w. Use ostor ctl rebuild-config instead", err), startReplica(ctx))
+	}
+	return nil
 }
 
 // planRemoveReplica plans to remove the replica of a host, if it has one.
@@ -211,8 +216,7 @@ func (s *site) renameService(gone string) error {
 	if err != nil {
 		return err
 	}
-	storage.Service = now.Replicas[0].Address
-	return daemon.InitStorage(s.Dir, storage)
+	return daemon.NameService(s.Dir, now.Replicas[0].Address)
 }
 
 // awaitTakeover waits until no server is left with a host, or on its way to another one.

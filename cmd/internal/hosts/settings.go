@@ -18,11 +18,14 @@ import (
 	"ostor/cmd/internal/config"
 	"ostor/daemon"
 	"ostor/internal/cli"
+	"ostor/internal/fault"
 	"ostor/internal/text/parse"
 )
 
 // defaults is the content of config.ClusterFile.
 type defaults struct {
+	// Listen is for ostor health, and for the next cluster of this host if this one is lost.
+	Listen string `yaml:"listen,omitempty"`
 	// Gateway is for all addresses of the host. The configuration has gateways on single ones.
 	Gateway string `yaml:"gateway,omitempty"`
 	Console string `yaml:"console,omitempty"`
@@ -42,38 +45,51 @@ func (s *Setup) checkSettings(ctx context.Context, user *serviceUser) error {
 		problems = append(problems, refuse("the cluster gives this host its certificate and its address: remove the "+
 			"settings rpc, tls-cert, tls-key and tls-ca. ostor config shows where they are"))
 	}
-	for _, file := range []string{c.HTTPSCert, c.HTTPSKey, c.Key, c.KMSToken, c.MetricsToken, c.SignOn} {
+	files := []string{c.HTTPSCert, c.HTTPSKey, c.Key, c.KMSToken, c.MetricsToken, c.SignOn}
+	if c.Key != "" {
+		later, _ := filepath.Glob(c.Key + "-[0-9]*")
+		files = append(files, later...)
+	}
+	for _, file := range files {
 		if file != "" && user.lacks(ctx, "-r", file) {
 			problems = append(problems, refuse("the settings name %s, which the user ostor cannot read: put the file "+
 				"there, and run chown ostor %[1]s", cli.Quote(file)))
 		}
 	}
 	if s.state != nil && len(s.state.Volumes) > 0 {
-		_, err := daemon.ClusterKeys(s.fs, *c)
-		problems = append(problems, err)
+		problems = append(problems, s.checkKeyFiles())
 	}
 	return errors.Join(problems...)
 }
 
-// planSettings chooses the addresses of S3 and the console, and hold-for. The operator's settings
-// and the choices of an earlier run stay, unless a flag changes them.
-func (s *Setup) planSettings() error {
-	var old, chosen defaults
+// checkKeyFiles makes sure that this host has a cluster key for a store that exists.
+func (s *Setup) checkKeyFiles() error {
+	_, err := daemon.ClusterKeys(s.fs, s.Settings)
+	if errors.Is(err, fault.NotFound) && s.Settings.Key == "" {
+		return refuse("the cluster key is not in the store: give this host the setting cluster-key and its files, " +
+			"as the other hosts have them. If the key is lost, see docs/recovery.md")
+	}
+	return err
+}
+
+// chooseSettings chooses the addresses of S3 and the console, and hold-for. The operator's
+// settings and the choices of an earlier run stay, unless a flag changes them.
+func (s *Setup) chooseSettings() error {
+	old, chosen := &s.old, &s.chosen
 	text, err := parse.ReadFile(config.ClusterFile(), parse.SettingsLimit)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := yaml.Unmarshal(text, &old); err != nil {
+	if err := yaml.Unmarshal(text, old); err != nil {
 		return refuse("%s was changed: move its settings to ostor.yaml, and delete it", config.ClusterFile())
 	}
-	keepsConsole := s.Listen == "" && s.isMember()
-	if chosen.Gateway, err = s.chooseListen(old.Gateway); err != nil {
+	if err := s.chooseListen(); err != nil {
 		return err
 	}
-	if err := s.chooseConsole(old.Console, keepsConsole); err != nil {
+	if err := s.chooseConsole(); err != nil {
 		return err
 	}
-	chosen.Console = s.Console
+	chosen.Listen, chosen.Console = s.Listen, s.Console
 	if name := slowTakeovers[daemon.SchemeOf(s.nearestDir())]; name != "" {
 		chosen.HoldFor = "3m"
 		if own := parse.FormatDuration(s.Settings.HoldFor); own != chosen.HoldFor &&
@@ -83,14 +99,11 @@ func (s *Setup) planSettings() error {
 			s.choose("hold-for", chosen.HoldFor, "a takeover on "+name+" can take that long")
 		}
 	}
-	if chosen != old {
-		s.add("write "+config.ClusterFile(), chosen.write)
-	}
 	return nil
 }
 
-// chooseListen sets s.Listen and s.Settings.Gateways. It takes and returns defaults.Gateway.
-func (s *Setup) chooseListen(old string) (gateway string, err error) {
+// chooseListen sets s.Listen, and s.chosen.Gateway if the configuration cannot hold that address.
+func (s *Setup) chooseListen() (err error) {
 	c := &s.Settings
 	wish := s.Listen
 	switch known := s.gateways(); {
@@ -99,42 +112,35 @@ func (s *Setup) chooseListen(old string) (gateway string, err error) {
 		wish = known[0].Address
 	case len(c.Gateways) > 0:
 		wish = c.Gateways[0]
+	case s.old.Listen != "" && hostOf(s.old.Listen) == hostOf(s.member.Address): // the host may have a new address
+		wish = portOf(s.old.Listen)
 	case c.Listen != daemon.Defaults().Listen: // the clients of ostor serve know this address
 		wish = c.Listen
 	default:
 		wish = "9000"
 	}
 	if s.Listen, err = s.withHost("--listen", wish); err != nil {
-		return "", err
+		return err
 	}
 	s.choose("S3", s.Listen, "--listen")
-	switch isOperators := len(c.Gateways) > 0 && !slices.Equal(c.Gateways, []string{old}); {
-	case isOperators && wish == s.Listen && (!isWildcard(wish) || slices.Contains(c.Gateways, wish)):
-		return "", nil
-	case isOperators:
-		return "", refuse("the setting gateway wins over --listen: change it where ostor config shows it")
-	case isWildcard(s.Listen):
-		c.Gateways = []string{s.Listen}
-		return s.Listen, nil
+	switch isOperators := len(c.Gateways) > 0 && !slices.Equal(c.Gateways, []string{s.old.Gateway}); {
+	case slices.Contains(c.Gateways, s.Listen), !isOperators && isWildcard(s.Listen):
+		s.chosen.Gateway = s.Listen
+	case isOperators && !s.hasGatewayOn(s.Listen):
+		return refuse("the setting gateway wins over --listen: change it where ostor config shows it")
 	}
-	c.Gateways = nil
-	return "", nil
+	return nil
 }
 
 // chooseConsole sets s.Console. Without a wish, it gets the port after that of S3.
-func (s *Setup) chooseConsole(old string, keepsOld bool) (err error) {
-	set := s.Settings.Console
+func (s *Setup) chooseConsole() (err error) {
+	set, old := s.Settings.Console, s.old.Console
 	isOperators := set != "" && set != old
-	if isOperators || keepsOld || old == daemon.NoConsole {
+	if isOperators || s.Listen == s.old.Listen || old == daemon.NoConsole {
 		s.Console = cmp.Or(s.Console, set)
 	}
 	if s.Console == "" {
-		host, text, _ := net.SplitHostPort(s.Listen)
-		port, _ := strconv.Atoi(text)
-		if port < 1024 { // nobody looks for a console on 81 or 444
-			port = 9000
-		}
-		s.Console = net.JoinHostPort(host, strconv.Itoa(port+1))
+		s.Console = consoleBeside(s.Listen)
 	}
 	if s.Console != daemon.NoConsole {
 		if s.Console, err = s.withHost("--console", s.Console); err != nil {
@@ -148,14 +154,21 @@ func (s *Setup) chooseConsole(old string, keepsOld bool) (err error) {
 	return nil
 }
 
+func consoleBeside(listen string) string {
+	port, _ := strconv.Atoi(portOf(listen))
+	if port < 1024 { // nobody looks for a console on 81 or 444
+		port = 9000
+	}
+	return net.JoinHostPort(hostOf(listen), strconv.Itoa(port+1))
+}
+
 // withHost checks host:port. A port alone is on the address of this host.
 func (s *Setup) withHost(flag, text string) (string, error) {
 	address := text
 	if !strings.Contains(text, ":") {
 		address = net.JoinHostPort(s.Address, text)
 	}
-	_, port, _ := net.SplitHostPort(address)
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
+	if n, err := strconv.ParseUint(portOf(address), 10, 16); err != nil || n == 0 {
 		return "", cli.Usage(refuse("%s is %q: want ADDRESS:PORT or PORT, such as 0.0.0.0:9000", flag, text))
 	}
 	return address, nil
@@ -166,7 +179,7 @@ func (d defaults) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := agentUnit.disableIfRuns(ctx); err != nil {
+	if err := agentUnit.stop(ctx); err != nil {
 		return err
 	}
 	// The tarball has no such directory, and the services must read it whatever the umask is.

@@ -49,7 +49,10 @@ func look(o Options) (s *site, err error) {
 		if s.fs, err = fsbackend.NewOS(s.Dir); err != nil {
 			return nil, err
 		}
-		if s.state, err = discovery.LoadConfiguration(s.fs); unlessMissing(err) != nil {
+		s.state, err = discovery.LoadConfiguration(s.fs)
+		_, unnamed := daemon.OpenStorage(s.Dir) // then a kill has torn the first configuration
+		isDisposable := errors.Is(err, fault.Corrupt) && (errors.Is(unnamed, fault.NotFound) || o.Settings.Takeover)
+		if unlessMissing(err) != nil && !isDisposable {
 			return nil, err
 		}
 	}

@@ -18,21 +18,23 @@ const (
 )
 
 // enable starts the unit now, and at each boot.
-func (u unit) enable(ctx context.Context) error { return u.change(ctx, "enable") }
+func (u unit) enable(ctx context.Context) error { return u.run(ctx, "enable", "--now") }
 
 // disable stops the unit, and waits for its end.
-func (u unit) disable(ctx context.Context) error { return u.change(ctx, "disable") }
+func (u unit) disable(ctx context.Context) error { return u.run(ctx, "disable", "--now") }
 
-func (u unit) disableIfRuns(ctx context.Context) error {
+// stop ends the unit if it runs. The next boot starts it again.
+func (u unit) stop(ctx context.Context) error {
 	if !u.runs(ctx) {
 		return nil
 	}
-	return u.disable(ctx)
+	return u.run(ctx, "stop")
 }
 
-func (u unit) change(ctx context.Context, verb string) error {
-	if out, err := exec.CommandContext(ctx, "systemctl", verb, "--now", string(u)).CombinedOutput(); err != nil {
-		return fmt.Errorf("systemctl %s --now %s: %w: %s", verb, u, err, strings.TrimSpace(string(out)))
+func (u unit) run(ctx context.Context, args ...string) error {
+	args = append(args, string(u))
+	if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
 	}
 	return nil
 }

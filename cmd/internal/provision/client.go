@@ -29,7 +29,8 @@ type Client struct {
 	Password func(address string) (string, error)
 	// Store is an ostor directory with a configuration. If it is set, the client finds the replicas
 	// there, and proves that it may write there instead of asking for the password.
-	Store string
+	Store       string
+	MaxReplicas int // as in cfgd.Client
 	// Warn gets errors that do not make a call fail.
 	Warn func(error)
 

@@ -59,6 +59,7 @@ func (c *Client) Join(ctx context.Context, self configuration.Replica) (*configu
 	if err != nil {
 		return nil, err
 	}
+	client.MaxReplicas = c.MaxReplicas
 	s, err := client.Join(ctx, c.Dir, self)
 	if err != nil {
 		return nil, err

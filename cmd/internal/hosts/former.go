@@ -1,0 +1,89 @@
+package hosts
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"ostor/daemon"
+	"ostor/discovery/cfgd"
+	"ostor/discovery/configuration"
+	"ostor/internal/cli"
+	"ostor/internal/fault"
+	"ostor/internal/text/parse"
+)
+
+// A host may have served a store alone, or have been in a cluster.
+
+// checkOtherCluster refuses a host that another cluster may still need.
+func (s *Setup) checkOtherCluster(ctx context.Context) error {
+	if s.member.Address == "" {
+		if s.replica.Host != 0 && s.state != nil && !daemon.IsOfCluster(daemon.ConfigurationDir, s.state) {
+			return refuse("this host has a replica of another cluster's configuration. If that cluster does not "+
+				"need it, run: systemctl disable --now %s && rm -r %s", replicaUnit, daemon.ConfigurationDir)
+		}
+		return nil
+	}
+	if !s.wasAdded() && s.replicaHasOtherStores(ctx) {
+		return refuse("this host's cluster has further file systems, which need its replica. To give the restored " +
+			"store back to that cluster, run ostor ctl init-storage")
+	}
+	isRestoredElsewhere := func() bool {
+		return !s.wasAdded() && daemon.IsStore(s.Dir) == nil &&
+			errors.Is(daemon.IsStore(s.member.Mount), fault.NotFound)
+	}
+	if parse.SamePath(s.member.Mount, s.Dir) || isRestoredElsewhere() {
+		return nil
+	}
+	return refuse("this host belongs to the cluster in %s: run ostor cluster leave first. If that store is lost or "+
+		"has moved, add --lost", s.member.Mount)
+}
+
+func (s *Setup) replicaHasOtherStores(ctx context.Context) bool {
+	security, err := cfgd.Credentials(daemon.ConfigurationDir)
+	if err != nil {
+		return false
+	}
+	state, err := (&cfgd.Client{Addresses: []string{s.replica.Address}, Security: security}).State(ctx)
+	return err == nil && slices.ContainsFunc(state.Volumes, func(v configuration.Volume) bool {
+		return v.Storage != state.Volumes[0].Storage
+	})
+}
+
+// planEndOfServe plans to disable ostor.service. It shares its directories with the agent.
+func (s *Setup) planEndOfServe(ctx context.Context) error {
+	runs := serveUnit.runs(ctx)
+	isStore := func(word string) bool { return parse.SamePath(word, s.Dir) }
+	if runs && !slices.ContainsFunc(strings.Fields(serveUnit.property(ctx, "ExecStart")), isStore) {
+		const busy = "ostor.service serves another store on this host: run systemctl stop ostor. "
+		if s.fs != nil { // a copy would overwrite what is there
+			return refuse(busy + "That store does not become a part of the cluster")
+		}
+		return refuse(busy+"To make that store the cluster's, copy it afterwards: cp -aT %s %s", daemon.PackagedDir,
+			cli.Quote(s.Dir))
+	}
+	if runs || serveUnit.isEnabled(ctx) {
+		s.add("disable ostor.service, which is for a single host", serveUnit.disable)
+	}
+	return nil
+}
+
+// planEndOfMembership plans to remove what is left of a cluster that is lost, or that has removed
+// this host or its replica.
+func (s *Setup) planEndOfMembership() {
+	if s.member.Address == "" {
+		return
+	}
+	if s.replica.Host != 0 && !s.keepsReplica() {
+		s.add("delete this host's former replica of the configuration", discardReplica)
+	}
+	if !s.wasAdded() {
+		s.add("stop the agent, and delete its former certificate", func(ctx context.Context) error {
+			if err := agentUnit.disable(ctx); err != nil {
+				return err
+			}
+			return daemon.RemoveMembership(s.Settings.Local)
+		})
+	}
+}

@@ -1,0 +1,114 @@
+package hosts
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"ostor/cmd/internal/config"
+	"ostor/daemon"
+	"ostor/discovery/agent"
+	"ostor/discovery/cfgd"
+	"ostor/discovery/configuration"
+	"ostor/internal/cluster"
+	"ostor/internal/fault"
+)
+
+// planStart plans the gateway, and the start of the agent.
+func (s *Setup) planStart() error {
+	gateways := s.gateways()
+	if !s.hasGatewayOn(s.Listen) {
+		if len(gateways) > 1 {
+			return refuse("this host has several gateways: change them with ostor ctl add-s3gw and remove-s3gw")
+		}
+		for _, g := range gateways {
+			s.add("remove the S3 gateway on "+g.Address, func(ctx context.Context) error {
+				return s.change(ctx, &configuration.Change{RemoveGateway: &g.ID}, fault.NotFound)
+			})
+		}
+		if s.chosen.Gateway == "" {
+			s.add("add an S3 gateway", s.addGateway)
+		}
+	}
+	if s.chosen != s.old { // so late, because the agent stops for it
+		s.add("write "+config.ClusterFile(), s.chosen.write)
+	}
+	s.add("start "+string(agentUnit)+", and wait for S3", func(ctx context.Context) error {
+		if err := agentUnit.enable(ctx); err != nil {
+			return err
+		}
+		return await(ctx, func() error { return s.checkServes(ctx) })
+	})
+	return nil
+}
+
+// gateways returns the gateways that the configuration has for this host.
+func (s *Setup) gateways() []configuration.Gateway {
+	if s.state == nil {
+		return nil
+	}
+	return keep(s.state.Gateways, func(g configuration.Gateway) bool { return g.Host == s.id })
+}
+
+func (s *Setup) hasGatewayOn(address string) bool {
+	return slices.ContainsFunc(s.gateways(), func(g configuration.Gateway) bool { return g.Address == address })
+}
+
+func (s *Setup) addGateway(ctx context.Context) error {
+	v, err := daemon.GatewayVolume(s.fs, s.Settings.Volume)
+	if err != nil {
+		return err
+	}
+	g := &configuration.Gateway{Host: s.id, Address: s.Listen, Volume: v.ID}
+	return s.change(ctx, &configuration.Change{AddGateway: g}, fault.Exists)
+}
+
+// checkServes returns nil when the gateway of this host and all servers work.
+func (s *Setup) checkServes(ctx context.Context) error {
+	const seeLog = "see journalctl -u " + agentUnit
+	if agentUnit.property(ctx, "ActiveState") == "failed" {
+		return refuse("the agent has ended: %s", seeLog)
+	}
+	o, err := agent.ReadOverview(ctx, s.fs, time.Now(), daemon.HeartbeatWait)
+	if err != nil {
+		return err
+	}
+	hasGateway := false
+	for _, r := range o.Services {
+		isGateway := r.Service.Type() == cluster.TypeGateway
+		switch {
+		case isGateway && r.Host != s.id:
+		case r.Status == agent.StatusActive:
+			hasGateway = hasGateway || isGateway
+		case r.Status == agent.StatusFailed && r.Host == s.id:
+			return refuse("service %s does not start: %s", r.Service, seeLog)
+		default:
+			return fmt.Errorf("service %s is %s: run ostor status, and %s", r.Service, r.Status, seeLog)
+		}
+	}
+	if !hasGateway || len(cfgd.Unreachable(ctx, []string{s.reachable(s.Listen)})) > 0 {
+		return fmt.Errorf("the gateway does not answer: %s", seeLog)
+	}
+	return nil
+}
+
+// URL returns how clients reach Listen or Console. It returns "" for daemon.NoConsole.
+func (s *Setup) URL(address string) string {
+	switch {
+	case address == daemon.NoConsole:
+		return ""
+	case s.Settings.HTTPSCert != "":
+		return "https://" + s.reachable(address)
+	}
+	return "http://" + s.reachable(address)
+}
+
+// reachable puts the address of this host in the place of "all addresses".
+func (s *Setup) reachable(address string) string {
+	if isWildcard(address) {
+		return net.JoinHostPort(s.Address, portOf(address))
+	}
+	return address
+}
