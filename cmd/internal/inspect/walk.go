@@ -283,8 +283,8 @@ func (in *inspector) dispatch(f *file) error {
 }
 
 // backupRecords begin the names of the files in discovery.BackupsDir.
-var backupRecords = []string{"afresh", "begun", "catalog", "copied-elsewhere", "damaged", "failed", "good", "maker",
-	"place", "scheduled", "store", "unread", "verified"}
+var backupRecords = []string{"afresh", "begun", "catalog", "copied-elsewhere", "damaged", "encrypted", "failed",
+	"good", "maker", "place", "scheduled", "store", "unread", "verified"}
 
 // idOf reads an id of 16 digits; 0 is none.
 func idOf(name string) cluster.ServiceID {
